@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// labelBackground labels an open load with fewer requests than seconds, or than ticks of the ledger's clock.
+// labelBackground labels an open load as sparse if it has less than one request per second or per ledger clock tick.
 func (r *Result) labelBackground(s *scenario.Scenario) {
 	period := time.Second
 	isTick := func(o protocols.Option) bool { return o.Name == "tick" && o.Kind == protocols.OptionDuration }

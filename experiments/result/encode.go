@@ -9,11 +9,11 @@ import (
 	"io"
 )
 
-// Encode returns the summary as indented JSON with every list present.
+// Encode returns the summary as indented JSON. Empty lists are encoded as [], not null.
 func (r *Result) Encode() ([]byte, error) {
 	c := *r
 	c.Classes = append([]Class{}, c.Classes...)
-	c.clear()
+	c.markMissing()
 	c.Switches = orEmpty(c.Switches)
 	c.Faults = orEmpty(c.Faults)
 	c.Safety.Violations = orEmpty(c.Safety.Violations)
@@ -41,7 +41,7 @@ func orEmpty[T any](s []T) []T {
 	return s
 }
 
-// Decode reads a summary, strictly.
+// Decode parses a summary. It rejects unknown keys and trailing data.
 func Decode(data []byte) (*Result, error) {
 	var r Result
 	d := json.NewDecoder(bytes.NewReader(data))
@@ -55,16 +55,16 @@ func Decode(data []byte) (*Result, error) {
 	if r.Schema != Schema {
 		return nil, fmt.Errorf("summary: schema %d is not known; this program reads %d", r.Schema, Schema)
 	}
-	r.clear()
-	if r.GoodputTPS == 0 { // summaries of released revisions lack the key
+	r.markMissing()
+	if r.GoodputTPS == 0 { // older summaries lack the key
 		r.GoodputTPS = r.goodput()
 	}
 	return &r, nil
 }
 
-// clear puts None where there cannot be a number. Earlier versions of the program wrote 0 there, and if no
-// request was answered the cost of all requests.
-func (r *Result) clear() {
+// markMissing sets undefined latencies and costs to None. Earlier versions wrote 0 instead, and wrote the total cost as
+// the cost per request if no request was answered.
+func (r *Result) markMissing() {
 	for i := range r.Classes {
 		if l := &r.Classes[i].LatencyMS; l.Count == 0 {
 			*l = noLatency
@@ -74,18 +74,18 @@ func (r *Result) clear() {
 		r.LatencyMS = noLatency
 	}
 	if r.Committed == 0 {
-		r.Cost.clear()
+		r.Cost.clearPerRequest()
 	}
 }
 
-// clear keeps only the costs that are not per request.
-func (c *Cost) clear() {
+// clearPerRequest marks all per-request costs as missing.
+func (c *Cost) clearPerRequest() {
 	cores := c.CPUBusiestCores
 	*c = Cost{MsgsPerReq: None, BytesPerReq: None, MACOpsBottleneckPerReq: None, SignPerReq: None, VerifyPerReq: None, CPUBusiestCores: cores}
 }
 
-// WithoutWallTimes returns r without the values that depend on the machine that simulated it, so that one
-// scenario has one summary.
+// WithoutWallTimes returns r without the values that depend on the simulating machine, so that a scenario always
+// produces the same summary.
 func (r *Result) WithoutWallTimes() *Result {
 	if r.Sim == nil {
 		return r

@@ -2,9 +2,8 @@
 
 package result
 
-// Gossip describes how content spread to the members beside the committee. Its numbers are those of the
-// correct members that no fault stopped, and of the updates that were made in the window and expired within
-// the run.
+// Gossip describes the dissemination of content to the members outside the committee. It covers the correct members
+// that no fault stopped, and the updates that were created in the window and expired within the run.
 type Gossip struct {
 	Way     string `json:"way" doc:"pag, push, ledger or unicast"`
 	Members int    `json:"members" doc:"all of them"`
@@ -20,10 +19,10 @@ type Gossip struct {
 	// Timeline covers the whole run, not only the window.
 	Timeline []GossipRound `json:"timeline" doc:"delivery of the updates of each round, from the first of the run on"`
 
-	// Upload is the upload of a member, Causes are the parts of its mean.
+	// Upload is the distribution of the members' upload rates. Causes breaks down its mean.
 	Upload UploadKbps `json:"upload_kbps" doc:"upload of the members in the window, packets and frames included"`
 	Causes CausesKbps `json:"upload_causes_kbps" doc:"mean upload by cause"`
-	// Published is nil for ways other than pag.
+	// Published is nil unless Way is pag.
 	Published       *UploadKbps `json:"published_upload_kbps,omitempty" doc:"upload with the message sizes of the PAG authors' simulator, for comparison with their results"`
 	PublishedCauses *CausesKbps `json:"published_upload_causes_kbps,omitempty"`
 	SourceKbps      Fixed       `json:"source_kbps" doc:"upload of the source, or of all validators"`
@@ -34,13 +33,13 @@ type Gossip struct {
 	Blocks *GossipBlocks `json:"blocks,omitempty" doc:"dissemination of the committee's blocks; each update is a block, and counts as delivered when the member has the resulting state"`
 	// Followers is nil unless the members are relays and leaves.
 	Followers *Followers `json:"followers,omitempty" doc:"relays and leaves, by tier"`
-	// Verdicts and what follows are about the whole run.
+	// Verdicts and Exclusion cover the whole run.
 	Verdicts Verdicts `json:"verdicts" doc:"convictions of members by a proof, in the whole run"`
-	// Exclusion is nil if nobody was excluded.
+	// Exclusion is nil if no member was excluded.
 	Exclusion *DetectionRounds `json:"exclusion_rounds" doc:"rounds from the proof against a member to the first round after the committee excluded it; null if no member was excluded"`
 }
 
-// GossipBlocks describes how members followed the committee.
+// GossipBlocks describes the dissemination of the committee's blocks.
 type GossipBlocks struct {
 	Requests int64 `json:"requests" doc:"requests per block"`
 	Pieces   int64 `json:"pieces" doc:"pieces in which the blocks of the window travelled"`
@@ -73,7 +72,7 @@ type Delivery struct {
 	Least Fixed `json:"least" null:"there were no updates" doc:"minimum over all members"`
 }
 
-// Coverage is when a share of the deliveries had taken place.
+// Coverage is the time by which a given share of the deliveries was complete.
 type Coverage struct {
 	Percent int `json:"percent"`
 	// Rounds and MS are nil if that share was never reached.
@@ -94,11 +93,11 @@ type UploadKbps struct {
 	P50  Fixed `json:"p50" null:"no member was counted"`
 	P99  Fixed `json:"p99" null:"no member was counted"`
 	Max  Fixed `json:"max" null:"no member was counted"`
-	// Twentieths are for figures of the distribution.
+	// Twentieths holds every fifth percentile, for plotting the distribution.
 	Twentieths []Fixed `json:"twentieths" doc:"percentiles 0, 5, 10, ... 100 over the members"`
 }
 
-// CausesKbps divides what members send, in 1000 bits per second.
+// CausesKbps breaks down the members' upload by cause, in 1000 bits per second.
 type CausesKbps struct {
 	Payload    Fixed `json:"payload" null:"no member was counted" doc:"content"`
 	Buffermap  Fixed `json:"buffermap" null:"no member was counted" doc:"lists of content that need not be sent"`
@@ -112,12 +111,12 @@ type CausesKbps struct {
 type Verdicts struct {
 	Right int64 `json:"right" doc:"correct convictions: members that run an attack, or were stopped by a fault and found unresponsive"`
 	Wrong int64 `json:"wrong" doc:"all others"`
-	// Kinds counts both by offence.
+	// Kinds counts correct and wrongful convictions by offence.
 	Kinds   map[string]int64 `json:"kinds" doc:"correct and wrongful convictions by kind of offence"`
 	Evicted int64            `json:"evicted" doc:"members excluded at the end"`
-	// Missed are members with an attack and without a verdict.
+	// Missed counts the attackers that were not convicted.
 	Missed int64 `json:"missed" doc:"members that run an attack and were not convicted"`
-	// Delay is nil if there was no right conviction.
+	// Delay is nil if no conviction was correct.
 	Delay *DetectionRounds `json:"delay_rounds" doc:"rounds from an offence to its proof; null without a correct conviction"`
 }
 

@@ -14,16 +14,16 @@ const windowTag = "window/"
 
 // Interval is one histogram of latency.hlog.
 type Interval struct {
-	// Class of operations. Window says that it covers the whole measured window
-	// by intended time; otherwise it is the second that begins at StartMS.
+	// Class is the operation class. If Window is set, the histogram covers all requests with an intended send time in the
+	// measured window. Otherwise it covers the second that begins at StartMS.
 	Class   string
 	Window  bool
 	StartMS int64
 	Hist    *hdrhistogram.Histogram
 }
 
-// ReadWindow reads only the histograms of the measured window: decoding those of every
-// second costs most of the time that a distribution needs.
+// ReadWindow reads only the histograms of the measured window. It skips the per-second histograms, which take most of
+// the decoding time.
 func ReadWindow(data []byte) ([]Interval, error) {
 	var kept []byte
 	for line := range bytes.Lines(data) {
@@ -37,7 +37,7 @@ func ReadWindow(data []byte) ([]Interval, error) {
 // ReadLog reads latency.hlog.
 func ReadLog(data []byte) (out []Interval, err error) {
 	defer func() {
-		// The library trusts its input in places; a damaged file must be an error.
+		// The library can panic on malformed input. Report a corrupt file as an error instead.
 		if p := recover(); p != nil {
 			out, err = nil, fmt.Errorf("latency log: corrupt: %v", p)
 		}

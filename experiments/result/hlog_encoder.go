@@ -28,7 +28,7 @@ const (
 	mantissaBits = 11
 )
 
-// encode takes a histogram of a [Recorder] that is not empty.
+// encode encodes a histogram of a [Recorder]. The histogram must not be empty.
 func (e *logEncoder) encode(h *hdrhistogram.PackedHistogram) string {
 	var counts []byte
 	var next int64

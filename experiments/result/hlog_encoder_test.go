@@ -12,12 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestLogLinesEqualThoseOfLibrary(t *testing.T) {
+func TestLogEncoderMatchesLibrary(t *testing.T) {
 	r, err := NewRecorder(RecorderConfig{End: time.Second, Timeout: time.Hour})
 	require.NoError(t, err)
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range int64(42) {
-		h := r.newClass("").now
+		h := r.newClass("").currentSecond
 		for range 1 + i*i {
 			require.NoError(t, h.RecordValues(random.Int64N(1<<i), 1+random.Int64N(200)))
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// What there is no number of is not 0, in no form.
-func TestNoneIsNoNumber(t *testing.T) {
+// A missing value is distinct from 0 as a float, as text and in JSON.
+func TestNoneIsNeverRenderedAsZero(t *testing.T) {
 	for _, v := range []interface {
 		Float() float64
 		String() string
@@ -31,19 +31,20 @@ func TestNoneIsNoNumber(t *testing.T) {
 	require.EqualValues(t, int64(None), m)
 }
 
-// nobody is the result of a run that answered no request in the window.
-func nobody(t *testing.T) (*Result, *Load) {
+// unansweredRun returns the result of a run that answered no request in the window.
+func unansweredRun(t *testing.T) (*Result, *Load) {
 	rec := recorder(t, "get")
-	rec.Add(sample(0, 100*time.Millisecond, 5*time.Second, protocols.Done)) // since the warm-up
+	// sent in the warm-up, answered after the window
+	rec.Add(sample(0, 100*time.Millisecond, 5*time.Second, protocols.Done))
 	l := rec.Finish()
-	r := full()
+	r := fullResult()
 	r.Committed = 0
 	r.SetLoad(l)
 	return r, l
 }
 
-func TestARunThatAnswersNobodyHasNoLatencyAndNoCost(t *testing.T) {
-	r, l := nobody(t)
+func TestRunWithoutAnswersHasNoLatencyOrCost(t *testing.T) {
+	r, l := unansweredRun(t)
 	require.EqualValues(t, int64(None), r.LatencyMS.P50)
 	require.EqualValues(t, int64(None), r.Validity.GeneratorLagP99MS)
 	b, err := r.Encode()
@@ -51,7 +52,7 @@ func TestARunThatAnswersNobodyHasNoLatencyAndNoCost(t *testing.T) {
 	for _, key := range []string{"mean", "p50", "p95", "p99", "p999", "max", "msgs_per_req", "bytes_per_req", "mac_ops_bottleneck_per_req", "sign_per_req", "verify_per_req", "cpu_ms_per_req", "generator_lag_p99_ms"} {
 		require.Regexp(t, `"`+key+`": null`, string(b))
 	}
-	// What earlier versions wrote is read as it was meant.
+	// Earlier versions wrote 0 for missing values. Decode converts these to None.
 	old := regexp.MustCompile(`("(?:mean|p50|p95|p99|p999|max|msgs_per_req)": )null`).ReplaceAllString(string(b), "${1}0")
 	require.NotEqual(t, old, string(b))
 	back, err := Decode([]byte(old))
@@ -60,7 +61,7 @@ func TestARunThatAnswersNobodyHasNoLatencyAndNoCost(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, string(b), string(again))
 
-	// The table by second has empty cells where nothing ended.
+	// The per-second table has empty latency fields for seconds in which no request ended.
 	table, err := EncodeLoad(l.Rows)
 	require.NoError(t, err)
 	rows, err := DecodeLoad(table)
@@ -68,17 +69,17 @@ func TestARunThatAnswersNobodyHasNoLatencyAndNoCost(t *testing.T) {
 	require.Equal(t, l.Rows, rows)
 	require.NotZero(t, rows[5].P50)
 	empty := 0
-	require.NoError(t, decodeTable("load", table, loadHeader, len(loadHeader), func(c *cells) {
+	require.NoError(t, decodeTable("load", table, loadHeader, len(loadHeader), func(c *fieldReader) {
 		if c.rec[7] == "" && c.rec[8] == "" && c.rec[9] == "" {
 			empty++
 		}
 		c.at = len(c.rec)
 	}))
-	require.Equal(t, len(rows)-2, empty, "one second of one class, and of all")
+	require.Equal(t, len(rows)-2, empty, "only one second has latencies: in the class row and the total row")
 }
 
 // The throughput before an outage that begins with the window is unknown.
-func TestAnOutageFromTheStartHasNothingBefore(t *testing.T) {
+func TestOutageAtWindowStartHasNoPriorThroughput(t *testing.T) {
 	rec := recorder(t, "get")
 	rec.Add(sample(0, time.Second, 1500*time.Millisecond, protocols.Done))
 	out := rec.Finish().Outages

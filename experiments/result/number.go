@@ -11,16 +11,14 @@ import (
 	"strings"
 )
 
-// None stands for a number that does not exist, such as the latency of a run without any answer: a Fixed,
-// Dollars, Millis or Seconds of this value is null in JSON, "-" as text, and not a number for statistics. 0 is
-// a measured zero.
+// None marks a missing value, such as the latency of a run without any answer. A Fixed, Dollars, Millis or Seconds with
+// this value is null in JSON, "-" as text, and NaN in statistics. In contrast, 0 is a measured zero.
 const None = math.MinInt64
 
 // Fixed is a number in millionths; its JSON form is a plain decimal.
 type Fixed int64
 
-// FixedRatio returns a/b rounded down to millionths; None if b is not positive, since there is no
-// share of nothing.
+// FixedRatio returns a/b rounded down to millionths, or None if b is not positive.
 func FixedRatio(a, b int64) Fixed {
 	if b <= 0 {
 		return None
@@ -36,14 +34,14 @@ func FixedRatio(a, b int64) Fixed {
 // Float returns the number for statistics and plots, NaN for None.
 func (f Fixed) Float() float64 { return float(int64(f), 1e6) }
 
-func (f Fixed) String() string { return decimal(int64(f), 6) }
+func (f Fixed) String() string { return formatDecimal(int64(f), 6) }
 
 // MarshalJSON implements json.Marshaler.
-func (f Fixed) MarshalJSON() ([]byte, error) { return number(f) }
+func (f Fixed) MarshalJSON() ([]byte, error) { return marshalDecimal(f) }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (f *Fixed) UnmarshalJSON(b []byte) error {
-	v, err := undecimal(b, 6)
+	v, err := parseDecimal(b, 6)
 	*f = Fixed(v)
 	return err
 }
@@ -54,14 +52,14 @@ type Dollars int64
 // Float returns the number for statistics and plots, NaN for None.
 func (d Dollars) Float() float64 { return float(int64(d), 1e12) }
 
-func (d Dollars) String() string { return decimal(int64(d), 12) }
+func (d Dollars) String() string { return formatDecimal(int64(d), 12) }
 
 // MarshalJSON implements json.Marshaler.
-func (d Dollars) MarshalJSON() ([]byte, error) { return number(d) }
+func (d Dollars) MarshalJSON() ([]byte, error) { return marshalDecimal(d) }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (d *Dollars) UnmarshalJSON(b []byte) error {
-	v, err := undecimal(b, 12)
+	v, err := parseDecimal(b, 12)
 	*d = Dollars(v)
 	return err
 }
@@ -72,14 +70,14 @@ type Millis int64
 // Float returns milliseconds, NaN for None.
 func (m Millis) Float() float64 { return float(int64(m), 1e6) }
 
-func (m Millis) String() string { return decimal(int64(m), 6) }
+func (m Millis) String() string { return formatDecimal(int64(m), 6) }
 
 // MarshalJSON implements json.Marshaler.
-func (m Millis) MarshalJSON() ([]byte, error) { return number(m) }
+func (m Millis) MarshalJSON() ([]byte, error) { return marshalDecimal(m) }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (m *Millis) UnmarshalJSON(b []byte) error {
-	v, err := undecimal(b, 6)
+	v, err := parseDecimal(b, 6)
 	*m = Millis(v)
 	return err
 }
@@ -90,14 +88,14 @@ type Seconds int64
 // Float returns seconds, NaN for None.
 func (s Seconds) Float() float64 { return float(int64(s), 1e9) }
 
-func (s Seconds) String() string { return decimal(int64(s), 9) }
+func (s Seconds) String() string { return formatDecimal(int64(s), 9) }
 
 // MarshalJSON implements json.Marshaler.
-func (s Seconds) MarshalJSON() ([]byte, error) { return number(s) }
+func (s Seconds) MarshalJSON() ([]byte, error) { return marshalDecimal(s) }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (s *Seconds) UnmarshalJSON(b []byte) error {
-	v, err := undecimal(b, 9)
+	v, err := parseDecimal(b, 9)
 	*s = Seconds(v)
 	return err
 }
@@ -109,21 +107,21 @@ func float(v int64, scale float64) float64 {
 	return float64(v) / scale
 }
 
-// number is the JSON form of types that print themselves as a plain decimal.
-func number(v fmt.Stringer) ([]byte, error) {
-	if text := v.String(); text != missing {
+// marshalDecimal returns the JSON form of a value whose String method prints a plain decimal.
+func marshalDecimal(v fmt.Stringer) ([]byte, error) {
+	if text := v.String(); text != noneText {
 		return []byte(text), nil
 	}
 	return []byte("null"), nil
 }
 
-// missing is None as text.
-const missing = "-"
+// noneText is the text form of None.
+const noneText = "-"
 
-// decimal prints v / 10^digits exactly.
-func decimal(v int64, digits int) string {
+// formatDecimal formats v / 10^digits exactly.
+func formatDecimal(v int64, digits int) string {
 	if v == None {
-		return missing
+		return noneText
 	}
 	sign, u := "", uint64(v)
 	if v < 0 {
@@ -140,7 +138,7 @@ func decimal(v int64, digits int) string {
 	return sign + whole + "." + frac
 }
 
-func undecimal(b []byte, digits int) (int64, error) {
+func parseDecimal(b []byte, digits int) (int64, error) {
 	if string(b) == "null" {
 		return None, nil
 	}
@@ -158,7 +156,7 @@ func undecimal(b []byte, digits int) (int64, error) {
 	return r.Num().Int64(), nil
 }
 
-// Verdict of a check.
+// Verdict is the outcome of a check.
 type Verdict uint8
 
 // Verdicts. The zero value is Undecided: nothing was checked.

@@ -7,16 +7,16 @@ import (
 	"slices"
 )
 
-// maxOutages bounds the list of a run; later ones are left out.
+// maxOutages limits the outages that a result lists; later outages are omitted.
 const maxOutages = 1024
 
-// outages finds the times in which requests waited and none was answered. The list and the longest outage both come
-// from the gaps between answers.
-type outages struct {
-	start, end int64
-	last       int64 // latest answer, within the bounds of the window
-	waits      int64 // earliest intended time of the requests that ended since then
-	longest    int64 // of all outages, including those that are too short for the list
+// outageTracker finds the intervals in which requests were waiting and none was answered. It derives both the list of
+// outages and the longest outage from the gaps between answers.
+type outageTracker struct {
+	start, end   int64
+	last         int64 // time of the latest answer, clamped to the window
+	waitingSince int64 // earliest intended send time of the requests that ended after that answer
+	longest      int64 // length of the longest outage, even if it is too short to be listed
 	// gaps has the gaps of a second or more, and the shorter ones that may still hold the longest outage.
 	gaps []answerGap
 }
@@ -24,13 +24,14 @@ type outages struct {
 // answerGap is the time between two answers. Requests waited from outageFrom until its end.
 type answerGap struct{ from, outageFrom, to int64 }
 
-func newOutages(start, end int64) outages {
-	return outages{start: start, end: end, last: start, waits: math.MaxInt64}
+func newOutageTracker(start, end int64) outageTracker {
+	return outageTracker{start: start, end: end, last: start, waitingSince: math.MaxInt64}
 }
 
-// add takes requests in the order in which they end. A request that was given up waits until the next answer.
-func (o *outages) add(intended, finished int64, censored bool) {
-	o.waits = min(o.waits, intended)
+// add records a request. Requests must be added in the order in which they end. A request that failed or timed out
+// counts as waiting until the next answer.
+func (o *outageTracker) add(intended, finished int64, censored bool) {
+	o.waitingSince = min(o.waitingSince, intended)
 	if censored {
 		o.extend(intended)
 	} else {
@@ -38,9 +39,9 @@ func (o *outages) add(intended, finished int64, censored bool) {
 	}
 }
 
-// closeGap ends the current gap. That replaces earlier short gaps that are no longer, because an open request that
-// waited during those also waited during this one.
-func (o *outages) closeGap(to int64) {
+// closeGap ends the current gap. It discards preceding sub-second gaps that are at most as long: a pending request that
+// waited during those gaps also waited during this gap, so they cannot hold the longest outage.
+func (o *outageTracker) closeGap(to int64) {
 	if length := to - o.last; length > o.longest || length >= Second {
 		n := len(o.gaps)
 		for n > 0 && o.gaps[n-1].to-o.gaps[n-1].from < min(length+1, Second) {
@@ -48,13 +49,13 @@ func (o *outages) closeGap(to int64) {
 		}
 		o.gaps = append(o.gaps[:n], answerGap{o.last, to, to})
 	}
-	o.extend(o.waits)
-	o.last, o.waits = max(o.last, to), math.MaxInt64
+	o.extend(o.waitingSince)
+	o.last, o.waitingSince = max(o.last, to), math.MaxInt64
 }
 
 // extend records that a request has waited since a time. The first answer after an outage is not always for the oldest
 // request, so an outage can grow after its end.
-func (o *outages) extend(since int64) {
+func (o *outageTracker) extend(since int64) {
 	for i := len(o.gaps) - 1; i >= 0 && o.gaps[i].to > since; i-- {
 		g := &o.gaps[i]
 		g.outageFrom = min(g.outageFrom, max(g.from, since))
@@ -63,7 +64,7 @@ func (o *outages) extend(since int64) {
 }
 
 // finish returns the outages of a second or more with the throughput between them; rows has a row per second.
-func (o *outages) finish(rows []LoadRow) (list []Outage) {
+func (o *outageTracker) finish(rows []LoadRow) (list []Outage) {
 	o.closeGap(o.end)
 	for _, g := range o.gaps {
 		if g.to-g.outageFrom >= Second && len(list) < maxOutages {
@@ -88,15 +89,15 @@ func (o *outages) finish(rows []LoadRow) (list []Outage) {
 // Length returns the duration of the outage.
 func (o Outage) Length() Millis { return Millis(o.ToS - o.FromS) }
 
-// OutagesIncomplete reports whether Outages lacks the longest outage, or more than 5 % of it. Releases recorded such
-// lists if the first answer after an outage was for a recent request. LongestOutageMS is correct in these results.
+// OutagesIncomplete reports whether Outages lacks the longest outage, or more than 5 % of it. Earlier releases recorded
+// such lists if the first answer after an outage was for a recent request. LongestOutageMS is correct in these results.
 func (r *Result) OutagesIncomplete() bool {
 	return int64(r.LongestOutageMS) >= Second && len(r.Outages) < maxOutages &&
 		!slices.ContainsFunc(r.Outages, func(o Outage) bool { return 20*o.Length() >= 19*r.LongestOutageMS })
 }
 
-// medianRate is the median of the requests answered in the whole seconds of [from, to), None if
-// there is no such second.
+// medianRate returns the median number of answers per second over the whole seconds in [from, to), or None if the range
+// contains no whole second.
 func medianRate(rows []LoadRow, from, to int64) Fixed {
 	first, last := (from+Second-1)/Second, min(to/Second, int64(len(rows)))
 	if first >= last {

@@ -13,7 +13,7 @@ import (
 
 // After a switch, the next instance may answer a recent request before those that waited through the outage.
 func TestOutageListBeginsWithTheOldestWaitingRequest(t *testing.T) {
-	list := outagesOf(t, slices.Concat(steady(0, 5, 250), [][2]int{{8400, 8500}, {5000, 8600}}, steady(9, 21, 250))...)
+	list := outagesOf(t, slices.Concat(steadyRequests(0, 5, 250), [][2]int{{8400, 8500}, {5000, 8600}}, steadyRequests(9, 21, 250))...)
 	require.Len(t, list, 1)
 	require.Equal(t, []Seconds{5e9, 85e8}, []Seconds{list[0].FromS, list[0].ToS})
 }
@@ -32,7 +32,7 @@ func TestOutagesMatchRecalculation(t *testing.T) {
 			requests = append(requests, request{int64(finished) - rng.Int64N(slowest), int64(finished), rng.IntN(4) == 0})
 		}
 		slices.SortFunc(requests, func(a, b request) int { return cmp.Compare(a.finished, b.finished) })
-		o, answered, waiting := newOutages(start*tick, end*tick), map[int64]bool{}, map[int64]bool{}
+		o, answered, waiting := newOutageTracker(start*tick, end*tick), map[int64]bool{}, map[int64]bool{}
 		for _, r := range requests {
 			o.add(r.intended*tick, r.finished*tick, r.lost)
 			answered[r.finished] = !r.lost

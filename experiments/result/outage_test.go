@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// outagesOf records requests in a window from 1 s to 20 s: each has the time of its intention
-// and of its end in ms, and the end negated if it was given up.
+// outagesOf returns the outages in a window from 1 s to 20 s. Each request is a pair {intended send time, end time} in
+// ms. A negative end time marks a timeout.
 func outagesOf(t *testing.T, requests ...[2]int) []Outage {
 	r, err := NewRecorder(RecorderConfig{Start: time.Second, End: 20 * time.Second, Timeout: 3 * time.Second})
 	require.NoError(t, err)
@@ -26,8 +26,9 @@ func outagesOf(t *testing.T, requests ...[2]int) []Outage {
 	return r.Finish().Outages
 }
 
-// steady are requests of one client, without a pause from one second to another.
-func steady(from, to, each int) (out [][2]int) {
+// steadyRequests returns back-to-back requests of one client between the seconds from and to. The parameter each is
+// their latency in ms.
+func steadyRequests(from, to, each int) (out [][2]int) {
 	for at := from * 1000; at < to*1000; at += each {
 		out = append(out, [2]int{at, at + each})
 	}
@@ -42,7 +43,7 @@ func TestOutages(t *testing.T) {
 		return all
 	}
 	out := func(from, to float64) Outage { return Outage{FromS: Seconds(from * 1e9), ToS: Seconds(to * 1e9)} }
-	lengths := func(l []Outage) []Outage {
+	withoutRates := func(l []Outage) []Outage {
 		for i := range l {
 			l[i].BeforeTPS, l[i].AfterTPS = 0, 0
 		}
@@ -52,28 +53,28 @@ func TestOutages(t *testing.T) {
 		requests [][2]int
 		want     []Outage
 	}{
-		"none":                        {steady(0, 21, 250), nil},
-		"nobody waits":                {join(steady(0, 5, 250), steady(9, 21, 250)), nil},
-		"a request waits":             {join(steady(0, 5, 250), [][2]int{{5000, 9000}}, steady(9, 21, 250)), []Outage{out(5, 9)}},
-		"others are answered":         {join(steady(0, 5, 250), steady(5, 9, 250), [][2]int{{5000, 9000}}, steady(9, 21, 250)), nil},
-		"less than a second":          {join(steady(0, 5, 250), [][2]int{{5000, 5999}}, steady(6, 21, 250)), nil},
-		"one was given up, then asks": {join(steady(0, 5, 250), [][2]int{{5000, -8000}, {8000, 9000}}, steady(9, 21, 250)), []Outage{out(5, 9)}},
-		"it ends after the window":    {join(steady(0, 15, 250), [][2]int{{15000, 23000}}), []Outage{out(15, 20)}},
-		"it does not end":             {join(steady(0, 15, 250), [][2]int{{15000, -18000}, {18000, -21000}}), []Outage{out(15, 20)}},
-		"before the window":           {join([][2]int{{0, 3000}}, steady(3, 21, 250)), []Outage{out(1, 3)}},
+		"none":                        {steadyRequests(0, 21, 250), nil},
+		"idle clients":                {join(steadyRequests(0, 5, 250), steadyRequests(9, 21, 250)), nil},
+		"a request waits":             {join(steadyRequests(0, 5, 250), [][2]int{{5000, 9000}}, steadyRequests(9, 21, 250)), []Outage{out(5, 9)}},
+		"others are answered":         {join(steadyRequests(0, 5, 250), steadyRequests(5, 9, 250), [][2]int{{5000, 9000}}, steadyRequests(9, 21, 250)), nil},
+		"less than a second":          {join(steadyRequests(0, 5, 250), [][2]int{{5000, 5999}}, steadyRequests(6, 21, 250)), nil},
+		"timeout, then a new request": {join(steadyRequests(0, 5, 250), [][2]int{{5000, -8000}, {8000, 9000}}, steadyRequests(9, 21, 250)), []Outage{out(5, 9)}},
+		"it ends after the window":    {join(steadyRequests(0, 15, 250), [][2]int{{15000, 23000}}), []Outage{out(15, 20)}},
+		"it does not end":             {join(steadyRequests(0, 15, 250), [][2]int{{15000, -18000}, {18000, -21000}}), []Outage{out(15, 20)}},
+		"before the window":           {join([][2]int{{0, 3000}}, steadyRequests(3, 21, 250)), []Outage{out(1, 3)}},
 	} {
-		require.Equal(t, x.want, lengths(outagesOf(t, x.requests...)), name)
+		require.Equal(t, x.want, withoutRates(outagesOf(t, x.requests...)), name)
 	}
 }
 
-// The throughput around outages is that of the median second, so that the ramp does not count.
+// The throughput around an outage is the median over seconds, so the ramp-up does not affect it.
 func TestThroughputAroundOutages(t *testing.T) {
 	var all [][2]int
-	all = append(all, steady(0, 5, 250)...)
+	all = append(all, steadyRequests(0, 5, 250)...)
 	all = append(all, [2]int{5000, 7500})
-	all = append(all, steady(8, 12, 500)...)
+	all = append(all, steadyRequests(8, 12, 500)...)
 	all = append(all, [2]int{12000, 14000})
-	all = append(all, steady(14, 21, 100)...)
+	all = append(all, steadyRequests(14, 21, 100)...)
 	require.Equal(t, []Outage{
 		{FromS: 5e9, ToS: 75e8, BeforeTPS: 4e6, AfterTPS: 2e6},
 		{FromS: 12e9, ToS: 14e9, BeforeTPS: 2e6, AfterTPS: 10e6},
@@ -94,7 +95,7 @@ func TestLongestOutageIncludesShortOnesAndIgnoresIdleTime(t *testing.T) {
 
 func TestLongestOutageBeginsWithTheOldestWaitingRequest(t *testing.T) {
 	for _, timedOut := range []bool{false, true} {
-		o := newOutages(0, 1000)
+		o := newOutageTracker(0, 1000)
 		o.add(500, 501, false) // after a long idle time
 		o.add(695, 700, false)
 		o.add(705, 710, false)
@@ -103,7 +104,7 @@ func TestLongestOutageBeginsWithTheOldestWaitingRequest(t *testing.T) {
 	}
 }
 
-func TestResultSaysThatTheLastRowCountsLaterSeconds(t *testing.T) {
+func TestTruncatedTimelineIsLabelled(t *testing.T) {
 	rec, err := NewRecorder(RecorderConfig{End: 72 * time.Hour, Timeout: time.Second})
 	require.NoError(t, err)
 	for hour := range 72 {

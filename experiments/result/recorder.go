@@ -19,10 +19,10 @@ import (
 // Second is the width of a bin of the tables, in nanoseconds.
 const Second = int64(time.Second)
 
-// significant digits of the histograms.
+// digits is the number of significant digits of the histograms.
 const digits = 3
 
-// RecorderConfig sets the measurements of a Recorder.
+// RecorderConfig configures a Recorder.
 type RecorderConfig struct {
 	// Classes names the classes of operations by their index; at most 64. Empty
 	// means one class, "all".
@@ -35,7 +35,7 @@ type RecorderConfig struct {
 	Origin protocols.Time
 	// Start and End bound the measured window.
 	Start, End time.Duration
-	// Timeout is where failed and timed-out requests are censored.
+	// Timeout is the latency that is recorded for failed and timed-out requests.
 	Timeout time.Duration
 }
 
@@ -48,7 +48,7 @@ type Recorder struct {
 	highest    int64
 	classes    []*classRecorder
 	all        *classRecorder
-	each       []*classRecorder // all, then the classes
+	recorders  []*classRecorder // the recorder all, followed by one recorder per class
 	lag        *hdrhistogram.Histogram
 	log        bytes.Buffer
 	writer     *hdrhistogram.HistogramLogWriter
@@ -61,21 +61,21 @@ type Recorder struct {
 	ended      [3]int64
 	halves     [2]int64
 	slices     Slices
-	outages    outages
-	service    service
+	outages    outageTracker
+	service    serviceTimes
 	work       [256]int64 // completed in the window, by protocols.Sample.Work
 	events     [16]int64  // confirmed in the window, by bit of protocols.Sample.StoryEvents
 }
 
 type classRecorder struct {
-	name     string
-	window   *hdrhistogram.Histogram
-	now      *hdrhistogram.PackedHistogram // sparse, because it is scanned every second
-	rows     []LoadRow
-	sum      int64
-	max      int64
-	censored int64
-	c        Class
+	name          string
+	window        *hdrhistogram.Histogram
+	currentSecond *hdrhistogram.PackedHistogram // sparse, because it is scanned every second
+	rows          []LoadRow
+	sum           int64
+	max           int64
+	censored      int64
+	c             Class
 }
 
 // NewRecorder returns a recorder for one run.
@@ -93,7 +93,7 @@ func NewRecorder(cfg RecorderConfig) (*Recorder, error) {
 	if len(cfg.StoryEvents) > len(r.events) {
 		return nil, fmt.Errorf("%d kinds of story events; at most %d are recorded", len(cfg.StoryEvents), len(r.events))
 	}
-	r.outages = newOutages(r.start, r.end)
+	r.outages = newOutageTracker(r.start, r.end)
 	r.highest = max(2*r.timeout, 1<<20)
 	if r.timeout > math.MaxInt64/4 {
 		return nil, fmt.Errorf("recorder: timeout %s is too long", cfg.Timeout)
@@ -102,16 +102,16 @@ func NewRecorder(cfg RecorderConfig) (*Recorder, error) {
 		r.classes = append(r.classes, r.newClass(name))
 	}
 	r.all = r.newClass("")
-	r.each = append([]*classRecorder{r.all}, r.classes...)
+	r.recorders = append([]*classRecorder{r.all}, r.classes...)
 	r.lag = hdrhistogram.New(1, r.highest, digits)
 	r.writer = hdrhistogram.NewHistogramLogWriter(&r.log)
-	if err := r.header(); err != nil {
+	if err := r.writeHeader(); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
 
-func (r *Recorder) header() error {
+func (r *Recorder) writeHeader() error {
 	if err := r.writer.OutputComment("[edgebft: values in ns; tag = class of one second; tag window/class = measured window by intended time]"); err != nil {
 		return err
 	}
@@ -124,16 +124,16 @@ func (r *Recorder) header() error {
 func (r *Recorder) newClass(name string) *classRecorder {
 	return &classRecorder{
 		name: name, c: Class{Name: name},
-		window: hdrhistogram.New(1, r.highest, digits), now: hdrhistogram.NewPacked(1, r.highest, digits),
+		window: hdrhistogram.New(1, r.highest, digits), currentSecond: hdrhistogram.NewPacked(1, r.highest, digits),
 	}
 }
 
-// Add records one operation. Samples come in the order of Finished, as
-// LoadEnv.Record delivers them; a late one counts in the present second.
+// Add records one operation. Samples should be ordered by Finished, as LoadEnv.Record delivers them. A late sample
+// counts in the current second.
 func (r *Recorder) Add(s protocols.Sample) {
 	intended, finished := int64(s.Intended-r.cfg.Origin), int64(s.Finished-r.cfg.Origin)
 	if at := finished / Second; at > r.second {
-		r.roll(at)
+		r.flushSecond(at)
 	}
 	class := min(int(s.Class), len(r.classes)-1)
 	inWindow := intended >= r.start && intended < r.end
@@ -188,13 +188,13 @@ func (r *Recorder) Add(s protocols.Sample) {
 	}
 }
 
-// service summarises the times from sending a request to its answer, over the whole run.
-type service struct {
+// serviceTimes summarises the times from sending a request to its answer, over the whole run.
+type serviceTimes struct {
 	count, sumMicros int64
 	fastest          time.Duration
 }
 
-func (s *service) add(d time.Duration) {
+func (s *serviceTimes) add(d time.Duration) {
 	if s.count == 0 || d < s.fastest {
 		s.fastest = d
 	}
@@ -204,7 +204,7 @@ func (s *service) add(d time.Duration) {
 
 func (c *classRecorder) add(o protocols.Outcome, latency, intended, finished, second int64, inWindow, doneInWindow, censored bool) {
 	// RecordValue cannot fail: latency was clamped to the range.
-	_ = c.now.RecordValue(latency)
+	_ = c.currentSecond.RecordValue(latency)
 	row := c.row(max(second, finished/Second))
 	switch o {
 	case protocols.Done:
@@ -253,19 +253,19 @@ func (c *classRecorder) row(second int64) *LoadRow {
 	return &c.rows[second]
 }
 
-// roll ends the present second.
-func (r *Recorder) roll(next int64) {
-	for _, c := range r.each {
-		if c.now.TotalCount() == 0 {
+// flushSecond records the latencies of the current second and advances to second next.
+func (r *Recorder) flushSecond(next int64) {
+	for _, c := range r.recorders {
+		if c.currentSecond.TotalCount() == 0 {
 			continue
 		}
 		row := c.row(r.second)
-		q := quantiles(c.now, 500, 990, 1000)
+		q := quantiles(c.currentSecond, 500, 990, 1000)
 		row.P50, row.P99, row.Max = q[0], q[1], q[2]
 		if c != r.all {
-			r.write(c.now, c.name, r.second*1000, (r.second+1)*1000)
+			r.write(c.currentSecond, c.name, r.second*1000, (r.second+1)*1000)
 		}
-		c.now.Reset()
+		c.currentSecond.Reset()
 	}
 	r.second = next
 }
@@ -283,7 +283,7 @@ func (r *Recorder) write(h *hdrhistogram.PackedHistogram, tag string, fromMS, to
 
 // Load is the load of one run as its clients saw it.
 type Load struct {
-	// Total covers all classes, Classes each of them in their order.
+	// Total covers all classes together. Classes has one entry per class, in the configured order.
 	Total      Class
 	Classes    []Class
 	OfferedTPS Fixed
@@ -291,37 +291,35 @@ type Load struct {
 	Outcomes []WorkloadOutcome
 	// StoryEvents are the events that were confirmed in the window.
 	StoryEvents []StoryEvent
-	// Dropped is the number of intended requests of the window that were never
-	// submitted, Offered all of them.
+	// Offered counts the requests with an intended send time in the window, including requests that were never submitted.
 	Offered int64
 	// MissesRate is set if the window covers a part of a varying load whose rate is far from the requested mean.
 	MissesRate bool
 	// UnlikeHalves is set if the window covers whole cycles of its load and network, but its halves do not.
 	UnlikeHalves bool
-	// Halves are the requests committed in the first and the second half of the
-	// window, Backlog those intended but not ended at its start, middle and end.
+	// Halves counts the requests committed in each half of the window. Backlog counts the requests that had arrived but
+	// not ended at the start, middle and end of the window.
 	Halves  [2]int64
 	Backlog [3]int64
 	Slices  Slices
-	// Dispersion is the variance of the requests intended per second over their mean,
-	// over the whole seconds of the window; nil if there are fewer than
-	// minDispersion, or no requests.
+	// Dispersion is the variance-to-mean ratio of the arrivals per second, over the whole seconds of the window. It is
+	// nil if the window has no requests or is shorter than minDispersionSeconds.
 	Dispersion *Fixed
 	// Outages of the window, at most maxOutages.
 	Outages       []Outage
 	longestOutage Millis
 	// Stalled counts the requests of the window that could not be submitted because no client got an answer.
 	Stalled int64
-	// LagP99 is how late requests were sent. Requests that waited because no client got an answer count as
-	// sent in time. It is None if all requests were dropped, or there was none.
+	// LagP99 is the 99th percentile of the delay from the intended to the actual send time. Requests that waited because
+	// no client got an answer count as sent on time. It is None if no request was sent.
 	LagP99 Millis
 	// MeanService and MinService are times from sending a request to its answer, over the whole run; 0 if no request
 	// was answered.
 	MeanService, MinService time.Duration
-	// Rows has one row per second and class (class "" is all), ordered by class
-	// as in Classes with "" first, then by second.
+	// Rows has one row per class and second. The totals (class "") come first, followed by each class in the order of
+	// Classes. Within a class, rows are ordered by second.
 	Rows []LoadRow
-	// HLog is latency.hlog.
+	// HLog is the content of latency.hlog.
 	HLog []byte
 	// Window holds the histogram of the window over all classes, in ns.
 	Window *hdrhistogram.Histogram
@@ -331,7 +329,7 @@ type Load struct {
 
 // Finish closes the recorder and returns its measurements.
 func (r *Recorder) Finish() *Load {
-	r.roll(r.second + 1)
+	r.flushSecond(r.second + 1)
 	l := &Load{Offered: r.offered, OfferedTPS: perSecond(r.offered, r.end-r.start), Stalled: r.stalled, LagP99: None, Window: r.all.window}
 	if r.lag.TotalCount() > 0 {
 		l.LagP99 = Millis(Quantile(r.lag, 990))
@@ -353,10 +351,10 @@ func (r *Recorder) Finish() *Load {
 		l.Backlog[i] = r.intended[i] - r.ended[i]
 	}
 	seconds := 0
-	for _, c := range r.each {
+	for _, c := range r.recorders {
 		seconds = max(seconds, len(c.rows))
 	}
-	for _, c := range r.each {
+	for _, c := range r.recorders {
 		if seconds > 0 {
 			c.row(int64(seconds - 1))
 		}
@@ -380,13 +378,13 @@ func (r *Recorder) Finish() *Load {
 	return l
 }
 
-// minDispersion is how many seconds an index of dispersion needs.
-const minDispersion = 10
+// minDispersionSeconds is the shortest window for which the index of dispersion is computed.
+const minDispersionSeconds = 10
 
 func (r *Recorder) dispersion() *Fixed {
 	first, last := (r.start+Second-1)/Second, r.end/Second // [first, last)
 	n := last - first
-	if n < minDispersion || last > maxSeconds {
+	if n < minDispersionSeconds || last > maxSeconds {
 		return nil
 	}
 	var sum int64
@@ -404,25 +402,26 @@ func (r *Recorder) dispersion() *Fixed {
 	}
 	// The mean is sum/n and the variance the sum of (x - sum/n)^2 over n-1; the ratio
 	// in integers is (n * sum of x^2 - sum^2) / ((n-1) * sum).
-	var top, square, x big.Int
+	var numerator, square, x big.Int
 	for s := first; s < last; s++ {
 		x.SetInt64(count(s))
-		top.Add(&top, square.Mul(&x, &x))
+		numerator.Add(&numerator, square.Mul(&x, &x))
 	}
-	top.Mul(&top, x.SetInt64(n))
+	numerator.Mul(&numerator, x.SetInt64(n))
 	x.SetInt64(sum)
-	top.Sub(&top, square.Mul(&x, &x))
-	top.Mul(&top, x.SetInt64(1_000_000))
+	numerator.Sub(&numerator, square.Mul(&x, &x))
+	numerator.Mul(&numerator, x.SetInt64(1_000_000))
 	x.SetInt64(n - 1)
-	top.Div(&top, x.Mul(&x, square.SetInt64(sum)))
-	f := Fixed(top.Int64())
+	numerator.Div(&numerator, x.Mul(&x, square.SetInt64(sum)))
+	f := Fixed(numerator.Int64())
 	return &f
 }
 
-// perSecond returns count per second of ns. A run has fewer than 9e9 requests.
+// perSecond returns the rate of count events in ns nanoseconds. It does not overflow, because a run has fewer than 9e9
+// requests.
 func perSecond(count, ns int64) Fixed { return FixedRatio(count*Second, ns) }
 
-// noLatency is the summary of no requests.
+// noLatency is the summary of an empty distribution.
 var noLatency = Latency{Mean: None, P50: None, P95: None, P99: None, P999: None, Max: None}
 
 // Summarise turns a histogram of nanoseconds with its exact sum and maximum into
@@ -442,7 +441,7 @@ func Summarise(h *hdrhistogram.Histogram, sum, maximum, censored int64) Latency 
 // with integers, so that every architecture returns the same.
 func Quantile(h *hdrhistogram.Histogram, permille int64) int64 { return Quantiles(h, permille)[0] }
 
-// Quantiles is Quantile for several shares.
+// Quantiles is like Quantile, but returns several quantiles.
 func Quantiles(h *hdrhistogram.Histogram, permilles ...int64) []int64 {
 	return quantiles(h, permilles...)
 }

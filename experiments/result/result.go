@@ -40,7 +40,7 @@ type Result struct {
 
 	ModelVersion int `json:"model_version,omitempty" doc:"version of the network and hardware model; absent for real processes on unshaped links, and in results of version 1"`
 
-	// OfferedTPS is the rate at which requests were intended in the window.
+	// OfferedTPS is the arrival rate in the window, by intended send time.
 	OfferedTPS    Fixed   `json:"offered_tps" doc:"requests per second intended in the window"`
 	Committed     int64   `json:"committed" doc:"requests answered in the window, refused ones included"`
 	Rejected      int64   `json:"rejected" doc:"committed requests that the application's rules rejected"`
@@ -61,8 +61,8 @@ type Result struct {
 	// StoryEvents is empty unless the workload has the option stories.
 	StoryEvents []StoryEvent `json:"story_events,omitempty" doc:"events that the ledger confirmed in the window; with workload.options.stories"`
 
-	// Counters are counts of the load over the whole run, for example off-ledger payments ("promises") or the
-	// most arrivals that waited in one process.
+	// Counters holds the workload's counters for the whole run, for example off-ledger payments ("promises") or the
+	// maximum number of arrivals queued in one process.
 	Counters map[string]uint64 `json:"counters" doc:"counts of the load over the whole run, by name; most_waiting is the maximum over processes, the rest are sums"`
 	// ArrivalDispersion is the index of dispersion of the offered load.
 	ArrivalDispersion *Fixed `json:"arrival_dispersion" doc:"variance over mean of the requests intended per second of the window (1 for a Poisson process); null for fewer than 10 whole seconds"`
@@ -70,12 +70,12 @@ type Result struct {
 	Switches        []Switch `json:"switches" doc:"switches between instances of a composition"`
 	ViewChanges     int64    `json:"view_changes" doc:"views above the first that some correct replica entered"`
 	InstanceChanges int64    `json:"instance_changes" doc:"instances of a composition that ended"`
-	// Instances of a composition, by kind in the order of the composition.
+	// Instances has one entry per instance kind, in the order of the composition.
 	Instances []Instance `json:"instances,omitempty" doc:"service of each kind of instance of a composition, in the whole run"`
 	Ratios    []Ratio    `json:"ratios,omitempty" doc:"how a correct replica compared the instances of a protocol that runs several, at the end of each period"`
 	// Faults are the intervals in which faults were active, for figures.
 	Faults []FaultInterval `json:"faults" doc:"when faults were active"`
-	// Outages are empty as long as the service never paused.
+	// Outages is empty if the service never paused.
 	Outages []Outage `json:"outages,omitempty" doc:"intervals of a second or more within the window in which requests waited and none was answered"`
 	// LongestOutageMS is 0 in results of releases that did not measure it.
 	LongestOutageMS Millis `json:"longest_outage_ms,omitempty" doc:"longest interval within the window in which requests waited and none was answered, even if shorter than a second"`
@@ -83,10 +83,10 @@ type Result struct {
 	Spike *Spike `json:"spike,omitempty" doc:"recovery from the highest step of a piecewise open load"`
 	// Recovery is nil unless simulated devices send an open load through portals, and the window covers one crash.
 	Recovery *Recovery `json:"recovery,omitempty" doc:"latency of devices behind portals before and after a permanent crash"`
-	// Anarchy is there for protocols whose promises depend on it.
+	// Anarchy is recorded only for protocols whose guarantees depend on its absence.
 	Anarchy []Anarchy `json:"anarchy,omitempty" doc:"intervals with more faults than an XFT protocol tolerates: a replica was Byzantine or had lost its log, and no majority was correct and synchronous"`
 
-	// Contention is nil in results of before it was measured.
+	// Contention is nil in older results, which did not measure it.
 	Contention *Contention `json:"contention,omitempty" doc:"contention between requests of different clients"`
 
 	Channels []Channel `json:"channels,omitempty" doc:"use of the shared channels of the topology in the window; simulator only"`
@@ -111,7 +111,7 @@ type Result struct {
 	Labels []string `json:"labels" doc:"caveats that every figure repeats"`
 }
 
-// Part is one instance of a composition. Over, K, Growth and Cap are those of a backup.
+// Part is one instance of a composition. Over, K, Growth and Cap apply only to a backup instance.
 type Part struct {
 	Kind   string `json:"kind"`
 	Over   string `json:"over,omitempty" doc:"protocol inside"`
@@ -120,7 +120,7 @@ type Part struct {
 	Cap    int64  `json:"cap,omitempty" doc:"maximum number of requests that one instance commits"`
 }
 
-// Latency summarises a distribution; all in nanoseconds, and None if it covers no request.
+// Latency summarises a latency distribution. Times are in nanoseconds, or None if it covers no request.
 type Latency struct {
 	Mean Millis `json:"mean" null:"no request"`
 	P50  Millis `json:"p50" null:"no request"`
@@ -164,11 +164,10 @@ type Switch struct {
 	From   string  `json:"from"`
 	To     string  `json:"to"`
 	Reason string  `json:"reason,omitempty" doc:"reason given by that replica"`
-	// Instance counts from 1; History from genesis.
+	// Instance is numbered from 1. History counts requests since genesis.
 	Instance int64 `json:"instance" doc:"number of the instance that ended"`
 	History  int64 `json:"history" doc:"requests in the history of that replica, from the first one of the run"`
-	// TookMS is until the next commit anywhere: an instance in between that commits nothing
-	// does not end the wait.
+	// TookMS is the time until the next commit by any instance. It includes intermediate instances that commit nothing.
 	TookMS *Millis `json:"took_ms" doc:"until a client had the first result of a later instance; null if none had"`
 }
 
@@ -181,7 +180,7 @@ type Ratio struct {
 	View   int64   `json:"view"`
 }
 
-// Instance describes the service of one kind of instance of a composition.
+// Instance summarises the requests that one instance kind of a composition served.
 type Instance struct {
 	Kind      string `json:"kind"`
 	Ended     int64  `json:"ended" doc:"instances of the kind that ended"`
@@ -190,16 +189,15 @@ type Instance struct {
 	Share *Fixed `json:"share,omitempty" doc:"share of the requests answered in the window that such instances served, from 0 to 1; behind gateways, of the transactions of devices"`
 }
 
-// FaultInterval is a fault as it happened. A fault without an end has ToS equal
-// to the end of the run.
+// FaultInterval is the interval in which a fault was active. For a permanent fault, ToS is the end of the run.
 type FaultInterval struct {
 	Label string  `json:"label"`
 	FromS Seconds `json:"from_s"`
 	ToS   Seconds `json:"to_s"`
 }
 
-// Outage is a time in which requests waited and no client had an answer. The two throughputs are
-// medians of the whole seconds between it and its neighbours, or the ends of the window.
+// Outage is an interval in which requests were waiting and no client got an answer. BeforeTPS and AfterTPS are the
+// median throughputs of the whole seconds up to the adjacent outage or the edge of the window.
 type Outage struct {
 	FromS     Seconds `json:"from_s"`
 	ToS       Seconds `json:"to_s"`
@@ -207,8 +205,8 @@ type Outage struct {
 	AfterTPS  Fixed   `json:"after_tps" null:"no whole second" doc:"the same until the next outage, or the end of the window"`
 }
 
-// Anarchy is a time in which a cross-fault protocol promised no consistency, with the faults at the moment
-// when there were most. Each replica counts once.
+// Anarchy is an interval in which an XFT protocol did not guarantee consistency. The counts are from the moment with
+// the most faults, and each replica counts once.
 type Anarchy struct {
 	FromS       Seconds `json:"from_s"`
 	ToS         Seconds `json:"to_s"`
@@ -217,20 +215,20 @@ type Anarchy struct {
 	Partitioned int     `json:"partitioned" doc:"correct replicas outside the largest set that communicated synchronously"`
 }
 
-// Contention is how requests of different clients met in the window; see package contention.
-// Nil is not measured, which is not 0.
+// Contention describes how the requests of different clients overlapped in the window; see package contention. A nil
+// field means "not measured", not 0.
 type Contention struct {
 	Overlap  Fixed  `json:"overlap" doc:"clients with a request in flight, on average over the window"`
 	Conflict *Fixed `json:"conflict" doc:"share of requests submitted while two in-flight requests did not commute; null if the application does not declare commutativity"`
-	// Requests are what Divergence and Expected are shares of.
+	// Requests is the denominator of Divergence and Expected.
 	Requests   int64  `json:"requests" doc:"requests that clients sent to several replicas; for an instance of a composition, counted up to the first divergence, which ends the instance"`
 	Divergence *Fixed `json:"divergence" doc:"share of these requests that two replicas received in different orders relative to an earlier request of another client; null if that was not measured, as with real processes and where clients ask one replica"`
 	Expected   *Fixed `json:"divergence_expected" doc:"expected value of this share, from the jitter of the links and the time between the requests; null if the links are not alike"`
 	Aborts     *int64 `json:"aborts" doc:"instances of the first kind of a composition that ended in the window; null if there is no composition"`
 }
 
-// Safety holds the verdicts. Unchecked names those that were switched off; they
-// read "undecided" without making the run undecided.
+// Safety holds the verdicts of the checks. Unchecked names the disabled checks. Their verdict is "undecided", but they
+// do not make the run undecided.
 type Safety struct {
 	Agreement    Verdict  `json:"agreement"`
 	Integrity    Verdict  `json:"integrity"`
@@ -240,8 +238,8 @@ type Safety struct {
 	Root         Verdict  `json:"root"`
 	Application  Verdict  `json:"application" doc:"the invariants of the application itself, at checkpoints and at the end; undecided for one that has none"`
 	Unchecked    []string `json:"unchecked,omitempty" doc:"checks that were switched off"`
-	// VoidS is nil for protocols that promise something whatever the network does, and as
-	// long as a cross-fault protocol does.
+	// VoidS is nil unless the guarantees of an XFT protocol became void. The safety of other protocols does not depend on
+	// the network.
 	VoidS *Seconds `json:"void_s,omitempty" doc:"time from which the guarantees of an XFT protocol were void, because of anarchy or of faults too close together for a view change"`
 	// Excused invariants keep their verdicts, and do not make the run a failure.
 	Excused    []string    `json:"excused,omitempty" doc:"invariants that held until void_s; a later violation or undecided check does not count against the protocol"`
@@ -256,8 +254,8 @@ type Violation struct {
 	Detail    string  `json:"detail"`
 }
 
-// Cost is the cost of a request. Nil is unknown: no CPU profile, no energy model or no prices. If no request
-// was answered there is no cost, and the rest is None.
+// Cost is the cost per request. A nil field is unknown, for lack of a CPU profile, an energy model or prices. If no
+// request was answered, the per-request fields are nil or None.
 type Cost struct {
 	MsgsPerReq             Fixed    `json:"msgs_per_req" null:"no request was answered"`
 	BytesPerReq            Fixed    `json:"bytes_per_req" null:"no request was answered"`
@@ -310,28 +308,27 @@ type Steady struct {
 	Reason    string  `json:"reason,omitempty" doc:"why the run is undecided"`
 }
 
-// Validity says whether the measurement may be used.
+// Validity records whether the measurement may be used.
 type Validity struct {
 	Valid bool `json:"valid"`
-	// Reasons for being invalid, empty otherwise.
+	// Reasons explains why the measurement is invalid. It is empty for a valid measurement.
 	Reasons []string `json:"reasons"`
-	// GeneratorLagP99MS is how late requests were sent (open load).
+	// GeneratorLagP99MS is the 99th percentile of the delay from the intended to the actual send time (open load).
 	GeneratorLagP99MS Millis `json:"generator_lag_p99_ms" null:"no request was sent"`
 	// GeneratorCPUPermille is the utilisation of the busiest client host in
 	// thousandths; -1 is unknown.
 	GeneratorCPUPermille int `json:"generator_cpu_permille" doc:"-1 is unknown"`
-	// BottleneckPermille is the share of the window in which the busiest resource of
-	// a replica worked (a lane, all cores of its host, its disk or its link), in
-	// thousandths; -1 is unknown.
+	// BottleneckPermille is the utilisation of the busiest resource of any replica (a lane, all cores of its host, its
+	// disk or its link), in thousandths of the window; -1 is unknown.
 	BottleneckPermille int `json:"bottleneck_permille" doc:"utilisation of the busiest lane, host, disk or link of a replica, or of a shared channel; -1 is unknown"`
 	// Bottleneck is empty where BottleneckPermille is unknown.
 	Bottleneck string `json:"bottleneck,omitempty" doc:"the busiest resource, which need not be the limit (see the top-level key bottleneck): core (one single-threaded lane), cpu (all cores of a host), disk, uplink, downlink, bus (to the Wi-Fi radio), channel (shared) or site-uplink (shared, in either direction)"`
 	// GeneratorLimited does not make a run invalid.
 	GeneratorLimited bool `json:"generator_limited,omitempty" doc:"the workload left clients of a closed loop idle, so the throughput is a limit of the generator and not of the protocol"`
-	// Throttled: a host was throttled or shifted its frequency.
+	// Throttled is set if a host was throttled or changed its CPU frequency.
 	Throttled bool `json:"throttled"`
-	// OneWay: one-way times between hosts are used. ClockOffsetMS bounds the
-	// offset between their clocks.
+	// OneWay is set if the measurement uses one-way times between hosts. ClockOffsetMS bounds the offset between their
+	// clocks.
 	OneWay        bool   `json:"one_way"`
 	ClockOffsetMS Millis `json:"clock_offset_ms"`
 }
@@ -346,8 +343,7 @@ type Sim struct {
 	// Mode and Streams describe how the kernel ran; traces do not depend on it.
 	Mode    string `json:"mode" doc:"kernel mode: exact, fast or mixed; the trace is the same"`
 	Streams bool   `json:"streams" doc:"broadcasts were one queue entry per place; the trace is the same"`
-	// TopologyHash identifies the content of the topology, Profiles the CPU profiles
-	// of the hosts.
+	// TopologyHash identifies the content of the topology. Profiles lists the CPU profiles of the hosts.
 	TopologyHash string    `json:"topology_hash" doc:"identifies the content of the topology"`
 	Profiles     []Profile `json:"profiles" doc:"CPU profiles of the hosts; none in a network-only model"`
 }
@@ -358,34 +354,34 @@ type Profile struct {
 	// Hash identifies the content.
 	Hash   string `json:"hash" doc:"identifies the content"`
 	Origin string `json:"origin" doc:"measured, emulated, assumed or none"`
-	// Assumed lists the keys of the profile that are assumptions whatever the origin.
+	// Assumed lists the keys of the profile whose values are assumptions, regardless of Origin.
 	Assumed []string `json:"assumed" doc:"keys of the profile that are assumed"`
-	// ClientsOnly: no replica has it.
+	// ClientsOnly is set if no replica uses the profile.
 	ClientsOnly bool `json:"clients_only" doc:"only client hosts use the profile"`
 }
 
-// Real describes the processes of a run on real processes.
+// Real describes a run on real processes.
 type Real struct {
 	Fsync string `json:"fsync" doc:"when replicas sync their logs: always (before sending), drill (the same, and a crash loses unsynced data), never (left to the operating system), off (no log); mixed if they differ"`
-	// LogFS is the file system that the logs lie on: on one in memory a sync costs nothing.
+	// LogFS is the file system that stores the logs. It matters because a sync is free on an in-memory file system.
 	LogFS     string `json:"log_fs" doc:"file system of the logs; empty is unknown"`
 	MAC       string `json:"mac" doc:"algorithm of all MACs"`
 	Transport string `json:"transport" doc:"how messages travel"`
-	// Links between the processes.
+	// Links describes the traffic shaping between the processes.
 	Links string `json:"links" doc:"how links were shaped: none, or userspace with topology and faults"`
-	// Cores that this process may use.
+	// Cores is the number of cores that this process may use.
 	Cores int `json:"cores" doc:"cores of the machine that all processes share"`
-	// Threads of each replica that may run at once.
+	// Threads is the number of threads that each replica may run at once.
 	Threads int `json:"threads" doc:"threads that one replica may run at once; the maximum if they differ"`
-	// HostPermille is the share of the window in which the cores were busy, OthersPermille the part of it with
-	// processes that do not belong to the run; -1 is unknown.
+	// HostPermille is the CPU utilisation of the machine in the window. OthersPermille is the part caused by processes
+	// outside the run. -1 is unknown.
 	HostPermille   int `json:"host_cpu_permille" doc:"share of the cores of the machine that was used in the window, by all processes; -1 is unknown"`
 	OthersPermille int `json:"others_cpu_permille" doc:"share used by processes outside the run; -1 is unknown"`
-	// Positions of the total order that were executed during the run, and how many of them
-	// were compared between two replicas or more.
+	// Positions counts the positions of the total order that were executed during the run. Compared counts the positions
+	// that were compared between at least two replicas.
 	Positions int64 `json:"positions" doc:"positions of the total order that were executed"`
 	Compared  int64 `json:"positions_compared" doc:"positions at which the executions of two or more replicas were compared"`
-	// Restarts of replicas during the run.
+	// Restarts counts the replica restarts during the run.
 	Restarts int `json:"restarts" doc:"replica restarts"`
 }
 
@@ -456,6 +452,6 @@ type Outcome struct {
 	// Timeline has one row per second and replica, ascending.
 	Timeline    []ReplicaRow
 	Attachments []Attachment
-	// Machines ran the replicas in mode cluster, in the order of the replicas.
+	// Machines lists the machine of each replica in mode cluster.
 	Machines []Machine
 }

@@ -32,14 +32,14 @@ func TestRecorderCountsTheWindow(t *testing.T) {
 	r := recorder(t, "get", "put")
 	for _, s := range []protocols.Sample{
 		sample(0, 100*ms, 10*ms, protocols.Done),                 // warm-up
-		sample(0, 990*ms, 20*ms, protocols.Done),                 // ends inside, was intended before
+		sample(0, 990*ms, 20*ms, protocols.Done),                 // sent before the window, ends inside
 		sample(0, 1100*ms, 10*ms, protocols.Done),                // inside
-		sample(1, 1200*ms, 30*ms, protocols.Rejected),            // inside, refused by rule
+		sample(1, 1200*ms, 30*ms, protocols.Rejected),            // inside, rejected by the application
 		sample(1, 1300*ms, 500*ms, protocols.TimedOut),           // censored
-		sample(0, 2000*ms, 1*ms, protocols.Dropped),              // censored at the time-out, not at 1 ms
-		sample(0, 2990*ms, 40*ms, protocols.Done),                // intended inside, ends after
+		sample(0, 2000*ms, 1*ms, protocols.Dropped),              // censored at the timeout, not at 1 ms
+		sample(0, 2990*ms, 40*ms, protocols.Done),                // sent inside the window, ends after it
 		sample(0, 3100*ms, 10*ms, protocols.Done),                // cool-down
-		sample(7, 3200*ms, 10*ms, protocols.Done),                // unknown class counts in the last
+		sample(7, 3200*ms, 10*ms, protocols.Done),                // an unknown class counts as the last class
 		sample(1, 3200*ms, 400*24*time.Hour, protocols.TimedOut), // absurd values are clamped
 	} {
 		r.Add(s)
@@ -53,7 +53,7 @@ func TestRecorderCountsTheWindow(t *testing.T) {
 	require.EqualValues(t, "2.5", l.OfferedTPS.String())
 	require.EqualValues(t, 5, l.Total.LatencyMS.Count)
 	require.EqualValues(t, 2, l.Total.LatencyMS.Censored)
-	require.Equal(t, "500", l.Total.LatencyMS.Max.String(), "failures count with the time-out")
+	require.Equal(t, "500", l.Total.LatencyMS.Max.String(), "failures count with the timeout")
 	require.InEpsilon(t, 40, l.Total.LatencyMS.P50.Float(), 0.001)
 	require.EqualValues(t, (10+30+500+500+40)*1e6/5, l.Total.LatencyMS.Mean)
 	require.EqualValues(t, 2, l.Classes[0].Committed)
@@ -77,7 +77,7 @@ func TestRecorderCountsTheWindow(t *testing.T) {
 	require.EqualValues(t, 5, WindowHistogram(intervals).TotalCount())
 }
 
-func TestRecorderRefusesNonsense(t *testing.T) {
+func TestRecorderRejectsInvalidConfig(t *testing.T) {
 	for _, c := range []RecorderConfig{
 		{Start: 2, End: 1, Timeout: 1},
 		{Start: 0, End: 1},
@@ -110,12 +110,12 @@ func TestIndexOfDispersion(t *testing.T) {
 		want    string // "" for none
 	}{
 		{"constant", 20, func(int) int { return 7 }, "0"},
-		{"every other second", 20, func(s int) int { return s % 2 * 10 }, "5.263157"}, // 25 * 20/19 over 5
+		{"every other second", 20, func(s int) int { return s % 2 * 10 }, "5.263157"}, // variance 25 * 20/19, mean 5
 		{"one burst", 10, func(s int) int { return s / 9 * 100 }, "100"},
 		{"too short", 9, func(int) int { return 7 }, ""},
 		{"nothing", 20, func(int) int { return 0 }, ""},
 	} {
-		start := 1500 * time.Millisecond // the window begins and ends within a second
+		start := 1500 * time.Millisecond // the window is not aligned to whole seconds
 		r, err := NewRecorder(RecorderConfig{Start: start, End: start + time.Duration(x.seconds)*time.Second + 600*time.Millisecond, Timeout: time.Second})
 		require.NoError(t, err)
 		for s := range x.seconds {
@@ -188,7 +188,7 @@ func TestEqualRunsGiveEqualBytes(t *testing.T) {
 	require.Equal(t, a.Rows, b.Rows)
 }
 
-func full() *Result {
+func fullResult() *Result {
 	cpu := Fixed(123456)
 	return &Result{
 		Schema: Schema, Cell: "0123456789ab", ConfigHash: "x", Mode: "sim", Protocol: "pbft", N: 4, F: 1, Clients: 2, Workload: "micro", Load: "closed",
@@ -202,7 +202,7 @@ func full() *Result {
 }
 
 func TestSummaryIsReadBack(t *testing.T) {
-	r := full()
+	r := fullResult()
 	b, err := r.Encode()
 	require.NoError(t, err)
 	back, err := Decode(b)
@@ -221,7 +221,7 @@ func TestSummaryIsReadBack(t *testing.T) {
 }
 
 func TestSummaryHasAllKeys(t *testing.T) {
-	b, err := full().Encode()
+	b, err := fullResult().Encode()
 	require.NoError(t, err)
 	var m map[string]any
 	require.NoError(t, json.Unmarshal(b, &m))
@@ -240,12 +240,12 @@ func TestSummaryHasAllKeys(t *testing.T) {
 	}
 }
 
-// valid checks v against the keywords that JSONSchema uses.
-func valid(schema map[string]any, v any) error {
+// validate checks v against a schema. It supports only the keywords that JSONSchema uses.
+func validate(schema map[string]any, v any) error {
 	if any, ok := schema["anyOf"].([]any); ok {
 		var last error
 		for _, s := range any {
-			if last = valid(s.(map[string]interface{}), v); last == nil {
+			if last = validate(s.(map[string]interface{}), v); last == nil {
 				return nil
 			}
 		}
@@ -273,13 +273,13 @@ func valid(schema map[string]any, v any) error {
 			}
 			for k, e := range m {
 				p, known := props[k].(map[string]any)
-				if !known { // a map of any names
+				if !known { // a map with arbitrary keys
 					p, known = schema["additionalProperties"].(map[string]any)
 				}
 				if !known {
 					return fmt.Errorf("%s is not in the schema", k)
 				}
-				if err := valid(p, e); err != nil {
+				if err := validate(p, e); err != nil {
 					return fmt.Errorf("%s: %w", k, err)
 				}
 			}
@@ -288,7 +288,7 @@ func valid(schema map[string]any, v any) error {
 		var l []any
 		if l, ok = v.([]any); ok {
 			for _, e := range l {
-				if err := valid(schema["items"].(map[string]any), e); err != nil {
+				if err := validate(schema["items"].(map[string]any), e); err != nil {
 					return err
 				}
 			}
@@ -307,7 +307,7 @@ func valid(schema map[string]any, v any) error {
 		ok = v == nil
 	}
 	if !ok {
-		return fmt.Errorf("%v is no %v", v, schema["type"])
+		return fmt.Errorf("%v is not of type %v", v, schema["type"])
 	}
 	return nil
 }
@@ -317,19 +317,19 @@ func TestSummaryMatchesItsSchema(t *testing.T) {
 	require.NoError(t, err)
 	var schema map[string]any
 	require.NoError(t, json.Unmarshal(b, &schema))
-	for _, r := range []*Result{full(), {Schema: Schema}} {
+	for _, r := range []*Result{fullResult(), {Schema: Schema}} {
 		b, err := r.Encode()
 		require.NoError(t, err)
 		var v map[string]any
 		require.NoError(t, json.Unmarshal(b, &v))
-		require.NoError(t, valid(schema, v))
+		require.NoError(t, validate(schema, v))
 		v["extra"] = 1
-		require.ErrorContains(t, valid(schema, v), "not in the schema")
+		require.ErrorContains(t, validate(schema, v), "not in the schema")
 		delete(v, "extra")
 		v["seed"] = "7"
-		require.ErrorContains(t, valid(schema, v), "no integer")
+		require.ErrorContains(t, validate(schema, v), "not of type integer")
 		delete(v, "seed")
-		require.ErrorContains(t, valid(schema, v), "missing")
+		require.ErrorContains(t, validate(schema, v), "missing")
 	}
 }
 
@@ -395,10 +395,10 @@ func TestTablesAreReadBack(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, rows, tback)
 
-	old, err := encodeTable(replicaHeader[:replicaColumns], 1, func(int) []string { return strings.Split("1,2,3,4,true,5,7,8,9,10", ",") })
+	old, err := encodeTable(replicaHeader[:minReplicaColumns], 1, func(int) []string { return strings.Split("1,2,3,4,true,5,7,8,9,10", ",") })
 	require.NoError(t, err)
 	tback, err = DecodeTimeline(old)
-	require.NoError(t, err, "tables of before a column was added are read")
+	require.NoError(t, err, "older tables with fewer columns are readable")
 	require.Equal(t, []ReplicaRow{{Second: 1, Replica: 2, Committed: 3, View: 4, Up: true, CPU: 5, MessagesOut: 7, MessagesIn: 8, BytesOut: 9, BytesIn: 10, Queued: NotRecorded}}, tback)
 	foreign, err := encodeTable(append(slices.Clone(replicaHeader), "more"), 0, nil)
 	require.NoError(t, err)

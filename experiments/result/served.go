@@ -12,8 +12,8 @@ type InstanceShare struct {
 }
 
 // Shares returns the share of each kind of instance, in the order of the composition. It returns nil for a protocol
-// that is not a composition and for a run that answered no request. Results without Instance.Share get the shares
-// of the whole run, warm-up included, instead of those of the measured window.
+// that is not a composition and for a run that answered no request. If the result lacks Instance.Share, the shares
+// cover the whole run, warm-up included, instead of the measured window.
 func (r *Result) Shares() []InstanceShare {
 	var total int64
 	recorded := false

@@ -11,13 +11,15 @@ import (
 )
 
 const (
-	// shortWindow begins the warnings that ShortWindow looks for, also in stored results.
-	shortWindow = "the window is too short for "
+	// shortWindowPrefix starts the warnings that ShortWindow looks for. Stored results contain it too.
+	shortWindowPrefix = "the window is too short for "
 	// enoughRounds is the number of answers per client from which the edges of a window hardly affect its throughput.
 	enoughRounds = 10
-	// edgePercent bounds the difference between throughput × latency and the outstanding requests of a closed loop.
-	edgePercent = 25
-	// An even flow has at least minEvenAnswers, and its slices are within evenPercent of the mean.
+	// littlesLawPercent is the tolerated difference between throughput × latency and the outstanding requests of a closed
+	// loop.
+	littlesLawPercent = 25
+	// Throughput counts as even if the window has at least minEvenAnswers answers and every slice is within evenPercent
+	// of the mean.
 	minEvenAnswers, evenPercent = 100, 20
 )
 
@@ -28,7 +30,7 @@ func (r *Result) ShortWindow() bool {
 		return false
 	}
 	return r.Committed == 0 && r.Safety.Liveness == Pass ||
-		slices.ContainsFunc(r.Warnings, func(text string) bool { return strings.HasPrefix(text, shortWindow) })
+		slices.ContainsFunc(r.Warnings, func(text string) bool { return strings.HasPrefix(text, shortWindowPrefix) })
 }
 
 func (r *Result) warnOfShortWindow(s *scenario.Scenario, l *Load) {
@@ -40,9 +42,9 @@ func (r *Result) warnOfShortWindow(s *scenario.Scenario, l *Load) {
 			r.Warnings = append(r.Warnings, "the throughput is even, but the window misses some clients' latency"+remedy)
 		}
 	case r.Committed < int64(s.Clients):
-		r.Warnings = append(r.Warnings, shortWindow+"one request of each client"+remedy)
+		r.Warnings = append(r.Warnings, shortWindowPrefix+"one request of each client"+remedy)
 	case r.edgesDominate(s):
-		r.Warnings = append(r.Warnings, shortWindow+"throughput and latency to agree by Little's law"+remedy)
+		r.Warnings = append(r.Warnings, shortWindowPrefix+"throughput and latency to agree by Little's law"+remedy)
 	}
 }
 
@@ -58,7 +60,7 @@ func (r *Result) flowsEvenly(l *Load) bool {
 	return r.Committed >= minEvenAnswers
 }
 
-// edgesDominate reports whether a closed loop misses Little's law for no other reason than the length of its window.
+// edgesDominate reports whether a closed loop deviates from Little's law, and only a short window can explain that.
 func (r *Result) edgesDominate(s *scenario.Scenario) bool {
 	users, l := int64(s.Clients*max(s.Workload.Outstanding, 1)), r.LatencyMS
 	if r.Committed >= enoughRounds*users || l.Count == 0 || l.Censored > 0 || r.Validity.GeneratorLimited {
@@ -68,5 +70,5 @@ func (r *Result) edgesDominate(s *scenario.Scenario) bool {
 		return false
 	}
 	implied := int64(s.Window.Measure) / r.Committed * users
-	return max(int64(l.Mean)-implied, implied-int64(l.Mean)) > implied/100*edgePercent
+	return max(int64(l.Mean)-implied, implied-int64(l.Mean)) > implied/100*littlesLawPercent
 }

@@ -73,8 +73,8 @@ func findSpike(steps []arrival.Step, start, end time.Duration, rows []LoadRow) *
 	normal := medians[len(medians)/2]
 	s := &Spike{FromS: Seconds(from), ToS: Seconds(to), OfferedTPS: Fixed(steps[top].Rate), NormalMS: Millis(normal)}
 
-	// A system that serves new requests first has a normal latency while old ones still wait. So the backlog, too,
-	// must be down to the arrivals of a normal latency and one more second.
+	// A system that serves new requests first has a normal latency while old requests still wait. So recovery also
+	// requires a small backlog: at most the requests that arrive during a normal latency plus one second.
 	maxBacklog := (int64(steps[top+1].Rate)/1_000_000 + 1) * (normalFactor*normal/Second + 1)
 	backlog, streak := int64(0), 0
 	for _, row := range rows {

@@ -9,22 +9,22 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-// State of a run or a cell.
+// State is the overall outcome of a run or a cell.
 type State string
 
 // States.
 const (
-	// OK: usable, and all checks passed.
+	// OK means that the result is usable and all checks passed.
 	OK State = "ok"
-	// Violation: a safety invariant was broken.
+	// Violated means that a safety invariant was broken.
 	Violated State = "violation"
-	// NoProgress: liveness failed.
+	// NoProgress means that the liveness check failed.
 	NoProgress State = "no-progress"
-	// Failed: the run itself failed; there is no result.
+	// Failed means that the run itself failed and has no result.
 	Failed State = "failed"
-	// Invalid: the measurement may not be used.
+	// Invalid means that the measurement must not be used.
 	Invalid State = "invalid"
-	// UndecidedState: a checker ran out of its budget, or an adaptive window did not become steady.
+	// UndecidedState means that a checker exhausted its budget, or that an adaptive window did not become steady.
 	UndecidedState State = "undecided"
 )
 
@@ -45,7 +45,7 @@ func (s State) Code() int {
 	return exit.Incomplete
 }
 
-// Judge returns the state of the run and the reason in words.
+// Judge returns the state of the run and a human-readable reason.
 func (r *Result) Judge() (State, string) {
 	s := &r.Safety
 	verdicts := []struct {
@@ -58,14 +58,14 @@ func (r *Result) Judge() (State, string) {
 		{"linearizable", s.Linearizable},
 		{"root", s.Root},
 	}
-	var broken, open []string
+	var broken, undecided []string
 	for _, v := range verdicts {
 		switch {
 		case contains(s.Excused, v.name):
 		case v.v == Fail:
 			broken = append(broken, v.name)
 		case v.v == Undecided && !contains(s.Unchecked, v.name):
-			open = append(open, v.name)
+			undecided = append(undecided, v.name)
 		}
 	}
 	for _, v := range s.Violations {
@@ -86,8 +86,8 @@ func (r *Result) Judge() (State, string) {
 		return Invalid, s.livenessReason() + "; the measurement is also invalid: " + strings.Join(r.Validity.Reasons, "; ")
 	case !r.Validity.Valid:
 		return Invalid, strings.Join(r.Validity.Reasons, "; ")
-	case len(open) > 0:
-		return UndecidedState, "undecided: " + strings.Join(open, ", ")
+	case len(undecided) > 0:
+		return UndecidedState, "undecided: " + strings.Join(undecided, ", ")
 	case contains(s.Excused, "liveness"):
 	case s.Liveness == Fail:
 		return NoProgress, s.livenessReason()

@@ -16,9 +16,9 @@ import (
 	"github.com/edgebft/edgebft/internal/format/safecsv"
 )
 
-// LoadRow is one second of one class of operations as the clients saw it. Class
-// "" is all classes together. Latencies are in ns, by the second in which the
-// request ended; where none did they are 0, and empty in the file.
+// LoadRow holds the clients' measurements for one second and one operation class. Class "" is the total of all classes.
+// Latencies are in ns and cover the requests that ended in that second. If no request ended, they are 0 here and empty
+// in the file.
 type LoadRow struct {
 	Second                                         int
 	Class                                          string
@@ -26,22 +26,21 @@ type LoadRow struct {
 	P50, P99, Max                                  int64
 }
 
-// ReplicaRow is one second of one replica.
+// ReplicaRow holds the measurements of one replica for one second.
 type ReplicaRow struct {
 	Second, Replica int
-	// Committed is the number of requests executed for the first time in this second:
-	// neither again after a restart nor by adopting a state. View is the view at its
-	// end.
+	// Committed counts the requests executed for the first time in this second. It excludes replay after a restart and
+	// state transfer. View is the view at the end of the second.
 	Committed int64
 	View      uint64
 	// Up is false if the replica is down or paused at the end of the second.
 	Up bool
 	// CPU is the busy time of all cores in ns.
 	CPU int64
-	// Messages and bytes, as frames, that were sent and that reached a handler.
+	// The Out fields count sent messages, and the In fields count messages that reached a handler. Bytes include framing.
 	MessagesOut, MessagesIn, BytesOut, BytesIn int64
-	// Queued is the time in ns that the items handled in this second had waited for their lane: divided by a
-	// second it is the average number of waiting items. It is NotRecorded in older tables.
+	// Queued is the total time in ns that the items handled in this second had waited for their lane. Divided by one
+	// second, it gives the average queue length. It is NotRecorded in older tables.
 	Queued int64
 }
 
@@ -50,12 +49,12 @@ const NotRecorded = -1
 
 var loadHeader = []string{"second", "class", "offered", "committed", "rejected", "failed", "timed_out", "p50_ns", "p99_ns", "max_ns"}
 
-// Columns are only ever added, at the end. There is none for memory: the simulator has no model of it, and a
-// process of many replicas cannot tell to which of them its heap belongs.
+// Columns may only be appended. Memory use is not recorded: the simulator does not model it, and a process that runs
+// many replicas cannot attribute its heap to them.
 var replicaHeader = []string{"second", "replica", "committed", "view", "up", "cpu_ns", "out_messages", "in_messages", "out_bytes", "in_bytes", "queued_ns"}
 
-// replicaColumns were there from the beginning.
-const replicaColumns = 10
+// minReplicaColumns is the number of columns in the oldest timeline format.
+const minReplicaColumns = 10
 
 // EncodeLoad returns load.csv.zst.
 func EncodeLoad(rows []LoadRow) ([]byte, error) {
@@ -72,7 +71,7 @@ func EncodeLoad(rows []LoadRow) ([]byte, error) {
 // DecodeLoad reads load.csv.zst.
 func DecodeLoad(data []byte) ([]LoadRow, error) {
 	var rows []LoadRow
-	err := decodeTable("load", data, loadHeader, len(loadHeader), func(c *cells) {
+	err := decodeTable("load", data, loadHeader, len(loadHeader), func(c *fieldReader) {
 		var r LoadRow
 		r.Second = int(c.int())
 		r.Class = c.text()
@@ -103,7 +102,7 @@ func EncodeTimeline(rows []ReplicaRow) ([]byte, error) {
 // DecodeTimeline reads timeline.csv.zst.
 func DecodeTimeline(data []byte) ([]ReplicaRow, error) {
 	var rows []ReplicaRow
-	err := decodeTable("timeline", data, replicaHeader, replicaColumns, func(c *cells) {
+	err := decodeTable("timeline", data, replicaHeader, minReplicaColumns, func(c *fieldReader) {
 		r := ReplicaRow{Second: int(c.int()), Replica: int(c.int()), Committed: c.int()}
 		r.View = c.uint()
 		r.Up = c.bool()
@@ -129,7 +128,8 @@ func ints(vs ...int64) []string {
 
 func encodeTable(header []string, n int, row func(i int) []string) ([]byte, error) {
 	var buf bytes.Buffer
-	// One goroutine: more would not change the bytes, but costs memory per cell, as does the default window of 8 MiB.
+	// Use one goroutine and a small window to save memory per cell; the default window is 8 MiB. More goroutines would
+	// produce the same bytes.
 	z, err := zstd.NewWriter(&buf, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(256<<10))
 	if err != nil {
 		return nil, err
@@ -153,18 +153,17 @@ func encodeTable(header []string, n int, row func(i int) []string) ([]byte, erro
 	return buf.Bytes(), nil
 }
 
-// maxTable bounds a decompressed table in bytes.
-const maxTable = 1 << 30
+// maxTableBytes limits the size of a decompressed table.
+const maxTableBytes = 1 << 30
 
-// decodeTable reads a table that has the columns of the header, or only the first of
-// them, least at least.
-func decodeTable(name string, data []byte, header []string, least int, row func(*cells)) error {
-	z, err := zstd.NewReader(bytes.NewReader(data), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxTable))
+// decodeTable reads a table whose columns are a prefix of header, with at least minColumns columns.
+func decodeTable(name string, data []byte, header []string, minColumns int, row func(*fieldReader)) error {
+	z, err := zstd.NewReader(bytes.NewReader(data), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxTableBytes))
 	if err != nil {
 		return fmt.Errorf("%s table: %w", name, err)
 	}
 	defer z.Close()
-	r := csv.NewReader(io.LimitReader(z, maxTable))
+	r := csv.NewReader(io.LimitReader(z, maxTableBytes))
 	r.FieldsPerRecord = 0 // as many as the first line has
 	r.ReuseRecord = true
 	for line := 0; ; line++ {
@@ -179,7 +178,7 @@ func decodeTable(name string, data []byte, header []string, least int, row func(
 			return fmt.Errorf("%s table: %w", name, err)
 		}
 		if line == 0 {
-			if n := len(rec); n < least || n > len(header) || !slices.Equal(rec, header[:n]) {
+			if n := len(rec); n < minColumns || n > len(header) || !slices.Equal(rec, header[:n]) {
 				return fmt.Errorf("%s table: columns are %s, not %s", name, strings.Join(rec, ","), strings.Join(header, ","))
 			}
 			continue
@@ -187,7 +186,7 @@ func decodeTable(name string, data []byte, header []string, least int, row func(
 		for i := range rec {
 			rec[i] = safecsv.Unescape(rec[i])
 		}
-		c := &cells{rec: rec}
+		c := &fieldReader{rec: rec}
 		row(c)
 		if c.err != nil {
 			return fmt.Errorf("%s table, line %d: %w", name, line+1, c.err)
@@ -195,28 +194,28 @@ func decodeTable(name string, data []byte, header []string, least int, row func(
 	}
 }
 
-// cells reads the fields of a record in turn; the first error sticks.
-type cells struct {
+// fieldReader reads the fields of a CSV record in order, and keeps the first error.
+type fieldReader struct {
 	rec []string
 	at  int
 	err error
 }
 
-func (c *cells) fail(err error) {
+func (c *fieldReader) fail(err error) {
 	if c.err == nil {
 		c.err = err
 	}
 }
 
-// more says whether the record has further fields.
-func (c *cells) more() bool { return c.at < len(c.rec) }
+// more reports whether the record has unread fields.
+func (c *fieldReader) more() bool { return c.at < len(c.rec) }
 
-func (c *cells) text() string {
+func (c *fieldReader) text() string {
 	c.at++
 	return c.rec[c.at-1]
 }
 
-func (c *cells) int() int64 {
+func (c *fieldReader) int() int64 {
 	v, err := strconv.ParseInt(c.text(), 10, 64)
 	if err != nil {
 		c.fail(err)
@@ -224,7 +223,7 @@ func (c *cells) int() int64 {
 	return v
 }
 
-func (c *cells) uint() uint64 {
+func (c *fieldReader) uint() uint64 {
 	v, err := strconv.ParseUint(c.text(), 10, 64)
 	if err != nil {
 		c.fail(err)
@@ -232,7 +231,7 @@ func (c *cells) uint() uint64 {
 	return v
 }
 
-func (c *cells) bool() bool {
+func (c *fieldReader) bool() bool {
 	v, err := strconv.ParseBool(c.text())
 	if err != nil {
 		c.fail(err)

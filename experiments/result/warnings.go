@@ -10,13 +10,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// manyResent is the share of retransmitted requests, in percent, above which a run gets a warning.
-const manyResent = 5
+// maxResentPercent is the share of retransmitted requests above which a run gets a warning.
+const maxResentPercent = 5
 
 // saturatedCore is the CPU load of a relay, in cores, above which a run gets a warning.
 const saturatedCore = 0.85
 
-// The options whose expiry causes each symptom. A protocol inside another one has them with a prefix.
+// The timeout options that can cause view changes, instance switches and retransmissions. In a nested protocol, these
+// names have a prefix.
 var (
 	viewOptions   = []string{"view_change_timeout", "round_timeout", "election_timeout", "request_timeout", "heartbeat", "lambda", "omega"}
 	switchOptions = []string{"delta"}
@@ -54,10 +55,10 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	} else if r.InstanceChanges > 0 {
 		warn("instance switches without a fault, caused by contention or by a timeout", durationKeys(e, switchOptions))
 	}
-	if l.resent*100 > l.Offered*manyResent {
+	if l.resent*100 > l.Offered*maxResentPercent {
 		keys := durationKeys(e, resendOptions)
 		switch {
-		case s.Gateways != nil: // the requests that are measured are those of devices
+		case s.Gateways != nil: // the measured requests come from devices
 			keys = []string{"gateways.patience"}
 		case len(e.Instances) > 0:
 			keys = durationKeys(e, switchOptions)
@@ -108,7 +109,7 @@ func (r *Result) warnOfWindow(s *scenario.Scenario) {
 	}
 }
 
-// durationKeys returns the scenario keys of a protocol's durations that have one of the names.
+// durationKeys returns the scenario keys of the protocol's duration options that match one of names.
 func durationKeys(e *protocols.Entry, names []string) (keys []string) {
 	for _, o := range e.Options {
 		named := func(name string) bool { return o.Name == name || strings.HasSuffix(o.Name, "_"+name) }

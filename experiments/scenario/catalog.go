@@ -17,63 +17,62 @@ import (
 // App declares an application with its clients.
 type App struct {
 	Name, Doc string
-	// Classes are the names of the classes of operations that a mix weighs.
+	// Classes names the operation classes that workload.mix can assign weights to.
 	Classes []string
 	Options []protocols.Option
-	// Zipf and Arrivals are the defaults of these keys; "" is poisson.
+	// Zipf and Arrivals are the defaults for workload.zipf and workload.arrivals. An empty Arrivals means poisson.
 	Zipf     strict.Milli
 	Arrivals string
-	// Warmup, if not nil, returns how long the load takes to become stationary: the least default of
-	// window.warmup.
+	// Warmup, if not nil, returns how long the load takes to become stationary. The default for window.warmup is at least
+	// this long.
 	Warmup func(protocols.Options) time.Duration
-	// Sessions says that requests depend on the results of earlier ones, so that a process of clients cannot
-	// crash and go on.
+	// Sessions is set if requests depend on the results of earlier requests. A client process then cannot resume after a
+	// crash.
 	Sessions bool
-	// Own is the application where package workloads does not list it.
+	// Own is the implementation of a custom application that package workloads does not list.
 	Own *workloads.App
 }
 
-// Catalog holds the names that a scenario is resolved against. A nil list switches the check of its names off.
+// Catalog holds the names that a scenario is resolved against. If a list is nil, names of that kind are not checked.
 type Catalog struct {
 	Registry *protocols.Registry
-	// Instances can stand in compositions beside those of package composition.
+	// Instances are custom instance kinds that compositions can use in addition to the built-in kinds.
 	Instances []abstract.Kind
-	// Attacks that work on every protocol.
+	// Attacks are the generic attacks, which work on every protocol.
 	Attacks []protocols.Attack
-	// Points of the hosts, whatever the protocol.
+	// Points are the failpoints of the hosts, which are available with every protocol.
 	Points []protocols.Point
 	Apps   []App
-	// Topologies and Profiles are the embedded ones.
+	// Topologies and Profiles name the embedded topologies and CPU profiles.
 	Topologies, Profiles []string
-	// TopologyFiles hold those of Topologies that are not embedded in package netsim/topology, by name.
+	// TopologyFiles holds, by name, the files of the Topologies that are not embedded in package netsim/topology.
 	TopologyFiles map[string]*File
-	// Program is the name of a program that adds names of its own, which no other program can run; "" for any
-	// other program.
+	// Program is the name of the running program if it adds custom entries, which no other program can run. Otherwise it
+	// is empty.
 	Program string
-	// Explores says that scenarios are explored for bugs and not measured, so that schedule.kind pctcp and
-	// points make sense.
+	// Explores is set if scenarios are run to find bugs rather than to measure performance. This allows schedule.kind
+	// pctcp and failpoints.
 	Explores bool
-	// Members, if not nil, are the replicas of the running cluster that the scenario loads. Faults name them instead of 0
-	// to n-1.
+	// Members, if not nil, are the replica ids of the running cluster that receives the load. Faults then refer to these
+	// ids instead of 0 to n-1.
 	Members []int
-	// Files are read instead of those on disk, by the names in scenarios: the files of a recorded scenario.
+	// Files holds the files of a recorded scenario, keyed by the names that the scenario uses. They take precedence over
+	// files on disk.
 	Files map[string]*File
-	// Topology and Profile parse a file that a scenario names; nil lets every
-	// content pass.
+	// Topology and Profile validate a file that a scenario names. If they are nil, any content is accepted.
 	Topology, Profile func(path string, data []byte) error
 	// AddUplinks returns the topology file of a scenario that has an Uplink. If it is nil, that key is rejected.
 	AddUplinks func(s *Scenario) ([]byte, error)
 	// Arrange returns the EffectiveTopology of a scenario that has a SiteKey. If it is nil, sites are not checked.
 	Arrange func(s *Scenario) (*File, error)
-	// Check applies further checks to a scenario that passed all others, by what the caller knows of running
-	// it. fail builds its error, at the value with that path. It may be nil.
+	// Check, if not nil, applies the caller's own checks to a scenario that has passed all other checks. fail builds an
+	// error that points to the value at path.
 	Check func(s *Scenario, fail func(path, format string, args ...any) error) error
-	// DefaultTopology and DefaultCosts are used where the scenario names none;
-	// empty means lan and none. Costs that the topology names come before
-	// DefaultCosts.
+	// DefaultTopology and DefaultCosts apply if the scenario omits these keys; empty means lan and none. CPU profiles
+	// that the topology names take precedence over DefaultCosts.
 	DefaultTopology, DefaultCosts string
-	// TopologyModel and ProfileHash look into a topology or profile, embedded or from a file (nil for
-	// embedded). If they are nil, contents are not checked.
+	// TopologyModel and ProfileHash inspect the content of a topology or profile. file is nil if the content is embedded.
+	// If the functions are nil, contents are not checked.
 	TopologyModel func(name string, file *File) (TopologyModel, error)
 	ProfileHash   func(name string, file *File) (string, error)
 	// Delays estimates the message delays of a scenario whose size, topology and costs are resolved. If it is nil, no
@@ -81,8 +80,7 @@ type Catalog struct {
 	Delays func(s *Scenario) (Delays, error)
 }
 
-// Attacks returns the attacks that apply to a protocol: its own, then the
-// generic ones.
+// attacks returns the protocol's own attacks, followed by the generic attacks.
 func (c *Catalog) attacks(e *protocols.Entry) []protocols.Attack {
 	return slices.Concat(e.Attacks, e.ClientAttacks, c.Attacks)
 }

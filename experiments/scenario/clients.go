@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// Process is a process of clients: c<First> and the following, Count in all.
-// Faults strike it as a whole.
+// Process is a client process that runs Count consecutive clients, starting at c<First>. A fault always affects the
+// whole process.
 type Process struct{ First, Count int }
 
 // ClientProcesses returns the processes that Spread divides the clients into.
@@ -22,8 +22,8 @@ func (s *Scenario) ClientProcesses() []Process {
 	return out
 }
 
-// Byzantine returns the replicas that may break any promise: the adversaries, and replicas that forget their
-// signed messages.
+// Byzantine returns the replicas that may violate the protocol: the adversaries, and replicas that restart unaware of
+// the messages that they have signed (disk: forget).
 func (s *Scenario) Byzantine() []Node {
 	var bad []Node
 	add := func(nodes []Node) {
@@ -44,12 +44,12 @@ func (s *Scenario) Byzantine() []Node {
 	return bad
 }
 
-// Volatile reports whether replicas forget their promises when they crash, even if their disks survive. By
-// convention a protocol that can run without a durable log has an option "log" for it.
+// Volatile reports whether replicas lose their protocol state when they crash, even if their disks survive. By
+// convention, a protocol that can run without a durable log has an option "log" for this.
 func (s *Scenario) Volatile() bool { return s.Options.Set["log"] == "false" }
 
-// Forgetful returns the replicas that may come back without the log that they had, as far as
-// the scenario names them.
+// Forgetful returns the replicas that may restart without their log. It covers only replicas that a fault names by
+// number.
 func (s *Scenario) Forgetful() []Node {
 	var out []Node
 	for i := range s.Faults {
@@ -66,7 +66,7 @@ func (s *Scenario) Forgetful() []Node {
 	return out
 }
 
-// checkProcesses refuses a list that names only some clients of a process.
+// checkProcesses rejects a list that names only some clients of a process.
 func (s *Scenario) checkProcesses(nodes []Node) error {
 	named := make(map[int]bool)
 	for _, n := range nodes {

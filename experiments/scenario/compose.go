@@ -14,25 +14,25 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Instance is one kind of instance in a composition. It is written as its name, or, for one
-// with parameters, as {backup: {over: pbft, k: 1}}.
+// Instance is one kind of instance in a composition. In a file it is a plain name or, if it has parameters, a mapping
+// such as {backup: {over: pbft, k: 1}}.
 type Instance struct{ composition.Part }
 
-// parameters of a backup, as a file has them.
-type parameters struct {
+// backupParams holds the parameters of a backup instance in a scenario file.
+type backupParams struct {
 	Over   string `key:"over" doc:"name of the underlying total-order protocol; pbft if left out"`
 	K      int    `key:"k" min:"1" max:"1048576" doc:"requests that the first instance of a consecutive series commits before it ends; 1 if left out"`
 	Growth int    `key:"growth" min:"1" max:"1024" doc:"factor by which the quota grows with each further instance of the series; 2 if left out"`
 	Cap    int    `key:"cap" min:"1" max:"1048576" doc:"maximum number of requests that one instance commits; 2048 if left out"`
 }
 
-// written is an Instance with parameters.
-type written struct {
-	Backup parameters `key:"backup" doc:"instance that always commits a quota of requests through another protocol and then aborts"`
+// backupSpec is the file format of an Instance with parameters.
+type backupSpec struct {
+	Backup backupParams `key:"backup" doc:"instance that always commits a quota of requests through another protocol and then aborts"`
 }
 
-func (i Instance) written() written {
-	return written{parameters{Over: i.Over, K: int(i.Quota.First), Growth: int(i.Quota.Growth), Cap: int(i.Quota.Cap)}}
+func (i Instance) backupSpec() backupSpec {
+	return backupSpec{backupParams{Over: i.Over, K: int(i.Quota.First), Growth: int(i.Quota.Growth), Cap: int(i.Quota.Cap)}}
 }
 
 // DecodeNode implements strict.NodeDecoder.
@@ -42,7 +42,7 @@ func (i *Instance) DecodeNode(v *strict.Value) error {
 		if err != nil {
 			return err
 		}
-		i.Kind = name // Resolve knows which there are
+		i.Kind = name // Resolve validates the name
 		return nil
 	}
 	pairs, err := v.Pairs()
@@ -55,7 +55,7 @@ func (i *Instance) DecodeNode(v *strict.Value) error {
 	if i.Kind = pairs[0].Key; i.Kind != "backup" {
 		return v.Errorf("%s takes no parameters; write %s alone", i.Kind, i.Kind)
 	}
-	var w written
+	var w backupSpec
 	if err := v.Decode(&w); err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (i *Instance) DecodeNode(v *strict.Value) error {
 	return nil
 }
 
-// parameterless reports whether the name says all.
+// parameterless reports whether the instance has no parameters, so that its name describes it fully.
 func (i Instance) parameterless() bool { return i.Over == "" && i.Quota == backup.Quota{} }
 
 // Base implements strict.Based.
@@ -72,7 +72,7 @@ func (i Instance) Base() any {
 	if i.parameterless() {
 		return i.Kind
 	}
-	return i.written()
+	return i.backupSpec()
 }
 
 // EncodeText implements strict.TextEncoder.
@@ -80,12 +80,12 @@ func (i Instance) EncodeText() any {
 	if i.parameterless() {
 		return i.Kind
 	}
-	return strict.Text(i.written(), nil)
+	return strict.Text(i.backupSpec(), nil)
 }
 
 // JSONSchema implements strict.Schematic.
 func (i Instance) JSONSchema() map[string]any {
-	with := strict.JSONSchema(written{}, "", "")
+	with := strict.JSONSchema(backupSpec{}, "", "")
 	for _, key := range []string{"$schema", "title", "description"} {
 		delete(with, key)
 	}
@@ -93,7 +93,7 @@ func (i Instance) JSONSchema() map[string]any {
 	return map[string]any{"anyOf": []any{map[string]any{"enum": InstanceNames()}, with}}
 }
 
-// InstanceNames lists the instances that a schema knows.
+// InstanceNames lists the instance kinds that the JSON schema allows.
 func InstanceNames() (names []any) {
 	for _, k := range composition.Kinds() {
 		names = append(names, k)
@@ -144,20 +144,20 @@ func (s *Scenario) compose(c *Catalog) error {
 	case err != nil:
 		return s.doc.Errorf("compose", "%v", err)
 	}
-	// As a registry of its own it gets the defaults of every entry.
+	// Pass the entry through a temporary registry, which fills in the defaults that every entry gets.
 	if s.entry, err = protocols.NewRegistry(e).Lookup(e.Name); err != nil {
 		return err
 	}
-	settled := make([]Instance, len(parts))
+	withDefaults := make([]Instance, len(parts))
 	for i := range parts {
-		settled[i].Part = parts[i].Settled()
+		withDefaults[i].Part = parts[i].Settled()
 	}
-	s.Compose, s.Protocol = settled, e.Name
+	s.Compose, s.Protocol = withDefaults, e.Name
 	return nil
 }
 
-// Selection names the protocol of the scenario in one word of a command line: the name of a protocol, or a
-// composition as a list in brackets. Select reads it.
+// Selection encodes the scenario's protocol as one command-line argument: a protocol name, or a composition as a list
+// in brackets. Select parses it.
 func (s *Scenario) Selection() string {
 	if len(s.Compose) == 0 {
 		return s.Protocol
@@ -167,7 +167,7 @@ func (s *Scenario) Selection() string {
 		parts[i] = p.EncodeText()
 	}
 	b, err := json.Marshal(parts)
-	if err != nil { // names and numbers
+	if err != nil { // unreachable: parts holds only strings and numbers
 		panic("scenario: " + err.Error())
 	}
 	return string(b)
@@ -178,7 +178,7 @@ func Select(r *protocols.Registry, selection string) (*protocols.Entry, []Instan
 	return (&Catalog{Registry: r}).Select(selection)
 }
 
-// Select is the function of that name, with the instances of the catalog, too.
+// Select is like the package-level Select, but also accepts the catalog's custom instances.
 func (c *Catalog) Select(selection string) (*protocols.Entry, []Instance, error) {
 	s := Default()
 	s.Protocol = selection

@@ -13,39 +13,39 @@ import (
 const composed = "compose: [quorum, chain, {backup: {over: pbft, k: 1, growth: 2, cap: 2048}}]"
 
 func TestCompositionIsAProtocol(t *testing.T) {
-	s := must(t, composed)
+	s := mustResolve(t, composed)
 	require.Equal(t, "quorum-chain-backup", s.Protocol)
 	require.Equal(t, "quorum-chain-backup", s.Entry().Name)
 	require.Equal(t, 4, s.N)
-	// Options of the framework, of an instance and of the protocol inside, with their defaults.
+	// The options of the framework, of an instance and of the backup's protocol all have their defaults.
 	require.Equal(t, 128, s.Options.Resolved.Int("checkpoint"))
 	require.Equal(t, 64, s.Options.Resolved.Int("chain_batch"))
 	require.Equal(t, 64, s.Options.Resolved.Int("pbft_batch.max"))
-	require.Equal(t, 8, must(t, composed, "options.chain_batch=8").Options.Resolved.Int("chain_batch"))
+	require.Equal(t, 8, mustResolve(t, composed, "options.chain_batch=8").Options.Resolved.Int("chain_batch"))
 
-	// One composition is one cell, however much of it is written out.
-	require.Equal(t, s.ID(), must(t, "compose: [quorum, chain, backup]").ID())
-	require.Equal(t, s.ID(), must(t, "compose: [quorum, chain, {backup: {}}]").ID())
-	ids := map[string]string{s.ID(): composed, must(t, "protocol: pbft").ID(): "pbft"}
+	// The cell id does not depend on whether default parameters are written out.
+	require.Equal(t, s.ID(), mustResolve(t, "compose: [quorum, chain, backup]").ID())
+	require.Equal(t, s.ID(), mustResolve(t, "compose: [quorum, chain, {backup: {}}]").ID())
+	ids := map[string]string{s.ID(): composed, mustResolve(t, "protocol: pbft").ID(): "pbft"}
 	names := map[string]bool{s.Protocol: true}
 	for _, text := range []string{
 		"compose: [quorum, backup]", "compose: [chain, quorum, backup]", "compose: [quorum, chain, {backup: {k: 2}}]",
 		"compose: [quorum, chain, {backup: {growth: 3}}]", "compose: [quorum, chain, {backup: {cap: 64}}]", "compose: [quorum, chain, {backup: {over: raft}}]",
 	} {
-		x := must(t, text)
+		x := mustResolve(t, text)
 		require.Empty(t, ids[x.ID()], text)
 		require.False(t, names[x.Protocol], "%s is called %s", text, x.Protocol)
 		ids[x.ID()], names[x.Protocol] = text, true
 	}
 }
 
-func TestCompositionIsWrittenBack(t *testing.T) {
+func TestCompositionRoundTrips(t *testing.T) {
 	for _, text := range []string{composed, "compose: [zlight, {backup: {k: 4}}]", "compose: [quorum]"} {
-		s := must(t, text)
+		s := mustResolve(t, text)
 		for _, marshal := range []func(any) ([]byte, error){json.Marshal, yaml.Marshal} {
 			b, err := marshal(s.Text())
 			require.NoError(t, err)
-			require.NotContains(t, string(b), "protocol", "the name of a composition is no protocol that could be read back")
+			require.NotContains(t, string(b), "protocol", "a composition's name is not a valid value for protocol")
 			back, err := resolve(t, string(b))
 			require.NoError(t, err, "%s", b)
 			require.Equal(t, s.Hash(), back.Hash(), "%s", b)
@@ -55,18 +55,18 @@ func TestCompositionIsWrittenBack(t *testing.T) {
 		require.Equal(t, s.Protocol, e.Name)
 		require.Equal(t, s.Compose, parts)
 	}
-	b, err := json.Marshal(must(t, composed).Text())
+	b, err := json.Marshal(mustResolve(t, composed).Text())
 	require.NoError(t, err)
 	require.Contains(t, string(b), `"compose":["quorum","chain",{"backup":{"over":"pbft","k":1,"growth":2,"cap":2048}}]`)
 }
 
-func TestOverridesOfACompositionTakeItsPlace(t *testing.T) {
-	require.Equal(t, "zlight-backup", must(t, "protocol: pbft", "compose=[zlight, backup]").Protocol)
-	require.Equal(t, "pbft", must(t, composed, "protocol=pbft").Protocol)
-	require.Equal(t, "quorum-chain-backup(k=4)", must(t, composed, "compose[2].backup.k=4").Protocol)
+func TestProtocolAndComposeOverrideEachOther(t *testing.T) {
+	require.Equal(t, "zlight-backup", mustResolve(t, "protocol: pbft", "compose=[zlight, backup]").Protocol)
+	require.Equal(t, "pbft", mustResolve(t, composed, "protocol=pbft").Protocol)
+	require.Equal(t, "quorum-chain-backup(k=4)", mustResolve(t, composed, "compose[2].backup.k=4").Protocol)
 }
 
-func TestMistakesInACompositionAreLocated(t *testing.T) {
+func TestCompositionErrorsHavePositions(t *testing.T) {
 	for _, x := range []struct{ text, want string }{
 		{"n: 4\ncompose: [quorum,\n  chian, backup]", `s.yaml:3:3: compose[1]: unknown instance "chian"; did you mean "chain"?`},
 		{"compose: [quorum, {backup: {ovr: pbft}}]", `s.yaml:1:29: compose[1].backup.ovr: unknown key "ovr"; did you mean "over"?`},
@@ -92,10 +92,10 @@ func TestMistakesInACompositionAreLocated(t *testing.T) {
 
 func TestPhasesOfTheLoad(t *testing.T) {
 	const text = "{protocol: pbft, workload: {phases: [{at: 0s, clients: 1}, {at: 2s, clients: 50}, {at: 4s, clients: 1}]}}"
-	s := must(t, text)
-	require.Equal(t, 50, s.Clients, "as many as are ever active")
+	s := mustResolve(t, text)
+	require.Equal(t, 50, s.Clients, "the maximum over all phases")
 	require.Len(t, s.Spec().Phases, 3)
-	require.Equal(t, 60, must(t, text, "clients=60").Clients)
+	require.Equal(t, 60, mustResolve(t, text, "clients=60").Clients)
 	_, err := resolve(t, "{protocol: pbft, workload: {kind: open, rate: 1/s, phases: [{clients: 1}]}}")
 	require.ErrorContains(t, err, "phases belongs to a closed workload")
 }

@@ -35,14 +35,15 @@ type Delays struct {
 	// Replica is the delay between two replicas. Client is the delay between a client and a replica, and at least
 	// Replica.
 	Replica, Client time.Duration
-	// Expected is the performance in the common case, by which a workload is sized.
+	// Expected is the estimated common-case performance, which is used to size the workload.
 	Expected workloads.Estimate
 }
 
-// request estimates the latency of a request in an idle cluster: to the replicas, three phases, and back.
-func (d Delays) request() time.Duration { return 3*d.Replica + 2*d.Client }
+// requestLatency estimates the latency of a request in an idle cluster: one hop to the replicas, three protocol phases,
+// and one hop back.
+func (d Delays) requestLatency() time.Duration { return 3*d.Replica + 2*d.Client }
 
-// Multiples of Delays.request.
+// Derived timeouts, as multiples of Delays.requestLatency.
 const (
 	requestTimeouts = 4  // workload.timeout
 	livenessBounds  = 16 // checks.liveness_bound
@@ -76,19 +77,19 @@ func (s *Scenario) derive(c *Catalog, app *App, defaultClients bool) error {
 		return err
 	}
 	if s.derivesTimeout() {
-		s.raise("workload.timeout", &s.Workload.Timeout, s.Workload.Timeout.Std(), requestTimeouts*d.request())
+		s.raise("workload.timeout", &s.Workload.Timeout, s.Workload.Timeout.Std(), requestTimeouts*d.requestLatency())
 	}
-	if s.derivesPatience() {
-		s.raise("gateways.patience", &s.Gateways.Patience, gateway.DefaultPatience, d.request())
+	if s.derivesFailoverTimeout() {
+		s.raise("gateways.patience", &s.Gateways.Patience, gateway.DefaultPatience, d.requestLatency())
 	}
 	if s.Checks.LivenessBound == 0 {
-		s.raise("checks.liveness_bound", &s.Checks.LivenessBound, time.Minute, livenessBounds*d.request())
+		s.raise("checks.liveness_bound", &s.Checks.LivenessBound, time.Minute, livenessBounds*d.requestLatency())
 	}
 	if app == nil {
 		return nil
 	}
 	if defaultClients && app.Sessions && s.Workload.Kind == workloads.Open {
-		s.raiseClients(max(d.request(), 2*d.Expected.Latency))
+		s.raiseClients(max(d.requestLatency(), 2*d.Expected.Latency))
 	}
 	if err := s.deriveStart(); err != nil {
 		return err
@@ -99,8 +100,9 @@ func (s *Scenario) derive(c *Catalog, app *App, defaultClients bool) error {
 	return s.deriveOptions(&s.Workload.Options, "workload.options", s.workloadOptions(d.Expected))
 }
 
-// resolveOptions resolves the options of the protocol. An option with a legacy choice has that choice in stored
-// scenarios that lack it, and keeps their cell ids. Other scenarios get its default as if their author had written it.
+// resolveOptions resolves the options of the protocol. If a stored scenario omits an option that has a legacy choice,
+// the legacy choice applies, so the cell id is unchanged. Other scenarios get the current default as if their author
+// had written it.
 func (s *Scenario) resolveOptions(decl []protocols.Option) error {
 	decl = slices.Clone(decl)
 	for i, d := range decl {
@@ -117,7 +119,7 @@ func (s *Scenario) resolveOptions(decl []protocols.Option) error {
 	return s.Options.resolve(decl, s.doc, "options")
 }
 
-// maxDefaultClients bounds the clients of an open load that leaves them out.
+// maxDefaultClients bounds the default number of clients of an open load.
 const maxDefaultClients = 4096
 
 // raiseClients gives an open load enough clients for its peak rate, if each request takes up to latency.
@@ -135,7 +137,7 @@ func (s *Scenario) raiseClients(latency time.Duration) {
 	}
 	if n := int(min(needed, maxDefaultClients)); n > s.Clients {
 		s.Clients = n
-		s.noteDerived("clients", strconv.Itoa(n))
+		s.recordDerived("clients", strconv.Itoa(n))
 	}
 }
 
@@ -158,7 +160,7 @@ func (s *Scenario) ActiveClients() int64 {
 
 // Assumptions about real processes.
 const (
-	realStart       = 20 * time.Second
+	realStartupTime = 20 * time.Second
 	realMinLatency  = 2 * time.Millisecond
 	realMinInterval = 50 * time.Microsecond
 )
@@ -188,7 +190,7 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	}
 	if s.Mode != Sim || s.Placement == "controller" { // the simulation of a real run has the same workload
 		// Ledger time runs while real processes start. They are also slower than the bounds from links and profiles.
-		spec.Until += realStart
+		spec.Until += realStartupTime
 		e.RealTime = true
 		e.MinLatency, e.Interval = max(e.MinLatency, realMinLatency), max(e.Interval, realMinInterval)
 	}
@@ -200,8 +202,8 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	return values
 }
 
-// derivesPatience reports whether the scenario leaves gateways.patience to be derived.
-func (s *Scenario) derivesPatience() bool {
+// derivesFailoverTimeout reports whether the scenario leaves gateways.patience to be derived.
+func (s *Scenario) derivesFailoverTimeout() bool {
 	return s.Gateways != nil && !s.doc.HasKey("gateways.patience") && s.Gateways.Patience.Std() == gateway.DefaultPatience
 }
 
@@ -210,15 +212,15 @@ func (s *Scenario) derivesTimeout() bool {
 	return !s.doc.HasKey("workload.timeout") && s.Workload.Timeout == Default().Workload.Timeout
 }
 
-// raise sets the duration at key to needed, at most an hour, if that is longer than its default.
+// raise sets the duration at key to needed, capped at one hour, if that is longer than the default def.
 func (s *Scenario) raise(key string, to *strict.Duration, def, needed time.Duration) {
 	if needed = min(roundUp(needed), time.Hour); needed > def {
 		*to = strict.Duration(needed)
-		s.noteDerived(key, to.String())
+		s.recordDerived(key, to.String())
 	}
 }
 
-// deriveOptions sets those of values that o leaves out, within their bounds, and resolves o again.
+// deriveOptions applies values to the options that o does not set, clamps them to their bounds, and resolves o again.
 func (s *Scenario) deriveOptions(o *Options, path string, values map[string]int64) error {
 	set := map[string]string{}
 	for _, d := range o.decl {
@@ -231,7 +233,7 @@ func (s *Scenario) deriveOptions(o *Options, path string, values map[string]int6
 		}
 		if v != d.Default {
 			set[d.Name] = formatOption(d, v)
-			s.noteDerived(path+"."+d.Name, set[d.Name])
+			s.recordDerived(path+"."+d.Name, set[d.Name])
 		}
 	}
 	if len(set) == 0 {
@@ -242,7 +244,7 @@ func (s *Scenario) deriveOptions(o *Options, path string, values map[string]int6
 	return o.resolve(o.decl, s.doc, path)
 }
 
-func (s *Scenario) noteDerived(key, value string) {
+func (s *Scenario) recordDerived(key, value string) {
 	if s.derived == nil {
 		s.derived = map[string]string{}
 	}

@@ -14,7 +14,7 @@ import (
 // EdgeKey is the key of the option with which a protocol departs from its published form to save airtime.
 const EdgeKey = "options." + edge.Name
 
-// Edge reports whether the scenario turns EdgeKey on. It need not be resolved.
+// Edge reports whether the scenario enables EdgeKey. The scenario need not be resolved.
 func (s *Scenario) Edge() bool {
 	on, err := strict.ParseBool(s.Options.Set[edge.Name])
 	return err == nil && on
@@ -32,7 +32,7 @@ func (s *Scenario) checkEdge(c *Catalog, e *protocols.Entry) error {
 	}
 	names := slices.DeleteFunc(slices.Clone(c.Registry.Names()), func(name string) bool {
 		other, err := c.Registry.Lookup(name)
-		return err != nil || !HasEdge(other) || other.Hosts == protocols.OnSimulator // omits the injected bugs
+		return err != nil || !HasEdge(other) || other.Hosts == protocols.OnSimulator // omits variants with injected bugs
 	})
 	return s.doc.Errorf(EdgeKey, "%s has no option edge; remove it, or use one of: %s", e.Name, strings.Join(names, ", "))
 }

@@ -27,7 +27,7 @@ func (s *Scenario) CheckOnly() bool {
 		s.Checks.Throughput || s.Checks.Restarts || s.Checks.Timely
 }
 
-// checkExploration validates the checks and faults that serve the search for bugs.
+// checkExploration validates the checks and faults that are meant for finding bugs.
 func (s *Scenario) checkExploration(c *Catalog, e *protocols.Entry) error {
 	switch {
 	case s.Federation.checkOnly() && !c.Explores:
@@ -126,7 +126,7 @@ func (s *Scenario) checkSchedule(c *Catalog) error {
 	case s.Costs != CostsNone:
 		return fail("kind", "pctcp decides when messages arrive, and ignores CPU costs: write costs: none")
 	case s.Transport == "tcp":
-		return fail("kind", "pctcp decides when messages arrive, which transport tcp would do: write transport: stream or datagram")
+		return fail("kind", "pctcp decides when messages arrive, which conflicts with transport tcp: write transport: stream or datagram")
 	case s.Reorder > 0:
 		return fail("kind", "pctcp decides the order of messages: leave reorder out")
 	}

@@ -11,8 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// PointNames lists the points that scenarios of a protocol can switch on, in
-// ascending order: its own and those of the hosts.
+// PointNames returns the sorted names of the failpoints that a scenario can enable: the protocol's and the hosts'.
 func (c *Catalog) PointNames(e *protocols.Entry) []string {
 	var names []string
 	for _, p := range slices.Concat(e.Points, c.Points) {
@@ -22,10 +21,10 @@ func (c *Catalog) PointNames(e *protocols.Entry) []string {
 	return names
 }
 
-// checkPoints validates the points that a scenario switches on.
+// checkPoints validates the failpoints that a scenario enables.
 func (s *Scenario) checkPoints(c *Catalog, e *protocols.Entry) error {
 	if len(s.Points) == 0 {
-		s.Points = nil // an empty list is like none
+		s.Points = nil // treat an empty list like an omitted key
 	}
 	if len(s.Points) > 0 && !c.Explores {
 		return s.doc.Errorf("points", "failpoints cause rare events, which would distort measurements: leave points out, or run the scenario with edgebft check --scenario")

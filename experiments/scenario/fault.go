@@ -63,13 +63,13 @@ func (t *Trigger) SetDefaults() { t.Count = 1 }
 // FaultKind lists the fields of a kind of fault.
 type FaultKind struct {
 	Name, Doc string
-	// Need are required, May are allowed beside kind, at, for and on.
+	// Need lists the required keys. May lists the optional keys other than kind, at, for and on.
 	Need, May []string
-	// Clients says that the nodes may be clients.
+	// Clients is set if the fault can affect clients.
 	Clients bool
-	// NoPrimary says that "primary" is not a possible node.
+	// NoPrimary is set if "primary" is not allowed as a node.
 	NoPrimary bool
-	// Instant says that the fault has no duration.
+	// Instant is set if the fault has no duration.
 	Instant bool
 }
 
@@ -118,8 +118,8 @@ func EventNames() []string {
 	return names
 }
 
-// given returns the keys of the kind-specific fields that are set.
-func (f *Fault) given() map[string]bool {
+// keysSet reports for each kind-specific key whether it is set.
+func (f *Fault) keysSet() map[string]bool {
 	set := map[string]bool{
 		"nodes": len(f.Nodes) > 0, "groups": len(f.Groups) > 0, "one_way": f.OneWay,
 		"from": len(f.From) > 0, "to": len(f.To) > 0, "disk": f.Disk != "",
@@ -132,8 +132,8 @@ func (f *Fault) given() map[string]bool {
 	return set
 }
 
-// client reports whether the nodes of a fault include a client.
-func (f *Fault) client() bool {
+// affectsClient reports whether the nodes of a fault include a client.
+func (f *Fault) affectsClient() bool {
 	return slices.ContainsFunc(f.Nodes, func(n Node) bool { _, is := n.Client(); return is })
 }
 
@@ -152,7 +152,7 @@ func (f *Fault) check(s *Scenario, path string) error {
 	if err != nil {
 		return fail("kind", "%v", err)
 	}
-	given := f.given()
+	given := f.keysSet()
 	allowed := map[string]bool{"for": !kind.Instant}
 	for _, k := range kind.Need {
 		if !given[k] {
@@ -190,13 +190,13 @@ func (f *Fault) check(s *Scenario, path string) error {
 		return fail("kind", "with costs: none there is no CPU time to multiply; name a profile")
 	}
 	if f.Kind == "clock" {
-		swings := f.Shape != "" && f.Shape != "linear"
+		hasWaveform := f.Shape != "" && f.Shape != "linear"
 		switch {
-		case !swings && (f.Amplitude != 0 || f.Period != 0):
+		case !hasWaveform && (f.Amplitude != 0 || f.Period != 0):
 			return fail("", "amplitude and period belong to a clock fault with shape: periodic, step or noisy")
-		case swings && (f.Amplitude == 0 || f.Period < 64):
+		case hasWaveform && (f.Amplitude == 0 || f.Period < 64):
 			return fail("", "a clock fault with shape: %s needs amplitude and a period of at least 64ns", f.Shape)
-		case !swings && f.Offset == 0 && f.Drift == 0:
+		case !hasWaveform && f.Offset == 0 && f.Drift == 0:
 			return fail("", "a clock fault needs offset or drift, or a shape")
 		}
 	}
@@ -238,7 +238,7 @@ func (f *Fault) check(s *Scenario, path string) error {
 			if err := s.checkNode(f.On.Node, true, false); err != nil {
 				return fail("on.node", "%v", err)
 			}
-			if len(f.On.Node.single()) > 1 {
+			if len(f.On.Node.expand()) > 1 {
 				return fail("on.node", "%s are several nodes; name one, or leave it out for any", f.On.Node)
 			}
 		}
@@ -263,7 +263,7 @@ func (f *Fault) check(s *Scenario, path string) error {
 			if err := s.checkNode(n, true, true); err != nil {
 				return fail(fmt.Sprintf("groups[%d]", i), "%v", err)
 			}
-			for _, one := range n.single() {
+			for _, one := range n.expand() {
 				if seen[one] {
 					return fail(fmt.Sprintf("groups[%d]", i), "node %s is in two groups", one)
 				}
@@ -274,14 +274,14 @@ func (f *Fault) check(s *Scenario, path string) error {
 			return fail(fmt.Sprintf("groups[%d]", i), "%v", err)
 		}
 	}
-	if len(f.Groups) == 1 && s.holdsAll(f.Groups[0]) {
+	if len(f.Groups) == 1 && s.containsAllReplicas(f.Groups[0]) {
 		return fail("groups", "one group of all %d replicas is not a partition; leave some out, or write a second group", cmp.Or(len(s.members), s.N))
 	}
 	return nil
 }
 
-// holdsAll reports whether every replica is certainly in the group.
-func (s *Scenario) holdsAll(group []Node) bool {
+// containsAllReplicas reports whether the group lists every replica by number.
+func (s *Scenario) containsAllReplicas(group []Node) bool {
 	in := map[int]bool{}
 	for _, n := range group {
 		if i, ok := n.Replica(); ok {
@@ -305,7 +305,7 @@ func (s *Scenario) checkNodes(nodes []Node, clients, primary bool) error {
 		if err := s.checkNode(n, clients, primary); err != nil {
 			return err
 		}
-		for _, one := range n.single() {
+		for _, one := range n.expand() {
 			if seen[one] {
 				return fmt.Errorf("node %s is named twice", one)
 			}
@@ -324,10 +324,10 @@ func (s *Scenario) checkNode(n Node, clients, primary bool) error {
 	}
 	if i, ok := n.Replica(); ok {
 		if s.members != nil && !slices.Contains(s.members, i) {
-			return fmt.Errorf("there is no replica %s; the cluster's members are %v", n, s.members)
+			return fmt.Errorf("replica %s does not exist; the cluster's members are %v", n, s.members)
 		}
 		if s.members == nil && (i < 0 || i >= s.Machines()) {
-			return fmt.Errorf("there is no replica %s; with n=%d they are 0 to %d", n, s.N, s.Machines()-1)
+			return fmt.Errorf("replica %s does not exist; with n=%d they are 0 to %d", n, s.N, s.Machines()-1)
 		}
 		return nil
 	}
@@ -336,18 +336,18 @@ func (s *Scenario) checkNode(n Node, clients, primary bool) error {
 			return fmt.Errorf("client %s is not allowed here; name a replica", n)
 		}
 		if i < 0 || i >= s.Clients {
-			return fmt.Errorf("there is no client %s; with clients=%d they are c0 to c%d", n, s.Clients, s.Clients-1)
+			return fmt.Errorf("client %s does not exist; with clients=%d they are c0 to c%d", n, s.Clients, s.Clients-1)
 		}
 		return nil
 	}
 	if i, ok := n.Gateway(); ok {
 		switch {
 		case s.Gateways == nil:
-			return fmt.Errorf("there is no gateway %s; add gateways to the scenario ({} uses the defaults)", n)
+			return fmt.Errorf("gateway %s does not exist; add gateways to the scenario ({} uses the defaults)", n)
 		case !clients:
 			return fmt.Errorf("gateway %s is not allowed here; name a replica", n)
 		case i >= s.Gateways.Count:
-			return fmt.Errorf("there is no gateway %s; with gateways.count=%d they are g0 to g%d", n, s.Gateways.Count, s.Gateways.Count-1)
+			return fmt.Errorf("gateway %s does not exist; with gateways.count=%d they are g0 to g%d", n, s.Gateways.Count, s.Gateways.Count-1)
 		}
 		return nil
 	}

@@ -15,13 +15,13 @@ import (
 // maxOutages bounds the outages that downtime generates for all sites together.
 const maxOutages = 100_000
 
-// refusal is an error at a key, if it applies.
-type refusal struct {
+// conditionalError is an error message for a key, to be reported if applies is true.
+type conditionalError struct {
 	applies      bool
 	key, message string
 }
 
-func (s *Scenario) refuse(list []refusal) error {
+func (s *Scenario) firstError(list []conditionalError) error {
 	for _, r := range list {
 		if r.applies {
 			return s.doc.Errorf(r.key, "%s", r.message)
@@ -30,11 +30,11 @@ func (s *Scenario) refuse(list []refusal) error {
 	return nil
 }
 
-// checkFederation makes the checks that need no resolved site.
+// checkFederation runs the checks that do not need a resolved site.
 func (s *Scenario) checkFederation() error {
 	const unsupported = "a federation does not support this key; leave it out"
 	f, hub := s.Federation, &s.Federation.Hub
-	err := s.refuse([]refusal{
+	err := s.firstError([]conditionalError{
 		{s.Mode != Sim, "federation", "this key needs mode: sim; real sites are separate clusters that portals connect"},
 		{s.Uplink != nil, "uplink", "write the uplink of a federation's sites as federation.uplink"},
 		{s.Gossip != nil, "gossip", unsupported},
@@ -57,7 +57,7 @@ func (s *Scenario) checkFederation() error {
 	grouped := map[int]bool{}
 	for i := range f.Groups {
 		g, path := &f.Groups[i], fmt.Sprintf("federation.groups[%d]", i)
-		err = cmp.Or(err, s.refuse([]refusal{{len(g.Sites) == 0, path, "a group needs sites, for example sites: [1, 2]"}}),
+		err = cmp.Or(err, s.firstError([]conditionalError{{len(g.Sites) == 0, path, "a group needs sites, for example sites: [1, 2]"}}),
 			s.checkSiteNumbers(g.Sites, grouped, path), s.checkOverrides(g, path))
 	}
 	for i, o := range f.Outages {
@@ -79,7 +79,7 @@ func (s *Scenario) checkSiteNumbers(sites []int, seen map[int]bool, path string)
 	return nil
 }
 
-// checkOverrides refuses files, because the record of a run has only those of the top-level keys.
+// checkOverrides rejects overrides that name files, because a run records only the files of top-level keys.
 func (s *Scenario) checkOverrides(o *FederatedLedger, path string) error {
 	if isFileName("topology", o.Topology) {
 		return s.doc.Errorf(path+".topology", "only the top-level topology can be a file; see edgebft list topologies")
@@ -93,17 +93,17 @@ func (s *Scenario) checkOverrides(o *FederatedLedger, path string) error {
 func (s *Scenario) checkRates(u *Uplink, path string) error {
 	const message = "%q is not a constant rate; write for example 12Mbit/s"
 	var rate strict.BitRate
-	return s.refuse([]refusal{
+	return s.firstError([]conditionalError{
 		{rate.ParseScalar(u.Up) != nil, path + ".up", fmt.Sprintf(message, u.Up)},
 		{rate.ParseScalar(u.Down) != nil, path + ".down", fmt.Sprintf(message, u.Down)},
 	})
 }
 
-// checkSite makes the checks that need the resolved site.
+// checkSite runs the checks that need the resolved site.
 func (s *Scenario) checkSite() error {
 	f, total := s.Federation, s.Window.Total()
 	app, err := s.Application()
-	list := []refusal{
+	list := []conditionalError{
 		{err != nil || !app.Ledger, "workload.app", "a federation needs a marketplace workload, for example market"},
 		{!s.Gateways.Options().Portals, "gateways.mode", "portals relay a federation's payments; write mode: portal"},
 		{s.Workload.Process.Kind == arrival.Timetable, "workload.arrivals", "a timetable has no remote payments"},
@@ -114,10 +114,10 @@ func (s *Scenario) checkSite() error {
 		},
 	}
 	for i, o := range f.Outages {
-		list = append(list, refusal{
+		list = append(list, conditionalError{
 			o.At.Std() >= total, fmt.Sprintf("federation.outages[%d].at", i),
 			fmt.Sprintf("%s is not before the end of the load at %v; lengthen the window", o.At, total),
 		})
 	}
-	return s.refuse(list)
+	return s.firstError(list)
 }

@@ -59,8 +59,8 @@ func (s *Scenario) resolveFederation(c *Catalog) error {
 	return nil
 }
 
-// site returns the scenario of a site that is in no group. It has no document, so a recorded scenario, in which all
-// keys are written out, gives the same ledgers.
+// site returns the scenario of a site that is in no group. The copy has no source document, so the ledgers do not
+// depend on which keys were explicit. This matters because a recorded scenario has all keys written out.
 func (s *Scenario) site() *Scenario {
 	l := *s
 	l.Federation, l.ledgers, l.doc, l.derived, l.resolved = nil, nil, nil, nil, true
@@ -85,8 +85,8 @@ func (s *Scenario) hub(c *Catalog) *Scenario {
 	return l
 }
 
-// resolveLedger applies overrides to a ledger. Only the options of its protocol are derived again. They are written
-// back, so that a record has them.
+// resolveLedger applies the overrides o to a ledger. Only the protocol options are derived again. They are written back
+// to o, so that the recorded scenario includes them.
 func (s *Scenario) resolveLedger(c *Catalog, l *Scenario, o *FederatedLedger, path string) error {
 	l.override(o)
 	trial := *l
@@ -135,7 +135,7 @@ func (s *Scenario) resolveAt(c *Catalog, l *Scenario, path string) error {
 		l.doc.Set("gateways", "{count: 0, delay: 0}", ""), l.doc.Set("workload", "{zipf: 0, timeout: 0}", ""),
 		l.resolveCluster(&own))
 	if e, ok := errors.AsType[*strict.Error](err); ok {
-		if e.Path == "mode" || e.Path == "gateways.mode" { // the protocol does not support them
+		if e.Path == "mode" || e.Path == "gateways.mode" { // the protocol does not support the mode or portals
 			e.Path = "protocol"
 		}
 		return s.doc.Errorf(path+"."+e.Path, "%s", e.Msg)
@@ -144,7 +144,7 @@ func (s *Scenario) resolveAt(c *Catalog, l *Scenario, path string) error {
 	return err
 }
 
-// resolveOneCluster derives the baseline. All hosts of a site are wired, and share its uplink.
+// resolveOneCluster derives the single-cluster baseline. All hosts of a site are wired, and share its uplink.
 func (s *Scenario) resolveOneCluster(c *Catalog) error {
 	f, l := s.Federation, s.site()
 	o := f.Hub

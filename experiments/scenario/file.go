@@ -42,7 +42,7 @@ func (s *Scenario) resolveName(c *Catalog, key, name string, known []string, par
 	return s.readFile(c, key, name, parse)
 }
 
-// readFile reads a file beside the scenario, or at the path that is given.
+// readFile reads a file relative to the scenario's directory or, if it is not there, at the path as given.
 func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []byte) error) (*File, error) {
 	table, recorded := key == "topology" && csvtable.IsTable(name), name
 	if table && len(s.Sites) > 0 { // a suite records one topology for each selection from a table
@@ -58,17 +58,17 @@ func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []b
 	}
 	path := name
 	if s.doc != nil && !filepath.IsAbs(name) {
-		if beside := filepath.Join(filepath.Dir(s.doc.File), name); exists(beside) {
-			path = beside
+		if relative := filepath.Join(filepath.Dir(s.doc.File), name); exists(relative) {
+			path = relative
 		}
 	}
 	info, err := os.Stat(path)
-	most := int64(strict.MaxFile)
+	maxSize := int64(strict.MaxFile)
 	if key == "workload.trace" || table {
-		most = maxTrace
+		maxSize = maxTraceBytes
 	}
-	if err == nil && info.Size() > most {
-		return nil, s.doc.Errorf(key, "%s is larger than %d bytes", path, most)
+	if err == nil && info.Size() > maxSize {
+		return nil, s.doc.Errorf(key, "%s is larger than %d bytes", path, maxSize)
 	}
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -79,7 +79,7 @@ func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []b
 		return nil, s.doc.Errorf(key, "cannot read %s: %v", path, err)
 	}
 	if key == "topology" {
-		if data, err = convertTopology(path, data, s.Sites); err != nil { // the recorded file is the topology
+		if data, err = convertTopology(path, data, s.Sites); err != nil { // the run records the converted topology
 			return nil, s.doc.Errorf(key, "%v", err)
 		}
 	}
@@ -91,8 +91,8 @@ func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []b
 	return NewFile(recorded, path, data), nil
 }
 
-// maxTrace bounds the file of a recorded load or a latency table.
-const maxTrace = 1 << 30
+// maxTraceBytes limits the file size of a recorded load or a latency table.
+const maxTraceBytes = 1 << 30
 
 func exists(path string) bool {
 	_, err := os.Stat(path)

@@ -69,7 +69,8 @@ func (s *Scenario) resolveFollowers(c *Catalog) error {
 	return s.checkFollowers()
 }
 
-// relayWarmup returns the time in which relays join PAG. Beyond a LAN, it allows for a first term of the longest rounds.
+// relayWarmup returns the time that relays need to join PAG. Outside a LAN, it allows for the first roster term to run
+// at the maximum round length.
 func (g *Gossip) relayWarmup() strict.Duration {
 	warmup := g.Round * (rosterWarmup + 1)
 	if g.Round >= wanRound {
@@ -78,8 +79,8 @@ func (g *Gossip) relayWarmup() strict.Duration {
 	return warmup
 }
 
-// defaultBlocks certifies blocks as a cluster with relays does, unless the scenario sets their length. The defaults of
-// the protocols certify no blocks, or blocks that take minutes to fill at a low rate.
+// defaultBlocks applies the block options of a real cluster with relays, unless the scenario sets the block size. With
+// their own defaults, protocols certify either no blocks or blocks that take minutes to fill at a low rate.
 func (s *Scenario) defaultBlocks() {
 	if _, given := s.Options.Set[BlockOption]; given || !s.Certifies() {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// Gateways stand between the replicas and the clients, which are called devices then.
+// Gateways configures the gateways between the clients and the replicas. Clients behind gateways are called devices.
 type Gateways struct {
 	Count    int             `key:"count" min:"1" max:"1024" doc:"number of gateways: g0, g1, ..."`
 	Mode     string          `key:"mode" enum:"transparent,anchored,portal,portal-unbundled" doc:"portal: the portals of a deployed marketplace, by default one, without delay; portal-unbundled: the same before ledger rules 7; transparent: requests hold the transactions as devices signed them; anchored: the Merkle root of readings, of which devices get proofs (micro)"`
@@ -28,7 +28,7 @@ func (g *Gateways) SetDefaults() {
 	}
 }
 
-// Options returns the options for package gateway; those of nil stand for no gateways.
+// Options returns the options for package gateway. A nil receiver returns the zero value, which means no gateways.
 func (g *Gateways) Options() gateway.Options {
 	if g == nil {
 		return gateway.Options{}
@@ -65,10 +65,10 @@ func (s *Scenario) GatewaysBeside(replica protocols.NodeID) (ids []protocols.Nod
 	return ids
 }
 
-// portalDefaults returns the gateways with the defaults of portals, and the keys that these replace.
+// portalDefaults returns a copy of s.Gateways with the portal defaults applied, and the keys that were defaulted.
 func (s *Scenario) portalDefaults() (g Gateways, keys []string) {
-	var usual Gateways
-	usual.SetDefaults()
+	var defaults Gateways
+	defaults.SetDefaults()
 	omitted := func(key string, isDefault bool) bool {
 		if isDefault && !s.doc.HasKey("gateways."+key) {
 			keys = append(keys, key)
@@ -76,13 +76,13 @@ func (s *Scenario) portalDefaults() (g Gateways, keys []string) {
 		}
 		return false
 	}
-	if g = *s.Gateways; omitted("count", g.Count == usual.Count) {
+	if g = *s.Gateways; omitted("count", g.Count == defaults.Count) {
 		g.Count = 1
 	}
-	if omitted("delay", g.Delay == usual.Delay) {
+	if omitted("delay", g.Delay == defaults.Delay) {
 		g.Delay = 0
 	}
-	if omitted("check", g.Check == usual.Check) {
+	if omitted("check", g.Check == defaults.Check) {
 		g.Check = 0
 	}
 	return g, keys
@@ -95,7 +95,7 @@ func (s *Scenario) resolvePortals() {
 		if s.Portals > 0 && !s.doc.HasKey("gateways.count") {
 			g.Count = s.Portals
 		}
-		if s.federated && s.Membership != nil { // a portal must outlast the validators
+		if s.federated && s.Membership != nil { // a portal must stay up when validators leave
 			g.Place = "own"
 		}
 		s.Gateways = &g
@@ -104,12 +104,12 @@ func (s *Scenario) resolvePortals() {
 	s.Portals = 0
 }
 
-// checkGateways refuses gateways where they are not modelled.
+// checkGateways rejects gateway configurations that are not modelled.
 func (s *Scenario) checkGateways() error {
 	switch {
 	case s.Gateways == nil:
 	case s.NIC.Sched == "fair" && s.Gateways.Beside():
-		return s.doc.Errorf("nic.sched", "fair is modelled for one node per host, not together with gateways on those of replicas; choose fifo")
+		return s.doc.Errorf("nic.sched", "fair is modelled for one node per host, not together with gateways on the replicas' hosts; choose fifo")
 	case !s.Gateways.Options().Portals:
 	case !s.Certifies():
 		return s.doc.Errorf("gateways.mode", "the portals of a scenario need certified blocks, which %s does not produce", s.Protocol)

@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Ways in which content spreads.
+// Dissemination protocols: the values of Gossip.Way.
 const (
 	WayPAG     = "pag"
 	WayPush    = "push"
@@ -26,7 +26,7 @@ const (
 	WayUnicast = "unicast"
 )
 
-// Gossip spreads content to members, which are nodes beside the committee and its clients.
+// Gossip configures the dissemination of content to members, which are nodes other than the replicas and their clients.
 type Gossip struct {
 	Way     string `key:"way" enum:"pag,push,ledger,unicast" doc:"pag: private and accountable gossip; push: the same gossip without privacy and verdicts; ledger: push and pull as permissioned ledgers do; unicast: the source serves every member directly"`
 	Nodes   int    `key:"nodes" min:"1" max:"16384" doc:"number of members: m0, m1, ...; with roster: signed these are the relays, at most 128"`
@@ -58,7 +58,7 @@ type Gossip struct {
 	FreeRiders strict.PPM `key:"free_riders" max:"900000" doc:"fraction of the members, starting at m0, that receive updates and forward none"`
 }
 
-// SetDefaults implements strict.Defaulter: the setting with which PAG was published.
+// SetDefaults implements strict.Defaulter. The defaults are the published configuration of PAG.
 func (g *Gossip) SetDefaults() {
 	*g = Gossip{
 		Way: WayPAG, Nodes: 100, Content: "stream", Updates: 40, UpdateBytes: 938, PieceBytes: blocks.DefaultPiece, Deadline: 12,
@@ -67,7 +67,7 @@ func (g *Gossip) SetDefaults() {
 	}
 }
 
-// resolve fills in what follows from the rest.
+// resolve fills in the defaults that depend on other fields.
 func (g *Gossip) resolve() {
 	if g == nil {
 		return
@@ -85,7 +85,7 @@ func (g *Gossip) resolve() {
 	}
 }
 
-// Blocks reports whether members follow the committee.
+// Blocks reports whether the content is the committee's blocks rather than a stream.
 func (g *Gossip) Blocks() bool { return g != nil && g.Content == "blocks" }
 
 // Riders is the number of free riders.
@@ -99,11 +99,11 @@ const (
 	RegistrarID = SourceID + 1
 )
 
-// FirstValidator is the id of the agent beside replica 0 that injects blocks with roster: ledger. It is a client,
-// beyond those of the load and gateways. With relays, the agents have the ids of a real cluster.
+// FirstValidator is the id of the agent on replica 0's host that injects blocks with roster: ledger. It is a client id
+// above the ids of load clients and gateways. With relays, the agents use the same ids as in a real cluster.
 const FirstValidator = protocols.FirstClient + 4<<20
 
-// Validators returns the agents beside n replicas.
+// Validators returns the ids of the block-injecting agents of n replicas.
 func Validators(n int) (ids protocols.Group) {
 	for i := range protocols.NodeID(n) {
 		ids = append(ids, FirstValidator+i)
@@ -111,8 +111,8 @@ func Validators(n int) (ids protocols.Group) {
 	return ids
 }
 
-// Config returns the configuration for package pag, without functions. The relations between members follow
-// from the seed of the scenario, too.
+// Config returns the configuration for package pag, with its callbacks unset. The scenario's seed also determines each
+// member's successors and monitors.
 func (g *Gossip) Config(seed int64) (*pag.Config, error) {
 	scheme, err := sethash.New(g.Hash)
 	if err != nil {
@@ -123,7 +123,7 @@ func (g *Gossip) Config(seed int64) (*pag.Config, error) {
 		return nil, err
 	}
 	members := make([]protocols.NodeID, g.Nodes)
-	if g.Tiered() { // signed rosters replace this list, and too few relays pull instead of gossiping
+	if g.Tiered() { // a placeholder that signed rosters replace; if relays are too few, they pull blocks instead
 		members = make([]protocols.NodeID, maxRelays)
 	}
 	for i := range members {
@@ -141,7 +141,7 @@ func (g *Gossip) Config(seed int64) (*pag.Config, error) {
 	return c, c.Check()
 }
 
-// Attacks lists the attacks on the way of spreading.
+// Attacks lists the attacks that apply to the selected dissemination protocol.
 func (g *Gossip) Attacks() []protocols.Attack {
 	var attacks []protocols.Attack
 	switch g.Way {
@@ -156,7 +156,7 @@ func (g *Gossip) Attacks() []protocols.Attack {
 	return attacks
 }
 
-// FreeRide is the name of the attack of free riders.
+// FreeRide returns the name of the attack that free riders run.
 func (g *Gossip) FreeRide() string {
 	if g.Way == WayPAG {
 		return "hoard"
@@ -167,13 +167,14 @@ func (g *Gossip) FreeRide() string {
 // BlockOption is the option of protocols that certify blocks.
 const BlockOption = "block"
 
-// Certifies says whether the protocol makes certificates of blocks that no Byzantine replica can forge, if BlockOption is not 0.
+// Certifies reports whether the protocol can produce block certificates that a Byzantine replica cannot forge. It
+// produces them only if BlockOption is not 0.
 func (s *Scenario) Certifies() bool {
 	e := s.Entry()
 	return e.FaultModel != protocols.Crash && slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == BlockOption })
 }
 
-// Useful returns for how many rounds content is of use.
+// Useful returns the number of rounds for which content stays useful: a block's deadline or an update's lifetime.
 func (g *Gossip) Useful() int {
 	if g.Blocks() {
 		return g.Deadline
@@ -181,7 +182,7 @@ func (g *Gossip) Useful() int {
 	return g.Expiry
 }
 
-// Make returns the content of a round, in which all updates are different.
+// Make generates the updates of a round. All updates are distinct.
 func (g *Gossip) Make(round uint64) [][]byte {
 	list := make([][]byte, g.Updates)
 	for i := range list {
@@ -191,8 +192,8 @@ func (g *Gossip) Make(round uint64) [][]byte {
 	return list
 }
 
-// Processes returns the number of processes where members are real: each member, the source, and the registrar
-// if there are verdicts. It is 0 for relays and leaves, which belong to the cluster itself.
+// Processes returns the number of gossip processes in a real run: one per member, the source, and for PAG the
+// registrar. It is 0 for relays and leaves, which belong to the cluster itself.
 func (g *Gossip) Processes() int {
 	if g == nil || g.Tiered() {
 		return 0
@@ -214,7 +215,7 @@ func (g *Gossip) warmup() strict.Duration {
 // cooldown is the time until the last updates have expired and their verdicts are settled.
 func (g *Gossip) cooldown() strict.Duration { return g.Round * strict.Duration(g.Useful()+3) }
 
-// checkGossip refuses settings that are not modelled, or contradict each other.
+// checkGossip rejects settings that are not modelled or that contradict each other.
 func (s *Scenario) checkGossip(c *Catalog) error {
 	g := s.Gossip
 	if g == nil {
@@ -247,13 +248,13 @@ func (s *Scenario) checkGossip(c *Catalog) error {
 	return nil
 }
 
-// Measured returns the first round whose updates count, and the first after these: rounds that
-// begin in the measured window, and whose updates expire within the run.
+// Measured returns the range [first, end) of measured rounds. These rounds begin in the measured window, and their
+// updates expire within the run.
 func (g *Gossip) Measured(w Window) (first, end uint64) {
-	begins := func(at time.Duration) uint64 { // the first round from then on
+	firstRoundFrom := func(at time.Duration) uint64 {
 		return uint64(max((at+g.Round.Std()-1)/g.Round.Std(), 1)) - 1
 	}
-	first, end = begins(w.Start()), begins(w.End())
+	first, end = firstRoundFrom(w.Start()), firstRoundFrom(w.End())
 	if last := uint64(w.Total() / g.Round.Std()); last > uint64(g.Useful())+1 {
 		end = min(end, last-uint64(g.Useful())-1)
 	} else {
@@ -262,7 +263,7 @@ func (g *Gossip) Measured(w Window) (first, end uint64) {
 	return first, max(first, end)
 }
 
-// checkMember refuses members that do not exist.
+// checkMember rejects members that do not exist.
 func (s *Scenario) checkMember(n Node, first, end int, allowed bool) error {
 	switch {
 	case s.Gossip == nil:
@@ -280,7 +281,7 @@ func (s *Scenario) checkMember(n Node, first, end int, allowed bool) error {
 	return nil
 }
 
-// checkLeave refuses a fault in which nodes leave that cannot.
+// checkLeave rejects a leave fault if its nodes cannot leave.
 func (s *Scenario) checkLeave(f *Fault) error {
 	if f.On != nil {
 		return fmt.Errorf("members leave at a fixed time; write at, and leave on out")
@@ -303,7 +304,7 @@ func (s *Scenario) resolveMemberAttack(c *Catalog, a *Adversary, path string) (*
 		if first, end, ok := n.Members(); ok {
 			members++
 			if first < s.Gossip.Riders() {
-				return nil, s.doc.Errorf(path+".nodes", "of %s the first %d members are free riders already (gossip.free_riders); name later ones", n, min(end, s.Gossip.Riders())-first)
+				return nil, s.doc.Errorf(path+".nodes", "%s includes %d members that are free riders already (gossip.free_riders); name later ones", n, min(end, s.Gossip.Riders())-first)
 			}
 		}
 	}

@@ -13,14 +13,12 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Resolved says whether Resolve has succeeded.
+// Resolved reports whether Resolve has succeeded.
 func (s *Scenario) Resolved() bool { return s.resolved }
 
-// Canonical returns the canonical JSON of a resolved scenario: sorted keys,
-// integers in base units (ns, bytes, millionths of a request per second, parts
-// per million), no floats. Files appear by the hash of their content; embedded
-// topologies and profiles by name and hash, so that a change of their content is
-// another cell.
+// Canonical returns the canonical JSON of a resolved scenario: sorted keys, integers in base units (ns, bytes,
+// millionths of a request per second, parts per million), and no floats. Files are identified by the hash of their
+// content, and embedded topologies and profiles by name and hash, so changing their content changes the cell id.
 func (s *Scenario) Canonical() ([]byte, error) {
 	if !s.resolved {
 		return nil, errors.New("scenario: it must be resolved before it has a canonical form")
@@ -65,9 +63,9 @@ func (s *Scenario) MarshalJSON() ([]byte, error) { return json.Marshal(s.Text())
 func (s *Scenario) Text() strict.Ordered {
 	o := strict.Text(*s, *Default())
 	out := o[:0]
-	follows := !s.resolved && s.Transport == "stream" && !s.doc.HasKey("transport") // from the topology
+	transportDerived := !s.resolved && s.Transport == "stream" && !s.doc.HasKey("transport")
 	for _, e := range o {
-		if follows && e.Key == "transport" {
+		if transportDerived && e.Key == "transport" {
 			continue
 		}
 		if e.Key == "f" && s.F < 0 || e.Key == "window" && !s.resolved || e.Key == "protocol" && len(s.Compose) > 0 {
@@ -79,7 +77,7 @@ func (s *Scenario) Text() strict.Ordered {
 		if s.derivesTimeout() {
 			omit(out, "workload", "timeout")
 		}
-		if s.derivesPatience() {
+		if s.derivesFailoverTimeout() {
 			omit(out, "gateways", "patience")
 		}
 		s.omitImplied(out)
@@ -101,7 +99,7 @@ func omit(text strict.Ordered, section, key string) {
 	}
 }
 
-// text leaves out what is not known before resolving.
+// text returns the window's keys, omitting values that are not yet resolved.
 func (w Window) text() strict.Ordered {
 	o := strict.Ordered{}
 	if w.Warmup >= 0 {

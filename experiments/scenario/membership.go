@@ -12,12 +12,13 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Membership has replicas come and go while a run lasts.
+// Membership schedules reconfigurations during a run.
 type Membership struct {
 	Changes []Turnover `key:"changes" doc:"reconfigurations, in order; each takes effect once the previous one has and the members are ready"`
 }
 
-// Turnover is one change of the members. Replicas that join have the numbers behind the first n, in order, and nobody comes back.
+// Turnover is one reconfiguration. Joining replicas are numbered consecutively from n. A replica that has left cannot
+// rejoin.
 type Turnover struct {
 	At    strict.Duration `key:"at" max:"3600000000000000" doc:"time at which the change is requested"`
 	Join  []Node          `key:"join" doc:"replicas that join; new ids start at n and are consecutive"`
@@ -25,7 +26,7 @@ type Turnover struct {
 	F     int             `key:"f" min:"0" max:"8191" doc:"number of tolerated faults from then on; the same as before if left out"`
 }
 
-// Machines is the number of replicas, with those that join later.
+// Machines returns the total number of replicas, including replicas that join later.
 func (s *Scenario) Machines() int {
 	n := s.N
 	if s.Membership != nil {
@@ -36,7 +37,7 @@ func (s *Scenario) Machines() int {
 	return n
 }
 
-// checkMembership follows the changes.
+// checkMembership applies the reconfigurations in order and validates each of them.
 func (s *Scenario) checkMembership(c *Catalog, e *protocols.Entry) error {
 	if s.Membership == nil {
 		return nil
@@ -65,7 +66,7 @@ func (s *Scenario) checkMembership(c *Catalog, e *protocols.Entry) error {
 			return fail(i, ".at", "%s is before the change above it; write them in order", c.At)
 		}
 		last = c.At
-		stay, least := len(members), epoch.Stay(e.FaultModel, len(members), f, cmp.Or(c.F, f))
+		stay, minStay := len(members), epoch.Stay(e.FaultModel, len(members), f, cmp.Or(c.F, f))
 		for _, x := range c.Leave {
 			id, ok := x.Replica()
 			at := slices.Index(members, id)
@@ -76,12 +77,12 @@ func (s *Scenario) checkMembership(c *Catalog, e *protocols.Entry) error {
 		}
 		for _, x := range c.Join {
 			if id, ok := x.Replica(); !ok || id != next {
-				return fail(i, ".join", "%s; the next replica that joins is %d", x, next)
+				return fail(i, ".join", "%s cannot join; the next replica that joins is %d", x, next)
 			}
 			members, next = append(members, next), next+1
 		}
-		if stay < least {
-			return fail(i, ".leave", "%d members stay, but %d must stay so that one of them is correct and has the state: replace members one at a time", stay, least)
+		if stay < minStay {
+			return fail(i, ".leave", "%d members stay, but %d must stay so that one of them is correct and has the state: replace members one at a time", stay, minStay)
 		}
 		if c.F > 0 {
 			f = c.F

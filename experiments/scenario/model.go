@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// CPU costs that are no profile.
+// Special values of Scenario.Costs that do not name a CPU profile.
 const (
 	// CostsNone charges nothing: a network-only model.
 	CostsNone = "none"
@@ -20,18 +20,17 @@ const (
 	CostsTopology = "topology"
 )
 
-// HostProfile is the profile of client hosts when costs are charged, and of hosts at
-// places without one.
+// HostProfile is the CPU profile of client hosts when CPU costs are modelled, and the default for places that name no
+// profile.
 const HostProfile = "server"
 
-// TopologyModel describes the content of a topology, as far as resolving depends on it.
+// TopologyModel holds the properties of a topology that Resolve needs.
 type TopologyModel struct {
 	// Hash identifies the content.
 	Hash string
-	// Profiles are those that the places of replicas and of client hosts name, ""
-	// for a place that names none.
+	// Profiles lists the CPU profiles of the places with replicas or client hosts; "" for a place without a profile.
 	Profiles []string
-	// Lossy says that packets are lost on some path.
+	// Lossy reports whether any path loses packets.
 	Lossy bool
 	// Channels reports whether the topology has shared channels.
 	Channels bool
@@ -47,8 +46,8 @@ type TopologyModel struct {
 // program may change.
 type model struct {
 	channels bool     // the topology has shared channels
-	topology string   // hash
-	costs    []string // name:hash of each profile that a host has, ascending
+	topology string   // hash of the topology
+	costs    []string // sorted name:hash pairs of the CPU profiles in use
 
 	cycle, lastChange time.Duration
 	changes           int
@@ -59,7 +58,7 @@ func (s *Scenario) NetworkVariation() (cycle, lastChange time.Duration, changes 
 	return s.model.cycle, s.model.lastChange, s.model.changes
 }
 
-// resolveModels chooses the costs if none are given, and notes the hashes of topology and profiles.
+// resolveModels chooses the default CPU costs if needed, and records the hashes of the topology and the profiles.
 func (s *Scenario) resolveModels(c *Catalog) error {
 	var named []string
 	top := TopologyModel{}

@@ -4,10 +4,9 @@ package scenario
 
 import "slices"
 
-// ModelVersion is the version of the network and hardware model in the simulator and the link shaper. It is part of
-// the identity of every cell that depends on the model. Raise it when a release changes the rules of the model, so that
-// old and new results are no longer comparable. Version 1 is that of revision 306e23b5 and earlier, and version 2 that
-// of d313ee95.
+// ModelVersion is the version of the network and hardware model in the simulator and the link shaper. It is part of the
+// identity of every cell that depends on the model. Raise it when a change to the model makes old and new results
+// incomparable. Releases up to 0.3 use version 1, and release 0.4 uses version 2.
 const ModelVersion = 3
 
 // ModelVersion returns the version of the model that a run of the scenario uses, or 0 for real processes on unshaped

@@ -11,13 +11,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// Node names a node of the run in a fault or an adversary: a replica by its
-// number, the replica that is primary at that moment as "primary", a client as
-// "c" and its number, a gateway as "g" and its number, a member of the gossip as "m" and its
-// number, or several as "m0-99".
+// Node identifies the target of a fault or an adversary: a replica ("0"), the current primary ("primary"), a client
+// ("c0"), a gateway ("g0"), a gossip member ("m0"), or a range of members ("m0-99").
 type Node string
 
-// Primary is the replica that leads when the fault strikes.
+// Primary is the replica that is the leader when the fault begins.
 const Primary Node = "primary"
 
 // ParseScalar implements strict.Scalar.
@@ -45,25 +43,24 @@ func (n Node) Replica() (int, bool) {
 }
 
 // Client returns the number of a client.
-func (n Node) Client() (int, bool) { return n.after("c") }
+func (n Node) Client() (int, bool) { return n.numberAfter("c") }
 
 // Gateway returns the number of a gateway.
-func (n Node) Gateway() (int, bool) { return n.after("g") }
+func (n Node) Gateway() (int, bool) { return n.numberAfter("g") }
 
-// Members returns the numbers of the members that a node names: from the first to before the
-// end.
+// Members returns the range [first, end) of the gossip members that n names.
 func (n Node) Members() (first, end int, ok bool) {
-	if i, ok := n.after("m"); ok {
+	if i, ok := n.numberAfter("m"); ok {
 		return i, i + 1, i >= 0
 	}
 	from, to, ok := strings.Cut(string(n), "-")
-	first, ok1 := Node(from).after("m")
+	first, ok1 := Node(from).numberAfter("m")
 	last, err := strict.ParseInt(to)
 	return first, int(last) + 1, ok && ok1 && err == nil && first >= 0 && last >= 0 && last <= 1<<30
 }
 
-// IDs returns the ids of what a node names: several for members, and none for the primary. The ids of a
-// gateway depend on the option edge; use Scenario.GatewayIDs for them.
+// IDs returns the node ids that n names: several for a range of members, and none for Primary. The ids of a gateway
+// depend on the option edge; use Scenario.GatewayIDs for them.
 func (n Node) IDs() (ids []protocols.NodeID) {
 	if i, ok := n.Replica(); ok {
 		return append(ids, protocols.NodeID(i))
@@ -81,7 +78,7 @@ func (n Node) IDs() (ids []protocols.NodeID) {
 	return ids
 }
 
-// Members names the members of the gossip from one to before another.
+// Members returns the Node that names the gossip members in [first, end).
 func Members(first, end int) Node {
 	if end == first+1 {
 		return Node(fmt.Sprintf("m%d", first))
@@ -89,8 +86,8 @@ func Members(first, end int) Node {
 	return Node(fmt.Sprintf("m%d-%d", first, end-1))
 }
 
-// single returns the nodes one by one that n names.
-func (n Node) single() []Node {
+// expand splits a range of members into individual nodes. Any other node is returned unchanged.
+func (n Node) expand() []Node {
 	first, end, ok := n.Members()
 	if !ok {
 		return []Node{n}
@@ -102,7 +99,7 @@ func (n Node) single() []Node {
 	return all
 }
 
-func (n Node) after(prefix string) (int, bool) {
+func (n Node) numberAfter(prefix string) (int, bool) {
 	number, ok := strings.CutPrefix(string(n), prefix)
 	if !ok {
 		return 0, false

@@ -12,13 +12,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Options are the parameters of a protocol, an application or an attack. They are read as plain words, and are
-// checked against their declaration when the scenario is resolved. Nested mappings are the same as dotted
-// names: batch: {max: 64} is batch.max: 64.
+// Options are the parameters of a protocol, an application or an attack. They are read as strings, and are checked
+// against their declaration when the scenario is resolved. Nested mappings are equivalent to dotted names: batch: {max:
+// 64} is batch.max: 64.
 type Options struct {
-	// Set holds the words as written, by name.
+	// Set holds the unparsed values by option name.
 	Set map[string]string
-	// Values holds the options that were set to another value than the default, in base units.
+	// Values holds the options that differ from their defaults, in base units.
 	Values map[string]int64
 	// Resolved holds all values once Resolve has run.
 	Resolved protocols.Options
@@ -75,7 +75,7 @@ func (o *Options) resolve(decl []protocols.Option, doc *strict.Document, path st
 	values := make(map[string]int64, len(o.Set))
 	for _, name := range o.names() {
 		at := path + "." + name
-		d, err := declared(decl, name)
+		d, err := findOption(decl, name)
 		if err != nil {
 			return doc.Errorf(at, "%v", err)
 		}
@@ -105,7 +105,7 @@ func (o *Options) resolve(decl []protocols.Option, doc *strict.Document, path st
 	return nil
 }
 
-func declared(decl []protocols.Option, name string) (protocols.Option, error) {
+func findOption(decl []protocols.Option, name string) (protocols.Option, error) {
 	names := make([]string, len(decl))
 	for i, d := range decl {
 		if d.Name == name {
@@ -116,8 +116,7 @@ func declared(decl []protocols.Option, name string) (protocols.Option, error) {
 	return protocols.Option{}, fmt.Errorf("unknown option %q%s", name, strict.Suggest(name, names))
 }
 
-// ParseOption reads the word of one option. The result is in the option's base
-// units.
+// ParseOption parses the value of one option. The result is in the option's base units.
 func ParseOption(d protocols.Option, text string) (int64, error) {
 	switch d.Kind {
 	case protocols.OptionDuration:
@@ -145,8 +144,8 @@ func ParseOption(d protocols.Option, text string) (int64, error) {
 	return strict.ParseInt(text)
 }
 
-// Base returns the canonical form: the values that differ from the defaults. Before resolving it has the words
-// as written.
+// Base returns the canonical form: the values that differ from the defaults. Before Resolve, it returns the unparsed
+// values.
 func (o Options) Base() any {
 	if o.Values == nil {
 		if o.Set == nil {
@@ -163,7 +162,7 @@ func (o Options) EncodeText() any {
 	for _, name := range o.names() {
 		text := o.Set[name]
 		if v, ok := o.Values[name]; ok {
-			if d, err := declared(o.decl, name); err == nil {
+			if d, err := findOption(o.decl, name); err == nil {
 				text = formatOption(d, v)
 			}
 		}

@@ -19,8 +19,8 @@ func Load(path string, overrides ...string) (*Scenario, error) {
 	return FromDocument(doc, overrides...)
 }
 
-// Parse is Load for text that is already in memory. file is used in messages,
-// and relative files are looked up beside it.
+// Parse is like Load, but for text in memory. file appears in error messages, and relative paths are looked up in its
+// directory.
 func Parse(file string, data []byte, overrides ...string) (*Scenario, error) {
 	doc, err := strict.Parse(file, data)
 	if err != nil {
@@ -29,8 +29,8 @@ func Parse(file string, data []byte, overrides ...string) (*Scenario, error) {
 	return FromDocument(doc, overrides...)
 }
 
-// exclusive: an override that begins with the first removes the second, a key.
-var exclusive = [][2]string{
+// displacedKeys lists {prefix, key} pairs: an override that starts with prefix removes key from the document.
+var displacedKeys = [][2]string{
 	{"duration=", "window.measure"},
 	{"window.measure=", "duration"},
 	{"devices=", "clients"},
@@ -62,7 +62,7 @@ var exclusive = [][2]string{
 // Displaced returns the keys that an override of the form key=value removes, because they would contradict it.
 func Displaced(override string) []string {
 	var keys []string
-	for _, x := range exclusive {
+	for _, x := range displacedKeys {
 		if strings.HasPrefix(override, x[0]) {
 			keys = append(keys, x[1])
 		}

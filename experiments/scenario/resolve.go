@@ -9,13 +9,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// The maximum number of client hosts in a scenario that leaves it out. On a shared channel each host is a radio, and a
-// few radios would aggregate packets as separate devices cannot.
+// Upper bounds for the default number of client hosts. The bound is higher on a shared channel, where each host is a
+// radio: a few radios would aggregate packets in a way that separate devices cannot.
 const defaultClientHosts, defaultRadios = 4, 64
 
-// minPool is the default number of clients per radio in an open loop, whose arrivals need a free client on their own
-// host.
-const minPool = 16
+// minClientsPerRadio is the default number of clients per radio in an open loop, where each arrival needs a free client
+// on its own host.
+const minClientsPerRadio = 16
 
 // Resolve looks up every name, derives the values that were left out, and checks the whole. It is idempotent.
 func (s *Scenario) Resolve(c *Catalog) error {
@@ -72,7 +72,7 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 		if t := s.Workload.trace; t != nil && t.Clients() > 0 {
 			s.Clients = t.Clients()
 		}
-		for i, p := range s.Workload.Phases { // as many as are ever active
+		for i, p := range s.Workload.Phases { // use the maximum over all phases
 			if i == 0 {
 				s.Clients = 1
 			}
@@ -95,12 +95,12 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 			hosts = (hosts + n - 1) / n * n
 		}
 		if radios := s.model.channels && s.Placement != "controller"; radios && s.Workload.Kind == "open" {
-			hosts = min(max(s.Clients/minPool, hosts), defaultRadios)
+			hosts = min(max(s.Clients/minClientsPerRadio, hosts), defaultRadios)
 		} else if radios {
 			hosts = defaultRadios
 		}
-		// Few arrivals cannot be divided among many.
-		for s.ClientHosts = min(hosts, s.Clients); s.ClientHosts > 1 && !s.divides(); {
+		// Use fewer hosts if the load is too small to be divided among all of them.
+		for s.ClientHosts = min(hosts, s.Clients); s.ClientHosts > 1 && !s.loadIsDivisible(); {
 			s.ClientHosts--
 		}
 	}
@@ -131,7 +131,7 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 		if err := f.check(s, path); err != nil {
 			return err
 		}
-		if app != nil && app.Sessions && f.Kind == "crash" && f.client() {
+		if app != nil && app.Sessions && f.Kind == "crash" && f.affectsClient() {
 			return s.doc.Errorf(path+".nodes", "clients of %s depend on the results of earlier requests and do not survive a crash; pause or isolate them, or take another workload", app.Name)
 		}
 	}
@@ -167,7 +167,7 @@ func (s *Scenario) checkHost(e *protocols.Entry) error {
 	return nil
 }
 
-// AddsVotes reports whether replicas sign their votes so that these add up. They need keys for BLS12-381 then.
+// AddsVotes reports whether replicas vote with aggregate signatures, which require BLS12-381 keys.
 func (s *Scenario) AddsVotes() bool { return s.Options.Set["votes"] == "bls" }
 
 // resolveSize fills in n from f or f from n.
@@ -179,8 +179,8 @@ func (s *Scenario) resolveSize(e *protocols.Entry) error {
 	case s.N == 0:
 		s.N = e.Replicas(s.F)
 	case s.F < 0:
-		if least := e.Replicas(0); s.N < least {
-			return s.doc.Errorf("n", "%s needs at least %d replicas, not %d", e.Name, least, s.N)
+		if minReplicas := e.Replicas(0); s.N < minReplicas {
+			return s.doc.Errorf("n", "%s needs at least %d replicas, not %d", e.Name, minReplicas, s.N)
 		}
 		lo, hi := 0, s.N
 		for lo < hi {
@@ -229,7 +229,7 @@ func (s *Scenario) checkHosts(app *App) error {
 	case s.Placement == "shared" || s.Placement == "controller" || len(s.Hosts) > 0:
 		why = "several nodes on a host"
 	case app != nil && app.Sessions:
-		why = "the agents that " + app.Name + " has beside replicas"
+		why = "the agents that " + app.Name + " runs on the replicas' hosts"
 	default:
 		return nil
 	}
@@ -285,7 +285,7 @@ func (s *Scenario) resolveAdversaries(c *Catalog, e *protocols.Entry) error {
 			return s.doc.Errorf(path+".nodes", "%v", err)
 		}
 		for _, n := range a.Nodes {
-			for _, one := range n.single() {
+			for _, one := range n.expand() {
 				if bad[one] {
 					return s.doc.Errorf(path+".nodes", "node %s has two attacks; at most one is allowed", one)
 				}

@@ -19,7 +19,7 @@ import (
 // and raised when a default changes.
 const Schema = 1
 
-// Modes of running.
+// Values of Scenario.Mode.
 const (
 	Sim     = "sim"
 	Local   = "local"
@@ -37,16 +37,16 @@ type Scenario struct {
 	Schema int    `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Name   string `key:"name" hash:"-" doc:"free-form label; not part of the cell id"`
 	Mode   string `key:"mode" enum:"sim,local,cluster" doc:"deterministic simulator, local processes, or remote hosts"`
-	// Protocol of a scenario with Compose is the name of the composition.
+	// If Compose is set, Protocol holds the name of the composition.
 	Protocol string `key:"protocol" doc:"name of a registered protocol"`
-	// Compose takes the place of Protocol in a file.
+	// A file sets either Compose or Protocol.
 	Compose []Instance `key:"compose" later:"1" doc:"instead of protocol: kinds of Abstract instance that run in a cycle, for example [quorum, chain, {backup: {over: pbft, k: 1, growth: 2, cap: 2048}}]"`
-	// N and F are 0 and -1 until resolved, unless given.
+	// If the file omits them, N is 0 and F is -1 until Resolve runs.
 	N int `key:"n" min:"1" max:"16384" doc:"number of replicas; the minimum that the protocol needs for f if left out"`
 	F int `key:"f" min:"0" max:"8191" doc:"number of tolerated faults; 1, or the maximum that n allows, if left out"`
-	// Options are the protocol's own.
+	// Options are specific to the protocol.
 	Options Options `key:"options" doc:"options of the protocol"`
-	// Timing is not hashed, because the values that it causes are.
+	// Timing is not hashed, because the values derived from it are hashed instead.
 	Timing      string `key:"timing" later:"1" hash:"-" enum:"derived,fixed,long" doc:"timeouts and ledger periods that the scenario leaves out: raised to suit the topology (derived, if left out), the plain defaults (fixed), or derived with the timeouts of the protocol 64 times as long, as a reference in which none expires (long)"`
 	Clients     int    `key:"clients" min:"1" max:"1000000" doc:"number of client nodes; if left out 16, 1 with gossip, as many as phases of the load need, or for an open load the number of requests per second, 64 to 4096"`
 	ClientHosts int    `key:"client_hosts" min:"1" max:"4096" doc:"number of hosts that the clients are spread over, which on a shared channel is the number of device radios; if left out at most 4, with sites rounded up to a multiple of their number, or 64 in a topology with a channel"`
@@ -79,7 +79,7 @@ type Scenario struct {
 	Sites        Sites `key:"sites" later:"1" doc:"sites of the latency table or topology to use, by name; all if left out"`
 	ReplicaSites Sites `key:"replica_sites" later:"1" doc:"sites of replicas 0, 1, and so on, repeated as often as n needs; if left out those of sites, or of the topology"`
 
-	// Uplink is not hashed, because the TopologyFile that it causes is.
+	// Uplink is not hashed, because the TopologyFile generated from it is hashed instead.
 	Uplink *Uplink `key:"uplink" later:"1" hash:"-" doc:"uplink of each site, shared by its hosts; none if left out"`
 
 	NIC NIC `key:"nic" later:"1" doc:"how network cards treat messages of several packets"`
@@ -89,10 +89,10 @@ type Scenario struct {
 	Crypto string `key:"crypto" enum:"modelled,real" doc:"modelled or real cryptography; the trace is the same"`
 	Wire   bool   `key:"wire" doc:"encode and decode every message in the simulator too"`
 
-	// Execution applies to the marketplace in the simulator; "" is shared.
+	// Execution applies to the simulated marketplace. Empty means "shared".
 	Execution string `key:"execution" later:"1" enum:"shared,full" doc:"simulated marketplace: replicas execute each history once and model state roots (shared, if left out), or each replica executes and hashes its own state (full); the trace is the same"`
 
-	// Fsync belongs to real processes; "" is always.
+	// Fsync applies to real processes. Empty means "always".
 	Fsync string `key:"fsync" later:"1" enum:"always,never,off,drill" doc:"mode local: replicas sync their logs before they send anything (always, if left out; drill also syncs, and a crash loses everything that was not synced), leave that to the operating system (never), or keep no log (off); in the simulator the cost of a sync is that of the profile"`
 
 	Prices Prices `key:"prices" later:"1" doc:"prices of hosts, energy, traffic and storage, for the cost per transaction; 0 or left out takes those of the profiles and the topology"`
@@ -129,11 +129,11 @@ type Scenario struct {
 	ledgers   []*Scenario
 }
 
-// Schedule decides when messages arrive, at the beginning of a run that is explored. Keys that do not belong to its Kind
-// are zero.
+// Schedule controls message delivery at the beginning of a run that searches for bugs. Fields that do not apply to its
+// Kind are zero.
 type Schedule struct {
 	Kind string `key:"kind" enum:"delays,pctcp,rounds,forks" doc:"delays of the network (delays, if left out), random priorities that find every bug of that depth with a known probability (pctcp), one partition per round (rounds), or proposals and votes that are hidden per view (forks); only edgebft check uses it"`
-	// Depth and Messages are the d and k of that probability.
+	// Depth and Messages are the parameters d and k in PCTCP's probability of finding a bug.
 	Depth    int             `key:"depth" min:"0" max:"8" doc:"bug depth: number of messages that must arrive in a specific order (pctcp)"`
 	Messages int             `key:"messages" min:"0" max:"1000000" doc:"estimated number of messages sent while priorities apply (pctcp)"`
 	Tick     strict.Duration `key:"tick" max:"3600000000000" doc:"time between two deliveries (pctcp); maximum duration of a round (rounds); maximum average duration of a view (forks)"`
@@ -144,7 +144,7 @@ type Schedule struct {
 	Silent     bool   `key:"silent" later:"1" doc:"Byzantine replicas send nothing after the last round (rounds)"`
 }
 
-// Prices replace those of profiles, topologies and package cost where they are not 0.
+// Prices overrides the prices from profiles, topologies and package cost. Zero fields override nothing.
 type Prices struct {
 	Host    strict.Milli `key:"host" max:"1000000000" doc:"US dollars per month of a replica's host"`
 	Idle    strict.Milli `key:"idle" max:"1000000000" doc:"watts of a replica's host when it is idle"`
@@ -156,7 +156,7 @@ type Prices struct {
 	Record  strict.Bytes `key:"record" max:"1000000000" doc:"bytes that a replica stores per transaction; the request size if left out"`
 }
 
-// PCTCP is the Kind of a Schedule of random priorities.
+// PCTCP is the Schedule kind that delivers messages by random priorities.
 const PCTCP = "pctcp"
 
 // NIC describes how the network cards of the hosts treat messages of several packets.
@@ -165,11 +165,11 @@ type NIC struct {
 	Forward string `key:"forward" enum:"cut,store" doc:"when the receiver's NIC starts on a message: at its first packet (cut, if left out), or at its last (store)"`
 }
 
-// Workload is the load, apart from the faults.
+// Workload describes the requests that clients send, and their timing.
 type Workload struct {
 	App  string `key:"app" doc:"the replicated application and its clients"`
 	Kind string `key:"kind" enum:"open,closed" doc:"open: requests arrive independently of answers; closed: each client waits for its answers"`
-	// Arrivals is the text form of package workloads/arrival.
+	// Arrivals is an arrival process in the text format of package workloads/arrival.
 	Arrivals string `key:"arrivals" doc:"arrival process of an open load; poisson if left out, or that of the row of the workload table (registrations beta, channels mmpp); for example poisson, constant, mmpp:ratio=20,quiet=110s,burst=10s or beta:devices=1000,over=10s"`
 	// Rate is the offered load of all clients together.
 	Rate        strict.Rate     `key:"rate" min:"1" max:"1000000000000000" doc:"offered requests of all clients together (open)"`
@@ -190,14 +190,14 @@ type Workload struct {
 
 	TraceSpeed strict.Milli `key:"trace_speed" later:"1" min:"1000" max:"1000000000000" doc:"factor by which trace is compressed in time: 60 replays an hour in a minute; 1 if left out"`
 
-	// Process is Arrivals and Rate of a resolved open workload, TraceFile the content of Trace.
+	// Process is parsed from Arrivals and Rate when an open workload is resolved. TraceFile holds the content of Trace.
 	Process   arrival.Config
 	TraceFile *File
 
 	trace *replay.Trace
 }
 
-// Phase is a part of a closed load with a number of active clients, spread over their hosts.
+// Phase sets the number of active clients of a closed load from a given time. They are spread over the client hosts.
 type Phase struct {
 	At      strict.Duration `key:"at" max:"3600000000000000" doc:"start of the phase, relative to the start of the run"`
 	Clients int             `key:"clients" min:"0" max:"1000000" doc:"active clients, spread evenly over the hosts"`
@@ -205,7 +205,7 @@ type Phase struct {
 
 // Window is the measured part of a run.
 type Window struct {
-	// Warmup and Cooldown are -1 until resolved, unless given.
+	// If the file omits them, Warmup and Cooldown are -1 until Resolve runs.
 	Warmup   strict.Duration `key:"warmup" min:"0" max:"3600000000000000" doc:"run time before the measured window; if left out a tenth of it, at most 5s, none for a recorded load, or for a marketplace until its first sessions have ended, or with gossip until the first updates have expired"`
 	Measure  strict.Duration `key:"measure" min:"1" max:"3600000000000000" doc:"length of the measured window; if left out 5s, or all of a recorded load"`
 	Cooldown strict.Duration `key:"cooldown" min:"0" max:"3600000000000000" doc:"load after the measured window; if left out a fiftieth of it, at most 2s, none for a recorded load, or with gossip until the last updates have expired"`
@@ -217,15 +217,15 @@ type Window struct {
 // run.
 func (w Window) Start() time.Duration { return w.Warmup.Std() }
 
-// Spread returns the number of clients in each process of clients, in the order of their numbers. Each client
-// host has one process, and the numbers of their clients differ by at most one. A Byzantine client has a
-// process and a host of its own, because its whole process lies.
+// Spread returns the number of clients in each client process, in order of client number. Each client host runs one
+// process, and their sizes differ by at most one. A Byzantine client gets its own process and host, because an attack
+// applies to a whole process.
 func (s *Scenario) Spread() []int {
-	liar := make(map[int]bool)
+	byzantine := make(map[int]bool)
 	for i := range s.Adversaries {
 		for _, n := range s.Adversaries[i].Nodes {
 			if c, ok := n.Client(); ok {
-				liar[c] = true
+				byzantine[c] = true
 			}
 		}
 	}
@@ -236,17 +236,17 @@ func (s *Scenario) Spread() []int {
 		if i < s.Clients%s.ClientHosts {
 			size++
 		}
-		open := false // the last process takes further clients
+		canExtend := false // whether the last process can take more clients
 		for range size {
 			switch {
-			case liar[next]:
+			case byzantine[next]:
 				counts = append(counts, 1)
-			case open:
+			case canExtend:
 				counts[len(counts)-1]++
 			default:
 				counts = append(counts, 1)
 			}
-			open = !liar[next]
+			canExtend = !byzantine[next]
 			next++
 		}
 	}
@@ -259,14 +259,15 @@ func (w Window) End() time.Duration { return (w.Warmup + w.Measure).Std() }
 // Total is how long load is offered.
 func (w Window) Total() time.Duration { return (w.Warmup + w.Measure + w.Cooldown).Std() }
 
-// Trace selects the records beside the summary.
+// Trace selects the data to record in addition to the summary.
 type Trace struct {
 	Record   string       `key:"record" enum:"none,events,full" doc:"nothing, protocol events only, or every message"`
 	Cap      strict.Bytes `key:"cap" min:"1" doc:"size limit of the recorded trace, and of the text of the recorded requests"`
 	Requests bool         `key:"requests" doc:"record every request, up to cap"`
 }
 
-// Checks switches the expensive checks. Agreement, validity, integrity and the state root are always checked.
+// Checks enables or disables the expensive checks. Agreement, validity, integrity and the state root are always
+// checked.
 type Checks struct {
 	Linearizability bool            `key:"linearizability" doc:"check the client histories"`
 	Timeout         strict.Duration `key:"timeout" min:"1" max:"3600000000000000" doc:"budget of the linearizability check; beyond it the verdict is undecided"`
@@ -286,14 +287,14 @@ type Adversary struct {
 
 // File is a file that a scenario refers to.
 type File struct {
-	// Path as written, SHA256 of the content in hex.
+	// Path is the path as written in the scenario. SHA256 is the hash of the content, in hex.
 	Path, SHA256 string
-	// From is where the content was read, as an absolute path; "" if the program has it.
+	// From is the absolute path that the content was read from; "" if the program embeds or generates the content.
 	From string
 	Data []byte
 }
 
-// NewFile returns a file with its hash. from is made absolute, if there is one.
+// NewFile returns a File with the hash of data. A non-empty from is made absolute.
 func NewFile(path, from string, data []byte) *File {
 	sum := sha256.Sum256(data)
 	if abs, err := filepath.Abs(from); err == nil && from != "" {

@@ -62,7 +62,7 @@ func resolve(t *testing.T, text string, sets ...string) (*Scenario, error) {
 	return s, s.Resolve(testCatalog())
 }
 
-func must(t *testing.T, text string, sets ...string) *Scenario {
+func mustResolve(t *testing.T, text string, sets ...string) *Scenario {
 	t.Helper()
 	s, err := resolve(t, text, sets...)
 	require.NoError(t, err)
@@ -70,7 +70,7 @@ func must(t *testing.T, text string, sets ...string) *Scenario {
 }
 
 func TestDefaultsAreResolved(t *testing.T) {
-	s := must(t, "protocol: pbft")
+	s := mustResolve(t, "protocol: pbft")
 	require.Equal(t, 1, s.F)
 	require.Equal(t, 4, s.N)
 	require.Equal(t, "lan", s.Topology)
@@ -83,8 +83,8 @@ func TestDefaultsAreResolved(t *testing.T) {
 	require.NoError(t, s.Resolve(testCatalog()))
 }
 
-// Points are for exploring; then they have to exist, and are named once.
-func TestPointsAreForExploring(t *testing.T) {
+// Failpoints are allowed only when searching for bugs. Each must exist and be listed only once.
+func TestFailpointsRequireExploration(t *testing.T) {
 	for text, want := range map[string]string{
 		"points: [netsim/lazy-tail]":                   "",
 		"points: []":                                   "",
@@ -109,10 +109,10 @@ func TestPointsAreForExploring(t *testing.T) {
 			require.ErrorContains(t, err, want, "%s", text)
 		}
 	}
-	require.Equal(t, must(t, "protocol: pbft").Hash(), must(t, "{protocol: pbft, points: []}").Hash())
+	require.Equal(t, mustResolve(t, "protocol: pbft").Hash(), mustResolve(t, "{protocol: pbft, points: []}").Hash())
 }
 
-func TestSizeFollowsFromTheOther(t *testing.T) {
+func TestNAndFAreDerivedFromEachOther(t *testing.T) {
 	for text, want := range map[string][2]int{
 		"{protocol: pbft, f: 2}":       {7, 2},
 		"{protocol: pbft, n: 9}":       {9, 2},
@@ -122,13 +122,13 @@ func TestSizeFollowsFromTheOther(t *testing.T) {
 		"{protocol: raft, n: 5}":       {5, 2},
 		"{protocol: pbft, f: 0}":       {1, 0},
 	} {
-		s := must(t, text)
+		s := mustResolve(t, text)
 		require.Equal(t, want, [2]int{s.N, s.F}, "%s", text)
 	}
 }
 
-func TestFull(t *testing.T) {
-	s := must(t, `
+func TestFullScenarioResolves(t *testing.T) {
+	s := mustResolve(t, `
 name: a leader crash
 protocol: pbft
 f: 1
@@ -155,7 +155,7 @@ seed: 7
 	require.Equal(t, 20, s.Adversaries[0].Options.Resolved.Int("share"))
 }
 
-func TestMistakes(t *testing.T) {
+func TestInvalidScenariosAreRejected(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"{}", "a scenario needs a protocol; known: part, pbft"},
 		{"protocol: pbtf", `s.yaml:1:11: protocol: unknown protocol "pbtf"; did you mean "pbft"?`},
@@ -196,8 +196,8 @@ func TestMistakes(t *testing.T) {
 		{"{protocol: pbft, faults: [{at: 1s}]}", "a fault needs a kind"},
 		{"{protocol: pbft, faults: [{kind: cras, at: 1s}]}", `faults[0].kind: unknown kind of fault "cras"; did you mean "crash"?`},
 		{"{protocol: pbft, faults: [{kind: crash, at: 1s}]}", "a crash fault needs nodes"},
-		{"{protocol: pbft, faults: [{kind: crash, at: 1s, nodes: [4]}]}", "there is no replica 4; with n=4 they are 0 to 3"},
-		{"{protocol: pbft, faults: [{kind: pause, at: 1s, for: 1s, nodes: [c16]}]}", "there is no client c16"},
+		{"{protocol: pbft, faults: [{kind: crash, at: 1s, nodes: [4]}]}", "replica 4 does not exist; with n=4 they are 0 to 3"},
+		{"{protocol: pbft, faults: [{kind: pause, at: 1s, for: 1s, nodes: [c16]}]}", "client c16 does not exist"},
 		{"{protocol: pbft, faults: [{kind: crash, at: 1s, nodes: [x]}]}", `is not a node`},
 		{"{protocol: pbft, faults: [{kind: crash, at: 1s, nodes: [1, 1]}]}", "named twice"},
 		{"{protocol: pbft, faults: [{kind: crash, at: 9s, nodes: [1]}]}", "9s is not before the end of the run (5.6s)"},
@@ -222,7 +222,7 @@ func TestMistakes(t *testing.T) {
 		{"{protocol: pbft, schedule: {kind: pctpc}}", "pctcp"},
 		{"{protocol: pbft, nic: {sched: fair, forward: store}}", "nic.sched: fair is modelled for one node per host, not together with forward: store; choose fifo"},
 		{"{protocol: pbft, nic: {sched: fair}, hosts: [0, 0, 1, 1]}", "not together with several nodes on a host"},
-		{"{protocol: pbft, nic: {sched: fair}, workload: {app: market}}", "not together with the agents that market has beside replicas"},
+		{"{protocol: pbft, nic: {sched: fair}, workload: {app: market}}", "not together with the agents that market runs on the replicas' hosts"},
 		{"{protocol: pbft, faults: [{kind: disk-corrupt, nodes: [0], corrupt: 5%, for: 1s}]}", "faults[0].for: a disk-corrupt fault has no for; it has: at, on, nodes, corrupt"},
 		{"{protocol: pbft, faults: [{kind: disk-corrupt, nodes: [0]}]}", "needs corrupt"},
 		{"{protocol: pbft, faults: [{kind: disk-error}]}", "needs nodes"},
@@ -245,8 +245,8 @@ func TestMistakes(t *testing.T) {
 		{"{protocol: pbft, gateways: {}, faults: [{kind: crash, nodes: [g0], for: 1s, disk: torn}]}", "only replicas have a disk"},
 		{"{protocol: pbft, gateways: {count: 2}, faults: [{kind: crash, nodes: [g2]}]}", "they are g0 to g1"},
 		{"{protocol: pbft, gateways: {}, faults: [{kind: disk-full, nodes: [g0]}]}", "gateway g0 is not allowed here"},
-		{"{protocol: pbft, faults: [{kind: crash, nodes: [g0]}]}", "there is no gateway g0; add gateways"},
-		{"{protocol: pbft, gateways: {place: replicas}, nic: {sched: fair}}", "gateways on those of replicas"},
+		{"{protocol: pbft, faults: [{kind: crash, nodes: [g0]}]}", "gateway g0 does not exist; add gateways"},
+		{"{protocol: pbft, gateways: {place: replicas}, nic: {sched: fair}}", "gateways on the replicas' hosts"},
 		{"{protocol: pbft, client_hosts: 16, workload: {app: market}, faults: [{kind: crash, nodes: [c1]}]}", "faults[0].nodes: clients of market depend on the results"},
 		{"{protocol: pbft, faults: [{kind: partition, at: 1s, groups: [[0], [0]]}]}", "node 0 is in two groups"},
 		{"{protocol: pbft, faults: [{kind: partition, at: 1s, groups: [[]]}]}", "a group is empty"},
@@ -265,16 +265,16 @@ func TestMistakes(t *testing.T) {
 }
 
 func TestOverridesUseTheSameRules(t *testing.T) {
-	s := must(t, "{protocol: pbft, faults: [{kind: crash, nodes: [0], at: 1s}], duration: 2s}", "f=2", "faults[0].at=5s", "duration=10s", "options.batch.max=3")
+	s := mustResolve(t, "{protocol: pbft, faults: [{kind: crash, nodes: [0], at: 1s}], duration: 2s}", "f=2", "faults[0].at=5s", "duration=10s", "options.batch.max=3")
 	require.Equal(t, 7, s.N)
 	require.Equal(t, "5s", s.Faults[0].At.String())
 	require.Equal(t, 3, s.Options.Resolved.Int("batch.max"))
-	s = must(t, "{protocol: pbft, window: {measure: 9s}}", "duration=3s")
+	s = mustResolve(t, "{protocol: pbft, window: {measure: 9s}}", "duration=3s")
 	require.Equal(t, "3s", s.Window.Measure.String())
-	// A load of the other kind leaves nothing of the one that was there.
-	s = must(t, "{protocol: pbft, workload: {kind: closed, outstanding: 1, think: 5ms}}", "workload.kind=open", "workload.rate=5/s")
+	// Overriding the workload kind removes the keys of the previous kind.
+	s = mustResolve(t, "{protocol: pbft, workload: {kind: closed, outstanding: 1, think: 5ms}}", "workload.kind=open", "workload.rate=5/s")
 	require.Equal(t, "5/s", s.Workload.Rate.String())
-	s = must(t, "{protocol: pbft, workload: {kind: open, rate: 5/s, arrivals: constant}}", "workload.kind=closed")
+	s = mustResolve(t, "{protocol: pbft, workload: {kind: open, rate: 5/s, arrivals: constant}}", "workload.kind=closed")
 	require.Equal(t, 1, s.Workload.Outstanding)
 	_, err := resolve(t, "{protocol: pbft}", "workload.rat=5/s")
 	require.EqualError(t, err, `--set workload.rat=5/s: workload.rat: unknown key "rat"; did you mean "rate"?`)
@@ -283,7 +283,7 @@ func TestOverridesUseTheSameRules(t *testing.T) {
 }
 
 func TestIdentity(t *testing.T) {
-	base := must(t, "{protocol: pbft, f: 1}")
+	base := mustResolve(t, "{protocol: pbft, f: 1}")
 	require.Len(t, base.ID(), 12)
 	require.Len(t, base.Hash(), 64)
 	same := []string{
@@ -294,13 +294,13 @@ func TestIdentity(t *testing.T) {
 		"{protocol: pbft, clients: 16, client_hosts: 4, workload: {app: micro, outstanding: 1}, topology: lan, costs: none}",
 	}
 	for _, text := range same {
-		require.Equal(t, base.ID(), must(t, text).ID(), "%s", text)
+		require.Equal(t, base.ID(), mustResolve(t, text).ID(), "%s", text)
 	}
 	for _, text := range []string{
 		"{protocol: pbft, seed: 2}", "{protocol: raft}", "{protocol: pbft, f: 2}", "{protocol: pbft, options: {batch.max: 63}}",
 		"{protocol: pbft, checks: {linearizability: false}}", "{protocol: pbft, topology: metro}",
 	} {
-		require.NotEqual(t, base.ID(), must(t, text).ID(), "%s", text)
+		require.NotEqual(t, base.ID(), mustResolve(t, text).ID(), "%s", text)
 	}
 	b, err := base.Canonical()
 	require.NoError(t, err)
@@ -312,10 +312,10 @@ func TestIdentity(t *testing.T) {
 	require.Error(t, err)
 }
 
-// The id of this scenario is recorded: if it changes, every recorded cell
-// becomes missing. A change of defaults must raise Schema instead.
+// The canonical form of this scenario is golden data: if it changes, recorded cells are no longer found. A change of
+// defaults must raise Schema instead.
 func TestIdentityIsStable(t *testing.T) {
-	s := must(t, "{protocol: pbft, f: 1, workload: {app: market, kind: open, rate: 500/s}, seed: 7, faults: [{kind: crash, at: 2s, for: 1s, nodes: [0]}]}")
+	s := mustResolve(t, "{protocol: pbft, f: 1, workload: {app: market, kind: open, rate: 500/s}, seed: 7, faults: [{kind: crash, at: 2s, for: 1s, nodes: [0]}]}")
 	b, err := s.Canonical()
 	require.NoError(t, err)
 	golden := filepath.Join("testdata", "canonical.json")
@@ -327,7 +327,7 @@ func TestIdentityIsStable(t *testing.T) {
 	require.Equal(t, strings.TrimSpace(string(want)), string(b))
 }
 
-func TestFilesEnterByContent(t *testing.T) {
+func TestCellIDHashesFileContent(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "a.yaml"), []byte("x: 1"), 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "b.yaml"), []byte("x: 1"), 0o644))
@@ -343,9 +343,9 @@ func TestFilesEnterByContent(t *testing.T) {
 	require.NotEqual(t, id("a.yaml"), id("c.yaml"))
 }
 
-// Where the topology loses packets, and nobody says how messages travel, they do so over TCP: also
-// when the scenario was written out before the topology was known.
-func TestLossyTopologiesTakeTCP(t *testing.T) {
+// On a lossy topology the transport defaults to TCP, even if the scenario was serialized before the topology was
+// chosen.
+func TestLossyTopologiesDefaultToTCP(t *testing.T) {
 	c := testCatalog()
 	c.TopologyModel = func(name string, _ *File) (TopologyModel, error) {
 		return TopologyModel{Hash: name, Lossy: name == "metro"}, nil
@@ -375,7 +375,7 @@ func TestResolvedTextIsReadBackToTheSameCell(t *testing.T) {
 		"{protocol: pbft, f: 0, seed: 0, clients: 1, checks: {liveness: false}, workload: {zipf: 0.99, mix: {}}}",
 		"{protocol: pbft, client_hosts: 64, options: {batch: {max: 32, delay: 1500us}, log: 4kB, order: lifo, mac: false}, transport: datagram, loss: 0.25%, window: {warmup: 0s, measure: 1s, cooldown: 0s}, workload: {app: market, kind: open, rate: 0.5/s, mix: {auction: 1}, options: {devices: 11}}, faults: [{kind: clock, at: 0s, nodes: [c1], offset: -5s}, {kind: crash, nodes: [primary, 2], on: {event: committed, node: 1, count: 3}}], adversaries: [{nodes: [3], attack: equivocate, options: {share: 1}}]}",
 	} {
-		s := must(t, text)
+		s := mustResolve(t, text)
 		for _, marshal := range []func(any) ([]byte, error){json.Marshal, yaml.Marshal} {
 			b, err := marshal(s.Text())
 			require.NoError(t, err)
@@ -387,11 +387,11 @@ func TestResolvedTextIsReadBackToTheSameCell(t *testing.T) {
 		require.NoError(t, err)
 		b, err := json.Marshal(u)
 		require.NoError(t, err)
-		require.Equal(t, s.Hash(), must(t, string(b)).Hash(), "before resolving: %s", b)
+		require.Equal(t, s.Hash(), mustResolve(t, string(b)).Hash(), "before resolving: %s", b)
 	}
 }
 
-// What decides when messages arrive is one thing only.
+// A PCTCP schedule excludes every other setting that controls when messages arrive.
 func TestSchedule(t *testing.T) {
 	c := testCatalog()
 	c.Explores = true
@@ -411,7 +411,7 @@ func TestSchedule(t *testing.T) {
 		{"depth: 3, messages: 2, tick: 1ms, for: 1s", "", "schedule.messages: 2 messages; there must be at least as many as the depth, 3"},
 		{"depth: 2, messages: 100, tick: 1ns, for: 1s", "", "schedule.tick: a tick of 1ns; it must be at least 1us"},
 		{"depth: 2, messages: 100, tick: 1ms", "", "schedule.for"},
-		{good, ", transport: tcp", "schedule.kind: pctcp decides when messages arrive, which transport tcp would do"},
+		{good, ", transport: tcp", "schedule.kind: pctcp decides when messages arrive, which conflicts with transport tcp"},
 		{good, ", transport: datagram, reorder: 5%", "leave reorder out"},
 		{good, ", faults: [{kind: clog, at: 1ms, for: 1ms}]", "faults[0].kind: clog delays messages"},
 	} {
@@ -424,7 +424,7 @@ func TestSchedule(t *testing.T) {
 }
 
 func TestClone(t *testing.T) {
-	s := must(t, "{protocol: pbft, seed: 1}")
+	s := mustResolve(t, "{protocol: pbft, seed: 1}")
 	c, err := s.Clone("seed=9")
 	require.NoError(t, err)
 	require.NoError(t, c.Resolve(testCatalog()))
@@ -455,14 +455,14 @@ func TestClientProcesses(t *testing.T) {
 		s := &Scenario{Clients: c.clients, ClientHosts: c.hosts, Adversaries: []Adversary{{Nodes: c.bad}}}
 		require.Equal(t, c.want, s.ClientProcesses(), "%+v", c)
 	}
-	must(t, "{protocol: pbft, clients: 2, client_hosts: 2, faults: [{kind: pause, for: 1s, nodes: [c1]}]}")
-	must(t, "{protocol: pbft, clients: 4, client_hosts: 2, faults: [{kind: pause, for: 1s, nodes: [c3, 0, c2]}]}")
+	mustResolve(t, "{protocol: pbft, clients: 2, client_hosts: 2, faults: [{kind: pause, for: 1s, nodes: [c1]}]}")
+	mustResolve(t, "{protocol: pbft, clients: 4, client_hosts: 2, faults: [{kind: pause, for: 1s, nodes: [c3, 0, c2]}]}")
 }
 
 func TestFaultKindsAreComplete(t *testing.T) {
 	for _, k := range FaultKinds() {
 		require.NotEmpty(t, k.Doc)
-		given := (&Fault{}).given()
+		given := (&Fault{}).keysSet()
 		for _, f := range append(append([]string(nil), k.Need...), k.May...) {
 			require.Contains(t, given, f, "%s", k.Name)
 		}
@@ -470,7 +470,7 @@ func TestFaultKindsAreComplete(t *testing.T) {
 	require.Contains(t, EventNames(), "view-change")
 }
 
-// What a workload's row says holds where the scenario does not.
+// The application's defaults apply to the keys that the scenario omits.
 func TestDefaultsOfTheWorkload(t *testing.T) {
 	c := testCatalog()
 	c.Apps = append(c.Apps, App{
@@ -498,7 +498,7 @@ func TestDefaultsOfTheWorkload(t *testing.T) {
 	}
 }
 
-func TestContentOfModelsIsPartOfTheCell(t *testing.T) {
+func TestCellIDHashesTopologyAndProfiles(t *testing.T) {
 	hashes := map[string]string{"lan": "l1", "metro": "m1", "server": "s1", "pi4": "p1", "x.yaml": "x1"}
 	profiles := map[string][]string{"metro": {"pi4", "", "server"}}
 	c := testCatalog()
@@ -538,7 +538,7 @@ func TestContentOfModelsIsPartOfTheCell(t *testing.T) {
 		require.NoError(t, err)
 		require.Contains(t, string(b), x.canonical, x.text)
 	}
-	// A new version of the profile is another cell wherever some host has it.
+	// Changing a profile changes the cell id of exactly the scenarios in which a host uses it.
 	ids := func() (list []string) {
 		for _, text := range []string{"seed: 1", "costs: pi4", "topology: metro", "costs: none"} {
 			s, err := resolved(text)
@@ -564,7 +564,7 @@ func TestContentOfModelsIsPartOfTheCell(t *testing.T) {
 	require.ErrorContains(t, err, `metro gives its hosts the unknown CPU profile "pi5"`)
 }
 
-// A table of pings stands for the topology that it makes, which is what is recorded and hashed.
+// A ping table is converted to a topology. The run records and hashes that topology, not the table.
 func TestTopologiesFromPings(t *testing.T) {
 	dir := t.TempDir()
 	resolve := func(table string) (*Scenario, error) {
@@ -579,7 +579,7 @@ func TestTopologiesFromPings(t *testing.T) {
 	require.Contains(t, string(s.TopologyFile.Data), "{between: [a, b], rtt: {median: 12500us}}")
 	same, err := resolve("site;a;b\r\na;;12,5\r\nb;;\r\n")
 	require.NoError(t, err)
-	require.Equal(t, s.ID(), same.ID(), "however it was saved")
+	require.Equal(t, s.ID(), same.ID(), "the cell id does not depend on the CSV dialect")
 	_, err = resolve("site,a,b\na,0,\nb,,0\n")
 	require.ErrorContains(t, err, `pings.csv: there is no ping between "a" and "b"`)
 }

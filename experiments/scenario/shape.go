@@ -40,7 +40,7 @@ func (s *Scenario) resolveInterval() error {
 	case w.Kind != "open" && s.doc.HasKey("workload.kind"):
 		return s.doc.Errorf("interval", "interval describes an open load; leave out workload.kind")
 	}
-	const perNanosecond = 1e15 // as a strict.Rate
+	const perNanosecond = 1e15 // one request per nanosecond, as a strict.Rate
 	rate := big.NewInt(int64(s.Clients))
 	rate.Mul(rate, big.NewInt(perNanosecond)).Div(rate, big.NewInt(int64(s.Interval)))
 	w.Kind, w.Rate, w.Arrivals = "open", strict.Rate(max(rate.Int64(), 1)), cmp.Or(w.Arrivals, "poisson")
@@ -60,14 +60,16 @@ func (s *Scenario) resolveRadios() error {
 	return nil
 }
 
-// warmsSlowly reports whether a cold start would derive a warm-up of many minutes, because each of many radios runs its
-// own sessions. Scenarios with client_hosts keep their cell ids, and the simulation of a real run keeps its workload.
+// warmsSlowly reports whether a cold start would need a warm-up of many minutes, because each of many radios runs its
+// own sessions. It excludes scenarios with client_hosts, so that their cell ids stay the same, and simulations of real
+// runs, which must use the same workload as the real run.
 func (s *Scenario) warmsSlowly() bool {
 	return s.doc.HasKey("radios") && s.ClientHosts > defaultRadios && s.Gateways.Options().Portals &&
 		s.Window.Warmup < 0 && s.Placement != "controller"
 }
 
-// omitImplied removes the defaults that Interval and portals replace from the text of an unresolved scenario.
+// omitImplied edits the text of an unresolved scenario: it removes the default values that Resolve will replace because
+// the scenario has an interval or portals.
 func (s *Scenario) omitImplied(text strict.Ordered) {
 	if s.Interval > 0 && !s.doc.HasKey("workload.kind") {
 		omit(text, "workload", "kind")

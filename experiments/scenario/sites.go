@@ -12,7 +12,7 @@ import (
 // Grouped is the Placement in which consecutive replicas share a site.
 const Grouped = "grouped"
 
-// Sites are names of sites, written as a list or as one text with commas.
+// Sites are site names, written as a list or as a comma-separated string.
 type Sites []string
 
 // DecodeNode implements strict.NodeDecoder.

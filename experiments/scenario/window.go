@@ -17,7 +17,7 @@ func (s *Scenario) resolveWindow(app *App) {
 	}
 	if t := s.Workload.trace; t != nil { // everything is measured, unless the scenario has a window
 		if s.followsTrace() {
-			w.Measure = strict.Duration(min(max(t.Length()-max(w.Warmup, 0).Std(), time.Second), mostMeasured))
+			w.Measure = strict.Duration(min(max(t.Length()-max(w.Warmup, 0).Std(), time.Second), maxWindow))
 		}
 		if s.Gossip == nil {
 			w.Warmup, w.Cooldown = max(w.Warmup, 0), max(w.Cooldown, 0)
@@ -95,15 +95,15 @@ func (s *Scenario) WithWindow(c *Catalog, w Window) (*Scenario, error) {
 	return &fixed, c.Check(&fixed, s.doc.Errorf)
 }
 
-// mostMeasured is the longest window that a scenario may have.
-const mostMeasured = 1000 * time.Hour
+// maxWindow is the longest measured window that a scenario may have.
+const maxWindow = 1000 * time.Hour
 
 // followsTrace reports whether the window is as long as the recorded load.
 func (s *Scenario) followsTrace() bool {
 	return s.Workload.Trace != "" && s.doc != nil && !s.doc.Has("window.measure")
 }
 
-// TraceTooShort returns a warning if a recorded load ends more than a tenth of the window before its end, or "".
+// TraceTooShort returns a warning if a recorded load ends so early that over a tenth of the window is idle, or "".
 func (s *Scenario) TraceTooShort() string {
 	t := s.Workload.trace
 	if t == nil || s.Window.End()-t.Length() <= s.Window.Measure.Std()/10 {
@@ -113,7 +113,7 @@ func (s *Scenario) TraceTooShort() string {
 		t.Length(), s.Window.End())
 }
 
-// Unmeasured says which part of a recorded load lies outside of the measured window; "" if none does.
+// Unmeasured describes the part of a recorded load that is outside the measured window; "" if all of it is measured.
 func (s *Scenario) Unmeasured() string {
 	t := s.Workload.trace
 	if t == nil {
@@ -124,9 +124,9 @@ func (s *Scenario) Unmeasured() string {
 		return ""
 	}
 	advice := fmt.Sprintf("window: {warmup: 0s, measure: %s} has all", strict.Duration(t.Length()))
-	if t.Length() > mostMeasured {
+	if t.Length() > maxWindow {
 		advice = fmt.Sprintf("a window lasts at most %s, so raise workload.trace_speed by a factor of %d or more",
-			strict.Duration(mostMeasured), int64(t.Length()/mostMeasured)+1)
+			strict.Duration(maxWindow), int64(t.Length()/maxWindow)+1)
 	}
 	return fmt.Sprintf("%d of %d recorded requests are not measured: %d come in the warm-up, %d after the measured "+
 		"window; %s", len(t.Events)-in, len(t.Events), before, len(t.Events)-in-before, advice)

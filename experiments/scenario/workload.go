@@ -17,7 +17,7 @@ func (s *Scenario) resolveTrace(c *Catalog) error {
 	w := &s.Workload
 	switch {
 	case w.Trace == "" && w.TraceSpeed != 0:
-		return s.doc.Errorf("workload.trace_speed", "there is no recording to compress; name one with workload.trace")
+		return s.doc.Errorf("workload.trace_speed", "trace_speed needs a recording; name one with workload.trace")
 	case w.Trace == "":
 		return nil
 	case w.Kind != "open":
@@ -35,8 +35,8 @@ func (s *Scenario) resolveTrace(c *Catalog) error {
 	return err
 }
 
-// divides reports whether every process of clients gets a part of an open load.
-func (s *Scenario) divides() bool {
+// loadIsDivisible reports whether every client process gets a valid share of an open load.
+func (s *Scenario) loadIsDivisible() bool {
 	n := len(s.Spread())
 	for i := range n {
 		if s.Workload.Kind == "open" && s.Workload.trace == nil && s.Workload.Process.Share(i, n).Check() != nil {
@@ -46,7 +46,7 @@ func (s *Scenario) divides() bool {
 	return true
 }
 
-// resolveWorkload returns the application, if it is declared.
+// resolveWorkload validates the workload and returns its application, or nil if the catalog lists no applications.
 func (s *Scenario) resolveWorkload(c *Catalog, e *protocols.Entry) (*App, error) {
 	w := &s.Workload
 	fail := func(key, format string, args ...any) (*App, error) {

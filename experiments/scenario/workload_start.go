@@ -2,7 +2,7 @@
 
 package scenario
 
-// checkStart refuses keys that do not apply to the steady start of a marketplace workload.
+// checkStart rejects keys that do not apply to the steady start of a marketplace workload.
 func (s *Scenario) checkStart() error {
 	if s.app != nil || s.Workload.Options.Set["start"] != "steady" {
 		return nil
@@ -21,8 +21,8 @@ func (s *Scenario) allowsSteadyStart() error {
 	return nil
 }
 
-// deriveStart selects the steady start for a simulation with an adaptive window, with many radios, or with a trace,
-// which has no warm-up and whose pauses would outlast deadlines.
+// deriveStart selects the steady start for a simulation with an adaptive window, many radios, or a trace. A trace needs
+// it because it has no warm-up, and deadlines would expire during its pauses.
 func (s *Scenario) deriveStart() error {
 	if s.app != nil || s.Mode != Sim || s.Workload.trace == nil && s.Window.Precision == 0 && !s.warmsSlowly() ||
 		s.allowsSteadyStart() != nil {

@@ -37,9 +37,9 @@ func errorText(e float64) string {
 }
 
 // SimulatorError describes how far the simulation of calibrated machines is from their measurements. It returns "" if
-// no such group has a simulated twin.
+// no such group has a simulated counterpart.
 func SimulatorError(real, simulated []*Group) string {
-	real, twin := pairs(real, simulated)
+	real, twin := pairWithSimulated(real, simulated)
 	if len(real) == 0 || !real[0].calibrated() {
 		return ""
 	}

@@ -15,18 +15,19 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Verdict on a claim.
+// Verdict is the outcome of checking a claim.
 type Verdict string
 
 // Verdicts.
 const (
-	// Holds: the bound is kept, by the whole interval where there is one.
+	// Holds means that the value, including its whole confidence interval if it has one, is within the bounds.
 	Holds Verdict = "holds"
-	// Fails: the bound is broken, by the whole interval where there is one, or a known failure is gone.
+	// Fails means that the value, including its whole confidence interval if it has one, is outside the bounds, or that a
+	// known failure no longer occurs.
 	Fails Verdict = "fails"
-	// FailsAsKnown: the bound is broken only where the suite records it, and by no more than recorded.
+	// FailsAsKnown means that the claim fails only in the suite's known cases, and by no more than recorded.
 	FailsAsKnown Verdict = "fails as known"
-	// Open: the interval straddles the bound, or there are no data.
+	// Open means that the confidence interval straddles a bound, or that data are missing.
 	Open Verdict = "undecided"
 )
 
@@ -38,15 +39,15 @@ type ClaimVerdict struct {
 	Sentence string
 }
 
-// Breach is a run beyond a threshold.
+// Breach is a run that violates a threshold.
 type Breach struct {
 	Threshold suite.Threshold
 	Cell      string
 	Sentence  string
 }
 
-// CheckMetrics refuses unknown metrics in the claims, thresholds and figures of
-// a suite, and bounds in a unit that the metric does not have, before anything is run.
+// CheckMetrics validates the claims, thresholds and figures of a suite before it runs. It rejects unknown metrics, and
+// bounds whose unit does not fit their metric.
 func CheckMetrics(s *suite.Suite) error {
 	check := func(path, name string, peak bool) error {
 		if name == "" || peak && name == PeakThroughput {
@@ -130,7 +131,7 @@ func CheckMetrics(s *suite.Suite) error {
 	return nil
 }
 
-// limitOf returns a bound in the unit of the metric it is for; ratios have none.
+// limitOf converts a bound to the unit of its metric. A bound on a ratio has no unit.
 func limitOf(metric string, ratio bool, b strict.Bound) (float64, error) {
 	switch {
 	case ratio:
@@ -169,8 +170,8 @@ func Evaluate(s *suite.Suite, groups []*Group) ([]ClaimVerdict, []Breach, error)
 	return claims, breaches, nil
 }
 
-// bySeed returns a metric by seed over the groups that match; several groups are
-// possible only for the peak.
+// bySeed returns the values of a metric by seed, and their unit. m must select exactly one configuration, unless the
+// metric is PeakThroughput.
 func bySeed(s *suite.Suite, metric string, m suite.Match, groups []*Group) (map[int64]float64, string, error) {
 	sel := Distinct(Select(groups, m))
 	if len(sel) == 0 {
@@ -196,23 +197,22 @@ func bySeed(s *suite.Suite, metric string, m suite.Match, groups []*Group) (map[
 	}
 	v := sel[0].BySeed(x)
 	for _, r := range sel[0].Records {
-		if x.lost(r.Result) == incompleteOutages {
-			return nil, "", fmt.Errorf("%s of %s has no value: %s", spoken(metric), matchText(m), incompleteOutages)
+		if x.missingReason(r.Result) == incompleteOutages {
+			return nil, "", fmt.Errorf("%s of %s has no value: %s", metricPhrase(metric), matchText(m), incompleteOutages)
 		}
 	}
 	if len(v) == 0 {
-		return nil, "", fmt.Errorf("%s of %s has no value: it was not measured, or no request was answered", spoken(metric), matchText(m))
+		return nil, "", fmt.Errorf("%s of %s has no value: it was not measured, or no request was answered", metricPhrase(metric), matchText(m))
 	}
 	return v, x.Unit, nil
 }
 
-// matchText describes a selection: names of runs, variants and protocols stand alone, other values with their
-// keys.
+// matchText describes a selection. Runs, variants and protocols appear by name, and other values as "key = value".
 func matchText(m suite.Match) string {
 	var parts []string
 	for _, key := range slices.Sorted(maps.Keys(m)) {
 		switch {
-		case key == "run" && m[key] == "": // the matrix
+		case key == "run" && m[key] == "": // the main matrix has no name
 		case key == "run" || key == "protocol" || key == suite.Variant:
 			parts = append(parts, m[key])
 		default:
@@ -225,8 +225,8 @@ func matchText(m suite.Match) string {
 	return strings.Join(parts, ", ")
 }
 
-// apart describes two selections: their common part once, and then the differences.
-func apart(a, b suite.Match) (both, left, right string) {
+// describeSelections returns the text of the keys that two selections share, and of the remaining keys of each.
+func describeSelections(a, b suite.Match) (both, left, right string) {
 	common, of, to := suite.Match{}, suite.Match{}, suite.Match{}
 	for k, v := range a {
 		if w, ok := b[k]; ok && w == v {
@@ -246,8 +246,8 @@ func apart(a, b suite.Match) (both, left, right string) {
 	return both + ": ", matchText(of), matchText(to)
 }
 
-// spoken is the name of a metric within a sentence.
-func spoken(metric string) string {
+// metricPhrase returns the name of a metric for use within a sentence.
+func metricPhrase(metric string) string {
 	if metric == PeakThroughput {
 		return "peak throughput"
 	}
@@ -255,41 +255,41 @@ func spoken(metric string) string {
 	if err != nil {
 		return metric
 	}
-	if len(m.Label) > 1 && strings.ToLower(m.Label[1:2]) == m.Label[1:2] { // no abbreviation
+	if len(m.Label) > 1 && strings.ToLower(m.Label[1:2]) == m.Label[1:2] { // abbreviations stay in upper case
 		return strings.ToLower(m.Label[:1]) + m.Label[1:]
 	}
 	return m.Label
 }
 
-// checked is the number that a check bounds, with its interval and a description.
-type checked struct {
+// estimate is the measured value of a check, with its confidence interval and a description.
+type estimate struct {
 	value, lo, hi float64
 	text          string
 }
 
 // checkedValue takes the value or the numerator of a check from subjects, and the denominator from groups.
-func checkedValue(s *suite.Suite, c suite.Check, subjects, groups []*Group) (checked, error) {
+func checkedValue(s *suite.Suite, c suite.Check, subjects, groups []*Group) (estimate, error) {
 	of, unit, err := bySeed(s, c.Ratio+c.Value, c.Subject(), subjects)
 	if err != nil {
-		return checked{}, err
+		return estimate{}, err
 	}
-	var m checked
+	var m estimate
 	if c.Ratio == "" {
-		sum := Summarise(at(of, seeds(of)))
-		what := strings.TrimSpace(fmt.Sprintf("%s of %s is %s %s", spoken(c.Value), matchText(c.Where), short(sum.Median), unit))
-		m = checked{sum.Median, sum.Lo, sum.Hi, what + interval(sum.Lo, sum.Hi, sum.HasCI, sum.N)}
+		sum := Summarise(valuesAtSeeds(of, seeds(of)))
+		what := strings.TrimSpace(fmt.Sprintf("%s of %s is %s %s", metricPhrase(c.Value), matchText(c.Where), formatShort(sum.Median), unit))
+		m = estimate{sum.Median, sum.Lo, sum.Hi, what + intervalText(sum.Lo, sum.Hi, sum.HasCI, sum.N)}
 	} else {
 		to, _, err := bySeed(s, cmp.Or(c.Over, c.Ratio), c.To, groups)
 		if err != nil {
-			return checked{}, err
+			return estimate{}, err
 		}
 		r, other := Ratio(of, to), "that"
 		if c.Over != "" {
-			other = "the " + spoken(c.Over)
+			other = "the " + metricPhrase(c.Over)
 		}
-		both, left, right := apart(c.Of, c.To)
-		what := fmt.Sprintf("%s%s of %s is %s times %s of %s", both, spoken(c.Ratio), left, short(r.Ratio), other, right)
-		m = checked{r.Ratio, r.Lo, r.Hi, what + interval(r.Lo, r.Hi, r.HasCI, r.N)}
+		both, left, right := describeSelections(c.Of, c.To)
+		what := fmt.Sprintf("%s%s of %s is %s times %s of %s", both, metricPhrase(c.Ratio), left, formatShort(r.Ratio), other, right)
+		m = estimate{r.Ratio, r.Lo, r.Hi, what + intervalText(r.Lo, r.Hi, r.HasCI, r.N)}
 	}
 	if math.IsNaN(m.value) || math.IsInf(m.value, 0) {
 		return m, errors.New("no data")
@@ -306,14 +306,14 @@ func evaluate(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 		return ClaimVerdict{Claim: c, Verdict: Open, Sentence: err.Error()}
 	}
 	verdict, remark := applyKnown(c, Case{Value: m.value, Verdict: verdictOn(c.Check, m)})
-	return ClaimVerdict{Claim: c, Verdict: verdict, Sentence: m.text + remark + claimed(c.Check)}
+	return ClaimVerdict{Claim: c, Verdict: verdict, Sentence: m.text + remark + boundsText(c.Check)}
 }
 
 // Bound returns the lower bound of a check in the unit of its metric, or else its upper bound; NaN if CheckMetrics
 // rejects it.
 func Bound(c suite.Check) float64 { return limit(c, cmp.Or(c.Min, c.Max), math.NaN()) }
 
-// limit returns one bound of a check, or absent if the check has none.
+// limit returns the value of the check's bound b. If b is nil, it returns the argument absent.
 func limit(c suite.Check, b *strict.Bound, absent float64) float64 {
 	if b == nil {
 		return absent
@@ -325,7 +325,7 @@ func limit(c suite.Check, b *strict.Bound, absent float64) float64 {
 	return v
 }
 
-func verdictOn(c suite.Check, m checked) Verdict {
+func verdictOn(c suite.Check, m estimate) Verdict {
 	switch lower, upper := limit(c, c.Min, math.Inf(-1)), limit(c, c.Max, math.Inf(1)); {
 	case m.hi < lower || m.lo > upper:
 		return Fails
@@ -335,8 +335,8 @@ func verdictOn(c suite.Check, m checked) Verdict {
 	return Open
 }
 
-// claimed describes the bounds of a check, as the end of a sentence.
-func claimed(c suite.Check) (text string) {
+// boundsText describes the bounds of a check, as the end of a sentence.
+func boundsText(c suite.Check) (text string) {
 	if c.Min != nil {
 		text += fmt.Sprintf("; the claim is at least %s", *c.Min)
 	}
@@ -346,14 +346,14 @@ func claimed(c suite.Check) (text string) {
 	return text
 }
 
-func interval(lo, hi float64, has bool, n int) string {
+func intervalText(lo, hi float64, has bool, n int) string {
 	if !has {
 		if n == 1 {
 			return " (one run, hence no interval)"
 		}
 		return fmt.Sprintf(" (%d runs, too few for an interval)", n)
 	}
-	return fmt.Sprintf(" (95 %% interval %s to %s, %d runs)", short(lo), short(hi), n)
+	return fmt.Sprintf(" (95 %% interval %s to %s, %d runs)", formatShort(lo), formatShort(hi), n)
 }
 
-func short(v float64) string { return fmt.Sprintf("%.4g", v) }
+func formatShort(v float64) string { return fmt.Sprintf("%.4g", v) }

@@ -23,12 +23,12 @@ var resources = map[string]string{
 	"channel":     "the shared channel",
 }
 
-// batches reports whether a resource is busy well below its capacity, because its group commits or aggregates grow with
-// the load.
-func batches(resource string) bool { return resource == "disk" || resource == "channel" }
+// batchesUnderLoad reports whether a resource can be fully busy well below its capacity, because its batches (group
+// commits or Wi-Fi aggregates) grow with the load.
+func batchesUnderLoad(resource string) bool { return resource == "disk" || resource == "channel" }
 
-// Conclusions says in a few sentences which row leads in peak, in latency and at the largest size, what limits each
-// row at its peak, and what faults cost. It returns nil for a card with one row.
+// Conclusions summarises a card in a few sentences: the leaders in peak rate, in latency and at the largest size, the
+// limiting factor of each row at its peak, and the effects of faults. It returns nil for a card with one row.
 func (c Card) Conclusions() []string {
 	if !c.Compares() || slices.ContainsFunc(c.Scores, func(s Score) bool { return s.peak == nil }) {
 		return nil
@@ -40,7 +40,7 @@ func (c Card) Conclusions() []string {
 	if unsafe := slices.DeleteFunc(slices.Clone(peaks), func(e entry) bool { return e.score.safety != violated }); len(unsafe) > 0 {
 		out = append(out, "Safety was violated in runs of "+enumerate(names(unsafe))+".")
 	}
-	out = append(out, fmt.Sprintf("Peak %s (%s): %s", c.Rate(), sizes(peaks), ranking(peaks, "ops/s"))+shapeCaveats(peaks))
+	out = append(out, fmt.Sprintf("Peak %s (%s): %s", c.Rate(), sizesText(peaks), ranking(peaks, "ops/s"))+shapeCaveats(peaks))
 	out = append(out, outcomeSentence(peaks)...)
 	if len(latencies) > 1 {
 		loads := ""
@@ -56,11 +56,11 @@ func (c Card) Conclusions() []string {
 	if c.missesPeak() && peaks[0].at.hasDevices() {
 		subject = "At the highest measured " + c.Rate()
 	}
-	if sentence := limits(subject, peaks); sentence != "" {
+	if sentence := limitsSentence(subject, peaks); sentence != "" {
 		out = append(out, sentence)
 	}
 	if largest := c.ranked(func(s *Score) *measurement { return s.largest }); len(largest) > 0 {
-		if sentence := limits("At the largest size ("+sizes(largest)+")", largest); sentence != "" {
+		if sentence := limitsSentence("At the largest size ("+sizesText(largest)+")", largest); sentence != "" {
 			out = append(out, sentence)
 		}
 	}
@@ -125,27 +125,27 @@ func ranking(list []entry, unit string) string {
 	return text
 }
 
-// sizes names the most common number of replicas, and then the rows that have another.
-func sizes(list []entry) string {
+// sizesText names the most common number of replicas, followed by the rows that have a different number.
+func sizesText(list []entry) string {
 	parts := partition(list, func(e entry) string { return fmt.Sprint(e.at.Scenario.N) })
 	slices.SortStableFunc(parts, func(a, b []entry) int {
 		return cmp.Or(len(b)-len(a), b[0].at.Scenario.N-a[0].at.Scenario.N)
 	})
-	text := counted(parts[0][0].at.Scenario.N, "replica")
+	text := countWithNoun(parts[0][0].at.Scenario.N, "replica")
 	for _, part := range parts[1:] {
 		text += fmt.Sprintf(", %d for %s", part[0].at.Scenario.N, enumerate(names(part)))
 	}
 	return text
 }
 
-// ofLargestSize returns the entries with as many replicas, or as many tolerated faults, as the largest of all.
+// ofLargestSize returns the entries that have the same n or the same f as the largest cluster.
 func ofLargestSize(all []entry) []entry {
 	most := slices.MaxFunc(all, func(a, b entry) int { return bySize(a.at, b.at) }).at.Scenario
 	return slices.DeleteFunc(slices.Clone(all), func(e entry) bool { return e.at.Scenario.N != most.N && e.at.Scenario.F != most.F })
 }
 
-// atLargestSize compares the rows whose largest size has as many replicas, or tolerates as many faults, as the largest
-// of all. It returns "" if fewer than two have.
+// atLargestSize compares the rows whose largest cluster has the same n or the same f as the largest cluster overall. It
+// returns "" if fewer than two rows qualify.
 func (c Card) atLargestSize() string {
 	all := c.ranked(func(s *Score) *measurement { return s.largest })
 	if len(all) == 0 {
@@ -155,7 +155,7 @@ func (c Card) atLargestSize() string {
 	if len(list) < 2 {
 		return ""
 	}
-	text := fmt.Sprintf("Peak %s at the largest size (%s): %s", c.Rate(), sizes(list), ranking(list, "ops/s"))
+	text := fmt.Sprintf("Peak %s at the largest size (%s): %s", c.Rate(), sizesText(list), ranking(list, "ops/s"))
 	if absent := c.absentFrom(list, func(s *Score) string { return s.Of }); absent != "" {
 		text += " That size has no usable run of " + absent + "."
 	}
@@ -173,12 +173,12 @@ func (c Card) absentFrom(list []entry, name func(*Score) string) string {
 	return enumerate(absent)
 }
 
-// limits says what limits each row at its peak.
-func limits(subject string, peaks []entry) string {
+// limitsSentence describes the limiting factor of each row at its peak.
+func limitsSentence(subject string, peaks []entry) string {
 	type limited struct{ cause, row string }
 	var list []limited
 	for _, e := range peaks {
-		if cause, detail := e.limit(); cause != "" {
+		if cause, detail := e.limitingFactor(); cause != "" {
 			list = append(list, limited{cause, e.score.Of + detail})
 		}
 	}
@@ -196,9 +196,9 @@ func limits(subject string, peaks []entry) string {
 	return subject + ": " + strings.Join(parts, "; ") + "."
 }
 
-// limit returns a clause on what limits a peak, and the evidence for it. Only a rerun establishes a bottleneck;
-// utilisation shows which resource is busiest. The cause is "" if neither is known.
-func (m *measurement) limit() (cause, detail string) {
+// limitingFactor describes the factor that limits a peak, and the evidence for it. Only a rerun proves a bottleneck;
+// utilisation merely shows which resource is busiest. cause is "" if neither is known.
+func (m *measurement) limitingFactor() (cause, detail string) {
 	runs := slices.SortedStableFunc(slices.Values(m.at.Records), func(a, b *store.Record) int {
 		return a.Result.Validity.BottleneckPermille - b.Result.Validity.BottleneckPermille
 	})
@@ -215,7 +215,7 @@ func (m *measurement) limit() (cause, detail string) {
 		return "the bottleneck is the " + strings.Replace(r.Bottleneck.Resource, "cpu", "CPU", 1), detail
 	case v.BottleneckPermille >= nearSaturation && m.at.othersPermille() > busyPermille:
 		return "other processes kept the machine busy", ""
-	case v.BottleneckPermille >= nearSaturation && (!batches(v.Bottleneck) || !m.lowerBound):
+	case v.BottleneckPermille >= nearSaturation && (!batchesUnderLoad(v.Bottleneck) || !m.lowerBound):
 		cause = cmp.Or(resources[v.Bottleneck], "a replica")
 		if r.Mode != scenario.Sim {
 			cause = "the CPU of this machine"
@@ -239,8 +239,8 @@ func names(list []entry) []string {
 	return out
 }
 
-// counted returns a number with its noun: "1 client", "8 clients".
-func counted(n int, noun string) string {
+// countWithNoun formats a number with its noun: "1 client", "8 clients".
+func countWithNoun(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// The roles of scenario keys in a comparison. A key that is in none of these lists is a condition, so a new key
-// separates results until it is given a role.
+// These lists classify scenario keys for comparisons. Any other key is a condition: results that differ in it are not
+// compared. A new key therefore separates results until it is added to a list.
 var (
 	// systemKeys describe the system under test.
 	systemKeys = []string{"protocol", "compose", "options", "gateways", "federation.hub.options"}
@@ -24,24 +24,25 @@ var (
 		"clients", "client_hosts", "workload.rate", "workload.outstanding", "workload.think", "workload.pauses",
 		"n", "f", "hosts", "faults", "adversaries", "beyond_f",
 	}
-	// measurementKeys only say how a run is measured, unless the suite has them as an axis.
+	// measurementKeys only control how a run is measured. They are ignored unless the suite uses them as an axis.
 	measurementKeys = []string{
 		"run", "name", "timing", "window", "checks", "trace", "explain", "workload.timeout", "gateways.patience",
 	}
 )
 
-// accessKey and radiosKey are the conditions that give each shape of a site its own ranking.
+// accessKey and radiosKey are conditions derived from the site's shape (result.Shape), so that each shape is ranked
+// separately.
 const accessKey, radiosKey = "access", "radios"
 
-// under reports whether a key is one of the paths or lies below one.
-func under(key string, paths ...string) bool {
+// isUnderPath reports whether key equals one of paths or is nested below it.
+func isUnderPath(key string, paths ...string) bool {
 	return slices.ContainsFunc(paths, func(p string) bool {
 		rest, ok := strings.CutPrefix(key, p)
 		return ok && (rest == "" || strings.ContainsAny(rest[:1], ".[ "))
 	})
 }
 
-// setup is the scenario of a group, divided by the roles of its keys.
+// setup is the scenario of a group, split into the system under test and the conditions.
 type setup struct {
 	*Group
 	// system identifies a row of a comparison.
@@ -49,14 +50,15 @@ type setup struct {
 	conditions map[string]string
 }
 
-// setups divides the scenarios of groups. Values that were tuned or derived from the topology follow from other keys,
-// and are dropped. If by is not empty, its values take the place of the systems, which become conditions.
+// setups splits the scenario of each group. It drops values that were tuned or derived from the topology, because they
+// follow from other keys. If by is not empty, the values of that axis define the rows, and the system keys become
+// conditions.
 func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 	derived := map[string]bool{}
 	for _, g := range groups {
 		for key := range g.Records[0].Result.Derived {
 			// Options are recorded only where they were set or derived; every other key is always recorded.
-			derived[key] = !under(key, "options", "workload.options")
+			derived[key] = !isUnderPath(key, "options", "workload.options")
 		}
 	}
 	var out []setup
@@ -66,17 +68,17 @@ func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 			_, own := g.Records[0].Result.Derived[key]
 			axis := slices.ContainsFunc(g.Axes, func(a scenario.Axis) bool { return a.Path == key })
 			switch {
-			case under(key, variedKeys...), !axis && (own || derived[key] || under(key, measurementKeys...)):
+			case isUnderPath(key, variedKeys...), !axis && (own || derived[key] || isUnderPath(key, measurementKeys...)):
 			case key == scenario.EdgeKey && !g.Scenario.Edge(): // the same as omitting the option
 			case !axis && key != scenario.EdgeKey && g.isTuned(t, key, value):
 			case by == "" && key == "gateways.count" && g.Scenario.Gateways.Options().Portals: // part of accessKey
 			case key == "gateways.place" && !axis && g.Scenario.Gateways.Options().Portals:
 				conditions[key] = value
-			case by == "portals" && under(key, "gateways", "options."+scenario.BlockOption):
-			case by == "" && under(key, systemKeys...):
+			case by == "portals" && isUnderPath(key, "gateways", "options."+scenario.BlockOption):
+			case by == "" && isUnderPath(key, systemKeys...):
 				system[key] = value
-			case by != "" && under(key, by), by == "topology" && !axis && under(key, "costs", "transport"):
-			case under(by, "sites", "uplink") && key == "topology (content)": // the recorded topology includes these keys
+			case by != "" && isUnderPath(key, by), by == "topology" && !axis && isUnderPath(key, "costs", "transport"):
+			case isUnderPath(by, "sites", "uplink") && key == "topology (content)": // the recorded topology includes these keys
 			default:
 				conditions[key] = value
 			}
@@ -84,7 +86,7 @@ func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 		if by == "" && (g.Scenario.Gateways != nil || g.RadioUse() != "") {
 			conditions[accessKey] = g.Entry()
 		}
-		if use := g.RadioUse(); use != "" && !under(by, radiosKey, "client_hosts", "topology", "run") {
+		if use := g.RadioUse(); use != "" && !isUnderPath(by, radiosKey, "client_hosts", "topology", "run") {
 			conditions[radiosKey] = use
 		}
 		s := setup{Group: g, system: fmt.Sprint(system), conditions: conditions}
@@ -125,7 +127,7 @@ func partition[T any](list []T, key func(T) string) [][]T {
 func systemName(s setup, all []setup) string {
 	var axes []scenario.Axis
 	for _, a := range s.Axes {
-		if under(a.Path, systemKeys...) {
+		if isUnderPath(a.Path, systemKeys...) {
 			axes = append(axes, a)
 		}
 	}
@@ -158,8 +160,8 @@ func (g *Group) protocol() string { return g.Records[0].Result.Protocol }
 // lastKey returns the last part of a path.
 func lastKey(path string) string { return path[strings.LastIndexByte(path, '.')+1:] }
 
-// conditionTitles names each set of conditions by its workload, topology, loop and mode, and then by the keys that
-// tell it apart from others of that name.
+// conditionTitles returns a title for each set of conditions: its workload, topology, loop and mode, followed by the
+// keys that distinguish it from other sets with the same title.
 func conditionTitles(sets []map[string]string) []string {
 	names := make([]string, len(sets))
 	for i, c := range sets {

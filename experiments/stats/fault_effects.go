@@ -36,11 +36,12 @@ func (g *Group) crashesInWindow() bool {
 		slices.ContainsFunc(s.Faults, func(f scenario.Fault) bool { return f.On != nil || f.At >= s.Window.Warmup })
 }
 
-// undisturbed returns a group's scenario as text, without faults, attacks and the keys that only observe a run.
-func (g *Group) undisturbed() string {
+// baselineKey returns the key that pairs a faulty run with its fault-free baseline: the scenario as text, without
+// faults, attacks and the keys that only observe a run.
+func (g *Group) baselineKey() string {
 	s := *g.Scenario
 	s.Faults, s.Adversaries, s.Checks, s.Trace, s.Window.Cooldown = nil, nil, scenario.Checks{}, scenario.Trace{}, 0
-	// Within a row these differ only in derived values, such as the longer horizon of a run with faults.
+	// Within a row, workload options differ only in derived values, such as the longer horizon of a run with faults.
 	s.Workload.Options = scenario.Workload{}.Options
 	return textOf(&s)
 }
@@ -49,7 +50,7 @@ func (g *Group) undisturbed() string {
 func (s *Score) measureFaults(row []*Group) {
 	healthy := map[string]*Group{}
 	for _, g := range filter(row, (*Group).faultFree) {
-		healthy[g.undisturbed()] = g
+		healthy[g.baselineKey()] = g
 	}
 	none := math.NaN()
 	crash, d := &crashEffect{outageMS: none}, &degradation{goodput: none, outcomes: none, latency: none}
@@ -60,7 +61,7 @@ func (s *Score) measureFaults(row []*Group) {
 			crash.timeouts = higher(crash.timeouts, medianOf("timed_out", g))
 			continue
 		}
-		base := healthy[g.undisturbed()]
+		base := healthy[g.baselineKey()]
 		if base == nil {
 			continue
 		}
@@ -78,7 +79,7 @@ func (s *Score) measureFaults(row []*Group) {
 	}
 }
 
-// higher returns the higher of two numbers, or the one that is a number.
+// higher returns the maximum of a and b, ignoring NaN.
 func higher(a, b float64) float64 { return -lower(-a, -b) }
 
 // hasFaultRuns reports whether a row has runs with faults or attacks on its own card.
@@ -86,9 +87,9 @@ func (s *Score) hasFaultRuns() bool {
 	return s.faultsFrom == "" && (s.crash != nil || s.degradation != nil)
 }
 
-// shareFaultRuns gives each row without fault runs those of the same system on a card that differs only in the
-// workload and the shape, preferably with the same application and shape. Peaks need a closed loop, whereas faults are
-// compared at one rate, and with a portal that survives them.
+// shareFaultRuns fills in the fault results of rows that have none. It copies them from the same system on a card that
+// differs only in workload and site shape, preferring the same application and shape. The cards differ because peaks
+// need a closed loop, whereas faults are compared at a fixed rate and with a portal that survives them.
 func shareFaultRuns(cards []Card) {
 	shareAcross(cards, "workload")
 	shareAcross(cards, "workload", accessKey, radiosKey, "gateways")
@@ -129,11 +130,11 @@ func (c Card) adoptFaultRuns(from Card) {
 
 func (c Card) app() string { return c.conditions["workload.app"] }
 
-// differsOnlyIn reports whether two cards have the same conditions outside of some paths.
+// differsOnlyIn reports whether two cards have the same conditions, except for the keys under paths.
 func (c Card) differsOnlyIn(other Card, paths ...string) bool {
 	a, b := maps.Clone(c.conditions), maps.Clone(other.conditions)
 	for _, m := range []map[string]string{a, b} {
-		maps.DeleteFunc(m, func(key, _ string) bool { return under(key, paths...) })
+		maps.DeleteFunc(m, func(key, _ string) bool { return isUnderPath(key, paths...) })
 	}
 	return maps.Equal(a, b)
 }
@@ -152,10 +153,10 @@ func (s *Score) securityText() string {
 		if !math.IsNaN(d.outcomes) {
 			text += ", outcomes " + percent(d.outcomes)
 		}
-		text += ", latency " + factor(d.latency)
+		text += ", latency " + factorText(d.latency)
 	}
 	if c := s.crash; c != nil {
-		text += "; crash: outage " + c.outage() + ", " + counted(int(math.Ceil(c.timeouts)), "timeout")
+		text += "; crash: outage " + c.outage() + ", " + countWithNoun(int(math.Ceil(c.timeouts)), "timeout")
 	}
 	if s.faultsFrom != "" {
 		text += " (" + s.faultsFrom + ")"
@@ -163,7 +164,7 @@ func (s *Score) securityText() string {
 	return text
 }
 
-func factor(ratio float64) string { return display.Decimals(ratio, 1) + "×" }
+func factorText(ratio float64) string { return display.Decimals(ratio, 1) + "×" }
 
 func (c *crashEffect) outage() string {
 	if math.IsNaN(c.outageMS) {
@@ -172,8 +173,8 @@ func (c *crashEffect) outage() string {
 	return display.Decimals(c.outageMS/1000, 2) + " s"
 }
 
-// disturbanceName names the faults and attacks of some groups: by their variant or run, unless that names the
-// protocol, by their kind, or by their number.
+// disturbanceName names the faults and attacks of the groups. If they are of several kinds, it gives their number.
+// Otherwise it uses the name of the variant or run, unless that names the protocol, and falls back to the kind.
 func disturbanceName(groups []*Group) string {
 	kinds := func(g *Group) string {
 		var list []string
@@ -221,7 +222,7 @@ func (c Card) faultSentences(name func(*Score) string) []string {
 				kept += " / " + percent(d.outcomes)
 			}
 			degraded = append(degraded, d.groups...)
-			degradations = append(degradations, name(s)+" "+kept+" / "+factor(d.latency))
+			degradations = append(degradations, name(s)+" "+kept+" / "+factorText(d.latency))
 		}
 	}
 	add := func(subject, legend string, groups []*Group, rows []string) {

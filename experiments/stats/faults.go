@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// withstood ends "withstands ..." for each fault model.
-var withstood = map[protocols.FaultModel]string{
+// toleratedFaults describes the faults that each fault model tolerates.
+var toleratedFaults = map[protocols.FaultModel]string{
 	protocols.Crash:      "crashes only",
 	protocols.CrossFault: "Byzantine replicas unless the network fails, too",
 	protocols.Byzantine:  "Byzantine replicas whatever the network does",
@@ -30,9 +30,9 @@ func faultModel(c *scenario.Catalog, g *Group) string {
 	return map[protocols.FaultModel]string{protocols.Crash: "CFT", protocols.CrossFault: "XFT", protocols.Byzantine: "BFT"}[e.FaultModel]
 }
 
-// FaultNote says which faults the protocols of a comparison withstand, if they do not all withstand the
-// same: the weaker ones are faster for that reason, too. Otherwise it is empty. rename returns what the
-// comparison calls a protocol; nil keeps the names. Protocols that the catalog does not know are left out.
+// FaultNote lists the faults that the compared protocols tolerate, because a weaker fault model is one reason for being
+// faster. It returns "" if all have the same fault model. rename, if not nil, maps a protocol name to its display name.
+// Protocols that are not in the catalog are omitted.
 func FaultNote(c *scenario.Catalog, groups []*Group, rename func(string) string) string {
 	names := map[protocols.FaultModel][]string{}
 	for _, g := range groups {
@@ -55,7 +55,7 @@ func FaultNote(c *scenario.Catalog, groups []*Group, rename func(string) string)
 	for _, m := range []protocols.FaultModel{protocols.Crash, protocols.CrossFault, protocols.Byzantine} {
 		if list := names[m]; len(list) > 0 {
 			sort.Strings(list)
-			parts = append(parts, withstood[m]+" ("+strings.Join(list, ", ")+")")
+			parts = append(parts, toleratedFaults[m]+" ("+strings.Join(list, ", ")+")")
 		}
 	}
 	return "The protocols do not tolerate the same faults: " + strings.Join(parts, "; ") + "."

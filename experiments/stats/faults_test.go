@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// Protocols that withstand different faults are not compared without saying so.
+// A comparison of protocols with different fault models must carry a note.
 func TestFaultNote(t *testing.T) {
 	known := &scenario.Catalog{Registry: catalog.Protocols()}
 	note := func(selections ...string) string {

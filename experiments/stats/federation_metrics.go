@@ -12,7 +12,7 @@ var federationMetrics = []Metric{
 	{"served_share", "Share of requests accepted in time", "", false, fixed(func(r *result.Result) result.Fixed {
 		return result.FixedRatio(max(r.LatencyMS.Count-r.LatencyMS.Censored-r.Rejected, 0), r.LatencyMS.Count)
 	})},
-	{"uplink_bytes_per_req", "Bytes on the uplinks", "B/op", true, known(func(r *result.Result) *result.Fixed {
+	{"uplink_bytes_per_req", "Bytes on the uplinks", "B/op", true, optionalFixed(func(r *result.Result) *result.Fixed {
 		if r.Federation == nil {
 			return nil
 		}
@@ -59,11 +59,11 @@ func ofPayments(f func(*result.Payments) float64) func(*result.Result) (float64,
 		if r.Federation == nil || r.Federation.Payments == nil {
 			return 0, false
 		}
-		return there(f(r.Federation.Payments))
+		return unlessNaN(f(r.Federation.Payments))
 	}
 }
 
-// validators returns the number of replicas, in a federation those of all ledgers.
+// validators returns the number of replicas, summed over all ledgers in a federation.
 func validators(r *result.Result) int64 {
 	if r.Federation != nil {
 		return int64(r.Federation.Validators)

@@ -16,18 +16,19 @@ func (c Card) missesPeak() bool {
 	return slices.ContainsFunc(c.Scores, func(s Score) bool { return s.LowerBound })
 }
 
-// atMostDevices returns copies of the cards in which the values at the highest common number of devices replace the
-// peaks. It returns the cards unchanged unless all rows are closed loops of devices with a common load and no search.
-func atMostDevices(cards ...Card) []Card {
+// atMaxCommonDevices returns copies of the cards in which each peak is replaced by the value at the highest device
+// count that all rows ran with. It returns the cards unchanged unless all rows are closed loops of devices with a
+// common load and no search.
+func atMaxCommonDevices(cards ...Card) []Card {
 	var rows [][]*Group
 	for _, c := range cards {
 		for _, s := range c.Scores {
 			rows = append(rows, sameSize(filter(Usable(*s.groups), (*Group).faultFree), s.peak.at))
 		}
 	}
-	common, ok := narrow(rows, (*Group).load)
+	common, ok := keepCommonKeys(rows, (*Group).load)
 	if !ok || slices.ContainsFunc(slices.Concat(rows...), func(g *Group) bool {
-		return !g.hasDevices() || searched(g.Axes) || g.Scenario.Workload.Kind != workloads.Closed
+		return !g.hasDevices() || isClientSearch(g.Axes) || g.Scenario.Workload.Kind != workloads.Closed
 	}) {
 		return cards
 	}
@@ -43,8 +44,8 @@ func atMostDevices(cards ...Card) []Card {
 	return cards
 }
 
-// fixLoad replaces the peak of a row with its value at a load that it has. The largest size may have had other loads,
-// so it takes its heaviest one as a lower bound, which atCommonLoad then names.
+// fixLoad replaces the peak of a row with its value at load, which the row must include. The largest cluster may have
+// run with other loads, so its heaviest load is used and marked as a lower bound; atCommonLoad later names that load.
 func (s *Score) fixLoad(load int64) {
 	groups := filter(Usable(*s.groups), (*Group).faultFree)
 	s.peak = peakOf(filter(sameSize(groups, s.peak.at), func(g *Group) bool { return g.load() == load }))
@@ -56,7 +57,7 @@ func (s *Score) fixLoad(load int64) {
 	}
 }
 
-// rateTitle names the first factor of a card in a summary.
+// rateTitle returns the heading for the card's throughput or goodput in a summary.
 func (c Card) rateTitle() string {
 	if c.fixedLoad != "" {
 		return capitalise(c.Rate()) + " with " + c.fixedLoad

@@ -15,11 +15,12 @@ import (
 // Case is one configuration that a claim with for_each checks.
 type Case struct {
 	Group *Group
-	// Value is the ratio or the value, NaN if there is none. Lo and Hi bound its interval, or equal it.
+	// Value is the ratio or the value, NaN if it is missing. Lo and Hi bound its confidence interval; without an interval
+	// they equal Value.
 	Value, Lo, Hi float64
 	Verdict       Verdict
 
-	problem string // why there is no value
+	problem string // why the value is missing
 }
 
 // Cases checks a claim with for_each for each configuration that it selects, in the order of the groups.
@@ -63,7 +64,7 @@ func evaluateEach(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 	for _, x := range cases {
 		what := x.problem
 		if what == "" {
-			what, lo, hi = short(x.Value), min(lo, x.Value), max(hi, x.Value)
+			what, lo, hi = formatShort(x.Value), min(lo, x.Value), max(hi, x.Value)
 		}
 		if x.Verdict == Holds {
 			holding++
@@ -73,9 +74,9 @@ func evaluateEach(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 	}
 	v.Verdict, v.Sentence = Holds, fmt.Sprintf("holds for %d of %d configurations", holding, len(cases))
 	if lo <= hi {
-		v.Sentence += fmt.Sprintf(", values %s to %s", short(lo), short(hi))
+		v.Sentence += fmt.Sprintf(", values %s to %s", formatShort(lo), formatShort(hi))
 	}
-	v.Sentence += claimed(c.Check)
+	v.Sentence += boundsText(c.Check)
 	for _, verdict := range []Verdict{Fails, FailsAsKnown, Open} {
 		list := named[verdict]
 		if len(list) == 0 {

@@ -29,15 +29,15 @@ type Group struct {
 	concentrators int
 }
 
-// Groups puts repetitions together, in the order of store.Order. Records
-// without a result are left out; so are invalid ones and those with an undecided window, which no figure may use.
-// A run that violated safety always stays for its verdict; see Usable.
+// Groups groups the repetitions of each configuration, in the order of store.Order. It omits records that no figure may
+// use: invalid records, and records with no result or an undecided window. A run that violated safety is always kept,
+// so that the violation is reported; see Usable.
 func Groups(records []*store.Record) ([]*Group, error) {
 	sorted := withoutRepeatedProbes(records)
 	store.Order(sorted)
 	var out []*Group
 	byKey := map[string]*Group{}
-	seen := map[string]*Group{}   // by the text of the manifest, which is faster than parsing it
+	seen := map[string]*Group{}   // keyed by the manifest's text, to avoid parsing it again
 	copies := map[[2]string]int{} // by run and cell
 	for _, r := range sorted {
 		if r.Result == nil || r.State() == result.Invalid || unusable(r) && r.State() != result.Violated {
@@ -66,10 +66,10 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		}
 		same := *s
 		same.Seed = 0
-		if s.Window.Precision > 0 && searched(r.Manifest.Axes) { // the search of each seed chose the minimum window
+		if s.Window.Precision > 0 && isClientSearch(r.Manifest.Axes) { // the search of each seed chose the minimum window
 			same.Window = scenario.Window{Precision: s.Window.Precision}
 			for _, a := range r.Manifest.Axes {
-				if under(a.Path, "window", "duration", suite.Variant) {
+				if isUnderPath(a.Path, "window", "duration", suite.Variant) {
 					same.Name += " " + a.Value
 				}
 			}
@@ -100,7 +100,7 @@ func Groups(records []*store.Record) ([]*Group, error) {
 // withoutRepeatedProbes returns a copy of the records without the probes that a search repeated with a longer window.
 func withoutRepeatedProbes(records []*store.Record) []*store.Record {
 	key := func(m *store.Manifest) string { return fmt.Sprint(m.Run, m.Axes, m.Seed, m.ModelVersion) }
-	probe := func(r *store.Record) bool { return r.Result != nil && searched(r.Manifest.Axes) }
+	probe := func(r *store.Record) bool { return r.Result != nil && isClientSearch(r.Manifest.Axes) }
 	longest := map[string]result.Seconds{}
 	for _, r := range records {
 		if probe(r) {
@@ -112,15 +112,15 @@ func withoutRepeatedProbes(records []*store.Record) []*store.Record {
 	})
 }
 
-// searched reports whether the coordinates are those of a probe of clients: [auto].
-func searched(axes []scenario.Axis) bool {
+// isClientSearch reports whether the coordinates belong to a probe of the search clients: [auto].
+func isClientSearch(axes []scenario.Axis) bool {
 	return slices.ContainsFunc(axes, func(a scenario.Axis) bool {
 		return a.Path == "clients" && isProbe(a)
 	})
 }
 
-// withoutSeed returns the run and the recorded scenario of a cell, which repetitions have in
-// common if one version of the program wrote them.
+// withoutSeed returns the run name and the recorded scenario of a cell, without the seed. Repetitions give the same
+// text if the same program version wrote them.
 func withoutSeed(m *store.Manifest) (string, error) {
 	var keys map[string]json.RawMessage
 	if err := json.Unmarshal(m.Scenario, &keys); err != nil {
@@ -156,10 +156,10 @@ func (g *Group) Value(path string) string {
 	case radiosKey:
 		return g.radios()
 	case "seed":
-		return "" // of all of them
+		return "" // a group covers all seeds
 	case "workload.rate":
 		if g.Scenario.Workload.Rate == 0 {
-			return "" // closed
+			return "" // a closed loop has no rate
 		}
 		return g.Scenario.Workload.Rate.String()
 	}
@@ -194,7 +194,7 @@ func (g *Group) BySeed(m Metric) map[int64]float64 {
 	return out
 }
 
-// Saturated says whether most of the runs are.
+// Saturated reports whether more than half of the runs were saturated.
 func (g *Group) Saturated() bool {
 	n := 0
 	for _, r := range g.Records {
@@ -205,8 +205,8 @@ func (g *Group) Saturated() bool {
 	return 2*n > len(g.Records)
 }
 
-// Revisions lists the revisions that ran, in ascending order. Figures of more
-// than one are refused unless mixing is asked for.
+// Revisions returns the sorted code revisions that produced the groups. Figures refuse to mix revisions unless the user
+// allows it.
 func Revisions(groups []*Group) []string {
 	seen := map[string]bool{}
 	var out []string

@@ -24,8 +24,8 @@ func worseThanKnown(value, known, target float64) bool {
 func checkKnownValues(s *suite.Suite, at string, c suite.Claim) error {
 	for i, k := range c.Known {
 		v, err := limitOf(c.Check.Value, c.Check.Ratio != "", k.Value)
-		if err == nil && verdictOn(c.Check, checked{lo: v, hi: v}) == Holds {
-			err = fmt.Errorf("%s is not a failure%s", k.Value, claimed(c.Check))
+		if err == nil && verdictOn(c.Check, estimate{lo: v, hi: v}) == Holds {
+			err = fmt.Errorf("%s is not a failure%s", k.Value, boundsText(c.Check))
 		}
 		if err != nil {
 			return s.Document().Errorf(fmt.Sprintf("%s.known[%d].value", at, i), "%v", err)
@@ -54,8 +54,8 @@ func applyKnown(c suite.Claim, x Case) (Verdict, string) {
 	return FailsAsKnown, fmt.Sprintf(" (known as %s: %s)", k.Value, k.Reason)
 }
 
-// Novelty compares a difference from the published number with the recorded difference. It returns "known", "new",
-// "worse" or "gone", or "" if there is neither.
+// Novelty classifies the deviation from the published number, relative to the deviation that the suite records. It
+// returns "known", "new", "worse" or "gone", or "" if no deviation needs reporting.
 func (b *Beside) Novelty() string {
 	switch {
 	case b.Agreement == Agrees && b.Known != nil:

@@ -12,11 +12,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// Pair is one configuration of two sets of results.
+// Pair is the same configuration in two sets of results.
 type Pair struct{ A, B *Group }
 
-// Difference is a key of scenarios or manifests with the values that it has on two sides, in
-// ascending order. Where a key is left out its value is "".
+// Difference is a scenario or manifest key with its sorted values in each of two sets. An omitted key has the value "".
 type Difference struct {
 	Key  string
 	A, B []string
@@ -30,17 +29,16 @@ type Matching struct {
 	OnlyA, OnlyB []*Group
 }
 
-// Match pairs the configurations whose scenarios are the same, apart from the keys in which the sides differ
-// as a whole. Those are the keys that have no value in common; and if nothing matches then, also the one whose
-// removal gives most pairs, such as the number of replicas of protocols that need different ones. Each
-// configuration is in one pair at most.
+// Match pairs the configurations of a and b that have the same scenario, ignoring keys for which a and b have no value
+// in common. If that gives no pair, it also ignores the key whose removal gives the most pairs, such as n for protocols
+// that need different numbers of replicas. Each configuration is in at most one pair.
 func Match(a, b []*Group) Matching {
 	flat := map[*Group]map[string]string{}
 	for _, g := range append(slices.Clone(a), b...) {
 		flat[g] = scenarioKeys(g)
 	}
 	differ := Differences(values(a, flat), values(b, flat))
-	var fixed, moving []string
+	var fixed, varying []string
 	apart := map[string]Difference{}
 	for _, d := range differ {
 		apart[d.Key] = d
@@ -50,12 +48,12 @@ func Match(a, b []*Group) Matching {
 		case len(d.A) == 1 && len(d.B) == 1:
 			fixed = append(fixed, d.Key)
 		default:
-			moving = append(moving, d.Key)
+			varying = append(varying, d.Key)
 		}
 	}
-	without := append(slices.Clone(fixed), moving...)
+	without := append(slices.Clone(fixed), varying...)
 	pairs := pairUp(a, b, flat, without)
-	if pairs == nil && len(moving) > 0 {
+	if pairs == nil && len(varying) > 0 {
 		without = fixed
 		pairs = pairUp(a, b, flat, without)
 	}
@@ -89,7 +87,7 @@ func Match(a, b []*Group) Matching {
 	for _, key := range without {
 		m.Apart = append(m.Apart, apart[key])
 	}
-	alone := func(all []*Group, side func(Pair) *Group) (out []*Group) {
+	unpaired := func(all []*Group, side func(Pair) *Group) (out []*Group) {
 		for _, g := range all {
 			if !slices.ContainsFunc(pairs, func(p Pair) bool { return side(p) == g || sameSearch(side(p), g) }) {
 				out = append(out, g)
@@ -97,17 +95,17 @@ func Match(a, b []*Group) Matching {
 		}
 		return out
 	}
-	m.OnlyA, m.OnlyB = alone(a, func(p Pair) *Group { return p.A }), alone(b, func(p Pair) *Group { return p.B })
+	m.OnlyA, m.OnlyB = unpaired(a, func(p Pair) *Group { return p.A }), unpaired(b, func(p Pair) *Group { return p.B })
 	return m
 }
 
 // sameSearch reports whether two groups are probes of one search. Each side probes loads that the other does not need.
 func sameSearch(a, b *Group) bool {
-	return a.Run == b.Run && searched(a.Axes) && searched(b.Axes) &&
+	return a.Run == b.Run && isClientSearch(a.Axes) && isClientSearch(b.Axes) &&
 		slices.EqualFunc(a.Axes, b.Axes, func(x, y scenario.Axis) bool { return x == y || x.Path == "clients" })
 }
 
-// scenarioKeys returns the scenario of a group, by key, with the content of its files.
+// scenarioKeys flattens the scenario of a group into a map by key, and adds the content hashes of its files.
 func scenarioKeys(g *Group) map[string]string {
 	r := g.Records[0]
 	out := map[string]string{"run": g.Run}
@@ -116,10 +114,10 @@ func scenarioKeys(g *Group) map[string]string {
 			out[key] = v
 		}
 	}
-	if searched(g.Axes) && g.Scenario.Window.Precision > 0 { // the search chose the window
-		maps.DeleteFunc(out, func(key, _ string) bool { return under(key, "window") })
+	if isClientSearch(g.Axes) && g.Scenario.Window.Precision > 0 { // the search chose the window
+		maps.DeleteFunc(out, func(key, _ string) bool { return isUnderPath(key, "window") })
 		for _, a := range g.Axes {
-			if under(a.Path, "window", "duration") {
+			if isUnderPath(a.Path, "window", "duration") {
 				out[a.Path] = a.Value
 			}
 		}
@@ -175,8 +173,8 @@ func sorted(set map[string]bool) []string {
 	return out
 }
 
-// pairUp returns the groups that are equal without some keys, in the order of a; nil if there
-// are none or if some group would have several partners.
+// pairUp pairs the groups that are equal except for the keys in without, in the order of a. It returns nil if it finds
+// no pair, or if the pairing is ambiguous.
 func pairUp(a, b []*Group, flat map[*Group]map[string]string, without []string) []Pair {
 	index := func(groups []*Group) map[string]*Group {
 		out := map[string]*Group{}
@@ -212,8 +210,8 @@ func pairUp(a, b []*Group, flat map[*Group]map[string]string, without []string) 
 	return out
 }
 
-// SameTraces reports whether every seed that both sides ran, of which there must be one at least, gave the
-// same trace: then the two are equal, not only indistinguishable by tests.
+// SameTraces reports whether both sides have at least one seed in common, and each common seed gave the same trace. The
+// sides are then identical, not just statistically indistinguishable.
 func (p Pair) SameTraces() bool {
 	traces := map[int64]string{}
 	for _, r := range p.A.Records {
@@ -231,7 +229,7 @@ func (p Pair) SameTraces() bool {
 	return common > 0
 }
 
-// Label describes the configuration by the coordinates of a that are not in without.
+// Label describes the configuration by the coordinates of p.A, omitting the keys in without.
 func (p Pair) Label(without []Difference) string {
 	g := *p.A
 	if slices.ContainsFunc(without, func(d Difference) bool { return d.Key == "run" }) {

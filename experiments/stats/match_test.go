@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// ran returns a configuration of which nothing is known but its scenario, written "f=1 n=4".
-func ran(text string) *Group {
+// groupWithKeys returns a group that has only scenario keys, given as in "f=1 n=4".
+func groupWithKeys(text string) *Group {
 	keys := map[string]any{}
 	g := &Group{}
 	for _, kv := range strings.Fields(text) {
@@ -45,10 +45,10 @@ func TestMatch(t *testing.T) {
 	}{
 		{name: "the same", a: []string{"f=1", "f=2"}, b: []string{"f=2", "f=1"}, pairs: []string{"0-1 f=1", "1-0 f=2"}},
 		{name: "another protocol", a: []string{"protocol=x f=1", "protocol=x f=2"}, b: []string{"protocol=y f=1", "protocol=y f=2"}, pairs: []string{"0-0 f=1", "1-1 f=2"}, apart: "protocol"},
-		{name: "that needs other replicas", a: []string{"protocol=x f=1 n=4", "protocol=x f=2 n=7"}, b: []string{"protocol=y f=1 n=3", "protocol=y f=2 n=5"}, pairs: []string{"0-0 f=1", "1-1 f=2"}, apart: "n protocol"},
-		{name: "some of them as many", a: []string{"p=x f=1 n=4", "p=x f=2 n=7", "p=x f=3 n=10"}, b: []string{"p=y f=1 n=3", "p=y f=2 n=5", "p=y f=3 n=7"}, pairs: []string{"0-0 f=1", "1-1 f=2", "2-2 f=3"}, apart: "n p"},
+		{name: "another protocol with different n", a: []string{"protocol=x f=1 n=4", "protocol=x f=2 n=7"}, b: []string{"protocol=y f=1 n=3", "protocol=y f=2 n=5"}, pairs: []string{"0-0 f=1", "1-1 f=2"}, apart: "n protocol"},
+		{name: "overlapping values of n", a: []string{"p=x f=1 n=4", "p=x f=2 n=7", "p=x f=3 n=10"}, b: []string{"p=y f=1 n=3", "p=y f=2 n=5", "p=y f=3 n=7"}, pairs: []string{"0-0 f=1", "1-1 f=2", "2-2 f=3"}, apart: "n p"},
 		{name: "loads are not mixed up", a: []string{"rate=1", "rate=2"}, b: []string{"rate=2", "rate=3"}, pairs: []string{"1-0 rate=2"}, onlyA: 1, onlyB: 1},
-		{name: "nor guessed", a: []string{"rate=1", "rate=2"}, b: []string{"rate=3", "rate=4"}, onlyA: 2, onlyB: 2},
+		{name: "disjoint loads are not paired", a: []string{"rate=1", "rate=2"}, b: []string{"rate=3", "rate=4"}, onlyA: 2, onlyB: 2},
 		{name: "a key that only one side has", a: []string{"f=1"}, b: []string{"f=1 batch=64"}, pairs: []string{"0-0 f=1"}, apart: "batch"},
 		{name: "single cells", a: []string{"run=x f=1 rate=1"}, b: []string{"run=y f=2 rate=2"}, pairs: []string{"0-0 all"}, apart: "f rate run"},
 		{name: "nothing", a: []string{"f=1"}, onlyA: 1},
@@ -57,7 +57,7 @@ func TestMatch(t *testing.T) {
 			side := func(texts []string) (out []*Group, index map[*Group]int) {
 				index = map[*Group]int{}
 				for i, text := range texts {
-					out = append(out, ran(text))
+					out = append(out, groupWithKeys(text))
 					index[out[i]] = i
 				}
 				return out, index
@@ -80,7 +80,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// So few runs show nothing, whatever an approximation for ties says.
+// Very small samples never differ significantly, even if the approximation for ties gives a low p-value.
 func TestTooFewRuns(t *testing.T) {
 	for _, c := range []struct {
 		a, b   int
@@ -94,5 +94,5 @@ func TestTooFewRuns(t *testing.T) {
 		require.Equal(t, c.tooFew, got.TooFew, "%+v", c)
 		require.Equal(t, !c.tooFew, got.Differs, "%+v", c)
 	}
-	require.InDelta(t, 2.0/70, leastP(4, 4), 1e-12)
+	require.InDelta(t, 2.0/70, minPValue(4, 4), 1e-12)
 }

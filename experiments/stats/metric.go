@@ -14,14 +14,14 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Metric is a number of a run that can be drawn, bounded and compared.
+// Metric is a quantity measured in a run, which can be plotted, bounded and compared.
 type Metric struct {
 	Name string
 	// Label and Unit are for axes and tables.
 	Label, Unit string
-	// Lower says that less is better.
+	// Lower is set if lower values are better.
 	Lower bool
-	// Of returns false if the run does not have the number: it was not measured, or does not exist.
+	// Of returns the value for a run, or false if it was not measured or is undefined.
 	Of func(r *result.Result) (float64, bool)
 }
 
@@ -35,7 +35,7 @@ var metrics = append([]Metric{
 	{"rejected_share", "Share of requests rejected", "", true, fixed((*result.Result).RejectedShare)},
 	{"outcome", "Outcome of the workload", "1/s", false, func(r *result.Result) (float64, bool) {
 		if o := r.MainOutcome(); o != nil {
-			return there(o.PerS.Float())
+			return unlessNaN(o.PerS.Float())
 		}
 		return 0, false
 	}},
@@ -72,17 +72,17 @@ var metrics = append([]Metric{
 	{"spike_drain", "Backlog of the spike over the recovery time", "ops/s", false, ofSpike(func(s *result.Spike) float64 { return s.DrainTPS().Float() })},
 	{"msgs_per_req", "Messages", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.MsgsPerReq })},
 	{"bytes_per_req", "Bytes sent", "B/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.BytesPerReq })},
-	{"client_bytes_per_req", "Bytes on the links of clients", "B/op", true, known(func(r *result.Result) *result.Fixed { return r.Cost.ClientBytesPerReq })},
-	{"written_bytes_per_req", "Bytes written to the disk of a replica", "B/op", true, known(func(r *result.Result) *result.Fixed { return r.Cost.WrittenBytesPerReq })},
+	{"client_bytes_per_req", "Bytes on the links of clients", "B/op", true, optionalFixed(func(r *result.Result) *result.Fixed { return r.Cost.ClientBytesPerReq })},
+	{"written_bytes_per_req", "Bytes written to the disk of a replica", "B/op", true, optionalFixed(func(r *result.Result) *result.Fixed { return r.Cost.WrittenBytesPerReq })},
 	{"channel_utilization", "Utilization of the busiest channel", "", true, ofChannel(func(c result.Channel) *result.Fixed { return &c.Utilization })},
 	{"limit_share", "Goodput as a share of the channel's limit", "", false, limitShare},
 	{"airtime_ms_per_req", "Airtime on the busiest channel", "ms/op", true, ofChannel(func(c result.Channel) *result.Fixed { return c.AirtimeMSPerReq })},
 	{"mac_ops_per_req", "MAC operations at the bottleneck", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.MACOpsBottleneckPerReq })},
 	{"sign_per_req", "Signatures", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.SignPerReq })},
 	{"verify_per_req", "Verifications", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.VerifyPerReq })},
-	{"cpu_ms_per_req", "CPU time", "ms/op", true, known(func(r *result.Result) *result.Fixed { return r.Cost.CPUMSPerReq })},
-	{"cpu_busiest_cores", "CPU of the busiest replica", "cores", true, known(func(r *result.Result) *result.Fixed { return r.Cost.CPUBusiestCores })},
-	{"energy_j_per_req", "Energy", "J/op", true, known(func(r *result.Result) *result.Fixed { return r.Cost.EnergyJPerReq })},
+	{"cpu_ms_per_req", "CPU time", "ms/op", true, optionalFixed(func(r *result.Result) *result.Fixed { return r.Cost.CPUMSPerReq })},
+	{"cpu_busiest_cores", "CPU of the busiest replica", "cores", true, optionalFixed(func(r *result.Result) *result.Fixed { return r.Cost.CPUBusiestCores })},
+	{"energy_j_per_req", "Energy", "J/op", true, optionalFixed(func(r *result.Result) *result.Fixed { return r.Cost.EnergyJPerReq })},
 	{"overlap", "Clients with a request under way", "", false, contention(func(c *result.Contention) *result.Fixed { return &c.Overlap })},
 	{"conflict", "Share of requests that meet a conflict", "", true, contention(func(c *result.Contention) *result.Fixed { return c.Conflict })},
 	{"divergence", "Share of requests in different orders", "", true, contention(func(c *result.Contention) *result.Fixed { return c.Divergence })},
@@ -93,7 +93,7 @@ var metrics = append([]Metric{
 		if !ok || r.Contention == nil || r.Contention.Expected == nil || *r.Contention.Expected == 0 {
 			return 0, false
 		}
-		return there(rate / r.Contention.Expected.Float())
+		return unlessNaN(rate / r.Contention.Expected.Float())
 	}},
 	{"delivery", "Share of updates received", "", false, ofGossip(func(g *result.Gossip) float64 { return g.Delivery.Mean.Float() })},
 	{"delivery_least", "The same of the last member", "", false, ofGossip(func(g *result.Gossip) float64 { return g.Delivery.Least.Float() })},
@@ -150,8 +150,8 @@ var metrics = append([]Metric{
 	}},
 }, federationMetrics...)
 
-// outageMetrics are numbers of one of the outages of a run, which their names have in brackets:
-// outage[1] is the length of the first.
+// outageMetrics describe a single outage of a run, selected by an index in brackets: outage[1] is the length of the
+// first outage.
 var outageMetrics = []struct {
 	Metric
 	of func(*result.Outage) float64
@@ -161,7 +161,8 @@ var outageMetrics = []struct {
 	{Metric{Name: "after_outage", Label: "Throughput after outage", Unit: "ops/s"}, func(o *result.Outage) float64 { return o.AfterTPS.Float() }},
 }
 
-// findOutageMetric returns false for a name that does not belong to such a metric, or has no number from 1 on.
+// findOutageMetric parses a name such as outage[1]. It returns false for other metrics, and unless the index is a
+// positive integer.
 func findOutageMetric(name string) (Metric, bool) {
 	kind, rest, _ := strings.Cut(name, "[")
 	number, closed := strings.CutSuffix(rest, "]")
@@ -177,7 +178,7 @@ func findOutageMetric(name string) (Metric, bool) {
 				if i > len(r.Outages) || r.OutagesIncomplete() {
 					return 0, false
 				}
-				return there(m.of(&r.Outages[i-1]))
+				return unlessNaN(m.of(&r.Outages[i-1]))
 			}
 			return x, true
 		}
@@ -187,9 +188,9 @@ func findOutageMetric(name string) (Metric, bool) {
 
 const incompleteOutages = "a release recorded an incomplete list of outages (use longest_outage, or rerun the cell)"
 
-// lost returns the reason why a run has no value of the metric if that is worse than any value; "" if it is
-// not.
-func (m Metric) lost(r *result.Result) string {
+// missingReason explains why a run has no value for the metric, in the cases where a missing value counts as a failure.
+// Otherwise it returns "".
+func (m Metric) missingReason(r *result.Result) string {
 	switch {
 	case m.Name == "rounds_99" && r.Gossip != nil:
 		return "99 % were never reached"
@@ -205,8 +206,8 @@ func (m Metric) lost(r *result.Result) string {
 	return ""
 }
 
-// there reports whether a value exists: result.None does not.
-func there(v float64) (float64, bool) {
+// unlessNaN returns v and true, or false if v is NaN, which represents result.None.
+func unlessNaN(v float64) (float64, bool) {
 	if math.IsNaN(v) {
 		return 0, false
 	}
@@ -214,13 +215,13 @@ func there(v float64) (float64, bool) {
 }
 
 func fixed(f func(*result.Result) result.Fixed) func(*result.Result) (float64, bool) {
-	return func(r *result.Result) (float64, bool) { return there(f(r).Float()) }
+	return func(r *result.Result) (float64, bool) { return unlessNaN(f(r).Float()) }
 }
 
-func known(f func(*result.Result) *result.Fixed) func(*result.Result) (float64, bool) {
+func optionalFixed(f func(*result.Result) *result.Fixed) func(*result.Result) (float64, bool) {
 	return func(r *result.Result) (float64, bool) {
 		if p := f(r); p != nil {
-			return there(p.Float())
+			return unlessNaN(p.Float())
 		}
 		return 0, false
 	}
@@ -232,7 +233,7 @@ func contention(f func(*result.Contention) *result.Fixed) func(*result.Result) (
 			return 0, false
 		}
 		if p := f(r.Contention); p != nil {
-			return there(p.Float())
+			return unlessNaN(p.Float())
 		}
 		return 0, false
 	}
@@ -243,7 +244,7 @@ func ofSpike(f func(*result.Spike) float64) func(*result.Result) (float64, bool)
 		if r.Spike == nil {
 			return 0, false
 		}
-		return there(f(r.Spike))
+		return unlessNaN(f(r.Spike))
 	}
 }
 
@@ -252,7 +253,7 @@ func ofGossip(f func(*result.Gossip) float64) func(*result.Result) (float64, boo
 		if r.Gossip == nil {
 			return 0, false
 		}
-		return there(f(r.Gossip))
+		return unlessNaN(f(r.Gossip))
 	}
 }
 
@@ -282,12 +283,12 @@ func publishedUpload(f func(*result.UploadKbps) result.Fixed) func(*result.Resul
 		if r.Gossip == nil || r.Gossip.Published == nil {
 			return 0, false
 		}
-		return there(f(r.Gossip.Published).Float())
+		return unlessNaN(f(r.Gossip.Published).Float())
 	}
 }
 
-// abortRate is the number of instances of the first kind of a composition that ended, per request that they
-// got before.
+// abortRate returns the aborts of a composition's first instance kind, divided by the requests that those instances
+// received before aborting.
 func abortRate(r *result.Result) (float64, bool) {
 	c := r.Contention
 	if c == nil || c.Aborts == nil || c.Requests == 0 {
@@ -305,14 +306,14 @@ func latency(f func(result.Latency) result.Millis) func(*result.Result) (float64
 		if r.LatencyMS.Count == 0 {
 			return 0, false
 		}
-		return there(f(r.LatencyMS).Float())
+		return unlessNaN(f(r.LatencyMS).Float())
 	}
 }
 
 // Metrics lists all metrics of one run.
 func Metrics() []Metric { return append([]Metric(nil), metrics...) }
 
-// FindMetric returns the metric of that name; the error names the nearest one.
+// FindMetric returns the metric with the given name. The error suggests a similar name.
 func FindMetric(name string) (Metric, error) {
 	if m, ok := findOutageMetric(name); ok {
 		return m, nil
@@ -330,8 +331,7 @@ func FindMetric(name string) (Metric, error) {
 	return Metric{}, fmt.Errorf("unknown metric %q%s", name, strict.Suggest(name, names))
 }
 
-// Limit returns a bound on the metric in its unit. The error says which units are
-// allowed.
+// Limit converts a bound to the metric's unit. The error lists the allowed units.
 func (m Metric) Limit(b strict.Bound) (float64, error) {
 	limit := b.Number
 	switch m.Unit {
@@ -363,7 +363,7 @@ func (m Metric) Axis() string {
 
 // ofChannel reads a value of the busiest shared channel.
 func ofChannel(get func(result.Channel) *result.Fixed) func(*result.Result) (float64, bool) {
-	return known(func(r *result.Result) *result.Fixed {
+	return optionalFixed(func(r *result.Result) *result.Fixed {
 		if len(r.Channels) == 0 {
 			return nil
 		}

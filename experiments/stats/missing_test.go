@@ -17,9 +17,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// Runs that answered nobody have no latency: they do not pull a median to zero, the table says of how many runs it
-// is, and a bound that nobody can look at is not kept.
-func TestWhatIsMissingIsLeftOutAndSaid(t *testing.T) {
+// Runs without answers have no latency. They do not pull the median to zero, the table shows how many runs it covers,
+// and a threshold on the missing value counts as breached.
+func TestMissingValuesAreExcludedAndReported(t *testing.T) {
 	s, err := suite.Parse("s.yaml", []byte(`
 suite: s
 base: {protocol: alpha, clients: 8, workload: {kind: open, rate: 500/s, timeout: 1s}, window: {warmup: 100ms, measure: 200ms}}
@@ -35,7 +35,7 @@ claims: [{id: C, text: t, check: {value: latency_p50, where: {f: 2}, max: 1s}}]
 	for _, c := range cells {
 		out, err := testrun.Run(context.Background(), c.Scenario)
 		require.NoError(t, err)
-		if c.Scenario.F == 2 || c.Scenario.Seed == 1 { // nothing was asked for in the window
+		if c.Scenario.F == 2 || c.Scenario.Seed == 1 { // replace the load with an empty window
 			r, err := result.NewRecorder(result.RecorderConfig{End: time.Second, Timeout: time.Second})
 			require.NoError(t, err)
 			out.Load = r.Finish()

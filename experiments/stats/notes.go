@@ -17,7 +17,7 @@ import (
 // busyPermille is the share of the machine that other processes may use without a note, in thousandths.
 const busyPermille = 100
 
-// Notes says what a reader of the numbers must know. Footnotes explains the notes of a table.
+// Notes returns the caveats for the group's table row. Footnotes explains them.
 func (g *Group) Notes() string {
 	var notes []string
 	add := func(applies bool, note string) {
@@ -115,7 +115,7 @@ func Footnotes(groups []*Group) []string {
 	return out
 }
 
-// busyNote says how much of the machine other processes used, or returns "" if that was little.
+// busyNote describes how much of the machine other processes used, or returns "" if that is at most busyPermille.
 func busyNote(groups []*Group) string {
 	most := 0
 	for _, g := range groups {

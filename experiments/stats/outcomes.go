@@ -34,7 +34,7 @@ func outcomeLegend(cards []Card) []string {
 	return []string{"In brackets: " + enumerate(names) + " per second."}
 }
 
-// outcomeSentence gives the outcomes per second at some peaks, if their workload has any.
+// outcomeSentence lists the outcomes per second at the given peaks, if their workload defines outcomes.
 func outcomeSentence(peaks []entry) []string {
 	var parts []string
 	for _, e := range peaks {

@@ -14,9 +14,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// Overview returns the short answer of a suite: one table, and sentences in descending importance. If the first run
-// compares systems, the table has their peaks under each of its conditions; otherwise it lists the configurations.
-// A series that is not in the table is named in a sentence.
+// Overview summarises the results of a suite in one table and a list of sentences, the most important first. If the
+// first run compares systems, the table has their peaks under each of its conditions; otherwise it lists the
+// configurations. A series that is not in the table is named in a sentence.
 func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Section, sentences []string) {
 	if groups, _ = WithoutShortWindows(groups); len(groups) == 0 {
 		return Section{}, nil
@@ -27,7 +27,7 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 	isOther := func(c Card) bool { return !c.Compares() || !inFirstRun(c) }
 	headline := slices.DeleteFunc(slices.Clone(cards), isOther)
 	if slices.ContainsFunc(headline, Card.missesPeak) {
-		headline = atMostDevices(headline...)
+		headline = atMaxCommonDevices(headline...)
 	}
 	var others []Card
 	for i, card := range cards {
@@ -35,7 +35,7 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 			continue
 		}
 		if card.Compares() && len(headline) > 0 && (card.missesPeak() || headline[0].fixedLoad != "") {
-			cards[i] = atMostDevices(card)[0]
+			cards[i] = atMaxCommonDevices(card)[0]
 		}
 		others = append(others, cards[i])
 	}
@@ -45,7 +45,7 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 		table, sentences = peakTable(headline), append(outcomeLegend(headline), comparisons(headline, others)...)
 	}
 	for _, card := range cards {
-		if card.groups[0].Scenario.Gossip == nil { // gossip is not measured by the replicas' service
+		if card.groups[0].Scenario.Gossip == nil { // the replicas' goodput and latency do not measure gossip
 			sentences = append(sentences, card.faultSentences((*Score).label)...)
 		}
 	}
@@ -72,13 +72,13 @@ func inSuiteOrder(s *suite.Suite, groups []*Group) []*Group {
 	return slices.SortedStableFunc(slices.Values(groups), func(a, b *Group) int { return slices.Compare(ranks[a], ranks[b]) })
 }
 
-// label returns the proper name of a row. The card's title says whether it has gateways.
+// label returns the display name of a row. It omits the gateway suffix, because the card's title mentions gateways.
 func (s *Score) label() string {
 	name, edge := display.CutEdge(s.Of)
 	return display.WithEdge(display.Series(strings.TrimSuffix(name, display.GatewaySuffix)), edge)
 }
 
-// titleParts returns the conditions in a card's title under their proper names.
+// titleParts returns the display names of the conditions in a card's title.
 func (c Card) titleParts() []string {
 	return strings.Split(display.Title(strings.Replace(c.Title, " on ", ", ", 1)), ", ")
 }
@@ -132,15 +132,15 @@ func peakTable(cards []Card) Section {
 	key := func(c cell) []string { return append([]string{c.label()}, c.peak.at.size()...) }
 	for _, row := range partition(cells, func(c cell) string { return fmt.Sprint(key(c)) }) {
 		peaks := slices.Repeat([]string{"-"}, len(cards))
-		least, most := row[0].LatencyMS, row[0].LatencyMS
+		lowest, highest := row[0].LatencyMS, row[0].LatencyMS
 		for _, c := range row {
 			peaks[c.column] = c.peak.text()
 			if rate := c.outcomeRate(); rate != "" {
 				peaks[c.column] += " (" + rate + ")"
 			}
-			least, most = lower(least, c.LatencyMS), higher(most, c.LatencyMS)
+			lowest, highest = lower(lowest, c.LatencyMS), higher(highest, c.LatencyMS)
 		}
-		latency := strings.Join(slices.Compact([]string{display.Number(least), display.Number(most)}), " to ")
+		latency := strings.Join(slices.Compact([]string{display.Number(lowest), display.Number(highest)}), " to ")
 		t.Rows = append(t.Rows, slices.Concat(key(row[0]), peaks, []string{latency}))
 	}
 	return t

@@ -24,7 +24,7 @@ func comparisons(headline, others []Card) []string {
 	out = append(out, qualifications(headline)...)
 	for _, c := range others {
 		if !c.Compares() && c.groups[0].Run == headline[0].groups[0].Run {
-			out = append(out, c.aloneSentence(headline))
+			out = append(out, c.singleRowSentence(headline))
 		}
 	}
 	var shapes, networks, undeployable []string
@@ -49,8 +49,8 @@ func (c Card) comparesPeaks() bool {
 	return c.Compares() && (reached || load != "" || c.fixedLoad != "")
 }
 
-// scalingSentences describes one card with several sizes, preferably one with searched peaks: its largest size,
-// preceded by the largest searched size if that is smaller.
+// scalingSentences describes how one card scales with the cluster size, preferring a card whose peaks come from a
+// search. It reports the largest size, preceded by the largest searched size if that is smaller.
 func scalingSentences(cards []Card) (out []string) {
 	_, own := splitTitles(cards)
 	for i, c := range cards {
@@ -74,8 +74,8 @@ func scalingSentences(cards []Card) (out []string) {
 	return out
 }
 
-// atCommonLoad turns lower bounds of peaks into exact values at a load, if they all come from the same closed loop.
-// Otherwise it returns the list unchanged and no load.
+// atCommonLoad handles a list in which every peak is a lower bound from the same closed-loop load. It returns them as
+// exact values at that load, and the load's name. Otherwise it returns the list unchanged and "".
 func atCommonLoad(list []entry) (exact []entry, load string) {
 	for _, e := range list {
 		if !e.lowerBound || e.at.Scenario.Workload.Kind != workloads.Closed || e.at.load() != list[0].at.load() {
@@ -102,7 +102,7 @@ func (c Card) latencyLeaders() string {
 // maxNamed is the longest list of tied rows that a sentence spells out.
 const maxNamed = 4
 
-// leaders names the rows within the noise of the first one. It states no ranking that a lower bound could reverse.
+// leaders names the rows that tie with the first row. It gives no ranking if an unreached peak could change the order.
 func leaders(list []entry) string {
 	if len(list) < 2 {
 		return "no ranking"
@@ -147,7 +147,8 @@ func perCard(cards []Card, verdict func(Card) string) string {
 	return strings.Join(verdicts, "; ") + "."
 }
 
-// sizedPeaks returns the most common size of some peaks, and their values, each with its size if that differs.
+// sizedPeaks returns the most common cluster size in list, and the peak values. Values at other sizes are annotated
+// with their size.
 func sizedPeaks(list []entry) (size, values string) {
 	sizeOf := func(e entry) string { return fmt.Sprintf("n = %d, f = %d", e.at.Scenario.N, e.at.Scenario.F) }
 	size = sizeOf(slices.MaxFunc(partition(list, sizeOf), func(a, b []entry) int { return len(a) - len(b) })[0])
@@ -175,8 +176,8 @@ func (c Card) hasRowOfSize(e entry) bool {
 	})
 }
 
-// scaling gives the peaks at the largest size, or each row's at its own if only one row has that size. It ranks the
-// rows only if they have n or f in common.
+// scaling lists the peaks at the largest cluster size. If only one row has that size, it lists each row at its own
+// largest size. It ranks the rows only if they have n or f in common.
 func (c Card) scaling(subject, setting string, list []entry) string {
 	if largest := ofLargestSize(list); len(largest) > 1 {
 		list = largest

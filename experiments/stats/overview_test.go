@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-const compared = `
+const comparisonSuite = `
 suite: s
 base: {workload: {kind: closed}, window: {warmup: 1s, measure: 5s}}
 matrix: {protocol: [beta, alpha], f: [1, 2], clients: [8, 16]}
@@ -25,7 +25,7 @@ runs:
 `
 
 func comparedGroups(t *testing.T) []*Group {
-	return invented(t, compared, func(c *suite.Cell, r *result.Result) {
+	return syntheticGroups(t, comparisonSuite, func(c *suite.Cell, r *result.Result) {
 		r.LatencyMS.Mean, r.Outcomes = 10e6, []result.WorkloadOutcome{{Name: "settled", Count: 50, PerS: 10e6}}
 		switch c.Run + " " + r.Protocol {
 		case " alpha":
@@ -43,7 +43,7 @@ func comparedGroups(t *testing.T) []*Group {
 }
 
 func TestOverviewRanksOnlyOutsideTheNoise(t *testing.T) {
-	s, err := suite.Parse("s.yaml", []byte(compared), "")
+	s, err := suite.Parse("s.yaml", []byte(comparisonSuite), "")
 	require.NoError(t, err)
 	table, sentences := Overview(nil, s, comparedGroups(t))
 	require.Equal(t, [][]string{{"beta", "3", "1", "100", "10.0"}, {"alpha", "4", "1", "200", "10.0"}}, table.Rows)
@@ -61,9 +61,9 @@ func TestOverviewRanksOnlyOutsideTheNoise(t *testing.T) {
 }
 
 func TestOverviewNamesCommonLoadBelowPeaks(t *testing.T) {
-	s, err := suite.Parse("s.yaml", []byte(compared), "")
+	s, err := suite.Parse("s.yaml", []byte(comparisonSuite), "")
 	require.NoError(t, err)
-	_, sentences := Overview(nil, s, invented(t, compared, func(_ *suite.Cell, r *result.Result) {
+	_, sentences := Overview(nil, s, syntheticGroups(t, comparisonSuite, func(_ *suite.Cell, r *result.Result) {
 		r.GoodputTPS = result.Fixed(r.Clients*r.N) * 1e6
 	}))
 	require.Contains(t, sentences, "Largest cluster with 16 clients (n = 7, f = 2): alpha 112, beta 80.0 (n = 5, f = 2).")
@@ -96,7 +96,7 @@ runs:
   - name: faults
     matrix: {variant: {slow-leader: {adversaries: [{nodes: [0], attack: silent}]}}}
 `
-	groups := invented(t, text, func(*suite.Cell, *result.Result) {})
+	groups := syntheticGroups(t, text, func(*suite.Cell, *result.Result) {})
 	require.Equal(t, "slow leader", disturbanceName(filter(groups, func(g *Group) bool { return !g.faultFree() })))
 }
 

@@ -12,18 +12,18 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// noise is the relative difference up to which two values tie and a curve is flat. Values of fewer than noiseSeeds
-// seeds, whose range says little, tie up to twice that difference.
+// noise is the relative difference up to which two values tie and a curve counts as flat. With fewer than noiseSeeds
+// seeds the range over seeds is unreliable, so values tie up to twice that difference.
 const (
 	noise      = 0.05
 	noiseSeeds = 3
 )
 
-// queueingFactor is the multiple of the lowest latency from which a closed loop is past its knee. Its requests then
-// queue for four fifths of their time, so by Little's law the bottleneck is about as busy as nearSaturation says.
+// A closed loop is past its knee once its latency is queueingFactor times the lowest latency. Requests then spend 80 %
+// of their time in queues, so by Little's law the bottleneck's utilisation is about nearSaturation.
 const queueingFactor = 5
 
-// measurement is a value over the seeds of a configuration.
+// measurement summarises a metric over the seeds of a configuration.
 type measurement struct {
 	// at is the configuration that gave the median, and runs has the run of each seed.
 	at, runs         *Group
@@ -48,7 +48,7 @@ func (m *measurement) ties(o *measurement) bool {
 	return math.Abs(m.median-o.median) <= tolerance*min(m.median, o.median) || m.min <= o.max && o.min <= m.max
 }
 
-// load orders the configurations of one loop: the requests in flight of a closed loop, the rate of an open one.
+// load returns a sort key for the offered load: the requests in flight of a closed loop, or the rate of an open loop.
 func (g *Group) load() int64 {
 	if w := &g.Scenario.Workload; w.Kind == workloads.Closed {
 		return int64(g.Scenario.Clients) * int64(max(w.Outstanding, 1))
@@ -62,9 +62,9 @@ func byLoad(a, b *Group) int { return cmp.Compare(a.load(), b.load()) }
 func (g *Group) loadText() string {
 	if g.Scenario.Workload.Kind == workloads.Closed {
 		if g.hasDevices() {
-			return counted(g.Scenario.Clients, "device")
+			return countWithNoun(g.Scenario.Clients, "device")
 		}
-		return counted(g.Scenario.Clients, "client")
+		return countWithNoun(g.Scenario.Clients, "client")
 	}
 	if g.Scenario.Workload.Rate == 0 {
 		return "a varying rate"
@@ -83,14 +83,15 @@ func peakOf(groups []*Group) *measurement {
 	return m
 }
 
-// StillRising reports whether a heavier load than those of the groups might give a higher rate: the heaviest one gave
-// clearly more than all others, kept no resource of a replica near saturation, and did not spend its time queueing.
+// StillRising reports whether a heavier load might give a higher rate. That is the case if the heaviest load of the
+// groups gave a clearly higher rate than all others, brought no replica resource near saturation, and was not dominated
+// by queueing.
 func StillRising(groups []*Group, rate Metric) bool {
 	heaviest := slices.MaxFunc(groups, byLoad)
 	if rate.Name == "outcome" && heaviest.noOutcome() { // the run was too short to tell
 		return true
 	}
-	if searched(heaviest.Axes) {
+	if isClientSearch(heaviest.Axes) {
 		return endedEarly(groups, rate)
 	}
 	lighter := math.Inf(-1)
@@ -101,7 +102,7 @@ func StillRising(groups []*Group, rate Metric) bool {
 	}
 	exhausted := !heaviest.anyRun(func(r *store.Record) bool {
 		v := &r.Result.Validity
-		return v.BottleneckPermille < nearSaturation || v.Bottleneck == "" || batches(v.Bottleneck)
+		return v.BottleneckPermille < nearSaturation || v.Bottleneck == "" || batchesUnderLoad(v.Bottleneck)
 	})
 	lowest := lowestLatency(groups)
 	queueing := lowest != nil && heaviest.Scenario.Workload.Kind == workloads.Closed && heaviest.Scenario.Workload.Think == 0 &&
@@ -116,7 +117,7 @@ func endedEarly(groups []*Group, rate Metric) bool {
 	best, rising := map[int64]float64{}, map[int64]bool{}
 	for _, g := range slices.SortedStableFunc(slices.Values(groups), byLoad) {
 		for _, r := range g.Records {
-			if v, ok := rate.Of(r.Result); ok && searched(g.Axes) {
+			if v, ok := rate.Of(r.Result); ok && isClientSearch(g.Axes) {
 				seed := r.Manifest.Seed
 				best[seed], rising[seed] = max(best[seed], v), v >= (1+noise)*best[seed]
 			}

@@ -15,19 +15,20 @@ import (
 // PeakRule defines the peak of a series, and with a latency cap its capacity. See docs/reference/metrics.md.
 type PeakRule struct {
 	Rate Metric
-	// Latency, if set, admits only unsaturated runs in which it is at most CapMS.
+	// If Latency is set, the rule admits only unsaturated runs in which this metric is at most CapMS.
 	Latency *Metric
 	CapMS   float64
 }
 
 // Peak is the highest rate among the loads of a series.
 type Peak struct {
-	// BySeed has the highest rate of each seed that counts, and Runs the runs with these rates.
+	// BySeed has the highest rate of each counted seed (see PeakRule.Find). Runs holds the runs with these rates.
 	BySeed map[int64]float64
 	Runs   *Group
 	// At is the load that gave the median.
 	At *Group
-	// Rising is set if a heavier load might give more, and GeneratorLimited if the generator limited the heaviest one.
+	// Rising is set if a heavier load might give a higher rate. GeneratorLimited is set if the load generator was the
+	// bottleneck at the heaviest load.
 	Rising, GeneratorLimited bool
 
 	// partial lists the seeds that have an admitted run, but none near the peak.
@@ -117,7 +118,7 @@ func Capacity(groups []*Group, latency Metric, capMS float64) *Peak {
 	return PeakRule{Rate: mustMetric("throughput"), Latency: &latency, CapMS: capMS}.Find(groups)
 }
 
-// PeakBySeed returns the Capacity of each seed that counts.
+// PeakBySeed returns the Capacity of each counted seed; see PeakRule.Find.
 func PeakBySeed(groups []*Group, cap Metric, capMS float64) map[int64]float64 {
 	return Capacity(groups, cap, capMS).BySeed
 }

@@ -24,7 +24,7 @@ thresholds: [{metric: "outage[1]", max: 2s, where: {protocol: alpha, clients: 80
 func unevenGroups(t *testing.T) (*suite.Suite, []*Group) {
 	s, err := suite.Parse("s.yaml", []byte(unevenSeeds), "")
 	require.NoError(t, err)
-	return s, invented(t, unevenSeeds, func(_ *suite.Cell, r *result.Result) {
+	return s, syntheticGroups(t, unevenSeeds, func(_ *suite.Cell, r *result.Result) {
 		r.GoodputTPS = map[int]result.Fixed{1: 850e6, 400: 611_840e6, 800: 600_000e6}[r.Clients]
 		r.LongestOutageMS, r.Outages = 3483e6, []result.Outage{{FromS: 116e8, ToS: 135e8}}
 	})

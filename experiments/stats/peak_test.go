@@ -16,7 +16,7 @@ import (
 func TestSearchedPeakIsLowerBoundIfOneSeedMissedPlateau(t *testing.T) {
 	const text = "{suite: s, base: {protocol: alpha, workload: {kind: closed}}, matrix: {clients: [8, 16, 32], seed: [1, 2]}}"
 	for _, truncated := range []bool{false, true} {
-		groups := invented(t, text, func(c *suite.Cell, r *result.Result) {
+		groups := syntheticGroups(t, text, func(c *suite.Cell, r *result.Result) {
 			r.GoodputTPS = result.Fixed(min(r.Clients, 16)) * 1e6
 			r.Steady.Undecided = truncated && c.Scenario.Seed == 2 && r.Clients == 32
 		})
@@ -30,7 +30,7 @@ func TestSearchedPeakIsLowerBoundIfOneSeedMissedPlateau(t *testing.T) {
 func TestLongerProbeReplacesShorterOne(t *testing.T) {
 	const text = "{suite: s, base: {protocol: alpha, window: {precision: 5%}}, matrix: {window.measure: [3s, 12s]}}"
 	var records []*store.Record
-	for _, g := range invented(t, text, func(c *suite.Cell, r *result.Result) { r.DurationS = result.Seconds(c.Scenario.Window.Measure) }) {
+	for _, g := range syntheticGroups(t, text, func(c *suite.Cell, r *result.Result) { r.DurationS = result.Seconds(c.Scenario.Window.Measure) }) {
 		g.Records[0].Manifest.Axes = []scenario.Axis{{Path: "clients", Value: "auto:16"}}
 		records = append(records, g.Records[0])
 	}
@@ -44,7 +44,7 @@ func TestLongerProbeReplacesShorterOne(t *testing.T) {
 
 func TestMatchPairsProbesByLoad(t *testing.T) {
 	probes := func(variants string) []*Group {
-		groups := invented(t, "{suite: s, base: {protocol: alpha, window: {precision: 5%}}, matrix: {variant: {"+variants+"}}}",
+		groups := syntheticGroups(t, "{suite: s, base: {protocol: alpha, window: {precision: 5%}}, matrix: {variant: {"+variants+"}}}",
 			func(*suite.Cell, *result.Result) {})
 		for _, g := range groups {
 			g.Axes = []scenario.Axis{{Path: "clients", Value: "auto:" + g.Value("clients")}}

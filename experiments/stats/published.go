@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// Agreement of a measured number with a published one.
+// Agreement is the outcome of comparing a measured number with a published number.
 type Agreement string
 
 // Agreements.
@@ -21,10 +21,10 @@ const (
 	NotMeasured   Agreement = "not measured"
 )
 
-// Beside is a published number with the measured one. Missing numbers are NaN.
+// Beside pairs a published number with the measured number. Missing numbers are NaN.
 type Beside struct {
-	// ID is that of the published figure or table, if it can be reproduced. Text describes the numbers, Of
-	// names this one.
+	// ID identifies the published figure or table, if it can be reproduced. Text describes its set of numbers, and Of
+	// names this number within the set.
 	ID, Text, Of, Unit string
 	Here, Published    float64
 	// Lo and Hi bound the median of the runs if HasCI; N is how many runs there are.
@@ -48,11 +48,11 @@ func (b *Beside) Verdict() string {
 	return string(b.Agreement)
 }
 
-// Difference is the relative one, NaN if there is no measured number.
+// Difference returns the relative difference from the published number, or NaN if nothing was measured.
 func (b *Beside) Difference() float64 { return b.Here/b.Published - 1 }
 
-// Judge sets the agreement of a number. The difference is compared in millionths, so that a tolerance
-// includes its bound whatever the last bit of a quotient.
+// Judge sets b.Agreement. The difference is rounded to millionths, so that a value exactly at the tolerance agrees
+// despite floating-point error.
 func (b *Beside) Judge(tolerancePPM int64, notComparable string) {
 	difference := math.Round(math.Abs(b.Difference()) * 1e6)
 	switch {
@@ -75,7 +75,7 @@ func Compared(s *suite.Suite, groups []*Group) ([]Beside, error) {
 	var out []Beside
 	for _, p := range s.Published {
 		for _, n := range p.Values {
-			b, err := beside(s, &p, n, groups)
+			b, err := compareWithPublished(s, &p, n, groups)
 			if err != nil {
 				return nil, err
 			}
@@ -85,7 +85,7 @@ func Compared(s *suite.Suite, groups []*Group) ([]Beside, error) {
 	return out, nil
 }
 
-func beside(s *suite.Suite, p *suite.Published, n suite.Number, groups []*Group) (Beside, error) {
+func compareWithPublished(s *suite.Suite, p *suite.Published, n suite.Number, groups []*Group) (Beside, error) {
 	metric := p.Metric
 	if p.By == suite.MetricKey {
 		metric = n.Name
@@ -102,9 +102,9 @@ func beside(s *suite.Suite, p *suite.Published, n suite.Number, groups []*Group)
 			return b, err
 		}
 	}
-	// An error of bySeed says that there are no data yet.
+	// An error from bySeed means that the data are not available yet.
 	if values, unit, err := bySeed(s, metric, p.Of(n.Name), groups); err == nil && len(p.To) == 0 {
-		sum := Summarise(at(values, seeds(values)))
+		sum := Summarise(valuesAtSeeds(values, seeds(values)))
 		b.Here, b.Lo, b.Hi, b.HasCI, b.N, b.Unit = sum.Median, sum.Lo, sum.Hi, sum.HasCI, sum.N, unit
 	} else if err == nil {
 		if to, _, err := bySeed(s, metric, p.To, groups); err == nil {
@@ -120,7 +120,7 @@ func beside(s *suite.Suite, p *suite.Published, n suite.Number, groups []*Group)
 	return b, nil
 }
 
-// ComparedTable is the same for people.
+// ComparedTable formats the result of Compared as a table.
 func ComparedTable(list []Beside) (header []string, rows [][]string) {
 	text := ""
 	for _, b := range list {
@@ -135,21 +135,21 @@ func ComparedTable(list []Beside) (header []string, rows [][]string) {
 		}
 		difference := "-"
 		if d := b.Difference(); !math.IsNaN(d) && !math.IsInf(d, 0) {
-			difference = fmt.Sprintf("%+.1f %%", math.Round(1000*d)/10+0) // + 0 leaves no -0
+			difference = fmt.Sprintf("%+.1f %%", math.Round(1000*d)/10+0) // adding 0 turns -0 into 0
 		}
 		reason := b.Reason
 		if b.Agreement == Agrees || reason == "" {
 			reason = b.Calibrated
 		}
 		rows = append(rows, []string{
-			what, b.Of, plain(b.Published), plain(b.Here), interval, b.Unit, difference, b.Verdict(), reason,
+			what, b.Of, formatPlain(b.Published), formatPlain(b.Here), interval, b.Unit, difference, b.Verdict(), reason,
 		})
 	}
 	return []string{"compared", "of", "published", "measured", "interval", "", "difference", "verdict", "why"}, rows
 }
 
-// plain prints whole numbers, such as counts, without decimals.
-func plain(v float64) string {
+// formatPlain is like Number, but prints whole numbers, such as counts, without decimals.
+func formatPlain(v float64) string {
 	if v == math.Trunc(v) {
 		return fmt.Sprintf("%.0f", v)
 	}

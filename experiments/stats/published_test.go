@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Published numbers stand beside the medians of the runs, in the unit of the metric, with what is
-// to be said of the difference.
+// Each published number is paired with the median of the runs, in the metric's unit, with a verdict and a reason for
+// any difference.
 func TestPublishedNumbers(t *testing.T) {
 	s, g := groups(t, `
 suite: s
@@ -36,11 +36,11 @@ published:
 	p99, err := FindMetric("latency_p99")
 	require.NoError(t, err)
 	peaks := PeakBySeed(Select(g, suite.Match{"protocol": "alpha"}), p99, 500)
-	sum := Summarise(at(peaks, seeds(peaks)))
+	sum := Summarise(valuesAtSeeds(peaks, seeds(peaks)))
 	require.Equal(t, []float64{sum.Median, sum.Lo, sum.Hi, 2000}, []float64{alpha.Here, alpha.Lo, alpha.Hi, alpha.Published})
 	require.True(t, alpha.HasCI)
 	require.Equal(t, []any{"peaks", Differs, "another machine"}, []any{alpha.ID, alpha.Agreement, alpha.Reason})
-	require.True(t, math.IsNaN(gamma.Here), "nobody ran it")
+	require.True(t, math.IsNaN(gamma.Here), "gamma was not run")
 	require.Equal(t, NotMeasured, gamma.Agreement)
 	require.Equal(t, []any{NotComparable, "another protocol"}, []any{beta.Agreement, beta.Reason})
 	require.Equal(t, []any{"latency_p50", "ms", 1000.0, Differs}, []any{list[3].Of, list[3].Unit, list[3].Published, list[3].Agreement})
@@ -56,7 +56,7 @@ published:
 	require.Equal(t, []string{"agrees (calibrated)", "the rate is fitted"}, rows[4][7:])
 }
 
-// A tolerance includes its bound.
+// A difference exactly at the tolerance still agrees.
 func TestToleranceOfPublishedNumbers(t *testing.T) {
 	for here, want := range map[float64]Agreement{110: Agrees, 90: Agrees, 110.1: Differs, 89.9: Differs, math.NaN(): NotMeasured} {
 		b := Beside{Here: here, Published: 100}

@@ -11,14 +11,13 @@ import (
 	"golang.org/x/perf/benchmath"
 )
 
-// MinRuns is the least number of runs that has a 95 % confidence interval of the
-// median.
+// MinRuns is the minimum number of runs for a 95 % confidence interval of the median.
 const MinRuns = 6
 
-// Confidence of all intervals.
+// Confidence is the confidence level of all intervals.
 const Confidence = 0.95
 
-// Summary is the centre of several runs.
+// Summary is the median of several runs, with its confidence interval.
 type Summary struct {
 	N      int
 	Median float64
@@ -54,16 +53,16 @@ func Summarise(values []float64) Summary {
 	return out
 }
 
-// Comparison of two sets of runs.
+// Comparison is the result of comparing two sets of runs.
 type Comparison struct {
 	A, B Summary
-	// P of the Mann-Whitney test; it means nothing if there are too few runs.
+	// P is the p-value of the Mann-Whitney test. It is meaningless if TooFew is set.
 	P float64
-	// Differs says that a difference is shown at the 5 % level.
+	// Differs is set if the difference is significant at the 5 % level.
 	Differs bool
 	// Delta is ~ or the relative change of the median, for example +12.3%.
 	Delta string
-	// TooFew says that so few runs cannot show a difference, whatever their values.
+	// TooFew is set if the samples are too small for any difference to be significant.
 	TooFew bool
 }
 
@@ -78,8 +77,8 @@ func Compare(a, b []float64) Comparison {
 	t := benchmath.DefaultThresholds
 	test := benchmath.AssumeNothing.Compare(benchmath.NewSample(va, &t), benchmath.NewSample(vb, &t))
 	c.P = test.P
-	// With ties the test approximates, and may then find what so few runs cannot show.
-	c.TooFew = leastP(len(va), len(vb)) >= test.Alpha
+	// With ties the test uses an approximation, which can report significance for samples that are too small.
+	c.TooFew = minPValue(len(va), len(vb)) >= test.Alpha
 	c.Differs = test.P < test.Alpha && !c.TooFew
 	if c.Differs {
 		c.Delta = "differs"
@@ -90,9 +89,9 @@ func Compare(a, b []float64) Comparison {
 	return c
 }
 
-// leastP is the least P of a Mann-Whitney test of so many runs: two of all the ways to mix them
-// keep the sides apart.
-func leastP(a, b int) float64 {
+// minPValue returns the smallest possible p-value of a Mann-Whitney test with sample sizes a and b. Only two of all
+// orderings separate the samples completely.
+func minPValue(a, b int) float64 {
 	p := 2.0
 	for i := 1; i <= a; i++ {
 		p *= float64(i) / float64(b+i)
@@ -103,13 +102,12 @@ func leastP(a, b int) float64 {
 // RatioCI is a ratio of medians.
 type RatioCI struct {
 	Ratio, Lo, Hi float64
-	// HasCI is false for fewer than MinRuns runs. Paired says that the runs were
-	// paired by seed.
+	// HasCI is false for fewer than MinRuns runs. Paired is set if the runs were paired by seed.
 	HasCI, Paired bool
 	N             int
 }
 
-// resamples of the bootstrap.
+// resamples is the number of bootstrap samples.
 const resamples = 2000
 
 // Ratio returns the median of `of` over the median of `to`, both by seed, with a
@@ -124,7 +122,7 @@ func Ratio(of, to map[int64]float64) RatioCI {
 	for i := range seedsOf {
 		r.Paired = r.Paired && seedsOf[i] == seedsTo[i]
 	}
-	a, b := at(of, seedsOf), at(to, seedsTo)
+	a, b := valuesAtSeeds(of, seedsOf), valuesAtSeeds(to, seedsTo)
 	r.Ratio = median(a) / median(b)
 	r.Lo, r.Hi = r.Ratio, r.Ratio
 	if r.N < MinRuns || math.IsNaN(r.Ratio) || math.IsInf(r.Ratio, 0) {
@@ -169,7 +167,7 @@ func seeds(m map[int64]float64) []int64 {
 	return out
 }
 
-func at(m map[int64]float64, seeds []int64) []float64 {
+func valuesAtSeeds(m map[int64]float64, seeds []int64) []float64 {
 	out := make([]float64, len(seeds))
 	for i, s := range seeds {
 		out[i] = m[s]
@@ -177,7 +175,7 @@ func at(m map[int64]float64, seeds []int64) []float64 {
 	return out
 }
 
-// median of a copy.
+// median returns the median without reordering values, or NaN if values is empty.
 func median(values []float64) float64 {
 	v := append([]float64(nil), values...)
 	sort.Float64s(v)

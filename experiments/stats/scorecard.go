@@ -14,54 +14,59 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// Card compares systems in five factors under one set of conditions.
+// Card is a scorecard: it compares the throughput, latency, scalability, security and cost of systems under one set of
+// conditions.
 type Card struct {
 	// Title names the conditions, for example "auctions on t1-site, closed loop".
 	Title  string
 	Scores []Score
-	// SameLoads reports whether the latencies were taken at one f and among loads that all rows were run with.
+	// SameLoads reports whether all rows' latencies were measured with the same f and the same set of loads.
 	SameLoads bool
-	// Unranked has sentences on the series that are on no card. It is set on the first card only.
+	// Unranked has sentences about the series that appear on no card. It is set on the first card only.
 	Unranked []string `json:"-"`
 
 	conditions map[string]string
 	groups     []*Group
-	// fixedLoad names the load whose values replace the peaks; see atMostDevices.
+	// fixedLoad names the load whose values replace the peaks; see atMaxCommonDevices.
 	fixedLoad string
 }
 
-// Score has the results of one protocol or variant in five factors. Missing numbers are NaN.
+// Score is one row of a Card: the results of one protocol or variant. Missing numbers are NaN.
 type Score struct {
 	Of string
-	// Replicas is the size behind throughput, latency and cost: the smallest one.
+	// Replicas is the smallest cluster size. Throughput, latency and cost are measured at this size.
 	Replicas int
 	// Throughput is the peak goodput of the runs without faults, LatencyMS their lowest median latency.
 	Throughput, LatencyMS float64
-	// LowerBound is set if the loads did not reach the peak, MostlyBackup if a Backup served most requests there.
+	// LowerBound is set if the loads did not reach the peak. MostlyBackup is set if a Backup instance served most
+	// requests at the peak.
 	LowerBound, MostlyBackup bool
-	// Scalability is the peak with MostReplicas as a share of the peak with Replicas, or the same share at one load.
+	// Scalability is the peak at size MostReplicas divided by the peak at size Replicas. If a peak was not reached, it
+	// may instead compare the two sizes at the same load.
 	Scalability  float64
 	MostReplicas int
-	// Attacks are those that were run beside the same scenario without them, Survived those in which
-	// every run was safe and made progress. Kept is the lowest share of the goodput or outcomes that an attack left.
-	// A row without such runs takes them from the same system under another load.
+	// Attacks counts the attacks that have a matching fault-free run. Survived counts the attacks in which every run was
+	// safe and made progress. Kept is the lowest share of the goodput or outcomes that remained under an attack. A row
+	// without attack runs takes these values from the same system under another load.
 	Attacks, Survived int
 	Kept              float64
-	// CPCT is the cost of a million transactions in USD, Energy the energy of one in joules, both at the peak.
+	// CPCT is the cost of a million transactions in USD, and Energy is in joules per transaction. Both are measured at
+	// the peak.
 	CPCT, Energy float64
 
-	// largest is nil if only one size was run, latency if every median is the timeout.
+	// largest is nil if only one size was run. latency is nil if every median equals the timeout.
 	peak, largest, latency *measurement
 	// largestSearched is the peak at the largest size that clients: [auto] searched, if that is not the smallest.
 	largestSearched *measurement
-	// equalLoad names the load of Scalability if that does not compare peaks.
+	// equalLoad names the load at which Scalability compares the sizes; "" if it compares peaks.
 	equalLoad          string
 	faultModel, safety string
 	marketplace        bool
 	// system identifies the row across cards.
 	system string
 	groups *[]*Group // a pointer keeps Score comparable
-	// crash and degradation are nil without such runs. faultsFrom names their load if they belong to another card.
+	// crash and degradation are nil if the row has no such fault runs. If they were copied from another card, faultsFrom
+	// names that card's load.
 	crash       *crashEffect
 	degradation *degradation
 	faultsFrom  string
@@ -73,16 +78,18 @@ func SuiteScorecards(c *scenario.Catalog, s *suite.Suite, groups []*Group) []Car
 	return scorecards(c, s.Tune, f.By, Select(groups, f.Where))
 }
 
-// Scorecards returns one card for each set of conditions: mode, topology, CPU profile, workload with its loop and
-// sizes, the shape of the site, and every other key but the system, load, cluster size, faults and attacks. Rows are
-// systems: a protocol with its options and those of its gateways. If by names an axis other than protocol and variant,
-// rows are the values of that axis.
-// Cards with one row are returned only if no card has more. The catalog gives the fault models and may be nil.
+// Scorecards returns one card for each set of conditions. The conditions are all scenario keys except the system, load,
+// cluster size, faults and attacks: for example the mode, topology, CPU profile, workload and site shape.
+//
+// Each row is a system: a protocol with its options and gateway settings. If by names an axis other than protocol and
+// variant, the rows are the values of that axis instead. Cards with one row are returned only if no card has more. The
+// catalog provides the fault models and may be nil.
 func Scorecards(c *scenario.Catalog, by string, groups []*Group) []Card {
 	return scorecards(c, nil, by, groups)
 }
 
-// scorecards is Scorecards for a suite that may be tuned: a protocol is one row whatever settings its cells got.
+// scorecards is like Scorecards, but supports a tuned suite: a protocol stays one row even if its cells have different
+// tuned settings.
 func scorecards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group) []Card {
 	groups, _ = WithoutShortWindows(groups)
 	cards := allCards(c, t, by, groups)
@@ -97,7 +104,7 @@ func scorecards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group
 	return cards
 }
 
-// allCards includes the cards with one row.
+// allCards returns all cards, including cards with a single row.
 func allCards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group) []Card {
 	if by == "protocol" || by == suite.Variant {
 		by = ""
@@ -161,14 +168,14 @@ func Scorecard(by string, groups []*Group) (scores []Score, same bool) {
 
 func (g *Group) faultFree() bool { return len(g.Scenario.Faults)+len(g.Scenario.Adversaries) == 0 }
 
-// filter returns the groups that have a property.
+// filter returns the groups for which keep is true.
 func filter(groups []*Group, keep func(*Group) bool) []*Group {
 	return slices.DeleteFunc(slices.Clone(groups), func(g *Group) bool { return !keep(g) })
 }
 
-// narrow keeps in each row the groups whose key all rows have. If they have none in common, it keeps all groups and
-// returns false.
-func narrow(rows [][]*Group, key func(*Group) int64) ([][]*Group, bool) {
+// keepCommonKeys keeps only the groups whose key occurs in every row. If the rows have no key in common, it returns
+// them unchanged and false.
+func keepCommonKeys(rows [][]*Group, key func(*Group) int64) ([][]*Group, bool) {
 	out := make([][]*Group, len(rows))
 	for i, row := range rows {
 		out[i] = filter(row, func(g *Group) bool {
@@ -187,23 +194,23 @@ func bySize(a, b *Group) int {
 	return cmp.Or(cmp.Compare(a.Scenario.N, b.Scenario.N), cmp.Compare(a.Scenario.F, b.Scenario.F))
 }
 
-// sameSize returns the groups of the size of one group.
+// sameSize returns the groups that have the same n and f as the given group.
 func sameSize(groups []*Group, as *Group) []*Group {
 	return filter(groups, func(g *Group) bool { return bySize(g, as) == 0 })
 }
 
-// newCard scores rows that each have a group without faults.
+// newCard scores the rows. Each row must include a fault-free group.
 func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 	faultFree := make([][]*Group, len(rows))
 	for i, row := range rows {
 		faultFree[i] = filter(Distinct(row), (*Group).faultFree)
 	}
-	common, sameF := narrow(faultFree, func(g *Group) int64 { return int64(g.Scenario.F) })
+	common, sameF := keepCommonKeys(faultFree, func(g *Group) int64 { return int64(g.Scenario.F) })
 	smallest := make([][]*Group, len(rows))
 	for i, row := range common {
 		smallest[i] = sameSize(row, slices.MinFunc(row, bySize))
 	}
-	sharedLoads, sameLoads := narrow(smallest, (*Group).load)
+	sharedLoads, sameLoads := keepCommonKeys(smallest, (*Group).load)
 	card := Card{SameLoads: sameF && sameLoads}
 	for i, row := range rows {
 		peak, none := peakOf(smallest[i]), math.NaN()
@@ -221,7 +228,7 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 		if most := slices.MaxFunc(faultFree[i], bySize); most.Scenario.N > s.Replicas {
 			s.scale(smallest[i], sameSize(faultFree[i], most))
 		}
-		if found := filter(faultFree[i], func(g *Group) bool { return searched(g.Axes) && g.Scenario.N > s.Replicas }); len(found) > 0 {
+		if found := filter(faultFree[i], func(g *Group) bool { return isClientSearch(g.Axes) && g.Scenario.N > s.Replicas }); len(found) > 0 {
 			s.largestSearched = peakOf(sameSize(found, slices.MaxFunc(found, bySize)))
 		}
 		s.measureFaults(Distinct(row))
@@ -230,8 +237,8 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 	return card
 }
 
-// scale compares the peak of the largest size with that of the smallest. Where the largest size did not reach its peak
-// and the ratio would mostly reflect the choice of loads, it compares both at the largest size's heaviest load.
+// scale computes Scalability from the peaks of the largest and the smallest size. If the largest size did not reach its
+// peak and the ratio would mostly reflect the choice of loads, it compares both at the largest size's heaviest load.
 func (s *Score) scale(smallest, largest []*Group) {
 	s.MostReplicas, s.largest = largest[0].Scenario.N, peakOf(largest)
 	s.Scalability = quotient(s.largest.median, s.peak.median)
@@ -270,18 +277,18 @@ func safety(groups []*Group) string {
 	return "checks held"
 }
 
-// textOf is a scenario as text, whatever its seed.
+// textOf returns a scenario as text, without its seed, name and explain keys.
 func textOf(s *scenario.Scenario) string {
 	c := *s
 	c.Seed, c.Name, c.Explain = 0, "", ""
 	b, err := c.MarshalJSON()
 	if err != nil {
-		panic("stats: " + err.Error()) // it was read from JSON
+		panic("stats: " + err.Error()) // unreachable: the scenario was read from JSON
 	}
 	return string(b)
 }
 
-// lower returns the lower of two numbers, or the one that is a number.
+// lower returns the minimum of a and b, ignoring NaN.
 func lower(a, b float64) float64 {
 	if math.IsNaN(a) || b < a {
 		return b
@@ -289,7 +296,7 @@ func lower(a, b float64) float64 {
 	return a
 }
 
-// ScoreFigure is the figure of a suite that draws its scorecard; one of all protocols if it has none.
+// ScoreFigure returns the suite's scorecard figure, or a default figure that compares all protocols.
 func ScoreFigure(s *suite.Suite) suite.Figure {
 	for _, f := range s.Figures {
 		if f.Kind == "scorecard" {

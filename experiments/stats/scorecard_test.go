@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-const scored = `
+const scorecardSuite = `
 suite: s
 base: {workload: {kind: open, rate: 500/s, timeout: 1s}, window: {warmup: 100ms, measure: 1s}}
 matrix:
@@ -29,9 +29,9 @@ runs:
   - {name: crash, set: {protocol: beta, faults: [{kind: crash, at: 1s, nodes: [0]}], adversaries: [{nodes: [1], attack: silent}], beyond_f: true}}
 `
 
-// Protocols are compared under equal conditions, and attacks with the same runs without them.
+// Protocols are compared under equal conditions, and each attack is compared with its fault-free run.
 func TestScorecard(t *testing.T) {
-	_, g := groups(t, scored)
+	_, g := groups(t, scorecardSuite)
 	tput := func(name, run, f, variant string) float64 {
 		for _, x := range g {
 			if x.Run == run && x.Value("protocol") == name && x.Value("f") == f && x.Value("variant") == variant {
@@ -46,9 +46,9 @@ func TestScorecard(t *testing.T) {
 	for i, name := range []string{"alpha", "beta"} {
 		s := scores[i]
 		require.Equal(t, name, s.Of)
-		require.Equal(t, tput(name, "", "1", "calm"), s.Throughput, "not the run that %s alone has", name)
+		require.Equal(t, tput(name, "", "1", "calm"), s.Throughput, "%s: runs under other conditions are ignored", name)
 		require.Equal(t, tput(name, "", "2", "calm")/s.Throughput, s.Scalability)
-		require.Equal(t, []int{2, 2}, []int{s.Attacks, s.Survived}, "an attack without its calm run does not count")
+		require.Equal(t, []int{2, 2}, []int{s.Attacks, s.Survived}, "an attack without a fault-free baseline does not count")
 		require.Equal(t, min(tput(name, "", "1", "silent")/tput(name, "", "1", "calm"), tput(name, "", "2", "silent")/tput(name, "", "2", "calm")), s.Kept)
 		require.Positive(t, s.LatencyMS)
 	}
@@ -60,7 +60,7 @@ func TestScorecard(t *testing.T) {
 		}
 	}
 	scores, _ = Scorecard("protocol", g)
-	require.Equal(t, 1, scores[0].Survived, "a run that is not safe is not survived")
+	require.Equal(t, 1, scores[0].Survived, "an attack that violates safety does not count as survived")
 
 	header, rows, _ := ScoreTable(scores, same)
 	require.Len(t, rows[0], len(header))
@@ -68,8 +68,8 @@ func TestScorecard(t *testing.T) {
 	require.Equal(t, "Safety was violated in runs of alpha.", Card{Scores: scores}.Conclusions()[0])
 }
 
-// invented returns the groups of a suite with the results that set fills in. Nothing is run or stored.
-func invented(t *testing.T, text string, set func(*suite.Cell, *result.Result)) []*Group {
+// syntheticGroups returns the groups of a suite, with results filled in by set. Nothing is run or stored.
+func syntheticGroups(t *testing.T, text string, set func(*suite.Cell, *result.Result)) []*Group {
 	t.Helper()
 	s, err := suite.Parse("s.yaml", []byte(text), "")
 	require.NoError(t, err)
@@ -91,8 +91,8 @@ func invented(t *testing.T, text string, set func(*suite.Cell, *result.Result)) 
 	return groups
 }
 
-// outline returns the names of the rows by the title of their card.
-func outline(cards []Card) map[string][]string {
+// rowNamesByTitle returns the row names of each card, keyed by its title.
+func rowNamesByTitle(cards []Card) map[string][]string {
 	out := map[string][]string{}
 	for _, c := range cards {
 		for _, s := range c.Scores {
@@ -120,8 +120,8 @@ func TestScorecardsNeverMixConditions(t *testing.T) {
 		for _, title := range titles {
 			want[title] = both
 		}
-		groups := invented(t, "{suite: s, base: {f: 1}, matrix: {protocol: [alpha, beta], "+axis+"}}", func(*suite.Cell, *result.Result) {})
-		require.Equal(t, want, outline(Scorecards(nil, "", groups)), axis)
+		groups := syntheticGroups(t, "{suite: s, base: {f: 1}, matrix: {protocol: [alpha, beta], "+axis+"}}", func(*suite.Cell, *result.Result) {})
+		require.Equal(t, want, rowNamesByTitle(Scorecards(nil, "", groups)), axis)
 	}
 }
 
@@ -135,15 +135,15 @@ func TestScorecardRows(t *testing.T) {
 		{"options.batch: [1, 2]", "", []string{"alpha batch=1", "alpha batch=2"}},
 		{"topology: [lan, metro]", "topology", []string{"lan", "metro"}},
 	} {
-		groups := invented(t, "{suite: s, base: {protocol: alpha}, matrix: {"+c.matrix+"}}", func(*suite.Cell, *result.Result) {})
+		groups := syntheticGroups(t, "{suite: s, base: {protocol: alpha}, matrix: {"+c.matrix+"}}", func(*suite.Cell, *result.Result) {})
 		cards := Scorecards(nil, c.by, groups)
 		require.Len(t, cards, 1, c.matrix)
-		require.Equal(t, c.want, outline(cards)[cards[0].Title], c.matrix)
+		require.Equal(t, c.want, rowNamesByTitle(cards)[cards[0].Title], c.matrix)
 	}
 }
 
-func TestDerivedValuesAreNoConditions(t *testing.T) {
-	groups := invented(t, `
+func TestDerivedValuesDoNotSplitScorecards(t *testing.T) {
+	groups := syntheticGroups(t, `
 suite: s
 base: {f: 1}
 matrix: {protocol: [alpha, beta]}
@@ -154,7 +154,7 @@ runs: [{name: large, set: {f: 2, options.batch: 9, workload.keys: 7, window.meas
 		}
 	})
 	cards := Scorecards(nil, "", groups)
-	require.Equal(t, map[string][]string{"micro on lan, closed loop": {"alpha", "beta"}}, outline(cards))
+	require.Equal(t, map[string][]string{"micro on lan, closed loop": {"alpha", "beta"}}, rowNamesByTitle(cards))
 	require.Equal(t, []int{7, 5}, []int{cards[0].Scores[0].MostReplicas, cards[0].Scores[1].MostReplicas})
 }
 
@@ -167,7 +167,7 @@ var curves = map[string][2][3]int64{
 }
 
 func curvesCard(t *testing.T, change func(variant string, r *result.Result)) Card {
-	groups := invented(t, `
+	groups := syntheticGroups(t, `
 suite: s
 base: {protocol: alpha, workload: {app: market}}
 matrix:
@@ -238,9 +238,9 @@ func TestQueueingEndsARisingCurve(t *testing.T) {
 	}
 }
 
-func TestPeakOutcomeIsOpenIfTheHeaviestRunWasTooShort(t *testing.T) {
+func TestPeakOutcomeIsLowerBoundIfHeaviestRunWasTooShort(t *testing.T) {
 	for count, rising := range map[int64]bool{0: true, 5: false} {
-		groups := invented(t, "{suite: s, base: {protocol: alpha, workload: {app: market}}, matrix: {clients: [1, 2]}}", func(_ *suite.Cell, r *result.Result) {
+		groups := syntheticGroups(t, "{suite: s, base: {protocol: alpha, workload: {app: market}}, matrix: {clients: [1, 2]}}", func(_ *suite.Cell, r *result.Result) {
 			n := map[int]int64{1: 5, 2: count}[r.Clients]
 			r.Committed, r.Outcomes = 100, []result.WorkloadOutcome{{Name: "verdicts", Count: n, PerS: result.Fixed(n) * 1e6}}
 		})
@@ -269,6 +269,6 @@ func TestConclusionsFollowFromTheResults(t *testing.T) {
 		}
 	}).Conclusions()
 	require.Contains(t, changed[0], "near (at least 960.0 ops/s)")
-	require.NotContains(t, changed[1], "rising", "a timeout is no latency")
+	require.NotContains(t, changed[1], "rising", "a censored latency is not ranked")
 	require.Contains(t, changed[3], "the load generator left clients idle for near")
 }

@@ -37,7 +37,7 @@ func ScoreSections(cards []Card) []Section {
 	return out
 }
 
-// Rate returns the name of the first factor: goodput for a marketplace, and otherwise throughput, which equals it.
+// Rate returns "goodput" for a marketplace, and "throughput" for other workloads, where the two are equal.
 func (c Card) Rate() string {
 	if slices.ContainsFunc(c.Scores, func(s Score) bool { return s.marketplace }) {
 		return "goodput"
@@ -45,7 +45,7 @@ func (c Card) Rate() string {
 	return "throughput"
 }
 
-// ScoreNote explains the tables of some cards.
+// ScoreNote returns the legend for the tables of the cards.
 func ScoreNote(cards []Card) string {
 	note := "Peak and lowest median latency are of runs without faults with n replicas, costs are at the peak, and a dash was not measured."
 	some := func(has func(Score) bool) bool {
@@ -87,7 +87,8 @@ func (s *Score) nameAt(m *measurement) string {
 	return s.Of + " (" + m.at.backupText() + ")"
 }
 
-// backupAt says who served a measurement if that differs from the peak, which the name of the row describes.
+// backupAt returns a note with the Backup's share of m, if m and the peak differ in whether the Backup served most
+// requests. The row's name already covers the peak.
 func (s *Score) backupAt(m *measurement) string {
 	if m == nil || m.at.MostlyBackup() == s.MostlyBackup {
 		return ""

@@ -69,7 +69,7 @@ func percent(share float64) string {
 	return fmt.Sprintf("%.0f %%", 100*share)
 }
 
-// marketplace reports whether goodput is the measure of a group: its workload has a ledger, or it rejected requests.
+// marketplace reports whether a group is measured by goodput: its workload has a ledger, or it rejected requests.
 func (g *Group) marketplace() bool {
 	app, err := g.Scenario.Application()
 	return err == nil && app.Ledger || g.anyRun(func(r *store.Record) bool { return r.Result.Rejected > 0 })

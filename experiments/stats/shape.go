@@ -22,7 +22,7 @@ func (g *Group) Shape() *result.Shape {
 	return shape
 }
 
-// firstResult returns an empty result for a configuration without one.
+// firstResult returns the result of the group's first run, or an empty result if it has none.
 func (g *Group) firstResult() *result.Result {
 	if len(g.Records) == 0 || g.Records[0].Result == nil {
 		return &result.Result{}
@@ -39,7 +39,7 @@ func (g *Group) hasRadios() bool {
 func (g *Group) Entry() string {
 	switch shape := result.ShapeOf(g.Scenario); {
 	case shape.Portals > 0:
-		return "through " + counted(shape.Portals, "portal")
+		return "through " + countWithNoun(shape.Portals, "portal")
 	case shape.Gateways > 0:
 		return "through device gateways"
 	}
@@ -51,7 +51,7 @@ func (g *Group) Entry() string {
 func (g *Group) RadioUse() string {
 	switch {
 	case g.concentrators > 0:
-		return "up to " + counted(g.concentrators, "concentrator")
+		return "up to " + countWithNoun(g.concentrators, "concentrator")
 	case g.hasRadios():
 		return "own radios"
 	}
@@ -81,13 +81,13 @@ func (g *Group) matches(m suite.Match) bool {
 // radioAxes returns the coordinates that set the number of radios.
 func (g *Group) radioAxes() []scenario.Axis {
 	return slices.DeleteFunc(slices.Clone(g.Axes), func(a scenario.Axis) bool {
-		return !under(a.Path, radiosKey, "client_hosts")
+		return !isUnderPath(a.Path, radiosKey, "client_hosts")
 	})
 }
 
-// findConcentrators sets the concentrators of groups. A light load has one radio per device in either shape, so its
-// scenario does not identify its curve. It takes the shape of the heavier loads of its series, or else of its run, or
-// else of its site, provided that these have enough radios.
+// findConcentrators sets Group.concentrators. At a light load every device has its own radio, with or without
+// concentrators, so the scenario alone does not identify the load curve. Such a group takes the value from heavier
+// loads with enough radios, searching first its series, then its run, then its site.
 func findConcentrators(groups []*Group) {
 	groups = filter(groups, func(g *Group) bool { return g.hasRadios() })
 	site := func(g *Group) string { return fmt.Sprint(g.Scenario.Topology, g.Entry(), g.radioAxes()) }
@@ -100,7 +100,8 @@ func findConcentrators(groups []*Group) {
 	for _, part := range partition(filter(groups, func(g *Group) bool {
 		return shares(g) && g.Scenario.Workload.Kind != workloads.Closed && g.concentrators <= maxDefaultRadios
 	}), run) {
-		// Radios that differ at one load were chosen; otherwise they follow from the load.
+		// If radio counts differ at the same load, the suite set them explicitly. Otherwise they were derived from the
+		// load.
 		load := func(g *Group) string { return fmt.Sprint(g.Scenario.Clients, g.load()) }
 		if len(partition(part, load)) == len(partition(part, func(g *Group) string { return load(g) + " " + g.radios() })) {
 			most := maxRadios(part)

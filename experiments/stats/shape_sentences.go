@@ -10,8 +10,8 @@ func (g *Group) shapeLabels() []string {
 	return labels
 }
 
-// shapeCaveats returns a sentence, preceded by a space, for each shape label of some measurements. It names the rows
-// unless all measurements have the label.
+// shapeCaveats returns one sentence, preceded by a space, for each shape label in list. It names the affected rows
+// unless all rows have the label.
 func shapeCaveats(list []entry) (text string) {
 	var labels []string
 	rows := map[string][]string{}
@@ -34,7 +34,7 @@ func shapeCaveats(list []entry) (text string) {
 	return text
 }
 
-// inOtherShape returns the cards whose conditions differ from those of c in the shape only.
+// inOtherShape returns the cards that differ from c only in the site shape.
 func (c Card) inOtherShape(cards []Card) []Card {
 	return slices.DeleteFunc(slices.Clone(cards), func(o Card) bool {
 		return !c.differsOnlyIn(o, accessKey, radiosKey, "gateways")

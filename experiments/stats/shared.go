@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// GroupsAt is Groups with the positions that a suite gives its cells, by cell id, in place of the recorded ones. A
-// cell with several positions is in several groups. A cell without any keeps the position of its manifest.
+// GroupsAt is like Groups, but uses the given positions, keyed by cell id, instead of the recorded positions. A cell
+// with several positions is in several groups. A cell with no entry keeps the position in its manifest.
 func GroupsAt(records []*store.Record, positions map[string][]scenario.Position) ([]*Group, error) {
 	var placed []*store.Record
 	for _, r := range records {
@@ -31,7 +31,7 @@ func (g *Group) Same(other *Group) bool {
 	return g == other || g.config != "" && g.config == other.config
 }
 
-// Distinct returns one group of each configuration: the first of those with the most runs.
+// Distinct returns one group per configuration. Among duplicates, it keeps the first group with the most runs.
 func Distinct(groups []*Group) []*Group {
 	var out []*Group
 	for _, g := range groups {

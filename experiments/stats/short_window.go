@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// tooShort reports whether a run of the group is unusable because of its window. Under a fault, few answers are
-// the result itself, and gossip is not measured by the replicas' service.
+// tooShort reports whether a run is unusable because its window is too short. Runs with faults are exempt, because few
+// answers are a valid result there. So are gossip runs, which do not measure the replicas' answers.
 func (g *Group) tooShort(r *store.Record) bool {
 	return g.faultFree() && g.Scenario.Membership == nil && g.Scenario.Gossip == nil &&
 		r.State() != result.Violated && r.Result.ShortWindow()
@@ -43,7 +43,7 @@ func shortWindowNote(groups []*Group) string {
 		return ""
 	}
 	if more := len(names) - maxNamed; more > 0 {
-		names = append(names[:maxNamed], counted(more, "other configuration"))
+		names = append(names[:maxNamed], countWithNoun(more, "other configuration"))
 	}
 	return "Peaks and conclusions leave out runs of " + enumerate(names) +
 		": the window is too short for their latency. Tables and claims keep them."

@@ -14,7 +14,7 @@ import (
 func TestShortWindowsStayOutOfScorecards(t *testing.T) {
 	const text = `{suite: s, base: {protocol: alpha}, matrix: {n: [4, 7, 10]},
 		runs: [{name: crash, set: {n: 10, faults: [{kind: crash, nodes: [0]}]}}]}`
-	groups := invented(t, text, func(_ *suite.Cell, r *result.Result) {
+	groups := syntheticGroups(t, text, func(_ *suite.Cell, r *result.Result) {
 		if r.N == 10 {
 			r.Warnings = []string{"the window is too short for one request of each client"}
 			Judge(&result.Outcome{Result: r, Load: new(result.Load)}, DefaultGates)

@@ -11,9 +11,10 @@ import (
 )
 
 // SideBySide returns one table per workload and topology with the results of real processes, the simulated results at
-// the same coordinates, and their ratios. The note says how the conditions differ. Without any pair it returns nil.
+// the same coordinates, and their ratios. The note describes how the conditions differ. It returns nil if no
+// configuration ran in both modes.
 func SideBySide(real, simulated []*Group) (tables []Section, note string) {
-	real, twin := pairs(real, simulated)
+	real, twin := pairWithSimulated(real, simulated)
 	if len(real) == 0 {
 		return nil, ""
 	}
@@ -47,7 +48,7 @@ func SideBySide(real, simulated []*Group) (tables []Section, note string) {
 		if slices.ContainsFunc(part, (*Group).marketplace) {
 			rate = "goodput"
 		}
-		title, columns := titled(part)
+		title, columns := titleAndColumns(part)
 		s := Section{Title: title}
 		s.Header, s.Rows = tabulate(part, slices.Concat(columns, pair(rate+" ops/s", rate), pair("p50 ms", "latency_p50"), []column{notes}))
 		tables = append(tables, s)
@@ -55,11 +56,12 @@ func SideBySide(real, simulated []*Group) (tables []Section, note string) {
 	if real[0].calibrated() {
 		return append(tables, accuracyTable(real, twin)...), SimulatorError(real, simulated)
 	}
-	return tables, differences(real, twin)
+	return tables, describeConditions(real, twin)
 }
 
-// pairs returns the real groups that have a simulated twin, and those twins.
-func pairs(real, simulated []*Group) ([]*Group, map[*Group]*Group) {
+// pairWithSimulated returns the real groups that have a simulated twin (a group with the same coordinates), and a map
+// to those twins.
+func pairWithSimulated(real, simulated []*Group) ([]*Group, map[*Group]*Group) {
 	twin := map[*Group]*Group{}
 	real = filter(Distinct(real), func(g *Group) bool {
 		i := slices.IndexFunc(simulated, func(s *Group) bool { return s.Run == g.Run && slices.Equal(s.Axes, g.Axes) })
@@ -71,8 +73,8 @@ func pairs(real, simulated []*Group) ([]*Group, map[*Group]*Group) {
 	return real, twin
 }
 
-// differences describes the conditions of real runs and of their simulated twins.
-func differences(real []*Group, twin map[*Group]*Group) string {
+// describeConditions describes the conditions of real runs and of their simulated twins.
+func describeConditions(real []*Group, twin map[*Group]*Group) string {
 	var profiles, labels []string
 	for _, g := range real {
 		if sim := twin[g].Records[0].Result.Sim; sim != nil {
@@ -85,7 +87,7 @@ func differences(real []*Group, twin map[*Group]*Group) string {
 	}
 	for _, label := range real[0].Records[0].Result.Labels {
 		lacks := func(g *Group) bool { return !slices.Contains(g.Records[0].Result.Labels, label) }
-		// Only what holds for all real runs and for no twin is a difference; busyNote covers other processes.
+		// Report only labels that all real runs have and the simulation lacks. busyNote covers other processes.
 		if !slices.ContainsFunc(real, lacks) && lacks(twin[real[0]]) && !strings.HasPrefix(label, "other processes") {
 			labels = append(labels, label)
 		}

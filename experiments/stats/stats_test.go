@@ -46,7 +46,7 @@ func TestCompare(t *testing.T) {
 	c = Compare(a, b)
 	require.True(t, c.Differs)
 	require.Equal(t, "+50.0%", c.Delta)
-	require.Equal(t, "~", Compare(a[:2], b[:2]).Delta, "two runs show nothing")
+	require.Equal(t, "~", Compare(a[:2], b[:2]).Delta, "two runs are too few for significance")
 	require.Equal(t, "~", Compare(nil, b).Delta)
 	require.Equal(t, "differs", Compare([]float64{0, 0, 0, 0, 0, 0, 0}, a).Delta)
 }
@@ -79,7 +79,7 @@ func TestRatio(t *testing.T) {
 	require.False(t, Ratio(of, map[int64]float64{1: 0, 2: 0, 3: 0, 4: 0, 5: 0, 6: 0, 7: 0}).HasCI)
 }
 
-func TestIntervalsHoldTheMedian(t *testing.T) {
+func TestIntervalsContainTheMedian(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		v := rapid.SliceOfN(rapid.Float64Range(0, 1e6), 1, 30).Draw(rt, "v")
 		s := Summarise(v)
@@ -156,7 +156,7 @@ func TestJudge(t *testing.T) {
 		c.change(o)
 		Judge(o, DefaultGates)
 		Judge(o, DefaultGates)
-		require.LessOrEqual(t, len(o.Result.Validity.Reasons), 1, "judging twice adds nothing")
+		require.LessOrEqual(t, len(o.Result.Validity.Reasons), 1, "Judge is idempotent")
 		require.Equal(t, c.steady, o.Result.Steady.Steady, c.name)
 		require.Equal(t, c.saturated, o.Result.Steady.Saturated, c.name)
 		require.Equal(t, c.reason == "", o.Result.Validity.Valid, c.name)
@@ -235,9 +235,8 @@ func TestClaimsAndThresholds(t *testing.T) {
 	require.Contains(t, breaches[0].Sentence, "at least 100k/s is allowed")
 }
 
-// Where no load stays below the cap there is nothing to be below of, and the bound
-// is broken, not kept.
-func TestNoPeakIsABreach(t *testing.T) {
+// If no load stays below the latency cap, the peak is undefined, and a threshold with below_load counts as breached.
+func TestMissingPeakBreachesThreshold(t *testing.T) {
 	s, g := groups(t, `
 suite: s
 base: {protocol: alpha, clients: 8, workload: {kind: open, rate: 1k/s, timeout: 1s}, window: {warmup: 100ms, measure: 200ms}}
@@ -274,12 +273,11 @@ func TestUnknownMetricsAreRefusedBeforeTheRun(t *testing.T) {
 	}
 }
 
-// A bound is written with a unit that the metric has, or as a plain number in the
-// metric's own; both mean the same.
+// A bound has either a unit that fits the metric, or no unit, which means the metric's own unit.
 func TestBoundsHaveUnits(t *testing.T) {
 	for _, c := range []struct {
 		text string
-		want float64 // of the metric's unit
+		want float64 // in the metric's unit
 		err  string
 	}{
 		{text: "{metric: latency_p99, max: 500ms}", want: 500},
@@ -343,7 +341,7 @@ func TestMetricsOfOutages(t *testing.T) {
 	m, err := FindMetric("outage[3]")
 	require.NoError(t, err)
 	_, ok := m.Of(r)
-	require.False(t, ok, "there was none")
+	require.False(t, ok, "the run has no third outage")
 	for _, name := range []string{"outage", "outage[]", "outage[0]", "outage[01]", "outage[1", "outage[1]]", "outage[-1]", "latency_p50[1]"} {
 		_, err := FindMetric(name)
 		require.ErrorContains(t, err, "unknown metric", name)

@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// ReopenClaims makes the verdicts undecided that a configuration could change if it had not been stopped at the CPU
-// limit. Stopped cells do not affect the exit code, so the remaining cells would otherwise pass for the whole claim.
+// ReopenClaims marks a claim as undecided if it depends on a configuration that was stopped at the CPU limit. Stopped
+// cells do not affect the exit code, so the claim would otherwise be decided by the finished cells alone.
 func ReopenClaims(verdicts []ClaimVerdict, absent []Absence) {
 	for i := range verdicts {
 		v := &verdicts[i]

@@ -41,8 +41,8 @@ func tabulate(groups []*Group, columns []column) (header []string, rows [][]stri
 	return header, rows
 }
 
-// Table gives one row per group: its coordinates, the number of runs, and the medians over them, those of further
-// metrics last. It panics on an unknown metric, which CheckMetrics finds.
+// Table returns one row per group: its coordinates, the number of runs, and the medians of the standard metrics and
+// then of the metrics in columns. It panics on an unknown metric; CheckMetrics detects these beforehand.
 func Table(groups []*Group, columns ...string) (header []string, rows [][]string) {
 	return tabulate(groups, append(coordinates(groups), measurements(groups, columns, nil)...))
 }
@@ -50,19 +50,19 @@ func Table(groups []*Group, columns ...string) (header []string, rows [][]string
 // maxRows is the number of groups above which Sections divides the table.
 const maxRows = 40
 
-// Sections is Table for people. Goodput replaces the throughput of marketplace workloads. A long table is divided by
-// run, workload and topology, and the coordinates that a part's rows have in common move to its title.
+// Sections is like Table, but formatted for reading. Goodput replaces the throughput of marketplace workloads. A long
+// table is split by run, workload and topology, and the coordinates that all rows of a part share move to its title.
 func Sections(groups []*Group, columns ...string) []Section {
 	if len(groups) <= maxRows {
 		var s Section
-		s.Header, s.Rows = tabulate(groups, append(coordinates(groups), measurements(groups, columns, redundant(groups, false))...))
+		s.Header, s.Rows = tabulate(groups, append(coordinates(groups), measurements(groups, columns, redundantMetrics(groups, false))...))
 		return []Section{s}
 	}
 	var out []Section
 	for _, part := range byWorkload(groups) {
-		title, varying := titled(part)
+		title, varying := titleAndColumns(part)
 		s := Section{Title: title}
-		s.Header, s.Rows = tabulate(part, append(varying, measurements(part, columns, redundant(part, true))...))
+		s.Header, s.Rows = tabulate(part, append(varying, measurements(part, columns, redundantMetrics(part, true))...))
 		out = append(out, s)
 	}
 	return out
@@ -103,9 +103,9 @@ func coordinates(groups []*Group) []column {
 	return append(out, column{"runs", func(g *Group) string { return strconv.Itoa(len(g.Records)) }})
 }
 
-// titled returns a title with the coordinates that the groups of one run and one workloadTitle share, and the columns
-// of those in which they differ.
-func titled(groups []*Group) (title string, varying []column) {
+// titleAndColumns returns a title with the coordinates that all groups share, and a column for each coordinate that
+// varies. The groups must have the same run and workloadTitle.
+func titleAndColumns(groups []*Group) (title string, varying []column) {
 	title = workloadTitle(groups[0])
 	if run := groups[0].Run; run != "" {
 		title = run + ": " + title
@@ -120,7 +120,7 @@ func titled(groups []*Group) (title string, varying []column) {
 		case slices.ContainsFunc(groups, func(g *Group) bool { return c.text(g) != first }):
 			varying = append(varying, c)
 		case c.name == "runs":
-			title += ", " + counted(len(groups[0].Records), "run") + " per row"
+			title += ", " + countWithNoun(len(groups[0].Records), "run") + " per row"
 		case first != "" && !slices.Contains([]string{"run", "app", "topology"}, c.name):
 			title += ", " + c.name + " = " + first
 		}
@@ -128,20 +128,20 @@ func titled(groups []*Group) (title string, varying []column) {
 	return title, varying
 }
 
-// redundant returns the standard metrics that a table for people omits.
-func redundant(groups []*Group, long bool) []string {
+// redundantMetrics returns the standard metrics that Sections omits.
+func redundantMetrics(groups []*Group, long bool) []string {
 	var omit []string
 	if slices.ContainsFunc(groups, (*Group).marketplace) {
 		omit = append(omit, "throughput")
 	}
 	if long && !slices.ContainsFunc(groups, func(g *Group) bool { return g.Scenario.Workload.Kind != workloads.Closed }) {
-		omit = append(omit, "offered") // a closed loop offers what it gets
+		omit = append(omit, "offered") // in a closed loop it equals the throughput
 	}
 	return omit
 }
 
-// measurements returns the standard columns that apply to the groups without the omitted ones, then those of further
-// metrics, and then the notes.
+// measurements returns the applicable standard columns except those in omit, then a column for each metric in further,
+// and then the notes.
 func measurements(groups []*Group, further, omit []string) []column {
 	var out []column
 	add := func(metric, name string, text func(*Group) string) {
@@ -181,7 +181,7 @@ func measurements(groups []*Group, further, omit []string) []column {
 	return append(out, column{"notes", (*Group).Notes})
 }
 
-// Cell prints the median of a metric, and of how many runs it is where some do not have the metric.
+// Cell formats the median of a metric. If some runs lack the metric, it adds the number of runs that have it.
 func (g *Group) Cell(m Metric) string {
 	values := g.Values(m)
 	s := Summarise(values)
@@ -207,8 +207,7 @@ func Cell(s Summary) string {
 	return text
 }
 
-// Number prints a value with three or four significant digits and never as 0
-// unless it is.
+// Number formats a value with three or four significant digits. It never rounds a nonzero value to 0.
 func Number(v float64) string {
 	a := math.Abs(v)
 	switch {

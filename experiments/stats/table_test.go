@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-func TestMarketplaceTableShowsUsefulWorkAndWhoServed(t *testing.T) {
-	groups := invented(t, "{suite: s, base: {protocol: alpha, workload: {app: market}}}", func(_ *suite.Cell, r *result.Result) {
+func TestMarketplaceTableShowsGoodputAndServingInstances(t *testing.T) {
+	groups := syntheticGroups(t, "{suite: s, base: {protocol: alpha, workload: {app: market}}}", func(_ *suite.Cell, r *result.Result) {
 		r.Rejected, r.GoodputTPS = 12, 88e6
 		r.Outcomes = []result.WorkloadOutcome{{Name: "auctions_settled", PerS: 7e6}}
 		r.Instances = []result.Instance{{Kind: "quorum", Committed: 2}, {Kind: "chain"}, {Kind: "backup", Committed: 98}}
@@ -44,7 +44,7 @@ func TestNotesMarkDoubtfulRows(t *testing.T) {
 		{func(r *result.Result) { r.Real = &result.Real{OthersPermille: 870} }, "busy machine", "up to 87 %"},
 		{func(r *result.Result) { r.Warnings = []string{"raise options.delta"} }, "warning", "2 of 2 rows (alpha, beta): raise options.delta"},
 	} {
-		groups := invented(t, "{suite: s, base: {f: 1}, matrix: {protocol: [alpha, beta], seed: [1, 2]}}", func(_ *suite.Cell, r *result.Result) { c.set(r) })
+		groups := syntheticGroups(t, "{suite: s, base: {f: 1}, matrix: {protocol: [alpha, beta], seed: [1, 2]}}", func(_ *suite.Cell, r *result.Result) { c.set(r) })
 		require.Equal(t, c.note, groups[0].Notes())
 		footnotes := Footnotes(groups)
 		require.Len(t, footnotes, min(len(c.footnote), 1), c.note)
@@ -54,7 +54,7 @@ func TestNotesMarkDoubtfulRows(t *testing.T) {
 
 func TestLongTableIsDividedByWorkload(t *testing.T) {
 	clients := strings.ReplaceAll(fmt.Sprint([]int{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11}), " ", ", ")
-	sections := Sections(invented(t,
+	sections := Sections(syntheticGroups(t,
 		"{suite: s, base: {f: 1}, matrix: {protocol: [alpha, beta], workload.app: [micro, market], clients: "+clients+"}}",
 		func(*suite.Cell, *result.Result) {}))
 	require.Len(t, sections, 2)
@@ -66,7 +66,7 @@ func TestLongTableIsDividedByWorkload(t *testing.T) {
 
 func TestSideBySidePairsEqualCoordinates(t *testing.T) {
 	in := func(mode, clients string, factor result.Fixed) []*Group {
-		return invented(t, "{suite: s, base: {protocol: alpha, mode: "+mode+"}, matrix: {clients: "+clients+"}}", func(_ *suite.Cell, r *result.Result) {
+		return syntheticGroups(t, "{suite: s, base: {protocol: alpha, mode: "+mode+"}, matrix: {clients: "+clients+"}}", func(_ *suite.Cell, r *result.Result) {
 			r.ThroughputTPS = result.Fixed(r.Clients) * factor
 			if mode == "local" {
 				r.Real = &result.Real{Cores: 2, OthersPermille: 500}

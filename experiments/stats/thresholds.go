@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// breachesOf returns the runs that a threshold does not allow.
+// breachesOf returns the runs that violate a threshold.
 func breachesOf(s *suite.Suite, t suite.Threshold, groups []*Group) ([]Breach, error) {
 	m, err := FindMetric(t.Metric)
 	if err != nil {
@@ -47,23 +47,24 @@ func breachesOf(s *suite.Suite, t suite.Threshold, groups []*Group) ([]Breach, e
 		}
 	}
 	var out []Breach
-	lost := map[string]bool{} // series and seeds without a peak, once each
+	reportedNoPeak := map[string]bool{} // by series and seed
 	for _, g := range sel {
 		for _, r := range g.Records {
 			if slices.ContainsFunc(out, func(b Breach) bool { return b.Cell == r.Manifest.Cell }) {
 				continue // reported at another position of the cell
 			}
 			v, ok := m.ofRecord(r)
-			why := m.lost(r.Result)
+			why := m.missingReason(r.Result)
 			if !ok && why == "" {
 				continue
 			}
 			if t.BelowLoad > 0 {
 				peak, ok := peaks[seriesKey(g)][r.Manifest.Seed]
 				if !ok {
-					// Nothing to be below of: the system is at its worst, not excused.
-					if key := fmt.Sprintf("%s\x00%d", seriesKey(g), r.Manifest.Seed); !lost[key] {
-						lost[key] = true
+					// The series sustained no load at all. That is the worst outcome, so report a breach instead of skipping the
+					// check.
+					if key := fmt.Sprintf("%s\x00%d", seriesKey(g), r.Manifest.Seed); !reportedNoPeak[key] {
+						reportedNoPeak[key] = true
 						out = append(out, Breach{t, r.Manifest.Cell, fmt.Sprintf("no load of %s (seed %d) keeps %s at or below %s without saturation, so the peak load is undefined, and %s below %s of it cannot be checked", seriesLabel(g), r.Manifest.Seed, cap.Name, s.Auto.Cap, m.Name, t.BelowLoad)})
 					}
 					continue
@@ -85,7 +86,7 @@ func breachesOf(s *suite.Suite, t suite.Threshold, groups []*Group) ([]Breach, e
 				{t.Min, "at least", t.Min != nil && v < limits[t.Min]},
 			} {
 				if b.bad {
-					out = append(out, Breach{t, r.Manifest.Cell, fmt.Sprintf("%s of %s (cell %s) is %s %s; %s %s is allowed", m.Name, g.Label(), r.Manifest.Cell, short(v), m.Unit, b.word, *b.limit)})
+					out = append(out, Breach{t, r.Manifest.Cell, fmt.Sprintf("%s of %s (cell %s) is %s %s; %s %s is allowed", m.Name, g.Label(), r.Manifest.Cell, formatShort(v), m.Unit, b.word, *b.limit)})
 				}
 			}
 		}
@@ -105,7 +106,7 @@ func seriesLabel(g *Group) string {
 	return c.Label()
 }
 
-// seriesKey joins the groups that differ in the rate only.
+// seriesKey returns a key that is equal for groups that differ only in the rate.
 func seriesKey(g *Group) string {
 	var b strings.Builder
 	b.WriteString(g.Run)

@@ -15,12 +15,12 @@ import (
 
 // Reasons why a series is in no ranking.
 const (
-	alone      = "no other series has the same conditions"
-	belowPeak  = "the loads reached no peak"
-	onlyFaults = "a comparable run without faults is missing"
+	noPeerSeries = "no other series has the same conditions"
+	belowPeak    = "the loads reached no peak"
+	onlyFaults   = "a comparable run without faults is missing"
 )
 
-// unranked returns one sentence for each reason why groups are in none of the shown rows of the cards.
+// unranked names the groups that appear in no shown row of the cards, with one sentence per reason.
 func unranked(groups []*Group, cards []Card, shown func(Card, *Score) bool) []string {
 	reasons := map[*Group]string{}
 	for _, g := range groups {
@@ -28,7 +28,7 @@ func unranked(groups []*Group, cards []Card, shown func(Card, *Score) bool) []st
 	}
 	for _, c := range cards {
 		for i := range c.Scores {
-			reason := alone
+			reason := noPeerSeries
 			if shown(c, &c.Scores[i]) {
 				reason = ""
 			} else if c.Compares() {
@@ -40,7 +40,7 @@ func unranked(groups []*Group, cards []Card, shown func(Card, *Score) bool) []st
 		}
 	}
 	var out []string
-	for _, reason := range []string{alone, belowPeak, onlyFaults} {
+	for _, reason := range []string{noPeerSeries, belowPeak, onlyFaults} {
 		if list := filter(groups, func(g *Group) bool { return reasons[g] == reason }); len(list) > 0 {
 			out = append(out, "Only in the result tables, because "+reason+": "+namesByRun(list)+".")
 		}
@@ -73,10 +73,10 @@ func namesByRun(groups []*Group) string {
 	return strings.Join(runs, "; ")
 }
 
-// aloneSentence gives the peak and the latency of a card with one row.
-func (c Card) aloneSentence(headline []Card) string {
+// singleRowSentence describes the peak and the latency of a card with one row.
+func (c Card) singleRowSentence(headline []Card) string {
 	_, own := splitTitles(append([]Card{c}, headline...))
 	size, value := sizedPeaks(c.peaks())
 	return fmt.Sprintf("%s (%s): %s ops/s, %s ms; not ranked, because %s.",
-		capitalise(own[0]), size, value, display.Number(c.Scores[0].LatencyMS), alone) + shapeCaveats(c.peaks())
+		capitalise(own[0]), size, value, display.Number(c.Scores[0].LatencyMS), noPeerSeries) + shapeCaveats(c.peaks())
 }

@@ -22,7 +22,8 @@ func unusable(r *store.Record) bool {
 	return x == nil || !x.Validity.Valid && len(x.Validity.Reasons) > 0 || x.Steady.Undecided
 }
 
-// ofRecord is Of for usable runs. An audit is a verdict, and does not depend on the measurement.
+// ofRecord is like Of, but returns false for an unusable run. The metric "audit" is exempt, because it is a verdict
+// that does not depend on the measurement.
 func (m Metric) ofRecord(r *store.Record) (float64, bool) {
 	if unusable(r) && m.Name != "audit" {
 		return 0, false
@@ -45,15 +46,15 @@ func Usable(groups []*Group) []*Group {
 	return out
 }
 
-// labelWithout returns the proper name of a group without some coordinates.
+// labelWithout returns the display name of a group, omitting the coordinates under paths.
 func (g *Group) labelWithout(paths ...string) string {
 	c := *g
-	c.Axes = slices.DeleteFunc(slices.Clone(g.Axes), func(a scenario.Axis) bool { return under(a.Path, paths...) })
+	c.Axes = slices.DeleteFunc(slices.Clone(g.Axes), func(a scenario.Axis) bool { return isUnderPath(a.Path, paths...) })
 	return display.Series(c.Label())
 }
 
-// Omitted counts the records that no number depends on, and names the series that have no other runs. It returns "" if
-// all records are used.
+// Omitted returns a note that counts the records excluded from the statistics, and names the series that have no usable
+// run left. It returns "" if all records are used.
 func Omitted(records []*store.Record, groups []*Group) string {
 	series := func(r *store.Record) string {
 		g := Group{Run: r.Manifest.Run, Axes: r.Manifest.Axes, Scenario: &scenario.Scenario{Protocol: "the matrix"}}
@@ -84,7 +85,7 @@ func Omitted(records []*store.Record, groups []*Group) string {
 		parts = append(parts, fmt.Sprintf("%d %s", counts[reason], reason))
 	}
 	text := fmt.Sprintf("Figures and conclusions leave out %d of %s: %s.",
-		total, counted(len(records), "run"), enumerate(parts))
+		total, countWithNoun(len(records), "run"), enumerate(parts))
 	if len(lost) > 0 {
 		text += " No usable run remains of " + enumerate(lost) + "."
 	}

@@ -12,8 +12,7 @@ import (
 
 // Gates are the bounds beyond which a measurement is invalid.
 type Gates struct {
-	// LagNS bounds the p99 of the generator's lateness, LagPermille the same as a
-	// share of the median latency.
+	// LagNS limits the p99 of the generator's send lag. LagPermille limits that lag as a share of the median latency.
 	LagNS, LagPermille int64
 	// DroppedPPM bounds the arrivals that were never submitted.
 	DroppedPPM int64
@@ -21,14 +20,15 @@ type Gates struct {
 	CPUPermille int
 }
 
-// DefaultGates are 1 ms or 5 % of the median, 0.1 % and 80 %.
+// DefaultGates limits the lag to 1 ms and to 5 % of the median latency, dropped arrivals to 0.1 %, and CPU use to 80 %.
 var DefaultGates = Gates{LagNS: 1e6, LagPermille: 50, DroppedPPM: 1000, CPUPermille: 800}
 
-// settledLatencies is the length, in mean latencies, from which a window whose halves cannot be compared is steady.
-const settledLatencies = 10
+// If the halves of a window cannot be compared, the window counts as steady once it is minSteadyLatencies times as long
+// as the mean latency.
+const minSteadyLatencies = 10
 
-// Judge fills in Result.Steady and Result.Validity from the measurements. Reasons that the runner has already
-// entered stay, and judging twice changes nothing.
+// Judge fills in Result.Steady and Result.Validity from the measurements. It keeps the reasons that the runner has
+// already recorded, and is idempotent.
 func Judge(out *result.Outcome, g Gates) {
 	r, l := out.Result, out.Load
 	if r == nil || l == nil {
@@ -42,7 +42,7 @@ func Judge(out *result.Outcome, g Gates) {
 	a, b := l.Halves[0], l.Halves[1]
 	diff := max(a-b, b-a)
 	if r.Steady.Attempts == 0 { // an adaptive window has its own criteria
-		cyclic := l.UnlikeHalves && r.LatencyMS.Count > 0 && window >= settledLatencies*int64(r.LatencyMS.Mean)
+		cyclic := l.UnlikeHalves && r.LatencyMS.Count > 0 && window >= minSteadyLatencies*int64(r.LatencyMS.Mean)
 		r.Steady.Steady = (cyclic || diff*10 <= max(a, b) || diff*diff <= 9*(a+b)) && !l.MissesRate && !r.ShortWindow()
 	}
 	r.Steady.Steady = r.Steady.Steady && !r.Steady.Undecided
@@ -106,15 +106,16 @@ func Overload(r *result.Result, rule suite.Auto) string {
 	return ""
 }
 
-// queueing is the multiple of the fastest answer from which requests spend most of their time in queues.
-const queueing = 4
+// Requests spend most of their time in queues if the mean service time is at least queuedServiceFactor times the
+// minimum.
+const queuedServiceFactor = 4
 
 // systemBound reports whether more clients would only lengthen the queues of the system under test: the busiest lane,
-// host, disk or link of a replica worked for nine tenths of the window, or requests already queue inside the system.
-// Then it is not the generator's fault that all its clients are busy.
+// host, disk or link of a replica was busy for 90 % of the window, or requests already queue inside the system. The
+// generator is then not the bottleneck, even if all its clients are busy.
 func systemBound(out *result.Outcome) bool {
 	l := out.Load
-	return out.Result.Validity.BottleneckPermille >= 900 || l.MinService > 0 && l.MeanService >= queueing*l.MinService
+	return out.Result.Validity.BottleneckPermille >= 900 || l.MinService > 0 && l.MeanService >= queuedServiceFactor*l.MinService
 }
 
 // devicesKeepUp reports whether the offered load occupies the devices for less than nine tenths of the window.

@@ -10,15 +10,15 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// axisColumn is a column of index.csv that an axis of the suite has to itself.
+// axisColumn is the column of index.csv for one axis of the suite.
 type axisColumn struct {
 	path string
-	// number reads the values where all of them are quantities of one kind; nil keeps them as they are written.
+	// number parses the values if they are all quantities of one kind. If it is nil, they are copied as written.
 	number func(string) (float64, bool)
 }
 
-// axisColumns returns the columns of the axes that records vary in, in the order in which they come up. Axes
-// that are columns of every index, such as protocol and seed, have no second one.
+// axisColumns returns a column for each axis of the records, in order of first appearance. It skips axes that are
+// already standard columns, such as protocol and seed.
 func axisColumns(sorted []*Record) []axisColumn {
 	var out []axisColumn
 	values := map[string][]string{}
@@ -35,14 +35,14 @@ func axisColumns(sorted []*Record) []axisColumn {
 	}
 	for i := range out {
 		c := &out[i]
-		if c.path != "variant" { // whose values are names, whatever they look like
-			c.number = kindOf(values[c.path])
+		if c.path != "variant" { // variant names are text even if they look like quantities
+			c.number = commonParser(values[c.path])
 		}
 	}
 	return out
 }
 
-// value is what a record has on the axis, "" if it does not vary there.
+// value returns the record's value on the axis, or "" if the record does not have this axis.
 func (c *axisColumn) value(r *Record) string {
 	for _, a := range r.Manifest.Axes {
 		if a.Path != c.path {
@@ -57,12 +57,12 @@ func (c *axisColumn) value(r *Record) string {
 	return ""
 }
 
-// quantities are the kinds of number that axes have, in the units of index.csv: requests per second,
-// milliseconds, bytes, bits per second, shares of 1, and plain numbers.
-var quantities = []func(string) (float64, bool){
+// quantityParsers convert axis values to the units of index.csv: requests per second, milliseconds, bytes, bits per
+// second, and fractions of 1.
+var quantityParsers = []func(string) (float64, bool){
 	func(s string) (float64, bool) {
 		var r strict.Rate
-		err := r.ParseScalar(strings.TrimPrefix(s, "auto:")) // a rate that a search came by
+		err := r.ParseScalar(strings.TrimPrefix(s, "auto:")) // the prefix marks a rate that a search chose
 		return float64(r) / 1e6, err == nil
 	},
 	func(s string) (float64, bool) {
@@ -87,9 +87,9 @@ var quantities = []func(string) (float64, bool){
 	},
 }
 
-// kindOf returns how to read values that are all quantities of one kind, nil if they are not.
-func kindOf(values []string) func(string) (float64, bool) {
-	for _, read := range quantities {
+// commonParser returns the first parser that accepts all values, or nil if none does.
+func commonParser(values []string) func(string) (float64, bool) {
+	for _, read := range quantityParsers {
 		if !slices.ContainsFunc(values, func(v string) bool { _, ok := read(v); return !ok }) {
 			return read
 		}

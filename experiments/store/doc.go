@@ -16,7 +16,7 @@
 // Nothing is overwritten: a re-run moves the old cell to superseded first.
 // Failed, invalid and undecided cells are results and are kept like the others.
 // index.csv holds neither wall-clock times nor host data and is ordered by
-// content, so that a sweep in the simulator gives the same bytes whatever was
+// content, so that a sweep in the simulator gives the same bytes even if it was
 // interrupted, resumed, sharded or merged.
 //
 // Every read checks SHA256SUMS. A truncated or changed file is an error that

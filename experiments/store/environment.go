@@ -30,8 +30,8 @@ var LinkedRevision string
 // LinkedVersion may be set at build time in the same way.
 var LinkedVersion string
 
-// modulePath is checked before the revision of a repository is used: the program may be started in any other
-// one.
+// modulePath identifies this project's repository. It is checked before the git revision is used, because the program
+// may be started inside an unrelated repository.
 const modulePath = "github.com/edgebft/edgebft"
 
 // Revision identifies the code of a program.
@@ -40,13 +40,13 @@ type Revision struct {
 	// instead.
 	Commit string `json:"commit"`
 	Dirty  bool   `json:"dirty"`
-	// DiffHash identifies uncommitted changes, or the whole program where those cannot be seen.
+	// DiffHash is the hash of the uncommitted changes or, if these are not available, of the executable.
 	DiffHash string `json:"diff_hash,omitempty"`
-	// Source tells where the revision comes from: build-info, ldflags, git or none.
+	// Source is the origin of the revision: build-info, ldflags, git or none.
 	Source string `json:"source"`
 }
 
-// String is short enough for a figure's footer.
+// String returns a form that is short enough for a figure's footer.
 func (r Revision) String() string {
 	s := r.Commit
 	if len(s) > 10 {
@@ -113,23 +113,23 @@ type Environment struct {
 	Revision Revision
 	Build    Build
 	Host     Host
-	// Same, if not nil, says whether a result of another revision depends on nothing that changed since.
+	// Same, if not nil, reports whether a result from another revision is unaffected by the code changes since then.
 	Same func(*Manifest) bool
 }
 
-// Current reports whether this program would record a result again as it is.
+// Current reports whether a result is up to date, so that this program would reproduce it.
 func (e *Environment) Current(m *Manifest) bool {
 	return m.Revision.Same(e.Revision) || e.Same != nil && e.Same(m)
 }
 
-// Discover describes the program and the host. dir is a directory in which git may be asked, "" for the
-// working directory.
+// Discover describes the program and the host. dir is the directory in which to run git, or "" for the working
+// directory.
 func Discover(dir string) *Environment {
 	return &Environment{Revision: discoverRevision(dir), Build: discoverBuild(), Host: discoverHost(cgroup.Own().Memory())}
 }
 
-// discoverRevision asks the program, and git if the program does not know. Different builds of one commit with
-// changes, or of no known commit, have different hashes.
+// discoverRevision reads the revision from the executable, and falls back to git. Builds with uncommitted changes or an
+// unknown commit get a DiffHash that distinguishes them.
 func discoverRevision(dir string) Revision {
 	r := statedRevision(dir)
 	if r.DiffHash == "" && (r.Dirty || r.Commit == "") {
@@ -171,9 +171,9 @@ var programHash = sync.OnceValue(func() string {
 	return hex.EncodeToString(h.Sum(nil))
 })
 
-// sources are the files that programs are built from, below the top of the repository. Results in the working
-// tree are no change of the code.
-var sources = []string{"*.go", "*.yaml", "*.json", "*.tmpl", "*.css", "*.js", "go.mod", "go.sum", ":(exclude)results"}
+// sourcePatterns are git pathspecs for the source files, relative to the repository root. Results in the working tree
+// do not count as code changes.
+var sourcePatterns = []string{"*.go", "*.yaml", "*.json", "*.tmpl", "*.css", "*.js", "go.mod", "go.sum", ":(exclude)results"}
 
 func gitRevision(dir string) Revision {
 	none := Revision{Source: "none"}
@@ -187,7 +187,7 @@ func gitRevision(dir string) Revision {
 	if !ok {
 		return none
 	}
-	dir = strings.TrimSpace(top) // patterns are read from here
+	dir = strings.TrimSpace(top) // the patterns are relative to the root
 	gomod, err := os.ReadFile(filepath.Join(dir, "go.mod"))
 	if err != nil || !strings.HasPrefix(string(gomod), "module "+modulePath+"\n") {
 		return none
@@ -197,16 +197,16 @@ func gitRevision(dir string) Revision {
 		return none
 	}
 	r := Revision{Commit: strings.TrimSpace(commit), Source: "git"}
-	status, ok := git(append([]string{"status", "--porcelain", "--untracked-files=all", "--"}, sources...)...)
+	status, ok := git(append([]string{"status", "--porcelain", "--untracked-files=all", "--"}, sourcePatterns...)...)
 	if !ok || strings.TrimSpace(status) == "" {
 		return r
 	}
 	r.Dirty = true
 	h := sha256.New()
-	diff, _ := git(append([]string{"diff", "HEAD", "--"}, sources...)...)
+	diff, _ := git(append([]string{"diff", "HEAD", "--"}, sourcePatterns...)...)
 	fmt.Fprintf(h, "%s%s", status, diff)
-	// The diff has nothing of files that git does not know yet.
-	untracked, _ := git(append([]string{"ls-files", "--others", "--exclude-standard", "-z", "--"}, sources...)...)
+	// The diff omits untracked files, so hash them separately.
+	untracked, _ := git(append([]string{"ls-files", "--others", "--exclude-standard", "-z", "--"}, sourcePatterns...)...)
 	for _, name := range strings.Split(untracked, "\x00") {
 		data, err := os.ReadFile(filepath.Join(dir, name))
 		if name != "" && err == nil {
@@ -247,7 +247,7 @@ func discoverBuild() Build {
 func discoverHost(memoryLimit int64) Host {
 	hardware := platform.ReadHardware()
 	h := Host{CPU: hardware.CPU, Cores: cgroup.Cores(), MemoryBytes: hardware.MemoryBytes, Kernel: hardware.Kernel}
-	first := func(path string) string {
+	firstLine := func(path string) string {
 		data, err := os.ReadFile(path)
 		if err != nil {
 			return ""
@@ -263,17 +263,17 @@ func discoverHost(memoryLimit int64) Host {
 		return v
 	}
 	const freq = "/sys/devices/system/cpu/cpu0/cpufreq/"
-	h.Governor = first(freq + "scaling_governor")
-	h.MinKHz, h.MaxKHz = number(first(freq+"scaling_min_freq")), number(first(freq+"scaling_max_freq"))
-	h.ClockSource = first("/sys/devices/system/clocksource/clocksource0/current_clocksource")
-	h.CgroupCPU, h.CgroupMem = first("/sys/fs/cgroup/cpu.max"), first("/sys/fs/cgroup/memory.max")
-	if millicores, dir := cgroup.Own().Limit(); dir != "" { // as cpu.max has it
+	h.Governor = firstLine(freq + "scaling_governor")
+	h.MinKHz, h.MaxKHz = number(firstLine(freq+"scaling_min_freq")), number(firstLine(freq+"scaling_max_freq"))
+	h.ClockSource = firstLine("/sys/devices/system/clocksource/clocksource0/current_clocksource")
+	h.CgroupCPU, h.CgroupMem = firstLine("/sys/fs/cgroup/cpu.max"), firstLine("/sys/fs/cgroup/memory.max")
+	if millicores, dir := cgroup.Own().Limit(); dir != "" { // use the format of cpu.max
 		h.CgroupCPU = fmt.Sprintf("%d 100000", millicores*100)
 	}
-	if memoryLimit > 0 { // the group of a batch job is below the root
+	if memoryLimit > 0 { // a batch job's limit is in a nested cgroup, not in the root
 		h.CgroupMem = strconv.FormatInt(memoryLimit, 10)
 	}
-	h.LoadAverage = first("/proc/loadavg")
+	h.LoadAverage = firstLine("/proc/loadavg")
 	_, err := os.Stat("/.dockerenv")
 	h.Container = err == nil
 	return h

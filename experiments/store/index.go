@@ -24,8 +24,8 @@ type indexColumn struct {
 	value func(r *Record) string
 }
 
-// indexColumns are the columns that every index.csv begins with. None depends on the wall clock or
-// on the host. Those of the axes follow, and then laterColumns.
+// indexColumns are the first columns of every index.csv. None depends on the wall clock or on the host. The axis
+// columns follow, and then trailingColumns.
 var indexColumns = []indexColumn{
 	{"cell", func(r *Record) string { return r.Manifest.Cell }},
 	{"config_hash", func(r *Record) string { return r.Manifest.ConfigHash }},
@@ -35,56 +35,56 @@ var indexColumns = []indexColumn{
 	{"axes", func(r *Record) string { return axesText(r.Manifest.Axes) }},
 	{"mode", func(r *Record) string { return r.Manifest.Mode }},
 	{"seed", func(r *Record) string { return strconv.FormatInt(r.Manifest.Seed, 10) }},
-	{"protocol", of(func(r *result.Result) any { return r.Protocol })},
-	{"n", of(func(r *result.Result) any { return r.N })},
-	{"f", of(func(r *result.Result) any { return r.F })},
-	{"clients", of(func(r *result.Result) any { return r.Clients })},
-	{"workload", of(func(r *result.Result) any { return r.Workload })},
-	{"load", of(func(r *result.Result) any { return r.Load })},
-	{"topology", of(func(r *result.Result) any { return r.Topology })},
-	{"costs", of(func(r *result.Result) any { return r.Costs })},
-	{"duration_s", of(func(r *result.Result) any { return r.DurationS })},
-	{"offered_tps", of(func(r *result.Result) any { return r.OfferedTPS })},
-	{"committed", of(func(r *result.Result) any { return r.Committed })},
-	{"rejected", of(func(r *result.Result) any { return r.Rejected })},
-	{"throughput_tps", of(func(r *result.Result) any { return r.ThroughputTPS })},
-	{"latency_mean_ms", of(func(r *result.Result) any { return r.LatencyMS.Mean })},
-	{"latency_p50_ms", of(func(r *result.Result) any { return r.LatencyMS.P50 })},
-	{"latency_p95_ms", of(func(r *result.Result) any { return r.LatencyMS.P95 })},
-	{"latency_p99_ms", of(func(r *result.Result) any { return r.LatencyMS.P99 })},
-	{"latency_p999_ms", of(func(r *result.Result) any { return r.LatencyMS.P999 })},
-	{"latency_max_ms", of(func(r *result.Result) any { return r.LatencyMS.Max })},
-	{"failed", of(func(r *result.Result) any { return r.Failed })},
-	{"timed_out", of(func(r *result.Result) any { return r.TimedOut })},
-	{"view_changes", of(func(r *result.Result) any { return r.ViewChanges })},
-	{"instance_changes", of(func(r *result.Result) any { return r.InstanceChanges })},
-	{"switches", of(func(r *result.Result) any { return len(r.Switches) })},
-	{"steady", of(func(r *result.Result) any { return r.Steady.Steady && !r.ShortWindow() })},
-	{"saturated", of(func(r *result.Result) any { return r.Steady.Saturated })},
-	{"agreement", of(func(r *result.Result) any { return r.Safety.Agreement })},
-	{"integrity", of(func(r *result.Result) any { return r.Safety.Integrity })},
-	{"validity", of(func(r *result.Result) any { return r.Safety.Validity })},
-	{"linearizable", of(func(r *result.Result) any { return r.Safety.Linearizable })},
-	{"liveness", of(func(r *result.Result) any { return r.Safety.Liveness })},
-	{"root", of(func(r *result.Result) any { return r.Safety.Root })},
-	{"msgs_per_req", of(func(r *result.Result) any { return r.Cost.MsgsPerReq })},
-	{"bytes_per_req", of(func(r *result.Result) any { return r.Cost.BytesPerReq })},
-	{"mac_ops_bottleneck_per_req", of(func(r *result.Result) any { return r.Cost.MACOpsBottleneckPerReq })},
-	{"sign_per_req", of(func(r *result.Result) any { return r.Cost.SignPerReq })},
-	{"verify_per_req", of(func(r *result.Result) any { return r.Cost.VerifyPerReq })},
-	{"cpu_ms_per_req", of(func(r *result.Result) any { return r.Cost.CPUMSPerReq })},
-	{"energy_j_per_req", of(func(r *result.Result) any { return r.Cost.EnergyJPerReq })},
-	{"cpct_usd", of(func(r *result.Result) any { return r.Cost.CPCTUSD })},
-	{"virtual_s", sim(func(s *result.Sim) any { return s.VirtualS })},
-	{"events", sim(func(s *result.Sim) any { return s.Events })},
-	{"trace_hash", sim(func(s *result.Sim) any { return s.TraceHash })},
+	{"protocol", fromResult(func(r *result.Result) any { return r.Protocol })},
+	{"n", fromResult(func(r *result.Result) any { return r.N })},
+	{"f", fromResult(func(r *result.Result) any { return r.F })},
+	{"clients", fromResult(func(r *result.Result) any { return r.Clients })},
+	{"workload", fromResult(func(r *result.Result) any { return r.Workload })},
+	{"load", fromResult(func(r *result.Result) any { return r.Load })},
+	{"topology", fromResult(func(r *result.Result) any { return r.Topology })},
+	{"costs", fromResult(func(r *result.Result) any { return r.Costs })},
+	{"duration_s", fromResult(func(r *result.Result) any { return r.DurationS })},
+	{"offered_tps", fromResult(func(r *result.Result) any { return r.OfferedTPS })},
+	{"committed", fromResult(func(r *result.Result) any { return r.Committed })},
+	{"rejected", fromResult(func(r *result.Result) any { return r.Rejected })},
+	{"throughput_tps", fromResult(func(r *result.Result) any { return r.ThroughputTPS })},
+	{"latency_mean_ms", fromResult(func(r *result.Result) any { return r.LatencyMS.Mean })},
+	{"latency_p50_ms", fromResult(func(r *result.Result) any { return r.LatencyMS.P50 })},
+	{"latency_p95_ms", fromResult(func(r *result.Result) any { return r.LatencyMS.P95 })},
+	{"latency_p99_ms", fromResult(func(r *result.Result) any { return r.LatencyMS.P99 })},
+	{"latency_p999_ms", fromResult(func(r *result.Result) any { return r.LatencyMS.P999 })},
+	{"latency_max_ms", fromResult(func(r *result.Result) any { return r.LatencyMS.Max })},
+	{"failed", fromResult(func(r *result.Result) any { return r.Failed })},
+	{"timed_out", fromResult(func(r *result.Result) any { return r.TimedOut })},
+	{"view_changes", fromResult(func(r *result.Result) any { return r.ViewChanges })},
+	{"instance_changes", fromResult(func(r *result.Result) any { return r.InstanceChanges })},
+	{"switches", fromResult(func(r *result.Result) any { return len(r.Switches) })},
+	{"steady", fromResult(func(r *result.Result) any { return r.Steady.Steady && !r.ShortWindow() })},
+	{"saturated", fromResult(func(r *result.Result) any { return r.Steady.Saturated })},
+	{"agreement", fromResult(func(r *result.Result) any { return r.Safety.Agreement })},
+	{"integrity", fromResult(func(r *result.Result) any { return r.Safety.Integrity })},
+	{"validity", fromResult(func(r *result.Result) any { return r.Safety.Validity })},
+	{"linearizable", fromResult(func(r *result.Result) any { return r.Safety.Linearizable })},
+	{"liveness", fromResult(func(r *result.Result) any { return r.Safety.Liveness })},
+	{"root", fromResult(func(r *result.Result) any { return r.Safety.Root })},
+	{"msgs_per_req", fromResult(func(r *result.Result) any { return r.Cost.MsgsPerReq })},
+	{"bytes_per_req", fromResult(func(r *result.Result) any { return r.Cost.BytesPerReq })},
+	{"mac_ops_bottleneck_per_req", fromResult(func(r *result.Result) any { return r.Cost.MACOpsBottleneckPerReq })},
+	{"sign_per_req", fromResult(func(r *result.Result) any { return r.Cost.SignPerReq })},
+	{"verify_per_req", fromResult(func(r *result.Result) any { return r.Cost.VerifyPerReq })},
+	{"cpu_ms_per_req", fromResult(func(r *result.Result) any { return r.Cost.CPUMSPerReq })},
+	{"energy_j_per_req", fromResult(func(r *result.Result) any { return r.Cost.EnergyJPerReq })},
+	{"cpct_usd", fromResult(func(r *result.Result) any { return r.Cost.CPCTUSD })},
+	{"virtual_s", fromSim(func(s *result.Sim) any { return s.VirtualS })},
+	{"events", fromSim(func(s *result.Sim) any { return s.Events })},
+	{"trace_hash", fromSim(func(s *result.Sim) any { return s.TraceHash })},
 }
 
-// laterColumns follow the columns of the axes, so that these keep the places that they had in earlier releases. The
-// last ones give the share of each kind of instance that the records have, and the model version.
-func laterColumns(sorted []*Record) []indexColumn {
+// trailingColumns returns the columns added in later releases. They follow the axis columns, so that those keep their
+// positions. The last columns are the share of each instance kind in the records, and the model version.
+func trailingColumns(sorted []*Record) []indexColumn {
 	outcome := func(f func(*result.WorkloadOutcome) any) func(*Record) string {
-		return of(func(r *result.Result) any {
+		return fromResult(func(r *result.Result) any {
 			if o := r.MainOutcome(); o != nil {
 				return f(o)
 			}
@@ -92,11 +92,11 @@ func laterColumns(sorted []*Record) []indexColumn {
 		})
 	}
 	columns := []indexColumn{
-		{"goodput_tps", of(func(r *result.Result) any { return r.GoodputTPS })},
-		{"rejected_share", of(func(r *result.Result) any { return r.RejectedShare() })},
+		{"goodput_tps", fromResult(func(r *result.Result) any { return r.GoodputTPS })},
+		{"rejected_share", fromResult(func(r *result.Result) any { return r.RejectedShare() })},
 		{"outcome", outcome(func(o *result.WorkloadOutcome) any { return o.Name })},
 		{"outcome_per_s", outcome(func(o *result.WorkloadOutcome) any { return o.PerS })},
-		{"generator_limited", of(func(r *result.Result) any { return r.Validity.GeneratorLimited })},
+		{"generator_limited", fromResult(func(r *result.Result) any { return r.Validity.GeneratorLimited })},
 		{"shared_with", sharedWith},
 	}
 	var kinds []string
@@ -109,12 +109,12 @@ func laterColumns(sorted []*Record) []indexColumn {
 	}
 	slices.Sort(kinds)
 	for _, kind := range slices.Compact(kinds) {
-		columns = append(columns, indexColumn{kind + "_share", of(func(r *result.Result) any { return r.Share(kind) })})
+		columns = append(columns, indexColumn{kind + "_share", fromResult(func(r *result.Result) any { return r.Share(kind) })})
 	}
 	if slices.ContainsFunc(sorted, func(r *Record) bool { return r.Result != nil && r.Result.Edge }) {
-		columns = append(columns, indexColumn{"edge", of(func(r *result.Result) any { return r.Edge })})
+		columns = append(columns, indexColumn{"edge", fromResult(func(r *result.Result) any { return r.Edge })})
 	}
-	// An index of version 1 keeps its bytes, because ARTIFACT.md publishes its checksum.
+	// An index of model version 1 must not change, because ARTIFACT.md publishes its checksum.
 	if !slices.ContainsFunc(sorted, func(r *Record) bool { return r.Manifest.ModelVersion > 1 }) {
 		return columns
 	}
@@ -135,17 +135,17 @@ func sharedWith(r *Record) string {
 	return strings.Join(parts, "; ")
 }
 
-func of(f func(r *result.Result) any) func(*Record) string {
+func fromResult(f func(r *result.Result) any) func(*Record) string {
 	return func(r *Record) string {
 		if r.Result == nil {
 			return ""
 		}
-		return written(f(r.Result))
+		return formatValue(f(r.Result))
 	}
 }
 
-// written is a value as text, "" for a number that does not exist.
-func written(v any) string {
+// formatValue returns a value as text, or "" for a missing number.
+func formatValue(v any) string {
 	if x := reflect.ValueOf(v); x.Kind() == reflect.Pointer {
 		if x.IsNil() {
 			return ""
@@ -158,12 +158,12 @@ func written(v any) string {
 	return fmt.Sprint(v)
 }
 
-func sim(f func(s *result.Sim) any) func(*Record) string {
+func fromSim(f func(s *result.Sim) any) func(*Record) string {
 	return func(r *Record) string {
 		if r.Result == nil || r.Result.Sim == nil {
 			return ""
 		}
-		return written(f(r.Result.Sim))
+		return formatValue(f(r.Result.Sim))
 	}
 }
 
@@ -237,7 +237,7 @@ func IndexCSV(records []*Record) ([]byte, error) {
 	for _, a := range axisColumns(sorted) {
 		columns = append(columns, indexColumn{a.path, a.value})
 	}
-	columns = slices.Concat(columns, laterColumns(sorted), shapeColumns(sorted))
+	columns = slices.Concat(columns, trailingColumns(sorted), shapeColumns(sorted))
 	row := make([]string, len(columns))
 	for i, c := range columns {
 		row[i] = c.name
@@ -286,7 +286,7 @@ func IndexBench(records []*Record) []byte {
 			v    any
 			unit string
 		}{{x.LatencyMS.P50, "p50-ms"}, {x.LatencyMS.P99, "p99-ms"}, {x.Cost.MsgsPerReq, "msgs/op"}, {x.Cost.BytesPerReq, "B-wire/op"}} {
-			if text := written(m.v); text != "" { // the format has no missing values
+			if text := formatValue(m.v); text != "" { // the format has no missing values
 				b.WriteString(" " + text + " " + m.unit)
 			}
 		}
@@ -305,23 +305,23 @@ func benchName(s string) string {
 	}, s)
 }
 
-// WriteIndex rebuilds index.csv and index.bench from the cells and returns the
-// records in the order of the index. Cells that SplitByModel sets apart are listed in index.model-N.csv instead.
+// WriteIndex rebuilds index.csv and index.bench from the cells and returns the records in index order. Cells of other
+// model versions (see SplitByModel) are listed in index.model-N.csv instead.
 func (s *Store) WriteIndex() ([]*Record, error) {
 	records, err := s.Records()
 	if err != nil {
 		return nil, err
 	}
 	for {
-		if s.meanwhile != nil {
-			s.meanwhile()
+		if s.onBeforeIndexWrite != nil {
+			s.onBeforeIndexWrite()
 		}
 		current, err := s.writeIndexes(records)
 		if err != nil {
 			return nil, err
 		}
-		// Another process may have recorded cells and written its index since these were read. The last
-		// process to write has then seen all of them.
+		// Another process may have added cells and written its index since the records were read. Repeat until the records
+		// are unchanged, so that the last index written is complete.
 		now, err := s.Records()
 		if err != nil {
 			return nil, err

@@ -15,13 +15,13 @@ import (
 
 // Leftover is a cell that a process did not finish.
 type Leftover struct {
-	// Cell is "" if the process had not come to the manifest.
+	// Cell is "" if the process had not yet written the manifest.
 	Dir, Cell string
-	// Host and PID name the process that writes it.
+	// Host and PID identify the writing process.
 	Host string
 	PID  int
-	// Foreign says that it is a process of another host. Alive says that it still
-	// runs, as far as can be seen from here: a foreign one counts as alive.
+	// Foreign is set if the process belongs to another host. Alive is set if it is still running. A foreign process
+	// cannot be checked, so it counts as alive.
 	Foreign, Alive bool
 }
 
@@ -37,7 +37,7 @@ func (s *Store) Leftovers() ([]Leftover, error) {
 	host, _ := os.Hostname()
 	var out []Leftover
 	for _, e := range entries {
-		l, ok := writer(e.Name())
+		l, ok := parseTempName(e.Name())
 		if !ok {
 			continue
 		}
@@ -47,24 +47,24 @@ func (s *Store) Leftovers() ([]Leftover, error) {
 				l.Cell = m.Cell
 			}
 		}
-		l.judge(e.Name(), host)
+		l.checkAlive(e.Name(), host)
 		out = append(out, l)
 	}
 	return out, nil
 }
 
-// judge finds out whether the process still runs that writes the directory of that name.
-func (l *Leftover) judge(name, host string) {
+// checkAlive sets Foreign and Alive for the process that created the temporary directory with the given name.
+func (l *Leftover) checkAlive(name, host string) {
 	l.Foreign = l.PID > 0 && l.Host != host
 	if l.PID == os.Getpid() && !l.Foreign {
-		_, l.Alive = ours.Load(name)
+		_, l.Alive = ownTempDirs.Load(name)
 		return
 	}
 	l.Alive = l.Foreign || proc.Exists(l.PID)
 }
 
-// writer reads the name of a temporary directory.
-func writer(name string) (l Leftover, ok bool) {
+// parseTempName extracts the host and PID from a name that tmpName generated.
+func parseTempName(name string) (l Leftover, ok bool) {
 	rest, ok := strings.CutPrefix(name, tmpPrefix)
 	if !ok {
 		return l, false
@@ -91,11 +91,11 @@ func (s *Store) RemoveDead() (int, error) {
 		}
 		removed++
 	}
-	return removed, s.removeFiles()
+	return removed, s.removeDeadTempFiles()
 }
 
-// removeFiles removes unfinished derived files of dead processes.
-func (s *Store) removeFiles() error {
+// removeDeadTempFiles removes the unfinished derived files (indexes, figures) of dead processes.
+func (s *Store) removeDeadTempFiles() error {
 	host, _ := os.Hostname()
 	for _, dir := range []string{s.Dir, filepath.Join(s.Dir, "figures"), filepath.Dir(s.Dir)} {
 		names, err := filepath.Glob(filepath.Join(dir, tmpPrefix+"*"))
@@ -103,8 +103,8 @@ func (s *Store) removeFiles() error {
 			return err
 		}
 		for _, path := range names {
-			l, _ := writer(filepath.Base(path))
-			if l.judge(filepath.Base(path), host); l.Alive {
+			l, _ := parseTempName(filepath.Base(path))
+			if l.checkAlive(filepath.Base(path), host); l.Alive {
 				continue
 			}
 			if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {

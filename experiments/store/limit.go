@@ -11,7 +11,7 @@ const LimitFile = "cell_limit.txt"
 // Stopped reports whether the run was stopped at its limit of CPU time. r may be nil.
 func (r *Record) Stopped() bool { return r != nil && r.Has(LimitFile) }
 
-// StoppedBelow reports whether the run was stopped at a lower limit than the given one, of which 0 is unlimited.
+// StoppedBelow reports whether the run was stopped at a CPU limit lower than limit. A limit of 0 means unlimited.
 func (r *Record) StoppedBelow(limit time.Duration) bool {
 	if !r.Stopped() {
 		return false

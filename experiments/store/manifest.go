@@ -50,7 +50,7 @@ type Manifest struct {
 	// model. Files of version 1 lack the key; reading fills it in.
 	ModelVersion int `json:"model_version,omitempty"`
 
-	// Machines ran the replicas of a cell of mode cluster. Cells of earlier releases lack the key.
+	// Machines lists the machine of each replica in mode cluster. Cells of earlier releases lack the key.
 	Machines []result.Machine `json:"machines,omitempty"`
 
 	// inputs are the files that the scenario names.
@@ -113,7 +113,7 @@ func decodeManifest(data []byte) (*Manifest, error) {
 	return &m, nil
 }
 
-// ReadManifest reads a manifest that may lie anywhere, also without its cell.
+// ReadManifest reads a manifest from any path. The rest of its cell need not exist.
 func ReadManifest(path string) (*Manifest, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {

@@ -16,14 +16,13 @@ import (
 
 // MergeReport is the result of a merge.
 type MergeReport struct {
-	// Added cells are new here, Same are equal (in the simulator: equal but for
-	// wall-clock times) or were stopped at the CPU limit in the other store.
+	// Added lists the cells that were copied. Same lists the cells that are equal in both stores (ignoring the wall-clock
+	// times of simulations), or that were stopped at the CPU limit in the other store.
 	Added []string `json:"added"`
 	Same  []string `json:"same"`
 	// Conflicts are cells that both stores have, with different outcomes. Neither is touched.
 	Conflicts []Conflict `json:"conflicts"`
-	// SuitesDiffer says that the two were made from different suites; this store
-	// keeps its own.
+	// SuitesDiffer is set if the stores come from different suites. The destination keeps its own suite.
 	SuitesDiffer bool `json:"suites_differ"`
 }
 
@@ -35,9 +34,9 @@ type Conflict struct {
 	Reason string `json:"reason"`
 }
 
-// mergeSuite takes over the suite of another store if this one has none, and reports whether they differ.
+// mergeSuite copies the suite of from if s has none, and reports whether their suites differ.
 func (s *Store) mergeSuite(from *Store) (differ bool, err error) {
-	for version := 1; version <= scenario.ModelVersion; version++ { // its suites of other model versions
+	for version := 1; version <= scenario.ModelVersion; version++ { // copy the suites of other model versions
 		other, err := At(from.ModelDir(version)).ReadSuite()
 		if err == nil && other != nil {
 			err = s.addModelDir(other)
@@ -94,7 +93,7 @@ func Below(root string) ([]string, error) {
 }
 
 // Merge adds the cells of another store: the set union by cell id. It replaces only cells that were stopped at the CPU
-// limit, and merging again changes nothing. A store without a suite takes over the other's, so that it can be drawn.
+// limit, and is idempotent. If s has no suite, it copies the other store's suite, which figures need.
 func (s *Store) Merge(from *Store) (*MergeReport, error) {
 	ids, err := from.ids()
 	if err != nil {
@@ -120,14 +119,14 @@ func (s *Store) Merge(from *Store) (*MergeReport, error) {
 				rep.Added = append(rep.Added, id)
 				continue
 			}
-			if errors.Is(err, ErrExists) { // by another process, a moment ago
+			if errors.Is(err, ErrExists) { // another process has just added it
 				here, err = s.Read(id)
 			}
 		}
 		if err != nil {
 			return &rep, err
 		}
-		if reason := differ(here, there); reason != "" {
+		if reason := conflictReason(here, there); reason != "" {
 			rep.Conflicts = append(rep.Conflicts, Conflict{id, here.Dir, there.Dir, reason})
 			continue
 		}
@@ -147,8 +146,8 @@ func (s *Store) Adopt(r *Record) error {
 	return nil
 }
 
-// differ describes the difference between two records of one cell, "" if there is none.
-func differ(a, b *Record) string {
+// conflictReason describes the difference between two records of one cell, or returns "" if they agree.
+func conflictReason(a, b *Record) string {
 	ma, mb := a.Manifest, b.Manifest
 	switch {
 	case ma.ConfigHash != mb.ConfigHash:
@@ -161,7 +160,7 @@ func differ(a, b *Record) string {
 		return fmt.Sprintf("trace hashes %.12s and %.12s (revisions %s and %s)", ma.TraceHash, mb.TraceHash, ma.Revision, mb.Revision)
 	}
 	if ma.Mode == "sim" {
-		// Records of earlier releases lack the values of laterColumns.
+		// Records of earlier releases lack the values of trailingColumns.
 		if slices.ContainsFunc(indexColumns, func(c indexColumn) bool { return c.value(a) != c.value(b) }) {
 			return "the summaries differ"
 		}
@@ -195,11 +194,11 @@ func (s *Store) copyCell(r *Record) error {
 	}
 	err = seal(p.dir)
 	if err == nil {
-		err = p.place()
+		err = p.moveIntoPlace()
 	}
 	if err != nil {
 		err = errors.Join(err, p.Abort())
 	}
-	ours.Delete(filepath.Base(p.dir))
+	ownTempDirs.Delete(filepath.Base(p.dir))
 	return err
 }

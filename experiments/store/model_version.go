@@ -35,14 +35,14 @@ func (m *Manifest) usesModel() bool {
 	return s.ModelVersion() > 0
 }
 
-// fits reports whether a record may be combined with results of a model version.
-func (r *Record) fits(version int) bool {
+// matchesModel reports whether a record may be combined with results of a model version.
+func (r *Record) matchesModel(version int) bool {
 	return r.Manifest.ModelVersion == 0 || r.Manifest.ModelVersion == version
 }
 
-// SplitByModel separates the records that the directory shows from those of other model versions, by version. A
-// directory shows the version of its suite or, without a suite, the newest one. Records that do not depend on the
-// model are always shown.
+// SplitByModel splits the records into the directory's current model version and other versions. The current version is
+// the suite's version or, without a suite, the newest version in the records. Records that do not depend on the model
+// are always current.
 func (s *Store) SplitByModel(records []*Record) (current []*Record, others map[int][]*Record) {
 	version := 0
 	for _, r := range records {
@@ -53,7 +53,7 @@ func (s *Store) SplitByModel(records []*Record) (current []*Record, others map[i
 	}
 	others = map[int][]*Record{}
 	for _, r := range records {
-		if r.fits(version) {
+		if r.matchesModel(version) {
 			current = append(current, r)
 		} else {
 			others[r.Manifest.ModelVersion] = append(others[r.Manifest.ModelVersion], r)
@@ -62,8 +62,8 @@ func (s *Store) SplitByModel(records []*Record) (current []*Record, others map[i
 	return current, others
 }
 
-// Readable returns the recorded cells that can be read. It serves notices that a corrupt cell must not prevent; results
-// come from Records, which reports such a cell.
+// Readable returns the recorded cells, skipping unreadable ones. It is meant for notices, which should appear even if a
+// cell is corrupt. For results use Records, which reports corrupt cells.
 func (s *Store) Readable() []*Record {
 	ids, _ := s.ids()
 	var records []*Record
@@ -89,25 +89,25 @@ func (s *Store) ModelDir(version int) string {
 func (s *Store) addModelDir(x *Suite) (err error) {
 	dir, tmp := s.ModelDir(x.ModelVersion), filepath.Join(s.Dir, tmpName())
 	if err := os.Mkdir(tmp, 0o755); err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(tmp)) }()
 	if err := os.Symlink(filepath.Join("..", cellsDir), filepath.Join(tmp, cellsDir)); err != nil {
-		return failed(fmt.Errorf("keeping the results of another model version needs a symbolic link "+
+		return wrapError(fmt.Errorf("keeping the results of another model version needs a symbolic link "+
 			"(on Windows, enable Developer Mode or use another --results directory): %w", err))
 	}
 	if err := At(tmp).WriteSuite(*x); err != nil {
 		return err
 	}
 	if err := os.Rename(tmp, dir); err != nil && !IsStore(dir) {
-		return failed(err)
+		return wrapError(err)
 	}
 	return syncDir(s.Dir)
 }
 
-// retire moves the files that were made from a suite's cells to its ModelDir, before a suite of another model version
+// archiveModel moves a suite's figures, reports and indexes to its ModelDir, before a suite of another model version
 // replaces it.
-func (s *Store) retire(x *Suite) error {
+func (s *Store) archiveModel(x *Suite) error {
 	if !s.hasModel(x.ModelVersion) {
 		return nil
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// swept records runs of two protocols at two rates, one of them invalid.
-func swept(t *testing.T) *Store {
+// populatedStore returns a store with runs of two protocols at two rates. One run is invalid.
+func populatedStore(t *testing.T) *Store {
 	t.Helper()
 	st := open(t)
 	for _, protocol := range []string{"alpha", "beta"} {
@@ -44,18 +44,18 @@ func swept(t *testing.T) *Store {
 	return st
 }
 
-func TestAxesHaveColumnsBehindTheOthers(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(swept(t).Dir, "index.csv"))
+func TestAxisColumnsFollowStandardColumns(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(populatedStore(t).Dir, "index.csv"))
 	require.NoError(t, err)
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	require.True(t, strings.HasPrefix(lines[0], "cell,config_hash,state,reason,run,axes,mode,seed,protocol,"), lines[0])
 	require.Contains(t, lines[0], ",events,trace_hash,variant,workload.rate,options.delay,")
 	require.Contains(t, lines[1], "protocol=alpha variant=5ms workload.rate=2k/s options.delay=500us", "the old column stays as it is")
-	require.Contains(t, lines[1], ",5ms,2000,0.5,", "a name stays one, a rate is in requests per second, a time in milliseconds")
+	require.Contains(t, lines[1], ",5ms,2000,0.5,", "a variant name stays text, a rate is in requests per second, a time in milliseconds")
 	require.Contains(t, lines[2], ",none,500,1000,")
 }
 
-// The units that the page of figures promises are in the names of the columns.
+// Column names end in one of the unit suffixes that the documentation explains.
 func TestColumnsNameTheirUnits(t *testing.T) {
 	text, err := os.ReadFile("../../docs/research/figures.md")
 	require.NoError(t, err)
@@ -78,7 +78,7 @@ func TestColumnsNameTheirUnits(t *testing.T) {
 
 func TestNotebooksReadResults(t *testing.T) {
 	testenv.Needs(t, "Python with pandas")
-	st := swept(t)
+	st := populatedStore(t)
 	require.NoError(t, os.Symlink(filepath.Base(st.Dir), filepath.Join(filepath.Dir(st.Dir), "latest")))
 	out := python.Run(t, []string{"pandas"}, `
 import sys
@@ -98,7 +98,7 @@ except FileNotFoundError as e:
 
 func TestNotebooksWarnOfMixedModels(t *testing.T) {
 	testenv.Needs(t, "Python with pandas")
-	root := filepath.Dir(swept(t).Dir)
+	root := filepath.Dir(populatedStore(t).Dir)
 	require.NoError(t, os.Mkdir(filepath.Join(root, "old"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(root, "old", "index.csv"), []byte("state,run,mode,topology\nok,,sim,lan\n"), 0o644))
 	out := python.Run(t, []string{"pandas"}, `

@@ -28,7 +28,7 @@ type Pending struct {
 	Manifest *Manifest
 }
 
-// Begin starts a cell: a directory of its own with a manifest in state running.
+// Begin starts writing a cell: it creates a temporary directory with a manifest in state "running".
 func (s *Store) Begin(m *Manifest) (*Pending, error) {
 	if !isID(m.Cell) {
 		return nil, fmt.Errorf("result store: %q is not a cell id", m.Cell)
@@ -39,11 +39,11 @@ func (s *Store) Begin(m *Manifest) (*Pending, error) {
 	m.HostName, _ = os.Hostname()
 	p := &Pending{store: s, dir: filepath.Join(s.Dir, cellsDir, tmpName()), Manifest: m}
 	if err := os.Mkdir(p.dir, 0o755); err != nil {
-		return nil, failed(err)
+		return nil, wrapError(err)
 	}
-	ours.Store(filepath.Base(p.dir), true)
+	ownTempDirs.Store(filepath.Base(p.dir), true)
 	err := p.write(ManifestFile, m.encode())
-	// The input files are kept with the results, because they may change.
+	// Copy the input files into the cell, because the originals may change.
 	for name, f := range m.inputs {
 		if f != nil && err == nil {
 			err = p.write(name, f.Data)
@@ -55,12 +55,12 @@ func (s *Store) Begin(m *Manifest) (*Pending, error) {
 	return p, nil
 }
 
-// ours are the names in tmpName that this process has made. In a container an earlier process may have had the
-// same number and host name.
-var ours sync.Map
+// ownTempDirs holds the names of the temporary directories that this process created. The name alone does not prove
+// ownership: in a container, an earlier process may have had the same PID and host name.
+var ownTempDirs sync.Map
 
-// tmpName returns a free name for something unfinished. It contains process and host, because the directory
-// exists a moment before its manifest.
+// tmpName returns a unique name for a temporary file or directory. The name includes the PID and the host, because a
+// cell's directory exists briefly before its manifest can identify the writer.
 func tmpName() string {
 	var r [16]byte
 	_, _ = rand.Read(r[:]) // never fails
@@ -77,31 +77,30 @@ func (p *Pending) write(name string, data []byte) error {
 	}
 	path := filepath.Join(p.dir, filepath.FromSlash(name))
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	if err := os.WriteFile(path, data, 0o644); err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	return nil
 }
 
 // Abort removes the temporary directory.
 func (p *Pending) Abort() error {
-	ours.Delete(filepath.Base(p.dir))
+	ownTempDirs.Delete(filepath.Base(p.dir))
 	return os.RemoveAll(p.dir)
 }
 
-// Commit writes the outcome with its final state and moves the cell into place.
-// out may be nil when the run itself failed. With replace an earlier version of
-// the cell is moved to superseded; without, an earlier version is ErrExists and
-// the new one is thrown away. After any other error the cell is not recorded, and nothing
-// of it is left that would fill a disk.
+// Commit writes the outcome with its final state and moves the cell into place. out may be nil if the run itself
+// failed. If the cell exists and replace is set, the old version is moved to superseded/. If replace is not set, Commit
+// discards the new version and returns ErrExists. After any other error the cell is not recorded, and its temporary
+// files are removed.
 func (p *Pending) Commit(out *result.Outcome, state result.State, reason string, replace bool) error {
 	err := p.commit(out, state, reason, replace)
 	if err != nil {
 		err = errors.Join(err, p.Abort())
 	}
-	ours.Delete(filepath.Base(p.dir))
+	ownTempDirs.Delete(filepath.Base(p.dir))
 	return err
 }
 
@@ -125,9 +124,9 @@ func (p *Pending) commit(out *result.Outcome, state result.State, reason string,
 			return err
 		}
 	}
-	// The file is never truncated: another process may read it at any time.
+	// Replace the manifest atomically, because another process may read it at any time.
 	if err := Replace(filepath.Join(p.dir, ManifestFile), m.encode()); err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	if err := seal(p.dir); err != nil {
 		return err
@@ -137,24 +136,24 @@ func (p *Pending) commit(out *result.Outcome, state result.State, reason string,
 		if !replace {
 			return ErrExists
 		}
-		// An error because the file is gone does not matter: another process replaces it, too.
+		// ErrNotExist is harmless: another process is replacing the same cell.
 		if err := p.store.supersede(final, m.Cell); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return p.place()
+	return p.moveIntoPlace()
 }
 
-// place moves the finished directory to its name. A cell that another process put there
-// in the meantime stays, and is ErrExists.
-func (p *Pending) place() error {
+// moveIntoPlace renames the finished directory to its final name. If another process has recorded the cell in the
+// meantime, it keeps that cell and returns ErrExists.
+func (p *Pending) moveIntoPlace() error {
 	final := p.store.CellDir(p.Manifest.Cell)
 	if err := disk.Rename(p.dir, final); err != nil {
-		// Windows reports an existing directory as a denied access.
-		if info, missing := os.Lstat(final); errors.Is(err, fs.ErrExist) || missing == nil && info.IsDir() {
+		// Windows reports an existing directory as "access denied".
+		if info, statErr := os.Lstat(final); errors.Is(err, fs.ErrExist) || statErr == nil && info.IsDir() {
 			return ErrExists
 		}
-		return failed(err)
+		return wrapError(err)
 	}
 	return syncDir(filepath.Dir(final))
 }
@@ -199,11 +198,11 @@ func (p *Pending) writeOutcome(out *result.Outcome) error {
 	return nil
 }
 
-// supersede moves a file or directory away under a name that is free.
+// supersede moves a file or directory to superseded/, under an unused name.
 func (s *Store) supersede(path, name string) error {
 	dir := filepath.Join(s.Dir, supersededDir)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	base := filepath.Join(dir, name+"-"+s.Now().UTC().Format("20060102T150405Z"))
 	to := base
@@ -214,7 +213,7 @@ func (s *Store) supersede(path, name string) error {
 		to = base + "-" + strconv.Itoa(i)
 	}
 	if err := disk.Rename(path, to); err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	return syncDir(dir)
 }
@@ -241,7 +240,7 @@ func seal(dir string) error {
 		return nil
 	})
 	if err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	sort.Strings(names)
 	var sums strings.Builder
@@ -249,7 +248,7 @@ func seal(dir string) error {
 		path := filepath.Join(dir, filepath.FromSlash(name))
 		data, err := os.ReadFile(path)
 		if err != nil {
-			return failed(err)
+			return wrapError(err)
 		}
 		fmt.Fprintf(&sums, "%x  %s\n", sha256.Sum256(data), name)
 		if err := syncFile(path); err != nil {
@@ -258,7 +257,7 @@ func seal(dir string) error {
 	}
 	path := filepath.Join(dir, SumsFile)
 	if err := os.WriteFile(path, []byte(sums.String()), 0o644); err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	if err := syncFile(path); err != nil {
 		return err
@@ -274,30 +273,29 @@ func seal(dir string) error {
 func syncFile(path string) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	return nil
 }
 
 func syncDir(path string) error {
 	if err := disk.SyncDir(path); err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	return nil
 }
 
-// Replace writes a derived file (index, figure, report) so that readers see the
-// old or the new content and never a part.
+// Replace atomically writes a derived file (index, figure, report), so that readers never see partial content.
 func Replace(path string, data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	o := disk.AtomicOptions{Perm: 0o644, TempName: tmpName(), NoSync: true}
 	if err := disk.WriteAtomic(path, o, disk.Bytes(data)); err != nil {
-		return failed(err)
+		return wrapError(err)
 	}
 	return nil
 }

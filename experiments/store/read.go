@@ -26,7 +26,7 @@ import (
 type Record struct {
 	Dir      string
 	Manifest *Manifest
-	// Result is nil if the run failed before it had one.
+	// Result is nil if the run failed before producing a result.
 	Result *result.Result
 	files  map[string]string
 }
@@ -81,8 +81,8 @@ func (r *Record) Scenario(c *scenario.Catalog) (*scenario.Scenario, error) {
 	if err != nil {
 		return nil, err
 	}
-	with := *c
-	with.Files = map[string]*scenario.File{}
+	catalog := *c
+	catalog.Files = map[string]*scenario.File{}
 	for input, name := range map[string]string{TopologyInput: s.Topology, CostsInput: s.Costs, TraceInput: s.Workload.Trace} {
 		if !r.Has(input) {
 			continue
@@ -91,14 +91,14 @@ func (r *Record) Scenario(c *scenario.Catalog) (*scenario.Scenario, error) {
 		if err != nil {
 			return nil, err
 		}
-		with.Files[name] = scenario.NewFile(name, filepath.Join(r.Dir, input), data)
+		catalog.Files[name] = scenario.NewFile(name, filepath.Join(r.Dir, input), data)
 	}
-	if err := s.Resolve(&with); err != nil {
+	if err := s.Resolve(&catalog); err != nil {
 		return nil, err
 	}
 	version := r.Manifest.ModelVersion
 	if h := s.HashAt(version); h != r.Manifest.ConfigHash {
-		if !r.fits(scenario.ModelVersion) {
+		if !r.matchesModel(scenario.ModelVersion) {
 			return nil, &CorruptError{
 				File: file, Fix: "check out revision " + r.Manifest.Revision.String(),
 				Reason: fmt.Sprintf("was recorded with model version %d, whose topology or profiles differ from those of version %d", version, scenario.ModelVersion),
@@ -141,14 +141,14 @@ func readChecked(dir, name, sum string) ([]byte, error) {
 	return data, nil
 }
 
-// known is a record with the directory that it was read from.
-type known struct {
+// cachedRecord is a record with the identity of the directory that it was read from.
+type cachedRecord struct {
 	dir    fs.FileInfo
 	record *Record
 }
 
-// Read returns a recorded cell; fs.ErrNotExist if there is none. A Store reads and checks a
-// cell once: the directory of a cell never changes, another one takes its place.
+// Read returns a recorded cell, or fs.ErrNotExist. A Store reads and verifies each cell only once, because a cell's
+// directory is immutable: it can only be replaced as a whole.
 func (s *Store) Read(id string) (*Record, error) {
 	dir := s.CellDir(id)
 	for {
@@ -156,17 +156,17 @@ func (s *Store) Read(id string) (*Record, error) {
 		if err != nil {
 			return nil, err
 		}
-		if k, ok := s.known.Load(id); ok {
-			if k := k.(known); os.SameFile(k.dir, info) && k.dir.ModTime().Equal(info.ModTime()) {
+		if k, ok := s.recordCache.Load(id); ok {
+			if k := k.(cachedRecord); os.SameFile(k.dir, info) && k.dir.ModTime().Equal(info.ModTime()) {
 				return k.record, nil
 			}
 		}
 		r, err := ReadCell(dir)
 		if err == nil {
-			s.known.Store(id, known{info, r})
+			s.recordCache.Store(id, cachedRecord{info, r})
 			return r, nil
 		}
-		// Another process may have moved it away in the middle.
+		// Retry if another process moved the directory during the read.
 		if now, e := os.Stat(dir); e == nil && os.SameFile(info, now) {
 			return nil, err
 		}
@@ -270,10 +270,10 @@ func (s *Store) Records() ([]*Record, error) {
 	return slices.DeleteFunc(out, func(r *Record) bool { return r == nil }), nil
 }
 
-// Status of a cell in the store, for people.
+// Status is the human-readable status of a cell in the store.
 type Status string
 
-// Statuses beside those of result.State.
+// Statuses in addition to the values of result.State.
 const (
 	Missing Status = "missing"
 	Corrupt Status = "corrupt"
@@ -285,34 +285,34 @@ type CellStatus struct {
 	ID     string
 	Status Status
 	Reason string
-	// Stale says that code has changed on which the result depends; Status stays what it was unless it is ok.
+	// Stale is set if code that the result depends on has changed. Status then becomes "stale" only if it was "ok".
 	Stale  bool
 	Record *Record
 }
 
-// Status looks a cell up. configHash is the full hash; revision is that of the
-// present code, and results of any other one are stale.
+// Status looks up a cell. configHash is the full hash. revision identifies the current code; results of any other
+// revision are stale.
 func (s *Store) Status(id, configHash string, revision Revision) (CellStatus, error) {
 	return s.StatusIn(id, configHash, &Environment{Revision: revision})
 }
 
-// StatusIn is Status with the knowledge of the environment about changes between revisions.
+// StatusIn is like Status, but uses env.Current to decide whether a result is stale.
 func (s *Store) StatusIn(id, configHash string, env *Environment) (CellStatus, error) {
 	c := CellStatus{ID: id}
 	r, err := s.Read(id)
-	var damaged *CorruptError
+	var corruptErr *CorruptError
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		c.Status = Missing
 		return c, nil
-	case errors.As(err, &damaged):
+	case errors.As(err, &corruptErr):
 		c.Status, c.Reason = Corrupt, err.Error()
 		return c, nil
 	case err != nil:
 		return c, err
 	}
 	if r.Manifest.ConfigHash != configHash {
-		return c, corrupt(filepath.Join(r.Dir, ManifestFile), fmt.Sprintf("the cell id is that of this suite, but its configuration hash is %.16s..., not %.16s...", r.Manifest.ConfigHash, configHash))
+		return c, corrupt(filepath.Join(r.Dir, ManifestFile), fmt.Sprintf("the cell id matches this suite, but its configuration hash is %.16s..., not %.16s...", r.Manifest.ConfigHash, configHash))
 	}
 	c.Record, c.Status, c.Reason = r, Status(r.Manifest.State), r.Manifest.Reason
 	if !env.Current(r.Manifest) {

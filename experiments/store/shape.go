@@ -31,7 +31,7 @@ func shapeColumns(records []*Record) []indexColumn {
 			if shapes[r] == nil {
 				return ""
 			}
-			return written(value(shapes[r]))
+			return formatValue(value(shapes[r]))
 		}}
 	}
 	return []indexColumn{

@@ -32,17 +32,17 @@ const (
 	tmpPrefix     = ".tmp-"
 )
 
-// CorruptError is a damaged file of the store.
+// CorruptError reports a corrupt file in the store.
 type CorruptError struct {
 	File, Reason, Fix string
 }
 
 func (e *CorruptError) Error() string { return e.File + ": " + e.Reason + "; " + e.Fix }
 
-// ExitCode says that the input is bad.
+// ExitCode returns the exit code for invalid input.
 func (e *CorruptError) ExitCode() int { return 2 }
 
-// ErrExists says that a cell is already recorded.
+// ErrExists is returned if a cell is already recorded.
 var ErrExists = errors.New("the cell is already recorded")
 
 // Store is the directory of one suite.
@@ -51,38 +51,36 @@ type Store struct {
 	Dir string
 	// Now returns the wall clock; it is replaced in tests.
 	Now func() time.Time
-	// known has the records that were read, by cell.
-	known sync.Map
-	// meanwhile is called by tests between the reading of the cells and the writing of their index, in place
-	// of another process.
-	meanwhile func()
+	// recordCache maps a cell id to its cachedRecord.
+	recordCache sync.Map
+	// onBeforeIndexWrite is a test hook that runs between reading the cells and writing the index, to simulate a
+	// concurrent process.
+	onBeforeIndexWrite func()
 }
 
-// failed wraps an error of the store, with advice for a full disk.
-func failed(err error) error {
+// wrapError wraps an error of the store, and adds advice if the disk is full.
+func wrapError(err error) error {
 	if disk.Full(err) {
 		return fmt.Errorf("result store: %w; free disk space and run the same command again: recorded cells are kept", err)
 	}
 	return fmt.Errorf("result store: %w", err)
 }
 
-// At returns the store of a directory that need not exist: then it holds nothing. Open
-// makes it.
+// At returns the store for a directory without creating it, unlike Open. A missing directory is an empty store.
 func At(dir string) *Store { return &Store{Dir: dir, Now: time.Now} }
 
 // Open opens or creates the directory of a suite.
 func Open(dir string) (*Store, error) {
 	if err := os.MkdirAll(filepath.Join(dir, cellsDir), 0o755); err != nil {
-		return nil, failed(err)
+		return nil, wrapError(err)
 	}
 	return At(dir), nil
 }
 
-// OpenExisting opens a directory that must already hold results. path may also
-// be a directory of results whose name is "latest".
+// OpenExisting opens a directory that must already hold results. path may be a symbolic link such as results/latest.
 func OpenExisting(path string) (*Store, error) {
 	info, err := os.Stat(filepath.Join(path, cellsDir))
-	if _, missing := os.Stat(path); errors.Is(missing, fs.ErrNotExist) {
+	if _, statErr := os.Stat(path); errors.Is(statErr, fs.ErrNotExist) {
 		return nil, &CorruptError{File: path, Reason: "does not exist", Fix: "run the suite first, for example edgebft sweep quickstart, or name the directory of another"}
 	}
 	if err != nil || !info.IsDir() {
@@ -129,8 +127,8 @@ func isID(s string) bool {
 	return err == nil
 }
 
-// MarkLatest points results/latest to this suite. A file or directory of that
-// name that is no link is left alone. It does nothing on Windows, where symbolic links need a privilege.
+// MarkLatest points results/latest to this suite. If that path exists and is not a symbolic link, it is left unchanged.
+// MarkLatest does nothing on Windows, where symbolic links need a privilege.
 func (s *Store) MarkLatest() error {
 	if runtime.GOOS == "windows" {
 		return nil

@@ -100,7 +100,7 @@ func TestNothingIsOverwritten(t *testing.T) {
 	require.Empty(t, left)
 }
 
-func TestDamageNamesFileAndFix(t *testing.T) {
+func TestCorruptionErrorNamesFileAndFix(t *testing.T) {
 	st, s := open(t), cell(t, "protocol: alpha")
 	require.NoError(t, record(t, st, s, false))
 	dir := st.CellDir(s.ID())
@@ -134,7 +134,7 @@ func TestDamageNamesFileAndFix(t *testing.T) {
 		require.NotEmpty(t, damaged.Fix)
 		require.Equal(t, 2, damaged.ExitCode())
 		_, err = st.WriteIndex()
-		require.Error(t, err, "a damaged cell is never skipped")
+		require.Error(t, err, "a corrupt cell is never skipped")
 		status, err := st.Status(s.ID(), s.Hash(), env.Revision)
 		require.NoError(t, err)
 		require.Equal(t, Corrupt, status.Status)
@@ -185,12 +185,12 @@ func TestLeftovers(t *testing.T) {
 	host, err := os.Hostname()
 	require.NoError(t, err)
 	require.Equal(t, []Leftover{{Dir: p.Dir(), Cell: s.ID(), Host: host, PID: os.Getpid(), Alive: true}}, left)
-	// A process that has made its directory and not yet its manifest is alive too.
+	// A process counts as alive even before it has written its manifest.
 	require.NoError(t, os.Remove(filepath.Join(p.Dir(), ManifestFile)))
 	n, err := st.RemoveDead()
 	require.NoError(t, err)
 	require.Zero(t, n)
-	// One of another host is never removed from here, and always told of.
+	// A leftover from another host is always reported, but never removed.
 	away := filepath.Join(st.Dir, cellsDir, tmpPrefix+"1073741824-00-else-where")
 	require.NoError(t, os.Rename(p.Dir(), away))
 	left, err = st.Leftovers()
@@ -334,12 +334,12 @@ func TestDiscover(t *testing.T) {
 	require.NotEmpty(t, e.Build.Go)
 	require.NotZero(t, e.Host.Cores)
 	require.Contains(t, []string{"build-info", "ldflags", "git", "none"}, e.Revision.Source)
-	require.Equal(t, "none", gitRevision(t.TempDir()).Source, "some other place is not our revision")
+	require.Equal(t, "none", gitRevision(t.TempDir()).Source, "a directory outside the repository has no revision")
 	LinkedRevision = "0123456789abcdef-dirty"
 	defer func() { LinkedRevision = "" }()
 	r := discoverRevision("")
 	if r.Source == "ldflags" {
-		require.Equal(t, "0123456789+changes."+programHash()[:6], r.String(), "two builds with changes differ in the program")
+		require.Equal(t, "0123456789+changes."+programHash()[:6], r.String(), "the executable's hash distinguishes dirty builds")
 	}
 	LinkedRevision = ""
 	if r = discoverRevision(t.TempDir()); r.Source == "none" {
@@ -347,7 +347,7 @@ func TestDiscover(t *testing.T) {
 	}
 }
 
-// Changes are told apart wherever they are in the tree and whether git knows the file.
+// Every source change gives a different revision, in any directory and also in untracked files.
 func TestGitRevisionSeesEveryChange(t *testing.T) {
 	testenv.Needs(t, "git")
 	top := t.TempDir()
@@ -389,12 +389,12 @@ func TestGitRevisionSeesEveryChange(t *testing.T) {
 		for _, old := range seen {
 			require.False(t, r.Same(old), "%v", change)
 		}
-		require.Equal(t, r, gitRevision(top), "wherever it is asked")
+		require.Equal(t, r, gitRevision(top), "the revision does not depend on the directory")
 		seen = append(seen, r)
 	}
 }
 
-// A recorded scenario runs with the files that it ran with, whatever became of them.
+// A recorded scenario uses its stored input files, even if the originals have been changed or deleted.
 func TestFilesAreKeptWithTheCell(t *testing.T) {
 	st := open(t)
 	file := filepath.Join(t.TempDir(), "costs.yaml")
@@ -412,7 +412,7 @@ func TestFilesAreKeptWithTheCell(t *testing.T) {
 	_, err = r.Scenario(testrun.Catalog())
 	require.NoError(t, err)
 
-	// A record without them is told from one that still means the same.
+	// A record without stored inputs uses the original files, and is rejected if they have changed.
 	require.NoError(t, os.WriteFile(file, []byte("a"), 0o644))
 	old := open(t)
 	m := NewManifest(s, "suite", nil, env)
@@ -431,9 +431,9 @@ func TestFilesAreKeptWithTheCell(t *testing.T) {
 	require.ErrorContains(t, err, "a file it names, a default or an option has changed")
 }
 
-// In a container a process has the number and host name of the one that was killed before it:
-// what that one left is not taken for its own.
-func TestLeftoversOfTheSameNumber(t *testing.T) {
+// In a container, a process can have the same PID and host name as a killed predecessor. It must not mistake the
+// predecessor's leftovers for its own files.
+func TestLeftoversWithReusedPIDAreRemoved(t *testing.T) {
 	st, s := open(t), cell(t, "protocol: alpha")
 	mine, err := st.Begin(NewManifest(s, "suite", nil, env))
 	require.NoError(t, err)
@@ -453,13 +453,13 @@ func TestLeftoversOfTheSameNumber(t *testing.T) {
 	}
 }
 
-// Another process records a cell and writes its index, which has all of them, before this one
-// writes its own, which has not: the last index is whole all the same.
-func TestIndexesOfTwoWritersAreWhole(t *testing.T) {
+// Another process adds a cell and writes a complete index just before this process writes an outdated index. The final
+// index must still be complete.
+func TestIndexIsCompleteWithConcurrentWriters(t *testing.T) {
 	st := open(t)
 	require.NoError(t, record(t, st, cell(t, "protocol: alpha"), false))
-	st.meanwhile = func() {
-		st.meanwhile = nil
+	st.onBeforeIndexWrite = func() {
+		st.onBeforeIndexWrite = nil
 		other := At(st.Dir)
 		require.NoError(t, record(t, other, cell(t, "protocol: beta"), false))
 		_, err := other.WriteIndex()
@@ -473,7 +473,7 @@ func TestIndexesOfTwoWritersAreWhole(t *testing.T) {
 	require.Equal(t, 3, strings.Count(string(text), "\n"))
 }
 
-// A cell that another process replaces is read before or after, never in between.
+// While another process replaces a cell, readers see the old or the new version, never a mixture.
 func TestReadWhileCellsAreReplaced(t *testing.T) {
 	st, s := open(t), cell(t, "protocol: alpha")
 	require.NoError(t, record(t, st, s, false))

@@ -17,19 +17,19 @@ import (
 
 // Suite is the record of the suite that a store was made from.
 type Suite struct {
-	// Text is the resolved suite file, with Profile applied; "" is none.
+	// Text is the resolved suite file, with Profile applied. Profile is "" if none was selected.
 	Text    []byte
 	Profile string
-	// Files are those that its scenarios name.
+	// Files holds the files that the suite's scenarios refer to.
 	Files map[string]*scenario.File
-	// Cells are the ids of its cells and searches, nil in records of old versions. They identify the results
-	// of this suite also when a later version of the program expands it to other cells.
+	// Cells holds the ids of the suite's cells and searches; nil in old records. They identify the suite's results even
+	// if a later program version expands it to different cells.
 	Cells []string
-	// ModelVersion is the model version of the program that expanded the suite; 0 means that of this program.
+	// ModelVersion is the model version of the program that expanded the suite; 0 means the current version.
 	ModelVersion int
 }
 
-// suiteInputs is the form of the rest of a Suite on disk.
+// suiteInputs is the on-disk format of all fields of a Suite except Text.
 type suiteInputs struct {
 	Schema  int               `json:"schema"`
 	Profile string            `json:"profile,omitempty"`
@@ -49,9 +49,9 @@ const (
 // version is also kept in its ModelDir, with its figures and report.
 func (s *Store) WriteSuite(x Suite) error {
 	x.ModelVersion = cmp.Or(x.ModelVersion, scenario.ModelVersion)
-	// An unreadable suite is only superseded.
+	// An unreadable suite is superseded without being archived.
 	if old, err := s.ReadSuite(); err == nil && old != nil && old.ModelVersion != x.ModelVersion {
-		if err := s.retire(old); err != nil {
+		if err := s.archiveModel(old); err != nil {
 			return err
 		}
 	}

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package suite reads suite files: a base scenario, axes to vary (their cross
-// product), what to leave out, profiles that scale the whole down, and the
-// claims, thresholds and figures that the results are for. All of it is data:
-// there are no templates and no expressions. [Suite.Expand] turns it into cells,
+// product), cells to exclude, profiles that scale the suite down, and the
+// claims, thresholds and figures that evaluate the results. A suite is plain data,
+// without templates or expressions. [Suite.Expand] turns it into cells,
 // [Suite.ExpandJSON] prints them, and a file with such a list of cells is a suite
 // too, so that other tools can generate or filter them.
 //
@@ -18,10 +18,10 @@
 //	runs: [{name: x, set: {..}, matrix: {..}}]   cells in addition to the matrix
 //	exclude: [{protocol: raft, fault_class: byzantine}]
 //	profiles: {laptop: {matrix.seed: {count: 3}, base.window.measure: 1s}}
-//	modes: {local: {matrix.f: [1], runs: []}}    what --mode changes
+//	modes: {local: {matrix.f: [1], runs: []}}    overrides that --mode applies
 //	auto: {cap: 500ms, metric: latency_p99, from: 100/s, precision: 5%}
 //	tune: {objective: goodput, where: {n: 4}}    tune every protocol first, see Tuning
-//	thresholds: [{metric: latency_p99, max: 500ms}] in a unit of the metric, or plain in its own
+//	thresholds: [{metric: latency_p99, max: 500ms}] a plain number uses the metric's unit
 //	claims, published, figures                   see their types
 //
 // Package sweep runs the cells, and package stats evaluates them.

@@ -10,15 +10,15 @@ import (
 )
 
 // adaptEdge lets a suite set the option edge for all its protocols, in the base, a run or an axis. It removes the
-// option from the scenario of a protocol that lacks it, and reports whether the cell is kept. A cell whose coordinates
-// claim the option is not.
+// option from the scenario of a protocol that does not support it, and reports whether to keep the cell. Such a cell is
+// dropped if an axis labels it edge=true.
 func (e *expander) adaptEdge(cell *Cell, base, doc *strict.Document) (keep bool) {
 	isAxis := slices.ContainsFunc(cell.Axes, func(a scenario.Axis) bool { return a.Path == scenario.EdgeKey })
 	if !isAxis && !base.Has(scenario.EdgeKey) {
 		return true
 	}
 	s, err := scenario.FromDocument(doc.Clone())
-	if err != nil || len(s.Compose) > 0 { // add reports the errors
+	if err != nil || len(s.Compose) > 0 { // expander.add reports the errors
 		return true
 	}
 	if entry, err := e.catalog.Registry.Lookup(s.Protocol); err != nil || scenario.HasEdge(entry) {

@@ -34,7 +34,7 @@ func cells(t *testing.T, name, profile string) []*suite.Cell {
 	return out
 }
 
-// The embedded suites name what exists: protocols, options, attacks, topologies.
+// The embedded suites refer only to existing protocols, options, attacks and topologies.
 func TestEmbeddedSuites(t *testing.T) {
 	require.Equal(t, []string{"aliph", "blockchain", "city-day", "contention", "edge", "edge-scale", "faults", "federation", "marketplace", "pag", "protocol-claims", "quickstart", "rbft", "rbft-calm", "resilience", "rivals", "scalability", "stress", "turnover", "xpaxos"}, suite.Names())
 	for _, name := range suite.Names() {
@@ -57,7 +57,7 @@ func TestEmbeddedSuites(t *testing.T) {
 	require.GreaterOrEqual(t, len(rates), 2)
 }
 
-func TestSuitesOfTheDocuments(t *testing.T) {
+func TestDocumentedSuitesExpand(t *testing.T) {
 	paths, err := filepath.Glob("../../docs/results/suites/*.yaml")
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)
@@ -66,8 +66,8 @@ func TestSuitesOfTheDocuments(t *testing.T) {
 	}
 }
 
-// The suite of faults has every kind of fault, but for those of gossip, which has its own suite, every way to
-// lose a disk, and every attack that works on all protocols.
+// The suite "faults" covers every fault kind, every kind of disk loss, and every generic attack. Gossip faults are
+// covered by the suite "pag" instead.
 func TestFaultsSuiteIsComplete(t *testing.T) {
 	kinds, disks, attacks := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	clients := false

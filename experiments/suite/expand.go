@@ -18,15 +18,15 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// MaxCells bounds a suite.
+// MaxCells is the maximum number of cells in a suite.
 const MaxCells = 100_000
 
-// Cell is one run of a suite. A cell with Auto is a search: it has no scenario
-// of its own but gives one for every load it is asked for.
+// Cell is one run of a suite. If Auto is set, the cell is a search for the saturation point instead: it does not run
+// itself, but generates one cell (a probe) for each load that the search tries.
 type Cell struct {
-	// ID names the cell; for a search it names the search.
+	// ID identifies the cell or the search.
 	ID string
-	// Scenario is resolved; for a search at Auto.From, or at a nominal number of clients.
+	// Scenario is resolved. For a search, its load is Auto.From or a nominal number of clients.
 	Scenario *scenario.Scenario
 	Axes     []scenario.Axis
 	// Run is the name of the run it belongs to, "" for the main matrix.
@@ -34,7 +34,7 @@ type Cell struct {
 	// Shared are the later positions in the suite that resolve to the same scenario. The cell runs once and
 	// belongs to all of them.
 	Shared []scenario.Position
-	// Repetition counts the values of the axis seed from 1.
+	// Repetition is the 1-based index of the cell's seed on the seed axis.
 	Repetition int
 	// Auto is set for a search.
 	Auto *Auto
@@ -42,7 +42,7 @@ type Cell struct {
 	catalog *scenario.Catalog
 }
 
-// ListCell is a cell as data.
+// ListCell is the serialized form of a cell in a suite file's list of cells.
 type ListCell struct {
 	ID       string              `key:"id" doc:"checked against the scenario if given"`
 	Run      string              `key:"run"`
@@ -101,13 +101,13 @@ func (s *Suite) Expand(c *scenario.Catalog) ([]*Cell, error) {
 func (e *expander) expand() ([]*Cell, error) {
 	s := e.s
 	if len(s.Cells) > 0 {
-		return e.list()
+		return e.expandList()
 	}
 	base, err := s.base()
 	if err != nil {
 		return nil, err
 	}
-	if err := e.product(base, s.Matrix.axes, "", nil); err != nil {
+	if err := e.expandMatrix(base, s.Matrix.axes, "", nil); err != nil {
 		return nil, err
 	}
 	for _, r := range s.Runs {
@@ -117,7 +117,7 @@ func (e *expander) expand() ([]*Cell, error) {
 				return nil, s.doc.Errorf("runs", "run %s: %v", r.Name, err)
 			}
 		}
-		if err := e.product(doc, r.Matrix.axes, r.Name, nil); err != nil {
+		if err := e.expandMatrix(doc, r.Matrix.axes, r.Name, nil); err != nil {
 			return nil, err
 		}
 	}
@@ -130,14 +130,14 @@ func (e *expander) expand() ([]*Cell, error) {
 	return e.cells, nil
 }
 
-// otherName maps the scenario keys that are alternatives to each other.
-var otherName = map[string]string{
+// keyAliases maps each scenario key that has an alternative name to that name.
+var keyAliases = map[string]string{
 	"devices": clientsPath, clientsPath: "devices", "radios": "client_hosts", "client_hosts": "radios",
 }
 
-// assign sets a scenario key, also if the document has it under its other name.
+// assign sets a scenario key, and removes its alias from the document.
 func assign(doc *strict.Document, key string, v *strict.Value) error {
-	if other, ok := otherName[key]; ok {
+	if other, ok := keyAliases[key]; ok {
 		doc.Delete(other)
 	}
 	return doc.SetNode(key, v.Node, "")
@@ -148,13 +148,14 @@ type expander struct {
 	catalog *scenario.Catalog
 	cells   []*Cell
 	seen    map[string]*Cell // by id
-	// refused, if not nil, is given the cells that cannot be resolved, which are no error then.
-	refused func(Cell, error)
-	// edgeError is the error that adaptEdge avoided. It is reported if no protocol of the suite has the option.
+	// onResolveError, if not nil, is called for each cell that cannot be resolved. Expansion then skips the cell instead
+	// of failing.
+	onResolveError func(Cell, error)
+	// edgeError is the error that adaptEdge suppressed. It is reported if no protocol of the suite has the option.
 	edgeError error
 }
 
-func (e *expander) product(base *strict.Document, axes []axis, run string, coords []value) error {
+func (e *expander) expandMatrix(base *strict.Document, axes []axis, run string, coords []value) error {
 	if len(coords) == 0 {
 		size := 1
 		for _, a := range axes {
@@ -165,7 +166,7 @@ func (e *expander) product(base *strict.Document, axes []axis, run string, coord
 	}
 	if len(coords) < len(axes) {
 		for _, v := range axes[len(coords)].values {
-			if err := e.product(base, axes, run, append(coords[:len(coords):len(coords)], v)); err != nil {
+			if err := e.expandMatrix(base, axes, run, append(coords[:len(coords):len(coords)], v)); err != nil {
 				return err
 			}
 		}
@@ -195,7 +196,7 @@ func (e *expander) product(base *strict.Document, axes []axis, run string, coord
 				}
 			}
 		default:
-			if a.path == portalsPath && v.text == "0" { // the portals' settings would describe device gateways
+			if a.path == portalsPath && v.text == "0" { // without portals, leftover gateway keys would enable device gateways
 				doc.Delete("gateways")
 			}
 			if err := assign(doc, a.path, v.node); err != nil {
@@ -222,15 +223,15 @@ func (e *expander) add(cell *Cell, doc *strict.Document) error {
 		return err
 	}
 	cell.Scenario = sc
-	// Excluded cells may be impossible: that is often why they are excluded. Values that follow from other
-	// keys (n from f, the default topology) are known only for possible ones.
-	asWritten := e.excluded(cell)
+	// Check exclusions both before and after resolving. Cells are often excluded precisely because they cannot be
+	// resolved, but derived values (n from f, the default topology) are known only afterwards.
+	excludedAsWritten := e.excluded(cell)
 	if err := sc.Resolve(e.catalog); err != nil {
-		if asWritten {
+		if excludedAsWritten {
 			return nil
 		}
-		if e.refused != nil {
-			e.refused(*cell, err)
+		if e.onResolveError != nil {
+			e.onResolveError(*cell, err)
 			return nil
 		}
 		return err
@@ -274,7 +275,7 @@ func (e *expander) excluded(c *Cell) bool {
 	return false
 }
 
-func (e *expander) list() ([]*Cell, error) {
+func (e *expander) expandList() ([]*Cell, error) {
 	for i, l := range e.s.Cells {
 		at := fmt.Sprintf("cells[%d]", i)
 		if l.Scenario.v == nil {
@@ -287,7 +288,7 @@ func (e *expander) list() ([]*Cell, error) {
 		}
 		before := len(e.cells)
 		doc := strict.Of(l.Scenario.v)
-		if l.ID != "" { // the cell was expanded before, and its scenario has every value that was derived then
+		if l.ID != "" { // the cell was expanded earlier, so its scenario already has all derived values
 			doc = doc.Clone()
 			if err := doc.Override(scenario.AsRecorded); err != nil {
 				return nil, err
@@ -300,7 +301,7 @@ func (e *expander) list() ([]*Cell, error) {
 			return nil, e.s.doc.Errorf(at+".model_version", "is %d, but this program has model version %d; run the "+
 				"program that expanded the suite", l.ModelVersion, scenario.ModelVersion)
 		}
-		// An id of an older model covers topologies and profiles that this program no longer has.
+		// An id from an older model version cannot be checked: it hashes topologies and profiles that have since changed.
 		older := len(l.ID) == len(cell.ID) && l.ModelVersion < cell.Scenario.ModelVersion()
 		if len(e.cells) > before && !older && l.ID != "" && l.ID != cell.ID {
 			return nil, e.s.doc.Errorf(at+".id", "the scenario is cell %s, not %s; leave id out after a change", cell.ID, l.ID)
@@ -309,7 +310,7 @@ func (e *expander) list() ([]*Cell, error) {
 	return e.cells, nil
 }
 
-// Class of faults: none, crash or byzantine.
+// faultClass classifies the faults of a scenario as none, crash or byzantine.
 func faultClass(s *scenario.Scenario) string {
 	switch {
 	case len(s.Adversaries) > 0:
@@ -320,7 +321,7 @@ func faultClass(s *scenario.Scenario) string {
 	return "none"
 }
 
-// fields of the scenario that a Match can name.
+// fields maps the scenario fields that a Match can name to their accessors.
 var fields = map[string]func(s *scenario.Scenario) string{
 	"protocol":               func(s *scenario.Scenario) string { return s.Protocol },
 	"mode":                   func(s *scenario.Scenario) string { return s.Mode },
@@ -350,7 +351,7 @@ func portals(s *scenario.Scenario) string {
 	return "0"
 }
 
-// Field returns a plain field of a scenario that a Match can name, "" for others.
+// Field returns the value of a scenario field that a Match can name, or "" for any other path.
 func Field(path string, s *scenario.Scenario) string {
 	if f := fields[path]; f != nil {
 		return f(s)
@@ -358,7 +359,7 @@ func Field(path string, s *scenario.Scenario) string {
 	return ""
 }
 
-// Matches says whether a cell with these coordinates is selected.
+// Matches reports whether m selects a cell with these coordinates.
 func (m Match) Matches(run string, axes []scenario.Axis, s *scenario.Scenario) bool {
 	for key, want := range m {
 		if key == "run" {
@@ -390,8 +391,8 @@ func (m Match) Matches(run string, axes []scenario.Axis, s *scenario.Scenario) b
 	return true
 }
 
-// Selects reports whether one of the positions of a cell matches. A search over the clients matches any number of
-// them, because its probes are not known in advance.
+// Selects reports whether any position of a cell matches. A search over the number of clients matches every value of
+// clients, because its probes are not known in advance.
 func (m Match) Selects(c *Cell) bool {
 	if _, named := m[clientsPath]; named && c.SearchesClients() {
 		m = maps.Clone(m)
@@ -400,7 +401,7 @@ func (m Match) Selects(c *Cell) bool {
 	return slices.ContainsFunc(c.Positions(), func(p scenario.Position) bool { return m.Matches(p.Run, p.Axes, c.Scenario) })
 }
 
-// checkMatches refuses keys that can never match.
+// checkMatches rejects keys that can never match.
 func (s *Suite) checkMatches() error {
 	known := map[string]bool{"run": true}
 	for k := range fields {
@@ -448,7 +449,7 @@ func (s *Suite) checkMatches() error {
 	}
 	series := make([]string, 0, len(names)+1)
 	for _, k := range append(names, ratePath) {
-		if k != "seed" && !slices.Contains(series, k) { // runs of several seeds are one point
+		if k != "seed" && !slices.Contains(series, k) { // the runs of all seeds form one data point
 			series = append(series, k)
 		}
 	}
@@ -510,21 +511,21 @@ func runMatrices(runs []Run) []Matrix {
 	return out
 }
 
-// Shard is a part i of n of a suite.
+// Shard is part I of a suite that is split into N parts.
 type Shard struct{ I, N int }
 
-// autoShard is the part that the scheduler gives to this process.
+// autoShard is the --shard value that reads the shard index from the job scheduler.
 const autoShard = "auto"
 
-// indexes are the environment variables in which schedulers give the index of a task.
+// Environment variables in which job schedulers pass the index of a task.
 const (
 	slurmIndex      = "SLURM_ARRAY_TASK_ID"
 	kubernetesIndex = "JOB_COMPLETION_INDEX"
 )
 
-// FindShard is ParseShard with "auto/N" in addition: then i is the number of this task in a Slurm array or in
-// an Indexed Job of Kubernetes, as getenv (os.Getenv) has it. Plain "auto" takes N from the bounds of a Slurm
-// array, too, whose tasks may then count from any number, but not leave one out.
+// FindShard is like ParseShard, but also accepts "auto/N" and "auto". With "auto/N", it uses getenv (usually os.Getenv)
+// to read the task's index in a Slurm array or a Kubernetes Indexed Job. Plain "auto" also derives N from the bounds of
+// a Slurm array, whose task ids may start at any number but must be consecutive.
 func FindShard(text string, getenv func(string) string) (Shard, error) {
 	kind, n, given := strings.Cut(text, "/")
 	if kind != autoShard {
@@ -574,8 +575,8 @@ func ParseShard(text string) (Shard, error) {
 	return Shard{int(i), int(n)}, nil
 }
 
-// Has says whether a cell belongs to the shard. The partition depends on the
-// cell id only, so it never moves when cells are added. The zero Shard has all.
+// Has reports whether a cell belongs to the shard. That depends only on the cell id, so adding cells never moves
+// existing cells to other shards. The zero Shard contains all cells.
 func (s Shard) Has(id string) bool {
 	if s.N <= 1 {
 		return true
@@ -619,8 +620,7 @@ func JSONSchema() map[string]any {
 	return strict.JSONSchema(Suite{}, "edgebft suite", "A base scenario, axes to vary, and what the results are for.")
 }
 
-// AxisValues returns the values of an axis in the order of the file, of the main
-// matrix first.
+// AxisValues returns the values of an axis in file order, starting with the main matrix.
 func (s *Suite) AxisValues(path string) []string {
 	var out []string
 	seen := map[string]bool{}

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Figure is one figure of a suite: first its content, then its looks.
+// Figure describes one figure of a suite. The first fields select its content, and the rest control its appearance.
 type Figure struct {
 	Name  string `key:"name" doc:"file name; the kind if left out"`
 	Kind  string `key:"kind" enum:"tput-latency,peak-n,latency-n,messages-n,bytes-n,latency-cdf,latency-tail,latency-breakdown,fault-timeline,load-classes,bars,robustness,instances,switching,ratio,metric-clients,metric-axis,gossip-upload,gossip-causes,gossip-reached,gossip-timeline,disclosure,scorecard,claims,grid" doc:"kind of figure"`
@@ -22,16 +22,16 @@ type Figure struct {
 	Y     string `key:"y" doc:"metric of the vertical axis, where the kind leaves a choice"`
 	Band  string `key:"band" doc:"second metric, drawn as a thin line"`
 	Where Match  `key:"where" doc:"only cells that match"`
-	// Claims are ids.
+	// Claims holds claim ids.
 	Claims []string `key:"claims" doc:"claims with for_each whose values are drawn, over the protocols (claims)"`
-	// Of are names of figures.
+	// Of holds the names of other figures.
 	Of []string `key:"of" later:"1" doc:"figures of the suite that become the panels (grid)"`
 	// PanelBy is an axis, or OnePanel.
 	PanelBy string `key:"panel_by" doc:"axis with one panel for each value; if left out, the workload and the topology where they differ; none draws one panel"`
 	// Cap is the latency cap of peak-n; 0 is no cap.
 	Cap   strict.Duration `key:"cap" doc:"latency cap of peak throughput; no cap if left out"`
 	Title string          `key:"title" doc:"caption"`
-	// Published are points that others have published.
+	// Published holds reference points from other publications.
 	Published Curves `key:"published" doc:"published points [x, y] by series in the units of the axes, drawn as thin lines (tput-latency, metric-axis, gossip-upload)"`
 
 	Heading string `key:"heading" doc:"title at the top of the figure; papers use the caption instead"`
@@ -44,7 +44,7 @@ type Figure struct {
 	XMax *Limit `key:"x_max" doc:"maximum of the horizontal axis"`
 	YMin *Limit `key:"y_min" doc:"minimum of the vertical axis (of the top panel if there are several)"`
 	YMax *Limit `key:"y_max" doc:"maximum of the vertical axis"`
-	// Series are named as in the figure, or by the value of the axis that makes them.
+	// Order, Names and Colours identify a series by its displayed name or by its axis value.
 	Order   []string          `key:"order" doc:"names of series in the order of the legend; others follow"`
 	Names   map[string]string `key:"names" doc:"names of series in the figure, for example {pbft: PBFT}"`
 	Colours map[string]Colour `key:"colours" doc:"colours of series, for example {mine: black}; by default a protocol has the same colour in all figures"`
@@ -79,8 +79,7 @@ func (Limit) JSONSchema() map[string]any { return map[string]any{"type": "number
 // Colour is one of ColourNames, or #RRGGBB.
 type Colour string
 
-// ColourNames are the colours that all figures are drawn in: people who do not see all colours tell them
-// apart, too.
+// ColourNames returns the palette of all figures. Colour-blind readers can distinguish its colours.
 func ColourNames() []string {
 	return []string{"blue", "vermilion", "green", "purple", "orange", "sky", "black", "yellow", "wine", "olive", "indigo"}
 }
@@ -101,7 +100,7 @@ func (Colour) JSONSchema() map[string]any {
 	return map[string]any{"type": "string", "pattern": "^(" + strings.Join(ColourNames(), "|") + "|#[0-9A-Fa-f]{6})$"}
 }
 
-// PanelNames are the panels that a kind of figure lets choose from, from the highest down.
+// PanelNames returns the selectable panels of a figure kind, from top to bottom.
 func PanelNames(kind string) []string {
 	switch kind {
 	case "fault-timeline":
@@ -112,7 +111,7 @@ func PanelNames(kind string) []string {
 	return nil
 }
 
-// ValueName is the name of a value of an axis in figures and tables.
+// ValueName returns the display name of an axis value in figures and tables.
 func ValueName(axis, value string) string {
 	switch axis {
 	case "protocol", Variant, "run", "topology":
@@ -121,10 +120,10 @@ func ValueName(axis, value string) string {
 	return axis[strings.LastIndexByte(axis, '.')+1:] + " = " + value
 }
 
-// barred are the kinds whose bars stand on a linear zero, above names instead of numbers.
-var barred = []string{"bars", "latency-breakdown", "gossip-causes", "scorecard", "claims"}
+// barChartKinds are the figure kinds with bars, which need a categorical x axis and a linear y axis from zero.
+var barChartKinds = []string{"bars", "latency-breakdown", "gossip-causes", "scorecard", "claims"}
 
-// check returns the key that is wrong, and the reason; "" if nothing is.
+// check returns the invalid key and the reason. reason is "" if the figure is valid.
 func (f *Figure) check() (key, reason string) {
 	switch {
 	case f.Kind == "":
@@ -145,7 +144,7 @@ func (f *Figure) check() (key, reason string) {
 	case f.PanelBy == cmp.Or(f.By, "protocol") || f.PanelBy == f.X:
 		return "panel_by", f.PanelBy + " is already shown within each panel; choose another axis for the panels, or change by or x"
 	}
-	if slices.Contains(barred, f.Kind) {
+	if slices.Contains(barChartKinds, f.Kind) {
 		for _, x := range []struct {
 			key   string
 			given bool
@@ -171,13 +170,13 @@ func (f *Figure) check() (key, reason string) {
 			}
 		}
 	}
-	called := map[string]bool{}
+	usedNames := map[string]bool{}
 	for _, series := range slices.Sorted(maps.Keys(f.Names)) {
 		name := f.Names[series]
-		if called[name] {
+		if usedNames[name] {
 			return "names", "two series would be called " + name + "; they could not be told apart"
 		}
-		called[name] = true
+		usedNames[name] = true
 	}
 	known := PanelNames(f.Kind)
 	for i, p := range f.Panels {
@@ -193,7 +192,7 @@ func (f *Figure) check() (key, reason string) {
 	return "", ""
 }
 
-// checkFigures names figures that have no name, and returns the names.
+// checkFigures validates the figures, fills in default names, and returns the set of names.
 func (s *Suite) checkFigures() (map[string]bool, error) {
 	var drawable []string
 	for _, c := range s.Claims {
@@ -229,8 +228,9 @@ func (s *Suite) ClaimsOf(f *Figure) []Claim {
 	return slices.DeleteFunc(slices.Clone(s.Claims), func(c Claim) bool { return !slices.Contains(f.Claims, c.ID) })
 }
 
-// Restyle returns the suite with other figures: each of overrides, key=value, is applied to the one called name, or
-// to all if that is "". The new name of that figure comes with it. more are drawn beside those of the file.
+// Restyle returns a copy of the suite with the figures in more appended and the overrides (key=value) applied. They
+// apply to the figure with the given name, or to all figures if name is "". Restyle also returns that figure's name
+// after the overrides.
 func (s *Suite) Restyle(name string, more []Figure, overrides []string) (*Suite, string, error) {
 	doc := s.doc.Clone()
 	at := len(s.Figures)

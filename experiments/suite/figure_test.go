@@ -10,14 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The page of figures has every kind and every key, and its example is one.
-func TestThePageOfFiguresIsComplete(t *testing.T) {
+// The documentation of figures mentions every kind and every key, and its example is valid.
+func TestFigureDocumentationIsComplete(t *testing.T) {
 	data, err := os.ReadFile("../../docs/research/figures.md")
 	require.NoError(t, err)
 	text := string(data)
 	keys := JSONSchema()["properties"].(map[string]any)["figures"].(map[string]any)["items"].(map[string]any)["properties"].(map[string]any)
 	for key := range keys {
-		if key != "kind" { // what the first table is about
+		if key != "kind" { // the page lists the kinds in a separate table
 			require.Contains(t, text, "`"+key+"`", "key %s", key)
 		}
 	}

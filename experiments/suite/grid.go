@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// PartsOf returns the figures that a grid is composed of. Any other figure is its own only part.
+// PartsOf returns the figures that a grid is composed of. For any other kind it returns the figure itself.
 func (s *Suite) PartsOf(f *Figure) []Figure {
 	if f.Kind != "grid" {
 		return []Figure{*f}

@@ -11,10 +11,11 @@ import (
 )
 
 // Calibrates reports whether the suite runs on remote machines and is compared with a simulation of them.
-func (s *Suite) Calibrates() bool { return s.paired && s.Mode == scenario.Cluster }
+func (s *Suite) Calibrates() bool { return s.hasTwin && s.Mode == scenario.Cluster }
 
-// OnMachines returns a suite that Calibrates, fitted to a number of machines. Larger clusters are left to its Twin.
-// topology and costs are the files that describe the machines, or "" to keep the suite's own.
+// OnMachines fits a suite for which Calibrates is true to the given number of machines. Clusters that need more
+// machines run only in its simulated Twin. topology and costs are the files that describe the machines, or "" to keep
+// the suite's settings.
 func (s *Suite) OnMachines(c *scenario.Catalog, machines int, topology, costs string) (*Suite, error) {
 	const origin = "--machines"
 	doc := s.doc.Clone()
@@ -32,7 +33,7 @@ func (s *Suite) OnMachines(c *scenario.Catalog, machines int, topology, costs st
 	if err != nil {
 		return nil, err
 	}
-	whole.profile, whole.paired = s.profile, true
+	whole.profile, whole.hasTwin = s.profile, true
 	cells, err := whole.Expand(c)
 	if err != nil {
 		return nil, err
@@ -55,7 +56,7 @@ func (s *Suite) OnMachines(c *scenario.Catalog, machines int, topology, costs st
 	}
 	out, err := FromDocument(doc, "")
 	if err == nil {
-		out.profile, out.paired, out.whole = s.profile, true, whole
+		out.profile, out.hasTwin, out.unrestricted = s.profile, true, whole
 	}
 	return out, err
 }

@@ -15,12 +15,12 @@ import (
 // fault_class (none, crash or byzantine), or plain fields of the scenario.
 type Match map[string]string
 
-// or joins the values of a list into one value of a Match.
-const or = " or "
+// valueSeparator joins a list of alternatives into one value of a Match.
+const valueSeparator = " or "
 
 // accepts reports whether a value of a Match, which may be a list, accepts the value of a cell.
 func accepts(want, got string) bool {
-	return want == got || strings.Contains(want, or) && slices.Contains(strings.Split(want, or), got)
+	return want == got || strings.Contains(want, valueSeparator) && slices.Contains(strings.Split(want, valueSeparator), got)
 }
 
 // DecodeNode implements strict.NodeDecoder.
@@ -43,7 +43,7 @@ func (m *Match) DecodeNode(v *strict.Value) error {
 		if len(values) == 0 {
 			return p.Value.Errorf("an empty list matches no cell; give at least one value")
 		}
-		(*m)[standardKey(p.Key)] = strings.Join(values, or)
+		(*m)[standardKey(p.Key)] = strings.Join(values, valueSeparator)
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func Where(conditions []string, cells []*Cell) (Match, error) {
 				return fail("no cell has %s %q%s", key, v, strict.Suggest(v, have[key]))
 			}
 		}
-		m[key] = strings.Join(values, or)
+		m[key] = strings.Join(values, valueSeparator)
 	}
 	if !slices.ContainsFunc(cells, m.Selects) {
 		return nil, &strict.Error{File: "--where", Msg: "no cell meets all of " + strings.Join(conditions, ", ")}
@@ -129,7 +129,7 @@ func (s *Suite) checkValues(path string, m Match) error {
 		if key == "protocol" {
 			have = append(have, s.setValues(key)...)
 		}
-		for v := range strings.SplitSeq(m[key], or) {
+		for v := range strings.SplitSeq(m[key], valueSeparator) {
 			if !slices.Contains(have, v) {
 				return s.doc.Errorf(path, "no cell has %s %q%s", key, v, strict.Suggest(v, have))
 			}

@@ -9,15 +9,15 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// In returns the suite in another mode. It has another name, so that its results have a
-// directory of their own: figures of one suite do not mix modes. The entry of Modes for that mode is applied.
+// In returns the suite converted to another mode, with that mode's entry of Modes applied. The result has a different
+// name and thus its own result directory, so that figures never mix modes.
 func (s *Suite) In(mode string) (*Suite, error) {
-	present := s.Mode
-	if present == "" {
-		present = scenario.Sim
+	current := s.Mode
+	if current == "" {
+		current = scenario.Sim
 	}
 	if len(s.Cells) > 0 {
-		return nil, s.doc.Errorf("cells", "the cells of a list have modes of their own; --mode belongs to suites with base and matrix")
+		return nil, s.doc.Errorf("cells", "each cell of a list has its own mode; --mode applies only to suites with base and matrix")
 	}
 	doc := s.doc.Clone()
 	doc.Delete("modes")
@@ -26,10 +26,10 @@ func (s *Suite) In(mode string) (*Suite, error) {
 		if err != nil {
 			return nil, err
 		}
-		present = v
+		current = v
 		doc.Delete("base.mode")
 	}
-	entry := slices.IndexFunc(s.Modes.byName, func(m profile) bool { return m.name == mode && mode != present })
+	entry := slices.IndexFunc(s.Modes.byName, func(m profile) bool { return m.name == mode && mode != current })
 	if entry >= 0 {
 		for _, kv := range s.Modes.byName[entry].set {
 			if err := applyToSuite(doc, kv); err != nil {
@@ -40,7 +40,7 @@ func (s *Suite) In(mode string) (*Suite, error) {
 	if err := doc.Set("mode", mode, "--mode"); err != nil {
 		return nil, err
 	}
-	if mode != present {
+	if mode != current {
 		dropKnown(doc)
 		if err := doc.Set("suite", s.Name+"-"+mode, "--mode"); err != nil {
 			return nil, err
@@ -48,15 +48,15 @@ func (s *Suite) In(mode string) (*Suite, error) {
 	}
 	out, err := FromDocument(doc, "")
 	if err == nil {
-		out.profile, out.paired = s.profile, entry >= 0 && mode != scenario.Sim
+		out.profile, out.hasTwin = s.profile, entry >= 0 && mode != scenario.Sim
 	}
 	return out, err
 }
 
-// Twin returns the simulated twin of a suite that In moved to real processes with an entry of Modes: the same cells in
-// the simulator, without claims, under the name TwinName. For any other suite it returns nil.
+// Twin returns the simulated counterpart of a suite: the same cells in the simulator, without claims, under the name
+// TwinName. It returns nil unless In converted the suite to real processes using an entry of Modes.
 func (s *Suite) Twin(c *scenario.Catalog) (*Suite, error) {
-	if !s.paired {
+	if !s.hasTwin {
 		return nil, nil
 	}
 	bare, err := s.simulated()
@@ -70,9 +70,9 @@ func (s *Suite) Twin(c *scenario.Catalog) (*Suite, error) {
 // simulated returns the suite without the keys that only apply to its real processes.
 func (s *Suite) simulated() (*Suite, error) {
 	doc := s.doc.Clone()
-	if s.whole != nil {
-		if doc.Delete("exclude"); s.whole.doc.Has("exclude") {
-			if err := doc.SetNode("exclude", s.whole.doc.At("exclude").Node, ""); err != nil {
+	if s.unrestricted != nil {
+		if doc.Delete("exclude"); s.unrestricted.doc.Has("exclude") {
+			if err := doc.SetNode("exclude", s.unrestricted.doc.At("exclude").Node, ""); err != nil {
 				return nil, err
 			}
 		}

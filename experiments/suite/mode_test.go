@@ -11,8 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// A suite in another mode has the same cells in that mode, and another name; what is recorded
-// of it expands to the same.
+// Converting a suite to another mode keeps its cells and changes its name. Its recorded form expands to the same cells.
 func TestSuiteInAnotherMode(t *testing.T) {
 	for _, base := range []string{"{protocol: alpha}", "{protocol: alpha, mode: sim}"} {
 		s, err := Parse("s.yaml", []byte("{suite: x, base: "+base+", matrix: {f: [1, 2]}}"), "")
@@ -40,12 +39,13 @@ func TestSuiteInAnotherMode(t *testing.T) {
 		require.Equal(t, "x-local", same.Name)
 		_, err = s.Expand(testrun.Catalog())
 		require.NoError(t, err)
-		require.Equal(t, "x", s.Name, "the suite itself is as it was")
+		require.Equal(t, "x", s.Name, "the original suite is unchanged")
 	}
 }
 
-// Cells that the other mode cannot run are left out and named, also in what is recorded. Other errors stay errors.
-func TestCellsThatAModeRefuses(t *testing.T) {
+// Cells that the new mode cannot run are reported and excluded, in the recorded suite too. Other errors are still
+// returned.
+func TestPossibleExcludesUnsupportedCells(t *testing.T) {
 	c := testrun.Catalog()
 	c.Check = func(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
 		if s.F == 3 || s.F == 2 && s.Mode == scenario.Local {
@@ -109,7 +109,7 @@ modes: {local: {matrix.f: [1], runs: [], base.fsync: never}}
 	require.Equal(t, []string{"sim f=1 seed=1", "sim f=1 seed=2"}, labels(twin))
 	require.Empty(t, twin.Claims)
 
-	for _, mode := range []string{scenario.Sim, scenario.Cluster} { // these have no entry
+	for _, mode := range []string{scenario.Sim, scenario.Cluster} { // the suite has no overrides for these modes
 		other, err := s.In(mode)
 		require.NoError(t, err)
 		require.Len(t, labels(other), 7)

@@ -35,7 +35,7 @@ func child(m *yaml.Node, key string) *yaml.Node {
 
 func has(m *yaml.Node, key string) bool { return slices.Contains(m.Content, child(m, key)) }
 
-// setKey makes a key the last one of a mapping.
+// setKey sets a key of a mapping and moves it to the end.
 func setKey(m *yaml.Node, key string, value *yaml.Node) {
 	deleteKeys(m, func(k string) bool { return k == key })
 	m.Content = append(m.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key}, value)

@@ -23,7 +23,7 @@ type override struct {
 	origin string
 	// isAxis is set for a list of values, and for a search.
 	isAxis bool
-	// values are the coordinates that the cells have afterwards.
+	// values are the key's values in the cells after the override.
 	values []string
 	// displaced are the keys that would contradict the assignment.
 	displaced []string
@@ -55,7 +55,7 @@ func (s *Suite) With(assignments []string) (*Suite, error) {
 	rename(doc, overrides)
 	out, err := FromDocument(doc, "")
 	if err == nil {
-		out.profile, out.paired = s.profile, s.paired
+		out.profile, out.hasTwin = s.profile, s.hasTwin
 	}
 	return out, err
 }
@@ -131,15 +131,15 @@ func (o *override) errorf(format string, args ...any) error {
 	return &strict.Error{File: o.origin, Msg: fmt.Sprintf(format, args...)}
 }
 
-// below reports whether a path is inside the section or list at parent.
-func below(path, parent string) bool {
+// isNestedIn reports whether path is inside the section or list at parent.
+func isNestedIn(path, parent string) bool {
 	return strings.HasPrefix(path, parent+".") || strings.HasPrefix(path, parent+"[")
 }
 
-// replaces reports whether the suite's own value at a path is void.
+// replaces reports whether the override supersedes the suite's own value at path.
 func (o *override) replaces(path string) bool {
-	return path == o.key || below(path, o.key) || slices.Contains(o.displaced, path) ||
-		slices.Contains(o.displaced, "gateways") && below(path, "gateways")
+	return path == o.key || isNestedIn(path, o.key) || slices.Contains(o.displaced, path) ||
+		slices.Contains(o.displaced, "gateways") && isNestedIn(path, "gateways")
 }
 
 // apply rewrites the base, the matrix and the runs.
@@ -154,8 +154,8 @@ func (o *override) apply(doc *strict.Document) error {
 	doc.Delete(scratch)
 	runs := append([]*yaml.Node{doc.Root}, child(doc.Root, "runs").Content...)
 	runs = slices.DeleteFunc(runs, o.skips)
-	open := slices.DeleteFunc(slices.Clone(runs), func(run *yaml.Node) bool { return !opensLoop(child(run, "set")) })
-	onlyOpen := o.needsOpenLoop && len(open) > 0 && !opensLoop(child(doc.Root, "base"))
+	open := slices.DeleteFunc(slices.Clone(runs), func(run *yaml.Node) bool { return !selectsOpenLoop(child(run, "set")) })
+	onlyOpen := o.needsOpenLoop && len(open) > 0 && !selectsOpenLoop(child(doc.Root, "base"))
 	if onlyOpen {
 		runs = open
 	} else if !o.isAxis {
@@ -176,12 +176,12 @@ func (o *override) apply(doc *strict.Document) error {
 	return nil
 }
 
-// opensLoop reports whether a scenario or a set of overrides selects an open loop.
-func opensLoop(m *yaml.Node) bool {
+// selectsOpenLoop reports whether a scenario or a set of overrides selects an open loop.
+func selectsOpenLoop(m *yaml.Node) bool {
 	return child(m, "workload.kind").Value == "open" || child(child(m, "workload"), "kind").Value == "open"
 }
 
-// prune removes the replaced keys from a mapping, whose keys are paths after a prefix.
+// prune recursively removes the replaced keys from a mapping. prefix is the path of the mapping itself.
 func (o *override) prune(m *yaml.Node, prefix string) {
 	if m.Kind != yaml.MappingNode {
 		return
@@ -192,11 +192,12 @@ func (o *override) prune(m *yaml.Node, prefix string) {
 	}
 }
 
-// applyToSet rewrites the overrides of a run or variant. They repeat the assignment if they replace its whole section.
+// applyToSet rewrites the overrides of a run or variant. If they replace the whole section that contains o.key, the
+// assignment is appended to them so that it still applies.
 func (o *override) applyToSet(set, value *yaml.Node) {
 	o.prune(set, "")
 	for key := range entries(set) {
-		if below(o.key, key) && !o.isAxis {
+		if isNestedIn(o.key, key) && !o.isAxis {
 			setKey(set, o.key, value)
 			return
 		}
@@ -213,7 +214,7 @@ func (o *override) applyToMatrix(run, value *yaml.Node) error {
 		o.applyToSet(set, value)
 	}
 	for path, values := range entries(matrix) {
-		needsAxis = needsAxis || standardKey(path) == o.key || below(o.key, path)
+		needsAxis = needsAxis || standardKey(path) == o.key || isNestedIn(o.key, path)
 		if path != Variant {
 			for _, v := range values.Content {
 				o.prune(v, path+".")

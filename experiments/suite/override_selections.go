@@ -13,23 +13,23 @@ import (
 func (o *override) adaptSelections(doc *strict.Document) {
 	var dropped []string
 	deleteItems(child(doc.Root, "claims"), func(claim *yaml.Node) bool {
-		deleteItems(child(claim, "known"), o.outdates)
+		deleteItems(child(claim, "known"), o.invalidatesKnown)
 		check := child(claim, "check")
-		deleteItems(child(check, "except"), o.redirect)
+		deleteItems(child(check, "except"), o.retargetMatch)
 		deleteItems(child(check, "for_each"), func(key *yaml.Node) bool { return o.removes(key.Value) })
-		obsolete := o.redirect(child(check, "of")) || o.redirect(child(check, "to")) || o.redirect(child(check, "where"))
+		obsolete := o.retargetMatch(child(check, "of")) || o.retargetMatch(child(check, "to")) || o.retargetMatch(child(check, "where"))
 		if obsolete {
 			dropped = append(dropped, child(claim, "id").Value)
 		}
 		return obsolete
 	})
-	deleteItems(child(doc.Root, "thresholds"), func(t *yaml.Node) bool { return o.redirect(child(t, "where")) })
-	deleteItems(child(doc.Root, "known_unsteady"), o.outdates)
-	deleteItems(child(doc.Root, "exclude"), o.redirect)
-	o.redirect(child(child(doc.Root, "tune"), "where"))
+	deleteItems(child(doc.Root, "thresholds"), func(t *yaml.Node) bool { return o.retargetMatch(child(t, "where")) })
+	deleteItems(child(doc.Root, "known_unsteady"), o.invalidatesKnown)
+	deleteItems(child(doc.Root, "exclude"), o.retargetMatch)
+	o.retargetMatch(child(child(doc.Root, "tune"), "where"))
 	figures := figureNames(doc)
 	deleteItems(child(doc.Root, "figures"), func(f *yaml.Node) bool {
-		if o.redirect(child(f, "where")) { // these texts describe the old selection
+		if o.retargetMatch(child(f, "where")) { // these texts describe the old selection
 			deleteKeys(f, func(key string) bool { return key == "title" || key == "heading" })
 		}
 		deleteKeys(f, func(key string) bool { return key == "published" && o.key != "seed" })
@@ -39,15 +39,15 @@ func (o *override) adaptSelections(doc *strict.Document) {
 			o.removes(child(f, "x").Value) || o.removes(child(f, "by").Value) || o.removes(child(f, "panel_by").Value)
 	})
 	pruneGrids(doc, figures)
-	if o.key != "seed" { // published numbers belong to the published conditions
+	if o.key != "seed" { // published numbers apply only under the original conditions
 		doc.Delete("published")
 	}
 }
 
-// outdates reports whether a known result may have been measured with another value of the overridden key.
-func (o *override) outdates(known *yaml.Node) bool {
+// invalidatesKnown reports whether a known result may have been measured with another value of the overridden key.
+func (o *override) invalidatesKnown(known *yaml.Node) bool {
 	where := child(known, "where")
-	return o.redirect(where) || !has(where, o.key)
+	return o.retargetMatch(where) || !has(where, o.key)
 }
 
 // removes reports whether cells no longer have a coordinate at a path.
@@ -55,9 +55,9 @@ func (o *override) removes(path string) bool {
 	return standardKey(path) != o.key && o.replaces(path) && fields[path] == nil
 }
 
-// redirect restricts a Match to the values that cells still have. If none is left, it makes the Match select the first
-// new value, or any value if that is unknown, and returns true.
-func (o *override) redirect(match *yaml.Node) (changed bool) {
+// retargetMatch restricts a Match to the values that cells still have after the override. If none remains, it returns
+// true and makes the Match select the first new value, or any value if the new values are unknown.
+func (o *override) retargetMatch(match *yaml.Node) (changed bool) {
 	for i := 0; i < len(match.Content); i += 2 {
 		match.Content[i].Value = standardKey(match.Content[i].Value)
 	}

@@ -21,7 +21,7 @@ func (s *Suite) adaptToShape(assignments []string) (adapted []string) {
 		adapted = []string{portalsPath + "=0"} // a later assignment replaces it
 	}
 	for _, a := range assignments {
-		// Light loads may have fewer devices than hosts.
+		// Use radios, which unlike client_hosts may exceed the number of devices at light loads.
 		if hosts, ok := strings.CutPrefix(a, "client_hosts="); ok && has(base, "radios") {
 			a = "radios=" + hosts
 		}
@@ -47,8 +47,8 @@ func excludesPortals(assignment string) bool {
 		anyValue("options", scenario.BlockOption, func(n *yaml.Node) bool { return n.Value != "1" })
 }
 
-// skips reports whether a run keeps its own value: one without portals gets none, and the devices of an open loop are
-// not searched.
+// skips reports whether the override leaves a run unchanged. A run with portals: 0 never gets portals, and clients=auto
+// does not apply to an open loop with a fixed number of devices.
 func (o *override) skips(run *yaml.Node) bool {
 	switch set := child(run, "set"); o.key {
 	case portalsPath:

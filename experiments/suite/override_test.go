@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/testrun"
 )
 
-const overridden = `
+const overrideSuite = `
 suite: s
 base: {protocol: alpha, f: 1, duration: 2s, workload: {kind: closed, think: 1ms}}
 matrix: {topology: [lan, metro], clients: [2, 4]}
@@ -25,9 +25,9 @@ claims:
   - {id: section, text: t, check: {value: throughput, where: {run: section}, min: 1}}
 `
 
-func with(t *testing.T, assignments ...string) (*Suite, []*Cell, error) {
+func expandWithOverrides(t *testing.T, assignments ...string) (*Suite, []*Cell, error) {
 	t.Helper()
-	s, err := Parse("s.yaml", []byte(overridden), "")
+	s, err := Parse("s.yaml", []byte(overrideSuite), "")
 	require.NoError(t, err)
 	if s, err = s.With(assignments); err != nil {
 		return nil, nil, err
@@ -37,7 +37,7 @@ func with(t *testing.T, assignments ...string) (*Suite, []*Cell, error) {
 }
 
 func TestOverridesWinInEveryCell(t *testing.T) {
-	s, cells, err := with(t, "topology=lan", "topology=metro", "workload.request_bytes=9B", "n=10", "duration=3s",
+	s, cells, err := expandWithOverrides(t, "topology=lan", "topology=metro", "workload.request_bytes=9B", "n=10", "duration=3s",
 		"clients=[5, 6]", "workload.kind=open", "workload.rate=7/s", "faults=[{kind: crash, nodes: [0], at: 1s}]")
 	require.NoError(t, err)
 	for i, c := range cells {
@@ -64,7 +64,7 @@ func TestOverridesWinInEveryCell(t *testing.T) {
 
 func TestOverridesNameTheSuite(t *testing.T) {
 	name := func(assignments ...string) string {
-		s, _, err := with(t, assignments...)
+		s, _, err := expandWithOverrides(t, assignments...)
 		require.NoError(t, err)
 		s, err = s.With(assignments)
 		require.NoError(t, err)
@@ -76,12 +76,12 @@ func TestOverridesNameTheSuite(t *testing.T) {
 	require.NotEqual(t, name("workload.request_bytes=10B"), name("workload.request_bytes=11B"))
 }
 
-func TestOverridesRejectMistakes(t *testing.T) {
+func TestInvalidOverridesAreRejected(t *testing.T) {
 	for assignment, want := range map[string]string{
 		"sead=2": "seed", "sead=[1, 2]": "seed", "seed": "key=value", "topology=metr": "metro", "n=[]": "at least one",
 		"options.bach=2": "batch", "protocol=alpha": "--where", "mode=local": "--mode", "n=[4": "--set n=[4",
 	} {
-		_, _, err := with(t, assignment)
+		_, _, err := expandWithOverrides(t, assignment)
 		require.ErrorContains(t, err, want, assignment)
 	}
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// nominalClients stands for auto in the scenario that names a search of a closed loop. It allows any client_hosts.
+// nominalClients replaces clients: auto in the scenario that identifies a closed-loop search. It is large enough for
+// any value of client_hosts.
 const nominalClients = 4096
 
 // SearchesClients reports whether the cell is a search over the clients of a closed loop. Other searches vary the rate.
@@ -21,11 +22,11 @@ func (c *Cell) SearchesClients() bool {
 	return c.Auto != nil && c.Scenario.Workload.Kind == workloads.Closed
 }
 
-// At returns the cell of a search at a rate.
+// At returns the search's probe at the given rate.
 func (c *Cell) At(rate strict.Rate) (*Cell, error) { return c.probe(ratePath, rate.String()) }
 
-// WithClients returns the cell of a search at a number of clients, on at most as many hosts. An adaptive window takes
-// its minimums from w.
+// WithClients returns the search's probe with n clients on at most n hosts. An adaptive window takes its minimum
+// lengths from w.
 func (c *Cell) WithClients(n int, w scenario.Window) (*Cell, error) {
 	set := []string{"client_hosts=" + strconv.Itoa(min(n, c.Scenario.ClientHosts))}
 	if c.Scenario.Window.Precision > 0 {
@@ -59,7 +60,7 @@ func (c *Cell) probe(path, load string, overrides ...string) (*Cell, error) {
 	return p, nil
 }
 
-// searchID names a search by its first scenario and its rule.
+// searchID derives the id of a search from its initial scenario and its parameters.
 func searchID(s *scenario.Scenario, a *Auto) string {
 	rule, err := strict.Canonical(*a)
 	if err != nil {

@@ -7,11 +7,11 @@ import "github.com/edgebft/edgebft/internal/format/strict"
 // MetricKey is the value of By if the numbers are metrics of one run, not values of an axis.
 const MetricKey = "metric"
 
-// Published are numbers that others have published, to be printed beside those of the suite. They are no
-// bounds: claims are.
+// Published is a set of numbers from another publication, printed next to the suite's results. Unlike claims, they are
+// not bounds that the results must meet.
 type Published struct {
-	// ID makes them a target of edgebft reproduce; entries with the same one belong to one published
-	// figure or table.
+	// ID makes the numbers a target of edgebft reproduce. Entries with the same ID belong to one published figure or
+	// table.
 	ID     string `key:"id" doc:"name for edgebft reproduce, for example fig7a; several entries may share it"`
 	Text   string `key:"text" doc:"description of the numbers, and reasons why they are hard to compare"`
 	Source string `key:"source" doc:"where they are published, and whether they were read off a figure"`
@@ -19,7 +19,7 @@ type Published struct {
 	Where  Match  `key:"where" doc:"cells that are compared"`
 	To     Match  `key:"to" doc:"baseline cells: each value is divided by theirs, and the numbers are ratios"`
 	By     string `key:"by" doc:"axis or field by whose values the numbers are keyed; metric if they belong to metrics, such as outage[1] and outage[2]"`
-	// Values that are not comparable have a reason, each or all together.
+	// A value that is not comparable needs a reason, either its own or NotComparable for the whole set.
 	Values        Numbers    `key:"values" doc:"published values, with units as in the bounds of claims; a value with its own reason is written {value: 5ms, reason: why it differs} or {value: 5ms, not_comparable: why}; known: 7ms in such a mapping records the result that is known to differ"`
 	Tolerance     strict.PPM `key:"tolerance" max:"1000000" doc:"largest relative difference that counts as agreement; 10% if left out"`
 	Bound         string     `key:"bound" enum:"min,max" doc:"the numbers are the minimum or maximum of many published values, so results above the minimum or below the maximum also agree"`
@@ -29,13 +29,13 @@ type Published struct {
 	Figure        string     `key:"figure" doc:"figure of this suite that draws published points with the results"`
 }
 
-// DefaultTolerance is that of published numbers that name none.
+// DefaultTolerance applies if Published.Tolerance is not set.
 const DefaultTolerance strict.PPM = 100_000
 
 // Numbers are published numbers by name, in the order of the file.
 type Numbers []Number
 
-// Number is one of them. Reason and NotComparable are its own, or else those of all.
+// Number is one published number. If Reason or NotComparable is empty, the value of the enclosing Published applies.
 type Number struct {
 	Name                  string
 	Value                 strict.Bound

@@ -17,8 +17,8 @@ func (f *Figure) FigureName() string {
 	return f.Kind
 }
 
-// Needed selects the cells that some claims, figures and published tables need. They are given by name, which
-// several of them may share.
+// Needed returns a filter for the cells that the named claims, figures and published tables need. One name may match
+// several of these.
 func (s *Suite) Needed(names []string) (func(*Cell) bool, error) {
 	var known []string
 	var tests []func(*Cell) bool

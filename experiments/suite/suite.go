@@ -38,7 +38,7 @@ type Suite struct {
 	Columns   []string    `key:"columns" doc:"additional metrics for the table of results, for example energy_j_per_req"`
 	Claims    []Claim     `key:"claims" doc:"claims that the results shall support"`
 	Published []Published `key:"published" doc:"published numbers, printed next to the results of the suite"`
-	// QuickCPU is the base of all time estimates, for any part of the suite and any profile.
+	// QuickCPU is the reference from which the running time of any profile or part of the suite is estimated.
 	QuickCPU   strict.Duration `key:"quick_cpu" doc:"measured CPU time of the suite with the profile quick, or without a profile if it has none"`
 	Thresholds []Threshold     `key:"thresholds" doc:"bounds that every matching cell must meet"`
 	Cells      []ListCell      `key:"cells" doc:"a list of cells as printed by sweep expand --json, instead of base and matrix"`
@@ -49,13 +49,13 @@ type Suite struct {
 
 	doc     *strict.Document
 	profile string
-	// paired is set if In applied an entry of Modes.
-	paired bool
-	// whole is the suite before OnMachines excluded the clusters that are too large.
-	whole *Suite
+	// hasTwin is set if In converted the suite to real processes using an entry of Modes; see Twin.
+	hasTwin bool
+	// unrestricted is the suite before OnMachines excluded the clusters that are too large.
+	unrestricted *Suite
 }
 
-// Base is the raw scenario.
+// Base is the base scenario of a suite, not yet decoded.
 type Base struct{ v *strict.Value }
 
 // DecodeNode implements strict.NodeDecoder.
@@ -82,8 +82,7 @@ type axis struct {
 	values []value
 }
 
-// value is one point of an axis: a node to put at the path, or for the axis
-// variant a set of overrides.
+// value is one point on an axis: a YAML node to store at the axis's path or, on the Variant axis, a set of overrides.
 type value struct {
 	text string
 	node *strict.Value
@@ -192,14 +191,14 @@ func (m Matrix) JSONSchema() map[string]any {
 	}
 }
 
-// Run is one further cell, or a matrix of them, beside the main matrix.
+// Run is a named cell or matrix of cells in addition to the main matrix.
 type Run struct {
 	Name   string    `key:"name" doc:"name, for figures and exclude"`
 	Set    Overrides `key:"set" doc:"overrides of the base by path"`
 	Matrix Matrix    `key:"matrix" doc:"axes of this run"`
 }
 
-// Overrides are values by path.
+// Overrides assigns values to scenario paths.
 type Overrides struct{ pairs []strict.Pair }
 
 // DecodeNode implements strict.NodeDecoder.
@@ -243,7 +242,7 @@ func (p Profiles) JSONSchema() map[string]any {
 	return map[string]any{"type": "object", "additionalProperties": map[string]any{"type": "object", "description": "paths in this file, for example matrix.seed or base.window.measure"}}
 }
 
-// Claim is a sentence that the results are to support.
+// Claim is a statement that the results are expected to support.
 type Claim struct {
 	ID    string `key:"id" doc:"stable name, by which compare matches the claim across revisions of the suite"`
 	Text  string `key:"text" doc:"the claim as a sentence that can be read alone"`
@@ -287,10 +286,9 @@ type Threshold struct {
 	Where     Match        `key:"where" doc:"only cells that match"`
 }
 
-// Auto says how the rate auto finds the knee: the highest rate at which Metric
-// stays at or below Cap and the backlog does not grow. The rate doubles from
-// From until it is too high and is then bisected until the bracket is narrower
-// than Precision.
+// Auto configures the search of rate: auto. It finds the knee: the highest rate at which Metric stays at or below Cap
+// and the backlog does not grow. The search starts at From, doubles the rate until it is too high, and then bisects
+// until the interval is narrower than Precision.
 type Auto struct {
 	Cap       strict.Duration `key:"cap" min:"1" doc:"latency cap"`
 	Metric    string          `key:"metric" enum:"latency_p50,latency_p95,latency_p99" doc:"metric that must stay below the cap"`
@@ -367,7 +365,7 @@ func FromDocument(doc *strict.Document, profileName string) (*Suite, error) {
 			}
 		}
 		if !found {
-			return nil, doc.Errorf("profiles", "there is no profile %q%s", profileName, protocols.Suggest(profileName, names))
+			return nil, doc.Errorf("profiles", "unknown profile %q%s", profileName, protocols.Suggest(profileName, names))
 		}
 		for _, kv := range set {
 			if err := applyToSuite(doc, kv); err != nil {
@@ -383,8 +381,8 @@ func FromDocument(doc *strict.Document, profileName string) (*Suite, error) {
 	return s, s.check()
 }
 
-// applyToSuite applies one override of a profile. Axes have dots in their names,
-// so what follows matrix. is one key.
+// applyToSuite applies one override of a profile. Axis names contain dots, so everything after "matrix." is a single
+// key.
 func applyToSuite(doc *strict.Document, kv strict.Pair) error {
 	top, rest, _ := strings.Cut(kv.Key, ".")
 	if top != "matrix" || rest == "" {
@@ -396,8 +394,7 @@ func applyToSuite(doc *strict.Document, kv strict.Pair) error {
 // Profile is the profile that was applied, "" for none.
 func (s *Suite) Profile() string { return s.profile }
 
-// ResolvedWith notes that the suite was read in the form that Resolved gives it, with a profile
-// applied already.
+// ResolvedWith records that the suite was read from the output of Resolved, with the given profile already applied.
 func (s *Suite) ResolvedWith(profile string) { s.profile = profile }
 
 // ProfileNames lists the profiles of the suite.
@@ -409,7 +406,7 @@ func (s *Suite) ProfileNames() []string {
 	return names
 }
 
-// Document returns where the suite was read from.
+// Document returns the document that the suite was read from.
 func (s *Suite) Document() *strict.Document { return s.doc }
 
 func (s *Suite) check() error {
@@ -421,7 +418,7 @@ func (s *Suite) check() error {
 	}
 	if len(s.Cells) > 0 {
 		if s.Base.v != nil || len(s.Matrix.axes) > 0 || len(s.Runs) > 0 {
-			return s.doc.Errorf("cells", "cells is a finished list; leave base, matrix and runs out")
+			return s.doc.Errorf("cells", "cells is an already expanded list; leave base, matrix and runs out")
 		}
 	} else if s.Base.v == nil {
 		return s.doc.Errorf("", "a suite needs a base")

@@ -23,14 +23,14 @@ func expand(t *testing.T, text, profile string) ([]*Cell, error) {
 	return s.Expand(testrun.Catalog())
 }
 
-func must(t *testing.T, text, profile string) []*Cell {
+func mustExpand(t *testing.T, text, profile string) []*Cell {
 	t.Helper()
 	cells, err := expand(t, text, profile)
 	require.NoError(t, err)
 	return cells
 }
 
-const peak = `
+const peakSuite = `
 suite: peak
 mode: sim
 base:
@@ -59,7 +59,7 @@ claims:
 thresholds: [{metric: latency_p99, max: 500, below_load: 0.8}]
 `
 
-// Exclude sees what follows from other keys, and cells that are not possible.
+// Exclude matches derived values, and also cells that cannot be resolved.
 func TestExcludeMatchesTheResolvedScenario(t *testing.T) {
 	for _, x := range []struct {
 		matrix, exclude string
@@ -71,15 +71,15 @@ func TestExcludeMatchesTheResolvedScenario(t *testing.T) {
 		{"topology: [lan, metro]", "{costs: none, topology: lan}", 1},
 		{"protocol: [alpha, beta]", "{topology: lan, protocol: alpha}", 1},
 		{"protocol: [alpha, beta]", "{clients: 16, protocol: alpha}", 1},
-		{"protocol: [alpha, beta], n: [3, 4]", "{protocol: alpha, n: 3}", 3}, // alpha needs 4
+		{"protocol: [alpha, beta], n: [3, 4]", "{protocol: alpha, n: 3}", 3}, // alpha needs 4 replicas
 	} {
-		cells := must(t, "{suite: x, base: {protocol: alpha}, matrix: {"+x.matrix+"}, exclude: ["+x.exclude+"]}", "")
+		cells := mustExpand(t, "{suite: x, base: {protocol: alpha}, matrix: {"+x.matrix+"}, exclude: ["+x.exclude+"]}", "")
 		require.Len(t, cells, x.want, "%s without %s", x.matrix, x.exclude)
 	}
 }
 
 func TestExpand(t *testing.T) {
-	cells := must(t, peak, "")
+	cells := mustExpand(t, peakSuite, "")
 	require.Len(t, cells, 2*3*2*3-3*3+2)
 	c := cells[0]
 	require.Equal(t, []scenario.Axis{{Path: "protocol", Value: "alpha"}, {Path: "workload.rate", Value: "1k/s"}, {Path: "variant", Value: "calm"}, {Path: "seed", Value: "10"}}, c.Axes)
@@ -106,11 +106,11 @@ func TestExpand(t *testing.T) {
 	require.Equal(t, 9, auto)
 	require.Equal(t, 9, bad)
 
-	require.Len(t, must(t, peak, "laptop"), 2*2*2-2+2)
+	require.Len(t, mustExpand(t, peakSuite, "laptop"), 2*2*2-2+2)
 }
 
 func TestSearchGivesCellsByRate(t *testing.T) {
-	for _, c := range must(t, peak, "laptop") {
+	for _, c := range mustExpand(t, peakSuite, "laptop") {
 		if c.Auto == nil {
 			continue
 		}
@@ -128,11 +128,11 @@ func TestSearchGivesCellsByRate(t *testing.T) {
 }
 
 func TestEqualCellsRunOnce(t *testing.T) {
-	cells := must(t, "{suite: x, base: {protocol: alpha}, matrix: {f: [1, 2]}, runs: [{name: again, set: {f: 2}}, {name: new, set: {f: 3}}]}", "")
+	cells := mustExpand(t, "{suite: x, base: {protocol: alpha}, matrix: {f: [1, 2]}, runs: [{name: again, set: {f: 2}}, {name: new, set: {f: 3}}]}", "")
 	require.Len(t, cells, 3)
 }
 
-func TestMistakes(t *testing.T) {
+func TestInvalidSuitesAreRejected(t *testing.T) {
 	for _, c := range []struct{ text, profile, want string }{
 		{"{base: {protocol: alpha}}", "", "a suite needs a name"},
 		{"{suite: a/b, base: {protocol: alpha}}", "", "not a valid directory name"},
@@ -153,7 +153,7 @@ func TestMistakes(t *testing.T) {
 		{"{suite: x, base: {protocol: alpha}, figures: [{kind: bars, by: workload.rte}]}", "", `"workload.rte" is neither an axis nor a field that distinguishes series; did you mean "workload.rate"?`},
 		{"{suite: x, base: {protocol: alpha}, figures: [{kind: bars, by: seed}]}", "", `"seed" is neither an axis nor a field`},
 		{"{suite: x, base: {protocol: alpha}, exclude: [{protocol: alpha}]}", "", "every cell is excluded"},
-		{"{suite: x, base: {protocol: alpha}}", "laptop", `there is no profile "laptop"`},
+		{"{suite: x, base: {protocol: alpha}}", "laptop", `unknown profile "laptop"`},
 		{"{suite: x, base: {protocol: alpha}, profiles: {laptop: {matrx.f: [1]}}}", "laptop", "unknown key"},
 		{"{suite: x, base: {protocol: alpha}, figures: [{kind: pie}]}", "", `"pie" is not allowed`},
 		{"{suite: x, base: {protocol: alpha}, figures: [{by: n}]}", "", "a figure needs a kind"},
@@ -212,8 +212,8 @@ func ids(cells []*Cell) []string {
 	return out
 }
 
-func TestCellsAsDataAreReadBack(t *testing.T) {
-	s, err := Parse("p.yaml", []byte(peak), "")
+func TestExpandJSONRoundTrips(t *testing.T) {
+	s, err := Parse("p.yaml", []byte(peakSuite), "")
 	require.NoError(t, err)
 	cells, err := s.Expand(testrun.Catalog())
 	require.NoError(t, err)
@@ -231,17 +231,17 @@ func TestCellsAsDataAreReadBack(t *testing.T) {
 
 func TestResolvedExpandsToTheSameCells(t *testing.T) {
 	for _, profile := range []string{"", "laptop"} {
-		s, err := Parse("p.yaml", []byte(peak), profile)
+		s, err := Parse("p.yaml", []byte(peakSuite), profile)
 		require.NoError(t, err)
 		data, err := s.Resolved()
 		require.NoError(t, err)
 		require.Contains(t, string(data), "placement: spread", "defaults are written out")
-		require.Equal(t, ids(must(t, peak, profile)), ids(must(t, string(data), "")), "%s", data)
+		require.Equal(t, ids(mustExpand(t, peakSuite, profile)), ids(mustExpand(t, string(data), "")), "%s", data)
 	}
 }
 
 func TestShardsPartition(t *testing.T) {
-	cells := must(t, peak, "")
+	cells := mustExpand(t, peakSuite, "")
 	count := map[string]int{}
 	for i := 0; i < 4; i++ {
 		sh, err := ParseShard(fmt.Sprintf("%d/4", i))
@@ -263,7 +263,7 @@ func TestShardsPartition(t *testing.T) {
 	}
 }
 
-func TestShardsOfSchedulers(t *testing.T) {
+func TestFindShardReadsSchedulerEnvironment(t *testing.T) {
 	slurm := func(id, first, last, count string) map[string]string {
 		return map[string]string{"SLURM_ARRAY_TASK_ID": id, "SLURM_ARRAY_TASK_MIN": first, "SLURM_ARRAY_TASK_MAX": last, "SLURM_ARRAY_TASK_COUNT": count}
 	}
@@ -304,7 +304,7 @@ func TestJSONSchema(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add([]byte(peak))
+	f.Add([]byte(peakSuite))
 	f.Add([]byte("{suite: x, cells: [{scenario: {}}]}"))
 	f.Add([]byte("{suite: x, base: {}, matrix: {seed: {count: 3}, variant: {a: {b: c}}}}"))
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -317,7 +317,7 @@ func FuzzParse(f *testing.F) {
 			size *= len(a.values)
 		}
 		if size > 100 {
-			return // possible, but too slow to be fuzzed
+			return // valid, but too slow to fuzz
 		}
 		cells, err := s.Expand(testrun.Catalog())
 		if err != nil {

@@ -10,15 +10,15 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// Refused is a cell that a mode cannot run, whatever its seed.
+// Refused is a configuration that a mode cannot run, with any seed.
 type Refused struct {
 	// Cell is its label, without the seed.
 	Cell string
 	Why  error
 }
 
-// Possible is In for a suite that was written for another mode: the cells that only this mode refuses are excluded,
-// and returned with the reasons. If that would be all of them the suite stays as it is, so that Expand says why.
+// Possible is like In, but excludes the cells that only the new mode cannot run, and returns them with the reasons. If
+// no cell could run, it excludes none, so that Expand reports the error.
 func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, error) {
 	moved, err := s.In(mode)
 	if err != nil || moved.Name == s.Name {
@@ -26,7 +26,7 @@ func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, e
 	}
 	var refused []Refused
 	exclude := slices.Clone(moved.Exclude)
-	e := expander{s: moved, catalog: c, seen: map[string]*Cell{}, refused: func(cell Cell, why error) {
+	e := expander{s: moved, catalog: c, seen: map[string]*Cell{}, onResolveError: func(cell Cell, why error) {
 		cell.Axes = slices.DeleteFunc(slices.Clone(cell.Axes), func(a scenario.Axis) bool { return a.Path == "seed" })
 		m := Match{"run": cell.Run}
 		for _, a := range cell.Axes {
@@ -40,7 +40,7 @@ func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, e
 		return moved, nil, nil
 	}
 	own := s
-	if moved.paired { // the entry of the mode may have brought cells of its own
+	if moved.hasTwin { // the mode's overrides may have added cells
 		if own, err = moved.simulated(); err == nil {
 			own, err = own.In(scenario.Sim)
 		}
@@ -48,7 +48,7 @@ func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, e
 			return nil, nil, err
 		}
 	}
-	if _, err := own.Expand(c); err != nil { // it is wrong in its own mode, too
+	if _, err := own.Expand(c); err != nil { // the suite is also invalid in its original mode
 		return nil, nil, err
 	}
 	text, err := json.Marshal(exclude)
@@ -63,6 +63,6 @@ func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, e
 	if err != nil {
 		return nil, nil, err
 	}
-	out.profile, out.paired = s.profile, moved.paired
+	out.profile, out.hasTwin = s.profile, moved.hasTwin
 	return out, refused, nil
 }

@@ -7,15 +7,15 @@ import "maps"
 // ClaimsID is the target that checks all claims of a suite.
 const ClaimsID = "claims"
 
-// Target is something of a suite that can be reproduced for itself: a published figure or table, or the
-// claims. Its name is unique within the suite.
+// Target is a part of a suite that can be reproduced separately: a published figure or table, or the claims. Its ID is
+// unique within the suite.
 type Target struct {
 	ID, Text, Source string
 	Published        []Published
 	Claims           []Claim
 }
 
-// Targets lists what of the suite can be reproduced, in the order of the file; the claims are last.
+// Targets returns the suite's targets in file order, with the claims last.
 func (s *Suite) Targets() []Target {
 	var out []Target
 	at := map[string]int{}
@@ -37,13 +37,13 @@ func (s *Suite) Targets() []Target {
 	return out
 }
 
-// Part is what one number or claim needs: at least one cell for each of the matches.
+// Part describes the cells that one published number or claim needs: at least one cell for each Match.
 type Part struct {
 	Name    string
 	Matches []Match
 }
 
-// Parts lists what the target compares.
+// Parts returns one Part for each published number and claim of the target.
 func (t *Target) Parts() []Part {
 	var out []Part
 	for _, p := range t.Published {
@@ -65,7 +65,7 @@ func (t *Target) Parts() []Part {
 	return out
 }
 
-// Needs says whether a cell is part of the target.
+// Needs reports whether the target needs a cell.
 func (t *Target) Needs(c *Cell) bool {
 	for _, p := range t.Parts() {
 		for _, m := range p.Matches {
@@ -77,7 +77,7 @@ func (t *Target) Needs(c *Cell) bool {
 	return false
 }
 
-// Of returns the cells that one of the numbers is compared with.
+// Of returns the Match for the cells that the named number is compared with.
 func (p *Published) Of(name string) Match {
 	if p.By == MetricKey {
 		return p.Where
@@ -90,5 +90,5 @@ func (p *Published) Of(name string) Match {
 	return m
 }
 
-// Shows says whether a figure draws a cell.
+// Shows reports whether a figure includes a cell.
 func (f *Figure) Shows(c *Cell) bool { return f.Where.Selects(c) }

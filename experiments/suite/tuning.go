@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Tuning asks for tuned protocols. edgebft sweep searches for the settings that Settings lacks before it runs the
-// cells. Expand only applies Settings.
+// Tuning configures the tuning of protocol options. Before edgebft sweep runs the cells, it searches for any settings
+// that are missing from Settings. Expand only applies the existing Settings.
 type Tuning struct {
 	Objective   string       `key:"objective" doc:"metric to optimise; goodput for a closed load and latency_p99 for an open load if left out"`
 	Constraints []Constraint `key:"constraints" doc:"bounds that take precedence over the objective"`
@@ -51,7 +51,7 @@ func (s *Suite) WithSettings(settings []Setting) (*Suite, error) {
 	}
 	out, err := FromDocument(doc, "")
 	if err == nil {
-		out.profile, out.paired, out.whole = s.profile, s.paired, s.whole
+		out.profile, out.hasTwin, out.unrestricted = s.profile, s.hasTwin, s.unrestricted
 	}
 	return out, err
 }

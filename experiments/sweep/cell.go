@@ -17,21 +17,21 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// cell runs one cell or one search.
-func (s *sweeper) cell(c *suite.Cell) error {
+// runCellOrSearch runs one cell, or all probes of one search, and reports the outcome.
+func (s *sweeper) runCellOrSearch(c *suite.Cell) error {
 	if c.Auto == nil {
-		r, err := s.one(c)
+		r, err := s.loadOrRun(c)
 		if err != nil {
 			return err
 		}
-		s.done(s.applyKnown(c, r), r.Ran)
+		s.finishCell(s.applyKnown(c, r), r.Ran)
 		return nil
 	}
 	var worst CellReport
 	var last CellReport
 	ran := false
 	found, text, err := search(c, func(probe *suite.Cell) (*store.Record, error) {
-		r, err := s.one(probe)
+		r, err := s.loadOrRun(probe)
 		if err != nil {
 			return nil, err
 		}
@@ -40,7 +40,7 @@ func (s *sweeper) cell(c *suite.Cell) error {
 		if err != nil {
 			return nil, err
 		}
-		if r.Code != exit.OK && !tooHigh(rec) && (worst.ID == "" || exit.Worst([]int{r.Code, worst.Code}) == r.Code) {
+		if r.Code != exit.OK && !failedFromOverload(rec) && (worst.ID == "" || exit.Worst([]int{r.Code, worst.Code}) == r.Code) {
 			worst = r
 		}
 		return rec, nil
@@ -58,12 +58,12 @@ func (s *sweeper) cell(c *suite.Cell) error {
 	} else if found != result.OK {
 		r.State, r.Code, r.Probe = found, found.Code(), last.ID
 	}
-	s.done(r, ran)
+	s.finishCell(r, ran)
 	return nil
 }
 
-// one returns the recorded cell, or runs it.
-func (s *sweeper) one(c *suite.Cell) (CellReport, error) {
+// loadOrRun returns the report of a recorded cell, or runs and records the cell.
+func (s *sweeper) loadOrRun(c *suite.Cell) (CellReport, error) {
 	st, err := s.Store.StatusIn(c.ID, c.Scenario.Hash(), s.Env)
 	if err != nil {
 		return CellReport{}, err
@@ -89,7 +89,7 @@ func (s *sweeper) one(c *suite.Cell) (CellReport, error) {
 	if err != nil {
 		return CellReport{}, err
 	}
-	out, runErr := s.limited(c)
+	out, runErr := s.runWithLimit(c)
 	if s.ctx.Err() != nil && runErr != nil {
 		return CellReport{}, errors.Join(context.Canceled, p.Abort())
 	}
@@ -99,25 +99,25 @@ func (s *sweeper) one(c *suite.Cell) (CellReport, error) {
 		r.State, r.Reason, r.Stopped = result.UndecidedState, s.limitReason(), true
 	case runErr != nil:
 		r.State, r.Reason = result.Failed, runErr.Error()
-		failed := &result.Outcome{Attachments: []result.Attachment{{Name: "logs/error.log", Data: []byte(longReason(runErr))}}}
+		failed := &result.Outcome{Attachments: []result.Attachment{{Name: "logs/error.log", Data: []byte(errorLogText(runErr))}}}
 		if out != nil {
-			failed.Machines = out.Machines // a failure also belongs to its machines
+			failed.Machines = out.Machines // record the machines for a failed run too
 		}
 		out = failed
 	default:
 		stats.Judge(out, *s.Gates)
 		r.State, r.Reason = out.Result.Judge()
 	}
-	r = s.judged(c, r, m, out.Result)
+	r = s.completeReport(c, r, m, out.Result)
 	err = p.Commit(out, r.State, r.Reason, replace)
 	if errors.Is(err, store.ErrExists) {
-		return s.others(c, m)
+		return s.reportConcurrentRecord(c, m)
 	}
 	return r, err
 }
 
-// others reports a cell that another process recorded while it ran here, too.
-func (s *sweeper) others(c *suite.Cell, here *store.Manifest) (CellReport, error) {
+// reportConcurrentRecord reports a cell that another process recorded while this process was also running it.
+func (s *sweeper) reportConcurrentRecord(c *suite.Cell, here *store.Manifest) (CellReport, error) {
 	r, err := s.Store.Read(c.ID)
 	if err != nil {
 		return CellReport{}, err
@@ -127,18 +127,18 @@ func (s *sweeper) others(c *suite.Cell, here *store.Manifest) (CellReport, error
 	if there.Mode == scenario.Sim && there.TraceHash != here.TraceHash {
 		line += fmt.Sprintf("  the kept record is from a different run: trace %.12s of revision %s, not %.12s of %s\n", there.TraceHash, there.Revision, here.TraceHash, here.Revision)
 	}
-	s.progress.say(line)
+	s.progress.printLine(line)
 	return s.reportOf(c, r), nil
 }
 
 // reportOf returns the report of a recorded cell.
 func (s *sweeper) reportOf(c *suite.Cell, r *store.Record) CellReport {
 	report := CellReport{State: r.State(), Reason: r.Manifest.Reason, Stopped: r.Stopped()}
-	return s.judged(c, report, r.Manifest, r.Result)
+	return s.completeReport(c, report, r.Manifest, r.Result)
 }
 
-// judged completes the report of a cell whose state is known. res is nil if the run failed.
-func (s *sweeper) judged(c *suite.Cell, r CellReport, m *store.Manifest, res *result.Result) CellReport {
+// completeReport fills in the report of a cell whose state is known. res is nil if the run failed.
+func (s *sweeper) completeReport(c *suite.Cell, r CellReport, m *store.Manifest, res *result.Result) CellReport {
 	r.ID, r.Label, r.Code = c.ID, c.Label(), r.State.Code()
 	if r.Stopped {
 		r.Code = exit.OK
@@ -161,7 +161,7 @@ type panicError struct {
 
 func (e *panicError) Error() string { return fmt.Sprintf("the run panicked: %v", e.value) }
 
-func longReason(err error) string {
+func errorLogText(err error) string {
 	var p *panicError
 	if errors.As(err, &p) {
 		return fmt.Sprintf("%v\n\n%s", err, p.stack)
@@ -169,7 +169,7 @@ func longReason(err error) string {
 	return err.Error() + "\n"
 }
 
-func (s *sweeper) guarded(ctx context.Context, c *suite.Cell) (out *result.Outcome, err error) {
+func (s *sweeper) runWithRecover(ctx context.Context, c *suite.Cell) (out *result.Outcome, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			out, err = nil, &panicError{v, debug.Stack()}
@@ -182,9 +182,9 @@ func (s *sweeper) guarded(ctx context.Context, c *suite.Cell) (out *result.Outco
 	return out, err
 }
 
-// done notes a cell, and reports it at once if it failed. fresh says that it failed in this sweep: only such a
-// failure stops a sweep with FailFast, or an old failure would stop every attempt to continue.
-func (s *sweeper) done(r CellReport, fresh bool) {
+// finishCell stores the report of a cell, and prints it immediately if the cell failed. fresh is set if the cell ran in
+// this sweep. Only fresh failures trigger FailFast; otherwise an old failure would stop every attempt to resume.
+func (s *sweeper) finishCell(r CellReport, fresh bool) {
 	s.mu.Lock()
 	s.reports[r.ID] = r
 	s.mu.Unlock()

@@ -41,7 +41,7 @@ func TestFailedSelfCheckIsNotAnOverload(t *testing.T) {
 	cfg := config(t, twoSearches, t.TempDir(), nil)
 	cfg.Run = func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		out, err := run(ctx, c)
-		if err == nil && c.Scenario.Workload.Rate > 200*second {
+		if err == nil && c.Scenario.Workload.Rate > 200*onePerSecond {
 			out.Result.Validity.Valid, out.Result.Validity.Reasons = false, []string{"self-check failed: a link leaks"}
 		}
 		return out, err

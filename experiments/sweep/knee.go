@@ -10,22 +10,22 @@ import (
 )
 
 const (
-	// firstClients is the light load with which the search of a closed loop begins, and maxClients its last.
+	// A closed-loop search starts with firstClients clients and never exceeds maxClients.
 	firstClients, maxClients = 8, 1 << 16
-	// curvePoints is the minimum number of usable loads on a curve.
-	curvePoints = 6
+	// minCurvePoints is the minimum number of usable loads on a curve.
+	minCurvePoints = 6
 	// maxUnusable is the number of consecutive unusable loads at which a search gives up.
 	maxUnusable = 3
 	// plateauPercent is the gain in goodput below which more clients only lengthen the queues. Near the plateau each
 	// doubling gains about half as much as the last, so this also bounds the gain that the search leaves unmeasured.
 	plateauPercent = 5
-	// peakWindows is the length of a peak's window, in multiples of the scenario's minimum.
+	// peakWindows is the window length that confirms a peak, as a multiple of the scenario's minimum window.
 	peakWindows = 3
 )
 
-// curve is the search for the knee of a closed loop. Its loads are powers of two, so that protocols and seeds have them
-// in common, and follow from the measurements alone, so that the search can be repeated over recorded probes.
-type curve struct {
+// kneeSearch searches for the knee of a closed loop. Its loads are powers of two, so that all protocols and seeds use
+// the same loads. They depend only on the measurements, so the search can be replayed from recorded probes.
+type kneeSearch struct {
 	measure  measureClients
 	goodput  map[int]result.Fixed
 	peak     int // clients with the highest goodput; 0 if no load was usable
@@ -38,9 +38,9 @@ type curve struct {
 // next lighter load, or 0.
 type measureClients func(clients int, expected result.Fixed) (result.Fixed, error)
 
-// searchConfirmed is searchClients, except that a peak from a short window is measured again with confirm set. A short
-// window that falls between two checkpoints looks steady, and the highest of several points is likely to be such a one.
-func searchConfirmed(measure func(clients int, expected result.Fixed, confirm bool) (goodput result.Fixed, short bool, err error)) (*curve, error) {
+// searchConfirmed is like searchClients, but remeasures a peak from a short window with confirm set. A short window
+// between two checkpoints looks steady but overstates the goodput, so the highest point is likely to be such a window.
+func searchConfirmed(measure func(clients int, expected result.Fixed, confirm bool) (goodput result.Fixed, short bool, err error)) (*kneeSearch, error) {
 	goodput, short := map[int]result.Fixed{}, map[int]bool{}
 	for {
 		c, err := searchClients(func(clients int, expected result.Fixed) (_ result.Fixed, err error) {
@@ -59,15 +59,15 @@ func searchConfirmed(measure func(clients int, expected result.Fixed, confirm bo
 	}
 }
 
-func searchClients(measure measureClients) (*curve, error) {
-	c := &curve{measure: measure, goodput: map[int]result.Fixed{}}
+func searchClients(measure measureClients) (*kneeSearch, error) {
+	c := &kneeSearch{measure: measure, goodput: map[int]result.Fixed{}}
 	if err := c.climb(); err != nil {
 		return nil, err
 	}
 	return c, c.fill()
 }
 
-func (c *curve) probe(clients int) error {
+func (c *kneeSearch) probe(clients int) error {
 	lighter := clients / 2
 	for lighter > 0 && c.goodput[lighter] == 0 {
 		lighter /= 2
@@ -82,7 +82,7 @@ func (c *curve) probe(clients int) error {
 }
 
 // climb quadruples the load while that more than doubles the goodput, and then doubles it until the curve is flat.
-func (c *curve) climb() error {
+func (c *kneeSearch) climb() error {
 	for clients, failures := firstClients, 0; clients <= maxClients && !c.flat && failures < maxUnusable; clients *= 2 {
 		before := c.goodput[c.peak]
 		if err := c.probe(clients); err != nil {
@@ -106,12 +106,12 @@ func (c *curve) climb() error {
 	return nil
 }
 
-// fill measures the loads that climb skipped, from the knee downwards, until the peak has both neighbours and the curve
-// has curvePoints.
-func (c *curve) fill() error {
+// fill measures the loads that climb skipped, from the knee downwards, until both neighbours of the peak are measured
+// and the curve has minCurvePoints points.
+func (c *kneeSearch) fill() error {
 	for clients := slices.Max(slices.Collect(maps.Keys(c.goodput))); clients >= 1 && c.peak > 0; clients /= 2 {
 		_, known := c.goodput[clients]
-		if !known && (2*clients >= c.peak || len(c.goodput)-c.unusable < curvePoints) {
+		if !known && (2*clients >= c.peak || len(c.goodput)-c.unusable < minCurvePoints) {
 			if err := c.probe(clients); err != nil {
 				return err
 			}

@@ -22,7 +22,7 @@ known_unsteady: [{where: {protocol: alpha}, reason: r}]
 claims: [{id: c, text: t, check: {value: throughput, where: {protocol: beta}, min: 1k/s}, known: [{value: 100, reason: r}]}]
 `
 	for name, c := range map[string]struct {
-		alpha, beta bool // unsteady
+		alpha, beta bool // whether each protocol's run is unsteady
 		agreement   result.Verdict
 		code        int
 	}{

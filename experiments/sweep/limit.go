@@ -13,13 +13,13 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// limited runs a cell and shows its progress. It returns simwatch.ErrLimit if the cell exceeded CellLimit.
-func (s *sweeper) limited(c *suite.Cell) (*result.Outcome, error) {
+// runWithLimit runs a cell and shows its progress. It returns simwatch.ErrLimit if the cell exceeded CellLimit.
+func (s *sweeper) runWithLimit(c *suite.Cell) (*result.Outcome, error) {
 	cell := s.progress.begin(c.Label())
 	defer s.progress.end(cell)
 	ctx, release := simwatch.Limit(simwatch.With(s.ctx, s.progress.watcher(cell)), s.CellLimit)
 	defer release()
-	out, err := s.guarded(ctx, c)
+	out, err := s.runWithRecover(ctx, c)
 	if interrupted(err) && errors.Is(context.Cause(ctx), simwatch.ErrLimit) {
 		limit := result.Attachment{Name: store.LimitFile, Data: []byte(s.CellLimit.String())}
 		return &result.Outcome{Attachments: []result.Attachment{limit}}, simwatch.ErrLimit

@@ -29,7 +29,7 @@ claims:
 matrix: {protocol: [alpha, beta], workload.rate: [`+rate+`]}`, t.TempDir(), nil)
 		cfg.FailFast = true
 		cfg.Run = func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
-			if cfg.CellLimit == 0 || c.Scenario.Protocol == "beta" || c.Scenario.Workload.Rate < 200*second {
+			if cfg.CellLimit == 0 || c.Scenario.Protocol == "beta" || c.Scenario.Workload.Rate < 200*onePerSecond {
 				return run(ctx, c)
 			}
 			for ctx.Err() == nil {

@@ -13,9 +13,10 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Counterparts returns Statuses and Positions for records of another model version in st, whose ids this program cannot
-// compute. A record stands for the cell with the same scenario or, because derived timeouts follow the model, at the
-// same position of the suite. ids, if not nil, are the cells of the recorded suite; other records can only be probes.
+// Counterparts is like Statuses and Positions, but for records of another model version, whose ids this program cannot
+// compute. It matches a record to the cell with the same scenario. Derived timeouts depend on the model, so it falls
+// back to the cell at the same position in the suite. ids, if not nil, lists the cells of the recorded suite; other
+// records can then match only probes.
 func Counterparts(
 	cells []*suite.Cell, st *store.Store, env *store.Environment, catalog *scenario.Catalog, records []*store.Record, ids []string,
 ) ([]store.CellStatus, map[string][]scenario.Position, error) {

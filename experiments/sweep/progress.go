@@ -22,25 +22,24 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// plainInterval is how often a line is printed where there is no terminal.
+// plainInterval is the time between progress lines if the output is not a terminal.
 const plainInterval = 10 * time.Second
 
-// progress shows one rewritten line on a terminal, otherwise one plain line now
-// and then. All its output goes through one lock, so that failures and the line
-// do not mix.
+// progress shows a progress bar on a terminal, and otherwise prints plain lines periodically. One lock guards all
+// output, so that failure reports and progress lines do not interleave.
 type progress struct {
-	name    string
-	total   int
-	known   int // cells that are recorded and not run again
-	w       io.Writer
-	quiet   bool
-	bar     *progressbar.ProgressBar
-	started time.Time
+	name     string
+	total    int
+	recorded int // cells that are recorded and not run again
+	w        io.Writer
+	quiet    bool
+	bar      *progressbar.ProgressBar
+	started  time.Time
 
 	mu              sync.Mutex
 	done, ran       int
 	failed, invalid int
-	searches        map[string]bool // by id, those that have not ended
+	searches        map[string]bool // ids of the unfinished searches
 	searched        int             // searches among the cells that ran
 	running         []*runningCell  // oldest first
 	quit            chan struct{}
@@ -61,13 +60,13 @@ func newProgress(name string, total int, w io.Writer, terminal, quiet bool) *pro
 	)
 	if !terminal && !p.quiet {
 		p.stopped.Add(1)
-		go p.plain()
+		go p.printPeriodically()
 	}
 	return p
 }
 
-// expect counts the cells that are recorded already, which take no time, and the searches, which take long.
-func (p *progress) expect(st *store.Store, cells []*suite.Cell, limit time.Duration) {
+// initETA counts the recorded cells, which take no time, and the searches, which take much longer than a cell.
+func (p *progress) initETA(st *store.Store, cells []*suite.Cell, limit time.Duration) {
 	known, searches := 0, map[string]bool{}
 	for _, c := range cells {
 		if r, err := st.Read(c.ID); err == nil && !r.StoppedBelow(limit) {
@@ -78,10 +77,10 @@ func (p *progress) expect(st *store.Store, cells []*suite.Cell, limit time.Durat
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.known, p.searches = known, searches
+	p.recorded, p.searches = known, searches
 }
 
-func (p *progress) plain() {
+func (p *progress) printPeriodically() {
 	defer p.stopped.Done()
 	t := time.NewTicker(plainInterval)
 	defer t.Stop()
@@ -99,7 +98,7 @@ func (p *progress) plain() {
 
 // eta returns the remaining time as a part of a line, or "" if it is unknown. It is called with the lock held.
 func (p *progress) eta() string {
-	if due := p.total - p.done - max(p.known-(p.done-p.ran), 0); p.ran > 0 && due > 0 {
+	if due := p.total - p.done - max(p.recorded-(p.done-p.ran), 0); p.ran > 0 && due > 0 {
 		extra := SearchWork - 1
 		eta := time.Since(p.started) / time.Duration(p.ran+extra*p.searched) * time.Duration(due+extra*len(p.searches))
 		return "  ETA " + eta.Round(time.Second).String()
@@ -107,7 +106,7 @@ func (p *progress) eta() string {
 	return ""
 }
 
-// line is called with the lock held.
+// line returns the plain progress line. The caller must hold p.mu.
 func (p *progress) line() string {
 	s := fmt.Sprintf("%s  %d/%d cells  %d running  %d failed  %d invalid%s", p.name, p.done, p.total,
 		len(p.running), p.failed, p.invalid, p.eta())
@@ -142,7 +141,7 @@ func (p *progress) describe() {
 	var current string
 	if len(p.running) > 0 {
 		if current = p.running[0].String(); p.running[0].status != "" {
-			text = "" // a long cell needs the room
+			text = "" // drop the suite name to make room for the status of a long-running cell
 		}
 	}
 	if p.failed+p.invalid > 0 {
@@ -172,20 +171,20 @@ func (p *progress) cell(r CellReport, line string) {
 	default:
 		p.failed++
 	}
-	p.print(line)
+	p.printLocked(line)
 	p.describe()
 	_ = p.bar.Add(1)
 }
 
-// say prints a line between those of the progress.
-func (p *progress) say(line string) {
+// printLine prints a line without garbling the progress bar.
+func (p *progress) printLine(line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.print(line)
+	p.printLocked(line)
 }
 
-// print is called with the lock held.
-func (p *progress) print(line string) {
+// printLocked is printLine for callers that hold p.mu.
+func (p *progress) printLocked(line string) {
 	if line != "" {
 		// Clear fails only where the bar is hidden; then there is nothing to clear.
 		_ = p.bar.Clear()

@@ -21,9 +21,9 @@ type CellReport struct {
 	// Ran is false if the cell was already recorded; a search ran if one of its
 	// probes did.
 	Ran bool `json:"ran"`
-	// Probe is the cell of a search that gave the search its state.
+	// Probe is the id of the probe that determined a search's state.
 	Probe string `json:"probe,omitempty"`
-	// Reproduce is the command line that shows a violation again.
+	// Reproduce is the command line that reproduces a violation.
 	Reproduce string `json:"reproduce,omitempty"`
 	// Stopped is set if the cell, or a probe of the search, exceeded Config.CellLimit.
 	Stopped bool `json:"stopped,omitempty"`
@@ -37,14 +37,13 @@ type Report struct {
 	// Total is how many cells the shard has.
 	Total       int
 	Interrupted bool
-	// Records are all recorded cells of the store, in the order of the index;
-	// Groups holds those of this suite.
+	// Records holds all recorded cells of the store, in index order. Groups covers only the cells of this suite.
 	Records  []*store.Record
 	Groups   []*stats.Group
 	Columns  []string // columns of the suite
 	Claims   []stats.ClaimVerdict
 	Breaches []stats.Breach
-	// Compared are the published numbers of the suite with the measured ones.
+	// Compared pairs the suite's published numbers with the measured numbers.
 	Compared []stats.Beside
 	// Cards compare the protocols of the suite, one for each set of conditions.
 	Cards []stats.Card
@@ -53,14 +52,14 @@ type Report struct {
 	// Scores and SameConditions are the Scores and SameLoads of the first card.
 	Scores         []stats.Score
 	SameConditions bool
-	// FaultNote says that the protocols of the suite do not withstand the same faults, "" if they do.
+	// FaultNote warns that the suite's protocols have different fault models; "" if they do not.
 	FaultNote string
-	// Halted says that FailFast ended the sweep before all cells had run.
+	// Halted is set if FailFast ended the sweep before all cells had run.
 	Halted bool
 	// Removed counts the unfinished cells of dead processes that were removed.
 	Removed int
 
-	// omitted says how many of the suite's records are not in Groups.
+	// omitted is a note on the suite's records that are excluded from Groups.
 	omitted string
 }
 

@@ -9,12 +9,13 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 )
 
-// runningCell is the progress of one cell. The lock of the progress guards status.
+// runningCell is the progress of one cell. progress.mu guards status.
 type runningCell struct{ label, status string }
 
 func (c *runningCell) String() string { return c.status + c.label }
 
-// watcher keeps the status of a long cell current. The status describes one attempt of an adaptive window.
+// watcher returns a callback that updates the status of a long-running cell. With an adaptive window, the status
+// describes the current attempt.
 func (p *progress) watcher(c *runningCell) simwatch.Func {
 	updated := time.Now()
 	return func(r *simwatch.Run) {

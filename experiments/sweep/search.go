@@ -87,10 +87,10 @@ func searchKnee(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) 
 	return result.OK, fmt.Sprintf("peak at %d clients", found.peak), nil
 }
 
-// tooHigh reports whether a probe failed only because of its load, which searches expect: the measurement is not valid
-// or not steady, or all answers came after the window.
-func tooHigh(r *store.Record) bool {
-	if r.Result != nil && loadcheck.Failure(r.Result) != "" { // a wrong measurement, at any load
+// failedFromOverload reports whether a probe failed only because its load was too high, which is expected in a search:
+// the measurement is invalid or unsteady, or all answers came after the window.
+func failedFromOverload(r *store.Record) bool {
+	if r.Result != nil && loadcheck.Failure(r.Result) != "" { // a failed self-check is an error at any load
 		return false
 	}
 	state := r.State()
@@ -98,17 +98,16 @@ func tooHigh(r *store.Record) bool {
 		(r.Result.Steady.Undecided || state == result.NoProgress && r.Result.Committed == 0 && r.Result.Safety.Liveness == result.Pass)
 }
 
-// second is one request per second.
-const second = strict.Rate(1_000_000)
+// onePerSecond is a rate of one request per second.
+const onePerSecond = strict.Rate(1_000_000)
 
-// Search looks for the knee: the highest rate for which probe is true, up to the
-// precision of the rule. It asks for whole requests per second only. The rates
-// it asks for follow from the answers alone, so a search that is repeated over
-// recorded probes asks for the same ones. It returns 0 if even 1/s is too high.
+// Search finds the knee: the highest rate for which probe returns true, to within a.Precision. It probes only whole
+// numbers of requests per second. The rates depend only on earlier probe results, so replaying a search from recorded
+// probes visits the same rates. It returns 0 if even 1/s is too high.
 func Search(a suite.Auto, probe func(strict.Rate) (bool, error)) (strict.Rate, error) {
-	whole := func(r strict.Rate) strict.Rate { return max(r/second*second, second) }
+	roundDown := func(r strict.Rate) strict.Rate { return max(r/onePerSecond*onePerSecond, onePerSecond) }
 	lo, hi := strict.Rate(0), strict.Rate(0)
-	at := whole(a.From)
+	at := roundDown(a.From)
 	for {
 		ok, err := probe(at)
 		if err != nil {
@@ -119,16 +118,16 @@ func Search(a suite.Auto, probe func(strict.Rate) (bool, error)) (strict.Rate, e
 			break
 		}
 		lo = at
-		if at >= whole(a.To) {
+		if at >= roundDown(a.To) {
 			return lo, nil
 		}
-		at = min(2*at, whole(a.To))
+		at = min(2*at, roundDown(a.To))
 	}
 	for lo == 0 {
-		if hi == second {
+		if hi == onePerSecond {
 			return 0, nil
 		}
-		at := whole(hi / 2)
+		at := roundDown(hi / 2)
 		ok, err := probe(at)
 		if err != nil {
 			return 0, err
@@ -141,11 +140,11 @@ func Search(a suite.Auto, probe func(strict.Rate) (bool, error)) (strict.Rate, e
 	}
 	for {
 		gap := hi - lo
-		// gap/lo > precision, without overflow: rates are below 2^50.
-		if gap <= second || gap/1000*1000 <= lo/1_000_000*strict.Rate(a.Precision) {
+		// Stop once gap/lo <= precision. This form avoids overflow, as rates are below 2^50.
+		if gap <= onePerSecond || gap/1000*1000 <= lo/1_000_000*strict.Rate(a.Precision) {
 			return lo, nil
 		}
-		mid := whole(lo + gap/2)
+		mid := roundDown(lo + gap/2)
 		ok, err := probe(mid)
 		if err != nil {
 			return 0, err

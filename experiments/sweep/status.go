@@ -52,7 +52,7 @@ func statuses(cells []*suite.Cell, find lookup) ([]store.CellStatus, error) {
 			}
 			if ps.Record.Stopped() {
 				cs.Record = ps.Record
-			} else if ps.Status != store.Status(result.OK) && !tooHigh(ps.Record) {
+			} else if ps.Status != store.Status(result.OK) && !failedFromOverload(ps.Record) {
 				cs.Status, cs.Reason = ps.Status, ps.Reason
 			}
 			cs.Stale = cs.Stale || ps.Stale
@@ -71,9 +71,8 @@ func statuses(cells []*suite.Cell, find lookup) ([]store.CellStatus, error) {
 	return out, nil
 }
 
-// Members returns the ids of the recorded cells that belong to cells: their own, and
-// for a search those of the probes that it asks for. Other cells of the store belong
-// to another profile or version of the suite.
+// Members returns the ids of the store's records that belong to cells: each cell's own id or, for a search, the ids of
+// its probes. Any other record belongs to another profile or version of the suite.
 func Members(cells []*suite.Cell, st *store.Store) (map[string]bool, error) {
 	positions, err := Positions(cells, st)
 	if err != nil {
@@ -86,8 +85,8 @@ func Members(cells []*suite.Cell, st *store.Store) (map[string]bool, error) {
 	return ids, nil
 }
 
-// Positions returns the positions in the suite of the cells that Members selects, by cell id. An interrupted search
-// has none if it is complete for another seed, because its best probe would lower the median of the peaks.
+// Positions returns the suite positions of the cells that Members selects, by cell id. It omits an interrupted search
+// if the same search is complete for another seed, because its best probe would lower the median of the peaks.
 func Positions(cells []*suite.Cell, st *store.Store) (map[string][]scenario.Position, error) {
 	ids := make(map[string][]scenario.Position, len(cells))
 	missing := errors.New("missing")
@@ -126,7 +125,7 @@ func Positions(cells []*suite.Cell, st *store.Store) (map[string][]scenario.Posi
 	return ids, nil
 }
 
-// seriesOf is equal for cells that differ only in their seed.
+// seriesOf returns a key that is equal for cells that differ only in their seed.
 func seriesOf(c *suite.Cell) string {
 	isSeed := func(a scenario.Axis) bool { return a.Path == "seed" }
 	return fmt.Sprint(c.Run, slices.DeleteFunc(slices.Clone(c.Axes), isSeed))
@@ -139,7 +138,7 @@ type member struct {
 }
 
 // addPositions adds the members of one cell or search. It omits the measurements of a search that was stopped at the
-// CPU limit, because the best of them would pass for the peak.
+// CPU limit, because the best of them would be mistaken for the peak.
 func addPositions(positions map[string][]scenario.Position, members []member) {
 	for _, m := range members {
 		if members[len(members)-1].record.Stopped() && !m.record.Stopped() && m.record.State() != result.Violated {

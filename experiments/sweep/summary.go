@@ -21,14 +21,14 @@ import (
 const (
 	// summaryLines leaves four lines of a 40-line screen for progress, stale results, the report's path and an error.
 	summaryLines, summaryWidth = 36, 100
-	// minTableLines are kept for a long table, whatever the number of sentences.
+	// minTableLines is the space reserved for a long table, however many sentences follow.
 	minTableLines = 18
 	// maxSentenceLines bounds one sentence, and maxCellWidth one table cell.
 	maxSentenceLines, maxCellWidth = 4, 40
 )
 
-// WriteSummary prints the answer of a suite on one screen: a table, a few sentences and the state of the runs. It says
-// how much did not fit; WriteResults prints everything.
+// WriteSummary prints the main results of a suite on one screen: a table, a few sentences and the state of the runs. It
+// notes how much did not fit; WriteResults prints everything.
 func WriteSummary(w io.Writer, c *scenario.Catalog, s *suite.Suite, rep *Report) error {
 	table, sentences := stats.Overview(c, s, rep.Groups)
 	if rep.Interrupted || rep.Halted {
@@ -37,7 +37,7 @@ func WriteSummary(w io.Writer, c *scenario.Catalog, s *suite.Suite, rep *Report)
 	if _, note := stats.SideBySide(rep.Groups, rep.Simulated); note != "" {
 		table.Title = "Real processes. " + table.Title
 		at := len(sentences)
-		if stats.SimulatorError(rep.Groups, rep.Simulated) != "" { // it must fit on the screen
+		if stats.SimulatorError(rep.Groups, rep.Simulated) != "" { // put it first, so that it is not cut off
 			at = 0
 		}
 		sentences = slices.Insert(sentences, at, "The report and --details compare each run with its simulation. "+note)
@@ -99,7 +99,7 @@ func (r *Report) verdicts() []string {
 	}
 	var notes, warnings []string
 	for _, g := range stats.Distinct(r.Groups) {
-		if !g.MostlyBackup() { // the sentences report its switches
+		if !g.MostlyBackup() { // otherwise the summary's sentences already cover its instance switches
 			warnings = append(warnings, g.Records[0].Result.Warnings...)
 		}
 		for note := range strings.SplitSeq(g.Notes(), ", ") {

@@ -25,11 +25,11 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// Run runs one cell. It returns early with the error of ctx when ctx ends. An
-// error means that there is no result; a safety violation is a result.
+// Run runs one cell. It returns ctx.Err() if ctx is cancelled. An error means that the run produced no result; a safety
+// violation is a result, not an error.
 type Run func(ctx context.Context, c *suite.Cell) (*result.Outcome, error)
 
-// Config is one sweep.
+// Config configures a sweep.
 type Config struct {
 	// Suite may have only a Name and no document. The cells are then recorded and indexed, but neither evaluated nor
 	// marked as the latest results.
@@ -49,7 +49,7 @@ type Config struct {
 	Memory int64
 	// Shard selects a part of the cells.
 	Shard suite.Shard
-	// Only selects some of them for another reason; nil is all.
+	// Only, if not nil, filters the cells further.
 	Only func(*suite.Cell) bool
 	// Rerun lists the statuses that are run again: failed, invalid, stale, ...
 	Rerun    map[store.Status]bool
@@ -59,15 +59,14 @@ type Config struct {
 	CellLimit time.Duration
 	// Stop is set to interrupt the sweep, for example by NotifyInterrupt.
 	Stop *chansync.SetOnce
-	// Stderr gets progress and failures; nil drops them. Terminal says that it is a terminal. Quiet leaves the
-	// progress out, but not the failures.
+	// Stderr receives progress and failures; nil discards them. Terminal is set if it is a terminal. Quiet suppresses the
+	// progress, but not the failures.
 	Stderr   io.Writer
 	Terminal bool
 	Quiet    bool
 	// Verbose reports every cell when it ends, not only those that failed.
 	Verbose bool
-	// Reproduce returns the command line that repeats a cell, made by the program
-	// that the manifest describes; it may be nil.
+	// Reproduce, if not nil, returns the command line that reruns a cell with the program that the manifest describes.
 	Reproduce func(*suite.Cell, *store.Manifest) string
 	Gates     *stats.Gates
 	// Catalog gives the scorecards their fault models; it may be nil.
@@ -110,7 +109,7 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := cfg.Store.WriteSuite(recorded(resolved, cfg.Suite.Profile(), cfg.Cells)); err != nil {
+		if err := cfg.Store.WriteSuite(suiteRecord(resolved, cfg.Suite.Profile(), cfg.Cells)); err != nil {
 			return nil, err
 		}
 	}
@@ -149,9 +148,9 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 	defer heap.Floor()()
 	s.progress = newProgress(cfg.Suite.Name, len(cells), cfg.Stderr, cfg.Terminal, cfg.Quiet)
 	if len(s.Rerun) == 0 {
-		s.progress.expect(s.Store, cells, s.CellLimit)
+		s.progress.initETA(s.Store, cells, s.CellLimit)
 	}
-	err = s.all(s.longestFirst(cells))
+	err = s.runAll(s.longestFirst(cells))
 	s.progress.finish()
 	cancel()
 	<-watched
@@ -179,30 +178,30 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 		return nil, err
 	}
 	// The store may hold cells of earlier versions of the suite.
-	var mine []*store.Record
+	var suiteRecords []*store.Record
 	for _, r := range rep.Records {
 		if positions[r.Manifest.Cell] != nil {
-			mine = append(mine, r)
+			suiteRecords = append(suiteRecords, r)
 		}
 	}
-	if rep.Groups, err = stats.GroupsAt(mine, positions); err != nil {
+	if rep.Groups, err = stats.GroupsAt(suiteRecords, positions); err != nil {
 		return nil, err
 	}
-	rep.omitted = stats.Omitted(mine, rep.Groups)
+	rep.omitted = stats.Omitted(suiteRecords, rep.Groups)
 	if rep.Cards = stats.SuiteScorecards(cfg.Catalog, cfg.Suite, rep.Groups); len(rep.Cards) > 0 {
 		rep.Scores, rep.SameConditions = rep.Cards[0].Scores, rep.Cards[0].SameLoads
 	}
 	if !rep.Interrupted && !rep.Halted && cfg.Shard.N <= 1 {
 		if rep.Claims, rep.Breaches, err = stats.Evaluate(cfg.Suite, rep.Groups); err == nil {
-			stats.ReopenClaims(rep.Claims, stats.Absences(cfg.Cells, mine, rep.Groups))
+			stats.ReopenClaims(rep.Claims, stats.Absences(cfg.Cells, suiteRecords, rep.Groups))
 			rep.Compared, err = stats.Compared(cfg.Suite, rep.Groups)
 		}
 	}
 	return rep, err
 }
 
-// recorded returns the record of a suite for the store.
-func recorded(text []byte, profile string, cells []*suite.Cell) store.Suite {
+// suiteRecord returns the record of a suite for the store.
+func suiteRecord(text []byte, profile string, cells []*suite.Cell) store.Suite {
 	x := store.Suite{Text: text, Profile: profile, Files: map[string]*scenario.File{}}
 	for _, c := range cells {
 		x.Cells = append(x.Cells, c.ID)
@@ -216,7 +215,7 @@ func recorded(text []byte, profile string, cells []*suite.Cell) store.Suite {
 	return x
 }
 
-// SearchWork is how much longer a search takes than one of its probes.
+// SearchWork is the estimated cost of a search, as a multiple of the cost of one probe.
 const SearchWork = 20
 
 // longestFirst returns the cells in the order in which they start.
@@ -236,19 +235,19 @@ func (s *sweeper) longestFirst(cells []*suite.Cell) []*suite.Cell {
 	return order
 }
 
-func (s *sweeper) all(cells []*suite.Cell) error {
+func (s *sweeper) runAll(cells []*suite.Cell) error {
 	var g errgroup.Group
 	g.SetLimit(s.Jobs)
 	for _, c := range cells {
-		if s.over() {
+		if s.stopping() {
 			break
 		}
-		// Go blocks while all jobs are busy, so cells start in this order.
+		// g.Go blocks while all jobs are busy, so cells start in this order.
 		g.Go(func() error {
-			if s.over() {
+			if s.stopping() {
 				return nil
 			}
-			err := s.cell(c)
+			err := s.runCellOrSearch(c)
 			if err != nil && !interrupted(err) {
 				s.stop.Set()
 				return err
@@ -259,8 +258,8 @@ func (s *sweeper) all(cells []*suite.Cell) error {
 	return g.Wait()
 }
 
-// over reports whether no further cell may start. The signal comes before the
-// context, which another goroutine ends.
-func (s *sweeper) over() bool { return s.stop.IsSet() || s.ctx.Err() != nil }
+// stopping reports whether no further cell may start. It checks the stop signal as well as the context, because another
+// goroutine cancels the context only after the signal.
+func (s *sweeper) stopping() bool { return s.stop.IsSet() || s.ctx.Err() != nil }
 
 func interrupted(err error) bool { return errors.Is(err, context.Canceled) }

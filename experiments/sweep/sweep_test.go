@@ -32,7 +32,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-const fifty = `
+const fiftyCellSuite = `
 suite: fifty
 base: {workload: {kind: open, rate: 200/s, timeout: 1s}, window: {warmup: 50ms, measure: 300ms}}
 matrix:
@@ -60,13 +60,13 @@ func config(t *testing.T, text, dir string, r Run) Config {
 
 func index(t *testing.T, dir string) string {
 	t.Helper()
-	text, err := derived(dir)
+	text, err := indexesAndSummaries(dir)
 	require.NoError(t, err)
 	return text
 }
 
-// derived returns the indexes and all summaries.
-func derived(dir string) (string, error) {
+// indexesAndSummaries returns the concatenated summaries and indexes of a store.
+func indexesAndSummaries(dir string) (string, error) {
 	names, err := filepath.Glob(filepath.Join(dir, "cells", "*", store.SummaryFile))
 	if err != nil {
 		return "", err
@@ -82,14 +82,14 @@ func derived(dir string) (string, error) {
 	return all.String(), nil
 }
 
-// whole returns the index of the suite fifty without interruptions.
-var whole = sync.OnceValues(func() (string, error) {
+// uninterruptedIndex returns the indexes and summaries of an uninterrupted sweep of fiftyCellSuite.
+var uninterruptedIndex = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "sweep")
 	if err != nil {
 		return "", err
 	}
 	defer os.RemoveAll(dir)
-	s, err := suite.Parse("s.yaml", []byte(fifty), "")
+	s, err := suite.Parse("s.yaml", []byte(fiftyCellSuite), "")
 	if err != nil {
 		return "", err
 	}
@@ -108,10 +108,10 @@ var whole = sync.OnceValues(func() (string, error) {
 	if len(rep.Cells) != 50 || rep.ExitCode() != exit.OK {
 		return "", fmt.Errorf("%d cells, code %d", len(rep.Cells), rep.ExitCode())
 	}
-	return derived(dir)
+	return indexesAndSummaries(dir)
 })
 
-// What a child process of the tests does, and where.
+// Environment variables for a child process of the tests: its result directory, and when it kills itself.
 const (
 	childDir  = "EDGEBFT_TEST_SWEEP_CHILD"
 	childKill = "EDGEBFT_TEST_SWEEP_KILL"
@@ -128,9 +128,9 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// child sweeps the suite fifty: until it kills itself, or on a disk that is too small.
+// child sweeps fiftyCellSuite, either until it kills itself or on a disk that is too small.
 func child(dir string) error {
-	s, err := suite.Parse("s.yaml", []byte(fifty), "")
+	s, err := suite.Parse("s.yaml", []byte(fiftyCellSuite), "")
 	if err != nil {
 		return err
 	}
@@ -148,16 +148,16 @@ func child(dir string) error {
 		if _, err := fmt.Sscan(text, &at, &later); err != nil {
 			return err
 		}
-		cfg.Run = deadly(at, later)
+		cfg.Run = selfKillingRun(at, later)
 		_, err = Sweep(context.Background(), cfg)
 		return fmt.Errorf("not killed: %w", err)
 	}
-	return smallDisk(cfg)
+	return sweepOnSmallDisk(cfg)
 }
 
-// deadly kills the process a random while after the run number at has begun, when nothing
-// new begins any more and what ran is being written.
-func deadly(at, later int32) Run {
+// selfKillingRun returns a Run that kills the process shortly after run number `at` starts, by yielding `later` times
+// first. Further runs block, so the kill happens while finished runs are being written.
+func selfKillingRun(at, later int32) Run {
 	var n atomic.Int32
 	return func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		switch i := n.Add(1); {
@@ -177,8 +177,8 @@ func deadly(at, later int32) Run {
 	}
 }
 
-// smallDisk fills the disk, finds out that it is said, makes room and goes on.
-func smallDisk(cfg Config) error {
+// sweepOnSmallDisk sweeps until the disk is full, checks the error, enlarges the disk, and resumes.
+func sweepOnSmallDisk(cfg Config) error {
 	_, err := Sweep(context.Background(), cfg)
 	if !errors.Is(err, syscall.ENOSPC) || exit.Code(err) != exit.Infrastructure || !strings.Contains(err.Error(), "free disk space and run the same command again") {
 		return fmt.Errorf("on a full disk: %w", err)
@@ -207,21 +207,21 @@ func smallDisk(cfg Config) error {
 	if ran+len(before) != len(rep.Cells) {
 		return fmt.Errorf("%d cells were recorded and %d of %d ran", len(before), ran, len(rep.Cells))
 	}
-	text, err := derived(cfg.Store.Dir)
+	text, err := indexesAndSummaries(cfg.Store.Dir)
 	if err == nil {
 		_, err = os.Stdout.WriteString(text)
 	}
 	return err
 }
 
-// Kill -9 ten times in the middle of a suite, each time at another point, and run it again:
-// index and summaries are the same bytes as without the interruptions.
+// A sweep is killed with SIGKILL ten times at random points, and resumed. The index and the summaries must be byte for
+// byte the same as without interruptions.
 func TestKilledSweepsResumeToTheSameIndex(t *testing.T) {
 	testenv.Unix(t, "signals")
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	want, err := whole()
+	want, err := uninterruptedIndex()
 	require.NoError(t, err)
 	dir := filepath.Join(t.TempDir(), "fifty")
 	unfinished := 0
@@ -236,31 +236,30 @@ func TestKilledSweepsResumeToTheSameIndex(t *testing.T) {
 		left, err := store.At(dir).Leftovers()
 		require.NoError(t, err)
 		records, err := store.At(dir).Records()
-		require.NoError(t, err, "no cell is half there")
+		require.NoError(t, err, "no cell is partially recorded")
 		t.Logf("kill %d, %d yields after run %d began: %d cells, %d unfinished", i+1, later, at, len(records), len(left))
 		unfinished = len(left)
 	}
 
 	var again atomic.Int32
-	rep, err := Sweep(context.Background(), config(t, fifty, dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+	rep, err := Sweep(context.Background(), config(t, fiftyCellSuite, dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		again.Add(1)
 		return run(ctx, c)
 	}))
 	require.NoError(t, err)
-	require.Less(t, int(again.Load()), 50, "what was recorded is not run again")
+	require.Less(t, int(again.Load()), 50, "recorded cells are not rerun")
 	require.Greater(t, int(again.Load()), 0)
 	require.Equal(t, unfinished, rep.Removed)
 	require.Equal(t, want, index(t, dir))
 }
 
-// A full disk is said to be full, keeps what is recorded, and the sweep goes on when there
-// is room.
+// On a full disk, a sweep reports the cause and keeps the recorded cells. It can resume once space is available.
 func TestFullDisk(t *testing.T) {
 	testenv.Needs(t, "unshare and user namespaces")
 	if out, err := exec.Command("unshare", "-Urm", "true").CombinedOutput(); err != nil {
 		t.Skipf("needs user namespaces to mount a small disk: %v: %s", err, out)
 	}
-	want, err := whole()
+	want, err := uninterruptedIndex()
 	require.NoError(t, err)
 	dir := t.TempDir()
 	cmd := exec.Command("unshare", "-Urm", "sh", "-ec", `mount -t tmpfs -o size=512k tmpfs "$0" && exec "$1" -test.run=^$`, dir, os.Args[0])
@@ -272,15 +271,14 @@ func TestFullDisk(t *testing.T) {
 	require.Equal(t, want, string(out))
 }
 
-// Two sweeps of one suite share a directory: the first record of each cell stays, and that is
-// said.
+// If two sweeps of one suite share a directory, the first record of each cell is kept, and the other sweep reports it.
 func TestTwoWritersOfOneStore(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "few")
-	for _, other := range []string{"abc", "def"} { // of the same revision and of another one
+	for _, other := range []string{"abc", "def"} { // the same revision, then a different revision
 		var buf bytes.Buffer
-		cfg := config(t, few, dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+		cfg := config(t, sixCellSuite, dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 			if c.Scenario.Seed == 1 {
-				second := config(t, few, dir, run)
+				second := config(t, sixCellSuite, dir, run)
 				second.Env = &store.Environment{Revision: store.Revision{Commit: other}}
 				_, err := Sweep(ctx, second)
 				require.NoError(t, err)
@@ -306,10 +304,10 @@ func TestTwoWritersOfOneStore(t *testing.T) {
 	}
 }
 
-// A cell that somebody deleted is run again, and nothing else is.
+// A deleted cell is rerun, and no other cell is.
 func TestDeletedCellsAreRunAgain(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "few")
-	cfg := config(t, few, dir, run)
+	cfg := config(t, sixCellSuite, dir, run)
 	_, err := Sweep(context.Background(), cfg)
 	require.NoError(t, err)
 	want := index(t, dir)
@@ -327,11 +325,11 @@ func TestDeletedCellsAreRunAgain(t *testing.T) {
 
 func TestStopIsSafeAndResumes(t *testing.T) {
 	part := filepath.Join(t.TempDir(), "b")
-	want, err := whole()
+	want, err := uninterruptedIndex()
 	require.NoError(t, err)
 	stop := new(chansync.SetOnce)
 	var n atomic.Int32
-	cfg := config(t, fifty, part, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+	cfg := config(t, fiftyCellSuite, part, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		if n.Add(1) == 10 {
 			stop.Set()
 			<-ctx.Done()
@@ -347,7 +345,7 @@ func TestStopIsSafeAndResumes(t *testing.T) {
 	left, err := cfg.Store.Leftovers()
 	require.NoError(t, err)
 	require.Empty(t, left)
-	rep, err = Sweep(context.Background(), config(t, fifty, part, run))
+	rep, err = Sweep(context.Background(), config(t, fiftyCellSuite, part, run))
 	require.NoError(t, err)
 	require.Equal(t, exit.OK, rep.ExitCode())
 	require.Equal(t, want, index(t, part))
@@ -355,12 +353,12 @@ func TestStopIsSafeAndResumes(t *testing.T) {
 
 func TestShardsAndMergeGiveTheSameIndex(t *testing.T) {
 	root := t.TempDir()
-	want, err := whole()
+	want, err := uninterruptedIndex()
 	require.NoError(t, err)
 	merged, err := store.Open(filepath.Join(root, "merged"))
 	require.NoError(t, err)
 	for i := 0; i < 3; i++ {
-		cfg := config(t, fifty, filepath.Join(root, fmt.Sprint(i)), run)
+		cfg := config(t, fiftyCellSuite, filepath.Join(root, fmt.Sprint(i)), run)
 		cfg.Shard = suite.Shard{I: i, N: 3}
 		rep, err := Sweep(context.Background(), cfg)
 		require.NoError(t, err)
@@ -373,7 +371,7 @@ func TestShardsAndMergeGiveTheSameIndex(t *testing.T) {
 	require.Equal(t, want, index(t, filepath.Join(root, "merged")))
 }
 
-const few = `
+const sixCellSuite = `
 suite: few
 base: {protocol: alpha, workload: {kind: open, rate: 200/s, timeout: 1s}, window: {warmup: 100ms, measure: 500ms}}
 matrix: {seed: {count: 6}}
@@ -400,14 +398,14 @@ func TestBadCellsAreReportedAtOnceAndKept(t *testing.T) {
 		}
 		return out, err
 	}
-	cfg := config(t, few, dir, bad)
+	cfg := config(t, sixCellSuite, dir, bad)
 	cfg.Stderr, cfg.Jobs = &buf, 1
 	cfg.Reproduce = func(c *suite.Cell, _ *store.Manifest) string {
 		return fmt.Sprintf("edgebft sim x --seed %d", c.Scenario.Seed)
 	}
 	rep, err := Sweep(context.Background(), cfg)
 	require.NoError(t, err)
-	require.Equal(t, exit.Safety, rep.ExitCode(), "the first of 3, 5, 7, 4, 6")
+	require.Equal(t, exit.Safety, rep.ExitCode(), "exit codes take precedence in the order 3, 5, 7, 4, 6")
 	for _, want := range []string{
 		"failed: no space left", "failed: the run panicked: boom", "violation: safety violated: agreement", "reproduce: edgebft sim x --seed 3",
 		"invalid: throttled", "undecided: undecided: linearizable", "few  6/6 cells  0 running  4 failed  1 invalid",
@@ -418,7 +416,7 @@ func TestBadCellsAreReportedAtOnceAndKept(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(log), "sweep_test.go", "the stack is kept")
 
-	// Nothing is run again by itself; quiet hides the progress, never a violation.
+	// Recorded cells are not rerun by default. Quiet hides the progress, but never a violation.
 	buf.Reset()
 	cfg.Quiet, cfg.Verbose = true, true
 	rep, err = Sweep(context.Background(), cfg)
@@ -429,8 +427,8 @@ func TestBadCellsAreReportedAtOnceAndKept(t *testing.T) {
 	require.NotContains(t, buf.String(), "6/6 cells")
 	require.Contains(t, buf.String(), "cell "+rep.Cells[5].ID+" (seed=6): ok")
 
-	// Only what is asked for is.
-	cfg = config(t, few, dir, run)
+	// Only cells with the requested statuses are rerun.
+	cfg = config(t, sixCellSuite, dir, run)
 	cfg.Rerun, err = ParseRerun("failed,violation")
 	require.NoError(t, err)
 	rep, err = Sweep(context.Background(), cfg)
@@ -452,19 +450,19 @@ func TestBadCellsAreReportedAtOnceAndKept(t *testing.T) {
 
 func TestStaleCellsAreKeptUntilAskedFor(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "few")
-	_, err := Sweep(context.Background(), config(t, few, dir, run))
+	_, err := Sweep(context.Background(), config(t, sixCellSuite, dir, run))
 	require.NoError(t, err)
 	var calls atomic.Int32
 	counted := func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		calls.Add(1)
 		return run(ctx, c)
 	}
-	cfg := config(t, few, dir, counted)
+	cfg := config(t, sixCellSuite, dir, counted)
 	cfg.Env = &store.Environment{Revision: store.Revision{Commit: "def"}}
 	rep, err := Sweep(context.Background(), cfg)
 	require.NoError(t, err)
 	require.Equal(t, exit.OK, rep.ExitCode())
-	require.Zero(t, calls.Load(), "a change of code runs nothing by itself")
+	require.Zero(t, calls.Load(), "a new revision alone does not rerun cells")
 	list, err := Statuses(cfg.Cells, cfg.Store, cfg.Env)
 	require.NoError(t, err)
 	require.Equal(t, "6 stale", Counts(list))
@@ -476,13 +474,13 @@ func TestStaleCellsAreKeptUntilAskedFor(t *testing.T) {
 
 func TestCorruptCellsAreReportedAndKept(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "few")
-	cfg := config(t, few, dir, run)
+	cfg := config(t, sixCellSuite, dir, run)
 	_, err := Sweep(context.Background(), cfg)
 	require.NoError(t, err)
 	path := filepath.Join(cfg.Store.CellDir(cfg.Cells[0].ID), store.SummaryFile)
 	require.NoError(t, os.Truncate(path, 10))
 	var buf bytes.Buffer
-	cfg = config(t, few, dir, run)
+	cfg = config(t, sixCellSuite, dir, run)
 	cfg.Stderr = &buf
 	_, err = Sweep(context.Background(), cfg)
 	require.ErrorContains(t, err, path)
@@ -498,7 +496,7 @@ func TestCorruptCellsAreReportedAndKept(t *testing.T) {
 }
 
 func TestFailFast(t *testing.T) {
-	cfg := config(t, few, filepath.Join(t.TempDir(), "few"), func(context.Context, *suite.Cell) (*result.Outcome, error) { return nil, errors.New("boom") })
+	cfg := config(t, sixCellSuite, filepath.Join(t.TempDir(), "few"), func(context.Context, *suite.Cell) (*result.Outcome, error) { return nil, errors.New("boom") })
 	cfg.FailFast, cfg.Jobs = true, 1
 	rep, err := Sweep(context.Background(), cfg)
 	require.NoError(t, err)
@@ -506,9 +504,8 @@ func TestFailFast(t *testing.T) {
 	require.Equal(t, exit.Incomplete, rep.ExitCode())
 	require.True(t, rep.Halted)
 
-	// A failure that is on record does not stop the next attempt, and claims are judged
-	// over whole suites only.
-	cfg = config(t, few+"\nclaims: [{id: C, text: x, check: {value: latency_p99, max: 1}}]\n", cfg.Store.Dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+	// A recorded failure does not stop the next attempt. Claims are evaluated only when the suite is complete.
+	cfg = config(t, sixCellSuite+"\nclaims: [{id: C, text: x, check: {value: latency_p99, max: 1}}]\n", cfg.Store.Dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		if c.Scenario.Seed == 4 {
 			return nil, errors.New("boom")
 		}
@@ -525,9 +522,8 @@ func TestFailFast(t *testing.T) {
 	require.Len(t, rep.Claims, 1)
 }
 
-// A violation that a search meets is reported with the probe that has it, and with the
-// line that repeats that probe.
-func TestASearchReproducesItsProbe(t *testing.T) {
+// A violation during a search is reported with the affected probe and the command line that reproduces that probe.
+func TestSearchReportsTheViolatingProbe(t *testing.T) {
 	text := `
 suite: knee
 base: {protocol: alpha, workload: {kind: open, timeout: 1s}, window: {warmup: 100ms, measure: 1s}}
@@ -537,7 +533,7 @@ auto: {cap: 20ms, metric: latency_p99, from: 1k/s, to: 2k/s}
 	var buf bytes.Buffer
 	cfg := config(t, text, filepath.Join(t.TempDir(), "knee"), func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		out, err := run(ctx, c)
-		if c.Scenario.Workload.Rate == 2000*second {
+		if c.Scenario.Workload.Rate == 2000*onePerSecond {
 			out.Result.Safety.Agreement = result.Fail
 		}
 		return out, err
@@ -554,8 +550,8 @@ auto: {cap: 20ms, metric: latency_p99, from: 1k/s, to: 2k/s}
 	require.Contains(t, buf.String(), "reproduce: "+r.Reproduce)
 }
 
-// A search goes above what a system can answer: that its highest probe answers nothing in time is no failure of the cell.
-func TestASearchMayAskForTooMuch(t *testing.T) {
+// A search deliberately overloads the system, so it does not fail if its highest probe gets no answer in time.
+func TestOverloadedProbeDoesNotFailSearch(t *testing.T) {
 	text := `
 suite: knee
 base: {protocol: alpha, workload: {kind: open, timeout: 1s}, window: {warmup: 100ms, measure: 1s}}
@@ -565,7 +561,7 @@ auto: {cap: 20ms, metric: latency_p99, from: 1k/s, to: 2k/s, precision: 50%}
 	dir := filepath.Join(t.TempDir(), "knee")
 	cfg := config(t, text, dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		out, err := run(ctx, c)
-		if c.Scenario.Workload.Rate == 2000*second {
+		if c.Scenario.Workload.Rate == 2000*onePerSecond {
 			out.Result.Committed, out.Result.Steady.Saturated, out.Load = 0, true, nil
 		}
 		return out, err
@@ -579,7 +575,7 @@ auto: {cap: 20ms, metric: latency_p99, from: 1k/s, to: 2k/s, precision: 50%}
 	require.Equal(t, "1 ok", Counts(list))
 }
 
-func TestJobsAndMemoryBoundWhatRunsAtOnce(t *testing.T) {
+func TestJobsAndMemoryLimitConcurrency(t *testing.T) {
 	for _, c := range []struct {
 		jobs   int
 		memory int64
@@ -588,14 +584,14 @@ func TestJobsAndMemoryBoundWhatRunsAtOnce(t *testing.T) {
 		var mu sync.Mutex
 		now, most := 0, 0
 		arrived := make(chan struct{}, 100)
-		cfg := config(t, few, filepath.Join(t.TempDir(), "few"), func(ctx context.Context, cell *suite.Cell) (*result.Outcome, error) {
+		cfg := config(t, sixCellSuite, filepath.Join(t.TempDir(), "few"), func(ctx context.Context, cell *suite.Cell) (*result.Outcome, error) {
 			mu.Lock()
 			now++
 			most = max(most, now)
 			full := now == c.want
 			mu.Unlock()
 			if full {
-				// As many as are allowed are here: let them all go on.
+				// The concurrency limit is reached: release all waiting runs.
 				for i := 0; i < c.want; i++ {
 					arrived <- struct{}{}
 				}
@@ -652,7 +648,7 @@ auto: {cap: 20ms, metric: latency_p99, from: 100/s, precision: 2%}
 	members, err := Members(cfg.Cells, cfg.Store)
 	require.NoError(t, err)
 	require.Len(t, members, int(n))
-	// Cells of another profile in the same directory are no members.
+	// Cells of another profile in the same directory are not members.
 	other := strings.Replace(text, "measure: 1s", "measure: 500ms", 1)
 	few, err := Members(config(t, other, dir, counted).Cells, cfg.Store)
 	require.NoError(t, err)
@@ -665,7 +661,7 @@ auto: {cap: 20ms, metric: latency_p99, from: 100/s, precision: 2%}
 	require.Equal(t, n, calls.Load(), "a finished search runs nothing again")
 	require.Equal(t, before, index(t, dir))
 
-	// The results of an interrupted search are used when it goes on.
+	// A resumed search reuses the probes from before the interruption.
 	stop := new(chansync.SetOnce)
 	half := filepath.Join(t.TempDir(), "knee")
 	var m atomic.Int32
@@ -687,32 +683,32 @@ auto: {cap: 20ms, metric: latency_p99, from: 100/s, precision: 2%}
 
 func TestSearchBracketsTheKnee(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		knee := strict.Rate(rapid.Int64Range(1, 5_000_000).Draw(rt, "knee")) * second
-		a := suite.Auto{From: strict.Rate(rapid.Int64Range(1, 10_000).Draw(rt, "from")) * second, To: 10_000_000 * second, Precision: strict.PPM(rapid.Int64Range(1000, 500_000).Draw(rt, "precision"))}
+		knee := strict.Rate(rapid.Int64Range(1, 5_000_000).Draw(rt, "knee")) * onePerSecond
+		a := suite.Auto{From: strict.Rate(rapid.Int64Range(1, 10_000).Draw(rt, "from")) * onePerSecond, To: 10_000_000 * onePerSecond, Precision: strict.PPM(rapid.Int64Range(1000, 500_000).Draw(rt, "precision"))}
 		probes := 0
 		got, err := Search(a, func(r strict.Rate) (bool, error) {
 			probes++
-			require.Zero(rt, r%second)
+			require.Zero(rt, r%onePerSecond)
 			return r <= knee, nil
 		})
 		require.NoError(rt, err)
 		require.LessOrEqual(rt, got, knee)
-		require.LessOrEqual(rt, float64(knee-got), max(float64(got)*float64(a.Precision)/1e6, float64(second))*1.01)
+		require.LessOrEqual(rt, float64(knee-got), max(float64(got)*float64(a.Precision)/1e6, float64(onePerSecond))*1.01)
 		require.Less(rt, probes, 60)
 	})
-	got, err := Search(suite.Auto{From: 100 * second, To: 1000 * second, Precision: 50_000}, func(strict.Rate) (bool, error) { return true, nil })
+	got, err := Search(suite.Auto{From: 100 * onePerSecond, To: 1000 * onePerSecond, Precision: 50_000}, func(strict.Rate) (bool, error) { return true, nil })
 	require.NoError(t, err)
-	require.Equal(t, 1000*second, got)
-	got, err = Search(suite.Auto{From: 100 * second, To: 1000 * second, Precision: 50_000}, func(strict.Rate) (bool, error) { return false, nil })
+	require.Equal(t, 1000*onePerSecond, got)
+	got, err = Search(suite.Auto{From: 100 * onePerSecond, To: 1000 * onePerSecond, Precision: 50_000}, func(strict.Rate) (bool, error) { return false, nil })
 	require.NoError(t, err)
 	require.Zero(t, got)
-	_, err = Search(suite.Auto{From: 100 * second, To: 1000 * second}, func(strict.Rate) (bool, error) { return false, errors.New("x") })
+	_, err = Search(suite.Auto{From: 100 * onePerSecond, To: 1000 * onePerSecond}, func(strict.Rate) (bool, error) { return false, errors.New("x") })
 	require.Error(t, err)
 }
 
 func TestTableKeepsHeaders(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "few")
-	rep, err := Sweep(context.Background(), config(t, few, dir, run))
+	rep, err := Sweep(context.Background(), config(t, sixCellSuite, dir, run))
 	require.NoError(t, err)
 	var buf bytes.Buffer
 	require.NoError(t, WriteResults(&buf, rep))
@@ -740,7 +736,7 @@ func TestBrokenLivenessPrecedesALateGenerator(t *testing.T) {
 		}
 		return out, err
 	}
-	cfg := config(t, few, t.TempDir(), late)
+	cfg := config(t, sixCellSuite, t.TempDir(), late)
 	for _, cells := range []string{"fresh", "recorded"} {
 		rep, err := Sweep(context.Background(), cfg)
 		require.NoError(t, err)

@@ -18,11 +18,10 @@ import (
 	"golang.org/x/term"
 )
 
-// WriteTable prints a table for people. If w is a terminal that is too narrow, the texts in the last column
-// are wrapped.
+// WriteTable prints a human-readable table. If w is a terminal that is too narrow, the last column is wrapped.
 func WriteTable(w io.Writer, header []string, rows [][]string) error {
 	if width := terminalWidth(w); width > 0 {
-		rows = narrowed(header, rows, width)
+		rows = wrapLastColumn(header, rows, width)
 	}
 	t := tablewriter.NewTable(w,
 		tablewriter.WithHeaderAutoFormat(tw.Off),
@@ -57,11 +56,11 @@ func terminalWidth(w io.Writer) int {
 	return 0
 }
 
-// least is the minimal width of the last column.
-const least = 24
+// minLastColumnWidth is the narrowest width to which the last column is wrapped.
+const minLastColumnWidth = 24
 
-// narrowed breaks the last column between words, so that a table is at most so many characters wide.
-func narrowed(header []string, rows [][]string, width int) [][]string {
+// wrapLastColumn wraps the last column between words, so that the table fits in width characters.
+func wrapLastColumn(header []string, rows [][]string, width int) [][]string {
 	if len(header) == 0 {
 		return rows
 	}
@@ -74,7 +73,7 @@ func narrowed(header []string, rows [][]string, width int) [][]string {
 		}
 		room -= widest + 2
 	}
-	room = max(room, least)
+	room = max(room, minLastColumnWidth)
 	out := make([][]string, len(rows))
 	for i, r := range rows {
 		out[i] = slices.Clone(r)

@@ -18,11 +18,11 @@ func TestTableFitsTheTerminal(t *testing.T) {
 	}
 	for _, width := range []int{60, 80, 200} {
 		var b bytes.Buffer
-		require.NoError(t, WriteTable(&b, header, narrowed(header, rows, width)))
+		require.NoError(t, WriteTable(&b, header, wrapLastColumn(header, rows, width)))
 		for _, line := range strings.Split(b.String(), "\n") {
 			require.LessOrEqual(t, utf8.RuneCountInString(strings.TrimRight(line, " ")), width, line)
 		}
 		require.Equal(t, strings.Fields(rows[0][1]), strings.Fields(strings.NewReplacer("pbft", "", "größer", "", "short", "", "name", "", "what it is", "", "─", "").Replace(b.String())), "no word is lost")
 	}
-	require.Equal(t, rows, narrowed(header, rows, 200))
+	require.Equal(t, rows, wrapLastColumn(header, rows, 200))
 }
