@@ -143,7 +143,7 @@ func printGenesis(w IO, path string, f *founding.File) error {
 	const protectiveRules = 6 // the last version that added protections
 	if f.Rules < protectiveRules && !w.Quiet && w.Err != nil {
 		fmt.Fprintf(w.Err, "warning: %s selects version %d of the ledger rules, which lacks the protections of version %d; "+
-			"see docs/reference/fairness.md\n", path, f.Rules, protectiveRules)
+			"see docs/reference/ledger-rules.md\n", path, f.Rules, protectiveRules)
 	}
 	hash := f.Hash()
 	if w.JSON {

@@ -60,5 +60,5 @@
 // rejoin (Edge.requestRejoin).
 //
 // Deprecated: This block gossip runs only in the simulator. Deployed clusters use relays and leaves instead
-// (docs/concepts/followers.md). Select them in a scenario with gossip.roster: signed.
+// (docs/operations/followers.md). Select them in a scenario with gossip.roster: signed.
 package blocks

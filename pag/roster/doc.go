@@ -44,5 +44,5 @@
 //   - The simulator charges a replica for applying the bytes of a verdict, not for its signatures.
 //
 // Deprecated: Only the simulator-only package blocks uses this roster. Deployed relays use signed rosters instead
-// (docs/concepts/followers.md). Select them in a scenario with gossip.roster: signed.
+// (docs/operations/followers.md). Select them in a scenario with gossip.roster: signed.
 package roster

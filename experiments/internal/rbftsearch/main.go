@@ -2,7 +2,7 @@
 
 // Command rbftsearch searches for the strongest slowdown that RBFT's Byzantine primary can cause in the simulator
 // without triggering an instance change. Its arguments select cases by name; the default is all cases.
-// docs/results/rbft-attacks.md describes the method and the results.
+// docs/results/stability.md#undetected-attacks-on-rbft describes the method and the results.
 package main
 
 import (

@@ -3,7 +3,7 @@
 // Package roles creates source agents and relays for both the simulator and the daemon, so that a simulation runs the
 // nodes of a deployment. The host supplies the ledger, storage and hooks; this package sets the rest.
 //
-// docs/concepts/hosts.md lists the remaining differences between the two hosts.
+// docs/research/real-processes.md#differences-from-the-simulator lists the remaining differences between the two hosts.
 package roles
 
 import (

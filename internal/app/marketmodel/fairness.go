@@ -6,7 +6,7 @@ import "github.com/edgebft/edgebft/workloads/market"
 
 const hour = 60 * minute
 
-// hasFairnessRules reports whether the rules of docs/reference/fairness.md apply.
+// hasFairnessRules reports whether the rules of docs/reference/ledger-rules.md apply.
 func (l *Ledger) hasFairnessRules() bool { return l.rules >= 5 }
 
 // zeroBeforeV5 returns the value of a record field that is 0 before version 5 of the rules.

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// hireChecker checks the three properties of docs/reference/fairness.md. It uses the ledger's records and the truth
+// hireChecker checks the three properties of docs/reference/ledger-rules.md. It uses the ledger's records and the truth
 // about deliveries, but neither the programs' state nor the rules' own accounting of costs.
 type hireChecker struct {
 	*hireWorld
