@@ -35,7 +35,7 @@ const (
 
 // Limits of a backup: the number of parts, the total bytes of all parts before the state, and the bytes of the state.
 const (
-	maxParts = 4096
+	maxParts = 1 << 16 // each epoch needs a part for its link
 	maxHead  = 512 << 20
 	maxState = 1 << 40
 	// window is the zstd window size, which determines a reader's memory use.
@@ -102,6 +102,10 @@ func writeParts(w io.Writer, h *Head, state io.Reader, size int64) error {
 	list = append(list, File{certificatePart, h.Certificate})
 	for _, link := range h.Links {
 		list = append(list, File{linkPart, link})
+	}
+	if len(list) >= maxParts {
+		return fmt.Errorf("the backup has %d parts, and the limit is %d; add --no-portals, and copy the portals' "+
+			"directories instead", len(list)+1, maxParts)
 	}
 	left := maxHead
 	for _, p := range list {

@@ -39,6 +39,22 @@ func readAll(b []byte) (*Reader, []byte, error) {
 	return r, state, err
 }
 
+func TestEveryWrittenNumberOfPartsIsReadable(t *testing.T) {
+	const maxEpochs, otherParts = 16384, 4
+	for links, fits := range map[int]bool{maxEpochs: true, maxParts - otherParts: true, maxParts - otherParts + 1: false} {
+		var b bytes.Buffer
+		err := Write(&b, &Head{Files: []File{{Name: "cluster.yaml"}}, Links: make([][]byte, links)}, new(bytes.Buffer), 0)
+		if !fits {
+			require.ErrorContains(t, err, "the limit is")
+			continue
+		}
+		require.NoError(t, err)
+		r, _, err := readAll(b.Bytes())
+		require.NoError(t, err)
+		require.Len(t, r.Links, links)
+	}
+}
+
 func TestRoundTrip(t *testing.T) {
 	for _, size := range []int{0, 1, 5000, 9 << 20} {
 		file, state := sample(t, size)
