@@ -291,6 +291,7 @@ func (d *Document) Delete(path string) {
 		return
 	}
 	at := d.Root
+steps:
 	for i, s := range steps {
 		if s.index >= 0 || at.Kind != yaml.MappingNode {
 			return
@@ -304,8 +305,9 @@ func (d *Document) Delete(path string) {
 				return
 			}
 			at = at.Content[j+1]
-			break
+			continue steps
 		}
+		return
 	}
 }
 

@@ -169,6 +169,8 @@ func TestCloneIsDeep(t *testing.T) {
 	require.NoError(t, c.Decode(&b))
 	require.EqualValues(t, 1e9, a.In.At)
 	require.EqualValues(t, 2e9, b.In.At)
+	c.Delete("absent.inner")
+	require.True(t, c.Has("inner.at"))
 	c.Delete("inner.at")
 	require.False(t, c.Has("inner.at"))
 	require.True(t, d.Has("inner.at"))
