@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/steady"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/system/hidden"
 	"github.com/edgebft/edgebft/internal/system/platform"
 	"github.com/edgebft/edgebft/internal/system/ports"
 	"github.com/edgebft/edgebft/internal/system/proc"
@@ -192,7 +193,7 @@ func withEnoughEpochs(catalog *scenario.Catalog, s *scenario.Scenario) (*scenari
 
 // removeStaleRunDirs removes the directories of runs whose processes are gone.
 func removeStaleRunDirs(dir string) error {
-	left, err := filepath.Glob(filepath.Join(dir, runPrefix+"*"))
+	left, err := hidden.Glob(dir, runPrefix+"*")
 	if err != nil {
 		return err
 	}

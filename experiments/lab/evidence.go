@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/edgebft/edgebft/experiments/evidence"
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -41,7 +40,7 @@ func Evidence(w IO, paths []string, group string) error {
 			files = append(files, p)
 			continue
 		}
-		in, err := hidden.Glob(filepath.Join(escapeGlob(p), "*"+evidence.Extension))
+		in, err := hidden.Glob(p, "*"+evidence.Extension)
 		if err != nil {
 			return err
 		}
@@ -85,11 +84,6 @@ func Evidence(w IO, paths []string, group string) error {
 		return exit.Errorf(exit.Usage, "%d of %d files prove nothing", bad, len(all))
 	}
 	return nil
-}
-
-// escapeGlob escapes the glob metacharacters in a directory name.
-func escapeGlob(dir string) string {
-	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(dir)
 }
 
 func checkEvidenceFile(file string, j *evidence.Judge) (evidenceResult, error) {

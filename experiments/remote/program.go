@@ -16,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/app/store"
+	"github.com/edgebft/edgebft/internal/system/hidden"
 )
 
 // target describes the programs that a processor runs.
@@ -47,7 +48,7 @@ func Programs(given []string, own bool) []string {
 	if own {
 		return append(list, self)
 	}
-	beside, _ := filepath.Glob(filepath.Join(filepath.Dir(self), node.DaemonName+"*")) // the pattern is valid
+	beside, _ := hidden.Glob(filepath.Dir(self), node.DaemonName+"*") // the pattern is valid
 	return append(append(list, beside...), self)
 }
 

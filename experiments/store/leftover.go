@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/edgebft/edgebft/internal/system/hidden"
 	"github.com/edgebft/edgebft/internal/system/proc"
 )
 
@@ -98,7 +99,7 @@ func (s *Store) RemoveDead() (int, error) {
 func (s *Store) removeDeadTempFiles() error {
 	host, _ := os.Hostname()
 	for _, dir := range []string{s.Dir, filepath.Join(s.Dir, "figures"), filepath.Dir(s.Dir)} {
-		names, err := filepath.Glob(filepath.Join(dir, tmpPrefix+"*"))
+		names, err := hidden.Glob(dir, tmpPrefix+"*")
 		if err != nil {
 			return err
 		}

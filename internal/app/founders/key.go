@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/format/strict"
@@ -79,7 +78,7 @@ const KeySuffix = ".key"
 
 // ReadSeeds reads all key files in a directory.
 func ReadSeeds(dir string) (list [][32]byte, err error) {
-	paths, err := hidden.Glob(filepath.Join(dir, "*"+KeySuffix))
+	paths, err := hidden.Glob(dir, "*"+KeySuffix)
 	if err != nil {
 		return nil, err
 	}

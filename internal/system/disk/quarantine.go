@@ -19,13 +19,14 @@ const maxQuarantined = 3
 
 // SetAside renames a corrupt directory so that it can be examined later, and returns the new name.
 func SetAside(dir string) (string, error) {
-	names, err := filepath.Glob(dir + ".damaged-*")
+	entries, err := os.ReadDir(filepath.Dir(dir))
 	if err != nil {
 		return "", err
 	}
 	var kept []int
-	for _, name := range names {
-		if n, err := strconv.Atoi(strings.TrimPrefix(name, dir+".damaged-")); err == nil {
+	for _, entry := range entries {
+		suffix, found := strings.CutPrefix(entry.Name(), filepath.Base(dir)+".damaged-")
+		if n, err := strconv.Atoi(suffix); found && err == nil {
 			kept = append(kept, n)
 		}
 	}

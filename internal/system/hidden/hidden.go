@@ -33,8 +33,12 @@ func ReadDir(dir string) ([]fs.DirEntry, error) {
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return IsMetadata(e.Name()) }), err
 }
 
-// Glob is filepath.Glob without the paths that IsMetadata reports.
-func Glob(pattern string) ([]string, error) {
-	paths, err := filepath.Glob(pattern)
+// Glob returns the paths in dir that match a pattern, without those that IsMetadata reports. Unlike in filepath.Glob,
+// characters such as "[" have no special meaning in dir.
+func Glob(dir, pattern string) ([]string, error) {
+	paths, err := fs.Glob(os.DirFS(filepath.Clean(dir)), pattern)
+	for i, name := range paths {
+		paths[i] = filepath.Join(dir, name)
+	}
 	return slices.DeleteFunc(paths, IsMetadata), err
 }

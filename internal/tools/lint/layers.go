@@ -146,7 +146,7 @@ var layers = []layer{
 	{"internal/system/sockets", none, none},
 	{"internal/system/remotesh", none, none},
 	{"protocols/raft/native/internal/nosync", none, []string{"github.com/hashicorp/raft-wal"}},
-	{"protocols/raft/native/internal/walfiles", []string{"internal/system/disk"}, []string{"github.com/hashicorp/raft-wal"}},
+	{"protocols/raft/native/internal/walfiles", []string{"internal/system/disk", "internal/system/hidden"}, []string{"github.com/hashicorp/raft-wal"}},
 	{"internal/harness/largestate", []string{"protocols"}, none},
 	{"internal/harness/binding", []string{"internal/harness/binding/fields", "protocols", "netsim", "experiments/..."}, []string{msgp}},
 	{"internal/harness/binding/fields", []string{"protocols"}, none},

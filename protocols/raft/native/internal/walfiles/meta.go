@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/system/hidden"
 )
 
 // metaFile holds a checksum, a newline and the content as JSON. It is a few hundred bytes long, and is replaced
@@ -101,7 +102,7 @@ func (c *metaContent) parse(data []byte) error {
 func (m *Meta) readOld(dir string) error {
 	var err error
 	m.content.State, m.content.Values, err = ReadBolt(filepath.Join(dir, BoltFile))
-	segments, e := filepath.Glob(filepath.Join(dir, "*.wal"))
+	segments, e := hidden.Glob(dir, "*.wal")
 	switch {
 	case e != nil:
 		return e
