@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//lint:allow determinism the pool holds room for bytes that are written before they are read
+//lint:allow determinism pooled buffers are always written before they are read
 
 package protocols
 

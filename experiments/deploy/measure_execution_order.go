@@ -184,7 +184,7 @@ func (l *orderChecker) rootsCompared(since uint64) bool {
 // lastRoot returns the replicas that reported the root at the highest position above since, or nil.
 func (l *orderChecker) lastRoot(since uint64) []int {
 	var by []int
-	for at, r := range l.roots { //lint:allow determinism the highest
+	for at, r := range l.roots { //lint:allow determinism a maximum does not depend on the order
 		if at > since {
 			since, by = at, r.reporters
 		}

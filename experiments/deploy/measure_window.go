@@ -32,7 +32,7 @@ func (d *loadRun) pollBeforeLoad(ctx context.Context) uint64 {
 		since = max(since, f.open.To)
 		f.base = f.open
 	}
-	for v := range d.monitor.checker.views { //lint:allow determinism all of them
+	for v := range d.monitor.checker.views { //lint:allow determinism every entry is treated alike
 		d.monitor.checker.views[v] = false
 	}
 	return since

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//lint:allow determinism what is known changes no verdict, and TCP hosts check concurrently
+//lint:allow determinism the cache changes no result, and TCP hosts verify concurrently
 
 package auth
 

@@ -25,7 +25,7 @@ func (o *Orderer) commit() {
 	o.collect()
 	if o.anchor >= o.swept+recentRounds {
 		o.swept = o.anchor
-		for k := range o.inFlightUntil { //lint:allow determinism each is judged by itself
+		for k := range o.inFlightUntil { //lint:allow determinism the entries are checked independently
 			if o.Pending(k) == nil {
 				delete(o.inFlightUntil, k)
 			}

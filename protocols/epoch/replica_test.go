@@ -113,7 +113,7 @@ func TestUncheckedMessagesReachNoReplica(t *testing.T) {
 	x, side, inner := restarted(t, c), new(sideLane), new(stubReplica)
 	side.Start(stubEnv{fixture: c}, protocols.Boot{})
 	side.onOpened(&opened{group: c.founding.Group(), lane: inner})
-	for lane, p := range map[protocols.Node]*stubReplica{x: x.inner.(*stubReplica), side: inner} { //lint:allow determinism each is tried by itself
+	for lane, p := range map[protocols.Node]*stubReplica{x: x.inner.(*stubReplica), side: inner} { //lint:allow determinism the entries are tried independently
 		e := &protocols.Envelope{From: 2, To: 1}
 		lane.Receive(e, new(protocols.Request), protocols.Unchecked())
 		require.Empty(t, p.received)

@@ -154,7 +154,7 @@ func TestHiddenQC(t *testing.T) {
 
 // A leader of HotStuff may hide QCs down to the lock. The others have voted in view 6 and are locked on block 4, while block 3 is committed.
 func TestHiddenLock(t *testing.T) {
-	for parent, voters := range map[uint64]int{3: 0, 4: 2} { //lint:allow determinism each by itself
+	for parent, voters := range map[uint64]int{3: 0, 4: 2} { //lint:allow determinism the entries are independent
 		var s sentLog
 		var fork Ref
 		byzantine := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
@@ -273,7 +273,7 @@ func TestKills(t *testing.T) {
 
 // Every replica has one parent, and the trees of a cycle have disjoint inner nodes.
 func TestLayouts(t *testing.T) {
-	for n, fanout := range map[int]int{4: 2, 100: 10, 200: 14, 256: 16, 400: 20} { //lint:allow determinism each by itself
+	for n, fanout := range map[int]int{4: 2, 100: 10, 200: 14, 256: 16, 400: 20} { //lint:allow determinism the entries are independent
 		options, err := protocols.ResolveOptions(Kauri().Options, nil)
 		require.NoError(t, err)
 		all := protocols.Replicas(n)

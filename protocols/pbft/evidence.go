@@ -260,7 +260,7 @@ func (e *evidenceChecker) checkVoteView(at protocols.Time, node protocols.NodeID
 
 // inAllViewChanges reports whether a vote appears in every VIEW-CHANGE that the node sent for a later view.
 func (e *evidenceChecker) inAllViewChanges(node protocols.NodeID, tag protocols.Tag, v Entry) bool {
-	for view, l := range e.historyByView { //lint:allow determinism a conjunction, order-free
+	for view, l := range e.historyByView { //lint:allow determinism a conjunction does not depend on the order
 		if view <= v.View {
 			continue
 		}

@@ -19,7 +19,7 @@ type nodes = map[protocols.NodeID]protocols.Adversary
 
 // A leader whose delay is within the allowed turnaround is kept. A slower leader is replaced long before any timeout.
 func TestTurnaround(t *testing.T) {
-	for share, views := range map[int64][]uint64{40: nil, 300: {1}} { //lint:allow determinism each by itself
+	for share, views := range map[int64][]uint64{40: nil, 300: {1}} { //lint:allow determinism the entries are independent
 		e := Protocol()
 		options, err := protocols.ResolveOptions(e.Options, nil)
 		require.NoError(t, err)

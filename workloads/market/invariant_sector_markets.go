@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//lint:allow determinism adds up and looks for faults; of several faults Check names the least
+//lint:allow determinism sums do not depend on the order, and Check reports the smallest of several faults
 
 package market
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//lint:allow determinism looks for faults, in tests only; of several it names any
+//lint:allow determinism only tests call this, and any of several faults may be reported
 
 package market
 
