@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// maxSpareParts is the largest capacity of a part buffer that a connection keeps for reuse.
+// maxSpareParts is the largest capacity, in elements, of a []protocols.Part buffer that a connection keeps for reuse.
 const maxSpareParts = 1 << 10
 
 // admit decodes a frame, authenticates it, and adds it to the batch for its lane. An error closes the connection.
@@ -27,20 +27,20 @@ func (c *conn) admit(b []byte, size int) error {
 	}
 	f, err := protocols.DecodeFrame(h.cfg.Table, b)
 	if err != nil {
-		return violation{err}
+		return violationError{err}
 	}
 	if !c.peer.member.Has(f.From) {
-		return violated("a %s names node %d as its sender", f.Type.Name, f.From)
+		return violationf("a %s names node %d as its sender", f.Type.Name, f.From)
 	}
-	to, err := c.receiver(&f, size)
+	to, err := c.checkDestination(&f, size)
 	if err != nil {
 		return err
 	}
 	if f.Type.Seal != protocols.SealNone {
 		covered := f.Body
 		if f.Type.Sealed != nil {
-			c.sealed = f.Type.Sealed(c.sealed[:0], f.Message)
-			covered = c.sealed
+			c.sealedBytes = f.Type.Sealed(c.sealedBytes[:0], f.Message)
+			covered = c.sealedBytes
 		}
 		sum := auth.SealSum(to.keys, c.charge, f.Type.Seal, covered)
 		if !auth.CheckSeal(to.keys, c.charge, f.Type, f.Path, f.From, sum, f.Seal) {
@@ -51,62 +51,63 @@ func (c *conn) admit(b []byte, size int) error {
 	return c.addToBatch(&f, to, size)
 }
 
-// receiver validates a frame's class and destination, counts the frame, and returns the destination node.
-func (c *conn) receiver(f *protocols.Frame, size int) (to destination, err error) {
+// checkDestination validates a frame's class and destination, counts the frame, and returns the destination node.
+func (c *conn) checkDestination(f *protocols.Frame, size int) (to destination, err error) {
 	if f.Type.Class != c.class {
-		return to, violated("a %s arrived in traffic class %s; it belongs to %s", f.Type.Name, c.class, f.Type.Class)
+		return to, violationf("a %s arrived in traffic class %s; it belongs to %s", f.Type.Name, c.class, f.Type.Class)
 	}
 	if c.h.isGuest(c.peer.member) && (f.To != c.h.self.First || f.Type.Seal != protocols.SealNone) {
-		return to, violated("a leaf may not send a %s to node %d", f.Type.Name, f.To)
+		return to, violationf("a leaf may not send a %s to node %d", f.Type.Name, f.To)
 	}
 	if !c.peer.local {
 		c.inFrames++
 		c.inBytes += uint64(size)
 	}
 	if to = c.h.destination(f.To); to.keys == nil {
-		return to, violated("a %s is for node %d, which is not in this process", f.Type.Name, f.To)
+		return to, violationf("a %s is for node %d, which is not in this process", f.Type.Name, f.To)
 	}
 	return to, nil
 }
 
-// dropForged drops a message with an invalid seal and notifies the destination node.
+// dropForged drops a message whose seal (MAC or signature) is invalid, and notifies the destination node.
 func (c *conn) dropForged(to destination, from protocols.NodeID) {
-	c.h.count.badSeal.Add(1)
-	c.h.cfg.Control.add(-1)
-	c.h.notices.add(noticeKey{to.lane, to.sub, from, protocols.BadSeal}, 1)
+	c.h.counters.badSeal.Add(1)
+	c.h.cfg.Control.trackWork(-1)
+	c.h.notices.add(noticeKey{to.lane, to.nodeIndex, from, protocols.BadSeal}, 1)
 }
 
-// addToBatch verifies the MAC parts of a message with a valid seal, and adds the message to the batch for its lane.
+// addToBatch adds a message to the batch for its lane, after verifying the MACs embedded in the message. The caller has
+// already verified the message's own seal.
 func (c *conn) addToBatch(f *protocols.Frame, to destination, size int) error {
 	h := c.h
-	c.env = protocols.Envelope{From: f.From, To: f.To, Path: f.Path, Type: f.Type, Size: size}
-	it := item{kind: itemMessage, sub: to.sub, from: f.From, size: int32(size), path: f.Path, mt: f.Type, msg: f.Message, credit: &c.credit}
+	c.envelope = protocols.Envelope{From: f.From, To: f.To, Path: f.Path, Type: f.Type, Size: size}
+	it := item{kind: itemMessage, nodeIndex: to.nodeIndex, from: f.From, size: int32(size), path: f.Path, msgType: f.Type, msg: f.Message, credit: &c.credit}
 	if f.Type.Parts != nil || f.Type.Likely != nil {
-		if c.auth == nil || c.authFor != f.To {
-			c.auth, c.authFor = auth.New(to.keys, "", c.charge).Remember(&h.known), f.To
+		if c.auth == nil || c.authNode != f.To {
+			c.auth, c.authNode = auth.New(to.keys, "", c.charge).Remember(&h.signatureCache), f.To
 		}
 		if f.Type.Parts != nil {
-			c.parts = f.Type.Parts(c.parts[:0], c.auth, &c.env, f.Message)
+			c.parts = f.Type.Parts(c.parts[:0], c.auth, &c.envelope, f.Message)
 		}
-		it.v = h.verifyMACs(c.parts, c.auth, to.replica)
+		it.verdicts = h.verifyMACs(c.parts, c.auth, to.isReplica)
 	}
 	l := to.lane
-	if f.Type.Lane != nil && to.replica {
-		i := f.Type.Lane(&c.env, f.Message)
+	if f.Type.Lane != nil && to.isReplica {
+		i := f.Type.Lane(&c.envelope, f.Message)
 		if i < 0 || i >= len(h.replica.lanes) {
-			return violated("a %s asks for lane %d of %d", f.Type.Name, i, len(h.replica.lanes))
+			return violationf("a %s asks for lane %d of %d", f.Type.Name, i, len(h.replica.lanes))
 		}
 		l = h.replica.lanes[i]
 	}
-	i := slices.IndexFunc(c.batch, func(b laneBatch) bool { return b.lane == l })
+	i := slices.IndexFunc(c.batches, func(b laneBatch) bool { return b.lane == l })
 	if i < 0 {
-		i = len(c.batch)
-		c.batch = append(c.batch, laneBatch{lane: l})
+		i = len(c.batches)
+		c.batches = append(c.batches, laneBatch{lane: l})
 	}
-	c.batch[i].items = append(c.batch[i].items, it)
-	good := it.v.All()
-	c.collectSignatures(f, int32(i), int32(len(c.batch[i].items)-1), good)
-	if good && to.replica {
+	c.batches[i].items = append(c.batches[i].items, it)
+	good := it.verdicts.All()
+	c.collectSignatures(f, int32(i), int32(len(c.batches[i].items)-1), good)
+	if good && to.isReplica {
 		c.recordArrivals(f.Message)
 	}
 	return nil
@@ -120,22 +121,22 @@ func (c *conn) collectSignatures(f *protocols.Frame, batch, item int32, good boo
 			c.signatures, c.signatureRefs = append(c.signatures, c.parts[i]), append(c.signatureRefs, signatureRef{batch, item, int32(i)})
 		}
 	}
-	// Clearing lets the referenced data be collected before the next message.
+	// Clear the buffer now, so that the garbage collector can free the message data to which the parts point.
 	if clear(c.parts); cap(c.parts) > maxSpareParts {
 		c.parts = nil
 	}
 	c.parts = c.parts[:0]
 	if f.Type.Likely != nil && good && c.auth.Together() && (c.precheckFailedAt.IsZero() || time.Since(c.precheckFailedAt) > precheckPause) {
 		before := len(c.signatures)
-		c.signatures = f.Type.Likely(c.signatures, c.auth, &c.env, f.Message)
+		c.signatures = f.Type.Likely(c.signatures, c.auth, &c.envelope, f.Message)
 		for range len(c.signatures) - before {
 			c.signatureRefs = append(c.signatureRefs, signatureRef{batch, item, -1})
 		}
 	}
 }
 
-// precheckPause is how long a connection skips prechecks after one has failed. The handler may have a cheaper way to
-// ignore a peer that sends invalid signatures.
+// precheckPause is how long a connection stops verifying signatures ahead of the handler (prechecks) after one of them
+// was invalid. The handler may simply ignore such a peer, in which case further prechecks would be wasted work.
 const precheckPause = time.Minute
 
 // verifySignatures verifies all collected signatures together, which is cheaper than verifying them individually. It
@@ -144,7 +145,7 @@ func (c *conn) verifySignatures() bool {
 	if len(c.signatures) == 0 {
 		return true
 	}
-	bad, checked := c.h.badSignatures(c.signatures, c.auth)
+	bad, checked := c.h.findInvalidSignatures(c.signatures, c.auth)
 	if !checked {
 		return false
 	}
@@ -152,8 +153,8 @@ func (c *conn) verifySignatures() bool {
 		if at := c.signatureRefs[i]; at.part < 0 {
 			c.precheckFailedAt = time.Now()
 		} else {
-			it := &c.batch[at.batch].items[at.item]
-			it.v = it.v.Fail(int(at.part))
+			it := &c.batches[at.batch].items[at.item]
+			it.verdicts = it.verdicts.Fail(int(at.part))
 		}
 	}
 	c.signatureRefs = c.signatureRefs[:0]
@@ -171,19 +172,19 @@ func (c *conn) deliver() error {
 		return errStopping
 	}
 	frames, bytes := 0, 0
-	for i := range c.batch {
-		for j := range c.batch[i].items {
-			frames, bytes = frames+1, bytes+int(c.batch[i].items[j].size)
+	for i := range c.batches {
+		for j := range c.batches[i].items {
+			frames, bytes = frames+1, bytes+int(c.batches[i].items[j].size)
 		}
 	}
 	if frames > 0 && !c.credit.take(frames, bytes) {
 		return errStopping
 	}
-	c.h.count.framesIn[c.class].Add(c.inFrames)
-	c.h.count.bytesIn[c.class].Add(c.inBytes)
+	c.h.counters.framesIn[c.class].Add(c.inFrames)
+	c.h.counters.bytesIn[c.class].Add(c.inBytes)
 	c.inFrames, c.inBytes, c.arrivedAt = 0, 0, 0
-	for i := range c.batch {
-		if b := &c.batch[i]; len(b.items) > 0 {
+	for i := range c.batches {
+		if b := &c.batches[i]; len(b.items) > 0 {
 			b.lane.pushAll(queueOf[c.class], b.items)
 			clear(b.items)
 			b.items = b.items[:0]
@@ -197,7 +198,7 @@ func (c *conn) reportGap(n uint64) {
 	from := c.peer.member.First
 	if c.h.isGuest(c.peer.member) {
 		if to := c.h.destination(c.h.self.First); to.keys != nil {
-			c.h.notices.add(noticeKey{to.lane, to.sub, from, protocols.Lost}, n)
+			c.h.notices.add(noticeKey{to.lane, to.nodeIndex, from, protocols.Lost}, n)
 		}
 		return
 	}
@@ -214,17 +215,17 @@ func (c *conn) reportGap(n uint64) {
 	}
 }
 
-// destination is a node of this process.
+// destination identifies the local node to which a received message is addressed.
 type destination struct {
-	lane    *lane
-	sub     int32
-	replica bool
-	keys    auth.Keys // nil if the node is not in this process
+	lane      *lane
+	nodeIndex int32
+	isReplica bool
+	keys      auth.Keys // nil if the node is not in this process
 }
 
 func (h *Host) destination(to protocols.NodeID) destination {
 	if h.replica != nil && to == h.self.First {
-		return destination{lane: h.replica.lanes[0], replica: true, keys: h.keys}
+		return destination{lane: h.replica.lanes[0], isReplica: true, keys: h.keys}
 	}
 	for _, a := range h.agents {
 		if a.spec.ID == to {
@@ -233,7 +234,7 @@ func (h *Host) destination(to protocols.NodeID) destination {
 	}
 	for _, p := range h.pools {
 		if i := to - p.spec.First; i >= 0 && int(i) < p.spec.Count {
-			return destination{lane: p.lane, sub: int32(i), keys: p.envs[i].keys}
+			return destination{lane: p.lane, nodeIndex: int32(i), keys: p.envs[i].keys}
 		}
 	}
 	return destination{}
@@ -256,9 +257,9 @@ func (h *Host) verifyMACs(parts []protocols.Part, a *auth.Auth, replica bool) (v
 	return v
 }
 
-// badSignatures verifies signatures, in parallel if there are many, and returns the indices of the invalid ones. See
-// checkInParallel for checked.
-func (h *Host) badSignatures(parts []protocols.Part, a *auth.Auth) (bad []int, checked bool) {
+// findInvalidSignatures verifies signatures, in parallel if there are many, and returns the indices of the invalid
+// ones. The result checked is false if the host stopped before all signatures were verified.
+func (h *Host) findInvalidSignatures(parts []protocols.Part, a *auth.Auth) (bad []int, checked bool) {
 	pieces := min(len(parts), runtime.GOMAXPROCS(0))
 	if a.Together() {
 		pieces = min(pieces, len(parts)/edverify.MinShare)
@@ -286,11 +287,11 @@ func (h *Host) checkInParallel(n int, check func(i int) bool) (bad []int, checke
 	var group sync.WaitGroup
 	var stops atomic.Bool
 	work := func(w int) {
-		if h.pool.Acquire(h.ctx, 1) != nil {
+		if h.verifierPool.Acquire(h.ctx, 1) != nil {
 			stops.Store(true)
 			return
 		}
-		defer h.pool.Release(1)
+		defer h.verifierPool.Release(1)
 		for i := w; i < n; i += workers {
 			if !check(i) {
 				mu.Lock()
@@ -308,92 +309,92 @@ func (h *Host) checkInParallel(n int, check func(i int) bool) (bad []int, checke
 	return bad, !stops.Load()
 }
 
-// noticePeriod is the minimum interval between two notices to a node with the same peer and kind.
+// noticePeriod is the minimum interval at which a node receives notices of the same kind about the same peer.
 const noticePeriod = time.Second
 
-// maxNotices bounds the number of entries in notices.all. Events that would need a further entry cause no notice, but
-// are still counted in the statistics.
+// maxNotices bounds the number of entries in noticeThrottle.byKey. Once that map is full, an event with a new key
+// causes no notice, but is still counted in the statistics.
 const maxNotices = 1 << 14
 
 type noticeKey struct {
-	lane *lane
-	sub  int32
-	peer protocols.NodeID
-	kind protocols.NoticeKind
+	lane      *lane
+	nodeIndex int32
+	peer      protocols.NodeID
+	kind      protocols.NoticeKind
 }
 
 type noticeState struct {
-	next    time.Time
-	count   uint64
-	pending bool
+	nextAllowedAt     time.Time
+	count             uint64
+	deliveryScheduled bool
 }
 
-// notices delivers protocols.Notice messages to nodes, at most one per noticePeriod and noticeKey.
-type notices struct {
-	h   *Host
-	mu  sync.Mutex
-	all map[noticeKey]*noticeState
+// noticeThrottle delivers protocols.Notice messages to nodes, at most one per noticePeriod and noticeKey.
+type noticeThrottle struct {
+	h     *Host
+	mu    sync.Mutex
+	byKey map[noticeKey]*noticeState
 }
 
-func (n *notices) add(k noticeKey, count uint64) {
+func (n *noticeThrottle) add(k noticeKey, count uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	st := n.all[k]
+	st := n.byKey[k]
 	if st == nil {
-		if len(n.all) >= maxNotices {
+		if len(n.byKey) >= maxNotices {
 			return
 		}
-		if n.all == nil {
-			n.all = make(map[noticeKey]*noticeState)
+		if n.byKey == nil {
+			n.byKey = make(map[noticeKey]*noticeState)
 		}
 		st = new(noticeState)
-		n.all[k] = st
+		n.byKey[k] = st
 		if k.kind == protocols.BadSeal {
 			n.h.logger.Warn("messages from a peer failed authentication", "peer", k.peer, "node", n.h.self.String())
 		}
 	}
 	st.count += count
-	if st.pending {
+	if st.deliveryScheduled {
 		return
 	}
-	wait := time.Until(st.next)
+	wait := time.Until(st.nextAllowedAt)
 	if wait <= 0 {
 		n.deliver(k, st)
 		return
 	}
-	st.pending = true
+	st.deliveryScheduled = true
 	time.AfterFunc(wait, func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		st.pending = false
+		st.deliveryScheduled = false
 		n.deliver(k, st)
 	})
 }
 
-func (n *notices) deliver(k noticeKey, st *noticeState) {
+func (n *noticeThrottle) deliver(k noticeKey, st *noticeState) {
 	m := &protocols.Notice{Kind: k.kind, Peer: k.peer, Count: st.count}
-	st.count, st.next = 0, time.Now().Add(noticePeriod)
-	k.lane.push(queueLocal, item{kind: itemLocal, sub: k.sub, fromLane: -1, msg: m})
+	st.count, st.nextAllowedAt = 0, time.Now().Add(noticePeriod)
+	k.lane.push(queueLocal, item{kind: itemLocal, nodeIndex: k.nodeIndex, fromLane: -1, msg: m})
 }
 
-// throttledLog limits a warning that many peers can trigger to one line per second. Each line reports how many were
-// suppressed before it.
+// throttledLog logs at most one line per second, for warnings that many peers can trigger. Each line reports how many
+// lines were suppressed since the previous line.
 type throttledLog struct {
-	mu         sync.Mutex
-	last       time.Time
-	suppressed int
+	mu           sync.Mutex
+	lastLoggedAt time.Time
+	suppressed   int
 }
 
 func (s *throttledLog) log(h *Host, msg string, args ...any) {
 	s.mu.Lock()
 	now := time.Now()
-	if now.Sub(s.last) < time.Second {
+	if now.Sub(s.lastLoggedAt) < time.Second {
 		s.suppressed++
 		s.mu.Unlock()
 		return
 	}
 	suppressed := s.suppressed
-	s.last, s.suppressed = now, 0
+	s.lastLoggedAt, s.suppressed = now, 0
 	s.mu.Unlock()
 	if suppressed > 0 {
 		args = append(args, slog.Int("and_before", suppressed))

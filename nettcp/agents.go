@@ -18,7 +18,7 @@ type AgentSpec struct {
 	Adversary protocols.Adversary
 }
 
-// agent runs on its own lane. It has no disk, so it always boots fresh.
+// agent is an auxiliary node in a replica's process, with its own lane. It has no disk, so it always boots fresh.
 type agent struct {
 	spec AgentSpec
 	lane *lane
@@ -40,16 +40,16 @@ func (h *Host) AddAgent(spec AgentSpec) error {
 			return fmt.Errorf("nettcp: agent %d already exists", spec.ID)
 		}
 	}
-	keys, err := h.keysOf()
+	keys, err := h.newKeyRing()
 	if err != nil {
 		return err
 	}
 	a := &agent{spec: spec, lane: newLane(h, 0, spec.ID)}
-	a.lane.node, a.lane.group = spec.New(), []*lane{a.lane}
+	a.lane.node, a.lane.nodeLanes = spec.New(), []*lane{a.lane}
 	a.env = newEnv(a.lane, 0, spec.ID, keys(spec.ID), "")
-	a.lane.outer = a.env
+	a.lane.wrappedEnv = a.env
 	if adversary := spec.Adversary; adversary != nil {
-		a.lane.outer, a.lane.node = adversary.Env(0, a.env), adversary.Node(0, a.lane.node)
+		a.lane.wrappedEnv, a.lane.node = adversary.Env(0, a.env), adversary.Node(0, a.lane.node)
 	}
 	h.agents = append(h.agents, a)
 	h.lanes = append(h.lanes, a.lane)
@@ -58,6 +58,6 @@ func (h *Host) AddAgent(spec AgentSpec) error {
 
 func (a *agent) start() {
 	boot := incarnationAt(a.lane.h.clock())
-	a.lane.push(queueLocal, item{kind: itemCall, call: func() { a.lane.node.Start(a.lane.outer, boot) }})
-	a.lane.h.goRun(a.lane.run)
+	a.lane.push(queueLocal, item{kind: itemCall, call: func() { a.lane.node.Start(a.lane.wrappedEnv, boot) }})
+	a.lane.h.spawn(a.lane.run)
 }

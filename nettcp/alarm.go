@@ -8,16 +8,16 @@ import (
 )
 
 // alarm lets one goroutine sleep until a timeout or until another goroutine calls poke. A poke that precedes the sleep
-// is not lost. Go's timers can be a millisecond late in an idle process, which is as long as a short delay, so alarm
-// uses a high-resolution timer where the system provides one.
+// is not lost. Go's timers can be a millisecond late in an idle process, which is too imprecise for short delays. An
+// alarm therefore uses a high-resolution timer where the system provides one.
 type alarm struct {
 	wake chan struct{}
 
-	mu          sync.Mutex
-	poked       bool
-	precise     *preciseTimer // nil until first needed, or if unavailable
-	unavailable bool          // no high-resolution timer could be created, or the alarm is closed
-	inUse       bool          // a goroutine is waiting on the precise timer
+	mu                 sync.Mutex
+	poked              bool
+	precise            *preciseTimer // nil until first needed, or if unavailable
+	preciseUnavailable bool          // no high-resolution timer could be created, or the alarm is closed
+	preciseInUse       bool          // a goroutine is waiting on the precise timer
 }
 
 func (a *alarm) init() { a.wake = make(chan struct{}, 1) }
@@ -30,9 +30,9 @@ func (a *alarm) sleep(d time.Duration) {
 		a.mu.Unlock()
 		return
 	}
-	if d >= 0 && a.precise == nil && !a.unavailable {
+	if d >= 0 && a.precise == nil && !a.preciseUnavailable {
 		a.precise = newPreciseTimer()
-		a.unavailable = a.precise == nil
+		a.preciseUnavailable = a.precise == nil
 	}
 	f := a.precise
 	if d < 0 || f == nil {
@@ -49,12 +49,12 @@ func (a *alarm) sleep(d time.Duration) {
 		}
 		a.mu.Lock()
 	} else {
-		a.inUse = true
+		a.preciseInUse = true
 		f.set(max(d, 1))
 		a.mu.Unlock()
 		f.wait()
 		a.mu.Lock()
-		a.inUse = false
+		a.preciseInUse = false
 	}
 	a.poked = false
 	a.mu.Unlock()
@@ -68,7 +68,7 @@ func (a *alarm) poke() {
 		return
 	}
 	a.poked = true
-	if a.inUse {
+	if a.preciseInUse {
 		if a.precise != nil {
 			a.precise.set(1)
 		}
@@ -89,5 +89,5 @@ func (a *alarm) close() {
 		a.precise.close()
 		a.precise = nil
 	}
-	a.unavailable = true
+	a.preciseUnavailable = true
 }

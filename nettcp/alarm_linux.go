@@ -46,7 +46,7 @@ func (f *preciseTimer) set(d time.Duration) {
 // wait blocks until the timer expires. It returns false if the timer is closed.
 func (f *preciseTimer) wait() bool {
 	var b [8]byte
-	_, err := f.in.Read(b[:]) // the caller rechecks the time
+	_, err := f.in.Read(b[:]) // the expiry count is not needed, because the caller rechecks the time
 	return err == nil
 }
 

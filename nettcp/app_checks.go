@@ -11,13 +11,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// appChecks holds the application signatures that the nodes of a host are waiting for.
+// appChecks queues the application signatures that the host's nodes have submitted for verification with Env.Check.
 type appChecks struct {
 	mu    sync.Mutex
 	queue checkqueue.Queue[checkCaller]
-	// starting is true while a worker waits for a core. That worker will start the next one, if work remains.
-	starting bool
-	busy     int // workers that are verifying
+	// workerStarting is true while a new worker waits for a free core. No other worker is started meanwhile: the waiting
+	// worker starts the next worker itself if signatures remain in the queue.
+	workerStarting bool
+	busyWorkers    int // number of workers that are verifying a batch
 }
 
 type checkCaller struct {
@@ -25,53 +26,57 @@ type checkCaller struct {
 	id  uint64
 }
 
-// Check implements protocols.Env. Answers come in any order.
+// Check implements protocols.Env. The results of several calls may arrive in any order.
 func (e *env) Check(id uint64, checks []protocols.SigCheck) {
-	h := e.l.h
-	e.l.control.add(1)
+	h := e.lane.h
+	e.lane.control.trackWork(1)
 	for range checks {
 		e.auth.Charge(protocols.OpAppVerify, 0)
 	}
-	h.checks.mu.Lock()
-	defer h.checks.mu.Unlock()
-	h.checks.queue.Add(checkCaller{e, id}, checks)
+	h.appChecks.mu.Lock()
+	defer h.appChecks.mu.Unlock()
+	h.appChecks.queue.Add(checkCaller{e, id}, checks)
 	h.startChecker()
 }
 
-// startChecker starts a worker if signatures wait for one. The caller holds h.checks.mu.
+// startChecker starts a verification worker if signatures are queued and no other worker is starting. The caller holds
+// h.appChecks.mu.
 func (h *Host) startChecker() {
-	if c := &h.checks; !c.starting && !c.queue.Empty() {
-		c.starting = true
-		h.goRun(h.checkBatch)
+	if c := &h.appChecks; !c.workerStarting && !c.queue.Empty() {
+		c.workerStarting = true
+		h.spawn(h.checkBatch)
 	}
 }
 
-// checkBatch verifies one batch, which it takes only when it has a core. A stopping host sends no answers.
+// checkBatch waits for a free core, then takes one batch of signatures from the queue and verifies it. It delivers the
+// results to the requesting nodes, unless the host is stopping.
 func (h *Host) checkBatch() {
-	running := h.pool.Acquire(h.ctx, 1) == nil
-	c := &h.checks
+	running := h.verifierPool.Acquire(h.ctx, 1) == nil
+	c := &h.appChecks
 	c.mu.Lock()
-	batch := c.queue.Take(runtime.GOMAXPROCS(0) - c.busy)
-	c.starting, c.busy = false, c.busy+1
+	batch := c.queue.Take(runtime.GOMAXPROCS(0) - c.busyWorkers)
+	c.workerStarting, c.busyWorkers = false, c.busyWorkers+1
 	h.startChecker()
 	c.mu.Unlock()
 
 	var invalid []int
 	if running {
 		invalid = edverify.VerifyAll(batch.Checks)
-		h.pool.Release(1)
+		h.verifierPool.Release(1)
 	}
 
 	c.mu.Lock()
-	c.busy--
+	c.busyWorkers--
 	complete := batch.Finish(invalid)
 	c.mu.Unlock()
 	for _, job := range complete {
 		e := job.Caller.env
-		if h.ctx.Err() == nil { // otherwise another worker may have skipped its part of the job
+		if h.ctx.Err() == nil { // during shutdown, workers skip verification, so the result may be wrong
 			answer := &protocols.Checked{ID: job.Caller.id, Bad: job.Invalid}
-			e.l.push(queueLocal, item{kind: itemLocal, sub: e.sub, from: e.self, fromLane: -1, path: e.path, msg: answer})
+			e.lane.push(queueLocal, item{
+				kind: itemLocal, nodeIndex: e.nodeIndex, from: e.self, fromLane: -1, path: e.path, msg: answer,
+			})
 		}
-		e.l.control.add(-1)
+		e.lane.control.trackWork(-1)
 	}
 }

@@ -17,32 +17,32 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// loads lists the benchmark configurations.
-var loads = []struct {
+// benchmarkLoads lists the benchmark configurations.
+var benchmarkLoads = []struct {
 	name    string
 	clients int
 	log     bool
 }{{"128", 128, false}, {"1024", 1024, false}, {"128/log", 128, true}, {"1024/log", 1024, true}}
 
-// tuned holds the protocol options of the benchmarks. The primary closes a batch at the end of the lane's turn, so a
-// batch holds the requests that arrived together.
-var tuned = map[string]int64{"batch_delay": 1}
+// benchmarkOptions holds the protocol options of the benchmarks. The primary closes a batch at the end of the lane's
+// turn, so a batch holds the requests that arrived together.
+var benchmarkOptions = map[string]int64{"batch_delay": 1}
 
 // BenchmarkPBFT runs four replicas and one client host in this process, over TLS on loopback, with a closed loop of
 // 128-byte requests. It reports throughput and latency after a one-second warm-up. The garbage collector is tuned as in
 // the daemon.
 func BenchmarkPBFT(b *testing.B) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	for _, x := range loads {
+	for _, x := range benchmarkLoads {
 		b.Run(x.name, func(b *testing.B) {
 			for range b.N {
-				c := newCluster(b, 4, tuned, x.clients)
+				c := newCluster(b, 4, benchmarkOptions, x.clients)
 				if x.log {
-					c.storage = b.TempDir()
+					c.storageDir = b.TempDir()
 				}
 				c.startAll()
-				var m meter
-				c.drive(0, 1<<30, 128, func(s *ClientsSpec) {
+				var m latencyMeter
+				c.startClients(0, 1<<30, 128, func(s *ClientsSpec) {
 					s.Record = func(x protocols.Sample) { m.add(x.Finished.Sub(x.Intended)) }
 				})
 				m.run(b)
@@ -59,12 +59,12 @@ func BenchmarkPBFT(b *testing.B) {
 // primary has executed it.
 func BenchmarkPBFTInProcess(b *testing.B) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	for _, x := range loads {
+	for _, x := range benchmarkLoads {
 		b.Run(x.name, func(b *testing.B) {
 			for range b.N {
-				c := newCluster(b, 4, tuned, x.clients)
+				c := newCluster(b, 4, benchmarkOptions, x.clients)
 				if x.log {
-					c.storage = b.TempDir()
+					c.storageDir = b.TempDir()
 					for i := range c.n {
 						require.NoError(b, c.hostConfig(protocols.NodeID(i)).Storage.Prepare())
 					}
@@ -89,30 +89,32 @@ func BenchmarkPBFTInProcess(b *testing.B) {
 
 // submitter keeps one request per client outstanding at a replica.
 type submitter struct {
-	host   *Host
-	first  protocols.NodeID
-	auths  []*auth.Auth
-	sent   []time.Time // when the open request of a client was submitted
-	number []uint64
-	mt     *protocols.MessageType
-	meter  meter
+	host           *Host
+	firstClient    protocols.NodeID
+	auths          []*auth.Auth
+	submittedAt    []time.Time // when each client's outstanding request was submitted
+	requestNumbers []uint64
+	requestType    *protocols.MessageType
+	meter          latencyMeter
 
-	mu    sync.Mutex
-	ready sync.Cond
-	idle  []int // clients without an open request
-	ended bool
+	mu          sync.Mutex
+	ready       sync.Cond
+	idleClients []int // clients without an outstanding request
+	ended       bool
 }
 
 func newSubmitter(c *cluster, clients int) *submitter {
-	s := &submitter{first: protocols.FirstClient, sent: make([]time.Time, clients), number: make([]uint64, clients)}
+	s := &submitter{
+		firstClient: protocols.FirstClient, submittedAt: make([]time.Time, clients), requestNumbers: make([]uint64, clients),
+	}
 	s.ready.L = &s.mu
-	cfg := c.hostConfig(s.first)
-	s.mt = cfg.Table.Lookup(protocols.TagRequest)
+	cfg := c.hostConfig(s.firstClient)
+	s.requestType = cfg.Table.Lookup(protocols.TagRequest)
 	keys, err := cfg.Directory.algorithms().Process(cfg.Directory.Cluster, cfg.Identity.Seed, cfg.Directory)
 	require.NoError(c.t, err)
 	for i := range clients {
-		s.auths = append(s.auths, auth.New(keys(s.first+protocols.NodeID(i)), "", nil))
-		s.idle = append(s.idle, i)
+		s.auths = append(s.auths, auth.New(keys(s.firstClient+protocols.NodeID(i)), "", nil))
+		s.idleClients = append(s.idleClients, i)
 	}
 	return s
 }
@@ -122,10 +124,10 @@ func (s *submitter) observe(_ protocols.Time, _ protocols.NodeID, ev *protocols.
 	if ev.Kind != protocols.EventExecuted {
 		return
 	}
-	i := int(ev.Client - s.first)
-	s.meter.add(time.Since(s.sent[i]))
+	i := int(ev.Client - s.firstClient)
+	s.meter.add(time.Since(s.submittedAt[i]))
 	s.mu.Lock()
-	s.idle = append(s.idle, i)
+	s.idleClients = append(s.idleClients, i)
 	s.mu.Unlock()
 	s.ready.Signal()
 }
@@ -133,28 +135,28 @@ func (s *submitter) observe(_ protocols.Time, _ protocols.NodeID, ev *protocols.
 // run submits requests until end is called.
 func (s *submitter) run() {
 	op := make([]byte, 128)
-	group := protocols.Replicas(len(s.host.others()))
+	group := protocols.Replicas(len(s.host.replicaPeers()))
 	var items []item
 	for {
 		s.mu.Lock()
-		for len(s.idle) == 0 && !s.ended {
+		for len(s.idleClients) == 0 && !s.ended {
 			s.ready.Wait()
 		}
 		if s.ended {
 			s.mu.Unlock()
 			return
 		}
-		idle := append([]int(nil), s.idle...)
-		s.idle = s.idle[:0]
+		idle := append([]int(nil), s.idleClients...)
+		s.idleClients = s.idleClients[:0]
 		s.mu.Unlock()
 		items = items[:0]
 		for _, i := range idle {
-			s.number[i]++
-			id := s.first + protocols.NodeID(i)
-			r := &protocols.Request{Client: id, Timestamp: 1<<32 | s.number[i], Op: op}
+			s.requestNumbers[i]++
+			id := s.firstClient + protocols.NodeID(i)
+			r := &protocols.Request{Client: id, Timestamp: 1<<32 | s.requestNumbers[i], Op: op}
 			r.Auth = s.auths[i].MACs(protocols.TagRequest, group, r.Digest(s.auths[i]))
-			s.sent[i] = time.Now()
-			items = append(items, item{kind: itemMessage, from: id, mt: s.mt, msg: r})
+			s.submittedAt[i] = time.Now()
+			items = append(items, item{kind: itemMessage, from: id, msgType: s.requestType, msg: r})
 		}
 		s.host.replica.lanes[0].pushAll(queueClient, items)
 	}
@@ -167,39 +169,39 @@ func (s *submitter) end() {
 	s.ready.Signal()
 }
 
-// meter records latencies for three seconds, after a one-second warm-up.
-type meter struct {
-	mu  sync.Mutex
-	on  bool
-	lat []time.Duration
+// latencyMeter records latencies for three seconds, after a one-second warm-up.
+type latencyMeter struct {
+	mu        sync.Mutex
+	recording bool
+	latencies []time.Duration
 }
 
-func (m *meter) add(d time.Duration) {
+func (m *latencyMeter) add(d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.on {
-		m.lat = append(m.lat, d)
+	if m.recording {
+		m.latencies = append(m.latencies, d)
 	}
 }
 
-func (m *meter) switchTo(on bool) {
+func (m *latencyMeter) setRecording(on bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.on = on
+	m.recording = on
 }
 
-func (m *meter) run(b *testing.B) {
+func (m *latencyMeter) run(b *testing.B) {
 	time.Sleep(time.Second)
 	before, begun := proc.CPUTime(), time.Now()
-	m.switchTo(true)
+	m.setRecording(true)
 	time.Sleep(3 * time.Second)
-	m.switchTo(false)
+	m.setRecording(false)
 	took, spent := time.Since(begun), proc.CPUTime()-before
-	n := len(m.lat)
+	n := len(m.latencies)
 	require.NotZero(b, n)
-	sort.Slice(m.lat, func(i, j int) bool { return m.lat[i] < m.lat[j] })
+	sort.Slice(m.latencies, func(i, j int) bool { return m.latencies[i] < m.latencies[j] })
 	b.ReportMetric(float64(n)/took.Seconds(), "op/s")
 	b.ReportMetric(spent.Seconds()*1e6/float64(n), "cpu-us/op")
-	b.ReportMetric(float64(m.lat[n/2])/1e6, "p50-ms")
-	b.ReportMetric(float64(m.lat[n*99/100])/1e6, "p99-ms")
+	b.ReportMetric(float64(m.latencies[n/2])/1e6, "p50-ms")
+	b.ReportMetric(float64(m.latencies[n*99/100])/1e6, "p99-ms")
 }

@@ -21,9 +21,9 @@ import (
 var bundleType = protocols.MessageType{Tag: tagControl, Name: "bundle", Seal: protocols.SealMAC}
 
 const (
-	bundleHead = 4 + 1          // without the path
-	entryHead  = 4 + 2 + 4      // per message
-	maxBundle  = 2 * writeChunk // total bytes of messages; a larger message is sent in its own frame
+	bundleHeaderSize = 4 + 1                // without the path
+	entryHeaderSize  = 4 + 2 + 4            // per message
+	maxBundleBytes   = 2 * targetWriteBytes // total bytes of messages; a larger message is sent in its own frame
 )
 
 // canBundle reports whether messages of a type may be bundled.
@@ -33,12 +33,12 @@ func canBundle(mt *protocols.MessageType) bool {
 
 // bundleLen returns how many frames at the start of list can share a bundle, at least 1.
 func bundleLen(list []frame) int {
-	first, bytes := list[0].pl, 0
+	first, bytes := list[0].payload, 0
 	for i := range list {
-		pl := list[i].pl
-		bytes += entryHead + len(pl.body)
-		if !canBundle(pl.mt) || pl.bad != nil || pl.from != first.from || pl.path != first.path || pl.mt.Since != first.mt.Since ||
-			list[i].to.IsReplica() || bytes > maxBundle {
+		pl := list[i].payload
+		bytes += entryHeaderSize + len(pl.body)
+		if !canBundle(pl.msgType) || pl.corruptsSealFor != nil || pl.from != first.from || pl.path != first.path || pl.msgType.Since != first.msgType.Since ||
+			list[i].to.IsReplica() || bytes > maxBundleBytes {
 			return max(i, 1)
 		}
 	}
@@ -47,20 +47,20 @@ func bundleLen(list []frame) int {
 
 // appendBundle appends a bundle of two or more frames, which bundleLen has selected.
 func appendBundle(dst []byte, list []frame, charge auth.Charge) []byte {
-	first, size := list[0].pl, 0
+	first, size := list[0].payload, 0
 	for i := range list {
-		size += entryHead + len(list[i].pl.body)
+		size += entryHeaderSize + len(list[i].payload.body)
 	}
-	dst = appendControl(dst, controlBundle, bundleHead+len(first.path)+protocols.MACSize+size)
+	dst = appendControl(dst, controlBundle, bundleHeaderSize+len(first.path)+protocols.MACSize+size)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(first.from))
 	dst = append(dst, byte(len(first.path)))
 	dst = append(dst, first.path...)
 	mac := len(dst)
 	dst = append(dst, make([]byte, protocols.MACSize)...)
 	for i := range list {
-		pl := list[i].pl
+		pl := list[i].payload
 		dst = binary.BigEndian.AppendUint32(dst, uint32(list[i].to))
-		dst = binary.BigEndian.AppendUint16(dst, uint16(pl.mt.Tag))
+		dst = binary.BigEndian.AppendUint16(dst, uint16(pl.msgType.Tag))
 		dst = binary.BigEndian.AppendUint32(dst, uint32(len(pl.body)))
 		dst = append(dst, pl.body...)
 	}
@@ -85,25 +85,25 @@ type bundleEntry struct {
 }
 
 func parseBundle(b []byte) (x bundle, ok bool) {
-	if len(b) < bundleHead || len(b) < bundleHead+int(b[4])+protocols.MACSize+entryHead {
+	if len(b) < bundleHeaderSize || len(b) < bundleHeaderSize+int(b[4])+protocols.MACSize+entryHeaderSize {
 		return x, false
 	}
 	x.from = protocols.NodeID(binary.BigEndian.Uint32(b))
-	path := b[bundleHead:][:b[4]]
-	b = b[bundleHead+len(path):]
+	path := b[bundleHeaderSize:][:b[4]]
+	b = b[bundleHeaderSize+len(path):]
 	x.path, x.mac, x.entries = string(path), b[:protocols.MACSize], b[protocols.MACSize:]
 	return x, true
 }
 
-// next removes and returns the first message of a non-empty bundle. ok is false if the message is truncated.
-func (x *bundle) next() (e bundleEntry, ok bool) {
+// popEntry removes and returns the first message of a non-empty bundle. ok is false if the message is truncated.
+func (x *bundle) popEntry() (e bundleEntry, ok bool) {
 	b := x.entries
-	if len(b) < entryHead || uint64(len(b)-entryHead) < uint64(binary.BigEndian.Uint32(b[6:])) {
+	if len(b) < entryHeaderSize || uint64(len(b)-entryHeaderSize) < uint64(binary.BigEndian.Uint32(b[6:])) {
 		return e, false
 	}
 	e.to, e.tag = protocols.NodeID(binary.BigEndian.Uint32(b)), protocols.Tag(binary.BigEndian.Uint16(b[4:]))
-	end := entryHead + int(binary.BigEndian.Uint32(b[6:]))
-	e.body, x.entries = b[entryHead:end], b[end:]
+	end := entryHeaderSize + int(binary.BigEndian.Uint32(b[6:]))
+	e.body, x.entries = b[entryHeaderSize:end], b[end:]
 	return e, true
 }
 
@@ -111,30 +111,30 @@ func (x *bundle) next() (e bundleEntry, ok bool) {
 func (c *conn) unbundle(b []byte) error {
 	x, ok := parseBundle(b)
 	if !ok {
-		return violated("truncated bundle")
+		return violationf("truncated bundle")
 	}
 	if !c.peer.member.Has(x.from) {
-		return violated("a bundle names node %d as its sender", x.from)
+		return violationf("a bundle names node %d as its sender", x.from)
 	}
 	first := protocols.NodeID(binary.BigEndian.Uint32(x.entries))
 	to := c.h.destination(first)
 	if to.keys == nil {
-		return violated("a bundle is for node %d, which is not in this process", first)
+		return violationf("a bundle is for node %d, which is not in this process", first)
 	}
 	sum := auth.SealSum(to.keys, c.charge, protocols.SealMAC, x.entries)
 	good := auth.CheckSeal(to.keys, c.charge, &bundleType, x.path, x.from, sum, x.mac)
 	for len(x.entries) > 0 {
-		e, ok := x.next()
+		e, ok := x.popEntry()
 		if !ok {
-			return violated("truncated message in a bundle")
+			return violationf("truncated message in a bundle")
 		}
 		mt := c.h.cfg.Table.Lookup(e.tag)
 		if mt == nil || mt.Record || !canBundle(mt) {
-			return violated("a bundle contains a message with tag %#04x, which cannot be bundled", uint16(e.tag))
+			return violationf("a bundle contains a message with tag %#04x, which cannot be bundled", uint16(e.tag))
 		}
 		f := protocols.Frame{From: x.from, To: e.to, Path: x.path, Type: mt, Body: e.body}
-		size := entryHead + len(e.body)
-		to, err := c.receiver(&f, size)
+		size := entryHeaderSize + len(e.body)
+		to, err := c.checkDestination(&f, size)
 		if err != nil {
 			return err
 		}
@@ -143,7 +143,7 @@ func (c *conn) unbundle(b []byte) error {
 			continue
 		}
 		if f.Message, err = protocols.DecodeMessage(mt, e.body); err != nil {
-			return violation{err}
+			return violationError{err}
 		}
 		if err := c.addToBatch(&f, to, size); err != nil {
 			return err

@@ -16,7 +16,7 @@ import (
 func TestBundles(t *testing.T) {
 	c := newCluster(t, 4, nil, 3)
 	c.startAll()
-	clients := c.drive(0, 5, 16)
+	clients := c.startClients(0, 5, 16)
 	clients.wait(t)
 	replica, first := c.hosts[1], protocols.FirstClient
 
@@ -24,28 +24,28 @@ func TestBundles(t *testing.T) {
 	var list []frame
 	for i := range 3 {
 		m := &protocols.Reply{View: 1, Timestamp: uint64(i), Client: first + protocols.NodeID(i), Replica: 1, Result: make([]byte, 10*i)}
-		list = append(list, frame{e.payload(m, nil), m.Client})
+		list = append(list, frame{e.encodePayload(m, nil), m.Client})
 	}
-	charge := replica.count.charge()
+	charge := replica.counters.newCharge()
 	require.Equal(t, 3, bundleLen(list))
 	b := appendBundle(nil, list, charge)
 	require.Equal(t, len(b), firstFrameSize(b))
 
 	admit := func(b []byte) ([]item, error) {
-		in := &conn{h: clients.host, peer: clients.host.others()[1], class: protocols.ClassClient, charge: clients.host.count.charge()}
+		in := &conn{h: clients.host, peer: clients.host.replicaPeers()[1], class: protocols.ClassClient, charge: clients.host.counters.newCharge()}
 		err := in.admit(b[4:], len(b))
-		if len(in.batch) == 0 {
+		if len(in.batches) == 0 {
 			return nil, err
 		}
-		require.Len(t, in.batch, 1)
-		return in.batch[0].items, err
+		require.Len(t, in.batches, 1)
+		return in.batches[0].items, err
 	}
 	items, err := admit(b)
 	require.NoError(t, err)
 	require.Len(t, items, 3)
 	for i := range items {
 		m := items[i].msg.(*protocols.Reply)
-		require.EqualValues(t, i, items[i].sub)
+		require.EqualValues(t, i, items[i].nodeIndex)
 		require.EqualValues(t, 1, items[i].from)
 		require.EqualValues(t, i, m.Timestamp)
 		require.Len(t, m.Result, 10*i)
@@ -65,11 +65,11 @@ func TestBundles(t *testing.T) {
 	}
 
 	// A message that is deliberately corrupted or too large is not bundled.
-	list[1].pl.bad = func(protocols.NodeID) bool { return true }
+	list[1].payload.corruptsSealFor = func(protocols.NodeID) bool { return true }
 	require.Equal(t, 1, bundleLen(list))
 	require.Equal(t, 1, bundleLen(list[1:]))
-	list[1].pl.bad = nil
-	list[1].pl.body = make([]byte, maxBundle)
+	list[1].payload.corruptsSealFor = nil
+	list[1].payload.body = make([]byte, maxBundleBytes)
 	require.Equal(t, 1, bundleLen(list))
 	require.Equal(t, 1, bundleLen(list[1:]))
 }
@@ -80,7 +80,7 @@ func TestNoBundlesForOlderReleases(t *testing.T) {
 		c := newCluster(t, 4, nil, 32)
 		c.configureClients = func(cfg *Config) { cfg.legacyHello = former }
 		c.startAll()
-		c.drive(0, 50, 16).wait(t)
+		c.startClients(0, 50, 16).wait(t)
 		for _, h := range c.hosts {
 			k := h.route(protocols.FirstClient, protocols.ClassClient)
 			k.mu.Lock()
@@ -91,7 +91,7 @@ func TestNoBundlesForOlderReleases(t *testing.T) {
 }
 
 func FuzzBundle(f *testing.F) {
-	f.Add(append(make([]byte, bundleHead+protocols.MACSize), 0, 0, 0, 1, 0, 2, 0, 0, 0, 1, 9))
+	f.Add(append(make([]byte, bundleHeaderSize+protocols.MACSize), 0, 0, 0, 1, 0, 2, 0, 0, 0, 1, 9))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		x, ok := parseBundle(b)
 		if !ok {
@@ -99,11 +99,11 @@ func FuzzBundle(f *testing.F) {
 		}
 		left := len(x.entries)
 		for len(x.entries) > 0 {
-			e, ok := x.next()
+			e, ok := x.popEntry()
 			if !ok {
 				return
 			}
-			left -= entryHead + len(e.body)
+			left -= entryHeaderSize + len(e.body)
 			require.Len(t, x.entries, left)
 		}
 	})

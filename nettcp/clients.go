@@ -19,17 +19,18 @@ type ClientsSpec struct {
 	Count int
 	// New returns a client.
 	New func(id protocols.NodeID) protocols.Client
-	// Load drives the clients. If it is nil, they are idle until used through Host.Do.
+	// Load drives the clients. If Load is nil, the clients are idle until they are used through Host.Do.
 	Load protocols.Load
 	// Hold delays the load until Host.StartLoads is called.
 	Hold bool
 	// Outstanding is the maximum number of operations in flight per client; 0 means 1.
 	Outstanding int
-	// Scheme signs for the load's accounts; nil means Ed25519.
+	// Scheme signs the operations of the accounts that the load simulates; nil means Ed25519.
 	Scheme protocols.AppScheme
 	// Seed seeds the load's random streams; 0 picks a random seed.
 	Seed uint64
-	// Record is called for every finished operation, and OnComplete for every completion, both on the event loop.
+	// Record is called with each sample that the load records. OnComplete is called whenever a client completes an
+	// operation. Both run on the event loop.
 	Record     func(protocols.Sample)
 	OnComplete func(at protocols.Time, client protocols.NodeID, c protocols.Completion)
 	// Adversary makes the clients Byzantine.
@@ -38,16 +39,16 @@ type ClientsSpec struct {
 
 // clientPool runs many clients on one lane.
 type clientPool struct {
-	h         *Host
-	lane      *lane
-	spec      ClientsSpec
-	nodes     []protocols.Node
-	raw       []protocols.Client
-	envs      []*env
-	outer     []protocols.Env
-	turns     protocols.Turns
-	wake      protocols.TimerID
-	loadTimer *loadTimer // if nil, the lane timer wake is used instead
+	h           *Host
+	lane        *lane
+	spec        ClientsSpec
+	nodes       []protocols.Node
+	unwrapped   []protocols.Client
+	envs        []*env
+	wrappedEnvs []protocols.Env
+	turns       protocols.Turns
+	wakeTimer   protocols.TimerID
+	loadTimer   *loadTimer // if nil, the load is woken by wakeTimer, an ordinary lane timer
 }
 
 // AddClients adds a pool of clients with its own event loop. It must be called before Start.
@@ -82,8 +83,8 @@ func (h *Host) AddClients(spec ClientsSpec) error {
 		spec.Seed = binary.BigEndian.Uint64(b[:])
 	}
 	p := &clientPool{h: h, spec: spec, lane: newLane(h, 0, spec.First), turns: protocols.Turns{Outstanding: spec.Outstanding, Open: make([]int32, spec.Count)}}
-	p.lane.pool, p.lane.group = p, []*lane{p.lane}
-	keys, err := h.keysOf()
+	p.lane.pool, p.lane.nodeLanes = p, []*lane{p.lane}
+	keys, err := h.newKeyRing()
 	if err != nil {
 		return err
 	}
@@ -96,8 +97,8 @@ func (h *Host) AddClients(spec ClientsSpec) error {
 		if a := spec.Adversary; a != nil {
 			outer, n = a.Env(i, e), a.Node(i, c)
 		}
-		p.raw, p.envs = append(p.raw, c), append(p.envs, e)
-		p.outer, p.nodes = append(p.outer, outer), append(p.nodes, n)
+		p.unwrapped, p.envs = append(p.unwrapped, c), append(p.envs, e)
+		p.wrappedEnvs, p.nodes = append(p.wrappedEnvs, outer), append(p.nodes, n)
 	}
 	h.pools = append(h.pools, p)
 	h.lanes = append(h.lanes, p.lane)
@@ -108,17 +109,17 @@ func (p *clientPool) start(boot protocols.Boot) {
 	p.loadTimer, boot.Shared = p.newLoadTimer(), make(map[any]any)
 	p.lane.push(queueLocal, item{kind: itemCall, call: func() {
 		for i, n := range p.nodes {
-			n.Start(p.outer[i], boot)
+			n.Start(p.wrappedEnvs[i], boot)
 		}
 		if p.spec.Load != nil && !p.spec.Hold {
 			p.spec.Load.Start(p, len(p.nodes))
 		}
 	}})
-	p.h.goRun(p.lane.run)
+	p.h.spawn(p.lane.run)
 }
 
-// StartLoads starts the loads that have ClientsSpec.Hold set. If began is not nil, it is called with the start time
-// before any of them runs.
+// StartLoads starts the loads that have ClientsSpec.Hold set. If the callback began is not nil, it is called with the
+// start time before any load runs.
 func (h *Host) StartLoads(began func(at protocols.Time)) {
 	if began != nil {
 		began(h.now())
@@ -130,17 +131,18 @@ func (h *Host) StartLoads(began func(at protocols.Time)) {
 	}
 }
 
-// complete records a completion. The load is notified after the current handler returns.
-func (p *clientPool) complete(sub int32, c protocols.Completion) {
+// queueCompletion records a completion. The load is notified after the current handler returns.
+func (p *clientPool) queueCompletion(sub int32, c protocols.Completion) {
 	if err := p.turns.Complete(int(sub), c); err != nil {
-		p.lane.fail("clients from %d: %v", p.spec.First, err)
+		p.lane.panicf("clients from %d: %v", p.spec.First, err)
 	}
 }
 
-// settle runs after every handler of the lane.
-func (p *clientPool) settle() { p.turns.Settle(p.completed, p.invoke) }
+// runQueuedCalls delivers queued completions to the load and starts queued operations. The lane calls it after every
+// handler.
+func (p *clientPool) runQueuedCalls() { p.turns.Settle(p.onCompleted, p.invoke) }
 
-func (p *clientPool) completed(client int, c protocols.Completion) {
+func (p *clientPool) onCompleted(client int, c protocols.Completion) {
 	if p.spec.OnComplete != nil {
 		p.spec.OnComplete(p.lane.time, p.spec.First+protocols.NodeID(client), c)
 	}
@@ -156,14 +158,14 @@ func (p *clientPool) client(i int) protocols.Client {
 	if x, ok := p.nodes[i].(protocols.Client); ok {
 		return x
 	}
-	return p.raw[i]
+	return p.unwrapped[i]
 }
 
 // Now implements protocols.LoadEnv.
 func (p *clientPool) Now() protocols.Time { return p.lane.time }
 
 // Clock implements protocols.LoadEnv.
-func (p *clientPool) Clock() protocols.Time { return p.h.wall() }
+func (p *clientPool) Clock() protocols.Time { return p.h.wallTime() }
 
 // WakeAt implements protocols.LoadEnv.
 func (p *clientPool) WakeAt(t protocols.Time) {
@@ -171,9 +173,9 @@ func (p *clientPool) WakeAt(t protocols.Time) {
 		p.loadTimer.wakeAt(t)
 		return
 	}
-	p.lane.cancelTimer(p.wake)
-	p.wake = p.lane.setTimer(t.Sub(p.lane.time), &timer{call: func() {
-		p.wake = 0
+	p.lane.cancelTimer(p.wakeTimer)
+	p.wakeTimer = p.lane.setTimer(t.Sub(p.lane.time), &timer{call: func() {
+		p.wakeTimer = 0
 		p.spec.Load.Wake(p.lane.time)
 	}})
 }
@@ -181,7 +183,7 @@ func (p *clientPool) WakeAt(t protocols.Time) {
 // Invoke implements protocols.LoadEnv.
 func (p *clientPool) Invoke(client int, id uint64, op []byte) {
 	if err := p.turns.Invoke(client, id, op); err != nil {
-		p.lane.fail("%v", err)
+		p.lane.panicf("%v", err)
 	}
 }
 

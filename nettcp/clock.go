@@ -17,15 +17,15 @@ func (h *Host) clock() time.Time {
 	return time.Now()
 }
 
-// wall returns the wall-clock time in the form that nodes use.
-func (h *Host) wall() protocols.Time { return protocols.Time(h.clock().UnixNano()) }
+// wallTime returns the wall-clock time in the form that nodes use.
+func (h *Host) wallTime() protocols.Time { return protocols.Time(h.clock().UnixNano()) }
 
 // elapsed returns the real monotonic time since the host was created, even if a Controller sets the time of its nodes.
 func (h *Host) elapsed() protocols.Time { return protocols.Time(time.Since(h.createdAt)) }
 
-// clockJump is the smallest change in wallOffset within one second that counts as a jump. It is larger than any gradual
-// clock correction and smaller than a manual adjustment.
-const clockJump = 500 * time.Millisecond
+// minClockJump is the smallest change in wallOffset within one second that counts as a jump. It is larger than any
+// gradual clock correction and smaller than a manual adjustment.
+const minClockJump = 500 * time.Millisecond
 
 // watchClock counts and logs the jumps of the wall clock until the host stops.
 func (h *Host) watchClock() {
@@ -40,20 +40,20 @@ func (h *Host) watchClock() {
 		}
 		now, ok := h.wallOffset()
 		if !ok {
-			continue // the next reading will reveal any jump
+			continue // skip this unreliable reading; the next reading will reveal any jump
 		}
-		if by := now - last; by.Abs() >= clockJump {
-			h.count.clockJumps.Add(1)
+		if by := now - last; by.Abs() >= minClockJump {
+			h.counters.clockJumps.Add(1)
 			h.logger.Warn("the wall clock jumped; this node may report wrong times, and its certificates may appear invalid", "by", by.String())
 		}
 		last = now
 	}
 }
 
-// wallOffset returns how far the wall clock is ahead of the monotonic clock. It returns false if too much time passed
-// between reading the two.
+// wallOffset returns how far the wall clock is ahead of the monotonic clock. It returns false if the result is
+// unreliable because too much time passed between reading the two clocks.
 func (h *Host) wallOffset() (time.Duration, bool) {
 	before := h.elapsed()
-	d := h.wall().Sub(before)
-	return d, h.elapsed().Sub(before) < clockJump/4
+	d := h.wallTime().Sub(before)
+	return d, h.elapsed().Sub(before) < minClockJump/4
 }

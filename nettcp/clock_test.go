@@ -17,12 +17,12 @@ import (
 // TestClockJumps moves one replica's wall clock forward and back by an hour or more under load. After each jump, that
 // replica must accept connections from a restarted peer.
 func TestClockJumps(t *testing.T) {
-	// a busy machine must not cause a view change
+	// Use a long timeout, so that a busy test machine does not cause a view change.
 	c := newCluster(t, 4, map[string]int64{"view_change_timeout": int64(20 * time.Second)}, 8)
-	c.storage = t.TempDir()
+	c.storageDir = t.TempDir()
 	log := c.captureLog()
 	var off atomic.Int64
-	x := &heights{at: make(map[protocols.NodeID]uint64), views: make(map[protocols.NodeID]uint64)}
+	x := &progressTracker{heights: make(map[protocols.NodeID]uint64), views: make(map[protocols.NodeID]uint64)}
 	for i := range 4 {
 		require.NoError(t, c.hostConfig(protocols.NodeID(i)).Storage.Prepare())
 	}
@@ -37,11 +37,11 @@ func TestClockJumps(t *testing.T) {
 			c.start(i, x.observe)
 		}
 	}
-	d := c.drive(0, 1<<30, 64)
+	d := c.startClients(0, 1<<30, 64)
 	awaitProgress := func(what string) {
-		before := x.all()
+		before := x.allHeights()
 		testenv.Eventually(t, what, func() bool {
-			for i, at := range x.all() {
+			for i, at := range x.allHeights() {
 				if at <= before[i] {
 					return false
 				}
@@ -51,7 +51,7 @@ func TestClockJumps(t *testing.T) {
 	}
 	awaitProgress("the load is under way")
 	h := c.hosts[2]
-	env := h.replica.lanes[0].outer
+	env := h.replica.lanes[0].wrappedEnv
 	for i, jump := range []time.Duration{time.Hour, -2 * time.Hour} {
 		off.Add(int64(jump))
 		require.InDelta(t, time.Duration(off.Load()), env.Clock().Sub(protocols.Time(time.Now().UnixNano())), float64(time.Minute), "nodes must read the configured clock")

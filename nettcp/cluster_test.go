@@ -24,21 +24,21 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-var entry = pbft.Protocol()
+var pbftEntry = pbft.Protocol()
 
 // cluster is a cluster of hosts in this process, over loopback.
 type cluster struct {
-	t         testing.TB
-	entry     *protocols.Entry
-	n, f      int
-	authority *Authority
-	dir       *Directory
-	options   protocols.Options
-	storage   string
-	logger    *slog.Logger
-	hosts     []*Host
-	app       func() protocols.Application
-	keepers   protocols.Group // may copy the state
+	t             testing.TB
+	entry         *protocols.Entry
+	n, f          int
+	authority     *Authority
+	dir           *Directory
+	options       protocols.Options
+	storageDir    string
+	logger        *slog.Logger
+	hosts         []*Host
+	newApp        func() protocols.Application
+	backupClients protocols.Group // clients that may copy the whole state
 	// configureClients, if set, modifies the configuration of client hosts.
 	configureClients func(*Config)
 }
@@ -46,18 +46,18 @@ type cluster struct {
 // certValidity is the validity period of certificates. It exceeds the clock jumps in tests.
 const certValidity = 24 * time.Hour
 
-func seed(id protocols.NodeID) (s [32]byte) {
+func seedOf(id protocols.NodeID) (s [32]byte) {
 	copy(s[:], fmt.Sprintf("seed of node %d", id))
 	return s
 }
 
-// newCluster creates keys and addresses for n replicas, and keys for client processes. Each element of processes is the
-// number of clients in one process.
+// newCluster creates keys and addresses for n replicas, and keys for client processes. Each element of the parameter
+// processes is the number of clients in one process.
 func newCluster(t testing.TB, n int, set map[string]int64, processes ...int) *cluster {
-	return newClusterOf(t, &entry, n, protocols.MaxByzantine(n), set, processes...)
+	return newClusterOf(t, &pbftEntry, n, protocols.MaxByzantine(n), set, processes...)
 }
 
-// newClusterOf is like newCluster for any protocol.
+// newClusterOf is like newCluster, but runs the given protocol instead of PBFT.
 func newClusterOf(t testing.TB, e *protocols.Entry, n, f int, set map[string]int64, processes ...int) *cluster {
 	c := &cluster{t: t, entry: e, n: n, f: f, logger: slog.New(slog.NewTextHandler(io.Discard, nil))}
 	var err error
@@ -68,31 +68,31 @@ func newClusterOf(t testing.TB, e *protocols.Entry, n, f int, set map[string]int
 	c.dir = &Directory{Cluster: 7, Authority: c.authority.Certificate}
 	for i := range n {
 		id := protocols.NodeID(i)
-		m, err := MemberOf(id, 1, c.address(), seed(id))
+		m, err := MemberOf(id, 1, c.freeAddress(), seedOf(id))
 		require.NoError(t, err)
 		c.dir.Replicas = append(c.dir.Replicas, m)
 	}
 	first := protocols.FirstClient
 	for _, count := range processes {
-		m, err := MemberOf(first, count, "", seed(first))
+		m, err := MemberOf(first, count, "", seedOf(first))
 		require.NoError(t, err)
 		c.dir.Clients = append(c.dir.Clients, m)
 		first += protocols.NodeID(count)
 	}
 	c.hosts = make([]*Host, n)
-	c.app = func() protocols.Application { return micro.New(micro.Config{ReplyBytes: 8}) }
+	c.newApp = func() protocols.Application { return micro.New(micro.Config{ReplyBytes: 8}) }
 	return c
 }
 
-// address returns a free address that stays available while its listener restarts.
-func (c *cluster) address() string {
+// freeAddress returns a free address that stays available while its listener restarts.
+func (c *cluster) freeAddress() string {
 	free, err := ports.Free("127.0.0.1", 1)
 	require.NoError(c.t, err)
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(free[0]))
 }
 
 func (c *cluster) identity(id protocols.NodeID) *Identity {
-	x, err := c.authority.Issue(id, seed(id), time.Now(), certValidity)
+	x, err := c.authority.Issue(id, seedOf(id), time.Now(), certValidity)
 	require.NoError(c.t, err)
 	return x
 }
@@ -100,14 +100,14 @@ func (c *cluster) identity(id protocols.NodeID) *Identity {
 func (c *cluster) config(self protocols.NodeID) *protocols.Config {
 	return &protocols.Config{
 		Cluster: 7, Self: self, N: c.n, F: c.f, Replicas: protocols.Replicas(c.n), Options: c.options,
-		NewApplication: c.app, Keepers: c.keepers,
+		NewApplication: c.newApp, Keepers: c.backupClients,
 	}
 }
 
 func (c *cluster) hostConfig(id protocols.NodeID) Config {
 	cfg := Config{Directory: c.dir, Identity: c.identity(id), Table: c.entry.Messages(), Logger: c.logger}
-	if c.storage != "" && id.IsReplica() {
-		cfg.Storage = &Storage{Dir: filepath.Join(c.storage, fmt.Sprint(id)), Genesis: protocols.Digest{1}}
+	if c.storageDir != "" && id.IsReplica() {
+		cfg.Storage = &Storage{Dir: filepath.Join(c.storageDir, fmt.Sprint(id)), Genesis: protocols.Digest{1}}
 		cfg.Confirm = protocols.Quorum(c.n, c.f) - 1
 	}
 	if c.configureClients != nil && !id.IsReplica() {
@@ -134,7 +134,7 @@ func (c *cluster) start(i int, change ...func(*Config)) *Host {
 
 // startAll starts all replicas for the first time.
 func (c *cluster) startAll() {
-	if c.storage != "" {
+	if c.storageDir != "" {
 		for i := range c.n {
 			require.NoError(c.t, c.hostConfig(protocols.NodeID(i)).Storage.Prepare())
 		}
@@ -158,18 +158,18 @@ func (c *cluster) stopFailed(h *Host) {
 	require.NoError(c.t, ctx.Err())
 }
 
-// driver is a test's client process.
-type driver struct {
-	host *Host
-	mu   sync.Mutex
-	got  []protocols.Sample
-	all  chan struct{}
+// clientProcess is a test's client process.
+type clientProcess struct {
+	host    *Host
+	mu      sync.Mutex
+	samples []protocols.Sample
+	allDone chan struct{}
 }
 
-// drive starts the clients of a process. Each client invokes perClient operations.
-func (c *cluster) drive(process, perClient, bytes int, change ...func(*ClientsSpec)) *driver {
+// startClients starts the clients of a process. Each client invokes perClient operations.
+func (c *cluster) startClients(process, perClient, bytes int, change ...func(*ClientsSpec)) *clientProcess {
 	m := &c.dir.Clients[process]
-	d := &driver{all: make(chan struct{})}
+	d := &clientProcess{allDone: make(chan struct{})}
 	var err error
 	d.host, err = New(c.hostConfig(m.First))
 	require.NoError(c.t, err)
@@ -178,7 +178,7 @@ func (c *cluster) drive(process, perClient, bytes int, change ...func(*ClientsSp
 		a, b := env.Stream("operations")
 		g, err := micro.NewGenerator(bytes, 0, users, a, b)
 		require.NoError(c.t, err)
-		return &limited{Generator: g, limit: perClient, issued: make([]int, users)}
+		return &limitedUsers{Generator: g, limit: perClient, issued: make([]int, users)}
 	}}})
 	require.NoError(c.t, err)
 	spec := ClientsSpec{
@@ -187,8 +187,8 @@ func (c *cluster) drive(process, perClient, bytes int, change ...func(*ClientsSp
 		Record: func(x protocols.Sample) {
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			if d.got = append(d.got, x); len(d.got) == want {
-				close(d.all)
+			if d.samples = append(d.samples, x); len(d.samples) == want {
+				close(d.allDone)
 			}
 		},
 	}
@@ -202,32 +202,32 @@ func (c *cluster) drive(process, perClient, bytes int, change ...func(*ClientsSp
 }
 
 // wait waits until every operation has completed.
-func (d *driver) wait(t testing.TB) {
+func (d *clientProcess) wait(t testing.TB) {
 	for before, done := 0, false; !done; {
 		select {
-		case <-d.all:
+		case <-d.allDone:
 			done = true
 		case <-time.After(testenv.Hang):
 			d.mu.Lock()
-			ended := len(d.got)
+			ended := len(d.samples)
 			d.mu.Unlock()
 			require.Greater(t, ended, before, "operations have stopped completing")
 			before = ended
 		}
 	}
-	for _, x := range d.got {
+	for _, x := range d.samples {
 		require.Equal(t, protocols.Done, x.Outcome)
 	}
 }
 
-// limited stops each user after a fixed number of operations.
-type limited struct {
+// limitedUsers is a load generator that stops each simulated user after a fixed number of operations.
+type limitedUsers struct {
 	load.Generator
 	limit  int
 	issued []int
 }
 
-func (l *limited) Next(user int, now protocols.Time) (uint8, []byte, bool) {
+func (l *limitedUsers) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 	if l.issued[user] == l.limit {
 		return 0, nil, false
 	}

@@ -46,7 +46,7 @@ func (h *Host) openConn(ctx context.Context, raw net.Conn, p *peer, class protoc
 	}
 	c, err := h.newConn(t, p, class)
 	if err == nil {
-		c.supportsFinal, c.supportsBundles, c.version = x.supportsFinal, x.supportsBundles, h.versions.common(x.versions)
+		c.supportsFinal, c.supportsBundles, c.version = x.supportsFinal, x.supportsBundles, h.versions.newestCommon(x.versions)
 	}
 	return c, err
 }
@@ -62,7 +62,7 @@ func (h *Host) listen() error {
 		}
 	}
 	h.conns.add(ln)
-	h.goRun(func() { h.accept(ln) })
+	h.spawn(func() { h.accept(ln) })
 	return nil
 }
 
@@ -89,14 +89,14 @@ func (h *Host) accept(ln net.Listener) {
 			h.pendingConns.remove(raw)
 			return
 		}
-		h.goRun(func() { h.serve(raw) })
+		h.spawn(func() { h.serve(raw) })
 	}
 }
 
 // refuse counts, logs and closes a rejected connection.
 func (h *Host) refuse(raw net.Conn, why string) {
-	h.count.refused.Add(1)
-	h.refusals.log(h, "a connection was refused", "from", raw.RemoteAddr().String(), "reason", why)
+	h.counters.refused.Add(1)
+	h.refusalLog.log(h, "a connection was refused", "from", raw.RemoteAddr().String(), "reason", why)
 	_ = raw.Close() // the connection is discarded either way
 }
 
@@ -110,7 +110,7 @@ func (h *Host) serve(raw net.Conn) {
 		return
 	}
 	if c == nil {
-		_ = raw.Close() // after an exchange of epochs
+		_ = raw.Close() // the connection was used only for an epoch exchange
 		return
 	}
 	if !h.holdUntilConfirmed(p, c.class) {
@@ -124,7 +124,7 @@ func (h *Host) serve(raw net.Conn) {
 		return
 	}
 	if c.class == classStream {
-		h.takeStream(c.net, p)
+		h.serveStream(c.net, p)
 		h.unregisterConn(p, nil)
 		return
 	}
@@ -134,29 +134,29 @@ func (h *Host) serve(raw net.Conn) {
 		h.unregisterConn(p, c)
 		return
 	}
-	old := time.AfterFunc(jittered(h.limits.Stay), func() { c.close(errAged) })
+	old := time.AfterFunc(withJitter(h.limits.Stay), func() { c.close(errMaxAge) })
 	defer old.Stop()
 	k := p.links[c.class]
 	k.attach(c)           // closes c if the peer was revoked during the handshake
 	k.detach(c, c.read()) // read logs why the connection closed
-	c.release()
+	c.unblockSuccessor()
 	h.unregisterConn(p, c)
 }
 
 // registerConn counts an inbound connection and returns its peer, or the reason for refusing it. If two processes share
 // an identity, the one that started later wins; the earlier process is refused while the later one is connected.
 func (h *Host) registerConn(m *Member, x *hello) (*peer, string) {
-	if h.pathTo(m).cut() {
-		return nil, errCut.Error()
+	if h.pathTo(m).isPartitioned() {
+		return nil, errPartitioned.Error()
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if err := h.checkGrant(m); err != nil {
+	if err := h.authorizeClient(m); err != nil {
 		return nil, err.Error()
 	}
 	var p *peer
 	if m.First.IsReplica() {
-		p = h.other(m.First)
+		p = h.replicaPeer(m.First)
 	} else if p = h.clients[m.First]; p == nil {
 		if h.stop.IsSet() {
 			return nil, "the process is shutting down"
@@ -172,19 +172,19 @@ func (h *Host) registerConn(m *Member, x *hello) (*peer, string) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.open > 0 && p.nonce != x.nonce {
-		if x.startTime < p.startTime && !h.isGuest(m) { // a guest needs no clock
+	if p.inboundConns > 0 && p.nonce != x.nonce {
+		if x.startTime < p.startTime && !h.isGuest(m) { // skipped for guests, whose clocks may be wrong
 			return nil, fmt.Sprintf("a newer process with the identity of %s is connected; every process needs its own identity", m)
 		}
 		h.logger.Warn("a newer process replaced a connected process with the same identity", "peer", m.String())
 		for _, k := range p.links {
 			if k != nil {
-				k.drop(errReplaced)
+				k.closeConns(errReplaced)
 			}
 		}
 	}
 	p.nonce, p.startTime = x.nonce, x.startTime
-	p.open++
+	p.inboundConns++
 	return p, ""
 }
 
@@ -194,8 +194,8 @@ func (h *Host) unregisterConn(p *peer, _ *conn) {
 	defer h.mu.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.open--
-	if p.open == 0 && !p.member.First.IsReplica() {
+	p.inboundConns--
+	if p.inboundConns == 0 && !p.member.First.IsReplica() {
 		h.removeClient(p, io.EOF)
 	}
 }
@@ -208,48 +208,50 @@ type conn struct {
 	net   net.Conn
 	nonce uint64
 
-	closed atomic.Bool
-	gone   chan struct{} // closed when closed is set
-	wrote  atomic.Bool   // something was written, or is about to be
-	credit credit
+	closed     atomic.Bool
+	closedCh   chan struct{} // closed together with the connection
+	hasWritten atomic.Bool   // something was written, or is about to be
+	credit     credit
 
-	// accepted is true if the peer opened the connection, supportsFinal if the peer understands controlFinal, and
-	// replaces if this connection replaces an open one.
-	accepted, supportsFinal, replaces bool
-	supportsBundles                   bool // the peer understands controlBundle
+	// Properties of the connection:
+	//   - inbound: the peer opened it.
+	//   - supportsFinal: the peer understands controlFinal.
+	//   - isReplacement: it replaces a connection that is still open.
+	inbound, supportsFinal, isReplacement bool
+	supportsBundles                       bool // the peer understands controlBundle
 	// version is the newest wire protocol version that both ends support.
 	version uint16
-	// finalDue asks the link's writer to send controlFinal and then switch to next. finalSent records that it has sent
-	// the frame. All three are guarded by link.mu.
+	// finalDue asks the link's writer to send controlFinal and then switch to the successor. finalSent records that the
+	// writer has sent that frame. Both flags and the field successor are guarded by link.mu.
 	finalDue, finalSent bool
-	next                *conn
+	successor           *conn
 	finalWritten        chan struct{} // closed when finalSent is set
-	released            chan struct{} // closed when a successor may take over
-	releaseOnce         sync.Once     // closes released
+	released            chan struct{} // closed when a successor connection may take over
+	releaseOnce         sync.Once     // closes the channel above only once
 
-	// Writer state: the watermark's record number and the height that were last sent to the peer.
-	sentRecord, height uint64
+	// Writer state: the durable log position and the number of executed requests that were last reported to the peer.
+	sentRecord, sentHeight uint64
 
 	// Reader state: the batches being collected for lanes, and scratch space for the message being admitted.
-	batch             []laneBatch
+	batches           []laneBatch
 	inFrames, inBytes uint64 // not yet added to the host's counters
-	env               protocols.Envelope
+	envelope          protocols.Envelope
 	parts             []protocols.Part
-	sealed            []byte
-	auth              *auth.Auth // verifies parts with the keys of node authFor
-	authFor           protocols.NodeID
-	signatures        []protocols.Part // unverified signatures of the messages in batch
-	signatureRefs     []signatureRef   // the location of each signature
+	sealedBytes       []byte
+	auth              *auth.Auth // verifies parts with the keys of node authNode
+	authNode          protocols.NodeID
+	signatures        []protocols.Part // unverified signatures of the batched messages
+	signatureRefs     []signatureRef   // the message and part of each signature
 	precheckFailedAt  time.Time        // when a prechecked signature was last invalid
 	charge            auth.Charge
-	arrivedAt         uint32 // arrival time of the first request in batch; 0 if none
+	arrivedAt         uint32 // arrival time of the first batched request; 0 if none
 	requestKeys       []protocols.RequestKey
 
-	heartbeat uint64 // Host.heartbeats when the writer last sent the height
+	sentHeartbeat uint64 // the value of Host.heartbeats when the writer last sent the height
 }
 
-// signatureRef locates a signature by its indices in conn.batch. part is -1 for a precheck, which is a signature that
-// the handler will probably verify if the message is valid.
+// signatureRef identifies the message part to which a signature belongs, by its indices in conn.batches. The index part
+// is -1 for a precheck: a signature that is verified in advance because the handler will probably need it.
 type signatureRef struct{ batch, item, part int32 }
 
 // laneBatch collects the messages for one lane.
@@ -258,10 +260,10 @@ type laneBatch struct {
 	items []item
 }
 
-func (h *Host) connOver(t net.Conn, p *peer, class protocols.Class) *conn {
+func (h *Host) newUnshapedConn(t net.Conn, p *peer, class protocols.Class) *conn {
 	c := &conn{
-		h: h, charge: h.count.charge(), peer: p, class: class, net: t,
-		gone: make(chan struct{}), finalWritten: make(chan struct{}), released: make(chan struct{}),
+		h: h, charge: h.counters.newCharge(), peer: p, class: class, net: t,
+		closedCh: make(chan struct{}), finalWritten: make(chan struct{}), released: make(chan struct{}),
 	}
 	c.credit.init(p.limits.creditFrames, p.limits.creditBytes)
 	return c
@@ -269,12 +271,12 @@ func (h *Host) connOver(t net.Conn, p *peer, class protocols.Class) *conn {
 
 func (h *Host) newConn(t net.Conn, p *peer, class protocols.Class) (*conn, error) {
 	s := h.newStream(t, p)
-	c := h.connOver(s, p, class)
-	s.fail, s.framed = c.close, true
+	c := h.newUnshapedConn(s, p, class)
+	s.onFailure, s.framed = c.close, true
 	if !h.conns.add(c) {
 		return nil, errors.Join(errStopping, t.Close())
 	}
-	h.count.connects.Add(1)
+	h.counters.connects.Add(1)
 	return c, nil
 }
 
@@ -291,29 +293,30 @@ func (c *conn) close(why error) {
 	if c.closed.Swap(true) {
 		return
 	}
-	close(c.gone)
+	close(c.closedCh)
 	if !c.peer.local {
-		c.h.count.disconnects.Add(1)
+		c.h.counters.disconnects.Add(1)
 	}
 	c.credit.end()
 	_ = c.net.Close() // the connection is unusable even if Close fails
 	switch {
-	case errors.Is(why, errStopping), errors.Is(why, errReplaced), errors.Is(why, errCut), errors.Is(why, errFinalFrame),
-		errors.Is(why, errAged), errors.Is(why, errIdle), errors.Is(why, io.EOF):
+	case errors.Is(why, errStopping), errors.Is(why, errReplaced), errors.Is(why, errPartitioned),
+		errors.Is(why, errFinalFrame),
+		errors.Is(why, errMaxAge), errors.Is(why, errIdle), errors.Is(why, io.EOF):
 		c.h.logger.Debug("connection closed", "peer", c.peer.member.String(), "class", c.class.String(), "reason", why)
 	default:
 		c.h.logger.Warn("connection closed after an error", "peer", c.peer.member.String(), "class", c.class.String(), "reason", why)
 	}
 }
 
-// drop closes the link's connection and any successor.
-func (k *link) drop(why error) {
+// closeConns closes the link's connection and any successor.
+func (k *link) closeConns(why error) {
 	k.mu.Lock()
 	c, next := k.conn, (*conn)(nil)
 	k.conn = nil
 	k.countAbandoned(c)
 	if c != nil {
-		next = c.next
+		next = c.successor
 	}
 	k.mu.Unlock()
 	for _, c := range []*conn{c, next} {
@@ -343,26 +346,26 @@ func (c *conn) send(b []byte) error {
 	return nil
 }
 
-// violation is a protocol violation by the peer, which closes the connection.
-type violation struct{ err error }
+// violationError is a protocol violation by the peer, which closes the connection.
+type violationError struct{ err error }
 
-func (v violation) Error() string { return v.err.Error() }
+func (v violationError) Error() string { return v.err.Error() }
 
-func violated(format string, args ...any) error { return violation{fmt.Errorf(format, args...)} }
+func violationf(format string, args ...any) error { return violationError{fmt.Errorf(format, args...)} }
 
-// readBuffer is the initial size of a connection's read buffer, in bytes. The buffer grows as the bytes of a larger
+// readBufferSize is the initial size of a connection's read buffer, in bytes. The buffer grows as the bytes of a larger
 // frame arrive, and shrinks afterwards.
-const readBuffer = 64 << 10
+const readBufferSize = 64 << 10
 
 // read reads frames until the connection closes, and returns the reason.
 func (c *conn) read() error {
 	err := c.readFrames()
-	if c.accepted && errors.Is(err, errFinalFrame) {
+	if c.inbound && errors.Is(err, errFinalFrame) {
 		err = c.answerFinal()
 	}
-	var v violation
+	var v violationError
 	if errors.As(err, &v) {
-		c.h.count.badFrame.Add(1)
+		c.h.counters.badFrame.Add(1)
 	}
 	c.close(err)
 	c.h.conns.remove(c)
@@ -371,18 +374,19 @@ func (c *conn) read() error {
 
 func (c *conn) readFrames() error {
 	limits := c.peer.limits
-	buf := make([]byte, limits.buffer)
+	buf := make([]byte, limits.bufferBytes)
 	start, end := 0, 0
-	// For a partly received frame, began is the arrival time of its first bytes, and limited is the frame size for which
-	// the read deadline was set, or -1 if no deadline is set.
+	// Two variables describe a partly received frame:
+	//   - began: the arrival time of its first bytes.
+	//   - limited: the frame size for which the read deadline was set, or -1 if no deadline is set.
 	var began time.Time
 	limited := -1
 	for {
-		whole := 0 // bytes of the frame that begins at start, once known
+		whole := 0 // total size of the frame at buf[start:]; 0 until known
 		if end-start >= 4 {
 			n := binary.BigEndian.Uint32(buf[start:])
-			if n > uint32(limits.frame-4) || n < 2 {
-				return violated("invalid frame length of %d bytes; 2 to %d are allowed", n, limits.frame-4)
+			if n > uint32(limits.frameBytes-4) || n < 2 {
+				return violationf("invalid frame length of %d bytes; 2 to %d are allowed", n, limits.frameBytes-4)
 			}
 			whole = 4 + int(n)
 		}
@@ -405,8 +409,8 @@ func (c *conn) readFrames() error {
 		switch {
 		case start == end:
 			start, end = 0, 0
-			if len(buf) > 16*limits.buffer {
-				buf = make([]byte, limits.buffer)
+			if len(buf) > 16*limits.bufferBytes {
+				buf = make([]byte, limits.bufferBytes)
 			}
 		case start > 0 && (end == len(buf) || whole > len(buf)-start):
 			end = copy(buf, buf[start:end])
@@ -415,7 +419,7 @@ func (c *conn) readFrames() error {
 		if end == len(buf) { // a large frame has filled the buffer
 			buf = append(buf, make([]byte, min(len(buf), whole-len(buf)+4))...)
 		}
-		if end > start && limited != whole { // the size may arrive after the first byte
+		if end > start && limited != whole { // set the deadline, and again once the frame size is known
 			if limited < 0 {
 				began = time.Now()
 			}
@@ -425,13 +429,13 @@ func (c *conn) readFrames() error {
 				return err
 			}
 		}
-		c.peer.lastRead.Store(int64(c.h.elapsed())) // after the handshake, or the previous read
+		c.peer.lastRead.Store(int64(c.h.elapsed())) // the handshake or the previous read has received bytes
 		n, err := c.net.Read(buf[end:])
 		end += n
 		if err != nil && n == 0 {
 			var ne net.Error
 			if limited >= 0 && errors.As(err, &ne) && ne.Timeout() {
-				return violated("timed out reading a frame: %d bytes of %d", end-start, whole)
+				return violationf("timed out reading a frame: %d bytes of %d", end-start, whole)
 			}
 			if end > start && errors.Is(err, io.EOF) {
 				return fmt.Errorf("in the middle of a frame: %w", io.ErrUnexpectedEOF)
@@ -441,19 +445,19 @@ func (c *conn) readFrames() error {
 	}
 }
 
-// credit limits the frames and bytes from one connection that may be queued in lanes.
+// credit implements flow control: it limits the frames and bytes from one connection that may be queued in lanes.
 type credit struct {
 	mu            sync.Mutex
 	available     sync.Cond
 	frames, bytes int
 	ended         bool
-	waits         bool
-	half          int
+	readerWaiting bool
+	resumeFrames  int
 }
 
 func (k *credit) init(frames, bytes int) {
 	k.available.L = &k.mu
-	k.frames, k.bytes, k.half = frames, bytes, frames/2
+	k.frames, k.bytes, k.resumeFrames = frames, bytes, frames/2
 }
 
 // take waits until some credit is available and deducts the given amounts, which may overdraw it. It returns false if
@@ -465,7 +469,7 @@ func (k *credit) take(frames, bytes int) bool {
 		if k.ended {
 			return false
 		}
-		k.waits = true
+		k.readerWaiting = true
 		k.available.Wait()
 	}
 	k.frames -= frames
@@ -473,14 +477,14 @@ func (k *credit) take(frames, bytes int) bool {
 	return true
 }
 
-// give returns the credit of frames that were handled.
-func (k *credit) give(frames, bytes int) {
+// refund adds back the credit of frames that a lane has handled.
+func (k *credit) refund(frames, bytes int) {
 	k.mu.Lock()
 	k.frames += frames
 	k.bytes += bytes
-	wake := k.waits && k.frames >= k.half && k.bytes > 0
+	wake := k.readerWaiting && k.frames >= k.resumeFrames && k.bytes > 0
 	if wake {
-		k.waits = false
+		k.readerWaiting = false
 	}
 	k.mu.Unlock()
 	if wake {
@@ -488,29 +492,29 @@ func (k *credit) give(frames, bytes int) {
 	}
 }
 
-// debt accumulates the credit that a lane must return for consecutive items from the same connection.
-type debt struct {
-	to            *credit
+// pendingRefund accumulates the credit that a lane must return for consecutive items from the same connection.
+type pendingRefund struct {
+	credit        *credit
 	frames, bytes int
 }
 
-func (d *debt) add(to *credit, bytes int) {
+func (d *pendingRefund) add(to *credit, bytes int) {
 	if to == nil {
 		return
 	}
-	if to != d.to {
-		d.pay()
-		d.to = to
+	if to != d.credit {
+		d.flush()
+		d.credit = to
 	}
 	d.frames++
 	d.bytes += bytes
 }
 
-func (d *debt) pay() {
-	if d.to != nil {
-		d.to.give(d.frames, d.bytes)
+func (d *pendingRefund) flush() {
+	if d.credit != nil {
+		d.credit.refund(d.frames, d.bytes)
 	}
-	*d = debt{}
+	*d = pendingRefund{}
 }
 
 func (k *credit) end() {
@@ -522,36 +526,36 @@ func (k *credit) end() {
 
 // connSet holds the connections and listeners that Stop must close.
 type connSet struct {
-	mu   sync.Mutex
-	all  map[io.Closer]struct{}
-	done bool
+	mu      sync.Mutex
+	closers map[io.Closer]struct{}
+	closed  bool
 }
 
 // add registers x. After closeAll, it closes x instead and returns false.
 func (s *connSet) add(x io.Closer) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.done {
+	if s.closed {
 		_ = x.Close() // the host is stopping
 		return false
 	}
-	if s.all == nil {
-		s.all = make(map[io.Closer]struct{})
+	if s.closers == nil {
+		s.closers = make(map[io.Closer]struct{})
 	}
-	s.all[x] = struct{}{}
+	s.closers[x] = struct{}{}
 	return true
 }
 
 func (s *connSet) remove(x io.Closer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.all, x)
+	delete(s.closers, x)
 }
 
 func (s *connSet) closeAll() {
 	s.mu.Lock()
-	all := s.all
-	s.all, s.done = nil, true
+	all := s.closers
+	s.closers, s.closed = nil, true
 	s.mu.Unlock()
 	for x := range all {
 		_ = x.Close() // errors do not matter during shutdown

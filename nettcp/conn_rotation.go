@@ -24,21 +24,21 @@ import (
 var (
 	// errFinalFrame means that the peer sent controlFinal on the connection.
 	errFinalFrame = errors.New("the peer switched to a newer connection")
-	errAged       = errors.New("the connection reached its maximum age")
+	errMaxAge     = errors.New("the connection reached its maximum age")
 )
 
 // rotate waits until an outbound connection is due for rotation, and opens its successor.
 func (h *Host) rotate(c *conn) {
-	t := time.NewTimer(jittered(h.limits.Life))
+	t := time.NewTimer(withJitter(h.limits.Life))
 	defer t.Stop()
 	for failed := false; ; failed = true {
 		select {
 		case <-t.C:
-		case <-c.gone:
+		case <-c.closedCh:
 			return
 		}
 		if !c.supportsFinal {
-			c.close(errAged)
+			c.close(errMaxAge)
 			return
 		}
 		next, err := h.connect(c.peer, c.class, true)
@@ -49,7 +49,7 @@ func (h *Host) rotate(c *conn) {
 			}
 			return
 		}
-		// The peer may have stopped accepting this process. In that case it will also close the old connection.
+		// The peer may have stopped accepting this process. In that case the peer will also close the old connection.
 		if !failed {
 			h.logger.Info("cannot open a replacement connection yet", "peer", c.peer.member.String(), "class", c.class.String(), "error", err)
 		}
@@ -57,19 +57,20 @@ func (h *Host) rotate(c *conn) {
 	}
 }
 
-// jittered returns a random duration between d/2 and d, so that the connections of a cluster do not all close at once.
-func jittered(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
+// withJitter returns a random duration between d/2 and d, so that the connections of a cluster do not all close at
+// once.
+func withJitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
-// requestFinal asks the writer to send the final frame on c and switch to next. next is nil if the peer opens the
-// successor. requestFinal returns false if the link no longer uses c.
+// requestFinal asks the writer to send the final frame on c and switch to the connection next, which is nil if the peer
+// opens the successor. requestFinal returns false if the link no longer uses c.
 func (k *link) requestFinal(c, next *conn) bool {
 	k.mu.Lock()
 	ok := k.conn == c && !k.ended
 	if ok {
-		c.finalDue, c.next = true, next
+		c.finalDue, c.successor = true, next
 	}
 	k.mu.Unlock()
-	k.signal()
+	k.wakeWriter()
 	return ok
 }
 
@@ -78,7 +79,7 @@ func (k *link) onFinalSent(c *conn) {
 	k.mu.Lock()
 	c.finalSent = true
 	if k.conn == c {
-		k.conn = c.next
+		k.conn = c.successor
 	}
 	k.mu.Unlock()
 	close(c.finalWritten)
@@ -91,17 +92,17 @@ func (c *conn) answerFinal() error {
 	}
 	select {
 	case <-c.finalWritten:
-	case <-c.gone:
+	case <-c.closedCh:
 		return errReplaced
 	}
-	c.release()
+	c.unblockSuccessor()
 	// Data in flight to a slow peer may take longer than one write timeout.
 	if err := c.net.SetReadDeadline(time.Now().Add(max(c.h.limits.Write, time.Minute))); err != nil {
 		return err
 	}
 	switch n, err := c.net.Read(make([]byte, 1)); {
 	case n > 0:
-		return violated("data after the final control frame")
+		return violationf("data after the final control frame")
 	case errors.Is(err, io.EOF):
 		return errFinalFrame
 	default:
@@ -109,13 +110,13 @@ func (c *conn) answerFinal() error {
 	}
 }
 
-// release allows the connection's successor to take over.
-func (c *conn) release() { c.releaseOnce.Do(func() { close(c.released) }) }
+// unblockSuccessor allows the connection's successor to take over.
+func (c *conn) unblockSuccessor() { c.releaseOnce.Do(func() { close(c.released) }) }
 
 // awaitPredecessor blocks a replacement connection until its predecessor is drained. It returns false if c must be
 // closed.
 func (h *Host) awaitPredecessor(p *peer, c *conn) bool {
-	if !c.replaces {
+	if !c.isReplacement {
 		return true
 	}
 	k := p.links[c.class]
@@ -125,7 +126,7 @@ func (h *Host) awaitPredecessor(p *peer, c *conn) bool {
 	if before == nil {
 		return true
 	}
-	if !h.hold(p, c.class, before.released) {
+	if !h.holdConn(p, c.class, before.released) {
 		return false
 	}
 	k.mu.Lock()

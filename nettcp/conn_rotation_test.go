@@ -19,7 +19,7 @@ func TestConnectionRotationLosesNoMessages(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		shape *Path
-		each  int // requests of each client
+		each  int // number of requests per client
 	}{
 		{"unshaped", nil, testenv.Size(100, 400)},
 		{"delayed", &Path{Delay: 3 * time.Millisecond}, testenv.Size(20, 80)},
@@ -44,7 +44,7 @@ func TestConnectionRotationLosesNoMessages(t *testing.T) {
 					require.NoError(t, h.Shape(s))
 				}
 			}
-			d := c.drive(0, tc.each, 16)
+			d := c.startClients(0, tc.each, 16)
 			d.wait(t)
 			all := append([]*Host{d.host}, c.hosts...)
 			for _, h := range all {
@@ -68,23 +68,23 @@ func TestInboundConnectionsCloseAtMaxAge(t *testing.T) {
 	for i := range c.n {
 		c.start(i, func(cfg *Config) { cfg.Limits.Stay = 2 * maxDialPause }) // shorter connections count as failed dials and back off
 	}
-	d := c.drive(0, 200, 16)
+	d := c.startClients(0, 200, 16)
 	testenv.Eventually(t, "connections are closed", func() bool { return d.host.Stats().Disconnects >= 12 })
 	d.wait(t)
 	c.requireServed(1)
 }
 
-// Releases without controlFinal omit the hello's flag byte. Connections to them are closed and reopened, and the
-// protocol tolerates the resulting message loss.
+// Older releases lack controlFinal and omit the hello's flag byte. Connections to such releases cannot be rotated, so
+// they are closed and reopened. The protocol tolerates the resulting message loss.
 func TestConnectionsToOlderReleases(t *testing.T) {
-	x := hello{versions: Versions{1, 1}, schemas: []uint64{1}, supportsFinal: true, replaces: true}
+	x := hello{versions: Versions{1, 1}, schemaHashes: []uint64{1}, supportsFinal: true, isReplacement: true}
 	b := x.append(nil)[6:]
 	got, err := parseHello(b)
 	require.NoError(t, err)
-	require.True(t, got.supportsFinal && got.replaces)
+	require.True(t, got.supportsFinal && got.isReplacement)
 	got, err = parseHello(b[:len(b)-1])
 	require.NoError(t, err)
-	require.False(t, got.supportsFinal || got.replaces)
+	require.False(t, got.supportsFinal || got.isReplacement)
 
 	c := newCluster(t, 4, nil, 4, 4)
 	short := func(cfg *Config) { cfg.Limits.Life = time.Second }
@@ -92,7 +92,7 @@ func TestConnectionsToOlderReleases(t *testing.T) {
 	for i := range c.n {
 		c.start(i, short, func(cfg *Config) { cfg.legacyHello = i%2 == 0 })
 	}
-	d := c.drive(0, 200, 16)
+	d := c.startClients(0, 200, 16)
 	testenv.Eventually(t, "connections are closed", func() bool { return d.host.Stats().Disconnects >= 12 })
 	d.wait(t)
 	c.requireServed(1)

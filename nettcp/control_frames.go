@@ -35,19 +35,20 @@ func appendGap(dst []byte, lost uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendControl(dst, controlGap, 8), lost)
 }
 
-// appendStatus appends the watermark and height if the peer is a replica and is due an update. The writer calls it
-// after dequeuing the messages that will follow, so their records are durable and the watermark covers them.
+// appendStatus appends control frames with the watermark (durable log position) and the height (executed requests), if
+// the peer is a replica and is due an update. The writer calls it after dequeuing the messages that will follow. The
+// log records on which those messages depend are durable by then, so the watermark covers those records.
 func (k *link) appendStatus(buf []byte, c *conn) []byte {
 	if !k.peer.member.First.IsReplica() || k.peer.local {
 		return buf
 	}
-	if m := k.h.marks.own.Load(); m != nil && m.record != c.sentRecord {
-		c.sentRecord = m.record
-		buf = m.append(appendControl(buf, controlWatermark, markSize))
+	if m := k.h.watermarks.own.Load(); m != nil && m.durableLSN != c.sentRecord {
+		c.sentRecord = m.durableLSN
+		buf = m.append(appendControl(buf, controlWatermark, watermarkSize))
 	}
 	if f := k.h.cfg.Height; f != nil && k.class == protocols.ClassOrder {
-		if height, beat := f(), k.h.heartbeats.Load(); height != c.height || beat != c.heartbeat {
-			c.height, c.heartbeat = height, beat
+		if height, beat := f(), k.h.heartbeats.Load(); height != c.sentHeight || beat != c.sentHeartbeat {
+			c.sentHeight, c.sentHeartbeat = height, beat
 			buf = binary.BigEndian.AppendUint64(appendControl(buf, controlHeight, 8), height)
 		}
 	}
@@ -57,7 +58,7 @@ func (k *link) appendStatus(buf []byte, c *conn) []byte {
 // onControlFrame handles a control frame from the peer.
 func (c *conn) onControlFrame(b []byte) error {
 	if len(b) == 0 {
-		return violated("empty control frame")
+		return violationf("empty control frame")
 	}
 	kind, b := b[0], b[1:]
 	if kind == controlBundle {
@@ -66,32 +67,32 @@ func (c *conn) onControlFrame(b []byte) error {
 	size := 8
 	switch kind {
 	case controlWatermark:
-		size = markSize
+		size = watermarkSize
 	case controlFinal:
 		size = 0
 	}
 	if len(b) != size {
-		return violated("a control frame of kind %d has %d bytes, not %d", kind, len(b), size)
+		return violationf("a control frame of kind %d has %d bytes, not %d", kind, len(b), size)
 	}
 	switch kind {
 	case controlGap:
-		c.h.count.gaps.Add(1)
+		c.h.counters.gaps.Add(1)
 		c.reportGap(max(binary.BigEndian.Uint64(b), 1))
 	case controlWatermark:
-		c.h.marks.update(c.peer.member.First, parseMark(b))
+		c.h.watermarks.update(c.peer.member.First, parseWatermark(b))
 	case controlHeight:
 		c.peer.height.Store(binary.BigEndian.Uint64(b))
 	case controlFinal:
 		return errFinalFrame
 	default:
-		return violated("control frame of unknown kind %d", kind)
+		return violationf("control frame of unknown kind %d", kind)
 	}
 	return nil
 }
 
 // broadcastStatus sends any pending watermark or height update to the other replicas, even on idle links.
 func (h *Host) broadcastStatus() {
-	for _, p := range h.others() {
+	for _, p := range h.replicaPeers() {
 		if p == nil || p.links[protocols.ClassOrder] == nil {
 			continue
 		}
@@ -99,6 +100,6 @@ func (h *Host) broadcastStatus() {
 		k.mu.Lock()
 		k.statusDue = true
 		k.mu.Unlock()
-		k.signal()
+		k.wakeWriter()
 	}
 }

@@ -18,20 +18,20 @@ import (
 //
 // If a link drops messages or a connection breaks, Settle blocks until its context is done.
 type Controller struct {
-	mu    sync.Mutex
-	moved sync.Cond
-	// busy counts the work in progress: messages in transit between lanes, items in inboxes, and outputs that wait for
-	// the disk. A unit of work is subtracted only after the work that it causes has been added.
-	busy  int
-	now   protocols.Time
-	held  []*Delivery
-	lanes []*lane
+	mu         sync.Mutex
+	becameIdle sync.Cond
+	// workInProgress counts messages in transit between lanes, items in inboxes, and outputs that wait for the disk. A
+	// unit of work is subtracted only after the work that it causes has been added, so 0 means that all hosts are idle.
+	workInProgress int
+	now            protocols.Time
+	held           []*Delivery
+	lanes          []*lane
 }
 
-// NewController returns a Controller for Config.Control of several hosts.
+// NewController returns a Controller, which several hosts can share through Config.Control.
 func NewController() *Controller {
 	c := new(Controller)
-	c.moved.L = &c.mu
+	c.becameIdle.L = &c.mu
 	return c
 }
 
@@ -44,7 +44,7 @@ type Delivery struct {
 
 	lane  *lane
 	queue int
-	it    item
+	item  item
 }
 
 // Now returns the virtual time that all hosts share.
@@ -59,15 +59,15 @@ func (c *Controller) Settle(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.moved.Broadcast()
+		c.becameIdle.Broadcast()
 	})()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.busy > 0 {
+	for c.workInProgress > 0 {
 		if ctx.Err() != nil {
-			return fmt.Errorf("nettcp: %d messages or steps are still in progress: %w", c.busy, ctx.Err())
+			return fmt.Errorf("nettcp: %d messages or steps are still in progress: %w", c.workInProgress, ctx.Err())
 		}
-		c.moved.Wait()
+		c.becameIdle.Wait()
 	}
 	return nil
 }
@@ -86,16 +86,16 @@ func (c *Controller) Take() []*Delivery {
 }
 
 // Release passes a delivery to its lane. A delivery that is never released is lost.
-func (c *Controller) Release(d *Delivery) { d.lane.push(d.queue, d.it) }
+func (c *Controller) Release(d *Delivery) { d.lane.push(d.queue, d.item) }
 
 // Pass advances the clock up to, but not including, the given time, like netsim.Sim.Run. Due timers fire in order of
-// time and lane, and the hosts settle after each instant and lane.
+// time and lane. Each time that a lane's due timers have fired, Pass waits until all hosts are quiescent.
 func (c *Controller) Pass(ctx context.Context, until protocols.Time) error {
 	for {
 		if err := c.Settle(ctx); err != nil {
 			return err
 		}
-		l, at := c.next()
+		l, at := c.earliestTimer()
 		c.mu.Lock()
 		if l == nil || at >= until {
 			c.now = max(c.now, until)
@@ -104,13 +104,13 @@ func (c *Controller) Pass(ctx context.Context, until protocols.Time) error {
 		}
 		c.now = max(c.now, at)
 		c.mu.Unlock()
-		l.push(queueLocal, item{kind: itemCall, call: l.fire})
+		l.push(queueLocal, item{kind: itemCall, call: l.fireTimers})
 	}
 }
 
-// next returns the lane with the earliest timer, breaking ties by node id and lane index. All lanes are idle, so their
-// timers do not change.
-func (c *Controller) next() (first *lane, at protocols.Time) {
+// earliestTimer returns the lane with the earliest timer, breaking ties by node id and lane index. All lanes are idle,
+// so their timers do not change.
+func (c *Controller) earliestTimer() (first *lane, at protocols.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, l := range c.lanes {
@@ -124,8 +124,8 @@ func (c *Controller) next() (first *lane, at protocols.Time) {
 	return first, at
 }
 
-// join registers a lane. Like add, it does nothing on a nil Controller.
-func (c *Controller) join(l *lane) {
+// registerLane adds a lane to those whose timers the Controller fires. It does nothing on a nil Controller.
+func (c *Controller) registerLane(l *lane) {
 	if c == nil {
 		return
 	}
@@ -134,18 +134,18 @@ func (c *Controller) join(l *lane) {
 	c.lanes = append(c.lanes, l)
 }
 
-// add adjusts the count of work in progress by n.
-func (c *Controller) add(n int) {
+// trackWork adjusts the count of work in progress by n. It does nothing on a nil Controller.
+func (c *Controller) trackWork(n int) {
 	if c != nil {
-		c.count(n)
+		c.adjustWorkCount(n)
 	}
 }
 
-func (c *Controller) count(n int) {
+func (c *Controller) adjustWorkCount(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.busy += n; c.busy == 0 {
-		c.moved.Broadcast()
+	if c.workInProgress += n; c.workInProgress == 0 {
+		c.becameIdle.Broadcast()
 	}
 }
 
@@ -156,11 +156,11 @@ func (c *Controller) hold(l *lane, queue int, its []item) {
 	for _, it := range its {
 		to := l.self
 		if l.pool != nil {
-			to = l.pool.spec.First + protocols.NodeID(it.sub)
+			to = l.pool.spec.First + protocols.NodeID(it.nodeIndex)
 		}
-		c.held = append(c.held, &Delivery{From: it.from, To: to, Path: it.path, Type: it.mt, Message: it.msg, lane: l, queue: queue, it: it})
+		c.held = append(c.held, &Delivery{From: it.from, To: to, Path: it.path, Type: it.msgType, Message: it.msg, lane: l, queue: queue, item: it})
 	}
-	if c.busy -= len(its); c.busy == 0 {
-		c.moved.Broadcast()
+	if c.workInProgress -= len(its); c.workInProgress == 0 {
+		c.becameIdle.Broadcast()
 	}
 }

@@ -23,7 +23,7 @@ import (
 func TestCopiesOfLargeStates(t *testing.T) {
 	testenv.Campaign(t)
 	const size = 64 << 20
-	most, _, _, _ := copyLarge(t, size, 2000, 0) // the memory of an endless load would depend on the speed of the machine
+	most, _, _, _ := backUpLargeState(t, size, 2000, 0) // a finite load keeps memory use independent of machine speed
 	t.Logf("%d MB in use at most", most/1e6)
 	require.Less(t, most, int64(size))
 }
@@ -34,7 +34,7 @@ func BenchmarkCopyOfLargeState(b *testing.B) {
 	for _, size := range []int{64 << 20, 1 << 30} {
 		b.Run(fmt.Sprintf("state=%dMiB", size>>20), func(b *testing.B) {
 			for b.Loop() {
-				most, took, before, during := copyLarge(b, size, 1<<30, time.Second)
+				most, took, before, during := backUpLargeState(b, size, 1<<30, time.Second)
 				b.ReportMetric(float64(most)/1e6, "MB-in-use")
 				b.ReportMetric(took.Seconds(), "s/copy")
 				b.ReportMetric(before, "requests/s-before")
@@ -44,10 +44,10 @@ func BenchmarkCopyOfLargeState(b *testing.B) {
 	}
 }
 
-// onDisk is a state in a file.
-type onDisk struct{ *os.File }
+// fileState is a snapshot that is stored in a file.
+type fileState struct{ *os.File }
 
-func (s onDisk) Size() int64 {
+func (s fileState) Size() int64 {
 	info, err := s.Stat()
 	if err != nil {
 		panic(err)
@@ -55,26 +55,26 @@ func (s onDisk) Size() int64 {
 	return info.Size()
 }
 
-func (s onDisk) Release() { _ = s.Close() }
+func (s fileState) Release() { _ = s.Close() }
 
-// copyLarge backs up a state of size bytes while each client sends the given number of requests. It first measures the
-// baseline throughput for the duration measure.
-func copyLarge(t testing.TB, size, requests int, measure time.Duration) (most int64, took time.Duration, before, during float64) {
+// backUpLargeState backs up a state of the given size in bytes while each client sends the given number of requests.
+// The parameter measure is how long the baseline throughput is measured before the backup.
+func backUpLargeState(t testing.TB, size, requests int, measure time.Duration) (most int64, took time.Duration, before, during float64) {
 	largestate.AwaitRest()
 	var used atomic.Int64
 	c := newCluster(t, 4, map[string]int64{"snapshot_every": 100_000}, 8, 1)
-	c.storage = t.TempDir()
-	c.app = func() protocols.Application {
+	c.storageDir = t.TempDir()
+	c.newApp = func() protocols.Application {
 		return largestate.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: &used}
 	}
 	keeper := c.dir.Clients[1].First
-	c.keepers = protocols.Group{keeper}
+	c.backupClients = protocols.Group{keeper}
 	c.startAll()
-	load := c.drive(0, requests, 64)
+	load := c.startClients(0, requests, 64)
 	count := func() int {
 		load.mu.Lock()
 		defer load.mu.Unlock()
-		return len(load.got)
+		return len(load.samples)
 	}
 	rate := func(until func() bool) (float64, time.Duration) {
 		begin, n := time.Now(), count()
@@ -98,7 +98,7 @@ func copyLarge(t testing.TB, size, requests int, measure time.Duration) (most in
 		NewState: func() protocols.State {
 			f, err := os.Create(filepath.Join(t.TempDir(), "state"))
 			require.NoError(t, err)
-			return onDisk{f}
+			return fileState{f}
 		},
 		Done: func(c *smr.Certificate, s protocols.State) {
 			state = s

@@ -15,10 +15,10 @@ import (
 // credentials holds the process's certificate and the CAs that it trusts. The value is replaced rather than modified,
 // because a handshake may be using it.
 type credentials struct {
-	own         *x509.Certificate
+	ownCert     *x509.Certificate
 	chain       tls.Certificate
 	authorities []*x509.Certificate
-	pool        *x509.CertPool
+	caPool      *x509.CertPool
 }
 
 func newCredentials(chain tls.Certificate, authorities []*x509.Certificate) (*credentials, error) {
@@ -26,37 +26,38 @@ func newCredentials(chain tls.Certificate, authorities []*x509.Certificate) (*cr
 	if err != nil {
 		return nil, err
 	}
-	c := &credentials{own: own, chain: chain, authorities: authorities, pool: x509.NewCertPool()}
+	c := &credentials{ownCert: own, chain: chain, authorities: authorities, caPool: x509.NewCertPool()}
 	for _, a := range authorities {
-		c.pool.AddCert(a)
+		c.caPool.AddCert(a)
 	}
 	return c, nil
 }
 
-// extends reports whether c differs from old only by additional CAs.
-func (c *credentials) extends(old *credentials) bool {
+// onlyAddsCAsTo reports whether c differs from old only by additional CAs.
+func (c *credentials) onlyAddsCAsTo(old *credentials) bool {
 	n := len(old.authorities)
-	return c.own.Equal(old.own) && len(c.authorities) > n && slices.EqualFunc(c.authorities[:n], old.authorities, (*x509.Certificate).Equal)
+	return c.ownCert.Equal(old.ownCert) && len(c.authorities) > n && slices.EqualFunc(c.authorities[:n], old.authorities, (*x509.Certificate).Equal)
 }
 
-// validationTime returns the time against which certificates are validated. A machine that boots with an old date must
-// not reject all its peers. Moving the time forward is safe: keys are pinned in the directory, so a certificate's
-// NotBefore adds no protection.
+// validationTime returns the time against which certificates are validated. It may be later than the wall clock, so
+// that a machine that boots with an old date does not reject all its peers. Moving the time forward is safe: keys are
+// pinned in the directory, so a certificate's NotBefore adds no protection.
 func (h *Host) validationTime() time.Time {
 	now := h.clock()
 	if now.Before(h.cfg.Since) {
 		now = h.cfg.Since
 	}
 	now = now.Add(-h.cfg.Back)
-	if c := h.credentials.Load(); c != nil && now.Before(c.own.NotBefore) { // no certificate predates the cluster
-		now = c.own.NotBefore
+	if c := h.credentials.Load(); c != nil && now.Before(c.ownCert.NotBefore) { // no certificate predates the cluster
+		now = c.ownCert.NotBefore
 	}
 	return now
 }
 
 // Renew replaces this process's certificate and trusted CAs for all new connections. Open connections remain until they
 // reach their maximum age (Limits.Life). If the cluster would not accept the certificate, Renew returns an error and
-// changes nothing. Further CAs are always accepted, because replacing an expired CA begins with that step.
+// changes nothing. A call that only adds CAs is always accepted, because that is the first step in replacing an expired
+// CA.
 func (h *Host) Renew(own *x509.Certificate, authorities []*x509.Certificate) error {
 	if len(authorities) == 0 {
 		return errors.New("nettcp: no CA certificate")
@@ -68,7 +69,7 @@ func (h *Host) Renew(own *x509.Certificate, authorities []*x509.Certificate) err
 	if err != nil {
 		return fmt.Errorf("nettcp: %w", err)
 	}
-	if _, err := own.Verify(x509.VerifyOptions{Roots: c.pool, DNSName: serverName, CurrentTime: h.validationTime()}); err != nil && !c.extends(h.credentials.Load()) {
+	if _, err := own.Verify(x509.VerifyOptions{Roots: c.caPool, DNSName: serverName, CurrentTime: h.validationTime()}); err != nil && !c.onlyAddsCAsTo(h.credentials.Load()) {
 		return fmt.Errorf("nettcp: peers would reject the certificate: %w", err)
 	}
 	h.credentials.Store(c)
@@ -78,21 +79,22 @@ func (h *Host) Renew(own *x509.Certificate, authorities []*x509.Certificate) err
 // Certificates returns this process's certificate and the certificates of the CAs that it trusts.
 func (h *Host) Certificates() (own *x509.Certificate, authorities []*x509.Certificate) {
 	c := h.credentials.Load()
-	return c.own, c.authorities
+	return c.ownCert, c.authorities
 }
 
-// tlsConfig returns the TLS configuration for either side of one connection. verified is called with the authenticated
-// member.
+// tlsConfig returns the TLS configuration for either side of one connection. The callback verified receives the member
+// that the handshake has authenticated.
 func (h *Host) tlsConfig(verified func(*Member)) *tls.Config {
 	c := h.credentials.Load()
 	return &tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Time:         h.validationTime,
 		Certificates: []tls.Certificate{c.chain},
-		RootCAs:      c.pool, ClientCAs: c.pool, ServerName: serverName, ClientAuth: tls.RequireAndVerifyClientCert,
-		// A leaf has no clock to check dates with. It only dials, and VerifyConnection pins the relay's key.
+		RootCAs:      c.caPool, ClientCAs: c.caPool, ServerName: serverName, ClientAuth: tls.RequireAndVerifyClientCert,
+		// A leaf has no reliable clock, so it skips standard verification, which checks dates. This is safe because a leaf
+		// only dials, and VerifyConnection pins the relay's key.
 		InsecureSkipVerify: h.isLeaf(),
-		// Session tickets would admit a peer based on an earlier handshake.
+		// Disable session tickets, because they would admit a peer based on an earlier handshake.
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if s.NegotiatedProtocol == epochsProtocol {

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Config.Since keeps a machine with a wrong date working, and Config.Back a cluster whose certificates have all
-// expired.
+// With Config.Since, a machine with a wrong date keeps working. With Config.Back, a cluster keeps working although all
+// its certificates have expired.
 func TestCertificateValidationTime(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, tc := range []struct {
@@ -34,7 +34,7 @@ func TestCertificateValidationTime(t *testing.T) {
 			require.NoError(t, err)
 			c.dir.Authority = c.authority.Certificate
 			c.configureClients = func(cfg *Config) {
-				cfg.Identity, err = c.authority.Issue(cfg.Identity.First, seed(cfg.Identity.First), now, day)
+				cfg.Identity, err = c.authority.Issue(cfg.Identity.First, seedOf(cfg.Identity.First), now, day)
 				require.NoError(t, err)
 				tc.change(cfg)
 			}
@@ -53,7 +53,7 @@ func TestRenew(t *testing.T) {
 	next, err := NewAuthority("next", time.Now(), certValidity)
 	require.NoError(t, err)
 	certificate := func(a *Authority, of protocols.NodeID, now time.Time) *x509.Certificate {
-		id, err := a.Issue(of, seed(of), now, time.Hour)
+		id, err := a.Issue(of, seedOf(of), now, time.Hour)
 		require.NoError(t, err)
 		x, err := x509.ParseCertificate(id.Certificate.Certificate[0])
 		require.NoError(t, err)

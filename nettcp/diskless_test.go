@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// stalledApp passes views whose encoding lasts until resume is closed.
+// stalledApp is an application whose snapshot encoding blocks until the channel resume is closed.
 type stalledApp struct {
 	protocols.Application
 	views  *atomic.Int64
@@ -33,8 +33,8 @@ func TestReplicasWithoutADiskExecuteDuringASnapshot(t *testing.T) {
 	views, resume := new(atomic.Int64), make(chan struct{})
 	defer close(resume)
 	c := newCluster(t, 4, map[string]int64{"checkpoint": 8, "snapshot_every": 64, "batch_max": 1}, 1, 1)
-	c.app = func() protocols.Application { return stalledApp{micro.New(micro.Config{ReplyBytes: 8}), views, resume} }
+	c.newApp = func() protocols.Application { return stalledApp{micro.New(micro.Config{ReplyBytes: 8}), views, resume} }
 	c.startAll()
-	c.drive(0, 200, 16).wait(t)
+	c.startClients(0, 200, 16).wait(t)
 	require.GreaterOrEqual(t, views.Load(), int64(3))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// stuckEpochs rejects every proof.
+// stuckEpochs is an Epochs that rejects every proof, so its epoch never advances.
 type stuckEpochs struct{ epochCounter }
 
 func (*stuckEpochs) Learn([]byte) {}
@@ -20,10 +20,10 @@ func TestRepeatedEpochExchangesAreRefused(t *testing.T) {
 	var ahead epochCounter
 	ahead.Store(3)
 	replica := c.start(0, func(cfg *Config) { cfg.Epochs = &ahead })
-	leaf := c.follower(leaf0, func(cfg *Config) { cfg.Epochs = new(stuckEpochs) })
+	leaf := c.startFollower(leaf0, func(cfg *Config) { cfg.Epochs = new(stuckEpochs) })
 	require.Zero(t, replica.Stats().Refused)
 	testenv.Eventually(t, "both sides back off", func() bool {
-		leaf.dialEpochs(leaf.member(0))
+		leaf.dialEpochExchange(leaf.member(0))
 		return replica.Stats().Refused > 0 && leaf.Stats().Refused > 0
 	})
 	leaf.expectLog(t, "repeats an epoch exchange")

@@ -13,47 +13,49 @@ import (
 	"github.com/edgebft/edgebft/internal/consensus/backoff"
 )
 
-// Epochs lets processes exchange membership changes although they cannot connect as usual. A replica that has missed
-// changes rejects the new keys, and may know too few members to confirm its log. So a host periodically offers an
-// exchange to every member that it is not connected to. The exchange needs only a certificate from the cluster's CA,
-// because membership proofs authenticate themselves. The methods must be safe for concurrent use.
+// Epochs lets two processes exchange membership changes when they cannot establish an ordinary connection. A replica
+// that has missed changes rejects the new keys. It may also know too few current members to have its log confirmed
+// (Config.Confirm). A host therefore periodically offers an exchange to every member that it is not connected to. The
+// exchange needs only a certificate from the cluster's CA, because membership proofs authenticate themselves. The
+// methods must be safe for concurrent use.
 type Epochs interface {
 	// Current returns the number of the last known epoch.
 	Current() uint64
-	// After returns the proof of some epochs that follow the given one, or nil.
+	// After returns a proof of one or more membership changes after the given epoch, or nil.
 	After(epoch uint64) []byte
 	// Learn verifies and adopts a proof from another process.
 	Learn(proof []byte)
 }
 
 const (
-	epochsProtocol   = "edgebft-epochs/1" // ALPN name
-	maxEpochProof    = 8 << 20
-	exchangeTimeout  = time.Minute
-	minExchangePause = 2 * time.Second
-	maxExchangePause = 30 * time.Second
+	epochsProtocol     = "edgebft-epochs/1" // ALPN name
+	maxEpochProofBytes = 8 << 20
+	exchangeTimeout    = time.Minute
+	minExchangePause   = 2 * time.Second
+	maxExchangePause   = 30 * time.Second
 )
 
-// epochExchanges limits the exchanges by the peer's public key.
+// epochExchanges limits the concurrency and rate of epoch exchanges per peer. Peers are identified by public key.
 type epochExchanges struct {
-	accepted sync.Map // keys with an accepted exchange in progress
+	inboundKeys sync.Map // public keys of the peers with an inbound exchange in progress
 
-	mu      sync.Mutex
-	first   time.Time
-	repeats backoff.Repeats[string]
+	mu          sync.Mutex
+	clockOrigin time.Time
+	repeats     backoff.Repeats[string]
 }
 
-// allowProof reports whether a proof may be sent to or read from a peer. It backs off while neither side advances.
+// allowProof reports whether a proof of membership changes may be sent to or read from a peer now. It applies a backoff
+// to repeated exchanges in which neither side's epoch advances.
 func (h *Host) allowProof(t *tls.Conn, own, other uint64) bool {
-	x, peer := &h.exchanges, t.ConnectionState().PeerCertificates[0]
+	x, peer := &h.epochExchanges, t.ConnectionState().PeerCertificates[0]
 	x.mu.Lock()
-	if x.first.IsZero() {
-		x.first = time.Now()
+	if x.clockOrigin.IsZero() {
+		x.clockOrigin = time.Now()
 	}
-	ok, warn := x.repeats.Allow(time.Since(x.first), string(peer.RawSubjectPublicKeyInfo), own+min(own, other))
+	ok, warn := x.repeats.Allow(time.Since(x.clockOrigin), string(peer.RawSubjectPublicKeyInfo), own+min(own, other))
 	x.mu.Unlock()
 	if !ok {
-		h.count.refused.Add(1)
+		h.counters.refused.Add(1)
 	}
 	if warn {
 		h.logger.Warn("a peer repeats an epoch exchange without progress; backing off",
@@ -62,13 +64,14 @@ func (h *Host) allowProof(t *tls.Conn, own, other uint64) bool {
 	return ok
 }
 
-// offerEpochs runs until the host stops or the replica leaves the cluster.
+// offerEpochs periodically attempts an epoch exchange with replica p while p is not connected. It runs until the host
+// stops or p leaves the cluster.
 func (h *Host) offerEpochs(p *peer) {
 	for pause := minExchangePause; p.membership.Load() == peerActive; {
 		if !h.sleep(pause) {
 			return
 		}
-		if !p.connected() && !p.shaping.cut() && h.dialEpochs(h.member(p.member.First)) {
+		if !p.isConnected() && !p.shaping.isPartitioned() && h.dialEpochExchange(h.member(p.member.First)) {
 			pause = min(2*pause, maxExchangePause)
 		} else {
 			pause = minExchangePause
@@ -76,8 +79,9 @@ func (h *Host) offerEpochs(p *peer) {
 	}
 }
 
-// dialEpochs reports whether the member's address accepted a connection.
-func (h *Host) dialEpochs(m *Member) bool {
+// dialEpochExchange attempts an epoch exchange with a member. It reports whether the member's address accepted a
+// connection, even if the exchange then failed.
+func (h *Host) dialEpochExchange(m *Member) bool {
 	ctx, cancel := context.WithTimeout(h.ctx, h.limits.Handshake)
 	defer cancel()
 	raw, err := h.rawDial(ctx, m)
@@ -94,18 +98,18 @@ func (h *Host) dialEpochs(m *Member) bool {
 	return true
 }
 
-// acceptEpochs allows one exchange per key, so that a revoked key cannot crowd out the members. Limits.Pending bounds
-// their total.
-func (h *Host) acceptEpochs(t *tls.Conn) {
+// acceptEpochExchange serves an inbound epoch exchange. It allows one exchange at a time per public key, so that the
+// holder of a revoked key cannot crowd out the members. Limits.Pending bounds the total number of exchanges.
+func (h *Host) acceptEpochExchange(t *tls.Conn) {
 	key := string(t.ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo)
-	if _, busy := h.exchanges.accepted.LoadOrStore(key, nil); !busy {
-		defer h.exchanges.accepted.Delete(key)
+	if _, busy := h.epochExchanges.inboundKeys.LoadOrStore(key, nil); !busy {
+		defer h.epochExchanges.inboundKeys.Delete(key)
 		h.exchangeEpochs(t)
 	}
 }
 
-// exchangeEpochs sends this side's epoch number, and then the proof if the other side is behind. Errors are left to the
-// next attempt.
+// exchangeEpochs swaps epoch numbers with the peer. The side that is ahead then sends a proof of the later epochs.
+// Errors are ignored, because the exchange is retried periodically.
 func (h *Host) exchangeEpochs(t *tls.Conn) {
 	defer t.Close()
 	own, other := h.cfg.Epochs.Current(), uint64(0)
@@ -117,7 +121,7 @@ func (h *Host) exchangeEpochs(t *tls.Conn) {
 	}
 	if own > other {
 		_, _ = t.Write(h.cfg.Epochs.After(other))
-	} else if proof, err := io.ReadAll(io.LimitReader(t, maxEpochProof)); err == nil {
+	} else if proof, err := io.ReadAll(io.LimitReader(t, maxEpochProofBytes)); err == nil {
 		h.cfg.Epochs.Learn(proof)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// A message has up to 64 links. Each may list 128 relays, with three keys and the longest host name, and 1,024 revoked
-// leaves.
+// The test builds the largest proof of membership changes: 64 epoch links, each of which lists 128 relays and 1,024
+// revoked leaves. Each relay has three keys and the longest possible host name.
 func TestLinksWithAllFollowersFitOneMessage(t *testing.T) {
 	relay := epoch.Setting{Name: "app.relay.127." + strings.Repeat("x", 3*65+253) + ":65534", Value: 1000}
 	leaf := epoch.Setting{Name: "app.leaf.536870912", Value: 1000}
@@ -24,5 +24,5 @@ func TestLinksWithAllFollowersFitOneMessage(t *testing.T) {
 	}
 	proof, err := epoch.Save(slices.Repeat([]epoch.Link{{Record: record}}, 64))
 	require.NoError(t, err)
-	require.Less(t, len(proof), min(maxEpochProof, protocols.MaxFrame))
+	require.Less(t, len(proof), min(maxEpochProofBytes, protocols.MaxFrame))
 }

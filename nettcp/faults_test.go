@@ -64,14 +64,14 @@ func (c *cluster) dialManually(replica int, id *Identity) (*manualPeer, error) {
 	return s, s.tls.Handshake()
 }
 
-// hello sends x and returns the reason for a refusal, or "".
-func (s *manualPeer) hello(x hello) string {
+// sendHello sends x and returns the reason for a refusal, or "".
+func (s *manualPeer) sendHello(x hello) string {
 	_, err := s.tls.Write(x.append(nil))
 	require.NoError(s.t, err)
-	return s.answer()
+	return s.readRefusal()
 }
 
-func (s *manualPeer) answer() string {
+func (s *manualPeer) readRefusal() string {
 	x, _, err := readHello(s.tls)
 	if err != nil {
 		return "closed: " + err.Error()
@@ -82,16 +82,16 @@ func (s *manualPeer) answer() string {
 // awaitClose waits until the replica has closed the connection.
 func (s *manualPeer) awaitClose() {
 	_, err := io.Copy(io.Discard, s.tls)
-	_ = err // an error also means that it is closed
+	_ = err // a read error also means that the connection is closed
 }
 
 func (c *cluster) helloOf(id protocols.NodeID, life int64) hello {
 	m := c.dir.Member(id)
-	return hello{versions: Speaks, class: byte(protocols.ClassClient), cluster: 7, schemas: slices.Clone(c.hosts[0].schemas), first: m.First, count: uint32(m.Count), startTime: life, nonce: uint64(life)}
+	return hello{versions: Speaks, class: byte(protocols.ClassClient), cluster: 7, schemaHashes: slices.Clone(c.hosts[0].schemaHashes), firstNode: m.First, nodeCount: uint32(m.Count), startTime: life, nonce: uint64(life)}
 }
 
-// requireServed requires that the correct clients of a process are served.
-func (c *cluster) requireServed(process int) { c.drive(process, 10, 16).wait(c.t) }
+// requireServed runs the clients of a process and fails the test unless all their requests complete.
+func (c *cluster) requireServed(process int) { c.startClients(process, 10, 16).wait(c.t) }
 
 // captureLog redirects the cluster's log to the returned buffer.
 func (c *cluster) captureLog() *logBuffer {
@@ -110,17 +110,17 @@ func TestInvalidCertificatesAreRefused(t *testing.T) {
 	}{
 		{"no certificate", func(*cluster) *Identity { return nil }, "didn't provide a certificate"},
 		{"wrong authority", func(*cluster) *Identity {
-			x, err := other.Issue(protocols.FirstClient, seed(protocols.FirstClient), time.Now(), time.Hour)
+			x, err := other.Issue(protocols.FirstClient, seedOf(protocols.FirstClient), time.Now(), time.Hour)
 			require.NoError(t, err)
 			return x
 		}, "unknown authority"},
 		{"expired", func(c *cluster) *Identity {
-			x, err := c.authority.Issue(protocols.FirstClient, seed(protocols.FirstClient), time.Now().Add(-48*time.Hour), time.Hour)
+			x, err := c.authority.Issue(protocols.FirstClient, seedOf(protocols.FirstClient), time.Now().Add(-48*time.Hour), time.Hour)
 			require.NoError(t, err)
 			return x
 		}, "expired"},
 		{"key not in the directory", func(c *cluster) *Identity {
-			x, err := c.authority.Issue(protocols.FirstClient, seed(99), time.Now(), time.Hour)
+			x, err := c.authority.Issue(protocols.FirstClient, seedOf(99), time.Now(), time.Hour)
 			require.NoError(t, err)
 			return x
 		}, "is not in the directory"},
@@ -147,9 +147,9 @@ func TestHellosThatAreRefused(t *testing.T) {
 		answer string
 	}{
 		{"another cluster", func(x *hello) { x.cluster = 8 }, "it belongs to cluster 8, this is cluster 7"},
-		{"another node", func(x *hello) { x.first++ }, "but its key belongs to clients 1048576 to 1048576"},
-		{"more clients than granted", func(x *hello) { x.count = 100 }, "it claims to be node 1048576 and 99 more"},
-		{"another protocol", func(x *hello) { x.schemas[len(x.schemas)-1]++ }, "it runs another protocol"},
+		{"another node", func(x *hello) { x.firstNode++ }, "but its key belongs to clients 1048576 to 1048576"},
+		{"more clients than granted", func(x *hello) { x.nodeCount = 100 }, "it claims to be node 1048576 and 99 more"},
+		{"another protocol", func(x *hello) { x.schemaHashes[len(x.schemaHashes)-1]++ }, "it runs another protocol"},
 		{"a later release", func(x *hello) { x.versions = Versions{4, 6} }, "it supports versions 4 to 6, this process supports versions 1 to 3: upgrade to an intermediate release first"},
 		{"no such class", func(x *hello) { x.class = 17 }, "traffic class 17"},
 		{"an unused class", func(x *hello) { x.class = byte(protocols.ClassGossip) }, "does not use"},
@@ -161,7 +161,7 @@ func TestHellosThatAreRefused(t *testing.T) {
 			require.NoError(t, err)
 			x := c.helloOf(protocols.FirstClient, 1)
 			tc.change(&x)
-			require.Contains(t, s.hello(x), tc.answer)
+			require.Contains(t, s.sendHello(x), tc.answer)
 			s.awaitClose()
 			testenv.Eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused == 1 })
 			c.requireServed(1)
@@ -173,7 +173,7 @@ func TestHellosThatAreRefused(t *testing.T) {
 func TestBadFrames(t *testing.T) {
 	u32 := func(n uint32) []byte { return binary.BigEndian.AppendUint32(nil, n) }
 	frame := func(t *testing.T, from, to protocols.NodeID, m protocols.WireMessage) []byte {
-		mt := entry.Messages().Lookup(m.Tag())
+		mt := pbftEntry.Messages().Lookup(m.Tag())
 		b, err := protocols.AppendFrame(nil, from, to, "", mt, m, make([]byte, mt.Seal.SealSize()))
 		require.NoError(t, err)
 		return b
@@ -195,7 +195,7 @@ func TestBadFrames(t *testing.T) {
 		{"another sender", func(t *testing.T) []byte { return frame(t, 2, 0, request) }, "a REQUEST names node 2 as its sender"},
 		{"another receiver", func(t *testing.T) []byte { return frame(t, protocols.FirstClient, 3, request) }, "is for node 3, which is not in this process"},
 		{"another class", func(t *testing.T) []byte {
-			return frame(t, protocols.FirstClient, 0, entry.Messages().Types()[orderType(t)].New())
+			return frame(t, protocols.FirstClient, 0, pbftEntry.Messages().Types()[orderTypeIndex(t)].New())
 		}, "it belongs to order"},
 		{"bad gap", func(*testing.T) []byte { return append(u32(5), 0, 0, controlGap, 2, 3) }, "a control frame of kind 1 has 2 bytes, not 8"},
 		{"unknown control frame", func(*testing.T) []byte { return append(u32(11), 0, 0, 99, 1, 2, 3, 4, 5, 6, 7, 8) }, "control frame of unknown kind 99"},
@@ -206,7 +206,7 @@ func TestBadFrames(t *testing.T) {
 			c.startAll()
 			s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 			require.NoError(t, err)
-			require.Empty(t, s.hello(c.helloOf(protocols.FirstClient, 1)))
+			require.Empty(t, s.sendHello(c.helloOf(protocols.FirstClient, 1)))
 			_, err = s.tls.Write(tc.send(t))
 			require.NoError(t, err)
 			s.awaitClose()
@@ -217,9 +217,9 @@ func TestBadFrames(t *testing.T) {
 	}
 }
 
-// orderType returns the index of a message type in ClassOrder.
-func orderType(t *testing.T) int {
-	for i, mt := range entry.Messages().Types() {
+// orderTypeIndex returns the index of a message type in ClassOrder.
+func orderTypeIndex(t *testing.T) int {
+	for i, mt := range pbftEntry.Messages().Types() {
 		if mt.Class == protocols.ClassOrder && !mt.Record {
 			return i
 		}
@@ -228,15 +228,15 @@ func orderType(t *testing.T) int {
 	return 0
 }
 
-// TestForgedRequestsDoNotDisturbTheirClient sends requests in another client's name with invalid MACs. They must have no effect on that
-// client.
+// TestForgedRequestsDoNotDisturbTheirClient sends requests in another client's name with invalid MACs. These requests
+// must have no effect on the impersonated client.
 func TestForgedRequestsDoNotDisturbTheirClient(t *testing.T) {
 	c := newCluster(t, 4, nil, 1, 1)
 	c.startAll()
 	s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 	require.NoError(t, err)
-	require.Empty(t, s.hello(c.helloOf(protocols.FirstClient, 1)))
-	mt := entry.Messages().Lookup(protocols.TagRequest)
+	require.Empty(t, s.sendHello(c.helloOf(protocols.FirstClient, 1)))
+	mt := pbftEntry.Messages().Lookup(protocols.TagRequest)
 	victim := protocols.FirstClient + 1
 	forged := &protocols.Request{Client: victim, Timestamp: 1<<40 + 1, Op: []byte("forged"), Auth: bytes.Repeat([]byte{1}, 4*protocols.MACSize)}
 	for range 50 {
@@ -261,7 +261,7 @@ func TestSlowFrames(t *testing.T) {
 	}
 	s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 	require.NoError(t, err)
-	require.Empty(t, s.hello(c.helloOf(protocols.FirstClient, 1)))
+	require.Empty(t, s.sendHello(c.helloOf(protocols.FirstClient, 1)))
 	_, err = s.tls.Write([]byte{0, 0, 1, 0, 1, 2, 3})
 	require.NoError(t, err)
 	s.awaitClose()
@@ -311,15 +311,15 @@ func TestPeerThatStopsReading(t *testing.T) {
 	}
 	s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 	require.NoError(t, err)
-	require.Empty(t, s.hello(c.helloOf(protocols.FirstClient, 1)))
+	require.Empty(t, s.sendHello(c.helloOf(protocols.FirstClient, 1)))
 	h := c.hosts[0]
 	reply := &protocols.Reply{Client: protocols.FirstClient, Result: make([]byte, 200<<10)}
 	e := newEnv(h.replica.lanes[0], 0, 0, h.keys, "")
 	testenv.Eventually(t, "the connection is closed", func() bool {
-		pl := e.payload(reply, nil)
+		pl := e.encodePayload(reply, nil)
 		if k := h.route(protocols.FirstClient, protocols.ClassClient); k != nil {
 			k.add(pl, protocols.FirstClient)
-			k.signal()
+			k.wakeWriter()
 		}
 		return strings.Contains(log.String(), "the peer has read nothing for 100ms")
 	})
@@ -336,20 +336,20 @@ func TestTwoProcessesWithOneIdentity(t *testing.T) {
 	id := c.identity(protocols.FirstClient)
 	first, err := c.dialManually(0, id)
 	require.NoError(t, err)
-	require.Empty(t, first.hello(c.helloOf(protocols.FirstClient, 10)))
+	require.Empty(t, first.sendHello(c.helloOf(protocols.FirstClient, 10)))
 	second, err := c.dialManually(0, id)
 	require.NoError(t, err)
-	require.Empty(t, second.hello(c.helloOf(protocols.FirstClient, 20)))
+	require.Empty(t, second.sendHello(c.helloOf(protocols.FirstClient, 20)))
 	first.awaitClose()
 	require.Contains(t, log.String(), "a newer process replaced")
 	again, err := c.dialManually(0, id)
 	require.NoError(t, err)
-	require.Contains(t, again.hello(c.helloOf(protocols.FirstClient, 10)), "a newer process with the identity of clients 1048576 to 1048576 is connected")
+	require.Contains(t, again.sendHello(c.helloOf(protocols.FirstClient, 10)), "a newer process with the identity of clients 1048576 to 1048576 is connected")
 	require.NoError(t, second.raw.Close())
 	testenv.Eventually(t, "the newer process is disconnected", func() bool { return c.hosts[0].route(protocols.FirstClient, protocols.ClassClient) == nil })
 	again, err = c.dialManually(0, id)
 	require.NoError(t, err)
-	require.Empty(t, again.hello(c.helloOf(protocols.FirstClient, 10)), "a clock that was set back must not lock out the client")
+	require.Empty(t, again.sendHello(c.helloOf(protocols.FirstClient, 10)), "a clock that was set back must not lock out the client")
 	c.requireServed(1)
 }
 
@@ -359,8 +359,8 @@ func TestFloodOfOneProcess(t *testing.T) {
 	c.startAll()
 	s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 	require.NoError(t, err)
-	require.Empty(t, s.hello(c.helloOf(protocols.FirstClient, 1)))
-	mt := entry.Messages().Lookup(protocols.TagRequest)
+	require.Empty(t, s.sendHello(c.helloOf(protocols.FirstClient, 1)))
+	mt := pbftEntry.Messages().Lookup(protocols.TagRequest)
 	junk := &protocols.Request{Client: protocols.FirstClient, Timestamp: 5, Op: make([]byte, 100), Auth: make([]byte, 4*protocols.MACSize)}
 	b, err := protocols.AppendFrame(nil, protocols.FirstClient, 0, "", mt, junk, nil)
 	require.NoError(t, err)
@@ -374,7 +374,7 @@ func TestFloodOfOneProcess(t *testing.T) {
 			}
 		}
 	})
-	c.drive(1, 50, 16).wait(t)
+	c.startClients(1, 50, 16).wait(t)
 	cancel()
 	require.NoError(t, s.raw.Close())
 	group.Wait()
@@ -382,7 +382,7 @@ func TestFloodOfOneProcess(t *testing.T) {
 }
 
 func FuzzReadHello(f *testing.F) {
-	x := hello{versions: Versions{3, 4}, class: 1, cluster: 7, schemas: []uint64{8, 9}, first: protocols.FirstClient, count: 9, startTime: 10, nonce: 11, refusal: "no"}
+	x := hello{versions: Versions{3, 4}, class: 1, cluster: 7, schemaHashes: []uint64{8, 9}, firstNode: protocols.FirstClient, nodeCount: 9, startTime: 10, nonce: 11, refusal: "no"}
 	f.Add(x.append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		x, former, err := readHello(bytes.NewReader(b))

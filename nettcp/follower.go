@@ -12,10 +12,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Follower configures a client process as a relay or a leaf. These exchange messages of protocols.ClassClient with
-// relays, the clients that have an address in the directory. Relays keep a full mesh, in which the higher id dials. A
-// leaf dials a relay when it sends to it, and closes the connection after 10 s without traffic. Messages for an
-// unreachable relay are dropped.
+// Follower configures a client process as a relay or a leaf. A relay is a client process that has an address in the
+// directory; a leaf only dials relays. Both exchange messages of protocols.ClassClient with relays. Relays keep a full
+// mesh, in which the higher id dials. A leaf dials a relay when it has a message for that relay, and closes the
+// connection after 10 s without traffic. Messages for an unreachable relay are dropped.
 type Follower struct {
 	// Leaf is set for a process that neither listens nor sends to replicas. It authenticates relays only by their keys
 	// in the directory, so it needs no clock. The directory must list the leaf itself.
@@ -34,7 +34,8 @@ type Follower struct {
 
 const (
 	leafIdleTimeout = 10 * time.Second
-	// leafDialPause replaces minDialPause, because hundreds of leaves may retry at one relay.
+	// leafDialPause is a leaf's initial backoff between dials. It is longer than minDialPause, because hundreds of leaves
+	// may retry at one relay.
 	leafDialPause = 500 * time.Millisecond
 )
 
@@ -42,17 +43,17 @@ var errIdle = errors.New("the connection was idle")
 
 func (h *Host) isLeaf() bool { return h.cfg.Follower != nil && h.cfg.Follower.Leaf }
 
-// isRelay reports whether this host is a follower and m, which may be nil, is a relay other than this host.
+// isRelay reports whether m is a relay other than this host. It returns false if m is nil or Config.Follower is unset.
 func (h *Host) isRelay(m *Member) bool {
 	return h.cfg.Follower != nil && m != nil && m.First.IsClient() && m.Address != "" && m.First != h.self.First
 }
 
-// completeMesh dials the relays with lower ids. The caller holds h.mu.
-func (h *Host) completeMesh() {
-	if h.isLeaf() || h.phase < phaseConnecting || h.stop.IsSet() {
+// dialLowerRelays dials the relays with lower ids. The caller holds h.mu.
+func (h *Host) dialLowerRelays() {
+	if h.isLeaf() || h.startupPhase < phaseConnecting || h.stop.IsSet() {
 		return
 	}
-	clients := h.granted.Load().Clients
+	clients := h.clientDirectory.Load().Clients
 	for i := range clients {
 		if m := &clients[i]; h.isRelay(m) && m.First < h.self.First && h.clients[m.First] == nil {
 			h.dialClient(m)
@@ -71,7 +72,7 @@ func (h *Host) dialOnDemand(to protocols.NodeID, class protocols.Class) *link {
 	p := h.clients[m.First]
 	if p == nil {
 		p = h.dialClient(m)
-		h.goRun(func() { h.closeWhenIdle(p) })
+		h.spawn(func() { h.closeWhenIdle(p) })
 	}
 	return p.links[class]
 }
@@ -83,7 +84,7 @@ func (h *Host) closeWhenIdle(p *peer) {
 			return
 		}
 		k.mu.Lock()
-		wait = timeout - h.elapsed().Sub(max(k.writes.queued, protocols.Time(p.lastRead.Load())))
+		wait = timeout - h.elapsed().Sub(max(k.writes.firstQueuedAt, protocols.Time(p.lastRead.Load())))
 		k.mu.Unlock()
 	}
 	h.mu.Lock()
@@ -91,7 +92,7 @@ func (h *Host) closeWhenIdle(p *peer) {
 	h.removeClient(p, errIdle)
 }
 
-// sleep returns false if the host stops first.
+// sleep waits for d. It returns false if the host stops first.
 func (h *Host) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -101,24 +102,24 @@ func (h *Host) sleep(d time.Duration) bool {
 	}
 }
 
-// seekEpochs asks one relay and one replica at a time for later epochs while a leaf is connected to no relay: the
-// relays that it knows may have been replaced.
+// seekEpochs polls for later epochs while this leaf is connected to no relay, because its known relays may have been
+// replaced. Each attempt asks one relay and, if that yields nothing new, one replica.
 func (h *Host) seekEpochs() {
-	for pause, turn := minExchangePause, rand.N(1<<16); h.sleep(jittered(pause)); turn++ {
+	for pause, turn := minExchangePause, rand.N(1<<16); h.sleep(withJitter(pause)); turn++ {
 		h.mu.RLock()
-		connected := slices.ContainsFunc(h.ranges, (*peer).connected)
+		connected := slices.ContainsFunc(h.clientList, (*peer).isConnected)
 		h.mu.RUnlock()
 		if connected {
 			pause = minExchangePause
 			continue
 		}
 		var relays, replicas []*Member
-		for _, m := range h.granted.Load().Clients {
+		for _, m := range h.clientDirectory.Load().Clients {
 			if h.isRelay(&m) {
 				relays = append(relays, &m)
 			}
 		}
-		for _, p := range h.others() {
+		for _, p := range h.replicaPeers() {
 			if p != nil && p.membership.Load() == peerActive {
 				replicas = append(replicas, h.member(p.member.First))
 			}
@@ -126,7 +127,7 @@ func (h *Host) seekEpochs() {
 		known := h.cfg.Epochs.Current()
 		for _, list := range [][]*Member{relays, replicas} {
 			if len(list) > 0 && h.cfg.Epochs.Current() == known {
-				h.dialEpochs(list[turn%len(list)])
+				h.dialEpochExchange(list[turn%len(list)])
 			}
 		}
 		if pause = min(2*pause, maxExchangePause); h.cfg.Epochs.Current() != known {

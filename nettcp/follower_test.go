@@ -25,7 +25,8 @@ const (
 	leaf0  = protocols.NodeID(1 << 29)
 )
 
-// followerTypes has a Request with a MAC, and a Reply without one that wire version 1 lacks.
+// followerTypes declares two message types: a Request with a MAC, and a Reply without a MAC. The Reply does not exist
+// in version 1 of the wire protocol.
 var followerTypes = []protocols.MessageType{
 	{
 		Tag: protocols.TagRequest, Name: "SEALED", Class: protocols.ClassClient, Seal: protocols.SealMAC,
@@ -62,18 +63,18 @@ func (b mailbox) expect(t *testing.T, from protocols.NodeID) {
 type endpoint struct {
 	*Host
 	mailbox
-	lines sync.Map // the set of logged lines
+	loggedLines sync.Map // the set of logged lines
 }
 
 func (e *endpoint) Write(line []byte) (int, error) {
-	e.lines.Store(string(line), nil)
+	e.loggedLines.Store(string(line), nil)
 	return len(line), nil
 }
 
 func (e *endpoint) expectLog(t *testing.T, text string) {
 	t.Helper()
 	testenv.Eventually(t, "the log contains "+text, func() bool {
-		for line := range e.lines.Range {
+		for line := range e.loggedLines.Range {
 			if strings.Contains(line.(string), text) {
 				return true
 			}
@@ -101,20 +102,20 @@ func newRelayCluster(t *testing.T) *cluster {
 	t.Parallel()
 	c := newCluster(t, 1, nil, 2, 2)
 	for i := range c.dir.Clients {
-		c.dir.Clients[i].Address = c.address()
+		c.dir.Clients[i].Address = c.freeAddress()
 	}
 	return c
 }
 
-// follower starts a relay that admits all guests, or a leaf.
-func (c *cluster) follower(id protocols.NodeID, change ...func(*Config)) *endpoint {
+// startFollower starts a relay that admits all guests, or a leaf.
+func (c *cluster) startFollower(id protocols.NodeID, change ...func(*Config)) *endpoint {
 	e, cfg, dir := &endpoint{mailbox: newMailbox()}, c.hostConfig(id), *c.dir
 	cfg.Directory, cfg.Table = &dir, protocols.NewMessageTable(followerTypes)
 	cfg.Logger, cfg.Limits.Handshake = slog.New(slog.NewTextHandler(e, nil)), testenv.Hang
 	cfg.Follower = &Follower{Guest: func(protocols.NodeID) error { return nil }}
 	dir.Clients = append([]Member(nil), dir.Clients...)
 	if id >= leaf0 {
-		self, err := MemberOf(id, 1, "", seed(id))
+		self, err := MemberOf(id, 1, "", seedOf(id))
 		require.NoError(c.t, err)
 		dir.Clients, cfg.Follower = append(dir.Clients, self), &Follower{Leaf: true, idleTimeout: time.Hour}
 	}
@@ -133,10 +134,10 @@ func (c *cluster) follower(id protocols.NodeID, change ...func(*Config)) *endpoi
 
 func TestLeafDialsOnlyRelaysAndNeedsNoClock(t *testing.T) {
 	c := newRelayCluster(t)
-	relay := c.follower(relay0)
+	relay := c.startFollower(relay0)
 	for i, clock := range []time.Time{time.Unix(0, 0), time.Now().AddDate(50, 0, 0)} {
 		id := leaf0 + protocols.NodeID(i)
-		leaf := c.follower(id, func(cfg *Config) {
+		leaf := c.startFollower(id, func(cfg *Config) {
 			cfg.Clock = func() time.Time { return clock }
 			cfg.Dial = func(ctx context.Context, to *Member) (net.Conn, error) {
 				if to.First != relay0 {
@@ -156,8 +157,8 @@ func TestLeafDialsOnlyRelaysAndNeedsNoClock(t *testing.T) {
 
 func TestLeafPinsRelayKeys(t *testing.T) {
 	c := newRelayCluster(t)
-	relay := c.follower(relay0)
-	leaf := c.follower(leaf0, func(cfg *Config) { cfg.Directory.Clients[0].TLS[0]++ })
+	relay := c.startFollower(relay0)
+	leaf := c.startFollower(leaf0, func(cfg *Config) { cfg.Directory.Clients[0].TLS[0]++ })
 	leaf.send(relay0, new(protocols.Reply))
 	leaf.expectLog(t, "is not in the directory")
 	require.Empty(t, relay.senders)
@@ -166,8 +167,8 @@ func TestLeafPinsRelayKeys(t *testing.T) {
 
 func TestLeafClosesIdleConnections(t *testing.T) {
 	c := newRelayCluster(t)
-	relay := c.follower(relay0)
-	leaf := c.follower(leaf0, func(cfg *Config) { cfg.Follower.idleTimeout = 100 * time.Millisecond })
+	relay := c.startFollower(relay0)
+	leaf := c.startFollower(leaf0, func(cfg *Config) { cfg.Follower.idleTimeout = 100 * time.Millisecond })
 	testenv.Eventually(t, "two connections have carried a message", func() bool {
 		leaf.send(relay0, new(protocols.Reply))
 		leaf.expectConnections(t, 0)
@@ -192,10 +193,10 @@ func TestRelayRefusesInvalidGuests(t *testing.T) {
 		{c.authority, relay1, 0, "is not in the directory"},
 		{c.authority, 7, 0, "is not in the directory"},
 	} {
-		relay := c.follower(relay0)
-		identity, err := tc.ca.Issue(tc.named, seed(leaf0), time.Now().Add(-tc.age), certValidity)
+		relay := c.startFollower(relay0)
+		identity, err := tc.ca.Issue(tc.named, seedOf(leaf0), time.Now().Add(-tc.age), certValidity)
 		require.NoError(t, err)
-		leaf := c.follower(leaf0, func(cfg *Config) { cfg.Identity.Certificate = identity.Certificate })
+		leaf := c.startFollower(leaf0, func(cfg *Config) { cfg.Identity.Certificate = identity.Certificate })
 		leaf.send(relay0, new(protocols.Reply))
 		relay.expectLog(t, tc.reason)
 		require.Zero(t, relay.Stats().Connects)
@@ -207,7 +208,7 @@ func TestRelayRefusesInvalidGuests(t *testing.T) {
 func TestRelayLimitsAndRevokesGuests(t *testing.T) {
 	c := newRelayCluster(t)
 	var revoked atomic.Int32
-	relay := c.follower(relay0, func(cfg *Config) {
+	relay := c.startFollower(relay0, func(cfg *Config) {
 		cfg.Follower.MaxGuests = 1
 		cfg.Follower.Guest = func(id protocols.NodeID) error {
 			if int32(id) == revoked.Load() {
@@ -216,7 +217,7 @@ func TestRelayLimitsAndRevokesGuests(t *testing.T) {
 			return nil
 		}
 	})
-	first, second := c.follower(leaf0), c.follower(leaf0+1)
+	first, second := c.startFollower(leaf0), c.startFollower(leaf0+1)
 	first.send(relay0, new(protocols.Reply))
 	relay.expect(t, leaf0)
 	second.send(relay0, new(protocols.Reply))
@@ -232,7 +233,7 @@ func TestRelayLimitsAndRevokesGuests(t *testing.T) {
 
 func TestRelayRestrictsGuestFrames(t *testing.T) {
 	c := newRelayCluster(t)
-	relay := c.follower(relay0)
+	relay := c.startFollower(relay0)
 	for i, tc := range []struct {
 		to      protocols.NodeID
 		message protocols.WireMessage
@@ -242,30 +243,30 @@ func TestRelayRestrictsGuestFrames(t *testing.T) {
 		{relay0 + 1, new(protocols.Reply), "a leaf may not send a PLAIN"},
 		{relay0, &protocols.Reply{Result: make([]byte, 2<<20)}, "2 to 1052668 are allowed"},
 	} {
-		c.follower(leaf0+protocols.NodeID(i)).send(tc.to, tc.message)
+		c.startFollower(leaf0+protocols.NodeID(i)).send(tc.to, tc.message)
 		relay.expectLog(t, tc.reason)
 	}
-	c.follower(leaf0+9).send(relay0, &protocols.Reply{Result: make([]byte, protocols.MaxOperation)})
+	c.startFollower(leaf0+9).send(relay0, &protocols.Reply{Result: make([]byte, protocols.MaxOperation)})
 	relay.expect(t, leaf0+9)
 }
 
 func TestRelayBoundsTheQueueOfAGuest(t *testing.T) {
 	c := newRelayCluster(t)
-	relay := c.follower(relay0)
+	relay := c.startFollower(relay0)
 	k := newPeer(relay.Host, &Member{First: leaf0, Count: 1}).links[protocols.ClassClient]
 	for range 10 {
-		k.add(&payload{mt: &followerTypes[1], body: make([]byte, 255<<10)}, leaf0)
+		k.add(&payload{msgType: &followerTypes[1], body: make([]byte, 255<<10)}, leaf0)
 	}
 	require.Len(t, k.queue, 8)
 }
 
 func TestRelayMeshFollowsEnrolment(t *testing.T) {
 	c := newRelayCluster(t)
-	high := c.follower(relay1, func(cfg *Config) { cfg.Directory.Clients = cfg.Directory.Clients[1:] })
+	high := c.startFollower(relay1, func(cfg *Config) { cfg.Directory.Clients = cfg.Directory.Clients[1:] })
 	var low *endpoint
 	for range 2 { // enrolled, then moved
-		c.dir.Clients[0].Address = c.address()
-		low = c.follower(relay0)
+		c.dir.Clients[0].Address = c.freeAddress()
+		low = c.startFollower(relay0)
 		require.NoError(t, high.SetClients(c.dir.Clients[:1]))
 		low.expectConnections(t, 1)
 		low.send(relay1, new(protocols.Request))
@@ -280,10 +281,10 @@ func TestRelayMeshFollowsEnrolment(t *testing.T) {
 
 func TestShapeAppliesToRelaysEnrolledLater(t *testing.T) {
 	c := newRelayCluster(t)
-	low := c.follower(relay0, func(cfg *Config) { cfg.Directory.Clients = cfg.Directory.Clients[:1] })
+	low := c.startFollower(relay0, func(cfg *Config) { cfg.Directory.Clients = cfg.Directory.Clients[:1] })
 	require.NoError(t, low.SetClients(c.dir.Clients))
 	require.NoError(t, low.Shape(Shape{Paths: map[protocols.NodeID]Path{relay1: {Cut: true}}}))
-	c.follower(relay1).expectLog(t, errCut.Error())
+	c.startFollower(relay1).expectLog(t, errPartitioned.Error())
 }
 
 // epochCounter is an Epochs whose proof is the epoch number.
@@ -303,12 +304,12 @@ func TestLeafWithoutRelaysLearnsEpochsFromReplicas(t *testing.T) {
 	var ahead, behind epochCounter
 	ahead.Store(3)
 	c.start(0, func(cfg *Config) { cfg.Epochs = &ahead })
-	c.follower(leaf0, func(cfg *Config) { cfg.Epochs = &behind })
+	c.startFollower(leaf0, func(cfg *Config) { cfg.Epochs = &behind })
 	testenv.Eventually(t, "the leaf learns the epoch", func() bool { return behind.Load() == 3 })
 }
 
-// mailboxReplica starts replica 0 and its first agent.
-func (c *cluster) mailboxReplica(speaks Versions, types []protocols.MessageType) (h *Host, replica, agent mailbox) {
+// startMailboxReplica starts replica 0 and its first agent.
+func (c *cluster) startMailboxReplica(speaks Versions, types []protocols.MessageType) (h *Host, replica, agent mailbox) {
 	cfg := c.hostConfig(0)
 	cfg.Speaks, cfg.Table = speaks, protocols.NewMessageTable(types)
 	h, err := New(cfg)
@@ -323,8 +324,8 @@ func (c *cluster) mailboxReplica(speaks Versions, types []protocols.MessageType)
 
 func TestVersion1ReplicaStaysConnectedToRelay(t *testing.T) {
 	c := newRelayCluster(t)
-	h, replica, agent := c.mailboxReplica(Versions{1, 1}, followerTypes[:1])
-	relay := c.follower(relay0)
+	h, replica, agent := c.startMailboxReplica(Versions{1, 1}, followerTypes[:1])
+	relay := c.startFollower(relay0)
 	relay.send(protocols.FirstAgent, new(protocols.Reply))
 	relay.send(0, new(protocols.Request))
 	replica.expect(t, relay0)
@@ -333,9 +334,9 @@ func TestVersion1ReplicaStaysConnectedToRelay(t *testing.T) {
 }
 
 func TestAgentReachesItsOwnReplica(t *testing.T) {
-	h, replica, agent := newRelayCluster(t).mailboxReplica(Speaks, followerTypes)
+	h, replica, agent := newRelayCluster(t).startMailboxReplica(Speaks, followerTypes)
 	for l, to := range map[*lane]protocols.NodeID{h.agents[0].lane: 0, h.replica.lanes[0]: protocols.FirstAgent} {
-		l.push(queueLocal, item{kind: itemCall, call: func() { l.outer.Send(to, new(protocols.Request)) }})
+		l.push(queueLocal, item{kind: itemCall, call: func() { l.wrappedEnv.Send(to, new(protocols.Request)) }})
 	}
 	replica.expect(t, protocols.FirstAgent)
 	agent.expect(t, 0)

@@ -18,21 +18,22 @@ const defaultMaxGuests = 512
 
 // peerLimits bounds the memory of one link and its connection. Sizes are in bytes.
 type peerLimits struct {
-	queue, frame              int
+	queueBytes, frameBytes    int
 	creditFrames, creditBytes int
-	buffer                    int // initial read buffer; idle read and write buffers keep at most 16 times as much
+	bufferBytes               int // initial read buffer size; idle buffers over 16 times this size are freed
 }
 
-// limitsOf returns the limits for a peer. They are lower at both ends of a leaf's connection: a relay has hundreds of
-// guests, which send at most one operation per frame, and a leaf has little memory.
+// limitsOf returns the memory limits for a peer. Both ends of a connection between a leaf and a relay use lower limits.
+// The relay does so because it serves hundreds of leaves, which send at most one operation per frame. The leaf does so
+// because it has little memory.
 func (h *Host) limitsOf(m *Member) peerLimits {
-	l := peerLimits{h.limits.Queue, protocols.MaxFrame, h.limits.CreditFrames, h.limits.CreditBytes, readBuffer}
+	l := peerLimits{h.limits.Queue, protocols.MaxFrame, h.limits.CreditFrames, h.limits.CreditBytes, readBufferSize}
 	switch {
 	case h.isGuest(m):
-		l.queue, l.frame, l.buffer = min(l.queue, 2<<20), protocols.MaxOperation+4<<10, 2<<10
+		l.queueBytes, l.frameBytes, l.bufferBytes = min(l.queueBytes, 2<<20), protocols.MaxOperation+4<<10, 2<<10
 		l.creditFrames, l.creditBytes = min(l.creditFrames, 64), min(l.creditBytes, 256<<10)
 	case h.isLeaf():
-		l.queue, l.frame, l.buffer = min(l.queue, 8<<20), 8<<20, 8<<10
+		l.queueBytes, l.frameBytes, l.bufferBytes = min(l.queueBytes, 8<<20), 8<<20, 8<<10
 		l.creditBytes = min(l.creditBytes, 2<<20)
 	}
 	return l
@@ -40,10 +41,11 @@ func (h *Host) limitsOf(m *Member) peerLimits {
 
 func (h *Host) admitsGuests() bool { return h.cfg.Follower != nil && h.cfg.Follower.Guest != nil }
 
-// isGuest reports whether m comes from guestOf. Members of the directory have keys for their messages.
+// isGuest reports whether m is a guest: a client that is admitted by its certificate alone (see guestOf). Unlike
+// members of the directory, guests have no keys for authenticating messages.
 func (h *Host) isGuest(m *Member) bool { return h.admitsGuests() && m.Public == (auth.Public{}) }
 
-// guestOf returns the client that a verified certificate names, or nil if it cannot be a guest.
+// guestOf returns a Member for the client that a verified certificate names, or nil if that client cannot be a guest.
 func (h *Host) guestOf(c *x509.Certificate) *Member {
 	key, _ := c.PublicKey.(ed25519.PublicKey)
 	number, named := strings.CutPrefix(c.Subject.CommonName, "node ")
@@ -58,7 +60,7 @@ func (h *Host) guestOf(c *x509.Certificate) *Member {
 // checkGuestLimit returns an error if the maximum number of guests is connected. The caller holds h.mu.
 func (h *Host) checkGuestLimit() error {
 	guests := 0
-	for _, p := range h.ranges {
+	for _, p := range h.clientList {
 		if h.isGuest(p.member) {
 			guests++
 		}

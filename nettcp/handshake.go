@@ -36,8 +36,8 @@ func (v Versions) String() string {
 	return fmt.Sprintf("versions %d to %d", v.Oldest, v.Newest)
 }
 
-// common returns the newest version in both ranges, or 0 if they do not overlap.
-func (v Versions) common(w Versions) uint16 {
+// newestCommon returns the newest version in both ranges, or 0 if they do not overlap.
+func (v Versions) newestCommon(w Versions) uint16 {
 	if n := min(v.Newest, w.Newest); n >= max(v.Oldest, w.Oldest) {
 		return n
 	}
@@ -48,11 +48,11 @@ func (v Versions) common(w Versions) uint16 {
 // the body size (u16) and the body. Later releases may append fields to the body, which this release ignores.
 const (
 	helloMagic = "EBF3"
-	// legacyMagic replaces helloMagic in releases without version negotiation. Their hello has legacySize bytes in total,
-	// and they expect a status byte and a short text in reply.
-	legacyMagic = "EBF2"
-	legacySize  = 45
-	maxHello    = 4096
+	// legacyMagic replaces helloMagic in releases without version negotiation. Those releases send a hello of
+	// legacyHelloSize bytes in total, and expect a status byte and a short text in reply.
+	legacyMagic     = "EBF2"
+	legacyHelloSize = 45
+	maxHelloSize    = 4096
 )
 
 // hello is the handshake message in which each side describes itself.
@@ -64,19 +64,19 @@ type hello struct {
 	cluster       uint64
 	genesis       protocols.Digest
 	class         byte
-	first         protocols.NodeID
-	count         uint32
+	firstNode     protocols.NodeID
+	nodeCount     uint32
 	startTime     int64
 	nonce         uint64
-	// peerMark is the sender's stored watermark for the receiver's log.
-	peerMark watermark
-	// schemas are hashes of the message types, one for each version.
-	schemas []uint64
+	// receiverWatermark is the latest position of the receiver's log that the sender has stored.
+	receiverWatermark watermark
+	// schemaHashes holds a hash of the message types for each supported version.
+	schemaHashes []uint64
 	// refusal is the reason for refusing the connection, or "" if it is accepted.
 	refusal string
-	// supportsFinal and supportsBundles are true if the sender understands controlFinal and controlBundle. replaces is
-	// true if the connection replaces an open one.
-	supportsFinal, replaces, supportsBundles bool
+	// supportsFinal and supportsBundles are true if the sender understands controlFinal and controlBundle, respectively.
+	// isReplacement is true if this connection replaces a connection that is still open.
+	supportsFinal, isReplacement, supportsBundles bool
 }
 
 // Bits of the flag byte that follows the refusal. If a release omits the byte, all flags are false.
@@ -94,13 +94,13 @@ func (x *hello) append(dst []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, x.cluster)
 	b = append(b, x.genesis[:]...)
 	b = append(b, x.class)
-	b = binary.BigEndian.AppendUint32(b, uint32(x.first))
-	b = binary.BigEndian.AppendUint32(b, x.count)
+	b = binary.BigEndian.AppendUint32(b, uint32(x.firstNode))
+	b = binary.BigEndian.AppendUint32(b, x.nodeCount)
 	b = binary.BigEndian.AppendUint64(b, uint64(x.startTime))
 	b = binary.BigEndian.AppendUint64(b, x.nonce)
-	b = x.peerMark.append(b)
-	b = append(b, byte(len(x.schemas)))
-	for _, s := range x.schemas {
+	b = x.receiverWatermark.append(b)
+	b = append(b, byte(len(x.schemaHashes)))
+	for _, s := range x.schemaHashes {
 		b = binary.BigEndian.AppendUint64(b, s)
 	}
 	refusal := x.refusal[:min(len(x.refusal), 1024)]
@@ -110,7 +110,7 @@ func (x *hello) append(dst []byte) []byte {
 	if x.supportsFinal {
 		flags |= flagFinal
 	}
-	if x.replaces {
+	if x.isReplacement {
 		flags |= flagReplaces
 	}
 	if x.supportsBundles {
@@ -122,14 +122,15 @@ func (x *hello) append(dst []byte) []byte {
 	return append(dst, b...)
 }
 
-// fixedHello is the size of a hello up to the number of schemas, without magic and size.
-const fixedHello = 2 + 2 + 8 + 8 + 8 + protocols.DigestSize + 1 + 4 + 4 + 8 + 8 + markSize + 1
+// helloFixedSize is the size in bytes of the fixed fields of a hello's body, which end with the number of schema
+// hashes.
+const helloFixedSize = 2 + 2 + 8 + 8 + 8 + protocols.DigestSize + 1 + 4 + 4 + 8 + 8 + watermarkSize + 1
 
-var errHello = errors.New("truncated handshake")
+var errTruncatedHello = errors.New("truncated handshake")
 
 func parseHello(b []byte) (x hello, err error) {
-	if len(b) < fixedHello {
-		return x, errHello
+	if len(b) < helloFixedSize {
+		return x, errTruncatedHello
 	}
 	u16, u32, u64 := binary.BigEndian.Uint16, binary.BigEndian.Uint32, binary.BigEndian.Uint64
 	x.versions = Versions{u16(b), u16(b[2:])}
@@ -137,25 +138,25 @@ func parseHello(b []byte) (x hello, err error) {
 	b = b[28:]
 	x.genesis = protocols.Digest(b)
 	b = b[protocols.DigestSize:]
-	x.class, x.first, x.count = b[0], protocols.NodeID(u32(b[1:])), u32(b[5:])
+	x.class, x.firstNode, x.nodeCount = b[0], protocols.NodeID(u32(b[1:])), u32(b[5:])
 	x.startTime, x.nonce = int64(u64(b[9:])), u64(b[17:])
 	b = b[25:]
-	x.peerMark = parseMark(b)
-	n := int(b[markSize])
-	b = b[markSize+1:]
+	x.receiverWatermark = parseWatermark(b)
+	n := int(b[watermarkSize])
+	b = b[watermarkSize+1:]
 	if x.versions.Oldest > x.versions.Newest || n != int(x.versions.Newest)-int(x.versions.Oldest)+1 || n > maxVersions || len(b) < 8*n+2 {
-		return x, errHello
+		return x, errTruncatedHello
 	}
 	for ; n > 0; n-- {
-		x.schemas = append(x.schemas, u64(b))
+		x.schemaHashes = append(x.schemaHashes, u64(b))
 		b = b[8:]
 	}
 	if n = int(u16(b)); len(b) < 2+n {
-		return x, errHello
+		return x, errTruncatedHello
 	}
 	x.refusal = string(b[2 : 2+n])
 	if b = b[2+n:]; len(b) > 0 {
-		x.supportsFinal, x.replaces, x.supportsBundles = b[0]&flagFinal != 0, b[0]&flagReplaces != 0, b[0]&flagBundles != 0
+		x.supportsFinal, x.isReplacement, x.supportsBundles = b[0]&flagFinal != 0, b[0]&flagReplaces != 0, b[0]&flagBundles != 0
 	}
 	return x, nil
 }
@@ -174,18 +175,18 @@ func schemaOf(t *protocols.MessageTable, version uint16) uint64 {
 	return f.Sum64()
 }
 
-// hello returns this process's hello for a peer.
-func (h *Host) hello(to *peer, class byte) hello {
+// helloFor returns this process's hello for a peer.
+func (h *Host) helloFor(to *peer, class byte) hello {
 	x := hello{
 		versions: h.versions, member: uint64(h.self.First), cluster: h.cfg.Directory.Cluster, class: class,
-		first: h.self.First, count: uint32(h.self.Count), startTime: h.createdAt.UnixNano(), nonce: h.nonce, schemas: h.schemas,
+		firstNode: h.self.First, nodeCount: uint32(h.self.Count), startTime: h.createdAt.UnixNano(), nonce: h.nonce, schemaHashes: h.schemaHashes,
 		supportsFinal: !h.cfg.legacyHello, supportsBundles: !h.cfg.legacyHello,
 	}
 	if st := h.cfg.Storage; st != nil {
 		x.genesis = st.Genesis
 	}
 	if to != nil {
-		x.peerMark = h.marks.of(to.member.First)
+		x.receiverWatermark = h.watermarks.storedFor(to.member.First)
 	}
 	return x
 }
@@ -195,16 +196,17 @@ func (h *Host) checkHello(x *hello, m *Member) string {
 	if x.cluster != h.cfg.Directory.Cluster {
 		return fmt.Sprintf("it belongs to cluster %d, this is cluster %d", x.cluster, h.cfg.Directory.Cluster)
 	}
-	version := h.versions.common(x.versions)
+	version := h.versions.newestCommon(x.versions)
 	switch {
 	case version == 0:
 		return fmt.Sprintf("it supports %v, this process supports %v: upgrade to an intermediate release first", x.versions, h.versions)
-	case x.first != m.First || int64(x.count) != int64(m.Count):
-		return fmt.Sprintf("it claims to be node %d and %d more, but its key belongs to %s", x.first, int64(x.count)-1, m)
-	case x.schemas[version-x.versions.Oldest] != h.schemas[version-h.versions.Oldest]:
+	case x.firstNode != m.First || int64(x.nodeCount) != int64(m.Count):
+		return fmt.Sprintf("it claims to be node %d and %d more, but its key belongs to %s",
+			x.firstNode, int64(x.nodeCount)-1, m)
+	case x.schemaHashes[version-x.versions.Oldest] != h.schemaHashes[version-h.versions.Oldest]:
 		return "its message types or its signature verification rule differ: it runs another protocol or has a different cluster file"
 	}
-	if own := h.hello(nil, 0).genesis; x.genesis != own && x.genesis != (protocols.Digest{}) && own != (protocols.Digest{}) {
+	if own := h.helloFor(nil, 0).genesis; x.genesis != own && x.genesis != (protocols.Digest{}) && own != (protocols.Digest{}) {
 		return fmt.Sprintf("its ledger has genesis %s, this process has %s: their scenarios or genesis files differ", hex.EncodeToString(x.genesis[:8]), hex.EncodeToString(own[:8]))
 	}
 	if m.First == h.self.First {
@@ -220,7 +222,7 @@ func (h *Host) checkClass(class byte, m *Member) string {
 		if h.nativeStreams() == nil || !m.First.IsReplica() {
 			return "it requests a stream, which only replicas of native protocols may do"
 		}
-	case protocols.Class(class) >= protocols.NumClasses || !h.carries(m, protocols.Class(class)):
+	case protocols.Class(class) >= protocols.NumClasses || !h.usesClassWith(m, protocols.Class(class)):
 		return fmt.Sprintf("it requests traffic class %d, which this protocol does not use", class)
 	}
 	return ""
@@ -239,7 +241,7 @@ func readHello(r io.Reader) (x hello, legacy bool, err error) {
 	switch string(head[:4]) {
 	case helloMagic:
 	case legacyMagic:
-		if _, err := io.CopyN(io.Discard, r, legacySize-4); err != nil {
+		if _, err := io.CopyN(io.Discard, r, legacyHelloSize-4); err != nil {
 			return x, false, err
 		}
 		return x, true, nil
@@ -250,8 +252,8 @@ func readHello(r io.Reader) (x hello, legacy bool, err error) {
 		return x, false, err
 	}
 	n := binary.BigEndian.Uint16(head[4:])
-	if n > maxHello {
-		return x, false, fmt.Errorf("its handshake has %d bytes; at most %d are allowed", n, maxHello)
+	if n > maxHelloSize {
+		return x, false, fmt.Errorf("its handshake has %d bytes; at most %d are allowed", n, maxHelloSize)
 	}
 	b := make([]byte, n)
 	if _, err := io.ReadFull(r, b); err != nil {
@@ -263,8 +265,9 @@ func readHello(r io.Reader) (x hello, legacy bool, err error) {
 
 var errRefused = errors.New("refuses this process")
 
-// dialHandshake performs the dialling side of the handshake and requests a traffic class or a stream. replaces is true
-// if the connection replaces an open one. It returns the TLS connection and the peer's hello.
+// dialHandshake performs the dialling side of the handshake and requests a traffic class or a stream. It returns the
+// TLS connection and the peer's hello. The parameter replaces is true if the new connection succeeds an open
+// connection.
 func (h *Host) dialHandshake(ctx context.Context, raw net.Conn, p *peer, class byte, replaces bool) (net.Conn, *hello, error) {
 	var proven *Member
 	t := tls.Client(sockets.Direct(raw), h.tlsConfig(func(m *Member) { proven = m }))
@@ -275,15 +278,15 @@ func (h *Host) dialHandshake(ctx context.Context, raw net.Conn, p *peer, class b
 		return fail(err)
 	}
 	if proven.First != p.member.First || h.isGuest(proven) {
-		p.membership.CompareAndSwap(peerDeparted, peerRemoved) // its replacement has taken over the address
+		p.membership.CompareAndSwap(peerDeparted, peerRemoved) // stop dialling: a new member has its address
 		return fail(fmt.Errorf("%s answers at the address of %s", proven, p.member))
 	}
 	deadline, _ := ctx.Deadline()
 	if err := t.SetDeadline(deadline); err != nil {
 		return fail(err)
 	}
-	own := h.hello(p, class)
-	own.replaces = replaces
+	own := h.helloFor(p, class)
+	own.isReplacement = replaces
 	if _, err := t.Write(own.append(nil)); err != nil {
 		return fail(err)
 	}
@@ -302,7 +305,7 @@ func (h *Host) dialHandshake(ctx context.Context, raw net.Conn, p *peer, class b
 	if err := t.SetDeadline(time.Time{}); err != nil {
 		return fail(err)
 	}
-	if err := h.onMarkReport(p.member, x.peerMark); err != nil {
+	if err := h.onWatermarkReport(p.member, x.receiverWatermark); err != nil {
 		return fail(err)
 	}
 	return t, &x, nil
@@ -323,7 +326,7 @@ func (h *Host) acceptHandshake(raw net.Conn) (*conn, *peer, string) {
 		return nil, nil, err.Error()
 	}
 	if t.ConnectionState().NegotiatedProtocol == epochsProtocol {
-		h.acceptEpochs(t)
+		h.acceptEpochExchange(t)
 		return nil, nil, ""
 	}
 	deadline, _ := ctx.Deadline()
@@ -336,7 +339,7 @@ func (h *Host) acceptHandshake(raw net.Conn) (*conn, *peer, string) {
 	}
 	if legacy {
 		why := "this replica runs a later release: " + upgradeAdvice
-		_, _ = t.Write(append([]byte{1, byte(len(why))}, why...)) // it is refused in any case
+		_, _ = t.Write(append([]byte{1, byte(len(why))}, why...)) // the peer is refused even if this fails
 		return nil, nil, fmt.Sprintf("%s runs a release without version negotiation: %s", m, upgradeAdvice)
 	}
 	why := h.checkHello(&x, m)
@@ -347,7 +350,7 @@ func (h *Host) acceptHandshake(raw net.Conn) (*conn, *peer, string) {
 	if why == "" {
 		p, why = h.registerConn(m, &x)
 	}
-	answer := h.hello(p, x.class)
+	answer := h.helloFor(p, x.class)
 	answer.refusal = why
 	if _, err := t.Write(answer.append(nil)); err != nil && why == "" {
 		why = err.Error()
@@ -356,7 +359,7 @@ func (h *Host) acceptHandshake(raw net.Conn) (*conn, *peer, string) {
 	if why != "" {
 		return nil, nil, why
 	}
-	if err := errors.Join(t.SetDeadline(time.Time{}), h.onMarkReport(m, x.peerMark)); err != nil {
+	if err := errors.Join(t.SetDeadline(time.Time{}), h.onWatermarkReport(m, x.receiverWatermark)); err != nil {
 		h.unregisterConn(p, nil)
 		return nil, nil, err.Error()
 	}
@@ -368,7 +371,7 @@ func (h *Host) acceptHandshake(raw net.Conn) (*conn, *peer, string) {
 		h.unregisterConn(p, nil)
 		return nil, nil, err.Error()
 	}
-	c.nonce, c.accepted, c.supportsFinal, c.replaces, c.supportsBundles = x.nonce, true, x.supportsFinal, x.replaces, x.supportsBundles
-	c.version = h.versions.common(x.versions)
+	c.nonce, c.inbound, c.supportsFinal, c.isReplacement, c.supportsBundles = x.nonce, true, x.supportsFinal, x.isReplacement, x.supportsBundles
+	c.version = h.versions.newestCommon(x.versions)
 	return c, p, ""
 }

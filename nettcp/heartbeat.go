@@ -8,17 +8,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// The kernel of a frozen process keeps its connections open, so replicas repeat their height as a heartbeat.
+// An open connection does not show that a peer is alive, because the kernel keeps a frozen process's connections open.
+// Replicas therefore periodically send their height (number of executed requests) as a heartbeat.
 const (
 	heartbeatInterval = 10 * time.Second
 	heartbeatTimeout  = 25 * time.Second
-	heartbeatVersion  = 2 // the first wire protocol version that sends them
+	heartbeatVersion  = 2 // the first wire protocol version with heartbeats
 )
 
 // Heights returns the number of executed requests that each replica last reported, or 0 if unknown. The entry for this
 // replica is its local height.
 func (h *Host) Heights() []uint64 {
-	all := h.others()
+	all := h.replicaPeers()
 	list := make([]uint64, len(all))
 	for i, p := range all {
 		switch {
@@ -31,19 +32,20 @@ func (h *Host) Heights() []uint64 {
 	return list
 }
 
-// Responsive returns the number of other members that are connected and have sent something in the last 25 s. It is
-// meaningful where all replicas set Config.Height. Members of a release without heartbeats count while connected.
+// Responsive returns the number of other members that are connected and have sent something in the last 25 s. The
+// result is meaningful only if all replicas set Config.Height, which enables heartbeats. A member that runs a release
+// without heartbeats counts as responsive while it is connected.
 func (h *Host) Responsive() int {
 	n := 0
-	for _, p := range h.others() {
-		if p != nil && p.membership.Load() == peerActive && p.connected() && !p.silent(h.elapsed()) {
+	for _, p := range h.replicaPeers() {
+		if p != nil && p.membership.Load() == peerActive && p.isConnected() && !p.isSilent(h.elapsed()) {
 			n++
 		}
 	}
 	return n
 }
 
-func (p *peer) silent(now protocols.Time) bool {
+func (p *peer) isSilent(now protocols.Time) bool {
 	k := p.links[protocols.ClassOrder]
 	if k == nil {
 		return false
@@ -53,7 +55,8 @@ func (p *peer) silent(now protocols.Time) bool {
 	return k.conn != nil && k.conn.version >= heartbeatVersion && now.Sub(protocols.Time(p.lastRead.Load())) > heartbeatTimeout
 }
 
-// reportHeight sends the replica's height on idle links: within a second of a change, and as a heartbeat.
+// reportHeight sends the replica's number of executed requests to its peers, even on idle links. It does so within a
+// second of each change, and once per heartbeatInterval.
 func (h *Host) reportHeight() {
 	poll, beat := time.NewTicker(time.Second), time.NewTicker(heartbeatInterval)
 	defer poll.Stop()

@@ -15,12 +15,12 @@ func TestPeerIsSilentOnlyIfItOwesHeartbeats(t *testing.T) {
 	for version, want := range map[uint16]bool{1: false, heartbeatVersion: true} {
 		p := new(peer)
 		p.links[protocols.ClassOrder] = &link{conn: &conn{version: version}}
-		require.False(t, p.silent(protocols.Time(heartbeatTimeout)))
-		require.Equal(t, want, p.silent(protocols.Time(heartbeatTimeout+1)))
+		require.False(t, p.isSilent(protocols.Time(heartbeatTimeout)))
+		require.Equal(t, want, p.isSilent(protocols.Time(heartbeatTimeout+1)))
 	}
 }
 
-// Replica 3 has no Height, so it is connected and silent, like a frozen process.
+// Replica 3 does not set Config.Height, so it sends no heartbeats. It is connected but silent, like a frozen process.
 func TestIdleReplicasNoticeAFrozenPeer(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -35,7 +35,7 @@ func TestIdleReplicasNoticeAFrozenPeer(t *testing.T) {
 	c.start(3)
 	testenv.Eventually(t, "all are connected", func() bool { return h.Connected() == 3 })
 	testenv.Eventually(t, "only replica 3 is silent", func() bool {
-		return h.other(3).silent(h.elapsed().Add(-heartbeatInterval/10)) && h.Responsive() == 2
+		return h.replicaPeer(3).isSilent(h.elapsed().Add(-heartbeatInterval/10)) && h.Responsive() == 2
 	})
 	require.Equal(t, 3, h.Connected())
 }

@@ -50,7 +50,7 @@ type Durations struct {
 	Sum     time.Duration
 }
 
-func (d *histogram) read() (out Durations) {
+func (d *histogram) snapshot() (out Durations) {
 	for i := range d.buckets {
 		out.Classes[i] = d.buckets[i].Load()
 	}

@@ -92,8 +92,9 @@ type Config struct {
 	Follower *Follower
 	// Storage holds a replica's write-ahead log. If it is nil, nothing is persisted.
 	Storage *Storage
-	// Confirm is the number of peers that must report their watermark for this replica's log before the replica
-	// participates. Together with the replica they should form a quorum. With 0, the local log is trusted.
+	// Confirm is the number of peers that must report their watermark for this replica before the replica participates. A
+	// watermark is the last log position that the replica announced, so it reveals lost records. These peers and the
+	// replica together should form a quorum. With 0, the local log is trusted.
 	Confirm int
 	// Height, if set, returns the number of requests that the replica has executed. The host reports it to peers about
 	// once a second.
@@ -109,9 +110,9 @@ type Config struct {
 	Limits Limits
 	// Clock is the wall clock; nil means the system clock.
 	Clock func() time.Time
-	// Since is a time known to be in the past, such as the build time. Certificates are validated at the later of Since
-	// and the wall clock, minus Back.
-	// The validation time is never earlier than the start of this process's own certificate.
+	// Since is a time known to be in the past, such as the build time. To validate certificates, the host takes the later
+	// of Since and the wall clock, and subtracts the duration Back. The result is never earlier than the start of this
+	// process's own certificate.
 	Since time.Time
 	Back  time.Duration
 	// Logger receives the host's logs; nil means slog.Default.
@@ -133,22 +134,22 @@ type Config struct {
 
 // Host runs the nodes of one process. Add a replica, agents or clients, then call Start.
 type Host struct {
-	cfg    Config
-	self   *Member
-	log    *wal.Log
-	opened *openStorage
-	logger *slog.Logger
-	limits Limits
-	count  counters
-	disk   measuredDisk
-	// requests is nil on a host without a replica.
-	requests        *requestTimes
+	cfg      Config
+	self     *Member
+	log      *wal.Log
+	storage  *openedStorage
+	logger   *slog.Logger
+	limits   Limits
+	counters counters
+	disk     measuredDisk
+	// requestTimes measures request latency. It is nil on a host without a replica.
+	requestTimes    *requestTimes
 	createdAt       time.Time
 	nonce           uint64
 	versions        Versions
-	schemas         []uint64    // one for each version
+	schemaHashes    []uint64    // hash of the message types of each supported version
 	keys            auth.Keys   // the replica's keys
-	rings           []auth.Keys // one handle per key ring; each ring caches peer keys
+	keyRings        []auth.Keys // one handle per key ring; each ring caches peer keys
 	incarnationLock *os.File    // locked while clients run
 
 	credentials atomic.Pointer[credentials]
@@ -158,50 +159,50 @@ type Host struct {
 	agents  []*agent
 	lanes   []*lane
 
-	durable  atomic.Uint64
-	settled  atomic.Bool
-	firstLSN atomic.Uint64 // the first record of this incarnation; 0 until one is logged
+	durableLSN      atomic.Uint64
+	lostFileCleared atomic.Bool
+	firstLSN        atomic.Uint64 // the first record of this incarnation; 0 until one is logged
 
-	marks          watermarks
-	nativePosition atomic.Pointer[logPosition]    // a native replica's log position; nil if the host's log is used
-	earlyMarks     map[protocols.NodeID]watermark // received before the replica started; guarded by confirmMu
-	markReports    markReports
-	replicaStarted chan struct{} // closed when the replica has replayed its log and started
-	starting       atomic.Int32  // number of lanes that are still starting
-	confirmed      latch
-	confirmMu      sync.Mutex          // serializes setting confirmed with checking watermarks
-	lossProven     bool                // a peer's watermark is beyond the log; guarded by confirmMu
-	failed         atomic.Bool         // the host cannot continue
-	released       atomic.Bool         // opened was closed, or is about to be
-	pool           *semaphore.Weighted // limits the verification workers
-	checks         appChecks
-	known          auth.Known // cache of valid signatures
+	watermarks       watermarks
+	nativePosition   atomic.Pointer[logPosition]    // a native replica's log position; nil if the host's log is used
+	earlyWatermarks  map[protocols.NodeID]watermark // received before the replica started; guarded by confirmMu
+	watermarkReports watermarkReports
+	replicaStarted   chan struct{} // closed when the replica has replayed its log and started
+	startingLanes    atomic.Int32  // number of lanes that are still starting
+	logConfirmed     latch
+	confirmMu        sync.Mutex          // serializes setting confirmed with checking watermarks
+	lossProven       bool                // a peer's watermark is beyond the log; guarded by confirmMu
+	failed           atomic.Bool         // the host cannot continue
+	storageClosed    atomic.Bool         // the storage was closed, or is about to be
+	verifierPool     *semaphore.Weighted // limits the verification workers
+	appChecks        appChecks
+	signatureCache   auth.Known // cache of valid signatures
 
-	peers   atomic.Pointer[[]*peer]       // replicas, self is nil; changed under mu
-	latest  atomic.Pointer[memberUpdates] // changed under mu
-	granted atomic.Pointer[Directory]     // Config.Directory with the clients of SetClients
-	phase   int                           // guarded by mu
-	mu      sync.RWMutex
-	clients map[protocols.NodeID]*peer // connected client processes, by first id
-	ranges  []*peer                    // the values of clients
-	left    []*peer                    // departed replicas that are still dialled, oldest first
+	peers           atomic.Pointer[[]*peer]       // by replica id; nil for this replica; changed under mu
+	memberUpdates   atomic.Pointer[memberUpdates] // changed under mu
+	clientDirectory atomic.Pointer[Directory]     // Config.Directory as updated by SetClients
+	startupPhase    int                           // guarded by mu
+	mu              sync.RWMutex
+	clients         map[protocols.NodeID]*peer // connected client processes, by first id
+	clientList      []*peer                    // the values of the map above
+	departedPeers   []*peer                    // departed replicas that are still dialled, oldest first
 
-	local [protocols.NumClasses]*link // see localLink; guarded by mu
+	localLinks [protocols.NumClasses]*link // see localLink; guarded by mu
 
-	ctx     context.Context
-	cancel  context.CancelFunc
-	stop    latch
-	running sync.WaitGroup
-	started bool
-	notices notices
-	shaper  shaper
-	streams *streams // used by native protocols; guarded by mu
-	conns   connSet
+	ctx        context.Context
+	cancel     context.CancelFunc
+	stop       latch
+	goroutines sync.WaitGroup
+	started    bool
+	notices    noticeThrottle
+	shaper     shaper
+	streams    *nativeStreamSet // used by native protocols; guarded by mu
+	conns      connSet
 
-	pendingConns pendingConns
-	exchanges    epochExchanges
+	pendingConns   pendingConns
+	epochExchanges epochExchanges
 
-	refusals throttledLog
+	refusalLog throttledLog
 
 	heartbeats atomic.Uint64 // number of heartbeat intervals since the start
 }
@@ -221,25 +222,25 @@ func New(cfg Config) (*Host, error) {
 	if err := cfg.Identity.check(h.self); err != nil {
 		return nil, fmt.Errorf("nettcp: %w", err)
 	}
-	if cfg.Follower != nil && (!h.self.First.IsClient() || !h.uses(protocols.ClassClient)) {
+	if cfg.Follower != nil && (!h.self.First.IsClient() || !h.usesClass(protocols.ClassClient)) {
 		return nil, fmt.Errorf("nettcp: Config.Follower needs a client identity and messages of class %s", protocols.ClassClient)
 	}
 	if h.admitsGuests() && cfg.Limits.Pending == 0 {
-		h.limits.Pending = defaultMaxGuests / 2 // the leaves of a failed relay arrive together
+		h.limits.Pending = defaultMaxGuests / 2 // when a relay fails, all its leaves reconnect at once
 	}
 	creds, err := newCredentials(cfg.Identity.Certificate, cfg.Directory.authorities())
 	if err != nil {
 		return nil, fmt.Errorf("nettcp: %w", err)
 	}
 	h.credentials.Store(creds)
-	h.granted.Store(cfg.Directory)
+	h.clientDirectory.Store(cfg.Directory)
 	if h.logger == nil {
 		h.logger = slog.Default()
 	}
 	h.logger = h.logger.With("process", h.self.String())
-	h.count.byType = newTypeCounts(cfg.Table, h.logger)
-	h.pool = semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0)))
-	h.pendingConns = pendingConns{all: make(map[net.Conn]struct{}), limit: h.limits.Pending}
+	h.counters.byType = newTypeCounts(cfg.Table, h.logger)
+	h.verifierPool = semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0)))
+	h.pendingConns = pendingConns{conns: make(map[net.Conn]struct{}), limit: h.limits.Pending}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.notices.h = h
 	var b [8]byte
@@ -253,11 +254,11 @@ func New(cfg Config) (*Host, error) {
 	for i := range int(h.versions.Newest) - int(h.versions.Oldest) + 1 {
 		schema := schemaOf(cfg.Table, h.versions.Oldest+uint16(i))
 		if cfg.Directory.algorithms().Signatures == auth.Batch {
-			schema = ^schema // peers with a different signature verification rule must not match
+			schema = ^schema // makes the handshake fail with peers that use another signature rule
 		}
-		h.schemas = append(h.schemas, schema)
+		h.schemaHashes = append(h.schemaHashes, schema)
 	}
-	h.marks.init(cfg.Directory.Cluster, cfg.Identity.Seed)
+	h.watermarks.init(cfg.Directory.Cluster, cfg.Identity.Seed)
 	h.replicaStarted = make(chan struct{})
 	h.createdAt = time.Now()
 	h.shaper.init(cfg.Directory, h.self)
@@ -300,18 +301,18 @@ func (h *Host) AddReplica(spec ReplicaSpec) error {
 	case spec.New == nil:
 		return errors.New("nettcp: ReplicaSpec.New is missing")
 	}
-	keys, err := h.keysOf()
+	keys, err := h.newKeyRing()
 	if err != nil {
 		return err
 	}
 	h.keys = keys(h.self.First)
 	h.replica = &replica{spec: spec}
-	h.requests = new(requestTimes)
+	h.requestTimes = new(requestTimes)
 	return nil
 }
 
-// keysOf creates a key ring and returns a function that yields the keys of each node in this process.
-func (h *Host) keysOf() (func(protocols.NodeID) auth.Keys, error) {
+// newKeyRing creates a key ring and returns a function that yields the keys of each node in this process.
+func (h *Host) newKeyRing() (func(protocols.NodeID) auth.Keys, error) {
 	keys, err := h.cfg.Directory.algorithms().Process(h.cfg.Directory.Cluster, h.cfg.Identity.Seed, keyDirectory{h})
 	if err != nil {
 		return nil, err
@@ -320,7 +321,7 @@ func (h *Host) keysOf() (func(protocols.NodeID) auth.Keys, error) {
 	if h.cfg.Sums != nil {
 		h.cfg.Sums.Give(own, h.cfg.Identity.Seed)
 	}
-	h.rings = append(h.rings, own)
+	h.keyRings = append(h.keyRings, own)
 	return keys, nil
 }
 
@@ -336,10 +337,10 @@ func (h *Host) Start() (err error) {
 		}
 	}()
 	h.mu.Lock()
-	h.phase = phaseWriting
-	for _, p := range h.others() {
+	h.startupPhase = phaseWriting
+	for _, p := range h.replicaPeers() {
 		if p != nil {
-			p.run(h)
+			p.startWriters(h)
 		}
 	}
 	h.mu.Unlock()
@@ -349,26 +350,26 @@ func (h *Host) Start() (err error) {
 	if st := h.cfg.Storage; st != nil {
 		need = h.cfg.Confirm
 		opt := st.Log
-		opt.Durable, opt.Failed, opt.Beside = h.onDurable, h.onFailed, h.marks.encodeIfDirty
+		opt.Durable, opt.Failed, opt.Beside = h.onDurable, h.onFailed, h.watermarks.encodeIfDirty
 		if h.disk.Disk = opt.Disk; h.disk.Disk == nil {
 			h.disk.Disk = disk.Real{}
 		}
 		opt.Disk = &h.disk
-		if h.opened, err = st.open(h.createdAt.Unix(), h.owner(), opt); err != nil {
+		if h.storage, err = st.open(h.createdAt.Unix(), h.owner(), opt); err != nil {
 			return fmt.Errorf("nettcp: storage: %w", err)
 		}
-		if h.opened.rec.Damaged != nil {
-			h.damaged("log")
+		if h.storage.recovery.Damaged != nil {
+			h.reportCorruption("log")
 		}
-		h.marks.incarnation, h.marks.generation = uint64(h.opened.boot.Incarnation), h.opened.rec.Birth
-		h.marks.restore(h.opened.rec.Beside)
-		h.log, boot, records = h.opened.log, h.opened.boot, h.opened.rec.Records
-		h.settled.Store(boot.Kind != protocols.Wiped)
-		h.durable.Store(h.log.Durable())
-		h.logger.Info("storage opened", "boot", boot.Kind.String(), "incarnation", boot.Incarnation, "log", h.opened.rec.String())
-		h.opened.rec.Records = nil // do not retain the whole log in memory
+		h.watermarks.incarnation, h.watermarks.generation = uint64(h.storage.boot.Incarnation), h.storage.recovery.Birth
+		h.watermarks.restore(h.storage.recovery.Beside)
+		h.log, boot, records = h.storage.log, h.storage.boot, h.storage.recovery.Records
+		h.lostFileCleared.Store(boot.Kind != protocols.Wiped)
+		h.durableLSN.Store(h.log.Durable())
+		h.logger.Info("storage opened", "boot", boot.Kind.String(), "incarnation", boot.Incarnation, "log", h.storage.recovery.String())
+		h.storage.recovery.Records = nil // do not retain the whole log in memory
 	}
-	h.markReports.init(need)
+	h.watermarkReports.init(need)
 	if h.replica == nil {
 		close(h.replicaStarted)
 	} else if err := h.startReplica(boot, records); err != nil {
@@ -392,35 +393,35 @@ func (h *Host) Start() (err error) {
 		a.start()
 	}
 	h.mu.Lock() // a replica that is replaying its log may add peers concurrently
-	h.phase = phaseConnecting
-	for _, p := range h.others() {
+	h.startupPhase = phaseConnecting
+	for _, p := range h.replicaPeers() {
 		if p != nil {
 			h.keepConnected(p)
 		}
 	}
-	h.completeMesh()
+	h.dialLowerRelays()
 	h.mu.Unlock()
-	h.goRun(h.confirm)
+	h.spawn(h.confirmLog)
 	if h.log != nil {
-		h.goRun(h.flushLazily)
-		h.goRun(h.scrub)
+		h.spawn(h.flushPeriodically)
+		h.spawn(h.scrubPeriodically)
 	}
 	if h.cfg.Height != nil {
-		h.goRun(h.reportHeight)
+		h.spawn(h.reportHeight)
 	}
 	if h.replica != nil {
-		h.goRun(h.measureTrips)
+		h.spawn(h.measureRoundTrips)
 	}
 	if !h.isLeaf() {
-		h.goRun(h.watchClock)
+		h.spawn(h.watchClock)
 	} else if h.cfg.Epochs != nil {
-		h.goRun(h.seekEpochs)
+		h.spawn(h.seekEpochs)
 	}
 	return nil
 }
 
-// uses reports whether any message type belongs to traffic class c.
-func (h *Host) uses(c protocols.Class) bool {
+// usesClass reports whether any message type belongs to traffic class c.
+func (h *Host) usesClass(c protocols.Class) bool {
 	for _, mt := range h.cfg.Table.Types() {
 		if mt.Class == c && !mt.Record {
 			return true
@@ -429,14 +430,14 @@ func (h *Host) uses(c protocols.Class) bool {
 	return false
 }
 
-// dials reports whether this side opens the connections to replica m. Clients always dial; between two replicas, the
-// higher id dials.
-func (h *Host) dials(m *Member) bool { return !h.self.First.IsReplica() || h.self.First > m.First }
+// shouldDial reports whether this side opens the connections to replica m. Clients always dial; between two replicas,
+// the higher id dials.
+func (h *Host) shouldDial(m *Member) bool { return !h.self.First.IsReplica() || h.self.First > m.First }
 
-func (h *Host) goRun(f func()) {
-	h.running.Add(1)
+func (h *Host) spawn(f func()) {
+	h.goroutines.Add(1)
 	go func() {
-		defer h.running.Done()
+		defer h.goroutines.Done()
 		f()
 	}()
 }
@@ -445,8 +446,8 @@ func (h *Host) goRun(f func()) {
 // traffic class.
 func (h *Host) Connected() int {
 	n := 0
-	for _, p := range h.others() {
-		if p != nil && p.connected() {
+	for _, p := range h.replicaPeers() {
+		if p != nil && p.isConnected() {
 			n++
 		}
 	}
@@ -457,25 +458,25 @@ func (h *Host) Connected() int {
 func (h *Host) ConnectedOf(replicas protocols.Group) int {
 	n := 0
 	for _, id := range replicas {
-		if p := h.other(id); p != nil && p.connected() {
+		if p := h.replicaPeer(id); p != nil && p.isConnected() {
 			n++
 		}
 	}
 	return n
 }
 
-// noteEverySeconds is the interval at which the host of a native replica persists its peers' watermarks. Such a replica
-// has its own log, so the host logs no other records that could carry them.
-const noteEverySeconds = 60
+// watermarkSyncSeconds is the interval at which the host of a native replica persists its peers' watermarks. Normally
+// watermarks are written along with the replica's records, but a native replica keeps those in its own log.
+const watermarkSyncSeconds = 60
 
-// flushLazily flushes the log every second, so that lazy records eventually become durable.
-func (h *Host) flushLazily() {
+// flushPeriodically flushes the log every second, so that lazy records eventually become durable.
+func (h *Host) flushPeriodically() {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
 	for second := 1; ; second++ {
 		select {
 		case <-t.C:
-			if second%noteEverySeconds == 0 && h.nativePosition.Load() != nil {
+			if second%watermarkSyncSeconds == 0 && h.nativePosition.Load() != nil {
 				h.log.Note()
 			}
 			h.log.Flush()
@@ -486,25 +487,25 @@ func (h *Host) flushLazily() {
 }
 
 // owner returns the owner that this process's stored data must have.
-func (h *Host) owner() owner {
-	return owner{cluster: h.cfg.Directory.Cluster, member: uint64(h.self.First), genesis: h.cfg.Storage.Genesis}
+func (h *Host) owner() dataOwner {
+	return dataOwner{cluster: h.cfg.Directory.Cluster, member: uint64(h.self.First), genesis: h.cfg.Storage.Genesis}
 }
 
-func (h *Host) damaged(kind string) {
+func (h *Host) reportCorruption(kind string) {
 	if h.cfg.Damaged != nil {
 		h.cfg.Damaged(kind)
 	}
 }
 
 // Corruption in a long-running log would otherwise be found only when the log is needed. The host therefore verifies
-// the whole log once per scrubEvery, pausing for scrubPause between files.
+// the whole log once per scrubInterval, pausing for scrubPause between files.
 const (
-	scrubEvery = 7 * 24 * time.Hour
-	scrubPause = 100 * time.Millisecond
+	scrubInterval = 7 * 24 * time.Hour
+	scrubPause    = 100 * time.Millisecond
 )
 
-func (h *Host) scrub() {
-	t := time.NewTicker(scrubEvery)
+func (h *Host) scrubPeriodically() {
+	t := time.NewTicker(scrubInterval)
 	defer t.Stop()
 	for {
 		select {
@@ -514,7 +515,7 @@ func (h *Host) scrub() {
 		}
 		if err := h.log.Verify(scrubPause, h.stop.Done()); err != nil {
 			h.logger.Error("the log of this running replica is corrupt: replace the disk and restart the replica without its data", "error", err)
-			h.damaged("running")
+			h.reportCorruption("running")
 		}
 	}
 }
@@ -546,38 +547,38 @@ func (h *Host) startReplica(boot protocols.Boot, records []wal.Record) error {
 	for i, n := range nodes {
 		l := newLane(h, i, h.self.First)
 		e := newEnv(l, 0, h.self.First, h.keys, "")
-		l.node, l.outer = n, e
+		l.node, l.wrappedEnv = n, e
 		if a := h.replica.spec.Adversary; a != nil {
-			l.outer, l.node = a.Env(i, e), a.Node(i, n)
+			l.wrappedEnv, l.node = a.Env(i, e), a.Node(i, n)
 		}
 		h.replica.lanes = append(h.replica.lanes, l)
 		h.lanes = append(h.lanes, l)
 	}
 	for _, l := range h.replica.lanes {
-		l.group = h.replica.lanes
+		l.nodeLanes = h.replica.lanes
 	}
 	if h.cfg.Begins != nil {
 		h.cfg.Begins(boot.Kind)
 	}
-	h.starting.Store(int32(len(h.replica.lanes)))
+	h.startingLanes.Store(int32(len(h.replica.lanes)))
 	for i, l := range h.replica.lanes {
 		l.push(queueLocal, item{kind: itemCall, call: func() {
-			l.node.Start(l.outer, boots[i])
+			l.node.Start(l.wrappedEnv, boots[i])
 			boots[i] = protocols.Boot{} // release the records, which may hold a large state
-			if !l.unfit.Load() && h.starting.Add(-1) == 0 {
+			if !l.nodeFailed.Load() && h.startingLanes.Add(-1) == 0 {
 				close(h.replicaStarted)
 			}
 		}})
 	}
 	for _, l := range h.replica.lanes {
-		h.goRun(l.run)
+		h.spawn(l.run)
 	}
 	return nil
 }
 
 // decodeRecord decodes a record from the local log, whose checksum has been verified. Large records are not copied.
 func decodeRecord(mt *protocols.MessageType, body []byte) (protocols.WireMessage, error) {
-	if len(body) <= maxLargeSpare {
+	if len(body) <= maxLargePooledBytes {
 		return protocols.DecodeMessage(mt, body)
 	}
 	m := mt.New()
@@ -590,22 +591,23 @@ func decodeRecord(mt *protocols.MessageType, body []byte) (protocols.WireMessage
 
 // onDurable releases the outputs that were waiting for records up to lsn.
 func (h *Host) onDurable(lsn uint64) {
-	if h.marks.own.Load() != nil && h.nativePosition.Load() == nil { // publish before any dependent message can be sent
-		h.marks.publish(lsn)
+	// Publish before any dependent message can be sent.
+	if h.watermarks.own.Load() != nil && h.nativePosition.Load() == nil {
+		h.watermarks.publish(lsn)
 	}
-	h.durable.Store(lsn)
-	if first := h.firstLSN.Load(); !h.settled.Load() && first > 0 && first <= lsn {
+	h.durableLSN.Store(lsn)
+	if first := h.firstLSN.Load(); !h.lostFileCleared.Load() && first > 0 && first <= lsn {
 		if err := h.cfg.Storage.clearLost(); err != nil {
 			h.onFailed(err)
 			return
 		}
-		h.settled.Store(true)
+		h.lostFileCleared.Store(true)
 	}
 	for _, l := range h.lanes {
-		l.release(lsn)
+		l.releaseOutputs(lsn)
 	}
-	if h.requests != nil {
-		h.requests.released(h, lsn)
+	if h.requestTimes != nil {
+		h.requestTimes.onDurable(h, lsn)
 	}
 }
 
@@ -634,11 +636,11 @@ func (h *Host) Stop(ctx context.Context) error {
 	h.conns.closeAll()
 	h.stopNative()
 	for _, l := range h.lanes {
-		l.end()
+		l.stop()
 	}
 	done := make(chan struct{})
 	go func() {
-		h.running.Wait()
+		h.goroutines.Wait()
 		close(done)
 	}()
 	select {
@@ -646,13 +648,13 @@ func (h *Host) Stop(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("nettcp: stopping: %w", ctx.Err())
 	}
-	h.count.byType.flush(h.logger)
+	h.counters.byType.flush(h.logger)
 	var err error
 	if f := h.incarnationLock; f != nil {
 		h.incarnationLock = nil
 		err = f.Close()
 	}
-	if o := h.opened; o != nil && !h.released.Swap(true) {
+	if o := h.storage; o != nil && !h.storageClosed.Swap(true) {
 		if h.nativePosition.Load() != nil {
 			o.log.Note()
 		}
@@ -661,5 +663,5 @@ func (h *Host) Stop(ctx context.Context) error {
 	return err
 }
 
-// Replaying reports whether the replica is still in Start, where it repeats the events of its log.
-func (h *Host) Replaying() bool { return h.starting.Load() > 0 }
+// Replaying reports whether the replica is still in its Start handler, where it replays its log.
+func (h *Host) Replaying() bool { return h.startingLanes.Load() > 0 }

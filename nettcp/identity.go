@@ -33,9 +33,9 @@ type Member struct {
 	Count int
 	// Address where a replica listens, host:port. Clients have none, unless other clients connect to them (Host.Reach).
 	Address string
-	// TLS is the Ed25519 public key of its certificates.
+	// TLS is the Ed25519 public key in the process's certificates.
 	TLS [32]byte
-	// Public holds the public keys that authenticate its messages.
+	// Public holds the public keys that authenticate the process's messages.
 	Public auth.Public
 }
 
@@ -66,7 +66,7 @@ func (m *Member) String() string {
 
 // Directory is the public configuration that all processes of a cluster share. It must not be changed once in use.
 type Directory struct {
-	// Cluster is bound into every MAC and signature.
+	// Cluster is the cluster id, which every MAC and signature covers.
 	Cluster uint64
 	// MAC is the algorithm of all MACs; "" means auth.CMAC.
 	MAC auth.MAC
@@ -124,8 +124,8 @@ func (d *Directory) Range(id protocols.NodeID) (first protocols.NodeID, count in
 	return id, 1
 }
 
-// owner returns the process with the given TLS key, or nil.
-func (d *Directory) owner(key ed25519.PublicKey) *Member {
+// memberByKey returns the process with the given TLS key, or nil.
+func (d *Directory) memberByKey(key ed25519.PublicKey) *Member {
 	for _, list := range [][]Member{d.Replicas, d.Clients} {
 		for i := range list {
 			if string(list[i].TLS[:]) == string(key) {
@@ -173,11 +173,11 @@ func (d *Directory) Check() error {
 
 // Identity holds the private credentials of one process.
 type Identity struct {
-	// First names its Member in the directory.
+	// First is the process's first node id, which identifies its Member in the directory.
 	First protocols.NodeID
-	// Seed is the secret from which its keys are derived.
+	// Seed is the secret from which the process's keys are derived.
 	Seed [32]byte
-	// Certificate for the TLS key of the seed.
+	// Certificate certifies the TLS key that is derived from Seed.
 	Certificate tls.Certificate
 	// Dir stores the incarnation counter of a client process, which keeps a restarted process from reusing request
 	// timestamps. Only one process can use the directory at a time. If Dir is empty, the incarnation comes from the
@@ -225,7 +225,7 @@ type Authority struct {
 	key         ed25519.PrivateKey
 }
 
-// NewAuthority creates a CA whose certificate is valid for the duration good, starting now.
+// NewAuthority creates a CA whose certificate is valid for the given duration from the given time.
 func NewAuthority(name string, now time.Time, good time.Duration) (*Authority, error) {
 	return NewAuthorityBetween(name, now.Add(-time.Hour), now.Add(good))
 }
@@ -237,7 +237,7 @@ func NewAuthorityBetween(name string, from, to time.Time) (*Authority, error) {
 		return nil, err
 	}
 	t := &x509.Certificate{
-		SerialNumber: serial(), Subject: pkix.Name{CommonName: name},
+		SerialNumber: newSerialNumber(), Subject: pkix.Name{CommonName: name},
 		NotBefore: from, NotAfter: to,
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
@@ -289,7 +289,7 @@ func (a *Authority) KeyPEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 }
 
-func serial() *big.Int {
+func newSerialNumber() *big.Int {
 	n, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
 	if err != nil {
 		panic(err) // cannot continue without the system's random source
@@ -316,7 +316,7 @@ func (a *Authority) IssueFor(first protocols.NodeID, key [32]byte, now time.Time
 // IssueBetween is like IssueFor, but the certificate is valid between the given times.
 func (a *Authority) IssueBetween(first protocols.NodeID, key [32]byte, from, to time.Time) (*Identity, error) {
 	t := &x509.Certificate{
-		SerialNumber: serial(), Subject: pkix.Name{CommonName: fmt.Sprintf("node %d", first)}, DNSNames: []string{serverName},
+		SerialNumber: newSerialNumber(), Subject: pkix.Name{CommonName: fmt.Sprintf("node %d", first)}, DNSNames: []string{serverName},
 		NotBefore: from, NotAfter: to,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}

@@ -30,8 +30,8 @@ import (
 const (
 	incarnationUnit       = 250 * time.Millisecond
 	offsetsPerMicrosecond = 1 << 12
-	// maxClockIncarnation is the highest incarnation derived from the clock, reached in 2057. It leaves numbers for the
-	// stored counter to use after a clock was wrong by decades.
+	// maxClockIncarnation is the highest incarnation derived from the clock, reached in 2057. Higher numbers are
+	// reserved, so that the stored counter can still increase after a clock was decades ahead.
 	maxClockIncarnation = math.MaxUint32 - 1<<24
 )
 
@@ -81,8 +81,9 @@ func Lived(dir string) bool {
 	return err == nil
 }
 
-// LiveAfter makes the next incarnation of the clients in dir greater than last, regardless of the clock. A restored
-// cluster needs this, because its state contains these clients' requests from the original cluster.
+// LiveAfter makes the next incarnation number of the clients in dir greater than the given number, regardless of the
+// clock. A cluster restored from a backup needs this, because its state contains requests that these clients sent to
+// the original cluster.
 func LiveAfter(dir string, last uint32) error {
 	data, _ := os.ReadFile(filepath.Join(dir, incarnationFile)) // a missing or invalid file is replaced
 	if counted, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 32); err == nil {
@@ -93,7 +94,7 @@ func LiveAfter(dir string, last uint32) error {
 
 // beginIncarnation starts a new incarnation of this process's clients.
 func (h *Host) beginIncarnation() (boot protocols.Boot, err error) {
-	if h.cfg.Control != nil { // the run is compared with other hosts, and has only one incarnation
+	if h.cfg.Control != nil { // a controlled test run never restarts, and must match the run on other hosts
 		return protocols.Boot{Kind: protocols.Fresh}, nil
 	}
 	dir := h.cfg.Identity.Dir

@@ -88,11 +88,11 @@ func TestRestartedClientsUseNewTimestamps(t *testing.T) {
 		}
 	}
 	for range 2 {
-		d := c.drive(0, 5, 16)
+		d := c.startClients(0, 5, 16)
 		d.wait(t)
 		h, err := New(c.hostConfig(protocols.FirstClient))
 		require.NoError(t, err)
-		require.NoError(t, h.AddClients(ClientsSpec{First: protocols.FirstClient, Count: 1, New: func(id protocols.NodeID) protocols.Client { return entry.NewClient(c.config(id)) }}))
+		require.NoError(t, h.AddClients(ClientsSpec{First: protocols.FirstClient, Count: 1, New: func(id protocols.NodeID) protocols.Client { return pbftEntry.NewClient(c.config(id)) }}))
 		require.ErrorContains(t, h.Start(), "in use by another process")
 		c.stop(d.host)
 	}

@@ -22,7 +22,7 @@ func BenchmarkNewcomer(b *testing.B) {
 	for _, size := range []int{64 << 20, 256 << 20, 1 << 30} {
 		b.Run(fmt.Sprintf("state=%dMiB", size>>20), func(b *testing.B) {
 			for b.Loop() {
-				seconds, share := newcomer(b, size, 64)
+				seconds, share := measureCatchUp(b, size, 64)
 				b.ReportMetric(seconds, "s-to-join")
 				b.ReportMetric(share, "share")
 			}
@@ -30,17 +30,17 @@ func BenchmarkNewcomer(b *testing.B) {
 	}
 }
 
-// newcomer returns the seconds that a replica without state needs to catch up, and the relative throughput during that
-// time. Throughput is measured for at least ten seconds.
-func newcomer(t testing.TB, size, clients int) (seconds, share float64) {
+// measureCatchUp returns the seconds that a replica without state needs to catch up, and the relative throughput during
+// that time. Throughput is measured for at least ten seconds.
+func measureCatchUp(t testing.TB, size, clients int) (seconds, share float64) {
 	const (
-		steady = 500  // consecutive executed requests after which it has caught up
-		near   = 1000 // allowed lag in requests; at first it receives old messages that were queued for it
+		steady = 500  // consecutive executed requests after which the replica counts as caught up
+		near   = 1000 // allowed lag in requests; at first the replica receives old, queued messages
 		window = 10 * time.Second
 	)
 	c := newCluster(t, 4, nil, clients)
-	c.storage = t.TempDir()
-	c.app = func() protocols.Application {
+	c.storageDir = t.TempDir()
+	c.newApp = func() protocols.Application {
 		return largestate.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: new(atomic.Int64)}
 	}
 	var reached atomic.Uint64
@@ -56,7 +56,7 @@ func newcomer(t testing.TB, size, clients int) (seconds, share float64) {
 			}
 		})
 	}
-	c.drive(0, 1<<30, 128)
+	c.startClients(0, 1<<30, 128)
 	rate := func(until <-chan struct{}) float64 {
 		begin, at, end := reached.Load(), time.Now(), time.After(window)
 		<-until

@@ -13,7 +13,7 @@ import (
 // error when ctx is done.
 func (h *Host) Kill(ctx context.Context) error {
 	var err error
-	if o := h.opened; o != nil && !h.released.Swap(true) {
+	if o := h.storage; o != nil && !h.storageClosed.Swap(true) {
 		err = errors.Join(o.log.Abandon(), o.lock.Close())
 	}
 	return errors.Join(err, h.Stop(ctx))

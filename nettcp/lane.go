@@ -36,24 +36,24 @@ type itemKind uint8
 
 const (
 	itemMessage itemKind = iota // from another node, or from this one to itself
-	itemLocal                   // a post, or a notification from the host
+	itemLocal                   // posted by a lane of this node, or a notification from the host
 	itemCall                    // a function that the host runs on the lane
 )
 
 // item is an entry in a lane's inbox.
 type item struct {
 	kind itemKind
-	// sub selects the destination among the lane's nodes: 0, or the index of a client.
-	sub      int32
-	from     protocols.NodeID
-	fromLane int32
-	size     int32
-	path     string
-	mt       *protocols.MessageType
-	msg      protocols.Message
-	v        protocols.Verdicts
-	credit   *credit
-	call     func()
+	// nodeIndex selects the destination among the lane's nodes: 0, or the index of a client.
+	nodeIndex int32
+	from      protocols.NodeID
+	fromLane  int32
+	size      int32
+	path      string
+	msgType   *protocols.MessageType
+	msg       protocols.Message
+	verdicts  protocols.Verdicts
+	credit    *credit
+	call      func()
 }
 
 // lane is an event loop: the only goroutine that calls its nodes.
@@ -68,45 +68,45 @@ type lane struct {
 	wake   chan struct{}
 
 	// State owned by the event loop.
-	self   protocols.NodeID // the id of node
-	node   protocols.Node   // the replica or agent; clients are in pool
-	group  []*lane          // all lanes of the node
-	outer  protocols.Env
-	pool   *clientPool
-	time   protocols.Time
-	timers timerHeap
-	byID   map[protocols.TimerID]*timer
-	lastID protocols.TimerID
-	env    protocols.Envelope
-	charge auth.Charge
-	needed uint64 // last record that outputs wait for
-	kicked uint64 // the value of needed when a sync was last requested
-	dirty  []*link
-	record []byte      // scratch buffer for encoding a record
-	unfit  atomic.Bool // the node cannot continue, and may not have read all its stored data
-	done   []executed  // requests executed in this turn
-	// pending is the node's number of pending requests, and counts is true if the node reports it; see countPending.
-	pending atomic.Int64
-	counts  atomic.Bool
-	taken   [numQueues]takenItems
+	self             protocols.NodeID // the id of the lane's node
+	node             protocols.Node   // the replica or agent; unset if the lane runs a client pool
+	nodeLanes        []*lane          // all lanes of the node
+	wrappedEnv       protocols.Env
+	pool             *clientPool
+	time             protocols.Time
+	timers           timerHeap
+	timersByID       map[protocols.TimerID]*timer
+	lastTimerID      protocols.TimerID
+	envelope         protocols.Envelope
+	charge           auth.Charge
+	awaitedLSN       uint64 // the log record that must be durable before new outputs are sent
+	syncRequestedLSN uint64 // the value of awaitedLSN when a sync was last requested
+	dirtyLinks       []*link
+	recordBuf        []byte            // scratch buffer for encoding a record
+	nodeFailed       atomic.Bool       // the node cannot continue, and may not have read all its stored data
+	executedInTurn   []executedRequest // requests executed in this iteration of the event loop
+	// backlog is the node's number of unexecuted requests. It is valid only if reportsBacklog is true; see sampleBacklog.
+	backlog        atomic.Int64
+	reportsBacklog atomic.Bool
+	taken          [numQueues]takenItems
 
 	control *Controller // nil unless a test controls the host
 
-	// Outputs that wait for the disk, in order.
-	heldMu sync.Mutex
-	held   []output
-	heldAt int
+	// Outputs that are held back until the lane's earlier log records are durable, oldest first.
+	heldMu         sync.Mutex
+	heldOutputs    []output
+	firstHeldIndex int
 }
 
 func newLane(h *Host, idx int, self protocols.NodeID) *lane {
-	l := &lane{h: h, charge: h.count.charge(), idx: idx, self: self, wake: make(chan struct{}, 1), byID: make(map[protocols.TimerID]*timer), control: h.cfg.Control}
-	l.control.join(l)
+	l := &lane{h: h, charge: h.counters.newCharge(), idx: idx, self: self, wake: make(chan struct{}, 1), timersByID: make(map[protocols.TimerID]*timer), control: h.cfg.Control}
+	l.control.registerLane(l)
 	return l
 }
 
 // push puts an item into the inbox.
 func (l *lane) push(queue int, it item) {
-	l.control.add(1)
+	l.control.trackWork(1)
 	l.mu.Lock()
 	l.queues[queue] = append(l.queues[queue], it)
 	asleep := l.asleep
@@ -133,8 +133,8 @@ func (l *lane) pushAll(queue int, its []item) {
 	}
 }
 
-// end makes the loop return.
-func (l *lane) end() {
+// stop makes the event loop return.
+func (l *lane) stop() {
 	l.mu.Lock()
 	l.ended = true
 	asleep := l.asleep
@@ -152,8 +152,8 @@ type takenItems struct {
 	next  int
 }
 
-// take refills each drained takenItems from its queue. It returns false if no items are waiting.
-func (l *lane) take() bool {
+// takeItems refills each drained takenItems from its queue. It returns false if no items are waiting.
+func (l *lane) takeItems() bool {
 	any := false
 	for q := range l.queues {
 		t := &l.taken[q]
@@ -171,7 +171,7 @@ func (l *lane) run() {
 	defer alarm.close()
 	for {
 		l.mu.Lock()
-		any := l.take()
+		any := l.takeItems()
 		if l.ended {
 			l.mu.Unlock()
 			return
@@ -180,7 +180,7 @@ func (l *lane) run() {
 			l.time = l.h.now()
 			if l.control == nil && len(l.timers) > 0 && l.timers[0].at <= l.time {
 				l.mu.Unlock()
-				l.fire()
+				l.fireTimers()
 				l.flush()
 				continue
 			}
@@ -198,7 +198,7 @@ func (l *lane) run() {
 				woken := !l.asleep
 				l.asleep = false
 				l.mu.Unlock()
-				if woken { // another goroutine has sent on wake, or is about to
+				if woken { // consume the wake-up that another goroutine has sent, or is about to send
 					<-l.wake
 				}
 			}
@@ -206,7 +206,7 @@ func (l *lane) run() {
 		}
 		l.mu.Unlock()
 		handled, more := 0, false
-		var owed debt
+		var owed pendingRefund
 		for q := range l.taken {
 			t := &l.taken[q]
 			n := min(len(t.items)-t.next, itemsPerTurn)
@@ -221,88 +221,88 @@ func (l *lane) run() {
 			}
 			more = more || t.next < len(t.items)
 		}
-		owed.pay()
+		owed.flush()
 		if l.control == nil {
-			l.fire()
+			l.fireTimers()
 		}
 		l.flush()
 		if more {
-			runtime.Gosched() // let the link writers run; their queued messages are work for other nodes
+			runtime.Gosched() // yield to the link writers, because other nodes wait for their messages
 		}
-		l.control.add(-handled)
+		l.control.trackWork(-handled)
 		if l.h.log != nil && l.h.log.Full() {
-			// The disk is lagging, so wait until this lane's records are durable. After an error they never will be, and the
-			// outputs that depend on them are never sent.
-			_ = l.h.log.Wait(l.needed)
+			// The disk is lagging, so wait until this lane's records are durable. An error can be ignored: the records then
+			// never become durable, so the outputs that depend on them are never sent.
+			_ = l.h.log.Wait(l.awaitedLSN)
 		}
 	}
 }
 
 func (l *lane) handle(it *item) {
-	l.h.count.steps.Add(1)
+	l.h.counters.steps.Add(1)
 	if it.kind == itemCall {
 		it.call()
 	} else {
 		node, self := l.node, l.self
 		if l.pool != nil {
-			node, self = l.pool.nodes[it.sub], l.pool.spec.First+protocols.NodeID(it.sub)
+			node, self = l.pool.nodes[it.nodeIndex], l.pool.spec.First+protocols.NodeID(it.nodeIndex)
 		}
-		l.env = protocols.Envelope{From: it.from, To: self, Path: it.path, Type: it.mt, Local: it.kind == itemLocal, FromLane: int(it.fromLane), Size: int(it.size)}
-		node.Receive(&l.env, it.msg, it.v)
+		l.envelope = protocols.Envelope{From: it.from, To: self, Path: it.path, Type: it.msgType, Local: it.kind == itemLocal, FromLane: int(it.fromLane), Size: int(it.size)}
+		node.Receive(&l.envelope, it.msg, it.verdicts)
 	}
 	if l.pool != nil {
-		l.pool.settle()
+		l.pool.runQueuedCalls()
 	}
 }
 
-// fire handles the timers that are due now. Timers that become due in the meantime fire after the next messages.
-func (l *lane) fire() {
+// fireTimers handles the timers that are due now. Timers that become due in the meantime fire after the next messages.
+func (l *lane) fireTimers() {
 	for due := l.time; len(l.timers) > 0 && l.timers[0].at <= due; {
 		t := heap.Pop(&l.timers).(*timer)
-		delete(l.byID, t.id)
-		l.h.count.timers.Add(1)
+		delete(l.timersByID, t.id)
+		l.h.counters.timers.Add(1)
 		l.time = l.h.now()
 		if t.call != nil {
 			t.call()
 		} else {
 			node := l.node
 			if l.pool != nil {
-				node = l.pool.nodes[t.env.sub]
+				node = l.pool.nodes[t.env.nodeIndex]
 			}
 			node.Timeout(protocols.Timer{ID: t.id, Path: t.env.path, Kind: t.kind, Arg: t.arg})
 		}
 		if l.pool != nil {
-			l.pool.settle()
+			l.pool.runQueuedCalls()
 		}
 	}
 }
 
 // timer is a pending timer of a lane.
 type timer struct {
-	id    protocols.TimerID
-	at    protocols.Time
-	env   *env
-	kind  uint32
-	arg   uint64
-	call  func()
-	index int
+	id        protocols.TimerID
+	at        protocols.Time
+	env       *env
+	kind      uint32
+	arg       uint64
+	call      func()
+	heapIndex int
 }
 
 func (l *lane) setTimer(d time.Duration, t *timer) protocols.TimerID {
-	l.lastID++
-	t.id, t.at = l.lastID, l.time.Add(max(d, 1))
+	l.lastTimerID++
+	t.id, t.at = l.lastTimerID, l.time.Add(max(d, 1))
 	if t.at < l.time { // overflow
 		t.at = 1<<63 - 1
 	}
 	heap.Push(&l.timers, t)
-	l.byID[t.id] = t
+	l.timersByID[t.id] = t
 	return t.id
 }
 
 func (l *lane) cancelTimer(id protocols.TimerID) {
-	if t := l.byID[id]; t != nil {
-		heap.Remove(&l.timers, t.index)
-		delete(l.byID, id)
+	if t := l.timersByID[id]; t != nil {
+		heap.Remove(&l.timers, t.heapIndex)
+		delete(l.timersByID, id)
 	}
 }
 
@@ -316,13 +316,13 @@ func (h timerHeap) Less(i, j int) bool {
 
 func (h timerHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
+	h[i].heapIndex, h[j].heapIndex = i, j
 }
 
 // Push implements heap.Interface.
 func (h *timerHeap) Push(x any) {
 	t := x.(*timer)
-	t.index = len(*h)
+	t.heapIndex = len(*h)
 	*h = append(*h, t)
 }
 
@@ -337,49 +337,49 @@ func (h *timerHeap) Pop() any {
 
 // output is a message to other nodes, or a post to a lane.
 type output struct {
-	lsn  uint64
-	pl   *payload
-	to   protocols.NodeID // the receiver of a unicast
-	many protocols.Group  // the receivers of a multicast; the sender is skipped
-	lane *lane            // the target of a post
-	post item
+	lsn       uint64
+	payload   *payload
+	to        protocols.NodeID // the receiver of a unicast
+	receivers protocols.Group  // the receivers of a multicast; the sender is skipped
+	lane      *lane            // the target of a post
+	post      item
 }
 
-// out dispatches an output, or holds it until the lane's earlier records are durable.
-func (l *lane) out(o output) {
+// dispatchOrHold dispatches an output, or holds it until the lane's earlier records are durable.
+func (l *lane) dispatchOrHold(o output) {
 	if l.h.log == nil {
 		l.dispatch(&o, true)
 		return
 	}
-	o.lsn = l.needed
+	o.lsn = l.awaitedLSN
 	l.heldMu.Lock()
 	defer l.heldMu.Unlock()
-	if l.heldAt < len(l.held) || o.lsn > l.h.durable.Load() {
-		l.control.add(1)
-		l.held = append(l.held, o)
+	if l.firstHeldIndex < len(l.heldOutputs) || o.lsn > l.h.durableLSN.Load() {
+		l.control.trackWork(1)
+		l.heldOutputs = append(l.heldOutputs, o)
 		return
 	}
 	l.dispatch(&o, true)
 }
 
-// release dispatches the outputs that were waiting for records up to lsn.
-func (l *lane) release(lsn uint64) {
+// releaseOutputs dispatches the outputs that were waiting for records up to lsn.
+func (l *lane) releaseOutputs(lsn uint64) {
 	l.heldMu.Lock()
 	defer l.heldMu.Unlock()
-	at := l.heldAt
-	for at < len(l.held) && l.held[at].lsn <= lsn {
-		l.dispatch(&l.held[at], false)
-		l.control.add(-1)
-		l.held[at] = output{}
+	at := l.firstHeldIndex
+	for at < len(l.heldOutputs) && l.heldOutputs[at].lsn <= lsn {
+		l.dispatch(&l.heldOutputs[at], false)
+		l.control.trackWork(-1)
+		l.heldOutputs[at] = output{}
 		at++
 	}
-	l.heldAt = at
-	if at == len(l.held) {
-		l.held, l.heldAt = l.held[:0], 0
-	} else if at > 1024 && at > len(l.held)/2 {
-		n := copy(l.held, l.held[at:])
-		clear(l.held[n:])
-		l.held, l.heldAt = l.held[:n], 0
+	l.firstHeldIndex = at
+	if at == len(l.heldOutputs) {
+		l.heldOutputs, l.firstHeldIndex = l.heldOutputs[:0], 0
+	} else if at > 1024 && at > len(l.heldOutputs)/2 {
+		n := copy(l.heldOutputs, l.heldOutputs[at:])
+		clear(l.heldOutputs[n:])
+		l.heldOutputs, l.firstHeldIndex = l.heldOutputs[:n], 0
 	}
 }
 
@@ -390,29 +390,29 @@ func (l *lane) dispatch(o *output, onLoop bool) {
 		o.lane.push(queueLocal, o.post)
 		return
 	}
-	defer o.pl.done()
-	if o.many == nil {
-		l.copyTo(o.pl, o.to, onLoop)
+	defer o.payload.release()
+	if o.receivers == nil {
+		l.enqueueCopy(o.payload, o.to, onLoop)
 		return
 	}
-	for _, id := range o.many {
-		if id != o.pl.from {
-			l.copyTo(o.pl, id, onLoop)
+	for _, id := range o.receivers {
+		if id != o.payload.from {
+			l.enqueueCopy(o.payload, id, onLoop)
 		}
 	}
 }
 
-func (l *lane) copyTo(pl *payload, to protocols.NodeID, onLoop bool) {
-	l.h.count.byType.add(pl.mt)
-	k := l.h.linkTo(to, pl.mt.Class)
+func (l *lane) enqueueCopy(pl *payload, to protocols.NodeID, onLoop bool) {
+	l.h.counters.byType.add(pl.msgType)
+	k := l.h.linkTo(to, pl.msgType.Class)
 	if k == nil {
-		l.h.count.noRoute.Add(1)
+		l.h.counters.noRoute.Add(1)
 		return
 	}
-	l.control.add(1)
+	l.control.trackWork(1)
 	switch full := k.add(pl, to); {
 	case !onLoop || full:
-		k.signal()
+		k.wakeWriter()
 	default:
 		l.markDirty(k)
 	}
@@ -420,31 +420,32 @@ func (l *lane) copyTo(pl *payload, to protocols.NodeID, onLoop bool) {
 
 // markDirty records that flush must wake the link's writer.
 func (l *lane) markDirty(k *link) {
-	for _, d := range l.dirty {
+	for _, d := range l.dirtyLinks {
 		if d == k {
 			return
 		}
 	}
-	l.dirty = append(l.dirty, k)
+	l.dirtyLinks = append(l.dirtyLinks, k)
 }
 
-// flush ends a turn: it wakes the writers of the links with new messages, and requests a log sync if one is needed.
+// flush ends an iteration of the event loop. It wakes the writers of the links with new messages, and requests a log
+// sync if one is needed.
 func (l *lane) flush() {
-	for i, k := range l.dirty {
-		k.signal()
-		l.dirty[i] = nil
+	for i, k := range l.dirtyLinks {
+		k.wakeWriter()
+		l.dirtyLinks[i] = nil
 	}
-	l.dirty = l.dirty[:0]
-	if len(l.done) > 0 {
-		l.h.requests.answered(l.h, l.done)
-		l.done = l.done[:0]
+	l.dirtyLinks = l.dirtyLinks[:0]
+	if len(l.executedInTurn) > 0 {
+		l.h.requestTimes.onExecuted(l.h, l.executedInTurn)
+		l.executedInTurn = l.executedInTurn[:0]
 	}
-	if l.needed > l.kicked {
-		l.kicked = l.needed
+	if l.awaitedLSN > l.syncRequestedLSN {
+		l.syncRequestedLSN = l.awaitedLSN
 		l.h.log.Kick()
 	}
 }
 
-func (l *lane) fail(format string, args ...any) {
+func (l *lane) panicf(format string, args ...any) {
 	panic(fmt.Sprintf("nettcp: lane %d: ", l.idx) + fmt.Sprintf(format, args...))
 }

@@ -8,15 +8,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// laneTimer wakes a lane at a deadline. Go's timers can be a millisecond late in an idle process. That is negligible
-// for replica timeouts, but equals a whole request latency for clients that send on a schedule.
+// laneTimer wakes a lane at a deadline, optionally with a high-resolution timer. Go's timers can be a millisecond late
+// in an idle process. That is negligible for replica timeouts. It matters for clients that send on a schedule, because
+// a whole request takes about as long.
 type laneTimer struct {
 	fired  <-chan time.Time
 	coarse *time.Timer
 
 	// Used if a high-resolution timer is available.
-	precise *preciseTimer
-	at      protocols.Time // the deadline that precise was last set to
+	precise  *preciseTimer
+	deadline protocols.Time // the expiry time to which the high-resolution timer was last set
 }
 
 // newLaneTimer creates a timer. If exact is true, it uses a high-resolution timer where available.
@@ -43,13 +44,13 @@ func newLaneTimer(exact bool) *laneTimer {
 	return b
 }
 
-// set makes the timer fire no later than at. It may fire sooner because of a previous deadline.
+// set makes the timer fire no later than the given deadline. The timer may fire sooner because of a previous deadline.
 func (b *laneTimer) set(now, at protocols.Time) {
 	switch {
 	case b.precise == nil:
 		b.coarse.Reset(at.Sub(now))
-	case b.at <= now || at < b.at:
-		b.at = at
+	case b.deadline <= now || at < b.deadline:
+		b.deadline = at
 		b.precise.set(max(at.Sub(now), 1))
 	}
 }

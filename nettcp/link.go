@@ -19,40 +19,40 @@ import (
 
 // payload is an encoded outgoing message, shared by the copies for all its receivers.
 type payload struct {
-	mt   *protocols.MessageType
-	path string
-	from protocols.NodeID
-	body []byte
-	part []byte // the bytes that the seal covers, if they differ from the body
-	keys auth.Keys
-	bad  func(protocols.NodeID) bool
+	msgType         *protocols.MessageType
+	path            string
+	from            protocols.NodeID
+	body            []byte
+	sealedBytes     []byte // the bytes that the seal covers, if they differ from the body
+	keys            auth.Keys
+	corruptsSealFor func(protocols.NodeID) bool
 
-	once sync.Once
-	sum  auth.Sum
-	sig  []byte
+	sealOnce sync.Once
+	sum      auth.Sum
+	sig      []byte
 
 	// refs counts the references: one for the sending lane, and one for each copy in a link's queue. If a copy is dropped
-	// without a call to done, the payload is left to the garbage collector.
+	// without a call to release, the payload is left to the garbage collector.
 	refs atomic.Int32
 }
 
-// Pools of reusable payloads. The few large buffers have their own pool, so that they are not used for small messages,
-// thousands of which may be queued.
-var payloads, largePayloads = newPayloads(), newPayloads()
+// Pools of reusable payloads. Large buffers have their own pool. Otherwise thousands of queued small messages could
+// each occupy a large buffer.
+var payloadPool, largePayloadPool = newPayloadPool(), newPayloadPool()
 
-func newPayloads() *sync.Pool { return &sync.Pool{New: func() any { return new(payload) }} }
+func newPayloadPool() *sync.Pool { return &sync.Pool{New: func() any { return new(payload) }} }
 
 // Maximum buffer capacities in the two payload pools, in bytes.
 const (
-	maxSpare      = 1 << 10
-	maxLargeSpare = 1 << 20
+	maxPooledBytes      = 1 << 10
+	maxLargePooledBytes = 1 << 20
 )
 
 // newPayload returns a payload whose body has capacity for size bytes.
 func newPayload(size int) *payload {
-	pool := payloads
-	if size > maxSpare {
-		pool = largePayloads
+	pool := payloadPool
+	if size > maxPooledBytes {
+		pool = largePayloadPool
 	}
 	pl := pool.Get().(*payload)
 	pl.refs.Store(1)
@@ -60,67 +60,67 @@ func newPayload(size int) *payload {
 	return pl
 }
 
-// done releases one reference. The last call returns the payload to its pool.
-func (pl *payload) done() {
+// release drops one reference. The last call returns the payload to its pool.
+func (pl *payload) release() {
 	if pl.refs.Add(-1) > 0 {
 		return
 	}
-	pool, body := payloads, pl.body[:0]
-	if cap(body) > maxSpare {
-		pool = largePayloads
+	pool, body := payloadPool, pl.body[:0]
+	if cap(body) > maxPooledBytes {
+		pool = largePayloadPool
 	}
-	if cap(body) > maxLargeSpare {
+	if cap(body) > maxLargePooledBytes {
 		body = nil
 	}
 	*pl = payload{body: body}
 	pool.Put(pl)
 }
 
-func (pl *payload) size() int { return protocols.FrameSize(pl.path, len(pl.body), pl.mt.Seal) }
+func (pl *payload) size() int { return protocols.FrameSize(pl.path, len(pl.body), pl.msgType.Seal) }
 
 // append appends the frame for one receiver. Writers of different links call it concurrently; the first call computes
 // the digest and any signature.
 func (pl *payload) append(dst []byte, to protocols.NodeID, charge auth.Charge) []byte {
 	start := len(dst)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(pl.size()-4))
-	dst = binary.BigEndian.AppendUint16(dst, uint16(pl.mt.Tag))
+	dst = binary.BigEndian.AppendUint16(dst, uint16(pl.msgType.Tag))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(pl.from))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(to))
 	dst = append(dst, byte(len(pl.path)))
 	dst = append(dst, pl.path...)
 	dst = append(dst, pl.body...)
-	if pl.mt.Seal == protocols.SealNone {
+	if pl.msgType.Seal == protocols.SealNone {
 		return dst
 	}
-	pl.once.Do(func() {
+	pl.sealOnce.Do(func() {
 		covered := pl.body
-		if pl.mt.Sealed != nil {
-			covered = pl.part
+		if pl.msgType.Sealed != nil {
+			covered = pl.sealedBytes
 		}
-		pl.sum = auth.SealSum(pl.keys, charge, pl.mt.Seal, covered)
-		if pl.mt.Seal == protocols.SealSignature {
-			pl.sig = auth.Seal(nil, pl.keys, charge, pl.mt, pl.path, protocols.Nobody, pl.sum)
+		pl.sum = auth.SealSum(pl.keys, charge, pl.msgType.Seal, covered)
+		if pl.msgType.Seal == protocols.SealSignature {
+			pl.sig = auth.Seal(nil, pl.keys, charge, pl.msgType, pl.path, protocols.Nobody, pl.sum)
 		}
 	})
 	if pl.sig != nil {
 		dst = append(dst, pl.sig...)
 	} else {
-		dst = auth.Seal(dst, pl.keys, charge, pl.mt, pl.path, to, pl.sum)
+		dst = auth.Seal(dst, pl.keys, charge, pl.msgType, pl.path, to, pl.sum)
 	}
-	if pl.bad != nil && pl.bad(to) {
+	if pl.corruptsSealFor != nil && pl.corruptsSealFor(to) {
 		dst[start+pl.size()-1] ^= 1
 	}
 	return dst
 }
 
-// flushBatch is the maximum number of messages to one peer that share a flush, as in the simulator. At that count, the
-// writer is woken even though the lane is still busy.
-const flushBatch = 16
+// maxMessagesPerFlush is the maximum number of messages to one peer that share a flush, as in the simulator. At that
+// count, the writer is woken even though the lane is still busy.
+const maxMessagesPerFlush = 16
 
-// frame is one copy in the queue of a link.
+// frame is an entry in a link's send queue: a message and one of its receivers.
 type frame struct {
-	pl *payload
-	to protocols.NodeID
+	payload *payload
+	to      protocols.NodeID
 }
 
 // link queues and sends the messages for one process in one traffic class.
@@ -129,18 +129,18 @@ type link struct {
 	peer  *peer
 	class protocols.Class
 
-	mu        sync.Mutex
-	queue     []frame
-	bytes     int
-	count     int    // messages queued since the last wake-up
-	lost      uint64 // lost messages not yet reported to the peer
-	conn      *conn
-	asleep    bool
-	ended     bool
-	cut       bool // an injected partition blocks the link
-	statusDue bool // broadcastStatus has requested a write
-	wake      chan struct{}
-	writes    writeLog
+	mu               sync.Mutex
+	queue            []frame
+	queuedBytes      int
+	queuedSinceWake  int    // messages queued since the last wake-up
+	unreportedLosses uint64 // lost messages not yet reported to the peer
+	conn             *conn
+	writerAsleep     bool
+	ended            bool
+	partitioned      bool // an injected partition blocks the link
+	statusDue        bool // broadcastStatus has requested a write
+	wake             chan struct{}
+	writes           writeHistory
 
 	charge auth.Charge // used by the writer
 
@@ -148,40 +148,41 @@ type link struct {
 }
 
 func newLink(h *Host, p *peer, class protocols.Class) *link {
-	return &link{h: h, peer: p, class: class, charge: h.count.charge(), wake: make(chan struct{}, 1)}
+	return &link{h: h, peer: p, class: class, charge: h.counters.newCharge(), wake: make(chan struct{}, 1)}
 }
 
-// add queues a copy, which holds a reference to the payload, and reports whether the writer should be woken now.
+// add queues a message for one receiver, taking a reference to the payload. It reports whether the writer should be
+// woken now.
 func (k *link) add(pl *payload, to protocols.NodeID) bool {
 	n := pl.size()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.ended || k.cut || k.bytes > 0 && k.bytes+n > k.peer.limits.queue {
-		k.lost++
-		k.h.count.dropped.Add(1)
+	if k.ended || k.partitioned || k.queuedBytes > 0 && k.queuedBytes+n > k.peer.limits.queueBytes {
+		k.unreportedLosses++
+		k.h.counters.dropped.Add(1)
 		return false
 	}
 	pl.refs.Add(1)
 	if len(k.queue) == 0 {
-		k.writes.queued = k.h.elapsed()
+		k.writes.firstQueuedAt = k.h.elapsed()
 	}
 	k.queue = append(k.queue, frame{pl, to})
-	k.bytes += n
-	k.count++
-	if k.count < flushBatch {
+	k.queuedBytes += n
+	k.queuedSinceWake++
+	if k.queuedSinceWake < maxMessagesPerFlush {
 		return false
 	}
-	k.count = 0
+	k.queuedSinceWake = 0
 	return true
 }
 
-// signal wakes the writer if it sleeps.
-func (k *link) signal() {
+// wakeWriter wakes the writer if it sleeps.
+func (k *link) wakeWriter() {
 	k.mu.Lock()
-	k.count = 0
-	asleep := k.asleep && k.conn != nil && (len(k.queue) > 0 || k.lost > 0 || k.statusDue || k.conn.finalDue) || k.asleep && k.ended
+	k.queuedSinceWake = 0
+	asleep := k.writerAsleep && k.conn != nil && (len(k.queue) > 0 || k.unreportedLosses > 0 || k.statusDue || k.conn.finalDue) || k.writerAsleep && k.ended
 	if asleep {
-		k.asleep = false
+		k.writerAsleep = false
 	}
 	k.mu.Unlock()
 	if asleep {
@@ -192,9 +193,9 @@ func (k *link) signal() {
 // attach makes an established connection the link's current connection, and closes the previous one.
 func (k *link) attach(c *conn) {
 	k.mu.Lock()
-	if k.cut || k.ended {
+	if k.partitioned || k.ended {
 		k.mu.Unlock()
-		c.close(errCut)
+		c.close(errPartitioned)
 		return
 	}
 	old := k.conn
@@ -204,14 +205,14 @@ func (k *link) attach(c *conn) {
 	if old != nil {
 		old.close(errReplaced)
 	}
-	k.signal()
+	k.wakeWriter()
 }
 
 // countAbandoned counts a loss if the link abandons a connection that it has written to, because some of that data may
 // not have arrived.
 func (k *link) countAbandoned(old *conn) {
-	if old != nil && old.wrote.Load() {
-		k.lost++
+	if old != nil && old.hasWritten.Load() {
+		k.unreportedLosses++
 	}
 }
 
@@ -220,49 +221,50 @@ var errReplaced = errors.New("the peer opened a newer connection")
 // detach removes a closed connection from the link and returns its successor, or nil.
 func (k *link) detach(c *conn, why error) *conn {
 	k.mu.Lock()
-	next, had := c.next, k.conn == c
+	next, had := c.successor, k.conn == c
 	if had {
 		k.conn = next
 	}
-	// Once both sides have sent their final frames, no data is in flight. Test finalDue, because the writer may not have
-	// set finalSent yet.
+	// Count a loss unless both sides have sent their final frames, in which case no data is in flight. The condition uses
+	// finalDue, because the writer may not have set finalSent yet.
 	if whole := c.finalDue && errors.Is(why, errFinalFrame); !whole && (had || c.finalSent) {
 		k.countAbandoned(c)
 	}
 	k.mu.Unlock()
-	k.signal()
+	k.wakeWriter()
 	return next
 }
 
-// discard drops the queued messages, and reports them to the peer as a gap. The caller holds k.mu.
-func (k *link) discard() {
+// discardQueue drops the queued messages, and reports them to the peer as a gap. The caller holds k.mu.
+func (k *link) discardQueue() {
 	n := uint64(len(k.queue))
-	k.lost += n
-	k.h.count.dropped.Add(n)
+	k.unreportedLosses += n
+	k.h.counters.dropped.Add(n)
 	clear(k.queue)
-	k.queue, k.bytes, k.count = k.queue[:0], 0, 0
+	k.queue, k.queuedBytes, k.queuedSinceWake = k.queue[:0], 0, 0
 }
 
-// end makes the writer return.
-func (k *link) end() {
+// stopWriter makes the writer return.
+func (k *link) stopWriter() {
 	k.mu.Lock()
 	k.ended = true
 	k.mu.Unlock()
-	k.signal()
+	k.wakeWriter()
 }
 
-// writeChunk is the approximate size of one write, in bytes.
-const writeChunk = 64 << 10
+// targetWriteBytes is the approximate size of one write, in bytes.
+const targetWriteBytes = 64 << 10
 
-// write runs the link's writer loop.
-func (k *link) write() {
+// writeLoop runs the link's writer loop.
+func (k *link) writeLoop() {
 	var taken []frame
 	var buf []byte
 	for {
 		k.mu.Lock()
 		k.writes.writing = false
-		for !k.ended && (k.conn == nil || len(k.queue) == 0 && k.lost == 0 && !k.statusDue && !k.conn.finalDue) {
-			k.asleep = true
+		for !k.ended && (k.conn == nil ||
+			len(k.queue) == 0 && k.unreportedLosses == 0 && !k.statusDue && !k.conn.finalDue) {
+			k.writerAsleep = true
 			k.mu.Unlock()
 			select {
 			case <-k.wake:
@@ -275,11 +277,11 @@ func (k *link) write() {
 			k.mu.Unlock()
 			return
 		}
-		c, lost := k.conn, k.lost
+		c, lost := k.conn, k.unreportedLosses
 		last := c.finalDue
 		taken, k.queue = k.queue, taken[:0]
-		k.writes.begin(k.bytes)
-		k.bytes, k.count, k.lost, k.statusDue = 0, 0, 0, false
+		k.writes.beginBatch(k.queuedBytes)
+		k.queuedBytes, k.queuedSinceWake, k.unreportedLosses, k.statusDue = 0, 0, 0, false
 		k.mu.Unlock()
 
 		buf = buf[:0]
@@ -289,7 +291,7 @@ func (k *link) write() {
 		}
 		buf = k.appendStatus(buf, c)
 		var err error
-		c.wrote.Store(true)
+		c.hasWritten.Store(true)
 		frames, bytes := uint64(0), uint64(0)
 		// Do not bundle on a shaped path, where each message has its own delay.
 		bundles := c.supportsBundles && k.peer.shaping.path.Load() == nil
@@ -298,21 +300,21 @@ func (k *link) write() {
 			if bundles {
 				n = bundleLen(rest)
 			}
-			if err == nil && rest[0].pl.mt.Since <= c.version { // an older peer would reject the type as malformed
+			if err == nil && rest[0].payload.msgType.Since <= c.version { // an older peer would reject the type as malformed
 				if n > 1 {
 					buf = appendBundle(buf, rest[:n], k.charge)
 				} else {
-					buf = rest[0].pl.append(buf, rest[0].to, k.charge)
+					buf = rest[0].payload.append(buf, rest[0].to, k.charge)
 				}
 				frames += uint64(n)
-				if len(buf) >= writeChunk {
+				if len(buf) >= targetWriteBytes {
 					bytes += uint64(len(buf))
 					err = c.send(buf)
 					buf = buf[:0]
 				}
 			}
 			for i := range rest[:n] {
-				rest[i].pl.done()
+				rest[i].payload.release()
 				rest[i] = frame{}
 			}
 			rest = rest[n:]
@@ -325,18 +327,18 @@ func (k *link) write() {
 			err = c.send(buf)
 		}
 		if !k.peer.local {
-			k.h.count.framesOut[k.class].Add(frames)
-			k.h.count.bytesOut[k.class].Add(bytes)
+			k.h.counters.framesOut[k.class].Add(frames)
+			k.h.counters.bytesOut[k.class].Add(bytes)
 		}
-		if cap(buf) > 16*k.peer.limits.buffer {
+		if cap(buf) > 16*k.peer.limits.bufferBytes {
 			buf = nil
 		}
 		if err != nil {
 			// It is unknown how much arrived, so report all these messages to the peer as lost.
 			k.mu.Lock()
-			k.lost += uint64(len(taken)) // detach adds one for earlier writes
+			k.unreportedLosses += uint64(len(taken)) // detach counts one more loss for earlier writes
 			k.mu.Unlock()
-			k.h.count.dropped.Add(uint64(len(taken)))
+			k.h.counters.dropped.Add(uint64(len(taken)))
 			c.close(err)
 			k.detach(c, err)
 		} else if last {
@@ -353,7 +355,7 @@ func (k *link) logLoss(lost uint64) {
 	}
 }
 
-// peer is another process.
+// peer holds the links to another process and that process's status.
 type peer struct {
 	member  *Member
 	shaping *shapedPath
@@ -361,33 +363,33 @@ type peer struct {
 	limits  peerLimits
 
 	local   bool // the peer is this process
-	dialled bool // it is a client process that this side dials; guarded by Host.mu
+	dialled bool // the peer is a client process that this side dials; guarded by Host.mu
 
-	mu        sync.Mutex
-	nonce     uint64 // identifies the connected incarnation
-	startTime int64
-	open      int // number of open inbound connections
+	mu           sync.Mutex
+	nonce        uint64 // identifies the connected incarnation
+	startTime    int64
+	inboundConns int // number of open inbound connections
 	waiting
 
 	membership atomic.Int32 // peerActive, peerDeparted or peerRemoved
 
-	height   atomic.Uint64 // number of executed requests that it last reported
-	lastRead atomic.Int64  // Host.elapsed when bytes last arrived from it
-	trips    histogram     // network round-trip times
+	height     atomic.Uint64 // number of executed requests that the peer last reported
+	lastRead   atomic.Int64  // the value of Host.elapsed when bytes last arrived from the peer
+	roundTrips histogram     // network round-trip times
 }
 
 func newPeer(h *Host, m *Member) *peer {
 	p := &peer{member: m, shaping: h.pathTo(m), limits: h.limitsOf(m)}
 	for c := range p.links {
-		if h.carries(m, protocols.Class(c)) {
+		if h.usesClassWith(m, protocols.Class(c)) {
 			p.links[c] = newLink(h, p, protocols.Class(c))
 		}
 	}
 	return p
 }
 
-// connected reports whether every link has a connection.
-func (p *peer) connected() bool {
+// isConnected reports whether every link has a connection.
+func (p *peer) isConnected() bool {
 	for _, k := range p.links {
 		if k == nil {
 			continue
@@ -402,23 +404,22 @@ func (p *peer) connected() bool {
 	return true
 }
 
-// run starts the writers.
-func (p *peer) run(h *Host) {
+// startWriters starts the writer goroutine of each link.
+func (p *peer) startWriters(h *Host) {
 	for _, k := range p.links {
 		if k != nil {
-			h.goRun(k.write)
+			h.spawn(k.writeLoop)
 		}
 	}
 }
 
-// route returns the link to a node, or nil if it is not connected and this side cannot
-// connect to it.
+// route returns the link to a node, or nil if the node is not connected and this host cannot dial it.
 func (h *Host) route(to protocols.NodeID, class protocols.Class) *link {
 	if to >= protocols.FirstAgent {
 		to = Home(to)
 	}
 	if to.IsReplica() {
-		p := h.other(to)
+		p := h.replicaPeer(to)
 		if p == nil || h.isLeaf() {
 			return nil
 		}
@@ -429,7 +430,7 @@ func (h *Host) route(to protocols.NodeID, class protocols.Class) *link {
 	if p := h.clients[to]; p != nil {
 		return p.links[class]
 	}
-	for _, p := range h.ranges {
+	for _, p := range h.clientList {
 		if p.member.Has(to) {
 			return p.links[class]
 		}
@@ -457,8 +458,8 @@ const (
 	maxDepartedDialPause = 30 * time.Second // for a replica that has left the cluster
 )
 
-// dial keeps a connection to a peer open in one traffic class, until the host stops or removes the peer.
-func (h *Host) dial(p *peer, class protocols.Class) {
+// dialLoop keeps a connection to a peer open in one traffic class, until the host stops or removes the peer.
+func (h *Host) dialLoop(p *peer, class protocols.Class) {
 	first, unreachable := minDialPause, "no connection to a replica"
 	if h.isLeaf() {
 		first = leafDialPause
@@ -468,7 +469,7 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 	}
 	wait, failed, refused := first, 0, false
 	for h.ctx.Err() == nil && p.membership.Load() != peerRemoved {
-		changed := h.shaper.changed()
+		changed := h.shaper.changeSignal()
 		c, err := h.connect(p, class, false)
 		if err == nil && !h.awaitConfirmed() {
 			return
@@ -479,10 +480,10 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 			p.links[class].attach(c)
 			for c != nil {
 				current := c
-				h.goRun(func() { h.rotate(current) })
+				h.spawn(func() { h.rotate(current) })
 				// Close the connection even if no successor is opened in time, for example because this side no longer trusts
 				// the peer.
-				old := time.AfterFunc(jittered(h.limits.Stay), func() { current.close(errAged) })
+				old := time.AfterFunc(withJitter(h.limits.Stay), func() { current.close(errMaxAge) })
 				err = c.read() // blocks until the connection closes
 				old.Stop()
 				c = p.links[class].detach(c, err)
@@ -490,9 +491,9 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 			if time.Since(began) > maxDialPause {
 				wait = first
 			}
-		} else if k := p.links[class]; h.isRelay(p.member) { // otherwise every failed relay would hold a full queue
+		} else if k := p.links[class]; h.isRelay(p.member) { // free the queue of an unreachable relay
 			k.mu.Lock()
-			k.discard()
+			k.discardQueue()
 			k.mu.Unlock()
 		}
 		if h.ctx.Err() != nil || p.membership.Load() == peerRemoved {
@@ -521,10 +522,11 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 	}
 }
 
-// connect opens one connection and performs the handshake. replaces is true if it replaces an open connection.
+// connect opens one connection and performs the handshake. The parameter replaces is true if the new connection
+// succeeds an open connection.
 func (h *Host) connect(p *peer, class protocols.Class, replaces bool) (*conn, error) {
-	if p.shaping.cut() {
-		return nil, errCut
+	if p.shaping.isPartitioned() {
+		return nil, errPartitioned
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, h.limits.Handshake)
 	defer cancel()

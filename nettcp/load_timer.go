@@ -12,7 +12,7 @@ import (
 // whole millisecond, which is longer than a request takes. With Go's timers, an open-loop load would send late and
 // count the delay as latency.
 type loadTimer struct {
-	p     *clientPool
+	pool  *clientPool
 	timer *preciseTimer
 	due   protocols.Time // 0 if no wake-up is scheduled; owned by the event loop
 
@@ -26,19 +26,19 @@ func (p *clientPool) newLoadTimer() *loadTimer {
 	if p.spec.Load == nil || p.lane.control != nil {
 		return nil
 	}
-	m := &loadTimer{p: p, timer: newPreciseTimer()}
+	m := &loadTimer{pool: p, timer: newPreciseTimer()}
 	if m.timer == nil {
 		return nil
 	}
 	h := p.h
-	h.goRun(func() {
+	h.spawn(func() {
 		<-h.stop.Done()
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.ended = true
 		m.timer.close()
 	})
-	h.goRun(func() {
+	h.spawn(func() {
 		for !h.stop.IsSet() {
 			m.timer.wait()
 			p.lane.push(queueLocal, item{kind: itemCall, call: m.onExpiry})
@@ -53,19 +53,19 @@ func (m *loadTimer) wakeAt(t protocols.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.ended {
-		m.timer.set(max(t.Sub(m.p.h.now()), 1))
+		m.timer.set(max(t.Sub(m.pool.h.now()), 1))
 	}
 }
 
 // onExpiry runs on the event loop when the timer expires. The expiry may belong to a deadline that has since been
 // replaced.
 func (m *loadTimer) onExpiry() {
-	switch now := m.p.lane.time; {
+	switch now := m.pool.lane.time; {
 	case m.due == 0:
 	case now < m.due:
 		m.wakeAt(m.due)
 	default:
 		m.due = 0
-		m.p.spec.Load.Wake(now)
+		m.pool.spec.Load.Wake(now)
 	}
 }

@@ -12,21 +12,22 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// tickingLoad schedules wake-ups a fraction of a millisecond apart. Each replaces a wake-up that must then not fire.
+// tickingLoad schedules wake-ups a fraction of a millisecond apart. Each of these wake-ups replaces a previously
+// scheduled wake-up, which must then not fire.
 type tickingLoad struct {
-	env   protocols.LoadEnv
-	due   protocols.Time
-	early int
-	left  int
-	done  chan struct{}
+	env          protocols.LoadEnv
+	due          protocols.Time
+	earlyWakeUps int
+	wakeUpsLeft  int
+	done         chan struct{}
 }
 
 func (m *tickingLoad) Start(env protocols.LoadEnv, _ int) {
 	m.env = env
-	m.next()
+	m.scheduleNext()
 }
 
-func (m *tickingLoad) next() {
+func (m *tickingLoad) scheduleNext() {
 	m.due = m.env.Now().Add(200 * time.Microsecond)
 	m.env.WakeAt(m.env.Now().Add(time.Hour))
 	m.env.WakeAt(m.due)
@@ -34,10 +35,10 @@ func (m *tickingLoad) next() {
 
 func (m *tickingLoad) Wake(now protocols.Time) {
 	if now < m.due {
-		m.early++
+		m.earlyWakeUps++
 	}
-	if m.left--; m.left > 0 {
-		m.next()
+	if m.wakeUpsLeft--; m.wakeUpsLeft > 0 {
+		m.scheduleNext()
 		return
 	}
 	close(m.done)
@@ -49,10 +50,10 @@ func (m *tickingLoad) Completed(int, protocols.Completion) {}
 func TestLoadsAreWokenOnTime(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
 	c.startAll()
-	m := &tickingLoad{left: 50, done: make(chan struct{})}
-	h := c.drive(0, 1, 1, func(s *ClientsSpec) { s.Load = m }).host
+	m := &tickingLoad{wakeUpsLeft: 50, done: make(chan struct{})}
+	h := c.startClients(0, 1, 1, func(s *ClientsSpec) { s.Load = m }).host
 	<-m.done
-	require.Zero(t, m.early)
+	require.Zero(t, m.earlyWakeUps)
 	h.Do(protocols.FirstClient, func(env protocols.LoadEnv) { env.WakeAt(env.Now().Add(time.Hour)) })
 	c.stop(h)
 	h.pools[0].WakeAt(1) // the event loop may still call WakeAt while the host stops

@@ -21,8 +21,8 @@ type Readings struct {
 	// writes most of its log itself, and those writes are not counted.
 	Syncs   Durations
 	Written uint64
-	// Pending is the number of requests awaiting execution, sampled within the last second. Counts is true if the
-	// protocol reports this number.
+	// Pending is the number of requests awaiting execution, sampled within the last second. The field Counts is true if
+	// the protocol reports this number.
 	Pending uint64
 	Counts  bool
 }
@@ -41,34 +41,34 @@ type Peer struct {
 
 // Readings returns the host's current measurements.
 func (h *Host) Readings() Readings {
-	r := Readings{Syncs: h.disk.syncs.read(), Written: h.disk.written.Load()}
-	for _, p := range h.others() {
+	r := Readings{Syncs: h.disk.syncs.snapshot(), Written: h.disk.bytesWritten.Load()}
+	for _, p := range h.replicaPeers() {
 		if p != nil {
-			r.Peers = append(r.Peers, Peer{Replica: p.member.First, Connected: p.connected(), Height: p.height.Load(), Trips: p.trips.read()})
+			r.Peers = append(r.Peers, Peer{Replica: p.member.First, Connected: p.isConnected(), Height: p.height.Load(), Trips: p.roundTrips.snapshot()})
 		}
 	}
-	if h.requests != nil {
-		r.Requests = h.requests.took.read()
+	if h.requestTimes != nil {
+		r.Requests = h.requestTimes.latencies.snapshot()
 	}
 	if h.replica != nil {
 		for _, l := range h.replica.lanes {
-			r.Pending += uint64(l.pending.Load())
-			r.Counts = r.Counts || l.counts.Load()
+			r.Pending += uint64(l.backlog.Load())
+			r.Counts = r.Counts || l.reportsBacklog.Load()
 		}
 	}
 	return r
 }
 
-// countPending samples the number of pending requests at the lane's node. It must run on the lane.
-func (l *lane) countPending() {
+// sampleBacklog samples the number of pending requests at the lane's node. It must run on the lane.
+func (l *lane) sampleBacklog() {
 	if q, ok := l.node.(protocols.Queued); ok {
-		l.counts.Store(true)
-		l.pending.Store(int64(q.Backlog()))
+		l.reportsBacklog.Store(true)
+		l.backlog.Store(int64(q.Backlog()))
 	}
 }
 
-// measureTrips samples the round trips to all peers.
-func (h *Host) measureTrips() {
+// measureRoundTrips samples the round trips to all peers.
+func (h *Host) measureRoundTrips() {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
 	for {
@@ -77,7 +77,7 @@ func (h *Host) measureTrips() {
 		case <-h.stop.Done():
 			return
 		}
-		for _, p := range h.others() {
+		for _, p := range h.replicaPeers() {
 			if p == nil || p.links[protocols.ClassOrder] == nil {
 				continue
 			}
@@ -89,7 +89,7 @@ func (h *Host) measureTrips() {
 				continue
 			}
 			if took, ok := roundTrip(c.net); ok {
-				p.trips.add(took)
+				p.roundTrips.add(took)
 			}
 		}
 	}
@@ -98,8 +98,8 @@ func (h *Host) measureTrips() {
 // measuredDisk wraps a disk to count the bytes written and to time syncs.
 type measuredDisk struct {
 	disk.Disk
-	syncs   histogram
-	written atomic.Uint64
+	syncs        histogram
+	bytesWritten atomic.Uint64
 }
 
 // Create implements disk.Disk.
@@ -119,7 +119,7 @@ type measuredFile struct {
 // WriteAt implements disk.File.
 func (f measuredFile) WriteAt(b []byte, at int64) (int, error) {
 	n, err := f.File.WriteAt(b, at)
-	f.disk.written.Add(uint64(n))
+	f.disk.bytesWritten.Add(uint64(n))
 	return n, err
 }
 

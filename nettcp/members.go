@@ -14,8 +14,8 @@ import (
 
 // While a host runs, replicas can join and can change their addresses and keys (protocols.PeerEnv). These updates
 // override the directory. A replica that has left the cluster can still connect, to ask for the current membership.
-// Clients stop dialling it. Replicas keep dialling the last few departed replicas at a low rate, because a replica that
-// was powered off during its removal has no other way to learn of it.
+// Clients stop dialling such a departed replica. Replicas keep dialling the last few departed replicas at a low rate,
+// because a replica that was powered off at the time has no other way to learn that it was removed.
 
 // memberUpdates holds the entries that override the directory, indexed by replica id. A nil entry means that the
 // directory applies.
@@ -26,22 +26,22 @@ func (h *Host) member(id protocols.NodeID) *Member {
 	if id >= protocols.FirstAgent {
 		id = Home(id)
 	}
-	if list := h.latest.Load(); list != nil && id.IsReplica() && int(id) < len(*list) && (*list)[id] != nil {
+	if list := h.memberUpdates.Load(); list != nil && id.IsReplica() && int(id) < len(*list) && (*list)[id] != nil {
 		return (*list)[id]
 	}
-	return h.granted.Load().Member(id)
+	return h.clientDirectory.Load().Member(id)
 }
 
 // memberByKey returns the process that currently has the given TLS key, or nil.
 func (h *Host) memberByKey(key ed25519.PublicKey) *Member {
-	if list := h.latest.Load(); list != nil {
+	if list := h.memberUpdates.Load(); list != nil {
 		for _, m := range *list {
 			if m != nil && string(m.TLS[:]) == string(key) {
 				return m
 			}
 		}
 	}
-	if m := h.granted.Load().owner(key); m != nil && h.member(m.First) == m {
+	if m := h.clientDirectory.Load().memberByKey(key); m != nil && h.member(m.First) == m {
 		return m
 	}
 	return nil
@@ -66,24 +66,24 @@ func (b keyDirectory) Range(id protocols.NodeID) (first protocols.NodeID, count 
 	return id, 1
 }
 
-// others returns the other replicas, indexed by id. The entries for unused ids and for this process are nil.
-func (h *Host) others() []*peer {
+// replicaPeers returns the other replicas, indexed by id. The entries for unused ids and for this process are nil.
+func (h *Host) replicaPeers() []*peer {
 	if list := h.peers.Load(); list != nil {
 		return *list
 	}
 	return nil
 }
 
-// other returns another replica, or nil.
-func (h *Host) other(id protocols.NodeID) *peer {
-	if list := h.others(); id.IsReplica() && int(id) < len(list) {
+// replicaPeer returns another replica, or nil.
+func (h *Host) replicaPeer(id protocols.NodeID) *peer {
+	if list := h.replicaPeers(); id.IsReplica() && int(id) < len(list) {
 		return list[id]
 	}
 	return nil
 }
 
 // Admit implements protocols.PeerEnv.
-func (e *env) Admit(peers []protocols.Peer) { e.l.h.admitPeers(peers) }
+func (e *env) Admit(peers []protocols.Peer) { e.lane.h.admitPeers(peers) }
 
 // admitPeers applies membership updates and connects to new replicas.
 func (h *Host) admitPeers(peers []protocols.Peer) {
@@ -91,7 +91,7 @@ func (h *Host) admitPeers(peers []protocols.Peer) {
 	defer h.mu.Unlock()
 	for _, p := range peers {
 		if p.Left {
-			h.markDeparted(h.other(p.ID))
+			h.markDeparted(h.replicaPeer(p.ID))
 			continue
 		}
 		m := &Member{First: p.ID, Count: 1, Address: p.Address, TLS: p.TLS, Public: auth.Public{Verify: p.Verify, Agree: p.Agree}}
@@ -100,11 +100,11 @@ func (h *Host) admitPeers(peers []protocols.Peer) {
 			continue
 		}
 		h.updateMember(m)
-		if h.other(p.ID) == nil {
+		if h.replicaPeer(p.ID) == nil {
 			h.addReplicaPeer(m)
 		}
 		if old != nil && old.Public != m.Public {
-			for _, k := range h.rings {
+			for _, k := range h.keyRings {
 				auth.Forget(k, p.ID)
 			}
 		}
@@ -123,35 +123,35 @@ func (h *Host) SetClients(clients []Member) error {
 		clients = append(clients, *h.self)
 		slices.SortFunc(clients, func(a, b Member) int { return cmp.Compare(a.First, b.First) })
 	}
-	old, next := h.granted.Load(), *h.cfg.Directory
+	old, next := h.clientDirectory.Load(), *h.cfg.Directory
 	if next.Clients = clients; !slices.Equal(clients, old.Clients) {
 		if err := next.Check(); err != nil {
 			return err
 		}
-		h.granted.Store(&next)
+		h.clientDirectory.Store(&next)
 		for _, m := range slices.Concat(old.Clients, clients) {
 			if slices.Contains(old.Clients, m) && slices.Contains(clients, m) {
 				continue
 			}
-			for _, k := range h.rings {
+			for _, k := range h.keyRings {
 				auth.Forget(k, m.First)
 			}
 			if p := h.clients[m.First]; p != nil {
 				h.removeClient(p, errRevoked)
 			}
 		}
-		h.completeMesh()
+		h.dialLowerRelays()
 	}
-	for _, p := range h.ranges {
-		if err := h.checkGrant(p.member); err != nil {
+	for _, p := range h.clientList {
+		if err := h.authorizeClient(p.member); err != nil {
 			h.removeClient(p, err)
 		}
 	}
 	return nil
 }
 
-// checkGrant returns an error if an authenticated client process may not be connected.
-func (h *Host) checkGrant(m *Member) error {
+// authorizeClient returns an error if an authenticated client process is not allowed to connect.
+func (h *Host) authorizeClient(m *Member) error {
 	switch current := h.member(m.First); {
 	case !m.First.IsClient():
 	case current == nil && h.isGuest(m):
@@ -162,8 +162,8 @@ func (h *Host) checkGrant(m *Member) error {
 	return nil
 }
 
-// maxDeparted is the number of departed replicas that a replica keeps dialling.
-const maxDeparted = 4
+// maxDepartedPeers is the number of departed replicas that a replica keeps dialling.
+const maxDepartedPeers = 4
 
 // Values of peer.membership.
 const (
@@ -177,38 +177,39 @@ func (h *Host) markDeparted(p *peer) {
 	if p == nil || !p.membership.CompareAndSwap(peerActive, peerDeparted) {
 		return
 	}
-	if h.left = append(h.left, p); len(h.left) > maxDeparted || !h.self.First.IsReplica() {
-		h.left[0].membership.Store(peerRemoved)
-		h.left = slices.Delete(h.left, 0, 1)
+	if h.departedPeers = append(h.departedPeers, p); len(h.departedPeers) > maxDepartedPeers ||
+		!h.self.First.IsReplica() {
+		h.departedPeers[0].membership.Store(peerRemoved)
+		h.departedPeers = slices.Delete(h.departedPeers, 0, 1)
 	}
 }
 
 // updateMember stores a replica's current address and keys.
 func (h *Host) updateMember(m *Member) {
 	var list memberUpdates
-	if old := h.latest.Load(); old != nil {
+	if old := h.memberUpdates.Load(); old != nil {
 		list = slices.Clone(*old)
 	}
 	for len(list) <= int(m.First) {
 		list = append(list, nil)
 	}
 	list[m.First] = m
-	h.latest.Store(&list)
+	h.memberUpdates.Store(&list)
 }
 
 // addReplicaPeer creates the peer for another replica, and connects to it if the host is already running.
 func (h *Host) addReplicaPeer(m *Member) {
-	list := slices.Clone(h.others())
+	list := slices.Clone(h.replicaPeers())
 	for len(list) <= int(m.First) {
 		list = append(list, nil)
 	}
 	p := newPeer(h, m)
 	list[m.First] = p
 	h.peers.Store(&list)
-	if h.phase >= phaseWriting {
-		p.run(h)
+	if h.startupPhase >= phaseWriting {
+		p.startWriters(h)
 	}
-	if h.phase >= phaseConnecting {
+	if h.startupPhase >= phaseConnecting {
 		h.keepConnected(p)
 	}
 }
@@ -225,14 +226,14 @@ func (h *Host) keepConnected(p *peer) {
 		return
 	}
 	if h.cfg.Epochs != nil && p.member.First.IsReplica() {
-		h.goRun(func() { h.offerEpochs(p) })
+		h.spawn(func() { h.offerEpochs(p) })
 	}
-	if !h.dials(p.member) {
+	if !h.shouldDial(p.member) {
 		return
 	}
 	for class := range protocols.NumClasses {
-		if h.uses(class) {
-			h.goRun(func() { h.dial(p, class) })
+		if h.usesClass(class) {
+			h.spawn(func() { h.dialLoop(p, class) })
 		}
 	}
 }

@@ -27,54 +27,56 @@ const nativeDir = "native"
 // streamBacklog is the number of streams that may wait to be accepted. Further streams are refused.
 const streamBacklog = 64
 
-// streams tracks a host's native streams. It is created when a node first calls Native.
-type streams struct {
+// nativeStreamSet tracks the connections that carry a native protocol's own wire format. It is created when a node
+// first calls Native.
+type nativeStreamSet struct {
 	accepted chan *nativeStream
 	mu       sync.Mutex
 	open     map[*nativeStream]*peer
-	stops    []func()
+	onStop   []func()
 }
 
-// logPosition holds the end of a native replica's log, both at startup (found) and currently (now).
+// logPosition holds the end of a native replica's log, both at startup and currently.
 type logPosition struct {
-	generation, found uint64
-	now               atomic.Uint64
+	generation, endAtStart uint64
+	currentEnd             atomic.Uint64
 }
 
-// native is a protocols.NativeHost.
-type native struct {
+// nativeHost implements protocols.NativeHost.
+type nativeHost struct {
 	h *Host
 	l *lane
 }
 
 // Native implements protocols.NativeEnv. It is called in handlers of replicas only.
 func (e *env) Native() protocols.NativeHost {
-	h := e.l.h
-	if h.replica == nil || e.l.pool != nil {
+	h := e.lane.h
+	if h.replica == nil || e.lane.pool != nil {
 		return nil
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.streams == nil {
-		h.streams = &streams{accepted: make(chan *nativeStream, streamBacklog), open: make(map[*nativeStream]*peer)}
+		h.streams = &nativeStreamSet{accepted: make(chan *nativeStream, streamBacklog), open: make(map[*nativeStream]*peer)}
 	}
-	return &native{h, e.l}
+	return &nativeHost{h, e.lane}
 }
 
 // nativeStreams returns the streams of the host, nil if it has none.
-func (h *Host) nativeStreams() *streams {
+func (h *Host) nativeStreams() *nativeStreamSet {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.streams
 }
 
-// nativeStream is one stream. It is closed if the path to its peer is partitioned.
+// nativeStream is a connection that carries a native protocol's own wire format. It is closed if the path to its peer
+// is partitioned.
 type nativeStream struct {
 	*stream
 	h          *Host
 	once       sync.Once
-	registered atomic.Bool // in Host.conns; needed because a failing conns.add calls Close with its lock held
-	gone       chan struct{}
+	registered atomic.Bool // added to Host.conns; until then Close skips conns.remove, which could deadlock
+	closedCh   chan struct{}
 }
 
 // Close implements net.Conn.
@@ -88,15 +90,15 @@ func (s *nativeStream) Close() (err error) {
 			s.h.conns.remove(s)
 		}
 		err = s.stream.Close()
-		close(s.gone)
+		close(s.closedCh)
 	})
 	return err
 }
 
-// newNative wraps a connection that has completed the handshake in a stream.
-func (h *Host) newNative(t net.Conn, p *peer) (*nativeStream, error) {
-	s := &nativeStream{stream: h.newStream(t, p), h: h, gone: make(chan struct{})}
-	s.fail = func(error) { _ = s.Close() } // the next read or write reports the failure
+// newNativeStream wraps a connection that has completed the handshake in a stream.
+func (h *Host) newNativeStream(t net.Conn, p *peer) (*nativeStream, error) {
+	s := &nativeStream{stream: h.newStream(t, p), h: h, closedCh: make(chan struct{})}
+	s.onFailure = func(error) { _ = s.Close() } // the next read or write reports the failure
 	if !h.conns.add(s) {
 		return nil, errStopping
 	}
@@ -105,31 +107,31 @@ func (h *Host) newNative(t net.Conn, p *peer) (*nativeStream, error) {
 	x.mu.Lock()
 	x.open[s] = p
 	x.mu.Unlock()
-	if p.shaping.cut() { // partitioned during the handshake
-		return nil, errors.Join(errCut, s.Close())
+	if p.shaping.isPartitioned() { // partitioned during the handshake
+		return nil, errors.Join(errPartitioned, s.Close())
 	}
-	h.count.connects.Add(1)
+	h.counters.connects.Add(1)
 	return s, nil
 }
 
-// takeStream passes an inbound stream to the replica and waits until it is closed.
-func (h *Host) takeStream(t net.Conn, p *peer) {
-	s, err := h.newNative(t, p)
+// serveStream passes an inbound stream to the replica and waits until it is closed.
+func (h *Host) serveStream(t net.Conn, p *peer) {
+	s, err := h.newNativeStream(t, p)
 	if err != nil {
 		return
 	}
-	old := time.AfterFunc(jittered(h.limits.Stay), func() { _ = s.Close() }) // the protocol opens another one
+	old := time.AfterFunc(withJitter(h.limits.Stay), func() { _ = s.Close() }) // the protocol then opens a new stream
 	defer old.Stop()
 	select {
 	case h.nativeStreams().accepted <- s:
 	default:
 		_ = s.Close() // the backlog is full; the peer will retry
 	}
-	<-s.gone
+	<-s.closedCh
 }
 
-// closeCutStreams closes the streams whose path is partitioned.
-func (h *Host) closeCutStreams() {
+// closePartitionedStreams closes the streams whose path is partitioned.
+func (h *Host) closePartitionedStreams() {
 	x := h.nativeStreams()
 	if x == nil {
 		return
@@ -137,7 +139,7 @@ func (h *Host) closeCutStreams() {
 	var cut []*nativeStream
 	x.mu.Lock()
 	for s, p := range x.open {
-		if p.shaping.cut() {
+		if p.shaping.isPartitioned() {
 			cut = append(cut, s)
 		}
 	}
@@ -154,51 +156,51 @@ func (h *Host) stopNative() {
 		return
 	}
 	x.mu.Lock()
-	stops := x.stops
-	x.stops = nil
+	stops := x.onStop
+	x.onStop = nil
 	x.mu.Unlock()
 	for _, f := range stops {
-		h.goRun(f)
+		h.spawn(f)
 	}
 }
 
-var _ protocols.NativeLog = (*native)(nil)
+var _ protocols.NativeLog = (*nativeHost)(nil)
 
 // Damaged implements protocols.NativeLog.
-func (n *native) Damaged() { n.h.damaged("log") }
+func (n *nativeHost) Damaged() { n.h.reportCorruption("log") }
 
 // Found implements protocols.NativeLog.
-func (n *native) Found(birth, at uint64) {
-	// after a total loss, the host's log has started a new generation
-	p := &logPosition{generation: max(birth, n.h.opened.rec.Birth), found: at}
-	p.now.Store(at)
-	n.h.marks.generation = p.generation // no watermark has been published yet
+func (n *nativeHost) Found(birth, at uint64) {
+	// Use the higher generation, because the host's log starts a new generation when the whole disk was lost.
+	p := &logPosition{generation: max(birth, n.h.storage.recovery.Birth), endAtStart: at}
+	p.currentEnd.Store(at)
+	n.h.watermarks.generation = p.generation // safe to change, because no watermark has been published yet
 	n.h.nativePosition.Store(p)
 }
 
 // Reached implements protocols.NativeLog.
-func (n *native) Reached(at uint64) {
-	n.h.nativePosition.Load().now.Store(at)
-	if n.h.marks.own.Load() != nil { // otherwise the log is not confirmed, and nothing may be sent yet
-		n.h.marks.publish(at)
+func (n *nativeHost) Reached(at uint64) {
+	n.h.nativePosition.Load().currentEnd.Store(at)
+	if n.h.watermarks.own.Load() != nil { // otherwise the log is not confirmed, and nothing may be sent yet
+		n.h.watermarks.publish(at)
 		n.h.broadcastStatus()
 	}
 }
 
 // Tell implements protocols.NativeHost.
-func (n *native) Tell(m protocols.Message) {
+func (n *nativeHost) Tell(m protocols.Message) {
 	n.l.push(queueLocal, item{kind: itemLocal, from: n.l.self, fromLane: -1, msg: m})
 }
 
 // Dial implements protocols.NativeHost.
-func (n *native) Dial(to protocols.NodeID, timeout time.Duration) (io.ReadWriteCloser, error) {
+func (n *nativeHost) Dial(to protocols.NodeID, timeout time.Duration) (io.ReadWriteCloser, error) {
 	h := n.h
-	if h.other(to) == nil {
-		return nil, fmt.Errorf("nettcp: cannot open a stream to node %d; the target must be another replica in 0 to %d", to, len(h.others())-1)
+	if h.replicaPeer(to) == nil {
+		return nil, fmt.Errorf("nettcp: cannot open a stream to node %d; the target must be another replica in 0 to %d", to, len(h.replicaPeers())-1)
 	}
-	p := h.other(to)
-	if p.shaping.cut() {
-		return nil, errCut
+	p := h.replicaPeer(to)
+	if p.shaping.isPartitioned() {
+		return nil, errPartitioned
 	}
 	if !h.awaitConfirmed() {
 		return nil, errStopping
@@ -213,11 +215,11 @@ func (n *native) Dial(to protocols.NodeID, timeout time.Duration) (io.ReadWriteC
 	if err != nil {
 		return nil, err
 	}
-	return h.newNative(t, p)
+	return h.newNativeStream(t, p)
 }
 
 // Accept implements protocols.NativeHost.
-func (n *native) Accept() (io.ReadWriteCloser, error) {
+func (n *nativeHost) Accept() (io.ReadWriteCloser, error) {
 	select {
 	case s := <-n.h.nativeStreams().accepted:
 		return s, nil
@@ -227,7 +229,7 @@ func (n *native) Accept() (io.ReadWriteCloser, error) {
 }
 
 // Dir implements protocols.NativeHost.
-func (n *native) Dir() string {
+func (n *nativeHost) Dir() string {
 	if st := n.h.cfg.Storage; st != nil {
 		return filepath.Join(st.Dir, nativeDir)
 	}
@@ -235,21 +237,21 @@ func (n *native) Dir() string {
 }
 
 // Sync implements protocols.NativeHost.
-func (n *native) Sync() bool {
+func (n *nativeHost) Sync() bool {
 	return n.h.cfg.Storage != nil && n.h.cfg.Storage.Log.Policy != wal.Never
 }
 
 // OnStop implements protocols.NativeHost.
-func (n *native) OnStop(f func()) {
+func (n *nativeHost) OnStop(f func()) {
 	x := n.h.nativeStreams()
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.stops = append(x.stops, f)
+	x.onStop = append(x.onStop, f)
 }
 
 // Fail implements protocols.NativeHost.
-func (n *native) Fail(err error) {
-	n.l.unfit.Store(true) // do not compare peers' watermarks with a log that could not be opened
+func (n *nativeHost) Fail(err error) {
+	n.l.nodeFailed.Store(true) // do not compare peers' watermarks with a log that could not be opened
 	n.h.logger.Error("the replica cannot continue", "error", err)
 	if n.h.cfg.Failed != nil {
 		n.h.cfg.Failed(err)
@@ -257,4 +259,4 @@ func (n *native) Fail(err error) {
 }
 
 // Warn implements protocols.NativeHost.
-func (n *native) Warn(text string) { n.h.logger.Warn(text) }
+func (n *nativeHost) Warn(text string) { n.h.logger.Warn(text) }

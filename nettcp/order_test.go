@@ -14,9 +14,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// record returns an empty message of one of the table's log record types.
-func record(t *testing.T) protocols.WireMessage {
-	for _, mt := range entry.Messages().Types() {
+// emptyLogRecord returns an empty message of one of the table's log record types.
+func emptyLogRecord(t *testing.T) protocols.WireMessage {
+	for _, mt := range pbftEntry.Messages().Types() {
 		if mt.Record {
 			return mt.New()
 		}
@@ -33,10 +33,10 @@ func TestOutputsWaitForDurability(t *testing.T) {
 	require.NoError(t, err)
 	h.log, _, err = wal.Open(filepath.Join(t.TempDir(), "log"), wal.Options{Policy: wal.Never})
 	require.NoError(t, err)
-	h.durable.Store(h.log.Durable())
-	h.settled.Store(true)
+	h.durableLSN.Store(h.log.Durable())
+	h.lostFileCleared.Store(true)
 	l := newLane(h, 0, 0)
-	l.group, h.lanes = []*lane{l}, []*lane{l}
+	l.nodeLanes, h.lanes = []*lane{l}, []*lane{l}
 	require.NoError(t, h.AddReplica(ReplicaSpec{New: func() []protocols.Node { return nil }}))
 	e := newEnv(l, 0, 0, h.keys, "")
 	queued := func(to protocols.NodeID) int { return len(h.route(to, protocols.ClassClient).queue) }
@@ -44,29 +44,29 @@ func TestOutputsWaitForDurability(t *testing.T) {
 
 	e.Send(1, m)
 	require.Equal(t, 1, queued(1), "nothing was logged yet")
-	e.LogLazily(record(t))
+	e.LogLazily(emptyLogRecord(t))
 	e.Send(1, m)
 	require.Equal(t, 2, queued(1), "messages do not wait for a lazy record")
-	e.Log(record(t))
-	first := l.needed
+	e.Log(emptyLogRecord(t))
+	first := l.awaitedLSN
 	e.Send(1, m)
-	e.Log(record(t))
+	e.Log(emptyLogRecord(t))
 	e.Multicast(protocols.Replicas(4), m)
 	e.Send(0, m)
 	e.Post(0, &protocols.Notice{})
-	require.NoError(t, h.log.Wait(l.needed))
+	require.NoError(t, h.log.Wait(l.awaitedLSN))
 	require.Equal(t, []int{2, 0, 0}, []int{queued(1), queued(2), queued(3)})
 	require.Empty(t, l.queues[queueLocal])
 
 	h.onDurable(first)
 	require.Equal(t, []int{3, 0, 0}, []int{queued(1), queued(2), queued(3)})
-	e.LogLazily(record(t))
+	e.LogLazily(emptyLogRecord(t))
 	e.Send(2, m) // queued after the held outputs, although it depends on no new record
 	require.Equal(t, 0, queued(2))
-	h.durable.Store(l.needed) // the records are durable, but the held outputs are not yet released
+	h.durableLSN.Store(l.awaitedLSN) // the records are durable, but the held outputs are not yet released
 	e.Send(3, m)
 	require.Equal(t, 0, queued(3))
-	h.onDurable(l.needed)
+	h.onDurable(l.awaitedLSN)
 	require.Equal(t, []int{4, 2, 2}, []int{queued(1), queued(2), queued(3)})
 	require.Len(t, l.queues[queueLocal], 2)
 	require.NoError(t, h.log.Close())
@@ -86,9 +86,9 @@ func TestBrokenConnectionIsReportedAsGap(t *testing.T) {
 	testenv.Eventually(t, "both ends have written", func() bool {
 		wrote := 0
 		for i, j := range map[int]int{1: 3, 3: 1} {
-			k := c.hosts[i].others()[j].links[protocols.ClassOrder]
+			k := c.hosts[i].replicaPeers()[j].links[protocols.ClassOrder]
 			k.mu.Lock()
-			if k.conn != nil && k.conn.wrote.Load() {
+			if k.conn != nil && k.conn.hasWritten.Load() {
 				wrote++
 				broken = k.conn
 			}
@@ -115,8 +115,8 @@ func TestLargeFramesHaveTimeToArrive(t *testing.T) {
 	}
 	s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 	require.NoError(t, err)
-	require.Empty(t, s.hello(c.helloOf(protocols.FirstClient, 1)))
-	mt := entry.Messages().Lookup(protocols.TagRequest)
+	require.Empty(t, s.sendHello(c.helloOf(protocols.FirstClient, 1)))
+	mt := pbftEntry.Messages().Lookup(protocols.TagRequest)
 	r := &protocols.Request{Client: protocols.FirstClient, Timestamp: 1, Op: make([]byte, 300<<10), Auth: make([]byte, 4*protocols.MACSize)}
 	b, err := protocols.AppendFrame(nil, protocols.FirstClient, 0, "", mt, r, nil)
 	require.NoError(t, err)

@@ -29,17 +29,17 @@ type Unfit struct{ Reason string }
 // Error implements error.
 func (e *Unfit) Error() string { return e.Reason }
 
-// owner identifies the owner of stored data: a cluster, a member of it, and the application's initial state. It stays
-// the same when the member's keys or address change.
-type owner struct {
+// dataOwner identifies the owner of stored data: a cluster, a member of it, and the application's initial state. It
+// stays the same when the member's keys or address change.
+type dataOwner struct {
 	cluster uint64
 	member  uint64
 	genesis protocols.Digest
 }
 
-// check returns an Unfit error if the owner stored in dir differs from o. If in is nil, no owner is stored and the
-// check passes.
-func (o owner) check(in *owner, dir string) error {
+// check returns an Unfit error if the given owner, which was read from dir, differs from o. A nil argument means that
+// no owner is stored, and passes the check.
+func (o dataOwner) check(in *dataOwner, dir string) error {
 	if in == nil {
 		return nil
 	}
@@ -63,14 +63,14 @@ func (o owner) check(in *owner, dir string) error {
 }
 
 // String returns the contents of ownerFile.
-func (o owner) String() string {
+func (o dataOwner) String() string {
 	text := fmt.Sprintf("format %d\ncluster %d\nmember %d\ngenesis %x\n", ownerVersion, o.cluster, o.member, o.genesis[:])
 	return fmt.Sprintf("%schecksum %08x\n", text, crc32.ChecksumIEEE([]byte(text)))
 }
 
 // readOwner reads an ownerFile. It returns nil if the file is missing or corrupt; the owner recorded in the log then
 // applies.
-func readOwner(path string) (*owner, error) {
+func readOwner(path string) (*dataOwner, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) || disk.Unreadable(err) {
 		return nil, nil
@@ -83,7 +83,7 @@ func readOwner(path string) (*owner, error) {
 		return nil, nil
 	}
 	var version int
-	var o owner
+	var o dataOwner
 	var genesis []byte
 	if _, err := fmt.Sscanf(text, "format %d\n", &version); err != nil || version > ownerVersion {
 		return nil, newerFormatError(path, version)
@@ -100,19 +100,19 @@ func newerFormatError(path string, version int) error {
 }
 
 // append appends the owner in the log's encoding: version (u8), cluster (u64), member (u64) and genesis.
-func (o owner) append(dst []byte) []byte {
+func (o dataOwner) append(dst []byte) []byte {
 	dst = append(dst, ownerVersion)
 	dst = binary.BigEndian.AppendUint64(dst, o.cluster)
 	dst = binary.BigEndian.AppendUint64(dst, o.member)
 	return append(dst, o.genesis[:]...)
 }
 
-func parseOwner(b []byte) (*owner, error) {
+func parseOwner(b []byte) (*dataOwner, error) {
 	if len(b) > 0 && b[0] > ownerVersion {
 		return nil, newerFormatError("the log", int(b[0]))
 	}
 	if len(b) != 1+8+8+protocols.DigestSize {
 		return nil, &Unfit{fmt.Sprintf("the log does not name its owner: %x", b)}
 	}
-	return &owner{binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:]), protocols.Digest(b[17:])}, nil
+	return &dataOwner{binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:]), protocols.Digest(b[17:])}, nil
 }

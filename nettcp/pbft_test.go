@@ -12,7 +12,7 @@ import (
 func TestPBFT(t *testing.T) {
 	c := newCluster(t, 4, nil, 16, 3)
 	c.startAll()
-	a, b := c.drive(0, 50, 128), c.drive(1, 20, 0)
+	a, b := c.startClients(0, 50, 128), c.startClients(1, 20, 0)
 	a.wait(t)
 	b.wait(t)
 	for _, h := range c.hosts {

@@ -13,7 +13,7 @@ import (
 // client that opens many idle connections cannot lock out other clients for long.
 type pendingConns struct {
 	mu    sync.Mutex
-	all   map[net.Conn]struct{}
+	conns map[net.Conn]struct{}
 	limit int
 }
 
@@ -21,35 +21,35 @@ type pendingConns struct {
 func (s *pendingConns) add(c net.Conn) (other net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.all) >= s.limit {
-		for other = range s.all { // map iteration starts at a random entry
+	if len(s.conns) >= s.limit {
+		for other = range s.conns { // map iteration starts at a random entry
 			break
 		}
-		delete(s.all, other)
+		delete(s.conns, other)
 	}
-	s.all[c] = struct{}{}
+	s.conns[c] = struct{}{}
 	return other
 }
 
 func (s *pendingConns) remove(c net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.all, c)
+	delete(s.conns, c)
 }
 
-// waiting holds the channels that cancel a peer's connections blocked in Host.hold. It has one entry per traffic class,
-// and a last entry for streams.
+// waiting holds the channels that cancel a peer's connections while they are blocked in Host.holdConn. It has one entry
+// per traffic class, and a last entry for native streams.
 type waiting [protocols.NumClasses + 1]chan struct{}
 
-// holdUntilConfirmed blocks a connection until the host's log is confirmed. It returns false if the connection must be
-// closed.
+// holdUntilConfirmed blocks a connection until enough peers have confirmed that the host's log is complete. It returns
+// false if the connection must be closed.
 func (h *Host) holdUntilConfirmed(p *peer, class protocols.Class) bool {
-	return h.confirmed.IsSet() || h.hold(p, class, h.confirmed.Done())
+	return h.logConfirmed.IsSet() || h.holdConn(p, class, h.logConfirmed.Done())
 }
 
-// hold blocks a connection until the given channel is closed. Only the newest connection per peer and class waits,
-// which bounds their number. hold returns false if the connection must be closed.
-func (h *Host) hold(p *peer, class protocols.Class, until <-chan struct{}) bool {
+// holdConn blocks a connection until the given channel is closed. A newer connection of the same peer and class cancels
+// the wait, which bounds the number of waiting connections. holdConn returns false if the connection must be closed.
+func (h *Host) holdConn(p *peer, class protocols.Class, until <-chan struct{}) bool {
 	i := min(class, protocols.NumClasses)
 	gone := make(chan struct{})
 	p.mu.Lock()

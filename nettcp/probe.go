@@ -4,16 +4,16 @@ package nettcp
 
 import "sync/atomic"
 
-// Probe checks that a started host is responsive. It calls answered once every lane has processed the probe, and
-// written, if not nil, once all records logged by then are also durable. Both callbacks run on a lane and must be fast.
-// Neither is called if a lane hangs, and written is not called if the disk hangs.
+// Probe checks that a started host is responsive. The first callback is called after every lane has processed the
+// probe. The second callback, which may be nil, is called after all records logged by then are also durable. Both run
+// on a lane and must be fast. Neither is called if a lane hangs, and the second is not called if the disk hangs.
 func (h *Host) Probe(answered, written func()) {
 	var lanes, logs atomic.Int32
 	lanes.Store(int32(len(h.lanes)))
 	logs.Store(int32(len(h.lanes)))
 	for _, l := range h.lanes {
 		l.push(queueLocal, item{kind: itemCall, call: func() {
-			l.countPending()
+			l.sampleBacklog()
 			if lanes.Add(-1) == 0 {
 				answered()
 			}
@@ -21,7 +21,7 @@ func (h *Host) Probe(answered, written func()) {
 				return
 			}
 			// A lane's post to itself is delivered once its earlier records are durable.
-			l.out(output{lane: l, post: item{kind: itemCall, call: func() {
+			l.dispatchOrHold(output{lane: l, post: item{kind: itemCall, call: func() {
 				if logs.Add(-1) == 0 {
 					written()
 				}

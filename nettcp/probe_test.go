@@ -12,22 +12,22 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// idle is a node that does nothing.
-type idle struct{}
+// idleNode is a node that does nothing.
+type idleNode struct{}
 
-func (idle) Start(protocols.Env, protocols.Boot)                                {}
-func (idle) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {}
-func (idle) Timeout(protocols.Timer)                                            {}
+func (idleNode) Start(protocols.Env, protocols.Boot)                                {}
+func (idleNode) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {}
+func (idleNode) Timeout(protocols.Timer)                                            {}
 
 // TestProbe delays one of two lanes, and then the disk.
 func TestProbe(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
-	c.storage = t.TempDir()
+	c.storageDir = t.TempDir()
 	cfg := c.hostConfig(0)
 	require.NoError(t, cfg.Storage.Prepare())
 	h, err := New(cfg)
 	require.NoError(t, err)
-	require.NoError(t, h.AddReplica(ReplicaSpec{New: func() []protocols.Node { return []protocols.Node{idle{}, idle{}} }}))
+	require.NoError(t, h.AddReplica(ReplicaSpec{New: func() []protocols.Node { return []protocols.Node{idleNode{}, idleNode{}} }}))
 	require.NoError(t, h.Start())
 	t.Cleanup(func() { c.stop(h) })
 
@@ -38,12 +38,12 @@ func TestProbe(t *testing.T) {
 		<-release
 		// No sync is requested for this record, so it becomes durable only with the periodic flush.
 		l := h.lanes[1]
-		l.needed = h.log.Append(wal.Record{Lane: 1, Kind: wal.Lazy, Body: []byte("x")})
-		l.kicked = l.needed
-		lsn.Store(l.needed)
+		l.awaitedLSN = h.log.Append(wal.Record{Lane: 1, Kind: wal.Lazy, Body: []byte("x")})
+		l.syncRequestedLSN = l.awaitedLSN
+		lsn.Store(l.awaitedLSN)
 	}})
 	early, late := make(chan bool, 1), make(chan bool, 1)
-	h.Probe(func() { early <- !released.Load() }, func() { late <- h.durable.Load() < lsn.Load() })
+	h.Probe(func() { early <- !released.Load() }, func() { late <- h.durableLSN.Load() < lsn.Load() })
 	other := make(chan struct{})
 	h.lanes[0].push(queueLocal, item{kind: itemCall, call: func() { close(other) }})
 	<-other // lane 0 has now processed the probe

@@ -11,38 +11,38 @@ import (
 // minQueueDelay is the smallest delay that QueueDelay reports. Shorter delays also occur on a healthy link.
 const minQueueDelay = time.Millisecond
 
-// writeLog records how long a link's bytes have been waiting in its queue, its writer and the socket. It is guarded by
-// link.mu.
-type writeLog struct {
-	queued  protocols.Time // when the first frame in the queue was added
-	writing bool
-	recent  [32]written // a ring; the writer works on the last one while writing is set
-	count   uint
+// writeHistory records how long a link's bytes have been waiting in its queue, its writer and the socket. It is guarded
+// by link.mu.
+type writeHistory struct {
+	firstQueuedAt protocols.Time // when the first frame in the queue was added
+	writing       bool
+	recentBatches [32]writtenBatch // ring buffer; its newest batch is in progress if the flag above is set
+	batchCount    uint
 }
 
-// written describes one batch that the writer took from the queue.
-type written struct {
-	since protocols.Time
-	bytes int
+// writtenBatch describes one batch that the writer took from the queue.
+type writtenBatch struct {
+	queuedAt protocols.Time
+	bytes    int
 }
 
-// begin records that the writer has taken the whole queue, which held the given number of bytes.
-func (w *writeLog) begin(bytes int) {
+// beginBatch records that the writer has taken the whole queue, which held the given number of bytes.
+func (w *writeHistory) beginBatch(bytes int) {
 	if w.writing = bytes > 0; w.writing {
-		w.recent[w.count%uint(len(w.recent))] = written{w.queued, bytes}
-		w.count++
+		w.recentBatches[w.batchCount%uint(len(w.recentBatches))] = writtenBatch{w.firstQueuedAt, bytes}
+		w.batchCount++
 	}
 }
 
-// oldest returns the time at which the oldest untransmitted batch was queued, given the number of unsent bytes in the
-// socket.
-func (w *writeLog) oldest(unsent int) (since protocols.Time, ok bool) {
-	for back := uint(1); back <= min(w.count, uint(len(w.recent))); back++ {
-		x := w.recent[(w.count-back)%uint(len(w.recent))]
+// oldestUnsent returns the time at which the oldest untransmitted batch was queued, given the number of unsent bytes in
+// the socket.
+func (w *writeHistory) oldestUnsent(unsent int) (since protocols.Time, ok bool) {
+	for back := uint(1); back <= min(w.batchCount, uint(len(w.recentBatches))); back++ {
+		x := w.recentBatches[(w.batchCount-back)%uint(len(w.recentBatches))]
 		if unsent <= 0 && (back > 1 || !w.writing) {
 			break
 		}
-		since, ok, unsent = x.since, true, unsent-x.bytes
+		since, ok, unsent = x.queuedAt, true, unsent-x.bytes
 	}
 	return since, ok
 }
@@ -58,9 +58,9 @@ func (k *link) queueDelay(now protocols.Time) time.Duration {
 	unsent := unsentBytes(c.net)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	since, ok := k.writes.oldest(unsent)
+	since, ok := k.writes.oldestUnsent(unsent)
 	if !ok && len(k.queue) > 0 {
-		since, ok = k.writes.queued, true
+		since, ok = k.writes.firstQueuedAt, true
 	}
 	if !ok || now.Sub(since) < minQueueDelay {
 		return 0
@@ -68,11 +68,12 @@ func (k *link) queueDelay(now protocols.Time) time.Duration {
 	return now.Sub(since)
 }
 
-// QueueDelay implements protocols.QueueEnv: the longest delay of the traffic classes, which share the path.
+// QueueDelay implements protocols.QueueEnv. It returns the longest delay among the traffic classes, because they all
+// share one network path.
 func (e *env) QueueDelay(to protocols.NodeID) (delay time.Duration) {
-	now := e.l.h.elapsed()
+	now := e.lane.h.elapsed()
 	for class := range protocols.NumClasses {
-		if k := e.l.h.route(to, class); k != nil {
+		if k := e.lane.h.route(to, class); k != nil {
 			delay = max(delay, k.queueDelay(now))
 		}
 	}

@@ -14,10 +14,10 @@ import (
 )
 
 func TestWriteLogFindsTheOldestUnsentWrite(t *testing.T) {
-	var w writeLog
+	var w writeHistory
 	for at := range protocols.Time(3) {
-		w.queued = 10 * (at + 1)
-		w.begin(100)
+		w.firstQueuedAt = 10 * (at + 1)
+		w.beginBatch(100)
 	}
 	for _, c := range []struct {
 		writing bool
@@ -25,7 +25,7 @@ func TestWriteLogFindsTheOldestUnsentWrite(t *testing.T) {
 		want    protocols.Time // 0 is none
 	}{{false, 0, 0}, {true, 0, 30}, {false, 100, 30}, {false, 101, 20}, {true, 5000, 10}} {
 		w.writing = c.writing
-		since, ok := w.oldest(c.unsent)
+		since, ok := w.oldestUnsent(c.unsent)
 		require.Equal(t, c.want, since, "%+v", c)
 		require.Equal(t, c.want > 0, ok)
 	}
@@ -38,14 +38,15 @@ func TestQueueDelayShowsASlowUplink(t *testing.T) {
 		return c.hosts[0].route(1, protocols.ClassOrder).queueDelay(c.hosts[0].elapsed())
 	}
 	require.NoError(t, c.hosts[0].Shape(Shape{Up: 8000}))
-	d := c.drive(0, 1, 50_000)
+	d := c.startClients(0, 1, 50_000)
 	testenv.Eventually(t, "the proposal is queued", func() bool { return delay() > 20*time.Millisecond })
 	require.NoError(t, c.hosts[0].Shape(Shape{}))
 	d.wait(t)
 	testenv.Eventually(t, "the queue is empty", func() bool { return delay() == 0 })
 }
 
-// The replicas support only version 1 and lack the later message types. The clients send probes immediately.
+// The replicas support only wire version 1, so they lack later message types such as probes. The clients have a very
+// short timeout, so they try to send probes immediately.
 func TestNewMessageTypesAreNotSentToOlderPeers(t *testing.T) {
 	c := newCluster(t, 4, map[string]int64{"client_timeout": int64(time.Millisecond), "idle_delay": int64(20 * time.Millisecond)}, 2)
 	var old []protocols.MessageType
@@ -58,7 +59,7 @@ func TestNewMessageTypesAreNotSentToOlderPeers(t *testing.T) {
 	for i := range c.n {
 		c.start(i, func(cfg *Config) { cfg.Speaks, cfg.Table = Versions{1, 1}, protocols.NewMessageTable(old) })
 	}
-	c.drive(0, 5, 64).wait(t)
+	c.startClients(0, 5, 64).wait(t)
 	for _, h := range c.hosts {
 		require.Zero(t, h.Stats().BadFrame)
 	}

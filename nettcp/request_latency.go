@@ -19,31 +19,32 @@ import (
 // this choice is independent of the request's own latency. A slot can be reused after slotExpiry, because some requests
 // are never executed.
 type requestTimes struct {
-	slots [1 << requestBits]atomic.Uint64 // 0 is free
-	took  histogram
+	slots     [1 << slotIndexBits]atomic.Uint64 // a request's fingerprint and arrival time; 0 if free
+	latencies histogram
 
 	mu           sync.Mutex
-	awaitingSync []executed
+	awaitingSync []executedRequest
 }
 
 const (
-	requestBits = 11 // 16 KiB, small enough for the CPU cache; under heavy load some requests get no slot
-	slotExpiry  = time.Minute
+	slotIndexBits = 11 // the table takes 16 KiB and fits the CPU cache; under heavy load some requests get no slot
+	slotExpiry    = time.Minute
 )
 
-// executed is a request that waits for a record to be durable.
-type executed struct {
-	arrivedAt uint32 // see micros
+// executedRequest is a request whose reply waits for a log record to become durable.
+type executedRequest struct {
+	arrivedAt uint32 // in µs; see micros
 	lsn       uint64
 }
 
-// slotOf returns a request's slot and the fingerprint (mark) to store there. The low 32 bits of the mark are 0.
+// slotOf returns a request's index in requestTimes.slots, and the fingerprint (mark) to store there. The low 32 bits of
+// the fingerprint are 0, to leave space for the arrival time.
 func slotOf(k protocols.RequestKey) (slot int, mark uint64) {
 	h := (k.Timestamp ^ bits.RotateLeft64(uint64(k.Client), 40)) * 0x9e3779b97f4a7c15
-	return int(h >> (64 - requestBits)), (h<<requestBits | 1<<32) &^ (1<<32 - 1)
+	return int(h >> (64 - slotIndexBits)), (h<<slotIndexBits | 1<<32) &^ (1<<32 - 1)
 }
 
-// micros returns the time in µs for the low 32 bits of a slot. It wraps around after 71 minutes.
+// micros converts a time to a 32-bit count of microseconds, which wraps around after 71 minutes.
 func micros(t protocols.Time) uint32 { return uint32(uint64(t) / 1000) }
 
 // recordArrival stores a request's arrival time, unless its slot is occupied.
@@ -55,8 +56,8 @@ func (r *requestTimes) recordArrival(k protocols.RequestKey, now uint32) {
 	r.slots[i].Store(mark | uint64(now))
 }
 
-// take returns a request's arrival time and frees its slot.
-func (r *requestTimes) take(k protocols.RequestKey) (at uint32, known bool) {
+// takeArrival returns a request's arrival time and frees its slot.
+func (r *requestTimes) takeArrival(k protocols.RequestKey) (at uint32, known bool) {
 	i, mark := slotOf(k)
 	x := r.slots[i].Load()
 	if x&^(1<<32-1) != mark {
@@ -66,29 +67,31 @@ func (r *requestTimes) take(k protocols.RequestKey) (at uint32, known bool) {
 	return uint32(x), true
 }
 
-// answered counts requests that were executed in one turn of a lane, or keeps them until the log is durable.
-func (r *requestTimes) answered(h *Host, list []executed) {
+// onExecuted records the latencies of requests that a lane has just executed. A request whose log records are not yet
+// durable is kept until onDurable.
+func (r *requestTimes) onExecuted(h *Host, list []executedRequest) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.awaitingSync = append(r.awaitingSync, list...)
 	durable := uint64(math.MaxUint64)
 	if h.log != nil {
-		durable = h.durable.Load() // released rechecks when this advances
+		durable = h.durableLSN.Load() // onDurable handles the remaining requests when this advances
 	}
-	r.count(h, durable)
+	r.recordLatencies(h, durable)
 }
 
-// released counts the requests that waited for records up to lsn.
-func (r *requestTimes) released(h *Host, lsn uint64) {
+// onDurable records the latencies of the requests that were waiting for log records up to lsn.
+func (r *requestTimes) onDurable(h *Host, lsn uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.awaitingSync) > 0 {
-		r.count(h, lsn)
+		r.recordLatencies(h, lsn)
 	}
 }
 
-// count adds the waiting requests with records up to lsn to the histogram. The caller holds r.mu.
-func (r *requestTimes) count(h *Host, lsn uint64) {
+// recordLatencies adds to the histogram the latency of each waiting request that needs no log record after lsn. The
+// caller holds r.mu.
+func (r *requestTimes) recordLatencies(h *Host, lsn uint64) {
 	now, keep, sum := micros(h.now()), r.awaitingSync[:0], time.Duration(0)
 	for _, x := range r.awaitingSync {
 		if x.lsn > lsn {
@@ -96,10 +99,10 @@ func (r *requestTimes) count(h *Host, lsn uint64) {
 			continue
 		}
 		took := time.Duration(now-x.arrivedAt) * time.Microsecond
-		r.took.buckets[bucketOf(took)].Add(1)
+		r.latencies.buckets[bucketOf(took)].Add(1)
 		sum += took
 	}
-	r.took.sum.Add(int64(sum))
+	r.latencies.sum.Add(int64(sum))
 	r.awaitingSync = keep
 }
 
@@ -107,7 +110,7 @@ func (r *requestTimes) count(h *Host, lsn uint64) {
 // arrival time.
 func (c *conn) recordArrivals(m protocols.Message) {
 	x, ok := m.(protocols.Bringer)
-	if !ok || c.h.requests == nil {
+	if !ok || c.h.requestTimes == nil {
 		return
 	}
 	if c.arrivedAt == 0 {
@@ -115,6 +118,6 @@ func (c *conn) recordArrivals(m protocols.Message) {
 	}
 	c.requestKeys = x.Brings(c.requestKeys[:0])
 	for _, k := range c.requestKeys {
-		c.h.requests.recordArrival(k, c.arrivedAt)
+		c.h.requestTimes.recordArrival(k, c.arrivedAt)
 	}
 }

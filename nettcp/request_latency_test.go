@@ -19,9 +19,9 @@ func TestDurations(t *testing.T) {
 		took  time.Duration
 		class int
 	}{{0, 0}, {100 * time.Microsecond, 0}, {100*time.Microsecond + 1, 1}, {time.Millisecond, 6}, {10 * time.Second, numBounds - 1}, {time.Hour, numBounds}} {
-		before := d.read()
+		before := d.snapshot()
 		d.add(tc.took)
-		after := d.read()
+		after := d.snapshot()
 		require.Equal(t, before.Classes[tc.class]+1, after.Classes[tc.class], tc.took)
 		require.Equal(t, before.Sum+tc.took, after.Sum)
 	}
@@ -30,24 +30,24 @@ func TestDurations(t *testing.T) {
 	}
 }
 
-func count(d *histogram) (n uint64) {
-	r := d.read()
+func sampleCount(d *histogram) (n uint64) {
+	r := d.snapshot()
 	for _, c := range r.Classes {
 		n += c
 	}
 	return n
 }
 
-// The first arrival of a request counts, and the slot of a request that is never executed expires.
+// Latency is measured from a request's first arrival. If a request is never executed, its table slot expires.
 func TestRequestTimes(t *testing.T) {
 	r := new(requestTimes)
 	k := protocols.RequestKey{Client: protocols.FirstClient, Timestamp: 7}
 	r.recordArrival(k, 1000)
 	r.recordArrival(k, 2000)
-	at, ok := r.take(k)
+	at, ok := r.takeArrival(k)
 	require.True(t, ok)
 	require.Equal(t, uint32(1000), at)
-	_, ok = r.take(k)
+	_, ok = r.takeArrival(k)
 	require.False(t, ok, "it was executed before")
 
 	rival := k
@@ -59,42 +59,42 @@ func TestRequestTimes(t *testing.T) {
 	}
 	r.recordArrival(k, 1000)
 	r.recordArrival(rival, 1001)
-	_, ok = r.take(rival)
+	_, ok = r.takeArrival(rival)
 	require.False(t, ok, "the slot was occupied")
 	r.recordArrival(rival, 1000+uint32(slotExpiry.Microseconds()))
-	_, ok = r.take(rival)
+	_, ok = r.takeArrival(rival)
 	require.True(t, ok)
-	_, ok = r.take(k)
+	_, ok = r.takeArrival(k)
 	require.False(t, ok, "the expired entry was evicted")
 }
 
-// A request counts when the records that its answer depends on are durable.
+// A request's latency is recorded only once the log records on which its reply depends are durable.
 func TestRequestTimesWaitForTheDisk(t *testing.T) {
-	h := &Host{createdAt: time.Now(), log: new(wal.Log), requests: new(requestTimes)}
-	h.durable.Store(5)
-	h.requests.answered(h, []executed{{lsn: 5}, {lsn: 6}, {lsn: 7}})
-	require.EqualValues(t, 1, count(&h.requests.took))
-	h.requests.released(h, 6)
-	require.EqualValues(t, 2, count(&h.requests.took))
-	h.requests.released(h, 9)
-	require.EqualValues(t, 3, count(&h.requests.took))
-	require.Empty(t, h.requests.awaitingSync)
+	h := &Host{createdAt: time.Now(), log: new(wal.Log), requestTimes: new(requestTimes)}
+	h.durableLSN.Store(5)
+	h.requestTimes.onExecuted(h, []executedRequest{{lsn: 5}, {lsn: 6}, {lsn: 7}})
+	require.EqualValues(t, 1, sampleCount(&h.requestTimes.latencies))
+	h.requestTimes.onDurable(h, 6)
+	require.EqualValues(t, 2, sampleCount(&h.requestTimes.latencies))
+	h.requestTimes.onDurable(h, 9)
+	require.EqualValues(t, 3, sampleCount(&h.requestTimes.latencies))
+	require.Empty(t, h.requestTimes.awaitingSync)
 }
 
 // BenchmarkRequestTimes measures the overhead per request of recording its arrival, execution and latency. It reports
 // CPU time, which is independent of other load on the machine.
 func BenchmarkRequestTimes(b *testing.B) {
-	h := &Host{createdAt: time.Now(), requests: new(requestTimes)}
+	h := &Host{createdAt: time.Now(), requestTimes: new(requestTimes)}
 	const batch = 16 // requests that arrive and are executed together
-	var done []executed
+	var done []executedRequest
 	spent := func() int64 { return int64(proc.CPUTime()) }
 	began, n := spent(), 0
 	for ; b.Loop(); n++ {
 		k := protocols.RequestKey{Client: protocols.FirstClient + protocols.NodeID(n&1023), Timestamp: uint64(n >> 10)}
-		h.requests.recordArrival(k, uint32(n))
-		at, _ := h.requests.take(k)
-		if done = append(done, executed{arrivedAt: at}); len(done) == batch {
-			h.requests.answered(h, done)
+		h.requestTimes.recordArrival(k, uint32(n))
+		at, _ := h.requestTimes.takeArrival(k)
+		if done = append(done, executedRequest{arrivedAt: at}); len(done) == batch {
+			h.requestTimes.onExecuted(h, done)
 			done = done[:0]
 		}
 	}

@@ -38,8 +38,8 @@ type Path struct {
 	// distributed delay. Both vary over time, and are the same for simultaneous messages.
 	Jitter  Jitter
 	Uniform time.Duration
-	// IndependentJitter draws both delays for each message instead. Messages stay in order, so their delay then grows
-	// with their rate.
+	// IndependentJitter draws the Jitter and Uniform delays separately for each message. Messages stay in order, so a
+	// delayed message holds up later messages, and the delay grows with the message rate.
 	IndependentJitter bool
 	// Rate in bit/s, shared by the traffic classes; 0 is unlimited.
 	Rate int64
@@ -53,7 +53,7 @@ type Path struct {
 
 // Jitter is a distribution of delays.
 type Jitter interface {
-	// Sample turns 64 uniform bits into nanoseconds. It is pure.
+	// Sample maps a uniformly random 64-bit value to a delay in nanoseconds. It is a pure function.
 	Sample(u uint64) int64
 }
 
@@ -73,13 +73,13 @@ func (p *Path) check() error {
 	return nil
 }
 
-// plain reports whether the path needs no shaping.
-func (p *Path) plain() bool {
+// isUnshaped reports whether the path needs no shaping.
+func (p *Path) isUnshaped() bool {
 	return p.Delay == 0 && p.Jitter == nil && p.Uniform == 0 && p.Rate == 0 && !p.Stall && !p.Cut
 }
 
-// draw returns the delay of a message that departs at a time. seed identifies the path.
-func (p *Path) draw(seed uint64, at protocols.Time) time.Duration {
+// drawDelay returns the delay of a message that departs at the given time. The seed identifies the path.
+func (p *Path) drawDelay(seed uint64, at protocols.Time) time.Duration {
 	sample := func(d Jitter, seed uint64) time.Duration {
 		if p.IndependentJitter {
 			return time.Duration(d.Sample(rand.Uint64()))
@@ -115,9 +115,9 @@ func (w *rateLimiter) reserve(n int, at protocols.Time) protocols.Time {
 	return w.busyUntil
 }
 
-// set sets the rate and reports whether it changed. A change cancels all reservations, which must then be made again;
-// see stream.reschedule.
-func (w *rateLimiter) set(rate int64) bool {
+// setRate sets the rate and reports whether it changed. A change cancels all reservations, which must then be made
+// again; see stream.reschedule.
+func (w *rateLimiter) setRate(rate int64) bool {
 	if w.rate.Swap(rate) == rate {
 		return false
 	}
@@ -136,26 +136,26 @@ type shapedPath struct {
 
 func newShapedPath() *shapedPath { return &shapedPath{seed: rand.Uint64()} }
 
-// cut reports whether the path is partitioned.
-func (w *shapedPath) cut() bool {
+// isPartitioned reports whether the path is partitioned.
+func (w *shapedPath) isPartitioned() bool {
 	p := w.path.Load()
 	return p != nil && p.Cut
 }
 
 // shaper holds a host's traffic shaping state.
 type shaper struct {
-	paths    map[protocols.NodeID]*shapedPath // by first id; guarded by mu
+	paths    map[protocols.NodeID]*shapedPath // keyed by the process's first node id; guarded by mu
 	up, down rateLimiter
 	changeMu sync.Mutex // serializes calls of Host.Shape
 
 	mu         sync.Mutex
 	streams    map[*stream]struct{}
-	nextChange chan struct{} // closed at the next change
+	nextChange chan struct{} // closed when the shaping next changes
 }
 
 func (s *shaper) init(d *Directory, self *Member) {
 	s.paths, s.streams, s.nextChange = make(map[protocols.NodeID]*shapedPath), make(map[*stream]struct{}), make(chan struct{})
-	s.paths[protocols.Nobody] = newShapedPath() // to guests
+	s.paths[protocols.Nobody] = newShapedPath() // the path that all guests share
 	for _, list := range [][]Member{d.Replicas, d.Clients} {
 		for i := range list {
 			if m := &list[i]; m != self {
@@ -177,15 +177,15 @@ func (s *shaper) pathTo(first protocols.NodeID) *shapedPath {
 	return w
 }
 
-// changed returns a channel that is closed at the next change.
-func (s *shaper) changed() <-chan struct{} {
+// changeSignal returns a channel that is closed when the traffic shaping next changes.
+func (s *shaper) changeSignal() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.nextChange
 }
 
-// errCut is the error for a connection that is closed or refused because its path is partitioned.
-var errCut = errors.New("the path is blocked by an injected partition")
+// errPartitioned is the error for a connection that is closed or refused because its path is partitioned.
+var errPartitioned = errors.New("the path is blocked by an injected partition")
 
 // Shape replaces the process's traffic shaping and may be called at any time. Data in flight arrives no later than if
 // it were sent now, so a faster path also speeds up delayed data. On error, nothing changes.
@@ -201,7 +201,7 @@ func (h *Host) Shape(s Shape) error {
 	paths := make(map[protocols.NodeID]Path, len(ids))
 	for _, id := range ids {
 		m, p := h.member(id), s.Paths[id]
-		if m == nil && h.cfg.Directory.Member(id) != nil { // revoked since the start
+		if m == nil && h.cfg.Directory.Member(id) != nil { // the node was revoked after the host started
 			continue
 		}
 		if m == nil && id.IsReplica() { // the path applies once the replica has joined
@@ -217,21 +217,21 @@ func (h *Host) Shape(s Shape) error {
 			return fmt.Errorf("nettcp: the path from %s to %s has %w", h.self, m, err)
 		}
 		paths[m.First] = p
-		h.shaper.pathTo(m.First) // a client that SetClients added may have none yet
+		h.shaper.pathTo(m.First) // create the path, which a client added by SetClients may lack
 	}
 	h.shaper.changeMu.Lock()
 	defer h.shaper.changeMu.Unlock()
-	uplink := h.shaper.up.set(s.Up)
-	h.shaper.down.set(s.Down)
+	uplink := h.shaper.up.setRate(s.Up)
+	h.shaper.down.setRate(s.Down)
 	rateChanged, reschedule := make(map[*shapedPath]bool), make(map[*shapedPath]bool)
 	h.shaper.mu.Lock()
 	shapedPaths := maps.Clone(h.shaper.paths)
 	h.shaper.mu.Unlock()
 	for first, w := range shapedPaths {
 		p, old := paths[first], w.path.Load()
-		rateChanged[w] = w.limiter.set(p.Rate) || uplink
+		rateChanged[w] = w.limiter.setRate(p.Rate) || uplink
 		reschedule[w] = rateChanged[w] || old != nil && (p.Delay < old.Delay || p.Uniform < old.Uniform)
-		if p.plain() && s.Up == 0 {
+		if p.isUnshaped() && s.Up == 0 {
 			w.path.Store(nil)
 		} else {
 			w.path.Store(&p)
@@ -249,38 +249,38 @@ func (h *Host) Shape(s Shape) error {
 	}
 	h.shaper.mu.Unlock()
 	h.applyPartitions()
-	h.closeCutStreams()
+	h.closePartitionedStreams()
 	return nil
 }
 
 // applyPartitions updates every link with the partition state of its path.
 func (h *Host) applyPartitions() {
 	h.mu.RLock()
-	all := slices.Concat(h.others(), h.ranges)
+	all := slices.Concat(h.replicaPeers(), h.clientList)
 	h.mu.RUnlock()
 	for _, p := range all {
 		if p == nil {
 			continue
 		}
-		cut := p.shaping.cut()
+		cut := p.shaping.isPartitioned()
 		for _, k := range p.links {
 			if k != nil {
-				k.setCut(cut)
+				k.setPartitioned(cut)
 			}
 		}
 	}
 }
 
-// setCut partitions or heals a link. A partition drops the queued messages.
-func (k *link) setCut(cut bool) {
+// setPartitioned partitions or heals a link. A partition drops the queued messages.
+func (k *link) setPartitioned(cut bool) {
 	k.mu.Lock()
-	k.cut = cut
+	k.partitioned = cut
 	if cut {
-		k.discard()
+		k.discardQueue()
 	}
 	k.mu.Unlock()
 	if cut {
-		k.drop(errCut)
+		k.closeConns(errPartitioned)
 	}
 }
 
@@ -292,25 +292,25 @@ func (k *link) setCut(cut bool) {
 // still be combined into larger writes.
 type stream struct {
 	net.Conn
-	h       *Host
-	shaping *shapedPath
-	fail    func(error) // closes the connection
+	h         *Host
+	shaping   *shapedPath
+	onFailure func(error) // closes the connection
 	// framed is true if the data consists of frames, each of which is one message. Otherwise each write is one message.
 	framed bool
 	alarm  alarm
 	done   chan struct{} // closed by Close
 
-	active   atomic.Bool // data may be in flight, so Write must take the slow path
-	mu       sync.Mutex
-	hasSpace sync.Cond
-	started  bool
-	closed   bool
-	chunks   []chunk
-	out      []byte         // scratch buffer of writeLoop
-	bytes    int            // total size of chunks, plus the data being written
-	last     protocols.Time // due time of the last chunk
-	rest     int            // remaining bytes of a partly scheduled message
-	delay    time.Duration  // the delay of that message
+	shapingActive    atomic.Bool // data may be in flight, so Write must take the slow path
+	mu               sync.Mutex
+	hasSpace         sync.Cond
+	started          bool
+	closed           bool
+	chunks           []chunk
+	writeBuf         []byte         // scratch buffer of writeLoop
+	bytesInFlight    int            // total size of chunks, plus the data being written
+	lastDue          protocols.Time // due time of the last chunk
+	messageBytesLeft int            // remaining bytes of a partly scheduled message
+	messageDelay     time.Duration  // the delay of the partly scheduled message
 
 	readAlarm alarm // enforces the download rate
 }
@@ -321,15 +321,15 @@ type chunk struct {
 	data           []byte
 }
 
-// maxWriteAhead is how long before its data departs Write may return, so that the emulated link is not idle while the
-// caller wakes up.
+// maxWriteAhead is how early Write may return before its data has left the rate limiters. Returning early keeps the
+// emulated link busy while the caller wakes up.
 const maxWriteAhead = 5 * time.Millisecond
 
-// Rate-limited data is split into chunks that take about one quantum to transmit. The chunk size is at least segment
-// bytes.
+// Rate-limited data is split into chunks that take about chunkDuration to transmit. The chunk size is at least
+// minChunkBytes.
 const (
-	quantum = time.Millisecond
-	segment = 1448
+	chunkDuration = time.Millisecond
+	minChunkBytes = 1448
 )
 
 func (h *Host) newStream(c net.Conn, p *peer) *stream {
@@ -343,9 +343,10 @@ func (h *Host) newStream(c net.Conn, p *peer) *stream {
 	return s
 }
 
-// SetWriteDeadline implements net.Conn. Shaped data instead gets its deadline when writeLoop writes it.
+// SetWriteDeadline implements net.Conn. The deadline does not apply to shaped data, for which writeLoop sets its own
+// deadline at the time of writing.
 func (s *stream) SetWriteDeadline(t time.Time) error {
-	if s.active.Load() {
+	if s.shapingActive.Load() {
 		return nil
 	}
 	return s.Conn.SetWriteDeadline(t)
@@ -353,12 +354,12 @@ func (s *stream) SetWriteDeadline(t time.Time) error {
 
 // Write implements net.Conn.
 func (s *stream) Write(b []byte) (int, error) {
-	if s.shaping.path.Load() == nil && !s.active.Load() {
+	if s.shaping.path.Load() == nil && !s.shapingActive.Load() {
 		return s.Conn.Write(b)
 	}
-	changed := s.h.shaper.changed()
+	changed := s.h.shaper.changeSignal()
 	s.mu.Lock()
-	for !s.closed && s.bytes > 0 && s.bytes+len(b) > s.h.limits.Flight {
+	for !s.closed && s.bytesInFlight > 0 && s.bytesInFlight+len(b) > s.h.limits.Flight {
 		s.hasSpace.Wait()
 	}
 	if s.closed {
@@ -366,21 +367,21 @@ func (s *stream) Write(b []byte) (int, error) {
 		return 0, net.ErrClosed
 	}
 	path := s.shaping.path.Load()
-	if path == nil && s.bytes == 0 { // shaping has ended and all shaped data is written
-		s.active.Store(false)
-		s.rest = 0
+	if path == nil && s.bytesInFlight == 0 { // shaping has ended and all shaped data is written
+		s.shapingActive.Store(false)
+		s.messageBytesLeft = 0
 		s.mu.Unlock()
 		if err := s.Conn.SetWriteDeadline(time.Now().Add(s.h.limits.Write)); err != nil {
 			return 0, err
 		}
 		return s.Conn.Write(b)
 	}
-	s.active.Store(true)
+	s.shapingActive.Store(true)
 	now := s.h.elapsed()
 	left := s.schedule(append([]byte(nil), b...), path, now)
 	if !s.started {
 		s.started = true
-		s.h.goRun(s.writeLoop)
+		s.h.spawn(s.writeLoop)
 	}
 	s.mu.Unlock()
 	s.alarm.poke()
@@ -399,32 +400,32 @@ func (s *stream) Write(b []byte) (int, error) {
 // schedule queues b as chunks and returns the departure time of the last byte. A message never arrives before an
 // earlier message.
 func (s *stream) schedule(b []byte, path *Path, now protocols.Time) protocols.Time {
-	s.bytes += len(b)
+	s.bytesInFlight += len(b)
 	if path == nil {
-		s.rest = 0
-		s.last = max(s.last, now)
-		s.chunks = append(s.chunks, chunk{now, s.last, b})
+		s.messageBytesLeft = 0
+		s.lastDue = max(s.lastDue, now)
+		s.chunks = append(s.chunks, chunk{now, s.lastDue, b})
 		return now
 	}
 	piece, left := len(b), now
 	for _, w := range []*rateLimiter{&s.h.shaper.up, &s.shaping.limiter} {
 		if rate := w.rate.Load(); rate > 0 {
-			piece = min(piece, max(int(rate/8/int64(time.Second/quantum)), segment))
+			piece = min(piece, max(int(rate/8/int64(time.Second/chunkDuration)), minChunkBytes))
 		}
 	}
 	for len(b) > 0 {
-		if s.rest == 0 {
-			s.rest, s.delay = len(b), path.draw(s.shaping.seed, left)
+		if s.messageBytesLeft == 0 {
+			s.messageBytesLeft, s.messageDelay = len(b), path.drawDelay(s.shaping.seed, left)
 			if s.framed && (path.Jitter != nil || path.Uniform > 0) {
-				s.rest = firstFrameSize(b)
+				s.messageBytesLeft = firstFrameSize(b)
 			}
 		}
-		n := min(piece, len(b), s.rest)
+		n := min(piece, len(b), s.messageBytesLeft)
 		left = s.shaping.limiter.reserve(n, s.h.shaper.up.reserve(n, now))
-		s.last = max(s.last, left.Add(s.delay))
-		s.chunks = append(s.chunks, chunk{left, s.last, b[:n:n]})
+		s.lastDue = max(s.lastDue, left.Add(s.messageDelay))
+		s.chunks = append(s.chunks, chunk{left, s.lastDue, b[:n:n]})
 		b = b[n:]
-		s.rest -= n
+		s.messageBytesLeft -= n
 	}
 	return left
 }
@@ -445,10 +446,10 @@ func (s *stream) reschedule(now protocols.Time, rateChanged bool) {
 			p.departure = min(p.departure, s.shaping.limiter.reserve(len(p.data), s.h.shaper.up.reserve(len(p.data), now)))
 		}
 		left := max(p.departure, now)
-		last = max(last, min(p.due, left.Add(path.draw(s.shaping.seed, left))))
+		last = max(last, min(p.due, left.Add(path.drawDelay(s.shaping.seed, left))))
 		p.due = last
 	}
-	s.last = last
+	s.lastDue = last
 }
 
 // firstFrameSize returns the size of the frame at the start of b.
@@ -484,35 +485,36 @@ func (s *stream) writeLoop() {
 			s.mu.Lock()
 			continue
 		}
-		data := s.take(path)
+		data := s.takeDueChunks(path)
 		s.mu.Unlock()
 		err := s.Conn.SetWriteDeadline(time.Now().Add(s.h.limits.Write))
 		if err == nil {
 			_, err = s.Conn.Write(data)
 		}
 		if err != nil {
-			s.fail(s.h.explainWriteError(err))
+			s.onFailure(s.h.explainWriteError(err))
 		}
 		s.mu.Lock()
-		s.bytes -= len(data)
+		s.bytesInFlight -= len(data)
 		s.hasSpace.Signal()
 	}
 }
 
-// take dequeues the first chunk, which must be due, and merges further due chunks into it up to writeChunk bytes.
-func (s *stream) take(path *Path) []byte {
+// takeDueChunks dequeues the first chunk, which must be due, and merges further due chunks into it up to
+// targetWriteBytes bytes.
+func (s *stream) takeDueChunks(path *Path) []byte {
 	now, n, size := s.h.elapsed(), 1, len(s.chunks[0].data)
-	for n < len(s.chunks) && (path == nil || s.chunks[n].due <= now) && size+len(s.chunks[n].data) <= writeChunk {
+	for n < len(s.chunks) && (path == nil || s.chunks[n].due <= now) && size+len(s.chunks[n].data) <= targetWriteBytes {
 		size += len(s.chunks[n].data)
 		n++
 	}
 	data := s.chunks[0].data
 	if n > 1 {
-		s.out = s.out[:0]
+		s.writeBuf = s.writeBuf[:0]
 		for _, x := range s.chunks[:n] {
-			s.out = append(s.out, x.data...)
+			s.writeBuf = append(s.writeBuf, x.data...)
 		}
-		data = s.out
+		data = s.writeBuf
 	}
 	clear(s.chunks[:n])
 	if s.chunks = s.chunks[n:]; len(s.chunks) == 0 {

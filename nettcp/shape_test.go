@@ -24,8 +24,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// shaped returns a host, one stream from it for each given node, and the remote ends of those streams.
-func shaped(t require.TestingT, cleanup func(func()), dir *cluster, to ...protocols.NodeID) (*Host, []*stream, []net.Conn) {
+// newShapedStreams returns a host, one stream from it for each given node, and the remote ends of those streams.
+func newShapedStreams(t require.TestingT, cleanup func(func()), dir *cluster, to ...protocols.NodeID) (*Host, []*stream, []net.Conn) {
 	cfg := dir.hostConfig(0)
 	cfg.Limits.Flight = 256 << 10
 	h, err := New(cfg)
@@ -35,14 +35,14 @@ func shaped(t require.TestingT, cleanup func(func()), dir *cluster, to ...protoc
 	defer ln.Close()
 	var streams []*stream
 	var ends []net.Conn
-	cleanup(h.running.Wait)
+	cleanup(h.goroutines.Wait)
 	for _, id := range to {
 		a, err := net.Dial("tcp", ln.Addr().String())
 		require.NoError(t, err)
 		b, err := ln.Accept()
 		require.NoError(t, err)
 		s := h.newStream(a, &peer{shaping: h.shaper.paths[id]})
-		s.fail = func(error) { _ = s.Close() } // the remote end is already closed
+		s.onFailure = func(error) { _ = s.Close() } // the remote end is already closed
 		cleanup(func() {
 			_ = s.Close() // may already be closed
 			require.NoError(t, b.Close())
@@ -63,9 +63,9 @@ func TestShapingDelaysDelivery(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		shape   Shape
-		bytes   int // of each write
+		bytes   int // size of each write
 		minTime time.Duration
-		// writes per stream, and streams to replicas 1, 2, ...
+		// The number of writes per stream, and the number of streams. The streams lead to replicas 1, 2, and so on.
 		writes, streams int
 	}{
 		{"delay", path(Path{Delay: 15 * time.Millisecond}), 10, 15 * time.Millisecond, 1, 1},
@@ -78,7 +78,7 @@ func TestShapingDelaysDelivery(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, 4, nil)
-			h, streams, ends := shaped(t, t.Cleanup, c, []protocols.NodeID{1, 2, 3}[:tc.streams]...)
+			h, streams, ends := newShapedStreams(t, t.Cleanup, c, []protocols.NodeID{1, 2, 3}[:tc.streams]...)
 			require.NoError(t, h.Shape(tc.shape))
 			begun := time.Now()
 			var group sync.WaitGroup
@@ -121,7 +121,7 @@ func TestFasterPathSpeedsUpDataInFlight(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, 4, nil)
-			h, streams, ends := shaped(t, t.Cleanup, c, 1)
+			h, streams, ends := newShapedStreams(t, t.Cleanup, c, 1)
 			from, to := net.Conn(streams[0]), ends[0]
 			if tc.slow.Down > 0 {
 				from, to = to, from
@@ -138,7 +138,7 @@ func TestFasterPathSpeedsUpDataInFlight(t *testing.T) {
 				defer streams[0].mu.Unlock()
 				h.shaper.down.mu.Lock()
 				defer h.shaper.down.mu.Unlock()
-				return streams[0].bytes > 0 || h.shaper.down.busyUntil > 0
+				return streams[0].bytesInFlight > 0 || h.shaper.down.busyUntil > 0
 			})
 			require.NoError(t, h.Shape(tc.fast))
 			testenv.Eventually(t, "the data arrives", func() bool { return len(arrived) == 1 })
@@ -151,17 +151,17 @@ func TestFasterPathSpeedsUpDataInFlight(t *testing.T) {
 // of different connections take turns on the access link.
 func TestRatesSpreadLargeWrites(t *testing.T) {
 	c := newCluster(t, 4, nil)
-	h, streams, _ := shaped(t, t.Cleanup, c, 1, 2)
+	h, streams, _ := newShapedStreams(t, t.Cleanup, c, 1, 2)
 	require.NoError(t, h.Shape(Shape{Up: 80_000_000})) // 10,000 bytes take a millisecond
 	path := &Path{Delay: time.Second, Rate: 160_000_000}
 	for _, s := range streams {
-		s.shaping.limiter.set(path.Rate)
+		s.shaping.limiter.setRate(path.Rate)
 		s.schedule(make([]byte, 25_000), path, 0)
 	}
 	const ms, half = protocols.Time(time.Millisecond), protocols.Time(time.Millisecond / 2)
 	at := protocols.Time(time.Second)
-	require.Equal(t, []protocols.Time{at + ms + half, at + 2*ms + half, at + 2*ms + half + half/2}, due(streams[0]))
-	require.Equal(t, []protocols.Time{at + 3*ms + 2*half, at + 4*ms + 2*half, at + 5*ms + half/2}, due(streams[1]))
+	require.Equal(t, []protocols.Time{at + ms + half, at + 2*ms + half, at + 2*ms + half + half/2}, dueTimes(streams[0]))
+	require.Equal(t, []protocols.Time{at + 3*ms + 2*half, at + 4*ms + 2*half, at + 5*ms + half/2}, dueTimes(streams[1]))
 }
 
 // scriptedJitter returns the given delays in sequence. The values are in milliseconds.
@@ -176,7 +176,7 @@ func (d *scriptedJitter) Sample(uint64) int64 {
 // TestJitterIsDrawnPerMessage writes several messages at once, and a large message in two pieces.
 func TestJitterIsDrawnPerMessage(t *testing.T) {
 	c := newCluster(t, 4, nil)
-	_, streams, _ := shaped(t, t.Cleanup, c, 1)
+	_, streams, _ := newShapedStreams(t, t.Cleanup, c, 1)
 	s := streams[0]
 	s.framed = true
 	path := &Path{Delay: 10 * time.Millisecond, Jitter: &scriptedJitter{2, 3, 4, 0, 6}, IndependentJitter: true}
@@ -185,16 +185,16 @@ func TestJitterIsDrawnPerMessage(t *testing.T) {
 	}
 	s.schedule(slices.Concat(message(10), message(20), message(30)), path, 0)
 	const ms = protocols.Time(time.Millisecond)
-	require.Equal(t, []protocols.Time{12 * ms, 13 * ms, 14 * ms}, due(s))
+	require.Equal(t, []protocols.Time{12 * ms, 13 * ms, 14 * ms}, dueTimes(s))
 	large := message(1000)
 	s.schedule(large[:600], path, 0) // must not overtake earlier messages
 	s.schedule(append(large[600:], message(10)...), path, 0)
-	require.Equal(t, []protocols.Time{14 * ms, 14 * ms, 16 * ms}, due(s)[3:])
-	require.Equal(t, 10+20+30+1000+10, s.bytes)
+	require.Equal(t, []protocols.Time{14 * ms, 14 * ms, 16 * ms}, dueTimes(s)[3:])
+	require.Equal(t, 10+20+30+1000+10, s.bytesInFlight)
 	s.framed = false
 	path.Jitter = &scriptedJitter{7}
 	s.schedule(slices.Concat(message(10), message(20)), path, 0)
-	require.Equal(t, []protocols.Time{17 * ms}, due(s)[6:], "unframed data gets one delay per write")
+	require.Equal(t, []protocols.Time{17 * ms}, dueTimes(s)[6:], "unframed data gets one delay per write")
 }
 
 func TestShapedDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
@@ -216,8 +216,8 @@ func TestShapedDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
 	}
 }
 
-// due returns the arrival times of the chunks in flight.
-func due(s *stream) (out []protocols.Time) {
+// dueTimes returns the arrival times of the chunks in flight.
+func dueTimes(s *stream) (out []protocols.Time) {
 	for _, x := range s.chunks {
 		out = append(out, x.due)
 	}
@@ -228,7 +228,7 @@ func due(s *stream) (out []protocols.Time) {
 func TestShapedBytesKeepTheirOrder(t *testing.T) {
 	c := newCluster(t, 4, nil)
 	rapid.Check(t, func(rt *rapid.T) {
-		h, streams, ends := shaped(rt, rt.Cleanup, c, 1)
+		h, streams, ends := newShapedStreams(rt, rt.Cleanup, c, 1)
 		sizes := rapid.SliceOfN(rapid.IntRange(1, 100_000), 1, 30).Draw(rt, "sizes")
 		paths := rapid.SliceOfN(rapid.Custom(func(rt *rapid.T) Path {
 			if rapid.IntRange(0, 3).Draw(rt, "plain") == 0 {
@@ -270,7 +270,7 @@ func TestShapedBytesKeepTheirOrder(t *testing.T) {
 		testenv.Eventually(t, "Write returns to the fast path after shaping ends", func() bool {
 			_, err = streams[0].Write([]byte("last"))
 			require.NoError(rt, err)
-			return !streams[0].active.Load()
+			return !streams[0].shapingActive.Load()
 		})
 	})
 }
@@ -278,7 +278,7 @@ func TestShapedBytesKeepTheirOrder(t *testing.T) {
 // TestStalledPaths checks that a stalled path loses no data and buffers at most Limits.Flight bytes.
 func TestStalledPaths(t *testing.T) {
 	c := newCluster(t, 4, nil)
-	h, streams, ends := shaped(t, t.Cleanup, c, 1)
+	h, streams, ends := newShapedStreams(t, t.Cleanup, c, 1)
 	s, end := streams[0], ends[0]
 	stall := Shape{Paths: map[protocols.NodeID]Path{1: {Stall: true}}}
 	require.NoError(t, h.Shape(stall))
@@ -293,7 +293,7 @@ func TestStalledPaths(t *testing.T) {
 	held := func() int {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return s.bytes
+		return s.bytesInFlight
 	}
 	testenv.Eventually(t, "the path is full", func() bool { return held() == 256<<10 })
 	require.NoError(t, end.SetReadDeadline(time.Now().Add(20*time.Millisecond)))
@@ -323,10 +323,10 @@ func TestStalledPaths(t *testing.T) {
 // TestShapedPeerThatStopsReading checks that a shaped connection fails with the same error as an unshaped connection.
 func TestShapedPeerThatStopsReading(t *testing.T) {
 	c := newCluster(t, 4, nil)
-	h, streams, _ := shaped(t, t.Cleanup, c, 1)
+	h, streams, _ := newShapedStreams(t, t.Cleanup, c, 1)
 	h.limits.Write = 50 * time.Millisecond
 	why := make(chan error, 1)
-	streams[0].fail = func(err error) {
+	streams[0].onFailure = func(err error) {
 		why <- err
 		_ = streams[0].Close() // the stream has already failed
 	}
@@ -358,52 +358,52 @@ func TestBadShapes(t *testing.T) {
 		require.ErrorContains(t, h.Shape(tc.shape), tc.want)
 	}
 	require.NoError(t, h.Shape(one(protocols.FirstClient+3, Path{Cut: true})), "any node of a process names it")
-	require.True(t, h.shaper.pathTo(protocols.FirstClient).cut())
+	require.True(t, h.shaper.pathTo(protocols.FirstClient).isPartitioned())
 }
 
-// heights tracks each replica's last executed index and view.
-type heights struct {
-	mu    sync.Mutex
-	at    map[protocols.NodeID]uint64
-	views map[protocols.NodeID]uint64
+// progressTracker tracks each replica's last executed index and view.
+type progressTracker struct {
+	mu      sync.Mutex
+	heights map[protocols.NodeID]uint64
+	views   map[protocols.NodeID]uint64
 }
 
-func (x *heights) observe(cfg *Config) {
+func (x *progressTracker) observe(cfg *Config) {
 	cfg.Observer = func(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		switch ev.Kind {
 		case protocols.EventExecuted, protocols.EventTransfer:
-			x.at[node] = ev.Index
+			x.heights[node] = ev.Index
 		case protocols.EventNewView:
 			x.views[node] = ev.View
 		}
 	}
 }
 
-func (x *heights) of(id protocols.NodeID) uint64 {
+func (x *progressTracker) heightOf(id protocols.NodeID) uint64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.at[id]
+	return x.heights[id]
 }
 
-func (x *heights) all() (at [4]uint64) {
+func (x *progressTracker) allHeights() (at [4]uint64) {
 	for i := range at {
-		at[i] = x.of(protocols.NodeID(i))
+		at[i] = x.heightOf(protocols.NodeID(i))
 	}
 	return at
 }
 
-func (x *heights) view(id protocols.NodeID) uint64 {
+func (x *progressTracker) view(id protocols.NodeID) uint64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.views[id]
 }
 
 // newPartitionCluster starts a cluster with short timeouts for partition tests.
-func newPartitionCluster(t *testing.T, processes ...int) (*cluster, *heights) {
+func newPartitionCluster(t *testing.T, processes ...int) (*cluster, *progressTracker) {
 	c := newCluster(t, 4, map[string]int64{"view_change_timeout": int64(200 * time.Millisecond), "client_timeout": int64(100 * time.Millisecond)}, processes...)
-	x := &heights{at: make(map[protocols.NodeID]uint64), views: make(map[protocols.NodeID]uint64)}
+	x := &progressTracker{heights: make(map[protocols.NodeID]uint64), views: make(map[protocols.NodeID]uint64)}
 	for i := range 4 {
 		c.start(i, x.observe)
 	}
@@ -429,11 +429,11 @@ func (c *cluster) partition(others []*Host, groups ...[]protocols.NodeID) {
 	}
 }
 
-// ended returns how many operations of a driver have ended.
-func (d *driver) ended() int {
+// numFinished returns how many operations of the client process have finished.
+func (d *clientProcess) numFinished() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return len(d.got)
+	return len(d.samples)
 }
 
 // TestPartitions partitions a cluster under load: with a majority, without one, and with the clients on one side. A
@@ -445,7 +445,7 @@ func TestPartitions(t *testing.T) {
 		name   string
 		groups [][]protocols.NodeID
 		moves  []protocols.NodeID // the only replicas that execute during the partition
-		view   bool               // they need a view change first
+		view   bool               // those replicas need a view change first
 	}{
 		{"primary alone", [][]protocols.NodeID{{0}, {1, 2, 3}}, []protocols.NodeID{1, 2, 3}, true},
 		{"backup alone", [][]protocols.NodeID{{3}, {0, 1, 2}}, []protocols.NodeID{0, 1, 2}, false},
@@ -455,23 +455,24 @@ func TestPartitions(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c, x := newPartitionCluster(t, 8)
-			d := c.drive(0, 1<<30, 64)
-			testenv.Eventually(t, "the load is under way", func() bool { return d.ended() > 100 && x.of(3) > 0 })
+			d := c.startClients(0, 1<<30, 64)
+			testenv.Eventually(t, "the load is under way", func() bool { return d.numFinished() > 100 && x.heightOf(3) > 0 })
 			c.partition([]*Host{d.host}, tc.groups...)
-			// Messages from before the partition have been processed once the majority has made progress, or all clients have
-			// retried.
+			// Wait until the majority has made progress or all clients have retried. By then, the messages from before the
+			// partition have been processed.
 			awaitProgress := func() {
 				if len(tc.moves) == 0 {
 					timers := d.host.Stats().Timers
 					testenv.Eventually(t, "the clients retry", func() bool { return d.host.Stats().Timers >= timers+8 })
 					return
 				}
-				before := x.of(tc.moves[0])
-				testenv.Eventually(t, "the majority makes progress", func() bool { return x.of(tc.moves[0]) > before+20 })
+				before := x.heightOf(tc.moves[0])
+				testenv.Eventually(t, "the majority makes progress", func() bool { return x.heightOf(tc.moves[0]) > before+20 })
 			}
 			awaitProgress()
 			if tc.view {
-				// Hosts are partitioned in sequence, so some of the progress was made in the old view.
+				// Wait for the view change too. Hosts are partitioned in sequence, so some of the progress was made in the old
+				// view.
 				testenv.Eventually(t, "a later view", func() bool { return x.view(tc.moves[0]) > 0 })
 			}
 			// A stalled replica may still execute, in a later view, requests that were proposed before the partition.
@@ -483,25 +484,25 @@ func TestPartitions(t *testing.T) {
 				}
 				return true
 			}
-			before, after := x.all(), [4]uint64{}
+			before, after := x.allHeights(), [4]uint64{}
 			for rounds := 0; !stay(before, after); rounds++ {
 				require.Less(t, rounds, 5, "%v: %v and then %v", tc.groups, before, after)
-				before = x.all()
+				before = x.allHeights()
 				awaitProgress()
-				after = x.all()
+				after = x.allHeights()
 			}
 			for _, id := range tc.moves {
-				testenv.Eventually(t, "every replica of the majority makes progress", func() bool { return x.of(id) > before[id] })
+				testenv.Eventually(t, "every replica of the majority makes progress", func() bool { return x.heightOf(id) > before[id] })
 			}
 			c.partition([]*Host{d.host})
-			ended := d.ended()
-			testenv.Eventually(t, "operations complete after the partition heals", func() bool { return d.ended() > ended+100 })
+			ended := d.numFinished()
+			testenv.Eventually(t, "operations complete after the partition heals", func() bool { return d.numFinished() > ended+100 })
 			c.stop(d.host)
-			for _, s := range d.got {
+			for _, s := range d.samples {
 				require.Equal(t, protocols.Done, s.Outcome)
 			}
 			testenv.Eventually(t, "all replicas reach the same height", func() bool {
-				at := x.all()
+				at := x.allHeights()
 				return at[0] == at[1] && at[1] == at[2] && at[2] == at[3]
 			})
 		})
@@ -512,8 +513,8 @@ func TestPartitions(t *testing.T) {
 // regardless of which side dials.
 func TestPartitionLossIsReportedAsGap(t *testing.T) {
 	c, _ := newPartitionCluster(t, 4)
-	d := c.drive(0, 100, 64)
-	testenv.Eventually(t, "the load is under way", func() bool { return d.ended() > 50 })
+	d := c.startClients(0, 100, 64)
+	testenv.Eventually(t, "the load is under way", func() bool { return d.numFinished() > 50 })
 	// One side is enough: the partition is set only on replica 0, which replicas 1 to 3 dial.
 	before := c.hosts[0].Stats()
 	require.NoError(t, c.hosts[0].Shape(Shape{Paths: map[protocols.NodeID]Path{3: {Cut: true}}}))
@@ -525,7 +526,7 @@ func TestPartitionLossIsReportedAsGap(t *testing.T) {
 	testenv.Eventually(t, "the gap is reported", func() bool { return c.hosts[3].Stats().Gaps > gaps })
 	d.wait(t)
 	testenv.Eventually(t, "connected again", func() bool { return c.hosts[0].Connected() == 3 })
-	k := c.hosts[0].others()[3].links[protocols.ClassOrder]
+	k := c.hosts[0].replicaPeers()[3].links[protocols.ClassOrder]
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	require.True(t, k.conn.net.(*stream).framed, "the stream must be framed, so that each message has its own delay")
@@ -536,7 +537,7 @@ func BenchmarkShapedDelay(b *testing.B) {
 	for _, delay := range []time.Duration{time.Millisecond, 50 * time.Millisecond} {
 		b.Run(fmt.Sprint(delay), func(b *testing.B) {
 			c := newCluster(b, 4, nil)
-			h, streams, ends := shaped(b, b.Cleanup, c, 1)
+			h, streams, ends := newShapedStreams(b, b.Cleanup, c, 1)
 			require.NoError(b, h.Shape(Shape{Paths: map[protocols.NodeID]Path{1: {Delay: delay}}}))
 			errs := make([]time.Duration, 0, b.N)
 			born := time.Now()
@@ -556,11 +557,11 @@ func BenchmarkShapedDelay(b *testing.B) {
 	}
 }
 
-// BenchmarkWrite compares a write to a connection with one to a stream that shapes nothing.
+// BenchmarkWrite compares the cost of writing to a plain connection and to a stream with shaping turned off.
 func BenchmarkWrite(b *testing.B) {
 	c := newCluster(b, 4, nil)
-	_, streams, ends := shaped(b, b.Cleanup, c, 1)
-	go func() { _, _ = io.Copy(io.Discard, ends[0]) }() // until it is closed
+	_, streams, ends := newShapedStreams(b, b.Cleanup, c, 1)
+	go func() { _, _ = io.Copy(io.Discard, ends[0]) }() // runs until the connection is closed
 	for _, x := range []struct {
 		name string
 		to   io.Writer

@@ -8,24 +8,24 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// ShapeConn applies the host's Shape to a connection of another protocol, which leads to the process of a node. The
-// connection shares the rates of the host's own connections. Only one goroutine may write at a time, and a write fails
-// while the path is partitioned. Close the connection before stopping the host.
+// ShapeConn applies the host's Shape to a connection that the host does not manage. The connection leads to the process
+// of the given node, and shares the rate limits of the host's own connections. Only one goroutine may write at a time,
+// and a write fails while the path is partitioned. Close the connection before stopping the host.
 func (h *Host) ShapeConn(c net.Conn, to protocols.NodeID) net.Conn {
 	first := protocols.Nobody
 	if m := h.member(to); m != nil {
 		first = m.First
 	}
 	s := h.newStream(c, &peer{shaping: h.shaper.pathTo(first)})
-	s.fail = func(error) { _ = s.Close() } // the next read or write reports it
+	s.onFailure = func(error) { _ = s.Close() } // the next read or write reports the failure
 	return shapedConn{s}
 }
 
 type shapedConn struct{ *stream }
 
 func (c shapedConn) Write(b []byte) (int, error) {
-	if c.shaping.cut() {
-		return 0, errCut
+	if c.shaping.isPartitioned() {
+		return 0, errPartitioned
 	}
 	return c.stream.Write(b)
 }

@@ -20,7 +20,7 @@ func TestShapeConnFollowsThePath(t *testing.T) {
 	set := func(p Path) { require.NoError(t, h.Shape(Shape{Paths: map[protocols.NodeID]Path{1: p}})) }
 
 	set(Path{Stall: true})
-	_, err := c.Write([]byte("held")) // an unshaped pipe would block
+	_, err := c.Write([]byte("held")) // returns because the shaper buffers; a plain pipe would block
 	require.NoError(t, err)
 	set(Path{})
 	received, err := io.ReadAll(io.LimitReader(far, 4))
@@ -29,5 +29,5 @@ func TestShapeConnFollowsThePath(t *testing.T) {
 
 	set(Path{Cut: true})
 	_, err = c.Write([]byte("lost"))
-	require.ErrorIs(t, err, errCut)
+	require.ErrorIs(t, err, errPartitioned)
 }

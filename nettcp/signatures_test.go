@@ -11,22 +11,23 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// The signatures of many messages are verified together, and an invalid signature fails only its own part of its own
-// message. A failed precheck fails no part, but pauses prechecks for the sender. A stopping host returns no verdicts.
+// The signatures of many messages are verified together. An invalid signature invalidates only the message part to
+// which it belongs. A failed precheck (a signature verified ahead of the handler) invalidates no part, but pauses
+// prechecks for the sender. A stopping host returns no results.
 func TestVerdictsOfManyMessages(t *testing.T) {
 	for _, rule := range []auth.Signatures{auth.Single, auth.Batch} {
 		cl := newCluster(t, 4, nil)
 		cl.dir.Signatures = rule
 		h := cl.start(0)
-		keys, err := cl.dir.algorithms().Process(cl.dir.Cluster, seed(1), cl.dir)
+		keys, err := cl.dir.algorithms().Process(cl.dir.Cluster, seedOf(1), cl.dir)
 		require.NoError(t, err)
 		signer := auth.New(keys(1), "", nil)
 		c := &conn{h: h, auth: auth.New(h.keys, "", nil)}
 		want := make([][]bool, 2)
 		for b := range want {
-			c.batch = append(c.batch, laneBatch{lane: h.replica.lanes[0]})
+			c.batches = append(c.batches, laneBatch{lane: h.replica.lanes[0]})
 			for i := range 40 {
-				c.batch[b].items = append(c.batch[b].items, item{})
+				c.batches[b].items = append(c.batches[b].items, item{})
 				for part := range int32(2) {
 					p := protocols.Part{Kind: protocols.PartSignature, Signer: 1, Type: 9, Digest: protocols.Digest{byte(b), byte(i), byte(part)}}
 					p.Proof = signer.Sign(9, p.Digest)
@@ -45,8 +46,8 @@ func TestVerdictsOfManyMessages(t *testing.T) {
 		require.False(t, c.precheckFailedAt.IsZero())
 		for b := range want {
 			var got []bool
-			for _, it := range c.batch[b].items {
-				got = append(got, it.v.OK(0), it.v.OK(1))
+			for _, it := range c.batches[b].items {
+				got = append(got, it.verdicts.OK(0), it.verdicts.OK(1))
 			}
 			require.Equal(t, want[b], got)
 		}

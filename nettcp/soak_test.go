@@ -35,10 +35,10 @@ func TestSoakForASimulatedMonth(t *testing.T) {
 		day     = 24 * time.Hour
 		week    = 7 * day
 		days    = 30
-		eachDay = 400 // requests at least
+		eachDay = 400 // minimum number of requests per simulated day
 	)
 	c := newCluster(t, 4, map[string]int64{"checkpoint": 16, "snapshot_every": 256}, 4, 1)
-	c.storage = t.TempDir()
+	c.storageDir = t.TempDir()
 	members := c.enableReconfiguration()
 	start := time.Now()
 	var today atomic.Int64
@@ -47,13 +47,13 @@ func TestSoakForASimulatedMonth(t *testing.T) {
 	require.NoError(t, err)
 	trusted := []*x509.Certificate{authority.Certificate}
 	certify := func(id protocols.NodeID) *Identity {
-		key := TLSKey(seed(id))
+		key := TLSKey(seedOf(id))
 		x, err := authority.IssueBetween(id, [32]byte(key.Public().(ed25519.PublicKey)), start.Add(-time.Hour), date().Add(week))
 		require.NoError(t, err)
-		x.Seed, x.Certificate.PrivateKey = seed(id), key
+		x.Seed, x.Certificate.PrivateKey = seedOf(id), key
 		return x
 	}
-	x := &heights{at: make(map[protocols.NodeID]uint64), views: make(map[protocols.NodeID]uint64)}
+	x := &progressTracker{heights: make(map[protocols.NodeID]uint64), views: make(map[protocols.NodeID]uint64)}
 	config := func(cfg *Config) {
 		id := cfg.Identity.First
 		cfg.Identity, cfg.Since = certify(id), start
@@ -65,9 +65,9 @@ func TestSoakForASimulatedMonth(t *testing.T) {
 			cfg.Storage.Log.Segment, cfg.Storage.Log.Garbage = 64<<10, 256<<10
 		}
 		switch began := time.Now(); id % 4 {
-		case 1: // no clock battery
+		case 1: // this machine has no clock battery
 			cfg.Clock = func() time.Time { return time.Unix(0, 0).Add(time.Since(began)) }
-		case 2: // gains ten seconds a day
+		case 2: // this machine's clock gains ten seconds a day
 			cfg.Clock = func() time.Time { return date().Add(time.Duration(today.Load()) * 10 * time.Second) }
 		default:
 			cfg.Clock = date
@@ -80,7 +80,7 @@ func TestSoakForASimulatedMonth(t *testing.T) {
 	for i := range c.n {
 		require.NoError(t, c.hostConfig(protocols.NodeID(i)).Storage.Prepare())
 	}
-	begin := func(i int) { // cluster.start would retain every stopped host until the test ends
+	begin := func(i int) { // avoids cluster.start, which retains every stopped host until the test ends
 		cfg := c.hostConfig(protocols.NodeID(i))
 		config(&cfg)
 		h, err := New(cfg)
@@ -93,14 +93,14 @@ func TestSoakForASimulatedMonth(t *testing.T) {
 		begin(i)
 	}
 	numberOf := func(board int) protocols.NodeID { return c.hosts[board].cfg.Identity.First }
-	lowest := func() uint64 { return slices.Min(x.among(c.hosts)) }
+	lowest := func() uint64 { return slices.Min(x.heightsOf(c.hosts)) }
 	t.Cleanup(func() {
 		for _, h := range c.hosts {
 			c.stop(h)
 		}
 	})
 	var answered, failed atomic.Int64
-	d := c.drive(0, 1<<30, 200, func(s *ClientsSpec) {
+	d := c.startClients(0, 1<<30, 200, func(s *ClientsSpec) {
 		s.Record = func(s protocols.Sample) {
 			if answered.Add(1); s.Outcome != protocols.Done {
 				failed.Add(1)
@@ -137,25 +137,25 @@ func TestSoakForASimulatedMonth(t *testing.T) {
 				require.NoError(t, os.RemoveAll(c.hostConfig(numberOf(board)).Storage.Dir))
 			}
 			begin(int(numberOf(board)))
-		case n%4 == 0: // the oldest board dies, and a new one takes its place
+		case n%4 == 0: // the oldest machine dies, and a new machine takes its place
 			dead, next := numberOf(board), protocols.NodeID(len(c.dir.Replicas))
 			c.stop(c.hosts[board])
 			require.NoError(t, os.RemoveAll(c.hostConfig(dead).Storage.Dir))
-			m, err := MemberOf(next, 1, c.address(), seed(next))
+			m, err := MemberOf(next, 1, c.freeAddress(), seedOf(next))
 			require.NoError(t, err)
 			c.dir.Replicas = append(c.dir.Replicas, m)
 			require.NoError(t, c.hostConfig(next).Storage.Prepare())
 			begin(int(next))
 			members.replace(dead)
 		}
-		least, from := answered.Load()+eachDay, slices.Max(x.among(c.hosts))
+		least, from := answered.Load()+eachDay, slices.Max(x.heightsOf(c.hosts))
 		testenv.Eventually(t, "a day is over", func() bool { return answered.Load() >= least && lowest() > from })
 
 		runtime.GC()
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
 		size := 0
-		require.NoError(t, filepath.WalkDir(c.storage, func(_ string, f fs.DirEntry, err error) error {
+		require.NoError(t, filepath.WalkDir(c.storageDir, func(_ string, f fs.DirEntry, err error) error {
 			if i, e := f.Info(); err == nil && e == nil { // files may be deleted during the walk
 				size += int(i.Size())
 			}
@@ -164,30 +164,30 @@ func TestSoakForASimulatedMonth(t *testing.T) {
 		memory, disk = append(memory, int(m.HeapAlloc)), append(disk, size)
 	}
 	var dialled []protocols.NodeID
-	for _, p := range c.hosts[0].others() {
+	for _, p := range c.hosts[0].replicaPeers() {
 		if p != nil && p.membership.Load() != peerRemoved {
 			dialled = append(dialled, p.member.First)
 		}
 	}
 	require.Equal(t, []protocols.NodeID{4, 5, 6, 7, 9, 10, 11}, dialled, "replica 8 tracks the members and the last four departed replicas")
 	require.Zero(t, failed.Load(), "of %d requests", answered.Load())
-	t.Logf("%d requests; MB in memory: %d, on disks: %d", answered.Load(), scaled(memory), scaled(disk))
+	t.Logf("%d requests; MB in memory: %d, on disks: %d", answered.Load(), toMegabytes(memory), toMegabytes(disk))
 	for _, series := range [][]int{memory, disk} {
 		require.Less(t, slices.Max(series[2*days/3:]), 2*slices.Max(series[:days/3]), "usage keeps growing: %v", series)
 	}
 }
 
-func scaled(bytes []int) (mega []int) {
+func toMegabytes(bytes []int) (mega []int) {
 	for _, b := range bytes {
 		mega = append(mega, b/1e6)
 	}
 	return mega
 }
 
-// among returns the heights of the given replicas.
-func (x *heights) among(hosts []*Host) (list []uint64) {
+// heightsOf returns the heights of the given replicas.
+func (x *progressTracker) heightsOf(hosts []*Host) (list []uint64) {
 	for _, h := range hosts {
-		list = append(list, x.of(h.cfg.Identity.First))
+		list = append(list, x.heightOf(h.cfg.Identity.First))
 	}
 	return list
 }
@@ -195,20 +195,20 @@ func (x *heights) among(hosts []*Host) (list []uint64) {
 // reconfigurer changes a cluster's membership through its second client process.
 type reconfigurer struct {
 	*cluster
-	secret [32]byte // the administrator's private key
-	links  atomic.Pointer[[]epoch.Link]
-	answer chan []byte
+	adminKey [32]byte // the administrator's private key
+	links    atomic.Pointer[[]epoch.Link]
+	answer   chan []byte
 }
 
 // enableReconfiguration makes the cluster reconfigurable. Call it before starting the cluster.
 func (c *cluster) enableReconfiguration() *reconfigurer {
-	x := &reconfigurer{cluster: c, secret: [32]byte{1}, answer: make(chan []byte, 1)}
+	x := &reconfigurer{cluster: c, adminKey: [32]byte{1}, answer: make(chan []byte, 1)}
 	x.links.Store(new([]epoch.Link))
 	var founders []epoch.Member
 	for i := range c.n {
 		founders = append(founders, x.member(protocols.NodeID(i)))
 	}
-	first := epoch.Founding(protocols.Byzantine, founders, c.f, 1, []protocols.Digest{auth.RealApp().Public(x.secret)})
+	first := epoch.Founding(protocols.Byzantine, founders, c.f, 1, []protocols.Digest{auth.RealApp().Public(x.adminKey)})
 	var err error
 	c.entry, err = epoch.Of(c.entry, first, epoch.Options{
 		Known:  func() []epoch.Link { return *x.links.Load() },
@@ -231,13 +231,13 @@ func (x *reconfigurer) replace(oldest protocols.NodeID) {
 	}
 	self := x.dir.Clients[1].First
 	cfg := x.hostConfig(self)
-	cfg.Identity.Dir = x.storage // gives each incarnation its own timestamps
+	cfg.Identity.Dir = x.storageDir // gives each incarnation its own timestamps
 	h, err := New(cfg)
 	require.NoError(x.t, err)
 	o := epoch.Operate(x.entry.NewClient(x.config(self)))
 	o.Plan = func(uint64) *epoch.Plan { return plan }
 	o.Approve = func(message []byte) []epoch.Approval {
-		signature := auth.RealApp().Sign(x.secret, message)
+		signature := auth.RealApp().Sign(x.adminKey, message)
 		return []epoch.Approval{{Signature: signature[:]}}
 	}
 	require.NoError(x.t, h.AddClients(ClientsSpec{

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxAckAgeMillis is the maximum age of the last acknowledgement for a valid sample. The kernel's round-trip estimate
-// for an idle connection is stale.
+// maxAckAgeMillis is how recent a connection's last TCP acknowledgement must be for its round-trip time to be sampled.
+// The limit is needed because the kernel's estimate for an idle connection is stale.
 const maxAckAgeMillis = 1000
 
 // roundTrip returns the smoothed round trip of a connection, if something was acknowledged in the last second.
@@ -59,6 +59,7 @@ func tcpInfo(c net.Conn) *unix.TCPInfo {
 // connections, so a peer that lost power or changed its address would otherwise be redialled after up to 15 minutes.
 func limitRetransmission(socket syscall.RawConn, timeout time.Duration) error {
 	return socket.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(timeout.Milliseconds())) // some emulators lack it
+		// some emulators lack this option
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(timeout.Milliseconds()))
 	})
 }

@@ -16,5 +16,5 @@ func roundTrip(net.Conn) (time.Duration, bool) { return 0, false }
 // unsentBytes is implemented only on Linux.
 func unsentBytes(net.Conn) int { return 0 }
 
-// limitRetransmission keeps the system's default.
+// limitRetransmission does nothing outside Linux, so the system's default retransmission timeout applies.
 func limitRetransmission(syscall.RawConn, time.Duration) error { return nil }

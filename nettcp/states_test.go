@@ -27,7 +27,7 @@ import (
 func TestLargeStates(t *testing.T) {
 	testenv.Campaign(t)
 	const size = 80 << 20
-	require.Less(t, largeStates(t, size), int64(size))
+	require.Less(t, runWithLargeStates(t, size), int64(size))
 }
 
 // BenchmarkLargeStates measures the memory that four replicas need in addition to their application, in MB: the peak in
@@ -36,7 +36,7 @@ func BenchmarkLargeStates(b *testing.B) {
 	for _, size := range []int{64 << 20, 256 << 20, 1 << 30} {
 		b.Run(fmt.Sprintf("state=%dMiB", size>>20), func(b *testing.B) {
 			for b.Loop() {
-				most := largeStates(b, size)
+				most := runWithLargeStates(b, size)
 				require.Less(b, most, int64(64<<20))
 				b.ReportMetric(float64(most)/1e6, "MB-in-use")
 			}
@@ -47,8 +47,8 @@ func BenchmarkLargeStates(b *testing.B) {
 	}
 }
 
-// TestLargeStatesInOtherProtocols checks the same bound, under load, for protocols with their own replica
-// implementations. Replicas recover both from their logs and by state transfer.
+// TestLargeStatesInOtherProtocols checks the memory bound of TestLargeStates, under load, for protocols with their own
+// replica implementations. Replicas recover both from their logs and by state transfer.
 func TestLargeStatesInOtherProtocols(t *testing.T) {
 	testenv.Long(t)
 	if testing.Short() {
@@ -68,11 +68,11 @@ func TestLargeStatesInOtherProtocols(t *testing.T) {
 			largestate.AwaitRest()
 			var most atomic.Int64
 			c := newClusterOf(t, tc.entry, tc.entry.Replicas(1), 1, tc.set, 1)
-			c.storage = t.TempDir()
-			c.app = func() protocols.Application {
+			c.storageDir = t.TempDir()
+			c.newApp = func() protocols.Application {
 				return largestate.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: &most}
 			}
-			// reaches starts a replica, and waits until it has executed a request beyond an index.
+			// This helper starts replica i, and waits until it has executed a request beyond the given index.
 			reaches := func(i int, index uint64) {
 				there := make(chan struct{})
 				var once sync.Once
@@ -85,13 +85,13 @@ func TestLargeStatesInOtherProtocols(t *testing.T) {
 				})
 				<-there
 			}
-			const begin = 2500 // requests, after which every replica has written a state
+			const begin = 2500 // number of requests after which every replica has written a snapshot
 			require.NoError(t, c.hostConfig(0).Storage.Prepare())
 			for i := 1; i < c.n; i++ {
 				require.NoError(t, c.hostConfig(protocols.NodeID(i)).Storage.Prepare())
 				c.start(i)
 			}
-			c.drive(0, 1<<30, 64)
+			c.startClients(0, 1<<30, 64)
 			reaches(0, begin)
 			last := c.n - 1
 			c.stop(c.hosts[last])
@@ -106,18 +106,18 @@ func TestLargeStatesInOtherProtocols(t *testing.T) {
 	}
 }
 
-// largeStates makes a cluster write large snapshots, recover from them after a restart, and transfer them to a replica
-// that lost its disk and to a replica with a corrupt snapshot. It returns the peak memory use in bytes.
-func largeStates(t testing.TB, size int) int64 {
+// runWithLargeStates makes a cluster write large snapshots, recover from them after a restart, and transfer them to a
+// replica that lost its disk and to a replica with a corrupt snapshot. It returns the peak memory use in bytes.
+func runWithLargeStates(t testing.TB, size int) int64 {
 	largestate.AwaitRest()
 	var most atomic.Int64
 	c := newCluster(t, 4, map[string]int64{"checkpoint": 8, "snapshot_every": 64, "batch_max": 1}, 1, 1)
-	c.storage = t.TempDir()
-	c.app = func() protocols.Application {
+	c.storageDir = t.TempDir()
+	c.newApp = func() protocols.Application {
 		return largestate.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: &most}
 	}
 	c.startAll()
-	c.drive(0, 100, 88_000).wait(t) // exceeds the retained batches, so an empty replica needs a state transfer
+	c.startClients(0, 100, 88_000).wait(t) // exceeds the retained batches, so an empty replica needs a state transfer
 
 	state := func(i int) string {
 		list, err := filepath.Glob(filepath.Join(c.hostConfig(protocols.NodeID(i)).Storage.Dir, logDir, "journal", "*.body"))
@@ -164,6 +164,6 @@ func largeStates(t testing.TB, size int) int64 {
 		}
 		require.Equal(t, tc.reported, reported.Load(), tc.name)
 	}
-	c.drive(1, 100, 64).wait(t)
+	c.startClients(1, 100, 64).wait(t)
 	return most.Load()
 }

@@ -16,24 +16,26 @@ type counters struct {
 	noRoute, gaps, connects, disconnects   atomic.Uint64
 	clockJumps                             atomic.Uint64
 	steps, timers                          atomic.Uint64
-	shards                                 [countShards]shard
-	assigned                               atomic.Uint32 // number of shard assignments, for round-robin selection
+	shards                                 [numCounterShards]counterShard
+	shardsAssigned                         atomic.Uint32 // number of shard assignments, for round-robin selection
 	byType                                 typeCounts
 }
 
-// countShards is the number of shards of the operation counters.
-const countShards = 16
+// numCounterShards is the number of shards of the operation counters.
+const numCounterShards = 16
 
-// shard counts the operations of a subset of the goroutines, so that they do not all contend for one cache line.
-type shard struct {
+// counterShard counts the operations of a subset of the goroutines, so that they do not all contend for one cache line.
+type counterShard struct {
 	ops [protocols.NumOps]atomic.Uint64
 	_   [128]byte
 }
 
-func (s *shard) charge(op protocols.Op, _ int) { s.ops[op].Add(1) }
+func (s *counterShard) charge(op protocols.Op, _ int) { s.ops[op].Add(1) }
 
-// charge assigns a shard to a goroutine and returns its auth.Charge.
-func (c *counters) charge() auth.Charge { return c.shards[c.assigned.Add(1)%countShards].charge }
+// newCharge returns an auth.Charge for one goroutine. It counts operations in a shard that is chosen round-robin.
+func (c *counters) newCharge() auth.Charge {
+	return c.shards[c.shardsAssigned.Add(1)%numCounterShards].charge
+}
 
 // Stats is a snapshot of a host's counters.
 type Stats struct {
@@ -44,7 +46,7 @@ type Stats struct {
 	// Dropped counts messages lost to a full queue or a broken connection, NoRoute counts messages for nodes that are
 	// not connected, and Gaps counts losses reported by peers.
 	Dropped, NoRoute, Gaps uint64
-	// Connects and Disconnects count connections that were ready for use.
+	// Connects and Disconnects count opened and closed connections. Only connections that completed the handshake count.
 	Connects, Disconnects uint64
 	// ClockJumps counts jumps of the wall clock by half a second or more.
 	ClockJumps uint64
@@ -60,7 +62,7 @@ type Stats struct {
 // Stats reads the counters.
 func (h *Host) Stats() Stats {
 	var s Stats
-	c := &h.count
+	c := &h.counters
 	for i := range s.FramesIn {
 		s.FramesIn[i], s.FramesOut[i] = c.framesIn[i].Load(), c.framesOut[i].Load()
 		s.BytesIn[i], s.BytesOut[i] = c.bytesIn[i].Load(), c.bytesOut[i].Load()

@@ -30,8 +30,8 @@ type Storage struct {
 
 // Files in the data directory.
 const (
-	// freshFile marks a node that has never run. It is written when the cluster is created. A peer's watermark for the
-	// node overrides it.
+	// freshFile marks a node that has never run. It is written when the cluster is created. The marker is overridden if a
+	// peer has a watermark for the node, because that proves that the node has run.
 	freshFile       = "never-started"
 	incarnationFile = "lives"
 	lockFile        = "lock"
@@ -48,7 +48,7 @@ func (s *Storage) Prepare() error {
 		return err
 	}
 	for _, name := range []string{incarnationFile, logDir} {
-		if s.has(name) {
+		if s.hasFile(name) {
 			return fmt.Errorf("%s contains the log of a node that has already run; remove it only if that node's votes may safely be lost", s.Dir)
 		}
 	}
@@ -58,7 +58,7 @@ func (s *Storage) Prepare() error {
 // Fresh returns the name and content of the marker file that Prepare wrote. It returns empty strings if there is no
 // marker or the node has already run.
 func (s *Storage) Fresh() (name, content string, err error) {
-	if !s.has(freshFile) || s.has(incarnationFile) || s.has(logDir) {
+	if !s.hasFile(freshFile) || s.hasFile(incarnationFile) || s.hasFile(logDir) {
 		return "", "", nil
 	}
 	data, err := os.ReadFile(filepath.Join(s.Dir, freshFile))
@@ -79,21 +79,21 @@ func (s *Storage) CopyTo(dir string) error {
 	return nil
 }
 
-// openStorage is a locked data directory with its open log.
-type openStorage struct {
-	lock *os.File
-	log  *wal.Log
-	boot protocols.Boot // without records
-	rec  *wal.Recovery
-	// unowned is true if the data comes from a release that recorded no owner, so its genesis is not yet known to match
-	// the cluster's.
-	unowned bool
+// openedStorage is a locked data directory with its open log.
+type openedStorage struct {
+	lock     *os.File
+	log      *wal.Log
+	boot     protocols.Boot // Boot.Records is left empty
+	recovery *wal.Recovery
+	// ownerUnknown is true if the data comes from a release that recorded no owner, so its genesis is not yet known to
+	// match the cluster's.
+	ownerUnknown bool
 }
 
-// open locks the directory, reads the log and starts a new incarnation. now is the wall-clock time in seconds, from
-// which the incarnation is derived if the counter was lost. If the data has another owner, open returns an Unfit error
-// before it writes anything.
-func (s *Storage) open(now int64, self owner, opt wal.Options) (o *openStorage, err error) {
+// open locks the directory, reads the log and starts a new incarnation. The parameter now is the wall-clock time in
+// seconds, from which the incarnation is derived if the counter was lost. If the data has another owner, open returns
+// an Unfit error before it writes anything.
+func (s *Storage) open(now int64, self dataOwner, opt wal.Options) (o *openedStorage, err error) {
 	known, err := readOwner(filepath.Join(s.Dir, ownerFile))
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (s *Storage) open(now int64, self owner, opt wal.Options) (o *openStorage, 
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	o = new(openStorage)
+	o = new(openedStorage)
 	if o.lock, err = disk.Lock(filepath.Join(s.Dir, lockFile)); errors.Is(err, disk.ErrLocked) {
 		return nil, fmt.Errorf("%s is in use by another process (%w); every node needs its own directory", s.Dir, err)
 	} else if err != nil {
@@ -123,8 +123,8 @@ func (s *Storage) open(now int64, self owner, opt wal.Options) (o *openStorage, 
 	if err != nil {
 		return o, err
 	}
-	lost = lost || s.has(lostFile)
-	fresh := !counted && !lost && s.has(freshFile)
+	lost = lost || s.hasFile(lostFile)
+	fresh := !counted && !lost && s.hasFile(freshFile)
 	// The incarnation to use if the node has lost its data.
 	afterLoss := max(uint32(now), previous+1, minNext)
 	opt.Owner = self.append(nil)
@@ -143,7 +143,7 @@ func (s *Storage) open(now int64, self owner, opt wal.Options) (o *openStorage, 
 		}
 		fresh = false
 		if rec.Owner == nil {
-			o.unowned = known == nil
+			o.ownerUnknown = known == nil
 			return nil
 		}
 		in, err := parseOwner(rec.Owner)
@@ -152,7 +152,7 @@ func (s *Storage) open(now int64, self owner, opt wal.Options) (o *openStorage, 
 		}
 		return self.check(in, s.Dir)
 	}
-	if o.log, o.rec, err = wal.Open(filepath.Join(s.Dir, logDir), opt); err != nil {
+	if o.log, o.recovery, err = wal.Open(filepath.Join(s.Dir, logDir), opt); err != nil {
 		if errors.As(err, new(*wal.LaterError)) {
 			err = &Unfit{err.Error()}
 		}
@@ -161,10 +161,10 @@ func (s *Storage) open(now int64, self owner, opt wal.Options) (o *openStorage, 
 	switch {
 	case fresh:
 		o.boot.Kind = protocols.Fresh
-	case o.rec.Damaged == nil && o.rec.Last > 0:
+	case o.recovery.Damaged == nil && o.recovery.Last > 0:
 		// The log writes its own record at the start of every incarnation, so a surviving log is non-empty even if the node
 		// logged nothing. Use the log's incarnation count, because incarnationFile may be stale.
-		o.boot.Kind, o.boot.Incarnation = protocols.Recovered, uint32(o.rec.Life)
+		o.boot.Kind, o.boot.Incarnation = protocols.Recovered, uint32(o.recovery.Life)
 	default:
 		o.boot.Kind, o.boot.Incarnation = protocols.Wiped, afterLoss
 		if err := s.markLost(afterLoss); err != nil {
@@ -175,7 +175,7 @@ func (s *Storage) open(now int64, self owner, opt wal.Options) (o *openStorage, 
 	if err := disk.Replace(filepath.Join(s.Dir, incarnationFile), formatIncarnation(o.boot.Incarnation)); err != nil {
 		return o, err
 	}
-	if known == nil && !o.unowned {
+	if known == nil && !o.ownerUnknown {
 		if err := s.writeOwner(self); err != nil {
 			return o, err
 		}
@@ -187,7 +187,7 @@ func (s *Storage) open(now int64, self owner, opt wal.Options) (o *openStorage, 
 }
 
 // writeOwner writes ownerFile.
-func (s *Storage) writeOwner(self owner) error {
+func (s *Storage) writeOwner(self dataOwner) error {
 	return disk.Replace(filepath.Join(s.Dir, ownerFile), []byte(self.String()))
 }
 
@@ -196,7 +196,7 @@ func (s *Storage) markLost(minNext uint32) error {
 	return disk.Replace(filepath.Join(s.Dir, lostFile), formatIncarnation(minNext))
 }
 
-func (s *Storage) has(name string) bool {
+func (s *Storage) hasFile(name string) bool {
 	_, err := os.Stat(filepath.Join(s.Dir, name))
 	return err == nil
 }
@@ -210,7 +210,7 @@ func (s *Storage) clearLost() error {
 	return errors.Join(err, disk.Real{}.SyncDir(s.Dir))
 }
 
-func (o *openStorage) close() error {
+func (o *openedStorage) close() error {
 	var err error
 	if o.log != nil {
 		err = o.log.Close()

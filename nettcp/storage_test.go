@@ -24,7 +24,7 @@ func TestBootKinds(t *testing.T) {
 	const now = 1_800_000_000
 	s := Storage{Dir: filepath.Join(t.TempDir(), "node"), Log: wal.Options{Segment: 64 << 10}}
 	boot := func(log bool) protocols.Boot {
-		o, err := s.open(now, owner{}, s.Log)
+		o, err := s.open(now, dataOwner{}, s.Log)
 		require.NoError(t, err)
 		if log {
 			require.NoError(t, o.log.Wait(o.log.Append(wal.Record{Kind: wal.Sync, Body: []byte("x")})))
@@ -54,9 +54,9 @@ func TestBootKinds(t *testing.T) {
 func TestOneProcessPerDirectory(t *testing.T) {
 	s := Storage{Dir: t.TempDir()}
 	require.NoError(t, s.Prepare())
-	o, err := s.open(1, owner{}, s.Log)
+	o, err := s.open(1, dataOwner{}, s.Log)
 	require.NoError(t, err)
-	_, err = s.open(1, owner{}, s.Log)
+	_, err = s.open(1, dataOwner{}, s.Log)
 	require.ErrorContains(t, err, "is in use by another process")
 	require.NoError(t, o.close())
 }
@@ -64,10 +64,10 @@ func TestOneProcessPerDirectory(t *testing.T) {
 // TestLostDisk empties the disk of a replica while it is down.
 func TestLostDisk(t *testing.T) {
 	c := newCluster(t, 4, nil, 8)
-	c.storage = t.TempDir()
+	c.storageDir = t.TempDir()
 	log := c.captureLog()
 	c.startAll()
-	d := c.drive(0, 500, 64)
+	d := c.startClients(0, 500, 64)
 	c.stop(c.hosts[2])
 	require.NoError(t, os.RemoveAll(c.hostConfig(2).Storage.Dir))
 	c.start(2)
@@ -75,25 +75,25 @@ func TestLostDisk(t *testing.T) {
 	require.Contains(t, log.String(), "boot=wiped")
 }
 
-// unfit is a replica that cannot recover from its log.
-type unfit struct {
+// unfitReplica is a replica that cannot recover from its log.
+type unfitReplica struct {
 	protocols.Node
 	calls *atomic.Int32
 }
 
 // Start implements protocols.Node.
-func (u unfit) Start(env protocols.Env, _ protocols.Boot) {
+func (u unfitReplica) Start(env protocols.Env, _ protocols.Boot) {
 	env.SetTimer(1, 0, 0)
 	env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: "the state at slot 4 cannot be restored"})
 }
 
 // Timeout implements protocols.Node.
-func (u unfit) Timeout(protocols.Timer) { u.calls.Add(1) }
+func (u unfitReplica) Timeout(protocols.Timer) { u.calls.Add(1) }
 
 // TestUnfitLog checks that a replica that reports an incompatible log is stopped before it handles any event.
 func TestUnfitLog(t *testing.T) {
 	c := newCluster(t, 4, nil)
-	c.storage = t.TempDir()
+	c.storageDir = t.TempDir()
 	cfg := c.hostConfig(0)
 	failed := make(chan error, 1)
 	cfg.Failed, cfg.Confirm = func(err error) { failed <- err }, 0
@@ -101,21 +101,21 @@ func TestUnfitLog(t *testing.T) {
 	h, err := New(cfg)
 	require.NoError(t, err)
 	var calls atomic.Int32
-	require.NoError(t, h.AddReplica(ReplicaSpec{New: func() []protocols.Node { return []protocols.Node{unfit{calls: &calls}} }}))
+	require.NoError(t, h.AddReplica(ReplicaSpec{New: func() []protocols.Node { return []protocols.Node{unfitReplica{calls: &calls}} }}))
 	require.NoError(t, h.Start())
 	err = <-failed
 	require.ErrorAs(t, err, new(*Unfit))
 	require.ErrorContains(t, err, "this replica cannot start: the state at slot 4 cannot be restored", "it has no log yet")
 	c.stop(h)
 	require.Zero(t, calls.Load())
-	require.False(t, h.confirmed.IsSet(), "the replica must never be allowed to send")
+	require.False(t, h.logConfirmed.IsSet(), "the replica must never be allowed to send")
 }
 
 // Another owner's data is rejected before anything is written.
 func TestDataOfAnotherOwnerIsRejected(t *testing.T) {
 	s := Storage{Dir: t.TempDir()}
 	require.NoError(t, s.Prepare())
-	mine := owner{cluster: 7, member: 2, genesis: protocols.Digest{1}}
+	mine := dataOwner{cluster: 7, member: 2, genesis: protocols.Digest{1}}
 	o, err := s.open(1, mine, s.Log)
 	require.NoError(t, err)
 	require.NoError(t, o.close())
@@ -136,7 +136,7 @@ func TestDataOfAnotherOwnerIsRejected(t *testing.T) {
 			require.NoError(t, os.WriteFile(filepath.Join(s.Dir, ownerFile), []byte("format 2\nclu"), 0o600))
 		}
 		before := files()
-		for want, other := range map[string]owner{
+		for want, other := range map[string]dataOwner{
 			"belongs to cluster 7, and this is cluster 8":                                    {8, 2, protocols.Digest{1}},
 			"belongs to member 2, and this is member 3":                                      {7, 3, protocols.Digest{1}},
 			"genesis 0100000000000000, and this is the ledger with genesis 0200000000000000": {7, 2, protocols.Digest{2}},
@@ -156,7 +156,7 @@ func TestDataOfAnotherOwnerIsRejected(t *testing.T) {
 	require.Equal(t, mine, *in, "the corrupt file is rewritten")
 }
 
-// Counting must not resume from a corrupt incarnation number.
+// A corrupt incarnation number must be ignored, not used as the base for the next incarnation.
 func TestCorruptIncarnationIsIgnored(t *testing.T) {
 	path := filepath.Join(t.TempDir(), incarnationFile)
 	for text, want := range map[string]bool{"12\n": true, string(formatIncarnation(12)): true, "13" + string(formatIncarnation(12))[2:]: false, "1x\n": false} {
@@ -175,10 +175,10 @@ func TestCorruptIncarnationIsIgnored(t *testing.T) {
 func TestFailingDisks(t *testing.T) {
 	testenv.Campaign(t)
 	c := newCluster(t, 4, map[string]int64{"checkpoint": 8, "snapshot_every": 50}, 4)
-	c.storage = t.TempDir()
+	c.storageDir = t.TempDir()
 	log := c.captureLog()
 	c.startAll()
-	d := c.drive(0, 3000, 512)
+	d := c.startClients(0, 3000, 512)
 	for round, fault := range []struct {
 		op  string
 		why error
@@ -191,7 +191,7 @@ func TestFailingDisks(t *testing.T) {
 			cfg.Storage.Log.Disk, cfg.Storage.Log.Segment = bad, 32<<10
 			cfg.Failed = func(err error) { failed <- err }
 		})
-		testenv.Eventually(t, "the log is confirmed", func() bool { return c.hosts[i].confirmed.IsSet() })
+		testenv.Eventually(t, "the log is confirmed", func() bool { return c.hosts[i].logConfirmed.IsSet() })
 		bad.Fail(func(op string) error {
 			if op == fault.op {
 				return fault.why
@@ -200,10 +200,10 @@ func TestFailingDisks(t *testing.T) {
 		})
 		testenv.Eventually(t, "the replica reports the failure", func() bool {
 			select {
-			case <-d.all: // only a replica under load uses its disk
+			case <-d.allDone: // only a replica under load uses its disk
 				d.wait(t)
 				c.stop(d.host)
-				d = c.drive(0, 3000, 512)
+				d = c.startClients(0, 3000, 512)
 			default:
 			}
 			return len(failed) > 0
@@ -219,7 +219,7 @@ func TestFailingDisks(t *testing.T) {
 // TestLaterLogIsUnfit checks that a log from a future release causes an Unfit error, because retrying cannot help.
 func TestLaterLogIsUnfit(t *testing.T) {
 	s := Storage{Dir: t.TempDir()}
-	o, err := s.open(1, owner{}, s.Log)
+	o, err := s.open(1, dataOwner{}, s.Log)
 	require.NoError(t, err)
 	require.NoError(t, o.close())
 	files, err := filepath.Glob(filepath.Join(s.Dir, logDir, "journal", "*.log"))
@@ -229,23 +229,23 @@ func TestLaterLogIsUnfit(t *testing.T) {
 	data[7]++
 	binary.BigEndian.PutUint32(data[24:], crc32.Checksum(data[:24], crc32.MakeTable(crc32.Castagnoli)))
 	require.NoError(t, os.WriteFile(files[0], data, 0o600))
-	_, err = s.open(2, owner{}, s.Log)
+	_, err = s.open(2, dataOwner{}, s.Log)
 	require.ErrorContains(t, err, "format 3")
 	require.ErrorAs(t, err, new(*Unfit))
 }
 
-// unfitLater is a replica that fails after a successful start.
-type unfitLater struct {
+// lateFailingReplica is a replica that fails after a successful start.
+type lateFailingReplica struct {
 	protocols.Node
 	env protocols.Env
 }
 
-func (u *unfitLater) Start(env protocols.Env, _ protocols.Boot) {
+func (u *lateFailingReplica) Start(env protocols.Env, _ protocols.Boot) {
 	u.env = env
 	env.SetTimer(1, 0, 0)
 }
 
-func (u *unfitLater) Timeout(protocols.Timer) {
+func (u *lateFailingReplica) Timeout(protocols.Timer) {
 	u.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: "a rule is invalid"})
 }
 
@@ -256,7 +256,7 @@ func TestUnfitAfterStart(t *testing.T) {
 	cfg.Failed = func(err error) { failed <- err }
 	h, err := New(cfg)
 	require.NoError(t, err)
-	require.NoError(t, h.AddReplica(ReplicaSpec{New: func() []protocols.Node { return []protocols.Node{new(unfitLater)} }}))
+	require.NoError(t, h.AddReplica(ReplicaSpec{New: func() []protocols.Node { return []protocols.Node{new(lateFailingReplica)} }}))
 	require.NoError(t, h.Start())
 	defer c.stop(h)
 	require.ErrorContains(t, <-failed, "this replica cannot continue: a rule is invalid")

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// typeCounts counts the sent copies of each message type, as the simulator does. The map is immutable, and nil unless
-// the host logs at the level debug.
+// typeCounts counts sent messages by type name, once per receiver, as the simulator does. The map is immutable. It is
+// nil unless debug logging is enabled.
 type typeCounts map[string]*atomic.Uint64
 
 func newTypeCounts(table *protocols.MessageTable, logger *slog.Logger) typeCounts {

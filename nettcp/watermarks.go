@@ -26,29 +26,29 @@ import (
 type watermark struct {
 	incarnation uint64 // the incarnation that created the watermark
 	generation  uint64 // the log's generation; see wal.Recovery.Birth
-	record      uint64 // the last durable record
-	proof       [markProof]byte
+	durableLSN  uint64 // the last durable record
+	mac         [watermarkMACSize]byte
 }
 
 const (
-	markProof = 8 // MAC size in bytes; a forgery would make a replica discard its log, but takes 2^64 attempts
-	markSize  = 3*8 + markProof
+	watermarkMACSize = 8 // MAC size in bytes; a forgery would make a replica discard its log, but takes 2^64 attempts
+	watermarkSize    = 3*8 + watermarkMACSize
 )
 
 func (m *watermark) append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, m.incarnation)
 	dst = binary.BigEndian.AppendUint64(dst, m.generation)
-	dst = binary.BigEndian.AppendUint64(dst, m.record)
-	return append(dst, m.proof[:]...)
+	dst = binary.BigEndian.AppendUint64(dst, m.durableLSN)
+	return append(dst, m.mac[:]...)
 }
 
-func parseMark(b []byte) watermark {
-	return watermark{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:]), [markProof]byte(b[24:])}
+func parseWatermark(b []byte) watermark {
+	return watermark{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:]), [watermarkMACSize]byte(b[24:])}
 }
 
-// newer reports whether m was made after n.
-func (m *watermark) newer(n *watermark) bool {
-	return m.incarnation > n.incarnation || m.incarnation == n.incarnation && (m.generation > n.generation || m.generation == n.generation && m.record > n.record)
+// isNewerThan reports whether m was made after n.
+func (m *watermark) isNewerThan(n *watermark) bool {
+	return m.incarnation > n.incarnation || m.incarnation == n.incarnation && (m.generation > n.generation || m.generation == n.generation && m.durableLSN > n.durableLSN)
 }
 
 // watermarks holds this replica's watermark and the latest watermarks of the other replicas.
@@ -59,7 +59,7 @@ type watermarks struct {
 	mu          sync.Mutex
 	mac         hash.Hash
 	peers       []watermark // indexed by replica; the zero value means none
-	dirty       bool        // peers has changed since it was last logged
+	dirty       bool        // a peer's watermark has changed since they were last logged
 }
 
 func (x *watermarks) init(cluster uint64, seed [32]byte) {
@@ -71,28 +71,28 @@ func (x *watermarks) init(cluster uint64, seed [32]byte) {
 
 // publish advances the watermark that accompanies outgoing messages.
 func (x *watermarks) publish(record uint64) {
-	m := &watermark{incarnation: x.incarnation, generation: x.generation, record: record}
-	m.proof = x.prove(m)
-	for old := x.own.Load(); old == nil || old.record < record; old = x.own.Load() {
+	m := &watermark{incarnation: x.incarnation, generation: x.generation, durableLSN: record}
+	m.mac = x.computeMAC(m)
+	for old := x.own.Load(); old == nil || old.durableLSN < record; old = x.own.Load() {
 		if x.own.CompareAndSwap(old, m) {
 			return
 		}
 	}
 }
 
-// prove returns this replica's MAC for a watermark.
-func (x *watermarks) prove(m *watermark) (proof [markProof]byte) {
-	var room [markSize + sha256.Size]byte
+// computeMAC returns this replica's MAC for a watermark.
+func (x *watermarks) computeMAC(m *watermark) (proof [watermarkMACSize]byte) {
+	var room [watermarkSize + sha256.Size]byte
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.mac.Reset()
-	x.mac.Write(m.append(room[:0])[:markSize-markProof])
+	x.mac.Write(m.append(room[:0])[:watermarkSize-watermarkMACSize])
 	copy(proof[:], x.mac.Sum(room[:0]))
 	return proof
 }
 
-// of returns the stored watermark of a replica, or the zero value.
-func (x *watermarks) of(id protocols.NodeID) watermark {
+// storedFor returns the stored watermark of a replica, or the zero value.
+func (x *watermarks) storedFor(id protocols.NodeID) watermark {
 	if !id.IsReplica() {
 		return watermark{}
 	}
@@ -114,7 +114,7 @@ func (x *watermarks) update(id protocols.NodeID, m watermark) {
 	for len(x.peers) <= int(id) {
 		x.peers = append(x.peers, watermark{})
 	}
-	if m.newer(&x.peers[id]) {
+	if m.isNewerThan(&x.peers[id]) {
 		x.peers[id], x.dirty = m, true
 	}
 }
@@ -127,7 +127,7 @@ func (x *watermarks) encodeIfDirty() []byte {
 		return nil
 	}
 	x.dirty = false
-	b := make([]byte, 0, len(x.peers)*markSize)
+	b := make([]byte, 0, len(x.peers)*watermarkSize)
 	for i := range x.peers {
 		b = x.peers[i].append(b)
 	}
@@ -136,53 +136,55 @@ func (x *watermarks) encodeIfDirty() []byte {
 
 // restore loads the output of encodeIfDirty.
 func (x *watermarks) restore(b []byte) {
-	for x.peers = nil; len(b) >= markSize; b = b[markSize:] {
-		x.peers = append(x.peers, parseMark(b))
+	for x.peers = nil; len(b) >= watermarkSize; b = b[watermarkSize:] {
+		x.peers = append(x.peers, parseWatermark(b))
 	}
 }
 
 // errRecordsLost stops a replica, which must then restart as a node that lost its disk.
 var errRecordsLost = errors.New("this replica's log lacks records that its earlier messages depended on")
 
-// onMarkReport handles the watermark that a peer has stored for this replica. An error means that the local log lacks
-// records, and the replica must restart without it.
-func (h *Host) onMarkReport(from *Member, m watermark) error {
-	if h.opened == nil || !from.First.IsReplica() {
+// onWatermarkReport handles the watermark that a peer has stored for this replica. An error means that the local log
+// lacks records, and the replica must restart without it.
+func (h *Host) onWatermarkReport(from *Member, m watermark) error {
+	if h.storage == nil || !from.First.IsReplica() {
 		return nil
 	}
-	if proof := h.marks.prove(&m); m != (watermark{}) && bytes.Equal(proof[:], m.proof[:]) {
-		if err := h.checkMark(from.First, m); err != nil {
+	if proof := h.watermarks.computeMAC(&m); m != (watermark{}) && bytes.Equal(proof[:], m.mac[:]) {
+		if err := h.checkWatermark(from.First, m); err != nil {
 			return err
 		}
 	}
-	h.markReports.add(from.First)
+	h.watermarkReports.add(from.First)
 	return nil
 }
 
-// checkMark compares an authentic watermark of this replica with the log. If records are missing, it records the loss
-// and fails the host.
-func (h *Host) checkMark(from protocols.NodeID, m watermark) error {
-	rec, incarnation := h.opened.rec, uint64(h.opened.boot.Incarnation)
+// checkWatermark compares an authentic watermark of this replica with the log. If records are missing, it records the
+// loss and fails the host.
+func (h *Host) checkWatermark(from protocols.NodeID, m watermark) error {
+	rec, incarnation := h.storage.recovery, uint64(h.storage.boot.Incarnation)
 	h.confirmMu.Lock()
 	select {
 	case <-h.replicaStarted:
 	default: // defer the check: a native replica reports its log position only when it starts
-		if h.earlyMarks == nil {
-			h.earlyMarks = make(map[protocols.NodeID]watermark)
+		if h.earlyWatermarks == nil {
+			h.earlyWatermarks = make(map[protocols.NodeID]watermark)
 		}
-		h.earlyMarks[from] = m
+		h.earlyWatermarks[from] = m
 		h.confirmMu.Unlock()
 		return nil
 	}
 	generation, logEnd, now := rec.Birth, rec.Whole, h.log.Durable
 	if p := h.nativePosition.Load(); p != nil {
-		generation, logEnd, now = p.generation, p.found, p.now.Load
+		generation, logEnd, now = p.generation, p.endAtStart, p.currentEnd.Load
 	}
-	// This incarnation may have sent the watermark, but only up to its current log position.
-	if m.incarnation == incarnation && h.confirmed.IsSet() {
+	// The watermark may come from this very incarnation, so compare it with the current end of the log instead of the end
+	// at startup.
+	if m.incarnation == incarnation && h.logConfirmed.IsSet() {
 		logEnd = now()
 	}
-	refuted := m.incarnation > incarnation || m.generation > generation || m.generation == generation && m.record > logEnd
+	refuted := m.incarnation > incarnation || m.generation > generation ||
+		m.generation == generation && m.durableLSN > logEnd
 	first := refuted && !h.lossProven
 	h.lossProven = h.lossProven || refuted
 	h.confirmMu.Unlock()
@@ -190,7 +192,7 @@ func (h *Host) checkMark(from protocols.NodeID, m watermark) error {
 		return errRecordsLost
 	}
 	if refuted {
-		err := fmt.Errorf("%w: replica %d has a watermark for record %d of incarnation %d, but the log ends at %d", errRecordsLost, from, m.record, m.incarnation, logEnd)
+		err := fmt.Errorf("%w: replica %d has a watermark for record %d of incarnation %d, but the log ends at %d", errRecordsLost, from, m.durableLSN, m.incarnation, logEnd)
 		if e := h.cfg.Storage.markLost(uint32(max(m.incarnation, m.generation, incarnation)) + 1); e != nil {
 			err = errors.Join(err, e)
 		}
@@ -200,63 +202,64 @@ func (h *Host) checkMark(from protocols.NodeID, m watermark) error {
 	return nil
 }
 
-// checkEarlyMarks checks the watermarks received before the replica started, and reports whether the log covers them
-// all.
-func (h *Host) checkEarlyMarks() bool {
+// checkEarlyWatermarks checks the watermarks received before the replica started, and reports whether the log covers
+// them all.
+func (h *Host) checkEarlyWatermarks() bool {
 	h.confirmMu.Lock()
-	early := h.earlyMarks
-	h.earlyMarks = nil
+	early := h.earlyWatermarks
+	h.earlyWatermarks = nil
 	h.confirmMu.Unlock()
 	for from, m := range early {
-		if h.checkMark(from, m) != nil {
+		if h.checkWatermark(from, m) != nil {
 			return false
 		}
 	}
 	return true
 }
 
-// markReports counts the peers that have reported their watermark for this replica.
-type markReports struct {
-	mu     sync.Mutex
-	from   map[protocols.NodeID]bool
-	need   int
-	enough chan struct{}
+// watermarkReports counts the peers that have reported their watermark for this replica.
+type watermarkReports struct {
+	mu             sync.Mutex
+	reporters      map[protocols.NodeID]bool
+	minReports     int
+	enoughReported chan struct{}
 }
 
-func (x *markReports) init(need int) {
-	x.from, x.need, x.enough = make(map[protocols.NodeID]bool), need, make(chan struct{})
+func (x *watermarkReports) init(need int) {
+	x.reporters, x.minReports, x.enoughReported = make(map[protocols.NodeID]bool), need, make(chan struct{})
 	if need <= 0 {
-		close(x.enough)
+		close(x.enoughReported)
 	}
 }
 
-func (x *markReports) add(id protocols.NodeID) {
+func (x *watermarkReports) add(id protocols.NodeID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.from[id] {
+	if x.reporters[id] {
 		return
 	}
-	if x.from[id] = true; len(x.from) == x.need {
-		close(x.enough)
+	if x.reporters[id] = true; len(x.reporters) == x.minReports {
+		close(x.enoughReported)
 	}
 }
 
-// confirm allows the process to send messages once its log is confirmed: the replica has started from the log, and
-// enough peers have reported watermarks that the log covers.
-func (h *Host) confirm() {
-	for _, wait := range []<-chan struct{}{h.replicaStarted, h.markReports.enough} {
+// confirmLog waits until the log is known to be complete, and then allows the process to send messages. The log is
+// complete if the replica has started from it, enough peers have reported their watermarks, and no watermark is beyond
+// its end.
+func (h *Host) confirmLog() {
+	for _, wait := range []<-chan struct{}{h.replicaStarted, h.watermarkReports.enoughReported} {
 		select {
 		case <-wait:
 		case <-h.stop.Done():
 			return
 		}
-		if !h.checkEarlyMarks() {
+		if !h.checkEarlyWatermarks() {
 			return
 		}
 	}
-	if o := h.opened; o != nil {
+	if o := h.storage; o != nil {
 		err := o.log.Confirm()
-		if err == nil && o.unowned {
+		if err == nil && o.ownerUnknown {
 			err = h.cfg.Storage.writeOwner(h.owner())
 		}
 		if err == nil && o.log.Former() != "" {
@@ -268,21 +271,21 @@ func (h *Host) confirm() {
 		}
 		reached := o.log.Durable()
 		if p := h.nativePosition.Load(); p != nil {
-			reached = p.now.Load()
+			reached = p.currentEnd.Load()
 		}
-		h.marks.publish(reached)
+		h.watermarks.publish(reached)
 	}
 	h.confirmMu.Lock()
 	defer h.confirmMu.Unlock()
 	if !h.lossProven {
-		h.confirmed.Set()
+		h.logConfirmed.Set()
 	}
 }
 
 // awaitConfirmed waits until the process may send messages. It returns false if the host stops first.
 func (h *Host) awaitConfirmed() bool {
 	select {
-	case <-h.confirmed.Done():
+	case <-h.logConfirmed.Done():
 		return true
 	case <-h.stop.Done():
 		return false

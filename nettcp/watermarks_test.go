@@ -30,18 +30,18 @@ func TestWatermarksDetectLostRecords(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 4, nil, 4, 4, 4)
-			c.storage = t.TempDir()
+			c.storageDir = t.TempDir()
 			log := c.captureLog()
 			c.startAll()
-			c.drive(0, 50, 16).wait(t)
+			c.startClients(0, 50, 16).wait(t)
 			c.stop(c.hosts[2])
 			s := c.hostConfig(2).Storage
 			copied := t.TempDir()
 			require.NoError(t, os.CopyFS(copied, os.DirFS(s.Dir)))
 			c.start(2)
-			c.drive(1, 50, 16).wait(t)
+			c.startClients(1, 50, 16).wait(t)
 			testenv.Eventually(t, "a peer has stored a watermark", func() bool {
-				return c.hosts[0].marks.of(2).record > 0 && c.hosts[2].confirmed.IsSet()
+				return c.hosts[0].watermarks.storedFor(2).durableLSN > 0 && c.hosts[2].logConfirmed.IsSet()
 			})
 			// Stop all replicas, so that the watermarks must come from their disks.
 			for _, h := range c.hosts {
@@ -57,13 +57,13 @@ func TestWatermarksDetectLostRecords(t *testing.T) {
 				})
 			}
 			require.ErrorIs(t, <-failed, errRecordsLost)
-			require.False(t, c.hosts[2].confirmed.IsSet(), "the replica must not be allowed to send")
+			require.False(t, c.hosts[2].logConfirmed.IsSet(), "the replica must not be allowed to send")
 			c.stop(c.hosts[2])
 			require.NotContains(t, log.String(), "boot=wiped")
 			c.start(2)
 			require.Contains(t, log.String(), "boot=wiped")
-			c.drive(2, 50, 16).wait(t)
-			testenv.Eventually(t, "the log is confirmed", func() bool { return c.hosts[2].confirmed.IsSet() })
+			c.startClients(2, 50, 16).wait(t)
+			testenv.Eventually(t, "the log is confirmed", func() bool { return c.hosts[2].logConfirmed.IsSet() })
 		})
 	}
 }
@@ -71,37 +71,37 @@ func TestWatermarksDetectLostRecords(t *testing.T) {
 // A peer must not be able to forge a watermark, which would make a replica discard its log.
 func TestWatermarksAreAuthenticated(t *testing.T) {
 	var own, other watermarks
-	own.init(7, seed(1))
-	other.init(7, seed(2))
-	m := watermark{incarnation: 1, generation: 2, record: 3}
-	m.proof = own.prove(&m)
-	require.Equal(t, m.proof, own.prove(&m))
-	require.NotEqual(t, m.proof, other.prove(&m))
+	own.init(7, seedOf(1))
+	other.init(7, seedOf(2))
+	m := watermark{incarnation: 1, generation: 2, durableLSN: 3}
+	m.mac = own.computeMAC(&m)
+	require.Equal(t, m.mac, own.computeMAC(&m))
+	require.NotEqual(t, m.mac, other.computeMAC(&m))
 	again := m
-	again.record++
-	require.NotEqual(t, m.proof, own.prove(&again))
+	again.durableLSN++
+	require.NotEqual(t, m.mac, own.computeMAC(&again))
 
 	own.update(2, m)
-	own.update(2, watermark{incarnation: 1, generation: 2, record: 2})
-	require.Equal(t, m, own.of(2))
+	own.update(2, watermark{incarnation: 1, generation: 2, durableLSN: 2})
+	require.Equal(t, m, own.storedFor(2))
 	written := own.encodeIfDirty()
 	require.Nil(t, own.encodeIfDirty(), "nothing is new")
 	var back watermarks
-	back.init(7, seed(1))
+	back.init(7, seedOf(1))
 	back.restore(written)
-	require.Equal(t, m, back.of(2))
+	require.Equal(t, m, back.storedFor(2))
 }
 
 // TestMixedReleases performs a rolling upgrade, during which replicas of adjacent releases share a cluster.
 func TestMixedReleases(t *testing.T) {
 	later := func(cfg *Config) { cfg.Speaks = Versions{Speaks.Oldest, Speaks.Newest + 1} }
 	c := newCluster(t, 4, nil, 8)
-	c.storage = t.TempDir()
+	c.storageDir = t.TempDir()
 	for i := range c.n {
 		require.NoError(t, c.hostConfig(protocols.NodeID(i)).Storage.Prepare())
 		c.start(i)
 	}
-	d := c.drive(0, testenv.Size(300, 2000), 64)
+	d := c.startClients(0, testenv.Size(300, 2000), 64)
 	for i := range c.n {
 		c.stop(c.hosts[i])
 		c.start(i, later)
@@ -110,21 +110,21 @@ func TestMixedReleases(t *testing.T) {
 	d.wait(t)
 }
 
-// reportMark connects to replica to as replica from, and sends a hello with watermark m.
-func (c *cluster) reportMark(t *testing.T, to int, from protocols.NodeID, m watermark) *manualPeer {
+// reportWatermark connects to one replica with the identity of another, and sends a hello with watermark m.
+func (c *cluster) reportWatermark(t *testing.T, to int, from protocols.NodeID, m watermark) *manualPeer {
 	s, err := c.dialManually(to, c.identity(from))
 	require.NoError(t, err)
 	x := c.helloOf(from, 1)
-	x.class, x.genesis, x.peerMark = byte(protocols.ClassOrder), protocols.Digest{1}, m
-	require.Empty(t, s.hello(x))
+	x.class, x.genesis, x.receiverWatermark = byte(protocols.ClassOrder), protocols.Digest{1}, m
+	require.Empty(t, s.sendHello(x))
 	return s
 }
 
-// A watermark proves a loss while the replica is syncing the confirmation of its log. The replica must not start
-// sending.
+// A peer's watermark reveals lost records at the last moment, while the replica is already syncing the record that
+// marks its log as complete. The replica must not start sending.
 func TestLossProvenDuringConfirmation(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
-	c.storage = t.TempDir()
+	c.storageDir = t.TempDir()
 	require.NoError(t, c.hostConfig(0).Storage.Prepare())
 	c.stop(c.start(0))
 	d := &disk.Faulty{Disk: disk.Real{}}
@@ -144,57 +144,57 @@ func TestLossProvenDuringConfirmation(t *testing.T) {
 		}
 		return nil
 	})
-	c.reportMark(t, 0, 3, watermark{})
+	c.reportWatermark(t, 0, 3, watermark{})
 	h.log.Flush()
 	<-held
-	m := watermark{record: 1000}
-	m.proof = h.marks.prove(&m)
-	c.reportMark(t, 0, 2, m)
+	m := watermark{durableLSN: 1000}
+	m.mac = h.watermarks.computeMAC(&m)
+	c.reportWatermark(t, 0, 2, m)
 	require.ErrorIs(t, <-failed, errRecordsLost)
 	close(release)
 	c.stop(h)
-	require.False(t, h.confirmed.IsSet())
+	require.False(t, h.logConfirmed.IsSet())
 }
 
-// A watermark that proves a loss arrives after confirmation and has the current incarnation number. This can happen
-// after an older copy of the directory was restored.
+// A peer's watermark reveals lost records after the log was confirmed as complete. The watermark has the current
+// incarnation number, which can happen after an older copy of the directory was restored.
 func TestLossProvenAfterConfirmation(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
-	c.storage = t.TempDir()
+	c.storageDir = t.TempDir()
 	require.NoError(t, c.hostConfig(0).Storage.Prepare())
 	failed := make(chan error, 1)
 	h := c.start(0, func(cfg *Config) { cfg.Confirm, cfg.Failed = 1, func(err error) { failed <- err } })
-	c.reportMark(t, 0, 3, watermark{})
-	testenv.Eventually(t, "the log is confirmed", h.confirmed.IsSet)
-	m := watermark{generation: h.marks.generation, incarnation: h.marks.incarnation, record: 1 << 30}
-	m.proof = h.marks.prove(&m)
-	c.reportMark(t, 0, 2, m)
+	c.reportWatermark(t, 0, 3, watermark{})
+	testenv.Eventually(t, "the log is confirmed", h.logConfirmed.IsSet)
+	m := watermark{generation: h.watermarks.generation, incarnation: h.watermarks.incarnation, durableLSN: 1 << 30}
+	m.mac = h.watermarks.computeMAC(&m)
+	c.reportWatermark(t, 0, 2, m)
 	require.ErrorIs(t, <-failed, errRecordsLost)
 }
 
 // TestWaitingConnections opens and closes many connections from one member while the replica's log is unconfirmed.
 func TestWaitingConnections(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
-	c.storage = t.TempDir()
+	c.storageDir = t.TempDir()
 	require.NoError(t, c.hostConfig(0).Storage.Prepare())
 	h := c.start(0)
 	for range 100 {
-		require.NoError(t, c.reportMark(t, 0, 3, watermark{}).raw.Close())
+		require.NoError(t, c.reportWatermark(t, 0, 3, watermark{}).raw.Close())
 	}
 	testenv.Eventually(t, "at most one connection waits", func() bool {
-		p := h.others()[3]
+		p := h.replicaPeers()[3]
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return p.open <= 1
+		return p.inboundConns <= 1
 	})
-	require.False(t, h.confirmed.IsSet())
+	require.False(t, h.logConfirmed.IsSet())
 }
 
-// broken is a native replica that cannot open its stored data.
-type broken struct{ protocols.Node }
+// failingNativeReplica is a native replica that cannot open its stored data.
+type failingNativeReplica struct{ protocols.Node }
 
 // Start implements protocols.Node.
-func (broken) Start(env protocols.Env, _ protocols.Boot) {
+func (failingNativeReplica) Start(env protocols.Env, _ protocols.Boot) {
 	protocols.NativeOf(env).Fail(errors.New("too many open files"))
 }
 
@@ -202,26 +202,26 @@ func (broken) Start(env protocols.Env, _ protocols.Boot) {
 // must remain for the next start.
 func TestNativeReplicaThatFails(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
-	c.storage = t.TempDir()
+	c.storageDir = t.TempDir()
 	cfg := c.hostConfig(0)
 	require.NoError(t, cfg.Storage.Prepare())
 	failed := make(chan error, 2)
 	cfg.Confirm, cfg.Failed = 1, func(err error) { failed <- err }
 	h, err := New(cfg)
 	require.NoError(t, err)
-	require.NoError(t, h.AddReplica(ReplicaSpec{New: func() []protocols.Node { return []protocols.Node{broken{}} }}))
+	require.NoError(t, h.AddReplica(ReplicaSpec{New: func() []protocols.Node { return []protocols.Node{failingNativeReplica{}} }}))
 	require.NoError(t, h.Start())
 	c.hosts[0] = h
 	require.ErrorContains(t, <-failed, "too many open files")
-	m := watermark{generation: h.marks.generation, record: 1000} // refers to the native log, not the host's log
-	m.proof = h.marks.prove(&m)
-	c.reportMark(t, 0, 3, m)
+	m := watermark{generation: h.watermarks.generation, durableLSN: 1000} // refers to the native log, not the host's log
+	m.mac = h.watermarks.computeMAC(&m)
+	c.reportWatermark(t, 0, 3, m)
 	select {
-	case <-h.markReports.enough:
+	case <-h.watermarkReports.enoughReported:
 	case err := <-failed:
 		require.NoError(t, err)
 	}
 	c.stop(h)
 	require.Empty(t, failed)
-	require.False(t, cfg.Storage.has(lostFile))
+	require.False(t, cfg.Storage.hasFile(lostFile))
 }

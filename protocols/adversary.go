@@ -19,16 +19,16 @@ type Adversary interface {
 type Attack struct {
 	Name, Doc string
 	Options   []Option
-	// Copies is the number of endpoints that the host runs with the node's identity; 0 means 1. New is called for each of
-	// them, with a different Config.Copy.
+	// Copies is the number of instances of the node that the host runs under the same identity; 0 means 1. New is called
+	// for each instance, with a different Config.Copy.
 	Copies int
 	// New builds the adversary of one node. peers is the set of nodes that collude with it, itself included; colluding
 	// nodes may share state only through messages.
 	New func(c *Config, o Options, peers Group) Adversary
 }
 
-// Age converts a node's uptime to the time that attack options refer to. Time before the run does not count, and the
-// age is negative until the run begins.
+// Age converts a node's uptime to the time since the start of the run, to which attack options refer. The result is
+// negative until the run begins.
 func (c *Config) Age(uptime time.Duration) time.Duration {
 	if c.Elapsed == nil {
 		return uptime
@@ -36,8 +36,8 @@ func (c *Config) Age(uptime time.Duration) time.Duration {
 	return min(uptime, c.Elapsed())
 }
 
-// Tamper is implemented by host Envs that let adversaries corrupt seals. MulticastBad is like Multicast, but the
-// receivers for which bad returns true get an invalid seal. Other Envs do not allow such tampering.
+// Tamper is implemented by host Envs that let adversaries corrupt seals (MACs or signatures). MulticastBad is like
+// Multicast, but the receivers that its predicate selects get an invalid seal. Other Envs do not allow such tampering.
 type Tamper interface {
 	MulticastBad(to Group, m WireMessage, bad func(to NodeID) bool)
 }

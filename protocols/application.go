@@ -4,8 +4,8 @@ package protocols
 
 import "io"
 
-// Verify answers a signature check during Apply. It is a pure function of the check, so the answer is part of the
-// deterministic execution; replicas usually have it cached because the check was made at admission.
+// Verify reports whether a signature is valid, for use during Apply. It is a pure function, so execution stays
+// deterministic. Replicas usually have the result cached, because they verified the signature on receipt.
 type Verify func(c SigCheck) bool
 
 // Application is the replicated deterministic state machine. Apply is the only method that changes the data that Root
@@ -45,7 +45,7 @@ type Application interface {
 }
 
 // Attributed may be implemented by an Application that needs the client's identity. ApplyFrom is then called instead of
-// Apply; the protocol guarantees that client submitted op.
+// Apply. The protocol guarantees that the given client submitted the operation.
 type Attributed interface {
 	ApplyFrom(client NodeID, op []byte, verify Verify) []byte
 }
@@ -88,7 +88,7 @@ type LoadEnv interface {
 	WakeAt(t Time)
 	// Invoke starts an operation of a client; at most Entry.Outstanding may be outstanding per client.
 	Invoke(client int, id uint64, op []byte)
-	// Scheme signs for the accounts that the workload simulates.
+	// Scheme returns the signature scheme for the accounts that the workload simulates.
 	Scheme() AppScheme
 	// Stream returns the seed of a separate random stream for the named purpose. The seed depends only on the purpose and
 	// the run seed.
@@ -116,8 +116,8 @@ const (
 type Sample struct {
 	// Class of the operation, an index into the workload's class names.
 	Class uint8
-	// Intended is when it should have been submitted, Sent when it was, Finished
-	// when it ended. Latency counts from Intended.
+	// The operation was due for submission at time Intended, was submitted at time Sent, and ended at time Finished.
+	// Latency is measured from Intended.
 	Intended, Sent, Finished Time
 	Outcome                  Outcome
 	// Retransmissions counts how often the client resent the operation.
@@ -125,9 +125,10 @@ type Sample struct {
 	// Stalled reports that the operation was sent late or never because all clients were waiting for an unresponsive
 	// system. The delay is then attributed to the system, not to the load generator.
 	Stalled bool
-	// Work is the kind of useful work that the operation completed, such as a settled auction. It counts from 1 in the
-	// workload's list of outcomes; 0 is none.
+	// Work is the kind of useful work that the operation completed, such as a settled auction. It is a 1-based index into
+	// the workload's list of outcomes; 0 means none.
 	Work uint8
-	// StoryEvents has a bit for each event that the operation's result confirmed, in the order of the workload's list.
+	// StoryEvents is a bit set of the workload events that the operation's result confirmed. The bits follow the order of
+	// the workload's list of events.
 	StoryEvents uint16
 }

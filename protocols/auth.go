@@ -22,7 +22,7 @@ func (d Digest) IsZero() bool { return d == Digest{} }
 // String returns the first eight hex digits, for display.
 func (d Digest) String() string { return hex.EncodeToString(d[:4]) }
 
-// Hasher computes digests and charges for them.
+// Hasher computes digests and accounts for their CPU cost.
 type Hasher interface {
 	Digest(data []byte) Digest
 }
@@ -57,12 +57,13 @@ type Auth interface {
 	MACs(t Tag, group Group, d Digest) []byte
 	// Sign returns a signature over d of SignatureSize bytes.
 	Sign(t Tag, d Digest) []byte
-	// VerifyPart checks a part as admission would. index is the receiver's position in the group that the authenticator
-	// was made for, and size is the size of that group; an authenticator of any other length is invalid.
+	// VerifyPart verifies an authenticated item of a message, as the host does on receipt. An authenticator has one MAC
+	// per member of a group. The parameter index is the receiver's position in that group, and size is the group's size.
+	// An authenticator of any other length is invalid.
 	VerifyPart(p *Part, index, size int) bool
 	// VerifyApp checks a signature of an application operation.
 	VerifyApp(c SigCheck) bool
-	// Charge adds the cost of an operation that the host cannot see.
+	// Charge accounts for the CPU cost of an operation that the node performed without the host's help.
 	Charge(op Op, size int)
 }
 
@@ -70,9 +71,9 @@ type Auth interface {
 // into an aggregate signature of AggregateSize bytes, which takes one verification. They are bound to the same context
 // as other signatures.
 type Aggregator interface {
-	// Aggregates reports whether this host has such keys.
+	// Aggregates reports whether this host has the keys for aggregate signatures.
 	Aggregates() bool
-	// Share returns a signature over d.
+	// Share returns this node's signature over d, which Sum can aggregate with other nodes' signatures.
 	Share(t Tag, d Digest) []byte
 	// Sum aggregates shares or aggregates. It returns nil if any is malformed.
 	Sum(shares [][]byte) []byte
@@ -113,7 +114,8 @@ type AppScheme interface {
 	Verify(key [32]byte, message, signature []byte) bool
 }
 
-// BatchScheme is an Ed25519 AppScheme with both rules of a SigCheck. Its Verify uses the rule of crypto/ed25519.
+// BatchScheme is an Ed25519 AppScheme that supports both verification rules that SigCheck.Cofactored can select. Its
+// Verify method uses the rule of crypto/ed25519.
 type BatchScheme interface {
 	AppScheme
 	// VerifyAll returns the indexes of the invalid signatures in ascending order.

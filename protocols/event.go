@@ -44,7 +44,7 @@ const (
 	EventUnfit
 )
 
-// Notes of EventViewChange.
+// Values of Event.Note for EventViewChange.
 const (
 	// NoteFollows: the other replicas order requests in this view, while the node waits for the next view.
 	NoteFollows = "follows"
@@ -61,8 +61,9 @@ func (k EventKind) String() string {
 	return eventNames[0]
 }
 
-// Notes of EventProtocol for a replica that lost its disk. Until it has recovered, it counts among the f faulty
-// replicas. It emits NoteRecovered once, when it votes in all instances and holds the state durably.
+// Values of Event.Note for an EventProtocol from a replica that lost its disk. Until the replica has recovered, it
+// counts among the f faulty replicas. It emits NoteRecovered once, when it votes in all instances and holds the state
+// durably.
 const (
 	NoteLost      = "lost its disk"
 	NoteRecovered = "recovered from a lost disk"
@@ -75,7 +76,8 @@ const (
 // leaders. Unlike EventNewView, it does not count as a view change.
 const NoteRotated = "leader rotated"
 
-// Notes of EventProtocol for reconfiguration: the replica is a member of epoch Seq, or is no longer a member.
+// Values of Event.Note for an EventProtocol about reconfiguration: the replica is a member of epoch Event.Seq, or is no
+// longer a member.
 const (
 	NoteMember   = "takes part in the epoch"
 	NoteNoMember = "is no member any more"
@@ -126,8 +128,8 @@ type SendObserver interface {
 }
 
 // LiarObserver is an Observer that distinguishes Byzantine replicas from replicas that will suffer amnesia (lose what
-// they signed). Neither kind is correct, but the second is honest until the loss. A host that can distinguish them
-// calls Liars before the run; otherwise all faulty replicas count as Byzantine.
+// they signed). Both kinds are faulty, but a replica with amnesia follows the protocol until the loss. A host that can
+// distinguish the two kinds calls Liars before the run; otherwise all faulty replicas count as Byzantine.
 type LiarObserver interface {
 	Observer
 	Liars(isByzantine func(NodeID) bool)

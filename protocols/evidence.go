@@ -22,7 +22,8 @@ type Evidence struct {
 	States func(h Hasher, m WireMessage) Statement
 	// Needs returns the proofs that must exist before a correct replica sends the message; nil is none.
 	Needs func(c *Config, h Hasher, m WireMessage) []Proof
-	// Decides requires a quorum of this type for every EventCommitted, with the event's View, Seq and Digest.
+	// Decides marks the message type that commits a slot. Every EventCommitted then requires a quorum of these messages
+	// with the event's View, Seq and Digest.
 	Decides bool
 }
 
@@ -36,8 +37,9 @@ type Statement struct {
 type Proof struct {
 	Type Tag
 	Statement
-	// Count is the number of distinct senders, usually a quorum. If it is 0, the replica From must be the sender, and
-	// the Needs of its message must hold too. A vote thus inherits the conditions of the proposal.
+	// Count is the required number of distinct senders, usually a quorum. If Count is 0, the sender must be the replica
+	// in the field From, and the Evidence.Needs of that replica's message must be met too. This lets a vote inherit the
+	// conditions of the proposal.
 	Count int
 	From  NodeID
 }

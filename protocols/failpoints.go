@@ -6,19 +6,20 @@ package protocols
 // sending a batch before it is full, not repeating a reply, or firing a timer as early as allowed. The protocol must
 // tolerate that behaviour. Only schedule exploration triggers failpoints.
 type Point struct {
-	// Name has the form "package/behaviour" and keys the random draws. Doc is one line.
+	// Name has the form "package/behaviour"; the random decisions to trigger depend on it. Doc is a one-line description.
 	Name, Doc string
 }
 
-// Points decides whether a failpoint triggers. A nil *Points never triggers; TCP hosts and measurement runs use it.
-type Points struct{ hit func(p *Point) bool }
+// Points decides whether a failpoint triggers. A nil *Points never triggers; TCP hosts and measurement runs use nil.
+type Points struct{ shouldTrigger func(p *Point) bool }
 
-// NewPoints is for hosts. hit is called on each pass through a failpoint and reports whether it triggers. It must
-// depend only on the run, the node, the failpoint's name and its pass count, so that failpoints are independent.
+// NewPoints creates a node's Points; only hosts call it. The callback is called on each pass through a failpoint and
+// reports whether the failpoint triggers. Its result must depend only on the run, the node, the failpoint's name and
+// its pass count, so that failpoints are independent.
 func NewPoints(hit func(p *Point) bool) *Points { return &Points{hit} }
 
 // Hit counts a pass through the failpoint and reports whether it triggers.
-func (x *Points) Hit(p *Point) bool { return x != nil && x.hit(p) }
+func (x *Points) Hit(p *Point) bool { return x != nil && x.shouldTrigger(p) }
 
 // PointEnv is implemented by the Envs of hosts that support failpoints.
 type PointEnv interface {
@@ -26,7 +27,8 @@ type PointEnv interface {
 	Points() *Points
 }
 
-// PointsOf returns the failpoints of a node, for its Start. An Env that an adversary decorates has none.
+// PointsOf returns the failpoints of a node; call it in the node's Start. It returns nil for an Env that an adversary
+// decorates.
 func PointsOf(env Env) *Points {
 	if e, ok := env.(PointEnv); ok {
 		return e.Points()

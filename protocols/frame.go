@@ -12,9 +12,9 @@ import (
 	"sync"
 )
 
-// frameHeader is the size of a frame's fixed fields, which exclude path, body and seal: length u32, tag u16, from i32,
-// to i32, path length u8.
-const frameHeader = 4 + 2 + 4 + 4 + 1
+// frameHeaderSize is the size of a frame's fixed fields, which exclude path, body and seal: length u32, tag u16, from
+// i32, to i32, path length u8.
+const frameHeaderSize = 4 + 2 + 4 + 4 + 1
 
 // MaxFrame bounds a frame in bytes. Hosts refuse longer ones before they
 // allocate.
@@ -32,10 +32,9 @@ func (s Seal) SealSize() int {
 	}
 }
 
-// FrameSize returns the size on the wire of a message whose encoding has body
-// bytes.
+// FrameSize returns the size of a message on the wire. The parameter body is the size of the encoded message in bytes.
 func FrameSize(path string, body int, s Seal) int {
-	return frameHeader + len(path) + body + s.SealSize()
+	return frameHeaderSize + len(path) + body + s.SealSize()
 }
 
 // AppendFrame appends the frame of a message. seal must have the size that the
@@ -78,14 +77,14 @@ type Frame struct {
 	Seal     []byte
 }
 
-var errShort = errors.New("frame is truncated")
+var errTruncatedFrame = errors.New("frame is truncated")
 
 // DecodeFrame decodes one frame, without its length prefix. It accepts canonical encodings only: unknown tags, trailing
 // bytes and encodings that differ from the re-encoding of the decoded message are errors.
 func DecodeFrame(t *MessageTable, b []byte) (Frame, error) {
 	var f Frame
-	if len(b) < frameHeader-4 {
-		return f, errShort
+	if len(b) < frameHeaderSize-4 {
+		return f, errTruncatedFrame
 	}
 	tag := Tag(binary.BigEndian.Uint16(b))
 	f.From = NodeID(binary.BigEndian.Uint32(b[2:]))
@@ -98,7 +97,7 @@ func DecodeFrame(t *MessageTable, b []byte) (Frame, error) {
 	}
 	seal := f.Type.Seal.SealSize()
 	if len(b) < n+seal {
-		return f, errShort
+		return f, errTruncatedFrame
 	}
 	f.Path = string(b[:n])
 	f.Body, f.Seal = b[n:len(b)-seal], b[len(b)-seal:]
@@ -123,7 +122,8 @@ func DecodeMessage(mt *MessageType, body []byte) (WireMessage, error) {
 	if len(rest) != 0 {
 		return nil, fmt.Errorf("%s: %d bytes after the message", mt.Name, len(rest))
 	}
-	// A type can inherit Canonical from an embedded type. The method then returns the embedded value instead of m.
+	// Compare the result with m to exclude types that merely inherit Canonical: an inherited method returns the embedded
+	// value.
 	if c, ok := m.(interface{ Canonical() any }); ok && c.Canonical() == any(m) {
 		return m, nil
 	}

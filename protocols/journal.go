@@ -10,11 +10,13 @@ type Journal interface {
 	Checkpoint() (index uint64, digest Digest)
 	// RecordCheckpoint records a stable checkpoint, unless a higher one is recorded. A power failure may undo the call.
 	RecordCheckpoint(index uint64, digest Digest)
-	// Panics returns the fingerprints recorded for an index. There can be several after a rollback.
+	// Panics returns the fingerprints of the application panics recorded for an index. There can be several after a
+	// rollback.
 	Panics(index uint64) []Digest
 	// RecordPanic records that the application panicked at an index. The fingerprint covers the request and the state
 	// before it. The record is durable when the call returns.
 	RecordPanic(index uint64, fingerprint Digest)
-	// Compacted reports that the log is being replaced by the state at an index, which bounds the panics to retain.
+	// Compacted notifies the journal that the log is being replaced by a snapshot at the given index. The journal uses
+	// the index to limit the panic records that it retains.
 	Compacted(index uint64)
 }

@@ -7,7 +7,8 @@ import "fmt"
 // Turns is a helper for hosts that run a Load and its clients on one event loop. It counts each client's outstanding
 // operations and queues the calls between the two sides to prevent reentrancy.
 type Turns struct {
-	// Outstanding is the limit on concurrent operations per client, and Open each client's current number.
+	// Outstanding is the limit on concurrent operations per client. The field Open holds each client's current number of
+	// operations.
 	Outstanding int
 	Open        []int32
 
@@ -17,10 +18,10 @@ type Turns struct {
 
 // queuedCall is an invocation or a completion that waits for Settle.
 type queuedCall struct {
-	client int
-	id     uint64
-	op     []byte
-	c      Completion
+	client     int
+	id         uint64
+	op         []byte
+	completion Completion
 }
 
 // Invoke queues an operation of the load.
@@ -42,7 +43,7 @@ func (t *Turns) Complete(client int, c Completion) error {
 		return fmt.Errorf("client %d completes operation %d but has none open", client, c.ID)
 	}
 	t.Open[client]--
-	t.completions = append(t.completions, queuedCall{client: client, c: c})
+	t.completions = append(t.completions, queuedCall{client: client, completion: c})
 	return nil
 }
 
@@ -51,7 +52,7 @@ func (t *Turns) Complete(client int, c Completion) error {
 func (t *Turns) Settle(completed func(client int, c Completion), invoke func(client int, id uint64, op []byte)) {
 	for len(t.completions) > 0 || len(t.invocations) > 0 {
 		for k := 0; k < len(t.completions); k++ {
-			completed(t.completions[k].client, t.completions[k].c)
+			completed(t.completions[k].client, t.completions[k].completion)
 		}
 		clear(t.completions)
 		t.completions = t.completions[:0]

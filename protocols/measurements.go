@@ -2,11 +2,12 @@
 
 package protocols
 
-// Numbers are optional protocol-specific measurements, reported in Event.Numbers. Results and node status have a field
-// for each kind, so they do not depend on the protocol.
+// Numbers are optional protocol-specific measurements, reported in Event.Numbers. Run results and node status have a
+// field for each kind of measurement, so the reporting code does not depend on any protocol.
 type Numbers interface{ numbers() }
 
-// InstanceBegun reports that a replica of a composition has switched to another instance.
+// InstanceBegun reports that a replica of a composition (a sequence of protocol instances) has switched to another
+// instance.
 type InstanceBegun struct {
 	// Instance is the number of the new instance, from 1; Entry.Instances names the kinds.
 	Instance uint64
@@ -19,7 +20,7 @@ type InstanceBegun struct {
 type InstanceEnded struct {
 	Instance uint64
 	Reason   string
-	// History is the number of requests in the order so far.
+	// History is the number of requests ordered so far.
 	History uint64
 }
 

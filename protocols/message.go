@@ -37,9 +37,8 @@ type WireMessage interface {
 	msgp.Unmarshaler
 }
 
-// Class is a traffic class. Order holds per sender and class; hosts give each
-// class its own queue and, on TCP, its own connection, so that a flood of client
-// requests cannot delay votes.
+// Class is a traffic class. Messages from one sender in one class arrive in order. Hosts give each class its own queue
+// and, on TCP, its own connection, so that a flood of client requests cannot delay votes.
 type Class uint8
 
 // Traffic classes.
@@ -167,8 +166,8 @@ type Mutation struct {
 // Question is a message that makes its receiver send data, such as a request for a missing block.
 type Question struct {
 	Message WireMessage
-	// Outer indicates that the query is sent to the enclosing instance, rather than to the instance of the message that
-	// it was derived from.
+	// Outer indicates that the question is sent to the enclosing protocol instance. Otherwise it is sent to the same
+	// instance as the message that was passed to MessageType.Questions.
 	Outer bool
 }
 
@@ -180,8 +179,8 @@ type MessageType struct {
 	Name  string
 	Class Class
 	Seal  Seal
-	// Sealed appends the part of a message that the seal covers; a digest in that part, which the handler checks, binds
-	// the rest. nil means the whole encoding.
+	// Sealed appends the bytes of a message that its MAC or signature covers; nil means the whole encoding. Those bytes
+	// must include a digest of the rest of the message, which the handler checks.
 	Sealed func(dst []byte, m WireMessage) []byte
 	// Lane gives the lane that handles the message; nil is lane 0.
 	Lane func(e *Envelope, m Message) int
@@ -198,12 +197,13 @@ type MessageType struct {
 	// Trace feeds the content to the trace hash; nil feeds the round and size.
 	Trace func(m WireMessage, t TraceHash)
 	// Once marks a message type on which a correct node never equivocates. It returns the subject of a message, such as
-	// the view and slot of a vote. Across all its incarnations, a correct node never sends two messages of this type
-	// and path with the same subject and different contents (as defined by Trace). nil and the zero round guarantee
-	// nothing.
+	// the view and slot of a vote. Across all its incarnations, a correct node never sends two messages of this type and
+	// path with the same subject and different contents (as defined by Trace). There is no such guarantee if the function
+	// is nil or returns the zero Round.
 	Once func(m WireMessage) Round
-	// Excludes lists types that contradict this one: a correct node never sends both about the same view and slot, in
-	// either order. Both types must declare Once, which gives the view and slot; its phase is ignored.
+	// Excludes lists the message types that contradict this type: a correct node never sends both about the same view and
+	// slot, in either order. Both types must set the field Once, whose Round gives the view and slot. The phase is
+	// ignored.
 	Excludes []Tag
 	// Evidence declares what a message states, and which messages must precede it. nil declares nothing.
 	Evidence *Evidence
@@ -225,7 +225,7 @@ type MessageType struct {
 
 // MessageTable holds the message types of a complete protocol.
 type MessageTable struct {
-	byTag [256]*[256]*MessageType // by the upper byte, then by the lower one
+	byTag [256]*[256]*MessageType // indexed by the tag's high byte, then by its low byte
 	list  []*MessageType
 }
 

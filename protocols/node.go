@@ -48,7 +48,7 @@ type Group []NodeID
 
 // Index returns the position of id in the group, or -1.
 func (g Group) Index(id NodeID) int {
-	if int(id) >= 0 && int(id) < len(g) && g[id] == id { // replicas are their own index
+	if int(id) >= 0 && int(id) < len(g) && g[id] == id { // fast path: a replica's id is usually its index
 		return int(id)
 	}
 	for i, m := range g {
@@ -118,7 +118,7 @@ type BootKind uint8
 const (
 	// Fresh: the node never ran; its log is empty for that reason.
 	Fresh BootKind = iota
-	// Recovered: the node ran before; its log is complete up to what was durable.
+	// Recovered: the node ran before, and its log holds every record that became durable.
 	Recovered
 	// Wiped: the node ran before and lost its disk. It may have cast votes of which it has no record, and must not cast
 	// any that could contradict them. It stays wiped, in all lanes, until a record logged after the loss is durable; if
@@ -224,10 +224,10 @@ type Env interface {
 	SetTimer(d time.Duration, kind uint32, arg uint64) TimerID
 	CancelTimer(id TimerID)
 
-	// Auth computes digests and the authenticators of parts; its work is charged to this step.
+	// Auth computes digests and the authenticators inside messages. Its CPU cost is charged to the current handler call.
 	Auth() Auth
-	// Check verifies the signatures of application operations on the admission cores and answers with a *Checked
-	// carrying the same id.
+	// Check verifies the signatures of application operations asynchronously, on the cores that authenticate incoming
+	// messages. The node receives the result as a *Checked with the same id.
 	Check(id uint64, checks []SigCheck)
 
 	// Log makes a record durable before anything that this lane sends or posts later leaves it. LogLazily gives no such
@@ -274,7 +274,7 @@ type NoticeKind uint8
 
 // Kinds of notice.
 const (
-	// BadSeal: messages of the peer failed admission.
+	// BadSeal: messages from the peer failed authentication.
 	BadSeal NoticeKind = iota + 1
 	// Lost: messages between this node and the peer were lost. The remaining messages still arrive in order.
 	Lost
@@ -293,7 +293,7 @@ func (*Notice) Tag() Tag { return TagNotice }
 // Tag implements Message.
 func (*Checked) Tag() Tag { return TagChecked }
 
-// For returns the part of the boot that belongs to the instance at path.
+// For returns a Boot with only the log records of the protocol instance at path.
 func (b Boot) For(path string) Boot {
 	out := b
 	out.Records = nil

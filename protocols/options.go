@@ -32,8 +32,8 @@ type Option struct {
 	Min, Max int64
 	Choices  []string
 	Doc      string
-	// Weakens indicates that non-default values give up a guarantee, for experiments that measure its cost. Random
-	// schedules do not vary the option.
+	// Weakens indicates that non-default values give up a guarantee. Such an option exists to measure the cost of that
+	// guarantee, so random schedule exploration does not vary it.
 	Weakens bool
 	// Memory indicates that the duration is a validity or retention period, not a timeout: its expiry does not unblock
 	// a stalled cluster.
@@ -53,14 +53,14 @@ type Option struct {
 
 // Options holds the resolved values of all declared options.
 type Options struct {
-	decl   []Option
-	values map[string]int64
+	declared []Option
+	values   map[string]int64
 }
 
-// ResolveOptions checks set against the declaration and fills in the defaults. An unknown name or a value out of bounds
-// is an error that lists the valid choices.
+// ResolveOptions checks the given values against the declared options and fills in the defaults. An unknown name or a
+// value out of bounds is an error that lists the valid choices.
 func ResolveOptions(decl []Option, set map[string]int64) (Options, error) {
-	o := Options{decl: decl, values: make(map[string]int64, len(decl))}
+	o := Options{declared: decl, values: make(map[string]int64, len(decl))}
 	for _, d := range decl {
 		o.values[d.Name] = d.Default
 	}
@@ -96,10 +96,10 @@ func ResolveOptions(decl []Option, set map[string]int64) (Options, error) {
 	return o, nil
 }
 
-// Nested returns the options of an inner protocol. The outer protocol declares each of them as prefix+name, except for
-// the options in fixed, which take the given values.
+// Nested returns the options of an inner protocol. Each option takes its value from the parameter fixed if it is listed
+// there, and otherwise from the outer protocol's option prefix+name.
 func (o Options) Nested(prefix string, decl []Option, fixed map[string]int64) Options {
-	in := Options{decl: decl, values: make(map[string]int64, len(decl))}
+	in := Options{declared: decl, values: make(map[string]int64, len(decl))}
 	for _, d := range decl {
 		v, ok := fixed[d.Name]
 		if !ok {
@@ -112,8 +112,8 @@ func (o Options) Nested(prefix string, decl []Option, fixed map[string]int64) Op
 
 // With returns the options with some values overridden. Undeclared names are ignored.
 func (o Options) With(set map[string]int64) Options {
-	in := Options{decl: o.decl, values: make(map[string]int64, len(o.decl))}
-	for _, d := range o.decl {
+	in := Options{declared: o.declared, values: make(map[string]int64, len(o.declared))}
+	for _, d := range o.declared {
 		v, ok := set[d.Name]
 		if !ok {
 			v = o.get(d.Name)
@@ -175,7 +175,7 @@ func (o Options) Bool(name string) bool { return o.get(name) != 0 }
 // Choice returns the name of the chosen alternative.
 func (o Options) Choice(name string) string {
 	v := o.get(name)
-	for _, d := range o.decl {
+	for _, d := range o.declared {
 		if d.Name == name {
 			return d.Choices[v]
 		}
@@ -183,8 +183,8 @@ func (o Options) Choice(name string) string {
 	return ""
 }
 
-// Suggest returns `; did you mean "x"?` with the nearest of the allowed names, or
-// the list of them when nothing is near.
+// Suggest returns the suffix `; did you mean "x"?` for an error message, where x is the most similar allowed name. If
+// no name is similar, the suffix lists all allowed names.
 func Suggest(got string, allowed []string) string {
 	best, dist := "", max(len(got)/2, 2)+1
 	for _, a := range allowed {
@@ -224,8 +224,8 @@ func editDistance(a, b string) int {
 
 // String lists all options with their values, in the order of their declaration.
 func (o Options) String() string {
-	list := make([]string, len(o.decl))
-	for i, d := range o.decl {
+	list := make([]string, len(o.declared))
+	for i, d := range o.declared {
 		list[i] = d.Name + "=" + d.Format(o.values[d.Name])
 	}
 	return strings.Join(list, " ")

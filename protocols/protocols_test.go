@@ -12,10 +12,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-type sha struct{ charged []int }
+type recordingHasher struct{ charged []int }
 
-func (s *sha) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
-func (s *sha) Charge(_ protocols.Op, n int)     { s.charged = append(s.charged, n) }
+func (s *recordingHasher) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
+func (s *recordingHasher) Charge(_ protocols.Op, n int)     { s.charged = append(s.charged, n) }
 
 // Any two quorums intersect in a correct replica, and the correct replicas alone form a quorum.
 func TestQuorumsIntersectInACorrectReplica(t *testing.T) {
@@ -32,7 +32,7 @@ func TestQuorumsIntersectInACorrectReplica(t *testing.T) {
 }
 
 func TestRequestDigest(t *testing.T) {
-	h := &sha{}
+	h := &recordingHasher{}
 	r := &protocols.Request{Client: protocols.FirstClient, Timestamp: 7, Op: []byte("op"), Auth: []byte{1}}
 	d := r.Digest(h)
 	require.Empty(t, h.charged, "the first call leaves charging to the hasher")
@@ -61,7 +61,7 @@ func TestRequestDigest(t *testing.T) {
 	fresh := r.Clone()
 	var both [2][]int
 	for i, r := range []*protocols.Request{fresh, r} {
-		h := &sha{}
+		h := &recordingHasher{}
 		counted := protocols.Hasher(h)
 		if i == 0 {
 			counted = &countingHash{h}
@@ -74,17 +74,17 @@ func TestRequestDigest(t *testing.T) {
 }
 
 // countingHash charges for each digest that it computes, as hosts do.
-type countingHash struct{ *sha }
+type countingHash struct{ *recordingHasher }
 
 func (h *countingHash) Digest(b []byte) protocols.Digest {
 	h.Charge(protocols.OpDigest, len(b))
-	return h.sha.Digest(b)
+	return h.recordingHasher.Digest(b)
 }
 
-// An authenticator for a request's body is not valid for its identifier form, with any client and timestamp, and vice
-// versa. A malformed request has no proof.
+// A request carries either its body or only the body's digest (the identifier form). An authenticator for one form is
+// never valid for the other, whatever the client and timestamp. A malformed request has no valid authenticator.
 func TestAuthenticatorIsBoundToRequestForm(t *testing.T) {
-	h := &sha{}
+	h := &recordingHasher{}
 	body := &protocols.Request{Client: protocols.FirstClient, Timestamp: 7, Op: []byte("op"), Auth: []byte{1}}
 	d := body.Digest(h)
 	ident := func(change func(*protocols.Request)) *protocols.Request {
@@ -116,12 +116,12 @@ func TestAuthenticatorIsBoundToRequestForm(t *testing.T) {
 	}
 }
 
-func table() *protocols.MessageTable {
+func newTestTable() *protocols.MessageTable {
 	return protocols.NewMessageTable([]protocols.MessageType{protocols.RequestType(), protocols.ReplyType()})
 }
 
 func TestFrameRoundTrip(t *testing.T) {
-	tab := table()
+	tab := newTestTable()
 	mt := tab.Lookup(protocols.TagReply)
 	m := &protocols.Reply{View: 3, Client: protocols.FirstClient + 1, Timestamp: 1 << 40, Replica: 2, Result: []byte("result")}
 	seal := make([]byte, protocols.MACSize)
@@ -143,7 +143,7 @@ func TestFrameRoundTrip(t *testing.T) {
 }
 
 func TestDecodeRejectsNonCanonicalEncodings(t *testing.T) {
-	mt := table().Lookup(protocols.TagReply)
+	mt := newTestTable().Lookup(protocols.TagReply)
 	good, err := (&protocols.Reply{View: 1, Client: 1, Timestamp: 1, Replica: 1}).MarshalMsg(nil)
 	require.NoError(t, err)
 	_, err = protocols.DecodeMessage(mt, good)
@@ -155,12 +155,12 @@ func TestDecodeRejectsNonCanonicalEncodings(t *testing.T) {
 	_, err = protocols.DecodeMessage(mt, long)
 	require.ErrorContains(t, err, "not canonical")
 	// The length prefix exceeds the field's limit.
-	_, err = protocols.DecodeMessage(table().Lookup(protocols.TagRequest), []byte{0x96, 0, 0, 0xc6, 0xff, 0xff, 0xff, 0xff})
+	_, err = protocols.DecodeMessage(newTestTable().Lookup(protocols.TagRequest), []byte{0x96, 0, 0, 0xc6, 0xff, 0xff, 0xff, 0xff})
 	require.Error(t, err)
 }
 
 func FuzzDecodeFrame(f *testing.F) {
-	tab := table()
+	tab := newTestTable()
 	for _, m := range []protocols.WireMessage{
 		&protocols.Request{Client: protocols.FirstClient, Timestamp: 1, Op: []byte("x"), Auth: make([]byte, 64)},
 		&protocols.Reply{Result: []byte("y")},
@@ -244,7 +244,7 @@ func TestGroup(t *testing.T) {
 
 // Mutations must not touch the message they were given: it is shared.
 func TestMutationsLeaveTheOriginalUnchanged(t *testing.T) {
-	for _, mt := range table().Types() {
+	for _, mt := range newTestTable().Types() {
 		for _, mut := range mt.Mutations {
 			r := &protocols.Request{Client: protocols.FirstClient, Timestamp: 5, Op: []byte("abc")}
 			p := &protocols.Reply{View: 1, Timestamp: 5, Result: []byte("abc")}

@@ -6,7 +6,7 @@ import "time"
 
 // QueueEnv is implemented by the Envs of hosts that report on their send queues. A wrapping Env forwards it.
 type QueueEnv interface {
-	// QueueDelay implements the function of the same name.
+	// QueueDelay returns the age of the oldest unsent message ahead of a new message to the peer; see [QueueDelay].
 	QueueDelay(to NodeID) time.Duration
 }
 

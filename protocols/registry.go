@@ -15,16 +15,16 @@ type FaultModel uint8
 const (
 	// Crash: replicas may stop; no Byzantine faults.
 	Crash FaultModel = iota
-	// CrossFault: XFT, which tolerates Byzantine replicas as long as the system is not in anarchy. A delay above the
-	// bound declared as DeltaOption counts as a network fault.
+	// CrossFault: XFT, which tolerates Byzantine replicas as long as a majority is correct and synchronous (the system is
+	// not in "anarchy"). A delay above the bound declared as DeltaOption counts as a network fault.
 	CrossFault
 	// Byzantine: up to f Byzantine replicas, and any number of Byzantine clients.
 	Byzantine
 )
 
-// DeltaOption is the name of the option of kind OptionDuration that every protocol with the fault model CrossFault
-// declares: the longest time from sending to handling a message between two correct replicas that does not count as a
-// network fault.
+// DeltaOption names a duration option that every protocol with the fault model CrossFault declares. Its value is the
+// synchrony bound: the maximum time from sending to handling a message between two correct replicas. A longer delay
+// counts as a network fault.
 const DeltaOption = "delta"
 
 func (m FaultModel) String() string {
@@ -46,7 +46,7 @@ func (f Finality) String() string { return [...]string{"immediate", "speculative
 
 // Config holds the parameters of a protocol's node. It is shared and must not be changed.
 type Config struct {
-	// Cluster is bound into every MAC and signature.
+	// Cluster is the cluster id, which every MAC and signature covers.
 	Cluster uint64
 	// Self is the node being built.
 	Self NodeID
@@ -61,10 +61,11 @@ type Config struct {
 	Options Options
 	// NewApplication returns a fresh application at genesis.
 	NewApplication func() Application
-	// Readers may fetch certified blocks from replicas (package smr). Where there are none,
-	// replicas keep no blocks.
+	// Readers lists the nodes that may fetch certified blocks from replicas (package smr). If the list is empty, replicas
+	// keep no blocks.
 	Readers Group
-	// Keepers may take a copy of the whole state for a backup at any time (package smr). Nothing is kept for them in advance.
+	// Keepers lists the nodes that may copy the whole state for a backup at any time (package smr). Replicas store
+	// nothing for these nodes in advance.
 	Keepers Group
 	// Inherited, if not nil, opens a backup of another cluster and returns its checkpoint digest. The replica starts
 	// from that state instead of the genesis of NewApplication (package smr).
@@ -101,13 +102,14 @@ const (
 	Native
 )
 
-// ThroughputShare declares how much of its own fault-free rate a protocol reaches with its default options, in percent.
-// edgebft check verifies it. A share of 0 declares nothing, and is not checked.
+// ThroughputShare declares the percentage of its fault-free throughput that a protocol retains with its default
+// options. The command "edgebft check" verifies the percentages. A value of 0 declares nothing, and is not checked.
 type ThroughputShare struct {
-	// AfterGST holds once all faults have ended. It also holds with a replica that follows the protocol but keeps
-	// asking for data (the attack "questions").
+	// AfterGST is the percentage once all faults have ended. It also applies with a replica that follows the protocol but
+	// keeps asking for data (the attack "questions").
 	AfterGST int
-	// Byzantine holds with up to f replicas running any other attack, none of which is the first leader.
+	// Byzantine is the percentage while up to f replicas run any attack other than "questions". The first leader is not
+	// among those replicas.
 	Byzantine int
 	// Reason explains a share that is low by design.
 	Reason string
@@ -140,11 +142,11 @@ type Entry struct {
 	Finality   Finality
 	// Complete is false for an instance that is usable only inside a composition.
 	Complete bool
-	// Instances lists the kinds of a composition by name, in the order in which it cycles through them. It is empty for
+	// Instances names the kinds of protocol instance through which a composed protocol cycles, in order. It is empty for
 	// other protocols.
 	Instances []string
-	// BaseInstances is Instances with each copy of a built-in kind under the name of its original (abstract.Kind.Base).
-	// Behaviour that depends on the kind uses these names. NewRegistry defaults it to Instances.
+	// BaseInstances is like Instances, but a kind that was copied from a built-in kind appears under the built-in name
+	// (abstract.Kind.Base). Behaviour that depends on the kind uses these names. NewRegistry defaults it to Instances.
 	BaseInstances []string
 	Hosts         Hosts
 	// Lanes names the lanes of a replica for a configuration.
@@ -158,8 +160,8 @@ type Entry struct {
 	NewReplica func(c *Config) []Node
 	// NewClient returns a client.
 	NewClient func(c *Config) Client
-	// Observers returns the protocol's own observers for a run; may be nil. They check the nodes for which correct is
-	// true, and may stop a run like any other.
+	// Observers, if set, returns the protocol's own observers for a run. They check the nodes that the predicate reports
+	// as correct. Like any other observer, they may stop the run.
 	Observers func(c *Config, correct func(NodeID) bool) []Observer
 	// Points lists the protocol's failpoints, including those of the packages that it builds on.
 	Points []Point
@@ -168,7 +170,7 @@ type Entry struct {
 	Attacks []Attack
 	// ClientAttacks lists the attacks that only a client can run.
 	ClientAttacks []Attack
-	// Throughput is optional.
+	// Throughput optionally declares how much throughput the protocol retains under and after faults.
 	Throughput ThroughputShare
 	// Quorum returns how many of n replicas must take part in a commit, for example n-f. nil selects the usual size for
 	// the fault model. Callers use QuorumSize.
@@ -246,7 +248,7 @@ func (r *Registry) Names() []string {
 	return names
 }
 
-// Lookup returns the entry with this name; the error names the nearest one.
+// Lookup returns the entry with this name. For an unknown name, the error suggests the most similar registered name.
 func (r *Registry) Lookup(name string) (*Entry, error) {
 	if e := r.entries[name]; e != nil {
 		return e, nil

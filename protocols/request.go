@@ -51,12 +51,12 @@ func (*Request) Tag() Tag { return TagRequest }
 // authenticators.
 func (r *Request) Digest(h Hasher) Digest {
 	switch c, ok := h.(interface{ Charge(Op, int) }); {
-	case r.isIdent():
+	case r.isIdentifierForm():
 		return Digest(r.Ident)
 	case r.digest.IsZero():
 		r.digest = r.digestBody(h)
 	case ok:
-		c.Charge(OpDigest, len(r.Op)+requestHeader)
+		c.Charge(OpDigest, len(r.Op)+requestHeaderSize)
 	}
 	return r.digest
 }
@@ -70,10 +70,10 @@ func (r *Request) Known(h Hasher) Digest {
 	return r.digest
 }
 
-const requestHeader = 12
+const requestHeaderSize = 12
 
-// isIdent reports whether r is in the identifier form. Any other request with a non-empty Ident is malformed.
-func (r *Request) isIdent() bool { return len(r.Ident) == DigestSize && len(r.Op) == 0 }
+// isIdentifierForm reports whether r is in the identifier form. Any other request with a non-empty Ident is malformed.
+func (r *Request) isIdentifierForm() bool { return len(r.Ident) == DigestSize && len(r.Op) == 0 }
 
 func (r *Request) digestBody(h Hasher) Digest {
 	scratch := scratchPool.Get().(*[]byte)
@@ -81,7 +81,8 @@ func (r *Request) digestBody(h Hasher) Digest {
 	b := binary.BigEndian.AppendUint32((*scratch)[:0], uint32(r.Client))
 	b = append(binary.BigEndian.AppendUint64(b, r.Timestamp), r.Op...)
 	d := h.Digest(b)
-	// malformed: the prefix prevents a collision with a body, since the bytes "edge" are not a client id
+	// Prefix the hash input of a malformed request, so that it cannot collide with a well-formed request. The input of a
+	// well-formed request begins with a client id, and the bytes "edge" are not a client id.
 	if len(r.Ident) != 0 {
 		b = append(append(append(b[:0], "edgebft/malformed/v1"...), d[:]...), r.Ident...)
 		d = h.Digest(b)
@@ -104,7 +105,7 @@ type RequestKey struct {
 
 // Bringer is a message that carries clients' requests to a replica. Hosts use it to measure request latency.
 type Bringer interface {
-	// Brings appends the keys of those requests.
+	// Brings appends the keys of the requests that the message carries.
 	Brings(dst []RequestKey) []RequestKey
 }
 
@@ -119,15 +120,15 @@ func AppendKeys(dst []RequestKey, batch []Request) []RequestKey {
 	return dst
 }
 
-// Part returns the authenticator of the request, which the client made for the instance at path. A malformed request,
-// with an Ident that is not a digest or that comes with an Op, has no proof.
+// Part returns the authenticator of the request, which the client made for the instance at path. Part.Proof is empty
+// for a malformed request, that is, if Ident has the wrong size or both Ident and Op are set.
 func (r *Request) Part(h Hasher, path string) Part {
 	p := Part{Kind: PartMAC, Signer: r.Client, Path: path, Type: TagRequest, Digest: r.Digest(h), Proof: r.Auth}
 	if r.Signed {
 		p.Kind = PartSignature
 	}
 	switch {
-	case r.isIdent():
+	case r.isIdentifierForm():
 		var stack [96]byte
 		b := append(stack[:0], "edgebft/request identifier/v1"...)
 		b = binary.BigEndian.AppendUint32(b, uint32(r.Client))
@@ -151,8 +152,8 @@ type Reply struct {
 // Tag implements Message.
 func (*Reply) Tag() Tag { return TagReply }
 
-// RequestType is the table entry of REQUEST. It has no seal of its own: its part
-// is the client's authenticator, which survives being relayed.
+// RequestType returns the message type of REQUEST. The message has no per-hop MAC or signature. It contains the
+// client's authenticator instead, which stays valid when the request is relayed.
 func RequestType() MessageType {
 	return MessageType{
 		Tag: TagRequest, Name: "REQUEST", Class: ClassClient, Seal: SealNone, Asks: true,
@@ -191,8 +192,8 @@ func ReplyType() MessageType {
 	}
 }
 
-// TraceRequest feeds the identity and size of a request to a trace. Its digest is not fed: whether it is cached depends
-// on how the object was created.
+// TraceRequest adds the identity and size of a request to a trace. It omits the digest, because the digest may or may
+// not be cached, depending on how the Request was created.
 func TraceRequest(r *Request, t TraceHash) {
 	t.U64(uint64(uint32(r.Client)))
 	t.U64(r.Timestamp)
@@ -200,7 +201,7 @@ func TraceRequest(r *Request, t TraceHash) {
 	t.U64(uint64(len(r.Ident)))
 }
 
-// Clone returns a copy that shares no cached digest with r; adversaries change copies.
+// Clone returns a copy of r without the cached digest, so that an adversary can modify the copy.
 func (r *Request) Clone() *Request {
 	c := *r
 	c.digest = Digest{}

@@ -23,7 +23,7 @@ type BackgroundState interface {
 	// exactly once, on any goroutine. Until that has finished, Size is an estimate and Release cancels the work; every
 	// other use of the state blocks, including logging it.
 	WriteInBackground(size int64, encode func(io.Writer) error)
-	// ReadInBackground syncs the complete state and passes it to decode, under the same rules.
+	// ReadInBackground syncs the complete state and passes it to decode. The rules of WriteInBackground apply.
 	ReadInBackground(decode func(io.ReaderAt))
 	// Busy reports whether the host is still writing or reading.
 	Busy() bool
@@ -44,9 +44,9 @@ func NewState(env Env) State {
 	return nil
 }
 
-// StateHolder is implemented by log records that may refer to a state. The host makes the state durable before the
-// record, returns both at the next start, and removes it with the record. A state belongs to one record,
-// but the Compact that replaces this record may take it over.
+// StateHolder is implemented by log records that may refer to a State. The host makes the state durable before the
+// record, and returns both at the next start. The state is removed with the record. A state belongs to one record, but
+// the record that replaces that record through Env.Compact may take the state over.
 type StateHolder interface {
 	WireMessage
 	// Held returns the state, nil if there is none; Hold sets it in a record that was read from the log.

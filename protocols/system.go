@@ -24,8 +24,8 @@ const (
 // SystemEvent is a protocol-independent event of a replica, or of a message or link between replicas.
 type SystemEvent struct {
 	Kind SystemEventKind
-	// At is the time of the event. A host may run nodes ahead of time, so events may be reported out of order, but At
-	// is never before the Now of an earlier event.
+	// At is the time of the event. A host may run nodes ahead of time, so events may be reported out of order. However,
+	// the field At is never earlier than the field Now of a previously reported event.
 	At, Now Time
 	// Node is the affected replica or the sender; Peer is the receiver, or Nobody.
 	Node, Peer NodeID
@@ -45,10 +45,11 @@ type SystemObserver interface {
 
 // RequestEvent is a step of a request on its way from a client to the replicas.
 type RequestEvent struct {
-	// At and Now are as in SystemEvent; a request is sent when the client's work on it is done.
+	// The fields At and Now are as in SystemEvent. A request counts as sent when the client has finished processing it.
 	At, Now Time
-	// If Replica is Nobody, Client sends the request to Copies replicas; otherwise Replica starts handling it. Transit
-	// is defined as for a SystemEvent.
+	// If the field Replica is [Nobody], the event is the client sending the request, and Copies is the number of
+	// receivers. Otherwise the event is that replica starting to handle the request. Transit time is defined as for a
+	// SystemEvent.
 	Client, Replica NodeID
 	Copies          int
 	// Message is an increasing sequence number per client process, shared by all copies of a message.

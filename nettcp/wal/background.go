@@ -14,13 +14,13 @@ var errCancelled = errors.New("wal: the state is no longer needed")
 
 // WriteInBackground implements protocols.BackgroundState.
 func (s *State) WriteInBackground(size int64, encode func(io.Writer) error) {
-	s.start(size, func() error { return encode(backgroundAccess{s}) })
+	s.startBackgroundWork(size, func() error { return encode(backgroundAccess{s}) })
 }
 
 // ReadInBackground implements protocols.BackgroundState.
 func (s *State) ReadInBackground(decode func(io.ReaderAt)) {
 	s.finishWriting()
-	s.start(0, func() error {
+	s.startBackgroundWork(0, func() error {
 		if decode(backgroundAccess{s}); s.err != nil {
 			return s.err
 		}
@@ -28,13 +28,14 @@ func (s *State) ReadInBackground(decode func(io.ReaderAt)) {
 	})
 }
 
-// start makes the state busy with work that adds about size bytes. An error fails the log.
-func (s *State) start(size int64, work func() error) {
-	s.wait()
+// startBackgroundWork runs the given function in the background, and marks the state as busy until it returns. The
+// parameter size estimates how many bytes the function appends. An error from the function fails the log.
+func (s *State) startBackgroundWork(size int64, work func() error) {
+	s.waitUntilIdle()
 	done := make(chan struct{})
-	s.working, s.expectedSize = done, s.size+size
-	s.users.Add(1)
-	s.log.inBackground(func() {
+	s.workDone, s.expectedSize = done, s.size+size
+	s.refCount.Add(1)
+	s.log.runInBackground(func() {
 		defer close(done)
 		defer s.Release()
 		if err := work(); err != nil && s.err == nil {
@@ -46,25 +47,25 @@ func (s *State) start(size int64, work func() error) {
 // Busy implements protocols.BackgroundState.
 func (s *State) Busy() bool {
 	select {
-	case <-s.working:
+	case <-s.workDone:
 		return false
 	default:
-		return s.working != nil
+		return s.workDone != nil
 	}
 }
 
-// wait blocks until the state is not busy. Until then, its contents belong to the background goroutine.
-func (s *State) wait() {
-	if s.working != nil {
-		<-s.working
+// waitUntilIdle blocks until the state is not busy. Until then, its contents belong to the background goroutine.
+func (s *State) waitUntilIdle() {
+	if s.workDone != nil {
+		<-s.workDone
 	}
 }
 
-// backgroundAccess is how the goroutine of a busy state uses it.
+// backgroundAccess lets the background goroutine read and write a busy State, whose own methods would block.
 type backgroundAccess struct{ s *State }
 
 func (w backgroundAccess) checkCancelled() {
-	if s := w.s; s.err == nil && (s.users.Load() == 1 || s.log.stopping.Load()) {
+	if s := w.s; s.err == nil && (s.refCount.Load() == 1 || s.log.stopping.Load()) {
 		s.err = errCancelled
 	}
 }
@@ -75,7 +76,8 @@ func (w backgroundAccess) ReadAt(b []byte, at int64) (int, error) {
 	return w.s.readAt(b, at)
 }
 
-// Write syncs each chunk. Otherwise the next sync of the log might wait for the whole state.
+// Write appends to the state and syncs after each chunk. Otherwise the next sync of the log might have to wait until
+// the whole state is on disk.
 func (w backgroundAccess) Write(b []byte) (written int, err error) {
 	for s := w.s; len(b) > 0 && err == nil; {
 		w.checkCancelled()
@@ -91,22 +93,24 @@ func (w backgroundAccess) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
-// chunkPause leaves the only core of a process to requests. Without it they run only when Go preempts the encoder.
+// chunkPause is how long the background writer sleeps after each chunk on a single core, so that requests can be
+// handled. Without the pause, requests would run only when Go preempts the snapshot encoder.
 const chunkPause = 10 * time.Millisecond
 
 // pauseAfterChunk returns chunkPause if there is one core and the node has logged a record since the last call.
 func (s *State) pauseAfterChunk(cores int) time.Duration {
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
-	if cores > 1 || s.nextAtPause == s.log.next {
+	if cores > 1 || s.logIndexAtPause == s.log.nextIndex {
 		return 0
 	}
-	s.nextAtPause = s.log.next
+	s.logIndexAtPause = s.log.nextIndex
 	return chunkPause
 }
 
-// inBackground runs f on a goroutine for which Close and Abandon wait. Once they have begun, it runs f directly.
-func (l *Log) inBackground(f func()) {
+// runInBackground runs f on a goroutine for which Close and Abandon wait. If the log is already closing, f runs
+// synchronously.
+func (l *Log) runInBackground(f func()) {
 	l.mu.Lock()
 	if l.closing {
 		l.mu.Unlock()
@@ -127,14 +131,15 @@ func (l *Log) stopBackground() {
 	l.background.Wait()
 }
 
-// slowRemovalBytes is the size from which removing files takes long enough to delay requests.
+// slowRemovalBytes is the minimum total file size at which removal takes long enough to delay requests.
 const slowRemovalBytes = 8 << 20
 
-// discard runs a function that removes files of about this size, in the background if that is slow.
-func (l *Log) discard(size int64, remove func()) {
+// runRemoval calls a function that removes files of about the given total size. The function runs in the background if
+// that size is at least slowRemovalBytes.
+func (l *Log) runRemoval(size int64, remove func()) {
 	if size < slowRemovalBytes {
 		remove()
 	} else {
-		l.inBackground(remove)
+		l.runInBackground(remove)
 	}
 }

@@ -15,29 +15,29 @@ import (
 )
 
 func TestRecordsBecomeDurableWhileAStateIsWritten(t *testing.T) {
-	dir, want := filepath.Join(t.TempDir(), "log"), bytesFrom(1, 3*chunkSize+7)
-	l, _ := open(t, dir, Options{Policy: Drill})
+	dir, want := filepath.Join(t.TempDir(), "log"), seededBytes(1, 3*chunkSize+7)
+	l, _ := mustOpen(t, dir, Options{Policy: Drill})
 	s, resume := l.NewState(), make(chan struct{})
 	s.WriteInBackground(1000, func(w io.Writer) error {
 		<-resume
 		_, err := w.Write(want[:len(want)-100])
 		return err
 	})
-	require.NoError(t, l.Wait(l.Append(record("a", Sync, "replaced"))))
+	require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, "replaced"))))
 	require.True(t, s.Busy())
 	require.Equal(t, int64(1000), s.Size())
 	close(resume)
 	_, err := s.Write(want[len(want)-100:])
 	require.NoError(t, err)
 	require.False(t, s.Busy())
-	r := record("a", Compact, "summary")
+	r := newRecord("a", Compact, "summary")
 	r.State = s
 	require.NoError(t, l.Wait(l.Append(r)))
 	s.Release()
 	require.NoError(t, l.Abandon())
 
-	l, rec := open(t, dir, Options{})
-	require.Equal(t, []string{"a:summary"}, bodies(rec))
+	l, rec := mustOpen(t, dir, Options{})
+	require.Equal(t, []string{"a:summary"}, recoveredBodies(rec))
 	requireContents(t, want, rec.Records[0].State, rand.New(rand.NewPCG(1, 1)))
 	rec.Records[0].State.Release()
 	require.NoError(t, l.Close())
@@ -67,7 +67,7 @@ func TestInterruptedStateLosesNoRecord(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			dir, d := filepath.Join(t.TempDir(), "log"), &disk.Faulty{Disk: disk.Real{}}
-			l, _ := open(t, dir, Options{Disk: d})
+			l, _ := mustOpen(t, dir, Options{Disk: d})
 			s, ended := l.NewState(), make(chan error, 1)
 			s.WriteInBackground(0, func(w io.Writer) (err error) {
 				for err == nil {
@@ -76,12 +76,12 @@ func TestInterruptedStateLosesNoRecord(t *testing.T) {
 				ended <- err
 				return err
 			})
-			require.NoError(t, l.Wait(l.Append(record("a", Sync, "kept"))))
+			require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, "kept"))))
 			tc.interrupt(l, s, d)
 			require.ErrorIs(t, <-ended, tc.want)
 			require.Equal(t, tc.want == errCancelled, l.Close() == nil, "only a disk error fails the log")
-			l, rec := open(t, dir, Options{})
-			require.Equal(t, []string{"a:kept"}, bodies(rec))
+			l, rec := mustOpen(t, dir, Options{})
+			require.Equal(t, []string{"a:kept"}, recoveredBodies(rec))
 			require.Empty(t, filesOf(t, dir, stateSuffix))
 			require.NoError(t, l.Close())
 		})
@@ -89,14 +89,14 @@ func TestInterruptedStateLosesNoRecord(t *testing.T) {
 }
 
 func TestCompactionTakesOverAStateThatWasReadInTheBackground(t *testing.T) {
-	dir, want := filepath.Join(t.TempDir(), "log"), bytesFrom(2, chunkSize+9)
-	l, _ := open(t, dir, Options{Policy: Drill})
+	dir, want := filepath.Join(t.TempDir(), "log"), seededBytes(2, chunkSize+9)
+	l, _ := mustOpen(t, dir, Options{Policy: Drill})
 	s, rng := l.NewState(), rand.New(rand.NewPCG(1, 1))
-	fill(t, s, want, rng)
+	writeInPieces(t, s, want, rng)
 	got := make([]byte, len(want))
 	s.ReadInBackground(func(r io.ReaderAt) { _, _ = r.ReadAt(got, 0) })
 	logWith := func(s *State, kind Kind, body string) error {
-		r := record("a", kind, body)
+		r := newRecord("a", kind, body)
 		r.State = s
 		return l.Wait(l.Append(r))
 	}
@@ -106,8 +106,8 @@ func TestCompactionTakesOverAStateThatWasReadInTheBackground(t *testing.T) {
 	s.Release()
 	require.NoError(t, l.Close())
 
-	l, rec := open(t, dir, Options{})
-	require.Equal(t, []string{"a:summary"}, bodies(rec))
+	l, rec := mustOpen(t, dir, Options{})
+	require.Equal(t, []string{"a:summary"}, recoveredBodies(rec))
 	s = rec.Records[0].State
 	defer s.Release()
 	requireContents(t, want, s, rng)
@@ -117,10 +117,10 @@ func TestCompactionTakesOverAStateThatWasReadInTheBackground(t *testing.T) {
 }
 
 func TestStatePausesOnlyForABusyNodeOnOneCore(t *testing.T) {
-	l, _ := open(t, filepath.Join(t.TempDir(), "log"), Options{})
+	l, _ := mustOpen(t, filepath.Join(t.TempDir(), "log"), Options{})
 	s := l.NewState()
 	for range 2 {
-		l.Append(record("a", Sync, "request"))
+		l.Append(newRecord("a", Sync, "request"))
 		require.Zero(t, s.pauseAfterChunk(2))
 		require.Equal(t, chunkPause, s.pauseAfterChunk(1))
 		require.Zero(t, s.pauseAfterChunk(1), "the node is idle, or waits for the state")

@@ -21,68 +21,69 @@ const (
 	chunkSize       = 1 << 20
 )
 
-// body is an external body or a state that waits to become durable.
-type body struct {
-	name  uint64
-	data  []byte
-	at    int    // offset of its reference in the group
-	state *State // set instead of data: already written, but not yet durable
+// pendingBody is a large record body or a State that has its own file and is not yet durable.
+type pendingBody struct {
+	fileNumber uint64
+	data       []byte
+	refOffset  int    // offset of the encoded fileRef in the group's buffer
+	state      *State // if set, the field data is unused: the file is written, but not yet synced
 }
 
-// reference identifies the file that holds a record's external body or state.
-type reference struct {
-	name, size uint64
-	sum        uint32
+// fileRef identifies the file that holds a record's external body or state.
+type fileRef struct {
+	fileNumber, size uint64
+	checksum         uint32
 }
 
-const referenceSize = 8 + 8 + 4
+const fileRefSize = 8 + 8 + 4
 
-func (x reference) append(dst []byte) []byte {
-	dst = binary.BigEndian.AppendUint64(dst, x.name)
+func (x fileRef) append(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint64(dst, x.fileNumber)
 	dst = binary.BigEndian.AppendUint64(dst, x.size)
-	return binary.BigEndian.AppendUint32(dst, x.sum)
+	return binary.BigEndian.AppendUint32(dst, x.checksum)
 }
 
-// reference returns the file reference of a record with an external body or a state.
-func (r *Record) reference() (reference, error) {
+// fileRef returns the file reference of a record with an external body or a state.
+func (r *Record) fileRef() (fileRef, error) {
 	if r.Kind&attachedState != 0 {
-		return readReference(r.Body[max(len(r.Body)-referenceSize, 0):])
+		return readFileRef(r.Body[max(len(r.Body)-fileRefSize, 0):])
 	}
-	return readReference(r.Body)
+	return readFileRef(r.Body)
 }
 
-func readReference(b []byte) (reference, error) {
-	if len(b) != referenceSize {
-		return reference{}, errRecord
+func readFileRef(b []byte) (fileRef, error) {
+	if len(b) != fileRefSize {
+		return fileRef{}, errTruncatedRecord
 	}
-	return reference{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint32(b[16:])}, nil
+	return fileRef{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint32(b[16:])}, nil
 }
 
 // appendExternal adds a record whose body is stored in a separate file.
 func (l *Log) appendExternal(r *Record) uint64 {
-	b := &body{name: l.next, data: r.Body}
+	b := &pendingBody{fileNumber: l.nextIndex, data: r.Body}
 	r.Kind |= externalBody
-	r.Body = reference{name: b.name, size: uint64(len(b.data))}.append(nil)
+	r.Body = fileRef{fileNumber: b.fileNumber, size: uint64(len(b.data))}.append(nil)
 	l.bodies, l.bodyBytes = append(l.bodies, b), l.bodyBytes+len(b.data)
 	index := l.append(r)
-	b.at = len(l.buf) - referenceSize
+	b.refOffset = len(l.buf) - fileRefSize
 	return index
 }
 
-// writeBodies makes the bodies of a group durable, before the group that refers to them.
+// writeBodies makes the separate body files of a group of records durable. It must precede the write of the group,
+// which refers to those files.
 func writeBodies(d disk.Disk, dir string, g *batch) error {
 	for _, b := range g.bodies {
 		if b.state != nil {
-			if err := b.state.persist(fileName(dir, b.name, bodySuffix)); err != nil {
+			if err := b.state.persist(fileName(dir, b.fileNumber, bodySuffix)); err != nil {
 				return fmt.Errorf("cannot store a state of %d bytes: %w", b.state.size, err)
 			}
 			continue
 		}
-		sum, err := writeBody(d, fileName(dir, b.name, bodySuffix), b.data)
+		sum, err := writeBody(d, fileName(dir, b.fileNumber, bodySuffix), b.data)
 		if err != nil {
 			return fmt.Errorf("a state of %d bytes cannot be written: %w", len(b.data), err)
 		}
-		binary.BigEndian.PutUint32(g.buf[b.at+16:], sum)
+		binary.BigEndian.PutUint32(g.buf[b.refOffset+16:], sum)
 		b.data = nil
 	}
 	if len(g.bodies) > 0 {
@@ -152,11 +153,11 @@ func checkChunks(r io.Reader) (size uint64, sum uint32, err error) {
 
 // readBody reads and verifies the external body of a record.
 func readBody(dir string, r *Record) ([]byte, error) {
-	x, err := r.reference()
+	x, err := r.fileRef()
 	if err != nil {
 		return nil, corruptionError{err}
 	}
-	path := fileName(dir, x.name, bodySuffix)
+	path := fileName(dir, x.fileNumber, bodySuffix)
 	data, err := readFile(path)
 	if err != nil {
 		return nil, err
@@ -171,8 +172,9 @@ func readBody(dir string, r *Record) ([]byte, error) {
 		whole += copy(data[whole:], rest[4:4+n])
 		rest = rest[4+n:]
 	}
-	if uint64(whole) != x.size || sum != x.sum {
-		return nil, corruptionf("%s: it has %d bytes and checksum %08x, not %d and %08x", path, whole, sum, x.size, x.sum)
+	if uint64(whole) != x.size || sum != x.checksum {
+		return nil, corruptionf("%s: it has %d bytes and checksum %08x, not %d and %08x",
+			path, whole, sum, x.size, x.checksum)
 	}
 	return data[:whole], nil
 }

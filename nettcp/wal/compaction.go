@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// remove removes dead segments and bodies. A failure only wastes space until the next Open.
-func (l *Log) remove(gone []segment, bodies []uint64) {
+// removeDeadFiles removes segments and body files that are no longer needed. A failure only wastes space until the next
+// Open.
+func (l *Log) removeDeadFiles(gone []segment, bodies []uint64) {
 	if len(gone)+len(bodies) == 0 {
 		return
 	}
@@ -28,55 +29,55 @@ func (l *Log) remove(gone []segment, bodies []uint64) {
 			size += info.Size()
 		}
 	}
-	l.discard(size, func() {
+	l.runRemoval(size, func() {
 		for _, path := range paths {
 			_ = os.Remove(path)
 		}
 	})
 }
 
-// rewriteOldRecords rewrites the live records of owners that pin old segments, if the log has too many dead bytes. The
-// copies join the next group, so they become durable atomically.
+// rewriteOldRecords copies live records to the tail of the log, so that old segments can be removed. It does so only if
+// the log has too many dead bytes. The copies all join the next group, so they become durable atomically.
 func (l *Log) rewriteOldRecords() {
-	total, alive := l.total(), l.live.alive
+	total, alive := l.totalBytes(), l.live.liveBytes
 	if total-alive <= l.opt.Garbage+4*alive || l.closing || len(l.segments) < 2 {
 		return
 	}
-	edge := l.segments[len(l.segments)/2].first // the end of the older half of the segments
-	for _, k := range l.live.sorted() {
+	edge := l.segments[len(l.segments)/2].firstIndex // the end of the older half of the segments
+	for _, k := range l.live.sortedOwners() {
 		o := l.live.owners[k]
-		if len(o.refs) == 0 || o.refs[0].index >= edge || o.refs[len(o.refs)-1].index > l.durable {
+		if len(o.refs) == 0 || o.refs[0].index >= edge || o.refs[len(o.refs)-1].index > l.durableIndex {
 			continue
 		}
-		list, err := l.load(o.refs)
-		if err != nil { // the next Open reports it; keeping the old records loses nothing
+		list, err := l.loadRecords(o.refs)
+		if err != nil { // the next Open reports the error; keeping the old records loses nothing
 			continue
 		}
-		l.append(&Record{Lane: k.lane, Path: k.path, Kind: rewritten})
+		l.append(&Record{Lane: k.lane, Path: k.path, Kind: kindRewritten})
 		for i := range list {
 			r := &list[i].Record
 			if r.Kind&^fileFlags == Compact {
-				r.Kind = Sync | r.Kind&fileFlags // the records that it superseded are already dead
+				r.Kind = Sync | r.Kind&fileFlags // the copy need not compact: the superseded records are already dead
 			}
 			l.append(r)
 		}
-		l.live.dead = slices.DeleteFunc(l.live.dead, func(n uint64) bool {
-			return slices.ContainsFunc(o.refs, func(x ref) bool { return x.body == n })
+		l.live.deadBodyFiles = slices.DeleteFunc(l.live.deadBodyFiles, func(n uint64) bool {
+			return slices.ContainsFunc(o.refs, func(x recordRef) bool { return x.bodyFile == n })
 		})
 	}
 }
 
-// load reads durable records from the disk.
-func (l *Log) load(refs []ref) ([]indexed, error) {
-	var out []indexed
+// loadRecords reads durable records from the disk.
+func (l *Log) loadRecords(refs []recordRef) ([]indexedRecord, error) {
+	var out []indexedRecord
 	for i, s := range l.segments {
-		end := l.durable + 1
+		end := l.durableIndex + 1
 		if i+1 < len(l.segments) {
-			end = l.segments[i+1].first
+			end = l.segments[i+1].firstIndex
 		}
 		wanted := make(map[uint64]bool)
 		for _, x := range refs {
-			if x.index >= s.first && x.index < end {
+			if x.index >= s.firstIndex && x.index < end {
 				wanted[x.index] = true
 			}
 		}
@@ -87,7 +88,7 @@ func (l *Log) load(refs []ref) ([]indexed, error) {
 		if err != nil {
 			return nil, err
 		}
-		all, err := records(readSegment(data, s.number).groups)
+		all, err := decodeRecords(readSegment(data, s.number).groups)
 		if err != nil {
 			return nil, err
 		}
@@ -95,7 +96,7 @@ func (l *Log) load(refs []ref) ([]indexed, error) {
 		for _, r := range all {
 			if wanted[r.index] {
 				found++
-				if r.Kind != rewritten {
+				if r.Kind != kindRewritten {
 					out = append(out, r)
 				}
 			}
@@ -112,17 +113,17 @@ func (l *Log) load(refs []ref) ([]indexed, error) {
 // reasons, such as too many open files, are skipped until the next call.
 func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 	l.mu.Lock()
-	list := slices.Clone(l.segments[:max(len(l.segments)-1, 0)]) // the last one is being written
-	var bodies []ref
+	list := slices.Clone(l.segments[:max(len(l.segments)-1, 0)]) // skip the last segment, which is being written
+	var bodies []recordRef
 	for _, o := range l.live.owners {
 		for _, x := range o.refs {
-			if x.body != 0 && x.index <= l.durable {
+			if x.bodyFile != 0 && x.index <= l.durableIndex {
 				bodies = append(bodies, x)
 			}
 		}
 	}
 	l.mu.Unlock()
-	gone := func(number uint64) bool { // compacted since the list was copied
+	gone := func(number uint64) bool { // reports whether a segment was removed since the list was copied
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return !slices.ContainsFunc(l.segments, func(s segment) bool { return s.number == number })
@@ -144,9 +145,9 @@ func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 			c := readSegment(data, s.number)
 			size := int64(0)
 			for _, g := range c.groups {
-				size += int64(groupHeader + len(g.records))
+				size += int64(groupHeaderSize + len(g.records))
 			}
-			if err = errors.Join(c.header, c.hole); err == nil && size < s.bytes {
+			if err = errors.Join(c.headerErr, c.holeErr); err == nil && size < s.bytes {
 				err = fmt.Errorf("its last %d bytes are corrupt", s.bytes-size)
 			}
 		}
@@ -158,9 +159,9 @@ func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 		}
 	}
 	for _, x := range bodies {
-		if err := checkBody(fileName(l.dir, x.body, bodySuffix), x.bodySize); errors.As(err, new(corruptionError)) {
+		if err := checkBody(fileName(l.dir, x.bodyFile, bodySuffix), x.bodySize); errors.As(err, new(corruptionError)) {
 			l.mu.Lock()
-			needed := l.live.refers(x.body)
+			needed := l.live.refersTo(x.bodyFile)
 			l.mu.Unlock()
 			if needed {
 				return err

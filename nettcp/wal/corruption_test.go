@@ -21,12 +21,12 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// filled creates a log of several segments with one live record per group, and returns its directory.
-func filled(t *testing.T, records int) string {
+// createFilledLog creates a log of several segments with one live record per group, and returns its directory.
+func createFilledLog(t *testing.T, records int) string {
 	dir := filepath.Join(t.TempDir(), "log")
-	l, _ := open(t, dir, Options{Segment: 32 << 10})
+	l, _ := mustOpen(t, dir, Options{Segment: 32 << 10})
 	for i := range records {
-		require.NoError(t, l.Wait(l.Append(record("a", Sync, fmt.Sprint(i, string(bytes.Repeat([]byte{'.'}, 500)))))))
+		require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, fmt.Sprint(i, string(bytes.Repeat([]byte{'.'}, 500)))))))
 	}
 	require.NoError(t, l.Close())
 	return dir
@@ -62,34 +62,34 @@ func TestCorruptLogIsMovedAside(t *testing.T) {
 		"the journal is gone": func(t *testing.T, files []string) { require.NoError(t, os.RemoveAll(filepath.Dir(files[0]))) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := filled(t, 200)
+			dir := createFilledLog(t, 200)
 			files := segmentFiles(t, dir)
 			require.Greater(t, len(files), 3)
 			damage(t, files)
-			l, rec := open(t, dir, Options{Birth: 5})
+			l, rec := mustOpen(t, dir, Options{Birth: 5})
 			require.Error(t, rec.Damaged)
 			require.Empty(t, rec.Records)
 			require.Equal(t, uint64(5), rec.Birth)
 			require.Contains(t, rec.String(), rec.Aside)
-			require.NoError(t, l.Wait(l.Append(record("a", Sync, "again"))))
+			require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, "again"))))
 			require.NoError(t, l.Close())
-			l, rec = open(t, dir, Options{Birth: 6})
+			l, rec = mustOpen(t, dir, Options{Birth: 6})
 			require.NoError(t, rec.Damaged)
-			require.Equal(t, []string{"a:again"}, bodies(rec))
+			require.Equal(t, []string{"a:again"}, recoveredBodies(rec))
 			require.Equal(t, uint64(5), rec.Birth)
 			require.NoError(t, l.Close())
 		})
 	}
 }
 
-// After corruption at a random offset, recovery reports it, returns all records, or loses only the last group, which
-// cannot be distinguished from a torn write.
+// After corruption at a random offset, recovery must report the corruption, return all records, or lose only the last
+// group. The last outcome is allowed because a corrupt last group looks like a torn write.
 func TestRandomCorruptionIsDetected(t *testing.T) {
-	dir := filled(t, 200)
+	dir := createFilledLog(t, 200)
 	files := segmentFiles(t, dir)
-	rec, err := reader(dir).recover()
+	rec, err := newReadOnlyLog(dir).recover()
 	require.NoError(t, err)
-	whole := bodies(rec)
+	whole := recoveredBodies(rec)
 	require.Len(t, whole, 200)
 	random := rand.New(rand.NewPCG(1, 1))
 	reports, shorter := 0, 0
@@ -111,16 +111,16 @@ func TestRandomCorruptionIsDetected(t *testing.T) {
 				}
 			}
 			require.NoError(t, os.WriteFile(file, bad, 0o600))
-			rec, err := reader(dir).recover()
+			rec, err := newReadOnlyLog(dir).recover()
 			switch {
 			case err != nil:
 				require.ErrorAs(t, err, new(corruptionError))
 				reports++
 			case len(rec.Records) < len(whole):
-				require.True(t, slices.Equal(whole[:len(whole)-1], bodies(rec)), "corruption at %d of %s leaves %d records", at, file, len(rec.Records))
+				require.True(t, slices.Equal(whole[:len(whole)-1], recoveredBodies(rec)), "corruption at %d of %s leaves %d records", at, file, len(rec.Records))
 				shorter++
 			default:
-				require.True(t, slices.Equal(whole, bodies(rec)), "corruption at %d of %s", at, file)
+				require.True(t, slices.Equal(whole, recoveredBodies(rec)), "corruption at %d of %s", at, file)
 			}
 		}
 		require.NoError(t, os.WriteFile(file, data, 0o600))
@@ -129,34 +129,34 @@ func TestRandomCorruptionIsDetected(t *testing.T) {
 	require.NotZero(t, shorter)
 }
 
-// reader returns a Log for calling recover, which changes nothing on disk.
-func reader(dir string) *Log {
+// newReadOnlyLog returns a Log for calling recover, which changes nothing on disk.
+func newReadOnlyLog(dir string) *Log {
 	return &Log{root: dir, dir: filepath.Join(dir, journalDir), live: newLiveIndex()}
 }
 
-// A log cannot detect that it lost its tail, for example to a disk that ignores syncs; only a peer's watermark can.
-// Recovery.Whole must therefore keep the old end until Confirm.
+// A log cannot detect that it lost its tail, for example to a disk that ignores syncs. Only a peer that has stored a
+// later log position can. Recovery.Whole must therefore report the same end across restarts until Confirm is called.
 func TestKnownEndIsKeptUntilConfirm(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	l, rec := open(t, dir, Options{Birth: 3, Owner: []byte("me")})
+	l, rec := mustOpen(t, dir, Options{Birth: 3, Owner: []byte("me")})
 	require.Equal(t, uint64(3), rec.Birth)
 	require.Zero(t, rec.Whole)
 	require.NoError(t, l.Confirm())
-	last := l.Append(record("a", Sync, "1"))
+	last := l.Append(newRecord("a", Sync, "1"))
 	require.NoError(t, l.Wait(last))
 	require.NoError(t, l.Close())
-	for range 2 { // incarnations without Confirm
-		l, rec = open(t, dir, Options{Birth: 9, Owner: []byte("me")})
+	for range 2 { // restart without calling Confirm
+		l, rec = mustOpen(t, dir, Options{Birth: 9, Owner: []byte("me")})
 		require.Equal(t, last, rec.Whole)
 		require.Equal(t, uint64(3), rec.Birth)
 		require.Equal(t, "me", string(rec.Owner))
-		require.NoError(t, l.Wait(l.Append(record("a", Sync, "2"))))
+		require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, "2"))))
 		require.NoError(t, l.Close())
 	}
-	l, _ = open(t, dir, Options{Owner: []byte("me")})
+	l, _ = mustOpen(t, dir, Options{Owner: []byte("me")})
 	require.NoError(t, l.Confirm())
 	require.NoError(t, l.Close())
-	l, rec = open(t, dir, Options{Owner: []byte("me")})
+	l, rec = mustOpen(t, dir, Options{Owner: []byte("me")})
 	require.Equal(t, rec.Last, rec.Whole)
 	require.Greater(t, rec.Whole, last)
 	require.NoError(t, l.Close())
@@ -165,10 +165,10 @@ func TestKnownEndIsKeptUntilConfirm(t *testing.T) {
 // Options.Check runs before Open writes anything.
 func TestRefusedLogIsUntouched(t *testing.T) {
 	for name, make := range map[string]func(t *testing.T) string{
-		"current": func(t *testing.T) string { return filled(t, 10) },
-		"legacy":  func(t *testing.T) string { return legacyLog(t) },
+		"current": func(t *testing.T) string { return createFilledLog(t, 10) },
+		"legacy":  func(t *testing.T) string { return unpackLegacyLog(t) },
 		"damaged": func(t *testing.T) string {
-			dir := filled(t, 200)
+			dir := createFilledLog(t, 200)
 			require.NoError(t, os.Remove(segmentFiles(t, dir)[1]))
 			return dir
 		},
@@ -199,7 +199,7 @@ func filesBelow(t *testing.T, dir string) map[string]string {
 }
 
 func TestLaterFormatIsNotCorruption(t *testing.T) {
-	dir := filled(t, 1)
+	dir := createFilledLog(t, 1)
 	file := segmentFiles(t, dir)[0]
 	data, err := os.ReadFile(file)
 	require.NoError(t, err)
@@ -216,7 +216,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	d := &disk.Faulty{Disk: disk.Real{}}
 	dir := filepath.Join(t.TempDir(), "log")
 	opt := Options{Segment: 32 << 10, Disk: d}
-	l, _ := open(t, dir, opt)
+	l, _ := mustOpen(t, dir, opt)
 	d.Fail(func(op string) error {
 		if op == "create" {
 			return syscall.ENOSPC
@@ -225,7 +225,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	})
 	acknowledged := 0
 	for {
-		err := l.Wait(l.Append(record("a", Sync, string(make([]byte, 1000)))))
+		err := l.Wait(l.Append(newRecord("a", Sync, string(make([]byte, 1000)))))
 		if err != nil {
 			require.ErrorIs(t, err, syscall.ENOSPC)
 			require.ErrorContains(t, err, "cannot create a new segment")
@@ -238,7 +238,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	_, _, err := Open(dir, opt)
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	d.Fail(nil)
-	l, rec := open(t, dir, opt)
+	l, rec := mustOpen(t, dir, opt)
 	require.NoError(t, rec.Damaged)
 	require.Len(t, rec.Records, acknowledged)
 	require.NoError(t, l.Close())
@@ -247,7 +247,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 // Large bodies are stored in separate files, which are removed once no live record refers to them.
 func TestLargeBodies(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	l, _ := open(t, dir, Options{})
+	l, _ := mustOpen(t, dir, Options{})
 	state := bytes.Repeat([]byte("0123456789abcdef"), 80<<16/16*16) // 80 MiB, more than a frame
 	require.NoError(t, l.Wait(l.AppendOwned(Record{Path: "a", Kind: Compact, Tag: 7, Body: state})))
 	require.NoError(t, l.Close())
@@ -259,7 +259,7 @@ func TestLargeBodies(t *testing.T) {
 	require.Len(t, files(), 1)
 	total, _ := l.Size()
 	require.Less(t, total, int64(4096))
-	l, rec := open(t, dir, Options{})
+	l, rec := mustOpen(t, dir, Options{})
 	require.Len(t, rec.Records, 1)
 	require.True(t, bytes.Equal(state, rec.Records[0].Body))
 	require.Len(t, files(), 1)
@@ -271,58 +271,59 @@ func TestLargeBodies(t *testing.T) {
 	require.NoError(t, err)
 	data[1<<20] ^= 1
 	require.NoError(t, os.WriteFile(files()[0], data, 0o600))
-	l, rec = open(t, dir, Options{})
+	l, rec = mustOpen(t, dir, Options{})
 	require.ErrorContains(t, rec.Damaged, "is corrupt")
 	require.NoError(t, l.Close())
 }
 
 // The live records fill more than half a segment, so the next segment is already being created during Open.
 func TestRestartsKeepTheNextSegment(t *testing.T) {
-	dir := filled(t, 200)
+	dir := createFilledLog(t, 200)
 	opt := Options{Segment: 32 << 10}
 	for incarnation := range 40 {
-		l, rec := open(t, dir, opt)
+		l, rec := mustOpen(t, dir, opt)
 		require.NoError(t, rec.Damaged, "incarnation %d", incarnation)
 		require.Len(t, rec.Records, 200+20*incarnation)
 		for range 20 {
-			require.NoError(t, l.Wait(l.Append(record("a", Sync, "acknowledged"))))
+			require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, "acknowledged"))))
 		}
 		require.NoError(t, l.Close())
 	}
 }
 
-// A torn write contains a record whose body looks like a complete group, forged without the segment's salt.
+// The test simulates a torn write of a record whose body imitates a complete group. The imitation lacks the segment's
+// salt, so recovery must not accept it.
 func TestRecordBodyCannotForgeAGroup(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	l, _ := open(t, dir, Options{})
-	require.NoError(t, l.Wait(l.Append(record("a", Sync, "kept"))))
+	l, _ := mustOpen(t, dir, Options{})
+	require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, "kept"))))
 	var body []byte
 	for shift := range groupAlign {
 		for len(body)%groupAlign != shift {
 			body = append(body, 0)
 		}
-		g := group{first: 1 << 40}
-		body = append(body, g.seal(make([]byte, groupHeader), newSalt())...)
+		g := group{firstIndex: 1 << 40}
+		body = append(body, g.seal(make([]byte, groupHeaderSize), newSalt())...)
 	}
 	body = append(body, bytes.Repeat([]byte("x"), 8192)...)
-	require.NoError(t, l.Wait(l.Append(record("a", Sync, string(body)))))
+	require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, string(body)))))
 	require.NoError(t, l.Close())
 	file := segmentFiles(t, dir)[0]
 	data, err := os.ReadFile(file)
 	require.NoError(t, err)
 	clear(data[bytes.Index(data, []byte("xxxxxxxx"))+4096:])
 	require.NoError(t, os.WriteFile(file, data, 0o600))
-	l, rec := open(t, dir, Options{})
+	l, rec := mustOpen(t, dir, Options{})
 	require.NoError(t, rec.Damaged)
-	require.Equal(t, []string{"a:kept"}, bodies(rec))
+	require.Equal(t, []string{"a:kept"}, recoveredBodies(rec))
 	require.NoError(t, l.Close())
 }
 
-// The first corrupt log is kept, because it shows the original failure, and so are the latest two.
+// Only three corrupt logs are kept: the first, because it shows the original failure, and the latest two.
 func TestRetainedCorruptLogsAreBounded(t *testing.T) {
-	dir := filled(t, 10)
+	dir := createFilledLog(t, 10)
 	for range 24 {
-		l, _ := open(t, dir, Options{Lost: errors.New("lost")})
+		l, _ := mustOpen(t, dir, Options{Lost: errors.New("lost")})
 		require.NoError(t, l.Close())
 	}
 	kept, err := filepath.Glob(filepath.Join(dir, journalDir+".damaged-*"))
@@ -330,20 +331,20 @@ func TestRetainedCorruptLogsAreBounded(t *testing.T) {
 	require.ElementsMatch(t, []string{"1", "23", "24"}, []string{kept[0][len(kept[0])-1:], kept[1][len(kept[1])-2:], kept[2][len(kept[2])-2:]})
 }
 
-// After a restart, the whole log is a single group.
+// After a restart, the whole log is a single group. Corruption of that group must not be mistaken for a torn write.
 func TestCorruptionOfTheOnlyGroupIsDetected(t *testing.T) {
-	dir := filled(t, 30)
-	l, _ := open(t, dir, Options{})
+	dir := createFilledLog(t, 30)
+	l, _ := mustOpen(t, dir, Options{})
 	require.NoError(t, l.Close())
-	require.NoError(t, overwrite(segmentFiles(t, dir)[0], 900))
-	l, rec := open(t, dir, Options{})
+	require.NoError(t, flipBit(segmentFiles(t, dir)[0], 900))
+	l, rec := mustOpen(t, dir, Options{})
 	require.ErrorContains(t, rec.Damaged, "no group of records is left")
 	require.DirExists(t, rec.Aside)
 	require.NoError(t, l.Close())
 }
 
-// overwrite flips one bit of a file.
-func overwrite(file string, at int) error {
+// flipBit flips one bit of a file.
+func flipBit(file string, at int) error {
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return err
@@ -352,15 +353,15 @@ func overwrite(file string, at int) error {
 	return os.WriteFile(file, data, 0o600)
 }
 
-// badDirectory is a disk on which one SyncDir fails.
-type badDirectory struct {
+// failingSyncDirDisk is a disk on which one SyncDir fails.
+type failingSyncDirDisk struct {
 	disk.Disk
-	on, failed atomic.Bool
+	armed, failed atomic.Bool
 }
 
 // SyncDir implements disk.Disk.
-func (d *badDirectory) SyncDir(path string) error {
-	if d.on.Load() && !d.failed.Swap(true) {
+func (d *failingSyncDirDisk) SyncDir(path string) error {
+	if d.armed.Load() && !d.failed.Swap(true) {
 		return syscall.EIO
 	}
 	return d.Disk.SyncDir(path)
@@ -368,12 +369,12 @@ func (d *badDirectory) SyncDir(path string) error {
 
 // The failing sync is the directory sync that makes a new segment's name durable.
 func TestFailedSyncIsNotRepeated(t *testing.T) {
-	d := &badDirectory{Disk: disk.Real{}}
-	l, _ := open(t, filepath.Join(t.TempDir(), "log"), Options{Segment: 16 << 10, Disk: d})
-	d.on.Store(true)
+	d := &failingSyncDirDisk{Disk: disk.Real{}}
+	l, _ := mustOpen(t, filepath.Join(t.TempDir(), "log"), Options{Segment: 16 << 10, Disk: d})
+	d.armed.Store(true)
 	var err error
 	for i := 0; i < 60 && err == nil; i++ {
-		err = l.Wait(l.Append(record("a", Sync, string(make([]byte, 500)))))
+		err = l.Wait(l.Append(newRecord("a", Sync, string(make([]byte, 500)))))
 	}
 	require.ErrorIs(t, err, syscall.EIO)
 	require.ErrorIs(t, l.Close(), syscall.EIO)
@@ -382,10 +383,10 @@ func TestFailedSyncIsNotRepeated(t *testing.T) {
 // Verify detects corruption while the log is open.
 func TestVerify(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	l, _ := open(t, dir, Options{Segment: 32 << 10})
+	l, _ := mustOpen(t, dir, Options{Segment: 32 << 10})
 	require.NoError(t, l.Wait(l.Append(Record{Path: "state", Kind: Sync, Body: make([]byte, 3<<20)})))
 	for range 200 {
-		require.NoError(t, l.Wait(l.Append(record("a", Sync, string(make([]byte, 500))))))
+		require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, string(make([]byte, 500))))))
 	}
 	require.NoError(t, l.Verify(0, nil))
 	files := segmentFiles(t, dir)
@@ -411,16 +412,16 @@ func TestMetadataSurvivesRestarts(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	var metadata []byte
 	opt := Options{Beside: func() []byte { return metadata }}
-	l, _ := open(t, dir, opt)
+	l, _ := mustOpen(t, dir, opt)
 	for i := range 3 {
 		metadata = []byte{byte(i)}
-		require.NoError(t, l.Wait(l.Append(record("a", Sync, "x"))))
+		require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, "x"))))
 		metadata = nil
-		require.NoError(t, l.Wait(l.Append(record("a", Sync, "x"))))
+		require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, "x"))))
 	}
 	require.NoError(t, l.Close())
 	for range 2 {
-		l, rec := open(t, dir, opt)
+		l, rec := mustOpen(t, dir, opt)
 		require.Equal(t, []byte{2}, rec.Beside)
 		require.Len(t, rec.Records, 6)
 		require.NoError(t, l.Close())
@@ -428,18 +429,18 @@ func TestMetadataSurvivesRestarts(t *testing.T) {
 }
 
 func FuzzSegment(f *testing.F) {
-	r := record("a/b", Sync, "body")
-	g := group{first: 7, count: 1}
-	f.Add(append(appendSegmentHeader(nil, 3, 9), g.seal(r.append(make([]byte, groupHeader)), 9)...))
+	r := newRecord("a/b", Sync, "body")
+	g := group{firstIndex: 7, count: 1}
+	f.Add(append(appendSegmentHeader(nil, 3, 9), g.seal(r.append(make([]byte, groupHeaderSize)), 9)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c := readSegment(b, 3)
-		all, err := records(c.groups)
+		all, err := decodeRecords(c.groups)
 		if err != nil {
 			return
 		}
-		for _, r := range aliveRecords(all) {
+		for _, r := range liveRecords(all) {
 			if r.Kind&externalBody != 0 {
-				_, _ = readReference(r.Body) // it must not panic
+				_, _ = readFileRef(r.Body) // only checks that decoding does not panic
 			}
 		}
 	})

@@ -12,8 +12,9 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// The log is abandoned between a write and its sync. With Drill the write is lost; with Always it survives as long as
-// the operating system runs. In both cases it is not reported as durable, and all reported records survive.
+// The log is abandoned between a write and its sync. With the policy Drill, the write is lost. With the policy Always,
+// the write survives as long as the operating system runs. In both cases the write is not reported as durable, and all
+// reported records survive.
 func TestAbandonedLog(t *testing.T) {
 	for _, tc := range []struct {
 		policy Policy
@@ -28,13 +29,13 @@ func TestAbandonedLog(t *testing.T) {
 			blocked, resume := make(chan struct{}), make(chan struct{})
 			var mu sync.Mutex
 			reported := uint64(0)
-			l, _ := open(t, dir, Options{
+			l, _ := mustOpen(t, dir, Options{
 				Policy:  tc.policy,
 				Durable: func(lsn uint64) { mu.Lock(); reported = lsn; mu.Unlock() },
 				Failed:  func(err error) { t.Error("a process crash must not be reported as a disk failure:", err) },
 				Disk:    d,
 			})
-			kept := l.Append(record("a", Sync, "kept"))
+			kept := l.Append(newRecord("a", Sync, "kept"))
 			require.NoError(t, l.Wait(kept))
 			stop := "sync" // the operating system already has the write
 			if tc.policy == Drill {
@@ -53,10 +54,10 @@ func TestAbandonedLog(t *testing.T) {
 				}
 				return err
 			})
-			l.Append(record("a", Sync, "written"))
+			l.Append(newRecord("a", Sync, "written"))
 			l.Kick()
 			<-blocked
-			waits := l.Append(record("a", Sync, "waits"))
+			waits := l.Append(newRecord("a", Sync, "waits"))
 			ended := make(chan error)
 			go func() { ended <- l.Abandon() }()
 			require.ErrorIs(t, l.Wait(waits), errAbandoned)
@@ -66,9 +67,9 @@ func TestAbandonedLog(t *testing.T) {
 			mu.Lock()
 			require.Equal(t, kept, reported)
 			mu.Unlock()
-			l, rec := open(t, dir, Options{})
+			l, rec := mustOpen(t, dir, Options{})
 			require.NoError(t, rec.Damaged)
-			require.Equal(t, tc.want, bodies(rec))
+			require.Equal(t, tc.want, recoveredBodies(rec))
 			require.NoError(t, l.Close())
 		})
 	}

@@ -10,10 +10,10 @@ import (
 )
 
 func TestLengthBeyondInt32IsCorruption(t *testing.T) {
-	b := make([]byte, 2*groupHeader)
+	b := make([]byte, 2*groupHeaderSize)
 	binary.BigEndian.PutUint32(b, 1<<31)
 	_, _, err := readRecord(b)
-	require.ErrorIs(t, err, errRecord)
+	require.ErrorIs(t, err, errTruncatedRecord)
 
 	var s salt
 	binary.BigEndian.PutUint32(b, s.magic())

@@ -18,7 +18,7 @@ func TestTooLargeRecord(t *testing.T) {
 	if math.MaxInt <= MaxBody {
 		t.Skip("no slice is that large on a 32-bit platform")
 	}
-	l, _ := open(t, filepath.Join(t.TempDir(), "log"), Options{})
+	l, _ := mustOpen(t, filepath.Join(t.TempDir(), "log"), Options{})
 	huge, err := syscall.Mmap(-1, 0, min(MaxBody+1, math.MaxInt), syscall.PROT_READ,
 		syscall.MAP_ANON|syscall.MAP_PRIVATE|syscall.MAP_NORESERVE)
 	require.NoError(t, err)

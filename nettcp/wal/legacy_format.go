@@ -32,18 +32,19 @@ import (
 //
 // Integers are little-endian in segments, frames and entries, and big-endian in records.
 const (
-	legacyMagic  = 0x58eb6b0d
-	legacyHeader = 32
-	legacyFrame  = 8
-	legacyRecord = 4 + 8 + 1 + 1 + 2 + 1
+	legacyMagic            = 0x58eb6b0d
+	legacyHeaderSize       = 32
+	legacyFrameSize        = 8
+	legacyRecordHeaderSize = 4 + 8 + 1 + 1 + 2 + 1
 
 	frameEntry  = 1
 	frameIndex  = 2
 	frameCommit = 3
 )
 
-// findLegacy looks for a log of format 1. Such a log takes precedence over the journal: it is removed (RemoveFormer)
-// before the node sends anything that relies on the journal, and an earlier release may have appended to it.
+// findLegacy looks for a log of format 1. Such a log takes precedence over the journal (the current format), because an
+// earlier release may have appended to it. Ignoring the journal is safe: the node sends nothing that relies on the
+// journal until RemoveFormer has removed the legacy log.
 func (l *Log) findLegacy() error {
 	entries, err := os.ReadDir(l.root)
 	if err != nil {
@@ -53,7 +54,7 @@ func (l *Log) findLegacy() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !disk.Unreadable(err) {
 		return err
 	}
-	named := strings.TrimSpace(string(data)) // the authoritative directory; a second one is incomplete
+	named := strings.TrimSpace(string(data)) // names the authoritative directory; any other directory is incomplete
 	largest := uint64(0)
 	for _, e := range entries {
 		n, err := strconv.ParseUint(e.Name(), 10, 64)
@@ -89,9 +90,9 @@ func (l *Log) readLegacy() (*Recovery, error) {
 		return new(Recovery), nil
 	}
 	first, last := all[0].index, all[len(all)-1].index
-	// In format 1, opened records invalidate nothing. They still show that the node ran: a native protocol logs no
-	// others.
-	rec, err := l.resume(slices.DeleteFunc(all, func(r indexed) bool { return r.Kind == opened }))
+	// Drop the kindOpened records, because in format 1 they do not invalidate earlier records. They still count as
+	// evidence that the node ran, since a native protocol logs no other records.
+	rec, err := l.buildRecovery(slices.DeleteFunc(all, func(r indexedRecord) bool { return r.Kind == kindOpened }))
 	if err != nil {
 		return nil, err
 	}
@@ -101,8 +102,8 @@ func (l *Log) readLegacy() (*Recovery, error) {
 
 // legacySegment is a segment of format 1.
 type legacySegment struct {
-	path      string
-	first, id uint64
+	path           string
+	firstIndex, id uint64
 }
 
 // legacySegments returns the segments in a directory in ascending order.
@@ -114,19 +115,19 @@ func legacySegments(dir string) ([]legacySegment, error) {
 	var list []legacySegment
 	for _, e := range entries {
 		s := legacySegment{path: filepath.Join(dir, e.Name())}
-		if n, _ := fmt.Sscanf(e.Name(), "%020d-%016x.wal", &s.first, &s.id); n == 2 {
+		if n, _ := fmt.Sscanf(e.Name(), "%020d-%016x.wal", &s.firstIndex, &s.id); n == 2 {
 			list = append(list, s)
 		}
 	}
 	sort.Slice(list, func(i, j int) bool {
-		return cmp.Or(cmp.Compare(list[i].first, list[j].first), cmp.Compare(list[i].id, list[j].id)) < 0
+		return cmp.Or(cmp.Compare(list[i].firstIndex, list[j].firstIndex), cmp.Compare(list[i].id, list[j].id)) < 0
 	})
 	return list, err
 }
 
 // readLegacySegments returns the records of the segments, and checks that they are consecutive.
-func readLegacySegments(segments []legacySegment) ([]indexed, error) {
-	var all []indexed
+func readLegacySegments(segments []legacySegment) ([]indexedRecord, error) {
+	var all []indexedRecord
 	torn := "" // path of a segment with trailing invalid data
 	for _, s := range segments {
 		data, err := readFile(s.path)
@@ -137,7 +138,7 @@ func readLegacySegments(segments []legacySegment) ([]indexed, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(list) == 0 && whole { // created, but not used before the process crashed
+		if len(list) == 0 && whole { // the segment was created, but the process crashed before using it
 			continue
 		}
 		switch {
@@ -154,21 +155,22 @@ func readLegacySegments(segments []legacySegment) ([]indexed, error) {
 	return all, nil
 }
 
-// readLegacySegment returns the committed records of a segment. whole reports that only zeros follow them.
-func readLegacySegment(data []byte, s legacySegment) (list []indexed, whole bool, err error) {
-	from := legacyHeader // where the last commit ended
-	crcFrom := 0         // the first commit covers the header, too
-	good := len(data) >= legacyHeader && binary.LittleEndian.Uint32(data) == legacyMagic && binary.LittleEndian.Uint64(data[8:]) == s.first
+// readLegacySegment returns the committed records of a segment. The boolean result is true if only zeros follow those
+// records.
+func readLegacySegment(data []byte, s legacySegment) (list []indexedRecord, whole bool, err error) {
+	from := legacyHeaderSize // where the last commit ended
+	crcFrom := 0             // the first commit covers the header, too
+	good := len(data) >= legacyHeaderSize && binary.LittleEndian.Uint32(data) == legacyMagic && binary.LittleEndian.Uint64(data[8:]) == s.firstIndex
 	for good {
 		group, end, ok := readLegacyGroup(data, from, crcFrom)
-		if !ok || len(group) > 0 && group[0].index != s.first+uint64(len(list)) {
+		if !ok || len(group) > 0 && group[0].index != s.firstIndex+uint64(len(list)) {
 			break
 		}
 		list = append(list, group...)
 		from, crcFrom = end, end
 	}
 	// The rest is a torn write or corruption. A complete group further on proves corruption.
-	for at := from; at+legacyFrame <= len(data); at += 8 {
+	for at := from; at+legacyFrameSize <= len(data); at += 8 {
 		if data[at] != frameEntry {
 			continue
 		}
@@ -181,53 +183,53 @@ func readLegacySegment(data []byte, s legacySegment) (list []indexed, whole bool
 	return list, len(bytes.TrimLeft(data[min(from, len(data)):], "\x00")) == 0, nil
 }
 
-// readLegacyGroup reads the entries from offset at to the next commit frame, whose checksum covers the bytes from
-// sumFrom. end is the offset after the last well-formed frame.
-func readLegacyGroup(data []byte, at, sumFrom int) (list []indexed, end int, ok bool) {
-	for at+legacyFrame <= len(data) {
+// readLegacyGroup reads the entries from the given offset to the next commit frame. That frame's checksum covers the
+// bytes from offset sumFrom on. The result end is the offset after the last well-formed frame.
+func readLegacyGroup(data []byte, at, sumFrom int) (list []indexedRecord, end int, ok bool) {
+	for at+legacyFrameSize <= len(data) {
 		kind, n := data[at], int(binary.LittleEndian.Uint32(data[at+4:]))
 		if kind == frameCommit {
-			return list, at + legacyFrame, len(list) > 0 && crc32.Checksum(data[sumFrom:at], castagnoli) == uint32(n)
+			return list, at + legacyFrameSize, len(list) > 0 && crc32.Checksum(data[sumFrom:at], castagnoli) == uint32(n)
 		}
-		if kind != frameEntry && kind != frameIndex || n < 0 || n > len(data)-at-legacyFrame {
+		if kind != frameEntry && kind != frameIndex || n < 0 || n > len(data)-at-legacyFrameSize {
 			break
 		}
 		if kind == frameEntry {
-			r, err := readLegacyEntry(data[at+legacyFrame : at+legacyFrame+n])
+			r, err := readLegacyEntry(data[at+legacyFrameSize : at+legacyFrameSize+n])
 			if err != nil {
 				break
 			}
 			list = append(list, r)
 		}
-		at += legacyFrame + padded(n)
+		at += legacyFrameSize + paddedSize(n)
 	}
 	return nil, at, false
 }
 
-func readLegacyEntry(b []byte) (r indexed, err error) {
+func readLegacyEntry(b []byte) (r indexedRecord, err error) {
 	for range 3 { // index, term, type
 		_, n := binary.Uvarint(b)
 		if n <= 0 {
-			return r, errRecord
+			return r, errTruncatedRecord
 		}
 		b = b[n:]
 	}
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
-		return r, errRecord
+		return r, errTruncatedRecord
 	}
 	b = b[n : n+int(size)]
-	if len(b) < legacyRecord || crc32.Checksum(b[4:], castagnoli) != binary.BigEndian.Uint32(b) {
-		return r, errRecord
+	if len(b) < legacyRecordHeaderSize || crc32.Checksum(b[4:], castagnoli) != binary.BigEndian.Uint32(b) {
+		return r, errTruncatedRecord
 	}
 	r.index = binary.BigEndian.Uint64(b[4:])
 	r.Kind, r.Lane, r.Tag = Kind(b[12]), b[13], protocols.Tag(binary.BigEndian.Uint16(b[14:]))
 	path := int(b[16])
-	if r.Kind == 0 || r.Kind > opened || len(b) < legacyRecord+path {
-		return r, errRecord
+	if r.Kind == 0 || r.Kind > kindOpened || len(b) < legacyRecordHeaderSize+path {
+		return r, errTruncatedRecord
 	}
-	r.Path = string(b[legacyRecord : legacyRecord+path])
-	r.Body = b[legacyRecord+path:]
+	r.Path = string(b[legacyRecordHeaderSize : legacyRecordHeaderSize+path])
+	r.Body = b[legacyRecordHeaderSize+path:]
 	return r, nil
 }
 

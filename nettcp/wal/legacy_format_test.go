@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// legacyLog unpacks a log that revision 2e97fa6 wrote: 300 records of 2 owners, one per group, in 4 segments. Records
-// 50, 150 and 250 (path a) are Compact records.
-func legacyLog(t *testing.T) string {
+// unpackLegacyLog unpacks a log that revision 2e97fa6 wrote: 300 records of 2 owners, one per group, in 4 segments.
+// Records 50, 150 and 250 (path a) are Compact records.
+func unpackLegacyLog(t *testing.T) string {
 	f, err := os.Open("testdata/format-1.tar.gz")
 	require.NoError(t, err)
 	defer f.Close()
@@ -54,29 +54,29 @@ func legacyBodies() (want []string) {
 }
 
 func TestLegacyLogIsConverted(t *testing.T) {
-	dir := legacyLog(t)
-	l, rec := open(t, dir, Options{})
+	dir := unpackLegacyLog(t)
+	l, rec := mustOpen(t, dir, Options{})
 	require.NoError(t, rec.Damaged)
 	require.True(t, rec.Rebuilt)
-	require.Equal(t, legacyBodies(), bodies(rec))
+	require.Equal(t, legacyBodies(), recoveredBodies(rec))
 	require.Equal(t, uint64(301), rec.Last)
 	require.Equal(t, rec.Last, rec.Whole)
 	require.Equal(t, filepath.Join(dir, "1"), l.Former())
 	// The legacy log is authoritative until it is removed, because an earlier release may continue to use it.
 	require.NoFileExists(t, filepath.Join(dir, currentFile))
-	require.NoError(t, l.Wait(l.Append(record("b/c", Sync, "said to nobody"))))
+	require.NoError(t, l.Wait(l.Append(newRecord("b/c", Sync, "said to nobody"))))
 	require.NoError(t, l.Close())
-	l, rec = open(t, dir, Options{})
-	require.Equal(t, legacyBodies(), bodies(rec))
+	l, rec = mustOpen(t, dir, Options{})
+	require.Equal(t, legacyBodies(), recoveredBodies(rec))
 	require.NoError(t, l.RemoveFormer())
 	require.NoDirExists(t, filepath.Join(dir, "1"))
 	text, err := os.ReadFile(filepath.Join(dir, currentFile))
 	require.NoError(t, err)
-	require.Equal(t, currentText, string(text), "releases of format 1 reject this text")
-	require.NoError(t, l.Wait(l.Append(record("b/c", Sync, "new"))))
+	require.Equal(t, downgradeGuardText, string(text), "releases of format 1 reject this text")
+	require.NoError(t, l.Wait(l.Append(newRecord("b/c", Sync, "new"))))
 	require.NoError(t, l.Close())
-	l, rec = open(t, dir, Options{})
-	require.Equal(t, append(legacyBodies(), "b/c:new"), bodies(rec))
+	l, rec = mustOpen(t, dir, Options{})
+	require.Equal(t, append(legacyBodies(), "b/c:new"), recoveredBodies(rec))
 	require.False(t, rec.Rebuilt)
 	require.Empty(t, l.Former())
 	require.NoError(t, l.Close())
@@ -84,18 +84,18 @@ func TestLegacyLogIsConverted(t *testing.T) {
 
 // If a crash interrupts the conversion, the next Open repeats it.
 func TestInterruptedConversionIsRepeated(t *testing.T) {
-	dir := legacyLog(t)
+	dir := unpackLegacyLog(t)
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, journalDir+".new"), 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, journalDir+".new", "0000000000000001.log"), []byte("half"), 0o600))
-	l, rec := open(t, dir, Options{})
-	require.Equal(t, legacyBodies(), bodies(rec))
+	l, rec := mustOpen(t, dir, Options{})
+	require.Equal(t, legacyBodies(), recoveredBodies(rec))
 	require.NoError(t, l.Close())
 }
 
-// After corruption at a random offset in a log of format 1, recovery reports it, returns all records, or loses only the
-// tail.
+// After corruption at a random offset in a log of format 1, recovery must report the corruption, return all records, or
+// lose only the tail.
 func TestLegacyLogCorruptionIsDetected(t *testing.T) {
-	dir := legacyLog(t)
+	dir := unpackLegacyLog(t)
 	files, err := filepath.Glob(filepath.Join(dir, "1", "*.wal"))
 	require.NoError(t, err)
 	want := legacyBodies()
@@ -114,17 +114,17 @@ func TestLegacyLogCorruptionIsDetected(t *testing.T) {
 				clear(bad[at:min(at+512, len(bad))])
 			}
 			require.NoError(t, os.WriteFile(file, bad, 0o600))
-			rec, err := reader(dir).recover()
+			rec, err := newReadOnlyLog(dir).recover()
 			switch {
 			case err != nil:
 				require.ErrorAs(t, err, new(corruptionError), "corruption at %d of %s", at, file)
 				reports++
 			case len(rec.Records) < len(want):
 				require.Equal(t, files[len(files)-1], file)
-				got := bodies(rec) // a sector may hold two groups
+				got := recoveredBodies(rec) // a sector may hold two groups
 				require.True(t, len(got) >= len(want)-2 && slices.Equal(want[:len(got)], got), "corruption at %d of %s leaves %d records", at, file, len(got))
 			default:
-				require.True(t, slices.Equal(want, bodies(rec)), "corruption at %d of %s", at, file)
+				require.True(t, slices.Equal(want, recoveredBodies(rec)), "corruption at %d of %s", at, file)
 			}
 		}
 		require.NoError(t, os.WriteFile(file, data, 0o600))
@@ -135,6 +135,6 @@ func TestLegacyLogCorruptionIsDetected(t *testing.T) {
 func FuzzFormerSegment(f *testing.F) {
 	f.Add([]byte{})
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		_, _, _ = readLegacySegment(b, legacySegment{first: 1}) // it must not panic
+		_, _, _ = readLegacySegment(b, legacySegment{firstIndex: 1}) // only checks that decoding does not panic
 	})
 }

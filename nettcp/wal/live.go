@@ -20,33 +20,33 @@ const (
 	metadataPath = "\x00beside" // the result of Options.Beside
 )
 
-// ref describes a live record.
-type ref struct {
+// recordRef describes a live record.
+type recordRef struct {
 	index    uint64
 	size     int
-	body     uint64 // number of the file that holds its body, or 0
+	bodyFile uint64 // number of the file that holds its body, or 0
 	bodySize uint64 // in bytes
 }
 
-// live holds the live records of one owner in ascending order.
-type live struct {
-	refs  []ref
+// ownerRecords holds the live records of one owner in ascending order.
+type ownerRecords struct {
+	refs  []recordRef
 	bytes int64
 }
 
-// liveIndex tracks which records are live.
+// liveIndex tracks which records are live, that is, not yet superseded by a later record.
 type liveIndex struct {
-	owners map[owner]*live
-	alive  int64 // bytes
-	// dead lists the body files to which no live record refers any more.
-	dead []uint64
+	owners    map[owner]*ownerRecords
+	liveBytes int64 // total size of the live records
+	// deadBodyFiles lists the body files to which no live record refers any more.
+	deadBodyFiles []uint64
 }
 
-func newLiveIndex() liveIndex { return liveIndex{owners: make(map[owner]*live)} }
+func newLiveIndex() liveIndex { return liveIndex{owners: make(map[owner]*ownerRecords)} }
 
 // add indexes a record and drops the records that it supersedes.
 func (a *liveIndex) add(r *Record, index uint64) {
-	if r.Kind == opened {
+	if r.Kind == kindOpened {
 		for _, o := range a.owners {
 			a.drop(o)
 		}
@@ -55,37 +55,37 @@ func (a *liveIndex) add(r *Record, index uint64) {
 	k := owner{r.Lane, r.Path}
 	o := a.owners[k]
 	if o == nil {
-		o = new(live)
+		o = new(ownerRecords)
 		a.owners[k] = o
 	}
-	if k := r.Kind &^ fileFlags; k == Compact || k == rewritten {
+	if k := r.Kind &^ fileFlags; k == Compact || k == kindRewritten {
 		a.drop(o)
 	}
-	x := ref{index: index, size: r.size()}
+	x := recordRef{index: index, size: r.size()}
 	if r.Kind&fileFlags != 0 {
-		if b, err := r.reference(); err == nil { // an error is reported when the body is read
-			x.body, x.bodySize = b.name, b.size
+		if b, err := r.fileRef(); err == nil { // an error is reported when the body is read
+			x.bodyFile, x.bodySize = b.fileNumber, b.size
 		}
 	}
 	o.refs = append(o.refs, x)
 	o.bytes += int64(x.size)
-	a.alive += int64(x.size)
+	a.liveBytes += int64(x.size)
 }
 
-func (a *liveIndex) drop(o *live) {
+func (a *liveIndex) drop(o *ownerRecords) {
 	for _, x := range o.refs {
-		if x.body != 0 {
-			a.dead = append(a.dead, x.body)
+		if x.bodyFile != 0 {
+			a.deadBodyFiles = append(a.deadBodyFiles, x.bodyFile)
 		}
 	}
-	a.alive -= o.bytes
+	a.liveBytes -= o.bytes
 	o.refs, o.bytes = o.refs[:0], 0
 }
 
-// refers reports whether a live record refers to a body file.
-func (a *liveIndex) refers(body uint64) bool {
+// refersTo reports whether a live record refers to a body file.
+func (a *liveIndex) refersTo(body uint64) bool {
 	for _, o := range a.owners {
-		if slices.ContainsFunc(o.refs, func(x ref) bool { return x.body == body }) {
+		if slices.ContainsFunc(o.refs, func(x recordRef) bool { return x.bodyFile == body }) {
 			return true
 		}
 	}
@@ -102,8 +102,8 @@ func (a *liveIndex) minIndex(limit uint64) uint64 {
 	return limit
 }
 
-// sorted returns the owners by lane and path.
-func (a *liveIndex) sorted() []owner {
+// sortedOwners returns the owners by lane and path.
+func (a *liveIndex) sortedOwners() []owner {
 	keys := make([]owner, 0, len(a.owners))
 	for k := range a.owners {
 		keys = append(keys, k)
@@ -114,35 +114,36 @@ func (a *liveIndex) sorted() []owner {
 	return keys
 }
 
-// indexed is a record with its log index.
-type indexed struct {
+// indexedRecord is a record with its log index.
+type indexedRecord struct {
 	Record
 	index uint64
 }
 
-// records decodes the records of groups, without loading external bodies.
-func records(groups []group) ([]indexed, error) {
-	var out []indexed
+// decodeRecords decodes the records of groups, without loading external bodies.
+func decodeRecords(groups []group) ([]indexedRecord, error) {
+	var out []indexedRecord
 	for i := range groups {
 		g := &groups[i]
-		rest, index := g.records, g.first
+		rest, index := g.records, g.firstIndex
 		for ; len(rest) > 0; index++ {
 			r, after, err := readRecord(rest)
 			if err != nil {
 				return nil, fmt.Errorf("record %d: %w", index, err)
 			}
-			out = append(out, indexed{r, index})
+			out = append(out, indexedRecord{r, index})
 			rest = after
 		}
-		if index != g.first+uint64(g.count) {
-			return nil, corruptionf("the group of record %d has %d records, not %d", g.first, index-g.first, g.count)
+		if index != g.firstIndex+uint64(g.count) {
+			return nil, corruptionf("the group of record %d has %d records, not %d",
+				g.firstIndex, index-g.firstIndex, g.count)
 		}
 	}
 	return out, nil
 }
 
-// aliveRecords takes all records of a log and returns the live ones.
-func aliveRecords(all []indexed) []indexed {
+// liveRecords takes all records of a log and returns the live ones.
+func liveRecords(all []indexedRecord) []indexedRecord {
 	a := newLiveIndex()
 	for i := range all {
 		a.add(&all[i].Record, all[i].index)
@@ -153,5 +154,5 @@ func aliveRecords(all []indexed) []indexed {
 			alive[x.index] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(r indexed) bool { return !alive[r.index] || r.Kind == rewritten })
+	return slices.DeleteFunc(slices.Clone(all), func(r indexedRecord) bool { return !alive[r.index] || r.Kind == kindRewritten })
 }

@@ -17,11 +17,12 @@ import (
 const (
 	// journalDir holds segments and bodies.
 	journalDir = "journal"
-	// currentFile named the authoritative directory in format 1. Releases of that format read it first, and refuse to
-	// start if it holds currentText.
+	// currentFile is the file that, in format 1, holds the name of the authoritative directory. Releases that use format
+	// 1 read this file first, and refuse to start if it holds downgradeGuardText.
 	currentFile = "current"
-	// currentText replaces the directory number once the journal is authoritative: see recover.
-	currentText = "a later release wrote this log: start that one, and leave this file as it is\n"
+	// downgradeGuardText is written to currentFile, instead of a directory number, once the log has the current format.
+	// It keeps older releases from starting; see recover.
+	downgradeGuardText = "a later release wrote this log: start that one, and leave this file as it is\n"
 )
 
 // Recovery is the result of reading the log in Open.
@@ -38,14 +39,14 @@ type Recovery struct {
 	Rebuilt bool
 	// Birth is the log's generation number; see Options.Birth.
 	Birth uint64
-	// Whole is the index of the last known end of the log. A peer with a watermark for a later record proves that the
-	// log lost its tail. See Log.Confirm.
+	// Whole is the index at which the log is known to end. If a peer has stored a later position of this log (a
+	// watermark), the log has lost its tail. See Log.Confirm.
 	Whole uint64
 	// Life is the new incarnation number: the greater of Options.Life and the last logged incarnation plus one.
 	Life uint64
 	// Owner is the Options.Owner with which the log was written, nil if there was none.
 	Owner []byte
-	// Beside is the last stored result of Options.Beside.
+	// Beside is the metadata that was last stored from the callback Options.Beside.
 	Beside []byte
 }
 
@@ -94,7 +95,7 @@ func (l *Log) open() (*Recovery, error) {
 		}
 	}
 	if rec.Damaged != nil {
-		l.alive = nil
+		l.recoveredRecords = nil
 		if rec.Aside, err = l.setAside(); err != nil {
 			return nil, errors.Join(fmt.Errorf("the log is corrupt: %w", rec.Damaged), err)
 		}
@@ -102,7 +103,7 @@ func (l *Log) open() (*Recovery, error) {
 	if rec.Last == 0 {
 		rec.Birth = l.opt.Birth
 	}
-	if err := l.begin(rec); err != nil {
+	if err := l.beginIncarnation(rec); err != nil {
 		return nil, err
 	}
 	return rec, nil
@@ -140,22 +141,22 @@ func (l *Log) recover() (*Recovery, error) {
 	for _, s := range needed {
 		groups = append(groups, s.groups...)
 	}
-	all, err := records(groups)
+	all, err := decodeRecords(groups)
 	if err != nil {
 		return nil, err
 	}
-	return l.resume(all)
+	return l.buildRecovery(all)
 }
 
-// resume builds the Recovery from the live records among all.
-func (l *Log) resume(all []indexed) (*Recovery, error) {
+// buildRecovery takes all records that were read from disk, and builds the Recovery from the live ones.
+func (l *Log) buildRecovery(all []indexedRecord) (*Recovery, error) {
 	rec := new(Recovery)
 	if len(all) == 0 {
 		return rec, nil
 	}
 	rec.First, rec.Last = all[0].index, all[len(all)-1].index
 	rec.Whole = rec.Last
-	for _, x := range aliveRecords(all) {
+	for _, x := range liveRecords(all) {
 		r := x.Record
 		switch r.Path {
 		case identityPath:
@@ -164,7 +165,7 @@ func (l *Log) resume(all []indexed) (*Recovery, error) {
 				return nil, corruptionError{err}
 			}
 			rec.Birth, rec.Life, rec.Owner = b.generation, b.incarnation+1, b.owner
-			if b.knownEnd != confirmed {
+			if b.knownEnd != endConfirmed {
 				rec.Whole = b.knownEnd
 			}
 			continue
@@ -172,7 +173,7 @@ func (l *Log) resume(all []indexed) (*Recovery, error) {
 			rec.Beside = r.Body
 			continue
 		}
-		l.alive = append(l.alive, r)
+		l.recoveredRecords = append(l.recoveredRecords, r)
 		var err error
 		switch {
 		case r.Kind&externalBody != 0:
@@ -200,20 +201,20 @@ func (l *Log) readNeededSegments(list []uint64) ([]segmentContent, error) {
 			return nil, err
 		}
 		s := readSegment(data, list[i])
-		if errors.As(s.header, new(*LaterError)) {
-			return nil, s.header
+		if errors.As(s.headerErr, new(*LaterError)) {
+			return nil, s.headerErr
 		}
 		if len(out) == 0 && len(s.groups) == 0 {
 			trailing = s
-			continue // a crash interrupted its creation or its first group
+			continue // a crash interrupted the segment's creation or its first write
 		}
 		if len(out) == 0 {
-			front = s.groups[len(s.groups)-1].front
+			front = s.groups[len(s.groups)-1].firstNeededSegment
 		}
 		out = append(out, s)
 	}
 	slices.Reverse(out)
-	if len(out) == 0 { // the journal is renamed into place only after its first group
+	if len(out) == 0 { // corrupt: a journal is renamed into place only after its first group is written
 		return nil, corruptionf("no group of records is left in %s", l.dir)
 	}
 	if out[0].number != front {
@@ -224,27 +225,27 @@ func (l *Log) readNeededSegments(list []uint64) ([]segmentContent, error) {
 		switch {
 		case i > 0 && s.number != out[i-1].number+1:
 			return nil, corruptionf("segment %d is missing", out[i-1].number+1)
-		case s.header != nil:
-			return nil, corruptionf("segment %d: %w", s.number, s.header)
-		case s.hole != nil:
-			return nil, corruptionf("segment %d: %w", s.number, s.hole)
+		case s.headerErr != nil:
+			return nil, corruptionf("segment %d: %w", s.number, s.headerErr)
+		case s.holeErr != nil:
+			return nil, corruptionf("segment %d: %w", s.number, s.holeErr)
 		}
 		for j := range s.groups {
 			g := &s.groups[j]
-			if last != nil && (g.previous != last.sum || g.first != last.first+uint64(last.count)) {
-				return nil, corruptionf("segment %d: record %d does not follow the previous group", s.number, g.first)
+			if last != nil && (g.previousChecksum != last.checksum || g.firstIndex != last.firstIndex+uint64(last.count)) {
+				return nil, corruptionf("segment %d: record %d does not follow the previous group", s.number, g.firstIndex)
 			}
 			last = g
 		}
 	}
 	end := out[len(out)-1].number
-	if last.flags&nextExists != 0 && !slices.Contains(list, end+1) {
+	if last.flags&flagNextExists != 0 && !slices.Contains(list, end+1) {
 		return nil, corruptionf("segment %d is missing", end+1)
 	}
-	if last.flags&nextExists != 0 && trailing.header != nil {
-		return nil, corruptionf("segment %d: %w", trailing.number, trailing.header)
+	if last.flags&flagNextExists != 0 && trailing.headerErr != nil {
+		return nil, corruptionf("segment %d: %w", trailing.number, trailing.headerErr)
 	}
-	l.sum = last.sum
+	l.lastChecksum = last.checksum
 	return out, nil
 }
 
@@ -275,10 +276,10 @@ func (l *Log) setAside() (string, error) {
 	return to, err
 }
 
-// begin writes the live records into a new segment, after a record that invalidates all earlier ones. Each incarnation
-// thus relies only on bytes that it synced itself: after a failed or interrupted sync, older bytes may exist only in
-// the page cache.
-func (l *Log) begin(rec *Recovery) error {
+// beginIncarnation writes the live records into a new segment, after a record that invalidates all earlier ones. Each
+// incarnation thus relies only on bytes that it synced itself: after a failed or interrupted sync, older bytes may
+// exist only in the page cache.
+func (l *Log) beginIncarnation(rec *Recovery) error {
 	fresh := l.legacyDir != ""
 	if _, err := os.Stat(l.dir); errors.Is(err, fs.ErrNotExist) {
 		fresh = true
@@ -289,10 +290,10 @@ func (l *Log) begin(rec *Recovery) error {
 		if err := errors.Join(os.RemoveAll(l.dir), os.Mkdir(l.dir, 0o700)); err != nil {
 			return err
 		}
-		l.lastSegment, l.sum = 0, 0
+		l.lastSegment, l.lastChecksum = 0, 0
 	}
-	l.generation, l.next, l.durable = rec.Birth, rec.Last+1, rec.Last
-	l.append(&Record{Kind: opened})
+	l.generation, l.nextIndex, l.durableIndex = rec.Birth, rec.Last+1, rec.Last
+	l.append(&Record{Kind: kindOpened})
 	rec.Life = max(rec.Life, l.opt.Life)
 	l.incarnation = rec.Life
 	b := logIdentity{generation: rec.Birth, knownEnd: rec.Whole, incarnation: rec.Life, owner: rec.Owner}
@@ -303,9 +304,9 @@ func (l *Log) begin(rec *Recovery) error {
 	if len(rec.Beside) > 0 {
 		l.append(&Record{Path: metadataPath, Kind: Sync, Body: rec.Beside})
 	}
-	for _, r := range l.alive {
+	for _, r := range l.recoveredRecords {
 		if r.Kind&^fileFlags == Compact {
-			r.Kind = Sync | r.Kind&fileFlags // the records that it superseded are already dead
+			r.Kind = Sync | r.Kind&fileFlags // the copy need not compact: the superseded records are already dead
 		}
 		if len(r.Body) < minExternalSize || r.Kind&attachedState != 0 {
 			l.append(&r)
@@ -313,12 +314,12 @@ func (l *Log) begin(rec *Recovery) error {
 			l.appendExternal(&r)
 		}
 	}
-	l.alive = nil
+	l.recoveredRecords = nil
 	l.w.dir = l.dir
-	if err := l.w.start(l.lastSegment+1, l.sum); err != nil {
+	if err := l.w.start(l.lastSegment+1, l.lastChecksum); err != nil {
 		return err
 	}
-	g := l.take()
+	g := l.takeBatch()
 	err := writeBodies(l.w.disk, l.dir, g)
 	if err == nil {
 		err = l.w.write(&g.group, g.buf)
@@ -326,9 +327,9 @@ func (l *Log) begin(rec *Recovery) error {
 	if err != nil {
 		return errors.Join(err, l.w.close())
 	}
-	l.w.collectNext(true) // the next segment may be in preparation
+	l.w.collectNextSegment(true) // the next segment may be in preparation
 	l.markDurable(g)
-	l.forced = l.durable
+	l.syncUpTo = l.durableIndex
 	if fresh {
 		to := filepath.Join(l.root, journalDir)
 		if err := errors.Join(os.RemoveAll(to), os.Rename(l.dir, to), disk.Real{}.SyncDir(l.root)); err != nil {
@@ -341,32 +342,32 @@ func (l *Log) begin(rec *Recovery) error {
 			return err
 		}
 	}
-	return l.sweep()
+	return l.removeUnusedFiles()
 }
 
 // activateJournal marks the journal as authoritative in currentFile.
 func (l *Log) activateJournal() error {
 	path := filepath.Join(l.root, currentFile)
-	if text, err := os.ReadFile(path); err == nil && string(text) == currentText {
+	if text, err := os.ReadFile(path); err == nil && string(text) == downgradeGuardText {
 		return nil
 	}
-	return disk.Replace(path, []byte(currentText))
+	return disk.Replace(path, []byte(downgradeGuardText))
 }
 
-// sweep removes files that nothing refers to.
-func (l *Log) sweep() error {
+// removeUnusedFiles removes files that nothing refers to.
+func (l *Log) removeUnusedFiles() error {
 	list, err := fileNumbers(l.dir, segmentSuffix)
 	if err != nil {
 		return err
 	}
 	for _, n := range list {
-		if n < l.w.number {
+		if n < l.w.segmentNumber {
 			err = errors.Join(err, os.Remove(fileName(l.dir, n, segmentSuffix)))
 		}
 	}
 	bodies, e := fileNumbers(l.dir, bodySuffix)
 	for _, n := range bodies {
-		if !l.live.refers(n) {
+		if !l.live.refersTo(n) {
 			e = errors.Join(e, os.Remove(fileName(l.dir, n, bodySuffix)))
 		}
 	}

@@ -21,10 +21,10 @@ const (
 	Lazy
 	// Compact is like Sync, and also supersedes all earlier records of the same owner.
 	Compact
-	// rewritten precedes the rewritten copies of an owner's live records. All earlier records of that owner are dead.
-	rewritten
-	// opened begins an incarnation. All earlier records of the log are dead.
-	opened
+	// kindRewritten precedes the rewritten copies of an owner's live records. All earlier records of that owner are dead.
+	kindRewritten
+	// kindOpened begins an incarnation. All earlier records of the log are dead.
+	kindOpened
 	numKinds
 )
 
@@ -38,7 +38,7 @@ const (
 
 // Record is a log entry.
 type Record struct {
-	// Lane and Path are its owner.
+	// Lane and Path identify the record's owner: the event loop and the protocol instance that logged it.
 	Lane uint8
 	// Path has at most 255 bytes.
 	Path string
@@ -53,11 +53,11 @@ type Record struct {
 // MaxBody bounds a record, in bytes.
 const MaxBody = 1 << 31
 
-// recordHeader is the size of a record without its path and body: body size u32, kind u8, lane u8, tag u16, path size
-// u8.
-const recordHeader = 4 + 1 + 1 + 2 + 1
+// recordHeaderSize is the size of a record without its path and body: body size u32, kind u8, lane u8, tag u16, path
+// size u8.
+const recordHeaderSize = 4 + 1 + 1 + 2 + 1
 
-func (r *Record) size() int { return recordHeader + len(r.Path) + len(r.Body) }
+func (r *Record) size() int { return recordHeaderSize + len(r.Path) + len(r.Body) }
 
 // append appends the record's encoding to dst.
 func (r *Record) append(dst []byte) []byte {
@@ -69,22 +69,22 @@ func (r *Record) append(dst []byte) []byte {
 	return append(dst, r.Body...)
 }
 
-var errRecord = errors.New("a record does not end within its group")
+var errTruncatedRecord = errors.New("a record does not end within its group")
 
 // readRecord decodes the first record of b and returns the remaining bytes. The record's body aliases b.
 func readRecord(b []byte) (r Record, rest []byte, err error) {
-	if len(b) < recordHeader {
-		return r, nil, errRecord
+	if len(b) < recordHeaderSize {
+		return r, nil, errTruncatedRecord
 	}
 	size, path := int(binary.BigEndian.Uint32(b)), int(b[8])
-	if size < 0 || len(b)-recordHeader-path < size { // negative if int has 32 bits
-		return r, nil, errRecord
+	if size < 0 || len(b)-recordHeaderSize-path < size { // size can overflow to a negative value if int has 32 bits
+		return r, nil, errTruncatedRecord
 	}
 	r.Kind, r.Lane, r.Tag = Kind(b[4]), b[5], protocols.Tag(binary.BigEndian.Uint16(b[6:]))
 	if k := r.Kind &^ fileFlags; k == 0 || k >= numKinds {
 		return r, nil, &LaterError{fmt.Sprintf("the log has a record of kind %d, but this release supports kinds up to %d", k, numKinds-1)}
 	}
-	b = b[recordHeader:]
+	b = b[recordHeaderSize:]
 	r.Path, r.Body = string(b[:path]), b[path:path+size:path+size]
 	return r, b[path+size:], nil
 }
@@ -93,15 +93,15 @@ func readRecord(b []byte) (r Record, rest []byte, err error) {
 type logIdentity struct {
 	// generation distinguishes this log from the logs that the node lost.
 	generation uint64
-	// knownEnd is the index of the last record of earlier incarnations, or confirmed. Until it is confirmed, a peer with
-	// a higher watermark proves that the log lost its tail.
+	// knownEnd is the index of the last record of earlier incarnations. A peer with a higher watermark proves that the
+	// log lost its tail. Log.Confirm replaces the index with endConfirmed.
 	knownEnd    uint64
 	incarnation uint64 // the incarnation that wrote this record
 	owner       []byte
 }
 
-// confirmed is the value of knownEnd once no peer has a watermark beyond the end of the log.
-const confirmed = 1<<64 - 1
+// endConfirmed is the value of knownEnd once no peer has a watermark beyond the end of the log.
+const endConfirmed = 1<<64 - 1
 
 func (x *logIdentity) append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, x.generation)
@@ -112,7 +112,7 @@ func (x *logIdentity) append(dst []byte) []byte {
 
 func readLogIdentity(b []byte) (logIdentity, error) {
 	if len(b) < 24 {
-		return logIdentity{}, errRecord
+		return logIdentity{}, errTruncatedRecord
 	}
 	return logIdentity{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:]), b[24:]}, nil
 }

@@ -20,23 +20,23 @@ import (
 // is recovered completely or not at all.
 //
 //	segment  magic "EBFLOG", version u16, number u64, salt u64, checksum u32, padded to 32 bytes
-//	group    half of the salt u32, size u32, first record u64, records u32, flags u32, front u64,
+//	group    half of the salt u32, size u32, first record u64, records u32, flags u32, first needed segment u64,
 //	         checksum of the previous group u32, checksum u32, then size bytes of records,
 //	         then zeros up to a multiple of 8 bytes
 //
 // A group's checksum is a CRC-32C of the salt and the rest of the group. Only the writer has the salt, so a record's
 // body cannot forge a group. The previous checksum links the groups into a chain, which a missing or stale group
-// breaks. front is the number of the first segment that was still needed; a missing segment from there on is
+// breaks. Each group also names the first segment that was still needed; a missing segment from there on is
 // corruption.
 const (
-	segmentMagic   = "EBFLOG"
-	segmentVersion = 2
-	segmentHeader  = 32
-	groupHeader    = 40
-	groupAlign     = 8
+	segmentMagic      = "EBFLOG"
+	segmentVersion    = 2
+	segmentHeaderSize = 32
+	groupHeaderSize   = 40
+	groupAlign        = 8
 
-	// nextExists is a group flag: the next segment has been created, and recovery must find it.
-	nextExists = 1
+	// flagNextExists is a group flag: the next segment has been created, and recovery must find it.
+	flagNextExists = 1
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -80,9 +80,9 @@ func newSalt() salt {
 // magic returns the first word of every group. It is never 0.
 func (s salt) magic() uint32 { return uint32(s >> 32) }
 
-// sum computes a group's checksum, skipping the checksum field at the end of its header.
-func (s salt) sum(header, records []byte) uint32 {
-	return crc32.Update(crc32.Update(uint32(s), castagnoli, header[:groupHeader-4]), castagnoli, records)
+// checksum computes a group's checksum, skipping the checksum field at the end of its header.
+func (s salt) checksum(header, records []byte) uint32 {
+	return crc32.Update(crc32.Update(uint32(s), castagnoli, header[:groupHeaderSize-4]), castagnoli, records)
 }
 
 func appendSegmentHeader(dst []byte, number uint64, s salt) []byte {
@@ -98,7 +98,7 @@ func appendSegmentHeader(dst []byte, number uint64, s salt) []byte {
 // checkSegmentHeader returns an error unless b begins with a valid header for this segment number.
 func checkSegmentHeader(b []byte, number uint64) error {
 	switch {
-	case len(b) < segmentHeader || string(b[:6]) != segmentMagic || binary.BigEndian.Uint32(b[24:]) != crc32.Checksum(b[:24], castagnoli):
+	case len(b) < segmentHeaderSize || string(b[:6]) != segmentMagic || binary.BigEndian.Uint32(b[24:]) != crc32.Checksum(b[:24], castagnoli):
 		return errors.New("its header is corrupt")
 	case binary.BigEndian.Uint16(b[6:]) != segmentVersion:
 		return &LaterError{fmt.Sprintf("the log has format %d, but this release supports formats up to %d", binary.BigEndian.Uint16(b[6:]), segmentVersion)}
@@ -116,31 +116,32 @@ func (e *LaterError) Error() string {
 	return e.what + "; start the release that wrote it, or a later one"
 }
 
-// group is one group of a segment.
+// group holds the records of one group commit (one write and one sync) and the fields of their header.
 type group struct {
-	first    uint64 // number of its first record
-	count    uint32
-	flags    uint32
-	front    uint64
-	previous uint32
-	sum      uint32
-	records  []byte
+	firstIndex         uint64 // number of its first record
+	count              uint32
+	flags              uint32
+	firstNeededSegment uint64
+	previousChecksum   uint32
+	checksum           uint32
+	records            []byte
 }
 
-// padded rounds the size of a group up.
-func padded(n int) int { return (n + groupAlign - 1) &^ (groupAlign - 1) }
+// paddedSize rounds the size of a group up to a multiple of groupAlign.
+func paddedSize(n int) int { return (n + groupAlign - 1) &^ (groupAlign - 1) }
 
-// seal fills in the group header, for which b has space before the records, and returns the padded bytes to write.
+// seal writes the group's header into b and returns b with padding, ready to be written. b must consist of space for
+// the header, followed by the records.
 func (g *group) seal(b []byte, s salt) []byte {
 	binary.BigEndian.PutUint32(b, s.magic())
-	binary.BigEndian.PutUint32(b[4:], uint32(len(b)-groupHeader))
-	binary.BigEndian.PutUint64(b[8:], g.first)
+	binary.BigEndian.PutUint32(b[4:], uint32(len(b)-groupHeaderSize))
+	binary.BigEndian.PutUint64(b[8:], g.firstIndex)
 	binary.BigEndian.PutUint32(b[16:], g.count)
 	binary.BigEndian.PutUint32(b[20:], g.flags)
-	binary.BigEndian.PutUint64(b[24:], g.front)
-	binary.BigEndian.PutUint32(b[32:], g.previous)
-	g.sum = s.sum(b, b[groupHeader:])
-	binary.BigEndian.PutUint32(b[36:], g.sum)
+	binary.BigEndian.PutUint64(b[24:], g.firstNeededSegment)
+	binary.BigEndian.PutUint32(b[32:], g.previousChecksum)
+	g.checksum = s.checksum(b, b[groupHeaderSize:])
+	binary.BigEndian.PutUint32(b[36:], g.checksum)
 	for len(b)%groupAlign != 0 {
 		b = append(b, 0)
 	}
@@ -149,45 +150,45 @@ func (g *group) seal(b []byte, s salt) []byte {
 
 // readGroup decodes the group at the start of b. size includes its header and padding.
 func readGroup(b []byte, s salt) (g group, size int, ok bool) {
-	if len(b) < groupHeader || binary.BigEndian.Uint32(b) != s.magic() {
+	if len(b) < groupHeaderSize || binary.BigEndian.Uint32(b) != s.magic() {
 		return g, 0, false
 	}
 	n := int(binary.BigEndian.Uint32(b[4:]))
-	if n < 0 || n > len(b)-groupHeader { // negative if int has 32 bits
+	if n < 0 || n > len(b)-groupHeaderSize { // n can overflow to a negative value if int has 32 bits
 		return g, 0, false
 	}
 	g = group{
-		first: binary.BigEndian.Uint64(b[8:]), count: binary.BigEndian.Uint32(b[16:]), flags: binary.BigEndian.Uint32(b[20:]),
-		front: binary.BigEndian.Uint64(b[24:]), previous: binary.BigEndian.Uint32(b[32:]), sum: binary.BigEndian.Uint32(b[36:]),
-		records: b[groupHeader : groupHeader+n : groupHeader+n],
+		firstIndex: binary.BigEndian.Uint64(b[8:]), count: binary.BigEndian.Uint32(b[16:]), flags: binary.BigEndian.Uint32(b[20:]),
+		firstNeededSegment: binary.BigEndian.Uint64(b[24:]), previousChecksum: binary.BigEndian.Uint32(b[32:]), checksum: binary.BigEndian.Uint32(b[36:]),
+		records: b[groupHeaderSize : groupHeaderSize+n : groupHeaderSize+n],
 	}
-	return g, padded(groupHeader + n), s.sum(b, g.records) == g.sum
+	return g, paddedSize(groupHeaderSize + n), s.checksum(b, g.records) == g.checksum
 }
 
 // segmentContent is a decoded segment.
 type segmentContent struct {
 	number uint64
 	groups []group
-	// header is the result of checkSegmentHeader.
-	header error
-	// hole is set if invalid bytes precede a valid group.
-	hole error
+	// headerErr is the result of checkSegmentHeader.
+	headerErr error
+	// holeErr is set if invalid bytes precede a valid group.
+	holeErr error
 }
 
 // readSegment finds the valid groups of a segment. It ignores data after the last of them, because a torn write cannot
 // be distinguished from corruption of the last write.
 func readSegment(data []byte, number uint64) segmentContent {
-	c := segmentContent{number: number, header: checkSegmentHeader(data, number)}
-	if c.header != nil {
+	c := segmentContent{number: number, headerErr: checkSegmentHeader(data, number)}
+	if c.headerErr != nil {
 		return c // groups cannot be found without the salt
 	}
 	s := salt(binary.BigEndian.Uint64(data[16:]))
-	last := segmentHeader // where the last group ended
-	for at := segmentHeader; at < len(data); {
+	last := segmentHeaderSize // where the last group ended
+	for at := segmentHeaderSize; at < len(data); {
 		g, size, ok := readGroup(data[at:], s)
 		if ok {
-			if at > last && c.hole == nil {
-				c.hole = fmt.Errorf("%d bytes before record %d are corrupt", at-last, g.first)
+			if at > last && c.holeErr == nil {
+				c.holeErr = fmt.Errorf("%d bytes before record %d are corrupt", at-last, g.firstIndex)
 			}
 			c.groups = append(c.groups, g)
 			at += size

@@ -23,31 +23,31 @@ const stateSuffix = ".state"
 // attached to one record (Record.State), and read chunk by chunk. Only one chunk is held in memory. It is not safe for
 // concurrent use.
 type State struct {
-	log     *Log
-	path    string // temporary name, until persist renames the file
-	file    disk.File
-	size    int64
-	sum     uint32 // checksum of the chunk checksums
-	written bool   // complete: further writes are rejected
-	logged  bool
-	name    uint64       // of the file, once it is logged
-	users   atomic.Int32 // reference count: the owner, background work, and the log until the record is durable
+	log        *Log
+	path       string // temporary name, until persist renames the file
+	file       disk.File
+	size       int64
+	checksum   uint32 // checksum of the chunk checksums
+	complete   bool   // further writes are rejected
+	logged     bool
+	fileNumber uint64       // assigned when the state is logged
+	refCount   atomic.Int32 // held by the owner, by background work, and by the log until the record is durable
 
-	buf   []byte // a checksum, then the chunk that is being written or was read last
-	chunk int64  // index of the chunk in buf
-	err   error
+	buf        []byte // a checksum, then the chunk that is being written or was read last
+	chunkIndex int64  // index of the chunk in buf
+	err        error
 
-	working      chan struct{} // closed when the latest background work has finished; nil before the first
-	expectedSize int64         // estimate of the size after that work
-	nextAtPause  uint64        // Log.next at the last pause of that work
+	workDone        chan struct{} // closed when the latest background work has finished; nil before the first
+	expectedSize    int64         // estimated size once the background work has finished
+	logIndexAtPause uint64        // the value of Log.nextIndex when the background work last paused
 }
 
 var _ protocols.BackgroundState = (*State)(nil)
 
 // NewState creates an empty state. A disk error while writing it fails the log, as it would for a record.
 func (l *Log) NewState() *State {
-	s := &State{log: l, path: fileName(l.dir, l.states.Add(1), stateSuffix), buf: make([]byte, 4+chunkSize)}
-	s.users.Store(1)
+	s := &State{log: l, path: fileName(l.dir, l.statesCreated.Add(1), stateSuffix), buf: make([]byte, 4+chunkSize)}
+	s.refCount.Store(1)
 	var err error
 	if s.file, err = l.w.disk.Create(s.path, 0); err != nil {
 		s.file = nil
@@ -56,7 +56,7 @@ func (l *Log) NewState() *State {
 	return s
 }
 
-// fail fails the state and its log after a write error.
+// fail marks the state and its log as failed after a write error.
 func (s *State) fail(err error) error {
 	s.err = fmt.Errorf("wal: %s: a state cannot be written: %w", s.log.root, err)
 	s.log.abort(s.err)
@@ -73,12 +73,12 @@ func (s *State) Size() int64 {
 
 // Write implements io.Writer.
 func (s *State) Write(b []byte) (int, error) {
-	s.wait()
+	s.waitUntilIdle()
 	return s.write(b)
 }
 
 func (s *State) write(b []byte) (int, error) {
-	if s.written && s.err == nil {
+	if s.complete && s.err == nil {
 		return 0, errors.New("wal: cannot write to a state that is already complete")
 	}
 	total := len(b)
@@ -95,20 +95,20 @@ func (s *State) write(b []byte) (int, error) {
 // writeChunk writes the buffered chunk, which has n bytes.
 func (s *State) writeChunk(n int64) {
 	binary.BigEndian.PutUint32(s.buf, crc32.Checksum(s.buf[4:4+n], castagnoli))
-	s.sum = crc32.Update(s.sum, castagnoli, s.buf[:4])
-	s.chunk = (s.size - 1) / chunkSize
-	if _, err := s.file.WriteAt(s.buf[:4+n], s.chunk*(4+chunkSize)); err != nil {
+	s.checksum = crc32.Update(s.checksum, castagnoli, s.buf[:4])
+	s.chunkIndex = (s.size - 1) / chunkSize
+	if _, err := s.file.WriteAt(s.buf[:4+n], s.chunkIndex*(4+chunkSize)); err != nil {
 		_ = s.fail(err)
 	}
 }
 
 // finishWriting writes the last partial chunk and marks the state as complete.
 func (s *State) finishWriting() {
-	s.wait()
-	if !s.written && s.err == nil && s.size%chunkSize > 0 {
+	s.waitUntilIdle()
+	if !s.complete && s.err == nil && s.size%chunkSize > 0 {
 		s.writeChunk(s.size % chunkSize)
 	}
-	s.written = true
+	s.complete = true
 }
 
 // ReadAt implements io.ReaderAt and verifies the checksums of the data that it returns.
@@ -123,47 +123,47 @@ func (s *State) readAt(b []byte, at int64) (int, error) {
 		if at >= s.size {
 			return done, io.EOF
 		}
-		if err := s.load(at / chunkSize); err != nil {
+		if err := s.loadChunk(at / chunkSize); err != nil {
 			return done, err
 		}
-		n := copy(b[done:], s.buf[4+at%chunkSize:4+s.length(s.chunk)])
+		n := copy(b[done:], s.buf[4+at%chunkSize:4+s.chunkLength(s.chunkIndex)])
 		done, at = done+n, at+int64(n)
 	}
 	return done, s.err
 }
 
-// length returns the size of a chunk without its checksum.
-func (s *State) length(chunk int64) int64 { return min(chunkSize, s.size-chunk*chunkSize) }
+// chunkLength returns the size of a chunk without its checksum.
+func (s *State) chunkLength(chunk int64) int64 { return min(chunkSize, s.size-chunk*chunkSize) }
 
-// load reads a chunk into buf and verifies its checksum.
-func (s *State) load(chunk int64) error {
-	if chunk == s.chunk {
+// loadChunk reads a chunk into buf and verifies its checksum.
+func (s *State) loadChunk(chunk int64) error {
+	if chunk == s.chunkIndex {
 		return nil
 	}
-	s.chunk = -1
+	s.chunkIndex = -1
 	if s.buf == nil {
 		s.buf = make([]byte, 4+chunkSize)
 	}
-	b := s.buf[:4+s.length(chunk)]
+	b := s.buf[:4+s.chunkLength(chunk)]
 	if _, err := s.file.ReadAt(b, chunk*(4+chunkSize)); err != nil {
 		return fmt.Errorf("wal: %s: a state cannot be read: %w", s.log.root, err)
 	}
 	if crc32.Checksum(b[4:], castagnoli) != binary.BigEndian.Uint32(b) {
 		return corruptionf("wal: %s: chunk %d of a state is corrupt", s.log.root, chunk)
 	}
-	s.chunk = chunk
+	s.chunkIndex = chunk
 	return nil
 }
 
 // Release implements protocols.State.
 func (s *State) Release() {
-	if s.users.Add(-1) > 0 || s.file == nil {
+	if s.refCount.Add(-1) > 0 || s.file == nil {
 		return
 	}
-	s.log.discard(s.size, func() {
-		_ = s.file.Close() // a logged state has been synced
+	s.log.runRemoval(s.size, func() {
+		_ = s.file.Close() // an error is harmless, because a logged state has already been synced
 		if !s.logged {
-			_ = os.Remove(s.path) // after a failure, the next Open removes it
+			_ = os.Remove(s.path) // if this fails, the next Open removes the file
 		}
 	})
 }
@@ -172,19 +172,19 @@ func (s *State) Release() {
 func (l *Log) appendState(r *Record) uint64 {
 	s := r.State
 	if !s.logged {
-		s.logged, s.name = true, l.next
-		s.users.Add(1)
-		l.bodies = append(l.bodies, &body{name: s.name, state: s})
-	} else if !l.live.refers(s.name) {
+		s.logged, s.fileNumber = true, l.nextIndex
+		s.refCount.Add(1)
+		l.bodies = append(l.bodies, &pendingBody{fileNumber: s.fileNumber, state: s})
+	} else if !l.live.refersTo(s.fileNumber) {
 		l.err = fmt.Errorf("wal: %s: a record refers to a state that has been removed with an earlier record", l.root)
-		l.idle.Broadcast()
+		l.durableChanged.Broadcast()
 		l.wake.Signal()
 	}
 	r.Kind |= attachedState
-	r.Body = reference{name: s.name, size: uint64(s.size), sum: s.sum}.append(slices.Clip(r.Body))
+	r.Body = fileRef{fileNumber: s.fileNumber, size: uint64(s.size), checksum: s.checksum}.append(slices.Clip(r.Body))
 	index := l.append(r)
-	// The record may have taken the state over from a record that it replaces.
-	l.live.dead = slices.DeleteFunc(l.live.dead, func(name uint64) bool { return name == s.name })
+	// Keep the state's file: it is listed as dead if the record that this record replaces referred to the same state.
+	l.live.deadBodyFiles = slices.DeleteFunc(l.live.deadBodyFiles, func(name uint64) bool { return name == s.fileNumber })
 	return index
 }
 
@@ -199,24 +199,26 @@ func (s *State) persist(path string) error {
 
 // openState opens the state to which a record refers, and verifies all its checksums.
 func (l *Log) openState(r *Record) error {
-	x, err := r.reference()
+	x, err := r.fileRef()
 	if err != nil {
 		return corruptionError{err}
 	}
-	path := fileName(l.dir, x.name, bodySuffix)
+	path := fileName(l.dir, x.fileNumber, bodySuffix)
 	f, err := os.Open(path)
 	if err != nil {
 		return classifyReadError(err)
 	}
 	size, sum, err := checkChunks(f)
-	if err == nil && (size != x.size || sum != x.sum) {
-		err = corruptionf("it has %d bytes and checksum %08x, not %d and %08x", size, sum, x.size, x.sum)
+	if err == nil && (size != x.size || sum != x.checksum) {
+		err = corruptionf("it has %d bytes and checksum %08x, not %d and %08x", size, sum, x.size, x.checksum)
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}
-	r.State = &State{log: l, file: f, size: int64(size), sum: sum, written: true, logged: true, name: x.name, chunk: -1}
-	r.State.users.Store(1)
-	r.Kind, r.Body = r.Kind&^attachedState, r.Body[:len(r.Body)-referenceSize]
+	r.State = &State{
+		log: l, file: f, size: int64(size), checksum: sum, complete: true, logged: true, fileNumber: x.fileNumber, chunkIndex: -1,
+	}
+	r.State.refCount.Store(1)
+	r.Kind, r.Body = r.Kind&^attachedState, r.Body[:len(r.Body)-fileRefSize]
 	return nil
 }

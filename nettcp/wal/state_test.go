@@ -17,16 +17,16 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// bytesFrom returns pseudorandom bytes determined by a seed.
-func bytesFrom(seed uint64, size int) []byte {
+// seededBytes returns pseudorandom bytes determined by a seed.
+func seededBytes(seed uint64, size int) []byte {
 	b := make([]byte, size)
 	src := rand.NewChaCha8([32]byte{byte(seed)})
 	_, _ = src.Read(b)
 	return b
 }
 
-// fill writes b to a state in writes of random sizes.
-func fill(t *testing.T, s *State, b []byte, rng *rand.Rand) {
+// writeInPieces writes b to a state in writes of random sizes.
+func writeInPieces(t *testing.T, s *State, b []byte, rng *rand.Rand) {
 	for len(b) > 0 {
 		n := min(len(b), 1+rng.IntN(chunkSize*3/2))
 		got, err := s.Write(b[:n])
@@ -67,17 +67,17 @@ func TestStates(t *testing.T) {
 		for i, size := range []int{0, 1, chunkSize - 1, chunkSize, chunkSize + 1, 3*chunkSize + 12345} {
 			t.Run(fmt.Sprintf("%s/%d", policy, size), func(t *testing.T) {
 				dir, rng := filepath.Join(t.TempDir(), "log"), rand.New(rand.NewPCG(1, uint64(size)))
-				want := bytesFrom(uint64(i), size)
-				l, _ := open(t, dir, Options{Policy: policy})
+				want := seededBytes(uint64(i), size)
+				l, _ := mustOpen(t, dir, Options{Policy: policy})
 				s := l.NewState()
-				fill(t, s, want, rng)
+				writeInPieces(t, s, want, rng)
 				requireContents(t, want, s, rng)
 				_, err := s.Write([]byte("more"))
 				require.ErrorContains(t, err, "already complete")
-				r := record("a", Compact, "about it")
+				r := newRecord("a", Compact, "about it")
 				r.State = s
 				last := l.Append(r)
-				if i%2 == 0 { // the owner may release it before it is durable
+				if i%2 == 0 { // the owner may release the state before it is durable
 					s.Release()
 				}
 				require.NoError(t, l.Wait(last))
@@ -88,13 +88,13 @@ func TestStates(t *testing.T) {
 				require.NoError(t, l.Close())
 				for range 2 {
 					var rec *Recovery
-					l, rec = open(t, dir, Options{Policy: policy})
+					l, rec = mustOpen(t, dir, Options{Policy: policy})
 					require.NoError(t, rec.Damaged)
-					require.Equal(t, []string{"a:about it"}, bodies(rec))
+					require.Equal(t, []string{"a:about it"}, recoveredBodies(rec))
 					requireContents(t, want, rec.Records[0].State, rng)
 					if rec.Life == 2 {
-						require.NoError(t, l.Wait(l.Append(record("a", Compact, "another"))))
-						requireContents(t, want, rec.Records[0].State, rng) // it stays readable until it is released
+						require.NoError(t, l.Wait(l.Append(newRecord("a", Compact, "another"))))
+						requireContents(t, want, rec.Records[0].State, rng) // the state stays readable until it is released
 					}
 					rec.Records[0].State.Release()
 					require.NoError(t, l.Close())
@@ -109,40 +109,40 @@ func TestStates(t *testing.T) {
 // A state that was never logged is removed by Release or by the next Open.
 func TestUnloggedStatesAreRemoved(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	l, _ := open(t, dir, Options{})
+	l, _ := mustOpen(t, dir, Options{})
 	a, b := l.NewState(), l.NewState()
 	for _, s := range []*State{a, b} {
-		_, err := s.Write(bytesFrom(1, chunkSize))
+		_, err := s.Write(seededBytes(1, chunkSize))
 		require.NoError(t, err)
 	}
 	require.Len(t, filesOf(t, dir, stateSuffix), 2)
 	a.Release()
 	require.Len(t, filesOf(t, dir, stateSuffix), 1)
 	require.NoError(t, l.Close())
-	l, _ = open(t, dir, Options{})
+	l, _ = mustOpen(t, dir, Options{})
 	require.Empty(t, filesOf(t, dir, stateSuffix))
 	require.NoError(t, l.Close())
 }
 
-// Another owner fills the log many times while the state's owner is idle.
+// Another owner fills the log many times while the state's owner is idle, so the state's record is rewritten.
 func TestStateSurvivesRewritingOfItsRecord(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	l, _ := open(t, dir, Options{Garbage: 1 << 20, Policy: Never})
-	want, rng := bytesFrom(1, 2*chunkSize), rand.New(rand.NewPCG(1, 1))
-	r := record("still", Compact, "s")
+	l, _ := mustOpen(t, dir, Options{Garbage: 1 << 20, Policy: Never})
+	want, rng := seededBytes(1, 2*chunkSize), rand.New(rand.NewPCG(1, 1))
+	r := newRecord("still", Compact, "s")
 	r.State = l.NewState()
-	fill(t, r.State, want, rng)
+	writeInPieces(t, r.State, want, rng)
 	require.NoError(t, l.Wait(l.Append(r)))
 	first := segmentFiles(t, dir)[0]
 	for i := range 4000 {
-		l.Append(record("busy", Compact, string(make([]byte, 2000))))
+		l.Append(newRecord("busy", Compact, string(make([]byte, 2000))))
 		if i%50 == 0 {
-			require.NoError(t, l.Wait(l.Append(record("busy", Sync, "b"))))
+			require.NoError(t, l.Wait(l.Append(newRecord("busy", Sync, "b"))))
 		}
 	}
 	require.NotContains(t, segmentFiles(t, dir), first, "the state's record was rewritten")
 	require.NoError(t, l.Close())
-	l, rec := open(t, dir, Options{})
+	l, rec := mustOpen(t, dir, Options{})
 	require.NoError(t, rec.Damaged)
 	require.Equal(t, "still", rec.Records[0].Path)
 	requireContents(t, want, rec.Records[0].State, rng)
@@ -162,10 +162,10 @@ func TestOpenDetectsACorruptState(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "log")
-			l, _ := open(t, dir, Options{})
-			r := record("a", Compact, "")
+			l, _ := mustOpen(t, dir, Options{})
+			r := newRecord("a", Compact, "")
 			r.State = l.NewState()
-			fill(t, r.State, bytesFrom(1, 3*chunkSize), rand.New(rand.NewPCG(1, 1)))
+			writeInPieces(t, r.State, seededBytes(1, 3*chunkSize), rand.New(rand.NewPCG(1, 1)))
 			require.NoError(t, l.Wait(l.Append(r)))
 			require.NoError(t, l.Verify(0, nil))
 			files := filesOf(t, dir, bodySuffix)
@@ -174,7 +174,7 @@ func TestOpenDetectsACorruptState(t *testing.T) {
 			require.NoError(t, err)
 			damage(t, files[0], b)
 			require.NoError(t, l.Close())
-			l, rec := open(t, dir, Options{Birth: 5})
+			l, rec := mustOpen(t, dir, Options{Birth: 5})
 			require.Error(t, rec.Damaged)
 			require.Empty(t, rec.Records)
 			require.DirExists(t, rec.Aside)
@@ -185,9 +185,9 @@ func TestOpenDetectsACorruptState(t *testing.T) {
 
 func TestReadAtDetectsACorruptChunk(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	l, _ := open(t, dir, Options{})
+	l, _ := mustOpen(t, dir, Options{})
 	s := l.NewState()
-	fill(t, s, bytesFrom(1, 3*chunkSize), rand.New(rand.NewPCG(1, 1)))
+	writeInPieces(t, s, seededBytes(1, 3*chunkSize), rand.New(rand.NewPCG(1, 1)))
 	f, err := os.OpenFile(filesOf(t, dir, stateSuffix)[0], os.O_WRONLY, 0)
 	require.NoError(t, err)
 	_, err = f.WriteAt([]byte("x"), 100)
@@ -201,29 +201,29 @@ func TestReadAtDetectsACorruptChunk(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// A full disk fails the log, as it does for a record, and corrupts nothing.
+// If the disk fills up while a state is written, the log fails, but nothing is corrupted.
 func TestFullDiskDuringAStateFailsTheLog(t *testing.T) {
 	for _, at := range []string{"create", "write", "sync"} {
 		t.Run(at, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "log")
 			d, failed := &disk.Faulty{Disk: disk.Real{}}, make(chan error, 1)
-			l, _ := open(t, dir, Options{Disk: d, Failed: func(err error) { failed <- err }})
-			require.NoError(t, l.Wait(l.Append(record("a", Sync, "kept"))))
+			l, _ := mustOpen(t, dir, Options{Disk: d, Failed: func(err error) { failed <- err }})
+			require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, "kept"))))
 			d.Fail(func(op string) error {
 				if op == at {
 					return syscall.ENOSPC
 				}
 				return nil
 			})
-			r := record("a", Compact, "lost")
+			r := newRecord("a", Compact, "lost")
 			r.State = l.NewState()
-			_, _ = r.State.Write(bytesFrom(1, 2*chunkSize))
+			_, _ = r.State.Write(seededBytes(1, 2*chunkSize))
 			require.ErrorIs(t, l.Wait(l.Append(r)), syscall.ENOSPC)
 			r.State.Release()
 			require.ErrorIs(t, <-failed, syscall.ENOSPC)
 			require.ErrorIs(t, l.Close(), syscall.ENOSPC)
-			l, rec := open(t, dir, Options{})
-			require.Equal(t, []string{"a:kept"}, bodies(rec))
+			l, rec := mustOpen(t, dir, Options{})
+			require.Equal(t, []string{"a:kept"}, recoveredBodies(rec))
 			require.Empty(t, filesOf(t, dir, stateSuffix))
 			require.NoError(t, l.Close())
 		})

@@ -30,14 +30,14 @@ const (
 
 // Options configures a log. A zero field selects the default.
 type Options struct {
-	// Policy of syncs; Always by default.
+	// Policy determines when records are synced; the default is [Always].
 	Policy Policy
 	// Segment is the size of a segment in bytes, allocated in advance; 8 MiB by default.
 	Segment int
 	// Garbage is the number of dead bytes at which live records are rewritten to free the oldest segments; 64 MiB by
 	// default. The log's size is at most Garbage plus four times the live bytes plus two segments.
 	Garbage int64
-	// Pending limits the bytes waiting to be written; 64 MiB by default. Beyond it, Full signals backpressure.
+	// Pending limits the bytes waiting to be written; 64 MiB by default. Above the limit, [Log.Full] returns true.
 	Pending int
 	// Durable is called by the writer goroutine after each group commit, with the index of the last durable record.
 	Durable func(lsn uint64)
@@ -51,12 +51,12 @@ type Options struct {
 	Life uint64
 	// Birth is the generation number for a new log. It must be greater than that of every log that the owner has lost.
 	Birth uint64
-	// Lost, if set, is the reason to treat the log as corrupt even if it appears intact.
+	// Lost, if set, makes Open treat the log as corrupt even if it appears intact. The error gives the reason.
 	Lost error
 	// Check is called with the recovered contents before anything is written. Open returns its error.
 	Check func(*Recovery) error
-	// Beside is called for each group and returns metadata to store with it: the complete value, or nil if it is
-	// unchanged. It must not call methods of the log.
+	// Beside is called for each group commit and returns metadata to store with the group. It returns the complete
+	// metadata, or nil if the metadata is unchanged. It must not call methods of the log.
 	Beside func() []byte
 	// Disk is the file system; nil means the real one.
 	Disk disk.Disk
@@ -71,43 +71,43 @@ type Log struct {
 	// Owned by the caller of Open, and afterwards by the writer goroutine.
 	w                       writer
 	lastSegment             uint64
-	sum                     uint32   // checksum of the last group
-	alive                   []Record // recovered live records, in their stored form
+	lastChecksum            uint32   // checksum of the last group
+	recoveredRecords        []Record // recovered live records, in their stored form
 	generation, incarnation uint64
 	legacyDir               string // directory of a log of format 1, or ""
 
-	mu          sync.Mutex
-	wake        sync.Cond
-	buf         []byte  // the next group: space for its header, then records
-	count       int     // number of records in buf
-	bodies      []*body // external bodies and states of those records
-	bodyBytes   int     // total size of the external bodies
-	spare       []byte  // the previous group's buffer, for reuse
-	lastNonLazy uint64  // index of the last record that is not lazy
-	forced      uint64  // records up to this index must be synced now
-	next        uint64
-	durable     uint64
-	closing     bool
-	abandoned   bool
-	drillDisk   *disk.Forgetful // set if the policy is Drill
-	err         error
-	idle        sync.Cond // durable or err changed
+	mu             sync.Mutex
+	wake           sync.Cond
+	buf            []byte         // the next group: space for its header, then records
+	pendingRecords int            // number of records in buf
+	bodies         []*pendingBody // external bodies and states of the records in buf
+	bodyBytes      int            // total size of the external bodies
+	spareBuf       []byte         // the previous group's buffer, for reuse
+	lastNonLazy    uint64         // index of the last record that is not lazy
+	syncUpTo       uint64         // records up to this index must be synced now
+	nextIndex      uint64
+	durableIndex   uint64
+	closing        bool
+	abandoned      bool
+	drillDisk      *disk.Forgetful // set if the policy is Drill
+	err            error
+	durableChanged sync.Cond // signalled when durableIndex or err changes
 
 	live     liveIndex
 	segments []segment // in ascending order
 	syncs    uint64
 
-	states atomic.Uint64 // number of states created in this incarnation
-	done   chan struct{}
+	statesCreated atomic.Uint64 // number of states created in this incarnation
+	done          chan struct{}
 
-	background sync.WaitGroup // see inBackground
+	background sync.WaitGroup // see runInBackground
 	stopping   atomic.Bool
 }
 
 // segment describes a segment file.
 type segment struct {
-	number, first uint64
-	bytes         int64 // total size of its groups
+	number, firstIndex uint64
+	bytes              int64 // total size of its groups
 }
 
 // Open opens and reads the log in a directory, which it creates if necessary. A corrupt log is moved aside and reported
@@ -133,8 +133,8 @@ func Open(dir string, opt Options) (*Log, *Recovery, error) {
 		opt.Disk = disk.Real{}
 	}
 	l := &Log{root: dir, opt: opt, live: newLiveIndex(), done: make(chan struct{})}
-	l.wake.L, l.idle.L = &l.mu, &l.mu
-	l.w = writer{disk: opt.Disk, size: int64(opt.Segment)}
+	l.wake.L, l.durableChanged.L = &l.mu, &l.mu
+	l.w = writer{disk: opt.Disk, segmentSize: int64(opt.Segment)}
 	switch opt.Policy {
 	case Never:
 		l.w.disk = disk.Unsynced{Disk: opt.Disk}
@@ -190,29 +190,29 @@ func (l *Log) abort(err error) {
 	defer l.mu.Unlock()
 	if l.err == nil {
 		l.err = err
-		l.idle.Broadcast()
+		l.durableChanged.Broadcast()
 		l.wake.Signal()
 	}
 }
 
 // append puts a record into the next group.
 func (l *Log) append(r *Record) uint64 {
-	index := l.next
-	l.next++
+	index := l.nextIndex
+	l.nextIndex++
 	if l.err != nil {
 		return index
 	}
-	if l.count == 0 {
-		l.buf, l.spare = append(l.spare[:0], make([]byte, groupHeader)...), nil
+	if l.pendingRecords == 0 {
+		l.buf, l.spareBuf = append(l.spareBuf[:0], make([]byte, groupHeaderSize)...), nil
 	}
 	l.buf = r.append(l.buf)
-	l.count++
+	l.pendingRecords++
 	l.live.add(r, index)
 	if r.Kind&^fileFlags != Lazy {
 		l.lastNonLazy = index
 	}
 	if l.pendingBytes() > l.opt.Pending/2 {
-		l.force(index)
+		l.requestSync(index)
 	}
 	return index
 }
@@ -220,20 +220,20 @@ func (l *Log) append(r *Record) uint64 {
 // pendingBytes returns the number of bytes that wait to be written.
 func (l *Log) pendingBytes() int { return len(l.buf) + l.bodyBytes }
 
-// force wakes the writer goroutine to make the records up to index durable.
-func (l *Log) force(index uint64) {
-	if index > l.forced {
-		l.forced = index
+// requestSync wakes the writer goroutine to make the records up to index durable.
+func (l *Log) requestSync(index uint64) {
+	if index > l.syncUpTo {
+		l.syncUpTo = index
 		l.wake.Signal()
 	}
 }
 
-// Kick starts making all appended non-lazy records durable. A lane calls it at the end of each turn, so that one sync
-// covers all records of that turn.
+// Kick starts making all appended non-lazy records durable. A lane calls it after each iteration of its event loop, so
+// that one sync covers all records of that iteration.
 func (l *Log) Kick() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.force(l.lastNonLazy)
+	l.requestSync(l.lastNonLazy)
 }
 
 // Flush starts making all appended records durable and does not wait. Hosts call it periodically, so that lazy records
@@ -241,7 +241,7 @@ func (l *Log) Kick() {
 func (l *Log) Flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.force(l.next - 1)
+	l.requestSync(l.nextIndex - 1)
 }
 
 // Note starts making the metadata from Options.Beside durable, even if there is no new record. It does not wait.
@@ -249,7 +249,7 @@ func (l *Log) Note() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.appendMetadata()
-	l.force(l.next - 1)
+	l.requestSync(l.nextIndex - 1)
 }
 
 // Full reports whether so much data is waiting to be written that the lanes should pause.
@@ -263,7 +263,7 @@ func (l *Log) Full() bool {
 func (l *Log) Durable() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.durable
+	return l.durableIndex
 }
 
 // Syncs returns how many groups were written.
@@ -278,10 +278,10 @@ func (l *Log) Syncs() uint64 {
 func (l *Log) Size() (total, alive int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.total(), l.live.alive
+	return l.totalBytes(), l.live.liveBytes
 }
 
-func (l *Log) total() int64 {
+func (l *Log) totalBytes() int64 {
 	total := int64(len(l.buf))
 	for _, s := range l.segments {
 		total += s.bytes
@@ -289,11 +289,11 @@ func (l *Log) total() int64 {
 	return total
 }
 
-// Confirm records that no peer has a watermark beyond the end of this log, and waits until that is durable. Until then,
-// a truncated log cannot be distinguished from a complete one; see Recovery.Whole.
+// Confirm durably marks the log as complete. Call it once no peer has a watermark (a stored position of this log)
+// beyond the log's end. Until then, a truncated log cannot be distinguished from a complete one; see Recovery.Whole.
 func (l *Log) Confirm() error {
 	l.mu.Lock()
-	b := logIdentity{generation: l.generation, knownEnd: confirmed, incarnation: l.incarnation, owner: l.opt.Owner}
+	b := logIdentity{generation: l.generation, knownEnd: endConfirmed, incarnation: l.incarnation, owner: l.opt.Owner}
 	index := l.append(&Record{Path: identityPath, Kind: Compact, Body: b.append(nil)})
 	l.mu.Unlock()
 	return l.Wait(index)
@@ -304,12 +304,12 @@ func (l *Log) Wait(lsn uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err == nil {
-		l.force(lsn)
+		l.requestSync(lsn)
 	}
-	for l.durable < lsn && l.err == nil {
-		l.idle.Wait()
+	for l.durableIndex < lsn && l.err == nil {
+		l.durableChanged.Wait()
 	}
-	if l.durable >= lsn {
+	if l.durableIndex >= lsn {
 		return nil
 	}
 	return l.err
@@ -339,7 +339,7 @@ func (l *Log) Close() error {
 	if err == nil {
 		l.err = ErrClosed
 	}
-	l.idle.Broadcast()
+	l.durableChanged.Broadcast()
 	l.mu.Unlock()
 	return errors.Join(err, l.w.close())
 }
@@ -354,12 +354,12 @@ func (l *Log) Abandon() error {
 		if l.drillDisk != nil {
 			l.drillDisk.Dead.Store(true)
 		}
-		l.buf, l.count, l.bodies, l.bodyBytes = nil, 0, nil, 0
+		l.buf, l.pendingRecords, l.bodies, l.bodyBytes = nil, 0, nil, 0
 		if l.err == nil {
 			l.err = errAbandoned
 		}
 		l.wake.Signal()
-		l.idle.Broadcast()
+		l.durableChanged.Broadcast()
 	}
 	l.mu.Unlock()
 	<-l.done
@@ -373,22 +373,22 @@ func (l *Log) Abandon() error {
 // batch is a group that is being written.
 type batch struct {
 	group
-	buf    []byte
-	bodies []*body
-	dead   []uint64 // body files to remove once the group is durable
+	buf           []byte
+	bodies        []*pendingBody
+	deadBodyFiles []uint64 // body files to remove once the group is durable
 }
 
-// take removes the pending records and returns them as a group. The records that the group supersedes are dead as soon
-// as it is durable, so its front may already exclude them.
-func (l *Log) take() *batch {
-	b := &batch{buf: l.buf, bodies: l.bodies, dead: l.live.dead}
-	b.first, b.count = l.next-uint64(l.count), uint32(l.count)
-	l.buf, l.count, l.bodies, l.bodyBytes, l.live.dead = nil, 0, nil, 0, nil
-	b.front = l.w.segmentFor(len(b.buf))
-	if least := l.live.minIndex(b.first); least < b.first {
+// takeBatch removes the pending records and returns them as a group. The group's firstNeededSegment may already exclude
+// the records that the group supersedes, because those records are dead as soon as the group is durable.
+func (l *Log) takeBatch() *batch {
+	b := &batch{buf: l.buf, bodies: l.bodies, deadBodyFiles: l.live.deadBodyFiles}
+	b.firstIndex, b.count = l.nextIndex-uint64(l.pendingRecords), uint32(l.pendingRecords)
+	l.buf, l.pendingRecords, l.bodies, l.bodyBytes, l.live.deadBodyFiles = nil, 0, nil, 0, nil
+	b.firstNeededSegment = l.w.segmentFor(len(b.buf))
+	if least := l.live.minIndex(b.firstIndex); least < b.firstIndex {
 		for _, s := range l.segments {
-			if s.first <= least {
-				b.front = s.number
+			if s.firstIndex <= least {
+				b.firstNeededSegment = s.number
 			}
 		}
 	}
@@ -400,22 +400,22 @@ func (l *Log) run() {
 	defer close(l.done)
 	for {
 		l.mu.Lock()
-		for l.forced <= l.durable && !l.closing && l.err == nil {
+		for l.syncUpTo <= l.durableIndex && !l.closing && l.err == nil {
 			l.wake.Wait()
 		}
-		if l.count > 0 && l.err == nil {
+		if l.pendingRecords > 0 && l.err == nil {
 			l.rewriteOldRecords()
 			l.appendMetadata()
 		}
-		if l.count == 0 || l.err != nil {
+		if l.pendingRecords == 0 || l.err != nil {
 			err, ended := l.err, l.abandoned
 			l.mu.Unlock()
 			if err != nil && !ended {
 				l.fail(err)
 			}
-			return // closing, or a record that is too large
+			return // the log is closing, or has failed, for example on an oversized record
 		}
-		b := l.take()
+		b := l.takeBatch()
 		l.mu.Unlock()
 
 		err := writeBodies(l.w.disk, l.dir, b)
@@ -429,19 +429,19 @@ func (l *Log) run() {
 		}
 		if err != nil {
 			l.err = fmt.Errorf("wal: %s: %w", l.root, err)
-			l.idle.Broadcast()
+			l.durableChanged.Broadcast()
 			l.mu.Unlock()
 			l.fail(l.err)
 			return
 		}
 		gone := l.markDurable(b)
-		l.idle.Broadcast()
-		last := l.durable
+		l.durableChanged.Broadcast()
+		last := l.durableIndex
 		l.mu.Unlock()
 		if l.opt.Durable != nil {
 			l.opt.Durable(last)
 		}
-		l.remove(gone, b.dead)
+		l.removeDeadFiles(gone, b.deadBodyFiles)
 	}
 }
 
@@ -463,17 +463,17 @@ func (l *Log) appendMetadata() {
 
 // markDurable accounts for a group that has become durable, and returns the segments that are no longer needed.
 func (l *Log) markDurable(b *batch) (gone []segment) {
-	l.durable = b.first + uint64(b.count) - 1
+	l.durableIndex = b.firstIndex + uint64(b.count) - 1
 	l.syncs++
-	if cap(b.buf) <= maxSpareBytes && l.spare == nil {
-		l.spare = b.buf[:0]
+	if cap(b.buf) <= maxSpareBytes && l.spareBuf == nil {
+		l.spareBuf = b.buf[:0]
 	}
-	if last := len(l.segments) - 1; last < 0 || l.segments[last].number != l.w.number {
-		l.segments = append(l.segments, segment{number: l.w.number, first: b.first})
+	if last := len(l.segments) - 1; last < 0 || l.segments[last].number != l.w.segmentNumber {
+		l.segments = append(l.segments, segment{number: l.w.segmentNumber, firstIndex: b.firstIndex})
 	}
 	l.segments[len(l.segments)-1].bytes += int64(len(b.buf))
 	n := 0
-	for n < len(l.segments) && l.segments[n].number < b.front {
+	for n < len(l.segments) && l.segments[n].number < b.firstNeededSegment {
 		n++
 	}
 	gone = slices.Clone(l.segments[:n])

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-func open(t testing.TB, dir string, opt Options) (*Log, *Recovery) {
+func mustOpen(t testing.TB, dir string, opt Options) (*Log, *Recovery) {
 	if opt.Segment == 0 {
 		opt.Segment = 256 << 10
 	}
@@ -26,11 +26,11 @@ func open(t testing.TB, dir string, opt Options) (*Log, *Recovery) {
 	return l, rec
 }
 
-func record(path string, kind Kind, body string) Record {
+func newRecord(path string, kind Kind, body string) Record {
 	return Record{Lane: 1, Path: path, Tag: 0x0207, Kind: kind, Body: []byte(body)}
 }
 
-func bodies(rec *Recovery) (out []string) {
+func recoveredBodies(rec *Recovery) (out []string) {
 	for _, r := range rec.Records {
 		out = append(out, r.Path+":"+string(r.Body))
 	}
@@ -39,33 +39,33 @@ func bodies(rec *Recovery) (out []string) {
 
 func TestRecordsComeBackInOrder(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	l, rec := open(t, dir, Options{})
+	l, rec := mustOpen(t, dir, Options{})
 	require.Equal(t, "the log is empty", rec.String())
 	for i := range 5 {
-		l.Append(record("a", Sync, fmt.Sprint(i)))
-		l.Append(record("b", Lazy, fmt.Sprint(i)))
+		l.Append(newRecord("a", Sync, fmt.Sprint(i)))
+		l.Append(newRecord("b", Lazy, fmt.Sprint(i)))
 	}
 	require.NoError(t, l.Wait(12))
 	require.NoError(t, l.Close())
 	require.NoError(t, l.Close())
-	l, rec = open(t, dir, Options{})
-	require.Equal(t, []string{"a:0", "b:0", "a:1", "b:1", "a:2", "b:2", "a:3", "b:3", "a:4", "b:4"}, bodies(rec))
-	require.Equal(t, record("a", Sync, "0"), rec.Records[0])
+	l, rec = mustOpen(t, dir, Options{})
+	require.Equal(t, []string{"a:0", "b:0", "a:1", "b:1", "a:2", "b:2", "a:3", "b:3", "a:4", "b:4"}, recoveredBodies(rec))
+	require.Equal(t, newRecord("a", Sync, "0"), rec.Records[0])
 	require.NoError(t, l.Close())
 }
 
 // Each combination of lane and path is a separate owner.
 func TestCompactSupersedesOnlyItsOwnersRecords(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	l, _ := open(t, dir, Options{})
-	l.Append(record("a", Sync, "1"))
-	l.Append(record("b", Sync, "2"))
+	l, _ := mustOpen(t, dir, Options{})
+	l.Append(newRecord("a", Sync, "1"))
+	l.Append(newRecord("b", Sync, "2"))
 	l.Append(Record{Lane: 2, Path: "a", Tag: 1, Kind: Sync, Body: []byte("3")})
-	l.Append(record("a", Compact, "4"))
-	l.Append(record("a", Sync, "5"))
+	l.Append(newRecord("a", Compact, "4"))
+	l.Append(newRecord("a", Sync, "5"))
 	require.NoError(t, l.Close())
-	l, rec := open(t, dir, Options{})
-	require.Equal(t, []string{"b:2", "a:3", "a:4", "a:5"}, bodies(rec))
+	l, rec := mustOpen(t, dir, Options{})
+	require.Equal(t, []string{"b:2", "a:3", "a:4", "a:5"}, recoveredBodies(rec))
 	require.Equal(t, "4 live records of 1 to 7", rec.String())
 	require.NoError(t, l.Close())
 }
@@ -73,16 +73,16 @@ func TestCompactSupersedesOnlyItsOwnersRecords(t *testing.T) {
 // The test writes far more than the log may hold, while one owner is idle from the start.
 func TestLogStaysSmall(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	l, _ := open(t, dir, Options{Garbage: 1 << 20, Policy: Never})
-	l.Append(record("still", Compact, "s0"))
-	l.Append(record("still", Sync, "s1"))
+	l, _ := mustOpen(t, dir, Options{Garbage: 1 << 20, Policy: Never})
+	l.Append(newRecord("still", Compact, "s0"))
+	l.Append(newRecord("still", Sync, "s1"))
 	body := string(make([]byte, 2000))
 	maxSize := int64(0)
 	var last uint64
 	for i := range 20_000 {
-		last = l.Append(record("busy", Sync, body))
+		last = l.Append(newRecord("busy", Sync, body))
 		if i%50 == 49 {
-			last = l.Append(record("busy", Compact, fmt.Sprint("c", i)))
+			last = l.Append(newRecord("busy", Compact, fmt.Sprint("c", i)))
 			require.NoError(t, l.Wait(last))
 		}
 		total, _ := l.Size()
@@ -98,8 +98,8 @@ func TestLogStaysSmall(t *testing.T) {
 		files += info.Size()
 	}
 	require.Less(t, files, int64(12<<20))
-	l, rec := open(t, dir, Options{})
-	require.ElementsMatch(t, []string{"still:s0", "still:s1", "busy:c19999"}, bodies(rec))
+	l, rec := mustOpen(t, dir, Options{})
+	require.ElementsMatch(t, []string{"still:s0", "still:s1", "busy:c19999"}, recoveredBodies(rec))
 	require.NoError(t, l.Close())
 }
 
@@ -114,9 +114,9 @@ func segmentFiles(t *testing.T, dir string) []string {
 // TestTornTailIsDropped cuts the last group short, as a crash does.
 func TestTornTailIsDropped(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	l, _ := open(t, dir, Options{})
-	require.NoError(t, l.Wait(l.Append(record("a", Sync, "kept"))))
-	require.NoError(t, l.Wait(l.Append(record("a", Sync, "torn-torn-torn"))))
+	l, _ := mustOpen(t, dir, Options{})
+	require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, "kept"))))
+	require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, "torn-torn-torn"))))
 	require.NoError(t, l.Close())
 	file := segmentFiles(t, dir)[0]
 	data, err := os.ReadFile(file)
@@ -131,13 +131,13 @@ func TestTornTailIsDropped(t *testing.T) {
 	require.Less(t, at, len(data))
 	clear(data[at:])
 	require.NoError(t, os.WriteFile(file, data, 0o600))
-	l, rec := open(t, dir, Options{})
+	l, rec := mustOpen(t, dir, Options{})
 	require.NoError(t, rec.Damaged)
-	require.Equal(t, []string{"a:kept"}, bodies(rec))
-	require.NoError(t, l.Wait(l.Append(record("a", Sync, "new"))))
+	require.Equal(t, []string{"a:kept"}, recoveredBodies(rec))
+	require.NoError(t, l.Wait(l.Append(newRecord("a", Sync, "new"))))
 	require.NoError(t, l.Close())
-	l, rec = open(t, dir, Options{})
-	require.Equal(t, []string{"a:kept", "a:new"}, bodies(rec))
+	l, rec = mustOpen(t, dir, Options{})
+	require.Equal(t, []string{"a:kept", "a:new"}, recoveredBodies(rec))
 	require.NoError(t, l.Close())
 }
 
@@ -154,8 +154,8 @@ func TestFailedDiskMakesNothingDurable(t *testing.T) {
 				Failed:  func(err error) { failed = append(failed, err) },
 				Disk:    d,
 			}
-			l, _ := open(t, filepath.Join(t.TempDir(), "log"), opt)
-			kept := l.Append(record("a", Sync, "1"))
+			l, _ := mustOpen(t, filepath.Join(t.TempDir(), "log"), opt)
+			kept := l.Append(newRecord("a", Sync, "1"))
 			require.NoError(t, l.Wait(kept))
 			faults := 0
 			d.Fail(func(x string) error {
@@ -165,8 +165,8 @@ func TestFailedDiskMakesNothingDurable(t *testing.T) {
 				faults++
 				return why
 			})
-			require.ErrorIs(t, l.Wait(l.Append(record("a", Sync, "2"))), why)
-			require.ErrorIs(t, l.Wait(l.Append(record("a", Sync, "3"))), why)
+			require.ErrorIs(t, l.Wait(l.Append(newRecord("a", Sync, "2"))), why)
+			require.ErrorIs(t, l.Wait(l.Append(newRecord("a", Sync, "3"))), why)
 			require.ErrorIs(t, l.Close(), why)
 			require.Len(t, failed, 1)
 			require.Equal(t, kept, reported)
@@ -177,11 +177,11 @@ func TestFailedDiskMakesNothingDurable(t *testing.T) {
 
 // Records that accumulate while the disk is busy share one sync.
 func TestGroupCommit(t *testing.T) {
-	l, _ := open(t, filepath.Join(t.TempDir(), "log"), Options{})
+	l, _ := mustOpen(t, filepath.Join(t.TempDir(), "log"), Options{})
 	const n = 4000
 	var last uint64
 	for range n {
-		last = l.Append(record("a", Sync, "x"))
+		last = l.Append(newRecord("a", Sync, "x"))
 	}
 	require.NoError(t, l.Wait(last))
 	require.Less(t, l.Syncs(), uint64(n/4))
@@ -199,7 +199,7 @@ func TestOpenRejectsInvalidPolicyAndDirectory(t *testing.T) {
 	require.True(t, errors.Is(err, syscall.ENOTDIR), err)
 }
 
-// TestAgainstModel compares the log with a list, over restarts.
+// TestAgainstModel compares the log's contents with a simple in-memory list of records, across restarts.
 func TestAgainstModel(t *testing.T) {
 	base := t.TempDir()
 	run := 0
@@ -207,24 +207,24 @@ func TestAgainstModel(t *testing.T) {
 		run++
 		dir := filepath.Join(base, fmt.Sprint(run))
 		opt := Options{Policy: Never, Segment: 64 << 10, Garbage: 8 << 10}
-		l, _ := open(t, dir, opt)
+		l, _ := mustOpen(t, dir, opt)
 		var model []Record
 		for i := range rapid.IntRange(1, testenv.Size(60, 300)).Draw(rt, "steps") {
 			switch rapid.IntRange(0, 40).Draw(rt, "what") {
 			case 0:
 				require.NoError(t, l.Close())
 				var rec *Recovery
-				l, rec = open(t, dir, opt)
+				l, rec = mustOpen(t, dir, opt)
 				require.NoError(t, rec.Damaged)
-				require.Equal(t, content(model), content(rec.Records))
+				require.Equal(t, bodiesByOwner(model), bodiesByOwner(rec.Records))
 			case 1, 2:
-				require.NoError(t, l.Wait(l.next-1))
+				require.NoError(t, l.Wait(l.nextIndex-1))
 			default:
 				size := rapid.IntRange(0, 3000).Draw(rt, "size")
 				if size == 3000 {
 					size = minExternalSize
 				}
-				r := record(rapid.SampledFrom([]string{"a", "b", "c/d"}).Draw(rt, "path"), rapid.SampledFrom([]Kind{Sync, Sync, Lazy, Compact}).Draw(rt, "kind"), fmt.Sprint(i)+string(make([]byte, size)))
+				r := newRecord(rapid.SampledFrom([]string{"a", "b", "c/d"}).Draw(rt, "path"), rapid.SampledFrom([]Kind{Sync, Sync, Lazy, Compact}).Draw(rt, "kind"), fmt.Sprint(i)+string(make([]byte, size)))
 				l.Append(r)
 				if r.Kind == Compact {
 					keep := model[:0:0]
@@ -243,9 +243,9 @@ func TestAgainstModel(t *testing.T) {
 	})
 }
 
-// content returns the bodies per owner, in order, which recovery must preserve. Rewriting may reorder the records of
-// different owners.
-func content(list []Record) map[string][]string {
+// bodiesByOwner returns the bodies per owner, in order, which recovery must preserve. Rewriting may reorder the records
+// of different owners.
+func bodiesByOwner(list []Record) map[string][]string {
 	out := make(map[string][]string)
 	for _, r := range list {
 		out[r.Path] = append(out[r.Path], string(r.Body))

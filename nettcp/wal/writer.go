@@ -11,34 +11,34 @@ import (
 
 // writer writes groups into segments. It belongs to one goroutine.
 type writer struct {
-	dir  string
-	disk disk.Disk
-	size int64 // of a segment, allocated in advance; one large group may exceed it
+	dir         string
+	disk        disk.Disk
+	segmentSize int64 // in bytes, allocated in advance; one large group may exceed it
 
-	number  uint64 // of the current segment
-	file    disk.File
-	at      int64
-	salt    salt
-	sum     uint32 // checksum of the last group
-	front   uint64 // front of the last group
-	flagged bool   // a group of this segment has the flag nextExists
+	segmentNumber      uint64 // identifies the current segment
+	file               disk.File
+	offset             int64
+	salt               salt
+	lastChecksum       uint32 // checksum of the last group
+	firstNeededSegment uint64 // as stored in the last group
+	wroteNextExists    bool   // a group of this segment has flagNextExists set
 
-	preparing chan preparedSegment // set while the next segment is being created
-	next      preparedSegment      // the next segment, once it has been created
+	preparing   chan preparedSegment // set while the next segment is being created
+	nextSegment preparedSegment      // the next segment, once it has been created
 }
 
 // preparedSegment is the result of createSegment. file is nil if no segment was created.
 type preparedSegment struct {
 	file disk.File
 	salt salt
-	// broken is the error of a failed write or sync, after which the disk's contents are unknown.
-	broken error
+	// fatalErr is the error of a failed write or sync, after which the disk's contents are unknown.
+	fatalErr error
 }
 
 // createSegment creates a segment and makes its name and header durable.
 func (w *writer) createSegment(number uint64) (m preparedSegment, err error) {
 	name := fileName(w.dir, number, segmentSuffix)
-	f, err := w.disk.Create(name, w.size)
+	f, err := w.disk.Create(name, w.segmentSize)
 	if err != nil {
 		return m, fmt.Errorf("cannot create a new segment: %w", err)
 	}
@@ -52,30 +52,31 @@ func (w *writer) createSegment(number uint64) (m preparedSegment, err error) {
 	}
 	if err != nil {
 		err = fmt.Errorf("cannot create a new segment: %w", errors.Join(err, f.Close()))
-		return preparedSegment{broken: err}, err
+		return preparedSegment{fatalErr: err}, err
 	}
 	return m, nil
 }
 
 // start creates the writer's first segment. sum is the checksum of the previous group in the chain.
 func (w *writer) start(number uint64, sum uint32) error {
-	w.number, w.at, w.sum = number, segmentHeader, sum
+	w.segmentNumber, w.offset, w.lastChecksum = number, segmentHeaderSize, sum
 	m, err := w.createSegment(number)
 	w.file, w.salt = m.file, m.salt
 	return err
 }
 
-// fits reports whether a group fits into the current segment, leaving space for an empty group with nextExists.
+// fits reports whether a group fits into the current segment. It reserves space for the empty group that rotate may
+// append to set flagNextExists.
 func (w *writer) fits(size int) bool {
-	return w.at == segmentHeader || w.at+int64(padded(size)+groupHeader) <= w.size
+	return w.offset == segmentHeaderSize || w.offset+int64(paddedSize(size)+groupHeaderSize) <= w.segmentSize
 }
 
 // segmentFor returns the number of the segment to which a group of this size will be written.
 func (w *writer) segmentFor(size int) uint64 {
 	if w.fits(size) {
-		return w.number
+		return w.segmentNumber
 	}
-	return w.number + 1
+	return w.segmentNumber + 1
 }
 
 // write makes a group durable. b begins with space for its header.
@@ -85,53 +86,53 @@ func (w *writer) write(g *group, b []byte) error {
 			return err
 		}
 	}
-	if w.collectNext(false); w.next.broken != nil {
-		return w.next.broken
+	if w.collectNextSegment(false); w.nextSegment.fatalErr != nil {
+		return w.nextSegment.fatalErr
 	}
-	if err := w.put(g, b); err != nil {
+	if err := w.appendAndSync(g, b); err != nil {
 		return err
 	}
-	if w.preparing == nil && w.next.file == nil && w.at > w.size/2 {
-		number, coming := w.number+1, make(chan preparedSegment, 1)
+	if w.preparing == nil && w.nextSegment.file == nil && w.offset > w.segmentSize/2 {
+		number, coming := w.segmentNumber+1, make(chan preparedSegment, 1)
 		w.preparing = coming
 		go func() {
-			m, _ := w.createSegment(number) // m.broken holds a fatal error; rotate retries after others
+			m, _ := w.createSegment(number) // a fatal error is also in m.fatalErr; rotate retries after other errors
 			coming <- m
 		}()
 	}
 	return nil
 }
 
-// put appends a group to the current segment and syncs it.
-func (w *writer) put(g *group, b []byte) error {
-	g.previous, g.flags = w.sum, 0
-	if w.next.file != nil {
-		g.flags = nextExists
+// appendAndSync appends a group to the current segment and syncs it.
+func (w *writer) appendAndSync(g *group, b []byte) error {
+	g.previousChecksum, g.flags = w.lastChecksum, 0
+	if w.nextSegment.file != nil {
+		g.flags = flagNextExists
 	}
 	b = g.seal(b, w.salt)
-	if _, err := w.file.WriteAt(b, w.at); err != nil {
+	if _, err := w.file.WriteAt(b, w.offset); err != nil {
 		return err
 	}
 	if err := w.file.Sync(); err != nil {
 		return err
 	}
-	w.at += int64(len(b))
-	w.sum, w.front, w.flagged = g.sum, g.front, w.flagged || g.flags&nextExists != 0
+	w.offset += int64(len(b))
+	w.lastChecksum, w.firstNeededSegment, w.wroteNextExists = g.checksum, g.firstNeededSegment, w.wroteNextExists || g.flags&flagNextExists != 0
 	return nil
 }
 
-// collectNext takes the next segment from the goroutine that creates it, and blocks only if wait is set. If the disk
-// had no space for the segment, rotate retries.
-func (w *writer) collectNext(wait bool) {
+// collectNextSegment takes the next segment from the goroutine that creates it, and blocks only if wait is set. If the
+// disk had no space for the segment, rotate retries.
+func (w *writer) collectNextSegment(wait bool) {
 	if w.preparing == nil {
 		return
 	}
 	if wait {
-		w.next, w.preparing = <-w.preparing, nil
+		w.nextSegment, w.preparing = <-w.preparing, nil
 		return
 	}
 	select {
-	case w.next = <-w.preparing:
+	case w.nextSegment = <-w.preparing:
 		w.preparing = nil
 	default:
 	}
@@ -139,32 +140,32 @@ func (w *writer) collectNext(wait bool) {
 
 // rotate switches to the next segment, whose first group will be g.
 func (w *writer) rotate(g *group) (err error) {
-	if w.collectNext(true); w.next.broken != nil {
-		return w.next.broken
+	if w.collectNextSegment(true); w.nextSegment.fatalErr != nil {
+		return w.nextSegment.fatalErr
 	}
-	if w.next.file == nil {
-		if w.next, err = w.createSegment(w.number + 1); err != nil {
+	if w.nextSegment.file == nil {
+		if w.nextSegment, err = w.createSegment(w.segmentNumber + 1); err != nil {
 			return err
 		}
 	}
-	if !w.flagged { // otherwise recovery could not detect the loss of the next segment
-		if err := w.put(&group{first: g.first, front: w.front}, make([]byte, groupHeader)); err != nil {
+	if !w.wroteNextExists { // without flagNextExists, recovery could not detect a lost next segment
+		if err := w.appendAndSync(&group{firstIndex: g.firstIndex, firstNeededSegment: w.firstNeededSegment}, make([]byte, groupHeaderSize)); err != nil {
 			return err
 		}
 	}
 	if err := w.file.Close(); err != nil {
 		return err
 	}
-	w.file, w.salt, w.next = w.next.file, w.next.salt, preparedSegment{}
-	w.number, w.at, w.flagged = w.number+1, segmentHeader, false
+	w.file, w.salt, w.nextSegment = w.nextSegment.file, w.nextSegment.salt, preparedSegment{}
+	w.segmentNumber, w.offset, w.wroteNextExists = w.segmentNumber+1, segmentHeaderSize, false
 	return nil
 }
 
 func (w *writer) close() error {
-	w.collectNext(true)
+	w.collectNextSegment(true)
 	var err error
-	if w.next.file != nil {
-		err = w.next.file.Close()
+	if w.nextSegment.file != nil {
+		err = w.nextSegment.file.Close()
 	}
 	if w.file != nil {
 		err = errors.Join(err, w.file.Close())

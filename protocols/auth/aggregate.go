@@ -12,9 +12,9 @@ var _ protocols.Aggregator = (*Auth)(nil)
 
 // aggregateKeys are Keys that may support aggregate signatures.
 type aggregateKeys interface {
-	// aggregates reports whether they are supported. If not, the other methods are never called.
-	aggregates() bool
-	share(s Scope, d protocols.Digest) []byte
+	// canAggregate reports whether aggregate signatures are supported. If not, the other methods are never called.
+	canAggregate() bool
+	signShare(s Scope, d protocols.Digest) []byte
 	add(shares [][]byte) []byte
 	// verifyAggregate is called with at least one signer. The signers are distinct replicas.
 	verifyAggregate(s Scope, signers protocols.Group, d protocols.Digest, sum []byte) bool
@@ -37,7 +37,7 @@ func (a *Auth) Surcharging(s Surcharge) *Auth {
 	return a
 }
 
-func (a *Auth) chargeMore(op protocols.Op, percent int) {
+func (a *Auth) chargeWithSurcharge(op protocols.Op, percent int) {
 	a.charge.charge(op, 0)
 	if a.surcharge != nil {
 		a.surcharge(op, percent)
@@ -47,7 +47,7 @@ func (a *Auth) chargeMore(op protocols.Op, percent int) {
 // Aggregates implements protocols.Aggregator.
 func (a *Auth) Aggregates() bool {
 	k, ok := a.keys.(aggregateKeys)
-	return ok && k.aggregates()
+	return ok && k.canAggregate()
 }
 
 // Share implements protocols.Aggregator. It returns nil if the keys do not support aggregation.
@@ -55,8 +55,8 @@ func (a *Auth) Share(t protocols.Tag, d protocols.Digest) []byte {
 	if !a.Aggregates() {
 		return nil
 	}
-	a.chargeMore(protocols.OpSign, pairingPercent)
-	return a.keys.(aggregateKeys).share(Scope{Use: PartUse, Path: a.path, Type: t}, d)
+	a.chargeWithSurcharge(protocols.OpSign, pairingPercent)
+	return a.keys.(aggregateKeys).signShare(Scope{Use: PartUse, Path: a.path, Type: t}, d)
 }
 
 // Sum implements protocols.Aggregator. It returns nil if shares is empty. Its cost is charged by VerifySum.
@@ -67,19 +67,20 @@ func (a *Auth) Sum(shares [][]byte) []byte {
 	return a.keys.(aggregateKeys).add(shares)
 }
 
-// VerifySum implements protocols.Aggregator. A malformed aggregate is charged like any other, because real and modelled
-// keys must produce the same trace, but may disagree on which corrupt bytes are malformed.
+// VerifySum implements protocols.Aggregator. A malformed aggregate is charged the same CPU cost as a well-formed one.
+// Real and modelled keys may disagree on which corrupt bytes are malformed, so different costs would make their traces
+// differ.
 func (a *Auth) VerifySum(t protocols.Tag, signers protocols.Group, d protocols.Digest, sum []byte) bool {
-	if !a.Aggregates() || !distinctReplicas(signers) {
+	if !a.Aggregates() || !areDistinctReplicas(signers) {
 		return false
 	}
-	a.chargeMore(protocols.OpVerify, pairingPercent+signerPercent*len(signers))
+	a.chargeWithSurcharge(protocols.OpVerify, pairingPercent+signerPercent*len(signers))
 	return a.keys.(aggregateKeys).verifyAggregate(Scope{Use: PartUse, Path: a.path, Type: t}, signers, d, sum)
 }
 
-// distinctReplicas reports whether g is a non-empty set of replicas. Any node can add a share to itself, so a repeated
-// signer must not count twice.
-func distinctReplicas(g protocols.Group) bool {
+// areDistinctReplicas reports whether g is a non-empty list of replicas without duplicates. Duplicates are rejected
+// because anyone can aggregate the same signature share twice, which must not count as two signers.
+func areDistinctReplicas(g protocols.Group) bool {
 	if !slices.IsSorted(g) {
 		g = slices.Sorted(slices.Values(g))
 	}

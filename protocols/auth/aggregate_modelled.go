@@ -8,10 +8,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// summand encodes a modelled share or aggregate. A share is a token of two words, and an aggregate is the word-wise
-// sum. The other 32 bytes are a checksum, so that corrupt bytes are malformed, as on the real curve, and two corrupt
-// shares never cancel out.
-func summand(x, y uint64) (out [protocols.AggregateSize]byte) {
+// encodeModelledShare encodes a modelled signature share or aggregate. A share consists of two 64-bit words, and an
+// aggregate is the word-wise sum of shares. The other 32 bytes are a checksum. The checksum makes corrupt bytes
+// malformed, as on the real curve, and keeps two corrupt shares from cancelling out.
+func encodeModelledShare(x, y uint64) (out [protocols.AggregateSize]byte) {
 	binary.LittleEndian.PutUint64(out[0:], x)
 	binary.LittleEndian.PutUint64(out[8:], y)
 	check := fastDigest(out[:16])
@@ -19,10 +19,10 @@ func summand(x, y uint64) (out [protocols.AggregateSize]byte) {
 	return out
 }
 
-func (*modelledKeys) aggregates() bool { return true }
+func (*modelledKeys) canAggregate() bool { return true }
 
-func (k *modelledKeys) share(s Scope, d protocols.Digest) []byte {
-	out := summand(k.token('b', s, k.self, protocols.Nobody, &d))
+func (k *modelledKeys) signShare(s Scope, d protocols.Digest) []byte {
+	out := encodeModelledShare(k.token('b', s, k.self, protocols.Nobody, &d))
 	return out[:]
 }
 
@@ -33,12 +33,12 @@ func (*modelledKeys) add(shares [][]byte) []byte {
 			return nil
 		}
 		x, y := binary.LittleEndian.Uint64(s), binary.LittleEndian.Uint64(s[8:])
-		if summand(x, y) != [protocols.AggregateSize]byte(s) {
+		if encodeModelledShare(x, y) != [protocols.AggregateSize]byte(s) {
 			return nil
 		}
 		sumX, sumY = sumX+x, sumY+y
 	}
-	out := summand(sumX, sumY)
+	out := encodeModelledShare(sumX, sumY)
 	return out[:]
 }
 
@@ -48,6 +48,6 @@ func (k *modelledKeys) verifyAggregate(s Scope, signers protocols.Group, d proto
 		x, y := k.token('b', s, id, protocols.Nobody, &d)
 		sumX, sumY = sumX+x, sumY+y
 	}
-	want := summand(sumX, sumY)
+	want := encodeModelledShare(sumX, sumY)
 	return string(sum) == string(want[:])
 }

@@ -22,11 +22,12 @@ type SumScheme interface {
 	Verify(publics [][]byte, message, sum []byte) bool
 }
 
-// WithSums gives the real keys of the ring a scheme for protocols.Aggregator, and returns the ring. Call it before Keys. Modelled keys need none.
+// WithSums enables aggregate signatures (protocols.Aggregator) for the ring's real keys, and returns the ring. Call it
+// before Keys. Modelled keys support aggregation without a scheme.
 func (r *Ring) WithSums(s SumScheme) *Ring {
 	var mu sync.Mutex
 	publics := make(map[protocols.NodeID][]byte) // derived on first use, and shared by all nodes
-	r.sums = &realSums{SumScheme: s, seed: r.seed, public: func(id protocols.NodeID) []byte {
+	r.sumScheme = &keyedSumScheme{SumScheme: s, seedOf: r.seed, publicKeyOf: func(id protocols.NodeID) []byte {
 		mu.Lock()
 		defer mu.Unlock()
 		if publics[id] == nil {
@@ -38,9 +39,9 @@ func (r *Ring) WithSums(s SumScheme) *Ring {
 }
 
 // SumKey returns a node's public key for aggregate signatures, derived from its seed.
-func SumKey(s SumScheme, seed [32]byte) []byte { return s.Public(sumSeed(seed)) }
+func SumKey(s SumScheme, seed [32]byte) []byte { return s.Public(aggregateKeySeed(seed)) }
 
-func sumSeed(seed [32]byte) [32]byte { return derive(seed[:], "edgebft sums", 0, 0, 0) }
+func aggregateKeySeed(seed [32]byte) [32]byte { return deriveKey(seed[:], "edgebft sums", 0, 0, 0) }
 
 // Sums holds the scheme and public keys that a process needs, in addition to its seed, for protocols.Aggregator.
 type Sums struct {
@@ -52,7 +53,9 @@ type Sums struct {
 // Give enables aggregate signatures for the keys of the process with this seed. Call it before the keys are used.
 func (s *Sums) Give(k Keys, seed [32]byte) {
 	if r, ok := k.(*realKeys); ok {
-		r.sums = &realSums{SumScheme: s.Scheme, seed: func(protocols.NodeID) [32]byte { return seed }, public: s.key}
+		r.sumScheme = &keyedSumScheme{
+			SumScheme: s.Scheme, seedOf: func(protocols.NodeID) [32]byte { return seed }, publicKeyOf: s.key,
+		}
 	}
 }
 
@@ -63,27 +66,27 @@ func (s *Sums) key(id protocols.NodeID) []byte {
 	return s.Keys[id]
 }
 
-// realSums is a scheme with its keys.
-type realSums struct {
+// keyedSumScheme is an aggregate signature scheme together with the lookups for its private and public keys.
+type keyedSumScheme struct {
 	SumScheme
-	seed   func(self protocols.NodeID) [32]byte
-	public func(replica protocols.NodeID) []byte
+	seedOf      func(self protocols.NodeID) [32]byte
+	publicKeyOf func(replica protocols.NodeID) []byte
 }
 
-func (k *realKeys) aggregates() bool { return k.sums != nil }
+func (k *realKeys) canAggregate() bool { return k.sumScheme != nil }
 
-// share omits the signer from the message, because only signatures on the same bytes can be aggregated. The key binds a
-// share to its signer.
-func (k *realKeys) share(s Scope, d protocols.Digest) []byte {
-	return k.sums.Sign(sumSeed(k.sums.seed(k.self)), k.bind(nil, s, protocols.Nobody, d))
+// signShare returns this node's signature share over d. The signed message omits the signer's ID, because only
+// signatures on the same bytes can be aggregated. The key alone binds a share to its signer.
+func (k *realKeys) signShare(s Scope, d protocols.Digest) []byte {
+	return k.sumScheme.Sign(aggregateKeySeed(k.sumScheme.seedOf(k.self)), k.appendSignedMessage(nil, s, protocols.Nobody, d))
 }
 
-func (k *realKeys) add(shares [][]byte) []byte { return k.sums.Add(shares) }
+func (k *realKeys) add(shares [][]byte) []byte { return k.sumScheme.Add(shares) }
 
 func (k *realKeys) verifyAggregate(s Scope, signers protocols.Group, d protocols.Digest, sum []byte) bool {
 	publics := make([][]byte, len(signers))
 	for i, id := range signers {
-		publics[i] = k.sums.public(id)
+		publics[i] = k.sumScheme.publicKeyOf(id)
 	}
-	return k.sums.Verify(publics, k.bind(nil, s, protocols.Nobody, d), sum)
+	return k.sumScheme.Verify(publics, k.appendSignedMessage(nil, s, protocols.Nobody, d), sum)
 }

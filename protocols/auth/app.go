@@ -57,7 +57,7 @@ func (a *realApp) VerifyAll(checks []protocols.SigCheck) []int { return edverify
 // ModelledApp returns a modelled scheme with the key and signature sizes of Ed25519. Its signatures verify only under a
 // scheme with the same seed.
 func ModelledApp(seed uint64) protocols.AppScheme {
-	return modelledApp{secret: finish(seed ^ mix3)}
+	return modelledApp{secret: mixBits(seed ^ mix3)}
 }
 
 type modelledApp struct{ secret uint64 }
@@ -77,8 +77,8 @@ func (a modelledApp) token(key [32]byte, message []byte) [64]byte {
 	d := fastDigest(message)
 	h := a.secret
 	for i := 0; i < 32; i += 8 {
-		h = finish(h^binary.LittleEndian.Uint64(key[i:])) + mix0
-		h = finish(h ^ binary.LittleEndian.Uint64(d[i:]))
+		h = mixBits(h^binary.LittleEndian.Uint64(key[i:])) + mix0
+		h = mixBits(h ^ binary.LittleEndian.Uint64(d[i:]))
 	}
-	return stretch(h, finish(h+mix1))
+	return expandToSignature(h, mixBits(h+mix1))
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Auth is the protocols.Auth of one Env: keys of a node, the path of the
-// instance, and the Charge that counts operations.
+// Auth implements protocols.Auth for one protocol instance of one node. It holds the node's keys, the instance's path,
+// and the Charge that counts operations.
 type Auth struct {
-	keys   Keys
-	path   string
-	charge Charge
-	known  *Known // signature cache; may be nil
+	keys           Keys
+	path           string
+	charge         Charge
+	signatureCache *Known // signature cache; may be nil
 
 	surcharge Surcharge // may be nil
 }
@@ -69,21 +69,21 @@ func (a *Auth) VerifyPart(p *protocols.Part, index, size int) bool {
 		if len(p.Proof) != protocols.SignatureSize {
 			return false
 		}
-		if k, ok := a.keys.(foreignKeys); ok && hasKey(p) {
+		if k, ok := a.keys.(foreignKeyVerifier); ok && hasKey(p) {
 			a.charge.charge(protocols.OpVerify, 0)
-			return k.checkWith(s, p)
+			return k.checkPartSignature(s, p)
 		}
-		if a.known.has(p) {
+		if a.signatureCache.has(p) {
 			return true
 		}
 		a.charge.charge(protocols.OpVerify, 0)
 		check := a.keys.CheckSignature
-		if k, ok := a.keys.(batchKeys); ok && p.Outside {
-			check = k.checkOutside
+		if k, ok := a.keys.(batchVerifier); ok && p.Outside {
+			check = k.checkBySingleRule
 		}
 		good := check(s, p.Signer, p.Digest, p.Proof)
 		if good {
-			a.known.add(p)
+			a.signatureCache.add(p)
 		}
 		return good
 	default:
@@ -91,39 +91,39 @@ func (a *Auth) VerifyPart(p *protocols.Part, index, size int) bool {
 	}
 }
 
-// foreignKeys are Keys that can check signatures of a key that is not in their directory.
-type foreignKeys interface {
-	checkWith(s Scope, p *protocols.Part) bool
+// foreignKeyVerifier is implemented by Keys that can verify a signature with a public key outside their directory.
+type foreignKeyVerifier interface {
+	checkPartSignature(s Scope, p *protocols.Part) bool
 }
 
-// hasKey reports whether a part carries its own verification key. Such parts are not cached in Known.
+// hasKey reports whether a part carries its own verification key. Such parts bypass the signature cache.
 func hasKey(p *protocols.Part) bool { return p.Key != [32]byte{} }
 
-// batchKeys are Keys that support batch verification.
-type batchKeys interface {
-	// batchEnabled reports whether the rule Batch applies.
+// batchVerifier is implemented by Keys that support batch verification.
+type batchVerifier interface {
+	// batchEnabled reports whether signatures are verified by the [Batch] rule.
 	batchEnabled() bool
-	// checkOutside is CheckSignature by the rule Single.
-	checkOutside(s Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool
+	// checkBySingleRule is like CheckSignature, but always uses the [Single] verification rule.
+	checkBySingleRule(s Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool
 	checkSignatures(parts []protocols.Part) (bad []int)
 }
 
 // Together reports whether VerifySignatures is cheaper than verifying each signature separately.
 func (a *Auth) Together() bool {
-	k, ok := a.keys.(batchKeys)
+	k, ok := a.keys.(batchVerifier)
 	return ok && k.batchEnabled()
 }
 
-// SwitchToBatch switches all nodes of this process to the rule Batch. Every valid signature remains valid. Replicas
-// that vote together must use the same rule, so package epoch switches at an epoch boundary. Modelled keys have only
-// one rule.
+// SwitchToBatch switches all nodes of this process to the [Batch] verification rule. Every valid signature remains
+// valid. Replicas that vote together must use the same rule, so package epoch switches at an epoch boundary. The call
+// has no effect on modelled keys, which have only one rule.
 func (a *Auth) SwitchToBatch() {
 	if k, ok := a.keys.(*realKeys); ok {
-		k.batch.Store(true)
+		k.usesBatchRule.Store(true)
 	}
 }
 
-// UsesSingle reports whether the rule Single applies, so that SwitchToBatch would accept more signatures.
+// UsesSingle reports whether signatures are still verified by the [Single] rule, which is stricter than [Batch].
 func (a *Auth) UsesSingle() bool {
 	k, ok := a.keys.(*realKeys)
 	return ok && !k.batchEnabled()
@@ -133,7 +133,7 @@ func (a *Auth) UsesSingle() bool {
 // invalid ones in ascending order. The results are the same as with VerifyPart.
 func (a *Auth) VerifySignatures(parts []protocols.Part) (bad []int) {
 	for from := 0; from < len(parts); from += maxBatchSize {
-		for i, good := range a.verify(parts[from:min(from+maxBatchSize, len(parts))]) {
+		for i, good := range a.verifyBatch(parts[from:min(from+maxBatchSize, len(parts))]) {
 			if !good {
 				bad = append(bad, from+i)
 			}
@@ -142,10 +142,10 @@ func (a *Auth) VerifySignatures(parts []protocols.Part) (bad []int) {
 	return bad
 }
 
-// maxBatchSize limits the signatures per batch, and thereby the buffers.
+// maxBatchSize limits the number of signatures that are verified together, which bounds the temporary buffers.
 const maxBatchSize = 256
 
-func (a *Auth) verify(parts []protocols.Part) (good []bool) {
+func (a *Auth) verifyBatch(parts []protocols.Part) (good []bool) {
 	good = make([]bool, len(parts))
 	pending, indexes := make([]protocols.Part, 0, len(parts)), make([]int, 0, len(parts))
 	for i := range parts {
@@ -153,7 +153,7 @@ func (a *Auth) verify(parts []protocols.Part) (good []bool) {
 		case len(parts) < edverify.MinBatch || !a.Together() || p.Outside:
 			good[i] = a.VerifyPart(p, 0, 0)
 		case p.Kind != protocols.PartSignature || len(p.Proof) != protocols.SignatureSize:
-		case !hasKey(p) && a.known.has(p):
+		case !hasKey(p) && a.signatureCache.has(p):
 			good[i] = true
 		default:
 			a.charge.charge(protocols.OpVerify, 0)
@@ -163,12 +163,12 @@ func (a *Auth) verify(parts []protocols.Part) (good []bool) {
 	if len(pending) == 0 {
 		return good
 	}
-	for _, i := range a.keys.(batchKeys).checkSignatures(pending) {
+	for _, i := range a.keys.(batchVerifier).checkSignatures(pending) {
 		good[indexes[i]] = false
 	}
 	for i, at := range indexes {
 		if good[at] && !hasKey(&pending[i]) {
-			a.known.add(&pending[i])
+			a.signatureCache.add(&pending[i])
 		}
 	}
 	return good

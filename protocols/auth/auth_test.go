@@ -15,11 +15,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-func rings() map[string]*Ring {
+func testRings() map[string]*Ring {
 	return map[string]*Ring{"real": NewReal(7, []byte("secret")), "modelled": NewModelled(7, 42)}
 }
 
-func otherCluster(r *Ring) *Ring {
+func ringOfOtherCluster(r *Ring) *Ring {
 	o := *r
 	o.cluster++
 	return &o
@@ -27,7 +27,7 @@ func otherCluster(r *Ring) *Ring {
 
 // Changing any value to which an authenticator is bound must invalidate it.
 func TestBinding(t *testing.T) {
-	for name, ring := range rings() {
+	for name, ring := range testRings() {
 		t.Run(name, func(t *testing.T) {
 			alice, bob, carol := ring.Keys(1), ring.Keys(2), ring.Keys(3)
 			d := alice.Digest([]byte("hello"))
@@ -46,7 +46,7 @@ func TestBinding(t *testing.T) {
 				"signer":  func(_ *Scope, from *protocols.NodeID, _ *protocols.Digest, _ *Keys) { *from = 3 },
 				"digest":  func(_ *Scope, _ *protocols.NodeID, d *protocols.Digest, _ *Keys) { d[31] ^= 1 },
 				"cluster": func(_ *Scope, _ *protocols.NodeID, _ *protocols.Digest, k *Keys) {
-					*k = otherCluster(ring).Keys((*k).Self())
+					*k = ringOfOtherCluster(ring).Keys((*k).Self())
 				},
 			}
 			for what, change := range wrong {
@@ -67,16 +67,16 @@ func TestBinding(t *testing.T) {
 }
 
 func TestSeals(t *testing.T) {
-	for name, ring := range rings() {
+	for name, ring := range testRings() {
 		for _, kind := range []protocols.Seal{protocols.SealNone, protocols.SealMAC, protocols.SealSignature} {
 			for _, size := range []int{0, 1, 31, 32, 100} {
-				t.Run(fmt.Sprint(name, " ", kind, " ", size), func(t *testing.T) { seals(t, ring, kind, size) })
+				t.Run(fmt.Sprint(name, " ", kind, " ", size), func(t *testing.T) { checkSeals(t, ring, kind, size) })
 			}
 		}
 	}
 }
 
-func seals(t *testing.T, ring *Ring, kind protocols.Seal, size int) {
+func checkSeals(t *testing.T, ring *Ring, kind protocols.Seal, size int) {
 	body := make([]byte, size)
 	mt := &protocols.MessageType{Tag: 0xF001, Name: "X", Seal: kind}
 	var made, checked counters
@@ -114,10 +114,10 @@ func seals(t *testing.T, ring *Ring, kind protocols.Seal, size int) {
 	}
 }
 
-// An attacker can search for a message whose digest equals a padded short encoding. A MAC of one must not verify for
-// the other.
+// Short messages are authenticated without hashing. An attacker could search for a long message whose digest equals a
+// padded short message, so the MAC of either message must not verify for the other.
 func TestShortEncodingDoesNotVerifyAsADigest(t *testing.T) {
-	for name, ring := range rings() {
+	for name, ring := range testRings() {
 		t.Run(name, func(t *testing.T) {
 			from, to := ring.Keys(0), ring.Keys(1)
 			mt := &protocols.MessageType{Tag: 0xF001, Seal: protocols.SealMAC}
@@ -130,9 +130,9 @@ func TestShortEncodingDoesNotVerifyAsADigest(t *testing.T) {
 	}
 }
 
-// A seal over a digest must not serve as a part over the same digest.
+// The authenticator of a whole message (a seal) must not verify for an embedded item (a part) with the same digest.
 func TestSealDoesNotVerifyAsAPart(t *testing.T) {
-	for name, ring := range rings() {
+	for name, ring := range testRings() {
 		t.Run(name, func(t *testing.T) {
 			from, to := ring.Keys(0), ring.Keys(1)
 			mt := &protocols.MessageType{Tag: 0xF001, Seal: protocols.SealSignature}
@@ -149,7 +149,7 @@ func TestSealDoesNotVerifyAsAPart(t *testing.T) {
 
 func TestAuthenticators(t *testing.T) {
 	group := protocols.Replicas(4)
-	for name, ring := range rings() {
+	for name, ring := range testRings() {
 		t.Run(name, func(t *testing.T) {
 			var ops counters
 			a := New(ring.Keys(1), "x", ops.Add)
@@ -179,7 +179,7 @@ func TestAuthenticators(t *testing.T) {
 	}
 }
 
-// Real and modelled cryptography agree on sizes, verdicts and charges.
+// Real and modelled cryptography produce the same sizes, verification results and operation counts.
 func TestRealAndModelledAgree(t *testing.T) {
 	real, modelled := NewReal(1, []byte("s")), NewModelled(1, 1)
 	rapid.Check(t, func(t *rapid.T) {
@@ -226,7 +226,7 @@ func TestRealAndModelledAgree(t *testing.T) {
 func TestRealKeysMatchTheStandardLibrary(t *testing.T) {
 	ring := NewReal(9, []byte("k"))
 	require.Equal(t, protocols.Digest(sha256.Sum256([]byte("x"))), ring.Keys(0).Digest([]byte("x")))
-	key := derive(ring.secret[:], "edgebft mac", 9, 0, 1)
+	key := deriveKey(ring.secret[:], "edgebft mac", 9, 0, 1)
 	d, s := protocols.Digest{5}, Scope{Use: SealUse, Path: "p", Type: 0x0102}
 	h := hmac.New(sha256.New, key[:])
 	h.Write([]byte("\x01\x01\x02\x00\x00\x00\x00\x00\x00\x00\x01\x01p\x00\x00\x00"))
@@ -248,15 +248,15 @@ type directory map[protocols.NodeID]Public
 // countingDirectory counts the lookups of each node's keys.
 type countingDirectory struct {
 	directory
-	times map[protocols.NodeID]int
+	lookups map[protocols.NodeID]int
 }
 
 func (d countingDirectory) Public(id protocols.NodeID) (Public, bool) {
-	d.times[id]++
+	d.lookups[id]++
 	return d.directory.Public(id)
 }
 
-// Neither unknown nodes nor senders that name many existing peers evict the keys in use, and the cache stays bounded.
+// The key cache stays bounded and retains the keys in use, even if messages name unknown nodes or many existing peers.
 func TestKeyCache(t *testing.T) {
 	dir := countingDirectory{directory{}, map[protocols.NodeID]int{}}
 	var friend Public
@@ -269,31 +269,31 @@ func TestKeyCache(t *testing.T) {
 	require.NoError(t, err)
 	k := keys.(*realKeys)
 	check := func(id protocols.NodeID) { k.CheckMAC(Scope{}, id, protocols.Digest{}, nil) }
-	// Replica 1 occupies the slot of regular in the recent cache.
-	regular := protocols.FirstClient + 2*maxPeers
+	// This client maps to the slot of keyring.recentCache that replica 1 occupies.
+	regular := protocols.FirstClient + 2*maxCachedPeers
 	for recentSlot(regular) != 1 {
 		regular++
 	}
 	use := func() { check(1); check(regular) }
 	dir.directory[protocols.FirstClient] = friend // certificates grant ranges of ids
 	use()
-	require.Same(t, k.recent[1].Load(), k.peers[1])
+	require.Same(t, k.recentCache[1].Load(), k.youngPeers[1])
 	delete(dir.directory, protocols.FirstClient)
 	for id := range protocols.NodeID(100) {
 		check(protocols.FirstClient + id)
 	}
-	require.Len(t, k.peers, 2, "unknown nodes are not cached")
-	for id := range protocols.NodeID(maxPeers + maxPeers/2) {
+	require.Len(t, k.youngPeers, 2, "unknown nodes are not cached")
+	for id := range protocols.NodeID(maxCachedPeers + maxCachedPeers/2) {
 		dir.directory[protocols.FirstClient+id] = friend
 		check(protocols.FirstClient + id)
 		if id%1000 == 0 {
 			use()
-			require.LessOrEqual(t, len(k.peers)+len(k.older), maxPeers)
+			require.LessOrEqual(t, len(k.youngPeers)+len(k.oldPeers), maxCachedPeers)
 		}
 	}
 	use()
-	require.Equal(t, []int{1, 1}, []int{dir.times[1], dir.times[regular]}, "derived once")
-	require.Contains(t, k.peers, regular)
+	require.Equal(t, []int{1, 1}, []int{dir.lookups[1], dir.lookups[regular]}, "derived once")
+	require.Contains(t, k.youngPeers, regular)
 }
 
 func (d directory) Public(id protocols.NodeID) (Public, bool) {
@@ -304,18 +304,18 @@ func (d directory) Public(id protocols.NodeID) (Public, bool) {
 	return p, ok
 }
 
-// Every id has an entry of its own in the cache.
+// Range returns only the given id, so that every id has its own entry in the key cache.
 func (directory) Range(id protocols.NodeID) (protocols.NodeID, int) { return id, 1 }
 
 func TestKeysFromSeeds(t *testing.T) {
 	for _, alg := range []MAC{HMAC, CMAC} {
-		t.Run(string(alg), func(t *testing.T) { keysFromSeeds(t, alg) })
+		t.Run(string(alg), func(t *testing.T) { checkKeysFromSeeds(t, alg) })
 	}
 	_, err := NewKeys(3, 0, [32]byte{}, directory{}, "md5")
 	require.ErrorContains(t, err, `unknown MAC "md5"; use "hmac-sha256" or "aes-cmac"`)
 }
 
-func keysFromSeeds(t *testing.T, alg MAC) {
+func checkKeysFromSeeds(t *testing.T, alg MAC) {
 	dir, keys := directory{}, map[protocols.NodeID]Keys{}
 	ids := []protocols.NodeID{0, 1, protocols.FirstClient, protocols.FirstClient + 5}
 	for _, id := range ids {
@@ -438,14 +438,14 @@ func FuzzVerifyPart(f *testing.F) {
 }
 
 func BenchmarkModelled(b *testing.B) {
-	benchmark(b, NewModelled(1, 1))
+	benchmarkRing(b, NewModelled(1, 1))
 }
 
 func BenchmarkReal(b *testing.B) {
-	benchmark(b, NewReal(1, []byte("s")))
+	benchmarkRing(b, NewReal(1, []byte("s")))
 }
 
-func benchmark(b *testing.B, ring *Ring) {
+func benchmarkRing(b *testing.B, ring *Ring) {
 	k, k1 := ring.Keys(0), ring.Keys(1)
 	s, d := Scope{Use: SealUse, Path: "ordered", Type: 1}, protocols.Digest{1}
 	mac, sig := k.MAC(s, 1, d), k.Sign(s, d)

@@ -35,18 +35,18 @@ func (r *Ring) modelledSeed(id protocols.NodeID) [32]byte {
 func (federatedKeys) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
 
 func (k federatedKeys) Sign(s Scope, d protocols.Digest) [protocols.SignatureSize]byte {
-	return k.app.Sign(k.ring.modelledSeed(k.self), k.message(s, k.self, d))
+	return k.app.Sign(k.ring.modelledSeed(k.self), k.signedMessage(s, k.self, d))
 }
 
 func (k federatedKeys) CheckSignature(s Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool {
-	return k.app.Verify(k.app.Public(k.ring.modelledSeed(signer)), k.message(s, signer, d), sig)
+	return k.app.Verify(k.app.Public(k.ring.modelledSeed(signer)), k.signedMessage(s, signer, d), sig)
 }
 
-// checkWith implements foreignKeys.
-func (k federatedKeys) checkWith(s Scope, p *protocols.Part) bool {
-	return k.app.Verify(p.Key, k.message(s, p.Signer, p.Digest), p.Proof)
+// checkPartSignature implements foreignKeyVerifier.
+func (k federatedKeys) checkPartSignature(s Scope, p *protocols.Part) bool {
+	return k.app.Verify(p.Key, k.signedMessage(s, p.Signer, p.Digest), p.Proof)
 }
 
-func (k federatedKeys) message(s Scope, signer protocols.NodeID, d protocols.Digest) []byte {
-	return s.signedBy(k.ring.cluster, signer).Append(make([]byte, 0, 80), d)
+func (k federatedKeys) signedMessage(s Scope, signer protocols.NodeID, d protocols.Digest) []byte {
+	return s.signatureScope(k.ring.cluster, signer).Append(make([]byte, 0, 80), d)
 }

@@ -31,20 +31,20 @@ type Scope struct {
 	Type protocols.Tag
 }
 
-func (s Scope) signedBy(cluster uint64, signer protocols.NodeID) sigscope.Scope {
+func (s Scope) signatureScope(cluster uint64, signer protocols.NodeID) sigscope.Scope {
 	return sigscope.Scope{Use: uint8(s.Use), Cluster: cluster, Type: uint16(s.Type), Signer: int32(signer), Path: s.Path}
 }
 
 // Keys holds the keys of one node. It creates that node's authenticators and verifies other nodes' authenticators.
 // Methods are pure and safe for concurrent use, and charge nothing. Checks of malformed or unknown input return false.
 type Keys interface {
-	// Self is the node whose keys these are.
+	// Self returns the node that owns these keys.
 	Self() protocols.NodeID
 	// Digest hashes data.
 	Digest(data []byte) protocols.Digest
 	// MAC authenticates d to one receiver. Without a shared key it returns zeros, which never verify.
 	MAC(s Scope, to protocols.NodeID, d protocols.Digest) [protocols.MACSize]byte
-	// CheckMAC checks a MAC made by from for this node.
+	// CheckMAC verifies a MAC that the given sender made for this node.
 	CheckMAC(s Scope, from protocols.NodeID, d protocols.Digest, mac []byte) bool
 	// Sign signs d.
 	Sign(s Scope, d protocols.Digest) [protocols.SignatureSize]byte
@@ -62,7 +62,7 @@ type Ring struct {
 	federated bool // see NewFederated
 	secret    [32]byte
 	app       protocols.AppScheme
-	sums      *realSums // nil if real keys do not support aggregation
+	sumScheme *keyedSumScheme // nil if real keys do not support aggregation
 }
 
 // NewReal returns a ring with real cryptography. Equal secrets give equal keys.
@@ -97,7 +97,7 @@ func (r *Ring) Keys(id protocols.NodeID) Keys {
 		return k
 	}
 	k := newKeyring(r.cluster, &ringSource{ring: r, self: id}, r.app, HMAC)
-	k.sums = r.sums
+	k.sumScheme = r.sumScheme
 	return &realKeys{k, id}
 }
 
@@ -118,12 +118,12 @@ func (*Ring) Range(id protocols.NodeID) (protocols.NodeID, int) { return id, 1 }
 
 // seed derives the seed of one node.
 func (r *Ring) seed(id protocols.NodeID) [32]byte {
-	return derive(r.secret[:], "edgebft node seed", r.cluster, id, protocols.Nobody)
+	return deriveKey(r.secret[:], "edgebft node seed", r.cluster, id, protocols.Nobody)
 }
 
-// derive is this package's key derivation function: HMAC-SHA-256, keyed with secret, of the cluster, two node IDs and a
-// label.
-func derive(secret []byte, label string, cluster uint64, a, b protocols.NodeID) [32]byte {
+// deriveKey is this package's key derivation function: HMAC-SHA-256, keyed with secret, of the cluster, two node IDs
+// and a label.
+func deriveKey(secret []byte, label string, cluster uint64, a, b protocols.NodeID) [32]byte {
 	h := hmac.New(sha256.New, secret)
 	var buf [16]byte
 	binary.BigEndian.PutUint64(buf[0:], cluster)

@@ -16,26 +16,26 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// macer computes MACs under one key. It is safe for concurrent use. sum may use the
-// capacity of b beyond its length.
-type macer interface {
+// keyedMAC computes MACs under one key. It is safe for concurrent use. The method sum may overwrite the spare capacity
+// of its argument.
+type keyedMAC interface {
 	sum(b []byte) [protocols.MACSize]byte
 }
 
-// newMACer returns a macer for an algorithm and a key.
-func newMACer(alg MAC, key [32]byte) macer {
+// newKeyedMAC returns a keyedMAC for an algorithm and a key.
+func newKeyedMAC(alg MAC, key [32]byte) keyedMAC {
 	if alg == CMAC {
 		return newCMAC([16]byte(key[:16]))
 	}
-	return &hmacSum{h: hmac.New(sha256.New, key[:])}
+	return &truncatedHMAC{h: hmac.New(sha256.New, key[:])}
 }
 
-type hmacSum struct {
+type truncatedHMAC struct {
 	mu sync.Mutex
 	h  hash.Hash
 }
 
-func (m *hmacSum) sum(b []byte) (out [protocols.MACSize]byte) {
+func (m *truncatedHMAC) sum(b []byte) (out [protocols.MACSize]byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var sum [sha256.Size]byte
@@ -47,8 +47,8 @@ func (m *hmacSum) sum(b []byte) (out [protocols.MACSize]byte) {
 
 // cmac is AES-CMAC: CBC-MAC whose last block is masked with a subkey that depends on whether that block is padded.
 type cmac struct {
-	block         cipher.Block
-	whole, padded [aes.BlockSize]byte
+	block                              cipher.Block
+	fullBlockSubkey, paddedBlockSubkey [aes.BlockSize]byte
 }
 
 func newCMAC(key [16]byte) *cmac {
@@ -57,10 +57,10 @@ func newCMAC(key [16]byte) *cmac {
 		panic(err) // 16 bytes is a valid key size
 	}
 	m := &cmac{block: block}
-	block.Encrypt(m.whole[:], m.whole[:])
-	double(&m.whole)
-	m.padded = m.whole
-	double(&m.padded)
+	block.Encrypt(m.fullBlockSubkey[:], m.fullBlockSubkey[:])
+	double(&m.fullBlockSubkey)
+	m.paddedBlockSubkey = m.fullBlockSubkey
+	double(&m.paddedBlockSubkey)
 	return m
 }
 
@@ -76,9 +76,9 @@ func double(b *[aes.BlockSize]byte) {
 }
 
 func (m *cmac) sum(b []byte) (out [protocols.MACSize]byte) {
-	mask := &m.whole
+	mask := &m.fullBlockSubkey
 	if n := len(b); n == 0 || n%aes.BlockSize != 0 {
-		mask = &m.padded
+		mask = &m.paddedBlockSubkey
 		b = append(b, 0x80)
 		for len(b)%aes.BlockSize != 0 {
 			b = append(b, 0)

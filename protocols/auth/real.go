@@ -29,7 +29,8 @@ type Public struct {
 // a seed and therefore one entry; their IDs are bound into every authenticator.
 type Directory interface {
 	Public(id protocols.NodeID) (Public, bool)
-	// Range returns the range of IDs, including id, that share its entry. Returning (id, 1) is always correct.
+	// Range returns the range of IDs that have the same public keys as id, including id. Returning (id, 1) is always
+	// correct.
 	Range(id protocols.NodeID) (first protocols.NodeID, count int)
 }
 
@@ -68,8 +69,9 @@ func NewKeys(cluster uint64, self protocols.NodeID, seed [32]byte, dir Directory
 	return f(self), nil
 }
 
-// NewProcess is NewKeys for the nodes of one process, which share a seed. The returned function gives each node's keys.
-// The nodes share one cache of peer keys, so a process with a thousand clients holds one MAC key per replica.
+// NewProcess is like [NewKeys], but serves all nodes of one process, which share a seed. The returned function gives
+// each node's keys. The nodes share one cache of peer keys, so a process with a thousand clients holds one MAC key per
+// replica.
 func NewProcess(cluster uint64, seed [32]byte, dir Directory, alg MAC) (func(self protocols.NodeID) Keys, error) {
 	return Algorithms{alg, Single}.Process(cluster, seed, dir)
 }
@@ -80,7 +82,7 @@ type Algorithms struct {
 	Signatures Signatures
 }
 
-// Process is NewProcess with these algorithms.
+// Process is like [NewProcess], but uses the algorithms in g.
 func (g Algorithms) Process(cluster uint64, seed [32]byte, dir Directory) (func(self protocols.NodeID) Keys, error) {
 	if g.MAC != HMAC && g.MAC != CMAC {
 		return nil, fmt.Errorf("unknown MAC %q; use %q or %q", g.MAC, HMAC, CMAC)
@@ -92,15 +94,15 @@ func (g Algorithms) Process(cluster uint64, seed [32]byte, dir Directory) (func(
 	if err != nil {
 		return nil, err
 	}
-	src := &directorySource{cluster: cluster, sign: signingKey(seed), agree: a, public: [32]byte(a.PublicKey().Bytes()), dir: dir, shared: make(map[[32]byte][32]byte)}
+	src := &directorySource{cluster: cluster, signKey: signingKey(seed), agreeKey: a, agreePublicKey: [32]byte(a.PublicKey().Bytes()), dir: dir, sharedSecrets: make(map[[32]byte][32]byte)}
 	r := newKeyring(cluster, src, RealApp(), g.MAC)
-	r.batch.Store(g.Signatures == Batch)
+	r.usesBatchRule.Store(g.Signatures == Batch)
 	return func(self protocols.NodeID) Keys { return &realKeys{r, self} }, nil
 }
 
 // SigningSeed returns the Ed25519 seed of the key Public.Verify. Every protocol message signed with this key begins
 // with "edgebft/1s", so the key may also sign messages with another prefix.
-func SigningSeed(seed [32]byte) [32]byte { return derive(seed[:], "edgebft ed25519", 0, 0, 0) }
+func SigningSeed(seed [32]byte) [32]byte { return deriveKey(seed[:], "edgebft ed25519", 0, 0, 0) }
 
 func signingKey(seed [32]byte) ed25519.PrivateKey {
 	s := SigningSeed(seed)
@@ -108,7 +110,7 @@ func signingKey(seed [32]byte) ed25519.PrivateKey {
 }
 
 func agreementKey(seed [32]byte) (*ecdh.PrivateKey, error) {
-	s := derive(seed[:], "edgebft x25519", 0, 0, 0)
+	s := deriveKey(seed[:], "edgebft x25519", 0, 0, 0)
 	k, err := ecdh.X25519().NewPrivateKey(s[:])
 	if err != nil {
 		return nil, fmt.Errorf("agreement key from seed: %w", err)
@@ -118,11 +120,11 @@ func agreementKey(seed [32]byte) (*ecdh.PrivateKey, error) {
 
 // keySource supplies keys to a keyring, which caches them.
 type keySource interface {
-	signing() ed25519.PrivateKey
-	// span returns the ids that share the keys of a peer; see Directory.Range.
-	span(peer protocols.NodeID) (first protocols.NodeID, count int)
+	signingKey() ed25519.PrivateKey
+	// idRange returns the ids that share the keys of a peer; see Directory.Range.
+	idRange(peer protocols.NodeID) (first protocols.NodeID, count int)
 	mac(peer protocols.NodeID) ([32]byte, bool)
-	verification(peer protocols.NodeID) (ed25519.PublicKey, bool)
+	verificationKey(peer protocols.NodeID) (ed25519.PublicKey, bool)
 }
 
 // ringSource derives everything from the secret of a Ring.
@@ -131,33 +133,33 @@ type ringSource struct {
 	self protocols.NodeID
 }
 
-func (s *ringSource) signing() ed25519.PrivateKey { return signingKey(s.ring.seed(s.self)) }
+func (s *ringSource) signingKey() ed25519.PrivateKey { return signingKey(s.ring.seed(s.self)) }
 
-func (s *ringSource) span(peer protocols.NodeID) (protocols.NodeID, int) { return peer, 1 }
+func (s *ringSource) idRange(peer protocols.NodeID) (protocols.NodeID, int) { return peer, 1 }
 
 func (s *ringSource) mac(peer protocols.NodeID) ([32]byte, bool) {
-	return derive(s.ring.secret[:], "edgebft mac", s.ring.cluster, min(s.self, peer), max(s.self, peer)), true
+	return deriveKey(s.ring.secret[:], "edgebft mac", s.ring.cluster, min(s.self, peer), max(s.self, peer)), true
 }
 
-func (s *ringSource) verification(peer protocols.NodeID) (ed25519.PublicKey, bool) {
+func (s *ringSource) verificationKey(peer protocols.NodeID) (ed25519.PublicKey, bool) {
 	return signingKey(s.ring.seed(peer)).Public().(ed25519.PublicKey), true
 }
 
 // directorySource holds the private keys of one process and a directory of public keys.
 type directorySource struct {
-	cluster uint64
-	sign    ed25519.PrivateKey
-	agree   *ecdh.PrivateKey
-	public  [32]byte // the public key of agree
-	dir     Directory
+	cluster        uint64
+	signKey        ed25519.PrivateKey
+	agreeKey       *ecdh.PrivateKey
+	agreePublicKey [32]byte // the public half of agreeKey
+	dir            Directory
 
-	mu     sync.Mutex
-	shared map[[32]byte][32]byte // shared secrets by public key; bounded by the directory
+	mu            sync.Mutex
+	sharedSecrets map[[32]byte][32]byte // shared secrets by public key; bounded by the directory
 }
 
-func (s *directorySource) signing() ed25519.PrivateKey { return s.sign }
+func (s *directorySource) signingKey() ed25519.PrivateKey { return s.signKey }
 
-func (s *directorySource) span(peer protocols.NodeID) (protocols.NodeID, int) {
+func (s *directorySource) idRange(peer protocols.NodeID) (protocols.NodeID, int) {
 	return s.dir.Range(peer)
 }
 
@@ -168,50 +170,50 @@ func (s *directorySource) mac(peer protocols.NodeID) ([32]byte, bool) {
 	if !ok {
 		return [32]byte{}, false
 	}
-	if p.Agree == s.public {
-		return derive(s.agree.Bytes(), "edgebft own mac", s.cluster, 0, 0), true
+	if p.Agree == s.agreePublicKey {
+		return deriveKey(s.agreeKey.Bytes(), "edgebft own mac", s.cluster, 0, 0), true
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	secret, ok := s.shared[p.Agree]
+	secret, ok := s.sharedSecrets[p.Agree]
 	if !ok {
 		pub, err := ecdh.X25519().NewPublicKey(p.Agree[:])
 		if err != nil {
 			return [32]byte{}, false
 		}
-		raw, err := s.agree.ECDH(pub)
-		if err != nil { // a low-order point
+		raw, err := s.agreeKey.ECDH(pub)
+		if err != nil { // the peer's public key is a low-order point
 			return [32]byte{}, false
 		}
 		copy(secret[:], raw)
-		s.shared[p.Agree] = secret
+		s.sharedSecrets[p.Agree] = secret
 	}
-	return derive(secret[:], "edgebft mac", s.cluster, 0, 0), true
+	return deriveKey(secret[:], "edgebft mac", s.cluster, 0, 0), true
 }
 
-func (s *directorySource) verification(peer protocols.NodeID) (ed25519.PublicKey, bool) {
+func (s *directorySource) verificationKey(peer protocols.NodeID) (ed25519.PublicKey, bool) {
 	p, ok := s.dir.Public(peer)
 	return ed25519.PublicKey(p.Verify[:]), ok
 }
 
-// maxPeers bounds the key cache of a process, which has one entry of about 700 bytes per peer process. Only peers with
-// a shared key are cached. The cache has two generations: using a peer moves it to the young generation, and when that
-// is full, it replaces the old generation. A sender that merely names many peers therefore cannot force the keys in use
-// to be derived again for every message.
-const maxPeers = 1 << 14
+// maxCachedPeers bounds the key cache of a process, which has one entry of about 700 bytes per peer process. Only peers
+// with a shared key are cached. The cache has two generations: using a peer moves it to the young generation, and when
+// that is full, it replaces the old generation. A sender that merely names many peers therefore cannot force the keys
+// in use to be derived again for every message.
+const maxCachedPeers = 1 << 14
 
-// peer holds the cached keys of one node, or of all nodes of another process.
-type peer struct {
-	first protocols.NodeID
-	count uint32
-	mac   macer // nil when no key is shared
+// peerKeys holds the cached keys of one node, or of all nodes of another process.
+type peerKeys struct {
+	firstID protocols.NodeID
+	idCount uint32
+	mac     keyedMAC // nil when no key is shared
 
-	mu           sync.Mutex
-	verifyLoaded bool // whether verify was looked up
-	verify       ed25519.PublicKey
+	mu              sync.Mutex
+	verifyKeyLoaded bool // whether verifyKey was looked up
+	verifyKey       ed25519.PublicKey
 }
 
-func (p *peer) has(id protocols.NodeID) bool { return uint32(id-p.first) < p.count }
+func (p *peerKeys) has(id protocols.NodeID) bool { return uint32(id-p.firstID) < p.idCount }
 
 // realKeys are the keys of one node.
 type realKeys struct {
@@ -221,40 +223,41 @@ type realKeys struct {
 
 // keyring holds the keys and caches that the nodes of one process share.
 type keyring struct {
-	cluster uint64
-	src     keySource
-	app     protocols.AppScheme
-	alg     MAC
-	batch   atomic.Bool // the rule Batch applies; never reset
-	sign    func() ed25519.PrivateKey
-	sums    *realSums // nil if aggregation is not supported
+	cluster       uint64
+	src           keySource
+	app           protocols.AppScheme
+	alg           MAC
+	usesBatchRule atomic.Bool // never reset once true
+	signingKey    func() ed25519.PrivateKey
+	sumScheme     *keyedSumScheme // nil if aggregation is not supported
 
-	// recent is a lock-free cache in front of the maps below. It has space for the replicas of a small cluster and some
-	// other peers.
-	recent [recentPeers]atomic.Pointer[peer]
+	// recentCache is a lock-free cache in front of the maps below. It has space for the replicas of a small cluster and
+	// some other peers.
+	recentCache [recentCacheSize]atomic.Pointer[peerKeys]
 
-	invalidations atomic.Uint64 // calls of Forget; a lookup that overlaps one is not cached
+	invalidations atomic.Uint64 // counts calls of Forget; a lookup that overlaps such a call is not cached
 
-	mu           sync.RWMutex
-	peers, older map[protocols.NodeID]*peer // by first id; at most maxPeers/2 each
+	mu                   sync.RWMutex
+	youngPeers, oldPeers map[protocols.NodeID]*peerKeys // by first id; at most maxCachedPeers/2 each
 }
 
-// recentPeers is a power of two.
-const recentPeers = 32
+// recentCacheSize is the number of slots in keyring.recentCache. It is a power of two.
+const recentCacheSize = 32
 
-// recentSlot returns a peer's index in keyring.recent. Client IDs come in ranges, so 1024 consecutive IDs share a slot.
+// recentSlot returns a peer's index in keyring.recentCache. Client IDs come in ranges, so 1024 consecutive IDs share a
+// slot.
 func recentSlot(id protocols.NodeID) int {
 	if id.IsReplica() {
-		return int(id) % recentPeers
+		return int(id) % recentCacheSize
 	}
-	return int(uint32(id)>>10) % recentPeers
+	return int(uint32(id)>>10) % recentCacheSize
 }
 
 func newKeyring(cluster uint64, src keySource, app protocols.AppScheme, alg MAC) *keyring {
 	return &keyring{
 		cluster: cluster, src: src, app: app, alg: alg,
-		sign:  sync.OnceValue(src.signing),
-		peers: make(map[protocols.NodeID]*peer),
+		signingKey: sync.OnceValue(src.signingKey),
+		youngPeers: make(map[protocols.NodeID]*peerKeys),
 	}
 }
 
@@ -262,8 +265,8 @@ func (k *realKeys) Self() protocols.NodeID              { return k.self }
 func (k *realKeys) App() protocols.AppScheme            { return k.app }
 func (k *realKeys) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
 
-func (k *keyring) peer(id protocols.NodeID) *peer {
-	slot := &k.recent[recentSlot(id)]
+func (k *keyring) peer(id protocols.NodeID) *peerKeys {
+	slot := &k.recentCache[recentSlot(id)]
 	if p := slot.Load(); p != nil && p.has(id) {
 		return p
 	}
@@ -277,39 +280,39 @@ func (k *keyring) peer(id protocols.NodeID) *peer {
 	return p
 }
 
-func (k *keyring) loadPeer(id protocols.NodeID) *peer {
+func (k *keyring) loadPeer(id protocols.NodeID) *peerKeys {
 	before := k.invalidations.Load()
-	first, count := k.src.span(id)
+	first, count := k.src.idRange(id)
 	k.mu.RLock()
-	p := k.peers[first]
+	p := k.youngPeers[first]
 	old := p
 	if p == nil {
-		old = k.older[first]
+		old = k.oldPeers[first]
 	}
 	k.mu.RUnlock()
 	if p != nil {
 		return p
 	}
 	if p = old; p == nil {
-		p = &peer{first: first, count: uint32(count)}
+		p = &peerKeys{firstID: first, idCount: uint32(count)}
 		key, ok := k.src.mac(id) // slow, hence outside the lock
 		if !ok {
 			return p
 		}
-		p.mac = newMACer(k.alg, key)
+		p.mac = newKeyedMAC(k.alg, key)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if other := k.peers[first]; other != nil {
+	if other := k.youngPeers[first]; other != nil {
 		return other
 	}
 	if k.invalidations.Load() != before {
 		return p
 	}
-	if len(k.peers) == maxPeers/2 {
-		k.older, k.peers = k.peers, make(map[protocols.NodeID]*peer)
+	if len(k.youngPeers) == maxCachedPeers/2 {
+		k.oldPeers, k.youngPeers = k.youngPeers, make(map[protocols.NodeID]*peerKeys)
 	}
-	k.peers[first] = p
+	k.youngPeers[first] = p
 	return p
 }
 
@@ -319,30 +322,32 @@ func Forget(k Keys, id protocols.NodeID) {
 	if !ok {
 		return
 	}
-	first, _ := r.src.span(id)
+	first, _ := r.src.idRange(id)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.peers, first)
-	delete(r.older, first)
+	delete(r.youngPeers, first)
+	delete(r.oldPeers, first)
 	r.invalidations.Add(1)
-	for i := range r.recent { // a large range of clients fills several slots
-		if p := r.recent[i].Load(); p != nil && p.has(first) {
-			r.recent[i].Store(nil)
+	for i := range r.recentCache { // a large range of clients fills several slots
+		if p := r.recentCache[i].Load(); p != nil && p.has(first) {
+			r.recentCache[i].Store(nil)
 		}
 	}
 }
 
-// bind appends the message that a signature covers.
-func (k *keyring) bind(dst []byte, s Scope, signer protocols.NodeID, d protocols.Digest) []byte {
-	return s.signedBy(k.cluster, signer).Append(dst, d)
+// appendSignedMessage appends the message that a signature covers.
+func (k *keyring) appendSignedMessage(dst []byte, s Scope, signer protocols.NodeID, d protocols.Digest) []byte {
+	return s.signatureScope(k.cluster, signer).Append(dst, d)
 }
 
-// bindMAC appends the input of a MAC. The cost grows with the number of 16-byte blocks, so a short path, which most
-// messages have, fits into three. A MAC key belongs to one cluster and two processes or nodes (see keySource), so the
-// input includes both node IDs. The first bytes of the path, preceded by their count, fill the first block, and the
-// rest follows the digest. The encoding is injective.
-func bindMAC(dst []byte, s Scope, signer, receiver protocols.NodeID, d *protocols.Digest) []byte {
-	const first = 16 - 12 // bytes of the path
+// appendMACInput appends an injective encoding of the data that a MAC covers. The input includes both node IDs, because
+// a MAC key identifies only a cluster and a pair of processes or nodes (see keySource).
+//
+// The cost of a MAC grows with the number of 16-byte blocks. Most messages have a short path, so the layout fits that
+// case into three blocks. The first bytes of the path, preceded by their count, fill up the first block. The rest of
+// the path follows the digest.
+func appendMACInput(dst []byte, s Scope, signer, receiver protocols.NodeID, d *protocols.Digest) []byte {
+	const first = 16 - 12 // number of path bytes that fit into the first block
 	dst = append(dst, byte(s.Use), byte(s.Type>>8), byte(s.Type))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(signer))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(receiver))
@@ -353,87 +358,87 @@ func bindMAC(dst []byte, s Scope, signer, receiver protocols.NodeID, d *protocol
 	return append(dst, s.Path[n:]...)
 }
 
-// compute returns the MAC from signer to receiver. One of them is this node, and p is the other.
-func (k *keyring) compute(p *peer, s Scope, signer, receiver protocols.NodeID, d *protocols.Digest) (out [protocols.MACSize]byte, ok bool) {
+// computeMAC returns the MAC from signer to receiver. One of them is this node, and p is the other.
+func (k *keyring) computeMAC(p *peerKeys, s Scope, signer, receiver protocols.NodeID, d *protocols.Digest) (out [protocols.MACSize]byte, ok bool) {
 	if p.mac == nil {
 		return out, false
 	}
-	b := scratch.Get().(*[scratchSize]byte)
-	out = p.mac.sum(bindMAC(b[:0], s, signer, receiver, d))
-	scratch.Put(b)
+	b := scratchPool.Get().(*[scratchSize]byte)
+	out = p.mac.sum(appendMACInput(b[:0], s, signer, receiver, d))
+	scratchPool.Put(b)
 	return out, true
 }
 
-// scratch holds buffers for the input of MACs and signatures, which the compiler cannot keep on the
+// scratchPool holds buffers for the input of MACs and signatures, which the compiler cannot keep on the
 // stack because the algorithms are behind interfaces.
-var scratch = sync.Pool{New: func() any { return new([scratchSize]byte) }}
+var scratchPool = sync.Pool{New: func() any { return new([scratchSize]byte) }}
 
 const scratchSize = 160
 
 func (k *realKeys) MAC(s Scope, to protocols.NodeID, d protocols.Digest) [protocols.MACSize]byte {
-	out, _ := k.compute(k.peer(to), s, k.self, to, &d)
+	out, _ := k.computeMAC(k.peer(to), s, k.self, to, &d)
 	return out
 }
 
 func (k *realKeys) CheckMAC(s Scope, from protocols.NodeID, d protocols.Digest, mac []byte) bool {
-	want, ok := k.compute(k.peer(from), s, from, k.self, &d)
+	want, ok := k.computeMAC(k.peer(from), s, from, k.self, &d)
 	return ok && subtle.ConstantTimeCompare(want[:], mac) == 1
 }
 
 func (k *realKeys) Sign(s Scope, d protocols.Digest) (out [protocols.SignatureSize]byte) {
 	var in [160]byte
-	copy(out[:], ed25519.Sign(k.sign(), k.bind(in[:0], s, k.self, d)))
+	copy(out[:], ed25519.Sign(k.signingKey(), k.appendSignedMessage(in[:0], s, k.self, d)))
 	return out
 }
 
 func (k *realKeys) CheckSignature(s Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool {
-	return k.checkWith(s, &protocols.Part{Signer: signer, Digest: d, Proof: sig})
+	return k.checkPartSignature(s, &protocols.Part{Signer: signer, Digest: d, Proof: sig})
 }
 
-// checkOutside implements batchKeys.
-func (k *realKeys) checkOutside(s Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool {
-	return k.checkWith(s, &protocols.Part{Signer: signer, Digest: d, Proof: sig, Outside: true})
+// checkBySingleRule implements batchVerifier.
+func (k *realKeys) checkBySingleRule(s Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool {
+	return k.checkPartSignature(s, &protocols.Part{Signer: signer, Digest: d, Proof: sig, Outside: true})
 }
 
-// checkWith implements foreignKeys.
-func (k *realKeys) checkWith(s Scope, p *protocols.Part) bool {
+// checkPartSignature implements foreignKeyVerifier.
+func (k *realKeys) checkPartSignature(s Scope, p *protocols.Part) bool {
 	var in [scratchSize]byte
-	return edverify.Verify(k.claim(in[:0], s, p))
+	return edverify.Verify(k.verificationInput(in[:0], s, p))
 }
 
-// claim describes the signature of a part, and writes the signed message to buffer. The claim of an unknown signer has
-// no signature, and is therefore invalid.
-func (k *realKeys) claim(buffer []byte, s Scope, p *protocols.Part) edverify.Claim {
-	c := edverify.Claim{Key: p.Key, Message: k.bind(buffer, s, p.Signer, p.Digest), Signature: p.Proof, Cofactored: k.batchEnabled() && !p.Outside}
-	if !hasKey(p) && copy(c.Key[:], k.verification(p.Signer)) != len(c.Key) {
+// verificationInput returns the public key, message and signature with which a part is verified. It writes the message
+// to buffer. If the signer is unknown, the result has no signature and therefore fails verification.
+func (k *realKeys) verificationInput(buffer []byte, s Scope, p *protocols.Part) edverify.Claim {
+	c := edverify.Claim{Key: p.Key, Message: k.appendSignedMessage(buffer, s, p.Signer, p.Digest), Signature: p.Proof, Cofactored: k.batchEnabled() && !p.Outside}
+	if !hasKey(p) && copy(c.Key[:], k.verificationKey(p.Signer)) != len(c.Key) {
 		c.Signature = nil
 	}
 	return c
 }
 
-// verification returns the public key of a signer, or nil.
-func (k *realKeys) verification(signer protocols.NodeID) ed25519.PublicKey {
+// verificationKey returns the public key of a signer, or nil.
+func (k *realKeys) verificationKey(signer protocols.NodeID) ed25519.PublicKey {
 	p := k.peer(signer)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.verifyLoaded {
-		p.verifyLoaded = true
-		if key, ok := k.src.verification(signer); ok {
-			p.verify = key
+	if !p.verifyKeyLoaded {
+		p.verifyKeyLoaded = true
+		if key, ok := k.src.verificationKey(signer); ok {
+			p.verifyKey = key
 		}
 	}
-	return p.verify
+	return p.verifyKey
 }
 
-// batchEnabled implements batchKeys.
-func (k *realKeys) batchEnabled() bool { return k.batch.Load() }
+// batchEnabled implements batchVerifier.
+func (k *realKeys) batchEnabled() bool { return k.usesBatchRule.Load() }
 
-// checkSignatures implements batchKeys.
+// checkSignatures implements batchVerifier.
 func (k *realKeys) checkSignatures(parts []protocols.Part) (bad []int) {
 	claims, buffers := make([]edverify.Claim, len(parts)), make([][scratchSize]byte, len(parts))
 	for i := range parts {
 		p := &parts[i]
-		claims[i] = k.claim(buffers[i][:0], Scope{Use: PartUse, Path: p.Path, Type: p.Type}, p)
+		claims[i] = k.verificationInput(buffers[i][:0], Scope{Use: PartUse, Path: p.Path, Type: p.Type}, p)
 	}
 	return edverify.VerifyAll(claims)
 }

@@ -30,9 +30,9 @@ func SealSum(k Keys, c Charge, seal protocols.Seal, body []byte) (s Sum) {
 	return s
 }
 
-// Seal appends the seal of one copy: nothing, a MAC for the receiver, or the
-// signature. A signature is the same for all copies, so a host makes it once per
-// multicast. sum comes from SealSum.
+// Seal appends the authenticator of a message for one receiver. Depending on the message type, that is nothing, a MAC
+// or a signature. A signature is the same for all receivers, so a host makes it once per multicast. The parameter sum
+// comes from SealSum.
 func Seal(dst []byte, k Keys, c Charge, mt *protocols.MessageType, path string, to protocols.NodeID, sum Sum) []byte {
 	s := Scope{Use: sum.use, Path: path, Type: mt.Tag}
 	switch mt.Seal {
@@ -48,8 +48,8 @@ func Seal(dst []byte, k Keys, c Charge, mt *protocols.MessageType, path string, 
 	return dst
 }
 
-// CheckSeal checks the seal of a received message. sum is the SealSum that
-// the receiver computed itself. A seal of the wrong size is rejected free of charge.
+// CheckSeal verifies the MAC or signature of a received message. The receiver computes the parameter sum itself, with
+// SealSum. A seal of the wrong size is rejected without charging any CPU cost.
 func CheckSeal(k Keys, c Charge, mt *protocols.MessageType, path string, from protocols.NodeID, sum Sum, seal []byte) bool {
 	if len(seal) != mt.Seal.SealSize() {
 		return false

@@ -11,9 +11,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Known caches recently verified signatures for all nodes of a process. Signatures often repeat: the vote for a batch
-// is in the reply to each of its clients, and a request arrives from its client and from other replicas. Verification
-// costs a hundred times as much as a lookup. Only valid signatures are cached, with their exact digest. A replica's key
+// Known caches recently verified signatures for all nodes of a process. Verification costs a hundred times as much as a
+// lookup, and signatures often repeat. For example, the vote for a batch is in the reply to each of its clients, and a
+// request arrives both from its client and from other replicas.
+//
+// Only valid signatures are cached, with their exact digest. Key changes need no invalidation, because a replica's key
 // changes only with the epoch, to which its signatures are bound.
 type Known struct {
 	mu    sync.Mutex
@@ -28,13 +30,14 @@ type cachedSignature struct {
 	proof  [protocols.SignatureSize]byte
 }
 
-// knownSlots exceeds the number of signatures in flight in a process. A slot takes 120 bytes.
-const knownSlots = 1 << 13
+// signatureCacheSlots is the capacity of the cache, chosen to exceed the number of signatures in flight in a process. A
+// slot takes 120 bytes.
+const signatureCacheSlots = 1 << 13
 
 // entryFor returns the cache entry for a part, and the index of its slot.
 func (k *Known) entryFor(p *protocols.Part) (cachedSignature, int) {
 	s := cachedSignature{p.Signer, p.Type, p.Path, p.Digest, [protocols.SignatureSize]byte(p.Proof)}
-	return s, int(binary.LittleEndian.Uint64(s.proof[:]) % knownSlots)
+	return s, int(binary.LittleEndian.Uint64(s.proof[:]) % signatureCacheSlots)
 }
 
 // has reports whether a signature is cached. A nil cache is empty.
@@ -56,13 +59,13 @@ func (k *Known) add(p *protocols.Part) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.slots == nil {
-		k.slots = make([]cachedSignature, knownSlots)
+		k.slots = make([]cachedSignature, signatureCacheSlots)
 	}
 	k.slots[i] = s
 }
 
 // Remember makes the Auth use k as its signature cache, and returns the Auth.
 func (a *Auth) Remember(k *Known) *Auth {
-	a.known = k
+	a.signatureCache = k
 	return a
 }

@@ -19,8 +19,8 @@ func TestOutsidePartsUseTheSingleRule(t *testing.T) {
 	require.NoError(t, err)
 	mine := keys(5).(*realKeys)
 	p := protocols.Part{Kind: protocols.PartSignature, Signer: 1, Type: 7, Digest: protocols.Digest{1}}
-	p.Proof = edtest.Craft(signingKey(ring.seed(1)), mine.bind(nil, Scope{Use: PartUse, Type: 7}, 1, p.Digest))
-	for range 2 { // the second time, it might be cached
+	p.Proof = edtest.Craft(signingKey(ring.seed(1)), mine.appendSignedMessage(nil, Scope{Use: PartUse, Type: 7}, 1, p.Digest))
+	for range 2 { // repeat, in case the first pass cached the signature
 		a := New(mine, "", nil).Remember(new(Known))
 		inside, outside := p, p
 		inside.Outside, outside.Outside = false, true

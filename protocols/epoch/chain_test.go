@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// history returns the links of a cluster in which each change replaces the oldest member.
-func (c *fixture) history(t testing.TB, changes int) []Link {
+// buildLinkChain returns the links of a cluster in which each change replaces the oldest member.
+func (c *fixture) buildLinkChain(t testing.TB, changes int) []Link {
 	var list []Link
 	public := func(m *Member) {
 		keys, ok := c.ring.Public(m.ID)
@@ -28,7 +28,7 @@ func (c *fixture) history(t testing.TB, changes int) []Link {
 	}
 	r := c.founding
 	for range changes {
-		p := replace(r.Members[0].ID, r.Next)
+		p := replacementPlan(r.Members[0].ID, r.Next)
 		public(&p.Add[0])
 		next, err := p.Apply(r, r.Digest(c.auth(0)))
 		require.NoError(t, err)
@@ -45,23 +45,23 @@ func (c *fixture) history(t testing.TB, changes int) []Link {
 	return list
 }
 
-// outsiderAuth returns an Auth that verifies signatures by a rule, and has none of the members' keys.
+// outsiderAuth returns an Auth that uses the given signature verification rule and has none of the members' keys.
 func outsiderAuth(t testing.TB, rule auth.Signatures) protocols.Auth {
 	keys, err := auth.Algorithms{MAC: auth.CMAC, Signatures: rule}.Process(1, [32]byte{1}, auth.NewReal(1, []byte("others")))
 	require.NoError(t, err)
 	return auth.New(keys(protocols.FirstClient), Path, nil).Remember(new(auth.Known))
 }
 
-// A chain is valid up to its first invalid link, at any position in a batch of signatures.
+// A chain is accepted up to its first invalid link, wherever that link falls within a verification batch.
 func TestLongChains(t *testing.T) {
 	c := newFixture(4, 1)
-	links := c.history(t, maxLinks+6)
+	links := c.buildLinkChain(t, maxLinksPerMessage+6)
 	for _, rule := range []auth.Signatures{auth.Single, auth.Batch} {
 		a := outsiderAuth(t, rule)
 		last, err := Prove(c.founding, links, a)
 		require.NoError(t, err)
 		require.EqualValues(t, len(links), last.Epoch)
-		for _, at := range testenv.Sample([]int{0, 1, 30, maxLinks, maxLinks + 1, len(links) - 1}, 2) {
+		for _, at := range testenv.Sample([]int{0, 1, 30, maxLinksPerMessage, maxLinksPerMessage + 1, len(links) - 1}, 2) {
 			for name, spoil := range map[string]func(l *Link){
 				"state":   func(l *Link) { l.State[0]++ },
 				"signers": func(l *Link) { l.Signers = l.Signers[1:] },
@@ -69,7 +69,7 @@ func TestLongChains(t *testing.T) {
 			} {
 				spoilt := slices.Clone(links)
 				spoil(&spoilt[at])
-				good, err := c.founding.prove(spoilt, a)
+				good, err := c.founding.verifyLinks(spoilt, a)
 				require.Error(t, err, "%s, %s of link %d", rule, name, at)
 				require.Equal(t, at, good, "%s, %s", rule, name)
 			}
@@ -83,10 +83,10 @@ func TestLongChains(t *testing.T) {
 	}
 }
 
-// A client that missed a thousand changes of four members gets less than 1 MB.
+// A client that missed a thousand reconfigurations of a four-member cluster needs less than 1 MB of links to catch up.
 func BenchmarkThousandChanges(b *testing.B) {
 	c := newFixture(4, 1)
-	links := c.history(b, 1000)
+	links := c.buildLinkChain(b, 1000)
 	data, err := Save(links)
 	require.NoError(b, err)
 	for _, rule := range []auth.Signatures{auth.Single, auth.Batch} {
@@ -103,7 +103,7 @@ func BenchmarkThousandChanges(b *testing.B) {
 
 func TestTrailSkipsKnownLinks(t *testing.T) {
 	c := newFixture(4, 1)
-	links, trail := c.history(t, 2), NewTrail(c.founding)
+	links, trail := c.buildLinkChain(t, 2), NewTrail(c.founding)
 	for _, n := range []int{1, 1, 2} {
 		_, err := trail.Learn(&Links{Links: links[:n]}, c.auth(0))
 		require.NoError(t, err)
@@ -125,7 +125,7 @@ func (a *batchCounter) VerifySignatures(parts []protocols.Part) []int {
 func TestProveVerifiesTheFirstLinkAloneAndTheOthersTogether(t *testing.T) {
 	c := newFixture(4, 1)
 	a := &batchCounter{Auth: c.auth(0)}
-	_, err := Prove(c.founding, c.history(t, 4), a)
+	_, err := Prove(c.founding, c.buildLinkChain(t, 4), a)
 	require.NoError(t, err)
 	require.Equal(t, []int{3, 9}, a.sizes)
 }

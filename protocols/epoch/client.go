@@ -14,7 +14,7 @@ import (
 // receives a request for an ended epoch replies with the links from that epoch on. The client verifies them and resends
 // its requests with the same timestamps, so each is executed once.
 type Client struct {
-	answered backoff.Repeats[protocols.NodeID] // rate-limits replicas that repeat a request for links
+	askBackoff backoff.Repeats[protocols.NodeID] // rate-limits replicas that repeat a request for links
 
 	*system
 	cfg    protocols.Config
@@ -22,21 +22,21 @@ type Client struct {
 	ownEnv protocols.Env
 	boot   protocols.Boot
 
-	cache  *linkCache
-	links  []Link
-	record *Record
-	sum    protocols.Digest
+	cache        *linkCache
+	links        []Link
+	record       *Record
+	recordDigest protocols.Digest
 
 	inner    protocols.Client
 	innerEnv *rankEnv
 	// The pending requests, oldest first, and the timestamp of the latest request.
-	pending   []request
-	timestamp uint64
-	watching  bool
+	pending       []request
+	lastTimestamp uint64
+	stallTimerSet bool
 
 	// onOperatorMessage, if set, receives the messages of this package that are meant for an Operator.
 	onOperatorMessage func(from protocols.NodeID, m protocols.Message)
-	// See Attend and Read.
+	// Attend sets pollsEpochs, and Read sets newReader.
 	pollsEpochs bool
 	newReader   NewReader
 }
@@ -49,33 +49,34 @@ type request struct {
 
 // resumer is a client that may have several outstanding requests, whose timestamps need not be consecutive.
 type resumer interface {
-	// Resume is Invoke for a request that already has a timestamp. It is called right after Start, oldest request first.
+	// Resume is like Invoke, but for a request that already has a timestamp. It is called right after Start, oldest
+	// request first.
 	Resume(id, timestamp uint64, op []byte)
 }
 
 // Start implements protocols.Node.
 func (c *Client) Start(env protocols.Env, boot protocols.Boot) {
 	c.env, c.ownEnv, c.boot = env, env.Sub(Path), boot
-	c.timestamp = boot.Timestamp()
-	c.cache = c.caches.of(c.opt.Beside, env.Self())
-	c.enter(c.founding, c.founding.Digest(env.Auth()))
-	c.learn(env.Self(), c.savedLinks())
-	c.announce()
+	c.lastTimestamp = boot.Timestamp()
+	c.cache = c.linkCaches.forClient(c.opt.Beside, env.Self())
+	c.enterEpoch(c.founding, c.founding.Digest(env.Auth()))
+	c.learnLinks(env.Self(), c.savedLinks())
+	c.announceMembers()
 	c.startInner()
 	if c.pollsEpochs {
-		c.ownEnv.SetTimer(pollInterval, timerAttend, 0)
+		c.ownEnv.SetTimer(pollInterval, timerPollEpoch, 0)
 	}
 }
 
-func (c *Client) enter(r *Record, sum protocols.Digest) {
-	c.record, c.sum = r, sum
+func (c *Client) enterEpoch(r *Record, sum protocols.Digest) {
+	c.record, c.recordDigest = r, sum
 	r.applySignatureRule(c.ownEnv.Auth())
-	c.rosters.enter(r)
+	c.rosters.add(r)
 }
 
-// announce passes the current members to the host. It omits intermediate epochs, whose members may have left and whose
-// addresses may have been reused.
-func (c *Client) announce() {
+// announceMembers passes the current members to the host. It omits intermediate epochs, whose members may have left and
+// whose addresses may have been reused.
+func (c *Client) announceMembers() {
 	protocols.Admit(c.env, currentPeers(c.record))
 	c.notifyEntered(c.record, c.links)
 }
@@ -86,10 +87,10 @@ func (c *Client) startInner() {
 	t.filter = func(ev *protocols.Event) bool {
 		switch ev.Kind {
 		case protocols.EventInvoked:
-			if ev.Timestamp <= c.timestamp { // resubmitted in a later epoch
+			if ev.Timestamp <= c.lastTimestamp { // the request was already reported in an earlier epoch
 				return false
 			}
-			c.timestamp = ev.Timestamp
+			c.lastTimestamp = ev.Timestamp
 			c.pending[len(c.pending)-1].timestamp = ev.Timestamp
 		case protocols.EventAccepted:
 			c.pending = slices.DeleteFunc(c.pending, func(r request) bool { return r.timestamp == ev.Timestamp })
@@ -102,10 +103,10 @@ func (c *Client) startInner() {
 	} else {
 		c.inner = c.entry.NewClient(cfg)
 	}
-	boot, last := c.boot, c.timestamp
+	boot, last := c.boot, c.lastTimestamp
 	many, resumes := c.inner.(resumer)
 	if len(c.pending) > 0 && !resumes {
-		last-- // so that the pending request gets its timestamp again
+		last-- // makes the inner client assign the pending request its original timestamp
 	}
 	boot.Incarnation, boot.Offset = uint32(last>>32), uint32(last)
 	c.inner.Start(c.innerEnv, boot)
@@ -120,51 +121,52 @@ func (c *Client) startInner() {
 
 // switchEpoch replaces the inner client of an ended epoch with a client of the current epoch.
 func (c *Client) switchEpoch() {
-	c.announce()
+	c.announceMembers()
 	c.innerEnv.scope.ended = true
 	c.startInner()
 }
 
 // Invoke implements protocols.Client.
 func (c *Client) Invoke(id uint64, op []byte) {
-	if c.followCache() {
+	if c.applyCachedLinks() {
 		c.switchEpoch()
 	}
 	c.pending = append(c.pending, request{id: id, op: op})
 	c.inner.Invoke(id, op)
-	c.watch()
+	c.armStallTimer()
 }
 
 // Kinds and period of the timers with which a client detects epochs that it has missed.
 const (
-	timerSilence uint32 = 0x0903
-	timerAttend  uint32 = 0x0904
-	pollInterval        = 2 * time.Second
+	timerStall     uint32 = 0x0903
+	timerPollEpoch uint32 = 0x0904
+	pollInterval          = 2 * time.Second
 )
 
-// watch sets a timer to detect that the oldest pending request has stalled.
-func (c *Client) watch() {
-	if c.opt.Known != nil && !c.watching && len(c.pending) > 0 {
-		c.watching = true
-		c.ownEnv.SetTimer(pollInterval, timerSilence, c.pending[0].timestamp)
+// armStallTimer sets a timer to detect that the oldest pending request has stalled.
+func (c *Client) armStallTimer() {
+	if c.opt.Known != nil && !c.stallTimerSet && len(c.pending) > 0 {
+		c.stallTimerSet = true
+		c.ownEnv.SetTimer(pollInterval, timerStall, c.pending[0].timestamp)
 	}
 }
 
-// onSilence handles the timer of watch: it loads the saved links if the same request is still pending.
-func (c *Client) onSilence(timestamp uint64) {
-	if c.watching = false; len(c.pending) == 0 {
+// onStallTimer loads the saved links if the request with this timestamp is still pending, because the client may have
+// missed a reconfiguration.
+func (c *Client) onStallTimer(timestamp uint64) {
+	if c.stallTimerSet = false; len(c.pending) == 0 {
 		return
 	}
 	if timestamp == c.pending[0].timestamp {
 		c.loadSavedLinks()
 	}
-	c.watch()
+	c.armStallTimer()
 }
 
 // loadSavedLinks follows the links from Options.Known if they lead to a later epoch.
 func (c *Client) loadSavedLinks() {
 	before := c.record.Epoch
-	if c.learn(c.env.Self(), c.savedLinks()); c.record.Epoch != before {
+	if c.learnLinks(c.env.Self(), c.savedLinks()); c.record.Epoch != before {
 		c.switchEpoch()
 	}
 }
@@ -185,16 +187,17 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 		}
 	case OfPath(e.Path) != c.record.Epoch || !v.Checked():
 	default:
-		if by, ok := c.innerEnv.envelope(e); ok {
+		if by, ok := c.innerEnv.translateEnvelope(e); ok {
 			c.inner.Receive(by, m, v)
 		}
 	}
 }
 
-// sendLinks sends a member the links that it lacks. A new member may receive DRAFT before it has any of them.
+// sendLinks sends a member the links from the given epoch on. A new member needs this if it receives an operator's
+// DRAFT before it has any links.
 func (c *Client) sendLinks(to protocols.NodeID, epoch uint64) {
 	if links := c.trail().Answer(&Ask{Epoch: epoch}); links != nil {
-		if ok, _ := c.answered.Allow(c.env.Now().Sub(0), to, c.record.Epoch+epoch); ok {
+		if ok, _ := c.askBackoff.Allow(c.env.Now().Sub(0), to, c.record.Epoch+epoch); ok {
 			c.ownEnv.Send(to, links)
 		}
 	}
@@ -203,49 +206,51 @@ func (c *Client) sendLinks(to protocols.NodeID, epoch uint64) {
 // onLinks handles LINKS.
 func (c *Client) onLinks(from protocols.NodeID, m *Links) {
 	before := c.record.Epoch
-	if c.learn(from, m.Links); c.record.Epoch == before {
+	if c.learnLinks(from, m.Links); c.record.Epoch == before {
 		return
 	}
-	c.announce()
-	if len(m.Links) == maxLinks {
+	c.announceMembers()
+	if len(m.Links) == maxLinksPerMessage {
 		c.ownEnv.Send(from, &Ask{Epoch: c.record.Epoch})
 	}
 	c.innerEnv.scope.ended = true
 	c.startInner()
 }
 
-// followCache advances over the links that clients of this process have verified, and reports whether any were new.
-func (c *Client) followCache() bool {
+// applyCachedLinks advances to the latest epoch that any client of this process has verified. It reports whether the
+// epoch changed.
+func (c *Client) applyCachedLinks() bool {
 	all, before := c.cache.all(), len(c.links)
 	for i := before; i < len(all); i++ {
 		c.links = all[: i+1 : i+1]
-		c.enter(&all[i].Record, all[i].Record.Digest(c.ownEnv.Auth()))
+		c.enterEpoch(&all[i].Record, all[i].Record.Digest(c.ownEnv.Auth()))
 	}
 	return len(c.links) > before
 }
 
-// learn verifies links and advances over their valid prefix.
-func (c *Client) learn(from protocols.NodeID, links []Link) {
-	c.followCache()
-	links = c.record.after(links)
-	good, err := c.record.prove(links, c.ownEnv.Auth())
+// learnLinks verifies a chain of links, and advances to the epoch to which its valid prefix leads.
+func (c *Client) learnLinks(from protocols.NodeID, links []Link) {
+	c.applyCachedLinks()
+	links = c.record.laterLinks(links)
+	good, err := c.record.verifyLinks(links, c.ownEnv.Auth())
 	if err != nil {
 		c.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
 	}
 	c.cache.add(append(c.links, links[:good]...))
-	c.followCache()
+	c.applyCachedLinks()
 }
 
 // Timeout implements protocols.Node.
 func (c *Client) Timeout(t protocols.Timer) {
 	switch {
-	case t.Path == Path && t.Kind == timerSilence:
-		c.onSilence(t.Arg)
-	case t.Path == Path && t.Kind == timerAttend:
+	case t.Path == Path && t.Kind == timerStall:
+		c.onStallTimer(t.Arg)
+	case t.Path == Path && t.Kind == timerPollEpoch:
 		c.pollEpoch()
 	case t.Path != Path && OfPath(t.Path) == c.record.Epoch:
-		// The clients of a process probe in turns, so only one of them may have been sent the new epoch.
-		if len(c.pending) > 0 && c.followCache() {
+		// Check the shared cache first. The clients of a process take turns probing the replicas, so the links to a new
+		// epoch may have reached only another client.
+		if len(c.pending) > 0 && c.applyCachedLinks() {
 			c.switchEpoch()
 		} else {
 			c.inner.Timeout(t)

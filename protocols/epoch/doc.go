@@ -7,10 +7,10 @@
 // A [Record] holds the configuration of one epoch. An ordered request, a [Change], ends the epoch and starts the next:
 //
 //	DRAFT, HAIL, READY   Operator.propose, Replica.onDraft, onHail, maybeSendReady: the next members test connectivity
-//	REQUEST              Operator.order, Record.validateChange: the change is ordered, then deterministically validated
+//	REQUEST              Operator.maybeSubmitChange, Record.validateChange: the change is ordered, then validated
 //	HANDOVER             Replica.handOver, onHandover, maybeFormLink: a quorum signs the final state, forming a Link
-//	LINKS, ASK           Replica.follow, sendLinks, Client.learn: links form a verifiable chain from the first record
-//	FETCH-STATE, STATE   Replica.begin, smr.Missing: new members vote while they fetch the initial or a later state
+//	LINKS, ASK           Replica.followLinks, sendLinks, Client.learnLinks: links form a verifiable chain of records
+//	FETCH-STATE, STATE   Replica.beginEpoch, smr.Missing: new members vote while fetching the initial or a later state
 //
 // Requests ordered after the change are not executed in the old epoch, even if they were decided. Their clients are
 // notified of the next epoch immediately and resend them with the same timestamps, so each is executed exactly once.

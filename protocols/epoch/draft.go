@@ -7,15 +7,15 @@ import "github.com/edgebft/edgebft/protocols"
 // draftState holds a proposed next record that the administrators have approved. It is kept only in memory: after a
 // restart, the operator's next DRAFT restores it.
 type draftState struct {
-	record    *Record
-	sum       protocols.Digest
-	connected []bool // by rank: the member's HAIL has arrived
-	operator  protocols.NodeID
-	ready     *Ready
-	readySent bool // since the last DRAFT
-	// prepared is true once the state has been written for the next epoch, as far as that is possible in advance.
-	prepared  bool
-	idleTicks int // since the last DRAFT
+	record       *Record
+	recordDigest protocols.Digest
+	connected    []bool // by rank: the member's HAIL has arrived
+	operator     protocols.NodeID
+	ready        *Ready
+	readySent    bool // READY was sent since the last DRAFT arrived
+	// statePrepared is true once the state has been written for the next epoch, as far as that is possible in advance.
+	statePrepared bool
+	idleTicks     int // timer ticks since the last DRAFT arrived
 }
 
 // onDraft handles DRAFT, which names this node as a member of the next epoch. The node replies with READY once it is
@@ -33,15 +33,15 @@ func (x *Replica) onDraft(from protocols.NodeID, m *Draft) {
 		x.sendLinks(from, m.Record.Epoch-min(m.Record.Epoch, 1))
 		return
 	}
-	if x.draft == nil || x.draft.sum != sum {
-		if m.Record.checkProposal(x.record, x.sum, x.entry.Replicas) != nil || m.Record.checkApprovals(sum, x.record, m.Approvals, auth) != nil || m.Record.rank(x.env.Self()) < 0 || !x.supportsSettings(&m.Record) {
+	if x.draft == nil || x.draft.recordDigest != sum {
+		if m.Record.checkProposal(x.record, x.recordDigest, x.entry.Replicas) != nil || m.Record.checkApprovals(sum, x.record, m.Approvals, auth) != nil || m.Record.rank(x.env.Self()) < 0 || !x.supportsSettings(&m.Record) {
 			return
 		}
-		x.draft = &draftState{record: &m.Record, sum: sum, connected: make([]bool, len(m.Record.Members))}
+		x.draft = &draftState{record: &m.Record, recordDigest: sum, connected: make([]bool, len(m.Record.Members))}
 		protocols.Admit(x.env, newPeers(&m.Record, x.record))
 	}
 	x.draft.operator, x.draft.readySent, x.draft.idleTicks = from, false, 0
-	x.draft.prepared = x.prepareState(x.draft.record) || x.draft.prepared
+	x.draft.statePrepared = x.prepareState(x.draft.record) || x.draft.statePrepared
 	x.ownEnv.Multicast(x.draft.record.Group(), &Hail{Record: sum})
 	x.maybeSendReady()
 }
@@ -52,20 +52,22 @@ func (x *Replica) prepareState(next *Record) bool {
 	exec := x.Executor()
 	rule, hasRule := x.ownEnv.Auth().(interface{ UsesSingle() bool })
 	switch {
-	case exec == nil, next.Version > x.newest(): // the operator must learn of an unsupported version immediately
+	case exec == nil, next.Version > x.newestVersion(): // the operator must learn of an unsupported version immediately
 		return true
-	case hasRule && rule.UsesSingle() && next.Version >= Seated: // a replay would verify READY by the wrong rule
+	// a log replay would verify READY by the wrong signature rule
+	case hasRule && rule.UsesSingle() && next.Version >= Seated:
 		return true
 	}
 	return exec.PrepareEnd(next.encode())
 }
 
-// expirePreparedState counts a tick, and discards the state that was prepared for an abandoned draft.
+// expirePreparedState is called on every timer tick. If DRAFT has not been repeated for draftTimeoutTicks, it discards
+// the snapshot that was prepared for the next epoch.
 func (x *Replica) expirePreparedState() {
-	if d, exec := x.draft, x.Executor(); d != nil && exec != nil && x.end == nil {
-		if d.idleTicks++; d.idleTicks == draftTicks {
+	if d, exec := x.draft, x.Executor(); d != nil && exec != nil && x.epochEnd == nil {
+		if d.idleTicks++; d.idleTicks == draftTimeoutTicks {
 			exec.CancelEnd()
-			d.prepared = false
+			d.statePrepared = false
 		}
 	}
 }
@@ -78,18 +80,19 @@ func (x *Replica) supportsSettings(r *Record) bool {
 	if x.checkBlockLength(x.cfg.Options, x.record, r) != nil {
 		return false
 	}
-	return x.entry.Lanes == nil || len(x.entry.Lanes(x.config(&x.cfg, r, 0))) <= x.lanes
+	return x.entry.Lanes == nil || len(x.entry.Lanes(x.config(&x.cfg, r, 0))) <= x.numLanes
 }
 
 // onHail handles HAIL.
 func (x *Replica) onHail(from protocols.NodeID, m *Hail) {
 	d := x.draft
-	if d == nil || d.sum != m.Record {
+	if d == nil || d.recordDigest != m.Record {
 		return
 	}
 	if at := d.record.rank(from); at >= 0 && !d.connected[at] {
 		d.connected[at] = true
-		x.ownEnv.Send(from, &Hail{Record: d.sum}) // the first HAIL may have reached the peer before the draft
+		// reply, because the peer ignored any HAIL that preceded the draft
+		x.ownEnv.Send(from, &Hail{Record: d.recordDigest})
 		x.maybeSendReady()
 	}
 }
@@ -102,12 +105,12 @@ func (x *Replica) maybeSendReady() {
 			connected++
 		}
 	}
-	if d.readySent || !d.prepared || connected < x.liveQuorum(d.record) || x.diskLost || x.record.rank(x.env.Self()) >= 0 && x.inner == nil {
+	if d.readySent || !d.statePrepared || connected < x.liveQuorum(d.record) || x.diskLost || x.record.rank(x.env.Self()) >= 0 && x.inner == nil {
 		return
 	}
 	if d.ready == nil {
 		auth := x.ownEnv.Auth()
-		d.ready = &Ready{Record: d.sum, Member: x.env.Self(), Newest: x.newest()}
+		d.ready = &Ready{Record: d.recordDigest, Member: x.env.Self(), Newest: x.newestVersion()}
 		d.ready.Signature = auth.Sign(TagReady, d.ready.digest(auth))
 	}
 	d.readySent = true

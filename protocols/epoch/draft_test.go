@@ -13,13 +13,13 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-func (x *hosted) deliverDraft(change *Change) {
+func (x *hostedReplica) deliverDraft(change *Change) {
 	x.deliver(operatorID, &Draft{Record: change.Record, Approvals: change.Approvals})
 }
 
 func TestOutdatedDraftIsAnsweredWithTheMissingLinks(t *testing.T) {
 	c := newFixture(4, 1)
-	links := c.history(t, 2)
+	links := c.buildLinkChain(t, 2)
 	for epoch, want := range [][]Link{links, links, links[1:]} {
 		x := hostReplica(t, c, stubProtocol(), 3, protocols.Fresh)
 		x.deliver(2, &Links{Links: links})
@@ -46,20 +46,20 @@ func (a *snapshotCounter) Snapshot(io.Writer) error {
 	return nil
 }
 
-// ruleEnv is an Env whose Auth reports a fixed signature rule.
-type ruleEnv struct {
+// signatureRuleEnv is an Env whose Auth reports a fixed signature rule.
+type signatureRuleEnv struct {
 	protocols.Env
-	single bool
+	usesSingle bool
 }
 
-func (e ruleEnv) Auth() protocols.Auth { return ruleAuth{e.Env.Auth(), e.single} }
+func (e signatureRuleEnv) Auth() protocols.Auth { return signatureRuleAuth{e.Env.Auth(), e.usesSingle} }
 
-type ruleAuth struct {
+type signatureRuleAuth struct {
 	protocols.Auth
-	single bool
+	usesSingle bool
 }
 
-func (a ruleAuth) UsesSingle() bool { return a.single }
+func (a signatureRuleAuth) UsesSingle() bool { return a.usesSingle }
 
 func TestDraftPreparesAStateOnlyIfTheNextEpochCanReplayIt(t *testing.T) {
 	c := newFixture(4, 1)
@@ -72,24 +72,24 @@ func TestDraftPreparesAStateOnlyIfTheNextEpochCanReplayIt(t *testing.T) {
 		{Seated - 1, true, true},
 		{Seated, true, false},
 	} {
-		x, app, plan := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), new(snapshotCounter), update()
+		x, app, plan := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), new(snapshotCounter), updatePlan()
 		exec := smr.NewExecutor(x.env, func() protocols.Application { return app }, 1, true, 0)
-		x.inner, x.ownEnv, plan.Version = &executingStub{exec: exec}, ruleEnv{x.ownEnv, tc.single}, tc.version
-		x.deliverDraft(c.change(t, c.founding, plan))
+		x.inner, x.ownEnv, plan.Version = &executingStub{exec: exec}, signatureRuleEnv{x.ownEnv, tc.single}, tc.version
+		x.deliverDraft(c.approvedChange(t, c.founding, plan))
 		require.Len(t, scripted.Sent[*Hail](x.host), 1, "%+v", tc)
 		require.Equal(t, tc.prepares, app.count > 0, "%+v", tc)
 	}
 }
 
 func TestDraftMustFitTheLanesOfTheNode(t *testing.T) {
-	c, inner, plan := newFixture(4, 1), stubProtocol(), update()
+	c, inner, plan := newFixture(4, 1), stubProtocol(), updatePlan()
 	inner.Options = []protocols.Option{{Name: "lanes", Kind: protocols.OptionInt, Default: 2, Max: 8}}
 	inner.Lanes = func(c *protocols.Config) []string { return make([]string, c.Options.Int("lanes")) }
 	for _, lanes := range []int64{1, 2, 3} {
 		x := hostReplica(t, c, inner, 1, protocols.Fresh)
-		require.Nil(t, x.host.Posts[0].Message.(*opened).lane, "the stub leaves the second lane idle")
+		require.Nil(t, x.host.Posts[0].Message.(*epochOpened).lane, "the stub leaves the second lane idle")
 		plan.Settings = []Setting{{"lanes", lanes}}
-		x.deliverDraft(c.change(t, c.founding, plan))
+		x.deliverDraft(c.approvedChange(t, c.founding, plan))
 		require.Equal(t, lanes <= 2, len(scripted.Sent[*Hail](x.host)) > 0, "%d lanes", lanes)
 	}
 }

@@ -12,15 +12,17 @@ import (
 // handOver signs this replica's final state of the epoch and sends HANDOVER to the old and new members.
 func (x *Replica) handOver() {
 	auth := x.ownEnv.Auth()
-	x.next = decodeRecord(x.end.Next)
-	m := &Handover{Epoch: x.record.Epoch, Applied: x.end.Applied, State: x.end.Digest, Next: x.next.Digest(auth)}
+	x.nextRecord = decodeRecord(x.epochEnd.Next)
+	m := &Handover{
+		Epoch: x.record.Epoch, Applied: x.epochEnd.Applied, State: x.epochEnd.Digest, Next: x.nextRecord.Digest(auth),
+	}
 	m.Signature = auth.Sign(TagHandover, m.digest(auth))
 	if x.ownHandover = m; x.verifyHandover(x.rank(), m) { // false if the node started with its next epoch's key
-		x.votes[x.rank()] = m
+		x.handoverVotes[x.rank()] = m
 	}
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Index: m.Applied, Note: NoteEnded})
-	// A quorum of HANDOVERs ends the epoch everywhere, and a replica that lost the last decision in a crash could then
-	// not obtain it again. So the records that led to the end must be durable before HANDOVER is sent.
+	// Make the records that led to the end of the epoch durable before sending HANDOVER. A quorum of HANDOVERs ends the
+	// epoch everywhere, so a replica that lost the last decision in a crash could not obtain that decision again.
 	x.ownEnv.Log(new(Over))
 	x.ownEnv.Multicast(x.oldAndNewMembers(), m)
 	x.resetTick()
@@ -33,7 +35,7 @@ const NoteEnded = "the epoch has ended"
 // oldAndNewMembers returns the union of the members of this epoch and the next.
 func (x *Replica) oldAndNewMembers() protocols.Group {
 	g := x.record.Group()
-	for _, id := range x.next.Group() {
+	for _, id := range x.nextRecord.Group() {
 		if g.Index(id) < 0 {
 			g = append(g, id)
 		}
@@ -46,9 +48,9 @@ func (x *Replica) onHandover(from protocols.NodeID, m *Handover) {
 	switch at := x.record.rank(from); {
 	case m.Epoch != x.record.Epoch:
 		x.syncEpoch(from, m.Epoch)
-	case at < 0 || x.votes[at] != nil && x.votes[at].same(m) || !x.verifyHandover(at, m):
+	case at < 0 || x.handoverVotes[at] != nil && x.handoverVotes[at].matches(m) || !x.verifyHandover(at, m):
 	default:
-		x.votes[at] = m
+		x.handoverVotes[at] = m
 		x.maybeFormLink()
 	}
 }
@@ -59,22 +61,24 @@ func (x *Replica) verifyHandover(rank int, m *Handover) bool {
 	return auth.VerifyPart(handoverPart(&x.record.Members[rank], m.digest(auth), m.Signature), 0, 0)
 }
 
-// maybeFormLink builds and follows the link to the next epoch once a quorum of votes matches this replica's HANDOVER.
+// maybeFormLink waits for a quorum of HANDOVERs that match this replica's own. Once it has them, it combines their
+// signatures into a Link and enters the next epoch.
 func (x *Replica) maybeFormLink() {
 	if x.ownHandover == nil {
 		return
 	}
-	own, l := x.ownHandover, Link{Record: *x.next, Applied: x.ownHandover.Applied, State: x.ownHandover.State}
+	own, l := x.ownHandover, Link{Record: *x.nextRecord, Applied: x.ownHandover.Applied, State: x.ownHandover.State}
 	var ranks []int
 	otherStates := 0
-	for i, v := range x.votes {
-		if v != nil && v.same(own) {
+	for i, v := range x.handoverVotes {
+		if v != nil && v.matches(own) {
 			ranks = append(ranks, i)
 		} else if v != nil && v.Applied == own.Applied && v.Next == own.Next {
 			otherStates++
 		}
 	}
-	if otherStates > int(x.record.F) { // one of them is correct; unless a quorum agrees, the next epoch never begins
+	// a correct member has another state; without a matching quorum, the epoch change stalls
+	if otherStates > int(x.record.F) {
 		x.reportDivergence()
 	}
 	if len(ranks) < x.record.quorum() {
@@ -82,46 +86,48 @@ func (x *Replica) maybeFormLink() {
 	}
 	slices.SortFunc(ranks, func(a, b int) int { return int(x.record.Members[a].ID) - int(x.record.Members[b].ID) })
 	for _, i := range ranks[:x.record.quorum()] {
-		l.Signers, l.Signatures = append(l.Signers, x.record.Members[i].ID), append(l.Signatures, x.votes[i].Signature)
+		l.Signers, l.Signatures = append(l.Signers, x.record.Members[i].ID), append(l.Signatures, x.handoverVotes[i].Signature)
 	}
-	x.follow([]Link{l})
+	x.followLinks([]Link{l})
 }
 
 // reportDivergence reports, once per epoch, that a correct member has ended the epoch in another state.
 func (x *Replica) reportDivergence() {
 	if !x.diverged {
 		x.diverged = true
-		x.ownEnv.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: x.end.Applied, Note: protocols.NoteWrongState})
+		x.ownEnv.Emit(protocols.Event{
+			Kind: protocols.EventProtocol, Index: x.epochEnd.Applied, Note: protocols.NoteWrongState,
+		})
 	}
 }
 
-// same reports whether two HANDOVERs of one epoch match.
-func (m *Handover) same(n *Handover) bool {
+// matches reports whether two HANDOVERs of one epoch match.
+func (m *Handover) matches(n *Handover) bool {
 	return m.Applied == n.Applied && m.State == n.State && m.Next == n.Next
 }
 
 // onLinks handles LINKS.
 func (x *Replica) onLinks(from protocols.NodeID, m *Links) {
-	if x.replayTicksLeft > 0 && x.end == nil && x.inner != nil {
-		return // replay first: the others rely on the state that this member has signed
+	if x.replayTicksLeft > 0 && x.epochEnd == nil && x.inner != nil {
+		return // finish replaying the log first: other members rely on the state that this member has signed
 	}
-	newLinks := x.record.after(m.Links)
-	if _, err := x.record.prove(newLinks, x.ownEnv.Auth()); err != nil {
+	newLinks := x.record.laterLinks(m.Links)
+	if _, err := x.record.verifyLinks(newLinks, x.ownEnv.Auth()); err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
 		return
 	}
 	if len(newLinks) > 0 {
-		x.follow(newLinks)
-		if len(m.Links) == maxLinks { // there may be more
+		x.followLinks(newLinks)
+		if len(m.Links) == maxLinksPerMessage { // the message is full, so the sender may have more links
 			x.requestLinks(from)
 		}
 	}
 }
 
-// follow enters the epoch to which the links lead. The caller has verified them.
-func (x *Replica) follow(newLinks []Link) {
-	old, end, late := x.record, x.end, x.lateClients
-	if end != nil && end.Digest != newLinks[0].State { // the next epoch fetches the certified state
+// followLinks enters the epoch to which the links lead. The caller has verified the links.
+func (x *Replica) followLinks(newLinks []Link) {
+	old, end, late := x.record, x.epochEnd, x.lateClients
+	if end != nil && end.Digest != newLinks[0].State { // the quorum signed another state, which must be fetched
 		x.reportDivergence()
 	}
 	if x.inner != nil {
@@ -129,9 +135,9 @@ func (x *Replica) follow(newLinks []Link) {
 		x.inner, x.previousEnv, x.innerEnv = nil, x.innerEnv, nil
 	}
 	for _, l := range newLinks {
-		x.add(l)
+		x.appendLink(l)
 	}
-	x.announce()
+	x.announceMembers()
 	last := &x.links[len(x.links)-1]
 	x.lateClients = nil
 	keepsState := x.rank() >= 0 && len(newLinks) == 1 && end != nil && end.Record != nil && end.Digest == last.State
@@ -144,13 +150,13 @@ func (x *Replica) follow(newLinks []Link) {
 	case x.rank() < 0:
 		x.ownEnv.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Note: protocols.NoteNoMember})
 		x.retirePreviousLog()
-		x.openLanes(nil, x.boot)
+		x.notifySideLanes(nil, x.boot)
 	case keepsState:
-		x.begin(end)
+		x.beginEpoch(end)
 	default:
-		x.begin(nil)
+		x.beginEpoch(nil)
 	}
-	if len(newLinks) == 1 { // the signers may leave immediately, and some members may have missed their votes
+	if len(newLinks) == 1 { // forward the link: some members may have missed the votes, and the signers may leave now
 		x.ownEnv.Multicast(x.record.Group().Without(x.env.Self()), &Links{Links: x.linksFrom(old.Epoch)})
 	}
 	for _, c := range late {
@@ -158,14 +164,15 @@ func (x *Replica) follow(newLinks []Link) {
 	}
 }
 
-// linksFrom returns the links from an epoch on, at most maxLinks.
+// linksFrom returns the links from an epoch on, at most maxLinksPerMessage.
 func (x *Replica) linksFrom(epoch uint64) []Link {
 	list := x.links[min(epoch, uint64(len(x.links))):]
-	return list[:min(len(list), maxLinks)]
+	return list[:min(len(list), maxLinksPerMessage)]
 }
 
-// begin starts the current epoch. end holds its initial state, or is nil if this node has to fetch the state.
-func (x *Replica) begin(end *smr.End) {
+// beginEpoch starts the current epoch. Its argument holds the initial state, or is nil if this node has to fetch that
+// state.
+func (x *Replica) beginEpoch(end *smr.End) {
 	at := x.newInnerEnv()
 	boot := protocols.Boot{Kind: protocols.Fresh, Incarnation: x.boot.Incarnation, Offset: x.boot.Offset}
 	if x.diskLost {
@@ -176,7 +183,7 @@ func (x *Replica) begin(end *smr.End) {
 		at.Compact(end.Record)
 	}
 	x.retirePreviousLog()
-	x.start(at, boot, end == nil, end)
+	x.startInner(at, boot, end == nil, end)
 }
 
 // retirePreviousLog logs the links, which makes the previous epoch's log records obsolete, and prunes those records.

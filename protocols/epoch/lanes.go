@@ -4,10 +4,11 @@ package epoch
 
 import "github.com/edgebft/edgebft/protocols"
 
-// sideLane is any lane of a node except the first. The first lane is the Replica, which determines the node's epoch. In
-// each epoch, a sideLane runs the corresponding lane of the inner replica, if that lane exists.
+// sideLane is any lane (event loop) of a node except the first. The first lane is the Replica, which determines the
+// node's epoch. In each epoch, a sideLane runs the corresponding lane of the inner replica, if that lane exists.
 //
-// Memory: the inner lane, at most maxLate strays, and the posts of lanes that entered an epoch before this lane did.
+// Its memory consists of the inner lane, at most maxLateClients senders from other epochs, and the buffered posts of
+// lanes that entered an epoch before this lane did.
 type sideLane struct {
 	env        protocols.Env
 	records    []protocols.Record // from earlier incarnations; kept until the epoch is known
@@ -15,43 +16,44 @@ type sideLane struct {
 	epoch      uint64
 	inner      protocols.Node // nil if the lane has no work in this epoch
 	innerEnv   *rankEnv
-	early      []post
+	earlyPosts []lanePost
 	// Nodes in other epochs that have yet to be reported to the first lane. At most one report is outstanding.
-	strays        []stray
-	reportPending bool
+	otherEpochSenders []otherEpochSender
+	reportPending     bool
 }
 
 // Messages between the lanes of a node.
 type (
-	// opened notifies a side lane that the node has entered and logged an epoch. lane is nil if it has nothing to run.
-	opened struct {
+	// epochOpened notifies a side lane that the node has entered and logged an epoch. The field lane is nil if the side
+	// lane has nothing to run in that epoch.
+	epochOpened struct {
 		epoch uint64
 		group protocols.Group
 		lane  protocols.Node
-		boot  protocols.Boot // without records
+		boot  protocols.Boot // Boot.Records is left empty
 	}
-	// strayReport notifies the first lane of nodes that have sent messages of other epochs.
-	strayReport struct {
+	// otherEpochReport notifies the first lane of nodes that have sent messages of other epochs.
+	otherEpochReport struct {
 		lane  int
-		nodes []stray
+		nodes []otherEpochSender
 	}
-	// strayAck acknowledges a strayReport.
-	strayAck struct{}
+	// otherEpochAck acknowledges an otherEpochReport.
+	otherEpochAck struct{}
 )
 
-// stray is a node and the epoch of its message.
-type stray struct {
+// otherEpochSender identifies a node that sent a message of another epoch than the receiver's, and gives that epoch.
+type otherEpochSender struct {
 	node  protocols.NodeID
 	epoch uint64
 }
 
 // Tag implements protocols.Message.
-func (*opened) Tag() protocols.Tag      { return 0 }
-func (*strayReport) Tag() protocols.Tag { return 0 }
-func (*strayAck) Tag() protocols.Tag    { return 0 }
+func (*epochOpened) Tag() protocols.Tag      { return 0 }
+func (*otherEpochReport) Tag() protocols.Tag { return 0 }
+func (*otherEpochAck) Tag() protocols.Tag    { return 0 }
 
-// post is a message from another lane.
-type post struct {
+// lanePost is a message from another lane.
+type lanePost struct {
 	envelope protocols.Envelope
 	message  protocols.Message
 }
@@ -61,13 +63,13 @@ var (
 	_ protocols.Queued  = (*sideLane)(nil)
 )
 
-// openLanes notifies the side lanes of the current epoch. nodes are the inner replica's lanes, or nil if no replica
-// runs. The posts are delivered only once the epoch is durable, so no lane prunes an epoch to which the first lane
-// could return after a crash.
-func (x *Replica) openLanes(nodes []protocols.Node, boot protocols.Boot) {
+// notifySideLanes notifies the side lanes of the current epoch. The parameter nodes holds the inner replica's lanes, or
+// is nil if no replica runs. The notifications are delivered only once the epoch is durable. Otherwise a side lane
+// could prune the log of an epoch to which the first lane returns after a crash.
+func (x *Replica) notifySideLanes(nodes []protocols.Node, boot protocols.Boot) {
 	boot.Records = nil
-	for lane := 1; lane < x.lanes; lane++ {
-		m := &opened{epoch: x.record.Epoch, group: x.record.Group(), boot: boot}
+	for lane := 1; lane < x.numLanes; lane++ {
+		m := &epochOpened{epoch: x.record.Epoch, group: x.record.Group(), boot: boot}
 		if lane < len(nodes) {
 			m.lane = nodes[lane]
 		}
@@ -80,8 +82,8 @@ func (x *sideLane) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.records = env, boot.Records
 }
 
-// onOpened prunes earlier epochs from the log, and starts the inner lane with the new epoch's log records.
-func (x *sideLane) onOpened(m *opened) {
+// onEpochOpened prunes earlier epochs from the log, and starts the inner lane with the new epoch's log records.
+func (x *sideLane) onEpochOpened(m *epochOpened) {
 	if x.innerEnv != nil {
 		x.innerEnv.pruneLog()
 	}
@@ -99,8 +101,8 @@ func (x *sideLane) onOpened(m *opened) {
 		}
 		x.inner.Start(x.innerEnv, boot)
 	}
-	early := x.early
-	x.early = nil
+	early := x.earlyPosts
+	x.earlyPosts = nil
 	for i := range early {
 		x.Receive(&early[i].envelope, early[i].message, protocols.Verdicts{})
 	}
@@ -109,35 +111,35 @@ func (x *sideLane) onOpened(m *opened) {
 // Receive implements protocols.Node.
 func (x *sideLane) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	switch m := m.(type) {
-	case *opened:
-		x.onOpened(m)
+	case *epochOpened:
+		x.onEpochOpened(m)
 		return
-	case *strayAck:
+	case *otherEpochAck:
 		x.reportPending = false
-		x.report()
+		x.reportOtherEpochs()
 		return
 	}
 	switch n := OfPath(e.Path); {
 	case e.Local && (!x.epochKnown || n > x.epoch):
-		x.early = append(x.early, post{*e, m})
-	case !x.epochKnown: // dropped, as if it had arrived before Start
+		x.earlyPosts = append(x.earlyPosts, lanePost{*e, m})
+	case !x.epochKnown: // drop the message, as if it had arrived before Start
 	case n != x.epoch:
-		if !e.Local && len(x.strays) < maxLate { // further nodes are reported when they retransmit
-			x.strays = append(x.strays, stray{e.From, n})
-			x.report()
+		if !e.Local && len(x.otherEpochSenders) < maxLateClients { // further nodes are reported when they retransmit
+			x.otherEpochSenders = append(x.otherEpochSenders, otherEpochSender{e.From, n})
+			x.reportOtherEpochs()
 		}
 	case x.inner != nil && v.Checked():
-		if by, ok := x.innerEnv.envelope(e); ok || e.Local {
+		if by, ok := x.innerEnv.translateEnvelope(e); ok || e.Local {
 			x.inner.Receive(by, m, v)
 		}
 	}
 }
 
-// report sends the strays to the first lane, unless the previous report is unacknowledged.
-func (x *sideLane) report() {
-	if !x.reportPending && len(x.strays) > 0 {
-		x.env.Sub(Path).Post(0, &strayReport{x.env.Lane(), x.strays})
-		x.reportPending, x.strays = true, nil
+// reportOtherEpochs sends otherEpochSenders to the first lane, unless the previous report is unacknowledged.
+func (x *sideLane) reportOtherEpochs() {
+	if !x.reportPending && len(x.otherEpochSenders) > 0 {
+		x.env.Sub(Path).Post(0, &otherEpochReport{x.env.Lane(), x.otherEpochSenders})
+		x.reportPending, x.otherEpochSenders = true, nil
 	}
 }
 

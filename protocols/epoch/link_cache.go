@@ -14,7 +14,7 @@ import (
 // linkCaches holds one linkCache per process, keyed by the process's first client.
 type linkCaches struct{ processes sync.Map }
 
-func (x *linkCaches) of(beside func(protocols.NodeID) protocols.NodeID, client protocols.NodeID) *linkCache {
+func (x *linkCaches) forClient(beside func(protocols.NodeID) protocols.NodeID, client protocols.NodeID) *linkCache {
 	first := protocols.FirstClient
 	if beside != nil {
 		first = beside(client)

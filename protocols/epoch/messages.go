@@ -54,7 +54,7 @@ type Setting struct {
 
 // Record is the configuration of one epoch.
 type Record struct {
-	// Epoch counts from 0. Former is the digest of the previous record.
+	// Epoch is the epoch number, from 0. The field Former is the digest of the previous epoch's record.
 	Epoch  uint64
 	Former protocols.Digest
 	// F is the number of faulty members tolerated. Model is a protocols.FaultModel.
@@ -79,8 +79,8 @@ type Approval struct {
 	Signature     []byte `msg:",zerocopy,limit=64"`
 }
 
-// Ready (READY) is a signed statement by a member of a drafted record: it is running, supports cluster versions up to
-// Newest, and is connected to enough other members to make progress.
+// Ready (READY) is a signed statement by a member of the proposed next epoch. It states that the member is running,
+// supports cluster versions up to Newest, and is connected to enough other members to make progress.
 type Ready struct {
 	Record    protocols.Digest
 	Member    protocols.NodeID
@@ -104,16 +104,18 @@ type Link struct {
 	Signatures [][]byte
 }
 
-// Draft (DRAFT) asks the members of a record whether they are ready for it.
+// Draft (DRAFT) proposes the next epoch's record to its members, and asks whether they are ready to start that epoch.
 type Draft struct {
 	Record    Record
 	Approvals []Approval
 }
 
-// Hail (HAIL) tests connectivity: it notifies another member of a draft that the sender has received that draft.
+// Hail (HAIL) tests connectivity between the members of a proposed epoch. A member sends it to the other members after
+// it has received the Draft.
 type Hail struct{ Record protocols.Digest }
 
-// Handover (HANDOVER) is a member's signed statement that the epoch ended in State after Applied requests.
+// Handover (HANDOVER) is a member's signed statement of how an epoch ended. It gives the digest of the final state and
+// the number of executed requests.
 type Handover struct {
 	Epoch, Applied uint64
 	State, Next    protocols.Digest
@@ -133,8 +135,9 @@ type Chain struct {
 	Lost  bool
 }
 
-// Over is a log record that supersedes all records of an instance whose epoch has ended. At the Replica's own path, it
-// marks that this node has ended the epoch, so replaying the log reaches that end again.
+// Over is a log record with two uses. At the path of an ended epoch's protocol instance, it supersedes all records of
+// that instance. At the Replica's own path, it marks that this node has ended the epoch, so replaying the log reaches
+// that end again.
 type Over struct{}
 
 // Tag implements protocols.Message.

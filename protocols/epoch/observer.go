@@ -10,29 +10,30 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// observers wraps the protocol's observers for a run. Each epoch gets its own, because observers identify replicas by
-// rank and depend on their number.
-func (x *system) observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
-	return []protocols.Observer{&observer{system: x, cfg: c, correct: correct}}
+// newObservers wraps the protocol's observers for a run. Each epoch gets its own observers, because they identify
+// replicas by rank and depend on the number of replicas.
+func (x *system) newObservers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
+	return []protocols.Observer{&observer{system: x, cfg: c, isCorrect: correct}}
 }
 
 type observer struct {
 	*system
-	cfg       *protocols.Config
-	correct   func(protocols.NodeID) bool
-	byzantine func(protocols.NodeID) bool
-	epochs    []*epochObservers
-	// lastRequest holds each client's latest request, which it resends in the next epoch if it has no reply by then.
+	cfg         *protocols.Config
+	isCorrect   func(protocols.NodeID) bool
+	isByzantine func(protocols.NodeID) bool
+	epochs      []*epochObservers
+	// lastRequest holds each client's latest request. The client resends that request in the next epoch if it is still
+	// unanswered.
 	lastRequest map[protocols.NodeID]protocols.Event
 	restarted   map[protocols.NodeID]bool // replicas that have emitted no event since their restart
 }
 
 // epochObservers holds the observers of one epoch.
 type epochObservers struct {
-	group protocols.Group
-	all   []protocols.Observer
-	// emitted holds the replicas that have emitted an event in this epoch, and restarted those that have restarted since.
-	// A replica that lost its disk passes through earlier epochs again.
+	group     protocols.Group
+	observers []protocols.Observer
+	// The set emitted holds the replicas that have emitted an event in this epoch. The set restarted holds the replicas
+	// that have restarted since then. A replica that lost its disk passes through earlier epochs again.
 	restarted, emitted map[protocols.NodeID]bool
 }
 
@@ -42,11 +43,11 @@ var (
 )
 
 // Liars implements protocols.LiarObserver.
-func (o *observer) Liars(byzantine func(protocols.NodeID) bool) { o.byzantine = byzantine }
+func (o *observer) Liars(byzantine func(protocols.NodeID) bool) { o.isByzantine = byzantine }
 
-// of returns the observers of an epoch, or nil if no node has entered it.
-func (o *observer) of(epoch uint64) *epochObservers {
-	r := o.rosters.of(epoch)
+// forEpoch returns the observers of an epoch, or nil if no node has entered it.
+func (o *observer) forEpoch(epoch uint64) *epochObservers {
+	r := o.rosters.forEpoch(epoch)
 	if r == nil {
 		return nil
 	}
@@ -62,11 +63,11 @@ func (o *observer) of(epoch uint64) *epochObservers {
 	}
 	c := *o.cfg
 	c.N, c.F, c.Replicas = len(g), r.f, protocols.Replicas(len(g))
-	w := &epochObservers{group: g, all: o.entry.Observers(&c, by(o.correct))}
+	w := &epochObservers{group: g, observers: o.entry.Observers(&c, by(o.isCorrect))}
 	w.restarted, w.emitted = make(map[protocols.NodeID]bool), make(map[protocols.NodeID]bool)
-	for _, a := range w.all {
-		if l, ok := a.(protocols.LiarObserver); ok && o.byzantine != nil {
-			l.Liars(by(o.byzantine))
+	for _, a := range w.observers {
+		if l, ok := a.(protocols.LiarObserver); ok && o.isByzantine != nil {
+			l.Liars(by(o.isByzantine))
 		}
 	}
 	o.epochs[epoch] = w
@@ -81,14 +82,14 @@ func (o *observer) of(epoch uint64) *epochObservers {
 func (w *epochObservers) observeEarlierRequest(at protocols.Time, client protocols.NodeID, ev *protocols.Event) {
 	own := *ev
 	own.Note = protocols.NoteEarlier
-	for _, a := range w.all {
+	for _, a := range w.observers {
 		a.Observe(at, client, &own)
 	}
 }
 
 // innerPath returns a path without its epoch prefix, as the wrapped protocol sees it.
 func innerPath(epoch uint64, path string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(path, label(epoch)), "/")
+	return strings.TrimPrefix(strings.TrimPrefix(path, epochLabel(epoch)), "/")
 }
 
 // Observe implements protocols.Observer.
@@ -97,7 +98,7 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 		return
 	}
 	n := OfPath(ev.Path)
-	w := o.of(n)
+	w := o.forEpoch(n)
 	if w == nil {
 		return
 	}
@@ -110,13 +111,13 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 	if w.emitted[node] = true; o.restarted[node] || w.restarted[node] {
 		delete(o.restarted, node)
 		delete(w.restarted, node)
-		for _, a := range w.all {
+		for _, a := range w.observers {
 			if r, ok := a.(interface{ Restarted(protocols.NodeID) }); ok {
 				r.Restarted(rank)
 			}
 		}
 	}
-	for _, a := range w.all {
+	for _, a := range w.observers {
 		a.Observe(at, rank, &own)
 	}
 	if ev.Kind == protocols.EventInvoked {
@@ -138,7 +139,7 @@ func (o *observer) Sent(at protocols.Time, node protocols.NodeID, path string, m
 		return
 	}
 	n := OfPath(path)
-	w := o.of(n)
+	w := o.forEpoch(n)
 	if w == nil {
 		return
 	}
@@ -146,7 +147,7 @@ func (o *observer) Sent(at protocols.Time, node protocols.NodeID, path string, m
 	if rank == protocols.Nobody {
 		return
 	}
-	for _, a := range w.all {
+	for _, a := range w.observers {
 		if s, ok := a.(protocols.SendObserver); ok {
 			s.Sent(at, rank, innerPath(n, path), mt, m)
 		}
@@ -159,7 +160,7 @@ func (o *observer) Finish(at protocols.Time) (found []protocols.Violation) {
 		if w == nil {
 			continue
 		}
-		for _, a := range w.all {
+		for _, a := range w.observers {
 			for _, v := range a.Finish(at) {
 				v.Node = memberAt(w.group, v.Node)
 				found = append(found, v)
@@ -189,7 +190,7 @@ func (o *observer) Stopped() string {
 		if w == nil {
 			continue
 		}
-		for _, a := range w.all {
+		for _, a := range w.observers {
 			if s, ok := a.(interface{ Stopped() string }); ok && s.Stopped() != "" {
 				return s.Stopped()
 			}

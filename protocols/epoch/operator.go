@@ -18,24 +18,28 @@ type Plan struct {
 	Remove []protocols.NodeID
 	// F is the number of faults to tolerate; -1 leaves it unchanged.
 	F int
-	// Lead is the initial leader. Nobody selects the previous epoch's initial leader, if it remains a member.
+	// Lead is the initial leader. The value protocols.Nobody selects the previous epoch's initial leader, if it remains a
+	// member.
 	Lead protocols.NodeID
 	// Version is the new cluster version; 0 leaves it unchanged.
 	Version uint32
-	// Settings that change. From cluster version 6, the option "block" can take any positive value. Under a speculative
-	// protocol that began without blocks, it can also change from 0 and back to it.
+	// Settings lists the settings to add or change. From cluster version 6, the option "block" (the block length) can
+	// take any positive value. If a speculative protocol began with a block length of 0, the option can also change from
+	// 0 and back to 0.
 	Settings []Setting
 	// Unset names the settings that are removed before Settings are applied.
 	Unset []string
-	// Administrators, if not empty, replace the current administrators. Need of them must approve later changes.
+	// Administrators, if not empty, replace the current administrators. The field Need is the number of them that must
+	// approve later changes.
 	Administrators []protocols.Digest
 	Need           int
-	// Force lets the next quorum depend on members whose keys or addresses change. A wrong one then stops the cluster.
+	// Force lets the next epoch's quorum depend on members whose keys or addresses change. A wrong key or address then
+	// stops the cluster.
 	Force bool
 }
 
-// Draft returns the record that results from the plan, and an error if the members would reject it. least returns the
-// minimum cluster size for f faults.
+// Draft returns the record that results from the plan, and an error if the members would reject that record. The
+// callback returns the minimum cluster size for f faults.
 func (p *Plan) Draft(old *Record, h protocols.Hasher, least func(f int) int) (*Record, error) {
 	former := old.Digest(h)
 	r, err := p.Apply(old, former)
@@ -45,7 +49,8 @@ func (p *Plan) Draft(old *Record, h protocols.Hasher, least func(f int) int) (*R
 	return r, r.checkProposal(old, former, least)
 }
 
-// Apply returns the record that results from the plan. former is the digest of old.
+// Apply returns the record that results from applying the plan to the old record. The parameter former is the digest of
+// the old record.
 func (p *Plan) Apply(old *Record, former protocols.Digest) (*Record, error) {
 	r := &Record{Epoch: old.Epoch + 1, Former: former, F: old.F, Model: old.Model, Version: max(old.Version, p.Version), Next: old.Next, Need: old.Need, Administrators: old.Administrators}
 	if len(p.Administrators) > 0 {
@@ -75,7 +80,8 @@ func (p *Plan) Apply(old *Record, former protocols.Digest) (*Record, error) {
 	if len(r.Members) == 0 {
 		return nil, errors.New("cannot remove all members")
 	}
-	// The order is independent of the order in the plan: sorted by ID, then rotated so that the leader is first.
+	// Sort the members by ID, so that their order in the plan does not matter. Then rotate them so that the leader is
+	// first.
 	lead := p.Lead
 	if lead == protocols.Nobody {
 		lead = old.Members[0].ID
@@ -98,12 +104,12 @@ func (p *Plan) Apply(old *Record, former protocols.Digest) (*Record, error) {
 		id, _, ok := s.OfMember()
 		return ok && r.rank(id) < 0
 	})
-	slices.SortFunc(r.Settings, func(a, b Setting) int { return compare(a.Name, b.Name) })
+	slices.SortFunc(r.Settings, func(a, b Setting) int { return compareNames(a.Name, b.Name) })
 	return r, nil
 }
 
 // Operator is a client that reconfigures the cluster. It collects READY from the members of the new record, and then
-// submits the change for ordering. Its operations are plan numbers.
+// submits the change for ordering. The id passed to Invoke selects the Plan to carry out.
 type Operator struct {
 	*Client
 	// Plan returns the plan with this number, or nil if it no longer applies to the current members.
@@ -114,25 +120,26 @@ type Operator struct {
 	Ordered func(op []byte)
 	// Told, if set, is called with the number of ready members and the total number in the new record.
 	Told func(ready, all int)
-	// Patience is how long to wait for READY from the members that the quorum does not need.
+	// Patience is how long after the proposal the operator waits for READY from all members. After that, a quorum is
+	// enough.
 	Patience time.Duration
 	// ChooseLeader lets the operator name another initial leader if the planned one is not ready. Approve must then be
 	// able to sign any record.
 	ChooseLeader bool
 
-	number     uint64
-	lead       protocols.NodeID // chosen for this plan, or Nobody
-	busy       bool
-	proposedAt protocols.Time
-	timer      protocols.TimerID // of the next DRAFT
-	draft      *Draft
-	sum        protocols.Digest
-	ready      []Ready
-	sent       bool   // the change is being ordered
-	change     []byte // encoded as an operation
-	answer     []byte // the cluster's reply to a successful change, held until the link arrives
+	planNumber      uint64
+	chosenLeader    protocols.NodeID // overrides the plan's leader, unless it is Nobody
+	planInProgress  bool
+	proposedAt      protocols.Time
+	draftTimer      protocols.TimerID // fires when DRAFT is to be resent
+	draft           *Draft
+	draftDigest     protocols.Digest
+	readyVotes      []Ready
+	changeSubmitted bool   // the change is being ordered
+	change          []byte // encoded as an operation
+	heldReply       []byte // the cluster's reply to a successful change, held until the link arrives
 
-	untested protocols.Group // see Record.untested
+	untestedMembers protocols.Group // members whose READY does not count towards the quorum
 }
 
 // Operate wraps a client in an Operator. The client must come from an entry that Of returned.
@@ -172,111 +179,111 @@ func (f *operatorEnv) Complete(c protocols.Completion) { f.o.onResult(c) }
 
 // Invoke implements protocols.Client. op is ignored: id is the number of the plan.
 func (o *Operator) Invoke(id uint64, _ []byte) {
-	o.number, o.busy, o.lead = id, true, protocols.Nobody
+	o.planNumber, o.planInProgress, o.chosenLeader = id, true, protocols.Nobody
 	o.propose()
 }
 
 // propose asks the members of the next record whether they are ready.
 func (o *Operator) propose() {
-	plan := o.Plan(o.number)
+	plan := o.Plan(o.planNumber)
 	if plan == nil {
-		o.finish(refusal(errors.New("the membership was changed concurrently")))
+		o.finish(refusalReply(errors.New("the membership was changed concurrently")))
 		return
 	}
-	if o.lead != protocols.Nobody {
+	if o.chosenLeader != protocols.Nobody {
 		led := *plan
-		led.Lead, plan = o.lead, &led
+		led.Lead, plan = o.chosenLeader, &led
 	}
 	auth := o.ownEnv.Auth()
 	r, err := plan.Draft(o.record, auth, o.entry.Replicas)
 	if err == nil {
 		err = o.checkBlockLength(o.cfg.Options, o.record, r)
 	}
-	if o.untested = nil; err == nil && !plan.Force {
-		o.untested, err = r.untested(o.record, o.liveQuorum(r))
+	if o.untestedMembers = nil; err == nil && !plan.Force {
+		o.untestedMembers, err = r.untestedMembers(o.record, o.liveQuorum(r))
 	}
 	if err != nil {
-		o.finish(refusal(err))
+		o.finish(refusalReply(err))
 		return
 	}
-	o.sum, o.ready, o.sent, o.proposedAt = r.Digest(auth), nil, false, o.env.Now()
-	o.draft = &Draft{Record: *r, Approvals: o.Approve(ApprovalMessage(o.sum))}
+	o.draftDigest, o.readyVotes, o.changeSubmitted, o.proposedAt = r.Digest(auth), nil, false, o.env.Now()
+	o.draft = &Draft{Record: *r, Approvals: o.Approve(ApprovalMessage(o.draftDigest))}
 	protocols.Admit(o.env, newPeers(r, o.record))
 	o.sendDraft()
 }
 
 func (o *Operator) sendDraft() {
 	o.ownEnv.Multicast(o.draft.Record.Group(), o.draft)
-	o.ownEnv.CancelTimer(o.timer)
-	o.timer = o.ownEnv.SetTimer(tick, timerDraft, o.draft.Record.Epoch)
+	o.ownEnv.CancelTimer(o.draftTimer)
+	o.draftTimer = o.ownEnv.SetTimer(minTickInterval, timerDraft, o.draft.Record.Epoch)
 }
 
 // onReady handles READY.
 func (o *Operator) onReady(_ protocols.NodeID, m protocols.Message) {
 	v, ok := m.(*Ready)
-	if !ok || !o.busy || o.sent || v.Record != o.sum || slices.ContainsFunc(o.ready, func(r Ready) bool { return r.Member == v.Member }) {
+	if !ok || !o.planInProgress || o.changeSubmitted || v.Record != o.draftDigest || slices.ContainsFunc(o.readyVotes, func(r Ready) bool { return r.Member == v.Member }) {
 		return
 	}
 	auth := o.ownEnv.Auth()
-	if who := o.draft.Record.signer(o.record, v.Member); o.draft.Record.Member(v.Member) == nil || !auth.VerifyPart(part(who, TagReady, v.digest(auth), v.Signature), 0, 0) {
+	if who := o.draft.Record.signer(o.record, v.Member); o.draft.Record.Member(v.Member) == nil || !auth.VerifyPart(memberSignaturePart(who, TagReady, v.digest(auth), v.Signature), 0, 0) {
 		return
 	}
 	if to := o.draft.Record.Version; v.Newest < to && to > o.record.Version {
-		o.finish(refusal(fmt.Errorf("member %d runs a release that supports cluster versions up to %d, not %d; upgrade that member first", v.Member, v.Newest, to)))
+		o.finish(refusalReply(fmt.Errorf("member %d runs a release that supports cluster versions up to %d, not %d; upgrade that member first", v.Member, v.Newest, to)))
 		return
 	}
-	o.ready = append(o.ready, *v)
+	o.readyVotes = append(o.readyVotes, *v)
 	if o.Told != nil {
-		o.Told(len(o.ready), len(o.draft.Record.Members))
+		o.Told(len(o.readyVotes), len(o.draft.Record.Members))
 	}
-	o.order()
+	o.maybeSubmitChange()
 }
 
-// order submits the change once all members are ready, or a quorum is ready and Patience has elapsed.
-func (o *Operator) order() {
+// maybeSubmitChange submits the change once all members are ready, or a quorum is ready and Patience has elapsed.
+func (o *Operator) maybeSubmitChange() {
 	r, tested := &o.draft.Record, 0
-	for _, v := range o.ready {
-		if !slices.Contains(o.untested, v.Member) {
+	for _, v := range o.readyVotes {
+		if !slices.Contains(o.untestedMembers, v.Member) {
 			tested++
 		}
 	}
-	if tested < o.liveQuorum(r) || len(o.ready) < len(r.Members) && o.env.Now().Sub(o.proposedAt) < o.Patience {
+	if tested < o.liveQuorum(r) || len(o.readyVotes) < len(r.Members) && o.env.Now().Sub(o.proposedAt) < o.Patience {
 		return
 	}
-	if o.ChooseLeader && o.lead == protocols.Nobody {
+	if o.ChooseLeader && o.chosenLeader == protocols.Nobody {
 		first := slices.IndexFunc(r.Members, func(m Member) bool {
-			return slices.ContainsFunc(o.ready, func(v Ready) bool { return v.Member == m.ID })
+			return slices.ContainsFunc(o.readyVotes, func(v Ready) bool { return v.Member == m.ID })
 		})
 		if asked := o.proposedAt; first > 0 {
-			o.lead = r.Members[first].ID
+			o.chosenLeader = r.Members[first].ID
 			o.propose()
 			o.proposedAt = asked // do not wait for the absent members again
 			return
 		}
 	}
-	o.sent = true
-	slices.SortFunc(o.ready, func(a, b Ready) int { return int(a.Member) - int(b.Member) })
-	o.change = (&Change{Record: *r, Approvals: o.draft.Approvals, Ready: o.ready}).Op()
+	o.changeSubmitted = true
+	slices.SortFunc(o.readyVotes, func(a, b Ready) int { return int(a.Member) - int(b.Member) })
+	o.change = (&Change{Record: *r, Approvals: o.draft.Approvals, Ready: o.readyVotes}).Op()
 	if o.Ordered != nil {
 		o.Ordered(o.change)
 	}
-	o.Client.Invoke(o.number, o.change)
+	o.Client.Invoke(o.planNumber, o.change)
 }
 
 // Receive implements protocols.Node.
 func (o *Operator) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	before := o.record.Epoch
 	o.Client.Receive(e, m, v)
-	if _, asks := m.(*Ask); asks && o.busy && !o.sent && o.record.Epoch == before {
+	if _, asks := m.(*Ask); asks && o.planInProgress && !o.changeSubmitted && o.record.Epoch == before {
 		o.ownEnv.Send(e.From, o.draft) // the member was behind, and has just been sent the links
 	}
 	switch {
-	case !o.busy || o.record.Epoch == before:
-	case o.answer != nil:
+	case !o.planInProgress || o.record.Epoch == before:
+	case o.heldReply != nil:
 		if o.record.Epoch >= o.draft.Record.Epoch {
-			o.finish(o.answer)
+			o.finish(o.heldReply)
 		}
-	case !o.sent: // a concurrent change won, or this operator had missed an epoch
+	case !o.changeSubmitted: // a concurrent change won, or this operator had missed an epoch
 		o.propose()
 	}
 }
@@ -288,12 +295,12 @@ func (o *Operator) Timeout(t protocols.Timer) {
 		return
 	}
 	switch {
-	case !o.busy || t.Arg != o.draft.Record.Epoch:
-	case o.answer != nil:
+	case !o.planInProgress || t.Arg != o.draft.Record.Epoch:
+	case o.heldReply != nil:
 		o.askForLink()
-	case !o.sent:
-		o.order()
-		if !o.sent {
+	case !o.changeSubmitted:
+		o.maybeSubmitChange()
+		if !o.changeSubmitted {
 			o.sendDraft()
 		}
 	}
@@ -301,12 +308,12 @@ func (o *Operator) Timeout(t protocols.Timer) {
 
 // onResult handles the cluster's reply. If the change took effect, the operator fetches the link before it completes.
 func (o *Operator) onResult(c protocols.Completion) {
-	if !o.busy || !o.sent {
+	if !o.planInProgress || !o.changeSubmitted {
 		return
 	}
 	if Verdict(c.Result) != nil {
-		if _, _, why := o.record.validateChange(o.Client.sum, o.change, o.ownEnv.Auth(), o.entry.Replicas); why != nil {
-			c.Result = refusal(why)
+		if _, _, why := o.record.validateChange(o.Client.recordDigest, o.change, o.ownEnv.Auth(), o.entry.Replicas); why != nil {
+			c.Result = refusalReply(why)
 		}
 		o.finish(c.Result)
 		return
@@ -315,16 +322,16 @@ func (o *Operator) onResult(c protocols.Completion) {
 		o.finish(c.Result)
 		return
 	}
-	o.answer = c.Result
+	o.heldReply = c.Result
 	o.askForLink()
 }
 
 func (o *Operator) askForLink() {
 	o.ownEnv.Multicast(o.draft.Record.Group(), &Ask{Epoch: o.record.Epoch})
-	o.ownEnv.SetTimer(tick, timerDraft, o.draft.Record.Epoch)
+	o.ownEnv.SetTimer(minTickInterval, timerDraft, o.draft.Record.Epoch)
 }
 
 func (o *Operator) finish(answer []byte) {
-	o.busy, o.sent, o.answer = false, false, nil
-	o.env.(*operatorEnv).Env.Complete(protocols.Completion{ID: o.number, Result: answer})
+	o.planInProgress, o.changeSubmitted, o.heldReply = false, false, nil
+	o.env.(*operatorEnv).Env.Complete(protocols.Completion{ID: o.planNumber, Result: answer})
 }

@@ -46,7 +46,7 @@ func TestOperatorWaitsForAQuorumOfValidReadies(t *testing.T) {
 	c := newFixture(4, 1)
 	next := c.firstLink(t).Record
 	ready := func(r *Record, signer, member protocols.NodeID) *Ready {
-		v := c.ready(r, signer)
+		v := c.signReady(r, signer)
 		v.Member = member
 		return &v
 	}
@@ -62,23 +62,23 @@ func TestOperatorWaitsForAQuorumOfValidReadies(t *testing.T) {
 		{"removed member", ready(&next, 0, 0), false},
 		{"forged", ready(&next, 2, 3), false},
 	} {
-		o, h := startOperator(t, c, replace(0, 4))
+		o, h := startOperator(t, c, replacementPlan(0, 4))
 		h.Deliver(o, 1, Path, ready(&next, 1, 1))
 		h.Deliver(o, 2, Path, ready(&next, 2, 2))
 		h.Deliver(o, 3, Path, tc.third)
 		h.Advance(o, o.Patience)
-		require.Equal(t, tc.ordered, o.sent, tc.name)
+		require.Equal(t, tc.ordered, o.changeSubmitted, tc.name)
 	}
 }
 
-// A member signs READY with its old key at its old address, so the new ones may be wrong.
+// A member signs READY with its old key at its old address, so READY does not show that its new key and address work.
 func TestQuorumDoesNotDependOnUntestedKeysOrAddresses(t *testing.T) {
 	rotate := func(m *Member) { m.Verify[0]++ }
 	move := func(m *Member) { m.Address += "0" }
 	for _, tc := range []struct {
 		name                    string
 		edit                    func(*Member)
-		members, edited, ready  int // counts, starting from member 0
+		members, edited, ready  int // numbers of members; each set starts at member 0
 		force, founded, ordered bool
 		refusal                 string
 	}{
@@ -93,8 +93,8 @@ func TestQuorumDoesNotDependOnUntestedKeysOrAddresses(t *testing.T) {
 		{name: "only member", edit: move, members: 1, edited: 1, ready: 1, ordered: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c, plan := newFixture(tc.members, tc.members/4), update()
-			c.history(t, 0)
+			c, plan := newFixture(tc.members, tc.members/4), updatePlan()
+			c.buildLinkChain(t, 0)
 			for _, m := range c.founding.Members[:tc.edited] {
 				tc.edit(&m)
 				plan.Add = append(plan.Add, m)
@@ -104,11 +104,11 @@ func TestQuorumDoesNotDependOnUntestedKeysOrAddresses(t *testing.T) {
 			}
 			plan.Force = tc.force
 			o, h := startOperator(t, c, plan)
-			for _, v := range c.change(t, c.founding, plan, protocols.Replicas(tc.ready)...).Ready {
+			for _, v := range c.approvedChange(t, c.founding, plan, protocols.Replicas(tc.ready)...).Ready {
 				h.Deliver(o, v.Member, Path, &v)
 			}
 			h.Advance(o, o.Patience)
-			require.Equal(t, tc.ordered, o.sent)
+			require.Equal(t, tc.ordered, o.changeSubmitted)
 			if tc.refusal != "" {
 				require.Len(t, h.Completions, 1)
 				require.ErrorContains(t, Verdict(h.Completions[0].Result), tc.refusal)
@@ -117,13 +117,14 @@ func TestQuorumDoesNotDependOnUntestedKeysOrAddresses(t *testing.T) {
 	}
 }
 
-// Four of six members can sign a link, but a protocol with a quorum of n-f would stall with them.
+// Four of six members are enough to sign a link. A protocol with a quorum of n-f needs more members to make progress,
+// so the operator must wait for that larger quorum.
 func TestChangeWaitsForTheQuorumOfTheProtocol(t *testing.T) {
 	c, inner := newFixture(6, 1), stubProtocol()
 	inner.Quorum = func(n, f int) int { return n - f }
 	for running := 4; running <= 5; running++ {
-		change := c.change(t, c.founding, update(), protocols.Replicas(running)...)
-		o, h := startOperatorOf(t, inner, c, update())
+		change := c.approvedChange(t, c.founding, updatePlan(), protocols.Replicas(running)...)
+		o, h := startOperatorOf(t, inner, c, updatePlan())
 		x := hostReplica(t, c, inner, 0, protocols.Fresh)
 		x.deliver(operatorID, &Draft{Record: change.Record, Approvals: change.Approvals})
 		for _, v := range change.Ready {
@@ -132,19 +133,19 @@ func TestChangeWaitsForTheQuorumOfTheProtocol(t *testing.T) {
 			}
 		}
 		h.Advance(o, o.Patience)
-		require.Equal(t, running == 5, o.sent, "ordered")
+		require.Equal(t, running == 5, o.changeSubmitted, "ordered")
 		require.Equal(t, running == 5, len(scripted.Sent[*Ready](x.host)) > 0, "READY")
 	}
-	rotation := update(Member{ID: 0, Verify: protocols.Digest{1}}, Member{ID: 1, Verify: protocols.Digest{2}})
+	rotation := updatePlan(Member{ID: 0, Verify: protocols.Digest{1}}, Member{ID: 1, Verify: protocols.Digest{2}})
 	_, h := startOperatorOf(t, inner, c, rotation)
 	require.Len(t, h.Completions, 1)
 	require.ErrorContains(t, Verdict(h.Completions[0].Result), "2 members; at most 1")
 }
 
 func TestClientDropsUncheckedRepliesAndOtherEpochs(t *testing.T) {
-	o, _ := startOperator(t, newFixture(4, 1), update())
+	o, _ := startOperator(t, newFixture(4, 1), updatePlan())
 	inner := o.inner.(*stubClient)
-	o.Receive(&protocols.Envelope{Path: label(1)}, new(protocols.Reply), protocols.Verdicts{})
+	o.Receive(&protocols.Envelope{Path: epochLabel(1)}, new(protocols.Reply), protocols.Verdicts{})
 	o.Receive(new(protocols.Envelope), new(protocols.Reply), protocols.Unchecked())
 	require.Empty(t, inner.received)
 	o.Receive(new(protocols.Envelope), new(protocols.Reply), protocols.Verdicts{})
@@ -160,9 +161,9 @@ func TestSharedLinksAndRostersOnlyGrow(t *testing.T) {
 	require.Len(t, p.all(), 2)
 
 	var r rosters
-	r.enter(&Record{F: 1})
-	r.enter(&Record{F: 2})
-	require.Equal(t, 1, r.of(0).f)
+	r.add(&Record{F: 1})
+	r.add(&Record{F: 2})
+	require.Equal(t, 1, r.forEpoch(0).f)
 }
 
 func TestOperatorAndMembersRefuseAnotherBlockLength(t *testing.T) {
@@ -177,7 +178,7 @@ func TestOperatorAndMembersRefuseAnotherBlockLength(t *testing.T) {
 		{0, 8, true, false},
 		{1, 0, true, false},
 	} {
-		c, inner, plan := newFixture(4, 1), stubProtocol(), update()
+		c, inner, plan := newFixture(4, 1), stubProtocol(), updatePlan()
 		inner.Options = []protocols.Option{{Name: "block", Kind: protocols.OptionInt, Default: tc.from, Max: 8}}
 		if tc.speculative {
 			inner.Finality = protocols.Speculative
@@ -186,7 +187,7 @@ func TestOperatorAndMembersRefuseAnotherBlockLength(t *testing.T) {
 		_, h := startOperatorOf(t, inner, c, plan)
 		require.Equal(t, tc.allowed, len(scripted.Sent[*Draft](h)) > 0, "operator: %+v", tc)
 
-		change, x := c.change(t, c.founding, plan), hostReplica(t, c, inner, 1, protocols.Fresh)
+		change, x := c.approvedChange(t, c.founding, plan), hostReplica(t, c, inner, 1, protocols.Fresh)
 		x.deliver(operatorID, &Draft{Record: change.Record, Approvals: change.Approvals})
 		require.Equal(t, tc.allowed, len(scripted.Sent[*Hail](x.host)) > 0, "member: %+v", tc)
 	}
@@ -200,15 +201,15 @@ func TestOptionalBlocksChangeOnlyThroughZero(t *testing.T) {
 	require.NoError(t, err)
 	change := func(version uint32, from, to int64) error {
 		return x.checkBlockLength(founding, &Record{Version: version, Settings: []Setting{{blockOption, from}}},
-			&Record{Version: adaptive, Settings: []Setting{{blockOption, to}}})
+			&Record{Version: versionAdaptive, Settings: []Setting{{blockOption, to}}})
 	}
 	require.NoError(t, change(Cofactored, 1, 0))
-	require.NoError(t, change(adaptive, 0, 8))
-	require.NoError(t, change(adaptive, 8, 0))
+	require.NoError(t, change(versionAdaptive, 0, 8))
+	require.NoError(t, change(versionAdaptive, 8, 0))
 	require.ErrorContains(t, change(Cofactored, 0, 8), "needs cluster version 5")
-	require.ErrorContains(t, change(adaptive, 1, 8), "cannot change")
+	require.ErrorContains(t, change(versionAdaptive, 1, 8), "cannot change")
 	x.opt.Application = func(*Record) func() protocols.Application { return func() protocols.Application { return nil } }
-	require.ErrorContains(t, change(adaptive, 1, 0), "cannot change")
+	require.ErrorContains(t, change(versionAdaptive, 1, 0), "cannot change")
 }
 
 func TestBlockLengthChangesFromVersion6(t *testing.T) {
@@ -218,12 +219,12 @@ func TestBlockLengthChangesFromVersion6(t *testing.T) {
 	founding, err := protocols.ResolveOptions(x.entry.Options, nil)
 	require.NoError(t, err)
 	change := func(version uint32, to int64) error {
-		next := &Record{Version: bundling, Settings: []Setting{{blockOption, to}}}
+		next := &Record{Version: versionBundling, Settings: []Setting{{blockOption, to}}}
 		return x.checkBlockLength(founding, &Record{Version: version}, next)
 	}
-	require.NoError(t, change(bundling, 1))
-	require.ErrorContains(t, change(adaptive, 1), "below cluster version 6")
-	require.ErrorContains(t, change(bundling, 0), "cannot change from 8 to 0")
+	require.NoError(t, change(versionBundling, 1))
+	require.ErrorContains(t, change(versionAdaptive, 1), "below cluster version 6")
+	require.ErrorContains(t, change(versionBundling, 0), "cannot change from 8 to 0")
 }
 
 func TestOperatorRefusesOnlyAnUpgradeThatAMemberLacks(t *testing.T) {
@@ -231,10 +232,10 @@ func TestOperatorRefusesOnlyAnUpgradeThatAMemberLacks(t *testing.T) {
 		from, to, supported uint32
 		refused             bool
 	}{{2, 3, 3, false}, {2, 3, 2, true}, {3, 3, 2, false}} {
-		c, plan := newFixture(4, 1), update()
+		c, plan := newFixture(4, 1), updatePlan()
 		c.founding.Version, plan.Version = tc.from, tc.to
 		o, h := startOperator(t, c, plan)
-		v := &Ready{Record: o.sum, Member: 2, Newest: tc.supported}
+		v := &Ready{Record: o.draftDigest, Member: 2, Newest: tc.supported}
 		v.Signature = c.auth(2).Sign(TagReady, v.digest(c.auth(2)))
 		h.Deliver(o, 2, Path, v)
 		require.Equal(t, tc.refused, len(h.Completions) > 0, "%+v", tc)
@@ -245,12 +246,12 @@ func TestOperatorCompletesWithTheReplyAndTheLinkInEitherOrder(t *testing.T) {
 	c := newFixture(4, 1)
 	link := c.firstLink(t)
 	for first := range 2 {
-		o, h := startOperator(t, c, replace(0, 4))
+		o, h := startOperator(t, c, replacementPlan(0, 4))
 		for _, id := range link.Record.Group() {
-			require.False(t, o.sent)
-			h.Deliver(o, id, Path, new(c.ready(&link.Record, id)))
+			require.False(t, o.changeSubmitted)
+			h.Deliver(o, id, Path, new(c.signReady(&link.Record, id)))
 		}
-		require.True(t, o.sent, "the operator does not wait once all members are ready")
+		require.True(t, o.changeSubmitted, "the operator does not wait once all members are ready")
 		steps := []func(){
 			func() { o.env.Complete(protocols.Completion{Result: []byte(acceptedPrefix)}) },
 			func() { h.Deliver(o, 1, Path, &Links{Links: []Link{link}}) },

@@ -15,8 +15,8 @@ import (
 // Prove verifies a chain of links from the founding record and returns the last record. An error identifies the first
 // invalid link.
 func Prove(founding *Record, links []Link, auth protocols.Auth) (*Record, error) {
-	founding.applySignatureRule(auth) // it may be a later record
-	if _, err := founding.prove(links, auth); err != nil {
+	founding.applySignatureRule(auth) // the caller may pass a later epoch's record as the starting point
+	if _, err := founding.verifyLinks(links, auth); err != nil {
 		return nil, err
 	}
 	if len(links) == 0 {
@@ -25,24 +25,24 @@ func Prove(founding *Record, links []Link, auth protocols.Auth) (*Record, error)
 	return &links[len(links)-1].Record, nil
 }
 
-// after drops the leading links that do not go beyond the record's epoch.
-func (r *Record) after(links []Link) []Link {
+// laterLinks returns the links that remain after skipping those that lead to r's epoch or an earlier epoch.
+func (r *Record) laterLinks(links []Link) []Link {
 	for len(links) > 0 && links[0].Record.Epoch <= r.Epoch {
 		links = links[1:]
 	}
 	return links
 }
 
-// prove returns how many links form a valid chain from the record on, and the error of the next link. It verifies the
-// signatures of up to maxLinks links in one batch. The first link is verified alone, so that a forged chain causes
-// little work.
-func (r *Record) prove(links []Link, auth protocols.Auth) (good int, err error) {
+// verifyLinks returns how many links form a valid chain from r on, and the error of the first invalid link. It verifies
+// the signatures of up to maxLinksPerMessage links in one batch. The first link is verified alone, so that a forged
+// chain causes little work.
+func (r *Record) verifyLinks(links []Link, auth protocols.Auth) (good int, err error) {
 	var parts []protocols.Part
-	var of []int // the link of each part
-	for size := 1; good < len(links) && err == nil; size = maxLinks {
+	var of []int // maps an index in parts to the index of its link
+	for size := 1; good < len(links) && err == nil; size = maxLinksPerMessage {
 		parts, of = parts[:0], of[:0]
 		for end := min(good+size, len(links)); good < end; good++ {
-			if parts, err = links[good].signatures(parts, r, auth); err != nil {
+			if parts, err = links[good].appendSignatures(parts, r, auth); err != nil {
 				break
 			}
 			for len(of) < len(parts) {
@@ -54,7 +54,7 @@ func (r *Record) prove(links []Link, auth protocols.Auth) (good int, err error) 
 			r = &links[good].Record
 		}
 		if i := firstInvalid(parts, auth); i >= 0 {
-			return of[i], badSignature(parts[i].Signer, links[of[i]].Record.Epoch-1)
+			return of[i], badSignatureError(parts[i].Signer, links[of[i]].Record.Epoch-1)
 		}
 		r.applySignatureRule(auth)
 	}
@@ -68,9 +68,9 @@ func (r *Record) applySignatureRule(auth protocols.Auth) {
 	}
 }
 
-// signatures appends the signatures that must be valid for the link to end the epoch of old. It returns an error if the
-// link is malformed.
-func (l *Link) signatures(dst []protocols.Part, old *Record, h protocols.Hasher) ([]protocols.Part, error) {
+// appendSignatures appends the link's signatures to dst for later verification. The parameter old is the record of the
+// epoch that the link ends. It returns an error if the link is malformed.
+func (l *Link) appendSignatures(dst []protocols.Part, old *Record, h protocols.Hasher) ([]protocols.Part, error) {
 	if l.Record.Epoch != old.Epoch+1 {
 		return dst, fmt.Errorf("epoch: a link to epoch %d cannot follow epoch %d", l.Record.Epoch, old.Epoch)
 	}
@@ -82,21 +82,21 @@ func (l *Link) signatures(dst []protocols.Part, old *Record, h protocols.Hasher)
 	for i, id := range l.Signers {
 		who := old.Member(id)
 		if who == nil || i > 0 && l.Signers[i-1] >= id {
-			return dst, badSignature(id, old.Epoch)
+			return dst, badSignatureError(id, old.Epoch)
 		}
 		all = append(all, *handoverPart(who, d, l.Signatures[i]))
 	}
 	return all, nil
 }
 
-func badSignature(member protocols.NodeID, epoch uint64) error {
+func badSignatureError(member protocols.NodeID, epoch uint64) error {
 	return fmt.Errorf("epoch: invalid signature of member %d on the end of epoch %d", member, epoch)
 }
 
 // handoverPart describes a member's signature on the end of an epoch. It is verified by the cluster's signature rule,
 // both in HANDOVER and in links, so that a long chain can be verified in batches.
 func handoverPart(m *Member, d protocols.Digest, signature []byte) *protocols.Part {
-	p := part(m, TagHandover, d, signature)
+	p := memberSignaturePart(m, TagHandover, d, signature)
 	p.Outside = false
 	return p
 }
@@ -114,29 +114,30 @@ func firstInvalid(parts []protocols.Part, auth protocols.Auth) int {
 	return slices.IndexFunc(parts, func(p protocols.Part) bool { return !auth.VerifyPart(&p, 0, 0) })
 }
 
-// Certified returns the verify function for smr.VerifyCertificate that uses the keys in this record. Signers are ranks.
+// Certified returns a verification function for smr.VerifyCertificate that uses the keys in this record. The function
+// identifies a signer by its rank (its index in Members), not by its member ID.
 func (r *Record) Certified(auth protocols.Auth) func(signer protocols.NodeID, d protocols.Digest, signature []byte) bool {
 	return func(signer protocols.NodeID, d protocols.Digest, signature []byte) bool {
 		if signer < 0 || int(signer) >= len(r.Members) {
 			return false
 		}
-		p := part(&r.Members[signer], smr.TagCertify, d, signature)
-		p.Path = label(r.Epoch)
+		p := memberSignaturePart(&r.Members[signer], smr.TagCertify, d, signature)
+		p.Path = epochLabel(r.Epoch)
 		return auth.VerifyPart(p, 0, 0)
 	}
 }
 
-// savedMagic is the prefix of a file of saved links.
-const savedMagic = "edgebft epochs 1\n"
+// linksFileMagic is the prefix of a file of saved links.
+const linksFileMagic = "edgebft epochs 1\n"
 
 // Save encodes links for storage in a file. They contain no secrets.
 func Save(links []Link) ([]byte, error) {
-	return (&Links{Links: links}).MarshalMsg([]byte(savedMagic))
+	return (&Links{Links: links}).MarshalMsg([]byte(linksFileMagic))
 }
 
 // Saved decodes the output of Save. The caller must verify the links before using them.
 func Saved(b []byte) ([]Link, error) {
-	b, ok := bytes.CutPrefix(b, []byte(savedMagic))
+	b, ok := bytes.CutPrefix(b, []byte(linksFileMagic))
 	if !ok {
 		return nil, errors.New("not an epoch file in a format that this release supports")
 	}

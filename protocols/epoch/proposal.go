@@ -8,11 +8,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxEpoch is the number of links that Chain and Links can decode. A replica in a later epoch could not read its log.
+// maxEpoch is the highest allowed epoch number. The decoders of Chain and Links accept at most this many links, so a
+// replica in a later epoch could not read its log.
 const maxEpoch = 16384
 
-// checkProposal is checkFollows with further rules for operators and for members that sign READY. Earlier releases lack
-// these rules, so they must not be applied to ordered changes or to links.
+// checkProposal is like checkFollows, but applies further rules. Operators use it before proposing a record, and
+// members before signing READY. Earlier releases lack these rules, so the rules must not be applied to ordered changes
+// or to links.
 func (r *Record) checkProposal(old *Record, former protocols.Digest, minMembers func(f int) int) error {
 	if err := r.checkFollows(old, former, minMembers); err != nil {
 		return err
@@ -22,7 +24,7 @@ func (r *Record) checkProposal(old *Record, former protocols.Digest, minMembers 
 	}
 	same := func(a, b protocols.Digest) bool { return a == b && !a.IsZero() } // simulated members have no keys
 	for _, m := range r.Members {
-		if old.Member(m.ID) != nil && !old.alteredBy(&m) { // an existing duplicate must not block other changes
+		if old.Member(m.ID) != nil && !old.isAlteredBy(&m) { // an existing duplicate must not block other changes
 			continue
 		}
 		for _, other := range r.Members {
@@ -34,19 +36,20 @@ func (r *Record) checkProposal(old *Record, former protocols.Digest, minMembers 
 	return nil
 }
 
-// alteredBy reports whether m gives a member of the record another key or address. The founding record has only the
-// signing keys; adding the rest is not an alteration.
-func (r *Record) alteredBy(m *Member) bool {
+// isAlteredBy reports whether m changes the key or address of one of the record's members. The founding record has only
+// signing keys, so filling in the address and the other keys does not count as a change.
+func (r *Record) isAlteredBy(m *Member) bool {
 	before := r.Member(m.ID)
 	return before != nil && (before.Verify != m.Verify || before.Address != "" && *before != *m)
 }
 
-// untested returns the members whose READY an operator does not count towards the quorum: they sign it with their old
-// key at their old address, so the new ones may be wrong. If the quorum needs all members, one of them has to count.
-func (r *Record) untested(old *Record, quorum int) (protocols.Group, error) {
+// untestedMembers returns the members whose key or address changes, and whose READY therefore does not count towards
+// the quorum. They sign READY with the old key at the old address, so the new values may be wrong. If the quorum needs
+// all members, one member may still change, and its READY counts.
+func (r *Record) untestedMembers(old *Record, quorum int) (protocols.Group, error) {
 	var altered protocols.Group
 	for _, m := range r.Members {
-		if old.alteredBy(&m) {
+		if old.isAlteredBy(&m) {
 			altered = append(altered, m.ID)
 		}
 	}

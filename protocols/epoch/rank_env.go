@@ -11,19 +11,19 @@ import (
 
 // epochScope is shared by all Envs of one epoch's instance. It holds the members and the node's event filter.
 type epochScope struct {
-	group       protocols.Group // members by rank
-	ranksAreIDs bool            // no translation is needed
-	known       []translated    // cache of the groups that the instance uses
+	group       protocols.Group   // members by rank
+	ranksAreIDs bool              // each member's rank equals its ID, so no translation is needed
+	groupCache  []translatedGroup // cache of the groups that the instance uses
 	filter      func(ev *protocols.Event) bool
 	ended       bool            // the instance's events are ignored from now on
 	event       protocols.Event // the argument of filter, reused to avoid an allocation per event
 }
 
-// translated is a group of ranks with the corresponding member IDs.
-type translated struct{ ranks, members protocols.Group }
+// translatedGroup is a group of ranks with the corresponding member IDs.
+type translatedGroup struct{ ranks, members protocols.Group }
 
-// maxTranslated bounds the cache of translated groups.
-const maxTranslated = 16
+// maxCachedGroups bounds the cache of translated groups.
+const maxCachedGroups = 16
 
 // newEpochScope returns the scope of an epoch. filter, if set, is called for each event and returns false to drop it.
 func newEpochScope(g protocols.Group, filter func(ev *protocols.Event) bool) *epochScope {
@@ -34,13 +34,13 @@ func newEpochScope(g protocols.Group, filter func(ev *protocols.Event) bool) *ep
 	return t
 }
 
-// members translates ranks into member IDs. Groups are immutable, so the cache identifies a group by its length and the
-// address of its first element.
-func (t *epochScope) members(ranks protocols.Group) protocols.Group {
+// memberIDs translates ranks into member IDs. Groups are immutable, so the cache identifies a group by its length and
+// the address of its first element.
+func (t *epochScope) memberIDs(ranks protocols.Group) protocols.Group {
 	if t.ranksAreIDs || len(ranks) == 0 {
 		return ranks
 	}
-	for _, k := range t.known {
+	for _, k := range t.groupCache {
 		if len(k.ranks) == len(ranks) && &k.ranks[0] == &ranks[0] {
 			return k.members
 		}
@@ -49,8 +49,8 @@ func (t *epochScope) members(ranks protocols.Group) protocols.Group {
 	for i, r := range ranks {
 		out[i] = memberAt(t.group, r)
 	}
-	if len(t.known) < maxTranslated {
-		t.known = append(t.known, translated{ranks, out})
+	if len(t.groupCache) < maxCachedGroups {
+		t.groupCache = append(t.groupCache, translatedGroup{ranks, out})
 	}
 	return out
 }
@@ -58,14 +58,14 @@ func (t *epochScope) members(ranks protocols.Group) protocols.Group {
 // rankEnv is the Env of one epoch's instance. It translates between the instance's ranks and member IDs.
 type rankEnv struct {
 	protocols.Env
-	scope  *epochScope
-	self   protocols.NodeID
-	auth   rankAuth
-	subs   []sub
-	logged bool
+	scope         *epochScope
+	self          protocols.NodeID
+	auth          rankAuth
+	subEnvs       []labelledEnv
+	hasLogRecords bool
 }
 
-type sub struct {
+type labelledEnv struct {
 	label string
 	*rankEnv
 }
@@ -99,7 +99,7 @@ func (p *rankEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 }
 
 func (p *rankEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
-	p.Env.Multicast(p.scope.members(to), m)
+	p.Env.Multicast(p.scope.memberIDs(to), m)
 }
 
 func (p *rankEnv) Emit(ev protocols.Event) {
@@ -116,28 +116,28 @@ func (p *rankEnv) Emit(ev protocols.Event) {
 }
 
 func (p *rankEnv) Log(m protocols.WireMessage) {
-	p.logged = true
+	p.hasLogRecords = true
 	p.Env.Log(m)
 }
 
 func (p *rankEnv) LogLazily(m protocols.WireMessage) {
-	p.logged = true
+	p.hasLogRecords = true
 	p.Env.LogLazily(m)
 }
 
 func (p *rankEnv) Compact(m protocols.WireMessage) {
-	p.logged = true
+	p.hasLogRecords = true
 	p.Env.Compact(m)
 }
 
 func (p *rankEnv) Sub(label string) protocols.Env {
-	for _, s := range p.subs {
+	for _, s := range p.subEnvs {
 		if s.label == label {
 			return s.rankEnv
 		}
 	}
 	s := newRankEnv(p.Env.Sub(label), p.scope)
-	p.subs = append(p.subs, sub{label, s})
+	p.subEnvs = append(p.subEnvs, labelledEnv{label, s})
 	return s
 }
 
@@ -148,16 +148,16 @@ func (p *rankEnv) markLogged(path string) {
 			p = p.Sub(label).(*rankEnv)
 		}
 	}
-	p.logged = true
+	p.hasLogRecords = true
 }
 
 // pruneLog removes the instance's records from the log.
 func (p *rankEnv) pruneLog() {
-	if p.logged {
+	if p.hasLogRecords {
 		p.Env.Compact(new(Over))
-		p.logged = false
+		p.hasLogRecords = false
 	}
-	for _, s := range p.subs {
+	for _, s := range p.subEnvs {
 		s.pruneLog()
 	}
 }
@@ -196,16 +196,18 @@ func loggedInEpoch(r protocols.Record, epoch uint64) bool {
 	return !over && r.Path != Path && OfPath(r.Path) == epoch
 }
 
-// epochEnv returns the Env of a lane at the path of an epoch.
+// epochEnv returns the Env for the protocol instance of the given epoch, derived from the lane's root Env. Epoch 0 uses
+// the root Env itself.
 func epochEnv(lane protocols.Env, epoch uint64) protocols.Env {
-	if l := label(epoch); l != "" {
+	if l := epochLabel(epoch); l != "" {
 		return lane.Sub(l)
 	}
 	return lane
 }
 
-// envelope returns the envelope of a message as the instance sees it; ok is false if the sender does not belong to its epoch.
-func (p *rankEnv) envelope(e *protocols.Envelope) (by *protocols.Envelope, ok bool) {
+// translateEnvelope returns the envelope with member IDs translated into ranks. ok is false if the sender is a replica
+// that is not a member of this epoch.
+func (p *rankEnv) translateEnvelope(e *protocols.Envelope) (by *protocols.Envelope, ok bool) {
 	from := e.From
 	if !p.scope.ranksAreIDs || from.IsReplica() && int(from) >= len(p.scope.group) {
 		from = rankOf(p.scope.group, from)
@@ -225,7 +227,7 @@ type rankAuth struct {
 }
 
 func (a *rankAuth) MACs(t protocols.Tag, to protocols.Group, d protocols.Digest) []byte {
-	return a.Auth.MACs(t, a.scope.members(to), d)
+	return a.Auth.MACs(t, a.scope.memberIDs(to), d)
 }
 
 func (a *rankAuth) VerifyPart(p *protocols.Part, index, size int) bool {
@@ -259,7 +261,8 @@ func (a *rankAuth) Sum(shares [][]byte) []byte {
 }
 
 func (a *rankAuth) VerifySum(t protocols.Tag, signers protocols.Group, d protocols.Digest, sum []byte) bool {
-	// Signers differ between aggregates, so they are not cached. An unused rank becomes Nobody, which fails verification.
+	// Bypass the group cache, because the signers differ between aggregates. A rank without a member becomes
+	// protocols.Nobody, which fails verification.
 	members := make(protocols.Group, len(signers))
 	for i, r := range signers {
 		members[i] = memberAt(a.scope.group, r)

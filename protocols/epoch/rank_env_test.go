@@ -29,16 +29,16 @@ func TestAggregatesNameSignersByRank(t *testing.T) {
 
 func TestCacheOfTranslatedGroupsIsBounded(t *testing.T) {
 	x := newEpochScope(protocols.Group{0, 2, 5, 6}, nil)
-	for range 2 * maxTranslated {
-		require.Equal(t, protocols.Group{2, 6}, x.members(protocols.Group{1, 3}))
+	for range 2 * maxCachedGroups {
+		require.Equal(t, protocols.Group{2, 6}, x.memberIDs(protocols.Group{1, 3}))
 	}
-	require.Len(t, x.known, maxTranslated)
+	require.Len(t, x.groupCache, maxCachedGroups)
 }
 
 func TestEnvelopeOfANonMemberIsRejected(t *testing.T) {
 	p := &rankEnv{scope: newEpochScope(protocols.Replicas(4), nil)}
 	for from := range protocols.NodeID(6) {
-		_, ok := p.envelope(&protocols.Envelope{From: from})
+		_, ok := p.translateEnvelope(&protocols.Envelope{From: from})
 		require.Equal(t, from < 4, ok, "from %d", from)
 	}
 }

@@ -21,11 +21,11 @@ func Attend(c protocols.Client) protocols.Client {
 func (c *Client) pollEpoch() {
 	c.loadSavedLinks()
 	c.ownEnv.Send(c.record.Members[c.ownEnv.Rand().IntN(len(c.record.Members))].ID, &Ask{Epoch: c.record.Epoch})
-	c.ownEnv.SetTimer(pollInterval, timerAttend, 0)
+	c.ownEnv.SetTimer(pollInterval, timerPollEpoch, 0)
 }
 
-// NewReader creates the reader of certified blocks for an epoch, which resumes where the previous reader stopped.
-// verify is its smr.Reader.Verify.
+// NewReader creates the reader of certified blocks for one epoch. The reader resumes where the previous epoch's reader
+// stopped. The parameter verify is the function to use as smr.Reader.Verify.
 type NewReader func(cfg *protocols.Config, verify func(*smr.Certificate) error) protocols.Client
 
 // Read makes a client run a reader in each epoch instead of invoking operations. cfg is the client's configuration.

@@ -15,12 +15,12 @@ import (
 // Members can certify requests only up to the end of their epoch.
 func TestCertificatesOfEpochs(t *testing.T) {
 	c := newFixture(4, 1)
-	one := c.change(t, c.founding, replace(0, 4)).Record
-	link := c.end(c.founding, &one, 0, 1, 2)
+	one := c.approvedChange(t, c.founding, replacementPlan(0, 4)).Record
+	link := c.signLink(c.founding, &one, 0, 1, 2)
 	x := &Client{system: &system{founding: c.founding}, ownEnv: stubEnv{fixture: c}, links: []Link{link}, record: &one}
 	for _, tc := range []struct {
 		name               string
-		claimed, signedFor uint64 // epochs
+		claimed, signedFor uint64 // the epoch that the certificate names, and the epoch of its signatures
 		applied            uint64
 		signers            []protocols.NodeID // member IDs
 		refuse             string
@@ -39,7 +39,7 @@ func TestCertificatesOfEpochs(t *testing.T) {
 				r = c.founding
 			}
 			for _, id := range tc.signers {
-				a := auth.New(c.ring.Keys(id), label(tc.signedFor), nil)
+				a := auth.New(c.ring.Keys(id), epochLabel(tc.signedFor), nil)
 				cert.Signers, cert.Signatures = append(cert.Signers, protocols.NodeID(r.rank(id))), append(cert.Signatures, a.Sign(smr.TagCertify, cert.Digest(a)))
 			}
 			if err := x.verifyCertificate(cert); tc.refuse == "" {
@@ -51,13 +51,13 @@ func TestCertificatesOfEpochs(t *testing.T) {
 	}
 }
 
-// A trail accepts the valid prefix of untrusted links, and maps a request to the epoch that executed it.
+// A Trail accepts the valid prefix of a chain of untrusted links, and maps a request to the epoch that executed it.
 func TestTrail(t *testing.T) {
 	c := newFixture(4, 1)
-	one := c.change(t, c.founding, replace(0, 4)).Record
-	links := []Link{c.end(c.founding, &one, 0, 1, 2)}
-	two := c.change(t, &one, replace(1, 5)).Record
-	forged := c.end(&one, &two, 1, 2, 3)
+	one := c.approvedChange(t, c.founding, replacementPlan(0, 4)).Record
+	links := []Link{c.signLink(c.founding, &one, 0, 1, 2)}
+	two := c.approvedChange(t, &one, replacementPlan(1, 5)).Record
+	forged := c.signLink(&one, &two, 1, 2, 3)
 	forged.Signatures[0] = links[0].Signatures[1]
 	trail, a := NewTrail(c.founding), c.auth(9)
 	require.ErrorIs(t, trail.Certified(&smr.Certificate{Epoch: 1}, a), ErrLater)
@@ -76,13 +76,13 @@ func TestTrail(t *testing.T) {
 // Application settings are not protocol options, and a member's settings are removed with the member.
 func TestSettingsOfTheApplication(t *testing.T) {
 	c := newFixture(4, 1)
-	p := replace(0, 4)
+	p := replacementPlan(0, 4)
 	p.Version, p.Settings = Seated, []Setting{{MemberSetting(4, "account"), 12}, {AppSetting("rules"), 3}, {"batch", 8}}
-	one := c.change(t, c.founding, p).Record
+	one := c.approvedChange(t, c.founding, p).Record
 	require.Equal(t, map[string]int64{"batch": 8}, one.options())
 	account, _ := one.Setting("member.4.account")
 	require.EqualValues(t, 12, account)
-	two := c.change(t, &one, replace(4, 5)).Record
+	two := c.approvedChange(t, &one, replacementPlan(4, 5)).Record
 	require.Equal(t, []Setting{{"app.rules", 3}, {"batch", 8}}, two.Settings)
 	one.Version = 1
 	require.Len(t, one.options(), 3, "version 1 treats all settings as protocol options, and so rejects these")
@@ -91,7 +91,7 @@ func TestSettingsOfTheApplication(t *testing.T) {
 // ruleSwitchRecorder records how many signatures were verified before SwitchToBatch.
 type ruleSwitchRecorder struct {
 	protocols.Auth
-	checked, after int
+	checked, checkedAtSwitch int
 }
 
 func (s *ruleSwitchRecorder) VerifyPart(p *protocols.Part, index, size int) bool {
@@ -100,8 +100,8 @@ func (s *ruleSwitchRecorder) VerifyPart(p *protocols.Part, index, size int) bool
 }
 
 func (s *ruleSwitchRecorder) SwitchToBatch() {
-	if s.after == 0 {
-		s.after = s.checked
+	if s.checkedAtSwitch == 0 {
+		s.checkedAtSwitch = s.checked
 	}
 }
 
@@ -114,18 +114,18 @@ func TestSignatureRuleSwitchesAfterItsLink(t *testing.T) {
 		if len(links) == 2 {
 			p.Version = Seated
 		}
-		links = append(links, c.end(r, &c.change(t, r, p).Record, 0, 1, 2))
+		links = append(links, c.signLink(r, &c.approvedChange(t, r, p).Record, 0, 1, 2))
 	}
 	a := &ruleSwitchRecorder{Auth: c.auth(9)}
 	_, err := Prove(c.founding, links, a)
 	require.NoError(t, err)
-	require.Equal(t, 3*3, a.after)
+	require.Equal(t, 3*3, a.checkedAtSwitch)
 
 	links[2].Signatures[0] = links[1].Signatures[0]
 	a = &ruleSwitchRecorder{Auth: c.auth(9)}
 	_, err = Prove(c.founding, links, a)
 	require.Error(t, err)
-	require.Zero(t, a.after, "a forged link switches nothing")
+	require.Zero(t, a.checkedAtSwitch, "a forged link switches nothing")
 }
 
 func TestReadersFollowTheRecord(t *testing.T) {

@@ -26,22 +26,26 @@ const changeMagic = "\x00edgebft/epoch/1"
 
 // Cluster versions. Founding returns a record of version 1, which the creator of a cluster may raise.
 const (
-	// Seated is the first version in which the application is given the membership (Options.Prepare), records have
-	// application settings, and signatures are verified by the rule auth.Batch.
+	// Seated is the cluster version that introduces three features:
+	//   - The application is given the membership (Options.Prepare).
+	//   - Records can hold application settings.
+	//   - Signatures are verified by the rule auth.Batch.
 	Seated = 2
-	// Extended changes nothing in this package. Members that support it accept more application settings: the
-	// marketplace's tier 2.
+	// Extended is the cluster version whose members accept the application settings of the marketplace's tier 2. It
+	// changes nothing in this package.
 	Extended = 3
-	// Cofactored allows key rotation under cross faults. Members that support it know version 5 of the marketplace's
-	// rules, and certificates in speculative protocols. It also ends Options.LegacyBatchDigest.
+	// Cofactored is the cluster version that allows key rotation under the cross fault model (XFT). Its members also
+	// support version 5 of the marketplace's rules, and certificates in speculative protocols. From this version on,
+	// Options.LegacyBatchDigest has no effect.
 	Cofactored = 4
-	// adaptive lets a speculative protocol enable blocks of any length. Members that support it also know the option
-	// switching of package abstract, and version 6 of the marketplace's rules. It also ends Options.LegacySnapshots.
-	adaptive = 5
-	// bundling is supported by members that know version 7 of the marketplace's rules. It also lets every protocol
-	// change its block length.
-	bundling   = 6
-	maxVersion = bundling
+	// versionAdaptive lets a speculative protocol enable blocks of any length. Its members also support the option
+	// "switching" of package abstract, and version 6 of the marketplace's rules. From this version on,
+	// Options.LegacySnapshots has no effect.
+	versionAdaptive = 5
+	// versionBundling lets every protocol change its block length. Its members also support version 7 of the
+	// marketplace's rules.
+	versionBundling = 6
+	maxVersion      = versionBundling
 
 	// Newest is the highest version in release acca9340.
 	//
@@ -69,7 +73,7 @@ func Founding(model protocols.FaultModel, members []Member, f int, need int, adm
 func (r *Record) Digest(h protocols.Hasher) protocols.Digest {
 	b, err := r.MarshalMsg([]byte(recordDomain))
 	if err != nil {
-		panic("epoch: cannot encode a record: " + err.Error()) // all its types can be encoded
+		panic("epoch: cannot encode a record: " + err.Error()) // unreachable: every field type can be encoded
 	}
 	return h.Digest(b)
 }
@@ -100,20 +104,20 @@ func (r *Record) rank(id protocols.NodeID) int {
 func (r *Record) quorum() int { return quorum(protocols.FaultModel(r.Model), len(r.Members), int(r.F)) }
 
 func quorum(model protocols.FaultModel, n, f int) int {
-	if model != protocols.Byzantine { // a majority is correct, or no replica is Byzantine
+	if model != protocols.Byzantine { // a simple majority suffices under crash faults and in XFT
 		return n/2 + 1
 	}
 	return protocols.Quorum(n, f)
 }
 
-// Stay returns how many members must remain, with their keys, if the following epoch tolerates next faults. See the
-// function [Stay].
+// Stay returns how many members must remain, with their keys, if the following epoch tolerates the given number of
+// faults. See the function [Stay].
 func (r *Record) Stay(next int) int {
 	return Stay(protocols.FaultModel(r.Model), len(r.Members), int(r.F), next)
 }
 
-// checkFollows returns an error if r cannot succeed old, whose digest is former. minSize returns the minimum cluster
-// size for f faults.
+// checkFollows returns an error if r is not a valid successor of the old record. The parameter former is the old
+// record's digest, and minSize returns the minimum cluster size for f faults.
 func (r *Record) checkFollows(old *Record, former protocols.Digest, minSize func(f int) int) error {
 	n := len(r.Members)
 	switch {
@@ -148,7 +152,7 @@ func (r *Record) checkFollows(old *Record, former protocols.Digest, minSize func
 		}
 		before := old.Member(m.ID)
 		switch {
-		// crash faults exclude misuse of an old key
+		// Under crash faults, a member with a new key still counts as retained, because no node misuses the old key.
 		case before != nil && (before.Verify == m.Verify || r.Model == uint8(protocols.Crash)):
 			stay++
 		case before != nil && mayRotate && before.Address == m.Address:
@@ -174,15 +178,16 @@ func (r *Record) checkFollows(old *Record, former protocols.Digest, minSize func
 	return nil
 }
 
-// Stay returns how many of n members must remain, with their keys, when the fault threshold changes from f to next. A
-// quorum signs the end of the old epoch. Whichever members are outside that quorum, and whichever fail afterwards, at
-// least one remaining member has the state. Removed members can therefore be shut down immediately.
+// Stay returns how many of n members must remain, with their keys, in the following epoch. The parameters f and next
+// are the old and new fault thresholds. A quorum signs the end of the old epoch. Whichever members are outside that
+// quorum, and whichever fail afterwards, at least one remaining member has the state. Removed members can therefore be
+// shut down immediately.
 func Stay(model protocols.FaultModel, n, f, next int) int {
 	return n - quorum(model, n, f) + protocols.WeakQuorum(max(f, next))
 }
 
-// compare orders names, and treats equal names as out of order.
-func compare(a, b string) int {
+// compareNames returns -1 if a sorts before b, and otherwise 1, even if the names are equal.
+func compareNames(a, b string) int {
 	if a < b {
 		return -1
 	}
@@ -194,7 +199,7 @@ func ApprovalMessage(record protocols.Digest) []byte {
 	return append([]byte(approvalDomain), record[:]...)
 }
 
-// checkApprovals returns an error unless enough administrators of old have approved r.
+// checkApprovals returns an error unless enough administrators of the old record have approved r.
 func (r *Record) checkApprovals(sum protocols.Digest, old *Record, list []Approval, auth protocols.Auth) error {
 	good := make([]bool, len(old.Administrators))
 	count := uint32(0)
@@ -218,12 +223,14 @@ func (m *Ready) digest(h protocols.Hasher) protocols.Digest {
 	return h.Digest(append(b, byte(m.Newest>>24), byte(m.Newest>>16), byte(m.Newest>>8), byte(m.Newest)))
 }
 
-// part describes a member's signature for verification with the key in the record, regardless of the host's keys.
-func part(m *Member, t protocols.Tag, d protocols.Digest, signature []byte) *protocols.Part {
+// memberSignaturePart wraps a member's signature in a Part for verification. The Part carries the member's key from the
+// record, so the host's keys are not used.
+func memberSignaturePart(m *Member, t protocols.Tag, d protocols.Digest, signature []byte) *protocols.Part {
 	return &protocols.Part{Kind: protocols.PartSignature, Signer: m.ID, Path: Path, Type: t, Digest: d, Proof: signature, Outside: true, Key: m.Verify}
 }
 
-// signer returns a member with the key that it uses before r takes effect.
+// signer returns the entry whose key a member signs with before r takes effect. That is its entry in the old record or,
+// for a new member, its entry in r.
 func (r *Record) signer(old *Record, id protocols.NodeID) *Member {
 	if m := old.Member(id); m != nil {
 		return m
@@ -237,7 +244,7 @@ func (r *Record) checkReady(sum protocols.Digest, old *Record, list []Ready, aut
 	for i := range list {
 		v := &list[i]
 		at := r.rank(v.Member)
-		if at < 0 || good[at] || v.Record != sum || !auth.VerifyPart(part(r.signer(old, v.Member), TagReady, v.digest(auth), v.Signature), 0, 0) {
+		if at < 0 || good[at] || v.Record != sum || !auth.VerifyPart(memberSignaturePart(r.signer(old, v.Member), TagReady, v.digest(auth), v.Signature), 0, 0) {
 			return fmt.Errorf("the word of member %d that it is ready is not good", v.Member)
 		}
 		good[at] = true
@@ -263,7 +270,8 @@ func (r *Record) encode() []byte {
 	return b
 }
 
-// decodeRecord decodes the record in a state, which this replica or enough others have validated.
+// decodeRecord decodes a record that is stored in the replicated state. It panics on an error, because this replica or
+// enough other replicas have already validated the record.
 func decodeRecord(b []byte) *Record {
 	r := new(Record)
 	if _, err := r.UnmarshalMsg(b); err != nil {
@@ -300,7 +308,7 @@ const (
 	refusedPrefix  = "edgebft: refused"
 )
 
-func refusal(why error) []byte { return []byte(refusedPrefix + ": " + why.Error()) }
+func refusalReply(why error) []byte { return []byte(refusedPrefix + ": " + why.Error()) }
 
 // Verdict interprets the reply to a change, and returns nil if the change took effect.
 func Verdict(answer []byte) error {

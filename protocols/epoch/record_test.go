@@ -31,15 +31,15 @@ func (c *fixture) auth(id protocols.NodeID) protocols.Auth {
 	return auth.New(c.ring.Keys(id), Path, nil)
 }
 
-// change returns the approved change for a plan, with READY from the given members.
-func (c *fixture) change(t *testing.T, old *Record, p Plan, ready ...protocols.NodeID) *Change {
+// approvedChange returns the approved change for a plan, with READY from the given members.
+func (c *fixture) approvedChange(t *testing.T, old *Record, p Plan, ready ...protocols.NodeID) *Change {
 	h := c.auth(0)
 	r, err := p.Apply(old, old.Digest(h))
 	require.NoError(t, err)
 	out := &Change{Record: *r}
 	c.approve(out)
 	for _, id := range ready {
-		out.Ready = append(out.Ready, c.ready(&out.Record, id))
+		out.Ready = append(out.Ready, c.signReady(&out.Record, id))
 	}
 	return out
 }
@@ -49,14 +49,14 @@ func (c *fixture) approve(x *Change) {
 	x.Approvals = []Approval{{Signature: signature[:]}}
 }
 
-func (c *fixture) ready(r *Record, id protocols.NodeID) Ready {
+func (c *fixture) signReady(r *Record, id protocols.NodeID) Ready {
 	a := c.auth(id)
 	v := Ready{Record: r.Digest(a), Member: id, Newest: maxVersion}
 	v.Signature = a.Sign(TagReady, v.digest(a))
 	return v
 }
 
-func replace(leave, join protocols.NodeID) Plan {
+func replacementPlan(leave, join protocols.NodeID) Plan {
 	return Plan{F: -1, Lead: protocols.Nobody, Remove: []protocols.NodeID{leave}, Add: []Member{{ID: join}}}
 }
 
@@ -72,23 +72,23 @@ func TestValidateChange(t *testing.T) {
 		spoil  func(x *Change)
 		refuse string
 	}{
-		{name: "one member is replaced", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}},
-		{name: "another record", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Record.Former[0] ^= 1; c.approve(x) }, refuse: "somebody else has changed the members since"},
-		{name: "no approvals", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Approvals = nil }, refuse: "0 administrators approve it, and 1 have to"},
-		{name: "approved for another record", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Record.Members[0].Address = "elsewhere" }, refuse: "the signature of administrator 0 is not good"},
-		{name: "too few are ready", plan: replace(0, 4), ready: []protocols.NodeID{1, 2}, refuse: "2 of 4 members are ready for it, and 3 have to be"},
-		{name: "duplicate READY", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 2}, refuse: "the word of member 2"},
+		{name: "one member is replaced", plan: replacementPlan(0, 4), ready: []protocols.NodeID{1, 2, 3}},
+		{name: "another record", plan: replacementPlan(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Record.Former[0] ^= 1; c.approve(x) }, refuse: "somebody else has changed the members since"},
+		{name: "no approvals", plan: replacementPlan(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Approvals = nil }, refuse: "0 administrators approve it, and 1 have to"},
+		{name: "approved for another record", plan: replacementPlan(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Record.Members[0].Address = "elsewhere" }, refuse: "the signature of administrator 0 is not good"},
+		{name: "too few are ready", plan: replacementPlan(0, 4), ready: []protocols.NodeID{1, 2}, refuse: "2 of 4 members are ready for it, and 3 have to be"},
+		{name: "duplicate READY", plan: replacementPlan(0, 4), ready: []protocols.NodeID{1, 2, 2}, refuse: "the word of member 2"},
 		{name: "ready for another version", plan: Plan{F: -1, Lead: protocols.Nobody, Version: maxVersion + 1}, ready: []protocols.NodeID{0, 1, 2, 3}, refuse: "0 of 4 members are ready"},
 		{name: "too many leave at once", plan: Plan{F: -1, Lead: protocols.Nobody, Remove: []protocols.NodeID{0, 1}, Add: []Member{{ID: 4}, {ID: 5}}}, ready: []protocols.NodeID{2, 3, 4}, refuse: "2 members stay with their keys, and 3 have to"},
-		{name: "wrong next ID", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Record.Next = 9; c.approve(x) }, refuse: "new members have numbers from 4 on"},
+		{name: "wrong next ID", plan: replacementPlan(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Record.Next = 9; c.approve(x) }, refuse: "new members have numbers from 4 on"},
 		{name: "too few for f", plan: Plan{F: 2, Lead: protocols.Nobody, Add: []Member{{ID: 4}}}, ready: []protocols.NodeID{0, 1, 2, 3, 4}, refuse: "5 members are too few for f = 2"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			x := c.change(t, c.founding, tc.plan, tc.ready...)
+			x := c.approvedChange(t, c.founding, tc.plan, tc.ready...)
 			if tc.spoil != nil {
 				tc.spoil(x)
 				for i := range x.Ready {
-					x.Ready[i] = c.ready(&x.Record, x.Ready[i].Member)
+					x.Ready[i] = c.signReady(&x.Record, x.Ready[i].Member)
 				}
 			}
 			for replica := range protocols.NodeID(4) { // all replicas must agree
@@ -127,8 +127,8 @@ func TestPlanResultIsIndependentOfListOrder(t *testing.T) {
 	require.Equal(t, protocols.Group{5, 6, 7, 8, 0, 2, 4}, a.Group())
 }
 
-// end returns the link from old to next with the given signers.
-func (c *fixture) end(old, next *Record, signers ...protocols.NodeID) Link {
+// signLink returns a link from the old record to the next record, signed by the given members.
+func (c *fixture) signLink(old, next *Record, signers ...protocols.NodeID) Link {
 	l := Link{Record: *next, Applied: 9, State: protocols.Digest{1}}
 	for _, id := range signers {
 		a := c.auth(id)
@@ -142,27 +142,27 @@ func (c *fixture) end(old, next *Record, signers ...protocols.NodeID) Link {
 func TestLinks(t *testing.T) {
 	c := newFixture(4, 1)
 	h := c.auth(9)
-	one := c.change(t, c.founding, replace(0, 4)).Record
-	two := c.change(t, &one, replace(1, 5)).Record
+	one := c.approvedChange(t, c.founding, replacementPlan(0, 4)).Record
+	two := c.approvedChange(t, &one, replacementPlan(1, 5)).Record
 	follows := func(old *Record, l Link) error {
 		_, err := Prove(old, []Link{l}, h)
 		return err
 	}
-	good := c.end(c.founding, &one, 0, 1, 2)
+	good := c.signLink(c.founding, &one, 0, 1, 2)
 	require.NoError(t, follows(c.founding, good))
-	later := c.end(&one, &two, 1, 2, 4)
+	later := c.signLink(&one, &two, 1, 2, 4)
 	require.NoError(t, follows(&one, later))
 	for name, l := range map[string]Link{
-		"too few":          c.end(c.founding, &one, 0, 1),
-		"duplicate signer": c.end(c.founding, &one, 0, 1, 1),
-		"not in order":     c.end(c.founding, &one, 2, 1, 0),
-		"not yet a member": c.end(c.founding, &one, 1, 2, 4),
+		"too few":          c.signLink(c.founding, &one, 0, 1),
+		"duplicate signer": c.signLink(c.founding, &one, 0, 1, 1),
+		"not in order":     c.signLink(c.founding, &one, 2, 1, 0),
+		"not yet a member": c.signLink(c.founding, &one, 1, 2, 4),
 		"skipped epoch":    later,
 	} {
 		require.Error(t, follows(c.founding, l), name)
 	}
 	require.Error(t, follows(&one, Link{}))
-	gone := c.end(&one, &two, 0, 1, 2) // 0 has left
+	gone := c.signLink(&one, &two, 0, 1, 2) // member 0 has already left
 	require.Error(t, follows(&one, gone))
 	changed := good
 	changed.Applied++
@@ -179,15 +179,15 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// At least one correct member that signed the end must remain.
+// At least one correct member that signed the end of an epoch must remain in the next epoch.
 func TestStay(t *testing.T) {
 	for _, tc := range []struct {
 		model protocols.FaultModel
 		least func(f int) int
-		once  func(f int) int // how many can be replaced in the smallest cluster
+		once  func(f int) int // members replaceable at once in the smallest cluster
 	}{
 		{protocols.Byzantine, func(f int) int { return 3*f + 1 }, func(f int) int { return f }},
-		{protocols.Crash, func(f int) int { return 2*f + 1 }, func(int) int { return 0 }}, // others join first
+		{protocols.Crash, func(f int) int { return 2*f + 1 }, func(int) int { return 0 }}, // new members must join first
 	} {
 		for f := 1; f < 5; f++ {
 			for n := tc.least(f); n < tc.least(f)+4; n++ {

@@ -15,46 +15,49 @@ import (
 // Replica is a current, former or prospective member of a reconfigurable cluster. In each epoch in which it is a
 // member, it runs a replica of the wrapped protocol (the inner replica).
 //
-// Memory: the inner replica, one link per epoch, the current epoch's votes and draft, and at most maxLate clients.
+// Memory: the inner replica, one link per epoch, the current epoch's votes and draft, and at most maxLateClients
+// clients.
 type Replica struct {
 	*system
-	cfg    protocols.Config
-	env    protocols.Env
-	ownEnv protocols.Env // for this package's messages
-	boot   protocols.Boot
-	lanes  int // number of the node's lanes; the Replica is the first
+	cfg      protocols.Config
+	env      protocols.Env
+	ownEnv   protocols.Env // for this package's messages
+	boot     protocols.Boot
+	numLanes int // number of the node's lanes; the Replica is the first
 
-	links      []Link
-	record     *Record // of the current epoch
-	sum        protocols.Digest
-	keepsState bool // the epoch starts from the local state, so its EventTransfer is suppressed
-	diskLost   bool // this node may have sent votes of which it has no record
+	links        []Link
+	record       *Record // of the current epoch
+	recordDigest protocols.Digest
+	keepsState   bool // the epoch starts from the local state, so its EventTransfer is suppressed
+	diskLost     bool // this node may have sent votes of which it has no record
 
 	// The inner replica of the current epoch, or nil, and its Env.
-	inner       instance
+	inner       innerReplica
 	innerEnv    *rankEnv
 	previousEnv *rankEnv // set while the log still has the previous epoch's records
 
 	// The end of the current epoch, once this node has reached it.
-	end         *smr.End
-	next        *Record
+	epochEnd    *smr.End
+	nextRecord  *Record
 	ownHandover *Handover
-	// replayTicksLeft is the time that remains for log replay to reach an end that an earlier incarnation signed.
+	// replayTicksLeft counts down the timer ticks for which a restarted replica ignores links. In that time, log replay
+	// should reach the end of the epoch that the replica signed before the restart.
 	replayTicksLeft int
-	// endSigned is true if an earlier incarnation signed the end. Unlike replayTicksLeft, it does not expire.
+	// endSigned is true if this node signed the end of the epoch before a restart. Unlike replayTicksLeft, it does not
+	// expire.
 	endSigned bool
 	// diverged is true once reportDivergence has been called in this epoch.
 	diverged bool
-	// votes holds the members' HANDOVERs, by rank.
-	votes       []*Handover
-	lateClients []protocols.NodeID // clients whose requests the next epoch will answer
+	// handoverVotes holds the members' HANDOVERs, by rank.
+	handoverVotes []*Handover
+	lateClients   []protocols.NodeID // clients whose requests the next epoch will answer
 
 	draft         *draftState
 	lostFlagStale bool // the node has recovered, but the log still has Chain.Lost
-	learner       bool // the inner replica has reported that it may not vote yet
-	ticks         int  // since Start
+	isLearner     bool // the inner replica has reported that it may not vote yet
+	ticks         int  // number of timer ticks since Start
 	lastContact   map[protocols.NodeID]contact
-	budget        *budget.Budget // for the links that others ask for
+	linksBudget   *budget.Budget // limits the links sent in reply to other nodes
 	tickInterval  time.Duration
 	tickTimer     protocols.TimerID
 }
@@ -63,20 +66,23 @@ type Replica struct {
 const timerTick uint32 = 0x0901
 
 const (
-	// tick is the initial retransmission interval of HANDOVER and ASK. The interval doubles up to slowTick.
-	tick     = 100 * time.Millisecond
-	slowTick = 2 * time.Second
-	// savedLinksTicks is the interval at which a replica loads the saved links.
-	savedLinksTicks = 8
-	// replayTicks is about a minute. For this long, a replica waits for log replay to restore its state, and ignores
-	// links that would leave it without a state.
-	replayTicks = 32
-	// draftTicks is about a minute: a draft that is not repeated for so long loses its prepared state.
-	draftTicks = 32
-	// maxLate bounds the clients that are notified of the next epoch. The others are notified when they retransmit.
-	maxLate = 4096
-	// maxLinks bounds the links in a message.
-	maxLinks = 64
+	// minTickInterval is the initial retransmission interval of HANDOVER and ASK. The interval doubles up to
+	// maxTickInterval.
+	minTickInterval = 100 * time.Millisecond
+	maxTickInterval = 2 * time.Second
+	// ticksPerLinkReload is the number of timer ticks between two loads of the saved links (Options.Known).
+	ticksPerLinkReload = 8
+	// replayTimeoutTicks is how long a restarted replica waits for log replay to restore its state: about a minute.
+	// Meanwhile it ignores links, because following them would leave it without a state.
+	replayTimeoutTicks = 32
+	// draftTimeoutTicks is how long the snapshot prepared for the next epoch is kept after the last DRAFT: about a
+	// minute.
+	draftTimeoutTicks = 32
+	// maxLateClients is the maximum number of waiting clients that are notified when the next epoch begins. Further
+	// clients are notified when they retransmit.
+	maxLateClients = 4096
+	// maxLinksPerMessage bounds the links in a message.
+	maxLinksPerMessage = 64
 	// maxContacts bounds the size of Replica.lastContact.
 	maxContacts = 4096
 )
@@ -89,62 +95,62 @@ var (
 // Start implements protocols.Node.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.ownEnv, x.boot = env, env.Sub(Path), boot
-	x.lastContact, x.budget = make(map[protocols.NodeID]contact), budget.New(x.ownEnv, 1, tick)
-	x.enter(x.founding, x.founding.Digest(env.Auth()))
+	x.lastContact, x.linksBudget = make(map[protocols.NodeID]contact), budget.New(x.ownEnv, 1, minTickInterval)
+	x.enterEpoch(x.founding, x.founding.Digest(env.Auth()))
 	x.diskLost = boot.Kind == protocols.Wiped
 	for _, r := range boot.For(x.ownEnv.Path()).Records {
 		if c, ok := r.Message.(*Chain); ok {
 			x.diskLost = x.diskLost || c.Lost
 			for i := len(x.links); i < len(c.Links); i++ {
-				x.add(c.Links[i])
+				x.appendLink(c.Links[i])
 			}
 		} else if _, ended := r.Message.(*Over); ended {
-			x.replayTicksLeft, x.endSigned = replayTicks, true
+			x.replayTicksLeft, x.endSigned = replayTimeoutTicks, true
 		}
 	}
-	x.announce()
+	x.announceMembers()
 	if boot.Kind == protocols.Wiped {
-		x.logLinks() // a later incarnation also needs diskLost when it enters another epoch
+		x.logLinks() // persist diskLost, which is still needed after a restart to enter another epoch
 	}
 	pruneLogBefore(env, x.boot.Records, x.record.Epoch)
-	x.resume()
+	x.resumeEpoch()
 	x.boot.Records = nil
 	x.loadSavedLinks()
-	x.tickInterval = tick
-	x.arm()
+	x.tickInterval = minTickInterval
+	x.armTickTimer()
 	x.runDeferred()
 }
 
-// enter makes r the current record and resets the per-epoch state.
-func (x *Replica) enter(r *Record, sum protocols.Digest) {
-	x.record, x.sum = r, sum
+// enterEpoch makes r the current record and resets the per-epoch state.
+func (x *Replica) enterEpoch(r *Record, sum protocols.Digest) {
+	x.record, x.recordDigest = r, sum
 	r.applySignatureRule(x.ownEnv.Auth())
-	x.rosters.enter(r)
-	x.votes, x.diverged = make([]*Handover, len(r.Members)), false
-	x.end, x.next, x.ownHandover, x.draft, x.replayTicksLeft, x.endSigned = nil, nil, nil, nil, 0, false
+	x.rosters.add(r)
+	x.handoverVotes, x.diverged = make([]*Handover, len(r.Members)), false
+	x.epochEnd, x.nextRecord, x.ownHandover, x.draft, x.replayTicksLeft, x.endSigned = nil, nil, nil, nil, 0, false
 }
 
-// announce passes the current members to the host.
-func (x *Replica) announce() {
+// announceMembers passes the current members to the host.
+func (x *Replica) announceMembers() {
 	protocols.Admit(x.env, currentPeers(x.record))
 	x.notifyEntered(x.record, x.links)
 }
 
-// add appends a verified link and enters its epoch.
-func (x *Replica) add(l Link) {
+// appendLink appends a verified link and enters its epoch.
+func (x *Replica) appendLink(l Link) {
 	x.links = append(x.links, l)
 	r := &x.links[len(x.links)-1].Record
-	x.enter(r, r.Digest(x.ownEnv.Auth()))
+	x.enterEpoch(r, r.Digest(x.ownEnv.Auth()))
 }
 
 // rank returns this node's rank in the current epoch, or -1 if it is not a member.
 func (x *Replica) rank() int { return x.record.rank(x.env.Self()) }
 
-// resume restarts the current epoch from the log.
-func (x *Replica) resume() {
+// resumeEpoch restarts the current epoch from the log.
+func (x *Replica) resumeEpoch() {
 	if x.rank() < 0 {
 		x.ownEnv.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Note: protocols.NoteNoMember})
-		x.openLanes(nil, x.boot)
+		x.notifySideLanes(nil, x.boot)
 		return
 	}
 	at := x.newInnerEnv()
@@ -152,7 +158,8 @@ func (x *Replica) resume() {
 	known, state, own := false, x.record.Epoch == 0, false
 	for _, r := range boot.Records {
 		if loggedInEpoch(r, x.record.Epoch) {
-			// A record received from peers does not show that votes were recovered: the log may end right after it.
+			// After a disk loss, a record that was received from peers does not prove that this node has recovered its votes,
+			// because the log may end right after that record.
 			known, state = known || !x.diskLost || r.Path != at.Path() || !smr.Given(r.Message), state || r.Path == at.Path() && smr.HoldsState(r.Message)
 			own = own || r.Path != at.Path() || !smr.Given(r.Message)
 			at.markLogged(innerPath(x.record.Epoch, r.Path))
@@ -161,63 +168,63 @@ func (x *Replica) resume() {
 	if !known && x.diskLost {
 		boot.Kind = protocols.Wiped
 	}
-	x.start(at, boot, !state, nil)
-	if x.end == nil && (!own || x.learner) { // the protocol keeps no log, so replay cannot reach a signed end
+	x.startInner(at, boot, !state, nil)
+	if x.epochEnd == nil && (!own || x.isLearner) { // the protocol keeps no log, so replay cannot reach a signed end
 		x.replayTicksLeft = 0
 	}
-	if known && !x.learner && x.lanes == 1 { // it had recovered, but crashed before logging that
-		x.recovered()
+	if known && !x.isLearner && x.numLanes == 1 { // the node had recovered, but crashed before logging its recovery
+		x.onRecovered()
 	}
 }
 
 // newInnerEnv returns a new Env for the inner replica of the current epoch.
 func (x *Replica) newInnerEnv() *rankEnv {
-	return newRankEnv(epochEnv(x.env, x.record.Epoch), newEpochScope(x.record.Group(), x.observe))
+	return newRankEnv(epochEnv(x.env, x.record.Epoch), newEpochScope(x.record.Group(), x.filterEvent))
 }
 
-// start starts the inner replica of the current epoch. A blank replica has no state: it participates immediately, and
-// fetches the epoch's initial state, or a later state, from the other members. end is set if the replica continues from
-// this incarnation's previous inner replica.
-func (x *Replica) start(at *rankEnv, boot protocols.Boot, blank bool, end *smr.End) {
-	if x.record.Version > x.newest() {
-		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("the cluster speaks version %d since epoch %d, and this program speaks version %d at most: install the release that the others run", x.record.Version, x.record.Epoch, x.newest())})
-		x.openLanes(nil, boot)
+// startInner starts the inner replica of the current epoch. If the parameter blank is true, the replica has no state.
+// It then participates immediately, and fetches the epoch's initial state or a later state from the other members. The
+// parameter end is set if the replica takes over the state of the previous inner replica without a restart.
+func (x *Replica) startInner(at *rankEnv, boot protocols.Boot, blank bool, end *smr.End) {
+	if x.record.Version > x.newestVersion() {
+		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("the cluster speaks version %d since epoch %d, and this program speaks version %d at most: install the release that the others run", x.record.Version, x.record.Epoch, x.newestVersion())})
+		x.notifySideLanes(nil, boot)
 		return
 	}
 	if x.opt.Supports != nil {
 		if err := x.opt.Supports(x.record); err != nil {
 			x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: err.Error()})
-			x.openLanes(nil, boot)
+			x.notifySideLanes(nil, boot)
 			return
 		}
 	}
 	nodes := x.entry.NewReplica(x.config(&x.cfg, x.record, protocols.NodeID(x.rank())))
-	if len(nodes) > x.lanes {
-		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("a replica has %d lanes since epoch %d, and this node has %d: start it with the options of the other members", len(nodes), x.record.Epoch, x.lanes)})
-		x.openLanes(nil, boot)
+	if len(nodes) > x.numLanes {
+		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("a replica has %d lanes since epoch %d, and this node has %d: start it with the options of the other members", len(nodes), x.record.Epoch, x.numLanes)})
+		x.notifySideLanes(nil, boot)
 		return
 	}
-	inner, err := firstLane(nodes) // Of has checked the default options only
+	inner, err := firstLane(nodes) // can fail, because the function Of checked only the default options
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: err.Error()})
-		x.openLanes(nil, boot)
+		x.notifySideLanes(nil, boot)
 		return
 	}
 	x.inner, x.innerEnv = inner, at
 	changes := &smr.Changes{
 		Epoch: x.record.Epoch, Own: x.record.encode(), Applied: (&Trail{links: x.links}).Begun(),
 		Version:   x.record.Version,
-		Judge:     x.changeValidator(x.record, x.sum),
+		Judge:     x.changeValidator(x.record, x.recordDigest),
 		Previous:  x.previousEpoch(end),
-		Ended:     func(e smr.End) { x.end = &e },
+		Ended:     func(e smr.End) { x.epochEnd = &e },
 		EndSigned: x.endSigned,
 		Late:      x.addLateClient,
-		Recovered: x.recovered,
+		Recovered: x.onRecovered,
 	}
 	changes.HasFollowers = x.opt.Readers != nil && len(x.opt.Readers(x.record)) > 0
 	changes.LegacyBatchDigest = x.opt.LegacyBatchDigest && x.record.Version < Cofactored
-	changes.LegacySnapshots = x.opt.LegacySnapshots && x.record.Version < adaptive
-	if x.hasBlocks() && (x.entry.Finality == protocols.Speculative || x.record.Version >= bundling) {
+	changes.LegacySnapshots = x.opt.LegacySnapshots && x.record.Version < versionAdaptive
+	if x.hasBlocks() && (x.entry.Finality == protocols.Speculative || x.record.Version >= versionBundling) {
 		changes.NextBlock = func(next []byte) uint64 { return decodeRecord(next).blockLength(x.cfg.Options) }
 	}
 	if x.opt.Migrate != nil {
@@ -238,11 +245,12 @@ func (x *Replica) start(at *rankEnv, boot protocols.Boot, blank bool, end *smr.E
 	if boot.Kind == protocols.Fresh { // a fresh replica emits no event for its first view
 		x.ownEnv.Emit(protocols.Event{Kind: protocols.EventNewView, Peer: x.record.Members[0].ID})
 	}
-	x.openLanes(nodes, boot)
+	x.notifySideLanes(nodes, boot)
 	inner.Start(at, boot)
 }
 
-// changeValidator returns smr.Changes.Judge for the epoch of a record with this digest.
+// changeValidator returns the callback (smr.Changes.Judge) that validates reconfiguration requests in the given
+// record's epoch. The parameter sum is the record's digest.
 func (x *Replica) changeValidator(record *Record, sum protocols.Digest) func(op []byte) (answer, next []byte) {
 	return func(op []byte) (answer, next []byte) {
 		answer, r, _ := record.validateChange(sum, op, x.ownEnv.Auth(), x.entry.Replicas)
@@ -253,7 +261,7 @@ func (x *Replica) changeValidator(record *Record, sum protocols.Digest) func(op 
 	}
 }
 
-// previousEpoch returns smr.Changes.Previous.
+// previousEpoch describes the preceding epoch for smr.Changes.Previous. It returns nil in the first epoch.
 func (x *Replica) previousEpoch(end *smr.End) *smr.PreviousEpoch {
 	current, previous := x.record, x.founding
 	if n := len(x.links); n == 0 {
@@ -273,8 +281,8 @@ func (x *Replica) previousEpoch(end *smr.End) *smr.PreviousEpoch {
 	}
 }
 
-// observe is the event filter of the inner replica.
-func (x *Replica) observe(ev *protocols.Event) bool {
+// filterEvent tracks the inner replica's recovery from its events, and returns false for an event to suppress.
+func (x *Replica) filterEvent(ev *protocols.Event) bool {
 	switch ev.Kind {
 	case protocols.EventTransfer:
 		if x.keepsState {
@@ -282,16 +290,16 @@ func (x *Replica) observe(ev *protocols.Event) bool {
 			return false
 		}
 	}
-	x.learner = x.learner || ev.Kind == protocols.EventViewChange && ev.Note == protocols.NoteLearns
+	x.isLearner = x.isLearner || ev.Kind == protocols.EventViewChange && ev.Note == protocols.NoteLearns
 	if ev.Kind == protocols.EventProtocol && ev.Note == protocols.NoteRecovered {
-		x.recovered()
+		x.onRecovered()
 	}
 	return true
 }
 
-// recovered notes that the inner replica has recovered from a disk loss. An epoch that ended before the loss can make
-// no progress, so the node cannot have voted in an epoch after this one.
-func (x *Replica) recovered() {
+// onRecovered clears diskLost once the inner replica has recovered from a disk loss. This is safe for later epochs too.
+// Recovery is impossible in an epoch that had ended before the loss, so the node cannot have voted in any later epoch.
+func (x *Replica) onRecovered() {
 	if x.diskLost {
 		x.diskLost, x.lostFlagStale = false, true
 	}
@@ -299,7 +307,7 @@ func (x *Replica) recovered() {
 
 // addLateClient notes a client that waits for the next epoch.
 func (x *Replica) addLateClient(client protocols.NodeID) {
-	if len(x.lateClients) < maxLate && !slices.Contains(x.lateClients, client) {
+	if len(x.lateClients) < maxLateClients && !slices.Contains(x.lateClients, client) {
 		x.lateClients = append(x.lateClients, client)
 	}
 }
@@ -322,7 +330,7 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		return
 	}
 	if e.Path == Path {
-		x.receive(e.From, m)
+		x.receiveEpochMessage(e.From, m)
 		return
 	}
 	switch n := OfPath(e.Path); {
@@ -331,13 +339,14 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 			x.syncEpoch(e.From, n)
 		}
 	case x.inner != nil && v.Checked():
-		if by, ok := x.innerEnv.envelope(e); ok || e.Local {
+		if by, ok := x.innerEnv.translateEnvelope(e); ok || e.Local {
 			x.inner.Receive(by, m, v)
 		}
 	}
 }
 
-// accepts makes the simulator as strict as TCP, where a replica with an unknown key can only exchange links.
+// accepts reports whether a message from this sender may be handled. An unknown replica may send only ASK and LINKS.
+// The TCP host has the same restriction; this check also enforces it in the simulator.
 func (x *Replica) accepts(from protocols.NodeID, m protocols.Message) bool {
 	return x.isKnown(from) || m.Tag() == TagAsk || m.Tag() == TagLinks
 }
@@ -346,8 +355,8 @@ func (x *Replica) isKnown(id protocols.NodeID) bool {
 	return !id.IsReplica() || id < x.record.Next || x.draft != nil && x.draft.record.rank(id) >= 0
 }
 
-// receive handles the messages of this package.
-func (x *Replica) receive(from protocols.NodeID, m protocols.Message) {
+// receiveEpochMessage handles the messages of this package.
+func (x *Replica) receiveEpochMessage(from protocols.NodeID, m protocols.Message) {
 	switch m := m.(type) {
 	case *Handover:
 		x.onHandover(from, m)
@@ -363,13 +372,13 @@ func (x *Replica) receive(from protocols.NodeID, m protocols.Message) {
 		x.onDraft(from, m)
 	case *Hail:
 		x.onHail(from, m)
-	case *strayReport:
+	case *otherEpochReport:
 		for _, s := range m.nodes {
 			if x.isKnown(s.node) {
 				x.syncEpoch(s.node, s.epoch)
 			}
 		}
-		x.ownEnv.Post(m.lane, new(strayAck))
+		x.ownEnv.Post(m.lane, new(otherEpochAck))
 	}
 }
 
@@ -390,14 +399,15 @@ func (x *Replica) Timeout(t protocols.Timer) {
 
 // runDeferred does the work that the inner replica's callbacks have triggered, after its handler has returned.
 func (x *Replica) runDeferred() {
-	if x.end != nil && x.ownHandover == nil && x.replayTicksLeft > 0 { // links were ignored until replay reached this end
+	// Links were ignored until replay reached this end.
+	if x.epochEnd != nil && x.ownHandover == nil && x.replayTicksLeft > 0 {
 		x.loadSavedLinks()
 	}
 	if x.lostFlagStale && x.ownHandover == nil && !x.endSigned { // otherwise compaction would drop the Over record
 		x.lostFlagStale = false
 		x.ownEnv.Compact(&Chain{Links: x.links, Lost: x.diskLost})
 	}
-	if x.end != nil && x.ownHandover == nil {
+	if x.epochEnd != nil && x.ownHandover == nil {
 		x.handOver()
 	}
 }

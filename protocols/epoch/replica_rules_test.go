@@ -32,51 +32,51 @@ func stubProtocol() protocols.Entry {
 	}
 }
 
-// hosted is a replica on a scripted host.
-type hosted struct {
+// hostedReplica is a replica on a scripted host.
+type hostedReplica struct {
 	*Replica
 	host *scripted.Host
 }
 
-func hostReplica(t *testing.T, c *fixture, inner protocols.Entry, id protocols.NodeID, kind protocols.BootKind) *hosted {
+func hostReplica(t *testing.T, c *fixture, inner protocols.Entry, id protocols.NodeID, kind protocols.BootKind) *hostedReplica {
 	e, err := Of(&inner, c.founding, Options{})
 	require.NoError(t, err)
 	cfg := &protocols.Config{Self: id, NewApplication: func() protocols.Application { return checkingApp{} }}
 	cfg.Options, err = protocols.ResolveOptions(e.Options, nil)
 	require.NoError(t, err)
-	x := &hosted{e.NewReplica(cfg)[0].(*Replica), scripted.NewHost(c.ring.Keys(id), e.Messages(), 4)}
+	x := &hostedReplica{e.NewReplica(cfg)[0].(*Replica), scripted.NewHost(c.ring.Keys(id), e.Messages(), 4)}
 	x.Start(x.host.Env(""), protocols.Boot{Kind: kind})
 	return x
 }
 
-func (x *hosted) restart() {
-	x.Replica = &Replica{system: x.system, cfg: x.cfg, lanes: x.lanes}
+func (x *hostedReplica) restart() {
+	x.Replica = &Replica{system: x.system, cfg: x.cfg, numLanes: x.numLanes}
 	x.Start(x.host.Env(""), x.host.Crash())
 }
 
-func (x *hosted) stub() *stubReplica { return x.inner.(*stubReplica) }
+func (x *hostedReplica) stub() *stubReplica { return x.inner.(*stubReplica) }
 
-func (x *hosted) deliver(from protocols.NodeID, m protocols.WireMessage) {
+func (x *hostedReplica) deliver(from protocols.NodeID, m protocols.WireMessage) {
 	x.host.Deliver(x, from, Path, m)
 }
 
-// finish ends the replica's epoch with the state and the record of a link.
-func (x *hosted) finish(l Link) {
+// finishEpoch makes the replica end its epoch with the final state and the next record that the link gives.
+func (x *hostedReplica) finishEpoch(l Link) {
 	x.stub().changes.Ended(smr.End{Applied: l.Applied, Digest: l.State, Record: &smr.StateRecord{Digest: l.State}, Next: l.Record.encode()})
 	x.runDeferred()
 }
 
-// update returns a plan that adds members or changes their keys and addresses.
-func update(members ...Member) Plan { return Plan{F: -1, Lead: protocols.Nobody, Add: members} }
+// updatePlan returns a plan that adds members or changes their keys and addresses.
+func updatePlan(members ...Member) Plan { return Plan{F: -1, Lead: protocols.Nobody, Add: members} }
 
 // firstLink returns a link that replaces member 0 by member 4.
 func (c *fixture) firstLink(t *testing.T) Link {
-	return c.end(c.founding, &c.change(t, c.founding, replace(0, 4)).Record, 0, 1, 2)
+	return c.signLink(c.founding, &c.approvedChange(t, c.founding, replacementPlan(0, 4)).Record, 0, 1, 2)
 }
 
 func TestReadyRequiresAValidDraftAndAQuorumOfHails(t *testing.T) {
 	c := newFixture(4, 1)
-	key, unknown := protocols.Digest{1}, update()
+	key, unknown := protocols.Digest{1}, updatePlan()
 	unknown.Settings = []Setting{{"unknown", 1}}
 	for _, tc := range []struct {
 		name                                             string
@@ -84,21 +84,21 @@ func TestReadyRequiresAValidDraftAndAQuorumOfHails(t *testing.T) {
 		hails                                            protocols.Group
 		fromReplica, unapproved, otherHail, wiped, ready bool
 	}{
-		{name: "valid", plan: replace(0, 4), ready: true},
-		{name: "sent by a replica", plan: update(), fromReplica: true},
-		{name: "not approved", plan: update(), unapproved: true},
-		{name: "gap in the member IDs", plan: replace(0, 5)},
-		{name: "receiver is removed", plan: replace(1, 4)},
+		{name: "valid", plan: replacementPlan(0, 4), ready: true},
+		{name: "sent by a replica", plan: updatePlan(), fromReplica: true},
+		{name: "not approved", plan: updatePlan(), unapproved: true},
+		{name: "gap in the member IDs", plan: replacementPlan(0, 5)},
+		{name: "receiver is removed", plan: replacementPlan(1, 4)},
 		{name: "unknown option", plan: unknown},
-		{name: "distinct keys", plan: update(Member{ID: 4, Verify: key}, Member{ID: 5}), hails: protocols.Group{2, 3, 4}, ready: true},
-		{name: "shared key", plan: update(Member{ID: 4, Verify: key}, Member{ID: 5, Verify: key}), hails: protocols.Group{2, 3, 4}},
-		{name: "one member hails twice", plan: update(), hails: protocols.Group{2, 2}},
-		{name: "a removed member hails", plan: replace(0, 4), hails: protocols.Group{0, 2}},
-		{name: "hails for another draft", plan: update(), otherHail: true},
-		{name: "disk lost", plan: update(), wiped: true},
+		{name: "distinct keys", plan: updatePlan(Member{ID: 4, Verify: key}, Member{ID: 5}), hails: protocols.Group{2, 3, 4}, ready: true},
+		{name: "shared key", plan: updatePlan(Member{ID: 4, Verify: key}, Member{ID: 5, Verify: key}), hails: protocols.Group{2, 3, 4}},
+		{name: "one member hails twice", plan: updatePlan(), hails: protocols.Group{2, 2}},
+		{name: "a removed member hails", plan: replacementPlan(0, 4), hails: protocols.Group{0, 2}},
+		{name: "hails for another draft", plan: updatePlan(), otherHail: true},
+		{name: "disk lost", plan: updatePlan(), wiped: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			change, from, boot := c.change(t, c.founding, tc.plan), operatorID, protocols.Fresh
+			change, from, boot := c.approvedChange(t, c.founding, tc.plan), operatorID, protocols.Fresh
 			hail := &Hail{Record: change.Record.Digest(c.auth(0))}
 			switch {
 			case tc.fromReplica:
@@ -161,12 +161,12 @@ func TestLinkRequiresAQuorumOfMatchingHandovers(t *testing.T) {
 		{"other record", 3, vote(3, func(m *Handover) { m.Next[0]++ }), 0},
 	} {
 		x, second := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), vote(2, valid)
-		x.finish(link)
+		x.finishEpoch(link)
 		x.deliver(2, second)
 		x.deliver(tc.from, tc.third)
 		require.Len(t, x.Links(), tc.links, tc.name)
 		if tc.links == 0 {
-			require.Same(t, second, x.votes[2], "a retransmission is not processed")
+			require.Same(t, second, x.handoverVotes[2], "a retransmission is not processed")
 		}
 		last, err := Prove(c.founding, x.Links(), c.auth(0))
 		require.NoError(t, err, tc.name)
@@ -184,7 +184,7 @@ func TestReplicaFollowsOnlyValidLinks(t *testing.T) {
 		{"valid", func(*Link) {}, 1},
 		{"other state", func(l *Link) { l.State[0]++ }, 0},
 		{"missing signature", func(l *Link) { l.Signatures = l.Signatures[:2] }, 0},
-		{"skipped epoch", func(l *Link) { l.Record.Epoch++; *l = c.end(c.founding, &l.Record, 0, 1, 2) }, 0},
+		{"skipped epoch", func(l *Link) { l.Record.Epoch++; *l = c.signLink(c.founding, &l.Record, 0, 1, 2) }, 0},
 	} {
 		x, link := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), c.firstLink(t)
 		tc.spoil(&link)
@@ -201,12 +201,12 @@ func TestUnknownReplicaCanOnlyExchangeLinks(t *testing.T) {
 	require.Len(t, scripted.Sent[*Ask](x.host), 1)
 }
 
-// The first epoch has the state, and the cost per message, of a cluster without epochs.
+// In the first epoch, the replicated state and the cost per message are the same as in a cluster without epochs.
 func TestFirstEpochIsTransparent(t *testing.T) {
 	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
 	require.Empty(t, x.stub().changes.Own)
 	e := &protocols.Envelope{From: 2, To: 1}
-	translated, _ := x.innerEnv.envelope(e)
+	translated, _ := x.innerEnv.translateEnvelope(e)
 	require.Same(t, e, translated)
 }
 
@@ -215,7 +215,7 @@ func TestSignaturesNameSignersByRank(t *testing.T) {
 	for _, group := range []protocols.Group{{0, 1, 2, 3}, {1, 2, 3, 4}} {
 		a, signature := &rankAuth{c.auth(1), newEpochScope(group, nil)}, c.auth(group[2]).Sign(TagReady, d)
 		for rank := range protocols.NodeID(5) {
-			require.Equal(t, rank == 2, a.VerifyPart(part(&Member{ID: rank}, TagReady, d, signature), 0, 0), "rank %d of %v", rank, group)
+			require.Equal(t, rank == 2, a.VerifyPart(memberSignaturePart(&Member{ID: rank}, TagReady, d, signature), 0, 0), "rank %d of %v", rank, group)
 		}
 	}
 	require.False(t, c.founding.Certified(c.auth(0))(4, d, nil), "rank out of range")
@@ -240,9 +240,9 @@ func TestOnlyOldClustersBelowVersion4UseTheLegacyBatchDigest(t *testing.T) {
 			x.opt.LegacyBatchDigest = old
 			x.restart()
 			require.Equal(t, old, x.stub().changes.LegacyBatchDigest)
-			next := c.change(t, c.founding, Plan{F: -1, Lead: protocols.Nobody, Version: version}).Record
-			link := c.end(c.founding, &next, 0, 1, 2)
-			x.finish(link)
+			next := c.approvedChange(t, c.founding, Plan{F: -1, Lead: protocols.Nobody, Version: version}).Record
+			link := c.signLink(c.founding, &next, 0, 1, 2)
+			x.finishEpoch(link)
 			x.deliver(2, &Links{Links: []Link{link}})
 			require.EqualValues(t, 1, x.stub().changes.Epoch)
 			require.Equal(t, old && version == Extended, x.stub().changes.LegacyBatchDigest)
@@ -257,7 +257,7 @@ func TestReplicaReportsThatItEndedTheEpochInAnotherState(t *testing.T) {
 		if differs {
 			own.State[0]++
 		}
-		x.finish(own)
+		x.finishEpoch(own)
 		x.deliver(operatorID, &Links{Links: []Link{c.firstLink(t)}})
 		require.Equal(t, differs, slices.ContainsFunc(x.host.Events, func(ev protocols.Event) bool {
 			return ev.Note == protocols.NoteWrongState && ev.Index == own.Applied
@@ -268,7 +268,7 @@ func TestReplicaReportsThatItEndedTheEpochInAnotherState(t *testing.T) {
 func TestReplicaReportsOnceThatAWeakQuorumEndedInOtherStates(t *testing.T) {
 	c := newFixture(4, 1)
 	x, link := hostReplica(t, c, stubProtocol(), 3, protocols.Fresh), c.firstLink(t)
-	x.finish(link)
+	x.finishEpoch(link)
 	for peer, reports := range []int{0, 1, 1} {
 		a := c.auth(protocols.NodeID(peer))
 		m := &Handover{Applied: link.Applied, State: link.State, Next: link.Record.Digest(a)}
@@ -282,7 +282,7 @@ func TestReplicaReportsOnceThatAWeakQuorumEndedInOtherStates(t *testing.T) {
 }
 
 func TestLegacySnapshotsEndAtVersion5(t *testing.T) {
-	for _, version := range []uint32{Cofactored, adaptive} {
+	for _, version := range []uint32{Cofactored, versionAdaptive} {
 		c := newFixture(4, 1)
 		c.founding.Version = version
 		x := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh)
@@ -294,17 +294,17 @@ func TestLegacySnapshotsEndAtVersion5(t *testing.T) {
 
 func TestReplicaBoundsTheClientsThatAwaitTheNextEpoch(t *testing.T) {
 	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
-	for i := range protocols.NodeID(maxLate + 1) {
+	for i := range protocols.NodeID(maxLateClients + 1) {
 		x.stub().changes.Late(protocols.FirstClient + i)
 	}
-	require.Len(t, x.lateClients, maxLate)
+	require.Len(t, x.lateClients, maxLateClients)
 }
 
 func TestNextUnusedReplicaIDIsUnknown(t *testing.T) {
 	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
-	x.host.Deliver(x, 4, label(1), new(smr.FetchState))
+	x.host.Deliver(x, 4, epochLabel(1), new(smr.FetchState))
 	x.deliver(4, new(Ask))
 	require.Empty(t, x.host.Sends)
-	x.host.Deliver(x, 3, label(1), new(smr.FetchState))
+	x.host.Deliver(x, 3, epochLabel(1), new(smr.FetchState))
 	require.Len(t, scripted.Sent[*Ask](x.host), 1, "a member in a later epoch is asked for its links")
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/tendermint"
 )
 
-// checkingApp is a stateless application that has a signature verified before each operation.
+// checkingApp is a stateless application that requests a signature check before each operation.
 type checkingApp struct{ protocols.Application }
 
 func (checkingApp) Apply([]byte, protocols.Verify) []byte { return nil }
@@ -28,8 +28,8 @@ func (checkingApp) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigChe
 	return append(dst, protocols.SigCheck{})
 }
 
-// exchange delivers posts and the messages of the ordering protocol until none is left.
-func exchange(nodes []*hosted) {
+// exchangeMessages delivers posts and the messages of the ordering protocol until none is left.
+func exchangeMessages(nodes []*hostedReplica) {
 	for busy := true; busy; {
 		busy = false
 		for _, x := range nodes {
@@ -49,10 +49,12 @@ func exchange(nodes []*hosted) {
 	}
 }
 
-// Replaying the log waits for signature checks, so a restarted replica answers STATUS before it reaches the end again.
+// A replica that has signed the end of an epoch must not help a peer recover from a disk loss in that epoch. This also
+// holds after a restart. Log replay waits for signature checks, so the replica may then answer STATUS before it has
+// reached the end of the epoch again.
 func TestRestartedSignerGivesNoRecoveryHorizon(t *testing.T) {
 	c := newFixture(4, 1)
-	var nodes []*hosted
+	var nodes []*hostedReplica
 	for id := range protocols.NodeID(4) {
 		nodes = append(nodes, hostReplica(t, c, tendermint.Protocol(), id, protocols.Fresh))
 	}
@@ -68,23 +70,23 @@ func TestRestartedSignerGivesNoRecoveryHorizon(t *testing.T) {
 	require.True(t, givesHorizon(), "before the end")
 
 	client := auth.New(c.ring.Keys(operatorID), "", nil)
-	r := &protocols.Request{Client: operatorID, Timestamp: 1, Signed: true, Op: c.change(t, c.founding, update(), 0, 1, 2).Op()}
+	r := &protocols.Request{Client: operatorID, Timestamp: 1, Signed: true, Op: c.approvedChange(t, c.founding, updatePlan(), 0, 1, 2).Op()}
 	r.Auth = client.Sign(protocols.TagRequest, r.Digest(client))
 	for _, n := range nodes {
 		n.host.Deliver(n, operatorID, "", r)
 	}
-	exchange(nodes)
+	exchangeMessages(nodes)
 	require.NotNil(t, x.ownHandover)
 	require.False(t, givesHorizon(), "after the end")
 
 	x.restart()
-	require.Nil(t, x.end)
+	require.Nil(t, x.epochEnd)
 	require.False(t, givesHorizon(), "during the replay")
 
-	exchange(nodes)
-	x.deliver(2, &Links{Links: []Link{c.end(c.founding, x.next, 0, 2, 3)}})
+	exchangeMessages(nodes)
+	x.deliver(2, &Links{Links: []Link{c.signLink(c.founding, x.nextRecord, 0, 2, 3)}})
 	x.host.Sends = nil
-	x.host.Deliver(x, 0, label(1)+"/"+smr.OrdererPath, &slots.Status{Learns: true})
+	x.host.Deliver(x, 0, epochLabel(1)+"/"+smr.OrdererPath, &slots.Status{Learns: true})
 	require.False(t, scripted.Sent[*slots.Status](x.host)[0].Learns, "in the next epoch")
 }
 
@@ -93,12 +95,12 @@ func TestSignedEndSurvivesASlowReplay(t *testing.T) {
 	link := c.firstLink(t)
 	x := hostReplica(t, c, stubProtocol(), 1, protocols.Wiped)
 	x.innerEnv.Log(new(protocols.Request))
-	x.finish(link)
+	x.finishEpoch(link)
 	for range 2 {
 		x.restart()
 		x.deliver(2, &Links{Links: []Link{link}})
 		require.Empty(t, x.Links(), "a signer waits for its replay")
-		x.host.Advance(x, replayTicks*slowTick)
+		x.host.Advance(x, replayTimeoutTicks*maxTickInterval)
 	}
 }
 
@@ -111,7 +113,7 @@ func TestNewEpochAndItsStateAreDurable(t *testing.T) {
 	x.restart()
 	require.Contains(t, x.stub().boot.Records, vote)
 
-	x.finish(link)
+	x.finishEpoch(link)
 	x.deliver(2, &Links{Links: []Link{link}})
 	require.NotContains(t, x.host.Records, vote, "the old epoch is pruned")
 
@@ -127,7 +129,7 @@ func TestDiskLossIsRememberedUntilRecovery(t *testing.T) {
 	x.restart()
 	require.Equal(t, protocols.Wiped, x.stub().boot.Kind)
 	x.stub().changes.Recovered()
-	x.host.Advance(x, tick)
+	x.host.Advance(x, minTickInterval)
 	x.restart()
 	require.Equal(t, protocols.Recovered, x.stub().boot.Kind)
 }

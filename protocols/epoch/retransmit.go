@@ -7,22 +7,22 @@ import "github.com/edgebft/edgebft/protocols"
 // resetTick resets the retransmission backoff.
 func (x *Replica) resetTick() {
 	x.ownEnv.CancelTimer(x.tickTimer)
-	x.tickTimer, x.tickInterval = 0, tick
-	x.arm()
+	x.tickTimer, x.tickInterval = 0, minTickInterval
+	x.armTickTimer()
 }
 
-func (x *Replica) arm() {
+func (x *Replica) armTickTimer() {
 	if x.tickTimer == 0 {
 		x.tickTimer = x.ownEnv.SetTimer(x.tickInterval, timerTick, 0)
 	}
 }
 
-// onTick retransmits HANDOVER if the epoch has ended. Otherwise it asks a random member for a later epoch, because a
-// node that was removed during a partition would never be notified.
+// onTick retransmits HANDOVER if the epoch has ended. Otherwise it polls a random member for a later epoch. Without
+// polling, a node that was removed during a partition would never learn of its removal.
 func (x *Replica) onTick() {
 	x.replayTicksLeft = max(x.replayTicksLeft-1, 0)
 	x.expirePreparedState()
-	if x.ticks++; x.ticks%savedLinksTicks == 0 { // all known members may have left
+	if x.ticks++; x.ticks%ticksPerLinkReload == 0 { // polling is not enough if all known members have left
 		x.loadSavedLinks()
 	}
 	if x.ownHandover != nil {
@@ -30,8 +30,8 @@ func (x *Replica) onTick() {
 	} else if g := x.record.Group().Without(x.env.Self()); len(g) > 0 {
 		x.ownEnv.Send(g[x.ownEnv.Rand().IntN(len(g))], &Ask{Epoch: x.record.Epoch})
 	}
-	x.tickInterval = min(2*x.tickInterval, slowTick)
-	x.arm()
+	x.tickInterval = min(2*x.tickInterval, maxTickInterval)
+	x.armTickTimer()
 }
 
 // loadSavedLinks follows the links from Options.Known if they lead to a later epoch.
@@ -53,7 +53,7 @@ func (x *Replica) syncEpoch(node protocols.NodeID, epoch uint64) {
 // sendLinks sends a lagging node the links that it lacks.
 func (x *Replica) sendLinks(to protocols.NodeID, epoch uint64) {
 	if list := x.linksFrom(epoch); len(list) > 0 && x.allowContact(to, list[len(list)-1].Record.Epoch) {
-		x.budget.Send(to, &Links{Links: list}, x.record.Epoch, epoch/maxLinks)
+		x.linksBudget.Send(to, &Links{Links: list}, x.record.Epoch, epoch/maxLinksPerMessage)
 	}
 }
 
@@ -70,12 +70,12 @@ type contact struct {
 	epoch uint64
 }
 
-// allowContact reports whether a node may now be sent the links to an epoch, or ASK if epoch is 0. This rate limit
-// bounds the cost of a flood of stale messages.
+// allowContact rate-limits LINKS and ASK per receiver, which bounds the cost of a flood of stale messages. It reports
+// whether such a message may be sent now. The parameter epoch is the epoch to which the links lead, or 0 for ASK.
 func (x *Replica) allowContact(to protocols.NodeID, epoch uint64) bool {
 	now := x.env.Now()
 	last, ok := x.lastContact[to]
-	if ok && epoch <= last.epoch && now.Sub(last.at) < tick/4 {
+	if ok && epoch <= last.epoch && now.Sub(last.at) < minTickInterval/4 {
 		return false
 	}
 	if len(x.lastContact) >= maxContacts {

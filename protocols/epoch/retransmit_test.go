@@ -15,7 +15,7 @@ import (
 
 func TestIdleReplicaAsksForLinksWithBoundedBackoff(t *testing.T) {
 	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
-	for i, wait := range []time.Duration{tick, 2 * tick, 4 * tick, 8 * tick, 16 * tick, slowTick, slowTick} {
+	for i, wait := range []time.Duration{minTickInterval, 2 * minTickInterval, 4 * minTickInterval, 8 * minTickInterval, 16 * minTickInterval, maxTickInterval, maxTickInterval} {
 		x.host.Advance(x, wait)
 		require.Len(t, scripted.Sent[*Ask](x.host), i+1)
 	}
@@ -24,9 +24,9 @@ func TestIdleReplicaAsksForLinksWithBoundedBackoff(t *testing.T) {
 func TestRestartedSignerDefersLinksUntilTheLastReplayTick(t *testing.T) {
 	c := newFixture(4, 1)
 	links := &Links{Links: []Link{c.firstLink(t)}}
-	x := restarted(t, c, protocols.Record{Path: smr.OrdererPath, Message: new(protocols.Request)},
+	x := newRestartedReplica(t, c, protocols.Record{Path: smr.OrdererPath, Message: new(protocols.Request)},
 		protocols.Record{Path: Path, Message: new(Over)})
-	for want, ticks := range []int{replayTicks - 1, 1} {
+	for want, ticks := range []int{replayTimeoutTicks - 1, 1} {
 		for range ticks {
 			x.Timeout(protocols.Timer{Path: Path, Kind: timerTick})
 		}
@@ -41,7 +41,7 @@ func TestRateLimitOfLinksExemptsOnlyLaterEpochs(t *testing.T) {
 		wait    time.Duration
 		epoch   uint64
 		allowed bool
-	}{{0, 2, true}, {0, 2, false}, {0, 1, false}, {0, 3, true}, {tick, 1, true}, {0, 3, false}} {
+	}{{0, 2, true}, {0, 2, false}, {0, 1, false}, {0, 3, true}, {minTickInterval, 1, true}, {0, 3, false}} {
 		x.host.Now = x.host.Now.Add(step.wait)
 		require.Equal(t, step.allowed, x.allowContact(2, step.epoch), "step %d", i)
 	}

@@ -16,8 +16,8 @@ import (
 // Path is the instance path of this package's messages, which separates them from the wrapped protocol's messages.
 const Path = "members"
 
-// label returns the path of an epoch's instance. The first epoch has the root path, like a cluster without epochs.
-func label(epoch uint64) string {
+// epochLabel returns the path of an epoch's instance. The first epoch has the root path, like a cluster without epochs.
+func epochLabel(epoch uint64) string {
 	if epoch == 0 {
 		return ""
 	}
@@ -39,7 +39,7 @@ func OfPath(path string) uint64 {
 
 // rosters holds the membership of each epoch for all nodes of a process or simulation. An epoch has a unique record, so
 // it does not matter which node adds it first.
-type rosters struct{ all atomic.Pointer[[]*roster] }
+type rosters struct{ byEpoch atomic.Pointer[[]*roster] }
 
 // roster is an epoch's membership as the wrapped protocol sees it.
 type roster struct {
@@ -47,10 +47,10 @@ type roster struct {
 	f     int
 }
 
-func (x *rosters) enter(r *Record) {
+func (x *rosters) add(r *Record) {
 	epoch := r.Epoch
 	for {
-		old := x.all.Load()
+		old := x.byEpoch.Load()
 		var list []*roster
 		if old != nil {
 			if uint64(len(*old)) > epoch && (*old)[epoch] != nil {
@@ -62,15 +62,15 @@ func (x *rosters) enter(r *Record) {
 			list = append(list, nil)
 		}
 		list[epoch] = &roster{r.Group(), int(r.F)}
-		if x.all.CompareAndSwap(old, &list) {
+		if x.byEpoch.CompareAndSwap(old, &list) {
 			return
 		}
 	}
 }
 
-// of returns the roster of an epoch, or nil if no local node has entered it.
-func (x *rosters) of(epoch uint64) *roster {
-	if list := x.all.Load(); list != nil && epoch < uint64(len(*list)) {
+// forEpoch returns the roster of an epoch, or nil if no local node has entered it.
+func (x *rosters) forEpoch(epoch uint64) *roster {
+	if list := x.byEpoch.Load(); list != nil && epoch < uint64(len(*list)) {
 		return (*list)[epoch]
 	}
 	return nil
@@ -81,7 +81,7 @@ func rankOf(g protocols.Group, id protocols.NodeID) protocols.NodeID {
 	if !id.IsReplica() {
 		return id
 	}
-	return protocols.NodeID(g.Index(id)) // -1 is Nobody
+	return protocols.NodeID(g.Index(id)) // Index returns -1 for a non-member, which equals protocols.Nobody
 }
 
 // memberAt is the inverse of rankOf.
@@ -95,13 +95,13 @@ func memberAt(g protocols.Group, rank protocols.NodeID) protocols.NodeID {
 	return protocols.Nobody
 }
 
-// table returns the message types of the wrapped protocol and of this package. The protocol's messages name replicas by
-// rank, so their signers are translated into member IDs.
-func (x *rosters) table(inner *protocols.MessageTable) *protocols.MessageTable {
+// messageTable returns the message types of the wrapped protocol and of this package. The protocol's messages name
+// replicas by rank, so their signers are translated into member IDs.
+func (x *rosters) messageTable(inner *protocols.MessageTable) *protocols.MessageTable {
 	var list []protocols.MessageType
 	for _, mt := range inner.Types() {
 		own := *mt
-		own.Parts, own.Likely = x.parts(mt.Parts, protocols.Part{Kind: protocols.PartUnknown}), x.parts(mt.Likely)
+		own.Parts, own.Likely = x.translateParts(mt.Parts, protocols.Part{Kind: protocols.PartUnknown}), x.translateParts(mt.Likely)
 		list = append(list, own)
 	}
 	for _, mt := range smr.StateRecordTypes() {
@@ -112,16 +112,18 @@ func (x *rosters) table(inner *protocols.MessageTable) *protocols.MessageTable {
 	return protocols.NewMessageTable(list, messageTypes())
 }
 
-type partsOf = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part
+type partsFunc = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part
 
-// parts wraps a function so that it translates signers into member IDs. For an epoch that no local node has entered,
-// the wrapper returns unknown, because the node may enter that epoch while the message waits in its inbox.
-func (x *rosters) parts(inner partsOf, unknown ...protocols.Part) partsOf {
+// translateParts wraps a function that lists a message's authenticated parts, and translates their signers from ranks
+// into member IDs. If no local node has entered the message's epoch, the wrapper appends the parts in the parameter
+// unknown instead. Such a message must not appear verified, because the node may enter that epoch while the message
+// waits in its inbox.
+func (x *rosters) translateParts(inner partsFunc, unknown ...protocols.Part) partsFunc {
 	if inner == nil {
 		return nil
 	}
 	return func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
-		r := x.of(OfPath(e.Path))
+		r := x.forEpoch(OfPath(e.Path))
 		if r == nil {
 			return append(dst, unknown...)
 		}

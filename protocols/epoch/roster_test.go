@@ -11,21 +11,21 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// A message can pass admission before its epoch is known, and reach the replica afterwards. The client's MAC has not
-// been verified then, so no verdict may report it as valid.
+// The host can receive a message before its epoch is known, and deliver it after the replica has entered that epoch.
+// The host could not verify the client's MAC, so the verdicts must not report that MAC as valid.
 func TestPartsOfAFutureEpochAreUnchecked(t *testing.T) {
 	c := newFixture(4, 1)
 	known := new(rosters)
-	known.enter(c.founding)
-	mt := known.table(pbft.Protocol().Messages()).Lookup(protocols.TagRequest)
+	known.add(c.founding)
+	mt := known.messageTable(pbft.Protocol().Messages()).Lookup(protocols.TagRequest)
 	forged := &protocols.Request{Client: protocols.FirstClient, Timestamp: 1, Auth: make([]byte, 4*protocols.MACSize)}
 	kind := func() protocols.PartKind {
-		parts := mt.Parts(nil, c.auth(0), &protocols.Envelope{From: 1, To: 0, Path: label(1), Type: mt}, forged)
+		parts := mt.Parts(nil, c.auth(0), &protocols.Envelope{From: 1, To: 0, Path: epochLabel(1), Type: mt}, forged)
 		require.Len(t, parts, 1)
 		return parts[0].Kind
 	}
 	require.Equal(t, protocols.PartUnknown, kind())
-	known.enter(&c.history(t, 1)[0].Record)
+	known.add(&c.buildLinkChain(t, 1)[0].Record)
 	require.Equal(t, protocols.PartMAC, kind())
 
 	v := protocols.Unchecked()

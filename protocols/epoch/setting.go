@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Name prefixes of the settings that are not protocol options. Records have such settings from version Seated on.
+// Name prefixes of the settings that are not protocol options. Such settings require cluster version [Seated] or later.
 const (
 	appPrefix    = "app."
 	memberPrefix = "member."
@@ -68,28 +68,29 @@ func (r *Record) blockLength(founding protocols.Options) uint64 {
 	return uint64(founding.Int(blockOption))
 }
 
-// checkBlockLength rejects a block length to which some member might not convert its state. From version bundling, all
-// members convert it to any length, and readers cross the change by a state transfer. A speculative protocol that began
-// without blocks may also enable them and disable them again.
+// checkBlockLength rejects a change of the block length if some member might be unable to convert its state. From
+// versionBundling on, any positive length is allowed: all members convert their state, and block readers catch up by a
+// state transfer. A speculative protocol that began without blocks may also enable blocks and disable them again.
 func (x *system) checkBlockLength(founding protocols.Options, old, next *Record) error {
 	_, wasSet := old.Setting(blockOption)
 	if _, isSet := next.Setting(blockOption); !x.hasBlocks() || !wasSet && !isSet {
 		return nil
 	}
 	before, after := old.blockLength(founding), next.blockLength(founding)
-	if before == after || after > 0 && old.Version >= bundling {
+	if before == after || after > 0 && old.Version >= versionBundling {
 		return nil
 	}
 	optional := x.entry.Finality == protocols.Speculative && founding.Int(blockOption) == 0
-	migrated := x.opt.Application != nil && x.opt.Application(old) != nil // this cannot be reversed
+	migrated := x.opt.Application != nil && x.opt.Application(old) != nil // a migration cannot be reversed
 	switch {
 	case after == 0 && (!optional || migrated):
 		return fmt.Errorf("the option block cannot change from %d to 0, because readers may depend on the blocks", before)
 	case !optional || before > 0 && after > 0:
 		return fmt.Errorf("the option block cannot change from %d to %d below cluster version %d; upgrade the cluster",
-			before, after, bundling)
-	case smr.StateBlock(after, true) > 0 && old.Version < adaptive: // older releases would not convert their state
-		return fmt.Errorf("enabling blocks of %d requests needs cluster version %d; upgrade the cluster", after, adaptive)
+			before, after, versionBundling)
+	case smr.StateBlock(after, true) > 0 && old.Version < versionAdaptive: // older releases would not convert their state
+		return fmt.Errorf("enabling blocks of %d requests needs cluster version %d; upgrade the cluster",
+			after, versionAdaptive)
 	}
 	return nil
 }

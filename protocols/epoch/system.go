@@ -15,11 +15,11 @@ import (
 
 // system is the state shared by the nodes of a simulated cluster or of a process.
 type system struct {
-	entry    *protocols.Entry // the wrapped protocol
-	founding *Record
-	rosters  *rosters
-	caches   *linkCaches
-	opt      Options
+	entry      *protocols.Entry // the wrapped protocol
+	founding   *Record
+	rosters    *rosters
+	linkCaches *linkCaches
+	opt        Options
 }
 
 // Options holds the host's settings and callbacks.
@@ -32,13 +32,14 @@ type Options struct {
 	// LegacyBatchDigest is true for a cluster that a release up to acca9340 created. RBFT then keeps that release's batch
 	// digest in epochs below version Cofactored.
 	LegacyBatchDigest bool
-	// LegacySnapshots is true for a cluster that a release up to 306e23b5 created. Its logs stay readable by that release
-	// below cluster version 5, so that an upgrade can be rolled back.
+	// LegacySnapshots is true for a cluster that a release up to 306e23b5 created. While the cluster version is below 5,
+	// replicas then write logs that the old release can read, so that an upgrade can be rolled back.
 	LegacySnapshots bool
-	// MaxFaults is the largest f of any epoch, or 0 if unknown. If the number of lanes grows with f, it avoids lanes that
-	// would never be used.
+	// MaxFaults is the largest f of any epoch, or 0 if unknown. In protocols whose number of lanes grows with f, setting
+	// MaxFaults avoids creating lanes that would never be used.
 	MaxFaults int
-	// Joins is true if members are going to join. Of then rejects a protocol whose replicas cannot start without a state.
+	// Joins is true if members are going to join. The function [Of] then rejects a protocol whose replicas cannot start
+	// without a state.
 	Joins bool
 	// Entered, if set, is called on a node's lane when that node enters an epoch.
 	Entered func(r *Record, links []Link)
@@ -71,8 +72,8 @@ func (x *system) liveQuorum(r *Record) int {
 	return max(r.quorum(), x.entry.QuorumSize(len(r.Members), int(r.F)))
 }
 
-// newest returns the highest cluster version that the nodes of this process support.
-func (x *system) newest() uint32 { return cmp.Or(x.opt.Newest, maxVersion) }
+// newestVersion returns the highest cluster version that the nodes of this process support.
+func (x *system) newestVersion() uint32 { return cmp.Or(x.opt.Newest, maxVersion) }
 
 // notifyEntered calls Options.Entered, if it is set.
 func (x *system) notifyEntered(r *Record, links []Link) {
@@ -87,19 +88,19 @@ func Of(e *protocols.Entry, founding *Record, opt Options) (*protocols.Entry, er
 	if e.NewReplica == nil {
 		return nil, fmt.Errorf("%s: reconfiguration is not supported, because an external library runs the replicas", e.Name)
 	}
-	x := &system{entry: e, founding: founding, rosters: new(rosters), caches: new(linkCaches), opt: opt}
-	x.rosters.enter(founding)
+	x := &system{entry: e, founding: founding, rosters: new(rosters), linkCaches: new(linkCaches), opt: opt}
+	x.rosters.add(founding)
 	probe := protocols.Config{N: len(founding.Members), F: int(founding.F), Replicas: protocols.Replicas(len(founding.Members)), NewApplication: func() protocols.Application { return nil }}
 	probe.Options, _ = protocols.ResolveOptions(e.Options, nil) // defaults are valid
 	if err := x.checkMethods(&probe); err != nil {
 		return nil, fmt.Errorf("%s: reconfiguration is not implemented for this protocol: %w", e.Name, err)
 	}
 	out := *e
-	out.Messages = func() *protocols.MessageTable { return x.rosters.table(e.Messages()) }
+	out.Messages = func() *protocols.MessageTable { return x.rosters.messageTable(e.Messages()) }
 	out.Lanes = x.laneNames
 	out.NewReplica = func(c *protocols.Config) []protocols.Node {
 		nodes := make([]protocols.Node, len(x.laneNames(c)))
-		nodes[0] = &Replica{system: x, cfg: *c, lanes: len(nodes)}
+		nodes[0] = &Replica{system: x, cfg: *c, numLanes: len(nodes)}
 		for i := 1; i < len(nodes); i++ {
 			nodes[i] = new(sideLane)
 		}
@@ -107,12 +108,13 @@ func Of(e *protocols.Entry, founding *Record, opt Options) (*protocols.Entry, er
 	}
 	out.NewClient = func(c *protocols.Config) protocols.Client { return &Client{system: x, cfg: *c} }
 	if e.Observers != nil {
-		out.Observers = x.observers
+		out.Observers = x.newObservers
 	}
 	return &out, nil
 }
 
-// checkMethods returns an error that names the methods that the protocol's nodes lack for reconfiguration.
+// checkMethods returns an error if the protocol's nodes lack methods that reconfiguration needs. The error names those
+// methods.
 func (x *system) checkMethods(c *protocols.Config) error {
 	first, err := firstLane(x.entry.NewReplica(c))
 	if err != nil {
@@ -132,19 +134,20 @@ func (x *system) checkMethods(c *protocols.Config) error {
 }
 
 // firstLane returns the lane of a replica that executes requests.
-func firstLane(lanes []protocols.Node) (instance, error) {
+func firstLane(lanes []protocols.Node) (innerReplica, error) {
 	if len(lanes) == 0 {
 		return nil, errors.New("Entry.NewReplica returned no lanes")
 	}
-	first, ok := lanes[0].(instance)
+	first, ok := lanes[0].(innerReplica)
 	if !ok {
 		return nil, fmt.Errorf("the replica %T needs the methods Follow and Close of smr.Replica", lanes[0])
 	}
 	return first, nil
 }
 
-// instance is the inner replica of one epoch or, if it has several lanes, the first lane, which executes requests.
-type instance interface {
+// innerReplica is the wrapped protocol's replica for one epoch. If that replica has several lanes, it is the first
+// lane, which executes requests.
+type innerReplica interface {
 	protocols.Node
 	// Follow is called before Start.
 	Follow(c *smr.Changes)
@@ -238,8 +241,8 @@ func messageTypes() []protocols.MessageType {
 		mutation("state", func(h *Handover, r *rand.Rand) { h.State[r.IntN(len(h.State))] ^= 1 }),
 		mutation("next", func(h *Handover, r *rand.Rand) { h.Next[r.IntN(len(h.Next))] ^= 1 }),
 	}
-	// LINKS needs no seal because it is self-certifying. A replica whose key was replaced has no other way to learn of
-	// it.
+	// LINKS needs no MAC, because it is self-certifying. This lets it reach a replica whose key was replaced, which has
+	// no other way to learn of the replacement.
 	links := plain(TagLinks, "LINKS", protocols.ClassClient, func() protocols.WireMessage { return new(Links) }, nil)
 	links.Seal = protocols.SealNone
 	return []protocols.MessageType{

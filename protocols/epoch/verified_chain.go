@@ -27,9 +27,9 @@ var ErrLater = errors.New("certificate: issued in a later epoch")
 func NewTrail(founding *Record) *Trail { return &Trail{founding: founding} }
 
 // Record returns the record of the last epoch that is known.
-func (t *Trail) Record() *Record { return t.of(uint64(len(t.links))) }
+func (t *Trail) Record() *Record { return t.recordOf(uint64(len(t.links))) }
 
-func (t *Trail) of(epoch uint64) *Record {
+func (t *Trail) recordOf(epoch uint64) *Record {
 	if epoch == 0 {
 		return t.founding
 	}
@@ -44,20 +44,20 @@ func (t *Trail) Begun() uint64 {
 	return t.links[len(t.links)-1].Applied
 }
 
-// At returns the record of the epoch that executed a request; requests count from 1. The result is correct for requests
-// that a valid certificate covers.
+// At returns the record of the epoch that executed the request with the given 1-based index. The result is guaranteed
+// to be correct only if a valid certificate covers that request.
 func (t *Trail) At(request uint64) *Record {
-	return t.of(uint64(sort.Search(len(t.links), func(i int) bool { return t.links[i].Applied >= request })))
+	return t.recordOf(uint64(sort.Search(len(t.links), func(i int) bool { return t.links[i].Applied >= request })))
 }
 
-// Learn appends the valid prefix of the links, and returns the error of the first invalid link. more reports that the
-// sender may have further links.
+// Learn appends the valid prefix of the links, and returns the error of the first invalid link. The boolean result is
+// true if the sender may have further links.
 func (t *Trail) Learn(m *Links, auth protocols.Auth) (more bool, err error) {
 	last := t.Record()
-	links := last.after(m.Links)
-	good, err := last.prove(links, auth)
+	links := last.laterLinks(m.Links)
+	good, err := last.verifyLinks(links, auth)
 	t.links = append(t.links, links[:good]...)
-	return err == nil && good > 0 && len(m.Links) == maxLinks, err
+	return err == nil && good > 0 && len(m.Links) == maxLinksPerMessage, err
 }
 
 // Ask returns a request for later links.
@@ -69,7 +69,7 @@ func (t *Trail) Answer(m *Ask) *Links {
 		return nil
 	}
 	list := t.links[m.Epoch:]
-	return &Links{Links: slices.Clip(list[:min(len(list), maxLinks)])}
+	return &Links{Links: slices.Clip(list[:min(len(list), maxLinksPerMessage)])}
 }
 
 // Certified returns an error if a certificate is invalid. An epoch's members cannot certify requests after its end,
@@ -81,7 +81,7 @@ func (t *Trail) Certified(c *smr.Certificate, auth protocols.Auth) error {
 	case e < last && c.Applied > t.links[e].Applied:
 		return fmt.Errorf("certificate: covers %d requests, but epoch %d ended after %d", c.Applied, e, t.links[e].Applied)
 	}
-	r := t.of(c.Epoch)
+	r := t.recordOf(c.Epoch)
 	return smr.VerifyCertificate(c, auth, r.Certified(auth), len(r.Members), int(r.F))
 }
 
@@ -93,7 +93,7 @@ func (t *Trail) Current(c *smr.Certificate) error {
 		return nil
 	}
 	current := 0
-	for rank, then := range t.of(c.Epoch).Members {
+	for rank, then := range t.recordOf(c.Epoch).Members {
 		now := last.Member(then.ID)
 		if now != nil && now.Verify == then.Verify && slices.Contains(c.Signers, protocols.NodeID(rank)) {
 			current++
@@ -106,7 +106,7 @@ func (t *Trail) Current(c *smr.Certificate) error {
 	return nil
 }
 
-// Within returns the Env in which a node talks to the replicas of the last known epoch, by their ranks.
+// Within wraps env so that a node can address the replicas of the last known epoch by rank (0 to n-1).
 func (t *Trail) Within(env protocols.Env) protocols.Env {
 	r := t.Record()
 	return newRankEnv(epochEnv(env, r.Epoch), newEpochScope(r.Group(), nil))

@@ -13,30 +13,31 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Queue holds waiting signatures, oldest first. T identifies the caller of a Job. The zero value is empty. A Queue is not
-// safe for concurrent use, and is bounded by the windows of the protocols.
+// Queue holds the signatures that wait for verification, oldest first. T identifies the caller of a Job. The zero value
+// is empty. A Queue is not safe for concurrent use. It has no size limit, because the protocols limit their work in
+// flight.
 type Queue[T any] struct {
 	checks []protocols.SigCheck
 	jobs   []*Job[T]
 }
 
-// Job is one call of Add.
+// Job tracks the verification of the signatures from one call of Add.
 type Job[T any] struct {
 	Caller T
 	// Invalid has the indexes of the invalid signatures in ascending order, once Finish has returned the job.
 	Invalid []int
 
-	size, taken, finished int
+	size, numTaken, numFinished int
 }
 
 // Batch holds the signatures that one worker verifies together.
 type Batch[T any] struct {
 	Checks []protocols.SigCheck
-	parts  []part[T]
+	parts  []jobRange[T]
 }
 
-// part is a range of the signatures of a job.
-type part[T any] struct {
+// jobRange is a range of the signatures of a job.
+type jobRange[T any] struct {
 	job         *Job[T]
 	first, size int
 }
@@ -50,7 +51,8 @@ func (q *Queue[T]) Add(caller T, checks []protocols.SigCheck) {
 // Empty reports whether all work has been taken.
 func (q *Queue[T]) Empty() bool { return len(q.jobs) == 0 }
 
-// Take removes and returns one worker's share of the waiting signatures. free is the number of idle workers.
+// Take removes and returns one worker's share of the waiting signatures. The parameter free is the number of idle
+// workers.
 func (q *Queue[T]) Take(free int) Batch[T] {
 	waiting := len(q.checks)
 	if waiting > 0 && q.checks[0].Cofactored {
@@ -62,9 +64,9 @@ func (q *Queue[T]) Take(free int) Batch[T] {
 	q.checks = q.checks[n:]
 	for len(q.jobs) > 0 && (n > 0 || q.jobs[0].size == 0) {
 		j := q.jobs[0]
-		size := min(n, j.size-j.taken)
-		b.parts = append(b.parts, part[T]{j, j.taken, size})
-		if n, j.taken = n-size, j.taken+size; j.taken == j.size {
+		size := min(n, j.size-j.numTaken)
+		b.parts = append(b.parts, jobRange[T]{j, j.numTaken, size})
+		if n, j.numTaken = n-size, j.numTaken+size; j.numTaken == j.size {
 			q.jobs = q.jobs[1:]
 		}
 	}
@@ -74,8 +76,9 @@ func (q *Queue[T]) Take(free int) Batch[T] {
 	return b
 }
 
-// Finish takes the ascending indexes of the invalid signatures in b.Checks, and returns the jobs that are now complete.
-// It needs the same mutual exclusion as the Queue.
+// Finish records the result of verifying the batch, and returns the jobs that are now complete. Its argument lists the
+// indexes of the invalid signatures in b.Checks, in ascending order. The caller must hold the lock that guards the
+// Queue.
 func (b Batch[T]) Finish(invalid []int) (complete []*Job[T]) {
 	offset := 0
 	for _, p := range b.parts {
@@ -83,7 +86,7 @@ func (b Batch[T]) Finish(invalid []int) (complete []*Job[T]) {
 		for ; len(invalid) > 0 && invalid[0] < offset+p.size; invalid = invalid[1:] {
 			j.Invalid = append(j.Invalid, p.first+invalid[0]-offset)
 		}
-		if offset, j.finished = offset+p.size, j.finished+p.size; j.finished == j.size {
+		if offset, j.numFinished = offset+p.size, j.numFinished+p.size; j.numFinished == j.size {
 			slices.Sort(j.Invalid)
 			complete = append(complete, j)
 		}

@@ -28,7 +28,7 @@ func TestTakeGathersAndShares(t *testing.T) {
 	}
 }
 
-// Suspect stands for an invalid signature here.
+// The test verifies no real signatures. It uses the field SigCheck.Suspect to mark a signature as invalid.
 func TestEveryJobGetsItsVerdictsOnce(t *testing.T) {
 	invalid := func(checks []protocols.SigCheck) (list []int) {
 		for i, c := range checks {
