@@ -27,7 +27,8 @@ type (
 	Auction = agent.Auction
 	// Service requests a device's readings from the provider with the best offer.
 	Service = agent.Service
-	// Provider delivers the data of a Service. Epoch is a provider's gain or loss in one epoch of the service.
+	// Provider delivers the data of a Service. Epoch describes what a provider earned or lost in one epoch (billing
+	// period) of the service.
 	Provider = agent.Provider
 	Epoch    = agent.Epoch
 	// Auditor measures a provider's uptime.
@@ -59,8 +60,8 @@ type (
 	Slots    = agent.Slots
 	Meter    = agent.Meter
 	Schedule = agent.Schedule
-	// Escrow locks the payment for a parcel. Carrier anchors the parcel's events in the ledger, and Trip simulates such
-	// events.
+	// Escrow locks the payment for a parcel. Carrier records the hashes of the parcel's tracking events in the ledger,
+	// and Trip simulates tracking events.
 	Escrow  = agent.Escrow
 	Carrier = agent.Carrier
 	Trip    = agent.Trip

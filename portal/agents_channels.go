@@ -4,5 +4,6 @@ package portal
 
 import "github.com/edgebft/edgebft/portal/internal/agent"
 
-// ChannelClaims redeems the promises that a Device received for single readings. Payers use client.Channel.
+// ChannelClaims redeems the signed payment promises that a Device received for single readings. The paying side of a
+// channel is client.Channel.
 type ChannelClaims = agent.ChannelClaims

@@ -7,9 +7,9 @@ import "github.com/edgebft/edgebft/portal/internal/agent"
 type (
 	// ParcelOrder describes an Escrow that was locked.
 	ParcelOrder = agent.ParcelOrder
-	// EventResult is the outcome of an event that a Carrier was given.
+	// EventResult is the outcome of one parcel tracking event that was passed to a Carrier.
 	EventResult = agent.EventResult
-	// EnergyTrade is an order or a report of a Meter.
+	// EnergyTrade describes an order that a Meter placed, or the settlement of that order after the meter's report.
 	EnergyTrade = agent.EnergyTrade
 )
 

@@ -18,7 +18,7 @@ type (
 	ServiceContract = agent.ServiceContract
 	// ServiceStatus is the current state of a service.
 	ServiceStatus = agent.ServiceStatus
-	// ServiceVerdict is the outcome of an epoch.
+	// ServiceVerdict is the outcome of one epoch (billing period) of a service.
 	ServiceVerdict = agent.ServiceVerdict
 	// ServiceFrame is an image from a service's active provider.
 	ServiceFrame = agent.ServiceFrame

@@ -33,7 +33,7 @@ func BenchmarkTransaction(b *testing.B) {
 		}
 	})
 	maps.Copy(w.seeds, seeds)
-	g := w.portal(0)
+	g := w.startPortal(0)
 	g.http.Transport = &http.Transport{MaxIdleConnsPerHost: 1000}
 	for _, parallel := range []int{1, 16, len(names)} {
 		b.Run(fmt.Sprintf("accounts=%d", parallel), func(b *testing.B) {
@@ -78,12 +78,12 @@ func BenchmarkTransaction(b *testing.B) {
 }
 
 func nonceOf(b *testing.B, g *testPortal, account uint64) (nonce uint64) {
-	x := g.get("/v1/accounts/" + decimal(account))
-	_, err := scan(x["nonce"], &nonce)
+	x := g.get("/v1/accounts/" + formatDecimal(account))
+	_, err := scanUint(x["nonce"], &nonce)
 	require.NoError(b, err)
 	return nonce
 }
 
-func decimal(v uint64) string { return fmt.Sprint(v) }
+func formatDecimal(v uint64) string { return fmt.Sprint(v) }
 
-func scan(v any, into *uint64) (int, error) { return fmt.Sscan(fmt.Sprint(v), into) }
+func scanUint(v any, into *uint64) (int, error) { return fmt.Sscan(fmt.Sprint(v), into) }

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
 )
 
-// signIn opens an empty browser and loads a key through the account page.
+// signIn opens a browser without stored state, and loads the key through the account page.
 func (g *testPortal) signIn(t *testing.T, key [32]byte) *browser.Tab {
 	t.Helper()
 	tab := browser.NewTab(t, g.url)

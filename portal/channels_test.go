@@ -19,11 +19,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// readingSeller starts validators with a fee of 1, a portal, and a device that has 1 token and charges 2 per reading.
-func readingSeller(t *testing.T) (w *testMarket, g *testPortal, device market.ID, earned func() uint64) {
+// startReadingSeller starts validators with a fee of 1, a portal, and a device that has 1 token and charges 2 per
+// reading.
+func startReadingSeller(t *testing.T) (w *testMarket, g *testPortal, device market.ID, earned func() uint64) {
 	skipIfShort(t)
 	w = newTestMarket(t, func(f *founding.File) { f.Params = founding.Params{"minimum_fee": 1} })
-	g = w.portal(0)
+	g = w.startPortal(0)
 	d := Device{
 		Portal: g.url, Key: [32]byte{1}, Maker: new([32]byte(w.seeds["maker"])), Owner: new([32]byte(w.seeds["alice"])),
 		Title: "<b>Meter</b>", Pause: 20 * time.Millisecond, ReadingPrice: 2, Promises: filepath.Join(t.TempDir(), "p"),
@@ -39,13 +40,13 @@ func readingSeller(t *testing.T) (w *testMarket, g *testPortal, device market.ID
 		return err == nil
 	})
 	owner := fmt.Sprint("/v1/accounts/", w.wallet("alice").Account)
-	before := g.number(owner, "balance")
-	return w, g, device, func() uint64 { return g.number(owner, "balance") - before }
+	before := g.getNumber(owner, "balance")
+	return w, g, device, func() uint64 { return g.getNumber(owner, "balance") - before }
 }
 
 func TestChannelInPython(t *testing.T) {
 	testenv.Needs(t, "Python with cryptography")
-	w, g, device, earned := readingSeller(t)
+	w, g, device, earned := startReadingSeller(t)
 	out := python.Run(t, []string{"cryptography"}, `
 import sys
 sys.path.insert(0, "../python")
@@ -81,10 +82,11 @@ print(bob.open_channel(device, 7).close()["state"])  # not worth the device's fe
 	w.requireBalancesByName(g, map[string]string{"bob": "49979"}) // 10 paid, 7 locked, 4 fees
 }
 
-// A buyer opens a channel and pays in one browser, then continues and closes it in an empty one.
+// A buyer opens a channel and pays in one browser. The buyer then continues to pay in a second browser, which has no
+// stored state, and closes the channel there.
 func TestChannelInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	w, g, device, earned := readingSeller(t)
+	w, g, device, earned := startReadingSeller(t)
 	open := func(want string) *browser.Tab {
 		b := g.signIn(t, w.seeds["bob"])
 		b.Go("/channels")
@@ -119,7 +121,7 @@ func TestChannelInBrowser(t *testing.T) {
 	require.NoError(t, err)
 	offer, err := client.New(g.url).ReadingOffer(t.Context(), device)
 	require.NoError(t, err)
-	offer.Price = 1 // as if the device had raised it afterwards
+	offer.Price = 1 // as if the device raised its price after the channel was opened
 	_, err = bob.OpenChannel(t.Context(), offer, 11)
 	require.NoError(t, err)
 	b.Go("/channels")

@@ -36,8 +36,8 @@ func dialStation(t *testing.T, url string) remoteStation {
 	return remoteStation{t, conn}
 }
 
-// event sends an event of the transaction tx, and returns the token's status. It omits the meter value if wh is 0.
-func (s remoteStation) event(tx, kind, token string, evse, wh int) ocpp.Status {
+// sendEvent sends an event of the transaction tx, and returns the token's status. It omits the meter value if wh is 0.
+func (s remoteStation) sendEvent(tx, kind, token string, evse, wh int) ocpp.Status {
 	e := ocpp.TransactionEvent{
 		Type: kind, Timestamp: time.Unix(1e9, 0), SeqNo: new(int32(wh)),
 		Token: &ocpp.Token{Token: token}, EVSE: &ocpp.EVSE{ID: evse},
@@ -51,8 +51,8 @@ func (s remoteStation) event(tx, kind, token string, evse, wh int) ocpp.Status {
 	return v.Token.Status
 }
 
-// accept accepts the next command and returns its payload.
-func (s remoteStation) accept(action string) string {
+// acceptCommand accepts the next command that the station receives, and returns the command's payload.
+func (s remoteStation) acceptCommand(action string) string {
 	var call []any
 	require.NoError(s, s.conn.ReadJSON(&call))
 	require.Equal(s, action, call[2])
@@ -64,15 +64,15 @@ func (s remoteStation) accept(action string) string {
 func TestChargerBillsAcrossRestartAndSale(t *testing.T) {
 	testenv.Campaign(t)
 	ctx, w := t.Context(), &manualClockMarket{testMarket: newTestMarket(t, nil)}
-	w.g = w.portal(0)
+	w.g = w.startPortal(0)
 	w.tick(w.g, uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds())+1000)
-	seller, buyer, driver := w.person(t, "seller", "", 0), w.person(t, "buyer", "", 0), w.person(t, "driver", "", 500)
+	seller, buyer, driver := w.newPerson(t, "seller", "", 0), w.newPerson(t, "buyer", "", 0), w.newPerson(t, "driver", "", 500)
 	records := make(chan string, 2)
 	c := &Charger{
 		Portal: w.g.url, Hardware: w.hardware([32]byte{1}, seller), Tariff: &market.Tariff{KwhPrice: 10, HourPrice: 8},
 		Charges: filepath.Join(t.TempDir(), "charges"), Stopped: func(r string) { records <- r },
 	}
-	url, end := w.charger(t, c)
+	url, end := w.startCharger(t, c)
 	d := Driver{User: driver.User}
 	reserve := func(connector uint8) Charging {
 		x, err := d.Reserve(ctx, c.ID(), connector, 50, time.Hour)
@@ -88,7 +88,7 @@ func TestChargerBillsAcrossRestartAndSale(t *testing.T) {
 	require.ErrorContains(t, err, "not connected")
 	s, started := dialStation(t, url), make(chan error, 1)
 	go func() { _, err := d.Start(ctx, x.Session, url); started <- err }()
-	require.Contains(t, s.accept("RequestStartTransaction"), x.Token)
+	require.Contains(t, s.acceptCommand("RequestStartTransaction"), x.Token)
 	require.NoError(t, <-started)
 	start := strings.NewReplacer("ws:", "http:", "ocpp/station", "start").Replace(url)
 	response, err := http.PostForm(start, map[string][]string{"token": {strings.Repeat("0", 20)}})
@@ -96,11 +96,11 @@ func TestChargerBillsAcrossRestartAndSale(t *testing.T) {
 	require.NoError(t, response.Body.Close())
 	require.Equal(t, http.StatusForbidden, response.StatusCode)
 
-	s.event("no cable", ocpp.Started, x.Token, 1, 0)
-	s.event("no cable", ocpp.Ended, x.Token, 1, 0)
-	require.Equal(t, ocpp.Accepted, s.event("car", ocpp.Started, x.Token, 1, 1000))
-	require.Equal(t, ocpp.NoCredit, s.event("car", ocpp.Updated, x.Token, 1, 7000))
-	require.Contains(t, s.accept("RequestStopTransaction"), "car")
+	s.sendEvent("no cable", ocpp.Started, x.Token, 1, 0)
+	s.sendEvent("no cable", ocpp.Ended, x.Token, 1, 0)
+	require.Equal(t, ocpp.Accepted, s.sendEvent("car", ocpp.Started, x.Token, 1, 1000))
+	require.Equal(t, ocpp.NoCredit, s.sendEvent("car", ocpp.Updated, x.Token, 1, 7000))
+	require.Contains(t, s.acceptCommand("RequestStopTransaction"), "car")
 	path := fmt.Sprintf("/v1/sessions/%x", x.Session)
 	testenv.Eventually(t, "the session is active", func() bool { return w.g.get(path)["state"] == "active" })
 	end()
@@ -113,7 +113,7 @@ func TestChargerBillsAcrossRestartAndSale(t *testing.T) {
 		market.Signer{Role: market.RoleCounterparty, Account: buyer.number, Seed: buyer.Key})
 	require.NoError(t, err)
 	c.Owner, c.Tariff = &buyer.Key, nil
-	url, end = w.charger(t, c)
+	url, end = w.startCharger(t, c)
 	line := &ocpp.Station{URL: url}
 	defer line.Close()
 	var v ocpp.Verdict
@@ -124,11 +124,11 @@ func TestChargerBillsAcrossRestartAndSale(t *testing.T) {
 	_, err = (&Opening{Portal: w.g.url, Registrar: w.seeds["registrar"], Key: c.Key}).Open(ctx)
 	require.NoError(t, err)
 	w.advanceTime(43 * time.Hour)
-	_, end = w.charger(t, c)
+	_, end = w.startCharger(t, c)
 	require.Contains(t, nextMessage(t, records), `"incomplete":true`)
 	end()
 	c.Car = &Car{Wh: 2000}
-	_, end = w.charger(t, c)
+	_, end = w.startCharger(t, c)
 	defer end()
 	for session, want := range map[market.ID]string{
 		x.Session: "closed: 6000 Wh", reserve(3).Session: "closed: 2000 Wh",

@@ -40,7 +40,7 @@ func Clock(ctx context.Context, o ClockOptions) error {
 		return err
 	}
 	return link.Clock(ctx, link.ClockConfig{
-		Cluster: d.cluster, Node: d.node, Portal: d.number, Dir: o.Dir, Logger: o.Logger, Patience: o.Patience,
+		Cluster: d.cluster, Node: d.node, Portal: d.portalIndex, Dir: o.Dir, Logger: o.Logger, Patience: o.Patience,
 		Works: func(now bool) {
 			if now {
 				o.Logger.Info("active: this process advances ledger time")

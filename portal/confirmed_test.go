@@ -18,7 +18,7 @@ func TestIfConfirmedWithholdsPages(t *testing.T) {
 	for status, err := range map[int]error{http.StatusOK: nil, http.StatusServiceUnavailable: errors.New("retired keys")} {
 		w, served := httptest.NewRecorder(), false
 		pages := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served = true })
-		ifConfirmed(func() error { return err }, pages)(w, httptest.NewRequest(http.MethodGet, "/", nil))
+		serveIfConfirmed(func() error { return err }, pages)(w, httptest.NewRequest(http.MethodGet, "/", nil))
 		require.Equal(t, status, w.Code)
 		require.Equal(t, err == nil, served)
 	}
@@ -37,11 +37,11 @@ func TestIdleLedgerIsConfirmedAfterValidatorsAreReplaced(t *testing.T) {
 	testenv.Campaign(t)
 	skipIfShort(t)
 	w := newTestMarket(t, nil, "protocol=pbft")
-	g := w.portal(0, portalReserve+"=yes") // no clock ticks
+	g := w.startPortal(0, envPortalReserve+"=yes") // no clock ticks
 	alice, bob := w.wallet("alice"), w.wallet("bob")
 	for id := range 3 {
-		w.replace(id, bob.Account)
-		g.eventually("/v1/totals?maxAge=0", http.StatusOK, "supply")
+		w.replaceValidator(id, bob.Account)
+		g.awaitResponse("/v1/totals?maxAge=0", http.StatusOK, "supply")
 		op, err := alice.Tx(&market.Transfer{To: bob.Account, Amount: 1})
 		require.NoError(t, err)
 		g.submit(op, http.StatusOK)

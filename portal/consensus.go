@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 )
 
-// everySecond calls f now and then once a second, until ctx is done.
-func everySecond(ctx context.Context, f func()) {
+// runEverySecond calls f now and then once a second, until ctx is done.
+func runEverySecond(ctx context.Context, f func()) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for ctx.Err() == nil {
@@ -23,12 +23,13 @@ func everySecond(ctx context.Context, f func()) {
 	}
 }
 
-// watchConsensus feeds the monitor in the background. A slow validator does not delay the samples.
+// watchConsensus passes the ledger's position and the validators' reports to the monitor once a second. It uses two
+// goroutines, so that a slow validator does not delay the samples of the position.
 func (p *process) watchConsensus(ctx context.Context) {
-	go everySecond(ctx, func() { p.monitor.Sample(time.Now(), p.ledger.Position()) })
+	go runEverySecond(ctx, func() { p.monitor.Sample(time.Now(), p.ledger.Position()) })
 	var cluster *deploy.Cluster
 	var opened time.Time
-	go everySecond(ctx, func() {
+	go runEverySecond(ctx, func() {
 		if time.Since(opened) > 30*time.Second { // members and addresses may change
 			opened = time.Now()
 			if c, err := deploy.Open(p.cluster.Dir, p.Catalog); err == nil {
@@ -43,7 +44,8 @@ func (p *process) watchConsensus(ctx context.Context) {
 	})
 }
 
-// validatorReports returns nil if the validators' node files are missing or no status address is reachable.
+// validatorReports fetches the status of each validator. It returns nil if the validators' node files are missing or no
+// status address is reachable.
 func validatorReports(ctx context.Context, c *deploy.Cluster) (reports []monitor.Validator) {
 	list, err := c.Status(ctx)
 	reachable := false

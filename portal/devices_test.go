@@ -28,8 +28,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// sink is the account to which each transaction of a fleet transfers one token.
-const sink = 10_000
+// sinkAccount is the account to which each transaction of a fleet transfers one token.
+const sinkAccount = 10_000
 
 // fleet is a set of devices with their own keys. Each resends its transaction until a portal acknowledges it.
 type fleet struct {
@@ -44,11 +44,11 @@ type fleet struct {
 
 // enrol adds the sink and the devices to a genesis.
 func (f *fleet) enrol(file *founding.File, devices int) {
-	for id := int64(sink); id <= int64(sink+devices); id++ {
+	for id := int64(sinkAccount); id <= int64(sinkAccount+devices); id++ {
 		seed, err := founders.NewSeed()
 		require.NoError(f.t, err)
 		a := founding.Account{Account: id, Name: fmt.Sprint("device-", id), Key: seed.Public()}
-		if id != sink {
+		if id != sinkAccount {
 			a.Balance = 1 << 30
 			f.wallets = append(f.wallets,
 				&market.Wallet{Scheme: auth.RealApp(), Chain: uint32(file.Chain), Account: uint64(id), Seed: seed})
@@ -57,10 +57,11 @@ func (f *fleet) enrol(file *founding.File, devices int) {
 	}
 }
 
-// transfers returns the request with the next transaction of each wallet.
-func transfers(wallets []*market.Wallet) (path string, body []byte, ops [][]byte) {
+// buildTransferRequest returns the request with the next transaction of each wallet.
+func buildTransferRequest(wallets []*market.Wallet) (path string, body []byte, ops [][]byte) {
 	for _, w := range wallets {
-		op, _ := w.Tx(&market.Transfer{To: sink, Amount: 1}) // cannot fail: a transfer has no list that could be too long
+		// cannot fail: a transfer has no list that could be too long
+		op, _ := w.Tx(&market.Transfer{To: sinkAccount, Amount: 1})
 		ops, body = append(ops, op), append(binary.BigEndian.AppendUint16(body, uint16(len(op))), op...)
 	}
 	if len(ops) == 1 {
@@ -69,7 +70,8 @@ func transfers(wallets []*market.Wallet) (path string, body []byte, ops [][]byte
 	return "/v1/batches", body, ops
 }
 
-// start runs the devices as closed-loop clients. Half of them send batches through concentrators of the given size.
+// start runs the devices as closed-loop clients. Half of the devices send through concentrators, which are gateways
+// that each batch the transactions of perConcentrator devices.
 func (f *fleet) start(perConcentrator int) {
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: len(f.wallets)}, Timeout: waitTimeout}
 	half := len(f.wallets) / 2
@@ -78,7 +80,7 @@ func (f *fleet) start(perConcentrator int) {
 		f.running.Go(func() {
 			retry := time.Tick(200 * time.Millisecond)
 			for !f.stopping.Load() {
-				path, body, _ := transfers(group)
+				path, body, _ := buildTransferRequest(group)
 				for at := i; !f.post(&testPortal{url: f.urls[at%2].Load().(string), http: client}, path, body); at++ {
 					if <-retry; f.t.Failed() {
 						return
@@ -96,7 +98,7 @@ func (f *fleet) stop() {
 	f.running.Wait()
 }
 
-// post reports whether all transactions of a request are acknowledged.
+// post sends a request, and reports whether the portal acknowledged all of its transactions.
 func (f *fleet) post(g *testPortal, path string, body []byte) bool {
 	status, x, err := g.do(http.MethodPost, path, body)
 	results, _ := x["results"].([]any)
@@ -115,8 +117,9 @@ func (f *fleet) post(g *testPortal, path string, body []byte) bool {
 	return err == nil && status == http.StatusOK
 }
 
-// advance waits for twice as many acknowledgements as can be in flight.
-func (f *fleet) advance(when string) {
+// awaitProgress waits until the portals have acknowledged twice as many further transactions as the fleet can have in
+// flight.
+func (f *fleet) awaitProgress(when string) {
 	target := f.acknowledged.Load() + 2*int64(len(f.wallets))
 	testenv.Eventually(f.t, "devices are served "+when, func() bool {
 		return f.acknowledged.Load() >= target || f.t.Failed()
@@ -127,27 +130,27 @@ func (f *fleet) advance(when string) {
 func (f *fleet) finish(portals ...*testPortal) {
 	f.stop()
 	for _, g := range portals {
-		g.eventually(fmt.Sprint("/v1/accounts/", sink, "?maxAge=0"), http.StatusOK, "balance")
-		require.Equal(f.t, fmt.Sprint(f.acknowledged.Load()), g.get(fmt.Sprint("/v1/accounts/", sink))["balance"])
+		g.awaitResponse(fmt.Sprint("/v1/accounts/", sinkAccount, "?maxAge=0"), http.StatusOK, "balance")
+		require.Equal(f.t, fmt.Sprint(f.acknowledged.Load()), g.get(fmt.Sprint("/v1/accounts/", sinkAccount))["balance"])
 		for _, w := range f.wallets {
-			require.Equal(f.t, decimal(w.Nonce), g.get("/v1/accounts/" + decimal(w.Account))["nonce"])
+			require.Equal(f.t, formatDecimal(w.Nonce), g.get("/v1/accounts/" + formatDecimal(w.Account))["nonce"])
 		}
-		require.Positive(f.t, g.bundled())
+		require.Positive(f.t, g.opsSavedByBundles())
 	}
 	f.t.Logf("%d transactions of %d devices; %d responses had status 202", f.acknowledged.Load(), len(f.wallets),
 		f.pending.Load())
 }
 
-// bundled returns the number of operations that bundles have saved.
-func (g *testPortal) bundled() int {
+// opsSavedByBundles returns the number of transactions minus the number of consensus operations that carried them.
+func (g *testPortal) opsSavedByBundles() int {
 	status := g.get("/v1/status")
 	applied, _ := strconv.Atoi(status["applied"].(string))
 	position, _ := strconv.Atoi(status["position"].(string))
 	return position - applied
 }
 
-// eachProtocol runs a test for Quorum, and in the long tier for all four protocols.
-func eachProtocol(t *testing.T, test func(t *testing.T, protocol string, validators int)) {
+// forEachProtocol runs a test for Quorum, and in the long tier for all four protocols.
+func forEachProtocol(t *testing.T, test func(t *testing.T, protocol string, validators int)) {
 	for protocol, validators := range map[string]int{"quorum": 4, "chain": 4, "rbft": 4, "xpaxos": 3} {
 		if protocol == "quorum" || testenv.IsLong() {
 			t.Run(protocol, func(t *testing.T) { test(t, protocol, validators) })
@@ -158,30 +161,30 @@ func eachProtocol(t *testing.T, test func(t *testing.T, protocol string, validat
 func TestDevicesOutliveEachPortalAndReplica(t *testing.T) {
 	testenv.Campaign(t)
 	skipIfShort(t)
-	eachProtocol(t, func(t *testing.T, protocol string, validators int) {
+	forEachProtocol(t, func(t *testing.T, protocol string, validators int) {
 		f, devices := &fleet{t: t}, 100
 		if testenv.IsLong() {
 			devices = 1000
 		}
 		w := newTestMarketOfSize(t, validators, func(file *founding.File) { f.enrol(file, devices) }, "protocol="+protocol)
-		portals := []*testPortal{w.portal(0), w.portal(1)}
+		portals := []*testPortal{w.startPortal(0), w.startPortal(1)}
 		for i, g := range portals {
 			f.urls[i].Store(g.url)
 		}
 		f.start(10)
-		f.advance("at the start")
+		f.awaitProgress("at the start")
 		for i, g := range portals {
 			g.Kill()
-			f.advance(fmt.Sprint("without portal ", i))
+			f.awaitProgress(fmt.Sprint("without portal ", i))
 			g.Start()
 			f.urls[i].Store(g.url)
-			f.advance(fmt.Sprint("after the restart of portal ", i))
+			f.awaitProgress(fmt.Sprint("after the restart of portal ", i))
 		}
 		for i := range validators {
-			require.NoError(t, w.Fault("kill", i, w.program))
-			f.advance(fmt.Sprint("without replica ", i))
-			require.NoError(t, w.Up(t.Context(), w.program))
-			f.advance(fmt.Sprint("after the restart of replica ", i))
+			require.NoError(t, w.Fault("kill", i, w.daemonPath))
+			f.awaitProgress(fmt.Sprint("without replica ", i))
+			require.NoError(t, w.Up(t.Context(), w.daemonPath))
+			f.awaitProgress(fmt.Sprint("after the restart of replica ", i))
 		}
 		f.finish(portals...)
 	})
@@ -191,10 +194,10 @@ func TestDevicesOutliveEachPortalAndReplica(t *testing.T) {
 func TestSimulatedHTTPSizes(t *testing.T) {
 	t.Parallel()
 	f := &fleet{t: t}
-	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 100) }).portal(0)
-	g.eventually("/v1/status", http.StatusOK, "provedAge")
+	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 100) }).startPortal(0)
+	g.awaitResponse("/v1/status", http.StatusOK, "provedAge")
 	for _, count := range []int{1, 2, 16, 100} {
-		path, body, ops := transfers(f.wallets[:count])
+		path, body, ops := buildTransferRequest(f.wallets[:count])
 		request, err := http.NewRequest(http.MethodPost, g.url+path, bytes.NewReader(body))
 		require.NoError(t, err)
 		request.Header = http.Header{"Content-Type": {"application/octet-stream"}, "Accept-Encoding": {"gzip"}}
@@ -213,29 +216,30 @@ func TestSimulatedHTTPSizes(t *testing.T) {
 	}
 }
 
-// A duplicate, a forgery and a second transaction of an account must not hold up the others.
+// If a batch contains a duplicate, a forgery and a second transaction of one account, the batch's other transactions
+// must not be delayed.
 func TestBatchLeavesAsOneBundle(t *testing.T) {
 	t.Parallel()
 	f := &fleet{t: t}
-	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 20) }).portal(0, portalReserve+"=1")
-	_, body, ops := transfers(f.wallets[:17])
+	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 20) }).startPortal(0, envPortalReserve+"=1")
+	_, body, ops := buildTransferRequest(f.wallets[:17])
 	body[len(body)-40]++
-	_, second, _ := transfers(f.wallets[:1])
+	_, second, _ := buildTransferRequest(f.wallets[:1])
 	for _, op := range [][]byte{ops[1], second} {
 		body = append(binary.BigEndian.AppendUint16(body, uint16(len(op))), op...)
 	}
 	status, x, err := g.do(http.MethodPost, "/v1/batches", body)
 	require.NoError(t, err)
 	require.Equal(t, http.StatusOK, status, x)
-	require.Equal(t, "17", g.get(fmt.Sprint("/v1/accounts/", sink))["balance"])
-	require.Equal(t, 15, g.bundled())
+	require.Equal(t, "17", g.get(fmt.Sprint("/v1/accounts/", sinkAccount))["balance"])
+	require.Equal(t, 15, g.opsSavedByBundles())
 }
 
 func TestPortalFillsLongBlocksWithSingleTransactions(t *testing.T) {
 	t.Parallel()
 	f := &fleet{t: t}
-	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 16) }, "options.block=2").portal(0)
-	path, body, _ := transfers(f.wallets)
+	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 16) }, "options.block=2").startPortal(0)
+	path, body, _ := buildTransferRequest(f.wallets)
 	testenv.Eventually(t, "the batch is acknowledged", func() bool { return f.post(g, path, body) })
-	require.Zero(t, g.bundled())
+	require.Zero(t, g.opsSavedByBundles())
 }

@@ -15,9 +15,9 @@ import (
 
 // directory holds the configuration loaded from a portal's directory.
 type directory struct {
-	cluster *node.Cluster
-	node    *node.Node
-	number  int // the portal's index in the cluster
+	cluster     *node.Cluster
+	node        *node.Node
+	portalIndex int // the portal's index in the cluster
 }
 
 func openDirectory(dir string, catalog *scenario.Catalog) (d directory, err error) {
@@ -32,7 +32,7 @@ func openDirectory(dir string, catalog *scenario.Catalog) (d directory, err erro
 	}
 	for i, grant := range cluster.PortalGrants(d.cluster) {
 		if grant.First == d.node.Node {
-			d.number = i
+			d.portalIndex = i
 			return d, nil
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// readHubCA returns nil for an empty path.
+// readHubCA loads the CA certificates for connections to the federation's hub. It returns nil for an empty path.
 func readHubCA(path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
@@ -36,11 +36,12 @@ func readHubCA(path string) (*x509.CertPool, error) {
 func (p *process) startUplink() {
 	local := &exchange.Local{Ledger: p.ledger, Cluster: uint64(p.cluster.ID), Epochs: p.link.Epochs, Submit: p.link.Submit}
 	p.uplink = exchange.StartUplink(local, exchange.UplinkConfig{
-		Hubs: p.Hubs, Roots: p.hubRoots, Portal: p.number, Portals: len(cluster.PortalGrants(p.cluster)), Logger: p.Logger,
+		Hubs: p.Hubs, Roots: p.hubRoots, Portal: p.portalIndex, Portals: len(cluster.PortalGrants(p.cluster)),
+		Logger: p.Logger,
 	})
 }
 
-// canFederate returns the reason why the ledger cannot become a hub or a site now.
+// canFederate returns nil if the ledger can now become a hub or a site of a federation, and otherwise the reason.
 func (p *process) canFederate() error {
 	if p.cluster.Genesis() == nil {
 		return errors.New("anyone can derive the keys of a test cluster; create a marketplace with --genesis")

@@ -22,16 +22,16 @@ func TestIdentityRequiresTheCurrentBlockLengthToBeOne(t *testing.T) {
 	testenv.Campaign(t)
 	skipIfShort(t)
 	w := newTestMarket(t, nil)
-	g := w.portal(0)
+	g := w.startPortal(0)
 	setOption := func(option string) {
 		plan, _, err := w.Step(nil, nil, -1)
 		require.NoError(t, err)
 		plan.Settings, err = cluster.OptionSettings(w.Cluster.Cluster, []string{option})
 		require.NoError(t, err)
-		w.change(plan)
+		w.reconfigure(plan)
 	}
 	setOption("options.block=3")
-	g.eventually("/v1/federation/identity", http.StatusConflict, "the block length is 3")
+	g.awaitResponse("/v1/federation/identity", http.StatusConflict, "the block length is 3")
 	setOption("options.block=1")
-	g.eventually("/v1/federation/identity", http.StatusOK, "founding")
+	g.awaitResponse("/v1/federation/identity", http.StatusOK, "founding")
 }

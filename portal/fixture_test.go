@@ -29,39 +29,40 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// portalDir is the environment variable that makes the test binary run the portal in the given directory, as a separate
-// process that can be killed.
-const portalDir = "EDGEBFT_TEST_PORTAL"
+// envPortalDir is the environment variable that makes the test binary run the portal in the given directory, as a
+// separate process that can be killed.
+const envPortalDir = "EDGEBFT_TEST_PORTAL"
 
-// portalMQTT sets the broker's address, which stays the same across portal restarts.
-const portalMQTT = "EDGEBFT_TEST_MQTT"
+// envPortalMQTT sets the broker's address, which stays the same across portal restarts.
+const envPortalMQTT = "EDGEBFT_TEST_MQTT"
 
-// portalReserve, if set, keeps the portal from advancing ledger time.
-const portalReserve = "EDGEBFT_TEST_RESERVE"
+// envPortalReserve, if set, keeps the portal from advancing ledger time.
+const envPortalReserve = "EDGEBFT_TEST_RESERVE"
 
-// portalMosquitto, if set, is the URL, including the password, of a Mosquitto that replaces the embedded broker.
-const portalMosquitto = "EDGEBFT_TEST_MOSQUITTO"
+// envPortalMosquitto, if set, is the URL, including the password, of a Mosquitto that replaces the embedded broker.
+const envPortalMosquitto = "EDGEBFT_TEST_MOSQUITTO"
 
-// portalFollow is the value of --follow.
-const portalFollow = "EDGEBFT_TEST_FOLLOW"
+// envPortalFollow is the value of --follow.
+const envPortalFollow = "EDGEBFT_TEST_FOLLOW"
 
 func TestMain(m *testing.M) {
 	testenv.UnixPackage("real replicas")
-	dir := os.Getenv(portalDir)
+	dir := os.Getenv(envPortalDir)
 	if dir == "" {
 		testenv.Main(m)
 	}
 	o := Options{
-		Dir: dir, Catalog: node.Catalog(), Listen: "127.0.0.1:0", MQTT: os.Getenv(portalMQTT), SaveEvery: 500 * time.Millisecond, Reads: 1e6, Writes: 1e6,
-		Streams: 100, Reserve: os.Getenv(portalReserve) != "",
+		Dir: dir, Catalog: node.Catalog(), Listen: "127.0.0.1:0", MQTT: os.Getenv(envPortalMQTT),
+		SaveEvery: 500 * time.Millisecond, Reads: 1e6, Writes: 1e6,
+		Streams: 100, Reserve: os.Getenv(envPortalReserve) != "",
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 		Ready:  func(address string) { fmt.Println(address) },
 	}
-	if at, err := url.Parse(os.Getenv(portalMosquitto)); err == nil && at.Host != "" {
+	if at, err := url.Parse(os.Getenv(envPortalMosquitto)); err == nil && at.Host != "" {
 		o.Mosquitto = at
 		o.MosquittoPassword, _ = at.User.Password()
 	}
-	if at := os.Getenv(portalFollow); at != "" {
+	if at := os.Getenv(envPortalFollow); at != "" {
 		o.Follow, _ = url.Parse(at)
 	}
 	fmt.Fprintln(os.Stderr, Serve(context.Background(), o))
@@ -71,10 +72,10 @@ func TestMain(m *testing.M) {
 // testMarket is a marketplace on real validators, together with the private keys of all participants.
 type testMarket struct {
 	*deploy.Cluster
-	t       testing.TB
-	file    *founding.File
-	seeds   map[string]founders.Seed
-	program string // edgebftd
+	t          testing.TB
+	file       *founding.File
+	seeds      map[string]founders.Seed
+	daemonPath string // edgebftd
 }
 
 func newTestMarket(t testing.TB, change func(*founding.File), set ...string) *testMarket {
@@ -98,7 +99,7 @@ func newTestMarketOfSize(t testing.TB, validators int, change func(*founding.Fil
 		w.seeds[p.Name] = p.Seed
 		seeds = append(seeds, p.Seed)
 	}
-	w.program = testenv.Program(t, "edgebftd")
+	w.daemonPath = testenv.Program(t, "edgebftd")
 	catalog := node.Catalog()
 	s, err := deploy.FoundedScenario(catalog, f, set)
 	require.NoError(t, err)
@@ -106,12 +107,12 @@ func newTestMarketOfSize(t testing.TB, validators int, change func(*founding.Fil
 	require.NoError(t, deploy.Init(dir, deploy.InitOptions{
 		Scenario: s, Host: "127.0.0.1", Metrics: true, Fsync: "always", Log: "info", Now: time.Now(), Genesis: f, Portals: 3, Seeds: seeds,
 	}))
-	w.up(dir)
+	w.startValidators(dir)
 	return w
 }
 
-// up starts the validators of the cluster in a directory, which run until the test ends.
-func (w *testMarket) up(dir string) {
+// startValidators starts the validators of the cluster in a directory, which run until the test ends.
+func (w *testMarket) startValidators(dir string) {
 	t := w.t
 	t.Helper()
 	var err error
@@ -119,7 +120,7 @@ func (w *testMarket) up(dir string) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
-	require.NoError(t, w.Up(ctx, w.program))
+	require.NoError(t, w.Up(ctx, w.daemonPath))
 	t.Cleanup(func() {
 		end, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
@@ -127,7 +128,8 @@ func (w *testMarket) up(dir string) {
 	})
 }
 
-// skipIfShort skips a test under -short, as used with the race detector. Other tests start the same goroutines.
+// skipIfShort skips a test under -short, which is used with the race detector. The detector misses nothing, because
+// other tests start the same goroutines.
 func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
@@ -152,20 +154,22 @@ func (w *testMarket) wallet(name string) *market.Wallet {
 
 // testPortal is a portal that runs in a separate process.
 type testPortal struct {
-	t    testing.TB
-	dir  string
-	mqtt string
-	env  []string
-	url  string
-	cmd  *exec.Cmd
-	http *http.Client
-	log  bytes.Buffer // safe to read only after the process has exited
+	t           testing.TB
+	dir         string
+	mqttAddress string
+	env         []string
+	url         string
+	cmd         *exec.Cmd
+	http        *http.Client
+	log         bytes.Buffer // safe to read only after the process has exited
 }
 
-func (w *testMarket) portal(number int, env ...string) *testPortal {
+func (w *testMarket) startPortal(number int, env ...string) *testPortal {
 	free, err := ports.Free("127.0.0.1", 1)
 	require.NoError(w.t, err)
-	g := &testPortal{t: w.t, dir: w.Path(deploy.PortalName(number)), mqtt: fmt.Sprintf("127.0.0.1:%d", free[0]), http: &http.Client{Timeout: waitTimeout}, env: env}
+	g := &testPortal{
+		t: w.t, dir: w.Path(deploy.PortalName(number)), mqttAddress: fmt.Sprintf("127.0.0.1:%d", free[0]), http: &http.Client{Timeout: waitTimeout}, env: env,
+	}
 	g.Start()
 	w.t.Cleanup(g.Kill)
 	return g
@@ -174,7 +178,7 @@ func (w *testMarket) portal(number int, env ...string) *testPortal {
 // Start starts the portal and waits until it serves requests.
 func (g *testPortal) Start() {
 	g.cmd = exec.Command(os.Args[0])
-	g.cmd.Env = append(append(os.Environ(), portalDir+"="+g.dir, portalMQTT+"="+g.mqtt), g.env...)
+	g.cmd.Env = append(append(os.Environ(), envPortalDir+"="+g.dir, envPortalMQTT+"="+g.mqttAddress), g.env...)
 	g.cmd.Stderr = io.MultiWriter(os.Stderr, &g.log)
 	out, err := g.cmd.StdoutPipe()
 	require.NoError(g.t, err)

@@ -24,9 +24,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// daemon runs edgebftd until kill is called or the test ends.
-func (w *testMarket) daemon(args ...string) (kill func()) {
-	cmd := exec.Command(w.program, args...)
+// startDaemon runs edgebftd until kill is called or the test ends.
+func (w *testMarket) startDaemon(args ...string) (kill func()) {
+	cmd := exec.Command(w.daemonPath, args...)
 	require.NoError(w.t, cmd.Start())
 	kill = func() {
 		_ = cmd.Process.Kill()
@@ -50,51 +50,51 @@ func TestFollowingPortalServesReadsWhileItsUplinkIsDown(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	w := newTestMarket(t, nil, "protocol=chain")
-	centre := w.portal(0)
+	centre := w.startPortal(0)
 	plan, err := w.PlanRelays([]string{"relay-0"}, deploy.RelayOptions{}, false, time.Now())
 	require.NoError(t, err)
-	w.change(plan)
+	w.reconfigure(plan)
 	require.NoError(t, w.AddLeaves([]string{"leaf-site"}, time.Now()))
 	free, err := ports.Free("127.0.0.1", 1)
 	require.NoError(t, err)
 	address := fmt.Sprintf("127.0.0.1:%d", free[0])
 	relay := []string{"--config", w.Path("relay-0/node.yaml")}
 	leaf := []string{"--join", w.Path("followers/leaf-site.leaf"), "--listen", address}
-	killRelay, killLeaf := w.daemon(relay...), w.daemon(leaf...)
-	site := w.portal(1, portalFollow+"=http://"+address)
+	killRelay, killLeaf := w.startDaemon(relay...), w.startDaemon(leaf...)
+	site := w.startPortal(1, envPortalFollow+"=http://"+address)
 	alice, bob := w.wallet("alice"), w.wallet("bob")
 	transfer := func(from, to *market.Wallet, amount uint64) []byte {
 		op, err := from.Tx(&market.Transfer{To: to.Account, Amount: amount})
 		require.NoError(t, err)
 		return op
 	}
-	site.eventually("/readyz", http.StatusOK, "ok")
+	site.awaitResponse("/readyz", http.StatusOK, "ok")
 	site.submit(transfer(alice, bob, 100), http.StatusOK)
 	w.requireBalancesByName(site, map[string]string{"alice": "49900", "bob": "50100"})
 
 	for _, g := range []*testPortal{centre, site} {
-		g.eventually("/v1/accounts/13?maxAge=0&minHeight=1", http.StatusOK, "50100")
+		g.awaitResponse("/v1/accounts/13?maxAge=0&minHeight=1", http.StatusOK, "50100")
 		require.Contains(t, g.get("/v1/status"), "provedAge")
-		g.eventually("/v1/accounts/13?minHeight=999999&wait=0", http.StatusServiceUnavailable, "demands 999999")
-		g.eventually("/v1/accounts/13?maxAge=5", http.StatusUnprocessableEntity, "not a valid duration")
-		g.eventually("/v1/accounts/13?maxAge=0;wait=1s", http.StatusUnprocessableEntity, "semicolon")
-		g.eventually("/v1/accounts/13?max_age=5s", http.StatusUnprocessableEntity, "max_age")
-		g.eventually("/v1/devices?maxage=5s", http.StatusUnprocessableEntity, "maxage")
+		g.awaitResponse("/v1/accounts/13?minHeight=999999&wait=0", http.StatusServiceUnavailable, "demands 999999")
+		g.awaitResponse("/v1/accounts/13?maxAge=5", http.StatusUnprocessableEntity, "not a valid duration")
+		g.awaitResponse("/v1/accounts/13?maxAge=0;wait=1s", http.StatusUnprocessableEntity, "semicolon")
+		g.awaitResponse("/v1/accounts/13?max_age=5s", http.StatusUnprocessableEntity, "max_age")
+		g.awaitResponse("/v1/devices?maxage=5s", http.StatusUnprocessableEntity, "maxage")
 	}
 
 	// The validators keep running, so a portal that dialled them would see bob's transfer.
 	killRelay()
 	centre.submit(transfer(bob, alice, 7), http.StatusOK)
-	site.eventually("/readyz", http.StatusServiceUnavailable, "uplink is down")
+	site.awaitResponse("/readyz", http.StatusServiceUnavailable, "uplink is down")
 	postponed := transfer(alice, bob, 20)
 	offline := func(uplink, cause string) {
 		w.requireBalancesByName(site, map[string]string{"alice": "49900", "bob": "50100"})
 		require.Contains(t, site.submit(postponed, http.StatusServiceUnavailable), cause)
 		require.Equal(t, uplink, site.get("/v1/status")["follower"].(map[string]any)["uplink"])
 		require.Equal(t, "1", site.get("/v1/epochs")["epoch"], "proofs need the link of the enrolment")
-		site.eventually("/", http.StatusOK, `<strong>This data is \d+ \w+ old.</strong>\s.*`+cause)
-		site.eventually("/v1/accounts/13?maxAge=5s&wait=0", http.StatusServiceUnavailable, "quorum of validators")
-		site.eventually("/metrics", http.StatusOK, "edgebft_portal_uplink_up 0")
+		site.awaitResponse("/", http.StatusOK, `<strong>This data is \d+ \w+ old.</strong>\s.*`+cause)
+		site.awaitResponse("/v1/accounts/13?maxAge=5s&wait=0", http.StatusServiceUnavailable, "quorum of validators")
+		site.awaitResponse("/metrics", http.StatusOK, "edgebft_portal_uplink_up 0")
 		response, err := site.http.Get(site.url + "/v1/accounts/13")
 		require.NoError(t, err)
 		require.NoError(t, response.Body.Close())
@@ -108,16 +108,17 @@ func TestFollowingPortalServesReadsWhileItsUplinkIsDown(t *testing.T) {
 	site.Start()
 	offline("unreachable", "cannot reach its follower")
 
-	w.daemon(relay...)
-	w.daemon(leaf...)
-	site.eventually("/v1/accounts/13", http.StatusOK, "50093")
-	site.eventually("/readyz", http.StatusOK, "ok")
+	w.startDaemon(relay...)
+	w.startDaemon(leaf...)
+	site.awaitResponse("/v1/accounts/13", http.StatusOK, "50093")
+	site.awaitResponse("/readyz", http.StatusOK, "ok")
 	site.submit(postponed, http.StatusOK)
 	w.requireBalancesByName(site, map[string]string{"alice": "49887", "bob": "50113"})
-	site.eventually("/", http.StatusOK, `<div id="freshness"></div>`)
+	site.awaitResponse("/", http.StatusOK, `<div id="freshness"></div>`)
 
-	// A new portal catches up although the restarted leaf retains no block from before its saved state.
-	w.portal(2, portalFollow+"=http://"+address).eventually("/v1/accounts/13", http.StatusOK, "50113")
+	// The restarted leaf follower has no blocks that are older than its saved state. A new portal must still be able to
+	// catch up from it.
+	w.startPortal(2, envPortalFollow+"=http://"+address).awaitResponse("/v1/accounts/13", http.StatusOK, "50113")
 }
 
 func TestFollowingPortalReportsAFaultyFollower(t *testing.T) {
@@ -156,8 +157,8 @@ func TestFollowingPortalReportsAFaultyFollower(t *testing.T) {
 			}
 		}))
 		t.Cleanup(server.Close)
-		g := w.portal(1, portalFollow+"="+server.URL)
-		g.eventually("/v1/status", http.StatusOK, `"uplink": ?"`+c.uplink)
+		g := w.startPortal(1, envPortalFollow+"="+server.URL)
+		g.awaitResponse("/v1/status", http.StatusOK, `"uplink": ?"`+c.uplink)
 		require.Contains(t, g.submit(op, http.StatusServiceUnavailable), c.detail)
 		require.Equal(t, "0", g.get("/v1/status")["applied"])
 		g.Kill()

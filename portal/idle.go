@@ -19,32 +19,32 @@ const BackgroundHeader = "Edgebft-Background"
 // idleAfter is the time without visitors after which a portal is idle.
 const idleAfter = time.Minute
 
-// visitors tracks the requests that keep ledger time at its normal rate.
+// visitors tracks HTTP requests to detect when the portal is idle. An idle portal may send clock ticks less often.
 type visitors struct {
-	mu   sync.Mutex
-	open int
-	last time.Time
+	mu           sync.Mutex
+	openRequests int
+	lastVisitAt  time.Time
 }
 
 func (v *visitors) add(n int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.open, v.last = v.open+n, time.Now()
+	v.openRequests, v.lastVisitAt = v.openRequests+n, time.Now()
 }
 
-func (v *visitors) idle(now time.Time) bool {
+func (v *visitors) isIdle(now time.Time) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.open == 0 && now.Sub(v.last) > idleAfter
+	return v.openRequests == 0 && now.Sub(v.lastVisitAt) > idleAfter
 }
 
-// count wraps next to count its requests as visits, except for background requests, WebSockets and the polls of
+// countVisits wraps next to count its requests as visits, except for background requests, WebSockets and the polls of
 // federated sites. It calls onWake before serving a request that ends an idle period.
-func (v *visitors) count(next http.Handler, onWake func(context.Context)) http.Handler {
+func (v *visitors) countVisits(next http.Handler, onWake func(context.Context)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		background := r.Header.Get(BackgroundHeader) != "" || r.URL.Path == fedapi.ExchangePath
 		if !background && r.Header.Get("Upgrade") != "websocket" {
-			idle := v.idle(time.Now())
+			idle := v.isIdle(time.Now())
 			v.add(1)
 			defer v.add(-1)
 			if idle {
@@ -56,12 +56,12 @@ func (v *visitors) count(next http.Handler, onWake func(context.Context)) http.H
 }
 
 func (p *process) minTickPeriod() time.Duration {
-	if p.IdleTick == 0 || !p.visitors.idle(time.Now()) {
+	if p.IdleTick == 0 || !p.visitors.isIdle(time.Now()) {
 		return 0
 	}
 	period, now := p.IdleTick, p.ledger.TimeAt(time.Since(time.Unix(0, p.cluster.Origin)))
 	p.ledger.View(func(v *ledger.View) {
-		if v.MaxAdvance(0) != market.Forever { // a longer delay would count as an outage
+		if v.MaxAdvance(0) != market.Forever { // cap the period, or the ledger would count it as an outage
 			period = time.Duration(min(uint64(period.Milliseconds()), v.Param(market.IdleTickMS))) * time.Millisecond
 		}
 		for _, id := range v.Services {

@@ -29,11 +29,11 @@ func TestOnlyVisitorsEndIdleness(t *testing.T) {
 	} {
 		r := &http.Request{URL: &url.URL{Path: x.path}, Header: http.Header{x.header: {"websocket"}}}
 		v, woken, now := new(visitors), false, time.Now()
-		v.count(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		v.countVisits(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 			require.Equal(t, visit, woken, x)
-			require.Equal(t, !visit, v.idle(now.Add(time.Hour)), "an open stream is a visit")
+			require.Equal(t, !visit, v.isIdle(now.Add(time.Hour)), "an open stream is a visit")
 		}), func(context.Context) { woken = true }).ServeHTTP(nil, r)
-		require.Equal(t, !visit, v.idle(now), x)
-		require.True(t, v.idle(now.Add(time.Hour)), x)
+		require.Equal(t, !visit, v.isIdle(now), x)
+		require.True(t, v.isIdle(now.Add(time.Hour)), x)
 	}
 }

@@ -37,7 +37,7 @@ type person struct {
 	number uint64
 }
 
-func (w *manualClockMarket) person(t *testing.T, name, role string, tokens uint64) person {
+func (w *manualClockMarket) newPerson(t *testing.T, name, role string, tokens uint64) person {
 	o := Opening{Portal: w.g.url, Registrar: w.seeds["registrar"], Key: sha256.Sum256([]byte(t.Name() + name)), Role: role, Tokens: tokens}
 	number, err := o.Open(t.Context())
 	require.NoError(t, err)
@@ -53,12 +53,12 @@ func (w *manualClockMarket) hardware(key [32]byte, owner person) Hardware {
 func (w *manualClockMarket) requireBalances(t *testing.T, want map[person]uint64) {
 	t.Helper()
 	for p, balance := range want {
-		require.Equal(t, balance, w.g.number(fmt.Sprintf("/v1/accounts/%d", p.number), "balance"), "account %d", p.number)
+		require.Equal(t, balance, w.g.getNumber(fmt.Sprintf("/v1/accounts/%d", p.number), "balance"), "account %d", p.number)
 	}
 }
 
 func (w *manualClockMarket) advanceTime(d time.Duration) {
-	w.tick(w.g, w.g.number("/v1/status", "time")+uint64(d.Milliseconds()))
+	w.tick(w.g, w.g.getNumber("/v1/status", "time")+uint64(d.Milliseconds()))
 }
 
 // nextMessage waits for an agent's next message.
@@ -73,8 +73,9 @@ func nextMessage(t *testing.T, c <-chan string) string {
 	}
 }
 
-// charger starts a Charger. It returns the URL that the station connects to, and a function that stops the Charger.
-func (w *manualClockMarket) charger(t *testing.T, c *Charger) (url string, end func()) {
+// startCharger starts a Charger. It returns the URL that the station connects to, and a function that stops the
+// Charger.
+func (w *manualClockMarket) startCharger(t *testing.T, c *Charger) (url string, end func()) {
 	ready := make(chan string, 1)
 	c.Ready = func(url string) { ready <- url }
 	stop := w.run(c.Run)
@@ -86,14 +87,14 @@ func (w *manualClockMarket) charger(t *testing.T, c *Charger) (url string, end f
 func TestChargingParcelEnergyAndInsuranceMarkets(t *testing.T) {
 	testenv.Campaign(t)
 	w := &manualClockMarket{testMarket: newTestMarket(t, nil)}
-	w.g = w.portal(0, portalReserve+"=1")
+	w.g = w.startPortal(0, envPortalReserve+"=1")
 	require.NoError(t, w.Fault(deploy.Kill, 3, ""))
 	w.tick(w.g, uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds())+1000)
-	t.Run("charging", w.charging)
-	t.Run("third-party station", w.station)
-	t.Run("parcel", w.parcel)
-	t.Run("energy", w.energy)
-	t.Run("cover", w.cover)
+	t.Run("charging", w.testCharging)
+	t.Run("third-party station", w.testThirdPartyStation)
+	t.Run("parcel", w.testParcel)
+	t.Run("energy", w.testEnergy)
+	t.Run("cover", w.testInsurance)
 	w.requireBalancesByName(w.g, nil)
 	for name, tokens := range w.g.get("/v1/totals")["pots"].(map[string]any) {
 		if name == "kitty" {
@@ -104,8 +105,8 @@ func TestChargingParcelEnergyAndInsuranceMarkets(t *testing.T) {
 	}
 }
 
-func (w *manualClockMarket) charging(t *testing.T) {
-	cpo, driver, poor := w.person(t, "cpo", "", 0), w.person(t, "driver", "", 5000), w.person(t, "poor", "", 300)
+func (w *manualClockMarket) testCharging(t *testing.T) {
+	cpo, driver, poor := w.newPerson(t, "cpo", "", 0), w.newPerson(t, "driver", "", 5000), w.newPerson(t, "poor", "", 300)
 	records := make(chan string, 2)
 	c := &Charger{
 		Portal: w.g.url, Hardware: w.hardware([32]byte{1}, cpo), Tariff: &market.Tariff{KwhPrice: 25, StepWh: 1, HourPrice: 60},
@@ -114,7 +115,7 @@ func (w *manualClockMarket) charging(t *testing.T) {
 	charge := func(p person, maxCost uint64) Charging {
 		// Restart the Charger while the car is charging.
 		c.Car.Real = time.Hour
-		_, end := w.charger(t, c)
+		_, end := w.startCharger(t, c)
 		d := Driver{User: p.User}
 		x, err := d.Reserve(t.Context(), c.ID(), 1, maxCost, time.Minute)
 		require.NoError(t, err)
@@ -122,7 +123,7 @@ func (w *manualClockMarket) charging(t *testing.T) {
 		testenv.Eventually(t, path+" is active", func() bool { return w.g.get(path)["state"] == "active" })
 		end()
 		c.Car.Real = 0
-		_, end = w.charger(t, c)
+		_, end = w.startCharger(t, c)
 		defer end()
 		record := nextMessage(t, records)
 		require.Equal(t, fmt.Sprintf("%x", sha256.Sum256([]byte(record))), w.g.get(path)["recordHash"])
@@ -135,17 +136,17 @@ func (w *manualClockMarket) charging(t *testing.T) {
 	require.Equal(t, "closed: 12336 Wh in 45m0s cost 300 of the 300 that were locked", charge(poor, 300).String(), "the station is told when the money is spent")
 }
 
-// station connects a third-party station to the Charger. The Charger restarts after a session has ended, but before it
-// could report that to the ledger.
-func (w *manualClockMarket) station(t *testing.T) {
-	cpo, driver := w.person(t, "cpo", "", 0), w.person(t, "driver", "", 5000)
+// testThirdPartyStation connects a third-party station to the Charger. The Charger restarts after a session has ended,
+// but before it could report that to the ledger.
+func (w *manualClockMarket) testThirdPartyStation(t *testing.T) {
+	cpo, driver := w.newPerson(t, "cpo", "", 0), w.newPerson(t, "driver", "", 5000)
 	records := make(chan string, 1)
-	link := w.g.interruptible(t)
+	link := w.g.startInterruptibleProxy(t)
 	c := &Charger{
 		Portal: link.URL, Hardware: w.hardware([32]byte{2}, cpo), Tariff: &market.Tariff{KwhPrice: 25, HourPrice: 60}, Password: "sixteen or more letters",
 		Charges: filepath.Join(t.TempDir(), "charges"), Stopped: func(r string) { records <- r },
 	}
-	url, end := w.charger(t, c)
+	url, end := w.startCharger(t, c)
 	call := func(action, payload string) ocpp.Status {
 		s := &ocpp.Station{URL: url, Password: c.Password}
 		defer s.Close()
@@ -178,7 +179,7 @@ func (w *manualClockMarket) station(t *testing.T) {
 	require.Empty(t, records)
 
 	link.down.Store(false)
-	url, end = w.charger(t, c)
+	url, end = w.startCharger(t, c)
 	defer end()
 	require.Contains(t, nextMessage(t, records), `"offline":true`)
 	require.Empty(t, event("car", ocpp.Ended, 2, "09:30", 1041.12, ""))
@@ -189,9 +190,9 @@ func (w *manualClockMarket) station(t *testing.T) {
 	w.requireBalances(t, map[person]uint64{cpo: 1178, driver: 3822})
 }
 
-func (w *manualClockMarket) parcel(t *testing.T) {
+func (w *manualClockMarket) testParcel(t *testing.T) {
 	const name = "urn:epc:id:sscc:4012345.0000000017"
-	buyer, shipper := w.person(t, "buyer", "", 20_000), w.person(t, "shipper", "", 1)
+	buyer, shipper := w.newPerson(t, "buyer", "", 20_000), w.newPerson(t, "shipper", "", 1)
 	var messages []string
 	trip := Trip{Carrier: Carrier{User: shipper.User, Told: func(s string) { messages = append(messages, s) }}, Parcel: name, Save: t.TempDir(), Celsius: []float64{9.1, 9.4}}
 	require.ErrorContains(t, trip.Ship(t.Context()), "--to")
@@ -218,14 +219,16 @@ func (w *manualClockMarket) parcel(t *testing.T) {
 	trip.User = buyer.User
 	require.NoError(t, trip.Receive(t.Context()))
 	require.Contains(t, messages[len(messages)-1], "the shipper gets 8500, and 1500 go back to the buyer (temperatures over the limit: 2)")
-	require.EqualValues(t, 5, w.g.number(fmt.Sprintf("/v1/parcels/%x", id), "events"))
+	require.EqualValues(t, 5, w.g.getNumber(fmt.Sprintf("/v1/parcels/%x", id), "events"))
 	w.requireBalances(t, map[person]uint64{shipper: 8500, buyer: 11_500})
 }
 
-func (w *manualClockMarket) energy(t *testing.T) {
+func (w *manualClockMarket) testEnergy(t *testing.T) {
 	street := Schedule{Market: 1, Length: 15 * time.Minute, Pause: 20 * time.Millisecond}
 	messages := make(chan string, 10)
-	s := &Slots{User: w.person(t, "operator", "market_operator", 0).User, Schedule: street, Gate: 5 * time.Minute, Floor: 5, Cap: 40}
+	s := &Slots{
+		User: w.newPerson(t, "operator", "market_operator", 0).User, Schedule: street, Gate: 5 * time.Minute, Floor: 5, Cap: 40,
+	}
 	s.Opened = func(slot uint64, gate time.Time) { messages <- fmt.Sprint(slot%900, slot-uint64(gate.Unix())) }
 	for range 2 {
 		end := w.run(s.Run)
@@ -240,10 +243,10 @@ func (w *manualClockMarket) energy(t *testing.T) {
 		price       uint32
 		has, endsAt uint64
 	}{{-1200, -1200, 30, 1000, 973}, {-800, -800, 24, 1000, 982}, {-1000, -1000, 18, 1000, 1000}, {900, 900, 10, 36, 36 + 19}, {1500, 1000, 20, 0, 60 + 20}} {
-		p := w.person(t, fmt.Sprint(i), "meter", h.has)
+		p := w.newPerson(t, fmt.Sprint(i), "meter", h.has)
 		m := &Meter{Portal: w.g.url, Hardware: Hardware{Key: p.Key}, Schedule: street, Profile: Fixed(h.wh, h.flowed), Price: &h.price, Told: func(s string) { messages <- s }}
 		if h.wh != h.flowed { // this meter is a device that a household owns
-			p = w.person(t, "household", "", 60) // the collateral
+			p = w.newPerson(t, "household", "", 60) // the collateral
 			m.Hardware = w.hardware(m.Key, p)
 		}
 		meters, want[p] = append(meters, m), h.endsAt
@@ -265,23 +268,23 @@ func (w *manualClockMarket) energy(t *testing.T) {
 
 	// A meter that restarts while the slot is open sends no second order. The other meters restart after the slot has
 	// ended.
-	link := w.g.interruptible(t)
+	link := w.g.startInterruptibleProxy(t)
 	meters[0].Portal = link.URL
 	end := w.run(meters[0].Run)
 	testenv.Eventually(t, "the link is polled again", func() bool { return link.slotPolls.Load() > 1 })
 	w.advanceTime(35 * time.Minute)
 	require.Contains(t, nextMessage(t, messages), "bought 1200 Wh for 27")
 	require.NoError(t, end())
-	require.EqualValues(t, 2, w.g.number(fmt.Sprintf("/v1/accounts/%d", w.person(t, "0", "meter", 0).number), "nonce"))
+	require.EqualValues(t, 2, w.g.getNumber(fmt.Sprintf("/v1/accounts/%d", w.newPerson(t, "0", "meter", 0).number), "nonce"))
 	meters = meters[1:]
 	require.Contains(t, all(), "sold 1100 Wh for 24; 1000 Wh metered, charged 4")
 	w.requireBalances(t, want)
 }
 
-func (w *manualClockMarket) cover(t *testing.T) {
+func (w *manualClockMarket) testInsurance(t *testing.T) {
 	for value, want := range map[int64][2]uint64{100: {5060, 5040}, 99: {10_060, 40}} {
 		name := fmt.Sprint(value)
-		insurer, insured, sensor := w.person(t, name+"insurer", "", 10_000), w.person(t, name+"insured", "", 100), w.person(t, name, "", 0)
+		insurer, insured, sensor := w.newPerson(t, name+"insurer", "", 10_000), w.newPerson(t, name+"insured", "", 100), w.newPerson(t, name, "", 0)
 		device, _ := w.register(w.g, sensor.Key, 0, 0)
 		asInsurer, has, asSensor := Covers{User: insurer.User}, Covers{User: insured.User}, Covers{User: sensor.User}
 		_, err := asInsurer.Open(t.Context(), market.CoverOpen{Insured: insured.number, Device: device, Gateway: insured.number})
@@ -308,7 +311,7 @@ type portalProxy struct {
 	slotPolls atomic.Int32
 }
 
-func (g *testPortal) interruptible(t *testing.T) *portalProxy {
+func (g *testPortal) startInterruptibleProxy(t *testing.T) *portalProxy {
 	to, err := url.Parse(g.url)
 	require.NoError(t, err)
 	x, proxy := new(portalProxy), httputil.NewSingleHostReverseProxy(to)

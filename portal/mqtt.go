@@ -78,7 +78,7 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 	}
 	origin := time.Unix(0, p.cluster.Origin)
 	access := &broker.Access{
-		Ledger: p.ledger, Key: key, Scheme: scheme(), Done: ctx.Done(),
+		Ledger: p.ledger, Key: key, Scheme: accountScheme(), Done: ctx.Done(),
 		Clock: func() uint64 { return p.ledger.TimeAt(time.Since(origin)) },
 	}
 	if p.broker, err = broker.New(broker.Config{

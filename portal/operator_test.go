@@ -28,8 +28,8 @@ func (g *testPortal) text(path string) (status int, text string) {
 	return a.StatusCode, string(b)
 }
 
-// eventually waits until a page or probe returns the given status and a body that matches the pattern want.
-func (g *testPortal) eventually(path string, status int, want string) {
+// awaitResponse waits until a page or probe returns the given status and a body that matches the pattern want.
+func (g *testPortal) awaitResponse(path string, status int, want string) {
 	g.t.Helper()
 	pattern := regexp.MustCompile(want)
 	testenv.Eventually(g.t, fmt.Sprintf("%s answers %d %s", path, status, want), func() bool {
@@ -42,7 +42,7 @@ func (g *testPortal) eventually(path string, status int, want string) {
 // rejects transactions and no funds are lost.
 func TestPortalReportsValidatorOutages(t *testing.T) {
 	w := newTestMarket(t, nil)
-	g := w.portal(0)
+	g := w.startPortal(0)
 	alice, bob := w.wallet("alice"), w.wallet("bob")
 	pay := func(amount uint64) int {
 		t.Helper()
@@ -56,8 +56,8 @@ func TestPortalReportsValidatorOutages(t *testing.T) {
 		}
 		return status
 	}
-	g.eventually("/readyz", http.StatusOK, "ok")
-	g.eventually("/operator", http.StatusOK, "Leader in view")
+	g.awaitResponse("/readyz", http.StatusOK, "ok")
+	g.awaitResponse("/operator", http.StatusOK, "Leader in view")
 	_, text := g.text("/operator")
 	require.NotContains(t, text, "/operator/validators/", "only the demo has buttons")
 	stop, err := g.http.Post(g.url+"/operator/validators/3/stop", "", nil)
@@ -65,23 +65,23 @@ func TestPortalReportsValidatorOutages(t *testing.T) {
 	require.NoError(t, stop.Body.Close())
 	require.Equal(t, http.StatusMethodNotAllowed, stop.StatusCode)
 	require.NoError(t, w.Fault(deploy.Kill, 3, ""))
-	g.eventually("/operator", http.StatusOK, "3 of 4")
-	g.eventually("/readyz", http.StatusOK, "ok")
+	g.awaitResponse("/operator", http.StatusOK, "3 of 4")
+	g.awaitResponse("/readyz", http.StatusOK, "ok")
 	require.Equal(t, http.StatusOK, pay(100))
 
 	require.NoError(t, w.Fault(deploy.Kill, 0, "")) // the leader
-	g.eventually("/readyz", http.StatusServiceUnavailable, "2 of 4 validators can be reached, 3 are needed")
-	g.eventually("/operator", http.StatusOK, "2 of 4")
+	g.awaitResponse("/readyz", http.StatusServiceUnavailable, "2 of 4 validators can be reached, 3 are needed")
+	g.awaitResponse("/operator", http.StatusOK, "2 of 4")
 	require.Equal(t, http.StatusServiceUnavailable, pay(200))
 	status, _ := g.text("/healthz")
 	require.Equal(t, http.StatusOK, status, "the portal is healthy, and must not be restarted")
 	require.Equal(t, "50100", g.get("/v1/accounts/13")["balance"], "reads still work")
 
 	for _, r := range []int{0, 3} {
-		require.NoError(t, w.Fault(deploy.Start, r, w.program))
+		require.NoError(t, w.Fault(deploy.Start, r, w.daemonPath))
 	}
-	g.eventually("/operator", http.StatusOK, "4 of 4")
-	g.eventually("/readyz", http.StatusOK, "ok")
+	g.awaitResponse("/operator", http.StatusOK, "4 of 4")
+	g.awaitResponse("/readyz", http.StatusOK, "ok")
 	w.requireBalancesByName(g, map[string]string{"alice": "49900", "bob": "50100"})
 	a, err := client.New(g.url).Account(t.Context(), w.seeds["alice"])
 	require.NoError(t, err)
@@ -93,10 +93,10 @@ func TestPortalReportsValidatorOutages(t *testing.T) {
 func TestPortalsAreReadyOnlyWhileTheValidatorsCommit(t *testing.T) {
 	testenv.Long(t)
 	w := newTestMarket(t, nil)
-	portals := []*testPortal{w.portal(0), w.portal(1)} // one is a standby
+	portals := []*testPortal{w.startPortal(0), w.startPortal(1)} // one is a standby
 	await := func(status int, text string) {
 		for _, g := range portals {
-			g.eventually("/readyz", status, text)
+			g.awaitResponse("/readyz", status, text)
 		}
 	}
 	await(http.StatusOK, "ok")

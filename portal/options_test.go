@@ -19,22 +19,22 @@ func TestPortalFollowsAcrossChangesOfOptions(t *testing.T) {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
 			w := newTestMarket(t, withFastTicks, "protocol="+protocol)
-			g, account := w.portal(0), fmt.Sprintf("/v1/accounts/%d", w.wallet("bob").Account)
-			balance, stopPayments := g.number(account, "balance"), w.startPayments(g)
+			g, account := w.startPortal(0), fmt.Sprintf("/v1/accounts/%d", w.wallet("bob").Account)
+			balance, stopPayments := g.getNumber(account, "balance"), w.startPayments(g)
 			for _, options := range [][]string{{"options.block=3", "options.edge=true"}, {"options.block=1"}} {
 				plan, _, err := w.Step(nil, nil, -1)
 				require.NoError(t, err)
 				plan.Settings, err = cluster.OptionSettings(w.Cluster.Cluster, options)
 				require.NoError(t, err)
-				w.change(plan)
-				before := g.number(account, "balance")
-				testenv.Eventually(t, "payments continue", func() bool { return g.number(account, "balance") > before+3 })
+				w.reconfigure(plan)
+				before := g.getNumber(account, "balance")
+				testenv.Eventually(t, "payments continue", func() bool { return g.getNumber(account, "balance") > before+3 })
 			}
 			balance += stopPayments()
-			require.Equal(t, balance, g.number(account, "balance"))
+			require.Equal(t, balance, g.getNumber(account, "balance"))
 			g.Kill()
 			g.Start()
-			testenv.Eventually(t, "the portal restarts", func() bool { return g.number(account, "balance") == balance })
+			testenv.Eventually(t, "the portal restarts", func() bool { return g.getNumber(account, "balance") == balance })
 		})
 	}
 }

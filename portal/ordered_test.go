@@ -17,15 +17,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// A marketplace whose protocol produces no certificates works normally, also after a portal restart, but its portals
-// report that they have no proofs. After an upgrade, the running portals provide proofs.
+// A marketplace whose protocol produces no certificates works normally, also after a portal restart. Its portals report
+// that they have no proofs. After an upgrade, the same portals provide proofs without a restart.
 func TestWithoutCertificates(t *testing.T) {
 	testenv.Campaign(t)
 	skipIfShort(t)
 	for _, protocol := range []string{"aliph", "xpaxos"} {
 		t.Run(protocol, func(t *testing.T) {
 			w := newTestMarket(t, nil, "protocol="+protocol, "options.block=0")
-			here, there := w.portal(0), w.portal(1, portalReserve+"=yes")
+			here, there := w.startPortal(0), w.startPortal(1, envPortalReserve+"=yes")
 			supply := here.get("/v1/totals")["supply"]
 			buyer := w.wallet("alice")
 			to := fmt.Sprintf("/v1/accounts/%d", w.wallet("bob").Account)
@@ -49,8 +49,8 @@ func TestWithoutCertificates(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, http.StatusConflict, status)
 			require.Contains(t, problem["detail"], protocol+", makes no certificates")
-			here.eventually("/", http.StatusOK, "The protocol of this marketplace, "+protocol+", makes no certificates")
-			here.eventually("/operator", http.StatusOK, "Enough validators sent matching replies.")
+			here.awaitResponse("/", http.StatusOK, "The protocol of this marketplace, "+protocol+", makes no certificates")
+			here.awaitResponse("/operator", http.StatusOK, "Enough validators sent matching replies.")
 			require.Equal(t, supply, here.get("/v1/totals")["supply"])
 
 			plan, _, err := w.Step(nil, nil, 1)
@@ -65,7 +65,7 @@ func TestWithoutCertificates(t *testing.T) {
 				})
 				require.Equal(t, after, g.get(to)["balance"])
 			}
-			next := w.backUpAndRestore(func() { here.Kill(); there.Kill() }).portal(0)
+			next := w.backUpAndRestore(func() { here.Kill(); there.Kill() }).startPortal(0)
 			require.Equal(t, after, next.get(to)["balance"])
 			require.Nil(t, next.get("/v1/status")["unproven"])
 		})

@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// pages returns the handler of the web pages.
-func (p *process) pages(chosenName func(uint64) string) (http.Handler, error) {
+// pageHandler returns the handler of the web pages.
+func (p *process) pageHandler(chosenName func(uint64) string) (http.Handler, error) {
 	f := p.genesisFile()
 	names := make(map[uint64]string)
 	for i := range f.Accounts {

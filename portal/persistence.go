@@ -43,7 +43,7 @@ func (p *process) loadLedger() (*ledger.Ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := ledger.Load(f, w.Genesis, scheme())
+	l, err := ledger.Load(f, w.Genesis, accountScheme())
 	if err != nil {
 		p.Logger.Warn("the saved copy of the ledger is unusable; rebuilding it", "file", f.Name(), "error", err)
 		l, err = p.initialLedger(w)
@@ -53,7 +53,7 @@ func (p *process) loadLedger() (*ledger.Ledger, error) {
 
 // initialLedger returns the genesis state or, for a restored cluster, the state from its backup.
 func (p *process) initialLedger(w *workloads.Workload) (*ledger.Ledger, error) {
-	l, err := ledger.New(w.Genesis, scheme())
+	l, err := ledger.New(w.Genesis, accountScheme())
 	if err == nil && w.NewApplication != nil { // a workload may apply setup operations after its genesis
 		err = l.Adopt(new(smr.Certificate), w.NewApplication().(*market.State))
 	}
@@ -72,14 +72,15 @@ func (p *process) initialLedger(w *workloads.Workload) (*ledger.Ledger, error) {
 	return l, l.Adopt(&smr.Certificate{Applied: state.Version(), Root: state.Root()}, state)
 }
 
-// openStore enables the block log. It needs certificates, so a portal that reads the journal saves only snapshots.
+// openStore enables the on-disk log of blocks if the cluster certifies its blocks. Without certificates, the portal
+// saves only snapshots.
 func (p *process) openStore() {
 	if p.cluster.CertifiesBlocks(p.cluster.Record()) {
 		p.store = followhost.NewStore(filepath.Join(p.Dir, ledgerFile), p.SaveEvery, p.save)
 	}
 }
 
-// saveAtShutdown writes a current snapshot. The link must have stopped.
+// saveAtShutdown writes a current snapshot. The connection to the cluster (p.link) must have stopped.
 func (p *process) saveAtShutdown() error {
 	if p.store == nil {
 		return p.save()

@@ -20,10 +20,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// openPurchasesElsewhere continues the auction story, in which bob won two devices; the first is off. He buys a third
-// with an unknown password. An empty browser and the command then open all three with his key alone.
+// openPurchasesElsewhere continues the auction test, in which bob won access to two devices. The first of these devices
+// is offline. Bob buys access to a third device with an unknown password. A fresh browser and the command must then be
+// able to open all three purchases with only bob's key.
 func (w *testMarket) openPurchasesElsewhere(t *testing.T, g *testPortal, won []*plug) {
-	bought := w.plug(g, 9)
+	bought := w.newPlug(g, 9)
 	bought.Title, bought.Unit = "Heat pump", "VA"
 	for _, p := range []*plug{won[0], bought} {
 		p.Hour, p.Pause = 100, 10*time.Millisecond

@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/feed"
 )
 
-// devicePrograms returns the Python programs of the page on connecting devices.
+// devicePrograms returns the Python examples from the documentation page about connecting devices.
 func devicePrograms(t *testing.T) (sensor, concentrator, login string) {
 	t.Helper()
 	page, err := os.ReadFile("../docs/marketplace/devices.md")
@@ -32,7 +32,7 @@ func devicePrograms(t *testing.T) (sensor, concentrator, login string) {
 func TestDevicesPageShowsTheSensor(t *testing.T) {
 	file, err := os.ReadFile("../python/sensor.py")
 	require.NoError(t, err)
-	_, code, _ := strings.Cut(string(file), "\n") // without the licence
+	_, code, _ := strings.Cut(string(file), "\n") // drop the licence line
 	sensor, _, _ := devicePrograms(t)
 	require.Equal(t, code, sensor)
 }
@@ -44,7 +44,7 @@ func TestDevicesPageProgramsRun(t *testing.T) {
 	interpreter := strings.TrimSpace(python.Run(t, modules, "import sys; print(sys.executable)"))
 	_, concentrator, login := devicePrograms(t)
 	w := newTestMarket(t, nil, "protocol=quorum")
-	first, second, dir := w.portal(0), w.portal(1), t.TempDir()
+	first, second, dir := w.startPortal(0), w.startPortal(1), t.TempDir()
 	urls := strings.NewReplacer("http://127.0.0.1:8080", first.url, "http://127.0.0.1:8081", second.url)
 	portals := first.url + "," + second.url
 	run := func(script string) string {
@@ -70,7 +70,7 @@ account.send("AccountOpen", account_key(seed), 1, 0, 0, others=[(NEW_KEY, 0, see
 	var b Bought
 	_, err := fmt.Sscan(run(login), &b.Broker, &b.User, &b.Password)
 	require.NoError(t, err)
-	mqtt, err := w.reader(b)
+	mqtt, err := w.connectReader(b)
 	require.NoError(t, err)
 	require.True(t, mqtt.subscribe(feed.Topic(id, feed.Minute)))
 	mqtt.Publish(feed.Topic(id, feed.Minute), 0, false, "228.6")

@@ -29,13 +29,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// pythonShop is a device whose calls cost 2, and a buyer's key that Go and Python share.
+// pythonShop is a test fixture with a device that charges 2 tokens per call. The Go and Python payers share one buyer's
+// key.
 type pythonShop struct {
 	*testMarket
-	gate            *testPortal
+	portalProcess   *testPortal
 	device, keyFile string
 	transport       *payer.Transport
-	served          atomic.Uint64 // calls that must be charged
+	servedCalls     atomic.Uint64 // calls that must be charged
 }
 
 func (s *pythonShop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -51,18 +52,19 @@ func (s *pythonShop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		body = make([]byte, 4<<20)
 		fallthrough
 	default:
-		s.served.Add(1)
+		s.servedCalls.Add(1)
 	}
 	_, _ = w.Write(body)
 }
 
 func newPythonShop(t *testing.T) *pythonShop {
 	w := newTestMarket(t, func(f *founding.File) { f.Params = founding.Params{"minimum_fee": 1} })
-	s := &pythonShop{testMarket: w, gate: w.portal(0), keyFile: filepath.Join(t.TempDir(), "bob.key")}
+	s := &pythonShop{testMarket: w, portalProcess: w.startPortal(0), keyFile: filepath.Join(t.TempDir(), "bob.key")}
 	upstream := httptest.NewServer(s)
 	t.Cleanup(upstream.Close)
 	d := Device{
-		Portal: s.gate.url, Key: [32]byte{1}, Maker: new([32]byte(w.seeds["maker"])), Owner: new([32]byte(w.seeds["alice"])),
+		Portal: s.portalProcess.url, Key: [32]byte{1}, Maker: new([32]byte(w.seeds["maker"])),
+		Owner:    new([32]byte(w.seeds["alice"])),
 		Upstream: upstream.URL, Routes: "/=2,/free=free,/valve=owner,/expensive=11", Listen: "127.0.0.1:0",
 		Promises: filepath.Join(t.TempDir(), "p"), ReadingPrice: 2,
 	}
@@ -99,13 +101,13 @@ func (s *pythonShop) requireCharged(calls uint64) {
 		require.False(s.t, p.Unconfirmed)
 		amounts[p.Route] += p.Amount
 	}))
-	require.Equal(s.t, calls, s.served.Load())
+	require.Equal(s.t, calls, s.servedCalls.Load())
 	require.Equal(s.t, map[string]uint64{"/": 2 * calls, "fee": amounts["fee"]}, amounts)
 }
 
-// httpsPortal returns the URL of a reverse proxy for the portal, and the file with its certificate.
-func (s *pythonShop) httpsPortal() (address, certificate string) {
-	target, err := url.Parse(s.gate.url)
+// startHTTPSProxy returns the URL of a reverse proxy for the portal, and the file with its certificate.
+func (s *pythonShop) startHTTPSProxy() (address, certificate string) {
+	target, err := url.Parse(s.portalProcess.url)
 	require.NoError(s.t, err)
 	proxy := httptest.NewTLSServer(httputil.NewSingleHostReverseProxy(target))
 	s.t.Cleanup(proxy.Close)
@@ -115,10 +117,10 @@ func (s *pythonShop) httpsPortal() (address, certificate string) {
 	return proxy.URL, certificate
 }
 
-func (s *pythonShop) manualExample() string {
+func (s *pythonShop) exampleFromManual() string {
 	page, err := os.ReadFile("../docs/marketplace/paid-calls.md")
 	require.NoError(s.t, err)
-	return strings.NewReplacer("http://127.0.0.1:8080", s.gate.url, "shop/keys/bob.key", s.keyFile, "DEVICE", s.device).
+	return strings.NewReplacer("http://127.0.0.1:8080", s.portalProcess.url, "shop/keys/bob.key", s.keyFile, "DEVICE", s.device).
 		Replace(regexp.MustCompile("(?s)```python\n(.*?)```").FindStringSubmatch(string(page))[1])
 }
 
@@ -126,7 +128,7 @@ func TestPayerInPython(t *testing.T) {
 	testenv.Needs(t, "Python with cryptography")
 	skipIfShort(t)
 	s := newPythonShop(t)
-	secure, certificate := s.httpsPortal()
+	secure, certificate := s.startHTTPSProxy()
 	run := func(script string, args ...string) string {
 		const prelude = "import os, runpy, sys; sys.path.insert(0, '../python'); os.environ['SSL_CERT_FILE'] = %q\n%s"
 		return strings.TrimSpace(python.Run(t, []string{"cryptography"}, fmt.Sprintf(prelude, certificate, script), args...))
@@ -135,14 +137,14 @@ func TestPayerInPython(t *testing.T) {
 		return run("runpy.run_path('testdata/payer_cases.py')", name, portal, s.keyFile, s.device)
 	}
 	printed := fmt.Sprint("200 b'' 2 ", s.wallet("maker").Account, " ", s.wallet("alice").Account)
-	require.Equal(t, printed, run(s.manualExample()))
-	step("refusals", s.gate.url)
+	require.Equal(t, printed, run(s.exampleFromManual()))
+	step("refusals", s.portalProcess.url)
 	s.requireCharged(5)
-	step("retries", s.gate.url)
+	step("retries", s.portalProcess.url)
 	s.buyInGo()
 	s.requireCharged(9)
 
-	require.Regexp(t, `^127\.0\.0\.1:\d+$`, step("streams", s.gate.url))
+	require.Regexp(t, `^127\.0\.0\.1:\d+$`, step("streams", s.portalProcess.url))
 	require.Equal(t, secure, step("tunnel", secure))
 	s.buyInGo()
 	s.requireCharged(16)
@@ -150,23 +152,23 @@ func TestPayerInPython(t *testing.T) {
 	var concurrent sync.WaitGroup
 	defer concurrent.Wait()
 	concurrent.Go(func() {
-		assert.Eventually(t, func() bool { return s.served.Load() > 16 }, waitTimeout, time.Millisecond)
+		assert.Eventually(t, func() bool { return s.servedCalls.Load() > 16 }, waitTimeout, time.Millisecond)
 		for range 10 {
 			s.buyInGo()
 		}
 	})
-	step("threads", s.gate.url)
+	step("threads", s.portalProcess.url)
 	concurrent.Wait()
 	s.requireCharged(41)
 
 	channels := fmt.Sprintf("/v1/accounts/%d/channels", s.wallet("bob").Account)
-	items := s.gate.get(channels)["items"].([]any)
+	items := s.portalProcess.get(channels)["items"].([]any)
 	require.Len(t, items, 1, "all calls used one channel")
-	step("replacement", s.gate.url)
-	require.EqualValues(t, 2*42, s.gate.number(fmt.Sprint("/v1/channels/", items[0].(map[string]any)["channel"]), "paid"))
+	step("replacement", s.portalProcess.url)
+	require.EqualValues(t, 2*42, s.portalProcess.getNumber(fmt.Sprint("/v1/channels/", items[0].(map[string]any)["channel"]), "paid"))
 	s.buyInGo()
 
-	s.gate.Kill()
-	require.Equal(t, printed, run(s.manualExample()))
+	s.portalProcess.Kill()
+	require.Equal(t, printed, run(s.exampleFromManual()))
 	s.requireCharged(46)
 }

@@ -23,7 +23,7 @@ func TestPython(t *testing.T) {
 	testenv.Needs(t, "Python with cryptography")
 	skipIfShort(t)
 	w := newTestMarket(t, func(f *founding.File) { f.Params = founding.Params{"w_min_ms": 1000, "minimum_fee": 1} })
-	g := w.portal(0)
+	g := w.startPortal(0)
 	keys := t.TempDir()
 	for name, seed := range w.seeds {
 		require.NoError(t, seed.Write(filepath.Join(keys, name+founders.KeySuffix)))

@@ -62,7 +62,7 @@ type plug struct {
 	stop func()
 }
 
-func (w *testMarket) plug(g *testPortal, seed byte) *plug {
+func (w *testMarket) newPlug(g *testPortal, seed byte) *plug {
 	maker, owner := [32]byte(w.seeds["maker"]), [32]byte(w.seeds["alice"])
 	key := founders.Seed{seed, 31: 1}
 	p := &plug{testMarket: w, id: market.DeviceID(market.Key(key.Public())), Device: Device{
@@ -109,17 +109,17 @@ func (w *testMarket) run(program func(context.Context) error) (end func() error)
 // reader is an ordinary MQTT client.
 type reader struct {
 	paho.Client
-	t        testing.TB
-	received chan [2]string // topic, message
-	lost     chan error
+	t              testing.TB
+	received       chan [2]string // topic, message
+	connectionLost chan error
 }
 
-func (w *testMarket) reader(b Bought) (*reader, error) {
-	r := &reader{t: w.t, received: make(chan [2]string, 1<<16), lost: make(chan error, 1)}
+func (w *testMarket) connectReader(b Bought) (*reader, error) {
+	r := &reader{t: w.t, received: make(chan [2]string, 1<<16), connectionLost: make(chan error, 1)}
 	r.Client = paho.NewClient(paho.NewClientOptions().AddBroker(b.Broker).SetUsername(b.User).SetPassword(b.Password).
 		SetAutoReconnect(false).SetProtocolVersion(4).SetConnectTimeout(waitTimeout).
 		SetDefaultPublishHandler(func(_ paho.Client, m paho.Message) { r.received <- [2]string{m.Topic(), string(m.Payload())} }).
-		SetConnectionLostHandler(func(_ paho.Client, err error) { r.lost <- err }))
+		SetConnectionLostHandler(func(_ paho.Client, err error) { r.connectionLost <- err }))
 	t := r.Connect()
 	t.Wait()
 	w.t.Cleanup(func() { r.Disconnect(0) })
@@ -151,13 +151,13 @@ func TestBuyHourlyAccess(t *testing.T) {
 		setBalance(f, "alice", 0)
 		setBalance(f, "bob", 1200)
 	})
-	g := w.portal(0)
-	p := w.plug(g, 1)
+	g := w.startPortal(0)
+	p := w.newPlug(g, 1)
 	p.Hour = 500
 	p.start()
 	live, minute := feed.Topic(p.id, feed.Live), feed.Topic(p.id, feed.Minute)
 	broker := g.get("/v1/status")["broker"].(map[string]any)["address"].(string)
-	anonymous, err := w.reader(Bought{Broker: broker})
+	anonymous, err := w.connectReader(Bought{Broker: broker})
 	require.NoError(t, err)
 	require.True(t, anonymous.subscribe(minute))
 	require.False(t, anonymous.subscribe(live))
@@ -168,7 +168,7 @@ func TestBuyHourlyAccess(t *testing.T) {
 	first := Access{Buyer: bob, Device: p.id, For: time.Hour}
 	saved := w.run(first.Run)
 	hour := <-got
-	bought, err := w.reader(hour)
+	bought, err := w.connectReader(hour)
 	require.NoError(t, err)
 	require.True(t, bought.subscribe(live))
 	require.True(t, bought.subscribe(minute))
@@ -203,7 +203,7 @@ func TestBuyHourlyAccess(t *testing.T) {
 		bought.next()
 	}
 	bought.next()
-	require.Empty(t, bought.lost, "the connection stays open")
+	require.Empty(t, bought.connectionLost, "the connection stays open")
 	err = again.Run(context.Background())
 	require.ErrorContains(t, err, "balance is 200")
 	w.requireBalancesByName(g, map[string]string{"alice": "1000", "bob": "200"})
@@ -224,8 +224,8 @@ func TestAccessSurvivesBrokerCrash(t *testing.T) {
 	testenv.Campaign(t)
 	t.Run("embedded", func(t *testing.T) {
 		w := newTestMarket(t, nil)
-		g := w.portal(0)
-		accessAndCrashes(w, g, g)
+		g := w.startPortal(0)
+		checkAccessAcrossCrashes(w, g, g)
 	})
 	t.Run("mosquitto", func(t *testing.T) {
 		free, err := ports.Free("127.0.0.1", 1)
@@ -234,8 +234,8 @@ func TestAccessSurvivesBrokerCrash(t *testing.T) {
 		w := newTestMarket(t, nil)
 		at := *m.URL
 		at.User = url.UserPassword(at.User.Username(), m.Password)
-		g := w.portal(0, portalMosquitto+"="+at.String())
-		accessAndCrashes(w, g, m, g)
+		g := w.startPortal(0, envPortalMosquitto+"="+at.String())
+		checkAccessAcrossCrashes(w, g, m, g)
 	})
 }
 
@@ -245,9 +245,9 @@ type restartable interface {
 	Start()
 }
 
-func accessAndCrashes(w *testMarket, g *testPortal, crashes ...restartable) {
+func checkAccessAcrossCrashes(w *testMarket, g *testPortal, crashes ...restartable) {
 	t := w.t
-	p := w.plug(g, 1)
+	p := w.newPlug(g, 1)
 	p.start()
 	p.stop()
 	ctx := context.Background()
@@ -287,7 +287,7 @@ func accessAndCrashes(w *testMarket, g *testPortal, crashes ...restartable) {
 	}
 	long, short := buy("bob", time.Hour), buy("provider", 10*time.Second)
 	for _, b := range []Bought{long, short} {
-		r, err := w.reader(b)
+		r, err := w.connectReader(b)
 		require.NoError(t, err)
 		require.True(t, r.subscribe(b.Topic))
 		r.next()
@@ -298,7 +298,7 @@ func accessAndCrashes(w *testMarket, g *testPortal, crashes ...restartable) {
 		x.Start()
 		// A portal that has not yet detected Mosquitto's restart accepts the reader, and then disconnects all clients.
 		testenv.Eventually(t, "the reader reconnects", func() bool {
-			r, err = w.reader(long)
+			r, err = w.connectReader(long)
 			return err == nil
 		})
 		require.True(t, r.subscribe(long.Topic))
@@ -314,9 +314,9 @@ func accessAndCrashes(w *testMarket, g *testPortal, crashes ...restartable) {
 		stalled := g.get("/v1/status")["stalled"]
 		return stalled == nil || stalled == "0"
 	})
-	if r, err := w.reader(short); err == nil { // the portal restarted before the short access expired
+	if r, err := w.connectReader(short); err == nil { // the portal restarted before the short access expired
 		r.subscribe(short.Topic)
-		<-r.lost
+		<-r.connectionLost
 		for end := until(); len(r.received) > 0; {
 			_, text := r.next()
 			at, err := strconv.ParseUint(text, 10, 64)
@@ -325,13 +325,13 @@ func accessAndCrashes(w *testMarket, g *testPortal, crashes ...restartable) {
 		}
 	}
 	testenv.Eventually(t, "the short access expires", func() bool { return now() >= short.Until && now() >= until() })
-	_, err = w.reader(short)
+	_, err = w.connectReader(short)
 	require.Error(t, err)
 	for len(r.received) > 0 {
 		r.next()
 	}
 	r.next()
-	require.Empty(t, r.lost)
+	require.Empty(t, r.connectionLost)
 	w.requireBalancesByName(g, map[string]string{"alice": "53610", "bob": "46400", "provider": "39990"})
 }
 
@@ -340,8 +340,8 @@ func TestOfflineDeviceDeliversAuctionKeyAfterRestart(t *testing.T) {
 	testenv.Campaign(t)
 	skipIfShort(t)
 	w := newTestMarket(t, func(f *founding.File) { f.Params = founding.Params{"w_min_ms": 1000} })
-	g := w.portal(0)
-	p := w.plug(g, 1)
+	g := w.startPortal(0)
+	p := w.newPlug(g, 1)
 	p.Least = 500
 	p.start()
 	p.stop()
@@ -376,7 +376,7 @@ func TestOfflineDeviceDeliversAuctionKeyAfterRestart(t *testing.T) {
 		require.NoError(t, err)
 		require.Fail(t, "nothing was won")
 	}
-	r, err := w.reader(b)
+	r, err := w.connectReader(b)
 	require.NoError(t, err)
 	require.True(t, r.subscribe(b.Topic))
 	r.next()

@@ -31,9 +31,9 @@ func TestRegistrationInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	skipIfShort(t)
 	w := newTestMarket(t, nil)
-	g := w.portal(0, portalReserve+"=1")
+	g := w.startPortal(0, envPortalReserve+"=1")
 	w.tick(g, uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds())+1000)
-	plug := w.plug(g, 1)
+	plug := w.newPlug(g, 1)
 	plug.Maker, plug.Title, plug.Hour, plug.Least, plug.Lat, plug.Lon = nil, "", 0, 0, 0, 0
 	key := auth.RealApp().Public(plug.Key)
 	maker := Maker{User: User{Portal: g.url, Key: w.seeds["maker"]}}
@@ -42,7 +42,7 @@ func TestRegistrationInBrowser(t *testing.T) {
 	certificate, err := json.Marshal(issued)
 	require.NoError(t, err)
 
-	owner, device := decimal(w.wallet("alice").Account), fmt.Sprintf("/v1/devices/%x", market.DeviceID(key))
+	owner, device := formatDecimal(w.wallet("alice").Account), fmt.Sprintf("/v1/devices/%x", market.DeviceID(key))
 	alice := g.signIn(t, w.seeds["alice"])
 	alice.Go("/owner?account=" + owner)
 	alice.Fill("[name=title]", "Workshop plug")
@@ -89,7 +89,7 @@ func TestRegistrationInBrowser(t *testing.T) {
 	require.NoError(t, err)
 	plug.start()
 	require.Subset(t, g.get(device), map[string]any{
-		"owner": owner, "oem": decimal(w.wallet("maker").Account), "lat": -33869.0, "lon": 151209.0,
+		"owner": owner, "oem": formatDecimal(w.wallet("maker").Account), "lat": -33869.0, "lon": 151209.0,
 	})
 	access := Access{Buyer: Buyer{Portal: g.url, Key: w.seeds["provider"]}, Device: plug.id, For: time.Hour}
 	require.NoError(t, access.Run(t.Context()))
@@ -115,15 +115,15 @@ func TestRegistrationInBrowser(t *testing.T) {
 	sealed := market.BidCommitment(uint32(w.file.Chain), id, rival.Number, 900, market.Hash{})
 	_, err = rival.Send(t.Context(), &market.BidCommit{Auction: id, Commitment: sealed, Lock: 400})
 	require.NoError(t, err)
-	w.tick(g, g.number(auction, "commitUntil"))
+	w.tick(g, g.getNumber(auction, "commitUntil"))
 	_, err = rival.Send(t.Context(), &market.BidReveal{Auction: id, Amount: 900})
 	require.NoError(t, err)
 	bob.Wait("#told", "Workshop plug: revealed")
-	w.tick(g, g.number(auction, "revealUntil"))
-	require.Equal(t, rival.Number, g.number(auction, "candidate"))
-	w.tick(g, g.number(auction, "deadline"))
+	w.tick(g, g.getNumber(auction, "revealUntil"))
+	require.Equal(t, rival.Number, g.getNumber(auction, "candidate"))
+	w.tick(g, g.getNumber(auction, "deadline"))
 	bob.Go(search) // a page checks its bids as soon as it loads
 	bob.Wait("#told", "won at 600 tokens")
-	require.Equal(t, w.wallet("bob").Account, g.number(auction, "winner"))
+	require.Equal(t, w.wallet("bob").Account, g.getNumber(auction, "winner"))
 	w.requireSupply(g)
 }

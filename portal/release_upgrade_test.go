@@ -27,9 +27,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// releasedWorld creates and starts a marketplace with the released binaries in the directory programs. Its genesis
-// includes the fleet's accounts.
-func releasedWorld(t *testing.T, programs, protocol string, validators int, f *fleet) *testMarket {
+// startReleasedMarket creates and starts a marketplace with the binaries of an earlier release. The parameter programs
+// is their directory. The genesis includes the fleet's accounts.
+func startReleasedMarket(t *testing.T, programs, protocol string, validators int, f *fleet) *testMarket {
 	dir := t.TempDir()
 	run := func(args ...string) {
 		cmd := exec.Command(filepath.Join(programs, "edgebft"), args...)
@@ -46,28 +46,30 @@ func releasedWorld(t *testing.T, programs, protocol string, validators int, f *f
 	require.NoError(t, os.WriteFile(dir+"/shop/genesis.yaml", data, 0o600))
 	run("cluster", "init", "cluster", "--genesis=shop/genesis.yaml", "--keys=shop/keys", "--portals=3",
 		"--protocol", protocol)
-	w := &testMarket{t: t, file: file, seeds: make(map[string]founders.Seed), program: filepath.Join(programs, "edgebftd")}
+	w := &testMarket{
+		t: t, file: file, seeds: make(map[string]founders.Seed), daemonPath: filepath.Join(programs, "edgebftd"),
+	}
 	for _, name := range []string{"administrator-0", "administrator-2"} {
 		w.seeds[name], err = founders.ReadSeed(dir + "/shop/keys/" + name + ".key")
 		require.NoError(t, err)
 	}
-	w.up(dir + "/cluster")
+	w.startValidators(dir + "/cluster")
 	return w
 }
 
-// outdated is a released follower or portal that is not upgraded.
-type outdated struct {
+// outdatedProcess is a follower or portal that keeps running an earlier release while the cluster is upgraded.
+type outdatedProcess struct {
 	testPortal
 	exited atomic.Bool
 	height atomic.Uint64 // the highest ledger height from which a read was served
 }
 
-// startOutdated runs a program, and reads a path from it until it exits.
-func startOutdated(t *testing.T, path, program string, args ...string) *outdated {
+// startOutdated starts a program, and polls the given HTTP path until the program exits.
+func startOutdated(t *testing.T, path, program string, args ...string) *outdatedProcess {
 	free, err := ports.Free("127.0.0.1", 1)
 	require.NoError(t, err)
 	address := fmt.Sprint("127.0.0.1:", free[0])
-	o := &outdated{testPortal: testPortal{t: t, url: "http://" + address, http: &http.Client{Timeout: waitTimeout}}}
+	o := &outdatedProcess{testPortal: testPortal{t: t, url: "http://" + address, http: &http.Client{Timeout: waitTimeout}}}
 	o.cmd = exec.CommandContext(t.Context(), program, append(args, "--listen", address)...)
 	o.cmd.Stderr = &o.log
 	require.NoError(t, o.cmd.Start())
@@ -89,21 +91,23 @@ func startOutdated(t *testing.T, path, program string, args ...string) *outdated
 	return o
 }
 
-// requireStop requires an exit with a code and a message, and that no state above a height was served.
-func (o *outdated) requireStop(height uint64, code int, message string) {
+// requireStop checks that the process exits with the given code and message, and that it served no state above the
+// given height.
+func (o *outdatedProcess) requireStop(height uint64, code int, message string) {
 	testenv.Eventually(o.t, "the outdated program exits", o.exited.Load)
 	assert.Equal(o.t, code, o.cmd.ProcessState.ExitCode())
 	assert.Contains(o.t, o.log.String(), message)
 	assert.LessOrEqual(o.t, o.height.Load(), height)
 }
 
-// leaveOutdated starts a leaf and a portal of the release. It returns their check, for use after the rules are raised.
-func (w *testMarket) leaveOutdated(t *testing.T, programs string) (check func()) {
+// startOutdatedLeafAndPortal starts a leaf follower and a portal of the earlier release. Call the returned function
+// after raising the rules version: it checks that both processes have stopped.
+func (w *testMarket) startOutdatedLeafAndPortal(t *testing.T, programs string) (check func()) {
 	require.NoError(t, w.AddLeaves([]string{"leaf-outdated"}, time.Now()))
 	query := fmt.Sprintf("/v1/query?wait=0s&q=%x", market.NewQuery(market.QueryRoot))
 	leaf := startOutdated(t, query, filepath.Join(programs, "edgebftd"),
 		"--join", w.Path("followers/leaf-outdated.leaf"))
-	portal := startOutdated(t, fmt.Sprint("/v1/accounts/", sink, "?wait=0s"), filepath.Join(programs, "edgebft"),
+	portal := startOutdated(t, fmt.Sprint("/v1/accounts/", sinkAccount, "?wait=0s"), filepath.Join(programs, "edgebft"),
 		"portal", "serve", w.Path(deploy.PortalName(2)), "--mqtt=")
 	testenv.Eventually(t, "the outdated programs serve reads", func() bool {
 		return leaf.height.Load() > 0 && portal.height.Load() > 0
@@ -119,17 +123,18 @@ func (w *testMarket) leaveOutdated(t *testing.T, programs string) (check func())
 	}
 }
 
-// Devices use a portal beside the validators, and another behind a leaf and a relay.
+// The devices use two portals. One connects directly to the validators, and the other through a leaf follower and a
+// relay.
 func TestReleasedMarketplaceBundlesAfterAnUpgradeUnderLoad(t *testing.T) {
 	testenv.Long(t)
 	skipIfShort(t)
 	programs := testenv.ReleasedPrograms(t, "d313ee95") // release 0.4, the last without bundles
-	eachProtocol(t, func(t *testing.T, protocol string, validators int) {
+	forEachProtocol(t, func(t *testing.T, protocol string, validators int) {
 		f := &fleet{t: t}
-		w := releasedWorld(t, programs, protocol, validators, f)
+		w := startReleasedMarket(t, programs, protocol, validators, f)
 		plan, err := w.PlanRelays([]string{"relay-0"}, deploy.RelayOptions{}, false, time.Now())
 		require.NoError(t, err)
-		w.change(plan)
+		w.reconfigure(plan)
 		require.NoError(t, w.AddLeaves([]string{"leaf-site"}, time.Now()))
 		free, err := ports.Free("127.0.0.1", 3)
 		require.NoError(t, err)
@@ -140,56 +145,56 @@ func TestReleasedMarketplaceBundlesAfterAnUpgradeUnderLoad(t *testing.T) {
 		upstreams := []string{"", "http://" + address(2)}
 		var killFollower, killPortal [2]func()
 		for i, upstream := range upstreams {
-			killFollower[i] = w.daemon(followers[i]...)
+			killFollower[i] = w.startDaemon(followers[i]...)
 			args := []string{
 				"portal", "serve", w.Path(deploy.PortalName(i)), "--listen", address(i), "--mqtt=", "--reads=1e6", "--writes=1e6",
 			}
 			if upstream != "" {
 				args = append(args, "--follow", upstream)
 			}
-			killPortal[i] = (&testMarket{t: t, program: filepath.Join(programs, "edgebft")}).daemon(args...)
+			killPortal[i] = (&testMarket{t: t, daemonPath: filepath.Join(programs, "edgebft")}).startDaemon(args...)
 			f.urls[i].Store("http://" + address(i))
 		}
 		f.start(1)
-		f.advance("by the release")
+		f.awaitProgress("by the release")
 
-		w.program = testenv.Program(t, "edgebftd")
+		w.daemonPath = testenv.Program(t, "edgebftd")
 		for i := range validators {
-			require.NoError(t, w.Again(t.Context(), i, w.program))
-			f.advance(fmt.Sprint("after the upgrade of replica ", i))
+			require.NoError(t, w.Again(t.Context(), i, w.daemonPath))
+			f.awaitProgress(fmt.Sprint("after the upgrade of replica ", i))
 		}
 		var portals []*testPortal
 		for i, upstream := range upstreams {
 			killFollower[i]()
-			w.daemon(followers[i]...)
+			w.startDaemon(followers[i]...)
 			killPortal[i]()
-			portals = append(portals, w.portal(i, portalFollow+"="+upstream))
+			portals = append(portals, w.startPortal(i, envPortalFollow+"="+upstream))
 			f.urls[i].Store(portals[i].url)
-			portals[i].eventually("/readyz", http.StatusOK, "ok")
-			f.advance(fmt.Sprint("after the upgrade of portal ", i))
+			portals[i].awaitResponse("/readyz", http.StatusOK, "ok")
+			f.awaitProgress(fmt.Sprint("after the upgrade of portal ", i))
 		}
-		require.Zero(t, portals[0].bundled())
+		require.Zero(t, portals[0].opsSavedByBundles())
 		var checkOutdated func()
 		if protocol == "xpaxos" {
-			checkOutdated = w.leaveOutdated(t, programs)
+			checkOutdated = w.startOutdatedLeafAndPortal(t, programs)
 		}
 
 		plan, _, err = w.Step(nil, nil, -1)
 		require.NoError(t, err)
 		plan.Version = epoch.MaxVersion()
 		plan.Settings = []epoch.Setting{{Name: epoch.AppSetting(node.RulesSetting), Value: int64(market.MaxRules())}}
-		w.change(plan)
+		w.reconfigure(plan)
 		for _, g := range portals { // each portal must bundle on its own, without a restart
 			f.urls[0].Store(g.url)
 			f.urls[1].Store(g.url)
-			f.advance("under the new rules")
-			before := g.bundled()
-			testenv.Eventually(t, "the portal bundles", func() bool { return g.bundled() > before+len(f.wallets) })
+			f.awaitProgress("under the new rules")
+			before := g.opsSavedByBundles()
+			testenv.Eventually(t, "the portal bundles", func() bool { return g.opsSavedByBundles() > before+len(f.wallets) })
 		}
 		f.finish(portals...)
 		if checkOutdated != nil {
 			checkOutdated()
-			f.finish(w.portal(2)) // its directory is still usable
+			f.finish(w.startPortal(2)) // the outdated portal's directory is still usable
 		}
 	})
 }

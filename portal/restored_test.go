@@ -27,7 +27,7 @@ import (
 // signed for the old marketplace after the backup.
 func TestRestoredMarketplace(t *testing.T) {
 	w := newTestMarket(t, nil)
-	here := w.portal(0)
+	here := w.startPortal(0)
 	alice := w.wallet("alice")
 	to := fmt.Sprintf("/v1/accounts/%d", w.wallet("bob").Account)
 	pay := func(g *testPortal, want int) []byte {
@@ -47,7 +47,7 @@ func TestRestoredMarketplace(t *testing.T) {
 		lost = pay(here, http.StatusOK)
 		here.Kill()
 	})
-	there := next.portal(0)
+	there := next.startPortal(0)
 	require.Equal(t, before, there.get(to)["balance"])
 	status, problem, err := there.do(http.MethodPost, "/v1/transactions", lost)
 	require.NoError(t, err)
@@ -62,7 +62,8 @@ func TestRestoredMarketplace(t *testing.T) {
 	require.Equal(t, float64(alice.Chain), there.get("/v1/status")["chain"])
 }
 
-// backUpAndRestore takes a backup, calls between, deletes the cluster, and starts the restored one.
+// backUpAndRestore takes a backup and runs the callback. It then deletes the cluster and starts a new cluster from the
+// backup.
 func (w *testMarket) backUpAndRestore(between func()) *testMarket {
 	t := w.t
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
@@ -81,7 +82,7 @@ func (w *testMarket) backUpAndRestore(between func()) *testMarket {
 	_, err = deploy.Restore(file, dir, node.Catalog(), o)
 	require.NoError(t, err)
 	next := *w
-	next.up(dir)
+	next.startValidators(dir)
 	return &next
 }
 
@@ -103,10 +104,10 @@ func TestBackupUnderLoadKeepsBalancesAndDescriptions(t *testing.T) {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
 			w := newTestMarketOfSize(t, validators, nil, "protocol="+protocol)
-			old := w.portal(0)
+			old := w.startPortal(0)
 			descriptions := make(map[string]any)
 			for seed := range byte(2) {
-				p := w.plug(old, seed)
+				p := w.newPlug(old, seed)
 				p.start()
 				p.stop()
 				path := fmt.Sprint("/v1/things/", old.get(fmt.Sprintf("/v1/devices/%x", p.id))["tdHash"])
@@ -134,7 +135,7 @@ func TestBackupUnderLoadKeepsBalancesAndDescriptions(t *testing.T) {
 				stop()
 				load.Wait()
 				old.Kill()
-			}).portal(0)
+			}).startPortal(0)
 
 			got := w.allBalances(restored)
 			included := want["bob"] - got["bob"]

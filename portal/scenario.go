@@ -14,13 +14,14 @@ import (
 
 func init() { cluster.ServePortal = serveScenario }
 
-// unlimited is a rate that no load reaches. A load generator has one address, and drives few accounts at full speed.
-const unlimited = 1e9
+// unlimitedRate is a rate limit that no load reaches. The normal limits per address and account would throttle a load
+// generator, which has one address and drives few accounts at full speed.
+const unlimitedRate = 1e9
 
-// serveScenario is Serve for the portal of a scenario, without a broker and without rate limits.
+// serveScenario is like [Serve], but runs the portal of a scenario, which has no broker and no rate limits.
 func serveScenario(ctx context.Context, s *cluster.ScenarioPortal) error {
 	return (&process{scenario: *s, Options: Options{
-		Dir: s.Dir, Catalog: s.Catalog, Logger: s.Logger, Reads: unlimited, Writes: unlimited, SaveEvery: time.Minute,
+		Dir: s.Dir, Catalog: s.Catalog, Logger: s.Logger, Reads: unlimitedRate, Writes: unlimitedRate, SaveEvery: time.Minute,
 	}}).serve(ctx)
 }
 

@@ -59,7 +59,7 @@ type Options struct {
 	// user's password. A server on another machine must use TLS (mqtts).
 	Mosquitto         *url.URL
 	MosquittoPassword string
-	// Reserve keeps this portal from advancing ledger time, which another process must then do.
+	// Reserve, if true, keeps this portal from advancing ledger time. Another process must then advance it.
 	Reserve bool
 	// Follow, if set, is the HTTP address of a leaf or relay. The portal then takes its blocks from that follower,
 	// verifies them, submits transactions through it and dials no validator. It implies Reserve.
@@ -67,14 +67,16 @@ type Options struct {
 	// Peers are the base URLs of other portals, from which this portal copies missing device descriptions.
 	Peers []*url.URL
 	// Hubs are the base URLs of the portals of a federation's hub, in order of preference. Once the ledger has joined
-	// that hub, this portal relays payments. HubCA, if set, is a PEM file that replaces the system's CAs for them.
+	// that hub, this portal relays payments. HubCA, if set, is a PEM file whose CAs replace the system's CAs for
+	// connections to the hub.
 	Hubs  []*url.URL
 	HubCA string
 	// Reads limits the reads per second and client address (100), Writes the writes per second and account (20), and
 	// Streams the open event streams per client address (4).
 	Reads, Writes float64
 	Streams       int
-	// SaveEvery is the time between two saves of the ledger's changes (1 min); many changes are saved sooner.
+	// SaveEvery is the time between two saves of the ledger's changes (1 min). The portal saves sooner if many changes
+	// accumulate.
 	SaveEvery time.Duration
 	Logger    *slog.Logger
 	// Ready, if set, is called with the listen address once the portal serves requests.
@@ -90,7 +92,8 @@ type Options struct {
 	SampleDevice func() (certificate []byte, key [32]byte)
 	// SetValidator, if set, lets every visitor of the operator's page stop and restart validators. Use it only in demos.
 	SetValidator func(ctx context.Context, validator int, running bool) error
-	// UplinkCut, if set, is a switch on a site's page that every visitor can flip. The demo's proxy to the hub obeys it.
+	// UplinkCut, if set, adds a switch to the web page of a federation's site. Any visitor can flip the switch. While its
+	// value is true, the demo's proxy disconnects the site from the hub.
 	UplinkCut *atomic.Bool
 }
 
@@ -187,7 +190,8 @@ func (p *process) start(ctx context.Context) (err error) {
 	p.openStore()
 	if p.link, err = link.New(link.Config{
 		Store:   p.store,
-		Cluster: p.cluster, Node: p.node, Portal: p.number, Ledger: p.ledger, Clock: !p.Reserve, Logger: p.Logger, Failed: p.fail,
+		Cluster: p.cluster, Node: p.node, Portal: p.portalIndex, Ledger: p.ledger, Clock: !p.Reserve, Logger: p.Logger,
+		Failed:    p.fail,
 		OnLatency: p.monitor.Complete, MinTickPeriod: p.minTickPeriod, Follow: p.Follow, OnCommit: p.scenario.OnCommit,
 	}); err != nil {
 		return err
@@ -236,25 +240,25 @@ func (p *process) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	pages, err := p.pages(options.Names.Name)
+	pages, err := p.pageHandler(options.Names.Name)
 	if err != nil {
 		return err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", api.Limited(p.Reads, ifConfirmed(p.link.Confirmed, pages)))
+	mux.Handle("/", api.Limited(p.Reads, serveIfConfirmed(p.link.Confirmed, pages)))
 	for _, path := range []string{"/v1/", "/problems/", "/openapi.json"} {
 		mux.Handle(path, handler)
 	}
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("GET /readyz", p.ready)
-	mux.HandleFunc("GET /metrics", p.metrics)
+	mux.HandleFunc("GET /readyz", p.serveReady)
+	mux.HandleFunc("GET /metrics", p.serveMetrics)
 	ln, err := p.listen(ctx, mux)
 	if err != nil {
 		return err
 	}
 	p.server = httpserver.New(mux)
 	if p.IdleTick > 0 {
-		p.server.Handler = p.visitors.count(p.server.Handler, p.awaitTick)
+		p.server.Handler = p.visitors.countVisits(p.server.Handler, p.awaitTick)
 	}
 	p.server.BaseContext = func(net.Listener) context.Context { return ctx }
 	p.server.ErrorLog = slog.NewLogLogger(p.Logger.Handler(), slog.LevelDebug)
@@ -269,13 +273,13 @@ func (p *process) start(ctx context.Context) (err error) {
 			p.fail(err)
 		}
 	}()
-	p.Logger.Info("up", "portal", p.number, "address", ln.Addr(), "transactions", p.ledger.Position())
+	p.Logger.Info("up", "portal", p.portalIndex, "address", ln.Addr(), "transactions", p.ledger.Position())
 	if p.Ready != nil {
 		p.Ready(ln.Addr().String())
 	}
 	host, _, _ := net.SplitHostPort(p.Listen)
 	_, port, _ := net.SplitHostPort(ln.Addr().String())
-	p.Listen, p.Ready = net.JoinHostPort(host, port), nil // for a restart
+	p.Listen, p.Ready = net.JoinHostPort(host, port), nil // a restart reuses the port and does not call Ready again
 	return nil
 }
 
@@ -305,9 +309,9 @@ func (p *process) catchUp(ctx context.Context) {
 // catchUpTimeout bounds the wait for the validators at startup.
 const catchUpTimeout = 10 * time.Second
 
-// ifConfirmed serves the pages only while confirmed returns nil. Otherwise the state could have been forged with the
-// keys of former validators.
-func ifConfirmed(confirmed func() error, pages http.Handler) http.HandlerFunc {
+// serveIfConfirmed serves the pages only while the callback returns nil, and otherwise responds with status 503. An
+// unconfirmed state could have been forged with the keys of former validators.
+func serveIfConfirmed(confirmed func() error, pages http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := confirmed(); err != nil {
 			http.Error(w, "this portal is catching up: "+err.Error(), http.StatusServiceUnavailable)
@@ -317,8 +321,8 @@ func ifConfirmed(confirmed func() error, pages http.Handler) http.HandlerFunc {
 	}
 }
 
-// ready reports whether transactions can be ordered and the state is recent.
-func (p *process) ready(w http.ResponseWriter, _ *http.Request) {
+// serveReady handles the readiness probe. The portal is ready if transactions can be ordered and its state is recent.
+func (p *process) serveReady(w http.ResponseWriter, _ *http.Request) {
 	if p.Follow != nil {
 		if problem := p.link.Uplink().Problem(); problem != "" {
 			http.Error(w, problem, http.StatusServiceUnavailable)
@@ -338,7 +342,8 @@ func (p *process) ready(w http.ResponseWriter, _ *http.Request) {
 	writeReady(w, proved)
 }
 
-// writeReady writes the response of a ready portal. Probes compare the body, so remarks belong in headers.
+// writeReady writes the response of a ready portal. Readiness probes expect a fixed body, so any further information
+// goes into headers.
 func writeReady(w http.ResponseWriter, ageProved bool) {
 	if !ageProved {
 		w.Header().Set("Edgebft-Age", "unproved")
@@ -346,7 +351,7 @@ func writeReady(w http.ResponseWriter, ageProved bool) {
 	fmt.Fprintln(w, "ok")
 }
 
-func (p *process) metrics(w http.ResponseWriter, _ *http.Request) {
+func (p *process) serveMetrics(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4")
 	gauge := func(name, help string, v float64) {
 		fmt.Fprintf(w, "# HELP edgebft_portal_%s %s\n# TYPE edgebft_portal_%s gauge\nedgebft_portal_%s %g\n", name, help, name, name, v)
@@ -417,5 +422,5 @@ func (p *process) close() error {
 	return errors.Join(errs...)
 }
 
-// scheme returns the signature scheme of accounts.
-func scheme() protocols.AppScheme { return auth.RealApp() }
+// accountScheme returns the signature scheme of accounts.
+func accountScheme() protocols.AppScheme { return auth.RealApp() }

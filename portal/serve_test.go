@@ -42,7 +42,7 @@ func TestRemoteMosquittoRequiresTLS(t *testing.T) {
 func TestTransfersExecuteOnceAcrossPortalCrashes(t *testing.T) {
 	testenv.Campaign(t)
 	w := newTestMarket(t, nil)
-	g := w.portal(0)
+	g := w.startPortal(0)
 	alice, bob := w.wallet("alice"), w.wallet("bob")
 	const transfers = 200
 	ops := make([][]byte, transfers)

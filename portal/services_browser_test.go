@@ -23,8 +23,8 @@ func TestVerifiedServiceInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	skipIfShort(t)
 	w := newTestMarket(t, func(f *founding.File) { addProviderRole(f, "bob") })
-	g := w.portal(0, portalReserve+"=1")
-	camera := w.plug(g, 1)
+	g := w.startPortal(0, envPortalReserve+"=1")
+	camera := w.newPlug(g, 1)
 	camera.Title = "Garden camera"
 	camera.start()
 	camera.stop()
@@ -54,11 +54,11 @@ func TestVerifiedServiceInBrowser(t *testing.T) {
 		alice.Wait("#told", step.want)
 	}
 	owner := w.wallet("alice")
-	id := market.ServiceID(owner.Chain, owner.Account, g.number("/v1/accounts/"+decimal(owner.Account), "nonce"))
+	id := market.ServiceID(owner.Chain, owner.Account, g.getNumber("/v1/accounts/"+formatDecimal(owner.Account), "nonce"))
 	path := fmt.Sprintf("/services/%x", id)
 	require.Subset(t, g.get("/v1"+path), map[string]any{
 		"specHash": fmt.Sprintf("%x", feed.WantFrames(camera.id, 1080)), "delayMs": 500.0, "uptimeBps": 9950.0,
-		"mechanism": "uptime", "auditor": decimal(w.wallet("auditor").Account), "intervalMs": "2000", "hystBps": 1000.0,
+		"mechanism": "uptime", "auditor": formatDecimal(w.wallet("auditor").Account), "intervalMs": "2000", "hystBps": 1000.0,
 	})
 
 	for _, offer := range []struct {

@@ -36,7 +36,8 @@ func addProviderRole(f *founding.File, name string) {
 	}
 }
 
-// permitClockJumps lets tick declare any gap as idle time. The gaps between a portal's ticks remain outages.
+// permitClockJumps changes the genesis so that testMarket.tick can advance ledger time by any amount, by declaring the
+// gap as idle time. Gaps between a portal's own ticks still count as outages.
 func permitClockJumps(f *founding.File) {
 	if uint64(f.Rules) >= market.IdleTickMS.Since() {
 		params := founding.Params{market.IdleTickMS.String(): 1 << 40}
@@ -45,8 +46,8 @@ func permitClockJumps(f *founding.File) {
 	}
 }
 
-// tick sets the ledger time to now, by signing clock readings with the validators' keys. The portal must not advance
-// the time itself.
+// tick sets the ledger time to the given value, by signing clock readings with the validators' keys. The portal must
+// not advance the time itself.
 func (w *testMarket) tick(g *testPortal, now uint64) {
 	w.t.Helper()
 	var clock struct {
@@ -67,7 +68,7 @@ func (w *testMarket) tick(g *testPortal, now uint64) {
 	require.NoError(w.t, err)
 }
 
-// readingLogHandler extracts the readings that an auditor received from its log.
+// readingLogHandler is a log handler for an auditor. It extracts the readings that the auditor logs as received.
 type readingLogHandler struct {
 	slog.Handler
 	values chan string
@@ -90,11 +91,11 @@ func (h *readingLogHandler) Handle(ctx context.Context, r slog.Record) error {
 type rawSensor struct {
 	paho.Client
 	*testMarket
-	topic string
-	from  string // the topic's URL, for Provider.From
+	topic    string
+	topicURL string // the topic's URL, for Provider.From
 }
 
-func (w *testMarket) rawSensor(g *testPortal, p *plug) *rawSensor {
+func (w *testMarket) newRawSensor(g *testPortal, p *plug) *rawSensor {
 	broker := g.get("/v1/status")["broker"].(map[string]any)
 	key, err := hex.DecodeString(broker["key"].(string))
 	require.NoError(w.t, err)
@@ -102,7 +103,7 @@ func (w *testMarket) rawSensor(g *testPortal, p *plug) *rawSensor {
 	user, address := fmt.Sprintf("%x", p.id), broker["address"].(string)
 	password := feed.NewPass(auth.RealApp(), w.seeds["alice"], uint32(w.file.Chain), p.id, [32]byte(key), end).Password()
 	r := &rawSensor{testMarket: w, topic: feed.Topic(p.id, "sensor/raw")}
-	r.from = fmt.Sprintf("mqtt://%s:%s@%s/%s", user, password, address[len("mqtt://"):], r.topic)
+	r.topicURL = fmt.Sprintf("mqtt://%s:%s@%s/%s", user, password, address[len("mqtt://"):], r.topic)
 	r.Client = paho.NewClient(paho.NewClientOptions().AddBroker(address).SetProtocolVersion(4).SetUsername(user).SetPassword(password))
 	t := r.Connect()
 	t.Wait()
@@ -153,11 +154,11 @@ func TestUptimeOfAnHour(t *testing.T) {
 		t.Run(fmt.Sprint(missing), func(t *testing.T) {
 			t.Parallel()
 			w := newTestMarket(t, func(f *founding.File) { addProviderRole(f, "bob") })
-			g := w.portal(0, portalReserve+"=1")
-			p := w.plug(g, 1)
+			g := w.startPortal(0, envPortalReserve+"=1")
+			p := w.newPlug(g, 1)
 			p.start()
 			p.stop()
-			plug := w.rawSensor(g, p)
+			plug := w.newRawSensor(g, p)
 			const hour = 3_600_000
 			begin := uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds()) + 1000
 			w.tick(g, begin)
@@ -172,7 +173,9 @@ func TestUptimeOfAnHour(t *testing.T) {
 			ready := make(chan struct{}, 10)
 			ends := make(map[string]func() error)
 			for name, price := range map[string]uint64{"provider": 1000, "bob": 1200} {
-				x := &Provider{Portal: g.url, Key: w.seeds[name], Device: p.id, Price: price, Stake: 1000, From: plug.from, Logger: log}
+				x := &Provider{
+					Portal: g.url, Key: w.seeds[name], Device: p.id, Price: price, Stake: 1000, From: plug.topicURL, Logger: log,
+				}
 				x.Ready = func() { ready <- struct{}{} }
 				if name == "provider" {
 					x.Judged = func(e Epoch) { verdicts <- e }
@@ -221,9 +224,9 @@ func TestUptimeOfAnHour(t *testing.T) {
 			require.Equal(t, want.reputation, fmt.Sprint(provider["rep"]))
 			offer := g.get(fmt.Sprintf("%s/offers/%d", path, w.wallet("provider").Account))
 			var free, locked uint64
-			_, err = scan(provider["freeStake"], &free)
+			_, err = scanUint(provider["freeStake"], &free)
 			require.NoError(t, err)
-			_, err = scan(offer["stake"], &locked)
+			_, err = scanUint(offer["stake"], &locked)
 			require.NoError(t, err)
 			require.Equal(t, want.stake, fmt.Sprint(free+locked))
 
@@ -250,7 +253,7 @@ func TestServiceSurvivesAgentRestarts(t *testing.T) {
 	testenv.Campaign(t)
 	skipIfShort(t)
 	w := newTestMarket(t, func(f *founding.File) { f.Params = founding.Params{"tick_period_ms": 100} })
-	g := w.portal(0, portalReserve+"=1")
+	g := w.startPortal(0, envPortalReserve+"=1")
 	activations := make(chan int, 100)
 	ends := make([]func() error, 3)
 	startClock := func(i int) {
@@ -276,7 +279,7 @@ func TestServiceSurvivesAgentRestarts(t *testing.T) {
 	require.Equal(t, 1, first)
 	startClock(2)
 
-	p := w.plug(g, 1)
+	p := w.newPlug(g, 1)
 	p.start()
 	p.stop()
 	service, err := (&Service{
@@ -360,8 +363,8 @@ func TestAuditorsAreThirdParties(t *testing.T) {
 		x.Account, x.Name, x.Key[0] = 1000, "another", x.Key[0]+1
 		auditor.Organisation = alice.Organisation
 	})
-	g := w.portal(0)
-	p := w.plug(g, 1)
+	g := w.startPortal(0)
+	p := w.newPlug(g, 1)
 	p.start()
 	p.stop()
 	for name, want := range map[string]string{"bob": "lacks the role auditor", "auditor": "must be from an independent organisation"} {

@@ -40,7 +40,7 @@ type softwareShop struct {
 	dir, file string
 }
 
-func inSoftwareShop(t *testing.T, test func(*softwareShop)) {
+func runInSoftwareShop(t *testing.T, test func(*softwareShop)) {
 	synctest.Test(t, func(t *testing.T) {
 		scheme := auth.RealApp()
 		g := &market.Genesis{
@@ -62,14 +62,15 @@ func inSoftwareShop(t *testing.T, test func(*softwareShop)) {
 			Founded: genesis, Genesis: sha256.Sum256(genesis), Cluster: s.cluster.Keys.Cluster(),
 		})
 		require.NoError(t, err)
-		s.connect(s.delayed())
+		s.connect(s.startDelayedPortal())
 		test(s)
 		<-time.After(time.Minute) // in virtual time, for the client's background requests
 	})
 }
 
-// delayed returns the URL of a correct portal whose virtual latency keeps the client within the rate limits.
-func (s *softwareShop) delayed() string {
+// startDelayedPortal returns the URL of a correct portal that delays its responses in virtual time. The delay keeps the
+// client within the rate limits.
+func (s *softwareShop) startDelayedPortal() string {
 	return portaltest.InMemory(s, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		<-time.After(50 * time.Millisecond)
 		s.handler.ServeHTTP(w, r)
@@ -90,7 +91,7 @@ func (s *softwareShop) publish(model byte, version uint32, image string) error {
 	return err
 }
 
-// fetch returns the content of the device's file afterwards.
+// fetch makes the device fetch its firmware, and returns the resulting content of the device's file.
 func (s *softwareShop) fetch(source string, installed uint32) string {
 	_, err := s.device.Fetch(s.Context(), source, s.file, installed)
 	require.NoError(s, err)
@@ -115,7 +116,7 @@ func (s *softwareShop) feature() software.Feature {
 	return f
 }
 
-func (s *softwareShop) ownerSwitches(until uint64) {
+func (s *softwareShop) unlockFeatureAsOwner(until uint64) {
 	owner, err := s.portal.Account(s.Context(), shopOwner)
 	require.NoError(s, err)
 	_, err = owner.Send(s.Context(), &market.FeatureUnlock{Device: market.ID(s.device.ID), Feature: 7, Until: until})
@@ -123,7 +124,7 @@ func (s *softwareShop) ownerSwitches(until uint64) {
 }
 
 func TestSoftwareReleasesOnlyAdvance(t *testing.T) {
-	inSoftwareShop(t, func(s *softwareShop) {
+	runInSoftwareShop(t, func(s *softwareShop) {
 		require.NoError(s, s.publish(2, 9, "other model"))
 		require.Empty(s, s.fetch(s.dir, 0))
 		for range 2 {
@@ -147,11 +148,11 @@ func TestSoftwareReleasesOnlyAdvance(t *testing.T) {
 }
 
 func TestSoftwareFetchKeepsTheFileAfterABadDownload(t *testing.T) {
-	inSoftwareShop(t, func(s *softwareShop) {
+	runInSoftwareShop(t, func(s *softwareShop) {
 		require.NoError(s, s.publish(1, 1, "one"))
 		s.fetch(s.dir, 0)
 		require.NoError(s, s.publish(1, 2, "two"))
-		// trickle takes longer than the stall timeout for three bytes.
+		// trickle returns a handler that sends the body so slowly that three bytes take longer than the stall timeout.
 		trickle := func(body string) http.HandlerFunc {
 			return func(w http.ResponseWriter, r *http.Request) {
 				for i := 0; i < len(body) && r.Context().Err() == nil; i++ {
@@ -190,9 +191,9 @@ func TestSoftwareFetchKeepsTheFileAfterABadDownload(t *testing.T) {
 }
 
 func TestSoftwareFeatureIsPaidOnce(t *testing.T) {
-	inSoftwareShop(t, func(s *softwareShop) {
+	runInSoftwareShop(t, func(s *softwareShop) {
 		offer, overlapping := s.offer(300, time.Hour), s.offer(300, time.Hour+time.Second)
-		s.ownerSwitches(market.Forever) // also uses the offer's first nonce
+		s.unlockFeatureAsOwner(market.Forever) // also uses the offer's first nonce
 		require.Equal(s, "locked: it has not been bought", s.feature().String())
 		results := make(chan error)
 		for i := range 12 { // the first purchase executes between any two requests of another attempt
@@ -212,13 +213,13 @@ func TestSoftwareFeatureIsPaidOnce(t *testing.T) {
 		require.Equal(s, "unlocked for the next 2h0m0s", f.String())
 		f.Now = f.Granted
 		require.Equal(s, "locked: it has expired", f.String())
-		s.ownerSwitches(0)
+		s.unlockFeatureAsOwner(0)
 		require.Equal(s, "locked: the owner has switched it off", s.feature().String())
 	})
 }
 
 func TestSoftwareBadOffersCostNothing(t *testing.T) {
-	inSoftwareShop(t, func(s *softwareShop) {
+	runInSoftwareShop(t, func(s *softwareShop) {
 		offer := s.offer(1000, 0)
 		require.ErrorContains(s, s.buy(offer, 999), "permanently and costs 1000 tokens")
 		for want, change := range map[string]func(*software.Offer){
@@ -241,7 +242,7 @@ func TestSoftwareBadOffersCostNothing(t *testing.T) {
 }
 
 func TestSoftwareIgnoresAFalseOrStalePortal(t *testing.T) {
-	inSoftwareShop(t, func(s *softwareShop) {
+	runInSoftwareShop(t, func(s *softwareShop) {
 		// This portal repeats its first response about firmware and features, and changes the version in it.
 		var first sync.Map
 		faulty := portaltest.InMemory(s, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -264,23 +265,23 @@ func TestSoftwareIgnoresAFalseOrStalePortal(t *testing.T) {
 		_, err := s.device.Confirm(s.Context(), shopDevice, filepath.Join(s.dir, "new"))
 		require.NoError(s, err)
 		require.NoError(s, s.buy(s.offer(1, 0), 1))
-		both := faulty + "," + s.delayed()
+		both := faulty + "," + s.startDelayedPortal()
 		require.Equal(s, `1 "" true`, observe(both))
 		require.NoError(s, s.publish(1, 2, "two"))
-		s.ownerSwitches(0)
+		s.unlockFeatureAsOwner(0)
 		require.Equal(s, `99 "one" true`, observe(faulty), "a single portal is trusted")
 		require.Equal(s, `1 "two" false`, observe(both))
 
 		var proved, plain map[string]any
 		path := fmt.Sprintf("/v1/devices/%x/features/7", s.device.ID)
 		require.NoError(s, s.portal.Get(s.Context(), path, &proved))
-		require.NoError(s, client.New(s.delayed()).Get(s.Context(), path, &plain))
+		require.NoError(s, client.New(s.startDelayedPortal()).Get(s.Context(), path, &plain))
 		require.Equal(s, plain, proved)
 	})
 }
 
 func TestSoftwareAfterAKeyReplacementAndARevocation(t *testing.T) {
-	inSoftwareShop(t, func(s *softwareShop) {
+	runInSoftwareShop(t, func(s *softwareShop) {
 		ctx, id, newKey := s.Context(), market.ID(s.device.ID), [32]byte{99}
 		public := auth.RealApp().Public
 		change := func(sender [32]byte, p market.Payload, co ...market.Signer) {

@@ -95,7 +95,7 @@ func (w *testMarket) describe(id market.ID) []byte {
 // A proof exposes a portal's false record, and a second portal exposes an omitted one. A withheld transaction expires.
 func TestByzantinePortalIsDetected(t *testing.T) {
 	w := newTestMarket(t, nil)
-	honest, other := w.portal(0), w.portal(1)
+	honest, other := w.startPortal(0), w.startPortal(1)
 	ctx := context.Background()
 	c := client.New(honest.url)
 	bob := w.wallet("bob").Account
@@ -160,7 +160,7 @@ func TestByzantinePortalIsDetected(t *testing.T) {
 func TestDeviceRegistrationAndSearch(t *testing.T) {
 	schema := []byte(`{"properties":{"title":{"pattern":"plug$"}}}`)
 	w := newTestMarket(t, func(f *founding.File) { f.Models[0].Schema = sha256.Sum256(schema) })
-	g := w.portal(0)
+	g := w.startPortal(0)
 	ctx := context.Background()
 	seed := founders.Seed{1, 31: 1}
 	key := market.Key(seed.Public())
@@ -215,7 +215,7 @@ func TestDeviceRegistrationAndSearch(t *testing.T) {
 	require.Zero(t, find("class=2"))
 
 	// A buyer of one hour's access can stream the readings over HTTP, without the broker password.
-	p := w.plug(g, 1)
+	p := w.newPlug(g, 1)
 	p.Hour = 500
 	p.start()
 	buy := Access{Buyer: Buyer{Portal: g.url, Key: w.seeds["bob"]}, Device: id, For: time.Hour}

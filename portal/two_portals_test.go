@@ -20,8 +20,8 @@ func TestBatchThroughTwoPortalsTakesEffectOnce(t *testing.T) {
 	t.Parallel()
 	f := &fleet{t: t}
 	w := newTestMarket(t, func(file *founding.File) { f.enrol(file, 8) })
-	portals := []*testPortal{w.portal(0), w.portal(1)}
-	path, body, ops := transfers(f.wallets)
+	portals := []*testPortal{w.startPortal(0), w.startPortal(1)}
+	path, body, ops := buildTransferRequest(f.wallets)
 	for _, g := range portals {
 		f.running.Go(func() { f.post(g, path, body) })
 	}
@@ -29,7 +29,7 @@ func TestBatchThroughTwoPortalsTakesEffectOnce(t *testing.T) {
 	var receipts [2][]any
 	for i, g := range portals {
 		testenv.Eventually(t, "the batch is acknowledged", func() bool { return f.post(g, path, body) })
-		require.Equal(t, "8", g.get(fmt.Sprint("/v1/accounts/", sink))["balance"])
+		require.Equal(t, "8", g.get(fmt.Sprint("/v1/accounts/", sinkAccount))["balance"])
 		for _, op := range ops {
 			status, x, err := g.do(http.MethodPost, "/v1/transactions", op)
 			require.NoError(t, err)
@@ -43,8 +43,8 @@ func TestBatchThroughTwoPortalsTakesEffectOnce(t *testing.T) {
 func TestClientBypassesAPortalThatForgesReceipts(t *testing.T) {
 	t.Parallel()
 	f := &fleet{t: t}
-	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 1) }).portal(0)
-	path, body, _ := transfers(f.wallets)
+	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 1) }).startPortal(0)
+	path, body, _ := buildTransferRequest(f.wallets)
 	testenv.Eventually(t, "a block is certified", func() bool { return f.post(g, path, body) })
 	hostile := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
@@ -56,7 +56,7 @@ func TestClientBypassesAPortalThatForgesReceipts(t *testing.T) {
 	defer hostile.Close()
 	a, err := client.New(hostile.URL+","+g.url).Account(t.Context(), f.wallets[0].Seed)
 	require.NoError(t, err)
-	_, err = a.Send(t.Context(), &market.Transfer{To: sink, Amount: 1})
+	_, err = a.Send(t.Context(), &market.Transfer{To: sinkAccount, Amount: 1})
 	require.NoError(t, err)
-	require.Equal(t, "2", g.get(fmt.Sprint("/v1/accounts/", sink))["balance"])
+	require.Equal(t, "2", g.get(fmt.Sprint("/v1/accounts/", sinkAccount))["balance"])
 }

@@ -30,8 +30,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// change approves a reconfiguration plan with the two required administrators, and executes it.
-func (w *testMarket) change(plan *epoch.Plan) {
+// reconfigure approves a reconfiguration plan with the two required administrators, and executes it.
+func (w *testMarket) reconfigure(plan *epoch.Plan) {
 	w.t.Helper()
 	ctx, quiet := w.t.Context(), slog.New(slog.DiscardHandler)
 	for _, name := range []string{"administrator-0", "administrator-2"} {
@@ -45,25 +45,25 @@ func (w *testMarket) change(plan *epoch.Plan) {
 	require.NoError(w.t, w.Change(ctx, plan, quiet, nil))
 }
 
-// replace replaces a validator with a new one, whose fees go to the given account.
-func (w *testMarket) replace(id int, account uint64) {
+// replaceValidator replaces a validator with a new one, whose fees go to the given account.
+func (w *testMarket) replaceValidator(id int, account uint64) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), waitTimeout)
 	defer cancel()
 	join, err := w.Enrol([]string{""}, time.Now())
 	require.NoError(w.t, err)
-	_, err = w.Start(join[0], w.program)
+	_, err = w.Start(join[0], w.daemonPath)
 	require.NoError(w.t, err)
 	require.NoError(w.t, w.Begun(ctx, join[0]))
 	plan, _, err := w.Step(join, []int{id}, -1)
 	require.NoError(w.t, err)
 	deploy.Pay(plan, join[0], int64(account))
-	w.change(plan)
+	w.reconfigure(plan)
 	require.NoError(w.t, w.Retire(ctx, id))
 }
 
-// rotate gives a validator new keys.
-func (w *testMarket) rotate(id int) {
+// rotateKeys gives a validator new keys.
+func (w *testMarket) rotateKeys(id int) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), waitTimeout)
 	defer cancel()
@@ -73,13 +73,13 @@ func (w *testMarket) rotate(id int) {
 	require.NoError(w.t, err)
 	plan.Add = append(slices.DeleteFunc(plan.Add, func(x epoch.Member) bool { return x.ID == m.ID }), m)
 	w.Reseat(plan)
-	w.change(plan)
+	w.reconfigure(plan)
 	require.NoError(w.t, w.Turned(ctx, id))
 	require.NoError(w.t, w.CaughtUp(ctx, id))
 }
 
-// number fetches a path and returns a numeric field of the response.
-func (g *testPortal) number(path, field string) uint64 {
+// getNumber fetches a path and returns a numeric field of the response.
+func (g *testPortal) getNumber(path, field string) uint64 {
 	g.t.Helper()
 	n, err := strconv.ParseUint(g.get(path)[field].(string), 10, 64)
 	require.NoError(g.t, err)
@@ -89,8 +89,8 @@ func (g *testPortal) number(path, field string) uint64 {
 // awaitLedgerTime waits until ledger time has advanced by ms milliseconds.
 func (g *testPortal) awaitLedgerTime(ms uint64) {
 	g.t.Helper()
-	until := g.number("/v1/status", "time") + ms
-	testenv.Eventually(g.t, "ledger time advances", func() bool { return g.number("/v1/status", "time") >= until })
+	until := g.getNumber("/v1/status", "time") + ms
+	testenv.Eventually(g.t, "ledger time advances", func() bool { return g.getNumber("/v1/status", "time") >= until })
 }
 
 func withFastTicks(f *founding.File) {
@@ -135,7 +135,7 @@ func TestPortalFollowsValidatorReplacement(t *testing.T) {
 	for _, protocol := range []string{"pbft", "rbft", "xpaxos"} {
 		t.Run(protocol, func(t *testing.T) {
 			w := newTestMarket(t, withFastTicks, "protocol="+protocol)
-			here, away := w.portal(0), w.portal(1, portalReserve+"=yes")
+			here, away := w.startPortal(0), w.startPortal(1, envPortalReserve+"=yes")
 			away.Kill()
 			k := w.checker()
 			device, _ := w.register(here, founders.Seed{31: 1}, 0, 0)
@@ -147,26 +147,28 @@ func TestPortalFollowsValidatorReplacement(t *testing.T) {
 
 			require.Equal(t, []int{0, 1, 1, 2}, []int{w.Most(3), w.Most(4), w.Most(6), w.Most(7)}, "the ledger's time needs 2f+1 clocks, whatever the protocol needs")
 			stopPayments := w.startPayments(here)
-			w.rotate(3)
+			w.rotateKeys(3)
 			for id := range 4 {
-				w.replace(id, feeAccount)
+				w.replaceValidator(id, feeAccount)
 				here.awaitLedgerTime(100)
 			}
 			plan, _, err := w.Step(nil, nil, -1)
 			require.NoError(t, err)
 			plan.Version, plan.Settings = epoch.MaxVersion(), []epoch.Setting{{Name: epoch.AppSetting(node.RulesSetting), Value: 5}}
-			w.change(plan)
+			w.reconfigure(plan)
 			here.awaitLedgerTime(400)
 			balance := 50_000 + stopPayments()
 
 			account := fmt.Sprintf("/v1/accounts/%d", bob)
-			require.Equal(t, balance, here.number(account, "balance"))
-			require.Positive(t, here.number(fmt.Sprintf("/v1/accounts/%d", feeAccount), "balance"))
+			require.Equal(t, balance, here.getNumber(account, "balance"))
+			require.Positive(t, here.getNumber(fmt.Sprintf("/v1/accounts/%d", feeAccount), "balance"))
 			require.Equal(t, "5", here.get("/v1/params")["params"].(map[string]any)["rules_version"])
 			require.Equal(t, map[string]any{"up": 4.0, "all": 4.0}, here.get("/v1/status")["validators"])
 			w.requireBalancesByName(here, nil)
 			away.Start()
-			testenv.Eventually(t, "the restarted portal catches up", func() bool { return away.number(account, "balance") == balance })
+			testenv.Eventually(t, "the restarted portal catches up", func() bool {
+				return away.getNumber(account, "balance") == balance
+			})
 
 			if protocol != "xpaxos" {
 				w.checkProofs(here, k, balance, stale)
@@ -174,7 +176,7 @@ func TestPortalFollowsValidatorReplacement(t *testing.T) {
 			if protocol == "pbft" {
 				t.Run("python", func(t *testing.T) { w.checkProofsInPython(t, here, balance, stale) })
 				t.Run("browser", func(t *testing.T) { require.Contains(t, badgeOf(t, here, device), "✓ Verified") })
-				t.Run("restored", func(t *testing.T) { w.restoredAfterChanges(t, here, device, feeAccount) })
+				t.Run("restored", func(t *testing.T) { w.checkRestoreAfterChanges(t, here, device, feeAccount) })
 			}
 
 			// The portal stores the current validator set itself, because the cluster files on its machine may never have
@@ -243,8 +245,8 @@ func badgeOf(t *testing.T, g *testPortal, device market.ID) string {
 		return badge.innerText`)
 }
 
-// restoredAfterChanges restores a marketplace without the private key of any genesis validator.
-func (w *testMarket) restoredAfterChanges(t *testing.T, g *testPortal, device market.ID, feeAccount uint64) {
+// checkRestoreAfterChanges restores a marketplace without the private key of any genesis validator.
+func (w *testMarket) checkRestoreAfterChanges(t *testing.T, g *testPortal, device market.ID, feeAccount uint64) {
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
@@ -254,21 +256,21 @@ func (w *testMarket) restoredAfterChanges(t *testing.T, g *testPortal, device ma
 	require.NoError(t, err)
 	next := *w
 	next.t = t
-	next.up(dir)
-	there, account := next.portal(0), fmt.Sprintf("/v1/accounts/%d", feeAccount)
+	next.startValidators(dir)
+	there, account := next.startPortal(0), fmt.Sprintf("/v1/accounts/%d", feeAccount)
 	there.awaitLedgerTime(400)
-	before := there.number(account, "balance")
+	before := there.getNumber(account, "balance")
 	alice, err := client.New(there.url).Account(ctx, w.seeds["alice"])
 	require.NoError(t, err)
 	_, err = alice.Send(ctx, &market.Transfer{To: w.wallet("bob").Account, Amount: 1})
 	require.NoError(t, err)
 	there.awaitLedgerTime(400)
-	require.Equal(t, before+4, there.number(account, "balance"), "the fee goes to the account of the last validators")
+	require.Equal(t, before+4, there.getNumber(account, "balance"), "the fee goes to the account of the last validators")
 	require.Equal(t, 5, next.Rules())
 
-	next.replace(0, 0)
+	next.replaceValidator(0, 0)
 	there.awaitLedgerTime(100)
-	there.eventually("/readyz", http.StatusOK, "ok")
+	there.awaitResponse("/readyz", http.StatusOK, "ok")
 	fingerprint, badge := next.Fingerprint(), badgeOf(t, there, device)
 	require.Contains(t, badge, "✓ Verified")
 	require.Contains(t, badge, fmt.Sprintf("%x %x", fingerprint[:2], fingerprint[2:4]))
@@ -280,8 +282,8 @@ func TestRestoredWithSomeFounders(t *testing.T) {
 	testenv.Campaign(t)
 	skipIfShort(t)
 	w := newTestMarket(t, withFastTicks)
-	g, feeAccount := w.portal(0), w.wallet("auditor").Account
-	w.replace(1, feeAccount)
+	g, feeAccount := w.startPortal(0), w.wallet("auditor").Account
+	w.replaceValidator(1, feeAccount)
 	g.awaitLedgerTime(100)
 	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
 	_, err := w.Backup(t.Context(), file, deploy.BackupOptions{})
@@ -306,7 +308,7 @@ func TestRestoredWithSomeFounders(t *testing.T) {
 func TestRestoreTakesProvenAdministrators(t *testing.T) {
 	skipIfShort(t)
 	w := newTestMarket(t, withFastTicks)
-	w.portal(0).awaitLedgerTime(100)
+	w.startPortal(0).awaitLedgerTime(100)
 	path, stranger := w.Path(node.ClusterFile), node.Key{1}
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)

@@ -34,8 +34,8 @@ import (
 // recordingProxy records requests and forwards them to a portal.
 type recordingProxy struct {
 	http.Handler
-	mu  sync.Mutex
-	all bytes.Buffer
+	mu               sync.Mutex
+	recordedRequests bytes.Buffer
 }
 
 func (g *testPortal) recordRequests() *recordingProxy {
@@ -53,8 +53,8 @@ func (h *recordingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	h.mu.Lock()
-	fmt.Fprintln(&h.all, r.Method, r.URL, r.Header)
-	h.all.Write(body)
+	fmt.Fprintln(&h.recordedRequests, r.Method, r.URL, r.Header)
+	h.recordedRequests.Write(body)
 	h.mu.Unlock()
 	h.Handler.ServeHTTP(w, r)
 }
@@ -65,7 +65,7 @@ func TestInvitedInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	skipIfShort(t)
 	w := newTestMarket(t, nil)
-	g := w.portal(0)
+	g := w.startPortal(0)
 	registrar := &Registrar{Portal: g.url, Key: w.seeds["registrar"], Guests: filepath.Join(t.TempDir(), "guests.json")}
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -105,8 +105,8 @@ func TestInvitedInBrowser(t *testing.T) {
 			require.False(t, bytes.Contains(bytes.ToLower(text), bytes.ToLower(bad)), "%s is in %s", what, where)
 		}
 	}
-	require.Contains(t, requests.all.String(), "POST /v1/enrolments")
-	requireNoSecrets("a request", requests.all.Bytes())
+	require.Contains(t, requests.recordedRequests.String(), "POST /v1/enrolments")
+	requireNoSecrets("a request", requests.recordedRequests.Bytes())
 	requireNoSecrets("the log", g.log.Bytes())
 	files := 0
 	require.NoError(t, filepath.WalkDir(g.dir, func(path string, d fs.DirEntry, err error) error {
@@ -132,13 +132,13 @@ func TestAuctionsInBrowser(t *testing.T) {
 		f.Params = founding.Params{"w_min_ms": 10_000, "key_ms": 10_000}
 		setBalance(f, "bob", 10_000)
 	})
-	g := w.portal(0)
+	g := w.startPortal(0)
 	var plugs []*plug
 	for i, x := range []struct {
 		title  string
 		minBid uint64
 	}{{"Kitchen plug", 500}, {"Workshop saw", 900}, {"Freezer", 2000}} {
-		p := w.plug(g, byte(i+1))
+		p := w.newPlug(g, byte(i+1))
 		p.Title, p.Least = x.title, x.minBid
 		p.start()
 		plugs = append(plugs, p)
@@ -165,7 +165,7 @@ func TestAuctionsInBrowser(t *testing.T) {
 	require.Equal(t, bob, portaltest.Restore(site, w.seeds["bob"]))
 	broker := g.get("/v1/status")["broker"].(map[string]any)["address"].(string)
 	for i, password := range portaltest.WinTwo(t, site, plugs[0].id, plugs[1].id, plugs[2].id) {
-		r, err := w.reader(Bought{Broker: broker, User: bob, Password: password})
+		r, err := w.connectReader(Bought{Broker: broker, User: bob, Password: password})
 		require.NoError(t, err)
 		require.True(t, r.subscribe(feed.Topic(plugs[i].id, feed.Live)))
 		r.next()

@@ -42,7 +42,7 @@ func (c *Client) Account(ctx context.Context, seed [32]byte) (*Account, error) {
 		Account, Nonce uint64 `json:",string"`
 	}
 	if err := c.Get(ctx, "/v1/accounts?key="+hex.EncodeToString(key[:]), &found); err != nil {
-		if p := problem(err); p != nil && p.Status == http.StatusNotFound {
+		if p := asProblem(err); p != nil && p.Status == http.StatusNotFound {
 			return nil, fmt.Errorf("no account has the key %x: ask a registrar to open one, "+
 				"or use the new key if this key was replaced", key)
 		}
@@ -95,9 +95,9 @@ func (a *Account) Fee() uint32 {
 	return a.wallet.Fee
 }
 
-// nextExpiry returns the expiry, in ledger time, of a transaction signed now. Identical bytes count as one transaction,
-// so the jitter is needed to distinguish two programs that send the same payload from the same account at the same
-// time.
+// nextExpiry returns the expiry, in ledger time, of a transaction signed now. The expiry includes random jitter.
+// Without it, two programs that send the same payload from one account at the same time would produce identical bytes,
+// which count as one transaction.
 func (a *Account) nextExpiry() uint64 {
 	return a.ledgerTime + uint64((time.Since(a.refreshedAt) + maxValidity).Milliseconds()) - rand.Uint64N(uint64(validityJitter.Milliseconds()))
 }
@@ -172,8 +172,8 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 		if err := a.checkFee(); err != nil {
 			return nil, err
 		}
-		proved := a.client.portals.proved.Load() != nil
-		if proved { // the rejection of an outdated nonce would have no proof
+		proved := a.client.portals.provedLedger.Load() != nil
+		if proved { // fetch the nonce first, because a rejection for an outdated nonce could not be verified
 			if nonce, err := a.lastNonce(ctx); err == nil {
 				a.wallet.Nonce = nonce
 			}
@@ -185,7 +185,7 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 			return nil, err
 		}
 		r, err := a.client.Post(ctx, op)
-		refusal := problem(err)
+		refusal := asProblem(err)
 		if refusal == nil {
 			return r, err
 		}
@@ -211,11 +211,11 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 // Post submits a signed transaction and retries until the portal reports the outcome. It is idempotent.
 func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 	for {
-		if l, err := c.proved(ctx); err != nil {
+		if l, err := c.provedLedger(ctx); err != nil {
 			return nil, err
 		} else if l != nil {
 			if x, _, err := market.DecodeTx(op); err == nil && x.Sender != 0 {
-				if r, err := c.postProved(ctx, l, x, op); !errors.Is(err, errReplaced) {
+				if r, err := c.postProved(ctx, l, x, op); !errors.Is(err, errLedgerReplaced) {
 					return r, err
 				}
 				continue
@@ -224,10 +224,10 @@ func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 		r := new(Receipt)
 		_, err := c.do(ctx, http.MethodPost, "/v1/transactions", op, r)
 		wait := retryInterval
-		p := problem(err)
+		p := asProblem(err)
 		switch {
 		case err == nil && r.Certified:
-			c.portals.observe(r.Applied)
+			c.portals.observeHeight(r.Applied)
 			return r, nil
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)

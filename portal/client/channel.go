@@ -29,7 +29,7 @@ func (c *Client) ReadingOffer(ctx context.Context, device market.ID) (o ReadingO
 		if o.Price = c.directPrice(ctx, device); o.Price > 0 {
 			err = c.correctOffer(ctx, device, &o)
 		}
-	} else if err == nil && c.portals.proved.Load() != nil {
+	} else if err == nil && c.portals.provedLedger.Load() != nil {
 		err = c.correctOffer(ctx, device, &o)
 	}
 	return o, err
@@ -54,7 +54,7 @@ func (c *Client) correctOffer(ctx context.Context, device market.ID, o *ReadingO
 	if err := errors.Join(c.Get(ctx, "/v1/accounts?key="+d.Key, &payee), c.Get(ctx, "/v1/params", &rules)); err != nil {
 		return err
 	}
-	if o.Price == 0 { // the channel would have no price limit
+	if o.Price == 0 { // with a price of 0, the channel would have no price limit
 		return fmt.Errorf("%s reports an offer without a price; use another portal", c.URL())
 	}
 	o.SettleMS = max(rules.Params.Settle, rules.Params.MinSettle, uint64(relay.MinSettle.Milliseconds()))
@@ -71,15 +71,19 @@ type ChannelRecord struct {
 	Payer, Payee, Deposit, SettleMS uint64 `json:",string"`
 	// Until is the ledger time at which a settling channel closes. Paid is the payee's share of a closed channel.
 	Until, Paid uint64 `json:",string"`
-	// Since rules version 6: the price at the opening, the device owner who is paid, and the device's pending claim.
+	// Price is the price of a reading when the channel was opened. Owner is the device's owner, who receives the payment.
+	// Claimed is the amount of the device's pending claim. All three exist since rules version 6.
 	Price, Owner, Claimed uint64 `json:",string"`
 	// PayerKey is the public key, in hex, that opened the channel. It is empty or zero for the payer's first key.
 	PayerKey string
 }
 
-// Channel is the payer's end of a payment channel. It needs no storage: promises are cumulative, and the device returns
-// the largest one with the payer's own signature. Several Channel values, in any processes, may pay through the same
-// channel; a single value is not safe for concurrent use. It connects to the device directly if it can.
+// Channel is the payer's end of a payment channel. The payer pays with promises, which are signed statements of the
+// total amount owed so far. A Channel needs no storage, because the device returns the largest promise together with
+// the payer's own signature.
+//
+// Several Channel values, in any processes, may pay through the same channel, but a single value is not safe for
+// concurrent use. A Channel connects to the device directly if it can.
 type Channel struct {
 	ID market.ID
 	ChannelRecord
@@ -89,10 +93,10 @@ type Channel struct {
 	// OnRetry, if set, is called with the cause before Pay retries.
 	OnRetry func(error)
 
-	account *Account
-	chain   uint32
-	last    Sale
-	direct  directPath
+	account  *Account
+	chain    uint32
+	lastSale Sale
+	direct   directPath
 }
 
 // Sale is a purchased reading and the channel's totals after it.
@@ -101,7 +105,7 @@ type Sale struct {
 	Value  float64 `json:",string"`
 	// Time is the Unix time of the reading in ms.
 	Time int64 `json:",string"`
-	// Count readings have cost Cum in total. The next reading costs Price.
+	// Count is the number of readings bought so far, Cum is their total cost, and Price is the price of the next reading.
 	Count, Cum, Price uint64 `json:",string"`
 }
 
@@ -114,18 +118,18 @@ func (a *Account) OpenChannel(ctx context.Context, o ReadingOffer, deposit uint6
 		return nil, fmt.Errorf("a deposit of %d buys no reading; deposit at least the price, %d", deposit, o.Price)
 	}
 	open := &market.ChannelOpen{Payee: o.Payee, Deposit: deposit, SettleMS: o.SettleMS}
-	if o.Owner != 0 { // earlier rules reject the field
+	if o.Owner != 0 { // earlier rules versions reject a transaction that has a price
 		open.Price = o.Price
 	}
 	r, err := a.Send(ctx, open)
 	if err != nil {
 		return nil, err
 	}
-	id, err := channelID(fmt.Sprint(r.Result["channel"]))
+	id, err := parseChannelID(fmt.Sprint(r.Result["channel"]))
 	if err != nil {
 		return nil, err
 	}
-	c := a.channel(id, ChannelRecord{
+	c := a.newChannel(id, ChannelRecord{
 		State: "open", Payer: a.Number, Payee: o.Payee, Deposit: deposit, SettleMS: o.SettleMS,
 		Price: open.Price, Owner: o.Owner,
 	})
@@ -135,7 +139,7 @@ func (a *Account) OpenChannel(ctx context.Context, o ReadingOffer, deposit uint6
 
 // Channel returns a channel that the account opened earlier.
 func (a *Account) Channel(ctx context.Context, id market.ID) (*Channel, error) {
-	c := a.channel(id, ChannelRecord{})
+	c := a.newChannel(id, ChannelRecord{})
 	if err := c.refresh(ctx); err != nil {
 		return nil, err
 	}
@@ -160,18 +164,19 @@ func (a *Account) Channels(ctx context.Context) (list []*Channel, err error) {
 			return nil, err
 		}
 		for _, x := range page.Items {
-			id, err := channelID(x.Channel)
+			id, err := parseChannelID(x.Channel)
 			if err != nil {
 				return nil, err
 			}
-			if x.Payer == a.Number && x.State != "closed" && a.client.portals.proved.Load() != nil { // lists have no proofs
+			// list entries have no proofs
+			if x.Payer == a.Number && x.State != "closed" && a.client.portals.provedLedger.Load() != nil {
 				x.ChannelRecord = ChannelRecord{}
 				if err := a.client.Get(ctx, fmt.Sprintf("/v1/channels/%x", id), &x.ChannelRecord); err != nil {
 					return nil, err
 				}
 			}
 			if x.Payer == a.Number && x.State != "closed" {
-				list = append(list, a.channel(id, x.ChannelRecord))
+				list = append(list, a.newChannel(id, x.ChannelRecord))
 			}
 		}
 		if page.Next == "" {
@@ -181,13 +186,13 @@ func (a *Account) Channels(ctx context.Context) (list []*Channel, err error) {
 	}
 }
 
-func (a *Account) channel(id market.ID, r ChannelRecord) *Channel {
+func (a *Account) newChannel(id market.ID, r ChannelRecord) *Channel {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return &Channel{ID: id, ChannelRecord: r, MaxPrice: r.Price, account: a, chain: a.wallet.Chain}
 }
 
-func channelID(text string) (id market.ID, err error) {
+func parseChannelID(text string) (id market.ID, err error) {
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != len(id) {
 		return id, fmt.Errorf("the portal returned %q, which is not a valid channel ID", text)
@@ -201,23 +206,23 @@ func (c *Channel) refresh(ctx context.Context) error {
 }
 
 // Last fetches the latest sale at no cost. Its Count is 0 if there was none.
-func (c *Channel) Last(ctx context.Context) (Sale, error) { return c.promise(ctx, "promises", 0) }
+func (c *Channel) Last(ctx context.Context) (Sale, error) { return c.sendPromise(ctx, "promises", 0) }
 
 // Pay buys one new reading. It retries until ctx ends while the portal, the device or a new reading is unavailable.
 // Neither a retry nor a call after an error pays twice.
 func (c *Channel) Pay(ctx context.Context) (Sale, error) {
-	// A device may keep a promise that it refused. Track this call's promises, so that a kept promise counts as the
-	// payment instead of being paid on top of.
+	// A device may refuse a promise and still keep it. Record the amounts that this call signs. If the device later
+	// reports one of them as its total, the reading is paid and needs no further promise.
 	signed := map[uint64]bool{}
 	for {
-		cum, err := c.next(ctx)
+		cum, err := c.nextPromiseAmount(ctx)
 		if err != nil {
 			return Sale{}, err
 		}
 		signed[cum] = true
-		before := c.last
-		s, err := c.promise(ctx, "promises", cum)
-		switch p := problem(err); {
+		before := c.lastSale
+		s, err := c.sendPromise(ctx, "promises", cum)
+		switch p := asProblem(err); {
 		case err == nil && s.Cum > 0 && signed[s.Cum] && (s.Count == 0 || s.Count == before.Count && s.Time == before.Time):
 			return Sale{}, errors.New("the device used the promise for a call on the same channel; buy the reading again")
 		case err == nil && s.Cum > 0 && signed[s.Cum]:
@@ -227,8 +232,8 @@ func (c *Channel) Pay(ctx context.Context) (Sale, error) {
 		case ctx.Err() != nil:
 			return Sale{}, context.Cause(ctx)
 		case p != nil && p.Status == http.StatusPaymentRequired && cum > 0:
-			c.last.Price = 0 // fetch the new price
-		case errors.Is(err, errSale),
+			c.lastSale.Price = 0 // fetch the new price
+		case errors.Is(err, errReplyMismatch),
 			p != nil && p.Status != http.StatusTooManyRequests && p.Status != http.StatusServiceUnavailable:
 			return Sale{}, err
 		}
@@ -241,14 +246,14 @@ func (c *Channel) Pay(ctx context.Context) (Sale, error) {
 	}
 }
 
-// next returns the amount of the next promise, or 0 if total and price must be fetched first.
-func (c *Channel) next(ctx context.Context) (uint64, error) {
-	cum, price := c.last.Cum, c.last.Price
+// nextPromiseAmount returns the amount of the next promise, or 0 if total and price must be fetched first.
+func (c *Channel) nextPromiseAmount(ctx context.Context) (uint64, error) {
+	cum, price := c.lastSale.Cum, c.lastSale.Price
 	if price == 0 {
 		return 0, nil
 	}
 	if price > c.MaxPrice {
-		c.last.Price = 0
+		c.lastSale.Price = 0
 		return 0, fmt.Errorf("a reading costs %d, above the limit of %d; raise it (--max-price) or close the channel",
 			price, c.MaxPrice)
 	}
@@ -264,10 +269,11 @@ func (c *Channel) next(ctx context.Context) (uint64, error) {
 	return cum + price, nil
 }
 
-var errSale = errors.New("the device's reply does not match your promises; close the channel")
+var errReplyMismatch = errors.New("the device's reply does not match your promises; close the channel")
 
-// promise sends a promise, and accepts the returned total only with the payer's own signature.
-func (c *Channel) promise(ctx context.Context, route string, cum uint64) (Sale, error) {
+// sendPromise signs and sends a promise for the total cum. If the device reports a higher total, the reply must include
+// the payer's own signature for that total.
+func (c *Channel) sendPromise(ctx context.Context, route string, cum uint64) (Sale, error) {
 	w := &c.account.wallet
 	p := market.SignPromise(w.Scheme, w.Seed, c.chain, c.ID, cum)
 	var reply struct {
@@ -281,21 +287,21 @@ func (c *Channel) promise(ctx context.Context, route string, cum uint64) (Sale, 
 	sig, err := hex.DecodeString(reply.Signature)
 	if err != nil || reply.Price == 0 || reply.Cum < cum ||
 		reply.Cum > cum && !w.Scheme.Verify(w.Scheme.Public(w.Seed), market.PromiseMessage(c.chain, c.ID, reply.Cum), sig) {
-		return Sale{}, errSale
+		return Sale{}, errReplyMismatch
 	}
-	if c.last = reply.Sale; c.MaxPrice == 0 {
+	if c.lastSale = reply.Sale; c.MaxPrice == 0 {
 		c.MaxPrice = reply.Price
 	}
 	return reply.Sale, nil
 }
 
-// Close asks the device to claim, which refunds the rest of the deposit at once. If the device does not, or lacks
-// its owner's key, the settlement period starts, after which the ledger refunds whatever is unclaimed.
-// State then shows which happened.
+// Close asks the device to claim its payment, which refunds the rest of the deposit at once. If the device does not
+// claim, or lacks its owner's key, the settlement period starts instead. At the end of that period, the ledger refunds
+// the unclaimed part of the deposit. After Close, State shows whether the channel is closed or settling.
 func (c *Channel) Close(ctx context.Context) error {
 	request, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	_, _ = c.promise(request, "close", 0) // the outcome is read from the ledger below
+	_, _ = c.sendPromise(request, "close", 0) // the outcome is read from the ledger below
 	if err := c.refresh(ctx); err != nil || c.State != "open" {
 		return err
 	}
@@ -304,7 +310,7 @@ func (c *Channel) Close(ctx context.Context) error {
 
 func (c *Channel) startSettling(ctx context.Context) error {
 	_, err := c.account.Send(ctx, &market.ChannelStartSettle{Channel: c.ID})
-	if p := problem(err); err != nil && (p == nil || market.Code(p.Code) != market.ErrChannelState) {
+	if p := asProblem(err); err != nil && (p == nil || market.Code(p.Code) != market.ErrChannelState) {
 		return err
 	}
 	return c.refresh(ctx)

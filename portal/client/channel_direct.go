@@ -22,19 +22,19 @@ const (
 
 // directPath is a channel's direct connection to its device.
 type directPath struct {
-	link           *direct.Link // nil if the device has no address
-	peer           direct.Peer
-	lookup, failed time.Time
+	link                 *direct.Link // nil if the device has no address
+	peer                 direct.Peer
+	lookedUpAt, failedAt time.Time
 }
 
 // findDevice looks up the device's address at most once per directInterval. It keeps the last result while the portals
 // are down.
 func (c *Channel) findDevice(ctx context.Context) {
 	d, api := &c.direct, c.account.client
-	if time.Since(d.lookup) < directInterval {
+	if time.Since(d.lookedUpAt) < directInterval {
 		return
 	}
-	d.lookup = time.Now()
+	d.lookedUpAt = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	if d.peer.Device == (direct.ID{}) {
@@ -52,11 +52,12 @@ func (c *Channel) findDevice(ctx context.Context) {
 	}
 }
 
-// post sends a promise to the device, directly if possible. Sending it both ways does not pay twice.
+// post sends a promise to the device, directly if possible and otherwise through the portal. A promise that arrives
+// over both paths is paid only once.
 func (c *Channel) post(ctx context.Context, route string, body []byte, into any) error {
 	c.findDevice(ctx)
 	d, path := &c.direct, fmt.Sprintf("%x/%s", c.ID, route)
-	if d.link != nil && time.Since(d.failed) > directInterval {
+	if d.link != nil && time.Since(d.failedAt) > directInterval {
 		request, cancel := context.WithTimeout(ctx, directTimeout)
 		defer cancel()
 		err := d.link.Ask(request, direct.ChannelsPath+path, body, into)
@@ -66,7 +67,7 @@ func (c *Channel) post(ctx context.Context, route string, body []byte, into any)
 		if err == nil {
 			return nil
 		}
-		d.failed = time.Now()
+		d.failedAt = time.Now()
 	}
 	if d.link != nil { // a hanging portal must not prevent the next direct attempt
 		var cancel context.CancelFunc
@@ -75,7 +76,7 @@ func (c *Channel) post(ctx context.Context, route string, body []byte, into any)
 	}
 	_, err := c.account.client.send(ctx, http.MethodPost, "/v1/channels/"+path, "application/json", body, into)
 	if err != nil {
-		d.failed = time.Time{}
+		d.failedAt = time.Time{}
 	}
 	return err
 }

@@ -72,7 +72,7 @@ var ErrRetired = errors.New("the portal's certificate is signed by former valida
 func (k *Checker) read(ctx context.Context, c *Client, path string, query []byte, into market.Record) (uint64, error) {
 	var answer struct{ Proof *proof }
 	err := c.Get(ctx, path, &answer)
-	if p := problem(err); p != nil && p.proof != nil {
+	if p := asProblem(err); p != nil && p.proof != nil {
 		answer.Proof, err = p.proof, nil
 	}
 	if err != nil {
@@ -89,7 +89,7 @@ func (k *Checker) read(ctx context.Context, c *Client, path string, query []byte
 	if validators.Epoch > p.Certificate.Epoch {
 		return 0, fmt.Errorf("%w: it is from epoch %d, but epoch %d has begun", ErrRetired, p.Certificate.Epoch, validators.Epoch)
 	}
-	root, err := k.root(validators, p)
+	root, err := k.certifiedRoot(validators, p)
 	if err != nil {
 		return 0, err
 	}
@@ -134,8 +134,8 @@ func parseHash(s string) (h market.Hash, err error) {
 	return market.Hash(b), nil
 }
 
-// root verifies that f+1 validators signed the proof's certificate, and returns the certified state root.
-func (k *Checker) root(validators *epoch.Record, p *proof) (market.Hash, error) {
+// certifiedRoot verifies that f+1 validators signed the proof's certificate, and returns the certified state root.
+func (k *Checker) certifiedRoot(validators *epoch.Record, p *proof) (market.Hash, error) {
 	c := &p.Certificate
 	block, err := parseHash(c.Block)
 	if err != nil {

@@ -26,7 +26,7 @@ import (
 
 // Client talks to the portals of one marketplace.
 type Client struct {
-	portals *portals
+	portals *portalSelector
 	http    *http.Client
 }
 
@@ -35,7 +35,7 @@ type Client struct {
 // It then also verifies records and outcomes against the validators' certificates, so that one correct portal suffices.
 // docs/marketplace/outages.md lists the exceptions.
 func New(url string) *Client {
-	return &Client{portals: newPortals(url), http: &http.Client{}}
+	return &Client{portals: newPortalSelector(url), http: &http.Client{}}
 }
 
 // Problem is an error response from a portal.
@@ -60,8 +60,8 @@ const maxResponseSize = 64 << 20
 // staleAge is the age of a portal's state above which commands warn.
 const staleAge = 10 * time.Second
 
-// ageIn returns the age in a response header, or 0.
-func ageIn(h http.Header, name string) time.Duration {
+// ageFromHeader returns the duration in the named response header, or 0 if the header is missing.
+func ageFromHeader(h http.Header, name string) time.Duration {
 	age, _ := time.ParseDuration(h.Get(name) + "ms")
 	return age
 }
@@ -69,14 +69,14 @@ func ageIn(h http.Header, name string) time.Duration {
 // Get fetches a path such as /v1/devices?class=1 and decodes the response with encoding/json. The API encodes 64-bit
 // numbers as strings (json:",string").
 func (c *Client) Get(ctx context.Context, path string, into any) error {
-	l, err := c.proved(ctx)
+	l, err := c.provedLedger(ctx)
 	if err != nil {
 		return err
 	}
 	if l != nil {
 		body, err := c.getProved(ctx, l, path)
 		if hasStatus(err, http.StatusServiceUnavailable) {
-			c.checkPortal(ctx, probeInterval) // the ledger may have been restored
+			c.checkPortal(ctx, probeInterval) // the ledger may have been restored from a backup
 		}
 		if err != nil {
 			return err
@@ -104,7 +104,7 @@ func (c *Client) send(ctx context.Context, method, path, contentType string, bod
 		return 0, err
 	}
 	defer a.Body.Close()
-	if age := max(ageIn(a.Header, "Edgebft-Age-Ms"), ageIn(a.Header, "Edgebft-Proved-Age-Ms")); age > staleAge {
+	if age := max(ageFromHeader(a.Header, "Edgebft-Age-Ms"), ageFromHeader(a.Header, "Edgebft-Proved-Age-Ms")); age > staleAge {
 		warn.Printf(ctx, "the portal's data is %v old: its uplink is down or slow, or ledger time has stopped "+
 			"(see edgebft portal clock --help)", age.Round(time.Second))
 	}
@@ -157,8 +157,8 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// problem returns the *Problem in an error, or nil.
-func problem(err error) *Problem {
+// asProblem returns the *Problem in an error, or nil.
+func asProblem(err error) *Problem {
 	var p *Problem
 	if errors.As(err, &p) {
 		return p

@@ -135,7 +135,7 @@ func TestRefusals(t *testing.T) {
 	a, err := c.Account(ctx, seedOf(1))
 	require.NoError(t, err)
 	_, err = a.Send(ctx, &market.Transfer{To: 2, Amount: 5000})
-	require.Equal(t, int(market.ErrFunds), problem(err).Code)
+	require.Equal(t, int(market.ErrFunds), asProblem(err).Code)
 	r, err := a.Send(ctx, &market.Transfer{To: 2, Amount: 5})
 	require.NoError(t, err, "the refusal used the nonce up")
 	require.Equal(t, uint64(2), r.Applied)
@@ -212,7 +212,7 @@ func TestEventsResumeAfterDisconnects(t *testing.T) {
 	c, _ := startPortal(t, func(h http.Handler) http.Handler {
 		return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/v1/events" && len(lengths) > 0 {
-				out = &truncatingWriter{ResponseWriter: out, left: lengths[0]}
+				out = &truncatingWriter{ResponseWriter: out, bytesLeft: lengths[0]}
 				lengths = lengths[1:]
 			}
 			h.ServeHTTP(out, r)
@@ -235,19 +235,19 @@ func TestEventsResumeAfterDisconnects(t *testing.T) {
 		}
 	}
 	for _, err := range c.Events(ctx, "type=rubbish&account=x", "") {
-		require.Equal(t, http.StatusUnprocessableEntity, problem(err).Status)
+		require.Equal(t, http.StatusUnprocessableEntity, asProblem(err).Status)
 	}
 }
 
 // truncatingWriter breaks the connection after a given number of bytes.
 type truncatingWriter struct {
 	http.ResponseWriter
-	left int
+	bytesLeft int
 }
 
 func (s *truncatingWriter) Write(b []byte) (int, error) {
-	if s.left -= len(b); s.left < 0 {
-		_, _ = s.ResponseWriter.Write(b[:len(b)+s.left])
+	if s.bytesLeft -= len(b); s.bytesLeft < 0 {
+		_, _ = s.ResponseWriter.Write(b[:len(b)+s.bytesLeft])
 		_ = http.NewResponseController(s.ResponseWriter).Flush()
 		panic(http.ErrAbortHandler)
 	}

@@ -32,7 +32,7 @@ var ErrNoList = errors.New("unknown list")
 
 const (
 	// compareRounds is the number of consecutive comparisons in which a record must differ to be reported. A record that
-	// changes between all reads is not reported.
+	// keeps changing while the lists are read is never reported.
 	compareRounds = 3
 	// maxCompareLag is how long one portal may lag behind the other.
 	maxCompareLag = 10 * time.Second
@@ -51,7 +51,7 @@ func Compare(ctx context.Context, first, second *Client, list string) ([]Differe
 	if !slices.Contains(Lists, name) {
 		return nil, fmt.Errorf("%w: %q is not one of %s", ErrNoList, name, strings.Join(Lists, ", "))
 	}
-	if err := sameMarket(ctx, first, second); err != nil {
+	if err := checkSameMarket(ctx, first, second); err != nil {
 		return nil, err
 	}
 	var found []Difference
@@ -72,7 +72,7 @@ func Compare(ctx context.Context, first, second *Client, list string) ([]Differe
 	return found, nil
 }
 
-func sameMarket(ctx context.Context, first, second *Client) error {
+func checkSameMarket(ctx context.Context, first, second *Client) error {
 	a, err := first.Status(ctx)
 	if err != nil {
 		return err
@@ -92,11 +92,11 @@ func sameMarket(ctx context.Context, first, second *Client) error {
 // unchanged in both reads of the first portal must be the same at the second. Each portal's record count bounds the
 // other's list, because a portal that invents records could otherwise return pages forever.
 func compareOnce(ctx context.Context, first, second *Client, list string) (found []Difference, err error) {
-	firstCount, err := first.count(ctx, list)
+	firstCount, err := first.countRecords(ctx, list)
 	if err != nil {
 		return nil, err
 	}
-	secondCount, err := second.count(ctx, list)
+	secondCount, err := second.countRecords(ctx, list)
 	if err != nil {
 		return nil, err
 	}
@@ -104,11 +104,11 @@ func compareOnce(ctx context.Context, first, second *Client, list string) (found
 	if err != nil {
 		return nil, err
 	}
-	between, err := second.list(ctx, list, before.newest, firstCount)
+	between, err := second.list(ctx, list, before.lastPageHeight, firstCount)
 	if err != nil {
 		return nil, err
 	}
-	after, err := first.list(ctx, list, between.newest, secondCount)
+	after, err := first.list(ctx, list, between.lastPageHeight, secondCount)
 	if err != nil {
 		return nil, err
 	}
@@ -133,12 +133,12 @@ func kindOf(list string) string {
 // listing holds the records from all pages of a list.
 type listing struct {
 	items map[string]json.RawMessage // by id
-	// newest is the ledger height that the last page reflects.
-	newest uint64
+	// lastPageHeight is the ledger height that the last page reflects.
+	lastPageHeight uint64
 }
 
-// count fetches the number of records in the unfiltered list.
-func (c *Client) count(ctx context.Context, list string) (uint64, error) {
+// countRecords fetches the number of records in the unfiltered list.
+func (c *Client) countRecords(ctx context.Context, list string) (uint64, error) {
 	var totals struct {
 		Devices, Models, Services, Auctions uint64 `json:",string"`
 	}
@@ -146,8 +146,8 @@ func (c *Client) count(ctx context.Context, list string) (uint64, error) {
 	return map[string]uint64{"device": totals.Devices, "model": totals.Models, "service": totals.Services, "auction": totals.Auctions}[kindOf(list)], err
 }
 
-// list reads all pages of a list, waiting for the portal to reach the height applied. otherCount is the number of
-// records according to the other portal.
+// list reads all pages of a list. It waits until the portal has reached the ledger height in the parameter applied.
+// otherCount is the number of records according to the other portal.
 func (c *Client) list(ctx context.Context, list string, applied, otherCount uint64) (l listing, err error) {
 	until := time.Now().Add(maxCompareLag)
 	path := fmt.Sprintf("/v1/%s?limit=%d", list, maxPageItems)
@@ -157,7 +157,7 @@ func (c *Client) list(ctx context.Context, list string, applied, otherCount uint
 	l.items = make(map[string]json.RawMessage)
 	maxRecords := otherCount + maxNewRecords
 	for pages, last, next := uint64(0), "", ""; ; {
-		page, err := c.page(ctx, path+next)
+		page, err := c.fetchPage(ctx, path+next)
 		if err != nil {
 			return l, err
 		}
@@ -185,7 +185,7 @@ func (c *Client) list(ctx context.Context, list string, applied, otherCount uint
 				return l, err
 			}
 		}
-		l.newest = page.Applied
+		l.lastPageHeight = page.Applied
 		if page.Next == "" {
 			return l, nil
 		}
@@ -208,7 +208,7 @@ type page struct {
 	Applied uint64 `json:",string"`
 }
 
-func (c *Client) page(ctx context.Context, path string) (p page, err error) {
+func (c *Client) fetchPage(ctx context.Context, path string) (p page, err error) {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
 	if err = c.Get(ctx, path, &p); err == nil && len(p.Items) > maxPageItems {

@@ -29,17 +29,18 @@ func (a *Account) Newcomers(ctx context.Context) ([]Newcomer, error) {
 	return x.Items, err
 }
 
-// Admit accepts an enrolment and gives the applicant the draft to sign.
+// Admit accepts an enrolment request. draft identifies the transaction that opens the account, which the applicant must
+// co-sign.
 func (a *Account) Admit(ctx context.Context, key market.Key, draft market.Hash) error {
-	return a.answer(ctx, key, draft, "")
+	return a.answerEnrolment(ctx, key, draft, "")
 }
 
 // Refuse rejects an enrolment, with a reason of at most 200 bytes.
 func (a *Account) Refuse(ctx context.Context, key market.Key, why string) error {
-	return a.answer(ctx, key, market.Hash{}, why)
+	return a.answerEnrolment(ctx, key, market.Hash{}, why)
 }
 
-func (a *Account) answer(ctx context.Context, key market.Key, draft market.Hash, refusal string) error {
+func (a *Account) answerEnrolment(ctx context.Context, key market.Key, draft market.Hash, refusal string) error {
 	signature := auth.RealApp().Sign(a.wallet.Seed, invite.Verdict(a.wallet.Chain, key, draft, refusal))
 	x := map[string]string{"registrar": fmt.Sprint(a.Number), "signature": hex.EncodeToString(signature[:])}
 	if refusal == "" {

@@ -23,14 +23,14 @@ type signature struct {
 	Signature string
 }
 
-// link is a portal's encoding of the signed reconfiguration that ends an epoch.
-type link struct {
+// epochLink is a portal's encoding of the signed reconfiguration that ends an epoch.
+type epochLink struct {
 	Applied       uint64 `json:",string"`
 	State, Record string
 	Signatures    []signature
 }
 
-// validators returns the validator set of epoch want, or of a later epoch that was already verified.
+// validators returns the validator set of the requested epoch, or of a later epoch that was already verified.
 func (k *Checker) validators(ctx context.Context, c *Client, want uint64) (*epoch.Record, error) {
 	r := k.latestEpoch.Load()
 	if r == nil {
@@ -45,7 +45,7 @@ func (k *Checker) validators(ctx context.Context, c *Client, want uint64) (*epoc
 		}
 	}
 	for r.Epoch < want {
-		var answer struct{ Links []link }
+		var answer struct{ Links []epochLink }
 		if err := c.Get(ctx, fmt.Sprintf("/v1/epochs?from=%d", r.Epoch), &answer); err != nil {
 			return nil, err
 		}
@@ -72,9 +72,9 @@ func (k *Checker) storeEpoch(r *epoch.Record) {
 }
 
 // verifyLink verifies the reconfiguration that ends epoch r, and returns the next validator set. As for a block, f+1
-// signatures suffice. A link carries more, but a Byzantine validator's signature may pass the replicas' verification
-// rule and fail the rule used here.
-func (k *Checker) verifyLink(r *epoch.Record, l *link) (*epoch.Record, error) {
+// valid signatures suffice. A link carries more signatures, but they cannot all be required: a Byzantine validator's
+// signature may pass the replicas' verification rule and fail the rule used here.
+func (k *Checker) verifyLink(r *epoch.Record, l *epochLink) (*epoch.Record, error) {
 	record, err := hex.DecodeString(l.Record)
 	if err != nil {
 		return nil, fmt.Errorf("reconfiguration after epoch %d: %w", r.Epoch, err)
@@ -112,7 +112,7 @@ func (k *Checker) countCertifiers(r *epoch.Record, list []signature, signed []by
 	}, smr.TagCertify, path, signed)
 }
 
-// countSigners returns the number of distinct validators with a valid signature over signed.
+// countSigners returns the number of distinct validators whose signature over the given bytes is valid.
 func (k *Checker) countSigners(list []signature, memberOf func(uint32) *epoch.Member, t protocols.Tag, path string, signed []byte) int {
 	digest := sha256.Sum256(signed)
 	good := map[protocols.NodeID]bool{}

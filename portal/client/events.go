@@ -44,7 +44,7 @@ const maxLineSize = 1 << 20
 func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for {
-			if l, err := c.proved(ctx); err != nil {
+			if l, err := c.provedLedger(ctx); err != nil {
 				yield(Event{}, err)
 				return
 			} else if l != nil {
@@ -61,7 +61,8 @@ func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Even
 			case ctx.Err() != nil:
 				yield(Event{}, context.Cause(ctx))
 				return
-			case problem(err) != nil && problem(err).Status < http.StatusInternalServerError && problem(err).Status != http.StatusTooManyRequests:
+			case asProblem(err) != nil && asProblem(err).Status < http.StatusInternalServerError &&
+				asProblem(err).Status != http.StatusTooManyRequests:
 				yield(Event{}, err)
 				return
 			}
@@ -119,7 +120,7 @@ func (c *Client) stream(ctx context.Context, query string, after *string, yield 
 		}
 		e.Type, e.ID = kind, *after
 		kind, data = "", ""
-		c.portals.observe(e.Applied)
+		c.portals.observeHeight(e.Applied)
 		if !yield(e) {
 			return false, nil
 		}

@@ -27,23 +27,24 @@ const (
 	maxLagMS = 3000
 )
 
-// portals selects one of a marketplace's portals. It leaves a portal only for another one that responds.
-type portals struct {
+// portalSelector tracks which of a marketplace's portals the client uses. It switches away from a portal only if
+// another portal responds.
+type portalSelector struct {
 	urls []string
-	// proved is set once a portal has shown a certificate. Until then, conflict is set while the portals serve different
-	// ledgers, or one of them rate-limits the client.
-	proved   atomic.Pointer[provedLedger]
-	conflict atomic.Pointer[Problem]
+	// provedLedger is set once a portal has shown a certificate. Until then, conflict holds the error that requests
+	// return while the portals serve different ledgers, or while a portal rate-limits the client.
+	provedLedger atomic.Pointer[provedLedger]
+	conflict     atomic.Pointer[Problem]
 
 	// checkLock is held during a health check, and guards the next three fields.
-	checkLock  chan struct{}
-	checked    time.Time
-	identifyAt time.Time
-	ledger     health // the last report of the portal in use
+	checkLock      chan struct{}
+	checkedAt      time.Time
+	nextIdentifyAt time.Time
+	lastHealth     health // the last report of the portal in use
 
-	mu      sync.Mutex
-	current string
-	applied uint64 // the highest ledger height seen; a portal below it would miss confirmed transactions
+	mu         sync.Mutex
+	currentURL string
+	maxHeight  uint64 // the highest ledger height seen; a portal below it would miss confirmed transactions
 }
 
 // health is the part of a portal's status that failover needs.
@@ -52,12 +53,12 @@ type health struct {
 	Behind, Cluster uint64 `json:",string"`
 }
 
-func newPortals(list string) *portals {
-	p := &portals{checkLock: make(chan struct{}, 1)}
+func newPortalSelector(list string) *portalSelector {
+	p := &portalSelector{checkLock: make(chan struct{}, 1)}
 	for url := range strings.SplitSeq(list, ",") {
 		p.urls = append(p.urls, strings.TrimSuffix(strings.TrimSpace(url), "/"))
 	}
-	p.current = p.urls[0]
+	p.currentURL = p.urls[0]
 	return p
 }
 
@@ -65,24 +66,25 @@ func newPortals(list string) *portals {
 func (c *Client) URL() string {
 	c.portals.mu.Lock()
 	defer c.portals.mu.Unlock()
-	return c.portals.current
+	return c.portals.currentURL
 }
 
-// observe records a position of the ledger.
-func (p *portals) observe(applied uint64) {
+// observeHeight raises maxHeight to a ledger height that a portal has reported.
+func (p *portalSelector) observeHeight(applied uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.applied = max(p.applied, applied)
+	p.maxHeight = max(p.maxHeight, applied)
 }
 
-// adopt selects a portal unless it is behind, and reports whether it did.
-func (p *portals) adopt(url string, h health) bool {
+// switchUnlessBehind switches to the portal at url, unless that portal's height is below maxHeight. It reports whether
+// it switched.
+func (p *portalSelector) switchUnlessBehind(url string, h health) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if h.Applied < p.applied {
+	if h.Applied < p.maxHeight {
 		return false
 	}
-	p.current, p.applied, p.ledger = url, h.Applied, h
+	p.currentURL, p.maxHeight, p.lastHealth = url, h.Applied, h
 	return true
 }
 
@@ -106,8 +108,9 @@ func (c *Client) probe(ctx context.Context, url string) (h health, err error) {
 	return h, nil
 }
 
-// checkPortal switches portals if the one in use is down, hangs or lags. It skips the check if another one ended less
-// than maxAge ago. A check outlasts ctx, whose timeout may be too short to detect a hang.
+// checkPortal switches portals if the portal in use is down, hangs or lags. It does nothing if the previous check ended
+// less than maxAge ago. The check continues in the background after ctx ends, because the timeout of ctx may be too
+// short to detect a hang.
 func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
 	p := c.portals
 	select {
@@ -115,7 +118,7 @@ func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
 	case <-ctx.Done():
 		return
 	}
-	if time.Since(p.checked) < maxAge {
+	if time.Since(p.checkedAt) < maxAge {
 		<-p.checkLock
 		return
 	}
@@ -123,7 +126,7 @@ func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
 	go func() {
 		defer close(done)
 		c.checkHealth(context.WithoutCancel(ctx))
-		p.checked = time.Now()
+		p.checkedAt = time.Now()
 		<-p.checkLock
 	}()
 	select {
@@ -134,26 +137,26 @@ func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
 
 func (c *Client) checkHealth(ctx context.Context) {
 	p := c.portals
-	if l := p.proved.Load(); l != nil && l.tooNew.Load() {
+	if l := p.provedLedger.Load(); l != nil && l.sawUndecodableRecord.Load() {
 		warn.Printf(ctx, "this release cannot verify the ledger's records, and trusts the portal in use; upgrade it")
-		p.proved.Store(nil)
-		p.identifyAt = time.Now().Add(math.MaxInt64)
+		p.provedLedger.Store(nil)
+		p.nextIdentifyAt = time.Now().Add(math.MaxInt64)
 	} else if l != nil {
 		if _, err := c.selectPortal(ctx, l); err != nil {
-			c.identify(ctx)
+			c.identifyLedger(ctx)
 		}
 		return
 	}
 	var identifying sync.WaitGroup
 	defer identifying.Wait()
-	if time.Now().After(p.identifyAt) {
-		identifying.Go(func() { c.identify(ctx) })
+	if time.Now().After(p.nextIdentifyAt) {
+		identifying.Go(func() { c.identifyLedger(ctx) })
 	}
 	own, err := c.probe(ctx, c.URL())
 	switch {
 	case err == nil:
-		p.ledger = own
-		if p.observe(own.Applied); own.Behind > maxLagMS {
+		p.lastHealth = own
+		if p.observeHeight(own.Applied); own.Behind > maxLagMS {
 			c.failOver(ctx, own.Time+maxLagMS/2, errBehind)
 		}
 	case !errors.Is(err, errThrottled):
@@ -170,9 +173,9 @@ func (c *Client) failOver(ctx context.Context, minTime uint64, reason error) {
 		}
 		switch h, err := c.probe(ctx, url); {
 		case err != nil:
-		case p.ledger.Chain != 0 && (h.Chain != p.ledger.Chain || h.Genesis != p.ledger.Genesis):
+		case p.lastHealth.Chain != 0 && (h.Chain != p.lastHealth.Chain || h.Genesis != p.lastHealth.Genesis):
 			warn.Printf(ctx, "%s serves another marketplace than %s; remove it from the list of portals", url, failed)
-		case h.Time >= minTime && p.adopt(url, h):
+		case h.Time >= minTime && p.switchUnlessBehind(url, h):
 			warn.Printf(ctx, "switching from portal %s to %s: %v", failed, url, reason)
 			return
 		}
@@ -203,8 +206,8 @@ func (c *Client) roundTrip(ctx context.Context, method, path string, h http.Head
 	}
 }
 
-// Watch returns a context for a connection to the portal at url, a result of URL. The context ends when the client
-// switches to another portal. The client checks its portal's health until stop is called.
+// Watch returns a context for a connection to the portal at url, which must come from [Client.URL]. The context ends
+// when the client switches to another portal. The client checks its portal's health until stop is called.
 func (c *Client) Watch(ctx context.Context, url string) (watched context.Context, stop func()) {
 	watched, cancel := context.WithCancelCause(ctx)
 	if len(c.portals.urls) > 1 {

@@ -72,7 +72,7 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// A caller whose timeouts are shorter than a health check must still get away from a portal that hangs.
+// The client must fail over from a hanging portal even if the caller's timeouts are shorter than a health check.
 func TestFailoverOutlastsTheRequest(t *testing.T) {
 	impatient, giveUp := context.WithCancel(t.Context())
 	defer giveUp()
@@ -86,7 +86,7 @@ func TestFailoverOutlastsTheRequest(t *testing.T) {
 	_, err := c.Status(impatient)
 	close(returned)
 	require.ErrorIs(t, err, context.Canceled)
-	c.portals.checkLock <- struct{}{} // waits for the check
+	c.portals.checkLock <- struct{}{} // blocks until the background health check has finished
 	require.Equal(t, second, c.URL())
 }
 

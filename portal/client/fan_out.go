@@ -29,11 +29,11 @@ type response[T any] struct {
 }
 
 func hasStatus(err error, status int) bool {
-	p := problem(err)
+	p := asProblem(err)
 	return p != nil && p.Status == status
 }
 
-func throttled(err error) bool {
+func isThrottled(err error) bool {
 	return errors.Is(err, errThrottled) || hasStatus(err, http.StatusTooManyRequests)
 }
 
@@ -44,17 +44,17 @@ func withoutWarnings(ctx context.Context) context.Context { return warn.To(ctx, 
 func retryTransient[T any](ctx context.Context, request func() (T, error)) (r response[T]) {
 	for {
 		previous := r
-		if r.value, r.err = request(); r.err != nil && ctx.Err() != nil && throttled(previous.err) {
-			return previous // the portal must not count as down
+		if r.value, r.err = request(); r.err != nil && ctx.Err() != nil && isThrottled(previous.err) {
+			return previous // report the rate limit instead of the timeout, so that the portal does not count as down
 		}
-		if !throttled(r.err) && !errors.Is(r.err, errBehind) || pause(ctx, retryInterval) != nil {
+		if !isThrottled(r.err) && !errors.Is(r.err, errBehind) || pause(ctx, retryInterval) != nil {
 			return r
 		}
 	}
 }
 
-// gather sends a request to all portals, and waits for at most probeTimeout.
-func gather[T any](ctx context.Context, peers []*Client, request func(context.Context, *Client) (T, error),
+// askAll sends a request to all portals, and waits for at most probeTimeout.
+func askAll[T any](ctx context.Context, peers []*Client, request func(context.Context, *Client) (T, error),
 ) []response[T] {
 	ctx, cancel := context.WithTimeout(withoutWarnings(ctx), probeTimeout)
 	defer cancel()
@@ -67,9 +67,12 @@ func gather[T any](ctx context.Context, peers []*Client, request func(context.Co
 	return responses
 }
 
-// race sends a request to all portals and returns the first success, which request must have verified. A failure is
-// temporary, except that "not found" is accepted if no portal refutes it within catchUpTime.
-func race[T any](ctx context.Context, peers []*Client, request func(context.Context, *Client) (T, error),
+// firstSuccess sends a request to all portals and returns the first successful result. The function request must verify
+// the response before it reports success.
+//
+// If a portal responds "not found" and no other portal succeeds within catchUpTime, that error is returned. All other
+// failures are returned as temporary.
+func firstSuccess[T any](ctx context.Context, peers []*Client, request func(context.Context, *Client) (T, error),
 ) (none T, err error) {
 	requests, abort := context.WithTimeout(withoutWarnings(ctx), requestTimeout)
 	defer time.AfterFunc(probeTimeout, abort) // aborting the slower requests now would close their connections
@@ -96,10 +99,11 @@ func race[T any](ctx context.Context, peers []*Client, request func(context.Cont
 	case absent != nil:
 		return none, absent
 	}
-	return none, unavailable(err)
+	return none, unavailableProblem(err)
 }
 
-// unavailable hides the status that an untrusted portal chose, so that callers retry.
-func unavailable(cause error) *Problem {
+// unavailableProblem returns an error with status 503, so that callers retry. It discards the original status, which an
+// untrusted portal chose.
+func unavailableProblem(cause error) *Problem {
 	return &Problem{Status: http.StatusServiceUnavailable, Detail: "no portal gave a valid response: " + cause.Error()}
 }

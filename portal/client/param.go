@@ -18,14 +18,14 @@ import (
 // approvalTime is how long administrators have to sign one change, by ledger time.
 const approvalTime = 7 * 24 * time.Hour
 
-// Approve signs a parameter change as an administrator. signed is the result of the previous administrator's call, or
-// nil for the first administrator, who is the sender and must not send other transactions meanwhile. Client.Post fails
-// with market.ErrCoSignature until a quorum has signed.
+// Approve signs a parameter change as an administrator. The parameter signed is the result of the previous
+// administrator's call, or nil for the first administrator. The first administrator is the transaction's sender, and
+// must not send other transactions meanwhile. Client.Post fails with market.ErrCoSignature until a quorum has signed.
 func (a *Account) Approve(ctx context.Context, change market.ParamSet, signed []byte) (op []byte, err error) {
 	return a.CoSign(ctx, &change, signed)
 }
 
-// CoSign is Approve for any transaction that administrators sign, such as a market.SiteOpen.
+// CoSign is like [Account.Approve], but accepts any transaction that administrators sign, such as a market.SiteOpen.
 func (a *Account) CoSign(ctx context.Context, change market.Payload, signed []byte) (op []byte, err error) {
 	if signed == nil {
 		if signed, err = a.Sign(ctx, change); err != nil {

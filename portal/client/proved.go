@@ -20,7 +20,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// identity names a ledger and, through the genesis file's hash, its first validators.
+// identity identifies a ledger. It includes the hash of the genesis file, and so also determines the initial
+// validators.
 type identity struct {
 	chain   uint32
 	genesis string
@@ -32,35 +33,38 @@ func (h *health) identity() identity { return identity{h.Chain, h.Genesis, h.Clu
 // provedLedger accesses a ledger through several portals, of which only one has to be correct. A correct portal
 // responds within probeTimeout and lags by at most maxLagMS.
 //
-// The portals agree on the genesis at the first contact, so its validators are the real ones. Their certificates rule
-// out false records. Stale records are ruled out because all portals are polled for their newest certificate.
+// At the first contact, the portals must agree on the genesis, so the client learns the true validators. False records
+// are then detected with the validators' certificates. Stale records are detected by polling all portals for their
+// newest certificate.
 type provedLedger struct {
 	identity
 	checker *Checker
 	peers   []*Client // one per portal
-	// tooNew is set by a certified record that this release cannot decode.
-	tooNew atomic.Bool
+	// sawUndecodableRecord is set once a portal has returned a certified record that this release cannot decode.
+	sawUndecodableRecord atomic.Bool
 
-	mu      sync.Mutex
-	newest  progress
-	polled  time.Time
-	polling chan struct{} // closed by the running poll; nil if there is none
-	params  agreedParams
+	mu             sync.Mutex
+	newestProgress progress
+	polledAt       time.Time
+	pollDone       chan struct{} // closed when the running poll ends; nil if no poll is running
+	params         agreedParams
 }
 
-// progress has the newest proved height, and the newest proved ledger time with its height.
-type progress struct{ height, time, timeHeight uint64 }
+// progress describes how far the ledger is proven to have advanced. It holds the highest verified height, the latest
+// verified ledger time, and the height at which that time was read.
+type progress struct{ height, time, clockHeight uint64 }
 
 func (l *provedLedger) progress() progress {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.newest
+	return l.newestProgress
 }
 
-// proved returns nil for a single portal, and for a ledger without certificates.
-func (c *Client) proved(ctx context.Context) (*provedLedger, error) {
+// provedLedger returns the state for verifying the portals' responses. It returns nil if the client has only one
+// portal, or if the ledger has no certificates.
+func (c *Client) provedLedger(ctx context.Context) (*provedLedger, error) {
 	p := c.portals
-	if len(p.urls) > 1 && p.proved.Load() == nil {
+	if len(p.urls) > 1 && p.provedLedger.Load() == nil {
 		if c.checkPortal(ctx, probeInterval); ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
@@ -68,66 +72,67 @@ func (c *Client) proved(ctx context.Context) (*provedLedger, error) {
 			return nil, conflict
 		}
 	}
-	return p.proved.Load(), nil
+	return p.provedLedger.Load(), nil
 }
 
-// identify selects the ledger that the responding portals serve. It replaces an earlier selection, as after a restore
-// from a backup, only if all portals agree. The caller holds checkLock.
-func (c *Client) identify(ctx context.Context) {
+// identifyLedger determines which ledger the responding portals serve. The ledger can change, for example after a
+// restore from a backup, but the client accepts a change only if all portals agree. The caller holds checkLock.
+func (c *Client) identifyLedger(ctx context.Context) {
 	p, l := c.portals, new(provedLedger)
 	for _, url := range p.urls {
-		l.peers = append(l.peers, &Client{portals: &portals{urls: []string{url}, current: url}, http: c.http})
+		l.peers = append(l.peers, &Client{portals: &portalSelector{urls: []string{url}, currentURL: url}, http: c.http})
 	}
-	reports := gather(ctx, l.peers, func(ctx context.Context, peer *Client) (health, error) {
+	reports := askAll(ctx, l.peers, func(ctx context.Context, peer *Client) (health, error) {
 		return peer.probe(ctx, peer.URL())
 	})
 	var up []*Client
 	for i, r := range reports {
-		if throttled(r.err) {
-			p.conflict.Store(rateLimited(l.peers[i]))
+		if isThrottled(r.err) {
+			p.conflict.Store(rateLimitProblem(l.peers[i]))
 			return
 		}
 		if r.err != nil || r.value.Genesis == "" {
 			continue
 		}
 		if len(up) > 0 && r.value.identity() != l.identity {
-			p.conflict.Store(disagreement(up[0], l.peers[i], "the marketplace that they serve (/v1/status)"))
+			p.conflict.Store(disagreementProblem(up[0], l.peers[i], "the marketplace that they serve (/v1/status)"))
 			return
 		}
 		l.identity, up = r.value.identity(), append(up, l.peers[i])
 	}
-	old := p.proved.Load()
+	old := p.provedLedger.Load()
 	if len(up) == 0 || old != nil && (len(up) < len(l.peers) || old.identity == l.identity) {
 		p.conflict.Store(nil)
 		return
 	}
 	if limiting := l.start(ctx, up); l.progress().height == 0 {
 		if limiting != nil {
-			p.conflict.Store(rateLimited(limiting))
+			p.conflict.Store(rateLimitProblem(limiting))
 			return
 		}
-		if p.identifyAt.IsZero() {
+		if p.nextIdentifyAt.IsZero() {
 			warn.Printf(ctx, "no portal has shown a certificate; trusting the portal in use until one does")
 		}
-		p.identifyAt, l = time.Now().Add(catchUpTime), nil
+		p.nextIdentifyAt, l = time.Now().Add(catchUpTime), nil
 	}
-	p.proved.Store(l)
+	p.provedLedger.Store(l)
 	p.conflict.Store(nil)
 }
 
-// start fetches the validators and the first certificates. It returns a portal that limited the rate, or nil.
+// start fetches the validators and the first certificates. If a portal rate-limited one of these requests, start
+// returns that portal, and otherwise nil.
 func (l *provedLedger) start(ctx context.Context, up []*Client) *Client {
 	var limiting atomic.Pointer[Client]
-	checker, err := race(ctx, up, func(ctx context.Context, peer *Client) (*Checker, error) {
+	checker, err := firstSuccess(ctx, up, func(ctx context.Context, peer *Client) (*Checker, error) {
 		k, err := l.fetchValidators(ctx, peer)
-		if throttled(err) {
+		if isThrottled(err) {
 			limiting.Store(peer)
 		}
 		return k, err
 	})
 	if l.checker = checker; err == nil {
 		for i, r := range l.poll(ctx, up) {
-			if throttled(r.err) {
+			if isThrottled(r.err) {
 				return up[i]
 			}
 		}
@@ -135,28 +140,29 @@ func (l *provedLedger) start(ctx context.Context, up []*Client) *Client {
 	return limiting.Load()
 }
 
-// rateLimited returns the error that postpones the first contact. A rate-limiting portal cannot be skipped, because it
-// is up and may be the only correct one.
-func rateLimited(peer *Client) *Problem {
+// rateLimitProblem returns the temporary error for a portal that rate-limits the client while the ledger is being
+// identified. That portal cannot be skipped, because it is up and may be the only correct portal.
+func rateLimitProblem(peer *Client) *Problem {
 	return &Problem{Status: http.StatusServiceUnavailable, Detail: peer.URL() +
 		" limits this client's rate; retry, or remove it from the list of portals"}
 }
 
-var errReplaced = errors.New("the ledger was replaced")
+var errLedgerReplaced = errors.New("the ledger was replaced")
 
-// whileUsing checks the portal's health until stop is called. The context ends with errReplaced if the client drops l.
-func (c *Client) whileUsing(ctx context.Context, l *provedLedger) (using context.Context, stop func()) {
+// watchLedger checks the portal's health until stop is called. The returned context ends with errLedgerReplaced if the
+// client stops using the ledger l.
+func (c *Client) watchLedger(ctx context.Context, l *provedLedger) (using context.Context, stop func()) {
 	using, cancel := context.WithCancelCause(ctx)
 	go func() {
-		for c.portals.proved.Load() == l && pause(using, probeInterval) == nil {
+		for c.portals.provedLedger.Load() == l && pause(using, probeInterval) == nil {
 			c.checkPortal(using, probeInterval)
 		}
-		cancel(errReplaced)
+		cancel(errLedgerReplaced)
 	}()
 	return using, func() { cancel(nil) }
 }
 
-func disagreement(a, b *Client, subject string) *Problem {
+func disagreementProblem(a, b *Client, subject string) *Problem {
 	return &Problem{Status: http.StatusConflict, Detail: fmt.Sprintf(
 		"%s and %s disagree about %s; remove the wrong one from the list of portals", a.URL(), b.URL(), subject)}
 }
@@ -195,66 +201,68 @@ func (l *provedLedger) fetchValidators(ctx context.Context, peer *Client) (*Chec
 	return k, nil
 }
 
-// prove reads a record of any age from one portal.
-func (l *provedLedger) prove(ctx context.Context, peer *Client, path string, into market.Record,
+// readWithProof reads a record from one portal and verifies its proof. It does not check that the record is recent.
+func (l *provedLedger) readWithProof(ctx context.Context, peer *Client, path string, into market.Record,
 	kind market.QueryKind, key ...any,
 ) (height uint64, err error) {
 	height, err = l.checker.read(ctx, peer, path+"?proof=1", market.NewQuery(kind|market.QueryProof, key...), into)
 	if height > 0 && err != nil && !errors.Is(err, ErrAbsent) {
-		l.tooNew.Store(true)
+		l.sawUndecodableRecord.Store(true)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.newest.height = max(l.newest.height, height)
+	l.newestProgress.height = max(l.newestProgress.height, height)
 	return height, err
 }
 
-// clockAt returns the verified height and ledger time of one portal.
-func (l *provedLedger) clockAt(ctx context.Context, peer *Client) (progress, error) {
+// fetchClock returns the verified height and ledger time of one portal.
+func (l *provedLedger) fetchClock(ctx context.Context, peer *Client) (progress, error) {
 	var clock market.Clock
-	height, err := l.prove(ctx, peer, "/v1/clock", &clock, market.QueryClock)
+	height, err := l.readWithProof(ctx, peer, "/v1/clock", &clock, market.QueryClock)
 	if err != nil {
 		return progress{}, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if height > l.newest.timeHeight {
-		l.newest.time, l.newest.timeHeight = clock.Now, height
+	if height > l.newestProgress.clockHeight {
+		l.newestProgress.time, l.newestProgress.clockHeight = clock.Now, height
 	}
 	return progress{height, clock.Now, height}, nil
 }
 
-// reached reports whether the ledger has a height that a portal claims. All later reads then reflect that height.
-func (l *provedLedger) reached(ctx context.Context, peer *Client, height uint64) bool {
-	if height > l.progress().timeHeight {
-		_, _ = l.clockAt(ctx, peer)
+// hasReached reports whether a certificate confirms that the ledger has reached the given height. It asks peer for a
+// newer certificate if necessary. After it returns true, all reads reflect at least that height.
+func (l *provedLedger) hasReached(ctx context.Context, peer *Client, height uint64) bool {
+	if height > l.progress().clockHeight {
+		_, _ = l.fetchClock(ctx, peer)
 	}
-	return height <= l.progress().timeHeight
+	return height <= l.progress().clockHeight
 }
 
-// lags reports whether a portal's own proof shows that it is out of date.
-func (l *provedLedger) lags(ctx context.Context, peer *Client) bool {
+// isLagging reports whether a portal's certified ledger time is more than maxLagMS behind the latest verified time.
+func (l *provedLedger) isLagging(ctx context.Context, peer *Client) bool {
 	now := l.progress().time
-	own, err := l.clockAt(ctx, peer)
+	own, err := l.fetchClock(ctx, peer)
 	return err == nil && own.time+maxLagMS < now
 }
 
 func (l *provedLedger) poll(ctx context.Context, peers []*Client) []response[progress] {
-	responses := gather(ctx, peers, l.clockAt)
+	responses := askAll(ctx, peers, l.fetchClock)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.polled, l.polling = time.Now(), nil
+	l.polledAt, l.pollDone = time.Now(), nil
 	return responses
 }
 
-// minProgress returns the progress that a read must reflect. It waits for a poll only after an idle period, so that a
+// minProgress returns the minimum height and ledger time that a response must reflect to count as current. It refreshes
+// these values by polling the portals in the background. It waits for that poll only after an idle period, so that a
 // slow portal cannot delay every read.
 func (l *provedLedger) minProgress(ctx context.Context) progress {
 	l.mu.Lock()
-	age, done := time.Since(l.polled), l.polling
+	age, done := time.Since(l.polledAt), l.pollDone
 	if age >= probeInterval && done == nil {
 		done = make(chan struct{})
-		l.polling = done
+		l.pollDone = done
 		go func() {
 			defer close(done)
 			l.poll(context.WithoutCancel(ctx), l.peers)
@@ -270,8 +278,8 @@ func (l *provedLedger) minProgress(ctx context.Context) progress {
 	return l.progress()
 }
 
-// startingWith returns the portals in their order, except that the one at url is first.
-func (l *provedLedger) startingWith(url string) []*Client {
+// peersStartingWith returns the portals in their order, except that the one at url is first.
+func (l *provedLedger) peersStartingWith(url string) []*Client {
 	i := slices.IndexFunc(l.peers, func(peer *Client) bool { return peer.URL() == url })
 	return slices.Concat(l.peers[i:i+1], l.peers[:i], l.peers[i+1:])
 }

@@ -10,27 +10,27 @@ import (
 	"time"
 )
 
-// maxRecentEvents is the size of each generation of eventComparison.recent.
+// maxRecentEvents is the capacity of each of the two maps in eventComparison.recentEvents.
 const maxRecentEvents = 4096
 
 // eventComparison streams the events of all portals and delivers those of the portal in use. Events have no proofs, so
-// an event that only another portal reports becomes a Resync.
+// if only another portal reports an event, the caller receives a Resync instead of that event.
 type eventComparison struct {
 	client *Client
 	ledger *provedLedger
 	out    chan response[Event]
 
-	mu     sync.Mutex
-	recent [2]map[Event]bool // delivered events
+	mu           sync.Mutex
+	recentEvents [2]map[Event]bool // the delivered events; when map 0 is full, it replaces map 1
 }
 
 // compareEvents streams events through an eventComparison. It returns true if the ledger was replaced and the caller
 // wants more events.
 func (c *Client) compareEvents(ctx context.Context, l *provedLedger, query, after string, yield func(Event, error) bool,
 ) bool {
-	ctx, cancel := c.whileUsing(ctx, l)
+	ctx, cancel := c.watchLedger(ctx, l)
 	defer cancel()
-	x := &eventComparison{client: c, ledger: l, out: make(chan response[Event]), recent: [2]map[Event]bool{{}}}
+	x := &eventComparison{client: c, ledger: l, out: make(chan response[Event]), recentEvents: [2]map[Event]bool{{}}}
 	for _, peer := range l.peers {
 		go x.follow(withoutWarnings(ctx), peer, query, after)
 	}
@@ -38,7 +38,7 @@ func (c *Client) compareEvents(ctx context.Context, l *provedLedger, query, afte
 		select {
 		case r := <-x.out:
 			if r.err == nil {
-				if x.add(r.value) && !yield(r.value, nil) {
+				if x.addIfNew(r.value) && !yield(r.value, nil) {
 					return false
 				}
 			} else if streams--; streams == 0 && ctx.Err() == nil {
@@ -46,7 +46,7 @@ func (c *Client) compareEvents(ctx context.Context, l *provedLedger, query, afte
 				return false
 			}
 		case <-ctx.Done():
-			if errors.Is(context.Cause(ctx), errReplaced) {
+			if errors.Is(context.Cause(ctx), errLedgerReplaced) {
 				return yield(Event{Type: Resync}, nil)
 			}
 			yield(Event{}, context.Cause(ctx))
@@ -63,21 +63,21 @@ func (x *eventComparison) follow(ctx context.Context, peer *Client, query, after
 			if e.Applied <= resynced && !inUse() {
 				continue
 			}
-			for begun := time.Now(); !inUse() && !x.has(e) && time.Since(begun) < catchUpTime; {
+			for begun := time.Now(); !inUse() && !x.wasDelivered(e) && time.Since(begun) < catchUpTime; {
 				if pause(ctx, retryInterval) != nil {
 					return
 				}
 			}
-			if x.has(e) {
+			if x.wasDelivered(e) {
 				continue
 			}
-			for !x.ledger.reached(ctx, peer, e.Applied) { // otherwise the caller might read a state older than the event
+			for !x.ledger.hasReached(ctx, peer, e.Applied) { // otherwise the caller might read a state older than the event
 				if pause(ctx, retryInterval) != nil {
 					return
 				}
 			}
 			if !inUse() {
-				resynced = x.ledger.progress().timeHeight
+				resynced = x.ledger.progress().clockHeight
 				e = Event{Type: Resync, ID: fmt.Sprint(resynced), Applied: resynced}
 			}
 		}
@@ -89,22 +89,22 @@ func (x *eventComparison) follow(ctx context.Context, peer *Client, query, after
 	}
 }
 
-func (x *eventComparison) has(e Event) bool {
+func (x *eventComparison) wasDelivered(e Event) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.recent[0][e] || x.recent[1][e]
+	return x.recentEvents[0][e] || x.recentEvents[1][e]
 }
 
-// add reports whether an event is new and of a plausible size, and records it.
-func (x *eventComparison) add(e Event) bool {
-	if x.has(e) || len(e.Type)+len(e.ID)+len(e.Device)+len(e.Object)+len(e.Verdict) > 1<<10 {
+// addIfNew records an event as delivered. It returns false if the event is a duplicate or implausibly large.
+func (x *eventComparison) addIfNew(e Event) bool {
+	if x.wasDelivered(e) || len(e.Type)+len(e.ID)+len(e.Device)+len(e.Object)+len(e.Verdict) > 1<<10 {
 		return false
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if len(x.recent[0]) == maxRecentEvents {
-		x.recent = [2]map[Event]bool{{}, x.recent[0]}
+	if len(x.recentEvents[0]) == maxRecentEvents {
+		x.recentEvents = [2]map[Event]bool{{}, x.recentEvents[0]}
 	}
-	x.recent[0][e] = true
+	x.recentEvents[0][e] = true
 	return true
 }

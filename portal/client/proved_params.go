@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// If fetching the parameters takes longer than fastParamsLatency, they are cached for paramsReuseFactor times the
-// excess.
+// The ledger's parameters are cached only if fetching them was slow. The cache lifetime is paramsReuseFactor * (fetch
+// duration - fastParamsLatency).
 const (
 	fastParamsLatency = 50 * time.Millisecond
 	paramsReuseFactor = 8
@@ -21,7 +21,8 @@ const (
 // agreedParams is the last response to /v1/params that no portal contradicted.
 type agreedParams struct {
 	body []byte
-	// reuseUntil keeps a slow portal from delaying every request.
+	// reuseUntil is the time until which body is served from this cache, so that a slow portal cannot delay every
+	// request.
 	reuseUntil time.Time
 }
 
@@ -31,7 +32,8 @@ type paramsBody struct {
 	Params   map[string]string `json:"params"`
 }
 
-// agreeOnParams compares the parameters, which have no proof. While portals disagree, the last agreed values apply.
+// agreeOnParams returns the ledger's parameters. They have no proof, so it fetches them from all portals and compares
+// them. While the portals disagree, it returns the last agreed values.
 func (l *provedLedger) agreeOnParams(ctx context.Context) ([]byte, error) {
 	l.mu.Lock()
 	last := l.params
@@ -40,8 +42,8 @@ func (l *provedLedger) agreeOnParams(ctx context.Context) ([]byte, error) {
 		return last.body, nil
 	}
 	begun := time.Now()
-	body, err := l.mergeParams(gather(ctx, l.peers, func(ctx context.Context, peer *Client) (p paramsBody, err error) {
-		if l.lags(ctx, peer) {
+	body, err := l.mergeParams(askAll(ctx, l.peers, func(ctx context.Context, peer *Client) (p paramsBody, err error) {
+		if l.isLagging(ctx, peer) {
 			return p, errBehind
 		}
 		err = peer.Get(ctx, "/v1/params", &p)
@@ -61,13 +63,14 @@ func (l *provedLedger) agreeOnParams(ctx context.Context) ([]byte, error) {
 	return l.params.body, nil
 }
 
-// mergeParams returns the union of the parameters, because portals of earlier releases lack some.
+// mergeParams returns the union of the parameters that the portals report, because portals of earlier releases omit
+// some parameters. It fails if two portals report different values.
 func (l *provedLedger) mergeParams(responses []response[paramsBody]) ([]byte, error) {
 	merged, source := paramsBody{Params: map[string]string{}}, map[string]*Client{}
 	failures := errors.New("the parameters are unknown")
 	for i, r := range responses {
-		if throttled(r.err) { // the portal is up, and may be the only correct one
-			return nil, unavailable(r.err)
+		if isThrottled(r.err) { // the portal is up, and may be the only correct one
+			return nil, unavailableProblem(r.err)
 		}
 		if failures = errors.Join(failures, r.err); r.err != nil {
 			continue
@@ -77,19 +80,20 @@ func (l *provedLedger) mergeParams(responses []response[paramsBody]) ([]byte, er
 		}
 		for name, value := range r.value.Params {
 			// Skip non-canonical entries: encoding/json could decode a different spelling into a real parameter's field.
-			if n, _ := strconv.ParseUint(value, 10, 64); strconv.FormatUint(n, 10) != value || !paramName.MatchString(name) {
+			if n, _ := strconv.ParseUint(value, 10, 64); strconv.FormatUint(n, 10) != value ||
+				!paramNamePattern.MatchString(name) {
 				continue
 			}
 			if other := source[name]; other != nil && merged.Params[name] != value {
-				return nil, disagreement(other, l.peers[i], name+" (/v1/params)")
+				return nil, disagreementProblem(other, l.peers[i], name+" (/v1/params)")
 			}
 			merged.Params[name], source[name] = value, l.peers[i]
 		}
 	}
 	if len(source) == 0 {
-		return nil, unavailable(failures)
+		return nil, unavailableProblem(failures)
 	}
 	return json.Marshal(merged)
 }
 
-var paramName = regexp.MustCompile(`^[a-z0-9_]+$`)
+var paramNamePattern = regexp.MustCompile(`^[a-z0-9_]+$`)

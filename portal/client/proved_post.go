@@ -19,19 +19,20 @@ import (
 type evidence int
 
 const (
-	silent    evidence = iota // no response yet
-	abstained                 // the portal is down or out of date
-	pending
-	claimed // an outcome without a proof
-	proven
+	evidenceNoResponse  evidence = iota // no response yet
+	evidenceUnavailable                 // the portal is down or out of date
+	evidencePending
+	evidenceClaimed // the portal reports an outcome, but has no proof for it
+	evidenceProven
 )
 
-// outcome is one portal's latest response to a transaction. It has a receipt or a refusal if it is claimed or proven.
+// outcome is one portal's latest response to a transaction. With evidenceClaimed or evidenceProven, the result is in
+// receipt or refusal.
 type outcome struct {
-	portal   int
-	evidence evidence
-	receipt  *Receipt
-	refusal  *Problem
+	portalIndex int
+	evidence    evidence
+	receipt     *Receipt
+	refusal     *Problem
 	// nonceUsed is set if a proof shows that the nonce was consumed. Unless the outcome is proven too, another
 	// transaction may have consumed it.
 	nonceUsed bool
@@ -44,25 +45,25 @@ func (o *outcome) result() (*Receipt, error) {
 	return o.receipt, nil
 }
 
-func (o *outcome) has(code market.Code) bool {
+func (o *outcome) hasCode(code market.Code) bool {
 	if code == market.OK {
 		return o.refusal == nil
 	}
 	return o.refusal != nil && o.refusal.Code == int(code)
 }
 
-// postProved submits a transaction at one portal, and shortly afterwards at the others. It returns an outcome that the
-// sender's account proves, or else one that all portals report. An account records only its last transaction, so the
-// outcome may remain unknown if another program uses the account.
+// postProved submits a transaction at one portal, and shortly afterwards at the others. It accepts an outcome if the
+// certified record of the sender's account confirms it, or if all portals report it. An account records only its last
+// transaction, so the outcome may remain unknown if another program uses the account.
 func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, op []byte) (*Receipt, error) {
-	ctx, cancel := c.whileUsing(ctx, l)
+	ctx, cancel := c.watchLedger(ctx, l)
 	defer cancel()
-	outcomes, peers := make(chan outcome), l.startingWith(c.URL())
+	outcomes, peers := make(chan outcome), l.peersStartingWith(c.URL())
 	for i, peer := range peers {
 		go func() {
 			for wait := time.Duration(min(i, 1)) * retryInterval; pause(ctx, wait) == nil; wait = min(wait+retryInterval, probeInterval) {
 				o := l.submit(withoutWarnings(ctx), peer, x, op)
-				o.portal = i
+				o.portalIndex = i
 				select {
 				case outcomes <- o:
 				case <-ctx.Done():
@@ -76,19 +77,19 @@ func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, 
 	for overdue, probing := false, false; !overdue; {
 		select {
 		case o := <-outcomes:
-			if latest[o.portal] = o; o.evidence == proven {
+			if latest[o.portalIndex] = o; o.evidence == evidenceProven {
 				return o.result()
 			}
 			if o.nonceUsed && deadline == nil {
 				deadline = time.After(catchUpTime)
 			}
-			if o.evidence == claimed && !probing { // a broken portal would never confirm the claim
+			if o.evidence == evidenceClaimed && !probing { // find the broken portals, which would never confirm this outcome
 				probing = true
-				go func() { clocks <- gather(ctx, peers, l.clockAt) }()
+				go func() { clocks <- askAll(ctx, peers, l.fetchClock) }()
 			}
 		case responses := <-clocks:
 			probing = false
-			if o := unanimous(withoutBroken(latest, responses), false); o != nil && ctx.Err() == nil {
+			if o := unanimousOutcome(withoutBrokenPortals(latest, responses), false); o != nil && ctx.Err() == nil {
 				return o.result()
 			}
 		case <-deadline:
@@ -98,7 +99,7 @@ func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, 
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
-		if o := unanimous(latest, overdue); o != nil {
+		if o := unanimousOutcome(latest, overdue); o != nil {
 			return o.result()
 		}
 	}
@@ -106,22 +107,23 @@ func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, 
 		"check the account before you repeat the command", x.ID())
 }
 
-// withoutBroken returns the outcomes, except for those of portals that have neither a claim nor a certificate.
-func withoutBroken(latest []outcome, clocks []response[progress]) (working []outcome) {
+// withoutBrokenPortals returns the outcomes of the working portals. A portal is broken if it has neither reported an
+// outcome nor returned a certified clock. A portal that rate-limits the client counts as working.
+func withoutBrokenPortals(latest []outcome, clocks []response[progress]) (working []outcome) {
 	for i, o := range latest {
-		if err := clocks[i].err; err == nil || throttled(err) || o.evidence == claimed {
+		if err := clocks[i].err; err == nil || isThrottled(err) || o.evidence == evidenceClaimed {
 			working = append(working, o)
 		}
 	}
 	return working
 }
 
-// unanimous returns the outcome that all working portals claim, or nil.
-func unanimous(latest []outcome, ignoreSilent bool) (agreed *outcome) {
+// unanimousOutcome returns the unproven outcome that all working portals report, or nil if they do not all agree.
+func unanimousOutcome(latest []outcome, ignoreSilent bool) (agreed *outcome) {
 	for _, o := range latest {
 		switch {
-		case o.evidence == abstained, o.evidence == silent && ignoreSilent:
-		case o.evidence != claimed:
+		case o.evidence == evidenceUnavailable, o.evidence == evidenceNoResponse && ignoreSilent:
+		case o.evidence != evidenceClaimed:
 			return nil
 		case agreed == nil:
 			agreed = &o
@@ -138,31 +140,32 @@ func unanimous(latest []outcome, ignoreSilent bool) (agreed *outcome) {
 func (l *provedLedger) submit(ctx context.Context, peer *Client, x *market.Tx, op []byte) outcome {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	o := outcome{evidence: pending, receipt: new(Receipt)}
+	o := outcome{evidence: evidencePending, receipt: new(Receipt)}
 	status, err := peer.do(ctx, http.MethodPost, "/v1/transactions", op, o.receipt)
-	o.refusal = problem(err)
+	o.refusal = asProblem(err)
 	switch {
 	case err != nil && o.refusal == nil:
-		return outcome{evidence: abstained}
-	case o.receipt.Certified, err != nil && !throttled(err) && status < http.StatusInternalServerError:
+		return outcome{evidence: evidenceUnavailable}
+	case o.receipt.Certified, err != nil && !isThrottled(err) && status < http.StatusInternalServerError:
 		o.evidence = l.verifyOutcome(ctx, peer, x, &o)
 	}
-	if o.evidence != proven && l.lags(ctx, peer) {
-		o.evidence = abstained
+	if o.evidence != evidenceProven && l.isLagging(ctx, peer) {
+		o.evidence = evidenceUnavailable
 	}
 	return o
 }
 
-// verifyOutcome checks an outcome against the sender's account, and overwrites the details that the account proves.
+// verifyOutcome checks an outcome against the certified record of the sender's account. Where that record has details
+// of the outcome, they replace the values that the portal reported.
 func (l *provedLedger) verifyOutcome(ctx context.Context, peer *Client, x *market.Tx, o *outcome) evidence {
-	if o.has(market.ErrExpired) {
-		_, _ = l.clockAt(ctx, peer)
+	if o.hasCode(market.ErrExpired) {
+		_, _ = l.fetchClock(ctx, peer)
 	}
 	before := l.progress()
 	var a market.Account
-	height, err := l.prove(ctx, peer, fmt.Sprintf("/v1/accounts/%d", x.Sender), &a, market.QueryAccount, x.Sender)
+	height, err := l.readWithProof(ctx, peer, fmt.Sprintf("/v1/accounts/%d", x.Sender), &a, market.QueryAccount, x.Sender)
 	if err != nil && !errors.Is(err, ErrAbsent) {
-		return pending
+		return evidencePending
 	}
 	if o.nonceUsed = a.Nonce >= x.Nonce; o.refusal != nil {
 		o.refusal.NextNonce = a.Nonce + 1
@@ -178,28 +181,29 @@ func (l *provedLedger) verifyOutcome(ctx context.Context, peer *Client, x *marke
 	case recorded:
 		code = market.ErrNonceReplay
 	case o.nonceUsed:
-		return claimed
-	case o.has(market.ErrExpired) && before.time >= x.ValidUntil && height >= before.timeHeight:
-		return proven
-	case o.has(market.OK), o.has(market.ErrExpired), o.has(market.ErrNonceReplay):
-		return pending
+		return evidenceClaimed
+	case o.hasCode(market.ErrExpired) && before.time >= x.ValidUntil && height >= before.clockHeight:
+		return evidenceProven
+	case o.hasCode(market.OK), o.hasCode(market.ErrExpired), o.hasCode(market.ErrNonceReplay):
+		return evidencePending
 	default:
-		return claimed
+		return evidenceClaimed
 	}
-	if o.has(code) {
-		return proven
+	if o.hasCode(code) {
+		return evidenceProven
 	}
-	return pending
+	return evidencePending
 }
 
-// createdKinds has the keys of Receipt.Result for objects with an ID.
+// createdKinds maps each transaction type that creates an object with an ID to the key of that ID in Receipt.Result.
 var createdKinds = map[market.Type]string{
 	market.TypeDeviceRegister: "device", market.TypeDeviceClaim: "device", market.TypeAuctionOpen: "auction",
 	market.TypeTopicPut: "topic", market.TypeServicePost: "service", market.TypeChannelOpen: "channel",
 	market.TypeSessionReserve: "session", market.TypeCoverOpen: "cover",
 }
 
-// resultOf returns the object that a transaction created, or nil. The codes of a batch of auctions have no proof.
+// resultOf builds Receipt.Result from a certified receipt. It returns nil unless the receipt identifies a created
+// object. For a batch of auctions it also returns nil, because the batch's result codes have no proof.
 func resultOf(t market.Type, r *market.Receipt) map[string]any {
 	if kind, ok := createdKinds[t]; ok {
 		return map[string]any{kind: fmt.Sprintf("%x", r.Made)}

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// recordRoute is a route that returns one record. The groups of its pattern are the record's key.
+// recordRoute is an API route that returns one record. The capture groups of its pattern match the record's key.
 type recordRoute struct {
 	name      string
 	pattern   *regexp.Regexp
@@ -25,8 +25,9 @@ type recordRoute struct {
 	newRecord func() market.Record
 }
 
-// route takes a path in which <name:id> and <name:n> stand for fields of the response.
-func route[R any, P interface {
+// newRecordRoute builds a route from a path template. The placeholder <name:id> matches a hexadecimal ID, and <name:n>
+// matches a number. Each name is also a field of the response.
+func newRecordRoute[R any, P interface {
 	*R
 	market.Record
 }](name, path string, kind market.QueryKind) recordRoute {
@@ -35,19 +36,19 @@ func route[R any, P interface {
 }
 
 var recordRoutes = []recordRoute{
-	route[market.Account]("account", "accounts/<account:n>", market.QueryAccount),
-	route[market.Device]("device", "devices/<device:id>", market.QueryDevice),
-	route[market.Topic]("topic", "topics/<topic:id>", market.QueryTopic),
-	route[market.Grant]("grant", "grants/<object:id>/<account:n>", market.QueryGrant),
-	route[market.Auction]("auction", "auctions/<auction:id>", market.QueryAuction),
-	route[market.Bid]("bid", "auctions/<auction:id>/bids/<bidder:n>", market.QueryBid),
-	route[market.Channel]("channel", "channels/<channel:id>", market.QueryChannel),
-	route[market.Service]("service", "services/<service:id>", market.QueryService),
-	route[market.Offer]("offer", "services/<service:id>/offers/<provider:n>", market.QueryOffer),
-	route[market.Judgement]("verdict", "services/<service:id>/verdicts/<epoch:n>", market.QueryVerdict),
-	route[market.Firmware]("firmware", "models/<model:id>/firmware", market.QueryAnnounced),
-	route[market.Firmware]("firmware", "devices/<device:id>/firmware", market.QueryInstalled),
-	route[market.Feature]("feature", "devices/<device:id>/features/<feature:n>", market.QueryFeature),
+	newRecordRoute[market.Account]("account", "accounts/<account:n>", market.QueryAccount),
+	newRecordRoute[market.Device]("device", "devices/<device:id>", market.QueryDevice),
+	newRecordRoute[market.Topic]("topic", "topics/<topic:id>", market.QueryTopic),
+	newRecordRoute[market.Grant]("grant", "grants/<object:id>/<account:n>", market.QueryGrant),
+	newRecordRoute[market.Auction]("auction", "auctions/<auction:id>", market.QueryAuction),
+	newRecordRoute[market.Bid]("bid", "auctions/<auction:id>/bids/<bidder:n>", market.QueryBid),
+	newRecordRoute[market.Channel]("channel", "channels/<channel:id>", market.QueryChannel),
+	newRecordRoute[market.Service]("service", "services/<service:id>", market.QueryService),
+	newRecordRoute[market.Offer]("offer", "services/<service:id>/offers/<provider:n>", market.QueryOffer),
+	newRecordRoute[market.Judgement]("verdict", "services/<service:id>/verdicts/<epoch:n>", market.QueryVerdict),
+	newRecordRoute[market.Firmware]("firmware", "models/<model:id>/firmware", market.QueryAnnounced),
+	newRecordRoute[market.Firmware]("firmware", "devices/<device:id>/firmware", market.QueryInstalled),
+	newRecordRoute[market.Feature]("feature", "devices/<device:id>/features/<feature:n>", market.QueryFeature),
 }
 
 // getProved returns the verified response to a GET request, or nil if the path has no proof.
@@ -60,23 +61,24 @@ func (c *Client) getProved(ctx context.Context, l *provedLedger, path string) ([
 	}
 	for _, prefix := range []string{"/v1/accounts?key=", "/v1/device-keys/"} {
 		if key, err := parseHash(strings.TrimPrefix(path, prefix)); err == nil {
-			return l.holderOf(ctx, path, market.Key(key))
+			return l.findKeyHolder(ctx, path, market.Key(key))
 		}
 	}
-	return l.record(ctx, path)
+	return l.getRecord(ctx, path)
 }
 
-// record builds the API's response from a proved record. It returns nil for other routes than recordRoutes.
-func (l *provedLedger) record(ctx context.Context, path string) ([]byte, error) {
+// getRecord reads a record with its proof, and encodes it like a response of the API. It returns nil if the path
+// matches none of recordRoutes.
+func (l *provedLedger) getRecord(ctx context.Context, path string) ([]byte, error) {
 	for _, r := range recordRoutes {
 		if !r.pattern.MatchString(path) {
 			continue
 		}
 		floor := l.minProgress(ctx)
-		key, fields := r.keyIn(path)
-		body, err := race(ctx, l.peers, func(ctx context.Context, peer *Client) ([]byte, error) {
+		key, fields := r.parseKey(path)
+		body, err := firstSuccess(ctx, l.peers, func(ctx context.Context, peer *Client) ([]byte, error) {
 			record := r.newRecord()
-			height, err := l.prove(ctx, peer, path, record, r.kind, key...)
+			height, err := l.readWithProof(ctx, peer, path, record, r.kind, key...)
 			switch {
 			case err != nil && !errors.Is(err, ErrAbsent):
 				return nil, err
@@ -87,13 +89,13 @@ func (l *provedLedger) record(ctx context.Context, path string) ([]byte, error) 
 			}
 			if a, ok := record.(*market.Auction); ok &&
 				a.Phase == market.PhaseCommit && a.Kind != market.English && floor.time >= a.CommitUntil {
-				a.Phase = market.PhaseReveal // follows from the time, and is not stored
+				a.Phase = market.PhaseReveal // the ledger does not store this phase; it follows from the time
 			}
 			return fmt.Appendf(nil, `{%s"applied":"%d",%s`, fields, height, plain.Append(nil, record)[1:]), nil
 		})
 		switch {
 		case hasStatus(err, http.StatusNotFound): // the absence was not proved
-			err = unavailable(err)
+			err = unavailableProblem(err)
 		case err == nil && body == nil:
 			err = &Problem{Status: http.StatusNotFound, Title: "Not Found", Detail: "the ledger has no such " + r.name}
 		}
@@ -102,8 +104,9 @@ func (l *provedLedger) record(ctx context.Context, path string) ([]byte, error) 
 	return nil, nil
 }
 
-// keyIn returns the key in a matching path, as arguments of a query and as JSON fields.
-func (r *recordRoute) keyIn(path string) (key []any, fields string) {
+// parseKey extracts the record's key from a path that matches the route. It returns the key in two forms: as the
+// arguments of a ledger query, and as JSON fields.
+func (r *recordRoute) parseKey(path string) (key []any, fields string) {
 	for i, text := range r.pattern.FindStringSubmatch(path)[1:] {
 		name := r.pattern.SubexpNames()[i+1]
 		number, _ := strconv.ParseUint(text, 10, 64)
@@ -124,10 +127,10 @@ func (r *recordRoute) keyIn(path string) (key []any, fields string) {
 	return key, fields
 }
 
-// holderOf looks up an account or a device by its key. The index has no proof, so holderOf verifies the record that the
-// index points to.
-func (l *provedLedger) holderOf(ctx context.Context, path string, key market.Key) ([]byte, error) {
-	return race(ctx, l.peers, func(ctx context.Context, peer *Client) ([]byte, error) {
+// findKeyHolder looks up an account or a device by its key. The index has no proof, so findKeyHolder verifies the
+// record that the index points to.
+func (l *provedLedger) findKeyHolder(ctx context.Context, path string, key market.Key) ([]byte, error) {
+	return firstSuccess(ctx, l.peers, func(ctx context.Context, peer *Client) ([]byte, error) {
 		var hint struct{ Account, Device string }
 		if err := peer.Get(ctx, path, &hint); err != nil {
 			return nil, err
@@ -137,7 +140,7 @@ func (l *provedLedger) holderOf(ctx context.Context, path string, key market.Key
 			holder = "/v1/accounts/" + hint.Account
 		}
 		var proved struct{ Key string }
-		body, err := l.record(ctx, holder)
+		body, err := l.getRecord(ctx, holder)
 		if err != nil || json.Unmarshal(body, &proved) != nil || proved.Key != hex.EncodeToString(key[:]) {
 			return nil, fmt.Errorf("%s did not prove who has the key %x", peer.URL(), key)
 		}

@@ -16,22 +16,24 @@ import (
 type checkedStatus struct {
 	url  string
 	body json.RawMessage
-	// lead is the time in ms that programs add to the ledger's time. It has no proof.
-	lead uint64
+	// clockLeadMS is the offset that programs add to the reported ledger time to estimate the current time. It has no
+	// proof.
+	clockLeadMS uint64
 }
 
-// selectPortal returns the status of the portal in use, after switching portals if that status is missing or false.
+// selectPortal returns the status of the portal in use. It first switches portals if that status is unavailable or
+// fails verification.
 func (c *Client) selectPortal(ctx context.Context, l *provedLedger) ([]byte, error) {
 	var best *checkedStatus
 	var reason error
 	current, floor := c.URL(), l.minProgress(ctx)
-	for _, peer := range l.startingWith(current) {
+	for _, peer := range l.peersStartingWith(current) {
 		probe, cancel := context.WithTimeout(ctx, probeTimeout)
-		r := retryTransient(probe, func() (*checkedStatus, error) { return l.statusAt(probe, peer, floor) })
+		r := retryTransient(probe, func() (*checkedStatus, error) { return l.fetchStatus(probe, peer, floor) })
 		cancel()
 		reason = cmp.Or(reason, r.err, errors.New("its clock is ahead"))
-		if r.err == nil && (best == nil || r.value.lead < best.lead-maxLagMS) {
-			if best = r.value; best.lead <= maxLagMS {
+		if r.err == nil && (best == nil || r.value.clockLeadMS < best.clockLeadMS-maxLagMS) {
+			if best = r.value; best.clockLeadMS <= maxLagMS {
 				break
 			}
 		}
@@ -40,22 +42,22 @@ func (c *Client) selectPortal(ctx context.Context, l *provedLedger) ([]byte, err
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case best == nil:
-		return nil, unavailable(reason)
+		return nil, unavailableProblem(reason)
 	case best.url != current:
 		warn.Printf(ctx, "switching from portal %s to %s: %v", current, best.url, reason)
 		c.portals.mu.Lock()
 		defer c.portals.mu.Unlock()
-		c.portals.current = best.url
+		c.portals.currentURL = best.url
 	}
 	return best.body, nil
 }
 
-func (l *provedLedger) statusAt(ctx context.Context, peer *Client, floor progress) (*checkedStatus, error) {
+func (l *provedLedger) fetchStatus(ctx context.Context, peer *Client, floor progress) (*checkedStatus, error) {
 	s := &checkedStatus{url: peer.URL()}
 	if err := peer.Get(ctx, "/v1/status", &s.body); err != nil {
 		return nil, err
 	}
-	var h struct { // all fields that programs decode, so that a malformed one cannot block them
+	var h struct { // decode every field that programs use, to reject a status that they could not parse
 		health
 		Stalled, Paused, Position uint64 `json:",string"`
 		Origin                    time.Time
@@ -71,16 +73,16 @@ func (l *provedLedger) statusAt(ctx context.Context, peer *Client, floor progres
 		return nil, err
 	case h.identity() != l.identity:
 		return nil, errors.New("it serves another marketplace")
-	case h.Time+maxLagMS < floor.time, !l.reached(ctx, peer, h.Applied):
+	case h.Time+maxLagMS < floor.time, !l.hasReached(ctx, peer, h.Applied):
 		return nil, errBehind
 	case h.Time > l.progress().time:
 		return nil, errors.New("its time has no certificate")
 	}
-	s.lead = h.Behind - h.Stalled
+	s.clockLeadMS = h.Behind - h.Stalled
 	return s, nil
 }
 
-// hexKey decodes only from a key in hexadecimal.
+// hexKey validates a JSON field without storing it: decoding fails unless the value is a key in hexadecimal.
 type hexKey struct{}
 
 // UnmarshalText implements encoding.TextUnmarshaler.

@@ -27,15 +27,16 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// twoPortals is a client whose first portal turns hostile, in simulated time.
+// twoPortals is a test fixture with a client and two portals, of which the first can be made Byzantine. It runs in
+// simulated time.
 type twoPortals struct {
 	*testing.T
-	genesis          *market.Genesis
-	cluster          *portaltest.Cluster
-	correct, hostile atomic.Pointer[http.Handler]
-	urls             string
-	client, second   *Client
-	account          *Account
+	genesis                      *market.Genesis
+	cluster                      *portaltest.Cluster
+	correctPortal, hostilePortal atomic.Pointer[http.Handler]
+	urls                         string
+	client, secondClient         *Client
+	account                      *Account
 }
 
 func withTwoPortals(t *testing.T, test func(*twoPortals)) {
@@ -43,10 +44,10 @@ func withTwoPortals(t *testing.T, test func(*twoPortals)) {
 		defer time.Sleep(time.Minute) // lets the remaining requests end
 		x := &twoPortals{T: t}
 		x.createLedger(7)
-		x.second = New(portaltest.InMemory(t, x))
+		x.secondClient = New(portaltest.InMemory(t, x))
 		x.urls = portaltest.InMemory(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			(*x.hostile.Load()).ServeHTTP(w, r)
-		})) + "," + x.second.URL()
+			(*x.hostilePortal.Load()).ServeHTTP(w, r)
+		})) + "," + x.secondClient.URL()
 		x.setHostile(x.ServeHTTP)
 		x.client = New(x.urls)
 		var err error
@@ -67,7 +68,7 @@ func (x *twoPortals) createLedger(chain uint32) {
 	x.cluster = portaltest.New(x, x.genesis, scheme)
 	_, err := x.cluster.Order([]byte("the first block"))
 	require.NoError(x, err)
-	x.correct.Store(new(x.portalOf(x.cluster.Ledger)))
+	x.correctPortal.Store(new(x.portalOf(x.cluster.Ledger)))
 }
 
 func (x *twoPortals) portalOf(l *ledger.Ledger) http.Handler {
@@ -79,13 +80,13 @@ func (x *twoPortals) portalOf(l *ledger.Ledger) http.Handler {
 	return h
 }
 
-// ServeHTTP is the correct portal, which is slower than a false response.
+// ServeHTTP serves a request as the correct portal. It adds a delay, so that a false response arrives first.
 func (x *twoPortals) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	time.Sleep(10 * time.Millisecond)
-	(*x.correct.Load()).ServeHTTP(w, r)
+	(*x.correctPortal.Load()).ServeHTTP(w, r)
 }
 
-func (x *twoPortals) setHostile(h http.HandlerFunc) { x.hostile.Store(new(http.Handler(h))) }
+func (x *twoPortals) setHostile(h http.HandlerFunc) { x.hostilePortal.Store(new(http.Handler(h))) }
 
 func (x *twoPortals) intercept(path string, h http.HandlerFunc) {
 	x.setHostile(func(w http.ResponseWriter, r *http.Request) {
@@ -100,13 +101,13 @@ func (x *twoPortals) intercept(path string, h http.HandlerFunc) {
 func (x *twoPortals) rewrite(pattern, replacement string) {
 	x.setHostile(func(w http.ResponseWriter, r *http.Request) {
 		response := httptest.NewRecorder()
-		(*x.correct.Load()).ServeHTTP(response, r)
+		(*x.correctPortal.Load()).ServeHTTP(response, r)
 		w.WriteHeader(response.Code)
 		_, _ = w.Write(regexp.MustCompile(pattern).ReplaceAll(response.Body.Bytes(), []byte(replacement)))
 	})
 }
 
-// sendFromOtherProgram pays account 11 from the same account.
+// sendFromOtherProgram simulates a second program that shares the test's account. It transfers tokens to account 11.
 func (x *twoPortals) sendFromOtherProgram() {
 	nonce, _ := x.cluster.Ledger.Nonce(1)
 	w := market.Wallet{Scheme: auth.RealApp(), Chain: 7, Account: 1, Seed: seedOf(1), Nonce: nonce}
@@ -125,7 +126,7 @@ func TestHostilePortalCannotDropOrRepeatAPayment(t *testing.T) {
 	withTwoPortals(t, func(x *twoPortals) {
 		rejection := func(code market.Code) string { return fmt.Sprintf(`{"code":%d,"nextNonce":"NEXT"}`, code) }
 		for i, c := range []struct {
-			before, submit, after bool // before and after: another program sends a transaction
+			before, submit, after bool // before, after: another program sends a transaction before or after this one
 			status                int
 			body, err             string
 		}{
@@ -161,7 +162,7 @@ func TestHostilePortalCannotDropOrRepeatAPayment(t *testing.T) {
 			} else {
 				require.ErrorContains(x, err, c.err)
 			}
-			require.Equal(x, fmt.Sprint(1001+i), x.balance(x.second, 2), c)
+			require.Equal(x, fmt.Sprint(1001+i), x.balance(x.secondClient, 2), c)
 		}
 	})
 }
@@ -183,7 +184,7 @@ func TestHostilePortalCannotFalsifyResponses(t *testing.T) {
 		for _, path := range []string{"/v1/accounts/1", fmt.Sprintf("/v1/channels/%x", c.ID)} {
 			var proved, served json.RawMessage
 			require.NoError(x, x.client.Get(x.Context(), path, &proved))
-			require.NoError(x, x.second.Get(x.Context(), path, &served))
+			require.NoError(x, x.secondClient.Get(x.Context(), path, &served))
 			require.JSONEq(x, string(served), string(proved))
 		}
 		service := fmt.Sprintf("/v1/services/%x", c.ID)
@@ -202,7 +203,7 @@ func TestHostilePortalCannotFalsifyResponses(t *testing.T) {
 			c := New(x.urls)
 			_, err := c.Status(x.Context())
 			require.NoError(x, err)
-			require.Equal(x, x.second.URL(), c.URL(), field)
+			require.Equal(x, x.secondClient.URL(), c.URL(), field)
 		}
 
 		x.setHostile(x.portalOf(x.cluster.Late(x, x.genesis)).ServeHTTP)
@@ -246,19 +247,19 @@ func TestClientFollowsAllPortalsToARestoredLedger(t *testing.T) {
 			require.Equal(x, Resync, e.Type)
 			break
 		}
-		require.EqualValues(x, 8, x.client.portals.proved.Load().chain)
+		require.EqualValues(x, 8, x.client.portals.provedLedger.Load().chain)
 
-		x.client.portals.proved.Load().tooNew.Store(true)
+		x.client.portals.provedLedger.Load().sawUndecodableRecord.Store(true)
 		x.client.checkPortal(x.Context(), 0)
 		require.Equal(x, "1000", x.balance(x.client, 1))
-		require.Nil(x, x.client.portals.proved.Load())
+		require.Nil(x, x.client.portals.provedLedger.Load())
 	})
 }
 
 func TestRateLimitAtTheCorrectPortalKeepsVerification(t *testing.T) {
 	t.Parallel()
 	withTwoPortals(t, func(x *twoPortals) {
-		healthy := *x.correct.Load()
+		healthy := *x.correctPortal.Load()
 		x.setHostile(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/v1/status" {
 				healthy.ServeHTTP(w, r)
@@ -267,7 +268,7 @@ func TestRateLimitAtTheCorrectPortalKeepsVerification(t *testing.T) {
 			}
 		})
 		for _, path := range []string{"/v1/status", "/v1/genesis", "/v1/clock"} {
-			x.correct.Store(new(http.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			x.correctPortal.Store(new(http.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.URL.Path != path {
 					healthy.ServeHTTP(w, r)
 					return
@@ -277,7 +278,7 @@ func TestRateLimitAtTheCorrectPortalKeepsVerification(t *testing.T) {
 			}))))
 			c := New(x.urls)
 			require.True(x, hasStatus(c.Get(x.Context(), "/v1/accounts/1", new(any)), http.StatusServiceUnavailable), path)
-			x.correct.Store(&healthy)
+			x.correctPortal.Store(&healthy)
 			time.Sleep(probeInterval)
 			require.Equal(x, "1000", x.balance(c, 1), path)
 		}

@@ -26,26 +26,28 @@ import (
 const (
 	retryTime  = 30 * time.Second
 	retryPause = 200 * time.Millisecond
-	// maxOffers bounds a call's payment attempts. It allows one refusal each for an outdated price, total and channel.
-	maxOffers = 4
+	// maxPaymentAttempts bounds how often a call is sent. It allows for three refusals: one each for an outdated price,
+	// an outdated total and an outdated channel.
+	maxPaymentAttempts = 4
 )
 
-// call is one RoundTrip.
+// call holds the state of one invocation of Transport.RoundTrip.
 type call struct {
 	*device
-	original, request *http.Request
-	body              []byte
-	via               *direct.Link
-	// sent is the start of the first attempt that has no response.
-	sent time.Time
-	// locked reports that the call holds the channel's lock.
-	locked bool
-	// risked is a copy of channel.risked, which another call may overwrite once the channel is unlocked.
-	risked uint64
+	originalRequest, request *http.Request
+	body                     []byte
+	activeLink               *direct.Link
+	// firstSentAt is the start time of the first attempt that got no response. It is zero until such a failure.
+	firstSentAt time.Time
+	// holdsChannelLock reports that the call holds the channel's lock.
+	holdsChannelLock bool
+	// amountAtRisk is this call's copy of channel.amountAtRisk. Another call may overwrite the original once the channel
+	// is unlocked.
+	amountAtRisk uint64
 }
 
 func newCall(d *device, r *http.Request, body []byte) (*call, error) {
-	c := &call{device: d, original: r, request: r.Clone(r.Context()), body: body}
+	c := &call{device: d, originalRequest: r, request: r.Clone(r.Context()), body: body}
 	out := c.request
 	out.Method, out.URL.Scheme, out.URL.Path = cmp.Or(r.Method, http.MethodGet), "https", cmp.Or(r.URL.Path, "/")
 	out.Header, out.Host, out.TransferEncoding, out.Trailer = make(http.Header), "", nil, nil
@@ -70,19 +72,19 @@ func newCall(d *device, r *http.Request, body []byte) (*call, error) {
 
 func (c *call) run(ctx context.Context) (response *http.Response, err error) {
 	defer func() {
-		if c.locked {
+		if c.holdsChannelLock {
 			c.channel.unlock()
 		}
 	}()
-	if c.via, err = c.connect(ctx, false); err != nil {
+	if c.activeLink, err = c.connect(ctx, false); err != nil {
 		return nil, err
 	}
 	response, err = c.negotiate(ctx)
-	if errors.Is(err, direct.ErrUnreachable) && c.sent.IsZero() { // the device may have a new key or address
+	if errors.Is(err, direct.ErrUnreachable) && c.firstSentAt.IsZero() { // the device may have a new key or address
 		if link, failure := c.connect(ctx, true); failure != nil {
 			return nil, failure
-		} else if link != c.via {
-			c.via = link
+		} else if link != c.activeLink {
+			c.activeLink = link
 			response, err = c.negotiate(ctx)
 		}
 	}
@@ -91,22 +93,25 @@ func (c *call) run(ctx context.Context) (response *http.Response, err error) {
 	}
 	var price uint64
 	if c.request.Header.Get(direct.PromiseHeader) != "" {
-		price = c.settle(ctx, response)
+		price = c.recordCost(ctx, response)
 	}
 	response.Request = c.responseRequest(response)
 	response.Header.Set(PriceHeader, strconv.FormatUint(price, 10))
-	response.Header.Set(MakerHeader, strconv.FormatUint(c.via.Maker, 10))
-	response.Header.Set(OwnerHeader, strconv.FormatUint(c.via.Owner, 10))
-	response.Header.Set(ViaHeader, c.via.Via())
+	response.Header.Set(MakerHeader, strconv.FormatUint(c.activeLink.Maker, 10))
+	response.Header.Set(OwnerHeader, strconv.FormatUint(c.activeLink.Owner, 10))
+	response.Header.Set(ViaHeader, c.activeLink.Via())
 	return response, nil
 }
 
-// negotiate sends the request until the device accepts its payment. The first call to a device is unpaid, and gets the
-// terms with status 402. A call that cannot pay is also sent, because the price may have changed or it may be a replay.
+// negotiate sends the request until the device accepts its payment. The first call to a device carries no payment, and
+// the device responds with status 402 and its prices.
+//
+// If the payment cannot be made, the request is sent without it. The price may have changed, or the device may replay
+// the response to an earlier attempt.
 func (c *call) negotiate(ctx context.Context) (*http.Response, error) {
 	for offers := 1; ; offers++ {
 		route := c.routeOf(c.request)
-		offerErr := c.offer(ctx, route)
+		offerErr := c.attachPayment(ctx, route)
 		if errors.Is(offerErr, direct.ErrUnreachable) || offerErr != nil && offers > 1 {
 			return nil, offerErr
 		}
@@ -115,7 +120,7 @@ func (c *call) negotiate(ctx context.Context) (*http.Response, error) {
 			return nil, err
 		}
 		code := response.Header.Get(RefusalHeader)
-		if code != direct.PaymentRequired.Code && code != direct.ChannelClosed.Code || offers == maxOffers {
+		if code != direct.PaymentRequired.Code && code != direct.ChannelClosed.Code || offers == maxPaymentAttempts {
 			return response, nil
 		}
 		response.Body.Close()
@@ -128,11 +133,12 @@ func (c *call) negotiate(ctx context.Context) (*http.Response, error) {
 	}
 }
 
-// updateTerms stores the terms of a refusal, or fetches them if the method allows no response body.
+// updateTerms stores the device's terms, which it takes from the body of a refusal. The response to a HEAD request has
+// no body, so the terms are then fetched separately.
 func (c *call) updateTerms(ctx context.Context, body []byte) (err error) {
 	var refusal direct.Refusal
 	if c.request.Method == http.MethodHead {
-		err = c.via.Ask(ctx, direct.TermsPath, nil, &refusal.Terms)
+		err = c.activeLink.Ask(ctx, direct.TermsPath, nil, &refusal.Terms)
 	} else if json.Unmarshal(body, &refusal) != nil {
 		return nil
 	}
@@ -142,41 +148,41 @@ func (c *call) updateTerms(ctx context.Context, body []byte) (err error) {
 	return err
 }
 
-// offer sets the payment headers.
-func (c *call) offer(ctx context.Context, route direct.Route) error {
+// attachPayment signs a promise for the route's price and adds it to the request's headers.
+func (c *call) attachPayment(ctx context.Context, route direct.Route) error {
 	c.request.Header.Del(direct.PromiseHeader)
 	if route.Price == 0 {
 		return nil
 	}
-	if !c.locked {
+	if !c.holdsChannelLock {
 		if err := c.channel.lock(ctx); err != nil {
 			return err
 		}
-		c.locked, c.channel.risked = true, c.risked
+		c.holdsChannelLock, c.channel.amountAtRisk = true, c.amountAtRisk
 	}
-	p, err := c.channel.promise(ctx, Payment{
+	p, err := c.channel.signPromise(ctx, Payment{
 		Route: fmt.Sprintf("%.200s", route.Path), Amount: route.Price,
 		Call: fmt.Sprintf("%s %.200s", c.request.Method, c.request.URL.EscapedPath()),
 	})
-	if c.risked = c.channel.risked; err == nil {
+	if c.amountAtRisk = c.channel.amountAtRisk; err == nil {
 		c.request.Header.Set(direct.PromiseHeader, direct.FormatPromise(p))
 		c.request.Header.Set(direct.PriceHeader, strconv.FormatUint(route.Price, 10))
 	}
 	return err
 }
 
-// send repeats the same request after a broken connection. body is nil for a response that is streamed.
+// send sends the request, and resends it unchanged if the connection breaks. body is nil for a streamed response.
 func (c *call) send(ctx context.Context) (response *http.Response, body []byte, err error) {
 	for broken := (time.Time{}); ; {
-		if ctx.Err() != nil && c.sent.IsZero() {
+		if ctx.Err() != nil && c.firstSentAt.IsZero() {
 			return nil, nil, context.Cause(ctx)
 		}
 		start := time.Now()
 		response, body, err = c.attempt(ctx)
-		if err == nil || c.sent.IsZero() && errors.Is(err, direct.ErrUnreachable) {
+		if err == nil || c.firstSentAt.IsZero() && errors.Is(err, direct.ErrUnreachable) {
 			return response, body, err
 		}
-		c.sent, broken = cmp.Or(c.sent, start), cmp.Or(broken, time.Now())
+		c.firstSentAt, broken = cmp.Or(c.firstSentAt, start), cmp.Or(broken, time.Now())
 		if time.Since(broken) > retryTime || pause(ctx) != nil {
 			return nil, nil, fmt.Errorf("the outcome is unknown; repeat the call with the header \"%s: %s\": %w",
 				direct.KeyHeader, c.request.Header.Get(direct.KeyHeader), cmp.Or(context.Cause(ctx), err))
@@ -193,52 +199,53 @@ func pause(ctx context.Context) error {
 	}
 }
 
-// wholeBody is a body that has arrived completely.
-type wholeBody struct{ *bytes.Reader }
+// bufferedBody is a body that has arrived completely.
+type bufferedBody struct{ *bytes.Reader }
 
 // Close implements io.Closer.
-func (wholeBody) Close() error { return nil }
+func (bufferedBody) Close() error { return nil }
 
 func (c *call) attempt(ctx context.Context) (response *http.Response, body []byte, err error) {
 	r := c.request.Clone(ctx)
-	if !c.sent.IsZero() {
-		r.Header.Set(direct.RetryHeader, strconv.FormatInt(time.Since(c.sent).Milliseconds(), 10))
+	if !c.firstSentAt.IsZero() {
+		r.Header.Set(direct.RetryHeader, strconv.FormatInt(time.Since(c.firstSentAt).Milliseconds(), 10))
 	}
 	direct.SetBodyOnce(r, c.body)
-	if response, err = c.via.RoundTrip(r); err != nil {
+	if response, err = c.activeLink.RoundTrip(r); err != nil {
 		return nil, nil, err
 	}
 	if response.ContentLength >= 0 && response.ContentLength <= direct.MaxStored || response.Body == http.NoBody ||
-		response.Header.Get(direct.PriceHeader) == "" { // a refusal or a replay
+		response.Header.Get(direct.PriceHeader) == "" { // refusals and replayed responses have no price
 		defer response.Body.Close()
 		body, err = io.ReadAll(io.LimitReader(response.Body, direct.MaxReply))
-		response.Body = wholeBody{bytes.NewReader(body)}
+		response.Body = bufferedBody{bytes.NewReader(body)}
 	}
 	return response, body, err
 }
 
-// settle records what the call cost, and returns that amount. A streamed body takes over the channel's lock. After an
-// error here, the call stays unconfirmed until the next one.
-func (c *call) settle(ctx context.Context, response *http.Response) uint64 {
+// recordCost records what the call cost, and returns that amount. If the response is streamed, its body becomes
+// responsible for unlocking the channel. If recording fails, the payment stays pending until the next call confirms it
+// with the device.
+func (c *call) recordCost(ctx context.Context, response *http.Response) uint64 {
 	ch := &c.channel
 	pending, total := ch.Value.Pending, ch.Value.Total
-	_, whole := response.Body.(wholeBody)
+	_, whole := response.Body.(bufferedBody)
 	switch price := response.Header.Get(direct.PriceHeader); {
 	case price == "":
 		ch.tryConfirm(ctx)
 	case price == "0":
-		_ = ch.charged(total)
+		_ = ch.recordChargedTotal(total)
 	case whole:
-		_ = ch.charged(pending.Total)
+		_ = ch.recordChargedTotal(pending.Total)
 		return pending.Amount
 	default:
-		c.locked, response.Body = false, &streamedBody{ReadCloser: response.Body, channel: ch, ctx: ctx}
+		c.holdsChannelLock, response.Body = false, &streamedBody{ReadCloser: response.Body, channel: ch, ctx: ctx}
 		return pending.Amount
 	}
 	return ch.Value.Total - total
 }
 
-// streamedBody holds the channel until the body ends, because the device charges the call only then.
+// streamedBody keeps the channel locked until the body ends, because the device charges for the call only then.
 type streamedBody struct {
 	io.ReadCloser
 	ctx     context.Context
@@ -263,7 +270,7 @@ func (b *streamedBody) end(complete bool) {
 	b.once.Do(func() {
 		defer b.channel.unlock()
 		if complete {
-			_ = b.channel.charged(b.channel.Value.Pending.Total)
+			_ = b.channel.recordChargedTotal(b.channel.Value.Pending.Total)
 		} else {
 			b.channel.tryConfirm(b.ctx)
 		}

@@ -25,13 +25,13 @@ func TestPaymentsListExactlyTheChargedCalls(t *testing.T) {
 	f.call("/a/../b", "400 for 0")
 	f.call("/dear", "the limit per call is 10")
 	require.Empty(t, f.channels())
-	f.call("/forecast?secret", bought)
+	f.call("/forecast?secret", paidCallOutcome)
 	f.call("/fail", "500 for 0")
 	f.call("/ten/a", "200 for 10")
 	f.restartPayer()
 	head := f.request("/forecast")
 	head.Method = http.MethodHead
-	require.Contains(t, outcome(f.payer, head), bought)
+	require.Contains(t, outcome(f.payer, head), paidCallOutcome)
 	list, _ := f.payments()
 	require.Equal(t, []string{"fee  1", "/ GET /forecast 2", "/ten GET /ten/a 10", "/ HEAD /forecast 2"}, list)
 	f.requireSpent(15)
@@ -39,21 +39,21 @@ func TestPaymentsListExactlyTheChargedCalls(t *testing.T) {
 
 func TestDailyLimitSparesFailedFreeAndRepeatedCalls(t *testing.T) {
 	f := newFixture(t)
-	f.limit(5, 0)
+	f.setLimits(5, 0)
 	for range 4 {
 		f.call("/fail", "500 for 0")
 	}
 	f.buy(1)
 	last := f.request("/forecast")
 	last.Header.Set(direct.KeyHeader, "last")
-	require.Contains(t, outcome(f.payer, last), bought)
+	require.Contains(t, outcome(f.payer, last), paidCallOutcome)
 	for range 2 {
 		f.call("/forecast", "4 of the daily limit of 5")
 		f.call("/free", "200 for 0")
 		require.Contains(t, outcome(f.payer, last), "200 for 0")
 		f.restartPayer()
 	}
-	require.EqualValues(t, 8, f.executed.Load())
+	require.EqualValues(t, 8, f.executedCalls.Load())
 	f.requireSpent(4)
 }
 
@@ -72,7 +72,7 @@ func TestRedirectsStayOnTheDeviceAndShareTheLimit(t *testing.T) {
 	f := newFixture(t)
 	keyed := f.request("/redirect?/forecast")
 	keyed.Header.Set(direct.KeyHeader, "key")
-	require.Contains(t, outcome(f.payer, keyed), bought)
+	require.Contains(t, outcome(f.payer, keyed), paidCallOutcome)
 	f.call(strings.Repeat("/redirect?", 8)+"/forecast", "can already claim 10")
 	f.call("/redirect?edgebft://"+strings.Repeat("1", 32)+"/valve", "refusing a redirect")
 	f.call("/redirect?"+f.device.Upstream, "expected edgebft://")
@@ -81,7 +81,7 @@ func TestRedirectsStayOnTheDeviceAndShareTheLimit(t *testing.T) {
 
 func TestStreamedBodyHoldsTheChannelUntilItEnds(t *testing.T) {
 	f := newFixture(t)
-	f.call("/large", bought)
+	f.call("/large", paidCallOutcome)
 	f.call("/broken", "unexpected EOF")
 	response, err := f.payer.RoundTrip(f.request("/endless"))
 	require.NoError(t, err)
@@ -97,10 +97,10 @@ func TestStreamedBodyHoldsTheChannelUntilItEnds(t *testing.T) {
 	f.requireSpent(6)
 }
 
-// Two transports exclude each other by the same file locks as two processes.
+// The test uses two transports in place of two processes, because both cases rely on the same file locks.
 func TestConcurrentCallsShareChannelAndLimit(t *testing.T) {
 	f := newFixture(t)
-	f.limit(50, 20)
+	f.setLimits(50, 20)
 	var served, lookups atomic.Int64
 	f.onRequest.Store(new(func(r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/v1/devices/") {
@@ -112,7 +112,7 @@ func TestConcurrentCallsShareChannelAndLimit(t *testing.T) {
 		for range 4 {
 			calls.Go(func() {
 				got := outcome(payer, f.request("/forecast"))
-				for ; strings.HasPrefix(got, bought); got = outcome(payer, f.request("/forecast")) {
+				for ; strings.HasPrefix(got, paidCallOutcome); got = outcome(payer, f.request("/forecast")) {
 					served.Add(1)
 				}
 				assert.Contains(t, got, ErrLimit.Error())
@@ -120,7 +120,7 @@ func TestConcurrentCallsShareChannelAndLimit(t *testing.T) {
 		}
 	}
 	calls.Wait()
-	require.Equal(t, []int64{25, 25, 2}, []int64{served.Load(), f.executed.Load(), lookups.Load()})
+	require.Equal(t, []int64{25, 25, 2}, []int64{served.Load(), f.executedCalls.Load(), lookups.Load()})
 	require.Len(t, f.channels(), 1)
 	f.requireSpent(50)
 }
@@ -138,5 +138,5 @@ func TestInvalidRequestsCostNothing(t *testing.T) {
 		change(r)
 		require.Contains(t, outcome(f.payer, r), want)
 	}
-	require.Zero(t, f.earned(buyer))
+	require.Zero(t, f.earnings(buyer))
 }

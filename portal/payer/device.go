@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// recheckInterval is the time between two reads of a device's record, and the pause after the ledger failed.
+	// recheckInterval is the time between two reads of a device's record. It is also the delay before a failed ledger
+	// operation is retried.
 	recheckInterval = time.Minute
 	// ledgerTimeout bounds the ledger operations that a call depends on. Optional operations get optionalTimeout per
 	// portal.
@@ -27,12 +28,12 @@ const (
 // device is a transport's state for one device.
 type device struct {
 	*Transport
-	id      direct.ID
-	name    string
-	link    atomic.Pointer[direct.Link]
-	terms   atomic.Pointer[direct.Terms]
-	checked atomic.Pointer[time.Time]
-	channel channel
+	id        direct.ID
+	name      string
+	link      atomic.Pointer[direct.Link]
+	terms     atomic.Pointer[direct.Terms]
+	checkedAt atomic.Pointer[time.Time]
+	channel   channel
 }
 
 func newDevice(t *Transport, id direct.ID) *device {
@@ -48,7 +49,7 @@ type knownPeer struct {
 	Failed int64 `json:"failed"`
 }
 
-func recently(unix int64) bool { return time.Since(time.Unix(unix, 0)).Abs() < recheckInterval }
+func isRecent(unix int64) bool { return time.Since(time.Unix(unix, 0)).Abs() < recheckInterval }
 
 func (t *Transport) withLedgerTimeout(ctx context.Context, needed bool) (context.Context, context.CancelFunc) {
 	timeout := ledgerTimeout
@@ -63,10 +64,11 @@ func isAbsent(err error) bool {
 	return ok && p.Status == http.StatusNotFound
 }
 
-// connect returns the link for the device's current record, or for the last one seen.
+// connect returns a link to the device, based on the device's ledger record. If the ledger is unreachable, it uses the
+// last known record.
 func (d *device) connect(ctx context.Context, recheck bool) (*direct.Link, error) {
-	if recheck || d.checkDue() {
-		if err := d.find(ctx, recheck); err != nil {
+	if recheck || d.isCheckDue() {
+		if err := d.refreshRecord(ctx, recheck); err != nil {
 			return nil, err
 		}
 	}
@@ -77,21 +79,21 @@ func (d *device) connect(ctx context.Context, recheck bool) (*direct.Link, error
 	return link, nil
 }
 
-func (d *device) checkDue() bool {
-	checked := d.checked.Load()
+func (d *device) isCheckDue() bool {
+	checked := d.checkedAt.Load()
 	return checked == nil || time.Since(*checked) > recheckInterval
 }
 
-func (d *device) find(ctx context.Context, force bool) error {
+func (d *device) refreshRecord(ctx context.Context, force bool) error {
 	var r spending.Record[knownPeer]
 	if err := r.Lock(ctx, d.dir, d.name+".device.json"); err != nil {
 		return err
 	}
 	defer r.Unlock()
-	if !force && !d.checkDue() { // a concurrent call has read the record
+	if !force && !d.isCheckDue() { // a concurrent call has read the record
 		return nil
 	}
-	if known := r.Value.Key != (direct.Key{}); !known || force || !recently(r.Value.Failed) {
+	if known := r.Value.Key != (direct.Key{}); !known || force || !isRecent(r.Value.Failed) {
 		read, cancel := d.withLedgerTimeout(ctx, !known)
 		defer cancel()
 		old := r.Value
@@ -117,11 +119,12 @@ func (d *device) find(ctx context.Context, force bool) error {
 			old.CloseIdleConnections()
 		}
 	}
-	d.checked.Store(new(time.Now()))
+	d.checkedAt.Store(new(time.Now()))
 	return nil
 }
 
-// routeOf returns the route by the last terms that the device sent, or the zero value.
+// routeOf looks up a request's route in the last terms that the device sent. It returns the zero value if no route is
+// known.
 func (d *device) routeOf(r *http.Request) (route direct.Route) {
 	if terms := d.terms.Load(); terms != nil {
 		route, _ = terms.Routes.Match(r.Method, r.URL) // if no route matches, the device reports the error

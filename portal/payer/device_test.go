@@ -60,7 +60,7 @@ func TestReplacedPayerKeyContinuesInItsDirectory(t *testing.T) {
 	f.restartPayer()
 	f.buy(1)
 	f.start()
-	testenv.Eventually(t, "the device claims the old key's channel", func() bool { return f.earned(owner) == 2 })
+	testenv.Eventually(t, "the device claims the old key's channel", func() bool { return f.earnings(owner) == 2 })
 	f.requireSpent(4)
 }
 
@@ -74,7 +74,7 @@ func TestRevokedDeviceStaysRefusedDuringAnOutage(t *testing.T) {
 		f.onRequest.Store(new(portalDown))
 	}
 	require.Contains(t, outcome(f.newPayer(t.TempDir()), f.request("/forecast")), "needs a portal")
-	require.EqualValues(t, 1, f.executed.Load())
+	require.EqualValues(t, 1, f.executedCalls.Load())
 }
 
 func TestWrongKeyAtTheAddressFallsBackToTheTunnel(t *testing.T) {
@@ -85,7 +85,7 @@ func TestWrongKeyAtTheAddressFallsBackToTheTunnel(t *testing.T) {
 	f.call("/forecast", direct.ErrWrongKey.Error())
 	f.device.Listen, f.device.Owner = "", nil // the description keeps the address
 	f.startDevice()
-	f.call("/forecast", bought+" maker 1, owner 3, via "+f.portal)
+	f.call("/forecast", paidCallOutcome+" maker 1, owner 3, via "+f.portal)
 	require.Equal(t, first, f.channel().ID)
 	f.device.Listen, f.device.Owner = f.freeAddress(), &[32]byte{owner}
 	f.start()
@@ -98,7 +98,7 @@ func TestReadingsReturnToTheDeviceIfThePortalHangs(t *testing.T) {
 	f := newFixture(t)
 	f.buy(1)
 	f.replaceDevice(station, func(w http.ResponseWriter, _ *http.Request) {
-		if f.executed.Add(1) == 2 {
+		if f.executedCalls.Add(1) == 2 {
 			panic(http.ErrAbortHandler)
 		}
 		fmt.Fprint(w, `{"price":"3"}`)
@@ -129,11 +129,11 @@ func TestLaggingPortalDoesNotChangeTheStoredDevice(t *testing.T) {
 
 	path := fmt.Sprintf("/v1/devices/%x", f.id)
 	old := map[string]any{"applied": "1", "revoked": false, "key": direct.Key(keyOf(99))}
-	f.override(path, old)
+	f.overrideResponse(path, old)
 	f.buy(1)
 	f.send(maker, &market.DeviceRevoke{Device: f.id})
 	for _, fields := range []map[string]any{nil, old} {
-		f.override(path, fields)
+		f.overrideResponse(path, fields)
 		f.call("/forecast", "was revoked")
 	}
 }

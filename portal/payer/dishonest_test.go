@@ -33,19 +33,19 @@ func (f *fixture) replaceDevice(seed byte, h http.HandlerFunc) {
 // mockDevice keeps every promise, and reports the largest as charged.
 type mockDevice struct {
 	*fixture
-	mu       sync.Mutex
-	price    uint64
-	largest  map[market.ID]market.Promise
-	balances map[market.ID]direct.Balance
-	respond  behaviour
+	mu              sync.Mutex
+	price           uint64
+	largestPromises map[market.ID]market.Promise
+	balances        map[market.ID]direct.Balance
+	respond         behaviour
 }
 
-// behaviour responds to a call with a promise.
+// behaviour defines how a mockDevice responds to a call that carries a payment promise.
 type behaviour func(*mockDevice, http.ResponseWriter, market.Promise)
 
-func (f *fixture) mock(price uint64, b behaviour) *mockDevice {
+func (f *fixture) startMockDevice(price uint64, b behaviour) *mockDevice {
 	m := &mockDevice{fixture: f, price: price, respond: b}
-	m.largest, m.balances = map[market.ID]market.Promise{}, map[market.ID]direct.Balance{}
+	m.largestPromises, m.balances = map[market.ID]market.Promise{}, map[market.ID]direct.Balance{}
 	f.replaceDevice(station, m.handle)
 	return m
 }
@@ -60,16 +60,16 @@ func (m *mockDevice) handle(w http.ResponseWriter, r *http.Request) {
 	}
 	p, err := direct.ParsePromise(r.Header.Get(direct.PromiseHeader))
 	if err != nil {
-		m.demand(w, p)
+		m.demandPayment(w, p)
 		return
 	}
-	if p.Cum > m.largest[p.Channel].Cum {
-		m.largest[p.Channel], m.balances[p.Channel] = p, direct.Balance{Promise: direct.FormatPromise(p)}
+	if p.Cum > m.largestPromises[p.Channel].Cum {
+		m.largestPromises[p.Channel], m.balances[p.Channel] = p, direct.Balance{Promise: direct.FormatPromise(p)}
 	}
 	m.respond(m, w, p)
 }
 
-func (m *mockDevice) demand(w http.ResponseWriter, _ market.Promise) {
+func (m *mockDevice) demandPayment(w http.ResponseWriter, _ market.Promise) {
 	terms := &direct.Terms{Routes: direct.Routes{{Path: "/", Price: m.price}}}
 	direct.Refusal{Problem: direct.PaymentRequired, Terms: terms}.Respond(w)
 }
@@ -79,10 +79,10 @@ func (m *mockDevice) reportClosed(w http.ResponseWriter, p market.Promise) {
 	direct.Refusal{Problem: direct.ChannelClosed}.Respond(w)
 }
 
-func (m *mockDevice) claimable() (total int) {
+func (m *mockDevice) claimableTotal() (total int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, p := range m.largest {
+	for _, p := range m.largestPromises {
 		total += int(p.Cum)
 	}
 	return total
@@ -90,7 +90,7 @@ func (m *mockDevice) claimable() (total int) {
 
 func TestDishonestDeviceGetsAtMostTheLimits(t *testing.T) {
 	for name, b := range map[string]behaviour{
-		"keeps refused promises":     (*mockDevice).demand,
+		"keeps refused promises":     (*mockDevice).demandPayment,
 		"reports channels as closed": (*mockDevice).reportClosed,
 		"claims and reports closed": func(m *mockDevice, w http.ResponseWriter, p market.Promise) {
 			m.send(owner, p.Claim())
@@ -98,11 +98,11 @@ func TestDishonestDeviceGetsAtMostTheLimits(t *testing.T) {
 		},
 		"raises the price": func(m *mockDevice, w http.ResponseWriter, p market.Promise) {
 			m.price++
-			m.demand(w, p)
+			m.demandPayment(w, p)
 		},
 		"hides its total": func(m *mockDevice, w http.ResponseWriter, p market.Promise) {
 			delete(m.balances, p.Channel)
-			m.demand(w, p)
+			m.demandPayment(w, p)
 		},
 		"reports a higher charge": func(_ *mockDevice, w http.ResponseWriter, _ market.Promise) {
 			w.Header().Set(PriceHeader, "500")
@@ -114,50 +114,50 @@ func TestDishonestDeviceGetsAtMostTheLimits(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, withFee)
-			f.limit(25, 100)
-			m := f.mock(4, b)
+			f.setLimits(25, 100)
+			m := f.startMockDevice(4, b)
 			for range 8 {
-				before := m.claimable()
+				before := m.claimableTotal()
 				got := outcome(f.payer, f.request("/forecast"))
-				require.LessOrEqual(t, m.claimable()-before, 10, got)
+				require.LessOrEqual(t, m.claimableTotal()-before, 10, got)
 			}
 			var account struct {
 				Fees int `json:"nonce,string"`
 			}
 			require.NoError(t, f.api.Get(t.Context(), "/v1/accounts/4", &account))
-			require.Positive(t, m.claimable())
-			require.LessOrEqual(t, m.claimable()+account.Fees, 25)
+			require.Positive(t, m.claimableTotal())
+			require.LessOrEqual(t, m.claimableTotal()+account.Fees, 25)
 		})
 	}
 }
 
 func TestFalseTotalIsRejected(t *testing.T) {
 	f := newFixture(t)
-	m := f.mock(2, func(m *mockDevice, w http.ResponseWriter, p market.Promise) {
+	m := f.startMockDevice(2, func(m *mockDevice, w http.ResponseWriter, p market.Promise) {
 		p.Cum += 4
 		m.balances[p.Channel] = direct.Balance{Promise: direct.FormatPromise(p)}
-		m.demand(w, p)
+		m.demandPayment(w, p)
 	})
 	f.call("/forecast", "never promised")
 	f.call("/forecast", "never promised")
-	require.Equal(t, 2, m.claimable())
+	require.Equal(t, 2, m.claimableTotal())
 }
 
 func TestDeviceCannotLockUnlimitedDeposits(t *testing.T) {
 	testenv.Campaign(t)
 	f := newFixture(t)
-	f.mock(1, (*mockDevice).reportClosed)
-	for range maxSettling / maxOffers {
+	f.startMockDevice(1, (*mockDevice).reportClosed)
+	for range maxSettlingChannels / maxPaymentAttempts {
 		f.call("/forecast", "409")
 	}
 	f.call("/forecast", "still settling")
-	require.Len(t, f.channels(), maxSettling)
+	require.Len(t, f.channels(), maxSettlingChannels)
 }
 
 func TestBrokenConnectionRepeatsTheSamePromise(t *testing.T) {
 	f := newFixture(t)
-	f.mock(2, func(_ *mockDevice, _ http.ResponseWriter, p market.Promise) {
-		if assert.EqualValues(t, 2, p.Cum); f.executed.Add(1) == 1 {
+	f.startMockDevice(2, func(_ *mockDevice, _ http.ResponseWriter, p market.Promise) {
+		if assert.EqualValues(t, 2, p.Cum); f.executedCalls.Add(1) == 1 {
 			panic(http.ErrAbortHandler)
 		}
 	})

@@ -44,14 +44,15 @@ const (
 // fixture is a ledger with a portal, a running device and a payer.
 type fixture struct {
 	*testing.T
-	cluster  *portaltest.Cluster
-	handler  http.Handler
-	api      *client.Client
-	device   agent.Device
-	id       market.ID
-	stop     func()
-	executed atomic.Int64
-	// portal is the payer's address of the portal. onRequest, if set, is called before each of its requests.
+	cluster       *portaltest.Cluster
+	handler       http.Handler
+	api           *client.Client
+	device        agent.Device
+	id            market.ID
+	stop          func()
+	executedCalls atomic.Int64
+	// portal is the URL at which the payer reaches the portal. onRequest, if set, is called before each request to that
+	// URL.
 	portal    string
 	onRequest atomic.Pointer[func(*http.Request)]
 	lag       atomic.Int64 // how far ledger time is behind, as a time.Duration
@@ -79,7 +80,7 @@ func newFixture(t *testing.T, changes ...func(*market.Genesis)) *fixture {
 	f.send(maker, &market.ModelPut{Model: market.ID{1}, Class: 1})
 	f.device = agent.Device{
 		Portal: f.api.URL(), Key: [32]byte{station}, Maker: &[32]byte{maker}, Owner: &[32]byte{owner},
-		Promises: filepath.Join(t.TempDir(), "p"), Listen: f.freeAddress(), Upstream: f.serve(f.upstream),
+		Promises: filepath.Join(t.TempDir(), "p"), Listen: f.freeAddress(), Upstream: f.serve(f.serveUpstream),
 		Routes: "/=2,/ten=10,/dear=11,/free=free,/valve=owner",
 	}
 	f.start()
@@ -116,8 +117,8 @@ func (f *fixture) startPortal() {
 	})
 }
 
-// override restarts the payer at a portal that changes some fields of one path's response.
-func (f *fixture) override(path string, fields map[string]any) {
+// overrideResponse restarts the payer at a portal that changes some fields of one path's response.
+func (f *fixture) overrideResponse(path string, fields map[string]any) {
 	f.portal = f.serve(func(w http.ResponseWriter, r *http.Request) {
 		var record map[string]any
 		if r.URL.Path != path || f.api.Get(r.Context(), path, &record) != nil {
@@ -132,8 +133,8 @@ func (f *fixture) override(path string, fields map[string]any) {
 
 func portalDown(*http.Request) { panic(http.ErrAbortHandler) }
 
-func (f *fixture) upstream(w http.ResponseWriter, r *http.Request) {
-	f.executed.Add(1)
+func (f *fixture) serveUpstream(w http.ResponseWriter, r *http.Request) {
+	f.executedCalls.Add(1)
 	switch r.URL.Path {
 	case "/fail":
 		w.WriteHeader(http.StatusInternalServerError)
@@ -199,7 +200,7 @@ func (f *fixture) send(sender byte, p market.Payload, co ...market.Signer) {
 	require.NoError(f, err)
 }
 
-func (f *fixture) limit(perDay, deposit uint64) {
+func (f *fixture) setLimits(perDay, deposit uint64) {
 	require.NoError(f, f.payer.SetLimits(f.Context(), Limits{PerCall: 10, PerDay: perDay, Deposit: deposit}))
 }
 
@@ -229,12 +230,12 @@ func (f *fixture) call(path, want string) {
 	require.Contains(f, outcome(f.payer, f.request(path)), want)
 }
 
-const bought = "200 for 2,"
+const paidCallOutcome = "200 for 2,"
 
 func (f *fixture) buy(calls int) {
 	f.Helper()
 	for range calls {
-		f.call("/forecast", bought)
+		f.call("/forecast", paidCallOutcome)
 	}
 }
 
@@ -250,8 +251,8 @@ func (f *fixture) channel() *client.Channel {
 	return list[0]
 }
 
-// backdate makes a day pass for the payer's channel.
-func (f *fixture) backdate() {
+// backdateChannel moves the opening time of the payer's channel back by a day.
+func (f *fixture) backdateChannel() {
 	var r spending.Record[spending.Seller]
 	require.NoError(f, r.Lock(f.Context(), f.payer.dir, fmt.Sprintf("%x%s", f.id, spending.SellerSuffix)))
 	defer r.Unlock()
@@ -259,7 +260,7 @@ func (f *fixture) backdate() {
 	require.NoError(f, r.Save())
 }
 
-func (f *fixture) earned(account int) int {
+func (f *fixture) earnings(account int) int {
 	var a struct {
 		Balance int `json:",string"`
 	}
@@ -275,12 +276,13 @@ func (f *fixture) payments() (list []string, total int) {
 	return list, total
 }
 
-// requireSpent closes the channels, and compares both the ledger and the list of payments with an amount.
+// requireSpent closes the channels, and checks that both the ledger and the payer's list of payments show the given
+// total.
 func (f *fixture) requireSpent(want int) {
 	f.Helper()
 	for _, c := range f.channels() {
 		require.NoError(f, c.Close(f.Context()))
 	}
 	list, total := f.payments()
-	require.Equal(f, []int{want, want}, []int{-f.earned(buyer), total}, "%q", list)
+	require.Equal(f, []int{want, want}, []int{-f.earnings(buyer), total}, "%q", list)
 }

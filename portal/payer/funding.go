@@ -21,8 +21,9 @@ import (
 const (
 	// maxChannelAge is the age at which a channel is replaced instead of refilled, so that the owner gets paid.
 	maxChannelAge = 24 * time.Hour
-	// maxSettling bounds the deposits that a device can lock by refusing one channel after another.
-	maxSettling = 8
+	// maxSettlingChannels is the maximum number of channels to one device that may await their refund. It bounds the
+	// deposits that a device can lock by refusing one channel after another.
+	maxSettlingChannels = 8
 	// maxLagMS is the lag of ledger time above which a usable channel is not replaced.
 	maxLagMS = 30_000
 )
@@ -31,7 +32,7 @@ const (
 type funding struct {
 	*channel
 	account   *client.Account
-	allowance spending.Allowance // includes the call
+	allowance spending.Allowance // the call's price has already been deducted
 	price     uint64
 }
 
@@ -39,8 +40,8 @@ type funding struct {
 // outage. While the deposit covers the price, a failure only postpones the refill.
 func (c *channel) fund(ctx context.Context, a spending.Allowance, price uint64, usable bool) error {
 	s := &c.Value
-	needed := !usable || c.unspent() < price
-	if !needed && (c.unspent() >= cmp.Or(a.Deposit, s.Funded)/2 || recently(s.Failed)) {
+	needed := !usable || c.unspentDeposit() < price
+	if !needed && (c.unspentDeposit() >= cmp.Or(a.Deposit, s.Funded)/2 || isRecent(s.Failed)) {
 		return nil
 	}
 	ledger, cancel := c.device.withLedgerTimeout(ctx, needed)
@@ -52,7 +53,7 @@ func (c *channel) fund(ctx context.Context, a spending.Allowance, price uint64, 
 		return c.fund(ctx, a, price, false)
 	case err != nil && needed:
 		return fmt.Errorf("cannot open or refill the channel: %w", err)
-	case err != nil || c.unspent() < a.Deposit/2:
+	case err != nil || c.unspentDeposit() < a.Deposit/2:
 		s.Failed = time.Now().Unix()
 	}
 	return c.Save()
@@ -66,7 +67,7 @@ func (f *funding) run(ctx context.Context, usable bool) (err error) {
 		return err
 	}
 	if f.exists() {
-		if err := f.renew(ctx, usable); err != nil {
+		if err := f.refillOrClose(ctx, usable); err != nil {
 			return err
 		}
 	}
@@ -75,11 +76,12 @@ func (f *funding) run(ctx context.Context, usable bool) (err error) {
 			return err
 		}
 	}
-	return f.announce(ctx)
+	return f.awaitDeviceAcceptance(ctx)
 }
 
-// announce waits until the device has seen the channel, which it cannot look up during an outage.
-func (f *funding) announce(ctx context.Context) error {
+// awaitDeviceAcceptance waits until the device has seen the channel in the ledger. This must happen now, because the
+// device could not look up the channel during a later outage.
+func (f *funding) awaitDeviceAcceptance(ctx context.Context) error {
 	for {
 		if usable, err := f.confirm(ctx); usable || err != nil {
 			return err
@@ -90,12 +92,12 @@ func (f *funding) announce(ctx context.Context) error {
 	}
 }
 
-// renew refills the channel or closes it.
-func (f *funding) renew(ctx context.Context, usable bool) error {
+// refillOrClose adds to the channel's deposit. If the channel is unusable or due for replacement, it is closed instead.
+func (f *funding) refillOrClose(ctx context.Context, usable bool) error {
 	s := &f.Value
 	record, err := f.account.Channel(ctx, market.ID(s.Channel))
-	if isAbsent(err) && !usable { // closed long ago
-		return f.drop(0)
+	if isAbsent(err) && !usable { // the channel closed long ago, and its record was pruned
+		return f.dropChannel(0)
 	}
 	if err != nil {
 		return err
@@ -106,9 +108,10 @@ func (f *funding) renew(ctx context.Context, usable bool) error {
 			return err
 		}
 	}
-	// A channel without a promise is kept unless the device reports it as closed: its portal may be behind.
+	// The device may be unaware of a new channel because the device's portal lags. A channel without a promise is
+	// therefore kept, unless the device reports it as closed.
 	young := time.Since(time.Unix(s.Opened, 0)) < maxChannelAge
-	if record.State == "open" && (usable || s.Signed == 0 && !f.refused) && (young || !f.canReplace(ctx)) {
+	if record.State == "open" && (usable || s.Signed == 0 && !f.reportedClosed) && (young || !f.canReplace(ctx)) {
 		s.Deposit = record.Deposit
 		return f.refill(ctx)
 	}
@@ -118,19 +121,19 @@ func (f *funding) renew(ctx context.Context, usable bool) error {
 		}
 	}
 	if record.State == "closed" && record.Paid < s.Signed { // the unclaimed part of the promises is void
-		f.risked -= min(f.risked, s.Signed-record.Paid)
+		f.amountAtRisk -= min(f.amountAtRisk, s.Signed-record.Paid)
 	}
-	return f.drop(max(record.Paid, record.Claimed))
+	return f.dropChannel(max(record.Paid, record.Claimed))
 }
 
-// canReplace reports whether a new channel can be opened. After a request to close, the device refuses the old channel
-// even if its claim fails.
+// canReplace reports whether a new channel can be opened. This must be checked before closing the old channel: after a
+// request to close, the device refuses that channel even if the device's claim fails.
 func (f *funding) canReplace(ctx context.Context) bool {
 	var status struct {
 		direct.Uplink
 		Behind int64 `json:",string"`
 	}
-	_, err := f.amount(ctx, 0)
+	_, err := f.refillAmount(ctx, 0)
 	err = cmp.Or(err, f.checkFees(2), f.device.client.Get(ctx, "/v1/status", &status))
 	return err == nil && !status.CutOff() && status.Behind <= maxLagMS
 }
@@ -139,23 +142,23 @@ func (f *funding) close(ctx context.Context, record *client.Channel) error {
 	if err := f.checkFees(2); err != nil { // one fee to settle this channel, and one to open the next
 		return err
 	}
-	f.confirmed = time.Time{}
+	f.confirmedAt = time.Time{}
 	if err := record.Close(ctx); err != nil || record.State == "closed" || record.Claimed > 0 {
 		return err
 	}
 	return f.logFee() // the fee for starting the settlement period
 }
 
-func (f *funding) drop(paid uint64) error {
-	if err := f.charged(paid); err != nil {
+func (f *funding) dropChannel(paid uint64) error {
+	if err := f.recordChargedTotal(paid); err != nil {
 		return err
 	}
 	f.Value = spending.Seller{}
 	return f.Save()
 }
 
-// amount returns how much to add to an unspent deposit.
-func (f *funding) amount(ctx context.Context, unspent uint64) (uint64, error) {
+// refillAmount returns how much to add to an unspent deposit.
+func (f *funding) refillAmount(ctx context.Context, unspent uint64) (uint64, error) {
 	var own struct {
 		Balance uint64 `json:",string"`
 	}
@@ -181,14 +184,14 @@ func (f *funding) checkFees(transactions uint64) error {
 func (f *funding) logFee() error {
 	if fee := uint64(f.account.Fee()); fee > 0 {
 		f.allowance.Promised += fee
-		return f.log(Payment{Route: "fee", Amount: fee}, fee)
+		return f.logPayment(Payment{Route: "fee", Amount: fee}, fee)
 	}
 	return nil
 }
 
 func (f *funding) refill(ctx context.Context) error {
 	s := &f.Value
-	amount, err := f.amount(ctx, f.unspent())
+	amount, err := f.refillAmount(ctx, f.unspentDeposit())
 	if err == nil && amount > 0 {
 		if _, err = f.account.Send(ctx, &market.ChannelDeposit{Channel: market.ID(s.Channel), Amount: amount}); err == nil {
 			s.Deposit += amount
@@ -198,13 +201,14 @@ func (f *funding) refill(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.Funded = f.unspent()
+	s.Funded = f.unspentDeposit()
 	return f.Save()
 }
 
-// open stores the transaction before it sends it, so that a crash leaves no deposit in an unknown channel.
+// open opens a new channel. It stores the transaction before sending it, so that the payer can still find the channel
+// and its deposit after a crash.
 func (f *funding) open(ctx context.Context) error {
-	p, err := f.opening(ctx)
+	p, err := f.buildChannelOpen(ctx)
 	for err == nil && !f.exists() { // another program may use the nonce first
 		var op []byte
 		var tx *market.Tx
@@ -222,7 +226,7 @@ func (f *funding) open(ctx context.Context) error {
 	return err
 }
 
-func (f *funding) opening(ctx context.Context) (*market.ChannelOpen, error) {
+func (f *funding) buildChannelOpen(ctx context.Context) (*market.ChannelOpen, error) {
 	var payee struct {
 		Account uint64 `json:",string"`
 	}
@@ -233,22 +237,25 @@ func (f *funding) opening(ctx context.Context) (*market.ChannelOpen, error) {
 		}
 	}
 	api := f.device.client
-	deposit, errFunds := f.amount(ctx, 0)
+	deposit, errFunds := f.refillAmount(ctx, 0)
 	channels, err := f.account.Channels(ctx)
 	if err := cmp.Or(errFunds, err, api.Get(ctx, "/v1/params", &rules),
 		api.Get(ctx, fmt.Sprintf("/v1/accounts?key=%x", f.device.link.Load().Key), &payee)); err != nil {
 		return nil, err
 	}
 	other := func(c *client.Channel) bool { return c.Payee != payee.Account || c.State != "settling" }
-	if n := len(slices.DeleteFunc(channels, other)); n >= maxSettling {
+	if n := len(slices.DeleteFunc(channels, other)); n >= maxSettlingChannels {
 		return nil, fmt.Errorf("%d channels to this device are still settling; wait for their refunds", n)
 	}
 	period := max(rules.Params.Recommended, rules.Params.Shortest, uint64(relay.MinSettle.Milliseconds()))
 	return &market.ChannelOpen{Payee: payee.Account, Deposit: deposit, SettleMS: period}, nil
 }
 
-// finishOpening determines the outcome of the stored transaction, if any. A resumed transaction may be refused because
-// it was executed long ago. If a new one is refused, a channel with its ID belongs to another program with this key.
+// finishOpening submits the stored ChannelOpen transaction, if any, and records its outcome.
+//
+// The parameter resumed is true if an earlier call stored the transaction. A rejection may then mean that the
+// transaction executed long ago, so the channel is used if it exists. If a new transaction is rejected, any channel
+// with that ID was opened by another program with the same key, and is not used.
 func (f *funding) finishOpening(ctx context.Context, resumed bool) error {
 	s := &f.Value
 	if s.Opening == nil {
@@ -256,7 +263,8 @@ func (f *funding) finishOpening(ctx context.Context, resumed bool) error {
 	}
 	_, failure := f.device.client.Post(ctx, s.Opening)
 	refusal, refused := errors.AsType[*client.Problem](failure)
-	if failure != nil && (!refused || refusal.Status >= http.StatusInternalServerError) { // it may still be executed
+	// the transaction may still execute
+	if failure != nil && (!refused || refusal.Status >= http.StatusInternalServerError) {
 		return failure
 	}
 	record, err := f.account.Channel(ctx, market.ID(s.Channel))
@@ -264,11 +272,11 @@ func (f *funding) finishOpening(ctx context.Context, resumed bool) error {
 		if code := market.Code(refusal.Code); code == market.ErrNonceReplay || code == market.ErrExpired {
 			failure = nil
 		}
-		return cmp.Or(f.drop(0), failure)
+		return cmp.Or(f.dropChannel(0), failure)
 	}
 	if err != nil {
 		return err
 	}
-	s.Opening, s.Deposit, s.Funded, f.refused = nil, record.Deposit, record.Deposit, false
+	s.Opening, s.Deposit, s.Funded, f.reportedClosed = nil, record.Deposit, record.Deposit, false
 	return cmp.Or(f.Save(), f.logFee())
 }

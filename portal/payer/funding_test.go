@@ -28,11 +28,11 @@ func TestChannelIsRefilledAndReplacedAfterADay(t *testing.T) {
 	for _, rules := range []uint8{1, 5, 6, market.MaxRules()} {
 		t.Run(fmt.Sprint("rules ", rules), func(t *testing.T) {
 			f := newFixture(t, withFee, func(g *market.Genesis) { g.Rules = rules })
-			f.limit(1000, 8)
+			f.setLimits(1000, 8)
 			f.buy(4)
 			first := f.channel()
 			require.EqualValues(t, 14, first.Deposit)
-			f.backdate()
+			f.backdateChannel()
 			f.buy(3)
 			require.NotEqual(t, first.ID, f.channel().ID)
 			f.requireSpent(7*2 + 3)
@@ -42,21 +42,21 @@ func TestChannelIsRefilledAndReplacedAfterADay(t *testing.T) {
 
 func TestOldChannelIsRefilledIfTheLedgerMayHaveStopped(t *testing.T) {
 	f := newFixture(t)
-	f.limit(1000, 2)
+	f.setLimits(1000, 2)
 	f.buy(1)
-	f.backdate()
+	f.backdateChannel()
 	f.lag.Store(int64(time.Minute))
 	f.buy(1)
 	require.EqualValues(t, 4, f.channel().Deposit)
 	f.lag.Store(0) // the validators have only just stopped
-	f.override("/v1/status", map[string]any{"validators": map[string]int{"up": 2, "all": 4}})
+	f.overrideResponse("/v1/status", map[string]any{"validators": map[string]int{"up": 2, "all": 4}})
 	f.buy(1)
 	require.EqualValues(t, 6, f.channel().Deposit)
 }
 
 func TestOpeningSurvivesAGatewayTimeout(t *testing.T) {
 	f := newFixture(t)
-	f.limit(1000, 100)
+	f.setLimits(1000, 100)
 	proxy := httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.Out.URL.Scheme, r.Out.URL.Host, _ = strings.Cut(f.api.URL(), "://")
 	}}
@@ -77,12 +77,12 @@ func TestOpeningSurvivesAGatewayTimeout(t *testing.T) {
 
 func TestFeeIsPaidOnlyIfTheLimitAlsoCoversTheCall(t *testing.T) {
 	f := newFixture(t, withFee)
-	f.limit(2, 8)
+	f.setLimits(2, 8)
 	f.call("/forecast", "daily limit")
-	require.Zero(t, f.earned(buyer))
-	f.limit(3, 8)
+	require.Zero(t, f.earnings(buyer))
+	f.setLimits(3, 8)
 	f.buy(1)
-	f.limit(9, 8)
+	f.setLimits(9, 8)
 	f.buy(3) // the last call skips the refill
 	f.requireSpent(9)
 }
@@ -103,8 +103,8 @@ func TestClaimedChannelIsReplaced(t *testing.T) {
 	claims := agent.ChannelClaims{User: agent.User{Portal: f.api.URL(), Key: [32]byte{owner}}, Promises: f.device.Promises}
 	f.buy(1)
 	require.NoError(t, claims.Run(t.Context()))
-	f.call("/ten", "200 for 10") // the refused promise is void, and leaves the whole limit
-	claims.Key = f.device.Key    // its claim leaves the channel settling
+	f.call("/ten", "200 for 10") // the refused promise is void, so it does not count towards the limit
+	claims.Key = f.device.Key    // a claim with the device's key leaves the channel settling
 	require.NoError(t, claims.Run(t.Context()))
 	f.restartPayer()
 	f.call("/ten", "200 for 10")
@@ -126,8 +126,8 @@ func (f *fixture) interrupt() {
 
 func TestInterruptedTransactionsAreCountedOnce(t *testing.T) {
 	f := newFixture(t, withFee)
-	f.limit(1000, 2)
-	for range 2 { // the opening, and a refill
+	f.setLimits(1000, 2)
+	for range 2 { // first while the channel is opened, then while it is refilled
 		f.cluster.Fail(order.ErrPending)
 		f.interrupt()
 		require.NoError(t, f.cluster.Release())
@@ -155,12 +155,12 @@ func TestLostOpeningIsReplacedIfItsNonceWasUsed(t *testing.T) {
 
 func TestTwoDirectoriesWithOneKeyOpenSeparateChannels(t *testing.T) {
 	f := newFixture(t)
-	f.limit(1000, 100)
+	f.setLimits(1000, 100)
 	other := f.newPayer(t.TempDir())
 	f.onRequest.Store(new(func(r *http.Request) {
 		if r.Method == http.MethodPost { // the other opening takes the nonce, and with it the channel ID
 			f.onRequest.Store(nil)
-			assert.Contains(t, outcome(other, f.request("/forecast")), bought)
+			assert.Contains(t, outcome(other, f.request("/forecast")), paidCallOutcome)
 		}
 	}))
 	f.buy(1)
@@ -193,12 +193,12 @@ func TestOutageLeavesTheRestOfTheDeposit(t *testing.T) {
 		"validators down at the replacement": func(f *fixture) {
 			f.cluster.Fail(order.ErrPending)
 			f.lag.Store(int64(time.Minute))
-			f.backdate()
+			f.backdateChannel()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
-			f.limit(1000, 14)
+			f.setLimits(1000, 14)
 			f.buy(1)
 			begin(f)
 			for range 3 {

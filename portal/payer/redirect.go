@@ -10,25 +10,25 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/direct"
 )
 
-// redirect is the state that a call passes to the request with which http.Client follows its redirect. The zero value
-// is the context key.
+// redirect carries a call's state to the next request when http.Client follows a redirect. It is stored in the
+// request's context, with redirect{} as the key.
 type redirect struct {
-	device *device
-	key    string
-	risked uint64
+	device         *device
+	idempotencyKey string
+	amountAtRisk   uint64
 }
 
 // responseRequest returns the value of Response.Request. For a redirect, its context carries the call's state.
 func (c *call) responseRequest(response *http.Response) *http.Request {
 	if response.Header.Get("Location") == "" {
-		return c.original
+		return c.originalRequest
 	}
-	next := redirect{c.device, c.request.Header.Get(direct.KeyHeader), c.risked}
-	return c.original.WithContext(context.WithValue(c.original.Context(), redirect{}, next))
+	next := redirect{c.device, c.request.Header.Get(direct.KeyHeader), c.amountAtRisk}
+	return c.originalRequest.WithContext(context.WithValue(c.originalRequest.Context(), redirect{}, next))
 }
 
-// follow continues a redirected call within the same limit. It stays on the device, which could otherwise use the
-// payer's key for the paid and owner-only routes of other devices.
+// follow continues a redirected call, under the spending limit of the original call. It rejects a redirect to another
+// device. A device could otherwise use the payer's key to call the paid and owner-only routes of other devices.
 func (c *call) follow(from *http.Response) error {
 	var previous redirect
 	if from.Request != nil {
@@ -37,7 +37,8 @@ func (c *call) follow(from *http.Response) error {
 	if previous.device != c.device {
 		return fmt.Errorf("refusing a redirect from another host to device %s; call that device directly", c.name)
 	}
-	c.risked = previous.risked
-	c.request.Header.Set(direct.KeyHeader, previous.key+"/redirect") // a key is valid for only one request
+	c.amountAtRisk = previous.amountAtRisk
+	// each request needs its own idempotency key
+	c.request.Header.Set(direct.KeyHeader, previous.idempotencyKey+"/redirect")
 	return nil
 }

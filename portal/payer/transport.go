@@ -44,9 +44,10 @@ var ErrLimit = spending.ErrLimit
 const (
 	// PriceHeader is the amount that the call costs if its body is complete.
 	PriceHeader = direct.PriceHeader
-	// RefusalHeader is set if the device itself, and not its upstream, responded. The body then has the reason.
+	// RefusalHeader is set if the device refused the call itself, so that the response is not from the HTTP service
+	// behind the device. The body then contains the reason.
 	RefusalHeader = direct.RefusalHeader
-	// MakerHeader and OwnerHeader have the accounts that the ledger records for the device.
+	// MakerHeader and OwnerHeader contain the account numbers of the device's maker and owner, according to the ledger.
 	MakerHeader = direct.HeaderPrefix + "Maker"
 	OwnerHeader = direct.HeaderPrefix + "Owner"
 	// ViaHeader is the device's address, or the URL of the portal that relays the connection.
@@ -67,7 +68,8 @@ type Transport struct {
 	devices map[direct.ID]*device
 }
 
-// Open returns the transport for a key file NAME.key, with the directory NAME.spending. portals is as in client.New.
+// Open returns the transport for the key file NAME.key. The transport stores its state in the directory NAME.spending.
+// The parameter portals is a comma-separated list of URLs, as for client.New.
 func Open(portals, keyFile string) (*Transport, error) {
 	seed, err := founders.ReadSeed(keyFile)
 	if err != nil {
@@ -85,7 +87,7 @@ func New(portals string, seed [32]byte, dir string) *Transport {
 	}
 }
 
-// Limits returns the limits, and the amount that counts towards today's.
+// Limits returns the spending limits, and how much of today's limit has been used.
 func (t *Transport) Limits(ctx context.Context) (l Limits, used uint64, err error) {
 	a, err := t.budget.Update(ctx, nil)
 	return a.Limits, a.Promised, err
@@ -100,12 +102,12 @@ func (t *Transport) SetLimits(ctx context.Context, l Limits) error {
 	return err
 }
 
-// Payments calls each with the payments from the UTC day of since.
+// Payments passes the recorded payments to the callback, starting with the UTC day that contains the given time.
 func (t *Transport) Payments(since time.Time, each func(Payment)) error {
 	return t.dir.Payments(since, each)
 }
 
-// CloseIdleConnections closes the connections without a call. The channels stay open.
+// CloseIdleConnections closes the connections that no call is using. The payment channels stay open.
 func (t *Transport) CloseIdleConnections() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

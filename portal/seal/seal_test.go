@@ -32,17 +32,17 @@ type vector struct {
 
 const vectorFile = "testdata/vectors.json"
 
-var write = flag.Bool("write-vectors", false, "make "+vectorFile+" anew")
+var writeVectors = flag.Bool("write-vectors", false, "make "+vectorFile+" anew")
 
-func bytesOf(t *testing.T, text string) []byte {
+func decodeHex(t *testing.T, text string) []byte {
 	t.Helper()
 	b, err := hex.DecodeString(text)
 	require.NoError(t, err)
 	return b
 }
 
-func vectors(t *testing.T) (list []vector) {
-	if *write {
+func loadVectors(t *testing.T) (list []vector) {
+	if *writeVectors {
 		for i, info := range [][]byte{Credential(7, market.ID{0: 0xAA, 15: 1}, 1004), Key(market.ID{0: 0xBB, 15: 2})} {
 			seed, secret := [32]byte{31: byte(i + 1)}, Secret{0: 0x5E, 31: byte(i)}
 			public := ed25519.NewKeyFromSeed(seed[:]).Public().(ed25519.PublicKey)
@@ -68,15 +68,15 @@ func vectors(t *testing.T) (list []vector) {
 
 // Sealed secrets are stored in the ledger, so every later release must be able to decrypt them.
 func TestVectors(t *testing.T) {
-	for _, v := range vectors(t) {
-		to, err := AccountKey(market.Key(bytesOf(t, v.Public)))
+	for _, v := range loadVectors(t) {
+		to, err := AccountKey(market.Key(decodeHex(t, v.Public)))
 		require.NoError(t, err)
 		require.Equal(t, v.To, hex.EncodeToString(to.Bytes()))
-		private, err := AccountSecret([32]byte(bytesOf(t, v.Seed)))
+		private, err := AccountSecret([32]byte(decodeHex(t, v.Seed)))
 		require.NoError(t, err)
 		require.Equal(t, v.Private, hex.EncodeToString(private.Bytes()))
 		require.Equal(t, to, private.PublicKey())
-		s, err := Open(private, bytesOf(t, v.Info), bytesOf(t, v.Sealed))
+		s, err := Open(private, decodeHex(t, v.Info), decodeHex(t, v.Sealed))
 		require.NoError(t, err)
 		require.Equal(t, v.Secret, hex.EncodeToString(s[:]))
 	}
@@ -87,8 +87,8 @@ var script string
 
 // Secrets sealed in Go can be decrypted in Python, and vice versa.
 func TestOtherLanguages(t *testing.T) {
-	t.Run("cryptography", func(t *testing.T) { other(t, "cryptography.hazmat.primitives.hpke", script) })
-	t.Run("marketplace.py", func(t *testing.T) { other(t, "cryptography", pythonClientScript) })
+	t.Run("cryptography", func(t *testing.T) { checkWithPython(t, "cryptography.hazmat.primitives.hpke", script) })
+	t.Run("marketplace.py", func(t *testing.T) { checkWithPython(t, "cryptography", pythonClientScript) })
 }
 
 // pythonClientScript performs the same check as script, but with the project's Python client instead of an HPKE
@@ -104,12 +104,12 @@ v = vectors[0]
 print(seal_to_account(account_key(v["seed"]), v["info"], v["secret"]).hex(), end="")
 `
 
-func other(t *testing.T, module, script string) {
-	v := vectors(t)[0]
+func checkWithPython(t *testing.T, module, script string) {
+	v := loadVectors(t)[0]
 	out := python.Run(t, []string{module}, script, vectorFile)
-	private, err := AccountSecret([32]byte(bytesOf(t, v.Seed)))
+	private, err := AccountSecret([32]byte(decodeHex(t, v.Seed)))
 	require.NoError(t, err)
-	s, err := Open(private, bytesOf(t, v.Info), bytesOf(t, out))
+	s, err := Open(private, decodeHex(t, v.Info), decodeHex(t, out))
 	require.NoError(t, err)
 	require.Equal(t, v.Secret, hex.EncodeToString(s[:]))
 }

@@ -57,7 +57,7 @@ func (h *AccountHolder) Show(ctx context.Context, number uint64) (s AccountSumma
 		Account: number, Key: fmt.Sprintf("%x", x.Key), Roles: x.Roles, Organisation: x.Org, Balance: x.Balance,
 		FreeStake: x.FreeStake,
 	}
-	for _, r := range grantable {
+	for _, r := range grantableRoles {
 		if i := slices.Index(s.Roles, r.apiName); i >= 0 {
 			s.Roles[i] = r.name
 		}
@@ -100,7 +100,7 @@ func requireBalance(ctx context.Context, c *client.Client, a *client.Account, am
 }
 
 // Rekey replaces the account's key and returns the account number. The caller must have stored the new private key
-// durably. Rekey is idempotent: it succeeds if only the new key has an account.
+// durably. Rekey is idempotent: it also succeeds if the old key has no account and the new key has one.
 func (h *AccountHolder) Rekey(ctx context.Context, next [32]byte) (uint64, error) {
 	c := client.New(h.Portal)
 	oldKey, newKey := auth.RealApp().Public(h.Key), auth.RealApp().Public(next)

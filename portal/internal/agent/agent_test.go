@@ -57,14 +57,14 @@ func TestSourceParsesURLsAndMessages(t *testing.T) {
 	require.Equal(t, "10.0.0.5:1883", broker.Host)
 	require.Equal(t, "ann", broker.User.Username())
 	require.Equal(t, "tele/kitchen/SENSOR", topic)
-	v, err := readingIn([]byte(`{"Time":"2026-01-01","ENERGY":{"Power":12.5}}`), field)
+	v, err := parseReading([]byte(`{"Time":"2026-01-01","ENERGY":{"Power":12.5}}`), field)
 	require.NoError(t, err)
 	require.Equal(t, 12.5, v)
-	v, err = readingIn([]byte(" 7 "), nil)
+	v, err = parseReading([]byte(" 7 "), nil)
 	require.NoError(t, err)
 	require.Equal(t, 7.0, v)
 	for _, text := range []string{"", "on", `{"ENERGY":{}}`, `{"ENERGY":3}`, `{"ENERGY":{"Power":"12"}}`, "5", "NaN"} {
-		_, err := readingIn([]byte(text), field)
+		_, err := parseReading([]byte(text), field)
 		require.Error(t, err, text)
 	}
 	for _, text := range []string{"", "tele/kitchen", "http://10.0.0.5/tele", "mqtt://10.0.0.5", "mqtt:///tele", "%"} {

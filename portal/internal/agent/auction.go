@@ -26,11 +26,11 @@ type Auction struct {
 	// class=1&bbox=47.3,8.4,47.5,8.7. If both are empty, Run only resumes the stored bids.
 	Devices []market.ID
 	Where   string
-	// Bid is the price offered for each device. Most is the amount locked for each device until its auction ends, which
-	// hides the actual bid. At least Bid is locked.
+	// Bid is the price offered for each device. Most is the amount locked for each device until its auction ends; locking
+	// more than Bid hides the actual bid. If Most is lower than Bid, Bid is locked.
 	Bid, Most uint64
-	// Term is the minimum duration of access; 0 is the owner's full term. Commit and Reveal are the phases of a new
-	// auction. They are raised to the minimum that the owner and the ledger require.
+	// Term is the minimum duration of access; 0 means the full duration that the owner offers. Commit and Reveal are the
+	// durations of the two phases of a new auction. Both are raised to the minimum that the owner and the ledger require.
 	Term, Commit, Reveal time.Duration
 	// Bond opens new auctions in bond mode: bidders lock the reserve price as a bond and the winner pays afterwards.
 	// A winner who does not pay in time forfeits the bond, and the win passes to the next bidder.
@@ -46,7 +46,8 @@ type BidUpdate struct {
 	// Event is "placed", "skipped", "revealed", "won", "lost", "unrevealed", "defaulted" or "unsold".
 	Event  string `json:"event"`
 	Device string `json:"device"`
-	// A placed bid has the auction's terms, and the deposit if this account opened the auction.
+	// The following fields are set for the event "placed". They hold the auction's terms and, if this account opened the
+	// auction, the deposit.
 	TermMS  uint64 `json:"termMs,string,omitempty"`
 	Reserve uint64 `json:"reserve,string,omitempty"`
 	Deposit uint64 `json:"deposit,string,omitempty"`
@@ -65,15 +66,16 @@ type bidder struct {
 	bids    *bidStore
 	readers errgroup.Group
 	rules   auctionRules
-	// skipped and failed hold the errors of individual bids that occurred before and after sending, respectively. Such
-	// errors never stop the other bids.
-	skipped, failed []error
-	// uncollected has the won auctions whose key could not be fetched. Their bids stay in the file for the next run.
-	uncollected map[id]bool
-	// handled holds the last completed stage of each auction, so that a repeated event does not cost another fee.
-	handled map[id]auctionStage
-	// funds is the part of the balance that is not reserved for any bid.
-	funds                 uint64
+	// skipErrors holds the errors that occurred before a bid was sent, and bidErrors holds those that occurred later. An
+	// error in one bid never stops the other bids.
+	skipErrors, bidErrors []error
+	// uncollectedWins is the set of won auctions whose access key could not be fetched. Their bids stay in the file for
+	// the next run.
+	uncollectedWins map[id]bool
+	// handledStages holds the last completed stage of each auction, so that a repeated event does not cost another fee.
+	handledStages map[id]auctionStage
+	// freeFunds is the part of the balance that is not reserved for any bid.
+	freeFunds             uint64
 	startedAt, reviewedAt time.Time
 }
 
@@ -95,14 +97,14 @@ func (b *bidder) report(device id, u BidUpdate) {
 func (b *bidder) skip(device market.ID, err error) {
 	b.Logger.Warn("no bid", "device", fmt.Sprintf("%x", device), "reason", err)
 	b.report(id(device), BidUpdate{Event: "skipped", Reason: err.Error()})
-	b.skipped = append(b.skipped, fmt.Errorf("no bid on %x: %w", device, err))
+	b.skipErrors = append(b.skipErrors, fmt.Errorf("no bid on %x: %w", device, err))
 }
 
 func (b *bidder) fail(device id, err error) {
 	failure := fmt.Errorf("bid on %x: %w", device, err)
-	if !slices.ContainsFunc(b.failed, func(old error) bool { return old.Error() == failure.Error() }) {
+	if !slices.ContainsFunc(b.bidErrors, func(old error) bool { return old.Error() == failure.Error() }) {
 		b.Logger.Error("a bid failed", "device", fmt.Sprintf("%x", device), "error", err)
-		b.failed = append(b.failed, failure)
+		b.bidErrors = append(b.bidErrors, failure)
 	}
 }
 
@@ -112,7 +114,9 @@ func (a *Auction) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b := &bidder{config: a, buyerSession: s, uncollected: map[id]bool{}, handled: map[id]auctionStage{}, startedAt: time.Now()}
+	b := &bidder{
+		config: a, buyerSession: s, uncollectedWins: map[id]bool{}, handledStages: map[id]auctionStage{}, startedAt: time.Now(),
+	}
 	if b.bids, err = openBids(a.Bids); err == nil {
 		err = errors.Join(b.run(ctx), b.bids.close())
 	}
@@ -124,7 +128,7 @@ func (b *bidder) run(ctx context.Context) error {
 		return err
 	}
 	devices, err := b.selectDevices(ctx)
-	if err == nil && len(devices) == 0 && !b.pending() {
+	if err == nil && len(devices) == 0 && !b.hasPendingBids() {
 		b.Logger.Warn("no pending bids to resume; check --key and --bids, or name a device to bid for", "file", b.config.Bids)
 	}
 	if err := b.loadFunds(ctx); err != nil {
@@ -133,18 +137,18 @@ func (b *bidder) run(ctx context.Context) error {
 	for part := range slices.Chunk(devices, maxAuctionBatch) {
 		err = errors.Join(err, b.placeBids(ctx, part))
 	}
-	if len(devices) > 0 && len(b.skipped) == len(devices) {
-		err = errors.Join(err, b.skipped[0])
+	if len(devices) > 0 && len(b.skipErrors) == len(devices) {
+		err = errors.Join(err, b.skipErrors[0])
 	}
-	if err != nil && b.pending() {
+	if err != nil && b.hasPendingBids() {
 		b.Logger.Error("continuing with the pending bids only", "error", err)
 	}
-	for b.pending() {
+	for b.hasPendingBids() {
 		if err := b.follow(ctx); err != nil {
 			return err
 		}
 	}
-	return errors.Join(err, errors.Join(b.failed...))
+	return errors.Join(err, errors.Join(b.bidErrors...))
 }
 
 // maxAuctionBatch is the number of auctions opened per transaction. It is the ledger's limit, unless the administrators
@@ -155,7 +159,7 @@ const maxAuctionBatch = 256
 func (b *bidder) selectDevices(ctx context.Context) ([]market.ID, error) {
 	list := slices.Clone(b.config.Devices)
 	if b.config.Where != "" {
-		if b.pending() {
+		if b.hasPendingBids() {
 			var cancel func()
 			ctx, cancel = context.WithTimeoutCause(ctx, reviewInterval, errors.New("the portal did not list the devices"))
 			defer cancel()
@@ -189,10 +193,10 @@ func (b *bidder) placeBids(ctx context.Context, devices []market.ID) error {
 	for _, window := range slices.Sorted(maps.Keys(byWindow)) {
 		for _, plans := range b.groupByRequest(byWindow[window]) {
 			if b.reviewIfDue(ctx); window != 0 {
-				b.open(ctx, window, plans)
+				b.openAuctions(ctx, window, plans)
 			}
 			for _, p := range plans {
-				if err := b.bid(ctx, p); err != nil {
+				if err := b.placeBid(ctx, p); err != nil {
 					b.fail(id(p.device), err)
 				}
 				b.reviewIfDue(ctx)
@@ -206,7 +210,7 @@ func (b *bidder) placeBids(ctx context.Context, devices []market.ID) error {
 func (b *bidder) groupByRequest(plans []bidPlan) (groups [][]bidPlan) {
 	for _, p := range plans {
 		i := slices.IndexFunc(groups, func(g []bidPlan) bool {
-			return g[0].term == p.term && (!b.config.Bond || g[0].reserve == p.reserve)
+			return g[0].term == p.term && (!b.config.Bond || g[0].reservePrice == p.reservePrice)
 		})
 		if i < 0 {
 			i, groups = len(groups), append(groups, nil)
@@ -216,30 +220,30 @@ func (b *bidder) groupByRequest(plans []bidPlan) (groups [][]bidPlan) {
 	return groups
 }
 
-// open starts auctions with one bidding window, and records failures in the plans.
-func (b *bidder) open(ctx context.Context, window uint64, plans []bidPlan) {
+// openAuctions opens an auction for each plan, with a bidding time of window ms. It records failures in the plans.
+func (b *bidder) openAuctions(ctx context.Context, window uint64, plans []bidPlan) {
 	if window > uint64(b.config.Commit.Milliseconds()) {
 		b.Logger.Warn("--commit is raised to "+periodText(window)+" to cover the owner's minimum", "devices", len(plans))
 	}
-	if b.revealMS() > uint64(b.config.Reveal.Milliseconds()) {
-		b.Logger.Warn("--reveal is raised to the ledger's minimum of " + periodText(b.revealMS()))
+	if b.revealWindowMS() > uint64(b.config.Reveal.Milliseconds()) {
+		b.Logger.Warn("--reveal is raised to the ledger's minimum of " + periodText(b.revealWindowMS()))
 	}
-	// The request names the term. Otherwise an owner could shorten the term first, so that the auction is not worth a
-	// bid, and keep the deposit.
+	// The request specifies the duration of access (Term). Otherwise an owner could shorten that duration just before the
+	// request executes. The auction would then not be worth a bid, and the owner would keep the deposit.
 	request := &market.AuctionBatchOpen{Kind: market.FirstPrice, Mode: market.Full, Term: plans[0].term}
 	if b.config.Bond {
-		request.Mode, request.Bond, request.PayMS = market.Bond, plans[0].reserve, b.payMS()
+		request.Mode, request.Bond, request.PayMS = market.Bond, plans[0].reservePrice, b.paymentWindowMS()
 	}
 	for _, p := range plans {
-		request.MaxPrice = max(request.MaxPrice, p.reserve) // the request is public, so it omits the bid
+		request.MaxPrice = max(request.MaxPrice, p.reservePrice) // the request is public, so it omits the bid
 		request.Devices = append(request.Devices, p.device)
 	}
 	var now status
 	var r *client.Receipt
 	err := getWithRetry(ctx, b.client, "/v1/status", &now)
 	if err == nil {
-		request.CommitUntil = now.current() + window
-		request.RevealUntil = request.CommitUntil + b.revealMS()
+		request.CommitUntil = now.currentTime() + window
+		request.RevealUntil = request.CommitUntil + b.revealWindowMS()
 		r, err = b.account.Send(ctx, request)
 	}
 	for i := range plans {
@@ -274,13 +278,13 @@ func liveAuction(ctx context.Context, c *client.Client, device market.ID) (a auc
 	return a, d.Applied, err
 }
 
-// bid commits to a bid in the auction that runs on a device. Its terms may differ from the planned ones.
-func (b *bidder) bid(ctx context.Context, p bidPlan) error {
+// placeBid commits to a bid in the auction that is running for a device. That auction's terms may differ from the plan.
+func (b *bidder) placeBid(ctx context.Context, p bidPlan) error {
 	a, _, err := liveAuction(ctx, b.client, p.device)
 	if err != nil {
 		return err
 	}
-	b.funds += p.budget
+	b.freeFunds += p.budget
 	if err = cmp.Or(b.checkAuction(&a, p.term), b.checkLength(&a)); err == nil {
 		_, err = b.reserveFunds(&a, 0)
 	}
@@ -318,7 +322,7 @@ func (b *bidder) commit(ctx context.Context, x bid, a *auction) error {
 	}
 	sealed := market.BidCommitment(b.chain, market.ID(x.Auction), b.account.Number, x.Amount, market.Hash(x.Salt))
 	_, err := b.account.Send(ctx, &market.BidCommit{Auction: market.ID(x.Auction), Lock: lock, Commitment: sealed})
-	if err != nil { // the transaction of an interrupted run may have overtaken this one
+	if err != nil { // an interrupted run may have sent the same commitment, which executed first
 		var mine struct{ Commitment hash }
 		path := fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number)
 		if err := getWithRetry(ctx, b.client, path, &mine); err != nil && !isNotFound(err) {
@@ -337,22 +341,23 @@ func (b *bidder) commit(ctx context.Context, x bid, a *auction) error {
 	return b.bids.setFine(x.Auction, b.rules.fine(lock))
 }
 
-// advance runs a step and records its failure. The bid stays in the file until its auction has closed.
+// advance performs the action that a bid needs in the current phase of its auction, and records any error. The bid
+// stays in the file until its auction has closed.
 func (b *bidder) advance(ctx context.Context, x bid) {
-	if b.uncollected[x.Auction] {
+	if b.uncollectedWins[x.Auction] {
 		return
 	}
 	var a auction
 	err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x", x.Auction), &a)
 	stage := auctionStage{a.Phase, a.Position}
-	if last, ok := b.handled[x.Auction]; ok && last == stage {
+	if last, ok := b.handledStages[x.Auction]; ok && last == stage {
 		return
 	}
 	if err == nil || isNotFound(err) {
 		err = b.step(ctx, x, a)
 	}
 	if err == nil || errors.Is(err, errUnpaid) {
-		b.handled[x.Auction] = stage
+		b.handledStages[x.Auction] = stage
 	}
 	if err != nil && ctx.Err() == nil {
 		b.fail(x.Device, err)
@@ -372,8 +377,8 @@ func (b *bidder) reviewIfDue(ctx context.Context) {
 	}
 }
 
-// pending reports whether any bid awaits an event.
-func (b *bidder) pending() bool { return len(b.bids.list) > len(b.uncollected) }
+// hasPendingBids reports whether any bid is still waiting for its auction to proceed.
+func (b *bidder) hasPendingBids() bool { return len(b.bids.list) > len(b.uncollectedWins) }
 
 // follow advances all pending bids, and then advances each bid whenever its auction changes phase. It returns when all
 // auctions have ended or when events may have been missed.
@@ -382,7 +387,7 @@ func (b *bidder) follow(ctx context.Context) error {
 	if err := getWithRetry(ctx, b.client, "/v1/status", &now); err != nil {
 		return err
 	}
-	if b.review(ctx); !b.pending() {
+	if b.review(ctx); !b.hasPendingBids() {
 		return nil
 	}
 	const eventFilter = "type=auctionRevealing,paymentDue,auctionAwarded,keyDelivered,keyWithheld,auctionCancelled,auctionFailed"
@@ -398,7 +403,7 @@ func (b *bidder) follow(ctx context.Context) error {
 		object, _ := ParseID(e.Object) // a malformed event matches no bid
 		if x, ours := b.bids.find(object); ours {
 			b.advance(ctx, x)
-			if !b.pending() {
+			if !b.hasPendingBids() {
 				return nil
 			}
 		}
@@ -437,7 +442,7 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 		}
 		return err
 	case "reveal":
-		if x.Fine == 0 { // an earlier run may have revealed it, and a repetition costs a fee
+		if x.Fine == 0 { // an earlier run may have revealed the bid, and revealing it again costs a fee
 			var mine struct{ State string }
 			err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), &mine)
 			if isNotFound(err) || mine.State == "revealed" {
@@ -470,7 +475,7 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 			break
 		}
 		if err := b.collectKey(ctx, market.ID(x.Device)); err != nil {
-			b.uncollected[x.Auction] = true
+			b.uncollectedWins[x.Auction] = true
 			return err
 		}
 	default:
@@ -487,7 +492,7 @@ func (b *bidder) collectKey(ctx context.Context, d market.ID) error {
 		return err
 	}
 	access, err := b.openGrant(ctx, d, g)
-	if errors.Is(err, errWonKey) {
+	if errors.Is(err, errInvalidAuctionKey) {
 		b.Logger.Error("the owner sent an invalid key", "device", fmt.Sprintf("%x", d), "error", err)
 		return nil
 	}

@@ -15,12 +15,12 @@ const bondMode = "bond"
 
 var errUnpaid = errors.New("cannot pay the winning bid")
 
-// payMS is each candidate's time to pay in a new auction, or 0 without bond mode.
-func (b *bidder) payMS() uint32 {
+// paymentWindowMS returns how long each successive winner of a new auction has to pay. It is 0 unless bond mode is on.
+func (b *bidder) paymentWindowMS() uint32 {
 	if !b.config.Bond {
 		return 0
 	}
-	return uint32(min(2*b.revealMS(), math.MaxUint32))
+	return uint32(min(2*b.revealWindowMS(), math.MaxUint32))
 }
 
 // payAward pays the bid if it is this account's turn.
@@ -40,14 +40,16 @@ func (b *bidder) payAward(ctx context.Context, x bid, a *auction) error {
 	return err
 }
 
-// settleBond reports and drops a revealed bid that has forfeited its bond.
+// settleBond checks whether a revealed bid has forfeited its bond by not being paid. If so, it reports the loss and
+// deletes the bid.
 func (b *bidder) settleBond(ctx context.Context, x bid, a *auction) (forfeited bool, err error) {
 	if a.Mode != bondMode || a.Position == 0 {
 		return false, nil
 	}
 	var mine struct{ State string }
 	err = getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), &mine)
-	// the bid was pruned; it defaulted if a lower bid won, or if every bidder had its turn to pay
+	// If the ledger has pruned the bid, infer the outcome: the bond was forfeited if a lower bid won, or if every bidder
+	// had its turn to pay.
 	if forfeited = mine.State == "defaulted"; isNotFound(err) {
 		forfeited = a.Winner != 0 && a.Price < x.Amount || a.Phase == "failed" && uint64(a.Position) < b.rules.cascade
 	} else if err != nil {

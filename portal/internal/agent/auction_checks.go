@@ -13,7 +13,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// windowMarginMS is added to an owner's minimum bidding time, which the ledger measures when it executes the request.
+// windowMarginMS is added to an owner's minimum bidding time. The margin is needed because the ledger measures that
+// time from when it executes the request, which is later than when the request is built.
 const windowMarginMS = 10_000
 
 // auctionRules are the ledger's parameters that concern a bidder.
@@ -25,14 +26,14 @@ func (b *bidder) loadRules(ctx context.Context) (err error) {
 		market.RulesVersion: &r.version, market.WMin: &r.minWindow, market.GrantTerm: &r.defaultTerm,
 		market.HoldPrice: &r.holdPrice, market.NoRevealBps: &r.fineBps, market.Cascade: &r.cascade,
 	} {
-		if *into, err = param(ctx, b.client, p); err != nil {
+		if *into, err = fetchParam(ctx, b.client, p); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// fine is the part of a lock that an unrevealed bid forfeits.
+// fine returns the part of the locked amount that a bidder loses by not revealing its bid.
 func (r *auctionRules) fine(lock uint64) uint64 {
 	return lock/10_000*r.fineBps + lock%10_000*r.fineBps/10_000
 }
@@ -42,7 +43,7 @@ type bidPlan struct {
 	device market.ID
 	// term is the duration of access in ms. window is the bidding time of a new auction, or 0 if one is running.
 	term, window uint64
-	reserve      uint64
+	reservePrice uint64
 	// budget is the part of the balance that is set aside for the bid.
 	budget uint64
 	// openErr is the portal's reason for not opening the auction. It has no proof, so the bidder still checks the
@@ -52,7 +53,8 @@ type bidPlan struct {
 	resumed bool
 }
 
-// plan checks a bid against the running auction, or else the owner's terms, and subtracts its cost from funds.
+// plan checks a bid against the device's running auction or, if none is running, against the owner's terms. It
+// subtracts the bid's cost from freeFunds.
 func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err error) {
 	var d struct {
 		ownerTerms
@@ -81,11 +83,11 @@ func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err err
 		return p, errors.New("the owner does not offer the device at auction")
 	default:
 		p.window = uint64(max(1, b.config.Commit.Milliseconds()))
-		if b.rules.version < 2 { // any term costs the same
+		if b.rules.version < 2 { // in these rules, the price does not depend on the duration of access
 			a.Term = p.term
 			break
 		}
-		if b.rules.version < ownerTermsRules {
+		if b.rules.version < ownerTermsRulesVersion {
 			a.Term = min(a.Term, p.term)
 		} else {
 			p.window = max(p.window, min(cmp.Or(d.WindowMS, b.rules.minWindow), 1<<60)+windowMarginMS)
@@ -96,7 +98,7 @@ func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err err
 		}
 		a.Reserve = max(d.MinPrice, prorate(d.HourPrice, a.Term, hour))
 		if b.config.Bond {
-			a.Mode, a.Bond, a.PayMS = bondMode, a.Reserve, b.payMS()
+			a.Mode, a.Bond, a.PayMS = bondMode, a.Reserve, b.paymentWindowMS()
 		}
 	}
 	if err := cmp.Or(b.checkAuction(&a, p.term), b.checkLength(&a)); err != nil {
@@ -108,7 +110,7 @@ func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err err
 	if err := b.checkOverlap(ctx, device, feed.ID(b.chain, device, feed.Live), a.Term); err != nil {
 		return p, err
 	}
-	p.reserve = a.Reserve
+	p.reservePrice = a.Reserve
 	p.budget, err = b.reserveFunds(&a, costs)
 	return p, err
 }
@@ -121,15 +123,15 @@ func (b *bidder) loadFunds(ctx context.Context) error {
 	if err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/accounts/%d", b.account.Number), &own); err != nil {
 		return err
 	}
-	b.funds = own.Balance
+	b.freeFunds = own.Balance
 	for _, x := range b.bids.list {
 		var a auction
 		if err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x", x.Auction), &a); err != nil && !isNotFound(err) {
 			return err
 		}
 		if a.Phase == "commit" || a.Phase == "reveal" || a.Phase == "pay" {
-			if b.funds -= min(b.funds, 2*uint64(b.account.Fee())); a.Mode == bondMode {
-				b.funds -= min(b.funds, x.Amount)
+			if b.freeFunds -= min(b.freeFunds, 2*uint64(b.account.Fee())); a.Mode == bondMode {
+				b.freeFunds -= min(b.freeFunds, x.Amount)
 			}
 		}
 	}
@@ -143,21 +145,21 @@ func (b *bidder) reserveFunds(a *auction, opening uint64) (budget uint64, err er
 	if a.Mode == bondMode { // the bond is still locked when the winner pays
 		lock, costs = b.config.Bid, costs+min(a.Bond, 1<<63)+fee
 	}
-	if b.funds < lock || b.funds-lock < costs {
+	if b.freeFunds < lock || b.freeFunds-lock < costs {
 		return 0, fmt.Errorf("the bid locks %d tokens and needs %d for deposit and fees, but the remaining balance is %d",
-			lock, costs, b.funds)
+			lock, costs, b.freeFunds)
 	}
-	b.funds -= lock + costs
+	b.freeFunds -= lock + costs
 	return lock + costs - opening, nil
 }
 
-// lengthMS is the duration of an auction that this bidder opens with a bidding window.
-func (b *bidder) lengthMS(window uint64) uint64 {
-	return window + b.revealMS() + b.rules.cascade*uint64(b.payMS())
+// auctionLengthMS returns the total duration of an auction that this bidder opens with the given bidding time.
+func (b *bidder) auctionLengthMS(window uint64) uint64 {
+	return window + b.revealWindowMS() + b.rules.cascade*uint64(b.paymentWindowMS())
 }
 
 func (b *bidder) deposit(window uint64) uint64 {
-	return prorate(1, b.lengthMS(window)+windowMarginMS, hour) * b.rules.holdPrice
+	return prorate(1, b.auctionLengthMS(window)+windowMarginMS, hour) * b.rules.holdPrice
 }
 
 // checkWindow rejects an owner's minimum bidding time that costs much more time or money than the user asked for.
@@ -174,24 +176,24 @@ func (b *bidder) checkWindow(window uint64) error {
 	return nil
 }
 
-func (b *bidder) revealMS() uint64 {
+func (b *bidder) revealWindowMS() uint64 {
 	return max(uint64(b.config.Reveal.Milliseconds()), b.rules.minWindow)
 }
 
 // checkLength rejects another account's auction that locks the bid for much longer than the user asked for.
 func (b *bidder) checkLength(a *auction) error {
-	left := a.RevealUntil - min(a.RevealUntil, b.portal.current()+uint64(time.Since(b.startedAt).Milliseconds()))
+	left := a.RevealUntil - min(a.RevealUntil, b.portalStatus.currentTime()+uint64(time.Since(b.startedAt).Milliseconds()))
 	if a.Mode == bondMode {
 		left += b.rules.cascade * uint64(a.PayMS)
 	}
-	if a.Requester != b.account.Number && left > b.lengthMS(uint64(b.config.Commit.Milliseconds()))+maxImposedMS {
+	if a.Requester != b.account.Number && left > b.auctionLengthMS(uint64(b.config.Commit.Milliseconds()))+maxImposedMS {
 		return fmt.Errorf("the auction may lock the bid for %s: bid later, or raise --commit to accept that",
 			periodText(left))
 	}
 	return nil
 }
 
-// checkAuction returns an error if the bid cannot win the auction, or would win less than term.
+// checkAuction returns an error if the bid cannot win the auction, or if the auction sells less than term ms of access.
 func (b *bidder) checkAuction(a *auction, term uint64) error {
 	switch {
 	case a.Phase != "commit" || a.Kind == "english":
@@ -211,7 +213,7 @@ func (b *bidder) checkAuction(a *auction, term uint64) error {
 	return nil
 }
 
-// missedReveal reports whether a closed auction fined the bid.
+// missedReveal reports whether the bid was fined because it was not revealed before the auction closed.
 func (b *bidder) missedReveal(ctx context.Context, x bid, a *auction) (bool, error) {
 	var mine struct{ State string }
 	err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), &mine)

@@ -34,7 +34,7 @@ func (s *deviceFixture) bidUntil(event string, a Auction) (last BidUpdate, err e
 	return last, err
 }
 
-// newAuctionFixture returns a shop whose ledger time equals the portal's clock.
+// newAuctionFixture returns a deviceFixture whose ledger time equals the portal's clock.
 func newAuctionFixture(t *testing.T, rules uint8) *deviceFixture {
 	s := newDeviceFixture(t, rules)
 	s.setClock(1, 0)
@@ -110,7 +110,7 @@ func TestAccessSignsTerms(t *testing.T) {
 		require.NoError(t, pay(1), "a shortened unit must be signed")
 		if rules == 5 {
 			require.True(t, rejectedWith(pay(3), market.ErrTermsChanged))
-			s.sell()
+			s.sellDevice()
 			require.ErrorContains(t, pay(5), "has not set a price")
 		}
 	}
@@ -124,13 +124,14 @@ func TestBuyerRefusesASilentDevice(t *testing.T) {
 		portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"heard":true,"silentMs":"%d"}`, c.ms)
 		}))
-		s := buyerSession{Buyer: &Buyer{Logger: orSilent(nil), AllowSilent: c.allow}, client: client.New(portal.URL)}
+		s := buyerSession{Buyer: &Buyer{Logger: loggerOrDiscard(nil), AllowSilent: c.allow}, client: client.New(portal.URL)}
 		require.Equal(t, c.ok, s.checkActivity(t.Context(), market.ID{}) == nil, c)
 		portal.Close()
 	}
 }
 
-// The commitment of an interrupted run may execute after the next run has found it missing.
+// An interrupted run's commitment may execute late, after the next run has found no bid in the ledger. The bid's salt
+// must be kept in that case.
 func TestRepeatedCommitmentKeepsTheSalt(t *testing.T) {
 	s := newAuctionFixture(t, 5)
 	a := Auction{Devices: []market.ID{s.device}, Bid: 800, Bids: filepath.Join(t.TempDir(), "bids")}
@@ -146,7 +147,8 @@ func TestRepeatedCommitmentKeepsTheSalt(t *testing.T) {
 	require.Len(t, stored.list, 1)
 }
 
-// An auction in bond mode that overtakes the bidder's own needs more funds than planned.
+// Another auction, in bond mode, opens just before the bidder's own. Winning it would need more funds than the bidder
+// planned for, so the bidder must not bid.
 func TestBidderSkipsAWinThatItCannotPay(t *testing.T) {
 	s := newAuctionFixture(t, 5)
 	s.send(&market.AuctionOpen{
@@ -159,8 +161,8 @@ func TestBidderSkipsAWinThatItCannotPay(t *testing.T) {
 	stored, err := openBids(filepath.Join(t.TempDir(), "bids"))
 	require.NoError(t, err)
 	defer stored.close()
-	b := bidder{buyerSession: buyer, config: &a, bids: stored, funds: 1000}
-	require.NoError(t, b.bid(t.Context(), bidPlan{device: s.device, budget: 2000}))
+	b := bidder{buyerSession: buyer, config: &a, bids: stored, freeFunds: 1000}
+	require.NoError(t, b.placeBid(t.Context(), bidPlan{device: s.device, budget: 2000}))
 	require.Empty(t, stored.list)
-	require.ErrorContains(t, b.skipped[0], "remaining balance is 3000")
+	require.ErrorContains(t, b.skipErrors[0], "remaining balance is 3000")
 }

@@ -18,8 +18,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Auditor measures the uptime of a device's live readings, for the services that its owner or its buyers post. The
-// ledger pays or slashes providers by its reports. It must not belong to a client's or provider's organisation.
+// Auditor measures the uptime of a device's live readings, for the services that the device's owner or buyers post. The
+// ledger pays or slashes providers based on the auditor's reports. The auditor's account must not belong to a client's
+// or provider's organisation.
 type Auditor struct {
 	// Portal is the portal's URL, and Key is the private key of the auditor's account.
 	Portal string
@@ -43,7 +44,7 @@ type Auditor struct {
 type auditor struct {
 	*Auditor
 	*party
-	listened bool // listen has run before
+	hasListened bool // true after the first call of auditor.listen
 
 	mu             sync.Mutex
 	tally          *tally
@@ -55,11 +56,11 @@ type auditor struct {
 	brokerHeartbeat, processHeartbeat *heartbeat
 	stallsCopiedAt                    uint64
 	broker                            brokerInfo
-	// countedAt is the ledger time of the last call of count. graceUntil is the end of the grace period after the
+	// countedAt is the ledger time of the last call of updateTally. graceUntil is the end of the grace period after the
 	// device's last move to another broker or owner.
 	countedAt, graceUntil uint64
-	// skipped holds, by service, the epoch that this auditor leaves to other auditors.
-	skipped map[market.ID]uint32
+	// skippedEpochs maps a service to the epoch on which this auditor will not report. Other auditors may report on it.
+	skippedEpochs map[market.ID]uint32
 }
 
 // saveCountsInterval is how often the tally is saved. It bounds the measurements lost in a power cut.
@@ -77,19 +78,19 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 		a.Logger = slog.New(slog.DiscardHandler)
 	}
 	own := *a // copied, because the Clock set below is valid only for this run
-	w := &auditor{Auditor: &own, skipped: make(map[market.ID]uint32)}
+	w := &auditor{Auditor: &own, skippedEpochs: make(map[market.ID]uint32)}
 	if w.party, err = newParty(ctx, a.Portal, a.Key, a.Device, "auditor", a.Logger); err != nil {
 		return err
 	}
 	if w.Clock == nil {
-		w.Clock, w.brokerHeartbeat = w.clock, newHeartbeat(stopwatch())
-		w.processHeartbeat = newHeartbeat(w.brokerHeartbeat.elapsed)
+		w.Clock, w.brokerHeartbeat = w.clock, newHeartbeat(newStopwatch())
+		w.processHeartbeat = newHeartbeat(w.brokerHeartbeat.elapsedMS)
 	}
-	list, applied, err := w.assigned(ctx)
+	list, applied, err := w.assignedServices(ctx)
 	if err != nil {
 		return err
 	}
-	if err := w.checkIndependent(ctx, w.owner, "owns the device"); err != nil {
+	if err := w.checkIndependent(ctx, w.deviceOwner, "owns the device"); err != nil {
 		return err
 	}
 	for i := range list {
@@ -105,7 +106,7 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 	w.tally.track(list, w.Clock())
 	w.countedAt = w.Clock()
 	var listening sync.WaitGroup
-	stop := background(ctx, &listening, func(ctx context.Context) {
+	stop := runInBackground(ctx, &listening, func(ctx context.Context) {
 		if w.processHeartbeat != nil {
 			listening.Go(func() { w.processHeartbeat.watchProcess(ctx) })
 		}
@@ -118,8 +119,8 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 	return errors.Join(err, w.save())
 }
 
-// assigned returns the services that accept reports from this auditor.
-func (w *auditor) assigned(ctx context.Context) ([]service, uint64, error) {
+// assignedServices returns the services that accept reports from this auditor.
+func (w *auditor) assignedServices(ctx context.Context) ([]service, uint64, error) {
 	list, applied, err := w.services(ctx)
 	foreign := func(s service) bool { return s.Auditor != 0 && s.Auditor != w.account.Number }
 	return slices.DeleteFunc(list, foreign), applied, err
@@ -129,7 +130,7 @@ func (w *auditor) assigned(ctx context.Context) ([]service, uint64, error) {
 // rule.
 func (w *auditor) checkIndependent(ctx context.Context, party uint64, what string) error {
 	x, err := w.readAccount(ctx, party)
-	if err == nil && x.Org == w.self.Org {
+	if err == nil && x.Org == w.accountRecord.Org {
 		err = fmt.Errorf("account %d, which %s, belongs to organisation %d like this auditor: the auditor must be from an independent organisation", party, what, x.Org)
 	}
 	return err
@@ -147,26 +148,27 @@ func (w *auditor) noteDevice(d device, lookupErr error) {
 	}
 }
 
-// excuseMove handles a device's move to another broker or owner. It discards the preceding silence, because the
-// provider may have followed the move first, and starts a grace period in which the provider can reconnect.
+// excuseMove handles a device's move to another broker or owner. The provider may have switched before the auditor did,
+// so the preceding time without readings is discarded. excuseMove also starts a grace period in which the provider can
+// reconnect.
 func (w *auditor) excuseMove() {
 	w.mu.Lock()
 	if w.brokerHeartbeat != nil {
 		w.brokerHeartbeat.beat(true)
 	}
 	w.graceUntil = w.Clock() + reconnectGraceMS
-	w.count()
+	w.updateTally()
 	w.mu.Unlock()
 	w.discardRecentSilence()
 }
 
 // listen counts the readings at a broker, and watches that broker for stalls, until ctx ends.
 func (w *auditor) listen(ctx context.Context, at brokerInfo) {
-	if w.listened {
+	if w.hasListened {
 		w.excuseMove()
 	}
 	w.mu.Lock()
-	w.listened, w.broker = true, at
+	w.hasListened, w.broker = true, at
 	w.mu.Unlock()
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -206,7 +208,7 @@ func (w *auditor) listen(ctx context.Context, at brokerInfo) {
 func (w *auditor) setListening(now bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.count()
+	w.updateTally()
 	w.listening, w.listeningSince = now, w.Clock()
 }
 
@@ -224,7 +226,7 @@ func (w *auditor) discardRecentSilence() {
 // save updates the tally and writes it to the file Counts.
 func (w *auditor) save() error {
 	w.mu.Lock()
-	w.count()
+	w.updateTally()
 	text, err := w.tally.encode()
 	w.mu.Unlock() // a slow disk must not delay the timestamps of readings
 	if err != nil || w.Counts == "" {
@@ -233,17 +235,17 @@ func (w *auditor) save() error {
 	return disk.Replace(w.Counts, text)
 }
 
-// count adds the observed time and the stalls since its last call to the tally.
-func (w *auditor) count() {
+// updateTally adds the observed time and the stalls since its last call to the tally.
+func (w *auditor) updateTally() {
 	var ofProcess, ofBroker []span
 	at := w.Clock()
 	if w.brokerHeartbeat != nil {
-		now := w.brokerHeartbeat.elapsed()
+		now := w.brokerHeartbeat.elapsedMS()
 		w.tally.rewind(at)
 		w.listeningSince = min(w.listeningSince, at)
 		ledgerTime := func(t uint64) uint64 { return at - min(at, span{t, now}.length()) }
 		newStalls := func(h *heartbeat) (list []span) {
-			for _, s := range h.since(w.stallsCopiedAt) {
+			for _, s := range h.stallsSince(w.stallsCopiedAt) {
 				list = append(list, span{ledgerTime(s[0]), ledgerTime(s[1])})
 			}
 			return list
@@ -261,15 +263,16 @@ func (w *auditor) count() {
 	}
 }
 
-// adjustTime reads ledger time, and updates the tally before and after the estimate may step back.
+// adjustTime refreshes the estimate of ledger time. The estimate may jump backwards, so the tally is updated both
+// before and after.
 func (w *auditor) adjustTime(ctx context.Context) {
 	count := func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.count()
+		w.updateTally()
 	}
 	count()
-	w.now(ctx)
+	w.refreshClock(ctx)
 	count()
 }
 
@@ -277,7 +280,7 @@ func (w *auditor) adjustTime(ctx context.Context) {
 func (w *auditor) follow(ctx context.Context, list []service, applied uint64) (err error) {
 	if len(list) == 0 {
 		w.log.Info("no active service uses this auditor for these readings; waiting for one",
-			"device", fmt.Sprintf("%x", w.device), "owner", w.owner)
+			"device", fmt.Sprintf("%x", w.device), "owner", w.deviceOwner)
 	}
 	saveTicker := time.NewTicker(saveCountsInterval)
 	defer saveTicker.Stop()
@@ -314,7 +317,7 @@ func (w *auditor) follow(ctx context.Context, list []service, applied uint64) (e
 			continue
 		}
 		w.adjustTime(ctx)
-		if list, _, err = w.assigned(ctx); err != nil {
+		if list, _, err = w.assignedServices(ctx); err != nil {
 			return ignoreCancellation(ctx, err)
 		}
 		w.pruneTally(list)
@@ -325,7 +328,7 @@ func (w *auditor) follow(ctx context.Context, list []service, applied uint64) (e
 func (w *auditor) nextDue(list []service) (next *service, at uint64) {
 	for i := range list {
 		s := &list[i]
-		left, skipped := w.skipped[market.ID(s.Service)]
+		left, skipped := w.skippedEpochs[market.ID(s.Service)]
 		if s.Mechanism != "uptime" || s.State != "active" || s.Judged == s.Epochs || skipped && left == s.Judged {
 			continue
 		}
@@ -381,24 +384,24 @@ func (w *auditor) reportEpoch(ctx context.Context, s *service) error {
 	up, measured := w.tally.measure(s, j.Provider)
 	doubtful := false
 	if s.Hire {
-		up, measured, doubtful = w.tally.measureHired(s, j.Provider)
+		up, measured, doubtful = w.tally.measureHiredSensor(s, j.Provider)
 	}
 	w.mu.Unlock()
 	switch {
 	case s.DelayMS != 0:
 		log.Warn("report skipped: the client also bounds the delay of readings, which this auditor does not measure")
-	case causes[j.Cause] == market.CauseRevoked:
+	case causeByName[j.Cause] == market.CauseRevoked:
 		return w.abstain(ctx, log, s, market.CauseRevoked.String())
 	case doubtful:
 		return w.abstain(ctx, log, s, "readings are missing while the owner's broker stalled, moved or was unreachable")
-	case !s.Hire && (d.Owner != w.owner || d.Revoked):
+	case !s.Hire && (d.Owner != w.deviceOwner || d.Revoked):
 		log.Warn("report skipped: the provider cannot publish, because the device was sold or revoked")
 	case !measured:
 		log.Warn("report skipped: this auditor observed less than half of the epoch, or no reading was due yet")
 	default:
 		p := &market.UptimeReport{Service: id, Epoch: epoch, UpMS: up, TotalMS: total}
 		if up < total {
-			p.Cause = w.reportable(ctx, market.CauseMissing)
+			p.Cause = w.reportableCause(ctx, market.CauseMissing)
 		}
 		_, err := w.account.Send(ctx, p)
 		switch {
@@ -418,6 +421,6 @@ func (w *auditor) reportEpoch(ctx context.Context, s *service) error {
 			}
 		}
 	}
-	w.skipped[id] = epoch
+	w.skippedEpochs[id] = epoch
 	return nil
 }

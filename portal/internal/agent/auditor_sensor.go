@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// The owner of a hired sensor chooses its broker, so the owner can fake stalls, disconnect the auditor, or move and
-// hide the broker. An epoch is therefore paid only if it passes with such periods counted as downtime, and slashed only
-// if it fails even with them excluded.
+// A hired sensor is a device whose owner is paid for its uptime. The owner chooses the sensor's broker, and so can fake
+// stalls, disconnect the auditor, or move and hide the broker. An epoch is therefore paid only if it passes when these
+// interruptions count as downtime. It is slashed only if it fails even when they are excluded.
 
 // countExcused extends tally.Running and tally.Excused to the present. The stalls are in ledger time.
 func (w *auditor) countExcused(now uint64, ofProcess, ofBroker []span) {
@@ -35,9 +35,9 @@ func (w *auditor) countExcused(now uint64, ofProcess, ofBroker []span) {
 	}
 }
 
-// measureHired is like measure for a hired sensor. doubtful means that the verdict depends on time in which the owner
-// may have kept the auditor from the readings.
-func (t *tally) measureHired(s *service, provider uint64) (upMS uint64, ok, doubtful bool) {
+// measureHiredSensor is like tally.measure, but for a hired sensor. The result doubtful is true if the verdict depends
+// on periods in which the owner may have blocked the auditor's access to the readings.
+func (t *tally) measureHiredSensor(s *service, provider uint64) (upMS uint64, ok, doubtful bool) {
 	x := t.Services[fmt.Sprintf("%x", s.Service)]
 	if len(x.Handovers) == 0 {
 		return 0, false, false
@@ -56,7 +56,7 @@ func (t *tally) measureHired(s *service, provider uint64) (upMS uint64, ok, doub
 // abstain settles an epoch as unpaid, which costs the provider only the service's fine.
 func (w *auditor) abstain(ctx context.Context, log *slog.Logger, s *service, reason string) error {
 	log.Warn("reporting the provider as unreachable: " + reason)
-	w.skipped[market.ID(s.Service)] = s.Judged
+	w.skippedEpochs[market.ID(s.Service)] = s.Judged
 	_, err := w.account.Send(ctx, &market.VerdictAbstain{Service: market.ID(s.Service), Epoch: s.Judged})
 	return logRejection(log, "the ledger rejected the abstention", err)
 }

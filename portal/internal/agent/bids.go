@@ -17,7 +17,7 @@ type bid struct {
 	Device  id     `json:"device"`
 	Amount  uint64 `json:"amount,string"`
 	Salt    hash   `json:"salt"`
-	// Fine is the penalty at stake between the commitment and the reveal, and otherwise 0.
+	// Fine is the penalty for not revealing the bid. It is 0 before the commitment and after the reveal.
 	Fine uint64 `json:"fine,string,omitempty"`
 }
 
@@ -60,7 +60,7 @@ func (b *bidStore) drop(auction market.ID) error {
 	return b.write()
 }
 
-// setFine stores the fine at stake for a committed bid. A fine of 0 records that the bid was revealed.
+// setFine stores the penalty for not revealing a committed bid. A fine of 0 records that the bid was revealed.
 func (b *bidStore) setFine(auction id, fine uint64) error {
 	for i := range b.list {
 		if b.list[i].Auction == auction {

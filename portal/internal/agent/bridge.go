@@ -27,8 +27,8 @@ const (
 	tokenLookupTimeout = 5 * time.Second
 	// chargeRetryInterval is how often unfinished charges are rechecked while the station sends no events.
 	chargeRetryInterval = 10 * time.Second
-	// expiryMarginMS is how long before a reservation expires its session is started even though the charge's first event
-	// has not arrived.
+	// expiryMarginMS is a safety margin before a reservation expires. Within this margin, the session is started even if
+	// the charge's first event has not arrived.
 	expiryMarginMS = 60_000
 )
 
@@ -40,10 +40,10 @@ type bridge struct {
 	log      *slog.Logger
 	sender   *client.Account
 	endpoint *ocpp.Endpoint
-	// wakeReport and wakeEnforce signal a new event to the report and enforce loops.
+	// wakeReport and wakeEnforce signal a new event to the loops in bridge.report and bridge.stopUnpaidCharges.
 	wakeReport, wakeEnforce chan struct{}
-	// lookups is a semaphore for the token lookups of remote starts.
-	lookups chan struct{}
+	// lookupSemaphore is a semaphore for the token lookups of remote starts.
+	lookupSemaphore chan struct{}
 
 	mu      sync.Mutex // guards charges and its elements
 	charges *persistentList[*charge]
@@ -52,7 +52,7 @@ type bridge struct {
 // sessions returns the sessions that occupy a connector of the station. It lists reserved sessions before active ones,
 // so that it cannot miss a session that starts in between.
 func (b *bridge) sessions(ctx context.Context) (list []session, _ error) {
-	for _, state := range []string{reserved, active} {
+	for _, state := range []string{sessionReserved, sessionActive} {
 		if _, err := forEachItem(ctx, b.client, fmt.Sprintf("/v1/devices/%x/sessions?limit=500&state=%s", b.ID(), state), func(s session) { list = append(list, s) }); err != nil {
 			return nil, err
 		}
@@ -67,24 +67,24 @@ func (b *bridge) token(ctx context.Context, s *session) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text, _ := token(b.Key, driver.Key, s.Session)
+	text, _ := deriveToken(b.Key, driver.Key, s.Session)
 	return text, nil
 }
 
-// reservation returns the session of a token.
-func (b *bridge) reservation(ctx context.Context, shown string) (session, ocpp.Status) {
+// findReservation returns the session of a token.
+func (b *bridge) findReservation(ctx context.Context, shown string) (session, ocpp.Status) {
 	ctx, cancel := context.WithTimeout(ctx, tokenLookupTimeout)
 	defer cancel()
 	list, err := b.sessions(ctx)
 	for i := 0; err == nil && i < len(list); i++ {
 		var want string
 		if want, err = b.token(ctx, &list[i]); want != "" && subtle.ConstantTimeCompare([]byte(want), []byte(strings.ToLower(shown))) == 1 {
-			if _, err = b.reporter(ctx, &list[i]); err == nil {
+			if _, err = b.reportingAccount(ctx, &list[i]); err == nil {
 				return list[i], ocpp.Accepted
 			}
 		}
 	}
-	if errors.Is(err, errSold) {
+	if errors.Is(err, errStationSold) {
 		b.log.Error("rejected a driver whose session cannot be billed", "error", err)
 		return session{}, ocpp.Blocked
 	}
@@ -95,18 +95,18 @@ func (b *bridge) reservation(ctx context.Context, shown string) (session, ocpp.S
 	return session{}, ocpp.Invalid
 }
 
-var errSold = errors.New("the station was sold")
+var errStationSold = errors.New("the station was sold")
 
-// reporter returns an account that may report a session: the owner at the time of the reservation, or the station's
-// own.
-func (b *bridge) reporter(ctx context.Context, s *session) (*client.Account, error) {
+// reportingAccount returns an account that may report a session. That is either the station's own account, or the
+// account that owned the station at the time of the reservation.
+func (b *bridge) reportingAccount(ctx context.Context, s *session) (*client.Account, error) {
 	if b.Owner == nil || b.sender.Number == s.Operator {
 		return b.sender, nil
 	}
 	err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/accounts?key=%x", auth.RealApp().Public(b.Key)), new(struct{}))
 	if isNotFound(err) {
 		err = fmt.Errorf("%w, and account %d cannot report a session that pays account %d: open an account for the "+
-			"station's key, or pass the buyer's key as --owner for new sessions", errSold, b.sender.Number, s.Operator)
+			"station's key, or pass the buyer's key as --owner for new sessions", errStationSold, b.sender.Number, s.Operator)
 	}
 	if err != nil {
 		return nil, err
@@ -116,7 +116,7 @@ func (b *bridge) reporter(ctx context.Context, s *session) (*client.Account, err
 
 // Authorize implements ocpp.Biller.
 func (b *bridge) Authorize(ctx context.Context, shown string) ocpp.Status {
-	_, status := b.reservation(ctx, shown)
+	_, status := b.findReservation(ctx, shown)
 	return status
 }
 
@@ -126,7 +126,7 @@ func (b *bridge) Transaction(ctx context.Context, e *ocpp.TransactionEvent) (ocp
 	if err != nil {
 		return "", err
 	}
-	err = b.bind(ctx, c)
+	err = b.bindToSession(ctx, c)
 	for _, wake := range []chan struct{}{b.wakeReport, b.wakeEnforce} {
 		select {
 		case wake <- struct{}{}:
@@ -136,7 +136,7 @@ func (b *bridge) Transaction(ctx context.Context, e *ocpp.TransactionEvent) (ocp
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
-	case c.unfunded(e.Timestamp):
+	case c.isUnfunded(e.Timestamp):
 		return ocpp.NoCredit, err
 	case e.Token == nil && (c.Status == ocpp.Accepted || c.Status == ""):
 		return "", err
@@ -183,7 +183,9 @@ func (b *bridge) evictIfFull() error {
 	if len(b.charges.list) < maxStoredCharges {
 		return nil
 	}
-	i := slices.IndexFunc(b.charges.list, func(c *charge) bool { return c.Done || !c.bound() && (c.Token == "" || c.Status != "") })
+	i := slices.IndexFunc(b.charges.list, func(c *charge) bool {
+		return c.Done || !c.hasSession() && (c.Token == "" || c.Status != "")
+	})
 	if i < 0 {
 		return fmt.Errorf("%d charging sessions are waiting to be submitted to the ledger", len(b.charges.list))
 	}
@@ -191,13 +193,14 @@ func (b *bridge) evictIfFull() error {
 	return nil
 }
 
-// bind finds the session of a charge, unless its token was looked up before.
-func (b *bridge) bind(ctx context.Context, c *charge) error {
+// bindToSession links a charge to the session that was reserved for the charge's token. It does nothing if the token
+// has already been looked up.
+func (b *bridge) bindToSession(ctx context.Context, c *charge) error {
 	before := b.copyOf(c)
 	if before.Token == "" || before.Status != "" {
 		return nil
 	}
-	s, status := b.reservation(ctx, before.Token)
+	s, status := b.findReservation(ctx, before.Token)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
@@ -206,7 +209,7 @@ func (b *bridge) bind(ctx context.Context, c *charge) error {
 	case status != ocpp.Accepted || c.Connector == 0: // the cable may be plugged in after the token is presented
 	case c.Connector != int(s.Connector):
 		status = ocpp.NotAtThisLocation
-	case b.inUse(s.Session):
+	case b.isReservationUsed(s.Session):
 		status = ocpp.ConcurrentTx
 	default:
 		for _, earlier := range b.charges.list {
@@ -220,9 +223,9 @@ func (b *bridge) bind(ctx context.Context, c *charge) error {
 	return b.charges.write()
 }
 
-// inUse reports whether a transaction has used a reservation. The caller holds b.mu.
-func (b *bridge) inUse(session id) bool {
-	return slices.ContainsFunc(b.charges.list, func(c *charge) bool { return c.Session == session && !c.abandoned() })
+// isReservationUsed reports whether a transaction has used a reservation. The caller holds b.mu.
+func (b *bridge) isReservationUsed(session id) bool {
+	return slices.ContainsFunc(b.charges.list, func(c *charge) bool { return c.Session == session && !c.isAbandoned() })
 }
 
 func (b *bridge) copyOf(c *charge) charge {
@@ -238,7 +241,7 @@ func (b *bridge) report(ctx context.Context) error {
 		list := slices.Clone(b.charges.list)
 		b.mu.Unlock()
 		for _, c := range list {
-			err := b.bind(ctx, c)
+			err := b.bindToSession(ctx, c)
 			if err == nil {
 				err = b.syncToLedger(ctx, c)
 			}
@@ -260,7 +263,7 @@ func (b *bridge) report(ctx context.Context) error {
 func (b *bridge) syncToLedger(ctx context.Context, c *charge) error {
 	for {
 		x := b.copyOf(c)
-		if x.Done || !x.bound() {
+		if x.Done || !x.hasSession() {
 			return nil
 		}
 		s, err := b.session(ctx, market.ID(x.Session))
@@ -268,13 +271,13 @@ func (b *bridge) syncToLedger(ctx context.Context, c *charge) error {
 			return err
 		}
 		if !s.occupiesConnector() {
-			return b.finish(c, s.State != expired && err == nil, "the session expired before a meter reading was submitted")
+			return b.finish(c, s.State != sessionExpired && err == nil, "the session expired before a meter reading was submitted")
 		}
-		p, err := b.next(ctx, c, &s)
+		p, err := b.nextTransaction(ctx, c, &s)
 		if p == nil || err != nil {
 			return err
 		}
-		sender, err := b.reporter(ctx, &s)
+		sender, err := b.reportingAccount(ctx, &s)
 		if err != nil {
 			return err
 		}
@@ -287,34 +290,36 @@ func (b *bridge) syncToLedger(ctx context.Context, c *charge) error {
 	}
 }
 
-// next returns the start or the stop of a session, or nil if there is still time to wait for the station.
-func (b *bridge) next(ctx context.Context, c *charge, s *session) (market.Payload, error) {
+// nextTransaction returns the transaction that starts or stops a session. It returns nil if there is still time to wait
+// for the station's events.
+func (b *bridge) nextTransaction(ctx context.Context, c *charge, s *session) (market.Payload, error) {
 	var now status
 	if err := getWithRetry(ctx, b.client, "/v1/status", &now); err != nil {
 		return nil, err
 	}
 	left := s.Due - min(s.Due, now.Time)
-	if s.State == reserved {
+	if s.State == sessionReserved {
 		return b.nextStart(c, left)
 	}
-	longest, err := param(ctx, b.client, market.SessionMS)
+	longest, err := fetchParam(ctx, b.client, market.SessionMS)
 	if err != nil {
 		return nil, err
 	}
-	window, err := param(ctx, b.client, market.EVDispute)
+	window, err := fetchParam(ctx, b.client, market.EVDispute)
 	if err != nil {
 		return nil, err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	// An offline station gets most of the dispute window. The last quarter allows for an outage of this process.
+	// Wait for an offline station during the first three quarters of the dispute window. The last quarter is a reserve
+	// for an outage of this process.
 	if c.Done || !c.Over && left > max(window/4, min(expiryMarginMS, longest/2)) {
 		return nil, nil
 	}
 	if !c.Over {
 		b.log.Warn("the session is about to expire; billing the last known reading", "transaction", c.Transaction)
 	}
-	p, err := c.stop(s, longest)
+	p, err := c.buildStop(s, longest)
 	if err != nil {
 		return nil, err
 	}
@@ -328,14 +333,14 @@ func (b *bridge) nextStart(c *charge, left uint64) (market.Payload, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	ready := c.Whole && (c.First != nil || c.Flowing)
-	if c.abandoned() || !ready && left > expiryMarginMS {
+	if c.isAbandoned() || !ready && left > expiryMarginMS {
 		return nil, nil
 	}
 	if c.First == nil {
 		c.Unmetered = true
-		return c.start(), b.charges.write()
+		return c.buildStart(), b.charges.write()
 	}
-	return c.start(), nil
+	return c.buildStart(), nil
 }
 
 // finish marks a charge as needing no further ledger transaction. If the charge is unpaid, it logs the reason.

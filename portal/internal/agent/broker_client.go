@@ -24,30 +24,32 @@ type brokerClient struct {
 	log        *slog.Logger
 	device     market.ID
 	user       string   // the MQTT user name
-	key        [32]byte // signs the login passes
+	key        [32]byte // signs the short-lived passes for logging in at the broker
 	chain      uint32
 	brokerInfo brokerInfo
 
 	ownBrokers brokerDirectory
 
 	mu sync.Mutex
-	// The estimate of ledger time: when the local clock showed `at`, ledger time was `time` or slightly later.
-	time uint64
-	at   time.Time
-	// paused is the latest status.Paused, and lastOutageAt is when the portal last reported an outage.
-	paused       uint64
+	// When the local clock showed ledgerTimeAt, ledger time was ledgerTime or slightly later. The method clock
+	// extrapolates from this pair.
+	ledgerTime   uint64
+	ledgerTimeAt time.Time
+	// pausedMS is the latest status.Paused, and lastOutageAt is when the portal last reported an outage.
+	pausedMS     uint64
 	lastOutageAt time.Time
 }
 
-// current estimates ledger time without running ahead during an outage.
-func (s *status) current() uint64 { return s.Time + s.Behind - s.Stalled }
+// currentTime estimates the current ledger time. It excludes an ongoing outage, during which ledger time stands still.
+func (s *status) currentTime() uint64 { return s.Time + s.Behind - s.Stalled }
 
 // resyncTime is how long all programs take to set their clocks back after an outage.
 const resyncTime = 5 * time.Second
 
-// clockSteady reports whether clock is comparable with the clocks of other programs. They all run ahead during an
-// outage, and step back at different moments after it.
-func (s *brokerClient) clockSteady() bool {
+// isClockSteady reports whether this program's estimate of ledger time is comparable with the estimates of other
+// programs. That is not the case around an outage: all estimates run ahead during it, and are corrected at different
+// moments afterwards.
+func (s *brokerClient) isClockSteady() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Since(s.lastOutageAt) > resyncTime
@@ -56,11 +58,11 @@ func (s *brokerClient) clockSteady() bool {
 func (s *brokerClient) noteOutage(x *status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	ended := x.Paused != s.paused && !s.at.IsZero()
+	ended := x.Paused != s.pausedMS && !s.ledgerTimeAt.IsZero()
 	if ended || x.Stalled > 0 {
 		s.lastOutageAt = time.Now()
 	}
-	s.paused = x.Paused
+	s.pausedMS = x.Paused
 }
 
 // status fetches the portal's status. It retries until the portal responds, because this program may start first after
@@ -91,17 +93,18 @@ func (s *brokerClient) fetchStatus(ctx context.Context) (x status, err error) {
 	return x, err
 }
 
-// adjustClock updates the estimate of ledger time with a value that the portal read between sent and received. It makes
-// the smallest correction that is consistent with the value. A slow response would otherwise shift the estimate by its
-// whole delay, and make punctual frames look late.
+// adjustClock updates the estimate of ledger time from a portal's response. The parameters sent and received are the
+// local times of the request and the response. adjustClock makes the smallest correction that is consistent with the
+// reported time. A slow response would otherwise shift the estimate by its whole delay, and make punctual frames look
+// late.
 func (s *brokerClient) adjustClock(reported uint64, sent, received time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch at := s.at.Add(time.Duration(reported-s.time) * time.Millisecond); {
-	case s.at.IsZero() || at.Before(sent):
-		s.time, s.at = reported, sent
+	switch at := s.ledgerTimeAt.Add(time.Duration(reported-s.ledgerTime) * time.Millisecond); {
+	case s.ledgerTimeAt.IsZero() || at.Before(sent):
+		s.ledgerTime, s.ledgerTimeAt = reported, sent
 	case at.After(received):
-		s.time, s.at = reported, received
+		s.ledgerTime, s.ledgerTimeAt = reported, received
 	}
 }
 
@@ -109,12 +112,12 @@ func (s *brokerClient) adjustClock(reported uint64, sent, received time.Time) {
 func (s *brokerClient) clock() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.time + uint64(time.Since(s.at).Milliseconds())
+	return s.ledgerTime + uint64(time.Since(s.ledgerTimeAt).Milliseconds())
 }
 
-// now refreshes and returns the estimate of ledger time, as the broker sees it. If the portal does not respond, the
-// previous estimate is extrapolated.
-func (s *brokerClient) now(ctx context.Context) uint64 {
+// refreshClock refreshes and returns the estimate of ledger time, as the broker sees it. If the portal does not
+// respond, the previous estimate is extrapolated.
+func (s *brokerClient) refreshClock(ctx context.Context) uint64 {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if _, err := s.fetchStatus(ctx); err != nil {
@@ -139,7 +142,7 @@ func (s *brokerClient) connect(ctx context.Context, edit ...func(*paho.ClientOpt
 	log := s.log.With("broker", address)
 	o := mqttOptions(broker).SetConnectRetry(true).SetConnectRetryInterval(time.Second).
 		SetCredentialsProvider(func() (user, password string) {
-			end := s.now(ctx) + passValidityMS
+			end := s.refreshClock(ctx) + passValidityMS
 			return s.user, feed.NewBoundPass(auth.RealApp(), s.key, s.chain, s.device, s.brokerInfo.key, bound, end).Password()
 		}).
 		SetConnectionNotificationHandler(logConnectFailures(ctx, log, "no connection to the broker; retrying")).

@@ -23,6 +23,6 @@ func TestSlowResponsesDoNotShiftTheClock(t *testing.T) {
 		{"portal's clock set back", 13000, 13005, 13010, 5},
 	} {
 		s.adjustClock(uint64(step.reported), time.UnixMilli(step.sent), time.UnixMilli(step.received))
-		require.Equal(t, step.offset, int64(s.time)-s.at.UnixMilli(), step.name)
+		require.Equal(t, step.offset, int64(s.ledgerTime)-s.ledgerTimeAt.UnixMilli(), step.name)
 	}
 }

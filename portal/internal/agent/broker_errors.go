@@ -26,8 +26,8 @@ func logConnectFailures(ctx context.Context, log *slog.Logger, message string) p
 	}
 }
 
-// subscribed waits for the result of a subscription. The MQTT library does not treat a refusal as an error.
-func subscribed(t paho.Token) error {
+// awaitSubscribeResult waits for the result of a subscription. The MQTT library does not treat a refusal as an error.
+func awaitSubscribeResult(t paho.Token) error {
 	t.Wait()
 	if s, ok := t.(*paho.SubscribeToken); ok {
 		for _, code := range s.Result() {

@@ -47,11 +47,11 @@ type Bought struct {
 // buyerSession is a Buyer that is connected to a portal.
 type buyerSession struct {
 	*Buyer
-	client  *client.Client
-	account *client.Account
-	chain   uint32
-	portal  status       // the portal's status when the session was opened
-	csv     *readingsCSV // nil if nothing is to be read
+	client       *client.Client
+	account      *client.Account
+	chain        uint32
+	portalStatus status       // the portal's status when the session was opened
+	csv          *readingsCSV // nil if nothing is to be read
 }
 
 func (b *Buyer) openSession(ctx context.Context) (*buyerSession, error) {
@@ -59,11 +59,11 @@ func (b *Buyer) openSession(ctx context.Context) (*buyerSession, error) {
 		b.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &buyerSession{Buyer: b, client: client.New(b.Portal)}
-	err := s.client.Get(ctx, "/v1/status", &s.portal)
+	err := s.client.Get(ctx, "/v1/status", &s.portalStatus)
 	if err != nil {
 		return nil, err
 	}
-	s.chain = s.portal.Chain
+	s.chain = s.portalStatus.Chain
 	if s.account, err = s.client.Account(ctx, b.Key); err == nil && b.Save != "" {
 		s.csv, err = openReadingsCSV(b.Save) // detect an unusable file before anything is paid
 	}
@@ -104,11 +104,11 @@ func (a *Access) run(ctx context.Context, s *buyerSession) error {
 	}
 	topic := feed.ID(s.chain, a.Device, feed.Live)
 	if a.For > 0 {
-		if err := a.pay(ctx, s, topic, d.Owner, s.portal.locate(at)); err != nil {
+		if err := a.pay(ctx, s, topic, d.Owner, s.portalStatus.locateBroker(at)); err != nil {
 			return err
 		}
 	}
-	object, b, err := s.longestAccess(ctx, a.Device)
+	object, b, err := s.openLongestGrant(ctx, a.Device)
 	if err != nil {
 		return err
 	}
@@ -151,16 +151,16 @@ func (a *Access) pay(ctx context.Context, s *buyerSession, id market.ID, owner u
 	if err != nil {
 		return err
 	}
-	rules, err := param(ctx, s.client, market.RulesVersion)
+	rules, err := fetchParam(ctx, s.client, market.RulesVersion)
 	if err != nil {
 		return err
 	}
-	fee, err := param(ctx, s.client, market.MinimumFee)
+	fee, err := fetchParam(ctx, s.client, market.MinimumFee)
 	if err != nil {
 		return err
 	}
 	buy := &market.AccessBuy{Topic: id, Units: uint32(units), MaxTotal: cmp.Or(a.Most, price), Cred: sealed}
-	if rules >= ownerTermsRules {
+	if rules >= ownerTermsRulesVersion {
 		buy.UnitMS, buy.Payee = t.UnitMS, owner
 	}
 	if _, err = s.account.Send(ctx, buy); err != nil {
@@ -179,7 +179,7 @@ func locateDevice(ctx context.Context, c *client.Client, id market.ID) (d device
 	if err != nil {
 		return d, at, err
 	}
-	at, err = brokerIn(td, id)
+	at, err = parseBroker(td, id)
 	return d, at, err
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// A device's silence causes a warning after silenceWarningMS and a refusal after maxSilenceMS. The latter allows for
-// meters that report every 15 minutes.
+// A buyer warns if a device has published nothing for silenceWarningMS, and refuses to pay after maxSilenceMS. The
+// second limit allows for meters that report every 15 minutes.
 const (
 	silenceWarningMS = 60_000
 	maxSilenceMS     = 20 * 60_000
@@ -23,7 +23,8 @@ func (s *buyerSession) checkActivity(ctx context.Context, device market.ID) erro
 		Heard    bool
 		SilentMS uint64 `json:",string"`
 	}
-	// Only the portal in use has this information, and pending bids must not wait for it.
+	// Only the portal in use can report the device's activity. Limit the wait, so that this portal cannot delay pending
+	// bids.
 	ctx, cancel := context.WithTimeoutCause(ctx, reviewInterval,
 		errors.New("the portal did not report whether the device is publishing: retry later"))
 	defer cancel()
@@ -44,8 +45,8 @@ func (s *buyerSession) checkActivity(ctx context.Context, device market.ID) erro
 }
 
 // checkOverlap rejects a purchase of ms milliseconds that would add no access time. An account can hold two concurrent
-// grants for one device: a purchase on its topic, and an auction win on the device itself. object identifies the grant
-// to extend, and other identifies the second grant.
+// grants for one device: a purchase on its topic, and an auction win on the device itself. The parameter object
+// identifies the grant to extend, and the parameter other identifies the second grant.
 func (s *buyerSession) checkOverlap(ctx context.Context, object, other market.ID, ms uint64) error {
 	covered, err := s.accessEnd(ctx, other)
 	if isNotFound(err) {

@@ -40,7 +40,9 @@ func TestPurchaseThatAddsNoTimeIsRefused(t *testing.T) {
 		fmt.Fprintf(w, `{"time":"%d","end":"%d"}`, hour, end)
 	}))
 	defer portal.Close()
-	s := buyerSession{Buyer: &Buyer{Logger: orSilent(nil)}, client: client.New(portal.URL), account: new(client.Account)}
+	s := buyerSession{
+		Buyer: &Buyer{Logger: loggerOrDiscard(nil)}, client: client.New(portal.URL), account: new(client.Account),
+	}
 	require.ErrorContains(t, s.checkOverlap(t.Context(), market.ID{}, won, 2*hour), "already covers")
 	require.NoError(t, s.checkOverlap(t.Context(), market.ID{}, won, 3*hour))
 	require.NoError(t, s.checkOverlap(t.Context(), won, market.ID{}, hour))

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Purchases opens all running access of an account, wherever it was bought or won. It pays nothing.
+// Purchases retrieves all unexpired access grants of an account, whichever client bought or won them. It pays nothing.
 type Purchases struct{ Buyer }
 
 // Run calls Ready for each device and, with Save, reads until the last access ends.
@@ -24,7 +24,7 @@ func (p *Purchases) Run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	devices, err := s.heldDevices(ctx)
+	devices, err := s.accessibleDevices(ctx)
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (p *Purchases) Run(ctx context.Context) (err error) {
 	readers, ctx := errgroup.WithContext(ctx)
 	var failures []error
 	for _, device := range devices {
-		object, b, err := s.longestAccess(ctx, device)
+		object, b, err := s.openLongestGrant(ctx, device)
 		if err != nil {
 			p.Logger.Warn("skipping a purchase", "device", fmt.Sprintf("%x", device), "error", err)
 			failures = append(failures, fmt.Errorf("device %x: %w", device, err))
@@ -46,11 +46,11 @@ func (p *Purchases) Run(ctx context.Context) (err error) {
 	return errors.Join(append(failures, readers.Wait())...)
 }
 
-// heldDevices returns the devices whose live readings the account may read now.
-func (s *buyerSession) heldDevices(ctx context.Context) (devices []market.ID, err error) {
+// accessibleDevices returns the devices whose live readings the account may read now.
+func (s *buyerSession) accessibleDevices(ctx context.Context) (devices []market.ID, err error) {
 	var running []grant
 	_, err = forEachItem(ctx, s.client, fmt.Sprintf("/v1/accounts/%d/grants?limit=500", s.account.Number), func(g grant) {
-		if g.End > s.portal.current() {
+		if g.End > s.portalStatus.currentTime() {
 			running = append(running, g)
 		}
 	})
@@ -76,8 +76,9 @@ func (s *buyerSession) heldDevices(ctx context.Context) (devices []market.ID, er
 	return devices, nil
 }
 
-// longestAccess opens the grant that ends last: the purchase of the device's live topic, or the device won at auction.
-func (s *buyerSession) longestAccess(ctx context.Context, device market.ID) (object market.ID, b Bought, err error) {
+// openLongestGrant returns the connection details of the account's grant for a device. If the account has both bought
+// the live topic and won an auction, it uses the grant that ends last.
+func (s *buyerSession) openLongestGrant(ctx context.Context, device market.ID) (object market.ID, b Bought, err error) {
 	var last grant
 	for _, o := range []market.ID{feed.ID(s.chain, device, feed.Live), device} {
 		var g grant
@@ -91,7 +92,7 @@ func (s *buyerSession) longestAccess(ctx context.Context, device market.ID) (obj
 	if last.End == 0 {
 		return object, b, fmt.Errorf("account %d has no access to the readings of %x yet", s.account.Number, device)
 	}
-	if last.End <= s.portal.current() {
+	if last.End <= s.portalStatus.currentTime() {
 		s.Logger.Warn("your access has expired: buy more with --for", "device", fmt.Sprintf("%x", device))
 	}
 	b, err = s.openGrant(ctx, device, last)
@@ -108,10 +109,10 @@ func (s *buyerSession) openGrant(ctx context.Context, device market.ID, g grant)
 	if err != nil {
 		return Bought{}, err
 	}
-	at = s.portal.locate(at)
+	at = s.portalStatus.locateBroker(at)
 	secret, err := s.secretOf(ctx, g, at)
 	return Bought{
 		Device: device, Broker: at.address, User: fmt.Sprint(s.account.Number), Password: secret.Password(),
-		Topic: feed.Topic(device, feed.Live), Until: g.End, Unit: labelIn(description).unit,
+		Topic: feed.Topic(device, feed.Live), Until: g.End, Unit: parseLabel(description).unit,
 	}, err
 }

@@ -23,7 +23,7 @@ func SimulatedCamera(lines uint16) Camera {
 }
 
 // FileCamera reads a file that another program replaces atomically with each frame. The capture time is the file's
-// modification time. A repeated image is not a frame, because verifiers ignore it.
+// modification time. An image that equals the previous image is skipped, because verifiers ignore it.
 func FileCamera(path string) Camera {
 	return func(ctx context.Context) ([]byte, time.Time, error) {
 		old, err := os.Stat(path)

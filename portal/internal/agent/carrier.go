@@ -13,21 +13,23 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Carrier anchors parcel events in the ledger, for an account that packs, ships, measures or receives parcels.
+// Carrier anchors parcel events, which means that it records their hashes in the ledger. It acts for an account that
+// packs, ships, measures or receives parcels.
 type Carrier struct {
 	User
 	// To is the account that shipped parcels go to. If it is 0, they go to the consignee of their escrow.
 	To uint64
 	// Sensor, if not 0, is an account that may report the temperatures of new parcels in addition to their custodian.
 	Sensor uint64
-	// Payees are the shippers that a receipt may pay. Anchor requires them for an escrow that names no payee.
+	// Payees lists the shippers that may be paid when this account receives a parcel. [Carrier.Anchor] requires the list
+	// if the parcel's escrow names no payee.
 	Payees []uint64
 	// Told, if set, is called with the result of each event as text, and OnEvent with the same result as a value.
 	Told    func(string)
 	OnEvent func(EventResult)
 }
 
-// EventResult is the outcome of one step or temperature of one parcel.
+// EventResult is the outcome of one event of a parcel, such as a shipping or a temperature report.
 type EventResult struct {
 	Parcel string `json:"name,omitempty"`
 	// ID is the parcel's ledger ID and Hash the anchored hash, in hex. Both are empty for a skipped event.
@@ -40,7 +42,7 @@ type EventResult struct {
 	Note   string `json:"note,omitempty"`
 	// Cost is the price of a new parcel ID.
 	Cost uint64 `json:"cost,string,omitempty"`
-	// The remaining fields are set by a receipt that settles an escrow. Refunded excludes the deposit.
+	// The remaining fields are set if receiving the parcel settled its escrow. Refunded excludes the deposit.
 	Shipper    uint64 `json:"shipper,string,omitempty"`
 	Paid       uint64 `json:"paid,string,omitempty"`
 	Refunded   uint64 `json:"refunded,string,omitempty"`
@@ -106,12 +108,13 @@ func ReadEvents(files ...string) (list Events, _ error) {
 type carrierSession struct {
 	*Carrier
 	*portalSession
-	self  *client.Account
-	rules parcelRules
-	// explicit is set if the user named the parcel. An event that would be skipped in a file is then an error.
-	explicit bool
-	// documents is the directory in which a consignee keeps its sellers' shipping documents, or empty.
-	documents string
+	ownAccount *client.Account
+	rules      parcelRules
+	// parcelNamedByUser is set if the parcel comes from the user instead of an event file. An event that would otherwise
+	// be skipped is then an error.
+	parcelNamedByUser bool
+	// documentDir is the directory in which a consignee keeps its sellers' shipping documents, or empty.
+	documentDir string
 }
 
 func (c *Carrier) openSession(ctx context.Context, explicit bool) (*carrierSession, error) {
@@ -120,7 +123,7 @@ func (c *Carrier) openSession(ctx context.Context, explicit bool) (*carrierSessi
 		return nil, err
 	}
 	rules, err := v.parcelRules(ctx)
-	return &carrierSession{Carrier: c, portalSession: v, self: a, rules: rules, explicit: explicit}, err
+	return &carrierSession{Carrier: c, portalSession: v, ownAccount: a, rules: rules, parcelNamedByUser: explicit}, err
 }
 
 // Anchor checks all events against the ledger, and sends them only if none would be rejected. Events that the ledger
@@ -160,7 +163,7 @@ func (w *carrierSession) execute(ctx context.Context, steps []parcelStep) error 
 }
 
 func (w *carrierSession) send(ctx context.Context, s *parcelStep) error {
-	_, err := w.self.Send(ctx, &s.anchor)
+	_, err := w.ownAccount.Send(ctx, &s.anchor)
 	if rejectedWith(err, market.ErrDuplicateEvent) { // an interrupted run's transaction was still pending
 		s.Status, s.Cost, err = eventDuplicate, 0, nil
 	}

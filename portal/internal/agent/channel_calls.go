@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// heldCall is the paid call that is using a channel.
+// heldCall represents a paid HTTP call that has exclusive use of a payment channel.
 type heldCall struct {
 	interrupt func()
 	done      chan struct{}
@@ -53,8 +53,8 @@ func (s *seller) Charge(p market.Promise) error {
 	defer s.mu.Unlock()
 	c := s.channels[p.Channel]
 	sale := c.soldReading
-	if sale.Promise, c.called = p, time.Now(); sale.Count == 0 { // otherwise Time belongs to the reading
-		sale.Time = uint64(c.called.UnixMilli())
+	if sale.Promise, c.lastCallAt = p, time.Now(); sale.Count == 0 { // if a reading was sold, keep its timestamp
+		sale.Time = uint64(c.lastCallAt.UnixMilli())
 	}
 	err := s.file.put(&sale)
 	if err == nil {

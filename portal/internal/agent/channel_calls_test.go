@@ -62,13 +62,14 @@ func (s *callFixture) run() {
 	}
 }
 
-// runSeller runs a listening device that also sells readings, and leaves the claims to the test.
+// runSeller runs a device that accepts direct connections and also sells readings. The device does not claim payments
+// by itself, so the test must trigger the claims.
 func (s *callFixture) runSeller() (stopListening func()) {
 	d, ctx := s.device, s.t.Context()
 	e, err := d.openEndpoint(ctx)
 	require.NoError(s.t, err)
 	p := &deviceRunner{Device: &d, brokerClient: brokerClient{client: client.New(d.Portal)}, endpoint: e}
-	d.Logger = orSilent(nil)
+	d.Logger = loggerOrDiscard(nil)
 	require.NoError(s.t, p.syncToLedger(ctx))
 	d.ReadingPrice = 3
 	seller, err := newSeller(ctx, &d)
@@ -92,8 +93,8 @@ func (s *callFixture) runSeller() (stopListening func()) {
 	}
 }
 
-// promise makes a call on a given channel. The caller closes the body.
-func (s *callFixture) promise(c *client.Channel, cum uint64) *http.Response {
+// callWithPromise makes a call on a given channel. The caller closes the body.
+func (s *callFixture) callWithPromise(c *client.Channel, cum uint64) *http.Response {
 	peer, err := direct.Find(s.t.Context(), s.seller.client, direct.Peer{Device: direct.ID(s.id())})
 	require.NoError(s.t, err)
 	r := httptest.NewRequestWithContext(s.t.Context(), http.MethodGet, "https://device.invalid/", nil)
@@ -104,17 +105,17 @@ func (s *callFixture) promise(c *client.Channel, cum uint64) *http.Response {
 	return response
 }
 
-func (s *callFixture) expect(status int, c *client.Channel, cum uint64) {
+func (s *callFixture) requireCallStatus(status int, c *client.Channel, cum uint64) {
 	s.t.Helper()
-	response := s.promise(c, cum)
+	response := s.callWithPromise(c, cum)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	require.NoError(s.t, err)
 	require.Equal(s.t, status, response.StatusCode, "%s", body)
 }
 
-// getter returns a function that fetches a URL and returns the size of the body.
-func getter(t testing.TB, via http.RoundTripper, url string) func() int64 {
+// newGetFunc returns a function that fetches a URL and returns the size of the body.
+func newGetFunc(t testing.TB, via http.RoundTripper, url string) func() int64 {
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	return func() int64 {
 		response, err := via.RoundTrip(r)
@@ -130,8 +131,8 @@ func getter(t testing.TB, via http.RoundTripper, url string) func() int64 {
 	}
 }
 
-func (s *callFixture) getter(path string) func() int64 {
-	return getter(s.t, s.transport, fmt.Sprintf("edgebft://%x%s", s.id(), path))
+func (s *callFixture) newPaidGetFunc(path string) func() int64 {
+	return newGetFunc(s.t, s.transport, fmt.Sprintf("edgebft://%x%s", s.id(), path))
 }
 
 func TestReadingsAndCallsShareAChannel(t *testing.T) {
@@ -140,8 +141,8 @@ func TestReadingsAndCallsShareAChannel(t *testing.T) {
 	stopListening := s.runSeller()
 	c := s.open(100)
 	s.buy(c, 3)
-	s.expect(http.StatusPaymentRequired, c, 3)
-	s.expect(http.StatusOK, c, 6)
+	s.requireCallStatus(http.StatusPaymentRequired, c, 3)
+	s.requireCallStatus(http.StatusOK, c, 6)
 	_, err := c.Pay(t.Context())
 	require.ErrorContains(t, err, "used the promise for a call", "the last reading is not a new one")
 	s.buy(c, 9)
@@ -167,9 +168,9 @@ func TestClaimIncludesTheCallInProgress(t *testing.T) {
 			})
 			s.runSeller()
 			c := s.open(100)
-			response := s.promise(c, 3)
+			response := s.callWithPromise(c, 3)
 			defer response.Body.Close()
-			s.seller.measure(1)
+			s.seller.offerReading(1)
 			require.NotNil(t, s.seller.sell(t.Context(), market.Promise{Channel: c.ID, Cum: 3}).Refusal)
 			end(s, c)
 			require.NoError(t, s.seller.claimDue(t.Context(), time.Now()))
@@ -189,16 +190,16 @@ func TestClaimedChannelPaysNoMore(t *testing.T) {
 	s := newCallFixture(t, "127.0.0.1:0", serveForecast)
 	s.runSeller()
 	c := s.open(100)
-	s.expect(http.StatusOK, c, 3)
+	s.requireCallStatus(http.StatusOK, c, 3)
 	s.stop()
 	s.runSeller()
-	s.expect(http.StatusPaymentRequired, c, 3)
+	s.requireCallStatus(http.StatusPaymentRequired, c, 3)
 	claims := ChannelClaims{User: User{s.device.Portal, [32]byte{3}}, Promises: s.device.Promises}
 	require.NoError(t, claims.Run(t.Context()))
-	s.expect(http.StatusConflict, c, 6)
+	s.requireCallStatus(http.StatusConflict, c, 6)
 	require.NoError(t, os.RemoveAll(callsDir(s.device.Promises)), "as if the mark could not be written")
 	require.NoError(t, s.seller.claimDue(t.Context(), time.Now()))
-	s.expect(http.StatusConflict, c, 3)
+	s.requireCallStatus(http.StatusConflict, c, 3)
 	require.Equal(t, "closed 3", s.outcome(c))
 }
 
@@ -242,10 +243,10 @@ func TestTunnelsAreLimitedPerAddress(t *testing.T) {
 	})
 }
 
-func liveHeap() int64 {
+func liveHeapBytes() int64 {
 	var m runtime.MemStats
 	runtime.GC()
-	runtime.GC() // empties the pools
+	runtime.GC() // a second collection empties the sync.Pools
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
 }
@@ -262,18 +263,18 @@ func TestDeviceMemoryIsFlat(t *testing.T) {
 					for range size / len(part) {
 						_, _ = w.Write(part)
 					}
-					streaming <- liveHeap()
+					streaming <- liveHeapBytes()
 				}
 			})
 			s.run()
-			get := s.getter("/")
+			get := s.newPaidGetFunc("/")
 			get()
-			before := liveHeap()
+			before := liveHeapBytes()
 			for range calls {
 				get()
 			}
-			require.Less(t, liveHeap()-before, int64(256<<10))
-			require.EqualValues(t, size, s.getter("/large")())
+			require.Less(t, liveHeapBytes()-before, int64(256<<10))
+			require.EqualValues(t, size, s.newPaidGetFunc("/large")())
 			require.Less(t, <-streaming-before, int64(1<<20))
 		})
 	}
@@ -286,7 +287,7 @@ func BenchmarkPaidCalls(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			s := newCallFixture(b, c.listen, serveForecast)
 			s.run()
-			paid, plain := s.getter("/"), getter(b, new(http.Transport), s.device.Upstream)
+			paid, plain := s.newPaidGetFunc("/"), newGetFunc(b, new(http.Transport), s.device.Upstream)
 			paid()
 			plain()
 			for b.Loop() {
@@ -300,7 +301,7 @@ func BenchmarkPaidCalls(b *testing.B) {
 			b.ReportMetric(n/b.Elapsed().Seconds(), "calls/s")
 			b.ReportMetric(1e3*baseline.Seconds()/n, "plain-ms")
 			b.ReportMetric(1e3*(b.Elapsed()-baseline).Seconds()/n, "added-ms")
-			_, stored, err := readPromises(s.device.Promises, orSilent(nil))
+			_, stored, err := readPromises(s.device.Promises, loggerOrDiscard(nil))
 			require.NoError(b, err)
 			require.EqualValues(b, 3*(b.N+1), stored[0].Cum)
 		})

@@ -28,7 +28,7 @@ func channelOf(ctx context.Context, c *client.Client, id market.ID) (r client.Ch
 	return r, err
 }
 
-// claimants are the accounts that can claim a device's channels.
+// claimants holds the accounts that can claim the payments in a device's channels.
 type claimants struct {
 	account *client.Account // the device's own account
 	owner   *client.Account // nil without the owner's key
@@ -49,14 +49,15 @@ func claimantsOf(ctx context.Context, c *client.Client, device [32]byte, owner *
 // whether that account's claim always closes the channel.
 func (x claimants) senderFor(ctx context.Context, c *client.Client, r client.ChannelRecord,
 ) (sender *client.Account, final bool, err error) {
-	rules, err := param(ctx, c, market.RulesVersion)
-	if rules >= deviceKeyRules && x.owner != nil && (r.Owner == 0 || r.Owner == x.owner.Number) {
+	rules, err := fetchParam(ctx, c, market.RulesVersion)
+	if rules >= deviceKeyRulesVersion && x.owner != nil && (r.Owner == 0 || r.Owner == x.owner.Number) {
 		return x.owner, true, err
 	}
-	return x.account, rules < deviceKeyRules, err
+	return x.account, rules < deviceKeyRulesVersion, err
 }
 
-// redeem claims a promise unless that would change nothing, and reports whether it did.
+// redeem submits a payment promise to the ledger, unless the claim would have no effect. It reports whether the ledger
+// accepted a claim.
 func (x claimants) redeem(ctx context.Context, c *client.Client, p market.Promise) (claimed bool, err error) {
 	r, err := channelOf(ctx, c, p.Channel)
 	if err != nil || r.State == "closed" {
@@ -70,7 +71,7 @@ func (x claimants) redeem(ctx context.Context, c *client.Client, p market.Promis
 		return false, err
 	}
 	_, err = sender.Send(ctx, p.Claim())
-	// the owner has sold the device, or cannot pay the fee
+	// If the owner has sold the device or cannot pay the fee, retry with the device's own account.
 	if sender == x.owner && rejectedWith(err, market.ErrWrongParty, market.ErrFee) {
 		return claimants{account: x.account}.redeem(ctx, c, p)
 	}
@@ -97,7 +98,7 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 	ctx, cancel := context.WithTimeout(ctx, claimInterval)
 	defer cancel()
 	r, err := channelOf(ctx, s.client, id)
-	if err != nil { // an unknown channel keeps its promise: the portal may be stale, or serve another ledger
+	if err != nil { // keep the promise even if the channel is not found: the portal may lag, or serve another ledger
 		return err
 	}
 	if r.State != "open" {
@@ -105,7 +106,7 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 	}
 	fee := s.account.Fee()
 	s.mu.Lock()
-	// the next pass claims the channel, including the payment for the running call
+	// Do not claim while a call is running. The next pass claims the channel, including the payment for that call.
 	if c.call != nil || s.channels[id] != c {
 		defer s.mu.Unlock()
 		if c.closing = c.closing || r.State != "open"; c.closing && c.call != nil {
@@ -113,21 +114,22 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 		}
 		return nil
 	}
-	if r.State == "closed" || c.Cum == 0 && c.closing && (r.State != "open" || !c.claimable(fee)) {
+	if r.State == "closed" || c.Cum == 0 && c.closing && (r.State != "open" || !c.isWorthClaiming(fee)) {
 		defer s.mu.Unlock()
 		if r.Paid < c.Cum {
 			s.log.Warn("a channel closed before its last promise was claimed",
 				"channel", fmt.Sprintf("%x", id), "promised", c.Cum, "paid", r.Paid)
 		}
 		c.closing = true
-		s.view.Evict(direct.ID(id))
+		s.ledgerView.Evict(direct.ID(id))
 		delete(s.channels, id)
 		return s.file.remove(id)
 	}
-	idle := min(now.Sub(time.UnixMilli(int64(c.Time))), now.Sub(c.called))
-	// The delay lets the payer fetch a lost last reading or raise the deposit.
+	idle := min(now.Sub(time.UnixMilli(int64(c.Time))), now.Sub(c.lastCallAt))
+	// A channel counts as spent only after an idle period. In that period, the payer can raise the deposit, or fetch the
+	// last reading again if the response was lost.
 	spent := r.Deposit-c.Cum < s.minPrice() && idle > claimInterval+maxReadingAge
-	due := c.claimable(fee) && (c.closing || r.State == "settling" || c.Cum > 0 && (spent || idle > maxChannelIdle))
+	due := c.isWorthClaiming(fee) && (c.closing || r.State == "settling" || c.Cum > 0 && (spent || idle > maxChannelIdle))
 	c.closing = c.closing || due
 	p := c.Promise
 	s.mu.Unlock()
@@ -145,16 +147,17 @@ func (s *seller) minPrice() uint64 {
 	return s.ReadingPrice
 }
 
-// markClosed records on disk that a channel accepts no more payments. A failure is only logged, because skipping the
-// claim would cost more.
+// markClosed records on disk that a channel accepts no more payments. It only logs a failure, so that the caller still
+// claims the payment; not claiming would be the larger loss.
 func markClosed(promises string, channel market.ID, log *slog.Logger) {
 	if err := lastseen.MarkClosed(callsDir(promises), direct.ID(channel)); err != nil {
 		log.Error("cannot mark a channel as closed", "error", err)
 	}
 }
 
-// claimable reports whether the channel has a promise that covers the fee, so that payers cannot drain the account.
-func (c *sellerChannel) claimable(fee uint32) bool {
+// isWorthClaiming reports whether the channel has a promise that covers the transaction fee. If the device claimed
+// smaller promises, payers could drain its account through fees.
+func (c *sellerChannel) isWorthClaiming(fee uint32) bool {
 	return c.Sig != market.Sig{} && c.Cum >= uint64(fee)
 }
 
@@ -174,7 +177,7 @@ func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) relay.Rep
 	before := *c
 	c.closing = true
 	s.mu.Unlock()
-	if before.closing || before.call != nil || !before.claimable(fee) {
+	if before.closing || before.call != nil || !before.isWorthClaiming(fee) {
 		return refusePromise(http.StatusConflict, "the claim is pending or not worth its fee; send ChannelStartSettle")
 	}
 	ctx, cancel := context.WithTimeout(ctx, claimInterval)
@@ -202,7 +205,8 @@ type ChannelClaims struct {
 	Promises string
 	// Channel selects one channel. Zero selects all.
 	Channel market.ID
-	// OnClosed, if set, is called with each channel that Run claims. A claim with the device's key may leave it settling.
+	// OnClosed, if set, is called with each channel that Run claims. After a claim with the device's key, the channel may
+	// still be in its settlement period.
 	OnClosed func(market.ID, client.ChannelRecord)
 	Logger   *slog.Logger
 }
@@ -214,7 +218,7 @@ func (x *ChannelClaims) Run(ctx context.Context) (failures error) {
 	if err != nil {
 		return err
 	}
-	_, stored, err := readPromises(x.Promises, orSilent(x.Logger))
+	_, stored, err := readPromises(x.Promises, loggerOrDiscard(x.Logger))
 	if err != nil {
 		return fmt.Errorf("cannot read the device's promises (check --key and --promises): %w", err)
 	}
@@ -233,10 +237,11 @@ func (x *ChannelClaims) Run(ctx context.Context) (failures error) {
 	return failures
 }
 
-// stopSales makes a running device refuse a channel, and returns the largest promise until then.
+// stopSales makes a running device refuse further payments through a channel. It returns the largest promise that the
+// device has stored for that channel.
 func (x *ChannelClaims) stopSales(p market.Promise) market.Promise {
-	markClosed(x.Promises, p.Channel, orSilent(x.Logger))
-	_, stored, _ := readPromises(x.Promises, orSilent(nil)) // Run has already reported any problem with the file
+	markClosed(x.Promises, p.Channel, loggerOrDiscard(x.Logger))
+	_, stored, _ := readPromises(x.Promises, loggerOrDiscard(nil)) // Run has already reported any problem with the file
 	for _, s := range stored {
 		if s.Channel == p.Channel && s.Cum > p.Cum {
 			p = s.Promise

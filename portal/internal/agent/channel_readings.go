@@ -12,19 +12,19 @@ import (
 )
 
 const (
-	readingWait        = 5 * time.Second // how long a promise waits for a new reading
+	readingWait        = 5 * time.Second // how long a paid request waits for a new reading
 	maxReadingAge      = time.Minute
 	maxWaitingPromises = 8 // per channel
 )
 
-// measure puts a new reading on sale.
-func (s *seller) measure(value float64) {
+// offerReading puts a new reading on sale.
+func (s *seller) offerReading(value float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.value, s.measured = value, time.Now()
-	s.sequence++
-	close(s.changed)
-	s.changed = make(chan struct{})
+	s.latestReading, s.measuredAt = value, time.Now()
+	s.readingSeq++
+	close(s.readingArrived)
+	s.readingArrived = make(chan struct{})
 }
 
 func refusePromise(status int, format string, args ...any) relay.Reply {
@@ -81,24 +81,24 @@ func (s *seller) sell(ctx context.Context, p market.Promise) relay.Reply {
 		case p.Cum-c.Cum < s.ReadingPrice:
 			return refusePromise(http.StatusPaymentRequired,
 				"a reading costs %d, but the promise adds only %d", s.ReadingPrice, p.Cum-c.Cum)
-		case c.sequence < s.sequence && time.Since(s.measured) < maxReadingAge:
-			sale := soldReading{p, c.Count + 1, uint64(s.measured.UnixMilli()), s.value}
+		case c.lastSoldSeq < s.readingSeq && time.Since(s.measuredAt) < maxReadingAge:
+			sale := soldReading{p, c.Count + 1, uint64(s.measuredAt.UnixMilli()), s.latestReading}
 			if err := s.file.put(&sale); err != nil {
 				s.log.Error("cannot store a promise", "error", err)
 				return refusePromise(http.StatusServiceUnavailable, "the device cannot store promises; retry later")
 			}
-			c.soldReading, c.sequence = sale, s.sequence
+			c.soldReading, c.lastSoldSeq = sale, s.readingSeq
 			return c.reply(true)
-		case c.waiting >= maxWaitingPromises || !s.awaitReading(ctx, c):
+		case c.waitingPromises >= maxWaitingPromises || !s.awaitReading(ctx, c):
 			return refusePromise(http.StatusServiceUnavailable, "the device has no new reading yet; nothing was charged")
 		}
 	}
 }
 
-// awaitReading releases mu while it waits.
+// awaitReading waits for a new reading, and reports whether one arrived. It releases mu while it waits.
 func (s *seller) awaitReading(ctx context.Context, c *sellerChannel) (arrived bool) {
-	changed := s.changed
-	c.waiting++
+	changed := s.readingArrived
+	c.waitingPromises++
 	s.mu.Unlock()
 	select {
 	case <-changed:
@@ -107,6 +107,6 @@ func (s *seller) awaitReading(ctx context.Context, c *sellerChannel) (arrived bo
 	case <-ctx.Done():
 	}
 	s.mu.Lock()
-	c.waiting--
+	c.waitingPromises--
 	return arrived
 }

@@ -32,7 +32,8 @@ const (
 	tunnelsPerSecond    = 20
 )
 
-// seller sells a device's readings and calls for promises, and claims them.
+// seller sells a device's readings and HTTP calls through payment channels. It collects the payers' signed promises,
+// and later claims the promised amounts from the ledger.
 type seller struct {
 	*Device
 	client *client.Client
@@ -41,32 +42,32 @@ type seller struct {
 	scheme     protocols.AppScheme
 	chain      uint32
 	log        *slog.Logger
-	view       *lastseen.View
+	ledgerView *lastseen.View
 	tunnels    *paywall.Tunnels
 	tunnelRate *rate.Limiter
 	// connected is set once claimants, id and chain are valid.
 	connected  atomic.Bool
 	relayLogin chansync.SetOnce // set by the first login at the relay
-	// closeSemaphore serialises the claims that payers request, so that a claim that is due waits for at most one of
-	// them.
+	// closeSemaphore serialises the claims that payers trigger by closing their channels. The device's own periodic
+	// claims then queue behind at most one such request.
 	closeSemaphore chan struct{}
 
-	mu       sync.Mutex
-	file     *promiseFile
-	channels map[market.ID]*sellerChannel
-	value    float64 // the latest reading
-	measured time.Time
-	sequence uint64
-	changed  chan struct{} // closed by the next reading
+	mu             sync.Mutex
+	file           *promiseFile
+	channels       map[market.ID]*sellerChannel
+	latestReading  float64 // the latest reading
+	measuredAt     time.Time
+	readingSeq     uint64
+	readingArrived chan struct{} // closed when the next reading arrives
 }
 
 type sellerChannel struct {
 	soldReading
-	sequence uint64 // sequence number of the last reading sold by this process
-	waiting  int
-	closing  bool
-	call     *heldCall
-	called   time.Time // time of the last paid call served by this process
+	lastSoldSeq     uint64 // sequence number of the last reading sold by this process
+	waitingPromises int
+	closing         bool
+	call            *heldCall
+	lastCallAt      time.Time // time of the last paid call served by this process
 }
 
 // needsSeller reports whether the device uses payment channels. That includes a device that sells nothing now, but may
@@ -82,12 +83,13 @@ func openSeller(d *Device) (s *seller, err error) {
 		return nil, errors.New("selling single readings or calls needs a file for the promises")
 	}
 	s = &seller{
-		Device: d, client: client.New(d.Portal), scheme: auth.RealApp(), log: orSilent(d.Logger),
-		channels: make(map[market.ID]*sellerChannel), changed: make(chan struct{}), closeSemaphore: make(chan struct{}, 1),
-		tunnels: paywall.NewTunnels(), tunnelRate: rate.NewLimiter(tunnelsPerSecond, tunnelsPerSecond),
+		Device: d, client: client.New(d.Portal), scheme: auth.RealApp(), log: loggerOrDiscard(d.Logger),
+		channels: make(map[market.ID]*sellerChannel), readingArrived: make(chan struct{}),
+		closeSemaphore: make(chan struct{}, 1),
+		tunnels:        paywall.NewTunnels(), tunnelRate: rate.NewLimiter(tunnelsPerSecond, tunnelsPerSecond),
 	}
-	s.view = lastseen.New(s.client, s.scheme.Public(d.Key), callsDir(d.Promises), s.log)
-	// connect opens the file later
+	s.ledgerView = lastseen.New(s.client, s.scheme.Public(d.Key), callsDir(d.Promises), s.log)
+	// In these cases, seller.connect opens the promise file later.
 	if _, err := os.Stat(d.Promises); !d.tradesDirectly() || errors.Is(err, fs.ErrNotExist) {
 		return s, nil
 	}
@@ -137,7 +139,7 @@ func (s *seller) connect(ctx context.Context) error {
 		err = os.MkdirAll(callsDir(s.Promises), 0o700)
 	}
 	if err == nil {
-		err = s.view.Start(ctx, direct.ID(s.id))
+		err = s.ledgerView.Start(ctx, direct.ID(s.id))
 	}
 	s.connected.Store(err == nil)
 	return err
@@ -163,13 +165,13 @@ func (s *seller) start(ctx context.Context, group *errgroup.Group, e endpoint) {
 	if s.tradesDirectly() {
 		group.Go(func() error { return s.serveDirect(ctx, e) })
 		group.Go(func() error {
-			s.repeat(ctx, lastseen.RefreshInterval, "cannot read the ledger", func() error { return s.view.Refresh(ctx) })
+			s.repeat(ctx, lastseen.RefreshInterval, "cannot read the ledger", func() error { return s.ledgerView.Refresh(ctx) })
 			return nil
 		})
 	}
 }
 
-// run claims promises and serves the portal's relay, after connect.
+// run claims payments and serves the requests that the portal relays. seller.connect must have succeeded first.
 func (s *seller) run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -199,11 +201,12 @@ func (s *seller) serveRelay(ctx context.Context) error {
 	})
 }
 
-// evictUnused drops a channel that has bought nothing. Such channels are free, and would delay the claims of others.
+// evictUnused drops the state of a channel through which nothing was bought. Unused channels cost their payers nothing,
+// and tracking them would delay the claims of the other channels.
 func (s *seller) evictUnused(id market.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c := s.channels[id]; c != nil && c.Cum == 0 && c.waiting == 0 && c.call == nil && !c.closing {
+	if c := s.channels[id]; c != nil && c.Cum == 0 && c.waitingPromises == 0 && c.call == nil && !c.closing {
 		delete(s.channels, id)
 	}
 }

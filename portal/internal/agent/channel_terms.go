@@ -13,16 +13,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// confirmTerms checks the terms that the relaying portal attached to a promise. With several portals, it also compares
-// them with the ledger; a single portal would only confirm itself.
+// confirmTerms checks the channel terms that the relaying portal attached to a promise. With several portals, it also
+// compares the terms with the ledger. With one portal that would prove nothing, because both would come from the same
+// source.
 func (s *seller) confirmTerms(ctx context.Context, p market.Promise, q *relay.Request) *relay.Refusal {
 	if !q.Close {
-		if problem := (direct.Problem{}); errors.As(s.view.CheckPeriod(ctx, q.SettleMS), &problem) {
+		if problem := (direct.Problem{}); errors.As(s.ledgerView.CheckPeriod(ctx, q.SettleMS), &problem) {
 			return &relay.Refusal{Status: problem.Status, Detail: problem.Detail}
 		}
 	}
 	if strings.Contains(s.Portal, ",") {
-		if c, err := s.view.Channel(ctx, direct.ID(p.Channel), direct.Key(q.PayerKey), p.Cum); err != nil &&
+		if c, err := s.ledgerView.Channel(ctx, direct.ID(p.Channel), direct.Key(q.PayerKey), p.Cum); err != nil &&
 			(!q.Close || !c.Open) {
 			return relay.Refuse(http.StatusServiceUnavailable, "the device cannot confirm the channel: %v", err)
 		}

@@ -126,9 +126,9 @@ func (f *channelFixture) open(deposit uint64) *client.Channel {
 	return c
 }
 
-// buy requires that the channel's next reading brings its total to cum.
+// buy buys one reading, and checks that the channel's total payment is then cum.
 func (f *channelFixture) buy(c *client.Channel, cum uint64) {
-	f.seller.measure(float64(cum))
+	f.seller.offerReading(float64(cum))
 	s, err := c.Pay(f.t.Context())
 	if err != nil || s.Cum != cum || s.Value != float64(cum) {
 		require.FailNow(f.t, fmt.Sprintf("sale %+v, error %v; want total and value %d", s, err, cum))
@@ -150,7 +150,7 @@ func TestChannelResumesAfterLostRepliesAndRestarts(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	first.OnRetry = func(error) { cancel() }
-	f.seller.measure(6)
+	f.seller.offerReading(6)
 	_, err := first.Pay(ctx)
 	require.ErrorIs(t, err, context.Canceled)
 	f.stop()
@@ -259,7 +259,7 @@ func TestSellerClaimsWhenDue(t *testing.T) {
 			if c.settle {
 				f.send(&market.ChannelStartSettle{Channel: channel.ID})
 			}
-			for range 2 { // the second pass prunes
+			for range 2 { // the second pass prunes the closed channels
 				require.NoError(t, f.seller.claimDue(t.Context(), time.Now().Add(c.idle)))
 				require.Equal(t, c.want, f.outcome(channel))
 			}
@@ -292,7 +292,7 @@ func TestChannelClaimsWithoutTheDevice(t *testing.T) {
 
 func TestPromiseFileReusesSlotsAndSkipsCorruption(t *testing.T) {
 	t.Parallel()
-	path, log := filepath.Join(t.TempDir(), "p"), orSilent(nil)
+	path, log := filepath.Join(t.TempDir(), "p"), loggerOrDiscard(nil)
 	f, _, err := openPromises(path, log)
 	require.NoError(t, err)
 	_, _, err = openPromises(path, log)

@@ -31,11 +31,13 @@ type charge struct {
 	// Began, Shown and Ended are the times of the earliest event, of the event that presented the token, and of the end.
 	// They are in ms since 1970 on the station's clock.
 	Began, Shown, Ended uint64
-	// First and Last are the earliest and the latest meter reading. Whole is set once no reading can precede First.
-	First, Last *register `json:",omitempty"`
+	// First and Last are the earliest and the latest meter reading. Whole is set once First is known to be the start of
+	// the charge, so that no earlier reading can arrive.
+	First, Last *meterReading `json:",omitempty"`
 	Whole, Over bool
 	Offline     bool
-	// Location is the meter of First. Readings of other meters are not comparable with it.
+	// Location identifies the meter that took the reading in First. Readings of other meters are not comparable with that
+	// reading.
 	Location ocpp.Location `json:",omitempty"`
 	// Latest is the station's time of the latest event, and Received the local time of its arrival, in ms since 1970.
 	Latest, Received uint64 `json:",omitempty"`
@@ -50,13 +52,13 @@ type charge struct {
 	Done   bool
 }
 
-// register is a meter reading with the seqNo of its event.
-type register struct {
+// meterReading is a meter reading with the seqNo of its event.
+type meterReading struct {
 	Seq int32
 	Wh  uint64
 }
 
-func (c *charge) bound() bool { return c.Session != id{} }
+func (c *charge) hasSession() bool { return c.Session != id{} }
 
 // applyEvent adds an event, with its readings.
 func (c *charge) applyEvent(e *ocpp.TransactionEvent, readings []ocpp.Reading) {
@@ -93,7 +95,7 @@ func (c *charge) applyReadings(seq int32, readings []ocpp.Reading) {
 	}
 	first, last := readings[0], readings[len(readings)-1]
 	if c.First == nil || !c.hasBeginReading() && (first.Begins || seq < c.First.Seq) {
-		c.First = &register{seq, first.Wh}
+		c.First = &meterReading{seq, first.Wh}
 	}
 	if first.Begins { // the last event may repeat the initial reading
 		c.First.Seq, c.Whole = -1, true
@@ -101,11 +103,11 @@ func (c *charge) applyReadings(seq int32, readings []ocpp.Reading) {
 			c.Began = min(c.Began, uint64(ms))
 		}
 	}
-	if last.Begins && last.Wh == c.First.Wh { // a repetition does not replace a later reading
+	if last.Begins && last.Wh == c.First.Wh { // a repeated initial reading must not replace a later reading
 		seq = -1
 	}
 	if c.Last == nil || seq > c.Last.Seq {
-		c.Last = &register{seq, last.Wh}
+		c.Last = &meterReading{seq, last.Wh}
 	}
 }
 
@@ -118,13 +120,13 @@ func (c *charge) recordToken(token string, seq int32, at uint64) {
 	case token == c.Token && seq >= c.TokenSeq:
 	case token == c.Token:
 		c.TokenSeq, c.Shown = seq, at
-	case !c.bound() && seq >= c.TokenSeq:
+	case !c.hasSession() && seq >= c.TokenSeq:
 		c.Token, c.TokenSeq, c.Shown, c.Status = token, seq, at, ""
 	}
 }
 
-// start builds the transaction that starts the session. The time before the driver presented the token is free.
-func (c *charge) start() *market.SessionStart {
+// buildStart builds the transaction that starts the session. The time before the driver presented the token is free.
+func (c *charge) buildStart() *market.SessionStart {
 	p := &market.SessionStart{Session: market.ID(c.Session), Time: c.Began}
 	if c.First != nil {
 		p.MeterWh = c.First.Wh
@@ -135,34 +137,36 @@ func (c *charge) start() *market.SessionStart {
 	return p
 }
 
-// energy returns the Wh between the first and the last reading.
-func (c *charge) energy() uint64 {
+// energyWh returns the Wh between the first and the last reading.
+func (c *charge) energyWh() uint64 {
 	if c.First == nil || c.Last == nil {
 		return 0
 	}
 	return c.Last.Wh - min(c.First.Wh, c.Last.Wh)
 }
 
-// abandoned reports whether the transaction ended without any sign of charging. Its reservation can be used again.
-func (c *charge) abandoned() bool { return c.Over && c.First == nil && !c.Flowing && !c.Unmetered }
+// isAbandoned reports whether the transaction ended without any sign of charging. Its reservation can be used again.
+func (c *charge) isAbandoned() bool { return c.Over && c.First == nil && !c.Flowing && !c.Unmetered }
 
 // exceedsDeposit reports whether the cost up to the given time exceeds the amount that the driver has locked.
 func (c *charge) exceedsDeposit(at time.Time) bool {
-	from, t := c.start().Time, market.Tariff(c.Tariff)
-	return t.Price(c.energy(), max(uint64(at.UnixMilli()), from)-from) > c.Locked
+	from, t := c.buildStart().Time, market.Tariff(c.Tariff)
+	return t.Price(c.energyWh(), max(uint64(at.UnixMilli()), from)-from) > c.Locked
 }
 
-// unfunded reports whether the transaction is still running at the given time although its session cannot pay for more.
-func (c *charge) unfunded(at time.Time) bool {
-	return c.bound() && !c.Over && (c.Done || c.Record != "" || c.exceedsDeposit(at))
+// isUnfunded reports whether the transaction is still running at the given time although its session cannot pay for
+// more.
+func (c *charge) isUnfunded(at time.Time) bool {
+	return c.hasSession() && !c.Over && (c.Done || c.Record != "" || c.exceedsDeposit(at))
 }
 
-// stop sets Record and builds the transaction that stops the session.
+// buildStop sets Record and builds the transaction that stops the session. The parameter longest is the maximum
+// duration of a session.
 //
-// The ledger would reject a meter or clock that has run backwards, or a duration above longest, and then nothing would
-// be paid. The transaction therefore has clamped values, while the record keeps the station's values. If the first
-// reading arrived after the start was submitted, the stop is offset so that the ledger bills the true difference.
-func (c *charge) stop(s *session, longest uint64) (*market.SessionStop, error) {
+// The ledger would reject a longer session, or a meter or clock that has run backwards, and then nothing would be paid.
+// The transaction therefore has clamped values, while the record keeps the station's values. If the first reading
+// arrived after the start was submitted, the stop is offset so that the ledger bills the true difference.
+func (c *charge) buildStop(s *session, longest uint64) (*market.SessionStop, error) {
 	from, to := s.StartWh, s.StartWh
 	if c.First != nil && (c.Unmetered || c.First.Wh < from) {
 		from = c.First.Wh
@@ -173,7 +177,7 @@ func (c *charge) stop(s *session, longest uint64) (*market.SessionStop, error) {
 	if !c.Over {
 		c.Incomplete, c.Ended = true, max(c.Latest, s.StartTime)
 	}
-	fields := object{
+	fields := jsonObject{
 		"station": s.Station, "session": s.Session, "transactionId": c.Transaction, "evseId": c.Connector,
 		"offline": c.Offline, "startWh": from, "stopWh": to, "startTime": s.StartTime, "stopTime": c.Ended,
 	}

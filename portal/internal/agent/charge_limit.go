@@ -10,26 +10,26 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ocpp"
 )
 
-// mustStop reports whether a transaction is running unpaid at a local time.
+// mustStop reports whether the car is charging without payment at the given local time.
 func (c *charge) mustStop(now time.Time) bool {
-	if !c.bound() {
+	if !c.hasSession() {
 		// A driver who mistyped the token may try again, as long as no energy flows.
 		rejected := c.Status != "" && c.Status != ocpp.Accepted
-		return !c.Over && rejected && (c.Status != ocpp.Invalid || c.energy() > 0)
+		return !c.Over && rejected && (c.Status != ocpp.Invalid || c.energyWh() > 0)
 	}
 	at := time.UnixMilli(int64(c.Latest))
 	if c.Received != 0 { // time is also billed between events
 		at = at.Add(max(now.Sub(time.UnixMilli(int64(c.Received))), 0))
 	}
-	return c.unfunded(at)
+	return c.isUnfunded(at)
 }
 
-// enforce asks the station to stop unpaid transactions until ctx ends. It works while the portal is down. A request is
-// repeated if the station did not respond or has delivered more energy since.
-func (b *bridge) enforce(ctx context.Context) error {
+// stopUnpaidCharges asks the station to stop unpaid transactions until ctx ends. It works while the portal is down. A
+// request is repeated if the station did not respond or has delivered more energy since.
+func (b *bridge) stopUnpaidCharges(ctx context.Context) error {
 	answered := make(map[string]uint64)
 	for {
-		unpaid := b.unpaid()
+		unpaid := b.unpaidCharges()
 		for transaction, wh := range unpaid {
 			if before, ok := answered[transaction]; ok && before == wh {
 				continue
@@ -53,14 +53,14 @@ func (b *bridge) enforce(ctx context.Context) error {
 	}
 }
 
-// unpaid returns the energy in Wh of each transaction that must stop.
-func (b *bridge) unpaid() map[string]uint64 {
+// unpaidCharges returns the energy in Wh of each transaction that must stop.
+func (b *bridge) unpaidCharges() map[string]uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	energy := make(map[string]uint64)
 	for _, c := range b.charges.list {
 		if c.mustStop(time.Now()) {
-			energy[c.Transaction] = c.energy()
+			energy[c.Transaction] = c.energyWh()
 		}
 	}
 	return energy

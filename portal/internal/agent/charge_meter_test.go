@@ -39,13 +39,13 @@ func TestMeterShapesBillTheDeliveredEnergy(t *testing.T) {
 	} {
 		c, s := new(charge), new(session)
 		for i, kind := range []string{ocpp.Started, ocpp.Updated, ocpp.Ended} {
-			s.StartWh, c.Unmetered = c.start().MeterWh, c.First == nil
+			s.StartWh, c.Unmetered = c.buildStart().MeterWh, c.First == nil
 			e := transactionEvent(kind, int32(i), int64(i+1), 0)
 			require.NoError(t, json.Unmarshal([]byte(`[{"sampledValue":[`+events[i]+`]}]`), &e.MeterValues))
 			readings, _ := e.Readings()
 			c.applyEvent(e, readings)
 		}
-		p, err := c.stop(s, hour)
+		p, err := c.buildStop(s, hour)
 		require.NoError(t, err)
 		require.EqualValues(t, 100, p.MeterWh-s.StartWh, name)
 	}
@@ -73,13 +73,13 @@ func TestUnmeteredChargeWarnsAndStartsInTime(t *testing.T) {
 func TestUnpaidChargesMustStop(t *testing.T) {
 	hourly := tariff{HourPrice: 60}
 	for c, want := range map[charge]bool{
-		{Session: id{1}, Tariff: hourly, Locked: 60, Received: 1}:          false,
-		{Session: id{1}, Tariff: hourly, Locked: 59, Received: 1}:          true,
-		{Session: id{1}, Done: true}:                                       true,
-		{Session: id{1}, Done: true, Over: true}:                           false,
-		{Status: ocpp.NotAtThisLocation}:                                   true,
-		{Status: ocpp.Invalid}:                                             false,
-		{Status: ocpp.Invalid, First: &register{}, Last: &register{Wh: 1}}: true,
+		{Session: id{1}, Tariff: hourly, Locked: 60, Received: 1}:                  false,
+		{Session: id{1}, Tariff: hourly, Locked: 59, Received: 1}:                  true,
+		{Session: id{1}, Done: true}:                                               true,
+		{Session: id{1}, Done: true, Over: true}:                                   false,
+		{Status: ocpp.NotAtThisLocation}:                                           true,
+		{Status: ocpp.Invalid}:                                                     false,
+		{Status: ocpp.Invalid, First: &meterReading{}, Last: &meterReading{Wh: 1}}: true,
 	} {
 		require.Equal(t, want, c.mustStop(time.UnixMilli(hour)), "%+v", c)
 	}

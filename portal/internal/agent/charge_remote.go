@@ -22,7 +22,8 @@ const (
 	remoteStartPath     = "/start"
 	remoteStartMaxBytes = 1024
 	remoteStartTimeout  = time.Minute
-	// invalidTokenDelay keeps anonymous requests from using up the charger's rate limit at the portal.
+	// invalidTokenDelay is the pause after the lookup of an invalid token. It keeps anonymous requests from using up the
+	// charger's rate limit at the portal.
 	invalidTokenDelay = 250 * time.Millisecond
 )
 
@@ -36,10 +37,10 @@ func (d *Driver) Start(ctx context.Context, x market.ID, charger string) (Chargi
 			ocpp.ErrSettings, charger)
 	}
 	c, err := d.Show(ctx, x)
-	if err != nil || c.State == active {
+	if err != nil || c.State == sessionActive {
 		return c, err
 	}
-	if c.State != reserved {
+	if c.State != sessionReserved {
 		return c, fmt.Errorf("session %x is %s: reserve the connector again", x, c.State)
 	}
 	target := url.URL{Scheme: schemes[u.Scheme], Host: u.Host, Path: remoteStartPath}
@@ -73,9 +74,10 @@ func (b *bridge) serveStart(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "post the form field token (20 hexadecimal digits) to "+remoteStartPath, http.StatusBadRequest)
 		return
 	}
-	s, status := b.throttledReservation(r.Context(), shown)
+	s, status := b.findReservationThrottled(r.Context(), shown)
 	b.mu.Lock()
-	started := b.inUse(s.Session) || s.State == active || b.Car != nil // a simulated car starts by itself
+	// a simulated car starts by itself
+	started := b.isReservationUsed(s.Session) || s.State == sessionActive || b.Car != nil
 	b.mu.Unlock()
 	switch {
 	case status == ocpp.Invalid:
@@ -93,18 +95,18 @@ func (b *bridge) serveStart(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// throttledReservation looks up one token at a time.
-func (b *bridge) throttledReservation(ctx context.Context, shown string) (session, ocpp.Status) {
+// findReservationThrottled is like findReservation, but allows only one lookup at a time.
+func (b *bridge) findReservationThrottled(ctx context.Context, shown string) (session, ocpp.Status) {
 	select {
-	case b.lookups <- struct{}{}:
+	case b.lookupSemaphore <- struct{}{}:
 	case <-time.After(tokenLookupTimeout):
 		return session{}, ocpp.Unknown
 	}
-	s, status := b.reservation(ctx, shown)
+	s, status := b.findReservation(ctx, shown)
 	if status == ocpp.Accepted {
-		<-b.lookups
+		<-b.lookupSemaphore
 	} else {
-		time.AfterFunc(invalidTokenDelay, func() { <-b.lookups })
+		time.AfterFunc(invalidTokenDelay, func() { <-b.lookupSemaphore })
 	}
 	return s, status
 }

@@ -45,7 +45,7 @@ func TestChargeToleratesReorderedAndDuplicateEvents(t *testing.T) {
 	events[0].EVSE, events[3].Offline = &ocpp.EVSE{ID: 2}, true
 	events[1].Token, events[2].Token = &ocpp.Token{Token: "wrong"}, &ocpp.Token{Token: "RIGHT"}
 	want := chargeOf(events...)
-	require.Equal(t, &market.SessionStart{MeterWh: 1000, Time: 12 * 60_000}, want.start())
+	require.Equal(t, &market.SessionStart{MeterWh: 1000, Time: 12 * 60_000}, want.buildStart())
 	require.Equal(t, []any{"right", 2, true, true}, []any{want.Token, want.Connector, want.Offline, want.Whole})
 	rapid.Check(t, func(t *rapid.T) {
 		more := rapid.SliceOfN(rapid.SampledFrom(events), 0, 8).Draw(t, "repeated")
@@ -57,7 +57,7 @@ func TestChargeToleratesReorderedAndDuplicateEvents(t *testing.T) {
 	events[4].MeterValues[1].Samples[0].Context = ocpp.Begin
 	last := chargeOf(events[3], events[4])
 	require.True(t, last.Whole)
-	require.Equal(t, &market.SessionStart{MeterWh: 1000, Time: 10 * 60_000}, last.start())
+	require.Equal(t, &market.SessionStart{MeterWh: 1000, Time: 10 * 60_000}, last.buildStart())
 
 	want.Tariff, want.Locked = tariff{KwhPrice: 25, HourPrice: 60}, 1178
 	require.False(t, want.exceedsDeposit(events[4].Timestamp))
@@ -73,7 +73,7 @@ func TestStopIsClampedToTheLedgersBounds(t *testing.T) {
 		transactionEvent(ocpp.Ended, 1, 999, 3000): {3000, 600_000 + hour},
 	} {
 		c := chargeOf(end)
-		p, err := c.stop(s, hour)
+		p, err := c.buildStop(s, hour)
 		require.NoError(t, err)
 		require.Equal(t, &market.SessionStop{MeterWh: want[0], Time: want[1], RecordHash: sha256.Sum256([]byte(c.Record))}, p)
 	}
@@ -98,7 +98,7 @@ func TestChargesAreBounded(t *testing.T) {
 
 func TestTokenIsSharedOnlyByDriverAndStation(t *testing.T) {
 	between := func(own, other byte, session byte) string {
-		text, err := token([32]byte{own}, hash(auth.RealApp().Public([32]byte{other})), id{session})
+		text, err := deriveToken([32]byte{own}, hash(auth.RealApp().Public([32]byte{other})), id{session})
 		require.NoError(t, err)
 		return text
 	}

@@ -51,8 +51,8 @@ func (c *Charger) Run(ctx context.Context) (err error) {
 	if c.Car != nil && c.Certificate != "" {
 		return fmt.Errorf("%w: the simulated station does not support TLS", ocpp.ErrSettings)
 	}
-	b := &bridge{Charger: c, log: orSilent(c.Logger), wakeReport: make(chan struct{}, 1)}
-	b.wakeEnforce, b.lookups = make(chan struct{}, 1), make(chan struct{}, 1)
+	b := &bridge{Charger: c, log: loggerOrDiscard(c.Logger), wakeReport: make(chan struct{}, 1)}
+	b.wakeEnforce, b.lookupSemaphore = make(chan struct{}, 1), make(chan struct{}, 1)
 	if b.charges, err = openPersistentList[*charge](c.Charges, "the station's charging sessions", "--charges"); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (c *Charger) Run(ctx context.Context) (err error) {
 		w := &wallbox{Car: *c.Car, bridge: b, conn: &ocpp.Station{URL: url, Password: c.Password}}
 		group.Go(func() error { return ignoreCancellation(ctx, w.run(ctx)) })
 	} else { // not needed for the simulated station, which stops on NoCredit
-		group.Go(func() error { return b.enforce(ctx) })
+		group.Go(func() error { return b.stopUnpaidCharges(ctx) })
 	}
 	if c.Ready != nil {
 		c.Ready(url)
@@ -126,8 +126,8 @@ func (b *bridge) offer(ctx context.Context) (err error) {
 	if record.CheckedIn {
 		return nil
 	}
-	// Any account may open an auction on a checked-in device. No program delivers access keys for a station, so its
-	// minimum price is the total token supply, which prevents a win.
+	// Any account may open an auction on a checked-in device, but no program would deliver a station's access key to the
+	// winner. Set the station's minimum price to the total token supply, so that no bid can win.
 	var totals struct {
 		Supply uint64 `json:",string"`
 	}

@@ -20,7 +20,7 @@ type brokerInfo struct {
 	key     [32]byte
 }
 
-type object = map[string]any
+type jsonObject = map[string]any
 
 // label holds the parts of a description that do not depend on the broker. Empty fields have defaults.
 type label struct {
@@ -33,8 +33,8 @@ const (
 	sourceRelayed   = "relayed"
 )
 
-// labelIn extracts the label from any description, or returns an empty label.
-func labelIn(description []byte) label {
+// parseLabel extracts the label from any description, or returns an empty label.
+func parseLabel(description []byte) label {
 	var d struct {
 		Title      string
 		Source     string `json:"edge:source"`
@@ -46,8 +46,9 @@ func labelIn(description []byte) label {
 	return label{d.Title, d.Properties.Power.Title, d.Properties.Power.Unit, d.Source}
 }
 
-// describe returns a sensor's Thing Description. The property names are the same for every quantity. A label without
-// a source reproduces the format of earlier releases, so that it can be distinguished from a hand-written description.
+// describe returns a sensor's Thing Description. The property names are the same for every quantity. If the label has
+// no source, the result has the format of earlier releases. That lets callers distinguish a description that such a
+// release generated from a hand-written description.
 func describe(chain uint32, device market.ID, l label, at brokerInfo) ([]byte, error) {
 	return thing.Sensor{
 		Title: l.title, Quantity: l.quantity, Unit: l.unit, Source: l.source, Broker: at.address, BrokerKey: at.key,
@@ -56,14 +57,14 @@ func describe(chain uint32, device market.ID, l label, at brokerInfo) ([]byte, e
 
 // describeWithoutReadings makes the description of a device that has no readings to sell.
 func describeWithoutReadings(chain uint32, device market.ID, title string) ([]byte, error) {
-	return json.Marshal(object{
+	return json.Marshal(jsonObject{
 		"@context": "https://www.w3.org/2022/wot/td/v1.1", "id": thing.URN(chain, device), "title": title,
-		"securityDefinitions": object{"free": object{"scheme": "nosec"}}, "security": "free",
+		"securityDefinitions": jsonObject{"free": jsonObject{"scheme": "nosec"}}, "security": "free",
 	})
 }
 
-// brokerIn finds the broker of the live readings in any description.
-func brokerIn(description []byte, device market.ID) (p brokerInfo, err error) {
+// parseBroker finds the broker of the live readings in any description.
+func parseBroker(description []byte, device market.ID) (p brokerInfo, err error) {
 	var d struct {
 		SecurityDefinitions map[string]struct {
 			Key string `json:"edge:brokerKey"`

@@ -16,17 +16,17 @@ func TestDescriptions(t *testing.T) {
 	device := market.ID{0xAB}
 	b, err := describe(7, device, label{title: "Kitchen <plug>", source: sourceRelayed}, at)
 	require.NoError(t, err)
-	back, err := brokerIn(b, device)
+	back, err := parseBroker(b, device)
 	require.NoError(t, err)
 	require.Equal(t, at, back)
 	again, err := describe(7, device, label{title: "Kitchen <plug>", source: sourceRelayed}, at)
 	require.NoError(t, err)
 	require.Equal(t, b, again, "the output must be deterministic, because the ledger stores its hash")
 
-	_, err = brokerIn(b, market.ID{1})
+	_, err = parseBroker(b, market.ID{1})
 	require.ErrorContains(t, err, "no broker")
-	_, err = brokerIn([]byte(strings.ReplaceAll(string(b), "edge:brokerKey", "key")), device)
+	_, err = parseBroker([]byte(strings.ReplaceAll(string(b), "edge:brokerKey", "key")), device)
 	require.ErrorContains(t, err, "no broker key")
-	_, err = brokerIn([]byte(strings.ReplaceAll(string(b), `brokerKey":"`, `brokerKey":"x`)), device)
+	_, err = parseBroker([]byte(strings.ReplaceAll(string(b), `brokerKey":"`, `brokerKey":"x`)), device)
 	require.ErrorContains(t, err, "invalid broker key")
 }

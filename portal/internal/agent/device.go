@@ -34,10 +34,10 @@ type Device struct {
 	Model    market.ID
 	Title    string
 	Lat, Lon int32
-	// Certificate and Attributes are as in Hardware.
+	// Certificate and Attributes have the same meaning as the fields of [Hardware].
 	Certificate *DeviceCertificate
 	Attributes  string
-	// StopHourly ends the sale by the hour. Access that was already bought continues.
+	// StopHourly stops selling access by the hour. Access that was already bought remains valid.
 	StopHourly bool
 	// Hour is the price of an hour of live readings, and Least is the minimum price at auction. 0 keeps the value in the
 	// ledger.
@@ -45,7 +45,8 @@ type Device struct {
 	// Term is the duration of access that an auction sells, and Window (since rules version 5) the minimum bidding
 	// time of an auction that another account opens. 0 keeps the current value.
 	Term, Window time.Duration
-	// Gateway (since rules version 5), if set, appoints the account that may append readings; 0 dismisses it.
+	// Gateway, if set, is the account that may append readings on behalf of the device. A value of 0 removes the current
+	// gateway. It needs rules version 5.
 	Gateway *uint64
 	// Quantity and Unit describe the readings. Empty values keep the current ones, initially "Power" and "W".
 	Quantity, Unit string
@@ -53,11 +54,12 @@ type Device struct {
 	// Promises is the file that stores the payments until the device claims them.
 	ReadingPrice uint64
 	Promises     string
-	// Upstream, if set, is the URL of an HTTP service that the device sells per call; it also needs an account and
-	// Promises. Routes has the prices, as in "/forecast=2,GET /status=free,/valve=owner". Such a device publishes
-	// readings only if it has a source or a price for them.
+	// Upstream, if set, is the URL of an HTTP service that the device sells per call. Like ReadingPrice, it needs an
+	// account and a Promises file. Routes lists the prices, as in "/forecast=2,GET /status=free,/valve=owner". A device
+	// with an Upstream publishes readings only if it has a source or a price for readings.
 	Upstream, Routes string
-	// Listen, if set, is the address for direct connections from payers. Advertise replaces it in the description.
+	// Listen, if set, is the address for direct connections from payers. Advertise, if set, is published in the device's
+	// description instead of Listen.
 	Listen, Advertise string
 
 	// From is the URL of an MQTT topic that supplies the readings; see parseSource. If it is empty, a reading is
@@ -117,17 +119,17 @@ func (d *Device) Run(ctx context.Context) (err error) {
 	return group.Wait()
 }
 
-func (d *Device) publishes() bool {
+func (d *Device) publishesReadings() bool {
 	return d.Upstream == "" || d.From != "" || d.Signal != nil || d.Hour != 0 || d.Least != 0 || d.ReadingPrice != 0
 }
 
 func (p *deviceRunner) run(ctx context.Context, group *errgroup.Group) error {
 	s := p.seller
-	resumed := p.tradesDirectly() && s.file != nil && s.view.Load()
+	resumed := p.tradesDirectly() && s.file != nil && s.ledgerView.Load()
 	if resumed {
 		s.start(ctx, group, p.endpoint)
 	}
-	for err := p.join(ctx); err != nil; err = p.join(ctx) {
+	for err := p.registerAndConnect(ctx); err != nil; err = p.registerAndConnect(ctx) {
 		if !resumed || !isOutage(err) || sleep(ctx, time.Second) != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
@@ -144,7 +146,7 @@ func (p *deviceRunner) run(ctx context.Context, group *errgroup.Group) error {
 	if p.tradesDirectly() {
 		p.Logger.Info("accepting payers", "address", cmp.Or(p.endpoint.listing.Address, "through the portal"))
 	}
-	if !p.publishes() {
+	if !p.publishesReadings() {
 		if p.Listen == "" {
 			select {
 			case <-s.relayLogin.Done():
@@ -157,7 +159,7 @@ func (p *deviceRunner) run(ctx context.Context, group *errgroup.Group) error {
 		}
 		return nil
 	}
-	readings, err := (&source{from: p.From, pause: p.Pause, seed: p.Key, signal: p.Signal, log: p.Logger}).open(ctx)
+	readings, err := (&source{topicURL: p.From, pause: p.Pause, seed: p.Key, signal: p.Signal, log: p.Logger}).open(ctx)
 	if err != nil {
 		return err
 	}
@@ -165,15 +167,15 @@ func (p *deviceRunner) run(ctx context.Context, group *errgroup.Group) error {
 	return p.publish(ctx, readings)
 }
 
-// join registers the device and connects its seller.
-func (p *deviceRunner) join(ctx context.Context) error {
+// registerAndConnect registers the device and connects its seller.
+func (p *deviceRunner) registerAndConnect(ctx context.Context) error {
 	if err := p.syncToLedger(ctx); err != nil || p.seller == nil {
 		return err
 	}
 	return p.seller.connect(ctx)
 }
 
-// isOutage reports whether a request to a portal may succeed later.
+// isOutage reports whether err is a temporary failure of a portal, so that the request may succeed later.
 func isOutage(err error) bool {
 	if p, ok := errors.AsType[*client.Problem](err); ok {
 		return p.Status >= http.StatusTooManyRequests
@@ -192,11 +194,11 @@ func (p *deviceRunner) syncToLedger(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.Broker.Address == "" && p.publishes() {
+	if s.Broker.Address == "" && p.publishesReadings() {
 		return errors.New("this portal has no broker, which devices need: edgebft portal serve --mqtt")
 	}
 	p.brokerInfo = brokerInfo{s.Broker.Address, s.Broker.Key}
-	p.endpoint.listing.Address = p.advertised()
+	p.endpoint.listing.Address = p.advertisedAddress()
 	initial := func() ([]byte, error) { return p.description(nil) }
 	h := Hardware{
 		Key: p.Key, Maker: p.Maker, Owner: p.Owner, Model: p.Model, Lat: p.Lat, Lon: p.Lon,
@@ -220,7 +222,7 @@ func (p *deviceRunner) syncToLedger(ctx context.Context) error {
 	if err := p.updateDescription(ctx, &record); err != nil {
 		return err
 	}
-	return p.offer(ctx)
+	return p.publishTerms(ctx)
 }
 
 // publish sends readings until ctx ends.
@@ -235,7 +237,7 @@ func (p *deviceRunner) publish(ctx context.Context, readings <-chan float64) err
 	}
 	p.brokerClient.publish(ctx, c, readings, p.From == "", func(v float64) bool {
 		if p.seller != nil {
-			p.seller.measure(v)
+			p.seller.offerReading(v)
 		}
 		return true
 	})

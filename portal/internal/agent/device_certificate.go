@@ -42,17 +42,18 @@ func (d *DeviceCertificate) UnmarshalJSON(b []byte) error {
 		direct.FromHex(d.signature[:], []byte(x.Signature)))
 }
 
-func (d *DeviceCertificate) message() []byte {
+func (d *DeviceCertificate) signedMessage() []byte {
 	return market.DeviceCertificateMessage(d.chain, d.model, d.key)
 }
 
-// check finds an unusable certificate before a fee is paid. The ledger checks the chain ID, which may be a former one.
+// check rejects an unusable certificate before a fee is paid. It leaves the check of the chain ID to the ledger,
+// because the certificate may name one of the ledger's former chain IDs.
 func (d *DeviceCertificate) check(ctx context.Context, c *client.Client, device market.Key) error {
 	if d.key != device {
 		return fmt.Errorf("the certificate is for device %x, not %x: use the key that came with it",
 			market.DeviceID(d.key), market.DeviceID(device))
 	}
-	if rules, err := param(ctx, c, market.RulesVersion); err != nil || rules < ownerTermsRules {
+	if rules, err := fetchParam(ctx, c, market.RulesVersion); err != nil || rules < ownerTermsRulesVersion {
 		return cmp.Or(err, errOwnerTerms("device certificates", rules))
 	}
 	var model struct {
@@ -64,7 +65,7 @@ func (d *DeviceCertificate) check(ctx context.Context, c *client.Client, device 
 		return err
 	}
 	maker, err := (&portalSession{client: c}).account(ctx, model.OEM)
-	if err == nil && !ed25519.Verify(maker.Key[:], d.message(), d.signature[:]) {
+	if err == nil && !ed25519.Verify(maker.Key[:], d.signedMessage(), d.signature[:]) {
 		return errors.New("the certificate is not signed by the current key of the model's maker, who must issue it")
 	}
 	return err

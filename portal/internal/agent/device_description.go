@@ -12,7 +12,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// relabel applies the settings to a label.
+// relabel returns the label with the device's configured title, quantity, unit and source. Empty settings keep their
+// old values.
 func (d *Device) relabel(old label) label {
 	l := label{cmp.Or(d.Title, old.title), cmp.Or(d.Quantity, old.quantity), cmp.Or(d.Unit, old.unit), sourceRelayed}
 	if d.From == "" {
@@ -21,14 +22,15 @@ func (d *Device) relabel(old label) label {
 	return l
 }
 
-// description returns what the device's description should be, given the stored one or nil.
+// description returns the description that the device should have. The parameter stored is its current description, or
+// nil.
 func (p *deviceRunner) description(stored []byte) ([]byte, error) {
 	base, err := direct.Listing{}.ApplyTo(stored)
 	if err != nil {
 		return nil, err
 	}
 	update := p.serviceDescription
-	if p.publishes() {
+	if p.publishesReadings() {
 		update = p.sensorDescription
 	}
 	td, err := update(base)
@@ -44,18 +46,19 @@ func (p *deviceRunner) description(stored []byte) ([]byte, error) {
 // serviceDescription returns the description of a device that sells only calls. It leaves a hand-written description
 // unchanged.
 func (p *deviceRunner) serviceDescription(stored []byte) ([]byte, error) {
-	title := labelIn(stored).title
+	title := parseLabel(stored).title
 	if generated, _ := describeWithoutReadings(p.chain, p.device, title); stored != nil && !bytes.Equal(generated, stored) {
 		return stored, nil
 	}
 	return describeWithoutReadings(p.chain, p.device, cmp.Or(p.Title, title, "HTTP service"))
 }
 
-// sensorDescription keeps a generated description current. It replaces a hand-written one only if the broker changed.
+// sensorDescription returns the up-to-date description of a device that publishes readings. It replaces a hand-written
+// description only if the broker has changed.
 func (p *deviceRunner) sensorDescription(stored []byte) ([]byte, error) {
-	old := labelIn(stored)
+	old := parseLabel(stored)
 	l := p.relabel(old)
-	if at, err := brokerIn(stored, p.device); err == nil && at == p.brokerInfo {
+	if at, err := parseBroker(stored, p.device); err == nil && at == p.brokerInfo {
 		if generated, _ := describe(p.chain, p.device, old, at); !bytes.Equal(generated, stored) {
 			if old.source = l.source; l != old {
 				p.Logger.Warn("ignoring --title, --quantity and --unit: the device has a hand-written description")
@@ -69,7 +72,8 @@ func (p *deviceRunner) sensorDescription(stored []byte) ([]byte, error) {
 	return describe(p.chain, p.device, l, p.brokerInfo)
 }
 
-// checkListing warns if a device without its owner's key runs with another address or other routes than it lists.
+// checkListing warns if the device's address or routes differ from those in its published description. It is used when
+// the device lacks its owner's key, and so cannot update the description.
 func (p *deviceRunner) checkListing(ctx context.Context, record *device) {
 	if !p.tradesDirectly() {
 		return

@@ -32,7 +32,8 @@ type endpoint struct {
 
 func (d *Device) tradesDirectly() bool { return d.Listen != "" || d.Upstream != "" }
 
-// callsDir returns the directory of the journals and the stored ledger records.
+// callsDir returns the directory for the journals of paid calls and the cached ledger records. It is next to the given
+// promise file.
 func callsDir(promises string) string { return strings.TrimSuffix(promises, ".promises") + ".calls" }
 
 // Check returns an error if the settings for direct trade are invalid.
@@ -65,7 +66,8 @@ func (d *Device) parseEndpoint() (e endpoint, err error) {
 	return e, err
 }
 
-// hostOf returns the host of a valid address. It is empty for all interfaces.
+// hostOf returns the host of a host:port address, and reports whether the address is valid. The host is empty for a
+// wildcard address.
 func hostOf(address string) (host string, ok bool) {
 	host, port, _ := net.SplitHostPort(address)
 	if net.ParseIP(host).IsUnspecified() {
@@ -82,8 +84,8 @@ func (d *Device) openEndpoint(ctx context.Context) (e endpoint, err error) {
 	return e, err
 }
 
-// advertised returns the address for the description.
-func (p *deviceRunner) advertised() string {
+// advertisedAddress returns the address for direct connections that the device publishes in its description.
+func (p *deviceRunner) advertisedAddress() string {
 	if p.endpoint.listener == nil || p.Advertise != "" {
 		return p.Advertise
 	}
@@ -98,7 +100,7 @@ func (p *deviceRunner) advertised() string {
 // ownAddress returns this machine's address on the route to a portal, or its first address if the portal is local.
 func ownAddress(portal string) string {
 	if u, err := url.Parse(portal); err == nil {
-		if c, err := net.Dial("udp", net.JoinHostPort(u.Hostname(), "9")); err == nil { // sends nothing
+		if c, err := net.Dial("udp", net.JoinHostPort(u.Hostname(), "9")); err == nil { // dialling UDP sends no packet
 			defer c.Close()
 			if ip := c.LocalAddr().(*net.UDPAddr).IP; ip.IsGlobalUnicast() {
 				return ip.String()
@@ -116,21 +118,21 @@ func ownAddress(portal string) string {
 
 // serveDirect serves direct connections and tunnels until ctx ends. It needs no portal.
 func (s *seller) serveDirect(ctx context.Context, e endpoint) error {
-	self, _ := s.view.Self(ctx)
+	self, _ := s.ledgerView.Self(ctx)
 	server := paywall.New(ctx, paywall.Config{
-		Upstream: e.upstream, Dir: callsDir(s.Promises), View: s.view, Promises: s, Logger: s.log,
+		Upstream: e.upstream, Dir: callsDir(s.Promises), View: s.ledgerView, Promises: s, Logger: s.log,
 		Terms: direct.Terms{Device: self.Device, Routes: e.listing.Routes, ReadingPrice: s.ReadingPrice},
 	})
-	server.HandleChannel(http.MethodPost, "/promises", s.directPromise(self.Device, false))
-	server.HandleChannel(http.MethodPost, "/close", s.directPromise(self.Device, true))
+	server.HandleChannel(http.MethodPost, "/promises", s.directPromiseHandler(self.Device, false))
+	server.HandleChannel(http.MethodPost, "/close", s.directPromiseHandler(self.Device, true))
 	if e.listener == nil {
 		return server.Serve(s.Key, s.tunnels)
 	}
 	return server.Serve(s.Key, s.tunnels, e.listener)
 }
 
-// directPromise serves the requests for single readings, in the format of the portal's API.
-func (s *seller) directPromise(device direct.ID, closing bool) paywall.ChannelHandler {
+// directPromiseHandler serves the requests for single readings, in the format of the portal's API.
+func (s *seller) directPromiseHandler(device direct.ID, closing bool) paywall.ChannelHandler {
 	return func(r *http.Request, id direct.ID, caller direct.Key) (any, error) {
 		var in struct {
 			Cum       uint64 `json:",string"`
@@ -141,7 +143,7 @@ func (s *seller) directPromise(device direct.ID, closing bool) paywall.ChannelHa
 		if err = cmp.Or(err, direct.FromHex(p.Sig[:], []byte(in.Signature))); err != nil {
 			return nil, httpserver.BadRequest.With("invalid promise: %v", err)
 		}
-		c, err := s.view.Channel(r.Context(), id, caller, p.Cum)
+		c, err := s.ledgerView.Channel(r.Context(), id, caller, p.Cum)
 		if err != nil && (!closing || !c.Open) {
 			return nil, err
 		}
@@ -153,7 +155,7 @@ func (s *seller) directPromise(device direct.ID, closing bool) paywall.ChannelHa
 			return nil, direct.Problem{Status: x.Status, Code: "refused", Detail: x.Detail}
 		}
 		p, err = market.DecodePromise(reply.Promise)
-		return object{
+		return jsonObject{
 			"cum": fmt.Sprint(p.Cum), "signature": fmt.Sprintf("%x", p.Sig), "device": device,
 			"price": fmt.Sprint(s.ReadingPrice), "count": fmt.Sprint(reply.Count), "time": fmt.Sprint(reply.Time),
 			"value": strconv.FormatFloat(reply.Value, 'f', -1, 64),
@@ -161,8 +163,8 @@ func (s *seller) directPromise(device direct.ID, closing bool) paywall.ChannelHa
 	}
 }
 
-// acceptTunnel joins a tunnel. The rate limit keeps strangers from using up the device's allowance at the portal,
-// which its claims need.
+// acceptTunnel accepts a payer's connection that the portal relays. Tunnels are rate-limited here, because strangers
+// could otherwise use up the device's request quota at the portal. The device needs that quota to claim its payments.
 func (s *seller) acceptTunnel(ctx context.Context, portal, token string) {
 	ctx, cancel := context.WithTimeout(ctx, readingWait)
 	defer cancel()

@@ -32,7 +32,9 @@ func TestListingLeavesTheRestOfADescription(t *testing.T) {
 		handWritten  bool
 	}{"service": {}, "sensor": {3, false}, "own service": {0, true}, "own sensor": {3, true}} {
 		t.Run(name, func(t *testing.T) {
-			p := &deviceRunner{Device: &Device{Upstream: "set", ReadingPrice: c.readingPrice, Title: "first", Logger: orSilent(nil)}}
+			p := &deviceRunner{
+				Device: &Device{Upstream: "set", ReadingPrice: c.readingPrice, Title: "first", Logger: loggerOrDiscard(nil)},
+			}
 			p.brokerInfo.address = "mqtt://broker.invalid:1883"
 			update := func(stored []byte, address string) []byte {
 				p.endpoint.listing.Address = address
@@ -50,7 +52,7 @@ func TestListingLeavesTheRestOfADescription(t *testing.T) {
 			require.Equal(t, listed, update(listed, "a.invalid:1"))
 			require.JSONEq(t, string(original), string(update(listed, "")))
 			p.Title = "second"
-			require.Equal(t, c.handWritten, labelIn(update(listed, "b.invalid:1")).title == "first")
+			require.Equal(t, c.handWritten, parseLabel(update(listed, "b.invalid:1")).title == "first")
 		})
 	}
 }

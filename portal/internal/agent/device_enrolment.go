@@ -11,13 +11,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Enrol registers the device and opens its account, so that it can append readings over HTTP. The registrar is also the
-// maker and the owner, unless h names others. The device gets a description when it first connects to a broker. Enrol
-// is idempotent.
+// Enrol registers the device and opens its account, so that it can append readings over HTTP. The registrar also acts
+// as the maker and the owner, unless h.Maker and h.Owner are set. The device gets a description when it first connects
+// to a broker. Enrol is idempotent.
 func (h *Hardware) Enrol(ctx context.Context, portal string, registrar [32]byte, log *slog.Logger) (market.ID, error) {
 	h.Maker, h.Owner = cmp.Or(h.Maker, &registrar), cmp.Or(h.Owner, &registrar)
 	c := client.New(portal)
-	if err := c.Get(ctx, "/v1/status", new(status)); err != nil { // later requests would retry a wrong URL silently
+	// fail now; later requests would silently retry a wrong URL
+	if err := c.Get(ctx, "/v1/status", new(status)); err != nil {
 		return market.ID{}, err
 	}
 	if err := h.identify(ctx, c); err != nil {

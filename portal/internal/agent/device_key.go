@@ -11,9 +11,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// deviceKeyRules is the first rules version in which owners replace device keys and channels pay the owner. Every
-// portal that executes it accepts passwords that are bound to its broker's address.
-const deviceKeyRules = 6
+// deviceKeyRulesVersion is the first rules version in which owners can replace device keys and channels pay the owner.
+// Every portal that supports this version also accepts passwords that are bound to the address of the portal's broker.
+const deviceKeyRulesVersion = 6
 
 // deviceWithKey returns the ID of the device that uses the given private key. For an unregistered key, it returns the
 // ID that registration would assign.
@@ -43,21 +43,22 @@ func (h *Hardware) identify(ctx context.Context, c *client.Client) error {
 	return err
 }
 
-// RekeyDevice replaces the key of a device that the holder owns. It calls next after its checks; next must have stored
-// the new private key durably when it returns. RekeyDevice succeeds if the device already has that key.
+// RekeyDevice replaces the key of a device that the holder owns. After its checks, it obtains the new private key from
+// the callback, which must store that key durably before returning. RekeyDevice succeeds if the device already has that
+// key.
 func (h *AccountHolder) RekeyDevice(ctx context.Context, device market.ID, next func() ([32]byte, error)) error {
 	c := client.New(h.Portal)
 	owner, err := c.Account(ctx, h.Key)
 	if err != nil {
 		return err
 	}
-	rules, err := param(ctx, c, market.RulesVersion)
+	rules, err := fetchParam(ctx, c, market.RulesVersion)
 	if err != nil {
 		return err
 	}
-	if rules < deviceKeyRules {
+	if rules < deviceKeyRulesVersion {
 		return fmt.Errorf("replacing a device's key needs rules version %d, but the ledger has version %d: "+
-			"ask the administrators to upgrade it", deviceKeyRules, max(rules, 1))
+			"ask the administrators to upgrade it", deviceKeyRulesVersion, max(rules, 1))
 	}
 	d, err := deviceOf(ctx, c, device)
 	switch {

@@ -79,7 +79,7 @@ func TestResumedChannelKeepsTheOpeningPrice(t *testing.T) {
 	f.stop()
 	f.device.ReadingPrice = 100
 	f.start()
-	f.seller.measure(1)
+	f.seller.offerReading(1)
 	found, err := f.payer.Channel(t.Context(), id)
 	require.NoError(t, err)
 	listed, err := f.payer.Channels(t.Context())

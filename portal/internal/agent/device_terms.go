@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// ownerTermsRules is the rules version that introduced bidding windows, appointed gateways and named auditors.
-const ownerTermsRules = 5
+// ownerTermsRulesVersion is the rules version that introduced bidding windows, appointed gateways and named auditors.
+const ownerTermsRulesVersion = 5
 
 // ownerTerms are the fields of a device's record that its owner sets.
 type ownerTerms struct {
@@ -27,7 +27,7 @@ type ownerTerms struct {
 	MinPrice, HourPrice, Term, WindowMS, Gateway uint64 `json:",string"`
 }
 
-// liveTerms are the terms of the sale by time.
+// liveTerms are the terms on which time-limited access to a device's live readings is sold.
 type liveTerms struct {
 	Kind                         string
 	MinUnits                     uint16
@@ -59,14 +59,14 @@ func (p *deviceRunner) checkTerms(ctx context.Context) error {
 	if p.Window == 0 && p.Gateway == nil {
 		return nil
 	}
-	rules, errRules := param(ctx, p.client, market.RulesVersion)
-	longest, errLongest := param(ctx, p.client, market.AuctionMS)
-	reveal, errReveal := param(ctx, p.client, market.WMin)
+	rules, errRules := fetchParam(ctx, p.client, market.RulesVersion)
+	longest, errLongest := fetchParam(ctx, p.client, market.AuctionMS)
+	reveal, errReveal := fetchParam(ctx, p.client, market.WMin)
 	limit := longest - min(longest, reveal)
 	switch err := cmp.Or(errRules, errLongest, errReveal); {
 	case err != nil:
 		return err
-	case rules < ownerTermsRules:
+	case rules < ownerTermsRulesVersion:
 		return errOwnerTerms("--min-bidding and --gateway", rules)
 	case p.Window != 0 && uint64(p.Window.Milliseconds()) >= limit:
 		return fmt.Errorf("--min-bidding %v would prevent all auctions: use less than %s", p.Window, periodText(limit))
@@ -79,7 +79,7 @@ func (p *deviceRunner) checkTerms(ctx context.Context) error {
 
 func errOwnerTerms(flags string, rules uint64) error {
 	return fmt.Errorf("%s need rules version %d, but the ledger has version %d: omit them, "+
-		"or ask the administrators to raise rules_version", flags, ownerTermsRules, rules)
+		"or ask the administrators to raise rules_version", flags, ownerTermsRulesVersion, rules)
 }
 
 // accountWithRole reads an account, and returns an error unless it has the given role.
@@ -91,8 +91,8 @@ func accountWithRole(ctx context.Context, c *client.Client, number uint64, role 
 	return x, err
 }
 
-// offer records the changed terms in the ledger, keeps the others, and logs the result.
-func (p *deviceRunner) offer(ctx context.Context) error {
+// publishTerms records the changed terms of sale in the ledger, keeps the other terms, and logs the result.
+func (p *deviceRunner) publishTerms(ctx context.Context) error {
 	var d ownerTerms
 	if err := getWithRetry(ctx, p.client, fmt.Sprintf("/v1/devices/%x", p.device), &d); err != nil {
 		return err
@@ -144,7 +144,7 @@ func (p *deviceRunner) logTerms(ctx context.Context, d ownerTerms, t liveTerms) 
 		return nil
 	}
 	if d.Term == 0 {
-		if d.Term, err = param(ctx, p.client, market.GrantTerm); err != nil {
+		if d.Term, err = fetchParam(ctx, p.client, market.GrantTerm); err != nil {
 			return err
 		}
 	}
@@ -153,7 +153,8 @@ func (p *deviceRunner) logTerms(ctx context.Context, d ownerTerms, t liveTerms) 
 	if t.Kind != "live" || t.UnitMS == 0 || t.UnitPrice == market.NotForSale {
 		return nil
 	}
-	if cost := prorate(t.UnitPrice, d.Term, t.UnitMS); reserve < cost/10 && p.Term == 0 { // the owner may not know the term
+	// the owner did not choose this term
+	if cost := prorate(t.UnitPrice, d.Term, t.UnitMS); reserve < cost/10 && p.Term == 0 {
 		p.Logger.Warn(fmt.Sprintf("a bid of %d tokens can win %s of access, worth %d tokens at the hourly price: "+
 			"raise --min-price or shorten --term", reserve, periodText(d.Term), cost))
 	}

@@ -47,7 +47,7 @@ func newDeviceFixture(t *testing.T, rules uint8) *deviceFixture {
 	s := &deviceFixture{T: t, Cluster: portaltest.New(t, g, scheme), device: market.DeviceID(scheme.Public(seedOf(99)))}
 	s.broker.Address = "mqtt://first.invalid:1883"
 	h, err := api.New(s.Ledger, s.Cluster, api.Options{
-		Log: orSilent(nil), Reads: 1e6, Writes: 1e6, Broker: &s.broker, Things: t.TempDir(),
+		Log: loggerOrDiscard(nil), Reads: 1e6, Writes: 1e6, Broker: &s.broker, Things: t.TempDir(),
 		Origin: func() time.Time { return time.Unix(3600, 0) },
 	})
 	require.NoError(t, err)
@@ -79,7 +79,7 @@ func (s *deviceFixture) send(p market.Payload, cosigners ...market.Signer) {
 	require.NoError(s, err)
 }
 
-func (s *deviceFixture) sell() {
+func (s *deviceFixture) sellDevice() {
 	d, _ := s.records()
 	s.send(&market.OwnershipTransfer{Device: s.device, PrevLink: d.Head, To: 5},
 		market.Signer{Role: market.RoleCounterparty, Account: 5, Seed: seedOf(5)})
@@ -96,7 +96,7 @@ func TestDeviceKeepsTermsAndRepricesAfterASale(t *testing.T) {
 	require.Equal(t, sent+1, s.Sent())
 	d, _ := s.records()
 	require.Equal(t, []uint64{600, 7, hour, 1000, 2}, []uint64{d.MinPrice, d.HourPrice, d.Term, d.WindowMS, d.Gateway})
-	s.sell()
+	s.sellDevice()
 	for _, price := range []uint64{0, 500} {
 		require.NoError(t, s.syncDevice(5, Device{Hour: price}))
 		_, live := s.records()
@@ -133,7 +133,7 @@ func TestDeviceUpdatesItsDescription(t *testing.T) {
 	rerun(Device{Title: "Cellar", Quantity: "Temperature", Unit: "Cel"})
 	s.broker.Address = "mqtt://second.invalid:1883"
 	td := rerun(Device{From: plugSource})
-	require.Equal(t, label{"Cellar", "Temperature", "Cel", sourceRelayed}, labelIn(td))
+	require.Equal(t, label{"Cellar", "Temperature", "Cel", sourceRelayed}, parseLabel(td))
 	require.Contains(t, string(td), fmt.Sprintf(`"forms":[{"href":"%s/%x/sensor/1m","mqv:retain":true,`+
 		`"op":["readproperty","observeproperty","unobserveproperty"],"security":["free"]}`, s.broker.Address, s.device))
 
@@ -144,6 +144,6 @@ func TestDeviceUpdatesItsDescription(t *testing.T) {
 		h, err := c.PutThing(t.Context(), []byte(stored), market.ID{})
 		require.NoError(t, err)
 		s.send(&market.DeviceDescribe{Device: s.device, TDHash: h})
-		require.Equal(t, label{"Old", "Power", "W", source}, labelIn(rerun(Device{})))
+		require.Equal(t, label{"Old", "Power", "W", source}, parseLabel(rerun(Device{})))
 	}
 }

@@ -31,14 +31,14 @@ type Charging struct {
 
 func (c Charging) String() string {
 	switch t := &c.Tariff; c.State {
-	case reserved, active:
+	case sessionReserved, sessionActive:
 		text := fmt.Sprintf("%s, token %s: %d locked; %d per kWh, %d per hour, %d for each charge, at least %d",
 			c.State, c.Token, c.Locked, t.KwhPrice, t.HourPrice, t.Flat, t.MinPrice)
 		if c.NoShowFee != 0 {
 			text += fmt.Sprintf("; no-show fee %d if the reservation expires unused", c.NoShowFee)
 		}
 		return text
-	case expired:
+	case sessionExpired:
 		if c.NoShowFee != 0 {
 			return fmt.Sprintf("expired: no-show fee %d paid, %d refunded", c.NoShowFee, c.Locked-c.NoShowFee)
 		}
@@ -54,7 +54,7 @@ func (d *Driver) Reserve(ctx context.Context, station market.ID, connector uint8
 	if err != nil {
 		return c, err
 	}
-	longest, err := param(ctx, v.client, market.ReserveMS)
+	longest, err := fetchParam(ctx, v.client, market.ReserveMS)
 	if err != nil {
 		return c, err
 	}
@@ -89,11 +89,11 @@ func (v *portalSession) checkChargeDeposit(ctx context.Context, t market.Tariff,
 		return fmt.Errorf("a maximum payment of %d is below the station's minimum of %d: raise --max", deposit, least)
 	}
 	const noShowRules, hourMS = 5, 3_600_000
-	rules, err := param(ctx, v.client, market.RulesVersion)
+	rules, err := fetchParam(ctx, v.client, market.RulesVersion)
 	if err != nil || rules < noShowRules {
 		return err
 	}
-	hold, err := param(ctx, v.client, market.HoldPrice)
+	hold, err := fetchParam(ctx, v.client, market.HoldPrice)
 	if err != nil {
 		return err
 	}
@@ -120,11 +120,11 @@ func (d *Driver) Show(ctx context.Context, x market.ID) (c Charging, _ error) {
 	if s.occupiesConnector() {
 		station, err := deviceOf(ctx, v.client, market.ID(s.Station))
 		if err == nil {
-			c.Token, err = token(d.Key, station.Key, s.Session)
+			c.Token, err = deriveToken(d.Key, station.Key, s.Session)
 		}
 		return c, err
 	}
-	if s.State != expired {
+	if s.State != sessionExpired {
 		c.Wh, c.Took = s.StopWh-s.StartWh, time.Duration(s.StopTime-s.StartTime)*time.Millisecond
 	}
 	return c, nil
@@ -151,7 +151,7 @@ func (d *Driver) Pay(ctx context.Context, x market.ID) (c Charging, _ error) {
 			s, err = v.session(ctx, x)
 		}
 	}
-	if err == nil && s.State == stopped {
+	if err == nil && s.State == sessionStopped {
 		_, err = a.Send(ctx, &market.SessionStop{Session: x, MeterWh: s.StopWh, Time: s.StopTime, RecordHash: market.Hash(s.RecordHash)})
 	}
 	// ErrSessionState means that the session has closed by itself meanwhile

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Epoch is the provider's outcome of one epoch of a service.
+// Epoch describes what a provider earned or lost in one epoch (billing period) of a service.
 type Epoch struct {
 	Service market.ID
 	Epoch   uint32
@@ -25,14 +25,15 @@ type Epoch struct {
 	Reputation uint16
 	// Auditor is the account that the service names, or 0.
 	Auditor uint64
-	// Mechanism is set for a camera service, whose Uptime counts only frames that met the requirements.
+	// Mechanism is the verification mechanism, and is set only for a camera service. Uptime then counts only the frames
+	// that met the requirements.
 	Mechanism market.Mechanism
 	// Cause explains a verdict other than Pass, since rules version 6.
 	Cause market.Cause
 }
 
-// causes maps the names in the portal's answers to causes.
-var causes = map[string]market.Cause{
+// causeByName maps the names in the portal's answers to causes.
+var causeByName = map[string]market.Cause{
 	"missing": market.CauseMissing, "late": market.CauseLate, "resolution": market.CauseResolution,
 	"invalid": market.CauseInvalid, "unverified": market.CauseUnverified, "noQuorum": market.CauseNoQuorum,
 	"revoked": market.CauseRevoked,
@@ -41,7 +42,7 @@ var causes = map[string]market.Cause{
 // outcome returns the parts of an Epoch that follow from its verdict.
 func (s *service) outcome(epoch uint32, j *verdictRecord, camera bool) Epoch {
 	e := Epoch{
-		Service: market.ID(s.Service), Epoch: epoch, Auditor: s.Auditor, Cause: causes[j.Cause],
+		Service: market.ID(s.Service), Epoch: epoch, Auditor: s.Auditor, Cause: causeByName[j.Cause],
 		Verdict: market.Verdict(max(0, slices.Index([]string{"none", "pass", "fail"}, j.Verdict))),
 		Uptime:  j.QBucket, Wanted: s.UptimeBps, Lost: j.Slashed,
 	}
@@ -54,7 +55,7 @@ func (s *service) outcome(epoch uint32, j *verdictRecord, camera bool) Epoch {
 	return e
 }
 
-func percent(bps uint16) string { return fmt.Sprintf("%d.%02d %%", bps/100, bps%100) }
+func formatPercent(bps uint16) string { return fmt.Sprintf("%d.%02d %%", bps/100, bps%100) }
 
 // reason explains the verdict.
 func (e Epoch) reason() string {
@@ -73,7 +74,7 @@ func (e Epoch) reason() string {
 
 // measurement describes the basis of a Pass or Fail.
 func (e Epoch) measurement() string {
-	subject, measured, vote := "uptime", percent(e.Uptime), "accepted"
+	subject, measured, vote := "uptime", formatPercent(e.Uptime), "accepted"
 	if e.Verdict == market.Fail {
 		measured, vote = "only "+measured, "rejected"
 	}
@@ -87,7 +88,7 @@ func (e Epoch) measurement() string {
 	case market.Uptime:
 		subject = "uptime at the required resolution and delay"
 	}
-	return fmt.Sprintf("%s was %s, and %s was required", subject, measured, percent(e.Wanted))
+	return fmt.Sprintf("%s was %s, and %s was required", subject, measured, formatPercent(e.Wanted))
 }
 
 // String describes the outcome in prose.

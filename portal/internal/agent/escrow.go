@@ -23,7 +23,8 @@ type Escrow struct {
 	Amount    uint64
 	// Within is the delivery period. When it expires, the price is refunded.
 	Within time.Duration
-	// If a temperature above Celsius is reported, the buyer keeps Penalty percent.
+	// Celsius is the maximum temperature. If a higher temperature is reported, the buyer keeps Penalty percent of the
+	// price.
 	Celsius, Penalty float64
 	// Payee is the account of the seller. If it is 0, the payee is the custodian of an existing parcel; for a new parcel
 	// the receipt must name the payee (Carrier.Payees).
@@ -38,7 +39,8 @@ type ParcelOrder struct {
 	// Deposit is locked in addition to the price. Delivery refunds it, up to the amount paid.
 	Deposit  uint64
 	Deadline time.Time
-	// Warning explains who can be paid if Payee is 0, and reports a name that looks mistyped.
+	// Warning is a message for the buyer. It explains which accounts can be paid if Payee is 0, and points out a parcel
+	// name that looks mistyped.
 	Warning string
 }
 
@@ -104,7 +106,7 @@ func (e *Escrow) terms(ctx context.Context, v *portalSession, buyer uint64) (o P
 	ms := uint64(e.Within.Milliseconds())
 	o = ParcelOrder{Parcel: p.id, Payee: cmp.Or(e.Payee, p.Custodian), Deposit: (ms + hour - 1) / hour * rules.holdPrice}
 	switch {
-	case p.ordered:
+	case p.hasLiveEscrow:
 		return o, fmt.Errorf("account %d has already ordered this parcel: wait until %s, or use another parcel name",
 			p.escrow.Buyer, v.wallTime(p.escrow.Deadline).Format(time.RFC3339))
 	case p.Custodian != 0 && p.Custodian != o.Payee:

@@ -17,7 +17,7 @@ import (
 // frameStream is a subscription to the frames that one camera publishes for one service.
 type frameStream struct {
 	camera, service market.ID
-	elapsed         func() uint64
+	elapsedMS       func() uint64
 	onFrame         func(feed.Frame) // may be nil
 	stop            context.CancelFunc
 
@@ -25,21 +25,22 @@ type frameStream struct {
 	streamState
 }
 
-// streamState is the mutable state of a frameStream. Times are in ms of frameStream.elapsed.
+// streamState is the mutable state of a frameStream. Its times are values of the clock frameStream.elapsedMS.
 type streamState struct {
 	frames                    feed.Assembler
 	lastFrameAt, subscribedAt uint64 // the arrival of the latest frame, and the start of the subscription
 	broker                    brokerInfo
 	listening, revoked        bool
 	moved                     bool   // the camera's description or owner has changed while this provider was active
-	graceUntil                uint64 // the end of the grace period in which the provider can follow such a change
+	graceUntil                uint64 // the provider has until this time to adapt to a new description or owner
 	descriptionHash           hash
 	owner                     uint64 // 0 until the camera's record is read
 	lookupErr                 error  // why the current description yields no broker
 	dialForbidden             bool   // the broker has an address that must not be dialled
-	// messages and interrupted cover the time since the last call of take.
-	messages    uint64
-	interrupted bool
+	// messageCount is the number of messages received, and interrupted is set if the connection was lost. takeState
+	// resets both.
+	messageCount uint64
+	interrupted  bool
 }
 
 func (x *frameStream) update(change func()) {
@@ -48,13 +49,13 @@ func (x *frameStream) update(change func()) {
 	change()
 }
 
-func (x *frameStream) take() (s streamState) {
-	x.update(func() { s, x.messages, x.interrupted = x.streamState, 0, false })
+func (x *frameStream) takeState() (s streamState) {
+	x.update(func() { s, x.messageCount, x.interrupted = x.streamState, 0, false })
 	return s
 }
 
-// background runs a task in a wait group until ctx ends or the returned function is called.
-func background(ctx context.Context, tasks *sync.WaitGroup, run func(context.Context)) context.CancelFunc {
+// runInBackground runs a task in a wait group until ctx ends or the returned function is called.
+func runInBackground(ctx context.Context, tasks *sync.WaitGroup, run func(context.Context)) context.CancelFunc {
 	ctx, stop := context.WithCancel(ctx)
 	tasks.Go(func() { run(ctx) })
 	return stop
@@ -69,7 +70,7 @@ func (x *frameStream) follow(ctx context.Context, p *party) {
 	p.followBroker(ctx, x.camera, onPoll, func(ctx context.Context, at brokerInfo) {
 		x.update(func() {
 			if x.broker != (brokerInfo{}) {
-				x.graceUntil = x.elapsed() + reconnectGraceMS
+				x.graceUntil = x.elapsedMS() + reconnectGraceMS
 			}
 			x.broker, x.listening, x.dialForbidden = at, false, false
 		})
@@ -81,22 +82,23 @@ func (x *frameStream) follow(ctx context.Context, p *party) {
 func (x *frameStream) noteDevice(d *device) {
 	x.update(func() {
 		if x.owner != 0 && (d.TDHash != x.descriptionHash || d.Owner != x.owner) {
-			x.moved, x.graceUntil = true, x.elapsed()+reconnectGraceMS
+			x.moved, x.graceUntil = true, x.elapsedMS()+reconnectGraceMS
 		}
 		x.descriptionHash, x.owner, x.revoked = d.TDHash, d.Owner, d.Revoked
 	})
 }
 
-// blockedLocally reports whether the subscriber's own portal or address restrictions keep it from the camera's broker.
-func (s *streamState) blockedLocally() bool {
+// isBlockedLocally reports whether the camera's broker is unreachable for a reason on the subscriber's side: the
+// subscriber's portal lacks the description, or the broker's address must not be dialled.
+func (s *streamState) isBlockedLocally() bool {
 	return s.dialForbidden || errors.Is(s.lookupErr, errNoDescription)
 }
 
 func (x *frameStream) receive(part []byte, now uint64) {
 	var complete feed.Frame
 	x.update(func() {
-		if x.messages++; x.frames.Add(part, now) {
-			x.lastFrameAt, complete = x.elapsed(), x.frames.Latest
+		if x.messageCount++; x.frames.Add(part, now) {
+			x.lastFrameAt, complete = x.elapsedMS(), x.frames.Latest
 		}
 	})
 	if complete.Image != nil && x.onFrame != nil {
@@ -108,7 +110,7 @@ func (x *frameStream) listen(ctx context.Context, p *party, at brokerInfo) {
 	receive := func(_ paho.Client, m paho.Message) { x.receive(m.Payload(), p.clock()) }
 	subscribe := func(c paho.Client) {
 		if awaitSubscription(ctx, c, feed.Topic(x.camera, feed.Frames(x.service)), receive) {
-			x.update(func() { x.listening, x.subscribedAt = c.IsConnectionOpen(), x.elapsed() })
+			x.update(func() { x.listening, x.subscribedAt = c.IsConnectionOpen(), x.elapsedMS() })
 		}
 	}
 	lost := func(c paho.Client, err error) {
@@ -126,7 +128,8 @@ func (x *frameStream) listen(ctx context.Context, p *party, at brokerInfo) {
 	}
 }
 
-// reconnectQuickly keeps a reconnection well within reconnectGraceMS.
+// reconnectQuickly shortens the MQTT keep-alive and retry intervals, so that reconnecting takes much less than
+// reconnectGraceMS.
 func reconnectQuickly(o *paho.ClientOptions) {
 	o.SetKeepAlive(10 * time.Second).SetMaxReconnectInterval(time.Second)
 }

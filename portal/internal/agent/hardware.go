@@ -28,7 +28,8 @@ type Hardware struct {
 	Lat, Lon int32
 	// Certificate (since rules version 5) lets the owner register the device without Maker and Model.
 	Certificate *DeviceCertificate
-	// Attributes has the form "name=value,name=value". An empty value removes the attribute; unnamed ones are kept.
+	// Attributes has the form "name=value,name=value". An empty value removes the attribute. Attributes that are not
+	// listed stay unchanged.
 	Attributes string
 
 	rekeyedID market.ID // set by identify

@@ -16,72 +16,76 @@ import (
 
 const (
 	heartbeatPeriod = 100 * time.Millisecond
-	// stallMS is the longest time between two heartbeats that is not a stall.
+	// stallMS is the threshold for stalls: a longer gap between two heartbeats counts as a stall.
 	stallMS = 250
-	// A stall is extended by its own length, up to maxRecoveryMS, while queues drain.
+	// maxRecoveryMS caps the recovery time that is added to each stall so that queues can drain. Below the cap, the
+	// recovery time equals the length of the stall.
 	maxRecoveryMS = 1000
 	// reconnectGraceMS is the time that a provider may need to reconnect to a broker that has restarted.
 	reconnectGraceMS = 10_000
 )
 
-// stopwatch returns a monotonic clock in ms. Ledger time cannot measure stalls: its estimate
+// newStopwatch returns a monotonic clock in ms. Ledger time cannot measure stalls: its estimate
 // steps back after an outage.
-func stopwatch() func() uint64 {
+func newStopwatch() func() uint64 {
 	start := time.Now()
 	return func() uint64 { return uint64(time.Since(start).Milliseconds()) }
 }
 
 // heartbeat records the periods in which a broker did not respond or this process did not run.
 type heartbeat struct {
-	elapsed func() uint64
+	elapsedMS func() uint64
 
-	mu     sync.Mutex
-	last   uint64
-	stalls []span
+	mu         sync.Mutex
+	lastBeatAt uint64
+	stalls     []span
 }
 
-// newHeartbeat counts the program's start as a stall, because broker and providers may have restarted with it.
+// newHeartbeat returns a heartbeat in which the program's first reconnectGraceMS count as a stall. The broker and the
+// providers may have restarted together with this program.
 func newHeartbeat(elapsed func() uint64) *heartbeat {
-	return &heartbeat{elapsed: elapsed, last: elapsed(), stalls: []span{{0, reconnectGraceMS}}}
+	return &heartbeat{elapsedMS: elapsed, lastBeatAt: elapsed(), stalls: []span{{0, reconnectGraceMS}}}
 }
 
 func (h *heartbeat) beat(reconnected bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	now := h.elapsed()
+	now := h.elapsedMS()
 	if reconnected {
-		h.stalls = addSpan(h.stalls, span{h.last, now + reconnectGraceMS})
-	} else if gap := now - h.last; gap > stallMS {
-		h.stalls = addSpan(h.stalls, span{h.last, now + min(gap, maxRecoveryMS)})
+		h.stalls = addSpan(h.stalls, span{h.lastBeatAt, now + reconnectGraceMS})
+	} else if gap := now - h.lastBeatAt; gap > stallMS {
+		h.stalls = addSpan(h.stalls, span{h.lastBeatAt, now + min(gap, maxRecoveryMS)})
 	}
-	h.last = now
+	h.lastBeatAt = now
 }
 
-// since returns the stalls that end after a time, including one that is in progress.
-func (h *heartbeat) since(from uint64) []span {
+// stallsSince returns the stalls that end after a time, including one that is in progress.
+func (h *heartbeat) stallsSince(from uint64) []span {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	stalls := slices.Clone(h.stalls[firstEnding(h.stalls, from):])
-	if now := h.elapsed(); now-h.last > stallMS {
-		stalls = addSpan(stalls, span{h.last, now})
+	stalls := slices.Clone(h.stalls[firstSpanEndingFrom(h.stalls, from):])
+	if now := h.elapsedMS(); now-h.lastBeatAt > stallMS {
+		stalls = addSpan(stalls, span{h.lastBeatAt, now})
 	}
 	return stalls
 }
 
-// explains reports whether a period would have been within a limit without its stalls.
-func (h *heartbeat) explains(period span, limitMS uint64) bool {
-	return period.length()-overlap(h.since(period[0]), period) <= limitMS
+// stallsExplainDelay reports whether the period, minus the stalls within it, is at most limitMS long.
+func (h *heartbeat) stallsExplainDelay(period span, limitMS uint64) bool {
+	return period.length()-overlap(h.stallsSince(period[0]), period) <= limitMS
 }
 
-// watchProcess beats until ctx ends, which detects only the stalls of this process.
+// watchProcess records a heartbeat every heartbeatPeriod until ctx ends. It uses no network, so it detects only the
+// stalls of this process.
 func (h *heartbeat) watchProcess(ctx context.Context) {
 	for sleep(ctx, heartbeatPeriod) == nil {
 		h.beat(false)
 	}
 }
 
-// watchBroker beats after each round trip to a broker until ctx ends. It has its own connection, on which no provider
-// can queue messages. The round trip is a subscription, because the broker checks that against the ledger like a frame.
+// watchBroker records a heartbeat after each round trip to a broker, until ctx ends. It uses a separate connection, so
+// that no provider's messages can queue ahead of it. Each round trip is a subscription, because the broker authorises
+// subscriptions against the ledger just as it authorises frames.
 func (h *heartbeat) watchBroker(ctx context.Context, address string, edit ...func(*paho.ClientOptions)) {
 	broker, err := brokerURL(address)
 	if err != nil {

@@ -21,8 +21,8 @@ type invitee struct {
 	Keys []hash `json:"keys"`
 	// Payment is the signed transfer of the tokens, once the payment has started.
 	Payment []byte `json:"payment,omitempty"`
-	// Paying is the only record of a payment in files from earlier releases: the ledger time in ms by which the payment
-	// has either executed or expired.
+	// Paying is set only in files from earlier releases, which did not store Payment. It is the ledger time in ms by
+	// which the payment has either executed or expired.
 	Paying uint64 `json:"paying,omitempty,string"`
 	Paid   bool   `json:"paid,omitempty"`
 	// Owed is set if the registrar had too few tokens to pay.
@@ -51,8 +51,8 @@ func (b *inviteeStore) findOrNew(v *invite.Invitation) *invitee {
 	return &invitee{Invitation: name, End: v.End.UTC(), Tokens: v.Tokens}
 }
 
-// recordKey durably records that an invitation may open an account for key. It must be called before the draft can be
-// signed.
+// recordKey durably records that an invitation may open an account for key. It must be called before the newcomer can
+// sign the transaction that opens the account.
 func (b *inviteeStore) recordKey(g *invitee, key market.Key) error {
 	if !slices.Contains(b.list, g) {
 		b.list = append(b.list, g)
@@ -64,7 +64,7 @@ func (b *inviteeStore) recordKey(g *invitee, key market.Key) error {
 	return b.write()
 }
 
-func (b *inviteeStore) unpaid() (list []*invitee) {
+func (b *inviteeStore) unpaidInvitees() (list []*invitee) {
 	for _, g := range b.list {
 		if !g.Paid {
 			list = append(list, g)

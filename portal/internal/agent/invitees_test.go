@@ -65,10 +65,12 @@ func TestRegistrarPaysItsDebtOnceFunded(t *testing.T) {
 	_, err = guest.Send(t.Context(), &market.Transfer{To: 2, Amount: 1})
 	require.True(t, rejectedWith(err, market.ErrFunds), "%v", err)
 
-	list, err := openInvitees(o.guests)
+	list, err := openInvitees(o.inviteeFile)
 	require.NoError(t, err)
 	defer list.close()
-	d := &registrarRunner{Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, own: registrar, guests: list}
+	d := &registrarRunner{
+		Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, ownAccount: registrar, invitees: list,
+	}
 	require.NoError(t, d.payPending(t.Context()), "a debt must not block other newcomers")
 	require.True(t, list.list[0].Owed)
 	_, err = friend.Send(t.Context(), &market.Transfer{To: 1, Amount: 2000})
@@ -81,7 +83,8 @@ func TestRegistrarPaysItsDebtOnceFunded(t *testing.T) {
 	})
 }
 
-// After a portal error, the event stream resumes at the same position, so that a provider cannot miss its selection.
+// After a portal error, the event stream resumes at the same position, so that a provider cannot miss the event that
+// makes it the active provider.
 func TestServiceEventsResumeAfterAnError(t *testing.T) {
 	asked := make(chan string, 16)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

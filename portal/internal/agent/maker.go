@@ -64,11 +64,11 @@ func (m *Maker) PutModel(ctx context.Context, name, class string, capabilities [
 
 // Model returns the ID of an existing model.
 func (m *Maker) Model(ctx context.Context, name string) (market.ID, error) {
-	_, model, err := m.existing(ctx, name)
+	_, model, err := m.findModel(ctx, name)
 	return model, err
 }
 
-func (m *Maker) existing(ctx context.Context, name string) (*portalSession, market.ID, error) {
+func (m *Maker) findModel(ctx context.Context, name string) (*portalSession, market.ID, error) {
 	v, _, model, err := m.connect(ctx, name)
 	if err == nil && isNotFound(getWithRetry(ctx, v.client, fmt.Sprintf("/v1/models/%x", model), new(struct{}))) {
 		err = fmt.Errorf("this maker has no model %q: check the name, or add it with portal maker model", name)
@@ -78,11 +78,11 @@ func (m *Maker) existing(ctx context.Context, name string) (*portalSession, mark
 
 // Certify issues the certificate for a device's public key. It sends no transaction.
 func (m *Maker) Certify(ctx context.Context, name string, device market.Key) (*DeviceCertificate, error) {
-	v, model, err := m.existing(ctx, name)
+	v, model, err := m.findModel(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	d := &DeviceCertificate{chain: v.Chain, model: model, key: device}
-	d.signature = market.Sig(auth.RealApp().Sign(m.Key, d.message()))
+	d.signature = market.Sig(auth.RealApp().Sign(m.Key, d.signedMessage()))
 	return d, d.check(ctx, v.client, device)
 }

@@ -27,7 +27,7 @@ type Meter struct {
 	Schedule
 	Profile Profile
 	// Price is the limit price per kWh: the maximum when buying and the minimum when selling. If it is nil, the limit is
-	// the middle of the first slot's price band, and the meter skips slots with a higher cap.
+	// the middle of the first slot's price band. The meter then skips slots whose price cap exceeds the first slot's cap.
 	Price *uint32
 
 	Logger *slog.Logger
@@ -45,10 +45,11 @@ type EnergyTrade struct {
 	Slot  uint64 `json:"slot,string"`
 	// Wh is the energy ordered, or in a report the energy traded.
 	Wh uint32 `json:"wh"`
-	// An order has a limit price per kWh, and a seller's order locks collateral.
+	// The following fields are set for an order: the limit price per kWh, and the collateral that a seller locks.
 	Price      uint32 `json:"price,omitempty"`
 	Collateral uint64 `json:"collateral,string"`
-	// A report has the metered energy, the value of the trade, and the charge or credit for the imbalance.
+	// The following fields are set for a report: the metered energy, the value of the trade, and the charge or credit for
+	// the imbalance.
 	MeteredWh uint32 `json:"meteredWh"`
 	Amount    uint64 `json:"amount,string"`
 	Charged   uint64 `json:"charged,string"`
@@ -71,7 +72,7 @@ type (
 	}
 )
 
-// reportWindowMS is the longest time after gate closure in which a slot accepts reports.
+// reportWindowMS is the longest time for which a trading slot accepts meter reports after it has closed for orders.
 const reportWindowMS = 24 * hour
 
 // household is the state of a running Meter.
@@ -80,12 +81,12 @@ type household struct {
 	*portalSession
 	log           *slog.Logger
 	meter, trader *client.Account
-	// due maps each slot that needs a report to the deadline for that report.
-	due map[uint64]uint64
-	// secured holds the slots whose collateral stays locked until the meter reports.
-	secured map[uint64]bool
-	// first is the first open slot of this run. Its price band sets the default limits.
-	first *slot
+	// reportDeadlines maps each slot that needs a report to the deadline for that report.
+	reportDeadlines map[uint64]uint64
+	// slotsWithCollateral holds the slots whose collateral stays locked until the meter reports.
+	slotsWithCollateral map[uint64]bool
+	// firstSlot is the first open slot of this run. Its price band sets the default limits.
+	firstSlot *tradingSlot
 }
 
 // Run trades until ctx ends.
@@ -93,14 +94,16 @@ func (m *Meter) Run(ctx context.Context) error {
 	if err := m.Check(); err != nil {
 		return err
 	}
-	h := &household{Meter: m, log: orSilent(m.Logger), due: make(map[uint64]uint64), secured: make(map[uint64]bool)}
+	h := &household{
+		Meter: m, log: loggerOrDiscard(m.Logger), reportDeadlines: make(map[uint64]uint64), slotsWithCollateral: make(map[uint64]bool),
+	}
 	if err := h.loadState(ctx); err != nil {
 		return ignoreCancellation(ctx, err)
 	}
 	err := repeatEvery(ctx, m.Pause, func() error { return h.poll(ctx) })
-	if len(h.secured) > 0 {
+	if len(h.slotsWithCollateral) > 0 {
 		h.log.Warn("the collateral for energy sold is forfeited unless the meter reports: restart it within a day of "+
-			"gate closure", "slots", slices.Sorted(maps.Keys(h.secured)))
+			"gate closure", "slots", slices.Sorted(maps.Keys(h.slotsWithCollateral)))
 	}
 	return err
 }
@@ -129,9 +132,9 @@ func (h *household) loadState(ctx context.Context) (err error) {
 	}
 	_, err = forEachItem(ctx, h.client, fmt.Sprintf("/v1/accounts/%d/orders?limit=500", h.trader.Number), func(o order) {
 		if o.Market == h.Market && !o.Metered {
-			h.due[o.Slot] = h.Time + reportWindowMS
+			h.reportDeadlines[o.Slot] = h.Time + reportWindowMS
 			if o.Collateral != 0 {
-				h.secured[o.Slot] = true
+				h.slotsWithCollateral[o.Slot] = true
 			}
 		}
 	})
@@ -144,35 +147,39 @@ func (h *household) poll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var open []slot
-	if _, err := forEachItem(ctx, h.client, fmt.Sprintf("/v1/markets/%d/slots?limit=500&state=open", h.Market), func(s slot) { open = append(open, s) }); err != nil {
+	var open []tradingSlot
+	if _, err := forEachItem(ctx, h.client, fmt.Sprintf("/v1/markets/%d/slots?limit=500&state=open", h.Market), func(s tradingSlot) {
+		open = append(open, s)
+	}); err != nil {
 		return err
 	}
 	for _, s := range open {
-		_, known := h.due[s.Slot]
-		if h.due[s.Slot] = s.Gate + reportWindowMS; !known && now < s.Gate {
+		_, known := h.reportDeadlines[s.Slot]
+		if h.reportDeadlines[s.Slot] = s.Gate + reportWindowMS; !known && now < s.Gate {
 			if err := logRejection(h.log, "cannot place an order in this slot", h.placeOrder(ctx, &s)); err != nil {
 				return err
 			}
 		}
 	}
-	for _, n := range slices.Sorted(maps.Keys(h.due)) {
-		over := !h.wallTime(now).Before(slotStart(n).Add(h.Length)) && !slices.ContainsFunc(open, func(s slot) bool { return s.Slot == n })
+	for _, n := range slices.Sorted(maps.Keys(h.reportDeadlines)) {
+		over := !h.wallTime(now).Before(slotStart(n).Add(h.Length)) && !slices.ContainsFunc(open, func(s tradingSlot) bool {
+			return s.Slot == n
+		})
 		if over {
 			if err := logRejection(h.log, "cannot report on a slot", h.report(ctx, n)); err != nil {
 				return err
 			}
 		}
-		if over || now >= h.due[n] {
-			delete(h.due, n)
-			delete(h.secured, n)
+		if over || now >= h.reportDeadlines[n] {
+			delete(h.reportDeadlines, n)
+			delete(h.slotsWithCollateral, n)
 		}
 	}
 	return nil
 }
 
-// order returns the household's order in a slot, or the zero value if it has none.
-func (h *household) order(ctx context.Context, slot uint64) (o order, err error) {
+// fetchOrder returns the household's order in a slot, or the zero value if it has none.
+func (h *household) fetchOrder(ctx context.Context, slot uint64) (o order, err error) {
 	if err = getWithRetry(ctx, h.client, fmt.Sprintf("/v1/markets/%d/slots/%d/orders/%d", h.Market, slot, h.trader.Number), &o); isNotFound(err) {
 		return o, nil
 	}
@@ -180,18 +187,18 @@ func (h *household) order(ctx context.Context, slot uint64) (o order, err error)
 }
 
 // placeOrder orders the energy that the profile forecasts, unless the household already has an order in the slot.
-func (h *household) placeOrder(ctx context.Context, s *slot) error {
-	h.first = cmp.Or(h.first, s)
+func (h *household) placeOrder(ctx context.Context, s *tradingSlot) error {
+	h.firstSlot = cmp.Or(h.firstSlot, s)
 	wh, _ := h.Profile(slotStart(s.Slot), h.Length)
-	if o, err := h.order(ctx, s.Slot); err != nil || wh == 0 || o != (order{}) {
+	if o, err := h.fetchOrder(ctx, s.Slot); err != nil || wh == 0 || o != (order{}) {
 		return err
 	}
-	price := h.first.Floor + (h.first.Cap-h.first.Floor)/2
+	price := h.firstSlot.Floor + (h.firstSlot.Cap-h.firstSlot.Floor)/2
 	if h.Price != nil {
 		price = *h.Price
-	} else if s.Cap > h.first.Cap { // collateral and shortfall charges grow with the cap
+	} else if s.Cap > h.firstSlot.Cap { // collateral and shortfall charges grow with the cap
 		h.log.Warn("order skipped: the price cap has risen; restart or set --price to accept it",
-			"cap", s.Cap, "before", h.first.Cap)
+			"cap", s.Cap, "before", h.firstSlot.Cap)
 		return nil
 	}
 	p, verb := &market.EnergyOrder{Market: h.Market, Slot: s.Slot, Side: market.Sell, Wh: uint32(wh), Price: max(price, s.Floor)}, "offers"
@@ -216,18 +223,18 @@ func (h *household) placeOrder(ctx context.Context, s *slot) error {
 		return err
 	}
 	if trade.Collateral != 0 {
-		h.secured[s.Slot] = true
+		h.slotsWithCollateral[s.Slot] = true
 		h.log.Info("collateral is locked until the meter reports", "slot", s.Slot, "tokens", trade.Collateral)
 	}
 	h.notifyTrade(trade, "%s %d Wh at %d", verb, p.Wh, p.Price)
 	return nil
 }
 
-// canAffordCollateral reports whether the seller can lock collateral and the meter can pay for the reports that release
-// it. It logs a lack of funds.
+// canAffordCollateral reports whether the seller can lock the collateral, and whether the meter can pay the fees for
+// the reports that release the collateral. It logs a lack of funds.
 func (h *household) canAffordCollateral(ctx context.Context, collateral uint64) (bool, error) {
 	needs := map[uint64]uint64{h.trader.Number: collateral + uint64(h.trader.Fee())}
-	needs[h.meter.Number] += uint64(h.trader.Fee()) * uint64(len(h.secured)+1)
+	needs[h.meter.Number] += uint64(h.trader.Fee()) * uint64(len(h.slotsWithCollateral)+1)
 	for _, number := range slices.Sorted(maps.Keys(needs)) {
 		x, err := h.account(ctx, number)
 		if err != nil {
@@ -245,7 +252,7 @@ func (h *household) canAffordCollateral(ctx context.Context, collateral uint64) 
 // report submits how much of the traded energy was metered. The household settles any further energy with its grid
 // supplier.
 func (h *household) report(ctx context.Context, slot uint64) error {
-	o, err := h.order(ctx, slot)
+	o, err := h.fetchOrder(ctx, slot)
 	if err != nil || o.Metered || o == (order{}) {
 		return err
 	}
@@ -254,7 +261,7 @@ func (h *household) report(ctx context.Context, slot uint64) error {
 	if _, err := h.meter.Send(ctx, &market.MeterDeliver{Market: h.Market, Slot: slot, Wh: int32(wh)}); err != nil {
 		return err
 	}
-	if o, err = h.order(ctx, slot); err != nil {
+	if o, err = h.fetchOrder(ctx, slot); err != nil {
 		return err
 	}
 	verb, name, side := "sold", "sell", o.Sell

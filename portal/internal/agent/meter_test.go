@@ -28,7 +28,9 @@ func TestMeterOffersOnlyWithCollateral(t *testing.T) {
 		d.submit(buyerAccount, &market.SlotOpen{Market: 1, Slot: 7200, Gate: hour, Cap: 40})
 		var locked []uint64
 		var log strings.Builder
-		h := &household{log: slog.New(slog.NewTextHandler(&log, nil)), due: map[uint64]uint64{}, secured: map[uint64]bool{}}
+		h := &household{
+			log: slog.New(slog.NewTextHandler(&log, nil)), reportDeadlines: map[uint64]uint64{}, slotsWithCollateral: map[uint64]bool{},
+		}
 		h.Meter = &Meter{
 			Portal: d.url, Hardware: Hardware{Key: seedOf(c.seller)}, Schedule: Schedule{Market: 1, Length: time.Hour},
 			Profile: Fixed(1501, 0), OnTrade: func(x EnergyTrade) { locked = append(locked, x.Collateral) },
@@ -51,7 +53,9 @@ func TestSlotsRejectsAnotherOperatorsMarket(t *testing.T) {
 func TestMeterKeepsTheFirstPriceBandAsItsLimit(t *testing.T) {
 	d := newTier2Fixture(t, 5)
 	var prices []uint32
-	h := &household{log: orSilent(nil), due: map[uint64]uint64{}, secured: map[uint64]bool{}}
+	h := &household{
+		log: loggerOrDiscard(nil), reportDeadlines: map[uint64]uint64{}, slotsWithCollateral: map[uint64]bool{},
+	}
 	h.Meter = &Meter{
 		Portal: d.url, Hardware: Hardware{Key: seedOf(sellerAccount)}, Schedule: Schedule{Market: 1, Length: time.Hour},
 		Profile: Fixed(-100, 0), OnTrade: func(x EnergyTrade) { prices = append(prices, x.Price) },

@@ -25,8 +25,8 @@ type role struct {
 	bit           uint16
 }
 
-// grantable lists the roles that a registrar may grant.
-var grantable = []role{
+// grantableRoles lists the roles that a registrar may grant.
+var grantableRoles = []role{
 	{"registrar", "registrar", market.Registrar},
 	{"maker", "oem", market.OEM},
 	{"gateway", "gateway", market.Gateway},
@@ -40,12 +40,13 @@ var grantable = []role{
 	{roleMeter, "meter", market.Meter},
 }
 
-// independentRoles are those whose organisations the ledger compares to exclude conflicts of interest.
+// independentRoles are the roles for which the ledger compares the accounts' organisations, to exclude conflicts of
+// interest.
 const independentRoles = market.Provider | market.Auditor | market.Voter | market.TEEBroker
 
-// roleNamed returns the zero role for a name that is not grantable.
+// roleNamed looks up a role by name. It returns the zero value unless a registrar may grant that role.
 func roleNamed(name string) role {
-	for _, r := range grantable {
+	for _, r := range grantableRoles {
 		if r.name == name {
 			return r
 		}
@@ -75,7 +76,7 @@ func (o *Opening) Check() error {
 			return fmt.Errorf("a registrar cannot grant the role %s: it comes from the genesis", name)
 		case r.bit == 0:
 			var names []string
-			for _, r := range grantable {
+			for _, r := range grantableRoles {
 				names = append(names, r.name)
 			}
 			last := len(names) - 1

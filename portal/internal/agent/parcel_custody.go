@@ -19,25 +19,27 @@ var errNoRecipient = errors.New("the parcel has no escrow; specify the recipient
 type custody struct {
 	*carrierSession
 	parcel
-	// history has the parcel's events in the input, and position is the index of the current one.
-	history  []*epcis.Event
-	position int
-	// Events before shippedUpTo precede an anchored shipping, and those before custodyFrom an anchored change of
-	// custodian. A rerun must not send events that the first run skipped.
-	shippedUpTo, custodyFrom int
-	anchored                 map[market.Hash]bool
-	// untracked, if set, applies to all events of the parcel.
-	untracked *eventSkip
+	// history lists the input events that concern this parcel. eventIndex is the index of the event being processed.
+	history    []*epcis.Event
+	eventIndex int
+	// indexAfterShipping is the index in history after the last shipping that the ledger already has. custodyStartIndex
+	// is the index at which the events of the current custodian begin. Both keep a rerun from sending earlier events that
+	// the first run skipped.
+	indexAfterShipping, custodyStartIndex int
+	anchoredHashes                        map[market.Hash]bool
+	// skipAllReason, if set, is the reason why all events of the parcel are skipped.
+	skipAllReason *eventSkip
 }
 
-// apply completes a step's transaction and updates the copy. The error is an *eventSkip or a reason for rejection.
+// apply fills in the transaction for an event, and updates the local copy of the parcel. It returns an *eventSkip if
+// the event is to be skipped, and another error if the event must be rejected.
 func (c *custody) apply(e *epcis.Event, s *parcelStep) (err error) {
 	switch step := s.anchor.BizStep; {
-	case c.untracked != nil:
-		return c.untracked
-	case c.anchored[s.anchor.EventHash]:
+	case c.skipAllReason != nil:
+		return c.skipAllReason
+	case c.anchoredHashes[s.anchor.EventHash]:
 		s.Status = eventDuplicate
-	case c.position < c.custodyFrom, c.position < c.shippedUpTo && step != market.SensorReporting:
+	case c.eventIndex < c.custodyStartIndex, c.eventIndex < c.indexAfterShipping && step != market.SensorReporting:
 		return &eventSkip{reason: "the ledger already has a later handover of the parcel"}
 	case step == market.Commissioning && c.Custodian == 0:
 		err = c.commission(e, s)
@@ -48,9 +50,9 @@ func (c *custody) apply(e *epcis.Event, s *parcelStep) (err error) {
 	case step == market.Receiving:
 		err = c.receive(e, s)
 	default:
-		err = c.measure(e, s)
+		err = c.recordTemperature(e, s)
 	}
-	c.anchored[s.anchor.EventHash] = err == nil
+	c.anchoredHashes[s.anchor.EventHash] = err == nil
 	return err
 }
 
@@ -59,16 +61,17 @@ func (c *custody) commission(e *epcis.Event, s *parcelStep) error {
 		return err
 	}
 	s.anchor.ReadPoint, s.Cost = c.Carrier.Sensor, c.rules.holdPrice
-	c.Custodian, c.parcel.Sensor = c.self.Number, c.Carrier.Sensor
+	c.Custodian, c.parcel.Sensor = c.ownAccount.Number, c.Carrier.Sensor
 	if c.rules.sinceVersion5 && !e.Packs() && s.anchor.EpcCount == 0 {
-		return nil // the first packing will set the contents; before rules version 5, only commissioning can
+		return nil // since rules version 5, the first packing event can set the contents later
 	}
-	return c.fill(&s.anchor)
+	return c.setContents(&s.anchor)
 }
 
-// fill sets the contents, which the ledger accepts only once, to the result of all packing before the next shipping.
-func (c *custody) fill(a *market.EpcisAnchor) (err error) {
-	a.EpcCount, a.EpcRoot, err = epcis.Packed(c.history[c.position:])
+// setContents sets the parcel's contents in the transaction. The ledger accepts the contents only once, so they combine
+// all packing events up to the next shipping.
+func (c *custody) setContents(a *market.EpcisAnchor) (err error) {
+	a.EpcCount, a.EpcRoot, err = epcis.Packed(c.history[c.eventIndex:])
 	c.EpcCount, c.EpcRoot = a.EpcCount, hash(a.EpcRoot)
 	return err
 }
@@ -76,7 +79,7 @@ func (c *custody) fill(a *market.EpcisAnchor) (err error) {
 // pack handles the packing or repeated commissioning of an existing parcel.
 func (c *custody) pack(e *epcis.Event, s *parcelStep) error {
 	switch {
-	case c.Custodian != c.self.Number:
+	case c.Custodian != c.ownAccount.Number:
 		return fmt.Errorf("a parcel of this name was commissioned before, and account %d has it", c.Custodian)
 	case !e.Packs():
 		return &eventSkip{reason: "the parcel is already commissioned"}
@@ -88,25 +91,26 @@ func (c *custody) pack(e *epcis.Event, s *parcelStep) error {
 		return &eventSkip{reason: "before rules version 5, contents are recorded only together with the commissioning"}
 	}
 	if c.Receiver == 0 {
-		if err := c.fill(&s.anchor); err != nil || c.EpcCount != 0 {
+		if err := c.setContents(&s.anchor); err != nil || c.EpcCount != 0 {
 			return err
 		}
 	}
 	return &eventSkip{reason: "the packing leaves no serialised items in the parcel"}
 }
 
-// checkSeller rejects the first shipping under an escrow that pays another account. Forwarders may ship afterwards.
+// checkSeller returns an error if the parcel has not been shipped yet and its escrow pays another account. After the
+// first shipping, other accounts may forward the parcel.
 func (c *custody) checkSeller() error {
-	if payee := c.escrow.Payee; c.ordered && c.escrow.Shipper == 0 && payee != 0 && payee != c.self.Number {
+	if payee := c.escrow.Payee; c.hasLiveEscrow && c.escrow.Shipper == 0 && payee != 0 && payee != c.ownAccount.Number {
 		return fmt.Errorf("the escrow pays account %d, not %d: use that account's key, or ask the buyer to order "+
-			"another parcel with --payee %[2]d", payee, c.self.Number)
+			"another parcel with --payee %[2]d", payee, c.ownAccount.Number)
 	}
 	return nil
 }
 
 // recipient returns the account that a parcel is shipped to, or 0.
 func (w *carrierSession) recipient(p *parcel) uint64 {
-	if w.To == 0 && p.ordered {
+	if w.To == 0 && p.hasLiveEscrow {
 		return p.escrow.Consignee
 	}
 	return w.To
@@ -115,9 +119,9 @@ func (w *carrierSession) recipient(p *parcel) uint64 {
 func (c *custody) ship(e *epcis.Event, s *parcelStep) error {
 	to := c.recipient(&c.parcel)
 	switch {
-	case c.Custodian != c.self.Number:
-		return fmt.Errorf("account %d has the parcel, not %d", c.Custodian, c.self.Number)
-	case to == 0 && c.escrow.State == "delivered": // the buyer passes it on outside the marketplace
+	case c.Custodian != c.ownAccount.Number:
+		return fmt.Errorf("account %d has the parcel, not %d", c.Custodian, c.ownAccount.Number)
+	case to == 0 && c.escrow.State == "delivered": // the buyer forwards the parcel outside the marketplace
 		return &eventSkip{errNoRecipient.Error(), true}
 	case to == 0:
 		return errNoRecipient
@@ -130,26 +134,26 @@ func (c *custody) ship(e *epcis.Event, s *parcelStep) error {
 	}
 	s.anchor.ReadPoint, c.Receiver = to, to
 	if c.escrow.Shipper == 0 {
-		c.escrow.Shipper = c.self.Number
+		c.escrow.Shipper = c.ownAccount.Number
 	}
 	return nil
 }
 
-func (c *custody) measure(e *epcis.Event, s *parcelStep) error {
-	switch sender := c.self.Number; {
+func (c *custody) recordTemperature(e *epcis.Event, s *parcelStep) error {
+	switch sender := c.ownAccount.Number; {
 	case c.Custodian == 0:
 		return &eventSkip{"unknown parcel: its first event must be commissioning", true}
 	case sender != c.Custodian && sender != c.parcel.Sensor:
 		return &eventSkip{fmt.Sprintf("account %d has the parcel, not %d", c.Custodian, sender), true}
 	}
-	c.matchContents(e, &s.anchor) // a temperature counts whichever items it was measured on
+	c.matchContents(e, &s.anchor) // ignore a mismatch: the temperature counts for the whole parcel
 	return nil
 }
 
 func (c *custody) receive(e *epcis.Event, s *parcelStep) error {
-	sender := c.self.Number
+	sender := c.ownAccount.Number
 	switch {
-	case c.Custodian == 0 && !c.ordered:
+	case c.Custodian == 0 && !c.hasLiveEscrow:
 		return &eventSkip{reason: "unknown parcel: the ledger has no parcel or order with this name"}
 	case c.Custodian == 0:
 		return errors.New("unknown parcel: the seller must anchor its shipping first")
@@ -161,22 +165,22 @@ func (c *custody) receive(e *epcis.Event, s *parcelStep) error {
 		return fmt.Errorf(`%w: the event's contents differ from the %d items that were packed (to accept the parcel `+
 			`anyway, run "parcel receive" first)`, epcis.ErrRepacking, c.EpcCount)
 	}
-	if c.ordered && c.escrow.Consignee == sender {
+	if c.hasLiveEscrow && c.escrow.Consignee == sender {
 		if err := c.checkShipper(); err != nil {
 			return err
 		}
-		s.Shipper, c.ordered, c.escrow.State = c.escrow.Shipper, false, "delivered"
+		s.Shipper, c.hasLiveEscrow, c.escrow.State = c.escrow.Shipper, false, "delivered"
 		if c.escrow.Opened != 0 {
 			s.anchor.ReadPoint = s.Shipper
 		}
-	} else if !c.ordered && c.escrow.Consignee == sender && c.escrow.State != "delivered" {
+	} else if !c.hasLiveEscrow && c.escrow.Consignee == sender && c.escrow.State != "delivered" {
 		s.Note = "the escrow has expired, so the shipper is not paid"
 	}
 	c.Custodian, c.Receiver = sender, 0
 	return nil
 }
 
-// checkShipper rejects a receipt that would pay an account that the buyer did not choose.
+// checkShipper returns an error if receiving the parcel would pay an account that the buyer did not choose.
 func (c *custody) checkShipper() error {
 	switch s := &c.escrow; {
 	case s.Payee != 0 && s.Payee != s.Shipper:
@@ -190,21 +194,22 @@ func (c *custody) checkShipper() error {
 	return nil
 }
 
-// holdsShippingDocument reports whether the consignee has the document of an anchored shipping of this parcel, and the
-// document names the shipper. The ledger has only the hash, so the consignee got the document from its seller. The
-// hash alone is no proof, because another account can copy it from a pending transaction.
+// holdsShippingDocument reports whether the consignee has a shipping document for this parcel that is anchored in the
+// ledger and names the shipper. The ledger stores only the document's hash, so the consignee must have received the
+// document from the seller. The hash alone does not identify the seller, because another account can copy it from a
+// pending transaction.
 func (c *custody) holdsShippingDocument() bool {
 	shipper := epcis.AccountURI(c.Chain, c.escrow.Shipper)
-	files, _ := os.ReadDir(c.documents) // a missing directory or an unreadable file confirms nothing
+	files, _ := os.ReadDir(c.documentDir) // a missing directory or an unreadable file confirms nothing
 	for _, f := range files {
 		if filepath.Ext(f.Name()) != ".json" {
 			continue
 		}
-		events, _ := ReadEvents(filepath.Join(c.documents, f.Name()))
+		events, _ := ReadEvents(filepath.Join(c.documentDir, f.Name()))
 		for i := range events {
 			e, a := &events[i], &events[i].Anchor
-			if a.BizStep == market.Shipping && a.Parent == c.history[c.position].Anchor.Parent &&
-				c.anchored[a.EventHash] && e.ReadPoint == shipper {
+			if a.BizStep == market.Shipping && a.Parent == c.history[c.eventIndex].Anchor.Parent &&
+				c.anchoredHashes[a.EventHash] && e.ReadPoint == shipper {
 				return true
 			}
 		}

@@ -18,12 +18,12 @@ type parcelRules struct {
 }
 
 func (v *portalSession) parcelRules(ctx context.Context) (r parcelRules, err error) {
-	version, err := param(ctx, v.client, market.RulesVersion)
+	version, err := fetchParam(ctx, v.client, market.RulesVersion)
 	if r.sinceVersion5 = version >= 5; err != nil || !r.sinceVersion5 {
 		return r, err
 	}
-	if r.holdPrice, err = param(ctx, v.client, market.HoldPrice); err == nil {
-		r.escrowMS, err = param(ctx, v.client, market.EscrowMS)
+	if r.holdPrice, err = fetchParam(ctx, v.client, market.HoldPrice); err == nil {
+		r.escrowMS, err = fetchParam(ctx, v.client, market.EscrowMS)
 	}
 	return r, err
 }
@@ -34,12 +34,13 @@ type parcel struct {
 	EpcRoot                     hash
 	EpcCount                    uint16
 
-	id      market.ID
-	escrow  shipment
-	ordered bool // the escrow is locked and has not expired
+	id            market.ID
+	escrow        shipment
+	hasLiveEscrow bool // the escrow is locked and has not expired
 }
 
-// shipment is an escrow. State is empty if there is none, and Opened is 0 if it predates rules version 5.
+// shipment is the ledger's record of a parcel's escrow. State is empty if the parcel has no escrow. Opened is 0 if the
+// escrow predates rules version 5.
 type shipment struct {
 	Buyer, Consignee, Shipper, Payee uint64 `json:",string"`
 	Amount, Paid, Deadline, Opened   uint64 `json:",string"`
@@ -54,8 +55,9 @@ func (v *portalSession) shipment(ctx context.Context, parcel market.ID) (s shipm
 	return s, err
 }
 
-// findParcel reads a parcel, given one or more equivalent names for it. It uses the canonical ID unless the literal ID
-// of a name is more relevant to party.
+// findParcel reads a parcel, given one or more equivalent names for it. The parcel may be stored under the canonical ID
+// that all names share, or under an ID derived from the literal text of one name. findParcel uses the canonical ID
+// unless another record is more relevant to the account in the parameter party.
 func (v *portalSession) findParcel(ctx context.Context, party uint64, names ...string) (best parcel, err error) {
 	if best.id, err = epcis.ParcelID(names[0]); err != nil {
 		return best, err
@@ -74,7 +76,7 @@ func (v *portalSession) findParcel(ctx context.Context, party uint64, names ...s
 		if p.escrow, err = v.shipment(ctx, x); err != nil {
 			return best, err
 		}
-		p.ordered = p.escrow.State == "locked" && v.Time < p.escrow.Deadline
+		p.hasLiveEscrow = p.escrow.State == "locked" && v.Time < p.escrow.Deadline
 		if x == best.id || p.relevance(party) > best.relevance(party) {
 			best = p
 		}
@@ -82,14 +84,15 @@ func (v *portalSession) findParcel(ctx context.Context, party uint64, names ...s
 	return best, nil
 }
 
-// relevance ranks the IDs of one parcel. A stranger who claims the unused ID cannot reach the two highest ranks.
+// relevance ranks the records that one parcel has under different IDs; the highest rank is used. A stranger can create
+// a record under an unused ID, but that record cannot reach the two highest ranks.
 func (p *parcel) relevance(party uint64) int {
 	switch {
-	case p.Custodian == party, p.ordered && p.escrow.Buyer == party:
+	case p.Custodian == party, p.hasLiveEscrow && p.escrow.Buyer == party:
 		return 4
-	case p.ordered && p.escrow.Opened == 0:
+	case p.hasLiveEscrow && p.escrow.Opened == 0:
 		return 3
-	case p.ordered:
+	case p.hasLiveEscrow:
 		return 2
 	case p.Custodian != 0:
 		return 1

@@ -21,12 +21,12 @@ type parcelStep struct {
 	skip   *eventSkip
 }
 
-// eventSkip is a reason to leave an event out without refusing its file.
+// eventSkip is an error that causes one event to be skipped. The other events of the file are still processed.
 type eventSkip struct {
 	reason string
-	// suspect is set if the skip suggests a wrong key or a missing flag. The skip becomes an error if all other events
-	// are skipped too.
-	suspect bool
+	// suggestsUserError is set if the skip suggests a wrong key or a missing flag. The skip becomes an error if all other
+	// events are skipped too.
+	suggestsUserError bool
 }
 
 func (s *eventSkip) Error() string { return s.reason }
@@ -47,7 +47,7 @@ func (w *carrierSession) plan(ctx context.Context, list Events) (steps []parcelS
 			continue
 		}
 		if parcels[x] == nil {
-			parcels[x] = &custody{carrierSession: w, history: histories[x], anchored: make(map[market.Hash]bool)}
+			parcels[x] = &custody{carrierSession: w, history: histories[x], anchoredHashes: make(map[market.Hash]bool)}
 			if err := parcels[x].load(ctx, contents[x]); err != nil {
 				return nil, err
 			}
@@ -60,7 +60,7 @@ func (w *carrierSession) plan(ctx context.Context, list Events) (steps []parcelS
 	}
 	if !slices.ContainsFunc(steps, func(s parcelStep) bool { return s.Status != eventSkipped }) {
 		for _, s := range steps {
-			if s.skip != nil && s.skip.suspect {
+			if s.skip != nil && s.skip.suggestsUserError {
 				return nil, fmt.Errorf("%s: %w", s.Parcel, s.skip)
 			}
 		}
@@ -73,44 +73,46 @@ func (w *carrierSession) checkFunds(ctx context.Context, steps []parcelStep) err
 	var ids, fees uint64
 	for i := range steps {
 		if steps[i].Status == eventAnchored {
-			ids, fees = ids+steps[i].Cost, fees+uint64(w.self.Fee())
+			ids, fees = ids+steps[i].Cost, fees+uint64(w.ownAccount.Fee())
 		}
 	}
-	x, err := w.account(ctx, w.self.Number)
+	x, err := w.account(ctx, w.ownAccount.Number)
 	if err == nil && x.Balance < ids+fees {
 		return fmt.Errorf("account %d has %d tokens and needs %d (%d for new parcel IDs, %d in fees): add funds",
-			w.self.Number, x.Balance, ids+fees, ids, fees)
+			w.ownAccount.Number, x.Balance, ids+fees, ids, fees)
 	}
 	return err
 }
 
-// load reads the parcel and its anchored events, and decides whether it concerns the ledger.
+// load reads the parcel and its anchored events from the ledger. It sets skipAllReason if the ledger should not track
+// this parcel.
 func (c *custody) load(ctx context.Context, onlyContents bool) (err error) {
 	var names []string
 	has := make(map[market.BizStep]bool)
 	for _, e := range c.history {
 		names, has[e.Anchor.BizStep] = append(names, e.Parcel), true
 	}
-	// A pallet may hold thousands of items that are only commissioned and packed. They need no requests.
+	// A pallet may hold thousands of items that are only commissioned and packed. Do not look up these items at the
+	// portal.
 	measured := slices.ContainsFunc(c.history, func(e *epcis.Event) bool { return e.Tenths != nil })
 	if !onlyContents || measured || has[market.Shipping] || has[market.Receiving] {
-		if c.parcel, err = c.findParcel(ctx, c.self.Number, names...); err != nil {
+		if c.parcel, err = c.findParcel(ctx, c.ownAccount.Number, names...); err != nil {
 			return err
 		}
 	}
 	switch {
 	case c.Custodian != 0:
 		return c.loadEvents(ctx)
-	case c.ordered, c.explicit:
+	case c.hasLiveEscrow, c.parcelNamedByUser:
 	case onlyContents:
-		c.untracked = &eventSkip{reason: "the item is part of another parcel's contents"}
+		c.skipAllReason = &eventSkip{reason: "the item is part of another parcel's contents"}
 	case has[market.Shipping] && c.To == 0:
-		c.untracked = &eventSkip{errNoRecipient.Error(), true}
+		c.skipAllReason = &eventSkip{errNoRecipient.Error(), true}
 	case has[market.Shipping]:
 	case !has[market.Commissioning]:
-		c.untracked = &eventSkip{reason: "the ledger has no parcel or order with this name"}
+		c.skipAllReason = &eventSkip{reason: "the ledger has no parcel or order with this name"}
 	case c.history[0].TradeItem():
-		c.untracked = &eventSkip{reason: "a trade item becomes a parcel only when it is ordered or shipped"}
+		c.skipAllReason = &eventSkip{reason: "a trade item becomes a parcel only when it is ordered or shipped"}
 	}
 	return nil
 }
@@ -123,38 +125,39 @@ func (c *custody) loadEvents(ctx context.Context) error {
 		Number    uint64 `json:",string"`
 	},
 	) {
-		if c.anchored[market.Hash(e.EventHash)] = true; e.Number == 0 {
+		if c.anchoredHashes[market.Hash(e.EventHash)] = true; e.Number == 0 {
 			creation = market.Hash(e.EventHash)
 		}
 	})
 	for i, e := range c.history {
 		h, step := e.Anchor.EventHash, e.Anchor.BizStep
-		if c.anchored[h] && step == market.Shipping {
-			c.shippedUpTo = i + 1
+		if c.anchoredHashes[h] && step == market.Shipping {
+			c.indexAfterShipping = i + 1
 		}
-		if c.anchored[h] && step == market.Receiving {
-			c.custodyFrom = i + 1
-		} else if e.Skip == "" && (creation == h || creation == impliedCommissioning(h)) {
-			c.custodyFrom = i
+		if c.anchoredHashes[h] && step == market.Receiving {
+			c.custodyStartIndex = i + 1
+		} else if e.Skip == "" && (creation == h || creation == impliedCommissioningHash(h)) {
+			c.custodyStartIndex = i
 		}
 	}
 	return err
 }
 
-// impliedCommissioning returns the hash under which the shipping event of a new parcel also commissions it.
-func impliedCommissioning(shipping market.Hash) market.Hash {
+// impliedCommissioningHash returns the event hash for the commissioning that is added when a new parcel's first event
+// is a shipping.
+func impliedCommissioningHash(shipping market.Hash) market.Hash {
 	return sha256.Sum256(append(shipping[:], "commissioning"...))
 }
 
 // steps returns the steps for the parcel's next event.
 func (c *custody) steps(e *epcis.Event) (steps []parcelStep, _ error) {
-	for c.history[c.position] != e {
-		c.position++
+	for c.history[c.eventIndex] != e {
+		c.eventIndex++
 	}
 	anchors := e.Anchors()
-	if c.untracked == nil && c.Custodian == 0 && e.Anchor.BizStep == market.Shipping {
+	if c.skipAllReason == nil && c.Custodian == 0 && e.Anchor.BizStep == market.Shipping {
 		first := e.Anchor
-		first.BizStep, first.EventHash = market.Commissioning, impliedCommissioning(first.EventHash)
+		first.BizStep, first.EventHash = market.Commissioning, impliedCommissioningHash(first.EventHash)
 		anchors = slices.Insert(anchors, 0, first)
 	}
 	for _, a := range anchors {
@@ -166,7 +169,7 @@ func (c *custody) steps(e *epcis.Event) (steps []parcelStep, _ error) {
 		} else if a.BizStep != e.Anchor.BizStep {
 			s.BizStep = "commissioning"
 		}
-		if err := c.apply(e, &s); errors.As(err, &s.skip) && !c.explicit {
+		if err := c.apply(e, &s); errors.As(err, &s.skip) && !c.parcelNamedByUser {
 			s.Status, s.Note = eventSkipped, s.skip.reason
 		} else if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.subject(), err)

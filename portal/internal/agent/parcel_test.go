@@ -85,9 +85,9 @@ func (d *tier2Fixture) pallet() parcel {
 	return p
 }
 
-// file reads a script of events, "STEP NAME [CHILD...]; ...". P and L are two names of the pallet, and I is an SGTIN.
-// A step with the prefix "warm-" has a temperature.
-func (d *tier2Fixture) file(script string) Events {
+// eventsFromScript reads a script of events, "STEP NAME [CHILD...]; ...". P and L are two names of the pallet, and I is
+// an SGTIN. A step with the prefix "warm-" has a temperature.
+func (d *tier2Fixture) eventsFromScript(script string) Events {
 	var events []string
 	names := strings.NewReplacer("P", palletURN, "L", palletLink, "I", "urn:epc:id:sgtin:9521234.000001.")
 	for line := range strings.SplitSeq(names.Replace(script), ";") {
@@ -120,7 +120,7 @@ func (d *tier2Fixture) file(script string) Events {
 // anchor interrupts the carrier after each transaction and reruns it until it sends nothing.
 func (d *tier2Fixture) anchor(n uint64, c Carrier, script string) (err error) {
 	c.User = *d.user(n)
-	for list, interrupted := d.file(script), true; interrupted; {
+	for list, interrupted := d.eventsFromScript(script), true; interrupted; {
 		ctx, cancel := context.WithCancel(d.Context())
 		c.OnEvent = func(r EventResult) {
 			if r.Status == eventAnchored {
@@ -202,7 +202,7 @@ func TestCarrierSendsNothingIfAnEventWouldFail(t *testing.T) {
 
 func TestParcelUnderItsLiteralIDIsFound(t *testing.T) {
 	d := newTier2Fixture(t, 5)
-	a := d.file("packing P I1")[0].Anchor
+	a := d.eventsFromScript("packing P I1")[0].Anchor
 	d.submit(strangerAccount, &a) // claims the canonical ID
 	a.Parent, a.EpcRoot = epcis.LiteralID(palletURN), sha256.Sum256([]byte("urn:epc:id:sgtin:9521234.000001.1"))
 	d.submit(sellerAccount, &a)

@@ -17,14 +17,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-var errWonKey = errors.New("the access key from the auction is invalid, or was sent to an earlier key of this account")
+var errInvalidAuctionKey = errors.New("the access key from the auction is invalid, or was sent to an earlier key of this account")
 
-// hosts reports whether a broker is the portal's own.
-func (s *status) hosts(at brokerInfo) bool { return s.Broker.Address != "" && s.Broker.Key == at.key }
+// hostsBroker reports whether a broker is the portal's own.
+func (s *status) hostsBroker(at brokerInfo) bool {
+	return s.Broker.Address != "" && s.Broker.Key == at.key
+}
 
-// locate prefers the portal's address for its own broker to the address in a seller's description.
-func (s *status) locate(at brokerInfo) brokerInfo {
-	if s.hosts(at) {
+// locateBroker returns the broker with the address to dial. For the portal's own broker, the address that the portal
+// advertises replaces the address from the seller's description.
+func (s *status) locateBroker(at brokerInfo) brokerInfo {
+	if s.hostsBroker(at) {
 		at.address = s.Broker.Address
 	}
 	return at
@@ -32,15 +35,15 @@ func (s *status) locate(at brokerInfo) brokerInfo {
 
 // bindsPasswords reports whether a broker is known to accept passwords that are bound to its address.
 func (s *status) bindsPasswords(ctx context.Context, c *client.Client, at brokerInfo) (bool, error) {
-	if s.hosts(at) {
+	if s.hostsBroker(at) {
 		return s.Broker.BoundPasswords, nil
 	}
-	rules, err := param(ctx, c, market.RulesVersion)
-	return rules >= deviceKeyRules, err
+	rules, err := fetchParam(ctx, c, market.RulesVersion)
+	return rules >= deviceKeyRulesVersion, err
 }
 
-// password returns the account's password at a broker. It is bound to the address, except at the portal's own broker
-// if that accepts only the unbound form.
+// password derives the account's password for a broker. The password is bound to the broker's address, unless the
+// broker is the portal's own and accepts only unbound passwords.
 func (s *buyerSession) password(at brokerInfo) (seal.Secret, error) {
 	own, err := seal.AccountSecret(s.Key)
 	if err != nil {
@@ -50,7 +53,7 @@ func (s *buyerSession) password(at brokerInfo) (seal.Secret, error) {
 	if err != nil {
 		return seal.Secret{}, err
 	}
-	if b := s.portal.Broker; s.portal.hosts(at) && b.AccountPasswords && !b.BoundPasswords {
+	if b := s.portalStatus.Broker; s.portalStatus.hostsBroker(at) && b.AccountPasswords && !b.BoundPasswords {
 		at.address = ""
 	}
 	return feed.AccountPassword(own, broker, s.chain, s.account.Number, at.address)
@@ -68,8 +71,8 @@ func (s *buyerSession) credential(ctx context.Context, topic market.ID, at broke
 	if err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/accounts/%d", s.account.Number), &buyer); err != nil {
 		return nil, err
 	}
-	if end > s.portal.Time && buyer.Keys.First == (hash{}) {
-		if derives, err := s.portal.bindsPasswords(ctx, s.client, at); derives || err != nil {
+	if end > s.portalStatus.Time && buyer.Keys.First == (hash{}) {
+		if derives, err := s.portalStatus.bindsPasswords(ctx, s.client, at); derives || err != nil {
 			return nil, err
 		}
 	}
@@ -84,8 +87,8 @@ func (s *buyerSession) credential(ctx context.Context, topic market.ID, at broke
 	return seal.Seal(broker, seal.Credential(s.chain, topic, s.account.Number), secret)
 }
 
-// secretOf returns the secret for logging in under a grant. It prefers a key won at auction, which is valid only for
-// that seller's grant, to the account's password.
+// secretOf returns the secret for logging in under a grant. It prefers the access key won at auction, which is valid
+// only for that seller's grant. Otherwise it returns the account's password.
 func (s *buyerSession) secretOf(ctx context.Context, g grant, at brokerInfo) (seal.Secret, error) {
 	if g.Purchase {
 		return s.password(at)
@@ -94,18 +97,18 @@ func (s *buyerSession) secretOf(ctx context.Context, g grant, at brokerInfo) (se
 	if err != nil {
 		return seal.Secret{}, err
 	}
-	derives, err := s.portal.bindsPasswords(ctx, s.client, at)
+	derives, err := s.portalStatus.bindsPasswords(ctx, s.client, at)
 	if err != nil {
 		return seal.Secret{}, err
 	}
-	derives = derives || s.portal.hosts(at) && s.portal.Broker.AccountPasswords
-	// seal.Open rejects partly decoded data
+	derives = derives || s.portalStatus.hostsBroker(at) && s.portalStatus.Broker.AccountPasswords
+	// A decoding error can be ignored, because seal.Open rejects partly decoded data.
 	sealed, _ := base64.RawURLEncoding.DecodeString(strings.TrimRight(g.Sealed, "="))
 	switch won, err := seal.Open(own, seal.Key(market.ID(g.Ref)), sealed); {
 	case err == nil && (!derives || sha256.Sum256(won[:]) == g.KeyHash):
 		return won, nil
 	case !derives:
-		return seal.Secret{}, errWonKey
+		return seal.Secret{}, errInvalidAuctionKey
 	}
 	return s.password(at)
 }
@@ -116,7 +119,7 @@ func (s *brokerClient) addresses(ctx context.Context) (dial, bound string, err e
 	if err := getWithRetry(ctx, s.client, "/v1/status", &portal); err != nil {
 		return "", "", err
 	}
-	at := portal.locate(s.brokerInfo)
+	at := portal.locateBroker(s.brokerInfo)
 	if binds, err := portal.bindsPasswords(ctx, s.client, at); !binds {
 		return at.address, "", err
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// A promise file is a header and one slot per channel: a soldReading and its CRC-32, or zeros. A slot is overwritten
-// in place and never spans disk sectors.
+// A promise file consists of a header and one fixed-size slot per channel. A used slot holds a soldReading and its
+// CRC-32, and a free slot holds zeros. A slot is overwritten in place and never spans disk sectors.
 const (
 	promiseSlotSize = 128
 	promiseHeader   = "edgebft promises 1\n"
@@ -31,10 +31,10 @@ type soldReading struct {
 }
 
 type promiseFile struct {
-	file, lock *os.File
-	slots      map[market.ID]int64 // file offset of each channel's slot
-	free       []int64
-	size       int64
+	file, lock  *os.File
+	slotOffsets map[market.ID]int64 // file offset of each channel's slot
+	freeOffsets []int64
+	size        int64
 }
 
 // readPromises reads a promise file without locking it. The result is not open for writing.
@@ -46,17 +46,17 @@ func readPromises(path string, log *slog.Logger) (f *promiseFile, list []soldRea
 	if !bytes.HasPrefix(data, []byte(promiseHeader)) {
 		return nil, nil, fmt.Errorf("%s is not a promise file; choose another file with --promises", path)
 	}
-	f = &promiseFile{slots: make(map[market.ID]int64), size: promiseSlotSize}
+	f = &promiseFile{slotOffsets: make(map[market.ID]int64), size: promiseSlotSize}
 	for ; f.size+promiseSlotSize <= int64(len(data)); f.size += promiseSlotSize {
 		slot := data[f.size:][:promiseSlotSize]
 		var s soldReading
 		switch n, _ := binary.Decode(slot, binary.BigEndian, &s); {
 		case s == soldReading{}:
-			f.free = append(f.free, f.size)
+			f.freeOffsets = append(f.freeOffsets, f.size)
 		case crc32.ChecksumIEEE(slot[:n]) != binary.BigEndian.Uint32(slot[n:]):
 			log.Error("skipping a corrupt promise", "file", path, "offset", f.size)
 		default:
-			f.slots[s.Channel], list = f.size, append(list, s)
+			f.slotOffsets[s.Channel], list = f.size, append(list, s)
 		}
 	}
 	return f, list, nil
@@ -84,16 +84,17 @@ func openPromises(path string, log *slog.Logger) (f *promiseFile, list []soldRea
 	return f, list, nil
 }
 
-// put writes a channel's slot. The data survives a process crash at once, and a power cut after the next sync.
+// put writes a channel's slot. Once put returns, the data survives a process crash. It survives a power cut only after
+// the next sync.
 func (f *promiseFile) put(s *soldReading) error {
-	at, ok := f.slots[s.Channel]
+	at, ok := f.slotOffsets[s.Channel]
 	if !ok {
-		if len(f.free) > 0 {
-			at, f.free = f.free[0], f.free[1:]
+		if len(f.freeOffsets) > 0 {
+			at, f.freeOffsets = f.freeOffsets[0], f.freeOffsets[1:]
 		} else {
 			at, f.size = f.size, f.size+promiseSlotSize
 		}
-		f.slots[s.Channel] = at
+		f.slotOffsets[s.Channel] = at
 	}
 	slot := make([]byte, promiseSlotSize)
 	n, _ := binary.Encode(slot, binary.BigEndian, s) // cannot fail: a soldReading fits into a slot
@@ -103,12 +104,12 @@ func (f *promiseFile) put(s *soldReading) error {
 }
 
 func (f *promiseFile) remove(channel market.ID) error {
-	at, ok := f.slots[channel]
+	at, ok := f.slotOffsets[channel]
 	if !ok {
 		return nil
 	}
-	delete(f.slots, channel)
-	f.free = append(f.free, at)
+	delete(f.slotOffsets, channel)
+	f.freeOffsets = append(f.freeOffsets, at)
 	_, err := f.file.WriteAt(make([]byte, promiseSlotSize), at)
 	return err
 }

@@ -17,12 +17,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Provider publishes a device's readings or frames for the services that the device's owner posts. If the account owns
-// the camera, Provider also offers it to all clients that hire one in its district. Each offer locks a stake, part of
-// which is slashed for a failed epoch.
+// Provider publishes a device's readings or frames for the services that the device's owner posts. If the device is a
+// camera that the account owns, Provider also offers it to all clients that request a camera in that district. Each
+// offer locks a stake, part of which is slashed for a failed epoch.
 //
-// The device's owner also accepts services that name the device, and needs no provider role for them. For readings,
-// Provider then publishes nothing: the device itself does.
+// If the account owns the device, Provider also accepts the services that name the device. These services need no
+// provider role. If such a service requests readings, the device itself publishes them, and Provider publishes nothing.
 type Provider struct {
 	// Portal is the portal's URL, and Key is the private key of the provider's account.
 	Portal string
@@ -38,8 +38,8 @@ type Provider struct {
 	// simulated every Pause (default: 500 ms).
 	From  string
 	Pause time.Duration
-	// Resolution, if set, selects the camera services that require at most this height, instead of services for
-	// readings. Camera supplies their frames; nil simulates them.
+	// Resolution, if set, makes the provider serve camera services instead of services for readings. It is the largest
+	// frame height that a service may require. Camera supplies the frames; if it is nil, they are simulated.
 	Resolution uint16
 	Camera     Camera
 	// Save is a CSV file to which the published readings are appended. The anchors in the ledger commit to these
@@ -56,13 +56,15 @@ type Provider struct {
 	// The defaults are 500 ms, 500 ms and 99 %.
 	MinDelay, MinInterval time.Duration
 	MaxUptime             uint16
-	// PricePer, if set, is the time that Price buys. Otherwise Price buys an epoch, but at most an hour of a hired device.
+	// PricePer, if set, is the length of service that Price pays for. By default, Price pays for one epoch. For a hired
+	// device, epochs of over an hour then cost Price per hour.
 	PricePer time.Duration
 }
 
 const refreshPeriod = 10 * time.Second
 
-// publishTimeout keeps an unresponsive broker from delaying the switch to a new broker beyond reconnectGraceMS.
+// publishTimeout bounds the wait for a broker to accept a message. Without it, an unresponsive broker could delay the
+// switch to a new broker beyond reconnectGraceMS.
 const publishTimeout = 5 * time.Second
 
 // provider is the state of a running Provider.
@@ -73,38 +75,38 @@ type provider struct {
 
 	firstOffer chan struct{} // closed once there is an offer
 	// offerClosed is true for a service whose offer was sent or has ended. In this run, such a service gets another offer
-	// only through retries. A false entry marks a service that was declined, and whose reason has been logged.
+	// only if provider.retries schedules it. A false entry marks a declined service for which the reason has been logged.
 	offerClosed map[id]bool
 	// retries holds the services in which an offer ended because its epochs went unpaid.
 	retries map[id]offerRetry
 	// auditors caches the auditor of each service in which an offer has lost stake.
 	auditors map[id]uint64
-	// unlocking is set if an offer waits for stake that is about to unlock.
-	unlocking bool
-	// foreign holds the services in which the account offers another camera.
-	foreign map[market.ID]bool
-	// sensor and credit hold the measurements and the payment history that determine whether the account offers its own
-	// sensor.
-	sensor arrivals
-	credit creditHistory
+	// awaitsStakeUnlock is set if an offer waits for stake that is about to unlock.
+	awaitsStakeUnlock bool
+	// otherCameraServices holds the services in which the account offers another camera.
+	otherCameraServices map[market.ID]bool
+	// sensorArrivals records when the account's own sensor published, and credit records which epochs were paid. Both
+	// determine whether the account offers that sensor.
+	sensorArrivals arrivalTimes
+	credit         creditHistory
 
 	mu sync.Mutex
 	// turns holds the services in which this account is the active provider.
-	turns map[market.ID]*turn
+	turns map[market.ID]*providerTurn
 }
 
 func newProvider(p *Provider, party *party) *provider {
 	return &provider{
 		Provider: p, party: party, firstOffer: make(chan struct{}), offerClosed: make(map[id]bool), retries: make(map[id]offerRetry),
-		auditors: make(map[id]uint64), sensor: arrivals{elapsed: stopwatch()},
+		auditors: make(map[id]uint64), sensorArrivals: arrivalTimes{elapsedMS: newStopwatch()},
 	}
 }
 
-// turn is the state of a service while this account is its active provider.
-type turn struct {
+// providerTurn is the state of a service while this account is its active provider.
+type providerTurn struct {
 	service
 	readingAccumulator
-	cadence
+	gapDetector
 }
 
 // Run makes offers, publishes and anchors until ctx ends. It keeps no local state, because the ledger stores the
@@ -123,8 +125,8 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 	if err := w.checkSettings(ctx); err != nil {
 		return err
 	}
-	if w.cameras = p.Resolution != 0; w.cameras {
-		w.forHire = true
+	if w.servesCameras = p.Resolution != 0; w.servesCameras {
+		w.deviceForHire = true
 		w.checkPosition(ctx)
 		both, ctx := errgroup.WithContext(ctx)
 		both.Go(func() error { return w.syncClock(ctx) })
@@ -139,11 +141,11 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 		defer func() { err = errors.Join(err, w.csv.close()) }()
 	}
 	both, ctx := errgroup.WithContext(ctx)
-	readings, err := (&source{from: p.From, pause: p.Pause, seed: p.Key, log: p.Logger}).open(ctx)
+	readings, err := (&source{topicURL: p.From, pause: p.Pause, seed: p.Key, log: p.Logger}).open(ctx)
 	if err != nil {
 		return err
 	}
-	if w.forHire {
+	if w.deviceForHire {
 		both.Go(func() error { return w.measureSensor(ctx) })
 	}
 	both.Go(func() error { return w.follow(ctx) })
@@ -155,7 +157,7 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 // syncClock keeps the estimate of ledger time current, because ledger time stands still during an outage.
 func (w *provider) syncClock(ctx context.Context) error {
 	return repeatEvery(ctx, time.Second, func() error {
-		w.now(ctx)
+		w.refreshClock(ctx)
 		return nil
 	})
 }
@@ -171,7 +173,7 @@ func (w *provider) provide(ctx context.Context, readings <-chan float64) error {
 			return nil
 		}
 	}
-	if !w.namedOnly {
+	if !w.namedServicesOnly {
 		w.withBroker(ctx, func(ctx context.Context, c paho.Client) { w.publish(ctx, c, readings, w.From == "", w.recordReading) })
 	} else if w.Ready != nil {
 		w.Ready()
@@ -179,7 +181,7 @@ func (w *provider) provide(ctx context.Context, readings <-chan float64) error {
 	return nil
 }
 
-// withBroker runs publish with a connection to the device's current broker, until ctx ends.
+// withBroker runs the callback with a connection to the device's current broker, until ctx ends.
 func (w *provider) withBroker(ctx context.Context, publish func(context.Context, paho.Client)) {
 	var ready sync.Once
 	w.followBroker(ctx, w.device, nil, func(ctx context.Context, at brokerInfo) {
@@ -223,20 +225,20 @@ func (w *provider) follow(ctx context.Context) error {
 	if err != nil {
 		return ignoreCancellation(ctx, err)
 	}
-	if len(w.retries) == 0 && !w.offering() {
+	if len(w.retries) == 0 && !w.hasOffered() {
 		kind := "these readings (camera frames need --resolution)"
-		if w.cameras {
+		if w.servesCameras {
 			kind = "these camera frames"
 		}
 		w.log.Info("found no matching service for "+kind+"; waiting for one",
-			"device", fmt.Sprintf("%x", w.device), "owner", w.owner)
+			"device", fmt.Sprintf("%x", w.device), "owner", w.deviceOwner)
 	}
 	events := w.serviceEvents(ctx, applied)
 	refreshTicker := time.NewTicker(refreshPeriod) // no event announces unlocked stake or a suspension
 	defer refreshTicker.Stop()
 	for {
-		if w.unlocking {
-			w.unlocking = false
+		if w.awaitsStakeUnlock {
+			w.awaitsStakeUnlock = false
 			refreshTicker.Reset(time.Second)
 		}
 		due, at := w.nextAnchor()
@@ -252,7 +254,7 @@ func (w *provider) follow(ctx context.Context) error {
 			if e.Type == "offerWithdrawn" && e.Account == w.account.Number {
 				w.announceUnlock(ctx, e.Object)
 			}
-			if e.Type == client.Resync || w.concerns(&e) {
+			if e.Type == client.Resync || w.isAffectedBy(&e) {
 				if _, err := w.refreshOffers(ctx); err != nil {
 					return ignoreCancellation(ctx, err)
 				}
@@ -272,12 +274,13 @@ func (w *provider) follow(ctx context.Context) error {
 	}
 }
 
-// concerns reports whether an event may change this account's offers or turns.
-func (w *provider) concerns(e *client.Event) bool {
-	involved := func(a uint64) bool { return a == w.owner || a == w.account.Number }
+// isAffectedBy reports whether an event may change this account's offers, or the services in which it is the active
+// provider.
+func (w *provider) isAffectedBy(e *client.Event) bool {
+	involved := func(a uint64) bool { return a == w.deviceOwner || a == w.account.Number }
 	service, _ := ParseID(e.Object)
 	return involved(e.Account) || involved(e.Counterparty) || w.offerClosed[id(service)] && e.Type == "providerSelected" ||
-		w.forHire && e.Type == "servicePosted"
+		w.deviceForHire && e.Type == "servicePosted"
 }
 
 // ignoreCancellation returns nil if ctx has ended, and otherwise err.
@@ -288,7 +291,7 @@ func ignoreCancellation(ctx context.Context, err error) error {
 	return err
 }
 
-func (w *provider) offering() bool {
+func (w *provider) hasOffered() bool {
 	select {
 	case <-w.firstOffer:
 		return true
@@ -310,8 +313,8 @@ func logRejection(log *slog.Logger, what string, err error) error {
 // epoch that has ended.
 func anchorLeadMS(epochMS uint32) uint64 { return uint64(min(epochMS/10, 1000)) }
 
-// nextAnchor returns the turn whose readings are to be anchored next, and when.
-func (w *provider) nextAnchor() (next *turn, at uint64) {
+// nextAnchor returns the active service whose readings must be anchored next, and the time at which to do so.
+func (w *provider) nextAnchor() (next *providerTurn, at uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, t := range w.turns {
@@ -322,7 +325,7 @@ func (w *provider) nextAnchor() (next *turn, at uint64) {
 	return next, at
 }
 
-func (w *provider) anchor(ctx context.Context, t *turn) {
+func (w *provider) anchor(ctx context.Context, t *providerTurn) {
 	w.mu.Lock()
 	p, epoch := t.anchor(market.ID(t.Service), t.Epoch, t.EpochMS), t.Epoch
 	t.readingAccumulator = readingAccumulator{}
@@ -348,19 +351,19 @@ func (w *provider) notifyVerdict(ctx context.Context, e *client.Event) {
 		return
 	}
 	id, err := ParseID(e.Object)
-	if err != nil || w.foreign[id] {
+	if err != nil || w.otherCameraServices[id] {
 		return
 	}
 	var j verdictRecord
 	var s service
-	// the verdict was pruned while this program was disconnected
+	// The ledger may have pruned the verdict while this program was disconnected.
 	if err = getWithRetry(ctx, w.client, fmt.Sprintf("/v1/services/%x/verdicts/%d", id, e.Epoch), &j); isNotFound(err) {
 		j.Verdict, j.Price, err = e.Verdict, e.Amount, nil
 	}
 	if err == nil {
 		err = getWithRetry(ctx, w.client, fmt.Sprintf("/v1/services/%x", id), &s)
 	}
-	x := s.outcome(e.Epoch, &j, w.cameras)
+	x := s.outcome(e.Epoch, &j, w.servesCameras)
 	if err == nil {
 		var self account
 		self, err = w.readAccount(ctx, w.account.Number)
@@ -377,10 +380,10 @@ func (w *provider) notifyVerdict(ctx context.Context, e *client.Event) {
 		return
 	}
 	if x.Verdict == market.Pass {
-		// a provider receives only a part of the treasury
+		// A bonus takes only a part of the treasury, so an empty treasury means that no bonus was paid.
 		x.Bonus = totals.Pots["kitty"] != "0"
 		// since rules version 5, a bonus comes only from this service's pool
-		x.Bonus = x.Bonus && (s.Auditor == 0 && !w.cameras || s.BonusPool != 0)
+		x.Bonus = x.Bonus && (s.Auditor == 0 && !w.servesCameras || s.BonusPool != 0)
 	}
 	w.Judged(x)
 }

@@ -74,7 +74,8 @@ func (w *provider) sendFrames(ctx context.Context, publish func(topic string, pa
 		if len(w.framesDue(sent, time.Now())) == 0 {
 			return nil
 		}
-		// Half an interval has passed already, and verifiers allow one and a half.
+		// Warn if the capture takes a whole interval. Half an interval has already passed since the last frame, and
+		// verifiers allow a gap of 1.5 intervals.
 		overdue := time.AfterFunc(w.shortestInterval(), func() {
 			w.log.Warn("no new frame within the service's interval, which counts as downtime; " + newImageRemedy)
 		})
@@ -86,7 +87,7 @@ func (w *provider) sendFrames(ctx context.Context, publish func(topic string, pa
 		if failing = err != nil; failing {
 			return nil
 		}
-		for _, id := range w.framesDue(sent, time.Now()) { // more may be due after the wait for the camera
+		for _, id := range w.framesDue(sent, time.Now()) { // more services may have become due during the capture
 			sent[id] = time.Now()
 			for _, part := range feed.FrameParts(img, captured) {
 				if ctx.Err() != nil {
@@ -109,8 +110,9 @@ func (w *provider) shortestInterval() time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// framesDue returns the services whose last frame is half an interval old, which leaves time for the capture. It
-// prunes the services from sent that this account no longer provides.
+// framesDue returns the services whose last frame was sent at least half an interval ago. The other half of the
+// interval is left for the capture. The parameter sent maps each service to the time of its last frame; framesDue
+// deletes the entries of services that this account no longer provides.
 func (w *provider) framesDue(sent map[market.ID]time.Time, now time.Time) (due []market.ID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -39,11 +39,12 @@ func TestCheckCameraRejectsARepeatedImage(t *testing.T) {
 	})
 }
 
-// The second turn begins while the provider waits for a camera that is as slow as the interval allows.
+// The camera is as slow as the interval allows. While the provider waits for a frame, it becomes active in a second
+// service.
 func TestProviderSendsEachFrameToAllDueServicesAndReportsAStoppedCamera(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logged, frames, published := make(lineQueue, 10), make(chan []byte), make(chan string, 10)
-		w := &provider{Provider: new(Provider), party: new(party), turns: map[market.ID]*turn{{1}: {}}}
+		w := &provider{Provider: new(Provider), party: new(party), turns: map[market.ID]*providerTurn{{1}: {}}}
 		w.log = slog.New(slog.NewTextHandler(logged, nil))
 		w.Camera = func(ctx context.Context) ([]byte, time.Time, error) {
 			select {
@@ -56,7 +57,7 @@ func TestProviderSendsEachFrameToAllDueServicesAndReportsAStoppedCamera(t *testi
 		go func() { _ = w.sendFrames(t.Context(), func(topic string, _ []byte) { published <- topic }) }()
 		require.NoError(t, sleep(t.Context(), time.Second))
 		w.mu.Lock()
-		w.turns[market.ID{2}] = new(turn)
+		w.turns[market.ID{2}] = new(providerTurn)
 		w.mu.Unlock()
 		for i := range 3 {
 			frames <- []byte{byte(i)}
@@ -69,7 +70,7 @@ func TestProviderSendsEachFrameToAllDueServicesAndReportsAStoppedCamera(t *testi
 }
 
 func TestWarningsOfAnEmptyDistrictAndAMissingPosition(t *testing.T) {
-	s := newCameraFixture(t, hiringRules, market.Uptime)
+	s := newCameraFixture(t, hiringRulesVersion, market.Uptime)
 	for district, empty := range map[market.BBox]bool{
 		{}: false,
 		{MinLat: 1, MaxLat: 9, MinLon: 1, MaxLon: 9}: false,

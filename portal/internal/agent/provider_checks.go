@@ -34,9 +34,9 @@ func (w *provider) checkSettings(ctx context.Context) error {
 			return err
 		}
 	}
-	ownSensor := w.Resolution == 0 && w.owner == w.account.Number &&
-		needRulesVersion(ctx, w.client, namedDeviceRules, "") == nil
-	if w.forHire = ownSensor; w.namedOnly && (w.From != "" || w.Save != "") {
+	ownSensor := w.Resolution == 0 && w.deviceOwner == w.account.Number &&
+		needRulesVersion(ctx, w.client, namedDeviceRulesVersion, "") == nil
+	if w.deviceForHire = ownSensor; w.namedServicesOnly && (w.From != "" || w.Save != "") {
 		return errors.New("omit --from and --save: without the role provider, you offer what the device publishes")
 	}
 	if w.From != "" {
@@ -50,9 +50,9 @@ func (w *provider) checkSettings(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	relayed := labelIn(td).source == sourceRelayed
+	relayed := parseLabel(td).source == sourceRelayed
 	if ownSensor {
-		w.namedOnly = w.namedOnly || relayed
+		w.namedServicesOnly = w.namedServicesOnly || relayed
 		return nil
 	}
 	if relayed {
@@ -64,7 +64,7 @@ func (w *provider) checkSettings(ctx context.Context) error {
 
 // checkPosition warns the owner of a camera that was registered without a position.
 func (w *provider) checkPosition(ctx context.Context) {
-	if w.namedOnly {
+	if w.namedServicesOnly {
 		w.log.Info("without the role provider, this account answers only services that name this camera")
 		return
 	}
@@ -83,18 +83,18 @@ func (s *service) auditAttrs() []any {
 	return []any{"auditor", auditor, "interval", periodText(cmp.Or(s.IntervalMS, defaultSlotMS))}
 }
 
-// cadence detects a source that is too slow for a service.
-type cadence struct {
-	previous time.Time
-	warned   bool
+// gapDetector detects that the gaps between a source's readings are too long for a service.
+type gapDetector struct {
+	lastReadingAt time.Time
+	warned        bool
 }
 
-func (c *cadence) checkGap(log *slog.Logger, s *service, now time.Time) {
-	gap := now.Sub(c.previous)
-	if !c.warned && !c.previous.IsZero() && uint64(gap.Milliseconds()) > maxGap(cmp.Or(s.IntervalMS, defaultSlotMS)) {
+func (c *gapDetector) checkGap(log *slog.Logger, s *service, now time.Time) {
+	gap := now.Sub(c.lastReadingAt)
+	if !c.warned && !c.lastReadingAt.IsZero() && uint64(gap.Milliseconds()) > maxGap(cmp.Or(s.IntervalMS, defaultSlotMS)) {
 		c.warned = true
 		log.With(s.auditAttrs()...).Warn("the source is slower than the service's interval, which counts as downtime",
 			"gap", gap.Round(time.Millisecond))
 	}
-	c.previous = now
+	c.lastReadingAt = now
 }

@@ -7,31 +7,35 @@ import (
 	"fmt"
 )
 
-// A client reads a hired sensor before the verdict, so a colluding auditor can leave epochs unpaid. Services and
-// accounts are cheap, but only a registrar admits an auditor. The owner therefore limits the unpaid time per auditor.
-// It reads that time from the ledger, so that a restart keeps the limit.
+// A client receives a hired sensor's readings before the epoch is paid, so an auditor that colludes with the client can
+// leave the owner unpaid. New services and accounts are cheap to create, but a new auditor needs a registrar's
+// approval. The owner therefore limits the unpaid time per auditor. The unpaid time is read from the ledger, so that
+// the limit survives a restart.
 
 const (
-	// maxCreditMS is the longest epoch that is served under an auditor that the owner has not named.
+	// maxCreditMS is the maximum epoch length that the owner accepts, unless Provider.Auditor names a trusted auditor.
 	maxCreditMS = hour
-	// creditPause sets the pause after unpaid time: no new offers are made for this multiple of the unpaid time.
-	creditPause = 16
-	// paidPerUnpaid is the ratio of paid to unpaid time at which no pause is needed. The ledger keeps an existing offer
-	// at the same ratio.
-	paidPerUnpaid = 3
+	// creditPauseFactor determines how long an auditor's services get no new offers after unpaid epochs. The pause is the
+	// unpaid time multiplied by this factor.
+	creditPauseFactor = 16
+	// minPaidToUnpaidRatio is the minimum ratio of paid to unpaid time at which offers continue without a pause. The
+	// ledger uses the same ratio to decide whether to keep an existing offer.
+	minPaidToUnpaidRatio = 3
 )
 
-// servedTime holds the settled epochs that the account has served in one service.
+// servedTime records the paid and unpaid time that the account has served in one service. It counts only epochs that
+// have a verdict.
 type servedTime struct {
 	auditor, paidMS uint64
-	unpaid          []span
-	judged          uint32 // the first epoch that is not included
+	unpaidSpans     []span
+	nextEpoch       uint32 // the first epoch that is not included
 }
 
-// creditHistory covers the services of the provider's sensor that the ledger retains.
+// creditHistory records the paid and unpaid time in each service that hired the provider's sensor. It omits services
+// that the ledger has pruned.
 type creditHistory struct {
-	services map[id]servedTime
-	current  bool // the history was read in the current pass of refreshOffers
+	services  map[id]servedTime
+	isCurrent bool // the history was read in the current pass of refreshOffers
 }
 
 // pausedUntil returns the ledger time from which an auditor's services get offers again.
@@ -41,15 +45,15 @@ func (h *creditHistory) pausedUntil(auditor uint64) (until uint64) {
 	for _, x := range h.services {
 		if x.auditor == auditor {
 			paid += x.paidMS
-			for _, s := range x.unpaid {
+			for _, s := range x.unpaidSpans {
 				unpaid = addSpan(unpaid, s)
 			}
 		}
 	}
 	for _, s := range unpaid {
-		until, total = max(until, s[1])+creditPause*s.length(), total+s.length()
+		until, total = max(until, s[1])+creditPauseFactor*s.length(), total+s.length()
 	}
-	if paid >= paidPerUnpaid*total {
+	if paid >= minPaidToUnpaidRatio*total {
 		return 0
 	}
 	return until
@@ -70,32 +74,33 @@ func (w *provider) readCredit(ctx context.Context) error {
 	for i := range list {
 		s := &list[i]
 		x := w.credit.services[s.Service]
-		err := eachVerdict(ctx, w.client, s, x.judged, func(epoch uint32, j *verdictRecord) {
+		err := forEachVerdict(ctx, w.client, s, x.nextEpoch, func(epoch uint32, j *verdictRecord) {
 			switch {
 			case j.Provider != w.account.Number:
 			case j.Verdict == "pass":
 				x.paidMS += uint64(s.EpochMS)
 			default:
-				x.unpaid = addSpan(x.unpaid, span{s.epochStart(epoch), s.epochStart(epoch + 1)})
+				x.unpaidSpans = addSpan(x.unpaidSpans, span{s.epochStart(epoch), s.epochStart(epoch + 1)})
 			}
 		})
 		if err != nil {
 			return err
 		}
-		x.auditor, x.judged = s.Auditor, max(x.judged, s.Judged)
+		x.auditor, x.nextEpoch = s.Auditor, max(x.nextEpoch, s.Judged)
 		services[s.Service] = x
 	}
 	w.credit = creditHistory{services, true}
 	return nil
 }
 
-// creditDeclineReason returns why the owner declines to deliver readings on credit under a service's auditor, or "".
+// creditDeclineReason returns why the risk of unpaid epochs under a service's auditor is too high, or "" if the risk is
+// acceptable.
 func (w *provider) creditDeclineReason(ctx context.Context, s *service) (string, error) {
 	const remedy = "; name it with --auditor if you trust it"
 	if s.EpochMS > maxCreditMS {
 		return "this auditor could leave epochs of over an hour unpaid" + remedy, nil
 	}
-	if !w.credit.current {
+	if !w.credit.isCurrent {
 		if err := w.readCredit(ctx); err != nil {
 			return "", err
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// refreshOffers updates the account's turns and makes the missing offers.
+// refreshOffers updates the set of services in which the account is the active provider, and makes the missing offers.
 func (w *provider) refreshOffers(ctx context.Context) (applied uint64, err error) {
 	for sent := true; sent; { // repeat after each transaction, because the account may have become active meanwhile
 		list, at, err := w.services(ctx)
@@ -27,16 +27,16 @@ func (w *provider) refreshOffers(ctx context.Context) (applied uint64, err error
 		if applied == 0 {
 			applied = at
 		}
-		w.foreign = make(map[market.ID]bool)
+		w.otherCameraServices = make(map[market.ID]bool)
 		for service, o := range offers {
-			w.foreign[market.ID(service)] = o.Device != id{} && o.Device != id(w.device)
+			w.otherCameraServices[market.ID(service)] = o.Device != id{} && o.Device != id(w.device)
 		}
-		list = slices.DeleteFunc(list, func(s service) bool { return w.foreign[market.ID(s.Service)] })
+		list = slices.DeleteFunc(list, func(s service) bool { return w.otherCameraServices[market.ID(s.Service)] })
 		w.updateTurns(list, offers)
 		slices.SortStableFunc(list, func(a, b service) int { return cmp.Compare(a.needsOfferAt(), b.needsOfferAt()) })
-		sent, w.unlocking, w.credit.current = false, false, false
-		for i := 0; i < len(list) && !sent && !w.unlocking; i++ {
-			if sent, err = w.offer(ctx, &list[i], list, offers); err != nil {
+		sent, w.awaitsStakeUnlock, w.credit.isCurrent = false, false, false
+		for i := 0; i < len(list) && !sent && !w.awaitsStakeUnlock; i++ {
+			if sent, err = w.makeOffer(ctx, &list[i], list, offers); err != nil {
 				return 0, err
 			}
 		}
@@ -47,20 +47,20 @@ func (w *provider) refreshOffers(ctx context.Context) (applied uint64, err error
 func (w *provider) updateTurns(list []service, offers map[id]offer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	mine, current := make(map[market.ID]*turn), make(map[id]bool)
+	mine, current := make(map[market.ID]*providerTurn), make(map[id]bool)
 	for i := range list {
 		s, key := &list[i], market.ID(list[i].Service)
-		if current[s.Service] = true; w.cameras {
+		if current[s.Service] = true; w.servesCameras {
 			s.IntervalMS = s.frameInterval()
 		}
-		if state := offers[s.Service].State; state != "" && state != "leaving" && !w.offering() {
+		if state := offers[s.Service].State; state != "" && state != "leaving" && !w.hasOffered() {
 			close(w.firstOffer)
 		}
 		if s.Active != w.account.Number {
 			continue
 		}
 		if mine[key] = w.turns[key]; mine[key] == nil {
-			mine[key] = &turn{service: *s}
+			mine[key] = &providerTurn{service: *s}
 			w.log.With(s.auditAttrs()...).Info("this account is now the active provider",
 				"service", fmt.Sprintf("%x", key), "epoch", s.Epoch)
 		}
@@ -81,37 +81,39 @@ func (w *provider) updateTurns(list []service, offers map[id]offer) {
 	maps.DeleteFunc(w.retries, func(key id, _ offerRetry) bool { return !current[key] })
 }
 
-// offerRetry delays a new offer until an epoch. The pause doubles each time, so a client gains little by not paying.
+// offerRetry schedules a new offer for a service whose epochs went unpaid. The delay doubles each time, so a client
+// gains little by not paying.
 type offerRetry struct {
-	at, pause uint64
-	announced bool // the retry was announced in the log, so a reason must be logged if it is declined
+	dueEpoch, pauseEpochs uint64
+	announced             bool // the log has announced the retry, so it must also explain if no offer follows
 }
 
-// firstPause is the initial delay of an offerRetry, in epochs.
-const firstPause = 8
+// firstPauseEpochs is the initial delay of an offerRetry, in epochs.
+const firstPauseEpochs = 8
 
-// wantsOffer reports whether a service lacks an offer of this account at its price. o is zero if there is none.
+// wantsOffer reports whether the account should make an offer for a service, or update its offer's price. o is the
+// existing offer, or the zero value.
 func (w *provider) wantsOffer(s *service, o *offer) bool {
 	price := o.Price
 	if o.Repriced {
 		price = o.NextPrice
 	}
 	r, standing := w.retries[s.Service], o.State != "" && o.State != "leaving"
-	// two verdicts count, because a replaced provider may pass its last epoch
+	// Check the last two verdicts, because a provider that was replaced for a failure may still pass its final epoch.
 	replaced := slices.Contains(o.Verdicts[:min(len(o.Verdicts), 2)], "fail") && s.Device == id{}
 	switch _, known := w.offerClosed[s.Service]; {
 	case standing:
-		r.at = 0
+		r.dueEpoch = 0
 		if o.Notice || price == w.priceFor(s) {
 			w.offerClosed[s.Service] = true
 		}
-	case r.at == 0 && o.Unpaid != 0 && !o.Notice && !replaced:
-		r.pause, r.announced = max(2*r.pause, firstPause), true
-		r.at, w.offerClosed[s.Service] = uint64(s.Epoch)+r.pause, true
+	case r.dueEpoch == 0 && o.Unpaid != 0 && !o.Notice && !replaced:
+		r.pauseEpochs, r.announced = max(2*r.pauseEpochs, firstPauseEpochs), true
+		r.dueEpoch, w.offerClosed[s.Service] = uint64(s.Epoch)+r.pauseEpochs, true
 		w.log.Warn("the offer has ended because its epochs went unpaid", "service", fmt.Sprintf("%x", s.Service),
-			"next_offer_in_epoch", r.at)
-	case r.at != 0 && r.at <= uint64(s.Epoch):
-		r.at, w.offerClosed[s.Service] = uint64(s.Epoch)+r.pause, false
+			"next_offer_in_epoch", r.dueEpoch)
+	case r.dueEpoch != 0 && r.dueEpoch <= uint64(s.Epoch):
+		r.dueEpoch, w.offerClosed[s.Service] = uint64(s.Epoch)+r.pauseEpochs, false
 	case o.State == "leaving" && (!known || !s.sinceVersion7()):
 		w.offerClosed[s.Service] = true
 	}
@@ -122,7 +124,7 @@ func (w *provider) wantsOffer(s *service, o *offer) bool {
 // termsLog returns a logger with the terms that an offer accepts.
 func (w *provider) termsLog(s *service) *slog.Logger {
 	log := w.log.With("service", fmt.Sprintf("%x", s.Service)).With(s.auditAttrs()...)
-	if w.cameras {
+	if w.servesCameras {
 		log = log.With("resolution", s.Resolution, "delay_ms", s.DelayMS, "uptime_bps", s.UptimeBps, "method", s.Mechanism)
 	} else {
 		log = log.With("uptime_bps", s.UptimeBps)
@@ -133,10 +135,10 @@ func (w *provider) termsLog(s *service) *slog.Logger {
 	return log.With("epoch_length", periodText(uint64(s.EpochMS)))
 }
 
-// offer makes an offer for a service or changes its price, and reports whether it sent a transaction.
-func (w *provider) offer(ctx context.Context, s *service, list []service, offers map[id]offer) (sent bool, err error) {
+// makeOffer makes an offer for a service or changes its price, and reports whether it sent a transaction.
+func (w *provider) makeOffer(ctx context.Context, s *service, list []service, offers map[id]offer) (sent bool, err error) {
 	o := offers[s.Service]
-	if !w.wantsOffer(s, &o) || s.hiresSensor() && !w.sensor.sufficient() {
+	if !w.wantsOffer(s, &o) || s.hiresSensor() && !w.sensorArrivals.hasEnoughSamples() {
 		return false, nil
 	}
 	p := &market.ProviderOffer{
@@ -150,7 +152,7 @@ func (w *provider) offer(ctx context.Context, s *service, list []service, offers
 	more, reason := p.Stake-o.Stake, ""
 	if more > 0 || o.State == "" || o.State == "leaving" { // a new price alone adds no risk
 		if reason = w.declineReason(s); reason == "" {
-			reason, err = w.costlyAuditor(ctx, s, offers)
+			reason, err = w.auditorDeclineReason(ctx, s, offers)
 		}
 		if reason == "" && err == nil && s.hiresSensor() {
 			reason, err = w.sensorDeclineReason(ctx, s)
@@ -159,11 +161,11 @@ func (w *provider) offer(ctx context.Context, s *service, list []service, offers
 			self, err = w.readAccount(ctx, w.account.Number)
 			risk := p.Stake + o.Lost - o.exposure() // exceeds the additional stake if retained stake is put at risk again
 			funds := self.FreeStake + self.Balance + risk - more
-			if reason = w.overLimit(offers, risk, funds); reason != "" && err == nil {
+			if reason = w.limitDeclineReason(offers, risk, funds); reason != "" && err == nil {
 				sent, err = w.withdrawWaitingOffer(ctx, s, list, offers, risk, funds)
 			}
 		}
-		if sent || err != nil || w.unlocking {
+		if sent || err != nil || w.awaitsStakeUnlock {
 			return sent, err
 		}
 	}

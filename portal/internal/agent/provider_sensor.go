@@ -9,40 +9,42 @@ import (
 )
 
 const (
-	// A sensor's owner offers once it has measured minArrivals readings, for at least a refreshPeriod.
+	// minArrivals is the number of readings that a sensor's owner must observe before making offers. The observation must
+	// also last at least refreshPeriod.
 	minArrivals = 4
-	// The measurement covers arrivalWindowMS, or more if that has fewer than keptArrivals readings.
+	// Arrival times are kept for arrivalWindowMS. The latest keptArrivals entries are kept regardless of their age.
 	arrivalWindowMS = hour
 	keptArrivals    = 16
 )
 
-// arrivals holds the times at which the readings of the provider's own sensor arrived.
-type arrivals struct {
-	elapsed func() uint64
+// arrivalTimes holds the times at which the readings of the provider's own sensor arrived.
+type arrivalTimes struct {
+	elapsedMS func() uint64
 
 	mu    sync.Mutex
 	times []uint64
 }
 
-func (a *arrivals) add() {
+func (a *arrivalTimes) add() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	now := a.elapsed()
+	now := a.elapsedMS()
 	a.times = append(a.times, now)
 	for len(a.times) > maxSpans || len(a.times) > keptArrivals && a.times[0]+arrivalWindowMS < now {
 		a.times = a.times[1:]
 	}
 }
 
-func (a *arrivals) sufficient() bool {
+func (a *arrivalTimes) hasEnoughSamples() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return len(a.times) >= minArrivals && a.elapsed() >= uint64(refreshPeriod.Milliseconds())
+	return len(a.times) >= minArrivals && a.elapsedMS() >= uint64(refreshPeriod.Milliseconds())
 }
 
-// declineReason returns why the sensor may fail a service, or "". It allows only half of the lateness and downtime that
-// the auditor does, because a client could choose terms that the sensor barely meets.
-func (a *arrivals) declineReason(s *service) string {
+// declineReason returns why the sensor might fail a service's requirements, or "". As a safety margin, it tolerates
+// only half as much lateness and downtime as the auditor. A client could otherwise choose terms that the sensor barely
+// meets.
+func (a *arrivalTimes) declineReason(s *service) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	limit, last := prorate(s.IntervalMS, 5, 4), a.times[0]
@@ -53,10 +55,10 @@ func (a *arrivals) declineReason(s *service) string {
 		}
 		longest, last = max(longest, at-last), at
 	}
-	switch silence := a.elapsed() - last; {
+	switch silence := a.elapsedMS() - last; {
 	case 2*down*fullQuality > (last-a.times[0])*uint64(fullQuality-s.UptimeBps):
 		return fmt.Sprintf("the sensor does not keep the required interval reliably enough for an uptime of %s: "+
-			"its readings were up to %s apart", percent(s.UptimeBps), periodText(longest))
+			"its readings were up to %s apart", formatPercent(s.UptimeBps), periodText(longest))
 	case silence > limit:
 		return "the sensor has been silent for " + periodText(silence)
 	}
@@ -68,17 +70,17 @@ func (w *provider) measureSensor(ctx context.Context) error {
 	w.log.Info(fmt.Sprintf("measuring the sensor; offers for its uptime begin after %v and %d readings",
 		refreshPeriod, minArrivals))
 	w.followBroker(ctx, w.device, nil, func(ctx context.Context, at brokerInfo) {
-		w.receiveReadings(ctx, fmt.Sprintf("%x", w.device), w.device, at, func(string) { w.sensor.add() })
+		w.receiveReadings(ctx, fmt.Sprintf("%x", w.device), w.device, at, func(string) { w.sensorArrivals.add() })
 	})
 	return nil
 }
 
 // sensorDeclineReason returns why the owner declines to guarantee its sensor's uptime, or "".
 func (w *provider) sensorDeclineReason(ctx context.Context, s *service) (string, error) {
-	if reason := s.unauditable(); reason != "" {
+	if reason := s.unauditableReason(); reason != "" {
 		return reason, nil
 	}
-	if reason := w.sensor.declineReason(s); reason != "" || w.Auditor != 0 {
+	if reason := w.sensorArrivals.declineReason(s); reason != "" || w.Auditor != 0 {
 		return reason, nil
 	}
 	return w.creditDeclineReason(ctx, s)

@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// read announces access and saves its readings.
+// read announces the purchased access to the user, and then saves the device's readings.
 func (s *buyerSession) read(ctx context.Context, object market.ID, b Bought) error {
 	s.announce(b)
 	return s.save(ctx, object, b)
@@ -30,8 +30,8 @@ func (s *buyerSession) announce(b Bought) {
 	}
 }
 
-// save appends a device's readings to the file until the access to an object, the topic or the whole device, ends. The
-// access may be extended meanwhile.
+// save appends a device's readings to the CSV file until the access expires. The access may be extended meanwhile. The
+// parameter object identifies the topic or device that the access was granted for.
 func (s *buyerSession) save(ctx context.Context, object market.ID, b Bought) error {
 	if s.csv == nil {
 		return nil
@@ -52,7 +52,7 @@ func (s *buyerSession) save(ctx context.Context, object market.ID, b Bought) err
 				cancel(err)
 			}
 		})
-		if err := subscribed(t); err != nil && ctx.Err() == nil {
+		if err := awaitSubscribeResult(t); err != nil && ctx.Err() == nil {
 			log.Warn("cannot subscribe to the readings"+remedy, "error", err)
 		}
 	})
@@ -65,12 +65,12 @@ func (s *buyerSession) save(ctx context.Context, object market.ID, b Bought) err
 	for {
 		var now status
 		if err := getWithRetry(ctx, s.client, "/v1/status", &now); err == nil {
-			if b.Until, err = s.accessEnd(ctx, object); err == nil && b.Until <= now.current() {
+			if b.Until, err = s.accessEnd(ctx, object); err == nil && b.Until <= now.currentTime() {
 				s.Logger.Info("access has expired", "device", fmt.Sprintf("%x", b.Device))
 				return nil
 			}
 		}
-		left := time.Duration(max(b.Until, now.current())-now.current()) * time.Millisecond
+		left := time.Duration(max(b.Until, now.currentTime())-now.currentTime()) * time.Millisecond
 		select {
 		case <-time.After(min(max(left, 100*time.Millisecond), time.Minute)):
 		case <-ctx.Done():

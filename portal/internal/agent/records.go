@@ -148,7 +148,7 @@ func rejectedWith(err error, codes ...market.Code) bool {
 	return false
 }
 
-// forEachItem calls each for every item of a paginated list. path must already contain a query string.
+// forEachItem passes every item of a paginated list to the callback. path must already contain a query string.
 func forEachItem[T any](ctx context.Context, c *client.Client, path string, each func(T)) (applied uint64, err error) {
 	for after := ""; ; {
 		var x page[T]
@@ -168,8 +168,8 @@ func forEachItem[T any](ctx context.Context, c *client.Client, path string, each
 	}
 }
 
-// param reads a ledger parameter. It returns 0 if the ledger's rules version lacks the parameter.
-func param(ctx context.Context, c *client.Client, p market.Param) (uint64, error) {
+// fetchParam reads a ledger parameter. It returns 0 if the ledger's rules version lacks the parameter.
+func fetchParam(ctx context.Context, c *client.Client, p market.Param) (uint64, error) {
 	var rules struct{ Params map[string]json.Number }
 	if err := getWithRetry(ctx, c, "/v1/params", &rules); err != nil {
 		return 0, err

@@ -67,10 +67,10 @@ func (r *Registrar) account(ctx context.Context, c *client.Client) (*client.Acco
 // registrarRunner is the state of a running Registrar.
 type registrarRunner struct {
 	*Registrar
-	client *client.Client
-	own    *client.Account
-	chain  uint32
-	guests *inviteeStore
+	client     *client.Client
+	ownAccount *client.Account
+	chain      uint32
+	invitees   *inviteeStore
 }
 
 // Run processes enrolments until ctx ends.
@@ -87,16 +87,16 @@ func (r *Registrar) Run(ctx context.Context) (err error) {
 		}
 	}()
 	d := &registrarRunner{Registrar: r, client: client.New(r.Portal)}
-	if d.guests, err = openInvitees(r.Guests); err != nil {
+	if d.invitees, err = openInvitees(r.Guests); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, d.guests.close()) }()
+	defer func() { err = errors.Join(err, d.invitees.close()) }()
 	var now status
 	if err := getWithRetry(ctx, d.client, "/v1/status", &now); err != nil {
 		return err
 	}
 	d.chain = now.Chain
-	if d.own, err = r.account(ctx, d.client); err != nil {
+	if d.ownAccount, err = r.account(ctx, d.client); err != nil {
 		return err
 	}
 	if r.Ready != nil {
@@ -119,7 +119,7 @@ func (d *registrarRunner) serve(ctx context.Context) error {
 	if err := d.payPending(ctx); err != nil {
 		return err
 	}
-	list, err := d.own.Newcomers(ctx)
+	list, err := d.ownAccount.Newcomers(ctx)
 	if err != nil {
 		return err
 	}
@@ -144,11 +144,11 @@ func (d *registrarRunner) handleEnrolment(ctx context.Context, key market.Key, s
 	// The draft's nonce is chosen before the invitation's other keys are checked. If one of them opens its account after
 	// the check, that transaction uses the nonce and invalidates this draft. An invitation therefore never opens two
 	// accounts.
-	draft, err := d.own.Draft(ctx, &market.AccountOpen{Key: key, Scheme: market.SchemeEd25519})
+	draft, err := d.ownAccount.Draft(ctx, &market.AccountOpen{Key: key, Scheme: market.SchemeEd25519})
 	if err != nil {
 		return err
 	}
-	g := d.guests.findOrNew(&v)
+	g := d.invitees.findOrNew(&v)
 	for _, other := range g.Keys {
 		if n, err := d.accountOf(ctx, other); err != nil {
 			return err
@@ -165,10 +165,10 @@ func (d *registrarRunner) handleEnrolment(ctx context.Context, key market.Key, s
 		d.Logger.Error("the registrar has too few tokens for new accounts", "needs", v.Tokens)
 		return d.refuse(ctx, key, "the registrar has no tokens left for newcomers: notify the registrar")
 	}
-	if err := d.guests.recordKey(g, key); err != nil {
+	if err := d.invitees.recordKey(g, key); err != nil {
 		return err
 	}
-	if err := d.own.Admit(ctx, key, draft); err != nil {
+	if err := d.ownAccount.Admit(ctx, key, draft); err != nil {
 		if isNotFound(err) { // the newcomer has stopped waiting, and may retry
 			return nil
 		}
@@ -202,7 +202,7 @@ func (d *registrarRunner) awaitAccount(ctx context.Context, key hash) error {
 
 func (d *registrarRunner) refuse(ctx context.Context, key market.Key, why string) error {
 	d.Logger.Info("enrolment rejected", "key", fmt.Sprintf("%x", key), "reason", why)
-	err := d.own.Refuse(ctx, key, why)
+	err := d.ownAccount.Refuse(ctx, key, why)
 	if isNotFound(err) {
 		return nil
 	}
@@ -216,11 +216,13 @@ type accountState struct {
 	Nonce   uint64 `json:",string"`
 }
 
-// certainlyUnpaid reports whether an invitee cannot have been paid: its balance is below the promised amount, and it
+// isCertainlyUnpaid reports whether an invitee cannot have been paid: its balance is below the promised amount, and it
 // has never sent a transaction.
-func (a *accountState) certainlyUnpaid(g *invitee) bool { return a.Nonce == 0 && a.Balance < g.Tokens }
+func (a *accountState) isCertainlyUnpaid(g *invitee) bool {
+	return a.Nonce == 0 && a.Balance < g.Tokens
+}
 
-// accountOf returns nil if a key has no account.
+// accountOf returns the account of a key, or nil if the key has no account.
 func (d *registrarRunner) accountOf(ctx context.Context, key hash) (*accountState, error) {
 	x := new(accountState)
 	err := getWithRetry(ctx, d.client, fmt.Sprintf("/v1/accounts?key=%x", key), x)
@@ -238,7 +240,7 @@ func balanceOf(ctx context.Context, c *client.Client, account uint64) (uint64, e
 
 // payPending pays all invitees who have an account but have not received their tokens.
 func (d *registrarRunner) payPending(ctx context.Context) error {
-	for _, g := range d.guests.unpaid() {
+	for _, g := range d.invitees.unpaidInvitees() {
 		for _, key := range g.Keys {
 			a, err := d.accountOf(ctx, key)
 			if err != nil {
@@ -253,7 +255,7 @@ func (d *registrarRunner) payPending(ctx context.Context) error {
 			break
 		}
 	}
-	return d.guests.prune(time.Now())
+	return d.invitees.prune(time.Now())
 }
 
 // pay transfers an invitee's tokens, at most once.
@@ -264,14 +266,14 @@ func (d *registrarRunner) pay(ctx context.Context, g *invitee, a *accountState) 
 		}
 	}
 	d.Logger.Info("enrolment completed", "account", a.Account, "tokens", g.Tokens)
-	return d.guests.markPaid(g)
+	return d.invitees.markPaid(g)
 }
 
 // canAfford reports whether the registrar can pay the tokens plus the fees for the given number of transactions.
 // Checking first matters because a rejected transaction also costs a fee.
 func (d *registrarRunner) canAfford(ctx context.Context, tokens uint64, transactions int) (bool, error) {
-	balance, err := balanceOf(ctx, d.client, d.own.Number)
-	return balance >= tokens+uint64(transactions)*uint64(d.own.Fee()), err
+	balance, err := balanceOf(ctx, d.client, d.ownAccount.Number)
+	return balance >= tokens+uint64(transactions)*uint64(d.ownAccount.Fee()), err
 }
 
 // transfer stores a signed payment on disk and then sends it. After a crash, the same bytes are resent, so the payment
@@ -281,8 +283,9 @@ func (d *registrarRunner) transfer(ctx context.Context, g *invitee, a *accountSt
 	if fresh {
 		if g.Paying != 0 {
 			var now status
-			if err := getWithRetry(ctx, d.client, "/v1/status", &now); err != nil || !a.certainlyUnpaid(g) || now.Time < g.Paying {
-				return !a.certainlyUnpaid(g), err
+			if err := getWithRetry(ctx, d.client, "/v1/status", &now); err != nil || !a.isCertainlyUnpaid(g) ||
+				now.Time < g.Paying {
+				return !a.isCertainlyUnpaid(g), err
 			}
 		}
 		if ok, err := d.canAfford(ctx, g.Tokens, 1); err != nil {
@@ -290,14 +293,14 @@ func (d *registrarRunner) transfer(ctx context.Context, g *invitee, a *accountSt
 		} else if !ok {
 			return false, d.recordDebt(g, a) // a debt does not block other newcomers
 		}
-		payment, err := d.own.Sign(ctx, &market.Transfer{To: a.Account, Amount: g.Tokens, Memo: []byte("welcome")})
+		payment, err := d.ownAccount.Sign(ctx, &market.Transfer{To: a.Account, Amount: g.Tokens, Memo: []byte("welcome")})
 		if err != nil {
 			return false, err
 		}
-		if err := d.guests.recordPayment(g, payment); err != nil {
+		if err := d.invitees.recordPayment(g, payment); err != nil {
 			return false, err
 		}
-	} else if err := d.guests.flush(); err != nil {
+	} else if err := d.invitees.flush(); err != nil {
 		return false, err
 	}
 	_, err = d.client.Post(ctx, g.Payment)
@@ -332,12 +335,12 @@ func (d *registrarRunner) recordDebt(g *invitee, a *accountState) error {
 		return nil
 	}
 	d.Logger.Error("the registrar has too few tokens to fund a new account; the payment is still owed", "account", a.Account, "tokens", g.Tokens)
-	return d.guests.markOwed(g)
+	return d.invitees.markOwed(g)
 }
 
 // paymentMissed reports whether a payment certainly did not execute, given that its nonce is used and the portal has no
 // receipt for it. The ledger stores the last transaction of each account. If the registrar has sent later transactions,
-// the only remaining evidence is the newcomer's account; see certainlyUnpaid.
+// the only remaining evidence is the newcomer's account; see isCertainlyUnpaid.
 func (d *registrarRunner) paymentMissed(ctx context.Context, g *invitee, a *accountState) (bool, error) {
 	x, _, err := market.DecodeTx(g.Payment)
 	if err != nil {
@@ -350,11 +353,11 @@ func (d *registrarRunner) paymentMissed(ctx context.Context, g *invitee, a *acco
 			Code market.Code
 		}
 	}
-	if err := getWithRetry(ctx, d.client, fmt.Sprintf("/v1/accounts/%d", d.own.Number), &own); err != nil {
+	if err := getWithRetry(ctx, d.client, fmt.Sprintf("/v1/accounts/%d", d.ownAccount.Number), &own); err != nil {
 		return false, err
 	}
 	if own.Nonce <= x.Nonce && own.Last != nil {
 		return own.Last.Tx != fmt.Sprintf("%x", x.ID()) || own.Last.Code != market.OK, nil
 	}
-	return a.certainlyUnpaid(g), nil
+	return a.isCertainlyUnpaid(g), nil
 }

@@ -30,11 +30,11 @@ import (
 type registrarFixture struct {
 	*testing.T
 	*portaltest.Cluster
-	client *client.Client
-	url    string
-	guests string
-	// post, if set, intercepts the transactions that are sent to the portal.
-	post atomic.Pointer[func(portal http.Handler, r *http.Request)]
+	client      *client.Client
+	url         string
+	inviteeFile string
+	// interceptPost, if set, intercepts the transactions that are sent to the portal.
+	interceptPost atomic.Pointer[func(portal http.Handler, r *http.Request)]
 }
 
 func seedOf(account uint64) [32]byte { return [32]byte{byte(account), 0xC1} }
@@ -52,9 +52,9 @@ func newRegistrarFixture(t *testing.T) *registrarFixture {
 	c := portaltest.New(t, g, scheme)
 	h, err := api.New(c.Ledger, c, api.Options{Log: slog.New(slog.DiscardHandler), Reads: 1e6, Writes: 1e6, Wait: 100 * time.Millisecond})
 	require.NoError(t, err)
-	o := &registrarFixture{T: t, Cluster: c, guests: filepath.Join(t.TempDir(), "guests.json")}
+	o := &registrarFixture{T: t, Cluster: c, inviteeFile: filepath.Join(t.TempDir(), "guests.json")}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if post := o.post.Load(); post != nil && r.Method == http.MethodPost && r.URL.Path == "/v1/transactions" {
+		if post := o.interceptPost.Load(); post != nil && r.Method == http.MethodPost && r.URL.Path == "/v1/transactions" {
 			(*post)(h, r)
 			panic(http.ErrAbortHandler)
 		}
@@ -66,7 +66,9 @@ func newRegistrarFixture(t *testing.T) *registrarFixture {
 }
 
 // startRegistrar runs the registrar with account 1 until stop is called.
-func (o *registrarFixture) startRegistrar() (stop func()) { return o.startRegistrarAs(1, o.guests) }
+func (o *registrarFixture) startRegistrar() (stop func()) {
+	return o.startRegistrarAs(1, o.inviteeFile)
+}
 
 func (o *registrarFixture) startRegistrarAs(registrar uint64, guests string) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -230,11 +232,11 @@ func TestInterruptedPaymentExecutesOnce(t *testing.T) {
 			default:
 			}
 		}
-		o.post.Store(&intercept)
+		o.interceptPost.Store(&intercept)
 		require.Equal(t, market.OK, o.submitDraft(draft, ann))
 		<-sent
 		stop()
-		o.post.Store(nil)
+		o.interceptPost.Store(nil)
 
 		guest, err := o.client.Account(t.Context(), ann)
 		require.NoError(t, err)
@@ -258,7 +260,9 @@ func TestUnfundedRegistrarSendsNoPayment(t *testing.T) {
 	require.NoError(t, err)
 	guests, err := openInvitees(filepath.Join(t.TempDir(), "guests"))
 	require.NoError(t, err)
-	d := &registrarRunner{Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, own: registrar, guests: guests}
+	d := &registrarRunner{
+		Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, ownAccount: registrar, invitees: guests,
+	}
 	g := &invitee{Tokens: 3001}
 	for range 3 {
 		arrived, err := d.transfer(t.Context(), g, &accountState{Account: 2})
@@ -301,7 +305,9 @@ func TestMissedPaymentIsDetectedWithoutAReceipt(t *testing.T) {
 	o := newRegistrarFixture(t)
 	registrar, err := o.client.Account(t.Context(), seedOf(1))
 	require.NoError(t, err)
-	d := &registrarRunner{Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, own: registrar}
+	d := &registrarRunner{
+		Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, ownAccount: registrar,
+	}
 	payment, err := registrar.Sign(t.Context(), &market.Transfer{To: 2, Amount: 5})
 	require.NoError(t, err)
 	g := &invitee{Tokens: 5, Payment: payment}
@@ -358,7 +364,7 @@ func TestManyNewcomers(t *testing.T) {
 // Two registrars at one portal ignore each other's invitees.
 func TestTwoRegistrars(t *testing.T) {
 	o := newRegistrarFixture(t)
-	defer o.startRegistrarAs(3, o.guests+"3")()
+	defer o.startRegistrarAs(3, o.inviteeFile+"3")()
 	defer o.startRegistrar()()
 	for i := range byte(2) {
 		seed := [32]byte{i, 8}

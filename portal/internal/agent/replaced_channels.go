@@ -43,7 +43,7 @@ func (h *AccountHolder) SettleReplacedChannels(ctx context.Context) ([]ReplacedC
 			Channel: fmt.Sprintf("%x", c.ID), Payer: c.Payer, Recipient: cmp.Or(c.Owner, c.Payee), Deposit: c.Deposit,
 		}
 		if c.State == "settling" {
-			// capped: the old key chose the period, and JSON times end with the year 9999
+			// Cap the time, because JSON cannot encode years after 9999 and the holder of the old key chose the period.
 			r.Until = v.wallTime(min(c.Until, 1<<47))
 		}
 		if c.State != "closed" {

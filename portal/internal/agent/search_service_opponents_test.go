@@ -10,28 +10,31 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// hireOpponents are colluding clients, providers, auditors and voters. Each trial draws how often they make each move,
-// so that some trials have floods of one move and others lack it.
+// hireOpponents simulates colluding clients, providers, auditors and voters. A move is one kind of action, such as
+// posting a service. Each trial gives every move a random frequency, so that a move dominates in some trials and is
+// absent in others.
 type hireOpponents struct {
 	*hireWorld
-	accounts uint64
-	moves    []func(market.ID, *market.Service)
-	// terms is reused by most requests of a trial. A value is drawn from its whole range with probability 1/outlierOneIn.
+	accountCount uint64
+	moves        []func(market.ID, *market.Service)
+	// terms holds the service terms that most requests of a trial use. With probability 1/outlierOneIn, a value is drawn
+	// from its whole range instead of from the usual values.
 	terms        market.ServicePost
 	outlierOneIn int
 	// passRate is the fraction of the opponents' verdicts that pass. responseRate is the probability that they report or
 	// vote when due.
 	passRate, responseRate float64
-	// baits makes the opponents leave their own services to the honest provider, and keep those services running.
-	baits bool
+	// luresHonestProvider makes the opponents post services without offering for them, so that the honest provider serves
+	// them. The opponents keep those services running.
+	luresHonestProvider bool
 
-	postsLeft int // how many more services may be posted
-	nonces    map[uint64]uint64
-	block     [][]byte
-	ballots   map[hireSeat]*market.VerdictReveal
+	postsLeft  int // how many more services may be posted
+	nonces     map[uint64]uint64
+	pendingOps [][]byte
+	ballots    map[hireBallotKey]*market.VerdictReveal
 }
 
-type hireSeat struct {
+type hireBallotKey struct {
 	service market.ID
 	epoch   uint32
 	voter   uint64
@@ -39,56 +42,57 @@ type hireSeat struct {
 
 func newHireOpponents(w *hireWorld, accounts uint64) *hireOpponents {
 	g := &hireOpponents{
-		hireWorld: w, accounts: accounts, outlierOneIn: hireDraw(w.Rand, 4, 12, 40),
-		passRate: hireDraw(w.Rand, 0, 0, 0.6, 1), responseRate: hireDraw(w.Rand, 0, 0.3, 1, 1),
-		baits:  w.IntN(2) == 0,
-		nonces: make(map[uint64]uint64), ballots: make(map[hireSeat]*market.VerdictReveal),
+		hireWorld: w, accountCount: accounts, outlierOneIn: drawOneOf(w.Rand, 4, 12, 40),
+		passRate: drawOneOf(w.Rand, 0, 0, 0.6, 1), responseRate: drawOneOf(w.Rand, 0, 0.3, 1, 1),
+		luresHonestProvider: w.IntN(2) == 0,
+		nonces:              make(map[uint64]uint64), ballots: make(map[hireBallotKey]*market.VerdictReveal),
 	}
 	g.terms, g.moves = g.drawTerms(), append(g.moves, g.post)
 	for _, move := range []func(market.ID, *market.Service){
 		g.post, g.end, g.offer, g.offer, g.withdraw, g.enrol, g.enrol, g.leave, g.changeCamera, g.finalize,
 	} {
-		for range hireDraw(w.Rand, 0, 0, 1, 10, 40) {
+		for range drawOneOf(w.Rand, 0, 0, 1, 10, 40) {
 			g.moves = append(g.moves, move)
 		}
 	}
-	usual := hireDelivery(g.IntN(int(hireDeliveries)))
+	usual := hireDelivery(g.IntN(int(hireDeliveryCount)))
 	for n := range accounts {
-		g.delivery[hireOpponent+n] = hireDraw(w.Rand, usual, usual, hireDelivery(g.IntN(int(hireDeliveries))))
+		g.delivery[hireOpponent+n] = drawOneOf(w.Rand, usual, usual, hireDelivery(g.IntN(int(hireDeliveryCount))))
 	}
 	return g
 }
 
-// account returns a random opponent of one of the given kinds; see hireGenesis.
-func (g *hireOpponents) account(kinds ...uint64) uint64 {
-	return hireOpponent + 4*g.Uint64N(g.accounts/4) + hireDraw(g.Rand, kinds...)
+// drawAccount returns a random opponent of one of the given kinds; see hireGenesis.
+func (g *hireOpponents) drawAccount(kinds ...uint64) uint64 {
+	return hireOpponent + 4*g.Uint64N(g.accountCount/4) + drawOneOf(g.Rand, kinds...)
 }
 
-// value returns one of the usual values, or occasionally a number of any magnitude up to the given bit width.
-func (g *hireOpponents) value(bits int, usual ...uint64) uint64 {
+// drawValue returns one of the usual values, or occasionally a number of any magnitude up to the given bit width.
+func (g *hireOpponents) drawValue(bits int, usual ...uint64) uint64 {
 	if g.IntN(g.outlierOneIn) != 0 {
-		return hireDraw(g.Rand, usual...)
+		return drawOneOf(g.Rand, usual...)
 	}
 	return g.Uint64() >> (64 - g.IntN(bits+1))
 }
 
 func (g *hireOpponents) drawTerms() market.ServicePost {
 	p := market.ServicePost{
-		QMin: uint16(g.value(14, 0)), DelayMS: uint16(g.value(16, 0, 1000)), UptimeBps: uint16(g.value(14, 9900)),
-		PriceMax: g.value(24, hirePrice, 50, 100_000), PanelFee: g.value(20, 0, 3, 500), MinStake: g.value(20, 0, 100, 100),
-		EpochMS: uint32(g.value(32, g.epochMS, g.epochMS, g.epochMS, 2*g.epochMS, 24*hour, math.MaxUint32)),
-		Epochs:  uint32(g.value(7, 1, 12, 40)), Trust: uint32(g.value(32, 2)), SampleK: uint16(g.value(16, 10)),
-		HystBps: uint16(g.value(16, 1000)), IntervalMS: g.value(24, 2000), Resolution: uint16(g.value(10, 9)),
-		Hire:      g.value(1, 1) == 1,
-		Mechanism: hireDraw(g.Rand, market.Voting, market.Voting, market.Uptime, market.Sampling, market.TEE),
+		QMin: uint16(g.drawValue(14, 0)), DelayMS: uint16(g.drawValue(16, 0, 1000)), UptimeBps: uint16(g.drawValue(14, 9900)),
+		PriceMax: g.drawValue(24, hirePrice, 50, 100_000), PanelFee: g.drawValue(20, 0, 3, 500),
+		MinStake: g.drawValue(20, 0, 100, 100),
+		EpochMS:  uint32(g.drawValue(32, g.epochMS, g.epochMS, g.epochMS, 2*g.epochMS, 24*hour, math.MaxUint32)),
+		Epochs:   uint32(g.drawValue(7, 1, 12, 40)), Trust: uint32(g.drawValue(32, 2)), SampleK: uint16(g.drawValue(16, 10)),
+		HystBps: uint16(g.drawValue(16, 1000)), IntervalMS: g.drawValue(24, 2000), Resolution: uint16(g.drawValue(10, 9)),
+		Hire:      g.drawValue(1, 1) == 1,
+		Mechanism: drawOneOf(g.Rand, market.Voting, market.Voting, market.Uptime, market.Sampling, market.TEE),
 	}
-	if int64(p.EpochMS) >= minCameraEpoch.Milliseconds() { // the programs must get a step in each window
+	if int64(p.EpochMS) >= minCameraEpoch.Milliseconds() { // the programs must run in each window
 		p.EpochMS = max(p.EpochMS, uint32(g.epochMS))
 	}
 	if p.Mechanism == market.Voting {
-		p.Quorum = uint8(g.value(6, 0, 2, 5))
+		p.Quorum = uint8(g.drawValue(6, 0, 2, 5))
 	} else {
-		p.Auditor = g.value(6, 0, g.account(1), g.account(1))
+		p.Auditor = g.drawValue(6, 0, g.drawAccount(1), g.drawAccount(1))
 	}
 	if p.Hire && g.IntN(g.outlierOneIn) == 0 {
 		p.District = market.BBox{MinLat: 1, MaxLat: 2}
@@ -103,27 +107,27 @@ func (g *hireOpponents) send(sender uint64, p market.Payload) {
 	}
 	op, err := w.Tx(p)
 	require.NoError(g, err)
-	g.block, g.nonces[sender] = append(g.block, op), w.Nonce
+	g.pendingOps, g.nonces[sender] = append(g.pendingOps, op), w.Nonce
 }
 
 func (g *hireOpponents) flush() {
-	if len(g.block) > 0 {
-		g.order(g.block...)
+	if len(g.pendingOps) > 0 {
+		g.order(g.pendingOps...)
 	}
-	g.block = nil
+	g.pendingOps = nil
 }
 
-// act makes some moves, and posts only while fewer than maxLive services exist.
+// act performs the given number of random moves. It posts new services only while fewer than maxLive exist.
 func (g *hireOpponents) act(moves, maxLive int) {
-	live := g.live()
+	live := g.liveServices()
 	g.postsLeft = maxLive - len(live)
 	for range moves {
 		var id market.ID
 		if len(live) > 0 {
-			id = hireDraw(g.Rand, live...)
+			id = drawOneOf(g.Rand, live...)
 		}
 		s, _ := g.state.Service(id)
-		hireDraw(g.Rand, g.moves...)(id, &s)
+		drawOneOf(g.Rand, g.moves...)(id, &s)
 	}
 	for _, id := range live {
 		if s, _ := g.state.Service(id); s.Judged < s.Epoch && g.Float64() < g.responseRate {
@@ -134,43 +138,45 @@ func (g *hireOpponents) act(moves, maxLive int) {
 }
 
 func (g *hireOpponents) post(market.ID, *market.Service) {
-	if p := hireDraw(g.Rand, g.terms, g.terms, g.drawTerms()); g.postsLeft > 0 {
+	if p := drawOneOf(g.Rand, g.terms, g.terms, g.drawTerms()); g.postsLeft > 0 {
 		if g.postsLeft--; p.Auditor >= hireOpponent {
-			p.Auditor = g.account(1)
+			p.Auditor = g.drawAccount(1)
 		}
-		g.send(g.account(0), &p)
+		g.send(g.drawAccount(0), &p)
 	}
 }
 
 func (g *hireOpponents) end(id market.ID, s *market.Service) {
-	if s.Client >= hireOpponent && (!g.baits || s.Active == 0 && s.Idle+s.Epoch > 0 || uint64(s.EpochMS) > 2*g.epochMS) {
+	if s.Client >= hireOpponent &&
+		(!g.luresHonestProvider || s.Active == 0 && s.Idle+s.Epoch > 0 || uint64(s.EpochMS) > 2*g.epochMS) {
 		g.send(s.Client, &market.ServiceNotice{Service: id})
 	}
 }
 
 func (g *hireOpponents) offer(id market.ID, s *market.Service) {
-	if g.baits && s.Client != hireClient {
+	if g.luresHonestProvider && s.Client != hireClient {
 		return
 	}
-	n := g.account(1, 2, 3)
+	n := g.drawAccount(1, 2, 3)
 	old, _ := g.state.Offer(id, n)
 	g.send(n, &market.ProviderOffer{
-		Service: id, Price: g.value(10, 0, 1, 5, s.PriceMax), Stake: max(old.Stake, s.MinStake) + g.value(14, 0, 0, 2),
-		Q: uint16(g.value(14, fullQuality)), TTLEpochs: uint32(g.value(4, 1, 99, 99)), Device: g.cameras[n],
+		Service: id, Price: g.drawValue(10, 0, 1, 5, s.PriceMax),
+		Stake: max(old.Stake, s.MinStake) + g.drawValue(14, 0, 0, 2),
+		Q:     uint16(g.drawValue(14, fullQuality)), TTLEpochs: uint32(g.drawValue(4, 1, 99, 99)), Device: g.cameras[n],
 	})
 }
 
 func (g *hireOpponents) withdraw(id market.ID, _ *market.Service) {
-	g.send(g.account(1, 2, 3), &market.ServiceNotice{Service: id})
+	g.send(g.drawAccount(1, 2, 3), &market.ServiceNotice{Service: id})
 }
 
 func (g *hireOpponents) enrol(id market.ID, _ *market.Service) {
-	g.send(g.account(2, 3), &market.VoterEnrol{Service: id})
+	g.send(g.drawAccount(2, 3), &market.VoterEnrol{Service: id})
 }
 
 func (g *hireOpponents) leave(id market.ID, s *market.Service) {
 	for _, e := range s.Voters() {
-		if e.Voter >= hireOpponent && !g.baits && g.IntN(2) == 0 {
+		if e.Voter >= hireOpponent && !g.luresHonestProvider && g.IntN(2) == 0 {
 			g.send(e.Voter, &market.VoterLeave{Service: id})
 		}
 	}
@@ -182,12 +188,12 @@ func (g *hireOpponents) changeCamera(_ market.ID, s *market.Service) {
 	case choice == 0:
 		g.send(hireOpponent, &market.DeviceRevoke{Device: g.cameras[s.Active]})
 	case choice < 20:
-		g.delivery[s.Active] = hireDelivery(g.IntN(int(hireDeliveries)))
+		g.delivery[s.Active] = hireDelivery(g.IntN(int(hireDeliveryCount)))
 	}
 }
 
 func (g *hireOpponents) finalize(id market.ID, s *market.Service) {
-	g.send(g.account(0, 1, 2, 3), hireDraw[market.Payload](g.Rand,
+	g.send(g.drawAccount(0, 1, 2, 3), drawOneOf[market.Payload](g.Rand,
 		&market.VerdictFinalize{Service: id, Epoch: s.Judged}, &market.VerdictAbstain{Service: id, Epoch: s.Judged}))
 }
 
@@ -202,17 +208,17 @@ func (g *hireOpponents) sendVerdicts(id market.ID, s *market.Service) {
 	if s.Auditor >= hireOpponent {
 		uptime := &market.UptimeReport{Service: id, Epoch: s.Judged, UpMS: uint64(good) * total, TotalMS: total, DelayMS: 1}
 		sample := &market.SampleReport{Service: id, Epoch: s.Judged, K: s.SampleK, Fails: (1 - good) * s.SampleK, DelayMS: 1}
-		g.send(s.Auditor, hireDraw[market.Payload](g.Rand, abstention, uptime, uptime, sample, sample))
+		g.send(s.Auditor, drawOneOf[market.Payload](g.Rand, abstention, uptime, uptime, sample, sample))
 	}
 	for _, voter := range j.Panel {
-		switch seat := (hireSeat{id, s.Judged, voter}); {
+		switch seat := (hireBallotKey{id, s.Judged, voter}); {
 		case voter < hireOpponent:
 		case g.ballots[seat] != nil:
 			g.send(voter, g.ballots[seat])
 		case g.IntN(g.outlierOneIn) == 0:
 			g.send(voter, abstention)
 		default:
-			q := uint16(g.value(16, uint64(good)*fullQuality))
+			q := uint16(g.drawValue(16, uint64(good)*fullQuality))
 			g.ballots[seat] = &market.VerdictReveal{Service: id, Epoch: s.Judged, Verdict: verdict, QBucket: q}
 			seal := market.VoteSeal(id, s.Judged, voter, verdict, q, market.Hash{}, market.Hash{})
 			g.send(voter, &market.VerdictCommit{Service: id, Epoch: s.Judged, Seal: seal})

@@ -24,11 +24,11 @@ var (
 	hireFirstSeed    = flag.Uint64("hire.seed", 0, "first seed of the search on services")
 )
 
-// hireTrial plays the honest programs against opponents.
+// hireTrial is one randomised run of the honest programs against colluding opponents.
 type hireTrial struct {
 	*hireChecker
-	opponents  *hireOpponents
-	holdAgreed uint64
+	opponents      *hireOpponents
+	agreedHoldCost uint64
 }
 
 // step advances time and runs each program once. The opponents act before a randomly chosen program.
@@ -42,9 +42,9 @@ func (x *hireTrial) step(moves, maxLive int) {
 			x.observe()
 		}
 		if i == 0 {
-			x.provide()
+			x.stepProvider()
 		} else {
-			x.verify(x.verifiers[i-1])
+			x.stepVerifier(x.verifiers[i-1])
 		}
 	}
 	x.observe()
@@ -52,22 +52,23 @@ func (x *hireTrial) step(moves, maxLive int) {
 
 func (x *hireTrial) post(epochs uint32) market.ID {
 	s, err := (&Service{
-		Portal: x.url, Key: seedOf(hireClient), Price: 12, Fee: 3, Stake: hireDraw[uint64](x.Rand, 0, 100), Uptime: 9900,
+		Portal: x.url, Key: seedOf(hireClient), Price: 12, Fee: 3, Stake: drawOneOf[uint64](x.Rand, 0, 100), Uptime: 9900,
 		Epoch: time.Duration(x.epochMS) * time.Millisecond, Epochs: epochs, Resolution: 240, Interval: 2 * time.Second,
-		Mechanism: hireDraw(x.Rand, market.Uptime, market.Sampling, market.TEE, market.Voting),
+		Mechanism: drawOneOf(x.Rand, market.Uptime, market.Sampling, market.TEE, market.Voting),
 	}).Open(x.Context())
 	require.NoError(x, err)
-	x.holdAgreed += s.Deposit
+	x.agreedHoldCost += s.Deposit
 	return s.ID
 }
 
-// endServices ends the opponents' services, except for those that begin after a time, and waits for their verdicts.
+// endServices ends the services and waits for their last verdicts. It keeps the services that begin after the time
+// keepAfter.
 func (x *hireTrial) endServices(keepAfter uint64) {
 	ends := func(id market.ID) bool {
 		s, _ := x.state.Service(id)
 		return s.State == market.ServiceActive || s.NextEdge <= keepAfter
 	}
-	ending := slices.DeleteFunc(x.live(), func(id market.ID) bool { return !ends(id) })
+	ending := slices.DeleteFunc(x.liveServices(), func(id market.ID) bool { return !ends(id) })
 	for _, id := range ending {
 		s, _ := x.state.Service(id)
 		if s.Client != hireClient {
@@ -78,13 +79,13 @@ func (x *hireTrial) endServices(keepAfter uint64) {
 		}
 	}
 	x.opponents.flush()
-	for slices.ContainsFunc(x.live(), func(id market.ID) bool { return slices.Contains(ending, id) }) {
+	for slices.ContainsFunc(x.liveServices(), func(id market.ID) bool { return slices.Contains(ending, id) }) {
 		x.step(0, 0)
 	}
 }
 
-// serveLatecomer checks that services that have ended or not yet started do not keep the programs from serving a new
-// client.
+// serveLatecomer checks that the programs serve a new client. Services that have ended or not yet started must not
+// prevent that.
 func (x *hireTrial) serveLatecomer() {
 	for range 2 { // the first round may take so long that other services are about to start
 		x.endServices(x.now + 12*x.epochMS)
@@ -94,7 +95,7 @@ func (x *hireTrial) serveLatecomer() {
 		x.step(0, 0)
 	}
 	s, _ := x.state.Service(id)
-	busy := slices.ContainsFunc(x.live(), func(other market.ID) bool {
+	busy := slices.ContainsFunc(x.liveServices(), func(other market.ID) bool {
 		o, _ := x.state.Service(other)
 		return other != id && o.State == market.ServiceActive
 	})
@@ -105,15 +106,15 @@ func (x *hireTrial) serveLatecomer() {
 
 func runHireTrial(t *testing.T, rules uint8, seed uint64, reached map[string]int) *hireTrial {
 	r := rand.New(rand.NewPCG(seed, 0))
-	accounts := hireDraw[uint64](r, 4, 4, 8, 16, 100)
+	accounts := drawOneOf[uint64](r, 4, 4, 8, 16, 100)
 	w, stop := newHireWorld(t, r, hireGenesis(r, rules, accounts))
 	defer stop()
 	x := &hireTrial{opponents: newHireOpponents(w, accounts), hireChecker: &hireChecker{
-		hireWorld: w, findings: make(map[string]string), reached: reached, history: make(map[market.ID]*hireHistory),
-		paid: make(map[uint64]uint64),
+		hireWorld: w, findings: make(map[string]string), checkCounts: reached, history: make(map[market.ID]*hireHistory),
+		paidByClient: make(map[uint64]uint64),
 	}}
-	moves, maxLive, start := hireDraw(r, 2, 20, 100), hireDraw(r, 0, 2, 4, 8), r.IntN(10)
-	for i := range hireDraw(r, 20, 60, 120) {
+	moves, maxLive, start := drawOneOf(r, 2, 20, 100), drawOneOf(r, 0, 2, 4, 8), r.IntN(10)
+	for i := range drawOneOf(r, 20, 60, 120) {
 		if i == start {
 			x.post(30)
 		}
@@ -125,7 +126,7 @@ func runHireTrial(t *testing.T, rules uint8, seed uint64, reached map[string]int
 		x.tick(13 * hour)
 		x.observe()
 	}
-	x.checkAccounts(x.holdAgreed)
+	x.checkAccounts(x.agreedHoldCost)
 	require.NoError(t, market.Check(x.state), "seed %d", seed)
 	return x
 }
@@ -152,8 +153,8 @@ func TestServiceProgramsHoldAgainstOpponents(t *testing.T) {
 		if len(x.ops) < 1000 { // the comparison reads the whole state after each operation
 			assert.NoError(t, x.compareWithModel(), "-hire.seed %d", seed)
 		}
-		delete(x.accepted, market.TypeClockTick)
-		for typ, n := range x.accepted {
+		delete(x.acceptedByType, market.TypeClockTick)
+		for typ, n := range x.acceptedByType {
 			accepted[typ] += n
 			total += n
 		}

@@ -30,7 +30,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// The accounts of a hireWorld. Those from hireOpponent on collude.
+// These are the account numbers in a hireWorld. All accounts with a number of at least hireOpponent collude.
 const (
 	hireClient = 1 + iota
 	hireAuditor
@@ -65,9 +65,9 @@ type hireWorld struct {
 	// delivery is the current behaviour of each provider's camera.
 	delivery map[uint64]hireDelivery
 
-	ops      [][]byte
-	accepted map[market.Type]int
-	services []market.ID
+	ops            [][]byte
+	acceptedByType map[market.Type]int
+	services       []market.ID
 }
 
 type hireDelivery int
@@ -76,12 +76,12 @@ const (
 	hireDelivers hireDelivery = iota
 	hireStarvesOneVoter
 	hireServesOneVoter
-	// From here on, no honest verifier gets a good frame.
+	// With any of the following behaviours, no honest verifier gets a good frame.
 	hireSendsNothing
 	hireSendsGarbage
-	hireHides // the camera's portal withholds its description
+	hireHidesDescription // the camera's portal withholds its description
 	hireStallsBroker
-	hireDeliveries
+	hireDeliveryCount
 )
 
 // hireScheme skips signing and verification to save time. Opponents send only from their own accounts.
@@ -90,7 +90,7 @@ type hireScheme struct{ protocols.AppScheme }
 func (hireScheme) Sign([32]byte, []byte) (sig [64]byte) { return sig }
 func (hireScheme) Verify([32]byte, []byte, []byte) bool { return true }
 
-// hireTransport connects the programs to their worlds, by host name.
+// hireTransport routes each HTTP request of a program to the hireWorld that is registered for the request's host name.
 type hireTransport struct{ sync.Map }
 
 var hireWorlds = new(hireTransport)
@@ -114,7 +114,8 @@ func (h *hireTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: answer.Code, Header: answer.Header(), Body: body}, nil
 }
 
-// hireGenesis gives the opponents a minority of two voting organisations, and any number of providers and auditors.
+// hireGenesis returns a genesis in which the opponents control any number of providers and auditors, but only two
+// voting organisations, which is a minority.
 func hireGenesis(r *rand.Rand, rules uint8, opponents uint64) *market.Genesis {
 	g := &market.Genesis{
 		Chain: 7, Rules: rules, Replicas: []uint64{hireValidator},
@@ -136,11 +137,11 @@ func hireGenesis(r *rand.Rand, rules uint8, opponents uint64) *market.Genesis {
 	add(hireClient, hireClient, 0, 0)
 	add(hireAuditor, hireAuditor, 0, market.Auditor|market.TEEBroker)
 	add(hireProvider, hireProvider, 0, market.Provider)
-	for n, stake := uint64(hireVoter), hireDraw[uint64](r, 200, 1000); n < hireVoter+3; n++ {
+	for n, stake := uint64(hireVoter), drawOneOf[uint64](r, 200, 1000); n < hireVoter+3; n++ {
 		add(n, n, stake, market.Voter)
 	}
 	add(hireValidator, hireValidator, 0, market.Replica|market.OEM)
-	auditors := hireDraw[uint16](r, 0, market.Auditor, market.Auditor, market.Auditor)
+	auditors := drawOneOf[uint16](r, 0, market.Auditor, market.Auditor, market.Auditor)
 	for n := uint64(hireOpponent); n < hireOpponent+opponents; n++ {
 		switch n % 4 {
 		case 0:
@@ -154,14 +155,14 @@ func hireGenesis(r *rand.Rand, rules uint8, opponents uint64) *market.Genesis {
 	return g
 }
 
-func hireDraw[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
+func drawOneOf[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
 
 func newHireWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *hireWorld, stop func()) {
 	w = &hireWorld{
 		T: t, Rand: r, genesis: g, Cluster: portaltest.New(t, g, hireScheme{}),
 		responses: make(map[string]*httptest.ResponseRecorder), cameras: make(map[uint64]market.ID),
-		delivery: make(map[uint64]hireDelivery), accepted: make(map[market.Type]int),
-		epochMS: hireDraw[uint64](r, 20_000, 60_000, hour),
+		delivery: make(map[uint64]hireDelivery), acceptedByType: make(map[market.Type]int),
+		epochMS: drawOneOf[uint64](r, 20_000, 60_000, hour),
 	}
 	w.stepMS = w.epochMS / 5 // the length of the reveal window
 	w.Ledger.View(func(v *ledger.View) { w.state = v.State })
@@ -173,21 +174,21 @@ func newHireWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *hireWorld, 
 	w.url = "hire://" + filepath.Base(dir)
 	hireWorlds.Store(filepath.Base(dir), w)
 	w.handler, err = api.New(w.Ledger, w, api.Options{
-		Log: orSilent(nil), Reads: 1e9, Writes: 1e9, Broker: &api.Broker{Address: hireBroker.address},
+		Log: loggerOrDiscard(nil), Reads: 1e9, Writes: 1e9, Broker: &api.Broker{Address: hireBroker.address},
 	})
 	require.NoError(t, err)
 	w.tick(20_000)
 
-	party, err := newParty(t.Context(), w.url, seedOf(hireProvider), w.cameras[hireProvider], "", orSilent(nil))
+	party, err := newParty(t.Context(), w.url, seedOf(hireProvider), w.cameras[hireProvider], "", loggerOrDiscard(nil))
 	require.NoError(t, err)
-	party.cameras, party.forHire = true, true
+	party.servesCameras, party.deviceForHire = true, true
 	w.provider = newProvider(&Provider{Price: hirePrice, Resolution: 240, Pause: defaultMinInterval}, party)
-	online := hireDraw(r, 0, 1, 3, 3, 3, 3) // the number of honest voters that run
+	online := drawOneOf(r, 0, 1, 3, 3, 3, 3) // the number of honest voters that run
 	for _, n := range []uint64{hireAuditor, hireVoter, hireVoter + 1, hireVoter + 2}[:1+online] {
 		v, err := (&Verifier{User: User{w.url, seedOf(n)}, State: filepath.Join(dir, fmt.Sprint(n))}).start(t.Context())
 		require.NoError(t, err)
-		v.elapsed = func() uint64 { return w.now }
-		v.process = newHeartbeat(v.elapsed)
+		v.elapsedMS = func() uint64 { return w.now }
+		v.processHeartbeat = newHeartbeat(v.elapsedMS)
 		v.spawn = func(context.Context, func(context.Context)) context.CancelFunc { return func() {} }
 		w.verifiers = append(w.verifiers, v)
 	}
@@ -203,7 +204,7 @@ func newHireWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *hireWorld, 
 // Send orders a transaction of an honest program.
 func (w *hireWorld) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 	r, err := w.Cluster.Send(ctx, op)
-	w.ordered(op, r.Code)
+	w.recordOrdered(op, r.Code)
 	return r, err
 }
 
@@ -211,18 +212,18 @@ func (w *hireWorld) order(ops ...[]byte) {
 	results, err := w.Order(ops...)
 	require.NoError(w, err)
 	for i, op := range ops {
-		w.ordered(op, market.CodeOf(results[i]))
+		w.recordOrdered(op, market.CodeOf(results[i]))
 	}
 }
 
-func (w *hireWorld) ordered(op []byte, code market.Code) {
+func (w *hireWorld) recordOrdered(op []byte, code market.Code) {
 	clear(w.responses)
 	if w.ops = append(w.ops, op); code != market.OK {
 		return
 	}
 	x, p, err := market.DecodeTx(op)
 	require.NoError(w, err)
-	if w.accepted[p.Type()]++; p.Type() == market.TypeServicePost {
+	if w.acceptedByType[p.Type()]++; p.Type() == market.TypeServicePost {
 		w.services = append(w.services, market.ServiceID(x.Chain, x.Sender, x.Nonce))
 	}
 }
@@ -234,15 +235,15 @@ func (w *hireWorld) tick(ms uint64) {
 	w.order(op)
 }
 
-func (w *hireWorld) provide() {
-	w.provider.now(w.Context())
+func (w *hireWorld) stepProvider() {
+	w.provider.refreshClock(w.Context())
 	_, err := w.provider.refreshOffers(w.Context())
 	require.NoError(w, err)
 }
 
 var hireBroker = brokerInfo{address: "mqtt://portal.example"}
 
-// hireImage returns a frame with 9 lines if that meets the given resolution, and otherwise with 240.
+// hireImage returns a test frame. The frame is 9 pixels high if that meets the given resolution, and otherwise 240.
 var hireImage = func() func(uint16) []byte {
 	var images [2]bytes.Buffer
 	for i, size := range []image.Point{{16, 9}, {427, 240}} {
@@ -251,9 +252,10 @@ var hireImage = func() func(uint16) []byte {
 	return func(lines uint16) []byte { return images[min(lines/10, 1)].Bytes() }
 }()
 
-// verify delivers the providers' frames to a verifier, and runs its step. One probe counts as observing the whole step.
-func (w *hireWorld) verify(v *verifier) {
-	v.process.last, v.brokers[hireBroker] = w.now, &brokerWatch{v.process, func() {}}
+// stepVerifier delivers the providers' frames to a verifier, and runs its step. One probe counts as observing the whole
+// step.
+func (w *hireWorld) stepVerifier(v *verifier) {
+	v.processHeartbeat.lastBeatAt, v.brokers[hireBroker] = w.now, &brokerWatch{v.processHeartbeat, func() {}}
 	for key, a := range v.assignments {
 		x, singledOut := a.stream, v.account.Number == hireVoter
 		if x == nil {
@@ -264,7 +266,7 @@ func (w *hireWorld) verify(v *verifier) {
 		x.broker, x.listening, x.lookupErr, x.revoked = hireBroker, true, nil, camera.Revoked
 		frame := feed.Frame{Image: hireImage(s.Resolution), Captured: w.now, Arrived: w.now}
 		switch d := w.delivery[a.provider]; {
-		case d == hireHides:
+		case d == hireHidesDescription:
 			x.broker, x.listening, x.lookupErr = brokerInfo{}, false, errNoDescription
 		case d == hireStallsBroker:
 			x.broker, x.listening = brokerInfo{address: "mqtt://provider.example"}, false
@@ -283,8 +285,8 @@ func (w *hireWorld) verify(v *verifier) {
 	require.NoError(w, v.step(w.Context()))
 }
 
-// live returns the services that have not ended.
-func (w *hireWorld) live() []market.ID {
+// liveServices returns the services that have not ended.
+func (w *hireWorld) liveServices() []market.ID {
 	return slices.DeleteFunc(slices.Clone(w.services), func(id market.ID) bool {
 		s, ok := w.state.Service(id)
 		return !ok || s.State == market.ServiceEnded

@@ -24,9 +24,9 @@ type tradePayment struct {
 	cum, readings uint64
 }
 
-// tradeSeller sells readings to opponents. Each must be paid for, unless its channel is not worth the fee of a claim.
-// The search replaces the WebSocket relay, which needs a network.
-func tradeSeller(r *tradeRound) {
+// playChannelSeller sells readings to opponents. Each reading must be paid for, unless the channel's total is below the
+// fee for claiming it. The test bypasses the WebSocket relay, which would need a network.
+func playChannelSeller(r *tradeRound) {
 	const funds, price = 10_000, 3
 	key, owner := r.newKey(), r.newAccount(r.newKey(), funds)
 	r.newDevice(key, owner)
@@ -37,10 +37,10 @@ func tradeSeller(r *tradeRound) {
 	}
 	payments, requests := map[market.ID]*tradePayment{}, make(chan *relay.Request, 16)
 	open := func() {
-		payer := r.opponent()
+		payer := r.drawOpponent()
 		p := &market.ChannelOpen{
-			Payee: r.oneOf(payee, payee, payee, r.opponent()), Deposit: r.number(0, 7, 100, 100),
-			SettleMS: r.oneOf(hour, hour, hour, hour, hour, 2*tradeDay, 1<<62, r.number(hour)),
+			Payee: r.oneOf(payee, payee, payee, r.drawOpponent()), Deposit: r.drawNumber(0, 7, 100, 100),
+			SettleMS: r.oneOf(hour, hour, hour, hour, hour, 2*tradeDay, 1<<62, r.drawNumber(hour)),
 		}
 		if r.send(payer, p) {
 			id := r.account(payer).Last.Made
@@ -66,7 +66,7 @@ func tradeSeller(r *tradeRound) {
 		c.PayerKey = cmp.Or(c.PayerKey, payer.Key)
 		switch {
 		case len(r.faults) > 0 && r.IntN(3) == 0:
-			r.reached["portal: false channel terms"]++
+			r.coverage["portal: false channel terms"]++
 			if c.Deposit, c.SettleMS = r.oneOf(c.Deposit, 1000), hour; r.IntN(2) == 0 {
 				signer = r.newKey()
 				c.PayerKey = r.scheme.Public(signer)
@@ -74,7 +74,7 @@ func tradeSeller(r *tradeRound) {
 		case c.State != market.ChannelOpened || c.Payee != payee:
 			return
 		}
-		p := market.SignPromise(r.scheme.AppScheme, signer, tradeChain, id, r.number(0, x.cum+price, x.cum+price))
+		p := market.SignPromise(r.scheme.AppScheme, signer, tradeChain, id, r.drawNumber(0, x.cum+price, x.cum+price))
 		select {
 		case requests <- &relay.Request{
 			Promise: p.Append(nil), PayerKey: c.PayerKey[:], Deposit: c.Deposit, SettleMS: c.SettleMS, Close: r.IntN(12) == 0,
@@ -89,7 +89,7 @@ func tradeSeller(r *tradeRound) {
 			var sale relay.Reply
 			select {
 			case q := <-requests:
-				s.measure(1)
+				s.offerReading(1)
 				sale = s.handle(ctx, q)
 			case now := <-claims:
 				r.mu.Lock()
@@ -105,8 +105,8 @@ func tradeSeller(r *tradeRound) {
 				p, _ := market.DecodePromise(sale.Promise)
 				payments[p.Channel].cum = p.Cum
 				payments[p.Channel].readings++
-				r.reached["reading sold"]++
-				r.changed = time.Now()
+				r.coverage["reading sold"]++
+				r.changedAt = time.Now()
 			}
 			r.mu.Unlock()
 		}
@@ -118,10 +118,10 @@ func tradeSeller(r *tradeRound) {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.moves = append(r.moves, open, promise, promise)
-			r.allow(open, r.rekey, onChannel(func(id market.ID, c market.Channel) {
+			r.allowMoves(open, r.rekey, onChannel(func(id market.ID, c market.Channel) {
 				r.send(c.Payer, &market.ChannelStartSettle{Channel: id})
 			}), onChannel(func(id market.ID, c market.Channel) {
-				r.send(c.Payer, &market.ChannelDeposit{Channel: id, Amount: r.number(3)})
+				r.send(c.Payer, &market.ChannelDeposit{Channel: id, Amount: r.drawNumber(3)})
 			}))
 		}
 		return err
@@ -141,11 +141,11 @@ func tradeSeller(r *tradeRound) {
 	r.check(r.account(owner).Balance+r.account(payee).Balance >= 2*funds, "claims cost more than they earned")
 }
 
-// tradePayer buys readings from a hostile device. The user agrees to the opening price for each reading that it asks
-// for, and to the ledger's settlement period.
-func tradePayer(r *tradeRound) {
+// playChannelPayer buys readings from a hostile device. Each requested reading must cost at most the price at which the
+// channel was opened. The refund must take at most the ledger's settlement period.
+func playChannelPayer(r *tradeRound) {
 	const funds, deposit, price = 1000, 600, 3
-	key, owner := r.newKey(), r.opponent()
+	key, owner := r.newKey(), r.drawOpponent()
 	device, payee, payer := r.newDevice(key, owner), r.newAccount(key, funds), r.newAccount(r.newKey(), funds)
 	var held []market.Promise
 	var best market.Promise
@@ -171,17 +171,17 @@ func tradePayer(r *tradeRound) {
 		switch {
 		case r.IntN(honesty) != 0:
 		case in.Cum > 0 && r.IntN(3) > 0:
-			r.reached["device keeps a promise and refuses"]++
+			r.coverage["device keeps a promise and refuses"]++
 			w.WriteHeader(int(r.oneOf(http.StatusPaymentRequired, http.StatusServiceUnavailable)))
 		case r.IntN(2) == 0:
 			p = held[r.IntN(len(held))]
 		default:
-			p.Cum, quote = r.number(p.Cum, p.Cum, p.Cum+100), r.number(1, price, 100)
+			p.Cum, quote = r.drawNumber(p.Cum, p.Cum, p.Cum+100), r.drawNumber(1, price, 100)
 		}
 		fmt.Fprintf(w, `{"cum":"%d","signature":"%x","price":"%d"}`, p.Cum, p.Sig, quote)
 	}
 	r.movesLeft = min(r.movesLeft, 20)
-	r.allow(func() { r.send(r.oneOf(payee, owner), best.Claim()) })
+	r.allowMoves(func() { r.send(r.oneOf(payee, owner), best.Claim()) })
 	r.start("channel", func(ctx context.Context) error {
 		c := client.New(r.urls)
 		a, err := c.Account(ctx, payerKey)
@@ -208,16 +208,16 @@ func tradePayer(r *tradeRound) {
 		return channel.Close(ctx)
 	})
 	r.finish(0)
-	r.check(r.charged <= 2, "one channel took %d transactions", r.charged)
-	if len(r.accepted) == 0 {
+	r.check(r.feesCharged <= 2, "one channel took %d transactions", r.feesCharged)
+	if len(r.acceptedPayloads) == 0 {
 		return
 	}
-	opened := r.accepted[0].(*market.ChannelOpen)
+	opened := r.acceptedPayloads[0].(*market.ChannelOpen)
 	r.check(opened.Payee == payee && opened.SettleMS <= 2*tradeDay, "opened %+v", opened)
 	r.check(best.Cum <= asked*opened.Price, "promised %d for %d readings at %d", best.Cum, asked, opened.Price)
-	if r.programs == 0 {
+	if r.runningPrograms == 0 {
 		r.channels = append(r.channels, market.ChannelID(tradeChain, payer, payee, 1))
 		r.finish(0)
-		r.check(r.account(payer).Balance+best.Cum+r.charged*r.fee >= funds, "the deposit was not refunded")
+		r.check(r.account(payer).Balance+best.Cum+r.feesCharged*r.fee >= funds, "the deposit was not refunded")
 	}
 }

@@ -25,14 +25,14 @@ type tradePortals struct {
 	// On average, one in requestsPerFault requests gets a fault. Except for submissions, the first faultFreeRequests
 	// requests get none.
 	requestsPerFault, faultFreeRequests int
-	recorded                            map[string]*httptest.ResponseRecorder
-	// noStreams means that other programs at the same address have all event streams.
+	recordedResponses                   map[string]*httptest.ResponseRecorder
+	// noStreams makes the portals refuse event streams, as if other programs at the same address had used up the limit.
 	noStreams bool
 	mayHang   bool
 
-	things   map[string][]byte
-	device   http.HandlerFunc // serves the requests that the portal would relay to a device
-	onSubmit func()
+	descriptions map[string][]byte
+	device       http.HandlerFunc // serves the requests that the portal would relay to a device
+	onSubmit     func()
 }
 
 var tradeFaults = []string{
@@ -41,7 +41,7 @@ var tradeFaults = []string{
 }
 
 func (r *tradeRound) openPortals() {
-	r.things, r.recorded = map[string][]byte{}, map[string]*httptest.ResponseRecorder{}
+	r.descriptions, r.recordedResponses = map[string][]byte{}, map[string]*httptest.ResponseRecorder{}
 	r.urls = portaltest.InMemory(r.t, http.HandlerFunc(r.serveCorrectly))
 	if r.seed%5 != 4 {
 		return
@@ -62,8 +62,8 @@ func (r *tradeRound) serveCorrectly(w http.ResponseWriter, q *http.Request) {
 	switch {
 	case r.noStreams && path == "/v1/events":
 		w.WriteHeader(http.StatusTooManyRequests)
-	case r.things[path] != nil:
-		_, _ = w.Write(r.things[path])
+	case r.descriptions[path] != nil:
+		_, _ = w.Write(r.descriptions[path])
 	case strings.HasSuffix(path, "/offer"), strings.HasSuffix(path, "/promises"), strings.HasSuffix(path, "/close"):
 		r.device(w, q)
 	default:
@@ -75,7 +75,7 @@ func (r *tradeRound) serveCorrectly(w http.ResponseWriter, q *http.Request) {
 	r.mu.Unlock()
 }
 
-var tradeField = regexp.MustCompile(`"\w+":("\d{1,20}"|"[a-z]{4,10}"|\d+)`)
+var jsonFieldPattern = regexp.MustCompile(`"\w+":("\d{1,20}"|"[a-z]{4,10}"|\d+)`)
 
 func (r *tradeRound) serveWithFaults(w http.ResponseWriter, q *http.Request) {
 	body, _ := io.ReadAll(q.Body)
@@ -95,7 +95,7 @@ func (r *tradeRound) serveWithFaults(w http.ResponseWriter, q *http.Request) {
 	if r.faultFreeRequests--; (r.faultFreeRequests < 0 || submits) && len(possible) > 0 && r.IntN(r.requestsPerFault) == 0 {
 		fault = possible[r.IntN(len(possible))]
 	}
-	r.reached["portal: "+fault]++
+	r.coverage["portal: "+fault]++
 	r.mu.Unlock()
 	switch fault {
 	case "hold back":
@@ -136,13 +136,13 @@ func (r *tradeRound) serveWithFaults(w http.ResponseWriter, q *http.Request) {
 	response := forward(q.Context())
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if old := r.recorded[q.URL.String()]; fault == "stale" && old != nil {
+	if old := r.recordedResponses[q.URL.String()]; fault == "stale" && old != nil {
 		response = old
 	}
-	r.recorded[q.URL.String()] = response
+	r.recordedResponses[q.URL.String()] = response
 	text := response.Body.String()
 	if fault == "false fields" {
-		text = tradeField.ReplaceAllStringFunc(text, r.falsify)
+		text = jsonFieldPattern.ReplaceAllStringFunc(text, r.falsify)
 	}
 	w.WriteHeader(response.Code)
 	fmt.Fprint(w, text)
@@ -157,7 +157,7 @@ func (r *tradeRound) falsify(field string) string {
 	case value[1] > '9':
 		return fmt.Sprintf("%s:%q", name, []string{"commit", "reveal", "failed", "open", "closed"}[r.IntN(5)])
 	default:
-		return fmt.Sprintf(`%s:"%d"`, name, r.number(0, 90, r.opponent(), 5*tradeDay))
+		return fmt.Sprintf(`%s:"%d"`, name, r.drawNumber(0, 90, r.drawOpponent(), 5*tradeDay))
 	}
 }
 
@@ -169,7 +169,7 @@ func (r *tradeRound) forgeEvents(w http.ResponseWriter, q *http.Request) {
 			object = fmt.Sprintf("%x", r.auctions[r.IntN(len(r.auctions))])
 		}
 		fmt.Fprintf(w, "event: auctionAwarded\nid: %d.0\ndata: {\"object\":%q,\"account\":\"%d\",\"applied\":\"%d\"}\n\n",
-			r.Uint32(), object, r.opponent(), r.number(1))
+			r.Uint32(), object, r.drawOpponent(), r.drawNumber(1))
 		r.mu.Unlock()
 		w.(http.Flusher).Flush()
 	}

@@ -45,7 +45,7 @@ func TestTradeSearch(t *testing.T) {
 	for n := uint64(0); !t.Failed() && (reached["accepted"] < target || target == 0 && n < seeds); n++ {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTradeWorld(t, *tradeSeed+n, reached)
-			scenarios := []func(*tradeRound){tradeAccess, tradeBids, tradeKeys, tradeBids, tradeSeller, tradeBids, tradePayer}
+			scenarios := []func(*tradeRound){playAccessBuyer, playBidder, playAuctionedDevice, playBidder, playChannelSeller, playBidder, playChannelPayer}
 			for i := 0; i < 2*len(scenarios) && !t.Failed(); i++ {
 				w.play(scenarios[i%len(scenarios)])
 			}
@@ -85,14 +85,14 @@ type tradeWorld struct {
 	// mu guards the fields below and the current round. A scenario holds it except while simulated time passes.
 	mu sync.Mutex
 	*rand.Rand
-	reached map[string]int
-	keys    map[uint64][32]byte
-	round   *tradeRound
+	coverage map[string]int
+	keys     map[uint64][32]byte
+	round    *tradeRound
 }
 
 func newTradeWorld(t *testing.T, seed uint64, reached map[string]int) *tradeWorld {
 	w := &tradeWorld{
-		t: t, seed: seed, Rand: rand.New(rand.NewPCG(seed, 71)), reached: reached,
+		t: t, seed: seed, Rand: rand.New(rand.NewPCG(seed, 71)), coverage: reached,
 		scheme: tradeScheme{auth.RealApp()}, keys: map[uint64][32]byte{},
 	}
 	w.fee = w.oneOf(0, 0, 1, 5)
@@ -113,7 +113,7 @@ func newTradeWorld(t *testing.T, seed uint64, reached map[string]int) *tradeWorl
 	genesis := w.cluster.GenesisFile()
 	var err error
 	w.portal, err = api.New(w.cluster.Ledger, w, api.Options{
-		Log: orSilent(nil), Founded: genesis, Genesis: sha256.Sum256(genesis), Cluster: w.cluster.Keys.Cluster(),
+		Log: loggerOrDiscard(nil), Founded: genesis, Genesis: sha256.Sum256(genesis), Cluster: w.cluster.Keys.Cluster(),
 	})
 	require.NoError(t, err)
 	w.tick(hour)
@@ -122,10 +122,11 @@ func newTradeWorld(t *testing.T, seed uint64, reached map[string]int) *tradeWorl
 
 func (w *tradeWorld) oneOf(values ...uint64) uint64 { return values[w.IntN(len(values))] }
 
-// number draws a usual value, a neighbour of it, or a value of any magnitude. If round.subtle is set, it mostly returns
-// the first value, so that a single harmful term is not masked by the rejection of other terms.
-func (w *tradeWorld) number(usual ...uint64) uint64 {
-	if w.round.subtle && w.IntN(4) != 0 {
+// drawNumber returns one of the usual values, such a value plus or minus 1, or a number of any magnitude. If
+// round.prefersUsualValues is set, it mostly returns the first usual value. A transaction with one harmful field is
+// then not rejected because of its other fields.
+func (w *tradeWorld) drawNumber(usual ...uint64) uint64 {
+	if w.round.prefersUsualValues && w.IntN(4) != 0 {
 		return usual[0]
 	}
 	v := w.oneOf(usual...)
@@ -156,7 +157,8 @@ func (w *tradeWorld) tick(to uint64) {
 	require.Equal(w.t, to, w.state().Now())
 }
 
-// send orders a transaction that no program signs, and reports whether it was accepted.
+// send signs and orders a transaction directly, without a program under test. It reports whether the ledger accepted
+// the transaction.
 func (w *tradeWorld) send(sender uint64, p market.Payload, co ...market.Signer) bool {
 	wallet := market.Wallet{
 		Scheme: w.scheme, Chain: tradeChain, Account: sender, Nonce: w.account(sender).Nonce, Fee: uint32(w.fee),
@@ -170,29 +172,29 @@ func (w *tradeWorld) send(sender uint64, p market.Payload, co ...market.Signer) 
 	if market.CodeOf(results[0]) != market.OK {
 		return false
 	}
-	w.reached["accepted"]++
-	w.reached["others: "+p.Type().String()]++
+	w.coverage["accepted"]++
+	w.coverage["others: "+p.Type().String()]++
 	w.round.observe()
 	return true
 }
 
-// Send implements order.Sender. Opponents see each honest transaction first, and may overtake it.
+// Send implements order.Sender. Opponents see each honest transaction before it is ordered, and may front-run it.
 func (w *tradeWorld) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r := w.round
-	r.interfere()
+	r.makeOpponentMoves()
 	x, p, _ := market.DecodeTx(op)
 	before := w.account(x.Sender).Nonce
 	receipt, err := w.cluster.Send(ctx, op)
 	if w.account(x.Sender).Nonce != before {
 		r.check(uint64(x.Fee) == w.fee, "paid a fee of %d", x.Fee)
-		r.charged++
+		r.feesCharged++
 		if receipt.Code == market.OK {
-			r.accepted = append(r.accepted, p)
-			w.reached["accepted"]++
+			r.acceptedPayloads = append(r.acceptedPayloads, p)
+			w.coverage["accepted"]++
 		}
-		w.reached[fmt.Sprintf("honest: %v: %v", x.Type, receipt.Code)]++
+		w.coverage[fmt.Sprintf("honest: %v: %v", x.Type, receipt.Code)]++
 		r.observe()
 	}
 	return receipt, err
@@ -202,22 +204,22 @@ func (w *tradeWorld) Send(ctx context.Context, op []byte) (ledger.Receipt, error
 type tradeRound struct {
 	*tradeWorld
 	tradePortals
-	ctx      context.Context
-	programs int // the number of running programs
+	ctx             context.Context
+	runningPrograms int // the number of running programs
 
-	opponents []uint64
-	devices   []market.ID
-	auctions  []market.ID
-	channels  []market.ID
-	sealed    []tradeBid
-	moves     []func() // the moves available to the opponents
-	movesLeft int
-	subtle    bool
-	changed   time.Time
+	opponents          []uint64
+	devices            []market.ID
+	auctions           []market.ID
+	channels           []market.ID
+	sealedBids         []tradeBid
+	moves              []func() // the moves available to the opponents
+	movesLeft          int
+	prefersUsualValues bool
+	changedAt          time.Time
 
-	// charged counts the honest transactions that cost a fee.
-	charged  uint64
-	accepted []market.Payload
+	// feesCharged counts the honest transactions that cost a fee.
+	feesCharged      uint64
+	acceptedPayloads []market.Payload
 }
 
 func (w *tradeWorld) play(scenario func(*tradeRound)) {
@@ -229,7 +231,7 @@ func (w *tradeWorld) play(scenario func(*tradeRound)) {
 		w.mu.Unlock()
 		time.Sleep(10 * time.Minute) // simulated time, long enough for all requests to end
 	}()
-	w.round, r.movesLeft, r.subtle = r, int(w.oneOf(10, 100, 400)), w.IntN(2) == 0
+	w.round, r.movesLeft, r.prefersUsualValues = r, int(w.oneOf(10, 100, 400)), w.IntN(2) == 0
 	r.openPortals()
 	for range w.oneOf(1, 2, 3, 8) {
 		r.opponents = append(r.opponents, r.newAccount(r.newKey(), 1e9))
@@ -260,16 +262,16 @@ func (r *tradeRound) newDevice(key [32]byte, owner uint64) market.ID {
 	description, err := describe(tradeChain, id, label{}, brokerInfo{"mqtt://never-dialled.invalid:1883", [32]byte{9}})
 	require.NoError(r.t, err)
 	p.TDHash = sha256.Sum256(description)
-	r.things[fmt.Sprintf("/v1/things/%x", p.TDHash)] = description
+	r.descriptions[fmt.Sprintf("/v1/things/%x", p.TDHash)] = description
 	require.True(r.t, r.send(tradeMaker, p,
 		market.Signer{Role: market.RoleOwner, Account: owner}, market.Signer{Role: market.RoleDevice}))
 	r.devices = append(r.devices, id)
 	return id
 }
 
-// observe runs after each transaction.
+// observe records the time of the latest change and any new auctions. It runs after each transaction.
 func (r *tradeRound) observe() {
-	r.changed = time.Now()
+	r.changedAt = time.Now()
 	for _, id := range r.devices {
 		if d, _ := r.state().Device(id); d.LiveAuction != (market.ID{}) && !slices.Contains(r.auctions, d.LiveAuction) {
 			r.auctions = append(r.auctions, d.LiveAuction)
@@ -277,14 +279,15 @@ func (r *tradeRound) observe() {
 	}
 }
 
-// allow gives the opponents a random subset of moves, so that no move always masks another.
-func (r *tradeRound) allow(moves ...func()) {
+// allowMoves enables a random subset of the given actions for the opponents, so that no action always masks the effect
+// of another.
+func (r *tradeRound) allowMoves(moves ...func()) {
 	for _, move := range moves {
 		r.moves = append(r.moves, slices.Repeat([]func(){move}, int(r.oneOf(0, 0, 1, 1, 4)))...)
 	}
 }
 
-func (r *tradeRound) interfere() {
+func (r *tradeRound) makeOpponentMoves() {
 	for n := r.oneOf(0, 1, 2, 4, 16); n > 0 && r.movesLeft > 0 && len(r.moves) > 0; n-- {
 		r.movesLeft--
 		r.moves[r.IntN(len(r.moves))]()
@@ -293,35 +296,35 @@ func (r *tradeRound) interfere() {
 
 // start runs a program that must end by itself.
 func (r *tradeRound) start(name string, program func(context.Context) error) {
-	r.programs++
+	r.runningPrograms++
 	go func() {
 		err := program(r.ctx)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.programs--
-		r.reached[fmt.Sprintf("program %s: succeeded: %v", name, err == nil)]++
+		r.runningPrograms--
+		r.coverage[fmt.Sprintf("program %s: succeeded: %v", name, err == nil)]++
 	}()
 }
 
 // finish lets time pass until no deadline is left. Ledger time skips ahead only after quietPeriod without a
 // transaction, which gives the programs time to react.
 func (r *tradeRound) finish(quietPeriod time.Duration) {
-	for r.changed = time.Now(); !r.t.Failed(); {
-		r.check(r.charged < uint64(len(r.accepted))+100, "the program keeps paying for rejected transactions")
+	for r.changedAt = time.Now(); !r.t.Failed(); {
+		r.check(r.feesCharged < uint64(len(r.acceptedPayloads))+100, "the program keeps paying for rejected transactions")
 		r.mu.Unlock()
 		time.Sleep(tradeStep)
 		synctest.Wait()
 		r.mu.Lock()
 		next, to := r.nextDeadline(), r.state().Now()+uint64(tradeStep.Milliseconds())
-		switch idle := time.Since(r.changed); {
-		case next == 0 && idle > quietPeriod && (r.programs == 0 || idle > 3*time.Minute):
-			r.check(r.programs == 0 || r.mayHang, "the program hangs")
+		switch idle := time.Since(r.changedAt); {
+		case next == 0 && idle > quietPeriod && (r.runningPrograms == 0 || idle > 3*time.Minute):
+			r.check(r.runningPrograms == 0 || r.mayHang, "the program hangs")
 			return
 		case next != 0 && (idle > quietPeriod && next > to+60_000 || next <= to):
-			to, r.changed = max(to, next), time.Now()
+			to, r.changedAt = max(to, next), time.Now()
 		}
 		r.tick(to)
-		r.interfere()
+		r.makeOpponentMoves()
 	}
 }
 

@@ -19,8 +19,10 @@ type Service struct {
 	// Portal is the portal's URL, and Key is the private key of the client's account.
 	Portal string
 	Key    [32]byte
-	// Device is the client's own device, which providers operate, or (since rules version 7) another owner's, which
-	// only that owner can offer. If it is zero (since rules version 6), providers offer their own cameras.
+	// Device selects the source of the data:
+	//   - the client's own device, which providers operate;
+	//   - zero, to let providers offer their own cameras (since rules version 6);
+	//   - another owner's device, which only that owner can offer (since rules version 7).
 	Device market.ID
 	// Price is the maximum price per epoch, Fee is the auditor's fee per epoch, and Stake is a provider's minimum stake.
 	Price, Fee, Stake uint64
@@ -32,7 +34,8 @@ type Service struct {
 	Auditor uint64
 	// Interval (since rules version 5) is the agreed time between two readings; 0 leaves it to Auditor.Slot.
 	Interval time.Duration
-	// IntervalOptional omits Interval on a ledger with earlier rules, instead of failing.
+	// IntervalOptional applies if the ledger's rules version does not support Interval. If it is set, Interval is ignored
+	// instead of causing an error.
 	IntervalOptional bool
 	// Resolution, if set, requests camera frames of at least this height instead of readings. Only such a service can
 	// limit the Delay of a frame, or have a Mechanism other than the default, Uptime.
@@ -57,7 +60,7 @@ type PostedService struct {
 	Owner uint64
 }
 
-// Open is like Post, and also returns the recorded terms.
+// Open is like [Service.Post], but also returns the terms that the ledger recorded.
 func (s *Service) Open(ctx context.Context) (PostedService, error) {
 	id, err := s.Post(ctx)
 	if err != nil {
@@ -66,7 +69,7 @@ func (s *Service) Open(ctx context.Context) (PostedService, error) {
 	var x service
 	var d device
 	c := client.New(s.Portal)
-	if err = getWithRetry(ctx, c, fmt.Sprintf("/v1/services/%x", id), &x); err == nil && x.Hire && !s.hires() {
+	if err = getWithRetry(ctx, c, fmt.Sprintf("/v1/services/%x", id), &x); err == nil && x.Hire && !s.hiresAnyCamera() {
 		d, err = deviceOf(ctx, c, s.Device)
 	}
 	if err != nil {
@@ -84,14 +87,14 @@ func (s *Service) Open(ctx context.Context) (PostedService, error) {
 	return PostedService{id, x.Auditor, budget, interval, x.HoldRate, x.Deposit, d.Owner}, nil
 }
 
-// auditTerms checks Auditor and Interval, and returns the interval to record.
-func (s *Service) auditTerms(ctx context.Context, c *client.Client, owner uint64) (intervalMS uint64, err error) {
-	switch rules, err := param(ctx, c, market.RulesVersion); {
+// checkAuditTerms checks Auditor and Interval, and returns the interval to record.
+func (s *Service) checkAuditTerms(ctx context.Context, c *client.Client, owner uint64) (intervalMS uint64, err error) {
+	switch rules, err := fetchParam(ctx, c, market.RulesVersion); {
 	case err != nil:
 		return 0, err
 	case s.Interval != 0 && s.Interval < time.Millisecond:
 		return 0, fmt.Errorf("invalid interval %v: must be at least 1ms", s.Interval)
-	case rules >= ownerTermsRules:
+	case rules >= ownerTermsRulesVersion:
 	case s.Auditor != 0 || s.Interval != 0 && !s.IntervalOptional:
 		return 0, errOwnerTerms("--auditor and --interval", rules)
 	default:
@@ -113,15 +116,15 @@ func (s *Service) auditTerms(ctx context.Context, c *client.Client, owner uint64
 	return uint64(s.Interval.Milliseconds()), nil
 }
 
-func (s *Service) hires() bool { return s.Device == market.ID{} }
+func (s *Service) hiresAnyCamera() bool { return s.Device == market.ID{} }
 
 // checkDevice checks that the client owns the device, or that the ledger can hire it. foreign means that the service
 // names another owner's device.
 func (s *Service) checkDevice(ctx context.Context, c *client.Client, self uint64) (foreign bool, err error) {
-	if s.hires() && s.Resolution == 0 {
+	if s.hiresAnyCamera() && s.Resolution == 0 {
 		return false, errors.New("a service needs a device for readings, or a resolution to hire a camera")
 	}
-	if s.hires() {
+	if s.hiresAnyCamera() {
 		return false, needHiringRules(ctx, c, "a service without a device")
 	}
 	d, err := deviceOf(ctx, c, s.Device)
@@ -131,7 +134,7 @@ func (s *Service) checkDevice(ctx context.Context, c *client.Client, self uint64
 	if d.Revoked {
 		return true, fmt.Errorf("device %x was revoked, so its owner cannot offer it", s.Device)
 	}
-	return true, needRulesVersion(ctx, c, namedDeviceRules,
+	return true, needRulesVersion(ctx, c, namedDeviceRulesVersion,
 		fmt.Sprintf("device %x belongs to account %d, and a service for another owner's device", s.Device, d.Owner))
 }
 
@@ -155,11 +158,11 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if err != nil {
 		return id, err
 	}
-	hysteresis, err := param(ctx, c, market.DefaultHystBps)
+	hysteresis, err := fetchParam(ctx, c, market.DefaultHystBps)
 	if err != nil {
 		return id, err
 	}
-	interval, err := s.auditTerms(ctx, c, a.Number)
+	interval, err := s.checkAuditTerms(ctx, c, a.Number)
 	if err != nil {
 		return id, err
 	}
@@ -180,7 +183,7 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if foreign {
 		p.Hire, p.Device = true, s.Device
 		terms := service{Mechanism: "uptime", EpochMS: p.EpochMS, IntervalMS: interval}
-		if reason := terms.unauditable(); reason != "" && s.Resolution == 0 {
+		if reason := terms.unauditableReason(); reason != "" && s.Resolution == 0 {
 			return id, errors.New(reason)
 		}
 	}

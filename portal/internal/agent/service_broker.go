@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// devicePoll is the time between two checks whether a device has moved to another broker or was revoked.
-	devicePoll = 2 * time.Second
-	// standbyPoll is the time between two requests for the broker of a portal that is not in use.
-	standbyPoll = 10 * time.Second
+	// devicePollInterval is the time between two checks whether a device has moved to another broker or was revoked.
+	devicePollInterval = 2 * time.Second
+	// standbyPollInterval is the time between two requests for the broker of a portal that is not in use.
+	standbyPollInterval = 10 * time.Second
 )
 
 // errNoDescription means that a description could not be fetched. Unlike an invalid description, this may be the fault
@@ -29,10 +29,10 @@ var errNoDescription = errors.New("cannot fetch the description")
 
 // brokerDirectory holds the brokers that a program's own portals advertise.
 type brokerDirectory struct {
-	mu        sync.Mutex
-	current   brokerInfo // the broker of the portal in use, which has priority if portals share a key
-	addresses map[[32]byte]string
-	polled    time.Time
+	mu            sync.Mutex
+	currentBroker brokerInfo // the broker of the portal in use, which has priority if portals share a key
+	addresses     map[[32]byte]string
+	polledAt      time.Time
 }
 
 func (b *brokerDirectory) add(portal *status, inUse bool) {
@@ -40,17 +40,18 @@ func (b *brokerDirectory) add(portal *status, inUse bool) {
 	defer b.mu.Unlock()
 	at := brokerInfo{portal.Broker.Address, portal.Broker.Key}
 	if inUse {
-		b.current = at
+		b.currentBroker = at
 	}
 	if b.addresses == nil {
 		b.addresses = make(map[[32]byte]string)
 	}
-	if at.address != "" && (inUse || at.key != b.current.key) {
+	if at.address != "" && (inUse || at.key != b.currentBroker.key) {
 		b.addresses[at.key] = at.address
 	}
 }
 
-// locate prefers the advertised address of a broker to the address in a description.
+// locate returns the broker with the address to dial. If one of the program's portals advertises the broker, the
+// advertised address replaces the address from the device's description.
 func (b *brokerDirectory) locate(at brokerInfo) brokerInfo {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -67,25 +68,26 @@ func (b *brokerDirectory) contains(at brokerInfo) bool {
 	return ok && address == at.address
 }
 
-func (b *brokerDirectory) inUse() brokerInfo {
+func (b *brokerDirectory) brokerInUse() brokerInfo {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.current
+	return b.currentBroker
 }
 
-// claimPoll returns true at most once per standbyPoll.
-func (b *brokerDirectory) claimPoll() (due bool) {
+// tryStartPoll reports whether the standby portals are due to be polled, and if so records the time. It returns true at
+// most once per standbyPollInterval.
+func (b *brokerDirectory) tryStartPoll() (due bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if due = time.Since(b.polled) >= standbyPoll; due {
-		b.polled = time.Now()
+	if due = time.Since(b.polledAt) >= standbyPollInterval; due {
+		b.polledAt = time.Now()
 	}
 	return due
 }
 
 // pollStandbys asks the party's other portals for their brokers, in the background.
 func (p *party) pollStandbys(ctx context.Context, tasks *sync.WaitGroup) {
-	if !p.ownBrokers.claimPoll() {
+	if !p.ownBrokers.tryStartPoll() {
 		return
 	}
 	for _, c := range p.portals {
@@ -93,7 +95,7 @@ func (p *party) pollStandbys(ctx context.Context, tasks *sync.WaitGroup) {
 			continue
 		}
 		tasks.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, standbyPoll)
+			ctx, cancel := context.WithTimeout(ctx, standbyPollInterval)
 			defer cancel()
 			var x status
 			if c.Get(ctx, "/v1/status", &x) == nil && x.Chain == p.chain {
@@ -108,13 +110,13 @@ func describedBroker(ctx context.Context, c *client.Client, source market.ID, de
 	if err != nil {
 		return brokerInfo{}, fmt.Errorf("%w: %w", errNoDescription, err)
 	}
-	return brokerIn(td, source)
+	return parseBroker(td, source)
 }
 
-// followBroker runs the callback use with a device's broker until ctx ends, and restarts it whenever the broker
-// changes. All parties of a service locate the broker in this way, so that they connect to the same one. While a new
-// description is missing or invalid, the previous broker stays in use. onPoll, if set, receives the result of each
-// check.
+// followBroker passes a device's broker to the callback in the parameter use, and restarts that callback whenever the
+// broker changes, until ctx ends. All parties of a service use followBroker, so that they connect to the same broker.
+// While a new description is missing or invalid, the previous broker stays in use. onPoll, if set, receives the result
+// of each check.
 func (p *party) followBroker(
 	ctx context.Context, source market.ID, onPoll func(device, error), use func(context.Context, brokerInfo),
 ) {
@@ -124,7 +126,7 @@ func (p *party) followBroker(
 	var fetched hash
 	var described, current brokerInfo
 	disconnect, warned := func() {}, false
-	_ = repeatEvery(ctx, devicePoll, func() error {
+	_ = repeatEvery(ctx, devicePollInterval, func() error {
 		p.pollStandbys(ctx, &polls)
 		d, err := deviceOf(ctx, p.client, source)
 		if err == nil && (described == brokerInfo{} || d.TDHash != fetched) {
@@ -149,7 +151,7 @@ func (p *party) followBroker(
 		if warned = err != nil; err == nil && at != current {
 			disconnect()
 			connection.Wait()
-			current, disconnect = at, background(ctx, &connection, func(ctx context.Context) { use(ctx, at) })
+			current, disconnect = at, runInBackground(ctx, &connection, func(ctx context.Context) { use(ctx, at) })
 		}
 		return nil
 	})
@@ -162,7 +164,7 @@ func (p *party) login(ctx context.Context, source market.ID, at brokerInfo, edit
 
 // awaitSubscription retries until the broker grants a subscription. It returns false if the connection or ctx ends.
 func awaitSubscription(ctx context.Context, c paho.Client, topic string, receive paho.MessageHandler) bool {
-	for subscribed(c.Subscribe(topic, 0, receive)) != nil {
+	for awaitSubscribeResult(c.Subscribe(topic, 0, receive)) != nil {
 		if sleep(ctx, time.Second) != nil || !c.IsConnectionOpen() {
 			return false
 		}
@@ -170,7 +172,7 @@ func awaitSubscription(ctx context.Context, c paho.Client, topic string, receive
 	return true
 }
 
-// loginAs is like login with another user name, such as the ID of the account's own device.
+// loginAs is like party.login, but takes the MQTT user name, such as the ID of the account's own device.
 func (p *party) loginAs(
 	ctx context.Context, user string, source market.ID, at brokerInfo, edit ...func(*paho.ClientOptions),
 ) paho.Client {
@@ -181,7 +183,7 @@ func (p *party) loginAs(
 	s.adjustClock(p.clock(), time.Now(), time.Now())
 	for {
 		c, err := s.connect(ctx, edit...)
-		if err == nil || sleep(ctx, devicePoll) != nil {
+		if err == nil || sleep(ctx, devicePollInterval) != nil {
 			return c
 		}
 		p.log.Error("cannot connect to the broker; retrying", "error", err)

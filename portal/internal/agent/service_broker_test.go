@@ -41,8 +41,8 @@ func (s *cameraFixture) useOwnDevice(edit func(*Service)) {
 	s.submit(3, &market.ProviderOffer{Service: s.service, Price: 30, Stake: 100, Q: 9000, TTLEpochs: 4})
 }
 
-// secondBroker starts a broker that the portal does not advertise.
-func (s *cameraFixture) secondBroker() (broker.Broker, brokerInfo) {
+// startSecondBroker starts a broker that the portal does not advertise.
+func (s *cameraFixture) startSecondBroker() (broker.Broker, brokerInfo) {
 	key, err := ecdh.X25519().GenerateKey(rand.Reader)
 	require.NoError(s, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -50,14 +50,14 @@ func (s *cameraFixture) secondBroker() (broker.Broker, brokerInfo) {
 	at := brokerInfo{"mqtt://" + ln.Addr().String(), [32]byte(key.PublicKey().Bytes())}
 	access := &broker.Access{Ledger: s.Ledger, Key: key, Scheme: auth.RealApp(), Clock: s.access.Clock}
 	access.Address = at.address
-	b, err := broker.New(broker.Config{Access: access, Listener: ln, Logger: orSilent(nil)})
+	b, err := broker.New(broker.Config{Access: access, Listener: ln, Logger: loggerOrDiscard(nil)})
 	require.NoError(s, err)
 	require.NoError(s, b.Start())
 	s.Cleanup(func() { _ = b.Close() })
 	return b, at
 }
 
-func (s *cameraFixture) move(owner uint64, device market.ID, to brokerInfo) {
+func (s *cameraFixture) moveToBroker(owner uint64, device market.ID, to brokerInfo) {
 	td, err := describe(7, device, label{}, to)
 	require.NoError(s, err)
 	h, err := client.New(s.url).PutThing(s.Context(), td, market.ID{})
@@ -72,8 +72,8 @@ func (s *cameraFixture) launch(run func(context.Context) error) {
 	s.Cleanup(task.Wait)
 }
 
-// connected starts a verifier with real connections, whose steps the test runs.
-func (s *cameraFixture) connected(v *Verifier) *verifier {
+// startConnectedVerifier starts a verifier with real connections, whose steps the test runs.
+func (s *cameraFixture) startConnectedVerifier(v *Verifier) *verifier {
 	w, err := v.start(s.Context())
 	require.NoError(s, err)
 	s.Cleanup(func() {
@@ -85,7 +85,7 @@ func (s *cameraFixture) connected(v *Verifier) *verifier {
 
 func (s *cameraFixture) awaitStream(w *verifier, what string, ok func(streamState) bool) {
 	require.NoError(s, w.step(s.Context()))
-	testenv.Eventually(s.T, what, func() bool { return ok(w.assignments[id(s.service)].stream.take()) })
+	testenv.Eventually(s.T, what, func() bool { return ok(w.assignments[id(s.service)].stream.takeState()) })
 }
 
 // The camera is sold between the commitment and the reveal for epoch 0.
@@ -100,12 +100,12 @@ func TestVotersKeepTheirStakeWhenTheCameraIsSold(t *testing.T) {
 				s.device = market.ID{}
 			}
 			var now uint64
-			voters := []*verifier{s.scripted(5, &now), s.scripted(6, &now)}
+			voters := []*verifier{s.startScriptedVerifier(5, &now), s.startScriptedVerifier(6, &now)}
 			for now = 18_000; now <= 122_000; now += 2000 {
 				if s.tick(now); now == 42_000 {
 					s.submit(1, sale, market.Signer{Role: market.RoleCounterparty, Account: 7, Seed: seedOf(7)})
 					require.NoError(t, voters[0].records.close())
-					voters[0] = s.scripted(5, &now)
+					voters[0] = s.startScriptedVerifier(5, &now)
 				}
 				for _, w := range voters {
 					s.deliver(w, feed.Frame{Image: good, Captured: now, Arrived: now})
@@ -124,23 +124,23 @@ func TestVotersKeepTheirStakeWhenTheCameraIsSold(t *testing.T) {
 func TestProviderAndVerifierFollowACamera(t *testing.T) {
 	t.Parallel()
 	s := newCameraFixture(t, 5, market.Uptime)
-	b, second := s.secondBroker()
+	b, second := s.startSecondBroker()
 	s.tick(20_000)
 	s.launch((&Provider{Portal: s.url, Key: seedOf(3), Device: s.device, Price: 30, Resolution: 240}).Run)
-	w := s.connected(s.verifier(2))
-	s.awaitStream(w, "a frame arrives", func(x streamState) bool { return x.messages > 0 })
-	s.move(1, s.device, second)
+	w := s.startConnectedVerifier(s.verifier(2))
+	s.awaitStream(w, "a frame arrives", func(x streamState) bool { return x.messageCount > 0 })
+	s.moveToBroker(1, s.device, second)
 	testenv.Eventually(t, "the provider follows", func() bool {
 		_, ok := b.Frame(s.device, s.service)
 		return ok
 	})
-	s.awaitStream(w, "the verifier follows", func(x streamState) bool { return x.broker == second && x.messages > 0 })
+	s.awaitStream(w, "the verifier follows", func(x streamState) bool { return x.broker == second && x.messageCount > 0 })
 }
 
 func TestProviderAndAuditorFollowASensor(t *testing.T) {
 	t.Parallel()
 	s := newCameraFixture(t, 6, market.Uptime)
-	b, second := s.secondBroker()
+	b, second := s.startSecondBroker()
 	s.useOwnDevice(func(x *Service) { x.Resolution, x.Delay = 0, 0 })
 	s.tick(20_000)
 	var connections atomic.Int32
@@ -150,17 +150,17 @@ func TestProviderAndAuditorFollowASensor(t *testing.T) {
 	testenv.Eventually(t, "both connect", func() bool { return connections.Load() == 2 })
 	readings, stop := b.(broker.Live).Follow(feed.ID(7, s.device, feed.Live))
 	defer stop()
-	s.move(1, s.device, second)
+	s.moveToBroker(1, s.device, second)
 	testenv.Eventually(t, "both follow", func() bool { return len(readings) > 0 && connections.Load() == 3 })
 }
 
 func TestHeartbeatsIgnoreAStaleAddress(t *testing.T) {
 	s := newCameraFixture(t, 6, market.Uptime)
-	_, stale := s.secondBroker()
+	_, stale := s.startSecondBroker()
 	stale.key = s.broker.Key
-	s.move(3, s.cameras[3], stale)
+	s.moveToBroker(3, s.cameras[3], stale)
 	s.useOwnDevice(func(x *Service) { x.Resolution, x.Delay = 0, 0 })
-	s.move(1, s.device, stale)
+	s.moveToBroker(1, s.device, stale)
 	s.tick(20_000)
 
 	var log logBuffer
@@ -169,11 +169,11 @@ func TestHeartbeatsIgnoreAStaleAddress(t *testing.T) {
 	assert.True(t, log.has(s.broker.Address))
 
 	s.device = market.ID{}
-	w := s.connected(s.verifier(2))
+	w := s.startConnectedVerifier(s.verifier(2))
 	testenv.Eventually(t, "a heartbeat starts", func() bool { return w.step(t.Context()) == nil && len(w.brokers) > 0 })
 	for at := range w.brokers {
 		require.Equal(t, s.broker.Address, at.address)
-		require.True(t, w.trusts(&service{Hire: true}, &streamState{broker: at}))
+		require.True(t, w.trustsBroker(&service{Hire: true}, &streamState{broker: at}))
 	}
 }
 
@@ -183,8 +183,8 @@ func TestVerifierFailsNoCameraThatItCannotLocate(t *testing.T) {
 			s.submit(3, &market.DeviceDescribe{Device: s.cameras[3], TDHash: market.Hash{1}})
 		},
 		"local or private address": func(s *cameraFixture) {
-			_, at := s.secondBroker()
-			s.move(3, s.cameras[3], at)
+			_, at := s.startSecondBroker()
+			s.moveToBroker(3, s.cameras[3], at)
 		},
 	} {
 		t.Run(warning, func(t *testing.T) {
@@ -193,12 +193,12 @@ func TestVerifierFailsNoCameraThatItCannotLocate(t *testing.T) {
 			hide(s)
 			v := s.verifier(2)
 			v.Logger = s.log.logger()
-			w := s.connected(v)
+			w := s.startConnectedVerifier(v)
 			var now atomic.Uint64
-			w.elapsed, w.process = now.Load, newHeartbeat(now.Load)
+			w.elapsedMS, w.processHeartbeat = now.Load, newHeartbeat(now.Load)
 			for now.Store(20_000); now.Load() <= 100_000; now.Add(2000) {
 				s.tick(now.Load())
-				w.process.last = now.Load()
+				w.processHeartbeat.lastBeatAt = now.Load()
 				require.NoError(t, w.step(t.Context()))
 				testenv.Eventually(t, "a warning", func() bool { return s.log.has(warning) })
 			}
@@ -213,21 +213,21 @@ func TestVerifierFailsNoCameraThatItCannotLocate(t *testing.T) {
 func TestVerifierUsesTheBrokerOfItsStandbyPortal(t *testing.T) {
 	t.Parallel()
 	s := newCameraFixture(t, 6, market.Uptime)
-	_, at := s.secondBroker()
+	_, at := s.startSecondBroker()
 	standby := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprintf(w, `{"chain":7,"broker":{"address":%q,"key":"%x"}}`, at.address, at.key)
 	}))
 	t.Cleanup(standby.Close)
-	s.move(3, s.cameras[3], at)
+	s.moveToBroker(3, s.cameras[3], at)
 	s.tick(20_000)
 	v := s.verifier(2)
 	v.Portal += "," + standby.URL
-	s.awaitStream(s.connected(v), "it subscribes", func(x streamState) bool { return x.listening })
+	s.awaitStream(s.startConnectedVerifier(v), "it subscribes", func(x streamState) bool { return x.listening })
 }
 
 func TestVerifierExcusesAMoveBeforeItsStreamNoticesIt(t *testing.T) {
 	s, now := newCameraFixture(t, 5, market.Uptime), uint64(20_000)
-	w := s.scripted(2, &now)
+	w := s.startScriptedVerifier(2, &now)
 	defer w.records.close()
 	s.tick(now)
 	s.deliver(w, feed.Frame{})

@@ -18,22 +18,24 @@ import (
 )
 
 const (
-	// minCameraEpoch leaves time for enough probes, and for voters to reveal.
+	// minCameraEpoch is the minimum epoch length of a camera service. It leaves time to check enough frames, and for
+	// voters to reveal their votes.
 	minCameraEpoch = 20 * time.Second
 	sampleSize     = 10
 	// majorityTrust is the Trust value with which a result needs more than half of the voters' credibility.
 	majorityTrust = 2
 	maxQuorum     = 33
-	// hiringRules is the rules version that adds hired devices, enrolment, notice and the causes of verdicts.
-	hiringRules = 6
+	// hiringRulesVersion is the rules version that introduced hired devices, the enrolment of voters, termination notices
+	// and the causes of verdicts.
+	hiringRulesVersion = 6
 )
 
 func needHiringRules(ctx context.Context, c *client.Client, what string) error {
-	return needRulesVersion(ctx, c, hiringRules, what)
+	return needRulesVersion(ctx, c, hiringRulesVersion, what)
 }
 
 func needRulesVersion(ctx context.Context, c *client.Client, version uint64, what string) error {
-	rules, err := param(ctx, c, market.RulesVersion)
+	rules, err := fetchParam(ctx, c, market.RulesVersion)
 	if err == nil && rules < version {
 		err = fmt.Errorf("%s needs rules version %d, but the ledger has version %d: ask its administrators to raise it",
 			what, version, rules)
@@ -41,8 +43,8 @@ func needRulesVersion(ctx context.Context, c *client.Client, version uint64, wha
 	return err
 }
 
-// reportable returns cause, or NoCause if the ledger's rules version does not support causes.
-func (p *party) reportable(ctx context.Context, cause market.Cause) market.Cause {
+// reportableCause returns cause, or NoCause if the ledger's rules version does not support causes.
+func (p *party) reportableCause(ctx context.Context, cause market.Cause) market.Cause {
 	if cause != market.NoCause && needHiringRules(ctx, p.client, "a cause") != nil {
 		return market.NoCause
 	}
@@ -59,7 +61,7 @@ func checkResolution(lines uint16) error {
 // Check returns an error if no program could verify the requirements.
 func (s *Service) Check() error {
 	switch {
-	case s.District != market.BBox{} && !s.hires():
+	case s.District != market.BBox{} && !s.hiresAnyCamera():
 		return errors.New("--district applies to hired cameras: omit the device")
 	case s.Quorum != 0 && s.Mechanism != market.Voting:
 		return errors.New("--quorum applies to voting: add --method voting")
@@ -107,12 +109,12 @@ func warnOfEmptyDistrict(ctx context.Context, c *client.Client, b market.BBox) {
 // addCameraTerms turns a request for readings into a request for frames.
 func (s *Service) addCameraTerms(ctx context.Context, c *client.Client, p *market.ServicePost) error {
 	p.SpecHash, p.DelayMS = feed.WantFrames(s.Device, s.Resolution), uint16(s.Delay.Milliseconds())
-	rules, err := param(ctx, c, market.RulesVersion)
+	rules, err := fetchParam(ctx, c, market.RulesVersion)
 	if err != nil {
 		return err
 	}
-	if rules >= hiringRules {
-		p.Hire, p.Resolution, p.District, p.Quorum = s.hires(), s.Resolution, s.District, s.Quorum
+	if rules >= hiringRulesVersion {
+		p.Hire, p.Resolution, p.District, p.Quorum = s.hiresAnyCamera(), s.Resolution, s.District, s.Quorum
 	} else if s.Quorum != 0 {
 		return needHiringRules(ctx, c, "--quorum")
 	}
@@ -125,9 +127,9 @@ func (s *Service) addCameraTerms(ctx context.Context, c *client.Client, p *marke
 	case market.Voting:
 		p.Trust = majorityTrust
 	case market.TEE:
-		if rules < ownerTermsRules {
+		if rules < ownerTermsRulesVersion {
 			return fmt.Errorf("attested results need rules version %d, but the ledger has version %d: "+
-				"choose another --method", ownerTermsRules, rules)
+				"choose another --method", ownerTermsRulesVersion, rules)
 		}
 	}
 	return nil

@@ -22,7 +22,8 @@ type ServiceContract struct {
 	OnFrame   func(ServiceFrame) error
 	OnVerdict func(ServiceVerdict) error
 	OnReading func(ServiceReading) error
-	// OnAccess receives the MQTT login for a hired sensor, without Until and Unit. It works while the owner serves.
+	// OnAccess receives the MQTT login for a hired sensor; the fields Until and Unit are not set. The login is valid
+	// while the sensor's owner provides the service.
 	OnAccess func(Bought) error
 	// ReadingsFile, if set, is the CSV file to which Watch appends a hired sensor's readings.
 	ReadingsFile string
@@ -60,7 +61,8 @@ type ServiceStatus struct {
 	Client, Provider, Budget uint64
 	Camera                   market.ID
 	Epoch, Epochs            uint32
-	// Offers and Voters count the standing offers and the seats. A provider is selected only with Quorum voters.
+	// Offers is the number of current offers, and Voters is the number of enrolled voters. Quorum is the number of voters
+	// that must enrol before a provider is selected.
 	Offers, Voters, Quorum int
 	Notice                 bool
 	// Verdicts are those that the ledger still stores, oldest first.
@@ -69,7 +71,7 @@ type ServiceStatus struct {
 	Device market.ID
 }
 
-const verdictsShown = 64
+const maxVerdictsShown = 64
 
 func (c *ServiceContract) path() string { return fmt.Sprintf("/v1/services/%x", c.Service) }
 
@@ -99,7 +101,7 @@ func (c *ServiceContract) Status(ctx context.Context) (x ServiceStatus, err erro
 	return x, err
 }
 
-// camera returns the service's current camera, if any, and completes s.Resolution.
+// camera returns the service's current camera, if any. It also fills in s.Resolution.
 func (c *ServiceContract) camera(ctx context.Context, portal *client.Client, s *service) (market.ID, error) {
 	x := serviceCamera{Resolution: s.Resolution}
 	if err := getWithRetry(ctx, portal, c.path()+"/camera", &x); err != nil && !isNotFound(err) {
@@ -112,7 +114,7 @@ func (c *ServiceContract) camera(ctx context.Context, portal *client.Client, s *
 func (c *ServiceContract) verdicts(
 	ctx context.Context, portal *client.Client, s *service, from uint32,
 ) (list []ServiceVerdict, err error) {
-	err = eachVerdict(ctx, portal, s, from, func(epoch uint32, j *verdictRecord) {
+	err = forEachVerdict(ctx, portal, s, from, func(epoch uint32, j *verdictRecord) {
 		e := s.outcome(epoch, j, s.Resolution != 0)
 		v := ServiceVerdict{epoch, e.Verdict, j.Provider, e.Earned, e.Lost, e.reason()}
 		if j.Provider == 0 {
@@ -123,9 +125,9 @@ func (c *ServiceContract) verdicts(
 	return list, err
 }
 
-// eachVerdict visits the settled epochs that the ledger still stores, beginning with from.
-func eachVerdict(ctx context.Context, c *client.Client, s *service, from uint32, visit func(uint32, *verdictRecord)) error {
-	for epoch := max(from, s.Judged-min(s.Judged, verdictsShown)); epoch < s.Judged; epoch++ {
+// forEachVerdict calls visit for each verdict that the ledger still stores, starting at the given epoch.
+func forEachVerdict(ctx context.Context, c *client.Client, s *service, from uint32, visit func(uint32, *verdictRecord)) error {
+	for epoch := max(from, s.Judged-min(s.Judged, maxVerdictsShown)); epoch < s.Judged; epoch++ {
 		var j verdictRecord
 		if err := getWithRetry(ctx, c, fmt.Sprintf("/v1/services/%x/verdicts/%d", s.Service, epoch), &j); err == nil {
 			visit(epoch, &j)
@@ -139,7 +141,7 @@ func eachVerdict(ctx context.Context, c *client.Client, s *service, from uint32,
 // open reads the service and the user's account. Unlike newParty, it does not wait for the portal.
 func (c *ServiceContract) open(ctx context.Context) (p *party, s service, err error) {
 	if err = client.New(c.Portal).Get(ctx, c.path(), &s); err == nil {
-		p, err = newParty(ctx, c.Portal, c.Key, market.ID{}, "", orSilent(c.Logger))
+		p, err = newParty(ctx, c.Portal, c.Key, market.ID{}, "", loggerOrDiscard(c.Logger))
 	}
 	return p, s, err
 }
@@ -175,9 +177,9 @@ func (c *ServiceContract) Leave(ctx context.Context) (time.Duration, error) {
 		err = errors.New(`this account is the service's client: use "portal service end"`)
 	case o.State != "" && o.State != "leaving" && !o.Notice:
 		err = c.giveNotice(ctx, p, &s)
-	case s.enrolled(p.account.Number):
+	case s.isEnrolled(p.account.Number):
 		_, err = p.account.Send(ctx, &market.VoterLeave{Service: c.Service})
-	case !s.onRoster(p.account.Number) && o.State == "":
+	case !s.isOnRoster(p.account.Number) && o.State == "":
 		err = fmt.Errorf("account %d has neither an offer nor a seat in this service", p.account.Number)
 	}
 	if s.Active != p.account.Number {
@@ -186,7 +188,7 @@ func (c *ServiceContract) Leave(ctx context.Context) (time.Duration, error) {
 	return p.restOfEpoch(&s), err
 }
 
-// giveNotice sends the notice and rereads the service.
+// giveNotice sends a termination notice for the service, and then rereads the service.
 func (c *ServiceContract) giveNotice(ctx context.Context, p *party, s *service) error {
 	if err := needHiringRules(ctx, p.client, "a notice"); err != nil {
 		return err

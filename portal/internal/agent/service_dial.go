@@ -19,19 +19,19 @@ var errLocalBroker = errors.New("the device's description names a local or priva
 	"if you trust that broker, add its portal to --portal")
 
 var (
-	thisNetwork = netip.MustParsePrefix("0.0.0.0/8")
-	sharedSpace = netip.MustParsePrefix("100.64.0.0/10") // carrier-grade NAT and overlay networks
-	siteLocal   = netip.MustParsePrefix("fec0::/10")
-	nat64       = netip.MustParsePrefix("64:ff9b::/96")
+	thisNetworkPrefix   = netip.MustParsePrefix("0.0.0.0/8")
+	sharedAddressPrefix = netip.MustParsePrefix("100.64.0.0/10") // carrier-grade NAT and overlay networks
+	siteLocalPrefix     = netip.MustParsePrefix("fec0::/10")
+	nat64Prefix         = netip.MustParsePrefix("64:ff9b::/96")
 )
 
-// mayDial reports whether a stranger's description may direct a connection to an address.
+// mayDial reports whether it is safe to dial an IP address that comes from an untrusted device description.
 func mayDial(ip netip.Addr, allowPrivate bool) bool {
-	if ip = ip.WithZone("").Unmap(); nat64.Contains(ip) {
+	if ip = ip.WithZone("").Unmap(); nat64Prefix.Contains(ip) {
 		ip = netip.AddrFrom4([4]byte(ip.AsSlice()[12:]))
 	}
-	private := ip.IsPrivate() || sharedSpace.Contains(ip) || siteLocal.Contains(ip)
-	return ip.IsGlobalUnicast() && !thisNetwork.Contains(ip) && (allowPrivate || !private)
+	private := ip.IsPrivate() || sharedAddressPrefix.Contains(ip) || siteLocalPrefix.Contains(ip)
+	return ip.IsGlobalUnicast() && !thisNetworkPrefix.Contains(ip) && (allowPrivate || !private)
 }
 
 // allPrivate reports whether the hosts of the non-empty URLs resolve, and have no public address.
@@ -58,18 +58,19 @@ func (p *party) checkAddress(ctx context.Context, _, address string, _ syscall.R
 	if err != nil || mayDial(to.Addr(), false) {
 		return err
 	}
-	if mayDial(to.Addr(), allPrivate(ctx, p.client.URL(), p.ownBrokers.inUse().address)) {
+	if mayDial(to.Addr(), allPrivate(ctx, p.client.URL(), p.ownBrokers.brokerInUse().address)) {
 		return nil
 	}
 	return errLocalBroker
 }
 
-// restrictDial applies checkAddress to a broker, unless the user chose the device or the broker's portal. Such a
-// connection uses no proxy, which would hide the address. onDial, if set, receives the result of each attempt.
+// restrictDial returns an MQTT option that checks the broker's address with checkAddress. The check is skipped if the
+// user chose the device, or if the broker belongs to one of the user's portals. A checked connection uses no proxy,
+// because a proxy would hide the address. onDial, if set, receives the result of each attempt.
 func (p *party) restrictDial(ctx context.Context, at brokerInfo, onDial func(error)) func(*paho.ClientOptions) {
 	dial := func(u *url.URL, o paho.ClientOptions) (c net.Conn, err error) {
 		d := &net.Dialer{Timeout: o.ConnectTimeout}
-		if !p.ownBrokers.contains(at) { // a standby portal may have answered meanwhile
+		if !p.ownBrokers.contains(at) { // check again: a standby portal may have advertised this broker meanwhile
 			d.ControlContext = p.checkAddress
 		}
 		if u.Scheme == "mqtts" {
@@ -83,7 +84,7 @@ func (p *party) restrictDial(ctx context.Context, at brokerInfo, onDial func(err
 		return c, err
 	}
 	return func(o *paho.ClientOptions) {
-		if p.foreignDevices && !p.ownBrokers.contains(at) {
+		if p.usesForeignDevices && !p.ownBrokers.contains(at) {
 			o.SetCustomOpenConnectionFn(dial)
 		}
 	}

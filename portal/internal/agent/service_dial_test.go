@@ -30,7 +30,7 @@ func TestCheckAddress(t *testing.T) {
 		{"http://10.0.0.2", "mqtt://[fd00::2]:1883", true},
 	} {
 		p := &party{brokerClient: brokerClient{client: client.New(c.portal)}}
-		p.ownBrokers.current.address = c.broker
+		p.ownBrokers.currentBroker.address = c.broker
 		for hosts, want := range map[string]bool{local: false, private: c.private, public: true} {
 			for host := range strings.FieldsSeq(hosts) {
 				err := p.checkAddress(t.Context(), "tcp", net.JoinHostPort(host, "1883"), nil)

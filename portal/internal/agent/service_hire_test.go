@@ -106,7 +106,7 @@ func TestProviderKeepsItsLimits(t *testing.T) {
 	s := newCameraFixture(t, 6, market.Uptime)
 	party, err := newParty(t.Context(), s.url, seedOf(3), s.cameras[3], "provider", s.log.logger())
 	require.NoError(t, err)
-	party.cameras, party.forHire = true, true
+	party.servesCameras, party.deviceForHire = true, true
 	p := &Provider{Price: 30, Stake: 100, Resolution: 360, MinInterval: time.Second}
 	// offers posts a service, and reports whether a restarted provider offers for it.
 	offers := func(edit func(*Service)) (ok bool) {
@@ -129,8 +129,10 @@ func TestProviderKeepsItsLimits(t *testing.T) {
 		require.True(t, s.log.has(reason), reason)
 	}
 	require.False(t, offers(func(x *Service) { x.District = market.BBox{MaxLat: 4, MaxLon: 9} }))
-	for locked := 1; locked <= defaultStakes; locked++ {
-		require.Equal(t, locked < defaultStakes, offers(func(x *Service) { x.District = market.BBox{MaxLat: 5, MaxLon: 9} }))
+	for locked := 1; locked <= defaultStakeMultiple; locked++ {
+		require.Equal(t, locked < defaultStakeMultiple, offers(func(x *Service) {
+			x.District = market.BBox{MaxLat: 5, MaxLon: 9}
+		}))
 	}
 	require.True(t, s.log.has("--max-stake 500"))
 }
@@ -140,7 +142,7 @@ func TestVotersEnrolAbstainAndGiveTheCause(t *testing.T) {
 	s, good := newCameraFixture(t, 6, market.Voting), testFrame(t, 240)
 	unpaid := s.request(func(x *Service) { x.Mechanism, x.Fee = market.Voting, 0 })
 	var now uint64
-	voters := []*verifier{s.scripted(5, &now), s.scripted(6, &now)}
+	voters := []*verifier{s.startScriptedVerifier(5, &now), s.startScriptedVerifier(6, &now)}
 	for _, w := range voters {
 		defer w.records.close()
 		w.MaxStake = 100
@@ -153,7 +155,7 @@ func TestVotersEnrolAbstainAndGiveTheCause(t *testing.T) {
 			f.Captured -= 1500
 		}
 		for _, w := range voters {
-			w.process.stalls = []span{{38_000, 59_000}}
+			w.processHeartbeat.stalls = []span{{38_000, 59_000}}
 			s.deliver(w, f)
 		}
 	}
@@ -176,7 +178,7 @@ func TestVotersEnrolAbstainAndGiveTheCause(t *testing.T) {
 func TestStoppingVotersRevealTheirVotes(t *testing.T) {
 	s, good := newCameraFixture(t, 6, market.Voting), testFrame(t, 240)
 	var now uint64
-	voters := []*verifier{s.scripted(5, &now), s.scripted(6, &now)}
+	voters := []*verifier{s.startScriptedVerifier(5, &now), s.startScriptedVerifier(6, &now)}
 	for now = 18_000; now <= 40_000; now += 2000 {
 		s.tick(now)
 		for _, w := range voters {

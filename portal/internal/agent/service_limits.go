@@ -13,27 +13,30 @@ import (
 
 // The default limits of providers and voters.
 const (
-	defaultStakes      = 5 // the total stake, as a multiple of the stake for one service
-	defaultMinDelay    = 500 * time.Millisecond
-	defaultMinInterval = 500 * time.Millisecond
-	defaultMaxUptime   = 9900
+	defaultStakeMultiple = 5 // the total stake, as a multiple of the stake for one service
+	defaultMinDelay      = 500 * time.Millisecond
+	defaultMinInterval   = 500 * time.Millisecond
+	defaultMaxUptime     = 9900
 	// maxOffers bounds a provider's load from services that require no stake.
 	maxOffers = 64
-	// maxSampleRisk is the expected number of bad samples, in 1/10,000, under the default sample size and uptime.
+	// maxSampleRisk is the highest expected number of bad samples per epoch that a provider accepts, in 1/10,000. It is
+	// the value that results from the default sample size and uptime.
 	maxSampleRisk = sampleSize * (fullQuality - defaultMaxUptime)
-	// finesStaked is the number of fines that an offer's stake covers if the client requires less.
-	finesStaked = 5
-	// pricedMS is the longest use of a hired device that Provider.Price buys. It is also the unit of the ledger's hold
-	// cost.
-	pricedMS = 3_600_000
+	// finesCoveredByStake is the number of fines that an offer's stake should cover, even if the client requires less
+	// stake.
+	finesCoveredByStake = 5
+	// pricingUnitMS is one hour. For a hired device, Provider.Price pays for at most this duration. A service's HoldRate
+	// is also charged per this duration.
+	pricingUnitMS = 3_600_000
 )
 
 // saturatingMul multiplies, and saturates on overflow.
 func saturatingMul(a, b uint64) uint64 { return prorate(a, b, 1) }
 
-// unverifiable returns why a correct provider or voter could lose stake in a service whatever its limits, or "".
-// Service.Post does not create such terms for cameras, but the ledger accepts them.
-func (s *service) unverifiable() string {
+// unverifiableReason returns why a service cannot be verified reliably, or "". In such a service, even a correct
+// provider or voter could lose stake, regardless of its configured limits. Service.Post does not create such terms for
+// cameras, but the ledger accepts them.
+func (s *service) unverifiableReason() string {
 	switch epoch := time.Duration(s.EpochMS) * time.Millisecond; {
 	case epoch < time.Second, s.Resolution != 0 && (epoch < minCameraEpoch || uint64(s.EpochMS/4) < s.frameInterval()):
 		return fmt.Sprintf("an epoch of %v is too short to verify", epoch)
@@ -43,8 +46,9 @@ func (s *service) unverifiable() string {
 	return ""
 }
 
-// delayBelow describes a required delay that is below a limit (0: the default), and otherwise returns "".
-func (s *service) delayBelow(limit time.Duration) string {
+// delayDeclineReason returns a reason to decline the service if it requires a frame delay below limit, and otherwise
+// "". A limit of 0 means defaultMinDelay.
+func (s *service) delayDeclineReason(limit time.Duration) string {
 	delay, limit := time.Duration(s.DelayMS)*time.Millisecond, cmp.Or(limit, defaultMinDelay)
 	if delay == 0 || delay >= limit {
 		return ""
@@ -62,29 +66,30 @@ func (p *Provider) stakeLimit(s *service) uint64 {
 }
 
 func (p *Provider) maxTotalStake() uint64 {
-	return cmp.Or(p.MaxStake, saturatingMul(p.maxServiceStake(), defaultStakes))
+	return cmp.Or(p.MaxStake, saturatingMul(p.maxServiceStake(), defaultStakeMultiple))
 }
 
 // sinceVersion7 reports whether a service was posted under rules version 7 or later.
 func (s *service) sinceVersion7() bool { return s.Posted != 0 || s.HoldRate != 0 }
 
-// stakeFor returns the stake of an offer. The ledger prefers offers that can pay its fines.
+// stakeFor returns the stake to offer for a service. It may exceed the client's minimum, because the ledger prefers
+// offers whose stake covers the service's fines.
 func (p *Provider) stakeFor(s *service) uint64 {
-	return max(p.Stake, s.MinStake, min(s.fines(finesStaked), p.stakeLimit(s)))
+	return max(p.Stake, s.MinStake, min(s.fines(finesCoveredByStake), p.stakeLimit(s)))
 }
 
-// fines returns the hold cost of n epochs.
+// fines returns the total fine for n epochs. The fine for one epoch is HoldRate per started hour.
 func (s *service) fines(n uint64) uint64 {
-	return saturatingMul(s.HoldRate, n*prorate(1, uint64(s.EpochMS), pricedMS))
+	return saturatingMul(s.HoldRate, n*prorate(1, uint64(s.EpochMS), pricingUnitMS))
 }
 
 // priceFor returns the price of one epoch of a service, rounded up.
 func (p *Provider) priceFor(s *service) uint64 {
 	per, epoch := uint64(p.PricePer.Milliseconds()), uint64(s.EpochMS)
-	if per == 0 && (!s.Hire || epoch <= pricedMS) {
+	if per == 0 && (!s.Hire || epoch <= pricingUnitMS) {
 		return p.Price
 	}
-	return prorate(p.Price, epoch, cmp.Or(per, pricedMS))
+	return prorate(p.Price, epoch, cmp.Or(per, pricingUnitMS))
 }
 
 // declineReason returns why the provider declines a service's terms, or "".
@@ -101,18 +106,19 @@ func (p *Provider) declineReason(s *service) string {
 		return fmt.Sprintf("the client's maximum price is too low: %d, for an epoch that costs %d", s.PriceMax, p.priceFor(s))
 	case s.mechanism() == market.Sampling && uint64(s.SampleK)*uint64(fullQuality-uptime) > maxSampleRisk &&
 		s.SampleK > sampleSize:
-		return fmt.Sprintf("%d samples per epoch require more than --max-uptime %s", s.SampleK, percent(uptime))
+		return fmt.Sprintf("%d samples per epoch require more than --max-uptime %s", s.SampleK, formatPercent(uptime))
 	case cmp.Or(s.IntervalMS, defaultSlotMS) < uint64(interval.Milliseconds()):
 		return fmt.Sprintf("the required interval is below --min-interval %v", interval)
 	case s.UptimeBps > uptime && s.mechanism() != market.Sampling:
-		return fmt.Sprintf("the required uptime of %s exceeds --max-uptime %s", percent(s.UptimeBps), percent(uptime))
+		return fmt.Sprintf("the required uptime of %s exceeds --max-uptime %s", formatPercent(s.UptimeBps), formatPercent(uptime))
 	}
-	return cmp.Or(s.delayBelow(p.MinDelay), s.unverifiable())
+	return cmp.Or(s.delayDeclineReason(p.MinDelay), s.unverifiableReason())
 }
 
-// overLimit returns why the account cannot lock more stake, or "". Offers that have ended count until their stake
-// unlocks, and so does what they lost. A series of short services therefore cannot drain the account.
-func (p *Provider) overLimit(offers map[id]offer, more, funds uint64) string {
+// limitDeclineReason returns why the account cannot lock more stake, or "". An offer that has ended still counts
+// towards the limit until its stake unlocks, including any slashed part. A series of short services therefore cannot
+// drain the account.
+func (p *Provider) limitDeclineReason(offers map[id]offer, more, funds uint64) string {
 	var locked, standing uint64
 	for _, o := range offers {
 		if locked += o.exposure(); o.State != "leaving" {
@@ -138,9 +144,10 @@ func (o *offer) exposure() uint64 {
 	return o.Stake + o.Lost
 }
 
-// costlyAuditor declines a stranger's service whose auditor has recently slashed a fifth of the provider's limit. One
-// hostile auditor could otherwise use up the limit, and so keep the provider from all other services.
-func (w *provider) costlyAuditor(ctx context.Context, s *service, offers map[id]offer) (reason string, err error) {
+// auditorDeclineReason returns a reason to decline a stranger's service because of its auditor, or "". An auditor is
+// declined if it has recently slashed over a fifth of the provider's total stake limit. One hostile auditor could
+// otherwise use up that limit, and the provider could then offer for no other service.
+func (w *provider) auditorDeclineReason(ctx context.Context, s *service, offers map[id]offer) (reason string, err error) {
 	var lost uint64
 	for key, o := range offers {
 		if o.Lost == 0 || !s.Hire || s.Auditor == 0 || w.Auditor != 0 {
@@ -157,7 +164,7 @@ func (w *provider) costlyAuditor(ctx context.Context, s *service, offers map[id]
 			lost += o.Lost
 		}
 	}
-	if lost > w.maxTotalStake()/defaultStakes {
+	if lost > w.maxTotalStake()/defaultStakeMultiple {
 		reason = fmt.Sprintf("this auditor has recently slashed %d tokens, over a fifth of --max-stake; "+
 			"name it with --auditor if you trust it", lost)
 	}

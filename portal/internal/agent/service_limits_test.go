@@ -64,7 +64,7 @@ func (g *hireOpponents) request(auditor uint64, epochs uint32) (id market.ID, of
 		Mechanism: market.Uptime, UptimeBps: 9900, Auditor: auditor, Hire: true, Resolution: 9,
 	})
 	g.flush()
-	g.provide()
+	g.stepProvider()
 	id = g.services[len(g.services)-1]
 	_, offered = g.state.Offer(id, hireProvider)
 	return id, offered
@@ -76,7 +76,7 @@ func TestProviderPausesEverLongerForAClientThatDoesNotPay(t *testing.T) {
 	var served []uint32
 	for range 60 {
 		g.tick(20_000)
-		g.provide()
+		g.stepProvider()
 		if s, _ := g.state.Service(id); s.Active == hireProvider {
 			served = append(served, s.Epoch)
 		}
@@ -124,7 +124,7 @@ func TestDecoysDoNotDisplaceAnOfferBehindAnUnprovenProvider(t *testing.T) {
 	g.send(hireOpponent+2, &market.ProviderOffer{Service: id, Stake: 100, TTLEpochs: 9, Device: g.cameras[hireOpponent+2]})
 	g.flush()
 	g.tick(21_000)
-	for range defaultStakes {
+	for range defaultStakeMultiple {
 		g.request(hireAuditor, 1)
 	}
 	g.tick(39_000)

@@ -17,21 +17,23 @@ import (
 	"github.com/edgebft/edgebft/portal/client"
 )
 
-// Lists have no proofs, so a portal could hide a party's duties or invent terms. A party with several portals therefore
-// reads its lists from all of them, and proves each record on which they differ.
+// Lists have no proofs, so a portal could omit a service in which a party must act, or invent a service's terms. A
+// party with several portals therefore reads each list from all portals. Where the portals differ, it reads the record
+// with a proof.
 
 const (
 	// listTimeout is the time within which a correct portal responds. If a portal takes longer than listWait, its
 	// previous response is used.
 	listTimeout = 2 * time.Second
 	listWait    = 250 * time.Millisecond
-	// maxRefuted bounds the proofs that one portal's false entries cause, and maxListed the memory for its list.
-	maxRefuted = 8
-	maxListed  = 1 << 14
+	// maxFalseEntries is the number of disproved entries after which the rest of a portal's list is ignored.
+	// maxListEntries bounds the number of entries that are read from one portal.
+	maxFalseEntries = 8
+	maxListEntries  = 1 << 14
 )
 
-// withUnprovedTimeout bounds the time for responses that have no proof. The portal in use could otherwise keep a party
-// from its duties by withholding one.
+// withUnprovedTimeout returns a context with a short timeout, for requests whose responses have no proof. The portal in
+// use could otherwise block the party's work by never responding. With only one portal, no timeout applies.
 func (p *party) withUnprovedTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if len(p.portals) > 1 {
 		return context.WithTimeout(ctx, listTimeout/2)
@@ -39,11 +41,11 @@ func (p *party) withUnprovedTimeout(ctx context.Context) (context.Context, conte
 	return ctx, func() {}
 }
 
-// listing caches the responses of a party's portals for one list path.
-type listing[T any] struct {
-	mu      sync.Mutex
-	answers []listAnswer[T] // by portal
-	last    []T             // the previous result
+// listCache caches the responses of a party's portals for one list path.
+type listCache[T any] struct {
+	mu         sync.Mutex
+	answers    []listAnswer[T] // by portal
+	lastResult []T             // the previous result
 }
 
 type listAnswer[T any] struct {
@@ -54,7 +56,7 @@ type listAnswer[T any] struct {
 }
 
 // refresh asks all portals that have answered their previous request, and returns the latest answers.
-func (l *listing[T]) refresh(ctx context.Context, portals []*client.Client, path string) []listAnswer[T] {
+func (l *listCache[T]) refresh(ctx context.Context, portals []*client.Client, path string) []listAnswer[T] {
 	wait := listWait
 	if l.mu.Lock(); l.answers == nil {
 		l.answers, wait = make([]listAnswer[T], len(portals)), listTimeout
@@ -88,7 +90,7 @@ func (l *listing[T]) refresh(ctx context.Context, portals []*client.Client, path
 func readList[T any](ctx context.Context, portal *client.Client, path string) (a listAnswer[T]) {
 	ctx, cancel := context.WithTimeout(warn.To(ctx, io.Discard), 5*listTimeout)
 	defer cancel()
-	for after := ""; len(a.records) < maxListed; {
+	for after := ""; len(a.records) < maxListEntries; {
 		var x page[T]
 		a.err = portal.Get(ctx, path+after, &x)
 		a.records, a.applied = append(a.records, x.Items...), cmp.Or(a.applied, x.Applied)
@@ -99,12 +101,13 @@ func readList[T any](ctx context.Context, portal *client.Client, path string) (a
 	return a
 }
 
-// fetchList returns the wanted records of a list. route returns the path of a record, or "" if it is not wanted.
+// fetchList fetches a list and filters it. The callback route returns the API path of a record to keep, or "" to drop
+// the record.
 func fetchList[T any](ctx context.Context, p *party, path string, route func(*T) string,
 ) (list []T, applied uint64, err error) {
 	if len(p.portals) > 1 {
-		stored, _ := p.listings.LoadOrStore(path, new(listing[T]))
-		l := stored.(*listing[T])
+		stored, _ := p.listCaches.LoadOrStore(path, new(listCache[T]))
+		l := stored.(*listCache[T])
 		answers := slices.DeleteFunc(l.refresh(ctx, p.portals, path), func(a listAnswer[T]) bool {
 			_, responded := errors.AsType[*client.Problem](a.err)
 			return a.err != nil && !responded // ignore portals that are down: the correct portal is assumed to respond
@@ -121,9 +124,10 @@ func fetchList[T any](ctx context.Context, p *party, path string, route func(*T)
 	return list, applied, err
 }
 
-// merge accepts the records that all portals have just reported alike, and reads the others with their proofs. It
-// also rereads the records of the previous result, so that none is lost while the correct portal is slow.
-func (l *listing[T]) merge(ctx context.Context, c *client.Client, answers []listAnswer[T], route func(*T) string,
+// merge combines the portals' lists. It accepts a record on which the current responses of all portals agree, and reads
+// every other record with its proof. It also rereads the records of the previous result, so that no record is lost
+// while the correct portal is slow.
+func (l *listCache[T]) merge(ctx context.Context, c *client.Client, answers []listAnswer[T], route func(*T) string,
 ) (list []T, applied uint64, err error) {
 	first, votes := make(map[string]*T), make(map[string]int)
 	for i, a := range answers {
@@ -138,14 +142,14 @@ func (l *listing[T]) merge(ctx context.Context, c *client.Client, answers []list
 		}
 	}
 	l.mu.Lock()
-	sources := append(answers, listAnswer[T]{records: l.last})
+	sources := append(answers, listAnswer[T]{records: l.lastResult})
 	l.mu.Unlock()
 	seen := map[string]bool{"": true}
 	for i, a := range sources {
 		refuted := 0
 		for _, x := range a.records {
 			path := route(&x)
-			if seen[path] || refuted == maxRefuted && i < len(answers) {
+			if seen[path] || refuted == maxFalseEntries && i < len(answers) {
 				continue
 			}
 			if seen[path] = true; votes[path] < len(answers) {
@@ -163,6 +167,6 @@ func (l *listing[T]) merge(ctx context.Context, c *client.Client, answers []list
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.last = slices.Clone(list)
+	l.lastResult = slices.Clone(list)
 	return list, applied, nil
 }

@@ -22,7 +22,7 @@ func TestHostilePortalCannotFalsifyAPartysLists(t *testing.T) {
 	s := newCameraFixture(t, 7, market.Uptime)
 	s.tick(20_000)
 	read := func(t *testing.T, portals string) ([]service, map[id]offer) {
-		p, err := newParty(t.Context(), portals, seedOf(3), market.ID{}, "", orSilent(nil))
+		p, err := newParty(t.Context(), portals, seedOf(3), market.ID{}, "", loggerOrDiscard(nil))
 		require.NoError(t, err)
 		list, _, err := p.services(t.Context())
 		require.NoError(t, err)
@@ -56,7 +56,8 @@ func TestHostilePortalCannotFalsifyAPartysLists(t *testing.T) {
 	}
 }
 
-// behindHostilePortal returns a list of portals whose first one edits the responses of the second.
+// behindHostilePortal returns the URLs of two portals. The first is a proxy that tampers with the responses of the
+// second.
 func (s *cameraFixture) behindHostilePortal(edit func(*http.Request, *httptest.ResponseRecorder)) string {
 	target, err := url.Parse(s.url)
 	require.NoError(s, err)
@@ -84,7 +85,7 @@ func TestHostilePortalCannotHoldUpAVoter(t *testing.T) {
 				answer.Code = status
 			}
 		})
-		w := s.scripted(uint64(5+i), &now)
+		w := s.startScriptedVerifier(uint64(5+i), &now)
 		require.NoError(t, errors.Join(w.step(t.Context()), w.records.close()))
 		s.url = correct
 		require.Equal(t, i+1, s.state().Voters)

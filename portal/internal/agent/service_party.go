@@ -18,25 +18,30 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// party is a client, provider or verifier of services. Without a device, it follows all services.
+// party is the state that clients, providers and verifiers of services have in common. A party that is not tied to one
+// device follows all services.
 type party struct {
 	brokerClient
-	account *client.Account
-	self    account
-	owner   uint64
-	cameras bool // the party serves camera services instead of those for readings
-	// forHire includes the services that could hire the device, as long as the account owns the device.
-	forHire bool
-	// namedOnly restricts the device's owner to the services in which another account names the device.
-	namedOnly bool
-	// audits includes the services that hire the device as a sensor, regardless of its owner.
-	audits bool
-	// retain, if set, selects the services that stay in the list after their client has sold the device.
-	retain func(*service) bool
-	// foreignDevices means that strangers choose the devices, and thus the brokers.
-	foreignDevices bool
-	portals        []*client.Client // one for each portal in the user's list
-	listings       sync.Map         // a listing for each path
+	account       *client.Account
+	accountRecord account
+	deviceOwner   uint64
+	servesCameras bool // the party serves camera services instead of those for readings
+	// deviceForHire makes the party also follow the services that could hire its device, as long as the account owns the
+	// device.
+	deviceForHire bool
+	// namedServicesOnly makes the device's owner follow only the services in which another account requests this specific
+	// device.
+	namedServicesOnly bool
+	// auditsHiredSensor makes the party also follow the services that hire the device as a sensor, whoever owns the
+	// device.
+	auditsHiredSensor bool
+	// keepAfterSale, if set, reports whether to keep following a service after its client has sold the device.
+	keepAfterSale func(*service) bool
+	// usesForeignDevices is set if other accounts choose the devices that this party connects to, and therefore also the
+	// brokers.
+	usesForeignDevices bool
+	portals            []*client.Client // one for each portal in the user's list
+	listCaches         sync.Map         // maps each API path to its listCache
 }
 
 // These types hold the fields of the portal's responses that a party uses.
@@ -82,7 +87,7 @@ type (
 		Notice     bool
 		Roster     struct{ Voters []enrolment }
 		Idle       uint32
-		// Since rules version 7.
+		// These fields exist since rules version 7.
 		HoldRate, Deposit, Posted uint64 `json:",string"`
 		Device                    id
 	}
@@ -116,13 +121,13 @@ type (
 	}
 )
 
-// enrolled reports whether a voter has a seat in the next epoch.
-func (s *service) enrolled(voter uint64) bool {
+// isEnrolled reports whether a voter is enrolled to vote in the next epoch.
+func (s *service) isEnrolled(voter uint64) bool {
 	return slices.Contains(s.Roster.Voters, enrolment{Voter: voter})
 }
 
-// onRoster is like enrolled, but includes a departing voter.
-func (s *service) onRoster(voter uint64) bool {
+// isOnRoster is like isEnrolled, but is also true for a voter that is leaving the service.
+func (s *service) isOnRoster(voter uint64) bool {
 	return slices.ContainsFunc(s.Roster.Voters, func(e enrolment) bool { return e.Voter == voter })
 }
 
@@ -143,20 +148,20 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 	if p.account, err = p.client.Account(ctx, key); err != nil {
 		return nil, err
 	}
-	if p.self, err = p.readAccount(ctx, p.account.Number); err != nil {
+	if p.accountRecord, err = p.readAccount(ctx, p.account.Number); err != nil {
 		return nil, err
 	}
 	if id == (market.ID{}) && role == "" {
 		return p, nil
 	}
 	d, err := deviceOf(ctx, p.client, id)
-	if p.audits = role == "auditor"; err == nil && role != "" && !slices.Contains(p.self.Roles, role) {
+	if p.auditsHiredSensor = role == "auditor"; err == nil && role != "" && !slices.Contains(p.accountRecord.Roles, role) {
 		lacks := fmt.Sprintf("account %d lacks the role %s, which a registrar gives when it opens an account",
 			p.account.Number, role)
-		if p.namedOnly = role == "provider" && d.Owner == p.account.Number; !p.namedOnly {
+		if p.namedServicesOnly = role == "provider" && d.Owner == p.account.Number; !p.namedServicesOnly {
 			return nil, errors.New(lacks)
 		}
-		err = needRulesVersion(ctx, p.client, namedDeviceRules, lacks+"; an owner's offer without it")
+		err = needRulesVersion(ctx, p.client, namedDeviceRulesVersion, lacks+"; an owner's offer without it")
 	}
 	if err == nil && role != "" { // a voter must be able to reveal and abstain without a broker
 		var at brokerInfo
@@ -167,7 +172,7 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 	if err != nil {
 		return nil, fmt.Errorf("device %x: %w", id, err)
 	}
-	p.owner = d.Owner
+	p.deviceOwner = d.Owner
 	return p, nil
 }
 
@@ -189,10 +194,11 @@ func (p *party) services(ctx context.Context) (list []service, applied uint64, e
 	var d device
 	path, unbound := "/v1/services?limit=500", p.device == market.ID{}
 	if !unbound {
-		if d, err = deviceOf(ctx, p.client, p.device); err != nil { // it may have been sold
+		if d, err = deviceOf(ctx, p.client, p.device); err != nil { // reread the device, which may have been sold
 			return nil, 0, err
 		}
-		if p.owner = d.Owner; p.retain == nil && !p.audits && (!p.forHire || d.Owner != p.account.Number) {
+		if p.deviceOwner = d.Owner; p.keepAfterSale == nil && !p.auditsHiredSensor &&
+			(!p.deviceForHire || d.Owner != p.account.Number) {
 			path += fmt.Sprintf("&client=%d", d.Owner)
 		}
 	}
@@ -223,25 +229,26 @@ func (p *party) services(ctx context.Context) (list []service, applied uint64, e
 // matches reports whether a service requests what the party's device delivers.
 func (p *party) matches(s *service, d *device) bool {
 	switch self := p.account.Number; {
-	case s.Device != id(p.device) && (p.namedOnly || s.Device != id{}):
+	case s.Device != id(p.device) && (p.namedServicesOnly || s.Device != id{}):
 		return false
-	case s.Hire && p.audits: // any account can post a service, so only services that the owner has accepted are measured
+	// any account can post a service, so only services that the owner has accepted are measured
+	case s.Hire && p.auditsHiredSensor:
 		return s.hiresSensor() && s.State == "active"
 	case s.Hire:
 		terms := market.Service{Hire: true, District: s.District}
 		fits := terms.Accepts(&market.Device{Owner: d.Owner, Lat: d.Lat, Lon: d.Lon, Revoked: d.Revoked}, self)
-		delivers := p.cameras && s.Resolution != 0 || !p.cameras && s.hiresSensor()
-		return p.forHire && delivers && s.Client != self && (fits == market.OK || s.Active == self)
+		delivers := p.servesCameras && s.Resolution != 0 || !p.servesCameras && s.hiresSensor()
+		return p.deviceForHire && delivers && s.Client != self && (fits == market.OK || s.Active == self)
 	case s.Client != d.Owner:
-		return s.Resolution != 0 && p.retain != nil && p.retain(s)
-	case p.cameras:
+		return s.Resolution != 0 && p.keepAfterSale != nil && p.keepAfterSale(s)
+	case p.servesCameras:
 		return s.Resolution != 0
 	}
 	return s.SpecHash == hash(feed.Want(p.device))
 }
 
-// serviceEvents streams the service events after the ledger position applied, until ctx ends. A Resync event means that
-// events may have been missed.
+// serviceEvents streams the service events that follow the given ledger position, until ctx ends. A Resync event means
+// that events may have been missed.
 func (p *party) serviceEvents(ctx context.Context, applied uint64) <-chan client.Event {
 	out := make(chan client.Event)
 	go func() {
@@ -272,8 +279,8 @@ func (p *party) serviceEvents(ctx context.Context, applied uint64) <-chan client
 	return out
 }
 
-// afterLedgerTime returns a channel that fires at ledger time at, but after a second at most, because clocks can be
-// adjusted and the portal's time may have been wrong.
+// afterLedgerTime returns a channel that fires at the given ledger time or after one second, whichever is sooner. The
+// wait is capped because clocks can be adjusted and the portal's time may have been wrong.
 func afterLedgerTime(now, at uint64) <-chan time.Time {
 	return time.After(min(time.Duration(max(now, at)-now)*time.Millisecond, time.Second))
 }

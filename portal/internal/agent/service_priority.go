@@ -31,8 +31,8 @@ func (s *service) seatedVoters() (n int) {
 	return n
 }
 
-// needsOfferAt returns the time at which an offer would let the service begin, or Forever. A service needs offers until
-// the first epoch of its provider is settled.
+// needsOfferAt returns the time at which the service could begin if it had an offer. It returns Forever if an offer
+// would not help. A service counts as needing offers until its provider's first epoch has a verdict.
 func (s *service) needsOfferAt() uint64 {
 	if s.Active != 0 && s.Judged > s.LastSwitch || !s.hasNextEpoch() || !s.beforeFirstSelection() && s.seatedVoters() < int(s.Quorum) {
 		return market.Forever
@@ -56,8 +56,8 @@ func (w *provider) withdrawWaitingOffer(
 			release(o)
 		}
 	}
-	if w.overLimit(kept, more, funds) == "" {
-		w.unlocking = true
+	if w.limitDeclineReason(kept, more, funds) == "" {
+		w.awaitsStakeUnlock = true
 		return false, nil
 	}
 	var last *service
@@ -69,7 +69,7 @@ func (w *provider) withdrawWaitingOffer(
 			last = x
 		}
 	}
-	if w.overLimit(kept, more, funds) != "" {
+	if w.limitDeclineReason(kept, more, funds) != "" {
 		return false, nil
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", last.Service))
@@ -81,8 +81,8 @@ func (w *provider) withdrawWaitingOffer(
 	return true, nil
 }
 
-// rankSeats sorts services by the time at which they need voters, and then by descending fee. A service that has a
-// provider needs them now. One that has already waited and has no offer needs none.
+// rankSeats sorts services by how soon they need voters, and then by descending fee. A service with an active provider
+// needs voters now. A service that is past its first provider selection and still has no offer sorts last.
 func (w *verifier) rankSeats(ctx context.Context, list []service) {
 	ctx, cancel := w.withUnprovedTimeout(ctx)
 	defer cancel()
@@ -90,33 +90,34 @@ func (w *verifier) rankSeats(ctx context.Context, list []service) {
 		s, c := &list[i], w.candidates[list[i].Service]
 		switch {
 		case s.Active != 0 || s.Quorum == 0:
-			c.neededAt = 0
+			c.voterNeededAt = 0
 		case s.beforeFirstSelection():
-			c.neededAt = s.NextEdge
-		case w.elapsed() >= c.enrolAfter:
-			c.neededAt = market.Forever
+			c.voterNeededAt = s.NextEdge
+		case w.elapsedMS() >= c.enrolAfter:
+			c.voterNeededAt = market.Forever
 			_, err := forEachItem(ctx, w.client, fmt.Sprintf("/v1/services/%x/offers?limit=500", s.Service), func(o offer) {
 				if o.State != "leaving" {
-					c.neededAt = s.NextEdge
+					c.voterNeededAt = s.NextEdge
 				}
 			})
 			if err != nil {
-				c.neededAt = s.NextEdge
+				c.voterNeededAt = s.NextEdge
 			}
 		}
 	}
 	slices.SortStableFunc(list, func(a, b service) int {
-		return cmp.Or(cmp.Compare(w.neededAt(&a), w.neededAt(&b)), cmp.Compare(b.PanelFee, a.PanelFee))
+		return cmp.Or(cmp.Compare(w.voterNeededAt(&a), w.voterNeededAt(&b)), cmp.Compare(b.PanelFee, a.PanelFee))
 	})
 }
 
-func (w *verifier) neededAt(s *service) uint64 { return w.candidates[s.Service].neededAt }
+func (w *verifier) voterNeededAt(s *service) uint64 { return w.candidates[s.Service].voterNeededAt }
 
-// vacateSeat gives up the seat that is needed last, if s needs a voter sooner.
+// vacateSeat withdraws the voter from the service that needs it least urgently, provided that service s needs a voter
+// sooner.
 func (w *verifier) vacateSeat(ctx context.Context, s *service, chosen []service) error {
 	last := s
 	for i := range chosen {
-		if x := &chosen[i]; x.enrolled(w.account.Number) && w.neededAt(x) > w.neededAt(last) {
+		if x := &chosen[i]; x.isEnrolled(w.account.Number) && w.voterNeededAt(x) > w.voterNeededAt(last) {
 			last = x
 		}
 	}
@@ -128,6 +129,6 @@ func (w *verifier) vacateSeat(ctx context.Context, s *service, chosen []service)
 		return logRejection(log, "cannot give up a seat", err)
 	}
 	log.Info("gave up a seat in a service without a provider, because another service needs a voter sooner")
-	w.candidates[s.Service].enrolAfter, w.vacated = 0, true
+	w.candidates[s.Service].enrolAfter, w.vacatedSeat = 0, true
 	return nil
 }

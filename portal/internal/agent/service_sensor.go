@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// namedDeviceRules is the rules version in which a service can name another owner's device.
-const namedDeviceRules = 7
+// namedDeviceRulesVersion is the rules version in which a service can name another owner's device.
+const namedDeviceRulesVersion = 7
 
 // hiresSensor reports whether the service demands a device's readings from its owner.
 func (s *service) hiresSensor() bool {
@@ -25,8 +25,8 @@ func (s *service) hiresSensor() bool {
 	})
 }
 
-// unauditable returns why an Auditor could not report on a hired sensor, or "".
-func (s *service) unauditable() string {
+// unauditableReason returns why an Auditor could not report on a hired sensor, or "".
+func (s *service) unauditableReason() string {
 	switch epoch := time.Duration(s.EpochMS) * time.Millisecond; {
 	case s.mechanism() != market.Uptime || s.DelayMS != 0:
 		return "auditors measure only the uptime of readings"
@@ -39,7 +39,8 @@ func (s *service) unauditable() string {
 	return ""
 }
 
-// warnOfRelatedAuditor detects a service for which the ledger would reject the owner's offer.
+// warnOfRelatedAuditor warns if the auditor is not independent of the device's owner, because the ledger would then
+// reject the owner's offer.
 func warnOfRelatedAuditor(ctx context.Context, c *client.Client, owner, auditor uint64) {
 	var a, b account
 	if c.Get(ctx, fmt.Sprintf("/v1/accounts/%d", owner), &a) == nil &&

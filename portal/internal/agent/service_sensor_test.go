@@ -34,15 +34,16 @@ func (s *cameraFixture) requestReadings(buyer uint64, edit ...func(*Service)) {
 	})
 }
 
-// accepts restarts the owner's program with a sensor that reports every 2 s, and reports whether it offers.
-func (s *cameraFixture) accepts(p Provider) bool {
+// ownerMakesOffer restarts the owner's Provider with a sensor that publishes every 2 s. It reports whether the Provider
+// makes an offer.
+func (s *cameraFixture) ownerMakesOffer(p Provider) bool {
 	party, err := newParty(s.Context(), s.url, seedOf(1), s.device, "provider", s.log.logger())
 	require.NoError(s, err)
 	p.Price = 10
 	w := newProvider(&p, party)
 	require.NoError(s, w.checkSettings(s.Context()))
-	w.cameras, w.forHire = p.Resolution != 0, true
-	w.sensor.times, w.sensor.elapsed = []uint64{4000, 6000, 8000, 10_000}, func() uint64 { return 10_000 }
+	w.servesCameras, w.deviceForHire = p.Resolution != 0, true
+	w.sensorArrivals.times, w.sensorArrivals.elapsedMS = []uint64{4000, 6000, 8000, 10_000}, func() uint64 { return 10_000 }
 	_, err = w.refreshOffers(s.Context())
 	require.NoError(s, err)
 	require.False(s, w.recordReading(1), "the program publishes no readings")
@@ -63,36 +64,36 @@ func TestOwnerAcceptsOnlyWhatItsDeviceDelivers(t *testing.T) {
 		"over an hour":   func(x *Service) { x.Epoch = 2 * time.Hour },
 	} {
 		s.requestReadings(5, edit)
-		require.False(t, s.accepts(Provider{}), reason)
+		require.False(t, s.ownerMakesOffer(Provider{}), reason)
 		require.True(t, s.log.has(reason), reason)
 	}
 	s.requestReadings(5)
-	require.False(t, s.accepts(Provider{Resolution: 240}))
-	require.True(t, s.accepts(Provider{}))
+	require.False(t, s.ownerMakesOffer(Provider{Resolution: 240}))
+	require.True(t, s.ownerMakesOffer(Provider{}))
 	s.requestReadings(5, func(x *Service) { x.Resolution = 240 })
-	require.False(t, s.accepts(Provider{}))
-	require.True(t, s.accepts(Provider{Resolution: 240}))
+	require.False(t, s.ownerMakesOffer(Provider{}))
+	require.True(t, s.ownerMakesOffer(Provider{Resolution: 240}))
 	s.requestReadings(5, func(x *Service) { x.Resolution, x.Device = 240, s.cameras[3] })
 	sent := s.Sent()
-	require.False(t, s.accepts(Provider{Resolution: 240}))
+	require.False(t, s.ownerMakesOffer(Provider{Resolution: 240}))
 	require.Equal(t, sent, s.Sent())
 }
 
 func TestOwnerPausesForASilentAuditor(t *testing.T) {
 	s := newSensorFixture(t, 7)
 	s.requestReadings(5)
-	require.True(t, s.accepts(Provider{}))
+	require.True(t, s.ownerMakesOffer(Provider{}))
 	s.tick(20_000)
-	require.True(t, s.accepts(Provider{}))
+	require.True(t, s.ownerMakesOffer(Provider{}))
 	s.tick(80_000)
 	s.requestReadings(6)
-	require.False(t, s.accepts(Provider{}), "a new service and account")
+	require.False(t, s.ownerMakesOffer(Provider{}), "a new service and account")
 	require.True(t, s.log.has("unpaid under this auditor"))
-	s.tick(60_000 + creditPause*40_000)
+	s.tick(60_000 + creditPauseFactor*40_000)
 	s.requestReadings(7)
-	require.True(t, s.accepts(Provider{}))
+	require.True(t, s.ownerMakesOffer(Provider{}))
 
-	h := creditHistory{services: map[id]servedTime{{1}: {auditor: 2, paidMS: 30, unpaid: []span{{0, 10}}}}}
+	h := creditHistory{services: map[id]servedTime{{1}: {auditor: 2, paidMS: 30, unpaidSpans: []span{{0, 10}}}}}
 	require.Zero(t, h.pausedUntil(2), "an occasional failure")
 }
 
@@ -113,21 +114,21 @@ func TestAuditorPaysNoGapThatTheOwnerControls(t *testing.T) {
 	} {
 		s := newSensorFixture(t, 7)
 		s.requestReadings(5)
-		require.True(t, s.accepts(Provider{}))
+		require.True(t, s.ownerMakesOffer(Provider{}))
 		s.tick(20_000)
-		party, err := newParty(t.Context(), s.url, seedOf(2), s.device, "auditor", orSilent(nil))
+		party, err := newParty(t.Context(), s.url, seedOf(2), s.device, "auditor", loggerOrDiscard(nil))
 		require.NoError(t, err)
 		now := uint64(20_000)
 		clock := func() uint64 { return now }
 		w := &auditor{
-			Auditor: &Auditor{Clock: clock}, party: party, tally: &tally{slot: 500}, skipped: map[market.ID]uint32{},
+			Auditor: &Auditor{Clock: clock}, party: party, tally: &tally{slotMS: 500}, skippedEpochs: map[market.ID]uint32{},
 			brokerHeartbeat: newHeartbeat(clock), processHeartbeat: newHeartbeat(clock),
 		}
 		if c.ownBroker {
-			w.broker = w.ownBrokers.inUse()
+			w.broker = w.ownBrokers.brokerInUse()
 		}
 		s.request(func(x *Service) { x.Key, x.Resolution, x.Delay, x.Interval = seedOf(6), 0, 0, time.Millisecond })
-		list, _, err := w.assigned(t.Context())
+		list, _, err := w.assignedServices(t.Context())
 		require.NoError(t, err)
 		require.Len(t, list, 1, "the owner has not accepted the second service")
 		for w.pruneTally(list); now < 40_000; now += 100 {
@@ -161,7 +162,7 @@ func TestClientWatchesASensorAndIsWarnedOfAnEmptyEpoch(t *testing.T) {
 	s := newSensorFixture(t, 7)
 	s.access.Address = s.broker.Address
 	s.requestReadings(5)
-	require.True(t, s.accepts(Provider{}))
+	require.True(t, s.ownerMakesOffer(Provider{}))
 	s.launch((&Device{Portal: s.url, Key: seedOf(99), Pause: 20 * time.Millisecond}).Run)
 	c, logins, reported := s.contract(5), 0, false
 	c.Logger, c.ReadingsFile = s.log.logger(), filepath.Join(s.dir, "readings.csv")

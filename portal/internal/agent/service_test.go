@@ -62,7 +62,7 @@ func TestServicePartiesCheckAuditorSourceAndOwner(t *testing.T) {
 		require.NoError(t, err)
 		_, err = p.refreshOffers(ctx)
 		require.NoError(t, err)
-		require.Equal(t, named == 3, p.offering())
+		require.Equal(t, named == 3, p.hasOffered())
 	}
 	for _, now := range []uint64{hour, 2 * hour} {
 		var tick uint64
@@ -77,14 +77,16 @@ func TestServicePartiesCheckAuditorSourceAndOwner(t *testing.T) {
 		require.NoError(t, err)
 	}
 
-	a := &auditor{Auditor: new(Auditor), party: join(3, "auditor"), tally: new(tally), skipped: map[market.ID]uint32{}}
+	a := &auditor{
+		Auditor: new(Auditor), party: join(3, "auditor"), tally: new(tally), skippedEpochs: map[market.ID]uint32{},
+	}
 	a.Clock = a.clock
-	list, _, err := a.assigned(ctx)
+	list, _, err := a.assignedServices(ctx)
 	require.NoError(t, err)
 	require.Len(t, list, 1)
 	a.tally.track(list, hour)
 	a.tally.addWatched(0, 2*hour)
-	s.sell()
+	s.sellDevice()
 	sent := s.Sent()
 	require.NoError(t, a.reportEpoch(ctx, &list[0]))
 	require.True(t, s.log.has("the device was sold"))

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Watch delivers a service's verdicts, and its frames or a hired sensor's readings, to its client. It continues across
-// handovers until the service or ctx ends.
+// Watch passes a service's verdicts and data to the callbacks. The data consists of frames, or of a hired sensor's
+// readings. Watch follows changes of provider, and runs until the service or ctx ends.
 func (c *ServiceContract) Watch(ctx context.Context) (err error) {
 	p, s, err := c.open(ctx)
 	if err != nil {
@@ -25,15 +25,15 @@ func (c *ServiceContract) Watch(ctx context.Context) (err error) {
 		return fmt.Errorf(`only the client, account %d, can watch this service; "portal service show" lists its verdicts`,
 			s.Client)
 	}
-	p.foreignDevices = s.Hire
+	p.usesForeignDevices = s.Hire
 	w := &watcher{
-		ServiceContract: c, party: p, calls: make(chan func() error, 16), unsubscribe: func() {},
-		received: make(map[uint32]bool),
+		ServiceContract: c, party: p, callbacks: make(chan func() error, 16), unsubscribe: func() {},
+		epochsWithData: make(map[uint32]bool),
 	}
 	if s.State == "open" {
 		p.log.Info("waiting for the ledger to select a provider")
 	} else {
-		w.firstWhole = s.Epoch + 1
+		w.firstWholeEpoch = s.Epoch + 1
 	}
 	if s.hiresSensor() && c.ReadingsFile != "" {
 		if w.csv, err = openReadingsCSV(c.ReadingsFile); err != nil {
@@ -50,7 +50,7 @@ func (c *ServiceContract) Watch(ctx context.Context) (err error) {
 		select {
 		case <-poll.C:
 			ended, err = w.poll(ctx)
-		case call := <-w.calls:
+		case call := <-w.callbacks:
 			err = call()
 		case <-ctx.Done():
 			return nil
@@ -63,25 +63,25 @@ func (c *ServiceContract) Watch(ctx context.Context) (err error) {
 type watcher struct {
 	*ServiceContract
 	*party
-	// epoch is the running epoch, judged is the next epoch to get a verdict, and firstWhole is the first epoch that is
-	// watched from its start.
-	epoch, judged, firstWhole uint32
-	received                  map[uint32]bool // the unsettled epochs in which data has arrived
+	// epoch is the running epoch, nextVerdictEpoch is the next epoch to get a verdict, and firstWholeEpoch is the first
+	// epoch that is watched from its start.
+	epoch, nextVerdictEpoch, firstWholeEpoch uint32
+	epochsWithData                           map[uint32]bool // the unsettled epochs in which data has arrived
 
-	current     market.ID         // the device of the subscription
-	calls       chan func() error // callbacks that the subscription passes to Watch
-	csv         *readingsCSV      // nil if no readings are saved
-	unsubscribe func()
-	tasks       sync.WaitGroup
+	currentDevice market.ID         // the device that the watcher is subscribed to
+	callbacks     chan func() error // callbacks that the subscription passes to Watch
+	csv           *readingsCSV      // nil if no readings are saved
+	unsubscribe   func()
+	tasks         sync.WaitGroup
 }
 
-// poll delivers new verdicts and follows the service to its current device.
+// poll delivers new verdicts, and resubscribes if the service has switched to another device.
 func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
 	var s service
 	if err := getWithRetry(ctx, w.client, w.path(), &s); err != nil {
 		return false, err
 	}
-	w.now(ctx)
+	w.refreshClock(ctx)
 	source, err := w.camera(ctx, w.client, &s)
 	if err != nil {
 		return false, err
@@ -93,16 +93,16 @@ func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
 			source = market.ID(s.Device)
 		}
 	}
-	if w.epoch, ended = s.Epoch, s.State == "ended"; !ended && source != w.current {
+	if w.epoch, ended = s.Epoch, s.State == "ended"; !ended && source != w.currentDevice {
 		w.unsubscribe()
-		if w.current = source; wanted && source != (market.ID{}) {
-			w.unsubscribe = background(ctx, &w.tasks, func(ctx context.Context) { receive(ctx, source) })
+		if w.currentDevice = source; wanted && source != (market.ID{}) {
+			w.unsubscribe = runInBackground(ctx, &w.tasks, func(ctx context.Context) { receive(ctx, source) })
 		}
 	}
-	list, err := w.verdicts(ctx, w.client, &s, w.judged)
+	list, err := w.verdicts(ctx, w.client, &s, w.nextVerdictEpoch)
 	for i := 0; err == nil && i < len(list); i++ {
 		v := list[i]
-		if wanted && v.Verdict == market.Pass && v.Epoch >= w.firstWhole && !w.received[v.Epoch] {
+		if wanted && v.Verdict == market.Pass && v.Epoch >= w.firstWholeEpoch && !w.epochsWithData[v.Epoch] {
 			w.log.Warn("an epoch was paid, but nothing arrived: the provider's broker may serve only the verifiers; "+
 				`if your connection works, stop paying with "portal service end"`,
 				"epoch", v.Epoch, "provider", v.Provider)
@@ -111,21 +111,21 @@ func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
 			err = w.OnVerdict(v)
 		}
 	}
-	w.judged = max(w.judged, s.Judged)
-	maps.DeleteFunc(w.received, func(epoch uint32, _ bool) bool { return epoch < w.judged })
+	w.nextVerdictEpoch = max(w.nextVerdictEpoch, s.Judged)
+	maps.DeleteFunc(w.epochsWithData, func(epoch uint32, _ bool) bool { return epoch < w.nextVerdictEpoch })
 	return ended, err
 }
 
 // enqueue schedules a callback on the goroutine of Watch.
 func (w *watcher) enqueue(ctx context.Context, call func() error) {
 	select {
-	case w.calls <- call:
+	case w.callbacks <- call:
 	case <-ctx.Done():
 	}
 }
 
 func (w *watcher) receiveFrames(ctx context.Context, camera market.ID) {
-	x := &frameStream{camera: camera, service: w.Service, elapsed: stopwatch()}
+	x := &frameStream{camera: camera, service: w.Service, elapsedMS: newStopwatch()}
 	x.onFrame = func(f feed.Frame) {
 		arrived, delay := time.Now(), time.Duration(span{f.Captured, f.Arrived}.length())*time.Millisecond
 		lines, err := frameResolution(f.Image)
@@ -134,7 +134,7 @@ func (w *watcher) receiveFrames(ctx context.Context, camera market.ID) {
 			return
 		}
 		w.enqueue(ctx, func() error {
-			w.received[w.epoch] = true
+			w.epochsWithData[w.epoch] = true
 			return w.OnFrame(ServiceFrame{f.Image, f.Format(), camera, arrived, lines, delay})
 		})
 	}
@@ -159,7 +159,7 @@ func (w *watcher) receiveSensor(ctx context.Context, sensor market.ID) {
 }
 
 func (w *watcher) deliverReading(r ServiceReading) (err error) {
-	if w.received[w.epoch] = true; w.csv != nil {
+	if w.epochsWithData[w.epoch] = true; w.csv != nil {
 		err = w.csv.add(r.Device, r.Value)
 	}
 	if err == nil && w.OnReading != nil {

@@ -40,14 +40,16 @@ type (
 
 // States of a session.
 const (
-	reserved = "reserved"
-	active   = "active"
-	stopped  = "stopped"
-	expired  = "expired"
+	sessionReserved = "reserved"
+	sessionActive   = "active"
+	sessionStopped  = "stopped"
+	sessionExpired  = "expired"
 )
 
 // occupiesConnector reports whether the session is reserved or active.
-func (s *session) occupiesConnector() bool { return s.State == reserved || s.State == active }
+func (s *session) occupiesConnector() bool {
+	return s.State == sessionReserved || s.State == sessionActive
+}
 
 func (v *portalSession) session(ctx context.Context, x market.ID) (s session, err error) {
 	err = getWithRetry(ctx, v.client, fmt.Sprintf("/v1/sessions/%x", x), &s)
@@ -59,10 +61,10 @@ func (v *portalSession) tariff(ctx context.Context, station market.ID) (t tariff
 	return t, err
 }
 
-// token derives the token that a session's driver presents to the station. The reservation is public, so the token is
-// based on a Diffie-Hellman secret: driver and station each compute it from their own private key and the other's
-// public key.
-func token(own [32]byte, other hash, session id) (string, error) {
+// deriveToken derives the token that a session's driver presents to the station. The reservation is public, so the
+// token is based on a Diffie-Hellman secret: driver and station each compute it from their own private key and the
+// other's public key.
+func deriveToken(own [32]byte, other hash, session id) (string, error) {
 	private, err := seal.AccountSecret(own)
 	if err != nil {
 		return "", err

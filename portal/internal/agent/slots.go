@@ -21,8 +21,8 @@ type Schedule struct {
 	Pause time.Duration
 }
 
-// maxSlotLength bounds both the length of a slot and the time from gate closure to its start, because meters must
-// report within a day of gate closure.
+// maxSlotLength bounds both the length of a slot and how long before its start the slot closes for orders (gate
+// closure). The bound is needed because meters must report within a day of gate closure.
 const maxSlotLength = 6 * time.Hour
 
 // Check validates the slot length.
@@ -36,8 +36,8 @@ func (s *Schedule) Check() error {
 // slotStart returns the start time of a slot.
 func slotStart(slot uint64) time.Time { return time.Unix(int64(min(slot, 1<<40)), 0) }
 
-// slot holds the fields of a slot's record that households and operators use.
-type slot struct {
+// tradingSlot holds the fields of a slot's record that households and operators use.
+type tradingSlot struct {
 	Slot, Gate uint64 `json:",string"`
 	Opened     uint64 `json:",string"` // 0 before rules version 5
 	Floor, Cap uint32
@@ -45,13 +45,13 @@ type slot struct {
 	Price      uint32
 }
 
-func (v *portalSession) slot(ctx context.Context, in uint32, number uint64) (s slot, err error) {
+func (v *portalSession) fetchSlot(ctx context.Context, in uint32, number uint64) (s tradingSlot, err error) {
 	err = getWithRetry(ctx, v.client, fmt.Sprintf("/v1/markets/%d/slots/%d", in, number), &s)
 	return s, err
 }
 
-// Slots opens each slot of a market at the gate closure of the previous slot. Its account needs the role
-// market_operator.
+// Slots opens the trading slots of an energy market. It opens each slot when the previous slot closes for orders. Its
+// account needs the role market_operator.
 type Slots struct {
 	User
 	Schedule
@@ -81,7 +81,7 @@ func (s *Slots) Run(ctx context.Context) error {
 	if err := s.Check(); err != nil {
 		return err
 	}
-	v, err := awaitPortal(ctx, s.Portal, orSilent(s.Logger))
+	v, err := awaitPortal(ctx, s.Portal, loggerOrDiscard(s.Logger))
 	if err != nil {
 		return ignoreCancellation(ctx, err)
 	}
@@ -98,13 +98,13 @@ func (s *Slots) Run(ctx context.Context) error {
 			return err
 		}
 		last = next
-		return logRejection(orSilent(s.Logger), "cannot open a slot", s.open(ctx, v, a, next))
+		return logRejection(loggerOrDiscard(s.Logger), "cannot open a slot", s.open(ctx, v, a, next))
 	})
 }
 
 // open opens a slot, unless it already exists.
 func (s *Slots) open(ctx context.Context, v *portalSession, a *client.Account, number uint64) error {
-	x, err := v.slot(ctx, s.Market, number)
+	x, err := v.fetchSlot(ctx, s.Market, number)
 	if isNotFound(err) {
 		x.Gate = uint64(slotStart(number).Add(-s.Gate).UnixMilli() - v.Origin.UnixMilli())
 		_, err = a.Send(ctx, &market.SlotOpen{Market: s.Market, Slot: number, Gate: x.Gate, Floor: s.Floor, Cap: s.Cap})

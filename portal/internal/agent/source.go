@@ -22,23 +22,24 @@ import (
 // formatReading formats a reading without loss of precision.
 func formatReading(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// source supplies readings from an MQTT topic. Without a topic, a seeded simulation produces one reading per pause.
+// source supplies readings from an MQTT topic. Without a topic, a seeded simulation produces readings at a fixed
+// interval.
 type source struct {
-	from   string
-	pause  time.Duration
-	seed   [32]byte
-	signal func(time.Time) float64 // replaces the simulated kettle
-	log    *slog.Logger
+	topicURL string
+	pause    time.Duration
+	seed     [32]byte
+	signal   func(time.Time) float64 // replaces the simulated kettle
+	log      *slog.Logger
 }
 
 // open returns the readings until ctx ends.
 func (s *source) open(ctx context.Context) (<-chan float64, error) {
 	out := make(chan float64)
-	if s.from == "" {
+	if s.topicURL == "" {
 		go s.simulate(ctx, out)
 		return out, nil
 	}
-	broker, topic, field, err := parseSource(s.from)
+	broker, topic, field, err := parseSource(s.topicURL)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +61,7 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 				log.Info("ignoring a retained message of unknown age", "topic", m.Topic())
 				return
 			}
-			v, err := readingIn(m.Payload(), field)
+			v, err := parseReading(m.Payload(), field)
 			if err != nil {
 				s.log.Warn("ignoring a message without a reading", "topic", m.Topic(), "error", err)
 				return
@@ -70,7 +71,7 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 			case <-ctx.Done():
 			}
 		})
-		if err := subscribed(t); err != nil {
+		if err := awaitSubscribeResult(t); err != nil {
 			log.Error("cannot subscribe to the source; check the topic and the login's permissions, then restart",
 				"topic", topic, "error", err)
 			return
@@ -104,8 +105,8 @@ func parseSource(text string) (broker *url.URL, topic string, field []string, er
 	return &url.URL{Scheme: u.Scheme, Host: u.Host, User: u.User}, topic, field, nil
 }
 
-// readingIn finds the number in a message: the whole message, or the value at a path of JSON keys and list indexes.
-func readingIn(message []byte, field []string) (float64, error) {
+// parseReading finds the number in a message: the whole message, or the value at a path of JSON keys and list indexes.
+func parseReading(message []byte, field []string) (float64, error) {
 	var v any
 	if err := json.Unmarshal(message, &v); err != nil {
 		return 0, fmt.Errorf("%.40q is not a number: %w", message, err)

@@ -52,7 +52,7 @@ func (*homeAuth) OnConnectAuthenticate(_ *mqtt.Client, p packets.Packet) bool {
 func (*homeAuth) OnACLCheck(_ *mqtt.Client, topic string, _ bool) bool { return topic == "plug" }
 
 func TestSourceExplainsSilenceAndSkipsRetainedMessages(t *testing.T) {
-	home := mqtt.New(&mqtt.Options{InlineClient: true, Logger: orSilent(nil)})
+	home := mqtt.New(&mqtt.Options{InlineClient: true, Logger: loggerOrDiscard(nil)})
 	require.NoError(t, home.AddHook(new(homeAuth), nil))
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -62,7 +62,7 @@ func TestSourceExplainsSilenceAndSkipsRetainedMessages(t *testing.T) {
 	require.NoError(t, home.Publish("plug", []byte("1"), true, 0))
 	open := func(user, topic, want string) <-chan float64 {
 		var log logBuffer
-		s := source{from: "mqtt://" + user + ":s3cret@" + ln.Addr().String() + "/" + topic, log: log.logger()}
+		s := source{topicURL: "mqtt://" + user + ":s3cret@" + ln.Addr().String() + "/" + topic, log: log.logger()}
 		readings, err := s.open(t.Context())
 		require.NoError(t, err)
 		testenv.Eventually(t, want, func() bool { return log.has(want) })
@@ -91,7 +91,7 @@ func TestSourceAddresses(t *testing.T) {
 
 func TestSourcePathsIndexLists(t *testing.T) {
 	for path, want := range map[string]float64{"a.0": 12, "a.1.b": 61.5, "0": 3, "a": 0, "a.2": 0, "a.-1": 0, "a.b": 0} {
-		v, err := readingIn([]byte(`{"a":[12,{"b":61.5}],"0":3}`), strings.Split(path, "."))
+		v, err := parseReading([]byte(`{"a":[12,{"b":61.5}],"0":3}`), strings.Split(path, "."))
 		require.Equal(t, want == 0, err != nil, path)
 		require.Equal(t, want, v, path)
 	}

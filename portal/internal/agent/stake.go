@@ -19,7 +19,8 @@ type Staker struct{ User }
 // StakeStatus lists an account's stake, except for the stake of votes that await their tally.
 type StakeStatus struct {
 	Balance, Free uint64
-	// Offered stake becomes free, and Unbonding stake returns to the balance.
+	// Offered is the stake that is locked in offers, which becomes free stake when it unlocks. Unbonding is the stake
+	// that is being withdrawn to the balance.
 	Offered, Unbonding []LockedStake
 }
 

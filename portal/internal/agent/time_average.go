@@ -6,27 +6,27 @@ import (
 	"time"
 )
 
-// maxAverageAge is how long after the last reading means are still published.
+// maxAverageAge is the maximum age of the last reading. Beyond that age, no more averages are published.
 const maxAverageAge = 10 * time.Minute
 
 // timeAverage computes time-weighted means. A reading holds until the next one, also across periods.
 type timeAverage struct {
 	value      float64
-	received   time.Time // when value arrived
-	start, end time.Time // the part of the period that mean covers
+	receivedAt time.Time // when value arrived
+	start, end time.Time // the part of the current period that has been averaged so far
 	mean       float64
 }
 
 func (a *timeAverage) add(v float64, now time.Time) {
-	if a.received.IsZero() {
+	if a.receivedAt.IsZero() {
 		a.start, a.end, a.mean = now, now, v
 	}
 	a.extend(now)
-	a.value, a.received = v, now
+	a.value, a.receivedAt = v, now
 }
 
 func (a *timeAverage) extend(now time.Time) {
-	if now.After(a.end) && a.value != a.mean { // a constant value stays exact
+	if now.After(a.end) && a.value != a.mean { // skip equal values to avoid rounding errors
 		weight := float64(now.Sub(a.end)) / float64(now.Sub(a.start))
 		a.mean = a.mean*(1-weight) + a.value*weight
 	}
@@ -37,5 +37,5 @@ func (a *timeAverage) extend(now time.Time) {
 func (a *timeAverage) flush(now time.Time) (float64, bool) {
 	a.extend(now)
 	a.start = now
-	return a.mean, now.Sub(a.received) <= maxAverageAge
+	return a.mean, now.Sub(a.receivedAt) <= maxAverageAge
 }

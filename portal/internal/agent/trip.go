@@ -48,7 +48,7 @@ func (t *Trip) Ship(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p, err := w.findParcel(ctx, w.self.Number, t.Parcel)
+	p, err := w.findParcel(ctx, w.ownAccount.Number, t.Parcel)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,8 @@ func (t *Trip) Ship(ctx context.Context) error {
 	if p.Custodian == 0 {
 		steps = append(steps, market.Commissioning)
 	}
-	if p.Receiver == 0 || p.Receiver != w.recipient(&p) || p.Custodian != w.self.Number && p.Sensor != w.self.Number {
+	if p.Receiver == 0 || p.Receiver != w.recipient(&p) || p.Custodian != w.ownAccount.Number &&
+		p.Sensor != w.ownAccount.Number {
 		steps = append(steps, market.Shipping)
 	}
 	err = t.dryRun(ctx, w, steps)
@@ -99,7 +100,7 @@ func (t *Trip) Receive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.documents = t.Save
+	w.documentDir = t.Save
 	return t.step(ctx, w, market.Receiving, 0)
 }
 
@@ -115,7 +116,7 @@ func (t *Trip) event(readPoint string, step market.BizStep, at time.Time, celsiu
 
 // step anchors one event. It stores the document on disk before it submits the hash to the ledger.
 func (t *Trip) step(ctx context.Context, w *carrierSession, step market.BizStep, celsius float64) error {
-	text, list, err := t.event(epcis.AccountURI(w.Chain, w.self.Number), step, time.Now(), celsius)
+	text, list, err := t.event(epcis.AccountURI(w.Chain, w.ownAccount.Number), step, time.Now(), celsius)
 	if err != nil {
 		return err
 	}

@@ -30,18 +30,18 @@ type tally struct {
 	Watched []span `json:"watched"`
 	// Stalls are the times in which the broker or the auditor stalled. Readings that are missing then do not count.
 	Stalls []span `json:"stalls,omitempty"`
-	// Running and Excused replace Watched and Stalls for a hired sensor: the times in which the auditor ran, and the
-	// interruptions that the sensor's owner cannot have caused.
+	// Running and Excused replace Watched and Stalls for a hired sensor. Running holds the periods in which the auditor
+	// ran. Excused holds the interruptions that the sensor's owner cannot have caused.
 	Running []span `json:"running,omitempty"`
 	Excused []span `json:"excused,omitempty"`
 	// Services holds the state of each audited service, by its ID in hex.
 	Services map[string]*serviceTally `json:"services,omitempty"`
 
-	slot uint64 // the time that one reading covers, in ms
+	slotMS uint64 // the time that one reading covers, in ms
 }
 
 func openTally(path string, device market.ID, slot uint64) (*tally, error) {
-	t := &tally{Device: id(device), slot: slot}
+	t := &tally{Device: id(device), slotMS: slot}
 	if path == "" {
 		return t, nil
 	}
@@ -61,27 +61,28 @@ func openTally(path string, device market.ID, slot uint64) (*tally, error) {
 	return t, nil
 }
 
-// addReading records the arrival of a reading. Readings are never exactly one slot apart, so slots are counted from the
-// previous reading. A reading that is less than half a slot late leaves no gap; a longer gap is rounded to whole slots.
+// addReading records the arrival of a reading. A slot is the expected time between two readings. Readings are never
+// exactly one slot apart, so slots are counted from the previous reading. A reading that is less than half a slot late
+// leaves no gap; a longer gap is rounded to whole slots.
 func (t *tally) addReading(at uint64) {
 	for _, s := range t.Services {
 		s.addReading(at)
 	}
 	n := len(t.Up)
 	if n == 0 {
-		t.Up = append(t.Up, span{at, at + t.slot})
+		t.Up = append(t.Up, span{at, at + t.slotMS})
 		return
 	}
 	last := &t.Up[n-1]
-	if at+t.slot <= last[1] {
+	if at+t.slotMS <= last[1] {
 		return
 	}
-	missing := (max(at, last[1]) - last[1] + t.slot/2) / t.slot
+	missing := (max(at, last[1]) - last[1] + t.slotMS/2) / t.slotMS
 	if missing == 0 {
-		last[1] = at + t.slot
+		last[1] = at + t.slotMS
 		return
 	}
-	t.Up = trim(append(t.Up, span{last[1] + missing*t.slot, at + t.slot}))
+	t.Up = trimSpans(append(t.Up, span{last[1] + missing*t.slotMS, at + t.slotMS}))
 }
 
 // addWatched records a period in which the auditor was listening.
@@ -93,12 +94,12 @@ func (t *tally) addWatched(from, to uint64) {
 		}
 	}
 	if from < to {
-		t.Watched = trim(append(t.Watched, span{from, to}))
+		t.Watched = trimSpans(append(t.Watched, span{from, to}))
 	}
 }
 
-// discardSilenceSince marks the time after since as unobserved, because the auditor may have been disconnected. The
-// time up to the last reading always remains observed.
+// discardSilenceSince marks everything after the given time as unobserved, because the auditor may have been
+// disconnected. The time up to the last reading always remains observed.
 func (t *tally) discardSilenceSince(since uint64) {
 	if n := len(t.Up); n > 0 {
 		since = max(since, t.Up[n-1][1])
@@ -109,15 +110,15 @@ func (t *tally) discardSilenceSince(since uint64) {
 	}
 }
 
-func trim(list []span) []span {
+func trimSpans(list []span) []span {
 	if len(list) > maxSpans {
 		return slices.Delete(list, 0, len(list)-maxSpans)
 	}
 	return list
 }
 
-// uptime returns how many ms between from and to the auditor observed (watched), and how many of those had readings
-// (up).
+// uptime evaluates the interval [from, to). The result watched is the time in ms that the auditor observed, and up is
+// the part of that time with readings.
 func (t *tally) uptime(from, to uint64) (up, watched uint64) {
 	for _, w := range t.Watched {
 		w = span{max(w[0], from), min(w[1], to)}
@@ -133,12 +134,13 @@ func (t *tally) uptime(from, to uint64) (up, watched uint64) {
 	return up, watched
 }
 
-// rewind moves future times to the present: estimated ledger time steps back after an outage.
+// rewind clamps the recorded times that are in the future. They occur because the estimate of ledger time jumps
+// backwards after an outage.
 func (t *tally) rewind(now uint64) {
-	t.Up, t.Watched, t.Stalls = rewound(t.Up, now, t.slot), rewound(t.Watched, now, 0), rewound(t.Stalls, now, 0)
-	t.Running, t.Excused = rewound(t.Running, now, 0), rewound(t.Excused, now, 0)
+	t.Up, t.Watched, t.Stalls = rewindSpans(t.Up, now, t.slotMS), rewindSpans(t.Watched, now, 0), rewindSpans(t.Stalls, now, 0)
+	t.Running, t.Excused = rewindSpans(t.Running, now, 0), rewindSpans(t.Excused, now, 0)
 	for _, x := range t.Services {
-		x.Runs = rewound(x.Runs, now, 0)
+		x.Runs = rewindSpans(x.Runs, now, 0)
 	}
 }
 

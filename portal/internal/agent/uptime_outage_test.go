@@ -14,7 +14,7 @@ import (
 func TestAuditorDiscountsOutage(t *testing.T) {
 	for _, interval := range []uint64{0, 500} {
 		var now, paused uint64
-		w := &auditor{Auditor: &Auditor{Clock: func() uint64 { return now }}, party: new(party), tally: &tally{slot: 500}}
+		w := &auditor{Auditor: &Auditor{Clock: func() uint64 { return now }}, party: new(party), tally: &tally{slotMS: 500}}
 		w.brokerHeartbeat = newHeartbeat(func() uint64 { return now + paused })
 		w.processHeartbeat = w.brokerHeartbeat
 		list := []service{{State: "active", Active: 7, EpochMS: 60_000, IntervalMS: interval}}
@@ -23,21 +23,21 @@ func TestAuditorDiscountsOutage(t *testing.T) {
 				if w.brokerHeartbeat.beat(false); now%500 == 0 {
 					w.tally.addReading(now)
 				}
-				w.count()
+				w.updateTally()
 			}
 		}
 		w.adjustClock(0, time.Now(), time.Now())
 		w.pruneTally(list)
 		w.setListening(true)
 		receiveUntil(20_000)
-		require.True(t, w.clockSteady())
+		require.True(t, w.isClockSteady())
 
 		now = 50_000 // the portal and its broker were suspended
 		receiveUntil(51_000)
 		now, paused = 22_000, 29_000
 		w.noteOutage(&status{Paused: 29_000})
 		require.False(t, w.lastOutageAt.IsZero())
-		w.count()
+		w.updateTally()
 		receiveUntil(61_000)
 
 		up, measured := w.tally.measure(&list[0], 7)
@@ -47,7 +47,9 @@ func TestAuditorDiscountsOutage(t *testing.T) {
 }
 
 func TestProviderResumesAnchoringAfterOutage(t *testing.T) {
-	w := &provider{party: &party{brokerClient: brokerClient{log: orSilent(nil)}, account: &client.Account{Number: 7}}}
+	w := &provider{
+		party: &party{brokerClient: brokerClient{log: loggerOrDiscard(nil)}, account: &client.Account{Number: 7}},
+	}
 	list := []service{{Active: 7, Epochs: 9, EpochMS: 60_000, NextEdge: 60_000}}
 	w.updateTurns(list, nil)
 	for range 5 { // these epochs end only by the provider's clock

@@ -11,18 +11,19 @@ import (
 // defaultSlotMS is the expected time between readings if a service names no interval.
 const defaultSlotMS = 500
 
-// maxGap is the longest time between two readings that counts as no downtime.
+// maxGap returns the longest tolerated time between two readings. A longer gap counts as downtime.
 func maxGap(intervalMS uint64) uint64 { return prorate(intervalMS, 3, 2) }
 
 // serviceTally is the part of a tally that depends on a service's interval and providers.
 type serviceTally struct {
 	IntervalMS uint64 `json:"intervalMs"`
-	// Runs are the times of the first and last reading of each sequence without a gap above maxGap.
+	// Runs holds one span per uninterrupted sequence of readings, from its first to its last reading. A gap above maxGap
+	// ends a sequence.
 	Runs      []span     `json:"runs"`
 	Handovers []handover `json:"handovers"`
 }
 
-// handover is the start of a provider's turn.
+// handover records when a provider became the active provider of a service.
 type handover struct {
 	Provider uint64 `json:"provider"`
 	Epoch    uint32 `json:"epoch"`
@@ -40,7 +41,7 @@ func (t *tally) track(list []service, now uint64) {
 		known := func(h handover) bool { return h.Provider == s.Active && h.Epoch == s.LastSwitch }
 		if s.Active != 0 && !slices.ContainsFunc(x.Handovers, known) {
 			at := s.Start
-			if s.LastSwitch != 0 { // the record has only the epoch, so take the latest possible time
+			if s.LastSwitch != 0 { // the ledger records only the epoch of the handover, so assume the latest possible time
 				at = min(now, s.epochStart(s.LastSwitch+1))
 			}
 			x.Handovers = append(x.Handovers, handover{s.Active, s.LastSwitch, at})
@@ -61,12 +62,12 @@ func (x *serviceTally) addReading(at uint64) {
 	case n > 0 && at-min(at, x.Runs[n-1][1]) <= maxGap(x.IntervalMS):
 		x.Runs[n-1][1] = max(at, x.Runs[n-1][1])
 	default:
-		x.Runs = trim(append(x.Runs, span{at, at}))
+		x.Runs = trimSpans(append(x.Runs, span{at, at}))
 	}
 }
 
-// measure returns a provider's uptime in the next epoch of a tracked service, extrapolated from the observed part of
-// the provider's turn. ok is false if that is less than half of its turn in the epoch.
+// measure returns a provider's uptime in the next epoch of a tracked service. It extrapolates from the time that the
+// auditor observed. ok is false if the auditor observed less than half of the provider's active time in that epoch.
 func (t *tally) measure(s *service, provider uint64) (upMS uint64, ok bool) {
 	x := t.Services[fmt.Sprintf("%x", s.Service)]
 	if len(x.Handovers) == 0 || x.Handovers[0].Provider != provider {
@@ -75,7 +76,7 @@ func (t *tally) measure(s *service, provider uint64) (upMS uint64, ok bool) {
 	return t.measureFrom(s, x, x.Handovers[0].At)
 }
 
-// measureFrom is like measure for a turn that began at start.
+// measureFrom is like tally.measure, but takes the time at which the provider became active.
 func (t *tally) measureFrom(s *service, x *serviceTally, start uint64) (upMS uint64, ok bool) {
 	to := s.epochStart(s.Judged + 1)
 	from := min(max(start, s.epochStart(s.Judged)), to)
@@ -94,9 +95,11 @@ func (t *tally) measureFrom(s *service, x *serviceTally, start uint64) (upMS uin
 	return up * uint64(s.EpochMS) / watched, true
 }
 
-// downtime evaluates an uninterrupted observation w, counting only the time after from. The first reading is due an
-// interval after the start of w. If none has arrived and none is overdue, w is inconclusive and observed is 0.
-// Stalls within a gap count neither towards its length nor as observed.
+// downtime returns the downtime and the observed time within w, a period of uninterrupted observation. It ignores the
+// time before the parameter from.
+//
+// The first reading is due one interval after the start of w. If no reading has arrived and none is overdue, w is
+// inconclusive and observed is 0. A stall within a gap counts neither as part of the gap nor as observed time.
 func (x *serviceTally) downtime(w span, from uint64, stalls []span) (down, observed uint64) {
 	observed = span{max(w[0], from), w[1]}.length()
 	// gap accounts for the time between two readings, and reports whether the second was overdue.

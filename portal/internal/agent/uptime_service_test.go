@@ -31,7 +31,7 @@ func TestUptimeFollowsIntervalAndProvider(t *testing.T) {
 		"silent successor":          {300, 3600, 0, 6000, 0, 10, 5990, 0},
 	} {
 		list := []service{{IntervalMS: 1000 * c.interval, EpochMS: uint32(1000 * c.epoch), Active: 1}}
-		s, y := &list[0], &tally{slot: 1000}
+		s, y := &list[0], &tally{slotMS: 1000}
 		y.track(list, 1000*c.watchFrom)
 		for at := c.first; at <= c.last; at += c.period {
 			y.addReading(1000 * at)
@@ -56,7 +56,7 @@ func TestUptimeFollowsIntervalAndProvider(t *testing.T) {
 func TestUptimeExcludesStalls(t *testing.T) {
 	for _, interval := range []uint64{0, 1000} {
 		for stall, want := range map[span]uint64{{}: 15_000, {5000, 10_000}: 20_000, {5000, 9000}: 18_750, {0, 4000}: 15_000} {
-			list, y := []service{{IntervalMS: interval, EpochMS: 20_000, Active: 1}}, &tally{slot: 1000}
+			list, y := []service{{IntervalMS: interval, EpochMS: 20_000, Active: 1}}, &tally{slotMS: 1000}
 			y.track(list, 0)
 			y.addReading(0)
 			y.addReading(60_000) // the estimate of ledger time ran ahead during an outage

@@ -14,7 +14,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// addHourOfReadings adds two readings per second, each up to 40 ms early or late. It omits the indexes in missing.
+// addHourOfReadings adds two readings per second, each up to 40 ms early or late. The parameter missing holds the
+// indexes of the readings to omit.
 func addHourOfReadings(t *tally, begin uint64, missing map[int]bool) {
 	for i := range 7202 { // the epoch begins and ends between two readings
 		if !missing[i] {
@@ -75,7 +76,7 @@ func TestTallySurvivesARestart(t *testing.T) {
 // A connection may be dead before the auditor detects it. That period does not count against the provider, but earlier
 // missing readings do.
 func TestDeadConnectionsAreNotHeldAgainstProviders(t *testing.T) {
-	w := &auditor{tally: &tally{slot: 500}}
+	w := &auditor{tally: &tally{slotMS: 500}}
 	for at := uint64(0); at < 100_000; at += 500 {
 		w.tally.addReading(at)
 	}

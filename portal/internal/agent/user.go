@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// ErrTier is returned if a ledger does not accept tier 2 transactions.
+// ErrTier is returned if a ledger does not enable the tier 2 markets: charging, energy, parcels and insurance.
 var ErrTier = errors.New("charging, energy, parcels and insurance are not enabled on this ledger: they need rules version 4 and the parameter tier set to 2")
 
 // User identifies the account that performs a single operation, such as one in the tier 2 markets.
@@ -31,7 +31,7 @@ type portalSession struct {
 }
 
 func (v *portalSession) checkTier(ctx context.Context) error {
-	tier, err := param(ctx, v.client, market.Tier)
+	tier, err := fetchParam(ctx, v.client, market.Tier)
 	if err == nil && tier < 2 {
 		return ErrTier
 	}
@@ -48,7 +48,7 @@ func connectPortal(ctx context.Context, portal string) (*portalSession, error) {
 	return v, v.checkTier(ctx)
 }
 
-// awaitPortal is like connectPortal for a long-running program: it waits until the portal responds.
+// awaitPortal is like connectPortal, but waits until the portal responds. Long-running programs use it.
 func awaitPortal(ctx context.Context, portal string, log *slog.Logger) (v *portalSession, err error) {
 	v = &portalSession{client: client.New(portal)}
 	if v.status, err = (&brokerClient{client: v.client, log: log}).status(ctx); err != nil {
@@ -130,7 +130,7 @@ func repeatEvery(ctx context.Context, pause time.Duration, step func() error) er
 	}
 }
 
-func orSilent(log *slog.Logger) *slog.Logger {
+func loggerOrDiscard(log *slog.Logger) *slog.Logger {
 	if log == nil {
 		return slog.New(slog.DiscardHandler)
 	}

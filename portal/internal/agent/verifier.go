@@ -19,7 +19,7 @@ import (
 // the auditor role reports uptime, samples and attested results; one with the voter role enrols and votes.
 type Verifier struct {
 	User
-	// Device, if set, restricts the verifier to the services that its owner posts for it.
+	// Device, if set, restricts the verifier to the services that the device's owner posts for this device.
 	Device market.ID
 	// Mechanism, if set, restricts the verifier to services with that mechanism.
 	Mechanism market.Mechanism
@@ -30,12 +30,14 @@ type Verifier struct {
 	Logger *slog.Logger
 	// OnReport, if set, is called for each report or revealed vote that the ledger accepts.
 	OnReport func(Verification)
-	// MaxStake limits the stake of bonds and votes; 0 allows five voting services.
+	// MaxStake limits the total stake that enrolment bonds and votes lock. If it is 0, the limit is enough for five
+	// services.
 	MaxStake uint64
-	// MinFee is the lowest acceptable fee per epoch, and MinDelay (500 ms) the shortest delay to vote on.
+	// MinFee is the lowest acceptable fee per epoch. A voter also declines services that require a frame delay below
+	// MinDelay (default: 500 ms).
 	MinFee   uint64
 	MinDelay time.Duration
-	// KeepSeats keeps a voter enrolled when Run returns, which risks its bonds unless it restarts at once.
+	// KeepSeats keeps a voter enrolled when Run returns. The voter may then lose its bonds, unless it restarts at once.
 	KeepSeats bool
 }
 
@@ -49,10 +51,11 @@ type Verification struct {
 }
 
 const (
-	probeMS = 1000
-	// idlePoll is the time between two searches for a service, whose first epoch starts one epoch after its posting.
-	idlePoll = 4 * time.Second
-	// saveProbesMS bounds the measurements that a crash loses.
+	probeIntervalMS = 1000
+	// idlePollInterval is how often an idle verifier searches for new services. That is often enough, because a service
+	// starts one epoch after it is posted.
+	idlePollInterval = 4 * time.Second
+	// saveProbesMS is how often the measurements are saved. It bounds the measurements that a crash loses.
 	saveProbesMS = 30_000
 )
 
@@ -63,18 +66,18 @@ type verifier struct {
 	mechanisms []market.Mechanism
 	brokerKey  [32]byte
 	records    *persistentList[observation]
-	saved      uint64
+	savedAt    uint64
 
 	candidates  map[id]*candidate
 	assignments map[id]*assignment
 	idle        bool // the last step found no service
-	vacated     bool // this step gave up a seat, which the next step fills
+	vacatedSeat bool // this step left a service, so that the next step can enrol in another
 
-	elapsed func() uint64 // monotonic clock in ms
-	process *heartbeat
-	brokers map[brokerInfo]*brokerWatch
+	elapsedMS        func() uint64 // monotonic clock in ms
+	processHeartbeat *heartbeat
+	brokers          map[brokerInfo]*brokerWatch
 
-	// spawn starts a subscription or a heartbeat in tasks.
+	// spawn runs a subscription or a heartbeat in a goroutine that belongs to the wait group verifier.tasks.
 	spawn func(context.Context, func(context.Context)) context.CancelFunc
 	tasks sync.WaitGroup
 }
@@ -91,12 +94,12 @@ func (v *Verifier) Run(ctx context.Context) error {
 	}
 	w.log.Info("verifying camera services", "account", w.account.Number)
 	ctx, cancel := context.WithCancel(ctx)
-	w.spawn(ctx, w.process.watchProcess)
-	err = repeatEvery(ctx, probeMS*time.Millisecond, func() error {
+	w.spawn(ctx, w.processHeartbeat.watchProcess)
+	err = repeatEvery(ctx, probeIntervalMS*time.Millisecond, func() error {
 		if err := w.step(ctx); err != nil || !w.idle {
 			return err
 		}
-		return sleep(ctx, idlePoll)
+		return sleep(ctx, idlePollInterval)
 	})
 	cancel()
 	w.tasks.Wait()
@@ -115,18 +118,18 @@ func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
 		brokers: make(map[brokerInfo]*brokerWatch),
 	}
 	w.spawn = func(ctx context.Context, run func(context.Context)) context.CancelFunc {
-		return background(ctx, &w.tasks, run)
+		return runInBackground(ctx, &w.tasks, run)
 	}
-	if w.party, err = newParty(ctx, v.Portal, v.Key, v.Device, "", orSilent(v.Logger)); err != nil {
+	if w.party, err = newParty(ctx, v.Portal, v.Key, v.Device, "", loggerOrDiscard(v.Logger)); err != nil {
 		return nil, err
 	}
-	w.cameras, w.foreignDevices, w.elapsed = true, v.Device == market.ID{}, stopwatch()
-	w.process = newHeartbeat(w.elapsed)
+	w.servesCameras, w.usesForeignDevices, w.elapsedMS = true, v.Device == market.ID{}, newStopwatch()
+	w.processHeartbeat = newHeartbeat(w.elapsedMS)
 	if err := w.chooseMechanisms(ctx); err != nil {
 		return nil, err
 	}
 	if slices.Contains(w.mechanisms, market.Voting) {
-		w.retain = w.staked
+		w.keepAfterSale = w.hasStake
 	}
 	if w.records, err = openPersistentList[observation](v.State, "the measurements", "--state"); err != nil {
 		return nil, err
@@ -140,7 +143,7 @@ func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
 
 // chooseMechanisms determines the mechanisms that the account may serve.
 func (w *verifier) chooseMechanisms(ctx context.Context) error {
-	broker := w.self
+	broker := w.accountRecord
 	if w.TEEBroker != nil {
 		w.brokerKey = *w.TEEBroker
 		a, err := w.client.Account(ctx, w.brokerKey)
@@ -151,16 +154,16 @@ func (w *verifier) chooseMechanisms(ctx context.Context) error {
 			return fmt.Errorf("--tee-broker: %w", err)
 		}
 	}
-	audits, attests := slices.Contains(w.self.Roles, "auditor"), slices.Contains(broker.Roles, "teeBroker")
+	audits, attests := slices.Contains(w.accountRecord.Roles, "auditor"), slices.Contains(broker.Roles, "teeBroker")
 	for m, may := range map[market.Mechanism]bool{
 		market.Uptime: audits, market.Sampling: audits, market.TEE: audits && attests,
-		market.Voting: slices.Contains(w.self.Roles, "voter"),
+		market.Voting: slices.Contains(w.accountRecord.Roles, "voter"),
 	} {
 		if may && (w.Mechanism == 0 || w.Mechanism == m) {
 			w.mechanisms = append(w.mechanisms, m)
 		}
 	}
-	switch owner, err := w.readAccount(ctx, cmp.Or(w.owner, w.account.Number)); {
+	switch owner, err := w.readAccount(ctx, cmp.Or(w.deviceOwner, w.account.Number)); {
 	case err != nil:
 		return err
 	case !attests && (w.TEEBroker != nil || w.Mechanism == market.TEE):
@@ -168,14 +171,14 @@ func (w *verifier) chooseMechanisms(ctx context.Context) error {
 	case len(w.mechanisms) == 0:
 		return fmt.Errorf("account %d lacks the role: voting needs voter, and the other methods need auditor; "+
 			"ask a registrar for such an account", w.account.Number)
-	case w.owner != 0 && owner.Org == w.self.Org:
+	case w.deviceOwner != 0 && owner.Org == w.accountRecord.Org:
 		return fmt.Errorf("account %d belongs to organisation %d like the device's owner: use an independent account",
 			w.account.Number, owner.Org)
 	}
-	stake, err := param(ctx, w.client, market.VoterStake)
-	if slices.Contains(w.mechanisms, market.Voting) && w.self.FreeStake < max(stake, 1) {
+	stake, err := fetchParam(ctx, w.client, market.VoterStake)
+	if slices.Contains(w.mechanisms, market.Voting) && w.accountRecord.FreeStake < max(stake, 1) {
 		w.log.Warn(`too little free stake to vote; run "portal stake deposit"`,
-			"free", w.self.FreeStake, "required", max(stake, 1))
+			"free", w.accountRecord.FreeStake, "required", max(stake, 1))
 	}
 	return err
 }
@@ -184,7 +187,7 @@ func (w *verifier) chooseMechanisms(ctx context.Context) error {
 func (w *verifier) step(ctx context.Context) error {
 	list, err := w.discover(ctx)
 	if w.idle = len(list) == 0; err == nil {
-		list, err = w.choose(ctx, list)
+		list, err = w.chooseServices(ctx, list)
 	}
 	if err == nil {
 		err = w.track(ctx, list)
@@ -215,17 +218,17 @@ func (w *verifier) step(ctx context.Context) error {
 		}
 	}
 	for i := range list {
-		if s, a := &list[i], w.assignments[list[i].Service]; a.answered < s.Epoch {
+		if s, a := &list[i], w.assignments[list[i].Service]; a.nextAbstentionEpoch < s.Epoch {
 			if err := w.abstain(ctx, s, ledger.Time); err != nil {
 				return err
 			}
-			a.answered = s.Epoch
+			a.nextAbstentionEpoch = s.Epoch
 		}
 	}
-	now := w.elapsed()
-	if len(w.records.list) == 0 || now < w.saved+saveProbesMS {
+	now := w.elapsedMS()
+	if len(w.records.list) == 0 || now < w.savedAt+saveProbesMS {
 		return nil
 	}
-	w.saved = now
+	w.savedAt = now
 	return w.records.write()
 }

@@ -16,7 +16,7 @@ import (
 const (
 	// maxAssignments bounds the services that one verifier measures.
 	maxAssignments = 64
-	// enrolRetryMS is the time before a rejected enrolment, which costs a fee, is repeated.
+	// enrolRetryMS is the delay before a rejected enrolment is retried. Each attempt costs a fee.
 	enrolRetryMS = 60_000
 	// maxRevealWait is the longest time that a stopping voter waits for a reveal window.
 	maxRevealWait = 15 * time.Second
@@ -24,12 +24,12 @@ const (
 
 // candidate caches what a verifier has looked up about a service.
 type candidate struct {
-	camera      serviceCamera // zero for a hired camera
-	lacksCamera bool          // the portal has not returned the camera yet
-	independent bool          // the verifier and the client belong to different organisations
-	declined    string        // the reason that was logged last
-	enrolAfter  uint64
-	neededAt    uint64 // see rankSeats
+	camera              serviceCamera // zero for a hired camera
+	lacksCamera         bool          // the portal has not returned the camera yet
+	independent         bool          // the verifier and the client belong to different organisations
+	loggedDeclineReason string        // the reason that was logged last
+	enrolAfter          uint64
+	voterNeededAt       uint64 // the ledger time at which the service needs voters; see rankSeats
 }
 
 type serviceCamera struct {
@@ -37,8 +37,9 @@ type serviceCamera struct {
 	Resolution uint16
 }
 
-// discover returns the camera services that this account may verify, with their resolutions. A service in which
-// it has stake is included even if its camera is unknown, so that the voter still reveals, abstains and leaves.
+// discover returns the camera services that this account may verify, with their resolutions. If the account has stake
+// in a service, that service is included even if its camera is unknown. The voter can then still reveal its vote,
+// abstain and leave.
 func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 	list, _, err := w.services(ctx)
 	if err != nil {
@@ -64,7 +65,7 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 		if known[s.Service] = c; !s.Hire {
 			s.Resolution = c.camera.Resolution
 		}
-		if c.independent && s.Resolution != 0 || w.staked(&s) {
+		if c.independent && s.Resolution != 0 || w.hasStake(&s) {
 			found = append(found, s)
 		}
 	}
@@ -74,7 +75,7 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 
 func (w *verifier) lookUp(ctx context.Context, s *service) (*candidate, error) {
 	client, err := w.readAccount(ctx, s.Client)
-	c := &candidate{independent: client.Org != w.self.Org}
+	c := &candidate{independent: client.Org != w.accountRecord.Org}
 	switch {
 	case err != nil || s.Hire:
 	case w.device != market.ID{}:
@@ -85,35 +86,37 @@ func (w *verifier) lookUp(ctx context.Context, s *service) (*candidate, error) {
 	return c, err
 }
 
-// staked reports whether the verifier has a bond or a sealed vote in a service.
-func (w *verifier) staked(s *service) bool {
-	return s.onRoster(w.account.Number) ||
+// hasStake reports whether the verifier has a bond or a sealed vote in a service.
+func (w *verifier) hasStake(s *service) bool {
+	return s.isOnRoster(w.account.Number) ||
 		slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Service == s.Service && o.Sealed })
 }
 
-// hasDuty reports whether the verifier has a duty in a service. Its limits apply only to new duties.
+// hasDuty reports whether the verifier is already committed to a service: it is enrolled, is measuring, or has stored
+// measurements. The verifier's limits do not apply to such a service.
 func (w *verifier) hasDuty(s *service) bool {
-	return s.onRoster(w.account.Number) || s.Quorum == 0 && w.assignments[s.Service] != nil ||
+	return s.isOnRoster(w.account.Number) || s.Quorum == 0 && w.assignments[s.Service] != nil ||
 		slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Service == s.Service })
 }
 
-// hasVacancy reports whether a service offers this verifier a new duty: a seat, or else a provider to measure.
+// hasVacancy reports whether the verifier could start working for a service. If the service enrols voters, the verifier
+// must be able to enrol. Any other service must have an active provider to measure.
 func (w *verifier) hasVacancy(s *service) bool {
 	if s.Quorum != 0 {
-		sold := s.Resolution == 0 || w.owner != 0 && s.Client != w.owner
-		return !sold && !s.enrolled(w.account.Number) && s.hasNextEpoch()
+		sold := s.Resolution == 0 || w.deviceOwner != 0 && s.Client != w.deviceOwner
+		return !sold && !s.isEnrolled(w.account.Number) && s.hasNextEpoch()
 	}
 	return !w.hasDuty(s) && s.Active != 0
 }
 
-// choose returns the services to verify, and enrols where that is required.
-func (w *verifier) choose(ctx context.Context, list []service) (chosen []service, err error) {
+// chooseServices returns the services to verify, and enrols where that is required.
+func (w *verifier) chooseServices(ctx context.Context, list []service) (chosen []service, err error) {
 	chosen = slices.DeleteFunc(slices.Clone(list), func(s service) bool { return !w.hasDuty(&s) })
 	w.rankSeats(ctx, list)
-	w.vacated = false
+	w.vacatedSeat = false
 	for i := range list {
 		s, c := &list[i], w.candidates[list[i].Service]
-		if !w.hasVacancy(s) || w.elapsed() < c.enrolAfter || w.vacated && s.Quorum != 0 {
+		if !w.hasVacancy(s) || w.elapsedMS() < c.enrolAfter || w.vacatedSeat && s.Quorum != 0 {
 			continue
 		}
 		reason := w.declineReason(s, len(chosen))
@@ -124,32 +127,32 @@ func (w *verifier) choose(ctx context.Context, list []service) (chosen []service
 		}
 		if reason == "" && !w.hasDuty(s) {
 			chosen = append(chosen, *s)
-		} else if reason != "" && reason != c.declined {
+		} else if reason != "" && reason != c.loggedDeclineReason {
 			w.log.Warn("not verifying: "+reason, "service", fmt.Sprintf("%x", s.Service))
 		}
-		c.declined = reason
+		c.loggedDeclineReason = reason
 	}
 	return chosen, nil
 }
 
 // declineReason returns why the verifier declines a service's terms, or "".
 func (w *verifier) declineReason(s *service, assigned int) string {
-	// Up to twice the quorum of voters share the fee, and each sends two transactions.
+	// Up to 2*Quorum voters share the service's fee, and each voter sends two transactions.
 	switch cost := uint64(w.account.Fee()) * max(4*uint64(s.Quorum), 1); {
-	case s.PanelFee < cost && s.sinceVersion7() && w.foreignDevices:
+	case s.PanelFee < cost && s.sinceVersion7() && w.usesForeignDevices:
 		return fmt.Sprintf("the fee of %d does not cover the verifiers' transaction fees of %d", s.PanelFee, cost)
 	case s.PanelFee < w.MinFee:
 		return fmt.Sprintf("the fee of %d is below --min-fee %d", s.PanelFee, w.MinFee)
 	case assigned >= maxAssignments:
 		return fmt.Sprintf("a verifier measures at most %d services", maxAssignments)
 	case s.mechanism() == market.Voting: // correct voters would disagree about a short delay, and lose stake
-		return cmp.Or(s.unverifiable(), s.delayBelow(w.MinDelay))
+		return cmp.Or(s.unverifiableReason(), s.delayDeclineReason(w.MinDelay))
 	}
-	return s.unverifiable()
+	return s.unverifiableReason()
 }
 
-// enrol checks the stake for another voting service, and takes a seat if the service has seats. It returns why it
-// declined, or "".
+// enrol checks that the voter has enough stake for one more service, and enrols if the service requires enrolment. It
+// returns the reason for declining the service, or "".
 func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (reason string, err error) {
 	votes := uint64(1)
 	for i := range chosen {
@@ -158,13 +161,13 @@ func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (rea
 		}
 	}
 	c := w.candidates[s.Service]
-	c.enrolAfter = w.elapsed() + uint64(idlePoll.Milliseconds())
-	stake, err := param(ctx, w.client, market.VoterStake)
+	c.enrolAfter = w.elapsedMS() + uint64(idlePollInterval.Milliseconds())
+	stake, err := fetchParam(ctx, w.client, market.VoterStake)
 	if err != nil {
 		return "", err
 	}
 	perService := saturatingMul(stake, 2) // a bond and a vote
-	if limit := cmp.Or(w.MaxStake, saturatingMul(perService, defaultStakes)); saturatingMul(perService, votes) > limit {
+	if limit := cmp.Or(w.MaxStake, saturatingMul(perService, defaultStakeMultiple)); saturatingMul(perService, votes) > limit {
 		return fmt.Sprintf("another stake of %d would exceed --max-stake %d", perService, limit), w.vacateSeat(ctx, s, chosen)
 	}
 	if s.Quorum == 0 {
@@ -180,21 +183,22 @@ func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (rea
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", s.Service))
 	if _, err := w.account.Send(ctx, &market.VoterEnrol{Service: market.ID(s.Service)}); err != nil {
-		c.enrolAfter = w.elapsed() + enrolRetryMS
-		return "the ledger rejected the enrolment: " + err.Error(), logRejection(orSilent(nil), "", err)
+		c.enrolAfter = w.elapsedMS() + enrolRetryMS
+		return "the ledger rejected the enrolment: " + err.Error(), logRejection(loggerOrDiscard(nil), "", err)
 	}
 	log.Info("enrolled as a voter", "bond", stake)
 	return "", nil
 }
 
-// leave gives up the verifier's seats, because a silent voter can lose its bond. It runs after ctx has ended.
+// leave withdraws the verifier from all services in which it is enrolled, because an enrolled voter that does not vote
+// can lose its bond. It runs after ctx has ended.
 func (w *verifier) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	list, err := w.discover(ctx)
 	defer w.revealPending(ctx, list)
 	for i := 0; err == nil && i < len(list); i++ {
-		if list[i].enrolled(w.account.Number) {
+		if list[i].isEnrolled(w.account.Number) {
 			if err = w.abstain(ctx, &list[i], w.clock()); err == nil {
 				_, err = w.account.Send(ctx, &market.VoterLeave{Service: market.ID(list[i].Service)})
 			}
@@ -259,9 +263,9 @@ func (w *verifier) track(ctx context.Context, list []service) error {
 			}
 			camera = o.Device
 		}
-		a.provider, a.lastSwitch, a.selected = s.Active, s.LastSwitch, w.elapsed()
+		a.provider, a.lastSwitch, a.selectedAt = s.Active, s.LastSwitch, w.elapsedMS()
 		if a.unsubscribe(); s.Active != 0 && s.Resolution != 0 {
-			a.stream = &frameStream{camera: market.ID(camera), service: market.ID(s.Service), elapsed: w.elapsed}
+			a.stream = &frameStream{camera: market.ID(camera), service: market.ID(s.Service), elapsedMS: w.elapsedMS}
 			x := a.stream
 			x.stop = w.spawn(ctx, func(ctx context.Context) { x.follow(ctx, w.party) })
 		}
@@ -286,15 +290,15 @@ func (w *verifier) trackBrokers(ctx context.Context) {
 		}
 	}
 	for at, b := range w.brokers {
-		if !used[at] && !used[brokerInfo{}] { // a new stream may be about to use it
+		if !used[at] && !used[brokerInfo{}] { // a stream that has no broker yet may be about to use this broker
 			b.stop()
 			delete(w.brokers, at)
 		}
 	}
 	for at := range used {
 		if w.brokers[at] == nil && at != (brokerInfo{}) {
-			h := newHeartbeat(w.elapsed)
-			h.last -= min(h.last, maxCoverageMS) // the stream may have stalled before this heartbeat began
+			h := newHeartbeat(w.elapsedMS)
+			h.lastBeatAt -= min(h.lastBeatAt, maxCoverageMS) // the stream may have stalled before this heartbeat began
 			watch := func(ctx context.Context) { h.watchBroker(ctx, at.address, w.restrictDial(ctx, at, nil)) }
 			w.brokers[at] = &brokerWatch{h, w.spawn(ctx, watch)}
 		}

@@ -10,28 +10,28 @@ import (
 )
 
 const (
-	// handoverGraceMS is the time that a provider may need to learn of its selection.
+	// handoverGraceMS is the time that a provider may need to detect that it has become the active provider.
 	handoverGraceMS = 2000
 	// maxCoverageMS is the longest period that one probe can count as observed.
-	maxCoverageMS = 3 * probeMS
-	// floodMessagesPerMS is a rate of messages far above what any service needs. A provider that exceeds it may cause
-	// stalls, so none is excused for floodPenaltyMS.
+	maxCoverageMS = 3 * probeIntervalMS
+	// floodMessagesPerMS is a message rate far above what any service needs. A provider that exceeds this rate may itself
+	// be causing stalls. For the next floodPenaltyMS, stalls therefore do not excuse its missing or late frames.
 	floodMessagesPerMS = 2
 	floodPenaltyMS     = 10_000
 )
 
-// assignment is a verifier's state for one service. Times are in ms of verifier.elapsed.
+// assignment is a verifier's state for one service. Its times are values of the clock verifier.elapsedMS.
 type assignment struct {
 	stream *frameStream // nil until a camera is known
-	// provider is the active provider, and selected is when this verifier observed its selection. lastSwitch, the epoch
-	// of that selection, distinguishes repeated selections of one provider.
-	provider, selected uint64
-	lastSwitch         uint32
-	// lastValid is the time of the last probe that was not discarded.
-	lastProbe, lastValid uint64
-	floodedUntil         uint64
-	// answered is the first epoch that may still need an abstention.
-	answered uint32
+	// provider is the active provider, and selectedAt is when this verifier observed its selection. lastSwitch is the
+	// epoch of that selection, which distinguishes repeated selections of one provider.
+	provider, selectedAt uint64
+	lastSwitch           uint32
+	// lastValidProbeAt is the time of the last probe that was not discarded.
+	lastProbeAt, lastValidProbeAt uint64
+	floodedUntil                  uint64
+	// nextAbstentionEpoch is the first epoch that may still need an abstention.
+	nextAbstentionEpoch uint32
 }
 
 // brokerWatch is the heartbeat that all streams at one broker share.
@@ -40,18 +40,18 @@ type brokerWatch struct {
 	stop context.CancelFunc
 }
 
-// probe is the state of a stream at one moment.
+// probe is the result of one check of a stream's latest frame.
 type probe struct {
 	frame *feed.Frame // nil if none arrived in time
-	// If the frame is missing or late, waited is the period that exceeded limitMS.
-	waited  span
-	limitMS uint64
+	// waitPeriod is the time spent waiting for the frame. The frame is missing or late if that period exceeds limitMS.
+	waitPeriod span
+	limitMS    uint64
 }
 
 func (a *assignment) probe(s *service, x *streamState, now uint64) probe {
 	f, gap := &x.frames.Latest, maxGap(s.frameInterval())
-	if f.Image == nil || x.lastFrameAt < a.selected || x.lastFrameAt+gap < now {
-		return probe{nil, span{max(x.lastFrameAt, a.selected+handoverGraceMS), now}, gap}
+	if f.Image == nil || x.lastFrameAt < a.selectedAt || x.lastFrameAt+gap < now {
+		return probe{nil, span{max(x.lastFrameAt, a.selectedAt+handoverGraceMS), now}, gap}
 	}
 	return probe{f, span{x.lastFrameAt - min(x.lastFrameAt, span{f.Captured, f.Arrived}.length()), x.lastFrameAt}, uint64(s.DelayMS)}
 }
@@ -63,48 +63,50 @@ const (
 	noExcuse excuse = iota
 	// provenStall is a stall that the provider does not control. The probe is discarded.
 	provenStall
-	// doubtfulStall is a stall of a broker that the provider chose, and may operate.
+	// doubtfulStall is a stall that the provider could have faked, because the provider chose the broker and may operate
+	// it.
 	doubtfulStall
 )
 
-// trusts reports whether stalls of the broker are outside the provider's control: either the client chose the broker,
-// or it belongs to this verifier's portal. In the second case the camera must not have moved, because a move causes
-// reconnections at any broker.
-func (w *verifier) trusts(s *service, x *streamState) bool {
+// trustsBroker reports whether stalls of the broker are outside the provider's control: either the client chose the
+// broker, or it belongs to this verifier's portal. In the second case the camera must not have moved, because a move
+// causes reconnections at any broker.
+func (w *verifier) trustsBroker(s *service, x *streamState) bool {
 	return !s.Hire || w.ownBrokers.contains(x.broker) && !x.moved
 }
 
-// excuseFor examines a probe whose frame is missing or late. A stall excuses no more delay than its length.
+// excuseFor determines whether a stall explains why a probe's frame is missing or late. A stall can explain a delay
+// only up to the stall's own length.
 func (w *verifier) excuseFor(s *service, x *streamState, p probe) excuse {
-	if !w.clockSteady() { // ledger time stands still, so the parties' clocks differ
+	if !w.isClockSteady() { // ledger time stands still, so the parties' clocks differ
 		return provenStall
 	}
 	if p.frame != nil && p.frame.Captured > p.frame.Arrived {
 		return noExcuse
 	}
-	if w.process.explains(p.waited, p.limitMS) {
+	if w.processHeartbeat.stallsExplainDelay(p.waitPeriod, p.limitMS) {
 		return provenStall
 	}
 	if p.frame == nil {
-		p.waited[0] = max(p.waited[0], x.subscribedAt)
+		p.waitPeriod[0] = max(p.waitPeriod[0], x.subscribedAt)
 	}
 	sold := !s.Hire && x.owner != 0 && x.owner != s.Client
-	settled := !sold && x.lookupErr == nil && w.elapsed() >= x.graceUntil
+	settled := !sold && x.lookupErr == nil && w.elapsedMS() >= x.graceUntil
 	switch b := w.brokers[x.broker]; {
-	case settled && b != nil && x.listening && !b.explains(p.waited, p.limitMS):
+	case settled && b != nil && x.listening && !b.stallsExplainDelay(p.waitPeriod, p.limitMS):
 		return noExcuse
-	case w.trusts(s, x):
+	case w.trustsBroker(s, x):
 		return provenStall
 	}
 	return doubtfulStall
 }
 
-// recheckCamera reads the camera's record if the next probe may find no frame, because the provider may have followed
-// a move that the stream has not noticed yet.
+// recheckCamera rereads the camera's ledger record if the next probe is likely to find no frame. The camera may have
+// moved to another broker, and the provider may have switched before this verifier did.
 func (w *verifier) recheckCamera(ctx context.Context, s *service) {
 	a, silent := w.assignments[s.Service], false
 	if x := a.stream; x != nil {
-		x.update(func() { silent = x.owner != 0 && a.probe(s, &x.streamState, w.elapsed()+stallMS).frame == nil })
+		x.update(func() { silent = x.owner != 0 && a.probe(s, &x.streamState, w.elapsedMS()+stallMS).frame == nil })
 	}
 	if silent {
 		if d, err := deviceOf(ctx, w.client, a.stream.camera); err == nil {
@@ -119,26 +121,27 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 	if a.stream == nil || s.Active == 0 || s.Epoch == s.Epochs || ledgerTime >= s.epochStart(s.Epoch+1) {
 		return
 	}
-	now := w.elapsed() // read before x.take, so that a pause between the two calls cannot make the frame look older
-	x := a.stream.take()
-	if x.messages > floodMessagesPerMS*(now-a.lastProbe+probeMS) {
+	now := w.elapsedMS() // read before x.take, so that a pause between the two calls cannot make the frame look older
+	x := a.stream.takeState()
+	if x.messageCount > floodMessagesPerMS*(now-a.lastProbeAt+probeIntervalMS) {
 		a.floodedUntil = now + floodPenaltyMS
 	}
-	a.lastProbe = now
+	a.lastProbeAt = now
 	flooded := now < a.floodedUntil
-	// the verifier's own connection may have caused the silence before the interruption
-	if x.interrupted && !flooded && w.trusts(s, &x) {
+	// The connection was lost, and may have been dead for some time before. Discard the observations that end without a
+	// frame, because the provider may not be at fault.
+	if x.interrupted && !flooded && w.trustsBroker(s, &x) {
 		w.records.list = slices.DeleteFunc(w.records.list, func(o observation) bool {
-			return o.Service == s.Service && o.silent && !o.Sealed
+			return o.Service == s.Service && o.lastProbeEmpty && !o.Sealed
 		})
 	}
 	p := a.probe(s, &x, now)
 	// the camera is revoked, or its first frame is not due yet
-	if x.revoked || p.frame == nil && p.waited.length() <= p.limitMS {
+	if x.revoked || p.frame == nil && p.waitPeriod.length() <= p.limitMS {
 		return
 	}
 	why := noExcuse
-	if !flooded && (p.frame == nil || late(p.frame, s.DelayMS)) {
+	if !flooded && (p.frame == nil || isLate(p.frame, s.DelayMS)) {
 		why = w.excuseFor(s, &x, p)
 	}
 	if why != noExcuse && p.frame != nil && inspectFrame(p.frame, s.Resolution, 0).Good == 0 {
@@ -147,15 +150,16 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 	if why == provenStall {
 		return
 	}
-	if o := w.recordOf(s, a, ledgerTime-min(ledgerTime, now-a.selected)); !o.Sealed {
-		o.ObservedMS += min(now-a.lastValid, maxCoverageMS)
-		o.probe(s, p.frame, why == doubtfulStall)
-		o.Blind = o.Blind || why == doubtfulStall && x.blockedLocally()
+	if o := w.recordOf(s, a, ledgerTime-min(ledgerTime, now-a.selectedAt)); !o.Sealed {
+		o.ObservedMS += min(now-a.lastValidProbeAt, maxCoverageMS)
+		o.addProbe(s, p.frame, why == doubtfulStall)
+		o.Blind = o.Blind || why == doubtfulStall && x.isBlockedLocally()
 	}
-	a.lastValid = now
+	a.lastValidProbeAt = now
 }
 
-// recordOf returns the record of the running epoch. selected is the ledger time at which the handover was observed.
+// recordOf returns the observation for the running epoch, and creates it if necessary. The parameter selected is the
+// ledger time at which the verifier saw the provider become active.
 func (w *verifier) recordOf(s *service, a *assignment, selected uint64) *observation {
 	i := slices.IndexFunc(w.records.list, func(o observation) bool {
 		return o.Service == s.Service && o.Epoch == s.Epoch && o.Provider == s.Active

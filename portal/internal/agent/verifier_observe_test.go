@@ -21,16 +21,16 @@ type probeRig struct {
 	terms  service
 	stream frameStream
 	broker *heartbeat
-	ms     uint64
+	nowMS  uint64
 }
 
 func newProbeRig(ownBroker bool) *probeRig {
 	r := &probeRig{terms: service{Active: 3, EpochMS: 60_000, Epochs: 1, DelayMS: 500, Resolution: 240, Hire: true}}
-	elapsed := func() uint64 { return r.ms }
+	elapsed := func() uint64 { return r.nowMS }
 	r.broker, r.stream.listening = newHeartbeat(elapsed), true
 	r.verifier = &verifier{
 		party: new(party), records: new(persistentList[observation]), assignments: map[id]*assignment{{}: {stream: &r.stream}},
-		elapsed: elapsed, process: newHeartbeat(elapsed),
+		elapsedMS: elapsed, processHeartbeat: newHeartbeat(elapsed),
 		brokers: map[brokerInfo]*brokerWatch{{}: {heartbeat: r.broker}},
 	}
 	if ownBroker {
@@ -39,12 +39,13 @@ func newProbeRig(ownBroker bool) *probeRig {
 	return r
 }
 
-// advance lets the heartbeats beat until a time, except during their stalls.
+// advance moves the clock to the given time. Meanwhile it records the heartbeats of the broker and the process, except
+// during the given stalls.
 func (r *probeRig) advance(to uint64, broker, process span) {
-	for r.ms < to {
-		r.ms += 100
-		for h, stall := range map[*heartbeat]span{r.broker: broker, r.process: process} {
-			if r.ms <= stall[0] || r.ms >= stall[1] {
+	for r.nowMS < to {
+		r.nowMS += 100
+		for h, stall := range map[*heartbeat]span{r.broker: broker, r.processHeartbeat: process} {
+			if r.nowMS <= stall[0] || r.nowMS >= stall[1] {
 				h.beat(false)
 			}
 		}
@@ -80,30 +81,30 @@ func TestStallsVoidOnlyWhatTheyExplain(t *testing.T) {
 	} {
 		r := newProbeRig(!c.foreign)
 		r.advance(30_000, c.broker, c.process)
-		r.stream.frames.Latest, r.stream.lastFrameAt, r.stream.messages = c.frame, c.frame.Arrived, c.messages
+		r.stream.frames.Latest, r.stream.lastFrameAt, r.stream.messageCount = c.frame, c.frame.Arrived, c.messages
 		r.stream.moved = c.moved
-		r.observe(&r.terms, r.ms)
+		r.observe(&r.terms, r.nowMS)
 		require.Equal(t, c.want, append(r.records.list, observation{})[0].findings(), name)
 	}
 }
 
 func TestVerifierDoesNotBlameTheProviderForItsOwnOutage(t *testing.T) {
 	r := newProbeRig(true)
-	for r.ms < 15_000 {
-		r.advance(r.ms+probeMS, span{}, span{})
-		r.observe(&r.terms, r.ms)
+	for r.nowMS < 15_000 {
+		r.advance(r.nowMS+probeIntervalMS, span{}, span{})
+		r.observe(&r.terms, r.nowMS)
 	}
 	require.Equal(t, Findings{Missing: 2}, r.records.list[0].findings(), "not in the grace time")
-	require.False(t, r.records.list[0].conclusive())
+	require.False(t, r.records.list[0].isConclusive())
 	r.stream.listening, r.stream.interrupted = false, true
-	r.observe(&r.terms, r.ms)
+	r.observe(&r.terms, r.nowMS)
 	require.Empty(t, r.records.list)
 }
 
 func TestDoubtfulStallsEarnNothingAndFailWhenTheyPersist(t *testing.T) {
 	s := newCameraFixture(t, 6, market.Uptime)
 	s.tick(80_000) // epochs 0 and 1 have no verdict
-	w := s.scripted(2, new(uint64))
+	w := s.startScriptedVerifier(2, new(uint64))
 	defer w.records.close()
 	for _, c := range []struct {
 		epoch   uint32
@@ -115,7 +116,7 @@ func TestDoubtfulStallsEarnNothingAndFailWhenTheyPersist(t *testing.T) {
 		{1, Findings{Good: 15, Late: 5, Doubtful: 1}, true},
 		{2, Findings{Good: 15, Late: 5, Doubtful: 5}, true},
 	} {
-		reason, err := w.inconclusive(t.Context(), &service{Hire: true, UptimeBps: 9000}, &observation{
+		reason, err := w.inconclusiveReason(t.Context(), &service{Hire: true, UptimeBps: 9000}, &observation{
 			Device: id(s.cameras[3]), Service: id(s.service), Epoch: c.epoch, Provider: 3, Probes: 20, Total: c.total,
 		})
 		require.NoError(t, err)
@@ -129,7 +130,7 @@ func TestHeartbeatFollowsABroker(t *testing.T) {
 	h := newHeartbeat(func() uint64 { return now.Add(1) })
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	defer background(t.Context(), &tasks, func(ctx context.Context) { h.watchBroker(ctx, s.broker.Address) })()
+	defer runInBackground(t.Context(), &tasks, func(ctx context.Context) { h.watchBroker(ctx, s.broker.Address) })()
 	testenv.Eventually(t, "three beats", func() bool { return now.Load() > 3 })
-	require.Empty(t, h.since(reconnectGraceMS+1), "the connection lasts")
+	require.Empty(t, h.stallsSince(reconnectGraceMS+1), "the connection lasts")
 }

@@ -19,8 +19,8 @@ type Findings struct {
 	Late          uint64 `json:"late"`
 	// DelayMS is the longest delay of a good frame.
 	DelayMS uint16 `json:"delayMs"`
-	// Invalid counts the Missing probes whose frame was not an image. Doubtful counts the Missing and Late probes that
-	// coincided with a stall of a broker that the provider chose.
+	// Invalid is the part of Missing in which the frame was not an image. Doubtful is the part of Missing and Late that
+	// coincided with a suspicious broker stall. A stall is suspicious if the provider chose the broker.
 	Invalid  uint64 `json:"invalid,omitempty"`
 	Doubtful uint64 `json:"doubtful,omitempty"`
 }
@@ -32,8 +32,8 @@ func (f *Findings) add(x Findings) {
 	}
 }
 
-// goodOf scales the share of good probes to a total, rounding down.
-func (f *Findings) goodOf(total uint64) uint64 {
+// scaleGoodShare returns total multiplied by the fraction of good probes, rounded down.
+func (f *Findings) scaleGoodShare(total uint64) uint64 {
 	return f.Good * total / max(1, f.Good+f.Missing+f.LowResolution+f.Late)
 }
 
@@ -56,7 +56,7 @@ func (f *Findings) cause() market.Cause {
 // nothing.
 func frameDelay(f *feed.Frame) uint64 { return max(f.Arrived, f.Captured) - min(f.Arrived, f.Captured) }
 
-func late(f *feed.Frame, maxDelay uint16) bool {
+func isLate(f *feed.Frame, maxDelay uint16) bool {
 	return maxDelay != 0 && frameDelay(f) > uint64(maxDelay)
 }
 
@@ -70,7 +70,7 @@ func inspectFrame(f *feed.Frame, minLines, maxDelay uint16) Findings {
 		return Findings{Missing: 1, Invalid: 1}
 	case lines < minLines:
 		return Findings{LowResolution: 1}
-	case late(f, maxDelay):
+	case isLate(f, maxDelay):
 		return Findings{Late: 1}
 	}
 	return Findings{Good: 1, DelayMS: uint16(min(frameDelay(f), math.MaxUint16))}
@@ -82,27 +82,27 @@ type observation struct {
 	Service  id     `json:"service"`
 	Epoch    uint32 `json:"epoch"`
 	Provider uint64 `json:"provider"`
-	// TurnMS is the provider's part of the epoch, and ObservedMS the part of that which the probes cover.
+	// TurnMS is how long the provider was active in the epoch. ObservedMS is the part of TurnMS that the probes cover.
 	TurnMS     uint64 `json:"turnMs"`
 	ObservedMS uint64 `json:"observedMs"`
 	Probes     uint64 `json:"probes"`
-	// Sampling fills Sample; the other mechanisms fill Total.
+	// The mechanism market.Sampling stores its results in Sample. All other mechanisms use Total.
 	Total  Findings   `json:"total"`
 	Sample []Findings `json:"sample,omitempty"`
 	// Evidence is a hash chain over the inspected frames.
 	Evidence hash `json:"evidence"`
 	// Sealed means that a vote may have been committed, so the record must not change.
 	Sealed bool `json:"sealed"`
-	// Blind means that the verifier could not locate or would not dial the broker during a doubtful probe.
+	// Blind is set if a frame was missing or late while the verifier could not locate the broker or refused to dial it.
 	Blind bool `json:"blind,omitempty"`
 
-	silent    bool // the last probe found no frame
-	committed bool
+	lastProbeEmpty bool // the last probe found no frame
+	committed      bool
 }
 
-// probe records a frame. Sampling keeps a uniform sample of the probes (reservoir sampling), which the provider cannot
-// predict, and decodes only the frames that enter it.
-func (o *observation) probe(s *service, f *feed.Frame, doubtful bool) {
+// addProbe records the result of checking a frame. With the sampling mechanism, it keeps a uniform random sample of the
+// probes (reservoir sampling), which the provider cannot predict. Only the sampled frames are then decoded.
+func (o *observation) addProbe(s *service, f *feed.Frame, doubtful bool) {
 	inspect := func() Findings {
 		x := inspectFrame(f, s.Resolution, s.DelayMS)
 		if doubtful {
@@ -111,7 +111,7 @@ func (o *observation) probe(s *service, f *feed.Frame, doubtful bool) {
 		return x
 	}
 	o.Probes++
-	o.silent = f == nil
+	o.lastProbeEmpty = f == nil
 	switch i := rand.Uint64N(o.Probes); {
 	case s.mechanism() != market.Sampling:
 		o.Total.add(inspect())
@@ -135,5 +135,5 @@ func (o *observation) findings() Findings {
 	return sum
 }
 
-// conclusive reports whether the probes cover at least half of the provider's turn.
-func (o *observation) conclusive() bool { return o.Probes > 0 && 2*o.ObservedMS >= o.TurnMS }
+// isConclusive reports whether the probes cover at least half of the provider's active time in the epoch.
+func (o *observation) isConclusive() bool { return o.Probes > 0 && 2*o.ObservedMS >= o.TurnMS }

@@ -17,14 +17,15 @@ import (
 
 const (
 	fullQuality = 10_000
-	// doubtfulEpochs is the number of consecutive epochs for which a broker that the provider chose may stall.
-	doubtfulEpochs = 2
+	// maxDoubtfulEpochs applies if the provider chose the broker. It is the number of consecutive epochs that may go
+	// without a verdict because that broker stalled. Further stalls count against the provider.
+	maxDoubtfulEpochs = 2
 )
 
-// These reasons for a missing verdict are in the provider's control.
+// These are the reasons for a missing verdict that the provider itself can cause.
 const (
-	reasonBlind   = "this verifier's portal lacks the camera's description, or that names a local or private broker"
-	reasonStalled = "the broker that the provider chose has stalled"
+	reasonNoUsableBroker = "this verifier's portal lacks the camera's description, or that names a local or private broker"
+	reasonStalled        = "the broker that the provider chose has stalled"
 )
 
 // openVerdict is the ledger's record of an epoch that has ended.
@@ -43,7 +44,8 @@ func (w *verifier) verdictOn(ctx context.Context, o *observation) (j openVerdict
 	return j, err
 }
 
-// conclude reports on an observation once its epoch has ended. done means that the record is no longer needed.
+// conclude reports on an observation once its epoch has ended. The result done is true if the observation can be
+// deleted.
 func (w *verifier) conclude(ctx context.Context, s *service, o *observation, now uint64) (done bool, err error) {
 	m := s.mechanism()
 	if o.Epoch >= s.Epoch || m == market.Uptime && o.Epoch > s.Judged { // uptime reports must be in order
@@ -57,10 +59,10 @@ func (w *verifier) conclude(ctx context.Context, s *service, o *observation, now
 		return true, nil
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", o.Service), "epoch", o.Epoch)
-	switch reason, err := w.inconclusive(ctx, s, o); {
+	switch reason, err := w.inconclusiveReason(ctx, s, o); {
 	case err != nil:
 		return false, err
-	case (reason == reasonBlind || reason == reasonStalled) && s.sinceVersion7() && m != market.Voting:
+	case (reason == reasonNoUsableBroker || reason == reasonStalled) && s.sinceVersion7() && m != market.Voting:
 		log.Warn("reporting the provider as unreachable: " + reason)
 		_, err := w.account.Send(ctx, &market.VerdictAbstain{Service: market.ID(o.Service), Epoch: o.Epoch})
 		return true, logRejection(log, "the ledger rejected the abstention", err)
@@ -74,7 +76,7 @@ func (w *verifier) conclude(ctx context.Context, s *service, o *observation, now
 			return false, nil
 		}
 	} else {
-		_, err = w.account.Send(ctx, w.report(s, o, w.reportable(ctx, f.cause())))
+		_, err = w.account.Send(ctx, w.buildReport(s, o, w.reportableCause(ctx, f.cause())))
 	}
 	if err != nil {
 		return true, logRejection(log, "the ledger rejected the report", err)
@@ -85,8 +87,8 @@ func (w *verifier) conclude(ctx context.Context, s *service, o *observation, now
 	return true, nil
 }
 
-// inconclusive returns why an observation supports no verdict, or "".
-func (w *verifier) inconclusive(ctx context.Context, s *service, o *observation) (string, error) {
+// inconclusiveReason returns why an observation supports no verdict, or "".
+func (w *verifier) inconclusiveReason(ctx context.Context, s *service, o *observation) (string, error) {
 	if o.Sealed {
 		return "", nil
 	}
@@ -96,19 +98,20 @@ func (w *verifier) inconclusive(ctx context.Context, s *service, o *observation)
 		return "", err
 	case !s.Hire && (d.Revoked || d.Owner != s.Client):
 		return "the provider cannot publish, because the device was sold or revoked", nil
-	// an epoch that was flawless until the revocation is paid
-	case d.Revoked && f.Good > 0 && f.goodOf(fullQuality) == fullQuality:
-	case !o.conclusive():
+	// If the device was revoked, the epoch is still paid, provided that all probes until then were good.
+	case d.Revoked && f.Good > 0 && f.scaleGoodShare(fullQuality) == fullQuality:
+	case !o.isConclusive():
 		return "valid probes cover less than half of the provider's turn", nil
 	}
-	// The provider may have faked doubtful stalls, so they earn nothing. They cost stake only if they persist.
+	// The provider may have faked the stalls of a broker that it chose, so an epoch that depends on them is not paid. The
+	// provider is slashed only if these stalls persist.
 	if f.Doubtful == 0 {
 		return "", nil
 	}
-	tolerated, err := param(ctx, w.client, market.SampleC)
+	tolerated, err := fetchParam(ctx, w.client, market.SampleC)
 	passes := func(f Findings) bool {
 		if k := uint64(s.SampleK); s.mechanism() == market.Sampling {
-			return k-f.goodOf(k) <= tolerated
+			return k-f.scaleGoodShare(k) <= tolerated
 		}
 		return s.verdictFor(f) == market.Pass
 	}
@@ -117,9 +120,9 @@ func (w *verifier) inconclusive(ctx context.Context, s *service, o *observation)
 		return "", err
 	}
 	if o.Blind {
-		return reasonBlind, nil
+		return reasonNoUsableBroker, nil
 	}
-	for back := uint32(1); back <= doubtfulEpochs; back++ {
+	for back := uint32(1); back <= maxDoubtfulEpochs; back++ {
 		var j openVerdict
 		if back <= o.Epoch {
 			if j, err = w.verdictOn(ctx, &observation{Service: o.Service, Epoch: o.Epoch - back}); err != nil && !isNotFound(err) {
@@ -157,19 +160,19 @@ func (w *verifier) abstain(ctx context.Context, s *service, now uint64) error {
 
 // commitEnd returns the end of an epoch's commit window.
 func (w *verifier) commitEnd(ctx context.Context, s *service, epoch uint32) (uint64, error) {
-	tenths, err := param(ctx, w.client, market.CommitTenths)
+	tenths, err := fetchParam(ctx, w.client, market.CommitTenths)
 	return s.epochStart(epoch+1) + uint64(s.EpochMS)*tenths/10, err
 }
 
 func (s *service) verdictFor(f Findings) market.Verdict {
-	if f.goodOf(fullQuality) < uint64(s.UptimeBps) {
+	if f.scaleGoodShare(fullQuality) < uint64(s.UptimeBps) {
 		return market.Fail
 	}
 	return market.Pass
 }
 
-// report builds the transaction of a mechanism with a single reporter.
-func (w *verifier) report(s *service, o *observation, cause market.Cause) market.Payload {
+// buildReport builds the report transaction for the mechanisms that need no vote: uptime, sampling and attestation.
+func (w *verifier) buildReport(s *service, o *observation, cause market.Cause) market.Payload {
 	service, f := market.ID(s.Service), o.findings()
 	var delay uint16
 	if s.DelayMS != 0 {
@@ -178,25 +181,26 @@ func (w *verifier) report(s *service, o *observation, cause market.Cause) market
 	switch s.mechanism() {
 	case market.Sampling: // an incomplete sample is scaled up to SampleK
 		return &market.SampleReport{
-			Service: service, Epoch: o.Epoch, K: s.SampleK, Fails: s.SampleK - uint16(f.goodOf(uint64(s.SampleK))),
+			Service: service, Epoch: o.Epoch, K: s.SampleK, Fails: s.SampleK - uint16(f.scaleGoodShare(uint64(s.SampleK))),
 			EvidenceRoot: market.Hash(o.Evidence), DelayMS: delay, Cause: cause,
 		}
 	case market.TEE:
 		return w.attest(&market.AttestedVerdict{
-			Service: service, Epoch: o.Epoch, Verdict: s.verdictFor(f), QBucket: uint16(f.goodOf(fullQuality)),
+			Service: service, Epoch: o.Epoch, Verdict: s.verdictFor(f), QBucket: uint16(f.scaleGoodShare(fullQuality)),
 			Measurement: market.Hash(s.SpecHash), DelayMS: delay, Cause: cause,
 		})
 	}
 	total := uint64(s.EpochMS)
 	return &market.UptimeReport{
-		Service: service, Epoch: o.Epoch, UpMS: f.goodOf(total), TotalMS: total, DelayMS: delay, Cause: cause,
+		Service: service, Epoch: o.Epoch, UpMS: f.scaleGoodShare(total), TotalMS: total, DelayMS: delay, Cause: cause,
 	}
 }
 
-// attest signs a verdict as an enclave and its broker would. This is a simulation: no hardware protects the keys or
-// the check. Each service has its own enclave, so the epoch serves as the monotonic counter, also after a restart.
+// attest signs a verdict with the keys of an enclave and of the TEE broker that certifies the enclave. This is a
+// simulation: no hardware protects the keys or the check. Each service has its own enclave, so the epoch serves as the
+// monotonic counter, also after a restart.
 func (w *verifier) attest(p *market.AttestedVerdict) *market.AttestedVerdict {
-	scheme, seed := auth.RealApp(), w.derive(fmt.Sprintf("simulated enclave %x", p.Service))
+	scheme, seed := auth.RealApp(), w.deriveSecret(fmt.Sprintf("simulated enclave %x", p.Service))
 	p.Enclave, p.Counter = scheme.Public(seed), uint64(p.Epoch)+1
 	message := market.EnclaveMessage(p.Service, p.Epoch, p.Counter, p.Verdict, p.QBucket, p.Measurement)
 	if p.DelayMS != 0 {
@@ -207,8 +211,8 @@ func (w *verifier) attest(p *market.AttestedVerdict) *market.AttestedVerdict {
 	return p
 }
 
-// derive returns a secret that depends only on the account's key and a purpose.
-func (w *verifier) derive(purpose string) [32]byte {
+// deriveSecret returns a secret that depends only on the account's key and a purpose.
+func (w *verifier) deriveSecret(purpose string) [32]byte {
 	h := hmac.New(sha256.New, w.Key[:])
 	h.Write([]byte("edgebft " + purpose))
 	return [32]byte(h.Sum(nil))
@@ -218,10 +222,10 @@ func (w *verifier) derive(purpose string) [32]byte {
 func (w *verifier) vote(ctx context.Context, s *service, o *observation, now uint64) (revealed bool, err error) {
 	p := &market.VerdictReveal{
 		Service: market.ID(o.Service), Epoch: o.Epoch, Verdict: s.verdictFor(o.findings()),
-		Evidence: market.Hash(o.Evidence), Salt: w.derive(fmt.Sprintf("vote %x %d", o.Service, o.Epoch)),
+		Evidence: market.Hash(o.Evidence), Salt: w.deriveSecret(fmt.Sprintf("vote %x %d", o.Service, o.Epoch)),
 	}
 	if f := o.findings(); s.Quorum != 0 {
-		p.QBucket, p.Cause = uint16(f.goodOf(fullQuality)), f.cause()
+		p.QBucket, p.Cause = uint16(f.scaleGoodShare(fullQuality)), f.cause()
 	} else if p.Verdict == market.Pass { // before rules version 6, voters must agree on the quality
 		p.QBucket = fullQuality
 	}
@@ -244,7 +248,8 @@ func (w *verifier) vote(ctx context.Context, s *service, o *observation, now uin
 	return true, nil
 }
 
-// commit stores the record before it sends the seal, because an unrevealed vote loses its stake.
+// commit sends the commitment for a vote. It first writes the observation to disk, so that the vote can be revealed
+// after a crash. A voter loses the stake of an unrevealed vote.
 func (w *verifier) commit(ctx context.Context, o *observation, p *market.VerdictReveal) error {
 	if o.committed {
 		return nil

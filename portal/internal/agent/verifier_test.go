@@ -29,8 +29,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// cameraFixture has a camera service of account 1 with epochs of 20 s. Accounts 3 and 4 have offered, account 2 is the
-// auditor, and 5 to 7 are voters. Time passes only by tick. Since rules version 6, the cameras are hired.
+// cameraFixture has a camera service of account 1 with epochs of 20 s. Accounts 3 and 4 have made offers, account 2 is
+// the auditor, and accounts 5 to 7 are voters. Only the method tick advances time. Since rules version 6, the providers
+// offer their own cameras.
 type cameraFixture struct {
 	*deviceFixture
 	service market.ID
@@ -45,7 +46,7 @@ func newCameraFixture(t *testing.T, rules int64, m market.Mechanism) *cameraFixt
 		Chain: 7, Rules: rules, F: 1, Params: founding.Params{"panel_size": 9, "t_unbond_ms": 30_000},
 		Models: []founding.Model{{ID: founding.ID{1}, Maker: 4}},
 	}
-	if rules >= hiringRules {
+	if rules >= hiringRulesVersion {
 		f.Params["max_tick_ms"] = 0
 	}
 	for n := uint64(11); n <= 14; n++ {
@@ -67,13 +68,13 @@ func newCameraFixture(t *testing.T, rules int64, m market.Mechanism) *cameraFixt
 	s.access = &broker.Access{Ledger: s.Ledger, Key: key, Scheme: scheme, Clock: func() uint64 { return 0 }}
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	b, err := broker.New(broker.Config{Access: s.access, Listener: ln, Logger: orSilent(nil)})
+	b, err := broker.New(broker.Config{Access: s.access, Listener: ln, Logger: loggerOrDiscard(nil)})
 	require.NoError(t, err)
 	require.NoError(t, b.Start())
 	t.Cleanup(func() { _ = b.Close() })
 	s.broker = api.Broker{Address: "mqtt://" + b.Address(), Key: [32]byte(key.PublicKey().Bytes())}
 	h, err := api.New(s.Ledger, s.Cluster, api.Options{
-		Log: orSilent(nil), Reads: 1e6, Writes: 1e6, Broker: &s.broker, Things: t.TempDir(),
+		Log: loggerOrDiscard(nil), Reads: 1e6, Writes: 1e6, Broker: &s.broker, Things: t.TempDir(),
 		Live:    &api.Live{Frame: b.Frame, Now: s.access.Now, Scheme: scheme},
 		Founded: s.GenesisFile(), Genesis: sha256.Sum256(s.GenesisFile()), Cluster: s.Keys.Cluster(),
 	})
@@ -82,7 +83,7 @@ func newCameraFixture(t *testing.T, rules int64, m market.Mechanism) *cameraFixt
 	t.Cleanup(server.Close)
 	s.url = server.URL
 	require.NoError(t, s.syncDevice(1, Device{}))
-	if rules >= hiringRules {
+	if rules >= hiringRulesVersion {
 		s.device, s.cameras = market.ID{}, map[uint64]market.ID{3: s.register(3), 4: s.register(4)}
 	}
 	s.service = s.request(func(x *Service) { x.Mechanism = m })
@@ -101,8 +102,8 @@ func newCameraFixture(t *testing.T, rules int64, m market.Mechanism) *cameraFixt
 func (s *cameraFixture) register(owner uint64) market.ID {
 	key, maker, ownerKey := seedOf(100+owner), seedOf(4), seedOf(owner)
 	p := &deviceRunner{
-		Device:       &Device{Key: key, Maker: &maker, Owner: &ownerKey, Lat: 5, Lon: 5, Logger: orSilent(nil)},
-		brokerClient: brokerClient{client: client.New(s.url), log: orSilent(nil), device: market.DeviceID(auth.RealApp().Public(key))},
+		Device:       &Device{Key: key, Maker: &maker, Owner: &ownerKey, Lat: 5, Lon: 5, Logger: loggerOrDiscard(nil)},
+		brokerClient: brokerClient{client: client.New(s.url), log: loggerOrDiscard(nil), device: market.DeviceID(auth.RealApp().Public(key))},
 	}
 	require.NoError(s, p.syncToLedger(s.Context()))
 	return p.device
@@ -119,12 +120,12 @@ func (s *cameraFixture) request(edit func(*Service)) market.ID {
 	return service
 }
 
-// scripted starts a verifier without network connections. Its monotonic clock reads *now.
-func (s *cameraFixture) scripted(n uint64, now *uint64) *verifier {
+// startScriptedVerifier starts a verifier without network connections. Its monotonic clock reads *now.
+func (s *cameraFixture) startScriptedVerifier(n uint64, now *uint64) *verifier {
 	w, err := s.verifier(n).start(s.Context())
 	require.NoError(s, err)
-	w.elapsed = func() uint64 { return *now }
-	w.process = newHeartbeat(w.elapsed)
+	w.elapsedMS = func() uint64 { return *now }
+	w.processHeartbeat = newHeartbeat(w.elapsedMS)
 	w.spawn = func(context.Context, func(context.Context)) context.CancelFunc { return func() {} }
 	return w
 }
@@ -132,10 +133,10 @@ func (s *cameraFixture) scripted(n uint64, now *uint64) *verifier {
 // deliver runs a step of a scripted verifier that has just received a frame, without any stall.
 func (s *cameraFixture) deliver(w *verifier, f feed.Frame) {
 	at := brokerInfo{address: s.broker.Address, key: s.broker.Key}
-	w.process.last, w.brokers[at] = w.elapsed(), &brokerWatch{w.process, func() {}}
+	w.processHeartbeat.lastBeatAt, w.brokers[at] = w.elapsedMS(), &brokerWatch{w.processHeartbeat, func() {}}
 	if a := w.assignments[id(s.service)]; a != nil && a.stream != nil {
 		if a.stream.broker, a.stream.listening = at, true; f.Image != nil {
-			a.stream.frames.Latest, a.stream.lastFrameAt = f, w.elapsed()
+			a.stream.frames.Latest, a.stream.lastFrameAt = f, w.elapsedMS()
 		}
 	}
 	require.NoError(s, w.step(s.Context()))
@@ -191,7 +192,7 @@ func TestVerifierSlashesAndReplacesADegradedProvider(t *testing.T) {
 				})
 				for _, n := range c.accounts {
 					if running[n] == nil {
-						running[n] = s.scripted(n, &now)
+						running[n] = s.startScriptedVerifier(n, &now)
 					}
 					w := running[n]
 					s.deliver(w, frame)
@@ -241,7 +242,7 @@ func TestFramesPassOnlyFromTheActiveProviderToVerifiers(t *testing.T) {
 	p := &Provider{Portal: s.url, Key: seedOf(3), Device: s.device, Price: 30, Resolution: 360}
 	running.Go(func() error { return p.Run(ctx) })
 	testenv.Eventually(t, "a frame arrives", func() bool {
-		f := w.assignments[id(s.service)].stream.take().frames.Latest
+		f := w.assignments[id(s.service)].stream.takeState().frames.Latest
 		return inspectFrame(&f, 360, 0).Good == 1
 	})
 	cancel()

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ocpp"
 )
 
-// Car describes a simulated charge, which delivers Wh in the time Takes on the station's clock. That clock is
-// accelerated, so that the charge lasts for Real in wall-clock time.
+// Car describes a simulated charge. Wh is the energy delivered, and Takes is the duration on the station's clock. That
+// clock is accelerated: the field Real is the duration in wall-clock time.
 type Car struct {
 	Wh          uint32
 	Takes, Real time.Duration
@@ -28,8 +28,8 @@ type wallbox struct {
 	bridge *bridge
 	conn   *ocpp.Station
 
-	mu       sync.Mutex
-	register [256]uint64 // meter reading of each connector, in Wh
+	mu      sync.Mutex
+	meterWh [256]uint64 // meter reading of each connector, in Wh
 }
 
 // updatesPerCharge is how many events a charge has after its first one.
@@ -40,7 +40,9 @@ const updatesPerCharge = 10
 func (w *wallbox) run(ctx context.Context) error {
 	defer w.conn.Close()
 	b := w.bridge
-	if _, err := forEachItem(ctx, b.client, fmt.Sprintf("/v1/devices/%x/sessions?limit=500", b.ID()), func(s session) { w.advance(s.Connector, s.StopWh) }); err != nil {
+	if _, err := forEachItem(ctx, b.client, fmt.Sprintf("/v1/devices/%x/sessions?limit=500", b.ID()), func(s session) {
+		w.advanceMeter(s.Connector, s.StopWh)
+	}); err != nil {
 		return err
 	}
 	boot := ocpp.BootNotification{Reason: "PowerUp"}
@@ -68,12 +70,12 @@ func (w *wallbox) run(ctx context.Context) error {
 	return cars.Wait()
 }
 
-// advance raises a connector's meter reading to at least wh, and returns the reading.
-func (w *wallbox) advance(connector uint8, wh uint64) uint64 {
+// advanceMeter raises a connector's meter reading to at least wh, and returns the reading.
+func (w *wallbox) advanceMeter(connector uint8, wh uint64) uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.register[connector] = max(w.register[connector], wh)
-	return w.register[connector]
+	w.meterWh[connector] = max(w.meterWh[connector], wh)
+	return w.meterWh[connector]
 }
 
 // callWithRetry repeats an OCPP call until the bridge accepts it or rejects it as invalid.
@@ -116,8 +118,8 @@ func (w *wallbox) charge(ctx context.Context, s *session) error {
 	if v.Token.Status != ocpp.Accepted {
 		return nil
 	}
-	from, began := w.advance(s.Connector, 0), time.Now()
-	if s.State == active {
+	from, began := w.advanceMeter(s.Connector, 0), time.Now()
+	if s.State == sessionActive {
 		from, began = s.StartWh, time.UnixMilli(int64(s.StartTime))
 	}
 	if err := w.reportConnectorStatus(ctx, s, "Occupied", began.UTC().Truncate(time.Millisecond)); err != nil {
@@ -136,7 +138,7 @@ func (w *wallbox) charge(ctx context.Context, s *session) error {
 			e.Type, e.Trigger, sample.Context = ocpp.Ended, "EVDeparted", ocpp.End
 		}
 		wh := from + uint64(w.Wh)*uint64(step)/updatesPerCharge
-		w.advance(s.Connector, wh)
+		w.advanceMeter(s.Connector, wh)
 		sample.Value = new(float64(wh))
 		e.Transaction.ID, e.Timestamp = fmt.Sprintf("%x", s.Session), time.UnixMilli(began.UnixMilli()+w.Takes.Milliseconds()*int64(step)/updatesPerCharge).UTC()
 		e.MeterValues = []ocpp.MeterValue{{Timestamp: e.Timestamp, Samples: []ocpp.Sample{sample}}}
