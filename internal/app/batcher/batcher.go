@@ -32,9 +32,10 @@ const (
 // ErrFull is returned by Add when the queue has reached a limit.
 var ErrFull = fmt.Errorf("the queue has reached its limit of %d transactions or %d MiB", MaxQueued, MaxQueuedBytes>>20)
 
-var errResult = errors.New("the reply to a bundle does not list the results of its transactions")
+var errMalformedReply = errors.New("the reply to a bundle does not list the results of its transactions")
 
-// Format encodes several operations as one request, like the functions of package bundle and with its limits.
+// Format encodes several operations as one request. Its functions must behave like the functions of the same names in
+// package bundle, and have the same limits.
 type Format struct {
 	CanContain func(op []byte) bool
 	Encode     func(ops [][]byte) []byte
@@ -50,7 +51,8 @@ type Config struct {
 	// Instances and Forwarded configure the Window.
 	Instances []string
 	Forwarded bool
-	// CanBundle reports whether the ledger executes bundles. Until then, each sender carries a single operation.
+	// CanBundle reports whether the ledger can execute bundles yet. While it returns false, each request carries a
+	// single operation.
 	CanBundle func() bool
 	// OnCommit, if set, is called for each committed request with its view or instance, its number of operations
 	// (excluding clock ticks), and its size in bytes.
@@ -59,31 +61,31 @@ type Config struct {
 
 // Submission is a transaction or an ordered read.
 type Submission struct {
-	// Op must not change.
+	// Op is the encoded operation. The caller must not modify it after submitting it.
 	Op []byte
 	// Expired, if set, reports whether the caller has stopped waiting. An operation that expires in the queue is
 	// dropped.
 	Expired func() bool
 	// OnResult, if set, is called once for an operation that was sent.
 	OnResult func(result []byte, err error)
-	// Alone keeps the operation out of bundles.
+	// Alone makes the batcher send the operation as a separate request, never in a bundle.
 	Alone bool
-	// Tag is for the caller; see Sender.Batch.
+	// Tag is any value by which the caller identifies the submission, in [Sender.Batch] and [Batcher.Remove].
 	Tag any
 
-	tick bool
+	isTick bool
 }
 
-func (s Submission) expired() bool { return s.Expired != nil && s.Expired() }
+func (s Submission) hasExpired() bool { return s.Expired != nil && s.Expired() }
 
 // Batcher queues operations and sends them in bundles.
 type Batcher struct {
-	cfg     Config
-	window  Window
-	senders []*Sender
-	queue   []Submission // oldest first, except that a clock tick goes to the front
-	bytes   int          // total size of the queued operations
-	added   uint64
+	cfg         Config
+	window      Window
+	senders     []*Sender
+	queue       []Submission // oldest first, except that a clock tick goes to the front
+	queuedBytes int          // total size of the queued operations
+	addedCount  uint64
 }
 
 // New returns a batcher without senders.
@@ -94,16 +96,17 @@ func New(c Config) *Batcher {
 	return &Batcher{cfg: c, window: Window{Instances: c.Instances, Forwarded: c.Forwarded, LowLatency: true}}
 }
 
-// Sender has at most one request in flight.
+// Sender is a transport through which a Batcher sends requests. It has at most one request in flight.
 type Sender struct {
-	batcher *Batcher
-	send    func(op []byte)
-	batch   []Submission // empty while the sender is idle
-	size    int          // size of the request in flight, in bytes
-	sentAt  protocols.Time
+	batcher      *Batcher
+	send         func(op []byte)
+	batch        []Submission // empty while the sender is idle
+	requestBytes int          // size of the request in flight, in bytes
+	sentAt       protocols.Time
 }
 
-// AddSender adds a transport. Each call of send needs one call of Sender.Complete, in a later handler.
+// AddSender adds a transport that sends requests with the function send. For each request, the caller must call
+// [Sender.Complete] once, from a later event handler.
 func (b *Batcher) AddSender(send func(op []byte)) *Sender {
 	s := &Sender{batcher: b, send: send}
 	b.senders = append(b.senders, s)
@@ -116,38 +119,38 @@ func (s *Sender) Batch() []Submission { return s.batch }
 // Add queues an operation for Flush, or returns ErrFull.
 func (b *Batcher) Add(s Submission) error {
 	b.dropExpired()
-	if !b.cfg.Unbounded && (len(b.queue) >= MaxQueued || b.bytes+len(s.Op) > MaxQueuedBytes) {
+	if !b.cfg.Unbounded && (len(b.queue) >= MaxQueued || b.queuedBytes+len(s.Op) > MaxQueuedBytes) {
 		return ErrFull
 	}
-	b.queue, b.bytes = append(b.queue, s), b.bytes+len(s.Op)
-	b.added++
+	b.queue, b.queuedBytes = append(b.queue, s), b.queuedBytes+len(s.Op)
+	b.addedCount++
 	return nil
 }
 
 // Remove drops the queued operation that has the given Tag.
 func (b *Batcher) Remove(tag any) {
 	if i := slices.IndexFunc(b.queue, func(s Submission) bool { return s.Tag == tag }); i >= 0 {
-		b.bytes -= len(b.queue[i].Op)
+		b.queuedBytes -= len(b.queue[i].Op)
 		b.queue = slices.Delete(b.queue, i, i+1)
 	}
 }
 
 // Added returns the number of operations that Add has accepted.
-func (b *Batcher) Added() uint64 { return b.added }
+func (b *Batcher) Added() uint64 { return b.addedCount }
 
 // addTick puts a clock tick at the front of the queue, even if the queue is full, because ledger time pauses while a
 // tick is late.
 func (b *Batcher) addTick(s Submission) {
-	s.tick = true
-	b.queue, b.bytes = slices.Insert(b.queue, 0, s), b.bytes+len(s.Op)
+	s.isTick = true
+	b.queue, b.queuedBytes = slices.Insert(b.queue, 0, s), b.queuedBytes+len(s.Op)
 }
 
 // dropExpired drops the expired operations at the front of the queue, skipping over a clock tick.
 func (b *Batcher) dropExpired() {
 	for len(b.queue) > 0 {
-		if q := b.queue; q[0].tick && len(q) > 1 && q[1].expired() {
+		if q := b.queue; q[0].isTick && len(q) > 1 && q[1].hasExpired() {
 			q[0], q[1] = q[1], q[0]
-		} else if !q[0].expired() {
+		} else if !q[0].hasExpired() {
 			return
 		}
 		b.pop()
@@ -157,7 +160,7 @@ func (b *Batcher) dropExpired() {
 func (b *Batcher) pop() Submission {
 	s := b.queue[0]
 	b.queue[0] = Submission{}
-	b.queue, b.bytes = b.queue[1:], b.bytes-len(s.Op)
+	b.queue, b.queuedBytes = b.queue[1:], b.queuedBytes-len(s.Op)
 	return s
 }
 
@@ -180,28 +183,29 @@ func (b *Batcher) Flush(now protocols.Time) {
 		if limit == 0 {
 			return
 		}
-		op := b.take(s, limit)
-		s.size, s.sentAt = len(op), now
+		op := b.takeBatch(s, limit)
+		s.requestBytes, s.sentAt = len(op), now
 		b.window.Sent(now, len(s.batch))
 		s.send(op)
 	}
 }
 
-// nextBundleSize returns the number of operations for the next request. It divides the capacity of one bundle among all
-// requests in flight: a clock tick can skip the queue but not those requests, so larger requests would delay it.
+// nextBundleSize returns the number of operations for the next request. The capacity of one bundle is divided among all
+// requests in flight. Larger requests would delay a clock tick, which skips the queue but cannot overtake a request in
+// flight.
 func (b *Batcher) nextBundleSize(now protocols.Time, senders int) int {
 	maxBatch := bundle.MaxTransactions
 	if b.window.allowsOverlap(now) {
 		maxBatch /= senders
 	}
 	return b.window.NextBatchSize(now, Backlog{
-		Count: len(b.queue), Full: b.bytes >= bundle.MaxBytes, Senders: senders, MaxBatch: maxBatch,
+		Count: len(b.queue), Full: b.queuedBytes >= bundle.MaxBytes, Senders: senders, MaxBatch: maxBatch,
 	})
 }
 
-// take moves up to limit operations from the queue to a sender, and returns their request. A single operation is not
-// wrapped.
-func (b *Batcher) take(s *Sender, limit int) []byte {
+// takeBatch moves up to limit operations from the queue to a sender, and returns them encoded as one request. A single
+// operation is returned unchanged, without a bundle around it.
+func (b *Batcher) takeBatch(s *Sender, limit int) []byte {
 	s.batch = append(s.batch, b.pop())
 	ops, size := [][]byte{s.batch[0].Op}, len(s.batch[0].Op)
 	for b.dropExpired(); len(b.queue) > 0 && len(ops) < limit && b.canBundle(&s.batch[0]); b.dropExpired() {
@@ -229,13 +233,13 @@ func (s *Sender) Complete(now protocols.Time, c protocols.Completion, err error)
 		results, ok = b.cfg.Format.Results(c.Result, len(batch))
 	}
 	if err == nil && !ok {
-		err = errResult
+		err = errMalformedReply
 	}
 	if operations := len(batch); err == nil && b.cfg.OnCommit != nil {
-		if batch[0].tick {
+		if batch[0].isTick {
 			operations--
 		}
-		b.cfg.OnCommit(c.View, operations, s.size)
+		b.cfg.OnCommit(c.View, operations, s.requestBytes)
 	}
 	for i, x := range batch {
 		switch {

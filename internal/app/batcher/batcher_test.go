@@ -23,7 +23,7 @@ type fixture struct {
 	now         protocols.Time
 	bundling    bool
 	requests    [10][][]byte // operations in flight, by sender
-	results     int
+	resultCount int
 	errs        []error
 	tickResults []string
 }
@@ -61,7 +61,7 @@ func (f *fixture) submit(count int) {
 				return
 			}
 			require.Equal(f.t, op, result)
-			f.results++
+			f.resultCount++
 		}}))
 	}
 	f.Flush(f.now)
@@ -79,7 +79,7 @@ func (f *fixture) commit(sender int, view uint64) {
 	f.senders[sender].Complete(f.now, protocols.Completion{View: view, Result: result}, nil)
 }
 
-func (f *fixture) tick() {
+func (f *fixture) submitTick() {
 	c := f.TickClient()
 	c.Start(f, protocols.Boot{})
 	c.Invoke(1, []byte("tick"))
@@ -96,7 +96,7 @@ func (f *fixture) requireInFlight(want ...int) {
 	require.Equal(f.t, want, sizes)
 }
 
-var quorum = Config{Instances: []string{"quorum", "backup"}}
+var quorumConfig = Config{Instances: []string{"quorum", "backup"}}
 
 func TestBacklogIsDivided(t *testing.T) {
 	for _, c := range []struct {
@@ -110,7 +110,7 @@ func TestBacklogIsDivided(t *testing.T) {
 		{4000, 1, slices.Repeat([]int{128}, 8)},
 		{4000, 2, []int{1024}},
 	} {
-		f := newFixture(t, quorum)
+		f := newFixture(t, quorumConfig)
 		f.submit(c.queued)
 		f.commit(0, c.view)
 		f.requireInFlight(c.want...)
@@ -119,8 +119,8 @@ func TestBacklogIsDivided(t *testing.T) {
 				f.commit(i, c.view)
 			}
 		}
-		require.Equal(t, c.queued+1, f.results)
-		require.Zero(t, f.bytes)
+		require.Equal(t, c.queued+1, f.resultCount)
+		require.Zero(t, f.queuedBytes)
 	}
 }
 
@@ -145,10 +145,10 @@ func TestBundlingStartsWhenTheLedgerAllowsIt(t *testing.T) {
 }
 
 func TestTickLeadsTheNextBundleOfAFullQueue(t *testing.T) {
-	f := newFixture(t, quorum)
+	f := newFixture(t, quorumConfig)
 	f.submit(MaxQueued)
 	require.ErrorIs(t, f.Add(Submission{Op: []byte{1}}), ErrFull)
-	f.tick()
+	f.submitTick()
 	f.requireInFlight(1)
 	f.commit(0, 2)
 	require.Equal(t, "tick", string(f.requests[0][0]))
@@ -163,7 +163,7 @@ func TestExpiredOperationsFreeTheQueue(t *testing.T) {
 		require.NoError(t, f.Add(large))
 	}
 	require.ErrorIs(t, f.Add(large), ErrFull)
-	f.tick()
+	f.submitTick()
 	expired = true
 	f.submit(1)
 	require.NoError(t, f.Add(large))
@@ -173,7 +173,7 @@ func TestExpiredOperationsFreeTheQueue(t *testing.T) {
 }
 
 func TestBundlesEndAtReadsAndAtTheSizeLimit(t *testing.T) {
-	f, half, read := newFixture(t, quorum), make([]byte, bundle.MaxBytes/2), []byte("BFTMKT/read/v1")
+	f, half, read := newFixture(t, quorumConfig), make([]byte, bundle.MaxBytes/2), []byte("BFTMKT/read/v1")
 	for _, op := range [][]byte{half, half, {1}, {2}, {3}, read, {4}, {5}} {
 		require.NoError(t, f.Add(Submission{Op: op}))
 	}
@@ -184,7 +184,7 @@ func TestBundlesEndAtReadsAndAtTheSizeLimit(t *testing.T) {
 }
 
 func TestWindowReopensAfterAReconfiguration(t *testing.T) {
-	f := newFixture(t, quorum)
+	f := newFixture(t, quorumConfig)
 	f.commit(0, 4)
 	f.submit(1)
 	f.submit(400)
@@ -200,7 +200,7 @@ func TestForwardedRequestsFailIndependently(t *testing.T) {
 	f.requireInFlight(1, 2, 2)
 	f.senders[1].Complete(f.now, protocols.Completion{}, refusal)
 	f.senders[2].Complete(f.now, protocols.Completion{Result: []byte{0, 101}}, nil)
-	require.Equal(t, []error{refusal, refusal, errResult, errResult}, f.errs)
+	require.Equal(t, []error{refusal, refusal, errMalformedReply, errMalformedReply}, f.errs)
 	f.submit(40)
 	f.submit(1)
 	f.requireInFlight(1, 40, 1)

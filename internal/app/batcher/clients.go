@@ -8,7 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// AddClient adds a protocol client as a sender. The host runs the returned node in its place, and never invokes it.
+// AddClient adds a protocol client as a sender, and returns a wrapper of that client. The host must run the wrapper
+// instead of inner, and must not call the wrapper's Invoke method.
 func (b *Batcher) AddClient(inner protocols.Client) protocols.Client {
 	var last uint64
 	s := b.AddSender(func(op []byte) {
@@ -20,21 +21,21 @@ func (b *Batcher) AddClient(inner protocols.Client) protocols.Client {
 
 // Intercept returns a client that passes its completions to a function instead of to the host.
 func Intercept(inner protocols.Client, onComplete func(protocols.Time, protocols.Completion)) protocols.Client {
-	return &intercepted{inner, onComplete}
+	return &interceptedClient{inner, onComplete}
 }
 
-type intercepted struct {
+type interceptedClient struct {
 	protocols.Client
 	onComplete func(protocols.Time, protocols.Completion)
 }
 
 // Start implements protocols.Node.
-func (c *intercepted) Start(env protocols.Env, boot protocols.Boot) {
+func (c *interceptedClient) Start(env protocols.Env, boot protocols.Boot) {
 	c.Client.Start(&interceptingEnv{env, c}, boot)
 }
 
 // Bounds implements protocols.Bounded.
-func (c *intercepted) Bounds(dst []protocols.Bound) []protocols.Bound {
+func (c *interceptedClient) Bounds(dst []protocols.Bound) []protocols.Bound {
 	if b, ok := c.Client.(protocols.Bounded); ok {
 		return b.Bounds(dst)
 	}
@@ -43,7 +44,7 @@ func (c *intercepted) Bounds(dst []protocols.Bound) []protocols.Bound {
 
 type interceptingEnv struct {
 	protocols.Env
-	client *intercepted
+	client *interceptedClient
 }
 
 func (e *interceptingEnv) Complete(c protocols.Completion) { e.client.onComplete(e.Now(), c) }
@@ -63,9 +64,11 @@ func (e *interceptingEnv) QueueDelay(to protocols.NodeID) time.Duration {
 // NewState implements protocols.StateEnv.
 func (e *interceptingEnv) NewState() protocols.State { return protocols.NewState(e.Env) }
 
-// TickClient returns the client for the collector of ledger time. Its operations, one at a time, go into the next
-// request of any sender. A separate protocol client would overlap with the senders, which a Backup counts as
-// contention, so it would never return to Quorum.
+// TickClient returns the client through which the collector of clock readings submits clock ticks, one at a time. Each
+// tick goes into the next request of any sender.
+//
+// The ticks have no separate protocol client, because its requests would overlap with the senders' requests. A Backup
+// instance counts such overlap as contention, and would never switch back to the Quorum protocol.
 func (b *Batcher) TickClient() protocols.Client { return &tickClient{batcher: b} }
 
 type tickClient struct {

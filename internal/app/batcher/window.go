@@ -12,31 +12,32 @@ import (
 const (
 	// WindowSize is the maximum number of batches in flight.
 	WindowSize = 8
-	// minOverlappingBatch is the smallest batch that is sent while others are in flight, unless it is full. For fewer
-	// transactions, the messages and the disk write of a request cost more than the overlap saves.
+	// minOverlappingBatch is the minimum number of transactions in a batch that is sent while other batches are in
+	// flight. A full batch is exempt. For fewer transactions, a request's messages and disk write cost more than the
+	// overlap saves.
 	minOverlappingBatch = 32
-	// stallFactor is the multiple of the last request's latency after which the protocol is considered stalled.
+	// The protocol is considered stalled if nothing commits for stallFactor times the latency of the last request.
 	stallFactor = 4
 )
 
 // Window is the batching policy of portals and device gateways. It tracks the requests in flight, and decides when the
 // next one leaves and how large it is. The zero value is an empty window.
 type Window struct {
-	// Instances is the protocol's Entry.BaseInstances.
+	// Instances names the sub-protocols between which the protocol switches; see protocols.Entry.BaseInstances.
 	Instances []string
 	// LowLatency lets small batches overlap while few transactions are in flight.
 	LowLatency bool
-	// Forwarded means that another node is the protocol's client, and handles failovers. It may lose a request, so
-	// no request waits for another.
+	// Forwarded is set if requests go through another node, which acts as the protocol's client and handles failovers.
+	// That node may lose a request, so the window never makes one request wait for another.
 	Forwarded bool
 
-	inFlight   int            // number of transactions in flight
-	peak       int            // recent maximum of inFlight; it decays with each commit
-	view       uint64         // the latest view or instance that has committed a request
-	viewAt     protocols.Time // when that view was first reported
-	latency    time.Duration  // latency of the last committed request
-	steady     bool           // a request has committed, and the last one did not report a new view
-	progressAt protocols.Time // when a request last committed, or entered the empty window
+	inFlight       int            // number of transactions in flight
+	peakInFlight   int            // recent maximum of inFlight; it decays with each commit
+	view           uint64         // the latest view or instance that has committed a request
+	viewReportedAt protocols.Time // when that view was first reported
+	latency        time.Duration  // latency of the last committed request
+	isViewStable   bool           // set if the last committed request reported no view change
+	progressAt     protocols.Time // when a request last committed, or entered the empty window
 }
 
 // InFlight returns the number of transactions in all requests in flight.
@@ -52,12 +53,13 @@ func (w *Window) Sent(now protocols.Time, count int) {
 
 // Committed records that a view or instance has committed a request.
 func (w *Window) Committed(now, sentAt protocols.Time, count int, view uint64) {
-	w.peak = max(w.peak*15/16, w.inFlight)
+	w.peakInFlight = max(w.peakInFlight*15/16, w.inFlight)
 	w.inFlight -= count
-	w.steady = view <= w.view || w.latency == 0
-	// A later request reports an earlier instance only after a reconfiguration, which restarts the numbering.
-	if view > w.view || view < w.view && sentAt >= w.viewAt && len(w.Instances) > 0 {
-		w.view, w.viewAt = view, now
+	w.isViewStable = view <= w.view || w.latency == 0
+	// Accept a lower instance number if the request was sent after the current instance was reported. That happens only
+	// after a reconfiguration, which restarts the numbering.
+	if view > w.view || view < w.view && sentAt >= w.viewReportedAt && len(w.Instances) > 0 {
+		w.view, w.viewReportedAt = view, now
 	}
 	w.latency, w.progressAt = now.Sub(sentAt), now
 }
@@ -69,10 +71,11 @@ func (w *Window) allowsOverlap(now protocols.Time) bool {
 	}
 	// During a failover, send the backlog through one client: each additional client would have to find the new leader by
 	// itself.
-	if !w.steady || w.inFlight > 0 && now.Sub(w.progressAt) > stallFactor*w.latency {
+	if !w.isViewStable || w.inFlight > 0 && now.Sub(w.progressAt) > stallFactor*w.latency {
 		return false
 	}
-	// Replicas return to Quorum only if they see a single client.
+	// Replicas switch back to the Quorum protocol only if they see a single client, so requests must not overlap while
+	// another instance is active.
 	return !slices.Contains(w.Instances, "quorum") || w.Instances[(w.view-1)%uint64(len(w.Instances))] == "quorum"
 }
 
@@ -85,14 +88,15 @@ type Backlog struct {
 	Senders, MaxBatch int
 }
 
-// NextBatchSize returns how many transactions an idle sender may take now. It divides all open transactions evenly
-// among the senders, because one large batch among small ones would occupy only one stage of the pipeline.
+// NextBatchSize returns how many transactions an idle sender may take now. It divides the waiting and in-flight
+// transactions evenly among the senders, because one large batch among small batches would keep only one stage of the
+// pipeline busy.
 func (w *Window) NextBatchSize(now protocols.Time, b Backlog) int {
 	overlap, load, smallest := w.allowsOverlap(now), b.Count+w.inFlight, minOverlappingBatch
 	if w.LowLatency {
 		// Without the recent peak, the first transactions of a burst would occupy all senders, and the rest would have to
 		// wait and then be sent all at once.
-		load = max(load, w.peak)
+		load = max(load, w.peakInFlight)
 		smallest = min(smallest, max(load/3, 1))
 	}
 	share := min(max(load/b.Senders, smallest), b.MaxBatch)

@@ -23,10 +23,10 @@ const (
 )
 
 const (
-	// reserved is the prefix of the marketplace operations that are not transactions: bundles and ordered reads.
-	reserved = "BFTMKT/"
+	// reservedPrefix is the prefix of the marketplace operations that are not transactions: bundles and ordered reads.
+	reservedPrefix = "BFTMKT/"
 	// Domain is the prefix of a bundle.
-	Domain = reserved + "bundle/v1"
+	Domain = reservedPrefix + "bundle/v1"
 )
 
 // Is reports whether op has the prefix of a bundle.
@@ -34,7 +34,7 @@ func Is(op []byte) bool { return bytes.HasPrefix(op, []byte(Domain)) }
 
 // CanContain reports whether op may be an entry of a bundle.
 func CanContain(op []byte) bool {
-	return len(op) > 0 && len(op) < MaxBytes && !bytes.HasPrefix(op, []byte(reserved))
+	return len(op) > 0 && len(op) < MaxBytes && !bytes.HasPrefix(op, []byte(reservedPrefix))
 }
 
 // Encode returns the bundle of 2 to MaxTransactions transactions. It does not check the limits.
@@ -50,7 +50,7 @@ func Encode(transactions [][]byte) []byte {
 		if CanPack(tx) {
 			out = p.Append(append(out, 0), tx)
 		} else {
-			out = appendSized(out, tx)
+			out = appendWithLength(out, tx)
 		}
 	}
 	return out
@@ -91,7 +91,7 @@ func AppendResult(dst, result []byte) []byte {
 	if dst == nil {
 		dst = append(make([]byte, 0, 256), resultOK...)
 	}
-	return appendSized(dst, result)
+	return appendWithLength(dst, result)
 }
 
 // resultOK is the marketplace's result code 0.
@@ -111,6 +111,6 @@ func Results(result []byte, count int) (each [][]byte, ok bool) {
 	return each, true
 }
 
-func appendSized(dst, b []byte) []byte {
+func appendWithLength(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }

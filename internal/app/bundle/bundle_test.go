@@ -24,13 +24,13 @@ const payload = "0000000000000079 0000000000000005"
 
 var signature = strings.Repeat("ab", 64)
 
-func transfer(sender, expiry string) []byte {
+func encodeTransfer(sender, expiry string) []byte {
 	account := "00000000000000" + sender
 	return unhex("01 00000007 02", account, "0000000000000003 00000000000000", expiry, "00000001 0010", payload,
 		"01 00", account, signature)
 }
 
-var sampleTransactions = [][]byte{transfer("78", "10"), []byte("junk"), transfer("7a", "0f")}
+var sampleTransactions = [][]byte{encodeTransfer("78", "10"), []byte("junk"), encodeTransfer("7a", "0f")}
 
 // The expected bytes were written by hand from the description of the format.
 func TestStoredFormat(t *testing.T) {

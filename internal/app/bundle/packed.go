@@ -30,8 +30,8 @@ type word = [wordSize]byte
 // A general compressor would make sizes depend on the bytes of keys and signatures, which differ between real and
 // modelled cryptography.
 type Packer struct {
-	words  map[word]uint64
-	expiry uint64 // expiry of the previous transaction
+	words          map[word]uint64
+	previousExpiry uint64 // expiry of the previous transaction
 }
 
 // CanPack reports whether tx has the layout that a Packer needs.
@@ -58,9 +58,9 @@ func (p *Packer) Append(dst, tx []byte) []byte {
 	dst = p.appendWord(dst, shape)
 	dst = binary.AppendUvarint(dst, binary.BigEndian.Uint64(tx[senderAt:]))
 	dst = binary.AppendUvarint(dst, binary.BigEndian.Uint64(tx[nonceAt:]))
-	dst = binary.AppendVarint(dst, int64(expiry-p.expiry))
+	dst = binary.AppendVarint(dst, int64(expiry-p.previousExpiry))
 	dst = p.appendWord(dst, word(payload))
-	p.expiry = expiry
+	p.previousExpiry = expiry
 	return append(append(dst, payload[wordSize:]...), signatures[signerSize:]...)
 }
 
@@ -75,28 +75,29 @@ func (p *Packer) appendWord(dst []byte, w word) []byte {
 	return append(append(dst, 0), w[:]...)
 }
 
-// Unpacker reads the output of a Packer, and the fields between the transactions.
+// Unpacker decodes the transactions that a Packer wrote. It also reads the integers and raw bytes that the caller
+// stored between the transactions.
 type Unpacker struct {
 	// Rest is the unread input.
 	Rest []byte
 	// Malformed is set by a read that fails. All results are then meaningless.
 	Malformed bool
 
-	words  []word
-	expiry uint64 // expiry of the previous transaction
+	words          []word
+	previousExpiry uint64 // expiry of the previous transaction
 }
 
 // Transaction reads a packed transaction, and returns its original bytes.
 func (u *Unpacker) Transaction() []byte {
-	shape, sender, nonce := u.word(), u.Uvarint(), u.Uvarint()
-	u.expiry += u.Difference()
-	object := u.word()
-	// after an underflow, the length exceeds any input and Take fails
+	shape, sender, nonce := u.readWord(), u.Uvarint(), u.Uvarint()
+	u.previousExpiry += u.Difference()
+	object := u.readWord()
+	// If the subtraction underflows, the resulting length exceeds any input, so Take fails.
 	payload := u.Take(uint64(binary.BigEndian.Uint16(shape[10:])) - wordSize)
 	signatures := u.Take(uint64(binary.BigEndian.Uint16(shape[14:])))
 
 	var fields [feeAt - senderAt]byte
-	for i, v := range [...]uint64{sender, nonce, u.expiry} {
+	for i, v := range [...]uint64{sender, nonce, u.previousExpiry} {
 		binary.BigEndian.PutUint64(fields[8*i:], v)
 	}
 	return slices.Concat(shape[:6], fields[:], shape[6:12], object[:], payload, shape[12:14], fields[:8], signatures)
@@ -123,13 +124,13 @@ func (u *Unpacker) Uvarint() uint64 {
 	return v
 }
 
-// Difference reads a signed varint, modulo 2^64.
+// Difference reads a signed varint. It returns the value modulo 2^64, so that the caller can add it to a uint64.
 func (u *Unpacker) Difference() uint64 {
 	v := u.Uvarint()
 	return v>>1 ^ -(v & 1)
 }
 
-func (u *Unpacker) word() (w word) {
+func (u *Unpacker) readWord() (w word) {
 	switch position := u.Uvarint(); {
 	case position == 0:
 		copy(w[:], u.Take(wordSize))

@@ -12,21 +12,22 @@ import (
 
 // Position describes the last tick of a ledger.
 type Position struct {
-	// Tick is its number, Reading its time by the validators' clocks in ms, and Paused the total of all pauses in ms.
+	// Tick is the tick's number. Reading is the tick's time according to the validators' clocks, in ms. Paused is the
+	// total time for which ledger time has been paused, in ms.
 	Tick, Reading, Paused uint64
 	// Interval is the longest regular time between two ticks.
 	Interval time.Duration
 }
 
-// View passes the position of a replica's ledger to its clock, and the state of both to monitoring. It is safe for
-// concurrent use.
+// View shares the Position of a replica's ledger with the clock agent of that replica. Monitoring reads the state of
+// the ledger and the clock from the View. It is safe for concurrent use.
 type View struct {
-	// Origin is agents.ClockConfig.Origin.
+	// Origin has the same value as agents.ClockConfig.Origin.
 	Origin protocols.Time
 
 	position    atomic.Pointer[Position]
 	requestedAt atomic.Int64  // wall clock at the last request for a reading
-	signedTick  atomic.Uint64 // the last tick that was signed as requested
+	signedTick  atomic.Uint64 // number of the last tick for which a requested reading was signed
 }
 
 // Store publishes the position after an execution, a rollback or a state transfer.
@@ -70,14 +71,14 @@ func (v *View) Status(now protocols.Time) *Status {
 	}
 }
 
-// Observation is the state of the portal in which a collector runs.
+// Observation is the portal state that the portal's collector of clock readings can see.
 type Observation struct {
 	// Tick and Now are the number and the reading of the last tick in the portal's verified copy of the ledger.
 	Tick, Now uint64
-	// Age is the time since that reading by the portal's own clock, or 0 if it is unknown. It is used only once: at the
-	// start, the last tick may be the portal's own.
+	// Age is the time since the reading Now, measured by the portal's own clock, or 0 if it is unknown. The collector
+	// uses Age only at startup, when the last tick may be one that this portal submitted.
 	Age time.Duration
-	// Submitted counts the portal's other operations.
+	// Submitted counts the operations that the portal has submitted, excluding clock ticks.
 	Submitted uint64
 	// Paused is the total of the ledger's pauses in ms.
 	Paused uint64

@@ -12,18 +12,19 @@ import (
 )
 
 const (
-	// MaxOperation bounds the operation of a Request. A gateway must hold it in memory before it can verify the sender.
+	// MaxOperation is the maximum size of a Request's operation, in bytes. It is small because a gateway must hold the
+	// whole operation in memory before it can verify the sender.
 	MaxOperation = 16 << 10
 
-	requestPrefix = "\x00edgebft/signed"
-	requestHeader = 8 + 8 + len(Key{}) + ed25519.SignatureSize
-	requestDomain = "edgebft device request 1\n"
+	requestPrefix     = "\x00edgebft/signed"
+	requestHeaderSize = 8 + 8 + len(Key{}) + ed25519.SignatureSize
+	requestDomain     = "edgebft device request 1\n"
 )
 
 // Request is a signed operation. Its encoding is requestPrefix, followed by the fields.
 type Request struct {
 	Cluster uint64
-	// Sequence counts a key's requests from 1.
+	// Sequence numbers the requests that are signed with one key, starting at 1.
 	Sequence  uint64
 	Key       Key
 	Signature [ed25519.SignatureSize]byte
@@ -35,7 +36,7 @@ func IsRequest(op []byte) bool { return bytes.HasPrefix(op, []byte(requestPrefix
 
 // Encode returns the request as an operation.
 func (r *Request) Encode() []byte {
-	b := append(make([]byte, 0, len(requestPrefix)+requestHeader+len(r.Op)), requestPrefix...)
+	b := append(make([]byte, 0, len(requestPrefix)+requestHeaderSize+len(r.Op)), requestPrefix...)
 	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, r.Cluster), r.Sequence)
 	return append(append(append(b, r.Key[:]...), r.Signature[:]...), r.Op...)
 }
@@ -43,12 +44,12 @@ func (r *Request) Encode() []byte {
 // DecodeRequest returns nil unless op is a well-formed request. The field Op aliases op.
 func DecodeRequest(op []byte) *Request {
 	b, ok := bytes.CutPrefix(op, []byte(requestPrefix))
-	if !ok || len(b) < requestHeader || len(b) > requestHeader+MaxOperation {
+	if !ok || len(b) < requestHeaderSize || len(b) > requestHeaderSize+MaxOperation {
 		return nil
 	}
 	return &Request{
 		Cluster: binary.BigEndian.Uint64(b), Sequence: binary.BigEndian.Uint64(b[8:]),
-		Key: Key(b[16:]), Signature: [ed25519.SignatureSize]byte(b[48:]), Op: b[requestHeader:],
+		Key: Key(b[16:]), Signature: [ed25519.SignatureSize]byte(b[48:]), Op: b[requestHeaderSize:],
 	}
 }
 
@@ -68,7 +69,8 @@ func (r *Request) Check() protocols.SigCheck {
 // Status is the outcome of a Request or a Change.
 type Status byte
 
-// A Request changes the state only with Executed and, the first time, with ResultDropped.
+// The statuses of a reply. A Request has changed the state only if its status is Executed, or if this is its first
+// reply and the status is ResultDropped.
 const (
 	Executed Status = iota + 1
 	// Replayed means that the request repeats the session's last request. The reply has the stored result.

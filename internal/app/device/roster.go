@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// RosterPrefix, followed by the number of changes that the reader has (8 bytes), is the operation that reads the
-	// next page of the roster.
+	// RosterPrefix begins the operation that reads the next page of the roster, the list of enrolments and revocations.
+	// The prefix is followed by the number of changes that the caller has already read (8 bytes).
 	RosterPrefix = "\x00edgebft/devices/roster"
 	// PageBytes is the size at which a page is full, so that no further change is added.
 	PageBytes = 128 << 10

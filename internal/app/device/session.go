@@ -8,14 +8,15 @@ import (
 	"encoding/binary"
 )
 
-// MaxStoredResult bounds the result in a Session. A session keeps only the hash of a longer one.
+// MaxStoredResult is the maximum size of the result in a Session, in bytes. Of a longer result, only the hash is
+// stored.
 const MaxStoredResult = 1 << 10
 
 const (
 	flagRevoked = 1 << iota
 	flagHashed
 
-	sessionHeader = 1 + 8 + sha256.Size + 1
+	sessionHeaderSize = 1 + 8 + sha256.Size + 1
 )
 
 // Session is the replicated state of a key. Its encoding is one byte of flags, Sequence, Digest, the length of Name in
@@ -40,14 +41,14 @@ func (s *Session) Record(sequence uint64, op, result []byte) {
 	}
 }
 
-// Confirms reports whether this is the session's last request and result.
+// Confirms reports whether the arguments match the session's last request and its result.
 func (s *Session) Confirms(sequence uint64, op, result []byte) bool {
 	claimed := *s
 	claimed.Record(sequence, op, result)
 	return bytes.Equal(claimed.Encode(), s.Encode())
 }
 
-// Refusal returns the reply to a request whose number is not the next one.
+// Refusal returns the reply to a request whose sequence number is not s.Sequence+1.
 func (s *Session) Refusal(r *Request) Reply {
 	reply := Reply{Sequence: s.Sequence}
 	switch {
@@ -65,7 +66,7 @@ func (s *Session) Refusal(r *Request) Reply {
 
 // Encode returns the session's value in the state.
 func (s *Session) Encode() []byte {
-	b := make([]byte, 1, sessionHeader+len(s.Name)+len(s.Result))
+	b := make([]byte, 1, sessionHeaderSize+len(s.Name)+len(s.Result))
 	if s.Revoked {
 		b[0] |= flagRevoked
 	}
@@ -76,14 +77,15 @@ func (s *Session) Encode() []byte {
 	return append(append(append(b, byte(len(s.Name))), s.Name...), s.Result...)
 }
 
-// DecodeSession parses a value of the state. Result aliases b.
+// DecodeSession decodes the output of [Session.Encode]. The field Result aliases b.
 func DecodeSession(b []byte) (s Session, ok bool) {
-	if len(b) < sessionHeader || len(b) < sessionHeader+int(b[sessionHeader-1]) {
+	if len(b) < sessionHeaderSize || len(b) < sessionHeaderSize+int(b[sessionHeaderSize-1]) {
 		return s, false
 	}
-	end := sessionHeader + int(b[sessionHeader-1])
+	end := sessionHeaderSize + int(b[sessionHeaderSize-1])
 	return Session{
-		Name: string(b[sessionHeader:end]), Revoked: b[0]&flagRevoked != 0, Sequence: binary.BigEndian.Uint64(b[1:]),
-		Digest: [sha256.Size]byte(b[9:]), Result: b[end:], Hashed: b[0]&flagHashed != 0,
+		Name: string(b[sessionHeaderSize:end]), Revoked: b[0]&flagRevoked != 0,
+		Sequence: binary.BigEndian.Uint64(b[1:]),
+		Digest:   [sha256.Size]byte(b[9:]), Result: b[end:], Hashed: b[0]&flagHashed != 0,
 	}, true
 }

@@ -26,8 +26,8 @@ type Description struct {
 	Vocabulary  founding.Vocabulary `key:"vocabulary" doc:"names for the ledger's numeric codes"`
 
 	doc *strict.Document
-	// gap is the number of account numbers that are skipped after the validators' accounts.
-	gap int
+	// skippedAccounts is the number of account numbers that are skipped after the validators' accounts.
+	skippedAccounts int
 }
 
 // Account holds a party's initial roles and funds.
@@ -69,7 +69,7 @@ func ReadDescription(path string) (*Description, error) {
 // Collect builds the genesis file of a marketplace from its description and the entries of all parties. Accounts are
 // numbered from 1, validators first. Organisations are numbered in the same order.
 func Collect(d *Description, entries []*Entry) (*founding.File, error) {
-	c := &collection{description: d, entries: make(map[string]*Entry), accounts: make(map[string]int64)}
+	c := &genesisBuilder{description: d, entries: make(map[string]*Entry), accountNumbers: make(map[string]int64)}
 	if err := c.addEntries(entries); err != nil {
 		return nil, err
 	}
@@ -101,11 +101,11 @@ func Collect(d *Description, entries []*Entry) (*founding.File, error) {
 		})
 	}
 	for i, m := range d.Models {
-		if c.accounts[m.Maker] == 0 {
+		if c.accountNumbers[m.Maker] == 0 {
 			return nil, d.doc.Errorf(fmt.Sprintf("models[%d].maker", i), "%q has no account; name a party that is listed under accounts", m.Maker)
 		}
 		c.file.Models = append(c.file.Models, founding.Model{
-			ID: m.ID, Maker: c.accounts[m.Maker], Class: m.Class, Capabilities: m.Capabilities, Schema: m.Schema,
+			ID: m.ID, Maker: c.accountNumbers[m.Maker], Class: m.Class, Capabilities: m.Capabilities, Schema: m.Schema,
 		})
 	}
 	if err := c.rejectUnlisted(entries); err != nil {
@@ -115,16 +115,16 @@ func Collect(d *Description, entries []*Entry) (*founding.File, error) {
 	return c.file, err
 }
 
-// collection holds the state of Collect while it builds a genesis file.
-type collection struct {
-	description *Description
-	entries     map[string]*Entry
-	accounts    map[string]int64 // account numbers, by party name
-	file        *founding.File
+// genesisBuilder holds the state of Collect while it builds a genesis file.
+type genesisBuilder struct {
+	description    *Description
+	entries        map[string]*Entry
+	accountNumbers map[string]int64 // account numbers, by party name
+	file           *founding.File
 }
 
 // addEntries validates the entries and indexes them by name.
-func (c *collection) addEntries(entries []*Entry) error {
+func (c *genesisBuilder) addEntries(entries []*Entry) error {
 	for _, e := range entries {
 		if err := e.check(); err != nil {
 			return err
@@ -142,7 +142,7 @@ func (c *collection) addEntries(entries []*Entry) error {
 
 // assignAccount returns a party's entry, and assigns its account number and organisation number. If the entry is
 // missing, the error suggests a command to create it, with flags appended.
-func (c *collection) assignAccount(path, name, flags string) (e *Entry, number, organisation int64, err error) {
+func (c *genesisBuilder) assignAccount(path, name, flags string) (e *Entry, number, organisation int64, err error) {
 	d := c.description
 	if name == "" {
 		return nil, 0, 0, d.doc.Errorf(path, "the name is missing")
@@ -150,14 +150,14 @@ func (c *collection) assignAccount(path, name, flags string) (e *Entry, number, 
 	if e = c.entries[name]; e == nil {
 		return nil, 0, 0, d.doc.Errorf(path, "the entry of %s is missing; create it with: edgebft portal genesis entry KEY %s.yaml --chain %d --name %s%s", name, name, d.Chain, name, flags)
 	}
-	if c.accounts[name] != 0 {
+	if c.accountNumbers[name] != 0 {
 		return nil, 0, 0, d.doc.Errorf(path, "%s is listed twice; each party has one account", name)
 	}
-	number = int64(len(c.accounts) + 1)
-	if len(c.accounts) >= len(d.Validators) {
-		number += int64(d.gap)
+	number = int64(len(c.accountNumbers) + 1)
+	if len(c.accountNumbers) >= len(d.Validators) {
+		number += int64(d.skippedAccounts)
 	}
-	c.accounts[name] = number
+	c.accountNumbers[name] = number
 	names := c.file.Vocabulary.Organisations
 	if names[e.Organisation] == 0 {
 		names[e.Organisation] = int64(len(names) + 1)
@@ -167,10 +167,10 @@ func (c *collection) assignAccount(path, name, flags string) (e *Entry, number, 
 
 // rejectUnlisted returns an error for entries that the description does not list, because a party was probably omitted
 // by mistake.
-func (c *collection) rejectUnlisted(entries []*Entry) error {
+func (c *genesisBuilder) rejectUnlisted(entries []*Entry) error {
 	var names []string
 	for _, e := range entries {
-		if c.accounts[e.Name] == 0 {
+		if c.accountNumbers[e.Name] == 0 {
 			names = append(names, e.Name)
 		}
 	}

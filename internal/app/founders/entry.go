@@ -55,8 +55,8 @@ func (Signature) JSONSchema() map[string]any {
 // IsValidator reports whether the party can run a replica.
 func (e *Entry) IsValidator() bool { return e.TLS != founding.Key{} }
 
-// message returns the bytes that a party signs.
-func (e *Entry) message() ([]byte, error) {
+// signedMessage returns the bytes that a party signs.
+func (e *Entry) signedMessage() ([]byte, error) {
 	text, err := strict.Canonical(*e)
 	return append([]byte("edgebft/genesis-entry/v1\n"), text...), err
 }
@@ -82,7 +82,7 @@ func NewEntry(seed Seed, chain int64, name, organisation string, validator bool)
 		e.Key, e.TLS, e.Verify, e.Agree = v.Key, v.TLS, v.Verify, v.Agree
 		signer = founding.ClockSeed(seed)
 	}
-	message, err := e.message()
+	message, err := e.signedMessage()
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func ReadEntry(path string) (*Entry, error) {
 }
 
 func (e *Entry) check() error {
-	message, err := e.message()
+	message, err := e.signedMessage()
 	if err != nil {
 		return err
 	}

@@ -38,12 +38,13 @@ func Trial(validators int) (*founding.File, []Party, error) {
 	return TrialWithRules(validators, 0)
 }
 
-// TrialWithRules is Trial with a version of the ledger rules. Version 0 selects the newest.
+// TrialWithRules is like [Trial], but uses the given version of the ledger rules. Version 0 selects the newest rules.
 func TrialWithRules(validators int, rules uint8) (*founding.File, []Party, error) {
 	return TrialWithBacking(validators, rules, 0)
 }
 
-// TrialWithBacking is TrialWithRules with further tokens for administrator-0, with which a hub backs its sites.
+// TrialWithBacking is like [TrialWithRules], but gives administrator-0 extra tokens, as many as the parameter backing
+// specifies. The hub ledger of a federation needs these tokens to back the money of its site ledgers.
 func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.File, []Party, error) {
 	if backing > market.MaxSupply {
 		return nil, nil, fmt.Errorf("a backing of %d tokens exceeds the largest supply, %d", backing, uint64(market.MaxSupply))
@@ -67,7 +68,8 @@ func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.Fi
 		},
 	}
 	d.Accounts[0].Balance = int64(backing)
-	d.gap = max(4-validators, 0) // keeps the documented account numbers valid with the three validators of XPaxos
+	// keeps the documented account numbers valid with the three validators of XPaxos
+	d.skippedAccounts = max(4-validators, 0)
 	var entries []*Entry
 	var parties []Party
 	add := func(name string, validator bool) error {

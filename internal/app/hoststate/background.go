@@ -28,17 +28,18 @@ func (s *backgroundState) WriteInBackground(size int64, encode func(io.Writer) e
 	s.expectedSize = s.state.Size() + size
 	s.busy.Store(true)
 	s.writer.Go(func() {
-		if err := encode(untilReleased{s}); err != nil {
+		if err := encode(releaseAwareIO{s}); err != nil {
 			s.err = err
 		}
 		s.busy.Store(false)
 	})
 }
 
-// ReadInBackground needs no sync, because these states are temporary.
+// ReadInBackground implements protocols.BackgroundState. It does not sync the state first, because the state is
+// temporary.
 func (s *backgroundState) ReadInBackground(decode func(io.ReaderAt)) {
 	s.WriteInBackground(0, func(io.Writer) error {
-		decode(untilReleased{s})
+		decode(releaseAwareIO{s})
 		return nil
 	})
 }
@@ -66,7 +67,7 @@ func (s *backgroundState) ReadAt(b []byte, offset int64) (int, error) {
 	return s.state.ReadAt(b, offset)
 }
 
-// Release also works in the background, because deleting a large file is slow.
+// Release frees the state in the background, because deleting a large file is slow.
 func (s *backgroundState) Release() {
 	if !s.released.Swap(true) {
 		go func() {
@@ -76,17 +77,18 @@ func (s *backgroundState) Release() {
 	}
 }
 
-// untilReleased fails once the state is released, which stops the encoder or decoder.
-type untilReleased struct{ s *backgroundState }
+// releaseAwareIO reads and writes a state, and returns an error once the state is released. That error stops a running
+// encoder or decoder.
+type releaseAwareIO struct{ s *backgroundState }
 
-func (w untilReleased) ReadAt(b []byte, offset int64) (int, error) {
+func (w releaseAwareIO) ReadAt(b []byte, offset int64) (int, error) {
 	if w.s.released.Load() {
 		return 0, io.ErrClosedPipe
 	}
 	return w.s.state.ReadAt(b, offset)
 }
 
-func (w untilReleased) Write(b []byte) (int, error) {
+func (w releaseAwareIO) Write(b []byte) (int, error) {
 	if w.s.released.Load() {
 		return 0, io.ErrClosedPipe
 	}

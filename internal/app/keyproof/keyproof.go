@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// The tables of the Merkle tree hold the application's keys, and the sessions of its devices.
+// The two tables of the Merkle tree. Table holds the application's keys, and DeviceTable holds the device sessions.
 const Table, DeviceTable = 0, 1
 
 const rootDomain = "edgebft store 1\n"
@@ -29,7 +29,7 @@ func Root(version uint64, tree merkle.Hash) protocols.Digest {
 type Prover interface {
 	// Prove returns a key's value, or nil if the key is absent, and the proof for the current root.
 	Prove(key string) ([]byte, *Proof)
-	// ProveSession is Prove for the DeviceTable.
+	// ProveSession is like Prove, but for a key of DeviceTable.
 	ProveSession(key string) ([]byte, *Proof)
 }
 
@@ -39,15 +39,18 @@ type Proof struct {
 	Keys     uint64 `json:"keys"`
 	// Siblings are concatenated hashes, from the root down.
 	Siblings []byte `json:"siblings"`
-	// OtherLeaf is the path and the value hash of the leaf at which an absent key's path ends, if there is one.
+	// OtherLeaf is set if the key is absent and its path ends at another key's leaf. It holds that leaf's path and
+	// value hash.
 	OtherLeaf []byte `json:"other_leaf,omitempty"`
-	// Wrappers has the root prefix of each wrapper.Wrapper around the store, from the inside out. StoreVersion is then
-	// the number of operations that reached the store, which differs from the certified number.
+	// Wrappers lists the root prefix of each wrapper.Wrapper around the store, innermost first. If there are wrappers,
+	// StoreVersion is the number of operations that reached the store. That number differs from the certified version
+	// of the outermost application.
 	Wrappers     [][]byte `json:"wrappers,omitempty"`
 	StoreVersion uint64   `json:"store_version,omitempty"`
 }
 
-// Prove proves a key of a table for the root of an application whose innermost application is a Prover.
+// Prove returns the value of a key in a table, and its proof against app's root. The application inside all wrappers of
+// app must be a Prover.
 func Prove(app protocols.Application, table byte, key string) ([]byte, *Proof) {
 	w, ok := app.(wrapper.Wrapper)
 	if !ok && table == DeviceTable {
@@ -79,7 +82,7 @@ func (p *Proof) Verify(root protocols.Digest, version uint64, key string, value 
 	return p.VerifyIn(Table, root, version, key, value)
 }
 
-// VerifyIn is Verify for a key of any table.
+// VerifyIn is like [Proof.Verify], but for a key of the given table.
 func (p *Proof) VerifyIn(table byte, root protocols.Digest, version uint64, key string, value []byte) error {
 	const size = sha256.Size
 	path := merkle.Proof{Count: p.Keys, Other: len(p.OtherLeaf) > 0}
@@ -91,7 +94,8 @@ func (p *Proof) VerifyIn(table byte, root protocols.Digest, version uint64, key 
 	}
 	got := Root(version, merkle.Hash(p.TreeRoot))
 	for _, prefix := range p.Wrappers {
-		// Arbitrary prefixes could lead down the real tree to a value that a client has shaped like a store's root.
+		// Accept only the prefixes of known wrappers. With arbitrary prefixes, a forged proof could descend the real
+		// tree to a stored value that a client has crafted to look like a store's root.
 		if !wrapper.IsRootPrefix(prefix) {
 			return fmt.Errorf("malformed proof: unknown wrapper %.20q", prefix)
 		}

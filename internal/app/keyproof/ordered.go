@@ -14,14 +14,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Operation, followed by a key, is the reserved operation that reads the key with its proof. It is ordered like any
-// other, so it needs neither followers nor certified blocks.
+// Operation is the prefix of the reserved operation that reads a key with its proof. The key follows the prefix. The
+// replicas order this read like any other operation, so it needs neither followers nor certified blocks.
 const Operation = "\x00edgebft/proof "
 
 // Header is the first line of an Operation's result, in JSON. The value follows the newline. Results are part of the
 // replicated state, so this encoding must never change.
 type Header struct {
-	Applied uint64 `json:"applied"` // including this operation
+	Applied uint64 `json:"applied"` // number of applied operations, including this read
 	Root    string `json:"root"`    // in hexadecimal
 	Present bool   `json:"present"`
 	Proof   *Proof `json:"proof"`

@@ -13,16 +13,16 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func (a *account) has(role uint16) bool { return a.roles&role != 0 }
+func (a *account) hasRole(role uint16) bool { return a.roles&role != 0 }
 
 // reduceReputation multiplies an account's reputation by RepLossThirds/3, which by default removes a third.
 func (l *Ledger) reduceReputation(acct, opened uint64) {
 	a := l.accounts[acct]
-	a.rep = a.rep * l.param(market.RepLossThirds, opened) / 3
+	a.reputation = a.reputation * l.param(market.RepLossThirds, opened) / 3
 }
 
 func (l *Ledger) accountOpen(p *market.AccountOpen) market.Code {
-	if !l.sender().has(market.Registrar) || p.Roles&(market.Replica|market.Admin) != 0 {
+	if !l.sender().hasRole(market.Registrar) || p.Roles&(market.Replica|market.Admin) != 0 {
 		return market.ErrRole
 	}
 	if l.accountWithKey(p.Key) != 0 {
@@ -31,8 +31,10 @@ func (l *Ledger) accountOpen(p *market.AccountOpen) market.Code {
 	if l.nextAccount == math.MaxUint64 {
 		return market.ErrLimit
 	}
-	l.accounts[l.nextAccount] = &account{key: p.Key, firstKey: p.Key, roles: p.Roles, org: p.Org, rep: l.currentParam(market.RepInit)}
-	l.body = encodeFields("", l.nextAccount)
+	l.accounts[l.nextAccount] = &account{
+		key: p.Key, firstKey: p.Key, roles: p.Roles, org: p.Org, reputation: l.currentParam(market.RepInit),
+	}
+	l.resultBody = encodeFields("", l.nextAccount)
 	l.nextAccount++
 	return market.OK
 }
@@ -40,42 +42,44 @@ func (l *Ledger) accountOpen(p *market.AccountOpen) market.Code {
 func (l *Ledger) accountRekey(p *market.AccountRekey) market.Code {
 	a, self := l.accounts[p.Account], p.Account == l.tx.Sender
 	switch {
-	case !self && !l.sender().has(market.Registrar):
+	case !self && !l.sender().hasRole(market.Registrar):
 		return market.ErrRole
 	case a == nil:
 		return market.ErrUnknownRecipient
-	case a.has(market.Replica) && (!l.hasCommittee || !self), a.has(market.Admin) && !self, l.followsDevice(p.Account):
+	case a.hasRole(market.Replica) && (!l.hasCommittee || !self), a.hasRole(market.Admin) && !self,
+		l.isKeyBoundToDevice(p.Account):
 		return market.ErrRole
 	case l.accountWithKey(p.Key) != 0:
 		return market.ErrKeyInUse
 	}
-	l.unschedule(a.next.at, market.ExpireRekey, accountObjectID(p.Account))
-	a.next.key, a.next.at = market.Key{}, 0
+	l.unschedule(a.pendingRekey.at, market.ExpireRekey, accountObjectID(p.Account))
+	a.pendingRekey.key, a.pendingRekey.at = market.Key{}, 0
 	if self {
 		a.key, a.keyChanged = p.Key, true
 		return market.OK
 	}
-	a.next.key, a.next.at = p.Key, satAdd(l.now, l.currentParam(market.RekeyMS))
-	l.schedule(a.next.at, market.ExpireRekey, accountObjectID(p.Account))
+	a.pendingRekey.key, a.pendingRekey.at = p.Key, satAdd(l.now, l.currentParam(market.RekeyMS))
+	l.schedule(a.pendingRekey.at, market.ExpireRekey, accountObjectID(p.Account))
 	return market.OK
 }
 
 func (l *Ledger) rekeyObject(p *market.RekeyObject) market.Code {
 	a := l.sender()
-	if a.next.at == 0 || a.next.key != p.Key {
+	if a.pendingRekey.at == 0 || a.pendingRekey.key != p.Key {
 		return market.ErrNoRekey
 	}
-	l.unschedule(a.next.at, market.ExpireRekey, accountObjectID(l.tx.Sender))
-	a.next.key, a.next.at = market.Key{}, 0
+	l.unschedule(a.pendingRekey.at, market.ExpireRekey, accountObjectID(l.tx.Sender))
+	a.pendingRekey.key, a.pendingRekey.at = market.Key{}, 0
 	return market.OK
 }
 
-// applyPendingKey completes a key change that was not objected to, unless the new key is already in use.
+// applyPendingKey completes an account's pending key change, to which no objection was raised. The account keeps its
+// old key if the new key is already in use.
 func (l *Ledger) applyPendingKey(a *account) {
-	if l.accountWithKey(a.next.key) == 0 {
-		a.key, a.keyChanged = a.next.key, true
+	if l.accountWithKey(a.pendingRekey.key) == 0 {
+		a.key, a.keyChanged = a.pendingRekey.key, true
 	}
-	a.next.key, a.next.at = market.Key{}, 0
+	a.pendingRekey.key, a.pendingRekey.at = market.Key{}, 0
 }
 
 // accountWithKey returns the account that has the key, or 0.
@@ -109,7 +113,7 @@ func (l *Ledger) transfer(p *market.Transfer) market.Code {
 
 func (l *Ledger) signedByAdmins() bool {
 	for _, g := range l.tx.Signatures {
-		if !l.accounts[g.Signer].has(market.Admin) {
+		if !l.accounts[g.Signer].hasRole(market.Admin) {
 			return false
 		}
 	}
@@ -120,7 +124,7 @@ func (l *Ledger) paramSet(p *market.ParamSet) market.Code {
 	switch {
 	case !l.signedByAdmins():
 		return market.ErrRole
-	case p.EffectiveAt <= l.applied:
+	case p.EffectiveAt <= l.appliedCount:
 		return market.ErrPastHeight
 	case p.Key.Check(p.Value) != nil, p.Key == market.RulesVersion, p.Key == market.Tier && p.Value == 1,
 		p.Key > market.RulesVersion && l.rules < 2, p.Key >= market.Tier && l.rules < 4,
@@ -128,7 +132,7 @@ func (l *Ledger) paramSet(p *market.ParamSet) market.Code {
 		return market.ErrLimit
 	}
 	// if two settings have the same position, the later setting wins
-	l.params[p.Key] = append(l.params[p.Key], setting{p.EffectiveAt, p.Value})
+	l.params[p.Key] = append(l.params[p.Key], paramSetting{p.EffectiveAt, p.Value})
 	return market.OK
 }
 
@@ -150,19 +154,19 @@ func (l *Ledger) stakeWithdraw(p *market.StakeWithdraw) market.Code {
 	switch {
 	case a.stake < p.Amount:
 		return market.ErrStakeLocked
-	case len(a.withdrawn) == maxWithdrawals:
+	case len(a.withdrawals) == maxWithdrawals:
 		return market.ErrLimit
 	}
 	until := satAdd(l.now, l.currentParam(market.TUnbond))
 	a.stake -= p.Amount
-	a.withdrawn = append(a.withdrawn, withdrawal{p.Amount, until})
+	a.withdrawals = append(a.withdrawals, withdrawal{p.Amount, until})
 	l.schedule(until, market.ExpireUnbonding, accountObjectID(l.tx.Sender))
 	return market.OK
 }
 
 // unbond pays out the withdrawals whose unbonding period has ended.
 func (l *Ledger) unbond(a *account) {
-	a.withdrawn = slices.DeleteFunc(a.withdrawn, func(w withdrawal) bool {
+	a.withdrawals = slices.DeleteFunc(a.withdrawals, func(w withdrawal) bool {
 		if w.until > l.now {
 			return false
 		}
@@ -173,16 +177,16 @@ func (l *Ledger) unbond(a *account) {
 
 // channel is a one-way payment channel.
 type channel struct {
-	id           market.ID
-	payer, payee uint64
-	key          market.Key // the payer's key when the channel was opened
-	deposit      uint64     // locked amount
-	settle       uint64     // settlement period in ms
-	until        uint64
-	owner        uint64 // the device's owner, if the payee is a device
-	claimed      uint64
-	price        uint64
-	state        market.ChannelState
+	id             market.ID
+	payer, payee   uint64
+	key            market.Key // the payer's key when the channel was opened
+	deposit        uint64     // locked amount
+	settlePeriodMS uint64     // settlement period in ms
+	until          uint64
+	owner          uint64 // the device's owner, if the payee is a device
+	claimed        uint64
+	price          uint64
+	state          market.ChannelState
 }
 
 func (l *Ledger) channelOpen(p *market.ChannelOpen) market.Code {
@@ -197,9 +201,12 @@ func (l *Ledger) channelOpen(p *market.ChannelOpen) market.Code {
 	}
 	id := deriveID("BFTMKT/chan/v1", l.chain, payer, p.Payee, l.tx.Nonce)
 	l.sender().balance -= p.Deposit
-	l.channels[id] = &channel{id: id, payer: payer, payee: p.Payee, key: l.sender().key, deposit: p.Deposit, settle: p.SettleMS, state: market.ChannelOpened}
-	l.channels[id].owner, l.channels[id].price = l.ownerFor(p.Payee), p.Price
-	l.body = id[:]
+	l.channels[id] = &channel{
+		id: id, payer: payer, payee: p.Payee, key: l.sender().key, deposit: p.Deposit, settlePeriodMS: p.SettleMS,
+		state: market.ChannelOpened,
+	}
+	l.channels[id].owner, l.channels[id].price = l.deviceOwnerOf(p.Payee), p.Price
+	l.resultBody = id[:]
 	return market.OK
 }
 
@@ -223,19 +230,19 @@ func (l *Ledger) channelClaim(p *market.ChannelClaim) market.Code {
 	switch {
 	case c == nil || c.state == market.ChannelClosed:
 		return market.ErrChannelState
-	case c.payee != l.tx.Sender && cmp.Or(c.owner, l.ownerFor(c.payee)) != l.tx.Sender:
+	case c.payee != l.tx.Sender && cmp.Or(c.owner, l.deviceOwnerOf(c.payee)) != l.tx.Sender:
 		return market.ErrWrongParty
 	case !l.verify(protocols.SigCheck{
 		Key: c.key, Message: encodeFields("BFTMKT/promise/v1", l.chain, p.Channel, p.Cum), Signature: slices.Clone(p.PayerSig[:]),
 	}):
 		return market.ErrPromise
 	}
-	switch owner := cmp.Or(c.owner, l.ownerFor(c.payee)); {
+	switch owner := cmp.Or(c.owner, l.deviceOwnerOf(c.payee)); {
 	case cmp.Or(owner, c.payee) == l.tx.Sender, p.Cum >= c.deposit:
 		c.owner = owner
 		l.settleChannel(c, min(p.Cum, c.deposit))
 	case c.state == market.ChannelOpened:
-		c.owner, c.claimed, c.state, c.until = owner, p.Cum, market.ChannelSettling, satAdd(l.now, c.settle)
+		c.owner, c.claimed, c.state, c.until = owner, p.Cum, market.ChannelSettling, satAdd(l.now, c.settlePeriodMS)
 		l.schedule(c.until, market.ExpireChannelSettle, c.id)
 	case p.Cum > c.claimed:
 		c.owner, c.claimed = owner, p.Cum
@@ -253,7 +260,7 @@ func (l *Ledger) channelStartSettle(p *market.ChannelStartSettle) market.Code {
 	case c.payer != l.tx.Sender:
 		return market.ErrWrongParty
 	}
-	c.state, c.until = market.ChannelSettling, satAdd(l.now, c.settle)
+	c.state, c.until = market.ChannelSettling, satAdd(l.now, c.settlePeriodMS)
 	l.schedule(c.until, market.ExpireChannelSettle, c.id)
 	return market.OK
 }

@@ -14,52 +14,53 @@ import (
 )
 
 type auction struct {
-	id               market.ID
-	device           *device
-	owner, requester uint64
-	kind             market.AuctionKind
-	mode             market.AuctionMode
-	phase            market.Phase
-	reserve, bond    uint64
-	term, pay        uint64
-	commit, reveal   uint64 // deadlines of the commit and reveal phases
-	opened           uint64
-	bids             map[uint64]*bid
-	paymentRequests  uint64 // number of candidates that were asked to pay
-	payer            uint64 // the candidate that must pay now
-	deadline         uint64 // end of the current phase
-	winner           uint64 // in an English auction also the leading bidder
-	price            uint64
-	escrow           uint64
-	extensions       uint64
-	sinceV5          bool   // opened under version 5 of the rules
-	deposit          uint64 // paid by the requester
-	heldUntil        uint64 // end of the time that the deposit pays for
+	id                       market.ID
+	device                   *device
+	owner, requester         uint64
+	kind                     market.AuctionKind
+	mode                     market.AuctionMode
+	phase                    market.Phase
+	reserve, bond            uint64
+	term, payPeriodMS        uint64
+	commitUntil, revealUntil uint64 // deadlines of the commit and reveal phases
+	openPosition             uint64
+	bids                     map[uint64]*bid
+	paymentRequests          uint64 // number of candidates that were asked to pay
+	payer                    uint64 // the candidate that must pay now
+	deadline                 uint64 // end of the current phase
+	winner                   uint64 // in an English auction also the leading bidder
+	price                    uint64
+	escrow                   uint64
+	extensions               uint64
+	hasV5Rules               bool   // opened under version 5 of the rules
+	deposit                  uint64 // paid by the requester
+	heldUntil                uint64 // end of the time that the deposit pays for
 }
 
 type bid struct {
-	seal   market.Hash
-	locked uint64
-	amount uint64
-	state  market.BidState
+	commitment  market.Hash
+	lockedFunds uint64
+	amount      uint64
+	state       market.BidState
 }
 
-// live reports whether the auction still locks its device and its funds.
-func (a *auction) live() bool {
+// isLive reports whether the auction still locks its device and its funds.
+func (a *auction) isLive() bool {
 	return a.phase == market.PhaseCommit || a.phase == market.PhasePay || a.phase == market.PhaseAwarded
 }
 
-// end returns the time at which bidding ends.
-func (a *auction) end() uint64 {
+// biddingEnd returns the time at which bidding ends.
+func (a *auction) biddingEnd() uint64 {
 	if a.kind == market.English {
-		return a.commit
+		return a.commitUntil
 	}
-	return a.reveal
+	return a.revealUntil
 }
 
 func (a *auction) bidders() []uint64 { return slices.Sorted(maps.Keys(a.bids)) }
 
-// ranking returns the bidders that have revealed and can still win, highest amount first. The smaller hash wins a tie.
+// ranking returns the bidders that have revealed and can still win, highest amount first. A tie goes to the bidder with
+// the smaller hash of auction ID and account.
 func (a *auction) ranking() []uint64 {
 	var list []uint64
 	for _, acct := range a.bidders() {
@@ -81,7 +82,7 @@ func (l *Ledger) checkAuctionable(id market.ID) market.Code {
 		return market.ErrDeviceUnknown
 	case d.revoked:
 		return market.ErrRevoked
-	case !d.open:
+	case !d.isCheckedIn:
 		return market.ErrNotCheckedIn
 	case d.auction != market.ID{}:
 		return market.ErrAuctionLive
@@ -108,25 +109,27 @@ func (l *Ledger) checkWindows(mode market.AuctionMode, commit, reveal uint64, pa
 // ownerTerms returns the duration of access to a device, and the owner's minimum price for that duration.
 func (l *Ledger) ownerTerms(d *device, term uint64) (ms, price uint64, code market.Code) {
 	if l.rules == 1 {
-		return term, d.floor, market.OK
+		return term, d.floorPrice, market.OK
 	}
-	longest := cmp.Or(d.term, l.currentParam(market.GrantTerm))
+	longest := cmp.Or(d.maxTermMS, l.currentParam(market.GrantTerm))
 	if term > longest {
 		return 0, 0, market.ErrTerm
 	}
 	ms = cmp.Or(term, longest)
-	price = mulDiv(d.hourly, ms, 3_600_000)
-	if hi, lo := bits.Mul64(d.hourly, ms); price < math.MaxUint64 && (hi != 0 || lo != price*3_600_000) { // Round up.
+	price = mulDiv(d.hourlyPrice, ms, 3_600_000)
+	if hi, lo := bits.Mul64(d.hourlyPrice, ms); price < math.MaxUint64 && (hi != 0 || lo != price*3_600_000) {
+		// Round up.
 		if h, l := bits.Mul64(price, 3_600_000); h != hi || l != lo {
 			price++
 		}
 	}
-	return ms, max(d.floor, price), market.OK
+	return ms, max(d.floorPrice, price), market.OK
 }
 
-// bondTooLow reports whether a bond is below the minimum fine for an unrevealed bid in full mode.
-func (l *Ledger) bondTooLow(mode market.AuctionMode, bond, reserve uint64) bool {
-	return l.rules > 1 && mode == market.Bond && bond < share(reserve, l.currentParam(market.NoRevealBps))
+// isBondTooLow reports whether an auction in mode market.Bond demands too small a bond. The bond must cover the minimum
+// fine that an unrevealed bid would incur in mode market.Full.
+func (l *Ledger) isBondTooLow(mode market.AuctionMode, bond, reserve uint64) bool {
+	return l.rules > 1 && mode == market.Bond && bond < shareInBps(reserve, l.currentParam(market.NoRevealBps))
 }
 
 // ownerTermsApply reports whether the sender is bound by the terms of the device's owner.
@@ -139,19 +142,19 @@ func (l *Ledger) ownerTermsApply(d *device) bool {
 func (l *Ledger) openOnOwnerTerms(a auction) (id market.ID, code market.Code) {
 	term, reserve, _ := l.ownerTerms(a.device, 0)
 	window, bonded := l.currentParam(market.WMin), a.mode == market.Bond
-	a.heldUntil = a.reveal
+	a.heldUntil = a.revealUntil
 	if bonded {
-		a.heldUntil = satAdd(a.reveal, a.pay*l.currentParam(market.Cascade))
+		a.heldUntil = satAdd(a.revealUntil, a.payPeriodMS*l.currentParam(market.Cascade))
 	}
 	a.deposit = l.holdCost(a.heldUntil - l.now)
 	switch {
-	case a.commit-l.now < cmp.Or(a.device.window, window), bonded && a.pay < window:
+	case a.commitUntil-l.now < cmp.Or(a.device.minBiddingMS, window), bonded && a.payPeriodMS < window:
 		return id, market.ErrWindowShort
 	case a.term > term:
 		return id, market.ErrTerm
 	case a.reserve < reserve:
 		return id, market.ErrReserve
-	case l.bondTooLow(a.mode, a.bond, reserve), bonded && a.bond > reserve:
+	case l.isBondTooLow(a.mode, a.bond, reserve), bonded && a.bond > reserve:
 		return id, market.ErrEscrow
 	case l.sender().balance < a.deposit:
 		return id, market.ErrFunds
@@ -167,13 +170,13 @@ func (l *Ledger) openOnOwnerTerms(a auction) (id market.ID, code market.Code) {
 func (l *Ledger) settleDeposit(a *auction, phase market.Phase) {
 	var refund uint64
 	if b := a.bids[a.requester]; b != nil && (b.state == market.BidWon || b.state == market.BidLost) {
-		refund = cmp.Or(b.amount, a.reserve) // a sealed bid counts as the reserve
+		refund = cmp.Or(b.amount, a.reserve) // an unrevealed bid is valued at the reserve price
 		if b.state == market.BidWon {
 			refund = a.price
 		}
 	}
-	if phase == market.PhaseCancelled && l.now < a.end() {
-		refund = max(refund, l.holdCostAt(a.heldUntil-l.now, a.opened))
+	if phase == market.PhaseCancelled && l.now < a.biddingEnd() {
+		refund = max(refund, l.holdCostAt(a.heldUntil-l.now, a.openPosition))
 	}
 	refund = min(refund, a.deposit)
 	l.accounts[a.requester].balance += refund
@@ -184,10 +187,10 @@ func (l *Ledger) settleDeposit(a *auction, phase market.Phase) {
 // startAuction opens an auction.
 func (l *Ledger) startAuction(a auction, sender, nonce uint64) market.ID {
 	a.id = deriveID("BFTMKT/auction/v1", l.chain, a.device.id, sender, nonce)
-	a.owner, a.phase, a.opened, a.bids = a.device.owner, market.PhaseCommit, l.applied, make(map[uint64]*bid)
-	a.device.auction, a.sinceV5 = a.id, l.hasFairnessRules()
+	a.owner, a.phase, a.openPosition, a.bids = a.device.owner, market.PhaseCommit, l.appliedCount, make(map[uint64]*bid)
+	a.device.auction, a.hasV5Rules = a.id, l.hasFairnessRules()
 	l.auctions[a.id] = &a
-	l.schedule(a.end(), market.ExpireAuctionClose, a.id)
+	l.schedule(a.biddingEnd(), market.ExpireAuctionClose, a.id)
 	return a.id
 }
 
@@ -202,9 +205,9 @@ func (l *Ledger) auctionOpen(p *market.AuctionOpen) market.Code {
 	if l.ownerTermsApply(d) {
 		id, code := l.openOnOwnerTerms(auction{
 			device: d, kind: p.Kind, mode: p.Mode, reserve: p.Reserve, bond: p.Bond, term: p.Term,
-			pay: uint64(p.PayMS), commit: p.CommitUntil, reveal: p.RevealUntil,
+			payPeriodMS: uint64(p.PayMS), commitUntil: p.CommitUntil, revealUntil: p.RevealUntil,
 		})
-		l.body = id[:]
+		l.resultBody = id[:]
 		return code
 	}
 	term, least, code := l.ownerTerms(d, p.Term)
@@ -213,21 +216,21 @@ func (l *Ledger) auctionOpen(p *market.AuctionOpen) market.Code {
 		return code
 	case p.Reserve < least:
 		return market.ErrReserve
-	case l.bondTooLow(p.Mode, p.Bond, p.Reserve):
+	case l.isBondTooLow(p.Mode, p.Bond, p.Reserve):
 		return market.ErrEscrow
 	case l.atObjectLimit(l.tx.Sender):
 		return market.ErrLimit
 	}
 	id := l.startAuction(auction{
 		device: d, requester: l.tx.Sender, kind: p.Kind, mode: p.Mode, reserve: p.Reserve, bond: p.Bond, term: term,
-		pay: uint64(p.PayMS), commit: p.CommitUntil, reveal: p.RevealUntil,
+		payPeriodMS: uint64(p.PayMS), commitUntil: p.CommitUntil, revealUntil: p.RevealUntil,
 	}, l.tx.Sender, l.tx.Nonce)
-	l.body = id[:]
+	l.resultBody = id[:]
 	return market.OK
 }
 
 func (l *Ledger) auctionBatchOpen(p *market.AuctionBatchOpen) market.Code {
-	sorted := slices.IsSortedFunc(p.Devices, compare) && len(slices.CompactFunc(slices.Clone(p.Devices), func(a, b market.ID) bool { return a == b })) == len(p.Devices)
+	sorted := slices.IsSortedFunc(p.Devices, compareIDs) && len(slices.CompactFunc(slices.Clone(p.Devices), func(a, b market.ID) bool { return a == b })) == len(p.Devices)
 	if p.Mode == market.Bond && p.Kind != market.FirstPrice || !sorted || uint64(len(p.Devices)) > l.currentParam(market.BatchMax) {
 		return market.ErrLimit
 	}
@@ -246,21 +249,21 @@ func (l *Ledger) auctionBatchOpen(p *market.AuctionBatchOpen) market.Code {
 		case l.ownerTermsApply(d):
 			_, code = l.openOnOwnerTerms(auction{
 				device: d, kind: p.Kind, mode: p.Mode, reserve: p.MaxPrice, bond: p.Bond, term: p.Term,
-				pay: uint64(p.PayMS), commit: p.CommitUntil, reveal: p.RevealUntil,
+				payPeriodMS: uint64(p.PayMS), commitUntil: p.CommitUntil, revealUntil: p.RevealUntil,
 			})
 		case least > p.MaxPrice:
 			code = market.ErrReserve
-		case l.bondTooLow(p.Mode, p.Bond, least):
+		case l.isBondTooLow(p.Mode, p.Bond, least):
 			code = market.ErrEscrow
 		case l.atObjectLimit(l.tx.Sender):
 			code = market.ErrLimit
 		default:
 			l.startAuction(auction{
 				device: d, requester: l.tx.Sender, kind: p.Kind, mode: p.Mode, reserve: least, bond: p.Bond, term: term,
-				pay: uint64(p.PayMS), commit: p.CommitUntil, reveal: p.RevealUntil,
+				payPeriodMS: uint64(p.PayMS), commitUntil: p.CommitUntil, revealUntil: p.RevealUntil,
 			}, l.tx.Sender, l.tx.Nonce)
 		}
-		l.body = append(l.body, encodeFields("", uint16(code))...)
+		l.resultBody = append(l.resultBody, encodeFields("", uint16(code))...)
 	}
 	return market.OK
 }
@@ -268,7 +271,7 @@ func (l *Ledger) auctionBatchOpen(p *market.AuctionBatchOpen) market.Code {
 func (l *Ledger) bidCommit(p *market.BidCommit) market.Code {
 	a, acct := l.auctions[p.Auction], l.tx.Sender
 	switch {
-	case a == nil || a.kind == market.English || a.phase != market.PhaseCommit || l.now >= a.commit:
+	case a == nil || a.kind == market.English || a.phase != market.PhaseCommit || l.now >= a.commitUntil:
 		return market.ErrPhase
 	case a.owner == acct:
 		return market.ErrSelfBid
@@ -282,24 +285,26 @@ func (l *Ledger) bidCommit(p *market.BidCommit) market.Code {
 		return market.ErrLimit
 	}
 	l.sender().balance -= p.Lock
-	a.bids[acct] = &bid{seal: p.Commitment, locked: p.Lock, state: market.BidCommitted}
+	a.bids[acct] = &bid{commitment: p.Commitment, lockedFunds: p.Lock, state: market.BidCommitted}
 	return market.OK
 }
 
 func (l *Ledger) bidReveal(p *market.BidReveal) market.Code {
 	a, acct := l.auctions[p.Auction], l.tx.Sender
-	if a == nil || a.kind == market.English || a.phase != market.PhaseCommit || l.now < a.commit || l.now >= a.reveal {
+	if a == nil || a.kind == market.English || a.phase != market.PhaseCommit || l.now < a.commitUntil ||
+		l.now >= a.revealUntil {
 		return market.ErrPhase
 	}
 	b := a.bids[acct]
 	switch {
 	case b == nil || b.state != market.BidCommitted:
 		return market.ErrCommitment
-	case a.mode == market.Full && p.Amount > b.locked: // checked first, so the result does not depend on the commitment
+	case a.mode == market.Full && p.Amount > b.lockedFunds:
+		// checked first, so the result does not depend on the commitment
 		return market.ErrEscrow
 	case p.Amount < a.reserve:
 		return market.ErrReserve
-	case hash("BFTMKT/bid/v1", l.chain, a.id, acct, p.Amount, p.Salt) != b.seal:
+	case hash("BFTMKT/bid/v1", l.chain, a.id, acct, p.Amount, p.Salt) != b.commitment:
 		return market.ErrCommitment
 	}
 	b.amount, b.state = p.Amount, market.BidRevealed
@@ -308,12 +313,13 @@ func (l *Ledger) bidReveal(p *market.BidReveal) market.Code {
 
 func (l *Ledger) bidOpen(p *market.BidOpen) market.Code {
 	a, acct := l.auctions[p.Auction], l.tx.Sender
-	if a == nil || a.kind != market.English || a.phase != market.PhaseCommit || l.now >= a.commit {
+	if a == nil || a.kind != market.English || a.phase != market.PhaseCommit || l.now >= a.commitUntil {
 		return market.ErrPhase
 	}
 	least, funds := a.reserve, l.sender().balance
 	if a.winner != 0 {
-		least = max(least, satAdd(a.price, max(1, share(a.price, l.param(market.EnglishIncrementBps, a.opened)))))
+		least = max(least, satAdd(a.price, max(1,
+			shareInBps(a.price, l.param(market.EnglishIncrementBps, a.openPosition)))))
 	}
 	if a.winner == acct { // the bidder's previous bid will be refunded
 		funds += a.price
@@ -332,14 +338,16 @@ func (l *Ledger) bidOpen(p *market.BidOpen) market.Code {
 		l.refund(a, a.winner, market.BidLost)
 	}
 	l.sender().balance -= p.Amount
-	a.bids[acct] = &bid{locked: p.Amount, amount: p.Amount, state: market.BidRevealed}
+	a.bids[acct] = &bid{lockedFunds: p.Amount, amount: p.Amount, state: market.BidRevealed}
 	a.winner, a.price = acct, p.Amount
-	if a.commit-l.now <= l.param(market.EnglishWindow, a.opened) && a.extensions < l.param(market.EnglishCap, a.opened) && a.commit < a.reveal {
-		if longer := min(satAdd(a.commit, l.param(market.EnglishExtension, a.opened)), a.reveal); longer > a.commit {
-			l.unschedule(a.commit, market.ExpireAuctionClose, a.id)
-			a.commit = longer
+	if a.commitUntil-l.now <= l.param(market.EnglishWindow, a.openPosition) &&
+		a.extensions < l.param(market.EnglishCap, a.openPosition) && a.commitUntil < a.revealUntil {
+		if longer := min(satAdd(a.commitUntil, l.param(market.EnglishExtension, a.openPosition)),
+			a.revealUntil); longer > a.commitUntil {
+			l.unschedule(a.commitUntil, market.ExpireAuctionClose, a.id)
+			a.commitUntil = longer
 			a.extensions++
-			l.schedule(a.commit, market.ExpireAuctionClose, a.id)
+			l.schedule(a.commitUntil, market.ExpireAuctionClose, a.id)
 		}
 	}
 	return market.OK
@@ -348,12 +356,12 @@ func (l *Ledger) bidOpen(p *market.BidOpen) market.Code {
 // refund pays a bid's locked funds back to the bidder.
 func (l *Ledger) refund(a *auction, acct uint64, state market.BidState) {
 	b := a.bids[acct]
-	l.accounts[acct].balance += b.locked
-	b.locked, b.state = 0, state
+	l.accounts[acct].balance += b.lockedFunds
+	b.lockedFunds, b.state = 0, state
 }
 
-// refundOpen refunds the bids that have neither won nor lost yet.
-func (l *Ledger) refundOpen(a *auction) {
+// refundOpenBids refunds the bids that have neither won nor lost yet.
+func (l *Ledger) refundOpenBids(a *auction) {
 	for _, acct := range a.bidders() {
 		if s := a.bids[acct].state; s == market.BidCommitted || s == market.BidRevealed {
 			l.refund(a, acct, market.BidLost)
@@ -364,7 +372,7 @@ func (l *Ledger) refundOpen(a *auction) {
 func (l *Ledger) auctionClose(p *market.AuctionClose) market.Code {
 	a := l.auctions[p.Auction]
 	switch {
-	case a != nil && a.phase == market.PhaseCommit && l.now >= a.end():
+	case a != nil && a.phase == market.PhaseCommit && l.now >= a.biddingEnd():
 		l.closeBidding(a)
 	case a != nil && a.phase == market.PhasePay && l.now >= a.deadline:
 		l.forfeitBond(a)
@@ -376,11 +384,11 @@ func (l *Ledger) auctionClose(p *market.AuctionClose) market.Code {
 
 // closeBidding ends the bidding. A bidder that did not reveal forfeits part of its locked funds.
 func (l *Ledger) closeBidding(a *auction) {
-	l.unschedule(a.end(), market.ExpireAuctionClose, a.id)
+	l.unschedule(a.biddingEnd(), market.ExpireAuctionClose, a.id)
 	for _, acct := range a.bidders() {
 		if b := a.bids[acct]; b.state == market.BidCommitted {
-			fine := share(b.locked, l.param(market.NoRevealBps, a.opened))
-			b.locked -= fine
+			fine := shareInBps(b.lockedFunds, l.param(market.NoRevealBps, a.openPosition))
+			b.lockedFunds -= fine
 			l.treasury += fine
 			l.refund(a, acct, market.BidUnrevealed)
 		}
@@ -391,7 +399,7 @@ func (l *Ledger) closeBidding(a *auction) {
 	}
 	ranking := a.ranking()
 	if len(ranking) == 0 {
-		l.finish(a, market.PhaseFailed)
+		l.finishAuction(a, market.PhaseFailed)
 		return
 	}
 	price := a.bids[ranking[0]].amount
@@ -401,29 +409,30 @@ func (l *Ledger) closeBidding(a *auction) {
 			price = max(price, a.bids[ranking[1]].amount)
 		}
 	}
-	a.bids[ranking[0]].locked -= price
+	a.bids[ranking[0]].lockedFunds -= price
 	l.award(a, ranking[0], price)
 }
 
 // award holds the winner's payment in escrow until the access key is delivered, and refunds all other bidders.
 func (l *Ledger) award(a *auction, winner, price uint64) {
 	l.refund(a, winner, market.BidWon)
-	l.refundOpen(a)
+	l.refundOpenBids(a)
 	a.phase, a.winner, a.price, a.escrow = market.PhaseAwarded, winner, price, price
-	a.deadline = satAdd(l.now, l.param(market.KeyMS, a.opened))
+	a.deadline = satAdd(l.now, l.param(market.KeyMS, a.openPosition))
 	l.schedule(a.deadline, market.ExpireKey, a.id)
 }
 
-// requestPayment starts the payment period of the next candidate.
+// requestPayment asks the highest remaining bidder to pay, and starts its payment period. If no candidate is left, the
+// auction fails.
 func (l *Ledger) requestPayment(a *auction) {
 	ranking := a.ranking()
-	if len(ranking) == 0 || a.paymentRequests >= l.param(market.Cascade, a.opened) {
-		l.refundOpen(a)
-		l.finish(a, market.PhaseFailed)
+	if len(ranking) == 0 || a.paymentRequests >= l.param(market.Cascade, a.openPosition) {
+		l.refundOpenBids(a)
+		l.finishAuction(a, market.PhaseFailed)
 		return
 	}
 	a.paymentRequests++
-	a.phase, a.payer, a.deadline = market.PhasePay, ranking[0], satAdd(l.now, a.pay)
+	a.phase, a.payer, a.deadline = market.PhasePay, ranking[0], satAdd(l.now, a.payPeriodMS)
 	l.schedule(a.deadline, market.ExpirePay, a.id)
 }
 
@@ -431,10 +440,10 @@ func (l *Ledger) requestPayment(a *auction) {
 func (l *Ledger) forfeitBond(a *auction) {
 	l.unschedule(a.deadline, market.ExpirePay, a.id)
 	b := a.bids[a.payer]
-	damages := share(b.locked, l.param(market.BondOwnerBps, a.opened))
+	damages := shareInBps(b.lockedFunds, l.param(market.BondOwnerBps, a.openPosition))
 	l.accounts[a.owner].balance += damages
-	l.treasury += b.locked - damages
-	b.locked, b.state = 0, market.BidDefaulted
+	l.treasury += b.lockedFunds - damages
+	b.lockedFunds, b.state = 0, market.BidDefaulted
 	l.requestPayment(a)
 }
 
@@ -474,25 +483,25 @@ func (l *Ledger) keyDeliver(p *market.KeyDeliver) market.Code {
 	case l.rules > 1 && len(p.SealedKey) != 80:
 		return market.ErrSealed
 	}
-	fee := share(a.price, l.param(market.MarketFeeBps, a.opened))
+	fee := shareInBps(a.price, l.param(market.MarketFeeBps, a.openPosition))
 	l.accounts[a.owner].balance += a.escrow - fee
 	l.fees += fee
 	a.escrow = 0
 	g := l.currentGrant(a.device.id, a.winner)
-	if a.sinceV5 {
+	if a.hasV5Rules {
 		g.end = satAdd(g.end, a.term)
 	} else {
 		g.end = max(g.end, satAdd(l.now, a.term))
 	}
 	if l.rules > 1 {
-		g.sealed = string(p.SealedKey)
+		g.sealedKey = string(p.SealedKey)
 	}
 	if l.rules >= 6 && l.tx.Sender != a.owner {
-		g.sealed = ""
+		g.sealedKey = ""
 	}
 	l.grants[grantKey{a.device.id, a.winner}] = g
 	l.unschedule(a.deadline, market.ExpireKey, a.id)
-	l.finish(a, market.PhaseDelivered)
+	l.finishAuction(a, market.PhaseDelivered)
 	return market.OK
 }
 
@@ -501,31 +510,31 @@ func (l *Ledger) awardCancel(p *market.AwardCancel) market.Code {
 	if a == nil || a.phase != market.PhaseAwarded || l.now < a.deadline {
 		return market.ErrPhase
 	}
-	l.cancel(a)
+	l.cancelAward(a)
 	return market.OK
 }
 
-// cancel refunds a winner that received no access key, and reduces the owner's reputation.
-func (l *Ledger) cancel(a *auction) {
-	l.reduceReputation(a.owner, a.opened)
-	l.abandon(a)
+// cancelAward refunds a winner that received no access key, and reduces the owner's reputation.
+func (l *Ledger) cancelAward(a *auction) {
+	l.reduceReputation(a.owner, a.openPosition)
+	l.abandonAuction(a)
 }
 
-// abandon ends a live auction and returns all money.
-func (l *Ledger) abandon(a *auction) {
-	l.unschedule(a.end(), market.ExpireAuctionClose, a.id)
+// abandonAuction ends a live auction and returns all money.
+func (l *Ledger) abandonAuction(a *auction) {
+	l.unschedule(a.biddingEnd(), market.ExpireAuctionClose, a.id)
 	l.unschedule(a.deadline, market.ExpirePay, a.id)
 	l.unschedule(a.deadline, market.ExpireKey, a.id)
 	if a.phase == market.PhaseAwarded {
 		l.accounts[a.winner].balance += a.escrow
 		a.escrow = 0
 	}
-	l.refundOpen(a)
-	l.finish(a, market.PhaseCancelled)
+	l.refundOpenBids(a)
+	l.finishAuction(a, market.PhaseCancelled)
 }
 
-// finish moves an auction to its final phase and releases the device.
-func (l *Ledger) finish(a *auction, phase market.Phase) {
+// finishAuction moves an auction to its final phase and releases the device.
+func (l *Ledger) finishAuction(a *auction, phase market.Phase) {
 	l.settleDeposit(a, phase)
 	a.phase, a.device.auction = phase, market.ID{}
 	wait := l.currentParam(market.TRetain)

@@ -16,10 +16,10 @@ type session struct {
 	connector        uint8
 	driver, operator uint64
 	tariff           market.Tariff
-	opened           uint64 // ledger position at opening, which selects the parameter values
+	openPosition     uint64 // ledger position at opening, which selects the parameter values
 	maxCost          uint64 // the maximum that the driver pays
 	state            market.SessionState
-	until            uint64 // deadline of the current state
+	deadline         uint64 // deadline of the current state
 	start            market.SessionStart
 	stop             market.SessionStop
 	noShowFee        uint64
@@ -30,7 +30,7 @@ func (s *session) occupiesConnector() bool {
 	return s.state == market.SessionReserved || s.state == market.SessionActive
 }
 
-func (s *session) live() bool { return s.occupiesConnector() || s.state == market.SessionStopped }
+func (s *session) isLive() bool { return s.occupiesConnector() || s.state == market.SessionStopped }
 
 // tariffPrice returns the price of the energy and time under a tariff, saturating at math.MaxUint64.
 func tariffPrice(t market.Tariff, wh, ms uint64) uint64 {
@@ -94,7 +94,7 @@ func (l *Ledger) noShowFee(d *device, expires uint64) uint64 {
 func (l *Ledger) sessionReserve(p *market.SessionReserve) market.Code {
 	d := l.devices[p.Station]
 	switch {
-	case d == nil || !d.open:
+	case d == nil || !d.isCheckedIn:
 		return market.ErrNotCheckedIn
 	case l.occupant(d, p.Connector) != nil:
 		return market.ErrEVSEBusy
@@ -111,69 +111,71 @@ func (l *Ledger) sessionReserve(p *market.SessionReserve) market.Code {
 	}
 	s := &session{
 		id: deriveID("BFTMKT/session/v1", l.chain, l.tx.Sender, l.tx.Nonce), station: d, connector: p.Connector,
-		driver: l.tx.Sender, operator: d.owner, tariff: d.tariff, opened: l.applied, maxCost: p.MaxCost,
+		driver: l.tx.Sender, operator: d.owner, tariff: d.tariff, openPosition: l.appliedCount, maxCost: p.MaxCost,
 		noShowFee: l.noShowFee(d, p.Expires),
 	}
 	l.sender().balance -= p.MaxCost
 	l.sessions[s.id] = s
 	l.setSessionState(s, market.SessionReserved, p.Expires)
-	l.body = s.id[:]
+	l.resultBody = s.id[:]
 	return market.OK
 }
 
 // setSessionState sets a session's state and schedules the expiry of that state.
 func (l *Ledger) setSessionState(s *session, state market.SessionState, until uint64) {
-	l.unschedule(s.until, market.ExpireSession, s.id)
-	s.state, s.until = state, until
+	l.unschedule(s.deadline, market.ExpireSession, s.id)
+	s.state, s.deadline = state, until
 	l.schedule(until, market.ExpireSession, s.id)
 }
 
-// fromStation reports whether the sender may report on behalf of the session's station.
-func (l *Ledger) fromStation(s *session) bool {
+// isSentByStation reports whether the sender may report on behalf of the session's station.
+func (l *Ledger) isSentByStation(s *session) bool {
 	return l.tx.Sender == s.operator || l.sender().key == s.station.key && !s.station.revoked
 }
 
 func (l *Ledger) sessionStart(p *market.SessionStart) market.Code {
 	s := l.sessions[p.Session]
 	switch {
-	case s == nil || s.state != market.SessionReserved || l.now >= s.until:
+	case s == nil || s.state != market.SessionReserved || l.now >= s.deadline:
 		return market.ErrSessionState
-	case !l.fromStation(s):
+	case !l.isSentByStation(s):
 		return market.ErrRole
 	}
 	s.start, s.noShowFee = *p, 0
-	l.setSessionState(s, market.SessionActive, satAdd(satAdd(l.now, l.param(market.SessionMS, s.opened)), l.param(market.EVDispute, s.opened)))
+	l.setSessionState(s, market.SessionActive,
+		satAdd(satAdd(l.now, l.param(market.SessionMS, s.openPosition)), l.param(market.EVDispute, s.openPosition)))
 	return market.OK
 }
 
 func (l *Ledger) sessionStop(p *market.SessionStop) market.Code {
 	s := l.sessions[p.Session]
-	if s == nil || s.state != market.SessionActive && s.state != market.SessionStopped || l.now >= s.until {
+	if s == nil || s.state != market.SessionActive && s.state != market.SessionStopped || l.now >= s.deadline {
 		return market.ErrSessionState
 	}
 	stopped, joint := s.state == market.SessionStopped, len(l.tx.Signatures) > 1
 	confirms := stopped && l.tx.Sender == s.driver && *p == s.stop
 	agreed := joint || confirms
 	switch {
-	case !l.fromStation(s) && !confirms, joint && l.tx.Signatures[1].Signer != s.driver:
+	case !l.isSentByStation(s) && !confirms, joint && l.tx.Signatures[1].Signer != s.driver:
 		return market.ErrRole
 	case stopped && !agreed:
 		return market.ErrSessionState
-	case p.MeterWh < s.start.MeterWh || p.Time < s.start.Time || !agreed && p.Time > satAdd(s.start.Time, l.param(market.SessionMS, s.opened)):
+	case p.MeterWh < s.start.MeterWh || p.Time < s.start.Time ||
+		!agreed && p.Time > satAdd(s.start.Time, l.param(market.SessionMS, s.openPosition)):
 		return market.ErrMeter
 	}
 	s.stop = *p
 	if agreed {
 		l.endSession(s, market.SessionClosed)
 	} else {
-		l.setSessionState(s, market.SessionStopped, satAdd(l.now, l.param(market.EVDispute, s.opened)))
+		l.setSessionState(s, market.SessionStopped, satAdd(l.now, l.param(market.EVDispute, s.openPosition)))
 	}
 	return market.OK
 }
 
 func (l *Ledger) sessionExpire(p *market.SessionExpire) market.Code {
 	s := l.sessions[p.Session]
-	if s == nil || !s.live() || l.now < s.until {
+	if s == nil || !s.isLive() || l.now < s.deadline {
 		return market.ErrSessionState
 	}
 	l.expireSession(s)
@@ -184,7 +186,7 @@ func (l *Ledger) expireSession(s *session) {
 	switch {
 	case s.occupiesConnector():
 		l.endSession(s, market.SessionExpired)
-	case s.live():
+	case s.isLive():
 		l.endSession(s, market.SessionClosed)
 	default:
 		delete(l.sessions, s.id)
@@ -193,7 +195,7 @@ func (l *Ledger) expireSession(s *session) {
 
 // endSession pays the session's cost to the operator and refunds the rest to the driver.
 func (l *Ledger) endSession(s *session, state market.SessionState) {
-	if !s.station.open || s.station.owner != s.operator {
+	if !s.station.isCheckedIn || s.station.owner != s.operator {
 		s.noShowFee = 0
 	}
 	cost := s.noShowFee

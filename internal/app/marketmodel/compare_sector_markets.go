@@ -11,10 +11,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// locked returns the money in the objects of tier 2.
-func (l *Ledger) locked() (sessions, orders, shipments, covers uint64) {
+// lockedTier2Funds returns the money that is locked in charging sessions, energy orders, shipments and insurance
+// policies.
+func (l *Ledger) lockedTier2Funds() (sessions, orders, shipments, covers uint64) {
 	for _, v := range sortedByID(l.sessions) {
-		if v.live() {
+		if v.isLive() {
 			sessions += v.maxCost
 		}
 	}
@@ -32,20 +33,21 @@ func (l *Ledger) locked() (sessions, orders, shipments, covers uint64) {
 		}
 	}
 	for _, v := range sortedByID(l.policies) {
-		if v.live() {
+		if v.isLive() {
 			covers += v.terms.Sum
 		}
 	}
 	return sessions, orders, shipments, covers
 }
 
-// compareTier2 returns the first difference in the rows of tier 2. It compares only the fields that the model tracks.
+// compareTier2 returns the first difference between s and the model in the tier 2 markets: firmware, charging, energy,
+// shipments and insurance. It compares only the fields that the model tracks.
 func (l *Ledger) compareTier2(s *market.State) error {
 	var diff differences
-	same := diff.same
-	for _, id := range slices.SortedFunc(maps.Keys(l.models), compare) {
+	same := diff.checkEqual
+	for _, id := range slices.SortedFunc(maps.Keys(l.models), compareIDs) {
 		got, _ := s.Announced(id)
-		same("the firmware of model", id, got, l.announced[id])
+		same("the firmware of model", id, got, l.latestFirmware[id])
 	}
 	for _, d := range sortedByID(l.devices) {
 		firmware, _ := s.Installed(d.id)
@@ -60,9 +62,10 @@ func (l *Ledger) compareTier2(s *market.State) error {
 	for _, v := range sortedByID(l.sessions) {
 		got, _ := s.Session(v.id)
 		want := market.Session{
-			Station: v.station.id, Connector: v.connector, Driver: v.driver, Operator: v.operator, Tariff: v.tariff, Opened: v.opened,
-			State: v.state, MaxCost: v.maxCost, StartWh: v.start.MeterWh, StartTime: v.start.Time,
-			StopWh: v.stop.MeterWh, StopTime: v.stop.Time, RecordHash: v.stop.RecordHash, Due: v.until,
+			Station: v.station.id, Connector: v.connector, Driver: v.driver, Operator: v.operator, Tariff: v.tariff,
+			Opened: v.openPosition,
+			State:  v.state, MaxCost: v.maxCost, StartWh: v.start.MeterWh, StartTime: v.start.Time,
+			StopWh: v.stop.MeterWh, StopTime: v.stop.Time, RecordHash: v.stop.RecordHash, Due: v.deadline,
 			NoShowFee: v.noShowFee,
 		}
 		if v.state == market.SessionStopped || v.state == market.SessionClosed {
@@ -76,8 +79,8 @@ func (l *Ledger) compareTier2(s *market.State) error {
 		got, _ := s.Slot(v.id)
 		want := got
 		want.Operator, want.Gate, want.Floor, want.Cap = v.operator, v.terms.Gate, v.terms.Floor, v.terms.Cap
-		want.State, want.Price, want.Due = v.state, v.price, v.until
-		want.Opened, want.Balancing = v.opened, v.balancing
+		want.State, want.Price, want.Due = v.state, v.price, v.deadline
+		want.Opened, want.Balancing = v.openPosition, v.balancingFunds
 		same("slot", v.id, got, want)
 		same("the number of traders in slot", v.id, len(s.Traders(v.id)), len(v.traders))
 		for _, acct := range v.accounts() {
@@ -97,21 +100,21 @@ func (l *Ledger) compareTier2(s *market.State) error {
 		got, _ := s.Shipment(v.terms.Parcel)
 		want := got
 		want.Buyer, want.Consignee, want.Shipper, want.Amount = v.buyer, v.terms.Consignee, v.shipper, v.terms.Amount
-		want.State, want.Excursions = v.state, v.excursions
-		want.Opened, want.Payee, want.Deposit = v.opened, v.terms.Payee, v.deposit
+		want.State, want.Excursions = v.state, v.tempExcursions
+		want.Opened, want.Payee, want.Deposit = v.openPosition, v.terms.Payee, v.deposit
 		same("the escrow of parcel", v.terms.Parcel, got, want)
 	}
 	for _, v := range sortedByID(l.policies) {
 		got, _ := s.Cover(v.id)
 		want := got
 		want.Insurer, want.Insured, want.Sum, want.State, want.PaidUntil = v.insurer, v.terms.Insured, v.terms.Sum, v.state, v.paidUntil
-		want.Opened, want.Gateway = v.opened, v.terms.Gateway
+		want.Opened, want.Gateway = v.openPosition, v.terms.Gateway
 		same("cover", v.id, got, want)
 	}
-	return cmp.Or(diff.first, l.comparePruned(s))
+	return cmp.Or(diff.firstErr, l.comparePruned(s))
 }
 
-// comparePruned looks for rows that the marketplace keeps longer than the model.
+// comparePruned returns an error if the marketplace still has a row that the model has pruned.
 func (l *Ledger) comparePruned(s *market.State) (err error) {
 	known := func(what string, id market.ID, yes bool) {
 		if !yes && err == nil {

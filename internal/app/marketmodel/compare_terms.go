@@ -11,11 +11,11 @@ import (
 )
 
 // differences records the first row that differs from the model.
-type differences struct{ first error }
+type differences struct{ firstErr error }
 
-func (d *differences) same(what string, id market.ID, got, want any) {
-	if d.first == nil && got != want {
-		d.first = fmt.Errorf("%s %x is %+v; it should be %+v", what, id, got, want)
+func (d *differences) checkEqual(what string, id market.ID, got, want any) {
+	if d.firstErr == nil && got != want {
+		d.firstErr = fmt.Errorf("%s %x is %+v; it should be %+v", what, id, got, want)
 	}
 }
 
@@ -25,29 +25,30 @@ func (l *Ledger) compareTerms(s *market.State) error {
 	for _, d := range sortedByID(l.devices) {
 		type terms struct{ owner, window, gateway uint64 }
 		got, _ := s.Device(d.id)
-		diff.same("device", d.id, terms{got.Owner, got.WindowMS, got.Gateway}, terms{d.owner, d.window, d.gateway})
-		diff.same("key of device", d.id, got.Key, d.key)
+		diff.checkEqual("device", d.id, terms{got.Owner, got.WindowMS, got.Gateway},
+			terms{d.owner, d.minBiddingMS, d.gateway})
+		diff.checkEqual("key of device", d.id, got.Key, d.key)
 	}
 	for _, c := range sortedByID(l.channels) {
 		type terms struct{ price, owner, claimed uint64 }
 		got, _ := s.Channel(c.id)
-		diff.same("channel", c.id, terms{got.Price, got.Owner, got.Claimed}, terms{c.price, c.owner, c.claimed})
+		diff.checkEqual("channel", c.id, terms{got.Price, got.Owner, got.Claimed}, terms{c.price, c.owner, c.claimed})
 	}
 	for _, a := range sortedByID(l.auctions) {
 		type terms struct{ reserve, term, deposit uint64 }
 		got, _ := s.Auction(a.id)
-		diff.same("auction", a.id, terms{got.Reserve, got.Term, got.Deposit}, terms{a.reserve, a.term, a.deposit})
+		diff.checkEqual("auction", a.id, terms{got.Reserve, got.Term, got.Deposit}, terms{a.reserve, a.term, a.deposit})
 	}
-	for _, id := range slices.SortedFunc(maps.Keys(l.topics), compare) {
+	for _, id := range slices.SortedFunc(maps.Keys(l.topics), compareIDs) {
 		got, _ := s.Topic(id)
-		diff.same("topic", id, got, l.topics[id])
+		diff.checkEqual("topic", id, got, l.topics[id])
 	}
 	for _, v := range sortedByID(l.services) {
 		type terms struct{ auditor, interval, bonusPool uint64 }
 		got, _ := s.Service(v.id)
-		diff.same("service", v.id, terms{got.Auditor, got.IntervalMS, got.BonusPool},
+		diff.checkEqual("service", v.id, terms{got.Auditor, got.IntervalMS, got.BonusPool},
 			terms{v.auditor, v.terms.IntervalMS, v.bonusPool})
 		v.compareContract(s, &diff)
 	}
-	return diff.first
+	return diff.firstErr
 }

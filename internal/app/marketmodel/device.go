@@ -12,27 +12,27 @@ import (
 )
 
 type device struct {
-	id        market.ID
-	key       market.Key
-	rekeyed   uint64 // ledger position of the last key change
-	model     market.ID
-	oem       uint64
-	owner     uint64
-	link      market.Hash // head of the chain of owners
-	floor     uint64
-	hourly    uint64 // minimum price per hour
-	term      uint64 // longest access term in an auction, in ms; 0 for the default
-	window    uint64 // minimum bidding time in ms; 0 for the default
-	gateway   uint64
-	about     metadata
-	open      bool // checked in
-	revoked   bool
-	auction   market.ID // the live auction, if any
-	readings  uint64
-	readUntil uint64
-	firmware  market.Firmware
-	features  map[uint16]market.Feature
-	tariff    market.Tariff // revision 0 means that no tariff is set
+	id             market.ID
+	key            market.Key
+	rekeyPosition  uint64 // ledger position of the last key change
+	model          market.ID
+	oem            uint64
+	owner          uint64
+	ownerChainHead market.Hash // head of the chain of owners
+	floorPrice     uint64
+	hourlyPrice    uint64 // minimum price per hour
+	maxTermMS      uint64 // longest access term in an auction, in ms; 0 for the default
+	minBiddingMS   uint64 // minimum bidding time in ms; 0 for the default
+	gateway        uint64
+	metadata       metadata
+	isCheckedIn    bool // checked in
+	revoked        bool
+	auction        market.ID // the live auction, if any
+	readings       uint64
+	readUntil      uint64
+	firmware       market.Firmware
+	features       map[uint16]market.Feature
+	tariff         market.Tariff // revision 0 means that no tariff is set
 }
 
 // metadata is the published description of a device.
@@ -44,7 +44,7 @@ type metadata struct {
 }
 
 func (l *Ledger) modelPut(p *market.ModelPut) market.Code {
-	if !l.sender().has(market.OEM) {
+	if !l.sender().hasRole(market.OEM) {
 		return market.ErrRole
 	}
 	if oem, known := l.models[p.Model]; known && oem != l.tx.Sender {
@@ -58,25 +58,25 @@ func (l *Ledger) deviceRegister(p *market.DeviceRegister) market.Code {
 	oem, known := l.models[p.Model]
 	id := deriveID("", p.DeviceKey)
 	switch {
-	case !l.sender().has(market.OEM):
+	case !l.sender().hasRole(market.OEM):
 		return market.ErrRole
 	case !known:
 		return market.ErrModel
 	case oem != l.tx.Sender:
 		return market.ErrOEMMismatch
-	case l.devices[id] != nil, l.deviceWith(p.DeviceKey) != nil:
+	case l.devices[id] != nil, l.deviceWithKey(p.DeviceKey) != nil:
 		return market.ErrDeviceExists
 	}
-	l.register(p.DeviceKey, p.Model, l.tx.Signatures[1].Signer).about = metadata{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
-	l.body = id[:]
+	l.addDevice(p.DeviceKey, p.Model, l.tx.Signatures[1].Signer).metadata = metadata{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
+	l.resultBody = id[:]
 	return market.OK
 }
 
-// register adds a device. Its chain of owners starts with the maker, followed by owner if that is another account.
-func (l *Ledger) register(key market.Key, model market.ID, owner uint64) *device {
+// addDevice adds a device. Its chain of owners starts with the maker, followed by owner if that is another account.
+func (l *Ledger) addDevice(key market.Key, model market.ID, owner uint64) *device {
 	oem := l.models[model]
 	d := &device{id: deriveID("", key), key: key, model: model, oem: oem, owner: oem, features: make(map[uint16]market.Feature)}
-	d.link = hash("BFTMKT/link/v1", l.chain, d.id, oem)
+	d.ownerChainHead = hash("BFTMKT/link/v1", l.chain, d.id, oem)
 	if owner != oem {
 		l.transferDevice(d, owner)
 	}
@@ -86,8 +86,8 @@ func (l *Ledger) register(key market.Key, model market.ID, owner uint64) *device
 
 // transferDevice changes a device's owner and extends its chain of owners.
 func (l *Ledger) transferDevice(d *device, to uint64) {
-	d.link = hash("", d.link, d.owner, to, l.now)
-	d.owner, d.open = to, false
+	d.ownerChainHead = hash("", d.ownerChainHead, d.owner, to, l.now)
+	d.owner, d.isCheckedIn = to, false
 }
 
 func (l *Ledger) deviceCheckIn(p *market.DeviceCheckIn) market.Code {
@@ -100,7 +100,7 @@ func (l *Ledger) deviceCheckIn(p *market.DeviceCheckIn) market.Code {
 	case d.revoked:
 		return market.ErrRevoked
 	}
-	d.open, d.floor, d.hourly, d.term, d.window = true, p.MinPrice, p.HourPrice, p.Term, p.WindowMS
+	d.isCheckedIn, d.floorPrice, d.hourlyPrice, d.maxTermMS, d.minBiddingMS = true, p.MinPrice, p.HourPrice, p.Term, p.WindowMS
 	return market.OK
 }
 
@@ -116,9 +116,9 @@ func (l *Ledger) deviceCheckOut(p *market.DeviceCheckOut) market.Code {
 		if l.rules == 1 || len(a.bids) > 0 {
 			return market.ErrBusy
 		}
-		l.abandon(a)
+		l.abandonAuction(a)
 	}
-	d.open = false
+	d.isCheckedIn = false
 	return market.OK
 }
 
@@ -134,7 +134,7 @@ func (l *Ledger) deviceDescribe(p *market.DeviceDescribe) market.Code {
 	case d.auction != market.ID{}:
 		return market.ErrBusy
 	}
-	d.about = metadata{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
+	d.metadata = metadata{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
 	return market.OK
 }
 
@@ -143,7 +143,7 @@ func (l *Ledger) ownershipTransfer(p *market.OwnershipTransfer) market.Code {
 	switch {
 	case d == nil:
 		return market.ErrDeviceUnknown
-	case d.link != p.PrevLink: // checked before the owner, so that a double sale fails as stale
+	case d.ownerChainHead != p.PrevLink: // checked before the owner, so that a double sale fails as stale
 		return market.ErrStaleLink
 	case d.owner != l.tx.Sender:
 		return market.ErrNotOwner
@@ -153,7 +153,7 @@ func (l *Ledger) ownershipTransfer(p *market.OwnershipTransfer) market.Code {
 		return market.ErrBusy
 	case l.accounts[p.To].balance < p.Price:
 		return market.ErrFunds
-	case l.hasFairnessRules() && l.encumbered(d, p):
+	case l.hasFairnessRules() && l.isEncumbered(d, p):
 		return market.ErrTermsChanged
 	}
 	if l.hasFairnessRules() {
@@ -167,12 +167,12 @@ func (l *Ledger) ownershipTransfer(p *market.OwnershipTransfer) market.Code {
 
 // topicsOf returns the IDs of a device's topics.
 func (l *Ledger) topicsOf(d *device) []market.ID {
-	all := slices.SortedFunc(maps.Keys(l.topics), compare)
+	all := slices.SortedFunc(maps.Keys(l.topics), compareIDs)
 	return slices.DeleteFunc(all, func(id market.ID) bool { return l.topics[id].Device != d.id })
 }
 
-// encumbered reports whether a third party has a running grant that ends later than the buyer accepts.
-func (l *Ledger) encumbered(d *device, p *market.OwnershipTransfer) bool {
+// isEncumbered reports whether a third party has access to the device until later than the device's buyer accepts.
+func (l *Ledger) isEncumbered(d *device, p *market.OwnershipTransfer) bool {
 	limit := max(l.now, cmp.Or(p.GrantsUntil, satAdd(l.now, l.currentParam(market.GrantTerm))))
 	for _, object := range append(l.topicsOf(d), d.id) {
 		for _, acct := range slices.Sorted(maps.Keys(l.accounts)) {
@@ -192,7 +192,7 @@ func (l *Ledger) endSellersRights(d *device) {
 			l.grants[grantKey{object, d.owner}] = g
 		}
 		if t := l.topics[object]; t.Kind == market.Live {
-			t.Suspended = l.applied
+			t.Suspended = l.appliedCount
 			l.topics[object] = t
 		}
 	}
@@ -209,7 +209,7 @@ func (l *Ledger) gatewaySet(p *market.GatewaySet) market.Code {
 		return market.ErrDeviceUnknown
 	case d.owner != l.tx.Sender:
 		return market.ErrNotOwner
-	case p.Gateway != 0 && (gateway == nil || !gateway.has(market.Gateway)):
+	case p.Gateway != 0 && (gateway == nil || !gateway.hasRole(market.Gateway)):
 		return market.ErrRole
 	}
 	d.gateway = p.Gateway
@@ -224,18 +224,18 @@ func (l *Ledger) deviceRevoke(p *market.DeviceRevoke) market.Code {
 	case d.owner == l.tx.Sender && len(l.hiringServices(d)) > 0:
 		return market.ErrBusy
 	case d.oem == l.tx.Sender:
-	case l.hasFairnessRules() && d.owner != l.tx.Sender, !l.hasFairnessRules() && !l.sender().has(market.Registrar):
+	case l.hasFairnessRules() && d.owner != l.tx.Sender, !l.hasFairnessRules() && !l.sender().hasRole(market.Registrar):
 		return market.ErrRole
 	case l.hasFairnessRules() && d.auction != market.ID{}:
 		return market.ErrBusy
 	}
 	if a := l.auctions[d.auction]; a != nil && !d.revoked {
-		l.abandon(a)
+		l.abandonAuction(a)
 	}
 	for _, v := range l.hiringServices(d) {
 		v.paidUntil = max(v.paidFrom, min(v.paidUntil, l.now))
 	}
-	d.revoked, d.open = true, false
+	d.revoked, d.isCheckedIn = true, false
 	return market.OK
 }
 
@@ -243,11 +243,12 @@ func (l *Ledger) anchorReadings(p *market.AnchorReadings) market.Code {
 	reserved := l.hasFairnessRules() && slices.ContainsFunc(sortedByID(l.services), func(v *service) bool {
 		return binary.BigEndian.Uint32(v.id[:]) == p.Site
 	})
-	if a := l.sender(); reserved || !a.has(market.Gateway) || a.org != p.Site {
+	if a := l.sender(); reserved || !a.hasRole(market.Gateway) || a.org != p.Site {
 		// The provider of a service may anchor the data of its current epoch.
 		provides, present := false, false
 		for _, v := range sortedByID(l.services) {
-			if binary.BigEndian.Uint32(v.id[:]) == p.Site && v.state == market.ServiceActive && v.active == l.tx.Sender {
+			if binary.BigEndian.Uint32(v.id[:]) == p.Site && v.state == market.ServiceActive &&
+				v.provider == l.tx.Sender {
 				provides = true
 				present = present || uint64(v.epoch) == p.Slot
 			}
@@ -271,13 +272,14 @@ func (l *Ledger) readingAppend(p *market.ReadingAppend) market.Code {
 	switch {
 	case d == nil:
 		return market.ErrDeviceUnknown
-	case l.sender().key != d.key && (!l.sender().has(market.Gateway) || l.hasFairnessRules() && d.gateway != l.tx.Sender):
+	case l.sender().key != d.key && (!l.sender().hasRole(market.Gateway) ||
+		l.hasFairnessRules() && d.gateway != l.tx.Sender):
 		return market.ErrRole
 	case d.revoked:
 		return market.ErrRevoked
 	case p.Seq != d.readings+1:
 		return market.ErrSequence
-	case d.readings > 0 && p.Time <= d.readUntil || p.Time > satAdd(l.wall, l.currentParam(market.ReadingDrift)):
+	case d.readings > 0 && p.Time <= d.readUntil || p.Time > satAdd(l.wallClockMS, l.currentParam(market.ReadingDrift)):
 		return market.ErrTimestamp
 	}
 	d.readings, d.readUntil = p.Seq, p.Time
@@ -311,7 +313,7 @@ func (l *Ledger) topicPut(p *market.TopicPut) market.Code {
 		t.LongestMS = longest
 	}
 	l.topics[id] = t
-	l.body = id[:]
+	l.resultBody = id[:]
 	return market.OK
 }
 
@@ -343,7 +345,7 @@ func (l *Ledger) accessBuy(p *market.AccessBuy) market.Code {
 	l.accounts[d.owner].balance += price
 	g.end += time
 	if l.rules > 1 && len(p.Cred) > 0 {
-		g.sealed = string(p.Cred)
+		g.sealedKey = string(p.Cred)
 	}
 	l.grants[grantKey{p.Topic, l.tx.Sender}] = g
 	return market.OK
@@ -356,7 +358,7 @@ func (l *Ledger) currentGrant(object market.ID, consumer uint64) grant {
 	if g.end > l.now {
 		return g
 	}
-	return grant{l.now, l.now, g.sealed}
+	return grant{l.now, l.now, g.sealedKey}
 }
 
 func productFits(a, b uint64) bool { return b == 0 || a <= ^uint64(0)/b }

@@ -15,15 +15,15 @@ func (l *Ledger) deviceClaim(p *market.DeviceClaim) market.Code {
 	switch {
 	case !known:
 		return market.ErrModel
-	case maker == nil, !maker.has(market.OEM), !l.verify(protocols.SigCheck{
+	case maker == nil, !maker.hasRole(market.OEM), !l.verify(protocols.SigCheck{
 		Key: maker.key, Message: encodeFields("BFTMKT/device/v1", l.chain, p.Model, p.DeviceKey),
 		Signature: slices.Clone(p.Certificate[:]),
 	}):
 		return market.ErrOEMMismatch
-	case l.devices[id] != nil, l.deviceWith(p.DeviceKey) != nil:
+	case l.devices[id] != nil, l.deviceWithKey(p.DeviceKey) != nil:
 		return market.ErrDeviceExists
 	}
-	l.register(p.DeviceKey, p.Model, l.tx.Sender).about = metadata{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
-	l.body = id[:]
+	l.addDevice(p.DeviceKey, p.Model, l.tx.Sender).metadata = metadata{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
+	l.resultBody = id[:]
 	return market.OK
 }

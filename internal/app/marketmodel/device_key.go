@@ -4,21 +4,23 @@ package marketmodel
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// needsDeviceKeyRules reports whether a payload has a type or field that came with the rules on device keys.
+// needsDeviceKeyRules reports whether a payload has a type or field that was introduced together with device key
+// rotation.
 func needsDeviceKeyRules(p market.Payload) bool {
 	open, ok := p.(*market.ChannelOpen)
 	return ok && open.Price != 0 || p.Type() == market.TypeDeviceRekey
 }
 
-// deviceWith returns the device that has a key now, or nil. Versions before 6 never search by key.
-func (l *Ledger) deviceWith(key market.Key) *device {
+// deviceWithKey returns the device whose current key is key, or nil. Before version 6 of the rules, it always returns
+// nil.
+func (l *Ledger) deviceWithKey(key market.Key) *device {
 	if l.rules < 6 {
 		return nil
 	}
 	if d := l.devices[deriveID("", key)]; d != nil && d.key == key {
 		return d
 	}
-	for _, d := range l.rekeyed {
+	for _, d := range l.rekeyedDevices {
 		if d.key == key {
 			return d
 		}
@@ -26,17 +28,20 @@ func (l *Ledger) deviceWith(key market.Key) *device {
 	return nil
 }
 
-// ownerFor returns the owner of the device that has an account's key, or 0.
-func (l *Ledger) ownerFor(acct uint64) uint64 {
-	if d := l.deviceWith(l.accounts[acct].key); d != nil {
+// deviceOwnerOf finds the device that has the same key as the account, and returns that device's owner. It returns 0 if
+// no device has the key.
+func (l *Ledger) deviceOwnerOf(acct uint64) uint64 {
+	if d := l.deviceWithKey(l.accounts[acct].key); d != nil {
 		return d.owner
 	}
 	return 0
 }
 
-// followsDevice reports whether only DeviceRekey changes an account's key.
-func (l *Ledger) followsDevice(acct uint64) bool {
-	return l.ownerFor(acct) != 0 && l.ownerFor(acct) != acct && !l.accounts[acct].has(^(market.Meter | market.DeviceRole))
+// isKeyBoundToDevice reports whether an account represents a device, so that only a DeviceRekey transaction can change
+// the account's key.
+func (l *Ledger) isKeyBoundToDevice(acct uint64) bool {
+	return l.deviceOwnerOf(acct) != 0 && l.deviceOwnerOf(acct) != acct &&
+		!l.accounts[acct].hasRole(^(market.Meter | market.DeviceRole))
 }
 
 func (l *Ledger) deviceRekey(p *market.DeviceRekey) market.Code {
@@ -48,15 +53,15 @@ func (l *Ledger) deviceRekey(p *market.DeviceRekey) market.Code {
 		return market.ErrNotOwner
 	case d.revoked:
 		return market.ErrRevoked
-	case l.accountWithKey(p.Key) != 0, l.deviceWith(p.Key) != nil, l.devices[deriveID("", p.Key)] != nil:
+	case l.accountWithKey(p.Key) != 0, l.deviceWithKey(p.Key) != nil, l.devices[deriveID("", p.Key)] != nil:
 		return market.ErrKeyInUse
 	}
-	if acct := l.accountWithKey(d.key); acct != 0 && l.followsDevice(acct) {
+	if acct := l.accountWithKey(d.key); acct != 0 && l.isKeyBoundToDevice(acct) {
 		a := l.accounts[acct]
-		l.unschedule(a.next.at, market.ExpireRekey, accountObjectID(acct))
-		a.next.key = p.Key
+		l.unschedule(a.pendingRekey.at, market.ExpireRekey, accountObjectID(acct))
+		a.pendingRekey.key = p.Key
 		l.applyPendingKey(a)
 	}
-	d.key, d.rekeyed, l.rekeyed = p.Key, l.applied, append(l.rekeyed, d)
+	d.key, d.rekeyPosition, l.rekeyedDevices = p.Key, l.appliedCount, append(l.rekeyedDevices, d)
 	return market.OK
 }

@@ -10,18 +10,18 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// slot is a delivery period for which neighbours trade energy.
-type slot struct {
-	bounded   bool // a shortfall that a device reports costs its owner at most the collateral
-	id        market.ID
-	operator  uint64
-	terms     market.SlotOpen
-	state     market.SlotState
-	until     uint64 // deadline of the current state
-	price     uint32 // clearing price
-	traders   map[uint64]*trader
-	opened    uint64 // ledger position at opening; 0 before version 5 of the rules
-	balancing uint64 // shortfall charges less surplus credits
+// energySlot is a delivery period for which neighbours trade energy.
+type energySlot struct {
+	isShortfallCapped bool // if set, a device's owner pays at most the collateral for a shortfall
+	id                market.ID
+	operator          uint64
+	terms             market.SlotOpen
+	state             market.SlotState
+	deadline          uint64 // deadline of the current state
+	price             uint32 // clearing price
+	traders           map[uint64]*trader
+	openPosition      uint64 // ledger position at opening; 0 before version 5 of the rules
+	balancingFunds    uint64 // charges collected for shortfalls, minus credits paid for surpluses
 }
 
 // trader holds an account's orders and collateral in a slot.
@@ -49,20 +49,20 @@ func sellerIncome(wh uint64, price uint32) uint64 { return mulDiv(wh, uint64(pri
 // lockedAmount returns the maximum cost of a buy order.
 func (o order) lockedAmount() uint64 { return buyerCost(uint64(o.wh), o.price) }
 
-func (t *trader) side(side market.Side) *order {
+func (t *trader) orderOnSide(side market.Side) *order {
 	if side == market.Buy {
 		return &t.buy
 	}
 	return &t.sell
 }
 
-func (s *slot) accounts() []uint64 { return slices.Sorted(maps.Keys(s.traders)) }
+func (s *energySlot) accounts() []uint64 { return slices.Sorted(maps.Keys(s.traders)) }
 
-// ranking returns the orders of a side, the best first.
-func (s *slot) ranking(side market.Side) []*order {
+// ranking returns the buy orders by descending price, or the sell orders by ascending price.
+func (s *energySlot) ranking(side market.Side) []*order {
 	var out []*order
 	for _, acct := range s.accounts() {
-		if o := s.traders[acct].side(side); o.wh > 0 {
+		if o := s.traders[acct].orderOnSide(side); o.wh > 0 {
 			out = append(out, o)
 		}
 	}
@@ -80,21 +80,22 @@ func slotID(neighbourhood uint32, number uint64) market.ID {
 }
 
 // setSlotState sets a slot's state and schedules the expiry of that state.
-func (l *Ledger) setSlotState(s *slot, state market.SlotState, until uint64) {
-	l.unschedule(s.until, market.ExpireSlot, s.id)
-	s.state, s.until = state, until
+func (l *Ledger) setSlotState(s *energySlot, state market.SlotState, until uint64) {
+	l.unschedule(s.deadline, market.ExpireSlot, s.id)
+	s.state, s.deadline = state, until
 	l.schedule(until, market.ExpireSlot, s.id)
 }
 
-// operatedByOthers reports whether a market has slots, and none of them is the sender's.
-func (l *Ledger) operatedByOthers(number uint32) bool {
-	slots := slices.DeleteFunc(sortedByID(l.slots), func(s *slot) bool { return s.terms.Market != number })
-	return len(slots) > 0 && !slices.ContainsFunc(slots, func(s *slot) bool { return s.operator == l.tx.Sender })
+// isOperatedByOthers reports whether the energy market with the given number has slots, and the sender operates none of
+// them.
+func (l *Ledger) isOperatedByOthers(number uint32) bool {
+	slots := slices.DeleteFunc(sortedByID(l.slots), func(s *energySlot) bool { return s.terms.Market != number })
+	return len(slots) > 0 && !slices.ContainsFunc(slots, func(s *energySlot) bool { return s.operator == l.tx.Sender })
 }
 
 // collateral is the amount that a seller locks for energy.
-func (s *slot) collateral(wh uint32) uint64 {
-	if s.opened == 0 {
+func (s *energySlot) collateral(wh uint32) uint64 {
+	if s.openPosition == 0 {
 		return 0
 	}
 	return buyerCost(uint64(wh), s.terms.Cap)
@@ -103,7 +104,7 @@ func (s *slot) collateral(wh uint32) uint64 {
 func (l *Ledger) slotOpen(p *market.SlotOpen) market.Code {
 	id := slotID(p.Market, p.Slot)
 	switch {
-	case !l.sender().has(market.MarketOp), l.hasFairnessRules() && l.operatedByOthers(p.Market):
+	case !l.sender().hasRole(market.MarketOp), l.hasFairnessRules() && l.isOperatedByOthers(p.Market):
 		return market.ErrRole
 	case l.slots[id] != nil:
 		return market.ErrSlotExists
@@ -114,8 +115,10 @@ func (l *Ledger) slotOpen(p *market.SlotOpen) market.Code {
 	case l.atObjectLimit(l.tx.Sender):
 		return market.ErrLimit
 	}
-	l.slots[id] = &slot{bounded: l.rules >= 6, id: id, operator: l.tx.Sender, terms: *p, traders: make(map[uint64]*trader)}
-	l.slots[id].opened = l.zeroBeforeV5(l.applied)
+	l.slots[id] = &energySlot{
+		isShortfallCapped: l.rules >= 6, id: id, operator: l.tx.Sender, terms: *p, traders: make(map[uint64]*trader),
+	}
+	l.slots[id].openPosition = l.zeroBeforeV5(l.appliedCount)
 	l.setSlotState(l.slots[id], market.SlotOpened, p.Gate)
 	return market.OK
 }
@@ -134,7 +137,8 @@ func (l *Ledger) energyOrder(p *market.EnergyOrder) market.Code {
 		lock = o.lockedAmount()
 	}
 	switch {
-	case p.Wh == 0 || uint64(p.Wh) > l.currentParam(market.SlotWh) || p.Price < s.terms.Floor || p.Price > s.terms.Cap || t.side(p.Side).wh > 0:
+	case p.Wh == 0 || uint64(p.Wh) > l.currentParam(market.SlotWh) || p.Price < s.terms.Floor ||
+		p.Price > s.terms.Cap || t.orderOnSide(p.Side).wh > 0:
 		return market.ErrPriceBand
 	case l.sender().balance < lock:
 		return market.ErrFunds
@@ -142,7 +146,7 @@ func (l *Ledger) energyOrder(p *market.EnergyOrder) market.Code {
 		return market.ErrLimit
 	}
 	l.sender().balance -= lock
-	*t.side(p.Side) = o
+	*t.orderOnSide(p.Side) = o
 	t.collateral = s.collateral(t.sell.wh)
 	s.traders[l.tx.Sender] = t
 	return market.OK
@@ -156,12 +160,12 @@ func (l *Ledger) slotClear(p *market.SlotClear) market.Code {
 	case s == nil || l.now < s.terms.Gate:
 		return market.ErrGate
 	}
-	l.match(s)
+	l.matchOrders(s)
 	return market.OK
 }
 
-// match matches a slot's buy and sell orders, and settles them at the clearing price.
-func (l *Ledger) match(s *slot) {
+// matchOrders matches a slot's buy and sell orders, and settles them at the clearing price.
+func (l *Ledger) matchOrders(s *energySlot) {
 	buys, sells := s.ranking(market.Buy), s.ranking(market.Sell)
 	for len(buys) > 0 && len(sells) > 0 && buys[0].price >= sells[0].price {
 		buy, sell := buys[0], sells[0]
@@ -196,13 +200,13 @@ func (l *Ledger) meteredAccount() uint64 {
 	if d == nil {
 		d = l.devices[deriveID("", l.sender().key)]
 	}
-	if current := l.deviceWith(l.sender().key); current != nil && current.rekeyed != 0 {
+	if current := l.deviceWithKey(l.sender().key); current != nil && current.rekeyPosition != 0 {
 		d = current
-	} else if d != nil && d.rekeyed != 0 {
+	} else if d != nil && d.rekeyPosition != 0 {
 		return 0
 	}
 	switch {
-	case !l.sender().has(market.Meter), d != nil && d.revoked:
+	case !l.sender().hasRole(market.Meter), d != nil && d.revoked:
 		return 0
 	case d != nil:
 		return d.owner
@@ -213,7 +217,8 @@ func (l *Ledger) meteredAccount() uint64 {
 func (l *Ledger) meterDeliver(p *market.MeterDeliver) market.Code {
 	acct := l.meteredAccount()
 	s := l.slots[slotID(p.Market, p.Slot)]
-	if s == nil || s.state != market.SlotCleared || l.now >= s.until || s.traders[acct] == nil || s.traders[acct].metered {
+	if s == nil || s.state != market.SlotCleared || l.now >= s.deadline || s.traders[acct] == nil ||
+		s.traders[acct].metered {
 		return market.ErrEnergyMeter
 	}
 	t, a := s.traders[acct], l.accounts[acct]
@@ -221,19 +226,19 @@ func (l *Ledger) meterDeliver(p *market.MeterDeliver) market.Code {
 	t.metered, t.collateral = true, 0
 	if over := int64(p.Wh) - (int64(t.sell.filled) - int64(t.buy.filled)); over < 0 {
 		charge := min(buyerCost(min(uint64(-over), l.currentParam(market.SlotWh)), s.terms.Cap), a.balance)
-		if s.bounded && acct != l.tx.Sender {
+		if s.isShortfallCapped && acct != l.tx.Sender {
 			charge = min(charge, s.collateral(t.sell.filled))
 		}
 		a.balance -= charge
 		l.treasury += charge
-		if s.opened != 0 {
-			s.balancing += charge
+		if s.openPosition != 0 {
+			s.balancingFunds += charge
 		}
 	} else {
 		credit := min(sellerIncome(min(uint64(over), l.currentParam(market.SlotWh)), s.terms.Floor), l.treasury)
-		if s.opened != 0 {
-			credit = min(credit, s.balancing)
-			s.balancing -= credit
+		if s.openPosition != 0 {
+			credit = min(credit, s.balancingFunds)
+			s.balancingFunds -= credit
 		}
 		l.treasury -= credit
 		a.balance += credit
@@ -243,10 +248,10 @@ func (l *Ledger) meterDeliver(p *market.MeterDeliver) market.Code {
 
 // expireSlot handles a slot's deadline. It clears an open slot, later prunes its orders in batches, and finally deletes
 // the slot.
-func (l *Ledger) expireSlot(s *slot) {
+func (l *Ledger) expireSlot(s *energySlot) {
 	switch {
 	case s.state == market.SlotOpened:
-		l.match(s)
+		l.matchOrders(s)
 	case s.state == market.SlotArchived && len(s.traders) == 0:
 		delete(l.slots, s.id)
 	default:

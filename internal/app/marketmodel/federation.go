@@ -9,29 +9,29 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// peer is the ledger's hub, or one of its sites.
+// peer is another ledger of the federation: either this ledger's hub, or one of this ledger's sites.
 type peer struct {
 	chain      uint32
-	openedBy   uint32 // this ledger's chain ID when the peer was opened
+	localChain uint32 // this ledger's chain ID when the peer was opened
 	terms      federation.Terms
 	epoch      uint64
 	validators market.Hash
 
 	sent, received federation.Stream
-	waiting        []federation.Row // the last packets sent, until they are acknowledged
+	unackedPackets []federation.Row // sent packets that the peer has not acknowledged, oldest first
 
 	backing, unclaimed uint64
 	frozen             bool
 }
 
-func (p *peer) isSite() bool { return p.terms.Hub.Chain == p.openedBy }
+func (p *peer) isSite() bool { return p.terms.Hub.Chain == p.localChain }
 
-func (p *peer) acknowledged() uint64 { return p.sent.Count - uint64(len(p.waiting)) }
+func (p *peer) ackedCount() uint64 { return p.sent.Count - uint64(len(p.unackedPackets)) }
 
 func (p *peer) freeze() { p.frozen, p.backing, p.unclaimed = true, 0, p.unclaimed+p.backing }
 
-// refusal returns the reason why a peer, which may be nil, cannot be used.
-func (p *peer) refusal() market.Code {
+// checkUsable returns OK, or an error code if the peer is unknown (nil) or frozen.
+func (p *peer) checkUsable() market.Code {
 	switch {
 	case p == nil:
 		return market.ErrPeerUnknown
@@ -49,20 +49,22 @@ func needsFederationRules(p market.Payload) bool {
 	return false
 }
 
-// peer returns nil unless the ledger has opened the peer under its current chain id.
+// peer returns the peer with the given chain ID, or nil. It ignores peers that this ledger opened under an earlier
+// chain ID of its own.
 func (l *Ledger) peer(chain uint32) *peer {
 	for _, p := range l.peers {
-		if p.chain == chain && p.openedBy == l.chain {
+		if p.chain == chain && p.localChain == l.chain {
 			return p
 		}
 	}
 	return nil
 }
 
-// freezeFormerPeers has an effect only after the ledger was restored from a backup.
+// freezeFormerPeers freezes the peers that this ledger opened under an earlier chain ID. The chain ID changes only when
+// the ledger is restored from a backup.
 func (l *Ledger) freezeFormerPeers() {
 	for _, p := range l.peers {
-		if p.openedBy != l.chain {
+		if p.localChain != l.chain {
 			p.freeze()
 		}
 	}
@@ -78,7 +80,7 @@ func (l *Ledger) siteOpen(p *market.SiteOpen) market.Code {
 	if asHub {
 		other, backing = terms.Site, p.Backing
 	}
-	// A ledger keeps its role, and a site has one hub at a time.
+	// A hub can never become a site, nor a site a hub. A site can open a new hub only if its old hubs are frozen.
 	conflicts := func(old *peer) bool { return old.isSite() != asHub || !asHub && !old.frozen }
 	switch {
 	case !l.signedByAdmins():
@@ -87,14 +89,14 @@ func (l *Ledger) siteOpen(p *market.SiteOpen) market.Code {
 		return market.ErrPeerTerms
 	case l.peer(other.Chain) != nil, slices.ContainsFunc(l.peers, conflicts):
 		return market.ErrPeerExists
-	case !asHub && p.Backing != l.money():
+	case !asHub && p.Backing != l.totalMoney():
 		return market.ErrPeerTerms
 	case l.sender().balance < backing:
 		return market.ErrFunds
 	}
 	l.sender().balance -= backing
 	l.peers = append(l.peers, &peer{
-		chain: other.Chain, openedBy: l.chain, terms: terms, epoch: other.Epoch, validators: other.Validators,
+		chain: other.Chain, localChain: l.chain, terms: terms, epoch: other.Epoch, validators: other.Validators,
 		backing: backing,
 	})
 	return market.OK
@@ -103,11 +105,11 @@ func (l *Ledger) siteOpen(p *market.SiteOpen) market.Code {
 func (l *Ledger) remoteTransfer(p *market.RemoteTransfer) market.Code {
 	via := l.peer(p.Chain)
 	for _, hub := range l.peers { // a site sends everything to its newest hub
-		if !hub.isSite() && hub.openedBy == l.chain && p.Chain != l.chain {
+		if !hub.isSite() && hub.localChain == l.chain && p.Chain != l.chain {
 			via = hub
 		}
 	}
-	switch code := via.admits(federation.Payment); {
+	switch code := via.checkCanSend(federation.Payment); {
 	case p.Amount == 0:
 		return market.ErrZeroAmount
 	case code != market.OK:
@@ -128,8 +130,9 @@ func (l *Ledger) remoteTransfer(p *market.RemoteTransfer) market.Code {
 // pendingPayments counts an account's payments that an unfrozen peer has yet to acknowledge.
 func (l *Ledger) pendingPayments(acct uint64) (n uint64) {
 	for _, p := range l.peers {
-		for i := range p.waiting {
-			if x := &p.waiting[i]; !p.frozen && x.Kind == federation.Payment && x.From == l.chain && x.Account == acct {
+		for i := range p.unackedPackets {
+			if x := &p.unackedPackets[i]; !p.frozen && x.Kind == federation.Payment && x.From == l.chain &&
+				x.Account == acct {
 				n++
 			}
 		}
@@ -141,7 +144,7 @@ func (l *Ledger) peerFreeze(p *market.PeerFreeze) market.Code {
 	if !l.signedByAdmins() {
 		return market.ErrRole
 	}
-	code := l.peer(p.Peer).refusal()
+	code := l.peer(p.Peer).checkUsable()
 	if code == market.OK {
 		l.peer(p.Peer).freeze()
 	}

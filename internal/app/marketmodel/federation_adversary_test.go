@@ -12,41 +12,42 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// relayed is an operation and its intended receiver.
-type relayed struct {
+// relayedOp is an operation and its intended receiver.
+type relayedOp struct {
 	to *member
 	op []byte
 }
 
-// relay carries one operation. The relayer may also skip or repeat packets, and alter, withhold, replay or misdirect it.
-func (w *world) relay(from, to *member) {
+// relay delivers one operation from one ledger to another, as a faulty relayer would. It may skip or repeat packets,
+// and may alter, withhold, replay or misdirect the operation.
+func (w *testFederation) relay(from, to *member) {
 	status, _ := to.cluster.Source(to).Status(from.Chain())
 	at := status.Received
-	at.Packets, at.Frozen = mostly(w, at.Packets, at.Packets+1, w.Uint64N(at.Packets+1)), false
+	at.Packets, at.Frozen = pickBiased(w, at.Packets, at.Packets+1, w.Uint64N(at.Packets+1)), false
 	op := from.cluster.Source(from).Next(to.Chain(), at, oneOf(w, 1, 2, federation.MaxPackets), true)
 	if op == nil {
 		return
 	}
-	w.past = append(w.past[max(len(w.past)-20, 0):], relayed{to, op})
-	switch old := oneOf(w, w.past...); w.IntN(10) {
+	w.relayHistory = append(w.relayHistory[max(len(w.relayHistory)-20, 0):], relayedOp{to, op})
+	switch old := oneOf(w, w.relayHistory...); w.IntN(10) {
 	case 0:
 		w.apply(old.to, old.op)
 	case 1:
 		w.apply(oneOf(w, w.members...), op)
 	case 2:
-		w.apply(to, w.altered(op))
+		w.apply(to, w.alterOp(op))
 	case 3, 4, 5:
-		w.apply(to, bundle.Encode([][]byte{w.altered(op), old.op, op}))
+		w.apply(to, bundle.Encode([][]byte{w.alterOp(op), old.op, op}))
 	default:
 		w.apply(to, op)
 	}
 }
 
-func (w *world) altered(op []byte) []byte {
+func (w *testFederation) alterOp(op []byte) []byte {
 	op = bytes.Clone(op)
 	if w.IntN(3) == 0 {
 		op[w.IntN(len(op))] ^= 1 << w.IntN(8)
-		return op[:mostly(w, len(op), len(op)/2)]
+		return op[:pickBiased(w, len(op), len(op)/2)]
 	}
 	o, err := federation.Decode(op)
 	require.NoError(w.t, err)
@@ -59,7 +60,7 @@ func (w *world) altered(op []byte) []byte {
 	return o.Encode()
 }
 
-func (w *world) alterUpdate(u *federation.Update) {
+func (w *testFederation) alterUpdate(u *federation.Update) {
 	link := &u.Links[w.IntN(len(u.Links))]
 	oneOf(w,
 		func() { u.Links = u.Links[1:] },
@@ -69,7 +70,7 @@ func (w *world) alterUpdate(u *federation.Update) {
 	)()
 }
 
-func (w *world) alterDelivery(d *federation.Delivery) {
+func (w *testFederation) alterDelivery(d *federation.Delivery) {
 	c, other := &d.Certificate, oneOf(w, w.members...).cluster
 	oneOf(w,
 		func() { d.Packets = nil }, // the delivery still carries acknowledgements
@@ -79,7 +80,7 @@ func (w *world) alterDelivery(d *federation.Delivery) {
 		},
 		func() { d.Sender.In.Count++ },
 		func() { d.Sender.Frozen = true },
-		func() { d.Receiver.Remote = w.chain() },
+		func() { d.Receiver.Remote = w.randomChain() },
 		func() { c.Signers = c.Signers[:1] },
 		func() { c.Signers[1], c.Signatures[1] = c.Signers[0], c.Signatures[0] },
 		func() { d.Validators, *c = other.Validators(), *other.Certify(other.Epoch(), w.Uint64N(2), c.Root) },
@@ -88,7 +89,7 @@ func (w *world) alterDelivery(d *federation.Delivery) {
 
 // forgePackets makes all validators of the last site certify forged packets. The hub forges packets only for that site,
 // so the other streams stay usable.
-func (w *world) forgePackets(from, to *member) {
+func (w *testFederation) forgePackets(from, to *member) {
 	k := federation.Pair{Local: to.Chain(), Remote: from.Chain()}
 	known, last := to.Federation().Peer(k), w.members[len(w.members)-1]
 	if known == nil || known.Frozen || from != last && to != last {
@@ -102,17 +103,18 @@ func (w *world) forgePackets(from, to *member) {
 	for i := range packets {
 		p := &packets[i]
 		*p = federation.Packet{
-			Kind: federation.Payment, From: mostly(w, k.Remote, w.chain()), To: oneOf(w, k.Local, k.Local, w.chain()),
-			Account: oneOf(w, w.user(), 99), Key: w.scheme.Public(w.keySeed()),
-			Amount: mostly(w, oneOf(w, 1, 2, 3, 4, limit), 0, limit+1, 1<<64-1),
+			Kind: federation.Payment, From: pickBiased(w, k.Remote, w.randomChain()),
+			To:      oneOf(w, k.Local, k.Local, w.randomChain()),
+			Account: oneOf(w, w.randomUser(), 99), Key: w.scheme.Public(w.randomKeySeed()),
+			Amount: pickBiased(w, oneOf(w, 1, 2, 3, 4, limit), 0, limit+1, 1<<64-1),
 		}
 		if w.IntN(2) == 0 {
 			p.Kind, p.From, p.To = federation.ReturnUnknownKey, p.To, p.From
 		}
 	}
-	acks := mostly(w, w.Uint64N(known.Out.Count+1), known.Out.Count+1)
+	acks := pickBiased(w, w.Uint64N(known.Out.Count+1), known.Out.Count+1)
 	w.apply(to, from.cluster.Forge(k, known, acks, packets...).Encode())
 	if to.Federation().Peer(k).Frozen {
-		w.seen["frozen by a delivery"]++
+		w.caseCounts["frozen by a delivery"]++
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// extended returns the stream between two ledgers after one more packet.
-func extended(s federation.Stream, from, to uint32, x federation.Packet) federation.Stream {
+// extendStream returns the state of the packet stream s after packet x is appended. from and to are chain IDs.
+func extendStream(s federation.Stream, from, to uint32, x federation.Packet) federation.Stream {
 	s.Count++
 	s.Amount += x.Amount
 	s.Head = hash("BFTMKT/pkt/v1", from, to, s.Count, s.Head[:], packetBytes(x))
@@ -19,26 +19,28 @@ func packetBytes(x federation.Packet) []byte {
 	return encodeFields("", uint8(x.Kind), x.From, x.Account, x.Nonce, x.To, x.Key[:], x.Amount)
 }
 
-// admits returns OK if a packet can be sent to the peer, which may be nil.
-func (p *peer) admits(kind federation.Kind) market.Code {
-	if code := p.refusal(); code != market.OK {
+// checkCanSend returns OK if a packet can be sent to the peer, which may be nil.
+func (p *peer) checkCanSend(kind federation.Kind) market.Code {
+	if code := p.checkUsable(); code != market.OK {
 		return code
 	}
-	if windows := len(p.waiting) / int(p.terms.Window); windows >= 2 || windows == 1 && kind == federation.Payment {
+	if windows := len(p.unackedPackets) / int(p.terms.Window); windows >= 2 ||
+		windows == 1 && kind == federation.Payment {
 		return market.ErrPeerBacklog
 	}
 	return market.OK
 }
 
 func (p *peer) send(x federation.Packet) {
-	p.sent = extended(p.sent, p.openedBy, p.chain, x)
-	p.waiting = append(p.waiting, federation.Row{Packet: x, Head: p.sent.Head})
+	p.sent = extendStream(p.sent, p.localChain, p.chain, x)
+	p.unackedPackets = append(p.unackedPackets, federation.Row{Packet: x, Head: p.sent.Head})
 	if p.isSite() {
 		p.backing += x.Amount
 	}
 }
 
-// provesByzantine reports whether a proven packet shows that the peer is Byzantine.
+// provesByzantine reports whether packet x is one that no correct peer would send. The caller has verified that the
+// peer sent x.
 func (l *Ledger) provesByzantine(p *peer, x federation.Packet) bool {
 	first, last := x.From, x.To
 	if x.Kind != federation.Payment {
@@ -50,7 +52,7 @@ func (l *Ledger) provesByzantine(p *peer, x federation.Packet) bool {
 	case p.isSite():
 		return first != p.chain || x.Amount > p.backing
 	}
-	return last != l.chain || satAdd(l.money(), x.Amount) > market.MaxSupply
+	return last != l.chain || satAdd(l.totalMoney(), x.Amount) > market.MaxSupply
 }
 
 // returnReasons maps the reason why the hub cannot forward a payment to the kind of the return packet.
@@ -62,14 +64,14 @@ var returnReasons = map[market.Code]federation.Kind{
 
 // receivePacket processes the next packet of a peer.
 func (l *Ledger) receivePacket(from *peer, x federation.Packet) federation.Outcome {
-	from.received = extended(from.received, from.chain, l.chain, x)
+	from.received = extendStream(from.received, from.chain, l.chain, x)
 	if from.isSite() {
 		from.backing -= x.Amount
 	}
 	if x.Kind != federation.Payment {
 		return l.receiveReturn(from, x)
 	}
-	switch onward := l.peer(x.To).admits(x.Kind); {
+	switch onward := l.peer(x.To).checkCanSend(x.Kind); {
 	case x.To == l.chain && l.accountWithKey(x.Key) != 0:
 		l.accounts[l.accountWithKey(x.Key)].balance += x.Amount
 		return federation.Credited
@@ -98,7 +100,7 @@ func (l *Ledger) receiveReturn(from *peer, x federation.Packet) federation.Outco
 
 // sendReturn sends a return packet. If the peer cannot accept it, the amount is recorded as unclaimed.
 func (p *peer) sendReturn(x federation.Packet, ifSent federation.Outcome) federation.Outcome {
-	if p.admits(x.Kind) != market.OK {
+	if p.checkCanSend(x.Kind) != market.OK {
 		p.unclaimed += x.Amount
 		return federation.LeftUnclaimed
 	}

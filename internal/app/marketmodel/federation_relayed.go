@@ -7,25 +7,26 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// peerTable holds peers and packets.
+// peerTable is the number of the Merkle tree table that holds peers and packets.
 const peerTable = 0x20
 
-// applyRelayed applies an UPDATE or a DELIVER.
+// applyRelayed applies an operation that was relayed from another ledger: a validator update or a packet delivery.
 func (l *Ledger) applyRelayed(o federation.Operation) market.Code {
 	if u, ok := o.(*federation.Update); ok {
-		return l.update(u)
+		return l.applyUpdate(u)
 	}
-	return l.deliver(o.(*federation.Delivery))
+	return l.applyDelivery(o.(*federation.Delivery))
 }
 
-// source returns the peer that an operation comes from, after the checks that both operations have in common.
-func (l *Ledger) source(h *federation.Header, hasNews func(*peer) bool) (*peer, market.Code) {
+// sourcePeer returns the peer that a relayed operation comes from. It runs the checks that updates and deliveries have
+// in common.
+func (l *Ledger) sourcePeer(h *federation.Header, hasNews func(*peer) bool) (*peer, market.Code) {
 	p := l.peer(h.Receiver.Remote)
 	switch {
 	case h.Receiver.Local != l.chain:
 		return nil, market.ErrPeerUnknown
-	case p.refusal() != market.OK:
-		return nil, p.refusal()
+	case p.checkUsable() != market.OK:
+		return nil, p.checkUsable()
 	case h.Validators.Record.Epoch < p.epoch, !hasNews(p):
 		return nil, market.ErrRelayStale
 	case validatorsDigest(h.Validators) != p.validators:
@@ -34,14 +35,14 @@ func (l *Ledger) source(h *federation.Header, hasNews func(*peer) bool) (*peer, 
 	return p, market.OK
 }
 
-func (l *Ledger) update(u *federation.Update) market.Code {
-	p, code := l.source(&u.Header, func(*peer) bool { return len(u.Links) > 0 })
+func (l *Ledger) applyUpdate(u *federation.Update) market.Code {
+	p, code := l.sourcePeer(&u.Header, func(*peer) bool { return len(u.Links) > 0 })
 	if code != market.OK {
 		return code
 	}
 	v := u.Validators
 	for i := range u.Links {
-		if !l.handedOver(v, &u.Links[i]) {
+		if !l.isHandoverSigned(v, &u.Links[i]) {
 			return market.ErrRelayProof
 		}
 		v.Record = &u.Links[i].Record
@@ -50,8 +51,8 @@ func (l *Ledger) update(u *federation.Update) market.Code {
 	return market.OK
 }
 
-// newPackets returns the packets of a delivery that have not been processed yet.
-func newPackets(p *peer, d *federation.Delivery) (packets []federation.Packet) {
+// unprocessedPackets returns the packets of a delivery that have not been processed yet.
+func unprocessedPackets(p *peer, d *federation.Delivery) (packets []federation.Packet) {
 	for i, x := range d.Packets {
 		if d.After+uint64(i) >= p.received.Count {
 			packets = append(packets, x)
@@ -60,32 +61,33 @@ func newPackets(p *peer, d *federation.Delivery) (packets []federation.Packet) {
 	return packets
 }
 
-func (l *Ledger) deliver(d *federation.Delivery) market.Code {
+func (l *Ledger) applyDelivery(d *federation.Delivery) market.Code {
 	acks := d.Sender.In.Count
 	ended := func(p *peer) bool { return d.Sender.Frozen && d.Sender.Out.Count <= p.received.Count }
-	p, code := l.source(&d.Header, func(p *peer) bool {
-		return len(newPackets(p, d)) > 0 || acks > p.acknowledged() || ended(p)
+	p, code := l.sourcePeer(&d.Header, func(p *peer) bool {
+		return len(unprocessedPackets(p, d)) > 0 || acks > p.ackedCount() || ended(p)
 	})
 	switch {
 	case code != market.OK:
 		return code
 	case d.Sender.Terms != p.terms:
 		return market.ErrPeerTerms
-	case d.After > p.received.Count, acks > p.sent.Count, !l.certified(d.Validators, &d.Certificate), !l.proven(p, d):
+	case d.After > p.received.Count, acks > p.sent.Count, !l.isCertified(d.Validators, &d.Certificate),
+		!l.isDeliveryProven(p, d):
 		return market.ErrRelayProof
 	}
-	for p.acknowledged() < acks {
-		p.waiting = p.waiting[1:]
+	for p.ackedCount() < acks {
+		p.unackedPackets = p.unackedPackets[1:]
 	}
-	for i, x := range newPackets(p, d) {
+	for i, x := range unprocessedPackets(p, d) {
 		if l.provesByzantine(p, x) {
 			p.freeze()
 			break
 		}
 		if i == 0 {
-			l.body = encodeFields("", p.received.Count+1)
+			l.resultBody = encodeFields("", p.received.Count+1)
 		}
-		l.body = append(l.body, byte(l.receivePacket(p, x)))
+		l.resultBody = append(l.resultBody, byte(l.receivePacket(p, x)))
 	}
 	if ended(p) {
 		p.freeze()
@@ -93,15 +95,16 @@ func (l *Ledger) deliver(d *federation.Delivery) market.Code {
 	return market.OK
 }
 
-// proven reports whether the certified state has the sender's row, and the new packets.
-func (l *Ledger) proven(p *peer, d *federation.Delivery) bool {
+// isDeliveryProven verifies a delivery against the certified state root of the sending ledger. The Merkle proofs must
+// cover both the record d.Sender and the unprocessed packets.
+func (l *Ledger) isDeliveryProven(p *peer, d *federation.Delivery) bool {
 	root, key := d.Certificate.Root, encodeFields("", p.chain, l.chain)
 	if d.SenderProof.Verify(root, peerTable, key, d.Sender.Append(nil)) != nil {
 		return false
 	}
 	stream, lastRow := p.received, []byte(nil)
-	for _, x := range newPackets(p, d) {
-		stream = extended(stream, p.chain, l.chain, x)
+	for _, x := range unprocessedPackets(p, d) {
+		stream = extendStream(stream, p.chain, l.chain, x)
 		lastRow = encodeFields("", packetBytes(x), stream.Head[:])
 	}
 	switch stream.Count {

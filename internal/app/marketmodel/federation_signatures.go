@@ -28,8 +28,9 @@ func validatorsDigest(v federation.Validators) market.Hash {
 	return hash("BFTMKT/validators/v1", parts...)
 }
 
-// certified reports whether more than f of a peer's validators, in ascending order, signed a certificate.
-func (l *Ledger) certified(v federation.Validators, c *smr.Certificate) bool {
+// isCertified reports whether more than f of a peer's validators signed a certificate. The signers must be listed in
+// ascending order.
+func (l *Ledger) isCertified(v federation.Validators, c *smr.Certificate) bool {
 	scope := sigscope.Scope{Cluster: v.Cluster, Type: uint16(smr.TagCertify)}
 	if v.Record.Epoch > 0 {
 		scope.Path = fmt.Sprint("e", v.Record.Epoch)
@@ -43,8 +44,9 @@ func (l *Ledger) certified(v federation.Validators, c *smr.Certificate) bool {
 	return c.Applied > 0 && len(c.Signers) > int(v.Record.F)
 }
 
-// handedOver reports whether a quorum of a peer's validators, in ascending order, signed the link to the next epoch.
-func (l *Ledger) handedOver(v federation.Validators, link *epoch.Link) bool {
+// isHandoverSigned reports whether a quorum of a peer's validators signed the link to the next epoch. The signers must
+// be listed in ascending order.
+func (l *Ledger) isHandoverSigned(v federation.Validators, link *epoch.Link) bool {
 	old, next := v.Record, link.Record.Digest(sha256Hasher{})
 	overlap := 1 // required intersection of two quorums
 	if protocols.FaultModel(old.Model) == protocols.Byzantine {

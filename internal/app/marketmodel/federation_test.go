@@ -19,12 +19,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-var federations = flag.Int("federations", testenv.Size(12, 40), "seeds in TestModelAgreesOnFederations")
+var federationSeeds = flag.Int("federations", testenv.Size(12, 40), "seeds in TestModelAgreesOnFederations")
 
 func TestModelAgreesOnFederations(t *testing.T) {
 	seen := make(map[string]int)
-	for seed := range uint64(*federations) {
-		w := newWorld(t, seed, seen)
+	for seed := range uint64(*federationSeeds) {
+		w := newTestFederation(t, seed, seen)
 		for range 1000 {
 			w.step()
 		}
@@ -51,25 +51,25 @@ func TestModelAgreesOnFederations(t *testing.T) {
 	}
 }
 
-// Accounts of every member. The users follow firstUser.
+// The account numbers on every ledger. User accounts are numbered consecutively from firstUser.
 const (
 	validatorAccount = 1
 	adminAccount     = 2
 	firstUser        = 3
-	users            = 3
+	userCount        = 3
 )
 
-// world is a hub and three sites, each compared with its own model.
-type world struct {
+// testFederation is a hub and three sites, each compared with its own model.
+type testFederation struct {
 	*rand.Rand
-	t       *testing.T
-	seed    uint64
-	scheme  protocols.AppScheme
-	members []*member // the hub is first
-	chains  uint32    // the last id in use
-	offline *member
-	past    []relayed
-	seen    map[string]int
+	t            *testing.T
+	seed         uint64
+	scheme       protocols.AppScheme
+	members      []*member // the hub is first
+	lastChainID  uint32
+	offline      *member
+	relayHistory []relayedOp
+	caseCounts   map[string]int
 }
 
 // member is a ledger whose validators certify each operation at once.
@@ -80,30 +80,32 @@ type member struct {
 	seeds   map[uint64][32]byte // by account
 }
 
-func newWorld(t *testing.T, seed uint64, seen map[string]int) *world {
-	w := &world{Rand: rand.New(rand.NewPCG(seed, 1)), t: t, seed: seed, scheme: auth.NewFederated(0, 0).App(), seen: seen}
+func newTestFederation(t *testing.T, seed uint64, seen map[string]int) *testFederation {
+	w := &testFederation{
+		Rand: rand.New(rand.NewPCG(seed, 1)), t: t, seed: seed, scheme: auth.NewFederated(0, 0).App(), caseCounts: seen,
+	}
 	w.members = []*member{w.newMember(1_000_000)}
 	for range 3 {
 		site := w.newMember(0)
 		w.members = append(w.members, site)
-		w.open(w.members[0], site)
+		w.openSite(w.members[0], site)
 	}
 	return w
 }
 
-func (w *world) newChain() (uint32, *fedtest.Cluster) {
-	w.chains++
-	return w.chains, fedtest.NewCluster(auth.NewFederated(uint64(w.chains), 1))
+func (w *testFederation) newChain() (uint32, *fedtest.Cluster) {
+	w.lastChainID++
+	return w.lastChainID, fedtest.NewCluster(auth.NewFederated(uint64(w.lastChainID), 1))
 }
 
-func (w *world) newMember(adminFunds uint64) *member {
+func (w *testFederation) newMember(adminFunds uint64) *member {
 	g := &market.Genesis{
 		Rules: market.MaxRules(), Replicas: []uint64{validatorAccount}, AdminQuorum: 1, Kitty: 50,
 		Params: []market.GenesisParam{{Key: market.OpenObjects, Value: oneOf[uint64](w, 2, 100)}},
 	}
 	m := &member{genesis: g, seeds: make(map[uint64][32]byte)}
 	g.Chain, m.cluster = w.newChain()
-	for id := uint64(1); id < firstUser+users; id++ {
+	for id := uint64(1); id < firstUser+userCount; id++ {
 		m.seeds[id] = [32]byte{byte(id)}
 		a := market.GenesisAccount{ID: id, Key: w.scheme.Public(m.seeds[id]), Balance: 2000, FreeStake: id}
 		if id == adminAccount {
@@ -117,26 +119,30 @@ func (w *world) newMember(adminFunds uint64) *member {
 	return m
 }
 
-func oneOf[T any](w *world, values ...T) T { return values[w.IntN(len(values))] }
+func oneOf[T any](w *testFederation, values ...T) T { return values[w.IntN(len(values))] }
 
-// mostly returns the usual value nine times out of ten.
-func mostly[T any](w *world, usual T, others ...T) T {
+// pickBiased returns the parameter usual nine times out of ten, and otherwise a random element of others.
+func pickBiased[T any](w *testFederation, usual T, others ...T) T {
 	if w.IntN(10) > 0 {
 		return usual
 	}
 	return oneOf(w, others...)
 }
 
-func (w *world) user() uint64  { return firstUser + w.Uint64N(users) }
-func (w *world) admin() uint64 { return mostly(w, adminAccount, w.user()) }
-func (w *world) chain() uint32 {
-	return mostly(w, oneOf(w, w.members...).Chain(), w.Uint32N(w.chains+2), 0)
+func (w *testFederation) randomUser() uint64      { return firstUser + w.Uint64N(userCount) }
+func (w *testFederation) pickAdminOrUser() uint64 { return pickBiased(w, adminAccount, w.randomUser()) }
+
+func (w *testFederation) randomChain() uint32 {
+	return pickBiased(w, oneOf(w, w.members...).Chain(), w.Uint32N(w.lastChainID+2), 0)
 }
 
-// keySeed returns a random seed: either a user's initial seed, or one of equally many spare seeds for key changes.
-func (w *world) keySeed() [32]byte { return [32]byte{byte(firstUser + w.IntN(2*users))} }
+// randomKeySeed returns a random seed: either a user's initial seed, or one of equally many spare seeds for key
+// changes.
+func (w *testFederation) randomKeySeed() [32]byte {
+	return [32]byte{byte(firstUser + w.IntN(2*userCount))}
+}
 
-func (w *world) step() {
+func (w *testFederation) step() {
 	hub, site := w.members[0], oneOf(w, w.members[1:]...)
 	from, to := hub, site
 	if w.IntN(2) == 0 {
@@ -144,8 +150,9 @@ func (w *world) step() {
 	}
 	switch n := w.IntN(1000); {
 	case n < 400:
-		w.submit(oneOf(w, w.members...), w.user(), &market.RemoteTransfer{
-			Chain: w.chain(), Key: w.scheme.Public(w.keySeed()), Amount: mostly(w, 1+w.Uint64N(40), 0, 5000, 1<<64-1),
+		w.submit(oneOf(w, w.members...), w.randomUser(), &market.RemoteTransfer{
+			Chain: w.randomChain(), Key: w.scheme.Public(w.randomKeySeed()),
+			Amount: pickBiased(w, 1+w.Uint64N(40), 0, 5000, 1<<64-1),
 		})
 	case n < 860:
 		if site != w.offline {
@@ -160,43 +167,43 @@ func (w *world) step() {
 	case n < 930:
 		w.rekey(from)
 	case n < 950:
-		peer := w.chain()
+		peer := w.randomChain()
 		all := federation.Unclaimed(from.Federation(), peer)
-		w.submit(from, w.admin(), &market.UnclaimedPay{
-			Peer: peer, To: mostly(w, w.user(), 99), Amount: oneOf(w, all, all/2, all+1),
+		w.submit(from, w.pickAdminOrUser(), &market.UnclaimedPay{
+			Peer: peer, To: pickBiased(w, w.randomUser(), 99), Amount: oneOf(w, all, all/2, all+1),
 		})
 	case n < 958:
-		w.submit(from, w.admin(), &market.PeerFreeze{Peer: oneOf(w, w.chain(), w.Uint32N(w.chains))})
+		w.submit(from, w.pickAdminOrUser(), &market.PeerFreeze{Peer: oneOf(w, w.randomChain(), w.Uint32N(w.lastChainID))})
 	case n < 965:
-		w.open(oneOf(w, w.members...), from)
+		w.openSite(oneOf(w, w.members...), from)
 	default:
 		w.reconnect(hub, site)
 	}
 }
 
-func (w *world) apply(m *member, op []byte) market.Code {
+func (w *testFederation) apply(m *member, op []byte) market.Code {
 	verify := func(c protocols.SigCheck) bool { return c.Valid(w.scheme) }
-	result := m.ApplyEach(op, verify, w.record)
+	result := m.ApplyEach(op, verify, w.countCases)
 	m.Release(m.Version())
 	require.NoError(w.t, m.Err(), "seed %d, chain %d", w.seed, m.Chain())
 	require.NoError(w.t, market.Check(m.State), "seed %d, chain %d", w.seed, m.Chain())
 	return market.CodeOf(result)
 }
 
-// record counts the cases that the test reaches.
-func (w *world) record(op, result []byte) {
+// countCases counts the cases that the test reaches.
+func (w *testFederation) countCases(op, result []byte) {
 	if x, _, err := market.DecodeTx(op); err == nil {
-		w.seen[fmt.Sprintf("%v: %v", x.Type, market.CodeOf(result))]++
+		w.caseCounts[fmt.Sprintf("%v: %v", x.Type, market.CodeOf(result))]++
 	} else if o, err := federation.Decode(op); err == nil {
-		w.seen[fmt.Sprintf("%T: %v", o, market.CodeOf(result))]++
+		w.caseCounts[fmt.Sprintf("%T: %v", o, market.CodeOf(result))]++
 	}
 	for _, r := range federation.Receipts(op, result[2:]) {
-		w.seen[fmt.Sprint("kind ", uint8(r.Kind))]++
-		w.seen[fmt.Sprint("outcome ", uint8(r.Outcome))]++
+		w.caseCounts[fmt.Sprint("kind ", uint8(r.Kind))]++
+		w.caseCounts[fmt.Sprint("outcome ", uint8(r.Outcome))]++
 	}
 }
 
-func (w *world) submit(m *member, sender uint64, p market.Payload, co ...market.Signer) market.Code {
+func (w *testFederation) submit(m *member, sender uint64, p market.Payload, co ...market.Signer) market.Code {
 	a, _ := m.Account(sender)
 	wallet := market.Wallet{
 		Scheme: w.scheme, Chain: m.Chain(), Account: sender, Seed: m.seeds[sender], Nonce: a.Nonce, Fee: w.Uint32N(2),
@@ -206,16 +213,17 @@ func (w *world) submit(m *member, sender uint64, p market.Payload, co ...market.
 	return w.apply(m, op)
 }
 
-func (w *world) rekey(m *member) {
-	user, seed := w.user(), w.keySeed()
+func (w *testFederation) rekey(m *member) {
+	user, seed := w.randomUser(), w.randomKeySeed()
 	p := &market.AccountRekey{Account: user, Key: w.scheme.Public(seed), Scheme: market.SchemeEd25519}
 	if w.submit(m, user, p, market.Signer{Role: market.RoleNewKey, Seed: seed}) == market.OK {
 		m.seeds[user] = seed
 	}
 }
 
-// open sends the terms to both ledgers, each time after an attempt with a wrong field or sender.
-func (w *world) open(hub, site *member) {
+// openSite connects a site to a hub by submitting SiteOpen to both ledgers. Each ledger first gets an attempt with a
+// wrong field or sender.
+func (w *testFederation) openSite(hub, site *member) {
 	terms := market.SiteOpen{
 		Hub: hub.Chain(), HubEpoch: hub.cluster.Epoch(), HubValidators: hub.cluster.Validators().Digest(),
 		Site: site.Chain(), SiteEpoch: site.cluster.Epoch(), SiteValidators: site.cluster.Validators().Digest(),
@@ -224,9 +232,9 @@ func (w *world) open(hub, site *member) {
 	for _, m := range []*member{hub, site} {
 		wrong, sender := terms, uint64(adminAccount)
 		oneOf(w,
-			func() { sender = w.user() },
-			func() { wrong.Window = mostly(w, oneOf[uint32](w, 0, federation.MaxWindow+1), 5) },
-			func() { wrong.Backing = mostly(w, 1<<40, wrong.Backing-1) },
+			func() { sender = w.randomUser() },
+			func() { wrong.Window = pickBiased(w, oneOf[uint32](w, 0, federation.MaxWindow+1), 5) },
+			func() { wrong.Backing = pickBiased(w, 1<<40, wrong.Backing-1) },
 			func() { wrong.Hub = wrong.Site },
 			func() { wrong.Hub, wrong.Site = 1000, 1001 },
 		)()
@@ -235,21 +243,22 @@ func (w *world) open(hub, site *member) {
 	}
 }
 
-// reconnect opens a site again once it has lost its hub. One of the two ledgers needs a new chain id for that.
-func (w *world) reconnect(hub, site *member) {
+// reconnect connects a site to the hub again if the site has no usable hub. A frozen connection cannot be reopened, so
+// one of the two ledgers is first restored under a new chain ID.
+func (w *testFederation) reconnect(hub, site *member) {
 	if p := site.model.peer(hub.Chain()); p != nil && !p.frozen {
 		return
 	} else if p != nil {
-		w.restore(mostly(w, site, hub))
+		w.restore(pickBiased(w, site, hub))
 	}
 	if old, ok := federation.HubOf(site.Federation()); ok {
 		w.submit(site, adminAccount, &market.PeerFreeze{Peer: old.Remote})
 	}
-	w.open(hub, site)
+	w.openSite(hub, site)
 }
 
-// restore continues a ledger from its backup.
-func (w *world) restore(m *member) {
+// restore backs up a ledger, and restores it under a new chain ID.
+func (w *testFederation) restore(m *member) {
 	var backup bytes.Buffer
 	require.NoError(w.t, m.Snapshot(&backup))
 	m.model.chain, m.cluster = w.newChain()

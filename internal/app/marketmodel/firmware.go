@@ -6,14 +6,14 @@ import "github.com/edgebft/edgebft/workloads/market"
 
 func (l *Ledger) firmwareAnnounce(p *market.FirmwareAnnounce) market.Code {
 	switch {
-	case !l.sender().has(market.OEM):
+	case !l.sender().hasRole(market.OEM):
 		return market.ErrRole
 	case l.models[p.Model] != l.tx.Sender:
 		return market.ErrModel
-	case p.Version <= l.announced[p.Model].Version:
+	case p.Version <= l.latestFirmware[p.Model].Version:
 		return market.ErrFirmwareVersion
 	}
-	l.announced[p.Model] = market.Firmware{Version: p.Version, ImageHash: p.ImageHash, Size: p.Size, Time: l.now}
+	l.latestFirmware[p.Model] = market.Firmware{Version: p.Version, ImageHash: p.ImageHash, Size: p.Size, Time: l.now}
 	return market.OK
 }
 
@@ -25,7 +25,7 @@ func (l *Ledger) firmwareAck(p *market.FirmwareAck) market.Code {
 	case l.sender().key != d.key:
 		return market.ErrRole
 	}
-	last, known := l.announced[d.model]
+	last, known := l.latestFirmware[d.model]
 	if !known || p.Version != last.Version || p.ImageHash != last.ImageHash {
 		return market.ErrFirmwareHash
 	}

@@ -13,25 +13,28 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// New returns the model of a marketplace that package market has accepted.
+// New returns the model in its genesis state. Package market must already have validated g.
 func New(g *market.Genesis) *Ledger {
 	l := &Ledger{
 		rules: max(uint64(g.Rules), 1), cofactored: g.Cofactored, readings: make(map[market.ID][]market.Reading),
-		chain: g.Chain, replicas: g.Replicas, f: g.F, useMinClock: g.Minimum, quorum: max(g.AdminQuorum, 1), treasury: g.Kitty, nextAccount: g.FirstAccount,
-		measurements: make(map[market.GenesisMeasurement]bool), params: make(map[market.Param][]setting),
+		chain: g.Chain, replicas: g.Replicas, f: g.F, useMinClock: g.Minimum, adminQuorum: max(g.AdminQuorum, 1),
+		treasury: g.Kitty, nextAccount: g.FirstAccount,
+		measurements: make(map[market.GenesisMeasurement]bool), params: make(map[market.Param][]paramSetting),
 		accounts: make(map[uint64]*account), models: make(map[market.ID]uint64), devices: make(map[market.ID]*device), sites: make(map[uint32]uint64),
 		auctions: make(map[market.ID]*auction), grants: make(map[grantKey]grant), topics: make(map[market.ID]market.Topic),
-		services: make(map[market.ID]*service), channels: make(map[market.ID]*channel), enclaves: make(map[market.Key]uint64),
-		announced: make(map[market.ID]market.Firmware), sessions: make(map[market.ID]*session), slots: make(map[market.ID]*slot),
+		services: make(map[market.ID]*service), channels: make(map[market.ID]*channel),
+		enclaveCounters: make(map[market.Key]uint64),
+		latestFirmware:  make(map[market.ID]market.Firmware), sessions: make(map[market.ID]*session),
+		slots:   make(map[market.ID]*energySlot),
 		parcels: make(map[market.ID]*parcel), shipments: make(map[market.ID]*shipment), policies: make(map[market.ID]*policy),
-		queue:  make(map[expiry]bool),
-		beacon: beacon{commits: make(map[commitment]market.Hash), reveals: make(map[uint16]market.Hash)},
+		expiryQueue: make(map[expiry]bool),
+		beacon:      beacon{commits: make(map[commitment]market.Hash), reveals: make(map[uint16]market.Hash)},
 	}
 	if l.rules >= 4 {
-		l.params[market.Tier] = []setting{{0, 2}} // a default, which g.Params may override
+		l.params[market.Tier] = []paramSetting{{0, 2}} // a default, which g.Params may override
 	}
 	for _, p := range g.Params {
-		l.params[p.Key] = append(l.params[p.Key], setting{0, p.Value})
+		l.params[p.Key] = append(l.params[p.Key], paramSetting{0, p.Value})
 	}
 	for i := range g.Accounts {
 		a := &g.Accounts[i]
@@ -39,9 +42,12 @@ func New(g *market.Genesis) *Ledger {
 		if rep == 0 {
 			rep = l.currentParam(market.RepInit)
 		}
-		l.accounts[a.ID] = &account{key: a.Key, firstKey: a.Key, roles: a.Roles, org: a.Org, balance: a.Balance, stake: a.FreeStake, score: a.Score, rep: rep}
+		l.accounts[a.ID] = &account{
+			key: a.Key, firstKey: a.Key, roles: a.Roles, org: a.Org, balance: a.Balance, stake: a.FreeStake,
+			score: a.Score, reputation: rep,
+		}
 		if a.Roles&market.Admin != 0 {
-			l.admins++
+			l.adminCount++
 		}
 		if g.FirstAccount == 0 {
 			l.nextAccount = max(l.nextAccount, a.ID+1)
@@ -63,20 +69,20 @@ func New(g *market.Genesis) *Ledger {
 	}
 	for i := range g.Devices {
 		x := &g.Devices[i]
-		d := l.register(x.Key, x.Model, x.Owner)
-		d.open, d.floor, d.gateway = x.CheckedIn, x.MinPrice, x.Gateway
-		d.about = metadata{x.TDHash, x.Lat, x.Lon, x.Caps, x.Attrs}
+		d := l.addDevice(x.Key, x.Model, x.Owner)
+		d.isCheckedIn, d.floorPrice, d.gateway = x.CheckedIn, x.MinPrice, x.Gateway
+		d.metadata = metadata{x.TDHash, x.Lat, x.Lon, x.Caps, x.Attrs}
 	}
 	for i := range g.Services {
 		x := &g.Services[i]
 		v := &service{
 			id: x.ID, client: x.Client, terms: x.Post, state: market.ServiceActive, budget: (x.Post.PriceMax + x.Post.PanelFee) * uint64(x.Post.Epochs),
-			active: x.Provider, verdicts: make(map[uint32]*verdict),
-			offers: map[uint64]*offer{x.Provider: {price: x.Price, nextPrice: x.Price, stake: x.Stake, endEpoch: uint64(x.Post.Epochs), quality: []uint64{uint64(x.Q)}}},
+			provider: x.Provider, verdicts: make(map[uint32]*verdict),
+			offers: map[uint64]*offer{x.Provider: {price: x.Price, nextPrice: x.Price, stake: x.Stake, endEpoch: uint64(x.Post.Epochs), qualityHistory: []uint64{uint64(x.Q)}}},
 		}
-		v.sinceV5, v.sinceV6, v.quorum = l.hasFairnessRules(), l.rules >= 6, l.chooseQuorum(x.Client, &x.Post)
+		v.hasV5Rules, v.hasV6Rules, v.quorum = l.hasFairnessRules(), l.rules >= 6, l.chooseQuorum(x.Client, &x.Post)
 		v.offers[x.Provider].device = x.Device
-		v.begin(x.Start)
+		v.beginEpoch(x.Start)
 		v.auditor, _ = l.chooseAuditor(x.Client, &x.Post)
 		l.services[x.ID] = v
 		l.schedule(x.Start+uint64(x.Post.EpochMS), market.ExpireServiceEpoch, x.ID)
@@ -91,7 +97,7 @@ func New(g *market.Genesis) *Ledger {
 		x := &g.Auctions[i]
 		d := l.devices[x.Device]
 		term, _, _ := l.ownerTerms(d, 0)
-		l.startAuction(auction{device: d, requester: d.owner, kind: x.Kind, mode: market.Full, reserve: x.Reserve, term: term, commit: x.CommitUntil, reveal: x.RevealUntil}, 0, 0)
+		l.startAuction(auction{device: d, requester: d.owner, kind: x.Kind, mode: market.Full, reserve: x.Reserve, term: term, commitUntil: x.CommitUntil, revealUntil: x.RevealUntil}, 0, 0)
 	}
 	for i := range g.Topics {
 		t := g.Topics[i].Topic
@@ -100,7 +106,10 @@ func New(g *market.Genesis) *Ledger {
 	}
 	for _, x := range g.Channels {
 		id := deriveID("BFTMKT/chan/v1", l.chain, x.Payer, x.Payee, uint64(0))
-		l.channels[id] = &channel{id: id, payer: x.Payer, payee: x.Payee, key: l.accounts[x.Payer].key, deposit: x.Deposit, settle: x.Settle, state: market.ChannelOpened}
+		l.channels[id] = &channel{
+			id: id, payer: x.Payer, payee: x.Payee, key: l.accounts[x.Payer].key, deposit: x.Deposit,
+			settlePeriodMS: x.Settle, state: market.ChannelOpened,
+		}
 	}
 	for i := range g.Tariffs {
 		l.devices[g.Tariffs[i].Station].setTariff(&g.Tariffs[i])
@@ -114,7 +123,7 @@ func (l *Ledger) Compare(s *market.State) error {
 	if s.Now() != l.now {
 		return fmt.Errorf("ledger time is %d ms; it should be %d", s.Now(), l.now)
 	}
-	for _, x := range l.pots() {
+	for _, x := range l.potBalances() {
 		if got := s.Pot(x.pot); got != x.amount {
 			return fmt.Errorf("%s has %d; it should have %d", x.pot, got, x.amount)
 		}
@@ -123,10 +132,11 @@ func (l *Ledger) Compare(s *market.State) error {
 		a := l.accounts[acct]
 		got, _ := s.Account(acct)
 		want := market.Account{
-			Key: a.key, Balance: a.balance, Nonce: a.nonce, Roles: a.roles, Org: a.org, FreeStake: a.stake, Score: a.score, Rep: uint16(a.rep),
-			Open: got.Open, Unbonds: uint8(len(a.withdrawn)),
+			Key: a.key, Balance: a.balance, Nonce: a.nonce, Roles: a.roles, Org: a.org, FreeStake: a.stake,
+			Score: a.score, Rep: uint16(a.reputation),
+			Open: got.Open, Unbonds: uint8(len(a.withdrawals)),
 		}
-		keys := market.KeyChange{Next: a.next.key, At: a.next.at}
+		keys := market.KeyChange{Next: a.pendingRekey.key, At: a.pendingRekey.at}
 		if a.keyChanged {
 			keys.First = a.firstKey
 		}
@@ -135,10 +145,10 @@ func (l *Ledger) Compare(s *market.State) error {
 		} else {
 			want.Keys = &keys
 		}
-		if got.Last != nil && *got.Last == a.last || got.Last == nil && a.last == (market.Receipt{}) {
+		if got.Last != nil && *got.Last == a.lastReceipt || got.Last == nil && a.lastReceipt == (market.Receipt{}) {
 			want.Last = got.Last
 		}
-		for i, w := range a.withdrawn {
+		for i, w := range a.withdrawals {
 			want.Unbonding[i] = market.Unbonding{Amount: w.amount, Until: w.until}
 		}
 		if got != want {
@@ -146,21 +156,21 @@ func (l *Ledger) Compare(s *market.State) error {
 		}
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(l.grants), func(a, b grantKey) int {
-		return cmp.Or(compare(a.object, b.object), cmp.Compare(a.consumer, b.consumer))
+		return cmp.Or(compareIDs(a.object, b.object), cmp.Compare(a.consumer, b.consumer))
 	}) {
 		if got, _ := s.Grant(k.object, k.consumer); (grant{got.Start, got.End, got.Sealed}) != l.grants[k] {
 			return fmt.Errorf("account %d may read %x from %d to %d with %x; it should be from %d to %d with %x",
-				k.consumer, k.object, got.Start, got.End, got.Sealed, l.grants[k].start, l.grants[k].end, l.grants[k].sealed)
+				k.consumer, k.object, got.Start, got.End, got.Sealed, l.grants[k].start, l.grants[k].end, l.grants[k].sealedKey)
 		}
 	}
 	for _, d := range sortedByID(l.devices) {
 		got, _ := s.Device(d.id)
-		if x := (metadata{got.TDHash, got.Lat, got.Lon, got.Caps, got.Attrs}); x.description != d.about.description || x.lat != d.about.lat || x.lon != d.about.lon ||
-			x.caps != d.about.caps || !slices.Equal(x.attrs, d.about.attrs) {
-			return fmt.Errorf("device %x is described by %+v; it should be %+v", d.id, x, d.about)
+		if x := (metadata{got.TDHash, got.Lat, got.Lon, got.Caps, got.Attrs}); x.description != d.metadata.description || x.lat != d.metadata.lat || x.lon != d.metadata.lon ||
+			x.caps != d.metadata.caps || !slices.Equal(x.attrs, d.metadata.attrs) {
+			return fmt.Errorf("device %x is described by %+v; it should be %+v", d.id, x, d.metadata)
 		}
 	}
-	for _, id := range slices.SortedFunc(maps.Keys(l.readings), compare) {
+	for _, id := range slices.SortedFunc(maps.Keys(l.readings), compareIDs) {
 		if got := s.Readings(id); !slices.Equal(got, l.readings[id]) {
 			return fmt.Errorf("the last readings of device %x are %v; they should be %v", id, got, l.readings[id])
 		}
@@ -175,7 +185,7 @@ type Judge struct {
 	err   error
 }
 
-// NewJudge returns the marketplace of a genesis that package market has accepted.
+// NewJudge returns a Judge in its genesis state. Package market must already have validated g.
 func NewJudge(g *market.Genesis) (*Judge, error) {
 	s, err := market.New(g)
 	return &Judge{State: s, model: New(g)}, err
@@ -186,7 +196,7 @@ func (j *Judge) Apply(op []byte, verify protocols.Verify) []byte {
 	return j.ApplyEach(op, verify, func(_, _ []byte) {})
 }
 
-// ApplyEach is market.State.ApplyEach, followed by the comparison.
+// ApplyEach calls [market.State.ApplyEach], and compares the results and the state with the model.
 func (j *Judge) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) []byte {
 	if c := j.DueCommittee(); c != nil { // the model follows an upgrade of the rules, but not a change of validators
 		j.model.hasCommittee = true
@@ -208,7 +218,8 @@ func (j *Judge) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, 
 	return result
 }
 
-// Err returns the first difference; nothing is compared after it.
+// Err returns the first difference between the marketplace and the model, or nil. The Judge stops comparing after that
+// difference.
 func (j *Judge) Err() error { return j.err }
 
 // Rollback implements protocols.Application. The model cannot roll back, so only the current version is accepted.

@@ -58,7 +58,8 @@ func encodeEnvelope(x *market.Tx) []byte {
 	return encodeFields("", x.Version, x.Chain, uint8(x.Type), x.Sender, x.Nonce, x.ValidUntil, x.Fee, uint16(len(x.Payload)))
 }
 
-// randomStream is the stream that panels are drawn from: SHA-256(seed ‖ counter), as big-endian u64.
+// randomStream generates the random numbers with which voter panels are drawn. It reads SHA-256(seed ‖ counter) as
+// big-endian 64-bit integers.
 type randomStream struct {
 	seed  market.Hash
 	count uint64
@@ -71,9 +72,9 @@ func (n *randomStream) next() uint64 {
 	return v
 }
 
-// below returns a uniform random number from 0 to m-1. To avoid modulo bias, it rejects draws at or above the last
+// drawBelow returns a uniform random number from 0 to m-1. To avoid modulo bias, it rejects draws at or above the last
 // multiple of m.
-func (n *randomStream) below(m uint64) uint64 {
+func (n *randomStream) drawBelow(m uint64) uint64 {
 	for {
 		x := n.next()
 		if top := x - x%m; top <= -m { // top+m does not exceed 2^64

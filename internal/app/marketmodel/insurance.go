@@ -10,15 +10,17 @@ import (
 
 // policy is an insurance policy: a locked sum that is paid out when a sensor reading reaches a threshold.
 type policy struct {
-	id        market.ID
-	insurer   uint64
-	terms     market.CoverOpen
-	state     market.CoverState
-	paidUntil uint64 // end of the period for which the premium is paid
-	opened    uint64 // ledger position at opening; 0 before version 5 of the rules
+	id           market.ID
+	insurer      uint64
+	terms        market.CoverOpen
+	state        market.CoverState
+	paidUntil    uint64 // end of the period for which the premium is paid
+	openPosition uint64 // ledger position at opening; 0 before version 5 of the rules
 }
 
-func (c *policy) live() bool { return c.state == market.CoverOpened || c.state == market.CoverClosing }
+func (c *policy) isLive() bool {
+	return c.state == market.CoverOpened || c.state == market.CoverClosing
+}
 
 const minute = 60_000 // ms
 
@@ -41,9 +43,10 @@ func (l *Ledger) coverOpen(p *market.CoverOpen) market.Code {
 	id := deriveID("BFTMKT/cover/v1", l.chain, l.tx.Sender, l.tx.Nonce)
 	l.sender().balance -= p.Sum
 	l.policies[id] = &policy{
-		id: id, insurer: l.tx.Sender, terms: *p, state: market.CoverOpened, opened: l.zeroBeforeV5(l.applied),
+		id: id, insurer: l.tx.Sender, terms: *p, state: market.CoverOpened,
+		openPosition: l.zeroBeforeV5(l.appliedCount),
 	}
-	l.body = id[:]
+	l.resultBody = id[:]
 	return market.OK
 }
 
@@ -58,7 +61,7 @@ func (l *Ledger) coverPay(p *market.CoverPay) market.Code {
 		return market.ErrRevoked
 	case c.terms.Gateway != 0 && c.terms.Gateway != l.devices[c.terms.Device].gateway:
 		return market.ErrTermsChanged
-	case c.terms.Gateway == 0 && l.devices[c.terms.Device].rekeyed > c.opened:
+	case c.terms.Gateway == 0 && l.devices[c.terms.Device].rekeyPosition > c.openPosition:
 		return market.ErrTermsChanged
 	case p.Minutes == 0 || max(c.paidUntil, l.now)-l.now+uint64(p.Minutes)*minute > 31*24*60*minute:
 		return market.ErrUnits
@@ -69,9 +72,9 @@ func (l *Ledger) coverPay(p *market.CoverPay) market.Code {
 	places, rent := 256, uint64(0)
 	if owner == l.tx.Sender {
 		places = 512
-	} else if c.opened != 0 && len(running) >= 128 {
+	} else if c.openPosition != 0 && len(running) >= 128 {
 		hours := (max(c.paidUntil, l.now)%hour + uint64(p.Minutes)*minute) / hour
-		rent = hours * l.param(market.HoldPrice, c.opened)
+		rent = hours * l.param(market.HoldPrice, c.openPosition)
 	}
 	if l.sender().balance < satAdd(premium, rent) {
 		return market.ErrFunds
@@ -90,10 +93,10 @@ func (l *Ledger) coverPay(p *market.CoverPay) market.Code {
 	return market.OK
 }
 
-// paidPolicies returns the live policies on a device that were ever paid for, by ID.
+// paidPolicies returns the live policies on a device for which any premium has been paid, sorted by ID.
 func (l *Ledger) paidPolicies(device market.ID) []*policy {
 	return slices.DeleteFunc(sortedByID(l.policies), func(c *policy) bool {
-		return !c.live() || c.paidUntil == 0 || c.terms.Device != device
+		return !c.isLive() || c.paidUntil == 0 || c.terms.Device != device
 	})
 }
 
@@ -118,12 +121,13 @@ func (l *Ledger) coverClose(p *market.CoverClose) market.Code {
 func (l *Ledger) payClaims(p *market.ReadingAppend) {
 	itself := l.accountWithKey(l.devices[p.Device].key)
 	for _, c := range sortedByID(l.policies) {
-		sameKey := l.tx.Sender == itself && l.devices[p.Device].rekeyed <= c.opened
+		sameKey := l.tx.Sender == itself && l.devices[p.Device].rekeyPosition <= c.openPosition
 		// A policy from before version 5 trusts any gateway, unless the device has an account.
-		if trusted := sameKey || l.tx.Sender == c.terms.Gateway || c.opened == 0 && itself == 0; !trusted {
+		if trusted := sameKey || l.tx.Sender == c.terms.Gateway || c.openPosition == 0 && itself == 0; !trusted {
 			continue
 		}
-		if c.live() && l.now < c.paidUntil && c.terms.Device == p.Device && c.terms.Unit == p.Unit && p.Value >= c.terms.Threshold {
+		if c.isLive() && l.now < c.paidUntil && c.terms.Device == p.Device && c.terms.Unit == p.Unit &&
+			p.Value >= c.terms.Threshold {
 			l.endPolicy(c, market.CoverPaidOut, c.terms.Insured)
 		}
 	}
@@ -138,7 +142,7 @@ func (l *Ledger) endPolicy(c *policy, state market.CoverState, to uint64) {
 }
 
 func (l *Ledger) expirePolicy(c *policy) {
-	if c.live() {
+	if c.isLive() {
 		l.endPolicy(c, market.CoverClosed, c.insurer)
 	} else {
 		delete(l.policies, c.id)

@@ -27,73 +27,73 @@ import (
 
 // Ledger is the model's state of the marketplace.
 type Ledger struct {
-	rules          uint64 // version of the ledger rules
-	chain          uint32
-	replicas       []uint64
-	hasCommittee   bool // a committee holds the clock keys, so validators may rekey their accounts
-	f              int
-	useMinClock    bool // with 2f+1 replicas, ledger time is the minimum of f+1 clock reports
-	admins, quorum int
-	brokers        []broker
-	measurements   map[market.GenesisMeasurement]bool
+	rules                   uint64 // version of the ledger rules
+	chain                   uint32
+	replicas                []uint64
+	hasCommittee            bool // if set, validators have separate clock keys and may rekey their accounts
+	f                       int
+	useMinClock             bool // set for 2f+1 replicas: ledger time is the minimum of f+1 clock reports
+	adminCount, adminQuorum int
+	brokers                 []broker
+	measurements            map[market.GenesisMeasurement]bool
 
-	applied     uint64 // transactions and reads, including the current one
-	now         uint64 // ledger time in ms
-	wall        uint64 // now, plus all outages
-	withheldMS  uint64 // time that a lagging validator may have withheld
-	tick        uint64
-	nextAccount uint64 // number of the next account to be opened
-	params      map[market.Param][]setting
+	appliedCount uint64 // transactions and reads, including the current one
+	now          uint64 // ledger time in ms
+	wallClockMS  uint64 // ledger time plus the duration of all outages
+	withheldMS   uint64 // time by which a validator's slow clock may have held back the last tick
+	tick         uint64
+	nextAccount  uint64 // number of the next account to be opened
+	params       map[market.Param][]paramSetting
 
 	treasury, fees uint64
 
-	accounts map[uint64]*account
-	models   map[market.ID]uint64 // the maker's account, by device model
-	devices  map[market.ID]*device
-	rekeyed  []*device
-	readings map[market.ID][]market.Reading
-	sites    map[uint32]uint64 // last anchored slot, by site
-	auctions map[market.ID]*auction
-	grants   map[grantKey]grant
-	topics   map[market.ID]market.Topic
-	services map[market.ID]*service
-	channels map[market.ID]*channel
-	enclaves map[market.Key]uint64
+	accounts        map[uint64]*account
+	models          map[market.ID]uint64 // the maker's account, by device model
+	devices         map[market.ID]*device
+	rekeyedDevices  []*device
+	readings        map[market.ID][]market.Reading
+	sites           map[uint32]uint64 // last anchored slot, by site
+	auctions        map[market.ID]*auction
+	grants          map[grantKey]grant
+	topics          map[market.ID]market.Topic
+	services        map[market.ID]*service
+	channels        map[market.ID]*channel
+	enclaveCounters map[market.Key]uint64
 
-	announced map[market.ID]market.Firmware // latest firmware, by device model
-	sessions  map[market.ID]*session
-	slots     map[market.ID]*slot
-	parcels   map[market.ID]*parcel
-	shipments map[market.ID]*shipment
-	policies  map[market.ID]*policy
+	latestFirmware map[market.ID]market.Firmware // latest firmware, by device model
+	sessions       map[market.ID]*session
+	slots          map[market.ID]*energySlot
+	parcels        map[market.ID]*parcel
+	shipments      map[market.ID]*shipment
+	policies       map[market.ID]*policy
 
 	peers []*peer // in the order of opening
 
-	queue  map[expiry]bool
-	beacon beacon
+	expiryQueue map[expiry]bool
+	beacon      beacon
 
 	// The operation that is being applied.
 	tx     *market.Tx
 	verify protocols.Verify
 
 	cofactored bool // market.Genesis.Cofactored
-	body       []byte
+	resultBody []byte
 }
 
 type account struct {
-	key        market.Key
-	roles      uint16
-	org        uint32
-	balance    uint64
-	nonce      uint64
-	stake      uint64 // free
-	withdrawn  []withdrawal
-	score      uint32
-	rep        uint64
-	last       market.Receipt
-	firstKey   market.Key
-	keyChanged bool     // the key has been changed at least once
-	next       struct { // pending key change, requested by a registrar
+	key          market.Key
+	roles        uint16
+	org          uint32
+	balance      uint64
+	nonce        uint64
+	stake        uint64 // stake that is not locked
+	withdrawals  []withdrawal
+	score        uint32
+	reputation   uint64
+	lastReceipt  market.Receipt
+	firstKey     market.Key
+	keyChanged   bool     // the key has been changed at least once
+	pendingRekey struct { // pending key change, requested by a registrar
 		key market.Key
 		at  uint64
 	}
@@ -103,8 +103,8 @@ type withdrawal struct{ amount, until uint64 }
 
 type broker struct{ account, from, until uint64 }
 
-// setting is a parameter value and the ledger position at which it takes effect.
-type setting struct{ at, value uint64 }
+// paramSetting is a parameter value and the ledger position at which it takes effect.
+type paramSetting struct{ at, value uint64 }
 
 // grantKey identifies a consumer's access to a device or topic, and grant holds the period of that access.
 type (
@@ -114,13 +114,13 @@ type (
 	}
 	grant struct {
 		start, end uint64
-		sealed     string
+		sealedKey  string
 	}
 )
 
 const fullBps = 10_000 // 100 % in basis points; also the maximum reputation and quality
 
-// param returns the value of a parameter for an operation at a position.
+// param returns the value that a parameter has at a ledger position. A position is a count of applied operations.
 func (l *Ledger) param(p market.Param, position uint64) uint64 {
 	value, latest := p.Default(), uint64(0)
 	for _, s := range l.params[p] {
@@ -131,7 +131,7 @@ func (l *Ledger) param(p market.Param, position uint64) uint64 {
 	return value
 }
 
-func (l *Ledger) currentParam(p market.Param) uint64 { return l.param(p, l.applied) }
+func (l *Ledger) currentParam(p market.Param) uint64 { return l.param(p, l.appliedCount) }
 
 // pruneTime returns the time at which an object that ends now will be pruned.
 func (l *Ledger) pruneTime() uint64 { return satAdd(l.now, l.currentParam(market.TRetain)) }
@@ -147,19 +147,19 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known
 		}
 		return result, true
 	}
-	l.applied++
+	l.appliedCount++
 	l.freezeFormerPeers()
 	if len(op) >= len(readPrefix) && string(op[:len(readPrefix)]) == readPrefix {
 		return nil, false
 	}
-	l.body, l.verify = nil, func(c protocols.SigCheck) bool {
+	l.resultBody, l.verify = nil, func(c protocols.SigCheck) bool {
 		c.Cofactored = l.cofactored || l.rules >= 5
 		return verify(c)
 	}
 	code := l.run(op)
 	result = binary.BigEndian.AppendUint16(nil, uint16(code))
 	if code == market.OK {
-		result = append(result, l.body...)
+		result = append(result, l.resultBody...)
 	}
 	return result, true
 }
@@ -170,7 +170,7 @@ func (l *Ledger) run(op []byte) market.Code {
 	}
 	tx, p, err := market.DecodeTx(op)
 	if err != nil || l.rules == 1 && needsVersion2(p) || !l.hasFairnessRules() && needsVersion5(p) ||
-		l.currentParam(market.Tier) < 2 && tier2(p) || l.rules < 7 && needsFederationRules(p) {
+		l.currentParam(market.Tier) < 2 && isTier2(p) || l.rules < 7 && needsFederationRules(p) {
 		return market.ErrEncoding
 	}
 	if l.rules < 6 && (serviceNeedsVersion6(p) || needsDeviceKeyRules(p)) {
@@ -196,9 +196,9 @@ func (l *Ledger) run(op []byte) market.Code {
 	if l.rules > 1 && tx.Type != market.TypeClockTick {
 		last := market.Receipt{Tx: hash("BFTMKT/txid/v1", encodeEnvelope(tx), tx.Payload), Code: code}
 		if code == market.OK && tx.Type != market.TypeAuctionBatchOpen { // a batch's result lists codes, not an ID
-			copy(last.Made[16-len(l.body):], l.body)
+			copy(last.Made[16-len(l.resultBody):], l.resultBody)
 		}
-		l.accounts[tx.Sender].last = last
+		l.accounts[tx.Sender].lastReceipt = last
 	}
 	return code
 }
@@ -218,8 +218,8 @@ func needsVersion2(p market.Payload) bool {
 	return false
 }
 
-// tier2 reports whether a transaction is of tier 2.
-func tier2(p market.Payload) bool {
+// isTier2 reports whether a transaction belongs to the sector markets (tier 2), such as charging or energy.
+func isTier2(p market.Payload) bool {
 	switch p.(type) {
 	case *market.FirmwareAnnounce, *market.FirmwareAck, *market.FeatureUnlock, *market.EpcisAnchor, *market.ShipmentEscrow,
 		*market.TariffPut, *market.SessionReserve, *market.SessionStart, *market.SessionStop, *market.SessionExpire,
@@ -325,7 +325,8 @@ func (l *Ledger) hasRequiredSigners(p market.Payload) bool {
 				return false
 			}
 		}
-		return len(have) >= l.quorum && len(have) <= l.admins && slices.Contains(have, signer{market.RoleAdmin, l.tx.Sender})
+		return len(have) >= l.adminQuorum && len(have) <= l.adminCount &&
+			slices.Contains(have, signer{market.RoleAdmin, l.tx.Sender})
 	case *market.AccountOpen, *market.AccountRekey:
 		return slices.Equal(have, []signer{sender, {market.RoleNewKey, 0}})
 	case *market.DeviceClaim, *market.DeviceRekey:
@@ -505,8 +506,10 @@ func (l *Ledger) execute(p market.Payload) market.Code {
 
 func (l *Ledger) sender() *account { return l.accounts[l.tx.Sender] }
 
-// atObjectLimit reports whether an account has reached its limit of open objects. The limit counts live auctions that
-// it requested, bids in live auctions, services, offers, channels, remote payments, and unsettled objects of tier 2.
+// atObjectLimit reports whether an account has reached its limit of open objects. These objects count:
+//   - live auctions that the account requested, and its bids in live auctions
+//   - its services, offers, channels and remote payments
+//   - its unsettled objects in the sector markets (tier 2)
 func (l *Ledger) atObjectLimit(acct uint64) bool {
 	open := l.pendingPayments(acct)
 	count := func(yes bool) {
@@ -515,8 +518,8 @@ func (l *Ledger) atObjectLimit(acct uint64) bool {
 		}
 	}
 	for _, a := range sortedByID(l.auctions) {
-		count(a.live() && a.requester == acct)
-		count(a.live() && a.bids[acct] != nil)
+		count(a.isLive() && a.requester == acct)
+		count(a.isLive() && a.bids[acct] != nil)
 	}
 	for _, v := range sortedByID(l.services) {
 		count(v.state != market.ServiceEnded && v.client == acct)
@@ -526,7 +529,7 @@ func (l *Ledger) atObjectLimit(acct uint64) bool {
 		count(c.state != market.ChannelClosed && c.payer == acct)
 	}
 	for _, s := range sortedByID(l.sessions) {
-		count(s.live() && s.driver == acct)
+		count(s.isLive() && s.driver == acct)
 	}
 	for _, s := range sortedByID(l.slots) {
 		count(s.state == market.SlotOpened && s.operator == acct)
@@ -536,7 +539,7 @@ func (l *Ledger) atObjectLimit(acct uint64) bool {
 		count(s.state == market.ShipmentLocked && s.buyer == acct)
 	}
 	for _, c := range sortedByID(l.policies) {
-		count(c.live() && c.insurer == acct)
+		count(c.isLive() && c.insurer == acct)
 	}
 	return open >= l.currentParam(market.OpenObjects)
 }
@@ -544,13 +547,13 @@ func (l *Ledger) atObjectLimit(acct uint64) bool {
 // sortedByID returns the objects of a table, sorted by ID.
 func sortedByID[V any](table map[market.ID]V) []V {
 	var out []V
-	for _, id := range slices.SortedFunc(maps.Keys(table), compare) {
+	for _, id := range slices.SortedFunc(maps.Keys(table), compareIDs) {
 		out = append(out, table[id])
 	}
 	return out
 }
 
-func compare(a, b market.ID) int {
+func compareIDs(a, b market.ID) int {
 	return cmp.Or(cmp.Compare(binary.BigEndian.Uint64(a[:]), binary.BigEndian.Uint64(b[:])), cmp.Compare(binary.BigEndian.Uint64(a[8:]), binary.BigEndian.Uint64(b[8:])))
 }
 
@@ -562,8 +565,8 @@ func satAdd(at, ms uint64) uint64 {
 	return math.MaxUint64
 }
 
-// share returns ⌊v·bps/10⁴⌋ for an amount of money v. The total supply is below 2^62.
-func share(v, bps uint64) uint64 { return mulDiv(v, bps, fullBps) }
+// shareInBps returns ⌊v·bps/10⁴⌋ for an amount of money v. The total supply is below 2^62.
+func shareInBps(v, bps uint64) uint64 { return mulDiv(v, bps, fullBps) }
 
 // mulDiv returns ⌊v·a/b⌋, saturating at math.MaxUint64.
 func mulDiv(v, a, b uint64) uint64 {

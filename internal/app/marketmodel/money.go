@@ -14,14 +14,15 @@ type potBalance struct {
 	amount uint64
 }
 
-// pots sums the money that objects lock.
-func (l *Ledger) pots() []potBalance {
+// potBalances returns the balance of each pot (a pool of funds outside the accounts), by summing the money locked in
+// the ledger's objects.
+func (l *Ledger) potBalances() []potBalance {
 	var bids, awards, deposits, budgets, offers, votes uint64
 	for _, a := range sortedByID(l.auctions) {
 		awards += a.escrow
 		bids += a.deposit
 		for _, acct := range a.bidders() {
-			bids += a.bids[acct].locked
+			bids += a.bids[acct].lockedFunds
 		}
 	}
 	for _, c := range sortedByID(l.channels) {
@@ -41,7 +42,7 @@ func (l *Ledger) pots() []potBalance {
 			}
 		}
 	}
-	sessions, orders, shipments, covers := l.locked()
+	sessions, orders, shipments, covers := l.lockedTier2Funds()
 	return []potBalance{
 		{market.Kitty, l.treasury},
 		{market.Fees, l.fees},
@@ -58,14 +59,14 @@ func (l *Ledger) pots() []potBalance {
 	}
 }
 
-// money sums all money of the ledger.
-func (l *Ledger) money() (total uint64) {
-	for _, x := range l.pots() {
+// totalMoney sums all money of the ledger.
+func (l *Ledger) totalMoney() (total uint64) {
+	for _, x := range l.potBalances() {
 		total += x.amount
 	}
 	for _, a := range l.accounts {
 		total += a.balance + a.stake
-		for _, w := range a.withdrawn {
+		for _, w := range a.withdrawals {
 			total += w.amount
 		}
 	}

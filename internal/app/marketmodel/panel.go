@@ -10,17 +10,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// seat is a voter's enrolment for the epochs from first to last.
+// seat is a voter's enrolment in a service's panel, from firstEpoch to lastEpoch inclusive.
 type seat struct {
-	voter, bond uint64
-	first, last int64
-	misses      int
+	voter, bond           uint64
+	firstEpoch, lastEpoch int64
+	missedVotes           int
 }
 
-// noLastEpoch is the value of seat.last for a voter that has not left.
+// noLastEpoch is the value of seat.lastEpoch for a voter that has not left.
 const noLastEpoch = math.MaxInt64
 
-func (x *seat) covers(epoch uint32) bool { return x.first <= int64(epoch) && int64(epoch) <= x.last }
+func (x *seat) covers(epoch uint32) bool {
+	return x.firstEpoch <= int64(epoch) && int64(epoch) <= x.lastEpoch
+}
 
 // currentEpoch returns the current epoch, or -1 before the first epoch.
 func (v *service) currentEpoch() int64 {
@@ -36,7 +38,7 @@ func (l *Ledger) chooseQuorum(client uint64, p *market.ServicePost) int {
 	}
 	orgs, voters := make(map[uint32]bool), 0
 	for _, acct := range slices.Sorted(maps.Keys(l.accounts)) {
-		if a := l.accounts[acct]; a.has(market.Voter) {
+		if a := l.accounts[acct]; a.hasRole(market.Voter) {
 			orgs[a.org] = true
 			voters++
 		}
@@ -51,17 +53,17 @@ func (l *Ledger) chooseQuorum(client uint64, p *market.ServicePost) int {
 
 func (l *Ledger) voterEnrol(p *market.VoterEnrol) market.Code {
 	v, a := l.services[p.Service], l.sender()
-	if !a.has(market.Voter) || v != nil && l.accounts[v.client].org == a.org {
+	if !a.hasRole(market.Voter) || v != nil && l.accounts[v.client].org == a.org {
 		return market.ErrRole
 	}
-	if !v.continues() || v.quorum == 0 {
+	if !v.hasEpochsLeft() || v.quorum == 0 {
 		return market.ErrWindow
 	}
 	own := slices.DeleteFunc(slices.Clone(v.seats), func(x *seat) bool { return l.accounts[x.voter].org != a.org })
-	taken := slices.DeleteFunc(slices.Clone(v.seats), func(x *seat) bool { return x.last != noLastEpoch })
-	bond := l.param(market.VoterStake, v.opened)
+	taken := slices.DeleteFunc(slices.Clone(v.seats), func(x *seat) bool { return x.lastEpoch != noLastEpoch })
+	bond := l.param(market.VoterStake, v.openPosition)
 	switch {
-	case len(own) > 1 || len(own) == 1 && own[0].last == noLastEpoch:
+	case len(own) > 1 || len(own) == 1 && own[0].lastEpoch == noLastEpoch:
 		return market.ErrSeatTaken
 	case a.stake < bond:
 		return market.ErrVoterStake
@@ -69,15 +71,17 @@ func (l *Ledger) voterEnrol(p *market.VoterEnrol) market.Code {
 		return market.ErrLimit
 	}
 	a.stake -= bond
-	v.seats = append(v.seats, &seat{voter: l.tx.Sender, bond: bond, first: v.currentEpoch() + 1, last: noLastEpoch})
+	v.seats = append(v.seats, &seat{
+		voter: l.tx.Sender, bond: bond, firstEpoch: v.currentEpoch() + 1, lastEpoch: noLastEpoch,
+	})
 	return market.OK
 }
 
 func (l *Ledger) voterLeave(p *market.VoterLeave) market.Code {
 	if v := l.services[p.Service]; v != nil {
 		for _, x := range v.seats {
-			if x.voter == l.tx.Sender && x.last == noLastEpoch {
-				x.last = v.currentEpoch()
+			if x.voter == l.tx.Sender && x.lastEpoch == noLastEpoch {
+				x.lastEpoch = v.currentEpoch()
 				l.returnBonds(v)
 				return market.OK
 			}
@@ -89,7 +93,8 @@ func (l *Ledger) voterLeave(p *market.VoterLeave) market.Code {
 func (l *Ledger) returnBonds(v *service) {
 	var kept []*seat
 	for _, x := range v.seats {
-		if v.state == market.ServiceEnded || x.last < x.first || x.last != noLastEpoch && v.settledBefore(uint32(x.last+1)) {
+		if v.state == market.ServiceEnded || x.lastEpoch < x.firstEpoch ||
+			x.lastEpoch != noLastEpoch && v.isSettledBefore(uint32(x.lastEpoch+1)) {
 			l.accounts[x.voter].stake += x.bond
 		} else {
 			kept = append(kept, x)
@@ -98,8 +103,9 @@ func (l *Ledger) returnBonds(v *service) {
 	v.seats = kept
 }
 
-// enrolled returns the panel for a provider in the running epoch.
-func (l *Ledger) enrolled(v *service, provider uint64) (panel []uint64) {
+// eligibleVoters returns the voters that are enrolled for the current epoch, excluding members of the provider's
+// organisation.
+func (l *Ledger) eligibleVoters(v *service, provider uint64) (panel []uint64) {
 	for _, x := range v.seats {
 		if x.covers(v.epoch) && l.accounts[x.voter].org != l.accounts[provider].org {
 			panel = append(panel, x.voter)
@@ -109,20 +115,20 @@ func (l *Ledger) enrolled(v *service, provider uint64) (panel []uint64) {
 }
 
 func (l *Ledger) hasEnoughVoters(v *service, provider uint64) bool {
-	return v.opened == 0 || v.verdicts[v.epoch] != nil || len(l.enrolled(v, provider)) >= v.quorum
+	return v.openPosition == 0 || v.verdicts[v.epoch] != nil || len(l.eligibleVoters(v, provider)) >= v.quorum
 }
 
 func (l *Ledger) verdictAbstain(p *market.VerdictAbstain) market.Code {
 	v, j := l.pendingVerdict(p.Service, p.Epoch, market.Voting)
-	if v != nil && v.sinceV7 && v.terms.Mechanism != market.Voting {
-		return l.reportUnreached(v, v.verdicts[p.Epoch])
+	if v != nil && v.hasV7Rules && v.terms.Mechanism != market.Voting {
+		return l.reportInconclusive(v, v.verdicts[p.Epoch])
 	}
 	switch {
-	case j == nil || l.now >= satAdd(j.due, l.window(v, market.CommitTenths)):
+	case j == nil || l.now >= satAdd(j.epochEnd, l.windowMS(v, market.CommitTenths)):
 		return market.ErrWindow
 	case !slices.Contains(j.panel, l.tx.Sender):
 		return market.ErrNotInPanel
-	case j.votes[l.tx.Sender] != nil || !v.sinceV6:
+	case j.votes[l.tx.Sender] != nil || !v.hasV6Rules:
 		return market.ErrWindow
 	}
 	j.votes[l.tx.Sender] = &vote{revealed: true}
@@ -150,13 +156,13 @@ func (l *Ledger) countVotes(v *service, j *verdict) bool {
 		}
 		slices.Sort(qualities)
 		quality := uint64(qualities[j.quorum-1])
-		if l.param(market.QMode, v.opened) == 1 {
+		if l.param(market.QMode, v.openPosition) == 1 {
 			quality = map[market.Verdict]uint64{market.Pass: fullBps}[result]
 		}
 		l.payVoters(v, j, winners, qualities)
 		v.countMisses(j)
 		v.recordCause(j, cause)
-		l.settle(v, j, result, quality)
+		l.settleEpoch(v, j, result, quality)
 		return true
 	}
 	return false
@@ -168,7 +174,7 @@ func (l *Ledger) payVoters(v *service, j *verdict, winners []uint64, qualities [
 		x := j.votes[acct]
 		own := int(x.result.quality)
 		plausible := slices.ContainsFunc(qualities, func(q int) bool { return q-1000 <= own && own <= q+1000 })
-		if !x.revealed || x.result.verdict != market.None && !plausible && !v.sinceV7 {
+		if !x.revealed || x.result.verdict != market.None && !plausible && !v.hasV7Rules {
 			pool += l.fineVote(acct, x)
 		}
 		l.accounts[acct].stake += x.stake
@@ -198,21 +204,21 @@ func (v *service) panelSeats(j *verdict) []*seat {
 func (v *service) countMisses(j *verdict) {
 	for _, x := range v.panelSeats(j) {
 		if cast := j.votes[x.voter]; cast != nil && cast.result.verdict != market.None {
-			x.misses = 0
-		} else if x.misses++; x.misses >= 3 {
-			x.last = min(x.last, v.currentEpoch())
+			x.missedVotes = 0
+		} else if x.missedVotes++; x.missedVotes >= 3 {
+			x.lastEpoch = min(x.lastEpoch, v.currentEpoch())
 		}
 	}
 }
 
-// fineAbsentees fines the voters that did not vote or reveal in an epoch without a quorum. The fines compensate the
-// provider, or go to the treasury.
+// fineAbsentees handles an epoch whose votes reached no quorum. It fines the voters that did not vote, or did not
+// reveal their vote. The fines compensate the provider, or go to the treasury.
 func (l *Ledger) fineAbsentees(v *service, j *verdict) {
 	var fines uint64
 	for _, x := range v.panelSeats(j) {
-		if j.votes[x.voter] == nil && x.last != int64(j.epoch) && !j.delayed {
+		if j.votes[x.voter] == nil && x.lastEpoch != int64(j.epoch) && !j.startedLate {
 			fines += x.bond
-			x.bond, x.last = 0, min(x.last, v.currentEpoch())
+			x.bond, x.lastEpoch = 0, min(x.lastEpoch, v.currentEpoch())
 		}
 	}
 	for _, acct := range j.voters() {
@@ -224,7 +230,7 @@ func (l *Ledger) fineAbsentees(v *service, j *verdict) {
 	against := slices.DeleteFunc(j.voters(), func(acct uint64) bool {
 		return !j.votes[acct].revealed || j.votes[acct].result.verdict == market.Pass
 	})
-	if j.unreached = v.sinceV7 && !j.delayed && len(against) >= v.quorum; j.unreached {
+	if j.isInconclusive = v.hasV7Rules && !j.startedLate && len(against) >= v.quorum; j.isInconclusive {
 		l.treasury += fines
 		return
 	}

@@ -20,17 +20,17 @@ type expiry struct {
 }
 
 func (l *Ledger) schedule(deadline uint64, kind market.ExpiryKind, id market.ID) {
-	l.queue[expiry{deadline, kind, id}] = true
+	l.expiryQueue[expiry{deadline, kind, id}] = true
 }
 
 func (l *Ledger) unschedule(deadline uint64, kind market.ExpiryKind, id market.ID) {
-	delete(l.queue, expiry{deadline, kind, id})
+	delete(l.expiryQueue, expiry{deadline, kind, id})
 }
 
 // nextExpiry returns the entry with the earliest deadline. Ties are broken by kind, then by ID.
 func (l *Ledger) nextExpiry() (e expiry, ok bool) {
-	all := slices.SortedFunc(maps.Keys(l.queue), func(a, b expiry) int {
-		return cmp.Or(cmp.Compare(a.deadline, b.deadline), cmp.Compare(a.kind, b.kind), compare(a.id, b.id))
+	all := slices.SortedFunc(maps.Keys(l.expiryQueue), func(a, b expiry) int {
+		return cmp.Or(cmp.Compare(a.deadline, b.deadline), cmp.Compare(a.kind, b.kind), compareIDs(a.id, b.id))
 	})
 	if len(all) == 0 {
 		return e, false
@@ -56,30 +56,31 @@ func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 	if len(times) < need {
 		return market.ErrClockQuorum
 	}
-	if times[at] <= l.wall {
+	if times[at] <= l.wallClockMS {
 		return market.ErrClockNotAhead
 	}
-	passed, saved := times[at]-l.wall, uint64(0)
-	if limit := l.currentParam(market.MaxTickMS); l.rules >= 6 && limit != 0 { // the excess is an outage
+	passed, saved := times[at]-l.wallClockMS, uint64(0)
+	if limit := l.currentParam(market.MaxTickMS); l.rules >= 6 && limit != 0 { // time beyond the limit is an outage
 		limit = satAdd(max(limit, 2*l.currentParam(market.TickPeriod)), satAdd(l.withheldMS, min(p.IdleMS, l.currentParam(market.IdleTickMS))))
 		passed = min(passed, limit)
 		if l.useMinClock && limit != market.Forever {
 			saved = min(limit-passed, times[l.f]-times[0])
 		}
 	}
-	l.now, l.wall, l.withheldMS, l.tick = l.now+passed, times[at], saved, l.tx.Nonce
+	l.now, l.wallClockMS, l.withheldMS, l.tick = l.now+passed, times[at], saved, l.tx.Nonce
 	for range l.currentParam(market.ExpiryBatch) {
 		e, ok := l.nextExpiry()
 		if !ok || e.deadline > l.now {
 			break
 		}
-		delete(l.queue, e)
+		delete(l.expiryQueue, e)
 		l.expire(e)
 	}
 	return market.OK
 }
 
-// expire handles a due entry. A transaction that ends an object removes the object's entry from the queue.
+// expire runs the action of an expiry entry that is due. A transaction that ends an object early removes the object's
+// entry from the queue, so that entry never gets here.
 func (l *Ledger) expire(e expiry) {
 	switch e.kind {
 	case market.ExpireAuctionClose:
@@ -87,7 +88,7 @@ func (l *Ledger) expire(e expiry) {
 	case market.ExpirePay:
 		l.forfeitBond(l.auctions[e.id])
 	case market.ExpireKey:
-		l.cancel(l.auctions[e.id])
+		l.cancelAward(l.auctions[e.id])
 	case market.ExpireVerdict:
 		l.expireVerdict(l.services[e.id], e.deadline)
 	case market.ExpireServiceEpoch:
@@ -96,7 +97,7 @@ func (l *Ledger) expire(e expiry) {
 		l.settleChannel(l.channels[e.id], 0)
 	case market.ExpireUnbonding:
 		if v := l.services[e.id]; v != nil {
-			l.release(v, e.deadline)
+			l.releaseStakes(v, e.deadline)
 		} else if a := l.accounts[binary.BigEndian.Uint64(e.id[8:])]; a != nil { // else the service was pruned
 			l.unbond(a)
 		}

@@ -13,78 +13,79 @@ import (
 )
 
 type service struct {
-	id       market.ID
-	client   uint64
-	terms    market.ServicePost
-	opened   uint64
-	state    market.ServiceState
-	budget   uint64 // the part of the budget that is still locked
-	offers   map[uint64]*offer
-	active   uint64 // current provider, or 0
-	epoch    uint32 // current epoch
-	switched uint32 // epoch of the last change of provider
-	idle     uint32 // epoch boundaries that have passed without a provider
-	verdicts map[uint32]*verdict
+	id           market.ID
+	client       uint64
+	terms        market.ServicePost
+	openPosition uint64
+	state        market.ServiceState
+	budget       uint64 // the part of the budget that is still locked
+	offers       map[uint64]*offer
+	provider     uint64 // current provider, or 0
+	epoch        uint32 // current epoch
+	switchEpoch  uint32 // epoch of the last change of provider
+	idleEpochs   uint32 // epoch boundaries that have passed without a provider
+	verdicts     map[uint32]*verdict
 
-	sinceV5   bool   // posted under version 5 of the rules
-	auditor   uint64 // the only reporter, unless 0
-	bonusPool uint64 // stake slashed less bonuses paid
+	hasV5Rules bool   // posted under version 5 of the rules
+	auditor    uint64 // the only account that may report on the service; 0 if unrestricted
+	bonusPool  uint64 // total stake slashed, minus the bonuses paid
 
-	sinceV6 bool // posted under version 6
-	notice  bool
-	quorum  int
-	seats   []*seat
-	// The running epoch began at began. Its provider is paid for the time from paidFrom to paidUntil.
-	began, paidFrom, paidUntil uint64
+	hasV6Rules     bool // posted under version 6
+	hasGivenNotice bool
+	quorum         int
+	seats          []*seat
+	// The current epoch began at epochStart. Its provider is paid for the time from paidFrom to paidUntil.
+	epochStart, paidFrom, paidUntil uint64
 
-	sinceV7               bool // posted under version 7
-	posted, rate, deposit uint64
-	setbacks              int
+	hasV7Rules                         bool // postedAt under version 7
+	postedAt, hourlyHoldPrice, deposit uint64
+	cooldownDoublings                  int
 }
 
 type offer struct {
-	price, stake  uint64
-	nextPrice     uint64 // price from the next epoch on
-	endEpoch      uint64 // the offer is valid only for earlier epochs
-	leaving       bool
-	unlockAt      uint64 // when the stake of a leaving provider is released
-	quality       []uint64
-	device        market.ID
-	notice        bool
-	failures      int // failed epochs since the last passed epoch
-	queuePosition uint64
-	paid          []bool // whether each settled epoch was paid
-	lost, lostAt  uint64
-	verdicts      int
-	penalised     bool
+	price, stake           uint64
+	nextPrice              uint64 // price from the next epoch on
+	endEpoch               uint64 // first epoch for which the offer is no longer valid
+	leaving                bool
+	unlockAt               uint64 // when the stake of a leaving provider is released
+	qualityHistory         []uint64
+	device                 market.ID
+	hasGivenNotice         bool
+	failures               int // failed epochs since the last passed epoch
+	queuePosition          uint64
+	paidHistory            []bool // whether each settled epoch was paid
+	finesPaid, lastFinedAt uint64
+	verdictCount           int
+	isStakeRetained        bool
 }
 
-// verdict is the verification state of an epoch that has ended, or whose panel is already fixed.
+// verdict is the state of the verification of one service epoch. It exists once the epoch has ended, or earlier if the
+// epoch's panel of voters is already fixed.
 type verdict struct {
-	epoch     uint32
-	due       uint64
-	provider  uint64
-	price     uint64
-	panel     []uint64
-	votes     map[uint64]*vote
-	first     uint64 // the first voter that revealed
-	open      bool
-	settled   bool
-	unreached bool // the verifiers answered, but not with a verdict
-	delayed   bool // verification started too late to penalise any party
-	quorum    int
-	cause     market.Cause
+	epoch          uint32
+	epochEnd       uint64
+	provider       uint64
+	price          uint64
+	panel          []uint64
+	votes          map[uint64]*vote
+	firstRevealer  uint64 // the first voter that revealed
+	open           bool
+	settled        bool
+	isInconclusive bool // the verifiers answered, but not with a verdict
+	startedLate    bool // verification started too late to penalise any party
+	quorum         int
+	cause          market.Cause
 }
 
 type vote struct {
-	seal     market.Hash
-	stake    uint64
-	revealed bool
-	result   ballot
-	cause    market.Cause
+	commitment market.Hash
+	stake      uint64
+	revealed   bool
+	result     ballot
+	cause      market.Cause
 }
 
-// ballot holds the values on which votes agree or differ.
+// ballot is the content of a vote. Two votes agree if their ballots are equal.
 type ballot struct {
 	verdict market.Verdict
 	quality uint16
@@ -97,7 +98,7 @@ func (l *Ledger) chooseAuditor(client uint64, p *market.ServicePost) (uint64, bo
 	}
 	for _, acct := range slices.Sorted(maps.Keys(l.accounts)) {
 		a := l.accounts[acct]
-		qualified := a.org != l.accounts[client].org && (a.has(market.Auditor) || p.Mechanism == market.TEE)
+		qualified := a.org != l.accounts[client].org && (a.hasRole(market.Auditor) || p.Mechanism == market.TEE)
 		if qualified && (p.Auditor == 0 || p.Auditor == acct) {
 			return acct, true
 		}
@@ -105,21 +106,23 @@ func (l *Ledger) chooseAuditor(client uint64, p *market.ServicePost) (uint64, bo
 	return 0, false
 }
 
-// excludes reports whether a service, which may be nil, names an auditor other than the reporter.
-func (v *service) excludes(reporter uint64) bool {
+// excludesReporter reports whether the service accepts reports only from an auditor other than the given account. It
+// returns false for a nil service.
+func (v *service) excludesReporter(reporter uint64) bool {
 	return v != nil && v.auditor != 0 && v.auditor != reporter
 }
 
 func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 	each := p.PriceMax + p.PanelFee
-	rate, deposit := l.holdOfService(p)
+	rate, deposit := l.serviceHoldTerms(p)
 	switch {
 	case each < p.PriceMax || !productFits(each, uint64(p.Epochs)) || p.Budget < each*uint64(p.Epochs):
 		return market.ErrBudget
 	case l.sender().balance < p.Budget, l.sender().balance-p.Budget < deposit:
 		return market.ErrFunds
 	case p.EpochMS < 10 || p.Epochs == 0 || p.QMin > fullBps || p.UptimeBps > fullBps || l.atObjectLimit(l.tx.Sender),
-		badRequirements(p), l.rules >= 7 && p.EpochMS > 24*hour && uint64(p.EpochMS) > 64*l.currentParam(market.TickPeriod) &&
+		hasInvalidRequirements(p), l.rules >= 7 && p.EpochMS > 24*hour &&
+			uint64(p.EpochMS) > 64*l.currentParam(market.TickPeriod) &&
 			(p.Hire || p.Mechanism == market.Voting):
 		return market.ErrLimit
 	}
@@ -130,20 +133,22 @@ func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 	id := deriveID("BFTMKT/service/v1", l.chain, l.tx.Sender, l.tx.Nonce)
 	l.sender().balance -= p.Budget + deposit
 	l.services[id] = &service{
-		id: id, client: l.tx.Sender, terms: *p, opened: l.applied, state: market.ServiceOpen, budget: p.Budget,
-		offers: make(map[uint64]*offer), verdicts: make(map[uint32]*verdict), sinceV5: l.hasFairnessRules(), auditor: auditor,
-		sinceV6: l.rules >= 6, quorum: l.chooseQuorum(l.tx.Sender, p),
-		sinceV7: l.rules >= 7, posted: l.now, rate: rate, deposit: deposit,
+		id: id, client: l.tx.Sender, terms: *p, openPosition: l.appliedCount, state: market.ServiceOpen,
+		budget: p.Budget,
+		offers: make(map[uint64]*offer), verdicts: make(map[uint32]*verdict), hasV5Rules: l.hasFairnessRules(),
+		auditor:    auditor,
+		hasV6Rules: l.rules >= 6, quorum: l.chooseQuorum(l.tx.Sender, p),
+		hasV7Rules: l.rules >= 7, postedAt: l.now, hourlyHoldPrice: rate, deposit: deposit,
 	}
 	l.schedule(satAdd(l.now, uint64(p.EpochMS)), market.ExpireServiceEpoch, id)
-	l.body = id[:]
+	l.resultBody = id[:]
 	return market.OK
 }
 
 func (l *Ledger) providerOffer(p *market.ProviderOffer) market.Code {
 	v, acct := l.services[p.Service], l.tx.Sender
 	switch {
-	case !l.sender().has(market.Provider) && (v == nil || v.terms.Device == market.ID{}):
+	case !l.sender().hasRole(market.Provider) && (v == nil || v.terms.Device == market.ID{}):
 		return market.ErrRole
 	case v == nil || v.state == market.ServiceEnded:
 		return market.ErrWindow
@@ -164,23 +169,26 @@ func (l *Ledger) providerOffer(p *market.ProviderOffer) market.Code {
 		return l.checkOfferDevice(v, acct, p.Device)
 	case old != nil && old.device != p.Device:
 		return market.ErrTermsChanged
-	case old != nil && (l.rules == 1 || old.leaving && !v.sinceV7):
+	case old != nil && (l.rules == 1 || old.leaving && !v.hasV7Rules):
 		return market.ErrStake
 	case p.Stake < v.terms.MinStake || p.Stake < held || p.Stake-held > l.sender().stake:
 		return market.ErrStake
 	case old == nil && l.atObjectLimit(acct):
 		return market.ErrLimit
 	}
-	o := &offer{price: p.Price, nextPrice: p.Price, stake: p.Stake, endEpoch: uint64(p.TTLEpochs), quality: []uint64{uint64(p.Q)}}
+	o := &offer{
+		price: p.Price, nextPrice: p.Price, stake: p.Stake, endEpoch: uint64(p.TTLEpochs),
+		qualityHistory: []uint64{uint64(p.Q)},
+	}
 	if v.state == market.ServiceActive { // the offer's lifetime starts with the next epoch
 		o.endEpoch += uint64(v.epoch) + 1
 	}
 	l.sender().stake -= p.Stake - held
 	if old != nil { // an updated offer keeps its history, and its price for this epoch
-		o.price, o.quality, o.failures = old.price, old.quality, old.failures
+		o.price, o.qualityHistory, o.failures = old.price, old.qualityHistory, old.failures
 	}
-	if v.sinceV7 {
-		v.join(o, old, p.Q)
+	if v.hasV7Rules {
+		v.enqueueOffer(o, old, p.Q)
 	}
 	o.device = p.Device
 	v.offers[acct] = o
@@ -189,7 +197,7 @@ func (l *Ledger) providerOffer(p *market.ProviderOffer) market.Code {
 
 // meanQuality returns the mean of the last eight quality values. The promised quality counts as the first value.
 func (o *offer) meanQuality() uint64 {
-	last := o.quality[max(len(o.quality)-8, 0):]
+	last := o.qualityHistory[max(len(o.qualityHistory)-8, 0):]
 	sum := uint64(0)
 	for _, q := range last {
 		sum += q
@@ -200,45 +208,45 @@ func (o *offer) meanQuality() uint64 {
 // providerScore rates a provider by its quality, reputation and stake per unit of price.
 func (l *Ledger) providerScore(v *service, acct uint64) uint64 {
 	o := v.offers[acct]
-	stake := min(mulDiv(o.stake, fullBps, l.param(market.StakeRef, v.opened)), fullBps)
-	return (5*o.meanQuality() + 3*l.accounts[acct].rep + 2*stake) * 1000 / max(o.price, 1)
+	stake := min(mulDiv(o.stake, fullBps, l.param(market.StakeRef, v.openPosition)), fullBps)
+	return (5*o.meanQuality() + 3*l.accounts[acct].reputation + 2*stake) * 1000 / max(o.price, 1)
 }
 
 // switchProvider makes an account the active provider, and ends the previous provider's offer. From version 7, the
 // previous provider stays in the queue unless it has failed.
 func (l *Ledger) switchProvider(v *service, acct uint64) {
-	if v.active != 0 && (!v.sinceV7 || v.failed(v.offers[v.active])) {
-		l.endOffer(v, v.active)
+	if v.provider != 0 && (!v.hasV7Rules || v.hasFailed(v.offers[v.provider])) {
+		l.endOffer(v, v.provider)
 	}
-	v.active, v.switched = acct, v.epoch
+	v.provider, v.switchEpoch = acct, v.epoch
 }
 
 // endOffer ends an offer. Its stake remains slashable for a waiting period, which covers the verdicts on all epochs
 // that the provider has served.
 func (l *Ledger) endOffer(v *service, acct uint64) {
 	o := v.offers[acct]
-	wait := l.param(market.TUnbond, v.opened)
-	if v.active == acct {
-		v.active, wait = 0, max(wait, l.window(v, market.FinalTenths))
+	wait := l.param(market.TUnbond, v.openPosition)
+	if v.provider == acct {
+		v.provider, wait = 0, max(wait, l.windowMS(v, market.FinalTenths))
 	}
-	if v.quorum > 0 && !v.settledBefore(v.epoch) {
-		wait = max(wait, l.window(v, market.FinalTenths))
+	if v.quorum > 0 && !v.isSettledBefore(v.epoch) {
+		wait = max(wait, l.windowMS(v, market.FinalTenths))
 	}
 	o.leaving, o.unlockAt = true, satAdd(l.now, wait)
-	if v.sinceV7 {
-		o.unlockAt = l.lastVerdictOn(v, acct)
+	if v.hasV7Rules {
+		o.unlockAt = l.lastVerdictDeadline(v, acct)
 	}
 	l.schedule(o.unlockAt, market.ExpireUnbonding, v.id)
 }
 
-// release frees the stakes of offers that ended long enough ago.
-func (l *Ledger) release(v *service, at uint64) {
-	if !v.sinceV7 {
+// releaseStakes frees the stakes of the ended offers whose unlock time has passed.
+func (l *Ledger) releaseStakes(v *service, at uint64) {
+	if !v.hasV7Rules {
 		at = l.now
 	}
 	for _, acct := range slices.Sorted(maps.Keys(v.offers)) {
-		if o := v.offers[acct]; o.leaving && o.unlockAt <= at && o.lost > 0 && !o.penalised {
-			l.retain(v, acct)
+		if o := v.offers[acct]; o.leaving && o.unlockAt <= at && o.finesPaid > 0 && !o.isStakeRetained {
+			l.retainStake(v, acct)
 		} else if o.leaving && o.unlockAt <= at {
 			l.accounts[acct].stake += o.stake
 			delete(v.offers, acct)
@@ -246,9 +254,9 @@ func (l *Ledger) release(v *service, at uint64) {
 	}
 }
 
-// window converts a parameter in tenths of an epoch to milliseconds.
-func (l *Ledger) window(v *service, tenths market.Param) uint64 {
-	return uint64(v.terms.EpochMS) * l.param(tenths, v.opened) / 10
+// windowMS converts a parameter in tenths of an epoch to milliseconds.
+func (l *Ledger) windowMS(v *service, tenths market.Param) uint64 {
+	return uint64(v.terms.EpochMS) * l.param(tenths, v.openPosition) / 10
 }
 
 // advanceEpoch ends an epoch of a service and begins the next one.
@@ -269,33 +277,33 @@ func (l *Ledger) advanceEpoch(v *service, at uint64) {
 		if !o.leaving && (o.endEpoch <= uint64(v.epoch) || v.failedTooOften(o) || l.checkOfferDevice(v, acct, o.device) != market.OK) {
 			l.endOffer(v, acct)
 		}
-		if !o.leaving && l.now-o.lostAt >= l.param(market.TUnbond, v.opened) {
-			o.lost = 0
+		if !o.leaving && l.now-o.lastFinedAt >= l.param(market.TUnbond, v.openPosition) {
+			o.finesPaid = 0
 		}
 	}
-	v.begin(at)
-	if v.active != 0 && !l.hasEnoughVoters(v, v.active) {
-		v.active = 0
+	v.beginEpoch(at)
+	if v.provider != 0 && !l.hasEnoughVoters(v, v.provider) {
+		v.provider = 0
 	}
-	best := l.bestOther(v)
+	best := l.bestReplacement(v)
 	switch {
-	case best == 0, v.sinceV7 && v.active != 0 && !v.settledBefore(v.switched+1):
-	case v.active == 0, v.sinceV6 && v.failed(v.offers[v.active]), v.offers[v.active].unpaid(1) > 0:
+	case best == 0, v.hasV7Rules && v.provider != 0 && !v.isSettledBefore(v.switchEpoch+1):
+	case v.provider == 0, v.hasV6Rules && v.hasFailed(v.offers[v.provider]), v.offers[v.provider].countUnpaid(1) > 0:
 		l.switchProvider(v, best)
-	case uint64(v.epoch-v.switched) >= l.param(market.CooldownEpochs, v.opened)<<min(v.setbacks, 6):
-		if v.sinceV7 {
+	case uint64(v.epoch-v.switchEpoch) >= l.param(market.CooldownEpochs, v.openPosition)<<min(v.cooldownDoublings, 6):
+		if v.hasV7Rules {
 			best = l.bestChallenger(v)
 		}
-		mine, other := l.providerScore(v, v.active), l.providerScore(v, best)
+		mine, other := l.providerScore(v, v.provider), l.providerScore(v, best)
 		if other > mine && other*fullBps >= mine*(fullBps+uint64(v.terms.HystBps)) {
 			l.switchProvider(v, best)
 		}
 	}
 	if v.state == market.ServiceOpen {
-		if v.active != 0 {
+		if v.provider != 0 {
 			v.state = market.ServiceActive
-		} else if v.idle++; v.idle == v.terms.Epochs {
-			l.end(v)
+		} else if v.idleEpochs++; v.idleEpochs == v.terms.Epochs {
+			l.endService(v)
 			return
 		}
 	}
@@ -309,44 +317,45 @@ func (l *Ledger) openVerdict(v *service, at uint64) {
 		j = &verdict{votes: make(map[uint64]*vote)}
 		v.verdicts[v.epoch] = j
 	}
-	j.epoch, j.due, j.provider, j.open = v.epoch, at, v.active, true
-	j.delayed = v.sinceV7 && l.now > satAdd(at, l.window(v, market.CommitTenths)/2)
-	if v.active == 0 {
-		l.settle(v, j, market.None, 0)
+	j.epoch, j.epochEnd, j.provider, j.open = v.epoch, at, v.provider, true
+	j.startedLate = v.hasV7Rules && l.now > satAdd(at, l.windowMS(v, market.CommitTenths)/2)
+	if v.provider == 0 {
+		l.settleEpoch(v, j, market.None, 0)
 		return
 	}
-	j.price = mulDiv(v.offers[v.active].price, v.paidUntil-v.paidFrom, uint64(v.terms.EpochMS))
-	if v.terms.Hire && l.devices[v.offers[v.active].device].revoked {
+	j.price = mulDiv(v.offers[v.provider].price, v.paidUntil-v.paidFrom, uint64(v.terms.EpochMS))
+	if v.terms.Hire && l.devices[v.offers[v.provider].device].revoked {
 		j.cause = market.CauseRevoked
 	}
 	if l.rules > 1 {
-		j.panel = slices.DeleteFunc(slices.Clone(j.panel), func(acct uint64) bool { return l.affiliated(v, j, acct) })
+		j.panel = slices.DeleteFunc(slices.Clone(j.panel), func(acct uint64) bool { return l.isAffiliated(v, j, acct) })
 	}
 	switch {
 	case v.quorum > 0 && len(j.panel) > 0:
 		j.quorum = len(j.panel)/2 + 1
 	case v.quorum > 0:
-		j.panel = l.enrolled(v, v.active)
+		j.panel = l.eligibleVoters(v, v.provider)
 		j.quorum = max(v.quorum, len(j.panel)/2+1)
 	case v.terms.Mechanism == market.Voting && len(j.panel) == 0:
-		j.panel = l.panel(v)
+		j.panel = l.drawPanel(v)
 	}
-	l.schedule(satAdd(at, l.window(v, market.FinalTenths)), market.ExpireVerdict, v.id)
+	l.schedule(satAdd(at, l.windowMS(v, market.FinalTenths)), market.ExpireVerdict, v.id)
 }
 
-// panel draws the voters for the epoch that is ending, weighted by stake. It takes at most one voter per organisation,
-// excludes the client's and the provider's organisations, and gives at most a third of the seats to voters with a low
-// score.
-func (l *Ledger) panel(v *service) []uint64 {
-	parties := []uint32{l.accounts[v.client].org, l.accounts[v.active].org}
+// drawPanel draws the voters for the epoch that is ending, weighted by stake. It takes at most one voter per
+// organisation, excludes the client's and the provider's organisations, and gives at most a third of the seats to
+// voters with a low score.
+func (l *Ledger) drawPanel(v *service) []uint64 {
+	parties := []uint32{l.accounts[v.client].org, l.accounts[v.provider].org}
 	var pool, panel []uint64
 	for _, acct := range slices.Sorted(maps.Keys(l.accounts)) {
 		a := l.accounts[acct]
-		if a.has(market.Voter) && a.stake > 0 && a.stake >= l.param(market.VoterStake, v.opened) && !slices.Contains(parties, a.org) {
+		if a.hasRole(market.Voter) && a.stake > 0 && a.stake >= l.param(market.VoterStake, v.openPosition) &&
+			!slices.Contains(parties, a.org) {
 			pool = append(pool, acct)
 		}
 	}
-	seats := int(l.param(market.PanelSize, v.opened))
+	seats := int(l.param(market.PanelSize, v.openPosition))
 	unknown := seats / 3
 	draw := randomStream{seed: hash("BFTMKT/panel/v1", v.id, v.epoch, l.beacon.value)}
 	for len(panel) < seats {
@@ -360,7 +369,7 @@ func (l *Ledger) panel(v *service) []uint64 {
 		if all == 0 {
 			break
 		}
-		left, i := draw.below(all), 0
+		left, i := draw.drawBelow(all), 0
 		for ; left >= l.accounts[pool[i]].stake; i++ {
 			left -= l.accounts[pool[i]].stake
 		}
@@ -375,13 +384,14 @@ func (l *Ledger) panel(v *service) []uint64 {
 	return panel
 }
 
-// settle pays or penalises the provider of an epoch. If the panel has earned its fee, the caller pays it out.
-func (l *Ledger) settle(v *service, j *verdict, result market.Verdict, quality uint64) {
+// settleEpoch pays or penalises the provider of an epoch. It does not pay the panel fee: the caller does that if the
+// panel has earned the fee.
+func (l *Ledger) settleEpoch(v *service, j *verdict, result market.Verdict, quality uint64) {
 	client := l.accounts[v.client]
 	each := v.terms.PriceMax + v.terms.PanelFee
 	v.budget -= each
 	short := v.offers[j.provider] != nil && v.offers[j.provider].stake < v.terms.MinStake
-	if v.sinceV7 && result != market.Fail && (j.unreached || j.cause == market.CauseRevoked) {
+	if v.hasV7Rules && result != market.Fail && (j.isInconclusive || j.cause == market.CauseRevoked) {
 		l.fineOffer(v, v.offers[j.provider], 0)
 	}
 	switch result {
@@ -391,9 +401,10 @@ func (l *Ledger) settle(v *service, j *verdict, result market.Verdict, quality u
 		j.cause = market.NoCause
 		p := l.accounts[j.provider]
 		client.balance += v.terms.PriceMax - j.price
-		p.rep += (fullBps - p.rep) / l.param(market.RepGainDivisor, v.opened)
-		bonus := min(max(share(l.treasury, l.param(market.KittyBps, v.opened)), l.param(market.KittyMin, v.opened)), l.treasury)
-		if v.sinceV5 {
+		p.reputation += (fullBps - p.reputation) / l.param(market.RepGainDivisor, v.openPosition)
+		bonus := min(max(shareInBps(l.treasury, l.param(market.KittyBps, v.openPosition)),
+			l.param(market.KittyMin, v.openPosition)), l.treasury)
+		if v.hasV5Rules {
 			bonus = min(bonus, v.bonusPool)
 			v.bonusPool -= bonus
 		}
@@ -402,27 +413,27 @@ func (l *Ledger) settle(v *service, j *verdict, result market.Verdict, quality u
 	case market.Fail:
 		client.balance += v.terms.PriceMax
 		if o := v.offers[j.provider]; o != nil {
-			l.fineOffer(v, o, share(o.stake, l.param(market.SlashBps, v.opened)))
+			l.fineOffer(v, o, shareInBps(o.stake, l.param(market.SlashBps, v.openPosition)))
 		}
-		l.reduceReputation(j.provider, v.opened)
+		l.reduceReputation(j.provider, v.openPosition)
 	}
-	l.unschedule(satAdd(j.due, l.window(v, market.FinalTenths)), market.ExpireVerdict, v.id)
+	l.unschedule(satAdd(j.epochEnd, l.windowMS(v, market.FinalTenths)), market.ExpireVerdict, v.id)
 	j.open, j.settled = false, true
-	if v.sinceV7 && j.provider != 0 {
+	if v.hasV7Rules && j.provider != 0 {
 		l.requeue(v, j.provider, result)
 	}
 	if o := v.offers[j.provider]; result != market.None && o != nil {
-		o.quality = append(o.quality, min(quality, fullBps))
-		o.verdicts++
-		running := v.state == market.ServiceActive && v.epoch < v.terms.Epochs && v.active == j.provider
+		o.qualityHistory = append(o.qualityHistory, min(quality, fullBps))
+		o.verdictCount++
+		running := v.state == market.ServiceActive && v.epoch < v.terms.Epochs && v.provider == j.provider
 		if result == market.Pass {
 			o.failures = 0
-		} else if v.sinceV6 {
+		} else if v.hasV6Rules {
 			o.failures++
-			l.afterFailure(v, o, running, short)
+			l.handleProviderFailure(v, o, running, short)
 		}
-		if !v.sinceV6 && running && (result == market.Fail || o.meanQuality() < uint64(v.terms.QMin)) {
-			if best := l.bestOther(v); best != 0 {
+		if !v.hasV6Rules && running && (result == market.Fail || o.meanQuality() < uint64(v.terms.QMin)) {
+			if best := l.bestReplacement(v); best != 0 {
 				l.switchProvider(v, best)
 			}
 		}
@@ -436,13 +447,13 @@ func (l *Ledger) endIfSettled(v *service) {
 	if v.state != market.ServiceActive || v.epoch < v.terms.Epochs {
 		return
 	}
-	if v.settledBefore(v.terms.Epochs) {
-		l.end(v)
+	if v.isSettledBefore(v.terms.Epochs) {
+		l.endService(v)
 	}
 }
 
-// settledBefore reports whether all epochs before the given epoch are settled.
-func (v *service) settledBefore(before uint32) bool {
+// isSettledBefore reports whether all epochs before the given epoch are settled.
+func (v *service) isSettledBefore(before uint32) bool {
 	for e := range before {
 		if j := v.verdicts[e]; j == nil || !j.settled {
 			return false
@@ -451,9 +462,9 @@ func (v *service) settledBefore(before uint32) bool {
 	return true
 }
 
-func (l *Ledger) end(v *service) {
+func (l *Ledger) endService(v *service) {
 	v.state = market.ServiceEnded
-	cost := min(v.deposit, v.cost(l.now-v.posted))
+	cost := min(v.deposit, v.holdCost(l.now-v.postedAt))
 	l.accounts[v.client].balance += v.budget + v.deposit - cost
 	l.treasury += cost
 	v.budget, v.deposit = 0, 0
@@ -461,11 +472,11 @@ func (l *Ledger) end(v *service) {
 	retire := satAdd(l.now, l.currentParam(market.TRetain))
 	for _, acct := range slices.Sorted(maps.Keys(v.offers)) {
 		o := v.offers[acct]
-		if !o.leaving || v.sinceV7 && !o.penalised {
+		if !o.leaving || v.hasV7Rules && !o.isStakeRetained {
 			l.endOffer(v, acct)
 		}
-		if retire = max(retire, o.unlockAt); o.lost > 0 && !o.penalised {
-			retire = max(retire, satAdd(o.unlockAt, l.param(market.TUnbond, v.opened)))
+		if retire = max(retire, o.unlockAt); o.finesPaid > 0 && !o.isStakeRetained {
+			retire = max(retire, satAdd(o.unlockAt, l.param(market.TUnbond, v.openPosition)))
 		}
 	}
 	if l.rules > 2 {
@@ -486,10 +497,10 @@ func (l *Ledger) pendingVerdict(id market.ID, epoch uint32, m market.Mechanism) 
 func (l *Ledger) verdictCommit(p *market.VerdictCommit) market.Code {
 	v, j := l.pendingVerdict(p.Service, p.Epoch, market.Voting)
 	acct := l.tx.Sender
-	if j == nil || l.now >= satAdd(j.due, l.window(v, market.CommitTenths)) {
+	if j == nil || l.now >= satAdd(j.epochEnd, l.windowMS(v, market.CommitTenths)) {
 		return market.ErrWindow
 	}
-	stake := l.param(market.VoterStake, v.opened)
+	stake := l.param(market.VoterStake, v.openPosition)
 	switch {
 	case !slices.Contains(j.panel, acct):
 		return market.ErrNotInPanel
@@ -499,7 +510,7 @@ func (l *Ledger) verdictCommit(p *market.VerdictCommit) market.Code {
 		return market.ErrVoterStake
 	}
 	l.sender().stake -= stake
-	j.votes[acct] = &vote{seal: p.Seal, stake: stake}
+	j.votes[acct] = &vote{commitment: p.Seal, stake: stake}
 	return market.OK
 }
 
@@ -508,20 +519,21 @@ func (l *Ledger) verdictReveal(p *market.VerdictReveal) market.Code {
 	if j == nil {
 		return market.ErrWindow
 	}
-	begin := satAdd(j.due, l.window(v, market.CommitTenths))
+	begin := satAdd(j.epochEnd, l.windowMS(v, market.CommitTenths))
 	acct := l.tx.Sender
 	switch x := j.votes[acct]; {
-	case l.now < begin || l.now >= satAdd(begin, l.window(v, market.RevealTenths)):
+	case l.now < begin || l.now >= satAdd(begin, l.windowMS(v, market.RevealTenths)):
 		return market.ErrWindow
 	case !slices.Contains(j.panel, acct):
 		return market.ErrNotInPanel
-	case x == nil || x.revealed || x.seal != hash("BFTMKT/seal/v1", p.Service, p.Epoch, acct, uint8(p.Verdict), p.QBucket, p.Evidence, p.Salt):
+	case x == nil || x.revealed || x.commitment != hash("BFTMKT/seal/v1", p.Service, p.Epoch, acct, uint8(p.Verdict),
+		p.QBucket, p.Evidence, p.Salt):
 		return market.ErrSeal
 	default:
 		x.revealed, x.result, x.cause = true, ballot{p.Verdict, p.QBucket}, p.Cause
 	}
-	if j.first == 0 {
-		j.first = acct
+	if j.firstRevealer == 0 {
+		j.firstRevealer = acct
 	}
 	return market.OK
 }
@@ -532,9 +544,9 @@ func (l *Ledger) verdictFinalize(p *market.VerdictFinalize) market.Code {
 		return market.ErrNotDue
 	}
 	j := v.verdicts[p.Epoch]
-	final := l.now >= satAdd(j.due, l.window(v, market.FinalTenths))
-	reveal := satAdd(j.due, l.window(v, market.CommitTenths))
-	closed := l.now >= satAdd(reveal, l.window(v, market.RevealTenths)) || l.now >= reveal && !slices.ContainsFunc(j.voters(), func(acct uint64) bool { return !j.votes[acct].revealed })
+	final := l.now >= satAdd(j.epochEnd, l.windowMS(v, market.FinalTenths))
+	reveal := satAdd(j.epochEnd, l.windowMS(v, market.CommitTenths))
+	closed := l.now >= satAdd(reveal, l.windowMS(v, market.RevealTenths)) || l.now >= reveal && !slices.ContainsFunc(j.voters(), func(acct uint64) bool { return !j.votes[acct].revealed })
 	if v.terms.Mechanism == market.Voting && (closed || final) && l.tally(v, j) {
 		return market.OK
 	}
@@ -549,7 +561,7 @@ func (l *Ledger) verdictFinalize(p *market.VerdictFinalize) market.Code {
 func (l *Ledger) expireVerdict(v *service, deadline uint64) {
 	for _, e := range slices.Sorted(maps.Keys(v.verdicts)) {
 		j := v.verdicts[e]
-		if !j.open || satAdd(j.due, l.window(v, market.FinalTenths)) != deadline {
+		if !j.open || satAdd(j.epochEnd, l.windowMS(v, market.FinalTenths)) != deadline {
 			continue
 		}
 		if v.terms.Mechanism != market.Voting || !l.tally(v, j) {
@@ -570,18 +582,19 @@ func (l *Ledger) settleWithoutResult(v *service, j *verdict) {
 		l.accounts[acct].stake += j.votes[acct].stake
 		j.votes[acct].stake = 0
 	}
-	l.settle(v, j, market.None, 0)
+	l.settleEpoch(v, j, market.None, 0)
 }
 
 // voters lists the accounts that have voted.
 func (j *verdict) voters() []uint64 { return slices.Sorted(maps.Keys(j.votes)) }
 
-// weight returns the voting weight for a credibility score.
-func weight(score uint32) uint64 { return max(uint64(score/3), 3) - 1 }
+// votingWeight returns the voting weight for a credibility score.
+func votingWeight(score uint32) uint64 { return max(uint64(score/3), 3) - 1 }
 
-// result returns the ballot that a vote counts as. With QMode 1, the quality is ignored.
-func (l *Ledger) result(v *service, x *vote) ballot {
-	if l.param(market.QMode, v.opened) == 1 {
+// countedBallot returns a vote's ballot as it enters the tally. If the ledger parameter QMode is 1, the ballot's
+// quality is ignored.
+func (l *Ledger) countedBallot(v *service, x *vote) ballot {
+	if l.param(market.QMode, v.openPosition) == 1 {
 		return ballot{verdict: x.result.verdict}
 	}
 	return x.result
@@ -597,12 +610,12 @@ func (l *Ledger) tally(v *service, j *verdict) bool {
 	var results []ballot
 	for _, acct := range j.voters() {
 		if x := j.votes[acct]; x.revealed {
-			b := l.result(v, x)
+			b := l.countedBallot(v, x)
 			if products[b] == nil {
 				products[b] = big.NewInt(1)
 				results = append(results, b)
 			}
-			products[b].Mul(products[b], new(big.Int).SetUint64(weight(l.accounts[acct].score)))
+			products[b].Mul(products[b], new(big.Int).SetUint64(votingWeight(l.accounts[acct].score)))
 		}
 	}
 	for _, b := range results {
@@ -611,7 +624,7 @@ func (l *Ledger) tally(v *service, j *verdict) bool {
 	trust := int64(v.terms.Trust)
 	won := slices.IndexFunc(results, func(b ballot) bool {
 		if trust <= 1 {
-			return b == l.result(v, j.votes[j.first])
+			return b == l.countedBallot(v, j.votes[j.firstRevealer])
 		}
 		return new(big.Int).Mul(products[b], big.NewInt(trust)).Cmp(new(big.Int).Mul(total, big.NewInt(trust-1))) > 0
 	})
@@ -624,8 +637,8 @@ func (l *Ledger) tally(v *service, j *verdict) bool {
 	voted := j.voters()
 	for _, acct := range voted {
 		x, a := j.votes[acct], l.accounts[acct]
-		if x.revealed && l.result(v, x) == result {
-			log[acct] = uint64(bits.Len64(weight(a.score)) - 1)
+		if x.revealed && l.countedBallot(v, x) == result {
+			log[acct] = uint64(bits.Len64(votingWeight(a.score)) - 1)
 			logs += log[acct]
 			a.stake += x.stake
 			if len(voted) > 1 && a.score < 1<<32-1 {
@@ -638,10 +651,10 @@ func (l *Ledger) tally(v *service, j *verdict) bool {
 		x.stake = 0
 	}
 	quality := uint64(result.quality)
-	if l.param(market.QMode, v.opened) == 1 && result.verdict == market.Pass {
+	if l.param(market.QMode, v.openPosition) == 1 && result.verdict == market.Pass {
 		quality = fullBps
 	}
-	l.settle(v, j, result.verdict, quality)
+	l.settleEpoch(v, j, result.verdict, quality)
 	rest := pool
 	for _, acct := range slices.Sorted(maps.Keys(log)) {
 		reward := mulDiv(pool, log[acct], logs)
@@ -661,15 +674,15 @@ func (l *Ledger) settleByReport(v *service, j *verdict, cause market.Cause, late
 	if passed && !late {
 		result = market.Pass
 	}
-	l.settle(v, j, result, quality)
+	l.settleEpoch(v, j, result, quality)
 	l.sender().balance += v.terms.PanelFee
 	return market.OK
 }
 
-// affiliated reports whether an account is of the same organisation as the client or the provider. j is nil as
-// long as the epoch is not over.
-func (l *Ledger) affiliated(v *service, j *verdict, acct uint64) bool {
-	provider := v.active
+// isAffiliated reports whether an account belongs to the same organisation as the service's client or provider. j is
+// the epoch's verdict, or nil if the epoch has not ended.
+func (l *Ledger) isAffiliated(v *service, j *verdict, acct uint64) bool {
+	provider := v.provider
 	if j != nil && j.provider != 0 {
 		provider = j.provider
 	}
@@ -679,15 +692,15 @@ func (l *Ledger) affiliated(v *service, j *verdict, acct uint64) bool {
 // retainedVerdict returns the verdict on an epoch, or nil if it was pruned. From version 3 of the rules, the ledger
 // keeps only the last 64 settled verdicts.
 func (l *Ledger) retainedVerdict(v *service, epoch uint32) *verdict {
-	if l.rules > 2 && v.settledBefore(epoch+65) {
+	if l.rules > 2 && v.isSettledBefore(epoch+65) {
 		return nil
 	}
 	return v.verdicts[epoch]
 }
 
-// late reports whether the reported delay exceeds the service's bound, and whether the report omits a required
-// delay.
-func (l *Ledger) late(v *service, delay uint16) (late, missing bool) {
+// checkDelay checks the delay in a report. late is true if the delay exceeds the service's bound. missing is true if
+// the service has a bound but the report has no delay.
+func (l *Ledger) checkDelay(v *service, delay uint16) (late, missing bool) {
 	bound := v.terms.DelayMS
 	if l.rules == 1 || bound == 0 {
 		return false, false
@@ -698,18 +711,18 @@ func (l *Ledger) late(v *service, delay uint16) (late, missing bool) {
 func (l *Ledger) sampleReport(p *market.SampleReport) market.Code {
 	v, j := l.pendingVerdict(p.Service, p.Epoch, market.Sampling)
 	switch {
-	case !l.sender().has(market.Auditor), v.excludes(l.tx.Sender):
+	case !l.sender().hasRole(market.Auditor), v.excludesReporter(l.tx.Sender):
 		return market.ErrRole
 	case v == nil:
 		return market.ErrNotDue
-	case l.rules > 1 && l.affiliated(v, l.retainedVerdict(v, p.Epoch), l.tx.Sender):
+	case l.rules > 1 && l.isAffiliated(v, l.retainedVerdict(v, p.Epoch), l.tx.Sender):
 		return market.ErrRole
 	case p.K != v.terms.SampleK || p.Fails > p.K:
 		return market.ErrSampleSize
 	case j == nil:
 		return market.ErrNotDue
 	}
-	late, missing := l.late(v, p.DelayMS)
+	late, missing := l.checkDelay(v, p.DelayMS)
 	if missing {
 		return market.ErrQoS
 	}
@@ -717,15 +730,15 @@ func (l *Ledger) sampleReport(p *market.SampleReport) market.Code {
 	if p.K > 0 {
 		quality = uint64(p.K-p.Fails) * fullBps / uint64(p.K)
 	}
-	return l.settleByReport(v, j, p.Cause, late, uint64(p.Fails) <= l.param(market.SampleC, v.opened), quality)
+	return l.settleByReport(v, j, p.Cause, late, uint64(p.Fails) <= l.param(market.SampleC, v.openPosition), quality)
 }
 
 func (l *Ledger) attestedVerdict(p *market.AttestedVerdict) market.Code {
 	v, j := l.pendingVerdict(p.Service, p.Epoch, market.TEE)
 	biased := func(acct uint64) bool {
-		return l.rules > 1 && v != nil && l.affiliated(v, l.retainedVerdict(v, p.Epoch), acct)
+		return l.rules > 1 && v != nil && l.isAffiliated(v, l.retainedVerdict(v, p.Epoch), acct)
 	}
-	if biased(l.tx.Sender) || v.excludes(l.tx.Sender) {
+	if biased(l.tx.Sender) || v.excludesReporter(l.tx.Sender) {
 		return market.ErrRole
 	}
 	signed := encodeFields("BFTMKT/tee/v1", p.Service, p.Epoch, p.Counter, uint8(p.Verdict), p.QBucket, p.Measurement)
@@ -742,8 +755,8 @@ func (l *Ledger) attestedVerdict(p *market.AttestedVerdict) market.Code {
 	}) {
 		return market.ErrAttestation
 	}
-	last, seen := l.enclaves[p.Enclave]
-	specified := v != nil && v.sinceV5 && v.terms.SpecHash == p.Measurement
+	last, seen := l.enclaveCounters[p.Enclave]
+	specified := v != nil && v.hasV5Rules && v.terms.SpecHash == p.Measurement
 	switch {
 	case !specified && !l.measurements[market.GenesisMeasurement{Service: p.Service, Measurement: p.Measurement}]:
 		return market.ErrMeasurement
@@ -752,16 +765,16 @@ func (l *Ledger) attestedVerdict(p *market.AttestedVerdict) market.Code {
 	case j == nil:
 		return market.ErrNotDue
 	}
-	late, missing := l.late(v, p.DelayMS)
+	late, missing := l.checkDelay(v, p.DelayMS)
 	if missing {
 		return market.ErrQoS
 	}
-	l.enclaves[p.Enclave] = p.Counter
+	l.enclaveCounters[p.Enclave] = p.Counter
 	return l.settleByReport(v, j, p.Cause, late, p.Verdict == market.Pass, uint64(p.QBucket))
 }
 
 func (l *Ledger) uptimeReport(p *market.UptimeReport) market.Code {
-	if !l.sender().has(market.Auditor) {
+	if !l.sender().hasRole(market.Auditor) {
 		return market.ErrRole
 	}
 	v := l.services[p.Service]
@@ -770,13 +783,14 @@ func (l *Ledger) uptimeReport(p *market.UptimeReport) market.Code {
 	}
 	j := v.verdicts[p.Epoch]
 	// The reporter must be a third party.
-	if l.affiliated(v, l.retainedVerdict(v, p.Epoch), l.tx.Sender) || v.excludes(l.tx.Sender) {
+	if l.isAffiliated(v, l.retainedVerdict(v, p.Epoch), l.tx.Sender) || v.excludesReporter(l.tx.Sender) {
 		return market.ErrRole
 	}
-	if j == nil || !j.open || p.UpMS > p.TotalMS || p.TotalMS != uint64(v.terms.EpochMS) || !v.settledBefore(p.Epoch) {
+	if j == nil || !j.open || p.UpMS > p.TotalMS || p.TotalMS != uint64(v.terms.EpochMS) ||
+		!v.isSettledBefore(p.Epoch) {
 		return market.ErrReportGap
 	}
-	late, missing := l.late(v, p.DelayMS)
+	late, missing := l.checkDelay(v, p.DelayMS)
 	if missing {
 		return market.ErrQoS
 	}

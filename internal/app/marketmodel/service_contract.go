@@ -30,13 +30,14 @@ func serviceNeedsVersion6(p market.Payload) bool {
 	return false
 }
 
-func badRequirements(p *market.ServicePost) bool {
+func hasInvalidRequirements(p *market.ServicePost) bool {
 	box := p.District
 	return box.MinLat > box.MaxLat || box.MinLon > box.MaxLon || !p.Hire && box != market.BBox{} ||
 		!p.Hire && p.Device != market.ID{} || p.Quorum == 1 || p.Quorum > 33 || p.Quorum > 0 && p.Mechanism != market.Voting
 }
 
-// checkOfferDevice checks the device of an offer.
+// checkOfferDevice returns OK if the provider may offer the device with the given ID to the service, and otherwise the
+// reason for the refusal.
 func (l *Ledger) checkOfferDevice(v *service, provider uint64, id market.ID) market.Code {
 	switch d, box := l.devices[id], v.terms.District; {
 	case !v.terms.Hire && id == market.ID{}:
@@ -49,78 +50,80 @@ func (l *Ledger) checkOfferDevice(v *service, provider uint64, id market.ID) mar
 	case d.revoked:
 		return market.ErrRevoked
 	case box == market.BBox{}:
-	case d.about.lat < box.MinLat, d.about.lat > box.MaxLat, d.about.lon < box.MinLon, d.about.lon > box.MaxLon:
+	case d.metadata.lat < box.MinLat, d.metadata.lat > box.MaxLat, d.metadata.lon < box.MinLon,
+		d.metadata.lon > box.MaxLon:
 		return market.ErrDistrict
 	}
 	return market.OK
 }
 
-// hiringServices returns the services for which a device works now.
+// hiringServices returns the running services whose current provider uses the device.
 func (l *Ledger) hiringServices(d *device) []*service {
 	return slices.DeleteFunc(sortedByID(l.services), func(v *service) bool {
-		return !v.continues() || v.active == 0 || v.offers[v.active].device != d.id
+		return !v.hasEpochsLeft() || v.provider == 0 || v.offers[v.provider].device != d.id
 	})
 }
 
-// continues reports whether a service, which may be nil, has a running or future epoch.
-func (v *service) continues() bool {
+// hasEpochsLeft reports whether a service, which may be nil, has a running or future epoch.
+func (v *service) hasEpochsLeft() bool {
 	return v != nil && v.state != market.ServiceEnded && v.epoch < v.terms.Epochs
 }
 
-func (v *service) begin(at uint64) {
-	v.began, v.paidFrom, v.paidUntil = at, at, satAdd(at, uint64(v.terms.EpochMS))
+func (v *service) beginEpoch(at uint64) {
+	v.epochStart, v.paidFrom, v.paidUntil = at, at, satAdd(at, uint64(v.terms.EpochMS))
 }
 
-// recordCause records a cause unless the verdict has one.
+// recordCause stores in verdict j why the epoch did not pass, unless j already has a cause.
 func (v *service) recordCause(j *verdict, cause market.Cause) {
-	if v.sinceV6 && j.cause == market.NoCause {
+	if v.hasV6Rules && j.cause == market.NoCause {
 		j.cause = cause
 	}
 }
 
 func (l *Ledger) serviceNotice(p *market.ServiceNotice) market.Code {
 	v, acct := l.services[p.Service], l.tx.Sender
-	if !v.continues() || !v.sinceV6 || acct == v.client && v.notice {
+	if !v.hasEpochsLeft() || !v.hasV6Rules || acct == v.client && v.hasGivenNotice {
 		return market.ErrWindow
 	}
 	switch o := v.offers[acct]; {
 	case acct == v.client && v.state == market.ServiceOpen:
-		maps.DeleteFunc(l.queue, func(e expiry, _ bool) bool { return e.id == v.id && e.kind == market.ExpireServiceEpoch })
-		l.end(v)
+		maps.DeleteFunc(l.expiryQueue, func(e expiry, _ bool) bool { return e.id == v.id && e.kind == market.ExpireServiceEpoch })
+		l.endService(v)
 	case acct == v.client:
-		v.notice, v.terms.Epochs = true, v.epoch+1
+		v.hasGivenNotice, v.terms.Epochs = true, v.epoch+1
 	case o == nil:
 		return market.ErrWrongParty
-	case o.notice || o.leaving:
+	case o.hasGivenNotice || o.leaving:
 		return market.ErrWindow
-	case acct == v.active:
-		o.notice, o.endEpoch = true, 0
+	case acct == v.provider:
+		o.hasGivenNotice, o.endEpoch = true, 0
 	default:
 		l.endOffer(v, acct)
 	}
 	return market.OK
 }
 
-// failedTooOften reports whether a provider has failed too often for a service that was posted after the genesis.
+// failedTooOften reports whether a provider must lose its offer. From version 7 of the rules, the limit is three unpaid
+// epochs among the last eight. Earlier rules set it at three failures in a row, and exempt the services of the genesis.
 func (v *service) failedTooOften(o *offer) bool {
-	return !v.sinceV7 && o.failures >= 3 && v.opened > 0 || o.unpaid(8) >= 3
+	return !v.hasV7Rules && o.failures >= 3 && v.openPosition > 0 || o.countUnpaid(8) >= 3
 }
 
-// afterFailure replaces a failed provider if the epoch is still in its first quarter. A provider with too little stake
-// loses its offer in any case.
-func (l *Ledger) afterFailure(v *service, o *offer, running, short bool) {
+// handleProviderFailure replaces a failed provider if the epoch is still in its first quarter. A provider with too
+// little stake loses its offer in any case.
+func (l *Ledger) handleProviderFailure(v *service, o *offer, running, short bool) {
 	if short {
 		o.endEpoch = 0
 	}
-	if !running || l.now-v.began > uint64(v.terms.EpochMS/4) {
+	if !running || l.now-v.epochStart > uint64(v.terms.EpochMS/4) {
 		return
 	}
-	if best := l.bestOther(v); best != 0 {
+	if best := l.bestReplacement(v); best != 0 {
 		l.switchProvider(v, best)
-		v.begin(v.began)
+		v.beginEpoch(v.epochStart)
 		v.paidFrom = l.now
 	} else if short || v.failedTooOften(o) {
-		l.endOffer(v, v.active)
+		l.endOffer(v, v.provider)
 	}
 }
 
@@ -136,12 +139,12 @@ func (v *service) compareContract(s *market.State, diff *differences) {
 		cause  market.Cause
 	}
 	got, _ := s.Service(v.id)
-	diff.same("service", v.id, contract{got.Active, int(got.Quorum), len(got.Voters())},
-		contract{v.active, v.quorum, len(v.seats)})
+	diff.checkEqual("service", v.id, contract{got.Active, int(got.Quorum), len(got.Voters())},
+		contract{v.provider, v.quorum, len(v.seats)})
 	for epoch := range v.epoch {
 		if j, kept := s.Judgement(v.id, epoch); kept {
 			want := v.verdicts[epoch]
-			diff.same("a verdict of service", v.id, outcome{j.Price, int(j.Quorum), j.Cause},
+			diff.checkEqual("a verdict of service", v.id, outcome{j.Price, int(j.Quorum), j.Cause},
 				outcome{want.price, want.quorum, want.cause})
 		}
 	}

@@ -11,8 +11,9 @@ import (
 // billedUnits returns amount/unit rounded up, and at least 1.
 func billedUnits(amount, unit uint64) uint64 { return (max(amount, 1)-1)/unit + 1 }
 
-// holdOfService returns the hourly price of a new service and its deposit.
-func (l *Ledger) holdOfService(p *market.ServicePost) (rate, deposit uint64) {
+// serviceHoldTerms returns the hourly price of keeping a new service open, and the deposit that the client locks to pay
+// that price.
+func (l *Ledger) serviceHoldTerms(p *market.ServicePost) (rate, deposit uint64) {
 	if l.rules < 7 {
 		return 0, 0
 	}
@@ -22,53 +23,56 @@ func (l *Ledger) holdOfService(p *market.ServicePost) (rate, deposit uint64) {
 	return rate, mulDiv(rate, billedUnits(life, hour), 1)
 }
 
-// cost is the hold cost of a duration.
-func (v *service) cost(ms uint64) uint64 { return mulDiv(v.rate, billedUnits(ms, hour), 1) }
-
-// solvent reports whether a provider's stake covers the hold cost of two epochs.
-func (v *service) solvent(acct uint64) bool {
-	return v.offers[acct].stake >= mulDiv(v.cost(uint64(v.terms.EpochMS)), 2, 1)
+// holdCost returns the price of keeping the service open for ms milliseconds, billed per started hour.
+func (v *service) holdCost(ms uint64) uint64 {
+	return mulDiv(v.hourlyHoldPrice, billedUnits(ms, hour), 1)
 }
 
-// fineOffer slashes an offer's stake by amount, but at least by the hold cost of one epoch. The hold cost is not added
-// to the bonus pool.
+// isSolvent reports whether a provider's stake is at least twice the holdCost of one epoch.
+func (v *service) isSolvent(acct uint64) bool {
+	return v.offers[acct].stake >= mulDiv(v.holdCost(uint64(v.terms.EpochMS)), 2, 1)
+}
+
+// fineOffer slashes an offer's stake by the larger of amount and the holdCost of one epoch. Only the part of the fine
+// above that cost can go to the bonus pool.
 func (l *Ledger) fineOffer(v *service, o *offer, amount uint64) {
-	hold := min(v.cost(uint64(v.terms.EpochMS)), o.stake)
+	hold := min(v.holdCost(uint64(v.terms.EpochMS)), o.stake)
 	amount = max(amount, hold)
 	o.stake -= amount
 	l.treasury += amount
-	if v.sinceV5 && v.terms.Device == (market.ID{}) {
+	if v.hasV5Rules && v.terms.Device == (market.ID{}) {
 		v.bonusPool += amount - hold
 	}
-	if v.sinceV7 {
-		o.lost, o.lostAt = o.lost+amount, l.now
+	if v.hasV7Rules {
+		o.finesPaid, o.lastFinedAt = o.finesPaid+amount, l.now
 	}
 }
 
-// lastVerdictOn returns the deadline of a provider's last open verdict, or else the next millisecond.
-func (l *Ledger) lastVerdictOn(v *service, acct uint64) uint64 {
+// lastVerdictDeadline returns the latest deadline of the open verdicts on a provider. The result is at least one
+// millisecond after now.
+func (l *Ledger) lastVerdictDeadline(v *service, acct uint64) uint64 {
 	at := satAdd(l.now, 1)
 	for epoch := range v.epoch {
 		if j := v.verdicts[epoch]; j.open && j.provider == acct {
-			at = max(at, satAdd(j.due, l.window(v, market.FinalTenths)))
+			at = max(at, satAdd(j.epochEnd, l.windowMS(v, market.FinalTenths)))
 		}
 	}
 	return at
 }
 
-// retain keeps part of an ended offer's stake locked for the unbonding period, and releases the rest. The locked part
-// is at most the amount that the offer has lost in fines.
-func (l *Ledger) retain(v *service, acct uint64) {
+// retainStake keeps part of an ended offer's stake locked for the unbonding period, and releases the rest. The locked
+// part is at most the amount that the offer has lost in fines.
+func (l *Ledger) retainStake(v *service, acct uint64) {
 	o := v.offers[acct]
-	if o.stake > o.lost {
-		l.accounts[acct].stake += o.stake - o.lost
-		o.stake = o.lost
+	if o.stake > o.finesPaid {
+		l.accounts[acct].stake += o.stake - o.finesPaid
+		o.stake = o.finesPaid
 	}
-	o.penalised, o.unlockAt = true, satAdd(o.unlockAt, l.param(market.TUnbond, v.opened))
+	o.isStakeRetained, o.unlockAt = true, satAdd(o.unlockAt, l.param(market.TUnbond, v.openPosition))
 	l.schedule(o.unlockAt, market.ExpireUnbonding, v.id)
 }
 
-func (l *Ledger) reportUnreached(v *service, j *verdict) market.Code {
+func (l *Ledger) reportInconclusive(v *service, j *verdict) market.Code {
 	acct := l.tx.Sender
 	attests := slices.ContainsFunc(l.brokers, func(b broker) bool {
 		return b.account == acct && b.from <= l.now && l.now < b.until
@@ -76,11 +80,12 @@ func (l *Ledger) reportUnreached(v *service, j *verdict) market.Code {
 	switch {
 	case j == nil || !j.open:
 		return market.ErrWindow
-	case v.excludes(acct), v.auditor == 0 && !attests, !l.sender().has(market.Auditor), l.affiliated(v, j, acct):
+	case v.excludesReporter(acct), v.auditor == 0 && !attests, !l.sender().hasRole(market.Auditor),
+		l.isAffiliated(v, j, acct):
 		return market.ErrNotInPanel
 	}
-	j.unreached = true
+	j.isInconclusive = true
 	v.recordCause(j, market.CauseMissing)
-	l.settle(v, j, market.None, 0)
+	l.settleEpoch(v, j, market.None, 0)
 	return market.OK
 }

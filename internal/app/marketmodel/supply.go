@@ -32,10 +32,10 @@ type shipment struct {
 	buyer, shipper uint64
 	terms          market.ShipmentEscrow
 	state          market.ShipmentState
-	excursions     uint32
-	opened         uint64 // ledger position at opening; 0 before version 5 of the rules
+	tempExcursions uint32
+	openPosition   uint64 // ledger position at opening; 0 before version 5 of the rules
 	deposit        uint64
-	until          uint64 // when an escrow that has ended is pruned
+	pruneAt        uint64 // when an escrow that has ended is pruned
 }
 
 // awaitsDelivery reports whether an escrow, which may be nil, still waits for the delivery.
@@ -43,15 +43,16 @@ func (l *Ledger) awaitsDelivery(s *shipment) bool {
 	return s != nil && s.state == market.ShipmentLocked && l.now < s.terms.Deadline
 }
 
-// unconfirmed reports whether a receipt had to name the shipper and does not.
-func (s *shipment) unconfirmed(p *market.EpcisAnchor) bool {
-	return s.opened != 0 && s.terms.Payee == 0 && p.ReadPoint != s.shipper
+// isShipperUnconfirmed reports whether the escrow requires the receiving event p to name the shipper, and p fails to do
+// so.
+func (s *shipment) isShipperUnconfirmed(p *market.EpcisAnchor) bool {
+	return s.openPosition != 0 && s.terms.Payee == 0 && p.ReadPoint != s.shipper
 }
 
 const eventPruneBatch = 256 // maximum number of events that are pruned at once
 
-// repacks reports whether an event changes a parcel's contents.
-func repacks(p *market.EpcisAnchor, v *parcel) bool {
+// changesContents reports whether an event changes a parcel's contents.
+func changesContents(p *market.EpcisAnchor, v *parcel) bool {
 	switch {
 	case p.EventType == market.TransformationEvent, p.EventType == market.AssociationEvent, p.Action == market.ActionDelete:
 		return true
@@ -62,15 +63,15 @@ func repacks(p *market.EpcisAnchor, v *parcel) bool {
 	return p.EventType == market.AggregationEvent && p.Action == market.ActionAdd || listed != contents{} && listed != v.contents
 }
 
-// packsFirst reports whether the custodian fills an empty parcel that is not in transit.
-func (l *Ledger) packsFirst(p *market.EpcisAnchor, v *parcel) bool {
+// isFirstPacking reports whether, in event p, the custodian fills a parcel that is empty and not in transit.
+func (l *Ledger) isFirstPacking(p *market.EpcisAnchor, v *parcel) bool {
 	packs := p.BizStep == market.Commissioning && p.EventType == market.AggregationEvent && p.Action == market.ActionAdd
 	empty := v != nil && v.contents == contents{}
 	return l.hasFairnessRules() && packs && p.EpcCount > 0 && empty && v.custodian == l.tx.Sender && v.receiver == 0
 }
 
-// entitled reports whether an account may record the given step for a parcel.
-func entitled(acct uint64, step market.BizStep, v *parcel) bool {
+// mayRecordStep reports whether an account may record the given step for a parcel.
+func mayRecordStep(acct uint64, step market.BizStep, v *parcel) bool {
 	switch {
 	case v == nil:
 		return step == market.Commissioning
@@ -84,13 +85,14 @@ func entitled(acct uint64, step market.BizStep, v *parcel) bool {
 
 func (l *Ledger) epcisAnchor(p *market.EpcisAnchor) market.Code {
 	v, acct := l.parcels[p.Parent], l.tx.Sender
-	// In these cases, ReadPoint names an account.
+	// ReadPoint holds an account number in a shipping event (the receiver), and optionally in a commissioning event
+	// (the sensor).
 	names := p.BizStep == market.Shipping || p.BizStep == market.Commissioning && p.ReadPoint != 0
 	escrow, fee := l.shipments[p.Parent], l.holdCost(hour)
 	switch {
 	case v != nil && slices.ContainsFunc(v.events, func(e event) bool { return e.hash == p.EventHash }):
 		return market.ErrDuplicateEvent
-	case !l.packsFirst(p, v) && (repacks(p, v) || !entitled(acct, p.BizStep, v)):
+	case !l.isFirstPacking(p, v) && (changesContents(p, v) || !mayRecordStep(acct, p.BizStep, v)):
 		return market.ErrCustody
 	case v == nil && l.awaitsDelivery(escrow) && escrow.terms.Payee != 0 && escrow.terms.Payee != acct:
 		return market.ErrCustody
@@ -99,7 +101,7 @@ func (l *Ledger) epcisAnchor(p *market.EpcisAnchor) market.Code {
 	case v == nil && l.sender().balance < fee:
 		return market.ErrFunds
 	case p.BizStep == market.Receiving && l.awaitsDelivery(escrow) && acct == escrow.buyer && acct == escrow.terms.Consignee &&
-		escrow.unconfirmed(p):
+		escrow.isShipperUnconfirmed(p):
 		return market.ErrTermsChanged
 	}
 	switch p.BizStep {
@@ -137,11 +139,11 @@ func (l *Ledger) applyEventToEscrow(s *shipment, p *market.EpcisAnchor) {
 	case p.BizStep == market.Shipping && s.shipper == 0:
 		s.shipper = l.tx.Sender
 	case p.BizStep == market.SensorReporting && int(p.Disposition)-1000 > int(s.terms.MaxTemp):
-		s.excursions++
-	case p.BizStep == market.Receiving && l.tx.Sender == s.terms.Consignee && !s.unconfirmed(p):
+		s.tempExcursions++
+	case p.BizStep == market.Receiving && l.tx.Sender == s.terms.Consignee && !s.isShipperUnconfirmed(p):
 		earned := s.terms.Amount
-		if s.excursions > 0 {
-			earned -= share(earned, uint64(s.terms.PenaltyBps))
+		if s.tempExcursions > 0 {
+			earned -= shareInBps(earned, uint64(s.terms.PenaltyBps))
 		}
 		l.accounts[s.shipper].balance += earned
 		l.endShipment(s, market.ShipmentDelivered, s.terms.Amount-earned)
@@ -175,10 +177,11 @@ func (l *Ledger) shipmentEscrow(p *market.ShipmentEscrow) market.Code {
 		return market.ErrLimit
 	}
 	if old != nil {
-		l.unschedule(old.until, market.ExpirePurchaseOrder, p.Parcel)
+		l.unschedule(old.pruneAt, market.ExpirePurchaseOrder, p.Parcel)
 	}
 	s := &shipment{
-		buyer: l.tx.Sender, terms: *p, state: market.ShipmentLocked, opened: l.zeroBeforeV5(l.applied), deposit: deposit,
+		buyer: l.tx.Sender, terms: *p, state: market.ShipmentLocked, openPosition: l.zeroBeforeV5(l.appliedCount),
+		deposit: deposit,
 	}
 	if v != nil && v.receiver != 0 {
 		s.shipper = v.custodian
@@ -195,7 +198,7 @@ func (l *Ledger) endShipment(s *shipment, state market.ShipmentState, rest uint6
 	refund := min(s.deposit, s.terms.Amount-rest)
 	l.accounts[s.buyer].balance += rest + refund
 	l.treasury += s.deposit - refund
-	s.state, s.until = state, l.pruneTime()
+	s.state, s.pruneAt = state, l.pruneTime()
 	l.schedule(l.pruneTime(), market.ExpirePurchaseOrder, s.terms.Parcel)
 }
 

@@ -26,14 +26,14 @@ func TestBackgroundGivesTheSameRoots(t *testing.T) {
 		plain.put(Path(1, key), sha256.Sum256(value))
 	}
 	tree.Load(func() {
-		for range 3 * largeTree {
-			change(2 * largeTree)
+		for range 3 * largeTreeLeaves {
+			change(2 * largeTreeLeaves)
 		}
 	})
 	for round := range 30 {
 		require.True(t, tree.Large())
 		for range 1 << (round % 15) {
-			change(2 * largeTree >> (8 * r.IntN(2))) // half of the changes hit few keys, so their order matters
+			change(2 * largeTreeLeaves >> (8 * r.IntN(2))) // half of the changes hit few keys, so their order matters
 			tree.Advance()
 			require.LessOrEqual(t, len(tree.jobs), maxJobs+1)
 		}

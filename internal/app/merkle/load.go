@@ -2,18 +2,19 @@
 
 package merkle
 
-// buckets holds changes by the first byte of their paths, in chunks, so that growth copies little.
+// buckets groups changes by the first byte of their paths. Each bucket is a list of chunks, so that a growing bucket
+// need not be copied.
 type buckets [256][][]Leaf
 
-const bucketChunk = 256
+const leavesPerChunk = 256
 
 func (b *buckets) add(leaves []Leaf) {
 	for _, l := range leaves {
 		chunks := &b[l.Path[0]]
 		if n := len(*chunks); n == 0 {
 			*chunks = [][]Leaf{nil}
-		} else if len((*chunks)[n-1]) == bucketChunk {
-			*chunks = append(*chunks, make([]Leaf, 0, bucketChunk))
+		} else if len((*chunks)[n-1]) == leavesPerChunk {
+			*chunks = append(*chunks, make([]Leaf, 0, leavesPerChunk))
 		}
 		last := &(*chunks)[len(*chunks)-1]
 		*last = append(*last, l)
@@ -23,26 +24,26 @@ func (b *buckets) add(leaves []Leaf) {
 // Load speeds up filling an empty tree: it builds one subtree at a time, within the CPU cache. fill may call only Set
 // and Remove. A large tree is completed in the background.
 func (t *Tree) Load(fill func()) {
-	t.settle()
-	t.loaded = new(buckets)
+	t.drainBacklog()
+	t.loadBuckets = new(buckets)
 	fill()
-	t.submit()
-	if t.sinceRoot = 0; t.large {
-		t.start(nil, t.build)
+	t.submitBatch()
+	if t.changesSinceRoot = 0; t.isLarge {
+		t.startJob(nil, t.buildFromBuckets)
 	} else {
-		t.build()
+		t.buildFromBuckets()
 	}
 }
 
-func (t *Tree) build() {
-	for first, chunks := range t.loaded {
+func (t *Tree) buildFromBuckets() {
+	for first, chunks := range t.loadBuckets {
 		for _, leaves := range chunks {
 			for i := range leaves {
-				t.change(&leaves[i])
+				t.applyChange(&leaves[i])
 			}
 		}
-		t.loaded[first] = nil
+		t.loadBuckets[first] = nil
 		t.rehashBelow(&Hash{byte(first)}, 8)
 	}
-	t.loaded = nil
+	t.loadBuckets = nil
 }

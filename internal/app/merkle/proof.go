@@ -11,7 +11,8 @@ import (
 type Proof struct {
 	Count    uint64 // number of leaves in the tree
 	Siblings []Hash // from the root down
-	// Other reports that the path ends at another key's leaf, whose path and value hash follow. The key is then absent.
+	// Other is set if the key is absent and its path ends at another key's leaf. The next fields then hold that leaf's
+	// path and value hash.
 	Other      bool
 	OtherPath  Hash
 	OtherValue Hash
@@ -20,12 +21,12 @@ type Proof struct {
 // Prove returns the proof for path and whether it is in the tree.
 func (t *Tree) Prove(path Hash) (p Proof, present bool) {
 	t.Root()
-	p.Count = t.count
+	p.Count = t.leafCount
 	ref, depth := t.root, 0
 	for ref != 0 && !isLeaf(ref) {
 		side := bit(&path, depth)
 		p.Siblings = append(p.Siblings, t.hashes.at(ref >> 1)[1-side])
-		ref = t.inner.at(ref >> 1).child[side]
+		ref = t.innerNodes.at(ref >> 1).child[side]
 		depth++
 	}
 	if ref == 0 {

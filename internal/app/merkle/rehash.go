@@ -4,23 +4,23 @@ package merkle
 
 import "slices"
 
-// staleHash is an outdated hash and its subtree.
+// staleHash points to an outdated hash, and to the subtree from which the hash must be recomputed.
 type staleHash struct {
-	at  *Hash
-	ref uint32
+	hash *Hash
+	ref  uint32
 }
 
-// partDepth is the depth at which the tree is split into parts. One part's stale nodes stay in the CPU cache between
-// collecting and hashing them.
+// partDepth is the depth at which the tree is split into subtrees that are rehashed separately. Each subtree is small
+// enough that its stale nodes stay in the CPU cache until they are hashed.
 const partDepth = 5
 
-// rehashParts recomputes a subtree's marked hashes.
+// rehashParts recomputes the stale hashes below s, one subtree at partDepth at a time.
 func (t *Tree) rehashParts(s staleHash, depth int) {
 	if depth == partDepth || s.ref == 0 || isLeaf(s.ref) {
 		t.rehashMarked(s)
 		return
 	}
-	n, h := t.inner.at(s.ref>>1), t.hashes.at(s.ref>>1)
+	n, h := t.innerNodes.at(s.ref>>1), t.hashes.at(s.ref>>1)
 	for side := range h {
 		if n.stale&(1<<side) != 0 {
 			t.rehashParts(staleHash{&h[side], n.child[side]}, depth+1)
@@ -30,10 +30,11 @@ func (t *Tree) rehashParts(s staleHash, depth int) {
 	t.rehash(s)
 }
 
-// rehashBelow recomputes the marked hashes of the subtree at a depth of a path. The nodes above it remain marked.
+// rehashBelow follows path down to the given depth, and recomputes the stale hashes of the subtree there. The nodes
+// above that subtree remain stale.
 func (t *Tree) rehashBelow(path *Hash, depth int) {
 	for ref, d := t.root, 0; d < depth && ref != 0 && !isLeaf(ref); d++ {
-		n, side := t.inner.at(ref>>1), bit(path, d)
+		n, side := t.innerNodes.at(ref>>1), bit(path, d)
 		if d == depth-1 && n.stale&(1<<side) != 0 {
 			t.rehashMarked(staleHash{&t.hashes.at(ref >> 1)[side], n.child[side]})
 			n.stale &^= 1 << side
@@ -42,17 +43,18 @@ func (t *Tree) rehashBelow(path *Hash, depth int) {
 	}
 }
 
-// rehashMarked recomputes a subtree's marked hashes level by level, so that cache misses overlap as in mark.
+// rehashMarked recomputes a subtree's stale hashes. It works level by level, so that the CPU can serve several cache
+// misses at once.
 func (t *Tree) rehashMarked(top staleHash) {
-	all := append(t.queue[:0], top)
+	all := append(t.rehashQueue[:0], top)
 	for i := 0; i < len(all); i++ {
 		switch ref := all[i].ref; {
 		case ref == 0:
 		case isLeaf(ref):
-			t.prefetch ^= t.leaves.at(ref >> 1).Path[0]
+			t.prefetchSink ^= t.leaves.at(ref >> 1).Path[0]
 		default:
-			n, h := t.inner.at(ref>>1), t.hashes.at(ref>>1)
-			t.prefetch ^= h[0][0]
+			n, h := t.innerNodes.at(ref>>1), t.hashes.at(ref>>1)
+			t.prefetchSink ^= h[0][0]
 			for side := range h {
 				if n.stale&(1<<side) != 0 {
 					all = append(all, staleHash{&h[side], n.child[side]})
@@ -64,19 +66,19 @@ func (t *Tree) rehashMarked(top staleHash) {
 	for _, s := range slices.Backward(all) {
 		t.rehash(s)
 	}
-	t.queue = all
+	t.rehashQueue = all
 }
 
-// rehash computes the hash of a subtree from its top node.
+// rehash recomputes the hash of a single node. The hashes of the node's children must be up to date.
 func (t *Tree) rehash(s staleHash) {
 	switch {
 	case s.ref == 0:
-		*s.at = Hash{}
+		*s.hash = Hash{}
 	case isLeaf(s.ref):
 		l := t.leaves.at(s.ref >> 1)
-		*s.at = pairHash(tagLeaf, &l.Path, &l.Value)
+		*s.hash = pairHash(tagLeaf, &l.Path, &l.Value)
 	default:
 		h := t.hashes.at(s.ref >> 1)
-		*s.at = pairHash(tagNode, &h[0], &h[1])
+		*s.hash = pairHash(tagNode, &h[0], &h[1])
 	}
 }

@@ -25,24 +25,25 @@ type Hash = [sha256.Size]byte
 // Tree is a set of leaves. The zero value is the empty tree. It is not safe for concurrent use.
 type Tree struct {
 	backlog
-	_ [64]byte // keeps the fields of the two goroutines in different cache lines
+	_ [64]byte // padding, so that the caller and the background goroutine write to different cache lines
 
-	// References: 0 is empty, odd values are leaves, even ones inner nodes; the
-	// upper 31 bits are the index.
-	root     uint32
-	stale    bool // the tree has changed since hash was computed
-	hash     Hash // hash of the node that root refers to
-	inner    pool[innerNode]
-	hashes   pool[[2]Hash] // child hashes of the inner node with the same index
-	leaves   pool[Leaf]
-	count    uint64
-	loaded   *buckets    // not nil during Load
-	queue    []staleHash // scratch space of rehashMarked
-	prefetch byte        // see mark
+	// root is a node reference. In every reference, 0 means an empty subtree, an odd value a leaf, and an even value an
+	// inner node. The upper 31 bits are the node's index in its pool.
+	root         uint32
+	stale        bool // the tree has changed since hash was computed
+	hash         Hash // hash of the node that root refers to
+	innerNodes   pool[innerNode]
+	hashes       pool[[2]Hash] // child hashes of the inner node with the same index
+	leaves       pool[Leaf]
+	leafCount    uint64
+	loadBuckets  *buckets    // not nil during Load
+	rehashQueue  []staleHash // scratch space of rehashMarked
+	prefetchSink byte        // receives the bytes that are read only to load them into the CPU cache
 }
 
-// innerNode has its children's hashes in Tree.hashes, one cache line per node. A change therefore reads no sibling
-// nodes, whose cache misses would cost as much as the hashing, and a lookup reads no hashes.
+// innerNode is a node with two children. The hashes of both children are stored separately, in one cache line of
+// Tree.hashes. A lookup therefore reads no hashes, and an update reads no sibling nodes. Cache misses on siblings would
+// cost as much as the hashing.
 type innerNode struct {
 	child [2]uint32
 	stale uint8 // one bit for each child whose hash is out of date
@@ -57,9 +58,9 @@ type Leaf struct {
 // pool stores nodes of one kind at indexes from 1. It grows in blocks, because reallocating the nodes of a large state
 // would double its memory.
 type pool[T any] struct {
-	blocks [][]T
-	used   uint32
-	free   []uint32
+	blocks      [][]T
+	nextIndex   uint32
+	freeIndexes []uint32
 }
 
 const (
@@ -69,29 +70,29 @@ const (
 
 func (p *pool[T]) at(i uint32) *T { return &p.blocks[i>>blockBits][i&(blockSize-1)] }
 
-// take stores v at a free index. It invalidates all pointers that at has returned.
-func (p *pool[T]) take(v T) uint32 {
-	if n := len(p.free); n > 0 {
-		i := p.free[n-1]
-		p.free = p.free[:n-1]
+// allocate stores v at a free index, and returns that index. It invalidates all pointers from [pool.at].
+func (p *pool[T]) allocate(v T) uint32 {
+	if n := len(p.freeIndexes); n > 0 {
+		i := p.freeIndexes[n-1]
+		p.freeIndexes = p.freeIndexes[:n-1]
 		*p.at(i) = v
 		return i
 	}
-	if p.used == 0 {
+	if p.nextIndex == 0 {
 		p.blocks = [][]T{make([]T, 1, 16)} // index 0 is reserved; the first block starts small to save memory
-		p.used = 1
+		p.nextIndex = 1
 	}
-	i := p.used
+	i := p.nextIndex
 	if i&(blockSize-1) == 0 {
 		p.blocks = append(p.blocks, make([]T, 0, blockSize))
 	}
 	last := &p.blocks[len(p.blocks)-1]
 	*last = append(*last, v)
-	p.used++
+	p.nextIndex++
 	return i
 }
 
-func (p *pool[T]) release(i uint32) { p.free = append(p.free, i) }
+func (p *pool[T]) release(i uint32) { p.freeIndexes = append(p.freeIndexes, i) }
 
 const (
 	tagLeaf = 0
@@ -105,8 +106,8 @@ func bit(path *Hash, depth int) int { return int(path[depth>>3]>>(7-depth&7)) & 
 
 // Len is the number of leaves.
 func (t *Tree) Len() uint64 {
-	t.settle()
-	return t.count
+	t.drainBacklog()
+	return t.leafCount
 }
 
 // Path returns the position of a table's key in the tree.
@@ -127,18 +128,18 @@ func pairHash(tag byte, a, b *Hash) Hash {
 }
 
 func (t *Tree) addLeaf(path, value *Hash) uint32 {
-	t.count++
-	return t.leaves.take(Leaf{*path, *value})<<1 | 1
+	t.leafCount++
+	return t.leaves.allocate(Leaf{*path, *value})<<1 | 1
 }
 
 func (t *Tree) newInner() uint32 {
-	t.hashes.take([2]Hash{})
-	return t.inner.take(innerNode{}) << 1
+	t.hashes.allocate([2]Hash{})
+	return t.innerNodes.allocate(innerNode{}) << 1
 }
 
 func (t *Tree) dropInner(ref uint32) {
 	t.hashes.release(ref >> 1)
-	t.inner.release(ref >> 1)
+	t.innerNodes.release(ref >> 1)
 }
 
 // link makes ref a child of inner node parent, or the root if parent is 0.
@@ -147,7 +148,7 @@ func (t *Tree) link(parent uint32, side int, ref uint32) {
 		t.root, t.stale = ref, true
 		return
 	}
-	n := t.inner.at(parent >> 1)
+	n := t.innerNodes.at(parent >> 1)
 	n.child[side] = ref
 	n.stale |= 1 << side
 }
@@ -156,7 +157,7 @@ func (t *Tree) link(parent uint32, side int, ref uint32) {
 func (t *Tree) descend(path *Hash) (ref, parent uint32, side, depth int) {
 	ref, t.stale = t.root, true
 	for ref != 0 && !isLeaf(ref) {
-		n := t.inner.at(ref >> 1)
+		n := t.innerNodes.at(ref >> 1)
 		parent, side = ref, bit(path, depth)
 		n.stale |= 1 << side
 		ref = n.child[side]
@@ -165,14 +166,14 @@ func (t *Tree) descend(path *Hash) (ref, parent uint32, side, depth int) {
 	return ref, parent, side, depth
 }
 
-// interleave is the number of paths that mark follows at once.
-const interleave = 16
+// interleavedPaths is the number of paths that markStale follows at once.
+const interleavedPaths = 16
 
-// mark marks the nodes on at most interleave paths as stale. It interleaves the paths so that their cache misses
-// overlap, and prefetches their hashes and leaves.
-func (t *Tree) mark(group []Leaf) {
+// markStale marks the nodes above the given leaves as stale, and prefetches their hashes and leaves. It walks all paths
+// in lockstep so that their cache misses overlap. group has at most interleavedPaths leaves.
+func (t *Tree) markStale(group []Leaf) {
 	t.stale = true
-	var at [interleave]uint32
+	var at [interleavedPaths]uint32
 	for i := range group {
 		at[i] = t.root
 	}
@@ -184,7 +185,7 @@ func (t *Tree) mark(group []Leaf) {
 			if ref == 0 || isLeaf(ref) {
 				continue
 			}
-			n, side := t.inner.at(ref>>1), bit(&group[i].Path, depth)
+			n, side := t.innerNodes.at(ref>>1), bit(&group[i].Path, depth)
 			n.stale |= 1 << side
 			at[i] = n.child[side]
 			prefetch ^= t.hashes.at(ref >> 1)[0][0]
@@ -196,11 +197,11 @@ func (t *Tree) mark(group []Leaf) {
 			prefetch ^= t.leaves.at(ref >> 1).Path[0]
 		}
 	}
-	t.prefetch = prefetch
+	t.prefetchSink = prefetch
 }
 
-// change stores a leaf, or removes it if its Value is zero.
-func (t *Tree) change(l *Leaf) {
+// applyChange stores a leaf, or removes it if its Value is zero.
+func (t *Tree) applyChange(l *Leaf) {
 	if l.Value == (Hash{}) {
 		t.remove(l.Path)
 	} else {
@@ -242,18 +243,18 @@ func (t *Tree) remove(path Hash) {
 	ref, depth := t.root, 0
 	for ref != 0 && !isLeaf(ref) {
 		ancestors[depth] = ref
-		ref = t.inner.at(ref >> 1).child[bit(&path, depth)]
+		ref = t.innerNodes.at(ref >> 1).child[bit(&path, depth)]
 		depth++
 	}
 	if ref == 0 || t.leaves.at(ref>>1).Path != path {
 		return
 	}
 	t.leaves.release(ref >> 1)
-	t.count--
+	t.leafCount--
 	up := uint32(0) // the replacement for the child of ancestors[depth-1]
 	for depth > 0 {
 		side := bit(&path, depth-1)
-		sibling := t.inner.at(ancestors[depth-1] >> 1).child[1-side]
+		sibling := t.innerNodes.at(ancestors[depth-1] >> 1).child[1-side]
 		if up == 0 && isLeaf(sibling) {
 			up = sibling // a lone leaf rises to its shallowest unique depth
 		} else if up == 0 || sibling != 0 {
@@ -278,24 +279,25 @@ func rootHash(count uint64, tree *Hash) Hash {
 
 // Root is the digest of the set of leaves.
 func (t *Tree) Root() Hash {
-	if t.settle(); t.stale {
+	if t.drainBacklog(); t.stale {
 		t.rehashParts(staleHash{&t.hash, t.root}, 0)
-		t.stale, t.lastInterval, t.sinceRoot = false, t.sinceRoot, 0
+		t.stale, t.lastIntervalChanges, t.changesSinceRoot = false, t.changesSinceRoot, 0
 	}
-	return rootHash(t.count, &t.hash)
+	return rootHash(t.leafCount, &t.hash)
 }
 
-// Exchange applies diff, in which a zero Value removes the leaf. It overwrites diff with the changes that undo it.
+// Exchange applies the changes in diff, and then overwrites diff with the inverse changes. A change with a zero Value
+// removes its leaf.
 func (t *Tree) Exchange(diff []Leaf) {
-	t.settle()
-	for group := range slices.Chunk(diff, interleave) {
-		t.mark(group)
+	t.drainBacklog()
+	for group := range slices.Chunk(diff, interleavedPaths) {
+		t.markStale(group)
 		for i, l := range group {
 			group[i].Value = Hash{}
 			if ref, _, _, _ := t.descend(&l.Path); ref != 0 && t.leaves.at(ref>>1).Path == l.Path {
 				group[i].Value = t.leaves.at(ref >> 1).Value
 			}
-			t.change(&l)
+			t.applyChange(&l)
 		}
 	}
 	slices.Reverse(diff)

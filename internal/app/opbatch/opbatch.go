@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	reserved = "\x00edgebft/"
-	prefix   = reserved + "batch"
+	reservedPrefix = "\x00edgebft/"
+	prefix         = reservedPrefix + "batch"
 	// maxSizeBytes is the length of the longest encoded size.
 	maxSizeBytes = 3
 )
@@ -34,7 +34,7 @@ func Is(op []byte) bool { return bytes.HasPrefix(op, []byte(prefix)) }
 
 // CanContain reports whether op may be part of a batch.
 func CanContain(op []byte) bool {
-	return len(op) < bundle.MaxBytes && (!bytes.HasPrefix(op, []byte(reserved)) || device.IsRequest(op))
+	return len(op) < bundle.MaxBytes && (!bytes.HasPrefix(op, []byte(reservedPrefix)) || device.IsRequest(op))
 }
 
 // Encode returns the batch of operations. It does not check the limits.
@@ -68,8 +68,8 @@ func Decode(batch []byte) (ops [][]byte) {
 // Reply is the result of a batch.
 type Reply []byte
 
-// Space returns the size of the largest result that operation i of count may add. Half of the reply is reserved in equal
-// shares, so that a large result cannot defer small ones.
+// Space returns the maximum result size for operation i in a batch of count operations. Half of the reply's capacity is
+// reserved for the operations in equal shares, so that one large result cannot crowd out the small results.
 func (r Reply) Space(i, count int) int {
 	return protocols.MaxOperation - len(r) - maxSizeBytes - (count-1-i)*(protocols.MaxOperation/2/count)
 }

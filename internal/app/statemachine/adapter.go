@@ -19,41 +19,43 @@ const (
 	reservedPrefix = "\x00edgebft/"
 	// maxSnapshots bounds the snapshots in memory. A rollback to an evicted snapshot replays from an older one.
 	maxSnapshots = 4
-	// maxLogBytes, or the size of the state if that is larger, bounds the log between two snapshots when the protocol
-	// rarely asks for a root. Each entry counts entryOverhead bytes in addition to its operation and result.
+	// The adapter takes a snapshot when the log since the last snapshot exceeds both maxLogBytes and the size of the
+	// state. This bounds the log if the protocol rarely asks for a root. Each log entry counts as entryOverhead bytes
+	// plus its operation and result.
 	maxLogBytes   = 4 << 20
 	entryOverhead = 64
 )
 
-// entry is an applied operation.
-type entry struct {
+// logEntry is an applied operation.
+type logEntry struct {
 	op, result []byte
-	skipped    bool // it is reserved or it panicked, so it did not change the machine
+	skipped    bool // the operation was reserved or panicked, so it did not change the machine
 	rules      int
 }
 
 // adapter implements protocols.Application and protocols.Auditor.
 type adapter struct {
-	name       string
-	newMachine func() Machine
-	onError    func(error) // reports the machine's non-fatal bugs
-	genesis    protocols.Digest
+	name        string
+	newMachine  func() Machine
+	onError     func(error) // reports the machine's non-fatal bugs
+	genesisRoot protocols.Digest
 
-	rules int // see workloads.Versioned
+	rules int // version of the machine's behaviour; see workloads.Versioned
 
-	version, released uint64
-	// snapshots ascend by version, and the first is at or below released. log has the operations after the first
-	// snapshot. After a rollback both extend beyond version, until a different operation is applied.
+	version, releasedVersion uint64
+	// snapshots is sorted by version, and its first element is at or below releasedVersion. log holds the operations
+	// after that first snapshot. A rollback truncates neither slice: the newer elements stay until an operation is
+	// applied that differs from the logged operation.
 	snapshots []snapshot
-	log       []entry
+	log       []logEntry
 	logBytes  int // bytes logged since the last snapshot
 
 	machine        Machine // nil if it must be rebuilt
 	machineVersion uint64
 
 	snapshotsTaken uint64
-	firstError     error        // for Audit
-	testDue        *atomic.Bool // see SelfTestOn; may be nil
+	firstError     error        // the first bug found, which Audit returns
+	selfTestDue    *atomic.Bool // see SelfTestOn; may be nil
 
 	meter *snapshotMeter // nil in simulations
 }
@@ -61,29 +63,30 @@ type adapter struct {
 func newAdapter(name string, newMachine func() Machine, onError func(error)) *adapter {
 	a := &adapter{name: name, newMachine: newMachine, onError: onError, machine: newMachine(), rules: 1}
 	data, err := encode(a.machine)
-	a.must(err)
+	a.panicOnError(err)
 	a.snapshots = []snapshot{newSnapshot(0, data)}
-	a.genesis = a.snapshots[0].root
+	a.genesisRoot = a.snapshots[0].root
 	return a
 }
 
-// must stops a replica that cannot save or rebuild its state, because it would otherwise serve a wrong one.
-func (a *adapter) must(err error) {
+// panicOnError stops the replica if err is not nil. A replica that cannot save or rebuild its state would otherwise
+// serve a wrong state.
+func (a *adapter) panicOnError(err error) {
 	if err != nil {
 		panic(fmt.Errorf("application %s cannot continue after %d operations: %w", a.name, a.version, err))
 	}
 }
 
-func (a *adapter) report(err error) {
+func (a *adapter) reportBug(err error) {
 	a.firstError = cmp.Or(a.firstError, err)
 	a.onError(err)
 }
 
-// position returns the index in the log of the operation that follows version v.
-func (a *adapter) position(v uint64) int { return int(v - a.snapshots[0].version) }
+// logIndex returns the index in the log of the operation that follows version v.
+func (a *adapter) logIndex(v uint64) int { return int(v - a.snapshots[0].version) }
 
-// latest returns the index of the last snapshot at or below version v.
-func (a *adapter) latest(v uint64) int {
+// latestSnapshotIndex returns the index of the last snapshot at or below version v.
+func (a *adapter) latestSnapshotIndex(v uint64) int {
 	i := len(a.snapshots) - 1
 	for a.snapshots[i].version > v {
 		i--
@@ -94,15 +97,15 @@ func (a *adapter) latest(v uint64) int {
 // replay returns a new machine that was brought from a snapshot to the current version.
 func (a *adapter) replay(from snapshot) (Machine, error) {
 	m := a.newMachine()
-	return m, rebuild(m, from.data, a.log[a.position(from.version):a.position(a.version)])
+	return m, rebuild(m, from.data, a.log[a.logIndex(from.version):a.logIndex(a.version)])
 }
 
-// current returns the machine at the current version.
-func (a *adapter) current() Machine {
+// currentMachine returns the machine at the current version.
+func (a *adapter) currentMachine() Machine {
 	if a.machine == nil || a.machineVersion != a.version {
 		a.machine = nil // frees the old state first
-		m, err := a.replay(a.snapshots[a.latest(a.version)])
-		a.must(err)
+		m, err := a.replay(a.snapshots[a.latestSnapshotIndex(a.version)])
+		a.panicOnError(err)
 		a.machine, a.machineVersion = m, a.version
 	}
 	return a.machine
@@ -111,22 +114,22 @@ func (a *adapter) current() Machine {
 // Apply implements protocols.Application.
 func (a *adapter) Apply(op []byte, _ protocols.Verify) []byte {
 	a.selfTestIfDue()
-	if i := a.position(a.version); i < len(a.log) {
+	if i := a.logIndex(a.version); i < len(a.log) {
 		if bytes.Equal(a.log[i].op, op) && a.log[i].rules == a.rules {
 			a.version++
 			return a.log[i].result
 		}
 		a.log = slices.Delete(a.log, i, len(a.log))
-		a.snapshots = slices.Delete(a.snapshots, a.latest(a.version)+1, len(a.snapshots))
+		a.snapshots = slices.Delete(a.snapshots, a.latestSnapshotIndex(a.version)+1, len(a.snapshots))
 	}
-	m := withRules(a.current(), a.rules)
-	e := entry{op: bytes.Clone(op), result: []byte{}, rules: a.rules}
+	m := withRules(a.currentMachine(), a.rules)
+	e := logEntry{op: bytes.Clone(op), result: []byte{}, rules: a.rules}
 	e.skipped = bytes.HasPrefix(op, []byte(reservedPrefix))
 	if !e.skipped {
 		var err error
 		if e.result, err = apply(m, op); err != nil {
 			e.skipped, a.machine = true, nil
-			a.report(err)
+			a.reportBug(err)
 		}
 	}
 	a.version++
@@ -141,7 +144,7 @@ func (a *adapter) Apply(op []byte, _ protocols.Verify) []byte {
 
 // Panicked implements divergence.PanicReporter.
 func (a *adapter) Panicked() bool {
-	i := a.position(a.version) - 1
+	i := a.logIndex(a.version) - 1
 	return i >= 0 && a.log[i].skipped && string(a.log[i].result) == panicResult
 }
 
@@ -150,23 +153,25 @@ func (a *adapter) SetRules(rules int) { a.rules = rules }
 
 // snapshot returns the snapshot of the current version, and takes it if necessary.
 func (a *adapter) snapshot() snapshot {
-	i := a.latest(a.version)
+	i := a.latestSnapshotIndex(a.version)
 	if a.snapshots[i].version == a.version {
 		return a.snapshots[i]
 	}
 	defer a.meter.start()()
-	data, err := encode(a.current())
-	a.must(err)
-	// Real replicas have no auditor. A self-test at exponentially growing intervals logs a bug at little cost.
+	data, err := encode(a.currentMachine())
+	a.panicOnError(err)
+	// Real replicas never call Audit, so test the machine here. Exponentially growing intervals keep the cost of these
+	// tests low.
 	if a.snapshotsTaken++; bits.OnesCount64(a.snapshotsTaken) == 1 {
 		if err := a.selfTest(data); err != nil {
-			a.report(err)
+			a.reportBug(err)
 		}
 	}
 	s := newSnapshot(a.version, data)
 	a.snapshots, a.logBytes = slices.Insert(a.snapshots, i+1, s), 0
 	if len(a.snapshots) > maxSnapshots {
-		// The second snapshot stays, so that Release can shorten the log however far it lags.
+		// Evict the third snapshot. Keeping the second lets Release shorten the log, however far the released version
+		// lags behind.
 		a.snapshots = slices.Delete(a.snapshots, 2, 3)
 	}
 	return s
@@ -177,8 +182,8 @@ func (a *adapter) Version() uint64 { return a.version }
 
 // Rollback implements protocols.Application.
 func (a *adapter) Rollback(v uint64) error {
-	if v < a.released || v > a.version {
-		return fmt.Errorf("cannot roll back to version %d; allowed is %d to %d", v, a.released, a.version)
+	if v < a.releasedVersion || v > a.version {
+		return fmt.Errorf("cannot roll back to version %d; allowed is %d to %d", v, a.releasedVersion, a.version)
 	}
 	a.version = v
 	return nil
@@ -186,9 +191,9 @@ func (a *adapter) Rollback(v uint64) error {
 
 // Release implements protocols.Application.
 func (a *adapter) Release(v uint64) {
-	a.released = max(a.released, min(v, a.version))
-	i := a.latest(a.released)
-	a.log = slices.Delete(a.log, 0, a.position(a.snapshots[i].version))
+	a.releasedVersion = max(a.releasedVersion, min(v, a.version))
+	i := a.latestSnapshotIndex(a.releasedVersion)
+	a.log = slices.Delete(a.log, 0, a.logIndex(a.snapshots[i].version))
 	a.snapshots = slices.Delete(a.snapshots, 0, i)
 }
 
@@ -204,7 +209,7 @@ func (a *adapter) Restore(r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("application %s: %w", a.name, err)
 	}
-	a.version, a.released = s.version, s.version
+	a.version, a.releasedVersion = s.version, s.version
 	a.snapshots, a.log, a.logBytes, a.machine = []snapshot{s}, nil, 0, nil
 	return nil
 }
@@ -214,7 +219,7 @@ func (*adapter) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck 
 
 // Query implements protocols.Application. It returns nil if the machine has no method Query.
 func (a *adapter) Query(q []byte) []byte {
-	m, ok := withRules(a.current(), a.rules).(querier)
+	m, ok := withRules(a.currentMachine(), a.rules).(querier)
 	if !ok {
 		return nil
 	}
@@ -225,8 +230,9 @@ func (a *adapter) Query(q []byte) []byte {
 	return result
 }
 
-// AnswersQueries lets a follower distinguish an empty result from a missing method.
+// AnswersQueries reports whether the machine has a Query method. A follower needs this to distinguish an empty result
+// from a missing method.
 func (a *adapter) AnswersQueries() bool {
-	_, ok := a.current().(querier)
+	_, ok := a.currentMachine().(querier)
 	return ok
 }

@@ -16,14 +16,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// text appends each operation to its state and returns the state. It retains, modifies and reuses buffers, as a machine
-// is allowed to. On the operation "!", it panics after a partial change.
-type text struct {
+// textMachine appends each operation to its state and returns the state. It retains, modifies and reuses buffers, as a
+// machine is allowed to. On the operation "!", it panics after a partial change.
+type textMachine struct {
 	parts  [][]byte
 	result []byte
 }
 
-func (m *text) Apply(op []byte) []byte {
+func (m *textMachine) Apply(op []byte) []byte {
 	m.parts = append(m.parts, op)
 	if string(op) == "!" {
 		panic("bang")
@@ -36,12 +36,12 @@ func (m *text) Apply(op []byte) []byte {
 	return m.result
 }
 
-func (m *text) Snapshot(w io.Writer) error {
+func (m *textMachine) Snapshot(w io.Writer) error {
 	_, err := w.Write(bytes.Join(m.parts, nil))
 	return err
 }
 
-func (m *text) Restore(r io.Reader) error {
+func (m *textMachine) Restore(r io.Reader) error {
 	b, err := io.ReadAll(r)
 	m.parts = append(m.parts, b) // correct only on a new machine
 	return err
@@ -62,17 +62,19 @@ func (m table) Apply(op []byte) []byte {
 func (m table) Snapshot(w io.Writer) error { return json.NewEncoder(w).Encode(m) }
 func (m table) Restore(r io.Reader) error  { return json.NewDecoder(r).Decode(&m) }
 
-func adapt(newMachine func() Machine) *adapter { return newAdapter("test", newMachine, func(error) {}) }
-func newText() Machine                         { return new(text) }
-func newTable() Machine                        { return table{} }
+func newTestAdapter(newMachine func() Machine) *adapter {
+	return newAdapter("test", newMachine, func(error) {})
+}
+func newText() Machine  { return new(textMachine) }
+func newTable() Machine { return table{} }
 
-func saved(t require.TestingT, a *adapter) []byte {
+func snapshotOf(t require.TestingT, a *adapter) []byte {
 	var b bytes.Buffer
 	require.NoError(t, a.Snapshot(&b))
 	return b.Bytes()
 }
 
-// The model keeps the state of every version.
+// The adapter is compared with a reference model that keeps the state of every version.
 func TestAdapterMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		onError := func(err error) { require.ErrorContains(t, err, `panicked on the operation "!"`) }
@@ -108,7 +110,7 @@ func TestAdapterMatchesModel(t *testing.T) {
 					states = states[:v+1]
 				}
 			case action == 17:
-				b := saved(t, a)
+				b := snapshotOf(t, a)
 				a.Apply([]byte("lost"), nil)
 				require.NoError(t, a.Restore(bytes.NewReader(b)))
 				released = version
@@ -131,7 +133,7 @@ func TestAdapterBoundsLog(t *testing.T) {
 		"no roots":                      {op, 1000, 0, maxLogBytes/(64<<10) + 1},
 		"release lags many checkpoints": {op[:3], 2, 20, 2 * 20},
 	} {
-		a := adapt(newTable)
+		a := newTestAdapter(newTable)
 		for v := uint64(1); v <= 300; v++ {
 			if a.Apply(c.op, nil); v%c.rootEvery == 0 {
 				a.Root()
@@ -144,39 +146,39 @@ func TestAdapterBoundsLog(t *testing.T) {
 
 // A replica saves a stable checkpoint by rolling back to it and repeating the later operations.
 func TestAdapterSavesCheckpointWithoutRebuilding(t *testing.T) {
-	a := adapt(newText)
+	a := newTestAdapter(newText)
 	a.Apply([]byte("a"), nil)
-	checkpoint := saved(t, a)
+	checkpoint := snapshotOf(t, a)
 	a.Apply([]byte("b"), nil)
 	machine := a.machine
 	require.NoError(t, a.Rollback(1))
-	require.Equal(t, checkpoint, saved(t, a))
+	require.Equal(t, checkpoint, snapshotOf(t, a))
 	require.Equal(t, "AB", string(a.Apply([]byte("b"), nil)))
 	require.Equal(t, "ABC", string(a.Apply([]byte("c"), nil)))
 	require.Same(t, machine, a.machine)
 }
 
 func TestAdapterReplacesOversizedResult(t *testing.T) {
-	a := adapt(newText)
+	a := newTestAdapter(newText)
 	require.Len(t, a.Apply(make([]byte, protocols.MaxOperation), nil), protocols.MaxOperation)
 	require.Equal(t, oversizedResult, string(a.Apply([]byte("z"), nil)))
-	require.True(t, bytes.HasSuffix(saved(t, a), []byte("Z")), "the change stays")
+	require.True(t, bytes.HasSuffix(snapshotOf(t, a), []byte("Z")), "the change stays")
 	require.NoError(t, a.Audit())
 }
 
 func TestAdapterStopsIfRestoreFails(t *testing.T) {
-	a := adapt(newTable)
-	require.NoError(t, a.Restore(bytes.NewReader(saved(t, adapt(newText)))))
+	a := newTestAdapter(newTable)
+	require.NoError(t, a.Restore(bytes.NewReader(snapshotOf(t, newTestAdapter(newText)))))
 	require.PanicsWithError(t,
 		"application test cannot continue after 0 operations: method Restore failed on a snapshot of 0 bytes: EOF",
 		func() { a.Apply(nil, nil) })
 }
 
-// A forged snapshot is malformed or has another root, and the machine never sees it.
+// A forged snapshot must either fail to parse or yield a different root. It must never reach the machine's decoder.
 func FuzzRestore(f *testing.F) {
-	original := adapt(newText)
+	original := newTestAdapter(newText)
 	original.Apply([]byte("abc"), nil)
-	genuine, root := saved(f, original), original.Root()
+	genuine, root := snapshotOf(f, original), original.Root()
 	require.Equal(f, "edgebft state machine 1\n\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x03ABC",
 		string(genuine), "stored format")
 	f.Add(append(bytes.Clone(genuine), "more"...))
@@ -187,12 +189,12 @@ func FuzzRestore(f *testing.F) {
 		f.Add(genuine[:i])
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		a, r := adapt(newText), bytes.NewReader(b)
+		a, r := newTestAdapter(newText), bytes.NewReader(b)
 		a.newMachine = nil
 		err := a.Restore(r)
 		require.Equal(t, bytes.HasPrefix(b, genuine), err == nil && a.Root() == root)
 		if err == nil {
-			require.Equal(t, b[:len(b)-r.Len()], saved(t, a))
+			require.Equal(t, b[:len(b)-r.Len()], snapshotOf(t, a))
 		}
 	})
 }
@@ -202,7 +204,7 @@ func FuzzRestore(f *testing.F) {
 func BenchmarkAdapter(b *testing.B) {
 	const interval = 128
 	for _, keys := range []int{100, 1000, 10_000, 100_000} {
-		ops, plain, a := make([][]byte, keys), table{}, adapt(newTable)
+		ops, plain, a := make([][]byte, keys), table{}, newTestAdapter(newTable)
 		for i := range ops {
 			ops[i] = fmt.Appendf(nil, "key-%06d=%084d", i, i) // 100 bytes in a snapshot
 			plain.Apply(ops[i])
@@ -245,7 +247,7 @@ type readableTable struct{ table }
 func (m readableTable) Query(q []byte) []byte { return []byte(m.table[string(q[0])]) }
 
 func TestQueryReadsTheCurrentVersion(t *testing.T) {
-	require.False(t, adapt(newTable).AnswersQueries())
+	require.False(t, newTestAdapter(newTable).AnswersQueries())
 	var bug error
 	a := newAdapter("test", func() Machine { return readableTable{table{}} }, func(err error) { bug = err })
 	require.True(t, a.AnswersQueries())

@@ -39,7 +39,7 @@ func Workload(
 	app := workloads.App{Name: name, Doc: "an application of this program", Classes: []string{"op"}}
 	var count atomic.Uint64
 	logError := func(err error) {
-		// Clients must not be able to flood the log.
+		// Log errors at exponentially growing intervals, so that clients cannot flood the log. Always log a divergence.
 		if n := count.Add(1); bits.OnesCount64(n) == 1 || errors.Is(err, ErrDiverged) {
 			slog.Error("application bug", "application", name, "count", n, "error", err)
 		}

@@ -12,14 +12,15 @@ import (
 const replayRemedy = "Apply must not depend on clocks, randomness or map order, " +
 	"and Snapshot and Restore must cover the whole state"
 
-// ErrDiverged marks the findings of a self-test that the replica requested.
+// ErrDiverged wraps the error of a self-test that the replica requested because its state diverged from its peers.
 var ErrDiverged = errors.New("probable cause of the divergence")
 
-// diagnosisSnapshots is how often a machine that failed a test is encoded again to see whether Snapshot is the cause.
-// A map with two keys is iterated in the same order seven times out of eight.
+// diagnosisSnapshots is the number of snapshots taken after a failed self-test, to find out whether Snapshot is
+// nondeterministic. Many are needed, because a map with two keys is iterated in the same order seven times out of
+// eight.
 const diagnosisSnapshots = 128
 
-// diagnosisBytes bounds the total size of these snapshots.
+// diagnosisBytes bounds the total size of the snapshots taken after a failed self-test.
 const diagnosisBytes = 1 << 20
 
 // Audit implements protocols.Auditor. It returns an error if the machine has panicked or breaks its contract.
@@ -27,7 +28,7 @@ func (a *adapter) Audit() error {
 	if a.firstError != nil {
 		return a.firstError
 	}
-	data, err := encode(a.current())
+	data, err := encode(a.currentMachine())
 	if err != nil {
 		return err
 	}
@@ -36,25 +37,26 @@ func (a *adapter) Audit() error {
 
 // SelfTestOn registers a flag. Whenever the flag is set, the adapter clears it and tests the machine before the next
 // operation.
-func (a *adapter) SelfTestOn(due *atomic.Bool) { a.testDue = due }
+func (a *adapter) SelfTestOn(due *atomic.Bool) { a.selfTestDue = due }
 
 func (a *adapter) selfTestIfDue() {
-	if a.testDue == nil || !a.testDue.Swap(false) {
+	if a.selfTestDue == nil || !a.selfTestDue.Swap(false) {
 		return
 	}
 	if err := a.selfTest(a.snapshot().data); err != nil {
-		a.report(fmt.Errorf("%w: %w", ErrDiverged, err))
+		a.reportBug(fmt.Errorf("%w: %w", ErrDiverged, err))
 	}
 }
 
-// selfTest checks that data, the current machine's snapshot, can be reproduced, and names the cause if it cannot.
+// selfTest checks that new machines can reproduce data, which is the current machine's snapshot. If they cannot, the
+// error names the cause.
 func (a *adapter) selfTest(data []byte) error {
 	failure := a.reproduce(data)
 	if failure == nil {
 		return nil
 	}
 	for i := 0; i < diagnosisSnapshots && i*len(data) < diagnosisBytes; i++ {
-		err := expect(a.current(), data, "two snapshots of the same state differ",
+		err := expectSnapshot(a.currentMachine(), data, "two snapshots of the same state differ",
 			"Snapshot must be deterministic: sort map keys, which encoding/gob does not do")
 		if err != nil {
 			return err
@@ -70,14 +72,14 @@ func (a *adapter) reproduce(data []byte) error {
 	if err != nil {
 		return err
 	}
-	if newSnapshot(0, initial).root != a.genesis {
+	if newSnapshot(0, initial).root != a.genesisRoot {
 		return errors.New("two new state machines differ; " +
 			"each must begin in the same state and share no variables with the others")
 	}
 	if err := rebuild(m, data, nil); err != nil {
 		return err
 	}
-	err = expect(m, data, "a restored state differs from its snapshot",
+	err = expectSnapshot(m, data, "a restored state differs from its snapshot",
 		"Restore must replace the whole state, including the initial contents")
 	if err != nil {
 		return err
@@ -85,20 +87,20 @@ func (a *adapter) reproduce(data []byte) error {
 	if m, err = a.replay(a.snapshots[0]); err != nil {
 		return err
 	}
-	return expect(m, data, "replaying the same operations gave another state", replayRemedy)
+	return expectSnapshot(m, data, "replaying the same operations gave another state", replayRemedy)
 }
 
-// expect returns an error unless the machine's snapshot equals want.
-func expect(m Machine, want []byte, problem, remedy string) error {
+// expectSnapshot returns an error unless the machine's snapshot equals want.
+func expectSnapshot(m Machine, want []byte, problem, remedy string) error {
 	got, err := encode(m)
 	if err != nil || bytes.Equal(got, want) {
 		return err
 	}
-	return fmt.Errorf("%s (%s); %s", problem, difference(want, got), remedy)
+	return fmt.Errorf("%s (%s); %s", problem, describeDifference(want, got), remedy)
 }
 
-// difference quotes two byte strings around their first difference.
-func difference(before, after []byte) string {
+// describeDifference quotes two byte strings around their first difference.
+func describeDifference(before, after []byte) string {
 	i := 0
 	for i < min(len(before), len(after)) && before[i] == after[i] {
 		i++

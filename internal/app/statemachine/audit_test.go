@@ -65,7 +65,7 @@ func TestAuditNamesBug(t *testing.T) {
 }
 
 func TestAuditFindsBugBeforeFirstCheckpoint(t *testing.T) {
-	a := adapt(func() Machine { return table{"initial": "1"} })
+	a := newTestAdapter(func() Machine { return table{"initial": "1"} })
 	require.NoError(t, a.Audit())
 	a.Apply([]byte("initial="), nil)
 	require.ErrorContains(t, a.Audit(), "Restore must replace the whole state")

@@ -24,7 +24,8 @@ type Machine interface {
 // querier is a Machine that followers can read without ordering an operation.
 type querier interface{ Query(q []byte) []byte }
 
-// withRules selects the version of the machine's behaviour for the next call, if it has several.
+// withRules tells m which version of its behaviour to use for the next call, and returns m. It has no effect on a
+// machine without versions.
 func withRules(m Machine, rules int) Machine {
 	if versioned, ok := m.(workloads.Versioned); ok {
 		versioned.SetRules(rules)
@@ -53,7 +54,8 @@ func call(method func([]byte) []byte, name string, op []byte) (result []byte, er
 	return append([]byte{}, Bounded(method(bytes.Clone(op)))...), nil
 }
 
-// panicSite lists the source lines from a panic up to the machine's method. Only call's deferred function may use it.
+// panicSite lists the source lines of the stack, from a panic up to the machine's method. It may be used only by the
+// deferred function in [call].
 func panicSite() string {
 	var callers [16]uintptr
 	var lines []string
@@ -79,7 +81,7 @@ func encode(m Machine) ([]byte, error) {
 }
 
 // rebuild restores a snapshot into a new machine and replays the operations that followed it.
-func rebuild(m Machine, data []byte, log []entry) error {
+func rebuild(m Machine, data []byte, log []logEntry) error {
 	if err := m.Restore(bytes.NewReader(data)); err != nil {
 		return fmt.Errorf("method Restore failed on a snapshot of %d bytes: %w", len(data), err)
 	}
@@ -93,7 +95,7 @@ func rebuild(m Machine, data []byte, log []entry) error {
 		}
 		if !bytes.Equal(result, e.result) {
 			return fmt.Errorf("replaying the operation %.64q gave another result (%s); %s",
-				e.op, difference(e.result, result), replayRemedy)
+				e.op, describeDifference(e.result, result), replayRemedy)
 		}
 	}
 	return nil

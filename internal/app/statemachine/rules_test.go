@@ -11,20 +11,25 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// stepper adds its rules version, and an offset from outside its state, to a sum.
-type stepper struct {
+// sumMachine keeps a running sum. Each operation adds the current rules version, plus an offset that is not part of the
+// machine's state.
+type sumMachine struct {
 	sum, rules int
 	offset     *int
 }
 
-func (s *stepper) SetRules(rules int)         { s.rules = rules }
-func (s *stepper) Apply([]byte) []byte        { s.sum += s.rules + *s.offset; return fmt.Append(nil, s.sum) }
-func (s *stepper) Snapshot(w io.Writer) error { _, err := fmt.Fprint(w, s.sum); return err }
-func (s *stepper) Restore(r io.Reader) error  { _, err := fmt.Fscan(r, &s.sum); return err }
+func (s *sumMachine) SetRules(rules int) { s.rules = rules }
+func (s *sumMachine) Apply([]byte) []byte {
+	s.sum += s.rules + *s.offset
+	return fmt.Append(nil, s.sum)
+}
+func (s *sumMachine) Snapshot(w io.Writer) error { _, err := fmt.Fprint(w, s.sum); return err }
+func (s *sumMachine) Restore(r io.Reader) error  { _, err := fmt.Fscan(r, &s.sum); return err }
 
-// A follower changes the rules of a running application.
+// A follower changes the rules version while the application runs, so a replay must use the version under which each
+// operation first ran.
 func TestAdapterReplaysEachOperationUnderItsRules(t *testing.T) {
-	a := newAdapter("stepper", func() Machine { return &stepper{offset: new(int)} }, func(err error) { t.Error(err) })
+	a := newAdapter("stepper", func() Machine { return &sumMachine{offset: new(int)} }, func(err error) { t.Error(err) })
 	a.Apply(nil, nil)
 	a.Apply(nil, nil)
 	require.NoError(t, a.Rollback(1))
@@ -37,7 +42,7 @@ func TestAdapterTestsItselfOnRequest(t *testing.T) {
 	var offset int
 	var due atomic.Bool
 	var reported error
-	a := newAdapter("stepper", func() Machine { return &stepper{offset: &offset} }, func(err error) { reported = err })
+	a := newAdapter("stepper", func() Machine { return &sumMachine{offset: &offset} }, func(err error) { reported = err })
 	a.SelfTestOn(&due)
 	a.Apply(nil, nil)
 	offset++

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// snapshotMagic names the format and its version. The application's version and the length of the machine's snapshot
-// follow as 64-bit big-endian integers, and then that snapshot.
+// snapshotMagic begins a snapshot, and names the format and its version. It is followed by the application's version,
+// the length of the machine's data, and that data. Both integers are 64-bit big-endian.
 const snapshotMagic = "edgebft state machine 1\n"
 
 // snapshot is the machine's state at a version. It is immutable.

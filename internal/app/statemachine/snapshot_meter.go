@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// maxSnapshotShare is the share of the time above which snapshots are reported.
+	// maxSnapshotShare is the fraction of time that a process may spend on snapshots before a warning is logged.
 	maxSnapshotShare = 0.1
-	// meterWindow is the shortest period over which that share is measured.
+	// meterWindow is the shortest period over which the time spent on snapshots is measured.
 	meterWindow = 10 * time.Second
 	// warningInterval is the minimum time between two warnings.
 	warningInterval = time.Hour
@@ -23,8 +23,8 @@ type snapshotMeter struct {
 
 	mu                    sync.Mutex
 	windowStart, warnedAt time.Time
-	spent                 time.Duration
-	snapshots             int
+	timeSpent             time.Duration
+	snapshotCount         int
 }
 
 // start begins to time a snapshot, and returns the function to call when it is complete.
@@ -36,8 +36,8 @@ func (m *snapshotMeter) start() (stop func()) {
 	return func() { m.record(slog.Default(), began, time.Now()) }
 }
 
-// record counts a snapshot. Windows begin and end where snapshots end, so each snapshot is compared with the whole
-// interval before it.
+// record counts a snapshot and its duration. A measurement window always starts and ends at the end of a snapshot, so
+// it includes the whole interval before each of its snapshots.
 func (m *snapshotMeter) record(logger *slog.Logger, began, ended time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -45,17 +45,18 @@ func (m *snapshotMeter) record(logger *slog.Logger, began, ended time.Time) {
 		m.windowStart = ended
 		return
 	}
-	m.spent, m.snapshots = m.spent+ended.Sub(began), m.snapshots+1
+	m.timeSpent, m.snapshotCount = m.timeSpent+ended.Sub(began), m.snapshotCount+1
 	window := ended.Sub(m.windowStart)
 	if window < meterWindow {
 		return
 	}
-	if share := m.spent.Seconds() / window.Seconds(); share > maxSnapshotShare && ended.Sub(m.warnedAt) >= warningInterval {
+	if share := m.timeSpent.Seconds() / window.Seconds(); share > maxSnapshotShare &&
+		ended.Sub(m.warnedAt) >= warningInterval {
 		m.warnedAt = ended
 		logger.Warn("snapshots take more than a tenth of the time; keep the state in the key-value store "+
 			"(edgebft.NewStoreApplication, docs/operations/applications.md), or raise the options checkpoint and block",
-			"application", m.application, "percent", int(100*share), "snapshots", m.snapshots,
+			"application", m.application, "percent", int(100*share), "snapshots", m.snapshotCount,
 			"window", window.Round(time.Second).String())
 	}
-	m.windowStart, m.spent, m.snapshots = ended, 0, 0
+	m.windowStart, m.timeSpent, m.snapshotCount = ended, 0, 0
 }

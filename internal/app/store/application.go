@@ -26,23 +26,24 @@ func App(name string, apply, query Func, generate func(*rand.Rand) []byte) workl
 // application implements protocols.Application, protocols.Auditor and keyproof.Prover.
 type application struct {
 	apply, query Func
-	onError      func(error) // receives the bugs of apply and query
+	onError      func(error) // called for each bug found in the functions apply and query
 	rules        int
 	authority    *device.Authority // nil before device.ClusterVersion
 
-	index   *index // the user's pairs
+	index   *index // the application's key-value pairs
 	devices *index
 	tree    *merkle.Tree
 	undo    undo.Log[replacedCells]
 
-	// panicked lists the parts of the last operation that panicked, and skipped the parts to skip in the next operation.
-	panicked, skipped []int
+	// panickedParts lists the parts of the last operation that panicked. partsToSkip lists the parts to skip in the
+	// next operation. A part is one operation within a batch.
+	panickedParts, partsToSkip []int
 
-	recent     recentOperations
-	uncharged  unchargedWrites
-	rootsTaken uint64
-	firstError error        // for Audit
-	testDue    *atomic.Bool // see SelfTestOn; may be nil
+	recent      recentOperations
+	uncharged   unchargedWrites
+	rootsTaken  uint64
+	firstError  error        // the first bug found, which Audit returns
+	selfTestDue *atomic.Bool // see SelfTestOn; may be nil
 }
 
 func newApplication(apply, query Func, onError func(error)) *application {
@@ -52,14 +53,14 @@ func newApplication(apply, query Func, onError func(error)) *application {
 	}
 }
 
-func (a *application) report(err error) {
+func (a *application) reportBug(err error) {
 	if err != nil {
 		a.firstError = cmp.Or(a.firstError, err)
 		a.onError(err)
 	}
 }
 
-// updateTree copies the current state of these cells' keys from a table's index to the tree.
+// updateTree updates the Merkle leaf of each key in changed, using the key's current value in the index x.
 func (a *application) updateTree(table byte, x *index, changed []cell) {
 	for _, c := range changed {
 		a.setLeaf(table, x.get(c.key))
@@ -100,7 +101,7 @@ func (a *application) Release(v uint64) { a.undo.Release(v) }
 
 // Root implements protocols.Application.
 func (a *application) Root() protocols.Digest {
-	a.sampleIfDue()
+	a.testSampleIfDue()
 	return keyproof.Root(a.Version(), a.tree.Root())
 }
 

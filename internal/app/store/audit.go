@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// maxRecentBytes bounds the operations that are kept for the self-test, except for the latest. Each operation and
-	// each write counts entryOverhead bytes in addition to its data.
+	// maxRecentBytes bounds the total size of the operations that are kept for the self-test. The latest operation is
+	// always kept. Each operation and each write counts as entryOverhead bytes plus its data.
 	maxRecentBytes = 1 << 20
 	entryOverhead  = 128
-	// sampleSize bounds the operations that a routine test repeats. All replicas test at the same position, so their
-	// pauses add up along a chain.
-	sampleSize = 256
+	// maxSampledOps is the maximum number of operations that a periodic self-test re-executes. The test must be short:
+	// all replicas run it at the same log position, so in a chain of replicas their pauses add up.
+	maxSampledOps = 256
 
 	determinismRemedy = "apply must not depend on clocks, randomness, map order or variables outside the store"
 )
@@ -73,22 +73,22 @@ func (a *application) Audit() error {
 
 // SelfTestOn registers a flag. Whenever the flag is set, the application clears it and tests itself before the next
 // operation.
-func (a *application) SelfTestOn(due *atomic.Bool) { a.testDue = due }
+func (a *application) SelfTestOn(due *atomic.Bool) { a.selfTestDue = due }
 
 func (a *application) selfTestIfDue() {
-	if a.testDue == nil || !a.testDue.Swap(false) {
+	if a.selfTestDue == nil || !a.selfTestDue.Swap(false) {
 		return
 	}
 	if err := a.selfTest(); err != nil {
-		a.report(fmt.Errorf("%w: %w", statemachine.ErrDiverged, err))
+		a.reportBug(fmt.Errorf("%w: %w", statemachine.ErrDiverged, err))
 	}
 }
 
-// sampleIfDue counts the calls of Root, and tests the latest operations eight times per doubling of that count. Real
-// replicas have no auditor, and a self-test at growing intervals logs a bug at little cost.
-func (a *application) sampleIfDue() {
+// testSampleIfDue counts the calls of Root, and periodically tests the latest operations, because real replicas never
+// call Audit. To keep the cost low, the intervals grow: there are eight tests each time the count doubles.
+func (a *application) testSampleIfDue() {
 	if a.rootsTaken++; a.rootsTaken>>bits.TrailingZeros64(a.rootsTaken) < 16 {
-		a.report(a.testLatest(sampleSize))
+		a.reportBug(a.testLatest(maxSampledOps))
 	}
 }
 
@@ -104,17 +104,17 @@ func (a *application) testLatest(n int) error {
 		a.recent = recentOperations{}
 	}
 	for _, o := range slices.Backward(recent) {
-		if err := a.repeat(view, o); err != nil {
+		if err := a.reexecute(view, o); err != nil {
 			return fmt.Errorf("operation %d (%.64q) is not deterministic: %w; %s", o.version, o.op, err, determinismRemedy)
 		}
 	}
 	return nil
 }
 
-// repeat executes one operation again and compares the outcomes. On entry, view holds the state after the operation; on
-// success, it holds the state before. The order of the writes may vary as long as the resulting state is the same.
-func (a *application) repeat(view *index, o operation) error {
-	after := make(map[string]cell, len(o.replaced)) // a copy of view would make every write clone its path
+// reexecute executes one operation again and compares the outcomes. On entry, view holds the state after the operation;
+// on success, it holds the state before. The order of the writes may vary as long as the resulting state is the same.
+func (a *application) reexecute(view *index, o operation) error {
+	after := make(map[string]cell, len(o.replaced)) // cloning view instead would make every write copy nodes
 	for _, c := range o.replaced {
 		after[c.key] = view.get(c.key)
 	}

@@ -25,12 +25,12 @@ func TestDivergenceTriggersTheSelfTest(t *testing.T) {
 		return nil
 	}, nil, func(err error) { logged = append(logged, err) })
 	a.SelfTestOn(&due)
-	do(a, "stamp")
-	do(a, "")
+	applyText(a, "stamp")
+	applyText(a, "")
 	require.Empty(t, logged)
 
 	due.Store(true)
-	do(a, "")
+	applyText(a, "")
 	require.False(t, due.Load())
 	require.Len(t, logged, 1)
 	require.ErrorIs(t, logged[0], statemachine.ErrDiverged)
@@ -43,11 +43,11 @@ func TestRootsRepeatABoundedSample(t *testing.T) {
 	a := newTestStore(func(*Tx, []byte) []byte { calls++; return nil })
 	for range 256 {
 		for range 128 {
-			do(a, "")
+			applyText(a, "")
 		}
 		calls = 0
 		a.Root()
-		require.LessOrEqual(t, calls, sampleSize)
+		require.LessOrEqual(t, calls, maxSampledOps)
 		tests += min(calls, 1)
 	}
 	require.Equal(t, 16+4*8, tests)

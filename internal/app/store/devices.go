@@ -11,14 +11,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// The table of devices has three kinds of keys, which differ in length:
-//
-//	32 bytes   a public key: its device.Session
-//	 8 bytes   the number of a change, from 0: its entries that took effect
-//	 0 bytes   the number of changes
+// The device table has three kinds of keys, which differ in length:
+//   - 32 bytes: a public key. The value is the key's device.Session.
+//   - 8 bytes: the index of a device.Change, from 0. The value lists the entries of the change that took effect.
+//   - 0 bytes: changeCountKey. The value is the number of changes.
 const changeCountKey = ""
 
-// SetAuthority enables devices and batches, or disables them if authority is nil. Like SetRules, it is configuration.
+// SetAuthority enables devices and batches, or disables them if authority is nil. The authority is configuration, so
+// Rollback and Restore do not change it.
 func (a *application) SetAuthority(authority *device.Authority) { a.authority = authority }
 
 // ProveSession implements keyproof.Prover.
@@ -33,7 +33,7 @@ func (a *application) Checks(dst []protocols.SigCheck, op []byte) []protocols.Si
 	}
 	for _, part := range a.parts(op) {
 		if r := device.DecodeRequest(part); r != nil {
-			if _, refusal := a.admit(r); refusal == 0 {
+			if _, refusal := a.precheckRequest(r); refusal == 0 {
 				dst = append(dst, r.Check())
 			}
 		}
@@ -45,8 +45,8 @@ func (a *application) session(key device.Key) (device.Session, bool) {
 	return device.DecodeSession(a.devices.get(string(key[:])).bytes())
 }
 
-// admit runs the checks that are cheaper than verifying the signature.
-func (a *application) admit(r *device.Request) (s device.Session, refusal device.Status) {
+// precheckRequest runs the checks that are cheaper than verifying the signature.
+func (a *application) precheckRequest(r *device.Request) (s device.Session, refusal device.Status) {
 	if r == nil || statemachine.IsReserved(r.Op) {
 		return s, device.Malformed
 	}
@@ -62,28 +62,29 @@ func (a *application) admit(r *device.Request) (s device.Session, refusal device
 	return s, refusal
 }
 
-// executeRequest returns an encoded device.Reply. If that would exceed space bytes, it returns nil and changes nothing.
+// executeRequest executes a device's signed request, and returns the encoded device.Reply. If the reply is larger than
+// the parameter space, it returns nil and changes nothing.
 //
-// An operation that panics uses up its number. Otherwise a copy of the request could succeed after the device was told
-// that it had no effect.
+// An operation that panics still consumes its sequence number. Otherwise a replayed copy could succeed after the device
+// was told that the request had no effect.
 func (e *execution) executeRequest(op []byte, space int) []byte {
 	r := device.DecodeRequest(op)
-	s, refusal := e.admit(r)
+	s, refusal := e.precheckRequest(r)
 	if refusal == 0 && !e.verify(r.Check()) {
 		refusal = device.BadSignature
 	}
 	if refusal != 0 {
-		return within(space, device.Reply{Status: refusal}.Encode())
+		return resultIfFits(space, device.Reply{Status: refusal}.Encode())
 	}
 	if r.Sequence != s.Sequence+1 {
-		return within(space, s.Refusal(r).Encode())
+		return resultIfFits(space, s.Refusal(r).Encode())
 	}
 	result := e.call(s.Name, r.Op, space-device.ReplyHeader)
 	if result == nil {
 		return nil
 	}
 	s.Record(r.Sequence, r.Op, result)
-	e.put(r.Key[:], s.Encode())
+	e.putDeviceRecord(r.Key[:], s.Encode())
 	if device.ReplyHeader+len(result) > protocols.MaxOperation {
 		return device.Reply{Status: device.ResultDropped, Sequence: s.Sequence}.Encode()
 	}
@@ -108,18 +109,18 @@ func (e *execution) executeChange(c *device.Change) device.Status {
 		default:
 			continue
 		}
-		e.put(entry.Key[:], s.Encode())
+		e.putDeviceRecord(entry.Key[:], s.Encode())
 		effective = device.AppendEntries(effective, entry)
 	}
 	if n := e.changeCount(); effective != nil {
-		e.put(binary.BigEndian.AppendUint64(nil, n), effective)
-		e.put([]byte(changeCountKey), binary.BigEndian.AppendUint64(nil, n+1))
+		e.putDeviceRecord(binary.BigEndian.AppendUint64(nil, n), effective)
+		e.putDeviceRecord([]byte(changeCountKey), binary.BigEndian.AppendUint64(nil, n+1))
 	}
 	return device.Executed
 }
 
-// put writes to the table of devices.
-func (e *execution) put(key, value []byte) {
+// putDeviceRecord writes to the table of devices.
+func (e *execution) putDeviceRecord(key, value []byte) {
 	c := cell{string(key), string(value), true}
 	e.replaced.devices = append(e.replaced.devices, e.devices.set(c))
 	e.setLeaf(keyproof.DeviceTable, c)

@@ -23,7 +23,7 @@ import (
 
 const testCluster = 7
 
-// fakeSignature is quick, and depends on the key and the message.
+// fakeSignature returns a cheap substitute for a signature, derived from the key and the message.
 func fakeSignature(key device.Key, message []byte) (s [ed25519.SignatureSize]byte) {
 	sum := sha256.Sum256(append(key[:], message...))
 	copy(s[:], sum[:])
@@ -34,9 +34,9 @@ func fakeVerify(c protocols.SigCheck) bool {
 	return fakeSignature(c.Key, c.Message) == [ed25519.SignatureSize]byte(c.Signature)
 }
 
-// newTally returns a store that appends each operation to its caller's value. An operation that is a number n returns n
-// bytes, and "!" panics.
-func newTally() *application {
+// newAppendingStore returns a store that appends each operation to its caller's value. An operation that is a number n
+// returns n bytes, and "!" panics.
+func newAppendingStore() *application {
 	a := newApplication(func(tx *Tx, op []byte) []byte {
 		if tx.Put(tx.Caller(), append(tx.Get(tx.Caller()), op...)); string(op) == "!" {
 			panic("requested")
@@ -50,13 +50,13 @@ func newTally() *application {
 	return a
 }
 
-func signed(cluster uint64, key byte, sequence uint64, op string) []byte {
+func signedRequest(cluster uint64, key byte, sequence uint64, op string) []byte {
 	r := device.Request{Cluster: cluster, Sequence: sequence, Key: device.Key{key}, Op: []byte(op)}
 	r.Signature = fakeSignature(r.Key, r.Message())
 	return r.Encode()
 }
 
-func change(cluster uint64, administrators string, entries ...device.Entry) []byte {
+func signedChange(cluster uint64, administrators string, entries ...device.Entry) []byte {
 	c := device.Change{Entries: entries}
 	for _, name := range []byte(administrators) {
 		key := device.Key{name}
@@ -66,58 +66,58 @@ func change(cluster uint64, administrators string, entries ...device.Entry) []by
 	return c.Encode()
 }
 
-func enrol(key byte, name string) []byte {
-	return change(testCluster, "CA", device.Entry{Key: device.Key{key}, Name: name})
+func enrolmentOp(key byte, name string) []byte {
+	return signedChange(testCluster, "CA", device.Entry{Key: device.Key{key}, Name: name})
 }
 
-func restored(t testing.TB, a *application) *application {
+func restoredCopy(t testing.TB, a *application) *application {
 	var snapshot bytes.Buffer
 	require.NoError(t, a.Snapshot(&snapshot))
-	b := newTally()
+	b := newAppendingStore()
 	require.NoError(t, b.Restore(&snapshot))
 	require.Equal(t, a.Root(), b.Root())
 	return b
 }
 
 func TestReplicasRefuseWithoutTheGatewaysChecks(t *testing.T) {
-	a, entry := newTally(), device.Entry{Key: device.Key{1}, Name: "a"}
+	a, entry := newAppendingStore(), device.Entry{Key: device.Key{1}, Name: "a"}
 	for _, c := range []struct {
 		name    string
 		op      []byte
 		want    device.Status
 		changes bool
 	}{
-		{"too few approvals", change(testCluster, "A", entry), device.BadSignature, false},
-		{"one administrator twice", change(testCluster, "AA", entry), device.BadSignature, false},
-		{"a stranger's approval", change(testCluster, "AX", entry), device.BadSignature, false},
-		{"approved for another cluster", change(8, "AB", entry), device.BadSignature, false},
-		{"an added entry", device.AppendEntries(enrol(2, "b"), entry), device.BadSignature, false},
-		{"invalid name", enrol(1, "a/b"), device.Malformed, false},
-		{"unknown key", signed(testCluster, 1, 1, "x"), device.UnknownKey, false},
-		{"enrolment", enrol(1, "a"), device.Executed, true},
-		{"altered operation", append(signed(testCluster, 1, 1, "x"), 'y'), device.BadSignature, false},
-		{"another cluster", signed(8, 1, 1, "x"), device.WrongCluster, false},
-		{"gap", signed(testCluster, 1, 2, "x"), device.SequenceGap, false},
-		{"zero", signed(testCluster, 1, 0, ""), device.SequenceUsed, false},
-		{"nested", signed(testCluster, 1, 1, string(enrol(2, "b"))), device.Malformed, false},
-		{"first", signed(testCluster, 1, 1, "x"), device.Executed, true},
-		{"second enrolment", enrol(1, "b"), device.Executed, false},
-		{"retry", signed(testCluster, 1, 1, "x"), device.Replayed, false},
-		{"reused number", signed(testCluster, 1, 1, "y"), device.SequenceUsed, false},
-		{"panic", signed(testCluster, 1, 2, "!"), device.Executed, true},
-		{"longest stored result", signed(testCluster, 1, 3, "1024"), device.Executed, true},
-		{"its retry", signed(testCluster, 1, 3, "1024"), device.Replayed, false},
-		{"longer result", signed(testCluster, 1, 4, "1025"), device.Executed, true},
-		{"its retry", signed(testCluster, 1, 4, "1025"), device.ResultDropped, false},
-		{"no room for the header", signed(testCluster, 1, 5, "1048576"), device.ResultDropped, true},
-		{"revocation", enrol(1, ""), device.Executed, true},
-		{"replayed enrolment", enrol(1, "a"), device.Executed, false},
-		{"revoked", signed(testCluster, 1, 6, "x"), device.Revoked, false},
+		{"too few approvals", signedChange(testCluster, "A", entry), device.BadSignature, false},
+		{"one administrator twice", signedChange(testCluster, "AA", entry), device.BadSignature, false},
+		{"a stranger's approval", signedChange(testCluster, "AX", entry), device.BadSignature, false},
+		{"approved for another cluster", signedChange(8, "AB", entry), device.BadSignature, false},
+		{"an added entry", device.AppendEntries(enrolmentOp(2, "b"), entry), device.BadSignature, false},
+		{"invalid name", enrolmentOp(1, "a/b"), device.Malformed, false},
+		{"unknown key", signedRequest(testCluster, 1, 1, "x"), device.UnknownKey, false},
+		{"enrolment", enrolmentOp(1, "a"), device.Executed, true},
+		{"altered operation", append(signedRequest(testCluster, 1, 1, "x"), 'y'), device.BadSignature, false},
+		{"another cluster", signedRequest(8, 1, 1, "x"), device.WrongCluster, false},
+		{"gap", signedRequest(testCluster, 1, 2, "x"), device.SequenceGap, false},
+		{"zero", signedRequest(testCluster, 1, 0, ""), device.SequenceUsed, false},
+		{"nested", signedRequest(testCluster, 1, 1, string(enrolmentOp(2, "b"))), device.Malformed, false},
+		{"first", signedRequest(testCluster, 1, 1, "x"), device.Executed, true},
+		{"second enrolment", enrolmentOp(1, "b"), device.Executed, false},
+		{"retry", signedRequest(testCluster, 1, 1, "x"), device.Replayed, false},
+		{"reused number", signedRequest(testCluster, 1, 1, "y"), device.SequenceUsed, false},
+		{"panic", signedRequest(testCluster, 1, 2, "!"), device.Executed, true},
+		{"longest stored result", signedRequest(testCluster, 1, 3, "1024"), device.Executed, true},
+		{"its retry", signedRequest(testCluster, 1, 3, "1024"), device.Replayed, false},
+		{"longer result", signedRequest(testCluster, 1, 4, "1025"), device.Executed, true},
+		{"its retry", signedRequest(testCluster, 1, 4, "1025"), device.ResultDropped, false},
+		{"no room for the header", signedRequest(testCluster, 1, 5, "1048576"), device.ResultDropped, true},
+		{"revocation", enrolmentOp(1, ""), device.Executed, true},
+		{"replayed enrolment", enrolmentOp(1, "a"), device.Executed, false},
+		{"revoked", signedRequest(testCluster, 1, 6, "x"), device.Revoked, false},
 	} {
 		before := a.tree.Root()
 		require.Equal(t, c.want, device.DecodeReply(a.Apply(c.op, fakeVerify)).Status, c.name)
 		require.Equal(t, c.changes, a.tree.Root() != before, c.name)
-		a = restored(t, a)
+		a = restoredCopy(t, a)
 	}
 	key := device.Key{1}
 	require.Nil(t, a.Query(key[:]), "sessions are outside the application's keys")
@@ -127,9 +127,9 @@ func TestReplicasRefuseWithoutTheGatewaysChecks(t *testing.T) {
 }
 
 func TestEarlierClusterVersionsIgnoreDevicesAndBatches(t *testing.T) {
-	a := newTally()
+	a := newAppendingStore()
 	a.SetAuthority(nil)
-	for _, op := range [][]byte{enrol(1, "a"), signed(testCluster, 1, 1, "x"), opbatch.Encode([][]byte{{'x'}, {'y'}})} {
+	for _, op := range [][]byte{enrolmentOp(1, "a"), signedRequest(testCluster, 1, 1, "x"), opbatch.Encode([][]byte{{'x'}, {'y'}})} {
 		require.Empty(t, a.Apply(op, fakeVerify))
 	}
 	_, err := device.ReadRoster(0, func(op []byte) ([]byte, error) { return a.Apply(op, nil), nil }, nil)
@@ -139,9 +139,9 @@ func TestEarlierClusterVersionsIgnoreDevicesAndBatches(t *testing.T) {
 
 func TestBatchEqualsItsOperationsSentSingly(t *testing.T) {
 	for seed := range uint64(20) {
-		r, batched, single := rand.New(rand.NewPCG(seed, 0)), newTally(), newTally()
+		r, batched, single := rand.New(rand.NewPCG(seed, 0)), newAppendingStore(), newAppendingStore()
 		for round := range 8 {
-			op := enrol(byte(r.IntN(4)), []string{"a", "b", "c", ""}[r.IntN(4)])
+			op := enrolmentOp(byte(r.IntN(4)), []string{"a", "b", "c", ""}[r.IntN(4)])
 			require.Equal(t, single.Apply(op, fakeVerify), batched.Apply(op, fakeVerify))
 			ops := make([][]byte, 1+r.IntN(12))
 			for i := range ops {
@@ -150,7 +150,7 @@ func TestBatchEqualsItsOperationsSentSingly(t *testing.T) {
 					text = []string{"600000", "1048577"}[r.IntN(2)]
 				}
 				s, _ := single.session(device.Key{key})
-				request := signed(testCluster, key, s.Sequence+r.Uint64N(3), text)
+				request := signedRequest(testCluster, key, s.Sequence+r.Uint64N(3), text)
 				ops[i] = [][]byte{[]byte(text), request, request, append(request, 'z')}[r.IntN(4)]
 			}
 			batch, before := opbatch.Encode(ops), batched.Root()
@@ -175,13 +175,13 @@ func TestBatchEqualsItsOperationsSentSingly(t *testing.T) {
 			}
 			require.Equal(t, single.tree.Root(), batched.tree.Root())
 			require.NoError(t, batched.selfTest())
-			batched = restored(t, batched)
+			batched = restoredCopy(t, batched)
 		}
 	}
 }
 
 func TestBatchRetainsOneCopyOfALargeValue(t *testing.T) {
-	a := newTally()
+	a := newAppendingStore()
 	a.Apply(make([]byte, 2*pageSize), nil)
 	before := a.Root()
 	e := execution{application: a}
@@ -195,12 +195,12 @@ func TestBatchRetainsOneCopyOfALargeValue(t *testing.T) {
 
 func TestLargeResultsCannotDeferSmallOnes(t *testing.T) {
 	var ops [][]byte
-	for size := 1 << 19; size > 0; size /= 2 { // these would fill any reply
+	for size := 1 << 19; size > 0; size /= 2 { // results of these sizes together would fill any reply
 		ops = append(ops, fmt.Append(nil, size))
 	}
 	large := len(ops)
 	ops = append(ops, slices.Repeat([][]byte{[]byte("500")}, 1024-large)...)
-	reply := newTally().Apply(opbatch.Encode(ops), nil)
+	reply := newAppendingStore().Apply(opbatch.Encode(ops), nil)
 	require.LessOrEqual(t, len(reply), protocols.MaxOperation)
 	results, ok := opbatch.Results(reply, len(ops))
 	require.True(t, ok)
@@ -210,14 +210,14 @@ func TestLargeResultsCannotDeferSmallOnes(t *testing.T) {
 }
 
 func TestRosterIsReadInPages(t *testing.T) {
-	a := newTally()
+	a := newAppendingStore()
 	var want, got []device.Entry
 	var changes, reads uint64
 	for batch := range 4 {
 		for i := range device.MaxEntries {
 			want = append(want, device.Entry{Key: device.Key{byte(batch), byte(i), byte(i >> 8)}, Name: fmt.Sprintf("%064d", i)})
 		}
-		if a.Apply(change(testCluster, "AB", want[batch*device.MaxEntries:]...), fakeVerify); batch%3 == 0 {
+		if a.Apply(signedChange(testCluster, "AB", want[batch*device.MaxEntries:]...), fakeVerify); batch%3 == 0 {
 			var err error
 			changes, err = device.ReadRoster(changes, func(op []byte) ([]byte, error) {
 				reads++
@@ -230,9 +230,9 @@ func TestRosterIsReadInPages(t *testing.T) {
 	require.EqualValues(t, 3, reads)
 }
 
-// Logs and snapshots store these operations, results and states.
+// The encodings of device operations, results and states must not change, because logs and snapshots store them.
 func TestDeviceFormatsAreStable(t *testing.T) {
-	a, h := newTally(), sha256.New()
+	a, h := newAppendingStore(), sha256.New()
 	for _, op := range deviceOperations() {
 		h.Write(op)
 		h.Write(a.Apply(op, fakeVerify))
@@ -243,9 +243,9 @@ func TestDeviceFormatsAreStable(t *testing.T) {
 
 func deviceOperations() [][]byte {
 	return [][]byte{
-		enrol(1, "a"), enrol(2, "b"), signed(testCluster, 1, 1, "x"),
-		opbatch.Encode([][]byte{signed(testCluster, 2, 1, "2000"), signed(testCluster, 1, 3, ""), nil, []byte("!")}),
-		enrol(2, ""), []byte(device.RosterPrefix + "\x00\x00\x00\x00\x00\x00\x00\x01"),
+		enrolmentOp(1, "a"), enrolmentOp(2, "b"), signedRequest(testCluster, 1, 1, "x"),
+		opbatch.Encode([][]byte{signedRequest(testCluster, 2, 1, "2000"), signedRequest(testCluster, 1, 3, ""), nil, []byte("!")}),
+		enrolmentOp(2, ""), []byte(device.RosterPrefix + "\x00\x00\x00\x00\x00\x00\x00\x01"),
 	}
 }
 
@@ -254,12 +254,12 @@ func FuzzDeviceOperations(f *testing.F) {
 		f.Add(op)
 	}
 	f.Fuzz(func(t *testing.T, op []byte) {
-		a := newTally()
-		a.Apply(enrol(1, "a"), fakeVerify)
+		a := newAppendingStore()
+		a.Apply(enrolmentOp(1, "a"), fakeVerify)
 		before := a.Root()
 		a.Checks(nil, op)
 		require.LessOrEqual(t, len(a.Apply(op, func(protocols.SigCheck) bool { return true })), protocols.MaxOperation)
-		restored(t, a)
+		restoredCopy(t, a)
 		require.NoError(t, a.Rollback(1))
 		require.Equal(t, before, a.Root())
 		opbatch.Results(op, 3)

@@ -14,25 +14,26 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// replacedCells has the cells that one version replaced in each table, in the order of the writes.
+// replacedCells holds the previous cells of the keys that one call of Apply wrote, for each table in write order.
 type replacedCells struct{ pairs, devices []cell }
 
-// execution is one call of Apply. Its parts are the operations of a batch, or else the operation itself.
+// execution is the state of one call of Apply. A batch is executed as one part per operation; any other operation is a
+// single part.
 type execution struct {
 	*application
-	verify   protocols.Verify
-	part     int
-	replaced replacedCells
-	large    map[string]bool // keys that have a value above pageSize in replaced.pairs
+	verify            protocols.Verify
+	partIndex         int
+	replaced          replacedCells
+	hasLargeUndoValue map[string]bool // keys that have a value above pageSize in replaced.pairs
 }
 
 // Apply implements protocols.Application.
 func (a *application) Apply(op []byte, verify protocols.Verify) []byte {
 	a.selfTestIfDue()
-	a.panicked = nil
+	a.panickedParts = nil
 	e := execution{application: a, verify: verify}
 	result := e.execute(op)
-	a.skipped = nil
+	a.partsToSkip = nil
 	a.undo.Apply(e.replaced)
 	return result
 }
@@ -61,7 +62,7 @@ func (e *execution) executeBatch(ops [][]byte) []byte {
 	reply := opbatch.Reply{}
 	e.replaced.pairs = make([]cell, 0, len(ops))
 	for i, op := range ops {
-		if e.part = i; device.IsRequest(op) {
+		if e.partIndex = i; device.IsRequest(op) {
 			reply = reply.Add(e.executeRequest(op, reply.Space(i, len(ops))))
 		} else {
 			reply = reply.Add(e.call("", op, reply.Space(i, len(ops))))
@@ -70,49 +71,50 @@ func (e *execution) executeBatch(ops [][]byte) []byte {
 	return reply
 }
 
-// call runs the user's function. If the result exceeds space bytes, it returns nil and changes nothing.
+// call runs the user's apply function. If the result is larger than the parameter space, it returns nil and changes
+// nothing.
 func (e *execution) call(caller string, op []byte, space int) []byte {
-	if slices.Contains(e.skipped, e.part) {
-		return within(space, []byte(divergence.PanicResult))
+	if slices.Contains(e.partsToSkip, e.partIndex) {
+		return resultIfFits(space, []byte(divergence.PanicResult))
 	}
 	tx := Tx{index: e.index, rules: e.rules, caller: caller}
 	result, err := tx.run(e.apply, "apply", op)
 	if err != nil {
-		e.panicked = append(e.panicked, e.part)
-		e.report(err)
+		e.panickedParts = append(e.panickedParts, e.partIndex)
+		e.reportBug(err)
 	}
 	if len(result) > space {
 		revert(e.index, tx.replaced)
 		return nil
 	}
 	if n := len(tx.replaced); n > 0 { // most operations write once, and so need no lookup
-		e.setLeaf(keyproof.Table, tx.last)
+		e.setLeaf(keyproof.Table, tx.lastWrite)
 		e.updateTree(keyproof.Table, e.index, tx.replaced[:n-1])
 	}
-	e.retain(tx.replaced)
+	e.retainForUndo(tx.replaced)
 	e.recent.add(operation{e.Version() + 1, e.rules, caller, bytes.Clone(op), result, tx.replaced})
 	return result
 }
 
-// retain keeps replaced cells for Rollback, which needs only the first one of each key. It drops further large values,
-// or else a batch of small appends to one key could retain a gibibyte.
-func (e *execution) retain(replaced []cell) {
+// retainForUndo keeps the replaced cells for Rollback. Rollback needs only the oldest cell of each key, so at most one
+// large value per key is kept. Otherwise a batch of small appends to one key could retain a gibibyte.
+func (e *execution) retainForUndo(replaced []cell) {
 	for _, c := range replaced {
 		if len(c.value) > pageSize {
-			if e.large[c.key] {
+			if e.hasLargeUndoValue[c.key] {
 				continue
 			}
-			if e.large == nil {
-				e.large = make(map[string]bool)
+			if e.hasLargeUndoValue == nil {
+				e.hasLargeUndoValue = make(map[string]bool)
 			}
-			e.large[c.key] = true
+			e.hasLargeUndoValue[c.key] = true
 		}
 		e.replaced.pairs = append(e.replaced.pairs, c)
 	}
 }
 
-// within returns result, or nil if it exceeds space bytes.
-func within(space int, result []byte) []byte {
+// resultIfFits returns result, or nil if it exceeds space bytes.
+func resultIfFits(space int, result []byte) []byte {
 	if len(result) > space {
 		return nil
 	}
@@ -131,13 +133,13 @@ func (a *application) parts(op []byte) [][]byte {
 }
 
 // Panicked implements divergence.PanicReporter.
-func (a *application) Panicked() bool { return len(a.panicked) > 0 }
+func (a *application) Panicked() bool { return len(a.panickedParts) > 0 }
 
 // Parts implements divergence.PartSkipper.
 func (a *application) Parts(op []byte) int { return len(a.parts(op)) }
 
 // PanickedParts implements divergence.PartSkipper.
-func (a *application) PanickedParts() []int { return a.panicked }
+func (a *application) PanickedParts() []int { return a.panickedParts }
 
 // SkipParts implements divergence.PartSkipper.
-func (a *application) SkipParts(parts []int) { a.skipped = parts }
+func (a *application) SkipParts(parts []int) { a.partsToSkip = parts }

@@ -10,9 +10,11 @@ import (
 )
 
 const (
-	// recordHeader holds the lengths of the key (2 bytes) and the value (4 bytes), which follow. Integers are big-endian.
-	recordHeader = 6
-	// pageSize bounds a page that has more than one record. Every write copies its page.
+	// recordHeaderSize is the size of a record's header: the key length (2 bytes) and the value length (4 bytes), both
+	// big-endian. The key and the value follow the header.
+	recordHeaderSize = 6
+	// pageSize is the maximum size in bytes of a page with more than one record. It is small because every write copies
+	// its page.
 	pageSize = 1 << 10
 )
 
@@ -21,7 +23,8 @@ const (
 // Adjacent records share an immutable page, in the format of the snapshot. Compared with one B-tree entry per key, a
 // lookup misses the CPU cache less often, and the garbage collector and snapshots visit far fewer objects.
 type index struct {
-	// pages maps a lower bound to the records from that key up to the next bound. No page is empty.
+	// pages maps the lower bound of each page's keys to the page. A page holds all records up to the next page's bound,
+	// and is never empty.
 	pages btree.Map[string, string]
 	size  int64 // total size of all pages, in bytes
 }
@@ -34,19 +37,20 @@ func appendRecord[K, V string | []byte](b []byte, key K, value V) []byte {
 
 // cutRecord decodes the first record of a page.
 func cutRecord(page string) (key, value, rest string) {
-	header := []byte(page[:recordHeader])
-	keyEnd := recordHeader + int(binary.BigEndian.Uint16(header))
+	header := []byte(page[:recordHeaderSize])
+	keyEnd := recordHeaderSize + int(binary.BigEndian.Uint16(header))
 	end := keyEnd + int(binary.BigEndian.Uint32(header[2:]))
-	return page[recordHeader:keyEnd], page[keyEnd:end], page[end:]
+	return page[recordHeaderSize:keyEnd], page[keyEnd:end], page[end:]
 }
 
-// position is a key's cell, its page's bound, and the page's other records.
-type position struct {
+// keyLocation is the result of a lookup: the key's cell, the lower bound of its page, and the page's records before and
+// after the key.
+type keyLocation struct {
 	cell
 	bound, before, after string
 }
 
-func (x *index) find(key string) (p position) {
+func (x *index) find(key string) (p keyLocation) {
 	var page string
 	x.pages.Descend(key, func(bound, records string) bool {
 		p.bound, page = bound, records
@@ -67,7 +71,7 @@ func (x *index) find(key string) (p position) {
 
 func (x *index) get(key string) cell { return x.find(key).cell }
 
-// set writes a cell and returns the cell that it replaces, which shares no memory with a page or with c.
+// set writes the cell c, and returns the key's previous cell. The result shares no memory with a page or with c.
 func (x *index) set(c cell) cell {
 	p := x.find(c.key)
 	var buffer [pageSize / 4]byte
@@ -76,7 +80,7 @@ func (x *index) set(c cell) cell {
 		record = appendRecord(record, c.key, c.value)
 	}
 	if x.size += int64(len(record)); p.present {
-		x.size -= int64(recordHeader + len(p.key) + len(p.value))
+		x.size -= int64(recordHeaderSize + len(p.key) + len(p.value))
 	}
 	if c.present || p.present {
 		x.setPage(p.bound, p.before+string(record)+p.after)
@@ -84,7 +88,7 @@ func (x *index) set(c cell) cell {
 	return cell{strings.Clone(p.key), strings.Clone(p.value), p.present}
 }
 
-// setPage stores records under a bound. It splits them near the middle if they exceed a page.
+// setPage stores a page under its lower bound. A page that exceeds pageSize is split near the middle.
 func (x *index) setPage(bound, page string) {
 	if page == "" {
 		x.pages.Delete(bound)
@@ -126,7 +130,7 @@ type indexBuilder struct {
 }
 
 func (b *indexBuilder) add(key, value []byte) {
-	if len(b.page)+recordHeader+len(key)+len(value) > pageSize {
+	if len(b.page)+recordHeaderSize+len(key)+len(value) > pageSize {
 		b.flush()
 	}
 	b.page = appendRecord(b.page, key, value)
@@ -141,8 +145,8 @@ func (b *indexBuilder) flush() {
 	}
 }
 
-// finish returns the index. It is a clone, so that writes replace the loaded nodes: those share arrays with their
-// siblings, which would keep overwritten pages reachable.
+// finish returns the built index as a copy-on-write clone, so that later writes replace the bulk-loaded B-tree nodes.
+// Those nodes share arrays with their siblings, so updating them in place would keep overwritten pages reachable.
 func (b *indexBuilder) finish() *index {
 	b.flush()
 	return b.index.clone()

@@ -15,35 +15,35 @@ import (
 )
 
 func TestOrderedProofFormat(t *testing.T) {
-	a := newTestStore(script)
-	do(a, "put k vv")
-	result := do(a, "\x00edgebft/proof k")
+	a := newTestStore(runScript)
+	applyText(a, "put k vv")
+	result := applyText(a, "\x00edgebft/proof k")
 	_, p := a.Prove("k")
 	root := a.Root()
 	const line = `{"applied":2,"root":"%x","present":true,"proof":{"tree_root":%q,"keys":1,"siblings":""}}`
 	require.Equal(t, fmt.Sprintf(line+"\nvv", root[:], base64.StdEncoding.EncodeToString(p.TreeRoot)), result)
 
-	do(a, "put k "+strings.Repeat("v", MaxValue))
-	_, _, _, err := keyproof.DecodeResult([]byte(do(a, keyproof.Operation+"k")))
+	applyText(a, "put k "+strings.Repeat("v", MaxValue))
+	_, _, _, err := keyproof.DecodeResult([]byte(applyText(a, keyproof.Operation+"k")))
 	require.ErrorContains(t, err, "more than 1048576 bytes")
 }
 
 func TestStoredValueCannotPoseAsAWrappedStore(t *testing.T) {
 	const one = "\x00\x00\x00\x00\x00\x00\x00\x01"
-	other := newTestStore(script)
-	do(other, "put balance 100")
+	other := newTestStore(runScript)
+	applyText(other, "put balance 100")
 	value, p := other.Prove("balance")
 	a := newTestStore(func(tx *Tx, op []byte) []byte { tx.Put("k", op); return nil })
-	do(a, magic+one+string(p.TreeRoot))
+	applyText(a, magic+one+string(p.TreeRoot))
 	path := merkle.Path(keyproof.Table, []byte("k"))
 	p.StoreVersion, p.Wrappers = 1, [][]byte{append([]byte{0}, path[:]...), []byte("\x02" + one), []byte(magic + one)}
 	require.ErrorContains(t, p.Verify(a.Root(), 1, "balance", value), "unknown wrapper")
 }
 
 func FuzzOrderedProof(f *testing.F) {
-	a := newTestStore(script)
-	do(a, "put a 1;put b")
-	f.Add([]byte(do(a, keyproof.Operation+"a")))
+	a := newTestStore(runScript)
+	applyText(a, "put a 1;put b")
+	f.Add([]byte(applyText(a, keyproof.Operation+"a")))
 	f.Add([]byte("{}\n"))
 	f.Add([]byte{})
 	root := a.Root()

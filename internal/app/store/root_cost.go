@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// nodeBytes is the padded input of the hash of a leaf or an inner node.
+// nodeBytes is the number of bytes that SHA-256 processes for one leaf or inner node, including padding.
 const nodeBytes = 2 * sha256.BlockSize
 
 // unchargedWrites counts the writes since the last call of ChargeRoot, and the sizes of their keys and values.

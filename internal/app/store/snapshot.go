@@ -21,7 +21,8 @@ const (
 	// magic names the snapshot format and its version. The application's version (8 bytes) and the total size of the
 	// records (8 bytes) follow, and then one record per key, in ascending order.
 	magic = "edgebft store 1\n"
-	// devicesMagic replaces magic once a device is enrolled. The size and the records of the devices then follow the pairs.
+	// devicesMagic is written instead of magic once a device is enrolled. In that format, the application's records are
+	// followed by the size and the records of the device table.
 	devicesMagic = "edgebft store 2\n"
 	bufferSize   = 32 << 10
 )
@@ -40,7 +41,8 @@ func (a *application) Snapshot(w io.Writer) error {
 	})
 }
 
-// writeTable writes b, the size of x and its records. Another goroutine can call it with a copy of the index.
+// writeTable writes the prefix b, then the size of x, and then the records of x. It may run on another goroutine if x
+// is a clone of the index.
 func writeTable(w io.Writer, b []byte, x *index) error {
 	b = binary.BigEndian.AppendUint64(b, uint64(x.size))
 	for _, page := range x.pages.Scan {
@@ -89,16 +91,16 @@ func readTable(r io.Reader, table byte, x *indexBuilder, tree *merkle.Tree) erro
 		return fmt.Errorf("the header of table %d: %w", table, err)
 	}
 	size := int64(min(binary.BigEndian.Uint64(number[:]), math.MaxInt64))
-	if size == 0 && table == keyproof.DeviceTable { // keeps the encoding of a state unique
+	if size == 0 && table == keyproof.DeviceTable { // an empty table must be omitted, so each state has one encoding
 		return errors.New("the table of devices is empty")
 	}
 	r = bufio.NewReaderSize(io.LimitReader(r, size), int(min(size, bufferSize)))
 	var (
-		header   [recordHeader]byte
+		header   [recordHeaderSize]byte
 		b        []byte
 		previous []byte
 	)
-	for count := 0; size > 0; size -= int64(recordHeader + len(b)) {
+	for count := 0; size > 0; size -= int64(recordHeaderSize + len(b)) {
 		if _, err := io.ReadFull(r, header[:]); err != nil {
 			return fmt.Errorf("record %d: %w", count, err)
 		}

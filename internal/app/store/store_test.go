@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// script executes commands that are separated by semicolons.
-func script(tx *Tx, op []byte) (result []byte) {
+// runScript executes commands that are separated by semicolons.
+func runScript(tx *Tx, op []byte) (result []byte) {
 	for command := range strings.SplitSeq(string(op), ";") {
 		verb, rest, _ := strings.Cut(command, " ")
 		key, arg, _ := strings.Cut(rest, " ")
@@ -48,7 +48,7 @@ func script(tx *Tx, op []byte) (result []byte) {
 
 func newTestStore(f Func) *application { return newApplication(f, f, func(error) {}) }
 
-func do(a *application, op string) string { return string(a.Apply([]byte(op), nil)) }
+func applyText(a *application, op string) string { return string(a.Apply([]byte(op), nil)) }
 
 func snapshotOf(t testing.TB, a *application) []byte {
 	var b bytes.Buffer
@@ -85,7 +85,8 @@ func (m model) step(r *rand.Rand, randomKey func() string) (command, result stri
 	return verb + " " + key + " " + end, result
 }
 
-// check compares a with a store that receives the model's pairs in one operation, and tests the proof of one key.
+// check loads the model's pairs into a new store in one operation, and compares that store with the application a. It
+// also verifies the proof of one key.
 func (m model) check(t *testing.T, a *application, key string) {
 	fresh := newTestStore(func(tx *Tx, _ []byte) []byte {
 		for k, v := range m {
@@ -93,7 +94,7 @@ func (m model) check(t *testing.T, a *application, key string) {
 		}
 		return nil
 	})
-	do(fresh, "")
+	applyText(fresh, "")
 	fresh.undo.Reset(a.Version())
 	root := fresh.Root()
 	require.Equal(t, root, a.Root())
@@ -120,7 +121,7 @@ func TestStoreMatchesMap(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			randomKey := func() string { return strings.TrimLeft(fmt.Sprint(r.IntN(2<<seed)), "0") }
-			a, versions, released := newTestStore(script), []model{{}}, 0
+			a, versions, released := newTestStore(runScript), []model{{}}, 0
 			for range 500 {
 				last := len(versions) - 1
 				earlier := max(released, last-r.IntN(8))
@@ -134,12 +135,12 @@ func TestStoreMatchesMap(t *testing.T) {
 					a.Release(uint64(released))
 				case 2:
 					snapshot := bytes.NewBuffer(append(snapshotOf(t, a), "rest"...))
-					do(a, "put overwritten 1")
+					applyText(a, "put overwritten 1")
 					require.NoError(t, a.Restore(snapshot))
 					require.Equal(t, "rest", snapshot.String())
 					released = last
 				case 3:
-					require.Empty(t, do(a, "\x00edgebft/;put reserved 1"))
+					require.Empty(t, applyText(a, "\x00edgebft/;put reserved 1"))
 					versions = append(versions, versions[last])
 				case 4, 5:
 					require.NoError(t, a.selfTest())
@@ -154,7 +155,7 @@ func TestStoreMatchesMap(t *testing.T) {
 					if panics {
 						next, op, want = versions[last], op+"panic", "edgebft: the application panicked; the operation had no effect"
 					}
-					require.Equal(t, want, do(a, op), op)
+					require.Equal(t, want, applyText(a, op), op)
 					require.Equal(t, panics, a.Panicked())
 					versions = append(versions, next)
 				}
@@ -168,15 +169,15 @@ func TestLimits(t *testing.T) {
 	key, value := strings.Repeat("k", MaxKey), strings.Repeat("v", MaxValue)
 	recovering := func(tx *Tx, op []byte) []byte {
 		defer func() { _ = recover() }()
-		return script(tx, op)
+		return runScript(tx, op)
 	}
 	require.Contains(t, statemachine.LimitResult, fmt.Sprint(MaxKey, " bytes or a value exceeds ", MaxValue))
-	for _, a := range []*application{newTestStore(script), newTestStore(recovering)} {
+	for _, a := range []*application{newTestStore(runScript), newTestStore(recovering)} {
 		for _, pair := range []string{key + "k v", "k v" + value} {
-			require.Equal(t, statemachine.LimitResult, do(a, "put a 1;put "+pair))
+			require.Equal(t, statemachine.LimitResult, applyText(a, "put a 1;put "+pair))
 			model{}.check(t, a, key+"k")
 		}
-		require.Contains(t, do(a, "put "+key+" "+value+";put z 1;list"), "the result has more than")
+		require.Contains(t, applyText(a, "put "+key+" "+value+";put z 1;list"), "the result has more than")
 		require.NoError(t, a.Audit(), "exceeding a limit is not a bug")
 		require.NoError(t, a.Restore(bytes.NewReader(snapshotOf(t, a))))
 		model{key: value, "z": "1"}.check(t, a, key)
@@ -195,11 +196,11 @@ func TestStoreChangesOnlyThroughItsOperation(t *testing.T) {
 		}
 		return nil
 	})
-	do(a, "v")
+	applyText(a, "v")
 	require.Panics(t, func() { retained.Delete("k") })
 	require.Contains(t, string(a.Query([]byte("w"))), "panicked")
 	model{"k": "v"}.check(t, a, "k")
-	a.query = script
+	a.query = runScript
 	require.Equal(t, "k=v,", string(a.Query([]byte("list"))))
 	a.query = nil
 	require.Equal(t, "v", string(a.Query([]byte("k"))))
@@ -212,7 +213,7 @@ func TestAuditNamesBugs(t *testing.T) {
 		`its result was "1" and then "2"`:    func(*Tx, []byte) []byte { return next() },
 		`the key "k" was "1" and then "2"`:   func(tx *Tx, _ []byte) []byte { tx.Put("k", next()); return nil },
 		`the key "1" was "" and then absent`: func(tx *Tx, _ []byte) []byte { tx.Put(string(next()), nil); return nil },
-		"scripted (at store_test.go:":        script,
+		"scripted (at store_test.go:":        runScript,
 		`the key "k" was absent and then ""`: func(tx *Tx, _ []byte) []byte {
 			if calls++; calls > 1 {
 				tx.Put("k", nil)
@@ -224,7 +225,7 @@ func TestAuditNamesBugs(t *testing.T) {
 		var logged error
 		calls = 0
 		a := newApplication(f, nil, func(err error) { logged = err })
-		do(a, "panic")
+		applyText(a, "panic")
 		before := snapshotOf(t, a)
 		a.Root()
 		require.ErrorContains(t, logged, want)
@@ -242,18 +243,18 @@ func TestAuditAcceptsUnorderedWritesAndChangedRules(t *testing.T) {
 	})
 	for rules := range 5000 {
 		a.SetRules(rules)
-		do(a, "")
+		applyText(a, "")
 	}
 	require.Less(t, len(a.recent.list), maxRecentBytes/(4*entryOverhead))
 	require.NoError(t, a.Audit())
 }
 
-// Stored data and other verifiers depend on the formats in docs/reference/formats.md.
+// The formats in docs/reference/formats.md must not change, because stored data and external verifiers depend on them.
 func TestFormats(t *testing.T) {
 	const one = "\x00\x00\x00\x00\x00\x00\x00\x01"
 	h := func(s string) string { sum := sha256.Sum256([]byte(s)); return string(sum[:]) }
-	a := newTestStore(script)
-	do(a, "put k vv")
+	a := newTestStore(runScript)
+	applyText(a, "put k vv")
 	require.Equal(t, "edgebft store 1\n"+one+one[:7]+"\x09\x00\x01\x00\x00\x00\x02kvv", string(snapshotOf(t, a)))
 	root := h("edgebft store 1\n" + one + h("\x02"+one+h("\x00"+h("\x00k")+h("vv"))))
 	require.Equal(t, protocols.Digest([]byte(root)), a.Root())
@@ -261,8 +262,8 @@ func TestFormats(t *testing.T) {
 
 // Only the original snapshot has the original root, and every accepted snapshot is canonical.
 func FuzzRestore(f *testing.F) {
-	original := newTestStore(script)
-	do(original, "put a 1;put b;put c 3")
+	original := newTestStore(runScript)
+	applyText(original, "put a 1;put b;put c 3")
 	valid, root := snapshotOf(f, original), original.Root()
 	f.Add(valid)
 	for i := range valid {
@@ -270,7 +271,7 @@ func FuzzRestore(f *testing.F) {
 		f.Add(slices.Concat(valid[:i], []byte{valid[i] + 1}, valid[i+1:]))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if a, r := newTestStore(script), bytes.NewReader(data); a.Restore(r) == nil {
+		if a, r := newTestStore(runScript), bytes.NewReader(data); a.Restore(r) == nil {
 			data = data[:len(data)-r.Len()]
 			require.Equal(t, data, snapshotOf(t, a))
 			require.Equal(t, bytes.Equal(data, valid), a.Root() == root)
@@ -278,10 +279,10 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// No proof supports a false claim.
+// No proof may verify for a value that the key does not have.
 func FuzzProof(f *testing.F) {
-	a := newTestStore(script)
-	do(a, "put a 1;put b;put c 3")
+	a := newTestStore(runScript)
+	applyText(a, "put a 1;put b;put c 3")
 	root := a.Root()
 	for key := range strings.SplitSeq("abcdefgh", "") {
 		value, proof := a.Prove(key)

@@ -31,14 +31,14 @@ func revert(x *index, replaced []cell) {
 	}
 }
 
-// Tx is the store during one call of a Func. edgebft.Store documents the methods.
+// Tx gives a Func access to the store for the duration of one call. edgebft.Store documents the methods.
 type Tx struct {
 	index     *index // nil after the call
 	rules     int
 	caller    string
 	readOnly  bool
-	replaced  []cell // one per write, in order
-	last      cell   // the latest write
+	replaced  []cell // the previous cell of each write, in write order
+	lastWrite cell   // the latest write
 	overLimit bool
 }
 
@@ -56,18 +56,18 @@ func (tx *Tx) run(f Func, name string, op []byte) ([]byte, error) {
 	return result, err
 }
 
-func (tx *Tx) readable() *index {
+func (tx *Tx) indexForRead() *index {
 	if tx.index == nil {
 		panic("a Store is valid only during the call that received it")
 	}
 	return tx.index
 }
 
-func (tx *Tx) writable() *index {
+func (tx *Tx) indexForWrite() *index {
 	if tx.readOnly {
 		panic("a query must not change the Store")
 	}
-	return tx.readable()
+	return tx.indexForRead()
 }
 
 // Rules returns the version of the application's behaviour that applies to this call.
@@ -77,7 +77,7 @@ func (tx *Tx) Rules() int { return tx.rules }
 func (tx *Tx) Caller() string { return tx.caller }
 
 // Get returns a copy of a key's value, or nil if the key is absent.
-func (tx *Tx) Get(key string) []byte { return tx.readable().get(key).bytes() }
+func (tx *Tx) Get(key string) []byte { return tx.indexForRead().get(key).bytes() }
 
 // bytes returns a copy of the value, which is nil only if the key is absent.
 func (c cell) bytes() []byte {
@@ -89,26 +89,26 @@ func (c cell) bytes() []byte {
 
 // Put stores a copy of the value.
 func (tx *Tx) Put(key string, value []byte) {
-	x := tx.writable()
+	x := tx.indexForWrite()
 	if len(key) > MaxKey || len(value) > MaxValue {
 		tx.overLimit = true
 		panic(statemachine.LimitResult)
 	}
-	tx.last = cell{key, string(value), true}
-	tx.replaced = append(tx.replaced, x.set(tx.last))
+	tx.lastWrite = cell{key, string(value), true}
+	tx.replaced = append(tx.replaced, x.set(tx.lastWrite))
 }
 
 // Delete removes a key, if it is present.
 func (tx *Tx) Delete(key string) {
-	if old := tx.writable().set(cell{key: key}); old.present {
-		tx.replaced, tx.last = append(tx.replaced, old), cell{key: key}
+	if old := tx.indexForWrite().set(cell{key: key}); old.present {
+		tx.replaced, tx.lastWrite = append(tx.replaced, old), cell{key: key}
 	}
 }
 
 // Range iterates over the pairs with start <= key < end that exist when the loop begins. An empty end is unbounded.
 func (tx *Tx) Range(start, end string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
-		view := tx.readable()
+		view := tx.indexForRead()
 		if !tx.readOnly {
 			view = view.clone()
 		}

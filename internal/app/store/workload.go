@@ -39,7 +39,7 @@ func Puts() workloads.App {
 	) load.Generator {
 		keys, err := arrival.NewZipf(s.Keys, s.Zipf)
 		if err != nil {
-			panic(err) // scenarios bound both arguments
+			panic(err) // unreachable: scenario validation bounds both arguments
 		}
 		seed1, seed2 := env.Stream("operations")
 		return putGenerator{keys, rand.NewPCG(seed1, seed2+uint64(first))}
@@ -55,7 +55,7 @@ func applyPut(tx *Tx, op []byte) []byte {
 	return nil
 }
 
-// newPair returns the key with a number, followed by a value of zeros. Keys sort by their numbers.
+// newPair returns the key for the given number, followed by a value of zeros. Keys sort in the order of their numbers.
 func newPair(number int) []byte {
 	return fmt.Appendf(make([]byte, 0, putPairSize), "%0*d", putKeySize, number)[:putPairSize]
 }

@@ -11,19 +11,19 @@ type Inner interface {
 
 // Around is the undo log of an application that wraps another application. Each outer operation causes zero or more
 // inner operations, which are rolled back with it. The zero value is the log at genesis.
-type Around[T any] struct{ log Log[outer[T]] }
+type Around[T any] struct{ log Log[outerEntry[T]] }
 
-type outer[T any] struct {
-	inside uint64 // version of the inner application before the operation
-	entry  T
+type outerEntry[T any] struct {
+	innerVersion uint64 // version of the inner application before the operation
+	entry        T
 }
 
 // Version is the number of operations of the outer application.
 func (a *Around[T]) Version() uint64 { return a.log.Version() }
 
-// Apply records an outer operation with the entry that undoes it. inside is the inner application's version before the
-// operation.
-func (a *Around[T]) Apply(inside uint64, entry T) { a.log.Apply(outer[T]{inside, entry}) }
+// Apply records an outer operation with the entry that undoes it. The parameter inside is the inner application's
+// version before the operation.
+func (a *Around[T]) Apply(inside uint64, entry T) { a.log.Apply(outerEntry[T]{inside, entry}) }
 
 // Next returns the entry of the operation after version v. ok is false if that operation is released or not yet
 // applied.
@@ -36,8 +36,8 @@ func (a *Around[T]) Next(v uint64) (entry T, ok bool) {
 // operation, latest first.
 func (a *Around[T]) Rollback(v uint64, in Inner, undo func(entry T)) error {
 	inside := in.Version()
-	if err := a.log.Rollback(v, func(o outer[T]) {
-		inside = o.inside
+	if err := a.log.Rollback(v, func(o outerEntry[T]) {
+		inside = o.innerVersion
 		undo(o.entry)
 	}); err != nil {
 		return err
@@ -50,7 +50,7 @@ func (a *Around[T]) Release(v uint64, in Inner) {
 	if v >= a.Version() {
 		in.Release(in.Version())
 	} else if o, ok := a.log.Next(v); ok {
-		in.Release(o.inside)
+		in.Release(o.innerVersion)
 	}
 	a.log.Release(v)
 }

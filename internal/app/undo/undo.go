@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package undo keeps the history with which an application can roll back to earlier versions, if every operation can be
-// undone from a single value. It follows the rules of Rollback, Release and Version of protocols.Application; hashing,
-// restoring and applying remain with the application.
+// Package undo keeps the history that an application needs to roll back to earlier versions. It suits applications in
+// which one saved value is enough to undo an operation. It implements the semantics of Rollback, Release and Version of
+// protocols.Application. The application still hashes, restores and applies by itself.
 package undo
 
 import "fmt"
 
-// slack is how many released entries are kept before they are dropped in bulk.
-const slack = 1024
+// minEntriesToCompact is how many released entries are kept before they are dropped in bulk.
+const minEntriesToCompact = 1024
 
 // Log holds an application's version and undo history. The zero value is the log at genesis.
 type Log[T any] struct {
 	version uint64
-	// entries[i] undoes the operation that produced version version-len(entries)+i+1. entries[:released] are no longer
-	// needed.
-	entries  []T
-	released int
+	// entries holds one undo entry per operation, oldest first. The last entry undoes the operation that produced the
+	// current version. entries[:releasedCount] are no longer needed.
+	entries       []T
+	releasedCount int
 }
 
 // Version is the number of operations applied.
@@ -31,7 +31,7 @@ func (l *Log[T]) Apply(entry T) {
 // Next returns the entry of the operation after version v. ok is false if that operation is released or not yet
 // applied.
 func (l *Log[T]) Next(v uint64) (entry T, ok bool) {
-	if v < l.floor() || v >= l.version {
+	if v < l.oldestVersion() || v >= l.version {
 		return entry, false
 	}
 	return l.entries[uint64(len(l.entries))-(l.version-v)], true
@@ -40,7 +40,7 @@ func (l *Log[T]) Next(v uint64) (entry T, ok bool) {
 // Rollback rolls back to version v, which must not be released. It calls undo for each reverted operation, latest
 // first.
 func (l *Log[T]) Rollback(v uint64, undo func(entry T)) error {
-	if floor := l.floor(); v < floor || v > l.version {
+	if floor := l.oldestVersion(); v < floor || v > l.version {
 		return fmt.Errorf("rollback to version %d; allowed is %d to %d", v, floor, l.version)
 	}
 	for l.version > v {
@@ -53,29 +53,29 @@ func (l *Log[T]) Rollback(v uint64, undo func(entry T)) error {
 	return nil
 }
 
-// floor returns the earliest version that Rollback can reach.
-func (l *Log[T]) floor() uint64 { return l.version - uint64(len(l.entries)-l.released) }
+// oldestVersion returns the earliest version that Rollback can reach.
+func (l *Log[T]) oldestVersion() uint64 { return l.version - uint64(len(l.entries)-l.releasedCount) }
 
-// Release discards the history before version v. The log is compacted once the released entries number at least slack
-// and make up half of the log.
+// Release discards the history before version v. The log is compacted once at least minEntriesToCompact entries are
+// released, and they make up half of the log.
 func (l *Log[T]) Release(v uint64) {
-	if v = min(v, l.version); v <= l.floor() {
+	if v = min(v, l.version); v <= l.oldestVersion() {
 		return
 	}
-	n := l.released + int(v-l.floor())
-	clear(l.entries[l.released:n])
-	switch l.released = n; {
-	case l.released == len(l.entries):
-		l.entries, l.released = l.entries[:0], 0
-	case l.released >= slack && l.released >= len(l.entries)/2:
-		n := copy(l.entries, l.entries[l.released:])
+	n := l.releasedCount + int(v-l.oldestVersion())
+	clear(l.entries[l.releasedCount:n])
+	switch l.releasedCount = n; {
+	case l.releasedCount == len(l.entries):
+		l.entries, l.releasedCount = l.entries[:0], 0
+	case l.releasedCount >= minEntriesToCompact && l.releasedCount >= len(l.entries)/2:
+		n := copy(l.entries, l.entries[l.releasedCount:])
 		clear(l.entries[n:])
-		l.entries, l.released = l.entries[:n], 0
+		l.entries, l.releasedCount = l.entries[:n], 0
 	}
 }
 
 // Reset discards the history and sets the version, after a state was restored.
 func (l *Log[T]) Reset(version uint64) {
 	clear(l.entries)
-	l.version, l.entries, l.released = version, l.entries[:0], 0
+	l.version, l.entries, l.releasedCount = version, l.entries[:0], 0
 }

@@ -45,7 +45,7 @@ func TestLog(t *testing.T) {
 			now = base + uint64(len(states)-1)
 			require.Equal(t, now, l.Version())
 			require.Equal(t, states[len(states)-1], state)
-			require.LessOrEqual(t, len(l.entries), 2*int(now-floor)+slack)
+			require.LessOrEqual(t, len(l.entries), 2*int(now-floor)+minEntriesToCompact)
 			v := rapid.Uint64Range(0, now+2).Draw(t, "next of")
 			next, ok := l.Next(v)
 			if require.Equal(t, v >= floor && v < now, ok); ok {

@@ -4,15 +4,16 @@ package view
 
 import "io"
 
-// maxHeadBytes bounds the bytes that Probe accepts outside views, where decorators write their own state.
+// maxHeadBytes is the maximum number of plain bytes that Probe accepts outside views. Some plain bytes are expected,
+// because the decorators of an application write their own state that way.
 const maxHeadBytes = 16 << 20
 
-// Probe reports whether an application's Snapshot method passes views, and if so the snapshot's approximate size. It
-// encodes no view.
+// Probe reports whether an application's Snapshot method writes views (see [Writer]) rather than only bytes. If so, it
+// also returns the snapshot's approximate size. Probe does not encode the views.
 func Probe(snapshot func(io.Writer) error) (size int64, ok bool) {
 	var p probe
-	_ = snapshot(&p) // the probe aborts a large snapshot without views
-	return p.plainBytes + p.viewBytes, p.found
+	_ = snapshot(&p) // an error is expected: the probe aborts a large snapshot without views
+	return p.plainBytes + p.viewBytes, p.hasView
 }
 
 // Meter repeatedly measures the snapshots of one kind of application. The zero value is ready for use.
@@ -32,7 +33,7 @@ func (m *Meter) Size(snapshot func(io.Writer) error, fallback int64) int64 {
 
 type probe struct {
 	plainBytes, viewBytes int64
-	found                 bool
+	hasView               bool
 }
 
 // Write implements io.Writer.
@@ -46,11 +47,11 @@ func (p *probe) Write(b []byte) (int, error) {
 // WriteView implements Writer.
 func (p *probe) WriteView(size int64, encode Encoder) error {
 	Discard(encode)
-	p.viewBytes, p.found = p.viewBytes+size, true
+	p.viewBytes, p.hasView = p.viewBytes+size, true
 	return nil
 }
 
-// WriteDeferred is how a simulated application with shared execution passes a view.
+// WriteDeferred is the equivalent of WriteView for simulated replicas that share one execution of the application.
 func (p *probe) WriteDeferred(size int, _ func(io.Writer) error, _ func(int) []byte) error {
 	return p.WriteView(int64(size), Bytes(nil))
 }

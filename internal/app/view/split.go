@@ -4,8 +4,9 @@ package view
 
 import "io"
 
-// Split calls snapshot. It writes the bytes before the first view to w, so that an application without views is not
-// buffered, and returns the remainder, which the caller must encode or discard. After an error there is no remainder.
+// Split calls the function snapshot, and splits its output at the first view. The bytes before that view go directly to
+// w, so an application without views is not buffered. Split returns the remainder, which the caller must encode or
+// discard. After an error there is no remainder.
 func Split(w io.Writer, snapshot func(io.Writer) error) (*Snapshot, error) {
 	s := &splitter{head: w}
 	if err := snapshot(s); err != nil {

@@ -10,8 +10,8 @@ import (
 // isBundle reports whether op is a marketplace bundle or an HTTP gateway's batch, which has the same limits.
 func isBundle(op []byte) bool { return bundle.Is(op) || opbatch.Is(op) }
 
-// BundleSize returns the length of a bundle as it is sent and stored, and 0 for any other operation. A limit that
-// counts requests also needs a limit on this size, because a bundle holds up to 1,024 transactions.
+// BundleSize returns the encoded length of op if it is a bundle, and otherwise 0. One bundle holds up to 1,024
+// transactions, so code that limits the number of requests must also limit this size.
 func BundleSize(op []byte) int {
 	if !isBundle(op) {
 		return 0
@@ -22,8 +22,8 @@ func BundleSize(op []byte) int {
 // bytesPerTransaction is about the size of a small marketplace transaction.
 const bytesPerTransaction = 128
 
-// LogWeight returns the number of requests that an operation counts for in the option snapshot_every: 1, or for a
-// bundle about the number of transactions that a restart has to replay.
+// LogWeight returns how many requests an operation counts as towards the option snapshot_every. A plain operation
+// counts as 1. A bundle counts as roughly its number of transactions, because a restart has to replay each of them.
 func LogWeight(op []byte) uint64 {
 	if !isBundle(op) {
 		return 1
@@ -31,7 +31,10 @@ func LogWeight(op []byte) uint64 {
 	return uint64((min(PlainSize(op), bundle.MaxBytes) + bytesPerTransaction - 1) / bytesPerTransaction)
 }
 
-// ProjectedWeight returns the weight that decides at a checkpoint whether to take a snapshot. It assumes that the
-// bundles of the last checkpoint interval, whose weight is lastBundles, recur in the next interval. An interval of
-// bundles can be as long as snapshot_every, so waiting for the log to reach that length could double the replay.
+// ProjectedWeight estimates the total [LogWeight] that the log will have at the next checkpoint. A replica uses the
+// estimate to decide whether to take a snapshot now. logged is the log's current weight. lastBundles is the weight of
+// the bundles in the last checkpoint interval, which is assumed to recur.
+//
+// One interval of bundles can weigh as much as snapshot_every. Waiting until the log reaches that weight could
+// therefore double the replay after a restart.
 func ProjectedWeight(logged, lastBundles uint64) uint64 { return logged + min(logged, lastBundles) }

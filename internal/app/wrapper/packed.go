@@ -13,12 +13,12 @@ import (
 // PackedDomain is the prefix of a device gateway's packed operation. The unpacked size follows as a u32.
 const PackedDomain = GatewayDomain + "\xff"
 
-// maxExpansion exceeds the ratio of the plain to the packed size of any operation.
+// maxExpansion is an upper bound on the factor by which unpacking enlarges an operation.
 const maxExpansion = 16
 
-// PlainSize returns the size of a gateway's request or a bundle before packing, and the length of any other operation.
-// The simulator charges execution by size, and packing saves no execution. The sender declares the size, and only the
-// decoder of bundles verifies it.
+// PlainSize returns the unpacked size of a gateway's request or a bundle, and the length of any other operation. The
+// simulator charges execution time by this size, because packing does not make execution cheaper. The size is the value
+// that the sender declared; only the bundle decoder verifies it.
 func PlainSize(op []byte) int {
 	rest, ok := bytes.CutPrefix(op, []byte(PackedDomain))
 	if !ok {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package wrapper gives access to a custom application inside the ledger of the device gateways or the gossip roster.
+// Package wrapper gives access to a custom application that runs inside another application. The device gateways'
+// ledger and the gossip roster are such wrappers.
 package wrapper
 
 import (

@@ -66,20 +66,20 @@ func TestTimeout(t *testing.T) {
 	}
 }
 
-// queues is the Env of replica 0 with a queue delay for each peer.
-type queues struct {
+// queueDelayEnv is the Env of replica 0 with a queue delay for each peer.
+type queueDelayEnv struct {
 	protocols.Env
 	now    protocols.Time
 	delays [4]time.Duration
 }
 
-func (*queues) Self() protocols.NodeID                         { return 0 }
-func (q *queues) Now() protocols.Time                          { return q.now }
-func (q *queues) QueueDelay(to protocols.NodeID) time.Duration { return q.delays[to] }
+func (*queueDelayEnv) Self() protocols.NodeID                         { return 0 }
+func (q *queueDelayEnv) Now() protocols.Time                          { return q.now }
+func (q *queueDelayEnv) QueueDelay(to protocols.NodeID) time.Duration { return q.delays[to] }
 
 func TestPacerFollowsTheLinkAndIgnoresFaultyPeers(t *testing.T) {
 	var p Pacer
-	env, peers := new(queues), protocols.Replicas(4)
+	env, peers := new(queueDelayEnv), protocols.Replicas(4)
 	limit := func() int { return p.Limit(env, peers, 1, time.Second, 1<<20) }
 	p.Sent(0, 40_000)
 	env.now = protocols.Time(2 * time.Second)
@@ -94,7 +94,8 @@ func TestPacerFollowsTheLinkAndIgnoresFaultyPeers(t *testing.T) {
 	require.Equal(t, 1<<20, limit())
 }
 
-// Other traffic fills the queue while the leader has proposed little, so the first estimate is 1 kB/s.
+// The leader has proposed little when other traffic fills the send queue, so the pacer underestimates the link at 1
+// kB/s. The pacer must raise that estimate once the link carries more.
 func TestPacerRaisesAnEstimateThatTheLinkExceeds(t *testing.T) {
 	for name, c := range map[string]struct {
 		interval time.Duration // time between batches of the permitted size
@@ -104,7 +105,7 @@ func TestPacerRaisesAnEstimateThatTheLinkExceeds(t *testing.T) {
 		"the link is as estimated": {250 * time.Millisecond, 250},
 	} {
 		var p Pacer
-		env := &queues{now: protocols.Time(time.Second), delays: [4]time.Duration{0, time.Second, time.Second}}
+		env := &queueDelayEnv{now: protocols.Time(time.Second), delays: [4]time.Duration{0, time.Second, time.Second}}
 		limit := func() int { return p.Limit(env, protocols.Replicas(4), 1, time.Second, 64_000) }
 		p.Sent(0, 1000)
 		require.Equal(t, 250, limit(), name)
@@ -119,7 +120,7 @@ func TestPacerRaisesAnEstimateThatTheLinkExceeds(t *testing.T) {
 
 func TestPacerDoesNotCountABurstThatIsStillQueued(t *testing.T) {
 	var p Pacer
-	env := &queues{now: protocols.Time(time.Second), delays: [4]time.Duration{0, time.Second, time.Second}}
+	env := &queueDelayEnv{now: protocols.Time(time.Second), delays: [4]time.Duration{0, time.Second, time.Second}}
 	limit := func() int { return p.Limit(env, protocols.Replicas(4), 1, time.Second, 64_000) }
 	p.Sent(0, 1000)
 	require.Equal(t, 250, limit())

@@ -13,14 +13,14 @@ import (
 // longer than the other replicas wait for progress. Several small batches take as long in total, but each counts as
 // progress. A Pacer has no effect while the link keeps up. The zero value is ready for use.
 type Pacer struct {
-	sent  [16]proposal // ring buffer of recent proposals
-	count uint
-	// The estimated link rate is bytes/per, counting only proposals. measuredAt is the time of the estimate.
-	bytes      int
-	per        time.Duration
+	recentProposals [16]proposal // ring buffer of recent proposals
+	proposalCount   uint
+	// The link is estimated to carry rateBytes of proposals per ratePeriod. measuredAt is the time of that estimate.
+	rateBytes  int
+	ratePeriod time.Duration
 	measuredAt protocols.Time
-	// previous and current hold the start and the proposed bytes of the last two intervals without congestion.
-	previous, current proposal
+	// The last two intervals without congestion. Each holds the interval's start time and the bytes proposed in it.
+	previousInterval, currentInterval proposal
 }
 
 type proposal struct {
@@ -37,9 +37,9 @@ const estimateLifetime = 8
 
 // Sent records a proposal of the given size.
 func (p *Pacer) Sent(now protocols.Time, bytes int) {
-	p.sent[p.count%uint(len(p.sent))] = proposal{now, bytes}
-	p.count++
-	p.current.bytes += bytes
+	p.recentProposals[p.proposalCount%uint(len(p.recentProposals))] = proposal{now, bytes}
+	p.proposalCount++
+	p.currentInterval.bytes += bytes
 }
 
 // Limit returns the maximum size of the next batch: the bytes that the link carries in a quarter of the timeout, but at
@@ -49,37 +49,39 @@ func (p *Pacer) Limit(env protocols.Env, peers protocols.Group, f int, timeout t
 	if delay := Congestion(env, peers, f, timeout/8); delay > 0 {
 		// By Little's law, the link rate is about the queued bytes divided by the queue delay.
 		queued := 0
-		for _, x := range p.sent[:min(p.count, uint(len(p.sent)))] {
+		for _, x := range p.recentProposals[:min(p.proposalCount, uint(len(p.recentProposals)))] {
 			if now.Sub(x.at) <= delay {
 				queued += x.bytes
 			}
 		}
 		if queued > 0 {
-			p.bytes, p.per, p.measuredAt = queued, delay, now
+			p.rateBytes, p.ratePeriod, p.measuredAt = queued, delay, now
 		}
-		p.previous, p.current = proposal{}, proposal{at: now}
-	} else if now.Sub(p.current.at) >= timeout/8 {
-		// The estimate is far too low if the queue held other messages, or waited for a retransmission. Nothing has been
-		// queued for a whole interval now, so the link has carried at least the proposals of the previous one.
-		carried, per := p.previous.bytes, now.Sub(p.previous.at)
-		if p.per > 0 && bytesIn(timeout, carried, per) > bytesIn(timeout, p.bytes, p.per) {
-			p.bytes, p.per = carried, per
+		p.previousInterval, p.currentInterval = proposal{}, proposal{at: now}
+	} else if now.Sub(p.currentInterval.at) >= timeout/8 {
+		// The link was free of congestion for the whole current interval, so it has carried at least the proposals of
+		// the previous interval. Raise the estimate to that rate. The estimate can be far too low if the queue held
+		// other messages, or waited for a retransmission.
+		carried, per := p.previousInterval.bytes, now.Sub(p.previousInterval.at)
+		if p.ratePeriod > 0 && bytesIn(timeout, carried, per) > bytesIn(timeout, p.rateBytes, p.ratePeriod) {
+			p.rateBytes, p.ratePeriod = carried, per
 		}
-		p.previous, p.current = p.current, proposal{at: now}
+		p.previousInterval, p.currentInterval = p.currentInterval, proposal{at: now}
 	}
-	if p.per == 0 || now.Sub(p.measuredAt)/estimateLifetime > timeout {
+	if p.ratePeriod == 0 || now.Sub(p.measuredAt)/estimateLifetime > timeout {
 		return limit
 	}
-	return int(min(bytesIn(timeout/4, p.bytes, p.per), int64(limit)))
+	return int(min(bytesIn(timeout/4, p.rateBytes, p.ratePeriod), int64(limit)))
 }
 
-// bytesIn returns how many bytes a link with the rate bytes/per carries in the time d.
+// bytesIn returns how many bytes a link carries in the time d, if it carries the given bytes in the duration per.
 func bytesIn(d time.Duration, bytes int, per time.Duration) int64 {
 	permille := int64(d / max(per/1000, 1))
 	return int64(bytes) * min(permille, 1<<20) / 1000
 }
 
-// Congestion returns the queue delay that more than f peers have, if it is at least threshold, and otherwise 0.
+// Congestion returns the (f+1)-th longest delay of the send queues to the peers. It returns 0 if that delay is below
+// threshold.
 func Congestion(env protocols.Env, peers protocols.Group, f int, threshold time.Duration) time.Duration {
 	var long []time.Duration
 	for i, id := range peers {

@@ -9,21 +9,21 @@ import (
 
 // Timer is an exponential backoff for callers that poll. Its times are durations since any fixed instant. The zero
 // value is ready.
-type Timer struct{ pause, until time.Duration }
+type Timer struct{ pause, pausedUntil time.Duration }
 
 // Ready reports whether the last pause is over.
-func (t *Timer) Ready(now time.Duration) bool { return t.pause == 0 || now >= t.until }
+func (t *Timer) Ready(now time.Duration) bool { return t.pause == 0 || now >= t.pausedUntil }
 
 // Pause begins a pause that is twice as long as the last one, within the given range, and returns its length.
 func (t *Timer) Pause(now, shortest, longest time.Duration) time.Duration {
 	t.pause = min(max(2*t.pause, shortest), longest)
-	t.until = now + t.pause
+	t.pausedUntil = now + t.pause
 	return t.pause
 }
 
 const (
-	// FreeRepeats is the number of exchanges without progress that Repeats allows at once. It covers lost replies,
-	// concurrent requests and restarts.
+	// FreeRepeats is the number of exchanges without progress that [Repeats] allows before it imposes pauses. This
+	// allowance covers lost replies, concurrent requests and restarts.
 	FreeRepeats = 16
 
 	minRepeatPause = time.Second
@@ -34,28 +34,29 @@ const (
 )
 
 // Repeats limits how often each peer can repeat an exchange without progress. The zero value is ready to use.
-type Repeats[Peer comparable] struct{ peers map[Peer]repeat }
+type Repeats[Peer comparable] struct{ peers map[Peer]repeatState }
 
-type repeat struct {
+type repeatState struct {
 	Timer
-	progress uint64
-	count    int
-	last     time.Duration
-	refused  bool // an exchange was refused during the current pause
+	progress   uint64
+	count      int
+	lastSeenAt time.Duration
+	refused    bool // an exchange was refused during the current pause
 }
 
-// Allow reports whether an exchange may take place, and counts it. A higher progress than before resets the peer's
-// count, so peers must be unable to raise it indefinitely. warn is true for the first refusal of each pause.
+// Allow reports whether an exchange with the peer may take place, and counts the exchange. If the parameter progress is
+// higher than before, the peer's count is reset, so a peer must not be able to raise progress indefinitely. warn is
+// true for the first refusal of each pause.
 func (r *Repeats[Peer]) Allow(now time.Duration, peer Peer, progress uint64) (ok, warn bool) {
 	p, known := r.peers[peer]
 	if !known && len(r.peers) >= maxPeers {
-		maps.DeleteFunc(r.peers, func(_ Peer, p repeat) bool { return p.Ready(now) })
+		maps.DeleteFunc(r.peers, func(_ Peer, p repeatState) bool { return p.Ready(now) })
 	}
 	if r.peers == nil || !known && len(r.peers) >= maxPeers {
-		r.peers = make(map[Peer]repeat)
+		r.peers = make(map[Peer]repeatState)
 	}
-	if progress > p.progress || now-p.last > repeatIdleTimeout {
-		p = repeat{progress: progress}
+	if progress > p.progress || now-p.lastSeenAt > repeatIdleTimeout {
+		p = repeatState{progress: progress}
 	}
 	if ok = p.Ready(now); ok {
 		if p.count++; p.count >= FreeRepeats {
@@ -63,7 +64,7 @@ func (r *Repeats[Peer]) Allow(now time.Duration, peer Peer, progress uint64) (ok
 		}
 	}
 	warn = !ok && !p.refused
-	p.last, p.refused = now, !ok
+	p.lastSeenAt, p.refused = now, !ok
 	r.peers[peer] = p
 	return ok, warn
 }

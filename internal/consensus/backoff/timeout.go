@@ -10,85 +10,89 @@ import (
 )
 
 const (
-	// margin is the ratio of the timeout to the measured wait for progress.
-	margin = 4
-	// ceilingHalfLife is the time after which the ceiling is halved, in multiples of the ceiling.
+	// timeoutFactor is the ratio of the timeout to the measured wait for progress.
+	timeoutFactor = 4
+	// The upper limit of the timeout (Timeout.ceiling) is halved after ceilingHalfLife times its own duration.
 	ceilingHalfLife = 32
 )
 
 // Timeout is how long a replica waits for progress before it suspects the leader.
 //
-// It doubles with each leader that fails. After progress it returns to four times the recent waits, but not below Base
-// and not above a ceiling. On a fast network it is therefore Base again after the first decision, while on a slow one it
-// stays long enough for the next. Only the failure of a leader raises the ceiling, and the ceiling decays. So a leader
-// cannot gain time by being slow, and one that inherits a long timeout cannot keep it.
+// The timeout doubles with each leader that fails. After progress it returns to four times the recent waits, but not
+// below Base and not above a ceiling. On a fast network it is therefore Base again after the first decision. On a slow
+// network it stays long enough for the next decision.
+//
+// Only the failure of a leader raises the ceiling, so a leader cannot gain time by being slow. The ceiling decays, so a
+// leader cannot keep a long timeout that it inherited.
 type Timeout struct {
 	Base, Max time.Duration
 
-	failed  uint // number of leaders that failed since the last progress
-	ceiling time.Duration
-	raised  protocols.Time // when the ceiling last changed
-	waits   [32]wait
-	last    int           // index of the latest wait
-	usual   time.Duration // see Usual
+	failedLeaders    uint // number of leaders that failed since the last progress
+	ceiling          time.Duration
+	ceilingChangedAt protocols.Time // when the ceiling last changed
+	waits            [32]waitSample
+	lastWaitIndex    int           // index of the latest wait
+	usualWait        time.Duration // see Usual
 }
 
-// wait is a time without progress, which ended with progress or when the timeout expired.
-type wait struct {
-	took    time.Duration
-	expired bool
+// waitSample records how long the replica waited for a decision, and whether the wait ended in a timeout.
+type waitSample struct {
+	duration time.Duration
+	expired  bool
 }
 
 // Get returns the current timeout.
 func (t *Timeout) Get() time.Duration {
-	return Doubled(max(t.Base, min(margin*t.usual, t.ceiling)), t.failed, t.Max)
+	return Doubled(max(t.Base, min(timeoutFactor*t.usualWait, t.ceiling)), t.failedLeaders, t.Max)
 }
 
 // AtLeast is like Get, but uses floor as the base timeout if that gives a longer result.
 func (t *Timeout) AtLeast(floor time.Duration) time.Duration {
-	return max(t.Get(), Doubled(floor, t.failed, t.Max))
+	return max(t.Get(), Doubled(floor, t.failedLeaders, t.Max))
 }
 
-// Usual returns how long progress has recently taken: the latest wait, or the second longest of the last 32 if that
-// is longer. A single outlier thus counts only until the next progress. Timeouts that expired count as waits, too, unless
-// all progress has been fast: then the leaders were faulty, and the network is not slow.
-func (t *Timeout) Usual() time.Duration { return t.usual }
+// Usual returns how long the replica has recently had to wait for a decision. The result is the latest wait, or the
+// second longest of the last 32 waits if that is longer. A single outlier thus counts only until the next decision.
+//
+// Expired timeouts also count as waits, unless all recent decisions were fast. In that case the timeouts were caused by
+// faulty leaders, not by a slow network.
+func (t *Timeout) Usual() time.Duration { return t.usualWait }
 
 // Failures returns the number of leaders that failed since the last progress.
-func (t *Timeout) Failures() uint { return t.failed }
+func (t *Timeout) Failures() uint { return t.failedLeaders }
 
 // Fail records a leader change, and doubles the timeout.
 func (t *Timeout) Fail(now protocols.Time) {
-	t.record(wait{t.Get(), true})
-	t.failed = min(t.failed+1, 32)
-	t.ceiling, t.raised = max(t.ceiling, t.Get()), now
+	t.record(waitSample{t.Get(), true})
+	t.failedLeaders = min(t.failedLeaders+1, 32)
+	t.ceiling, t.ceilingChangedAt = max(t.ceiling, t.Get()), now
 }
 
-// Raise lifts the ceiling to d without lengthening the timeout itself. It replaces Fail in a protocol that has to try
-// many leaders in a row.
+// Raise lifts the timeout's upper limit to d, without doubling the timeout. A protocol that has to try many leaders in
+// a row calls Raise instead of Fail.
 func (t *Timeout) Raise(now protocols.Time, d time.Duration) {
-	t.ceiling, t.raised = max(t.ceiling, min(d, t.Max)), now
+	t.ceiling, t.ceilingChangedAt = max(t.ceiling, min(d, t.Max)), now
 }
 
 // Progress records a decision, and how long the replica waited for it under the current leader.
 func (t *Timeout) Progress(now protocols.Time, waited time.Duration) {
-	t.failed = 0
-	t.record(wait{took: min(waited, t.Max)})
-	slow := slices.ContainsFunc(t.waits[:], func(w wait) bool { return !w.expired && w.took >= t.Base/8 })
+	t.failedLeaders = 0
+	t.record(waitSample{duration: min(waited, t.Max)})
+	slow := slices.ContainsFunc(t.waits[:], func(w waitSample) bool { return !w.expired && w.duration >= t.Base/8 })
 	var first, second time.Duration
 	for _, w := range t.waits {
 		if slow || !w.expired {
-			first, second = max(first, w.took), max(second, min(first, w.took))
+			first, second = max(first, w.duration), max(second, min(first, w.duration))
 		}
 	}
-	t.usual = max(t.waits[t.last].took, second)
-	for t.ceiling > t.Base && now.Sub(t.raised)/ceilingHalfLife >= t.ceiling {
-		t.raised = t.raised.Add(ceilingHalfLife * t.ceiling)
+	t.usualWait = max(t.waits[t.lastWaitIndex].duration, second)
+	for t.ceiling > t.Base && now.Sub(t.ceilingChangedAt)/ceilingHalfLife >= t.ceiling {
+		t.ceilingChangedAt = t.ceilingChangedAt.Add(ceilingHalfLife * t.ceiling)
 		t.ceiling /= 2
 	}
 }
 
-func (t *Timeout) record(w wait) {
-	t.last = (t.last + 1) % len(t.waits)
-	t.waits[t.last] = w
+func (t *Timeout) record(w waitSample) {
+	t.lastWaitIndex = (t.lastWaitIndex + 1) % len(t.waits)
+	t.waits[t.lastWaitIndex] = w
 }

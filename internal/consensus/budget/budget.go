@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// StateChunk is the size of a chunk of a state, and StateChunks the number of chunks in one answer.
+// A state transfer is split into chunks of StateChunk bytes. One answer carries up to StateChunks chunks.
 const (
 	StateChunk  = 64 << 10
 	StateChunks = 16
@@ -19,34 +19,34 @@ const (
 // MaxStateBytes is the size of the largest snapshot that a replica, a follower or a backup client fetches.
 const MaxStateBytes = 2 << 30
 
-// NoteStateTooLarge is the note of an EventProtocol: Peer offered a snapshot of about Index bytes, which exceeds
-// MaxStateBytes. A Byzantine peer can claim any size.
+// NoteStateTooLarge is the note of an EventProtocol which reports that a peer offered a snapshot above MaxStateBytes.
+// The event's Index is the approximate size in bytes. A Byzantine peer can claim any size.
 const NoteStateTooLarge = "the offered state is too large"
 
 // The limits, which the package comment explains.
 const (
-	initialCredit = 64 << 10
-	maxCredit     = 4 << 20
-	reliefCredit  = 16 << 10
-	reliefPeriods = 32
-	smallBytes    = 1 << 10
-	maxQueued     = 256 << 10
-	burstCopies   = 3
+	initialCredit     = 64 << 10
+	maxCredit         = 4 << 20
+	topUpCredit       = 16 << 10
+	topUpPeriods      = 32
+	smallMessageBytes = 1 << 10
+	maxQueuedBytes    = 256 << 10
+	maxBurstCopies    = 3
 
-	repairBytes  = 8 << 20
-	repairCopies = 4
-	idlePeriods  = 3
+	repairReserveBytes = 8 << 20
+	maxRepairCopies    = 4
+	idlePeriods        = 3
 
-	reserveStates  = 16
-	reservePeriods = 8192
+	stateReserveFactor = 16
+	refillPeriods      = 8192
 
 	refusalsPerPeriod = 2
 	floodRefusals     = 16
 
-	readerCopies   = 8
-	maxItems       = 8192
-	maxClientItems = 64
-	maxAccounts    = 4096
+	freeReaderCopies = 8
+	maxItems         = 8192
+	maxClientItems   = 64
+	maxAccounts      = 4096
 )
 
 // Item identifies the content of an answer. The caller must derive it from the answer, not from the request, so that a
@@ -61,51 +61,53 @@ func Of(tag protocols.Tag, d protocols.Digest) Item {
 	return Item{tag, binary.BigEndian.Uint64(d[:]), binary.BigEndian.Uint64(d[8:])}
 }
 
-// Budget holds the accounts of the peers of one lane.
+// Budget tracks how many bytes one lane (event loop) of a replica may still send to each peer on request.
 type Budget struct {
-	env      protocols.Env
-	period   time.Duration
-	divisor  int64 // each replica earns the ordered bytes divided by this number
-	ordered  int64
-	idleAt   protocols.Time // time at which the replica becomes idle, unless it orders more requests
-	maxState int64          // the largest state that was requested
-	accounts map[protocols.NodeID]*account
+	env               protocols.Env
+	period            time.Duration
+	creditDivisor     int64 // a peer replica's credit grows by orderedBytes/creditDivisor
+	orderedBytes      int64
+	idleAt            protocols.Time // time at which the replica becomes idle, unless it orders more requests
+	largestStateBytes int64          // size of the largest state that a peer has requested
+	accounts          map[protocols.NodeID]*account
 }
 
 type account struct {
-	credit   int64
-	drawn    int64 // bytes drawn from the reserve for state transfers
-	repaired int64 // bytes drawn from the reserve for repairs
-	small    int   // bytes of small messages in this period
-	refusals int64
-	items    map[Item]copies
+	credit            int64
+	stateReserveUsed  int64 // bytes drawn from the reserve for state transfers
+	repairReserveUsed int64 // bytes drawn from the reserve for resending lost answers
+	smallBytesSent    int   // bytes of small messages in this period
+	refusals          int64
+	items             map[Item]copyCounts
 
-	earned              int64 // Budget.ordered/divisor at the last refill
-	periodAt, reliefAt  protocols.Time
-	sentAt, refusedAt   protocols.Time
-	queued              int  // bytes of answers sent since the send queue last held no answer
-	backlog, backlogSet bool // whether earlier answers were queued at checkedAt
-	checkedAt           protocols.Time
+	earnedCredit               int64 // Budget.orderedBytes/creditDivisor at the last refill
+	periodStart, toppedUpAt    protocols.Time
+	sentAt, refusedAt          protocols.Time
+	queuedBytes                int  // bytes of the answers that may still be in the send queue
+	hasBacklog, isBacklogKnown bool // whether earlier answers were queued at checkedAt
+	checkedAt                  protocols.Time
 }
 
-// copies counts how often an item was sent, in total and recently.
-type copies struct {
+// copyCounts counts how often an item was sent, in total and recently.
+type copyCounts struct {
 	total, recent int32
-	since         protocols.Time
+	recentSince   protocols.Time
 }
 
 // New returns the budget for one lane of a replica, in a cluster of n replicas.
 func New(env protocols.Env, n int, period time.Duration) *Budget {
-	return &Budget{env: env, period: max(period, 1), divisor: 4 * int64(n), accounts: make(map[protocols.NodeID]*account)}
+	return &Budget{
+		env: env, period: max(period, 1), creditDivisor: 4 * int64(n), accounts: make(map[protocols.NodeID]*account),
+	}
 }
 
-// Ordered credits all replicas for requests that were ordered.
+// Ordered records newly ordered requests. The credit of every peer replica grows in proportion to their size.
 func (b *Budget) Ordered(requests ...protocols.Request) {
 	if len(requests) > 0 {
 		b.idleAt = b.env.Now().Add(idlePeriods * b.period)
 	}
 	for i := range requests {
-		b.ordered += int64(len(requests[i].Op) + len(requests[i].Auth))
+		b.orderedBytes += int64(len(requests[i].Op) + len(requests[i].Auth))
 	}
 }
 
@@ -118,11 +120,12 @@ func (b *Budget) Send(to protocols.NodeID, m protocols.WireMessage, x, y uint64)
 	return ok
 }
 
-// SendCharged is Send for a message without an identity, such as a status report. It is never free.
+// SendCharged is like [Budget.Send], but for a message that no Item identifies, such as a status report. Even the first
+// copy of such a message is charged to the peer.
 func (b *Budget) SendCharged(to protocols.NodeID, m protocols.WireMessage) {
 	switch a, size := b.account(to), m.Msgsize(); {
-	case size <= smallBytes && a.small < smallBytes:
-		a.small += size
+	case size <= smallMessageBytes && a.smallBytesSent < smallMessageBytes:
+		a.smallBytesSent += size
 	case a.credit > 0:
 		a.credit -= int64(size)
 	default:
@@ -139,14 +142,14 @@ func (b *Budget) Allow(to protocols.NodeID, item Item, size int) bool {
 	return b.allow(to, item, size, 1, maxClientItems)
 }
 
-// AllowReader is Allow for a configured reader of blocks. It keeps no log, and reads the same blocks again after a
-// restart, so eight copies are free.
+// AllowReader is like [Budget.Allow], but for a node that is configured to read blocks. Such a reader keeps no log and
+// fetches the same blocks again after a restart, so it gets eight free copies of each item.
 func (b *Budget) AllowReader(to protocols.NodeID, item Item, size int) bool {
-	return b.allow(to, item, size, readerCopies, maxItems)
+	return b.allow(to, item, size, freeReaderCopies, maxItems)
 }
 
-// AllowStream is AllowReader for a block that continues a stream. The reader has not asked for it, so a refusal does
-// not count as flooding.
+// AllowStream is like [Budget.AllowReader], but for a block that is pushed as part of a stream. The reader has not
+// asked for the block, so a refusal does not count as flooding.
 func (b *Budget) AllowStream(to protocols.NodeID, item Item, size int) bool {
 	a := b.account(to)
 	refusals := a.refusals
@@ -158,58 +161,62 @@ func (b *Budget) AllowStream(to protocols.NodeID, item Item, size int) bool {
 // AllowReply reports whether a cached result may be sent to a client again. A small result costs about as much as the
 // request for it, and is always sent.
 func (b *Budget) AllowReply(k protocols.RequestKey, result []byte) bool {
-	return len(result) <= smallBytes || b.Allow(k.Client, Item{Tag: protocols.TagReply, A: k.Timestamp}, len(result))
+	return len(result) <= smallMessageBytes ||
+		b.Allow(k.Client, Item{Tag: protocols.TagReply, A: k.Timestamp}, len(result))
 }
 
 func (b *Budget) allow(to protocols.NodeID, item Item, size int, free int32, bound int) bool {
 	a := b.account(to)
-	c := b.copies(a, item)
+	c := b.copiesSent(a, item)
 	switch {
-	case c.recent >= burstCopies:
+	case c.recent >= maxBurstCopies:
 		return b.refuse(a)
-	case size <= smallBytes && a.small < smallBytes:
-		a.small += size
+	case size <= smallMessageBytes && a.smallBytesSent < smallMessageBytes:
+		a.smallBytesSent += size
 		a.record(item, c, bound)
 		return true
-	case b.congested(to, a, c):
+	case b.isCongested(to, a, c):
 		return b.refuse(a)
 	case c.total < free && a.refusals <= floodRefusals:
-	case c.total == 0 && free == readerCopies: // a reader polls while it waits, so its refusals would never decay
+	case c.total == 0 && free == freeReaderCopies: // free even when flooding, because readers poll without backoff
 	case a.credit > 0:
 		a.credit -= int64(size)
-	case c.total < repairCopies && a.refusals <= floodRefusals && a.repaired < repairBytes && b.env.Now() >= b.idleAt:
-		a.repaired += int64(size)
+	case c.total < maxRepairCopies && a.refusals <= floodRefusals && a.repairReserveUsed < repairReserveBytes &&
+		b.env.Now() >= b.idleAt:
+		a.repairReserveUsed += int64(size)
 	default:
 		return b.refuse(a)
 	}
-	a.sentAt, a.queued = b.env.Now(), a.queued+size
+	a.sentAt, a.queuedBytes = b.env.Now(), a.queuedBytes+size
 	a.record(item, c, bound)
 	return true
 }
 
-// AllowState reports whether up to StateChunks chunks of a slot's state, starting at chunk first, may be sent to a peer
-// now. If so, it charges them. size is the size of the whole state.
+// AllowState reports whether up to StateChunks chunks of a slot's state may be sent to a peer now, and if so charges
+// them. The parameter first is the index of the first chunk, and size is the size of the whole state.
 func (b *Budget) AllowState(to protocols.NodeID, slot uint64, first uint32, size int64) bool {
-	b.maxState = max(b.maxState, size)
+	b.largestStateBytes = max(b.largestStateBytes, size)
 	a, item := b.account(to), Item{A: slot, B: uint64(first)}
-	c, rest := b.copies(a, item), size-int64(first)*StateChunk
+	c, rest := b.copiesSent(a, item), size-int64(first)*StateChunk
 	part, need := min(rest, StateChunks*StateChunk), rest
 	if first == 0 {
 		need = 2 * size // some chunks may be lost
 	}
 	switch {
-	case rest <= 0 || c.recent >= burstCopies || a.refusals > floodRefusals || a.drawn+need > b.reserve():
+	case rest <= 0 || c.recent >= maxBurstCopies || a.refusals > floodRefusals ||
+		a.stateReserveUsed+need > b.stateReserveBytes():
 		return b.refuse(a)
-	case b.congested(to, a, c):
+	case b.isCongested(to, a, c):
 		return false
 	}
-	a.drawn += part
-	a.sentAt, a.queued = b.env.Now(), a.queued+int(part)
+	a.stateReserveUsed += part
+	a.sentAt, a.queuedBytes = b.env.Now(), a.queuedBytes+int(part)
 	a.record(item, c, maxItems)
 	return true
 }
 
-// Refused counts a request that the caller has refused because of its own limit.
+// Refused records that the caller has refused a peer's request because of a limit outside the budget. The refusal
+// counts towards flood detection.
 func (b *Budget) Refused(peer protocols.NodeID) { b.refuse(b.account(peer)) }
 
 // refuse counts one refusal per request, however many items the request asks for, and returns false.
@@ -220,60 +227,63 @@ func (b *Budget) refuse(a *account) bool {
 	return false
 }
 
-func (b *Budget) reserve() int64 { return reserveStates*b.maxState + initialCredit }
+func (b *Budget) stateReserveBytes() int64 {
+	return stateReserveFactor*b.largestStateBytes + initialCredit
+}
 
-// congested reports whether earlier answers to a peer must leave the host before this item is sent. The parts of one
-// answer do not wait for each other.
-func (b *Budget) congested(to protocols.NodeID, a *account, c copies) bool {
-	if now := b.env.Now(); !a.backlogSet || a.checkedAt != now {
-		if a.queued > 0 && protocols.QueueDelay(b.env, to) < max(now.Sub(a.sentAt), 1) {
-			a.queued = 0
+// isCongested reports whether an item must be withheld because earlier answers to the peer are still in the send queue.
+// Items that are sent at the same instant belong to one answer, and do not block each other.
+func (b *Budget) isCongested(to protocols.NodeID, a *account, c copyCounts) bool {
+	if now := b.env.Now(); !a.isBacklogKnown || a.checkedAt != now {
+		if a.queuedBytes > 0 && protocols.QueueDelay(b.env, to) < max(now.Sub(a.sentAt), 1) {
+			a.queuedBytes = 0
 		}
-		a.checkedAt, a.backlogSet, a.backlog = now, true, a.queued > 0
+		a.checkedAt, a.isBacklogKnown, a.hasBacklog = now, true, a.queuedBytes > 0
 	}
-	return a.backlog && (c.total > 0 || a.queued >= maxQueued)
+	return a.hasBacklog && (c.total > 0 || a.queuedBytes >= maxQueuedBytes)
 }
 
 // account returns a peer's account, after refilling its credit and reserves.
 func (b *Budget) account(peer protocols.NodeID) *account {
-	now, earned := b.env.Now(), b.ordered/b.divisor
+	now, earned := b.env.Now(), b.orderedBytes/b.creditDivisor
 	a := b.accounts[peer]
 	if a == nil {
 		if len(b.accounts) >= maxAccounts {
 			maps.DeleteFunc(b.accounts, func(id protocols.NodeID, _ *account) bool { return !id.IsReplica() })
 		}
-		a = &account{credit: initialCredit, items: make(map[Item]copies), periodAt: now, reliefAt: now}
+		a = &account{credit: initialCredit, items: make(map[Item]copyCounts), periodStart: now, toppedUpAt: now}
 		b.accounts[peer] = a
 	}
 	if peer.IsReplica() {
-		gain := earned - a.earned
-		a.credit, a.earned = min(a.credit+gain, maxCredit), earned
-		a.drawn, a.repaired = max(a.drawn-gain, 0), max(a.repaired-gain, 0)
+		gain := earned - a.earnedCredit
+		a.credit, a.earnedCredit = min(a.credit+gain, maxCredit), earned
+		a.stateReserveUsed, a.repairReserveUsed = max(a.stateReserveUsed-gain, 0), max(a.repairReserveUsed-gain, 0)
 	}
-	if periods := int64(now.Sub(a.periodAt) / b.period); periods > 0 {
-		a.periodAt, a.small = a.periodAt.Add(time.Duration(periods)*b.period), 0
-		periods = min(periods, reservePeriods)
+	if periods := int64(now.Sub(a.periodStart) / b.period); periods > 0 {
+		a.periodStart, a.smallBytesSent = a.periodStart.Add(time.Duration(periods)*b.period), 0
+		periods = min(periods, refillPeriods)
 		a.refusals = max(a.refusals-periods*refusalsPerPeriod, 0)
-		a.repaired = max(a.repaired-periods*repairBytes/reservePeriods, 0)
-		a.drawn = max(a.drawn-periods*max(b.reserve()/reservePeriods+1, smallBytes), 0)
+		a.repairReserveUsed = max(a.repairReserveUsed-periods*repairReserveBytes/refillPeriods, 0)
+		a.stateReserveUsed = max(a.stateReserveUsed-periods*max(b.stateReserveBytes()/refillPeriods+1,
+			smallMessageBytes), 0)
 	}
-	if now.Sub(a.reliefAt) >= reliefPeriods*b.period {
-		a.credit, a.reliefAt = max(a.credit, reliefCredit), now
+	if now.Sub(a.toppedUpAt) >= topUpPeriods*b.period {
+		a.credit, a.toppedUpAt = max(a.credit, topUpCredit), now
 	}
 	return a
 }
 
-func (b *Budget) copies(a *account, item Item) copies {
+func (b *Budget) copiesSent(a *account, item Item) copyCounts {
 	c := a.items[item]
-	if now := b.env.Now(); c.total == 0 || now.Sub(c.since) >= b.period/2 {
-		c.recent, c.since = 0, now
+	if now := b.env.Now(); c.total == 0 || now.Sub(c.recentSince) >= b.period/2 {
+		c.recent, c.recentSince = 0, now
 	}
 	return c
 }
 
-func (a *account) record(item Item, c copies, bound int) {
+func (a *account) record(item Item, c copyCounts, bound int) {
 	if c.total == 0 && len(a.items) >= bound {
 		clear(a.items)
 	}
-	a.items[item] = copies{total: min(c.total, readerCopies) + 1, recent: c.recent + 1, since: c.since}
+	a.items[item] = copyCounts{total: min(c.total, freeReaderCopies) + 1, recent: c.recent + 1, recentSince: c.recentSince}
 }

@@ -16,19 +16,19 @@ const (
 	mib    = 1 << 20
 )
 
-// host is an Env with a clock and a send queue that the test sets.
-type host struct {
+// fakeEnv is an Env with a clock and a send queue that the test sets.
+type fakeEnv struct {
 	protocols.Env
-	now    protocols.Time
-	queued time.Duration
+	now        protocols.Time
+	queueDelay time.Duration
 }
 
-func (h *host) Now() protocols.Time                       { return h.now }
-func (h *host) QueueDelay(protocols.NodeID) time.Duration { return h.queued }
-func (h *host) pass(d time.Duration)                      { h.now = h.now.Add(d) }
+func (h *fakeEnv) Now() protocols.Time                       { return h.now }
+func (h *fakeEnv) QueueDelay(protocols.NodeID) time.Duration { return h.queueDelay }
+func (h *fakeEnv) advanceClock(d time.Duration)              { h.now = h.now.Add(d) }
 
-func setup() (*host, *Budget) {
-	h := new(host)
+func setup() (*fakeEnv, *Budget) {
+	h := new(fakeEnv)
 	return h, New(h, 4, period)
 }
 
@@ -37,7 +37,7 @@ func item(i int) Item { return Item{Tag: 1, A: uint64(i)} }
 func TestFirstCopiesAreFree(t *testing.T) {
 	h, b := setup()
 	for i := range 2 * maxItems {
-		h.pass(time.Microsecond)
+		h.advanceClock(time.Microsecond)
 		require.True(t, b.Allow(1, item(i), mib))
 	}
 	require.LessOrEqual(t, len(b.accounts[1].items), maxItems)
@@ -46,7 +46,7 @@ func TestFirstCopiesAreFree(t *testing.T) {
 func TestFurtherCopiesArePaidByOrderingOrTime(t *testing.T) {
 	h, b := setup()
 	again := func(peer protocols.NodeID) bool {
-		h.pass(period)
+		h.advanceClock(period)
 		return b.Allow(peer, item(0), mib)
 	}
 	require.True(t, again(1), "the first copy")
@@ -61,7 +61,7 @@ func TestFurtherCopiesArePaidByOrderingOrTime(t *testing.T) {
 	b.Ordered(protocols.Request{Op: make([]byte, 8*mib)})
 	require.True(t, again(1))
 	require.False(t, again(1))
-	h.pass(reliefPeriods * period)
+	h.advanceClock(topUpPeriods * period)
 	require.True(t, again(1), "an idle cluster still answers")
 	require.False(t, again(1))
 	require.True(t, b.Allow(1, item(1), 100), "a debt does not hold back a vote")
@@ -71,26 +71,26 @@ func TestDiscardedAnswerIsRepeatedFromABoundedReserve(t *testing.T) {
 	const size, count = 8 << 10, 2048
 	h, b := setup()
 	answer := func() (sent int) {
-		h.pass(period)
+		h.advanceClock(period)
 		for sent < count && b.Allow(1, item(sent), size) {
 			sent++
 		}
 		return sent
 	}
 	require.Equal(t, count, answer())
-	require.Equal(t, (initialCredit+repairBytes)/size, answer())
+	require.Equal(t, (initialCredit+repairReserveBytes)/size, answer())
 }
 
 func TestFloodPaysForFirstCopiesUntilItStops(t *testing.T) {
 	h, b := setup()
 	for range 2 * floodRefusals {
-		h.pass(time.Millisecond)
+		h.advanceClock(time.Millisecond)
 		b.Allow(1, item(0), mib)
 	}
 	require.False(t, b.Allow(1, item(1), mib))
 	require.False(t, b.AllowState(1, 1, 0, 100))
 	for range floodRefusals { // retry at the rate of a correct replica
-		h.pass(period)
+		h.advanceClock(period)
 		b.Refused(1)
 	}
 	require.True(t, b.Allow(1, item(1), mib))
@@ -99,14 +99,14 @@ func TestFloodPaysForFirstCopiesUntilItStops(t *testing.T) {
 
 func TestAnswersWaitForTheQueue(t *testing.T) {
 	h, b := setup()
-	require.True(t, b.Allow(1, item(0), maxQueued/2))
-	h.pass(period)
-	h.queued = period
-	require.False(t, b.Allow(1, item(0), maxQueued/2), "its first copy is still queued")
-	require.True(t, b.Allow(1, item(1), maxQueued/2))
-	require.False(t, b.Allow(1, item(2), maxQueued/2), "the queue is full")
-	h.pass(2 * period)
-	require.True(t, b.Allow(1, item(0), maxQueued/2), "only later messages are queued")
+	require.True(t, b.Allow(1, item(0), maxQueuedBytes/2))
+	h.advanceClock(period)
+	h.queueDelay = period
+	require.False(t, b.Allow(1, item(0), maxQueuedBytes/2), "its first copy is still queued")
+	require.True(t, b.Allow(1, item(1), maxQueuedBytes/2))
+	require.False(t, b.Allow(1, item(2), maxQueuedBytes/2), "the queue is full")
+	h.advanceClock(2 * period)
+	require.True(t, b.Allow(1, item(0), maxQueuedBytes/2), "only later messages are queued")
 }
 
 func TestStateTransferIsWholeOrNotStarted(t *testing.T) {
@@ -114,7 +114,7 @@ func TestStateTransferIsWholeOrNotStarted(t *testing.T) {
 	h, b := setup()
 	transfer := func(slot uint64) bool {
 		for chunk := uint32(0); chunk < size/StateChunk; chunk += StateChunks {
-			if h.pass(time.Millisecond); !b.AllowState(1, slot, chunk, size) {
+			if h.advanceClock(time.Millisecond); !b.AllowState(1, slot, chunk, size) {
 				require.Zero(t, chunk)
 				return false
 			}
@@ -124,8 +124,8 @@ func TestStateTransferIsWholeOrNotStarted(t *testing.T) {
 	slot := uint64(1)
 	for ; slot < 100 && transfer(slot); slot++ {
 	}
-	require.Equal(t, uint64(reserveStates), slot)
-	h.pass(reservePeriods / reserveStates * period)
+	require.Equal(t, uint64(stateReserveFactor), slot)
+	h.advanceClock(refillPeriods / stateReserveFactor * period)
 	require.True(t, transfer(slot))
 }
 
@@ -135,10 +135,10 @@ func TestLargeRepliesAreLimitedAndAccountsBounded(t *testing.T) {
 	for i := range protocols.NodeID(2 * maxAccounts) {
 		k := protocols.RequestKey{Client: protocols.FirstClient + i, Timestamp: 1}
 		for _, want := range []bool{true, true, true, true, false} {
-			h.pass(period)
+			h.advanceClock(period)
 			require.Equal(t, want, b.AllowReply(k, result))
 		}
-		require.True(t, b.AllowReply(k, result[:smallBytes]))
+		require.True(t, b.AllowReply(k, result[:smallMessageBytes]))
 	}
 	require.LessOrEqual(t, len(b.accounts), maxAccounts)
 }
@@ -151,15 +151,15 @@ func TestReaderIsServedAgainAfterCongestion(t *testing.T) {
 			allow = b.AllowStream
 		}
 		require.True(t, allow(protocols.FirstAgent, item(0), mib))
-		h.queued = time.Hour
+		h.queueDelay = time.Hour
 		for range 2 * floodRefusals {
-			h.pass(time.Microsecond)
+			h.advanceClock(time.Microsecond)
 			require.False(t, allow(protocols.FirstAgent, item(1), mib))
 		}
 		require.Equal(t, streamed, b.accounts[protocols.FirstAgent].refusals == 0)
-		h.queued = 0
+		h.queueDelay = 0
 		for i := range 3 {
-			h.pass(time.Microsecond)
+			h.advanceClock(time.Microsecond)
 			require.True(t, allow(protocols.FirstAgent, item(1+i), mib))
 		}
 	}

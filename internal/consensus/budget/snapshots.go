@@ -32,9 +32,10 @@ type chunkSender[S any] interface {
 	SendState(to protocols.NodeID, first uint32, slot uint64, digest protocols.Digest, state S) error
 }
 
-// Serve answers a FETCH-STATE of any protocol: it sends the chunks from first on if the peer's budget allows that.
-// If the state cannot be read, Serve emits an event and returns the error too. Protocols only select the snapshot,
-// because they differ in which checkpoints a peer can verify.
+// Serve answers a FETCH-STATE message of any protocol. If the peer's budget allows it, Serve sends the chunks starting
+// at index first. If the state cannot be read, Serve emits an event and returns the error.
+//
+// The calling protocol selects the snapshot, because protocols differ in which checkpoints a peer can verify.
 func (s Snapshot[S]) Serve(b *Budget, sender chunkSender[S], to protocols.NodeID, first uint32) (allowed bool, err error) {
 	busy := s.State.Busy()
 	if !busy && !b.AllowState(to, s.Slot, first, s.State.Size()) {
@@ -43,7 +44,7 @@ func (s Snapshot[S]) Serve(b *Budget, sender chunkSender[S], to protocols.NodeID
 	if first == 0 && s.SendProof != nil && (!busy || b.AllowReader(to, Item{A: s.Slot, B: math.MaxUint64}, proofBytes)) {
 		s.SendProof()
 	}
-	if busy { // request no chunks, so that only the notice to wait is sent, which needs no budget
+	if busy { // skip all chunks, so that SendState only tells the peer to wait; that notice needs no budget
 		first = math.MaxInt32 - StateChunks
 	}
 	if err = sender.SendState(to, first, s.Slot, s.Digest, s.State); err != nil {

@@ -40,7 +40,7 @@ func TestBusySnapshotSendsItsProofWithinTheBudget(t *testing.T) {
 	for range 100 {
 		fetch()
 	}
-	require.Equal(t, stubSource{busy: true, proofs: burstCopies, notices: 100}, *source)
+	require.Equal(t, stubSource{busy: true, proofs: maxBurstCopies, notices: 100}, *source)
 
 	*source = stubSource{}
 	fetch()

@@ -10,23 +10,24 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// NoteResolved is a note of EventProtocol: after protocols.NoteWrongState, the replica shares a checkpoint with a
-// quorum again.
+// NoteResolved is the note of the EventProtocol that clears an earlier protocols.NoteWrongState. It means that the
+// replica's checkpoint matches the checkpoint of a quorum again.
 const NoteResolved = "own state matches the stable checkpoint again"
 
 // Remedy tells the operator how to resolve a divergence.
 const Remedy = "a single diverged replica fetches the others' state at a checkpoint; if the cluster stalls, make " +
 	"the application deterministic, stop all replicas and start them on the corrected program; if that fails, use " +
-	"cluster backup --offline and cluster restore --trust-replica (" + guide + ")"
+	"cluster backup --offline and cluster restore --trust-replica (" + guidePath + ")"
 
-// Monitor emits protocols.NoteWrongState once f+1 peers differ from this replica. At least one of them is correct, so
-// Byzantine replicas cannot raise the alarm. The peers need not agree with each other.
+// Monitor raises an alarm, the event protocols.NoteWrongState, once f+1 peers report a state that differs from this
+// replica's. At least one of those peers is correct, so Byzantine replicas alone cannot raise the alarm. The peers need
+// not agree with each other.
 type Monitor struct {
 	env        protocols.Env
 	f          int
 	agreedAt   uint64                      // highest sequence number at which a quorum had this replica's state
 	differsAt  map[protocols.NodeID]uint64 // per peer, the highest sequence number above agreedAt with a mismatch
-	divergedAt uint64                      // 0 unless the alarm is raised
+	divergedAt uint64                      // sequence number at which the alarm was raised, or 0
 }
 
 // NewMonitor returns the monitor of a replica in a cluster that tolerates f faults.
@@ -40,8 +41,9 @@ func (m *Monitor) Diverged() bool { return m.divergedAt > 0 }
 // AgreedAt returns the highest sequence number passed to Agreed.
 func (m *Monitor) AgreedAt() uint64 { return m.agreedAt }
 
-// Differs records that a peer reports another state or result at seq. The caller must ensure that a correct peer has
-// executed the same requests up to there. index is the number of these requests, or 0 if it is unknown.
+// Differs records that a peer reports a different state or result at sequence number seq. The caller must ensure that a
+// correct peer has executed the same requests as this replica up to seq. index is the number of those requests, or 0 if
+// it is unknown.
 func (m *Monitor) Differs(peer protocols.NodeID, seq, index uint64) {
 	if seq <= m.agreedAt {
 		return
@@ -60,7 +62,7 @@ func (m *Monitor) Raise(seq, index uint64) {
 	}
 }
 
-// Agreed records that a quorum has this replica's state at seq, which resolves the differences up to there.
+// Agreed records that a quorum has the same state as this replica at seq. This clears all mismatches up to seq.
 func (m *Monitor) Agreed(seq uint64) {
 	m.agreedAt = max(m.agreedAt, seq)
 	maps.DeleteFunc(m.differsAt, func(_ protocols.NodeID, at uint64) bool { return at <= seq })

@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// guide is the page to which messages refer the operator.
-const guide = "docs/operations/application-bugs.md"
+// guidePath is the page to which messages refer the operator.
+const guidePath = "docs/operations/application-bugs.md"
 
 // CheckReplay compares the digest of a final state with the checkpoint that an earlier incarnation recorded for the
 // same index, if any. The journal may be nil.
@@ -27,7 +27,7 @@ func CheckReplay(journal protocols.Journal, index uint64, digest protocols.Diges
 func ReplayError(index uint64) error {
 	return fmt.Errorf("the replayed state after %d requests does not match its checkpoint, so this program executes "+
 		"a committed operation differently; reinstall the previous program, and introduce the change with "+
-		"cluster upgrade --rules (%s)", index, guide)
+		"cluster upgrade --rules (%s)", index, guidePath)
 }
 
 // PanicReporter is implemented by applications that recover from panics in the user's code. An operation that panics
@@ -38,10 +38,10 @@ type PanicReporter interface {
 	Panicked() bool
 }
 
-// PartSkipper is a PanicReporter with compound operations, in which a panic affects only one part. Parts count from 0,
-// and any other operation is its own part 0.
+// PartSkipper is a PanicReporter whose operations may consist of several parts, as a batch does. A panic affects only
+// one part. Parts are numbered from 0, and a simple operation counts as part 0.
 type PartSkipper interface {
-	// Parts returns the number of parts of a compound operation, at most 65,536, and otherwise 0.
+	// Parts returns the number of parts of a compound operation, at most 65,536. It returns 0 for a simple operation.
 	Parts(op []byte) int
 	// PanickedParts returns the parts that panicked in the last call of Apply.
 	PanickedParts() []int

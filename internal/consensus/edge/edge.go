@@ -10,11 +10,13 @@ import "github.com/edgebft/edgebft/protocols"
 // Name is the name of the option.
 const Name = "edge"
 
-// WireVersion is the MessageType.Since of the option's messages. Older releases reject the option, but the messages
-// still need a version, because the handshake compares all message types of the common wire version.
+// WireVersion is the wire protocol version that introduced the option's messages (their MessageType.Since). Older
+// releases reject the option, so they never receive these messages. The version is still needed, because the handshake
+// compares all message types of the common wire version.
 const WireVersion = 3
 
-// Option declares the option. changes lists what it changes in one protocol.
+// Option returns the declaration of the option. The parameter changes describes the option's effect on the calling
+// protocol.
 func Option(changes string) protocols.Option {
 	return protocols.Option{
 		Name: Name, Kind: protocols.OptionBool,

@@ -20,8 +20,8 @@ type Requests []protocols.Request
 const MaxRequests = 4096
 
 const (
-	// headerSize covers client u32, timestamp u64, and three u32: the lengths of Op and Auth, and twice the length of
-	// Ident plus Signed.
+	// headerSize is the size of a request's header: the client (u32), the timestamp (u64), len(Op) (u32), len(Auth)
+	// (u32), and a u32 that holds 2*len(Ident), plus 1 if Signed is set.
 	headerSize = 24
 	// opPrefixSize covers the fixed fields with which a marketplace transaction begins. It ends before any key, digest
 	// or signature, so that sizes are the same with real and with modelled cryptography.
@@ -107,7 +107,8 @@ func (list *Requests) UnmarshalMsg(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// appendChanges appends a bitmap of the bytes in which next differs from last, and those bytes. It updates last.
+// appendChanges appends the difference between the slices last and next: a bitmap of the positions that differ,
+// followed by the new bytes at those positions. It updates last to match next.
 func appendChanges(b, last, next []byte) []byte {
 	bitmap := len(b)
 	b = append(b, make([]byte, (len(next)+7)/8)...)

@@ -16,8 +16,9 @@ type Packed interface {
 	Unpack() protocols.WireMessage
 }
 
-// Variant returns the type of a packed message. It has the class, seal, checks and mutations of the unpacked type,
-// which must be in types. pack is the inverse of Unpack.
+// Variant returns the message type of a packed message. The result inherits its class, seal, checks and mutations from
+// the type of the unpacked message, which must be listed in the parameter types. The function pack is the inverse of
+// Unpack.
 func Variant(
 	types []protocols.MessageType, empty func() protocols.WireMessage, pack func(protocols.WireMessage) Packed,
 ) protocols.MessageType {

@@ -30,8 +30,8 @@ func Options() []protocols.Option {
 	}
 }
 
-// Entry returns the protocol's entry for client processes. Its NewReplica returns no lanes, from which package epoch
-// correctly concludes that the protocol cannot be reconfigured.
+// Entry returns the protocol's entry for client processes. The entry's NewReplica function returns no nodes. Package
+// epoch takes that to mean that the protocol cannot be reconfigured, which is true of raft.
 func Entry() protocols.Entry {
 	return protocols.Entry{
 		Name: "raft", Doc: "crash-fault baseline on TCP: Raft from hashicorp/raft, with its own goroutines and streams; authenticated by TLS only",

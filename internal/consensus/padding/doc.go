@@ -10,8 +10,9 @@ package padding
 const (
 	// NoOp is ordered like any other operation, and every application rejects it.
 	NoOp = "\x00edgebft/noop"
-	// Query is a position that no ledger reaches.
+	// Query is the value of After in a FETCH-BLOCK that asks how many no-ops are missing. No ledger reaches this
+	// position.
 	Query = 1<<64 - 1
-	// MaxBlock is the length of the longest block that is padded.
+	// MaxBlock is the maximum number of operations in a block that is completed with no-ops.
 	MaxBlock = 4096
 )

@@ -15,10 +15,12 @@ import (
 // outbox is the Env of a Budget. It records the recipients of its messages.
 type outbox struct {
 	protocols.Env
-	to []protocols.NodeID
+	recipients []protocols.NodeID
 }
 
-func (o *outbox) Send(to protocols.NodeID, _ protocols.WireMessage) { o.to = append(o.to, to) }
+func (o *outbox) Send(to protocols.NodeID, _ protocols.WireMessage) {
+	o.recipients = append(o.recipients, to)
+}
 
 // stalledBudget returns a budget after the first probes of clients 0 to n-1.
 func stalledBudget(n protocols.NodeID) *Budget {
@@ -59,7 +61,7 @@ func TestExecutionRefillsTheBudgetForRefusals(t *testing.T) {
 		for id := range 200 {
 			b.Refuse(env, &protocols.Request{Client: protocols.NodeID(200*i + id)})
 		}
-		require.Len(t, env.to, 128*(i+1))
+		require.Len(t, env.recipients, 128*(i+1))
 	}
 }
 
@@ -69,14 +71,14 @@ func TestNewLeaderInvitesMissingRequestsOnceAndInOrder(t *testing.T) {
 	for _, want := range [][]protocols.NodeID{{0, 2}, {3, 4}, {5}, nil} {
 		env := new(outbox)
 		b.Invite(env, func(k protocols.RequestKey) bool { return k.Client == 1 })
-		require.Equal(t, want, env.to)
+		require.Equal(t, want, env.recipients)
 	}
 	b = stalledBudget(2 * maxWaiting)
-	require.Len(t, b.waiting, maxWaiting)
+	require.Len(t, b.waitingRequests, maxWaiting)
 }
 
 func TestClientAcceptsOneInvitationPerReplica(t *testing.T) {
-	r := NewRetry(&client{rand: rand.New(rand.NewPCG(1, 2))}, Config{
+	r := NewRetry(&clientEnv{rand: rand.New(rand.NewPCG(1, 2))}, Config{
 		Replicas: protocols.Replicas(4), Timeout: 500 * ms, Max: 8 * time.Second, Need: 2, Reports: true,
 	})
 	r.Start(0, 0, 0)

@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// TagEcho is in the range of package smr.
+// TagEcho is the message tag of [Echo]. It is allocated from the tag range of package smr.
 const TagEcho protocols.Tag = 0x0113
 
 // Echo (ECHO) asks a replica for an immediate reply, or is that reply.
@@ -31,7 +31,8 @@ type Echo struct {
 // Tag implements protocols.Message.
 func (*Echo) Tag() protocols.Tag { return TagEcho }
 
-// EchoType returns the message type of a [Meter]. It has the class of the proposals and votes whose delay it measures.
+// EchoType returns the message type of [Echo]. It has the same traffic class as proposals and votes, because a [Meter]
+// has to measure their delay.
 func EchoType() protocols.MessageType {
 	return protocols.MessageType{
 		Tag: TagEcho, Name: "ECHO", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Since: wireVersion,

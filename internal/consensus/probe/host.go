@@ -10,30 +10,33 @@ import (
 )
 
 const (
-	// sampleEvery is the sampling interval: one in this many of a host's requests reports a long wait.
-	sampleEvery = 8
-	// turnsPerMax is how many late requests of a host get a turn per Config.Max while none completes.
-	turnsPerMax = 4
-	// turnLength is the duration of a turn (a request's permission to probe), in multiples of Config.Max.
-	turnLength = 2
-	// pollsPerMax is how often per Config.Max a postponed request checks the budget.
-	pollsPerMax = 32
-	// maxPaths bounds the protocol instances for which a process keeps a Host. Each epoch adds at least one.
-	maxPaths = 64
+	// One in every requestsPerSample requests of a host is a sample, which reports a long wait to the replicas.
+	requestsPerSample = 8
+	// turnsPerMaxWait is the number of late requests per Config.Max that get a turn (permission to probe), while no
+	// request of the host completes.
+	turnsPerMaxWait = 4
+	// turnLengthFactor is the duration of a turn (a request's permission to probe), in multiples of Config.Max.
+	turnLengthFactor = 2
+	// pollsPerMaxWait is the number of times per Config.Max that a postponed request checks whether it may probe.
+	pollsPerMaxWait = 32
+	// maxInstances bounds the number of protocol instances for which a process keeps a Host. A bound is needed because
+	// each epoch adds at least one instance.
+	maxInstances = 64
 )
 
-// Host is the recovery budget of one client process, or of one pool if a process has several. Its clients use
-// the same connections, so one probe is as informative as a probe of each. The zero value is ready for use.
+// Host limits the probes and retransmissions of all clients in one process, or in one client pool if the process has
+// several pools. These clients share their connections, so one client's probe reveals as much as a probe from every
+// client. The zero value is ready for use.
 type Host struct {
 	// View is the latest view or instance in which a request of the process has completed, and Stopped the latest
 	// instance that is known to accept no more requests. The clients maintain both.
 	View, Stopped uint64
 
-	requests   uint64         // number of requests started so far
-	holder     *Retry         // the request that got the latest turn, until it completes
-	nextTurnAt protocols.Time // earliest time of the next turn
-	overtaken  protocols.Time // requests that were last sent before this time have been overtaken
-	stalled    bool           // the latest probe found no progress, and no request has completed since
+	requestCount    uint64         // number of requests started so far
+	turnHolder      *Retry         // the open request that most recently got permission to probe, or nil
+	nextTurnAt      protocols.Time // earliest time at which another request may get that permission
+	overtakenBefore protocols.Time // requests that were last sent before this time have been overtaken
+	stalled         bool           // the latest probe found no progress, and no request has completed since
 }
 
 type hostsKey struct{}
@@ -46,7 +49,7 @@ func HostOf(env protocols.Env, boot protocols.Boot) *Host {
 	hosts, _ := boot.Shared[hostsKey{}].(map[string]*Host)
 	h := hosts[env.Path()]
 	if h == nil {
-		if hosts == nil || len(hosts) == maxPaths {
+		if hosts == nil || len(hosts) == maxInstances {
 			hosts = make(map[string]*Host)
 			boot.Shared[hostsKey{}] = hosts
 		}
@@ -56,65 +59,72 @@ func HostOf(env protocols.Env, boot protocols.Boot) *Host {
 	return h
 }
 
-// admit reports whether a late request may send a probe now.
-func (h *Host) admit(r *Retry, now protocols.Time) bool {
+// admitProbe reports whether a late request may send a probe now.
+func (h *Host) admitProbe(r *Retry, now protocols.Time) bool {
 	switch {
-	case h.holder == r || now < r.turnEnd || r.sent < h.overtaken:
+	case h.turnHolder == r || now < r.turnEnd || r.sentAt < h.overtakenBefore:
 		return true
 	case now >= h.nextTurnAt:
-		h.holder, h.nextTurnAt = r, now.Add(r.maxWait()/turnsPerMax)
-	case r.sampled && !h.stalled && now.Sub(r.sent) >= r.cfg.Max/2:
-		// One probe reports the wait. Only a wait far above the usual one needs a turn, to expose a slowed leader.
-		if r.usualLatency == 0 || now.Sub(r.sent) < margin*r.usualLatency {
+		h.turnHolder, h.nextTurnAt = r, now.Add(r.maxWait()/turnsPerMaxWait)
+	case r.sampled && !h.stalled && now.Sub(r.sentAt) >= r.cfg.Max/2:
+		// A single probe is enough to report the wait. The request may keep probing only if its wait far exceeds the
+		// usual latency, because the leader may then have slowed down.
+		if r.usualLatency == 0 || now.Sub(r.sentAt) < timeoutFactor*r.usualLatency {
 			r.sampled = false
 			return true
 		}
 	default:
 		return false
 	}
-	r.sampled, r.turnEnd = false, now.Add(turnLength*r.maxWait())
+	r.sampled, r.turnEnd = false, now.Add(turnLengthFactor*r.maxWait())
 	return true
 }
 
-// completed records a result. Like an acknowledgement in TCP, it restarts the host's timeout and reveals which earlier
-// requests are lost.
-func (h *Host) completed(r *Retry, now protocols.Time) {
-	tolerance := min(now.Sub(r.sent), r.maxWait()/turnsPerMax)
-	h.overtaken, h.stalled = max(h.overtaken, r.sent.Add(-tolerance)), false
-	if h.holder == r && r.recoveredByProbe(now) { // the other waiting requests probably need a probe too
-		h.overtaken = max(h.overtaken, r.probedAt)
+// recordCompletion records that r's request has completed. Like an acknowledgement in TCP, a completion restarts the
+// host's timeout and reveals which earlier requests are lost.
+func (h *Host) recordCompletion(r *Retry, now protocols.Time) {
+	tolerance := min(now.Sub(r.sentAt), r.maxWait()/turnsPerMaxWait)
+	h.overtakenBefore, h.stalled = max(h.overtakenBefore, r.sentAt.Add(-tolerance)), false
+	if h.turnHolder == r && r.recoveredByProbe(now) { // the other waiting requests probably need a probe too
+		h.overtakenBefore = max(h.overtakenBefore, r.probedAt)
 	}
-	if h.holder == nil || h.holder == r || h.holder.sent < h.overtaken {
-		h.holder, h.nextTurnAt = nil, now.Add(r.cfg.Timeout/2)
+	if h.turnHolder == nil || h.turnHolder == r || h.turnHolder.sentAt < h.overtakenBefore {
+		h.turnHolder, h.nextTurnAt = nil, now.Add(r.cfg.Timeout/2)
 	}
 }
 
-// recoveredByProbe reports whether a result that arrives now is due to the last probe: a replica has repeated a lost
-// reply or asked for a lost request, or the client has cancelled the Retry to act on the answers.
+// recoveredByProbe reports whether the last probe caused the result that arrives now. That is the case if:
+//   - a replica repeated a lost reply,
+//   - a replica asked for a lost request, or
+//   - the client cancelled the Retry to act on the answers to the probe.
 func (r *Retry) recoveredByProbe(now protocols.Time) bool {
-	copied := slices.ContainsFunc(r.peers, func(p peer) bool { return p.copied == r.rounds })
-	return r.timer == 0 || r.rest == 0 && (copied || r.answers < r.cfg.Need || now.Sub(r.probedAt) <= 2*r.trip.estimate)
+	copied := slices.ContainsFunc(r.peers, func(p peer) bool { return p.resentRound == r.rounds })
+	return r.timer == 0 || r.waitAfterProbe == 0 &&
+		(copied || r.answerCount < r.cfg.Need || now.Sub(r.probedAt) <= 2*r.trip.estimate)
 }
 
-// Postpone handles a timer instead of OnTimeout if a probe is due but the host's budget does not allow it. It reports
-// whether it handled the timer. A request is retransmitted only after a probe, so this limits retransmissions too.
+// Postpone delays a probe that is due if the [Host] does not allow it yet. It reports whether it consumed the timer t;
+// if not, the caller passes t to OnTimeout. A request is retransmitted only after a probe, so postponing probes also
+// limits retransmissions.
 func (r *Retry) Postpone(t protocols.Timer) bool {
-	if !r.owns(t) || r.rest == 0 || r.cfg.Host.admit(r, r.env.Now()) {
+	if !r.ownsTimer(t) || r.waitAfterProbe == 0 || r.cfg.Host.admitProbe(r, r.env.Now()) {
 		return false
 	}
 	r.Hold()
 	return true
 }
 
-// Hold replaces the timer of the next probe with the host's next check of postponed requests.
+// Hold postpones the request's next probe. It sets the timer to the next time at which the host's postponed requests
+// check whether they may probe.
 func (r *Retry) Hold() {
 	r.Cancel()
 	now := r.env.Now()
 	r.postponed = true
-	// All postponed requests of a host recheck the budget just before a common instant, oldest first.
-	period := max(r.cfg.Max/pollsPerMax, time.Millisecond)
+	// Align the timers of all postponed requests to the same period. Older requests fire slightly earlier, so they
+	// check the budget first.
+	period := max(r.cfg.Max/pollsPerMaxWait, time.Millisecond)
 	next := (now.Sub(0) + period + period/2).Truncate(period) - min(now.Sub(r.invokedAt)/1024, period/4)
-	if h := r.cfg.Host; h.holder == nil && h.nextTurnAt > now {
+	if h := r.cfg.Host; h.turnHolder == nil && h.nextTurnAt > now {
 		next = min(next, h.nextTurnAt.Sub(0))
 	}
 	r.timer = r.env.SetTimer(next-now.Sub(0), r.cfg.Timer, r.timestamp)

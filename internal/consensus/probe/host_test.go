@@ -21,7 +21,7 @@ type process struct {
 
 func (p *process) start(count int) {
 	for range count {
-		r := NewRetry(&client{now: p.now, rand: rand.New(rand.NewPCG(1, 2))}, Config{
+		r := NewRetry(&clientEnv{now: p.now, rand: rand.New(rand.NewPCG(1, 2))}, Config{
 			Replicas: protocols.Replicas(4), Timeout: 500 * ms, Max: 8 * time.Second, Need: 2, Reports: true, Host: &p.host,
 		})
 		r.Start(0, 0, 0)
@@ -29,13 +29,14 @@ func (p *process) start(count int) {
 	}
 }
 
-// run fires timers for d, lets all replicas answer each probe, and returns the number of probes of each probing client.
+// run fires timers for the duration d, and lets all replicas answer each probe. The result maps each client that probed
+// to its number of probes.
 func (p *process) run(d time.Duration, stalled bool) map[int]int {
 	probes := make(map[int]int)
 	for end := p.now.Add(d); p.now < end; p.now = p.now.Add(10 * ms) {
 		for i, r := range p.retries {
-			env := r.env.(*client)
-			if env.now, env.probed = p.now, false; env.due > p.now || r.Postpone(protocols.Timer{}) {
+			env := r.env.(*clientEnv)
+			if env.now, env.probed = p.now, false; env.timerDue > p.now || r.Postpone(protocols.Timer{}) {
 				continue
 			}
 			if r.OnTimeout(protocols.Timer{}, r.cfg.Replicas); env.probed {
@@ -55,7 +56,8 @@ func TestOutageCostsTheSameWithAnyBacklog(t *testing.T) {
 	large.start(400)
 	probes := small.run(time.Minute, true)
 	require.Equal(t, probes, large.run(time.Minute, true))
-	require.GreaterOrEqual(t, len(probes), turnsPerMax*turnLength, "a stuck request does not block the others")
+	require.GreaterOrEqual(t, len(probes), turnsPerMaxWait*turnLengthFactor,
+		"a stuck request does not block the others")
 }
 
 func TestOvertakenRequestsProbeWithoutATurn(t *testing.T) {
@@ -79,7 +81,7 @@ func TestCompletionsInOrderPreventProbes(t *testing.T) {
 func TestLongQueueIsSampled(t *testing.T) {
 	var p process
 	p.start(400)
-	require.InDelta(t, 400/sampleEvery, len(p.run(5*time.Second, false)), 3)
+	require.InDelta(t, 400/requestsPerSample, len(p.run(5*time.Second, false)), 3)
 }
 
 func TestStarvedDependsOnTheWaitsOfServedRequests(t *testing.T) {
@@ -88,20 +90,20 @@ func TestStarvedDependsOnTheWaitsOfServedRequests(t *testing.T) {
 		name           string
 		probeEvery     int
 		others, waited time.Duration
-		probed         uint64 // the timestamp in the probes; the served requests have 1
+		probed         uint64 // request timestamp in the probes; the served requests have timestamp 1
 		starved        bool
 	}{
 		{"before client_timeout_max", 1, 0, 7 * s, 1, false},
 		{"the others do not wait", 1, 250 * ms, 8 * s, 1, true},
-		{"a sampled long queue", sampleEvery, 4 * s, 16 * s, 1, false},
-		{"far beyond the queue's length", sampleEvery, 4 * s, 17 * s, 1, true},
+		{"a sampled long queue", requestsPerSample, 4 * s, 16 * s, 1, false},
+		{"far beyond the queue's length", requestsPerSample, 4 * s, 17 * s, 1, true},
 		{"too few others wait", 32, 8 * s, 8 * s, 1, true},
 		{"probes of other requests", 1, 8 * s, 8 * s, 2, true},
 		{"exaggerated waits", 1, time.Hour, 33 * s, 1, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := Progress{ClientMax: 8 * s}
-			for i := range 2 * recentWaits {
+			for i := range 2 * waitHistorySize {
 				id := protocols.FirstClient + protocols.NodeID(i)
 				if i%c.probeEvery == 0 {
 					p.OnProbe(0, id, &Probe{Timestamp: c.probed, Waited: int64(c.others)}, s)
@@ -119,7 +121,7 @@ func TestRetransmittedRequestsDoNotLengthenTheTimeout(t *testing.T) {
 	r := p.retries[0]
 	for range 5 {
 		p.run(550*ms, true)
-		require.Greater(t, r.sent, r.began, "retransmitted")
+		require.Greater(t, r.sentAt, r.startedAt, "retransmitted")
 		r.Stop(true)
 		r.Start(0, 0, 0)
 	}
@@ -132,6 +134,6 @@ func TestOverdueRequestIsRetransmittedDespiteProgress(t *testing.T) {
 		r := p.retries[0]
 		r.Backdate(waited)
 		p.run(time.Second, false)
-		require.Equal(t, retransmitted, r.sent > r.began, waited)
+		require.Equal(t, retransmitted, r.sentAt > r.startedAt, waited)
 	}
 }

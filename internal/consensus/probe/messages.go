@@ -31,7 +31,8 @@ const MaxKeys = 1024
 // wireVersion is the version of the wire protocol that introduced these messages.
 const wireVersion = 2
 
-// Probe (PROBE) is a retransmission without the body: its sender still waits for the result of a request.
+// Probe (PROBE) tells a replica that the client still waits for the result of a request. Unlike a retransmission, it
+// does not carry the request's body.
 type Probe struct {
 	Timestamp uint64
 	// Waited is the client's wait so far in nanoseconds, capped at its current timeout or its usual latency.
@@ -40,7 +41,8 @@ type Probe struct {
 	Round uint32
 }
 
-// Busy (BUSY) tells a client that the cluster works through its queue, or that the sender's queue is full.
+// Busy (BUSY) is a replica's status report to a waiting client. It shows whether the cluster is working through its
+// queue, or that the replica's queue is full.
 type Busy struct {
 	Timestamp uint64
 	// Round is the round of the Probe that this message answers, or 0 in a refusal or an invitation (Budget.Invite).
@@ -99,8 +101,8 @@ func MessageTypes() []protocols.MessageType {
 	}
 }
 
-// OfferType returns the type that passes between replicas. It has the class of requests, so that it stays in order
-// with relayed ones and never delays a vote.
+// OfferType returns the message type of [Offer], which replicas send to each other. It has the same traffic class as
+// requests, so an Offer stays in order with relayed requests and never delays a vote.
 func OfferType() protocols.MessageType {
 	return protocols.MessageType{
 		Tag: TagOffer, Name: "OFFER", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: wireVersion,

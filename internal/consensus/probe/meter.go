@@ -13,11 +13,12 @@ import (
 const (
 	// minPadding and maxPadding bound the bytes of an ECHO.
 	minPadding, maxPadding = 1 << 10, 64 << 10
-	// pauseTrips is the number of round trips between two measurements, which bounds their share of the link.
-	pauseTrips = 16
-	// refreshAfter is the number of decisions or round trips after which a raised estimate is measured again, even
-	// without a stall.
-	refreshAfter = 128
+	// tripsBetweenEchoes is the pause between two measurements, in round trips. The pause bounds the share of the link
+	// that measurements use.
+	tripsBetweenEchoes = 16
+	// While the estimate exceeds MeterConfig.Min, it is measured again every refreshThreshold decisions or round trips,
+	// even without a stall.
+	refreshThreshold = 128
 )
 
 var padding [maxPadding]byte
@@ -27,58 +28,60 @@ type MeterConfig struct {
 	// Replicas is the group 0..n-1, of which F may be faulty.
 	Replicas protocols.Group
 	F        int
-	// Min is the round trip that the configured timeouts already allow for, and Max the bound of the estimate. If Max
-	// is not above Min, the replica only replies to others.
+	// Min is the longest round trip that the configured timeouts already allow for. Max is the upper bound of the
+	// estimate. If Max is not above Min, the replica measures nothing, and only answers the ECHOs of other replicas.
 	Min, Max time.Duration
 	// Symmetric means that all replicas send similar amounts of data, so the local send backlog is part of every round
 	// trip.
 	Symmetric bool
 }
 
-// Meter measures how long a replica would need as the leader to send one request to all others and to get the answers
-// of a quorum. That time does not depend on the current leader, so timeouts can follow it: see the package comment.
+// Meter measures the round trip that this replica would have as the leader: the time to send one request to all
+// replicas and get answers from a quorum. The current leader cannot influence that time, so timeouts can safely be
+// derived from it; see the package comment.
 type Meter struct {
-	cfg     MeterConfig
-	env     protocols.Env
-	own     roundTrip
-	reports []time.Duration // the estimate that each replica has reported
-	trip    time.Duration   // see Trip
-	bytes   int             // smoothed request size
+	cfg           MeterConfig
+	env           protocols.Env
+	ownTrip       rttEstimator
+	reportedTrips []time.Duration // the estimate that each replica has reported
+	trip          time.Duration   // see Trip
+	requestBytes  int             // smoothed request size
 
-	last    Echo // the last timed ECHO, sent at sentAt
-	sentAt  protocols.Time
-	decided int // number of decisions since sentAt
-	retryAt protocols.Time
-	retries backoff.Interval
+	lastEcho           Echo // the last timed ECHO, sent at sentAt
+	sentAt             protocols.Time
+	decisionsSinceEcho int // number of decisions since sentAt
+	retryAt            protocols.Time
+	retries            backoff.Interval
 
 	pingedAt protocols.Time // time of the last ping that found the link idle
 }
 
 // NewMeter returns the Meter of a replica that has started in env.
 func NewMeter(env protocols.Env, cfg MeterConfig) Meter {
-	return Meter{cfg: cfg, env: env, reports: make([]time.Duration, len(cfg.Replicas))}
+	return Meter{cfg: cfg, env: env, reportedTrips: make([]time.Duration, len(cfg.Replicas))}
 }
 
 // Trip returns the round-trip time: the local estimate, or the estimate that f+1 replicas report if that is longer. It
-// returns 0 if the configured timeouts already allow for it.
+// returns 0 if the round trip is at most MeterConfig.Min.
 func (m *Meter) Trip() time.Duration { return m.trip }
 
 // NoteRequest records the size of an operation that the leader has to send.
 func (m *Meter) NoteRequest(bytes int) {
-	if bytes = min(max(bytes, minPadding), maxPadding); m.bytes == 0 {
-		m.bytes = bytes
+	if bytes = min(max(bytes, minPadding), maxPadding); m.requestBytes == 0 {
+		m.requestBytes = bytes
 	}
-	m.bytes += (bytes - m.bytes) / 8
+	m.requestBytes += (bytes - m.requestBytes) / 8
 }
 
-// NoteProgress records a decision or a heartbeat. It repeats the measurement now and then while the estimate is raised,
-// so that a slow phase does not delay the detection of a later crash.
+// NoteProgress records a decision or a heartbeat. While the estimate exceeds MeterConfig.Min, it periodically repeats
+// the measurement. Otherwise an estimate from a slow phase would delay the detection of a later crash.
 func (m *Meter) NoteProgress() {
 	if m.trip == 0 {
 		return
 	}
-	if m.decided++; (m.decided >= refreshAfter || m.env.Now().Sub(m.sentAt)/refreshAfter >= m.trip) && m.queued() == 0 {
-		m.send()
+	if m.decisionsSinceEcho++; (m.decisionsSinceEcho >= refreshThreshold ||
+		m.env.Now().Sub(m.sentAt)/refreshThreshold >= m.trip) && m.queueDelay() == 0 {
+		m.sendEcho()
 	}
 }
 
@@ -88,22 +91,23 @@ func (m *Meter) Measure() {
 		return
 	}
 	now := m.env.Now()
-	age, queued := now.Sub(m.sentAt), m.queued()
+	age, queued := now.Sub(m.sentAt), m.queueDelay()
 	if queued > 0 && m.cfg.Symmetric {
-		m.raise(queued)
+		m.raiseEstimate(queued)
 	}
-	switch unanswered := len(m.own.probes) > 0; {
+	switch unanswered := len(m.ownTrip.probes) > 0; {
 	case unanswered && queued >= age: // the ECHO is still in the send queue
-		m.raise(age)
+		m.raiseEstimate(age)
 	case queued > 0 && m.pingedAt > m.sentAt && queued >= now.Sub(m.pingedAt): // the link is slow even for a ping
-		m.raise(queued)
-		m.send()
+		m.raiseEstimate(queued)
+		m.sendEcho()
 	case queued > 0 && !m.cfg.Symmetric: // an ECHO would measure only the local backlog
 	case unanswered && now < m.retryAt:
-	case unanswered || age >= pauseTrips*max(m.trip, m.cfg.Min) || m.padding() > 2*len(m.last.Padding):
-		m.send()
-	case m.trip > 0 && age >= m.trip && 2*m.padding() < len(m.last.Padding): // the estimate is for much larger requests
-		m.send()
+	case unanswered || age >= tripsBetweenEchoes*max(m.trip, m.cfg.Min) || m.paddingSize() > 2*len(m.lastEcho.Padding):
+		m.sendEcho()
+	case m.trip > 0 && age >= m.trip && 2*m.paddingSize() < len(m.lastEcho.Padding):
+		// the estimate is for much larger requests
+		m.sendEcho()
 	}
 }
 
@@ -112,59 +116,62 @@ func (m *Meter) Ping() {
 	if backoff.Congestion(m.env, m.cfg.Replicas, m.cfg.F, 0) == 0 {
 		m.pingedAt = m.env.Now()
 	}
-	m.env.Multicast(m.cfg.Replicas, &Echo{Trip: uint64(m.own.estimate)})
+	m.env.Multicast(m.cfg.Replicas, &Echo{Trip: uint64(m.ownTrip.estimate)})
 }
 
-func (m *Meter) raise(trip time.Duration) {
-	m.own.estimate = max(m.own.estimate, trip)
-	m.update()
+func (m *Meter) raiseEstimate(trip time.Duration) {
+	m.ownTrip.estimate = max(m.ownTrip.estimate, trip)
+	m.updateTrip()
 }
 
-// queued returns the local send queue delay, or 0 if it is small for this network.
-func (m *Meter) queued() time.Duration {
+// queueDelay returns the local send queue delay, or 0 if it is small for this network.
+func (m *Meter) queueDelay() time.Duration {
 	return backoff.Congestion(m.env, m.cfg.Replicas, m.cfg.F, max(m.cfg.Min, m.trip/4))
 }
 
-func (m *Meter) padding() int { return max(m.bytes, minPadding) }
+func (m *Meter) paddingSize() int { return max(m.requestBytes, minPadding) }
 
-func (m *Meter) send() {
-	echo := &Echo{Round: m.last.Round + 1, Trip: uint64(m.own.estimate), Padding: padding[:m.padding()]}
-	m.last, m.sentAt, m.decided = *echo, m.env.Now(), 0
-	m.retryAt = m.sentAt.Add(m.retries.Next(m.env.Rand(), max(pauseTrips*m.cfg.Min, margin*m.trip), m.cfg.Max))
-	m.own.sent(m.sentAt, echo.Round, len(m.cfg.Replicas))
+func (m *Meter) sendEcho() {
+	echo := &Echo{Round: m.lastEcho.Round + 1, Trip: uint64(m.ownTrip.estimate), Padding: padding[:m.paddingSize()]}
+	m.lastEcho, m.sentAt, m.decisionsSinceEcho = *echo, m.env.Now(), 0
+	m.retryAt = m.sentAt.Add(m.retries.Next(m.env.Rand(), max(tripsBetweenEchoes*m.cfg.Min, timeoutFactor*m.trip),
+		m.cfg.Max))
+	m.ownTrip.recordProbe(m.sentAt, echo.Round, len(m.cfg.Replicas))
 	m.env.Multicast(m.cfg.Replicas, echo)
 }
 
-// OnEcho handles ECHO from a replica. It reports whether Trip has fallen, so that running timers are too long.
+// OnEcho handles an ECHO from a replica. It reports whether [Meter.Trip] has decreased, in which case the caller's
+// running timers are too long.
 func (m *Meter) OnEcho(from protocols.NodeID, e *Echo) (fallen bool) {
 	before := m.trip
 	if !e.Reply {
 		m.env.Send(from, &Echo{Round: e.Round, Reply: true})
-		m.reports[from] = time.Duration(e.Trip)
-	} else if m.own.answer(m.env.Now(), from, e.Round, len(m.cfg.Replicas)-m.cfg.F-1) {
+		m.reportedTrips[from] = time.Duration(e.Trip)
+	} else if m.ownTrip.recordAnswer(m.env.Now(), from, e.Round, len(m.cfg.Replicas)-m.cfg.F-1) {
 		m.onSample()
 	}
-	m.update()
+	m.updateTrip()
 	return m.trip < before
 }
 
-// onSample discards outdated reports, and repeats the measurement at once if the estimate has changed significantly.
-// The repetition distinguishes a slow link from an outage, which delays only one ECHO. It also informs the leader,
-// whose link is too busy to measure.
+// onSample handles a completed measurement. It lowers the outdated estimates that other replicas reported, and measures
+// again at once if the local estimate has changed significantly. The second ECHO distinguishes a slow link from an
+// outage, which delays only one ECHO. It also carries the new estimate to the leader, whose link is too busy to
+// measure.
 func (m *Meter) onSample() {
 	m.retries.Reset()
-	for id := range m.reports {
-		m.reports[id] = min(m.reports[id], maxSpread*m.own.estimate)
+	for id := range m.reportedTrips {
+		m.reportedTrips[id] = min(m.reportedTrips[id], maxEstimateRatio*m.ownTrip.estimate)
 	}
-	told, estimate := time.Duration(m.last.Trip), m.own.estimate
-	if len(m.own.probes) == 0 && max(told, estimate) > max(m.cfg.Min, margin*min(told, estimate)) {
-		m.send()
+	told, estimate := time.Duration(m.lastEcho.Trip), m.ownTrip.estimate
+	if len(m.ownTrip.probes) == 0 && max(told, estimate) > max(m.cfg.Min, timeoutFactor*min(told, estimate)) {
+		m.sendEcho()
 	}
 }
 
-func (m *Meter) update() {
-	reported := slices.Sorted(slices.Values(m.reports))[len(m.reports)-1-m.cfg.F]
-	if m.trip = min(max(m.own.estimate, reported), m.cfg.Max); m.trip <= m.cfg.Min {
+func (m *Meter) updateTrip() {
+	reported := slices.Sorted(slices.Values(m.reportedTrips))[len(m.reportedTrips)-1-m.cfg.F]
+	if m.trip = min(max(m.ownTrip.estimate, reported), m.cfg.Max); m.trip <= m.cfg.Min {
 		m.trip = 0
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// metered is replica 0 of 4, with a Meter that ignores round trips up to 50 ms.
-type metered struct {
+// meteredReplica is replica 0 of 4, with a Meter that ignores round trips up to 50 ms.
+type meteredReplica struct {
 	protocols.Env
 	Meter
 	now   protocols.Time
@@ -22,24 +22,24 @@ type metered struct {
 	sent  []*Echo
 }
 
-func newMetered() *metered {
-	m := &metered{now: protocols.Time(time.Hour)}
+func newMetered() *meteredReplica {
+	m := &meteredReplica{now: protocols.Time(time.Hour)}
 	m.Meter = NewMeter(m, MeterConfig{Replicas: protocols.Replicas(4), F: 1, Min: 50 * ms, Max: time.Minute})
 	return m
 }
 
-func (*metered) Self() protocols.NodeID                       { return 0 }
-func (*metered) Rand() *rand.Rand                             { return rand.New(rand.NewPCG(1, 2)) }
-func (*metered) Send(protocols.NodeID, protocols.WireMessage) {}
-func (m *metered) Now() protocols.Time                        { return m.now }
-func (m *metered) QueueDelay(protocols.NodeID) time.Duration  { return m.delay }
+func (*meteredReplica) Self() protocols.NodeID                       { return 0 }
+func (*meteredReplica) Rand() *rand.Rand                             { return rand.New(rand.NewPCG(1, 2)) }
+func (*meteredReplica) Send(protocols.NodeID, protocols.WireMessage) {}
+func (m *meteredReplica) Now() protocols.Time                        { return m.now }
+func (m *meteredReplica) QueueDelay(protocols.NodeID) time.Duration  { return m.delay }
 
-func (m *metered) Multicast(_ protocols.Group, e protocols.WireMessage) {
+func (m *meteredReplica) Multicast(_ protocols.Group, e protocols.WireMessage) {
 	m.sent = append(m.sent, e.(*Echo))
 }
 
 // reply advances the time, and delivers replies to the ECHO of a round.
-func (m *metered) reply(after time.Duration, round uint32, from ...protocols.NodeID) {
+func (m *meteredReplica) reply(after time.Duration, round uint32, from ...protocols.NodeID) {
 	m.now = m.now.Add(after)
 	for _, id := range from {
 		m.OnEcho(id, &Echo{Round: round, Reply: true})
@@ -48,33 +48,33 @@ func (m *metered) reply(after time.Duration, round uint32, from ...protocols.Nod
 
 func TestMeterEstimate(t *testing.T) {
 	const s = time.Second
-	report := func(m *metered, trip uint64, from ...protocols.NodeID) {
+	report := func(m *meteredReplica, trip uint64, from ...protocols.NodeID) {
 		for _, id := range from {
 			m.OnEcho(id, &Echo{Trip: trip})
 		}
 	}
 	for _, c := range []struct {
 		name   string
-		events func(m *metered) // after the first ECHO
+		events func(m *meteredReplica) // runs after the first ECHO is sent
 		want   time.Duration
 	}{
-		{"a fast network", func(m *metered) { m.reply(ms, 1, 1, 2) }, 0},
-		{"a slow network", func(m *metered) { m.reply(s, 1, 1, 2); m.reply(s, 2, 1, 2) }, s},
-		{"one replica replies late", func(m *metered) { m.reply(ms, 1, 1, 2); m.reply(s, 1, 3) }, 0},
-		{"one replica replies early and twice", func(m *metered) { m.reply(0, 1, 3, 3); m.reply(s, 1, 1) }, s},
-		{"replies to an earlier incarnation", func(m *metered) { m.reply(s, 9, 1, 2) }, 0},
-		{"an outage", func(m *metered) { m.reply(20*s, 1, 1, 2); m.reply(ms, 2, 1, 2) }, 0},
-		{"a lost reply", func(m *metered) { m.reply(ms, 1, 1); m.reply(s, 1); m.Measure(); m.reply(ms, 2, 2) }, 0},
-		{"the ECHO is still queued", func(m *metered) { m.reply(s, 1); m.delay = s; m.Measure() }, s},
-		{"a backlog of proposals", func(m *metered) { m.reply(ms, 1, 1, 2); m.reply(9*s, 1); m.delay = s; m.Measure() }, 0},
-		{"a ping is still queued", func(m *metered) {
+		{"a fast network", func(m *meteredReplica) { m.reply(ms, 1, 1, 2) }, 0},
+		{"a slow network", func(m *meteredReplica) { m.reply(s, 1, 1, 2); m.reply(s, 2, 1, 2) }, s},
+		{"one replica replies late", func(m *meteredReplica) { m.reply(ms, 1, 1, 2); m.reply(s, 1, 3) }, 0},
+		{"one replica replies early and twice", func(m *meteredReplica) { m.reply(0, 1, 3, 3); m.reply(s, 1, 1) }, s},
+		{"replies to an earlier incarnation", func(m *meteredReplica) { m.reply(s, 9, 1, 2) }, 0},
+		{"an outage", func(m *meteredReplica) { m.reply(20*s, 1, 1, 2); m.reply(ms, 2, 1, 2) }, 0},
+		{"a lost reply", func(m *meteredReplica) { m.reply(ms, 1, 1); m.reply(s, 1); m.Measure(); m.reply(ms, 2, 2) }, 0},
+		{"the ECHO is still queued", func(m *meteredReplica) { m.reply(s, 1); m.delay = s; m.Measure() }, s},
+		{"a backlog of proposals", func(m *meteredReplica) { m.reply(ms, 1, 1, 2); m.reply(9*s, 1); m.delay = s; m.Measure() }, 0},
+		{"a ping is still queued", func(m *meteredReplica) {
 			m.reply(ms, 1, 1, 2)
 			m.Ping()
 			m.reply(s, 1)
 			m.delay = s
 			m.Measure()
 		}, s},
-		{"requests have become smaller", func(m *metered) {
+		{"requests have become smaller", func(m *meteredReplica) {
 			m.NoteRequest(maxPadding)
 			m.reply(s, 1, 1, 2)
 			m.reply(s, 2, 1, 2)
@@ -84,10 +84,10 @@ func TestMeterEstimate(t *testing.T) {
 			m.Measure()
 			m.reply(ms, 3, 1, 2)
 		}, 0},
-		{"f reports", func(m *metered) { report(m, uint64(s), 3, 3) }, 0},
-		{"f+1 reports", func(m *metered) { report(m, math.MaxInt64, 3); report(m, uint64(s), 2) }, s},
-		{"reports above the bound", func(m *metered) { report(m, math.MaxInt64, 2, 3) }, time.Minute},
-		{"outdated reports", func(m *metered) { report(m, uint64(s), 2, 3); m.reply(ms, 1, 1, 2) }, 0},
+		{"f reports", func(m *meteredReplica) { report(m, uint64(s), 3, 3) }, 0},
+		{"f+1 reports", func(m *meteredReplica) { report(m, math.MaxInt64, 3); report(m, uint64(s), 2) }, s},
+		{"reports above the bound", func(m *meteredReplica) { report(m, math.MaxInt64, 2, 3) }, time.Minute},
+		{"outdated reports", func(m *meteredReplica) { report(m, uint64(s), 2, 3); m.reply(ms, 1, 1, 2) }, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := newMetered()
@@ -103,7 +103,7 @@ func TestMeterChecksARaisedEstimateDuringProgress(t *testing.T) {
 	m.Measure()
 	m.reply(time.Second, 1, 1, 2)
 	m.reply(time.Second, 2, 1, 2)
-	for range refreshAfter {
+	for range refreshThreshold {
 		m.NoteProgress()
 	}
 	m.reply(ms, 3, 1, 2)

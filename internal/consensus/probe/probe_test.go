@@ -14,27 +14,27 @@ import (
 
 const ms = time.Millisecond
 
-// client is the Env of a Retry: one timer, and replicas that answer each probe at once.
-type client struct {
+// clientEnv is the Env of a Retry: one timer, and replicas that answer each probe at once.
+type clientEnv struct {
 	protocols.Env
-	now, due protocols.Time
-	rand     *rand.Rand
-	probed   bool
-	sending  time.Duration // the first copy is queued until then
+	now, timerDue protocols.Time
+	rand          *rand.Rand
+	probed        bool
+	queuedUntil   time.Duration // the request's first copy stays in the send queue until this time
 }
 
-func (c *client) Now() protocols.Time                              { return c.now }
-func (c *client) Rand() *rand.Rand                                 { return c.rand }
-func (c *client) CancelTimer(protocols.TimerID)                    {}
-func (c *client) Multicast(protocols.Group, protocols.WireMessage) { c.probed = true }
+func (c *clientEnv) Now() protocols.Time                              { return c.now }
+func (c *clientEnv) Rand() *rand.Rand                                 { return c.rand }
+func (c *clientEnv) CancelTimer(protocols.TimerID)                    {}
+func (c *clientEnv) Multicast(protocols.Group, protocols.WireMessage) { c.probed = true }
 
-func (c *client) SetTimer(d time.Duration, _ uint32, _ uint64) protocols.TimerID {
-	c.due = c.now.Add(d)
+func (c *clientEnv) SetTimer(d time.Duration, _ uint32, _ uint64) protocols.TimerID {
+	c.timerDue = c.now.Add(d)
 	return 1
 }
 
-func (c *client) QueueDelay(protocols.NodeID) time.Duration {
-	if time.Duration(c.now) < c.sending {
+func (c *clientEnv) QueueDelay(protocols.NodeID) time.Duration {
+	if time.Duration(c.now) < c.queuedUntil {
 		return time.Duration(c.now)
 	}
 	return 0
@@ -65,21 +65,21 @@ func TestRetryRetransmits(t *testing.T) {
 		{name: "only to replicas that need a copy", answers: answers{1: {Stalled: true, Final: true}, 2: stalled}, earliest: 500 * ms, latest: 500 * ms, to: protocols.Group{0, 2, 3}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			env := &client{rand: rand.New(rand.NewPCG(1, 2)), sending: c.sending}
+			env := &clientEnv{rand: rand.New(rand.NewPCG(1, 2)), queuedUntil: c.sending}
 			r := NewRetry(env, Config{Replicas: all, Timeout: 500 * ms, Max: 8 * time.Second, Need: 2, Reports: true, Strict: c.strict})
 			r.Start(0, 0, 0)
 			if c.full {
 				r.OnBusy(0, &Busy{Full: true})
-				r.OnBusy(0, &Busy{Full: true}) // counts once
+				r.OnBusy(0, &Busy{Full: true}) // a repeated refusal must count only once
 			}
 			var to protocols.Group
 			for len(to) == 0 && env.now < protocols.Time(time.Hour) {
-				env.now, env.probed = env.due, false
+				env.now, env.probed = env.timerDue, false
 				to = r.OnTimeout(protocols.Timer{}, all)
 				for _, id := range all {
 					if b, ok := c.answers[id]; ok && env.probed {
 						r.OnBusy(id, &b)
-						r.OnBusy(id, &b) // counts once
+						r.OnBusy(id, &b) // a repeated answer must count only once
 					}
 				}
 			}
@@ -91,7 +91,7 @@ func TestRetryRetransmits(t *testing.T) {
 }
 
 func TestRetrySendsOneCopyToALeaderThatLacksTheRequest(t *testing.T) {
-	r := NewRetry(new(client), Config{Replicas: protocols.Replicas(4), Timeout: time.Second, Max: time.Second, Need: 2})
+	r := NewRetry(new(clientEnv), Config{Replicas: protocols.Replicas(4), Timeout: time.Second, Max: time.Second, Need: 2})
 	r.Start(7, 0, 0)
 	require.False(t, r.OnBusy(2, &Busy{Timestamp: 7}), "a backup")
 	require.False(t, r.OnBusy(1, &Busy{Timestamp: 6, Leads: true}), "an earlier request")
@@ -102,13 +102,13 @@ func TestRetrySendsOneCopyToALeaderThatLacksTheRequest(t *testing.T) {
 
 func TestRetryRepeatsOnlyAfterALaterProbeIsAnswered(t *testing.T) {
 	all := protocols.Replicas(3)
-	env := &client{rand: rand.New(rand.NewPCG(1, 2))}
+	env := &clientEnv{rand: rand.New(rand.NewPCG(1, 2))}
 	r := NewRetry(env, Config{Replicas: all, Timeout: time.Second, Max: time.Second, Need: 2, Reports: true})
 	r.Start(0, 0, 0)
 	// answered holds, for each replica, the round of the probe that it answers.
 	round := func(answered ...uint32) (to protocols.Group) {
 		for half := range 2 {
-			env.now = env.due
+			env.now = env.timerDue
 			to = r.OnTimeout(protocols.Timer{}, all)
 			for id, n := range answered[:len(answered)*(1-half)] {
 				r.OnBusy(protocols.NodeID(id), &Busy{Stalled: true, Round: n})
@@ -121,7 +121,7 @@ func TestRetryRepeatsOnlyAfterALaterProbeIsAnswered(t *testing.T) {
 	require.Equal(t, protocols.Group{0}, round(2, 2))
 }
 
-// A request has waited since time 0. The timeout is 1 s and the limit of fairness 8 s.
+// A request has waited since time 0. The timeout is 1 s, and the leader can be found unfair after a wait of 8 s.
 func TestProgressDistinguishesOverloadFromUnfairness(t *testing.T) {
 	for _, c := range []struct {
 		name    string

@@ -13,11 +13,12 @@ const (
 	trackedClients = 256
 	// trackingTimeout is the idle time after which another client may replace a tracked client.
 	trackingTimeout = 16 * time.Second
-	// unitBytes is the number of operation bytes that count as one unit of work, the same as one request.
-	unitBytes = 256
-	// minWork is the number of work units that a leader must order per timeout to count as busy rather than slow.
-	minWork = 32
-	// maxBusyWaitFactor bounds, in multiples of the usual limit, how long a busy leader may leave a request waiting.
+	// bytesPerWorkUnit is the number of operation bytes that count as one unit of work. Each request also counts as one
+	// unit.
+	bytesPerWorkUnit = 256
+	// minWorkUnits is the number of work units that a leader must order per timeout to count as busy rather than slow.
+	minWorkUnits = 32
+	// A busy leader may leave a request waiting for maxBusyWaitFactor times the limit that is passed to Unfair.
 	maxBusyWaitFactor = 16
 )
 
@@ -33,24 +34,25 @@ type Progress struct {
 	// ClientMax is Config.Max of the clients. With 0, no request counts as starved.
 	ClientMax time.Duration
 
-	waits     waits
-	last      protocols.Time // when the last request was served
-	overtaken protocols.Time // a request that was issued after this time has been served
-	work      uint64         // one unit per request, and one more per unitBytes
-	clients   *[trackedClients]served
+	waits           waitTracker
+	lastServedAt    protocols.Time // when the last request was served
+	overtakenBefore protocols.Time // a request issued after this time was served, overtaking older requests
+	workUnits       uint64         // one unit per request, and one more per bytesPerWorkUnit
+	clients         *[trackedClients]servedClient
 
-	// State of Slow: the last time at which work had grown by minWork, and the value of work at that time.
-	pacedAt   protocols.Time
-	pacedWork uint64
+	// Slow uses these fields. Each time the leader completes another minWorkUnits of work, they record the time and the
+	// value of workUnits.
+	minWorkDoneAt protocols.Time
+	workBaseline  uint64
 
-	// State of Unfair: the time and work of its last sample, and whether the leader did enough work between the last two
-	// samples.
-	sampledAt   protocols.Time
-	sampledWork uint64
-	busy        bool
+	// Unfair uses these fields. They hold the time of the last sample, the value of workUnits at that time, and whether
+	// the leader did enough work between the last two samples.
+	sampledAt    protocols.Time
+	sampledWork  uint64
+	isLeaderBusy bool
 }
 
-type served struct {
+type servedClient struct {
 	client protocols.NodeID
 	at     protocols.Time
 }
@@ -58,66 +60,73 @@ type served struct {
 // Served records that a new request has been ordered or executed. bytes is the size of its operation.
 func (p *Progress) Served(now protocols.Time, k protocols.RequestKey, bytes int) {
 	client := k.Client
-	p.waits.served(now, k)
+	p.waits.recordServed(now, k)
 	if p.clients == nil {
-		p.clients = new([trackedClients]served)
+		p.clients = new([trackedClients]servedClient)
 	}
-	p.last = now
-	p.work += 1 + uint64(bytes/unitBytes)
-	if p.work-p.pacedWork >= minWork {
-		p.pacedAt, p.pacedWork = now, p.work
+	p.lastServedAt = now
+	p.workUnits += 1 + uint64(bytes/bytesPerWorkUnit)
+	if p.workUnits-p.workBaseline >= minWorkUnits {
+		p.minWorkDoneAt, p.workBaseline = now, p.workUnits
 	}
 	switch s := &p.clients[uint32(client)%trackedClients]; {
 	case s.client == client:
-		p.overtaken, s.at = max(p.overtaken, s.at), now
+		p.overtakenBefore, s.at = max(p.overtakenBefore, s.at), now
 	case s.client == 0 || now.Sub(s.at) > trackingTimeout:
-		*s = served{client, now}
+		*s = servedClient{client, now}
 	}
 }
 
 // Within reports whether a request has been served in the last d.
 func (p *Progress) Within(now protocols.Time, d time.Duration) bool {
-	return p.work > 0 && now.Sub(p.last) < d
+	return p.workUnits > 0 && now.Sub(p.lastServedAt) < d
 }
 
 // Overtaken reports whether a waiting request was passed over: another request was both issued and served in the second
 // half of its wait. The first half allows for differences in network delay.
 func (p *Progress) Overtaken(now protocols.Time, waited time.Duration) bool {
-	return p.overtaken > 0 && now.Sub(p.overtaken) < waited/2
+	return p.overtakenBefore > 0 && now.Sub(p.overtakenBefore) < waited/2
 }
 
-// Starved reports whether a request has waited for ClientMax, and no queue explains its wait: in a long queue, the
-// requests that are being served have waited long too.
+// Starved reports whether a request has waited for at least ClientMax although recently served requests waited much
+// less. A long queue cannot be the cause then, because it would have delayed those requests too.
 func (p *Progress) Starved(waited time.Duration) bool {
-	return p.ClientMax > 0 && waited >= p.ClientMax && !p.waits.common(waited)
+	return p.ClientMax > 0 && waited >= p.ClientMax && !p.waits.isCommonWait(waited)
 }
 
-// ResetWaits discards the waits of the requests served so far, which do not describe the queue of a new instance.
-func (p *Progress) ResetWaits() { p.waits = waits{} }
+// ResetWaits discards the recorded waiting times. Call it when a new protocol instance starts, because the old times do
+// not describe that instance's queue.
+func (p *Progress) ResetWaits() { p.waits = waitTracker{} }
 
-// Slow reports whether the leader is below the pace that Unfair demands. It needs no regular calls. An idle cluster is
-// slow too, so the caller has to know that a request has waited for at least the timeout.
+// Slow reports whether the leader serves requests below the minimum pace of [Progress.Unfair]. Unlike Unfair, it need
+// not be called regularly. An idle cluster also counts as slow, so the caller must check that a request has waited for
+// at least the timeout.
 func (p *Progress) Slow(now protocols.Time, timeout time.Duration, batchMax int) bool {
-	return now.Sub(p.pacedAt) >= timeout*minWork/time.Duration(min(batchMax, minWork))
+	return now.Sub(p.minWorkDoneAt) >= timeout*minWorkUnits/time.Duration(min(batchMax, minWorkUnits))
 }
 
-// Unfair reports whether the leader is to blame for the wait of the oldest request. waited counts only the time under
-// this leader. Below limit, the result is false. From limit on, it is true unless the leader serves its queue in order
-// and at a minimum pace: per timeout, 32 requests or 8 KiB, or batchMax requests if that is less. From 16 times the
-// limit, it is always true. Call Unfair about once per timeout while requests wait.
+// Unfair reports whether the leader is to blame for the wait of the oldest request. The parameter waited counts only
+// the time under this leader. The result is:
+//   - false if waited is below limit;
+//   - true if waited is at least 16 times limit;
+//   - otherwise true unless the leader serves its queue in order and at the minimum pace.
+//
+// The minimum pace is 32 requests or 8 KiB per timeout, or batchMax requests if that is less. Call Unfair about once
+// per timeout while requests wait.
 func (p *Progress) Unfair(now protocols.Time, waited, limit, timeout time.Duration, batchMax int) bool {
 	if span := now.Sub(p.sampledAt); span >= limit/3 {
-		p.busy = p.work-p.sampledWork >= uint64(min(batchMax, minWork))*uint64(max(span/timeout, 1))
-		p.sampledAt, p.sampledWork = now, p.work
+		p.isLeaderBusy = p.workUnits-p.sampledWork >= uint64(min(batchMax, minWorkUnits))*uint64(max(span/timeout, 1))
+		p.sampledAt, p.sampledWork = now, p.workUnits
 	}
-	return waited >= limit && (!p.busy || p.Overtaken(now, waited) || waited/maxBusyWaitFactor >= limit)
+	return waited >= limit && (!p.isLeaderBusy || p.Overtaken(now, waited) || waited/maxBusyWaitFactor >= limit)
 }
 
 // OnProbe records a client's probe, and reports whether the client has reason to retransmit (Busy.Stalled). timeout is
 // how long this replica waits for progress before it suspects the leader.
 func (p *Progress) OnProbe(now protocols.Time, client protocols.NodeID, m *Probe, timeout time.Duration) bool {
 	waited := time.Duration(m.Waited)
-	total := p.waits.probed(now, protocols.RequestKey{Client: client, Timestamp: m.Timestamp}, min(waited, p.ClientMax))
-	// An execution just after the request was sent does not show that the leader is still alive.
+	total := p.waits.recordProbe(now, protocols.RequestKey{Client: client, Timestamp: m.Timestamp},
+		min(waited, p.ClientMax))
+	// Ignore executions in the first quarter of the wait: they are too old to show that the leader is still alive.
 	return !p.Within(now, min(waited-waited/4, timeout)) || p.Overtaken(now, waited) || p.Starved(total)
 }

@@ -11,37 +11,38 @@ import (
 )
 
 const (
-	// margin is the ratio of a client's timeout to its usual latency.
-	margin = 4
-	// minTrips is the minimum wait before a retransmission, in round trips.
-	minTrips = 8
-	// maxDeferral bounds, in multiples of Config.Max, how long BUSY can put off a retransmission.
-	maxDeferral = 8
-	// maxInFlight bounds, in multiples of Config.Max, how long a retransmission is assumed to be in flight.
-	maxInFlight = 64
+	// timeoutFactor is the ratio of a client's timeout to its usual latency.
+	timeoutFactor = 4
+	// minWaitRoundTrips is the minimum wait before a retransmission, in round trips.
+	minWaitRoundTrips = 8
+	// maxDeferralFactor bounds, in multiples of Config.Max, how long BUSY can put off a retransmission.
+	maxDeferralFactor = 8
+	// maxInFlightFactor bounds, in multiples of Config.Max, how long a retransmission is assumed to be in flight.
+	maxInFlightFactor = 64
 )
 
 // Config configures a Retry.
 type Config struct {
 	// Replicas is the group 0..n-1.
 	Replicas protocols.Group
-	// Timeout is the minimum wait before a retransmission, and Max the bound of its doubling. Both grow with the
-	// measured round trip, unless they are equal.
+	// Timeout is the minimum wait before a retransmission. The wait doubles with each round, up to Max. Both limits
+	// grow with the measured round trip, unless they are equal.
 	Timeout, Max time.Duration
-	// Need is the number of replicas whose BUSY puts off a retransmission: f+1. With 0 no probes are sent.
+	// Need is the number of replicas that must answer BUSY to defer a retransmission, normally f+1. If Need is 0, no
+	// probes are sent.
 	Need int
-	// Strict requires, in every round, a replica's confirmation that it holds the request before a retransmission is
-	// deferred. It is for protocols that make progress although the replica that got the request is down. Without Strict,
-	// every second confirmation may be missing, because a leader's answers queue behind its proposals.
+	// If Strict is set, a retransmission is deferred only if a replica has confirmed in the current round that it holds
+	// the request. This is for protocols that keep making progress while the request's recipient is down. Without
+	// Strict, a confirmation in every second round is enough, because a leader's answers queue behind its proposals.
 	Strict bool
-	// Reports means that replicas answer every probe (Progress.OnProbe). Silence then indicates that the network or the
-	// replicas' inboxes are slower than the timeout, and more copies would only lengthen the queue. So the first two
-	// rounds, and any round within four times the usual latency, may end without a retransmission. See also
-	// Retry.inFlight and Retry.awaitsAnswer.
+	// Reports is set if replicas answer every probe (Progress.OnProbe). A missing answer then means that the network or
+	// the replicas' inboxes are slower than the timeout, and more copies would only lengthen the queue. So the first
+	// two rounds may end without a retransmission, as may any round within four times the usual latency. See also
+	// Retry.isCopyInFlight and Retry.awaitsAnswer.
 	Reports bool
-	// Timer is the kind of the timer; its argument is the timestamp of the request.
+	// Timer is the Kind of the timers that the Retry sets. Their Arg is the timestamp of the request.
 	Timer uint32
-	// Host is the budget of the client's process; nil gives the Retry its own.
+	// Host limits the probes of all clients in the process. If it is nil, the Retry gets a Host of its own.
 	Host *Host
 	// Early, if set, is an injection point that makes the timer fire after a quarter of its duration.
 	Early *protocols.Point
@@ -49,49 +50,49 @@ type Config struct {
 
 // Retry decides when the client of a protocol retransmits its one open request, and to which replicas.
 type Retry struct {
-	cfg          Config
-	env          protocols.Env
-	points       *protocols.Points
-	usualLatency time.Duration // smoothed time from sending a request to its result
-	trip         roundTrip
-	reports      []bool // whether each replica has ever answered a probe
+	cfg             Config
+	env             protocols.Env
+	points          *protocols.Points
+	usualLatency    time.Duration // smoothed time from sending a request to its result
+	trip            rttEstimator
+	hasEverAnswered []bool // whether each replica has ever answered a probe
 
-	timestamp  uint64
-	first      protocols.NodeID // recipient of the first copy; protocols.Nobody means all replicas
-	began      protocols.Time
-	sent       protocols.Time // time of the first copy or the last retransmission
-	quietUntil protocols.Time // earliest next retransmission, set if the last copy was queued for long
-	silent     bool           // see Unanswered
-	timer      protocols.TimerID
-	peers      []peer // by replica; empty until the request is late
+	timestamp      uint64
+	firstRecipient protocols.NodeID // recipient of the first copy; protocols.Nobody means all replicas
+	startedAt      protocols.Time
+	sentAt         protocols.Time // time of the first copy or the last retransmission
+	quietUntil     protocols.Time // no retransmission before this time; set while the link is congested
+	wasUnanswered  bool           // see Unanswered
+	timer          protocols.TimerID
+	peers          []peer // by replica; empty until the request is late
 
-	invokedAt    protocols.Time // earlier than began if the request has waited in another instance; see Backdate
+	invokedAt    protocols.Time // before startedAt if the request waited in another instance; see Backdate
 	overdueRound int            // the first round whose probe was sent Config.Max after invokedAt, or 0
 
-	// The request's share of the host's budget.
+	// These fields determine when the Host allows the request to probe.
 	probedAt  protocols.Time // time of the last probe
 	turnEnd   protocols.Time // the request may probe until this time
 	sampled   bool           // the request may probe once it has waited for half of Config.Max
-	postponed bool           // the probe of the current round had to wait for a turn
+	postponed bool           // the Host has delayed the probe of the current round
 
-	// The current round: a wait, with a probe in its middle.
-	wait          time.Duration
-	rest          time.Duration // the part of the wait that follows the probe; 0 once the probe is sent
-	rounds        int           // number of rounds started
-	answers, busy int
-	held          bool // a replica has confirmed that it holds the request
-	unconfirmed   bool // the previous round ended without such a confirmation
-	refusals      int  // replicas whose queue was full
-	full          bool // the round was lengthened because a queue was full
+	// State of the current round. A round is one retransmission timeout, with a probe sent halfway through.
+	wait                   time.Duration
+	waitAfterProbe         time.Duration // the part of the wait that follows the probe; 0 once the probe is sent
+	rounds                 int           // number of rounds started
+	answerCount, busyCount int
+	isHeldByReplica        bool // a replica has confirmed that it holds the request
+	wasUnconfirmed         bool // the previous round ended without such a confirmation
+	refusals               int  // replicas whose queue was full
+	hasBackedOff           bool // the round was lengthened because a queue was full
 }
 
 type peer struct {
-	sent           protocols.Time // when the replica was last sent a copy, if hasCopy is set
-	hasCopy        bool
-	answered       bool // the replica has answered in this round
-	copied, probed int  // rounds of the last retransmission and of the last answered probe
-	final          int  // the last round in which the replica needed no copy
-	refused        bool // the replica has refused the request in this round
+	sentAt                     protocols.Time // when the replica was last sent a copy, if hasCopy is set
+	hasCopy                    bool
+	answered                   bool // the replica has answered in this round
+	resentRound, answeredRound int  // rounds of the last retransmission and of the last answered probe
+	noCopyNeededRound          int  // the last round in which the replica needed no copy
+	refused                    bool // the replica has refused the request in this round
 }
 
 // NewRetry returns the Retry of a client that has started in env.
@@ -102,29 +103,29 @@ func NewRetry(env protocols.Env, cfg Config) Retry {
 	return Retry{cfg: cfg, env: env, points: protocols.PointsOf(env)}
 }
 
-// Start sets the timer for a request that has just been sent to one replica, or with protocols.Nobody to all of them.
-// extra lengthens the minimum wait, for a large request.
+// Start sets the timer for a request that has just been sent. The parameter to is the recipient, or protocols.Nobody if
+// the request went to all replicas. The duration extra is added to the minimum wait, to allow for a large request.
 func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration) {
 	now := r.env.Now()
-	r.timestamp, r.first, r.began, r.sent, r.peers, r.unconfirmed = timestamp, to, now, now, r.peers[:0], false
-	r.rounds, r.quietUntil, r.silent, r.invokedAt, r.overdueRound = 0, 0, false, now, 0
-	r.turnEnd, r.sampled = 0, r.cfg.Host.requests%sampleEvery == 0
-	r.cfg.Host.requests++
-	r.wait = min(max(r.cfg.Timeout+extra, margin*r.usualLatency), r.maxWait())
+	r.timestamp, r.firstRecipient, r.startedAt, r.sentAt, r.peers, r.wasUnconfirmed = timestamp, to, now, now, r.peers[:0], false
+	r.rounds, r.quietUntil, r.wasUnanswered, r.invokedAt, r.overdueRound = 0, 0, false, now, 0
+	r.turnEnd, r.sampled = 0, r.cfg.Host.requestCount%requestsPerSample == 0
+	r.cfg.Host.requestCount++
+	r.wait = min(max(r.cfg.Timeout+extra, timeoutFactor*r.usualLatency), r.maxWait())
 	r.startRound(r.wait)
 }
 
 // Redirect records that the client itself has sent the request to another replica, and restarts the current wait.
 func (r *Retry) Redirect(to protocols.NodeID) {
 	r.env.CancelTimer(r.timer)
-	r.first, r.sent, r.peers = to, r.env.Now(), r.peers[:0]
+	r.firstRecipient, r.sentAt, r.peers = to, r.env.Now(), r.peers[:0]
 	r.startRound(r.wait)
 }
 
-// Backdate records that the request had already waited for d, in other instances, when Start was called. If d is
-// Config.Max or more, reports of progress do not put off its first retransmission.
+// Backdate records that the request had already waited for d in other protocol instances when Start was called. If d is
+// at least Config.Max, BUSY answers do not defer the request's first retransmission.
 func (r *Retry) Backdate(d time.Duration) {
-	if r.invokedAt = r.began.Add(-d); d >= r.maxWait() {
+	if r.invokedAt = r.startedAt.Add(-d); d >= r.maxWait() {
 		r.Cancel()
 		r.wait, r.rounds = r.cfg.Timeout, 0
 		r.startRound(r.wait)
@@ -139,25 +140,25 @@ func (r *Retry) Cancel() {
 
 // Stop ends a request that has completed. If measure is set, its latency is used for later timeouts.
 func (r *Retry) Stop(measure bool) {
-	r.cfg.Host.completed(r, r.env.Now())
+	r.cfg.Host.recordCompletion(r, r.env.Now())
 	r.Cancel()
-	latency := r.env.Now().Sub(r.began)
+	latency := r.env.Now().Sub(r.startedAt)
 	r.trip.estimate = min(r.trip.estimate, latency)
 	if measure {
-		// Count from the last retransmission. A leader that orders only retransmitted requests would otherwise lengthen
-		// each timeout with the previous one.
-		r.usualLatency = (r.usualLatency + r.env.Now().Sub(r.sent)) / 2
+		// Measure the latency from the last retransmission. Otherwise it would include the timeout, and a leader that
+		// orders only retransmitted requests could make each timeout longer than the last.
+		r.usualLatency = (r.usualLatency + r.env.Now().Sub(r.sentAt)) / 2
 	}
 }
 
 // Unanswered reports whether a round of the current request has ended with fewer than Config.Need answers to its probe.
 // With Config.Reports this means that the path to the replicas, or their inboxes, are congested or down.
-func (r *Retry) Unanswered() bool { return r.silent }
+func (r *Retry) Unanswered() bool { return r.wasUnanswered }
 
-// Starved reports whether the request has waited for Config.Max, and so many replicas have then reported a stall that
-// the remaining ones cannot put off a retransmission.
+// Starved reports whether the request has waited for Config.Max and the replicas report a stall. So many must report
+// the stall that fewer than Config.Need replicas remain to defer a retransmission.
 func (r *Retry) Starved() bool {
-	return r.overdueRound > 0 && r.rest == 0 && len(r.cfg.Replicas)-(r.answers-r.busy) < r.cfg.Need
+	return r.overdueRound > 0 && r.waitAfterProbe == 0 && len(r.cfg.Replicas)-(r.answerCount-r.busyCount) < r.cfg.Need
 }
 
 // Round returns the number that the probe of the current round carries.
@@ -175,26 +176,26 @@ func (r *Retry) startRound(wait time.Duration) {
 		wait /= 4
 	}
 	r.rounds++
-	r.rest, r.answers, r.busy, r.refusals, r.held, r.full = 0, 0, 0, 0, false, false
+	r.waitAfterProbe, r.answerCount, r.busyCount, r.refusals, r.isHeldByReplica, r.hasBackedOff = 0, 0, 0, 0, false, false
 	for i := range r.peers {
 		r.peers[i].answered, r.peers[i].refused = false, false
 	}
 	if r.cfg.Need > 0 {
-		r.rest = wait / 2
+		r.waitAfterProbe = wait / 2
 	}
-	delay := wait - r.rest
+	delay := wait - r.waitAfterProbe
 	fixedRounds := r.cfg.Reports && r.cfg.Timeout == r.cfg.Max
-	if left := r.untilOverdue(); !fixedRounds && r.rest > 0 && r.overdueRound == 0 && left < wait {
+	if left := r.untilOverdue(); !fixedRounds && r.waitAfterProbe > 0 && r.overdueRound == 0 && left < wait {
 		delay = max(left, 0)
 	}
 	r.timer, r.postponed = r.env.SetTimer(delay, r.cfg.Timer, r.timestamp), false
 }
 
-// untilOverdue returns the time until the request has waited for Config.Max. Replicas then compare its wait with those
-// of other requests, so a probe is sent at that time.
+// untilOverdue returns the time left until the request has waited for Config.Max. A probe is sent at that moment,
+// because from then on replicas check whether the request is starved.
 func (r *Retry) untilOverdue() time.Duration { return r.maxWait() - r.env.Now().Sub(r.invokedAt) }
 
-func (r *Retry) owns(t protocols.Timer) bool {
+func (r *Retry) ownsTimer(t protocols.Timer) bool {
 	return t.Kind == r.cfg.Timer && t.Arg == r.timestamp && r.timer != 0
 }
 
@@ -207,80 +208,83 @@ func (r *Retry) backOff() {
 // initPeers creates the table of peers. It runs lazily, because a request that is answered in time never needs the
 // table.
 func (r *Retry) initPeers() {
-	if r.reports == nil {
-		r.reports = make([]bool, len(r.cfg.Replicas))
+	if r.hasEverAnswered == nil {
+		r.hasEverAnswered = make([]bool, len(r.cfg.Replicas))
 	}
 	for id := protocols.NodeID(len(r.peers)); int(id) < len(r.cfg.Replicas); id++ {
-		r.peers = append(r.peers, peer{sent: r.sent, hasCopy: r.first == protocols.Nobody || r.first == id})
+		r.peers = append(r.peers, peer{sentAt: r.sentAt, hasCopy: r.firstRecipient == protocols.Nobody || r.firstRecipient == id})
 	}
 }
 
-// queued reports whether the last copy for a replica is still in the send queue. If the replica was sent no copy, it
-// reports whether the queue holds a message as old as the request's first copy.
-func (r *Retry) queued(id protocols.NodeID) bool {
+// isCopyQueued reports whether the last copy for a replica is still in the send queue. If the replica was sent no copy,
+// it reports whether the queue holds a message as old as the request's first copy.
+func (r *Retry) isCopyQueued(id protocols.NodeID) bool {
 	d := protocols.QueueDelay(r.env, id)
-	return d > 0 && d >= r.env.Now().Sub(r.peers[id].sent)
+	return d > 0 && d >= r.env.Now().Sub(r.peers[id].sentAt)
 }
 
-// confirmed reports whether a replica has recently answered that it needs no copy.
-func (r *Retry) confirmed(id protocols.NodeID) bool {
-	final := r.peers[id].final
-	return final > 0 && (final >= r.rounds-1 || r.cfg.Reports && final >= r.rounds-maxInFlight)
+// needsNoCopy reports whether a replica has recently answered that it needs no copy.
+func (r *Retry) needsNoCopy(id protocols.NodeID) bool {
+	final := r.peers[id].noCopyNeededRound
+	return final > 0 && (final >= r.rounds-1 || r.cfg.Reports && final >= r.rounds-maxInFlightFactor)
 }
 
-// inFlight reports whether the last retransmission to a replica may not have been handled yet: the replica has not
-// answered a probe that followed it. A replica that has answered none may be of an older release. It gets copies at
-// intervals that grow with the age of the request.
-func (r *Retry) inFlight(id protocols.NodeID) bool {
-	p, limit := &r.peers[id], maxInFlight*r.maxWait()
-	if p.probed == 0 {
-		limit = min(limit, 2*p.sent.Sub(r.began))
+// isCopyInFlight reports whether the last retransmission to a replica may still be on its way, because the replica has
+// answered no later probe. A replica that has answered no probe at all may run an older release without probes. Such a
+// replica still gets copies, at intervals that grow with the age of the request.
+func (r *Retry) isCopyInFlight(id protocols.NodeID) bool {
+	p, limit := &r.peers[id], maxInFlightFactor*r.maxWait()
+	if p.answeredRound == 0 {
+		limit = min(limit, 2*p.sentAt.Sub(r.startedAt))
 	}
-	return r.cfg.Reports && p.copied > 0 && p.probed <= p.copied && r.env.Now().Sub(p.sent) < limit
+	return r.cfg.Reports && p.resentRound > 0 && p.answeredRound <= p.resentRound && r.env.Now().Sub(p.sentAt) < limit
 }
 
-// awaitsAnswer reports whether a replica that was sent a copy has yet to answer this round's probe, and is known to
-// answer probes. Its answer is then late or it is down, and another copy helps in neither case.
+// awaitsAnswer reports whether the client should wait for a replica's answer to this round's probe instead of
+// retransmitting. This applies if the replica was sent a copy, and has answered probes before. Such a replica is either
+// slow or down, and another copy helps in neither case.
 func (r *Retry) awaitsAnswer(id protocols.NodeID) bool {
 	p := &r.peers[id]
-	return r.cfg.Reports && r.reports[id] && p.hasCopy && !p.answered && r.env.Now().Sub(p.sent) < max(maxDeferral*r.maxWait(), margin*r.usualLatency)
+	return r.cfg.Reports && r.hasEverAnswered[id] && p.hasCopy && !p.answered &&
+		r.env.Now().Sub(p.sentAt) < max(maxDeferralFactor*r.maxWait(), timeoutFactor*r.usualLatency)
 }
 
-// congested reports whether copies for so many replicas are still queued that the client's own link must be the cause.
-func (r *Retry) congested() bool {
+// isCongested reports whether the client's own link is congested. It infers this from the number of replicas whose copy
+// of the request is still in the send queue.
+func (r *Retry) isCongested() bool {
 	n := 0
 	for _, id := range r.cfg.Replicas {
-		if r.peers[id].hasCopy && r.queued(id) {
+		if r.peers[id].hasCopy && r.isCopyQueued(id) {
 			n++
 		}
 	}
 	return r.cfg.Need > 0 && n >= max(r.cfg.Need, 2)
 }
 
-// OnTimeout handles a timer, and returns the replicas to which the client must retransmit now. The result is a subset
-// of to, and may be empty. It excludes replicas that have just confirmed an earlier copy, or for which a copy is still
-// queued.
+// OnTimeout handles a timer, and returns the replicas to which the client must retransmit now. The result is a possibly
+// empty subset of the parameter to. It excludes replicas that have just confirmed an earlier copy, or for which a copy
+// is still queued.
 func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group {
-	if !r.owns(t) {
+	if !r.ownsTimer(t) {
 		return nil
 	}
 	r.initPeers()
 	now := r.env.Now()
-	if r.rest > 0 {
+	if r.waitAfterProbe > 0 {
 		r.sendProbe(now)
 		return nil
 	}
-	r.silent, r.cfg.Host.stalled = r.silent || r.answers < r.cfg.Need, r.busy < r.cfg.Need
-	if r.deferred(now) {
+	r.wasUnanswered, r.cfg.Host.stalled = r.wasUnanswered || r.answerCount < r.cfg.Need, r.busyCount < r.cfg.Need
+	if r.shouldDefer(now) {
 		r.backOff()
 		return nil
 	}
 	all := to
 	for _, id := range all {
-		if r.confirmed(id) || r.inFlight(id) || r.awaitsAnswer(id) || r.queued(id) {
+		if r.needsNoCopy(id) || r.isCopyInFlight(id) || r.awaitsAnswer(id) || r.isCopyQueued(id) {
 			to = to.Without(id)
 		} else {
-			r.peers[id].sent, r.peers[id].hasCopy, r.peers[id].copied, r.sent = now, true, r.rounds, now
+			r.peers[id].sentAt, r.peers[id].hasCopy, r.peers[id].resentRound, r.sentAt = now, true, r.rounds, now
 		}
 	}
 	r.backOff()
@@ -289,59 +293,60 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 
 // sendProbe sends the probe of the current round.
 func (r *Retry) sendProbe(now protocols.Time) {
-	if r.postponed { // catch up with the doublings that the request has skipped
-		r.wait = max(r.wait, min(now.Sub(r.sent), r.maxWait()))
+	if r.postponed { // lengthen the wait as if the backoff had continued while the probe was postponed
+		r.wait = max(r.wait, min(now.Sub(r.sentAt), r.maxWait()))
 	}
-	waited := min(now.Sub(r.began), r.wait)
+	waited := min(now.Sub(r.startedAt), r.wait)
 	if r.cfg.Reports { // Max may be shorter than the transmission time of one request
-		waited = max(waited, min(now.Sub(r.began), r.usualLatency))
+		waited = max(waited, min(now.Sub(r.startedAt), r.usualLatency))
 	}
 	if r.untilOverdue() <= 0 {
 		waited, r.overdueRound = max(waited, r.maxWait()), cmp.Or(r.overdueRound, r.rounds)
 	}
 	r.probedAt = now
-	r.trip.sent(now, r.Round(), len(r.cfg.Replicas))
+	r.trip.recordProbe(now, r.Round(), len(r.cfg.Replicas))
 	r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(waited), Round: r.Round()})
-	r.timer, r.rest = r.env.SetTimer(r.rest, r.cfg.Timer, r.timestamp), 0
+	r.timer, r.waitAfterProbe = r.env.SetTimer(r.waitAfterProbe, r.cfg.Timer, r.timestamp), 0
 }
 
-// deferred reports, at the end of a round, whether a retransmission would be useless.
-func (r *Retry) deferred(now protocols.Time) bool {
-	waited := now.Sub(r.sent)
-	sending := r.first != protocols.Nobody && r.queued(r.first)
-	if sending && now.Sub(r.began) < r.maxWait() { // copies for other replicas would only delay the first copy
+// shouldDefer reports, at the end of a round, whether a retransmission would be useless.
+func (r *Retry) shouldDefer(now protocols.Time) bool {
+	waited := now.Sub(r.sentAt)
+	sending := r.firstRecipient != protocols.Nobody && r.isCopyQueued(r.firstRecipient)
+	if sending && now.Sub(r.startedAt) < r.maxWait() { // copies for other replicas would only delay the first copy
 		return true
 	}
-	if r.congested() {
-		r.quietUntil = r.sent.Add(min(margin*waited, maxDeferral*r.maxWait()))
+	if r.isCongested() {
+		r.quietUntil = r.sentAt.Add(min(timeoutFactor*waited, maxDeferralFactor*r.maxWait()))
 	}
 	if now < r.quietUntil {
 		return true
 	}
-	if r.cfg.Reports && r.answers < r.cfg.Need && r.rounds <= 2 && r.wait < r.maxWait() {
+	if r.cfg.Reports && r.answerCount < r.cfg.Need && r.rounds <= 2 && r.wait < r.maxWait() {
 		return true
 	}
-	if now.Sub(r.began) < minTrips*r.roundTrip() {
+	if now.Sub(r.startedAt) < minWaitRoundTrips*r.roundTrip() {
 		return true
 	}
-	if r.cfg.Reports && r.answers < r.cfg.Need && now.Sub(r.began) < min(margin*r.usualLatency, maxInFlight*r.maxWait()) {
+	if r.cfg.Reports && r.answerCount < r.cfg.Need &&
+		now.Sub(r.startedAt) < min(timeoutFactor*r.usualLatency, maxInFlightFactor*r.maxWait()) {
 		return true
 	}
-	confirmed := r.held || sending
-	excused := confirmed || !r.cfg.Strict && !r.unconfirmed
-	r.unconfirmed = !confirmed
-	return r.cfg.Need > 0 && r.busy >= r.cfg.Need && excused && waited < r.deferralLimit()
+	confirmed := r.isHeldByReplica || sending
+	excused := confirmed || !r.cfg.Strict && !r.wasUnconfirmed
+	r.wasUnconfirmed = !confirmed
+	return r.cfg.Need > 0 && r.busyCount >= r.cfg.Need && excused && waited < r.deferralLimit()
 }
 
-// deferralLimit returns for how long reports of progress can put off a retransmission. A leader influences both the
-// reports and the usual latency, so the range is narrow.
+// deferralLimit returns the maximum time for which BUSY answers can defer a retransmission. The limit depends only
+// weakly on the usual latency, because a faulty leader can influence both that latency and the answers.
 func (r *Retry) deferralLimit() time.Duration {
 	switch bound := r.maxWait(); {
-	case r.sent == r.began && r.began.Sub(r.invokedAt) >= bound:
+	case r.sentAt == r.startedAt && r.startedAt.Sub(r.invokedAt) >= bound:
 		return 0
-	case !r.cfg.Reports: // the client of a fast instance, whose next step is a costly abort
-		return maxDeferral * bound
-	case r.usualLatency > 0 && margin*r.usualLatency < bound:
+	case !r.cfg.Reports: // in a fast-path instance the next step is a costly abort, so wait longer
+		return maxDeferralFactor * bound
+	case r.usualLatency > 0 && timeoutFactor*r.usualLatency < bound:
 		return bound
 	default:
 		return 2 * bound
@@ -354,45 +359,47 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 	if r.timer == 0 || m.Timestamp != r.timestamp || !from.IsReplica() || int(from) >= len(r.cfg.Replicas) {
 		return false
 	}
-	r.trip.answer(r.env.Now(), from, m.Round, r.cfg.Need)
+	r.trip.recordAnswer(r.env.Now(), from, m.Round, r.cfg.Need)
 	r.initPeers()
 	p := &r.peers[from]
 	if m.Full {
-		// Back off only before the probe, and only if the request depends on the refusing replica, so that a faulty replica
-		// can delay it by just one round. A request that was sent to all replicas needs f+1 refusals.
+		// The replica's queue is full. Back off only if this round's probe is unsent and the request went to that
+		// replica, so that a faulty replica can delay the request by just one round. A request that went to all
+		// replicas needs f+1 refusals.
 		if !p.refused {
 			p.refused = true
 			r.refusals++
 		}
-		if (from == r.first || r.first == protocols.Nobody && r.refusals >= r.cfg.Need) && !r.full && r.rest > 0 {
+		if (from == r.firstRecipient || r.firstRecipient == protocols.Nobody && r.refusals >= r.cfg.Need) &&
+			!r.hasBackedOff && r.waitAfterProbe > 0 {
 			r.env.CancelTimer(r.timer)
 			r.backOff()
-			r.full = true
+			r.hasBackedOff = true
 		}
 		return false
 	}
-	r.held, p.probed = r.held || m.Held, max(p.probed, int(m.Round))
-	r.reports[from] = true
-	if p.final = 0; m.Final {
-		p.final = r.rounds
+	r.isHeldByReplica, p.answeredRound = r.isHeldByReplica || m.Held, max(p.answeredRound, int(m.Round))
+	r.hasEverAnswered[from] = true
+	if p.noCopyNeededRound = 0; m.Final {
+		p.noCopyNeededRound = r.rounds
 	}
-	// An idle cluster also reports Stalled, so a leader that the client did not know gets its copy in any case.
+	// Send a copy to a newly discovered leader even if it reports Stalled, because an idle cluster reports Stalled too.
 	lost, newLeader := p.hasCopy && !m.Stalled && !p.answered, !p.hasCopy && m.Leads
 	if invitation := m.Round == 0 && m.Leads && m.Stalled; !p.answered && !invitation {
 		p.answered = true
 		r.countAnswer(m)
 	}
-	if m.Held || !lost && !newLeader || r.inFlight(from) || r.queued(from) {
+	if m.Held || !lost && !newLeader || r.isCopyInFlight(from) || r.isCopyQueued(from) {
 		return false
 	}
-	p.sent, p.hasCopy, p.copied = r.env.Now(), true, r.rounds
+	p.sentAt, p.hasCopy, p.resentRound = r.env.Now(), true, r.rounds
 	return true
 }
 
 // countAnswer counts a replica's first answer in the current round.
 func (r *Retry) countAnswer(m *Busy) {
-	if r.answers++; !m.Stalled {
-		r.busy++
+	if r.answerCount++; !m.Stalled {
+		r.busyCount++
 	}
 	if r.rounds == r.overdueRound && r.cfg.Reports && r.Starved() { // further answers cannot change the outcome
 		r.env.CancelTimer(r.timer)

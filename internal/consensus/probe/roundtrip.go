@@ -9,25 +9,27 @@ import (
 )
 
 const (
-	// maxProbes bounds the unanswered probes that are timed.
+	// maxProbes is the maximum number of unanswered probes whose send times are kept.
 	maxProbes = 16
-	// maxSpread is the maximum ratio of the estimate to the latest sample.
-	maxSpread = 8
-	// boundTrips is the number of round trips to which client_timeout_max is raised on a slow network.
-	boundTrips = 64
+	// maxEstimateRatio is the maximum ratio of the estimate to the latest sample.
+	maxEstimateRatio = 8
+	// maxWaitRoundTrips is the number of round trips to which client_timeout_max is raised on a slow network.
+	maxWaitRoundTrips = 64
 )
 
-// Bound returns the bound of a client's waits: the configured one, or more if the round trip is too long for it.
+// Bound returns the upper limit of a client's timeout. That is the configured limit, raised to 64 round trips on a slow
+// network. The round trip is capped at the configured limit.
 func Bound(configured, trip time.Duration) time.Duration {
-	return max(configured, boundTrips*min(trip, configured))
+	return max(configured, maxWaitRoundTrips*min(trip, configured))
 }
 
-// roundTrip measures how long a quorum of replicas takes to answer numbered probes. The correct replicas alone form a
-// quorum, so faulty ones cannot make that longer than the round trip to a correct one. The zero value is ready for use.
-type roundTrip struct {
-	probes   []sentProbe // unanswered, oldest first
-	answered []uint32    // the latest round that each replica has answered
-	estimate time.Duration
+// rttEstimator measures how long a quorum of replicas takes to answer numbered probes. The correct replicas alone form
+// a quorum, so faulty replicas cannot push the estimate above the round trip to a correct replica. The zero value is
+// ready for use.
+type rttEstimator struct {
+	probes         []sentProbe // unanswered, oldest first
+	answeredRounds []uint32    // the latest round that each replica has answered
+	estimate       time.Duration
 }
 
 type sentProbe struct {
@@ -35,38 +37,39 @@ type sentProbe struct {
 	at    protocols.Time
 }
 
-// sent records a probe to n replicas. The numbering may restart.
-func (t *roundTrip) sent(now protocols.Time, round uint32, n int) {
+// recordProbe records that a probe was sent to n replicas. If the round number has not increased, the numbering has
+// restarted, and the earlier probes are discarded.
+func (t *rttEstimator) recordProbe(now protocols.Time, round uint32, n int) {
 	switch k := len(t.probes); {
 	case k == 0 || round <= t.probes[k-1].round:
-		t.probes, t.answered = t.probes[:0], append(t.answered[:0], make([]uint32, n)...)
+		t.probes, t.answeredRounds = t.probes[:0], append(t.answeredRounds[:0], make([]uint32, n)...)
 	case k == maxProbes: // replace the newest probe, because the oldest are answered first
 		t.probes = t.probes[:k-1]
 	}
 	t.probes = append(t.probes, sentProbe{round, now})
 }
 
-// answer records an answer, and reports whether it completed a quorum and thus a sample.
-func (t *roundTrip) answer(now protocols.Time, from protocols.NodeID, round uint32, quorum int) bool {
+// recordAnswer records an answer, and reports whether it completed a quorum and thus a sample.
+func (t *rttEstimator) recordAnswer(now protocols.Time, from protocols.NodeID, round uint32, quorum int) bool {
 	if len(t.probes) == 0 || round > t.probes[len(t.probes)-1].round {
 		return false
 	}
-	t.answered[from] = max(t.answered[from], round)
+	t.answeredRounds[from] = max(t.answeredRounds[from], round)
 	var sample time.Duration
-	for ; len(t.probes) > 0 && t.answers(t.probes[0].round) >= quorum; t.probes = t.probes[1:] {
-		if t.probes[0].round == round { // otherwise it was lost
+	for ; len(t.probes) > 0 && t.countAnswers(t.probes[0].round) >= quorum; t.probes = t.probes[1:] {
+		if t.probes[0].round == round { // an earlier probe was lost, and gives no sample
 			sample = max(now.Sub(t.probes[0].at), 1)
 		}
 	}
-	if sample > 0 { // the estimate follows the peaks, but one fast answer ends the effect of an outage
-		t.estimate = min(max(sample, t.estimate-t.estimate/8), maxSpread*sample)
+	if sample > 0 { // rise at once and decay slowly, but let one fast answer undo the effect of an outage
+		t.estimate = min(max(sample, t.estimate-t.estimate/8), maxEstimateRatio*sample)
 	}
 	return sample > 0
 }
 
-// answers returns the number of replicas that have answered the probe of a round, or a later one.
-func (t *roundTrip) answers(round uint32) (n int) {
-	for _, latest := range t.answered {
+// countAnswers returns the number of replicas that have answered the probe of a round, or a later one.
+func (t *rttEstimator) countAnswers(round uint32) (n int) {
+	for _, latest := range t.answeredRounds {
 		if latest >= round {
 			n++
 		}

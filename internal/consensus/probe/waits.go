@@ -9,20 +9,21 @@ import (
 )
 
 const (
-	// recentWaits is the number of served requests whose waits are kept.
-	recentWaits = 128
+	// waitHistorySize is the number of served requests whose waits are kept.
+	waitHistorySize = 128
 	// maxWaitRatio is the maximum ratio between the waits of requests in a fair queue.
 	maxWaitRatio = 4
-	// maxProbing bounds each of the two generations of waits.probing.
-	maxProbing = 1 << 15
+	// maxProbingClients is the maximum size of each of the two maps in waitTracker.probedRequests.
+	maxProbingClients = 1 << 15
 )
 
-// waits tracks how long requests wait, as their probes reveal. The zero value is ready for use.
-type waits struct {
-	// probing holds each client's latest probed request. When the first map is full, it replaces the second.
-	probing [2]map[protocols.NodeID]probedRequest
-	recent  [recentWaits]time.Duration // ring of the waits of served requests; 0 for those without a probe
-	count   uint64                     // requests served
+// waitTracker tracks how long requests wait, as their probes reveal. The zero value is ready for use.
+type waitTracker struct {
+	// probedRequests maps each client to the last request that it probed. New entries go into the first map. When the
+	// first map is full, it replaces the second.
+	probedRequests [2]map[protocols.NodeID]probedRequest
+	recent         [waitHistorySize]time.Duration // ring of the waits of served requests; 0 for those without a probe
+	servedCount    uint64                         // requests served
 }
 
 type probedRequest struct {
@@ -30,9 +31,9 @@ type probedRequest struct {
 	sentAt    protocols.Time
 }
 
-// since returns how long a request has waited, or 0 if it has not been probed.
-func (w *waits) since(now protocols.Time, k protocols.RequestKey) time.Duration {
-	for _, generation := range w.probing {
+// waitOf returns how long a request has waited, or 0 if it has not been probed.
+func (w *waitTracker) waitOf(now protocols.Time, k protocols.RequestKey) time.Duration {
+	for _, generation := range w.probedRequests {
 		if r, ok := generation[k.Client]; ok && r.timestamp == k.Timestamp {
 			return now.Sub(r.sentAt)
 		}
@@ -40,33 +41,34 @@ func (w *waits) since(now protocols.Time, k protocols.RequestKey) time.Duration 
 	return 0
 }
 
-// probed records a probe that claims the given wait, and returns how long the request has waited.
-func (w *waits) probed(now protocols.Time, k protocols.RequestKey, claimed time.Duration) time.Duration {
-	waited := max(w.since(now, k), claimed)
-	if w.probing[0] == nil || len(w.probing[0]) == maxProbing {
-		w.probing[0], w.probing[1] = make(map[protocols.NodeID]probedRequest), w.probing[0]
+// recordProbe records a probe that claims the given wait, and returns how long the request has waited.
+func (w *waitTracker) recordProbe(now protocols.Time, k protocols.RequestKey, claimed time.Duration) time.Duration {
+	waited := max(w.waitOf(now, k), claimed)
+	if w.probedRequests[0] == nil || len(w.probedRequests[0]) == maxProbingClients {
+		w.probedRequests[0], w.probedRequests[1] = make(map[protocols.NodeID]probedRequest), w.probedRequests[0]
 	}
-	w.probing[0][k.Client] = probedRequest{k.Timestamp, now.Add(-waited)}
+	w.probedRequests[0][k.Client] = probedRequest{k.Timestamp, now.Add(-waited)}
 	return waited
 }
 
-func (w *waits) served(now protocols.Time, k protocols.RequestKey) {
-	waited := w.since(now, k)
+func (w *waitTracker) recordServed(now protocols.Time, k protocols.RequestKey) {
+	waited := w.waitOf(now, k)
 	if waited > 0 {
-		delete(w.probing[0], k.Client)
+		delete(w.probedRequests[0], k.Client)
 	}
-	w.recent[w.count%recentWaits] = waited
-	w.count++
+	w.recent[w.servedCount%waitHistorySize] = waited
+	w.servedCount++
 }
 
-// common reports whether recently served requests have waited about as long. At least one of sampleEvery requests
-// reports a long wait, and half of that share is required.
-func (w *waits) common(waited time.Duration) bool {
+// isCommonWait reports whether enough recently served requests have waited at least waited/maxWaitRatio. In a long
+// queue, only one in requestsPerSample requests is certain to report its wait, so half of that fraction counts as
+// enough.
+func (w *waitTracker) isCommonWait(waited time.Duration) bool {
 	var similar uint64
 	for _, d := range &w.recent {
 		if d >= waited/maxWaitRatio {
 			similar++
 		}
 	}
-	return 2*sampleEvery*similar >= min(w.count, recentWaits)
+	return 2*requestsPerSample*similar >= min(w.servedCount, waitHistorySize)
 }

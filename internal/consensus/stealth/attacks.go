@@ -21,7 +21,8 @@ const (
 	TimedClient = "timed-client"
 )
 
-// Attacks returns the attacks, except those whose names the protocol uses for its own.
+// Attacks returns the attacks of this package. It omits an attack if protocol e defines its own attack with the same
+// name.
 func Attacks(e *protocols.Entry) []protocols.Attack {
 	own := slices.Concat(e.Attacks, e.ClientAttacks)
 	all := []protocols.Attack{censorAttack(), omitAttack(), slowDownAttack(), timedClientAttack()}
@@ -30,27 +31,27 @@ func Attacks(e *protocols.Entry) []protocols.Attack {
 	})
 }
 
-func attack(name, doc string, begin func(protocols.Options) adversary.Behaviour, o ...protocols.Option) protocols.Attack {
+func newAttack(name, doc string, begin func(protocols.Options) adversary.Behaviour, o ...protocols.Option) protocols.Attack {
 	return adversary.Own(name, doc, o, func() *protocols.MessageTable { return nil },
 		func(_ *protocols.Config, o protocols.Options) adversary.Behaviour { return begin(o) })
 }
 
-func number(name string, minimum int64, doc string) protocols.Option {
+func intOption(name string, minimum int64, doc string) protocols.Option {
 	return protocols.Option{Name: name, Kind: protocols.OptionInt, Default: minimum, Min: minimum, Max: math.MaxInt32, Doc: doc}
 }
 
-func duration(name string, value time.Duration, doc string) protocols.Option {
+func durationOption(name string, value time.Duration, doc string) protocols.Option {
 	return protocols.Option{
 		Name: name, Kind: protocols.OptionDuration, Default: int64(value), Min: int64(min(value, time.Millisecond)),
 		Max: int64(time.Hour), Doc: doc,
 	}
 }
 
-// victims is a bit set of replicas.
-type victims int
+// victimSet is a bit set of replicas.
+type victimSet int
 
 func victimsOption() protocols.Option {
-	return number("victims", 0, "omitted replicas as a bit set: 1 is replica 0, and 6 is replicas 1 and 2")
+	return intOption("victims", 0, "omitted replicas as a bit set: 1 is replica 0, and 6 is replicas 1 and 2")
 }
 
-func (v victims) has(id protocols.NodeID) bool { return id.IsReplica() && v>>id&1 != 0 }
+func (v victimSet) has(id protocols.NodeID) bool { return id.IsReplica() && v>>id&1 != 0 }

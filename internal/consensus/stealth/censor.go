@@ -14,11 +14,11 @@ import (
 const NoteFalseAnswer = "answers a probe falsely"
 
 func censorAttack() protocols.Attack {
-	return attack(Censor, "a replica ignores some clients and serves the others",
+	return newAttack(Censor, "a replica ignores some clients and serves the others",
 		func(o protocols.Options) adversary.Behaviour {
-			return &censor{every: o.Int("every"), drops: o.Choice("drops"), probes: o.Choice("probes")}
+			return &censor{clientsPerVictim: o.Int("every"), dropMode: o.Choice("drops"), probeMode: o.Choice("probes")}
 		},
-		number("every", 1, "the last of each this many clients is ignored"),
+		intOption("every", 1, "the last of each this many clients is ignored"),
 		protocols.Option{
 			Name: "drops", Kind: protocols.OptionChoice, Choices: []string{"replies", "requests", "relayed"},
 			Doc: "only replies, also requests, or also the requests that other replicas relay",
@@ -31,12 +31,12 @@ func censorAttack() protocols.Attack {
 
 type censor struct {
 	adversary.Honest
-	every         int
-	drops, probes string
+	clientsPerVictim    int
+	dropMode, probeMode string
 }
 
 func (c *censor) serves(id protocols.NodeID) bool {
-	return !id.IsClient() || int(id-protocols.FirstClient+1)%c.every != 0
+	return !id.IsClient() || int(id-protocols.FirstClient+1)%c.clientsPerVictim != 0
 }
 
 func (c *censor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
@@ -47,11 +47,11 @@ func (c *censor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m
 func (c *censor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
 	p, ok := m.(*probe.Probe)
 	env := a.Env(e.Path)
-	if !ok || env == nil || c.serves(e.From) || c.probes == "unanswered" {
+	if !ok || env == nil || c.serves(e.From) || c.probeMode == "unanswered" {
 		return
 	}
 	answer := &probe.Busy{Timestamp: p.Timestamp, Round: p.Round, Held: true}
-	if c.probes == "random" {
+	if c.probeMode == "random" {
 		for _, flag := range []*bool{&answer.Stalled, &answer.Final, &answer.Held, &answer.Leads, &answer.Full} {
 			*flag = a.Chance(500)
 		}
@@ -63,7 +63,7 @@ func (c *censor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.
 // Ignores reports whether to hide a message from the replica, because it carries only censored requests.
 func (c *censor) Ignores(e *protocols.Envelope, m protocols.WireMessage) bool {
 	b, ok := m.(protocols.Bringer)
-	if !ok || c.drops == "replies" || c.drops == "requests" && e.From.IsReplica() {
+	if !ok || c.dropMode == "replies" || c.dropMode == "requests" && e.From.IsReplica() {
 		return false
 	}
 	keys := b.Brings(nil)

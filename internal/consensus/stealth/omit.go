@@ -10,26 +10,26 @@ import (
 )
 
 func omitAttack() protocols.Attack {
-	return attack(Omit, "a replica withholds the messages of one layer from its victims, and half of the types from all nodes",
+	return newAttack(Omit, "a replica withholds the messages of one layer from its victims, and half of the types from all nodes",
 		func(o protocols.Options) adversary.Behaviour {
-			return &omit{layer: o.Int("layer"), plan: uint64(o.Int("plan")), victims: victims(o.Int("victims"))}
+			return &layerOmitter{layer: o.Int("layer"), selectionSeed: uint64(o.Int("plan")), victims: victimSet(o.Int("victims"))}
 		},
-		victimsOption(), number("layer", 0, "high byte of the tags of the attacked types"),
-		number("plan", 0, "seed that selects the types that only colluding replicas receive; 0 selects none"))
+		victimsOption(), intOption("layer", 0, "high byte of the tags of the attacked types"),
+		intOption("plan", 0, "seed that selects the types that only colluding replicas receive; 0 selects none"))
 }
 
-// omit withholds the messages of one protocol layer. It leaves the other layers intact, so that their timeouts do not
-// cause the attacker to be replaced.
-type omit struct {
+// layerOmitter withholds the messages of one protocol layer. It leaves the other layers intact, so that their timeouts
+// do not cause the attacker to be replaced.
+type layerOmitter struct {
 	adversary.Honest
-	layer   int
-	plan    uint64
-	victims victims
+	layer         int
+	selectionSeed uint64
+	victims       victimSet
 }
 
-func (o *omit) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (o *layerOmitter) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	if int(m.Tag()>>8) == o.layer {
-		withheld := o.plan != 0 && rand.NewPCG(o.plan, uint64(m.Tag())).Uint64()>>63 == 0
+		withheld := o.selectionSeed != 0 && rand.NewPCG(o.selectionSeed, uint64(m.Tag())).Uint64()>>63 == 0
 		to, _ = a.Split(to, func(id protocols.NodeID) bool { return !a.Outsider(id) || !withheld && !o.victims.has(id) })
 	}
 	a.Pass(e, to, m)

@@ -10,34 +10,35 @@ import (
 )
 
 func timedClientAttack() protocols.Attack {
-	size := number("bytes", 8, "size of an operation")
+	size := intOption("bytes", 8, "size of an operation")
 	size.Max = protocols.MaxOperation / 2
 	return protocols.Attack{
 		Name: TimedClient, Doc: "a client sends bursts of its own operations instead of the workload's, and omits its victims",
 		Options: []protocols.Option{
-			victimsOption(), size, number("burst", 1, "requests per burst"),
-			duration("gap", 100*time.Millisecond, "minimum interval between requests"),
-			duration("pause", 0, "additional interval between bursts"),
-			duration("after", 0, "time at which the client starts"),
-			duration("until", time.Minute, "time at which the client stops"),
+			victimsOption(), size, intOption("burst", 1, "requests per burst"),
+			durationOption("gap", 100*time.Millisecond, "minimum interval between requests"),
+			durationOption("pause", 0, "additional interval between bursts"),
+			durationOption("after", 0, "time at which the client starts"),
+			durationOption("until", time.Minute, "time at which the client stops"),
 		},
 		New: func(_ *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
-			return &timedClient{options: o, nextAt: protocols.Time(o.Duration("after"))}
+			return &timedClient{options: o, nextSendAt: protocols.Time(o.Duration("after"))}
 		},
 	}
 }
 
-// timedClient is both the adversary and the decorated node, because a Byzantine client has its own process.
+// timedClient is a Byzantine client that sends bursts of its own operations on a schedule. One value serves as both the
+// protocols.Adversary and the wrapped node, because a Byzantine client has its own process.
 type timedClient struct {
 	protocols.Client
-	options protocols.Options
-	timers  protocols.Env
-	sent    uint64
-	nextAt  protocols.Time
+	options    protocols.Options
+	timerEnv   protocols.Env
+	sentCount  uint64
+	nextSendAt protocols.Time
 }
 
 func (c *timedClient) Env(_ int, inner protocols.Env) protocols.Env {
-	return &timedEnv{Env: inner, client: c, victims: victims(c.options.Int("victims"))}
+	return &timedEnv{Env: inner, client: c, victims: victimSet(c.options.Int("victims"))}
 }
 
 func (c *timedClient) Node(_ int, inner protocols.Node) protocols.Node {
@@ -46,39 +47,42 @@ func (c *timedClient) Node(_ int, inner protocols.Node) protocols.Node {
 }
 
 func (c *timedClient) Start(env protocols.Env, boot protocols.Boot) {
-	c.timers = env.Sub("adversary")
+	c.timerEnv = env.Sub("adversary")
 	c.Client.Start(env, boot)
 	c.schedule()
 }
 
-func (c *timedClient) schedule() { c.timers.SetTimer(max(c.nextAt.Sub(c.timers.Now()), 1), 0, 0) }
+func (c *timedClient) schedule() {
+	c.timerEnv.SetTimer(max(c.nextSendAt.Sub(c.timerEnv.Now()), 1), 0, 0)
+}
 
 // Invoke discards an operation of the workload.
 func (*timedClient) Invoke(uint64, []byte) {}
 
 func (c *timedClient) Timeout(t protocols.Timer) {
-	if t.Path != c.timers.Path() {
+	if t.Path != c.timerEnv.Path() {
 		c.Client.Timeout(t)
 		return
 	}
-	o, now := c.options, c.timers.Now()
+	o, now := c.options, c.timerEnv.Now()
 	if time.Duration(now) >= o.Duration("until") {
 		return
 	}
-	c.sent, c.nextAt = c.sent+1, now.Add(o.Duration("gap"))
-	if c.sent%uint64(o.Int("burst")) == 0 {
-		c.nextAt = c.nextAt.Add(o.Duration("pause"))
+	c.sentCount, c.nextSendAt = c.sentCount+1, now.Add(o.Duration("gap"))
+	if c.sentCount%uint64(o.Int("burst")) == 0 {
+		c.nextSendAt = c.nextSendAt.Add(o.Duration("pause"))
 	}
 	op := make([]byte, o.Int("bytes"))
-	binary.BigEndian.PutUint64(op, c.sent)
-	c.Client.Invoke(c.sent, op)
+	binary.BigEndian.PutUint64(op, c.sentCount)
+	c.Client.Invoke(c.sentCount, op)
 }
 
-// timedEnv omits the victims, and hides the results from the host, which has not invoked these operations.
+// timedEnv is the Env of a timedClient. It drops messages to the victim replicas. It also hides completions from the
+// host, because the host did not invoke the attacker's operations.
 type timedEnv struct {
 	protocols.Env
 	client  *timedClient
-	victims victims
+	victims victimSet
 }
 
 func (e *timedEnv) Complete(protocols.Completion) { e.client.schedule() }

@@ -30,11 +30,13 @@ const domain = "edgebft/vouch/v1"
 // Challenge (CHALLENGE) asks a replica for VOUCH.
 type Challenge struct{ Nonce protocols.Digest }
 
-// Vouch (VOUCH) states that its signer had helped to commit no operation beyond Position when it received Nonce.
+// Vouch (VOUCH) is a replica's signed answer to a Challenge. It states that, when Nonce arrived, the replica had not
+// helped to commit any operation after Position.
 type Vouch struct {
 	Nonce    protocols.Digest
 	Position uint64
-	// Signature covers Statement. It has the type and path of a certificate's signatures, but another domain.
+	// Signature signs the digest from [Statement]. It uses the same message type and instance path as the signatures of
+	// a certificate, but a different domain separator.
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 

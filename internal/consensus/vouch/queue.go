@@ -10,49 +10,54 @@ import (
 )
 
 const (
-	// MinInterval is the shortest average time between two challenges of a reader that a replica answers.
+	// MinInterval is the rate limit for challenges: on average, a replica answers one per reader in this interval.
 	MinInterval = 200 * time.Millisecond
-	// burst bounds the challenges of a reader that may arrive together, and those that may wait.
-	burst = 16
+	// maxBurstChallenges is the burst size of a reader's rate limit. It is also the maximum number of queued challenges
+	// per reader.
+	maxBurstChallenges = 16
 )
 
-// Forwarded is a challenge that the lane of the orderer posts to the lane of the executor.
+// Forwarded is a local message that passes a challenge from a replica's ordering event loop to its execution event
+// loop.
 type Forwarded struct {
 	Reader protocols.NodeID
 	Nonce  protocols.Digest
-	// Slot must be executed before the answer.
+	// Slot is the log slot that the replica must execute before it answers the challenge.
 	Slot uint64
 }
 
 // Tag implements protocols.Message.
 func (*Forwarded) Tag() protocols.Tag { return 0 }
 
-// Waiting is a local message that notifies an orderer of a challenge, so that it limits the wait for its open slots.
+// Waiting is a local message that tells the ordering protocol that a challenge is waiting. The protocol then sets a
+// time limit for deciding its open slots.
 type Waiting struct{}
 
 // Tag implements protocols.Message.
 func (*Waiting) Tag() protocols.Tag { return 0 }
 
-// NoteOverdue is the note of the protocols.EventSuspect that an orderer emits when that limit is exceeded.
+// NoteOverdue is the note of the protocols.EventSuspect that the ordering protocol emits if a challenge has waited too
+// long for a slot.
 const NoteOverdue = "a slot that a challenge waits for is overdue"
 
 // Queue holds the challenges that a replica cannot answer yet. The zero value is empty.
 type Queue struct {
 	waiting []challenge
-	// paidUntil advances by MinInterval for each admitted challenge of a reader.
+	// paidUntil implements each reader's rate limit. Every admitted challenge advances the reader's time by
+	// MinInterval, and a reader whose time is too far in the future is refused.
 	paidUntil map[protocols.NodeID]protocols.Time
 }
 
 type challenge struct {
-	reader  protocols.NodeID
-	nonce   protocols.Digest
-	settled func() bool
+	reader    protocols.NodeID
+	nonce     protocols.Digest
+	canAnswer func() bool
 }
 
 // Admit reports whether a challenge is within its reader's rate limit, and if so charges it.
 func (q *Queue) Admit(now protocols.Time, reader protocols.NodeID) bool {
 	paid := max(q.paidUntil[reader], now)
-	if paid.Sub(now) >= burst*MinInterval {
+	if paid.Sub(now) >= maxBurstChallenges*MinInterval {
 		return false
 	}
 	if q.paidUntil == nil {
@@ -62,15 +67,15 @@ func (q *Queue) Admit(now protocols.Time, reader protocols.NodeID) bool {
 	return true
 }
 
-// Add holds a challenge until settled returns true. At the reader's limit it replaces the newest, so that a slow replica
-// still answers the oldest.
+// Add queues a challenge until the callback settled returns true. If the reader already has maxBurstChallenges
+// challenges queued, the new challenge replaces the newest, so that a slow replica still answers the oldest.
 func (q *Queue) Add(reader protocols.NodeID, nonce protocols.Digest, settled func() bool) {
 	c, held := challenge{reader, nonce, settled}, 0
 	for i := range q.waiting {
 		if q.waiting[i].reader != reader {
 			continue
 		}
-		if held++; held == burst {
+		if held++; held == maxBurstChallenges {
 			q.waiting[i] = c
 			return
 		}
@@ -81,10 +86,10 @@ func (q *Queue) Add(reader protocols.NodeID, nonce protocols.Digest, settled fun
 // Len returns the number of waiting challenges.
 func (q *Queue) Len() int { return len(q.waiting) }
 
-// Release removes the challenges that have settled, and calls answer for each.
+// Release removes the challenges that can now be answered, and passes each to the callback answer.
 func (q *Queue) Release(answer func(reader protocols.NodeID, nonce protocols.Digest)) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(c challenge) bool {
-		settled := c.settled()
+		settled := c.canAnswer()
 		if settled {
 			answer(c.reader, c.nonce)
 		}

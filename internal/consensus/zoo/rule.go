@@ -50,7 +50,7 @@ type node struct {
 
 var _ protocols.Bounded = (*node)(nil)
 
-func (n *node) after() {
+func (n *node) runAfterHook() {
 	if n.rule.After != nil {
 		n.rule.After()
 	}
@@ -62,7 +62,7 @@ func (n *node) Start(e protocols.Env, b protocols.Boot) {
 		b = n.rule.Start(e, b)
 	}
 	n.inner.Start(&env{e, n.rule}, b)
-	n.after()
+	n.runAfterHook()
 }
 
 // Receive implements protocols.Node.
@@ -72,13 +72,13 @@ func (n *node) Receive(e *protocols.Envelope, m protocols.Message, v protocols.V
 	} else {
 		n.inner.Receive(e, m, v)
 	}
-	n.after()
+	n.runAfterHook()
 }
 
 // Timeout implements protocols.Node.
 func (n *node) Timeout(t protocols.Timer) {
 	n.inner.Timeout(t)
-	n.after()
+	n.runAfterHook()
 }
 
 // Bounds implements protocols.Bounded. It returns the inner node's bounds, if any.
@@ -98,7 +98,7 @@ type client struct {
 // Invoke implements protocols.Client.
 func (c *client) Invoke(id uint64, op []byte) {
 	c.inner.Invoke(id, op)
-	c.after()
+	c.runAfterHook()
 }
 
 // env decorates the Env of a node or of one of its inner instances.
@@ -150,7 +150,7 @@ func (e *env) MulticastBad(to protocols.Group, m protocols.WireMessage, bad func
 	e.Env.Multicast(to, m)
 }
 
-func (e *env) record(m protocols.WireMessage, log func(protocols.WireMessage)) {
+func (e *env) logThroughRule(m protocols.WireMessage, log func(protocols.WireMessage)) {
 	if e.rule.Log != nil {
 		m = e.rule.Log(e.Env, m)
 	}
@@ -160,13 +160,13 @@ func (e *env) record(m protocols.WireMessage, log func(protocols.WireMessage)) {
 }
 
 // Log implements protocols.Env.
-func (e *env) Log(m protocols.WireMessage) { e.record(m, e.Env.Log) }
+func (e *env) Log(m protocols.WireMessage) { e.logThroughRule(m, e.Env.Log) }
 
 // LogLazily implements protocols.Env.
-func (e *env) LogLazily(m protocols.WireMessage) { e.record(m, e.Env.LogLazily) }
+func (e *env) LogLazily(m protocols.WireMessage) { e.logThroughRule(m, e.Env.LogLazily) }
 
 // Compact implements protocols.Env.
-func (e *env) Compact(m protocols.WireMessage) { e.record(m, e.Env.Compact) }
+func (e *env) Compact(m protocols.WireMessage) { e.logThroughRule(m, e.Env.Compact) }
 
 // Emit implements protocols.Env.
 func (e *env) Emit(ev protocols.Event) {

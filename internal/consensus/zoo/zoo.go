@@ -19,7 +19,7 @@ const Own = "own"
 type Mistake struct {
 	// Name is the name on the command line: the correct protocol's name, a dash, and one or two words.
 	Name string
-	// Of is the correct protocol.
+	// Of is the correct protocol into which the bug is injected.
 	Of protocols.Entry
 	// Wrong describes the bug in one line.
 	Wrong string
@@ -27,7 +27,7 @@ type Mistake struct {
 	Breaks string
 	// Source is a paper or a public issue, or Own.
 	Source string
-	// Hidden explains why no schedule exposes the bug. It is empty if some schedule does.
+	// Hidden is set for a bug that no schedule can expose, and explains why. It is empty for all other bugs.
 	Hidden string
 	// NewReplica and NewClient build nodes that have the bug, usually with Replica and Client. If a function is nil,
 	// correct nodes are built.

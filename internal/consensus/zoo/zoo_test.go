@@ -10,42 +10,43 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// host is an Env that implements the optional host interfaces and records the calls to it.
-type host struct {
+// recordingEnv is an Env that implements the optional host interfaces and records the calls to it.
+type recordingEnv struct {
 	protocols.Env
-	did *[]string
+	calls *[]string
 }
 
-func (h host) note(s string)                                    { *h.did = append(*h.did, s) }
-func (h host) Auth() protocols.Auth                             { h.note("auth"); return nil }
-func (h host) Send(protocols.NodeID, protocols.WireMessage)     { h.note("send") }
-func (h host) Multicast(protocols.Group, protocols.WireMessage) { h.note("multicast") }
-func (h host) Log(protocols.WireMessage)                        { h.note("log") }
-func (h host) LogLazily(protocols.WireMessage)                  { h.note("lazily") }
-func (h host) Compact(protocols.WireMessage)                    { h.note("compact") }
-func (h host) Emit(protocols.Event)                             { h.note("emit") }
-func (h host) Sub(string) protocols.Env                         { return h }
-func (h host) NewState() protocols.State                        { h.note("state"); return nil }
+func (h recordingEnv) recordCall(s string) { *h.calls = append(*h.calls, s) }
 
-func (h host) Points() *protocols.Points {
+func (h recordingEnv) Auth() protocols.Auth                             { h.recordCall("auth"); return nil }
+func (h recordingEnv) Send(protocols.NodeID, protocols.WireMessage)     { h.recordCall("send") }
+func (h recordingEnv) Multicast(protocols.Group, protocols.WireMessage) { h.recordCall("multicast") }
+func (h recordingEnv) Log(protocols.WireMessage)                        { h.recordCall("log") }
+func (h recordingEnv) LogLazily(protocols.WireMessage)                  { h.recordCall("lazily") }
+func (h recordingEnv) Compact(protocols.WireMessage)                    { h.recordCall("compact") }
+func (h recordingEnv) Emit(protocols.Event)                             { h.recordCall("emit") }
+func (h recordingEnv) Sub(string) protocols.Env                         { return h }
+func (h recordingEnv) NewState() protocols.State                        { h.recordCall("state"); return nil }
+
+func (h recordingEnv) Points() *protocols.Points {
 	return protocols.NewPoints(func(*protocols.Point) bool { return true })
 }
 
-func (h host) MulticastBad(protocols.Group, protocols.WireMessage, func(protocols.NodeID) bool) {
-	h.note("bad")
+func (h recordingEnv) MulticastBad(protocols.Group, protocols.WireMessage, func(protocols.NodeID) bool) {
+	h.recordCall("bad")
 }
 
 // envUser is a node that exercises the Env of an inner instance.
 type envUser struct {
-	did  *[]string
-	env  protocols.Env
-	boot protocols.Boot
+	calls *[]string
+	env   protocols.Env
+	boot  protocols.Boot
 }
 
 func (s *envUser) Start(env protocols.Env, boot protocols.Boot) { s.env, s.boot = env.Sub("x"), boot }
 
 func (s *envUser) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
-	*s.did = append(*s.did, "receive")
+	*s.calls = append(*s.calls, "receive")
 	r := m.(*protocols.Request)
 	s.env.Auth()
 	s.env.Send(1, r)
@@ -58,9 +59,9 @@ func (s *envUser) Receive(_ *protocols.Envelope, m protocols.Message, _ protocol
 	s.env.(protocols.Tamper).MulticastBad(nil, r, nil)
 }
 
-func (s *envUser) Timeout(protocols.Timer) { *s.did = append(*s.did, "timeout") }
+func (s *envUser) Timeout(protocols.Timer) { *s.calls = append(*s.calls, "timeout") }
 
-func (s *envUser) Invoke(uint64, []byte) { *s.did = append(*s.did, "invoke") }
+func (s *envUser) Invoke(uint64, []byte) { *s.calls = append(*s.calls, "invoke") }
 
 func (s *envUser) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst, protocols.Bound{Max: 7})
@@ -71,9 +72,9 @@ var allCalls = []string{"receive", "auth", "send", "multicast", "log", "lazily",
 // With an empty rule, a node behaves as it does without the decorator, and all its calls reach the host.
 func TestEmptyRuleForwardsAllCalls(t *testing.T) {
 	var did []string
-	s := &envUser{did: &did}
+	s := &envUser{calls: &did}
 	n := Replica(Rule{}, s)[0]
-	n.Start(host{did: &did}, protocols.Boot{Incarnation: 3})
+	n.Start(recordingEnv{calls: &did}, protocols.Boot{Incarnation: 3})
 	require.EqualValues(t, 3, s.boot.Incarnation)
 	n.Receive(nil, new(protocols.Request), protocols.Verdicts{})
 	require.Equal(t, allCalls, did)
@@ -89,7 +90,7 @@ func TestEmptyRuleForwardsAllCalls(t *testing.T) {
 func TestRules(t *testing.T) {
 	var did []string
 	note := func(s string) { did = append(did, "rule: "+s) }
-	s := &envUser{did: &did}
+	s := &envUser{calls: &did}
 	n := Replica(Rule{
 		Start: func(_ protocols.Env, b protocols.Boot) protocols.Boot { b.Incarnation++; return b },
 		Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
@@ -107,7 +108,7 @@ func TestRules(t *testing.T) {
 		Log:  func(protocols.Env, protocols.WireMessage) protocols.WireMessage { return nil },
 		Emit: func(protocols.Env, *protocols.Event) { note("emit") },
 	}, s)[0]
-	n.Start(host{did: &did}, protocols.Boot{})
+	n.Start(recordingEnv{calls: &did}, protocols.Boot{})
 	require.EqualValues(t, 1, s.boot.Incarnation)
 	n.Receive(nil, new(protocols.Request), protocols.Verdicts{})
 	require.Equal(t, []string{"rule: after", "rule: receive", "receive", "auth", "rule: auth", "multicast", "rule: emit", "emit", "state", "bad", "rule: after"}, did)

@@ -31,14 +31,14 @@ const (
 	proofDomain     = "BLS_POP_BLS12381G1_XMD:SHA-256_SSWU_RO_POP_"
 )
 
-// Scheme implements auth.SumScheme. It caches the keys of one cluster whose proofs it has verified. The zero value is
-// ready for use, and safe for concurrent use.
+// Scheme implements auth.SumScheme for one cluster. It caches each public key after verifying the key's proof of
+// possession. The zero value is ready for use, and safe for concurrent use.
 type Scheme struct {
-	proven sync.Map // [PublicSize]byte to *curve.G2
+	provenKeys sync.Map // [PublicSize]byte to *curve.G2
 }
 
-// privateKey derives a private key from a seed. It reduces twice as many bits as needed, so that the key is uniformly
-// distributed.
+// privateKey derives a private key from a seed. It derives twice as many bits as the key has, and reduces them modulo
+// the group order, so that the key is uniformly distributed.
 func privateKey(seed [32]byte) *curve.Scalar {
 	wide := sha512.Sum512(append([]byte("edgebft bls12-381"), seed[:]...))
 	k := new(curve.Scalar)
@@ -102,7 +102,7 @@ func (s *Scheme) Verify(publics [][]byte, message, sum []byte) bool {
 	var all curve.G2
 	all.SetIdentity()
 	for _, public := range publics {
-		key := s.key(public)
+		key := s.decodeKey(public)
 		if key == nil {
 			return false
 		}
@@ -112,20 +112,20 @@ func (s *Scheme) Verify(publics [][]byte, message, sum []byte) bool {
 }
 
 // Proven reports whether a public key has a valid proof of possession.
-func (s *Scheme) Proven(public []byte) bool { return s.key(public) != nil }
+func (s *Scheme) Proven(public []byte) bool { return s.decodeKey(public) != nil }
 
-// key decodes a public key. It returns nil if the proof of possession is invalid.
-func (s *Scheme) key(public []byte) *curve.G2 {
+// decodeKey decodes a public key. It returns nil if the proof of possession is invalid.
+func (s *Scheme) decodeKey(public []byte) *curve.G2 {
 	if len(public) != PublicSize {
 		return nil
 	}
-	if key, ok := s.proven.Load([PublicSize]byte(public)); ok {
+	if key, ok := s.provenKeys.Load([PublicSize]byte(public)); ok {
 		return key.(*curve.G2)
 	}
 	key := new(curve.G2)
 	if key.SetBytes(public[:keySize]) != nil || !verify(key, proofDomain, public[:keySize], public[keySize:]) {
 		return nil
 	}
-	s.proven.Store([PublicSize]byte(public), key)
+	s.provenKeys.Store([PublicSize]byte(public), key)
 	return key
 }

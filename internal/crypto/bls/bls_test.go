@@ -17,10 +17,10 @@ func TestRogueKeyIsRejected(t *testing.T) {
 	victim, own := s.Public([32]byte{1}), s.Public(attacker)
 	forged := s.Sign(attacker, message)
 
-	rogue, both := *s.key(victim), new(curve.G2)
+	rogue, both := *s.decodeKey(victim), new(curve.G2)
 	rogue.Neg()
-	rogue.Add(&rogue, s.key(own))
-	both.Add(&rogue, s.key(victim))
+	rogue.Add(&rogue, s.decodeKey(own))
+	both.Add(&rogue, s.decodeKey(victim))
 	require.True(t, verify(both, signatureDomain, message, forged), "without proofs the forgery works")
 
 	key := rogue.BytesCompressed()
@@ -33,7 +33,7 @@ func TestSignatureIsRejectedAsProofOfPossession(t *testing.T) {
 	var s Scheme
 	seed := [32]byte{1}
 	key := s.Public(seed)[:keySize]
-	require.Nil(t, s.key(slices.Concat(key, s.Sign(seed, key))))
+	require.Nil(t, s.decodeKey(slices.Concat(key, s.Sign(seed, key))))
 }
 
 func TestIdentitySignatureIsRejected(t *testing.T) {

@@ -11,12 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// FuzzArithmetic compares decoding and products with the library, and the field with math/big. Signatures cannot reach
-// the extreme values, because their scalars are hashes.
+// FuzzArithmetic compares point decoding and scalar multiplication with the edwards25519 library, and field arithmetic
+// with math/big. Tests with real signatures cannot reach the extreme values, because their scalars are hashes.
 func FuzzArithmetic(f *testing.F) {
 	ones := bytes.Repeat([]byte{0xff}, 32)
-	orderMinusOne := bytesOf(new(big.Int).Sub(fromLittleEndian(plusOrder(make([]byte, 32))), big.NewInt(1)))
-	for _, encoding := range append(smallPoints(f), edwards25519.NewGeneratorPoint().Bytes(), ones, []byte{2}, []byte{3}) {
+	orderMinusOne := bytesOf(new(big.Int).Sub(fromLittleEndian(addGroupOrder(make([]byte, 32))), big.NewInt(1)))
+	for _, encoding := range append(smallOrderPoints(f), edwards25519.NewGeneratorPoint().Bytes(), ones, []byte{2},
+		[]byte{3}) {
 		for _, scalar := range [][]byte{nil, {1}, ones[:7], ones[:31], ones, orderMinusOne, append(make([]byte, 31), 0x10)} {
 			f.Add(encoding, scalar)
 		}
@@ -45,7 +46,8 @@ func FuzzArithmetic(f *testing.F) {
 	})
 }
 
-// requireField repeats the operations on their own unreduced results.
+// requireField checks the field operations against math/big. It feeds their results back in as operands, so that
+// unreduced inputs are covered too.
 func requireField(t *testing.T, x, y element) {
 	prime := new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), 255), big.NewInt(19))
 	value := func(e element) *big.Int { b := toBytes(e); return fromLittleEndian(b[:]) }

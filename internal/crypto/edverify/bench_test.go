@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// validClaims returns n valid claims, signed in turn by the given number of keys.
+// validClaims returns n valid signatures to verify. The given number of keys sign them in round-robin order.
 func validClaims(n, keys int) []Claim {
 	claims := make([]Claim, n)
 	for i := range claims {
@@ -21,7 +21,7 @@ func validClaims(n, keys int) []Claim {
 	return claims
 }
 
-// BenchmarkVerify alternates with crypto/ed25519, and reports the cost of a signature relative to it.
+// BenchmarkVerify runs this package and crypto/ed25519 alternately, and reports the ratio of their costs per signature.
 func BenchmarkVerify(b *testing.B) {
 	for _, c := range []struct {
 		batch, keys, forged int

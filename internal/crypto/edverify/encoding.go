@@ -13,7 +13,7 @@ func encode(p point) [32]byte {
 	return b
 }
 
-// decoding is an encoded point and, after decode, its affine coordinates.
+// decoding holds an encoded point. The function decode fills in the point's affine coordinates.
 type decoding struct {
 	bytes   [32]byte
 	x, y    element
@@ -26,15 +26,15 @@ func (d *decoding) point() point {
 	return p
 }
 
-// lanes is the number of square roots that are computed in lockstep. Each is a long chain of dependent squarings, and
-// the processor overlaps independent chains.
-const lanes = 4
+// lockstepRoots is the number of square roots that are computed in lockstep. Each is a long chain of dependent
+// squarings, and the processor overlaps independent chains.
+const lockstepRoots = 4
 
 // decode recovers x = sqrt(u/v) for each encoding, where u = y²-1 and v = dy²+1. It accepts non-canonical encodings.
 func decode(all []decoding) {
-	for ; len(all) > 0; all = all[min(lanes, len(all)):] {
-		group := all[:min(lanes, len(all))]
-		var u, v, w [lanes]element
+	for ; len(all) > 0; all = all[min(lockstepRoots, len(all)):] {
+		group := all[:min(lockstepRoots, len(all))]
+		var u, v, w [lockstepRoots]element
 		for i := range group {
 			group[i].y = fromBytes(group[i].bytes)
 			square(&u[i], &group[i].y)
@@ -45,13 +45,13 @@ func decode(all []decoding) {
 		}
 		w = rootPower(w, len(group))
 		for i := range group {
-			group[i].finish(&u[i], &v[i], &w[i])
+			group[i].recoverX(&u[i], &v[i], &w[i])
 		}
 	}
 }
 
-// finish takes w = (uv)^((p-5)/8). If u/v is a square, its root is uw or uw times sqrt(-1).
-func (d *decoding) finish(u, v, w *element) {
+// recoverX computes x = sqrt(u/v), given w = (uv)^((p-5)/8). If u/v is a square, its root is uw or uw times sqrt(-1).
+func (d *decoding) recoverX(u, v, w *element) {
 	var check element
 	mul(&d.x, u, w)
 	square(&check, &d.x)
@@ -67,9 +67,9 @@ func (d *decoding) finish(u, v, w *element) {
 }
 
 // rootPower raises the first n elements to (p-5)/8, which in binary is 250 ones followed by 01.
-func rootPower(x [lanes]element, n int) [lanes]element {
-	// join shifts the exponent of high to the left and adds the exponent of low.
-	join := func(high [lanes]element, shift int, low *[lanes]element) [lanes]element {
+func rootPower(x [lockstepRoots]element, n int) [lockstepRoots]element {
+	// join returns high^(2^shift) * low. In binary, this appends the exponent of low to the exponent of high.
+	join := func(high [lockstepRoots]element, shift int, low *[lockstepRoots]element) [lockstepRoots]element {
 		used := high[:n]
 		for range shift {
 			for i := range used {

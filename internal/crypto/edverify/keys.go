@@ -11,27 +11,28 @@ import (
 type key struct {
 	decoding
 	table atomic.Pointer[table]
-	// singles counts the signatures that were verified outside a batch.
-	singles atomic.Uint32
+	// singleVerifications counts the signatures that were verified outside a batch.
+	singleVerifications atomic.Uint32
 }
 
 const (
-	// promoteAfter is the number of single verifications after which a key gets a table with shortSpan. Building it
-	// costs about as much as it saves in three verifications.
-	promoteAfter = 8
-	// maxMultiples bounds each generation of the cache to 2,048 ordinary keys, and the whole cache to about 9 MB.
+	// promotionThreshold is the number of unbatched verifications after which a key gets a larger, faster table (see
+	// shortSpan). Building that table costs about as much as the table saves in three verifications.
+	promotionThreshold = 8
+	// maxMultiples is the maximum number of precomputed points in each generation of the cache. It allows 2,048 keys
+	// with tables of the default size, and bounds the whole cache to about 9 MB.
 	maxMultiples = 1 << 15
 )
 
-// keyCache keeps the keys that were used recently. A key that is used moves to the young generation. When that is full,
-// it replaces the old one.
+// keyCache keeps recently used public keys in two generations. Each use moves a key to the young generation. When the
+// young generation is full, it replaces the old generation.
 type keyCache struct {
-	mu         sync.Mutex
-	young, old map[[32]byte]*key
-	multiples  int // total number of multiples in the tables of young
+	mu             sync.Mutex
+	young, old     map[[32]byte]*key
+	youngMultiples int // number of precomputed points in the tables of the young generation
 }
 
-// cache serves the whole process. Its content never affects a verdict.
+// cache is shared by the whole process. Its content affects only the speed of a verification, never the result.
 var cache keyCache
 
 func (c *keyCache) get(encoding [32]byte) *key {
@@ -56,11 +57,11 @@ func (c *keyCache) put(k *key, t *table) {
 
 func (c *keyCache) insert(k *key) {
 	size := len(k.table.Load().multiples)
-	if c.young == nil || c.multiples+size > maxMultiples {
-		c.old, c.young, c.multiples = c.young, make(map[[32]byte]*key), 0
+	if c.young == nil || c.youngMultiples+size > maxMultiples {
+		c.old, c.young, c.youngMultiples = c.young, make(map[[32]byte]*key), 0
 	}
 	c.young[k.bytes] = k
-	c.multiples += size
+	c.youngMultiples += size
 }
 
 // lookup appends the key of each claim to dst. Only the keys that are on the curve have a table.
@@ -93,9 +94,9 @@ func (c *keyCache) lookup(dst []*key, claims []Claim) []*key {
 	return dst
 }
 
-// singleTable returns the table for a verification outside a batch.
-func (c *keyCache) singleTable(k *key) *table {
-	if k.singles.Add(1) == promoteAfter {
+// tableForSingleVerify returns the table for a verification outside a batch.
+func (c *keyCache) tableForSingleVerify(k *key) *table {
+	if k.singleVerifications.Add(1) == promotionThreshold {
 		c.put(k, newTables([]point{k.point()}, keyWindow, shortSpan)[0])
 	}
 	return k.table.Load()

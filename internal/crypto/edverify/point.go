@@ -7,15 +7,15 @@ import "encoding/hex"
 // The curve is -x² + y² = 1 + dx²y², with d = -121665/121666.
 var (
 	zero, one    = element{}, fromBytes([32]byte{1})
-	curveD       = constant("a3785913ca4deb75abd841414d0a700098e879777940c78c73fe6f2bee6c0352")
-	twiceD       = constant("59f1b226949bd6eb56b183829a14e00030d1f3eef2808e19e7fcdf56dcd90624")
-	sqrtMinusOne = constant("b0a00e4a271beec478e42fad0618432fa7d7fb3d99004d2b0bdfc14f8024832b")
+	curveD       = elementFromHex("a3785913ca4deb75abd841414d0a700098e879777940c78c73fe6f2bee6c0352")
+	twiceD       = elementFromHex("59f1b226949bd6eb56b183829a14e00030d1f3eef2808e19e7fcdf56dcd90624")
+	sqrtMinusOne = elementFromHex("b0a00e4a271beec478e42fad0618432fa7d7fb3d99004d2b0bdfc14f8024832b")
 
 	identity = point{y: one, z: one}
 )
 
-func constant(littleEndian string) element {
-	b, _ := hex.DecodeString(littleEndian) // the conversion panics after an error
+func elementFromHex(littleEndian string) element {
+	b, _ := hex.DecodeString(littleEndian) // invalid hex leaves b too short, so the conversion below panics
 	return fromBytes([32]byte(b))
 }
 
@@ -35,7 +35,8 @@ func (a *addend) set(x, y *element) {
 	mul(&a.product, &a.product, &twiceD)
 }
 
-// accumulate adds a to p, or subtracts it if negative is 1. Signs are random, so they select by index, not by a branch.
+// accumulate adds the point a to p, or subtracts it if the parameter negative is 1. The sign selects the operands by
+// array index, because a branch on a random sign would often be mispredicted.
 func (p *point) accumulate(a *addend, negative uint8) {
 	var h, e element
 	var fg [2]element
@@ -48,11 +49,11 @@ func (p *point) accumulate(a *addend, negative uint8) {
 	add(&fg[0], &p.z, &p.z)
 	butterfly(&fg[0], &fg[1])
 	butterfly(&h, &e)
-	p.finish(&e, &fg[s^1], &fg[s], &h)
+	p.setFromFractions(&e, &fg[s^1], &fg[s], &h)
 }
 
-// finish sets p to (e/g, h/f).
-func (p *point) finish(e, f, g, h *element) {
+// setFromFractions sets p to (e/g, h/f).
+func (p *point) setFromFractions(e, f, g, h *element) {
 	mul(&p.x, e, f)
 	mul(&p.y, g, h)
 	mul(&p.t, e, h)
@@ -72,7 +73,7 @@ func (p *point) add(q point) {
 	add(&g, &g, &g)
 	butterfly(&h, &e)
 	butterfly(&g, &f)
-	p.finish(&e, &f, &g, &h)
+	p.setFromFractions(&e, &f, &g, &h)
 }
 
 // subtract subtracts q from p.
@@ -98,7 +99,7 @@ func (p *point) double(n int) {
 		mul(&p.y, &g, &h)
 		mul(&p.x, &e, &f)
 		mul(&p.z, &f, &g)
-		if n == 1 { // only additions read t
+		if n == 1 { // compute t only in the last doubling, because only additions read it
 			mul(&p.t, &e, &h)
 		}
 	}

@@ -12,31 +12,32 @@ import (
 // sum collects terms of the form ±[2^position]P, and evaluates them with one series of doublings.
 type sum struct {
 	terms []term
-	// last holds the 1-based index of the last term at each position, or 0 if the position has no term.
-	last [scalarBits]int32
-	// loaded is the target of the reads in prefetch.
-	loaded addend
+	// lastTermIndex holds the 1-based index of the last term at each position, or 0 if the position has no term.
+	lastTermIndex [scalarBits]int32
+	// prefetchSink receives the values that prefetch reads, so that the compiler keeps those reads.
+	prefetchSink addend
 }
 
 type term struct {
-	addend   *addend
-	previous int32 // 1-based index of the previous term at the same position
-	negative uint8
+	addend        *addend
+	previousIndex int32 // 1-based index of the previous term at the same position
+	negative      uint8
 }
 
 func (s *sum) addTerm(position uint, a *addend, negative uint8) {
-	s.terms = append(s.terms, term{a, s.last[position], negative})
-	s.last[position] = int32(len(s.terms))
+	s.terms = append(s.terms, term{a, s.lastTermIndex[position], negative})
+	s.lastTermIndex[position] = int32(len(s.terms))
 }
 
-// addProduct adds [k]P for the point of t, or subtracts it if negative is 1. It splits k into signed odd digits that
-// are at least a window apart.
+// addProduct adds [k]P to the sum, where t is the table of P. It subtracts [k]P instead if the parameter negative is 1.
+// It splits k into signed odd digits that are at least t.window bits apart (windowed non-adjacent form).
 func (s *sum) addProduct(k *edwards25519.Scalar, t *table, negative uint8) {
 	var padded [scalarBits/8 + 8]byte
 	copy(padded[:], k.Bytes())
 	const reach = 48 // zero bits that can be skipped in a loaded word while a whole window remains
 	mask, rowShift := uint64(1)<<t.window-1, uint(bits.TrailingZeros(t.span))
-	// After a negative digit, carry is 1. It turns the following ones into zeros. k is below 2^253, so no carry is left.
+	// A negative digit sets carry to 1, which turns the following run of 1 bits into 0 bits. k is below 2^253, so no
+	// carry remains at the end.
 	for position, carry := uint(0), uint64(0); position < scalarBits; {
 		word := binary.LittleEndian.Uint64(padded[position/8:])>>(position%8) + carry
 		zeros := uint(bits.TrailingZeros64(word | 1<<reach))
@@ -51,23 +52,24 @@ func (s *sum) addProduct(k *edwards25519.Scalar, t *table, negative uint8) {
 	}
 }
 
-// prefetch reads a key's table in sequence. Otherwise evaluate would wait for one cache miss after the other.
+// prefetch loads a key's table into the CPU cache by reading it sequentially. Otherwise [sum.evaluate] would stall on
+// each cache miss in turn.
 func (s *sum) prefetch(t *table) {
 	for i := range t.multiples {
-		s.loaded = t.multiples[i]
+		s.prefetchSink = t.multiples[i]
 	}
 }
 
 // evaluate returns the value of the sum and empties it.
 func (s *sum) evaluate() point {
-	p, scale := identity, 0 // p is yet to be doubled scale times
+	p, scale := identity, 0 // scale is the number of doublings of p that are still pending
 	for position := scalarBits - 1; position >= 0; position-- {
-		i := s.last[position]
+		i := s.lastTermIndex[position]
 		if i == 0 {
 			continue
 		}
 		p.double(scale - position)
-		for scale = position; i != 0; i = s.terms[i-1].previous {
+		for scale = position; i != 0; i = s.terms[i-1].previousIndex {
 			p.accumulate(s.terms[i-1].addend, s.terms[i-1].negative)
 		}
 	}

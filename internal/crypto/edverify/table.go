@@ -17,9 +17,10 @@ type table struct {
 
 const (
 	scalarBits = 256
-	// keyWindow gives 16 multiples per row, and baseWindow 64.
+	// The window widths in bits. A public key's table has 16 multiples per row, and the base point's table has 64.
 	keyWindow, baseWindow = 6, 8
-	// shortSpan gives eight rows. The extra rows speed up only single verification, because a batch shares its doublings.
+	// shortSpan is the span of a table with eight rows, which needs fewer doublings. The extra rows speed up only
+	// unbatched verification, because the signatures of a batch already share their doublings.
 	shortSpan = 32
 )
 

@@ -19,9 +19,11 @@ import (
 type Claim = protocols.SigCheck
 
 const (
-	// MinBatch is the size from which a batch costs about the same as single verification with the best tables, or less.
+	// MinBatch is the minimum number of signatures that are verified as a batch. At this size, a batch costs about as
+	// much as verifying each signature separately with the fastest tables.
 	MinBatch = 4
-	// MinShare is the smallest batch worth splitting off for another core. Its fixed cost is below a tenth of its total.
+	// MinShare is the smallest batch that is worth handing to another CPU core. At this size, the fixed overhead of a
+	// batch is less than a tenth of its total cost.
 	MinShare = 32
 	// MaxBatch is the maximum number of signatures in one sum. Larger batches are hardly cheaper, and take longer to
 	// bisect.
@@ -49,13 +51,13 @@ func VerifyAll(claims []Claim) (invalid []int) {
 
 // verifier holds the buffers for one batch.
 type verifier struct {
-	random    *rand.ChaCha8 // a forger must not be able to predict the weights
-	sum       sum
-	keys      []*key
-	equations []equation
-	nonces    []decoding // R of each equation
-	factors   map[*key]edwards25519.Scalar
-	valid     [MaxBatch]bool
+	random      *rand.ChaCha8 // source of the equations' weights, which a forger must not be able to predict
+	sum         sum
+	keys        []*key
+	equations   []equation
+	nonces      []decoding // R of each equation
+	scalarByKey map[*key]edwards25519.Scalar
+	valid       [MaxBatch]bool
 }
 
 var verifiers = sync.Pool{New: func() any { return newVerifier() }}
@@ -63,10 +65,11 @@ var verifiers = sync.Pool{New: func() any { return newVerifier() }}
 func newVerifier() *verifier {
 	var seed [32]byte
 	_, _ = cryptorand.Read(seed[:]) // never fails
-	return &verifier{random: rand.NewChaCha8(seed), factors: make(map[*key]edwards25519.Scalar)}
+	return &verifier{random: rand.NewChaCha8(seed), scalarByKey: make(map[*key]edwards25519.Scalar)}
 }
 
-// equation is [s]B = R + [k]A. In a batch, s and k are multiplied by the weight.
+// equation is the verification equation of one signature, [s]B = R + [k]A. In a batch, s and k are multiplied by the
+// equation's random weight.
 type equation struct {
 	index  int // index of the claim
 	a      *key
@@ -92,7 +95,8 @@ func (e *equation) parse(c *Claim) bool {
 	return err == nil
 }
 
-// verify returns the verdicts on at most MaxBatch claims. They are valid until the next call.
+// verify reports for each of at most MaxBatch signatures whether it is valid. The next call overwrites the returned
+// slice.
 func (v *verifier) verify(claims []Claim) []bool {
 	clear(v.valid[:])
 	v.keys = cache.lookup(v.keys[:0], claims)
@@ -134,32 +138,34 @@ func (v *verifier) verify(claims []Claim) []bool {
 // expectedNonce returns [s]B - [k]A.
 func (v *verifier) expectedNonce(e *equation) point {
 	v.sum.addProduct(&e.s, baseTable(), 0)
-	v.sum.addProduct(&e.k, cache.singleTable(e.a), 1)
+	v.sum.addProduct(&e.k, cache.tableForSingleVerify(e.a), 1)
 	return v.sum.evaluate()
 }
 
-// residue returns the weighted sum of R + [k]A - [s]B. The signatures of one key share one product.
+// residue returns the weighted sum of R + [k]A - [s]B over a batch. The sum has small order if all signatures are
+// valid. Signatures with the same key A share one scalar multiplication.
 func (v *verifier) residue(batch []equation) point {
 	var s edwards25519.Scalar
 	for i := range batch {
 		e := &batch[i]
 		s.Add(&s, &e.s)
-		k := v.factors[e.a]
-		v.factors[e.a] = *k.Add(&k, &e.k)
+		k := v.scalarByKey[e.a]
+		v.scalarByKey[e.a] = *k.Add(&k, &e.k)
 		v.sum.addWeighted(&e.weight, &e.r)
 	}
-	for a, k := range v.factors {
+	for a, k := range v.scalarByKey {
 		firstRow := table{keyWindow, scalarBits, a.table.Load().multiples[:1<<(keyWindow-2)]}
 		v.sum.prefetch(&firstRow)
 		v.sum.addProduct(&k, &firstRow, 0)
 	}
-	clear(v.factors)
+	clear(v.scalarByKey)
 	v.sum.addProduct(&s, baseTable(), 1)
 	return v.sum.evaluate()
 }
 
-// bisect marks the valid signatures of a batch with the given residue. It gets the second half's residue by subtracting
-// the first half's residue, which is exact up to a point of small order.
+// bisect finds the valid signatures of a batch by recursive halving, and marks them in v.valid. The parameter residue
+// is v.residue(batch). The second half's residue is obtained by subtracting the first half's residue, which is exact up
+// to a point of small order.
 func (v *verifier) bisect(batch []equation, residue point) {
 	if hasSmallOrder(residue) {
 		for i := range batch {

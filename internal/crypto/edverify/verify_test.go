@@ -18,8 +18,9 @@ import (
 	"github.com/edgebft/edgebft/internal/crypto/edverify/edtest"
 )
 
-// reference applies the claim's rule with library code only.
-func reference(c Claim) bool {
+// verifyWithLibrary is the reference verifier. It uses only library code, and applies the verification rule that c
+// selects.
+func verifyWithLibrary(c Claim) bool {
 	if !c.Cofactored || len(c.Signature) != ed25519.SignatureSize {
 		return ed25519.Verify(c.Key[:], c.Message, c.Signature)
 	}
@@ -40,7 +41,7 @@ func requireAgreement(t testing.TB, claims []Claim) (invalid []int) {
 	t.Helper()
 	batch := VerifyAll(claims)
 	for i, c := range claims {
-		valid := reference(c)
+		valid := verifyWithLibrary(c)
 		require.Equal(t, valid, Verify(c), "%+v", c)
 		if !valid {
 			invalid = append(invalid, i)
@@ -62,18 +63,18 @@ func bytesOf(x *big.Int) []byte {
 	return b
 }
 
-func plusOrder(s []byte) []byte {
+func addGroupOrder(s []byte) []byte {
 	order, _ := new(big.Int).SetString("7237005577332262213973186563042994240857116359379907606001950938285454250989", 10)
 	return bytesOf(order.Add(order, fromLittleEndian(s)))
 }
 
-// smallPoints returns all encodings of the eight points whose order divides the cofactor. They include every y below
-// 2^255 that is congruent modulo p to such a point's y, with both signs of x.
-func smallPoints(t testing.TB) [][]byte {
+// smallOrderPoints returns all encodings of the eight points whose order divides the cofactor. They include every y
+// below 2^255 that is congruent modulo p to such a point's y, with both signs of x.
+func smallOrderPoints(t testing.TB) [][]byte {
 	p := new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), 255), big.NewInt(19))
 	// Multiplying a point by the order of the large subgroup leaves its small-order component. Search for a component of
 	// order 8.
-	order, _ := edwards25519.NewScalar().SetCanonicalBytes(bytesOf(new(big.Int).Sub(fromLittleEndian(plusOrder(make([]byte, 32))), big.NewInt(1))))
+	order, _ := edwards25519.NewScalar().SetCanonicalBytes(bytesOf(new(big.Int).Sub(fromLittleEndian(addGroupOrder(make([]byte, 32))), big.NewInt(1))))
 	var eighth *edwards25519.Point
 	for y := byte(2); eighth == nil; y++ {
 		q, err := new(edwards25519.Point).SetBytes(append([]byte{y}, make([]byte, 31)...))
@@ -103,9 +104,10 @@ func smallPoints(t testing.TB) [][]byte {
 	return all
 }
 
-// The 196 test cases of ZIP-215 are all pairs of these encodings as A and R, with S = 0 and the message "Zcash".
+// ZIP-215 defines 196 test cases. They use every pair of small-order point encodings as A and R, with S = 0 and the
+// message "Zcash".
 func TestZIP215Cases(t *testing.T) {
-	points := smallPoints(t)
+	points := smallOrderPoints(t)
 	for _, cofactored := range []bool{true, false} {
 		var claims []Claim
 		for _, a := range points {
@@ -117,8 +119,9 @@ func TestZIP215Cases(t *testing.T) {
 	}
 }
 
-// scripted makes one claim from every three bytes: its key and flags, a kind of corruption, and an argument.
-func scripted(script []byte, small [][]byte) (claims []Claim) {
+// claimsFromScript builds one signature to verify from every three bytes of script. The first byte selects the key and
+// flags, the second a kind of corruption, and the third is the corruption's argument.
+func claimsFromScript(script []byte, small [][]byte) (claims []Claim) {
 	for ; len(script) >= 3 && len(claims) < 2*MaxBatch; script = script[3:] {
 		seed, arg := [32]byte{script[0] % 16}, int(script[2])
 		private := ed25519.NewKeyFromSeed(seed[:])
@@ -133,7 +136,7 @@ func scripted(script []byte, small [][]byte) (claims []Claim) {
 		case 3:
 			c.Key[arg%32] ^= 1 << (arg / 32)
 		case 4:
-			copy(c.Signature[32:], plusOrder(c.Signature[32:]))
+			copy(c.Signature[32:], addGroupOrder(c.Signature[32:]))
 		case 5, 6, 7: // A and R of mixed order
 			c.Key = [32]byte(edtest.Shift(c.Key[:], small[arg%len(small)]))
 			c.Signature = edtest.CraftWith(private, c.Key[:], script, small[arg/len(small)%len(small)])
@@ -146,16 +149,17 @@ func scripted(script []byte, small [][]byte) (claims []Claim) {
 }
 
 func FuzzVerify(f *testing.F) {
-	small, random := smallPoints(f), rand.NewChaCha8([32]byte{})
+	small, random := smallOrderPoints(f), rand.NewChaCha8([32]byte{})
 	for _, n := range []int{0, 1, 3, 4, 5, 8, 17, 40, MaxBatch + 1} {
 		script := make([]byte, 3*n)
 		_, _ = random.Read(script)
 		f.Add(script)
 	}
-	f.Fuzz(func(t *testing.T, script []byte) { requireAgreement(t, scripted(script, small)) })
+	f.Fuzz(func(t *testing.T, script []byte) { requireAgreement(t, claimsFromScript(script, small)) })
 }
 
-// Two errors that cancel would pass a sum without weights.
+// Two forged signatures whose errors cancel each other must be rejected. They would pass if the batch summed its
+// equations without random weights.
 func TestCancellingForgeries(t *testing.T) {
 	claims := validClaims(8, 1)
 	for i, delta := range []int64{1, -1} {

@@ -19,12 +19,12 @@ var ErrForm = errors.New("encoding is not canonical")
 
 // Leading bytes of MessagePack.
 const (
-	bin8, bin16, bin32              = 0xc4, 0xc5, 0xc6
-	aUint8, aUint16, aUint32        = 0xcc, 0xcd, 0xce
-	aUint64                         = 0xcf
-	anInt8, anInt16, anInt32        = 0xd0, 0xd1, 0xd2
-	array16, array32                = 0xdc, 0xdd
-	fixarray, fixarrayEnd, negative = 0x90, 0x9f, 0xe0
+	bin8, bin16, bin32                    = 0xc4, 0xc5, 0xc6
+	leadUint8, leadUint16, leadUint32     = 0xcc, 0xcd, 0xce
+	leadUint64                            = 0xcf
+	leadInt8, leadInt16, leadInt32        = 0xd0, 0xd1, 0xd2
+	array16, array32                      = 0xdc, 0xdd
+	fixarray, fixarrayEnd, negativeFixint = 0x90, 0x9f, 0xe0
 )
 
 // orErrForm returns the error for input that a canonical reader rejected: msgp's error, or ErrForm if msgp accepts the
@@ -42,17 +42,17 @@ func ReadUint64Bytes(b []byte) (uint64, []byte, error) {
 		switch lead := b[0]; {
 		case lead < 0x80:
 			return uint64(lead), b[1:], nil
-		case lead == aUint8 && len(b) >= 2 && b[1] >= 0x80:
+		case lead == leadUint8 && len(b) >= 2 && b[1] >= 0x80:
 			return uint64(b[1]), b[2:], nil
-		case lead == aUint16 && len(b) >= 3:
+		case lead == leadUint16 && len(b) >= 3:
 			if v := binary.BigEndian.Uint16(b[1:]); v >= 1<<8 {
 				return uint64(v), b[3:], nil
 			}
-		case lead == aUint32 && len(b) >= 5:
+		case lead == leadUint32 && len(b) >= 5:
 			if v := binary.BigEndian.Uint32(b[1:]); v >= 1<<16 {
 				return uint64(v), b[5:], nil
 			}
-		case lead == aUint64 && len(b) >= 9:
+		case lead == leadUint64 && len(b) >= 9:
 			if v := binary.BigEndian.Uint64(b[1:]); v >= 1<<32 {
 				return v, b[9:], nil
 			}
@@ -88,17 +88,17 @@ func ReadInt32Bytes(b []byte) (int32, []byte, error) {
 		switch lead := b[0]; {
 		case lead < 0x80:
 			return int32(lead), b[1:], nil
-		case lead >= negative:
+		case lead >= negativeFixint:
 			return int32(int8(lead)), b[1:], nil
-		case lead == anInt8 && len(b) >= 2:
+		case lead == leadInt8 && len(b) >= 2:
 			if v := int8(b[1]); v < -32 {
 				return int32(v), b[2:], nil
 			}
-		case lead == anInt16 && len(b) >= 3:
+		case lead == leadInt16 && len(b) >= 3:
 			if v := int16(binary.BigEndian.Uint16(b[1:])); v > 127 || v < -128 {
 				return int32(v), b[3:], nil
 			}
-		case lead == anInt32 && len(b) >= 5:
+		case lead == leadInt32 && len(b) >= 5:
 			if v := int32(binary.BigEndian.Uint32(b[1:])); v > 1<<15-1 || v < -1<<15 {
 				return v, b[5:], nil
 			}
@@ -148,7 +148,7 @@ func ReadBytesHeader(b []byte) (uint32, []byte, error) {
 	return 0, b, orErrForm(err)
 }
 
-// ReadExactBytes fills into with a string of bytes of that length.
+// ReadExactBytes reads a byte string of exactly len(into) bytes, and copies it to the parameter into.
 func ReadExactBytes(b, into []byte) ([]byte, error) {
 	n, rest, err := ReadBytesHeader(b)
 	if err != nil || int64(n) != int64(len(into)) || len(rest) < len(into) {

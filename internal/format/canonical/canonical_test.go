@@ -12,9 +12,9 @@ import (
 
 // readerPair holds msgp's reader and this package's reader for one type. Each decodes a value and re-encodes it.
 type readerPair struct {
-	name   string
-	theirs func(b []byte) (again, rest []byte, err error)
-	ours   func(b []byte) (again, rest []byte, err error)
+	name          string
+	readMsgp      func(b []byte) (again, rest []byte, err error)
+	readCanonical func(b []byte) (again, rest []byte, err error)
 }
 
 func newReaderPair[T any](name string, theirs, ours func([]byte) (T, []byte, error), write func([]byte, T) []byte) readerPair {
@@ -27,7 +27,7 @@ func newReaderPair[T any](name string, theirs, ours func([]byte) (T, []byte, err
 	return readerPair{name, run(theirs), run(ours)}
 }
 
-func exact(read func(b, into []byte) ([]byte, error)) func([]byte) ([]byte, []byte, error) {
+func adaptExactReader(read func(b, into []byte) ([]byte, error)) func([]byte) ([]byte, []byte, error) {
 	return func(b []byte) ([]byte, []byte, error) {
 		var into [3]byte
 		rest, err := read(b, into[:])
@@ -35,21 +35,21 @@ func exact(read func(b, into []byte) ([]byte, error)) func([]byte) ([]byte, []by
 	}
 }
 
-var kinds = []readerPair{
+var readerPairs = []readerPair{
 	newReaderPair("uint64", msgp.ReadUint64Bytes, ReadUint64Bytes, msgp.AppendUint64),
 	newReaderPair("uint32", msgp.ReadUint32Bytes, ReadUint32Bytes, msgp.AppendUint32),
 	newReaderPair("uint8", msgp.ReadUint8Bytes, ReadUint8Bytes, msgp.AppendUint8),
 	newReaderPair("int32", msgp.ReadInt32Bytes, ReadInt32Bytes, msgp.AppendInt32),
 	newReaderPair("array", msgp.ReadArrayHeaderBytes, ReadArrayHeaderBytes, msgp.AppendArrayHeader),
 	newReaderPair("bytes", msgp.ReadBytesHeader, ReadBytesHeader, msgp.AppendBytesHeader),
-	newReaderPair("exact", exact(msgp.ReadExactBytes), exact(ReadExactBytes), msgp.AppendBytes),
+	newReaderPair("exact", adaptExactReader(msgp.ReadExactBytes), adaptExactReader(ReadExactBytes), msgp.AppendBytes),
 }
 
-// compare checks that each reader agrees with msgp on canonical input, and returns an error on any other input.
-func compare(t *testing.T, b []byte) {
-	for _, k := range kinds {
-		want, rest, err := k.theirs(b)
-		got, left, refused := k.ours(b)
+// compareReaders checks that each reader agrees with msgp on canonical input, and returns an error on any other input.
+func compareReaders(t *testing.T, b []byte) {
+	for _, k := range readerPairs {
+		want, rest, err := k.readMsgp(b)
+		got, left, refused := k.readCanonical(b)
 		var ok bool
 		switch {
 		case err != nil:
@@ -73,9 +73,9 @@ func TestForms(t *testing.T) {
 				for size := range 10 {
 					x := append([]byte{byte(lead)}, bytes.Repeat([]byte{a}, size)...)
 					x[len(x)-1] ^= b // if size is 0, this changes the leading byte
-					compare(t, x)
+					compareReaders(t, x)
 					x = append([]byte{byte(lead), 0, 0, 0, 0}, a, b, a, b)
-					compare(t, x[:1+min(size, 8)])
+					compareReaders(t, x[:1+min(size, 8)])
 				}
 			}
 		}
@@ -84,5 +84,5 @@ func TestForms(t *testing.T) {
 
 func FuzzForms(f *testing.F) {
 	f.Add([]byte{0xcd, 0, 200, 1})
-	f.Fuzz(compare)
+	f.Fuzz(compareReaders)
 }

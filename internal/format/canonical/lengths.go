@@ -8,8 +8,8 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// The readers in this file accept the same forms as msgp's readers, which panic on 32-bit machines for lengths of 2 GiB
-// or more.
+// The readers in this file accept the same encodings as msgp's readers. They exist because msgp's readers panic on
+// 32-bit machines for lengths of 2 GiB or more.
 
 // ReadStringBytes reads a string.
 func ReadStringBytes(b []byte) (string, []byte, error) {
@@ -28,7 +28,8 @@ func ReadBytesZC(b []byte) (value, rest []byte, err error) {
 	return msgp.ReadBytesZC(b)
 }
 
-// exceedsInput reports whether b begins with the leading byte of a type, and a 32-bit length that b cannot hold.
+// exceedsInput reports whether b begins with the type byte lead, followed by a 32-bit length that is too large for the
+// input.
 func exceedsInput(b []byte, lead byte) bool {
 	return len(b) >= 5 && b[0] == lead && uint64(binary.BigEndian.Uint32(b[1:])) > uint64(len(b))
 }

@@ -46,12 +46,12 @@ type Reader struct {
 	positions       []int    // index of each known column in a row, or -1 if the table lacks it
 	names           []string // header cells as written; "" for a column that must be empty
 	rowNumberColumn int      // index of a column that only numbers the rows, or -1
-	decimal         byte     // decimal separator, or 0 if it is ambiguous
+	decimalMark     byte     // decimal separator, or 0 if it is ambiguous
 	err             error
 
-	start start
+	start tableStart
 	unit  string // optional suffix of numbers
-	log   bool   // see NewLogReader
+	isLog bool   // see NewLogReader
 	notes []string
 }
 
@@ -61,8 +61,8 @@ func NewReader(file string, data []byte, columns ...Column) (*Reader, error) {
 }
 
 func newReader(r *Reader, data []byte) (*Reader, error) {
-	r.line, r.rowNumberColumn, r.decimal = 1, -1, '.'
-	s, err := r.open(data, namedColumns(r.knownNames()))
+	r.line, r.rowNumberColumn, r.decimalMark = 1, -1, '.'
+	s, err := r.open(data, knownColumnScorer(r.knownNames()))
 	if err != nil {
 		return nil, err
 	}
@@ -76,13 +76,13 @@ func newReader(r *Reader, data []byte) (*Reader, error) {
 	return r, nil
 }
 
-// open decodes a file and reads its header, the line with the highest score, into r.cells. If the file is empty,
-// r.cells stays nil.
-func (r *Reader) open(data []byte, score func(start) int) (start, error) {
+// open decodes a file and reads its header into r.cells. The header is the line that the function score rates highest.
+// If the file is empty, r.cells stays nil.
+func (r *Reader) open(data []byte, score func(tableStart) int) (tableStart, error) {
 	text, line, err := decode(data)
 	if err != nil {
 		r.line = line
-		return start{}, r.errorf("%v", err)
+		return tableStart{}, r.errorf("%v", err)
 	}
 	s, _ := findStart(text, score)
 	r.start = s
@@ -90,21 +90,21 @@ func (r *Reader) open(data []byte, score func(start) int) (start, error) {
 	return s, r.err
 }
 
-// Rewind returns to the header, and clears any error of the rows after it.
+// Rewind restarts reading at the first row after the header, and clears any error that a row caused.
 func (r *Reader) Rewind() {
-	r.csv, r.err = parser(r.start.text, r.start.separator), nil
-	if r.next() && r.log {
+	r.csv, r.err = newParser(r.start.text, r.start.separator), nil
+	if r.readLine() && r.isLog {
 		r.names = slices.Clone(r.cells)
 	}
 }
 
-func (r *Reader) findDecimalMark(s start) {
-	if s.separator != ',' || strings.ContainsRune(s.text, '"') { // else no number has a comma
-		r.decimal = r.detectDecimalMark(s.text, s.separator)
+func (r *Reader) findDecimalMark(s tableStart) {
+	if s.separator != ',' || strings.ContainsRune(s.text, '"') { // otherwise no number can contain a comma
+		r.decimalMark = r.detectDecimalMark(s.text, s.separator)
 	}
 }
 
-func parser(text string, separator rune) *csv.Reader {
+func newParser(text string, separator rune) *csv.Reader {
 	c := csv.NewReader(strings.NewReader(text))
 	c.Comma, c.ReuseRecord, c.FieldsPerRecord = separator, true, -1
 	return c
@@ -118,8 +118,8 @@ func (r *Reader) knownNames() []string {
 	return names
 }
 
-// next reads the next line that is not empty.
-func (r *Reader) next() bool {
+// readLine reads the next line that is not empty.
+func (r *Reader) readLine() bool {
 	for r.err == nil {
 		cells, err := r.csv.Read()
 		if errors.Is(err, io.EOF) {
@@ -157,9 +157,9 @@ func describeQuoteError(e *csv.ParseError) string {
 
 // Next advances to the next row. It returns false at the end of the table or after an error; see Err.
 func (r *Reader) Next() bool {
-	more := r.next()
-	for more && r.log && r.betweenBlocks() {
-		more = r.next()
+	more := r.readLine()
+	for more && r.isLog && r.isBlockSeparator() {
+		more = r.readLine()
 	}
 	if !more {
 		return false

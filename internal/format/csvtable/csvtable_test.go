@@ -37,7 +37,7 @@ func read(text string) ([]string, error) {
 	return rows, r.Err()
 }
 
-const clean = "t_ms,client,class,key\n0,0,put,17\n12.5,1,get,17\n1200,,get,4000\n"
+const cleanTable = "t_ms,client,class,key\n0,0,put,17\n12.5,1,get,17\n1200,,get,4000\n"
 
 // A table gives the same rows in every format in which it may be saved.
 func TestCommonDialectsGiveTheSameRows(t *testing.T) {
@@ -55,21 +55,21 @@ func TestCommonDialectsGiveTheSameRows(t *testing.T) {
 	}
 	comma := "t_ms;client;class;key\n0;0;put;17\n12,5;1;get;17\n1200;;get;4000\n"
 	for name, text := range map[string]string{
-		"clean":                       clean,
+		"clean":                       cleanTable,
 		"data frame":                  "t_ms,client,class,key\n0.0,0.0,put,17.0\n12.5,1.0,get,17.0\n1200.0,,get,4000.0\n",
 		"data frame with its index":   ",t_ms,client,class,key\n0,0.0,0.0,put,17\n1,12.5,1.0,get,17\n7,1200.0,NaN,get,4000\n",
 		"index that was saved twice":  "Unnamed: 0,t_ms,client,class,key\n0,0,0,put,17\n1,12.5,1,get,17\n2,1200,,get,4000\n",
 		"noise of floating point":     "t_ms,client,class,key\n0,0,put,17\n12.500000000000002,1,get,17\n1.2e+03,,get,4e3\n",
-		"byte order mark":             "\ufeff" + clean,
-		"UTF-16":                      wide("\ufeff"+clean, false),
-		"UTF-16 big-endian":           wide("\ufeff"+clean, true),
-		"UTF-16 without a mark":       wide(clean, false),
-		"CRLF":                        strings.ReplaceAll(clean, "\n", "\r\n"),
-		"CR":                          strings.ReplaceAll(clean, "\n", "\r"),
-		"no line end":                 strings.TrimSpace(clean),
-		"semicolons":                  strings.ReplaceAll(clean, ",", ";"),
-		"tabs":                        strings.ReplaceAll(clean, ",", "\t"),
-		"bars":                        strings.ReplaceAll(clean, ",", "|"),
+		"byte order mark":             "\ufeff" + cleanTable,
+		"UTF-16":                      wide("\ufeff"+cleanTable, false),
+		"UTF-16 big-endian":           wide("\ufeff"+cleanTable, true),
+		"UTF-16 without a mark":       wide(cleanTable, false),
+		"CRLF":                        strings.ReplaceAll(cleanTable, "\n", "\r\n"),
+		"CR":                          strings.ReplaceAll(cleanTable, "\n", "\r"),
+		"no line end":                 strings.TrimSpace(cleanTable),
+		"semicolons":                  strings.ReplaceAll(cleanTable, ",", ";"),
+		"tabs":                        strings.ReplaceAll(cleanTable, ",", "\t"),
+		"bars":                        strings.ReplaceAll(cleanTable, ",", "|"),
 		"decimal comma":               comma,
 		"decimal comma and thousands": strings.NewReplacer("1200", "1.200", "4000", "4.000").Replace(comma),
 		"decimal comma behind tabs":   strings.ReplaceAll(comma, ";", "\t"),
@@ -78,18 +78,19 @@ func TestCommonDialectsGiveTheSameRows(t *testing.T) {
 		"thousands with blanks":       strings.NewReplacer("1200", "1\u202f200", "4000", "4 000").Replace(comma),
 		"separator in the first line": "sep=;\n" + comma,
 		"quoted separator line":       "\ufeff\"SEP=;\"\r\n" + strings.ReplaceAll(comma, "\n", "\r\n"),
-		"case and blanks":             strings.Replace(clean, "t_ms,client,class,key", " T_MS , Client,CLASS,Key ", 1),
-		"blank for the underscore":    strings.Replace(clean, "t_ms", "t ms", 1),
-		"quoted cells":                "\"t_ms\",\"client\",\"class\",\"key\"\n\"0\",\"0\",\"put\",\"17\"\n\"12.5\",\"1\",\"get\",\"17\"\n\"1200\",\"\",\"get\",\"4000\"\n",
-		"separators at the end":       strings.ReplaceAll(clean, "\n", ",,\n"),
-		"separators of rows only":     strings.Replace(strings.ReplaceAll(clean, "\n", ",\n"), "key,", "key", 1),
-		"empty lines":                 "\n,,,\n" + strings.ReplaceAll(clean, "\n", "\n\n") + ",,,\n   \n",
-		"title":                       "\"Load of Monday; both shifts\"\n\n" + clean,
-		"other order":                 "key,class,client,t_ms\n17,put,0,0\n17,get,1,12.5\n4000,get,,1200\n",
-		"extra columns":               "Remarks,t_ms,client,client_ip,class,key,Remarks\nfirst,0,0,a,put,17,\n\"1,5\",12.5,1,b,get,17,x\n,1200,,,get,4000,3\n",
-		"unit in brackets":            strings.Replace(clean, "t_ms", "T (ms)", 1),
-		"title that names a column":   "Sorted by,t_ms\nLoad of \"Monday\"\n" + clean,
-		"NULL for an empty cell":      strings.Replace(clean, ",,", ",NULL,", 1),
+		"case and blanks": strings.Replace(cleanTable, "t_ms,client,class,key", " T_MS , Client,CLASS,Key ",
+			1),
+		"blank for the underscore":  strings.Replace(cleanTable, "t_ms", "t ms", 1),
+		"quoted cells":              "\"t_ms\",\"client\",\"class\",\"key\"\n\"0\",\"0\",\"put\",\"17\"\n\"12.5\",\"1\",\"get\",\"17\"\n\"1200\",\"\",\"get\",\"4000\"\n",
+		"separators at the end":     strings.ReplaceAll(cleanTable, "\n", ",,\n"),
+		"separators of rows only":   strings.Replace(strings.ReplaceAll(cleanTable, "\n", ",\n"), "key,", "key", 1),
+		"empty lines":               "\n,,,\n" + strings.ReplaceAll(cleanTable, "\n", "\n\n") + ",,,\n   \n",
+		"title":                     "\"Load of Monday; both shifts\"\n\n" + cleanTable,
+		"other order":               "key,class,client,t_ms\n17,put,0,0\n17,get,1,12.5\n4000,get,,1200\n",
+		"extra columns":             "Remarks,t_ms,client,client_ip,class,key,Remarks\nfirst,0,0,a,put,17,\n\"1,5\",12.5,1,b,get,17,x\n,1200,,,get,4000,3\n",
+		"unit in brackets":          strings.Replace(cleanTable, "t_ms", "T (ms)", 1),
+		"title that names a column": "Sorted by,t_ms\nLoad of \"Monday\"\n" + cleanTable,
+		"NULL for an empty cell":    strings.Replace(cleanTable, ",,", ",NULL,", 1),
 	} {
 		rows, err := read(text)
 		require.NoError(t, err, name)
@@ -153,7 +154,7 @@ func TestNumbersStayWithinBounds(t *testing.T) {
 }
 
 func FuzzReader(f *testing.F) {
-	f.Add([]byte(clean))
+	f.Add([]byte(cleanTable))
 	f.Add([]byte("sep=;\n;t_ms;client\n1;1.234,5;3,0\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r, err := NewReader("f", data, columns...)

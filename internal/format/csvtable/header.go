@@ -14,9 +14,9 @@ const separators = ",;\t|"
 // maxTitleLines bounds the lines that may precede the header.
 const maxTitleLines = 20
 
-// A start is a possible beginning of a table.
-type start struct {
-	// text has the lines above the header emptied, so that the other lines keep their numbers.
+// tableStart is a candidate for a table's header line and cell separator.
+type tableStart struct {
+	// text is the file's content with the lines above the header left blank, which preserves the line numbers.
 	text      string
 	separator rune
 }
@@ -24,7 +24,7 @@ type start struct {
 // findStart returns the line and separator with the highest score, and that score. The earliest candidate wins a tie.
 // score receives the text starting at the candidate line. If all scores are 0, the table starts at the top, with the
 // separator that splits its first line into the most cells.
-func findStart(text string, score func(start) int) (best start, highest int) {
+func findStart(text string, score func(tableStart) int) (best tableStart, highest int) {
 	possible := separators
 	line, rest, _ := strings.Cut(text, "\n")
 	if mark, ok := strings.CutPrefix(strings.ToLower(strings.Trim(line, `" `)), "sep="); ok {
@@ -32,7 +32,7 @@ func findStart(text string, score func(start) int) (best start, highest int) {
 		text = "\n" + rest
 	}
 	line, _, _ = strings.Cut(strings.TrimLeft(text, "\n \t"), "\n")
-	best = start{text, []rune(possible)[0]}
+	best = tableStart{text, []rune(possible)[0]}
 	for _, s := range possible {
 		if strings.Count(line, string(s)) > strings.Count(line, string(best.separator)) {
 			best.separator = s
@@ -45,8 +45,8 @@ func findStart(text string, score func(start) int) (best start, highest int) {
 		if strings.Trim(line, separators+" ") != "" {
 			tried++
 			for _, s := range possible {
-				if n := score(start{rest, s}); n > highest {
-					best, highest, skipped = start{rest, s}, n, above
+				if n := score(tableStart{rest, s}); n > highest {
+					best, highest, skipped = tableStart{rest, s}, n, above
 				}
 			}
 		}
@@ -56,9 +56,10 @@ func findStart(text string, score func(start) int) (best start, highest int) {
 	return best, highest
 }
 
-// namedColumns returns a score that counts how many of the known names a line has.
-func namedColumns(known []string) func(start) int {
-	return func(s start) (n int) {
+// knownColumnScorer returns a scoring function for findStart. The function counts the known column names in a candidate
+// header line.
+func knownColumnScorer(known []string) func(tableStart) int {
+	return func(s tableStart) (n int) {
 		line, _, _ := strings.Cut(s.text, "\n")
 		cells := strings.Split(line, string(s.separator))
 		for i, cell := range cells {
@@ -79,7 +80,7 @@ func CountColumns(data []byte, names ...string) int {
 	if err != nil {
 		return 0
 	}
-	_, n := findStart(text, namedColumns(names))
+	_, n := findStart(text, knownColumnScorer(names))
 	return n
 }
 
@@ -93,7 +94,7 @@ func FindColumns(data []byte, names ...string) []string {
 // (ms)" becomes rtt_ms.
 func Header(data []byte, names ...string) (header []string) {
 	r := &Reader{}
-	if _, err := r.open(data, namedColumns(names)); err != nil {
+	if _, err := r.open(data, knownColumnScorer(names)); err != nil {
 		return nil
 	}
 	for _, cell := range r.cells {
@@ -133,7 +134,7 @@ func (r *Reader) parseHeader() error {
 		for i, k := range known {
 			switch {
 			case r.positions[i] >= 0 || slices.Contains(r.positions, at) || !resembles(normalizeName(cell), k):
-			case r.log && strings.Contains(normalizeName(cell), "_"):
+			case r.isLog && strings.Contains(normalizeName(cell), "_"):
 				r.notes = append(r.notes, fmt.Sprintf("column %q is ignored; to use it, rename it to %s", cell, k))
 			default:
 				return r.errorf("unknown column %q; did you mean %q? Rename it to that, or to an unrelated name to have it ignored", cell, k)
@@ -146,8 +147,8 @@ func (r *Reader) parseHeader() error {
 	return nil
 }
 
-// resembles reports whether a column name may be meant as a known one: it is misspelled (clinet), has more words
-// (client_id), or has another unit or none (at_ms for at_s).
+// resembles reports whether the column name got was probably meant to be the name known. It may be misspelled (clinet),
+// have more words (client_id), or have a different or missing unit (at_ms for at_s).
 func resembles(got, known string) bool {
 	if got == "site" || got == "side" { // ordinary words, not misspellings of size
 		return false

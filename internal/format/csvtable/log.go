@@ -4,18 +4,20 @@ package csvtable
 
 import "slices"
 
-// NewLogReader is NewReader for the export of another program. Such a table has unrelated columns such as device_class,
-// which Notes reports instead of an error, and may repeat its header between blocks of rows.
+// NewLogReader is like [NewReader], but more tolerant, for a table that another program exported. A column whose name
+// merely contains a known name, such as device_class, is reported by [Reader.Notes] instead of causing an error. The
+// table may also repeat its header between blocks of rows.
 func NewLogReader(file string, data []byte, columns ...Column) (*Reader, error) {
-	return newReader(&Reader{file: file, columns: columns, log: true}, data)
+	return newReader(&Reader{file: file, columns: columns, isLog: true}, data)
 }
 
-// Notes describes the ignored columns of a log whose names contain a known column name.
+// Notes describes each ignored column whose name contains a known column name. Only a reader from [NewLogReader] has
+// notes.
 func (r *Reader) Notes() []string { return r.notes }
 
-// betweenBlocks reports whether the current row of a log is an annotation of InfluxDB, or a header with the known
-// columns at the same positions as the first header, which it then replaces.
-func (r *Reader) betweenBlocks() bool {
+// isBlockSeparator reports whether the current row is an InfluxDB annotation or a repeated header, rather than data. A
+// repeated header must have the known columns at their original positions. Its cells replace r.names.
+func (r *Reader) isBlockSeparator() bool {
 	if slices.Contains([]string{"#group", "#datatype", "#default"}, r.cells[0]) {
 		return true
 	}

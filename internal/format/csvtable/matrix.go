@@ -13,18 +13,21 @@ const maxMatrixRows = 256
 // maxLabelledRows bounds the examined rows if only the header and the label column are needed.
 const maxLabelledRows = 32
 
-// Names of columns that number the rows of a matrix, and that summarize them.
+// Titles of matrix columns that hold row numbers or row summaries instead of data.
 var (
-	counters  = []string{"#", "id", "index", "no", "no.", "nr", "nr.", "row", "unnamed:_0"}
-	summaries = []string{"mean", "avg", "average", "median", "min", "max", "sum", "total"}
+	rowNumberTitles = []string{"#", "id", "index", "no", "no.", "nr", "nr.", "row", "unnamed:_0"}
+	summaryTitles   = []string{"mean", "avg", "average", "median", "min", "max", "sum", "total"}
 )
 
-// NewMatrix reads a square table whose header and one of whose columns, the label column, name the same items. Two
-// names with the same key are the same item. Column 0 of the reader is the label column, and column i is the item
-// names[i]: in the order of the header if the label column comes first, and otherwise in the order of the rows.
+// NewMatrix reads a square table with a row and a column for each item. The header names the columns' items, and one
+// column, the label column, names the rows' items. Two names denote the same item if the function key maps them to the
+// same string. Numbers may end with the given unit.
 //
-// A column without a row is ignored if it has text, numbers the rows or is a summary such as "mean". Otherwise it is an
-// item, because a triangular matrix needs no last row. Numbers may end with the unit.
+// Column 0 of the reader is the label column, and column i is the item names[i]. The items are in header order if the
+// label column comes first in the file, and otherwise in row order.
+//
+// A column without a matching row is ignored if it holds text, row numbers or a summary such as "mean". Otherwise it is
+// an item, because a triangular matrix needs no last row.
 func NewMatrix(file string, data []byte, key func(string) string, unit string) (r *Reader, names []string, err error) {
 	r = &Reader{file: file, unit: unit}
 	return r.openMatrix(data, key, maxMatrixRows, func(table [][]string, label int) []int {
@@ -33,7 +36,8 @@ func NewMatrix(file string, data []byte, key func(string) string, unit string) (
 	})
 }
 
-// trimUnits removes the unit from all cells but the labels, if most cells with a value have it.
+// trimUnits removes the unit suffix from all cells outside the label column, provided that most cells with a value have
+// the suffix.
 func (r *Reader) trimUnits(rows [][]string, label int) {
 	var cells []*string
 	without := 0
@@ -53,7 +57,8 @@ func (r *Reader) trimUnits(rows [][]string, label int) {
 	}
 }
 
-// NewLabelled is NewMatrix for a caller that selects the items itself. Every named column is an item, in header order.
+// NewLabelled is like [NewMatrix], but treats every named column as an item, in header order. It is for callers that
+// select the items themselves.
 func NewLabelled(file string, data []byte, key func(string) string, unit string) (*Reader, []string, error) {
 	r := &Reader{file: file, unit: unit}
 	return r.openMatrix(data, key, maxLabelledRows, func(table [][]string, label int) (items []int) {
@@ -69,9 +74,9 @@ func NewLabelled(file string, data []byte, key func(string) string, unit string)
 func (r *Reader) openMatrix(
 	data []byte, key func(string) string, rows int, items func(table [][]string, label int) []int,
 ) (*Reader, []string, error) {
-	r.line, r.rowNumberColumn, r.decimal = 1, -1, '.'
-	s, err := r.open(data, func(s start) int {
-		_, matches := labelColumn(records(s, rows), key)
+	r.line, r.rowNumberColumn, r.decimalMark = 1, -1, '.'
+	s, err := r.open(data, func(s tableStart) int {
+		_, matches := labelColumn(readFirstRows(s, rows), key)
 		return matches
 	})
 	if err != nil {
@@ -80,7 +85,7 @@ func (r *Reader) openMatrix(
 	if r.cells == nil {
 		return nil, nil, r.errorf("the table is empty; the first line must name the columns, and the first cell of each other line its row")
 	}
-	table := records(s, rows)
+	table := readFirstRows(s, rows)
 	label, _ := labelColumn(table, key)
 	r.names = slices.Clone(r.cells)
 	if r.names[label] == "" { // the corner of a table needs no name
@@ -97,15 +102,16 @@ func (r *Reader) openMatrix(
 	return r, r.knownNames(), nil
 }
 
-// records returns the header and the first rows of a table, up to the first line that is not valid CSV.
-func records(s start, rows int) (table [][]string) {
-	for r := (&Reader{csv: parser(s.text, s.separator)}); len(table) <= rows && r.next(); {
+// readFirstRows returns the header and the first rows of a table, up to the first line that is not valid CSV.
+func readFirstRows(s tableStart, rows int) (table [][]string) {
+	for r := (&Reader{csv: newParser(s.text, s.separator)}); len(table) <= rows && r.readLine(); {
 		table = append(table, slices.Clone(r.cells))
 	}
 	return table
 }
 
-// labelColumn returns the column whose cells name the most other columns of the header, and how many they name.
+// labelColumn finds the column that holds the row labels: the column with the most cells that match another column's
+// title. It returns the column's index and the number of matched titles.
 func labelColumn(table [][]string, key func(string) string) (label, matches int) {
 	if len(table) == 0 {
 		return 0, 0
@@ -150,7 +156,7 @@ func itemColumns(table [][]string, label int, key func(string) string) (items []
 		}
 		if i, ok := rowOf[key(cell)]; ok {
 			byRow[i] = append(byRow[i], at)
-		} else if len(rows) == 0 || !isExtra(cell, at, rows) {
+		} else if len(rows) == 0 || !isExtraColumn(cell, at, rows) {
 			rowless = append(rowless, at)
 		} else {
 			continue
@@ -163,21 +169,22 @@ func itemColumns(table [][]string, label int, key func(string) string) (items []
 	return append(slices.Concat(byRow...), rowless...)
 }
 
-// isExtra reports whether a column that no row names is clearly not an item.
-func isExtra(title string, at int, rows [][]string) bool {
+// isExtraColumn reports whether a column without a matching row holds text, row numbers or a summary, and so is not
+// part of the matrix.
+func isExtraColumn(title string, at int, rows [][]string) bool {
 	numbers, words, fromZero, fromOne := 0, 0, true, true
 	for i, row := range rows {
 		cell := ""
 		if at < len(row) {
 			cell = row[at]
 		}
-		if plain, _ := (&Reader{decimal: '.'}).normalizeNumber(cell, false); plain != "" {
+		if plain, _ := (&Reader{decimalMark: '.'}).normalizeNumber(cell, false); plain != "" {
 			numbers++
 		} else if !Blank(cell) {
 			words++
 		}
 		fromZero, fromOne = fromZero && cell == strconv.Itoa(i), fromOne && cell == strconv.Itoa(i+1)
 	}
-	return numbers == 0 || words > numbers || slices.Contains(summaries, normalizeName(title)) ||
-		(fromZero || fromOne) && slices.Contains(counters, normalizeName(title))
+	return numbers == 0 || words > numbers || slices.Contains(summaryTitles, normalizeName(title)) ||
+		(fromZero || fromOne) && slices.Contains(rowNumberTitles, normalizeName(title))
 }

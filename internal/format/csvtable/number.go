@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Blank reports whether a cell holds no value: it is empty, or has a dash or one of the words that data frames
-// and databases write there.
+// Blank reports whether a cell holds no value. Such a cell is empty, or holds a dash or a placeholder such as NaN, as
+// data frames and databases write for missing values.
 func Blank(cell string) bool {
 	switch strings.ToLower(cell) {
 	case "", "-", "–", "—", "nan", "na", "n/a", "<na>", "#n/a", "null", "none", "nat":
@@ -76,7 +76,7 @@ func (r *Reader) parseSimple(cell string, decimals int) (int64, bool) {
 			if point {
 				left--
 			}
-		case c == '.' && r.decimal == '.' && !point && i > 0 && i < len(cell)-1:
+		case c == '.' && r.decimalMark == '.' && !point && i > 0 && i < len(cell)-1:
 			point = true
 		default:
 			return 0, false
@@ -110,8 +110,8 @@ func (r *Reader) normalizeNumber(cell string, whole bool) (string, bool) {
 	mark, sure := decimalMarkOf(body)
 	if mark != 0 && !sure {
 		switch {
-		case r.decimal != 0:
-			mark = r.decimal // the other mark separates thousands
+		case r.decimalMark != 0:
+			mark = r.decimalMark // the other mark separates thousands
 		case mark == ',' || whole: // otherwise, assume a decimal point
 			return "", false
 		}
@@ -120,8 +120,8 @@ func (r *Reader) normalizeNumber(cell string, whole bool) (string, bool) {
 	if at := strings.LastIndexByte(body, mark); mark != 0 && at >= 0 {
 		before, after = body[:at], body[at+1:]
 	}
-	before, ok := ungrouped(before)
-	if !ok || !digits(before+after) || before+after == "" {
+	before, ok := removeGrouping(before)
+	if !ok || !isDigits(before+after) || before+after == "" {
 		return "", true
 	}
 	return sign + "0" + before + "." + after + "0" + exponent, true
@@ -130,8 +130,8 @@ func (r *Reader) normalizeNumber(cell string, whole bool) (string, bool) {
 // thousandsSeparators lists the characters that may separate groups of digits.
 const thousandsSeparators = ".,'\u2019 \u00a0\u202f"
 
-// ungrouped removes the thousands separators. They must all be the same, and three digits must follow each.
-func ungrouped(whole string) (string, bool) {
+// removeGrouping removes the thousands separators. They must all be the same, and three digits must follow each.
+func removeGrouping(whole string) (string, bool) {
 	at := strings.IndexAny(whole, thousandsSeparators)
 	if at < 0 {
 		return whole, true
@@ -139,14 +139,14 @@ func ungrouped(whole string) (string, bool) {
 	mark := []rune(whole[at:])[0]
 	groups := strings.Split(whole, string(mark))
 	for i, g := range groups {
-		if !digits(g) || i > 0 && len(g) != 3 || i == 0 && (len(g) > 3 || g == "") {
+		if !isDigits(g) || i > 0 && len(g) != 3 || i == 0 && (len(g) > 3 || g == "") {
 			return "", false
 		}
 	}
 	return strings.Join(groups, ""), true
 }
 
-func digits(s string) bool { return strings.Trim(s, "0123456789") == "" }
+func isDigits(s string) bool { return strings.Trim(s, "0123456789") == "" }
 
 // decimalMarkOf returns the decimal mark of an unsigned number, or 0 if it has none. sure is false if the number is
 // ambiguous: 1,234 has two readings, whereas 12,5 and 1.234,5 have only one.
@@ -160,15 +160,15 @@ func decimalMarkOf(body string) (mark byte, sure bool) {
 		return body[last], true
 	}
 	before, after := body[:last], body[last+1:]
-	return body[last], len(after) != 3 || before == "" || before[0] == '0' || len(before) > 3 || !digits(before)
+	return body[last], len(after) != 3 || before == "" || before[0] == '0' || len(before) > 3 || !isDigits(before)
 }
 
 // detectDecimalMark infers a table's decimal mark from its unambiguous numbers. It returns 0 if the mark cannot be
 // determined.
 func (r *Reader) detectDecimalMark(text string, separator rune) byte {
 	var sure, doubtful [2]bool // index 0 is the point, and index 1 the comma
-	rows := &Reader{file: r.file, columns: r.columns, csv: parser(text, separator), positions: r.positions}
-	for rows.next() && !(sure[0] && sure[1]) {
+	rows := &Reader{file: r.file, columns: r.columns, csv: newParser(text, separator), positions: r.positions}
+	for rows.readLine() && !(sure[0] && sure[1]) {
 		for i, c := range r.columns {
 			body, _, _ := strings.Cut(strings.ToLower(strings.TrimLeft(r.trimUnit(rows.Text(i)), "+-")), "e")
 			if !c.Number || strings.Trim(body, "0123456789"+thousandsSeparators) != "" {

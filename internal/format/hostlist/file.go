@@ -23,8 +23,9 @@ var (
 	likelyPath = regexp.MustCompile(`(?i)[/\\]|\.(txt|ini|cfg|csv|json|ya?ml)$`)
 )
 
-// fileOf reports whether a value names a file, as FILE or FILE:GROUP. A plain word is a host even if such a file exists.
-func fileOf(value string) (path, group string, ok bool) {
+// parseFileReference reports whether a value names a file, as FILE or FILE:GROUP. A plain word is a host even if such a
+// file exists.
+func parseFileReference(value string) (path, group string, ok bool) {
 	path = strings.TrimPrefix(value, "@")
 	if m := groupSuffix.FindStringSubmatch(path); m != nil && !exists(path) {
 		path, group = m[1], m[2]

@@ -18,7 +18,7 @@ import (
 // maxHosts bounds a list after the expansion of its ranges.
 const maxHosts = 1 << 16
 
-var errTooMany = fmt.Errorf("the list has more than %d hosts; shorten its ranges", maxHosts)
+var errTooManyHosts = fmt.Errorf("the list has more than %d hosts; shorten its ranges", maxHosts)
 
 // host is one entry of a list. Only an inventory sets the SSH user and port.
 type host struct {
@@ -26,13 +26,14 @@ type host struct {
 	line             line
 }
 
-// line is a non-empty line without its comment. Its number is 0 in a flag value of one line.
+// line is a non-empty input line with its comment removed. The line number is 0 if the input is a single-line flag
+// value.
 type line struct {
 	text   string
 	number int
 }
 
-func (l line) wrap(err error) error {
+func (l line) wrapError(err error) error {
 	if l.number == 0 {
 		return err
 	}
@@ -56,7 +57,8 @@ func Destinations(value string) ([]string, error) {
 		if user == "" && h.user != "" {
 			user = h.user + "@"
 		}
-		// ssh passes both to the shell of a ProxyCommand, and remedies print them as commands.
+		// Reject shell metacharacters in the user and host names. ssh passes both names to the shell of a ProxyCommand,
+		// and error messages print them in suggested commands.
 		if h.line.number > 0 && strings.ContainsAny(user+name, "`$;|&<>()'\"") {
 			return "", errors.New("its user or host has a shell character; define an alias in ~/.ssh/config")
 		}
@@ -81,16 +83,16 @@ func parse(value, noun string, format func(host) (string, error)) ([]string, err
 			if m := groupSuffix.FindStringSubmatch(value); m != nil && h.name == value && exists(m[1]) {
 				err = fmt.Errorf("to read the inventory, write ./%s", value)
 			}
-			return nil, h.line.wrap(fmt.Errorf("%q is not a valid %s: %w", h.name, noun, err))
+			return nil, h.line.wrapError(fmt.Errorf("%q is not a valid %s: %w", h.name, noun, err))
 		}
 	}
 	return list, nil
 }
 
-var structured = regexp.MustCompile(`^(---|- |\{|\[$|\["|[\w-]+:(\s|$))`)
+var yamlOrJSONPattern = regexp.MustCompile(`^(---|- |\{|\[$|\["|[\w-]+:(\s|$))`)
 
 func hostsOf(value string) (_ []host, err error) {
-	path, group, isFile := fileOf(value)
+	path, group, isFile := parseFileReference(value)
 	if isFile {
 		if value, err = readFile(path); err != nil {
 			return nil, err
@@ -98,9 +100,9 @@ func hostsOf(value string) (_ []host, err error) {
 	}
 	lines := splitLines(value, isFile)
 	switch {
-	case len(lines) > 0 && lines[0].number > 0 && structured.MatchString(lines[0].text):
-		return nil, lines[0].wrap(errors.New("YAML and JSON are not supported; write one host per line, or an INI inventory"))
-	case group != "" || slices.ContainsFunc(lines, marksInventory):
+	case len(lines) > 0 && lines[0].number > 0 && yamlOrJSONPattern.MatchString(lines[0].text):
+		return nil, lines[0].wrapError(errors.New("YAML and JSON are not supported; write one host per line, or an INI inventory"))
+	case group != "" || slices.ContainsFunc(lines, isInventoryLine):
 		return inventoryHosts(lines, group)
 	}
 	return listedHosts(lines, isFile && len(lines) > 1)
@@ -122,7 +124,8 @@ func splitLines(text string, numbered bool) (lines []line) {
 	return lines
 }
 
-// listedHosts parses a plain list. onePerLine keeps the columns of a table, such as /etc/hosts, from becoming hosts.
+// listedHosts parses a plain list of hosts. If onePerLine is set, a line may name only one host, so that the columns of
+// a table such as /etc/hosts are not mistaken for hosts.
 func listedHosts(lines []line, onePerLine bool) (hosts []host, err error) {
 	for i, l := range lines {
 		if i > 0 && !strings.HasSuffix(lines[i-1].text, ",") { // a separator may follow the line break
@@ -130,16 +133,16 @@ func listedHosts(lines []line, onePerLine bool) (hosts []host, err error) {
 		}
 		entries, err := splitEntries(l.text)
 		if err != nil {
-			return nil, l.wrap(err)
+			return nil, l.wrapError(err)
 		}
 		if onePerLine && len(entries) > 1 {
-			return nil, l.wrap(fmt.Errorf("%q follows %q; write one host per line, and begin a comment with #",
+			return nil, l.wrapError(fmt.Errorf("%q follows %q; write one host per line, and begin a comment with #",
 				entries[1], entries[0]))
 		}
 		for _, entry := range entries {
 			names, err := expand(entry, maxHosts-len(hosts))
 			if err != nil {
-				return nil, l.wrap(err)
+				return nil, l.wrapError(err)
 			}
 			for _, name := range names {
 				hosts = append(hosts, host{name: name, line: l})
@@ -151,8 +154,8 @@ func listedHosts(lines []line, onePerLine bool) (hosts []host, err error) {
 
 var entryOrSeparator = regexp.MustCompile(`(\[[^\[\]]*\]|[^,;\s\pZ])+|[,;]`)
 
-// splitEntries splits at commas, semicolons and white space outside brackets, and removes quotes. It accepts a final
-// separator, but no other empty entry, which is usually an unset shell variable.
+// splitEntries splits text at commas, semicolons and white space outside brackets, and removes quotes. A trailing
+// separator is allowed. Any other empty entry is an error, because it usually comes from an unset shell variable.
 func splitEntries(text string) (entries []string, err error) {
 	afterEntry := false
 	for _, token := range entryOrSeparator.FindAllString(strings.ReplaceAll(text, `"`, ""), -1) {

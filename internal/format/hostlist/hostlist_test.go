@@ -11,7 +11,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-const lab = `; the lab
+const labInventory = `; the lab
 [boards]
 pi[01:02] rack="top shelf"
 pi3 ansible_host=192.0.2.3 ansible_user=admin # new
@@ -40,7 +40,7 @@ func TestDestinationsExpandListsAndFiles(t *testing.T) {
 	require.NoError(t, err)
 	save(t, "wide.txt", wide)
 	save(t, "hosts", "\ufeff# K\xfcche\ra\r\n\r\nb # spare\n")
-	save(t, "lab.ini", lab+"[controller]\nlocalhost ansible_connection=local")
+	save(t, "lab.ini", labInventory+"[controller]\nlocalhost ansible_connection=local")
 	for value, want := range map[string]string{
 		"pi[9-10,3],x[08:12:2].local": "pi9 pi10 pi3 x08.local x10.local x12.local",
 		"u@r[a:b][1-2] 192.0.2.[1-2]": "u@ra1 u@ra2 u@rb1 u@rb2 192.0.2.1 192.0.2.2",
@@ -52,7 +52,7 @@ func TestDestinationsExpandListsAndFiles(t *testing.T) {
 		"./hosts":                     "a b",
 		"wide.txt":                    "a b",
 		"lab.ini:site":                "pi@pi01 pi@pi02 admin@192.0.2.3",
-		lab:                           "pi@pi01 pi@pi02 admin@192.0.2.3 ssh://ubuntu@[2001:db8::1]:2222",
+		labInventory:                  "pi@pi01 pi@pi02 admin@192.0.2.3 ssh://ubuntu@[2001:db8::1]:2222",
 	} {
 		got, err := Destinations(value)
 		require.NoError(t, err, value)

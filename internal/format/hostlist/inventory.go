@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// maxGroups bounds the work of resolving nested groups.
+// maxGroups is the maximum number of groups in an inventory. It bounds the work of resolving nested groups.
 const maxGroups = 256
 
 var (
@@ -21,15 +21,15 @@ var (
 	hostWithPort  = regexp.MustCompile(`^((?:\[[^\]]*\]|[^:])+):(\d+)$`)
 )
 
-func marksInventory(l line) bool {
+func isInventoryLine(l line) bool {
 	return l.number > 0 && sectionHeader.MatchString(l.text) || strings.Contains(l.text, "=")
 }
 
 // inventory is an Ansible inventory in INI format.
 type inventory struct {
-	groups   map[string]*group
-	hostVars map[string]variables
-	entries  int
+	groups     map[string]*group
+	hostVars   map[string]variables
+	entryCount int
 }
 
 type group struct {
@@ -44,7 +44,7 @@ func inventoryHosts(lines []line, selected string) ([]host, error) {
 	if err := v.read(lines); err != nil {
 		return nil, err
 	}
-	order, err := v.precedence()
+	order, err := v.groupsByPrecedence()
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (v *inventory) read(lines []line) (err error) {
 			err = v.addHosts(g, l)
 		}
 		if err != nil {
-			return l.wrap(err)
+			return l.wrapError(err)
 		}
 	}
 	return nil
@@ -114,8 +114,8 @@ func (v *inventory) addHosts(g *group, l line) error {
 			return err
 		}
 	}
-	names, err := expand(strings.Trim(words[0], `"'`), maxHosts-v.entries)
-	v.entries += len(names)
+	names, err := expand(strings.Trim(words[0], `"'`), maxHosts-v.entryCount)
+	v.entryCount += len(names)
 	for _, name := range names {
 		own := maps.Clone(vars)
 		own.inherit(v.hostVars[name])
@@ -124,8 +124,8 @@ func (v *inventory) addHosts(g *group, l line) error {
 	return err
 }
 
-// precedence returns the groups in the order in which Ansible applies their variables: by depth, then by name.
-func (v *inventory) precedence() ([]string, error) {
+// groupsByPrecedence returns the groups in the order in which Ansible applies their variables: by depth, then by name.
+func (v *inventory) groupsByPrecedence() ([]string, error) {
 	names, depth := slices.Sorted(maps.Keys(v.groups)), map[string]int{"all": -1}
 	for changed := true; changed; {
 		changed = false
@@ -133,9 +133,9 @@ func (v *inventory) precedence() ([]string, error) {
 			for _, child := range v.groups[parent].children {
 				switch {
 				case v.groups[child.text] == nil:
-					return nil, child.wrap(fmt.Errorf("the group %q is not defined; add its section", child.text))
+					return nil, child.wrapError(fmt.Errorf("the group %q is not defined; add its section", child.text))
 				case depth[parent] > len(names) || child.text == "all":
-					return nil, child.wrap(fmt.Errorf("the groups above %q form a cycle; remove it", child.text))
+					return nil, child.wrapError(fmt.Errorf("the groups above %q form a cycle; remove it", child.text))
 				case depth[child.text] <= depth[parent]:
 					depth[child.text], changed = depth[parent]+1, true
 				}

@@ -19,11 +19,11 @@ var (
 	letterRange   = regexp.MustCompile(`^([a-z][-:][a-z]|[A-Z][-:][A-Z])$`)
 )
 
-// expand returns the names that an entry stands for, or errTooMany if they exceed limit.
+// expand returns the names that an entry stands for, or errTooManyHosts if they exceed limit.
 func expand(entry string, limit int) ([]string, error) {
 	switch {
 	case limit < 1:
-		return nil, errTooMany
+		return nil, errTooManyHosts
 	case len(entry) > maxEntryBytes:
 		return nil, fmt.Errorf("an entry has %d bytes; the maximum is %d", len(entry), maxEntryBytes)
 	case bracketedHost.MatchString(entry):
@@ -60,7 +60,7 @@ func rangeValues(ranges string, limit int) (values []string, err error) {
 		part = strings.TrimSpace(part)
 		first, last, step, format := 0, -1, 1, "%c"
 		if m := numberRange.FindStringSubmatch(part); m != nil {
-			first, _ = strconv.Atoi(m[1]) // nine digits fit
+			first, _ = strconv.Atoi(m[1]) // cannot fail: the pattern allows at most nine digits
 			last, _ = strconv.Atoi(cmp.Or(m[2], m[1]))
 			step, _ = strconv.Atoi(cmp.Or(m[3], "1"))
 			format = fmt.Sprintf("%%0%dd", len(m[1]))
@@ -71,7 +71,7 @@ func rangeValues(ranges string, limit int) (values []string, err error) {
 			return nil, fmt.Errorf("[%s] is not a valid ascending range; write it like [1-4], [01:04] or [1-3,7]", ranges)
 		}
 		if (last-first)/step >= limit-len(values) {
-			return nil, errTooMany
+			return nil, errTooManyHosts
 		}
 		for i := first; i <= last; i += step {
 			values = append(values, fmt.Sprintf(format, i))

@@ -18,8 +18,8 @@ type variables map[string]line
 var (
 	supportedVariable = regexp.MustCompile(`^ansible_(?:ssh_)?(host|user|port|connection)$`)
 	// taskVariable matches the variables of Ansible that do not affect the connection.
-	taskVariable = regexp.MustCompile(`^ansible_(become|sudo|shell_|remote_tmp|.*(interpreter|pipelining)$)`)
-	literal      = regexp.MustCompile(`^[^-\s{}][^\s{}]*$`)
+	taskVariable   = regexp.MustCompile(`^ansible_(become|sudo|shell_|remote_tmp|.*(interpreter|pipelining)$)`)
+	literalPattern = regexp.MustCompile(`^[^-\s{}][^\s{}]*$`)
 )
 
 func (v variables) set(assignment string, at line) error {
@@ -44,20 +44,22 @@ func (v variables) inherit(from variables) {
 
 func (v variables) apply(h *host) error {
 	if l, ok := v["unsupported"]; ok {
-		return l.wrap(fmt.Errorf("%s is not supported, only ansible_host, ansible_user and ansible_port; "+
+		return l.wrapError(fmt.Errorf("%s is not supported, only ansible_host, ansible_user and ansible_port; "+
 			"move keys and other SSH options to ~/.ssh/config", l.text))
 	}
 	if l, ok := v["connection"]; ok && l.text != "ssh" {
-		return l.wrap(fmt.Errorf("ansible_connection=%s is not supported; select SSH hosts with @FILE:GROUP", l.text))
+		return l.wrapError(fmt.Errorf("ansible_connection=%s is not supported; select SSH hosts with @FILE:GROUP",
+			l.text))
 	}
 	for _, key := range []string{"host", "user"} {
-		if l, ok := v[key]; ok && !literal.MatchString(l.text) {
-			return l.wrap(fmt.Errorf("%q is not a valid ansible_%s; write one word without a template", l.text, key))
+		if l, ok := v[key]; ok && !literalPattern.MatchString(l.text) {
+			return l.wrapError(fmt.Errorf("%q is not a valid ansible_%s; write one word without a template", l.text,
+				key))
 		}
 	}
 	if l, ok := v["port"]; ok {
 		if n, err := strconv.ParseUint(l.text, 10, 16); err != nil || n == 0 {
-			return l.wrap(fmt.Errorf("the SSH port %q is not a number from 1 to 65535", l.text))
+			return l.wrapError(fmt.Errorf("the SSH port %q is not a number from 1 to 65535", l.text))
 		}
 	}
 	h.name, h.user, h.port = cmp.Or(v["host"].text, h.name), v["user"].text, v["port"].text

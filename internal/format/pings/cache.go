@@ -9,17 +9,18 @@ import (
 	"sync"
 )
 
-var converted sync.Map
+var topologyCache sync.Map
 
-// CachedTopology is Topology for callers that convert one table many times, as the cells of a suite do.
+// CachedTopology is like [Topology], but caches its results. It is for callers that convert the same table many times,
+// such as the runs of an experiment suite.
 func CachedTopology(path string, data []byte, sites []string) ([]byte, error) {
 	key := fmt.Sprintf("%x %q %q", sha256.Sum256(data), path, sites)
-	if source, ok := converted.Load(key); ok {
+	if source, ok := topologyCache.Load(key); ok {
 		return slices.Clone(source.([]byte)), nil
 	}
 	source, err := Topology(path, data, sites...)
 	if err == nil {
-		converted.Store(key, slices.Clone(source))
+		topologyCache.Store(key, slices.Clone(source))
 	}
 	return source, err
 }

@@ -15,14 +15,14 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// maxSuggestions bounds the names that an error lists, and maxEdits their distance from the unknown name.
+// An error about an unknown name suggests at most maxSuggestions names, within an edit distance of maxEdits.
 const maxSuggestions, maxEdits = 8, 3
 
 // plainLetters replaces the Latin letters that Unicode does not decompose into a base and an accent.
 var plainLetters = strings.NewReplacer("ø", "o", "ł", "l", "đ", "d", "ð", "d", "æ", "ae", "œ", "oe", "þ", "th")
 
-// words returns the words of a name in lower case, without accents.
-func words(name string) []string {
+// normalizedWords returns the words of a name in lower case, without accents.
+func normalizedWords(name string) []string {
 	name = strings.Map(func(c rune) rune {
 		if c >= '\u0300' && c <= '\u036f' { // the combining accents
 			return -1
@@ -33,22 +33,23 @@ func words(name string) []string {
 	return strings.FieldsFunc(plainLetters.Replace(name), separates)
 }
 
-// looseKey is the same for "São Paulo", "SaoPaulo" and "sao-paulo".
-func looseKey(name string) string { return strings.Join(words(name), "") }
+// looseKey returns a comparison key that ignores letter case, accents, spaces and punctuation. "São Paulo", "SaoPaulo"
+// and "sao-paulo" have the same key.
+func looseKey(name string) string { return strings.Join(normalizedWords(name), "") }
 
-// placeName returns the name of a selected site in a topology. It depends only on the name by which the site was
-// selected, so that this name also finds the site in the converted table.
+// placeName converts the name by which the user selected a site to the site's name in the topology. The result does not
+// depend on the table's spelling, so the user's name also finds the site in the converted topology.
 func placeName(selected string) string {
-	name := strings.Join(words(selected), "-")
+	name := strings.Join(normalizedWords(selected), "-")
 	if !strict.IsName(name) {
 		return fmt.Sprintf("site-%.4x", sha256.Sum256([]byte(name)))
 	}
 	return name
 }
 
-// Find returns the index of the wanted site among the sites of a table or the places of a topology. Letter case,
-// accents, spaces and punctuation matter only if they tell two sites apart. A part in, before or after parentheses or
-// commas suffices if it is unique: "Paris" and "eu-west-3" both find "EU (Paris) eu-west-3".
+// Find returns the index of the wanted site in names, which lists the sites of a table or a topology. Letter case,
+// accents, spaces and punctuation matter only if they tell two sites apart. Parentheses and commas split a name into
+// parts, and one part is enough if it is unique: "Paris" and "eu-west-3" both find "EU (Paris) eu-west-3".
 func Find(wanted string, names []string) (int, error) {
 	exact, loose, place := siteKey(wanted), looseKey(wanted), placeName(wanted)
 	similar := func(name string) bool { return looseKey(name) == loose }
@@ -56,14 +57,14 @@ func Find(wanted string, names []string) (int, error) {
 		func(name string) bool { return siteKey(name) == exact },
 		func(name string) bool { return name == place },
 		similar,
-		// A table that was converted as a whole has hyphens for accented letters.
+		// If a table was converted without selecting sites, its names have hyphens in place of accented letters.
 		func(name string) bool { return strict.IsName(loose) && name == asciiName(wanted) },
-		func(name string) bool { return slices.ContainsFunc(parts(name), similar) },
+		func(name string) bool { return slices.ContainsFunc(splitNameParts(name), similar) },
 	} {
 		if found := filter(names, matches); len(found) == 1 {
 			return slices.Index(names, found[0]), nil
 		} else if len(found) > 1 {
-			return 0, fmt.Errorf("%q matches several sites: %s; write the full name", wanted, quoted(found))
+			return 0, fmt.Errorf("%q matches several sites: %s; write the full name", wanted, quoteNames(found))
 		}
 	}
 	return 0, fmt.Errorf("unknown site %q; %s", wanted, suggest(loose, names))
@@ -76,16 +77,16 @@ func suggest(key string, names []string) string {
 		near := filter(names, func(name string) bool {
 			isClose := func(part string) bool { return csvtable.WithinEdits([]rune(looseKey(part)), []rune(key), edits) }
 			return strings.Contains(looseKey(name), key) || strings.HasPrefix(key, looseKey(name)) ||
-				isClose(name) || slices.ContainsFunc(parts(name), isClose)
+				isClose(name) || slices.ContainsFunc(splitNameParts(name), isClose)
 		})
 		if len(near) > 0 {
-			return "did you mean " + quoted(near) + "?"
+			return "did you mean " + quoteNames(near) + "?"
 		}
 	}
 	return `the sites are "` + strings.Join(names, `", "`) + `"`
 }
 
-func parts(name string) []string {
+func splitNameParts(name string) []string {
 	return strings.FieldsFunc(name, func(c rune) bool { return strings.ContainsRune("(),", c) })
 }
 
@@ -93,7 +94,7 @@ func filter(names []string, keep func(string) bool) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !keep(name) })
 }
 
-func quoted(names []string) string {
+func quoteNames(names []string) string {
 	text := `"` + strings.Join(names[:min(len(names), maxSuggestions)], `", "`) + `"`
 	if more := len(names) - maxSuggestions; more > 0 {
 		text += fmt.Sprintf(" and %d more", more)

@@ -28,7 +28,7 @@ import (
 
 const (
 	maxSites = 64
-	// unit may follow the numbers of a matrix.
+	// unit is the optional suffix of the numbers in a matrix.
 	unit = "ms"
 	// maxRTTMillis is the longest accepted round trip. The shortest is 0.002 ms, or one microsecond each way.
 	maxRTTMillis = 600_000
@@ -42,13 +42,14 @@ const (
 	maxP99Ratio = 22
 )
 
-// pair identifies a path by the indexes of its two sites, with a <= b.
-type pair struct{ a, b int }
+// sitePair identifies a path by the indexes of its two sites, with a <= b.
+type sitePair struct{ a, b int }
 
-func newPair(a, b int) pair { return pair{min(a, b), max(a, b)} }
+func newPair(a, b int) sitePair { return sitePair{min(a, b), max(a, b)} }
 
-// rttSamples holds the round trips of each path, in microseconds, that take effect at one point in time.
-type rttSamples map[pair][]int64
+// rttSamples maps each pair of sites to its measured round trips, in microseconds. All samples in one map take effect
+// at the same time.
+type rttSamples map[sitePair][]int64
 
 // Topology converts a table of round trips to a topology file. file is used in error messages. If wanted lists sites
 // (see Find), the topology has only those sites, and the values of other sites are not checked.
@@ -57,7 +58,7 @@ func Topology(file string, data []byte, wanted ...string) (source []byte, err er
 	case columns != nil:
 		source, err = convertList(file, data, columns, wanted)
 	case len(wanted) > 0:
-		source, err = submatrix(file, data, wanted)
+		source, err = convertSubmatrix(file, data, wanted)
 	default:
 		source, err = convertMatrix(file, data)
 	}
@@ -88,11 +89,11 @@ func convertMatrix(file string, data []byte) ([]byte, error) {
 		return nil, err
 	}
 	header := r.Line()
-	s := sites{at: map[string]int{}}
+	s := sites{indexByKey: map[string]int{}}
 	var columns []int
 	for i, name := range names[1:] {
 		columns = append(columns, i+1)
-		if _, twice := s.at[siteKey(name)]; twice {
+		if _, twice := s.indexByKey[siteKey(name)]; twice {
 			return nil, fmt.Errorf("%s:%d: two columns are called %s; rename or remove one", file, header, name)
 		}
 		if _, err := s.add(name); err != nil {
@@ -123,14 +124,15 @@ func convertMatrix(file string, data []byte) ([]byte, error) {
 	return formatTopology(file, &s, []int64{0}, map[int64]rttSamples{0: measured})
 }
 
-// readRows returns the round trips of a matrix, and the sites that have a row. columns has each site's column, or 0.
-// The median of the two directions of a path is their mean.
+// readRows returns the round trips of a matrix, and the set of sites that have a row. The parameter columns holds each
+// site's column index, or 0 if the site has no column. Both directions of a path are stored as samples, so their median
+// later yields their mean.
 func readRows(r *csvtable.Reader, s *sites, columns []int) (measured rttSamples, rows map[int]bool, err error) {
 	measured, rows = rttSamples{}, map[int]bool{}
 	for r.Next() {
-		from, known := s.at[siteKey(r.Text(0))]
+		from, known := s.indexByKey[siteKey(r.Text(0))]
 		switch {
-		case !known && s.selected:
+		case !known && s.isSubset:
 			continue
 		case !known:
 			r.Failf(0, "is %q, which matches no column; spell each site the same in its row and in the header", r.Text(0))
@@ -143,7 +145,7 @@ func readRows(r *csvtable.Reader, s *sites, columns []int) (measured rttSamples,
 				continue
 			}
 			us, given := r.Number(column, 3, maxRTTMillis*1000)
-			if given && us < 2 && (from != to && !s.selected || us > 0) {
+			if given && us < 2 && (from != to && !s.isSubset || us > 0) {
 				r.Failf(column, "is %s ms from %s; no ping between two sites is that short", r.Text(column), r.Text(0))
 			}
 			if !given || us == 0 {
@@ -152,7 +154,7 @@ func readRows(r *csvtable.Reader, s *sites, columns []int) (measured rttSamples,
 			path := newPair(from, to)
 			for _, other := range measured[path] {
 				if us > maxAsymmetry*other || other > maxAsymmetry*us {
-					r.Failf(column, "is %s ms from %s, and %s ms in the other direction; they differ too much for pings of one path", r.Text(column), r.Text(0), milliseconds(other))
+					r.Failf(column, "is %s ms from %s, and %s ms in the other direction; they differ too much for pings of one path", r.Text(column), r.Text(0), formatMillis(other))
 				}
 			}
 			measured[path] = append(measured[path], us)
@@ -173,7 +175,7 @@ func convertList(file string, data []byte, columns []csvtable.Column, wanted []s
 	if r.Position(to) == 0 {
 		return nil, fmt.Errorf("%s:%d: the column to is missing, which names the site that was pinged", file, r.Line())
 	}
-	s := &sites{at: map[string]int{}}
+	s := &sites{indexByKey: map[string]int{}}
 	if len(wanted) > 0 {
 		if s, err = selectSites(file, wanted, nil, r, from, to); err != nil {
 			return nil, err
@@ -182,7 +184,7 @@ func convertList(file string, data []byte, columns []csvtable.Column, wanted []s
 	}
 	moments := map[int64]rttSamples{}
 	for r.Next() {
-		if s.selected && (!s.has(r.Text(from)) || !s.has(r.Text(to))) {
+		if s.isSubset && (!s.has(r.Text(from)) || !s.has(r.Text(to))) {
 			continue
 		}
 		var ends [2]int
@@ -252,8 +254,8 @@ places:
 `, name, len(s.names))
 	for at, n := range s.names {
 		fmt.Fprintf(&b, "  - {name: %s, link: access}", n)
-		if !s.selected && n != asciiName(s.given[at]) {
-			fmt.Fprintf(&b, " # %q", s.given[at])
+		if !s.isSubset && n != asciiName(s.originalNames[at]) {
+			fmt.Fprintf(&b, " # %q", s.originalNames[at])
 		}
 		b.WriteByte('\n')
 	}
@@ -264,14 +266,15 @@ places:
 		}
 		for x := range s.names {
 			for y := x; y < len(s.names); y++ {
-				measured := moments[at][pair{x, y}]
+				measured := moments[at][sitePair{x, y}]
 				switch {
 				case len(measured) > 0 && i == 0:
 					fmt.Fprintf(&b, "  - {between: [%s, %s], rtt: %s}\n", s.names[x], s.names[y], formatDelay(measured))
 				case len(measured) > 0:
 					fmt.Fprintf(&b, "  - {at: %s, between: [%s, %s], rtt: %s}\n", strict.Duration(at*int64(time.Millisecond)), s.names[x], s.names[y], formatDelay(measured))
 				case i == 0 && x != y:
-					return nil, fmt.Errorf("%s: there is no ping between %q and %q, in either direction", file, s.given[x], s.given[y])
+					return nil, fmt.Errorf("%s: there is no ping between %q and %q, in either direction", file,
+						s.originalNames[x], s.originalNames[y])
 				}
 			}
 		}
@@ -294,4 +297,4 @@ func formatDelay(us []int64) string {
 	return text + "}"
 }
 
-func milliseconds(us int64) string { return strict.Milli(us).String() }
+func formatMillis(us int64) string { return strict.Milli(us).String() }

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 )
 
-// selectSites returns the wanted sites, in that order. They are looked up among the names of a header and the cells of
-// some columns, for which r is read to its end.
+// selectSites returns the sites that the parameter wanted names, in the same order. It searches the names in header and
+// the cells of the given columns, and reads r to its end to do so.
 func selectSites(file string, wanted, header []string, r *csvtable.Reader, columns ...int) (*sites, error) {
 	if len(wanted) < 2 || len(wanted) > maxSites {
 		return nil, fmt.Errorf("%s: select 2 to %d sites, not %d; commas separate them", file, maxSites, len(wanted))
@@ -38,7 +38,7 @@ func selectSites(file string, wanted, header []string, r *csvtable.Reader, colum
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
-	s := &sites{at: map[string]int{}, selected: true}
+	s := &sites{indexByKey: map[string]int{}, isSubset: true}
 	for _, name := range wanted {
 		i, err := Find(name, names)
 		if err != nil {
@@ -47,8 +47,8 @@ func selectSites(file string, wanted, header []string, r *csvtable.Reader, colum
 		if s.has(names[i]) || slices.Contains(s.names, placeName(name)) {
 			return nil, fmt.Errorf("%s: %w", file, SelectedTwice(name))
 		}
-		s.at[siteKey(names[i])] = len(s.names)
-		s.names, s.given = append(s.names, placeName(name)), append(s.given, names[i])
+		s.indexByKey[siteKey(names[i])] = len(s.names)
+		s.names, s.originalNames = append(s.names, placeName(name)), append(s.originalNames, names[i])
 	}
 	return s, nil
 }
@@ -58,9 +58,9 @@ func SelectedTwice(name string) error {
 	return fmt.Errorf("site %q is selected twice; to give it more replicas, repeat it in replica_sites", name)
 }
 
-// submatrix converts the rows and columns of the wanted sites. A site needs only one of the two, and 0 means that a
-// path was not measured.
-func submatrix(file string, data []byte, wanted []string) ([]byte, error) {
+// convertSubmatrix builds a topology from the wanted sites of a matrix. Each site needs a row or a column, but not
+// both. A cell with the value 0 means that the path was not measured.
+func convertSubmatrix(file string, data []byte, wanted []string) ([]byte, error) {
 	r, names, err := csvtable.NewLabelled(file, data, siteKey, unit)
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func submatrix(file string, data []byte, wanted []string) ([]byte, error) {
 	}
 	columns := make([]int, len(s.names))
 	for i, name := range names[1:] {
-		if at, ok := s.at[siteKey(name)]; ok && columns[at] != 0 {
+		if at, ok := s.indexByKey[siteKey(name)]; ok && columns[at] != 0 {
 			return nil, fmt.Errorf("%s:%d: two columns are called %s; rename or remove one", file, header, name)
 		} else if ok {
 			columns[at] = i + 1

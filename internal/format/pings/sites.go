@@ -15,19 +15,19 @@ import (
 
 // sites holds the sites of a table, which become the places of the topology.
 type sites struct {
-	names []string       // names in the topology
-	at    map[string]int // index of each site, by siteKey
-	given []string       // names as written in the table
-	// selected is set if the table may have other sites, which are skipped.
-	selected bool
+	names         []string       // names in the topology
+	indexByKey    map[string]int // index of each site, by siteKey
+	originalNames []string       // names as written in the table
+	// isSubset is set if the user selected these sites. Any other sites of the table are then skipped.
+	isSubset bool
 }
 
 func (s *sites) has(name string) bool {
-	_, ok := s.at[siteKey(name)]
+	_, ok := s.indexByKey[siteKey(name)]
 	return ok
 }
 
-// siteKey is the same for all spellings of a name that differ only in letter case, spacing or Unicode normalization.
+// siteKey returns a comparison key for a site name that ignores letter case, spacing and Unicode normalization.
 func siteKey(name string) string {
 	name = strings.ToLower(strings.ToUpper(norm.NFC.String(name))) // upper case first: it merges the two forms of sigma
 	return strings.ReplaceAll(strings.Join(strings.Fields(name), " "), "ß", "ss")
@@ -43,7 +43,7 @@ func asciiName(name string) string {
 // Nth site is named site-N.
 func (s *sites) add(name string) (int, error) {
 	key := siteKey(name)
-	if at, known := s.at[key]; known {
+	if at, known := s.indexByKey[key]; known {
 		return at, nil
 	}
 	at, plain := len(s.names), asciiName(name)
@@ -59,6 +59,7 @@ func (s *sites) add(name string) (int, error) {
 	case at == maxSites:
 		return 0, fmt.Errorf("%q would be site %d; a topology has %d at most", name, maxSites+1, maxSites)
 	}
-	s.names, s.given, s.at[key] = append(s.names, plain), append(s.given, norm.NFC.String(name)), at
+	s.names, s.originalNames, s.indexByKey[key] = append(s.names, plain), append(s.originalNames,
+		norm.NFC.String(name)), at
 	return at, nil
 }

@@ -21,13 +21,13 @@ type Step struct{ Millis, Bytes int64 }
 
 // Limits of a trace.
 const (
-	maxFile   = 64 << 20 // bytes
-	MaxRate   = 40e9     // bit/s
-	maxMillis = 1000 * 3_600_000
+	maxFileBytes = 64 << 20 // bytes
+	MaxRate      = 40e9     // bit/s
+	maxMillis    = 1000 * 3_600_000
 )
 
-// mahimahiPacket is the number of IP bytes that one line of a Mahimahi trace stands for.
-const mahimahiPacket = 1500
+// mahimahiPacketBytes is the number of IP bytes that one line of a Mahimahi trace stands for.
+const mahimahiPacketBytes = 1500
 
 // Read reads the file of a trace; see Parse.
 func Read(path, direction string) ([]Step, error) {
@@ -36,12 +36,12 @@ func Read(path, direction string) ([]Step, error) {
 		return nil, fmt.Errorf("give a rate such as 12Mbit/s, or the file of a trace: %w", err)
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	switch {
 	case err != nil:
 		return nil, err
-	case len(data) > maxFile:
-		return nil, fmt.Errorf("%s is larger than %d bytes; shorten the trace", path, maxFile)
+	case len(data) > maxFileBytes:
+		return nil, fmt.Errorf("%s is larger than %d bytes; shorten the trace", path, maxFileBytes)
 	}
 	return Parse(path, data, direction)
 }
@@ -65,7 +65,7 @@ func Parse(file string, data []byte, direction string) ([]Step, error) {
 	return steps, nil
 }
 
-// Check returns an error if steps exceed a limit or carry nothing.
+// Check returns an error if the steps exceed a limit of a trace, or if their total capacity is zero.
 func Check(steps []Step) error {
 	var millis, bytes int64
 	for _, s := range steps {
@@ -83,8 +83,8 @@ func Check(steps []Step) error {
 	return nil
 }
 
-// parseMahimahi spreads each delivery over the millisecond before it. The trace repeats after its last line, so
-// deliveries at time 0 coincide with the last ones.
+// parseMahimahi reads a Mahimahi trace. Each packet adds capacity to the millisecond before its timestamp. The trace
+// loops, so packets at time 0 are counted together with the packets at the last timestamp.
 func parseMahimahi(r *csvtable.Reader) (steps []Step, _ error) {
 	const format = "a file with one column is a Mahimahi trace, which lists ascending times in milliseconds"
 	var last, atZero int64
@@ -95,14 +95,14 @@ func parseMahimahi(r *csvtable.Reader) (steps []Step, _ error) {
 		case at < last:
 			r.Failf(0, "%d follows %d", at, last)
 		case at == 0:
-			atZero += mahimahiPacket
+			atZero += mahimahiPacketBytes
 		case at == last:
-			steps[len(steps)-1].Bytes += mahimahiPacket
+			steps[len(steps)-1].Bytes += mahimahiPacketBytes
 		default:
 			if at > last+1 {
 				steps = append(steps, Step{Millis: at - last - 1})
 			}
-			steps, last = append(steps, Step{1, mahimahiPacket}), at
+			steps, last = append(steps, Step{1, mahimahiPacketBytes}), at
 		}
 	}
 	if err := r.Err(); err != nil {
@@ -114,7 +114,8 @@ func parseMahimahi(r *csvtable.Reader) (steps []Step, _ error) {
 	return steps, nil
 }
 
-// unit is the last word of a column name, with the number of decimals that convert it to ms or bit/s.
+// unit is a unit with which a column name can end. names lists its spellings, and multiplying a value by 10^decimals
+// converts it to ms or bit/s.
 type unit struct {
 	names    string
 	decimals int

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Encode returns numbers separated by spaces: a unit in bytes, and then the milliseconds and the units of each step.
-// The steps must pass Check.
+// Encode returns a trace as numbers separated by spaces. The first number is a unit size in bytes. Two numbers per step
+// follow: its duration in milliseconds, and its capacity in those units. The steps must pass [Check].
 func Encode(steps []Step) string {
 	var unit int64
 	for _, s := range steps {
@@ -26,7 +26,7 @@ func Encode(steps []Step) string {
 	return string(text)
 }
 
-var errText = errors.New("expected a unit in bytes, followed by the milliseconds and the units of each step")
+var errMalformedText = errors.New("expected a unit in bytes, followed by the milliseconds and the units of each step")
 
 // Decode reverses Encode.
 func Decode(text string) ([]Step, error) {
@@ -42,7 +42,7 @@ func Decode(text string) ([]Step, error) {
 	for unit := next(); text != ""; {
 		millis, units := next(), next()
 		if unit < 1 || millis < 0 || units < 0 || units > math.MaxInt64/unit {
-			return nil, errText
+			return nil, errMalformedText
 		}
 		steps = append(steps, Step{millis, units * unit})
 	}

@@ -14,20 +14,20 @@ import (
 	"strings"
 )
 
-// python/edgebft.py and experiments/figure/script.py have the equivalent of escaped.
+// Keep escapedPattern in sync with its copies in python/edgebft.py and experiments/figure/script.py.
 var (
-	segment = regexp.MustCompile(`[^;\t\r\n]+`)
-	formula = regexp.MustCompile(`^['"\x00-\x20]*[=+@-]`)
-	number  = regexp.MustCompile(`^ *[+-]((\d+\.?\d*|\.\d+)([eE][+-]?\d+)?|Inf)? *$`)
-	escaped = regexp.MustCompile(`(^|[;\t\r\n])'(['"\x00-\x08\v\f\x0e-\x20]*[=+@-])`)
+	segmentPattern = regexp.MustCompile(`[^;\t\r\n]+`)
+	formulaPattern = regexp.MustCompile(`^['"\x00-\x20]*[=+@-]`)
+	numberPattern  = regexp.MustCompile(`^ *[+-]((\d+\.?\d*|\.\d+)([eE][+-]?\d+)?|Inf)? *$`)
+	escapedPattern = regexp.MustCompile(`(^|[;\t\r\n])'(['"\x00-\x08\v\f\x0e-\x20]*[=+@-])`)
 )
 
 func escape(cell string) string {
 	if !strings.ContainsAny(cell, "=+@-") {
 		return cell
 	}
-	return segment.ReplaceAllStringFunc(cell, func(s string) string {
-		if formula.MatchString(s) && !number.MatchString(s) {
+	return segmentPattern.ReplaceAllStringFunc(cell, func(s string) string {
+		if formulaPattern.MatchString(s) && !numberPattern.MatchString(s) {
 			return "'" + s
 		}
 		return s
@@ -39,7 +39,7 @@ func Unescape(cell string) string {
 	if !strings.Contains(cell, "'") {
 		return cell
 	}
-	return escaped.ReplaceAllString(cell, "$1$2")
+	return escapedPattern.ReplaceAllString(cell, "$1$2")
 }
 
 // Cell escapes and quotes text, for callers that format rows of mostly numbers themselves.

@@ -19,7 +19,7 @@ func (b *Bound) ParseScalar(s string) error {
 	}
 	*b = Bound(s)
 	_, err := b.Number()
-	if suffix(s) == "" {
+	if unitSuffix(s) == "" {
 		return err
 	}
 	for _, parse := range []func() (float64, error){b.Milliseconds, b.PerSecond, b.Size} {
@@ -30,12 +30,12 @@ func (b *Bound) ParseScalar(s string) error {
 	return fmt.Errorf("%q is not a valid limit; write a plain number in the unit of the metric, or for example 5ms, 10k/s or 4kB", s)
 }
 
-// suffix returns the text after the leading number.
-func suffix(s string) string { return strings.TrimLeft(s, "-.0123456789") }
+// unitSuffix returns the text after the leading number.
+func unitSuffix(s string) string { return strings.TrimLeft(s, "-.0123456789") }
 
 // Number returns the limit as a plain number, and rejects any unit.
 func (b Bound) Number() (float64, error) {
-	if u := suffix(string(b)); u != "" {
+	if u := unitSuffix(string(b)); u != "" {
 		return 0, fmt.Errorf("%q has the unit %q; allowed is a plain number", string(b), u)
 	}
 	var m Milli
@@ -45,7 +45,7 @@ func (b Bound) Number() (float64, error) {
 
 // Milliseconds returns a limit on a time; plain numbers are milliseconds.
 func (b Bound) Milliseconds() (float64, error) {
-	if suffix(string(b)) == "" {
+	if unitSuffix(string(b)) == "" {
 		return b.Number()
 	}
 	var d Duration
@@ -55,7 +55,7 @@ func (b Bound) Milliseconds() (float64, error) {
 
 // PerSecond returns a limit on a rate; plain numbers are per second.
 func (b Bound) PerSecond() (float64, error) {
-	if suffix(string(b)) == "" {
+	if unitSuffix(string(b)) == "" {
 		return b.Number()
 	}
 	var r Rate
@@ -65,7 +65,7 @@ func (b Bound) PerSecond() (float64, error) {
 
 // Size returns a limit on a size; plain numbers are bytes.
 func (b Bound) Size() (float64, error) {
-	if suffix(string(b)) == "" {
+	if unitSuffix(string(b)) == "" {
 		return b.Number()
 	}
 	var n Bytes

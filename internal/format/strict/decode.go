@@ -50,7 +50,8 @@ func (v *Value) Scalar(text string) *Value {
 	return &Value{v.Doc, n, v.Path}
 }
 
-// Of returns a copy of the mapping v as a separate document that reports the same positions.
+// Of returns a copy of the mapping v as a separate document. Errors in that document report positions in the original
+// file.
 func Of(v *Value) *Document {
 	d := &Document{File: v.Doc.File, Root: v.Node, origins: v.Doc.origins}
 	return d.Clone()
@@ -59,14 +60,14 @@ func Of(v *Value) *Document {
 // Decode decodes the value into a pointer.
 func (v *Value) Decode(into any) error {
 	d := decoder{doc: v.Doc}
-	d.value(v.Node, reflect.ValueOf(into).Elem(), v.Path, "")
+	d.decodeValue(v.Node, reflect.ValueOf(into).Elem(), v.Path, "")
 	return errors.Join(d.errs...)
 }
 
 // Text returns the text of a scalar that is not null.
 func (v *Value) Text() (string, error) {
 	d := decoder{doc: v.Doc}
-	s, ok := d.scalar(v.Node, v.Path)
+	s, ok := d.scalarText(v.Node, v.Path)
 	if !ok {
 		return "", errors.Join(d.errs...)
 	}
@@ -88,7 +89,7 @@ func (v *Value) Pairs() ([]Pair, error) {
 		return nil, v.Errorf("a mapping (key: value) is needed, not %s", kindName(v.Node))
 	}
 	var pairs []Pair
-	for _, kv := range d.pairs(v.Node, v.Path) {
+	for _, kv := range d.readPairs(v.Node, v.Path) {
 		pairs = append(pairs, Pair{kv.k.Value, kv.k, &Value{v.Doc, kv.v, childPath(v.Path, kv.k.Value)}})
 	}
 	return pairs, errors.Join(d.errs...)
@@ -147,7 +148,7 @@ func childPath(path, key string) string {
 
 type pair struct{ k, v *yaml.Node }
 
-func (d *decoder) pairs(n *yaml.Node, path string) []pair {
+func (d *decoder) readPairs(n *yaml.Node, path string) []pair {
 	seen := make(map[string]int, len(n.Content)/2)
 	out := make([]pair, 0, len(n.Content)/2)
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -188,7 +189,7 @@ func (d *decoder) decodeStruct(n *yaml.Node, into reflect.Value, path string) {
 		return
 	}
 	fields := fieldsOf(into.Type())
-	for _, kv := range d.pairs(n, path) {
+	for _, kv := range d.readPairs(n, path) {
 		var f *field
 		for i := range fields {
 			if fields[i].key == kv.k.Value {
@@ -208,7 +209,7 @@ func (d *decoder) decodeStruct(n *yaml.Node, into reflect.Value, path string) {
 		}
 		before := len(d.errs)
 		target := into.FieldByIndex(f.index)
-		d.value(kv.v, target, childPath(path, f.key), f.tag)
+		d.decodeValue(kv.v, target, childPath(path, f.key), f.tag)
 		if len(d.errs) == before {
 			d.checkBounds(kv.v, target, childPath(path, f.key), f)
 		}
@@ -246,8 +247,8 @@ func unsupportedReason(n *yaml.Node) string {
 	return ""
 }
 
-// scalar returns the text of a plain value.
-func (d *decoder) scalar(n *yaml.Node, path string) (string, bool) {
+// scalarText returns the text of a plain value.
+func (d *decoder) scalarText(n *yaml.Node, path string) (string, bool) {
 	why := unsupportedReason(n)
 	switch {
 	case why != "":
@@ -262,7 +263,7 @@ func (d *decoder) scalar(n *yaml.Node, path string) (string, bool) {
 	return "", false
 }
 
-func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag reflect.StructTag) {
+func (d *decoder) decodeValue(n *yaml.Node, into reflect.Value, path string, tag reflect.StructTag) {
 	if why := unsupportedReason(n); why != "" {
 		d.fail(n, path, "%s", why)
 		return
@@ -275,7 +276,7 @@ func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag refle
 			return
 		}
 		if s, ok := into.Addr().Interface().(Scalar); ok {
-			text, ok := d.scalar(n, path)
+			text, ok := d.scalarText(n, path)
 			if !ok {
 				return
 			}
@@ -297,10 +298,10 @@ func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag refle
 		d.decodeStruct(n, into, path)
 	case reflect.Pointer:
 		p := reflect.New(into.Type().Elem())
-		d.value(n, p.Elem(), path, tag)
+		d.decodeValue(n, p.Elem(), path, tag)
 		into.Set(p)
 	case reflect.String:
-		text, ok := d.scalar(n, path)
+		text, ok := d.scalarText(n, path)
 		if !ok {
 			return
 		}
@@ -313,7 +314,7 @@ func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag refle
 		}
 		into.SetString(text)
 	case reflect.Bool:
-		text, ok := d.scalar(n, path)
+		text, ok := d.scalarText(n, path)
 		if !ok {
 			return
 		}
@@ -324,7 +325,7 @@ func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag refle
 		}
 		into.SetBool(v)
 	case reflect.Int, reflect.Int64:
-		text, ok := d.scalar(n, path)
+		text, ok := d.scalarText(n, path)
 		if !ok {
 			return
 		}
@@ -345,7 +346,7 @@ func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag refle
 		}
 		out := reflect.MakeSlice(into.Type(), len(n.Content), len(n.Content))
 		for i, c := range n.Content {
-			d.value(c, out.Index(i), fmt.Sprintf("%s[%d]", path, i), "")
+			d.decodeValue(c, out.Index(i), fmt.Sprintf("%s[%d]", path, i), "")
 		}
 		into.Set(out)
 	case reflect.Map:
@@ -354,9 +355,9 @@ func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag refle
 			return
 		}
 		out := reflect.MakeMap(into.Type())
-		for _, kv := range d.pairs(n, path) {
+		for _, kv := range d.readPairs(n, path) {
 			e := reflect.New(into.Type().Elem()).Elem()
-			d.value(kv.v, e, childPath(path, kv.k.Value), "")
+			d.decodeValue(kv.v, e, childPath(path, kv.k.Value), "")
 			out.SetMapIndex(reflect.ValueOf(kv.k.Value).Convert(into.Type().Key()), e)
 		}
 		into.Set(out)
@@ -389,8 +390,8 @@ var errOctal = errors.New("a leading zero")
 // would read it as octal.
 func ParseInt(text string) (int64, error) {
 	body := strings.TrimPrefix(text, "-")
-	if body == "" || !digits(body) {
-		if meant := normalizeNumber(text); meant != text && digits(strings.TrimPrefix(meant, "-")) {
+	if body == "" || !isDigits(body) {
+		if meant := normalizeNumber(text); meant != text && isDigits(strings.TrimPrefix(meant, "-")) {
 			return 0, fmt.Errorf("%q is not a whole number; write %s", text, meant)
 		}
 		return 0, fmt.Errorf("%q is not a whole number; write for example 4", text)
@@ -416,8 +417,8 @@ func ParseBool(text string) (bool, error) {
 	return false, fmt.Errorf("%q is not allowed; write true or false", text)
 }
 
-// Suggest returns the nearest of the allowed names and the whole list, to be
-// appended to an error.
+// Suggest returns a hint to append to an error about the unknown name got. The hint has the most similar allowed name,
+// and lists all allowed names.
 func Suggest(got string, allowed []string) string {
 	s := protocols.Suggest(got, allowed)
 	if len(allowed) > 0 && len(allowed) <= 40 && !strings.Contains(s, "allowed:") {

@@ -71,17 +71,17 @@ func New(file string) *Document {
 func Read(path string) (*Document, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, &Error{File: path, Msg: cause(err), Err: err}
+		return nil, &Error{File: path, Msg: causeText(err), Err: err}
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, MaxFile+1))
 	if err != nil {
-		return nil, &Error{File: path, Msg: cause(err), Err: err}
+		return nil, &Error{File: path, Msg: causeText(err), Err: err}
 	}
 	return Parse(path, data)
 }
 
-func cause(err error) string {
+func causeText(err error) string {
 	var p *os.PathError
 	if errors.As(err, &p) {
 		return p.Op + ": " + p.Err.Error()
@@ -126,8 +126,8 @@ func Parse(file string, data []byte) (*Document, error) {
 	return d, nil
 }
 
-// lowerBooleans writes the unquoted values TRUE, True, FALSE and False in lower case, so that code that compares or
-// prints values as text, such as the axes of a suite, sees one spelling.
+// lowerBooleans converts the unquoted values TRUE, True, FALSE and False to lower case. Some code, such as the axes of
+// a suite, compares or prints values as text, and so needs a single spelling.
 func lowerBooleans(n *yaml.Node) {
 	if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!bool" {
 		n.Value = strings.ToLower(n.Value)
@@ -158,8 +158,7 @@ func (d *Document) copyInto(c *Document, n *yaml.Node) *yaml.Node {
 	return &m
 }
 
-// SetKey puts a copy of a node under one key of a mapping at path; the key may
-// contain dots.
+// SetKey stores a copy of value under key in the mapping at path. Unlike an element of path, key may contain dots.
 func (d *Document) SetKey(path, key string, value *yaml.Node) error {
 	m, exact := d.find(path)
 	if !exact || m.Kind != yaml.MappingNode {
@@ -203,8 +202,7 @@ func (d *Document) Override(assignment string) error {
 	return d.Set(key, value, origin)
 }
 
-// Set parses value as YAML and puts it at path. origin is named in messages
-// about it.
+// Set parses value as YAML and stores it at path. Error messages about the value name origin as its source.
 func (d *Document) Set(path, value, origin string) error {
 	var doc yaml.Node
 	if err := yaml.Unmarshal([]byte(value), &doc); err != nil {
@@ -217,9 +215,9 @@ func (d *Document) Set(path, value, origin string) error {
 	return d.SetNode(path, doc.Content[0], origin)
 }
 
-// SetNode puts a copy of a node at path: keys joined by dots, list entries as
-// [index], where the index one past the end appends. A non-empty origin replaces
-// the position in messages about the node.
+// SetNode stores a copy of a node at path. A path joins keys with dots, and selects list entries with [index]. An index
+// equal to the list's length appends. If origin is not empty, error messages about the node show origin instead of a
+// file position.
 func (d *Document) SetNode(path string, value *yaml.Node, origin string) error {
 	fail := func(format string, args ...any) error {
 		return &Error{File: origin, Path: path, Msg: fmt.Sprintf(format, args...)}
@@ -317,7 +315,7 @@ func (d *Document) Has(path string) bool {
 	return n != nil && exact
 }
 
-// HasKey is Has for a document that may be nil.
+// HasKey is like [Document.Has], but returns false for a nil document.
 func (d *Document) HasKey(path string) bool { return d != nil && d.Has(path) }
 
 // At returns the value at path, or nil if it is absent.
@@ -385,12 +383,12 @@ func (d *Document) setOrigin(n *yaml.Node, origin string) {
 	}
 }
 
-type step struct {
+type pathStep struct {
 	key   string
 	index int // -1 for a key
 }
 
-func joinPath(steps []step) string {
+func joinPath(steps []pathStep) string {
 	if len(steps) == 0 {
 		return "the file"
 	}
@@ -408,14 +406,14 @@ func joinPath(steps []step) string {
 	return b.String()
 }
 
-func splitPath(path string) ([]step, error) {
-	var steps []step
+func splitPath(path string) ([]pathStep, error) {
+	var steps []pathStep
 	for _, part := range strings.Split(path, ".") {
 		key, rest, _ := strings.Cut(part, "[")
 		if key == "" {
 			return nil, fmt.Errorf("%q is not a path; write for example faults[0].at", path)
 		}
-		steps = append(steps, step{key, -1})
+		steps = append(steps, pathStep{key, -1})
 		if rest == "" {
 			if strings.HasSuffix(part, "[") {
 				return nil, fmt.Errorf("%q is not a path; write for example faults[0].at", path)
@@ -428,7 +426,7 @@ func splitPath(path string) ([]step, error) {
 			if !ok || err != nil || i < 0 {
 				return nil, fmt.Errorf("%q is not a path; write for example faults[0].at", path)
 			}
-			steps = append(steps, step{index: i})
+			steps = append(steps, pathStep{index: i})
 		}
 	}
 	return steps, nil

@@ -30,9 +30,9 @@ var durationUnits = []unit{
 
 var (
 	unitSymbols = map[string]string{"millisecond": "ms", "second": "s", "minute": "m", "hour": "h", "day": "d"}
-	// clock matches the form 12:30, which many people use for minutes and seconds.
-	clock     = regexp.MustCompile(`^0?([0-9]+):0?([0-9]{1,2})$`)
-	thousands = regexp.MustCompile(`^[1-9][0-9]{0,2}(,[0-9]{3})+$`)
+	// clockPattern matches the form 12:30, which many people use for minutes and seconds.
+	clockPattern     = regexp.MustCompile(`^0?([0-9]+):0?([0-9]{1,2})$`)
+	thousandsPattern = regexp.MustCompile(`^[1-9][0-9]{0,2}(,[0-9]{3})+$`)
 )
 
 // ParseDuration accepts the forms of a Duration and those of time.ParseDuration, such as 0 and .5s.
@@ -44,14 +44,15 @@ func ParseDuration(s string) (time.Duration, error) {
 	return time.Duration(ns), err
 }
 
-// parseDuration reads a sequence of numbers with units, in every form that commands and pages print.
+// parseDuration parses a sequence of numbers with units. It accepts every form in which edgebft's commands and web
+// pages print durations.
 func parseDuration(s string) (int64, error) {
 	const example = "5ms, 2s or 1m30s"
 	whole, negative := strings.CutPrefix(s, "-")
 	if whole == "" {
 		return 0, fmt.Errorf("a duration is needed, for example %s", example)
 	}
-	if m := clock.FindStringSubmatch(whole); m != nil {
+	if m := clockPattern.FindStringSubmatch(whole); m != nil {
 		return 0, fmt.Errorf("%q is not a duration; write %sm%ss, or %[2]sh%[3]sm if hours are meant", s, m[1], m[2])
 	}
 	var total int64
@@ -76,8 +77,8 @@ func parseDuration(s string) (int64, error) {
 	return total, nil
 }
 
-// cutTerm returns the first number with its unit in the short form: "1,000 days" becomes 1000d. Commas separate
-// thousands only before a spelled-out unit, because 1,500s may mean 1.5s.
+// cutTerm splits the first number and its unit off s, and abbreviates them: "1,000 days" becomes 1000d. A comma counts
+// as a thousands separator only before a spelled-out unit, because 1,500s may mean 1.5s.
 func cutTerm(s string) (term, rest string) {
 	name := strings.TrimLeft(s, "0123456789.,")
 	number := s[:len(s)-len(name)]
@@ -86,7 +87,7 @@ func cutTerm(s string) (term, rest string) {
 	}
 	name = strings.Trim(name, spaces)
 	if symbol, ok := unitSymbols[strings.TrimSuffix(name, "s")]; ok && number != "" {
-		if name = symbol; thousands.MatchString(number) {
+		if name = symbol; thousandsPattern.MatchString(number) {
 			number = strings.ReplaceAll(number, ",", "")
 		}
 	} else if name == "min" {

@@ -14,8 +14,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// TextEncoder is implemented by values that have their own written form; it
-// returns a string, a bool, an integer, a slice or an Ordered mapping.
+// TextEncoder is implemented by values that define how they are written to a file. EncodeText returns a string, a bool,
+// an integer, a slice or an Ordered mapping.
 type TextEncoder interface{ EncodeText() any }
 
 // Ordered is a mapping that keeps its order.
@@ -67,9 +67,9 @@ func (o Ordered) MarshalYAML() (any, error) {
 	return n, nil
 }
 
-// Text returns the value of a tagged struct in its written form, with units, so that Decode reads it back.
-// Keys are in the order of the struct. Defaults are written out; fields that are zero, and zero by default,
-// are left out. def is the default of v, or nil.
+// Text returns a tagged struct as it would be written in a file, with units, so that Decode can read it back. Keys are
+// in the order of the struct's fields. A field is omitted only if both its value and its default are zero. def holds
+// the defaults of v, and may be nil.
 func Text(v, def any) Ordered {
 	d := reflect.Value{}
 	if def != nil {
@@ -107,7 +107,7 @@ func encodeText(v, def reflect.Value) any {
 			if def.IsValid() {
 				fd = def.FieldByIndex(f.index)
 			}
-			if empty(fv) && (!fd.IsValid() || empty(fd)) {
+			if isEmpty(fv) && (!fd.IsValid() || isEmpty(fd)) {
 				continue
 			}
 			o = append(o, Entry{f.key, encodeText(fv, fd)})
@@ -143,7 +143,7 @@ func encodeText(v, def reflect.Value) any {
 // Emptier is implemented by values that can tell whether they are empty.
 type Emptier interface{ Empty() bool }
 
-func empty(v reflect.Value) bool {
+func isEmpty(v reflect.Value) bool {
 	if e, ok := v.Interface().(Emptier); ok {
 		return e.Empty()
 	}
@@ -153,28 +153,27 @@ func empty(v reflect.Value) bool {
 	return v.IsZero()
 }
 
-// Canonical returns the value of a tagged struct as canonical JSON: keys
-// sorted, quantities as integers in their base units, no floats, no spaces.
-// Fields tagged later are left out while they are zero, fields tagged hash:"-"
-// always.
+// Canonical returns a tagged struct as canonical JSON: keys are sorted, quantities are integers in their base units,
+// and there are no floats or spaces. A field with the tag later:"1" is omitted if it is zero. A field with the tag
+// hash:"-" is always omitted.
 func Canonical(v any) ([]byte, error) {
 	var b bytes.Buffer
-	if err := canonical(&b, reflect.ValueOf(v)); err != nil {
+	if err := writeCanonical(&b, reflect.ValueOf(v)); err != nil {
 		return nil, err
 	}
 	return b.Bytes(), nil
 }
 
-func canonical(b *bytes.Buffer, v reflect.Value) error {
+func writeCanonical(b *bytes.Buffer, v reflect.Value) error {
 	if v.Kind() == reflect.Pointer {
 		if v.IsNil() {
 			b.WriteString("{}")
 			return nil
 		}
-		return canonical(b, v.Elem())
+		return writeCanonical(b, v.Elem())
 	}
 	if x, ok := v.Interface().(Based); ok {
-		return canonical(b, reflect.ValueOf(x.Base()))
+		return writeCanonical(b, reflect.ValueOf(x.Base()))
 	}
 	switch v.Kind() {
 	case reflect.Struct:
@@ -192,7 +191,7 @@ func canonical(b *bytes.Buffer, v reflect.Value) error {
 			}
 			first = false
 			fmt.Fprintf(b, "%q:", f.key)
-			if err := canonical(b, fv); err != nil {
+			if err := writeCanonical(b, fv); err != nil {
 				return err
 			}
 		}
@@ -203,7 +202,7 @@ func canonical(b *bytes.Buffer, v reflect.Value) error {
 			if i > 0 {
 				b.WriteByte(',')
 			}
-			if err := canonical(b, v.Index(i)); err != nil {
+			if err := writeCanonical(b, v.Index(i)); err != nil {
 				return err
 			}
 		}
@@ -225,7 +224,7 @@ func canonical(b *bytes.Buffer, v reflect.Value) error {
 			}
 			b.Write(kb)
 			b.WriteByte(':')
-			if err := canonical(b, v.MapIndex(reflect.ValueOf(k).Convert(v.Type().Key()))); err != nil {
+			if err := writeCanonical(b, v.MapIndex(reflect.ValueOf(k).Convert(v.Type().Key()))); err != nil {
 				return err
 			}
 		}

@@ -65,8 +65,8 @@ func (c Cursor) failAt(n *yaml.Node, path, format string, args ...any) {
 	c.r.err = e
 }
 
-// usable reports whether the value is present and has the given kind. If not, it records an error.
-func (c Cursor) usable(kind yaml.Kind, want string) bool {
+// expectKind reports whether the value is present and has the given kind. If not, it records an error.
+func (c Cursor) expectKind(kind yaml.Kind, want string) bool {
 	if c.r.err != nil {
 		return false
 	}
@@ -91,7 +91,7 @@ type Fields struct {
 	pairs []Pair
 }
 
-// Map reads a mapping with these keys and no others.
+// Map reads a mapping, and records an error for any key that is not listed in allowed.
 func (c Cursor) Map(allowed ...string) Fields {
 	m := c.AnyMap()
 	for _, p := range m.pairs {
@@ -105,7 +105,7 @@ func (c Cursor) Map(allowed ...string) Fields {
 // AnyMap reads a mapping whose keys are names chosen by the author of the file.
 func (c Cursor) AnyMap() Fields {
 	m := Fields{c: c}
-	if !c.usable(yaml.MappingNode, "a mapping") {
+	if !c.expectKind(yaml.MappingNode, "a mapping") {
 		return m
 	}
 	pairs, err := (&Value{Doc: c.r.doc, Node: c.n, Path: c.path}).Pairs()
@@ -126,7 +126,7 @@ func (m Fields) Keys() []string {
 	return keys
 }
 
-// Get returns the value of a key; it may be absent.
+// Get returns the value of an optional key. If the key is missing, [Cursor.Present] is false for the result.
 func (m Fields) Get(key string) Cursor {
 	c := Cursor{r: m.c.r, path: childPath(m.c.path, key)}
 	for _, p := range m.pairs {
@@ -137,7 +137,7 @@ func (m Fields) Get(key string) Cursor {
 	return c
 }
 
-// Need returns the value of a key; its absence is an error at the mapping.
+// Need returns the value of a required key. If the key is missing, it records an error at the mapping's position.
 func (m Fields) Need(key string) Cursor {
 	c := m.Get(key)
 	if !c.Present() {
@@ -148,7 +148,7 @@ func (m Fields) Need(key string) Cursor {
 
 // List reads a list of lo to hi values.
 func (c Cursor) List(lo, hi int) []Cursor {
-	if !c.usable(yaml.SequenceNode, "a list") {
+	if !c.expectKind(yaml.SequenceNode, "a list") {
 		return nil
 	}
 	if n := len(c.n.Content); n < lo || n > hi {
@@ -169,7 +169,7 @@ func (c Cursor) List(lo, hi int) []Cursor {
 // Int reads an integer from lo to hi, both included. Its digits may be grouped by
 // underscores.
 func (c Cursor) Int(lo, hi int64) int64 {
-	if !c.usable(yaml.ScalarNode, "an integer") {
+	if !c.expectKind(yaml.ScalarNode, "an integer") {
 		return 0
 	}
 	i, err := ParseInt(strings.ReplaceAll(c.n.Value, "_", ""))
@@ -195,7 +195,8 @@ func (c Cursor) Ints(n int, lo, hi int64) []int64 {
 	return out
 }
 
-// Milli reads a plain decimal number in thousandths from lo to hi, both included.
+// Milli reads a decimal number without a unit, and returns it in thousandths. The result must be from lo to hi,
+// inclusive.
 func (c Cursor) Milli(lo, hi int64) int64 {
 	var m Milli
 	s := c.Text()
@@ -221,7 +222,7 @@ func (c Cursor) Text() string { return c.LongText(MaxText) }
 // LongText reads a text of at most limit bytes.
 func (c Cursor) LongText(limit int) string {
 	switch {
-	case !c.usable(yaml.ScalarNode, "a text"):
+	case !c.expectKind(yaml.ScalarNode, "a text"):
 	case c.n.ShortTag() == "!!null":
 		c.Failf("is empty; want a text")
 	case len(c.n.Value) > limit:
@@ -242,12 +243,12 @@ func (c Cursor) OneOf(allowed ...string) string {
 	return ""
 }
 
-var nameForm = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
 
 // IsName reports whether Cursor.Name would accept s.
-func IsName(s string) bool { return nameForm.MatchString(s) }
+func IsName(s string) bool { return namePattern.MatchString(s) }
 
-// Name reads a name: lower-case letters, digits, '.', '_' and '-', at most 64.
+// Name reads a name of at most 64 characters, made of lower-case letters, digits, '.', '_' and '-'.
 func (c Cursor) Name() string {
 	s := c.Text()
 	if !IsName(s) {

@@ -43,26 +43,26 @@ func syntaxError(file, text string, err error) *Error {
 // syntaxScanner scans a text line by line for common YAML mistakes. It handles only a subset of YAML, and is used only
 // for texts that the parser rejects.
 type syntaxScanner struct {
-	lines  []string
-	at     int
-	blocks []block // the mappings and lists that enclose the current line, innermost last
-	found  *Error
+	lines     []string
+	lineIndex int
+	blocks    []block // the mappings and lists that enclose the current line, innermost last
+	foundErr  *Error
 }
 
 // block is a mapping or a list whose entries begin in the same column.
 type block struct {
 	indent int
-	list   bool
-	// last is the latest entry, and hasValue is set if that entry has a value on the same line.
-	last     string
-	hasValue bool
+	isList bool
+	// lastEntry is the latest entry, and hasValue is set if that entry has a value on the same line.
+	lastEntry string
+	hasValue  bool
 }
 
 // diagnoseSyntax returns the first syntax error that it recognises in a text, or nil.
 func diagnoseSyntax(text string) *Error {
 	s := &syntaxScanner{lines: strings.Split(strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n"), "\n")}
-	for ; s.at < len(s.lines) && s.found == nil; s.at++ {
-		line := s.lines[s.at]
+	for ; s.lineIndex < len(s.lines) && s.foundErr == nil; s.lineIndex++ {
+		line := s.lines[s.lineIndex]
 		content := strings.TrimLeft(line, " ")
 		indent := len(line) - len(content)
 		switch {
@@ -76,24 +76,24 @@ func diagnoseSyntax(text string) *Error {
 		case strings.HasPrefix(content, "? "):
 			return nil
 		default:
-			s.entry(indent, strings.TrimRight(content, " \t"))
+			s.scanEntry(indent, strings.TrimRight(content, " \t"))
 		}
 	}
-	return s.found
+	return s.foundErr
 }
 
 // fail records an error at a byte offset in the current line.
 func (s *syntaxScanner) fail(offset int, format string, args ...any) {
-	if s.found == nil {
-		s.found = &Error{Line: s.at + 1, Column: offset + 1, Msg: fmt.Sprintf(format, args...)}
+	if s.foundErr == nil {
+		s.foundErr = &Error{Line: s.lineIndex + 1, Column: offset + 1, Msg: fmt.Sprintf(format, args...)}
 	}
 }
 
-// entry reads a line without its indentation.
-func (s *syntaxScanner) entry(indent int, content string) {
+// scanEntry reads a line without its indentation.
+func (s *syntaxScanner) scanEntry(indent int, content string) {
 	item := false
 	for content == "-" || strings.HasPrefix(content, "- ") {
-		if s.enter(indent, true, content); s.found != nil {
+		if s.enterBlock(indent, true, content); s.foundErr != nil {
 			return
 		}
 		rest := strings.TrimLeft(content[1:], " ")
@@ -107,11 +107,11 @@ func (s *syntaxScanner) entry(indent int, content string) {
 	case is && len(content) > 1 && content[0] == '-' && content[1] != '-':
 		s.fail(indent, "a space is missing after the dash; write - %s", content[1:])
 	case is:
-		if s.enter(indent, false, content); s.found == nil {
-			s.value(indent+len(content)-len(value), value)
+		if s.enterBlock(indent, false, content); s.foundErr == nil {
+			s.scanValue(indent+len(content)-len(value), value)
 		}
 	case item || len(s.blocks) == 0 && strings.ContainsRune(`[{"'`, rune(content[0])):
-		s.value(indent, content)
+		s.scanValue(indent, content)
 	case len(s.blocks) > 0 && s.blocks[len(s.blocks)-1].hasValue && indent > s.blocks[len(s.blocks)-1].indent:
 		// This line continues a multi-line scalar.
 	case key != "":
@@ -168,14 +168,15 @@ func quoteEnd(line string, mark byte, from int) int {
 	return -1
 }
 
-// enter finds the block to which an entry of the current line belongs.
-func (s *syntaxScanner) enter(indent int, list bool, content string) {
+// enterBlock finds the block to which an entry of the current line belongs.
+func (s *syntaxScanner) enterBlock(indent int, list bool, content string) {
 	deeper := -1
 	for len(s.blocks) > 0 && s.blocks[len(s.blocks)-1].indent > indent {
 		deeper = s.blocks[len(s.blocks)-1].indent
 		s.blocks = s.blocks[:len(s.blocks)-1]
 	}
-	if n := len(s.blocks); n > 1 && !list && s.blocks[n-1].list && s.blocks[n-1].indent == indent && s.blocks[n-2].indent == indent {
+	if n := len(s.blocks); n > 1 && !list && s.blocks[n-1].isList && s.blocks[n-1].indent == indent &&
+		s.blocks[n-2].indent == indent {
 		s.blocks = s.blocks[:n-1] // a list may have the same indentation as its key; the next key then ends it
 	}
 	if len(s.blocks) > 0 {
@@ -184,9 +185,9 @@ func (s *syntaxScanner) enter(indent int, list bool, content string) {
 		case deeper >= 0 && b.indent < indent:
 			s.fail(indent, "%q is indented by %d spaces, lines above it by %d and %d; align it with its siblings", content, indent, b.indent, deeper)
 		case b.indent < indent && b.hasValue:
-			s.fail(indent, "%q is indented below %q, which has a value in its line; begin both in the same column, or end that line with the colon", content, b.last)
-		case b.indent == indent && b.list == list:
-			b.last, b.hasValue = content, false
+			s.fail(indent, "%q is indented below %q, which has a value in its line; begin both in the same column, or end that line with the colon", content, b.lastEntry)
+		case b.indent == indent && b.isList == list:
+			b.lastEntry, b.hasValue = content, false
 			return
 		case b.indent == indent && list && b.hasValue:
 			s.fail(indent, "a list entry appears among keys; write its key above it, or another - before them")
@@ -196,11 +197,11 @@ func (s *syntaxScanner) enter(indent int, list bool, content string) {
 	} else if deeper >= 0 {
 		s.fail(indent, "%q is indented by %d spaces, lines above it by %d; begin all of them in the same column", content, indent, deeper)
 	}
-	s.blocks = append(s.blocks, block{indent: indent, list: list, last: content})
+	s.blocks = append(s.blocks, block{indent: indent, isList: list, lastEntry: content})
 }
 
-// value scans the text after a key or a dash, which starts at the given byte offset in the line.
-func (s *syntaxScanner) value(offset int, text string) {
+// scanValue scans the text after a key or a dash, which starts at the given byte offset in the line.
+func (s *syntaxScanner) scanValue(offset int, text string) {
 	if text == "" || text[0] == '#' {
 		return
 	}
@@ -211,16 +212,16 @@ func (s *syntaxScanner) value(offset int, text string) {
 	}
 	switch c := text[0]; {
 	case c == '"' || c == '\'':
-		s.quote(offset)
+		s.scanQuoted(offset)
 	case c == '[' || c == '{':
-		s.flow(offset)
+		s.scanFlow(offset)
 	case c == '|' || c == '>': // a block scalar: skip its indented lines
-		for s.at+1 < len(s.lines) {
-			next := s.lines[s.at+1]
+		for s.lineIndex+1 < len(s.lines) {
+			next := s.lines[s.lineIndex+1]
 			if content := strings.TrimLeft(next, " "); content != "" && len(next)-len(content) <= in {
 				return
 			}
-			s.at++
+			s.lineIndex++
 		}
 	case c == '@' || c == '`' || c == '%' || c == '*':
 		s.fail(offset, "a value that begins with %c needs quotation marks: %q", c, text)
@@ -236,11 +237,11 @@ func (s *syntaxScanner) value(offset int, text string) {
 	}
 }
 
-// quote advances to the end of a quoted string, which may span several lines.
-func (s *syntaxScanner) quote(offset int) {
-	first, mark := s.at, s.lines[s.at][offset]
-	for from := offset + 1; s.at < len(s.lines); s.at, from = s.at+1, 0 {
-		line := s.lines[s.at]
+// scanQuoted advances to the end of a quoted string, which may span several lines.
+func (s *syntaxScanner) scanQuoted(offset int) {
+	first, mark := s.lineIndex, s.lines[s.lineIndex][offset]
+	for from := offset + 1; s.lineIndex < len(s.lines); s.lineIndex, from = s.lineIndex+1, 0 {
+		line := s.lines[s.lineIndex]
 		end := quoteEnd(line, mark, from)
 		if end < 0 {
 			continue
@@ -249,7 +250,7 @@ func (s *syntaxScanner) quote(offset int) {
 		if rest == "" || rest[0] == '#' {
 			return
 		}
-		if s.at > first {
+		if s.lineIndex > first {
 			break // the closing quotation mark is probably missing from the first line
 		}
 		within := `\"`
@@ -259,30 +260,30 @@ func (s *syntaxScanner) quote(offset int) {
 		s.fail(end, "%q follows the end of the quoted text; put all of it between the quotation marks, and write %c within them as %s", rest, mark, within)
 		return
 	}
-	s.at = first
+	s.lineIndex = first
 	s.fail(offset, "the quotation mark at the start of %.40s is never closed", s.lines[first][offset:])
 }
 
-// flow advances to the end of a list [..] or mapping {..}, which may span several lines.
-func (s *syntaxScanner) flow(offset int) {
+// scanFlow advances to the end of a list [..] or mapping {..}, which may span several lines.
+func (s *syntaxScanner) scanFlow(offset int) {
 	type bracket struct {
 		line, offset int
 		c            byte
 		hasValue     bool // the current entry's value has started
 	}
 	var open []bracket
-	at := func(b bracket) { s.at, offset = b.line, b.offset }
+	at := func(b bracket) { s.lineIndex, offset = b.line, b.offset }
 	for i := offset; ; i++ {
-		for i >= len(s.lines[s.at]) {
-			if s.at+1 == len(s.lines) {
+		for i >= len(s.lines[s.lineIndex]) {
+			if s.lineIndex+1 == len(s.lines) {
 				b := open[len(open)-1]
 				at(b)
 				s.fail(offset, "the %c here is never closed", b.c)
 				return
 			}
-			s.at, i = s.at+1, 0
+			s.lineIndex, i = s.lineIndex+1, 0
 		}
-		line := s.lines[s.at]
+		line := s.lines[s.lineIndex]
 		switch c := line[i]; {
 		case c == ',':
 			open[len(open)-1].hasValue = false
@@ -291,7 +292,7 @@ func (s *syntaxScanner) flow(offset int) {
 				key := strings.TrimRight(line[:i], " ")
 				from := strings.LastIndexAny(key, " \t") + 1
 				// A key at this indentation belongs to the enclosing block.
-				if n := len(s.blocks); n > 0 && s.at > b.line && from <= s.blocks[n-1].indent {
+				if n := len(s.blocks); n > 0 && s.lineIndex > b.line && from <= s.blocks[n-1].indent {
 					at(*b)
 					s.fail(offset, "the %c here is never closed", b.c)
 				}
@@ -300,7 +301,7 @@ func (s *syntaxScanner) flow(offset int) {
 			}
 			open[len(open)-1].hasValue = true
 		case c == '[' || c == '{':
-			open = append(open, bracket{line: s.at, offset: i, c: c})
+			open = append(open, bracket{line: s.lineIndex, offset: i, c: c})
 		case c == ']' || c == '}':
 			last := open[len(open)-1]
 			if c-last.c != 2 { // in ASCII, ] and } are two codes after [ and {

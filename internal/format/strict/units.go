@@ -25,8 +25,8 @@ type Based interface{ Base() any }
 type (
 	// Duration in nanoseconds, written 5ms, 1m30s or "30 days".
 	Duration int64
-	// Rate in millionths of a request per second, written 10k/s, 0.5/s or
-	// 30/min. Millionths, because edge workloads are slower than one per second.
+	// Rate is a request rate, written 10k/s, 0.5/s or 30/min. It is stored in millionths of a request per second,
+	// because edge workloads can have less than one request per second.
 	Rate int64
 	// Bytes is a size, written 200B, 4kB or 1MiB.
 	Bytes int64
@@ -184,7 +184,7 @@ var lenientNumber = regexp.MustCompile(`^(-?)\+?([0-9][0-9_]*)(?:[.,]([0-9]+))?(
 // normalizeNumber rewrites a number in this package's notation. It returns s unchanged if s is not a number.
 func normalizeNumber(s string) string {
 	m := lenientNumber.FindStringSubmatch(strings.TrimRight(s, ",;"))
-	if m == nil || len(m[3]) == 3 && m[4] == "" { // 1,000 may be a thousand
+	if m == nil || len(m[3]) == 3 && m[4] == "" { // ambiguous: 1,000 may mean one or a thousand
 		return s
 	}
 	whole, fraction := strings.ReplaceAll(m[2], "_", ""), m[3]
@@ -208,7 +208,7 @@ func parseExact(s, what, example string, units []unit) (int64, error) {
 		i++
 	}
 	number, suffix := s[:i], s[i:]
-	if number == "" || len(s) > 40 || !decimal(number) {
+	if number == "" || len(s) > 40 || !isDecimal(number) {
 		return 0, fmt.Errorf("%q is not a %s; write for example %s", s, what, example)
 	}
 	var u *unit
@@ -241,17 +241,17 @@ func parseExact(s, what, example string, units []unit) (int64, error) {
 	return r.Num().Int64(), nil
 }
 
-// decimal accepts -?(0|[1-9][0-9]*)(\.[0-9]+)?.
-func decimal(s string) bool {
+// isDecimal reports whether s matches -?(0|[1-9][0-9]*)(\.[0-9]+)?.
+func isDecimal(s string) bool {
 	s = strings.TrimPrefix(s, "-")
 	whole, frac, dot := strings.Cut(s, ".")
-	if whole == "" || len(whole) > 1 && whole[0] == '0' || !digits(whole) {
+	if whole == "" || len(whole) > 1 && whole[0] == '0' || !isDigits(whole) {
 		return false
 	}
-	return !dot || frac != "" && digits(frac)
+	return !dot || frac != "" && isDigits(frac)
 }
 
-func digits(s string) bool {
+func isDigits(s string) bool {
 	for i := 0; i < len(s); i++ {
 		if s[i] < '0' || s[i] > '9' {
 			return false

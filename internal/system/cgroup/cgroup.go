@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cgroup reports how much CPU time and memory the control groups of this process allow. A container or a job
-// of a batch system often has less than the machine, and the kernel then throttles its processes for the rest of a period,
-// usually 100 ms.
+// Package cgroup reports how much CPU time and memory the control groups of this process allow. A container or a batch
+// job is often limited to a part of the machine. If it uses up its CPU quota, the kernel throttles it for the rest of
+// the scheduling period, which is usually 100 ms long.
 package cgroup
 
 import (
@@ -20,8 +20,8 @@ import (
 // limits.
 type Group struct {
 	dirs []string // from the process's own group up to the visible root
-	v1   bool
-	// memoryDirs is like dirs for the memory controller, which has its own hierarchy in version 1.
+	isV1 bool
+	// memoryDirs is like dirs, but for the memory controller, which has its own hierarchy in cgroup version 1.
 	memoryDirs []string
 }
 
@@ -39,13 +39,13 @@ func find(root string) Group {
 		return Group{}
 	}
 	var g Group
-	g.dirs, g.v1 = hierarchy(root, string(groups), string(mounts), "cpu")
-	g.memoryDirs, _ = hierarchy(root, string(groups), string(mounts), "memory")
+	g.dirs, g.isV1 = controllerDirs(root, string(groups), string(mounts), "cpu")
+	g.memoryDirs, _ = controllerDirs(root, string(groups), string(mounts), "memory")
 	return g
 }
 
-// hierarchy returns the directories of a controller, and whether they belong to version 1.
-func hierarchy(root, groups, mounts, controller string) (dirs []string, v1 bool) {
+// controllerDirs returns the directories of a controller, and whether they belong to version 1.
+func controllerDirs(root, groups, mounts, controller string) (dirs []string, v1 bool) {
 	var unified, own string // paths within the hierarchies
 	for line := range strings.Lines(groups) {
 		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
@@ -65,7 +65,7 @@ func hierarchy(root, groups, mounts, controller string) (dirs []string, v1 bool)
 		if len(l) < 5 || len(r) < 3 {
 			continue
 		}
-		// A machine may have both hierarchies; a controller belongs to one.
+		// A machine may mount both cgroup version 1 and version 2, but each controller belongs to only one version.
 		switch {
 		case r[0] == "cgroup" && own != "" && slices.Contains(strings.Split(r[2], ","), controller):
 			return ancestorDirs(root, l[4], l[3], own), true
@@ -76,8 +76,9 @@ func hierarchy(root, groups, mounts, controller string) (dirs []string, v1 bool)
 	return nil, false
 }
 
-// ancestorDirs returns the directories from a group up to the hierarchy's mount point. A container may see only the
-// subtree at top, although the kernel reports the group's path in the whole hierarchy.
+// ancestorDirs returns the directories from the group at path up to the hierarchy's mount point. The parameter top is
+// the root of the mounted subtree. A container may see only that subtree, although the kernel reports path relative to
+// the whole hierarchy.
 func ancestorDirs(root, mounted, top, path string) (dirs []string) {
 	inside, ok := strings.CutPrefix(path, strings.TrimSuffix(top, "/"))
 	if !ok {
@@ -91,10 +92,10 @@ func ancestorDirs(root, mounted, top, path string) (dirs []string) {
 	}
 }
 
-// limit returns the CPU limit of one directory in thousandths of a core, or false if it has none.
-func (g Group) limit(dir string) (int64, bool) {
+// cpuLimit returns the CPU limit of one directory in thousandths of a core, or false if it has none.
+func (g Group) cpuLimit(dir string) (int64, bool) {
 	var quota, period string
-	if g.v1 {
+	if g.isV1 {
 		quota, period = readValue(dir, "cpu.cfs_quota_us"), readValue(dir, "cpu.cfs_period_us")
 	} else if f := strings.Fields(readValue(dir, "cpu.max")); len(f) == 2 {
 		quota, period = f[0], f[1]
@@ -119,7 +120,7 @@ func readValue(dir, name string) string {
 // the group is unlimited.
 func (g Group) Limit() (millicores int64, dir string) {
 	for _, d := range g.dirs {
-		if m, ok := g.limit(d); ok && (dir == "" || m < millicores) {
+		if m, ok := g.cpuLimit(d); ok && (dir == "" || m < millicores) {
 			millicores, dir = m, d
 		}
 	}
@@ -146,7 +147,7 @@ type Throttling struct {
 // Throttling sums the counters of the group and its ancestors, skipping groups without a limit.
 func (g Group) Throttling() (t Throttling) {
 	for _, d := range g.dirs {
-		if _, ok := g.limit(d); !ok {
+		if _, ok := g.cpuLimit(d); !ok {
 			continue
 		}
 		for line := range strings.Lines(readValue(d, "cpu.stat")) {
@@ -170,7 +171,7 @@ func (g Group) Throttling() (t Throttling) {
 
 // Memory returns the lowest memory limit of the group and its ancestors in bytes, or 0 if there is none.
 func (g Group) Memory() (limit int64) {
-	const unlimited = 1 << 62 // version 1 reports the largest multiple of the page size
+	const unlimited = 1 << 62 // without a limit, version 1 reports the largest multiple of the page size
 	for _, d := range g.memoryDirs {
 		for _, name := range []string{"memory.max", "memory.limit_in_bytes"} {
 			if n, err := strconv.ParseInt(readValue(d, name), 10, 64); err == nil && n < unlimited && (limit == 0 || n < limit) {

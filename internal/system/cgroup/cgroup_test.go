@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	mountV2     = "30 23 0:26 / /sys/fs/cgroup rw,nosuid - cgroup2 cgroup2 rw,nsdelegate\n"
-	mountV1     = "31 30 0:27 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n33 30 0:29 / /sys/fs/cgroup/cpu,cpuacct rw,nosuid - cgroup cgroup rw,cpu,cpuacct\n"
-	mountInside = "33 30 0:29 /docker/ab /sys/fs/cgroup/cpu ro - cgroup cgroup rw,cpu\n"
+	mountV2          = "30 23 0:26 / /sys/fs/cgroup rw,nosuid - cgroup2 cgroup2 rw,nsdelegate\n"
+	mountV1          = "31 30 0:27 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n33 30 0:29 / /sys/fs/cgroup/cpu,cpuacct rw,nosuid - cgroup cgroup rw,cpu,cpuacct\n"
+	mountInContainer = "33 30 0:29 /docker/ab /sys/fs/cgroup/cpu ro - cgroup cgroup rw,cpu\n"
 )
 
 // The limits come from the process's group and its ancestors, wherever the hierarchy is mounted.
@@ -61,7 +61,7 @@ func TestLimits(t *testing.T) {
 			"sys/fs/cgroup/cpu,cpuacct/unseen/cpu.cfs_quota_us": "1\n",
 		}, want{2000, 2, Throttling{2, 3 * time.Millisecond}}},
 		"version 1 in a container that is told the whole path": {map[string]string{
-			"proc/self/cgroup": "3:cpu:/docker/ab\n", "proc/self/mountinfo": mountInside,
+			"proc/self/cgroup": "3:cpu:/docker/ab\n", "proc/self/mountinfo": mountInContainer,
 			"sys/fs/cgroup/cpu/cpu.cfs_quota_us": "300000\n", "sys/fs/cgroup/cpu/cpu.cfs_period_us": "100000\n",
 		}, want{3000, 3, Throttling{}}},
 		"malformed files set no limit": {map[string]string{

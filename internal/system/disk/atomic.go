@@ -33,7 +33,8 @@ func WriteAtomic(path string, o AtomicOptions, write func(io.Writer) error) erro
 func writeAtomic(path string, o AtomicOptions, write func(io.Writer) error, sync func(*os.File) error) error {
 	dir, name := filepath.Split(path)
 	temp, perm := dir+cmp.Or(o.TempName, name+".tmp"), cmp.Or(o.Perm, 0o600)
-	f, err := os.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, perm|0o200) // a leftover must stay writable
+	// owner-writable, for reuse after a crash
+	f, err := os.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, perm|0o200)
 	if err != nil {
 		return err
 	}
@@ -83,7 +84,7 @@ func Bytes(content []byte) func(io.Writer) error {
 // Replace replaces a small file atomically and durably. An existing file keeps its mode; a new file gets mode 0600.
 func Replace(path string, content []byte) error { return replace(path, content, 0o600) }
 
-// ReplacePublic is Replace, except that a new file gets mode 0644.
+// ReplacePublic is like [Replace], but a new file gets mode 0644.
 func ReplacePublic(path string, content []byte) error { return replace(path, content, 0o644) }
 
 func replace(path string, content []byte, perm os.FileMode) error {

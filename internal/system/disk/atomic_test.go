@@ -12,23 +12,23 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func oldFile(t *testing.T) string {
+func createOldFile(t *testing.T) string {
 	path := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(path, []byte("old"), 0o600))
 	return path
 }
 
-func content(t *testing.T, path string) string {
+func readContent(t *testing.T, path string) string {
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
 	return string(data)
 }
 
 func TestWriteAtomicSyncsFileThenRenamesThenSyncsDirectory(t *testing.T) {
-	path := oldFile(t)
+	path := createOldFile(t)
 	var syncs []string
 	record := func(f *os.File) error {
-		syncs = append(syncs, filepath.Clean(f.Name())+" "+content(t, path))
+		syncs = append(syncs, filepath.Clean(f.Name())+" "+readContent(t, path))
 		return nil
 	}
 	require.NoError(t, writeAtomic(path, AtomicOptions{TempName: "file.part"}, Bytes([]byte("new")), record))
@@ -36,7 +36,7 @@ func TestWriteAtomicSyncsFileThenRenamesThenSyncsDirectory(t *testing.T) {
 
 	require.NoError(t, writeAtomic(path, AtomicOptions{NoSync: true}, Bytes([]byte("newer")), record))
 	require.Len(t, syncs, 2)
-	require.Equal(t, "newer", content(t, path))
+	require.Equal(t, "newer", readContent(t, path))
 }
 
 func TestWriteAtomicLeavesNoPartialFile(t *testing.T) {
@@ -49,7 +49,7 @@ func TestWriteAtomicLeavesNoPartialFile(t *testing.T) {
 		"failed directory sync":      {syncDir: syscall.EIO, want: syscall.EIO, content: "new"},
 		"unsupported directory sync": {syncDir: syscall.EINVAL, content: "new"},
 	} {
-		path := oldFile(t)
+		path := createOldFile(t)
 		require.NoError(t, os.WriteFile(path+".tmp", []byte("left by a crash"), 0o600))
 		err := writeAtomic(path, AtomicOptions{}, func(w io.Writer) error {
 			require.NoError(t, Bytes([]byte("new"))(w))
@@ -61,7 +61,7 @@ func TestWriteAtomicLeavesNoPartialFile(t *testing.T) {
 			return c.syncDir
 		})
 		require.ErrorIs(t, err, c.want, name)
-		require.Equal(t, c.content, content(t, path), name)
+		require.Equal(t, c.content, readContent(t, path), name)
 		require.NoFileExists(t, path+".tmp", name)
 	}
 }

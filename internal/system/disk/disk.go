@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package disk is the interface of a durable log to the file system. It is narrow, so that a drill or a test can
-// substitute a faulty disk that loses unsynced data, is full or fails to sync. [WriteAtomic] replaces other files.
+// Package disk is the file system interface that durable logs use. The interface is narrow, so that a failure drill or
+// a test can substitute a disk that loses unsynced data, is full or fails to sync. For files other than logs,
+// [WriteAtomic] provides atomic replacement.
 package disk
 
 import (
@@ -74,16 +75,16 @@ type Unsynced struct{ Disk }
 // Create implements Disk.
 func (u Unsynced) Create(path string, size int64) (File, error) {
 	f, err := u.Disk.Create(path, size)
-	return unsynced{f}, err
+	return unsyncedFile{f}, err
 }
 
 // SyncDir implements Disk.
 func (Unsynced) SyncDir(string) error { return nil }
 
-type unsynced struct{ File }
+type unsyncedFile struct{ File }
 
 // Sync implements File.
-func (unsynced) Sync() error { return nil }
+func (unsyncedFile) Sync() error { return nil }
 
 // Unreadable reports whether an error means that the disk cannot read its data, as with a bad sector.
 func Unreadable(err error) bool { return errors.Is(err, syscall.EIO) }

@@ -8,8 +8,8 @@ import "sync"
 type Faulty struct {
 	Disk
 
-	mu    sync.Mutex
-	fault func(op string) error
+	mu          sync.Mutex
+	injectFault func(op string) error
 }
 
 // Fail makes the disk call f before every operation, with "create", "write" or "sync". If f returns an error, the
@@ -17,12 +17,12 @@ type Faulty struct {
 func (d *Faulty) Fail(f func(op string) error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.fault = f
+	d.injectFault = f
 }
 
 func (d *Faulty) injectedError(op string) error {
 	d.mu.Lock()
-	f := d.fault
+	f := d.injectFault
 	d.mu.Unlock()
 	if f == nil {
 		return nil

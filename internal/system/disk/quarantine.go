@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// maxQuarantined is the number of corrupt directories that are kept: the oldest, which shows the original failure, and
-// the most recent ones.
+// maxQuarantined is the number of corrupt directories that are kept. The oldest is always kept, because it shows the
+// original failure. The others are the most recent directories.
 const maxQuarantined = 3
 
 // SetAside renames a corrupt directory so that it can be examined later, and returns the new name.

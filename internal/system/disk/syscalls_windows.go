@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Windows flushes only handles that are open for writing, and os.Open cannot open a directory that way.
+// canSyncDir is false because Windows flushes only handles that are open for writing, and os.Open cannot open a
+// directory for writing.
 const canSyncDir = false
 
 const lockShared, lockExclusive, lockNoWait = 0, windows.LOCKFILE_EXCLUSIVE_LOCK, windows.LOCKFILE_FAIL_IMMEDIATELY
@@ -25,8 +26,8 @@ func lock(f *os.File, flags uint32) error {
 	return err
 }
 
-// Rename is os.Rename with retries for about two seconds. Windows refuses a rename while another shard or a virus
-// scanner has one of the files open.
+// Rename is like os.Rename, but retries for about two seconds. Windows refuses a rename while another process, such as
+// another shard of an experiment or a virus scanner, has one of the files open.
 func Rename(from, to string) error {
 	for delay := time.Millisecond; ; delay *= 2 {
 		err := os.Rename(from, to)

@@ -11,41 +11,42 @@ import (
 	"time"
 )
 
-// A daemon allocates mostly short-lived messages, so a small heap is collected rarely, which raises throughput by a
-// tenth. A large heap is collected at the usual ratio, because garbage of four times its size would fill a small
-// machine.
+// A daemon allocates mostly short-lived messages. While its live heap is small, the pacer makes collections rare, which
+// raises throughput by a tenth. A large heap is collected at Go's default ratio, because garbage of four times its size
+// would fill the memory of a small machine.
 const (
-	targetGarbage = 64 << 20 // bytes that may accumulate between collections, within the bounds below
-	maxPercent    = 400      // maximum garbage, as a percentage of the live heap
-	minPercent    = 100      // minimum garbage, as a percentage of the live heap
-	pollInterval  = 2 * time.Second
+	targetGarbageBytes = 64 << 20 // bytes that may accumulate between collections, within the bounds below
+	maxGCPercent       = 400      // maximum garbage, as a percentage of the live heap
+	minGCPercent       = 100      // minimum garbage, as a percentage of the live heap
+	pollInterval       = 2 * time.Second
 	// maxIdleBytes is how much an idle daemon may allocate per pollInterval, for heartbeats and metrics.
 	maxIdleBytes = 2 << 20
-	// A collection costs time in proportion to the live heap, so it is forced only for 1/minGarbageDivisor of that size.
+	// A collection is forced only after the process has allocated more than 1/minGarbageDivisor of the live heap's
+	// size, because the cost of a collection grows with the live heap.
 	minGarbageDivisor = 8
 )
 
 // gcPercent returns the GOGC value for a live heap of the given size in bytes.
 func gcPercent(alive uint64) int {
-	return int(min(max(targetGarbage*100/max(alive, 1), minPercent), maxPercent))
+	return int(min(max(targetGarbageBytes*100/max(alive, 1), minGCPercent), maxGCPercent))
 }
 
 // idleDetector decides when to force a collection: once, as soon as the process becomes idle after a period of work.
 // Otherwise the garbage would occupy memory for as long as the daemon stays idle.
 type idleDetector struct {
-	last         uint64 // total bytes allocated at the last observation
-	sinceRelease uint64 // bytes allocated since memory was last returned to the operating system
+	lastAllocated     uint64 // total bytes allocated at the last observation
+	bytesSinceRelease uint64 // bytes allocated since memory was last returned to the operating system
 }
 
 // observe reports whether to release memory now, given the total bytes allocated so far and the size of the live heap.
 func (r *idleDetector) observe(allocated, alive uint64) (release bool) {
-	since := allocated - r.last
-	r.last = allocated
-	r.sinceRelease += since
-	if since > maxIdleBytes || r.sinceRelease <= max(maxIdleBytes, alive/minGarbageDivisor) {
+	since := allocated - r.lastAllocated
+	r.lastAllocated = allocated
+	r.bytesSinceRelease += since
+	if since > maxIdleBytes || r.bytesSinceRelease <= max(maxIdleBytes, alive/minGarbageDivisor) {
 		return false
 	}
-	r.sinceRelease = 0
+	r.bytesSinceRelease = 0
 	return true
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A small heap is collected rarely, a large one as often as usual.
+// A small heap is collected rarely, and a large heap at Go's default ratio.
 func TestGCPercent(t *testing.T) {
 	for _, tc := range []struct {
 		alive uint64

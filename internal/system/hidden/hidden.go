@@ -17,7 +17,7 @@ func Is(path string) bool {
 	return strings.HasPrefix(name, ".") || IsMetadata(name)
 }
 
-// IsMetadata is like Is, but excludes the hidden files that a user may have created.
+// IsMetadata is like [Is], but returns false for hidden files that a user may have created.
 func IsMetadata(path string) bool {
 	name := strings.ToLower(filepath.Base(path))
 	switch name {
@@ -27,7 +27,7 @@ func IsMetadata(path string) bool {
 	return strings.HasPrefix(name, "._") || strings.HasPrefix(name, ".nfs")
 }
 
-// ReadDir is os.ReadDir without the entries that IsMetadata reports.
+// ReadDir is like os.ReadDir, but omits the entries for which [IsMetadata] is true.
 func ReadDir(dir string) ([]fs.DirEntry, error) {
 	entries, err := os.ReadDir(dir)
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return IsMetadata(e.Name()) }), err

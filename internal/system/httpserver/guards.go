@@ -19,7 +19,8 @@ func IsLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
-// RejectPages returns a Problem for a request that a web page has caused. It is for servers that serve no pages.
+// RejectPages returns a Problem if a browser sent the request on behalf of a web page. It is for servers that have no
+// web pages of their own.
 func RejectPages(r *http.Request) error {
 	if site := r.Header.Get("Sec-Fetch-Site"); r.Header["Origin"] != nil || site != "" && site != "none" {
 		return Forbidden.With("requests from web pages are not allowed; call this API from a server")
@@ -36,7 +37,8 @@ func RequireLoopbackHost(r *http.Request, remedy string) error {
 	return nil
 }
 
-// ReadBody returns a request's body of at most limit bytes, or a Problem. content names it, such as "operation".
+// ReadBody returns a request's body of at most limit bytes, or a Problem. The parameter content is the noun for the
+// body in error messages, such as "operation".
 func ReadBody(w http.ResponseWriter, r *http.Request, content string, limit int64) ([]byte, error) {
 	if encoding := r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
 		return nil, BadRequest.With("Content-Encoding %q is not supported; send the %s uncompressed", encoding, content)
@@ -53,11 +55,12 @@ func ReadBody(w http.ResponseWriter, r *http.Request, content string, limit int6
 	return nil, TooLarge.With("the body exceeds the limit of %d bytes; split the %s", limit, content)
 }
 
-// maxPreallocated bounds the memory that a Content-Length claims before the body arrives.
-const maxPreallocated = 4 << 10
+// maxPreallocatedBytes is the largest buffer that is allocated from the Content-Length header alone, before the body
+// arrives.
+const maxPreallocatedBytes = 4 << 10
 
 func readAll(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
-	if r.ContentLength <= 0 || r.ContentLength > maxPreallocated {
+	if r.ContentLength <= 0 || r.ContentLength > maxPreallocatedBytes {
 		return io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	}
 	body := make([]byte, r.ContentLength)

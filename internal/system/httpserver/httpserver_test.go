@@ -14,12 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// pipes is a listener whose connections work in virtual time.
-type pipes chan net.Conn
+// pipeListener is a listener whose connections work in virtual time.
+type pipeListener chan net.Conn
 
-func (p pipes) Addr() net.Addr { return new(net.TCPAddr) }
-func (p pipes) Close() error   { close(p); return nil }
-func (p pipes) Accept() (net.Conn, error) {
+func (p pipeListener) Addr() net.Addr { return new(net.TCPAddr) }
+func (p pipeListener) Close() error   { close(p); return nil }
+func (p pipeListener) Accept() (net.Conn, error) {
 	if c, ok := <-p; ok {
 		return c, nil
 	}
@@ -43,7 +43,7 @@ func TestServerClosesSlowRequestsButNotStreams(t *testing.T) {
 				case <-r.Context().Done():
 				}
 			})
-			s, ln := New(mux), make(pipes)
+			s, ln := New(mux), make(pipeListener)
 			defer s.Close()
 			go func() { _ = s.Serve(ln) }()
 			client, server := net.Pipe()

@@ -26,7 +26,7 @@ var (
 
 func (p Problem) Error() string { return p.Detail }
 
-// With returns the problem with a detail.
+// With returns a copy of the problem with the formatted text as its detail.
 func (p Problem) With(format string, args ...any) Problem {
 	p.Detail = fmt.Sprintf(format, args...)
 	return p

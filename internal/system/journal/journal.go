@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package journal stores a protocols.Journal in two files of a replica's data directory. Each file has a header line
-// and records of a fixed size: an index (64 bits, big-endian), a digest, and the CRC-32 of the header and both.
+// Package journal stores a protocols.Journal in two files of a replica's data directory. Each file has a header line,
+// followed by records of a fixed size. A record holds an index (64 bits, big-endian), a digest and a CRC-32. The CRC
+// covers the file's header, the index and the digest.
 package journal
 
 import (
@@ -37,9 +38,9 @@ type Files struct {
 	checkpoint     record
 	checkpointFile *os.File // nil until the first write
 
-	panics      map[uint64][]protocols.Digest
-	appendable  bool   // this process wrote the file of panics, so it has no torn record at its end
-	compactedAt uint64 // index of the previous compaction
+	panics          map[uint64][]protocols.Digest
+	canAppendPanics bool   // set once this process has rewritten the file, which removes any torn record
+	compactedIndex  uint64 // index of the previous compaction
 }
 
 type record struct {
@@ -47,8 +48,8 @@ type record struct {
 	digest protocols.Digest
 }
 
-// Open reads the journal in dir, and writes nothing. Missing files are empty. Corrupt records are skipped; they and
-// all later write errors are passed to onError.
+// Open reads the journal in dir, and writes nothing. A missing file counts as empty, and corrupt records are skipped.
+// onError is called for each corrupt file, and for every later write error.
 func Open(dir string, onError func(error)) (*Files, error) {
 	j := &Files{dir: dir, onError: onError, panics: make(map[uint64][]protocols.Digest)}
 	return j, errors.Join(
@@ -105,18 +106,18 @@ func (r record) appendTo(b []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Update(crc32.ChecksumIEEE([]byte(header)), crc32.IEEETable, b[start:]))
 }
 
-func (j *Files) report(err error) {
+func (j *Files) reportError(err error) {
 	if err != nil {
 		j.onError(err)
 	}
 }
 
-// DropCheckpoint discards the checkpoint of a replica that starts without its log. If all replicas have lost their
-// logs, they begin another history. Call it before RecordCheckpoint.
+// DropCheckpoint discards the recorded checkpoint. Call it before RecordCheckpoint if the replica starts without its
+// log. If all replicas have lost their logs, they begin a new history, which the old checkpoint would not match.
 func (j *Files) DropCheckpoint() {
 	if j.checkpoint.index > 0 {
 		j.checkpoint = record{}
-		j.report(os.Remove(j.path(checkpointFile)))
+		j.reportError(os.Remove(j.path(checkpointFile)))
 	}
 }
 
@@ -138,7 +139,7 @@ func (j *Files) RecordCheckpoint(index uint64, digest protocols.Digest) {
 	if err == nil {
 		_, err = j.checkpointFile.WriteAt(j.checkpoint.appendTo([]byte(header)), 0)
 	}
-	j.report(err)
+	j.reportError(err)
 }
 
 // Panics implements protocols.Journal.
@@ -156,7 +157,7 @@ func (j *Files) RecordPanics(index uint64, fingerprints []protocols.Digest) {
 	for _, fingerprint := range fingerprints {
 		records = record{index, fingerprint}.appendTo(records)
 	}
-	if !j.appendable || j.appendPanics(records) != nil {
+	if !j.canAppendPanics || j.appendPanics(records) != nil {
 		j.rewritePanics()
 	}
 }
@@ -178,15 +179,16 @@ func (j *Files) rewritePanics() {
 		}
 	}
 	err := disk.Replace(j.path(panicsFile), data)
-	j.appendable = err == nil
-	j.report(err)
+	j.canAppendPanics = err == nil
+	j.reportError(err)
 }
 
-// Compacted implements protocols.Journal. This compaction is not durable yet, so it prunes up to the previous one.
+// Compacted implements protocols.Journal. It prunes the panic records only up to the previous log compaction, because
+// the compaction at index is not durable yet.
 func (j *Files) Compacted(index uint64) {
 	before := len(j.panics)
-	maps.DeleteFunc(j.panics, func(i uint64, _ []protocols.Digest) bool { return i <= j.compactedAt })
-	if j.compactedAt = index; len(j.panics) < before {
+	maps.DeleteFunc(j.panics, func(i uint64, _ []protocols.Digest) bool { return i <= j.compactedIndex })
+	if j.compactedIndex = index; len(j.panics) < before {
 		j.rewritePanics()
 	}
 }

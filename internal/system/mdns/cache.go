@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	cacheTime = time.Second // limits multicast traffic while a process redials
-	maxNames  = 1024        // a full cache is emptied
+	cacheTTL = time.Second // limits multicast traffic while a process redials
+	maxNames = 1024        // the cache is cleared when it holds this many names
 )
 
-// cache shares multicast lookups between the queries for a name.
+// cache lets the DNS queries for one name share a single multicast lookup.
 type cache struct {
 	query func(dnsmessage.Name) []netip.Addr
 
@@ -27,15 +27,15 @@ type cache struct {
 type lookup struct {
 	done      chan struct{} // closed once the other fields are set
 	addresses []netip.Addr
-	ended     time.Time
+	endedAt   time.Time
 }
 
-// start returns a running or recent lookup of a name.
-func (c *cache) start(name dnsmessage.Name) *lookup {
+// startLookup starts a multicast lookup of a name, or returns a running or recent lookup if there is one.
+func (c *cache) startLookup(name dnsmessage.Name) *lookup {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := strings.ToLower(name.String())
-	if l := c.lookups[key]; l != nil && (l.ended.IsZero() || time.Since(l.ended) < cacheTime) {
+	if l := c.lookups[key]; l != nil && (l.endedAt.IsZero() || time.Since(l.endedAt) < cacheTTL) {
 		return l
 	}
 	if c.lookups == nil || len(c.lookups) >= maxNames {
@@ -47,13 +47,13 @@ func (c *cache) start(name dnsmessage.Name) *lookup {
 		addresses := c.query(name)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		l.addresses, l.ended = addresses, time.Now()
+		l.addresses, l.endedAt = addresses, time.Now()
 		close(l.done)
 	}()
 	return l
 }
 
-func (c *cache) answered(name string) bool {
+func (c *cache) wasAnswered(name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l := c.lookups[strings.ToLower(name)]

@@ -16,22 +16,24 @@ import (
 )
 
 const (
-	attempts       = 3 // Wi-Fi does not retransmit multicast frames
+	maxAttempts    = 3 // queries are repeated because Wi-Fi does not retransmit multicast frames
 	attemptTimeout = 500 * time.Millisecond
-	// gatherTime is how long other links may answer after the first. A machine's own name has an address on each link.
-	gatherTime   = 50 * time.Millisecond
-	maxPacket    = 9000 // RFC 6762, section 17
-	maxAddresses = 32   // this many addresses fit into one DNS response
+	// gatherTime is how long a lookup waits for answers on other interfaces after the first answer. It waits because a
+	// machine's own name has an address on each interface.
+	gatherTime     = 50 * time.Millisecond
+	maxPacketBytes = 9000 // RFC 6762, section 17
+	maxAddresses   = 32   // this many addresses fit into one DNS response
 )
 
-// queryLinks asks on all links, and returns the addresses in the order of the interfaces.
+// queryLinks sends a multicast query on every network interface, and returns the addresses in the order of the
+// interfaces.
 func queryLinks(name dnsmessage.Name) []netip.Addr {
-	return queryFrom(sources(), netip.MustParseAddrPort("224.0.0.251:5353"), name)
+	return queryFrom(sourceAddresses(), netip.MustParseAddrPort("224.0.0.251:5353"), name)
 }
 
-// sources returns the IPv4 addresses of the interfaces that support multicast. Linux sends a multicast packet through
-// the interface of its source address, even without a route.
-func sources() (list []net.IP) {
+// sourceAddresses returns the IPv4 addresses of the interfaces that support multicast. Linux sends a multicast packet
+// through the interface of its source address, even without a route.
+func sourceAddresses() (list []net.IP) {
 	const wanted, unwanted = net.FlagUp | net.FlagMulticast, net.FlagLoopback | net.FlagPointToPoint
 	interfaces, _ := net.Interfaces() // on error, only the name server is asked
 	for _, link := range interfaces {
@@ -60,7 +62,7 @@ func queryFrom(sources []net.IP, group netip.AddrPort, name dnsmessage.Name) []n
 				return
 			}
 			context.AfterFunc(ctx, func() { _ = socket.Close() })
-			if found[i] = ask(socket, group, name); found[i] != nil {
+			if found[i] = querySocket(socket, group, name); found[i] != nil {
 				time.AfterFunc(gatherTime, cancel)
 			}
 		})
@@ -70,8 +72,8 @@ func queryFrom(sources []net.IP, group netip.AddrPort, name dnsmessage.Name) []n
 	return all[:min(len(all), maxAddresses)]
 }
 
-// ask returns the addresses in the first response, or nil.
-func ask(socket *net.UDPConn, group netip.AddrPort, name dnsmessage.Name) []netip.Addr {
+// querySocket returns the addresses in the first response, or nil.
+func querySocket(socket *net.UDPConn, group netip.AddrPort, name dnsmessage.Name) []netip.Addr {
 	query := dnsmessage.Message{
 		Header:    dnsmessage.Header{ID: uint16(rand.Uint32())},
 		Questions: []dnsmessage.Question{{Name: name, Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}},
@@ -80,8 +82,8 @@ func ask(socket *net.UDPConn, group netip.AddrPort, name dnsmessage.Name) []neti
 	if err != nil {
 		return nil
 	}
-	response := make([]byte, maxPacket)
-	for range attempts {
+	response := make([]byte, maxPacketBytes)
+	for range maxAttempts {
 		_ = socket.SetDeadline(time.Now().Add(attemptTimeout)) // on a closed socket, the write fails too
 		if _, err := socket.WriteToUDPAddrPort(packet, group); err != nil {
 			return nil
@@ -99,8 +101,8 @@ func ask(socket *net.UDPConn, group netip.AddrPort, name dnsmessage.Name) []neti
 	return nil
 }
 
-// addressesIn returns the addresses with which a packet answers the query. A responder cannot direct a name to the
-// loopback interface, or make a listener use all interfaces.
+// addressesIn returns the addresses with which a packet answers the query. It drops loopback and unspecified addresses,
+// so that a responder cannot direct a name to loopback, or make a listener use all interfaces.
 func addressesIn(packet []byte, query *dnsmessage.Message) (list []netip.Addr) {
 	var m dnsmessage.Message
 	if m.Unpack(packet) != nil || !m.Response || m.ID != query.ID || m.RCode != dnsmessage.RCodeSuccess {

@@ -13,22 +13,22 @@ import (
 )
 
 var (
-	shared    = &cache{query: queryLinks}
-	installed sync.Once
+	sharedCache = &cache{query: queryLinks}
+	installOnce sync.Once
 )
 
 // Install adds multicast DNS to net.DefaultResolver, unless the program has set its own Dial function there. Only the
 // entry point of a program may call it, before the first lookup.
 func Install() {
-	installed.Do(func() {
+	installOnce.Do(func() {
 		if net.DefaultResolver.Dial == nil {
-			net.DefaultResolver.Dial = shared.dial
+			net.DefaultResolver.Dial = sharedCache.dial
 		}
 	})
 }
 
 // Answered reports whether a multicast responder answered the last lookup of host.
-func Answered(host string) bool { return shared.answered(strings.TrimSuffix(host, ".") + ".") }
+func Answered(host string) bool { return sharedCache.wasAnswered(strings.TrimSuffix(host, ".") + ".") }
 
 // dial is a net.Resolver.Dial. The resolver calls it once per query, for names that are not in /etc/hosts.
 func (c *cache) dial(ctx context.Context, network, server string) (net.Conn, error) {
@@ -38,12 +38,13 @@ func (c *cache) dial(ctx context.Context, network, server string) (net.Conn, err
 	}
 	socket, ok := conn.(*net.UDPConn)
 	if !ok { // an isolated network has no route to its name server
-		socket = new(net.UDPConn) // its methods return errors
+		socket = new(net.UDPConn) // a placeholder whose methods all return errors
 	}
 	return &exchange{UDPConn: socket, cache: c, unicastErr: err}, nil
 }
 
-// exchange carries one query to a name server. For a multicast name it also asks the links, and the first address wins.
+// exchange is the connection for one query to a name server. For a .local name it also runs a multicast lookup, and
+// uses whichever source returns an address first.
 type exchange struct {
 	*net.UDPConn
 	cache      *cache
@@ -60,7 +61,7 @@ func (e *exchange) Write(packet []byte) (int, error) {
 	if e.query.Unpack(packet) != nil || len(e.query.Questions) != 1 || !isMulticast(e.query.Questions[0]) {
 		return len(packet), e.unicastErr
 	}
-	e.multicast = e.cache.start(e.query.Questions[0].Name)
+	e.multicast = e.cache.startLookup(e.query.Questions[0].Name)
 	return len(packet), nil
 }
 
@@ -90,7 +91,7 @@ func (e *exchange) Read(out []byte) (int, error) {
 	case <-e.multicast.done:
 	}
 	if <-e.multicast.done; len(e.multicast.addresses) > 0 {
-		response, err := respond(&e.query, e.multicast.addresses)
+		response, err := encodeResponse(&e.query, e.multicast.addresses)
 		return copy(out, response), err
 	}
 	<-received
@@ -102,8 +103,8 @@ func hasAnswer(packet []byte) bool {
 	return m.Unpack(packet) == nil && len(m.Answers) > 0
 }
 
-// respond encodes the response for a host that has only these IPv4 addresses.
-func respond(query *dnsmessage.Message, addresses []netip.Addr) ([]byte, error) {
+// encodeResponse encodes the response for a host that has only these IPv4 addresses.
+func encodeResponse(query *dnsmessage.Message, addresses []netip.Addr) ([]byte, error) {
 	m := dnsmessage.Message{
 		Header: dnsmessage.Header{ID: query.ID, Response: true, Authoritative: true}, Questions: query.Questions,
 	}

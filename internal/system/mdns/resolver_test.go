@@ -16,25 +16,26 @@ import (
 )
 
 var (
-	board     = dnsmessage.MustNewName("board-under-test.local.")
-	multicast = []netip.Addr{netip.MustParseAddr("192.0.2.1")}
-	unicast   = []netip.Addr{netip.MustParseAddr("192.0.2.2")}
-	loopback  = net.IPv4(127, 0, 0, 1)
+	boardName       = dnsmessage.MustNewName("board-under-test.local.")
+	multicastAnswer = []netip.Addr{netip.MustParseAddr("192.0.2.1")}
+	unicastAnswer   = []netip.Addr{netip.MustParseAddr("192.0.2.2")}
+	loopback        = net.IPv4(127, 0, 0, 1)
 )
 
-// serve starts a name server that ignores the first queries, and then answers with the addresses.
+// serve starts a name server that answers with the given addresses. The parameter ignore is the number of initial
+// queries that get no answer.
 func serve(t *testing.T, ignore int, addresses []netip.Addr) string {
 	socket, err := net.ListenUDP("udp4", &net.UDPAddr{IP: loopback})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = socket.Close() })
 	go func() {
-		for packet := make([]byte, maxPacket); ; ignore-- {
+		for packet := make([]byte, maxPacketBytes); ; ignore-- {
 			n, from, err := socket.ReadFrom(packet)
 			var query dnsmessage.Message
 			if err != nil || query.Unpack(packet[:n]) != nil {
 				return
 			}
-			if response, err := respond(&query, addresses); err == nil && ignore <= 0 {
+			if response, err := encodeResponse(&query, addresses); err == nil && ignore <= 0 {
 				_, _ = socket.WriteTo(response, from)
 			}
 		}
@@ -43,7 +44,7 @@ func serve(t *testing.T, ignore int, addresses []netip.Addr) string {
 }
 
 func TestResolverCombinesUnicastAndMulticast(t *testing.T) {
-	answers := func(dnsmessage.Name) []netip.Addr { return multicast }
+	answers := func(dnsmessage.Name) []netip.Addr { return multicastAnswer }
 	fails := func(dnsmessage.Name) []netip.Addr { return nil }
 	hangs := func(dnsmessage.Name) []netip.Addr { <-t.Context().Done(); return nil }
 	for _, c := range []struct {
@@ -51,13 +52,13 @@ func TestResolverCombinesUnicastAndMulticast(t *testing.T) {
 		query              func(dnsmessage.Name) []netip.Addr
 		want               []netip.Addr
 	}{
-		{"unknown to the server", board.String(), serve(t, 0, nil), answers, multicast},
-		{"silent server", board.String(), serve(t, 1000, nil), answers, multicast},
-		{"the server cannot be dialled", board.String(), "", answers, multicast},
-		{"unicast does not wait", board.String(), serve(t, 0, unicast), hangs, unicast},
-		{"unicast after multicast", board.String(), serve(t, 0, unicast), fails, unicast},
-		{"unknown everywhere", board.String(), serve(t, 0, nil), fails, nil},
-		{"Kubernetes", "a.svc.cluster.local.", serve(t, 0, unicast), hangs, unicast},
+		{"unknown to the server", boardName.String(), serve(t, 0, nil), answers, multicastAnswer},
+		{"silent server", boardName.String(), serve(t, 1000, nil), answers, multicastAnswer},
+		{"the server cannot be dialled", boardName.String(), "", answers, multicastAnswer},
+		{"unicast does not wait", boardName.String(), serve(t, 0, unicastAnswer), hangs, unicastAnswer},
+		{"unicast after multicast", boardName.String(), serve(t, 0, unicastAnswer), fails, unicastAnswer},
+		{"unknown everywhere", boardName.String(), serve(t, 0, nil), fails, nil},
+		{"Kubernetes", "a.svc.cluster.local.", serve(t, 0, unicastAnswer), hangs, unicastAnswer},
 		{"unknown to Kubernetes", "a.svc.cluster.local.", serve(t, 0, nil), answers, nil},
 		{"another domain", "a.example.", "", answers, nil},
 	} {
@@ -68,7 +69,7 @@ func TestResolverCombinesUnicastAndMulticast(t *testing.T) {
 		got, err := resolver.LookupNetIP(t.Context(), "ip", c.host)
 		require.Equal(t, c.want == nil, err != nil, "%s: %v", c.name, err)
 		require.Equal(t, c.want, got, c.name)
-		require.Equal(t, got != nil && got[0] == multicast[0], names.answered(c.host), c.name)
+		require.Equal(t, got != nil && got[0] == multicastAnswer[0], names.wasAnswered(c.host), c.name)
 	}
 	require.Nil(t, net.DefaultResolver.Dial, "only Install changes the default resolver")
 }
@@ -76,25 +77,25 @@ func TestResolverCombinesUnicastAndMulticast(t *testing.T) {
 func TestCacheExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var queries atomic.Int32
-		c := &cache{query: func(dnsmessage.Name) []netip.Addr { queries.Add(1); return multicast }}
-		<-c.start(board).done
-		<-c.start(board).done
-		<-time.After(cacheTime)
-		<-c.start(board).done
+		c := &cache{query: func(dnsmessage.Name) []netip.Addr { queries.Add(1); return multicastAnswer }}
+		<-c.startLookup(boardName).done
+		<-c.startLookup(boardName).done
+		<-time.After(cacheTTL)
+		<-c.startLookup(boardName).done
 		require.EqualValues(t, 2, queries.Load())
 	})
 }
 
 func TestQueryRepeatsAndFiltersAddresses(t *testing.T) {
-	responder := serve(t, 1, []netip.Addr{netip.IPv4Unspecified(), netip.MustParseAddr("127.0.0.1"), multicast[0]})
-	require.Equal(t, multicast, queryFrom([]net.IP{loopback}, netip.MustParseAddrPort(responder), board))
+	responder := serve(t, 1, []netip.Addr{netip.IPv4Unspecified(), netip.MustParseAddr("127.0.0.1"), multicastAnswer[0]})
+	require.Equal(t, multicastAnswer, queryFrom([]net.IP{loopback}, netip.MustParseAddrPort(responder), boardName))
 }
 
 func TestResponsesToOtherQueriesAreIgnored(t *testing.T) {
-	query := dnsmessage.Message{Questions: []dnsmessage.Question{{Name: board, Type: dnsmessage.TypeA}}}
-	packet, err := respond(&query, multicast)
+	query := dnsmessage.Message{Questions: []dnsmessage.Question{{Name: boardName, Type: dnsmessage.TypeA}}}
+	packet, err := encodeResponse(&query, multicastAnswer)
 	require.NoError(t, err)
-	require.Equal(t, multicast, addressesIn(packet, &query))
+	require.Equal(t, multicastAnswer, addressesIn(packet, &query))
 	require.Nil(t, addressesIn(packet[:len(packet)-1], &query))
 	query.ID++
 	require.Nil(t, addressesIn(packet, &query))

@@ -32,10 +32,10 @@ func Limits() (total, usable int64) {
 func limits(readFile func(string) ([]byte, error), cgroupLimit int64, wordBits int) (total, usable int64) {
 	machine, _ := readFile("/proc/meminfo") // only Linux has these files
 	process, _ := readFile("/proc/self/status")
-	if total = lowest(cgroupLimit, field(machine, "MemTotal:")); wordBits == 32 {
+	if total = lowest(cgroupLimit, parseSizeField(machine, "MemTotal:")); wordBits == 32 {
 		total = lowest(total, addressSpace32)
 	}
-	return total, lowest(total, field(machine, "MemAvailable:")+field(process, "RssAnon:"))
+	return total, lowest(total, parseSizeField(machine, "MemAvailable:")+parseSizeField(process, "RssAnon:"))
 }
 
 func lowest(a, b int64) int64 {
@@ -45,8 +45,8 @@ func lowest(a, b int64) int64 {
 	return min(a, b)
 }
 
-// field returns the value of a line "key 123 kB".
-func field(file []byte, key string) int64 {
+// parseSizeField returns the value of a line "key 123 kB".
+func parseSizeField(file []byte, key string) int64 {
 	_, rest, _ := strings.Cut(string(file), key)
 	number, _, _ := strings.Cut(rest, "kB")
 	kb, _ := strconv.ParseInt(strings.TrimSpace(number), 10, 64)

@@ -12,25 +12,26 @@ import (
 	"time"
 )
 
-// hairpinTimeout is how long Dial tries a claimed address before it uses the loopback interface. Any local process can
-// claim an address, so a claim does not replace a working route.
+// hairpinTimeout is how long Dial tries an address registered with [Claim] before it falls back to the loopback
+// interface. Dial tries the real route first, because any local process can call Claim.
 const hairpinTimeout = time.Second
 
-// claimName is a socket name in Linux's abstract namespace. Such a socket is visible to sandboxed services, and
-// disappears with its process.
+// claimName returns the name of the Unix socket whose existence marks an address as registered with [Claim]. The name
+// is in Linux's abstract namespace, so the socket is visible to sandboxed services, and disappears with its process.
 func claimName(address string) string {
 	return fmt.Sprintf("@edgebft-%x", sha256.Sum256([]byte(address)))
 }
 
-// Claim tells Dial in all processes of this machine that NAT forwards an address to a listener, until that listener is
-// closed. The listener must use the same port on all interfaces.
+// Claim registers address as a public address that NAT forwards to the listener ln. [Dial] sees the registration in all
+// processes of this machine, until the returned listener is closed. ln must listen on all interfaces, on the same port
+// as address.
 func Claim(ln net.Listener, address string) net.Listener {
 	if runtime.GOOS != "linux" {
 		return ln
 	}
 	claim, err := net.ListenPacket("unixgram", claimName(address))
 	if err != nil {
-		return ln // local processes then depend on the router
+		return ln // without the registration, local processes need a router with hairpin NAT
 	}
 	return &claimedListener{ln, claim}
 }
@@ -42,11 +43,11 @@ type claimedListener struct {
 
 // Close implements net.Listener.
 func (l *claimedListener) Close() error {
-	_ = l.claim.Close() // it carries no data
+	_ = l.claim.Close() // the marker socket carries no data, so an error loses nothing
 	return l.Listener.Close()
 }
 
-func claimed(address string) bool {
+func isClaimed(address string) bool {
 	if runtime.GOOS != "linux" {
 		return false
 	}
@@ -54,10 +55,10 @@ func claimed(address string) bool {
 	return err == nil && conn.Close() == nil
 }
 
-// Dial opens a TCP connection. It reaches a claimed address even if the router lacks hairpin NAT. The caller must
-// authenticate the peer.
+// Dial opens a TCP connection. If an address registered with [Claim] is unreachable, as behind a router without hairpin
+// NAT, Dial connects to the same port on the loopback interface. The caller must authenticate the peer.
 func Dial(ctx context.Context, d *net.Dialer, address string) (net.Conn, error) {
-	if !claimed(address) {
+	if !isClaimed(address) {
 		return d.DialContext(ctx, "tcp", address)
 	}
 	short, cancel := context.WithTimeout(ctx, hairpinTimeout)

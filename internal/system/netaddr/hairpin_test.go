@@ -25,5 +25,5 @@ func TestDialReachesClaimedAddressWithoutHairpinNAT(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, conn.Close())
 	require.NoError(t, ln.Close())
-	require.False(t, claimed(public))
+	require.False(t, isClaimed(public))
 }

@@ -12,7 +12,7 @@ import (
 	"unicode"
 )
 
-// ParseHost parses the address of a node, as host or host:port. The node also uses the next port.
+// ParseHost parses the address of a node, written as host or host:port. A node uses both port and port+1.
 func ParseHost(text string, defaultPort int) (host string, port int, err error) {
 	host, digits, err := net.SplitHostPort(text)
 	if err != nil {
@@ -25,7 +25,7 @@ func ParseHost(text string, defaultPort int) (host string, port int, err error) 
 		return "", 0, errors.New("an address has no user name; pass the SSH user with --user when you deploy")
 	case err != nil || port < 1 || port > 65534:
 		return "", 0, fmt.Errorf("the port %q is not a number from 1 to 65534", digits)
-	case resemblesIP(host) || numeric(host):
+	case resemblesIP(host) || isDigitsAndDots(host):
 		return host, port, checkIP(host)
 	}
 	return host, port, checkName(host)
@@ -52,12 +52,12 @@ func ParseDestination(text string) (string, error) {
 	return text, nil
 }
 
-func numeric(text string) bool { return text != "" && strings.Trim(text, "0123456789.") == "" }
+func isDigitsAndDots(text string) bool { return text != "" && strings.Trim(text, "0123456789.") == "" }
 
 // resemblesIP reports whether host is an IP address, or a mistyped one such as 192.0.2 or 192.0.2.1o.
 func resemblesIP(host string) bool {
 	dot := strings.LastIndex(host, ".")
-	return strings.Contains(host, ":") || dot >= 0 && numeric(host[:min(dot+2, len(host))])
+	return strings.Contains(host, ":") || dot >= 0 && isDigitsAndDots(host[:min(dot+2, len(host))])
 }
 
 func checkIP(host string) error {

@@ -32,7 +32,7 @@ func Listen(ctx context.Context, config net.ListenConfig, address string, logger
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	l := &namedListener{config: config, host: host, logger: logger, cancel: cancel, socket: socket}
-	go l.watch(ctx)
+	go l.watchAddress(ctx)
 	return l, nil
 }
 
@@ -47,7 +47,7 @@ type namedListener struct {
 	socket net.Listener
 }
 
-func (l *namedListener) current() net.Listener {
+func (l *namedListener) currentSocket() net.Listener {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.socket
@@ -56,23 +56,23 @@ func (l *namedListener) current() net.Listener {
 // Accept implements net.Listener.
 func (l *namedListener) Accept() (net.Conn, error) {
 	for {
-		socket := l.current()
-		if conn, err := socket.Accept(); err == nil || socket == l.current() {
+		socket := l.currentSocket()
+		if conn, err := socket.Accept(); err == nil || socket == l.currentSocket() {
 			return conn, err
 		}
 	}
 }
 
 // Addr implements net.Listener.
-func (l *namedListener) Addr() net.Addr { return l.current().Addr() }
+func (l *namedListener) Addr() net.Addr { return l.currentSocket().Addr() }
 
 // Close implements net.Listener.
 func (l *namedListener) Close() error {
 	l.cancel()
-	return l.current().Close()
+	return l.currentSocket().Close()
 }
 
-func (l *namedListener) watch(ctx context.Context) {
+func (l *namedListener) watchAddress(ctx context.Context) {
 	for warned := false; ; {
 		select {
 		case <-ctx.Done():
@@ -93,8 +93,8 @@ func (l *namedListener) watch(ctx context.Context) {
 	}
 }
 
-// rebind moves to the best of the addresses that this machine has. It prefers IPv4, as net.Listen does, and then the
-// current address. On error, the listener is unchanged.
+// rebind moves the listener to one of the given addresses that belongs to this machine. It prefers IPv4, as net.Listen
+// does, and among equals the current address. On error, the listener is unchanged.
 func (l *namedListener) rebind(ctx context.Context, addresses []net.IPAddr) (failure error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

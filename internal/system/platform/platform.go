@@ -8,7 +8,7 @@ import (
 	"runtime"
 )
 
-// Feature is a capability that Windows lacks. Its value is the reason for the refusal.
+// Feature is a capability that Windows lacks. Its string value is the explanation that [Require] puts in its error.
 type Feature string
 
 // The features that need Linux or macOS.
@@ -22,7 +22,7 @@ const (
 // Require returns an error that names the action and the reason if this system lacks the feature.
 func Require(f Feature, action string) error { return RequireOn(runtime.GOOS, f, action) }
 
-// RequireOn is Require for the given operating system.
+// RequireOn is like [Require], but checks the operating system goos instead of the current system.
 func RequireOn(goos string, f Feature, action string) error {
 	if goos != "windows" {
 		return nil

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ports finds TCP ports for processes that will listen on them later, and again after each restart. A
-// listener that can tell its address to its clients does not need it, and listens on port 0.
+// Package ports finds TCP ports for processes that will listen on them later, and again after each restart. A listener
+// that can pass its address to its clients does not need this package, and should listen on port 0.
 package ports
 
 import (
@@ -21,22 +21,22 @@ const (
 	rangeSize = maxPort - minPort + 1
 )
 
-// reserved holds a UDP socket on each port that this process has allocated. The socket does not block TCP listeners,
-// but makes Free skip the port in every process, until the port is released or this process exits.
-var reserved = struct {
+// reservedPorts holds a UDP socket on each port that this process has allocated. The socket does not block TCP
+// listeners, but makes Free skip the port in every process, until the port is released or this process exits.
+var reservedPorts = struct {
 	sync.Mutex
 	sockets map[int]net.PacketConn
 }{sockets: make(map[int]net.PacketConn)}
 
 // Release ends the reservation of ports that Free returned.
 func Release(ports ...int) error {
-	reserved.Lock()
-	defer reserved.Unlock()
+	reservedPorts.Lock()
+	defer reservedPorts.Unlock()
 	var errs []error
 	for _, p := range ports {
-		if s := reserved.sockets[p]; s != nil {
+		if s := reservedPorts.sockets[p]; s != nil {
 			errs = append(errs, s.Close())
-			delete(reserved.sockets, p)
+			delete(reservedPorts.sockets, p)
 		}
 	}
 	return errors.Join(errs...)
@@ -59,15 +59,15 @@ func freeFrom(host string, start, n int) ([]int, error) {
 
 // reserve reserves up to n ports. If it finds fewer, the error gives the reason.
 func reserve(host string, start, n int) (out []int, lastErr error) {
-	reserved.Lock()
-	defer reserved.Unlock()
+	reservedPorts.Lock()
+	defer reservedPorts.Unlock()
 	for i := 0; i < rangeSize && len(out) < n; i++ {
 		port := minPort + (start+i)%rangeSize
 		address := net.JoinHostPort(host, strconv.Itoa(port))
 		l, err := net.Listen("tcp", address)
 		if err != nil {
 			if lastErr = err; i == 256 && len(out) == 0 {
-				break // every port fails, so the cause must be something else
+				break // every port so far has failed, so assume a cause other than ports in use
 			}
 			continue
 		}
@@ -75,14 +75,14 @@ func reserve(host string, start, n int) (out []int, lastErr error) {
 			break
 		}
 		socket, err := net.ListenPacket("udp", address)
-		if err == nil && reserved.sockets[port] != nil { // already reserved on another address of this machine
+		if err == nil && reservedPorts.sockets[port] != nil { // already reserved on another address of this machine
 			err = errors.Join(errReserved, socket.Close())
 		}
 		if err != nil {
 			lastErr = err
 			continue
 		}
-		reserved.sockets[port] = socket
+		reservedPorts.sockets[port] = socket
 		out = append(out, port)
 	}
 	return out, lastErr

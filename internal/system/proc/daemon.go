@@ -22,7 +22,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// pausedSuffix names the file, next to the pid file, that marks a paused daemon on systems without /proc.
+// pausedSuffix is appended to the pid file's name to name a marker file. On systems without /proc, the marker shows
+// that the daemon is paused.
 const pausedSuffix = ".paused"
 
 // Daemon is a process with a pid file.
@@ -38,7 +39,7 @@ func Start(cmd *exec.Cmd, pidFile string) error {
 	if err := RemovePIDFile(pidFile); err != nil {
 		return err
 	}
-	// The file gets its name only when it is locked and complete.
+	// Write the pid file under a temporary name, and rename it only when it is locked and complete.
 	f, err := os.OpenFile(fmt.Sprintf("%s.%d.tmp", pidFile, os.Getpid()), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err
@@ -75,7 +76,7 @@ func remove(path string) error {
 	return nil
 }
 
-// Running reports whether PID identifies the daemon.
+// Running reports whether a process with the ID d.PID exists and is still this daemon.
 func (d Daemon) Running() bool {
 	if !hasProcFS() {
 		return d.holdsLock() || d.Matches(sysctlArgs(d.PID)) // daemons of older releases hold no lock
@@ -108,7 +109,7 @@ func (d Daemon) holdsLock() bool {
 	}
 	defer f.Close()
 	text, err := io.ReadAll(f)
-	// a successor may have replaced the file
+	// Compare the PID too, because a newer daemon may have replaced the pid file.
 	current := err == nil && strings.TrimSpace(string(text)) == strconv.Itoa(d.PID)
 	return current && errors.Is(disk.TryLockShared(f), disk.ErrLocked)
 }

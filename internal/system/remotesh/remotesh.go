@@ -11,12 +11,14 @@ import (
 	"sync/atomic"
 )
 
-// marker precedes a script's standard output and error output.
-const marker = "edgebft-output"
+// outputMarker is printed to standard output and standard error before a script runs. It separates the script's output
+// from the output of login scripts.
+const outputMarker = "edgebft-output"
 
-// prologue replaces the settings of the account that change the behaviour of standard tools.
+// prologue runs before every script. It resets the remote account's locale, environment variables and umask, which
+// could change the behaviour of standard tools.
 const prologue = "export LC_ALL=C; unset LANGUAGE CDPATH GZIP TAR_OPTIONS; umask 022\n" +
-	"echo " + marker + "; echo " + marker + " >&2\n"
+	"echo " + outputMarker + "; echo " + outputMarker + " >&2\n"
 
 // Command returns one line that runs a script with arguments in sh, as root if sudo is set. The line has the same
 // meaning in Bourne shells, C shells and fish. The script's standard input stays free for data.
@@ -37,7 +39,7 @@ func Command(script string, sudo bool, args ...string) string {
 	return command.String()
 }
 
-// escape encodes for printf's %b all bytes that some shell interprets between single quotes.
+// escape replaces every byte that some shell interprets inside single quotes with an escape sequence for printf's %b.
 func escape(text string) string {
 	var out strings.Builder
 	for _, b := range []byte(text) {
@@ -50,9 +52,10 @@ func escape(text string) string {
 	return out.String()
 }
 
-// Output returns the part of an output that the script wrote, or all of it if the script did not start.
+// Output strips the output of login scripts from text, and returns the script's own output. If the script did not
+// start, it returns all of text.
 func Output(text string) string {
-	if _, after, started := strings.Cut(text, marker+"\n"); started {
+	if _, after, started := strings.Cut(text, outputMarker+"\n"); started {
 		return after
 	}
 	return text
@@ -67,7 +70,7 @@ type Buffer struct {
 
 // Write implements io.Writer.
 func (b *Buffer) Write(p []byte) (int, error) {
-	if b.text.Write(p); !b.Started.Load() && strings.Contains(b.text.String(), marker) {
+	if b.text.Write(p); !b.Started.Load() && strings.Contains(b.text.String(), outputMarker) {
 		b.Started.Store(true)
 	}
 	return len(p), nil
@@ -76,10 +79,11 @@ func (b *Buffer) Write(p []byte) (int, error) {
 // String returns the script's Output.
 func (b *Buffer) String() string { return Output(b.text.String()) }
 
-// SkipLogin reads up to the script's first byte, or to the first error.
+// SkipLogin discards the output of login scripts from r. It stops before the first byte of the script's own output, or
+// at a read error.
 func SkipLogin(r *bufio.Reader) {
 	for {
-		if line, err := r.ReadString('\n'); err != nil || strings.HasSuffix(line, marker+"\n") {
+		if line, err := r.ReadString('\n'); err != nil || strings.HasSuffix(line, outputMarker+"\n") {
 			return
 		}
 	}

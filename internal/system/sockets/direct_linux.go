@@ -22,25 +22,25 @@ func Direct(c net.Conn) net.Conn {
 	if err != nil {
 		return c // the connection is closed, which its next use will report
 	}
-	d := &direct{TCPConn: t, raw: raw}
-	d.in.try, d.out.try = d.in.read, d.out.write
+	d := &directConn{TCPConn: t, raw: raw}
+	d.in.trySyscall, d.out.trySyscall = d.in.read, d.out.write
 	return d
 }
 
-type direct struct {
+type directConn struct {
 	*net.TCPConn
 	raw     syscall.RawConn
 	in, out transfer
 }
 
-// transfer is a read or write in progress. try caches the method value of read or write, so that it is not allocated
-// for each call.
+// transfer is a read or write in progress. The field trySyscall caches the method value t.read or t.write, which would
+// otherwise be allocated for each call.
 type transfer struct {
-	mu    sync.Mutex
-	b     []byte
-	n     int
-	errno syscall.Errno
-	try   func(fd uintptr) bool
+	mu         sync.Mutex
+	b          []byte
+	n          int
+	errno      syscall.Errno
+	trySyscall func(fd uintptr) bool
 }
 
 // read reads the available bytes. It returns false if the call would block.
@@ -85,7 +85,7 @@ func (t *transfer) do(b []byte, name string, rawOp func(func(uintptr) bool) erro
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.b, t.n, t.errno = b, 0, 0
-	err := rawOp(t.try)
+	err := rawOp(t.trySyscall)
 	t.b = nil
 	if err == nil && t.errno != 0 {
 		err = os.NewSyscallError(name, t.errno)
@@ -94,7 +94,7 @@ func (t *transfer) do(b []byte, name string, rawOp func(func(uintptr) bool) erro
 }
 
 // Read implements net.Conn.
-func (d *direct) Read(b []byte) (int, error) { return d.in.readFrom(b, d.raw) }
+func (d *directConn) Read(b []byte) (int, error) { return d.in.readFrom(b, d.raw) }
 
 // readFrom reads into b, and blocks until data is available.
 func (t *transfer) readFrom(b []byte, from syscall.RawConn) (int, error) {
@@ -116,7 +116,7 @@ func Reader(f *os.File) (io.Reader, error) {
 		return nil, err
 	}
 	r := &reader{raw: raw}
-	r.in.try = r.in.read
+	r.in.trySyscall = r.in.read
 	return r, nil
 }
 
@@ -129,4 +129,4 @@ type reader struct {
 func (r *reader) Read(b []byte) (int, error) { return r.in.readFrom(b, r.raw) }
 
 // Write implements net.Conn.
-func (d *direct) Write(b []byte) (int, error) { return d.out.do(b, "write", d.raw.Write) }
+func (d *directConn) Write(b []byte) (int, error) { return d.out.do(b, "write", d.raw.Write) }

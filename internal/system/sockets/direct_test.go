@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// pair returns both ends of a connection over loopback.
-func pair(t *testing.T) (near, far net.Conn) {
+// newConnPair returns both ends of a connection over loopback.
+func newConnPair(t *testing.T) (near, far net.Conn) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()
@@ -32,7 +32,7 @@ func pair(t *testing.T) (near, far net.Conn) {
 
 // Data that exceeds the socket buffers arrives intact, in both directions at once.
 func TestLargeTransfers(t *testing.T) {
-	near, far := pair(t)
+	near, far := newConnPair(t)
 	data := make([]byte, 16<<20)
 	for i := range data {
 		data[i] = byte(i * 7 >> 3)
@@ -56,7 +56,7 @@ func TestLargeTransfers(t *testing.T) {
 }
 
 func TestEmptyTransfersDeadlinesAndPeerClose(t *testing.T) {
-	near, far := pair(t)
+	near, far := newConnPair(t)
 	n, err := near.Read(nil)
 	require.Zero(t, n)
 	require.NoError(t, err)
@@ -86,7 +86,7 @@ func TestEmptyTransfersDeadlinesAndPeerClose(t *testing.T) {
 
 // Close interrupts a blocked read.
 func TestCloseWhileReading(t *testing.T) {
-	near, _ := pair(t)
+	near, _ := newConnPair(t)
 	read := make(chan error, 1)
 	go func() {
 		_, err := near.Read(make([]byte, 1))

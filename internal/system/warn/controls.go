@@ -7,8 +7,8 @@ import (
 	"unicode"
 )
 
-// WithoutControls removes the control characters other than newline and tab, with which the text of another machine
-// could overwrite a terminal's output.
+// WithoutControls removes all control characters except newline and tab. Text from another machine could otherwise use
+// them to overwrite a terminal's output.
 func WithoutControls(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && r != '\n' && r != '\t' {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package warn lets a command show the warnings of the libraries that it calls. The command passes a context from To;
-// with any other context, the libraries print nothing.
+// Package warn lets a command show the warnings of the libraries that it calls. The command creates a context with [To]
+// and passes it to the libraries. With any other context, the libraries print nothing.
 package warn
 
 import (
@@ -15,14 +15,14 @@ import (
 type sinkKey struct{}
 
 type sink struct {
-	mu      sync.Mutex
-	out     io.Writer
-	printed map[string]time.Time // by format
+	mu            sync.Mutex
+	out           io.Writer
+	lastPrintedAt map[string]time.Time // keyed by the warning's format string
 }
 
 // To returns a context whose warnings are written to out.
 func To(ctx context.Context, out io.Writer) context.Context {
-	return context.WithValue(ctx, sinkKey{}, &sink{out: out, printed: map[string]time.Time{}})
+	return context.WithValue(ctx, sinkKey{}, &sink{out: out, lastPrintedAt: map[string]time.Time{}})
 }
 
 // Printf prints a warning, at most once a minute for each format. The format must be a constant.
@@ -33,8 +33,8 @@ func Printf(ctx context.Context, format string, args ...any) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if time.Since(s.printed[format]) >= time.Minute {
-		s.printed[format] = time.Now()
+	if time.Since(s.lastPrintedAt[format]) >= time.Minute {
+		s.lastPrintedAt[format] = time.Now()
 		fmt.Fprintln(s.out, "warning:", WithoutControls(fmt.Sprintf(format, args...)))
 	}
 }

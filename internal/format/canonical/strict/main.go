@@ -18,9 +18,9 @@ import (
 )
 
 var (
-	decoder   = regexp.MustCompile(`(?ms)^func \(z \*(\w+)\) UnmarshalMsg\(.*?^}$`)
-	reads     = regexp.MustCompile(`\bmsgp\.(Read(?:Uint64|Uint32|Uint8|Int32|ArrayHeader|Exact)Bytes|ReadBytesHeader)\b`)
-	msgpReads = regexp.MustCompile(`\bmsgp\.(?:Read\w*|Skip)\b`)
+	decoderPattern   = regexp.MustCompile(`(?ms)^func \(z \*(\w+)\) UnmarshalMsg\(.*?^}$`)
+	replaceableReads = regexp.MustCompile(`\bmsgp\.(Read(?:Uint64|Uint32|Uint8|Int32|ArrayHeader|Exact)Bytes|ReadBytesHeader)\b`)
+	msgpReads        = regexp.MustCompile(`\bmsgp\.(?:Read\w*|Skip)\b`)
 	// singleFormReads matches the msgp readers that accept only one encoding.
 	singleFormReads = regexp.MustCompile(`^msgp\.Read(?:Bool|Nil)Bytes$`)
 )
@@ -45,20 +45,21 @@ func rewrite(path string) error {
 	if err != nil {
 		return err
 	}
-	data, err = strict(data, source)
+	data, err = makeDecodersStrict(data, source)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	return os.WriteFile(path, data, 0o644)
 }
 
-// strict rewrites the decoders in data. It skips types that are encoded as maps, because a map has several encodings.
-func strict(data []byte, source *ast.File) ([]byte, error) {
+// makeDecodersStrict rewrites the decoders in data. It skips types that are encoded as maps, because a map has several
+// encodings.
+func makeDecodersStrict(data []byte, source *ast.File) ([]byte, error) {
 	var types []string
 	lax := map[string]bool{}
-	data = decoder.ReplaceAllFunc(data, func(f []byte) []byte {
-		name := decoder.FindSubmatch(f)[1]
-		rewritten := reads.ReplaceAll(f, []byte("canonical.$1"))
+	data = decoderPattern.ReplaceAllFunc(data, func(f []byte) []byte {
+		name := decoderPattern.FindSubmatch(f)[1]
+		rewritten := replaceableReads.ReplaceAll(f, []byte("canonical.$1"))
 		for _, read := range msgpReads.FindAll(rewritten, -1) {
 			if !singleFormReads.Match(read) {
 				lax[string(name)] = true
@@ -81,7 +82,8 @@ func strict(data []byte, source *ast.File) ([]byte, error) {
 	return format.Source(data)
 }
 
-// addContainers adds the types of a file that contain one of the given types, directly or indirectly.
+// addContainers extends the set types with every type in source that contains a type of the set, directly or
+// indirectly.
 func addContainers(types map[string]bool, source *ast.File) {
 	for before := 0; before < len(types); {
 		before = len(types)
