@@ -11,30 +11,32 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// SlowPrimary is the published attack on Aardvark. prefix is the prefix of Aardvark's option names in a protocol that
-// embeds Aardvark. The attacker computes the required throughput from the proposals that it sees while it is active, so
-// an attacker that starts late (option after) has no data on earlier views.
+// SlowPrimary returns the published attack on Aardvark. If another protocol embeds Aardvark, the parameter prefix is
+// the prefix of Aardvark's option names there.
+//
+// The attacker computes the required throughput from the proposals that it sees while it is active. If the option
+// "after" delays the attack, the attacker therefore has no data on earlier views.
 func SlowPrimary(prefix string) protocols.Attack {
 	return adversary.Own("slow-primary", "as Aardvark's primary, delays proposals to stay just above the required throughput and just within the heartbeat timeout",
 		[]protocols.Option{{Name: "margin", Kind: protocols.OptionInt, Default: 20, Min: 0, Max: 1000, Doc: "margin above the required throughput, in thousandths"}},
 		Messages, func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
-			return &slowPrimary{margin: o.Int("margin"), maxPause: minHeartbeat(c.Options, prefix) * 3 / 4, expected: newThroughputMonitor(c, prefix)}
+			return &slowPrimary{margin: o.Int("margin"), maxPause: minHeartbeat(c.Options, prefix) * 3 / 4, throughput: newThroughputMonitor(c, prefix)}
 		})
 }
 
-// slowPrimary is the behaviour of slow-primary.
+// slowPrimary implements the attack "slow-primary", in which a primary delays its proposals.
 type slowPrimary struct {
 	adversary.Honest
-	margin   int
-	maxPause time.Duration     // the longest pause that safely avoids the heartbeat timeout
-	expected throughputMonitor // mirrors the backups' monitor, counting proposals as decisions
+	margin     int
+	maxPause   time.Duration     // the longest pause that safely avoids the heartbeat timeout
+	throughput throughputMonitor // mirrors the backups' monitor, counting proposals as decisions
 
-	view, seq uint64     // of the last proposal
-	held      []proposal // oldest first; the pipeline bounds them
-	timer     bool
+	view, seq     uint64         // the view and sequence number of the last proposal
+	heldProposals []heldProposal // oldest first; limited by the pipeline depth
+	timerRunning  bool
 }
 
-type proposal struct {
+type heldProposal struct {
 	env protocols.Env
 	to  protocols.Group
 	m   *pbft.PrePrepare
@@ -43,8 +45,8 @@ type proposal struct {
 // isNew tracks view changes, and reports whether a proposal is later than all previous proposals.
 func (s *slowPrimary) isNew(m *pbft.PrePrepare) bool {
 	if m.View > s.view {
-		s.view, s.seq, s.held = m.View, 0, nil
-		s.expected.nextView()
+		s.view, s.seq, s.heldProposals = m.View, 0, nil
+		s.throughput.startNextView()
 	}
 	if m.View < s.view || m.Seq <= s.seq {
 		return false
@@ -56,7 +58,7 @@ func (s *slowPrimary) isNew(m *pbft.PrePrepare) bool {
 // Receive implements adversary.Behaviour.
 func (s *slowPrimary) Receive(a *adversary.Actor, _ *protocols.Envelope, m protocols.WireMessage) {
 	if p, ok := m.(*pbft.PrePrepare); ok && s.isNew(p) {
-		s.expected.decided(a.Now(), p.Seq, len(p.Requests))
+		s.throughput.recordDecision(a.Now(), p.Seq, len(p.Requests))
 	}
 }
 
@@ -65,9 +67,10 @@ func (s *slowPrimary) Send(a *adversary.Actor, e protocols.Env, to protocols.Gro
 	p, proposes := m.(*pbft.PrePrepare)
 	switch {
 	case proposes && s.isNew(p):
-		s.held = append(s.held, proposal{e, slices.Clone(to), p})
-		s.release(a)
-	case proposes && len(s.held) > 0 && p.Seq >= s.held[0].m.Seq: // drop retransmissions of held proposals
+		s.heldProposals = append(s.heldProposals, heldProposal{e, slices.Clone(to), p})
+		s.sendDueProposals(a)
+	case proposes && len(s.heldProposals) > 0 && p.Seq >= s.heldProposals[0].m.Seq:
+		// drop retransmissions of held proposals
 	default:
 		a.Pass(e, to, m)
 	}
@@ -75,21 +78,21 @@ func (s *slowPrimary) Send(a *adversary.Actor, e protocols.Env, to protocols.Gro
 
 // Timeout implements adversary.Behaviour.
 func (s *slowPrimary) Timeout(a *adversary.Actor, _ uint64) {
-	s.timer = false
-	s.release(a)
+	s.timerRunning = false
+	s.sendDueProposals(a)
 }
 
-// release sends the proposals that cannot wait any longer.
-func (s *slowPrimary) release(a *adversary.Actor) {
-	for e := &s.expected; len(s.held) > 0 && !s.timer; s.held = s.held[1:] {
-		p := s.held[0]
-		due := min(e.last.Add(s.maxPause), e.since.Add(e.required.thousandths(1000+s.margin).durationOf(e.requests+uint64(len(p.m.Requests)))))
+// sendDueProposals sends the proposals that cannot wait any longer.
+func (s *slowPrimary) sendDueProposals(a *adversary.Actor) {
+	for e := &s.throughput; len(s.heldProposals) > 0 && !s.timerRunning; s.heldProposals = s.heldProposals[1:] {
+		p := s.heldProposals[0]
+		due := min(e.lastDecisionAt.Add(s.maxPause), e.measuringSince.Add(e.requiredRate.scaleByPermille(1000+s.margin).durationOf(e.requests+uint64(len(p.m.Requests)))))
 		if wait := due.Sub(a.Now()); wait > 0 && e.slots > 0 {
-			s.timer = true
+			s.timerRunning = true
 			a.SetTimer(wait, 0)
 			return
 		}
 		a.Pass(p.env, p.to, p.m)
-		e.decided(a.Now(), p.m.Seq, len(p.m.Requests))
+		e.recordDecision(a.Now(), p.m.Seq, len(p.m.Requests))
 	}
 }

@@ -4,7 +4,7 @@ package aardvark
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Notes of the EventSuspect that a replica emits when one of its monitors suspects the primary.
+// Values of the Note field in an EventSuspect. Each names the reason why a monitor suspects the primary.
 const (
 	NotePause  = "no heartbeat"
 	NoteSlow   = "below the required throughput"
@@ -14,13 +14,13 @@ const (
 // complain asks the other replicas to leave the current view. Every call resends COMPLAINT, since the message may be
 // lost.
 func (o *Orderer) complain(note string) {
-	if !o.complained() {
+	if !o.hasComplained() {
 		o.env.Emit(protocols.Event{Kind: protocols.EventSuspect, View: o.view, Peer: o.Primary(), Note: note})
 	}
 	o.sendComplaint()
 }
 
-func (o *Orderer) complained() bool { return o.wantedViews[o.self] > o.view }
+func (o *Orderer) hasComplained() bool { return o.wantedViews[o.self] > o.view }
 
 func (o *Orderer) sendComplaint() {
 	o.env.Multicast(o.replicas, &Complaint{Next: o.view + 1})
@@ -32,9 +32,10 @@ func (o *Orderer) onComplaint(from protocols.NodeID, next uint64) {
 	o.wantedViews[from], o.newComplaints = max(o.wantedViews[from], next), true
 }
 
-// tally counts the complaints. With f+1, at least one is from a correct replica, so this replica complains too. With
-// 2f+1 it leaves the view: all correct replicas then receive f+1 complaints, so no replica leaves alone.
-func (o *Orderer) tally() {
+// countComplaints acts on the number of complaints about the current view. Among f+1 complaints at least one is from a
+// correct replica, so this replica complains too. At 2f+1 complaints this replica leaves the view. All correct replicas
+// then receive f+1 complaints and follow, so no replica leaves alone.
+func (o *Orderer) countComplaints() {
 	o.newComplaints = false
 	count := 0
 	for _, next := range o.wantedViews {
@@ -42,7 +43,7 @@ func (o *Orderer) tally() {
 			count++
 		}
 	}
-	if count >= o.weak && !o.complained() {
+	if count >= o.weak && !o.hasComplained() {
 		o.sendComplaint()
 		count++
 	}

@@ -11,12 +11,12 @@
 //
 // # The paper's steps
 //
-//	signed REQUEST             NewClient, Orderer.Submit, shell.Ready
+//	signed REQUEST             NewClient, Orderer.Submit, monitoringShell.Ready
 //	PRE-PREPARE to REPLY       pbft.Orderer, smr.Replica
 //	heartbeat                  Orderer.onTick, heartbeat
-//	required throughput        shell.Deliver, throughputMonitor
-//	fairness                   Orderer.onTick, onForward, shell.Deliver, fairnessMonitor
-//	vote for a view change     Orderer.complain, tally
+//	required throughput        monitoringShell.Deliver, throughputMonitor
+//	fairness                   Orderer.onTick, onForward, monitoringShell.Deliver, fairnessMonitor
+//	vote for a view change     Orderer.complain, countComplaints
 //
 // The constants (90 %, 1 % per checkpoint, 5 s) are those that Aublin, Ben Mokhtar and Quéma report in "RBFT",
 // ICDCS 2013. The attack slow-primary is also from that paper.

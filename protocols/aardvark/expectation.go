@@ -13,25 +13,25 @@ import (
 // rate is a throughput in requests per 1,000 s. This unit makes an integer precise enough for light loads.
 type rate uint64
 
-// maxRate exceeds any real throughput, and is small enough that rate.thousandths does not overflow.
+// maxRate exceeds any real throughput, and is small enough that rate.scaleByPermille does not overflow.
 const maxRate rate = 1 << 50
 
 const kilosecond = uint64(1000 * time.Second)
 
 // rateOf returns the rate of the given number of requests in the time d, which must be positive.
 func rateOf(requests uint64, d time.Duration) rate {
-	return rate(scale(requests, kilosecond, uint64(d), uint64(maxRate)))
+	return rate(mulDivCapped(requests, kilosecond, uint64(d), uint64(maxRate)))
 }
 
 // durationOf returns how long the given number of requests take at this rate, capped at one day.
 func (r rate) durationOf(requests uint64) time.Duration {
-	return time.Duration(scale(requests, kilosecond, uint64(r), uint64(24*time.Hour)))
+	return time.Duration(mulDivCapped(requests, kilosecond, uint64(r), uint64(24*time.Hour)))
 }
 
-func (r rate) thousandths(n int) rate { return min(r*rate(n)/1000, maxRate) }
+func (r rate) scaleByPermille(n int) rate { return min(r*rate(n)/1000, maxRate) }
 
-// scale returns a*b/c, capped at limit.
-func scale(a, b, c, limit uint64) uint64 {
+// mulDivCapped returns a*b/c, capped at limit.
+func mulDivCapped(a, b, c, limit uint64) uint64 {
 	hi, lo := bits.Mul64(a, b)
 	if hi >= c {
 		return limit
@@ -42,73 +42,73 @@ func scale(a, b, c, limit uint64) uint64 {
 
 // throughputMonitor measures the primary's throughput and compares it with the required throughput.
 type throughputMonitor struct {
-	share, rise int // options required and rise, in thousandths
-	grace       time.Duration
-	interval    uint64 // slots between checkpoints
-	views       int    // the maximum length of past
+	requiredPermille, risePermille int // the options "required" and "rise"
+	grace                          time.Duration
+	checkpointInterval             uint64 // slots between checkpoints
+	maxPastViews                   int    // the maximum length of pastRates
 
-	past     []rate // the throughput of the last measured views, oldest first
-	required rate   // 0 means no requirement
+	pastRates    []rate // the throughput of the last measured views, oldest first
+	requiredRate rate   // 0 means no requirement
 
 	// Measurements of the current view, since its first decision.
-	slots, requests uint64
-	since, last     protocols.Time
-	reached         rate
-	measured        bool
+	slots, requests                uint64
+	measuringSince, lastDecisionAt protocols.Time
+	measuredRate                   rate
+	hasMeasurement                 bool
 }
 
 // newThroughputMonitor reads the options. Their names have a prefix if another protocol embeds Aardvark.
 func newThroughputMonitor(c *protocols.Config, prefix string) throughputMonitor {
 	o := c.Options
 	return throughputMonitor{
-		share: o.Int(prefix + "required"), rise: o.Int(prefix + "rise"), grace: o.Duration(prefix + "grace"),
-		interval: uint64(o.Int(prefix + "checkpoint")), views: c.N,
+		requiredPermille: o.Int(prefix + "required"), risePermille: o.Int(prefix + "rise"), grace: o.Duration(prefix + "grace"),
+		checkpointInterval: uint64(o.Int(prefix + "checkpoint")), maxPastViews: c.N,
 	}
 }
 
-// nextView records the throughput of the last view, and sets the required throughput for the next view.
-func (e *throughputMonitor) nextView() {
-	if e.measured {
-		if len(e.past) == e.views {
-			e.past = slices.Delete(e.past, 0, 1)
+// startNextView records the throughput of the last view, and sets the required throughput for the next view.
+func (e *throughputMonitor) startNextView() {
+	if e.hasMeasurement {
+		if len(e.pastRates) == e.maxPastViews {
+			e.pastRates = slices.Delete(e.pastRates, 0, 1)
 		}
-		e.past = append(e.past, e.reached)
+		e.pastRates = append(e.pastRates, e.measuredRate)
 	}
-	if e.required = 0; len(e.past) > 0 {
-		e.required = slices.Max(e.past).thousandths(e.share)
+	if e.requiredRate = 0; len(e.pastRates) > 0 {
+		e.requiredRate = slices.Max(e.pastRates).scaleByPermille(e.requiredPermille)
 	}
 	e.restart()
 }
 
 // restart discards the measurements of this view.
-func (e *throughputMonitor) restart() { e.slots, e.requests, e.measured = 0, 0, false }
+func (e *throughputMonitor) restart() { e.slots, e.requests, e.hasMeasurement = 0, 0, false }
 
-// decided records a slot with the given number of new requests, and reports whether the primary has fallen below the
-// required throughput.
-func (e *throughputMonitor) decided(now protocols.Time, slot uint64, requests int) (missed bool) {
-	pause := now.Sub(e.last)
-	e.last = now
+// recordDecision records a slot with the given number of new requests, and reports whether the primary has fallen below
+// the required throughput.
+func (e *throughputMonitor) recordDecision(now protocols.Time, slot uint64, requests int) (missed bool) {
+	pause := now.Sub(e.lastDecisionAt)
+	e.lastDecisionAt = now
 	if e.slots++; e.slots == 1 {
-		e.since = now
+		e.measuringSince = now
 		return false
 	}
-	if pause > e.grace { // the cluster was idle, or another monitor would have fired by now
-		e.since = e.since.Add(pause)
+	if pause > e.grace { // exclude idle time; a real stall would have triggered another monitor
+		e.measuringSince = e.measuringSince.Add(pause)
 	}
 	e.requests += uint64(requests)
-	age := now.Sub(e.since)
-	if slot%e.interval != 0 || e.slots <= e.interval || age <= 0 {
+	age := now.Sub(e.measuringSince)
+	if slot%e.checkpointInterval != 0 || e.slots <= e.checkpointInterval || age <= 0 {
 		return false
 	}
-	e.reached, e.measured = rateOf(e.requests, age), true
+	e.measuredRate, e.hasMeasurement = rateOf(e.requests, age), true
 	switch {
-	case e.reached < e.required:
+	case e.measuredRate < e.requiredRate:
 		return true
 	case age < e.grace:
-	case e.required == 0:
-		e.required = e.reached.thousandths(e.share)
+	case e.requiredRate == 0:
+		e.requiredRate = e.measuredRate.scaleByPermille(e.requiredPermille)
 	default:
-		e.required = e.required.thousandths(1000 + e.rise)
+		e.requiredRate = e.requiredRate.scaleByPermille(1000 + e.risePermille)
 	}
 	return false
 }

@@ -4,47 +4,49 @@ package aardvark
 
 import "github.com/edgebft/edgebft/protocols"
 
-// fairnessMonitor watches the oldest request, which the primary may be ignoring. A correct primary proposes in order of
-// arrival, so at most one request of each other client precedes it.
+// fairnessMonitor watches the oldest pending request, to detect a primary that ignores it. A correct primary proposes
+// in order of arrival, so at most one request of each other client is ordered before the watched request.
 type fairnessMonitor struct {
-	key       protocols.RequestKey
-	watched   bool
-	overtaken bool // another client has been served twice meanwhile
-	forwarded bool
-	from      protocols.Time           // when the primary should have the forwarded copy
-	ahead     map[protocols.NodeID]int // per client: the requests that were ordered ahead of the watched request
+	key              protocols.RequestKey
+	watched          bool
+	overtaken        bool // another client has been served twice meanwhile
+	forwarded        bool
+	forwardArrivalAt protocols.Time // when the primary should have the forwarded copy
+	// per client: the requests that were ordered ahead of the watched request
+	overtakesByClient map[protocols.NodeID]int
 }
 
-// aheadMax bounds the number of clients that are tracked; further clients are ignored.
-const aheadMax = 1 << 16
+// maxTrackedClients bounds the number of clients that are tracked; further clients are ignored.
+const maxTrackedClients = 1 << 16
 
-func (s *fairnessMonitor) watches(k protocols.RequestKey) bool { return s.watched && s.key == k }
+func (s *fairnessMonitor) isWatching(k protocols.RequestKey) bool { return s.watched && s.key == k }
 
 func (s *fairnessMonitor) watch(k protocols.RequestKey) {
-	*s = fairnessMonitor{key: k, watched: true, ahead: make(map[protocols.NodeID]int)}
+	*s = fairnessMonitor{key: k, watched: true, overtakesByClient: make(map[protocols.NodeID]int)}
 }
 
-// forward records that the request was sent to the primary. Only requests ordered after its arrival count against the
-// primary.
-func (s *fairnessMonitor) forward(arrival protocols.Time) {
-	s.forwarded, s.from = true, arrival
-	clear(s.ahead)
+// recordForward records that the watched request was sent to the primary. Only requests that are ordered after the
+// given arrival time count as evidence of unfairness.
+func (s *fairnessMonitor) recordForward(arrival protocols.Time) {
+	s.forwarded, s.forwardArrivalAt = true, arrival
+	clear(s.overtakesByClient)
 }
 
-// ordered records a newly ordered request, and returns how often its client has overtaken the forwarded request.
-func (s *fairnessMonitor) ordered(k protocols.RequestKey, now protocols.Time) int {
+// recordOrdered records that request k was ordered. It returns how many requests of k's client have overtaken the
+// watched request since that was forwarded, or 0 if it was not forwarded.
+func (s *fairnessMonitor) recordOrdered(k protocols.RequestKey, now protocols.Time) int {
 	if s.watched && k.Client == s.key.Client { // the client was served, or has abandoned the request
 		*s = fairnessMonitor{}
 	}
-	if !s.watched || now < s.from {
+	if !s.watched || now < s.forwardArrivalAt {
 		return 0
 	}
-	if s.ahead[k.Client] > 0 || len(s.ahead) < aheadMax {
-		s.ahead[k.Client]++
+	if s.overtakesByClient[k.Client] > 0 || len(s.overtakesByClient) < maxTrackedClients {
+		s.overtakesByClient[k.Client]++
 	}
 	if !s.forwarded {
-		s.overtaken = s.overtaken || s.ahead[k.Client] > 1
+		s.overtaken = s.overtaken || s.overtakesByClient[k.Client] > 1
 		return 0
 	}
-	return s.ahead[k.Client]
+	return s.overtakesByClient[k.Client]
 }

@@ -13,42 +13,42 @@ import (
 )
 
 func TestRequiredThroughputFollowsTheLastNViews(t *testing.T) {
-	e := throughputMonitor{share: 900, rise: 10, grace: time.Hour, interval: 1, views: 4}
+	e := throughputMonitor{requiredPermille: 900, risePermille: 10, grace: time.Hour, checkpointInterval: 1, maxPastViews: 4}
 	for i, c := range []struct{ reached, required int }{{100, 90}, {10, 90}, {20, 90}, {10, 90}, {10, 18}, {200, 180}} {
-		e.decided(0, 1, 0)
-		e.decided(protocols.Time(time.Second), 2, c.reached)
-		e.nextView()
-		require.Equal(t, rate(1000*c.required), e.required, "after view %d", i)
+		e.recordDecision(0, 1, 0)
+		e.recordDecision(protocols.Time(time.Second), 2, c.reached)
+		e.startNextView()
+		require.Equal(t, rate(1000*c.required), e.requiredRate, "after view %d", i)
 	}
 }
 
 func TestALongPauseIsNotHeldAgainstThePrimary(t *testing.T) {
-	e := throughputMonitor{share: 900, grace: 5 * time.Second, interval: 1, required: 90_000}
+	e := throughputMonitor{requiredPermille: 900, grace: 5 * time.Second, checkpointInterval: 1, requiredRate: 90_000}
 	at := func(s int) protocols.Time { return protocols.Time(time.Duration(s) * time.Second) }
-	require.False(t, e.decided(at(0), 1, 1))
-	require.False(t, e.decided(at(1), 2, 100))
-	require.False(t, e.decided(at(3600), 3, 1))
-	require.True(t, e.decided(at(3601), 4, 1))
+	require.False(t, e.recordDecision(at(0), 1, 1))
+	require.False(t, e.recordDecision(at(1), 2, 100))
+	require.False(t, e.recordDecision(at(3600), 3, 1))
+	require.True(t, e.recordDecision(at(3601), 4, 1))
 }
 
 func TestHeartbeatTimeoutDoublesAndHalves(t *testing.T) {
 	h := heartbeat{minPeriod: 40 * ms, period: 40 * ms, maxPeriod: 160 * ms}
-	require.False(t, h.missed(h.last.Add(39*ms)))
+	require.False(t, h.checkExpired(h.lastBeatAt.Add(39*ms)))
 	for _, want := range []time.Duration{80 * ms, 160 * ms, 160 * ms} {
-		require.True(t, h.missed(h.last.Add(h.period)))
+		require.True(t, h.checkExpired(h.lastBeatAt.Add(h.period)))
 		require.Equal(t, want, h.period)
 	}
-	h.nextView(h.last, true)
+	h.startNextView(h.lastBeatAt, true)
 	require.Equal(t, 160*ms, h.period, "the view needed the long timeout")
-	h.nextView(h.last, false)
+	h.startNextView(h.lastBeatAt, false)
 	require.Equal(t, 160*ms, h.period, "the view was too short to measure")
 	for _, want := range []time.Duration{80 * ms, 40 * ms, 40 * ms} {
-		h.nextView(h.last, true)
+		h.startNextView(h.lastBeatAt, true)
 		require.Equal(t, want, h.period)
 	}
 }
 
-// stubHost is an Env and a shell that reports only timestamp 1 as executed.
+// stubHost is a fake Env and smr.Shell. It reports a request as executed only if its timestamp is 1.
 type stubHost struct {
 	protocols.Env
 	smr.Shell
@@ -63,7 +63,7 @@ func TestDuplicatesDoNotCountAsThroughput(t *testing.T) {
 	require.NoError(t, err)
 	o := NewOrderer(&protocols.Config{N: 4, F: 1, Options: set})
 	o.env = stubHost{}
-	s := shell{stubHost{}, o}
+	s := monitoringShell{stubHost{}, o}
 	s.Deliver(1, 0, protocols.Digest{}, nil)
 	s.Deliver(2, 0, protocols.Digest{}, []protocols.Request{{Timestamp: 1}, {Timestamp: 2}, {Timestamp: 2}})
 	require.EqualValues(t, 1, o.throughput.requests)

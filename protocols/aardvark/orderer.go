@@ -8,40 +8,42 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Orderer adds Aardvark's monitors to PBFT's orderer. It embeds that orderer, so that a shell finds all its optional
-// methods.
+// Orderer adds Aardvark's monitors to PBFT's orderer. It embeds PBFT's orderer in order to inherit the optional methods
+// that smr.Replica looks for.
 type Orderer struct {
 	*pbft.Orderer
 	self         protocols.NodeID
 	replicas     protocols.Group
 	weak, quorum int
-	overtake     int
+	maxOvertakes int
 
 	env   protocols.Env
 	shell smr.Shell
-	// While the log is being replayed or the state is missing, deliveries do not reflect the primary's behaviour.
+	// These flags suspend monitoring. While the log is being replayed or the state is missing, the timing of deliveries
+	// does not depend on the primary.
 	replaying, awaitingState bool
 
-	view       uint64       // the monitored view: the last view in which this replica took part
-	waiting    *smr.Pending // requests that have not been delivered yet
-	timer      protocols.TimerID
-	tickAt     protocols.Time // when the timer is due
-	throughput throughputMonitor
-	heart      heartbeat
-	fairness   fairnessMonitor
-	// distinct new requests of the last batch; a Byzantine primary may pad it with duplicates
-	fresh map[protocols.RequestKey]bool
+	view            uint64       // the monitored view: the last view in which this replica took part
+	waitingRequests *smr.Pending // requests that have not been delivered yet
+	timer           protocols.TimerID
+	tickAt          protocols.Time // when the timer is due
+	throughput      throughputMonitor
+	heartbeat       heartbeat
+	fairness        fairnessMonitor
+	// newRequests holds the distinct, not yet executed requests of the last batch. Only these count as throughput,
+	// because a Byzantine primary may pad a batch with duplicates.
+	newRequests map[protocols.RequestKey]bool
 
-	accepted, delivered uint64 // the last accepted and delivered slots in this view
+	acceptedSlot, deliveredSlot uint64 // the last accepted and delivered slots in this view
 
 	wantedViews   []uint64 // per replica: the highest view that it has asked for
-	newComplaints bool     // wantedViews may have changed since the last tally
+	newComplaints bool     // wantedViews may have changed since countComplaints last ran
 }
 
 const timerTick uint32 = 0x0F01
 
-// heartbeatTrips is the minimum heartbeat in measured round trips.
-const heartbeatTrips = 4
+// minHeartbeatRoundTrips is the minimum heartbeat in measured round trips.
+const minHeartbeatRoundTrips = 4
 
 // NewOrderer returns an orderer for a configuration with the options of this package.
 func NewOrderer(c *protocols.Config) *Orderer {
@@ -49,19 +51,19 @@ func NewOrderer(c *protocols.Config) *Orderer {
 	return &Orderer{
 		Orderer: pbft.NewOrderer(oc), self: c.Self, replicas: c.Replicas,
 		weak: protocols.WeakQuorum(c.F), quorum: protocols.Quorum(c.N, c.F),
-		overtake:    c.Options.Int("overtake"),
-		waiting:     smr.NewFairPending(oc.PendingMax, oc.PendingPerClient),
-		throughput:  newThroughputMonitor(c, ""),
-		heart:       heartbeat{minPeriod: least, period: least, maxPeriod: max(least, oc.MaxTimeout)},
-		fresh:       make(map[protocols.RequestKey]bool),
-		wantedViews: make([]uint64, c.N),
+		maxOvertakes:    c.Options.Int("overtake"),
+		waitingRequests: smr.NewFairPending(oc.PendingMax, oc.PendingPerClient),
+		throughput:      newThroughputMonitor(c, ""),
+		heartbeat:       heartbeat{minPeriod: least, period: least, maxPeriod: max(least, oc.MaxTimeout)},
+		newRequests:     make(map[protocols.RequestKey]bool),
+		wantedViews:     make([]uint64, c.N),
 	}
 }
 
 // Begin implements smr.Orderer.
 func (o *Orderer) Begin(s smr.Shell, slot uint64, digest protocols.Digest) {
 	o.shell = s
-	o.Orderer.Begin(shell{s, o}, slot, digest)
+	o.Orderer.Begin(monitoringShell{s, o}, slot, digest)
 }
 
 // AwaitState calls pbft.Orderer.AwaitState, and also suspends the monitors.
@@ -80,7 +82,7 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 
 // Jump implements smr.Orderer. It resets the monitors, which have not observed the skipped slots.
 func (o *Orderer) Jump(slot uint64, digest protocols.Digest) {
-	o.awaitingState, o.fairness, o.heart.last = false, fairnessMonitor{}, o.env.Now()
+	o.awaitingState, o.fairness, o.heartbeat.lastBeatAt = false, fairnessMonitor{}, o.env.Now()
 	o.throughput.restart()
 	o.Orderer.Jump(slot, digest)
 	o.updateMonitors()
@@ -91,10 +93,10 @@ func (o *Orderer) Submit(r *protocols.Request) {
 	if !r.Signed {
 		return
 	}
-	if o.oldest() == nil {
-		o.heart.last = o.env.Now()
+	if o.oldestRequest() == nil {
+		o.heartbeat.lastBeatAt = o.env.Now()
 	}
-	o.waiting.Add(r, o.env.Now())
+	o.waitingRequests.Add(r, o.env.Now())
 	o.Orderer.Submit(r)
 	o.updateMonitors()
 }
@@ -135,46 +137,46 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 // updateMonitors resets the monitors when PBFT enters a new view, and acts on complaints. It runs after PBFT's handler
 // has returned, because a view must not be left in the middle of a delivery.
 func (o *Orderer) updateMonitors() {
-	o.heart.floor = heartbeatTrips * o.RoundTrip()
-	if o.timer != 0 && o.tickAt.Sub(o.env.Now()) > o.heart.timeout()/4 { // the tick was set for a slower network
+	o.heartbeat.roundTripFloor = minHeartbeatRoundTrips * o.RoundTrip()
+	if o.timer != 0 && o.tickAt.Sub(o.env.Now()) > o.heartbeat.timeout()/4 { // the tick was set for a slower network
 		o.env.CancelTimer(o.timer)
 		o.timer = 0
 	}
 	if o.Active() && o.View() != o.view {
 		o.view, o.fairness, o.newComplaints = o.View(), fairnessMonitor{}, true
-		o.accepted = 0
-		o.heart.nextView(o.env.Now(), o.throughput.measured)
-		o.throughput.nextView()
+		o.acceptedSlot = 0
+		o.heartbeat.startNextView(o.env.Now(), o.throughput.hasMeasurement)
+		o.throughput.startNextView()
 		o.env.CancelTimer(o.timer)
 		o.timer = 0
 	}
-	if o.newComplaints && o.monitoring() {
-		o.tally()
+	if o.newComplaints && o.isMonitoring() {
+		o.countComplaints()
 	}
-	if o.timer == 0 && o.waiting.Len() > 0 && o.monitoringAsBackup() {
-		o.timer, o.tickAt = o.env.SetTimer(o.heart.timeout()/4, timerTick, 0), o.env.Now().Add(o.heart.timeout()/4)
+	if o.timer == 0 && o.waitingRequests.Len() > 0 && o.isMonitoringAsBackup() {
+		o.timer, o.tickAt = o.env.SetTimer(o.heartbeat.timeout()/4, timerTick, 0), o.env.Now().Add(o.heartbeat.timeout()/4)
 	}
 }
 
-// monitoring reports whether this replica takes part in the view that the monitors are set for.
-func (o *Orderer) monitoring() bool { return o.Active() && o.View() == o.view && !o.replaying }
+// isMonitoring reports whether this replica takes part in the view that the monitors are set for.
+func (o *Orderer) isMonitoring() bool { return o.Active() && o.View() == o.view && !o.replaying }
 
-// monitoringAsBackup reports whether this replica is a backup in the monitored view, and has the state that it needs to
-// determine which requests are pending.
-func (o *Orderer) monitoringAsBackup() bool {
-	return o.monitoring() && !o.awaitingState && o.Primary() != o.self
+// isMonitoringAsBackup reports whether this replica is a backup in the monitored view, and has the state that it needs
+// to determine which requests are pending.
+func (o *Orderer) isMonitoringAsBackup() bool {
+	return o.isMonitoring() && !o.awaitingState && o.Primary() != o.self
 }
 
-// oldest returns the longest-waiting request, or nil. It drops requests that are no longer pending, for example after a
-// state transfer.
-func (o *Orderer) oldest() *protocols.Request {
+// oldestRequest returns the longest-waiting request, or nil. It drops requests that are no longer pending, for example
+// after a state transfer.
+func (o *Orderer) oldestRequest() *protocols.Request {
 	for {
-		r := o.waiting.Oldest()
+		r := o.waitingRequests.Oldest()
 		if r == nil || !o.shell.Done(r.Key()) && (o.Primary() == o.self || o.Pending(r.Key()) != nil) {
 			return r
 		}
-		o.waiting.Remove(r.Key())
-		if o.fairness.watches(r.Key()) {
+		o.waitingRequests.Remove(r.Key())
+		if o.fairness.isWatching(r.Key()) {
 			o.fairness = fairnessMonitor{}
 		}
 	}
@@ -183,34 +185,35 @@ func (o *Orderer) oldest() *protocols.Request {
 // onTick checks the oldest request, four times per heartbeat timeout.
 func (o *Orderer) onTick() {
 	o.timer = 0
-	o.heart.noteLateTick(o.env.Now(), o.env.Now().Sub(o.tickAt))
-	if !o.monitoringAsBackup() || o.oldest() == nil {
+	o.heartbeat.noteLateTick(o.env.Now(), o.env.Now().Sub(o.tickAt))
+	if !o.isMonitoringAsBackup() || o.oldestRequest() == nil {
 		return
 	}
-	now, half := o.env.Now(), o.heart.timeout()/2
-	r, since := o.waiting.OldestAwaited()
-	if !o.fairness.watches(r.Key()) {
+	now, half := o.env.Now(), o.heartbeat.timeout()/2
+	r, since := o.waitingRequests.OldestAwaited()
+	if !o.fairness.isWatching(r.Key()) {
 		o.fairness.watch(r.Key())
 	}
 	if now.Sub(since) >= half && !o.fairness.forwarded && o.primaryLacksRequest(now) {
 		o.env.Send(o.Primary(), &Forward{Request: *r})
-		o.fairness.forward(now.Add(half))
+		o.fairness.recordForward(now.Add(half))
 	}
-	if o.heart.missed(now) {
+	if o.heartbeat.checkExpired(now) {
 		o.complain(NotePause)
 	}
 }
 
-// primaryLacksRequest reports whether the primary seems to lack the oldest request: it serves later requests, or it
-// pauses with no proposal in flight. A request that only waits in a long queue is not forwarded, since the copy would
-// lengthen that queue.
+// primaryLacksRequest reports whether the oldest request should be forwarded because the primary seems to lack it. The
+// signs are that the primary serves later requests, or pauses with no proposal in flight. A long wait alone is not
+// enough: the request may be in a long queue, which a forwarded copy would lengthen.
 func (o *Orderer) primaryLacksRequest(now protocols.Time) bool {
-	return o.fairness.overtaken || now.Sub(o.heart.last) >= o.heart.timeout()/2 && o.accepted <= o.delivered
+	return o.fairness.overtaken || now.Sub(o.heartbeat.lastBeatAt) >= o.heartbeat.timeout()/2 &&
+		o.acceptedSlot <= o.deliveredSlot
 }
 
 // Bounds implements protocols.Bounded.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(o.Orderer.Bounds(dst),
-		protocols.Bound{Quantity: "requests that the monitors wait for", Value: uint64(o.waiting.Len()), Max: uint64(o.waiting.Max())},
-		protocols.Bound{Quantity: "clients that got ahead of a request", Value: uint64(len(o.fairness.ahead)), Max: aheadMax})
+		protocols.Bound{Quantity: "requests that the monitors wait for", Value: uint64(o.waitingRequests.Len()), Max: uint64(o.waitingRequests.Max())},
+		protocols.Bound{Quantity: "clients that got ahead of a request", Value: uint64(len(o.fairness.overtakesByClient)), Max: maxTrackedClients})
 }

@@ -14,17 +14,19 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// The cluster orders a request in 3 ms, so each of 50 clients waits for several heartbeats.
+// Ordering one request takes 3 ms, so with 50 clients each request is queued for several heartbeat periods. The backups
+// must not forward requests because of that wait.
 func TestRequestsInALongQueueAreNotForwarded(t *testing.T) {
 	sent := make(map[protocols.Tag]int)
-	w := newWorld(t, cluster.Setup{Clients: 50, PerClient: 3, Options: options{"batch_max": 1, "pipeline": 1}, Taps: counting(sent)})
+	w := newWorld(t, cluster.Setup{Clients: 50, PerClient: 3, Options: options{"batch_max": 1, "pipeline": 1}, Taps: messageCountingHooks(sent)})
 	w.World.Finish(t, time.Second)
-	require.Greater(t, w.slowest(), 120*ms)
+	require.Greater(t, w.maxLatency(), 120*ms)
 	require.Zero(t, sent[TagForward])
 	require.Empty(t, w.suspicions)
 }
 
-// Checking the signatures of the burst takes each replica longer than a heartbeat.
+// A burst of requests causes no view change, even if verifying their signatures takes each replica longer than the
+// heartbeat timeout.
 func TestBurstCausesNoViewChange(t *testing.T) {
 	pi4, err := profile.Load("pi4")
 	require.NoError(t, err)

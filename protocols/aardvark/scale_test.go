@@ -9,6 +9,6 @@ import (
 )
 
 func TestScaleSaturatesAtTheFirstOverflow(t *testing.T) {
-	require.EqualValues(t, 9, scale(1<<63, 6, 3, 9))
-	require.EqualValues(t, 8, scale(4, 6, 3, 9))
+	require.EqualValues(t, 9, mulDivCapped(1<<63, 6, 3, 9))
+	require.EqualValues(t, 8, mulDivCapped(4, 6, 3, 9))
 }

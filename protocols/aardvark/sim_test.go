@@ -16,7 +16,7 @@ import (
 
 func TestCommonCaseThenSilence(t *testing.T) {
 	sent := make(map[protocols.Tag]int)
-	w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 10, Taps: counting(sent)})
+	w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 10, Taps: messageCountingHooks(sent)})
 	w.Run(t, time.Minute)
 	w.World.Finish(t, 0)
 	for _, s := range w.Samples {
@@ -27,7 +27,7 @@ func TestCommonCaseThenSilence(t *testing.T) {
 	}, sent)
 }
 
-// A PBFT client signs only its retransmissions.
+// Aardvark orders only signed requests. The test uses a PBFT client, which signs a request only when retransmitting it.
 func TestRequestsMustBeSigned(t *testing.T) {
 	for name, c := range map[string]struct {
 		pbftPrimary bool // the primary runs plain PBFT
@@ -37,7 +37,7 @@ func TestRequestsMustBeSigned(t *testing.T) {
 			e, sent := Protocol(), make(map[protocols.Tag]int)
 			e.Options = append(e.Options, protocols.Option{Name: "ask_all", Kind: protocols.OptionBool})
 			e.NewClient = pbft.Protocol().NewClient
-			w := newWorld(t, cluster.Setup{Entry: e, Clients: 1, PerClient: 1, Taps: counting(sent), Replica: func(cfg *protocols.Config) []protocols.Node {
+			w := newWorld(t, cluster.Setup{Entry: e, Clients: 1, PerClient: 1, Taps: messageCountingHooks(sent), Replica: func(cfg *protocols.Config) []protocols.Node {
 				if c.pbftPrimary && cfg.Self == 0 {
 					return pbft.Protocol().NewReplica(cfg)
 				}
@@ -56,8 +56,8 @@ func TestHeartbeatReplacesASilentPrimary(t *testing.T) {
 	require.NoError(t, w.Sim.Crash(0))
 	w.World.Finish(t, time.Minute)
 	require.Equal(t, map[string]int{NotePause: 3}, w.suspicions)
-	require.Len(t, w.entered, 1)
-	require.Less(t, w.slowest(), 70*ms, "PBFT's own timer takes a second")
+	require.Len(t, w.viewEntryTimes, 1)
+	require.Less(t, w.maxLatency(), 70*ms, "PBFT's own timer takes a second")
 }
 
 func TestHeartbeatAdaptsToAWideArea(t *testing.T) {
@@ -65,7 +65,7 @@ func TestHeartbeatAdaptsToAWideArea(t *testing.T) {
 	far.Paths[0][0].Floor = int64(100 * ms)
 	w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 50, Topology: far})
 	w.World.Finish(t, time.Minute)
-	require.Less(t, w.entered[len(w.entered)-1], 3*time.Second, "view changes stop early in a run of more than 25 s")
+	require.Less(t, w.viewEntryTimes[len(w.viewEntryTimes)-1], 3*time.Second, "view changes stop early in a run of more than 25 s")
 	last := w.Samples[len(w.Samples)-1]
 	require.Equal(t, 500*ms, last.Finished.Sub(last.Sent))
 }
@@ -79,13 +79,13 @@ func TestClientThatSkipsThePrimaryCausesNoViewChange(t *testing.T) {
 	})}})
 	w.World.Finish(t, time.Minute)
 	require.Empty(t, w.suspicions)
-	require.Less(t, w.slowest(), 40*ms)
+	require.Less(t, w.maxLatency(), 40*ms)
 }
 
 func TestAnUnfairPrimaryIsReplaced(t *testing.T) {
 	// The backups cannot distinguish a primary that ignores the first client from a primary that never receives its
 	// requests.
-	w := newWorld(t, cluster.Setup{Plan: []cluster.Shift{{Ops: 1}, {Ops: 100}}, Taps: everywhere(func(env protocols.Env, to protocols.NodeID, m wire) wire {
+	w := newWorld(t, cluster.Setup{Plan: []cluster.Shift{{Ops: 1}, {Ops: 100}}, Taps: hookAllNodes(func(env protocols.Env, to protocols.NodeID, m wire) wire {
 		if to == 0 && (env.Self().IsClient() || m.Tag() == TagForward) {
 			return nil
 		}
@@ -93,8 +93,8 @@ func TestAnUnfairPrimaryIsReplaced(t *testing.T) {
 	})})
 	w.World.Finish(t, time.Minute)
 	require.Equal(t, map[string]int{NoteUnfair: 3}, w.suspicions)
-	require.Len(t, w.entered, 1)
-	require.Less(t, w.slowest(), 80*ms)
+	require.Len(t, w.viewEntryTimes, 1)
+	require.Less(t, w.maxLatency(), 80*ms)
 }
 
 // shortViews holds options with which a view lasts about half a second.
@@ -104,20 +104,21 @@ func TestRequiredThroughputRisesUntilTheViewChanges(t *testing.T) {
 	w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 400, Options: shortViews})
 	w.World.Finish(t, time.Minute)
 	require.Equal(t, map[string]int{NoteSlow: 4 * 2}, w.suspicions)
-	require.Len(t, w.entered, 2)
-	// The grace period, plus 11 steps of 1 % from 90 % to above 100 %, at one checkpoint per 40 ms.
-	require.InDelta(t, 300*ms+11*40*ms, w.entered[1]-w.entered[0], float64(60*ms))
+	require.Len(t, w.viewEntryTimes, 2)
+	// A view lasts for the grace period plus 11 checkpoint intervals of 40 ms. The required throughput rises by 1 % per
+	// checkpoint, so it takes 11 checkpoints to get from 90 % to above 100 %.
+	require.InDelta(t, 300*ms+11*40*ms, w.viewEntryTimes[1]-w.viewEntryTimes[0], float64(60*ms))
 }
 
 func TestSlowPrimary(t *testing.T) {
 	// measureView1 returns the duration of view 1, and its throughput in requests per second.
 	measureView1 := func(assumed options) (time.Duration, float64) {
-		w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 350, Options: shortViews, Liars: attacker(t, 1, assumed)})
+		w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 350, Options: shortViews, Liars: slowPrimaryAt(t, 1, assumed)})
 		w.World.Finish(t, time.Minute)
 		require.Zero(t, w.suspicions[NotePause])
-		n, d := 0, w.entered[1]-w.entered[0]
+		n, d := 0, w.viewEntryTimes[1]-w.viewEntryTimes[0]
 		for _, s := range w.Samples {
-			if at := time.Duration(s.Finished); at > w.entered[0] && at <= w.entered[1] {
+			if at := time.Duration(s.Finished); at > w.viewEntryTimes[0] && at <= w.viewEntryTimes[1] {
 				n++
 			}
 		}
@@ -145,11 +146,11 @@ func TestComplaints(t *testing.T) {
 			return Protocol().NewReplica(c)
 		}})
 		w.Run(t, 12*ms)
-		require.Len(t, w.entered, views, "%d complain", impatient)
+		require.Len(t, w.viewEntryTimes, views, "%d complain", impatient)
 		w.World.Finish(t, time.Minute)
 		if impatient == 1 {
 			require.Equal(t, 1, w.suspicions[NotePause])
-			require.Empty(t, w.entered)
+			require.Empty(t, w.viewEntryTimes)
 			require.EqualValues(t, 20, w.Nodes[3][0].(*smr.Replica).Executor().Executed())
 		}
 	}

@@ -24,8 +24,8 @@ type (
 // world is a cluster that counts its replicas' suspicions, and records when replica 2 entered each view.
 type world struct {
 	*cluster.World
-	suspicions map[string]int
-	entered    []time.Duration // views 1, 2, ...
+	suspicions     map[string]int
+	viewEntryTimes []time.Duration // when replica 2 entered views 1, 2, ...
 }
 
 func newWorld(t *testing.T, s cluster.Setup) *world {
@@ -43,35 +43,35 @@ func (w *world) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.
 	case ev.Kind == protocols.EventSuspect:
 		w.suspicions[ev.Note]++
 	case ev.Kind == protocols.EventNewView && node == 2 && ev.View > 0:
-		w.entered = append(w.entered, time.Duration(at))
+		w.viewEntryTimes = append(w.viewEntryTimes, time.Duration(at))
 	}
 }
 
 func (*world) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// slowest is the longest latency.
-func (w *world) slowest() (d time.Duration) {
+// maxLatency is the longest latency.
+func (w *world) maxLatency() (d time.Duration) {
 	for _, s := range w.Samples {
 		d = max(d, s.Finished.Sub(s.Sent))
 	}
 	return d
 }
 
-// everywhere puts a hook around four replicas and the first client.
-func everywhere(h cluster.Hook) actors {
+// hookAllNodes puts a hook around four replicas and the first client.
+func hookAllNodes(h cluster.Hook) actors {
 	return actors{0: h, 1: h, 2: h, 3: h, protocols.FirstClient: h}
 }
 
-// counting counts the messages of each type.
-func counting(sent map[protocols.Tag]int) actors {
-	return everywhere(func(_ protocols.Env, _ protocols.NodeID, m wire) wire {
+// messageCountingHooks returns hooks that count all sent messages, by tag, in the given map.
+func messageCountingHooks(sent map[protocols.Tag]int) actors {
+	return hookAllNodes(func(_ protocols.Env, _ protocols.NodeID, m wire) wire {
 		sent[m.Tag()]++
 		return m
 	})
 }
 
-// attacker makes a replica a slow primary that assumes the given protocol options.
-func attacker(t *testing.T, id protocols.NodeID, assumed options) actors {
+// slowPrimaryAt makes a replica a slow primary that assumes the given protocol options.
+func slowPrimaryAt(t *testing.T, id protocols.NodeID, assumed options) actors {
 	a := SlowPrimary("")
 	own, err := protocols.ResolveOptions(a.Options, nil)
 	require.NoError(t, err)

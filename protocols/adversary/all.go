@@ -37,15 +37,15 @@ func All(table *protocols.MessageTable) []protocols.Attack {
 	for i := range list {
 		a := list[i]
 		out[i] = protocols.Attack{
-			Name: a.name, Doc: a.doc, Options: append(a.options, windowOptions()...), Copies: copies[a.name],
+			Name: a.name, Doc: a.doc, Options: append(a.options, windowOptions()...), Copies: endpointsByAttack[a.name],
 			New: func(c *protocols.Config, o protocols.Options, peers protocols.Group) protocols.Adversary {
 				if table == nil {
 					panic("adversary: " + a.name + " needs the message table of the protocol; call All with it")
 				}
-				return &shell{
+				return &attackAdapter{
 					cfg: c, table: table, peers: peers,
 					after: o.Duration("after"), until: o.Duration("until"),
-					make: a.make(c, o), lanes: make(map[int]*lane),
+					newAttacker: a.make(c, o), lanes: make(map[int]*lane),
 				}
 			},
 		}
@@ -53,8 +53,8 @@ func All(table *protocols.MessageTable) []protocols.Attack {
 	return out
 }
 
-// copies holds the number of endpoints for each attack that needs more than one.
-var copies = map[string]int{"twins": 2}
+// endpointsByAttack holds the number of endpoints for each attack that needs more than one.
+var endpointsByAttack = map[string]int{"twins": 2}
 
-// hour bounds options that are durations.
+// hour is the maximum value of a duration option, in nanoseconds.
 const hour = int64(time.Hour)

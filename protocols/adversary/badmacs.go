@@ -6,9 +6,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// badMACs sends messages that some receivers must reject. It corrupts their entries in the node's own authenticators
-// inside the message, so that a client's request verifies at only some replicas. It also corrupts the seals, if the
-// host supports that.
+// badMACs is an attack that makes its victims reject the node's messages. In each authenticator that the node puts
+// inside a message, it corrupts the victims' MACs. A client's request then verifies at only some replicas. If the host
+// supports it, the attack also corrupts the seal, which authenticates the message as a whole.
 type badMACs struct {
 	honest
 	victims victims
@@ -20,7 +20,7 @@ func newBadMACs(c *protocols.Config, o protocols.Options) func() attacker {
 }
 
 func (a badMACs) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	bad := func(id protocols.NodeID) bool { return l.outsider(id) && a.victims.has(id) }
+	bad := func(id protocols.NodeID) bool { return l.isOutsider(id) && a.victims.has(id) }
 	mt := l.table.Lookup(m.Tag())
 	if mt != nil && mt.Parts != nil {
 		if c := copyOf(mt, m); c != nil && l.reauthenticate(e, mt, c, bad) {
@@ -29,7 +29,7 @@ func (a badMACs) send(l *lane, e protocols.Env, to protocols.Group, m protocols.
 	}
 	t, ok := e.(protocols.Tamper)
 	if !ok || mt == nil || mt.Seal == protocols.SealNone {
-		pass(e, to, m)
+		sendUnchanged(e, to, m)
 		return
 	}
 	t.MulticastBad(to, m, bad)

@@ -6,14 +6,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// byzzFuzz makes c process faults over r rounds. A round is a distinct
-// (view, sequence, phase) of the messages that the node sends, numbered in the
-// order in which it first sends one, per path.
+// byzzFuzz injects faultCount message mutations (ByzzFuzz's "process faults") into the first roundCount rounds. A round
+// is a distinct combination of path, view, sequence number and phase. Rounds are numbered in the order in which the
+// node first sends a message in them.
 type byzzFuzz struct {
 	honest
-	c, r   int
-	faults []processFault
-	rounds map[roundKey]int // at most r
+	faultCount, roundCount int
+	faults                 []processFault
+	rounds                 map[roundKey]int // the number of each round; at most roundCount entries
 }
 
 type roundKey struct {
@@ -23,10 +23,10 @@ type roundKey struct {
 
 // processFault is one injected fault: a mutation that is sent to some receivers in one round.
 type processFault struct {
-	round    int
-	replicas []bool
-	clients  bool
-	pick     uint64
+	round          int
+	replicas       []bool
+	clients        bool
+	mutationChoice uint64
 }
 
 func byzzfuzzOptions() []protocols.Option {
@@ -38,23 +38,23 @@ func byzzfuzzOptions() []protocols.Option {
 
 func newByzzFuzz(_ *protocols.Config, o protocols.Options) func() attacker {
 	c, r := o.Int("c"), o.Int("r")
-	return func() attacker { return &byzzFuzz{c: c, r: r, rounds: make(map[roundKey]int)} }
+	return func() attacker { return &byzzFuzz{faultCount: c, roundCount: r, rounds: make(map[roundKey]int)} }
 }
 
 // start draws all faults in advance, independently of the run.
 func (a *byzzFuzz) start(l *lane) {
-	for range a.c {
-		f := processFault{round: l.rand().IntN(a.r), pick: l.rand().Uint64(), replicas: make([]bool, l.cfg.N)}
+	for range a.faultCount {
+		f := processFault{round: l.rand().IntN(a.roundCount), mutationChoice: l.rand().Uint64(), replicas: make([]bool, l.cfg.N)}
 		some := false
 		for i := range f.replicas {
-			f.replicas[i] = l.outsider(protocols.NodeID(i)) && l.rand().Uint64()&1 == 0
+			f.replicas[i] = l.isOutsider(protocols.NodeID(i)) && l.rand().Uint64()&1 == 0
 			some = some || f.replicas[i]
 		}
 		f.clients = l.rand().Uint64()&1 == 0
 		if !some { // the set of recipients is never empty
 			f.clients = true
 			if i := l.rand().IntN(max(l.cfg.N, 1)); i < len(f.replicas) {
-				f.replicas[i] = l.outsider(protocols.NodeID(i))
+				f.replicas[i] = l.isOutsider(protocols.NodeID(i))
 			}
 		}
 		a.faults = append(a.faults, f)
@@ -64,14 +64,14 @@ func (a *byzzFuzz) start(l *lane) {
 func (a *byzzFuzz) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	mt := l.table.Lookup(m.Tag())
 	if mt == nil || mt.Round == nil {
-		pass(e, to, m)
+		sendUnchanged(e, to, m)
 		return
 	}
 	key := roundKey{e.Path(), mt.Round(m)}
 	round, ok := a.rounds[key]
 	if !ok {
-		if len(a.rounds) >= a.r { // later rounds have no faults
-			pass(e, to, m)
+		if len(a.rounds) >= a.roundCount { // later rounds have no faults
+			sendUnchanged(e, to, m)
 			return
 		}
 		round = len(a.rounds)
@@ -83,21 +83,21 @@ func (a *byzzFuzz) send(l *lane, e protocols.Env, to protocols.Group, m protocol
 		if f.round != round {
 			continue
 		}
-		hit, others := l.split(rest, f.hits)
+		hit, others := l.split(rest, f.targetsNode)
 		if len(hit) == 0 {
 			continue
 		}
-		c, ok := l.mutate(e, m, f.pick)
+		c, ok := l.mutate(e, m, f.mutationChoice)
 		if !ok {
 			continue
 		}
-		pass(e, hit, c)
+		sendUnchanged(e, hit, c)
 		rest = others
 	}
-	pass(e, rest, m)
+	sendUnchanged(e, rest, m)
 }
 
-func (f *processFault) hits(id protocols.NodeID) bool {
+func (f *processFault) targetsNode(id protocols.NodeID) bool {
 	if id.IsReplica() {
 		return int(id) < len(f.replicas) && f.replicas[id]
 	}

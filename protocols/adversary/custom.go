@@ -27,15 +27,15 @@ type Behaviour interface {
 	Timeout(a *Actor, arg uint64)
 }
 
-// Own returns a protocol-specific attack. begin is called for each lane in each incarnation of the node. The options
-// after and until are added.
+// Own builds a protocol-specific attack from a [Behaviour]. It calls the function begin to create a Behaviour for each
+// lane whenever the node starts. It adds the options "after" and "until" to the given options.
 func Own(name, doc string, options []protocols.Option, table func() *protocols.MessageTable, begin func(c *protocols.Config, o protocols.Options) Behaviour) protocols.Attack {
 	return protocols.Attack{
 		Name: name, Doc: doc, Options: append(options, windowOptions()...),
 		New: func(c *protocols.Config, o protocols.Options, peers protocols.Group) protocols.Adversary {
-			return &shell{
+			return &attackAdapter{
 				cfg: c, table: table(), peers: peers, after: o.Duration("after"), until: o.Duration("until"),
-				make: func() attacker { return &customAttacker{Behaviour: begin(c, o)} }, lanes: make(map[int]*lane),
+				newAttacker: func() attacker { return &customAttacker{Behaviour: begin(c, o)} }, lanes: make(map[int]*lane),
 			}
 		},
 	}
@@ -53,7 +53,8 @@ func (a *Actor) Self() protocols.NodeID { return a.l.self() }
 // Config returns the node's configuration.
 func (a *Actor) Config() *protocols.Config { return a.l.cfg }
 
-// Env returns the node's undecorated Env at a path, or nil if the path is not in use.
+// Env returns the node's Env for the protocol instance at the given path, or nil if that path is not in use. Messages
+// sent through this Env bypass the attack.
 func (a *Actor) Env(path string) protocols.Env { return a.l.envs[path] }
 
 // Now is the node's time.
@@ -65,16 +66,18 @@ func (a *Actor) Rand() *rand.Rand { return a.l.rand() }
 // Chance returns true with probability permille/1,000.
 func (a *Actor) Chance(permille int) bool { return a.l.chance(permille) }
 
-// Outsider reports whether a node may be attacked: it does not collude.
-func (a *Actor) Outsider(id protocols.NodeID) bool { return a.l.outsider(id) }
+// Outsider reports whether a node is outside the group of colluding nodes, and so may be attacked.
+func (a *Actor) Outsider(id protocols.NodeID) bool { return a.l.isOutsider(id) }
 
-// Split divides receivers; the node itself is in neither part.
+// Split partitions the receivers by the result of the function chosen. The attacking node is left out of both groups.
 func (a *Actor) Split(to protocols.Group, chosen func(protocols.NodeID) bool) (yes, no protocols.Group) {
 	return a.l.split(to, chosen)
 }
 
 // Pass sends a message as it is, from the given Env.
-func (a *Actor) Pass(e protocols.Env, to protocols.Group, m protocols.WireMessage) { pass(e, to, m) }
+func (a *Actor) Pass(e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	sendUnchanged(e, to, m)
+}
 
 // SetTimer schedules a call of Behaviour.Timeout after d.
 func (a *Actor) SetTimer(d time.Duration, arg uint64) { a.l.setTimer(d, arg) }
@@ -87,7 +90,7 @@ func (Honest) Start(*Actor) {}
 
 // Send implements Behaviour.
 func (Honest) Send(_ *Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	pass(e, to, m)
+	sendUnchanged(e, to, m)
 }
 
 // Receive implements Behaviour.

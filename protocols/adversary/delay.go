@@ -11,14 +11,14 @@ import (
 // maxHeld bounds the messages that a delaying node holds.
 const maxHeld = 4096
 
-// delay holds messages back.
-type delay struct {
+// delayAttack holds messages back.
+type delayAttack struct {
 	honest
-	by      time.Duration
-	class   string
-	victims victims
-	next    uint64
-	held    map[uint64]heldMessage
+	duration      time.Duration
+	class         string
+	victims       victims
+	nextMessageID uint64
+	held          map[uint64]heldMessage
 }
 
 type heldMessage struct {
@@ -37,27 +37,27 @@ func delayOptions() []protocols.Option {
 func newDelay(c *protocols.Config, o protocols.Options) func() attacker {
 	by, class, v := o.Duration("by"), o.Choice("class"), victimsOf(c, o)
 	return func() attacker {
-		return &delay{by: by, class: class, victims: v, held: make(map[uint64]heldMessage)}
+		return &delayAttack{duration: by, class: class, victims: v, held: make(map[uint64]heldMessage)}
 	}
 }
 
-func (a *delay) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (a *delayAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	if !l.inClass(a.class, m) || len(a.held) >= maxHeld {
-		pass(e, to, m)
+		sendUnchanged(e, to, m)
 		return
 	}
-	late, soon := l.split(to, func(id protocols.NodeID) bool { return l.outsider(id) && a.victims.has(id) })
-	pass(e, soon, m)
+	late, soon := l.split(to, func(id protocols.NodeID) bool { return l.isOutsider(id) && a.victims.has(id) })
+	sendUnchanged(e, soon, m)
 	if len(late) > 0 {
-		a.next++
-		a.held[a.next] = heldMessage{env: e, to: late, m: m}
-		l.setTimer(a.by, a.next)
+		a.nextMessageID++
+		a.held[a.nextMessageID] = heldMessage{env: e, to: late, m: m}
+		l.setTimer(a.duration, a.nextMessageID)
 	}
 }
 
-func (a *delay) timeout(_ *lane, arg uint64) {
+func (a *delayAttack) timeout(_ *lane, arg uint64) {
 	if h, ok := a.held[arg]; ok {
 		delete(a.held, arg)
-		pass(h.env, h.to, h.m)
+		sendUnchanged(h.env, h.to, h.m)
 	}
 }

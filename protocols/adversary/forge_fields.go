@@ -15,9 +15,9 @@ import (
 
 // Forgeable reports whether the attack "forge" can reach all content of a message type. It cannot change maps,
 // interfaces, or structs that have only unexported fields.
-func Forgeable(mt *protocols.MessageType) bool { return reachable(reflect.TypeOf(mt.New()), nil) }
+func Forgeable(mt *protocols.MessageType) bool { return isForgeableType(reflect.TypeOf(mt.New()), nil) }
 
-func reachable(t reflect.Type, outer []reflect.Type) bool {
+func isForgeableType(t reflect.Type, outer []reflect.Type) bool {
 	if slices.Contains(outer, t) {
 		return true
 	}
@@ -25,12 +25,12 @@ func reachable(t reflect.Type, outer []reflect.Type) bool {
 	case reflect.Map, reflect.Interface:
 		return false
 	case reflect.Pointer, reflect.Slice, reflect.Array:
-		return reachable(t.Elem(), outer)
+		return isForgeableType(t.Elem(), outer)
 	case reflect.Struct:
 		exported := t.NumField() == 0
 		for i := range t.NumField() {
 			if f := t.Field(i); f.IsExported() || f.Anonymous {
-				if exported = true; !reachable(f.Type, outer) {
+				if exported = true; !isForgeableType(f.Type, outer) {
 					return false
 				}
 			}
@@ -46,8 +46,9 @@ type field struct {
 	parent reflect.Value
 }
 
-// fields returns the values in a message, at any depth, for which keep is true. Byte strings are not split.
-func fields(m protocols.WireMessage, keep func(field) bool) (found []field) {
+// findFields returns the values in a message, at any depth, that the function keep accepts. A byte string counts as one
+// value.
+func findFields(m protocols.WireMessage, keep func(field) bool) (found []field) {
 	var walk func(f field)
 	walk = func(f field) {
 		if f.CanSet() && f.parent.IsValid() && keep(f) {
@@ -76,34 +77,35 @@ func isBytes(v reflect.Value) bool {
 	return (v.Kind() == reflect.Slice || v.Kind() == reflect.Array) && v.Type().Elem().Kind() == reflect.Uint8
 }
 
-func is[T any](f field) bool { return f.Type() == reflect.TypeFor[T]() }
+func hasType[T any](f field) bool { return f.Type() == reflect.TypeFor[T]() }
 
-// replaceAuthor replaces the author of a message: the first field that holds its id, outside lists of ids.
+// replaceAuthor changes the author of a message. It overwrites the first field that holds the author's ID, ignoring
+// lists of IDs.
 func replaceAuthor(m protocols.WireMessage, author, to protocols.NodeID) {
-	if found := fields(m, func(f field) bool {
-		return is[protocols.NodeID](f) && f.Int() == int64(author) && f.parent.Kind() == reflect.Struct
+	if found := findFields(m, func(f field) bool {
+		return hasType[protocols.NodeID](f) && f.Int() == int64(author) && f.parent.Kind() == reflect.Struct
 	}); len(found) > 0 {
 		found[0].SetInt(int64(to))
 	}
 }
 
-// editor changes the fields of a message.
-type editor struct {
+// fieldEditor changes the fields of a message.
+type fieldEditor struct {
 	*rand.Rand
 	hasher   protocols.Hasher
-	n        int                   // replicas
+	n        int                   // the number of replicas
 	donor    protocols.WireMessage // the source of stale values
 	replaced []replacement
 }
 
 // apply makes one change of a kind, and reports whether the message has a suitable field.
-func (ed *editor) apply(kind string, m protocols.WireMessage) bool {
+func (ed *fieldEditor) apply(kind string, m protocols.WireMessage) bool {
 	some := func(change func(field), suitable func(field) bool) bool {
-		found := fields(m, suitable)
+		found := findFields(m, suitable)
 		if len(found) == 0 {
 			return false
 		}
-		f := pick(found, ed.Rand)
+		f := pickRandom(found, ed.Rand)
 		before := hashInput(f.Value)
 		if change(f); len(before) > 0 {
 			ed.replaced = append(ed.replaced, replacement{before, hashInput(f.Value)})
@@ -113,34 +115,36 @@ func (ed *editor) apply(kind string, m protocols.WireMessage) bool {
 	switch kind {
 	case forgeRequest:
 		if r, ok := m.(*protocols.Request); ok {
-			ed.request(r)
+			ed.changeRequest(r)
 			return true
 		}
-		return some(func(f field) { ed.request(f.Addr().Interface().(*protocols.Request)) }, is[protocols.Request])
+		return some(func(f field) { ed.changeRequest(f.Addr().Interface().(*protocols.Request)) }, hasType[protocols.Request])
 	case forgeEmpty, forgeShort, forgeRepeat:
-		return some(func(f field) { ed.list(kind, f) }, func(f field) bool { return entries(f.Value) > 0 })
+		return some(func(f field) { ed.changeList(kind, f) }, func(f field) bool { return entryCount(f.Value) > 0 })
 	case forgeStale:
 		donors := make(map[reflect.Type][]reflect.Value)
-		for _, d := range fields(ed.donor, func(f field) bool { return !isScalar(f) }) {
+		for _, d := range findFields(ed.donor, func(f field) bool { return !isScalar(f) }) {
 			donors[d.Type()] = append(donors[d.Type()], d.Value)
 		}
 		if ed.IntN(4) == 0 { // one more entry, even in a list that correct replicas leave empty
 			return some(func(f field) {
-				f.Set(reflect.Append(f.Value, pick(append(donors[f.Type().Elem()], reflect.Zero(f.Type().Elem())), ed.Rand)))
+				f.Set(reflect.Append(f.Value, pickRandom(append(donors[f.Type().Elem()], reflect.Zero(f.Type().Elem())), ed.Rand)))
 			}, func(f field) bool {
 				return f.Kind() == reflect.Slice && !isBytes(f.Value) && f.Type().Elem().Kind() != reflect.Pointer
 			})
 		}
-		return some(func(f field) { f.Set(pick(donors[f.Type()], ed.Rand)) }, func(f field) bool { return donors[f.Type()] != nil })
+		return some(func(f field) { f.Set(pickRandom(donors[f.Type()], ed.Rand)) }, func(f field) bool {
+			return donors[f.Type()] != nil
+		})
 	case forgeField:
-		return some(ed.scalar, func(f field) bool { return isScalar(f) || isBytes(f.Value) && f.Len() > 0 })
+		return some(ed.changeScalar, func(f field) bool { return isScalar(f) || isBytes(f.Value) && f.Len() > 0 })
 	}
 	return false
 }
 
 func isScalar(f field) bool { return f.CanInt() || f.CanUint() || f.Kind() == reflect.Bool }
 
-// hashInput returns the bytes by which a number or digest most likely enters a hash, or nil.
+// hashInput guesses how a number or digest is encoded when a protocol hashes it. It returns nil for other values.
 func hashInput(v reflect.Value) []byte {
 	switch {
 	case v.CanUint():
@@ -151,11 +155,11 @@ func hashInput(v reflect.Value) []byte {
 	return nil
 }
 
-func (ed *editor) request(r *protocols.Request) {
+func (ed *fieldEditor) changeRequest(r *protocols.Request) {
 	switch choice := ed.IntN(4); {
 	case choice == 0 || len(r.Ident) > 0:
 		r.Timestamp++
-	case choice == 1: // the identifier form has the digest of the body
+	case choice == 1: // replace the operation with the request's digest
 		d := r.Digest(ed.hasher)
 		r.Op, r.Ident = nil, d[:]
 	default:
@@ -166,14 +170,14 @@ func (ed *editor) request(r *protocols.Request) {
 	}
 }
 
-func (ed *editor) scalar(f field) {
+func (ed *fieldEditor) changeScalar(f field) {
 	switch {
-	case is[protocols.NodeID](f):
+	case hasType[protocols.NodeID](f):
 		f.SetInt(int64(ed.IntN(ed.n+2) - 1))
 	case f.CanInt():
-		f.SetInt(int64(ed.number(uint64(f.Int()))))
+		f.SetInt(int64(ed.forgeNumber(uint64(f.Int()))))
 	case f.CanUint():
-		f.SetUint(ed.number(f.Uint()))
+		f.SetUint(ed.forgeNumber(f.Uint()))
 	case f.Kind() == reflect.Bool:
 		f.SetBool(!f.Bool())
 	case ed.IntN(4) == 0:
@@ -185,13 +189,14 @@ func (ed *editor) scalar(f field) {
 	}
 }
 
-// number returns a replacement for x. It favours the next round, and the next round with the same leader.
-func (ed *editor) number(x uint64) uint64 {
-	return pick([]uint64{x + 1, x + 1, x + 1, x - 1, x - 1, x + 2, x + uint64(ed.n), 0, x + 1<<40, math.MaxUint64, math.MaxUint64 - 1<<ed.IntN(10)}, ed.Rand)
+// forgeNumber returns a random replacement for x. Since x is often a round number, the candidates include the next
+// round (x+1) and the next round with the same leader (x+n).
+func (ed *fieldEditor) forgeNumber(x uint64) uint64 {
+	return pickRandom([]uint64{x + 1, x + 1, x + 1, x - 1, x - 1, x + 2, x + uint64(ed.n), 0, x + 1<<40, math.MaxUint64, math.MaxUint64 - 1<<ed.IntN(10)}, ed.Rand)
 }
 
-// entries returns the length of a list. A byte string counts as a list of signatures if its length allows that.
-func entries(v reflect.Value) int {
+// entryCount returns the length of a list. A byte string counts as a list of signatures if its length allows that.
+func entryCount(v reflect.Value) int {
 	switch {
 	case v.Kind() != reflect.Slice:
 		return 0
@@ -203,17 +208,18 @@ func entries(v reflect.Value) int {
 	return 0
 }
 
-// list empties a list, removes an entry, or repeats one. It mostly does the same to the other lists of the struct that
-// have as many entries, and to a bitmap with as many bits, because certificates keep signers and signatures that way.
-func (ed *editor) list(kind string, f field) {
-	count, columns := entries(f.Value), []reflect.Value{f.Value}
+// changeList empties a list, removes an entry, or repeats an entry. Certificates store signers and signatures in
+// parallel lists or in a bitmap. The same change is therefore usually applied to sibling lists of equal length, and to
+// a sibling bitmap with one set bit per entry.
+func (ed *fieldEditor) changeList(kind string, f field) {
+	count, columns := entryCount(f.Value), []reflect.Value{f.Value}
 	if f.parent.Kind() == reflect.Struct && ed.IntN(8) > 0 {
 		columns = nil
 		for i := range f.parent.NumField() {
 			columns = append(columns, f.parent.Field(i))
 		}
 	}
-	var rows []int // the entries of the result
+	var rows []int // the indexes of the original entries that make up the result
 	for i := 0; i < count && kind != forgeEmpty; i++ {
 		rows = append(rows, i)
 	}
@@ -229,7 +235,7 @@ func (ed *editor) list(kind string, f field) {
 	for _, c := range columns {
 		switch {
 		case !c.CanSet():
-		case entries(c) == count:
+		case entryCount(c) == count:
 			width, out := c.Len()/count, reflect.MakeSlice(c.Type(), 0, 0)
 			for _, i := range rows {
 				out = reflect.AppendSlice(out, c.Slice(i*width, (i+1)*width))
@@ -241,7 +247,8 @@ func (ed *editor) list(kind string, f field) {
 	}
 }
 
-// keepBits clears the set bits whose rank is not in rows, if the bitmap has count of them.
+// keepBits numbers the set bits of a bitmap from 0, and clears each bit whose number is not listed in rows. It does
+// nothing unless the number of set bits equals the parameter count.
 func keepBits(bitmap []byte, count int, rows []int) {
 	var set []int
 	for i := range 8 * len(bitmap) {

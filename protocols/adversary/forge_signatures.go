@@ -10,21 +10,23 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Bounds of authNotes: the entries of each map, which is cleared when full, and the length of a hash input.
+// Limits of an authHistory. A map that reaches maxHistoryEntries is cleared. maxPreimageBytes limits the length of a
+// recorded hash input.
 const (
-	maxNotes    = 1024
-	maxPreimage = 512
+	maxHistoryEntries = 1024
+	maxPreimageBytes  = 512
 )
 
-// authNotes records what a node hashes, signs and verifies. The message table describes only the signatures that
-// admission verifies; these notes let a forger also renew those that handlers verify.
-type authNotes struct {
+// authHistory records what a node hashes, signs and verifies, so that a forger can sign a modified message again. The
+// message table is not enough for that: it describes the signatures that the host verifies on receipt, but not the
+// signatures that protocol handlers verify.
+type authHistory struct {
 	preimages  map[protocols.Digest][]byte
 	signatures map[string]signedDigest
 }
 
 type signedDigest struct {
-	signer protocols.NodeID // Nobody for the node itself
+	signer protocols.NodeID // protocols.Nobody if the node itself signed
 	tag    protocols.Tag
 	digest protocols.Digest
 }
@@ -32,17 +34,19 @@ type signedDigest struct {
 // replacement is the encoding of a field before and after a change.
 type replacement struct{ before, after []byte }
 
-func note[K comparable, V any](m *map[K]V, k K, v V) {
-	if *m == nil || len(*m) >= maxNotes {
+func putBounded[K comparable, V any](m *map[K]V, k K, v V) {
+	if *m == nil || len(*m) >= maxHistoryEntries {
 		*m = make(map[K]V)
 	}
 	(*m)[k] = v
 }
 
-// resign replaces the author's signatures in a changed message by the attacker's signatures over the changed content.
-// It guesses that content, so some results do not verify.
-func (n *authNotes) resign(a protocols.Auth, m protocols.WireMessage, author protocols.NodeID, changes []replacement, r *rand.Rand) {
-	for _, f := range fields(m, func(f field) bool { return isBytes(f.Value) && f.Len() == protocols.SignatureSize }) {
+// renewSignatures replaces the author's signatures in a changed message by the attacker's signatures over the changed
+// content. It guesses that content, so some results do not verify.
+func (n *authHistory) renewSignatures(
+	a protocols.Auth, m protocols.WireMessage, author protocols.NodeID, changes []replacement, r *rand.Rand,
+) {
+	for _, f := range findFields(m, func(f field) bool { return isBytes(f.Value) && f.Len() == protocols.SignatureSize }) {
 		s, ok := n.signatures[string(f.Bytes())]
 		if !ok || s.signer != author && s.signer != protocols.Nobody {
 			continue
@@ -54,9 +58,11 @@ func (n *authNotes) resign(a protocols.Auth, m protocols.WireMessage, author pro
 	}
 }
 
-// rehash returns what a digest becomes if one occurrence of a field changes in its input, or in the input of a digest
-// that is nested at most depth levels deep.
-func (n *authNotes) rehash(h protocols.Hasher, d protocols.Digest, c replacement, r *rand.Rand, depth int) protocols.Digest {
+// rehash recomputes digest d after a field has changed. It applies replacement c at one random matching position in d's
+// recorded hash input. It also searches the inputs of nested digests, down to the given depth.
+func (n *authHistory) rehash(
+	h protocols.Hasher, d protocols.Digest, c replacement, r *rand.Rand, depth int,
+) protocols.Digest {
 	if bytes.Equal(d[:], c.before) {
 		return protocols.Digest(c.after)
 	}
@@ -76,48 +82,49 @@ func (n *authNotes) rehash(h protocols.Hasher, d protocols.Digest, c replacement
 	if len(variants) == 0 {
 		return d
 	}
-	input = pick(variants, r)
+	input = pickRandom(variants, r)
 	d = h.Digest(input)
-	note(&n.preimages, d, input)
+	putBounded(&n.preimages, d, input)
 	return d
 }
 
-// watch returns an Auth that records its operations in n. It accepts every authenticator while credulous returns true.
-func (n *authNotes) watch(inner protocols.Auth, credulous func() bool) protocols.Auth {
-	w := watchedAuth{inner, n, credulous}
+// wrapAuth returns an Auth that records its operations in n. While the callback credulous returns true, the Auth
+// accepts every authenticator.
+func (n *authHistory) wrapAuth(inner protocols.Auth, credulous func() bool) protocols.Auth {
+	w := recordingAuth{inner, n, credulous}
 	if sums, ok := inner.(protocols.Aggregator); ok {
 		return struct {
-			watchedAuth
+			recordingAuth
 			protocols.Aggregator
 		}{w, sums}
 	}
 	return w
 }
 
-type watchedAuth struct {
+type recordingAuth struct {
 	protocols.Auth
-	notes     *authNotes
-	credulous func() bool
+	history         *authHistory
+	shouldAcceptAll func() bool
 }
 
-func (a watchedAuth) Digest(data []byte) protocols.Digest {
+func (a recordingAuth) Digest(data []byte) protocols.Digest {
 	d := a.Auth.Digest(data)
-	if len(data) <= maxPreimage && a.notes.preimages[d] == nil {
-		note(&a.notes.preimages, d, bytes.Clone(data))
+	if len(data) <= maxPreimageBytes && a.history.preimages[d] == nil {
+		putBounded(&a.history.preimages, d, bytes.Clone(data))
 	}
 	return d
 }
 
-func (a watchedAuth) Sign(t protocols.Tag, d protocols.Digest) []byte {
+func (a recordingAuth) Sign(t protocols.Tag, d protocols.Digest) []byte {
 	signature := a.Auth.Sign(t, d)
-	note(&a.notes.signatures, string(signature), signedDigest{protocols.Nobody, t, d})
+	putBounded(&a.history.signatures, string(signature), signedDigest{protocols.Nobody, t, d})
 	return signature
 }
 
-func (a watchedAuth) VerifyPart(p *protocols.Part, index, size int) bool {
+func (a recordingAuth) VerifyPart(p *protocols.Part, index, size int) bool {
 	valid := a.Auth.VerifyPart(p, index, size)
-	if _, known := a.notes.signatures[string(p.Proof)]; valid && !known && p.Kind == protocols.PartSignature {
-		note(&a.notes.signatures, string(p.Proof), signedDigest{p.Signer, p.Type, p.Digest})
+	if _, known := a.history.signatures[string(p.Proof)]; valid && !known && p.Kind == protocols.PartSignature {
+		putBounded(&a.history.signatures, string(p.Proof), signedDigest{p.Signer, p.Type, p.Digest})
 	}
-	return valid || a.credulous()
+	return valid || a.shouldAcceptAll()
 }

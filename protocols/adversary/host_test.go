@@ -15,16 +15,16 @@ import (
 
 // fakeHost runs one lane of one node under the test's control.
 type fakeHost struct {
-	now    protocols.Time
-	ring   *auth.Ring
-	self   protocols.NodeID
-	sent   []sent
-	timers []timer
-	next   protocols.TimerID
+	now         protocols.Time
+	ring        *auth.Ring
+	self        protocols.NodeID
+	sent        []sentMessage
+	timers      []timer
+	nextTimerID protocols.TimerID
 }
 
-// sent is one copy of a message.
-type sent struct {
+// sentMessage is one copy of a message.
+type sentMessage struct {
 	to   protocols.NodeID
 	path string
 	m    protocols.WireMessage
@@ -57,7 +57,7 @@ func (e *fakeEnv) Rand() *rand.Rand       { return e.rand }
 func (e *fakeEnv) Auth() protocols.Auth   { return e.auth }
 
 func (e *fakeEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
-	e.h.sent = append(e.h.sent, sent{to: to, path: e.path, m: m})
+	e.h.sent = append(e.h.sent, sentMessage{to: to, path: e.path, m: m})
 }
 
 func (e *fakeEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
@@ -67,7 +67,7 @@ func (e *fakeEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
 func (e *fakeEnv) MulticastBad(to protocols.Group, m protocols.WireMessage, bad func(protocols.NodeID) bool) {
 	for _, id := range to {
 		if id != e.h.self {
-			e.h.sent = append(e.h.sent, sent{to: id, path: e.path, m: m, bad: bad(id)})
+			e.h.sent = append(e.h.sent, sentMessage{to: id, path: e.path, m: m, bad: bad(id)})
 		}
 	}
 }
@@ -75,9 +75,9 @@ func (e *fakeEnv) MulticastBad(to protocols.Group, m protocols.WireMessage, bad 
 func (e *fakeEnv) Post(int, protocols.Message) {}
 
 func (e *fakeEnv) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
-	e.h.next++
-	e.h.timers = append(e.h.timers, timer{at: e.h.now.Add(d), t: protocols.Timer{ID: e.h.next, Path: e.path, Kind: kind, Arg: arg}})
-	return e.h.next
+	e.h.nextTimerID++
+	e.h.timers = append(e.h.timers, timer{at: e.h.now.Add(d), t: protocols.Timer{ID: e.h.nextTimerID, Path: e.path, Kind: kind, Arg: arg}})
+	return e.h.nextTimerID
 }
 
 func (e *fakeEnv) CancelTimer(protocols.TimerID)      {}
@@ -118,11 +118,11 @@ func (s *recordingNode) Timeout(t protocols.Timer) { s.timeouts = append(s.timeo
 
 // fixture is a decorated node on a fake host.
 type fixture struct {
-	t    require.TestingT
-	h    *fakeHost
-	node protocols.Node
-	in   *recordingNode
-	cfg  *protocols.Config
+	t     require.TestingT
+	h     *fakeHost
+	node  protocols.Node
+	inner *recordingNode
+	cfg   *protocols.Config
 }
 
 var table = protocols.NewMessageTable([]protocols.MessageType{protocols.RequestType(), protocols.ReplyType(), voteType()})
@@ -154,7 +154,7 @@ type vote struct{ protocols.Reply }
 
 func (*vote) Tag() protocols.Tag { return 0xF0A0 }
 
-func find(t require.TestingT, name string) protocols.Attack {
+func findAttack(t require.TestingT, name string) protocols.Attack {
 	for _, a := range All(table) {
 		if a.Name == name {
 			return a
@@ -164,21 +164,23 @@ func find(t require.TestingT, name string) protocols.Attack {
 	return protocols.Attack{}
 }
 
-func start(t require.TestingT, name string, self protocols.NodeID, set map[string]int64, peers ...protocols.NodeID) *fixture {
-	a := find(t, name)
+func startAttack(
+	t require.TestingT, name string, self protocols.NodeID, set map[string]int64, peers ...protocols.NodeID,
+) *fixture {
+	a := findAttack(t, name)
 	o, err := protocols.ResolveOptions(a.Options, set)
 	require.NoError(t, err)
-	b := &fixture{t: t, h: &fakeHost{ring: auth.NewModelled(1, 1), self: self, now: 1000}, in: new(recordingNode)}
+	b := &fixture{t: t, h: &fakeHost{ring: auth.NewModelled(1, 1), self: self, now: 1000}, inner: new(recordingNode)}
 	b.cfg = &protocols.Config{Cluster: 1, Self: self, N: 7, F: 2, Replicas: protocols.Replicas(7)}
 	adv := a.New(b.cfg, o, append(protocols.Group{self}, peers...))
 	e := adv.Env(0, b.h.env(""))
-	b.node = adv.Node(0, b.in)
+	b.node = adv.Node(0, b.inner)
 	b.node.Start(e, protocols.Boot{})
 	return b
 }
 
-// take returns what was sent since the last call.
-func (b *fixture) take() []sent {
+// takeSent returns what was sent since the last call.
+func (b *fixture) takeSent() []sentMessage {
 	s := b.h.sent
 	b.h.sent = nil
 	return s
@@ -217,8 +219,8 @@ func encode(t require.TestingT, m protocols.WireMessage) string {
 	return string(b)
 }
 
-// tally counts, for each receiver, the messages equal to m and the others.
-func tally(t *testing.T, s []sent, m protocols.WireMessage) (same, other map[protocols.NodeID]int) {
+// countByReceiver returns two counts per receiver: the messages that equal m, and the messages that differ from m.
+func countByReceiver(t *testing.T, s []sentMessage, m protocols.WireMessage) (same, other map[protocols.NodeID]int) {
 	same, other = map[protocols.NodeID]int{}, map[protocols.NodeID]int{}
 	for _, x := range s {
 		if encode(t, x.m) == encode(t, m) {

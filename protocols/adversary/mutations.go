@@ -45,8 +45,8 @@ func copyOf(mt *protocols.MessageType, m protocols.WireMessage) protocols.WireMe
 }
 
 // reauthenticate regenerates this node's authenticators inside m. It overwrites them in place, so m must be a private
-// deep copy. It invalidates the MACs of the nodes for which corrupt returns true, and reports whether it invalidated
-// any.
+// deep copy. The callback corrupt selects the receivers that get an invalid MAC. The result reports whether any MAC was
+// made invalid.
 func (l *lane) reauthenticate(e protocols.Env, mt *protocols.MessageType, m protocols.WireMessage, corrupt func(protocols.NodeID) bool) (corrupted bool) {
 	if mt.Parts == nil {
 		return false
@@ -72,8 +72,8 @@ func (l *lane) reauthenticate(e protocols.Env, mt *protocols.MessageType, m prot
 	return corrupted
 }
 
-// equivocate sends conflicting messages to different receivers.
-type equivocate struct {
+// equivocationAttack sends conflicting messages to different receivers.
+type equivocationAttack struct {
 	honest
 	rate, share int
 	class       string
@@ -88,33 +88,33 @@ func equivocateOptions() []protocols.Option {
 }
 
 func newEquivocate(_ *protocols.Config, o protocols.Options) func() attacker {
-	a := equivocate{rate: o.Int("rate"), share: o.Int("share"), class: o.Choice("class")}
+	a := equivocationAttack{rate: o.Int("rate"), share: o.Int("share"), class: o.Choice("class")}
 	return func() attacker { return a }
 }
 
-func (a equivocate) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (a equivocationAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	if !l.inClass(a.class, m) || !l.chance(a.rate) {
-		pass(e, to, m)
+		sendUnchanged(e, to, m)
 		return
 	}
-	deceived, others := l.split(to, func(id protocols.NodeID) bool { return l.outsider(id) && l.chance(a.share) })
-	pass(e, others, m)
+	deceived, others := l.split(to, func(id protocols.NodeID) bool { return l.isOutsider(id) && l.chance(a.share) })
+	sendUnchanged(e, others, m)
 	// Two mutated versions and the original are enough to split any quorum three ways.
 	for _, half := range []protocols.Group{deceived[:len(deceived)/2], deceived[len(deceived)/2:]} {
 		if len(half) == 0 {
 			continue
 		}
 		if c, ok := l.mutateRandomly(e, m); ok {
-			pass(e, half, c)
+			sendUnchanged(e, half, c)
 		} else {
-			pass(e, half, m)
+			sendUnchanged(e, half, m)
 		}
 	}
 }
 
-// doubleVote sends every receiver both the original and a mutated message. For the attack "mutate" it sends only the
-// mutated message.
-type doubleVote struct {
+// doubleVoteAttack sends every receiver both the original and a mutated message. For the attack "mutate" it sends only
+// the mutated message.
+type doubleVoteAttack struct {
 	honest
 	rate        int
 	class       string
@@ -122,35 +122,35 @@ type doubleVote struct {
 }
 
 func newDoubleVote(_ *protocols.Config, o protocols.Options) func() attacker {
-	a := doubleVote{rate: o.Int("rate"), class: o.Choice("class")}
+	a := doubleVoteAttack{rate: o.Int("rate"), class: o.Choice("class")}
 	return func() attacker { return a }
 }
 
 func newMutate(_ *protocols.Config, o protocols.Options) func() attacker {
-	a := doubleVote{rate: o.Int("rate"), class: o.Choice("class"), mutatedOnly: true}
+	a := doubleVoteAttack{rate: o.Int("rate"), class: o.Choice("class"), mutatedOnly: true}
 	return func() attacker { return a }
 }
 
-func (a doubleVote) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (a doubleVoteAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	if !l.inClass(a.class, m) || !l.chance(a.rate) {
-		pass(e, to, m)
+		sendUnchanged(e, to, m)
 		return
 	}
 	c, ok := l.mutateRandomly(e, m)
 	if !ok {
-		pass(e, to, m)
+		sendUnchanged(e, to, m)
 		return
 	}
-	outsiders, peers := l.split(to, l.outsider)
-	pass(e, peers, m)
+	outsiders, peers := l.split(to, l.isOutsider)
+	sendUnchanged(e, peers, m)
 	first, second := m, c
 	if !a.mutatedOnly && l.rand().Uint64()&1 == 0 {
 		first, second = c, m // receivers may accept only the version that arrives first
 	}
 	if !a.mutatedOnly {
-		pass(e, outsiders, first)
+		sendUnchanged(e, outsiders, first)
 	}
-	pass(e, outsiders, second)
+	sendUnchanged(e, outsiders, second)
 }
 
 // wrongReplies sends wrong replies to clients. The mutation depends only on the message, so that colluding replicas
@@ -166,8 +166,8 @@ func newWrongReplies(_ *protocols.Config, o protocols.Options) func() attacker {
 }
 
 func (a wrongReplies) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	clients, others := l.split(to, func(id protocols.NodeID) bool { return id.IsClient() && l.outsider(id) })
-	pass(e, others, m)
+	clients, others := l.split(to, func(id protocols.NodeID) bool { return id.IsClient() && l.isOutsider(id) })
+	sendUnchanged(e, others, m)
 	if len(clients) == 0 {
 		return
 	}
@@ -184,5 +184,5 @@ func (a wrongReplies) send(l *lane, e protocols.Env, to protocols.Group, m proto
 			m = c
 		}
 	}
-	pass(e, clients, m)
+	sendUnchanged(e, clients, m)
 }

@@ -27,7 +27,7 @@ func rateOption(permille int64, doc string) protocols.Option {
 	return protocols.Option{Name: "rate", Kind: protocols.OptionInt, Default: permille, Min: 0, Max: 1000, Doc: doc}
 }
 
-// classes are the choices of a class option; the first means all.
+// classes lists the traffic classes that an attack's class option can select.
 var classes = []string{"all", "client", "order", "bulk", "gossip"}
 
 func classOption(def int64) protocols.Option {
@@ -43,7 +43,7 @@ func (l *lane) inClass(choice string, m protocols.WireMessage) bool {
 	return mt != nil && mt.Class.String() == choice
 }
 
-// victims is a set of nodes.
+// victims is the set of nodes that an attack targets: a range of replicas and, optionally, the clients.
 type victims struct {
 	n, first, count int
 	clients         bool

@@ -15,19 +15,20 @@ const (
 	maxQuestionsKept = 256 // of each kind
 )
 
-// questions follows the protocol and also keeps asking the other replicas for data that it already has.
-type questions struct {
-	every time.Duration
-	limit int
-	kinds []questionKind
+// queryAttack follows the protocol and also keeps asking the other replicas for data that it already has.
+type queryAttack struct {
+	interval  time.Duration
+	sendsLeft int
+	kinds     []questionKind
 }
 
-// questionKind holds the queries that one message type yields at one index of MessageType.Questions.
+// questionKind stores queries of one kind. A kind is identified by the type of the source message and by the query's
+// index in the result of MessageType.Questions.
 type questionKind struct {
-	source protocols.Tag
-	index  int
-	latest storedMessage
-	memory messageRing
+	source        protocols.Tag
+	index         int
+	latest        storedMessage
+	recentQueries messageRing
 }
 
 func questionOptions() []protocols.Option {
@@ -42,22 +43,22 @@ func questionOptions() []protocols.Option {
 
 func newQuestions(_ *protocols.Config, o protocols.Options) func() attacker {
 	every, limit := o.Duration("every"), o.Int("limit")
-	return func() attacker { return &questions{every: every, limit: limit} }
+	return func() attacker { return &queryAttack{interval: every, sendsLeft: limit} }
 }
 
-func (a *questions) start(l *lane) { l.setTimer(max(a.every, l.after), 0) }
+func (a *queryAttack) start(l *lane) { l.setTimer(max(a.interval, l.after), 0) }
 
-func (a *questions) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	a.learn(l, e.Path(), m)
-	pass(e, to, m)
+func (a *queryAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	a.storeQueries(l, e.Path(), m)
+	sendUnchanged(e, to, m)
 }
 
-func (a *questions) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage) {
-	a.learn(l, e.Path, m)
+func (a *queryAttack) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage) {
+	a.storeQueries(l, e.Path, m)
 }
 
-// learn stores the queries that can be derived from a message.
-func (a *questions) learn(l *lane, path string, m protocols.WireMessage) {
+// storeQueries stores the queries that can be derived from a message.
+func (a *queryAttack) storeQueries(l *lane, path string, m protocols.WireMessage) {
 	mt := l.table.Lookup(m.Tag())
 	if mt == nil || mt.Questions == nil {
 		return
@@ -68,30 +69,30 @@ func (a *questions) learn(l *lane, path string, m protocols.WireMessage) {
 			if at = len(a.kinds); at == maxQuestionKinds {
 				return
 			}
-			a.kinds = append(a.kinds, questionKind{source: mt.Tag, index: i, memory: messageRing{bound: maxQuestionsKept}})
+			a.kinds = append(a.kinds, questionKind{source: mt.Tag, index: i, recentQueries: messageRing{capacity: maxQuestionsKept}})
 		}
 		k := &a.kinds[at]
 		if k.latest = (storedMessage{path, q.Message}); q.Outer {
 			k.latest.path = protocols.OuterPath(path)
 		}
-		k.memory.add(k.latest.path, q.Message)
+		k.recentQueries.add(k.latest.path, q.Message)
 	}
 }
 
 // timeout sends one query of each kind: with equal probability the latest or a random stored query.
-func (a *questions) timeout(l *lane, _ uint64) {
-	for i := 0; i < len(a.kinds) && l.active() && a.limit > 0; i++ {
+func (a *queryAttack) timeout(l *lane, _ uint64) {
+	for i := 0; i < len(a.kinds) && l.isActive() && a.sendsLeft > 0; i++ {
 		q := a.kinds[i].latest
 		if l.chance(500) {
-			q, _ = a.kinds[i].memory.random(l)
+			q, _ = a.kinds[i].recentQueries.randomMessage(l)
 		}
-		a.limit--
+		a.sendsLeft--
 		l.resend(q)
 	}
 	if len(a.kinds) == 0 {
-		a.limit-- // a lane without questions must not keep its timer running forever
+		a.sendsLeft-- // a lane without questions must not keep its timer running forever
 	}
-	if a.limit > 0 && (l.until == 0 || l.age() < l.until) {
-		l.setTimer(a.every, 0)
+	if a.sendsLeft > 0 && (l.until == 0 || l.age() < l.until) {
+		l.setTimer(a.interval, 0)
 	}
 }

@@ -10,8 +10,8 @@ import (
 
 // messageRing is a ring buffer of the most recent messages.
 type messageRing struct {
-	bound, next int
-	seen        []storedMessage
+	capacity, nextIndex int
+	seen                []storedMessage
 }
 
 type storedMessage struct {
@@ -20,15 +20,15 @@ type storedMessage struct {
 }
 
 func (r *messageRing) add(path string, m protocols.WireMessage) {
-	if len(r.seen) < r.bound {
+	if len(r.seen) < r.capacity {
 		r.seen = append(r.seen, storedMessage{path, m})
 		return
 	}
-	r.seen[r.next] = storedMessage{path, m}
-	r.next = (r.next + 1) % r.bound
+	r.seen[r.nextIndex] = storedMessage{path, m}
+	r.nextIndex = (r.nextIndex + 1) % r.capacity
 }
 
-func (r *messageRing) random(l *lane) (storedMessage, bool) {
+func (r *messageRing) randomMessage(l *lane) (storedMessage, bool) {
 	if len(r.seen) == 0 {
 		return storedMessage{}, false
 	}
@@ -38,17 +38,17 @@ func (r *messageRing) random(l *lane) (storedMessage, bool) {
 // resend sends a stored message to the replicas, on its original path.
 func (l *lane) resend(r storedMessage) {
 	if e := l.envs[r.path]; e != nil {
-		outsiders, _ := l.split(l.cfg.Replicas, l.outsider)
-		pass(e, outsiders, r.m)
+		outsiders, _ := l.split(l.cfg.Replicas, l.isOutsider)
+		sendUnchanged(e, outsiders, r.m)
 	}
 }
 
-// stale resends the node's own earlier messages.
-type stale struct {
+// staleAttack resends the node's own earlier messages.
+type staleAttack struct {
 	honest
-	rate    int
-	instead bool
-	memory  messageRing
+	rate             int
+	replacesOriginal bool
+	recentMessages   messageRing
 }
 
 func staleOptions() []protocols.Option {
@@ -60,51 +60,53 @@ func staleOptions() []protocols.Option {
 
 func newStale(_ *protocols.Config, o protocols.Options) func() attacker {
 	rate, instead := o.Int("rate"), o.Bool("instead")
-	return func() attacker { return &stale{rate: rate, instead: instead, memory: messageRing{bound: 64}} }
+	return func() attacker {
+		return &staleAttack{rate: rate, replacesOriginal: instead, recentMessages: messageRing{capacity: 64}}
+	}
 }
 
-func (a *stale) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	old, ok := a.memory.random(l)
-	a.memory.add(e.Path(), m)
+func (a *staleAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	old, ok := a.recentMessages.randomMessage(l)
+	a.recentMessages.add(e.Path(), m)
 	if !ok || !l.chance(a.rate) {
-		pass(e, to, m)
+		sendUnchanged(e, to, m)
 		return
 	}
-	outsiders, peers := l.split(to, l.outsider)
-	if !a.instead {
-		pass(e, outsiders, m)
+	outsiders, peers := l.split(to, l.isOutsider)
+	if !a.replacesOriginal {
+		sendUnchanged(e, outsiders, m)
 	}
-	pass(e, peers, m)
+	sendUnchanged(e, peers, m)
 	if e := l.envs[old.path]; e != nil {
-		pass(e, outsiders, old.m)
+		sendUnchanged(e, outsiders, old.m)
 	}
 }
 
-// replay resends messages received from other nodes.
-type replay struct {
+// replayAttack resends messages received from other nodes.
+type replayAttack struct {
 	honest
-	rate   int
-	memory messageRing
+	rate           int
+	recentMessages messageRing
 }
 
 func newReplay(_ *protocols.Config, o protocols.Options) func() attacker {
 	rate := o.Int("rate")
-	return func() attacker { return &replay{rate: rate, memory: messageRing{bound: 64}} }
+	return func() attacker { return &replayAttack{rate: rate, recentMessages: messageRing{capacity: 64}} }
 }
 
-func (a *replay) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage) {
-	old, ok := a.memory.random(l)
-	a.memory.add(e.Path, m)
+func (a *replayAttack) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage) {
+	old, ok := a.recentMessages.randomMessage(l)
+	a.recentMessages.add(e.Path, m)
 	if ok && l.chance(a.rate) {
 		l.resend(old)
 	}
 }
 
-// flood sends periodic bursts of recent messages.
-type flood struct {
-	every        time.Duration
-	burst, limit int
-	memory       messageRing
+// floodAttack sends periodic bursts of recent messages.
+type floodAttack struct {
+	interval         time.Duration
+	burst, sendsLeft int
+	recentMessages   messageRing
 }
 
 func floodOptions() []protocols.Option {
@@ -116,29 +118,29 @@ func floodOptions() []protocols.Option {
 }
 
 func newFlood(_ *protocols.Config, o protocols.Options) func() attacker {
-	a := flood{every: o.Duration("every"), burst: o.Int("burst"), limit: o.Int("limit"), memory: messageRing{bound: 16}}
+	a := floodAttack{interval: o.Duration("every"), burst: o.Int("burst"), sendsLeft: o.Int("limit"), recentMessages: messageRing{capacity: 16}}
 	return func() attacker { c := a; return &c }
 }
 
-func (a *flood) start(l *lane) { l.setTimer(max(a.every, l.after), 0) }
+func (a *floodAttack) start(l *lane) { l.setTimer(max(a.interval, l.after), 0) }
 
-func (a *flood) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	a.memory.add(e.Path(), m)
-	pass(e, to, m)
+func (a *floodAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	a.recentMessages.add(e.Path(), m)
+	sendUnchanged(e, to, m)
 }
 
-func (a *flood) receive(_ *lane, e *protocols.Envelope, m protocols.WireMessage) {
-	a.memory.add(e.Path, m)
+func (a *floodAttack) receive(_ *lane, e *protocols.Envelope, m protocols.WireMessage) {
+	a.recentMessages.add(e.Path, m)
 }
 
-func (a *flood) timeout(l *lane, _ uint64) {
+func (a *floodAttack) timeout(l *lane, _ uint64) {
 	for range a.burst {
-		if r, ok := a.memory.random(l); ok && l.active() && a.limit > 0 {
-			a.limit--
+		if r, ok := a.recentMessages.randomMessage(l); ok && l.isActive() && a.sendsLeft > 0 {
+			a.sendsLeft--
 			l.resend(r)
 		}
 	}
-	if a.limit > 0 && (l.until == 0 || l.age() < l.until) {
-		l.setTimer(a.every, 0)
+	if a.sendsLeft > 0 && (l.until == 0 || l.age() < l.until) {
+		l.setTimer(a.interval, 0)
 	}
 }

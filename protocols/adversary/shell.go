@@ -9,14 +9,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// timerLabel scopes the timers and randomness of an adversary.
+// timerLabel is the label of the sub-Env that gives an adversary its own timers and random numbers.
 const timerLabel = "adversary"
 
 // startPollInterval is the time by which an adversary's timer is postponed while the run has not started.
 const startPollInterval = 10 * time.Millisecond
 
-// attacker implements an attack for one incarnation of one lane. Its methods are called only inside handlers. Embed
-// honest for default implementations.
+// attacker implements an attack on one lane (event loop) of a node, until the node restarts. Its methods are called
+// only inside the lane's handlers. Embed the type honest for default implementations.
 type attacker interface {
 	// start is called before the node starts.
 	start(l *lane)
@@ -38,13 +38,13 @@ type honest struct{}
 
 func (honest) start(*lane) {}
 func (honest) send(_ *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	pass(e, to, m)
+	sendUnchanged(e, to, m)
 }
 func (honest) receive(*lane, *protocols.Envelope, protocols.WireMessage) {}
 func (honest) timeout(*lane, uint64)                                     {}
 
-// pass sends a message as it is.
-func pass(e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+// sendUnchanged sends a message as it is.
+func sendUnchanged(e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	switch len(to) {
 	case 0:
 	case 1:
@@ -54,76 +54,77 @@ func pass(e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	}
 }
 
-// shell is the protocols.Adversary around an attacker.
-type shell struct {
+// attackAdapter adapts an attacker to the interface protocols.Adversary.
+type attackAdapter struct {
 	cfg          *protocols.Config
 	table        *protocols.MessageTable
 	peers        protocols.Group
 	after, until time.Duration
-	make         func() attacker
+	newAttacker  func() attacker
 	lanes        map[int]*lane
 }
 
-var _ protocols.Adversary = (*shell)(nil)
+var _ protocols.Adversary = (*attackAdapter)(nil)
 
 // Env implements protocols.Adversary. Each call starts a new incarnation of the lane.
-func (s *shell) Env(index int, inner protocols.Env) protocols.Env {
-	l := &lane{shell: s, root: inner, act: s.make(), envs: map[string]protocols.Env{inner.Path(): inner}}
+func (s *attackAdapter) Env(index int, inner protocols.Env) protocols.Env {
+	l := &lane{attackAdapter: s, root: inner, attacker: s.newAttacker(), envs: map[string]protocols.Env{inner.Path(): inner}}
 	s.lanes[index] = l
 	return &env{Env: inner, lane: l}
 }
 
 // Node implements protocols.Adversary.
-func (s *shell) Node(index int, inner protocols.Node) protocols.Node {
+func (s *attackAdapter) Node(index int, inner protocols.Node) protocols.Node {
 	n := node{inner: inner, lane: s.lanes[index]}
 	if c, ok := inner.(protocols.Client); ok {
 		return &client{node: n, inner: c}
 	}
-	if f, ok := n.lane.act.(*forger); ok {
-		f.puppet = &puppet{node: inner}
-		n.inner = f.puppet
+	if f, ok := n.lane.attacker.(*forger); ok {
+		f.ownNode = &deceivableNode{node: inner}
+		n.inner = f.ownNode
 	}
 	return &n
 }
 
-// lane is one incarnation of one lane of the node.
+// lane holds the attack's state for one lane (event loop) of the node. It is replaced when the node restarts.
 type lane struct {
-	*shell
-	root  protocols.Env // undecorated
-	act   attacker
-	own   protocols.Env            // timers and randomness of the adversary
-	envs  map[string]protocols.Env // undecorated, by path
-	begin protocols.Time
+	*attackAdapter
+	root      protocols.Env // the host's Env, which bypasses the attack
+	attacker  attacker
+	ownEnv    protocols.Env            // timers and randomness of the adversary
+	envs      map[string]protocols.Env // the host's Env for each path
+	startedAt protocols.Time
 }
 
 func (l *lane) self() protocols.NodeID { return l.root.Self() }
 
-// private is the adversary's own Env.
-func (l *lane) private() protocols.Env {
-	if l.own == nil {
-		l.own = l.root.Sub(timerLabel)
+// adversaryEnv is the adversary's own Env.
+func (l *lane) adversaryEnv() protocols.Env {
+	if l.ownEnv == nil {
+		l.ownEnv = l.root.Sub(timerLabel)
 	}
-	return l.own
+	return l.ownEnv
 }
 
-func (l *lane) rand() *rand.Rand { return l.private().Rand() }
+func (l *lane) rand() *rand.Rand { return l.adversaryEnv().Rand() }
 
 // chance returns true with probability permille/1,000.
 func (l *lane) chance(permille int) bool {
 	return permille >= 1000 || permille > 0 && l.rand().IntN(1000) < permille
 }
 
-// age is the time that the options after and until refer to.
-func (l *lane) age() time.Duration { return l.cfg.Age(l.root.Now().Sub(l.begin)) }
+// age returns the time since the node or the run started, whichever is later. The options "after" and "until" are
+// compared with this time.
+func (l *lane) age() time.Duration { return l.cfg.Age(l.root.Now().Sub(l.startedAt)) }
 
-// active reports whether the node misbehaves now.
-func (l *lane) active() bool {
+// isActive reports whether the node misbehaves now.
+func (l *lane) isActive() bool {
 	age := l.age()
 	return age >= l.after && (l.until == 0 || age < l.until)
 }
 
-// outsider reports whether id may be attacked.
-func (l *lane) outsider(id protocols.NodeID) bool {
+// isOutsider reports whether id may be attacked.
+func (l *lane) isOutsider(id protocols.NodeID) bool {
 	return id != l.self() && l.peers.Index(id) < 0
 }
 
@@ -141,7 +142,7 @@ func (l *lane) split(to protocols.Group, chosen func(protocols.NodeID) bool) (ye
 	return yes, no
 }
 
-// env decorates one Env of a lane.
+// env wraps an Env so that the attacker intercepts outgoing messages.
 type env struct {
 	protocols.Env
 	lane *lane
@@ -152,20 +153,20 @@ var _ protocols.Tamper = (*env)(nil)
 
 // Send implements protocols.Env.
 func (e *env) Send(to protocols.NodeID, m protocols.WireMessage) {
-	if to == e.Self() || !e.lane.active() {
+	if to == e.Self() || !e.lane.isActive() {
 		e.Env.Send(to, m)
 		return
 	}
-	e.lane.act.send(e.lane, e.Env, protocols.Group{to}, m)
+	e.lane.attacker.send(e.lane, e.Env, protocols.Group{to}, m)
 }
 
 // Multicast implements protocols.Env.
 func (e *env) Multicast(to protocols.Group, m protocols.WireMessage) {
-	if !e.lane.active() {
+	if !e.lane.isActive() {
 		e.Env.Multicast(to, m)
 		return
 	}
-	e.lane.act.send(e.lane, e.Env, to, m)
+	e.lane.attacker.send(e.lane, e.Env, to, m)
 }
 
 // MulticastBad implements protocols.Tamper, so that adversaries can be nested.
@@ -179,8 +180,8 @@ func (e *env) MulticastBad(to protocols.Group, m protocols.WireMessage, bad func
 
 // Auth implements protocols.Env.
 func (e *env) Auth() protocols.Auth {
-	if f, ok := e.lane.act.(*forger); ok {
-		return f.notes.watch(e.Env.Auth(), f.puppet.isDeceived)
+	if f, ok := e.lane.attacker.(*forger); ok {
+		return f.authHistory.wrapAuth(e.Env.Auth(), f.ownNode.isDeceived)
 	}
 	return e.Env.Auth()
 }
@@ -188,7 +189,7 @@ func (e *env) Auth() protocols.Auth {
 // Emit implements protocols.Env. It drops a forger's EventUnfit: a forger corrupts its own log, and the host must not
 // stop because of that.
 func (e *env) Emit(ev protocols.Event) {
-	if _, forges := e.lane.act.(*forger); !forges || ev.Kind != protocols.EventUnfit {
+	if _, forges := e.lane.attacker.(*forger); !forges || ev.Kind != protocols.EventUnfit {
 		e.Env.Emit(ev)
 	}
 }
@@ -216,28 +217,27 @@ func (e *env) Sub(label string) protocols.Env {
 	return s
 }
 
-// node decorates a node.
+// node wraps a Node so that the attacker sees incoming messages and gets its own timer events.
 type node struct {
 	inner protocols.Node
 	lane  *lane
 }
 
-// Start implements protocols.Node. The node starts in the Env that it was given,
-// which is the decorated one.
+// Start implements protocols.Node. It passes e on to the inner node, because e is already wrapped by the attack.
 func (n *node) Start(e protocols.Env, b protocols.Boot) {
-	n.lane.begin = e.Now()
-	n.lane.act.start(n.lane)
+	n.lane.startedAt = e.Now()
+	n.lane.attacker.start(n.lane)
 	n.inner.Start(e, b)
 }
 
 // Receive implements protocols.Node.
 func (n *node) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if w, ok := m.(protocols.WireMessage); ok && !e.Local && n.lane.active() {
-		if d, ok := n.lane.act.(receiveFilter); ok && !d.accepts(n.lane, e.From) {
+	if w, ok := m.(protocols.WireMessage); ok && !e.Local && n.lane.isActive() {
+		if d, ok := n.lane.attacker.(receiveFilter); ok && !d.accepts(n.lane, e.From) {
 			return
 		}
-		n.lane.act.receive(n.lane, e, w)
-		if o, ok := n.lane.act.(*customAttacker); ok && o.ignores(e, w) {
+		n.lane.attacker.receive(n.lane, e, w)
+		if o, ok := n.lane.attacker.(*customAttacker); ok && o.ignores(e, w) {
 			return
 		}
 	}
@@ -246,18 +246,18 @@ func (n *node) Receive(e *protocols.Envelope, m protocols.Message, v protocols.V
 
 // Timeout implements protocols.Node.
 func (n *node) Timeout(t protocols.Timer) {
-	if own := n.lane.own; own != nil && t.Path == own.Path() {
+	if own := n.lane.ownEnv; own != nil && t.Path == own.Path() {
 		if n.lane.age() < 0 {
 			n.lane.setTimer(startPollInterval, t.Arg)
 			return
 		}
-		n.lane.act.timeout(n.lane, t.Arg)
+		n.lane.attacker.timeout(n.lane, t.Arg)
 		return
 	}
 	n.inner.Timeout(t)
 }
 
-// client decorates a client.
+// client is like the type node, but wraps a protocols.Client.
 type client struct {
 	node
 	inner protocols.Client
@@ -267,4 +267,4 @@ type client struct {
 func (c *client) Invoke(id uint64, op []byte) { c.inner.Invoke(id, op) }
 
 // setTimer schedules a call of attacker.timeout(arg) after d.
-func (l *lane) setTimer(d time.Duration, arg uint64) { l.private().SetTimer(d, 0, arg) }
+func (l *lane) setTimer(d time.Duration, arg uint64) { l.adversaryEnv().SetTimer(d, 0, arg) }

@@ -6,37 +6,37 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// silent sends nothing.
-type silent struct{ honest }
+// silentAttack sends nothing.
+type silentAttack struct{ honest }
 
 func newSilent(*protocols.Config, protocols.Options) func() attacker {
-	return func() attacker { return silent{} }
+	return func() attacker { return silentAttack{} }
 }
 
-func (silent) send(*lane, protocols.Env, protocols.Group, protocols.WireMessage) {}
+func (silentAttack) send(*lane, protocols.Env, protocols.Group, protocols.WireMessage) {}
 
-// silentTo sends nothing to its victims.
-type silentTo struct {
+// silentToAttack sends nothing to its victims.
+type silentToAttack struct {
 	honest
 	victims victims
 }
 
 func newSilentTo(c *protocols.Config, o protocols.Options) func() attacker {
 	v := victimsOf(c, o)
-	return func() attacker { return silentTo{victims: v} }
+	return func() attacker { return silentToAttack{victims: v} }
 }
 
-func (a silentTo) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	_, others := l.split(to, func(id protocols.NodeID) bool { return l.outsider(id) && a.victims.has(id) })
-	pass(e, others, m)
+func (a silentToAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	_, others := l.split(to, func(id protocols.NodeID) bool { return l.isOutsider(id) && a.victims.has(id) })
+	sendUnchanged(e, others, m)
 }
 
-// selective sends each message to only some replicas.
-type selective struct {
+// selectiveAttack sends each message to only some replicas.
+type selectiveAttack struct {
 	honest
-	reach int
-	fixed bool
-	set   []bool // the fixed choice, by replica
+	receiverCount  int
+	fixed          bool
+	fixedReceivers []bool // the fixed choice, by replica
 }
 
 func selectiveOptions() []protocols.Option {
@@ -52,22 +52,22 @@ func newSelective(c *protocols.Config, o protocols.Options) func() attacker {
 		reach = protocols.WeakQuorum(c.F)
 	}
 	fixed := o.Bool("fixed")
-	return func() attacker { return &selective{reach: reach, fixed: fixed} }
+	return func() attacker { return &selectiveAttack{receiverCount: reach, fixed: fixed} }
 }
 
-func (a *selective) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	set := a.set
+func (a *selectiveAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	set := a.fixedReceivers
 	if set == nil {
 		set = make([]bool, l.cfg.N)
 		for k, i := range l.rand().Perm(l.cfg.N) {
-			set[i] = k < a.reach
+			set[i] = k < a.receiverCount
 		}
 		if a.fixed {
-			a.set = set
+			a.fixedReceivers = set
 		}
 	}
 	reached, _ := l.split(to, func(id protocols.NodeID) bool {
-		return !id.IsReplica() || !l.outsider(id) || int(id) < len(set) && set[id]
+		return !id.IsReplica() || !l.isOutsider(id) || int(id) < len(set) && set[id]
 	})
-	pass(e, reached, m)
+	sendUnchanged(e, reached, m)
 }

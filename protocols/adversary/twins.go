@@ -13,8 +13,8 @@ import (
 // each other. This covers equivocation, double votes and amnesia without attack-specific code.
 type twins struct {
 	honest
-	period time.Duration
-	copy   int
+	period    time.Duration
+	twinIndex int
 }
 
 func twinsOptions() []protocols.Option {
@@ -24,13 +24,13 @@ func twinsOptions() []protocols.Option {
 }
 
 func newTwins(c *protocols.Config, o protocols.Options) func() attacker {
-	a := twins{period: o.Duration("period"), copy: c.Copy}
+	a := twins{period: o.Duration("period"), twinIndex: c.Copy}
 	return func() attacker { return a }
 }
 
-// connected reports whether this endpoint can currently communicate with another node. The endpoints must agree on the
-// partition, so it is derived from values that they share.
-func (a twins) connected(l *lane, id protocols.NodeID) bool {
+// isConnectedTo reports whether this endpoint can currently communicate with another node. The endpoints must agree on
+// the partition, so it is derived from values that they share.
+func (a twins) isConnectedTo(l *lane, id protocols.NodeID) bool {
 	h := uint64(1)
 	for _, v := range [...]uint64{l.cfg.Cluster, uint64(uint32(l.self())), uint64(uint32(id)), uint64(l.root.Now()) / uint64(a.period)} {
 		h = (h ^ v) * 0x9e3779b97f4a7c15
@@ -41,14 +41,14 @@ func (a twins) connected(l *lane, id protocols.NodeID) bool {
 	case 0, 1:
 		return true
 	default:
-		return h>>60&1 == uint64(a.copy&1)
+		return h>>60&1 == uint64(a.twinIndex&1)
 	}
 }
 
 func (a twins) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	receivers, _ := l.split(to, func(id protocols.NodeID) bool { return a.connected(l, id) })
-	pass(e, receivers, m)
+	receivers, _ := l.split(to, func(id protocols.NodeID) bool { return a.isConnectedTo(l, id) })
+	sendUnchanged(e, receivers, m)
 }
 
 // accepts implements receiveFilter.
-func (a twins) accepts(l *lane, from protocols.NodeID) bool { return a.connected(l, from) }
+func (a twins) accepts(l *lane, from protocols.NodeID) bool { return a.isConnectedTo(l, from) }

@@ -14,12 +14,12 @@ import (
 func attacks() (all []protocols.Attack) {
 	for _, a := range []struct {
 		name, doc string
-		does      traitor
+		does      byzantineReplica
 	}{
-		{"two-faced", "creates two headers in one round, certifies both if possible, and acknowledges every header that it receives", traitor{equivocate: true}},
-		{"shy-anchor", "sends its certificates to at most f+1 replicas, so that only some replicas can link to its anchors", traitor{limitCerts: true}},
-		{"spoiler", "leaves the anchor out of the parents of its headers", traitor{omitAnchor: true}},
-		{"traitor", "combines two-faced, shy-anchor and spoiler", traitor{equivocate: true, limitCerts: true, omitAnchor: true}},
+		{"two-faced", "creates two headers in one round, certifies both if possible, and acknowledges every header that it receives", byzantineReplica{equivocate: true}},
+		{"shy-anchor", "sends its certificates to at most f+1 replicas, so that only some replicas can link to its anchors", byzantineReplica{limitCerts: true}},
+		{"spoiler", "leaves the anchor out of the parents of its headers", byzantineReplica{omitAnchor: true}},
+		{"traitor", "combines two-faced, shy-anchor and spoiler", byzantineReplica{equivocate: true, limitCerts: true, omitAnchor: true}},
 	} {
 		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(700, "attacks per 1,000 opportunities")}, messages,
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
@@ -31,18 +31,18 @@ func attacks() (all []protocols.Attack) {
 	return all
 }
 
-// traitor wraps a correct replica, modifies its outgoing messages, and sends additional messages.
-type traitor struct {
+// byzantineReplica wraps a correct replica, modifies its outgoing messages, and sends additional messages.
+type byzantineReplica struct {
 	adversary.Honest
 	equivocate, limitCerts, omitAnchor bool
 	rate                               int
 
-	second *Header // the latest conflicting header, which the wrapped replica has not seen
-	acks   slots.Ballot
+	conflictingHeader *Header // the latest conflicting header, which the wrapped replica has not seen
+	acks              slots.Ballot
 }
 
 // Receive implements adversary.Behaviour.
-func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
+func (t *byzantineReplica) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
 	env, c := a.Env(e.Path), a.Config()
 	if env == nil || !e.From.IsReplica() {
 		return
@@ -54,17 +54,17 @@ func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols
 			env.Send(e.From, &Ack{Round: m.Round, Author: m.Author, ID: id, Signature: auth.Sign(TagAck, id)})
 		}
 	case *Ack:
-		if t.second == nil || m.ID != t.second.id(auth) {
+		if t.conflictingHeader == nil || m.ID != t.conflictingHeader.id(auth) {
 			return
 		}
 		if t.acks.Add(e.From, m.Signature); t.acks.Len() == quorum {
-			t.Send(a, env, c.Replicas, &Cert{Header: *t.second, Acks: t.acks.Signatures(quorum)})
+			t.Send(a, env, c.Replicas, &Cert{Header: *t.conflictingHeader, Acks: t.acks.Signatures(quorum)})
 		}
 	}
 }
 
 // Send implements adversary.Behaviour.
-func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (t *byzantineReplica) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	c := a.Config()
 	switch m := m.(type) {
 	case *Header:
@@ -76,7 +76,7 @@ func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, 
 			} else if t.equivocate {
 				second.Batches = nil
 			}
-			t.second, t.acks = &second, slots.Ballot{}
+			t.conflictingHeader, t.acks = &second, slots.Ballot{}
 			t.acks.Add(a.Self(), e.Auth().Sign(TagAck, second.id(e.Auth())))
 			one, other := a.Split(to, func(protocols.NodeID) bool { return t.equivocate && a.Chance(400) })
 			a.Pass(e, one, m)

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// The author of the anchor of round 3 is down. That round waits for the timer, and round 5 has the next anchor.
+// The author of the anchor of round 3 is down, so that round ends by a timeout. The next anchor is in round 5.
 func TestDeadAnchor(t *testing.T) {
 	var log cluster.Events
 	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Plan: []cluster.Shift{{Ops: 2}}, Options: map[string]int64{"client_timeout": int64(5 * time.Second)}, Config: log.With(cluster.Crash(0, 0, 1))})
@@ -48,7 +48,7 @@ func deliveryOrder(t *testing.T, rounds ...[4][]protocols.NodeID) (order [][2]in
 				for _, p := range parents {
 					(*slots.Set)(&c.Header.Parents).Add(p)
 				}
-				o.admit(c, c.Header.id(env.Auth()))
+				o.addCertificate(c, c.Header.id(env.Auth()))
 			}
 			o.commit()
 		}
@@ -75,8 +75,9 @@ func deliveryOrder(t *testing.T, rounds ...[4][]protocols.NodeID) (order [][2]in
 	return order
 }
 
-// The anchor of round 1, by author 0, has two links. A replica that sees only one of them commits it later, at the same
-// position. If only one link exists, the anchor is committed only if the next anchor reaches it.
+// If two headers link to the anchor of round 1, it is committed directly. A replica that sees only one of these links
+// commits the anchor later, but at the same position. If only one link exists, the anchor is committed only if the next
+// anchor has a path to it.
 func TestIndirectCommit(t *testing.T) {
 	type round = [4][]protocols.NodeID
 	none, low, high := []protocols.NodeID{}, []protocols.NodeID{0, 1, 2}, []protocols.NodeID{1, 2, 3}
@@ -93,7 +94,8 @@ func TestIndirectCommit(t *testing.T) {
 	require.Contains(t, skipped, [2]int{3, 1})
 }
 
-// An author is cut off from the replicas for more rounds than are kept. The request that only it had is executed later, once.
+// A replica is partitioned until its rounds have been garbage collected. A request that only this replica received is
+// still executed afterwards, exactly once.
 func TestAuthorCutOff(t *testing.T) {
 	var log cluster.Events
 	w := cluster.New(t, cluster.Setup{
@@ -109,8 +111,8 @@ func TestAuthorCutOff(t *testing.T) {
 	require.Len(t, executed, 61)
 }
 
-// Whatever the delay of one replica, no round times out: an anchor's author creates the anchor even if its round is
-// already complete. Weak links reach the slow replica's headers, so its requests are ordered once, without
+// One slow replica causes no round timeout, whatever its delay, because it creates its anchor even if the round is
+// already complete. Its other headers are reached through weak links, so its requests are ordered once, without
 // retransmission.
 func TestSlowAuthor(t *testing.T) {
 	for delay := cluster.Hop / 2; delay < 4*cluster.Hop; delay += cluster.Hop / 2 {
@@ -151,7 +153,8 @@ func TestCertificateWithoutBatches(t *testing.T) {
 	w.Finish(t, time.Minute)
 }
 
-// A Byzantine author references a nonexistent batch in every header except its anchors. Rounds linger for it only once.
+// A Byzantine author references a nonexistent batch in every header except its anchors. The other replicas wait for
+// that author's header in only one round.
 func TestLingerIgnoresAnOverdueAuthor(t *testing.T) {
 	phantom := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if h, ok := m.(*Header); ok && h.Round%8 != 7 {

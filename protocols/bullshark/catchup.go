@@ -10,31 +10,31 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// fetching is the state of the retrieval of missing certified headers.
-type fetching struct {
+// fetchState tracks the fetching of missing certified headers.
+type fetchState struct {
 	missingForCommit bool // the history of a committed anchor is incomplete
 	missingParents   bool // a header cannot be acknowledged for lack of a parent
-	late             bool // another replica seems to be ahead
-	hint             protocols.NodeID
-	asked            bool       // FETCH was sent since the last tick
+	isBehind         bool // another replica seems to be ahead
+	likelySource     protocols.NodeID
+	fetchSent        bool       // FETCH was sent since the last tick
 	fetchTimer       *kit.Timer // delays FETCH while the headers may still be in transit
-	collected        uint64     // the checkpoint slot of the last garbage collection
+	lastGCSlot       uint64     // the checkpoint slot of the last garbage collection
 }
 
-// maxHave bounds the rounds that a FETCH lists. An answer is limited to maxAnswerBytes, and to maxAnswer times n
-// headers.
+// maxFetchRounds limits the number of rounds that a FETCH lists. The answer is limited to maxAnswerBytes, and to
+// maxAnswerRounds * n headers.
 const (
-	maxHave        = 4096
-	maxAnswerBytes = 4 << 20
-	maxAnswer      = 8
+	maxFetchRounds  = 4096
+	maxAnswerBytes  = 4 << 20
+	maxAnswerRounds = 8
 )
 
 // noteBehind records that a peer is several rounds ahead of this replica.
-func (o *Orderer) noteBehind(of protocols.NodeID) { o.late, o.hint = true, of }
+func (o *Orderer) noteBehind(of protocols.NodeID) { o.isBehind, o.likelySource = true, of }
 
 // scheduleFetch requests missing headers after a short delay, at most once per period.
 func (o *Orderer) scheduleFetch() {
-	if (o.missingForCommit || o.missingParents || o.late) && !o.asked {
+	if (o.missingForCommit || o.missingParents || o.isBehind) && !o.fetchSent {
 		o.fetchTimer.StartAdaptive(o.fetchDelay)
 	} else {
 		o.fetchTimer.Stop()
@@ -45,30 +45,31 @@ func (o *Orderer) scheduleFetch() {
 func (o *Orderer) fetchDelay() time.Duration { return max(o.Resend/4, o.kit.RoundTrip()) }
 
 func (o *Orderer) tick() {
-	if o.asked {
-		o.asked, o.hint = false, (o.hint+1)%protocols.NodeID(o.N)
+	if o.fetchSent {
+		o.fetchSent, o.likelySource = false, (o.likelySource+1)%protocols.NodeID(o.N)
 	}
-	o.collect()
+	o.collectGarbage()
 }
 
 func (o *Orderer) fetch() {
-	if o.hint == o.Self {
-		o.hint = (o.hint + 1) % protocols.NodeID(o.N)
+	if o.likelySource == o.Self {
+		o.likelySource = (o.likelySource + 1) % protocols.NodeID(o.N)
 	}
-	o.fetchFrom(o.hint)
+	o.fetchFrom(o.likelySource)
 }
 
 func (o *Orderer) fetchFrom(peer protocols.NodeID) {
-	o.asked, o.late = true, false
-	m := &Fetch{First: max(o.cutoff(), o.floor)}
-	from, _ := o.find(m.First)
+	o.fetchSent, o.isBehind = true, false
+	m := &Fetch{First: max(o.cutoffRound(), o.lowestRound)}
+	from, _ := o.findRoundIndex(m.First)
 	for _, r := range o.rounds[from:] {
-		if r.number-m.First >= maxHave {
+		if r.number-m.First >= maxFetchRounds {
 			break
 		}
 		var have slots.Set
-		for _, id := range r.known.All() {
-			if v := r.vertices[id]; r.delivered.Has(id) && r.number <= o.anchor || v != nil && v.certified() && v.stored() {
+		for _, id := range r.certifiedAuthors.All() {
+			if v := r.vertices[id]; r.delivered.Has(id) && r.number <= o.lastAnchorRound ||
+				v != nil && v.isCertified() && v.hasAllBatches() {
 				have.Add(id)
 			}
 		}
@@ -77,31 +78,31 @@ func (o *Orderer) fetchFrom(peer protocols.NodeID) {
 	o.Env.Send(peer, m)
 }
 
-// onFetch handles FETCH, with the oldest headers first.
+// onFetch answers FETCH. It sends the oldest headers first.
 func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 	if !o.kit.AllowQuery(from) {
 		return
 	}
-	first, _ := o.find(m.First)
+	first, _ := o.findRoundIndex(m.First)
 	sent, size := 0, 0
 	for _, r := range o.rounds[first:] {
 		var have slots.Set
 		if at := r.number - m.First; at < uint64(len(m.Have)) {
 			have = m.Have[at].Set
 		}
-		for _, id := range r.known.All() {
+		for _, id := range r.certifiedAuthors.All() {
 			v := r.vertices[id]
-			if have.Has(id) || v == nil || !v.certified() {
+			if have.Has(id) || v == nil || !v.isCertified() {
 				continue
 			}
-			if !v.stored() { // the requester may have the batches and lack only the certificate
+			if !v.hasAllBatches() { // the requester may have the batches and lack only the certificate
 				cert := v.Cert
 				o.kit.Resend(from, &cert, r.number, uint64(id))
 				continue
 			}
-			answer := v.whole()
+			answer := v.toMessage()
 			sent, size = sent+1, size+answer.Msgsize()
-			answer.Last = sent == maxAnswer*o.N || size >= maxAnswerBytes
+			answer.Last = sent == maxAnswerRounds*o.N || size >= maxAnswerBytes
 			if !o.kit.Resend(from, &answer, r.number, uint64(id)) || answer.Last {
 				return
 			}
@@ -117,14 +118,14 @@ func (o *Orderer) onVertex(from protocols.NodeID, m *Vertex) {
 	}
 	id := h.id(auth)
 	var v *vertex
-	if r := o.peek(h.Round); r != nil {
+	if r := o.lookupRound(h.Round); r != nil {
 		v = r.vertices[h.Author]
 	}
-	isNew := v == nil || !v.certified()
+	isNew := v == nil || !v.isCertified()
 	if isNew && !o.kit.VerifyCertificate(TagAck, id, &m.Cert.Acks, o.Quorum) {
 		return
 	}
-	if v = o.acceptCert(&m.Cert, id); v.id == id && !v.stored() {
+	if v = o.acceptCert(&m.Cert, id); v.id == id && !v.hasAllBatches() {
 		for i, b := range m.Batches {
 			if !o.kit.WellFormed(b.Requests) || kit.BatchDigest(auth, b.Requests) != h.Batches[i] {
 				return
@@ -132,7 +133,7 @@ func (o *Orderer) onVertex(from protocols.NodeID, m *Vertex) {
 		}
 		v.batches, o.changed, isNew = m.Batches, true, true
 	}
-	if o.asked = o.asked && !isNew; m.Last && isNew {
+	if o.fetchSent = o.fetchSent && !isNew; m.Last && isNew {
 		o.step()
 		o.fetchFrom(from)
 	}
@@ -141,13 +142,14 @@ func (o *Orderer) onVertex(from protocols.NodeID, m *Vertex) {
 // retransmit fetches headers from a peer that is ahead. It also resends this replica's latest header if the peer has
 // not acknowledged it.
 func (o *Orderer) retransmit(to protocols.NodeID, s kit.Status) {
-	if s.Position > o.complete || s.Detail[0] > o.anchor || s.Decided > o.kit.Decided() || o.missingForCommit || o.missingParents {
+	if s.Position > o.lastCompleteRound || s.Detail[0] > o.lastAnchorRound || s.Decided > o.kit.Decided() ||
+		o.missingForCommit || o.missingParents {
 		o.fetchFrom(to)
 	}
 	if o.awaitsCertificate() && o.lastNonEmpty.Round < o.lastRound {
 		o.resendHeader(to, s, o.lastNonEmpty)
 	}
-	if r := o.peek(o.lastRound); r != nil {
+	if r := o.lookupRound(o.lastRound); r != nil {
 		o.resendHeader(to, s, r.vertices[o.Self])
 	}
 }
@@ -155,7 +157,7 @@ func (o *Orderer) retransmit(to protocols.NodeID, s kit.Status) {
 func (o *Orderer) resendHeader(to protocols.NodeID, s kit.Status, v *vertex) {
 	switch {
 	case v == nil:
-	case v.certified():
+	case v.isCertified():
 		if s.Position < o.lastRound {
 			cert := v.Cert
 			o.kit.Resend(to, &cert, v.Header.Round, uint64(o.Self))

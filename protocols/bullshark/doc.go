@@ -8,13 +8,13 @@
 //
 // # The papers' steps
 //
-//	BATCH                          Orderer.seal, onBatch
-//	HEADER, leaving a round        Orderer.advance, mayLeave, onHeader
+//	BATCH                          Orderer.sendBatches, onBatch
+//	HEADER, leaving a round        Orderer.tryCreateHeader, mayLeave, onHeader
 //	ACK                            Orderer.acknowledge, onAck
 //	CERT                           Orderer.certify, onCert
 //	anchors, direct commit         Orderer.anchorOf, commit
-//	earlier anchors, histories     Orderer.order, deliver
-//	garbage collection             Orderer.cutoff, collect
+//	earlier anchors, histories     Orderer.deliverAnchors, deliver
+//	garbage collection             Orderer.cutoffRound, collectGarbage
 //	catching up                    Orderer.fetch, onFetch, onVertex (FETCH, VERTEX), retransmit
 //	restart, lost disk             protocol.Start, Orderer.tryFinishRecovery
 //

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// maxBatches bounds the batches of a header.
+// maxBatches is the maximum number of batches in a header.
 const maxBatches = 8
 
 // Protocol registers Bullshark.
@@ -41,7 +41,7 @@ func (m *Header) id(h protocols.Hasher) protocols.Digest {
 	return h.Digest(b)
 }
 
-func (m *Header) about(phase uint8) (protocols.Round, protocols.Digest) {
+func (m *Header) roundAndDigest(phase uint8) (protocols.Round, protocols.Digest) {
 	var parents protocols.Digest
 	copy(parents[:], m.Parents)
 	return protocols.Round{View: m.Round, Seq: uint64(uint32(m.Author)), Phase: phase}, parents
@@ -52,7 +52,7 @@ func messages() *protocols.MessageTable { return Protocol().Messages() }
 func messageTypes() []protocols.MessageType {
 	type round = protocols.Round
 	type digest = protocols.Digest
-	header := kit.Once(kit.Message("HEADER", func(m *Header) (round, digest) { return m.about(1) },
+	header := kit.Once(kit.Message("HEADER", func(m *Header) (round, digest) { return m.roundAndDigest(1) },
 		kit.Mutation("round+1", func(m *Header) { m.Round++ }),
 		kit.Mutation("author+1", func(m *Header) { m.Author++ }),
 		kit.Mutation("no batches", func(m *Header) { m.Batches = nil }),
@@ -67,7 +67,7 @@ func messageTypes() []protocols.MessageType {
 			t.Digest(d)
 		}
 	}
-	cert := kit.Message("CERT", func(m *Cert) (round, digest) { return m.Header.about(3) },
+	cert := kit.Message("CERT", func(m *Cert) (round, digest) { return m.Header.roundAndDigest(3) },
 		kit.Mutation("round+1", func(m *Cert) { m.Header.Round++ }), kit.Mutation("no ACKs", func(m *Cert) { m.Acks = kit.Certificate{} }))
 	cert.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		c := m.(*Cert)
@@ -87,11 +87,11 @@ func messageTypes() []protocols.MessageType {
 			kit.Mutation("id", func(m *Ack) { m.ID[0] ^= 1 }))),
 		kit.Bulk(kit.Message("FETCH", func(m *Fetch) (round, digest) { return round{View: m.First, Phase: 4}, digest{} },
 			kit.Mutation("nothing", func(m *Fetch) { *m = Fetch{} }))),
-		kit.Bulk(kit.Message("VERTEX", func(m *Vertex) (round, digest) { return m.Cert.Header.about(4) },
+		kit.Bulk(kit.Message("VERTEX", func(m *Vertex) (round, digest) { return m.Cert.Header.roundAndDigest(4) },
 			kit.Mutation("no batches", func(m *Vertex) { m.Batches = nil }), kit.Mutation("round+1", func(m *Vertex) { m.Cert.Header.Round++ }))),
 		kit.Record[Delivered]("delivered header"), kit.Record[Promise]("promise record"),
 	}
 	return slots.Asking(types, func(m *Header, _ int) []protocols.Question {
-		return []protocols.Question{{Message: &Fetch{First: max(m.Round, maxAnswer) - maxAnswer}}, {Message: &slots.Status{}}}
+		return []protocols.Question{{Message: &Fetch{First: max(m.Round, maxAnswerRounds) - maxAnswerRounds}}, {Message: &slots.Status{}}}
 	})
 }

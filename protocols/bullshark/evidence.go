@@ -12,28 +12,29 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// evidence builds the DAG from the HEADERs and ACKs that were really sent, and checks the headers, ACKs and commits of
-// correct replicas against it. Faulty replicas count as signers of everything. It shares only the header ids with the
-// orderer.
-type evidence struct {
-	correct      func(protocols.NodeID) bool
-	n, quorum    int
-	need         int                // the minimum number of correct signers in a quorum
-	hashers      []protocols.Hasher // the hash functions that the run may use
-	rounds       map[uint64][]position
-	floor, top   uint64 // rounds below floor are pruned; top is the highest round that a correct replica signed in
-	unknownBelow uint64 // the highest round of an acknowledged header that was not kept, so that its links are unknown
-	lastAuthor   int    // of the last commit; the search for the next one starts there
-	found        []protocols.Violation
+// ruleChecker is a simulation observer. It builds the DAG from the HEADERs and ACKs that were really sent, and checks
+// the headers, ACKs and commits of correct replicas against that DAG. It assumes that faulty replicas have signed
+// everything. The only code that it shares with the orderer computes header IDs.
+type ruleChecker struct {
+	isCorrect func(protocols.NodeID) bool
+	n, quorum int
+	need      int                // the minimum number of correct signers in a quorum
+	hashers   []protocols.Hasher // the hash functions that the run may use
+	rounds    map[uint64][]dagPosition
+	// the lowest unpruned round, and the highest round in which a correct replica signed
+	lowestRound, highestRound uint64
+	unknownBelow              uint64 // the highest round with an acknowledged header whose content was not recorded
+	lastAuthor                int    // the author of the last committed header, where the next search starts
+	violations                []protocols.Violation
 }
 
-// position holds what was sent for one author in one round.
-type position struct {
+// dagPosition holds what was sent for one author in one round.
+type dagPosition struct {
 	headers   []*Header
 	acked     []*ackedHeader
 	certified *ackedHeader
 	links     int  // certified headers of the next round that link to this anchor
-	ordered   bool // it is in the history of an anchor with enough links
+	ordered   bool // the header is in the causal history of a committable anchor
 }
 
 type ackedHeader struct {
@@ -42,7 +43,8 @@ type ackedHeader struct {
 	signers slots.Set // correct signers only
 }
 
-// Bounds of the observer's memory: rounds on either side of the highest one, and headers in one position.
+// Limits on the observer's memory. It keeps maxSentRounds rounds above and below the highest round, and maxSentHeaders
+// headers per author and round.
 const (
 	maxSentRounds  = 128
 	maxSentHeaders = 8
@@ -50,11 +52,11 @@ const (
 
 func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
 	faulty, quorum := len(slices.DeleteFunc(slices.Clone(protocols.Replicas(c.N)), correct)), protocols.Quorum(c.N, c.F)
-	if c.N == 1 || faulty > c.F { // nothing is sent, or nothing is guaranteed
+	if c.N == 1 || faulty > c.F { // a lone replica sends nothing, and over f faults void the rules
 		return nil
 	}
-	return []protocols.Observer{&evidence{
-		correct: correct, n: c.N, quorum: quorum, need: quorum - faulty, rounds: make(map[uint64][]position),
+	return []protocols.Observer{&ruleChecker{
+		isCorrect: correct, n: c.N, quorum: quorum, need: quorum - faulty, rounds: make(map[uint64][]dagPosition),
 		hashers: []protocols.Hasher{auth.NewModelled(0, 0).Keys(0), sha256Hasher{}},
 	}}
 }
@@ -63,57 +65,60 @@ type sha256Hasher struct{}
 
 func (sha256Hasher) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
 
-// at returns a position; nil if it is outside the rounds that are kept, or if the author is not a replica.
-func (e *evidence) at(round uint64, author protocols.NodeID) *position {
-	if round < e.floor || round > e.top+maxSentRounds || author < 0 || int(author) >= e.n {
+// positionAt returns the record of an author in a round. It returns nil if the round is outside the stored range or the
+// author is not a replica.
+func (e *ruleChecker) positionAt(round uint64, author protocols.NodeID) *dagPosition {
+	if round < e.lowestRound || round > e.highestRound+maxSentRounds || author < 0 || int(author) >= e.n {
 		return nil
 	}
 	r := e.rounds[round]
 	if r == nil {
-		r = make([]position, e.n)
+		r = make([]dagPosition, e.n)
 		e.rounds[round] = r
 	}
 	return &r[author]
 }
 
 // Sent implements protocols.SendObserver.
-func (e *evidence) Sent(at protocols.Time, from protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage) {
-	if !from.IsReplica() || int(from) >= e.n || e.found != nil {
+func (e *ruleChecker) Sent(
+	at protocols.Time, from protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage,
+) {
+	if !from.IsReplica() || int(from) >= e.n || e.violations != nil {
 		return
 	}
 	switch m := m.(type) {
 	case *Header:
-		if p := e.at(m.Round, from); p != nil && m.Author == from && len(p.headers) < maxSentHeaders {
+		if p := e.positionAt(m.Round, from); p != nil && m.Author == from && len(p.headers) < maxSentHeaders {
 			p.headers = append(p.headers, m)
 		}
-		if e.correct(from) {
+		if e.isCorrect(from) {
 			e.report(at, from, e.checkParents(m))
 		}
 	case *Ack:
-		if e.correct(from) && m.Round >= e.floor {
+		if e.isCorrect(from) && m.Round >= e.lowestRound {
 			e.report(at, from, e.recordAck(from, m))
 		}
 	}
 }
 
-func (e *evidence) report(at protocols.Time, replica protocols.NodeID, err error) {
+func (e *ruleChecker) report(at protocols.Time, replica protocols.NodeID, err error) {
 	if err != nil {
-		e.found = []protocols.Violation{{Invariant: "evidence", At: at, Node: replica, Detail: err.Error()}}
+		e.violations = []protocols.Violation{{Invariant: "evidence", At: at, Node: replica, Detail: err.Error()}}
 	}
 }
 
-// checkParents checks a header that a correct replica signs. The weak links of a faulty author are exempt, because a
-// voter ignores those below its own cutoff round.
-func (e *evidence) checkParents(h *Header) error {
+// checkParents checks that a header has a quorum of parents and links only to certified headers. It skips the weak
+// links of a faulty author, because a correct voter ignores weak links below its own cutoff round.
+func (e *ruleChecker) checkParents(h *Header) error {
 	parents := slots.Set(h.Parents)
 	if h.Round != 1 && parents.Len() < e.quorum {
 		return fmt.Errorf("signs a header of round %d with %d parents; a quorum is %d", h.Round, parents.Len(), e.quorum)
 	}
 	for l := range h.links {
-		if l.Round < e.floor || l.Round+1 < h.Round && !e.correct(h.Author) {
+		if l.Round < e.lowestRound || l.Round+1 < h.Round && !e.isCorrect(h.Author) {
 			continue
 		}
-		if p := e.at(l.Round, l.Author); p == nil || p.certified == nil {
+		if p := e.positionAt(l.Round, l.Author); p == nil || p.certified == nil {
 			return fmt.Errorf("signs a header of round %d that links to replica %d in round %d, whose header no quorum acknowledged",
 				h.Round, l.Author, l.Round)
 		}
@@ -132,8 +137,8 @@ func (m *Header) links(yield func(Link) bool) {
 }
 
 // recordAck records and checks the ACK of a correct replica.
-func (e *evidence) recordAck(from protocols.NodeID, m *Ack) error {
-	p := e.at(m.Round, m.Author)
+func (e *ruleChecker) recordAck(from protocols.NodeID, m *Ack) error {
+	p := e.positionAt(m.Round, m.Author)
 	if p == nil {
 		return fmt.Errorf("acknowledges a header of replica %d in round %d, which cannot exist yet", m.Author, m.Round)
 	}
@@ -149,9 +154,9 @@ func (e *evidence) recordAck(from protocols.NodeID, m *Ack) error {
 		a = &ackedHeader{id: m.ID, header: e.headerOf(p, m.ID)}
 		p.acked = append(p.acked, a)
 		switch {
-		case e.correct(m.Author) && a.header == nil:
+		case e.isCorrect(m.Author) && a.header == nil:
 			return fmt.Errorf("acknowledges a header of round %d that replica %d never sent", m.Round, m.Author)
-		case e.correct(m.Author):
+		case e.isCorrect(m.Author):
 			a.signers.Add(m.Author)
 		case a.header == nil:
 			e.unknownBelow = max(e.unknownBelow, m.Round)
@@ -165,13 +170,13 @@ func (e *evidence) recordAck(from protocols.NodeID, m *Ack) error {
 		p.certified = a
 		e.countLink(a.header)
 	}
-	for e.top = max(e.top, m.Round); e.floor+maxSentRounds < e.top; e.floor++ {
-		delete(e.rounds, e.floor)
+	for e.highestRound = max(e.highestRound, m.Round); e.lowestRound+maxSentRounds < e.highestRound; e.lowestRound++ {
+		delete(e.rounds, e.lowestRound)
 	}
 	return nil
 }
 
-func (e *evidence) headerOf(p *position, id protocols.Digest) *Header {
+func (e *ruleChecker) headerOf(p *dagPosition, id protocols.Digest) *Header {
 	for _, hasher := range e.hashers {
 		for _, h := range p.headers {
 			if h.id(hasher) == id {
@@ -183,33 +188,33 @@ func (e *evidence) headerOf(p *position, id protocols.Digest) *Header {
 }
 
 // countLink applies the rule for direct commits to a newly certified header.
-func (e *evidence) countLink(h *Header) {
+func (e *ruleChecker) countLink(h *Header) {
 	if h == nil || h.Round%2 == 1 {
 		return
 	}
 	author := protocols.NodeID((h.Round - 1) / 2 % uint64(e.n))
-	if anchor := e.at(h.Round-1, author); anchor != nil && slots.Set(h.Parents).Has(author) {
+	if anchor := e.positionAt(h.Round-1, author); anchor != nil && slots.Set(h.Parents).Has(author) {
 		if anchor.links++; anchor.links+e.quorum > e.n {
 			e.markHistory(anchor)
 		}
 	}
 }
 
-func (e *evidence) markHistory(p *position) {
+func (e *ruleChecker) markHistory(p *dagPosition) {
 	if p == nil || p.ordered || p.certified == nil {
 		return
 	}
 	p.ordered = true
 	if h := p.certified.header; h != nil {
 		for l := range h.links {
-			e.markHistory(e.at(l.Round, l.Author))
+			e.markHistory(e.positionAt(l.Round, l.Author))
 		}
 	}
 }
 
 // Observe implements protocols.Observer. A committed header must be in the history of an anchor with enough links.
-func (e *evidence) Observe(at protocols.Time, replica protocols.NodeID, ev *protocols.Event) {
-	if ev.Kind != protocols.EventCommitted || e.found != nil || !e.correct(replica) || ev.View < e.floor {
+func (e *ruleChecker) Observe(at protocols.Time, replica protocols.NodeID, ev *protocols.Event) {
+	if ev.Kind != protocols.EventCommitted || e.violations != nil || !e.isCorrect(replica) || ev.View < e.lowestRound {
 		return
 	}
 	r := e.rounds[ev.View]
@@ -227,4 +232,4 @@ func (e *evidence) Observe(at protocols.Time, replica protocols.NodeID, ev *prot
 }
 
 // Finish implements protocols.Observer.
-func (e *evidence) Finish(protocols.Time) []protocols.Violation { return e.found }
+func (e *ruleChecker) Finish(protocols.Time) []protocols.Violation { return e.violations }

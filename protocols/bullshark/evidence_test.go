@@ -13,11 +13,11 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// transcript feeds the observer of a cluster in which replica 3 is Byzantine.
-type transcript struct{ *evidence }
+// transcript feeds scripted messages to a ruleChecker. Replica 3 counts as Byzantine.
+type transcript struct{ *ruleChecker }
 
 func newTranscript() transcript {
-	return transcript{Protocol().Observers(&protocols.Config{N: 4, F: 1}, func(id protocols.NodeID) bool { return id != 3 })[0].(*evidence)}
+	return transcript{Protocol().Observers(&protocols.Config{N: 4, F: 1}, func(id protocols.NodeID) bool { return id != 3 })[0].(*ruleChecker)}
 }
 
 func (x transcript) ack(h *Header, voters ...protocols.NodeID) {

@@ -17,7 +17,8 @@ import (
 
 var ring = auth.NewModelled(1, 1)
 
-// fixture is replica 3 of four; the test plays the others. A batch holds one request, and option depth is 10.
+// fixture runs replica 3 of four, and the test sends the messages of the other replicas. A batch holds one request, and
+// the option "depth" is 10.
 type fixture struct {
 	config  *protocols.Config
 	host    *scripted.Host
@@ -83,23 +84,23 @@ func (f *fixture) certify(round uint64, authors ...protocols.NodeID) {
 	}
 }
 
-// complete certifies the headers of replicas 0 to 2 in rounds 1 to last.
-func (f *fixture) complete(last uint64) {
+// completeRounds certifies the headers of replicas 0 to 2 in rounds 1 to last.
+func (f *fixture) completeRounds(last uint64) {
 	for round := range last {
 		f.certify(round+1, 0, 1, 2)
 	}
 }
 
-// acknowledges delivers a header, and reports whether the replica sends an ACK.
-func (f *fixture) acknowledges(from protocols.NodeID, h *Header) bool {
+// deliverAndCheckAck delivers a header, and reports whether the replica sends an ACK.
+func (f *fixture) deliverAndCheckAck(from protocols.NodeID, h *Header) bool {
 	f.host.Sends = nil
 	f.deliver(from, h)
 	return len(scripted.Sent[*Ack](f.host)) > 0
 }
 
-// vertex returns the stored vertex in the position of a header, or nil.
+// vertex returns the stored vertex with the same round and author as h, or nil.
 func (f *fixture) vertex(h *Header) *vertex {
-	if r := f.o.peek(h.Round); r != nil {
+	if r := f.o.lookupRound(h.Round); r != nil {
 		return r.vertices[h.Author]
 	}
 	return nil
@@ -121,7 +122,7 @@ func (f *fixture) wipe() {
 	}
 }
 
-// requests returns one signed request for each of some clients.
+// requests returns one signed request for each of the given clients.
 func requests(clients ...protocols.NodeID) (batch []protocols.Request) {
 	for _, id := range clients {
 		r := protocols.Request{Client: protocols.FirstClient + id, Timestamp: 1, Op: make([]byte, 16), Signed: true}
@@ -132,7 +133,8 @@ func requests(clients ...protocols.NodeID) (batch []protocols.Request) {
 	return batch
 }
 
-// requireViolation requires one violation whose text contains want, or none if want is empty.
+// requireViolation asserts that the observer found exactly one violation, which contains the given text. If the text is
+// empty, it asserts that there is no violation.
 func requireViolation(t *testing.T, o protocols.Observer, want string) {
 	t.Helper()
 	if found := o.Finish(0); want == "" {

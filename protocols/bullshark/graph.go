@@ -11,24 +11,24 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// graph is the DAG of headers, from the garbage collection round on.
+// graph is the DAG of the headers that have not been garbage collected.
 type graph struct {
-	rounds   []*round // ascending; rounds without any known header are omitted
-	floor    uint64   // lower rounds have been garbage collected
-	complete uint64   // the last round with a quorum of certificates
-	seen     uint64   // the highest round with a valid header
-	anchor   uint64   // the round of the last anchor that was delivered
-	changed  bool     // the DAG has changed since commit last ran
+	rounds            []*round // ascending; rounds without any known header are omitted
+	lowestRound       uint64   // lower rounds have been garbage collected
+	lastCompleteRound uint64   // the last round with a quorum of certificates
+	highestSeenRound  uint64   // the highest round with a valid header
+	lastAnchorRound   uint64   // the round of the last anchor that was delivered
+	changed           bool     // the DAG has changed since commit last ran
 }
 
 type round struct {
 	number   uint64
 	vertices []*vertex // by author
 	// The authors whose header is certified, delivered, and acknowledged by this replica, respectively.
-	known, delivered, acknowledged slots.Set
-	count                          int // the size of known
-	linking                        int // certified headers that link to the anchor of the round before
-	undelivered                    int // headers with requests that are not delivered
+	certifiedAuthors, delivered, acknowledged slots.Set
+	certifiedCount                            int // the size of certifiedAuthors
+	anchorLinkCount                           int // certified headers that link to the anchor of the round before
+	undeliveredCount                          int // headers with requests that are not delivered
 }
 
 // vertex is an author's header in a round: the certified header, or else the first header received.
@@ -41,15 +41,15 @@ type vertex struct {
 	acks    slots.Ballot // collected only for this replica's own headers
 }
 
-// sealed is a batch with its digest.
-type sealed struct {
+// hashedBatch is a batch with its digest.
+type hashedBatch struct {
 	Batch
 	digest protocols.Digest
 }
 
-func (v *vertex) certified() bool { return len(v.Cert.Acks.Signers) > 0 }
-func (v *vertex) stored() bool    { return len(v.batches) == len(v.Batches) }
-func (v *vertex) whole() Vertex   { return Vertex{Cert: v.Cert, Batches: v.batches} }
+func (v *vertex) isCertified() bool   { return len(v.Cert.Acks.Signers) > 0 }
+func (v *vertex) hasAllBatches() bool { return len(v.batches) == len(v.Batches) }
+func (v *vertex) toMessage() Vertex   { return Vertex{Cert: v.Cert, Batches: v.batches} }
 
 func (v *vertex) requests() []protocols.Request {
 	if len(v.batches) == 1 {
@@ -67,12 +67,12 @@ func (o *Orderer) anchorOf(number uint64) protocols.NodeID {
 	return protocols.NodeID(number / 2 % uint64(o.N))
 }
 
-// cutoff is the lowest round whose headers can still be delivered.
-func (o *Orderer) cutoff() uint64 { return o.cutoffAt(o.anchor) }
+// cutoffRound is the lowest round whose headers can still be delivered.
+func (o *Orderer) cutoffRound() uint64 { return o.cutoffAt(o.lastAnchorRound) }
 
 func (o *Orderer) cutoffAt(anchor uint64) uint64 { return max(anchor, o.depth+1) - o.depth }
 
-func (o *Orderer) find(number uint64) (int, bool) {
+func (o *Orderer) findRoundIndex(number uint64) (int, bool) {
 	if n := len(o.rounds); n > 0 && o.rounds[n-1].number >= number { // fast path: rounds usually have no gaps
 		if at := n - 1 - int(min(o.rounds[n-1].number-number, uint64(n))); at >= 0 && o.rounds[at].number == number {
 			return at, true
@@ -81,17 +81,17 @@ func (o *Orderer) find(number uint64) (int, bool) {
 	return slices.BinarySearchFunc(o.rounds, number, func(r *round, number uint64) int { return cmp.Compare(r.number, number) })
 }
 
-// peek returns a round, or nil.
-func (o *Orderer) peek(number uint64) *round {
-	if at, ok := o.find(number); ok {
+// lookupRound returns a round, or nil.
+func (o *Orderer) lookupRound(number uint64) *round {
+	if at, ok := o.findRoundIndex(number); ok {
 		return o.rounds[at]
 	}
 	return nil
 }
 
-// round returns a round, creating it if necessary.
-func (o *Orderer) round(number uint64) *round {
-	at, ok := o.find(number)
+// ensureRound returns a round, creating it if necessary.
+func (o *Orderer) ensureRound(number uint64) *round {
+	at, ok := o.findRoundIndex(number)
 	if !ok {
 		o.rounds = slices.Insert(o.rounds, at, &round{number: number, vertices: make([]*vertex, o.N)})
 	}
@@ -104,22 +104,23 @@ func (o *Orderer) wellFormed(h *Header) bool {
 		return false
 	}
 	parents := slots.Set(h.Parents)
-	return o.Member(h.Author) && h.Round >= max(o.cutoff(), o.floor) && len(h.Batches) <= o.batches && parents.Within(o.N) &&
+	return o.Member(h.Author) && h.Round >= max(o.cutoffRound(), o.lowestRound) &&
+		len(h.Batches) <= o.batchesPerHeader && parents.Within(o.N) &&
 		(h.Round == 1 && len(parents) == 0 || h.Round > 1 && parents.Len() >= o.Quorum)
 }
 
-// put stores a header, replacing any uncertified header of the same author and round.
-func (o *Orderer) put(h *Header, id protocols.Digest) *vertex {
-	r := o.round(h.Round)
+// storeHeader stores a header, replacing any uncertified header of the same author and round.
+func (o *Orderer) storeHeader(h *Header, id protocols.Digest) *vertex {
+	r := o.ensureRound(h.Round)
 	old := r.vertices[h.Author]
-	if old != nil && (old.id == id || old.certified()) {
+	if old != nil && (old.id == id || old.isCertified()) {
 		return old
 	}
 	v := &vertex{Cert: Cert{Header: *h}, id: id}
 	v.Header, r.vertices[h.Author] = &v.Cert.Header, v
 	if !r.delivered.Has(h.Author) {
-		if r.undelivered += min(len(h.Batches), 1); old != nil {
-			r.undelivered -= min(len(old.Batches), 1)
+		if r.undeliveredCount += min(len(h.Batches), 1); old != nil {
+			r.undeliveredCount -= min(len(old.Batches), 1)
 		}
 	}
 	return v
@@ -127,26 +128,26 @@ func (o *Orderer) put(h *Header, id protocols.Digest) *vertex {
 
 // markCertified notes that the header of an author is certified.
 func (o *Orderer) markCertified(r *round, author protocols.NodeID) {
-	if !r.known.Has(author) {
-		r.known.Add(author)
-		if r.count++; r.count >= o.Quorum {
-			o.complete = max(o.complete, r.number)
+	if !r.certifiedAuthors.Has(author) {
+		r.certifiedAuthors.Add(author)
+		if r.certifiedCount++; r.certifiedCount >= o.Quorum {
+			o.lastCompleteRound = max(o.lastCompleteRound, r.number)
 		}
 	}
-	o.seen = max(o.seen, r.number)
+	o.highestSeenRound = max(o.highestSeenRound, r.number)
 }
 
-// admit adds a verified certificate to the DAG.
-func (o *Orderer) admit(c *Cert, id protocols.Digest) *vertex {
-	v := o.put(&c.Header, id)
-	if v.certified() {
+// addCertificate adds a verified certificate to the DAG.
+func (o *Orderer) addCertificate(c *Cert, id protocols.Digest) *vertex {
+	v := o.storeHeader(&c.Header, id)
+	if v.isCertified() {
 		return v
 	}
-	r := o.round(v.Round)
+	r := o.ensureRound(v.Round)
 	v.Cert.Acks, o.changed = c.Acks, true
 	o.markCertified(r, v.Author)
 	if v.Round%2 == 0 && slots.Set(v.Parents).Has(o.anchorOf(v.Round-1)) {
-		r.linking++
+		r.anchorLinkCount++
 	}
 	o.attachBatches(v)
 	return v
@@ -155,19 +156,19 @@ func (o *Orderer) admit(c *Cert, id protocols.Digest) *vertex {
 // restore adds a logged header to the DAG, with its certificate and batches if they were logged.
 func (o *Orderer) restore(m *Vertex) (v *vertex) {
 	h := &m.Cert.Header
-	if !o.Member(h.Author) || h.Round < o.floor {
+	if !o.Member(h.Author) || h.Round < o.lowestRound {
 		return nil
 	}
 	id := h.id(o.Env.Auth())
 	if len(m.Cert.Acks.Signers) > 0 {
-		v = o.admit(&m.Cert, id)
+		v = o.addCertificate(&m.Cert, id)
 	} else {
-		v = o.put(h, id)
+		v = o.storeHeader(h, id)
 	}
 	if v.id != id {
 		return nil
 	}
-	if !v.stored() && len(m.Batches) == len(v.Batches) {
+	if !v.hasAllBatches() && len(m.Batches) == len(v.Batches) {
 		v.batches = m.Batches
 		for _, b := range v.batches {
 			kit.BatchDigest(o.Env.Auth(), b.Requests)
@@ -176,8 +177,8 @@ func (o *Orderer) restore(m *Vertex) (v *vertex) {
 	return v
 }
 
-// headersBuffered bounds the batches of one author that no header references yet: enough are kept to fill this many
-// headers.
+// headersBuffered limits the buffer for batches that arrive before their header. The buffer of each author holds the
+// batches of at most headersBuffered headers.
 const headersBuffered = 3
 
 // onBatch handles BATCH. If the author's buffer is full, its oldest batch is evicted.
@@ -185,12 +186,12 @@ func (o *Orderer) onBatch(from protocols.NodeID, m *Batch) {
 	if len(m.Requests) == 0 || !o.kit.WellFormed(m.Requests) {
 		return
 	}
-	list, digest := o.unattached[from], kit.BatchDigest(o.Env.Auth(), m.Requests)
-	list = slices.DeleteFunc(list, func(s sealed) bool { return s.digest == digest })
-	if len(list) == headersBuffered*o.batches {
+	list, digest := o.unattachedBatches[from], kit.BatchDigest(o.Env.Auth(), m.Requests)
+	list = slices.DeleteFunc(list, func(s hashedBatch) bool { return s.digest == digest })
+	if len(list) == headersBuffered*o.batchesPerHeader {
 		list = slices.Delete(list, 0, 1)
 	}
-	o.unattached[from] = append(list, sealed{*m, digest})
+	o.unattachedBatches[from] = append(list, hashedBatch{*m, digest})
 	for _, r := range o.rounds[max(len(o.rounds)-int(o.maxRoundsBehind())-maxRoundsAhead, 0):] {
 		if v := r.vertices[from]; v != nil {
 			o.attachBatches(v)
@@ -200,40 +201,43 @@ func (o *Orderer) onBatch(from protocols.NodeID, m *Batch) {
 
 // attachBatches attaches a header's batches once all have arrived.
 func (o *Orderer) attachBatches(v *vertex) {
-	if v.stored() {
+	if v.hasAllBatches() {
 		return
 	}
 	var all []Batch
 	for _, digest := range v.Batches {
-		at := slices.IndexFunc(o.unattached[v.Author], func(s sealed) bool { return s.digest == digest })
+		at := slices.IndexFunc(o.unattachedBatches[v.Author], func(s hashedBatch) bool { return s.digest == digest })
 		if at < 0 {
 			return
 		}
-		all = append(all, o.unattached[v.Author][at].Batch)
+		all = append(all, o.unattachedBatches[v.Author][at].Batch)
 	}
-	v.batches, o.changed = all, o.changed || v.certified()
-	o.unattached[v.Author] = slices.DeleteFunc(o.unattached[v.Author], func(s sealed) bool { return slices.Contains(v.Batches, s.digest) })
+	v.batches, o.changed = all, o.changed || v.isCertified()
+	o.unattachedBatches[v.Author] = slices.DeleteFunc(o.unattachedBatches[v.Author], func(s hashedBatch) bool {
+		return slices.Contains(v.Batches, s.digest)
+	})
 }
 
-// collect garbage-collects old rounds. It keeps the rounds that a replica needs to continue from the stable checkpoint,
-// or from one interval earlier. While waiting for a state transfer, it uses the latest vouched checkpoint instead.
-func (o *Orderer) collect() {
+// collectGarbage drops old rounds. It keeps the rounds that a replica needs to resume from the stable checkpoint, or
+// from one checkpoint interval earlier. While a state transfer is pending, it uses the latest checkpoint that f+1
+// replicas have sent instead.
+func (o *Orderer) collectGarbage() {
 	mark := o.Stable()
 	if o.kit.NeedsState() {
 		mark = o.Ahead()
 	}
-	if mark.Slot <= o.collected {
+	if mark.Slot <= o.lastGCSlot {
 		return
 	}
 	var n Note
 	if _, err := n.UnmarshalMsg(mark.Note); err != nil {
 		return
 	}
-	o.collected = mark.Slot
+	o.lastGCSlot = mark.Slot
 	o.raiseFloor(n.First - min(n.First, o.Interval/uint64(o.N)))
 }
 
 func (o *Orderer) raiseFloor(to uint64) {
-	o.floor = max(o.floor, to)
-	o.rounds = slices.DeleteFunc(o.rounds, func(r *round) bool { return r.number < o.floor })
+	o.lowestRound = max(o.lowestRound, to)
+	o.rounds = slices.DeleteFunc(o.rounds, func(r *round) bool { return r.number < o.lowestRound })
 }

@@ -33,9 +33,9 @@ func TestReplicaAcknowledgesOnlyValidHeaders(t *testing.T) {
 		{"missing batch", true, false, func(h *Header) { h.Batches = []protocols.Digest{{1}} }},
 	} {
 		f, h := newFixture(t), header(3, 0)
-		f.complete(2)
+		f.completeRounds(2)
 		c.change(h)
-		require.Equal(t, c.acked, f.acknowledges(0, h), c.name)
+		require.Equal(t, c.acked, f.deliverAndCheckAck(0, h), c.name)
 		require.Equal(t, c.stored, f.vertex(h) != nil, c.name)
 	}
 }
@@ -43,9 +43,9 @@ func TestReplicaAcknowledgesOnlyValidHeaders(t *testing.T) {
 func TestReplicaIgnoresOldHeaders(t *testing.T) {
 	f := newFixture(t)
 	f.certify(10, 0, 1, 2)
-	require.True(t, f.acknowledges(0, header(1, 0)))
+	require.True(t, f.deliverAndCheckAck(0, header(1, 0)))
 	f.certify(11, 0, 1, 2)
-	require.False(t, f.acknowledges(0, header(1, 0)))
+	require.False(t, f.deliverAndCheckAck(0, header(1, 0)))
 }
 
 func TestReplicaAcknowledgesOnlyValidBatches(t *testing.T) {
@@ -58,7 +58,7 @@ func TestReplicaAcknowledgesOnlyValidBatches(t *testing.T) {
 	}{{"valid", requests(0)}, {"empty", nil}, {"oversized", requests(0, 1)}, {"forged", forged}, {"unsigned", unsigned}} {
 		f := newFixture(t)
 		f.deliver(0, &Batch{c.batch})
-		require.Equal(t, c.name == "valid", f.acknowledges(0, header(1, 0, Batch{c.batch})), c.name)
+		require.Equal(t, c.name == "valid", f.deliverAndCheckAck(0, header(1, 0, Batch{c.batch})), c.name)
 	}
 }
 
@@ -68,7 +68,7 @@ func TestResentBatchServesALaterHeader(t *testing.T) {
 	f.deliver(0, f.cert(header(1, 0, b)))
 	f.certify(1, 1, 2)
 	f.deliver(0, &b)
-	require.True(t, f.acknowledges(0, header(2, 0, b)))
+	require.True(t, f.deliverAndCheckAck(0, header(2, 0, b)))
 }
 
 func TestSingleBatchIsNotCopied(t *testing.T) {
@@ -99,15 +99,16 @@ func TestCertificateNeedsAQuorumOfValidAcks(t *testing.T) {
 
 func TestDuplicateCertificateIsOneLink(t *testing.T) {
 	f := newFixture(t)
-	f.complete(1)
+	f.completeRounds(1)
 	f.certify(2, 0, 0)
 	require.Zero(t, f.o.Decided())
 	f.certify(2, 1)
 	require.EqualValues(t, 1, f.o.Decided())
 }
 
-// The anchor of round 3 has one link, and the anchor of round 5 reaches it. Committing it first puts it before the
-// header of replica 0 in its round, which an ordinary history would deliver earlier.
+// The anchor of round 3 has only one link, so it is committed indirectly, through the anchor of round 5. It must be
+// delivered before replica 0's header of round 3. If it were treated as an ordinary header, it would come after that
+// header.
 func TestIndirectlyCommittedAnchorKeepsItsPlace(t *testing.T) {
 	type round = [4][]protocols.NodeID
 	none, link, skip := []protocols.NodeID{}, []protocols.NodeID{0, 1, 2}, []protocols.NodeID{0, 2, 3}
@@ -130,7 +131,8 @@ func TestRoundWaitsUntilAQuorumOmitsTheAnchor(t *testing.T) {
 	require.EqualValues(t, 3, f.o.lastRound)
 }
 
-// Round 7 is complete, and waits for the anchor of this replica.
+// Round 7 already has a quorum of certificates, but lacks this replica's anchor. The replica may create that anchor
+// only with a quorum of parents.
 func TestLateAnchorNeedsAQuorumOfParents(t *testing.T) {
 	f := newFixture(t)
 	f.certify(7, 0, 1, 2)
@@ -142,7 +144,7 @@ func TestLateAnchorNeedsAQuorumOfParents(t *testing.T) {
 	require.EqualValues(t, 7, f.o.lastRound)
 }
 
-// In each round, replica 2 references a batch that never arrives.
+// In each round, replica 2 references a batch that never arrives. Only one round waits for replica 2's header.
 func TestRoundsLingerOnceForAMissingBatch(t *testing.T) {
 	f := newFixture(t)
 	for round := uint64(1); round <= 4; round++ {

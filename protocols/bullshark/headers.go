@@ -12,28 +12,32 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// author is the state with which a replica creates its own headers.
-type author struct {
-	lastRound    uint64   // the round of its latest header
-	lastNonEmpty *vertex  // its latest header with requests
-	ready        []sealed // batches already sent for the next header
-	// inFlightUntil maps a queued request to the anchor round at which the last header that contains it is abandoned.
-	// Obsolete entries are swept periodically.
+// authorState is the state with which a replica creates its own headers.
+type authorState struct {
+	lastRound    uint64        // the round of its latest header
+	lastNonEmpty *vertex       // its latest header with requests
+	sentBatches  []hashedBatch // batches already sent for the next header
+	// inFlightUntil tracks the queued requests that are already in a header. It maps each request to the anchor round
+	// at which that header counts as abandoned, so that the request may be proposed again. Obsolete entries are removed
+	// periodically.
 	inFlightUntil  map[protocols.RequestKey]uint64
-	swept          uint64 // the anchor round at the last sweep
+	lastSweepRound uint64 // the anchor round at the last sweep
 	backlogScanned int    // the queue length at the last scan that found no full batch
 
-	timer               *kit.Timer
-	waitsIn, waited     uint64 // the round for which timer is running, and the last round in which it expired
-	linger              *kit.Timer
-	lingersIn, lingered uint64
-	overdue             []uint64 // for each author, the round of its last header that outlasted the linger timer
-	skipper             kit.FastSkip
+	timer *kit.Timer
+	// the round for which timer is running, and the last round in which it expired
+	waitingRound, timedOutRound        uint64
+	lingerTimer                        *kit.Timer
+	lingeringRound, lingerExpiredRound uint64
+	// for each author, the round of its last header that outlasted the linger timer
+	overdueRounds []uint64
+	skipper       kit.FastSkip
 }
 
-// maxRoundsAhead is how far a header may be ahead of the last complete round. recentRounds is the number of rounds for
-// which another author's undelivered header makes this replica create further rounds, and omit that header's requests
-// from its own.
+// maxRoundsAhead is how far a header may be ahead of the last complete round.
+//
+// recentRounds is the number of rounds for which another author's undelivered header counts as recent. During that time
+// this replica keeps creating rounds, and leaves that header's requests out of its own headers.
 const (
 	maxRoundsAhead = 3
 	recentRounds   = 10
@@ -42,32 +46,33 @@ const (
 // maxRoundsBehind returns how far a header may be behind the last complete round and still be acknowledged.
 func (o *Orderer) maxRoundsBehind() uint64 { return max(o.depth, recentRounds) }
 
-// awaitsCertificate reports whether this replica's last header with requests is still uncertified. On a slow link,
-// further batches would only queue up behind it.
+// awaitsCertificate reports whether this replica's last header with requests is still uncertified. If so, the next
+// header gets no batches, because on a slow link they would only queue up behind the earlier batches.
 func (o *Orderer) awaitsCertificate() bool {
 	v := o.lastNonEmpty
-	return v != nil && !v.certified() && v.Round >= o.cutoff() && v.Round+o.maxRoundsBehind() > o.complete
+	return v != nil && !v.isCertified() && v.Round >= o.cutoffRound() &&
+		v.Round+o.maxRoundsBehind() > o.lastCompleteRound
 }
 
 // needsMoreRounds reports whether more rounds are needed, even if no request is queued.
 func (o *Orderer) needsMoreRounds() bool {
 	for _, r := range slices.Backward(o.rounds) {
-		if r.number+recentRounds <= o.anchor || r.number < o.cutoff() {
+		if r.number+recentRounds <= o.lastAnchorRound || r.number < o.cutoffRound() {
 			break
 		}
-		if r.undelivered > 0 && r.number <= o.seen {
+		if r.undeliveredCount > 0 && r.number <= o.highestSeenRound {
 			return true
 		}
 	}
 	return false
 }
 
-func (o *Orderer) underWay(k protocols.RequestKey) bool {
-	return o.inFlightUntil[k] > o.anchor
+func (o *Orderer) isInFlight(k protocols.RequestKey) bool {
+	return o.inFlightUntil[k] > o.lastAnchorRound
 }
 
-// markInFlight records that a header contains locally queued requests. Other authors' headers can defer a request only
-// once, since they may never be certified.
+// markInFlight records that queued requests are in a header, so that this replica does not propose them again before
+// the given anchor round. Headers of other authors may never be certified, so they can postpone a request only once.
 func (o *Orderer) markInFlight(batch []protocols.Request, until uint64, own bool) {
 	for i := range batch {
 		if k := batch[i].Key(); o.Pending(k) != nil && (own || o.inFlightUntil[k] == 0) {
@@ -76,16 +81,16 @@ func (o *Orderer) markInFlight(batch []protocols.Request, until uint64, own bool
 	}
 }
 
-// seal sends batches for the next header: only full batches, unless all is set.
-func (o *Orderer) seal(all bool) {
-	for len(o.ready) < o.batches && (all || o.kit.Backlog() >= o.backlogScanned+o.BatchMax) {
-		batch := o.kit.NextBatch(o.underWay)
+// sendBatches broadcasts batches for the next header. It sends a partly filled batch only if the parameter all is true.
+func (o *Orderer) sendBatches(all bool) {
+	for len(o.sentBatches) < o.batchesPerHeader && (all || o.kit.Backlog() >= o.backlogScanned+o.BatchMax) {
+		batch := o.kit.NextBatch(o.isInFlight)
 		if len(batch) == 0 || !all && len(batch) < o.BatchMax {
 			o.backlogScanned = o.kit.Backlog() - len(batch)
 			return
 		}
 		o.markInFlight(batch, math.MaxUint64, true)
-		o.ready = append(o.ready, sealed{Batch{batch}, slots.KnownDigest(o.Env.Auth(), batch)})
+		o.sentBatches = append(o.sentBatches, hashedBatch{Batch{batch}, slots.KnownDigest(o.Env.Auth(), batch)})
 		o.kit.Broadcast(&Batch{batch})
 	}
 }
@@ -94,43 +99,47 @@ func (o *Orderer) seal(all bool) {
 func (o *Orderer) mayLeave(r *round) bool {
 	if r.number%2 == 1 {
 		author := o.anchorOf(r.number)
-		return r.known.Has(author) || o.skipper.Skips(author)
+		return r.certifiedAuthors.Has(author) || o.skipper.Skips(author)
 	}
-	return r.linking >= o.links || r.count-r.linking >= o.Quorum
+	return r.anchorLinkCount >= o.linksToCommit || r.certifiedCount-r.anchorLinkCount >= o.Quorum
 }
 
-// lingers reports whether a round waits for a header with requests. Empty headers are certified sooner, so rounds would
-// otherwise complete without it.
-func (o *Orderer) lingers(r *round) bool {
-	if o.lingersIn != o.complete {
-		o.linger.Stop()
+// lingerIfNeeded reports whether to stay in round r briefly, until a header with requests is certified. It starts or
+// stops the linger timer accordingly. Without this wait, empty headers would complete the round first, because they are
+// certified sooner.
+func (o *Orderer) lingerIfNeeded(r *round) bool {
+	if o.lingeringRound != o.lastCompleteRound {
+		o.lingerTimer.Stop()
 	}
-	if r == nil || r.undelivered == 0 || o.lingered == r.number || !slices.ContainsFunc(r.vertices, o.awaited) {
-		o.linger.Stop()
+	if r == nil || r.undeliveredCount == 0 || o.lingerExpiredRound == r.number ||
+		!slices.ContainsFunc(r.vertices, o.shouldLingerFor) {
+		o.lingerTimer.Stop()
 		return false
 	}
-	o.lingersIn = r.number
-	o.linger.Start(o.Options.Duration("linger"))
+	o.lingeringRound = r.number
+	o.lingerTimer.Start(o.Options.Duration("linger"))
 	return true
 }
 
-// awaited reports whether a round lingers for a header. It does not while an earlier header of the same author is
-// overdue: a correct author creates no further header with requests in that time (see awaitsCertificate).
-func (o *Orderer) awaited(v *vertex) bool {
-	if v == nil || len(v.Batches) == 0 || v.certified() {
+// shouldLingerFor reports whether v is an uncertified header with requests that is worth waiting for. It returns false
+// while an earlier header of the same author is overdue, because a correct author creates no further header with
+// requests in that time (see awaitsCertificate).
+func (o *Orderer) shouldLingerFor(v *vertex) bool {
+	if v == nil || len(v.Batches) == 0 || v.isCertified() {
 		return false
 	}
-	r := o.peek(o.overdue[v.Author])
-	return r == nil || r.known.Has(v.Author) || r.number < o.cutoff() || r.number+o.maxRoundsBehind() <= o.complete
+	r := o.lookupRound(o.overdueRounds[v.Author])
+	return r == nil || r.certifiedAuthors.Has(v.Author) || r.number < o.cutoffRound() ||
+		r.number+o.maxRoundsBehind() <= o.lastCompleteRound
 }
 
 // stopLingering handles the expiry of the linger timer.
 func (o *Orderer) stopLingering() {
-	o.lingered = o.lingersIn
-	if r := o.peek(o.lingered); r != nil {
+	o.lingerExpiredRound = o.lingeringRound
+	if r := o.lookupRound(o.lingerExpiredRound); r != nil {
 		for _, v := range r.vertices {
-			if o.awaited(v) {
-				o.overdue[v.Author] = r.number
+			if o.shouldLingerFor(v) {
+				o.overdueRounds[v.Author] = r.number
 			}
 		}
 	}
@@ -139,14 +148,15 @@ func (o *Orderer) stopLingering() {
 // weakLinks returns the weak links for a new header whose parents are the certified headers of the given round. They
 // point to older headers with requests that the parents do not reach.
 func (o *Orderer) weakLinks(before *round) (late []Link) {
-	reached := before.known
-	for number := before.number - 1; number >= o.cutoff() && number+2*o.maxRoundsBehind() > before.number; number-- {
+	reached := before.certifiedAuthors
+	for number := before.number - 1; number >= o.cutoffRound() &&
+		number+2*o.maxRoundsBehind() > before.number; number-- {
 		reached, _ = o.parents(number+1, reached, false)
-		r := o.peek(number)
-		if r == nil || r.undelivered == 0 {
+		r := o.lookupRound(number)
+		if r == nil || r.undeliveredCount == 0 {
 			continue
 		}
-		for _, id := range r.known.All() {
+		for _, id := range r.certifiedAuthors.All() {
 			if v := r.vertices[id]; !reached.Has(id) && !r.delivered.Has(id) && len(v.Batches) > 0 && len(late) < o.N {
 				late = append(late, Link{number, id})
 				reached.Add(id)
@@ -156,57 +166,61 @@ func (o *Orderer) weakLinks(before *round) (late []Link) {
 	return late
 }
 
-// timeout returns the wait for an anchor. It doubles once more than f+1 anchors in a row were not delivered.
+// timeout returns how long to wait for an anchor. The timeout starts doubling once more than f+1 consecutive anchors
+// were not delivered.
 func (o *Orderer) timeout() time.Duration {
-	anchors := (o.complete - min(o.complete, o.anchor)) / 2
+	anchors := (o.lastCompleteRound - min(o.lastCompleteRound, o.lastAnchorRound)) / 2
 	return o.kit.RoundTimeout(anchors - min(anchors, uint64(o.F)+1))
 }
 
-// advance creates the next header if it is needed and due, and reports whether it did.
-func (o *Orderer) advance() bool {
+// tryCreateHeader creates the next header if it is needed and due, and reports whether it did.
+func (o *Orderer) tryCreateHeader() bool {
 	if o.kit.Recovering() {
 		return false
 	}
 	o.backlogScanned = min(o.backlogScanned, o.kit.Backlog())
-	o.seal(false)
-	number, before := o.complete+1, o.peek(o.complete)
-	if number <= max(o.lastRound, o.silentUntil) || number < o.cutoff() || before == nil && number > 1 || !o.kit.InWindow(false) || !o.kit.HasWork() && o.seen < number && !o.needsMoreRounds() {
+	o.sendBatches(false)
+	number, before := o.lastCompleteRound+1, o.lookupRound(o.lastCompleteRound)
+	if number <= max(o.lastRound, o.silentUntil) || number < o.cutoffRound() || before == nil && number > 1 ||
+		!o.kit.InWindow(false) || !o.kit.HasWork() && o.highestSeenRound < number && !o.needsMoreRounds() {
 		o.timer.Stop()
 		return false
 	}
-	if o.waitsIn != o.complete {
+	if o.waitingRound != o.lastCompleteRound {
 		o.timer.Stop()
 	}
-	stays := before != nil && o.waited != o.complete && !o.mayLeave(before)
-	if earlier := o.peek(o.complete - 1); stays && max(o.lastRound, o.silentUntil) < o.complete && (o.complete == 1 || earlier != nil && earlier.count >= o.Quorum) {
-		number, before = o.complete, earlier // the round completed without this replica's header, but may be waiting for it
+	stays := before != nil && o.timedOutRound != o.lastCompleteRound && !o.mayLeave(before)
+	if earlier := o.lookupRound(o.lastCompleteRound - 1); stays &&
+		max(o.lastRound, o.silentUntil) < o.lastCompleteRound && (o.lastCompleteRound == 1 || earlier != nil && earlier.certifiedCount >= o.Quorum) {
+		// the round completed without this replica's header, but may be waiting for it
+		number, before = o.lastCompleteRound, earlier
 	} else if stays {
-		o.waitsIn = o.complete
+		o.waitingRound = o.lastCompleteRound
 		o.timer.StartAdaptive(o.timeout)
 		return false
 	}
-	if o.timer.Stop(); number > o.complete && o.lingers(before) {
+	if o.timer.Stop(); number > o.lastCompleteRound && o.lingerIfNeeded(before) {
 		return false
 	}
 	h := &Header{Round: number, Author: o.Self}
 	if before != nil {
-		h.Parents, h.Late = slices.Clone(before.known), o.weakLinks(before)
+		h.Parents, h.Late = slices.Clone(before.certifiedAuthors), o.weakLinks(before)
 	}
 	var batches []Batch
 	if o.kit.InWindow(true) && !o.awaitsCertificate() {
-		o.seal(true)
-		for _, s := range o.ready {
+		o.sendBatches(true)
+		for _, s := range o.sentBatches {
 			h.Batches, batches = append(h.Batches, s.digest), append(batches, s.Batch)
 			o.markInFlight(s.Requests, number+o.depth+1, true)
 		}
-		o.ready = nil
+		o.sentBatches = nil
 	}
-	v := o.put(h, h.id(o.Env.Auth()))
-	v.batches, v.acked, o.lastRound, o.seen = batches, true, number, max(o.seen, number)
+	v := o.storeHeader(h, h.id(o.Env.Auth()))
+	v.batches, v.acked, o.lastRound, o.highestSeenRound = batches, true, number, max(o.highestSeenRound, number)
 	if len(batches) > 0 {
 		o.lastNonEmpty = v
 	}
-	o.persist(v.whole())
+	o.persist(v.toMessage())
 	o.kit.Broadcast(h)
 	o.kit.Preverify(v.id, v.requests())
 	v.acks.Add(o.Self, o.kit.Sign(TagAck, v.id))
@@ -216,40 +230,42 @@ func (o *Orderer) advance() bool {
 
 // onHeader handles HEADER. A repeated header is acknowledged again, because its author has missed the ACK.
 func (o *Orderer) onHeader(from protocols.NodeID, h *Header) {
-	if h.Author != from || !o.wellFormed(h) || h.Round+o.maxRoundsBehind() <= o.complete {
+	if h.Author != from || !o.wellFormed(h) || h.Round+o.maxRoundsBehind() <= o.lastCompleteRound {
 		return
 	}
 	o.skipper.Heard(from)
-	if h.Round > o.complete+maxRoundsAhead {
+	if h.Round > o.lastCompleteRound+maxRoundsAhead {
 		o.noteBehind(from)
 		return
 	}
-	r, id := o.round(h.Round), h.id(o.Env.Auth())
+	r, id := o.ensureRound(h.Round), h.id(o.Env.Auth())
 	switch v := r.vertices[from]; {
 	case v != nil && v.id != id:
 		o.kit.Suspect(from, h.Round, "two headers in one round")
 	case v != nil && v.acked:
 		o.sendAck(v)
-	case !r.known.Has(from) && !r.acknowledged.Has(from) && !slices.Contains(o.waiting, v):
-		v = o.put(h, id)
+	case !r.certifiedAuthors.Has(from) && !r.acknowledged.Has(from) && !slices.Contains(o.unackedHeaders, v):
+		v = o.storeHeader(h, id)
 		o.attachBatches(v)
-		o.waiting = append(o.waiting, v)
+		o.unackedHeaders = append(o.unackedHeaders, v)
 	}
 }
 
 // acknowledge sends ACK for the headers whose batches and parents have arrived.
 func (o *Orderer) acknowledge() {
 	o.missingParents = false
-	o.waiting = slices.DeleteFunc(o.waiting, func(v *vertex) bool {
-		r := o.peek(v.Round)
-		if r == nil || r.known.Has(v.Author) || v.Round < o.cutoff() || v.Round+o.maxRoundsBehind() <= o.complete || v.Round <= o.silentUntil {
+	o.unackedHeaders = slices.DeleteFunc(o.unackedHeaders, func(v *vertex) bool {
+		r := o.lookupRound(v.Round)
+		if r == nil || r.certifiedAuthors.Has(v.Author) || v.Round < o.cutoffRound() ||
+			v.Round+o.maxRoundsBehind() <= o.lastCompleteRound || v.Round <= o.silentUntil {
 			return true
 		}
 		if !o.hasParents(v) {
-			o.missingParents, o.hint = true, v.Author
+			o.missingParents, o.likelySource = true, v.Author
 			return false
 		}
-		if o.seen = max(o.seen, v.Round); !v.stored() || o.kit.Recovering() || !o.kit.InWindow(len(v.Batches) > 0) {
+		if o.highestSeenRound = max(o.highestSeenRound, v.Round); !v.hasAllBatches() || o.kit.Recovering() ||
+			!o.kit.InWindow(len(v.Batches) > 0) {
 			return false
 		}
 		requests := v.requests()
@@ -259,7 +275,7 @@ func (o *Orderer) acknowledge() {
 		v.acked = true
 		r.acknowledged.Add(v.Author)
 		o.markInFlight(requests, v.Round+recentRounds, false)
-		o.persist(v.whole())
+		o.persist(v.toMessage())
 		o.kit.Preverify(v.id, requests)
 		o.sendAck(v)
 		return true
@@ -267,15 +283,15 @@ func (o *Orderer) acknowledge() {
 }
 
 func (o *Orderer) hasParents(v *vertex) bool {
-	before := o.peek(v.Round - 1)
+	before := o.lookupRound(v.Round - 1)
 	for i, b := range v.Parents {
-		if b != 0 && (before == nil || i >= len(before.known) || b&^before.known[i] != 0) {
+		if b != 0 && (before == nil || i >= len(before.certifiedAuthors) || b&^before.certifiedAuthors[i] != 0) {
 			return false
 		}
 	}
 	return !slices.ContainsFunc(v.Late, func(l Link) bool {
-		r := o.peek(l.Round)
-		return l.Round >= o.cutoff() && (r == nil || !r.known.Has(l.Author))
+		r := o.lookupRound(l.Round)
+		return l.Round >= o.cutoffRound() && (r == nil || !r.certifiedAuthors.Has(l.Author))
 	})
 }
 
@@ -285,11 +301,12 @@ func (o *Orderer) sendAck(v *vertex) {
 
 // onAck handles ACK.
 func (o *Orderer) onAck(from protocols.NodeID, m *Ack) {
-	r := o.peek(m.Round)
+	r := o.lookupRound(m.Round)
 	if r == nil {
 		return
 	}
-	if v := r.vertices[o.Self]; v != nil && v.acked && !v.certified() && v.id == m.ID && !v.acks.Has(from) && o.kit.Verify(TagAck, from, v.id, m.Signature) {
+	if v := r.vertices[o.Self]; v != nil && v.acked && !v.isCertified() && v.id == m.ID && !v.acks.Has(from) &&
+		o.kit.Verify(TagAck, from, v.id, m.Signature) {
 		v.acks.Add(from, m.Signature)
 		o.certify(v)
 	}
@@ -312,15 +329,15 @@ func (o *Orderer) onCert(from protocols.NodeID, c *Cert) {
 		return
 	}
 	o.acceptCert(c, c.Header.id(o.Env.Auth()))
-	if c.Header.Round > o.complete+maxRoundsAhead {
+	if c.Header.Round > o.lastCompleteRound+maxRoundsAhead {
 		o.noteBehind(from)
 	}
 }
 
 // acceptCert adds a verified certificate to the DAG, and logs it if it is new.
 func (o *Orderer) acceptCert(c *Cert, id protocols.Digest) *vertex {
-	if v := o.round(c.Header.Round).vertices[c.Header.Author]; v == nil || !v.certified() {
+	if v := o.ensureRound(c.Header.Round).vertices[c.Header.Author]; v == nil || !v.isCertified() {
 		o.kit.PersistLazily(&Promise{Certified: []Vertex{{Cert: *c}}})
 	}
-	return o.admit(c, id)
+	return o.addCertificate(c, id)
 }

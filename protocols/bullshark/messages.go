@@ -92,13 +92,15 @@ type Vertex struct {
 	Last bool
 }
 
-// Delivered is the record of a slot. Anchor is the round of the last anchor that was delivered, with this slot or before it.
+// Delivered is the log record of a decided slot. Anchor is the round of the latest anchor delivered up to and including
+// this slot.
 type Delivered struct {
 	Vertex Vertex
 	Anchor uint64
 }
 
-// Note is the protocol's data in a checkpoint: the last anchor, and the delivered headers from round First on.
+// Note is the protocol's data in a checkpoint. It holds the round of the last anchor, and lists the delivered headers
+// of all rounds starting at the field First.
 type Note struct {
 	Anchor, First uint64
 	Delivered     []Authors `msg:",limit=65536"`

@@ -12,19 +12,19 @@ import (
 // commit delivers the directly committed anchors, oldest first, together with the earlier anchors that they reach.
 func (o *Orderer) commit() {
 	o.changed, o.missingForCommit = false, false
-	for o.floor <= o.cutoff() { // otherwise the delivery records are pruned, and a state transfer is needed
-		from, _ := o.find(o.anchor + 2)
-		at := slices.IndexFunc(o.rounds[from:], func(r *round) bool { return r.linking >= o.links })
+	for o.lowestRound <= o.cutoffRound() { // otherwise the delivery records are pruned, and a state transfer is needed
+		from, _ := o.findRoundIndex(o.lastAnchorRound + 2)
+		at := slices.IndexFunc(o.rounds[from:], func(r *round) bool { return r.anchorLinkCount >= o.linksToCommit })
 		if at < 0 {
 			break
 		}
-		if o.missingForCommit = !o.order(o.rounds[from+at].number - 1); o.missingForCommit {
+		if o.missingForCommit = !o.deliverAnchors(o.rounds[from+at].number - 1); o.missingForCommit {
 			break
 		}
 	}
-	o.collect()
-	if o.anchor >= o.swept+recentRounds {
-		o.swept = o.anchor
+	o.collectGarbage()
+	if o.lastAnchorRound >= o.lastSweepRound+recentRounds {
+		o.lastSweepRound = o.lastAnchorRound
 		for k := range o.inFlightUntil { //lint:allow determinism the entries are checked independently
 			if o.Pending(k) == nil {
 				delete(o.inFlightUntil, k)
@@ -33,12 +33,12 @@ func (o *Orderer) commit() {
 	}
 }
 
-// order walks back from a committed anchor. An earlier anchor that it reaches is committed first, and the walk
-// continues from that anchor. An unreachable anchor is skipped permanently. order returns false if a required header is
-// missing.
-func (o *Orderer) order(top uint64) bool {
+// deliverAnchors delivers the committed anchor of the given round, preceded by the earlier anchors that it commits
+// indirectly. To find these, it walks back through the DAG, and restarts the walk at each anchor that it reaches. An
+// unreachable anchor is skipped permanently. The result is false if a required header is missing.
+func (o *Orderer) deliverAnchors(top uint64) bool {
 	anchors, reached := []uint64{top}, singleton(o.anchorOf(top))
-	next := (o.anchor + 1) | 1 // the round of the first anchor that is neither delivered nor skipped; o.anchor is 0 before the first
+	next := (o.lastAnchorRound + 1) | 1 // the first anchor round that is neither delivered nor skipped
 	for number := top; number > next; {
 		var whole bool
 		if reached, whole = o.parents(number, reached, false); !whole {
@@ -61,11 +61,11 @@ func singleton(author protocols.NodeID) (s slots.Set) {
 	return s
 }
 
-// parents returns the union of the parents of some headers of a round. whole reports whether all those headers are
-// locally certified and, if stored is set, have their batches. Delivered headers are skipped: their history is
-// delivered or below the cutoff.
+// parents returns the union of the parents of the given authors' headers in a round. The second result is false if one
+// of those headers is missing or uncertified. If the parameter stored is true, the headers must also have their
+// batches. Delivered headers are skipped, because their history is already delivered or below the cutoff round.
 func (o *Orderer) parents(number uint64, authors slots.Set, stored bool) (all slots.Set, whole bool) {
-	r := o.peek(number)
+	r := o.lookupRound(number)
 	for _, id := range authors.All() {
 		if r == nil {
 			return nil, false
@@ -74,7 +74,7 @@ func (o *Orderer) parents(number uint64, authors slots.Set, stored bool) (all sl
 			continue
 		}
 		v := r.vertices[id]
-		if v == nil || !v.certified() || stored && !v.stored() {
+		if v == nil || !v.isCertified() || stored && !v.hasAllBatches() {
 			return nil, false
 		}
 		all = append(all, make([]byte, max(len(v.Parents)-len(all), 0))...)
@@ -105,7 +105,7 @@ func (o *Orderer) deliver(anchor uint64) bool {
 			add(number-1, id)
 		}
 		for _, id := range history[down].All() {
-			if r := o.peek(number); !r.delivered.Has(id) {
+			if r := o.lookupRound(number); !r.delivered.Has(id) {
 				for _, l := range r.vertices[id].Late {
 					add(l.Round, l.Author)
 				}
@@ -113,34 +113,35 @@ func (o *Orderer) deliver(anchor uint64) bool {
 		}
 	}
 	for down, authors := range slices.Backward(history) {
-		r := o.peek(anchor - uint64(down))
+		r := o.lookupRound(anchor - uint64(down))
 		for _, id := range authors.All() {
 			switch {
 			case r.delivered.Has(id):
 			case down == 0:
 				o.decide(r.vertices[id], anchor)
 			default:
-				o.decide(r.vertices[id], o.anchor)
+				o.decide(r.vertices[id], o.lastAnchorRound)
 			}
 		}
 	}
 	return true
 }
 
-// decide assigns the next slot to a header. anchor is the round of the last delivered anchor after this slot.
+// decide assigns the next slot to a header. The parameter anchor is the round of the latest anchor delivered up to and
+// including this slot.
 func (o *Orderer) decide(v *vertex, anchor uint64) {
-	r := o.round(v.Round)
+	r := o.ensureRound(v.Round)
 	r.delivered.Add(v.Author)
-	r.undelivered -= min(len(v.Batches), 1)
-	o.anchor, o.delivering = anchor, v.Author
-	o.kit.Decide(v.Round, v.id, v.requests(), &Delivered{v.whole(), anchor})
+	r.undeliveredCount -= min(len(v.Batches), 1)
+	o.lastAnchorRound, o.lastDeliveredAuthor = anchor, v.Author
+	o.kit.Decide(v.Round, v.id, v.requests(), &Delivered{v.toMessage(), anchor})
 }
 
-// note encodes which headers are delivered. That suffices even in the middle of an anchor's history, because the next
-// anchor leads to the same traversal.
-func (o *Orderer) note() []byte {
-	n := Note{Anchor: o.anchor, First: o.cutoff()}
-	from, _ := o.find(n.First)
+// encodeCheckpoint returns the protocol's checkpoint data, which lists the delivered headers. The list suffices even if
+// an anchor's history is only partly delivered, because a replica that resumes repeats the same traversal.
+func (o *Orderer) encodeCheckpoint() []byte {
+	n := Note{Anchor: o.lastAnchorRound, First: o.cutoffRound()}
+	from, _ := o.findRoundIndex(n.First)
 	for _, r := range o.rounds[from:] {
 		if len(r.delivered) > 0 {
 			n.Delivered = append(n.Delivered, make([]Authors, int(r.number-n.First)-len(n.Delivered))...)
@@ -157,16 +158,16 @@ func (o *Orderer) restoreCheckpoint(note []byte) {
 	if _, err := n.UnmarshalMsg(note); err != nil {
 		return
 	}
-	o.anchor, o.changed = n.Anchor, true
+	o.lastAnchorRound, o.changed = n.Anchor, true
 	o.raiseFloor(n.First)
 	for i, authors := range n.Delivered {
 		for _, id := range slots.Set(authors.Set).All() {
-			if n.First+uint64(i) < o.floor {
+			if n.First+uint64(i) < o.lowestRound {
 				break
 			}
-			r := o.round(n.First + uint64(i))
+			r := o.ensureRound(n.First + uint64(i))
 			if v := r.vertices[id]; v != nil && !r.delivered.Has(id) {
-				r.undelivered -= min(len(v.Batches), 1)
+				r.undeliveredCount -= min(len(v.Batches), 1)
 			}
 			r.delivered.Add(id)
 			o.markCertified(r, id)

@@ -9,21 +9,21 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Orderer is Bullshark without an application: see the package comment.
+// Orderer orders requests with Bullshark; it does not execute them. See the package comment.
 type Orderer struct {
 	slots.Base
 	kit *kit.Replica
 	graph
-	author
-	fetching
-	depth   uint64
-	batches int
-	links   int // the number of links that commit an anchor directly
+	authorState
+	fetchState
+	depth            uint64
+	batchesPerHeader int
+	linksToCommit    int // the number of links that commit an anchor directly
 
-	unattached  [][]sealed       // batches of each author that no header has named yet
-	waiting     []*vertex        // headers to acknowledge, in order of arrival
-	delivering  protocols.NodeID // the author of the last delivered header
-	silentUntil uint64           // see Promise.Mute
+	unattachedBatches   [][]hashedBatch  // batches of each author that no header has named yet
+	unackedHeaders      []*vertex        // headers to acknowledge, in order of arrival
+	lastDeliveredAuthor protocols.NodeID // the author of the last delivered header
+	silentUntil         uint64           // see Promise.Mute
 }
 
 var (
@@ -32,18 +32,18 @@ var (
 )
 
 func newProtocol(r *kit.Replica) kit.Protocol {
-	o := &Orderer{kit: r, depth: uint64(r.Options.Int("depth")), batches: r.Options.Int("batches")}
+	o := &Orderer{kit: r, depth: uint64(r.Options.Int("depth")), batchesPerHeader: r.Options.Int("batches")}
 	slots.Embed(r, &o.Base, o)
 	o.Config = slots.Configure(r.Config, r.N) // a round has one slot for each author
-	o.SlotMax, o.NoteMax, o.TurnSlots = o.BatchMax*o.batches, 1<<18, 2*r.N
-	o.inFlightUntil, o.unattached, o.overdue = make(map[protocols.RequestKey]uint64), make([][]sealed, r.N), make([]uint64, r.N)
-	o.links, o.skipper = r.N-r.Quorum()+1, kit.NewFastSkip(r.Config)
-	o.timer, o.fetchTimer, o.linger = r.NewTimer(o.timeOut), r.NewTimer(o.fetch), r.NewTimer(o.stopLingering)
+	o.SlotMax, o.NoteMax, o.TurnSlots = o.BatchMax*o.batchesPerHeader, 1<<18, 2*r.N
+	o.inFlightUntil, o.unattachedBatches, o.overdueRounds = make(map[protocols.RequestKey]uint64), make([][]hashedBatch, r.N), make([]uint64, r.N)
+	o.linksToCommit, o.skipper = r.N-r.Quorum()+1, kit.NewFastSkip(r.Config)
+	o.timer, o.fetchTimer, o.lingerTimer = r.NewTimer(o.onAnchorTimeout), r.NewTimer(o.fetch), r.NewTimer(o.stopLingering)
 	r.OnTick = o.tick
 	return (*protocol)(o)
 }
 
-// newOrderer returns the orderer of a new replica, for the zoo and for tests.
+// newOrderer returns the orderer of a new replica, for tests and for the variants with injected bugs.
 func newOrderer(c *protocols.Config) *Orderer {
 	_, p := kit.Spec{New: newProtocol}.NewNode(c)
 	return (*Orderer)(p.(*protocol))
@@ -61,7 +61,7 @@ func (p *protocol) Start(votes []protocols.Record) {
 		for i := range m.Acked {
 			if v := o.restore(&m.Acked[i]); v != nil {
 				v.acked = true
-				o.round(v.Round).acknowledged.Add(v.Author)
+				o.ensureRound(v.Round).acknowledged.Add(v.Author)
 				if v.Author == o.Self {
 					v.acks.Add(o.Self, o.kit.Sign(TagAck, v.id))
 				}
@@ -73,16 +73,16 @@ func (p *protocol) Start(votes []protocols.Record) {
 	}
 }
 
-// View implements smr.Orderer. It counts the anchors.
-func (o *Orderer) View() uint64 { return o.complete / 2 }
+// View implements smr.Orderer. Every second round has an anchor, and each anchor counts as one view.
+func (o *Orderer) View() uint64 { return o.lastCompleteRound / 2 }
 
 // Primary implements smr.Orderer. It returns the author of the next anchor or, if only one replica replies to clients,
 // the author of the last delivered header.
 func (o *Orderer) Primary() protocols.NodeID {
 	if o.Requests == slots.Unchecked {
-		return o.delivering
+		return o.lastDeliveredAuthor
 	}
-	return o.anchorOf(o.complete | 1)
+	return o.anchorOf(o.lastCompleteRound | 1)
 }
 
 // Receive implements kit.Protocol.
@@ -104,15 +104,15 @@ func (p *protocol) Receive(from protocols.NodeID, m protocols.Message) {
 	}
 }
 
-// timeOut ends the wait for an anchor or for the links to it.
-func (o *Orderer) timeOut() {
-	o.waited = o.waitsIn
-	if o.waited%2 == 1 {
-		o.kit.Suspect(o.anchorOf(o.waited), o.View(), "no anchor in time")
-		if author := o.anchorOf(o.waited); author != o.Self {
+// onAnchorTimeout ends the wait for an anchor or for the links to it.
+func (o *Orderer) onAnchorTimeout() {
+	o.timedOutRound = o.waitingRound
+	if o.timedOutRound%2 == 1 {
+		o.kit.Suspect(o.anchorOf(o.timedOutRound), o.View(), "no anchor in time")
+		if author := o.anchorOf(o.timedOutRound); author != o.Self {
 			o.skipper.Missed(author)
 		}
-		o.Entered(o.View()+1, o.anchorOf(o.waited+2))
+		o.Entered(o.View()+1, o.anchorOf(o.timedOutRound+2))
 	}
 }
 
@@ -123,7 +123,7 @@ func (o *Orderer) step() {
 		}
 		o.tryFinishRecovery()
 		o.acknowledge()
-		more = o.advance()
+		more = o.tryCreateHeader()
 	}
 	o.scheduleFetch()
 }
@@ -135,10 +135,10 @@ func (o *Orderer) persist(acked ...Vertex) {
 		for _, r := range o.rounds {
 			for i, v := range r.vertices {
 				switch {
-				case v == nil || r.number < o.cutoff() || r.delivered.Has(protocols.NodeID(i)):
+				case v == nil || r.number < o.cutoffRound() || r.delivered.Has(protocols.NodeID(i)):
 				case v.acked:
-					m.Acked = append(m.Acked, v.whole())
-				case v.certified():
+					m.Acked = append(m.Acked, v.toMessage())
+				case v.isCertified():
 					m.Certified = append(m.Certified, Vertex{Cert: v.Cert})
 				}
 			}
@@ -147,11 +147,13 @@ func (o *Orderer) persist(acked ...Vertex) {
 	})
 }
 
-// tryFinishRecovery lets a replica that lost its disk resume signing, once that is safe. Its earlier incarnation had
-// certificates up to one round above the horizon, and acknowledged headers one round beyond that. It also waits for a
-// delivered anchor, because certificates alone do not show that it has the state.
+// tryFinishRecovery lets a replica that lost its disk resume signing, once that is safe. The recovery horizon is a
+// round that a quorum had not passed when the disk was lost. The earlier incarnation had certificates up to horizon+1,
+// so it may have signed up to horizon+2. The replica also waits until it has delivered an anchor above the horizon,
+// because certificates alone do not show that it has the state.
 func (o *Orderer) tryFinishRecovery() {
-	if horizon, ok := o.kit.RecoveryHorizon(); ok && o.complete >= 2 && o.complete-2 >= horizon && o.anchor > horizon {
+	if horizon, ok := o.kit.RecoveryHorizon(); ok && o.lastCompleteRound >= 2 && o.lastCompleteRound-2 >= horizon &&
+		o.lastAnchorRound > horizon {
 		o.silentUntil = horizon + 2
 		o.persist()
 		o.kit.FinishRecovery()
@@ -161,22 +163,22 @@ func (o *Orderer) tryFinishRecovery() {
 // Bounds implements protocols.Bounded.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	loose := 0
-	for _, list := range o.unattached {
+	for _, list := range o.unattachedBatches {
 		loose = max(loose, len(list))
 	}
 	below := 0
 	if len(o.rounds) > 0 {
-		below = int(o.floor - min(o.floor, o.rounds[0].number))
+		below = int(o.lowestRound - min(o.lowestRound, o.rounds[0].number))
 	}
 	return append(
 		o.Base.Bounds(dst),
-		slots.Bound("batches of one author without a header", loose, headersBuffered*o.batches),
-		slots.Bound("headers that wait for an ACK", len(o.waiting), (int(o.maxRoundsBehind())+maxRoundsAhead)*o.N),
+		slots.Bound("batches of one author without a header", loose, headersBuffered*o.batchesPerHeader),
+		slots.Bound("headers that wait for an ACK", len(o.unackedHeaders), (int(o.maxRoundsBehind())+maxRoundsAhead)*o.N),
 		slots.Bound("rounds below the garbage line", below, 0),
 	)
 }
 
-// protocol is the Orderer as a kit.Protocol.
+// protocol adapts an Orderer to the interface kit.Protocol.
 type protocol Orderer
 
 func (p *protocol) Step()      { (*Orderer)(p).step() }
@@ -185,12 +187,16 @@ func (p *protocol) Busy() bool { return (*Orderer)(p).needsMoreRounds() || p.mis
 func (p *protocol) View() (uint64, protocols.NodeID) {
 	return (*Orderer)(p).View(), (*Orderer)(p).Primary()
 }
-func (p *protocol) Position() (uint64, [2]uint64) { return p.complete, [2]uint64{p.anchor} }
+
+func (p *protocol) Position() (uint64, [2]uint64) {
+	return p.lastCompleteRound, [2]uint64{p.lastAnchorRound}
+}
 
 func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) { (*Orderer)(p).retransmit(to, s) }
-func (p *protocol) Checkpoint() []byte                           { return (*Orderer)(p).note() }
-func (p *protocol) Restore(note []byte)                          { (*Orderer)(p).restoreCheckpoint(note) }
-func (*protocol) NewDecision() protocols.WireMessage             { return new(Delivered) }
+func (p *protocol) Checkpoint() []byte                           { return (*Orderer)(p).encodeCheckpoint() }
+
+func (p *protocol) Restore(note []byte)              { (*Orderer)(p).restoreCheckpoint(note) }
+func (*protocol) NewDecision() protocols.WireMessage { return new(Delivered) }
 
 func (p *protocol) Replay(record protocols.WireMessage) {
 	if m, ok := record.(*Delivered); ok {

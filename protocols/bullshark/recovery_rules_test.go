@@ -39,7 +39,7 @@ func TestReplicaStoresOnlyValidCertificates(t *testing.T) {
 
 func TestVertexNeedsTheBatchesOfItsHeader(t *testing.T) {
 	valid, padded := Batch{requests(0)}, Batch{requests(0)}
-	padded.Requests[0].Auth = make([]byte, 1000) // the digest does not cover it
+	padded.Requests[0].Auth = make([]byte, 1000) // the digest does not cover the authenticator
 	for _, c := range []struct {
 		name    string
 		batches []Batch
@@ -51,8 +51,8 @@ func TestVertexNeedsTheBatchesOfItsHeader(t *testing.T) {
 	}
 }
 
-// fetched returns the answer to a FETCH.
-func (f *fixture) fetched(from protocols.NodeID, m *Fetch) []*Vertex {
+// answerToFetch returns the answer to a FETCH.
+func (f *fixture) answerToFetch(from protocols.NodeID, m *Fetch) []*Vertex {
 	f.host.Sends = nil
 	f.deliver(from, m)
 	return scripted.Sent[*Vertex](f.host)
@@ -60,16 +60,16 @@ func (f *fixture) fetched(from protocols.NodeID, m *Fetch) []*Vertex {
 
 func TestFetchAnswersAreBounded(t *testing.T) {
 	f := newFixture(t)
-	f.complete(12)
-	require.Len(t, f.fetched(0, &Fetch{First: 1}), maxAnswer*4)
+	f.completeRounds(12)
+	require.Len(t, f.answerToFetch(0, &Fetch{First: 1}), maxAnswerRounds*4)
 	for range 3 {
-		require.Len(t, f.fetched(1, &Fetch{First: 12, Have: []Authors{{setOf(1, 2)}}}), 1)
+		require.Len(t, f.answerToFetch(1, &Fetch{First: 12, Have: []Authors{{setOf(1, 2)}}}), 1)
 	}
-	require.Empty(t, f.fetched(1, &Fetch{First: 12}), "the answer ends at the first vertex over the budget")
+	require.Empty(t, f.answerToFetch(1, &Fetch{First: 12}), "the answer ends at the first vertex over the budget")
 	for range 100 {
 		f.deliver(2, &Fetch{First: 99})
 	}
-	require.Empty(t, f.fetched(2, &Fetch{First: 12}), "rate limit")
+	require.Empty(t, f.answerToFetch(2, &Fetch{First: 12}), "rate limit")
 }
 
 // skipTo resumes from a checkpoint, as after a state transfer.
@@ -84,10 +84,10 @@ func TestFetchOmitsHeadersKnownOnlyFromACheckpoint(t *testing.T) {
 	f.deliver(1, header(1, 1))
 	f.certify(1, 2)
 	f.skipTo(t, Note{Anchor: 3, First: 1, Delivered: []Authors{{setOf(0, 1, 2)}}})
-	require.Equal(t, []*Vertex{{Cert: *f.cert(header(1, 2))}}, f.fetched(0, &Fetch{First: 1}))
+	require.Equal(t, []*Vertex{{Cert: *f.cert(header(1, 2))}}, f.answerToFetch(0, &Fetch{First: 1}))
 }
 
-// A compacted log omits the replica's last header once that is delivered.
+// Log compaction drops the replica's last header once that header is delivered. The replica must still answer STATUS.
 func TestStatusIsAnsweredWithoutTheLastOwnHeader(t *testing.T) {
 	f := newFixture(t)
 	f.o.Env.Log(&Promise{Made: 1})
@@ -126,16 +126,16 @@ func TestOwnHeaderSurvivesRestart(t *testing.T) {
 func TestAckSurvivesRestart(t *testing.T) {
 	f, b := newFixture(t), Batch{requests(0)}
 	f.deliver(0, &b)
-	require.True(t, f.acknowledges(0, header(1, 0, b)))
+	require.True(t, f.deliverAndCheckAck(0, header(1, 0, b)))
 	f.start(f.host.Crash())
-	require.False(t, f.acknowledges(0, header(1, 0)))
-	require.True(t, f.acknowledges(0, header(1, 0, b)))
+	require.False(t, f.deliverAndCheckAck(0, header(1, 0)))
+	require.True(t, f.deliverAndCheckAck(0, header(1, 0, b)))
 }
 
 func TestRecoveredReplicaDoesNotSignOldRoundsAfterRestart(t *testing.T) {
 	f := newFixture(t)
 	f.wipe()
-	f.complete(2)
+	f.completeRounds(2)
 	f.certify(3, 0, 1, 3)
 	for _, id := range []protocols.NodeID{0, 1} {
 		require.True(t, f.o.Learns())
@@ -146,6 +146,6 @@ func TestRecoveredReplicaDoesNotSignOldRoundsAfterRestart(t *testing.T) {
 		boot.Records = boot.Records[:len(boot.Records)-1]
 	}
 	f.start(boot)
-	require.False(t, f.acknowledges(2, header(3, 2)))
-	require.True(t, f.acknowledges(2, &Header{Round: 4, Author: 2, Parents: setOf(0, 1, 3)}))
+	require.False(t, f.deliverAndCheckAck(2, header(3, 2)))
+	require.True(t, f.deliverAndCheckAck(2, &Header{Round: 4, Author: 2, Parents: setOf(0, 1, 3)}))
 }

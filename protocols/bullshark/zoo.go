@@ -12,11 +12,11 @@ func Mistakes() []zoo.Mistake {
 	all := []zoo.Mistake{
 		{
 			Name: "bullshark-few-links", Wrong: "f links commit an anchor instead of f+1",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(fewLinks),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(commitWithTooFewLinks),
 		},
 		{
 			Name: "bullshark-two-acks", Wrong: "a replica acknowledges a second header of an author in one round",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(twoAcks),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(ackConflictingHeaders),
 		},
 	}
 	for i := range all {
@@ -32,15 +32,15 @@ func withBug(rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols
 	}
 }
 
-func fewLinks(o *Orderer) zoo.Rule {
-	o.links--
+func commitWithTooFewLinks(o *Orderer) zoo.Rule {
+	o.linksToCommit--
 	return zoo.Rule{}
 }
 
-func twoAcks(o *Orderer) zoo.Rule {
+func ackConflictingHeaders(o *Orderer) zoo.Rule {
 	return zoo.Rule{Receive: func(e *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 		if h, ok := m.(*Header); ok && o.Env != nil && h.Author == e.From && o.wellFormed(h) && !o.kit.Recovering() {
-			if r := o.peek(h.Round); r != nil && r.acknowledged.Has(h.Author) {
+			if r := o.lookupRound(h.Round); r != nil && r.acknowledged.Has(h.Author) {
 				o.sendAck(&vertex{Header: h, id: h.id(o.Env.Auth())})
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// tactics selects the ways in which a traitor misbehaves.
+// tactics selects the ways in which a byzantineReplica misbehaves.
 type tactics struct{ equivocate, voteForAll, hideQC, selective, dropVotes bool }
 
 // attacks returns the protocol-specific attacks. All their messages carry valid signatures.
@@ -26,42 +26,42 @@ func (k kind) attacks(table func() *protocols.MessageTable) (all []protocols.Att
 		{"favourites", "sends its proposals to just enough replicas for a quorum", tactics{selective: true}},
 		{"traitor", "combines two-faced, tail-fork and favourites", tactics{equivocate: true, voteForAll: true, hideQC: true, selective: true}},
 	}
-	if k == overTree {
+	if k == kauriTree {
 		list = append(list, attack{"lazy-inner", "drops the votes of its children as an inner node", tactics{dropVotes: true}})
 	}
 	for _, a := range list {
 		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(500, "attacks per 1,000 opportunities")}, table,
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
-				return &traitor{tactics: a.uses, rules: k.rules(c), rate: o.Int("rate"), summed: c.Options.Choice("votes") == votesBLS, timeouts: make([]Timeout, c.N)}
+				return &byzantineReplica{tactics: a.uses, rules: k.rules(c), rate: o.Int("rate"), usesAggregates: c.Options.Choice("votes") == votesBLS, timeouts: make([]Timeout, c.N)}
 			}))
 	}
 	return all
 }
 
-// traitor wraps a correct replica, modifies its outgoing messages, and sends additional messages.
-type traitor struct {
+// byzantineReplica wraps a correct replica, modifies its outgoing messages, and sends additional messages.
+type byzantineReplica struct {
 	adversary.Honest
 	tactics
 	*rules
-	rate   int
-	summed bool
+	rate           int
+	usesAggregates bool
 
-	seen     []certified // the last blocks with their QCs
-	heights  []Block     // recent blocks' heights; the Parent field holds the block's own ID
-	held     *Propose    // a proposal that is withheld until the previous view has a TC
-	timeouts []Timeout
+	recentCertified []certifiedBlock // the last blocks with their QCs
+	heights         []Block          // recent blocks' heights; the Parent field holds the block's own ID
+	heldProposal    *Propose         // a proposal that is withheld until the previous view has a TC
+	timeouts        []Timeout
 }
 
-type certified struct {
+type certifiedBlock struct {
 	QC
 	height uint64
 }
 
-// historyKept bounds the old blocks and QCs that a traitor keeps to build forks on.
+// historyKept is the maximum number of old blocks and QCs that the attacker keeps to build forks on.
 const historyKept = 6
 
 // Receive implements adversary.Behaviour.
-func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
+func (t *byzantineReplica) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
 	env := a.Env(e.Path)
 	if env == nil || !e.From.IsReplica() || int(e.From) >= t.n {
 		return
@@ -78,18 +78,18 @@ func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols
 }
 
 // observe records a proposal, and may vote for it regardless of the voting rule.
-func (t *traitor) observe(a *adversary.Actor, env protocols.Env, m *Propose) {
+func (t *byzantineReplica) observe(a *adversary.Actor, env protocols.Env, m *Propose) {
 	b, auth := &m.Block, env.Auth()
-	id := t.proposed(auth, m, b.id(auth, kit.BatchDigest(auth, b.Requests))).id
+	id := t.nodeOfProposal(auth, m, b.id(auth, kit.BatchDigest(auth, b.Requests))).id
 	if at := slices.IndexFunc(t.heights, func(h Block) bool { return h.Parent == b.Justify.ID }); at >= 0 {
-		t.seen = append(t.seen[max(len(t.seen)-historyKept, 0):], certified{QC{b.Justify, m.Votes}, t.heights[at].Height})
+		t.recentCertified = append(t.recentCertified[max(len(t.recentCertified)-historyKept, 0):], certifiedBlock{QC{b.Justify, m.Votes}, t.heights[at].Height})
 	}
 	t.heights = append(t.heights[max(len(t.heights)-4*historyKept, 0):], Block{Height: b.Height, Parent: id})
 	if !t.voteForAll {
 		return
 	}
 	v := &Vote{Block: Ref{b.View, id}}
-	if sums, ok := auth.(protocols.Aggregator); ok && t.summed {
+	if sums, ok := auth.(protocols.Aggregator); ok && t.usesAggregates {
 		v.Signature = sums.Share(TagVote, v.Block.subject(auth))
 	} else {
 		v.Signature = auth.Sign(TagVote, v.Block.subject(auth))
@@ -102,18 +102,18 @@ func (t *traitor) observe(a *adversary.Actor, env protocols.Env, m *Propose) {
 }
 
 // Send implements adversary.Behaviour.
-func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (t *byzantineReplica) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	switch m := m.(type) {
 	case *Propose:
 		t.propose(a, e, to, m)
 		return
 	case *Timeout:
 		if t.hideQC {
-			a.Pass(e, to, t.understated(e, m.View))
+			a.Pass(e, to, t.timeoutHidingQC(e, m.View))
 			return
 		}
 	case *Sync:
-		if t.held != nil {
+		if t.heldProposal != nil {
 			return
 		}
 	case *Aggregate:
@@ -124,23 +124,23 @@ func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, 
 	a.Pass(e, to, m)
 }
 
-func (t *traitor) understated(e protocols.Env, view uint64) *Timeout {
+func (t *byzantineReplica) timeoutHidingQC(e protocols.Env, view uint64) *Timeout {
 	return &Timeout{View: view, Signature: e.Auth().Sign(TagTimeout, timeoutSubject(e.Auth(), view, 0))}
 }
 
-func (t *traitor) propose(a *adversary.Actor, e protocols.Env, to protocols.Group, m *Propose) {
+func (t *byzantineReplica) propose(a *adversary.Actor, e protocols.Env, to protocols.Group, m *Propose) {
 	view := m.Block.View
-	if t.held != nil && t.held.Block.View == view {
+	if t.heldProposal != nil && t.heldProposal.Block.View == view {
 		return
 	}
-	t.held = nil
+	t.heldProposal = nil
 	t.observe(a, e, m)
 	switch {
-	case t.hideQC && view > 1 && view == t.first(view) && a.Chance(t.rate):
+	case t.hideQC && view > 1 && view == t.firstViewOfTurn(view) && a.Chance(t.rate):
 		if m.TC.View > 0 {
 			t.extendOld(a, e, m)
 		} else {
-			t.held = m
+			t.heldProposal = m
 		}
 	case t.equivocate && len(m.Block.Requests) > 0 && a.Chance(t.rate):
 		second := *m
@@ -164,38 +164,38 @@ func (t *traitor) propose(a *adversary.Actor, e protocols.Env, to protocols.Grou
 }
 
 // fork builds a TC for the withheld proposal once enough TIMEOUTs have arrived, and then extends an older block.
-func (t *traitor) fork(a *adversary.Actor, e protocols.Env) {
-	if t.held == nil {
+func (t *byzantineReplica) fork(a *adversary.Actor, e protocols.Env) {
+	if t.heldProposal == nil {
 		return
 	}
-	m := *t.held
+	m := *t.heldProposal
 	m.TC = TC{View: m.Block.View - 1}
-	t.timeouts[a.Self()] = *t.understated(e, m.TC.View)
+	t.timeouts[a.Self()] = *t.timeoutHidingQC(e, m.TC.View)
 	for i, x := range t.timeouts {
 		if x.View == m.TC.View {
 			m.TC.Timeouts.Add(protocols.NodeID(i), x.High, x.Signature)
 		}
 	}
 	if len(m.TC.Timeouts.Numbers) >= protocols.Quorum(t.n, t.f) {
-		t.held = nil
+		t.heldProposal = nil
 		t.extendOld(a, e, &m)
 	}
 }
 
 // extendOld proposes a block on an older QC: either the oldest QC that the TC allows, or a random QC.
-func (t *traitor) extendOld(a *adversary.Actor, e protocols.Env, m *Propose) {
-	old := certified{}
-	if at := slices.IndexFunc(t.seen, func(c certified) bool { return c.Block.View >= m.TC.Timeouts.Highest() }); at >= 0 && a.Chance(500) {
-		old = t.seen[at]
-	} else if len(t.seen) > 0 {
-		old = t.seen[a.Rand().IntN(len(t.seen))]
+func (t *byzantineReplica) extendOld(a *adversary.Actor, e protocols.Env, m *Propose) {
+	old := certifiedBlock{}
+	if at := slices.IndexFunc(t.recentCertified, func(c certifiedBlock) bool { return c.Block.View >= m.TC.Timeouts.Highest() }); at >= 0 && a.Chance(500) {
+		old = t.recentCertified[at]
+	} else if len(t.recentCertified) > 0 {
+		old = t.recentCertified[a.Rand().IntN(len(t.recentCertified))]
 	}
 	forked := *m
 	forked.Block.Parent, forked.Block.Justify, forked.Block.Height, forked.Votes = old.Block.ID, old.Block, old.height+1, old.Votes
 	t.sign(a, e, a.Config().Replicas, &forked)
 }
 
-func (t *traitor) sign(a *adversary.Actor, e protocols.Env, to protocols.Group, m *Propose) {
+func (t *byzantineReplica) sign(a *adversary.Actor, e protocols.Env, to protocols.Group, m *Propose) {
 	auth := e.Auth()
 	m.Signature = auth.Sign(TagPropose, m.Block.id(auth, kit.BatchDigest(auth, m.Block.Requests)))
 	a.Pass(e, to, m)

@@ -9,12 +9,12 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// fetching is the state of the retrieval of a missing block.
-type fetching struct {
+// fetchState tracks the fetching of a missing block.
+type fetchState struct {
 	missingForVote protocols.Digest // the first missing ancestor of a proposal
-	asked          protocols.Digest
-	hint           protocols.NodeID // the replica that probably has the block
-	retried        protocols.NodeID // the target of the last retry
+	requestedBlock protocols.Digest
+	likelySource   protocols.NodeID // the replica that probably has the block
+	lastRetryPeer  protocols.NodeID // the target of the last retry
 	fetchTimer     *kit.Timer       // delays FETCH while the block may still be in transit
 
 	retries          backoff.Interval
@@ -39,46 +39,47 @@ func (o *Orderer) retransmit(to protocols.NodeID, s kit.Status) {
 		}
 		o.kit.Resend(to, m, m.QC.Block.View, m.TC.View)
 	}
-	if s.Position > o.last(o.view) {
+	if s.Position > o.lastViewOfTurn(o.view) {
 		return
 	}
-	if o.timedOut >= o.view {
+	if o.timedOutView >= o.view {
 		own := o.timeouts[o.Self].Timeout
-		o.kit.Resend(to, &own, o.timedOut, 0)
+		o.kit.Resend(to, &own, o.timedOutView, 0)
 	}
-	if n := len(o.offers); n > 0 && o.layout.children.Index(to) >= 0 {
-		if x := o.offers[n-1]; x.View >= o.view && x.View > s.Detail[1] && o.Env.Now().Sub(x.at) >= o.Resend/2 &&
+	if n := len(o.proposals); n > 0 && o.layout.children.Index(to) >= 0 {
+		if x := o.proposals[n-1]; x.View >= o.view && x.View > s.Detail[1] &&
+			o.Env.Now().Sub(x.receivedAt) >= o.Resend/2 &&
 			o.Budget.Allow(to, budget.Item{Tag: TagPropose, A: x.View}, x.Msgsize()) {
 			o.sendProposal(protocols.Group{to}, x)
 		}
 	}
-	if o.voted.View < o.view || o.voted.View <= s.Detail[0] {
+	if o.lastVoted.View < o.view || o.lastVoted.View <= s.Detail[0] {
 		return
 	}
-	if !o.Budget.Allow(to, budget.Item{Tag: TagVote, A: o.voted.View}, new(Vote).Msgsize()) {
+	if !o.Budget.Allow(to, budget.Item{Tag: TagVote, A: o.lastVoted.View}, new(Vote).Msgsize()) {
 		return
 	}
 	if to == o.layout.root && o.layout.isInner(o.Self) {
-		o.sendVote(o.voted, to) // this replica may have restarted and lost its tally
-		o.sendUp(o.voted.View, true)
-	} else if len(o.layout.inner) == 0 && o.collectors(o.voted).Index(to) >= 0 {
-		o.Env.Send(to, o.vote(o.voted))
+		o.sendVote(o.lastVoted, to) // this replica may have restarted and lost its tally
+		o.sendVotesToRoot(o.lastVoted.View, true)
+	} else if len(o.layout.innerNodes) == 0 && o.collectors(o.lastVoted).Index(to) >= 0 {
+		o.Env.Send(to, o.vote(o.lastVoted))
 	} else if o.layout.isInner(to) && o.layout.root != o.Self && !o.layout.isInner(o.Self) {
-		o.sendVote(o.voted, to)
+		o.sendVote(o.lastVoted, to)
 	}
 }
 
 // onSync handles SYNC.
 func (o *Orderer) onSync(from protocols.NodeID, m *Sync) {
 	if m.QC.Block.View > o.qc.Block.View && o.kit.AllowQuery(from) && o.validQC(&m.QC, false) {
-		o.hint = from
+		o.likelySource = from
 		o.onQC(m.QC)
 		o.noteMissedProposal()
 	}
 	o.onTC(&m.TC)
 }
 
-func (o *Orderer) missing() protocols.Digest {
+func (o *Orderer) missingBlockID() protocols.Digest {
 	if o.missingForCommit.IsZero() {
 		return o.missingForVote
 	}
@@ -87,11 +88,11 @@ func (o *Orderer) missing() protocols.Digest {
 
 // scheduleFetch requests a missing block after a short delay.
 func (o *Orderer) scheduleFetch() {
-	switch id := o.missing(); {
+	switch id := o.missingBlockID(); {
 	case id.IsZero():
-		o.asked = id
+		o.requestedBlock = id
 		o.fetchTimer.Stop()
-	case id != o.asked:
+	case id != o.requestedBlock:
 		o.fetchTimer.Start(max(o.Resend/8, o.kit.RoundTrip()))
 	}
 }
@@ -100,27 +101,27 @@ func (o *Orderer) nextReplica(id protocols.NodeID) protocols.NodeID {
 	return (id + 1) % protocols.NodeID(o.N)
 }
 
-// fetch requests the missing block. Retries back off, since each can bring another copy, and skip a replica whose send
-// queue has not moved since the first FETCH.
+// fetch requests the missing block. Retries back off, since each retry can bring another copy of the block. A retry
+// skips a replica if the send queue to that replica has not moved since the first FETCH.
 func (o *Orderer) fetch() {
-	id, now := o.missing(), o.Env.Now()
-	repeated := id == o.asked
-	if o.asked = id; id.IsZero() {
+	id, now := o.missingBlockID(), o.Env.Now()
+	repeated := id == o.requestedBlock
+	if o.requestedBlock = id; id.IsZero() {
 		return
 	}
 	if !repeated {
 		o.askedAt = now
 		o.retries.Reset()
 	}
-	if o.hint == o.Self {
-		o.hint = o.nextReplica(o.hint)
+	if o.likelySource == o.Self {
+		o.likelySource = o.nextReplica(o.likelySource)
 	}
-	if repeated && now > o.askedAt && protocols.QueueDelay(o.Env, o.hint) >= now.Sub(o.askedAt) {
+	if repeated && now > o.askedAt && protocols.QueueDelay(o.Env, o.likelySource) >= now.Sub(o.askedAt) {
 		return
 	}
 	first := max(o.Resend/2, 2*o.kit.RoundTrip())
 	o.retryAt = now.Add(o.retries.Next(o.Env.Rand(), first, maxFetchBackoff*first))
-	o.Env.Send(o.hint, &Fetch{ID: id, Above: o.root.Height})
+	o.Env.Send(o.likelySource, &Fetch{ID: id, Above: o.root.Height})
 }
 
 // onFetch handles FETCH.
@@ -142,7 +143,7 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 				break
 			}
 			if digest == id {
-				b, credit = recorded(record)
+				b, credit = fromRecord(record)
 			}
 		}
 		if b == nil || b.Height <= m.Above || !o.Budget.Allow(from, budget.Of(TagBlocks, id), b.Msgsize()) {
@@ -163,20 +164,20 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 // onBlocks handles BLOCKS. Ancestors of a certified block are authenticated by their IDs. Ancestors of an uncertified
 // proposal are accepted only one at a time.
 func (o *Orderer) onBlocks(from protocols.NodeID, m *Blocks, credits []Credit) {
-	id, certified, taken := o.missing(), !o.missingForCommit.IsZero(), 0
+	id, certified, taken := o.missingBlockID(), !o.missingForCommit.IsZero(), 0
 	for i := range m.Blocks {
 		b := &m.Blocks[i]
 		if id.IsZero() || !certified && taken > 0 || !o.kit.WellFormed(b.Requests) {
 			break
 		}
-		if n := o.nodeOf(b, creditAt(credits, i)); n.id != id || o.add(n) == nil {
+		if n := o.nodeOf(b, creditAt(credits, i)); n.id != id || o.addBlock(n) == nil {
 			break
 		}
 		id = b.Parent
 		taken++
 	}
 	if taken > 0 {
-		o.hint = from
+		o.likelySource = from
 		o.step()
 		o.fetchTimer.Stop()
 		o.fetch()

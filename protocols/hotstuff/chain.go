@@ -12,50 +12,50 @@ import (
 
 // chain holds the blocks above the last committed block.
 type chain struct {
-	root   *node // the last committed block; it has no requests after a state transfer
-	blocks map[protocols.Digest]*node
-	order  []*node // the values of blocks, in order of arrival
+	root         *node // the last committed block; it has no requests after a state transfer
+	blocks       map[protocols.Digest]*node
+	arrivalOrder []*node // the same nodes as in the map blocks
 
-	changed          bool             // the blocks or the highest QC have changed since commit last ran
-	uncommitted      bool             // a certified block with requests is not committed
-	mustAnnounceQC   bool             // only this replica has the QC that committed some requests
-	missingForCommit protocols.Digest // the first missing ancestor of the highest QC's block
+	changed                bool             // the blocks or the highest QC have changed since commit last ran
+	hasUncommittedRequests bool             // a certified block with requests is not committed
+	mustAnnounceQC         bool             // only this replica has the QC that committed some requests
+	missingForCommit       protocols.Digest // the first missing ancestor of the highest QC's block
 }
 
 type node struct {
 	*Block
 	id protocols.Digest
-	// credit and standing are zero under round-robin. standing is computed when it is first needed.
+	// The fields credit and election are used only with leader reputation. The election state is computed on first use.
 	credit   Credit
-	standing *standing
-	// checked is set once the block's requests are authenticated. logged is set once a Promise record contains the block.
-	checked, logged bool
+	election *electionState
+	// These flags record that the block's requests have been verified, and that a Promise record contains the block.
+	authenticated, logged bool
 }
 
 func (n *node) ref() Ref { return Ref{n.View, n.id} }
 
 const noteSize = 8 + protocols.DigestSize
 
-func (n *node) note() []byte {
-	return n.standing.appendTo(append(binary.BigEndian.AppendUint64(nil, n.View), n.id[:]...))
+func (n *node) encodeCheckpoint() []byte {
+	return n.election.appendTo(append(binary.BigEndian.AppendUint64(nil, n.View), n.id[:]...))
 }
 
 // nodeOf hashes a block that was fetched or read from the log.
 func (o *Orderer) nodeOf(b *Block, c Credit) *node {
 	h := o.Env.Auth()
-	return &node{Block: b, credit: c, id: o.credited(h, b.id(h, kit.BatchDigest(h, b.Requests)), c)}
+	return &node{Block: b, credit: c, id: o.blockIDWithCredit(h, b.id(h, kit.BatchDigest(h, b.Requests)), c)}
 }
 
-// record returns the log record of a committed block.
-func (o *Orderer) record(n *node) protocols.WireMessage {
+// toRecord returns the log record of a committed block.
+func (o *Orderer) toRecord(n *node) protocols.WireMessage {
 	if o.reputation {
 		return &CreditedBlock{*n.Block, n.credit}
 	}
 	return n.Block
 }
 
-// recorded is the inverse of record. The block is nil for records of other types.
-func recorded(record protocols.WireMessage) (*Block, Credit) {
+// fromRecord is the inverse of toRecord. The block is nil for records of other types.
+func fromRecord(record protocols.WireMessage) (*Block, Credit) {
 	if m, ok := record.(*CreditedBlock); ok {
 		return &m.Block, m.Credit
 	}
@@ -72,20 +72,20 @@ func creditAt(credits []Credit, i int) Credit {
 	return Credit{}
 }
 
-// add stores a block and returns its stored node, or nil if the block can no longer be committed.
-func (o *Orderer) add(n *node) *node {
+// addBlock stores a block and returns its stored node, or nil if the block can no longer be committed.
+func (o *Orderer) addBlock(n *node) *node {
 	if n.View <= o.root.View || n.Height <= o.root.Height {
 		return nil
 	}
 	if known := o.blocks[n.id]; known != nil {
 		return known
 	}
-	o.blocks[n.id], o.order, o.changed = n, append(o.order, n), true
+	o.blocks[n.id], o.arrivalOrder, o.changed = n, append(o.arrivalOrder, n), true
 	return n
 }
 
-// path returns a block and its ancestors above the root, highest first. whole reports whether they reach the root. If a
-// block on the way is missing, lacks is its ID.
+// path returns a block and its uncommitted ancestors, highest first. The second result reports whether they connect to
+// the last committed block. The third result is the ID of the first missing block, if any.
 func (o *Orderer) path(id protocols.Digest) (path []*node, whole bool, lacks protocols.Digest) {
 	for id != o.root.id {
 		n := o.blocks[id]
@@ -99,10 +99,10 @@ func (o *Orderer) path(id protocols.Digest) (path []*node, whole bool, lacks pro
 	return path, true, lacks
 }
 
-// commit applies the commit rule to the chain of the highest QC. Two consecutive certified blocks under Jolteon, or
-// otherwise three, commit the first of them, preceded by all its ancestors.
+// commit applies the commit rule to the chain of the highest QC. A block is committed if it is the first of three
+// consecutive certified blocks, or of two under Jolteon. Its ancestors are committed before it.
 func (o *Orderer) commit() {
-	o.changed, o.uncommitted, o.missingForCommit = false, false, protocols.Digest{}
+	o.changed, o.hasUncommittedRequests, o.missingForCommit = false, false, protocols.Digest{}
 	if o.qc.Block.View <= o.root.View {
 		return
 	}
@@ -113,17 +113,17 @@ func (o *Orderer) commit() {
 	upTo := uint64(0) // the highest view to commit
 	for n := path[0]; n != nil && upTo == 0; n = o.blocks[n.Justify.ID] {
 		switch before := o.blocks[n.Justify.ID]; {
-		case before == nil || !o.consecutive(before.View, n.View):
+		case before == nil || !o.areConsecutive(before.View, n.View):
 		case o.kind == twoChain:
 			upTo = before.View
-		case o.consecutive(before.Justify.View, before.View):
+		case o.areConsecutive(before.Justify.View, before.View):
 			upTo = before.Justify.View
 		}
 	}
 	for _, n := range slices.Backward(path) {
 		full := len(n.Requests) > 0
 		if n.View > upTo {
-			o.uncommitted = o.uncommitted || full
+			o.hasUncommittedRequests = o.hasUncommittedRequests || full
 			continue
 		}
 		o.mustAnnounceQC = o.mustAnnounceQC || full && o.layout.root == o.Self
@@ -135,16 +135,16 @@ func (o *Orderer) commit() {
 }
 
 func (o *Orderer) decide(n *node) {
-	if o.reputation && n.standing == nil {
-		n.standing = o.elect(o.root, n)
+	if o.reputation && n.election == nil {
+		n.election = o.elect(o.root, n)
 	}
 	o.root = n
-	o.kit.Decide(n.View, n.id, n.Requests, o.record(n))
+	o.kit.Decide(n.View, n.id, n.Requests, o.toRecord(n))
 }
 
 // prune drops the blocks up to a height or a view.
 func (o *Orderer) prune(height, view uint64) {
-	o.order = slices.DeleteFunc(o.order, func(n *node) bool {
+	o.arrivalOrder = slices.DeleteFunc(o.arrivalOrder, func(n *node) bool {
 		gone := n.Height <= height || n.View <= view
 		if gone {
 			delete(o.blocks, n.id)
@@ -155,11 +155,11 @@ func (o *Orderer) prune(height, view uint64) {
 
 // restoreCheckpoint resumes from the committed block that a checkpoint note describes.
 func (o *Orderer) restoreCheckpoint(note []byte) {
-	s := readStanding(note[min(noteSize, len(note)):])
+	s := decodeElectionState(note[min(noteSize, len(note)):])
 	if len(note) < noteSize || o.reputation != (s != nil) {
 		return
 	}
-	o.root = &node{Block: &Block{View: binary.BigEndian.Uint64(note), Height: o.kit.Decided()}, id: protocols.Digest(note[8:]), standing: s}
+	o.root = &node{Block: &Block{View: binary.BigEndian.Uint64(note), Height: o.kit.Decided()}, id: protocols.Digest(note[8:]), election: s}
 	o.prune(o.root.Height, o.root.View)
 	o.changed = true
 }

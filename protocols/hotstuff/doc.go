@@ -14,13 +14,13 @@
 // # The papers' steps
 //
 //	PROPOSE                   Orderer.propose, onPropose
-//	the rule for votes        Orderer.safe
-//	VOTE, QC                  Orderer.voteAll, sendVote, onVote, count, onQC
+//	the rule for votes        Orderer.isSafeToVote
+//	VOTE, QC                  Orderer.tryVote, sendVote, onVote, countVotes, onQC
 //	the rule for commits      Orderer.commit
-//	TIMEOUT, TC               Orderer.timeOut, onTimeout, countTimeouts, onTC
+//	TIMEOUT, TC               Orderer.abandonTurn, onTimeout, countTimeouts, onTC
 //	leader reputation         rules.elect, Orderer.leaderAfter, updateLeader, collectors
 //	catching up               Orderer.retransmit, onSync (SYNC), fetch, onFetch, onBlocks
-//	Kauri's tree, AGGREGATE   layoutOf, Orderer.forward, gather, onAggregate, onAdopt
+//	Kauri's tree, AGGREGATE   layoutOf, Orderer.forward, sendAggregateOrWait, onAggregate, onAdopt
 //	restart, lost disk        protocol.Start, Orderer.tryFinishRecovery
 //
 // # Leader reputation

@@ -16,11 +16,11 @@ type kind uint8
 const (
 	threeChain kind = iota
 	twoChain
-	overTree
+	kauriTree
 )
 
-// stableTurn is the turn length, in views, of a stable leader that is replaced only if it fails.
-const stableTurn = 1 << 32
+// stableTurnViews is the turn length, in views, of a stable leader that is replaced only if it fails.
+const stableTurnViews = 1 << 32
 
 // Choices of option votes.
 const (
@@ -44,7 +44,7 @@ func HotStuff() protocols.Entry {
 	return threeChain.entry("hotstuff", "chained consensus with rotating leaders and linear communication; commits after three consecutive certified blocks",
 		"Yin, Malkhi, Reiter, Gueta, Abraham: HotStuff: BFT Consensus with Linearity and Responsiveness, PODC 2019",
 		protocols.Option{
-			Name: "turn", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: stableTurn, Weakens: true,
+			Name: "turn", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: stableTurnViews, Weakens: true,
 			Doc: "consecutive views per leader; with 1, as in the paper, one crashed replica of four stops all commits under round-robin",
 		}, leadersOption())
 }
@@ -60,14 +60,14 @@ func Jolteon() protocols.Entry {
 
 // Kauri registers Kauri.
 func Kauri() protocols.Entry {
-	e := overTree.entry("kauri", "HotStuff over a tree of height 2 with several blocks in flight, for hundreds of replicas on low-bandwidth links",
+	e := kauriTree.entry("kauri", "HotStuff over a tree of height 2 with several blocks in flight, for hundreds of replicas on low-bandwidth links",
 		"Neiheiser, Matos, Rodrigues: Kauri: Scalable BFT Consensus with Pipelined Tree-Based Dissemination and Aggregation, SOSP 2021",
 		protocols.Option{Name: "fanout", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas, Tune: []int64{0, 2, 4, 8}, Doc: "number of inner nodes in the tree; 0 means the square root of n, and n-1 gives a star"},
 		protocols.Option{Name: "pipeline", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: 16, Tune: []int64{1, 2, 4, 8, 16}, Doc: "blocks in flight"},
 		protocols.Option{Name: "gather", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Hops: 1, Doc: "how long an inner node waits for the votes of its children"},
 	)
 	e.NewClient = func(c *protocols.Config) protocols.Client {
-		r := overTree.rules(c)
+		r := kauriTree.rules(c)
 		return slots.NewClient(c, r.leaderOf)
 	}
 	e.Throughput = protocols.ThroughputShare{

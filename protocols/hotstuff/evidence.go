@@ -15,27 +15,29 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// evidence checks the votes, certificates and commits of correct replicas against the messages that were really sent,
-// and so detects a broken rule long before two replicas disagree. It shares only the block ids and the leader schedule
-// with the orderer.
+// ruleChecker is a simulation observer. It checks the votes, certificates and commits of correct replicas against the
+// messages that were really sent, and so detects a broken rule long before two replicas disagree. It shares only the
+// block IDs and the leader schedule with the orderer.
 //
-// Faulty replicas count as signers of everything. The replica under check counts too, because it may use its own
-// signature without sending it; other replicas can rely on that signature once it has been sent in a certificate.
-type evidence struct {
-	schedule *rules
-	correct  func(protocols.NodeID) bool
-	need     int // the minimum number of correct signers in a quorum
-	// hashers are the hash functions that the run may use. The first vote for a known block selects one.
+// Faulty replicas are assumed to have signed everything. The same holds for the replica being checked, because it may
+// use its own signature without sending it. Other replicas can rely on that signature once it has been sent in a
+// certificate.
+type ruleChecker struct {
+	schedule  *rules
+	isCorrect func(protocols.NodeID) bool
+	need      int // the minimum number of correct signers in a quorum
+	// hashers are the hash functions that the run may use. The first vote for a known block reveals the actual
+	// function.
 	hashers []protocols.Hasher
 	batch   []protocols.Request // scratch copy, because hashing writes to a request
 
-	genesis   sentBlock
-	views     []*sentView // ascending
-	floor     uint64      // lower views are pruned, and pass every check
-	voted     []Ref       // the highest vote of each replica
-	locks     []uint64
-	restarted slots.Set
-	found     []protocols.Violation
+	genesis      sentBlock
+	views        []*sentView // ascending
+	lowestView   uint64      // lower views are pruned, and pass every check
+	highestVotes []Ref       // the highest vote of each replica
+	locks        []uint64
+	restarted    slots.Set
+	violations   []protocols.Violation
 }
 
 // sentView holds what was sent for one view.
@@ -53,17 +55,18 @@ type sentBlock struct {
 	hasher  protocols.Hasher
 	authors slots.Set
 	voters  slots.Set // correct voters only
-	hasTC   bool      // a proposal carried a TC of the previous view that names no higher QC
+	hasTC   bool      // the block came with a TC of the previous view that permits the block's QC
 }
 
-// Bounds of the observer's memory: views, and blocks in one view.
+// Limits on the observer's memory: the number of stored views, and the number of stored blocks per view.
 const (
 	maxSentViews  = 1024
 	maxSentBlocks = 32
 )
 
-// observed makes the simulator pass the messages of a type to observers, without limiting them to one per round.
-func observed(mt protocols.MessageType) protocols.MessageType {
+// exposeToObservers makes the simulator pass messages of this type to observers. The simulator does so only if
+// MessageType.Once is set, so this sets a placeholder that does not enforce one message per round.
+func exposeToObservers(mt protocols.MessageType) protocols.MessageType {
 	if mt.Once == nil {
 		mt.Once = func(protocols.WireMessage) protocols.Round { return protocols.Round{} }
 	}
@@ -76,14 +79,14 @@ func (k kind) observers(c *protocols.Config, correct func(protocols.NodeID) bool
 
 func (r *rules) observers(correct func(protocols.NodeID) bool) []protocols.Observer {
 	faulty := len(slices.DeleteFunc(slices.Clone(protocols.Replicas(r.n)), correct))
-	if r.n == 1 || faulty > r.f { // nothing is sent, or nothing is guaranteed
+	if r.n == 1 || faulty > r.f { // a lone replica sends nothing, and over f faults void the rules
 		return nil
 	}
-	return []protocols.Observer{&evidence{
-		schedule: r, correct: correct, need: protocols.Quorum(r.n, r.f) - faulty,
-		hashers: []protocols.Hasher{auth.NewModelled(0, 0).Keys(0), sha256Hasher{}},
-		genesis: sentBlock{node: node{Block: new(Block), standing: &standing{next: r.leader(1)}}},
-		voted:   make([]Ref, r.n), locks: make([]uint64, r.n),
+	return []protocols.Observer{&ruleChecker{
+		schedule: r, isCorrect: correct, need: protocols.Quorum(r.n, r.f) - faulty,
+		hashers:      []protocols.Hasher{auth.NewModelled(0, 0).Keys(0), sha256Hasher{}},
+		genesis:      sentBlock{node: node{Block: new(Block), election: &electionState{nextLeader: r.leader(1)}}},
+		highestVotes: make([]Ref, r.n), locks: make([]uint64, r.n),
 	}}
 }
 
@@ -91,31 +94,31 @@ type sha256Hasher struct{}
 
 func (sha256Hasher) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
 
-func (e *evidence) search(view uint64) (int, bool) {
+func (e *ruleChecker) findViewIndex(view uint64) (int, bool) {
 	return slices.BinarySearchFunc(e.views, view, func(v *sentView, view uint64) int { return cmp.Compare(v.view, view) })
 }
 
-// at returns the record of a view, and creates it if necessary.
-func (e *evidence) at(view uint64) *sentView {
-	i, ok := e.search(view)
+// ensureView returns the record of a view, and creates it if necessary.
+func (e *ruleChecker) ensureView(view uint64) *sentView {
+	i, ok := e.findViewIndex(view)
 	if !ok {
 		e.views = slices.Insert(e.views, i, &sentView{view: view})
 	}
 	return e.views[i]
 }
 
-// incomplete reports whether messages of a view may be missing from the record.
-func (e *evidence) incomplete(view uint64) bool {
-	i, ok := e.search(view)
-	return view < e.floor || ok && e.views[i].overflow
+// isIncomplete reports whether messages of a view may be missing from the record.
+func (e *ruleChecker) isIncomplete(view uint64) bool {
+	i, ok := e.findViewIndex(view)
+	return view < e.lowestView || ok && e.views[i].overflow
 }
 
 // block returns a proposed block, or nil.
-func (e *evidence) block(ref Ref) *sentBlock {
+func (e *ruleChecker) block(ref Ref) *sentBlock {
 	if ref == (Ref{}) {
 		return &e.genesis
 	}
-	if i, ok := e.search(ref.View); ok && ref.View >= e.floor {
+	if i, ok := e.findViewIndex(ref.View); ok && ref.View >= e.lowestView {
 		for _, b := range e.views[i].blocks {
 			if b.id == ref.ID {
 				return b
@@ -126,44 +129,46 @@ func (e *evidence) block(ref Ref) *sentBlock {
 }
 
 // mayHaveQC reports whether enough votes were sent for a replica to have a QC of a block.
-func (e *evidence) mayHaveQC(replica protocols.NodeID, ref Ref) bool {
+func (e *ruleChecker) mayHaveQC(replica protocols.NodeID, ref Ref) bool {
 	b := e.block(ref)
 	if b == nil {
-		return e.incomplete(ref.View)
+		return e.isIncomplete(ref.View)
 	}
 	votes := b.voters.Len()
 	return b == &e.genesis || votes >= e.need || votes+1 == e.need && !b.voters.Has(replica)
 }
 
 // mayHaveTC reports whether enough TIMEOUTs were sent for a replica to have a TC that names no QC above maxHigh.
-func (e *evidence) mayHaveTC(replica protocols.NodeID, view, maxHigh uint64) bool {
-	count, timeouts := 0, e.at(view).timeouts
+func (e *ruleChecker) mayHaveTC(replica protocols.NodeID, view, maxHigh uint64) bool {
+	count, timeouts := 0, e.ensureView(view).timeouts
 	for id := range protocols.NodeID(e.schedule.n) {
 		if high, sent := timeouts[id]; sent && high <= maxHigh || !sent && id == replica {
 			count++
 		}
 	}
-	return count >= e.need || view < e.floor
+	return count >= e.need || view < e.lowestView
 }
 
-// mayLeave reports whether a replica may be in the turn that follows a view.
-func (e *evidence) mayLeave(replica protocols.NodeID, view uint64) bool {
-	v := e.at(view)
+// mayLeave reports whether enough votes or TIMEOUTs were sent for a replica to leave the turn that ends with the view.
+func (e *ruleChecker) mayLeave(replica protocols.NodeID, view uint64) bool {
+	v := e.ensureView(view)
 	v.ended = v.ended || v.overflow || e.mayHaveTC(replica, view, math.MaxUint64) ||
 		slices.ContainsFunc(v.blocks, func(b *sentBlock) bool { return e.mayHaveQC(replica, b.ref()) })
 	return v.ended
 }
 
 // Sent implements protocols.SendObserver.
-func (e *evidence) Sent(at protocols.Time, from protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage) {
-	if !from.IsReplica() || int(from) >= e.schedule.n || e.found != nil {
+func (e *ruleChecker) Sent(
+	at protocols.Time, from protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage,
+) {
+	if !from.IsReplica() || int(from) >= e.schedule.n || e.violations != nil {
 		return
 	}
 	if len(e.views) >= maxSentViews {
 		e.views = slices.Delete(e.views, 0, maxSentViews/2)
-		e.floor = max(e.floor, e.views[0].view)
+		e.lowestView = max(e.lowestView, e.views[0].view)
 	}
-	correct := e.correct(from)
+	correct := e.isCorrect(from)
 	switch m := m.(type) {
 	case *Propose:
 		if ref := e.recordProposal(from, m); correct {
@@ -195,22 +200,22 @@ func (e *evidence) Sent(at protocols.Time, from protocols.NodeID, _ string, _ *p
 	}
 }
 
-func (e *evidence) report(at protocols.Time, replica protocols.NodeID, err error) {
-	if err != nil && e.found == nil {
-		e.found = []protocols.Violation{{Invariant: "evidence", At: at, Node: replica, Detail: err.Error()}}
+func (e *ruleChecker) report(at protocols.Time, replica protocols.NodeID, err error) {
+	if err != nil && e.violations == nil {
+		e.violations = []protocols.Violation{{Invariant: "evidence", At: at, Node: replica, Detail: err.Error()}}
 	}
 }
 
 // recordProposal records a block under its id for each possible hash function, and returns the last of these ids.
-func (e *evidence) recordProposal(from protocols.NodeID, m *Propose) (ref Ref) {
-	if m.Leader < 0 || int(m.Leader) >= e.schedule.n || m.Leader != from && e.correct(m.Leader) {
+func (e *ruleChecker) recordProposal(from protocols.NodeID, m *Propose) (ref Ref) {
+	if m.Leader < 0 || int(m.Leader) >= e.schedule.n || m.Leader != from && e.isCorrect(m.Leader) {
 		return ref // a copy or a forgery
 	}
-	v, header := e.at(m.Block.View), m.Block
+	v, header := e.ensureView(m.Block.View), m.Block
 	header.Requests = nil
 	for _, h := range e.hashers {
 		e.batch = append(e.batch[:0], m.Block.Requests...)
-		n := e.schedule.proposed(h, m, header.id(h, slots.KnownDigest(h, e.batch)))
+		n := e.schedule.nodeOfProposal(h, m, header.id(h, slots.KnownDigest(h, e.batch)))
 		n.Block, n.credit.Signers, ref = &header, slices.Clone(n.credit.Signers), n.ref()
 		b := e.block(ref)
 		if b == nil {
@@ -226,8 +231,8 @@ func (e *evidence) recordProposal(from protocols.NodeID, m *Propose) (ref Ref) {
 	return ref
 }
 
-func (e *evidence) recordTimeout(from protocols.NodeID, view, high uint64) {
-	v := e.at(view)
+func (e *ruleChecker) recordTimeout(from protocols.NodeID, view, high uint64) {
+	v := e.ensureView(view)
 	if v.timeouts == nil {
 		v.timeouts = make(map[protocols.NodeID]uint64)
 	}
@@ -237,7 +242,7 @@ func (e *evidence) recordTimeout(from protocols.NodeID, view, high uint64) {
 }
 
 // checkCertificates checks the certificates that a correct replica sends, and records its own signatures in them.
-func (e *evidence) checkCertificates(from protocols.NodeID, qc QC, tc *TC) error {
+func (e *ruleChecker) checkCertificates(from protocols.NodeID, qc QC, tc *TC) error {
 	for i, id := range slots.Set(tc.Timeouts.Signers).All() {
 		if id == from && i < len(tc.Timeouts.Numbers) {
 			e.recordTimeout(from, tc.View, tc.Timeouts.Numbers[i])
@@ -255,10 +260,10 @@ func (e *evidence) checkCertificates(from protocols.NodeID, qc QC, tc *TC) error
 }
 
 // recordVote records and checks the vote of a correct replica.
-func (e *evidence) recordVote(voter protocols.NodeID, ref Ref) error {
+func (e *ruleChecker) recordVote(voter protocols.NodeID, ref Ref) error {
 	b := e.block(ref)
 	switch {
-	case b == nil && e.incomplete(ref.View), b != nil && b.voters.Has(voter):
+	case b == nil && e.isIncomplete(ref.View), b != nil && b.voters.Has(voter):
 		return nil
 	case b == nil && e.restarted.Has(voter): // a leader may have logged its block, and crashed before sending it
 		return nil
@@ -274,10 +279,10 @@ func (e *evidence) recordVote(voter protocols.NodeID, ref Ref) error {
 	return nil
 }
 
-func (e *evidence) checkJustification(voter protocols.NodeID, b *sentBlock) error {
+func (e *ruleChecker) checkJustification(voter protocols.NodeID, b *sentBlock) error {
 	r, qc := e.schedule, b.Justify.View
-	first := r.first(b.View)
-	base := max(qc, first-1) // the blocks above it are in flight
+	first := r.firstViewOfTurn(b.View)
+	base := max(qc, first-1) // blocks in later views are not certified yet
 	switch {
 	case !e.mayHaveQC(voter, b.Justify):
 		return errors.New("no quorum voted for that QC's block")
@@ -293,18 +298,19 @@ func (e *evidence) checkJustification(voter protocols.NodeID, b *sentBlock) erro
 	return nil
 }
 
-// checkLeader checks the author of a block, and continues the election. certified is nil if that block is pruned.
-func (e *evidence) checkLeader(b, certified *sentBlock) error {
+// checkLeader checks that the leader of b's view proposed b, and computes the leader election state after b. The
+// parameter certified is the block whose QC b carries, or nil if that block is pruned.
+func (e *ruleChecker) checkLeader(b, certified *sentBlock) error {
 	leader := e.schedule.leader(b.View)
 	if e.schedule.reputation {
-		if certified == nil || certified.standing == nil {
+		if certified == nil || certified.election == nil {
 			return nil
 		}
-		if b.standing == nil {
-			b.standing = e.schedule.elect(&certified.node, &b.node)
+		if b.election == nil {
+			b.election = e.schedule.elect(&certified.node, &b.node)
 		}
 		if certified.View+1 == b.View {
-			leader = certified.standing.next
+			leader = certified.election.nextLeader
 		}
 	}
 	if !b.authors.Has(leader) {
@@ -314,18 +320,18 @@ func (e *evidence) checkLeader(b, certified *sentBlock) error {
 }
 
 // checkEarlierVotes checks a vote against the voter's earlier votes.
-func (e *evidence) checkEarlierVotes(voter protocols.NodeID, b, certified *sentBlock) error {
-	last := e.voted[voter]
+func (e *ruleChecker) checkEarlierVotes(voter protocols.NodeID, b, certified *sentBlock) error {
+	last := e.highestVotes[voter]
 	if e.schedule.kind == twoChain || b.View <= last.View { // aggregates and QCs can reveal votes out of order
 		return nil
 	}
 	if b.Justify.View < e.locks[voter] {
 		return fmt.Errorf("the voter is locked in view %d", e.locks[voter])
 	}
-	if e.voted[voter] = b.ref(); certified != nil {
+	if e.highestVotes[voter] = b.ref(); certified != nil {
 		e.locks[voter] = max(e.locks[voter], certified.Justify.View)
 	}
-	if last.View <= b.Justify.View || last.View < e.schedule.first(b.View) {
+	if last.View <= b.Justify.View || last.View < e.schedule.firstViewOfTurn(b.View) {
 		return nil
 	}
 	for b != nil && b.View > last.View+1 {
@@ -339,11 +345,11 @@ func (e *evidence) checkEarlierVotes(voter protocols.NodeID, b, certified *sentB
 
 // Observe implements protocols.Observer. A commit needs a chain of certified blocks that starts at the committed block
 // or later.
-func (e *evidence) Observe(at protocols.Time, replica protocols.NodeID, ev *protocols.Event) {
-	if ev.Kind != protocols.EventCommitted || e.found != nil || !e.correct(replica) || ev.View < e.floor {
+func (e *ruleChecker) Observe(at protocols.Time, replica protocols.NodeID, ev *protocols.Event) {
+	if ev.Kind != protocols.EventCommitted || e.violations != nil || !e.isCorrect(replica) || ev.View < e.lowestView {
 		return
 	}
-	from, _ := e.search(ev.View + 1)
+	from, _ := e.findViewIndex(ev.View + 1)
 	for _, v := range e.views[from:] {
 		if v.overflow || slices.ContainsFunc(v.blocks, func(b *sentBlock) bool {
 			head := e.committedBy(b)
@@ -357,9 +363,10 @@ func (e *evidence) Observe(at protocols.Time, replica protocols.NodeID, ev *prot
 
 // committedBy returns the block that a QC of b commits, or the genesis. Under Kauri all blocks of one turn count as
 // consecutive.
-func (e *evidence) committedBy(b *sentBlock) Ref {
+func (e *ruleChecker) committedBy(b *sentBlock) Ref {
 	consecutive := func(b *sentBlock) bool {
-		return b != nil && (b.Justify.View+1 == b.View || e.schedule.kind == overTree && b.Justify.View >= e.schedule.first(b.View))
+		return b != nil && (b.Justify.View+1 == b.View ||
+			e.schedule.kind == kauriTree && b.Justify.View >= e.schedule.firstViewOfTurn(b.View))
 	}
 	if e.schedule.kind != twoChain && consecutive(b) {
 		b = e.block(b.Justify)
@@ -371,11 +378,11 @@ func (e *evidence) committedBy(b *sentBlock) Ref {
 }
 
 // Restarted implements netsim.Restarter.
-func (e *evidence) Restarted(replica protocols.NodeID) {
+func (e *ruleChecker) Restarted(replica protocols.NodeID) {
 	if replica.IsReplica() {
 		e.restarted.Add(replica)
 	}
 }
 
 // Finish implements protocols.Observer.
-func (e *evidence) Finish(protocols.Time) []protocols.Violation { return e.found }
+func (e *ruleChecker) Finish(protocols.Time) []protocols.Violation { return e.violations }

@@ -13,15 +13,15 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// transcript feeds the observer of a cluster in which replica 0 is Byzantine.
+// transcript feeds scripted messages to a ruleChecker. Replica 0 counts as Byzantine.
 type transcript struct {
 	*fixture
-	observer *evidence
+	observer *ruleChecker
 }
 
 func newTranscript(t *testing.T, k kind, s settings) transcript {
 	f := newFixture(t, k, 3, s)
-	return transcript{f, k.observers(f.config, func(id protocols.NodeID) bool { return id != 0 })[0].(*evidence)}
+	return transcript{f, k.observers(f.config, func(id protocols.NodeID) bool { return id != 0 })[0].(*ruleChecker)}
 }
 
 func (x transcript) send(m protocols.WireMessage, senders ...protocols.NodeID) {
@@ -42,11 +42,11 @@ func (x transcript) extend(view uint64, parent *Propose, voters ...protocols.Nod
 	return x.propose(x.proposal(view, parent, parent), voters...)
 }
 
-// afterTC lets some replicas time out, and certifies a block in the next turn of replica 0.
-func (x transcript) afterTC(parent *Propose, high uint64, senders ...protocols.NodeID) *Propose {
-	view := 4*x.o.turn + 1
+// certifyAfterTC lets some replicas time out, and certifies a block in the next turn of replica 0.
+func (x transcript) certifyAfterTC(parent *Propose, high uint64, senders ...protocols.NodeID) *Propose {
+	view := 4*x.o.viewsPerTurn + 1
 	for x.o.leader(view) != 0 {
-		view += x.o.turn
+		view += x.o.viewsPerTurn
 	}
 	x.send(&Timeout{View: view - 1, High: high}, senders...)
 	p := x.proposal(view, parent, parent)
@@ -60,7 +60,7 @@ func (x transcript) commit(p *Propose) {
 
 // Each case starts with a certified block in view 1.
 func TestEvidenceReportsUnjustifiedActions(t *testing.T) {
-	all, locking, kauri := []kind{threeChain, twoChain, overTree}, []kind{threeChain, overTree}, []kind{overTree}
+	all, locking, kauri := []kind{threeChain, twoChain, kauriTree}, []kind{threeChain, kauriTree}, []kind{kauriTree}
 	for _, c := range []struct {
 		name  string
 		kinds []kind
@@ -77,7 +77,7 @@ func TestEvidenceReportsUnjustifiedActions(t *testing.T) {
 		}},
 		{"one certified block", all, "commits", func(x transcript, b1 *Propose) { x.extend(2, b1); x.commit(b1) }},
 		{"chain across a TC", locking, "commits", func(x transcript, b1 *Propose) {
-			x.afterTC(x.extend(2, b1, 1, 2), 2, 1, 2)
+			x.certifyAfterTC(x.extend(2, b1, 1, 2), 2, 1, 2)
 			x.commit(b1)
 		}},
 		{"blocks in flight without QC links", kauri, "commits", func(x transcript, b1 *Propose) {
@@ -106,21 +106,21 @@ func TestEvidenceReportsUnjustifiedActions(t *testing.T) {
 			x.send(&Aggregate{ref, x.votes(ref, 1)}, 1)
 		}},
 		{"relayed forged QC", all, "sends a QC", func(x transcript, b1 *Propose) { x.send(&Sync{QC: x.qc(x.extend(2, b1))}, 3) }},
-		{"valid TC", all, "", func(x transcript, b1 *Propose) { x.afterTC(b1, 1, 1, 2) }},
-		{"forged TC", all, "no quorum ended", func(x transcript, b1 *Propose) { x.afterTC(b1, 1, 0, 1) }},
+		{"valid TC", all, "", func(x transcript, b1 *Propose) { x.certifyAfterTC(b1, 1, 1, 2) }},
+		{"forged TC", all, "no quorum ended", func(x transcript, b1 *Propose) { x.certifyAfterTC(b1, 1, 0, 1) }},
 		{"relayed forged TC", all, "sends a TC", func(x transcript, _ *Propose) { x.send(&Sync{TC: TC{View: 1000}}, 3) }},
-		{"understated TC", []kind{twoChain}, "no TC allows", func(x transcript, _ *Propose) { x.afterTC(nil, 1, 1, 2) }},
+		{"understated TC", []kind{twoChain}, "no TC allows", func(x transcript, _ *Propose) { x.certifyAfterTC(nil, 1, 1, 2) }},
 		{"stale parent", all, "the parent", func(x transcript, b1 *Propose) { x.propose(x.proposal(2, nil, b1), 3) }},
 		{"stale QC", locking, "pipeline", func(x transcript, b1 *Propose) { x.extend(6, b1, 3) }},
 		{"QC below the lock", locking, "locked", func(x transcript, b1 *Propose) {
 			x.extend(3, x.extend(2, b1, 1, 2), 1, 2)
-			x.afterTC(nil, 2, 1, 2)
+			x.certifyAfterTC(nil, 2, 1, 2)
 		}},
 	} {
 		for _, k := range c.kinds {
 			t.Run(c.name, func(t *testing.T) {
 				s := settings{"turn": 8}
-				if k == overTree {
+				if k == kauriTree {
 					s = nil
 				}
 				x := newTranscript(t, k, s)
@@ -131,7 +131,7 @@ func TestEvidenceReportsUnjustifiedActions(t *testing.T) {
 	}
 }
 
-// Replica 3 signs no QC, so reputation gives its view to replica 0.
+// Replica 3 signs no QC, so leader reputation elects replica 0 for the view that replica 3 would have led.
 func TestEvidenceFollowsReputation(t *testing.T) {
 	for leader, want := range []string{"", "did not propose", "did not propose", "did not propose"} {
 		x := newTranscript(t, twoChain, withReputation())
@@ -144,7 +144,7 @@ func TestEvidenceFollowsReputation(t *testing.T) {
 }
 
 func TestEvidenceIsBounded(t *testing.T) {
-	x := newTranscript(t, overTree, nil)
+	x := newTranscript(t, kauriTree, nil)
 	for i := range uint64(2 * maxSentBlocks) {
 		x.observer.Sent(0, 0, "", nil, &Propose{Block: Block{View: 1, Height: 2 + i}})
 	}

@@ -21,8 +21,9 @@ var ring = auth.NewModelled(1, 1)
 
 type settings = map[string]int64
 
-// fixture is one replica of four; the test plays the others. Kauri's first tree has root 0, inner nodes 1 and 2, and
-// leaf 3 below node 1. Leaders are chosen round-robin unless the settings differ, and a batch holds one request.
+// fixture runs one replica of four, and the test sends the messages of the other replicas. Leaders rotate round-robin
+// by default, and a batch holds one request. Kauri's first tree has root 0, inner nodes 1 and 2, and leaf 3 below node
+// 1.
 type fixture struct {
 	kind    kind
 	config  *protocols.Config
@@ -36,8 +37,8 @@ func withReputation() settings {
 }
 
 func newFixture(t *testing.T, k kind, self protocols.NodeID, more settings) *fixture {
-	e := [...]func() protocols.Entry{threeChain: HotStuff, twoChain: Jolteon, overTree: Kauri}[k]()
-	if k != overTree {
+	e := [...]func() protocols.Entry{threeChain: HotStuff, twoChain: Jolteon, kauriTree: Kauri}[k]()
+	if k != kauriTree {
 		e = withRoundRobin(e)
 	}
 	all := settings{"batch_max": 1}
@@ -62,12 +63,12 @@ func (f *fixture) signedDigest(p *Propose) protocols.Digest {
 	return p.Block.id(f.keys(0), kit.BatchDigest(f.keys(0), p.Block.Requests))
 }
 
-// ref names the block of a proposal; nil is the genesis.
+// ref returns the Ref of a proposal's block, or of the genesis block if p is nil.
 func (f *fixture) ref(p *Propose) Ref {
 	if p == nil {
 		return Ref{}
 	}
-	return f.o.proposed(f.keys(0), p, f.signedDigest(p)).ref()
+	return f.o.nodeOfProposal(f.keys(0), p, f.signedDigest(p)).ref()
 }
 
 func (f *fixture) vote(from protocols.NodeID, block Ref) *Vote {
@@ -109,7 +110,8 @@ func (f *fixture) tc(view, high uint64, signers ...protocols.NodeID) TC {
 	return tc
 }
 
-// proposal returns an unsigned proposal of the round-robin leader, with a parent and the QC of a block.
+// proposal returns an unsigned proposal by the view's round-robin leader. It extends the given parent, and carries a QC
+// for the block in the parameter certified.
 func (f *fixture) proposal(view uint64, parent, certified *Propose) *Propose {
 	qc := f.qc(certified)
 	p := &Propose{Block: Block{View: view, Height: 1, Parent: f.ref(parent).ID, Justify: qc.Block}, Votes: qc.Votes, Leader: f.o.leader(view)}
@@ -124,18 +126,19 @@ func (f *fixture) sign(p *Propose) *Propose {
 	return p
 }
 
-// votesFor signs and delivers a proposal, and reports whether the replica votes for it.
-func (f *fixture) votesFor(p *Propose) bool {
+// deliverAndCheckVote signs and delivers a proposal, and reports whether the replica votes for it.
+func (f *fixture) deliverAndCheckVote(p *Propose) bool {
 	f.deliver(p.Leader, f.sign(p))
-	return f.o.voted == f.ref(p)
+	return f.o.lastVoted == f.ref(p)
 }
 
-// chain delivers proposals for views 1 to last, each with the QC of its parent, and returns them indexed by view.
-func (f *fixture) chain(last uint64) []*Propose {
+// deliverChain delivers proposals for views 1 to last, each with the QC of its parent, and returns them indexed by
+// view.
+func (f *fixture) deliverChain(last uint64) []*Propose {
 	blocks := []*Propose{nil}
 	for view := range last {
 		blocks = append(blocks, f.proposal(view+1, blocks[view], blocks[view]))
-		f.votesFor(blocks[view+1])
+		f.deliverAndCheckVote(blocks[view+1])
 	}
 	return blocks
 }
@@ -156,7 +159,7 @@ func (f *fixture) wipe() {
 	}
 }
 
-// requests returns one signed request for each of some clients.
+// requests returns one signed request for each of the given clients.
 func requests(clients ...protocols.NodeID) (batch []protocols.Request) {
 	for _, id := range clients {
 		r := protocols.Request{Client: protocols.FirstClient + id, Timestamp: 1, Op: make([]byte, 16), Signed: true}
@@ -167,7 +170,8 @@ func requests(clients ...protocols.NodeID) (batch []protocols.Request) {
 	return batch
 }
 
-// requireViolation requires one violation whose text contains want, or none if want is empty.
+// requireViolation asserts that the observer found exactly one violation, which contains the given text. If the text is
+// empty, it asserts that there is no violation.
 func requireViolation(t *testing.T, o protocols.Observer, want string) {
 	t.Helper()
 	if found := o.Finish(0); want == "" {

@@ -57,7 +57,8 @@ func attack(t *testing.T, e protocols.Entry, name string, self protocols.NodeID)
 	return a.New(&protocols.Config{Self: self, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}, own, protocols.Group{self})
 }
 
-// Replica 3 is down. The votes for block 3 go to it, so views 3 and 4 each end by a TC. Block 3 is abandoned, and its request is committed later, once.
+// Replica 3, the leader of view 4, is down. The votes for block 3 are sent to that replica and lost, so views 3 and 4
+// both time out. Block 3 is abandoned, and its request is committed later, exactly once.
 func TestDeadLeader(t *testing.T) {
 	var s sentLog
 	var log cluster.Events
@@ -74,8 +75,8 @@ func TestDeadLeader(t *testing.T) {
 	require.Empty(t, log.Of(protocols.EventDuplicate))
 }
 
-// Like TestDeadLeader, but under HotStuff, where replica 3 would lead views 7 and 8. The votes for block 6 go to it, so
-// both its turn and the previous turn end by a TC.
+// This test is like TestDeadLeader, but for HotStuff, where the crashed replica 3 would lead views 7 and 8. The votes
+// for block 6 are sent to replica 3 and lost, so both its turn and the previous turn time out.
 func TestDeadLeaderOfHotStuff(t *testing.T) {
 	var s sentLog
 	var log cluster.Events
@@ -126,7 +127,7 @@ func TestTwoBlocks(t *testing.T) {
 	}
 }
 
-// A leader that extends an older block than its TC names gets no vote.
+// A proposal gets no vote if its QC is older than the highest QC that its timeout certificate reports.
 func TestHiddenQC(t *testing.T) {
 	var s sentLog
 	var forks []Ref
@@ -152,7 +153,8 @@ func TestHiddenQC(t *testing.T) {
 	require.Empty(t, s.votes[forks[0]])
 }
 
-// A leader of HotStuff may hide QCs down to the lock. The others have voted in view 6 and are locked on block 4, while block 3 is committed.
+// A HotStuff leader may extend an older block, but not a block below the other replicas' lock. They have voted in view
+// 6, are locked on block 4, and have committed block 3. They therefore vote for a child of block 4, but not of block 3.
 func TestHiddenLock(t *testing.T) {
 	for parent, voters := range map[uint64]int{3: 0, 4: 2} { //lint:allow determinism the entries are independent
 		var s sentLog
@@ -194,7 +196,7 @@ func TestKillBetweenLogAndVote(t *testing.T) {
 				if to == 2 && orderer != nil && env.Now() > protocols.Time(at+cluster.Hop) {
 					second := &Propose{Block: Block{View: 1, Height: 1}}
 					signed := second.Block.id(orderer.Auth(), protocols.Digest{})
-					empty = Ref{1, (&rules{reputation: true}).proposed(orderer.Auth(), second, signed).id}
+					empty = Ref{1, (&rules{reputation: true}).nodeOfProposal(orderer.Auth(), second, signed).id}
 					second.Signature = orderer.Auth().Sign(TagPropose, signed)
 					orderer.Send(to, second)
 				}
@@ -277,7 +279,7 @@ func TestLayouts(t *testing.T) {
 		options, err := protocols.ResolveOptions(Kauri().Options, nil)
 		require.NoError(t, err)
 		all := protocols.Replicas(n)
-		r := overTree.rules(&protocols.Config{N: n, F: (n - 1) / 3, Options: options})
+		r := kauriTree.rules(&protocols.Config{N: n, F: (n - 1) / 3, Options: options})
 		require.Equal(t, fanout, r.fanout)
 		used, trees := map[protocols.NodeID]bool{}, n/(fanout+1)
 		for turn := range uint64(trees) {
@@ -297,7 +299,7 @@ func TestLayouts(t *testing.T) {
 			}
 			require.Equal(t, n, reached)
 		}
-		require.Empty(t, r.layoutOf(uint64(trees), 0, all).inner, "a star")
+		require.Empty(t, r.layoutOf(uint64(trees), 0, all).innerNodes, "a star")
 	}
 }
 
@@ -354,8 +356,8 @@ func TestAdoption(t *testing.T) {
 	require.Subset(t, s.votes[s.proposals[len(s.proposals)-1].Block.Justify], []protocols.NodeID{5, 9, 13})
 }
 
-// A Byzantine replica reports the maximum position to a replica that lost its disk. The horizon must not wrap around
-// and let that replica vote immediately.
+// A Byzantine replica reports the largest possible view to a replica that lost its disk. The computation of the first
+// safe view must not overflow, or the recovering replica would vote immediately.
 func TestHorizonDoesNotWrap(t *testing.T) {
 	for _, e := range []protocols.Entry{HotStuff(), Jolteon(), Kauri()} {
 		byzantine := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
@@ -398,8 +400,8 @@ func TestRelayedProposal(t *testing.T) {
 	require.NotContains(t, s.votes[s.proposals[0].Block.Justify], protocols.NodeID(2))
 }
 
-// If only one replica replies, it is the leader or the replica assigned to the client. If that replica has crashed, the
-// client gets its reply after a retransmission.
+// If only one replica is configured to reply to a client, the reply comes from the leader or from the replica assigned
+// to that client. If the replying replica has crashed, the client gets its reply after a retransmission.
 func TestRepliers(t *testing.T) {
 	const unchecked, spread = 2, 1
 	for _, c := range []struct {
@@ -419,7 +421,7 @@ func TestRepliers(t *testing.T) {
 			return m
 		})
 		w := cluster.New(t, cluster.Setup{
-			Entry: HotStuff(), Clients: 8, PerClient: 1, Options: map[string]int64{"turn": stableTurn, "requests": unchecked, "replier": c.replier},
+			Entry: HotStuff(), Clients: 8, PerClient: 1, Options: map[string]int64{"turn": stableTurnViews, "requests": unchecked, "replier": c.replier},
 			Taps: nodes{0: tap, 1: tap, 2: tap, 3: tap}, Config: new(cluster.Events).With(c.faults...),
 		})
 		w.Finish(t, time.Minute)

@@ -25,8 +25,8 @@ func shortTimeouts(e protocols.Entry) map[string]int64 {
 	return options
 }
 
-// answersIn runs a world for a while and returns the number of requests that completed meanwhile.
-func answersIn(t *testing.T, w *cluster.World, d time.Duration) int {
+// runAndCountReplies runs a world for a while and returns the number of requests that completed meanwhile.
+func runAndCountReplies(t *testing.T, w *cluster.World, d time.Duration) int {
 	before := len(w.Samples)
 	w.Run(t, d)
 	return len(w.Samples) - before
@@ -42,7 +42,7 @@ func TestReplicaResumesAfterLoneTimeout(t *testing.T) {
 		options := shortTimeouts(e)
 		options["batch_max"] = 1 // so that every replica always has uncommitted requests, and a timer
 		if e.Name == "hotstuff" {
-			options["turn"] = stableTurn
+			options["turn"] = stableTurnViews
 		}
 		var log cluster.Events
 		w := cluster.New(t, cluster.Setup{
@@ -69,7 +69,7 @@ func TestKauriKeepsItsRateWithAFaultyReplica(t *testing.T) {
 		s.Entry, s.Options, s.Clients, s.PerClient = Kauri(), shortTimeouts(Kauri()), 2, 1<<20
 		w := cluster.New(t, s)
 		w.Run(t, 300*ms)
-		return answersIn(t, w, 300*ms)
+		return runAndCountReplies(t, w, 300*ms)
 	}
 	healthy := rate(cluster.Setup{})
 	for id := range protocols.NodeID(4) {

@@ -104,7 +104,8 @@ type Aggregate struct {
 	Votes kit.Certificate
 }
 
-// Adopt (ADOPT) asks an inner node for the proposals of a turn.
+// Adopt (ADOPT) is sent by a leaf that gets no proposals from its parent. It asks another inner node to forward the
+// proposals of the given leader turn.
 type Adopt struct{ Turn uint64 }
 
 // Timeout (TIMEOUT) abandons the turn that ends with View. High is the view of the sender's highest QC. Under Jolteon
@@ -141,26 +142,27 @@ type Promise struct {
 	Blocks         []Block
 }
 
-// Credit names the author of a block and the signers of its QC. With leader reputation the id of a block covers its
-// credit, and the three types below replace Block, Blocks and Promise. A PROPOSE has both fields anyway.
+// Credit identifies the author of a block and the signers of its QC, which are the input of leader reputation. If
+// reputation is enabled, a block's ID covers its Credit, and the three types below replace Block, Blocks and Promise.
+// PROPOSE needs no such variant, because it already contains the author and the signers.
 type Credit struct {
 	Author  protocols.NodeID
 	Signers []byte `msg:",zerocopy,limit=2048"` // a slots.Set
 }
 
-// CreditedBlock is the record of a committed block with its credit.
+// CreditedBlock is the log record of a committed block together with its [Credit].
 type CreditedBlock struct {
 	Block  Block
 	Credit Credit
 }
 
-// CreditedBlocks (CREDITED-BLOCKS) is Blocks with one credit for each block.
+// CreditedBlocks (CREDITED-BLOCKS) is like [Blocks], but adds the [Credit] of each block.
 type CreditedBlocks struct {
 	Blocks  Blocks
 	Credits []Credit `msg:",limit=32"`
 }
 
-// CreditedPromise is Promise with one credit for each block.
+// CreditedPromise is like [Promise], but adds the [Credit] of each block.
 type CreditedPromise struct {
 	Promise Promise
 	Credits []Credit

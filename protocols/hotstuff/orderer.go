@@ -11,45 +11,48 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Orderer is one of the three protocols without an application: see the package comment.
+// Orderer orders requests with HotStuff, Jolteon or Kauri; it does not execute them. See the package comment.
 type Orderer struct {
 	slots.Base
 	kit *kit.Replica
 	*rules
 	aggregator protocols.Aggregator // nil unless votes use aggregate signatures
 
-	// The current view is one above the higher of the views of qc and tc.
+	// view is the current view: max(qc.Block.View, tc.View) + 1.
 	view   uint64
 	qc     QC
 	tc     TC
 	layout layout
 
 	// The durable voting state.
-	voted          Ref
-	lock           uint64
-	timedOut, high uint64
+	lastVoted                    Ref
+	lockedView                   uint64
+	timedOutView, reportedQCView uint64
 
 	chain
-	offers   []*offer  // proposals of the last views, ascending
-	polls    []*poll   // the votes that this replica collects, by ascending view
-	timeouts []timeout // the latest TIMEOUT of each replica
-	recount  bool      // timeouts or the highest QC have changed
-	timer    *kit.Timer
-	entered  protocols.Time // when the current turn started
+	proposals           []*storedProposal // proposals of the last views, ascending
+	votesByView         []*viewVotes      // the votes that this replica collects, by ascending view
+	timeouts            []receivedTimeout // the latest TIMEOUT of each replica
+	needsTimeoutRecount bool              // timeouts or the highest QC have changed
+	timer               *kit.Timer
+	turnStartedAt       protocols.Time // when the current turn started
 
-	// When this replica last left a turn with a tree, and its round timeout at that time.
-	leftTree    protocols.Time
+	// When this replica last left a leader turn that used a tree rather than a star, and the round timeout at that
+	// time.
+	leftTreeAt  protocols.Time
 	treeTimeout time.Duration
 
-	fetching
+	fetchState
 	// The number of QCs received since the last proposal, and the number of ADOPTs sent in this turn.
 	missedProposals, adoptions int
 }
 
-// timerGather is the kind of timer that follows the two timers of newProtocol.
+// timerGather is the timer kind for an inner node's wait for votes. The two lower kinds belong to the timers that
+// newProtocol creates.
 const timerGather = slots.FirstTimer + 2
 
-// viewSlack is the number of views, in addition to the pipeline, by which proposals may be late and votes early.
+// viewSlack widens the range of accepted views. A proposal may be late, and a vote early, by the pipeline depth plus
+// viewSlack views.
 const viewSlack = 8
 
 var (
@@ -59,21 +62,21 @@ var (
 
 func newProtocol(replica *kit.Replica, r *rules) kit.Protocol {
 	c := replica.Config
-	o := &Orderer{kit: replica, rules: r, view: 1, layout: r.layoutOf(0, c.Self, c.Replicas), timeouts: make([]timeout, c.N)}
+	o := &Orderer{kit: replica, rules: r, view: 1, layout: r.layoutOf(0, c.Self, c.Replicas), timeouts: make([]receivedTimeout, c.N)}
 	o.blocks, o.root = make(map[protocols.Digest]*node), &node{Block: new(Block)}
 	slots.Embed(replica, &o.Base, o)
-	o.NoteMax, o.Relay = noteSize, r.kind == overTree
+	o.NoteMax, o.Relay = noteSize, r.kind == kauriTree
 	if r.reputation {
-		o.root.standing = &standing{next: r.leader(1)}
-		o.NoteMax += standingSize(c.F)
+		o.root.election = &electionState{nextLeader: r.leader(1)}
+		o.NoteMax += electionStateSize(c.F)
 	}
-	o.TurnSlots = int(min(r.turn, measuredViews))
+	o.TurnSlots = int(min(r.viewsPerTurn, viewsPerMeasuredTurn))
 	o.Slack += 4 * r.pipeline
-	o.timer, o.fetchTimer, replica.OnTick = replica.NewTimer(o.timeOut), replica.NewTimer(o.fetch), o.tick
+	o.timer, o.fetchTimer, replica.OnTick = replica.NewTimer(o.abandonTurn), replica.NewTimer(o.fetch), o.tick
 	return (*protocol)(o)
 }
 
-// newOrderer returns the orderer of a new replica, for the zoo and for tests.
+// newOrderer returns the orderer of a new replica, for tests and for the variants with injected bugs.
 func newOrderer(c *protocols.Config, r *rules) *Orderer {
 	_, p := kit.Spec{New: func(replica *kit.Replica) kit.Protocol { return newProtocol(replica, r) }}.NewNode(c)
 	return (*Orderer)(p.(*protocol))
@@ -102,24 +105,24 @@ func (p *protocol) Start(votes []protocols.Record) {
 			return
 		}
 	}
-	o.advance()
+	o.advanceView()
 	o.updateLeader()
-	if o.changed = true; o.timedOut >= o.view {
-		o.timeouts[o.Self] = timeout{*o.ownTimeout(), o.Env.Now()}
+	if o.changed = true; o.timedOutView >= o.view {
+		o.timeouts[o.Self] = receivedTimeout{*o.ownTimeout(), o.Env.Now()}
 	}
 }
 
 // restore applies a Promise record of an earlier incarnation.
 func (o *Orderer) restore(m *Promise, credits []Credit) {
-	o.voted, o.lock, o.timedOut, o.high, o.qc, o.tc = m.Voted, m.Lock, m.TimedOut, m.High, m.Sync.QC, m.Sync.TC
+	o.lastVoted, o.lockedView, o.timedOutView, o.reportedQCView, o.qc, o.tc = m.Voted, m.Lock, m.TimedOut, m.High, m.Sync.QC, m.Sync.TC
 	for i := range m.Blocks {
-		if n := o.add(o.nodeOf(&m.Blocks[i], creditAt(credits, i))); n != nil {
+		if n := o.addBlock(o.nodeOf(&m.Blocks[i], creditAt(credits, i))); n != nil {
 			n.logged = true
 		}
 	}
 }
 
-// View implements smr.Orderer. It is the number of the turn.
+// View implements smr.Orderer. It returns the number of the current turn, which is a run of views with the same leader.
 func (o *Orderer) View() uint64 { return o.layout.turn }
 
 // Primary implements smr.Orderer.
@@ -169,29 +172,31 @@ func (o *Orderer) step() {
 			o.commit()
 		}
 		o.tryFinishRecovery()
-		more = o.voteAll() || o.propose()
+		more = o.tryVote() || o.propose()
 	}
 	o.scheduleFetch()
-	if o.timedOut >= o.view || !o.kit.HasWork() && !o.busy() {
+	if o.timedOutView >= o.view || !o.kit.HasWork() && !o.needsMoreBlocks() {
 		o.timer.Stop()
 	} else if !o.timer.Running() {
 		o.timer.StartAdaptive(o.timeout)
 	}
 }
 
-// busy reports whether more blocks are needed, even if no request is queued.
-func (o *Orderer) busy() bool { return o.uncommitted || o.missingForCommit != (protocols.Digest{}) }
+// needsMoreBlocks reports whether more blocks are needed, even if no request is queued.
+func (o *Orderer) needsMoreBlocks() bool {
+	return o.hasUncommittedRequests || o.missingForCommit != (protocols.Digest{})
+}
 
-// persist logs the voting state before this replica signs a message, with any blocks of path that are not logged
-// yet.
+// persist logs the voting state before this replica signs a message. It also logs any of the given blocks that are not
+// in the log yet.
 func (o *Orderer) persist(path []*node) {
-	o.kit.Persist(o.promiseRecord(path, false), func() protocols.WireMessage { return o.promiseRecord(o.order, true) })
+	o.kit.Persist(o.promiseRecord(path, false), func() protocols.WireMessage { return o.promiseRecord(o.arrivalOrder, true) })
 }
 
 // promiseRecord returns a Promise record with the blocks whose logged flag equals the argument, and marks them as
 // logged.
 func (o *Orderer) promiseRecord(blocks []*node, logged bool) protocols.WireMessage {
-	m := &CreditedPromise{Promise: Promise{Voted: o.voted, Lock: o.lock, TimedOut: o.timedOut, High: o.high, Sync: Sync{o.qc, o.tc}}}
+	m := &CreditedPromise{Promise: Promise{Voted: o.lastVoted, Lock: o.lockedView, TimedOut: o.timedOutView, High: o.reportedQCView, Sync: Sync{o.qc, o.tc}}}
 	for _, n := range blocks {
 		if n.logged == logged {
 			n.logged, m.Promise.Blocks, m.Credits = true, append(m.Promise.Blocks, *n.Block), append(m.Credits, n.credit)
@@ -203,12 +208,14 @@ func (o *Orderer) promiseRecord(blocks []*node, logged bool) protocols.WireMessa
 	return &m.Promise
 }
 
-// tryFinishRecovery lets a replica that lost its disk resume voting, once that is safe.
+// tryFinishRecovery lets a replica that lost its disk resume voting, once it has committed a block above every view in
+// which it may have voted.
 //
-// A replica enters a view only with a certificate of the previous view, and every quorum contains a correct signer of
-// that certificate. The earlier incarnation was therefore at most one pipeline or one turn ahead of the horizon, and
-// voted at most one pipeline beyond that. A QC that far ahead in the same turn proves that the turn had not yet ended.
-// Under Jolteon the replica must also not vote in a turn in which it may have sent TIMEOUT.
+// The recovery horizon is a view that a quorum had not passed when the disk was lost. A replica enters a view only with
+// a certificate of the previous view, and every quorum contains a correct signer of that certificate. The earlier
+// incarnation was therefore at most one pipeline depth or one turn ahead of the horizon, and voted at most one pipeline
+// depth beyond that. A QC that far ahead in the same turn proves that the turn had not yet ended. Under Jolteon the
+// replica must also not vote in a turn in which it may have sent TIMEOUT.
 func (o *Orderer) tryFinishRecovery() {
 	above, ok := o.kit.RecoveryHorizon()
 	if !ok || above >= o.root.View { // a Byzantine replica may have reported any position
@@ -216,12 +223,12 @@ func (o *Orderer) tryFinishRecovery() {
 	}
 	switch {
 	case o.kind == twoChain:
-		above = o.last(above) + o.turn
+		above = o.lastViewOfTurn(above) + o.viewsPerTurn
 	case o.turnOf(o.root.View) != o.turnOf(above):
-		above = o.last(above)
+		above = o.lastViewOfTurn(above)
 	}
 	if o.root.View > above+2*o.pipeline && o.qc.Block.View >= o.root.View {
-		o.voted, o.lock = o.qc.Block, o.root.View
+		o.lastVoted, o.lockedView = o.qc.Block, o.root.View
 		o.persist(nil)
 		o.kit.FinishRecovery()
 	}
@@ -234,37 +241,38 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	if o.reputation { // while ancestors are missing, any replica may turn out to lead
 		proposals *= o.N
 	}
-	return append(o.Base.Bounds(dst), slots.Bound("proposals", len(o.offers), proposals), slots.Bound("views with votes", len(o.polls), views))
+	return append(o.Base.Bounds(dst), slots.Bound("proposals", len(o.proposals), proposals), slots.Bound("views with votes", len(o.votesByView), views))
 }
 
-// protocol is the Orderer as a kit.Protocol.
+// protocol adapts an Orderer to the interface kit.Protocol.
 type protocol Orderer
 
 func (p *protocol) Step()      { (*Orderer)(p).step() }
-func (p *protocol) Busy() bool { return (*Orderer)(p).busy() }
+func (p *protocol) Busy() bool { return (*Orderer)(p).needsMoreBlocks() }
 
 func (p *protocol) View() (uint64, protocols.NodeID) {
 	return (*Orderer)(p).View(), (*Orderer)(p).Primary()
 }
 
 func (p *protocol) Position() (uint64, [2]uint64) {
-	seen := p.voted.View
-	if n := len(p.offers); n > 0 {
-		seen = max(seen, p.offers[n-1].View)
+	seen := p.lastVoted.View
+	if n := len(p.proposals); n > 0 {
+		seen = max(seen, p.proposals[n-1].View)
 	}
 	return p.view, [2]uint64{p.qc.Block.View, seen}
 }
 
 func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) { (*Orderer)(p).retransmit(to, s) }
-func (p *protocol) Checkpoint() []byte                           { return p.root.note() }
-func (p *protocol) Restore(note []byte)                          { (*Orderer)(p).restoreCheckpoint(note) }
+func (p *protocol) Checkpoint() []byte                           { return p.root.encodeCheckpoint() }
+
+func (p *protocol) Restore(note []byte) { (*Orderer)(p).restoreCheckpoint(note) }
 
 func (p *protocol) NewDecision() protocols.WireMessage {
-	return (*Orderer)(p).record(&node{Block: new(Block)})
+	return (*Orderer)(p).toRecord(&node{Block: new(Block)})
 }
 
 func (p *protocol) Replay(record protocols.WireMessage) {
-	if b, credit := recorded(record); b != nil && b.Height == p.kit.Decided()+1 {
+	if b, credit := fromRecord(record); b != nil && b.Height == p.kit.Decided()+1 {
 		o := (*Orderer)(p)
 		o.decide(o.nodeOf(b, credit))
 	}

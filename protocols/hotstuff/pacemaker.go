@@ -16,106 +16,110 @@ const (
 	censorshipTimeouts = 8
 )
 
-// measuredViews is the number of a stable leader's views that count as one turn for the round-trip estimate. They span
-// several pipelines, in which empty blocks are decided quickly and full blocks slowly.
-const measuredViews = 32
+// viewsPerMeasuredTurn is the number of views in one sample of the round-trip estimator if the leader is stable. A
+// sample spans several pipeline depths, so that it includes both fast empty blocks and slow full blocks.
+const viewsPerMeasuredTurn = 32
 
-// timeout is a TIMEOUT with the time of its arrival.
-type timeout struct {
+// receivedTimeout is a TIMEOUT with the time of its arrival.
+type receivedTimeout struct {
 	Timeout
 	at protocols.Time
 }
 
-// timeout returns the wait for the next QC. It follows the measured round trip; see package slots.
+// timeout returns how long to wait for the next QC. The timeout adapts to the measured round trip; see package slots.
 func (o *Orderer) timeout() time.Duration {
 	turns := o.layout.turn - min(o.layout.turn, o.turnOf(o.root.View))
-	return o.kit.RoundTimeout(turns - min(turns, graceViews/o.turn))
+	return o.kit.RoundTimeout(turns - min(turns, graceViews/o.viewsPerTurn))
 }
 
-// advance enters the view after the highest certificate.
-func (o *Orderer) advance() {
+// advanceView enters the view after the highest certificate.
+func (o *Orderer) advanceView() {
 	view := max(o.qc.Block.View, o.tc.View) + 1
 	if view <= o.view {
 		return
 	}
-	o.view, o.recount = view, true
+	o.view, o.needsTimeoutRecount = view, true
 	o.timer.Stop()
-	o.offers = slices.DeleteFunc(o.offers, func(x *offer) bool { return x.View+o.pipeline+viewSlack < view })
-	o.polls = slices.DeleteFunc(o.polls, func(p *poll) bool { return p.view <= o.qc.Block.View || p.view+1 < view })
+	o.proposals = slices.DeleteFunc(o.proposals, func(x *storedProposal) bool {
+		return x.View+o.pipeline+viewSlack < view
+	})
+	o.votesByView = slices.DeleteFunc(o.votesByView, func(p *viewVotes) bool {
+		return p.view <= o.qc.Block.View || p.view+1 < view
+	})
 	if turn := o.turnOf(view); turn != o.layout.turn {
-		if len(o.layout.inner) > 0 {
-			o.leftTree, o.treeTimeout = o.Env.Now(), o.kit.RoundTimeout(0)
+		if len(o.layout.innerNodes) > 0 {
+			o.leftTreeAt, o.treeTimeout = o.Env.Now(), o.kit.RoundTimeout(0)
 		}
-		o.layout, o.entered, o.mustAnnounceQC = o.layoutOf(turn, o.Self, o.Replicas), o.Env.Now(), false
+		o.layout, o.turnStartedAt, o.mustAnnounceQC = o.layoutOf(turn, o.Self, o.Replicas), o.Env.Now(), false
 		o.missedProposals, o.adoptions = 0, 0
 	} else if o.kind != twoChain {
-		o.resume()
+		o.resumeTurn()
 	}
 }
 
-// resume is called when a QC shows that the turn continues. It drops old TIMEOUTs, because TIMEOUTs from unrelated
-// partitions would otherwise accumulate to f+1. If this replica timed out with fewer than f+1 others, it may vote
-// again.
-func (o *Orderer) resume() {
-	last, others, oldest := o.last(o.view), 0, o.Env.Now().Add(-o.timeout())
+// resumeTurn is called when a new QC shows that the current leader still makes progress. It drops old TIMEOUTs, because
+// TIMEOUTs from unrelated partitions would otherwise accumulate to f+1. If this replica has timed out but at most f
+// other replicas have, this replica may vote again.
+func (o *Orderer) resumeTurn() {
+	last, others, oldest := o.lastViewOfTurn(o.view), 0, o.Env.Now().Add(-o.timeout())
 	for i := range o.timeouts {
 		switch m := &o.timeouts[i]; {
 		case m.View < last || protocols.NodeID(i) == o.Self:
 		case m.View == last && m.High < o.qc.Block.View && m.at < oldest:
-			*m = timeout{}
+			*m = receivedTimeout{}
 		default:
 			others++
 		}
 	}
-	if o.timedOut >= o.view && others <= o.F && !o.censored() && !o.retriesTree() {
-		o.timedOut, o.timeouts[o.Self] = 0, timeout{}
+	if o.timedOutView >= o.view && others <= o.F && !o.isRequestCensored() && !o.shouldRetryTree() {
+		o.timedOutView, o.timeouts[o.Self] = 0, receivedTimeout{}
 	}
 }
 
-// censored reports whether the leader has passed over one request for too long.
-func (o *Orderer) censored() bool {
-	return min(o.Starved(), o.Env.Now().Sub(o.entered)) > censorshipTimeouts*o.timeout()
+// isRequestCensored reports whether the leader has passed over one request for too long.
+func (o *Orderer) isRequestCensored() bool {
+	return min(o.Starved(), o.Env.Now().Sub(o.turnStartedAt)) > censorshipTimeouts*o.timeout()
 }
 
-// timeOut abandons the current turn.
-func (o *Orderer) timeOut() {
-	if o.timedOut >= o.view || o.kit.Recovering() {
+// abandonTurn abandons the current turn.
+func (o *Orderer) abandonTurn() {
+	if o.timedOutView >= o.view || o.kit.Recovering() {
 		return
 	}
 	o.kit.Suspect(o.layout.root, o.View(), "its turn has timed out")
-	o.timedOut, o.high = o.last(o.view), o.qc.Block.View
+	o.timedOutView, o.reportedQCView = o.lastViewOfTurn(o.view), o.qc.Block.View
 	o.persist(nil)
 	m := o.ownTimeout()
-	if next := o.leader(m.View + 1); next != o.Self && o.high > 0 {
+	if next := o.leader(m.View + 1); next != o.Self && o.reportedQCView > 0 {
 		o.Env.Send(next, &Sync{QC: o.qc})
 	}
 	o.kit.Broadcast(m)
-	o.timeouts[o.Self], o.recount = timeout{*m, o.Env.Now()}, true
+	o.timeouts[o.Self], o.needsTimeoutRecount = receivedTimeout{*m, o.Env.Now()}, true
 }
 
 func (o *Orderer) ownTimeout() *Timeout {
-	return &Timeout{View: o.timedOut, High: o.high, Signature: o.kit.Sign(TagTimeout, timeoutSubject(o.Env.Auth(), o.timedOut, o.high))}
+	return &Timeout{View: o.timedOutView, High: o.reportedQCView, Signature: o.kit.Sign(TagTimeout, timeoutSubject(o.Env.Auth(), o.timedOutView, o.reportedQCView))}
 }
 
 // onTimeout handles TIMEOUT.
 func (o *Orderer) onTimeout(from protocols.NodeID, m *Timeout) {
 	old := &o.timeouts[from]
 	repeated := m.View == old.View && (o.kind == twoChain || m.High <= old.High) // a replica that resumed may time out again
-	if m.View < o.view || m.View < old.View || repeated || m.View != o.last(m.View) ||
+	if m.View < o.view || m.View < old.View || repeated || m.View != o.lastViewOfTurn(m.View) ||
 		!o.kit.Verify(TagTimeout, from, timeoutSubject(o.Env.Auth(), m.View, m.High), m.Signature) {
 		return
 	}
-	*old, o.recount = timeout{*m, o.Env.Now()}, true
-	if m.View > o.last(o.view) || m.High > o.qc.Block.View {
+	*old, o.needsTimeoutRecount = receivedTimeout{*m, o.Env.Now()}, true
+	if m.View > o.lastViewOfTurn(o.view) || m.High > o.qc.Block.View {
 		o.Ask(from)
 	}
 }
 
 // countTimeouts sends TIMEOUT once f+1 replicas have abandoned the current turn, and builds a TC from a quorum.
 func (o *Orderer) countTimeouts() {
-	for o.recount {
-		o.recount = false
-		last, gone, backed := o.last(o.view), 0, 0
+	for o.needsTimeoutRecount {
+		o.needsTimeoutRecount = false
+		last, gone, backed := o.lastViewOfTurn(o.view), 0, 0
 		for i := range o.timeouts {
 			if m := &o.timeouts[i]; m.View >= last {
 				if gone++; m.View == last && m.High <= o.qc.Block.View {
@@ -124,7 +128,7 @@ func (o *Orderer) countTimeouts() {
 			}
 		}
 		if gone > o.F {
-			o.timeOut()
+			o.abandonTurn()
 		}
 		if backed < o.Quorum {
 			continue
@@ -135,7 +139,7 @@ func (o *Orderer) countTimeouts() {
 				tc.Timeouts.Add(protocols.NodeID(i), m.High, m.Signature)
 			}
 		}
-		o.enter(tc)
+		o.enterViewAfterTC(tc)
 	}
 }
 
@@ -145,33 +149,34 @@ func (o *Orderer) onTC(tc *TC) bool {
 	if tc.View < o.view || tc.Timeouts.Highest() > o.qc.Block.View || !o.validTC(tc) {
 		return false
 	}
-	o.enter(*tc)
+	o.enterViewAfterTC(*tc)
 	return true
 }
 
 func (o *Orderer) validTC(tc *TC) bool {
-	return tc.View == o.last(tc.View) && o.Reported(TagTimeout, func(high uint64) protocols.Digest { return timeoutSubject(o.Env.Auth(), tc.View, high) }, &tc.Timeouts)
+	return tc.View == o.lastViewOfTurn(tc.View) && o.Reported(TagTimeout, func(high uint64) protocols.Digest { return timeoutSubject(o.Env.Auth(), tc.View, high) }, &tc.Timeouts)
 }
 
-func (o *Orderer) enter(tc TC) {
+func (o *Orderer) enterViewAfterTC(tc TC) {
 	o.tc = tc
-	o.advance()
+	o.advanceView()
 	o.kit.ReportViewChange()
 }
 
 // tick retries a stuck fetch. It also abandons a turn despite progress if the leader censors a request, or if a tree
 // should be retried.
 func (o *Orderer) tick() {
-	if o.censored() || o.retriesTree() {
-		o.timeOut()
+	if o.isRequestCensored() || o.shouldRetryTree() {
+		o.abandonTurn()
 	}
 	if o.kit.NeedsState() { // state transfer replaces the blocks that a correct replica has committed
 		o.prune(o.Ahead().Slot-o.Window, 0)
 		o.changed = true
 	}
-	if !o.asked.IsZero() && o.Env.Now() >= o.retryAt {
-		o.retried = o.nextReplica(o.retried) // rotate separately, since a Byzantine replica can influence hint
-		o.hint = o.retried
+	if !o.requestedBlock.IsZero() && o.Env.Now() >= o.retryAt {
+		// a separate rotation, since an attacker can influence likelySource
+		o.lastRetryPeer = o.nextReplica(o.lastRetryPeer)
+		o.likelySource = o.lastRetryPeer
 		o.fetch()
 	}
 }

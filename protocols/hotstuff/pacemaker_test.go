@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// One block occupies the leader's uplink for several times the default timeout. The first burst makes Kauri fall back
-// to a star, from which it must return to a tree.
+// The links are so slow that sending one block takes several times the default timeout. The first burst of requests
+// therefore makes Kauri fall back to a star. Kauri must return to a tree once the timeout has adapted.
 func TestTimeoutAdaptsToThinLinks(t *testing.T) {
 	for _, e := range testenv.Sample([]protocols.Entry{HotStuff(), Jolteon(), Kauri()}, 1) {
 		answers := func(options map[string]int64) (n int) {
@@ -24,7 +24,7 @@ func TestTimeoutAdaptsToThinLinks(t *testing.T) {
 				net.Places[0].Link = topology.Link{Up: 600e3, Down: 600e3, MTU: 1500}
 				w := cluster.New(t, cluster.Setup{Entry: e, Seed: seed, Clients: 16, PerClient: 1 << 20, OpBytes: 17000, Topology: net, Options: options})
 				w.Run(t, 240*time.Second)
-				n += answersIn(t, w, 120*time.Second)
+				n += runAndCountReplies(t, w, 120*time.Second)
 			}
 			return n
 		}
@@ -34,7 +34,7 @@ func TestTimeoutAdaptsToThinLinks(t *testing.T) {
 	}
 }
 
-// Replica 3 gets no blocks while the others continue.
+// Replica 3 receives no blocks while the others continue, so it must repeat its FETCH at growing intervals.
 func TestFetchBacksOff(t *testing.T) {
 	asked := map[protocols.Digest]int{}
 	tap := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {

@@ -33,7 +33,7 @@ func TestReplicaVotesOnlyForValidProposals(t *testing.T) {
 		{"second in its view", false, false, func(f *fixture, p *Propose) {
 			first := *p
 			first.Block.Requests = nil
-			f.votesFor(&first)
+			f.deliverAndCheckVote(&first)
 		}},
 		{"oversized batch", false, false, func(_ *fixture, p *Propose) { p.Block.Requests = requests(0, 1) }},
 		{"QC one vote short", false, false, func(f *fixture, p *Propose) { p.Votes = f.votes(p.Block.Justify, 0, 1) }},
@@ -44,14 +44,14 @@ func TestReplicaVotesOnlyForValidProposals(t *testing.T) {
 		{"stale parent", true, false, func(_ *fixture, p *Propose) { p.Block.Parent, p.Block.Height = protocols.Digest{}, 1 }},
 		{"unsigned request", true, false, func(_ *fixture, p *Propose) { p.Block.Requests[0].Signed = false }},
 	} {
-		for _, k := range []kind{threeChain, twoChain, overTree} {
+		for _, k := range []kind{threeChain, twoChain, kauriTree} {
 			t.Run(c.name, func(t *testing.T) {
 				f := newFixture(t, k, 3, nil)
-				b := f.chain(1)
+				b := f.deliverChain(1)
 				p := f.proposal(2, b[1], b[1])
 				p.Block.Requests = requests(0)
 				c.change(f, p)
-				require.Equal(t, c.voted, f.votesFor(p))
+				require.Equal(t, c.voted, f.deliverAndCheckVote(p))
 				require.Equal(t, c.stored, f.o.blocks[f.ref(p).ID] != nil)
 			})
 		}
@@ -60,41 +60,42 @@ func TestReplicaVotesOnlyForValidProposals(t *testing.T) {
 
 func TestReplicaIgnoresProposalsInCommittedViews(t *testing.T) {
 	f := newFixture(t, threeChain, 3, nil)
-	f.chain(5)
+	f.deliverChain(5)
 	f.start(f.host.Crash())
 	require.EqualValues(t, 2, f.o.Decided())
 	p := f.proposal(2, nil, nil)
 	p.Block.Height = 9
-	require.False(t, f.votesFor(p))
-	require.Empty(t, f.o.offers)
+	require.False(t, f.deliverAndCheckVote(p))
+	require.Empty(t, f.o.proposals)
 }
 
 func TestRestoredBlockIsStoredOnce(t *testing.T) {
 	f := newFixture(t, threeChain, 3, nil)
-	b := f.chain(1)
+	b := f.deliverChain(1)
 	f.start(f.host.Crash())
 	f.deliver(0, b[1])
-	require.Len(t, f.o.order, 1)
+	require.Len(t, f.o.arrivalOrder, 1)
 }
 
 func TestOnlyLeavesAcceptForwardedProposals(t *testing.T) {
-	inner, leaf := newFixture(t, overTree, 2, nil), newFixture(t, overTree, 3, nil)
+	inner, leaf := newFixture(t, kauriTree, 2, nil), newFixture(t, kauriTree, 3, nil)
 	p := leaf.proposal(1, nil, nil)
 	p.Block.Requests = requests(0)
 	valid := &Forward{*leaf.sign(p)}
 	inner.deliver(1, valid)
 	inner.deliver(3, valid)
-	require.Zero(t, inner.o.voted)
+	require.Zero(t, inner.o.lastVoted)
 
 	p.Block.Requests = requests(0)
 	p.Block.Requests[0].Signed = false
 	leaf.deliver(2, &Forward{*p})
-	require.Zero(t, leaf.o.voted)
+	require.Zero(t, leaf.o.lastVoted)
 	leaf.deliver(1, valid)
-	require.Equal(t, leaf.ref(&valid.Propose), leaf.o.voted, "a corrupted copy does not displace the valid one")
+	require.Equal(t, leaf.ref(&valid.Propose), leaf.o.lastVoted, "a corrupted copy does not displace the valid one")
 }
 
-// The replica has the QC of view 1, no lock, and a TC of view 2 that names this QC. The leader extends the genesis.
+// After a timeout in view 2, the leader extends the genesis block although the TC reports a QC of view 1. The replica
+// under test has that QC, but no lock.
 func TestOlderQCAfterTC(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -109,22 +110,23 @@ func TestOlderQCAfterTC(t *testing.T) {
 		{"TC one signer short", twoChain, 0, protocols.Group{0, 1}, false},
 	} {
 		f := newFixture(t, c.kind, 3, nil)
-		f.deliver(0, &Sync{f.qc(f.chain(1)[1]), f.tc(2, 1, 0, 1, 2)})
+		f.deliver(0, &Sync{f.qc(f.deliverChain(1)[1]), f.tc(2, 1, 0, 1, 2)})
 		p := f.proposal(3, nil, nil)
 		p.TC = f.tc(2, c.high, c.signers...)
-		require.Equal(t, c.voted, f.votesFor(p), c.name)
+		require.Equal(t, c.voted, f.deliverAndCheckVote(p), c.name)
 	}
 }
 
-// The voting rule does not rely on the checks of its callers. Block 1 is committed.
+// The voting rule checks its own preconditions instead of relying on its callers. The test starts with block 1
+// committed.
 func TestSafeChecksItsPreconditions(t *testing.T) {
 	f := newFixture(t, twoChain, 3, nil)
-	b := f.chain(3)
+	b := f.deliverChain(3)
 	safe := func(height, qcView uint64, blocks int) bool {
 		p := f.proposal(5, b[1], b[1])
 		p.Block.Height, p.Block.Justify.View = height, qcView
 		n := f.o.nodeOf(&p.Block, Credit{})
-		return f.o.safe(&offer{node: n, justified: true}, []*node{n}[:blocks])
+		return f.o.isSafeToVote(&storedProposal{node: n, justified: true}, []*node{n}[:blocks])
 	}
 	require.True(t, safe(2, 1, 1))
 	require.False(t, safe(1, 1, 0), "empty path")
@@ -147,13 +149,13 @@ func TestKauriVotesForOneChainInFlight(t *testing.T) {
 			f.start(f.host.Crash()) // so that it stores a second proposal of view 1
 			sibling := f.proposal(1, nil, nil)
 			sibling.Block.Requests = requests(0)
-			require.False(t, f.votesFor(sibling))
+			require.False(t, f.deliverAndCheckVote(sibling))
 			return f.proposal(2, sibling, nil)
 		}},
 		{"ancestor with a wrong height", false, func(f *fixture, b1 *Propose) *Propose {
 			b2 := f.proposal(2, b1, nil)
 			b2.Block.Height = 7
-			require.False(t, f.votesFor(b2))
+			require.False(t, f.deliverAndCheckVote(b2))
 			b3 := f.proposal(3, b2, nil)
 			b3.Block.Height = 3
 			return b3
@@ -162,13 +164,13 @@ func TestKauriVotesForOneChainInFlight(t *testing.T) {
 			f.deliver(0, &Sync{QC: f.qc(p)})
 			for view := uint64(2); view <= 4; view++ {
 				p = f.proposal(view, p, nil)
-				require.True(t, f.votesFor(p))
+				require.True(t, f.deliverAndCheckVote(p))
 			}
 			return f.proposal(5, p, nil)
 		}},
 	} {
-		f := newFixture(t, overTree, 3, nil)
-		require.Equal(t, c.voted, f.votesFor(c.next(f, f.chain(1)[1])), c.name)
+		f := newFixture(t, kauriTree, 3, nil)
+		require.Equal(t, c.voted, f.deliverAndCheckVote(c.next(f, f.deliverChain(1)[1])), c.name)
 	}
 }
 
@@ -182,16 +184,16 @@ func TestKauriCommitsThreeBlocksLinkedByQCsInOneTurn(t *testing.T) {
 		{"consecutive", []uint64{1, 2, 3}, []int{0, 1, 2}, 1},
 		{"blocks in flight between them", []uint64{1, 2, 3, 4, 5, 6}, []int{0, 0, 1, 2, 3, 4}, 2},
 		{"parent links only", []uint64{1, 2, 3, 4}, []int{0, 0, 1, 2}, 0},
-		{"first link across turns", []uint64{1, stableTurn + 1, stableTurn + 2}, []int{0, 1, 2}, 0},
-		{"second link across turns", []uint64{1, 2, stableTurn + 1}, []int{0, 1, 2}, 0},
+		{"first link across turns", []uint64{1, stableTurnViews + 1, stableTurnViews + 2}, []int{0, 1, 2}, 0},
+		{"second link across turns", []uint64{1, 2, stableTurnViews + 1}, []int{0, 1, 2}, 0},
 	} {
-		f, b := newFixture(t, overTree, 3, nil), []*Propose{nil}
+		f, b := newFixture(t, kauriTree, 3, nil), []*Propose{nil}
 		for i, view := range c.views {
 			p := f.proposal(view, b[i], b[c.qcs[i]])
-			if b = append(b, p); view == stableTurn+1 {
-				p.TC = f.tc(stableTurn, 0, 0, 1, 2)
+			if b = append(b, p); view == stableTurnViews+1 {
+				p.TC = f.tc(stableTurnViews, 0, 0, 1, 2)
 			}
-			require.True(t, f.votesFor(p), c.name)
+			require.True(t, f.deliverAndCheckVote(p), c.name)
 		}
 		f.deliver(0, &Sync{QC: f.qc(b[len(b)-1])})
 		require.Equal(t, c.committed, f.o.Decided(), c.name)
@@ -199,9 +201,9 @@ func TestKauriCommitsThreeBlocksLinkedByQCsInOneTurn(t *testing.T) {
 }
 
 func TestRecoveredReplicaDoesNotVoteInOldViewsAfterRestart(t *testing.T) {
-	f := newFixture(t, threeChain, 3, settings{"turn": stableTurn})
+	f := newFixture(t, threeChain, 3, settings{"turn": stableTurnViews})
 	f.wipe()
-	b := f.chain(6)
+	b := f.deliverChain(6)
 	require.True(t, f.o.Learns())
 	f.deliver(0, &Sync{QC: f.qc(b[6])})
 	f.start(f.host.Crash())
@@ -209,5 +211,5 @@ func TestRecoveredReplicaDoesNotVoteInOldViewsAfterRestart(t *testing.T) {
 	f.deliver(0, b[5])
 	f.deliver(0, b[6])
 	require.Empty(t, scripted.Sent[*Vote](f.host))
-	require.True(t, f.votesFor(f.proposal(7, b[6], b[6])))
+	require.True(t, f.deliverAndCheckVote(f.proposal(7, b[6], b[6])))
 }

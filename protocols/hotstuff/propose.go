@@ -10,12 +10,12 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// offer is the first valid proposal of a leader in a view.
-type offer struct {
+// storedProposal is the first valid proposal of a leader in a view.
+type storedProposal struct {
 	*node
-	m    *Propose
-	from protocols.NodeID
-	at   protocols.Time
+	m          *Propose
+	from       protocols.NodeID
+	receivedAt protocols.Time
 	// justified is set if the proposal's QC is from the previous view, or is at least as high as every QC that a TC of
 	// that view reports.
 	justified bool
@@ -25,13 +25,14 @@ type offer struct {
 // propose lets a leader propose its next block, and reports whether it did. An empty block is proposed only to commit
 // earlier blocks, and only if no block is in flight.
 func (o *Orderer) propose() bool {
-	view := max(o.view, o.voted.View+1)
-	if o.layout.root != o.Self || o.kit.Recovering() || view >= o.view+o.pipeline || view > o.last(o.view) || view <= o.timedOut || !o.kit.HasWork() && !o.uncommitted && !o.mustAnnounceQC {
+	view := max(o.view, o.lastVoted.View+1)
+	if o.layout.root != o.Self || o.kit.Recovering() || view >= o.view+o.pipeline || view > o.lastViewOfTurn(o.view) ||
+		view <= o.timedOutView || !o.kit.HasWork() && !o.hasUncommittedRequests && !o.mustAnnounceQC {
 		return false
 	}
 	parent := o.qc.Block
 	if view > o.view {
-		parent = o.voted
+		parent = o.lastVoted
 	}
 	path, whole, _ := o.path(parent.ID)
 	if !whole {
@@ -48,56 +49,57 @@ func (o *Orderer) propose() bool {
 	}
 	b := &Block{View: view, Height: o.root.Height + uint64(len(path)) + 1, Parent: parent.ID, Justify: o.qc.Block}
 	b.Requests = o.kit.NextBatch(func(k protocols.RequestKey) bool { return underWay[k] })
-	if len(b.Requests) == 0 && (view > o.view || !o.uncommitted && !o.mustAnnounceQC && !o.kit.PeerWaiting()) {
+	if len(b.Requests) == 0 && (view > o.view ||
+		!o.hasUncommittedRequests && !o.mustAnnounceQC && !o.kit.PeerWaiting()) {
 		return false
 	}
 	auth := o.Env.Auth()
 	m, signed := &Propose{Block: *b, Votes: o.qc.Votes, Leader: o.Self}, b.id(auth, slots.KnownDigest(auth, b.Requests))
-	x := &offer{node: o.proposed(auth, m, signed), m: m, from: o.Self, at: o.Env.Now(), justified: true}
-	x.checked = true
-	if path = append([]*node{x.node}, path...); !o.safe(x, path) {
+	x := &storedProposal{node: o.nodeOfProposal(auth, m, signed), m: m, from: o.Self, receivedAt: o.Env.Now(), justified: true}
+	x.authenticated = true
+	if path = append([]*node{x.node}, path...); !o.isSafeToVote(x, path) {
 		return false
 	}
 	m.Signature = o.kit.Sign(TagPropose, signed)
 	if o.tc.View > o.qc.Block.View {
 		x.m.TC = o.tc
 	}
-	x.node = o.add(x.node)
-	x.checked, path[0], o.mustAnnounceQC = true, x.node, false
-	o.keep(x)
+	x.node = o.addBlock(x.node)
+	x.authenticated, path[0], o.mustAnnounceQC = true, x.node, false
+	o.storeProposal(x)
 	o.lockAndLogVote(x, path)
 	o.Env.Multicast(o.layout.children, x.m)
 	o.sendVote(x.ref(), o.Self)
 	return true
 }
 
-// onPropose handles PROPOSE, whose signatures admission has checked.
+// onPropose handles PROPOSE. The host has already verified its signatures on receipt.
 func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 	b := &m.Block
 	if b.View <= b.Justify.View || !o.mayLead(m) || !o.mayRelay(from, m) || !o.kit.WellFormed(b.Requests) || !o.validQC(&QC{b.Justify, m.Votes}, true) {
 		return
 	}
-	o.hint = from
+	o.likelySource = from
 	o.onQC(QC{b.Justify, m.Votes})
 	tc := o.onTC(&m.TC)
-	if b.View >= o.view+o.pipeline || b.View+o.pipeline+viewSlack < o.view || o.offered(m) {
+	if b.View >= o.view+o.pipeline || b.View+o.pipeline+viewSlack < o.view || o.hasProposalFromLeader(m) {
 		return
 	}
-	admitted := o.kind == overTree && o.Admitted(b.Requests)
+	admitted := o.kind == kauriTree && o.Admitted(b.Requests)
 	if !admitted && from != m.Leader { // an uncorrupted copy may still arrive
 		return
 	}
 	auth := o.Env.Auth()
-	n := o.add(o.proposed(auth, m, b.id(auth, slots.KnownDigest(auth, b.Requests))))
+	n := o.addBlock(o.nodeOfProposal(auth, m, b.id(auth, slots.KnownDigest(auth, b.Requests))))
 	if n == nil {
 		return
 	}
-	n.checked = n.checked || admitted
-	x := &offer{node: n, m: m, from: from, at: o.Env.Now(), justified: b.Justify.View+1 == b.View}
+	n.authenticated = n.authenticated || admitted
+	x := &storedProposal{node: n, m: m, from: from, receivedAt: o.Env.Now(), justified: b.Justify.View+1 == b.View}
 	if o.kind == twoChain && !x.justified && m.TC.View+1 == b.View && b.Justify.View >= m.TC.Timeouts.Highest() {
 		x.justified = tc || o.tc.View == m.TC.View && b.Justify.View >= o.tc.Timeouts.Highest() || o.validTC(&m.TC)
 	}
-	o.keep(x)
+	o.storeProposal(x)
 	o.forward(x)
 }
 
@@ -111,34 +113,37 @@ func (o *Orderer) mayRelay(from protocols.NodeID, m *Propose) bool {
 	return from == m.Leader || inGroup(from) && !inGroup(o.Self)
 }
 
-// offered reports whether the leader of a proposal has made one in that view before.
-func (o *Orderer) offered(m *Propose) bool {
-	return slices.ContainsFunc(o.offers, func(x *offer) bool { return x.View == m.Block.View && x.m.Leader == m.Leader })
+// hasProposalFromLeader reports whether a proposal with the same leader and view as m is already stored.
+func (o *Orderer) hasProposalFromLeader(m *Propose) bool {
+	return slices.ContainsFunc(o.proposals, func(x *storedProposal) bool {
+		return x.View == m.Block.View && x.m.Leader == m.Leader
+	})
 }
 
-func offerByView(x *offer, view uint64) int { return cmp.Compare(x.View, view) }
+func compareProposalView(x *storedProposal, view uint64) int { return cmp.Compare(x.View, view) }
 
-func (o *Orderer) keep(x *offer) {
-	at, _ := slices.BinarySearchFunc(o.offers, x.View, offerByView)
-	o.offers = slices.Insert(o.offers, at, x)
+func (o *Orderer) storeProposal(x *storedProposal) {
+	at, _ := slices.BinarySearchFunc(o.proposals, x.View, compareProposalView)
+	o.proposals = slices.Insert(o.proposals, at, x)
 }
 
 // mayVote reports whether this replica may vote in a view. The view must be current or later in the same turn, and
 // above all its earlier votes and timeouts.
 func (o *Orderer) mayVote(view uint64) bool {
-	return view >= o.view && view <= o.last(o.view) && view > o.voted.View && view > o.timedOut && !o.kit.Recovering()
+	return view >= o.view && view <= o.lastViewOfTurn(o.view) && view > o.lastVoted.View && view > o.timedOutView &&
+		!o.kit.Recovering()
 }
 
-// voteAll votes for the first eligible proposal, and reports whether it voted.
-func (o *Orderer) voteAll() bool {
+// tryVote votes for the first eligible proposal, and reports whether it voted.
+func (o *Orderer) tryVote() bool {
 	o.missingForVote = protocols.Digest{}
-	for _, x := range o.offers {
+	for _, x := range o.proposals {
 		if x.refused || !o.mayVote(x.View) || !o.kit.InWindow(len(x.Requests) > 0) {
 			continue
 		}
 		path, whole, lacks := o.path(x.id)
 		switch {
-		case !o.extends(x, path) || whole && !o.safe(x, path) || !whole && lacks.IsZero():
+		case !o.extendsCertifiedBlock(x, path) || whole && !o.isSafeToVote(x, path) || !whole && lacks.IsZero():
 			x.refused = true
 		case whole:
 			o.lockAndLogVote(x, path)
@@ -151,10 +156,10 @@ func (o *Orderer) voteAll() bool {
 	return false
 }
 
-// extends checks the locally available blocks between a proposal and its QC. These blocks are uncertified, so they must
-// belong to the proposal's turn, have consecutive views, and lead to the certified block.
-func (o *Orderer) extends(x *offer, path []*node) bool {
-	if x.View > max(x.Justify.View, o.first(x.View)-1)+o.pipeline {
+// extendsCertifiedBlock checks the locally available blocks between a proposal and its QC. These blocks are
+// uncertified, so they must belong to the proposal's turn, have consecutive views, and lead to the certified block.
+func (o *Orderer) extendsCertifiedBlock(x *storedProposal, path []*node) bool {
+	if x.View > max(x.Justify.View, o.firstViewOfTurn(x.View)-1)+o.pipeline {
 		return false
 	}
 	view := x.View
@@ -162,7 +167,7 @@ func (o *Orderer) extends(x *offer, path []*node) bool {
 		if n.View != view {
 			return false
 		}
-		if view == o.first(view) || view == x.Justify.View+1 {
+		if view == o.firstViewOfTurn(view) || view == x.Justify.View+1 {
 			return n.Parent == x.Justify.ID
 		}
 		view--
@@ -170,34 +175,36 @@ func (o *Orderer) extends(x *offer, path []*node) bool {
 	return true
 }
 
-// safe applies the voting rule to a proposal whose path reaches the root.
-func (o *Orderer) safe(x *offer, path []*node) bool {
+// isSafeToVote applies the voting rule to a proposal whose path reaches the root.
+func (o *Orderer) isSafeToVote(x *storedProposal, path []*node) bool {
 	if len(path) == 0 || x.Height != o.root.Height+uint64(len(path)) || x.Justify.View < o.root.View || !o.kit.InWindow(len(x.Requests) > 0) {
 		return false
 	}
-	if o.kind == twoChain && !x.justified || o.kind != twoChain && x.Justify.View < o.lock {
+	if o.kind == twoChain && !x.justified || o.kind != twoChain && x.Justify.View < o.lockedView {
 		return false
 	}
-	if o.pipeline > 1 && o.voted.View > o.root.View && o.voted.View >= o.first(x.View) && !slices.ContainsFunc(path, func(n *node) bool { return n.id == o.voted.ID }) {
+	if o.pipeline > 1 && o.lastVoted.View > o.root.View && o.lastVoted.View >= o.firstViewOfTurn(x.View) && !slices.ContainsFunc(path, func(n *node) bool { return n.id == o.lastVoted.ID }) {
 		return false
 	}
 	for i, n := range path {
 		if n.View <= x.Justify.View {
 			return n.id == x.Justify.ID
 		}
-		if n.checked = n.checked || o.kit.WellFormed(n.Requests) && o.kit.Authentic(n.Requests); !n.checked || n.Height != x.Height-uint64(i) {
+		if n.authenticated = n.authenticated ||
+			o.kit.WellFormed(n.Requests) && o.kit.Authentic(n.Requests); !n.authenticated || n.Height != x.Height-uint64(i) {
 			return false
 		}
 	}
 	return x.Justify.ID == o.root.id
 }
 
-// lockAndLogVote raises the lock to the block whose QC the certified block carries, and logs the vote.
-func (o *Orderer) lockAndLogVote(x *offer, path []*node) {
+// lockAndLogVote updates the lock and logs the vote for proposal x. The lock rises to the block two QCs back: x
+// certifies a block, and that block certifies the block to lock.
+func (o *Orderer) lockAndLogVote(x *storedProposal, path []*node) {
 	if certified := o.blocks[x.Justify.ID]; certified != nil {
-		o.lock = max(o.lock, certified.Justify.View)
+		o.lockedView = max(o.lockedView, certified.Justify.View)
 	}
-	o.voted = x.ref()
+	o.lastVoted = x.ref()
 	o.persist(path)
 	o.kit.Preverify(x.id, x.Requests)
 }

@@ -10,39 +10,41 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// standing is the state of the leader election after a block. It is a function of that block and its ancestors.
-type standing struct {
-	// streak counts the blocks in successive views that end with this one, up to rules.streak.
+// electionState is the state of the leader election after a block. It is a function of that block and its ancestors.
+type electionState struct {
+	// streak is the number of blocks in consecutive views that end with this block. It is capped at commitStreakLength.
 	streak uint8
-	// gaps counts the breaks in the views since the last full streak, up to 2.
+	// gaps counts how often the chain has skipped views since the last streak that committed a block. It is capped at
+	// 2.
 	gaps uint8
-	// next leads the view after the block, if that view is entered by the block's QC.
-	next protocols.NodeID
+	// nextLeader leads the view after the block, if that view is entered by the block's QC.
+	nextLeader protocols.NodeID
 	// authors are the last f distinct authors, the latest first.
 	authors protocols.Group
 }
 
-// streak returns the length of a run of blocks in successive views in which the last proposal commits the first block.
-func (r *rules) streak() uint8 {
+// commitStreakLength returns how many blocks must be proposed in consecutive views to commit the first of them.
+func (r *rules) commitStreakLength() uint8 {
 	if r.kind == twoChain {
 		return 3
 	}
 	return 4
 }
 
-// elects reports whether reputation assigns the next turn. That requires a QC from the previous view, which shows that
-// its signers are alive, and at most one gap in the chain since its last commit.
-func (s *standing) elects() bool { return s.streak > 1 && s.gaps < 2 }
+// usesReputation reports whether the next leader is chosen by reputation rather than round-robin. There are two
+// conditions. The block's QC must be from the previous view, which shows that its signers are alive. And the chain must
+// have skipped views at most once since its last commit.
+func (s *electionState) usesReputation() bool { return s.streak > 1 && s.gaps < 2 }
 
 // elect returns the election state after a block. Reputation gives the next turn to the first replica after the author
 // that signed the block's QC and is not a recent author. Such a replica exists, because a quorum has more than f
 // signers.
-func (r *rules) elect(parent, n *node) *standing {
-	old := parent.standing
-	s := &standing{streak: min(old.streak+1, r.streak()), gaps: old.gaps, next: r.leader(n.View + 1), authors: old.authors}
+func (r *rules) elect(parent, n *node) *electionState {
+	old := parent.election
+	s := &electionState{streak: min(old.streak+1, r.commitStreakLength()), gaps: old.gaps, nextLeader: r.leader(n.View + 1), authors: old.authors}
 	if parent.View+1 != n.View {
 		s.streak, s.gaps = 1, min(old.gaps+1, 2)
-	} else if s.streak == r.streak() {
+	} else if s.streak == r.commitStreakLength() {
 		s.gaps = 0
 	}
 	author := n.credit.Author
@@ -51,12 +53,12 @@ func (r *rules) elect(parent, n *node) *standing {
 		s.authors = s.authors[:min(len(s.authors), r.f)]
 	}
 	switch {
-	case n.View != r.last(n.View):
-		s.next = author
-	case s.elects():
+	case n.View != r.lastViewOfTurn(n.View):
+		s.nextLeader = author
+	case s.usesReputation():
 		for i := 1; i <= r.n; i++ {
 			if id := protocols.NodeID((int(author) + i) % r.n); slots.Set(n.credit.Signers).Has(id) && !slices.Contains(s.authors, id) {
-				s.next = id
+				s.nextLeader = id
 				break
 			}
 		}
@@ -64,13 +66,14 @@ func (r *rules) elect(parent, n *node) *standing {
 	return s
 }
 
-// standingOf returns the standing after a block; nil under round-robin, or if the block or an ancestor is missing.
-func (o *Orderer) standingOf(id protocols.Digest) *standing {
+// electionStateAfter returns the state of the leader election after a block. It returns nil if leaders rotate
+// round-robin, or if the block or an ancestor is missing.
+func (o *Orderer) electionStateAfter(id protocols.Digest) *electionState {
 	if !o.reputation {
 		return nil
 	}
-	if n := o.blocks[id]; n != nil && n.standing != nil {
-		return n.standing
+	if n := o.blocks[id]; n != nil && n.election != nil {
+		return n.election
 	}
 	path, whole, _ := o.path(id)
 	if !whole {
@@ -78,22 +81,22 @@ func (o *Orderer) standingOf(id protocols.Digest) *standing {
 	}
 	parent := o.root
 	for _, n := range slices.Backward(path) {
-		if n.standing == nil {
-			n.standing = o.elect(parent, n)
+		if n.election == nil {
+			n.election = o.elect(parent, n)
 		}
 		parent = n
 	}
-	return parent.standing
+	return parent.election
 }
 
-// leaderAfter returns the replica that may propose in a view with the QC of a block. If that depends on blocks that
-// are missing, it returns the leader by round-robin and false.
+// leaderAfter returns the leader of a view, assuming that the view's proposal carries the QC of the given block. If the
+// election depends on missing blocks, it returns the round-robin leader and false.
 func (o *Orderer) leaderAfter(certified Ref, view uint64) (leader protocols.NodeID, known bool) {
 	if !o.reputation || certified.View+1 != view {
 		return o.leader(view), true
 	}
-	if s := o.standingOf(certified.ID); s != nil {
-		return s.next, true
+	if s := o.electionStateAfter(certified.ID); s != nil {
+		return s.nextLeader, true
 	}
 	return o.leader(view), false
 }
@@ -111,62 +114,65 @@ func (o *Orderer) updateLeader() {
 		return
 	}
 	if leader, _ := o.leaderAfter(o.qc.Block, o.view); leader != o.layout.root {
-		o.layout = star(o.layout.turn, leader, o.Self, o.Replicas)
+		o.layout = starLayout(o.layout.turn, leader, o.Self, o.Replicas)
 	}
-	o.offers = slices.DeleteFunc(o.offers, func(x *offer) bool { return !o.mayLead(x.m) })
+	o.proposals = slices.DeleteFunc(o.proposals, func(x *storedProposal) bool { return !o.mayLead(x.m) })
 }
 
-// collectors returns the replicas that get the votes for a block: the next leader. From a timeout until reputation
-// applies again that leader may be dead, so all replicas get them, and a dead leader costs one timeout instead of two.
+// collectors returns the replicas to which votes for a block are sent. Normally that is only the next leader. After a
+// timeout, leaders temporarily rotate round-robin, so the next leader may have crashed. The votes then go to all
+// replicas, so that they are not lost and the crash costs one timeout instead of two.
 func (o *Orderer) collectors(block Ref) protocols.Group {
-	s := o.standingOf(block.ID)
-	if s != nil && s.gaps > 0 && !s.elects() && block.View == o.last(block.View) {
+	s := o.electionStateAfter(block.ID)
+	if s != nil && s.gaps > 0 && !s.usesReputation() && block.View == o.lastViewOfTurn(block.View) {
 		return o.Replicas
 	}
 	next, _ := o.leaderAfter(block, block.View+1)
 	return o.Replicas[next:][:1]
 }
 
-// proposed returns the block of a proposal, given the digest that its author signs.
-func (r *rules) proposed(h protocols.Hasher, m *Propose, signed protocols.Digest) *node {
+// nodeOfProposal returns the block of a proposal, given the digest that its author signs.
+func (r *rules) nodeOfProposal(h protocols.Hasher, m *Propose, signed protocols.Digest) *node {
 	n := &node{Block: &m.Block}
 	if r.reputation {
 		n.credit = Credit{Author: m.Leader, Signers: m.Votes.Signers}
 	}
-	n.id = r.credited(h, signed, n.credit)
+	n.id = r.blockIDWithCredit(h, signed, n.credit)
 	return n
 }
 
-// credited returns the id by which replicas vote for a block, given the digest that its author signs.
-func (r *rules) credited(h protocols.Hasher, signed protocols.Digest, c Credit) protocols.Digest {
+// blockIDWithCredit returns the block ID that replicas vote for. Under round-robin this is the digest that the author
+// signs. With leader reputation the ID also covers c.
+func (r *rules) blockIDWithCredit(h protocols.Hasher, signed protocols.Digest, c Credit) protocols.Digest {
 	if !r.reputation {
 		return signed
 	}
 	return h.Digest(slices.Concat(signed[:], binary.BigEndian.AppendUint32(nil, uint32(c.Author)), c.Signers))
 }
 
-// standingSize returns the encoded size of a standing with the given number of authors.
-func standingSize(authors int) int { return 2 + 4*(1+authors) }
+// electionStateSize returns the size in bytes of an encoded electionState with the given number of authors.
+func electionStateSize(authors int) int { return 2 + 4*(1+authors) }
 
-// appendTo appends the standing to a note. A nil standing, as under round-robin, appends nothing.
-func (s *standing) appendTo(note []byte) []byte {
+// appendTo appends the encoded state to checkpoint data. It appends nothing if s is nil, as it is under round-robin.
+func (s *electionState) appendTo(note []byte) []byte {
 	if s == nil {
 		return note
 	}
-	note = binary.BigEndian.AppendUint32(append(note, s.streak, s.gaps), uint32(s.next))
+	note = binary.BigEndian.AppendUint32(append(note, s.streak, s.gaps), uint32(s.nextLeader))
 	for _, id := range s.authors {
 		note = binary.BigEndian.AppendUint32(note, uint32(id))
 	}
 	return note
 }
 
-// readStanding is the inverse of appendTo. Its input comes from a note that f+1 replicas vouch for.
-func readStanding(b []byte) *standing {
-	if len(b) < standingSize(0) {
+// decodeElectionState is the inverse of appendTo. The input is trusted, because f+1 replicas have sent the same
+// checkpoint.
+func decodeElectionState(b []byte) *electionState {
+	if len(b) < electionStateSize(0) {
 		return nil
 	}
-	s := &standing{streak: b[0], gaps: b[1], next: protocols.NodeID(binary.BigEndian.Uint32(b[2:]))}
-	for b = b[standingSize(0):]; len(b) >= 4; b = b[4:] {
+	s := &electionState{streak: b[0], gaps: b[1], nextLeader: protocols.NodeID(binary.BigEndian.Uint32(b[2:]))}
+	for b = b[electionStateSize(0):]; len(b) >= 4; b = b[4:] {
 		s.authors = append(s.authors, protocols.NodeID(binary.BigEndian.Uint32(b)))
 	}
 	return s

@@ -19,18 +19,19 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-func rotating() []protocols.Entry { return []protocols.Entry{HotStuff(), Jolteon()} }
+func rotatingLeaderProtocols() []protocols.Entry { return []protocols.Entry{HotStuff(), Jolteon()} }
 
-// Whichever replica crashes, and whenever, it costs at most two timeouts, once.
+// A crash causes at most two timeouts in total, because leader reputation then skips the crashed replica. This holds
+// for any replica and any time of the crash.
 func TestReputationSkipsADeadReplica(t *testing.T) {
-	for _, e := range testenv.Sample(rotating(), 1) {
-		healthy := answersIn(t, cluster.New(t, cluster.Setup{Entry: e, Clients: 2, PerClient: 1 << 20}), 100*ms)
+	for _, e := range testenv.Sample(rotatingLeaderProtocols(), 1) {
+		healthy := runAndCountReplies(t, cluster.New(t, cluster.Setup{Entry: e, Clients: 2, PerClient: 1 << 20}), 100*ms)
 		for id := range protocols.NodeID(4) {
 			for at := time.Duration(0); at < 30*ms; at += 9 * ms {
 				var log cluster.Events
 				w := cluster.New(t, cluster.Setup{Entry: e, Clients: 2, PerClient: 1 << 20, Options: shortTimeouts(e), Config: log.With(cluster.Crash(at, 0, id))})
 				w.Run(t, 150*ms)
-				require.GreaterOrEqual(t, answersIn(t, w, 100*ms), healthy*9/10, "%s without %d from %v", e.Name, id, at)
+				require.GreaterOrEqual(t, runAndCountReplies(t, w, 100*ms), healthy*9/10, "%s without %d from %v", e.Name, id, at)
 				require.LessOrEqual(t, len(log.Of(protocols.EventNewView).At((id+1)%4)), 2, "%s without %d from %v", e.Name, id, at)
 			}
 		}
@@ -40,7 +41,7 @@ func TestReputationSkipsADeadReplica(t *testing.T) {
 // A replica returns with its log, by state transfer, or with an empty disk. It leads again, and agrees with the others
 // on the schedule: no turn fails after its return.
 func TestReturningReplicaLeadsAgain(t *testing.T) {
-	for _, e := range rotating() {
+	for _, e := range rotatingLeaderProtocols() {
 		for _, c := range []struct {
 			name       string
 			checkpoint int64
@@ -69,50 +70,52 @@ func TestReturningReplicaLeadsAgain(t *testing.T) {
 }
 
 func TestStandingSurvivesTheNote(t *testing.T) {
-	for _, s := range []*standing{nil, {}, {streak: 3, gaps: 1, next: 300, authors: protocols.Group{7, 0, 299}}} {
-		require.Equal(t, s, readStanding(s.appendTo(nil)))
+	for _, s := range []*electionState{nil, {}, {streak: 3, gaps: 1, nextLeader: 300, authors: protocols.Group{7, 0, 299}}} {
+		require.Equal(t, s, decodeElectionState(s.appendTo(nil)))
 	}
 }
 
-// Byzantine authors choose the signers of their blocks. Whatever they choose, f+1 turns in a row have f+1 leaders.
+// Byzantine leaders can choose which signatures go into their QCs. Whatever they choose, f+1 consecutive turns have f+1
+// different leaders.
 func TestByzantineAuthorsCannotKeepTheLead(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for f := 1; f <= 5; f++ {
-		r := &rules{kind: twoChain, n: 3*f + 1, f: f, turn: 1, reputation: true}
-		parent := &node{Block: &Block{View: 9}, standing: &standing{streak: r.streak()}}
+		r := &rules{kind: twoChain, n: 3*f + 1, f: f, viewsPerTurn: 1, reputation: true}
+		parent := &node{Block: &Block{View: 9}, election: &electionState{streak: r.commitStreakLength()}}
 		var leaders protocols.Group
 		for range 300 {
-			n := &node{Block: &Block{View: parent.View + 1}, credit: Credit{Author: parent.standing.next}}
+			n := &node{Block: &Block{View: parent.View + 1}, credit: Credit{Author: parent.election.nextLeader}}
 			for _, id := range random.Perm(r.n)[:2*f+1] {
 				(*slots.Set)(&n.credit.Signers).Add(protocols.NodeID(id))
 			}
-			n.standing, parent = r.elect(parent, n), n
+			n.election, parent = r.elect(parent, n), n
 			leaders = append(leaders, n.credit.Author)
-			require.NotContains(t, leaders[max(len(leaders)-f, 0):], n.standing.next)
-			require.True(t, slots.Set(n.credit.Signers).Has(n.standing.next))
+			require.NotContains(t, leaders[max(len(leaders)-f, 0):], n.election.nextLeader)
+			require.True(t, slots.Set(n.credit.Signers).Has(n.election.nextLeader))
 		}
 	}
 }
 
-// Replicas that vote but never propose could be elected repeatedly. After two gaps, leaders therefore rotate
-// round-robin until the next commit.
+// Reputation could repeatedly elect replicas that vote but never propose. Once the chain has skipped views twice,
+// leaders therefore rotate round-robin until the next commit.
 func TestRoundRobinTakesOverWithoutCommits(t *testing.T) {
-	r := &rules{kind: threeChain, n: 4, f: 1, turn: 1, reputation: true}
-	parent := &node{Block: &Block{View: 9}, standing: &standing{streak: r.streak()}}
+	r := &rules{kind: threeChain, n: 4, f: 1, viewsPerTurn: 1, reputation: true}
+	parent := &node{Block: &Block{View: 9}, election: &electionState{streak: r.commitStreakLength()}}
 	var elected []uint64
 	for _, view := range []uint64{10, 12, 13, 15, 16, 17, 19, 20, 21, 22, 23} {
 		n := &node{Block: &Block{View: view}, credit: Credit{Signers: []byte{0x07}}}
-		n.standing, parent = r.elect(parent, n), n
-		if n.standing.elects() {
+		n.election, parent = r.elect(parent, n), n
+		if n.election.usesReputation() {
 			elected = append(elected, view)
 		} else {
-			require.Equal(t, r.leader(view+1), n.standing.next)
+			require.Equal(t, r.leader(view+1), n.election.nextLeader)
 		}
 	}
 	require.Equal(t, []uint64{10, 13, 22, 23}, elected)
 }
 
-// A leader credits a dead replica with a vote, or proposes out of turn. No correct replica accepts that block.
+// No correct replica accepts a block whose QC falsely lists a crashed replica as a signer, or that is proposed out of
+// turn.
 func TestForgedProposalIsRejected(t *testing.T) {
 	for name, forge := range map[string]func(protocols.Env, protocols.WireMessage, *sentLog) *Propose{ //lint:allow determinism independent cases
 		"signers without signatures": func(_ protocols.Env, m protocols.WireMessage, _ *sentLog) *Propose {
@@ -154,7 +157,7 @@ func TestForgedProposalIsRejected(t *testing.T) {
 			Replica: func(c *protocols.Config) []protocols.Node {
 				o := newOrderer(c, twoChain.rules(c))
 				return zoo.Replica(zoo.Rule{After: func() {
-					for _, x := range o.offers {
+					for _, x := range o.proposals {
 						require.False(t, c.Self != 1 && slices.Contains(forged, x.m), "%s: replica %d accepts the proposal", name, c.Self)
 					}
 				}}, o.Replica(o))

@@ -11,24 +11,25 @@ import (
 
 // rules holds the parameters derived from the options: the leader schedule, and which blocks count as consecutive.
 type rules struct {
-	kind     kind
-	n, f     int
-	turn     uint64 // views per turn
-	pipeline uint64 // blocks in flight
-	fanout   int    // inner nodes per tree; 0 if only stars are used
-	// reputation lets the chain elect leaders; leader and leaderOf are then the fallback.
+	kind         kind
+	n, f         int
+	viewsPerTurn uint64 // views per turn
+	pipeline     uint64 // blocks in flight
+	fanout       int    // inner nodes per tree; 0 if only stars are used
+	// reputation enables leader election by reputation. The round-robin methods leader and leaderOf are then the
+	// fallback.
 	reputation bool
-	// consecutive reports whether a block's view and the view of its QC count as consecutive for the commit rule.
-	consecutive func(justify, view uint64) bool
+	// areConsecutive reports whether a block's view and the view of its QC count as consecutive for the commit rule.
+	areConsecutive func(justify, view uint64) bool
 }
 
 func (k kind) rules(c *protocols.Config) *rules {
-	r := &rules{kind: k, n: c.N, f: c.F, turn: stableTurn, pipeline: 1}
-	r.consecutive = func(justify, view uint64) bool {
+	r := &rules{kind: k, n: c.N, f: c.F, viewsPerTurn: stableTurnViews, pipeline: 1}
+	r.areConsecutive = func(justify, view uint64) bool {
 		return view == justify+1 || justify > 0 && r.turnOf(justify) == r.turnOf(view)
 	}
-	if k != overTree {
-		r.turn, r.reputation = uint64(c.Options.Int("turn")), c.Options.Choice("leaders") == slots.Reputation
+	if k != kauriTree {
+		r.viewsPerTurn, r.reputation = uint64(c.Options.Int("turn")), c.Options.Choice("leaders") == slots.Reputation
 		return r
 	}
 	r.pipeline = uint64(c.Options.Int("pipeline"))
@@ -43,12 +44,13 @@ func (k kind) rules(c *protocols.Config) *rules {
 	return r
 }
 
-// turnOf returns the turn of a view, from 0.
-func (r *rules) turnOf(view uint64) uint64 { return (max(view, 1) - 1) / r.turn }
+// turnOf returns the number of the turn that contains a view. A turn is a run of views with the same leader, and turns
+// are numbered from 0.
+func (r *rules) turnOf(view uint64) uint64 { return (max(view, 1) - 1) / r.viewsPerTurn }
 
-// first and last return the views with which the turn of a view begins and ends.
-func (r *rules) first(view uint64) uint64 { return r.turnOf(view)*r.turn + 1 }
-func (r *rules) last(view uint64) uint64  { return (r.turnOf(view) + 1) * r.turn }
+// firstViewOfTurn and lastViewOfTurn return the bounds of the leader turn that contains the given view.
+func (r *rules) firstViewOfTurn(view uint64) uint64 { return r.turnOf(view)*r.viewsPerTurn + 1 }
+func (r *rules) lastViewOfTurn(view uint64) uint64  { return (r.turnOf(view) + 1) * r.viewsPerTurn }
 
 func (r *rules) leader(view uint64) protocols.NodeID { return r.leaderOf(r.turnOf(view)) }
 
@@ -58,8 +60,8 @@ func (r *rules) leaderOf(turn uint64) protocols.NodeID {
 	return leader
 }
 
-// groupOf returns the leader of a turn, and the lowest ID in the group of its root and inner nodes. first is Nobody for
-// a star.
+// groupOf returns the leader of a turn and the start of its group. A group is the range of consecutive replica IDs that
+// serve as the tree's root and inner nodes. If the turn uses a star, the second result is protocols.Nobody.
 func (r *rules) groupOf(turn uint64) (leader, first protocols.NodeID) {
 	n := uint64(r.n)
 	if r.fanout == 0 {
@@ -76,18 +78,18 @@ func (r *rules) groupOf(turn uint64) (leader, first protocols.NodeID) {
 
 // layout is a replica's position in the tree or star of a turn.
 type layout struct {
-	turn     uint64
-	root     protocols.NodeID
-	inner    protocols.Group // empty in a star
-	parent   protocols.NodeID
-	children protocols.Group // all replicas, for the root of a star
-	voters   []voter         // for an inner node: itself and its children, except adopted leaves
+	turn       uint64
+	root       protocols.NodeID
+	innerNodes protocols.Group // empty in a star
+	parent     protocols.NodeID
+	children   protocols.Group // all replicas, for the root of a star
+	voters     []voter         // for an inner node: itself and its children, except adopted leaves
 }
 
-func (l *layout) isInner(id protocols.NodeID) bool { return slices.Contains(l.inner, id) }
+func (l *layout) isInner(id protocols.NodeID) bool { return slices.Contains(l.innerNodes, id) }
 
-// star is the layout without inner nodes.
-func star(turn uint64, root, self protocols.NodeID, all protocols.Group) layout {
+// starLayout is the layout without inner nodes.
+func starLayout(turn uint64, root, self protocols.NodeID, all protocols.Group) layout {
 	l := layout{turn: turn, root: root, parent: root}
 	if self == root {
 		l.children = all
@@ -99,15 +101,15 @@ func star(turn uint64, root, self protocols.NodeID, all protocols.Group) layout 
 func (r *rules) layoutOf(turn uint64, self protocols.NodeID, all protocols.Group) layout {
 	root, first := r.groupOf(turn)
 	if first == protocols.Nobody {
-		return star(turn, root, self, all)
+		return starLayout(turn, root, self, all)
 	}
 	l := layout{turn: turn, root: root, parent: root}
-	l.inner = all[first:][:r.fanout+1].Without(root)
+	l.innerNodes = all[first:][:r.fanout+1].Without(root)
 	if self == root {
-		l.children = l.inner
+		l.children = l.innerNodes
 	}
 	for i, leaf := range slices.Concat(all[:first], all[int(first)+r.fanout+1:]) {
-		switch parent := l.inner[i%r.fanout]; self {
+		switch parent := l.innerNodes[i%r.fanout]; self {
 		case leaf:
 			l.parent = parent
 		case parent:

@@ -20,7 +20,7 @@ func (f *fixture) expire() {
 // The replica is in view 3, and turns end with even views.
 func TestReplicaStoresOnlyValidNewTimeouts(t *testing.T) {
 	f := newFixture(t, threeChain, 3, nil)
-	f.chain(3)
+	f.deliverChain(3)
 	for _, c := range []struct {
 		name   string
 		m      *Timeout
@@ -86,18 +86,18 @@ func TestTimeoutSurvivesRestart(t *testing.T) {
 			f.expire()
 		}
 		f.start(f.host.Crash())
-		require.Equal(t, !timedOut, f.votesFor(f.proposal(1, nil, nil)))
+		require.Equal(t, !timedOut, f.deliverAndCheckVote(f.proposal(1, nil, nil)))
 	}
 }
 
 func TestReplicaResumesIfAtMostFOthersTimedOut(t *testing.T) {
 	for others := range protocols.NodeID(3) {
 		f := newFixture(t, threeChain, 3, nil)
-		b := f.chain(1)
+		b := f.deliverChain(1)
 		f.expire()
 		for id := range others {
 			f.deliver(id, f.timeout(id, 4, 0)) // of a later turn, so that no TC forms
 		}
-		require.Equal(t, others <= 1, f.votesFor(f.proposal(2, b[1], b[1])), "%d others", others)
+		require.Equal(t, others <= 1, f.deliverAndCheckVote(f.proposal(2, b[1], b[1])), "%d others", others)
 	}
 }

@@ -9,13 +9,13 @@ import (
 )
 
 // forward lets an inner node relay a proposal to its children, before it validates the block.
-func (o *Orderer) forward(x *offer) {
+func (o *Orderer) forward(x *storedProposal) {
 	if o.missedProposals = 0; o.turnOf(x.View) == o.layout.turn && o.layout.isInner(o.Self) {
 		o.sendProposal(o.layout.children, x)
 	}
 }
 
-func (o *Orderer) sendProposal(to protocols.Group, x *offer) {
+func (o *Orderer) sendProposal(to protocols.Group, x *storedProposal) {
 	if x.m.Leader == o.Self {
 		o.Env.Multicast(to, x.m)
 	} else if len(to) > 0 {
@@ -23,21 +23,25 @@ func (o *Orderer) sendProposal(to protocols.Group, x *offer) {
 	}
 }
 
-// probation is how long, in multiples of option gather, an inner node stops waiting for a voter that has missed the
-// deadline. A child that alternates between voting and silence thus delays the tree for only a small share of the time.
-const probation = 16
+// probationFactor sets how long an inner node stops waiting for a voter that has missed a deadline, in multiples of the
+// option "gather". A child that alternates between voting and silence thus delays the tree for only a small share of
+// the time.
+const probationFactor = 16
 
-// voter is an inner node's record of itself or of one of the children that the tree assigns to it.
+// voter tracks whether an inner node should wait for a replica's votes. The replica is one of the node's assigned
+// children, or the node itself.
 type voter struct {
-	id     protocols.NodeID
-	silent bool           // it has not voted since it missed a deadline
-	until  protocols.Time // the end of its probation
+	id           protocols.NodeID
+	silent       bool           // it has not voted since it missed a deadline
+	probationEnd protocols.Time // the voter is not awaited before this time
 }
 
-// awaits reports whether an inner node should wait for another vote in a tally.
-func (o *Orderer) awaits(t *tally) bool {
+// shouldAwaitVotes reports whether an inner node should wait for another vote in a tally.
+func (o *Orderer) shouldAwaitVotes(t *tally) bool {
 	now := o.Env.Now()
-	return slices.ContainsFunc(o.layout.voters, func(v voter) bool { return !v.silent && now >= v.until && !t.voters.Has(v.id) })
+	return slices.ContainsFunc(o.layout.voters, func(v voter) bool {
+		return !v.silent && now >= v.probationEnd && !t.voters.Has(v.id)
+	})
 }
 
 // noteVote records at an inner node that a voter is alive, even if its vote comes too late to count.
@@ -49,53 +53,57 @@ func (o *Orderer) noteVote(from protocols.NodeID) {
 
 // onDeadline ends the wait for the votes of a view, and stops waiting for the voters that missed it.
 func (o *Orderer) onDeadline(view uint64) {
-	at := slices.IndexFunc(o.polls, func(p *poll) bool { return p.view == view })
-	if at < 0 || o.polls[at].sent || o.turnOf(view) != o.layout.turn {
+	at := slices.IndexFunc(o.votesByView, func(p *viewVotes) bool { return p.view == view })
+	if at < 0 || o.votesByView[at].aggregateSent || o.turnOf(view) != o.layout.turn {
 		return
 	}
 	for i := range o.layout.voters {
 		v := &o.layout.voters[i]
-		if !slices.ContainsFunc(o.polls[at].tallies, func(t *tally) bool { return t.voters.Has(v.id) }) {
-			v.silent, v.until = true, o.Env.Now().Add(probation*o.Options.Duration("gather"))
+		if !slices.ContainsFunc(o.votesByView[at].tallies, func(t *tally) bool { return t.voters.Has(v.id) }) {
+			v.silent, v.probationEnd = true, o.Env.Now().Add(probationFactor*o.Options.Duration("gather"))
 		}
 	}
-	o.sendUp(view, false)
+	o.sendVotesToRoot(view, false)
 }
 
-// gather lets an inner node send its votes up when all awaited voters have voted, and again with each later vote.
-func (o *Orderer) gather(p *poll, t *tally) {
+// sendAggregateOrWait sends an inner node's collected votes to the root once all awaited replicas have voted, and again
+// after each later vote. While votes are outstanding, it starts the deadline timer instead.
+func (o *Orderer) sendAggregateOrWait(p *viewVotes, t *tally) {
 	switch {
-	case p.sent || !o.awaits(t):
-		p.sent = true
+	case p.aggregateSent || !o.shouldAwaitVotes(t):
+		p.aggregateSent = true
 		if votes := o.certificate(t, o.N); len(votes.Signers) > 0 {
 			o.Env.Send(o.layout.root, &Aggregate{t.block, votes})
 		}
-	case !p.waits:
-		p.waits = true
+	case !p.timerStarted:
+		p.timerStarted = true
 		o.Env.SetTimer(o.Options.Duration("gather"), timerGather, p.view)
 	}
 }
 
-// sendUp sends an inner node's votes for a view to the root, if they have not been sent yet or again is set.
-func (o *Orderer) sendUp(view uint64, again bool) {
-	for _, p := range o.polls {
-		if p.view != view || p.sent && !again || o.turnOf(view) != o.layout.turn || !o.layout.isInner(o.Self) {
+// sendVotesToRoot sends an inner node's votes for a view to the root. Votes that were already sent are repeated only if
+// the parameter again is true.
+func (o *Orderer) sendVotesToRoot(view uint64, again bool) {
+	for _, p := range o.votesByView {
+		if p.view != view || p.aggregateSent && !again || o.turnOf(view) != o.layout.turn || !o.layout.isInner(o.Self) {
 			continue
 		}
 		for _, t := range p.tallies {
-			if p.sent = true; t.signers > 0 {
-				o.gather(p, t)
+			if p.aggregateSent = true; t.signers > 0 {
+				o.sendAggregateOrWait(p, t)
 			}
 		}
 	}
 }
 
-// retriesTree reports whether a star is given up because the last tree had too little time: the timeout has doubled
-// since then, and has stayed up. On such links a star is much slower than a tree. Each further retry needs another
-// doubling, so a tree that is really broken is retried a few times only.
-func (o *Orderer) retriesTree() bool {
+// shouldRetryTree reports whether to switch from a star back to a tree. If the measured timeout has doubled since the
+// last tree failed and has stayed that high, the tree probably failed only because the links are slow. On slow links a
+// star is much slower than a tree. Each further retry needs another doubling, so a tree that is really broken is
+// retried only a few times.
+func (o *Orderer) shouldRetryTree() bool {
 	timeout := o.kit.RoundTimeout(0)
-	return len(o.layout.inner) == 0 && o.treeTimeout > 0 && timeout >= 2*o.treeTimeout && o.Env.Now().Sub(o.leftTree) > 2*timeout
+	return len(o.layout.innerNodes) == 0 && o.treeTimeout > 0 && timeout >= 2*o.treeTimeout &&
+		o.Env.Now().Sub(o.leftTreeAt) > 2*timeout
 }
 
 // noteMissedProposal records a QC that arrived without a proposal. After two such QCs, a leaf asks another inner node
@@ -106,11 +114,12 @@ func (o *Orderer) noteMissedProposal() {
 	}
 	o.missedProposals = 0
 	o.adoptions++
-	o.Env.Send(o.layout.inner[(slices.Index(o.layout.inner, o.layout.parent)+int(o.Self)+o.adoptions)%len(o.layout.inner)], &Adopt{o.layout.turn})
+	o.Env.Send(o.layout.innerNodes[(slices.Index(o.layout.innerNodes, o.layout.parent)+int(o.Self)+o.adoptions)%len(o.layout.innerNodes)], &Adopt{o.layout.turn})
 }
 
-// onAdopt handles ADOPT. An inner node takes twice its share of the leaves at most. It forwards proposals to
-// adopted leaves and passes their votes on, but never waits for them: any leaf can ask every inner node.
+// onAdopt handles ADOPT, with which a leaf asks this inner node to become its parent. An inner node serves at most
+// twice its normal number of leaves. It forwards proposals to adopted leaves and passes their votes on. It never waits
+// for those votes, because one Byzantine leaf could then delay every inner node.
 func (o *Orderer) onAdopt(from protocols.NodeID, m *Adopt) {
 	l := &o.layout
 	if m.Turn == l.turn && l.isInner(o.Self) && from != l.root && !l.isInner(from) && !slices.Contains(l.children, from) && len(l.children) < 2*(o.N/o.fanout) {

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// id returns the digest that the leader signs for a block whose batch has this digest. Under round-robin it is the id
-// of the block; see rules.credited.
+// id returns the digest that the leader signs for the block, given the digest of the block's batch. Under round-robin
+// the result is also the block's ID; see rules.blockIDWithCredit.
 func (b *Block) id(h protocols.Hasher, batch protocols.Digest) protocols.Digest {
 	head := slices.Concat(b.Parent[:], b.Justify.ID[:], batch[:])
 	for _, n := range [...]uint64{b.View, b.Height, b.Justify.View} {
@@ -30,8 +30,8 @@ func timeoutSubject(h protocols.Hasher, view, high uint64) protocols.Digest {
 	return kit.Subject(h, protocols.Digest{}, view, high)
 }
 
-// parts lists the leader's signature and the votes for admission to verify. Aggregate signatures are left to the
-// handler.
+// parts lists the signatures that the host verifies on receipt: the leader's signature and the votes. Aggregate
+// signatures are verified by the handler instead.
 func (m *Propose) parts(dst []protocols.Part, h protocols.Hasher, path string) []protocols.Part {
 	dst = append(dst, slots.Part(path, TagPropose, m.Leader, m.Block.id(h, kit.BatchDigest(h, m.Block.Requests)), m.Signature))
 	return m.Votes.AppendParts(dst, path, TagVote, m.Block.Justify.subject(h))
@@ -70,7 +70,7 @@ func (k kind) messageTypes() []protocols.MessageType {
 	forward.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		return m.(*Forward).Propose.parts(dst, h, e.Path)
 	}
-	// The seal only authenticates the sender; the signatures inside cover the content.
+	// The message's MAC only needs to authenticate the sender, because the signatures inside cover the content.
 	propose.Sealed = func(dst []byte, m protocols.WireMessage) []byte {
 		return binary.BigEndian.AppendUint64(dst, m.(*Propose).Block.View)
 	}
@@ -81,7 +81,7 @@ func (k kind) messageTypes() []protocols.MessageType {
 		binary.BigEndian.PutUint64(high[:], m.High)
 		return round{View: m.View, Phase: phaseTimeout}, high
 	}, kit.Mutation("view+1", func(m *Timeout) { m.View++ }), kit.Mutation("high 0", func(m *Timeout) { m.High = 0 }))
-	if k == overTree { // only the root receives requests from clients
+	if k == kauriTree { // only the root receives requests from clients
 		propose, forward = slots.Admitting(propose), slots.Admitting(forward)
 	}
 	if k == twoChain {
@@ -98,13 +98,13 @@ func (k kind) messageTypes() []protocols.MessageType {
 		})))
 	credited.Since = 2
 	types := []protocols.MessageType{
-		propose, observed(forward), observed(timeout),
+		propose, exposeToObservers(forward), exposeToObservers(timeout),
 		kit.Once(kit.Message("VOTE", func(m *Vote) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
 			kit.Mutation("view+1", func(m *Vote) { m.Block.View++ }), kit.Mutation("id", func(m *Vote) { m.Block.ID[0] ^= 1 }))),
-		observed(kit.Message("AGGREGATE", func(m *Aggregate) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
+		exposeToObservers(kit.Message("AGGREGATE", func(m *Aggregate) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
 			kit.Mutation("id", func(m *Aggregate) { m.Block.ID[0] ^= 1 }), kit.Mutation("signers", func(m *Aggregate) { m.Votes.Signers = []byte{0x0f} }))),
 		kit.Message("ADOPT", func(m *Adopt) (round, digest) { return round{Seq: m.Turn, Phase: phaseRepair}, digest{} }),
-		observed(kit.Message("SYNC", func(m *Sync) (round, digest) {
+		exposeToObservers(kit.Message("SYNC", func(m *Sync) (round, digest) {
 			return round{View: m.QC.Block.View, Seq: m.TC.View, Phase: phaseRepair}, m.QC.Block.ID
 		}, kit.Mutation("QC+1", func(m *Sync) { m.QC.Block.View++ }), kit.Mutation("TC+1", func(m *Sync) { m.TC.View++ }), kit.Mutation("no QC", func(m *Sync) { m.QC = QC{} }))),
 		kit.Bulk(kit.Message("FETCH", func(m *Fetch) (round, digest) { return round{Seq: m.Above, Phase: phaseRepair}, m.ID })),

@@ -14,22 +14,22 @@ import (
 
 var firstBlock = Ref{1, protocols.Digest{1}}
 
-// eachScheme runs a test on a Kauri replica with listed signatures, and on one with aggregate signatures.
-func eachScheme(t *testing.T, self protocols.NodeID, test func(*testing.T, *fixture)) {
+// forEachSignatureScheme runs a test on a Kauri replica twice: with individual and with aggregate signatures.
+func forEachSignatureScheme(t *testing.T, self protocols.NodeID, test func(*testing.T, *fixture)) {
 	for i, name := range []string{votesEd25519, votesBLS} {
-		t.Run(name, func(t *testing.T) { test(t, newFixture(t, overTree, self, settings{"votes": int64(i)})) })
+		t.Run(name, func(t *testing.T) { test(t, newFixture(t, kauriTree, self, settings{"votes": int64(i)})) })
 	}
 }
 
 func TestQCNeedsAQuorumOfValidVotes(t *testing.T) {
-	eachScheme(t, 0, func(t *testing.T, f *fixture) {
+	forEachSignatureScheme(t, 0, func(t *testing.T, f *fixture) {
 		f.deliver(1, &Vote{firstBlock, []byte{1}})
 		f.deliver(1, f.vote(1, firstBlock))
 		f.deliver(2, f.vote(2, firstBlock))
 		f.deliver(2, f.vote(2, firstBlock))
 		require.Zero(t, f.o.qc, "duplicate vote")
-		for _, share := range f.o.polls[0].tallies[0].parts {
-			require.False(t, share.checked, "shares are not verified before a quorum has voted")
+		for _, share := range f.o.votesByView[0].tallies[0].parts {
+			require.False(t, share.verified, "shares are not verified before a quorum has voted")
 		}
 		f.deliver(3, f.vote(2, firstBlock))
 		require.Zero(t, f.o.qc, "signature of another replica")
@@ -39,8 +39,8 @@ func TestQCNeedsAQuorumOfValidVotes(t *testing.T) {
 }
 
 func TestInnerNodeDoesNotRelayDuplicateVotes(t *testing.T) {
-	eachScheme(t, 1, func(t *testing.T, f *fixture) {
-		block := f.ref(f.chain(1)[1])
+	forEachSignatureScheme(t, 1, func(t *testing.T, f *fixture) {
+		block := f.ref(f.deliverChain(1)[1])
 		f.deliver(3, f.vote(3, block))
 		f.deliver(3, f.vote(3, block))
 		require.Equal(t, []*Aggregate{{block, f.votes(block, 1, 3)}}, scripted.Sent[*Aggregate](f.host))
@@ -48,7 +48,7 @@ func TestInnerNodeDoesNotRelayDuplicateVotes(t *testing.T) {
 }
 
 func TestRootCountsOnlyValidAggregates(t *testing.T) {
-	eachScheme(t, 0, func(t *testing.T, f *fixture) {
+	forEachSignatureScheme(t, 0, func(t *testing.T, f *fixture) {
 		f.deliver(3, &Aggregate{firstBlock, f.votes(firstBlock, 1, 2, 3)})
 		require.Zero(t, f.o.qc, "sent by a leaf")
 		f.deliver(1, &Aggregate{firstBlock, f.votes(firstBlock, 1, 2, 3, 4)})
@@ -58,7 +58,7 @@ func TestRootCountsOnlyValidAggregates(t *testing.T) {
 		for range 2 {
 			f.deliver(1, &Aggregate{firstBlock, f.votes(firstBlock, 1, 3)})
 		}
-		require.Equal(t, 2, f.o.polls[0].tallies[0].signers, "duplicate aggregate")
+		require.Equal(t, 2, f.o.votesByView[0].tallies[0].signers, "duplicate aggregate")
 		f.deliver(2, &Aggregate{firstBlock, f.votes(firstBlock, 2)})
 		require.Equal(t, firstBlock, f.o.qc.Block)
 	})
@@ -83,8 +83,8 @@ func TestCollectorStoresOnlyUsefulVotes(t *testing.T) {
 		for id := range byte(2) {
 			f.deliver(1, f.vote(1, Ref{c.view, protocols.Digest{id}}))
 		}
-		require.Len(t, f.o.polls, c.polls, c.name)
-		for _, p := range f.o.polls {
+		require.Len(t, f.o.votesByView, c.polls, c.name)
+		for _, p := range f.o.votesByView {
 			require.Len(t, p.tallies, 1, "a voter may name one new block per view")
 		}
 	}
@@ -92,16 +92,16 @@ func TestCollectorStoresOnlyUsefulVotes(t *testing.T) {
 
 func TestVoteIsBroadcastAfterTCUnderReputation(t *testing.T) {
 	f := newFixture(t, twoChain, 3, withReputation())
-	f.chain(1)
+	f.deliverChain(1)
 	p := f.proposal(2, nil, nil)
 	p.TC = f.tc(1, 0, 0, 1, 2)
-	require.True(t, f.votesFor(p))
+	require.True(t, f.deliverAndCheckVote(p))
 	require.Equal(t, protocols.Group{1}, f.host.Sends[0].To)
 	require.Equal(t, protocols.Group{0, 1, 2}, f.host.Sends[1].To)
 }
 
 func TestSyncNeedsAValidQC(t *testing.T) {
-	eachScheme(t, 3, func(t *testing.T, f *fixture) {
+	forEachSignatureScheme(t, 3, func(t *testing.T, f *fixture) {
 		valid := &Sync{QC: QC{firstBlock, f.votes(firstBlock, 0, 1, 2)}}
 		f.deliver(0, &Sync{QC: QC{firstBlock, f.votes(firstBlock, 0, 1)}})
 		require.Zero(t, f.o.qc, "one vote short")
@@ -125,7 +125,7 @@ func TestVoteIsResentOnlyIfNeeded(t *testing.T) {
 		{"has the QC", slots.Status{Position: 2, Detail: [2]uint64{1}}, 0},
 	} {
 		f := newFixture(t, threeChain, 3, nil)
-		f.chain(1)
+		f.deliverChain(1)
 		f.host.Sends = nil
 		for range 10 {
 			f.deliver(0, &c.status)
@@ -136,7 +136,7 @@ func TestVoteIsResentOnlyIfNeeded(t *testing.T) {
 
 func TestFetchServesCommittedBlocksWithinTheRateLimit(t *testing.T) {
 	f := newFixture(t, twoChain, 3, withReputation())
-	b := f.chain(3)
+	b := f.deliverChain(3)
 	require.EqualValues(t, 1, f.o.Decided())
 	for range 100 {
 		f.deliver(0, &Fetch{})

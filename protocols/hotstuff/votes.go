@@ -12,29 +12,29 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// poll holds the votes of one view, at its collector or at an inner node.
-type poll struct {
-	view    uint64
-	openers slots.Set // replicas that have opened a tally; each may open only one
-	tallies []*tally
+// viewVotes holds the votes of one view, at its collector or at an inner node.
+type viewVotes struct {
+	view          uint64
+	tallyCreators slots.Set // replicas whose vote created a tally; limited to one tally each
+	tallies       []*tally
 	// At an inner node: whether the timer for its children's votes has started, and whether the aggregate has been sent.
-	waits, sent bool
+	timerStarted, aggregateSent bool
 }
 
 // tally holds the votes for one block: verified signatures, or parts of an aggregate signature.
 type tally struct {
 	block   Ref
 	ballot  slots.Ballot
-	parts   []part // with disjoint signers
+	parts   []partialSignature // with disjoint signers
 	signers int
 	voters  slots.Set // replicas whose own VOTE was counted
 }
 
-// part is a signature share or a partial aggregate. A single replica's share is verified only if the whole aggregate
-// turns out to be invalid.
-type part struct {
+// partialSignature is a signature share or a partial aggregate. A single replica's share is verified only if the whole
+// aggregate turns out to be invalid.
+type partialSignature struct {
 	kit.Certificate
-	checked bool
+	verified bool
 }
 
 func (o *Orderer) vote(block Ref) *Vote {
@@ -54,7 +54,7 @@ func (o *Orderer) sendVote(block Ref, via protocols.NodeID) {
 		o.onVote(o.Self, m)
 	case to[0] == o.Self || o.layout.isInner(o.Self):
 		o.onVote(o.Self, m)
-	case len(o.layout.inner) == 0:
+	case len(o.layout.innerNodes) == 0:
 		o.Env.Send(to[0], m)
 	case o.layout.isInner(via):
 		o.Env.Send(via, m)
@@ -73,7 +73,8 @@ func (o *Orderer) onVote(from protocols.NodeID, m *Vote) {
 	case o.aggregator != nil:
 		var one slots.Set
 		one.Add(from)
-		if len(m.Signature) != protocols.AggregateSize || !t.put(part{kit.Certificate{Signers: one, Proof: m.Signature}, from == o.Self}) {
+		if len(m.Signature) != protocols.AggregateSize ||
+			!t.addPart(partialSignature{kit.Certificate{Signers: one, Proof: m.Signature}, from == o.Self}) {
 			return
 		}
 	case t.ballot.Has(from) || from != o.Self && !o.kit.Verify(TagVote, from, m.Block.subject(o.Env.Auth()), m.Signature):
@@ -83,7 +84,7 @@ func (o *Orderer) onVote(from protocols.NodeID, m *Vote) {
 		t.signers++
 	}
 	t.voters.Add(from)
-	o.count(p, t)
+	o.countVotes(p, t)
 }
 
 // onAggregate handles AGGREGATE.
@@ -99,7 +100,7 @@ func (o *Orderer) onAggregate(from protocols.NodeID, m *Aggregate) {
 	switch {
 	case o.aggregator != nil:
 		if t.addsSigners(m.Votes.Signers) && o.validAggregate(subject, &m.Votes) {
-			t.put(part{m.Votes, true})
+			t.addPart(partialSignature{m.Votes, true})
 		}
 	case m.Votes.Listed():
 		for i, id := range slots.Set(m.Votes.Signers).All() {
@@ -113,42 +114,46 @@ func (o *Orderer) onAggregate(from protocols.NodeID, m *Aggregate) {
 			t.signers++
 		}
 	}
-	o.count(p, t)
+	o.countVotes(p, t)
 }
 
-// collects reports whether this replica makes a QC of the votes of a view. With reputation votes may arrive before the
-// block that elects their collector, so every replica counts those that it gets.
-func (o *Orderer) collects(view uint64) bool { return o.reputation || o.leader(view+1) == o.Self }
+// isCollector reports whether this replica builds a QC from the votes of a view. With leader reputation it is always
+// true, because votes may arrive before the block that determines the next leader.
+func (o *Orderer) isCollector(view uint64) bool { return o.reputation || o.leader(view+1) == o.Self }
 
-// tallyFor returns where votes for a block are counted; nil if this replica has no use for them.
-func (o *Orderer) tallyFor(from protocols.NodeID, block Ref) (*poll, *tally) {
+// tallyFor returns the votes of a block's view and the block's tally, creating them if necessary. It returns nil if
+// this replica has no use for the vote.
+func (o *Orderer) tallyFor(from protocols.NodeID, block Ref) (*viewVotes, *tally) {
 	view := block.View
 	inner := o.turnOf(view) == o.layout.turn && o.layout.isInner(o.Self)
-	if view <= o.qc.Block.View || view+1 < o.view || view >= o.view+o.pipeline+viewSlack || !inner && !o.collects(view) {
+	if view <= o.qc.Block.View || view+1 < o.view || view >= o.view+o.pipeline+viewSlack ||
+		!inner && !o.isCollector(view) {
 		return nil, nil
 	}
-	at, ok := slices.BinarySearchFunc(o.polls, view, func(p *poll, view uint64) int { return cmp.Compare(p.view, view) })
+	at, ok := slices.BinarySearchFunc(o.votesByView, view, func(p *viewVotes, view uint64) int {
+		return cmp.Compare(p.view, view)
+	})
 	if !ok {
-		o.polls = slices.Insert(o.polls, at, &poll{view: view})
+		o.votesByView = slices.Insert(o.votesByView, at, &viewVotes{view: view})
 	}
-	p := o.polls[at]
+	p := o.votesByView[at]
 	for _, t := range p.tallies {
 		if t.block == block {
 			return p, t
 		}
 	}
-	if p.openers.Has(from) {
+	if p.tallyCreators.Has(from) {
 		return nil, nil
 	}
-	p.openers.Add(from)
+	p.tallyCreators.Add(from)
 	p.tallies = append(p.tallies, &tally{block: block})
 	return p, p.tallies[len(p.tallies)-1]
 }
 
-// count builds a QC once a quorum has voted. An inner node sends the votes to the root instead.
-func (o *Orderer) count(p *poll, t *tally) {
-	if !o.collects(p.view) {
-		o.gather(p, t)
+// countVotes builds a QC once a quorum has voted. An inner node sends the votes to the root instead.
+func (o *Orderer) countVotes(p *viewVotes, t *tally) {
+	if !o.isCollector(p.view) {
+		o.sendAggregateOrWait(p, t)
 		return
 	}
 	if t.signers < o.Quorum {
@@ -159,25 +164,28 @@ func (o *Orderer) count(p *poll, t *tally) {
 	}
 }
 
-// certificate returns the valid votes of a tally: at most limit individual signatures, or the aggregate of all shares.
-// If the aggregate is invalid, the shares are verified one by one.
+// certificate builds a certificate from the valid votes of a tally. The parameter limit caps the number of individual
+// signatures; an aggregate signature includes all shares. If the aggregate is invalid, the shares are verified one by
+// one.
 func (o *Orderer) certificate(t *tally, limit int) kit.Certificate {
 	if o.aggregator == nil {
 		return t.ballot.Signatures(limit)
 	}
 	subject, sum := t.block.subject(o.Env.Auth()), o.aggregate(t.parts)
-	if slices.ContainsFunc(t.parts, func(p part) bool { return !p.checked }) && !o.validAggregate(subject, &sum) {
-		t.parts = slices.DeleteFunc(t.parts, func(p part) bool { return !p.checked && !o.validAggregate(subject, &p.Certificate) })
+	if slices.ContainsFunc(t.parts, func(p partialSignature) bool { return !p.verified }) && !o.validAggregate(subject, &sum) {
+		t.parts = slices.DeleteFunc(t.parts, func(p partialSignature) bool {
+			return !p.verified && !o.validAggregate(subject, &p.Certificate)
+		})
 		sum = o.aggregate(t.parts)
 	}
 	for i := range t.parts {
-		t.parts[i].checked = true
+		t.parts[i].verified = true
 	}
 	t.signers = slots.Set(sum.Signers).Len()
 	return sum
 }
 
-func (o *Orderer) aggregate(parts []part) (s kit.Certificate) {
+func (o *Orderer) aggregate(parts []partialSignature) (s kit.Certificate) {
 	shares := make([][]byte, len(parts))
 	for i, p := range parts {
 		shares[i] = p.Proof
@@ -217,12 +225,12 @@ func (t *tally) addsSigners(signers slots.Set) bool {
 	return left > 0
 }
 
-// put adds a part and removes the parts that overlap it, if that increases the number of signers.
-func (t *tally) put(p part) bool {
+// addPart adds a part and removes the parts that overlap it, if that increases the number of signers.
+func (t *tally) addPart(p partialSignature) bool {
 	if !t.addsSigners(p.Signers) {
 		return false
 	}
-	t.parts = append(slices.DeleteFunc(t.parts, func(old part) bool {
+	t.parts = append(slices.DeleteFunc(t.parts, func(old partialSignature) bool {
 		gone := intersects(old.Signers, p.Signers)
 		if gone {
 			t.signers -= slots.Set(old.Signers).Len()
@@ -233,9 +241,9 @@ func (t *tally) put(p part) bool {
 	return true
 }
 
-// validQC reports whether a quorum has voted for the block of a QC. If admitted is set, admission has already verified
-// individual signatures. The highest known QC is not verified again, unless the copy has different signers and signers
-// affect the leader election.
+// validQC reports whether a quorum has voted for the block of a QC. The parameter admitted means that the host has
+// already verified the individual signatures. A copy of the highest known QC is normally not verified again. The
+// exception is a copy with different signers under leader reputation, where the signers affect the election.
 func (o *Orderer) validQC(qc *QC, admitted bool) bool {
 	switch {
 	case qc.Block == Ref{}:
@@ -255,7 +263,7 @@ func (o *Orderer) validQC(qc *QC, admitted bool) bool {
 // onQC processes a verified QC.
 func (o *Orderer) onQC(qc QC) {
 	if qc.Block.View > o.qc.Block.View {
-		o.qc, o.changed, o.recount = qc, true, true
-		o.advance()
+		o.qc, o.changed, o.needsTimeoutRecount = qc, true, true
+		o.advanceView()
 	}
 }

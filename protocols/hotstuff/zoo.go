@@ -13,7 +13,7 @@ import (
 // Mistakes returns variants of HotStuff, Jolteon and Kauri, each with one injected bug.
 func Mistakes() []zoo.Mistake {
 	anyLink := func(o *Orderer) zoo.Rule {
-		o.consecutive = func(uint64, uint64) bool { return true }
+		o.areConsecutive = func(uint64, uint64) bool { return true }
 		return zoo.Rule{}
 	}
 	return []zoo.Mistake{
@@ -23,11 +23,11 @@ func Mistakes() []zoo.Mistake {
 		},
 		{
 			Name: "jolteon-hidden-qc", Of: withRoundRobin(Jolteon()), Wrong: "replicas vote for a proposal after a TC although its QC is older than a QC reported in the TC",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.withBug(0, hiddenQC),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.withBug(0, acceptHiddenQC),
 		},
 		{
 			Name: "jolteon-two-votes", Of: withRoundRobin(Jolteon()), Wrong: "a replica loses its last vote when it restarts",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.withBug(0, forgottenVote),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.withBug(0, omitVoteFromLog),
 		},
 		{
 			Name: "hotstuff-parent-links", Of: threeChain.observeShortTurns(withRoundRobin(HotStuff())), Wrong: "three certified blocks commit the first although their views are not consecutive",
@@ -39,25 +39,25 @@ func Mistakes() []zoo.Mistake {
 		},
 		{
 			Name: "hotstuff-no-lock", Of: withRoundRobin(HotStuff()), Wrong: "a replica votes for a block whose QC is older than its lock",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: threeChain.withBug(0, noLock),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: threeChain.withBug(0, clearLock),
 		},
 		{
 			Name: "hotstuff-two-phases", Of: withRoundRobin(HotStuff()), Wrong: "a replica locks on the highest QC that it has seen, and a leader does not collect the QCs of other replicas",
-			Breaks: "liveness", Source: "Malkhi, Nayak: HotStuff-2, 2023", NewReplica: threeChain.withBug(0, twoPhases),
+			Breaks: "liveness", Source: "Malkhi, Nayak: HotStuff-2, 2023", NewReplica: threeChain.withBug(0, lockAfterOnePhase),
 		},
 		{
 			Name: "hotstuff-own-timers", Of: withRoundRobin(HotStuff()), Wrong: "a replica moves to the next leader when its own timer expires, without a TC",
-			Breaks: "liveness", Source: "Guo et al., The Computer Journal, 2024", NewReplica: threeChain.withBug(0, ownTimers),
+			Breaks: "liveness", Source: "Guo et al., The Computer Journal, 2024", NewReplica: threeChain.withBug(0, leaveTurnWithoutTC),
 		},
 		{
 			Name: "kauri-no-lock", Of: Kauri(), Wrong: "a replica votes for a block whose QC is older than its lock",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: overTree.withBug(0, noLock),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: kauriTree.withBug(0, clearLock),
 		},
 	}
 }
 
-// withRoundRobin makes round-robin the default of an entry, and keeps random schedules from changing it. Several of the
-// bugs, such as short turns, are bugs of that rotation only.
+// withRoundRobin makes round-robin leaders the default of an entry, and keeps randomized tests from changing that
+// option. Several injected bugs, such as too short leader turns, show only with round-robin.
 func withRoundRobin(e protocols.Entry) protocols.Entry {
 	o := &e.Options[slices.IndexFunc(e.Options, func(o protocols.Option) bool { return o.Name == "leaders" })]
 	o.Default, o.Legacy, o.Weakens = int64(slices.Index(o.Choices, slots.RoundRobin)), "", true
@@ -68,27 +68,28 @@ func withRoundRobin(e protocols.Entry) protocols.Entry {
 func (k kind) observeShortTurns(e protocols.Entry) protocols.Entry {
 	e.Observers = func(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
 		r := k.rules(c)
-		r.turn = 1
+		r.viewsPerTurn = 1
 		return r.observers(correct)
 	}
 	return e
 }
 
-// withBug returns a constructor of replicas whose orderers break a rule. turn replaces the option, unless it is 0.
+// withBug returns a constructor of replicas whose orderers break a rule. If the parameter turn is not 0, it overrides
+// the number of views per leader turn.
 func (k kind) withBug(turn uint64, rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols.Node {
 	return func(c *protocols.Config) []protocols.Node {
 		r := k.rules(c)
 		if turn > 0 {
-			r.turn = turn
+			r.viewsPerTurn = turn
 		}
 		o := newOrderer(c, r)
 		return zoo.Replica(rule(o), o.Replica(o))
 	}
 }
 
-func hiddenQC(o *Orderer) zoo.Rule {
+func acceptHiddenQC(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
-		for _, x := range o.offers {
+		for _, x := range o.proposals {
 			if !x.justified && x.m.TC.View+1 == x.View {
 				x.justified, x.refused = true, false
 				o.Step()
@@ -98,7 +99,7 @@ func hiddenQC(o *Orderer) zoo.Rule {
 	}}
 }
 
-func forgottenVote(*Orderer) zoo.Rule {
+func omitVoteFromLog(*Orderer) zoo.Rule {
 	return zoo.Rule{Log: func(_ protocols.Env, m protocols.WireMessage) protocols.WireMessage {
 		if p, ok := m.(*Promise); ok {
 			short := *p
@@ -109,18 +110,18 @@ func forgottenVote(*Orderer) zoo.Rule {
 	}}
 }
 
-// noLock clears the lock after every step. The replica still rejects blocks that conflict with its committed chain.
-func noLock(o *Orderer) zoo.Rule { return zoo.Rule{After: func() { o.lock = 0 }} }
+// clearLock clears the lock after every step. The replica still rejects blocks that conflict with its committed chain.
+func clearLock(o *Orderer) zoo.Rule { return zoo.Rule{After: func() { o.lockedView = 0 }} }
 
-func twoPhases(o *Orderer) zoo.Rule {
+func lockAfterOnePhase(o *Orderer) zoo.Rule {
 	return zoo.Rule{
-		After: func() { o.lock, o.high = max(o.lock, o.qc.Block.View), 0 },
+		After: func() { o.lockedView, o.reportedQCView = max(o.lockedView, o.qc.Block.View), 0 },
 		Send: func(env protocols.Env, _ protocols.Group, m protocols.WireMessage) protocols.WireMessage {
 			switch m := m.(type) {
 			case *Timeout:
 				return &Timeout{View: m.View, Signature: env.Auth().Sign(TagTimeout, timeoutSubject(env.Auth(), m.View, 0))}
 			case *Sync:
-				if m.TC.View > 0 || o.timedOut >= o.view {
+				if m.TC.View > 0 || o.timedOutView >= o.view {
 					return &Sync{TC: m.TC}
 				}
 			}
@@ -129,10 +130,10 @@ func twoPhases(o *Orderer) zoo.Rule {
 	}
 }
 
-func ownTimers(o *Orderer) zoo.Rule {
+func leaveTurnWithoutTC(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
-		if o.Env != nil && o.timedOut >= o.view {
-			o.enter(TC{View: o.timedOut})
+		if o.Env != nil && o.timedOutView >= o.view {
+			o.enterViewAfterTC(TC{View: o.timedOutView})
 			o.Step()
 		}
 	}}

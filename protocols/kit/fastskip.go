@@ -16,11 +16,12 @@ import (
 // schedule is unchanged, so replicas need not agree on whom they skip. It is live because a correct replica takes part
 // in the turns of the others, which clears its entry, and is listed again only after a full timeout.
 type FastSkip struct {
-	max    int
-	silent protocols.Group // oldest first
+	maxSkipped    int
+	silentLeaders protocols.Group // oldest first
 }
 
-// LeadersOption returns option leaders, with the choices reputation and round-robin. doc describes the first.
+// LeadersOption returns the option "leaders", with the values "reputation" and "round-robin". The argument is the help
+// text for "reputation".
 func LeadersOption(doc string) protocols.Option {
 	return protocols.Option{
 		Name: "leaders", Kind: protocols.OptionChoice,
@@ -34,22 +35,24 @@ func NewFastSkip(c *protocols.Config) FastSkip {
 	if c.Options.Choice("leaders") == slots.RoundRobin {
 		return FastSkip{}
 	}
-	return FastSkip{max: c.F}
+	return FastSkip{maxSkipped: c.F}
 }
 
 // Missed records that the timeout for a leader has expired.
 func (s *FastSkip) Missed(leader protocols.NodeID) {
 	s.Heard(leader)
-	s.silent = append(s.silent, leader)
-	s.silent = slices.Delete(s.silent, 0, max(len(s.silent)-s.max, 0))
+	s.silentLeaders = append(s.silentLeaders, leader)
+	s.silentLeaders = slices.Delete(s.silentLeaders, 0, max(len(s.silentLeaders)-s.maxSkipped, 0))
 }
 
-// Heard records that a replica takes part in the protocol.
+// Heard records that a replica is active again, so that its turns as leader are no longer skipped.
 func (s *FastSkip) Heard(from protocols.NodeID) {
-	if at := slices.Index(s.silent, from); at >= 0 {
-		s.silent = slices.Delete(s.silent, at, at+1)
+	if at := slices.Index(s.silentLeaders, from); at >= 0 {
+		s.silentLeaders = slices.Delete(s.silentLeaders, at, at+1)
 	}
 }
 
 // Skips reports whether the timeout for a leader should expire immediately.
-func (s *FastSkip) Skips(leader protocols.NodeID) bool { return slices.Contains(s.silent, leader) }
+func (s *FastSkip) Skips(leader protocols.NodeID) bool {
+	return slices.Contains(s.silentLeaders, leader)
+}

@@ -11,11 +11,11 @@ import (
 )
 
 func TestFastSkipListsTheLastFSilentLeaders(t *testing.T) {
-	s := FastSkip{max: 2}
+	s := FastSkip{maxSkipped: 2}
 	for _, leader := range []protocols.NodeID{1, 2, 1, 3} {
 		s.Missed(leader)
 	}
-	require.Equal(t, protocols.Group{1, 3}, s.silent)
+	require.Equal(t, protocols.Group{1, 3}, s.silentLeaders)
 	s.Heard(1)
 	require.False(t, s.Skips(1))
 	require.True(t, s.Skips(3))

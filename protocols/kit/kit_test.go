@@ -21,14 +21,15 @@ import (
 
 var ring = auth.NewModelled(1, 1)
 
-// fastSpec is echo with 5f+1 replicas and a quorum of n-f.
+// fastSpec returns the example protocol, echo, changed to 5f+1 replicas and a quorum of n-f.
 func fastSpec() kit.Spec {
 	s := echoSpec()
 	s.Replicas, s.Quorum = func(f int) int { return 5*f + 1 }, func(n, f int) int { return n - f }
 	return s
 }
 
-// fixture is replica 1 of six of fastSpec on a scripted host, with a checkpoint after every slot.
+// fixture runs the protocol of fastSpec on a scripted host, as replica 1 of six. It takes a checkpoint after every
+// slot.
 type fixture struct {
 	*echo
 	host       *scripted.Host

@@ -5,8 +5,9 @@ package kit
 import "github.com/edgebft/edgebft/protocols"
 
 // Decide commits a batch, which may be empty, in slot Decided()+1. The kit executes each request once and replies to
-// its client. digest identifies the value and must be equal at all replicas. decision is logged for Protocol.Replay,
-// and must contain the batch. Update the protocol's state first, because Decide may call Protocol.Checkpoint.
+// its client. The digest identifies the value and must be equal at all replicas. The message decision is logged for
+// Protocol.Replay, and must contain the batch. Update the protocol's state first, because Decide may call
+// Protocol.Checkpoint.
 func (r *Replica) Decide(
 	view uint64, digest protocols.Digest, batch []protocols.Request, decision protocols.WireMessage,
 ) {

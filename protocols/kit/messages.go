@@ -10,16 +10,17 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// wire is a pointer to a message.
-type wire[M any] interface {
+// messagePointer is a pointer to a message.
+type messagePointer[M any] interface {
 	*M
 	protocols.WireMessage
 }
 
 // Message declares a message of type *M between replicas, authenticated by a MAC. Tags from 0xF000 are free for
-// protocols outside this module. about returns the message's round and the digest that it refers to, if any; traces,
-// adversaries and the equivocation check use them. The caller may set further fields of the result.
-func Message[M any, P wire[M]](
+// protocols outside this module. The callback about returns a message's round and the digest that the message refers
+// to, if any. Traces, adversaries and the equivocation check use these values. The caller may set further fields of the
+// result.
+func Message[M any, P messagePointer[M]](
 	name string, about func(P) (protocols.Round, protocols.Digest), mutations ...protocols.Mutation,
 ) protocols.MessageType {
 	return protocols.MessageType{
@@ -76,16 +77,16 @@ func WithBatch[P protocols.WireMessage](
 }
 
 // Record declares a type that is logged but never sent.
-func Record[M any, P wire[M]](name string) protocols.MessageType {
+func Record[M any, P messagePointer[M]](name string) protocols.MessageType {
 	return protocols.MessageType{
 		Tag: P(new(M)).Tag(), Name: name, Class: protocols.ClassOrder, Record: true,
 		New: func() protocols.WireMessage { return P(new(M)) },
 	}
 }
 
-// Mutation declares a way in which a Byzantine replica may falsify a message in "edgebft check". change modifies a
-// shallow copy, so it must replace slices rather than write to them.
-func Mutation[M any, P wire[M]](name string, change func(P)) protocols.Mutation {
+// Mutation declares a way in which a Byzantine replica may falsify a message in "edgebft check". The callback receives
+// a shallow copy, so it must replace slices rather than write to them.
+func Mutation[M any, P messagePointer[M]](name string, change func(P)) protocols.Mutation {
 	return protocols.Mutation{Name: name, Apply: func(m protocols.WireMessage, _ *rand.Rand) protocols.WireMessage {
 		c := *m.(P)
 		change(&c)

@@ -32,7 +32,8 @@ type Protocol interface {
 	// voted for a block that is not decided yet. A busy replica that makes no progress broadcasts its [Status].
 	Busy() bool
 	// Position returns the values for Status.Position and Status.Detail. The position is usually the current view or
-	// slot. It must bound the replica's votes, also after a restart, since [Replica.RecoveryHorizon] relies on it.
+	// slot. The replica must never have voted beyond its position, even before a restart, since
+	// [Replica.RecoveryHorizon] relies on that.
 	Position() (position uint64, detail [2]uint64)
 	// Retransmit sends a peer the messages that its status shows to be missing: decisions ([Replica.SendDecisions]),
 	// certificates, the proposal and this replica's own votes ([Replica.Resend]). The peer may also be ahead.
@@ -90,7 +91,8 @@ type orderer struct {
 	types []protocols.MessageType
 }
 
-// Start rejects a wrong NewDecision, which would otherwise fail only on a restart after a snapshot.
+// Start also checks that Protocol.NewDecision returns a declared message type. Without this check, the error would show
+// only on a restart after a snapshot.
 func (o *orderer) Start(env protocols.Env, boot protocols.Boot) {
 	m := o.p.NewDecision()
 	if m == nil || !slices.ContainsFunc(o.types, func(t protocols.MessageType) bool { return t.Tag == m.Tag() }) {

@@ -12,7 +12,8 @@ func (r *Replica) CatchUp(peer protocols.NodeID) { r.base().CatchUp(peer) }
 // certificate: the peer's Protocol.Receive verifies each, then calls [Replica.Decide] and [Replica.ContinueCatchUp].
 func (r *Replica) SendDecisions(to protocols.NodeID, after uint64) { r.base().SendDecided(to, after) }
 
-// ContinueCatchUp requests more decisions from a peer if the slot just decided was the last of its SendDecisions.
+// ContinueCatchUp requests more decisions from a peer once all decisions from its last [Replica.SendDecisions] call
+// have been decided here.
 func (r *Replica) ContinueCatchUp(peer protocols.NodeID) { r.base().GotDecided(peer) }
 
 // Resend sends m if the peer's retransmission budget allows it, and reports whether it did. x and y, such as slot and
@@ -47,6 +48,7 @@ func (r *Replica) RecoveryHorizon() (position uint64, ok bool) {
 	return r.base().Horizon()
 }
 
-// FinishRecovery durably ends the recovery. If the decided slots alone do not prevent votes up to the horizon, Persist
-// that restriction first.
+// FinishRecovery durably ends the recovery from a lost disk. The replica must never again vote at positions up to
+// [Replica.RecoveryHorizon]. If the decided slots do not already ensure that, first log the restriction with
+// [Replica.Persist].
 func (r *Replica) FinishRecovery() { r.base().Graduate(r.protocol.View()) }

@@ -7,8 +7,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// HasWork reports whether another slot should be decided, because a request is queued or [Replica.PeerWaiting]. A
-// protocol that has no work and is not Busy should stop its timers, so that an idle cluster is silent.
+// HasWork reports whether another slot should be decided, because a request is queued or [Replica.PeerWaiting] is true.
+// If both HasWork and Protocol.Busy are false, the protocol should stop its timers, so that an idle cluster is silent.
 func (r *Replica) HasWork() bool { return r.base().Wanted() }
 
 // Backlog returns the number of queued requests.

@@ -49,8 +49,8 @@ func (t *Timer) Start(d time.Duration) {
 	}
 }
 
-// StartAdaptive is Start for a duration that follows the network, such as [Replica.RoundTimeout]. The duration is
-// evaluated again on expiry, and the timer is extended if it has grown.
+// StartAdaptive is like [Timer.Start], but for a duration that adapts to the network, such as [Replica.RoundTimeout].
+// The duration is evaluated again on expiry, and the timer is extended if the duration has grown.
 func (t *Timer) StartAdaptive(duration func() time.Duration) {
 	if !t.Running() {
 		t.Start(duration())

@@ -46,10 +46,10 @@ func (r *Replica) VerifyCertificate(tag protocols.Tag, subject protocols.Digest,
 type Votes struct {
 	voters  slots.Set
 	count   int
-	choices []choice
+	choices []votesForID
 }
 
-type choice struct {
+type votesForID struct {
 	id protocols.Digest
 	slots.Ballot
 }
@@ -63,13 +63,13 @@ func (v *Votes) Add(voter protocols.NodeID, id protocols.Digest, signature []byt
 	v.count++
 	at := v.index(id)
 	if at < 0 {
-		at, v.choices = len(v.choices), append(v.choices, choice{id: id})
+		at, v.choices = len(v.choices), append(v.choices, votesForID{id: id})
 	}
 	v.choices[at].Add(voter, signature)
 }
 
 func (v *Votes) index(id protocols.Digest) int {
-	return slices.IndexFunc(v.choices, func(c choice) bool { return c.id == id })
+	return slices.IndexFunc(v.choices, func(c votesForID) bool { return c.id == id })
 }
 
 // Has reports whether a replica has voted.
@@ -86,7 +86,7 @@ func (v *Votes) Count(id protocols.Digest) int {
 	return 0
 }
 
-// Winner returns an id with at least threshold votes. Of several, it returns the id that was voted for first.
+// Winner returns an ID whose votes reach the threshold. If several IDs do, it returns the ID that was voted for first.
 func (v *Votes) Winner(threshold int) (id protocols.Digest, ok bool) {
 	for i := range v.choices {
 		if c := &v.choices[i]; c.Len() >= threshold {
@@ -96,7 +96,8 @@ func (v *Votes) Winner(threshold int) (id protocols.Digest, ok bool) {
 	return id, false
 }
 
-// Certificate returns the first threshold votes for id, or all of them if there are fewer.
+// Certificate builds a certificate from the earliest votes for id. The parameter threshold is the maximum number of
+// votes to include.
 func (v *Votes) Certificate(id protocols.Digest, threshold int) Certificate {
 	if at := v.index(id); at >= 0 {
 		return v.choices[at].Signatures(threshold)

@@ -18,10 +18,10 @@ func attacks() []protocols.Attack {
 	return []protocols.Attack{
 		adversary.Own("slow-primary", "delays each proposal by slightly less than the other replicas allow", []protocols.Option{share}, messages,
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
-				s := &slowLeader{allowed: make([]uint64, c.N)}
-				s.allowed[c.Self%protocols.NodeID(c.N)] = unknown
+				s := &slowLeader{allowedTurnarounds: make([]uint64, c.N)}
+				s.allowedTurnarounds[c.Self%protocols.NodeID(c.N)] = unknownDuration
 				s.Delay = func() time.Duration {
-					allowed := time.Duration(kit.KthHighest(s.allowed, c.F+1))
+					allowed := time.Duration(kit.KthHighest(s.allowedTurnarounds, c.F+1))
 					return min(allowed/100*time.Duration(o.Int("share")), c.Options.Duration("round_timeout")/10*9)
 				}
 				return s
@@ -29,7 +29,7 @@ func attacks() []protocols.Attack {
 		adversary.Own("traitor", "introduces two batches under one identifier or sends a batch to few replicas, reports batches that it lacks in summaries, and equivocates in the three phases",
 			[]protocols.Option{adversary.Rate(600, "attacks per 1,000 opportunities")}, messages,
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
-				return &traitor{phases.Traitor{Rate: o.Int("rate")}}
+				return &byzantineReplica{phases.Traitor{Rate: o.Int("rate")}}
 			}),
 	}
 }
@@ -59,32 +59,33 @@ func (h *heavyClient) Send(a *adversary.Actor, e protocols.Env, to protocols.Gro
 	a.Pass(e, to, m)
 }
 
-// slowLeader delays its proposals according to the turnaround that the others' PINGs allow. Its own PINGs report no
-// delay.
+// slowLeader is a Byzantine leader that delays its proposals. It derives the delay from the turnaround limits that the
+// other replicas announce in their PINGs. Its own PINGs report no delay.
 type slowLeader struct {
 	phases.Dawdler
-	allowed []uint64
+	allowedTurnarounds []uint64
 }
 
 // Receive implements adversary.Behaviour.
 func (s *slowLeader) Receive(_ *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
-	if p, ok := m.(*Ping); ok && e.From.IsReplica() && int(e.From) < len(s.allowed) && p.Allowed < unknown {
-		s.allowed[e.From] = p.Allowed
+	if p, ok := m.(*Ping); ok && e.From.IsReplica() && int(e.From) < len(s.allowedTurnarounds) &&
+		p.Allowed < unknownDuration {
+		s.allowedTurnarounds[e.From] = p.Allowed
 	}
 }
 
 // Send implements adversary.Behaviour.
 func (s *slowLeader) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	if p, ok := m.(*Ping); ok {
-		m = &Ping{At: p.At, View: p.View, Allowed: unknown}
+		m = &Ping{At: p.At, View: p.View, Allowed: unknownDuration}
 	}
 	s.Dawdler.Send(a, e, to, m)
 }
 
-type traitor struct{ phases.Traitor }
+type byzantineReplica struct{ phases.Traitor }
 
 // Send implements adversary.Behaviour.
-func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (t *byzantineReplica) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	auth := e.Auth()
 	switch m := m.(type) {
 	case *PORequest:

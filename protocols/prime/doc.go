@@ -7,11 +7,11 @@
 //
 // # The paper's steps
 //
-//	PO-REQUEST, PO-ACK               Orderer.introduce, onPORequest, onPOAck, preorder
+//	PO-REQUEST, PO-ACK               Orderer.sendPORequests, onPORequest, onPOAck, extendPreorderedPrefix
 //	PO-SUMMARY                       Orderer.summarise, onSummary
 //	PRE-PREPARE, PREPARE, COMMIT     Orderer.Make, Judge, and package phases
-//	what is executed                 Orderer.eligible, expand, Apply
-//	SUMMARY-MATRIX, turnaround       Orderer.challenge, covered, Period, onPing, onPong
+//	what is executed                 Orderer.computeEligibleSeqs, selectBatches, Apply
+//	SUMMARY-MATRIX, turnaround       Orderer.startTurnaround, endTurnaroundIfCovered, Period, onPing, onPong
 //	a new leader                     Orderer.Act, and package phases (VIEW-CHANGE)
 //	reconciliation                   Orderer.fetch, onFetch, onPreordered
 //

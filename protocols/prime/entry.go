@@ -46,9 +46,9 @@ func (m *Summary) subject(h protocols.Hasher) protocols.Digest {
 	return kit.Subject(h, renew, append([]uint64{m.Era}, m.Seqs...)...)
 }
 
-// weight orders the summaries of a correct replica within an era. It increases with each summary, even if Renew is lost
-// in a restart.
-func (m *Summary) weight() (sum uint64) {
+// progressRank returns a number that shows which of a correct replica's summaries in an era is newer. Sequence numbers
+// count double, so the rank increases even if a restart has cleared the Renew flag.
+func (m *Summary) progressRank() (sum uint64) {
 	for _, seq := range m.Seqs {
 		sum += 2 * seq
 	}
@@ -71,16 +71,16 @@ func messageTypes() []protocols.MessageType {
 		)), func(m *PORequest) []protocols.Request { return m.Requests })),
 		kit.Once(kit.Message("PO-ACK", func(m *POAck) (round, digest) { return named(m.Name), m.Digest },
 			kit.Mutation("origin+1", func(m *POAck) { m.Name.Origin++ }), kit.Mutation("digest", func(m *POAck) { m.Digest[0] ^= 1 }))),
-		observed(kit.Message("PO-SUMMARY", func(m *Summary) (round, digest) { return round{View: m.Era, Seq: m.weight(), Phase: 7}, digest{} },
+		exposeToObservers(kit.Message("PO-SUMMARY", func(m *Summary) (round, digest) { return round{View: m.Era, Seq: m.progressRank(), Phase: 7}, digest{} },
 			kit.Mutation("short", func(m *Summary) { m.Seqs = nil }), kit.Mutation("renew", func(m *Summary) { m.Renew = true }))),
 		kit.Message("SUMMARY-MATRIX", func(m *Matrix) (round, digest) { return round{Seq: uint64(len(m.Rows)), Phase: 7}, digest{} },
 			kit.Mutation("twice", func(m *Matrix) { m.Rows = slices.Concat(m.Rows, m.Rows) })),
 		kit.Bulk(kit.Message("FETCH", func(m *Fetch) (round, digest) { return round{View: m.Era, Phase: 8}, digest{} },
 			kit.Mutation("short", func(m *Fetch) { m.Seqs = nil }))),
-		observed(kit.Bulk(kit.Message("PREORDERED", func(m *Preordered) (round, digest) { return named(m.Name), digest{} },
+		exposeToObservers(kit.Bulk(kit.Message("PREORDERED", func(m *Preordered) (round, digest) { return named(m.Name), digest{} },
 			kit.Mutation("seq+1", func(m *Preordered) { m.Name.Seq++ }), kit.Mutation("drop request", func(m *Preordered) { m.Requests = slots.Shorter(m.Requests) })))),
 		kit.Message("PING", func(m *Ping) (round, digest) { return round{View: m.View, Phase: 8}, digest{} },
-			kit.Mutation("accuse", func(m *Ping) { m.Worst, m.Allowed = unknown, 0 }), kit.Mutation("excuse", func(m *Ping) { m.Worst, m.Allowed = 0, unknown })),
+			kit.Mutation("accuse", func(m *Ping) { m.Worst, m.Allowed = unknownDuration, 0 }), kit.Mutation("excuse", func(m *Ping) { m.Worst, m.Allowed = 0, unknownDuration })),
 		kit.Message("PONG", func(*Pong) (round, digest) { return round{Phase: 8}, digest{} }, kit.Mutation("early", func(m *Pong) { m.At = 0 })),
 		kit.Record[Kept]("kept batches"),
 	)

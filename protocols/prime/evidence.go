@@ -7,49 +7,52 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/phases"
 )
 
-// evidence checks that the PO-SUMMARY and PREORDERED messages of a correct replica cover only batches for which a
-// quorum has acknowledged one digest. It follows the latest era.
-type evidence struct {
+// ruleChecker is a simulation observer. It checks that a correct replica reports a batch in PO-SUMMARY or PREORDERED
+// only after a quorum has acknowledged the same digest. Only the latest era is checked.
+type ruleChecker struct {
 	phases.Audit
-	era     uint64
-	acks    []phases.Tally // per originator; a slot is a sequence number
-	checked []uint64       // per originator, the highest sequence number in a summary
+	era         uint64
+	acks        []phases.Tally // per originator; a slot is a sequence number
+	checkedSeqs []uint64       // per originator, the highest sequence number in a summary
 }
 
-var _ protocols.SendObserver = (*evidence)(nil)
+var _ protocols.SendObserver = (*ruleChecker)(nil)
 
 func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
-	e := &evidence{Audit: phases.NewAudit(c, correct), acks: make([]phases.Tally, c.N), checked: make([]uint64, c.N)}
+	e := &ruleChecker{Audit: phases.NewAudit(c, correct), acks: make([]phases.Tally, c.N), checkedSeqs: make([]uint64, c.N)}
 	return append(phases.Observers(c, correct), e)
 }
 
-// observed shows a message type to observers, without the guarantee that a replica sends one message per round.
-func observed(mt protocols.MessageType) protocols.MessageType {
+// exposeToObservers makes the simulator pass messages of this type to observers, without enforcing one message per
+// round.
+func exposeToObservers(mt protocols.MessageType) protocols.MessageType {
 	mt.Once = func(protocols.WireMessage) protocols.Round { return protocols.Round{} }
 	return mt
 }
 
-// enter prunes earlier eras, and reports whether an era is the latest.
-func (e *evidence) enter(era uint64) bool {
+// enterEra discards the recorded votes if the given era is new. It returns false if the era is outdated.
+func (e *ruleChecker) enterEra(era uint64) bool {
 	if era > e.era {
 		e.era = era
 		clear(e.acks)
-		clear(e.checked)
+		clear(e.checkedSeqs)
 	}
 	return era == e.era
 }
 
 // votes returns the acknowledgements of a batch, or nil if they are unknown. An observer cannot compute digests, so
 // PO-REQUESTs are recorded under the zero digest.
-func (e *evidence) votes(path string, n Name, digest protocols.Digest) *phases.Votes {
-	if !e.enter(n.Era) || n.Origin < 0 || int(n.Origin) >= len(e.acks) {
+func (e *ruleChecker) votes(path string, n Name, digest protocols.Digest) *phases.Votes {
+	if !e.enterEra(n.Era) || n.Origin < 0 || int(n.Origin) >= len(e.acks) {
 		return nil
 	}
 	return e.acks[n.Origin].Of(phases.Subject{Slot: n.Seq, ID: digest, Path: path})
 }
 
 // Sent implements protocols.SendObserver.
-func (e *evidence) Sent(at protocols.Time, node protocols.NodeID, path string, _ *protocols.MessageType, m protocols.WireMessage) {
+func (e *ruleChecker) Sent(
+	at protocols.Time, node protocols.NodeID, path string, _ *protocols.MessageType, m protocols.WireMessage,
+) {
 	if !e.Correct(node) {
 		return
 	}
@@ -59,25 +62,25 @@ func (e *evidence) Sent(at protocols.Time, node protocols.NodeID, path string, _
 	case *POAck:
 		v := e.votes(path, m.Name, m.Digest)
 		v.Add(node)
-		if e.Correct(m.Name.Origin) { // its PO-REQUEST is its acknowledgement
+		if e.Correct(m.Name.Origin) { // the originator's PO-REQUEST counts as its PO-ACK
 			v.Add(m.Name.Origin)
 		}
 	case *Preordered:
 		e.check(at, node, path, "PREORDERED", m.Name)
 	case *Summary:
-		if !e.enter(m.Era) {
+		if !e.enterEra(m.Era) {
 			return
 		}
-		for i, seq := range m.Seqs[:min(len(m.Seqs), len(e.checked))] {
-			for e.checked[i] < seq && e.check(at, node, path, "PO-SUMMARY", Name{m.Era, protocols.NodeID(i), e.checked[i] + 1}) {
-				e.checked[i]++
+		for i, seq := range m.Seqs[:min(len(m.Seqs), len(e.checkedSeqs))] {
+			for e.checkedSeqs[i] < seq && e.check(at, node, path, "PO-SUMMARY", Name{m.Era, protocols.NodeID(i), e.checkedSeqs[i] + 1}) {
+				e.checkedSeqs[i]++
 			}
 		}
 	}
 }
 
 // check reports whether a replica may treat a batch as pre-ordered, and records a violation if not.
-func (e *evidence) check(at protocols.Time, node protocols.NodeID, path, message string, n Name) bool {
+func (e *ruleChecker) check(at protocols.Time, node protocols.NodeID, path, message string, n Name) bool {
 	supports := func(v *phases.Votes) bool { return e.Supports(v, node) }
 	if supports(e.votes(path, n, protocols.Digest{})) || e.acks[n.Origin].Any(path, n.Seq, supports) {
 		return true
@@ -88,4 +91,4 @@ func (e *evidence) check(at protocols.Time, node protocols.NodeID, path, message
 }
 
 // Observe implements protocols.Observer.
-func (*evidence) Observe(protocols.Time, protocols.NodeID, *protocols.Event) {}
+func (*ruleChecker) Observe(protocols.Time, protocols.NodeID, *protocols.Event) {}

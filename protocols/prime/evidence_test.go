@@ -39,7 +39,7 @@ func TestEvidence(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			all := Protocol().Observers(&protocols.Config{N: 4, F: 1}, func(id protocols.NodeID) bool { return id != tc.faulty })
-			e, table := all[1].(*evidence), messages()
+			e, table := all[1].(*ruleChecker), messages()
 			for _, s := range tc.sends {
 				require.NotNil(t, table.Lookup(s.m.Tag()).Once, "the simulator reports only such types")
 				e.Sent(0, s.from, "o", nil, s.m)
@@ -56,7 +56,7 @@ func TestEvidence(t *testing.T) {
 
 func TestEvidenceSeparatesDigests(t *testing.T) {
 	for last, violations := range []int{0, 1} {
-		e := observers(&protocols.Config{N: 7, F: 2}, func(id protocols.NodeID) bool { return id != 0 })[1].(*evidence)
+		e := observers(&protocols.Config{N: 7, F: 2}, func(id protocols.NodeID) bool { return id != 0 })[1].(*ruleChecker)
 		for i, digest := range []byte{1, 1, 1, 1 + byte(last)} {
 			e.Sent(0, protocols.NodeID(i+1), "o", nil, &POAck{Name: Name{Seq: 1}, Digest: protocols.Digest{digest}})
 		}

@@ -39,8 +39,8 @@ const (
 	TagKept
 )
 
-// Name identifies a batch by its position in its originator's stream. An era is identified by the slot after which it
-// began.
+// Name identifies a batch by its era, its originator and its sequence number. Sequence numbers restart in each era. An
+// era is identified by the last slot decided before it began.
 type Name struct {
 	Era    uint64
 	Origin protocols.NodeID
@@ -82,7 +82,8 @@ type Order struct {
 	UpTo   []uint64 `msg:",limit=16384"`
 }
 
-// Fetch (FETCH) requests all batches beyond Seqs, the sequence numbers up to which its sender has pre-ordered.
+// Fetch (FETCH) requests the batches that its sender has not pre-ordered yet. Seqs holds the sender's last pre-ordered
+// sequence number for each originator.
 type Fetch struct {
 	Era  uint64
 	Seqs []uint64 `msg:",limit=16384"`
@@ -95,8 +96,9 @@ type Preordered struct {
 	Acks     kit.Certificate
 }
 
-// Ping (PING) measures a round trip. It also reports the longest turnaround that its sender has recently seen in a view
-// (Worst), and the longest that it would allow (Allowed), in ns.
+// Ping (PING) measures a round trip. It also reports on the leader's turnaround, the time that the leader takes to
+// order new batches. Worst is the longest turnaround that the sender has recently seen in the view, and Allowed is the
+// sender's limit. Both are in nanoseconds.
 type Ping struct {
 	At                   int64
 	View, Worst, Allowed uint64

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Orderer is Prime without an application: see the package comment.
+// Orderer orders requests with Prime; it does not execute them. See the package comment.
 type Orderer struct {
 	phases.Engine
 	kit    *kit.Replica
@@ -23,22 +23,22 @@ type Orderer struct {
 
 	preordering
 	monitor
-	rows        []*Summary       // the latest summary of each replica in this era
-	reach       []uint64         // per originator: the highest sequence number that rows make eligible
-	renewals    []protocols.Time // per replica: the earliest time at which it may trigger a new era
-	wantsNewEra bool
-	// Timers that keep summaries and proposals a period apart.
-	summarised, proposed *kit.Timer
+	latestSummaries  []*Summary       // the latest summary of each replica in this era
+	eligibleSeqs     []uint64         // per originator: the highest sequence number that a quorum of summaries covers
+	nextEraAllowedAt []protocols.Time // per replica: the earliest time at which it may trigger a new era
+	wantsNewEra      bool
+	// These timers limit summaries and proposals to one per period each.
+	summaryTimer, proposalTimer *kit.Timer
 }
 
 // Size limits of a slot. The slot's last batch may exceed them.
 const (
-	slotRequests = slots.MaxBatch
-	slotBytes    = 8 << 20
+	maxSlotRequests = slots.MaxBatch
+	maxSlotBytes    = 8 << 20
 )
 
-// renewEvery is the interval, in round timeouts, at which one replica may trigger a new era.
-const renewEvery = 8
+// timeoutsBetweenEras limits how often each replica may trigger a new era. It is the interval in round timeouts.
+const timeoutsBetweenEras = 8
 
 var (
 	_ smr.Orderer    = (*Orderer)(nil)
@@ -49,10 +49,10 @@ var (
 func newProtocol(r *kit.Replica) kit.Protocol {
 	o := &Orderer{kit: r, period: r.Options.Duration("period"), window: uint64(r.Options.Int("window"))}
 	p := phases.New(r, &o.Engine, o)
-	o.SlotMax, o.NoteMax = slotRequests+o.BatchMax, 32+9*r.N
-	o.monitor, o.renewals, o.withholds = newMonitor(r.N), slices.Repeat([]protocols.Time{-1 << 62}, r.N), make([]bool, r.N)
-	o.summarised, o.proposed = r.NewTimer(nil), r.NewTimer(nil)
-	o.grace, o.fetchTimer = r.NewTimer(o.challenge), r.NewTimer(o.fetch)
+	o.SlotMax, o.NoteMax = maxSlotRequests+o.BatchMax, 32+9*r.N
+	o.monitor, o.nextEraAllowedAt, o.isWithholding = newMonitor(r.N), slices.Repeat([]protocols.Time{-1 << 62}, r.N), make([]bool, r.N)
+	o.summaryTimer, o.proposalTimer = r.NewTimer(nil), r.NewTimer(nil)
+	o.graceTimer, o.fetchTimer = r.NewTimer(o.startTurnaround), r.NewTimer(o.fetch)
 	o.beginEra(0)
 	return p
 }
@@ -99,8 +99,8 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 
 func (o *Orderer) beginEra(era uint64) {
 	o.state.Era, o.state.Executed = era, make([]uint64, o.N)
-	o.rows, o.reach, o.wantsNewEra, o.target, o.offered = make([]*Summary, o.N), make([]uint64, o.N), false, nil, nil
-	o.streams, o.ordered, o.introduced = make([][]*batch, o.N), make([]uint64, o.N), make(map[protocols.RequestKey]bool)
+	o.latestSummaries, o.eligibleSeqs, o.wantsNewEra, o.expectedSeqs, o.proposedSeqs = make([]*Summary, o.N), make([]uint64, o.N), false, nil, nil
+	o.streams, o.preorderedSeqs, o.introduced = make([][]*batch, o.N), make([]uint64, o.N), make(map[protocols.RequestKey]bool)
 }
 
 // Leader implements phases.Rules.
@@ -115,7 +115,9 @@ func (o *Orderer) ViewOf(round uint64) uint64 { return o.state.View + round }
 func (o *Orderer) Forgotten(slot uint64) bool { return o.state.Era >= slot }
 
 // Due implements phases.Rules.
-func (o *Orderer) Due() bool { return !covers(o.state.Executed, o.reach) || o.endsEra(o.rows) }
+func (o *Orderer) Due() bool {
+	return !covers(o.state.Executed, o.eligibleSeqs) || o.endsEra(o.latestSummaries)
+}
 
 func covers(have, want []uint64) bool {
 	for i, seq := range want {
@@ -139,60 +141,63 @@ func (o *Orderer) endsEra(rows []*Summary) bool {
 
 // Act implements phases.Rules.
 func (o *Orderer) Act() {
-	o.introduce()
+	o.sendPORequests()
 	o.summarise()
 	o.watchLeader()
 }
 
 // Active implements phases.Rules.
-func (o *Orderer) Active() bool { return o.hasMissing || !covers(o.state.Executed, o.ordered) }
+func (o *Orderer) Active() bool { return o.hasMissing || !covers(o.state.Executed, o.preorderedSeqs) }
 
 // Assist implements phases.Rules.
 func (o *Orderer) Assist(to protocols.NodeID, s *slots.Status) {
-	if next := &o.renewals[to]; s.Learns && s.Position > o.state.Era && !o.wantsNewEra && o.Env.Now() >= *next {
-		// The first new era may start too early for the recovering replica, so a second may follow without a wait.
-		wait := renewEvery * o.Patience
+	if next := &o.nextEraAllowedAt[to]; s.Learns && s.Position > o.state.Era && !o.wantsNewEra && o.Env.Now() >= *next {
+		// The rate limit allows two new eras in quick succession, because the first may start too early for the
+		// recovering replica.
+		wait := timeoutsBetweenEras * o.Patience
 		o.wantsNewEra, *next = true, max(*next, o.Env.Now().Add(-wait)).Add(wait)
 	}
 	if max(s.Decided, o.kit.Decided())-min(s.Decided, o.kit.Decided()) < slots.Burst { // otherwise decisions carry the batches
-		o.Budget.SendCharged(to, &Fetch{o.state.Era, slices.Clone(o.ordered)})
+		o.Budget.SendCharged(to, &Fetch{o.state.Era, slices.Clone(o.preorderedSeqs)})
 	}
 }
 
 // summarise sends PO-SUMMARY if its content has changed, at most once per period.
 func (o *Orderer) summarise() {
-	own := o.rows[o.Self]
-	if o.summarised.Running() || o.kit.Recovering() || own != nil && own.Renew == o.wantsNewEra && slices.Equal(own.Seqs, o.ordered) || own == nil && !o.wantsNewEra && covers(o.state.Executed, o.ordered) {
+	own := o.latestSummaries[o.Self]
+	if o.summaryTimer.Running() || o.kit.Recovering() ||
+		own != nil && own.Renew == o.wantsNewEra && slices.Equal(own.Seqs, o.preorderedSeqs) || own == nil && !o.wantsNewEra && covers(o.state.Executed, o.preorderedSeqs) {
 		return
 	}
-	m := &Summary{Era: o.state.Era, By: o.Self, Seqs: slices.Clone(o.ordered), Renew: o.wantsNewEra}
+	m := &Summary{Era: o.state.Era, By: o.Self, Seqs: slices.Clone(o.preorderedSeqs), Renew: o.wantsNewEra}
 	m.Signature = o.kit.Sign(TagSummary, m.subject(o.Env.Auth()))
 	o.logBatch(nil, true) // sync the log: peers rely on the batches that the summary covers
 	o.kit.Broadcast(m)
-	o.summarised.Start(o.period)
-	o.rows[o.Self] = m
-	o.reach = o.eligible(o.rows)
+	o.summaryTimer.Start(o.period)
+	o.latestSummaries[o.Self] = m
+	o.eligibleSeqs = o.computeEligibleSeqs(o.latestSummaries)
 }
 
-// onSummary handles PO-SUMMARY, from its signer or in a matrix.
+// onSummary handles a PO-SUMMARY, which arrived either directly from its signer or as a row of a summary matrix.
 func (o *Orderer) onSummary(m *Summary) {
-	if !o.Member(m.By) || m.By == o.Self || o.rows[m.By] != nil && m.weight() <= o.rows[m.By].weight() || !o.validSummary(m) {
+	if !o.Member(m.By) || m.By == o.Self || o.latestSummaries[m.By] != nil &&
+		m.progressRank() <= o.latestSummaries[m.By].progressRank() || !o.validSummary(m) {
 		return
 	}
-	o.rows[m.By] = m
-	o.reach = o.eligible(o.rows)
+	o.latestSummaries[m.By] = m
+	o.eligibleSeqs = o.computeEligibleSeqs(o.latestSummaries)
 }
 
 func (o *Orderer) validSummary(m *Summary) bool {
 	if m.Era != o.state.Era || len(m.Seqs) != o.N || !o.Member(m.By) {
 		return false
 	}
-	known := o.rows[m.By]
+	known := o.latestSummaries[m.By]
 	return known != nil && known.Renew == m.Renew && slices.Equal(known.Seqs, m.Seqs) || o.kit.Verify(TagSummary, m.By, m.subject(o.Env.Auth()), m.Signature)
 }
 
-// eligible returns, per originator, the highest sequence number that a quorum of summaries covers.
-func (o *Orderer) eligible(rows []*Summary) []uint64 {
+// computeEligibleSeqs returns, per originator, the highest sequence number that a quorum of summaries covers.
+func (o *Orderer) computeEligibleSeqs(rows []*Summary) []uint64 {
 	reach, column := make([]uint64, o.N), make([]uint64, o.N)
 	for i := range reach {
 		for j, r := range rows {
@@ -206,7 +211,7 @@ func (o *Orderer) eligible(rows []*Summary) []uint64 {
 }
 
 func (o *Orderer) matrix() (m Matrix) {
-	for _, r := range o.rows {
+	for _, r := range o.latestSummaries {
 		if r != nil {
 			m.Rows = append(m.Rows, *r)
 		}
@@ -214,17 +219,17 @@ func (o *Orderer) matrix() (m Matrix) {
 	return m
 }
 
-// expand selects the eligible batches that fit into the next slot. It returns the last sequence number per originator,
-// and the requests ordered by originator and then by sequence number. ok is false if a batch is missing.
-func (o *Orderer) expand(reach []uint64) (upTo []uint64, requests []protocols.Request, ok bool) {
+// selectBatches selects the eligible batches that fit into the next slot. It returns the last sequence number per
+// originator, and the requests ordered by originator and then by sequence number. ok is false if a batch is missing.
+func (o *Orderer) selectBatches(reach []uint64) (upTo []uint64, requests []protocols.Request, ok bool) {
 	upTo = slices.Clone(o.state.Executed)
 	for count, size, more := 0, 0, true; more; {
 		more = false
 		for i := range upTo {
-			if upTo[i] >= reach[i] || count >= slotRequests || size >= slotBytes {
+			if upTo[i] >= reach[i] || count >= maxSlotRequests || size >= maxSlotBytes {
 				continue
 			}
-			if upTo[i] >= o.ordered[i] {
+			if upTo[i] >= o.preorderedSeqs[i] {
 				o.noteMissing(Name{o.state.Era, protocols.NodeID(i), upTo[i] + 1})
 				return nil, nil, false
 			}
@@ -245,16 +250,17 @@ func (o *Orderer) expand(reach []uint64) (upTo []uint64, requests []protocols.Re
 
 // Make implements phases.Rules. PRE-PREPARE has the matrix, and no requests.
 func (o *Orderer) Make(needed bool) (whole, sent phases.Value, ok bool) {
-	if o.proposed.Running() || !needed && !o.Due() {
+	if o.proposalTimer.Running() || !needed && !o.Due() {
 		return whole, sent, false
 	}
 	order := Order{Matrix: o.matrix()}
-	if order.UpTo, whole.Requests, ok = o.expand(o.reach); !ok || !o.kit.InWindow(len(whole.Requests) > 0) {
+	if order.UpTo, whole.Requests, ok = o.selectBatches(o.eligibleSeqs); !ok ||
+		!o.kit.InWindow(len(whole.Requests) > 0) {
 		return whole, sent, false
 	}
 	whole.Extra, _ = order.MarshalMsg(nil) // generated codecs do not fail
 	sent.Extra = whole.Extra
-	o.proposed.Start(o.period)
+	o.proposalTimer.Start(o.period)
 	return whole, sent, true
 }
 
@@ -281,9 +287,9 @@ func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
 	if rows == nil || slices.ContainsFunc(rows, func(r *Summary) bool { return r != nil && !o.validSummary(r) }) {
 		return phases.Bad
 	}
-	reach := o.eligible(rows)
-	o.offered = reach
-	upTo, requests, ok := o.expand(reach)
+	reach := o.computeEligibleSeqs(rows)
+	o.proposedSeqs = reach
+	upTo, requests, ok := o.selectBatches(reach)
 	switch {
 	case !ok:
 		for i := range order.Matrix.Rows { // the rows identify the replicas to fetch from
@@ -305,7 +311,7 @@ func (o *Orderer) Apply(v *phases.Value) {
 	}
 	next := State{View: o.state.View + v.Round, Era: o.state.Era, Executed: order.UpTo}
 	rows := o.rowsOf(&order.Matrix)
-	if o.covered(o.eligible(rows)); o.endsEra(rows) {
+	if o.endTurnaroundIfCovered(o.computeEligibleSeqs(rows)); o.endsEra(rows) {
 		next.Era, next.Executed = o.kit.Decided()+1, make([]uint64, o.N)
 	}
 	o.moveTo(next)
@@ -321,9 +327,9 @@ func (o *Orderer) moveTo(next State) {
 	o.pruneExecuted(next.Executed)
 	o.state = next
 	for i := range o.streams {
-		o.preorder(protocols.NodeID(i))
+		o.extendPreorderedPrefix(protocols.NodeID(i))
 	}
-	o.covered(next.Executed)
+	o.endTurnaroundIfCovered(next.Executed)
 }
 
 // Save implements phases.Rules.

@@ -14,32 +14,33 @@ import (
 // preordering holds the unexecuted batches.
 type preordering struct {
 	streams        [][]*batch // per originator: the batches after its last executed batch
-	ordered        []uint64   // per originator: the sequence number up to which all batches are pre-ordered
+	preorderedSeqs []uint64   // per originator: the sequence number up to which all batches are pre-ordered
 	introduced     map[protocols.RequestKey]bool
 	backlogScanned int // the queue length at the last scan that found no full batch
 
 	log     protocols.Env
 	records int // since the last compaction
 
-	hasMissing bool // a matrix needs a batch that this replica lacks
-	missing    Name // the name of that batch
-	hint       int  // the replica that is asked first
-	fetchTimer *kit.Timer
-	// withholds marks the originators from which no PO-REQUEST has come since one of their batches was fetched.
-	withholds []bool
+	hasMissing     bool // a matrix needs a batch that this replica lacks
+	missingBatch   Name // the name of that batch
+	firstFetchPeer int  // the replica that is asked first
+	fetchTimer     *kit.Timer
+	// isWithholding marks the originators that seem to withhold batches. An entry is set when one of the originator's
+	// batches has to be fetched, and cleared by its next PO-REQUEST.
+	isWithholding []bool
 }
 
-// batch is one position in an originator's stream. It holds the pre-ordered requests, or else the first requests
-// received for that position.
+// batch holds the state of one sequence number of one originator. Until a batch is pre-ordered for that number, it
+// holds the requests that arrived first.
 type batch struct {
 	Preordered
 	digest protocols.Digest // zero without requests
 	votes  kit.Votes
-	own    *POAck
-	sentAt protocols.Time // of a batch that this incarnation introduced; otherwise 0
+	ownAck *POAck
+	sentAt protocols.Time // when this incarnation sent the PO-REQUEST, or 0 if it did not
 }
 
-func (b *batch) done() bool { return len(b.Acks.Signers) > 0 }
+func (b *batch) isPreordered() bool { return len(b.Acks.Signers) > 0 }
 
 // logPath is the log path of the batches. The log is compacted after compactAfter times n records.
 const (
@@ -47,8 +48,9 @@ const (
 	compactAfter = 64
 )
 
-// batchFor returns the batch with a name, creating it if necessary, or nil if the name is out of range. Originators
-// stay within one window; a second window is accepted because this replica may lag slightly.
+// batchFor returns the batch with a name, creating it if necessary, or nil if the name is out of range. A correct
+// originator has at most o.window unexecuted batches. Twice as many are accepted, because this replica may lag
+// slightly.
 func (o *Orderer) batchFor(n Name) *batch {
 	if n.Era != o.state.Era || !o.Member(n.Origin) || n.Seq <= o.state.Executed[n.Origin] || n.Seq-o.state.Executed[n.Origin] > 2*o.window {
 		return nil
@@ -69,7 +71,7 @@ func (o *Orderer) logBatch(b *batch, sync bool) {
 	if o.records++; o.records >= compactAfter*o.N {
 		for _, s := range o.streams {
 			for _, b := range s {
-				if b.own != nil || b.done() {
+				if b.ownAck != nil || b.isPreordered() {
 					m.Batches = append(m.Batches, b.Preordered)
 				}
 			}
@@ -94,10 +96,10 @@ func (o *Orderer) replayBatches(log []protocols.Record) {
 		m, _ := r.Message.(*Kept)
 		for i := 0; m != nil && i < len(m.Batches); i++ {
 			if b := o.batchFor(m.Batches[i].Name); b != nil {
-				if b.Preordered, b.digest = m.Batches[i], kit.BatchDigest(o.Env.Auth(), m.Batches[i].Requests); !b.done() {
+				if b.Preordered, b.digest = m.Batches[i], kit.BatchDigest(o.Env.Auth(), m.Batches[i].Requests); !b.isPreordered() {
 					o.sign(b)
 				}
-				o.preorder(b.Name.Origin)
+				o.extendPreorderedPrefix(b.Name.Origin)
 			}
 		}
 	}
@@ -105,15 +107,15 @@ func (o *Orderer) replayBatches(log []protocols.Record) {
 
 // sign creates and counts this replica's PO-ACK.
 func (o *Orderer) sign(b *batch) {
-	b.own = &POAck{Name: b.Name, Digest: b.digest, Signature: o.kit.Sign(TagPOAck, b.Name.subject(o.Env.Auth(), b.digest))}
-	b.votes.Add(o.Self, b.digest, b.own.Signature)
+	b.ownAck = &POAck{Name: b.Name, Digest: b.digest, Signature: o.kit.Sign(TagPOAck, b.Name.subject(o.Env.Auth(), b.digest))}
+	b.votes.Add(o.Self, b.digest, b.ownAck.Signature)
 }
 
-// introduce sends PO-REQUESTs for the requests that came to this replica.
-func (o *Orderer) introduce() {
+// sendPORequests sends PO-REQUESTs for the requests that came to this replica.
+func (o *Orderer) sendPORequests() {
 	for !o.kit.Recovering() && uint64(len(o.streams[o.Self])) < o.window && o.kit.Backlog() > 0 {
 		seq := o.state.Executed[o.Self] + uint64(len(o.streams[o.Self])) + 1
-		idle := o.ordered[o.Self]+1 == seq
+		idle := o.preorderedSeqs[o.Self]+1 == seq
 		if o.backlogScanned = min(o.backlogScanned, o.kit.Backlog()); !idle && o.kit.Backlog() < o.backlogScanned+o.BatchMax {
 			return
 		}
@@ -129,8 +131,8 @@ func (o *Orderer) introduce() {
 		b.Requests, b.digest, b.sentAt = requests, slots.KnownDigest(o.Env.Auth(), requests), o.Env.Now()
 		o.sign(b)
 		o.logBatch(b, true)
-		o.kit.Broadcast(&PORequest{b.Name, requests, b.own.Signature})
-		o.count(b)
+		o.kit.Broadcast(&PORequest{b.Name, requests, b.ownAck.Signature})
+		o.countAcks(b)
 	}
 }
 
@@ -139,9 +141,9 @@ func (o *Orderer) onPORequest(from protocols.NodeID, m *PORequest) {
 	if m.Name.Origin != from || len(m.Requests) == 0 || !o.kit.WellFormed(m.Requests) {
 		return
 	}
-	o.withholds[from] = false
+	o.isWithholding[from] = false
 	b := o.batchFor(m.Name)
-	if b == nil || b.own != nil || b.done() {
+	if b == nil || b.ownAck != nil || b.isPreordered() {
 		return
 	}
 	digest := kit.BatchDigest(o.Env.Auth(), m.Requests)
@@ -153,9 +155,9 @@ func (o *Orderer) onPORequest(from protocols.NodeID, m *PORequest) {
 	if !o.kit.Recovering() {
 		o.sign(b)
 		o.logBatch(b, true)
-		o.kit.Broadcast(b.own)
+		o.kit.Broadcast(b.ownAck)
 	}
-	o.count(b)
+	o.countAcks(b)
 }
 
 // onPOAck handles PO-ACK.
@@ -163,30 +165,31 @@ func (o *Orderer) onPOAck(from protocols.NodeID, m *POAck) {
 	if m.Name.Origin == o.Self && m.Name.Seq > o.state.Executed[o.Self]+uint64(len(o.streams[o.Self])) {
 		return
 	}
-	if b := o.batchFor(m.Name); b != nil && !b.done() && !b.votes.Has(from) && o.kit.Verify(TagPOAck, from, m.Name.subject(o.Env.Auth(), m.Digest), m.Signature) {
+	if b := o.batchFor(m.Name); b != nil && !b.isPreordered() && !b.votes.Has(from) &&
+		o.kit.Verify(TagPOAck, from, m.Name.subject(o.Env.Auth(), m.Digest), m.Signature) {
 		b.votes.Add(from, m.Digest, m.Signature)
-		o.count(b)
+		o.countAcks(b)
 	}
 }
 
-// count marks a stored batch as pre-ordered once a quorum has acknowledged it.
-func (o *Orderer) count(b *batch) {
+// countAcks marks a stored batch as pre-ordered once a quorum has acknowledged it.
+func (o *Orderer) countAcks(b *batch) {
 	if digest, won := b.votes.Winner(o.Quorum); won && digest == b.digest && !digest.IsZero() {
-		o.timeBatch(b)
+		o.recordPreorderDuration(b)
 		b.Acks, b.votes = b.votes.Certificate(digest, o.Quorum), kit.Votes{}
 		o.logBatch(b, false)
-		o.preorder(b.Name.Origin)
+		o.extendPreorderedPrefix(b.Name.Origin)
 	}
 }
 
-// preorder extends an originator's contiguous prefix of pre-ordered batches.
-func (o *Orderer) preorder(origin protocols.NodeID) {
+// extendPreorderedPrefix extends an originator's contiguous prefix of pre-ordered batches.
+func (o *Orderer) extendPreorderedPrefix(origin protocols.NodeID) {
 	s, executed := o.streams[origin], o.state.Executed[origin]
-	at := o.ordered[origin] - executed
-	for at < uint64(len(s)) && s[at].done() {
+	at := o.preorderedSeqs[origin] - executed
+	for at < uint64(len(s)) && s[at].isPreordered() {
 		at++
 	}
-	o.ordered[origin] = executed + at
+	o.preorderedSeqs[origin] = executed + at
 }
 
 // pruneExecuted drops each originator's batches up to the given sequence number.
@@ -200,15 +203,15 @@ func (o *Orderer) pruneExecuted(upTo []uint64) {
 				}
 			}
 		}
-		o.streams[i], o.ordered[i] = slices.Delete(o.streams[i], 0, gone), max(o.ordered[i], seq)
+		o.streams[i], o.preorderedSeqs[i] = slices.Delete(o.streams[i], 0, gone), max(o.preorderedSeqs[i], seq)
 	}
 	o.hasMissing = false
 }
 
 // noteMissing records that a batch is needed, and requests it after a short delay.
 func (o *Orderer) noteMissing(n Name) {
-	if !o.hasMissing || o.missing != n {
-		o.hasMissing, o.missing = true, n
+	if !o.hasMissing || o.missingBatch != n {
+		o.hasMissing, o.missingBatch = true, n
 		o.fetchTimer.Stop()
 		o.fetchTimer.StartAdaptive(o.fetchDelay)
 	}
@@ -217,34 +220,35 @@ func (o *Orderer) noteMissing(n Name) {
 // fetchDelay returns how long the missing batch may still be in transit. On a slow network, needless copies cost more
 // than waiting. On a fast network, the delay is zero if the originator's last batch also had to be fetched.
 func (o *Orderer) fetchDelay() time.Duration {
-	trip := max(o.kit.RoundTrip(), time.Duration(slices.Max(o.preorders[:])))
+	trip := max(o.kit.RoundTrip(), time.Duration(slices.Max(o.preorderDurations[:])))
 	switch {
 	case o.Slow():
 		return 2 * trip
-	case o.withholds[o.missing.Origin]:
+	case o.isWithholding[o.missingBatch.Origin]:
 		return 0
 	}
 	return max(min(o.Resend/8, o.period), trip)
 }
 
-// fetch asks f+1 replicas whose summaries cover the missing batch. One of them is correct, so Byzantine replicas cannot
-// hold up a leader that is measured by its turnaround. The next call asks other replicas first.
+// fetch requests the missing batch from f+1 replicas whose summaries cover it. At least one of them is correct and
+// answers, so Byzantine replicas cannot make a correct leader look slow by withholding the batch. The next call asks
+// other replicas first.
 func (o *Orderer) fetch() {
-	n := o.missing
-	if !o.hasMissing || n.Era != o.state.Era || o.ordered[n.Origin] >= n.Seq {
+	n := o.missingBatch
+	if !o.hasMissing || n.Era != o.state.Era || o.preorderedSeqs[n.Origin] >= n.Seq {
 		return
 	}
 	var holders protocols.Group
 	for range o.N {
-		o.hint = (o.hint + 1) % o.N
-		if r := o.rows[o.hint]; r != nil && r.By != o.Self && r.Seqs[n.Origin] >= n.Seq {
+		o.firstFetchPeer = (o.firstFetchPeer + 1) % o.N
+		if r := o.latestSummaries[o.firstFetchPeer]; r != nil && r.By != o.Self && r.Seqs[n.Origin] >= n.Seq {
 			if holders = append(holders, r.By); len(holders) > o.F {
 				break
 			}
 		}
 	}
 	slices.Sort(holders)
-	o.Env.Multicast(holders, &Fetch{o.state.Era, slices.Clone(o.ordered)})
+	o.Env.Multicast(holders, &Fetch{o.state.Era, slices.Clone(o.preorderedSeqs)})
 }
 
 // onFetch handles FETCH. It sends the pre-ordered batches, this replica's PO-REQUESTs or PO-ACKs for other batches, and
@@ -260,22 +264,22 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 				o.kit.Resend(from, answer, m.Era*uint64(o.N)+uint64(i), b.Name.Seq)
 			}
 			switch {
-			case b.Name.Seq <= m.Seqs[i] || size > slotBytes/o.N:
-			case b.done():
+			case b.Name.Seq <= m.Seqs[i] || size > maxSlotBytes/o.N:
+			case b.isPreordered():
 				whole := b.Preordered
 				size += whole.Msgsize()
 				send(&whole)
-			case b.own == nil:
+			case b.ownAck == nil:
 			case i != int(o.Self):
-				send(b.own)
+				send(b.ownAck)
 			case !b.votes.Has(from):
-				send(&PORequest{b.Name, b.Requests, b.own.Signature})
+				send(&PORequest{b.Name, b.Requests, b.ownAck.Signature})
 			default:
-				send(b.own)
+				send(b.ownAck)
 			}
 		}
 	}
-	if own := o.rows[o.Self]; own != nil {
+	if own := o.latestSummaries[o.Self]; own != nil {
 		o.Budget.SendCharged(from, own)
 	}
 }
@@ -286,13 +290,13 @@ func (o *Orderer) onPreordered(m *Preordered) {
 		return
 	}
 	b := o.batchFor(m.Name)
-	if b == nil || b.done() {
+	if b == nil || b.isPreordered() {
 		return
 	}
 	if digest := kit.BatchDigest(o.Env.Auth(), m.Requests); o.kit.VerifyCertificate(TagPOAck, m.Name.subject(o.Env.Auth(), digest), &m.Acks, o.Quorum) {
-		o.withholds[m.Name.Origin] = b.digest != digest
+		o.isWithholding[m.Name.Origin] = b.digest != digest
 		b.Preordered, b.digest, b.votes = *m, digest, kit.Votes{}
 		o.logBatch(b, false)
-		o.preorder(m.Name.Origin)
+		o.extendPreorderedPrefix(m.Name.Origin)
 	}
 }

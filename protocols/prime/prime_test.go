@@ -97,21 +97,23 @@ func TestLostDisk(t *testing.T) {
 	require.Len(t, slices.Compact(eras), 2)
 }
 
-// Where a slot ends does not depend on authenticators, which no digest covers.
+// The size of authenticators must not affect which batches fit into a slot. No digest covers authenticators, so they
+// can differ between replicas.
 func TestPaddingDoesNotMoveTheEndOfASlot(t *testing.T) {
 	options, err := protocols.ResolveOptions(Protocol().Options, nil)
 	require.NoError(t, err)
 	o := newOrderer(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options})
 	for seq := range uint64(3) {
-		o.batchFor(Name{Origin: 1, Seq: seq + 1}).Requests = []protocols.Request{{Auth: make([]byte, slotBytes)}}
+		o.batchFor(Name{Origin: 1, Seq: seq + 1}).Requests = []protocols.Request{{Auth: make([]byte, maxSlotBytes)}}
 	}
-	o.ordered[1] = 3
-	upTo, _, ok := o.expand(o.ordered)
+	o.preorderedSeqs[1] = 3
+	upTo, _, ok := o.selectBatches(o.preorderedSeqs)
 	require.True(t, ok)
-	require.Equal(t, o.ordered, upTo)
+	require.Equal(t, o.preorderedSeqs, upTo)
 }
 
-// A Byzantine replica withholds its batches from the leader, also when asked. The leader fetches them in time.
+// A Byzantine replica withholds its batches from the leader, even when asked. The leader fetches them from other
+// replicas quickly enough not to be replaced.
 func TestWithheldBatchesDoNotDeposeTheLeader(t *testing.T) {
 	withhold := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		measured := env.Now() > protocols.Time(600*cluster.Hop) // the round trips are known by then

@@ -13,7 +13,7 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	}
 	add("requests that wait to be ordered", o.pending.Len(), o.pending.Max())
 	add("requests under way", len(o.inFlight), o.cfg.Pipeline*o.cfg.BatchMax)
-	add("announced snapshots", len(o.announced), announcedMax)
+	add("announced snapshots", len(o.announcedSnapshots), maxAnnouncedSnapshots)
 	add("members", len(o.members.Voters), o.cfg.N)
 	return dst
 }

@@ -29,7 +29,7 @@
 //     replica acknowledges it by a post to itself, which like all outputs waits for the disk. The commit index is not
 //     logged; after a restart it is recovered from the other replicas or by an election.
 //  5. A replica that lost its disk has lost its votes and acknowledgements. If it simply voted again, an entry held by
-//     a majority could be lost. It therefore rejoins as a new member with no voting history (func member: its ID and
+//     a majority could be lost. It therefore rejoins as a new member with no voting history (memberID: its ID and
 //     the incarnation in which it lost its disk). It sends JOIN until the leader has replaced the old member with the
 //     new one by joint consensus, which needs a majority of the old members. Until then its votes are ignored and it
 //     counts as crashed, so more than f simultaneous disk losses stop the cluster permanently.

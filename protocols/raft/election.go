@@ -13,27 +13,28 @@ import (
 // draw their election timeouts in this file, because the library's randomness does not depend on the seed.
 
 const (
-	// electionTrips is the minimum election timeout in measured round trips.
-	electionTrips = 8
-	// minSilence is the shortest leader silence after which a follower measures the round trip. An election timeout far
-	// below the default is meant for quick failover, and is therefore not adapted.
+	// minElectionRoundTrips is the minimum election timeout in measured round trips.
+	minElectionRoundTrips = 8
+	// minSilence is how long the leader must be silent, at least, before a follower measures the round trip. A much
+	// shorter election timeout expires first, and so is never adapted. That is intended, since such a timeout is chosen
+	// for quick failover.
 	minSilence = 250 * time.Millisecond
-	// maxTrip bounds the measured round trip, in multiples of OrdererConfig.Election.
-	maxTrip = 64
+	// maxRoundTripFactor bounds the measured round trip, in multiples of OrdererConfig.Election.
+	maxRoundTripFactor = 64
 )
 
 // electionTimeout returns OrdererConfig.Election, raised for a slow network.
 func (o *Orderer) electionTimeout() time.Duration {
-	return max(o.cfg.Election, electionTrips*o.meter.Trip())
+	return max(o.cfg.Election, minElectionRoundTrips*o.roundTripMeter.Trip())
 }
 
-// measureAfter returns the silence of the leader after which a follower measures the round trip.
-func (o *Orderer) measureAfter() time.Duration { return max(o.electionTimeout()/4, minSilence) }
+// silenceBeforeProbe returns how long the leader must be silent before a follower measures the round trip.
+func (o *Orderer) silenceBeforeProbe() time.Duration { return max(o.electionTimeout()/4, minSilence) }
 
 // randomizeTimeout draws a new random election timeout.
 func (o *Orderer) randomizeTimeout() {
 	o.randomTimeout = o.cfg.Election + time.Duration(o.env.Rand().Int64N(int64(o.cfg.Election)))
-	if o.points.Hit(&pointHurriedElection) {
+	if o.failpoints.Hit(&pointHurriedElection) {
 		o.randomTimeout /= 4
 	}
 }
@@ -51,7 +52,7 @@ func (o *Orderer) campaignDelay() time.Duration {
 // resetElectionTimer sets the timer for the election timeout, or for the next round-trip measurement if that is
 // earlier.
 func (o *Orderer) resetElectionTimer() {
-	silent, step := o.env.Now().Sub(o.lastContact), o.measureAfter()
+	silent, step := o.env.Now().Sub(o.lastContact), o.silenceBeforeProbe()
 	o.env.CancelTimer(o.electionTimer)
 	o.electionTimer = o.env.SetTimer(max(min(o.campaignDelay()-silent, step-silent%step), 1), timerElection, 0)
 }
@@ -59,26 +60,26 @@ func (o *Orderer) resetElectionTimer() {
 // onElectionTime starts a campaign if the leader has been silent for too long.
 func (o *Orderer) onElectionTime() {
 	now := o.env.Now()
-	if o.leads {
+	if o.isLeader {
 		o.lastContact = now
 	}
-	if now.Sub(o.lastContact) >= o.measureAfter() {
-		o.meter.Measure()
+	if now.Sub(o.lastContact) >= o.silenceBeforeProbe() {
+		o.roundTripMeter.Measure()
 	} else {
-		o.meter.NoteProgress()
+		o.roundTripMeter.NoteProgress()
 	}
 	if now.Sub(o.lastContact) >= o.campaignDelay() {
 		o.lastContact = now
 		o.randomizeTimeout()
 		_ = o.node.Campaign()
-		o.pump()
+		o.processReady()
 	}
 	o.resetElectionTimer()
 }
 
 // onTick advances the library's clock on the leader.
 func (o *Orderer) onTick() {
-	if !o.leads {
+	if !o.isLeader {
 		o.ticking = false
 		return
 	}
@@ -100,5 +101,5 @@ func (o *Orderer) onTick() {
 	for _, id := range retry { // the snapshot was lost or is outdated
 		o.node.ReportSnapshot(id, raft.SnapshotFailure)
 	}
-	o.pump()
+	o.processReady()
 }

@@ -16,9 +16,9 @@ var (
 	pointHurriedElection = protocols.Point{Name: "raft/hurried-election", Doc: "a replica uses a quarter of its election timeout and may disrupt a leader"}
 )
 
-// points returns the failpoints of the orderer and the shell, except those that need signed requests or retained
+// failpoints returns the failpoints of the orderer and the shell, except those that need signed requests or retained
 // batches.
-func points() []protocols.Point {
+func failpoints() []protocols.Point {
 	all := append(smr.Points(), pointSplitBatch, pointHurriedElection)
 	return slices.DeleteFunc(all, func(p protocols.Point) bool { return p.Name == "smr/relay-now" || p.Name == "smr/whole-state" })
 }
@@ -52,7 +52,7 @@ func EtcdProtocol() protocols.Entry {
 		Outstanding: 1,
 		Options:     EtcdOptions(),
 		Messages:    Messages,
-		Points:      points(),
+		Points:      failpoints(),
 		NewReplica:  func(c *protocols.Config) []protocols.Node { return []protocols.Node{NewReplica(c)} },
 		NewClient:   func(c *protocols.Config) protocols.Client { return NewClient(c) },
 	}

@@ -37,8 +37,8 @@ func partition(at, d time.Duration, sides ...[]protocols.NodeID) func(*netsim.Co
 	}
 }
 
-// disks gives all hosts a disk whose syncs take a while.
-func disks(t testing.TB) func(*netsim.Config) {
+// withSlowDisks gives all hosts a disk whose syncs take a while.
+func withSlowDisks(t testing.TB) func(*netsim.Config) {
 	pi, err := profile.Load("pi4")
 	require.NoError(t, err)
 	return func(c *netsim.Config) { c.Profile = pi }
@@ -78,7 +78,7 @@ func TestFaults(t *testing.T) {
 			for seed := range testenv.Size[uint64](1, 6) {
 				s := setup{n: 3, clients: clients, perClient: perClient, seed: seed, options: fastOptions(), config: c.config}
 				if c.lossy {
-					s.top = lossy
+					s.topology = lossy
 				}
 				if seed%2 == 1 {
 					delete(s.options, "snapshot_every")
@@ -124,7 +124,7 @@ func TestCatchUpFromARestartedLeader(t *testing.T) {
 			crash(310*time.Millisecond, 5*time.Millisecond, false, 0)(c)
 		}})
 		w.finish(t, time.Minute)
-		require.Equal(t, w.orderers[0].delivered, w.orderers[2].delivered, w.state())
+		require.Equal(t, w.orderers[0].deliveredSlot, w.orderers[2].deliveredSlot, w.state())
 	}
 }
 
@@ -143,7 +143,7 @@ func TestReplicasCutOffFromTheLeaderDoNotDeposeIt(t *testing.T) {
 		return w.orderers[0].term
 	}
 	require.Less(t, leaders(nil), uint64(5))
-	require.Greater(t, leaders(rebels), uint64(50))
+	require.Greater(t, leaders(skipPreVote), uint64(50))
 }
 
 // Every request causes a new snapshot, and each state transfer takes many messages. A restarted replica still completes
@@ -152,14 +152,14 @@ func TestCatchUpWithFrequentSnapshots(t *testing.T) {
 	for seed, reply := range testenv.Sample([]int{100_000, 300_000}, 1) {
 		options := fastOptions()
 		options["checkpoint"], options["snapshot_every"], options["trailing"] = 1, 1, 0
-		w := newWorld(t, setup{n: 3, clients: 4, perClient: 1 << 20, reply: reply, seed: uint64(seed), options: options, config: crash(30*time.Millisecond, 100*time.Millisecond, seed == 0, 2)})
+		w := newWorld(t, setup{n: 3, clients: 4, perClient: 1 << 20, replyBytes: reply, seed: uint64(seed), options: options, config: crash(30*time.Millisecond, 100*time.Millisecond, seed == 0, 2)})
 		w.Run(t, 300*time.Millisecond)
 		before := w.Sim.Stats()
 		w.Run(t, 50*time.Millisecond)
 		require.Empty(t, w.Sim.Finish())
-		require.True(t, w.orderers[2].joined(), w.state())
+		require.True(t, w.orderers[2].isMember(), w.state())
 		require.Greater(t, len(w.Samples), 100)
-		require.Less(t, w.orderers[0].delivered, w.orderers[2].delivered+50, w.state())
+		require.Less(t, w.orderers[0].deliveredSlot, w.orderers[2].deliveredSlot+50, w.state())
 		after := w.Sim.Stats()
 		require.Equal(t, before.Type("SNAPSHOT").Sent, after.Type("SNAPSHOT").Sent, "the replica keeps up by log replication")
 	}
@@ -176,7 +176,7 @@ func TestRollingCrashesAndDiskLosses(t *testing.T) {
 			delete(options, "snapshot_every")
 		}
 		w := newWorld(t, setup{n: 3, clients: clients, perClient: perClient, seed: seed, options: options, config: func(c *netsim.Config) {
-			disks(t)(c)
+			withSlowDisks(t)(c)
 			at := 200 * time.Millisecond
 			hit := func(d time.Duration, wipe bool, nodes ...protocols.NodeID) {
 				crash(at, d, wipe, nodes...)(c)

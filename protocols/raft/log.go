@@ -8,35 +8,34 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// log is a replica's raft.Storage. It mirrors the durable log's entries above prev in memory, and presents the last
-// durable state as a snapshot. It holds only the entries that the orderer retains: all since the last durable state,
-// and a few before it.
+// log implements raft.Storage. It keeps the entries above prevIndex in memory, and presents the last durable
+// application state as the snapshot. It holds all entries after that snapshot, and a few before it.
 type log struct {
-	prev, prevTerm uint64
-	entries        []*raftpb.Entry // prev+1, prev+2, ...
-	bytes          int             // total size of entries
-	snapshot       SnapshotRecord  // of the last durable state; Index 0 is genesis
+	prevIndex, prevTerm uint64
+	entries             []*raftpb.Entry // starting at index prevIndex+1
+	bytes               int             // total size of entries
+	snapshot            SnapshotRecord  // of the last durable state; Index 0 is genesis
 	// The initial state of a node that is built from this log.
-	hard    raftpb.HardState
-	members Members
+	hardState raftpb.HardState
+	members   Members
 }
 
 var _ raft.Storage = (*log)(nil)
 
 // InitialState implements raft.Storage.
 func (l *log) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
-	return &raftpb.HardState{Term: l.hard.Term, Vote: l.hard.Vote, Commit: l.hard.Commit}, l.members.state(), nil
+	return &raftpb.HardState{Term: l.hardState.Term, Vote: l.hardState.Vote, Commit: l.hardState.Commit}, l.members.confState(), nil
 }
 
 // Entries implements raft.Storage.
 func (l *log) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
-	if lo <= l.prev {
+	if lo <= l.prevIndex {
 		return nil, raft.ErrCompacted
 	}
-	if hi > l.last()+1 {
+	if hi > l.lastIndex()+1 {
 		return nil, raft.ErrUnavailable
 	}
-	part := l.entries[lo-l.prev-1 : hi-l.prev-1]
+	part := l.entries[lo-l.prevIndex-1 : hi-l.prevIndex-1]
 	size := uint64(0)
 	for i := range part {
 		if size += uint64(sizeOf(part[i : i+1])); i > 0 && size > maxSize {
@@ -60,31 +59,31 @@ func sizeOf(entries []*raftpb.Entry) (n int) {
 // Term implements raft.Storage.
 func (l *log) Term(i uint64) (uint64, error) {
 	switch {
-	case i == l.prev:
+	case i == l.prevIndex:
 		return l.prevTerm, nil
-	case i < l.prev:
+	case i < l.prevIndex:
 		return 0, raft.ErrCompacted
-	case i > l.last():
+	case i > l.lastIndex():
 		return 0, raft.ErrUnavailable
 	}
-	return l.entries[i-l.prev-1].GetTerm(), nil
+	return l.entries[i-l.prevIndex-1].GetTerm(), nil
 }
 
 // LastIndex implements raft.Storage.
-func (l *log) LastIndex() (uint64, error) { return l.last(), nil }
+func (l *log) LastIndex() (uint64, error) { return l.lastIndex(), nil }
 
 // FirstIndex implements raft.Storage.
-func (l *log) FirstIndex() (uint64, error) { return l.prev + 1, nil }
+func (l *log) FirstIndex() (uint64, error) { return l.prevIndex + 1, nil }
 
 // Snapshot implements raft.Storage. Its data are the digest of the state.
 func (l *log) Snapshot() (*raftpb.Snapshot, error) {
 	s := &l.snapshot
 	return &raftpb.Snapshot{Data: s.Digest[:], Metadata: &raftpb.SnapshotMetadata{
-		Index: proto.Uint64(s.Index), Term: proto.Uint64(s.Term), ConfState: s.Members.state(),
+		Index: proto.Uint64(s.Index), Term: proto.Uint64(s.Term), ConfState: s.Members.confState(),
 	}}, nil
 }
 
-func (l *log) last() uint64 { return l.prev + uint64(len(l.entries)) }
+func (l *log) lastIndex() uint64 { return l.prevIndex + uint64(len(l.entries)) }
 
 // matches reports whether the entry at i has this term.
 func (l *log) matches(i, term uint64) bool {
@@ -92,12 +91,13 @@ func (l *log) matches(i, term uint64) bool {
 	return err == nil && t == term
 }
 
-// append adds entries, replacing any existing entries from the first new index on. That index must be at most last()+1.
+// append adds entries, replacing any existing entries from the first new index on. That index must be at most
+// lastIndex()+1.
 func (l *log) append(entries []*raftpb.Entry) {
 	if len(entries) == 0 {
 		return
 	}
-	keep := entries[0].GetIndex() - l.prev - 1
+	keep := entries[0].GetIndex() - l.prevIndex - 1
 	if keep < uint64(len(l.entries)) { // Raft may still hold a slice of the replaced entries
 		l.bytes -= sizeOf(l.entries[keep:])
 		l.entries = l.entries[:keep:keep]
@@ -108,13 +108,13 @@ func (l *log) append(entries []*raftpb.Entry) {
 
 // compact discards the entries up to i.
 func (l *log) compact(i uint64) {
-	if i <= l.prev || i > l.last() {
+	if i <= l.prevIndex || i > l.lastIndex() {
 		return
 	}
 	l.prevTerm, _ = l.Term(i) // cannot fail: i is in range
-	l.bytes -= sizeOf(l.entries[:i-l.prev])
-	l.entries = append([]*raftpb.Entry(nil), l.entries[i-l.prev:]...)
-	l.prev = i
+	l.bytes -= sizeOf(l.entries[:i-l.prevIndex])
+	l.entries = append([]*raftpb.Entry(nil), l.entries[i-l.prevIndex:]...)
+	l.prevIndex = i
 }
 
 // install makes the log start at a snapshot. It keeps the later entries if the log matches the snapshot's index and
@@ -123,7 +123,7 @@ func (l *log) install(s *SnapshotRecord) {
 	if l.matches(s.Index, s.Term) {
 		l.compact(s.Index)
 	} else {
-		l.prev, l.prevTerm, l.entries, l.bytes = s.Index, s.Term, nil, 0
+		l.prevIndex, l.prevTerm, l.entries, l.bytes = s.Index, s.Term, nil, 0
 	}
 	l.snapshot, l.members = *s, s.Members
 }

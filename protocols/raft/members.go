@@ -9,14 +9,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// member returns a replica's identity in Raft's configuration. The lower 16 bits hold the replica ID plus 1. The upper
-// bits hold the incarnation of its last disk loss, or 0. A replica that lost its disk cannot honour its earlier votes,
-// so it becomes a new member.
-func member(id protocols.NodeID, incarnation uint64) uint64 {
+// memberID returns a replica's identity in Raft's configuration. The lower 16 bits hold the replica ID plus 1. The
+// upper bits hold the incarnation of its last disk loss, or 0. A replica that lost its disk cannot honour its earlier
+// votes, so it becomes a new member.
+func memberID(id protocols.NodeID, incarnation uint64) uint64 {
 	return incarnation<<16 | uint64(id)&0xffff + 1
 }
 
-// replicaOf is the inverse of member.
+// replicaOf is the inverse of memberID.
 func replicaOf(m uint64) (id protocols.NodeID, incarnation uint64) {
 	return protocols.NodeID(m&0xffff) - 1, m >> 16
 }
@@ -25,13 +25,13 @@ func replicaOf(m uint64) (id protocols.NodeID, incarnation uint64) {
 func initialMembers(n int) Members {
 	var m Members
 	for i := range n {
-		m.Voters = append(m.Voters, member(protocols.NodeID(i), 0))
+		m.Voters = append(m.Voters, memberID(protocols.NodeID(i), 0))
 	}
 	return m
 }
 
-// voter returns the member ID under which a replica votes, or 0 if it is not a voter.
-func (m *Members) voter(id protocols.NodeID) uint64 {
+// voterID returns the member ID under which a replica votes, or 0 if it is not a voter.
+func (m *Members) voterID(id protocols.NodeID) uint64 {
 	for _, v := range m.Voters {
 		if r, _ := replicaOf(v); r == id {
 			return v
@@ -40,7 +40,7 @@ func (m *Members) voter(id protocols.NodeID) uint64 {
 	return 0
 }
 
-func (m *Members) state() *raftpb.ConfState {
+func (m *Members) confState() *raftpb.ConfState {
 	return &raftpb.ConfState{
 		Voters: m.Voters, Learners: m.Learners, VotersOutgoing: m.Outgoing, LearnersNext: m.Next, AutoLeave: proto.Bool(m.AutoLeave),
 	}

@@ -51,16 +51,16 @@ const (
 	TagStored         protocols.Tag = 0x030e
 )
 
-// Message size limits. maxEntry is the maximum entry size in bytes, enough for a batch of MaxBatchBytes or for a single
-// request. appendBytes limits an APPEND that has more than one entry.
+// Message size limits. maxEntryBytes is the maximum entry size in bytes, enough for a batch of MaxBatchBytes or for a
+// single request. maxAppendBytes limits an APPEND that has more than one entry.
 const (
-	MaxBatch      = 4096
-	MaxBatchBytes = 4 << 20
-	maxEntry      = 8 << 20
-	appendBytes   = 1 << 20
+	MaxBatch       = 4096
+	MaxBatchBytes  = 4 << 20
+	maxEntryBytes  = 8 << 20
+	maxAppendBytes = 1 << 20
 )
 
-// Head is the header of messages between members. From and To are member IDs: see member.
+// Head is the header of messages between members. From and To are Raft member IDs, as returned by memberID.
 type Head struct{ From, To, Term uint64 }
 
 // RequestVote (REQUEST-VOTE) requests a vote, or a pre-vote if Pre is set. Index and LogTerm identify the last entry of
@@ -127,7 +127,7 @@ type Snapshot struct {
 	Digest    protocols.Digest
 }
 
-// Join (JOIN) asks the leader to readmit a replica that lost its disk in incarnation Life.
+// Join (JOIN) asks the leader to readmit a replica that lost its disk. Life is the incarnation in which that happened.
 type Join struct{ Life uint64 }
 
 // Batch is the payload of a normal entry.
@@ -202,7 +202,7 @@ type tracer struct {
 	t protocols.TraceHash
 }
 
-func (x tracer) head(h Head, more ...uint64) {
+func (x tracer) writeHead(h Head, more ...uint64) {
 	x.t.U64(h.From)
 	x.t.U64(h.To)
 	x.t.U64(h.Term)
@@ -211,15 +211,16 @@ func (x tracer) head(h Head, more ...uint64) {
 	}
 }
 
-func bit(b bool) uint64 {
+func boolToBit(b bool) uint64 {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-// Messages returns the message types of etcd-raft: Raft's messages, and the shell's messages without certificates and
-// seals. TLS identifies the sender, as in real Raft deployments. That suffices without Byzantine faults.
+// Messages returns the message types of etcd-raft: Raft's messages and those of package smr. They carry no
+// certificates, MACs or signatures. TLS identifies the sender, as in real Raft deployments, which suffices without
+// Byzantine faults.
 func Messages() *protocols.MessageTable {
 	shell := append(smr.MessageTypes(), probe.EchoType())
 	plain := shell[:0:0]
@@ -243,7 +244,7 @@ func Messages() *protocols.MessageTable {
 		func(m protocols.WireMessage) protocols.Round {
 			return protocols.Round{View: m.(*Vote).Head.Term, Phase: 2}
 		},
-		func(m protocols.WireMessage, x tracer) { x.head(m.(*Vote).Head) })
+		func(m protocols.WireMessage, x tracer) { x.writeHead(m.(*Vote).Head) })
 	vote.Once = func(m protocols.WireMessage) protocols.Round {
 		h := m.(*Vote).Head
 		return protocols.Round{View: h.Term, Seq: h.From}
@@ -255,7 +256,7 @@ func Messages() *protocols.MessageTable {
 		},
 		func(m protocols.WireMessage, x tracer) {
 			a := m.(*Append)
-			x.head(a.Head, a.Index, a.LogTerm, a.Commit, uint64(len(a.Entries)))
+			x.writeHead(a.Head, a.Index, a.LogTerm, a.Commit, uint64(len(a.Entries)))
 			for i := range a.Entries {
 				e := &a.Entries[i]
 				x.t.U64(e.Term)
@@ -274,7 +275,7 @@ func Messages() *protocols.MessageTable {
 			},
 			func(m protocols.WireMessage, x tracer) {
 				r := m.(*RequestVote)
-				x.head(r.Head, r.Index, r.LogTerm, bit(r.Pre))
+				x.writeHead(r.Head, r.Index, r.LogTerm, boolToBit(r.Pre))
 			}),
 		vote,
 		order(TagVoteReply, "VOTE-REPLY", func() protocols.WireMessage { return new(VoteReply) },
@@ -283,7 +284,7 @@ func Messages() *protocols.MessageTable {
 			},
 			func(m protocols.WireMessage, x tracer) {
 				r := m.(*VoteReply)
-				x.head(r.Head, bit(r.Pre), bit(r.Reject))
+				x.writeHead(r.Head, boolToBit(r.Pre), boolToBit(r.Reject))
 			}),
 		appended,
 		order(TagAppendReply, "APPEND-REPLY", func() protocols.WireMessage { return new(AppendReply) },
@@ -293,7 +294,7 @@ func Messages() *protocols.MessageTable {
 			},
 			func(m protocols.WireMessage, x tracer) {
 				r := m.(*AppendReply)
-				x.head(r.Head, r.Index, r.LogTerm, r.Commit, r.RejectHint, bit(r.Reject))
+				x.writeHead(r.Head, r.Index, r.LogTerm, r.Commit, r.RejectHint, boolToBit(r.Reject))
 			}),
 		order(TagHeartbeat, "HEARTBEAT", func() protocols.WireMessage { return new(Heartbeat) },
 			func(m protocols.WireMessage) protocols.Round {
@@ -301,13 +302,13 @@ func Messages() *protocols.MessageTable {
 			},
 			func(m protocols.WireMessage, x tracer) {
 				h := m.(*Heartbeat)
-				x.head(h.Head, h.Commit)
+				x.writeHead(h.Head, h.Commit)
 			}),
 		order(TagHeartbeatReply, "HEARTBEAT-REPLY", func() protocols.WireMessage { return new(HeartbeatReply) },
 			func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{View: m.(*HeartbeatReply).Head.Term, Phase: 6}
 			},
-			func(m protocols.WireMessage, x tracer) { x.head(m.(*HeartbeatReply).Head) }),
+			func(m protocols.WireMessage, x tracer) { x.writeHead(m.(*HeartbeatReply).Head) }),
 		order(TagSnapshot, "SNAPSHOT", func() protocols.WireMessage { return new(Snapshot) },
 			func(m protocols.WireMessage) protocols.Round {
 				s := m.(*Snapshot)
@@ -315,7 +316,7 @@ func Messages() *protocols.MessageTable {
 			},
 			func(m protocols.WireMessage, x tracer) {
 				s := m.(*Snapshot)
-				x.head(s.Head, s.Index, s.IndexTerm, uint64(len(s.Members.Voters)))
+				x.writeHead(s.Head, s.Index, s.IndexTerm, uint64(len(s.Members.Voters)))
 				x.t.Digest(s.Digest)
 			}),
 		order(TagJoin, "JOIN", func() protocols.WireMessage { return new(Join) }, nil,

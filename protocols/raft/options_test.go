@@ -16,7 +16,7 @@ func TestExtremeOptions(t *testing.T) {
 	least, largest := make(map[string]int64), make(map[string]int64)
 	try := func(name string, set map[string]int64) {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, setup{n: 3, clients: 8, perClient: 20, seed: 1, options: set, top: near})
+			w := newWorld(t, setup{n: 3, clients: 8, perClient: 20, seed: 1, options: set, topology: near})
 			w.finish(t, time.Minute)
 		})
 	}

@@ -34,7 +34,7 @@ type OrdererConfig struct {
 	// Trailing is how many entries below the last durable state are kept in memory for
 	// followers that are a little behind.
 	Trailing int
-	// PendingMax bounds the queue.
+	// PendingMax is the maximum number of queued requests.
 	PendingMax int
 	// Election is the minimum election timeout; the actual timeout is drawn from up to twice this value. The heartbeat
 	// interval is a tenth of it.
@@ -51,63 +51,63 @@ const (
 // electionTicks is the number of leader ticks per minimum election timeout: Raft's ElectionTick.
 const electionTicks = 10
 
-// Orderer is Raft without an application: see the package comment.
+// Orderer orders requests with Raft; it does not execute them. See the package comment.
 type Orderer struct {
-	cfg    OrdererConfig
-	shell  smr.Shell
-	env    protocols.Env
-	points *protocols.Points
+	cfg        OrdererConfig
+	shell      smr.Shell
+	env        protocols.Env
+	failpoints *protocols.Points
 
 	lossIncarnation uint64 // the incarnation of this replica's last disk loss
 	self            uint64 // this replica's member ID
 	log             log
 	node            *raft.RawNode
-	pumping         bool  // pump is running
+	processingReady bool  // processReady is running
 	fatalErr        error // set if a peer's message contradicts the committed log; the replica then stops
 	members         Members
 
-	term         uint64
-	leaderMember uint64           // the leader's member ID, or 0 if unknown
-	leader       protocols.NodeID // the leader's replica ID, or Nobody
-	leads        bool
-	view         uint64
-	delivered    uint64           // slots delivered to the shell
-	applied      uint64           // entries that Raft counts as applied; fewer if the log lags behind the state
-	stable       uint64           // slot of the last checkpoint
-	durable      uint64           // slot of the durable state
-	compacted    uint64           // slot that the durable log begins at
-	due          []checkpoint     // checkpoints requested from the shell, ascending
-	announced    []SnapshotRecord // snapshots whose state has not arrived, oldest first
-	waiting      *Snapshot        // the latest SNAPSHOT, to be answered when its state arrives
-	pending      *smr.Pending
-	inFlight     map[protocols.RequestKey]struct{}
+	term                 uint64
+	leaderMember         uint64           // the leader's member ID, or 0 if unknown
+	leader               protocols.NodeID // the leader's replica ID, or Nobody
+	isLeader             bool
+	view                 uint64
+	deliveredSlot        uint64           // slots delivered to the shell
+	appliedIndex         uint64           // the last entry that Raft counts as applied; may lag behind deliveredSlot
+	stableSlot           uint64           // slot of the last checkpoint
+	durableSlot          uint64           // slot of the durable state
+	compactedSlot        uint64           // slot that the durable log begins at
+	requestedCheckpoints []checkpoint     // checkpoints requested from the shell, ascending
+	announcedSnapshots   []SnapshotRecord // snapshots whose state has not arrived, oldest first
+	unansweredSnapshot   *Snapshot        // the latest SNAPSHOT, to be answered when its state arrives
+	pending              *smr.Pending
+	inFlight             map[protocols.RequestKey]struct{}
 
 	lastContact     protocols.Time // when the leader's last message arrived, or a vote was granted
 	randomTimeout   time.Duration  // the randomized election timeout
 	electionTimer   protocols.TimerID
-	meter           probe.Meter
+	roundTripMeter  probe.Meter
 	pacer           backoff.Pacer
 	ticking         bool
 	durableDigest   protocols.Digest
 	recovering      bool   // reported to observers as not yet voting after disk loss
-	rejoining       bool   // rejoined has been posted, and no view reported since
+	rejoining       bool   // the message rejoined was posted, and no view has been reported since
 	confChangeIndex uint64 // index of the last proposed membership change
 	awaitingState   bool   // the shell has no state yet: see AwaitState
 	snapshotTicks   []int  // per replica: the ticks for which it has been waiting for a snapshot
 }
 
-// checkpoint is a slot whose state the shell was asked for.
+// checkpoint describes a checkpoint that the orderer has requested from the executing replica.
 type checkpoint struct {
 	slot, term uint64
 	members    Members
 }
 
-// announcedMax bounds the announced snapshots that are kept. The leader announces further snapshots during a long state
-// transfer.
-const announcedMax = 256
+// maxAnnouncedSnapshots bounds the announced snapshots that are kept. The leader announces further snapshots during a
+// long state transfer.
+const maxAnnouncedSnapshots = 256
 
-// NewOrderer returns an orderer. It panics on an invalid configuration, which the option bounds in the registry rule
-// out for users.
+// NewOrderer returns an orderer. It panics on an invalid configuration. Users cannot cause that panic, because the
+// registry checks the range of each option.
 func NewOrderer(cfg OrdererConfig) *Orderer {
 	if cfg.N < 1 || cfg.BatchMax < 1 || cfg.BatchMax > MaxBatch || cfg.Pipeline < 1 || cfg.Interval < 1 || cfg.Window < 2*cfg.Interval || cfg.Election < electionTicks {
 		panic("raft: need N >= 1, 1 <= BatchMax <= MaxBatch, Pipeline >= 1, Window >= 2*Interval >= 2 and Election >= 10 ns")
@@ -121,7 +121,7 @@ func NewOrderer(cfg OrdererConfig) *Orderer {
 // Begin implements smr.Orderer.
 func (o *Orderer) Begin(shell smr.Shell, slot uint64, digest protocols.Digest) {
 	o.shell = shell
-	o.delivered, o.stable, o.durable, o.durableDigest = slot, slot, slot, digest
+	o.deliveredSlot, o.stableSlot, o.durableSlot, o.durableDigest = slot, slot, slot, digest
 }
 
 // AwaitState is called after Begin if the shell has no state yet, not even the initial state. Until Jump provides a
@@ -148,36 +148,36 @@ func (o *Orderer) EachPending(f func(*protocols.Request)) {
 
 // Start implements protocols.Node.
 func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
-	o.env, o.points = env, protocols.PointsOf(env)
-	o.meter = probe.NewMeter(env, probe.MeterConfig{
-		Replicas: o.cfg.Replicas, F: (o.cfg.N - 1) / 2, Min: o.cfg.Election / electionTrips, Max: maxTrip * o.cfg.Election,
+	o.env, o.failpoints = env, protocols.PointsOf(env)
+	o.roundTripMeter = probe.NewMeter(env, probe.MeterConfig{
+		Replicas: o.cfg.Replicas, F: (o.cfg.N - 1) / 2, Min: o.cfg.Election / minElectionRoundTrips, Max: maxRoundTripFactor * o.cfg.Election,
 	})
 	o.recover(boot)
-	o.rebuild()
+	o.rebuildNode()
 	o.lastContact = env.Now()
 	o.randomizeTimeout()
 	if boot.Kind == protocols.Fresh && o.cfg.Self == 0 && !o.awaitingState {
 		_ = o.node.Campaign() // elect the first leader without waiting for a timeout
 	}
-	o.pump() // applies the logged membership changes
-	if o.recovering = o.lossIncarnation > 0 && !o.restored(); o.recovering {
+	o.processReady() // applies the logged membership changes
+	if o.recovering = o.lossIncarnation > 0 && !o.isFullyRecovered(); o.recovering {
 		o.emitView()
 	}
 	o.resetElectionTimer()
 	o.join()
 }
 
-// rebuild creates the library's node from the log, with the configuration at the start of the log. Entries that the
+// rebuildNode creates the library's node from the log, with the configuration at the start of the log. Entries that the
 // state already includes are applied again, to replay their membership changes.
-func (o *Orderer) rebuild() {
+func (o *Orderer) rebuildNode() {
 	l := &o.log
-	l.hard.Commit = proto.Uint64(min(max(l.hard.GetCommit(), o.delivered, l.prev), l.last()))
-	o.applied, o.members, o.leads, o.leader = l.prev, l.members, false, protocols.Nobody
+	l.hardState.Commit = proto.Uint64(min(max(l.hardState.GetCommit(), o.deliveredSlot, l.prevIndex), l.lastIndex()))
+	o.appliedIndex, o.members, o.isLeader, o.leader = l.prevIndex, l.members, false, protocols.Nobody
 	o.leaderMember = raft.None
 	clear(o.inFlight) // a leader steps down here, and its entries may be overwritten
 	node, err := raft.NewRawNode(&raft.Config{
-		ID: o.self, ElectionTick: electionTicks, HeartbeatTick: 1, Storage: l, Applied: l.prev,
-		MaxSizePerMsg: appendBytes, MaxCommittedSizePerReady: 4 * appendBytes, MaxInflightMsgs: 2*o.cfg.Pipeline + 2,
+		ID: o.self, ElectionTick: electionTicks, HeartbeatTick: 1, Storage: l, Applied: l.prevIndex,
+		MaxSizePerMsg: maxAppendBytes, MaxCommittedSizePerReady: 4 * maxAppendBytes, MaxInflightMsgs: 2*o.cfg.Pipeline + 2,
 		AsyncStorageWrites: true, CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, Logger: silentLogger{},
 	})
 	if err != nil {
@@ -211,13 +211,13 @@ func (o *Orderer) Holds(k protocols.RequestKey) bool {
 // Submit implements smr.Orderer. A follower queues nothing: the shell forwards the request to the leader, and the
 // client retransmits it if it is lost.
 func (o *Orderer) Submit(r *protocols.Request) {
-	o.meter.NoteRequest(len(r.Op))
-	if _, ok := o.inFlight[r.Key()]; ok || o.leader != protocols.Nobody && !o.leads {
+	o.roundTripMeter.NoteRequest(len(r.Op))
+	if _, ok := o.inFlight[r.Key()]; ok || o.leader != protocols.Nobody && !o.isLeader {
 		return
 	}
 	o.pending.Add(r, o.env.Now())
 	if o.propose() {
-		o.pump()
+		o.processReady()
 	}
 }
 
@@ -229,18 +229,18 @@ func (o *Orderer) Least() uint64 {
 	if o.awaitingState {
 		return 0
 	}
-	return o.delivered + 1
+	return o.deliveredSlot + 1
 }
 
 // Vouched implements smr.Orderer. A state is accepted if a leader has announced it. A replica without state also
 // accepts any state whose entry it has applied, because Raft assumes no Byzantine faults.
 func (o *Orderer) Vouched(slot uint64, digest protocols.Digest) bool {
-	return o.awaitingState && slot <= o.applied || o.findAnnounced(slot, digest) != nil
+	return o.awaitingState && slot <= o.appliedIndex || o.findAnnounced(slot, digest) != nil
 }
 
 func (o *Orderer) findAnnounced(slot uint64, digest protocols.Digest) *SnapshotRecord {
-	for i := range o.announced {
-		if s := &o.announced[i]; s.Index == slot && s.Digest == digest {
+	for i := range o.announcedSnapshots {
+		if s := &o.announcedSnapshots[i]; s.Index == slot && s.Digest == digest {
 			return s
 		}
 	}
@@ -259,15 +259,15 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 	if d, ok := m.(*stored); ok && e.Local {
 		if d.node == o.node {
 			_ = o.node.Step(d.m)
-			o.pump()
+			o.processReady()
 		}
 		return
 	}
 	if n, ok := m.(*protocols.Notice); ok && e.Local {
-		if n.Kind == protocols.Lost && n.Peer.IsReplica() && o.leads {
-			if v := o.members.voter(n.Peer); v != 0 && v != o.self {
+		if n.Kind == protocols.Lost && n.Peer.IsReplica() && o.isLeader {
+			if v := o.members.voterID(n.Peer); v != 0 && v != o.self {
 				o.node.ReportUnreachable(v)
-				o.pump()
+				o.processReady()
 			}
 		}
 		return
@@ -276,14 +276,14 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 		return
 	}
 	if echo, ok := m.(*probe.Echo); ok {
-		if o.meter.OnEcho(e.From, echo) {
+		if o.roundTripMeter.OnEcho(e.From, echo) {
 			o.resetElectionTimer()
 		}
 		return
 	}
 	if j, ok := m.(*Join); ok {
 		o.onJoin(e.From, j)
-		o.pump()
+		o.processReady()
 		return
 	}
 	if in := o.fromWire(e.From, m); in != nil {
@@ -317,10 +317,10 @@ func (o *Orderer) step(in *raftpb.Message) {
 	}
 	if err := o.tryStep(in); err != nil {
 		o.fatalErr = err
-		o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.delivered, Note: "stops: " + err.Error()})
+		o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.deliveredSlot, Note: "stops: " + err.Error()})
 		return
 	}
-	o.pump()
+	o.processReady()
 	switch in.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		if o.leaderMember == in.GetFrom() {
@@ -341,12 +341,12 @@ func (o *Orderer) tryStep(in *raftpb.Message) (err error) {
 	return nil
 }
 
-// pump processes the library's output and proposes entries until no work is left.
-func (o *Orderer) pump() {
-	if o.pumping || o.fatalErr != nil {
+// processReady processes the library's output and proposes entries until no work is left.
+func (o *Orderer) processReady() {
+	if o.processingReady || o.fatalErr != nil {
 		return
 	}
-	o.pumping = true
+	o.processingReady = true
 	for {
 		for o.node.HasReady() {
 			o.handleReady()
@@ -355,8 +355,8 @@ func (o *Orderer) pump() {
 			break
 		}
 	}
-	o.pumping = false
-	if o.recovering && !o.rejoining && o.restored() {
+	o.processingReady = false
+	if o.recovering && !o.rejoining && o.isFullyRecovered() {
 		o.rejoining = true
 		o.Settle()
 		o.env.Post(o.env.Lane(), &rejoined{})
@@ -395,8 +395,8 @@ func (o *Orderer) handleReady() {
 	o.compact()
 }
 
-// stored is posted by a replica to itself after a log write. Posts never overtake log writes, so it arrives once the
-// write is durable.
+// stored signals that a log write is durable. The replica posts this message to itself after the write, and the host
+// delivers it only once the write has completed.
 type stored struct {
 	m    *raftpb.Message
 	node *raft.RawNode // the node that requested the write
@@ -410,12 +410,12 @@ func (o *Orderer) store(m *raftpb.Message) {
 	l := &o.log
 	entries, changed := m.GetEntries(), false
 	if m.Term != nil {
-		changed = m.GetTerm() != l.hard.GetTerm() || m.GetVote() != l.hard.GetVote()
-		l.hard.Term, l.hard.Vote, l.hard.Commit = m.Term, m.Vote, m.Commit
+		changed = m.GetTerm() != l.hardState.GetTerm() || m.GetVote() != l.hardState.GetVote()
+		l.hardState.Term, l.hardState.Vote, l.hardState.Commit = m.Term, m.Vote, m.Commit
 	}
 	l.append(entries)
 	if changed || len(entries) > 0 { // the commit index alone is not logged: peers can supply it
-		r := &AppendRecord{Term: l.hard.GetTerm(), Vote: l.hard.GetVote(), Commit: l.hard.GetCommit(), Entries: fromEntries(entries)}
+		r := &AppendRecord{Term: l.hardState.GetTerm(), Vote: l.hardState.GetVote(), Commit: l.hardState.GetCommit(), Entries: fromEntries(entries)}
 		if len(entries) > 0 {
 			r.Index = entries[0].GetIndex()
 		}
@@ -437,14 +437,14 @@ func (o *Orderer) deliver(e *raftpb.Entry) {
 	if e.GetType() != raftpb.EntryNormal {
 		o.applyConfChange(e)
 	}
-	o.applied = slot
-	if slot == o.durable && o.log.snapshot.Index < slot {
+	o.appliedIndex = slot
+	if slot == o.durableSlot && o.log.snapshot.Index < slot {
 		o.log.snapshot = SnapshotRecord{Index: slot, Term: e.GetTerm(), Members: o.members, Digest: o.durableDigest}
 	}
-	if slot <= o.delivered || o.awaitingState { // the shell's state already includes the slot, or is still missing
+	if slot <= o.deliveredSlot || o.awaitingState { // the shell's state already includes the slot, or is still missing
 		return
 	}
-	o.delivered = slot
+	o.deliveredSlot = slot
 	// Term and index identify an entry, so they serve as its digest.
 	var digest protocols.Digest
 	binary.BigEndian.PutUint64(digest[:], e.GetTerm()<<32|e.GetTerm()>>32)
@@ -459,15 +459,15 @@ func (o *Orderer) deliver(e *raftpb.Entry) {
 	}
 	o.env.Emit(protocols.Event{Kind: protocols.EventCommitted, View: o.view, Seq: slot, Digest: digest})
 	o.shell.Deliver(slot, o.view, digest, batch)
-	o.meter.NoteProgress()
+	o.roundTripMeter.NoteProgress()
 	for i := range batch {
 		k := batch[i].Key()
-		o.meter.NoteRequest(len(batch[i].Op))
+		o.roundTripMeter.NoteRequest(len(batch[i].Op))
 		delete(o.inFlight, k)
 		o.pending.Remove(k)
 	}
 	if slot%uint64(o.cfg.Interval) == 0 {
-		o.due = append(o.due, checkpoint{slot: slot, term: e.GetTerm(), members: o.members})
+		o.requestedCheckpoints = append(o.requestedCheckpoints, checkpoint{slot: slot, term: e.GetTerm(), members: o.members})
 		o.shell.CheckpointDue(slot)
 	}
 }
@@ -492,10 +492,10 @@ func (o *Orderer) updateTermAndLeader(rd *raft.Ready) {
 	if rd.SoftState == nil {
 		return
 	}
-	if o.leads && rd.RaftState != raft.StateLeader {
+	if o.isLeader && rd.RaftState != raft.StateLeader {
 		clear(o.inFlight)
 	}
-	o.leads, o.leaderMember, o.leader = rd.RaftState == raft.StateLeader, rd.Lead, protocols.Nobody
+	o.isLeader, o.leaderMember, o.leader = rd.RaftState == raft.StateLeader, rd.Lead, protocols.Nobody
 	if o.leaderMember == raft.None {
 		return
 	}
@@ -504,7 +504,7 @@ func (o *Orderer) updateTermAndLeader(rd *raft.Ready) {
 		o.view = v
 		o.emitView()
 	}
-	if o.leads {
+	if o.isLeader {
 		clear(o.snapshotTicks)
 		if !o.ticking {
 			o.ticking = true
@@ -521,11 +521,11 @@ func (o *Orderer) updateTermAndLeader(rd *raft.Ready) {
 
 // propose appends an entry of pending requests, if this replica leads and the pipeline and window allow it.
 func (o *Orderer) propose() bool {
-	if !o.leads || o.pending.Len() == 0 {
+	if !o.isLeader || o.pending.Len() == 0 {
 		return false
 	}
-	last := o.log.last() // up to date, because pump has stored all entries
-	if last >= o.delivered+uint64(o.cfg.Pipeline) || last >= o.stable+uint64(o.cfg.Window) {
+	last := o.log.lastIndex() // up to date, because processReady has stored all entries
+	if last >= o.deliveredSlot+uint64(o.cfg.Pipeline) || last >= o.stableSlot+uint64(o.cfg.Window) {
 		return false
 	}
 	var b Batch
@@ -533,7 +533,7 @@ func (o *Orderer) propose() bool {
 	if o.pending.Len() > 1 {
 		maxBytes = o.pacer.Limit(o.env, o.cfg.Replicas, (o.cfg.N-1)/2, o.electionTimeout(), maxBytes)
 	}
-	if o.points.Hit(&pointSplitBatch) {
+	if o.failpoints.Hit(&pointSplitBatch) {
 		maxRequests = (maxRequests + 1) / 2
 	}
 	o.pending.Each(func(r *protocols.Request) bool {
@@ -565,23 +565,23 @@ func (o *Orderer) propose() bool {
 // Checkpoint implements smr.Orderer. Executed entries are committed, so a checkpoint is stable immediately.
 func (o *Orderer) Checkpoint(slot uint64, digest protocols.Digest) {
 	i := 0
-	for i < len(o.due) && o.due[i].slot < slot {
+	for i < len(o.requestedCheckpoints) && o.requestedCheckpoints[i].slot < slot {
 		i++
 	}
-	if i == len(o.due) || o.due[i].slot != slot {
+	if i == len(o.requestedCheckpoints) || o.requestedCheckpoints[i].slot != slot {
 		return
 	}
-	c := o.due[i]
-	n := copy(o.due, o.due[i+1:])
-	clear(o.due[n:])
-	o.due = o.due[:n]
-	o.stable = max(o.stable, slot)
+	c := o.requestedCheckpoints[i]
+	n := copy(o.requestedCheckpoints, o.requestedCheckpoints[i+1:])
+	clear(o.requestedCheckpoints[n:])
+	o.requestedCheckpoints = o.requestedCheckpoints[:n]
+	o.stableSlot = max(o.stableSlot, slot)
 	o.env.Emit(protocols.Event{Kind: protocols.EventCheckpoint, View: o.view, Seq: slot, Digest: digest})
-	if o.shell.Stable(slot, digest) && slot > o.durable {
-		o.durable, o.durableDigest = slot, digest
+	if o.shell.Stable(slot, digest) && slot > o.durableSlot {
+		o.durableSlot, o.durableDigest = slot, digest
 		o.log.snapshot = SnapshotRecord{Index: slot, Term: c.term, Members: c.members, Digest: digest}
 		o.announceNewSnapshot()
-		if !o.pumping {
+		if !o.processingReady {
 			o.compact()
 		}
 	}

@@ -100,7 +100,7 @@ func TestMemoryStaysBounded(t *testing.T) {
 	w := newWorld(t, setup{n: 3, clients: 4, perClient: 2500, options: fastOptions()})
 	size := func() int {
 		o := w.orderers[1]
-		return len(o.log.entries) + cap(o.due) + len(o.announced) + len(o.inFlight) + o.pending.Len()
+		return len(o.log.entries) + cap(o.requestedCheckpoints) + len(o.announcedSnapshots) + len(o.inFlight) + o.pending.Len()
 	}
 	w.Run(t, time.Second)
 	early, done := size(), len(w.Samples)
@@ -109,9 +109,9 @@ func TestMemoryStaysBounded(t *testing.T) {
 	require.LessOrEqual(t, size(), early+32)
 }
 
-// Entries committed by the leader and one follower survive the loss of the follower's disk while the leader is
-// partitioned. The follower is a new member, whose vote does not count until the leader is back. Under its old member
-// ID it would help to elect the replica that lacks the entries.
+// Only the leader and one follower hold some committed entries. The leader is then partitioned, and the follower loses
+// its disk. The entries must survive. The follower returns as a new member, whose vote does not count until the leader
+// is back. Under its old member ID it would help to elect the third replica, which lacks the entries.
 func TestWipedReplicaCannotElectAStaleLeader(t *testing.T) {
 	play := func(bug func(*Orderer) zoo.Rule) (*world, int) {
 		w := newWorld(t, setup{n: 3, clients: 4, perClient: 60, options: fastOptions(), bug: bug, config: func(c *netsim.Config) {
@@ -123,12 +123,12 @@ func TestWipedReplicaCannotElectAStaleLeader(t *testing.T) {
 		return w, len(w.Samples)
 	}
 	w, early := play(nil)
-	require.False(t, w.orderers[1].joined())
+	require.False(t, w.orderers[1].isMember())
 	w.finish(t, time.Minute)
 	require.Less(t, early, 240, "a majority that needs the wiped replica must not serve requests")
 	w.requireConverged(t)
 
-	w, _ = play(sameMember)
+	w, _ = play(keepMemberIDAfterWipe)
 	require.NotEmpty(t, w.Sim.Finish())
 }
 
@@ -146,7 +146,7 @@ func TestVotesAreDurable(t *testing.T) {
 		return w.Sim.Finish()
 	}
 	require.Empty(t, play(nil))
-	require.NotEmpty(t, play(lostVotes))
+	require.NotEmpty(t, play(omitVotesFromLog))
 }
 
 // Raft tolerates no Byzantine faults, but no message may cause a panic. At worst a replica stops and reports the
@@ -215,7 +215,7 @@ func TestWireConversionRoundTrip(t *testing.T) {
 		{Type: raftpb.MsgAppResp.Enum(), Index: proto.Uint64(1), LogTerm: proto.Uint64(1), Commit: proto.Uint64(1), Reject: proto.Bool(true), RejectHint: proto.Uint64(4)},
 		{Type: raftpb.MsgHeartbeat.Enum(), Commit: proto.Uint64(1)},
 	} {
-		m.From, m.To, m.Term = proto.Uint64(member(0, 0)), proto.Uint64(member(1, 0)), proto.Uint64(5)
+		m.From, m.To, m.Term = proto.Uint64(memberID(0, 0)), proto.Uint64(memberID(1, 0)), proto.Uint64(5)
 		sent := toWire(m)
 		mt := Messages().Lookup(sent.Tag())
 		body, err := sent.MarshalMsg(nil)
@@ -225,7 +225,7 @@ func TestWireConversionRoundTrip(t *testing.T) {
 		got := o.fromWire(0, again)
 		require.True(t, proto.Equal(m, got), "%v\n%v", m, got)
 		require.Nil(t, o.fromWire(2, again), "wrong sender")
-		m.To = proto.Uint64(member(1, 3))
+		m.To = proto.Uint64(memberID(1, 3))
 		require.Nil(t, o.fromWire(0, toWire(m)), "for another incarnation")
 	}
 }

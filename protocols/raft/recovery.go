@@ -16,7 +16,7 @@ import (
 // recover rebuilds the log from the records of earlier incarnations.
 func (o *Orderer) recover(boot protocols.Boot) {
 	l := &o.log
-	o.self, l.members = member(o.cfg.Self, 0), initialMembers(o.cfg.N)
+	o.self, l.members = memberID(o.cfg.Self, 0), initialMembers(o.cfg.N)
 	if boot.Kind == protocols.Wiped {
 		o.startAsNewMember(boot.Incarnation)
 		return
@@ -24,16 +24,16 @@ func (o *Orderer) recover(boot protocols.Boot) {
 	for _, r := range boot.Records {
 		switch m := r.Message.(type) {
 		case *LogRecord:
-			o.lossIncarnation, o.self = m.Life, member(o.cfg.Self, m.Life)
-			l.prev, l.prevTerm, l.members = m.Slot, m.SlotTerm, m.Members
+			o.lossIncarnation, o.self = m.Life, memberID(o.cfg.Self, m.Life)
+			l.prevIndex, l.prevTerm, l.members = m.Slot, m.SlotTerm, m.Members
 			l.snapshot = SnapshotRecord{Index: m.Slot, Term: m.SlotTerm, Members: m.Members}
 			l.entries, l.bytes = nil, 0
 			l.append(toEntries(m.Slot+1, m.Entries))
-			l.hard.Term, l.hard.Vote, l.hard.Commit = proto.Uint64(m.Term), proto.Uint64(m.Vote), proto.Uint64(m.Commit)
-			o.announced = append(o.announced[:0], m.Announced...)
+			l.hardState.Term, l.hardState.Vote, l.hardState.Commit = proto.Uint64(m.Term), proto.Uint64(m.Vote), proto.Uint64(m.Commit)
+			o.announcedSnapshots = append(o.announcedSnapshots[:0], m.Announced...)
 		case *AppendRecord:
-			l.hard.Term, l.hard.Vote, l.hard.Commit = proto.Uint64(m.Term), proto.Uint64(m.Vote), proto.Uint64(m.Commit)
-			if m.Index > l.prev && m.Index <= l.last()+1 {
+			l.hardState.Term, l.hardState.Vote, l.hardState.Commit = proto.Uint64(m.Term), proto.Uint64(m.Vote), proto.Uint64(m.Commit)
+			if m.Index > l.prevIndex && m.Index <= l.lastIndex()+1 {
 				l.append(toEntries(m.Index, m.Entries))
 			}
 		case *SnapshotRecord:
@@ -41,37 +41,37 @@ func (o *Orderer) recover(boot protocols.Boot) {
 		}
 	}
 	// A transferred state may have become durable before the corresponding log did.
-	if a := o.findAnnounced(o.durable, o.durableDigest); a != nil && !l.matches(a.Index, a.Term) {
+	if a := o.findAnnounced(o.durableSlot, o.durableDigest); a != nil && !l.matches(a.Index, a.Term) {
 		l.install(a)
 	}
-	if l.snapshot.Index == o.durable { // the log lacks the digest, which followers need to verify the state
+	if l.snapshot.Index == o.durableSlot { // the log lacks the digest, which followers need to verify the state
 		l.snapshot.Digest = o.durableDigest
 	}
-	if o.durable > l.last() || o.durable < l.prev {
-		o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.durable, Note: "the log does not belong to the state: it counts as lost"})
+	if o.durableSlot > l.lastIndex() || o.durableSlot < l.prevIndex {
+		o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.durableSlot, Note: "the log does not belong to the state: it counts as lost"})
 		o.startAsNewMember(boot.Incarnation)
 	}
-	o.term = l.hard.GetTerm()
+	o.term = l.hardState.GetTerm()
 }
 
 // startAsNewMember resets a replica that lost its disk. It gets a new member ID without voting history, and is not part
 // of the configuration until a leader adds it.
 func (o *Orderer) startAsNewMember(incarnation uint32) {
 	o.lossIncarnation = uint64(max(incarnation, 1))
-	o.self = member(o.cfg.Self, o.lossIncarnation)
+	o.self = memberID(o.cfg.Self, o.lossIncarnation)
 	o.log = log{members: initialMembers(o.cfg.N)} // the initial configuration, which excludes the new member
-	o.announced = o.announced[:0]
+	o.announcedSnapshots = o.announcedSnapshots[:0]
 	o.env.Compact(&LogRecord{Life: o.lossIncarnation, Members: o.log.members})
 }
 
-// joined reports whether this replica is a member.
-func (o *Orderer) joined() bool { return o.members.voter(o.cfg.Self) == o.self }
+// isMember reports whether this replica is a member.
+func (o *Orderer) isMember() bool { return o.members.voterID(o.cfg.Self) == o.self }
 
-// restored reports whether this replica has a state and has fully replaced the member that it was before its disk
-// loss. During the joint configuration, that lost member still counts toward a majority.
-func (o *Orderer) restored() bool {
+// isFullyRecovered reports whether this replica has a state, and its member ID from before the disk loss has left the
+// configuration. During joint consensus the old ID still counts toward a majority, so recovery is not complete yet.
+func (o *Orderer) isFullyRecovered() bool {
 	outgoing := o.members.Outgoing
-	return o.joined() && !o.awaitingState && (len(outgoing) == 0 || slices.Contains(outgoing, o.self))
+	return o.isMember() && !o.awaitingState && (len(outgoing) == 0 || slices.Contains(outgoing, o.self))
 }
 
 // rejoined is posted by a replica to itself, and arrives when its recovery is durable.
@@ -82,7 +82,7 @@ func (*rejoined) Tag() protocols.Tag { return 0 }
 
 func (o *Orderer) onRejoined() {
 	o.recovering = false
-	o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.delivered, Note: protocols.NoteRecovered})
+	o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.deliveredSlot, Note: protocols.NoteRecovered})
 	if o.leader != protocols.Nobody {
 		o.emitView()
 	}
@@ -90,7 +90,7 @@ func (o *Orderer) onRejoined() {
 
 // join sends JOIN periodically until this replica is a member.
 func (o *Orderer) join() {
-	if o.joined() {
+	if o.isMember() {
 		return
 	}
 	o.env.Multicast(o.cfg.Replicas, &Join{Life: o.lossIncarnation})
@@ -100,8 +100,9 @@ func (o *Orderer) join() {
 // onJoin handles JOIN. The leader proposes one joint configuration change that replaces the old member, whose votes are
 // lost, with the new member.
 func (o *Orderer) onJoin(from protocols.NodeID, m *Join) {
-	current := o.members.voter(from)
-	if _, incarnation := replicaOf(current); !o.leads || m.Life >= 1<<32 || current != 0 && incarnation >= m.Life || len(o.members.Outgoing) > 0 || o.confChangeIndex > o.applied {
+	current := o.members.voterID(from)
+	if _, incarnation := replicaOf(current); !o.isLeader || m.Life >= 1<<32 || current != 0 && incarnation >= m.Life ||
+		len(o.members.Outgoing) > 0 || o.confChangeIndex > o.appliedIndex {
 		return
 	}
 	change := func(t raftpb.ConfChangeType, id uint64) *raftpb.ConfChangeSingle {
@@ -111,9 +112,9 @@ func (o *Orderer) onJoin(from protocols.NodeID, m *Join) {
 	if current != 0 {
 		cc.Changes = append(cc.Changes, change(raftpb.ConfChangeRemoveNode, current))
 	}
-	cc.Changes = append(cc.Changes, change(raftpb.ConfChangeAddNode, member(from, m.Life)))
+	cc.Changes = append(cc.Changes, change(raftpb.ConfChangeAddNode, memberID(from, m.Life)))
 	if o.node.ProposeConfChange(cc) == nil {
-		o.confChangeIndex = o.log.last() + 1
+		o.confChangeIndex = o.log.lastIndex() + 1
 	}
 }
 
@@ -139,7 +140,7 @@ func (o *Orderer) applyConfChange(e *raftpb.Entry) {
 // onSnapshot handles SNAPSHOT. It returns the message to pass to the library, or nil while the state has not arrived.
 func (o *Orderer) onSnapshot(m *Snapshot, in *raftpb.Message) *raftpb.Message {
 	s := m.record()
-	if m.Index > o.delivered {
+	if m.Index > o.deliveredSlot {
 		if m.Head.Term < o.term {
 			return nil
 		}
@@ -147,7 +148,7 @@ func (o *Orderer) onSnapshot(m *Snapshot, in *raftpb.Message) *raftpb.Message {
 			o.addAnnounced(&s)
 			o.env.Log(&s) // must be durable before the state: see recover
 		}
-		o.waiting = m
+		o.unansweredSnapshot = m
 		if m.Head.From == o.leaderMember {
 			o.lastContact = o.env.Now()
 		}
@@ -158,59 +159,59 @@ func (o *Orderer) onSnapshot(m *Snapshot, in *raftpb.Message) *raftpb.Message {
 		o.shell.Behind(m.Index, m.Digest, holders)
 		return nil
 	}
-	if m.Index > o.applied { // the state is ahead of the log
+	if m.Index > o.appliedIndex { // the state is ahead of the log
 		o.log.install(&s)
-		o.rebuild()
+		o.rebuildNode()
 	}
 	in.Snapshot = &raftpb.Snapshot{Data: m.Digest[:], Metadata: &raftpb.SnapshotMetadata{
-		Index: proto.Uint64(m.Index), Term: proto.Uint64(m.IndexTerm), ConfState: m.Members.state(),
+		Index: proto.Uint64(m.Index), Term: proto.Uint64(m.IndexTerm), ConfState: m.Members.confState(),
 	}}
 	return in
 }
 
 // addAnnounced records a snapshot whose state has not arrived yet.
 func (o *Orderer) addAnnounced(s *SnapshotRecord) {
-	if len(o.announced) == announcedMax {
-		o.announced = append(o.announced[:0], o.announced[1:]...)
+	if len(o.announcedSnapshots) == maxAnnouncedSnapshots {
+		o.announcedSnapshots = append(o.announcedSnapshots[:0], o.announcedSnapshots[1:]...)
 	}
-	o.announced = append(o.announced, *s)
+	o.announcedSnapshots = append(o.announcedSnapshots, *s)
 }
 
-// Settle logs the commit index, which normally needs no record of its own. After an epoch has ended, no peer may be
-// left to supply it.
+// Settle logs the commit index. Normally a restarted replica gets that index from its peers, but after an epoch has
+// ended no peer may be left to supply it.
 func (o *Orderer) Settle() {
-	h := &o.log.hard
-	o.env.Log(&AppendRecord{Term: h.GetTerm(), Vote: h.GetVote(), Commit: o.delivered})
+	h := &o.log.hardState
+	o.env.Log(&AppendRecord{Term: h.GetTerm(), Vote: h.GetVote(), Commit: o.deliveredSlot})
 }
 
 // Jump implements smr.Orderer.
 func (o *Orderer) Jump(slot uint64, digest protocols.Digest) {
-	if o.awaitingState && slot <= o.applied { // the log has all later entries
+	if o.awaitingState && slot <= o.appliedIndex { // the log has all later entries
 		o.awaitingState = false
-		o.delivered, o.stable, o.durable, o.durableDigest = slot, slot, slot, digest
-		o.rebuild()
-		o.pump()
+		o.deliveredSlot, o.stableSlot, o.durableSlot, o.durableDigest = slot, slot, slot, digest
+		o.rebuildNode()
+		o.processReady()
 		return
 	}
 	a := o.findAnnounced(slot, digest)
 	if a == nil || o.fatalErr != nil {
 		return // the shell accepts only vouched states
 	}
-	o.delivered, o.stable, o.durable, o.durableDigest, o.awaitingState = slot, slot, slot, digest, false
-	clear(o.due)
-	o.due = o.due[:0]
+	o.deliveredSlot, o.stableSlot, o.durableSlot, o.durableDigest, o.awaitingState = slot, slot, slot, digest, false
+	clear(o.requestedCheckpoints)
+	o.requestedCheckpoints = o.requestedCheckpoints[:0]
 	o.log.install(a)
-	o.rebuild()
+	o.rebuildNode()
 	o.compact()
-	if w := o.waiting; w != nil {
-		o.waiting = nil
+	if w := o.unansweredSnapshot; w != nil {
+		o.unansweredSnapshot = nil
 		from, _ := replicaOf(w.Head.From)
 		if in := o.fromWire(from, w); in != nil {
 			o.step(in)
 			return
 		}
 	}
-	o.pump()
+	o.processReady()
 }
 
 // maxAnnouncedPerRecord is the decoder's limit for LogRecord.Announced.
@@ -218,23 +219,23 @@ const maxAnnouncedPerRecord = 16
 
 // compact truncates the durable log to the entries above the durable state, if that state has advanced.
 func (o *Orderer) compact() {
-	if o.log.snapshot.Index != o.durable || o.compacted == o.durable {
+	if o.log.snapshot.Index != o.durableSlot || o.compactedSlot == o.durableSlot {
 		return
 	}
 	l := &o.log
-	o.compacted = o.durable
-	keep := o.announced[:0]
-	for _, a := range o.announced {
-		if a.Index > o.durable {
+	o.compactedSlot = o.durableSlot
+	keep := o.announcedSnapshots[:0]
+	for _, a := range o.announcedSnapshots {
+		if a.Index > o.durableSlot {
 			keep = append(keep, a)
 		}
 	}
-	o.announced = keep
+	o.announcedSnapshots = keep
 	inline := min(len(keep), maxAnnouncedPerRecord)
 	o.env.Compact(&LogRecord{
-		Life: o.lossIncarnation, Term: l.hard.GetTerm(), Vote: l.hard.GetVote(), Commit: l.hard.GetCommit(),
+		Life: o.lossIncarnation, Term: l.hardState.GetTerm(), Vote: l.hardState.GetVote(), Commit: l.hardState.GetCommit(),
 		Slot: l.snapshot.Index, SlotTerm: l.snapshot.Term, Members: l.snapshot.Members,
-		Entries: fromEntries(l.entries[l.snapshot.Index-l.prev:]), Announced: append([]SnapshotRecord(nil), keep[:inline]...),
+		Entries: fromEntries(l.entries[l.snapshot.Index-l.prevIndex:]), Announced: append([]SnapshotRecord(nil), keep[:inline]...),
 	})
 	for _, a := range keep[inline:] {
 		o.env.Log(&a)
@@ -252,8 +253,8 @@ const (
 // state. A leader also retains the entries that responsive followers lack, including those after a snapshot that a
 // follower is fetching.
 func (o *Orderer) compactionIndex() uint64 {
-	low := o.durable - min(o.durable, uint64(o.cfg.Trailing))
-	if !o.leads || o.log.bytes > keptBytes || len(o.log.entries) > keptEntries {
+	low := o.durableSlot - min(o.durableSlot, uint64(o.cfg.Trailing))
+	if !o.isLeader || o.log.bytes > keptBytes || len(o.log.entries) > keptEntries {
 		return low
 	}
 	o.node.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
@@ -272,7 +273,7 @@ func (o *Orderer) compactionIndex() uint64 {
 // announceNewSnapshot announces the new durable state to followers that are fetching an older state, so that they
 // accept the new state if their source sends it.
 func (o *Orderer) announceNewSnapshot() {
-	if !o.leads {
+	if !o.isLeader {
 		return
 	}
 	var to []uint64

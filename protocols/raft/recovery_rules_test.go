@@ -12,7 +12,7 @@ import (
 )
 
 func TestSecondCandidateIsRejectedAfterRestart(t *testing.T) {
-	r := newSolo(1)
+	r := newOrdererFixture(1)
 	r.receive(0, &RequestVote{Head: r.head(0, 1)})
 	require.Len(t, scripted.Sent[*Vote](r.h), 1)
 	r.start(r.h.Crash(), 0)
@@ -22,62 +22,63 @@ func TestSecondCandidateIsRejectedAfterRestart(t *testing.T) {
 }
 
 func TestDiskLossSurvivesRestart(t *testing.T) {
-	r := newSolo(1)
+	r := newOrdererFixture(1)
 	r.start(protocols.Boot{Kind: protocols.Wiped, Incarnation: 5}, 0)
 	r.start(r.h.Crash(), 0)
 	require.Equal(t, []*Join{{Life: 5}}, scripted.Sent[*Join](r.h))
 }
 
 func TestSettledCommitIndexSurvivesRestart(t *testing.T) {
-	r := newSolo(1)
+	r := newOrdererFixture(1)
 	r.replicate(3)
 	r.o.Settle()
 	r.start(r.h.Crash(), 0)
 	require.EqualValues(t, 3, r.delivered)
 }
 
-// The replica crashes when the fetched state is durable, but before Jump.
+// The replica crashes after a fetched state has become durable, but before Orderer.Jump is called. After the restart it
+// must still have the metadata of that snapshot.
 func TestAnnouncedSnapshotSurvivesRestart(t *testing.T) {
-	r := newSolo(1)
+	r := newOrdererFixture(1)
 	r.receive(0, r.snapshot(4))
 	r.start(r.h.Crash(), 4)
-	require.True(t, r.o.joined())
+	require.True(t, r.o.isMember())
 	require.True(t, r.o.log.matches(4, 1))
 }
 
 // During a slow transfer the leader announces more snapshots than a LogRecord can hold.
 func TestManyAnnouncedSnapshotsSurviveCompaction(t *testing.T) {
-	r := newSolo(1)
-	for i := range uint64(announcedMax) {
+	r := newOrdererFixture(1)
+	for i := range uint64(maxAnnouncedSnapshots) {
 		r.receive(0, r.snapshot(4*(i+1)))
 	}
 	require.NotPanics(t, func() { r.o.Jump(4, stateDigest) }, "the host decodes every record")
 	r.start(r.h.Crash(), 4)
-	for slot := uint64(8); slot <= 4*announcedMax; slot += 4 {
+	for slot := uint64(8); slot <= 4*maxAnnouncedSnapshots; slot += 4 {
 		require.True(t, r.o.Vouched(slot, stateDigest), "slot %d", slot)
 	}
 }
 
 func TestDurableStateCompactsLog(t *testing.T) {
-	for name, reach := range map[string]func(*solo){
-		"checkpoint during delivery": func(r *solo) { r.replicate(4) },
-		"checkpoint after delivery": func(r *solo) {
+	for name, reach := range map[string]func(*ordererFixture){
+		"checkpoint during delivery": func(r *ordererFixture) { r.replicate(4) },
+		"checkpoint after delivery": func(r *ordererFixture) {
 			r.lateCheckpoints = true
 			r.replicate(4)
 			r.o.Checkpoint(4, stateDigest)
 		},
-		"state transfer while a newer snapshot is announced": func(r *solo) {
+		"state transfer while a newer snapshot is announced": func(r *ordererFixture) {
 			r.receive(0, r.snapshot(4))
 			r.receive(0, r.snapshot(8))
 			r.o.Jump(4, stateDigest)
 		},
 	} {
-		r := newSolo(1)
+		r := newOrdererFixture(1)
 		reach(r)
 		require.Empty(t, r.o.log.entries, name)
 		require.Len(t, r.h.Records, 1, name)
 		r.start(r.h.Crash(), 4)
-		require.EqualValues(t, 4, r.o.log.prev, name)
+		require.EqualValues(t, 4, r.o.log.prevIndex, name)
 	}
 }
 
@@ -86,13 +87,13 @@ func TestInstallKeepsOnlyEntriesThatFollowSnapshot(t *testing.T) {
 		var l log
 		l.append(toEntries(1, []Entry{{Term: 1}, {Term: 1}, {Term: 1}}))
 		l.install(&SnapshotRecord{Index: 2, Term: term})
-		require.EqualValues(t, 2, l.prev)
+		require.EqualValues(t, 2, l.prevIndex)
 		require.Len(t, l.entries, kept)
 	}
 }
 
 func TestRecoveryIsReportedOnceAfterJointConfiguration(t *testing.T) {
-	r := newSolo(1)
+	r := newOrdererFixture(1)
 	r.start(protocols.Boot{Kind: protocols.Wiped, Incarnation: 5}, 0)
 	// install transfers a state in which the replica is a voter, and counts the reports of this incarnation.
 	install := func(slot uint64, outgoing []uint64) (reports int) {
@@ -101,7 +102,7 @@ func TestRecoveryIsReportedOnceAfterJointConfiguration(t *testing.T) {
 		r.receive(0, m)
 		r.o.Jump(slot, stateDigest)
 		r.receive(0, &Heartbeat{Head: r.head(0, 2)})
-		require.True(t, r.o.joined())
+		require.True(t, r.o.isMember())
 		for _, e := range r.h.Events {
 			if e.Note == protocols.NoteRecovered {
 				reports++

@@ -17,52 +17,54 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// solo runs a single orderer of a cluster of three, and acts as its shell. The checkpoint interval is 4.
-type solo struct {
+// ordererFixture runs a single orderer of a cluster of three, and acts as its shell. The checkpoint interval is 4.
+type ordererFixture struct {
 	smr.Shell
 	id              protocols.NodeID
 	h               *scripted.Host
 	o               *Orderer
 	delivered       uint64
-	fetching        uint64 // slot of the last state transfer
+	fetchedSlot     uint64 // slot of the last state transfer
 	lateCheckpoints bool   // the test calls Checkpoint
 }
 
 var stateDigest = protocols.Digest{1}
 
-func (r *solo) Deliver(slot, _ uint64, _ protocols.Digest, _ []protocols.Request) { r.delivered = slot }
+func (r *ordererFixture) Deliver(slot, _ uint64, _ protocols.Digest, _ []protocols.Request) {
+	r.delivered = slot
+}
 
-func (r *solo) Behind(slot uint64, _ protocols.Digest, _ []int) { r.fetching = slot }
-func (*solo) Stable(uint64, protocols.Digest) bool              { return true }
-func (*solo) Done(protocols.RequestKey) bool                    { return false }
+func (r *ordererFixture) Behind(slot uint64, _ protocols.Digest, _ []int) { r.fetchedSlot = slot }
+func (*ordererFixture) Stable(uint64, protocols.Digest) bool              { return true }
+func (*ordererFixture) Done(protocols.RequestKey) bool                    { return false }
 
-func (r *solo) CheckpointDue(slot uint64) {
+func (r *ordererFixture) CheckpointDue(slot uint64) {
 	if !r.lateCheckpoints {
 		r.o.Checkpoint(slot, stateDigest)
 	}
 }
 
-func newSolo(id protocols.NodeID) *solo {
-	r := &solo{id: id, h: scripted.NewHost(auth.NewModelled(1, 1).Keys(id), Messages(), 3)}
+func newOrdererFixture(id protocols.NodeID) *ordererFixture {
+	r := &ordererFixture{id: id, h: scripted.NewHost(auth.NewModelled(1, 1).Keys(id), Messages(), 3)}
 	r.start(protocols.Boot{}, 0)
 	return r
 }
 
 // newLeader returns replica 0 as the leader of term 1.
-func newLeader() *solo {
-	r := newSolo(0)
+func newLeader() *ordererFixture {
+	r := newOrdererFixture(0)
 	r.elect(1)
 	return r
 }
 
 // elect gives a campaigning replica the vote of replica 2.
-func (r *solo) elect(term uint64) {
+func (r *ordererFixture) elect(term uint64) {
 	r.receive(2, &VoteReply{Head: r.head(2, term), Pre: true})
 	r.receive(2, &Vote{r.head(2, term)})
 }
 
 // start begins an incarnation whose durable state is at slot.
-func (r *solo) start(boot protocols.Boot, slot uint64) {
+func (r *ordererFixture) start(boot protocols.Boot, slot uint64) {
 	r.delivered, r.o = slot, NewOrderer(OrdererConfig{
 		Self: r.id, N: 3, Replicas: protocols.Replicas(3),
 		BatchMax: 1, Pipeline: 8, Window: 8, Interval: 4, PendingMax: 8, Election: time.Second,
@@ -71,12 +73,12 @@ func (r *solo) start(boot protocols.Boot, slot uint64) {
 	r.o.Start(r.h.Env(""), boot)
 }
 
-func (r *solo) head(from protocols.NodeID, term uint64) Head {
-	return Head{From: member(from, 0), To: r.o.self, Term: term}
+func (r *ordererFixture) head(from protocols.NodeID, term uint64) Head {
+	return Head{From: memberID(from, 0), To: r.o.self, Term: term}
 }
 
 // receive discards the earlier output, delivers m and completes all disk writes.
-func (r *solo) receive(from protocols.NodeID, m protocols.WireMessage) {
+func (r *ordererFixture) receive(from protocols.NodeID, m protocols.WireMessage) {
 	r.h.Sends = nil
 	r.h.Deliver(r.o, from, "", m)
 	for ; len(r.h.Posts) > 0; r.h.Posts = r.h.Posts[1:] {
@@ -85,12 +87,12 @@ func (r *solo) receive(from protocols.NodeID, m protocols.WireMessage) {
 }
 
 // replicate delivers the first n entries from replica 0, and then commits them.
-func (r *solo) replicate(n int) {
+func (r *ordererFixture) replicate(n int) {
 	r.receive(0, &Append{Head: r.head(0, 1), Entries: slices.Repeat([]Entry{{Term: 1}}, n)})
 	r.receive(0, &Heartbeat{Head: r.head(0, 1), Commit: uint64(n)})
 }
 
-func (r *solo) snapshot(index uint64) *Snapshot {
+func (r *ordererFixture) snapshot(index uint64) *Snapshot {
 	return &Snapshot{Head: r.head(0, 2), Index: index, IndexTerm: 1, Members: initialMembers(3), Digest: stateDigest}
 }
 
@@ -101,21 +103,21 @@ func TestOrdererAnswersOnlyReplicas(t *testing.T) {
 		"no sender":       {From: protocols.Nobody},
 		"unknown replica": {From: 3},
 	} {
-		r := newSolo(1)
+		r := newOrdererFixture(1)
 		r.o.Receive(&e, &probe.Echo{}, protocols.Verdicts{})
 		require.Equal(t, name == "valid", len(r.h.Sends) > 0, name)
 	}
 }
 
 func TestSendDropsUnroutableMessages(t *testing.T) {
-	known, unknown := member(2, 0), member(3, 0)
+	known, unknown := memberID(2, 0), memberID(3, 0)
 	for name, m := range map[string]*raftpb.Message{
 		"valid":            {Type: raftpb.MsgHeartbeat.Enum(), To: &known},
 		"no recipient":     {Type: raftpb.MsgHeartbeat.Enum()},
 		"unknown replica":  {Type: raftpb.MsgHeartbeat.Enum(), To: &unknown},
 		"unsupported type": {Type: raftpb.MsgTimeoutNow.Enum(), To: &known},
 	} {
-		r := newSolo(1)
+		r := newOrdererFixture(1)
 		r.o.send(m)
 		require.Equal(t, name == "valid", len(r.h.Sends) > 0, name)
 	}
@@ -128,7 +130,7 @@ func TestInvalidEntriesAreNotLogged(t *testing.T) {
 		"term above the leader's": {Term: 4},
 		"unknown kind":            {Term: 3, Kind: 3},
 	} {
-		r := newSolo(1)
+		r := newOrdererFixture(1)
 		r.receive(0, &Append{Head: r.head(0, 3), Entries: []Entry{{Term: 2}, e}})
 		require.Equal(t, name == "valid", len(r.h.Records) > 0, name)
 	}
@@ -137,19 +139,19 @@ func TestInvalidEntriesAreNotLogged(t *testing.T) {
 func TestInvalidSnapshotIsIgnored(t *testing.T) {
 	for name, spoil := range map[string]func(*Snapshot){
 		"valid":                   func(*Snapshot) {},
-		"for another incarnation": func(m *Snapshot) { m.Head.To = member(1, 1) },
+		"for another incarnation": func(m *Snapshot) { m.Head.To = memberID(1, 1) },
 		"earlier leader":          func(m *Snapshot) { m.Head.Term = 1 },
 		"index 0":                 func(m *Snapshot) { m.Index = 0 },
 		"term 0":                  func(m *Snapshot) { m.IndexTerm = 0 },
 		"term above the leader's": func(m *Snapshot) { m.IndexTerm = 3 },
 		"no voters":               func(m *Snapshot) { m.Members = Members{} },
 	} {
-		r := newSolo(1)
+		r := newOrdererFixture(1)
 		r.receive(0, &Heartbeat{Head: r.head(0, 2)})
 		m := r.snapshot(4)
 		spoil(m)
 		r.receive(0, m)
-		require.Equal(t, name == "valid", r.fetching > 0, name)
+		require.Equal(t, name == "valid", r.fetchedSlot > 0, name)
 		require.Empty(t, r.h.Sends, name)
 	}
 }
@@ -165,10 +167,10 @@ func TestJoinNeedsNewIncarnation(t *testing.T) {
 
 func TestRequestInFlightIsAppendedOnce(t *testing.T) {
 	r := newLeader()
-	before := r.o.log.last()
+	before := r.o.log.lastIndex()
 	for range 2 {
 		r.o.Submit(&protocols.Request{Client: protocols.FirstClient, Timestamp: 1})
-		require.Equal(t, before+1, r.o.log.last())
+		require.Equal(t, before+1, r.o.log.lastIndex())
 	}
 }
 
@@ -181,8 +183,8 @@ func TestRequestLostInStateTransferIsAppendedAgain(t *testing.T) {
 	r.receive(1, &Append{Head: r.head(1, 2), Entries: []Entry{{Term: 2}}})
 	r.h.Advance(r.o, 2*time.Second)
 	r.elect(3)
-	require.True(t, r.o.leads)
-	before := r.o.log.last()
+	require.True(t, r.o.isLeader)
+	before := r.o.log.lastIndex()
 	r.o.Submit(q)
-	require.Equal(t, before+1, r.o.log.last())
+	require.Equal(t, before+1, r.o.log.lastIndex())
 }

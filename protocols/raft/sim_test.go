@@ -35,8 +35,8 @@ type setup struct {
 	options    map[string]int64
 	config     func(*netsim.Config)
 	bug        func(*Orderer) zoo.Rule
-	top        *topology.Topology
-	reply      int // bytes
+	topology   *topology.Topology
+	replyBytes int // bytes
 	byzantine  actors
 }
 
@@ -44,8 +44,8 @@ func newWorld(t testing.TB, s setup) *world {
 	t.Helper()
 	w := &world{orderers: make(map[protocols.NodeID]*Orderer), replicas: make(map[protocols.NodeID]*smr.Replica)}
 	w.World = cluster.New(t, cluster.Setup{
-		Entry: EtcdProtocol(), N: s.n, F: (s.n - 1) / 2, Clients: s.clients, PerClient: s.perClient, ReplyBytes: s.reply, Seed: s.seed,
-		Options: s.options, Topology: s.top, Config: s.config, Liars: s.byzantine,
+		Entry: EtcdProtocol(), N: s.n, F: (s.n - 1) / 2, Clients: s.clients, PerClient: s.perClient, ReplyBytes: s.replyBytes, Seed: s.seed,
+		Options: s.options, Topology: s.topology, Config: s.config, Liars: s.byzantine,
 		Replica: func(c *protocols.Config) []protocols.Node {
 			o := NewOrderer(Configure(c))
 			x := smr.NewReplica(c, o, replicaOptions(c))
@@ -75,8 +75,8 @@ func (w *world) requireConverged(t testing.TB) {
 	for i := range protocols.NodeID(len(w.orderers)) {
 		o := w.orderers[i]
 		require.NoError(t, o.fatalErr)
-		require.True(t, o.joined(), w.state())
-		require.Equal(t, w.orderers[0].delivered, o.delivered, w.state())
+		require.True(t, o.isMember(), w.state())
+		require.Equal(t, w.orderers[0].deliveredSlot, o.deliveredSlot, w.state())
 		require.Equal(t, w.replicas[0].Executor().Application().Root(), w.replicas[i].Executor().Application().Root())
 	}
 }
@@ -85,7 +85,7 @@ func (w *world) state() string {
 	s := ""
 	for i := range protocols.NodeID(len(w.orderers)) {
 		o := w.orderers[i]
-		s += fmt.Sprintf("replica %d: member %x of %x, term %d, leader %d, delivered %d applied %d log %d..%d durable %d dead %v; ", i, o.self, o.members.Voters, o.term, o.leader, o.delivered, o.applied, o.log.prev, o.log.last(), o.durable, o.fatalErr)
+		s += fmt.Sprintf("replica %d: member %x of %x, term %d, leader %d, delivered %d applied %d log %d..%d durable %d dead %v; ", i, o.self, o.members.Voters, o.term, o.leader, o.deliveredSlot, o.appliedIndex, o.log.prevIndex, o.log.lastIndex(), o.durableSlot, o.fatalErr)
 	}
 	return s
 }

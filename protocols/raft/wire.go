@@ -87,19 +87,19 @@ func (o *Orderer) fromWire(from protocols.NodeID, m protocols.Message) *raftpb.M
 			return r
 		}
 	case *Append:
-		if r := begin(m.Head, raftpb.MsgApp); r != nil && o.appendable(m) {
+		if r := begin(m.Head, raftpb.MsgApp); r != nil && o.hasValidEntries(m) {
 			r.Index, r.LogTerm, r.Commit = proto.Uint64(m.Index), proto.Uint64(m.LogTerm), proto.Uint64(m.Commit)
 			r.Entries = toEntries(m.Index+1, m.Entries)
 			return r
 		}
 	case *AppendReply:
-		if r := begin(m.Head, raftpb.MsgAppResp); r != nil && (m.Reject || m.Index <= o.log.last()) {
+		if r := begin(m.Head, raftpb.MsgAppResp); r != nil && (m.Reject || m.Index <= o.log.lastIndex()) {
 			r.Index, r.LogTerm, r.Commit = proto.Uint64(m.Index), proto.Uint64(m.LogTerm), proto.Uint64(m.Commit)
 			r.RejectHint, r.Reject = proto.Uint64(m.RejectHint), proto.Bool(m.Reject)
 			return r
 		}
 	case *Heartbeat:
-		if r := begin(m.Head, raftpb.MsgHeartbeat); r != nil && m.Commit <= o.log.last() {
+		if r := begin(m.Head, raftpb.MsgHeartbeat); r != nil && m.Commit <= o.log.lastIndex() {
 			r.Commit = proto.Uint64(m.Commit)
 			return r
 		}
@@ -115,9 +115,9 @@ func (o *Orderer) fromWire(from protocols.NodeID, m protocols.Message) *raftpb.M
 	return nil
 }
 
-// appendable reports whether the entries of an APPEND form a valid log: their terms do not decrease, and their kinds
-// are known.
-func (o *Orderer) appendable(m *Append) bool {
+// hasValidEntries reports whether the entries of an APPEND form a valid log: their terms do not decrease, and their
+// kinds are known.
+func (o *Orderer) hasValidEntries(m *Append) bool {
 	term := m.LogTerm
 	for i := range m.Entries {
 		e := &m.Entries[i]

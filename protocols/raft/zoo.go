@@ -21,31 +21,31 @@ func Mistakes() []zoo.Mistake {
 	all := []zoo.Mistake{
 		{
 			Name: "etcd-raft-hasty", Wrong: "the leader executes an entry when it appends it",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(hasty),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(deliverUncommitted),
 		},
 		{
 			Name: "etcd-raft-old-terms", Wrong: "an entry of an earlier term is committed when a majority has copies",
-			Breaks: "agreement", Source: "Ongaro, Ousterhout, ATC 2014, figure 8", NewReplica: withBug(oldTerms),
+			Breaks: "agreement", Source: "Ongaro, Ousterhout, ATC 2014, figure 8", NewReplica: withBug(commitOldTermsByCount),
 		},
 		{
 			Name: "etcd-raft-lost-votes", Wrong: "term and vote are not durable",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(lostVotes),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(omitVotesFromLog),
 		},
 		{
 			Name: "etcd-raft-lost-entries", Wrong: "entries are not durable",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(lostEntries),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(omitEntriesFromLog),
 		},
 		{
 			Name: "etcd-raft-same-member", Wrong: "a replica that lost its disk rejoins under its old member ID",
-			Breaks: "agreement", Source: "Michael et al., DISC 2017 (Paxos Made Live, JPaxos)", NewReplica: withBug(sameMember),
+			Breaks: "agreement", Source: "Michael et al., DISC 2017 (Paxos Made Live, JPaxos)", NewReplica: withBug(keepMemberIDAfterWipe),
 		},
 		{
 			Name: "etcd-raft-lone-leader", Wrong: "a leader cut off from the majority does not step down, and its followers vote for no other candidate (PreVote without CheckQuorum)",
-			Breaks: "liveness", Source: "Howard, Abraham, Decentralized Thoughts 2020", NewReplica: withBug(loneLeader),
+			Breaks: "liveness", Source: "Howard, Abraham, Decentralized Thoughts 2020", NewReplica: withBug(leadWithoutMajority),
 		},
 		{
 			Name: "etcd-raft-rebels", Wrong: "a replica cut off from the leader deposes it although others can reach it (neither PreVote nor CheckQuorum)",
-			Breaks: "liveness", Source: "Howard, Abraham, Decentralized Thoughts 2020", NewReplica: withBug(rebels),
+			Breaks: "liveness", Source: "Howard, Abraham, Decentralized Thoughts 2020", NewReplica: withBug(skipPreVote),
 			Hidden: "each leader serves some requests before it is deposed, so only throughput suffers",
 		},
 	}
@@ -79,8 +79,8 @@ func (o *Orderer) injectBug(x *smr.Replica, rule func(o *Orderer) zoo.Rule) []pr
 // deliverTo delivers entries that are not known to be committed. It stops at membership changes and checkpoints: Raft
 // still needs the entries that a checkpoint would replace.
 func (o *Orderer) deliverTo(slot uint64) {
-	for o.leads && o.delivered < min(slot, o.log.last()) {
-		e := o.log.entries[o.delivered-o.log.prev]
+	for o.isLeader && o.deliveredSlot < min(slot, o.log.lastIndex()) {
+		e := o.log.entries[o.deliveredSlot-o.log.prevIndex]
 		if e.GetType() != raftpb.EntryNormal || e.GetIndex()%uint64(o.cfg.Interval) == 0 {
 			return
 		}
@@ -88,14 +88,15 @@ func (o *Orderer) deliverTo(slot uint64) {
 	}
 }
 
-func hasty(o *Orderer) zoo.Rule {
-	return zoo.Rule{After: func() { o.deliverTo(o.log.last()) }}
+func deliverUncommitted(o *Orderer) zoo.Rule {
+	return zoo.Rule{After: func() { o.deliverTo(o.log.lastIndex()) }}
 }
 
-// oldTerms commits entries of earlier terms by counting copies. The bug shows only while a majority has the old entries
-// but no entry of the new term. To prolong that state, the leader uses legal delays: it sends one entry at a time, and
-// none of its own term for four election timeouts.
-func oldTerms(o *Orderer) zoo.Rule {
+// commitOldTermsByCount injects a bug: the leader commits entries of earlier terms once a majority stores them. The bug
+// shows only while a majority has the old entries but no entry of the new term. The leader prolongs that state with
+// delays that Raft permits. It sends one entry at a time, and withholds the entries of its own term for four election
+// timeouts.
+func commitOldTermsByCount(o *Orderer) zoo.Rule {
 	term, since := uint64(0), protocols.Time(0)
 	return zoo.Rule{
 		Send: func(env protocols.Env, _ protocols.Group, m protocols.WireMessage) protocols.WireMessage {
@@ -127,7 +128,7 @@ func oldTerms(o *Orderer) zoo.Rule {
 	}
 }
 
-func lostVotes(*Orderer) zoo.Rule {
+func omitVotesFromLog(*Orderer) zoo.Rule {
 	return zoo.Rule{Log: func(_ protocols.Env, m protocols.WireMessage) protocols.WireMessage {
 		if r, ok := m.(*AppendRecord); ok && len(r.Entries) == 0 {
 			return nil
@@ -136,7 +137,7 @@ func lostVotes(*Orderer) zoo.Rule {
 	}}
 }
 
-func lostEntries(*Orderer) zoo.Rule {
+func omitEntriesFromLog(*Orderer) zoo.Rule {
 	return zoo.Rule{Log: func(_ protocols.Env, m protocols.WireMessage) protocols.WireMessage {
 		if r, ok := m.(*AppendRecord); ok {
 			return &AppendRecord{Term: r.Term, Vote: r.Vote, Commit: r.Commit}
@@ -152,24 +153,24 @@ func (o *Orderer) fakeReplies(t raftpb.MessageType, term uint64) {
 			_ = o.node.Step(&raftpb.Message{Type: t.Enum(), From: proto.Uint64(v), To: proto.Uint64(o.self), Term: proto.Uint64(term)})
 		}
 	}
-	o.pump()
+	o.processReady()
 }
 
-func loneLeader(o *Orderer) zoo.Rule {
+func leadWithoutMajority(o *Orderer) zoo.Rule {
 	last := protocols.Time(0)
 	return zoo.Rule{After: func() {
-		if now := o.env.Now(); o.leads && now.Sub(last) >= o.cfg.Election/2 {
+		if now := o.env.Now(); o.isLeader && now.Sub(last) >= o.cfg.Election/2 {
 			last = now
 			o.fakeReplies(raftpb.MsgHeartbeatResp, o.term)
 		}
 	}}
 }
 
-func rebels(o *Orderer) zoo.Rule {
+func skipPreVote(o *Orderer) zoo.Rule {
 	preVoteTerm := uint64(0) // the term of a pre-vote that is under way
 	return zoo.Rule{
 		Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
-			if v, ok := m.(*RequestVote); ok && !v.Pre && o.node != nil && !o.leads {
+			if v, ok := m.(*RequestVote); ok && !v.Pre && o.node != nil && !o.isLeader {
 				_ = o.node.ForgetLeader() // otherwise the library would ignore the request
 			}
 			next(m)
@@ -190,7 +191,7 @@ func rebels(o *Orderer) zoo.Rule {
 	}
 }
 
-func sameMember(*Orderer) zoo.Rule {
+func keepMemberIDAfterWipe(*Orderer) zoo.Rule {
 	return zoo.Rule{Start: func(_ protocols.Env, b protocols.Boot) protocols.Boot {
 		if b.Kind == protocols.Wiped {
 			b.Kind = protocols.Recovered

@@ -12,8 +12,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit/blockchain"
 )
 
-// In a script, each word is an action, a view and the replicas that act: they propose on genesis (g) or on the previous
-// view (p), send NOTARIZE (v), NULLIFY (n) or FINALIZE (f), commit (c) or restart (r).
+// Each test case is a script of words. A word consists of an action letter, a view, and the replicas that act. The
+// actions are: propose on genesis (g), propose on the previous view (p), NOTARIZE (v), NULLIFY (n), FINALIZE (f),
+// commit (c) and restart (r).
 func TestEvidenceChecksVotesAndCommits(t *testing.T) {
 	for _, c := range []struct {
 		entry        protocols.Entry
@@ -35,7 +36,7 @@ func TestEvidenceChecksVotesAndCommits(t *testing.T) {
 	} {
 		n, table := c.entry.Replicas(1), c.entry.Messages()
 		config := &protocols.Config{N: n, F: 1, Replicas: protocols.Replicas(n)}
-		e := c.entry.Observers(config, func(protocols.NodeID) bool { return true })[0].(*evidence)
+		e := c.entry.Observers(config, func(protocols.NodeID) bool { return true })[0].(*ruleChecker)
 		for word := range strings.FieldsSeq(c.script) {
 			view := uint64(word[1] - '0')
 			for _, digit := range word[3:] {

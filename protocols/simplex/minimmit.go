@@ -8,7 +8,7 @@ import (
 )
 
 // Minimmit returns the registry entry of Minimmit, which needs 5f+1 replicas.
-func Minimmit() protocols.Entry { return withEvidence(minimmitSpec()) }
+func Minimmit() protocols.Entry { return withRuleChecker(minimmitSpec()) }
 
 func minimmitSpec() blockchain.Spec {
 	return blockchain.Spec{
@@ -26,12 +26,12 @@ func minimmitSpec() blockchain.Spec {
 	}
 }
 
-// quorumM votes end a view, and quorumL votes commit a block.
+// quorumM returns the number of votes that end a view. quorumL returns the number of votes that commit a block.
 func quorumM(_, f int) int { return 2*f + 1 }
 func quorumL(n, f int) int { return n - f }
 
-// onMNotarization leaves the view. A replica that has not voted in it votes for the block, which might otherwise never
-// reach L votes.
+// onMNotarization leaves a view once a block has M = 2f+1 votes. If this replica has not voted in that view, it votes
+// for the block, which might otherwise never reach the L = n-f votes for a commit.
 func onMNotarization(c *blockchain.Chain) {
 	for block := range c.Certificates(notarize) {
 		c.Enter(block.View + 1)

@@ -21,7 +21,7 @@ const (
 )
 
 // Simplex returns the registry entry of Simplex.
-func Simplex() protocols.Entry { return withEvidence(simplexSpec()) }
+func Simplex() protocols.Entry { return withRuleChecker(simplexSpec()) }
 
 func simplexSpec() blockchain.Spec {
 	return blockchain.Spec{
@@ -37,8 +37,8 @@ func simplexSpec() blockchain.Spec {
 	}
 }
 
-// propose extends the highest notarized block. Every replica runs it, and so fetches missing certificates before it
-// leads.
+// propose extends the highest notarized block. Non-leaders run this rule too, so that they have fetched any missing
+// certificates by the time they lead.
 func propose(c *blockchain.Chain) {
 	parent := c.Committed()
 	for block := range c.Certificates(notarize) {
@@ -79,7 +79,8 @@ func onNotarization(c *blockchain.Chain) {
 	}
 }
 
-// onTimeout sends NULLIFY. That never follows FINALIZE, which a replica sends only after leaving the view.
+// onTimeout sends NULLIFY for the current view. This cannot conflict with a FINALIZE for the same view, because a
+// replica sends FINALIZE only after leaving the view.
 func onTimeout(c *blockchain.Chain) {
 	if _, proposed := c.Proposal(); !proposed && c.Expired(proposalTimeout) || c.Expired(viewTimeout) {
 		c.Vote(nullify, blockchain.Ref{View: c.View()})

@@ -47,15 +47,15 @@ func (s *script) propose(view uint64, parent blockchain.Ref) blockchain.Ref {
 	return vote.Ref
 }
 
-func (s *script) votes(kind blockchain.Kind, ref blockchain.Ref, voters ...protocols.NodeID) {
+func (s *script) deliverVotes(kind blockchain.Kind, ref blockchain.Ref, voters ...protocols.NodeID) {
 	for _, id := range voters {
 		a := auth.New(scriptKeys.Keys(id), smr.OrdererPath, nil)
 		s.host.Deliver(s.node, id, smr.OrdererPath, blockchain.NewVote(a, kind, ref))
 	}
 }
 
-// expect checks the votes that the replica has sent since the last call.
-func (s *script) expect(want ...blockchain.Kind) {
+// expectVotes checks the votes that the replica has sent since the last call.
+func (s *script) expectVotes(want ...blockchain.Kind) {
 	s.t.Helper()
 	var got []blockchain.Kind
 	for _, v := range scripted.Sent[*blockchain.Vote](s.host) {
@@ -65,7 +65,7 @@ func (s *script) expect(want ...blockchain.Kind) {
 	s.host.Sends = nil
 }
 
-func (s *script) committed() bool {
+func (s *script) hasCommitted() bool {
 	return slices.ContainsFunc(s.host.Events, func(e protocols.Event) bool { return e.Kind == protocols.EventCommitted })
 }
 
@@ -78,26 +78,26 @@ func TestSimplexSendsNoFinalizeAfterNullify(t *testing.T) {
 	s := newScript(t, Simplex())
 	block := s.propose(1, blockchain.Ref{})
 	s.host.Advance(s.node, 1499*time.Millisecond)
-	s.expect(notarize)
+	s.expectVotes(notarize)
 	s.host.Advance(s.node, time.Millisecond)
-	s.expect(nullify)
-	s.votes(notarize, block, 1, 2)
-	s.expect()
-	s.votes(finalize, block, 0, 1)
-	require.False(t, s.committed())
-	s.votes(finalize, block, 2)
-	require.True(t, s.committed())
+	s.expectVotes(nullify)
+	s.deliverVotes(notarize, block, 1, 2)
+	s.expectVotes()
+	s.deliverVotes(finalize, block, 0, 1)
+	require.False(t, s.hasCommitted())
+	s.deliverVotes(finalize, block, 2)
+	require.True(t, s.hasCommitted())
 }
 
 func TestSkippedViewsNeedNullifications(t *testing.T) {
 	for _, e := range []protocols.Entry{Simplex(), Minimmit()} {
 		s := newScript(t, e)
-		s.votes(nullify, blockchain.Ref{View: 2}, 0, 1, 2)
+		s.deliverVotes(nullify, blockchain.Ref{View: 2}, 0, 1, 2)
 		s.propose(3, blockchain.Ref{})
-		s.votes(nullify, firstView, 0, 1)
-		s.expect()
-		s.votes(nullify, firstView, 2)
-		s.expect(notarize)
+		s.deliverVotes(nullify, firstView, 0, 1)
+		s.expectVotes()
+		s.deliverVotes(nullify, firstView, 2)
+		s.expectVotes(notarize)
 	}
 }
 
@@ -105,33 +105,33 @@ func TestMinimmitNullifiesAfterItsVoteOnlyOnContradiction(t *testing.T) {
 	s := newScript(t, Minimmit())
 	s.propose(1, blockchain.Ref{})
 	s.host.Advance(s.node, time.Minute)
-	s.votes(nullify, firstView, 1, 2)
-	s.votes(notarize, otherBlock, 2) // counts once
-	s.expect(notarize)
-	s.votes(notarize, otherBlock, 3)
-	s.expect(nullify)
+	s.deliverVotes(nullify, firstView, 1, 2)
+	s.deliverVotes(notarize, otherBlock, 2) // counts once
+	s.expectVotes(notarize)
+	s.deliverVotes(notarize, otherBlock, 3)
+	s.expectVotes(nullify)
 }
 
 func TestMinimmitVotesForANotarizedBlockUnlessItHasNullified(t *testing.T) {
 	s := newScript(t, Minimmit())
-	s.votes(notarize, otherBlock, 1, 2, 3)
-	s.expect(notarize)
+	s.deliverVotes(notarize, otherBlock, 1, 2, 3)
+	s.expectVotes(notarize)
 
 	s = newScript(t, Minimmit())
-	s.votes(notarize, otherBlock, 1, 2)
+	s.deliverVotes(notarize, otherBlock, 1, 2)
 	s.host.Advance(s.node, time.Second)
 	s.propose(1, blockchain.Ref{})
-	s.votes(notarize, otherBlock, 3)
-	s.expect(nullify)
+	s.deliverVotes(notarize, otherBlock, 3)
+	s.expectVotes(nullify)
 }
 
 func TestMinimmitCommitsOnFiveOfSixVotesInAViewThatItHasLeft(t *testing.T) {
 	s := newScript(t, Minimmit())
 	block := s.propose(1, blockchain.Ref{})
-	s.votes(notarize, block, 1, 2)
-	require.False(t, s.committed())
-	s.votes(notarize, block, 3)
-	require.True(t, s.committed())
+	s.deliverVotes(notarize, block, 1, 2)
+	require.False(t, s.hasCommitted())
+	s.deliverVotes(notarize, block, 3)
+	require.True(t, s.hasCommitted())
 }
 
 // Three of six replicas can end views but not commit.

@@ -18,29 +18,29 @@ func Mistakes() []zoo.Mistake {
 	return []zoo.Mistake{
 		{
 			Name: "simplex-late-finalize", Of: Simplex(), Wrong: "a replica sends FINALIZE after NULLIFY",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: replace(simplexSpec(), onNotarization, alwaysFinalize),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBrokenRule(simplexSpec(), onNotarization, alwaysFinalize),
 		},
 		{
 			Name: "simplex-any-parent", Of: Simplex(), Wrong: "a replica votes for a block that skips views without a nullification",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: replace(simplexSpec(), onPropose, acceptAnyParent),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBrokenRule(simplexSpec(), onPropose, acceptAnyParent),
 		},
 		{
 			Name: "minimmit-late-nullify", Of: Minimmit(), Wrong: "the timer makes a replica send NULLIFY after NOTARIZE",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: replace(minimmitSpec(), onProposalTimeout, onTimeout),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBrokenRule(minimmitSpec(), onProposalTimeout, onTimeout),
 		},
 		{
 			Name: "minimmit-split-vote", Of: Minimmit(), Wrong: "a replica never sends NULLIFY after NOTARIZE, even if 2f+1 replicas contradict it",
-			Breaks: "liveness", Source: zoo.Own, NewReplica: replace(minimmitSpec(), onContradiction, func(*blockchain.Chain) {}),
+			Breaks: "liveness", Source: zoo.Own, NewReplica: withBrokenRule(minimmitSpec(), onContradiction, func(*blockchain.Chain) {}),
 		},
 		{
 			Name: "minimmit-missed-vote", Of: Minimmit(), Wrong: "a replica leaves a view on a notarization without voting for the block",
-			Breaks: "liveness", Source: zoo.Own, NewReplica: replace(minimmitSpec(), onMNotarization, leaveWithoutVote),
+			Breaks: "liveness", Source: zoo.Own, NewReplica: withBrokenRule(minimmitSpec(), onMNotarization, leaveWithoutVote),
 		},
 	}
 }
 
-// replace returns a constructor of replicas that follow a broken rule instead of a correct one.
-func replace(s blockchain.Spec, correct, broken blockchain.Rule) func(*protocols.Config) []protocols.Node {
+// withBrokenRule returns a constructor of replicas that follow a broken rule instead of a correct one.
+func withBrokenRule(s blockchain.Spec, correct, broken blockchain.Rule) func(*protocols.Config) []protocols.Node {
 	at := slices.IndexFunc(s.Rules, func(r blockchain.Rule) bool {
 		return reflect.ValueOf(r).Pointer() == reflect.ValueOf(correct).Pointer()
 	})

@@ -60,14 +60,14 @@ func Protocol() protocols.Entry {
 	return e
 }
 
-// Orderer is Spinning without an application: see the package comment.
+// Orderer orders requests with Spinning; it does not execute them. See the package comment.
 type Orderer struct {
 	phases.Engine
-	kit       *kit.Replica
-	view      uint64          // the view of round 0 of the current slot
-	next      int             // the first candidate for primary in that round
-	blacklist protocols.Group // oldest first
-	order     protocols.Group // the replicas that are not blacklisted, starting at next
+	kit           *kit.Replica
+	view          uint64          // the view of round 0 of the current slot
+	nextCandidate int             // the first candidate for primary in that round
+	blacklist     protocols.Group // oldest first
+	primaryOrder  protocols.Group // the replicas that are not blacklisted, starting at nextCandidate
 }
 
 var (
@@ -87,11 +87,15 @@ func newOrderer(c *protocols.Config) *Orderer { return phases.NewOrderer[*Ordere
 
 // updateOrder recomputes the order in which the eligible replicas become primary.
 func (o *Orderer) updateOrder() {
-	o.order = slices.DeleteFunc(slices.Concat(o.Replicas[o.next:], o.Replicas[:o.next]), func(id protocols.NodeID) bool { return slices.Contains(o.blacklist, id) })
+	o.primaryOrder = slices.DeleteFunc(slices.Concat(o.Replicas[o.nextCandidate:], o.Replicas[:o.nextCandidate]), func(id protocols.NodeID) bool {
+		return slices.Contains(o.blacklist, id)
+	})
 }
 
 // Leader implements phases.Rules.
-func (o *Orderer) Leader(round uint64) protocols.NodeID { return o.order[round%uint64(len(o.order))] }
+func (o *Orderer) Leader(round uint64) protocols.NodeID {
+	return o.primaryOrder[round%uint64(len(o.primaryOrder))]
+}
 
 // ViewOf implements phases.Rules.
 func (o *Orderer) ViewOf(round uint64) uint64 { return o.view + round }
@@ -120,13 +124,13 @@ func (o *Orderer) Apply(v *phases.Value) {
 		o.blacklist = append(o.blacklist, o.Leader(round))
 	}
 	o.blacklist = o.blacklist[max(len(o.blacklist)-o.F, 0):]
-	o.view, o.next = o.view+v.Round+1, int(o.Leader(v.Round)+1)%o.N
+	o.view, o.nextCandidate = o.view+v.Round+1, int(o.Leader(v.Round)+1)%o.N
 	o.updateOrder()
 }
 
 // Save implements phases.Rules.
 func (o *Orderer) Save() []byte {
-	note := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(nil, o.view), uint16(o.next))
+	note := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(nil, o.view), uint16(o.nextCandidate))
 	for _, id := range o.blacklist {
 		note = binary.BigEndian.AppendUint16(note, uint16(id))
 	}
@@ -135,7 +139,7 @@ func (o *Orderer) Save() []byte {
 
 // Load implements phases.Rules.
 func (o *Orderer) Load(note []byte) {
-	o.view, o.next, o.blacklist = binary.BigEndian.Uint64(note), int(binary.BigEndian.Uint16(note[8:])), nil
+	o.view, o.nextCandidate, o.blacklist = binary.BigEndian.Uint64(note), int(binary.BigEndian.Uint16(note[8:])), nil
 	for id := range slices.Chunk(note[10:], 2) {
 		o.blacklist = append(o.blacklist, protocols.NodeID(binary.BigEndian.Uint16(id)))
 	}

@@ -45,13 +45,14 @@ func TestBlacklistIsBounded(t *testing.T) {
 	require.Equal(t, protocols.Group{1, 2}, o.blacklist)
 	o.Apply(&phases.Value{Round: 1})
 	require.Equal(t, protocols.Group{2, 4}, o.blacklist)
-	require.Equal(t, protocols.Group{6, 0, 1, 3, 5}, o.order)
+	require.Equal(t, protocols.Group{6, 0, 1, 3, 5}, o.primaryOrder)
 	restored := newOrderer(o.Config.Config)
 	restored.Load(o.Save())
-	require.Equal(t, []any{o.view, o.order}, []any{restored.view, restored.order})
+	require.Equal(t, []any{o.view, o.primaryOrder}, []any{restored.view, restored.primaryOrder})
 }
 
-// A primary that stays just below S_timeout is never blacklisted, and one batch in four takes that long.
+// A primary that delays its proposals by just under S_timeout is never blacklisted, so it keeps delaying every fourth
+// batch.
 func TestSlowPrimary(t *testing.T) {
 	e, set := Protocol(), map[string]int64{"round_timeout": int64(100 * cluster.Hop)}
 	options, err := protocols.ResolveOptions(e.Options, set)

@@ -12,11 +12,11 @@ import (
 func attacks() (all []protocols.Attack) {
 	for _, a := range []struct {
 		name, doc string
-		does      traitor
+		does      byzantineReplica
 	}{
-		{"two-faced", "proposes two values in one round, and sends PREVOTE and PRECOMMIT for every value that it sees", traitor{equivocate: true, voteForAll: true}},
-		{"lone-locks", "sends its votes for a value to one replica and nil votes to the others, so that they lock different values in different rounds", traitor{split: true}},
-		{"traitor", "combines two-faced and lone-locks, and proposes new values instead of the valid value", traitor{equivocate: true, voteForAll: true, split: true}},
+		{"two-faced", "proposes two values in one round, and sends PREVOTE and PRECOMMIT for every value that it sees", byzantineReplica{equivocate: true, voteForAll: true}},
+		{"lone-locks", "sends its votes for a value to one replica and nil votes to the others, so that they lock different values in different rounds", byzantineReplica{split: true}},
+		{"traitor", "combines two-faced and lone-locks, and proposes new values instead of the valid value", byzantineReplica{equivocate: true, voteForAll: true, split: true}},
 	} {
 		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(700, "attacks per 1,000 opportunities")}, messages,
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
@@ -28,15 +28,15 @@ func attacks() (all []protocols.Attack) {
 	return all
 }
 
-// traitor wraps a correct replica, modifies its outgoing messages, and sends additional messages.
-type traitor struct {
+// byzantineReplica wraps a correct replica, modifies its outgoing messages, and sends additional messages.
+type byzantineReplica struct {
 	adversary.Honest
 	equivocate, voteForAll, split bool
 	rate                          int
 }
 
 // Receive implements adversary.Behaviour.
-func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
+func (t *byzantineReplica) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
 	if p, ok := m.(*Proposal); ok && t.voteForAll && a.Env(e.Path) != nil && a.Chance(t.rate) {
 		to, _ := a.Split(a.Config().Replicas, func(protocols.NodeID) bool { return !t.split || a.Chance(600) })
 		voteFor(a, a.Env(e.Path), to, p)
@@ -46,17 +46,17 @@ func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols
 // voteFor sends both votes for a proposal.
 func voteFor(a *adversary.Actor, e protocols.Env, to protocols.Group, p *Proposal) {
 	v := Vote{Height: p.Height, Round: p.Round, ID: idOf(e.Auth(), p.Height, p.Requests)}
-	a.Pass(e, to, &Prevote{signed(e, TagPrevote, v)})
-	a.Pass(e, to, &Precommit{signed(e, TagPrecommit, v)})
+	a.Pass(e, to, &Prevote{signVote(e, TagPrevote, v)})
+	a.Pass(e, to, &Precommit{signVote(e, TagPrecommit, v)})
 }
 
-func signed(e protocols.Env, t protocols.Tag, v Vote) Vote {
+func signVote(e protocols.Env, t protocols.Tag, v Vote) Vote {
 	v.Signature = e.Auth().Sign(t, v.subject(e.Auth()))
 	return v
 }
 
 // Send implements adversary.Behaviour.
-func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (t *byzantineReplica) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	if !a.Chance(t.rate) || len(to) == 0 {
 		a.Pass(e, to, m)
 		return
@@ -76,13 +76,13 @@ func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, 
 	case *Prevote:
 		if t.split {
 			a.Pass(e, one, m)
-			a.Pass(e, others, &Prevote{signed(e, TagPrevote, Vote{Height: m.Vote.Height, Round: m.Vote.Round})})
+			a.Pass(e, others, &Prevote{signVote(e, TagPrevote, Vote{Height: m.Vote.Height, Round: m.Vote.Round})})
 			return
 		}
 	case *Precommit:
 		if t.split {
 			a.Pass(e, one, m)
-			a.Pass(e, others, &Precommit{signed(e, TagPrecommit, Vote{Height: m.Vote.Height, Round: m.Vote.Round})})
+			a.Pass(e, others, &Precommit{signVote(e, TagPrecommit, Vote{Height: m.Vote.Height, Round: m.Vote.Round})})
 			return
 		}
 	case *Polka, *Decision:

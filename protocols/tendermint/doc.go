@@ -9,12 +9,12 @@
 //	StartRound, PROPOSAL              Orderer.enterRound, propose, onProposal
 //	PREVOTE, the rules for locks      Orderer.prevote
 //	polka, valid value, PRECOMMIT     Orderer.precommit
-//	the three timeouts                Orderer.updateTimers, expire
-//	fast skip (not in the paper)      Orderer.skip
+//	the three timeouts                Orderer.updateTimers, onStepTimeout
+//	fast skip (not in the paper)      Orderer.skipSilentProposer
 //	decision in any round             Orderer.tryDecide, onDecision
 //	f+1 in a later round              Orderer.notePeerRound
 //	in place of gossip                Orderer.retransmit, sendPolka, onPolka (POLKA, DECISION)
-//	restart, lost disk                Orderer.resume, tryFinishRecovery
+//	restart, lost disk                Orderer.restoreVotes, tryFinishRecovery
 //
 // # Decisions
 //

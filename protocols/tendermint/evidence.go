@@ -7,21 +7,21 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/phases"
 )
 
-// evidence checks that a correct replica
+// ruleChecker checks that a correct replica
 //
 //   - sends PRECOMMIT for a value only after a polka for it in that round,
 //   - decides only after a quorum of PRECOMMITs for that value and round, and
 //   - sends PREVOTE against its lock only after a polka for the other value since it locked.
-type evidence struct {
+type ruleChecker struct {
 	phases.Audit
 	tally phases.Tally
 	locks []phases.Subject // per replica, its last PRECOMMIT for a value
 }
 
-var _ protocols.SendObserver = (*evidence)(nil)
+var _ protocols.SendObserver = (*ruleChecker)(nil)
 
 func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
-	return []protocols.Observer{&evidence{Audit: phases.NewAudit(c, correct), locks: make([]phases.Subject, c.N)}}
+	return []protocols.Observer{&ruleChecker{Audit: phases.NewAudit(c, correct), locks: make([]phases.Subject, c.N)}}
 }
 
 func subjectOf(path string, t protocols.Tag, v *Vote) phases.Subject {
@@ -29,14 +29,16 @@ func subjectOf(path string, t protocols.Tag, v *Vote) phases.Subject {
 }
 
 // Sent implements protocols.SendObserver.
-func (e *evidence) Sent(at protocols.Time, node protocols.NodeID, path string, _ *protocols.MessageType, m protocols.WireMessage) {
+func (e *ruleChecker) Sent(
+	at protocols.Time, node protocols.NodeID, path string, _ *protocols.MessageType, m protocols.WireMessage,
+) {
 	if !e.Correct(node) {
 		return
 	}
 	switch m := m.(type) {
 	case *Prevote:
 		if !m.Vote.ID.IsZero() {
-			e.prevote(at, node, subjectOf(path, TagPrevote, &m.Vote))
+			e.checkPrevote(at, node, subjectOf(path, TagPrevote, &m.Vote))
 		}
 	case *Precommit:
 		if !m.Vote.ID.IsZero() {
@@ -47,7 +49,7 @@ func (e *evidence) Sent(at protocols.Time, node protocols.NodeID, path string, _
 	}
 }
 
-func (e *evidence) prevote(at protocols.Time, node protocols.NodeID, s phases.Subject) {
+func (e *ruleChecker) checkPrevote(at protocols.Time, node protocols.NodeID, s phases.Subject) {
 	votes, lock := e.tally.Of(s), &e.locks[node]
 	votes.Add(node)
 	if votes == nil || lock.Path != s.Path || lock.Slot != s.Slot || lock.Round >= s.Round || lock.ID == s.ID {
@@ -63,7 +65,7 @@ func (e *evidence) prevote(at protocols.Time, node protocols.NodeID, s phases.Su
 }
 
 // Observe implements protocols.Observer.
-func (e *evidence) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (e *ruleChecker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if ev.Kind == protocols.EventCommitted && e.Correct(node) {
 		s := subjectOf(ev.Path, TagPrecommit, &Vote{Height: ev.Seq, Round: ev.View, ID: ev.Digest})
 		e.Require(at, node, "decides", e.tally.Of(s), "PRECOMMIT")

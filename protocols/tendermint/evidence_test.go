@@ -10,12 +10,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Replica 3 is faulty, so two correct votes may be part of a quorum.
+// Replica 3 is faulty and is assumed to vote for everything, so two votes of correct replicas are enough for a quorum.
 func TestEvidence(t *testing.T) {
-	type step func(*evidence)
+	type step func(*ruleChecker)
 	a, b, none := protocols.Digest{1}, protocols.Digest{2}, protocols.Digest{}
 	send := func(m protocols.WireMessage, from protocols.Group) step {
-		return func(e *evidence) {
+		return func(e *ruleChecker) {
 			for _, id := range from {
 				e.Sent(0, id, "o", nil, m)
 			}
@@ -27,7 +27,7 @@ func TestEvidence(t *testing.T) {
 	precommit := func(round uint64, id protocols.Digest, from ...protocols.NodeID) step {
 		return send(&Precommit{Vote{Height: 1, Round: round, ID: id}}, from)
 	}
-	decide := func(e *evidence) {
+	decide := func(e *ruleChecker) {
 		e.Observe(0, 0, &protocols.Event{Kind: protocols.EventCommitted, Path: "o", Seq: 1, View: 2, Digest: a})
 	}
 	polka, lock := prevote(2, a, 0, 1), precommit(2, a, 0)
@@ -47,7 +47,7 @@ func TestEvidence(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			e := observers(&protocols.Config{N: 4, F: 1}, func(id protocols.NodeID) bool { return id != 3 })[0]
 			for _, s := range tc.steps {
-				s(e.(*evidence))
+				s(e.(*ruleChecker))
 			}
 			if found := e.Finish(0); tc.want == "" {
 				require.Empty(t, found)

@@ -9,10 +9,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// height holds the messages that a replica has received for one height.
-type height struct {
+// heightState holds the messages that a replica has received for one height.
+type heightState struct {
 	rounds       []*round // unordered
-	reached      []uint64 // per replica: its highest known round
+	peerRounds   []uint64 // per replica: its highest known round
 	participants int      // the number of replicas that have started the height
 }
 
@@ -22,15 +22,15 @@ type round struct {
 	proposal             *Proposal
 	id                   protocols.Digest // the ID of the proposed value
 	prevotes, precommits kit.Votes
-	own                  [2]*Vote
+	ownVotes             [2]*Vote
 }
 
-// roundsKept is the number of rounds, up to the current round, for which a replica counts votes.
+// roundsKept is the number of most recent rounds, including the current round, whose votes a replica keeps.
 const roundsKept = 4
 
-func newHeight(n int) *height { return &height{reached: make([]uint64, n)} }
+func newHeight(n int) *heightState { return &heightState{peerRounds: make([]uint64, n)} }
 
-func (h *height) round(number uint64) *round {
+func (h *heightState) round(number uint64) *round {
 	for _, r := range h.rounds {
 		if r.number == number {
 			return r
@@ -78,19 +78,19 @@ func (o *Orderer) notePeerRound(from protocols.NodeID, number, in uint64) {
 	case number < o.state.Height:
 		return
 	}
-	if in <= h.reached[from] {
+	if in <= h.peerRounds[from] {
 		return
 	}
-	if h.reached[from] == 0 {
+	if h.peerRounds[from] == 0 {
 		h.participants++
 	}
-	if h.reached[from] = in; h == o.current && in > o.state.Round {
+	if h.peerRounds[from] = in; h == o.current && in > o.state.Round {
 		o.joinLaterRound()
 	}
 }
 
 func (o *Orderer) joinLaterRound() {
-	if in := kit.KthHighest(o.current.reached, o.F+1); in > o.state.Round {
+	if in := kit.KthHighest(o.current.peerRounds, o.F+1); in > o.state.Round {
 		o.enterRound(in)
 	}
 }
@@ -127,14 +127,15 @@ func (o *Orderer) certifies(t protocols.Tag, c *Certified, id protocols.Digest) 
 	return o.kit.VerifyCertificate(t, v.subject(o.Env.Auth()), &c.Votes, o.Quorum)
 }
 
-// onPolka handles POLKA. The valid value only determines the next proposal, so any polka of a later round may replace
-// it.
+// onPolka handles POLKA, a value with a quorum of PREVOTEs. A polka from a later round replaces validValue. That is
+// always safe, because validValue only determines the next proposal.
 func (o *Orderer) onPolka(from protocols.NodeID, c *Certified) {
-	if c.Height != o.state.Height || o.valid != nil && c.Round <= o.valid.Round || !o.kit.WellFormed(c.Requests) || !o.kit.AllowQuery(from) {
+	if c.Height != o.state.Height || o.validValue != nil && c.Round <= o.validValue.Round ||
+		!o.kit.WellFormed(c.Requests) || !o.kit.AllowQuery(from) {
 		return
 	}
 	if id := idOf(o.Env.Auth(), c.Height, c.Requests); o.certifies(TagPrevote, c, id) {
-		o.valid = &value{*c, id}
+		o.validValue = &value{*c, id}
 	}
 }
 
@@ -150,8 +151,8 @@ func (o *Orderer) onDecision(from protocols.NodeID, m *Decision) {
 
 // requestsOf returns the requests of the value with the given ID, if this replica has them.
 func (o *Orderer) requestsOf(id protocols.Digest) ([]protocols.Request, bool) {
-	if o.valid != nil && o.valid.id == id {
-		return o.valid.Requests, true
+	if o.validValue != nil && o.validValue.id == id {
+		return o.validValue.Requests, true
 	}
 	if at := slices.IndexFunc(o.current.rounds, func(r *round) bool { return r.proposal != nil && r.id == id }); at >= 0 {
 		return o.current.rounds[at].proposal.Requests, true
@@ -177,10 +178,10 @@ func (o *Orderer) retransmit(to protocols.NodeID, s kit.Status) {
 	if r.proposal != nil && o.Primary() == o.Self && (s.Detail[0] < r.number || s.Detail[1] == 0) {
 		o.kit.Resend(to, r.proposal, s.Position, r.number)
 	}
-	if v := r.own[0]; v != nil {
+	if v := r.ownVotes[0]; v != nil {
 		o.kit.Resend(to, &Prevote{*v}, s.Position, r.number)
 	}
-	if v := r.own[1]; v != nil {
+	if v := r.ownVotes[1]; v != nil {
 		o.kit.Resend(to, &Precommit{*v}, s.Position, r.number)
 	}
 }

@@ -50,7 +50,7 @@ type Vote struct {
 // Prevote (PREVOTE) answers a proposal.
 type Prevote struct{ Vote Vote }
 
-// Precommit (PRECOMMIT) answers a polka.
+// Precommit (PRECOMMIT) is the vote that follows a polka, which is a quorum of matching PREVOTEs.
 type Precommit struct{ Vote Vote }
 
 // Certified is a value with the votes of a quorum in one round.

@@ -9,22 +9,22 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Orderer is Tendermint without an application: see the package comment.
+// Orderer orders requests with Tendermint; it does not execute them. See the package comment.
 type Orderer struct {
 	slots.Base
 	kit *kit.Replica
 	// state holds the current height and round, and the messages that this replica has signed in that round. Its Valid
 	// field stays empty.
-	state        Promise
-	valid        *value
-	logged       *value // the valid value in the log
-	polkaSentFor uint64 // the round whose proposer has been sent the valid value
-	current      *height
-	next         *height
-	recovered    Promise // logged before a restart, for a height that this incarnation has not reached
-	timers       [steps]*kit.Timer
-	pause        *kit.Timer
-	skipper      kit.FastSkip
+	state            Promise
+	validValue       *value
+	loggedValidValue *value // the valid value in the log
+	polkaSentFor     uint64 // the round whose proposer has been sent the valid value
+	current          *heightState
+	next             *heightState
+	recoveredVotes   Promise // logged before a restart, for a height that this incarnation has not reached
+	timers           [stepCount]*kit.Timer
+	pauseTimer       *kit.Timer
+	skipper          kit.FastSkip
 }
 
 // Steps of a round.
@@ -32,10 +32,10 @@ const (
 	stepPropose uint8 = iota
 	stepPrevote
 	stepPrecommit
-	steps
+	stepCount
 )
 
-// value is a proposed value with its ID. Its votes are either a polka or empty.
+// value is a proposed value with its ID. It holds either a quorum of PREVOTEs (a polka) or no votes.
 type value struct {
 	Certified
 	id protocols.Digest
@@ -49,14 +49,14 @@ var (
 func newProtocol(r *kit.Replica) kit.Protocol {
 	o := &Orderer{kit: r, state: Promise{Height: 1, Round: 1}, current: newHeight(r.N), next: newHeight(r.N)}
 	slots.Embed(r, &o.Base, o)
-	for step := range steps {
-		o.timers[step] = r.NewTimer(func() { o.expire(step) })
+	for step := range stepCount {
+		o.timers[step] = r.NewTimer(func() { o.onStepTimeout(step) })
 	}
-	o.pause, o.skipper = r.NewTimer(nil), kit.NewFastSkip(r.Config)
+	o.pauseTimer, o.skipper = r.NewTimer(nil), kit.NewFastSkip(r.Config)
 	return (*protocol)(o)
 }
 
-// newOrderer returns the orderer of a new replica, for the zoo and for tests.
+// newOrderer returns the orderer of a new replica, for tests and for the variants with injected bugs.
 func newOrderer(c *protocols.Config) *Orderer {
 	_, p := kit.Spec{New: newProtocol}.NewNode(c)
 	return (*Orderer)(p.(*protocol))
@@ -67,25 +67,25 @@ func (p *protocol) Start(votes []protocols.Record) {
 	o := (*Orderer)(p)
 	for _, r := range votes {
 		if m, ok := r.Message.(*Promise); ok {
-			before := o.recovered
-			if o.recovered = *m; len(m.Valid) == 0 && before.Height == m.Height {
-				o.recovered.Valid = before.Valid
+			before := o.recoveredVotes
+			if o.recoveredVotes = *m; len(m.Valid) == 0 && before.Height == m.Height {
+				o.recoveredVotes.Valid = before.Valid
 			}
 		}
 	}
-	o.resume()
+	o.restoreVotes()
 }
 
-// resume restores the votes of an earlier incarnation once the replica has reached their height.
-func (o *Orderer) resume() {
-	if o.recovered.Height != o.state.Height {
+// restoreVotes restores the votes of an earlier incarnation once the replica has reached their height.
+func (o *Orderer) restoreVotes() {
+	if o.recoveredVotes.Height != o.state.Height {
 		return
 	}
-	o.state, o.recovered = o.recovered, Promise{}
+	o.state, o.recoveredVotes = o.recoveredVotes, Promise{}
 	for _, c := range o.state.Valid {
-		o.valid = &value{c, idOf(o.Env.Auth(), c.Height, c.Requests)}
+		o.validValue = &value{c, idOf(o.Env.Auth(), c.Height, c.Requests)}
 	}
-	o.state.Valid, o.logged = nil, o.valid
+	o.state.Valid, o.loggedValidValue = nil, o.validValue
 	if o.state.Step >= stepPrevote {
 		o.castVote(TagPrevote, o.state.Prevoted)
 	}
@@ -123,27 +123,28 @@ func (p *protocol) Receive(from protocols.NodeID, m protocols.Message) {
 
 // mustNotVote reports whether this replica must not sign anything at the current height.
 func (o *Orderer) mustNotVote() bool {
-	return o.kit.Recovering() || o.recovered.Height > o.state.Height
+	return o.kit.Recovering() || o.recoveredVotes.Height > o.state.Height
 }
 
 // heightStarted reports whether this replica or another correct replica has started work on the current height.
 func (o *Orderer) heightStarted() bool {
-	return o.state.Round > 1 || o.state.Step > stepPropose || o.current.participants > o.F || o.next.participants > o.F || o.recovered.Height > o.state.Height
+	return o.state.Round > 1 || o.state.Step > stepPropose || o.current.participants > o.F ||
+		o.next.participants > o.F || o.recoveredVotes.Height > o.state.Height
 }
 
 // persist logs the voting state before this replica signs a message.
 func (o *Orderer) persist() {
 	m := o.state
 	whole := func() protocols.WireMessage {
-		if o.valid != nil {
-			m.Valid = []Certified{o.valid.Certified}
+		if o.validValue != nil {
+			m.Valid = []Certified{o.validValue.Certified}
 		}
 		return &m
 	}
-	if o.logged != o.valid {
+	if o.loggedValidValue != o.validValue {
 		whole()
 	}
-	o.logged = o.valid
+	o.loggedValidValue = o.validValue
 	o.kit.Persist(&m, whole)
 }
 
@@ -159,7 +160,7 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(o.Base.Bounds(dst), slots.Bound("rounds with votes", len(o.current.rounds)+len(o.next.rounds), roundsKept+3))
 }
 
-// protocol is the Orderer as a kit.Protocol.
+// protocol adapts an Orderer to the interface kit.Protocol.
 type protocol Orderer
 
 func (p *protocol) Step()      { (*Orderer)(p).step() }
@@ -183,7 +184,7 @@ func (*protocol) NewDecision() protocols.WireMessage             { return new(De
 
 func (p *protocol) Restore([]byte) {
 	p.next = newHeight(p.N)
-	(*Orderer)(p).begin(p.kit.Decided() + 1)
+	(*Orderer)(p).beginHeight(p.kit.Decided() + 1)
 }
 
 func (p *protocol) Replay(record protocols.WireMessage) {

@@ -14,22 +14,23 @@ import (
 func (o *Orderer) step() {
 	for o.tryDecide() {
 	}
-	for !o.pause.Running() {
+	for !o.pauseTimer.Running() {
 		o.tryFinishRecovery()
 		r := o.roundFor(o.state.Height, o.state.Round)
-		if o.mustNotVote() || !o.propose(r) && !o.prevote(r) && !o.precommit(r) && !o.tryDecide() && !o.skip(r) {
+		if o.mustNotVote() || !o.propose(r) && !o.prevote(r) && !o.precommit(r) && !o.tryDecide() &&
+			!o.skipSilentProposer(r) {
 			o.updateTimers(r)
 			return
 		}
 	}
 }
 
-// begin starts the height with the given number.
-func (o *Orderer) begin(number uint64) {
-	o.state, o.valid, o.logged, o.polkaSentFor = Promise{Height: number, Round: 1}, nil, nil, 0
+// beginHeight starts the height with the given number.
+func (o *Orderer) beginHeight(number uint64) {
+	o.state, o.validValue, o.loggedValidValue, o.polkaSentFor = Promise{Height: number, Round: 1}, nil, nil, 0
 	o.current, o.next = o.next, newHeight(o.N)
 	o.stopTimers()
-	o.resume()
+	o.restoreVotes()
 	if o.current.participants > o.F {
 		o.joinLaterRound()
 	}
@@ -52,19 +53,19 @@ func (o *Orderer) enterRound(in uint64) {
 
 // sendPolka sends the valid value to the proposer of a round.
 func (o *Orderer) sendPolka(in uint64) {
-	if to := proposer(o.state.Height, in, o.N); o.valid != nil && o.polkaSentFor != in && to != o.Self {
+	if to := proposer(o.state.Height, in, o.N); o.validValue != nil && o.polkaSentFor != in && to != o.Self {
 		o.polkaSentFor = in
-		o.Env.Send(to, &Polka{o.valid.Certified})
+		o.Env.Send(to, &Polka{o.validValue.Certified})
 	}
 }
 
-// propose lets the proposer offer its valid value, or a new one.
+// propose sends a PROPOSAL if this replica is the proposer. It proposes validValue if that is set, or else a new value.
 func (o *Orderer) propose(r *round) bool {
 	if o.Primary() != o.Self || o.state.Proposed || o.state.Step > stepPropose || !o.kit.HasWork() && !o.heightStarted() || !o.kit.InWindow(false) {
 		return false
 	}
 	m := &Proposal{Height: o.state.Height, Round: r.number}
-	if v := o.valid; v != nil && v.Round < r.number {
+	if v := o.validValue; v != nil && v.Round < r.number {
 		m.Requests, m.Valid, m.Polka = v.Requests, v.Round, v.Votes
 	} else if m.Requests = o.kit.NextBatch(nil); len(m.Requests) == 0 && !o.kit.PeerWaiting() && !o.heightStarted() {
 		return false
@@ -91,21 +92,21 @@ func (o *Orderer) prevote(r *round) bool {
 	return true
 }
 
-// precommit answers a polka. A polka for a value always makes it the valid value. The value is also locked, unless this
-// replica has already sent its PRECOMMIT.
+// precommit acts on a polka, which is a quorum of matching PREVOTEs. The polka's value always becomes validValue. The
+// replica also locks that value, unless it has already sent its PRECOMMIT.
 func (o *Orderer) precommit(r *round) bool {
 	id, polka := r.prevotes.Winner(o.Quorum)
 	if !polka || o.state.Step == stepPropose {
 		return false
 	}
-	if !id.IsZero() && (o.valid == nil || o.valid.Round < r.number) {
+	if !id.IsZero() && (o.validValue == nil || o.validValue.Round < r.number) {
 		requests, ok := o.requestsOf(id)
 		if !ok {
 			return false
 		}
-		o.valid, o.polkaSentFor = &value{Certified{o.state.Height, r.number, requests, r.prevotes.Certificate(id, o.Quorum)}, id}, 0
+		o.validValue, o.polkaSentFor = &value{Certified{o.state.Height, r.number, requests, r.prevotes.Certificate(id, o.Quorum)}, id}, 0
 	}
-	if o.state.Step != stepPrevote || !id.IsZero() && o.valid.id != id {
+	if o.state.Step != stepPrevote || !id.IsZero() && o.validValue.id != id {
 		return false
 	}
 	if !id.IsZero() {
@@ -135,7 +136,7 @@ func (o *Orderer) castVote(t protocols.Tag, id protocols.Digest) *Vote {
 	v.Signature = o.kit.Sign(t, v.subject(o.Env.Auth()))
 	r := o.roundFor(v.Height, v.Round)
 	r.votesOf(t).Add(o.Self, id, v.Signature)
-	r.own[t-TagPrevote] = v
+	r.ownVotes[t-TagPrevote] = v
 	return v
 }
 
@@ -148,7 +149,7 @@ func (o *Orderer) tryDecide() bool {
 		}
 		if requests, ok := o.requestsOf(id); ok {
 			if pause := o.Options.Duration("pause"); pause > 0 {
-				o.pause.Start(pause)
+				o.pauseTimer.Start(pause)
 			}
 			o.decide(&Decision{Certified{o.state.Height, r.number, requests, r.precommits.Certificate(id, o.Quorum)}}, id)
 			return true
@@ -159,12 +160,13 @@ func (o *Orderer) tryDecide() bool {
 
 func (o *Orderer) decide(m *Decision, id protocols.Digest) {
 	o.kit.Decide(m.Value.Round, id, m.Value.Requests, m)
-	o.begin(m.Value.Height + 1)
+	o.beginHeight(m.Value.Height + 1)
 }
 
-// skip cuts short the two waits in a silent proposer's round: for its proposal, and for further PRECOMMITs once a
-// quorum has sent nil. Other rounds keep the second wait, during which a polka reaches the next proposer.
-func (o *Orderer) skip(r *round) bool {
+// skipSilentProposer avoids two timeouts in a round whose proposer is known to be silent. The replica does not wait for
+// the proposal, and it leaves the round as soon as a quorum has precommitted nil. Other rounds keep the PRECOMMIT
+// timeout, because it gives a polka time to reach the next proposer.
+func (o *Orderer) skipSilentProposer(r *round) bool {
 	if r.proposal != nil || !o.skipper.Skips(o.Primary()) {
 		return false
 	}
@@ -204,7 +206,7 @@ func (o *Orderer) startTimer(step uint8) {
 	}
 }
 
-// timeout returns the wait of a step in the current round.
+// timeout returns the timeout for a step of the current round.
 func (o *Orderer) timeout(step uint8) time.Duration {
 	first, limit := o.kit.RoundTimeout(0), o.MaxRoundTimeout()
 	each := first / 6
@@ -220,7 +222,7 @@ func (o *Orderer) quorumVoted(p *kit.Votes) bool {
 	if count+o.F < o.Quorum { // at most f replicas are in a later round, or this replica would have joined them
 		return false
 	}
-	for i, in := range o.current.reached {
+	for i, in := range o.current.peerRounds {
 		if in > o.state.Round && !p.Has(protocols.NodeID(i)) {
 			count++
 		}
@@ -228,8 +230,8 @@ func (o *Orderer) quorumVoted(p *kit.Votes) bool {
 	return count >= o.Quorum
 }
 
-// expire handles the timeout of a step.
-func (o *Orderer) expire(step uint8) {
+// onStepTimeout handles the timeout of a step.
+func (o *Orderer) onStepTimeout(step uint8) {
 	switch step {
 	case stepPropose:
 		o.kit.Suspect(o.Primary(), o.View(), "no proposal in time")

@@ -14,7 +14,7 @@ import (
 
 type nodes = map[protocols.NodeID]protocols.Adversary
 
-// As published, a silent proposer costs one wait for a proposal and one for PRECOMMITs, and the next round decides.
+// As in the paper, a silent proposer costs one proposal timeout and one PRECOMMIT timeout. The next round then decides.
 func TestSilentProposer(t *testing.T) {
 	var log cluster.Events
 	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 1, PerClient: 1, Options: map[string]int64{"leaders": 1}, Config: log.With(cluster.Crash(0, 0, 0))})
@@ -92,9 +92,9 @@ func TestLatePrecommits(t *testing.T) {
 	require.Equal(t, []uint64{1}, log.Of(protocols.EventCommitted).At(0).Views())
 }
 
-// Replica 1 locks one value in round 1, and replica 2 another value in round 3, each with a PREVOTE that Byzantine
-// replica 0 sends only to it. Replica 0 then falls silent. The later polka unlocks replica 1. Without valid values, or
-// with permanent locks, no value ever gets three votes again.
+// Byzantine replica 0 sends its PREVOTEs selectively, so that replica 1 locks one value in round 1 and replica 2 locks
+// another value in round 3. Replica 0 then falls silent. The polka of round 3 must unlock replica 1. Without the
+// validValue rule, or with permanent locks, no value would ever get three votes again.
 func TestTwoLocks(t *testing.T) {
 	entries := map[string]protocols.Entry{"tendermint": Protocol()}
 	for _, m := range Mistakes() {
@@ -133,7 +133,7 @@ func TestTwoLocks(t *testing.T) {
 					return m
 				}
 				if m.Vote.Height == 1 && m.Vote.Round == 3 && to == 2 {
-					return &Prevote{signed(env, TagPrevote, Vote{Height: 1, Round: 3, ID: second})}
+					return &Prevote{signVote(env, TagPrevote, Vote{Height: 1, Round: 3, ID: second})}
 				}
 			}
 			return nil

@@ -12,15 +12,15 @@ func Mistakes() []zoo.Mistake {
 	all := []zoo.Mistake{
 		{
 			Name: "tendermint-no-valid-value", Wrong: "a proposer proposes its locked value or a new one, and a later polka releases no lock",
-			Breaks: "liveness", Source: "tendermint/tendermint, issue 9251", NewReplica: withBug(noValidValue),
+			Breaks: "liveness", Source: "tendermint/tendermint, issue 9251", NewReplica: withBug(ignoreValidValue),
 		},
 		{
 			Name: "tendermint-nil-unlocks", Wrong: "a polka for nil unlocks, although a locked replica sends PREVOTE for nil against other values",
-			Breaks: "agreement", Source: "tendermint/tendermint, issues 6849 and 6850", NewReplica: withBug(nilUnlocks),
+			Breaks: "agreement", Source: "tendermint/tendermint, issues 6849 and 6850", NewReplica: withBug(unlockOnNilPolka),
 		},
 		{
 			Name: "tendermint-lasting-locks", Wrong: "a lock is never released",
-			Breaks: "liveness", Source: "Saltini, arXiv 1901.07160 (IBFT)", NewReplica: withBug(lastingLocks),
+			Breaks: "liveness", Source: "Saltini, arXiv 1901.07160 (IBFT)", NewReplica: withBug(neverUnlock),
 		},
 	}
 	for i := range all {
@@ -36,11 +36,11 @@ func withBug(rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols
 	}
 }
 
-func noValidValue(o *Orderer) zoo.Rule {
+func ignoreValidValue(o *Orderer) zoo.Rule {
 	return zoo.Rule{
 		After: func() {
 			if o.state.LockRound == 0 {
-				o.valid = nil
+				o.validValue = nil
 			}
 		},
 		Send: func(_ protocols.Env, _ protocols.Group, m protocols.WireMessage) protocols.WireMessage {
@@ -55,17 +55,17 @@ func noValidValue(o *Orderer) zoo.Rule {
 	}
 }
 
-func nilUnlocks(o *Orderer) zoo.Rule {
+func unlockOnNilPolka(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
 		for _, r := range o.current.rounds {
 			if id, polka := r.prevotes.Winner(o.Quorum); polka && id.IsZero() && r.number > o.state.LockRound {
-				o.state.Lock, o.state.LockRound, o.valid = protocols.Digest{}, 0, nil
+				o.state.Lock, o.state.LockRound, o.validValue = protocols.Digest{}, 0, nil
 			}
 		}
 	}}
 }
 
-func lastingLocks(o *Orderer) zoo.Rule {
+func neverUnlock(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
 		if o.state.LockRound > 0 {
 			o.state.LockRound = 1 << 62

@@ -15,7 +15,7 @@ import (
 type Audit struct {
 	correct           slots.Set
 	quorum, f, faulty int
-	found             []protocols.Violation
+	violations        []protocols.Violation
 }
 
 // NewAudit returns an Audit for the replicas of c.
@@ -34,9 +34,12 @@ func NewAudit(c *protocols.Config, correct func(protocols.NodeID) bool) Audit {
 // Correct reports whether a node is a correct replica.
 func (a *Audit) Correct(node protocols.NodeID) bool { return a.correct.Has(node) }
 
-// Supports reports whether a correct replica can hold a quorum of these votes. The replica's own vote always counts,
-// because it may still wait for the disk, or a crash may have come between logging and sending it. The replica can
-// pass the certificate on, so the result then holds for all replicas. Unknown (nil) votes support everything.
+// Supports reports whether enough of the votes v were sent for the given correct replica to hold a quorum. It returns
+// true if v is nil, which means that the votes are unknown.
+//
+// The replica's own vote counts even if it was not sent: it may be waiting for the disk, or the replica may have
+// crashed after logging it. Once the result is true, it is true for every replica, because certificates can be
+// forwarded.
 func (a *Audit) Supports(v *Votes, node protocols.NodeID) bool {
 	if v == nil || v.certified {
 		return true
@@ -49,13 +52,14 @@ func (a *Audit) Supports(v *Votes, node protocols.NodeID) bool {
 	return v.certified
 }
 
-// Plausible is Supports for a certificate whose collector is unknown. It allows for f unseen votes even if fewer
-// replicas are faulty.
+// Plausible is like [Audit.Supports], but for use when it is unknown which replica collected the votes. It assumes f
+// unobserved votes even if fewer replicas are faulty.
 func (a *Audit) Plausible(v *Votes) bool {
 	return v.certified || v.count+max(a.f, a.faulty) >= a.quorum
 }
 
-// Require records a violation unless the votes support an action of a correct replica. name is the votes' message type.
+// Require records a violation if a correct replica took an action without a quorum of the votes v. The parameter name
+// is the votes' message type, for the violation's text.
 func (a *Audit) Require(at protocols.Time, node protocols.NodeID, action string, v *Votes, name string) {
 	if !a.Supports(v, node) {
 		a.Violate(at, node, "%s in round %d of slot %d, but only %d correct replicas sent a matching %s (quorum %d, faulty %d)",
@@ -65,15 +69,15 @@ func (a *Audit) Require(at protocols.Time, node protocols.NodeID, action string,
 
 // Violate records a violation. Only the first is kept.
 func (a *Audit) Violate(at protocols.Time, node protocols.NodeID, format string, args ...any) {
-	if len(a.found) == 0 {
-		a.found = []protocols.Violation{{Invariant: "evidence", At: at, Node: node, Detail: fmt.Sprintf(format, args...)}}
+	if len(a.violations) == 0 {
+		a.violations = []protocols.Violation{{Invariant: "evidence", At: at, Node: node, Detail: fmt.Sprintf(format, args...)}}
 	}
 }
 
 // Finish implements protocols.Observer.
-func (a *Audit) Finish(protocols.Time) []protocols.Violation { return a.found }
+func (a *Audit) Finish(protocols.Time) []protocols.Violation { return a.violations }
 
-// Subject identifies matching votes.
+// Subject identifies what a vote is for. Votes with equal subjects count towards the same quorum.
 type Subject struct {
 	Tag         protocols.Tag
 	Slot, Round uint64
@@ -97,7 +101,7 @@ func (v *Votes) Add(voter protocols.NodeID) {
 	}
 }
 
-// Bounds of a Tally. The votes of older slots and of further subjects are unknown, and so are not checked.
+// Size limits of a Tally. Votes beyond these limits are not recorded, so actions that depend on them are not checked.
 const (
 	talliedSlots    = 64
 	subjectsPerSlot = 256
@@ -132,7 +136,7 @@ func (t *Tally) Of(s Subject) *Votes {
 	return &entry.votes[len(entry.votes)-1]
 }
 
-// Any reports whether the known votes for any subject of a slot on a path satisfy f.
+// Any reports whether the predicate f holds for any recorded set of votes with the given path and slot.
 func (t *Tally) Any(path string, slot uint64, f func(*Votes) bool) bool {
 	votes := t.ring[slot%talliedSlots].votes
 	for i := range votes {

@@ -7,7 +7,7 @@
 //	PREPARE, COMMIT          Engine.prepare, commit, onVote, tryDecide
 //	MERGE                    Engine.Leave, onMerge, justification
 //	catching up              Engine.retransmit, onDecision (DECISION)
-//	restart, lost disk       Engine.start, resume, tryFinishRecovery
+//	restart, lost disk       Engine.start, restoreVotes, tryFinishRecovery
 //	checks in simulations    Observers, Audit
 //
 // # Decisions

@@ -17,8 +17,8 @@ type Rules interface {
 	ViewOf(round uint64) uint64
 	// Due reports whether this replica waits for a value.
 	Due() bool
-	// Make creates a value for the primary to propose, and returns both the whole value and the part that is sent. If
-	// needed is set, the value may be empty. ok is false if no value is available yet.
+	// Make creates a value for the primary to propose. It returns the complete value and the part of it that is
+	// transmitted, or false if no value is available yet. If the parameter needed is true, the value may be empty.
 	Make(needed bool) (whole, sent Value, ok bool)
 	// Judge validates the transmitted part of a new value, and fills in the rest.
 	Judge(v *Value) Verdict
@@ -39,37 +39,38 @@ type Rules interface {
 // Verdict is the result of validating a value.
 type Verdict uint8
 
-// Verdicts. After Later, the Engine validates the value again in each step.
+// The possible verdicts. If the verdict is [Later], the Engine validates the value again in each step.
 const (
 	Good Verdict = iota
 	Bad
 	Later
 )
 
-// Engine is an smr.Orderer. A protocol with records or messages of its own overrides Start and Receive, and calls Begun
-// and Hear from them.
+// Engine is an smr.Orderer that decides slots with PBFT's three phases. A protocol with its own log records overrides
+// Start and calls [Engine.Begun] there. A protocol with its own messages overrides Receive and calls [Engine.Hear]
+// there.
 type Engine struct {
 	slots.Base
 	kit   *kit.Replica
 	rules Rules
 	// state holds the current slot and round, and the messages that this replica has signed in that round. Its Prepared
 	// field stays empty.
-	state         Promise
-	recovered     Promise    // logged before a restart, for a slot that this incarnation has not reached
-	prepared      *certified // the value that this replica prepared last
-	logged        *certified
-	mergeProof    *certified // the latest prepared value that a MERGE has proven
-	current, next *slot
-	timer         *kit.Timer
+	state          Promise
+	recoveredVotes Promise         // logged before a restart, for a slot that this incarnation has not reached
+	lastPrepared   *certifiedValue // the value that this replica prepared last
+	loggedPrepared *certifiedValue
+	mergeProof     *certifiedValue // the latest prepared value that a MERGE has proven
+	current, next  *slotState
+	timer          *kit.Timer
 }
 
-type certified struct {
+type certifiedValue struct {
 	Certified
 	id protocols.Digest
 }
 
 // reportedRound returns the Prepared field of a MERGE for this value: its round plus 1, or 0 for nil.
-func (c *certified) reportedRound() uint64 {
+func (c *certifiedValue) reportedRound() uint64 {
 	if c == nil {
 		return 0
 	}
@@ -82,7 +83,7 @@ type Orderer interface {
 	Rules
 }
 
-// New initialises x, the Engine that o embeds, and returns it as the result for kit.Spec.New.
+// New initialises the Engine x, which o must embed. It returns the kit.Protocol that kit.Spec.New should return.
 func New(r *kit.Replica, x *Engine, o Orderer) kit.Protocol {
 	slots.Embed(r, &x.Base, o)
 	x.Prepare(x.Config, o)
@@ -90,7 +91,8 @@ func New(r *kit.Replica, x *Engine, o Orderer) kit.Protocol {
 	return (*protocol)(x)
 }
 
-// NewOrderer returns the orderer of a new replica, for the zoo and for tests. build must return the result of New.
+// NewOrderer returns the orderer of a new replica, for tests and for the variants with injected bugs. The function
+// build must return the result of [New].
 func NewOrderer[O Orderer](c *protocols.Config, build func(*kit.Replica) kit.Protocol) O {
 	_, p := kit.Spec{New: build}.NewNode(c)
 	return p.(*protocol).rules.(O)
@@ -107,25 +109,25 @@ func (x *Engine) Begun(env protocols.Env, boot protocols.Boot) { x.start(x.Open(
 func (x *Engine) start(votes []protocols.Record) {
 	for _, r := range votes {
 		if m, ok := r.Message.(*Promise); ok {
-			before := x.recovered
-			if x.recovered = *m; len(m.Prepared) == 0 && before.Slot == m.Slot {
-				x.recovered.Prepared = before.Prepared
+			before := x.recoveredVotes
+			if x.recoveredVotes = *m; len(m.Prepared) == 0 && before.Slot == m.Slot {
+				x.recoveredVotes.Prepared = before.Prepared
 			}
 		}
 	}
-	x.resume()
+	x.restoreVotes()
 }
 
-// resume restores the votes of an earlier incarnation once the replica has reached their slot.
-func (x *Engine) resume() {
-	if x.recovered.Slot != x.state.Slot {
+// restoreVotes restores the votes of an earlier incarnation once the replica has reached their slot.
+func (x *Engine) restoreVotes() {
+	if x.recoveredVotes.Slot != x.state.Slot {
 		return
 	}
-	x.state, x.recovered = x.recovered, Promise{}
+	x.state, x.recoveredVotes = x.recoveredVotes, Promise{}
 	for _, c := range x.state.Prepared {
-		x.prepared = &certified{c, c.Value.id(x.Env.Auth(), c.Slot)}
+		x.lastPrepared = &certifiedValue{c, c.Value.id(x.Env.Auth(), c.Slot)}
 	}
-	x.state.Prepared, x.logged = nil, x.prepared
+	x.state.Prepared, x.loggedPrepared = nil, x.lastPrepared
 	if x.state.Merged {
 		x.signMerge()
 	}
@@ -133,7 +135,7 @@ func (x *Engine) resume() {
 		x.castVote(TagPrepare, x.state.Voted)
 	}
 	if x.state.Committed {
-		x.castVote(TagCommit, x.prepared.id)
+		x.castVote(TagCommit, x.lastPrepared.id)
 	}
 }
 
@@ -176,35 +178,39 @@ func (x *Engine) receive(from protocols.NodeID, m protocols.Message) bool {
 	return true
 }
 
-// Fired handles a timer, and reports whether it was known. Timeout does the same; Fired is a released name.
+// Fired handles a timer, and reports whether it recognised the timer. It duplicates Timeout, and is kept for API
+// compatibility.
 func (x *Engine) Fired(t protocols.Timer) bool { return x.Expire(t) }
 
 // mustNotVote reports whether this replica must not sign anything in the current slot.
-func (x *Engine) mustNotVote() bool { return x.kit.Recovering() || x.recovered.Slot > x.state.Slot }
+func (x *Engine) mustNotVote() bool {
+	return x.kit.Recovering() || x.recoveredVotes.Slot > x.state.Slot
+}
 
 // slotStarted reports whether this replica or another correct replica has started work on the current slot.
 func (x *Engine) slotStarted() bool {
-	return x.state.Round > 0 || !x.state.Voted.IsZero() || x.current.participants > x.F || x.next.participants > x.F || x.recovered.Slot > x.state.Slot
+	return x.state.Round > 0 || !x.state.Voted.IsZero() || x.current.participants > x.F || x.next.participants > x.F ||
+		x.recoveredVotes.Slot > x.state.Slot
 }
 
 // persist logs the voting state before this replica signs a message.
 func (x *Engine) persist() {
 	m := x.state
 	whole := func() protocols.WireMessage {
-		if x.prepared != nil {
-			m.Prepared = []Certified{x.prepared.Certified}
+		if x.lastPrepared != nil {
+			m.Prepared = []Certified{x.lastPrepared.Certified}
 		}
 		return &m
 	}
-	if x.logged != x.prepared {
+	if x.loggedPrepared != x.lastPrepared {
 		whole()
 	}
-	x.logged = x.prepared
+	x.loggedPrepared = x.lastPrepared
 	x.kit.Persist(&m, whole)
 }
 
-// Gradual is implemented by Rules that have an additional condition, beyond the number of decided slots, for a replica
-// to resume voting after disk loss.
+// Gradual is an optional extension of [Rules]. It adds a condition that a replica must meet before it votes again after
+// a disk loss. By default, only the number of decided slots matters.
 type Gradual interface {
 	// Forgotten reports whether all messages that were signed during the given slot have become obsolete.
 	Forgotten(slot uint64) bool
@@ -223,7 +229,7 @@ func (x *Engine) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(x.Base.Bounds(dst), slots.Bound("rounds with votes", len(x.current.rounds)+len(x.next.rounds), roundsKept+3))
 }
 
-// protocol is the Engine as a kit.Protocol.
+// protocol adapts an Engine to the interface kit.Protocol.
 type protocol Engine
 
 func (p *protocol) Step() { (*Engine)(p).step() }
@@ -257,7 +263,7 @@ func (*protocol) NewDecision() protocols.WireMessage { return new(Decision) }
 func (p *protocol) Restore(note []byte) {
 	p.rules.Load(note)
 	p.next = newSlot(p.N)
-	(*Engine)(p).begin(p.kit.Decided() + 1)
+	(*Engine)(p).beginSlot(p.kit.Decided() + 1)
 }
 
 func (p *protocol) Replay(record protocols.WireMessage) {

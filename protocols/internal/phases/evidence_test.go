@@ -11,12 +11,12 @@ import (
 )
 
 func TestEvidence(t *testing.T) {
-	type step func(*evidence)
+	type step func(*ruleChecker)
 	type steps = []step
 	type ids = protocols.Group
 	a, b := protocols.Digest{1}, protocols.Digest{2}
 	sendOn := func(path string, m protocols.WireMessage, from ...protocols.NodeID) step {
-		return func(e *evidence) {
+		return func(e *ruleChecker) {
 			for _, id := range from {
 				e.Sent(0, id, path, nil, m)
 			}
@@ -30,7 +30,7 @@ func TestEvidence(t *testing.T) {
 	}
 	merge := func(from ...protocols.NodeID) step { return sendOn("o", &Merge{Slot: 1, Round: 1}, from...) }
 	decide := func(id protocols.Digest, node protocols.NodeID) step {
-		return func(e *evidence) {
+		return func(e *ruleChecker) {
 			e.Observe(0, node, &protocols.Event{Kind: protocols.EventCommitted, Path: "o", Seq: 1, Digest: id})
 		}
 	}
@@ -65,7 +65,7 @@ func TestEvidence(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			e := Observers(&protocols.Config{N: 4, F: 1}, func(id protocols.NodeID) bool { return tc.faulty.Index(id) < 0 })[0]
 			for _, s := range tc.steps {
-				s(e.(*evidence))
+				s(e.(*ruleChecker))
 			}
 			if found := e.Finish(0); tc.want == "" {
 				require.Empty(t, found)

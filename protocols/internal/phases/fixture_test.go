@@ -143,8 +143,8 @@ func mergeBy(signer protocols.NodeID, slot, round, prepared uint64) *Merge {
 	return &Merge{Slot: slot, Round: round, Prepared: prepared, Signature: a.Sign(TagMerge, mergeSubject(a, slot, round, prepared))}
 }
 
-// reports returns the MERGEs of replicas 0, 1, ... for a round of slot 1.
-func reports(round uint64, prepared ...uint64) (r slots.Reports) {
+// mergeReports returns the MERGEs of replicas 0, 1, ... for a round of slot 1.
+func mergeReports(round uint64, prepared ...uint64) (r slots.Reports) {
 	for i, number := range prepared {
 		id := protocols.NodeID(i)
 		r.Add(id, number, mergeBy(id, 1, round, number).Signature)

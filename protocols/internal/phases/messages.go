@@ -42,8 +42,9 @@ type Value struct {
 	Extra []byte `msg:",zerocopy,limit=16777216"`
 }
 
-// PrePrepare (PRE-PREPARE) proposes a value. After round 0 it carries the MERGEs of a quorum. Prepared is the round of
-// Prepares plus 1, or 0 for a new value.
+// PrePrepare (PRE-PREPARE) proposes a value. After round 0 it carries the MERGEs of a quorum. If the value was prepared
+// in an earlier round, the field Prepares holds the votes and the field Prepared is that round plus 1. For a new value,
+// Prepared is 0.
 type PrePrepare struct {
 	Slot, Round uint64
 	Value       Value

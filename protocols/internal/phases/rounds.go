@@ -30,28 +30,28 @@ func (x *Engine) step() {
 // updateTimer starts or stops the round timer. In round 0 the timer runs while a value is due. In later rounds it
 // starts once a quorum has entered the round.
 func (x *Engine) updateTimer(r *round) {
-	x.current.reached[x.Self] = x.state.Round + 1
+	x.current.peerRounds[x.Self] = x.state.Round + 1
 	switch {
 	case x.mustNotVote() || r.number == 0 && !x.rules.Due() && !x.kit.PeerWaiting() && !x.slotStarted():
 		x.timer.Stop()
 	case x.timer.Running():
-	case r.number == 0 || r.proposal != nil || kit.KthHighest(x.current.reached, x.Quorum) > r.number:
+	case r.number == 0 || r.proposal != nil || kit.KthHighest(x.current.peerRounds, x.Quorum) > r.number:
 		x.timer.StartAdaptive(x.timeout)
 	}
 }
 
 func (x *Engine) timeout() time.Duration { return x.kit.RoundTimeout(x.state.Round) }
 
-// begin starts the slot with the given number.
-func (x *Engine) begin(number uint64) {
-	x.state, x.prepared, x.logged, x.mergeProof = Promise{Slot: number}, nil, nil, nil
+// beginSlot starts the slot with the given number.
+func (x *Engine) beginSlot(number uint64) {
+	x.state, x.lastPrepared, x.loggedPrepared, x.mergeProof = Promise{Slot: number}, nil, nil, nil
 	x.current, x.next = x.next, newSlot(x.N)
 	x.timer.Stop()
-	x.resume()
-	for _, e := range x.current.early {
+	x.restoreVotes()
+	for _, e := range x.current.earlyProposals {
 		x.onPrePrepare(e.from, e.m)
 	}
-	if x.current.early = nil; x.current.participants > x.F {
+	if x.current.earlyProposals = nil; x.current.participants > x.F {
 		x.joinLaterRound()
 	}
 }
@@ -66,14 +66,14 @@ func (x *Engine) enterRound(in uint64) {
 // Leave suspects the primary of the current round, and moves to the next round.
 func (x *Engine) Leave(why string) {
 	x.kit.Suspect(x.Primary(), x.View(), why)
-	x.merge(x.state.Round + 1)
+	x.enterRoundWithMerge(x.state.Round + 1)
 }
 
-func (x *Engine) merge(in uint64) {
+func (x *Engine) enterRoundWithMerge(in uint64) {
 	if x.enterRound(in); x.mustNotVote() {
 		return
 	}
-	x.state.Merged, x.state.Reported = true, x.prepared.reportedRound()
+	x.state.Merged, x.state.Reported = true, x.lastPrepared.reportedRound()
 	x.persist()
 	x.signMerge()
 	x.sendMerge(x.Replicas)
@@ -87,19 +87,21 @@ func (x *Engine) signMerge() {
 
 func (x *Engine) sendMerge(to protocols.Group) {
 	m, primary := x.current.merges[x.Self], x.Primary()
-	if x.prepared != nil && primary != x.Self && to.Index(primary) >= 0 {
+	if x.lastPrepared != nil && primary != x.Self && to.Index(primary) >= 0 {
 		with := *m
-		with.Proof = []Certified{x.prepared.Certified}
+		with.Proof = []Certified{x.lastPrepared.Certified}
 		x.Env.Send(primary, &with)
 		to = to.Without(primary)
 	}
 	x.Env.Multicast(to, m)
 }
 
-// justification returns the MERGEs of a quorum for the current round, and a value that was prepared no earlier than the
-// highest round that they report. ok is false until enough MERGEs have arrived.
-func (x *Engine) justification() (merges slots.Reports, carried *certified, ok bool) {
-	if carried = x.prepared; x.mergeProof.reportedRound() > carried.reportedRound() && x.mergeProof.Round < x.state.Round {
+// justification returns what the primary needs to propose after round 0: a quorum of MERGEs for the current round, and
+// the prepared value to carry over, if any. None of the returned MERGEs reports a value that was prepared later. The
+// last result is false until enough MERGEs have arrived.
+func (x *Engine) justification() (merges slots.Reports, carried *certifiedValue, ok bool) {
+	if carried = x.lastPrepared; x.mergeProof.reportedRound() > carried.reportedRound() &&
+		x.mergeProof.Round < x.state.Round {
 		carried = x.mergeProof
 	}
 	for i, m := range x.current.merges {
@@ -116,7 +118,7 @@ func (x *Engine) propose(r *round) bool {
 		return false
 	}
 	m := PrePrepare{Slot: x.state.Slot, Round: r.number}
-	var carried *certified
+	var carried *certifiedValue
 	if r.number > 0 {
 		var ok bool
 		if m.Merges, carried, ok = x.justification(); !ok {
@@ -158,7 +160,7 @@ func (x *Engine) commit(r *round) bool {
 	if !won || id != r.id || id.IsZero() || x.state.Committed {
 		return false
 	}
-	x.state.Committed, x.prepared = true, &certified{Certified{x.state.Slot, r.number, r.value, r.prepares.Certificate(id, x.Quorum)}, id}
+	x.state.Committed, x.lastPrepared = true, &certifiedValue{Certified{x.state.Slot, r.number, r.value, r.prepares.Certificate(id, x.Quorum)}, id}
 	x.persist()
 	x.kit.Broadcast(&Commit{*x.castVote(TagCommit, id)})
 	return true
@@ -170,7 +172,7 @@ func (x *Engine) castVote(t protocols.Tag, id protocols.Digest) *Vote {
 	v.Signature = x.kit.Sign(t, v.subject(x.Env.Auth()))
 	r := x.roundFor(v.Slot, v.Round)
 	r.votesOf(t).Add(x.Self, id, v.Signature)
-	r.own[t-TagPrepare] = v
+	r.ownVotes[t-TagPrepare] = v
 	return v
 }
 
@@ -184,8 +186,8 @@ func (x *Engine) tryDecide() bool {
 			continue
 		case id == r.id:
 			v = r.value
-		case x.prepared != nil && id == x.prepared.id:
-			v = x.prepared.Value
+		case x.lastPrepared != nil && id == x.lastPrepared.id:
+			v = x.lastPrepared.Value
 		default:
 			continue
 		}
@@ -199,5 +201,5 @@ func (x *Engine) decide(m *Decision, id protocols.Digest) {
 	c := &m.Certified
 	x.rules.Apply(&c.Value)
 	x.kit.Decide(c.Round, id, c.Value.Requests, m)
-	x.begin(c.Slot + 1)
+	x.beginSlot(c.Slot + 1)
 }

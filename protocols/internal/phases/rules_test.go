@@ -14,7 +14,7 @@ import (
 
 func TestPrePrepareValidation(t *testing.T) {
 	carry := func(m *PrePrepare, t protocols.Tag, round uint64) {
-		m.Value.Round, m.Merges = 0, reports(1, 0, 1, 0)
+		m.Value.Round, m.Merges = 0, mergeReports(1, 0, 1, 0)
 		m.Prepared, m.Prepares = round+1, certificate(t, 1, round, m.Value).Votes
 	}
 	for _, tc := range []struct {
@@ -29,15 +29,15 @@ func TestPrePrepareValidation(t *testing.T) {
 		{"from a client", protocols.FirstClient, func(*PrePrepare) {}, 0},
 		{"padded authenticator", 1, func(m *PrePrepare) { m.Value.Requests[0].Auth = make([]byte, 65) }, 0},
 		{"new value with another round", 1, func(m *PrePrepare) { m.Value.Round = 0 }, 0},
-		{"new value although one is prepared", 1, func(m *PrePrepare) { m.Merges = reports(1, 0, 1, 0) }, 0},
-		{"too few MERGEs", 1, func(m *PrePrepare) { m.Merges = reports(1, 0, 0) }, 0},
-		{"MERGEs of another round", 1, func(m *PrePrepare) { m.Merges = reports(2, 0, 0, 0) }, 0},
+		{"new value although one is prepared", 1, func(m *PrePrepare) { m.Merges = mergeReports(1, 0, 1, 0) }, 0},
+		{"too few MERGEs", 1, func(m *PrePrepare) { m.Merges = mergeReports(1, 0, 0) }, 0},
+		{"MERGEs of another round", 1, func(m *PrePrepare) { m.Merges = mergeReports(2, 0, 0, 0) }, 0},
 		{"prepared in the same round", 1, func(m *PrePrepare) { carry(m, TagPrepare, 1) }, 0},
 		{"invalid PREPAREs", 1, func(m *PrePrepare) { carry(m, TagMerge, 0) }, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := newReplica(t, 3)
-			m := &PrePrepare{Slot: 1, Round: 1, Value: Value{Round: 1, Requests: requests(1)}, Merges: reports(1, 0, 0, 0)}
+			m := &PrePrepare{Slot: 1, Round: 1, Value: Value{Round: 1, Requests: requests(1)}, Merges: mergeReports(1, 0, 0, 0)}
 			tc.change(m)
 			r.deliver(tc.from, m)
 			require.Len(t, scripted.Sent[*Prepare](r.host), tc.prepares)
@@ -48,14 +48,14 @@ func TestPrePrepareValidation(t *testing.T) {
 func TestPrePrepareOfDecidedSlotIsIgnored(t *testing.T) {
 	r := newReplica(t, 3)
 	r.deliver(0, &Decision{certificate(TagCommit, 1, 0, valueOf(1))})
-	r.requireIgnored(t, 1, &PrePrepare{Slot: 1, Round: 1, Value: Value{Round: 1}, Merges: reports(1, 0, 0, 0)}, "decided")
+	r.requireIgnored(t, 1, &PrePrepare{Slot: 1, Round: 1, Value: Value{Round: 1}, Merges: mergeReports(1, 0, 0, 0)}, "decided")
 	require.Zero(t, r.Round())
 }
 
 func TestSecondPrePrepareIsIgnored(t *testing.T) {
 	r := newReplica(t, 3)
-	r.deliver(1, &PrePrepare{Slot: 1, Round: 1, Value: Value{Round: 1}, Merges: reports(1, 0, 0, 0)})
-	second := &PrePrepare{Slot: 1, Round: 1, Value: Value{Round: 1, Requests: requests(1)}, Merges: reports(1, 0, 0, 0, 0)}
+	r.deliver(1, &PrePrepare{Slot: 1, Round: 1, Value: Value{Round: 1}, Merges: mergeReports(1, 0, 0, 0)})
+	second := &PrePrepare{Slot: 1, Round: 1, Value: Value{Round: 1, Requests: requests(1)}, Merges: mergeReports(1, 0, 0, 0, 0)}
 	r.requireIgnored(t, 1, second, "the round has a proposal")
 	require.Len(t, scripted.Sent[*Prepare](r.host), 1)
 }
@@ -100,7 +100,7 @@ func TestPrimaryNeedsQuorumOfMerges(t *testing.T) {
 	require.Empty(t, scripted.Sent[*PrePrepare](r.host), "two valid MERGEs and a forged one")
 	r.deliver(2, mergeBy(2, 1, 1, 0))
 	require.Len(t, scripted.Sent[*PrePrepare](r.host), 1)
-	require.Equal(t, reports(1, 0, 0, 0), scripted.Sent[*PrePrepare](r.host)[0].Merges)
+	require.Equal(t, mergeReports(1, 0, 0, 0), scripted.Sent[*PrePrepare](r.host)[0].Merges)
 	r.Leave("test")
 	r.requireIgnored(t, 3, mergeBy(3, 1, 1, 0), "earlier round")
 }

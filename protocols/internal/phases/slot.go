@@ -10,13 +10,13 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// slot holds the messages that a replica has received for one slot.
-type slot struct {
-	rounds       []*round        // unordered
-	reached      []uint64        // per replica: its highest known round plus 1
-	participants int             // the number of replicas that have started the slot
-	merges       []*Merge        // the latest MERGE of each replica
-	early        []earlyProposal // proposals received before the primary was known, at most one per replica
+// slotState holds the messages that a replica has received for one slot.
+type slotState struct {
+	rounds         []*round        // unordered
+	peerRounds     []uint64        // per replica: its highest known round plus 1
+	participants   int             // the number of replicas that have started the slot
+	merges         []*Merge        // the latest MERGE of each replica
+	earlyProposals []earlyProposal // proposals received before the primary was known, at most one per replica
 }
 
 type earlyProposal struct {
@@ -28,20 +28,22 @@ type earlyProposal struct {
 type round struct {
 	number   uint64
 	proposal *PrePrepare
-	// value is the complete, validated value of the proposal. It is set once id is not zero.
+	// value is the complete, validated value of the proposal. It is valid only if id is nonzero.
 	value             Value
 	id                protocols.Digest
 	refused           bool
 	prepares, commits kit.Votes
-	own               [2]*Vote
+	ownVotes          [2]*Vote
 }
 
-// roundsKept is the number of rounds, up to the current round, for which a replica counts votes.
+// roundsKept is the number of most recent rounds, including the current round, whose votes a replica keeps.
 const roundsKept = 4
 
-func newSlot(n int) *slot { return &slot{reached: make([]uint64, n), merges: make([]*Merge, n)} }
+func newSlot(n int) *slotState {
+	return &slotState{peerRounds: make([]uint64, n), merges: make([]*Merge, n)}
+}
 
-func (s *slot) round(number uint64) *round {
+func (s *slotState) round(number uint64) *round {
 	for _, r := range s.rounds {
 		if r.number == number {
 			return r
@@ -79,7 +81,7 @@ func (x *Engine) roundFor(number, in uint64) *round {
 
 // notePeerRound records that a replica has reached a round. It returns the slot, or nil if messages for that slot are
 // not kept.
-func (x *Engine) notePeerRound(from protocols.NodeID, number, in uint64) *slot {
+func (x *Engine) notePeerRound(from protocols.NodeID, number, in uint64) *slotState {
 	s := x.current
 	switch {
 	case number > x.state.Slot+1:
@@ -90,21 +92,21 @@ func (x *Engine) notePeerRound(from protocols.NodeID, number, in uint64) *slot {
 	case number < x.state.Slot:
 		return nil
 	}
-	if in+1 > s.reached[from] {
-		if s.reached[from] == 0 {
+	if in+1 > s.peerRounds[from] {
+		if s.peerRounds[from] == 0 {
 			s.participants++
 		}
-		if s.reached[from] = in + 1; s == x.current && in > x.state.Round {
+		if s.peerRounds[from] = in + 1; s == x.current && in > x.state.Round {
 			x.joinLaterRound()
 		}
 	}
 	return s
 }
 
-// joinLaterRound joins f+1 replicas that are in a later round.
+// joinLaterRound advances to a later round if f+1 replicas have reached it.
 func (x *Engine) joinLaterRound() {
-	if in := kit.KthHighest(x.current.reached, x.F+1); in > x.state.Round+1 {
-		x.merge(in - 1)
+	if in := kit.KthHighest(x.current.peerRounds, x.F+1); in > x.state.Round+1 {
+		x.enterRoundWithMerge(in - 1)
 	}
 }
 
@@ -114,12 +116,13 @@ func (x *Engine) onPrePrepare(from protocols.NodeID, m *PrePrepare) {
 	case s == nil:
 		return
 	case s == x.next:
-		if !slices.ContainsFunc(s.early, func(e earlyProposal) bool { return e.from == from }) {
-			s.early = append(s.early, earlyProposal{from, m})
+		if !slices.ContainsFunc(s.earlyProposals, func(e earlyProposal) bool { return e.from == from }) {
+			s.earlyProposals = append(s.earlyProposals, earlyProposal{from, m})
 		}
 		return
 	}
-	if r := x.current.round(m.Round); r != nil && r.proposal != nil || from != x.rules.Leader(m.Round) || !x.Plain(m.Value.Requests) || !x.justified(m) {
+	if r := x.current.round(m.Round); r != nil && r.proposal != nil || from != x.rules.Leader(m.Round) ||
+		!x.Plain(m.Value.Requests) || !x.isJustified(m) {
 		return
 	}
 	if m.Round > x.state.Round {
@@ -130,7 +133,7 @@ func (x *Engine) onPrePrepare(from protocols.NodeID, m *PrePrepare) {
 	}
 }
 
-func (x *Engine) justified(m *PrePrepare) bool {
+func (x *Engine) isJustified(m *PrePrepare) bool {
 	if m.Prepared == 0 && m.Value.Round != m.Round || m.Prepared > m.Round || m.Prepared < m.Merges.Highest() {
 		return false
 	}
@@ -161,7 +164,7 @@ func (x *Engine) validateProposal(r *round) {
 }
 
 // verifyCertified returns the value with its ID if a quorum has voted for it, or else nil.
-func (x *Engine) verifyCertified(t protocols.Tag, c *Certified) *certified {
+func (x *Engine) verifyCertified(t protocols.Tag, c *Certified) *certifiedValue {
 	if c.Slot != x.state.Slot || !x.Plain(c.Value.Requests) {
 		return nil
 	}
@@ -169,7 +172,7 @@ func (x *Engine) verifyCertified(t protocols.Tag, c *Certified) *certified {
 	if !x.kit.VerifyCertificate(t, v.subject(x.Env.Auth()), &c.Votes, x.Quorum) {
 		return nil
 	}
-	return &certified{*c, v.ID}
+	return &certifiedValue{*c, v.ID}
 }
 
 // onVote handles PREPARE and COMMIT. It skips verification if the vote cannot affect the outcome.
@@ -229,20 +232,20 @@ func (x *Engine) retransmit(to protocols.NodeID, s kit.Status) {
 	if r.proposal != nil && x.Primary() == x.Self && (s.Detail[0] < r.number || s.Detail[1] == 0) {
 		x.kit.Resend(to, r.proposal, s.Position, r.number)
 	}
-	if v := r.own[0]; v != nil {
+	if v := r.ownVotes[0]; v != nil {
 		x.kit.Resend(to, &Prepare{*v}, s.Position, r.number)
 	}
-	if v := r.own[1]; v != nil {
+	if v := r.ownVotes[1]; v != nil {
 		x.kit.Resend(to, &Commit{*v}, s.Position, r.number)
 	}
 }
 
-// mayRepeatMerge reports whether a peer's budget allows resending this replica's MERGE, and charges the budget. The
-// copy for the primary carries the prepared value.
+// mayRepeatMerge reports whether a peer's retransmission budget allows resending this replica's MERGE, and charges the
+// budget. The MERGE for the primary is larger, because it carries the prepared value.
 func (x *Engine) mayRepeatMerge(to protocols.NodeID) bool {
 	size := new(Merge).Msgsize() + protocols.SignatureSize
-	if to == x.Primary() && x.prepared != nil {
-		size += x.prepared.Msgsize()
+	if to == x.Primary() && x.lastPrepared != nil {
+		size += x.lastPrepared.Msgsize()
 	}
 	return x.Budget.Allow(to, budget.Item{Tag: TagMerge, A: x.state.Slot, B: x.state.Round}, size)
 }

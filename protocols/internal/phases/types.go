@@ -25,7 +25,7 @@ func mergeSubject(h protocols.Hasher, slot, round, prepared uint64) protocols.Di
 	return kit.Subject(h, protocols.Digest{}, slot, round, prepared)
 }
 
-// MessageTypes returns the message types of this package. merge is the protocol's name for MERGE.
+// MessageTypes returns the message types of this package. The argument is the name that the protocol gives to MERGE.
 func MessageTypes(merge string) []protocols.MessageType {
 	type round = protocols.Round
 	type digest = protocols.Digest

@@ -32,7 +32,8 @@ type Protocol interface {
 
 	// Note returns the data that the protocol needs to resume after the slot that it has just decided.
 	Note() []byte
-	// Skip resumes after a later slot, given that slot's note. Base.Decided already returns that slot.
+	// Skip makes the protocol resume from a later checkpoint, given the data that Note returned there. Base.Decided
+	// already returns the checkpoint's slot.
 	Skip(note []byte)
 	// NewRecord returns an empty decision record. Recall replays such a record after a restart.
 	NewRecord() protocols.WireMessage
@@ -44,16 +45,17 @@ type Base struct {
 	Config
 	// Env is the orderer's environment. Its log holds the protocol's votes.
 	Env protocols.Env
-	// Budget limits the data that each replica is sent on request. Every answer to a query must go through it.
-	Budget *budget.Budget
-	p      Protocol
-	shell  smr.Shell
-	log    protocols.Env // logs decisions and checkpoints
+	// Budget limits the bytes that this replica sends to each peer on request. Every answer to a query must be charged
+	// to it.
+	Budget   *budget.Budget
+	protocol Protocol
+	shell    smr.Shell
+	log      protocols.Env // logs decisions and checkpoints
 
 	queue
 	journal
 	checkpoints
-	status
+	catchUpState
 	roundTrips
 	voteRecords int      // the number of vote records since the last compaction
 	onExpiry    []func() // timer handlers, indexed by kind minus FirstTimer
@@ -63,16 +65,16 @@ type Base struct {
 // Timer kinds. A protocol's own kinds start at FirstTimer.
 const (
 	timerTick uint32 = iota + 1
-	timerSoon
+	timerDeferredDelivery
 	FirstTimer
 )
 
-// logPath is the label of the decisions in the log.
+// logPath is the log path under which decisions are stored, separately from votes.
 const logPath = "d"
 
 // Init prepares the Base of a protocol.
 func (b *Base) Init(c Config, p Protocol) {
-	b.Config, b.p = c, p
+	b.Config, b.protocol = c, p
 	b.pending = smr.NewFairPending(c.Options.Int("pending_max"), 1)
 	b.peers, b.tallies = make([]peer, c.N), make(map[protocols.Digest]*tally)
 	b.probes = make([]probe, c.N)
@@ -80,7 +82,7 @@ func (b *Base) Init(c Config, p Protocol) {
 
 // Begin implements smr.Orderer.
 func (b *Base) Begin(shell smr.Shell, slot uint64, _ protocols.Digest) {
-	b.shell, b.delivered, b.floor = shell, slot, slot
+	b.shell, b.delivered, b.loadedStateSlot = shell, slot, slot
 }
 
 // Open starts an incarnation: it replays the logged decisions, and returns the vote records of earlier incarnations.
@@ -124,9 +126,10 @@ func (b *Base) Suspect(who protocols.NodeID, view uint64, why string) {
 	b.Env.Emit(protocols.Event{Kind: protocols.EventSuspect, View: view, Peer: who, Note: why})
 }
 
-// Step runs the protocol's rules, and keeps the tick timer running while work is pending. Every handler ends with it.
+// Step runs the protocol's rules, and keeps the tick timer running while work is pending. Every handler calls Step
+// last.
 func (b *Base) Step() {
-	b.p.Step()
+	b.protocol.Step()
 	b.scheduleTick()
 }
 
@@ -134,7 +137,7 @@ func (b *Base) Step() {
 // whether it consumed m.
 func (b *Base) Handle(e *protocols.Envelope, m protocols.Message) bool {
 	if n, ok := m.(*protocols.Notice); ok && e.Local && n.Kind == protocols.Lost && n.Peer.IsReplica() {
-		b.probeLost(n.Peer)
+		b.discardEstimate(n.Peer)
 		b.startResync()
 		b.scheduleTick()
 	}
@@ -163,7 +166,7 @@ func (b *Base) Expire(t protocols.Timer) bool {
 	switch t.Kind {
 	case timerTick:
 		b.onTick()
-	case timerSoon:
+	case timerDeferredDelivery:
 		b.deliver()
 	default:
 		if t.Kind-FirstTimer >= uint32(len(b.onExpiry)) {
@@ -178,16 +181,16 @@ func (b *Base) Expire(t protocols.Timer) bool {
 // Member reports whether id is a replica of this cluster.
 func (b *Base) Member(id protocols.NodeID) bool { return id >= 0 && int(id) < b.N }
 
-// compactAfter is the maximum number of vote records between compactions.
-const compactAfter = 256
+// maxRecordsBeforeCompaction is the maximum number of vote records between compactions.
+const maxRecordsBeforeCompaction = 256
 
 // Promise logs a vote record, which becomes durable before any later message is sent. Periodically it compacts the log
-// instead: the result of whole then replaces this record and all earlier records.
+// instead. It then calls the function whole, whose result replaces this record and all earlier records.
 func (b *Base) Promise(record protocols.WireMessage, whole func() protocols.WireMessage) {
 	if !b.Log {
 		return
 	}
-	if b.voteRecords++; b.voteRecords < min(compactAfter, 4*int(b.Interval)) {
+	if b.voteRecords++; b.voteRecords < min(maxRecordsBeforeCompaction, 4*int(b.Interval)) {
 		b.Env.Log(record)
 		return
 	}
@@ -195,7 +198,7 @@ func (b *Base) Promise(record protocols.WireMessage, whole func() protocols.Wire
 	b.Env.Compact(whole())
 }
 
-// Keep lazily logs a record on which the next vote record may depend.
+// Keep logs a record without waiting for the disk. The record is durable no later than the next vote record.
 func (b *Base) Keep(record protocols.WireMessage) {
 	if b.Log {
 		b.Env.LogLazily(record)
@@ -228,14 +231,14 @@ func (t *Timer) Runs() bool { return t.id != 0 }
 
 // Bounds implements protocols.Bounded.
 func (b *Base) Bounds(dst []protocols.Bound) []protocols.Bound {
-	if b.stable.Slot >= b.floor { // otherwise the replica still lacks the checkpoint note for its state
+	if b.stable.Slot >= b.loadedStateSlot { // otherwise the checkpoint data for the loaded state is still missing
 		dst = append(dst, Bound("delivered slots that are kept", len(b.entries)-int(b.decided-min(b.decided, b.delivered)), int(b.Window+b.Interval)))
 	}
 	return append(
 		dst,
 		Bound("requests that wait to be ordered", b.pending.Len(), b.pending.Max()),
-		Bound("checkpoints of others", len(b.tallies), b.N*b.marksKept()),
-		Bound("checkpoints that are vouched for", len(b.vouched), vouchedKept),
+		Bound("checkpoints of others", len(b.tallies), b.N*b.checkpointsKeptPerPeer()),
+		Bound("checkpoints that are vouched for", len(b.vouchedCheckpoints), maxVouchedCheckpoints),
 	)
 }
 

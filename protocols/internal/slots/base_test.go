@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// idleProtocol decides slots only when the test does. Its record of a decision is a Reminder.
+// idleProtocol is a protocol without rules; the test decides its slots. It uses Reminder as a dummy decision record.
 type idleProtocol struct{ base *Base }
 
 func (idleProtocol) Start([]protocols.Record)                    {}
@@ -47,7 +47,8 @@ type replica struct {
 	host *scripted.Host
 }
 
-// Table returns the message table. The external test package sets it, because package kit imports this package.
+// Table returns the message table. The external test package sets this variable, because building the table here would
+// create an import cycle with package kit.
 var Table func() *protocols.MessageTable
 
 func keysOf(id protocols.NodeID) auth.Keys { return auth.NewModelled(1, 1).Keys(id) }
@@ -61,7 +62,7 @@ func newReplica(t *testing.T, kind protocols.BootKind) *replica {
 // open starts an incarnation with the state at a slot, and returns the logged vote records.
 func (r *replica) open(boot protocols.Boot, slot uint64) []protocols.Record {
 	r.Base = newBase(r.t, 4, map[string]int64{"checkpoint": 2})
-	r.p = idleProtocol{r.Base}
+	r.protocol = idleProtocol{r.Base}
 	r.Begin(idleShell{}, slot, protocols.Digest{})
 	promises := r.Open(r.host.Env(smr.OrdererPath), boot)
 	r.Started(boot, 0, 0)
@@ -157,16 +158,16 @@ func TestStatusAnswersAreLimited(t *testing.T) {
 }
 
 func TestSendQueueDoesNotDelayRecoveryOrCatchUp(t *testing.T) {
-	b, c := timedBase(t, nil)
+	b, c := newBaseWithClock(t, nil)
 	c.advance(time.Minute)
-	b.decided, c.queue = 100, time.Second
-	require.True(t, b.inFlight(1, &Status{Decided: 99}))
-	require.False(t, b.inFlight(1, &Status{Decided: 99, Learns: true}))
-	require.False(t, b.inFlight(1, &Status{Decided: 1}))
+	b.decided, c.queueDelay = 100, time.Second
+	require.True(t, b.isProbablyInFlight(1, &Status{Decided: 99}))
+	require.False(t, b.isProbablyInFlight(1, &Status{Decided: 99, Learns: true}))
+	require.False(t, b.isProbablyInFlight(1, &Status{Decided: 1}))
 }
 
 func TestRoundTripHalvesAfterAllButFTurns(t *testing.T) {
-	b, _ := timedBase(t, nil)
+	b, _ := newBaseWithClock(t, nil)
 	b.Measured(1, time.Second)
 	b.Measured(2, time.Second)
 	for _, want := range []time.Duration{time.Second, time.Second, time.Second / 2} {
@@ -186,7 +187,7 @@ func (p *countingProtocol) Receive(protocols.NodeID, protocols.Message) { p.rece
 func TestMessageWithAFailedPartIsDropped(t *testing.T) {
 	r := newReplica(t, protocols.Fresh)
 	p := &countingProtocol{idleProtocol: idleProtocol{r.Base}}
-	r.p = p
+	r.protocol = p
 	r.Receive(&protocols.Envelope{From: 1}, new(protocols.Reply), protocols.Verdicts{}.Fail(0))
 	require.Zero(t, p.received)
 	r.Receive(&protocols.Envelope{From: 1}, new(protocols.Reply), protocols.Verdicts{})

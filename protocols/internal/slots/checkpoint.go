@@ -14,12 +14,12 @@ import (
 
 // checkpoints tracks the checkpoints (marks) of this replica and its peers.
 type checkpoints struct {
-	stable   Mark
-	own      []Mark // this replica's checkpoints above stable, ascending
-	passed   int    // the number of peers that have reached own[0]
-	diverged bool
-	tallies  map[protocols.Digest]*tally // keyed by a digest of the whole mark
-	vouched  []*tally                    // checkpoints sent by f+1 replicas, ascending
+	stable                Mark
+	ownCheckpoints        []Mark // this replica's checkpoints above stable, ascending
+	peersAtNextCheckpoint int    // the number of peers that have reached ownCheckpoints[0]
+	diverged              bool
+	tallies               map[protocols.Digest]*tally // keyed by a digest of the whole mark
+	vouchedCheckpoints    []*tally                    // checkpoints sent by f+1 replicas, ascending
 }
 
 // tally is a checkpoint with the replicas that have sent it.
@@ -30,33 +30,34 @@ type tally struct {
 	refCount int // the number of peers whose recent checkpoints include it
 }
 
-// vouchedKept bounds the vouched checkpoints that are kept above the local state. A state transfer may outlast many
-// checkpoints, and still needs the note of its target checkpoint when it completes.
-const vouchedKept = 256
+// maxVouchedCheckpoints limits the stored checkpoints that f+1 replicas have sent and that are ahead of the local
+// state. The limit is high because a state transfer may outlast many checkpoints, and needs the data of its target
+// checkpoint when it completes.
+const maxVouchedCheckpoints = 256
 
-// marksKept returns how many checkpoints are kept per peer: as many as a replica can have from its stable checkpoint
-// on.
-func (b *Base) marksKept() int { return int(b.Window/b.Interval) + 1 }
+// checkpointsKeptPerPeer returns how many checkpoints are stored for each peer: enough for the peer's stable checkpoint
+// and all checkpoints in the window above it.
+func (b *Base) checkpointsKeptPerPeer() int { return int(b.Window/b.Interval) + 1 }
 
 // Stable returns the last stable checkpoint; its slot is 0 before the first.
 func (b *Base) Stable() *Mark { return &b.stable }
 
 // Checkpoint implements smr.Orderer.
 func (b *Base) Checkpoint(slot uint64, digest protocols.Digest) {
-	e := b.at(slot)
+	e := b.entryAt(slot)
 	if e == nil || slot <= b.stable.Slot {
 		return
 	}
 	m := Mark{Slot: slot, Digest: digest, Note: e.note}
-	if b.own = append(b.own, m); len(b.own) == 1 {
-		b.countPassed()
+	if b.ownCheckpoints = append(b.ownCheckpoints, m); len(b.ownCheckpoints) == 1 {
+		b.countPeersAtNextCheckpoint()
 	}
 	if b.replaying {
 		return
 	}
 	b.Settle() // peers prune their slots in reliance on this CHECKPOINT
 	b.Env.Multicast(b.Replicas, &m)
-	for _, t := range b.vouched {
+	for _, t := range b.vouchedCheckpoints {
 		b.checkDivergence(t)
 	}
 	b.stabilise()
@@ -69,12 +70,13 @@ func (b *Base) onMark(from protocols.NodeID, m *Mark) {
 		return
 	}
 	p := &b.peers[from]
-	at, known := slices.BinarySearchFunc(p.marks, m.Slot, bySlot)
-	if known || at == 0 && len(p.marks) == b.marksKept() {
+	at, known := slices.BinarySearchFunc(p.checkpoints, m.Slot, compareTallySlot)
+	if known || at == 0 && len(p.checkpoints) == b.checkpointsKeptPerPeer() {
 		return
 	}
-	if len(b.own) > 0 && p.latestCheckpoint() < b.own[0].Slot && m.Slot >= b.own[0].Slot {
-		b.passed++
+	if len(b.ownCheckpoints) > 0 && p.latestCheckpoint() < b.ownCheckpoints[0].Slot &&
+		m.Slot >= b.ownCheckpoints[0].Slot {
+		b.peersAtNextCheckpoint++
 	}
 	key := b.Env.Auth().Digest(slices.Concat(binary.BigEndian.AppendUint64(nil, m.Slot), m.Digest[:], m.Note))
 	t := b.tallies[key]
@@ -83,11 +85,11 @@ func (b *Base) onMark(from protocols.NodeID, m *Mark) {
 		b.tallies[key] = t
 	}
 	t.refCount++
-	if p.marks = slices.Insert(p.marks, at, t); len(p.marks) > b.marksKept() {
-		if p.marks[0].refCount--; p.marks[0].refCount == 0 {
-			delete(b.tallies, p.marks[0].key)
+	if p.checkpoints = slices.Insert(p.checkpoints, at, t); len(p.checkpoints) > b.checkpointsKeptPerPeer() {
+		if p.checkpoints[0].refCount--; p.checkpoints[0].refCount == 0 {
+			delete(b.tallies, p.checkpoints[0].key)
 		}
-		p.marks = slices.Delete(p.marks, 0, 1)
+		p.checkpoints = slices.Delete(p.checkpoints, 0, 1)
 	}
 	if t.senders.Add(int(from)) && t.senders.Len() == b.F+1 {
 		b.addVouched(t)
@@ -95,20 +97,20 @@ func (b *Base) onMark(from protocols.NodeID, m *Mark) {
 	b.stabilise()
 }
 
-func bySlot(t *tally, slot uint64) int { return cmp.Compare(t.Slot, slot) }
+func compareTallySlot(t *tally, slot uint64) int { return cmp.Compare(t.Slot, slot) }
 
 // addVouched records a checkpoint that f+1 replicas have sent, at least one of them correct.
 func (b *Base) addVouched(t *tally) {
-	at, known := slices.BinarySearchFunc(b.vouched, t.Slot, bySlot)
+	at, known := slices.BinarySearchFunc(b.vouchedCheckpoints, t.Slot, compareTallySlot)
 	if known {
 		return
 	}
-	if b.vouched = slices.Insert(b.vouched, at, t); len(b.vouched) > vouchedKept {
-		b.vouched = slices.Delete(b.vouched, 0, 1)
+	if b.vouchedCheckpoints = slices.Insert(b.vouchedCheckpoints, at, t); len(b.vouchedCheckpoints) > maxVouchedCheckpoints {
+		b.vouchedCheckpoints = slices.Delete(b.vouchedCheckpoints, 0, 1)
 	}
 	switch {
-	case t.Slot <= b.floor:
-		b.adopt(t.Mark)
+	case t.Slot <= b.loadedStateSlot:
+		b.adoptCheckpoint(t.Mark)
 	case b.Lost():
 		b.fetchState()
 	default:
@@ -116,9 +118,9 @@ func (b *Base) addVouched(t *tally) {
 	}
 }
 
-// checkDivergence detects whether this replica's state differs from a vouched checkpoint.
+// checkDivergence detects whether this replica's state differs from a checkpoint that f+1 replicas have sent.
 func (b *Base) checkDivergence(t *tally) {
-	for _, m := range b.own {
+	for _, m := range b.ownCheckpoints {
 		if m.Slot == t.Slot && m.Digest != t.Digest && !b.diverged {
 			b.diverged = true
 			b.Env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: m.Slot, Digest: m.Digest, Note: protocols.NoteWrongState})
@@ -129,10 +131,10 @@ func (b *Base) checkDivergence(t *tally) {
 // Ahead returns the latest checkpoint that f+1 replicas vouch for. Its slot is 0 if none is above the stable
 // checkpoint.
 func (b *Base) Ahead() *Mark {
-	if len(b.vouched) == 0 {
+	if len(b.vouchedCheckpoints) == 0 {
 		return &Mark{}
 	}
-	return &b.vouched[len(b.vouched)-1].Mark
+	return &b.vouchedCheckpoints[len(b.vouchedCheckpoints)-1].Mark
 }
 
 // Lost reports whether this replica is so far behind that it needs a state transfer.
@@ -141,30 +143,30 @@ func (b *Base) Lost() bool { return b.Ahead().Slot > b.delivered+b.Window }
 // fetchState asks the shell to fetch the latest vouched state, if that is ahead of the local state.
 func (b *Base) fetchState() {
 	if b.Ahead().Slot > b.delivered {
-		t := b.vouched[len(b.vouched)-1]
+		t := b.vouchedCheckpoints[len(b.vouchedCheckpoints)-1]
 		b.shell.Behind(t.Slot, t.Digest, t.senders.AppendMembers(nil))
 	}
 }
 
-func (b *Base) countPassed() {
-	b.passed = 0
+func (b *Base) countPeersAtNextCheckpoint() {
+	b.peersAtNextCheckpoint = 0
 	for i := range b.peers {
-		if len(b.own) > 0 && b.peers[i].latestCheckpoint() >= b.own[0].Slot {
-			b.passed++
+		if len(b.ownCheckpoints) > 0 && b.peers[i].latestCheckpoint() >= b.ownCheckpoints[0].Slot {
+			b.peersAtNextCheckpoint++
 		}
 	}
 }
 
 // stabilise marks this replica's checkpoints as stable once a quorum has reached them.
 func (b *Base) stabilise() {
-	for len(b.own) > 0 && b.passed+1 >= b.Quorum && !b.diverged {
-		m := b.own[0]
+	for len(b.ownCheckpoints) > 0 && b.peersAtNextCheckpoint+1 >= b.Quorum && !b.diverged {
+		m := b.ownCheckpoints[0]
 		b.Env.Emit(protocols.Event{Kind: protocols.EventCheckpoint, Seq: m.Slot, Digest: m.Digest})
 		if b.Log {
 			b.log.LogLazily(&Stable{m})
 		}
-		if b.decided >= b.lowWatermark()+b.Window { // the shell may be in the middle of executing
-			b.Env.SetTimer(1, timerSoon, 0)
+		if b.decided >= b.lowWatermark()+b.Window { // deliver later, since the shell may be executing now
+			b.Env.SetTimer(1, timerDeferredDelivery, 0)
 		}
 		b.makeStable(m)
 	}
@@ -174,28 +176,30 @@ func (b *Base) makeStable(m Mark) {
 	if m.Slot <= b.stable.Slot {
 		return
 	}
-	b.moveTo(m)
+	b.setStableAndPrune(m)
 	if m.Slot <= b.delivered && b.shell.Stable(m.Slot, m.Digest) {
 		b.compact()
 	}
 }
 
-// moveTo makes m the stable checkpoint, and prunes older data.
-func (b *Base) moveTo(m Mark) {
+// setStableAndPrune makes m the stable checkpoint, and prunes older data.
+func (b *Base) setStableAndPrune(m Mark) {
 	b.stable = m
-	b.own = slices.DeleteFunc(b.own, func(o Mark) bool { return o.Slot <= m.Slot })
-	b.vouched = slices.DeleteFunc(b.vouched, func(t *tally) bool { return t.Slot < m.Slot || t.Slot == m.Slot && m.Slot <= b.delivered })
-	b.countPassed()
+	b.ownCheckpoints = slices.DeleteFunc(b.ownCheckpoints, func(o Mark) bool { return o.Slot <= m.Slot })
+	b.vouchedCheckpoints = slices.DeleteFunc(b.vouchedCheckpoints, func(t *tally) bool {
+		return t.Slot < m.Slot || t.Slot == m.Slot && m.Slot <= b.delivered
+	})
+	b.countPeersAtNextCheckpoint()
 	b.prune()
 }
 
-// adopt resumes from a checkpoint. The durable state must be at or above that checkpoint.
-func (b *Base) adopt(m Mark) {
+// adoptCheckpoint resumes from a checkpoint. The durable state must be at or above that checkpoint.
+func (b *Base) adoptCheckpoint(m Mark) {
 	if m.Slot <= b.stable.Slot {
 		return
 	}
-	b.skip(&m)
-	b.moveTo(m)
+	b.skipToCheckpoint(&m)
+	b.setStableAndPrune(m)
 	b.compact()
 }
 
@@ -205,8 +209,9 @@ func (b *Base) Vouched(slot uint64, digest protocols.Digest) bool {
 }
 
 func (b *Base) vouchedMark(slot uint64, digest protocols.Digest) *Mark {
-	if at, ok := slices.BinarySearchFunc(b.vouched, slot, bySlot); ok && b.vouched[at].Digest == digest {
-		return &b.vouched[at].Mark
+	if at, ok := slices.BinarySearchFunc(b.vouchedCheckpoints, slot, compareTallySlot); ok &&
+		b.vouchedCheckpoints[at].Digest == digest {
+		return &b.vouchedCheckpoints[at].Mark
 	}
 	return nil
 }
@@ -219,17 +224,17 @@ func (b *Base) Least() uint64 {
 	return b.delivered + 1
 }
 
-// Jump implements smr.Orderer. If the slot's note has been pruned, the protocol continues from its current position or
-// from a later state.
+// Jump implements smr.Orderer. Normally the protocol resumes from the checkpoint at the given slot. If that
+// checkpoint's data has been pruned, the protocol continues from its current position or from a later state.
 func (b *Base) Jump(slot uint64, digest protocols.Digest) {
 	if b.diverged {
 		b.Env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: slot, Note: divergence.NoteResolved})
 	}
 	b.awaitingState, b.diverged = false, false
-	b.delivered, b.floor, b.own = slot, slot, nil
+	b.delivered, b.loadedStateSlot, b.ownCheckpoints = slot, slot, nil
 	if m := b.vouchedMark(slot, digest); m != nil {
 		own := *m
-		b.adopt(own)
+		b.adoptCheckpoint(own)
 		b.Env.Multicast(b.Replicas, &own)
 	}
 	b.pruneDone(true)

@@ -49,7 +49,7 @@ func TestOnlyThePeersFirstCheckpointOfASlotCounts(t *testing.T) {
 
 func TestOnlyThePeersLatestCheckpointsCount(t *testing.T) {
 	r := newReplica(t, protocols.Fresh)
-	for i := range uint64(r.marksKept()) {
+	for i := range uint64(r.checkpointsKeptPerPeer()) {
 		r.receive(&Mark{Slot: 4 + 2*i}, 1)
 	}
 	r.receive(&Mark{Slot: 2}, 2, 1)
@@ -103,6 +103,6 @@ func TestTransferredCheckpointIsDurableAndNeverLowered(t *testing.T) {
 	r.restart(4)
 	require.EqualValues(t, 4, r.Decided())
 	r.makeStable(Mark{Slot: 2})
-	r.adopt(Mark{Slot: 2})
+	r.adoptCheckpoint(Mark{Slot: 2})
 	require.EqualValues(t, 4, r.Stable().Slot)
 }

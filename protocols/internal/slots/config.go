@@ -9,24 +9,24 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// MaxBatch bounds the requests of a batch.
+// MaxBatch is the maximum number of requests in a batch.
 const MaxBatch = 8192
 
-// Choices of option requests.
+// Values of the option "requests", which selects how requests are authenticated.
 const (
 	Signed    = "signed"
 	MACs      = "macs"
 	Unchecked = "unchecked"
 )
 
-// Choices of option replier.
+// Values of the option "replier", which selects the replica that replies to a client.
 const (
 	leaderReplies = "leader"
 	spreadReplies = "spread"
 )
 
-// Options returns the options common to all protocols built on this package, followed by more. timeout is the help text
-// of option round_timeout.
+// Options returns the options common to all protocols built on this package, followed by the given extra options. The
+// parameter timeout is the help text of the option round_timeout.
 func Options(timeout string, more ...protocols.Option) []protocols.Option {
 	return append([]protocols.Option{
 		{Name: "batch_max", Kind: protocols.OptionInt, Default: 400, Min: 1, Max: MaxBatch, Tune: []int64{4, 16, 64, 400, 1024}, Doc: "requests per batch"},
@@ -53,7 +53,7 @@ func Options(timeout string, more ...protocols.Option) []protocols.Option {
 	}, more...)
 }
 
-// Choices of option leaders.
+// Values of the option "leaders".
 const (
 	Reputation = "reputation"
 	RoundRobin = "round-robin"
@@ -73,7 +73,7 @@ type Config struct {
 	Interval, Window, Slack uint64
 	// TurnSlots is how many slots are decided in the turn of one leader.
 	TurnSlots int
-	// NoteMax bounds the note of a checkpoint, in bytes.
+	// NoteMax is the maximum size of the protocol's data in a checkpoint, in bytes.
 	NoteMax                       int
 	Patience, MaxPatience, Resend time.Duration // options round_timeout, round_timeout_max and resend
 	Log                           bool
@@ -81,7 +81,7 @@ type Config struct {
 	Relay bool
 }
 
-// Configure reads the options. unit is the number of slots per protocol round.
+// Configure builds a Config from the options. The parameter unit is the number of slots per protocol round.
 func Configure(c *protocols.Config, unit int) Config {
 	o, u := c.Options, uint64(unit)
 	interval := uint64(o.Int("checkpoint"))
@@ -102,7 +102,7 @@ func (c *Config) Doubled(times uint64) time.Duration {
 	return min(d, c.MaxPatience)
 }
 
-// Replica returns the shell around an orderer.
+// Replica returns an smr.Replica that serves clients and executes the requests that o orders.
 func (c *Config) Replica(o smr.Orderer) *smr.Replica {
 	return smr.NewReplica(c.Config, o, smr.ReplicaOptions{
 		Window: 1, TransferTimeout: c.Resend, RelayAfter: c.Resend, NoRelay: !c.Relay,

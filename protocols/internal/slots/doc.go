@@ -9,9 +9,9 @@
 //	delivery, log of decisions     Base.Decide, deliver, replay
 //	CHECKPOINT, state transfer     Base.Checkpoint, onMark, Jump
 //	STATUS, retransmission         Base.onTick, onStatus, Protocol.Help
-//	REMINDER                       Base.remind, onReminder
+//	REMINDER                       Base.sendReminderIfDue, onReminder
 //	lost disk                      Base.Horizon, Graduate
-//	adaptive timers                Base.RoundTrip, RoundTimeout, Extend, inFlight
+//	adaptive timers                Base.RoundTrip, RoundTimeout, Extend, isProbablyInFlight
 //	signatures, certificates       Base.Sign, Ballot, Base.Certifies
 //
 // # Decisions

@@ -9,13 +9,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// journal holds the most recently decided slots. After a state transfer, the shell's state may be ahead of them.
+// journal holds the most recently decided slots. After a state transfer, the application state may be ahead of these
+// slots.
 type journal struct {
-	entries       []entry // consecutive slots, ending at decided
-	decided       uint64
-	delivered     uint64
-	floor         uint64 // the slot of the state that was loaded at startup or by state transfer
-	awaitingState bool   // the shell has no state at all
+	entries         []entry // consecutive slots, up to the last decided slot
+	decided         uint64
+	delivered       uint64
+	loadedStateSlot uint64 // the slot of the state that was loaded at startup or by state transfer
+	awaitingState   bool   // the shell has no state at all
 
 	delivering, replaying bool
 }
@@ -31,8 +32,8 @@ type entry struct {
 // Decided is the last slot that was decided.
 func (b *Base) Decided() uint64 { return b.decided }
 
-// Room reports whether the window allows voting for another slot, either with requests or empty. Stable checkpoints
-// advance the window.
+// Room reports whether the next slot is close enough to the stable checkpoint to vote for it. The argument states
+// whether the slot contains requests; empty slots may be further ahead.
 func (b *Base) Room(requests bool) bool {
 	limit := b.lowWatermark() + b.Window
 	if !requests {
@@ -41,10 +42,10 @@ func (b *Base) Room(requests bool) bool {
 	return b.decided < limit
 }
 
-func (b *Base) lowWatermark() uint64 { return max(b.stable.Slot, b.floor) }
+func (b *Base) lowWatermark() uint64 { return max(b.stable.Slot, b.loadedStateSlot) }
 
-// at returns the entry of a slot, or nil.
-func (b *Base) at(slot uint64) *entry {
+// entryAt returns the entry of a slot, or nil.
+func (b *Base) entryAt(slot uint64) *entry {
 	if slot > b.decided || b.decided-slot >= uint64(len(b.entries)) {
 		return nil
 	}
@@ -53,19 +54,19 @@ func (b *Base) at(slot uint64) *entry {
 
 // Kept returns the record and digest of a decided slot. The record is nil if the slot has been pruned.
 func (b *Base) Kept(slot uint64) (protocols.WireMessage, protocols.Digest) {
-	if e := b.at(slot); e != nil {
+	if e := b.entryAt(slot); e != nil {
 		return e.record, e.digest
 	}
 	return nil, protocols.Digest{}
 }
 
-// Decide decides the next slot. The protocol must already have applied the slot, so that Protocol.Note returns the
-// slot's note. The record is logged, and passed to Protocol.Recall after a restart.
+// Decide decides the next slot. The protocol must update its own state first, because Decide may call Protocol.Note for
+// the slot's checkpoint data. The record is logged, and passed to Protocol.Recall after a restart.
 func (b *Base) Decide(view uint64, digest protocols.Digest, batch []protocols.Request, record protocols.WireMessage) {
 	b.decided++
 	e := entry{view: view, digest: digest, batch: batch, record: record}
 	if b.decided%b.Interval == 0 {
-		if e.note = b.p.Note(); len(e.note) > b.NoteMax { // the peers would drop the checkpoint
+		if e.note = b.protocol.Note(); len(e.note) > b.NoteMax { // the peers would drop the checkpoint
 			Refuse(b, fmt.Sprintf("Protocol.Checkpoint returned %d bytes; the limit is %d", len(e.note), b.NoteMax))
 		}
 	}
@@ -87,14 +88,14 @@ func (b *Base) Decide(view uint64, digest protocols.Digest, batch []protocols.Re
 	b.deliver()
 }
 
-// deliver hands decided slots to the shell, up to a window above the stable checkpoint.
+// deliver passes decided slots on for execution, up to Config.Window slots above the stable checkpoint.
 func (b *Base) deliver() {
 	if b.delivering {
 		return
 	}
 	b.delivering = true
 	for !b.awaitingState && !b.diverged && b.delivered < b.lowWatermark()+b.Window {
-		e := b.at(b.delivered + 1)
+		e := b.entryAt(b.delivered + 1)
 		if e == nil {
 			break
 		}
@@ -127,11 +128,11 @@ func (b *Base) prune() {
 	}
 }
 
-// skip advances the protocol to a checkpoint that is ahead of it.
-func (b *Base) skip(m *Mark) {
+// skipToCheckpoint advances the protocol to a checkpoint that is ahead of it.
+func (b *Base) skipToCheckpoint(m *Mark) {
 	if m.Slot > b.decided {
 		b.decided, b.entries = m.Slot, nil
-		b.p.Skip(m.Note)
+		b.protocol.Skip(m.Note)
 	}
 }
 
@@ -142,7 +143,7 @@ func (b *Base) compact() {
 	}
 	s := &Summary{Mark: b.stable, Learns: b.recovering}
 	for slot := b.stable.Slot + 1; slot <= b.decided; slot++ {
-		record, _ := b.at(slot).record.MarshalMsg(nil) // generated codecs do not fail
+		record, _ := b.entryAt(slot).record.MarshalMsg(nil) // generated codecs do not fail
 		s.Decided = append(s.Decided, Encoded{record})
 	}
 	b.log.Compact(s)
@@ -155,14 +156,14 @@ func (b *Base) replay(log []protocols.Record) {
 		switch m := r.Message.(type) {
 		case *Summary:
 			b.recovering, b.stable = m.Learns, m.Mark
-			b.skip(&m.Mark)
+			b.skipToCheckpoint(&m.Mark)
 			for _, e := range m.Decided {
-				record := b.p.NewRecord()
+				record := b.protocol.NewRecord()
 				if _, err := record.UnmarshalMsg(e.Record); err != nil {
 					b.Env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: b.decided + 1, Note: "a decision in the log cannot be read: " + err.Error()})
 					return
 				}
-				b.p.Recall(record)
+				b.protocol.Recall(record)
 			}
 		case *Stable:
 			b.makeStable(m.Mark)
@@ -170,7 +171,7 @@ func (b *Base) replay(log []protocols.Record) {
 		case *Standing:
 			b.recovering = m.Learns
 		default:
-			b.p.Recall(m)
+			b.protocol.Recall(m)
 		}
 	}
 	b.replaying = false

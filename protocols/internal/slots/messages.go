@@ -62,7 +62,7 @@ type Signatures struct {
 	Proof   []byte `msg:",zerocopy,limit=1048576"`
 }
 
-// Reports holds signatures that each also cover a number reported by the signer.
+// Reports holds one number from each of several replicas, together with each replica's signature over its number.
 type Reports struct {
 	Signatures
 	Numbers []uint64 `msg:",limit=16384"`

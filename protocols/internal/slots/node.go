@@ -12,7 +12,8 @@ import (
 // Core is the state behind a kit.Replica.
 type Core struct {
 	Base *Base
-	// Orderer, if set, is the orderer that embeds Base. The shell then calls it in place of the kit's own.
+	// Orderer, if set, is the protocol's own orderer, which embeds Base. It is used instead of the kit's default
+	// orderer.
 	Orderer smr.Orderer
 }
 
@@ -21,14 +22,14 @@ type Handle struct{ c Core }
 
 func (h *Handle) core() *Core { return &h.c }
 
-// kitReplica is a *kit.Replica.
+// kitReplica stands for *kit.Replica, which this package cannot import.
 type kitReplica interface{ core() *Core }
 
 // CoreOf returns the Core of a kit.Replica.
 func CoreOf(r kitReplica) *Core { return r.core() }
 
-// Embed makes b, a field of o, the Base of a kit.Replica. It must be the first call in kit.Spec.New, which may then
-// adjust b.Config.
+// Embed makes replica r use the orderer o and the Base b, which must be a field of o. It must be the first call in
+// kit.Spec.New. The caller may adjust b.Config afterwards.
 func Embed(r kitReplica, b *Base, o smr.Orderer) {
 	b.Config = r.core().Base.Config
 	*r.core() = Core{b, o}
@@ -48,8 +49,8 @@ func Refuse(b *Base, reason string) {
 
 // Start implements protocols.Node.
 func (b *Base) Start(env protocols.Env, boot protocols.Boot) {
-	if b.p.Start(b.Open(env, boot)); !b.refused {
-		view, leader := b.p.View()
+	if b.protocol.Start(b.Open(env, boot)); !b.refused {
+		view, leader := b.protocol.View()
 		b.Started(boot, view, leader)
 	}
 }
@@ -57,7 +58,7 @@ func (b *Base) Start(env protocols.Env, boot protocols.Boot) {
 // Receive implements protocols.Node.
 func (b *Base) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if !b.Handle(e, m) && v.All() {
-		b.p.Receive(e.From, m)
+		b.protocol.Receive(e.From, m)
 		b.Step()
 	}
 }

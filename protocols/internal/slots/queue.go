@@ -18,9 +18,9 @@ type queue struct {
 	pending *smr.Pending
 	// The oldest request at the last tick, the time at which it became the oldest, and how long after that time the next
 	// REMINDER is due.
-	oldest protocols.RequestKey
-	since  protocols.Time
-	due    time.Duration
+	oldestRequest protocols.RequestKey
+	oldestSince   protocols.Time
+	reminderDelay time.Duration
 }
 
 // Submit implements smr.Orderer.
@@ -33,7 +33,7 @@ func (b *Base) Submit(r *protocols.Request) {
 // Pending implements smr.Orderer.
 func (b *Base) Pending(k protocols.RequestKey) *protocols.Request { return b.pending.Get(k) }
 
-// Holds reports whether a request waits to be decided, so that the shell can tell a client that the queue is full.
+// Holds reports whether a request is in the queue. The caller uses it to notify a client whose request did not fit.
 func (b *Base) Holds(k protocols.RequestKey) bool { return b.pending.Get(k) != nil }
 
 // Recheck implements smr.Orderer. It does nothing, because votes never wait for a request to arrive from its client.
@@ -56,8 +56,8 @@ func (b *Base) Wanted() bool { return b.pending.Len() > 0 || b.peerWaiting }
 // Urged reports whether another replica waits for a decision.
 func (b *Base) Urged() bool { return b.peerWaiting }
 
-// Take returns the next batch: the oldest requests for which underWay is false. They stay in the queue. The batch is
-// empty while the window is full.
+// Take returns the oldest queued requests as the next batch, without removing them from the queue. It skips requests
+// for which the callback underWay returns true. The batch is empty while [Base.Room] allows no requests.
 func (b *Base) Take(underWay func(protocols.RequestKey) bool) (batch []protocols.Request) {
 	if !b.Room(true) {
 		return nil
@@ -111,7 +111,7 @@ func (b *Base) Fits(batch []protocols.Request) bool {
 // clients are not verified again.
 func (b *Base) Authentic(batch []protocols.Request) bool { return b.allAuthentic(batch, false) }
 
-// Admitted is Authentic for a batch whose signed requests have passed admission.
+// Admitted is like [Base.Authentic], but for a batch whose signatures the host has already verified on receipt.
 func (b *Base) Admitted(batch []protocols.Request) bool { return b.allAuthentic(batch, true) }
 
 func (b *Base) allAuthentic(batch []protocols.Request, admitted bool) bool {
@@ -119,14 +119,14 @@ func (b *Base) allAuthentic(batch []protocols.Request, admitted bool) bool {
 		return true
 	}
 	for i := range batch {
-		if r := &batch[i]; (!admitted || !r.Signed) && !b.shell.Ready(r, false) && !b.authentic(r) {
+		if r := &batch[i]; (!admitted || !r.Signed) && !b.shell.Ready(r, false) && !b.isAuthentic(r) {
 			return false
 		}
 	}
 	return true
 }
 
-func (b *Base) authentic(r *protocols.Request) bool {
+func (b *Base) isAuthentic(r *protocols.Request) bool {
 	if b.Requests == Unchecked {
 		return true
 	}
@@ -135,8 +135,8 @@ func (b *Base) authentic(r *protocols.Request) bool {
 	return (r.Signed || b.Requests == MACs) && auth.VerifyPart(&p, int(b.Self), b.N)
 }
 
-// Expect notifies the shell of a batch that will probably be decided. digest is the digest that Decide will be called
-// with.
+// Expect announces a batch that will probably be decided, so that its execution can be prepared. The digest must be the
+// same as in the later call to Decide.
 func (b *Base) Expect(digest protocols.Digest, batch []protocols.Request) {
 	if len(batch) > 0 {
 		b.shell.Accepted(b.decided+b.Window, digest, batch)
@@ -149,7 +149,7 @@ func BatchDigest(h protocols.Hasher, batch []protocols.Request) protocols.Digest
 	return batchDigest(h, batch, (*protocols.Request).Digest)
 }
 
-// KnownDigest is BatchDigest for requests that this replica has hashed before.
+// KnownDigest is like [BatchDigest], but for requests that this replica has hashed before.
 func KnownDigest(h protocols.Hasher, batch []protocols.Request) protocols.Digest {
 	return batchDigest(h, batch, (*protocols.Request).Known)
 }
@@ -183,37 +183,39 @@ func (b *Base) pruneDone(all bool) {
 	})
 }
 
-// remind broadcasts a request that has been the oldest for half a round timeout, and repeats it with exponential
-// backoff. A request with only MACs is dropped instead, because it may not verify at other replicas; its client resends
-// it with a signature.
-func (b *Base) remind() {
+// sendReminderIfDue broadcasts the oldest request once it has been at the head of the queue for half a round timeout,
+// and repeats the broadcast with exponential backoff. An unsigned request is dropped instead, because its MACs may not
+// verify at other replicas. The client then resends it with a signature.
+func (b *Base) sendReminderIfDue() {
 	b.pruneDone(false)
 	r := b.pending.Oldest()
 	switch {
 	case r == nil:
-		b.oldest = protocols.RequestKey{}
-	case r.Key() != b.oldest:
-		b.oldest, b.since, b.due = r.Key(), b.Env.Now(), b.Patience/2
-	case b.Starved() < max(b.due, timeoutTrips*b.trip): // on a slow link a copy for each replica is costly
+		b.oldestRequest = protocols.RequestKey{}
+	case r.Key() != b.oldestRequest:
+		b.oldestRequest, b.oldestSince, b.reminderDelay = r.Key(), b.Env.Now(), b.Patience/2
+	case b.Starved() < max(b.reminderDelay, roundTripsPerTimeout*b.roundTrip):
+		// on a slow link a copy for each replica is costly
 	case b.Requests == MACs && !r.Signed:
-		b.pending.Remove(b.oldest)
+		b.pending.Remove(b.oldestRequest)
 	default:
-		b.due = b.Starved() + min(b.Starved(), b.MaxRoundTimeout())
+		b.reminderDelay = b.Starved() + min(b.Starved(), b.MaxRoundTimeout())
 		b.Env.Multicast(b.Replicas, &Reminder{Request: *r})
 	}
 }
 
-// Starved returns how long the current oldest request has been the oldest, as sampled by the ticks.
+// Starved returns how long the oldest request has been at the head of the queue. The head is sampled once per tick.
 func (b *Base) Starved() time.Duration {
-	if r := b.pending.Oldest(); r == nil || r.Key() != b.oldest {
+	if r := b.pending.Oldest(); r == nil || r.Key() != b.oldestRequest {
 		return 0
 	}
-	return b.Env.Now().Sub(b.since)
+	return b.Env.Now().Sub(b.oldestSince)
 }
 
 // onReminder handles REMINDER.
 func (b *Base) onReminder(r *protocols.Request) {
-	if k := r.Key(); b.Plain([]protocols.Request{*r}) && b.pending.Get(k) == nil && !b.shell.Done(k) && b.authentic(r) {
+	if k := r.Key(); b.Plain([]protocols.Request{*r}) && b.pending.Get(k) == nil && !b.shell.Done(k) &&
+		b.isAuthentic(r) {
 		b.pending.Add(r, b.Env.Now())
 	}
 }

@@ -10,46 +10,48 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Multiples of the round trip. The first two are the ratio of the defaults of options resend and round_timeout.
+// Timer durations, in multiples of the measured round trip. The first two have the same ratio as the defaults of the
+// options "resend" and "round_timeout".
 const (
-	periodTrips   = 2
-	timeoutTrips  = 8
-	minTimeoutCap = 3 // round_timeout_max bounds the timeout only above this multiple
+	roundTripsPerPeriod     = 2
+	roundTripsPerTimeout    = 8
+	minTimeoutCapRoundTrips = 3 // round_timeout_max never caps the timeout below this multiple
 )
 
 // roundTrips estimates how long a message and its answer take, queues included. See the package comment.
 type roundTrips struct {
-	probes []probe       // by replica
-	trip   time.Duration // the (f+1)th highest of their estimates
+	probes    []probe       // by replica
+	roundTrip time.Duration // the (f+1)th highest estimate among the probes
 
-	// began is when the replica last decided a slot or stopped being idle.
-	began protocols.Time
-	idle  bool
-	// turns holds the longest wait for a slot in each recent leader's turn, for at most n-f turns. counted is the number
-	// of slots in the last turn so far.
-	turns   []time.Duration
-	counted int
+	// waitStartedAt is when the replica last decided a slot or stopped being idle.
+	waitStartedAt protocols.Time
+	idle          bool
+	// longestWaitByTurn holds, for each recent leader turn, the longest time that a slot took to decide. It covers at
+	// most n-f turns. slotsInLastTurn counts the slots decided so far in the latest turn.
+	longestWaitByTurn []time.Duration
+	slotsInLastTurn   int
 }
 
-// probe times the STATUS messages to one replica. An answer does not identify its query, so the time until the first
-// answer counts only once all queries are answered. Otherwise message loss would be mistaken for delay.
+// probe measures the round trip to one replica by timing STATUS queries. An answer does not identify its query, so a
+// lost query would look like a long delay. The time until the first answer is therefore used only once all queries are
+// answered.
 type probe struct {
-	estimate        time.Duration
-	firstAt, lastAt protocols.Time
-	first           time.Duration
-	sent, answered  int
-	helpedAt        protocols.Time // the time of the last retransmission to the replica
-	stuckAt         uint64         // the decided slot that it last reported, and since when
-	stuckSince      protocols.Time
+	estimate         time.Duration
+	firstAt, lastAt  protocols.Time
+	firstAnswerDelay time.Duration
+	sent, answered   int
+	retransmittedAt  protocols.Time // the time of the last retransmission to the replica
+	reportedSlot     uint64         // the decided slot that the replica has been reporting since stuckSince
+	stuckSince       protocols.Time
 }
 
 // RoundTrip returns a recent round-trip time to a correct replica, or 0 before the first measurement.
-func (b *Base) RoundTrip() time.Duration { return b.trip }
+func (b *Base) RoundTrip() time.Duration { return b.roundTrip }
 
-// Measured raises the estimate of the round trip to a replica.
+// Measured records a round trip to a replica. It raises the estimate for that replica, but never lowers it.
 func (b *Base) Measured(to protocols.NodeID, trip time.Duration) {
 	if p := &b.probes[to]; trip > p.estimate {
-		if p.estimate = trip; trip > b.trip {
+		if p.estimate = trip; trip > b.roundTrip {
 			b.updateRoundTrip()
 		}
 	}
@@ -60,7 +62,7 @@ func (b *Base) updateRoundTrip() {
 	for i := range b.probes {
 		all[i] = uint64(b.probes[i].estimate)
 	}
-	b.trip = time.Duration(Reached(all, b.F+1))
+	b.roundTrip = time.Duration(Reached(all, b.F+1))
 }
 
 // measureQueues takes the wait in each send queue as a lower bound of the round trip.
@@ -76,7 +78,7 @@ func (b *Base) measureQueues() {
 // previous STATUS is still queued.
 func (b *Base) mayProbe(to protocols.NodeID) bool {
 	p, now := &b.probes[to], b.Env.Now()
-	if p.sent > p.answered && b.queued(to, p.lastAt) {
+	if p.sent > p.answered && b.isStillQueued(to, p.lastAt) {
 		return false
 	}
 	if p.sent == 0 || p.answered > 0 {
@@ -86,30 +88,30 @@ func (b *Base) mayProbe(to protocols.NodeID) bool {
 	return true
 }
 
-// probeAnswered counts an answer to STATUS.
-func (b *Base) probeAnswered(from protocols.NodeID) {
+// recordProbeAnswer counts an answer to STATUS.
+func (b *Base) recordProbeAnswer(from protocols.NodeID) {
 	p := &b.probes[from]
 	if p.answered == p.sent {
 		return
 	}
 	if p.answered++; p.answered == 1 {
-		p.first = b.Env.Now().Sub(p.firstAt)
+		p.firstAnswerDelay = b.Env.Now().Sub(p.firstAt)
 	}
 	if p.answered == p.sent {
-		b.Measured(from, p.first)
+		b.Measured(from, p.firstAnswerDelay)
 	}
 }
 
-// probeLost discards the estimate for a replica after an outage, whose length says nothing about the link.
-func (b *Base) probeLost(peer protocols.NodeID) {
+// discardEstimate discards the estimate for a replica after an outage, whose length says nothing about the link.
+func (b *Base) discardEstimate(peer protocols.NodeID) {
 	if b.Member(peer) {
 		b.probes[peer] = probe{}
 		b.updateRoundTrip()
 	}
 }
 
-// queued reports whether a message that was sent to a replica at the given time is still in the send queue.
-func (b *Base) queued(to protocols.NodeID, sent protocols.Time) bool {
+// isStillQueued reports whether a message that was sent to a replica at the given time is still in the send queue.
+func (b *Base) isStillQueued(to protocols.NodeID, sent protocols.Time) bool {
 	delay := protocols.QueueDelay(b.Env, to)
 	return delay > 0 && delay >= b.Env.Now().Sub(sent)
 }
@@ -120,37 +122,39 @@ func (b *Base) queued(to protocols.NodeID, sent protocols.Time) bool {
 func (b *Base) recordSlotDuration() {
 	now := b.Env.Now()
 	if b.idle {
-		b.began = now
+		b.waitStartedAt = now
 	}
-	if b.counted == 0 {
-		b.turns = append(b.turns, 0)
+	if b.slotsInLastTurn == 0 {
+		b.longestWaitByTurn = append(b.longestWaitByTurn, 0)
 	}
-	last := &b.turns[len(b.turns)-1]
-	*last, b.began, b.counted = max(*last, now.Sub(b.began)), now, (b.counted+1)%b.TurnSlots
-	if b.counted > 0 || len(b.turns) < b.N-b.F {
+	last := &b.longestWaitByTurn[len(b.longestWaitByTurn)-1]
+	*last, b.waitStartedAt, b.slotsInLastTurn = max(*last, now.Sub(b.waitStartedAt)), now, (b.slotsInLastTurn+1)%b.TurnSlots
+	if b.slotsInLastTurn > 0 || len(b.longestWaitByTurn) < b.N-b.F {
 		return
 	}
-	slices.Sort(b.turns)
-	usual, before := b.turns[max(len(b.turns)-1-b.F, 0)], b.basePeriod()
+	slices.Sort(b.longestWaitByTurn)
+	usual, before := b.longestWaitByTurn[max(len(b.longestWaitByTurn)-1-b.F, 0)], b.basePeriod()
 	for i := range b.probes {
 		p := &b.probes[i]
 		p.estimate = min(p.estimate, max(usual, p.estimate/2))
 	}
-	b.turns = b.turns[:0]
+	b.longestWaitByTurn = b.longestWaitByTurn[:0]
 	if b.updateRoundTrip(); b.basePeriod() < before {
-		b.tick.Stop(b.Env)
+		b.tickTimer.Stop(b.Env)
 	}
 }
 
-// Slow reports whether the round trip is too long for option resend.
-func (b *Base) Slow() bool { return periodTrips*b.trip > b.Resend }
+// Slow reports whether the network is slow, which means that two round trips take longer than the option "resend".
+func (b *Base) Slow() bool { return roundTripsPerPeriod*b.roundTrip > b.Resend }
 
-// Working reports whether a decision is slow but not overdue. The shell then tells clients to wait: if a request
-// normally goes to one replica, a retransmission to all replicas would have it verified and disseminated n times. If
-// only the leader holds the requests (Relay), the next leader needs the retransmissions, so they are postponed only on
-// a slow network.
+// Working reports whether the next decision is taking long but has not timed out. Clients are then told to postpone
+// their retransmissions. A retransmission goes to all replicas, so the request would be verified and disseminated n
+// times instead of once.
+//
+// With Config.Relay only the leader holds the requests, and its successor needs the retransmissions. Working then
+// returns true only on a slow network.
 func (b *Base) Working() bool {
-	waited := b.Env.Now().Sub(b.began)
+	waited := b.Env.Now().Sub(b.waitStartedAt)
 	return !b.idle && (b.Slow() || !b.Relay && waited >= b.Resend) && waited < b.RoundTimeout(0)
 }
 
@@ -159,19 +163,20 @@ func (b *Base) Working() bool {
 // round_timeout.
 func (b *Base) RoundTimeout(doublings uint64) time.Duration {
 	limit := b.MaxRoundTimeout()
-	return backoff.Doubled(min(max(b.Patience, timeoutTrips*b.trip), limit), uint(min(doublings, 64)), limit)
+	return backoff.Doubled(min(max(b.Patience, roundTripsPerTimeout*b.roundTrip), limit), uint(min(doublings, 64)), limit)
 }
 
-// MaxRoundTimeout returns the bound of RoundTimeout. No round could succeed within less than a few round trips.
+// MaxRoundTimeout returns the upper limit of RoundTimeout. Unless the timeout is fixed, the limit is at least a few
+// round trips, because no round could succeed in less time.
 func (b *Base) MaxRoundTimeout() time.Duration {
 	if b.MaxPatience == b.Patience {
 		return b.Patience
 	}
-	return max(b.MaxPatience, minTimeoutCap*b.trip)
+	return max(b.MaxPatience, minTimeoutCapRoundTrips*b.roundTrip)
 }
 
-// Extend handles the expiry of a timer whose duration follows the round trip. If the duration has grown since the timer
-// was set, Extend sets the timer for the rest and returns true. Otherwise it stops the timer.
+// Extend handles the expiry of a timer whose duration adapts to the round trip. If the duration has grown since the
+// timer was set, Extend restarts the timer for the difference and returns true. Otherwise it stops the timer.
 func (b *Base) Extend(t *Timer, kind uint32, duration func() time.Duration) bool {
 	b.measureQueues()
 	t.Stop(b.Env)
@@ -182,23 +187,25 @@ func (b *Base) Extend(t *Timer, kind uint32, duration func() time.Duration) bool
 	return grown > 0
 }
 
-// inFlight reports whether the messages that a STATUS asks for are probably still on their way to its sender. On a slow
-// network that is assumed until the sender has reported the same slot for a round trip, which may be longer for this
-// sender than for the others. Every replica has the decisions, so the sender's successor sends them first, and the next
-// replicas only if that has not helped.
-func (b *Base) inFlight(to protocols.NodeID, s *Status) bool {
+// isProbablyInFlight reports whether the messages that a peer lacks are probably still in transit, so that
+// retransmitting them would be wasteful. On a slow network this is assumed until the peer has reported the same slot
+// for one round trip to that peer.
+//
+// Every replica could send missing decisions, so the replicas take turns. The replica with the next ID after the peer
+// sends first, and the following replicas send only if the peer is still behind.
+func (b *Base) isProbablyInFlight(to protocols.NodeID, s *Status) bool {
 	p, now := &b.probes[to], b.Env.Now()
-	if p.stuckSince == 0 || p.stuckAt != s.Decided {
-		p.stuckAt, p.stuckSince = s.Decided, now
+	if p.stuckSince == 0 || p.reportedSlot != s.Decided {
+		p.reportedSlot, p.stuckSince = s.Decided, now
 	}
 	far := max(s.Decided, b.decided)-min(s.Decided, b.decided) > uint64(max(Burst, 2*b.TurnSlots))
 	if s.Learns || far && (!b.Slow() || s.Decided > b.decided) {
-		return b.queued(to, p.helpedAt)
+		return b.isStillQueued(to, p.retransmittedAt)
 	}
 	trips := 1
 	if s.Decided < b.decided { // each decision of an answer may take two round trips
 		turns := min((int(b.Self-to)+b.N-1)%b.N, b.F+1)
-		if p.helpedAt >= p.stuckSince {
+		if p.retransmittedAt >= p.stuckSince {
 			turns++
 		} else if far && turns == 0 {
 			return false
@@ -206,5 +213,5 @@ func (b *Base) inFlight(to protocols.NodeID, s *Status) bool {
 		trips += 2 * turns * int(min(b.decided-s.Decided, Burst))
 	}
 	return protocols.QueueDelay(b.Env, to) >= b.Resend/8 ||
-		b.Slow() && now.Sub(max(p.stuckSince, p.helpedAt)) < time.Duration(trips)*max(b.trip, p.estimate)
+		b.Slow() && now.Sub(max(p.stuckSince, p.retransmittedAt)) < time.Duration(trips)*max(b.roundTrip, p.estimate)
 }

@@ -11,21 +11,21 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// clock is an Env with a time and a send queue that the test sets.
-type clock struct {
+// fakeClockEnv is an Env with a time and a send queue that the test sets.
+type fakeClockEnv struct {
 	protocols.Env
-	now   protocols.Time
-	queue time.Duration
+	now        protocols.Time
+	queueDelay time.Duration
 }
 
-func (c *clock) Now() protocols.Time                       { return c.now }
-func (c *clock) QueueDelay(protocols.NodeID) time.Duration { return c.queue }
-func (c *clock) advance(d time.Duration)                   { c.now = c.now.Add(d) }
+func (c *fakeClockEnv) Now() protocols.Time                       { return c.now }
+func (c *fakeClockEnv) QueueDelay(protocols.NodeID) time.Duration { return c.queueDelay }
+func (c *fakeClockEnv) advance(d time.Duration)                   { c.now = c.now.Add(d) }
 
-func timedBase(t *testing.T, set map[string]int64) (*Base, *clock) {
+func newBaseWithClock(t *testing.T, set map[string]int64) (*Base, *fakeClockEnv) {
 	options, err := protocols.ResolveOptions(Options(""), set)
 	require.NoError(t, err)
-	b, c := new(Base), new(clock)
+	b, c := new(Base), new(fakeClockEnv)
 	b.Init(Configure(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}, 1), nil)
 	b.Env = c
 	return b, c
@@ -45,7 +45,7 @@ func TestRoundTimeoutFollowsFPlusOnePeers(t *testing.T) {
 		{"bound too short for a round", nil, []time.Duration{time.Hour, time.Minute}, 3 * time.Minute},
 		{"fixed", map[string]int64{"round_timeout_max": int64(time.Second)}, []time.Duration{time.Hour, time.Hour}, time.Second},
 	} {
-		b, _ := timedBase(t, c.options)
+		b, _ := newBaseWithClock(t, c.options)
 		for i, trip := range c.trips {
 			b.Measured(protocols.NodeID(i+1), trip)
 		}
@@ -55,33 +55,34 @@ func TestRoundTimeoutFollowsFPlusOnePeers(t *testing.T) {
 
 func TestProbeDistinguishesDelayFromLoss(t *testing.T) {
 	for answers, want := range []time.Duration{0, 0, 2 * time.Second} {
-		b, c := timedBase(t, nil)
+		b, c := newBaseWithClock(t, nil)
 		for range 2 {
 			require.True(t, b.mayProbe(1))
 			c.advance(time.Second)
 		}
 		for range answers {
-			b.probeAnswered(1)
+			b.recordProbeAnswer(1)
 		}
 		require.Equal(t, want, b.probes[1].estimate, "%d of 2 answered", answers)
 	}
 }
 
 func TestNothingIsRepeatedWhileQueued(t *testing.T) {
-	b, c := timedBase(t, nil)
+	b, c := newBaseWithClock(t, nil)
 	require.True(t, b.mayProbe(1))
 	c.advance(time.Second)
-	c.queue = time.Second
+	c.queueDelay = time.Second
 	require.False(t, b.mayProbe(1))
-	require.True(t, b.inFlight(1, new(Status)))
-	c.queue = 0
+	require.True(t, b.isProbablyInFlight(1, new(Status)))
+	c.queueDelay = 0
 	require.True(t, b.mayProbe(1))
-	require.False(t, b.inFlight(1, new(Status)))
+	require.False(t, b.isProbablyInFlight(1, new(Status)))
 }
 
-// After an outage one leader in four uses most of the raised timeout in each of its turns.
+// An outage has raised the timeout. The timeout must fall again, even though one leader in four uses up most of it in
+// every turn.
 func TestSlowLeaderCannotKeepARaisedTimeout(t *testing.T) {
-	b, c := timedBase(t, nil)
+	b, c := newBaseWithClock(t, nil)
 	for _, id := range b.Replicas[1:] {
 		b.Measured(id, 8*time.Second)
 	}
@@ -94,27 +95,28 @@ func TestSlowLeaderCannotKeepARaisedTimeout(t *testing.T) {
 	require.Equal(t, time.Second, b.RoundTimeout(0))
 }
 
-// Replica 0 is first in line to send decisions to replica 3, and third in line for replica 1.
+// Replicas take turns in sending decisions to a lagging replica, starting with the next ID. Replica 0 is therefore the
+// first sender for replica 3, and the third for replica 1.
 func TestReplicasHelpALaggardInTurnOnASlowNetwork(t *testing.T) {
-	b, c := timedBase(t, nil)
+	b, c := newBaseWithClock(t, nil)
 	b.Measured(1, time.Second)
 	b.Measured(2, time.Second)
 	b.decided = 100
 	c.advance(time.Minute)
-	require.False(t, b.inFlight(3, &Status{}))
-	require.True(t, b.inFlight(1, &Status{}))
+	require.False(t, b.isProbablyInFlight(3, &Status{}))
+	require.True(t, b.isProbablyInFlight(1, &Status{}))
 	c.advance(time.Minute)
-	require.False(t, b.inFlight(1, &Status{}), "the others have not helped")
+	require.False(t, b.isProbablyInFlight(1, &Status{}), "the others have not helped")
 }
 
 func TestHelpWaitsForTheRoundTripOfItsReceiver(t *testing.T) {
-	b, c := timedBase(t, nil)
+	b, c := newBaseWithClock(t, nil)
 	b.Measured(1, time.Minute)
 	b.Measured(2, time.Second)
 	c.advance(time.Minute)
-	require.True(t, b.inFlight(1, new(Status)))
-	require.True(t, b.inFlight(2, new(Status)))
+	require.True(t, b.isProbablyInFlight(1, new(Status)))
+	require.True(t, b.isProbablyInFlight(2, new(Status)))
 	c.advance(2 * time.Second)
-	require.True(t, b.inFlight(1, new(Status)))
-	require.False(t, b.inFlight(2, new(Status)))
+	require.True(t, b.isProbablyInFlight(1, new(Status)))
+	require.False(t, b.isProbablyInFlight(2, new(Status)))
 }

@@ -52,12 +52,12 @@ func (s Set) All() iter.Seq2[int, protocols.NodeID] {
 	}
 }
 
-// Sign signs a subject.
+// Sign returns this replica's signature over a digest and a message tag.
 func (b *Base) Sign(t protocols.Tag, subject protocols.Digest) []byte {
 	return b.Env.Auth().Sign(t, subject)
 }
 
-// Part wraps a signature in the form that admission and Auth verify.
+// Part wraps a signature in a protocols.Part, so that the host or an Auth can verify it.
 func Part(path string, t protocols.Tag, signer protocols.NodeID, subject protocols.Digest, signature []byte) protocols.Part {
 	return protocols.Part{Kind: protocols.PartSignature, Signer: signer, Path: path, Type: t, Digest: subject, Proof: signature}
 }
@@ -68,17 +68,18 @@ func (b *Base) Signed(t protocols.Tag, signer protocols.NodeID, subject protocol
 	return b.Member(signer) && b.Env.Auth().VerifyPart(&p, 0, 0)
 }
 
-// Listed reports whether there is one signature for each signer.
+// Listed reports whether s holds a separate signature for each signer, as opposed to an aggregate.
 func (s *Signatures) Listed() bool {
 	return len(s.Proof) == Set(s.Signers).Len()*protocols.SignatureSize
 }
 
-// At returns the signature with the given index. Listed must be true.
+// At returns the signature with the given index. It requires that [Signatures.Listed] returns true.
 func (s *Signatures) At(place int) []byte {
 	return s.Proof[place*protocols.SignatureSize:][:protocols.SignatureSize:protocols.SignatureSize]
 }
 
-// AppendParts appends the signatures for admission, if they are Listed.
+// AppendParts appends one Part per signature to dst, for the host to verify. It appends nothing unless
+// [Signatures.Listed] returns true.
 func (s *Signatures) AppendParts(dst []protocols.Part, path string, t protocols.Tag, subject protocols.Digest) []protocols.Part {
 	if s.Listed() {
 		for i, id := range Set(s.Signers).All() {
@@ -89,9 +90,9 @@ func (s *Signatures) AppendParts(dst []protocols.Part, path string, t protocols.
 }
 
 // Enough reports whether the signers are a quorum.
-func (b *Base) Enough(s *Signatures) bool { return s.reaches(b.Quorum, b.N) }
+func (b *Base) Enough(s *Signatures) bool { return s.hasEnoughSigners(b.Quorum, b.N) }
 
-func (s *Signatures) reaches(quorum, n int) bool {
+func (s *Signatures) hasEnoughSigners(quorum, n int) bool {
 	return Set(s.Signers).Within(n) && Set(s.Signers).Len() >= quorum
 }
 
@@ -100,14 +101,16 @@ func (b *Base) Certifies(t protocols.Tag, subject protocols.Digest, s *Signature
 	return AllSigned(b, t, s, b.Quorum, func(int) protocols.Digest { return subject })
 }
 
-// Reported reports whether r holds valid signatures of a quorum, each over the subject for its signer's number.
+// Reported reports whether r holds valid signatures of a quorum. The function subject maps the number that a signer
+// reported to the digest that it must have signed.
 func (b *Base) Reported(t protocols.Tag, subject func(number uint64) protocols.Digest, r *Reports) bool {
 	return len(r.Numbers) == Set(r.Signers).Len() && AllSigned(b, t, &r.Signatures, b.Quorum, func(place int) protocols.Digest { return subject(r.Numbers[place]) })
 }
 
-// AllSigned reports whether s has at least threshold signers, each of which signed the subject for its index.
+// AllSigned reports whether the number of signers in s reaches the threshold and all signatures are valid. The function
+// subject returns the expected digest for the signature at each index.
 func AllSigned(b *Base, t protocols.Tag, s *Signatures, threshold int, subject func(place int) protocols.Digest) bool {
-	if !s.reaches(threshold, b.N) || !s.Listed() {
+	if !s.hasEnoughSigners(threshold, b.N) || !s.Listed() {
 		return false
 	}
 	for i, id := range Set(s.Signers).All() {
@@ -139,8 +142,8 @@ type Ballot struct {
 }
 
 type signature struct {
-	by    protocols.NodeID
-	bytes []byte
+	signer protocols.NodeID
+	bytes  []byte
 }
 
 // Has reports whether a replica has signed.
@@ -160,17 +163,17 @@ func (x *Ballot) Add(signer protocols.NodeID, bytes []byte) {
 // Signatures returns up to limit signatures, choosing the earliest received.
 func (x *Ballot) Signatures(limit int) (s Signatures) {
 	list := slices.Clone(x.list[:min(limit, len(x.list))])
-	slices.SortFunc(list, func(a, b signature) int { return int(a.by - b.by) })
+	slices.SortFunc(list, func(a, b signature) int { return int(a.signer - b.signer) })
 	s.Proof = make([]byte, 0, len(list)*protocols.SignatureSize)
 	for _, one := range list {
-		(*Set)(&s.Signers).Add(one.by)
+		(*Set)(&s.Signers).Add(one.signer)
 		s.Proof = append(s.Proof, one.bytes...)
 	}
 	return s
 }
 
-// Reached returns the highest value that at least the given number of replicas have reached. numbers has one entry per
-// replica.
+// Reached returns the kth highest of the numbers, where k is the parameter replicas. Given one number per replica, this
+// is the highest value that at least k replicas have reached.
 func Reached(numbers []uint64, replicas int) uint64 {
 	sorted := slices.Clone(numbers)
 	slices.Sort(sorted)

@@ -48,8 +48,8 @@ func TestSetWithin(t *testing.T) {
 	require.False(t, Set{1, 0}.Within(4), "non-canonical encoding")
 }
 
-// The horizon is the lowest position that a quorum does not exceed. A Byzantine replica cannot raise it once enough
-// others have answered.
+// The recovery horizon is the lowest position such that a quorum of peers report being at or below it. A Byzantine
+// replica cannot raise the horizon once enough other peers have answered.
 func TestHorizon(t *testing.T) {
 	b := newBase(t, 7, nil)
 	b.recovering = true

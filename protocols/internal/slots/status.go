@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// status is the state with which a replica detects that it has stalled, and catches up.
-type status struct {
+// catchUpState is the state with which a replica detects that it has stalled, and catches up.
+type catchUpState struct {
 	peers       []peer
 	incarnation uint32
 	recovering  bool
@@ -24,15 +24,15 @@ type status struct {
 
 	nextCatchUp protocols.Time // when CatchUp may ask next
 
-	tick   Timer
-	stalls uint // periods without progress
+	tickTimer      Timer
+	stalledPeriods uint // periods without progress
 	// The replica's progress at the start of the period.
 	prevPosition, prevDecided, prevDelivered uint64
 }
 
 // peer is the state that a replica keeps about another replica.
 type peer struct {
-	marks []*tally // the peer's latest checkpoints, ascending
+	checkpoints []*tally // the peer's latest checkpoints, ascending
 	// position is the peer's position, as first reported after this replica lost its disk.
 	position    uint64
 	hasPosition bool
@@ -40,36 +40,37 @@ type peer struct {
 	askedAt          protocols.Time
 	decidedWhenAsked uint64
 	asked            bool
-	// answers counts the peer's queries in the rate-limit interval that started at since.
-	answers int
-	since   protocols.Time
+	// queryCount counts the peer's queries since intervalStart, for rate limiting.
+	queryCount    int
+	intervalStart protocols.Time
 }
 
 func (p *peer) latestCheckpoint() uint64 {
-	if len(p.marks) == 0 {
+	if len(p.checkpoints) == 0 {
 		return 0
 	}
-	return p.marks[len(p.marks)-1].Slot
+	return p.checkpoints[len(p.checkpoints)-1].Slot
 }
 
-// longestPeriod bounds the STATUS period, in multiples of option resend. maxAnswers bounds the queries of one peer that
-// are answered per resend interval.
+// maxPeriodFactor limits the interval between STATUS messages, in multiples of the option "resend". maxAnswers is the
+// maximum number of queries answered per peer and resend interval.
 const (
-	longestPeriod = 64
-	maxAnswers    = 64
+	maxPeriodFactor = 64
+	maxAnswers      = 64
 )
 
-// Allow counts a peer's query, and reports whether to process it. Allow bounds the work; Budget bounds the bytes.
+// Allow counts a peer's query, and reports whether the peer is within its rate limit. The size of the answers is
+// limited separately, by Base.Budget.
 func (b *Base) Allow(from protocols.NodeID) bool {
 	p, now := &b.peers[from], b.Env.Now()
-	if p.answers == 0 || now.Sub(p.since) >= b.Resend {
-		p.answers, p.since = 0, now
+	if p.queryCount == 0 || now.Sub(p.intervalStart) >= b.Resend {
+		p.queryCount, p.intervalStart = 0, now
 	}
-	p.answers++
-	if p.answers > maxAnswers {
+	p.queryCount++
+	if p.queryCount > maxAnswers {
 		b.Budget.Refused(from)
 	}
-	return p.answers <= maxAnswers
+	return p.queryCount <= maxAnswers
 }
 
 // startResync makes the replica send STATUS until all but f replicas have answered.
@@ -79,69 +80,72 @@ func (b *Base) startResync() {
 }
 
 // awaitsDecision reports whether this replica waits for a decision.
-func (b *Base) awaitsDecision() bool { return b.Wanted() || b.recovering || b.p.Busy() }
+func (b *Base) awaitsDecision() bool { return b.Wanted() || b.recovering || b.protocol.Busy() }
 
 // scheduleTick starts the timer for the next period if work is pending.
 func (b *Base) scheduleTick() {
 	wasIdle := b.idle
 	if b.idle = !b.awaitsDecision(); wasIdle && !b.idle {
-		b.began = b.Env.Now()
+		b.waitStartedAt = b.Env.Now()
 	}
-	if b.tick.Runs() || b.idle && !b.resyncing && len(b.own) == 0 && b.delivered == b.decided && b.Ahead().Slot <= b.delivered {
+	if b.tickTimer.Runs() || b.idle && !b.resyncing && len(b.ownCheckpoints) == 0 && b.delivered == b.decided &&
+		b.Ahead().Slot <= b.delivered {
 		return
 	}
-	b.prevPosition, _ = b.p.Position()
+	b.prevPosition, _ = b.protocol.Position()
 	b.prevDecided, b.prevDelivered = b.decided, b.delivered
-	period := backoff.Doubled(b.basePeriod(), b.stalls, b.maxPeriod())
-	if b.stalls > 0 {
+	period := backoff.Doubled(b.basePeriod(), b.stalledPeriods, b.maxPeriod())
+	if b.stalledPeriods > 0 {
 		period = max(backoff.Jitter(b.Env.Rand(), period), b.Resend)
 	}
-	b.tick.Set(b.Env, period, timerTick)
+	b.tickTimer.Set(b.Env, period, timerTick)
 }
 
-// basePeriod is option resend, or a multiple of the round trip if that is longer.
+// basePeriod returns the STATUS interval without backoff: the option "resend", or a multiple of the round trip if that
+// is longer.
 func (b *Base) basePeriod() time.Duration {
-	return min(max(b.Resend, periodTrips*b.trip), b.maxPeriod())
+	return min(max(b.Resend, roundTripsPerPeriod*b.roundTrip), b.maxPeriod())
 }
 
 func (b *Base) maxPeriod() time.Duration {
-	return min(longestPeriod*b.Resend, max(b.MaxPatience, b.Resend))
+	return min(maxPeriodFactor*b.Resend, max(b.MaxPatience, b.Resend))
 }
 
-// resetBackoff cancels a lengthened period when progress resumes.
+// resetBackoff returns the STATUS interval to its base value when progress resumes.
 func (b *Base) resetBackoff() {
-	if b.stalls > 0 {
-		b.stalls = 0
-		b.tick.Stop(b.Env)
+	if b.stalledPeriods > 0 {
+		b.stalledPeriods = 0
+		b.tickTimer.Stop(b.Env)
 	}
 }
 
-// onTick ends a period.
+// onTick runs at the end of each STATUS interval, and checks whether the replica has made progress.
 func (b *Base) onTick() {
-	b.tick.Stop(b.Env)
-	at, _ := b.p.Position()
+	b.tickTimer.Stop(b.Env)
+	at, _ := b.protocol.Position()
 	b.measureQueues()
-	b.remind()
-	b.p.Tick()
+	b.sendReminderIfDue()
+	b.protocol.Tick()
 	if b.delivered == b.prevDelivered {
 		b.fetchState()
 	}
 	// A replica with a full window counts as stuck even if its position advances, because the CHECKPOINTs that it waits
 	// for may have been lost.
 	stuck := at == b.prevPosition && b.decided == b.prevDecided || b.delivered == b.prevDelivered && (!b.Room(true) || b.delivered != b.decided)
-	if b.resyncing || b.recovering || stuck && (b.awaitsDecision() || len(b.own) > 0 || b.delivered != b.decided || b.Ahead().Slot > b.delivered) {
+	if b.resyncing || b.recovering || stuck &&
+		(b.awaitsDecision() || len(b.ownCheckpoints) > 0 || b.delivered != b.decided || b.Ahead().Slot > b.delivered) {
 		b.askAll()
 	}
 	if stuck {
-		b.stalls = min(b.stalls+1, longestPeriod)
+		b.stalledPeriods = min(b.stalledPeriods+1, maxPeriodFactor)
 	} else {
-		b.stalls = 0
+		b.stalledPeriods = 0
 	}
 }
 
 func (b *Base) currentStatus() *Status {
 	s := &Status{Decided: b.decided, Stable: min(b.stable.Slot, b.delivered), Life: b.incarnation, Learns: b.recovering}
-	s.Position, s.Detail = b.p.Position()
+	s.Position, s.Detail = b.protocol.Position()
 	return s
 }
 
@@ -177,8 +181,8 @@ const Burst = 8
 // SendDecided sends the next decisions to a lagging replica. It is for protocols whose decision records carry their own
 // proof.
 func (b *Base) SendDecided(to protocols.NodeID, after uint64) {
-	for slot := after + 1; b.at(slot) != nil; slot++ {
-		if !b.Budget.Send(to, b.at(slot).record, slot, 0) || slot%Burst == 0 {
+	for slot := after + 1; b.entryAt(slot) != nil; slot++ {
+		if !b.Budget.Send(to, b.entryAt(slot).record, slot, 0) || slot%Burst == 0 {
 			return
 		}
 	}
@@ -197,7 +201,7 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 		b.onMark(from, &m.Marks[i])
 	}
 	if m.Answer && m.Life == b.incarnation {
-		b.probeAnswered(from)
+		b.recordProbeAnswer(from)
 		if b.responders.Add(int(from)); b.responders.Len()+1 >= b.N-b.F {
 			b.resyncing = false
 		}
@@ -208,9 +212,9 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 	if !b.Allow(from) {
 		return
 	}
-	if !b.inFlight(from, m) {
-		b.probes[from].helpedAt = b.Env.Now()
-		b.p.Help(from, m)
+	if !b.isProbablyInFlight(from, m) {
+		b.probes[from].retransmittedAt = b.Env.Now()
+		b.protocol.Help(from, m)
 	}
 	if m.Answer {
 		return
@@ -218,11 +222,11 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 	b.peerWaiting = b.peerWaiting || m.Urges
 	answer := b.currentStatus()
 	answer.Life, answer.Answer = m.Life, true
-	answer.Learns = b.recovering || b.epochEnded && m.Learns // such an answer does not count for the horizon
+	answer.Learns = b.recovering || b.epochEnded && m.Learns // excludes this answer from the peer's recovery horizon
 	if b.stable.Slot > m.Stable && b.stable.Slot <= b.delivered {
 		answer.Marks = append(answer.Marks, b.stable)
 	}
-	for _, own := range b.own {
+	for _, own := range b.ownCheckpoints {
 		if own.Slot > m.Stable {
 			answer.Marks = append(answer.Marks, own)
 		}
@@ -233,7 +237,8 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 // Learns reports whether this replica is recovering from disk loss and must not vote yet.
 func (b *Base) Learns() bool { return b.recovering }
 
-// EndEpoch is called before this replica signs the end of its epoch. From then on it contributes to no recovery horizon.
+// EndEpoch is called before this replica signs the end of its epoch (membership). From then on, peers that lost their
+// disks do not count this replica's position when they compute [Base.Horizon].
 func (b *Base) EndEpoch() { b.epochEnded = true }
 
 // Horizon returns the recovery horizon: a position that a quorum of peers had not passed when this replica lost its
@@ -265,8 +270,8 @@ func (b *Base) Graduate(view uint64, leader protocols.NodeID) {
 	b.Entered(view, leader)
 }
 
-// recovered is posted by a replica to itself, and arrives once its recovery is durable. Only then may an operator
-// replace the next disk.
+// recovered is a message that a replica posts to itself. It arrives once the end of the recovery from disk loss is
+// durable. Only then may an operator replace the disk of another replica.
 type recovered struct{}
 
 func (*recovered) Tag() protocols.Tag { return 0 }

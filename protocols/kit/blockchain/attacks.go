@@ -12,7 +12,7 @@ import (
 // tactics are the ways in which an attacker deviates from the rules.
 type tactics struct{ equivocate, scatter, fork, withhold, voteAll bool }
 
-// attacks returns the attacks that apply to any rules. All their signatures are valid.
+// attacks returns the attacks that work on every protocol built on this package. Their messages carry valid signatures.
 func (s *Spec) attacks(table func() *protocols.MessageTable) (all []protocols.Attack) {
 	for _, a := range []struct {
 		name, doc string
@@ -40,8 +40,8 @@ type attacker struct {
 	spec *Spec
 	rate int
 
-	recent   []Ref  // the last maxForkDepth proposed blocks of other replicas
-	attacked uint64 // the last view whose proposal was replaced
+	recentBlocks     []Ref  // the last maxForkDepth proposed blocks of other replicas
+	lastAttackedView uint64 // the last view whose proposal was replaced
 }
 
 const maxForkDepth = 4
@@ -51,8 +51,8 @@ func (t *attacker) Receive(a *adversary.Actor, e *protocols.Envelope, m protocol
 		b, env := p.Block, a.Env(e.Path)
 		b.Requests = slices.Clone(b.Requests) // hashing caches a digest in each request
 		others, _ := a.Split(a.Config().Replicas, func(protocols.NodeID) bool { return true })
-		if ref := b.Ref(env.Auth()); !slices.Contains(t.recent, ref) {
-			t.recent = append(t.recent[max(len(t.recent)+1-maxForkDepth, 0):], ref)
+		if ref := b.Ref(env.Auth()); !slices.Contains(t.recentBlocks, ref) {
+			t.recentBlocks = append(t.recentBlocks[max(len(t.recentBlocks)+1-maxForkDepth, 0):], ref)
 			t.vote(a, env, others, ref)
 		}
 	}
@@ -68,9 +68,11 @@ func (t *attacker) Send(a *adversary.Actor, e protocols.Env, to protocols.Group,
 		return
 	}
 	b := p.Block
-	older := slices.DeleteFunc(slices.Clone(t.recent), func(r Ref) bool { return r == b.Parent || r.View+1 >= b.View })
+	older := slices.DeleteFunc(slices.Clone(t.recentBlocks), func(r Ref) bool {
+		return r == b.Parent || r.View+1 >= b.View
+	})
 	switch {
-	case b.View == t.attacked: // a retransmission would undo the attack
+	case b.View == t.lastAttackedView: // a retransmission would undo the attack
 	case t.fork && len(older) > 0 && a.Chance(t.rate):
 		b.Parent = older[a.Rand().IntN(len(older))]
 		t.propose(a, e, to, b)
@@ -95,7 +97,7 @@ func (t *attacker) Send(a *adversary.Actor, e protocols.Env, to protocols.Group,
 }
 
 func (t *attacker) propose(a *adversary.Actor, e protocols.Env, to protocols.Group, b Block) {
-	t.attacked, b.Requests = b.View, slices.Clone(b.Requests)
+	t.lastAttackedView, b.Requests = b.View, slices.Clone(b.Requests)
 	ref := b.Ref(e.Auth())
 	a.Pass(e, to, &Proposal{Block: b, Signature: NewVote(e.Auth(), 0, ref).Signature})
 	t.vote(a, e, to, ref)

@@ -16,23 +16,23 @@ type Chain struct {
 	spec       *Spec
 	replica    *kit.Replica
 	successors protocols.Group // the other replicas, in the order in which they lead after this one
-	err        error           // the first misuse
+	err        error           // the first API misuse by the Spec or its rules
 
-	view      uint64
-	reported  uint64   // the last view reported to observers
-	rounds    []*round // ascending
-	peerViews []uint64 // by replica, the highest view that it has reported
+	view         uint64
+	reportedView uint64   // the last view reported to observers
+	rounds       []*round // ascending
+	peerViews    []uint64 // by replica, the highest view that it has reported
 
-	// committed is the highest block that is known to be committed. root is the last decided block, which is lower
-	// while blocks are missing.
+	// committed is the highest block that is known to be committed. root is the last block that was passed on for
+	// execution; it lags behind while committed blocks have not arrived.
 	committed Ref
 	root      *node
 	blocks    map[Ref]*node
-	nodes     []*node // the values of blocks, ascending by view
+	nodes     []*node // the same nodes as in the map blocks, sorted by view
 
 	pacemaker
 	blockFetch, certificateFetch fetcher
-	expected                     Ref // the parent of the last fetched block, which the same answer probably includes
+	expectedAncestor             Ref // the parent of the last fetched block, which probably arrives next
 
 	lazyRecords int // certificates logged since the last vote
 	stepping    bool
@@ -61,8 +61,8 @@ func (c *Chain) Config() *protocols.Config { return c.replica.Config }
 
 func (c *Chain) auth() protocols.Auth { return c.replica.Env().Auth() }
 
-// misuse stops the replica because of an error in the Spec or its rules.
-func (c *Chain) misuse(format string, args ...any) {
+// stopOnMisuse stops the replica because of an error in the Spec or its rules.
+func (c *Chain) stopOnMisuse(format string, args ...any) {
 	if c.err == nil {
 		c.err = fmt.Errorf(format, args...)
 		c.reportError()
@@ -74,7 +74,7 @@ func (c *Chain) reportError() {
 	c.replica.Env().Emit(protocols.Event{Kind: protocols.EventUnfit, Note: note})
 }
 
-// engine implements kit.Protocol, whose methods are not part of the API for rules.
+// engine adapts a Chain to kit.Protocol. It is a separate type so that rules cannot call these methods.
 type engine struct{ *Chain }
 
 func (e engine) View() (uint64, protocols.NodeID) { return e.view, e.leader(e.view) }
@@ -105,7 +105,7 @@ func (e engine) Step() {
 	}
 	c.stepping = true
 	for c.changed = true; c.changed && c.err == nil; {
-		c.changed, c.awaited, c.certificateFetch.wanted = false, 0, fetchItem{}
+		c.changed, c.awaitedDelays, c.certificateFetch.wantedItem = false, 0, fetchItem{}
 		c.decide()
 		c.finishRecovery()
 		for i := 0; i < len(c.spec.Rules) && !c.changed; i++ {
@@ -115,7 +115,7 @@ func (e engine) Step() {
 	if c.stepping = false; c.err != nil {
 		return
 	}
-	if c.reported != c.view {
+	if c.reportedView != c.view {
 		c.reportRotation()
 		c.evictBlocks()
 	}
@@ -123,19 +123,19 @@ func (e engine) Step() {
 	c.updateFetchers()
 }
 
-func (e engine) Busy() bool { return e.busy() }
+func (e engine) Busy() bool { return e.isBusy() }
 
-// busy reports whether the replica is waiting for other replicas for any reason besides its queued requests.
-func (c *Chain) busy() bool {
+// isBusy reports whether the replica is waiting for other replicas for any reason besides its queued requests.
+func (c *Chain) isBusy() bool {
 	if c.root.ref != c.committed || c.peersActive() {
 		return true
 	}
-	if r := c.round(c.view); r != nil && (r.proposal != nil || r.voted()) {
+	if r := c.round(c.view); r != nil && (r.proposal != nil || r.hasOwnVote()) {
 		return true
 	}
 	for ref := range c.Certificates(0) {
 		n := c.node(ref)
-		return n == nil || !n.linked || n.lastBatch > c.root.View
+		return n == nil || !n.linked || n.lastNonEmptyView > c.root.View
 	}
 	return false
 }

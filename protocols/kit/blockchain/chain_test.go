@@ -307,10 +307,10 @@ func TestFetchAnswersAreLimited(t *testing.T) {
 func TestOneVoterDoesNotWakeAnIdleReplica(t *testing.T) {
 	f := newFixture(t)
 	for _, id := range protocols.Replicas(2) {
-		require.False(t, f.busy())
+		require.False(t, f.isBusy())
 		f.deliver(id, NewVote(authOf(id), abandon, Ref{View: 1}))
 	}
-	require.True(t, f.busy())
+	require.True(t, f.isBusy())
 }
 
 func TestStatusTriggersEmptyBlocksAndRetransmissions(t *testing.T) {

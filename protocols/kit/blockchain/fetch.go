@@ -24,28 +24,28 @@ type fetchItem struct {
 	ref  Ref
 }
 
-// fetcher requests one item at a time: first from a likely holder, after the item has had time to arrive by itself,
-// and then from all replicas in turn.
+// fetcher requests one missing item at a time. It first waits, in case the item is still in transit. It then asks the
+// replica that most likely has the item, and after that all replicas in turn.
 type fetcher struct {
-	replica *kit.Replica
-	timer   *kit.Timer
-	missing func(fetchItem) bool
-	request func(fetchItem) protocols.WireMessage
+	replica    *kit.Replica
+	timer      *kit.Timer
+	isMissing  func(fetchItem) bool
+	newRequest func(fetchItem) protocols.WireMessage
 
-	wanted   fetchItem // the item that was missing in the last step
-	target   fetchItem // the item for which the timer runs
-	attempts int
-	source   protocols.NodeID // the likely holder, which a Byzantine replica can influence
-	next     protocols.NodeID // the position in the rotation
+	wantedItem fetchItem // the item that was missing in the last step
+	timerItem  fetchItem // the item for which the timer runs
+	attempts   int
+	source     protocols.NodeID // the likely holder, which a Byzantine replica can influence
+	nextPeer   protocols.NodeID // the position in the rotation
 }
 
 func (f *fetcher) update(urgent bool) {
-	if f.wanted == (fetchItem{}) || !f.missing(f.target) {
+	if f.wantedItem == (fetchItem{}) || !f.isMissing(f.timerItem) {
 		f.timer.Stop()
-		f.target, f.attempts = f.wanted, 0
+		f.timerItem, f.attempts = f.wantedItem, 0
 	}
 	switch {
-	case f.wanted == fetchItem{}:
+	case f.wantedItem == fetchItem{}:
 	case urgent && f.attempts == 0:
 		f.send()
 	case !f.timer.Running():
@@ -64,11 +64,11 @@ func (f *fetcher) delay() time.Duration {
 func (f *fetcher) send() {
 	to, r := f.source, f.replica
 	if f.attempts > 0 || to == r.Self {
-		f.next = f.next%protocols.NodeID(max(r.N-1, 1)) + 1
-		to, f.target = (r.Self+f.next)%protocols.NodeID(r.N), f.wanted
+		f.nextPeer = f.nextPeer%protocols.NodeID(max(r.N-1, 1)) + 1
+		to, f.timerItem = (r.Self+f.nextPeer)%protocols.NodeID(r.N), f.wantedItem
 	}
 	f.attempts++
-	r.Env().Send(to, f.request(f.target))
+	r.Env().Send(to, f.newRequest(f.timerItem))
 	f.timer.Stop()
 	f.timer.StartAdaptive(f.delay)
 }
@@ -76,9 +76,9 @@ func (f *fetcher) send() {
 func (c *Chain) initFetchers() {
 	c.blockFetch = fetcher{
 		replica: c.replica, timer: c.replica.NewTimer(c.blockFetch.send),
-		missing: func(w fetchItem) bool { return w.ref.View > c.root.View && c.blocks[w.ref] == nil },
-		request: func(w fetchItem) protocols.WireMessage {
-			if at := c.above(w.ref.View - 1); at > 0 {
+		isMissing: func(w fetchItem) bool { return w.ref.View > c.root.View && c.blocks[w.ref] == nil },
+		newRequest: func(w fetchItem) protocols.WireMessage {
+			if at := c.firstIndexAbove(w.ref.View - 1); at > 0 {
 				return &fetchAncestors{w.ref, c.nodes[at-1].View}
 			}
 			return &fetchAncestors{w.ref, c.root.View}
@@ -86,10 +86,10 @@ func (c *Chain) initFetchers() {
 	}
 	c.certificateFetch = fetcher{
 		replica: c.replica, timer: c.replica.NewTimer(c.certificateFetch.send),
-		missing: func(w fetchItem) bool {
-			return w.ref.View > c.committed.View && c.tally(w.kind, w.ref.View).certified(w.ref.ID) == 0
+		isMissing: func(w fetchItem) bool {
+			return w.ref.View > c.committed.View && c.tally(w.kind, w.ref.View).certificateSize(w.ref.ID) == 0
 		},
-		request: func(w fetchItem) protocols.WireMessage { return &fetchCertificates{w.ref.View, c.committed.View} },
+		newRequest: func(w fetchItem) protocols.WireMessage { return &fetchCertificates{w.ref.View, c.committed.View} },
 	}
 }
 
@@ -105,11 +105,12 @@ func (c *Chain) updateFetchers() {
 			break
 		}
 	}
-	c.blockFetch.wanted = fetchItem{ref: block}
-	c.blockFetch.update(c.leads() && !c.Voted(0, c.view) && block != c.expected)
+	c.blockFetch.wantedItem = fetchItem{ref: block}
+	c.blockFetch.update(c.isLeader() && !c.Voted(0, c.view) && block != c.expectedAncestor)
 }
 
-// missingBlock returns the most urgent missing block that a certificate vouches for, or the zero Ref.
+// missingBlock returns the block to fetch next, or the zero Ref. It considers only certified blocks and their
+// ancestors.
 func (c *Chain) missingBlock() Ref {
 	if c.replica.NeedsState() {
 		return Ref{}
@@ -175,14 +176,15 @@ func (c *Chain) findDecided(ref Ref, slot uint64) (*Block, uint64) {
 	}
 }
 
-// onAncestor accepts the block that was requested, or the parent of the block that was accepted last. A certificate
-// covers the hash of either, directly or through a descendant.
+// onAncestor handles a fetched block. It accepts only the requested block or the parent of the last accepted block.
+// Both are authentic, because a certificate covers their hashes, directly or through a descendant.
 func (c *Chain) onAncestor(from protocols.NodeID, b *Block) {
 	f := &c.blockFetch
-	for _, ref := range [...]Ref{f.target.ref, f.wanted.ref, c.expected} {
-		if ref.View == b.View && f.missing(fetchItem{ref: ref}) && c.replica.WellFormed(b.Requests) && b.Ref(c.auth()) == ref {
+	for _, ref := range [...]Ref{f.timerItem.ref, f.wantedItem.ref, c.expectedAncestor} {
+		if ref.View == b.View && f.isMissing(fetchItem{ref: ref}) && c.replica.WellFormed(b.Requests) &&
+			b.Ref(c.auth()) == ref {
 			c.addBlock(ref, b)
-			c.expected, f.source = b.Parent, from
+			c.expectedAncestor, f.source = b.Parent, from
 			return
 		}
 	}

@@ -20,8 +20,8 @@ const (
 	tagFirstVote protocols.Tag = 0x0A50
 )
 
-// Ref is the subject of a vote: the block with an ID in a view or, if the ID is zero, the view itself. The zero Ref is
-// the genesis block.
+// Ref identifies what a vote is for. Normally that is a block, given by its view and ID. A Ref with a zero ID stands
+// for the view itself, as in a timeout vote. The zero Ref is the genesis block.
 type Ref struct {
 	View uint64
 	ID   protocols.Digest
@@ -34,7 +34,7 @@ type Block struct {
 	Requests []protocols.Request `msg:",limit=8192"`
 }
 
-// Proposal (PROPOSE) is a leader's block. Its signature is the leader's vote of kind 0 for the block.
+// Proposal (PROPOSE) carries a leader's block. Its signature also serves as the leader's vote for the block (Kind 0).
 type Proposal struct {
 	Block     Block
 	Signature []byte `msg:",zerocopy,limit=64"`
@@ -47,7 +47,7 @@ type Vote struct {
 	kind      Kind   `msg:"-"`
 }
 
-// certificate (CERTIFICATE) holds at least the threshold of votes of one kind for one subject.
+// certificate (CERTIFICATE) holds enough matching votes to reach the threshold of their kind.
 type certificate struct {
 	Kind  uint8
 	Ref   Ref
@@ -63,7 +63,7 @@ type fetchAncestors struct {
 	Above uint64
 }
 
-// record is the log record. The records since the last compaction add up to the durable state.
+// record is an incremental log record. Replaying all records since the last compaction restores the durable state.
 type record struct {
 	View         uint64
 	Committed    Ref

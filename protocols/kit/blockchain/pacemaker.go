@@ -10,54 +10,56 @@ import (
 
 // pacemaker holds the timers of the current view.
 type pacemaker struct {
-	skip kit.FastSkip
-	// In multiples of the delay bound: the time that has passed, the time at which viewTimer expires, and the
-	// earliest later time for which a rule waits (0 if none does).
-	elapsed, deadline, awaited int
-	viewTimer                  *kit.Timer
+	fastSkip kit.FastSkip
+	// These are times within the view, in multiples of the assumed message delay bound. elapsedDelays has already
+	// passed. deadlineDelays is when viewTimer expires. awaitedDelays is the next time that a rule waits for, or 0.
+	elapsedDelays, deadlineDelays, awaitedDelays int
+	viewTimer                                    *kit.Timer
 	// timeouts counts the views that have timed out here since the last commit.
 	timeouts uint64
 
 	// emptyTimer delays an empty block.
-	emptyTimer *kit.Timer
-	emptyDue   bool
+	emptyTimer        *kit.Timer
+	emptyTimerExpired bool
 }
 
 func (c *Chain) initPacemaker() {
-	c.skip = kit.NewFastSkip(c.replica.Config)
-	c.viewTimer = c.replica.NewTimer(func() { c.elapsed = c.deadline })
-	c.emptyTimer = c.replica.NewTimer(func() { c.emptyDue = true })
+	c.fastSkip = kit.NewFastSkip(c.replica.Config)
+	c.viewTimer = c.replica.NewTimer(func() { c.elapsedDelays = c.deadlineDelays })
+	c.emptyTimer = c.replica.NewTimer(func() { c.emptyTimerExpired = true })
 }
 
-// Expired reports whether the current view has lasted a multiple of D, the assumed bound on the message delay. D is
-// half of option round_timeout; it grows on slow networks and while views time out. The timer starts only when the
-// cluster has work. Every wait ends at once if the proposal is invalid, or if the leader has been silent since it
-// missed a view (fast skip).
+// Expired reports whether the current view has lasted at least multiple*D, where D is the assumed bound on the message
+// delay. D is half of the option round_timeout; it grows on slow networks and while views time out. The timer starts
+// only when the cluster has work.
+//
+// Expired returns true without waiting if the proposal is invalid, or if the leader has been silent since it missed a
+// view (fast skip).
 func (c *Chain) Expired(multiple int) bool {
 	r := c.round(c.view)
 	switch {
-	case c.elapsed >= multiple:
+	case c.elapsedDelays >= multiple:
 		return true
 	case c.stallLevel(c.view) > 0:
-	case r != nil && r.invalid, (r == nil || r.proposal == nil) && c.skip.Skips(c.leader(c.view)):
-		return c.active()
+	case r != nil && r.invalid, (r == nil || r.proposal == nil) && c.fastSkip.Skips(c.leader(c.view)):
+		return c.shouldAdvanceViews()
 	}
-	if c.awaited == 0 || multiple < c.awaited {
-		c.awaited = multiple
+	if c.awaitedDelays == 0 || multiple < c.awaitedDelays {
+		c.awaitedDelays = multiple
 	}
 	return false
 }
 
-// stallLevel returns the distance of a view above the committed view, in units of n+viewWindow views, which is more
-// than one rotation of the leaders.
+// stallLevel measures how long the chain has gone without a commit. It returns the number of views since the committed
+// view, divided by n+viewWindow. Each level thus spans more than one rotation of the leaders.
 func (c *Chain) stallLevel(view uint64) uint64 {
 	return (view - min(view, c.committed.View)) / uint64(viewWindow+c.replica.N)
 }
 
-// active reports whether the replica should advance views. It returns false while the replica is idle. After many views
-// without a commit, it also returns false while fewer than a quorum of replicas are in recent views.
-func (c *Chain) active() bool {
-	if !c.replica.HasWork() && !c.busy() {
+// shouldAdvanceViews reports whether the replica should advance views. It returns false while the replica is idle.
+// After many views without a commit, it also returns false while fewer than a quorum of replicas are in recent views.
+func (c *Chain) shouldAdvanceViews() bool {
+	if !c.replica.HasWork() && !c.isBusy() {
 		return false
 	}
 	if c.stallLevel(c.view) == 0 {
@@ -67,41 +69,43 @@ func (c *Chain) active() bool {
 	return kit.KthHighest(c.peerViews, c.replica.Quorum()) >= c.view-viewWindow
 }
 
-// slowdown returns how often all waits are doubled because views pass without a commit.
-func (c *Chain) slowdown() uint64 { return max(c.stallLevel(c.view), 2) - 2 }
+// stallDoublings returns how many times to double the timeouts because many views have passed without a commit.
+func (c *Chain) stallDoublings() uint64 { return max(c.stallLevel(c.view), 2) - 2 }
 
-// emptyBlockDue reports whether an active leader without new requests should extend a block. It first waits for D/2 if
-// the votes in flight will probably commit that block, or if empty blocks have not led to a commit for many views.
+// emptyBlockDue reports whether a leader without new requests should now propose an empty child of the given block. In
+// two cases the leader first waits for a quarter of the round timeout: if the votes in flight will probably commit the
+// parent anyway, and if empty blocks have not led to a commit for many views.
 func (c *Chain) emptyBlockDue(parent *node) bool {
 	needed := c.spec.Chained || parent == c.root && c.replica.PeerWaiting()
-	if stalls := c.stallLevel(c.view); c.emptyDue || stalls == 1 || stalls == 0 && needed {
+	if stalls := c.stallLevel(c.view); c.emptyTimerExpired || stalls == 1 || stalls == 0 && needed {
 		return true
 	}
-	c.emptyTimer.StartAdaptive(func() time.Duration { return c.replica.RoundTimeout(c.slowdown()) / 4 })
+	c.emptyTimer.StartAdaptive(func() time.Duration { return c.replica.RoundTimeout(c.stallDoublings()) / 4 })
 	return false
 }
 
 func (c *Chain) resetTimers() {
 	c.viewTimer.Stop()
 	c.emptyTimer.Stop()
-	c.elapsed, c.emptyDue = 0, false
+	c.elapsedDelays, c.emptyTimerExpired = 0, false
 }
 
 func (c *Chain) updateTimers() {
 	switch {
-	case !c.active():
+	case !c.shouldAdvanceViews():
 		c.resetTimers()
-	case c.awaited > 0 && (!c.viewTimer.Running() || c.awaited < c.deadline):
-		c.deadline = c.awaited
+	case c.awaitedDelays > 0 && (!c.viewTimer.Running() || c.awaitedDelays < c.deadlineDelays):
+		c.deadlineDelays = c.awaitedDelays
 		c.viewTimer.Stop()
 		c.viewTimer.StartAdaptive(c.viewTimeout)
 	}
 }
 
-// viewTimeout returns the duration of viewTimer. It doubles after f+1 timeouts, since f may be due to faulty leaders.
+// viewTimeout returns the duration of viewTimer. It doubles only after f+1 timeouts, since up to f timeouts may be due
+// to faulty leaders rather than a slow network.
 func (c *Chain) viewTimeout() time.Duration {
-	doublings := max(c.timeouts/uint64(c.replica.F+1), c.slowdown())
-	return c.replica.RoundTimeout(doublings) / 2 * time.Duration(c.deadline-c.elapsed)
+	doublings := max(c.timeouts/uint64(c.replica.F+1), c.stallDoublings())
+	return c.replica.RoundTimeout(doublings) / 2 * time.Duration(c.deadlineDelays-c.elapsedDelays)
 }
 
 // suspectLeader is called before a timeout vote in the current view.
@@ -110,11 +114,11 @@ func (c *Chain) suspectLeader() {
 	switch {
 	case r.invalid:
 		c.replica.Suspect(leader, c.view, "invalid proposal")
-	case c.elapsed > 0:
+	case c.elapsedDelays > 0:
 		c.timeouts++
 		c.replica.Suspect(leader, c.view, "the view has timed out")
-		if r.proposal == nil && !c.leads() {
-			c.skip.Missed(leader)
+		if r.proposal == nil && !c.isLeader() {
+			c.fastSkip.Missed(leader)
 		}
 	}
 }

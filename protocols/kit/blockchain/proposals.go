@@ -6,18 +6,22 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Propose proposes a block of pending requests that extends parent, which must be of an earlier view. The proposal
-// counts as the leader's vote of kind 0. Propose has no effect unless this replica leads the current view, has cast no
-// vote in it, holds parent with all its ancestors, and has a reason to propose, so rules may call it unconditionally.
-// It also waits for certified blocks of later views than parent to arrive, since the rules may then prefer one of them.
+// Propose proposes a block of pending requests that extends the given parent, which must be from an earlier view. The
+// proposal counts as the leader's vote of kind 0. Rules may call Propose unconditionally, because it has an effect only
+// if this replica:
+//   - leads the current view and has cast no vote in it,
+//   - holds the parent and all its ancestors,
+//   - has a reason to propose, and
+//   - is not waiting for a certified block later than the parent, which the rules might prefer.
 func (c *Chain) Propose(parent Ref) {
 	if parent.View >= c.view {
-		c.misuse("Propose in view %d got a parent of view %d; an earlier rule must call Enter(block.View + 1) "+
+		c.stopOnMisuse("Propose in view %d got a parent of view %d; an earlier rule must call Enter(block.View + 1) "+
 			"for each certified block", c.view, parent.View)
 		return
 	}
-	tip, r := c.usable(parent), c.replica
-	if !c.leads() || tip == nil || !c.maySign(0, c.view) || c.round(c.view).voted() || !r.InWindow(false) || !c.active() {
+	tip, r := c.linkedNode(parent), c.replica
+	if !c.isLeader() || tip == nil || !c.maySign(0, c.view) || c.round(c.view).hasOwnVote() || !r.InWindow(false) ||
+		!c.shouldAdvanceViews() {
 		return
 	}
 	if c.awaitsBlockAbove(parent.View) {
@@ -25,20 +29,20 @@ func (c *Chain) Propose(parent Ref) {
 	}
 	b := &Block{View: c.view, Parent: parent}
 	if c.stallLevel(c.view) == 0 && r.Backlog() > 0 {
-		b.Requests = r.NextBatch(c.inFlight(parent))
+		b.Requests = r.NextBatch(c.inFlightFilter(parent))
 	}
 	if len(b.Requests) == 0 && !c.emptyBlockDue(tip) {
 		return
 	}
 	n, round := c.addBlock(b.Ref(c.auth()), b), c.round(c.view)
 	round.proposal, round.verified = n, true
-	m := &Proposal{Block: *b, Signature: c.cast(0, n.ref).Signature}
+	m := &Proposal{Block: *b, Signature: c.castVote(0, n.ref).Signature}
 	r.Env().Multicast(c.successors, m) // on a slow uplink, the next leader gets its copy first
 	r.Preverify(n.ref.ID, n.Requests)
 }
 
-// awaitsBlockAbove reports whether a certified block above a view, or one of its ancestors, has yet to arrive. Votes
-// often overtake their block, whose Height is 0 until then.
+// awaitsBlockAbove reports whether a certified block above a view, or one of its ancestors, has yet to arrive. This is
+// common, because votes often overtake their block. [Chain.Height] returns 0 for such a block.
 func (c *Chain) awaitsBlockAbove(view uint64) bool {
 	for ref := range c.Certificates(0) {
 		if ref.View > view && c.firstMissing(ref) != (Ref{}) {
@@ -48,8 +52,8 @@ func (c *Chain) awaitsBlockAbove(view uint64) bool {
 	return false
 }
 
-// inFlight returns a function that reports whether a request is in the block tip or one of its undecided ancestors.
-func (c *Chain) inFlight(tip Ref) func(protocols.RequestKey) bool {
+// inFlightFilter returns a predicate that is true for the requests in the given block and in its undecided ancestors.
+func (c *Chain) inFlightFilter(tip Ref) func(protocols.RequestKey) bool {
 	keys := make(map[protocols.RequestKey]bool)
 	for _, n := range c.path(tip) {
 		for i := range n.Requests {
@@ -68,7 +72,7 @@ func (c *Chain) Proposal() (block Ref, ok bool) {
 		return Ref{}, false
 	}
 	n := r.proposal
-	if !c.Require(0, n.Parent) || c.usable(n.ref) == nil || !c.replica.InWindow(len(n.Requests) > 0) {
+	if !c.Require(0, n.Parent) || c.linkedNode(n.ref) == nil || !c.replica.InWindow(len(n.Requests) > 0) {
 		return Ref{}, false
 	}
 	if !r.verified {
@@ -100,5 +104,5 @@ func (c *Chain) onProposal(from protocols.NodeID, m *Proposal) {
 		return
 	}
 	r.proposal, c.certificateFetch.source = c.addBlock(vote.Ref, b), from
-	c.count(from, vote)
+	c.countVote(from, vote)
 }

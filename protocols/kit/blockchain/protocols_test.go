@@ -121,7 +121,7 @@ var streamlet = blockchain.Spec{
 	},
 }
 
-func sent(w *cluster.World) map[string]uint64 {
+func sentCounts(w *cluster.World) map[string]uint64 {
 	counts := map[string]uint64{}
 	for _, x := range w.Sim.Stats().Types {
 		counts[x.Name] += x.Sent
@@ -150,10 +150,10 @@ func TestProtocolsSurviveFaultsAndFallIdle(t *testing.T) {
 					Options: map[string]int64{"checkpoint": 2, "snapshot_every": 1},
 				})
 				w.Run(t, time.Minute)
-				before := sent(w)
+				before := sentCounts(w)
 				w.Run(t, 2*time.Minute)
 				w.Finish(t, 0)
-				require.Equal(t, before, sent(w), "an idle cluster is silent")
+				require.Equal(t, before, sentCounts(w), "an idle cluster is silent")
 				if c.transfer {
 					require.NotEmpty(t, log.Of(protocols.EventTransfer).At(2))
 				}
@@ -174,7 +174,7 @@ func TestLeaderFetchesItsParentAtOnce(t *testing.T) {
 		Entry: spec.Entry(), Clients: 1, PerClient: 8, Liars: map[protocols.NodeID]protocols.Adversary{0: withhold},
 	})
 	w.Finish(t, time.Minute)
-	require.EqualValues(t, 2, sent(w)["ANCESTOR"])
+	require.EqualValues(t, 2, sentCounts(w)["ANCESTOR"])
 	require.Less(t, time.Duration(w.Samples[7].Finished), 8*6*cluster.Hop)
 }
 
@@ -187,7 +187,7 @@ func TestBlocksWithoutCommitsSlowDown(t *testing.T) {
 	}, s.Rules[1]}
 	w := cluster.New(t, cluster.Setup{Entry: s.Entry(), Clients: 1, PerClient: 1})
 	w.Run(t, 6*time.Minute)
-	before := sent(w)["PROPOSE"]
+	before := sentCounts(w)["PROPOSE"]
 	w.Run(t, 64*time.Second)
-	require.EqualValues(t, 4*3, sent(w)["PROPOSE"]-before, "four blocks per round_timeout_max")
+	require.EqualValues(t, 4*3, sentCounts(w)["PROPOSE"]-before, "four blocks per round_timeout_max")
 }

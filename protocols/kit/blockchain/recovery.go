@@ -18,21 +18,22 @@ func (c *Chain) logVote(v *Vote) {
 		}
 	}
 	c.lazyRecords = 0
-	c.replica.Persist(m, c.summary)
+	c.replica.Persist(m, c.summaryRecord)
 }
 
-// logCertificate logs lazily. A replica that casts no votes falls back to Persist, which compacts the log.
+// logCertificate logs a certificate, normally without waiting for the disk. After every viewWindow certificates without
+// a vote it calls Persist instead, so that the log is compacted even if the replica never votes.
 func (c *Chain) logCertificate(m *certificate) {
 	r := &record{Certificates: []certificate{*m}}
 	if c.lazyRecords++; c.lazyRecords%viewWindow == 0 {
-		c.replica.Persist(r, c.summary)
+		c.replica.Persist(r, c.summaryRecord)
 	} else {
 		c.replica.PersistLazily(r)
 	}
 }
 
-// summary returns a record that replaces all earlier ones.
-func (c *Chain) summary() protocols.WireMessage {
+// summaryRecord returns a record that replaces all earlier ones.
+func (c *Chain) summaryRecord() protocols.WireMessage {
 	m := &record{View: c.view, Committed: c.committed}
 	for _, n := range c.nodes {
 		if n.logged {
@@ -44,7 +45,7 @@ func (c *Chain) summary() protocols.WireMessage {
 			m.Certificates = append(m.Certificates, *proof)
 		}
 		for kind := range r.tallies {
-			if own := r.tallies[kind].own; own != nil {
+			if own := r.tallies[kind].ownVote; own != nil {
 				m.Votes = append(m.Votes, loggedVote{uint8(kind), own.Ref})
 			}
 		}
@@ -63,11 +64,11 @@ func (e engine) Start(log []protocols.Record) {
 			e.restore(m)
 		}
 	}
-	// Counting can log a certificate and compact the log, so it waits until everything is restored.
+	// Count the votes only after everything is restored, because counting can log a certificate and compact the log.
 	for _, r := range e.rounds {
 		for kind := range r.tallies {
-			if own := r.tallies[kind].own; own != nil {
-				e.count(e.replica.Self, own)
+			if own := r.tallies[kind].ownVote; own != nil {
+				e.countVote(e.replica.Self, own)
 			}
 		}
 	}
@@ -82,20 +83,21 @@ func (c *Chain) restore(m *record) {
 		}
 	}
 	for i := range m.Certificates {
-		if proof := &m.Certificates[i]; c.relevant(Kind(proof.Kind), proof.Ref) {
+		if proof := &m.Certificates[i]; c.isRelevant(Kind(proof.Kind), proof.Ref) {
 			c.storeCertificate(proof)
 		}
 	}
 	for _, v := range m.Votes {
-		if r := c.openRound(v.Ref.View); r != nil && c.relevant(Kind(v.Kind), v.Ref) {
-			r.tallies[v.Kind].own = NewVote(c.auth(), Kind(v.Kind), v.Ref)
+		if r := c.openRound(v.Ref.View); r != nil && c.isRelevant(Kind(v.Kind), v.Ref) {
+			r.tallies[v.Kind].ownVote = NewVote(c.auth(), Kind(v.Kind), v.Ref)
 		}
 	}
 }
 
-// finishRecovery lets a replica that lost its disk vote again. Its previous incarnation entered each view on a
-// certificate for the view before, and a correct signer of that certificate has contributed to the horizon. It
-// therefore voted in no view above horizon+1, and this incarnation votes in none below the committed view.
+// finishRecovery lets a replica that lost its disk vote again. The recovery horizon is a view that a quorum had not
+// passed when the disk was lost. Entering a view requires a certificate for the view before, and that quorum includes a
+// correct signer of every certificate. The previous incarnation therefore voted in no view above horizon+1. This
+// incarnation never votes below the committed view.
 func (c *Chain) finishRecovery() {
 	if !c.replica.Recovering() {
 		return

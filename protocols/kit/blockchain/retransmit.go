@@ -31,10 +31,10 @@ func (e engine) Retransmit(to protocols.NodeID, s kit.Status) {
 	e.resendCommit(to, committed)
 	for _, r := range e.lastRounds(max(committed, e.committed.View)+1, e.view) {
 		for kind := range r.tallies {
-			own := r.tallies[kind].own
+			own := r.tallies[kind].ownVote
 			switch {
 			case own == nil || r.view < view && e.spec.Votes[kind].Timeout:
-			case kind == 0 && r.view == e.view && e.leads() && view <= r.view && proposals>>(r.view-view)&1 == 0 &&
+			case kind == 0 && r.view == e.view && e.isLeader() && view <= r.view && proposals>>(r.view-view)&1 == 0 &&
 				e.blocks[own.Ref] != nil:
 				e.replica.Resend(to, &Proposal{Block: *e.blocks[own.Ref].Block, Signature: own.Signature}, r.view, 0)
 			default:
@@ -44,7 +44,8 @@ func (e engine) Retransmit(to protocols.NodeID, s kit.Status) {
 	}
 }
 
-// lastRounds returns the stored rounds of the views first to last, limited to the highest viewWindow rounds.
+// lastRounds returns the stored rounds with views in the range [first, last]. If there are more than viewWindow, it
+// returns only the highest.
 func (c *Chain) lastRounds(first, last uint64) []*round {
 	from, _ := c.findRound(first)
 	end, found := c.findRound(last)

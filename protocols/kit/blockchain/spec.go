@@ -50,14 +50,14 @@ type VoteSpec struct {
 	// Threshold returns the number of votes in a certificate. The default is protocols.Quorum. Recovery from a lost
 	// disk is safe only with at least 2f+1.
 	Threshold func(n, f int) int
-	// Max returns the number of votes up to which [Chain.Count] counts, for rules with a second, higher threshold.
-	// Further votes are not verified. The default is Threshold.
+	// Max returns the number of votes at which [Chain.Count] stops counting; further votes are not verified. Set it if
+	// a rule needs a second, higher threshold. The default is Threshold.
 	Max func(n, f int) int
 	// Excludes lists the kinds that a correct replica never casts in the same view as this one. The rules must ensure
 	// that; the simulator checks it.
 	Excludes []Kind
-	// Evidence declares the messages that must precede a *Vote of this kind, for the simulator to check. A leader's
-	// vote of kind 0 is sent as a *Proposal, so a proof of that kind must count one vote less.
+	// Evidence declares the messages that must precede a *Vote of this kind, for the simulator to check. A requirement
+	// for votes of kind 0 must ask for one vote fewer, because the leader sends its vote as a *Proposal.
 	Evidence *protocols.Evidence
 }
 
@@ -90,8 +90,8 @@ func (s Spec) Entry() protocols.Entry {
 	return entry
 }
 
-// quorum returns the number of replicas that suffices for every threshold and shares a correct replica with every
-// certificate. Recovery from a lost disk relies on the latter.
+// quorum returns a quorum size that is at least every vote threshold. It is also large enough that a quorum shares a
+// correct replica with every certificate, which recovery from a lost disk relies on.
 func (s *Spec) quorum(n, f int) int {
 	quorum := protocols.Quorum(n, f)
 	for i := range s.Votes {

@@ -14,9 +14,9 @@ type node struct {
 	logged bool
 
 	// linked is set if all ancestors down to the root are present. The fields below it are valid only then.
-	linked    bool
-	height    uint64
-	lastBatch uint64 // the highest view with requests among the block and its ancestors
+	linked           bool
+	height           uint64
+	lastNonEmptyView uint64 // the highest view with requests among the block and its ancestors
 }
 
 func (c *Chain) node(ref Ref) *node {
@@ -26,8 +26,8 @@ func (c *Chain) node(ref Ref) *node {
 	return c.blocks[ref]
 }
 
-// above returns the index of the first node above a view.
-func (c *Chain) above(view uint64) int {
+// firstIndexAbove returns the index of the first node above a view.
+func (c *Chain) firstIndexAbove(view uint64) int {
 	return sort.Search(len(c.nodes), func(i int) bool { return c.nodes[i].View > view })
 }
 
@@ -35,21 +35,21 @@ func (c *Chain) above(view uint64) int {
 func (c *Chain) addBlock(ref Ref, b *Block) *node {
 	n := c.blocks[ref]
 	if n == nil {
-		at := c.above(b.View)
+		at := c.firstIndexAbove(b.View)
 		n = &node{Block: b, ref: ref}
 		c.blocks[ref], c.nodes = n, slices.Insert(c.nodes, at, n)
-		c.link(c.nodes[at:])
+		c.linkToParents(c.nodes[at:])
 	}
 	return n
 }
 
-func (c *Chain) link(nodes []*node) {
+func (c *Chain) linkToParents(nodes []*node) {
 	for _, n := range nodes {
 		parent := c.node(n.Parent)
 		if n.linked = parent != nil && parent.linked; n.linked {
-			n.height, n.lastBatch = parent.height+1, parent.lastBatch
+			n.height, n.lastNonEmptyView = parent.height+1, parent.lastNonEmptyView
 			if len(n.Requests) > 0 {
-				n.lastBatch = n.View
+				n.lastNonEmptyView = n.View
 			}
 		}
 	}
@@ -75,14 +75,14 @@ func (c *Chain) Parent(block Ref) Ref {
 // Height returns the length of the chain from genesis to a block. It returns 0 unless the block is [Chain.Committed] or
 // extends it, and has arrived with all its ancestors. Certified blocks and their ancestors are fetched automatically.
 func (c *Chain) Height(block Ref) uint64 {
-	if n := c.usable(block); n != nil {
+	if n := c.linkedNode(block); n != nil {
 		return n.height
 	}
 	return 0
 }
 
-// usable returns the node of a block that is the committed block or is linked to it; otherwise nil.
-func (c *Chain) usable(block Ref) *node {
+// linkedNode returns the node of a block that is the committed block or is linked to it; otherwise nil.
+func (c *Chain) linkedNode(block Ref) *node {
 	if n := c.node(block); n != nil && n.linked && c.root.ref == c.committed {
 		return n
 	}
@@ -100,7 +100,7 @@ func (c *Chain) Commit(block Ref) {
 		return
 	}
 	if block.ID.IsZero() || !c.coveredByCertificate(block) {
-		c.misuse("Commit needs a certified block or an ancestor of one, but got %s of view %d", block.ID, block.View)
+		c.stopOnMisuse("Commit needs a certified block or an ancestor of one, but got %s of view %d", block.ID, block.View)
 		return
 	}
 	c.setCommitted(block)
@@ -173,5 +173,5 @@ func (c *Chain) dropBlocks(obsolete func(*node) bool) {
 		}
 		return true
 	})
-	c.link(c.nodes)
+	c.linkToParents(c.nodes)
 }

@@ -25,8 +25,8 @@ type round struct {
 	verified, invalid bool
 }
 
-func (r *round) voted() bool {
-	return slices.ContainsFunc(r.tallies, func(t tally) bool { return t.own != nil })
+func (r *round) hasOwnVote() bool {
+	return slices.ContainsFunc(r.tallies, func(t tally) bool { return t.ownVote != nil })
 }
 
 func (r *round) hasVoteOf(id protocols.NodeID) bool {
@@ -79,7 +79,7 @@ func (c *Chain) firstView() uint64 {
 // is too far from the current view.
 func (c *Chain) admit(from protocols.NodeID, view uint64) *round {
 	c.peerViews[from] = max(c.peerViews[from], view)
-	c.skip.Heard(from)
+	c.fastSkip.Heard(from)
 	switch {
 	case view > c.view+viewWindow:
 		c.replica.CatchUp(from)
@@ -97,7 +97,7 @@ func (c *Chain) leader(view uint64) protocols.NodeID {
 	return protocols.NodeID((view - 1) % uint64(c.replica.N))
 }
 
-func (c *Chain) leads() bool { return c.leader(c.view) == c.replica.Self }
+func (c *Chain) isLeader() bool { return c.leader(c.view) == c.replica.Self }
 
 // Enter moves to a later view and restarts the view's timer. It has no effect if the replica has reached that view.
 // The replica must hold a certificate, of any kind, for the preceding view; Enter forwards it to the new leader.
@@ -107,13 +107,13 @@ func (c *Chain) Enter(view uint64) {
 	}
 	proofs := c.round(view - 1).certificates()
 	if len(proofs) == 0 {
-		c.misuse("Enter(%d) in view %d needs a certificate for view %d; to leave a view on a timer, cast a Timeout vote "+
+		c.stopOnMisuse("Enter(%d) in view %d needs a certificate for view %d; to leave a view on a timer, cast a Timeout vote "+
 			"and enter the next view on its certificate", view, c.view, view-1)
 		return
 	}
 	c.view, c.changed = view, true
 	c.resetTimers()
-	if leader := c.leader(view); !c.leads() && c.peerViews[leader] < view {
+	if leader := c.leader(view); !c.isLeader() && c.peerViews[leader] < view {
 		c.replica.Env().Send(leader, proofs[0])
 	}
 	if c.spec.Votes[proofs[0].Kind].Timeout {
@@ -122,7 +122,7 @@ func (c *Chain) Enter(view uint64) {
 }
 
 func (c *Chain) reportRotation() {
-	c.reported = c.view
+	c.reportedView = c.view
 	c.replica.Env().Emit(protocols.Event{
 		Kind: protocols.EventProtocol, Note: protocols.NoteRotated, View: c.view, Peer: c.leader(c.view),
 	})

@@ -15,7 +15,7 @@ import (
 type tally struct {
 	votes        kit.Votes
 	ballots      []ballot // the same votes, in the order of arrival
-	own          *Vote
+	ownVote      *Vote
 	certificates []*certificate // the largest certificate for each subject
 }
 
@@ -31,8 +31,8 @@ func (m *certificate) size() (signers int) {
 	return signers
 }
 
-// certified returns the number of votes in the certificate for an id, or 0. The tally may be nil.
-func (t *tally) certified(id protocols.Digest) int {
+// certificateSize returns the number of votes in the certificate for an id, or 0. The tally may be nil.
+func (t *tally) certificateSize(id protocols.Digest) int {
 	for i := 0; t != nil && i < len(t.certificates); i++ {
 		if m := t.certificates[i]; m.Ref.ID == id {
 			return m.size()
@@ -41,16 +41,16 @@ func (t *tally) certified(id protocols.Digest) int {
 	return 0
 }
 
-func (c *Chain) declared(kind Kind) bool {
+func (c *Chain) checkKindDeclared(kind Kind) bool {
 	if int(kind) >= len(c.spec.Votes) {
-		c.misuse("a rule uses vote kind %d, but Spec.Votes declares only kinds 0 to %d", kind, len(c.spec.Votes)-1)
+		c.stopOnMisuse("a rule uses vote kind %d, but Spec.Votes declares only kinds 0 to %d", kind, len(c.spec.Votes)-1)
 		return false
 	}
 	return true
 }
 
 func (c *Chain) tally(kind Kind, view uint64) *tally {
-	if r := c.round(view); c.declared(kind) && r != nil {
+	if r := c.round(view); c.checkKindDeclared(kind) && r != nil {
 		return &r.tallies[kind]
 	}
 	return nil
@@ -60,31 +60,34 @@ func (c *Chain) thresholds(kind Kind) (threshold, limit int) {
 	return c.spec.Votes[kind].thresholds(c.replica.N, c.replica.F)
 }
 
-// relevant reports whether a subject has the form that a kind of vote requires, and is not below the committed view.
-func (c *Chain) relevant(kind Kind, ref Ref) bool {
+// isRelevant reports whether a vote of this kind for ref is well formed and not below the committed view. A timeout
+// vote must have a zero block ID, and any other vote a nonzero ID.
+func (c *Chain) isRelevant(kind Kind, ref Ref) bool {
 	return int(kind) < len(c.spec.Votes) && c.spec.Votes[kind].Timeout == ref.ID.IsZero() && ref.View >= c.committed.View
 }
 
 // Vote logs a vote and sends it to all replicas. The view of ref must not be above the current view. Vote has no effect
-// if the replica has cast a vote of this kind in that view, even before a restart, if a block of a later view is
-// committed, or while the replica recovers from a lost disk.
+// in these cases:
+//   - The replica has already cast a vote of this kind in that view, even before a restart.
+//   - A block of a later view is committed.
+//   - The replica is recovering from a lost disk.
 func (c *Chain) Vote(kind Kind, ref Ref) {
-	if !c.declared(kind) {
+	if !c.checkKindDeclared(kind) {
 		return
 	}
 	switch v := &c.spec.Votes[kind]; {
 	case ref == Ref{} && !v.Timeout: // genesis needs no votes
 	case ref.View > c.view:
-		c.misuse("Vote(%s) is for view %d, but the current view is %d; call Enter first", v.Name, ref.View, c.view)
+		c.stopOnMisuse("Vote(%s) is for view %d, but the current view is %d; call Enter first", v.Name, ref.View, c.view)
 	case v.Timeout != ref.ID.IsZero() || ref.View == 0:
-		c.misuse("Vote(%s) has the wrong subject; pass Ref{View: v} if VoteSpec.Timeout is set, and a block otherwise",
+		c.stopOnMisuse("Vote(%s) has the wrong subject; pass Ref{View: v} if VoteSpec.Timeout is set, and a block otherwise",
 			v.Name)
 	case c.maySign(kind, ref.View):
 		if v.Timeout && ref.View == c.view {
 			c.suspectLeader()
 			c.informNextLeader()
 		}
-		c.replica.Broadcast(c.cast(kind, ref))
+		c.replica.Broadcast(c.castVote(kind, ref))
 	}
 }
 
@@ -93,19 +96,19 @@ func (c *Chain) maySign(kind Kind, view uint64) bool {
 		c.openRound(view) != nil
 }
 
-// cast signs, logs and counts a vote of this replica.
-func (c *Chain) cast(kind Kind, ref Ref) *Vote {
+// castVote signs, logs and counts a vote of this replica.
+func (c *Chain) castVote(kind Kind, ref Ref) *Vote {
 	t := c.tally(kind, ref.View)
-	t.own, c.changed = NewVote(c.auth(), kind, ref), true
-	c.logVote(t.own)
-	c.count(c.replica.Self, t.own)
-	return t.own
+	t.ownVote, c.changed = NewVote(c.auth(), kind, ref), true
+	c.logVote(t.ownVote)
+	c.countVote(c.replica.Self, t.ownVote)
+	return t.ownVote
 }
 
 // Voted reports whether this replica has cast a vote of a kind in a view. A proposal is its leader's vote of kind 0.
 func (c *Chain) Voted(kind Kind, view uint64) bool {
 	t := c.tally(kind, view)
-	return t != nil && t.own != nil
+	return t != nil && t.ownVote != nil
 }
 
 // Votes yields the voter and the subject of each vote of a kind in a view, including the vote of this replica. Votes
@@ -124,7 +127,7 @@ func (c *Chain) Votes(kind Kind, view uint64) iter.Seq2[protocols.NodeID, Ref] {
 // Count returns the number of votes of a kind for a subject, received singly or as a certificate. See VoteSpec.Max.
 func (c *Chain) Count(kind Kind, ref Ref) int {
 	if t := c.tally(kind, ref.View); t != nil {
-		return max(t.votes.Count(ref.ID), t.certified(ref.ID))
+		return max(t.votes.Count(ref.ID), t.certificateSize(ref.ID))
 	}
 	return 0
 }
@@ -133,7 +136,7 @@ func (c *Chain) Count(kind Kind, ref Ref) int {
 // the view of [Chain.Committed]. Their blocks may not have arrived yet. The loop body may act on the Chain.
 func (c *Chain) Certificates(kind Kind) iter.Seq[Ref] {
 	return func(yield func(Ref) bool) {
-		for at := len(c.rounds); c.declared(kind) && at > 0 && c.rounds[at-1].view >= c.committed.View; {
+		for at := len(c.rounds); c.checkKindDeclared(kind) && at > 0 && c.rounds[at-1].view >= c.committed.View; {
 			r := c.rounds[at-1]
 			for _, m := range r.tallies[kind].certificates {
 				if !yield(m.Ref) {
@@ -145,28 +148,29 @@ func (c *Chain) Certificates(kind Kind) iter.Seq[Ref] {
 	}
 }
 
-// Require reports whether the replica holds a certificate of a kind for a subject. If not, the certificate is fetched
-// for as long as a rule requires it. [Chain.Committed] counts as certified by kind 0, and nothing before it does.
+// Require reports whether the replica holds a certificate of the given kind for ref. If not, the certificate is fetched
+// for as long as a rule keeps calling Require. For the committed view and earlier views, the result is true only for
+// [Chain.Committed] with kind 0.
 func (c *Chain) Require(kind Kind, ref Ref) bool {
 	if ref.View <= c.committed.View {
 		return kind == 0 && ref == c.committed
 	}
-	if c.tally(kind, ref.View).certified(ref.ID) > 0 {
+	if c.tally(kind, ref.View).certificateSize(ref.ID) > 0 {
 		return true
 	}
-	if f := &c.certificateFetch; f.wanted == (fetchItem{}) {
-		f.wanted = fetchItem{kind, ref}
+	if f := &c.certificateFetch; f.wantedItem == (fetchItem{}) {
+		f.wantedItem = fetchItem{kind, ref}
 	}
 	return false
 }
 
 func (c *Chain) onVote(from protocols.NodeID, m *Vote) {
 	r := c.admit(from, m.Ref.View)
-	if r == nil || !c.relevant(m.kind, m.Ref) || r.tallies[m.kind].votes.Has(from) {
+	if r == nil || !c.isRelevant(m.kind, m.Ref) || r.tallies[m.kind].votes.Has(from) {
 		return
 	}
 	if _, limit := c.thresholds(m.kind); c.Count(m.kind, m.Ref) < limit && c.signedBy(from, m) {
-		c.count(from, m)
+		c.countVote(from, m)
 	}
 }
 
@@ -174,29 +178,30 @@ func (c *Chain) signedBy(voter protocols.NodeID, m *Vote) bool {
 	return c.replica.Verify(m.Tag(), voter, m.Ref.subject(c.auth()), m.Signature)
 }
 
-// count adds a verified vote to its open round, and forms a certificate at each threshold.
-func (c *Chain) count(voter protocols.NodeID, m *Vote) {
+// countVote adds a verified vote to its round, which must exist. It builds a certificate whenever the votes reach a
+// threshold.
+func (c *Chain) countVote(voter protocols.NodeID, m *Vote) {
 	t, id := c.tally(m.kind, m.Ref.View), m.Ref.ID
 	if t.votes.Has(voter) {
 		return
 	}
 	t.votes.Add(voter, id, m.Signature)
 	t.ballots = append(t.ballots, ballot{voter, id})
-	if votes := t.votes.Count(id); c.improves(m.kind, m.Ref, votes) {
+	if votes := t.votes.Count(id); c.reachesNewThreshold(m.kind, m.Ref, votes) {
 		c.addCertificate(&certificate{uint8(m.kind), m.Ref, t.votes.Certificate(id, votes)})
 	}
 }
 
-// improves reports whether a number of votes reaches a threshold that the stored certificate does not.
-func (c *Chain) improves(kind Kind, ref Ref, votes int) bool {
+// reachesNewThreshold reports whether a number of votes reaches a threshold that the stored certificate does not.
+func (c *Chain) reachesNewThreshold(kind Kind, ref Ref, votes int) bool {
 	threshold, limit := c.thresholds(kind)
-	held := c.tally(kind, ref.View).certified(ref.ID)
+	held := c.tally(kind, ref.View).certificateSize(ref.ID)
 	return held < threshold && votes >= threshold || held < limit && votes >= limit
 }
 
 func (c *Chain) onCertificate(from protocols.NodeID, m *certificate) {
 	kind := Kind(m.Kind)
-	if c.relevant(kind, m.Ref) && c.improves(kind, m.Ref, m.size()) &&
+	if c.isRelevant(kind, m.Ref) && c.reachesNewThreshold(kind, m.Ref, m.size()) &&
 		c.replica.VerifyCertificate(kind.Tag(), m.Ref.subject(c.auth()), &m.Votes, m.size()) {
 		c.certificateFetch.source, c.blockFetch.source = from, from
 		c.addCertificate(m)

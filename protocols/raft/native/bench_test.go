@@ -117,12 +117,12 @@ func benchmarkAdapter(b *testing.B, storage string, window int, batch int64) {
 	c := newCluster(b, 3, 1, storage, map[string]int64{"window": int64(window), "batch_max": batch, "election_timeout": int64(longTimeout)})
 	executed := make(chan struct{}, window)
 	if storage != "" {
-		c.prepare()
+		c.prepareDisks()
 	}
 	for i := range c.n {
 		c.start(i)
 	}
-	c.until("a leader", func() bool {
+	c.waitUntil("a leader", func() bool {
 		return c.currentLeader() >= 0 && c.replicas[c.currentLeader()].lib.raft.State() == raft.Leader
 	})
 	at := protocols.NodeID(c.currentLeader())
@@ -138,9 +138,9 @@ func benchmarkAdapter(b *testing.B, storage string, window int, batch int64) {
 	start, used := time.Now(), proc.CPUTime()
 	for i := range b.N {
 		executed <- struct{}{} // blocks while the window is full
-		// Inject the request as if another replica had forwarded it. Each of window clients has one request in flight.
+		// Inject the request as if another replica had forwarded it. There is one client per request in flight.
 		host.Tell(&protocols.Request{Client: protocols.FirstClient + protocols.NodeID(i%window), Timestamp: uint64(i/window + 1), Op: make([]byte, opBytes)})
 	}
-	c.until("all are executed", func() bool { return len(executed) == 0 })
+	c.waitUntil("all are executed", func() bool { return len(executed) == 0 })
 	report(b, start, used)
 }

@@ -35,7 +35,7 @@ type diskState struct {
 	position, truncated uint64 // the log position and the count of truncated entries: see log.go
 }
 
-func (d *diskState) log() string { return filepath.Join(d.dir, "log") }
+func (d *diskState) logDir() string { return filepath.Join(d.dir, "log") }
 
 // keyServer is the metadata key for the ID of the server that owns the directory.
 var keyServer = []byte("server")
@@ -52,7 +52,7 @@ func readDisk(dir string, logger hclog.Logger) (d *diskState, err error) {
 			err = errors.Join(err, d.state.Close())
 		}
 	}()
-	if err := os.MkdirAll(d.log(), 0o700); err != nil {
+	if err := os.MkdirAll(d.logDir(), 0o700); err != nil {
 		return d, err
 	}
 	store, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, logger)
@@ -64,7 +64,7 @@ func readDisk(dir string, logger hclog.Logger) (d *diskState, err error) {
 	if err != nil {
 		return d, err
 	}
-	if err := d.meta.Read(d.log()); err != nil {
+	if err := d.meta.Read(d.logDir()); err != nil {
 		return d, err
 	}
 	first, last := d.meta.Range()
@@ -94,7 +94,7 @@ func (d *diskState) readPosition(last uint64) error {
 		d.truncated = binary.BigEndian.Uint64(b)
 	}
 	d.position = d.truncated + last
-	recorded, err := walfiles.ReadLevel(filepath.Join(d.log(), positionFile))
+	recorded, err := walfiles.ReadLevel(filepath.Join(d.logDir(), positionFile))
 	if err == nil && recorded > d.position {
 		err = fmt.Errorf("%w: the log ends with entry %d, and %d durable entries are missing", types.ErrCorrupt, last, recorded-d.position)
 	}
@@ -139,8 +139,8 @@ type checksumStore struct {
 	dir string
 }
 
-// sumFile is stored next to the snapshot's metadata. Snapshots of older releases lack it.
-const sumFile = "meta.sum"
+// checksumFile is stored next to the snapshot's metadata. Snapshots of older releases lack it.
+const checksumFile = "meta.sum"
 
 func (s checksumStore) sum(id string) (string, error) {
 	data, err := os.ReadFile(filepath.Join(s.dir, id, "meta.json"))
@@ -150,7 +150,7 @@ func (s checksumStore) sum(id string) (string, error) {
 
 // Open implements raft.SnapshotStore.
 func (s checksumStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	want, err := os.ReadFile(filepath.Join(s.dir, id, sumFile))
+	want, err := os.ReadFile(filepath.Join(s.dir, id, checksumFile))
 	if err == nil {
 		var sum string
 		if sum, err = s.sum(id); err == nil && sum != string(want) {
@@ -197,5 +197,5 @@ func (k checksumSink) Close() error {
 	if err != nil {
 		return err
 	}
-	return disk.Replace(filepath.Join(k.s.dir, k.ID(), sumFile), []byte(sum))
+	return disk.Replace(filepath.Join(k.s.dir, k.ID(), checksumFile), []byte(sum))
 }

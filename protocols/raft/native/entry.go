@@ -22,7 +22,8 @@ const (
 )
 
 type (
-	// Join (JOIN) asks the leader to readmit a replica that lost its disk in incarnation Life.
+	// Join (JOIN) asks the leader to readmit a replica that lost its disk. Life is the incarnation in which that
+	// happened.
 	Join = nativeraft.Join
 	// LifeRecord logs the incarnation in which a replica lost its disk.
 	LifeRecord = nativeraft.LifeRecord

@@ -31,7 +31,7 @@ const (
 // rpcTimeout is how long the transport waits for an answer.
 const rpcTimeout = 10 * time.Second
 
-// library holds the hashicorp/raft instance and the goroutines that connect it to the lane.
+// library holds the hashicorp/raft instance and the goroutines that connect it to the replica's lane (event loop).
 type library struct {
 	host  protocols.NativeHost
 	self  raft.ServerID
@@ -40,13 +40,13 @@ type library struct {
 	files []io.Closer
 
 	requests chan []byte // entries for the library; the capacity is option window
-	joins    chan join
+	joins    chan joinRequest
 	stop     chan struct{}
 	stopped  chan struct{} // closed once the library has stopped
 	running  sync.WaitGroup
 }
 
-type join struct {
+type joinRequest struct {
 	id          protocols.NodeID
 	incarnation uint64
 }
@@ -56,8 +56,8 @@ func hcLogger(host protocols.NativeHost) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Warn, Output: logWriter{host}, DisableTime: true})
 }
 
-// settings returns the library's configuration. The option bounds keep it within the library's limits.
-func settings(o protocols.Options, self raft.ServerID, logger hclog.Logger) *raft.Config {
+// libraryConfig returns the library's configuration. The option bounds keep it within the library's limits.
+func libraryConfig(o protocols.Options, self raft.ServerID, logger hclog.Logger) *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = self, logger
 	conf.HeartbeatTimeout, conf.ElectionTimeout = o.Duration("election_timeout"), o.Duration("election_timeout")
@@ -68,11 +68,13 @@ func settings(o protocols.Options, self raft.ServerID, logger hclog.Logger) *raf
 	return conf
 }
 
-// start starts the library from the data on disk. incarnation is part of the server ID (see serverID).
-func start(c *protocols.Config, host protocols.NativeHost, d *diskState, incarnation uint64) (lib *library, err error) {
+// startLibrary starts the library from the data on disk. incarnation is part of the server ID (see serverID).
+func startLibrary(
+	c *protocols.Config, host protocols.NativeHost, d *diskState, incarnation uint64,
+) (lib *library, err error) {
 	o := c.Options
 	lib = &library{
-		host: host, self: serverID(c.Self, incarnation), requests: make(chan []byte, o.Int("window")), joins: make(chan join, c.N), stop: make(chan struct{}), stopped: make(chan struct{}),
+		host: host, self: serverID(c.Self, incarnation), requests: make(chan []byte, o.Int("window")), joins: make(chan joinRequest, c.N), stop: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	defer func() {
 		if err != nil {
@@ -80,8 +82,8 @@ func start(c *protocols.Config, host protocols.NativeHost, d *diskState, incarna
 		}
 	}()
 	logger := hcLogger(host)
-	conf := settings(o, lib.self, logger)
-	logs, stable, snaps, err := lib.stores(d, incarnation, min(4*conf.MaxAppendEntries, int(conf.TrailingLogs)+1), logger)
+	conf := libraryConfig(o, lib.self, logger)
+	logs, stable, snaps, err := lib.openStores(d, incarnation, min(4*conf.MaxAppendEntries, int(conf.TrailingLogs)+1), logger)
 	if err != nil {
 		return lib, err
 	}
@@ -117,9 +119,11 @@ func start(c *protocols.Config, host protocols.NativeHost, d *diskState, incarna
 	return lib, nil
 }
 
-// stores opens the log, stable and snapshot stores, in memory if the replica has no data directory. The latest entries
-// are cached, but never more than compaction retains.
-func (lib *library) stores(d *diskState, incarnation uint64, cached int, logger hclog.Logger) (raft.LogStore, raft.StableStore, raft.SnapshotStore, error) {
+// openStores opens the log, stable and snapshot stores. They are in memory if the replica has no data directory. The
+// latest log entries are cached; the cache is no larger than the number of entries that compaction retains.
+func (lib *library) openStores(
+	d *diskState, incarnation uint64, cached int, logger hclog.Logger,
+) (raft.LogStore, raft.StableStore, raft.SnapshotStore, error) {
 	if d.dir == "" {
 		s := raft.NewInmemStore()
 		return s, s, raft.NewInmemSnapshotStore(), nil
@@ -128,7 +132,7 @@ func (lib *library) stores(d *diskState, incarnation uint64, cached int, logger 
 	if !lib.host.Sync() {
 		vfs = nosync.FS{VFS: vfs}
 	}
-	w, err := raftwal.Open(d.log(), raftwal.WithMetaStore(d.meta), raftwal.WithSegmentSize(segmentSize), raftwal.WithSegmentFiler(segment.NewFiler(d.log(), vfs)), raftwal.WithLogger(logger))
+	w, err := raftwal.Open(d.logDir(), raftwal.WithMetaStore(d.meta), raftwal.WithSegmentSize(segmentSize), raftwal.WithSegmentFiler(segment.NewFiler(d.logDir(), vfs)), raftwal.WithLogger(logger))
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -224,10 +228,10 @@ func (lib *library) isMember() bool {
 	return false
 }
 
-// admit queues a request to readmit a replica. If the queue is full, the request is dropped until the next JOIN.
-func (lib *library) admit(id protocols.NodeID, incarnation uint64) {
+// queueJoin queues a request to readmit a replica. If the queue is full, the request is dropped until the next JOIN.
+func (lib *library) queueJoin(id protocols.NodeID, incarnation uint64) {
 	select {
-	case lib.joins <- join{id, incarnation}:
+	case lib.joins <- joinRequest{id, incarnation}:
 	default:
 	}
 }
@@ -237,7 +241,7 @@ func (lib *library) processJoins() {
 	for {
 		select {
 		case j := <-lib.joins:
-			if err := lib.replace(j); err != nil {
+			if err := lib.replaceServer(j); err != nil {
 				lib.host.Warn(fmt.Sprintf("cannot yet readmit replica %d, which lost its disk: %v", j.id, err))
 			}
 		case <-lib.stop:
@@ -246,7 +250,7 @@ func (lib *library) processJoins() {
 	}
 }
 
-func (lib *library) replace(j join) error {
+func (lib *library) replaceServer(j joinRequest) error {
 	for _, s := range lib.raft.GetConfiguration().Configuration().Servers {
 		id, incarnation, ok := parseServer(s.ID)
 		if !ok || id != j.id {
@@ -262,7 +266,7 @@ func (lib *library) replace(j join) error {
 	return lib.raft.AddVoter(serverID(j.id, j.incarnation), address(j.id), 0, rpcTimeout).Error()
 }
 
-// fsm is the library's state machine. It forwards all calls to the lane.
+// fsm implements the library's state machine interface by forwarding all calls to the replica's lane (event loop).
 type fsm struct{ lib *library }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -295,13 +299,13 @@ func (l streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	if !ok {
 		return nil, fmt.Errorf("raft: %q is not a valid replica address", to)
 	}
-	return conn(l.host.Dial(id, timeout))
+	return asNetConn(l.host.Dial(id, timeout))
 }
 
 // Accept implements net.Listener.
-func (l streamLayer) Accept() (net.Conn, error) { return conn(l.host.Accept()) }
+func (l streamLayer) Accept() (net.Conn, error) { return asNetConn(l.host.Accept()) }
 
-func conn(s io.ReadWriteCloser, err error) (net.Conn, error) {
+func asNetConn(s io.ReadWriteCloser, err error) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}

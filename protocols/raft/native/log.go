@@ -31,10 +31,13 @@ const (
 	keyTruncated = "given-up"
 )
 
-// logStore wraps raft-wal with two changes. It hides compacted entries, which may still be readable in the last segment
-// and would make the log appear uncompacted. It also allows appending after a gap. With a store that forbids gaps, the
-// library removes all entries when a late snapshot arrives, including entries above the snapshot that this replica may
-// have acknowledged.
+// logStore wraps raft-wal and changes two behaviours.
+//
+// First, it hides compacted entries. They may still be readable in the last segment, which would make the log appear
+// uncompacted.
+//
+// Second, it allows appending after a gap. With a store that forbids gaps, the library removes all entries when a late
+// snapshot arrives. That would include entries above the snapshot, which this replica may have acknowledged.
 type logStore struct {
 	*raftwal.WAL
 	meta *walfiles.Meta
@@ -50,7 +53,7 @@ type logStore struct {
 func (d *diskState) newLogStore(w *raftwal.WAL, host protocols.NativeHost, incarnation uint64) (*logStore, error) {
 	e := &logStore{WAL: w, meta: d.meta, truncated: d.truncated, host: host}
 	if host.Sync() {
-		watermark, err := walfiles.OpenLevel(filepath.Join(d.log(), positionFile))
+		watermark, err := walfiles.OpenLevel(filepath.Join(d.logDir(), positionFile))
 		if err != nil {
 			return e, err
 		}

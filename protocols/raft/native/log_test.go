@@ -44,11 +44,11 @@ func TestLostEndOfTheLog(t *testing.T) {
 	set := fastOptions()
 	set["snapshot_every"] = 1 << 20 // no snapshot covers the removed entries
 	c := newCluster(t, 3, 8, t.TempDir(), set)
-	c.prepare()
+	c.prepareDisks()
 	for i := range c.n {
 		c.start(i)
 	}
-	done := c.clients(8)
+	done := c.startClients(8)
 	victim := (c.currentLeader() + 1) % c.n
 	log := filepath.Join(c.disk(victim).Dir, "native", "log")
 	for _, tc := range []struct {
@@ -64,32 +64,32 @@ func TestLostEndOfTheLog(t *testing.T) {
 	} {
 		c.awaitOps(done, 2000)
 		at := uint64(done())
-		c.until("the replica catches up", func() bool { return c.height(victim) >= at })
-		c.end(c.hosts[victim].Kill)
+		c.waitUntil("the replica catches up", func() bool { return c.executedCount(victim) >= at })
+		c.stopWith(c.hosts[victim].Kill)
 		incarnation := c.replicas[victim].lossIncarnation
 		dropTail(t, log, tc.size, tc.truncate)
 		c.awaitOps(done, 100) // the others are ahead
 		for i := range c.n {
 			if tc.stopAll && i != victim {
-				c.end(c.hosts[i].Stop)
+				c.stopWith(c.hosts[i].Stop)
 				c.start(i)
 			}
 		}
 		if tc.byOthers {
 			require.NoError(t, os.Remove(filepath.Join(log, positionFile)))
 			failed := make(chan error, 1)
-			c.change = func(cfg *nettcp.Config) { cfg.Confirm, cfg.Failed = 1, func(err error) { failed <- err } }
+			c.adjustConfig = func(cfg *nettcp.Config) { cfg.Confirm, cfg.Failed = 1, func(err error) { failed <- err } }
 			c.start(victim)
-			c.until("the peers report the loss", func() bool { return len(failed) > 0 })
+			c.waitUntil("the peers report the loss", func() bool { return len(failed) > 0 })
 			require.ErrorContains(t, <-failed, "log lacks records")
-			c.end(c.hosts[victim].Stop)
-			c.change = nil
+			c.stopWith(c.hosts[victim].Stop)
+			c.adjustConfig = nil
 		}
 		c.restart(victim)
 		require.Greater(t, c.replicas[victim].lossIncarnation, incarnation, tc.name)
-		c.until("it is a server again", func() bool { return c.replicas[victim].lib.isMember() })
+		c.waitUntil("it is a server again", func() bool { return c.replicas[victim].lib.isMember() })
 	}
-	c.end(c.hosts[victim].Kill)
+	c.stopWith(c.hosts[victim].Kill)
 	incarnation := c.replicas[victim].lossIncarnation
 	c.restart(victim)
 	require.Equal(t, incarnation, c.replicas[victim].lossIncarnation, "nothing was lost")
@@ -100,14 +100,15 @@ type syncingHost struct{ protocols.NativeHost }
 
 func (syncingHost) Sync() bool { return true }
 
-// Entries truncated in favour of a leader's entries do not count as lost, whenever the process stops.
+// Entries that were truncated because they conflict with the leader's log are not mistaken for data loss, no matter
+// when the process stops.
 func TestTruncatedEntriesDoNotCountAsLost(t *testing.T) {
 	dir := t.TempDir()
 	open := func() (*logStore, *diskState) {
 		d, err := readDisk(dir, hclog.NewNullLogger())
 		require.NoError(t, err)
 		lib := &library{host: syncingHost{}}
-		_, _, _, err = lib.stores(d, 0, 4, hclog.NewNullLogger())
+		_, _, _, err = lib.openStores(d, 0, 4, hclog.NewNullLogger())
 		require.NoError(t, err)
 		return lib.files[0].(*logStore), d
 	}
@@ -145,7 +146,7 @@ func TestCompactionConcurrentWithAppends(t *testing.T) {
 	d, err := readDisk(t.TempDir(), hclog.NewNullLogger())
 	require.NoError(t, err)
 	lib := &library{host: syncingHost{}}
-	_, _, _, err = lib.stores(d, 0, 4, hclog.NewNullLogger())
+	_, _, _, err = lib.openStores(d, 0, 4, hclog.NewNullLogger())
 	require.NoError(t, err)
 	e := lib.files[0].(*logStore)
 	const entries = 60

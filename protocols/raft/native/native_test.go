@@ -47,9 +47,9 @@ type cluster struct {
 	transferCounts []int                  // state transfers per replica
 	onExecute      func(protocols.NodeID) // called for every executed request
 	logLines       []string               // the log output of all hosts
-	unfit          string                 // the note of the last EventUnfit
-	wrap           func(protocols.Application) protocols.Application
-	change         func(*nettcp.Config) // adjusts the configuration of a replica before it starts
+	unfitNote      string                 // the note of the last EventUnfit
+	wrapApp        func(protocols.Application) protocols.Application
+	adjustConfig   func(*nettcp.Config) // adjusts the configuration of a replica before it starts
 }
 
 // Write collects log lines.
@@ -72,7 +72,7 @@ func (c *cluster) countLogLines(text string) (n int) {
 	return n
 }
 
-func secret(id protocols.NodeID) (s [32]byte) {
+func privateKeySeed(id protocols.NodeID) (s [32]byte) {
 	copy(s[:], fmt.Sprintf("secret of %d", id))
 	return s
 }
@@ -88,11 +88,11 @@ func newCluster(t testing.TB, n, clients int, storage string, set map[string]int
 	free, err := ports.Free("127.0.0.1", n)
 	require.NoError(t, err)
 	for i := range n {
-		m, err := nettcp.MemberOf(protocols.NodeID(i), 1, net.JoinHostPort("127.0.0.1", strconv.Itoa(free[i])), secret(protocols.NodeID(i)))
+		m, err := nettcp.MemberOf(protocols.NodeID(i), 1, net.JoinHostPort("127.0.0.1", strconv.Itoa(free[i])), privateKeySeed(protocols.NodeID(i)))
 		require.NoError(t, err)
 		c.dir.Replicas = append(c.dir.Replicas, m)
 	}
-	m, err := nettcp.MemberOf(protocols.FirstClient, clients, "", secret(protocols.FirstClient))
+	m, err := nettcp.MemberOf(protocols.FirstClient, clients, "", privateKeySeed(protocols.FirstClient))
 	require.NoError(t, err)
 	c.dir.Clients = append(c.dir.Clients, m)
 	return c
@@ -103,16 +103,16 @@ func (c *cluster) config(self protocols.NodeID) *protocols.Config {
 		Cluster: 7, Self: self, N: c.n, F: (c.n - 1) / 2, Replicas: protocols.Replicas(c.n), Options: c.options,
 		NewApplication: func() protocols.Application {
 			a := protocols.Application(micro.New(micro.Config{ReplyBytes: 8}))
-			if c.wrap != nil {
-				a = c.wrap(a)
+			if c.wrapApp != nil {
+				a = c.wrapApp(a)
 			}
 			return a
 		},
 	}
 }
 
-func (c *cluster) host(id protocols.NodeID) nettcp.Config {
-	identity, err := c.authority.Issue(id, secret(id), time.Now(), time.Hour)
+func (c *cluster) hostConfig(id protocols.NodeID) nettcp.Config {
+	identity, err := c.authority.Issue(id, privateKeySeed(id), time.Now(), time.Hour)
 	require.NoError(c.t, err)
 	return nettcp.Config{
 		Directory: c.dir, Identity: identity, Table: Messages(), Logger: slog.New(slog.NewTextHandler(c, nil)),
@@ -129,7 +129,7 @@ func (c *cluster) host(id protocols.NodeID) nettcp.Config {
 				c.executed[node] = ev.Index
 				c.transferCounts[node]++
 			case protocols.EventUnfit:
-				c.unfit = ev.Note
+				c.unfitNote = ev.Note
 			case protocols.EventNewView:
 				c.leader = ev.Peer
 			}
@@ -141,8 +141,8 @@ func (c *cluster) disk(i int) *nettcp.Storage {
 	return &nettcp.Storage{Dir: filepath.Join(c.storage, strconv.Itoa(i)), Log: wal.Options{Policy: c.policy}}
 }
 
-// prepare makes the disks of replicas that never ran.
-func (c *cluster) prepare() {
+// prepareDisks makes the disks of replicas that never ran.
+func (c *cluster) prepareDisks() {
 	for i := range c.n {
 		require.NoError(c.t, c.disk(i).Prepare())
 	}
@@ -150,15 +150,15 @@ func (c *cluster) prepare() {
 
 func (c *cluster) start(i int) {
 	id := protocols.NodeID(i)
-	cfg := c.host(id)
+	cfg := c.hostConfig(id)
 	if c.storage != "" {
 		cfg.Storage = c.disk(i)
 	}
-	if c.change != nil {
-		c.change(&cfg)
+	if c.adjustConfig != nil {
+		c.adjustConfig(&cfg)
 	}
 	c.mu.Lock()
-	c.executed[i] = 0 // an earlier incarnation's progress does not even show that this one has started
+	c.executed[i] = 0 // reset, so that old progress is not mistaken for a completed start
 	c.mu.Unlock()
 	h, err := nettcp.New(cfg)
 	require.NoError(c.t, err)
@@ -168,25 +168,25 @@ func (c *cluster) start(i int) {
 	}}))
 	require.NoError(c.t, h.Start())
 	c.hosts[i] = h
-	c.t.Cleanup(func() { c.end(h.Stop) })
+	c.t.Cleanup(func() { c.stopWith(h.Stop) })
 }
 
 // restart starts a replica that ran before, and waits until its library runs.
 func (c *cluster) restart(i int) {
 	before := c.transfers(i)
 	c.start(i)
-	c.until("it runs", func() bool { return c.transfers(i) > before })
+	c.waitUntil("it runs", func() bool { return c.transfers(i) > before })
 }
 
-func (c *cluster) end(how func(context.Context) error) {
+func (c *cluster) stopWith(how func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	require.NoError(c.t, how(ctx))
 }
 
-// clients starts closed-loop clients. done returns the number of completed operations.
-func (c *cluster) clients(count int) (done func() int) {
-	h, err := nettcp.New(c.host(protocols.FirstClient))
+// startClients starts closed-loop clients. The returned function counts their completed operations.
+func (c *cluster) startClients(count int) (done func() int) {
+	h, err := nettcp.New(c.hostConfig(protocols.FirstClient))
 	require.NoError(c.t, err)
 	closed, err := load.NewClosed(load.ClosedConfig{Config: load.Config{Generator: func(env protocols.LoadEnv, users int) load.Generator {
 		a, b := env.Stream("operations")
@@ -209,7 +209,7 @@ func (c *cluster) clients(count int) (done func() int) {
 		},
 	}))
 	require.NoError(c.t, h.Start())
-	c.t.Cleanup(func() { c.end(h.Stop) })
+	c.t.Cleanup(func() { c.stopWith(h.Stop) })
 	return func() int {
 		mu.Lock()
 		defer mu.Unlock()
@@ -217,8 +217,8 @@ func (c *cluster) clients(count int) (done func() int) {
 	}
 }
 
-// until waits for a condition. The deadline only catches hangs; it does not test speed.
-func (c *cluster) until(what string, cond func() bool) {
+// waitUntil waits for a condition. The deadline only catches hangs; it does not test speed.
+func (c *cluster) waitUntil(what string, cond func() bool) {
 	c.t.Helper()
 	testenv.Eventually(c.t, what, cond)
 }
@@ -226,14 +226,14 @@ func (c *cluster) until(what string, cond func() bool) {
 func (c *cluster) awaitOps(done func() int, n int) {
 	c.t.Helper()
 	want := done() + n
-	c.until(fmt.Sprintf("%d more operations", n), func() bool { return done() >= want })
+	c.waitUntil(fmt.Sprintf("%d more operations", n), func() bool { return done() >= want })
 }
 
 // awaitSnapshot waits until a replica has a complete snapshot on disk. The library takes snapshots on a timer, so no
 // number of operations guarantees one.
 func (c *cluster) awaitSnapshot(i int) {
 	c.t.Helper()
-	c.until("it has a snapshot", func() bool {
+	c.waitUntil("it has a snapshot", func() bool {
 		found, err := filepath.Glob(filepath.Join(c.disk(i).Dir, "native/snapshots/*/meta.sum"))
 		require.NoError(c.t, err)
 		return len(found) > 0
@@ -246,7 +246,7 @@ func (c *cluster) currentLeader() int {
 	return int(c.leader)
 }
 
-func (c *cluster) height(i int) uint64 {
+func (c *cluster) executedCount(i int) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.executed[i]
@@ -270,23 +270,23 @@ func fastOptions() map[string]int64 {
 func TestKills(t *testing.T) {
 	testenv.Campaign(t)
 	c := newCluster(t, 3, 8, t.TempDir(), fastOptions())
-	c.prepare()
+	c.prepareDisks()
 	for i := range c.n {
 		c.start(i)
 	}
-	done := c.clients(8)
+	done := c.startClients(8)
 	c.awaitOps(done, 200)
 	old := c.currentLeader()
-	c.end(c.hosts[old].Kill)
+	c.stopWith(c.hosts[old].Kill)
 	c.awaitOps(done, 200)
 	require.NotEqual(t, old, c.currentLeader())
 	c.start(old)
-	c.until("the old leader catches up", func() bool { return c.height(old) >= uint64(done()) })
+	c.waitUntil("the old leader catches up", func() bool { return c.executedCount(old) >= uint64(done()) })
 	for range 2 {
 		acknowledged := 0
 		var all sync.WaitGroup
 		for i := range c.n {
-			all.Go(func() { c.end(c.hosts[i].Kill) })
+			all.Go(func() { c.stopWith(c.hosts[i].Kill) })
 		}
 		all.Wait()
 		acknowledged = done()
@@ -295,7 +295,9 @@ func TestKills(t *testing.T) {
 		}
 		c.awaitOps(done, 100)
 		for i := range c.n {
-			c.until("the acknowledged requests are executed", func() bool { return c.height(i) >= uint64(acknowledged) })
+			c.waitUntil("the acknowledged requests are executed", func() bool {
+				return c.executedCount(i) >= uint64(acknowledged)
+			})
 		}
 	}
 }
@@ -306,15 +308,15 @@ func TestCatchUpBySnapshot(t *testing.T) {
 	for _, wipe := range []bool{false, true} {
 		t.Run(fmt.Sprintf("wiped=%v", wipe), func(t *testing.T) {
 			c := newCluster(t, 3, 8, t.TempDir(), fastOptions())
-			c.prepare()
+			c.prepareDisks()
 			for i := range c.n {
 				c.start(i)
 			}
-			done := c.clients(8)
+			done := c.startClients(8)
 			c.awaitOps(done, 50)
 			leader := c.currentLeader()
 			away := (leader + 1) % c.n
-			c.end(c.hosts[away].Kill)
+			c.stopWith(c.hosts[away].Kill)
 			has := c.replicas[away].lib.raft.LastIndex()
 			for i := range c.n { // any of the others may lead by then
 				for first := uint64(0); i != away && first <= has+1; { // until the missing entries are compacted
@@ -330,34 +332,34 @@ func TestCatchUpBySnapshot(t *testing.T) {
 			before := c.transfers(away)
 			c.start(away)
 			at := uint64(done())
-			c.until("it catches up", func() bool { return c.height(away) >= at })
+			c.waitUntil("it catches up", func() bool { return c.executedCount(away) >= at })
 			require.Greater(t, c.transfers(away), before+1, "one transfer event at startup, one for the snapshot")
-			c.until("it is a server", func() bool { return c.replicas[away].lib.isMember() })
+			c.waitUntil("it is a server", func() bool { return c.replicas[away].lib.isMember() })
 			require.Equal(t, wipe, c.replicas[away].lossIncarnation > 0)
 			// The cluster now tolerates the failure of another replica.
-			c.end(c.hosts[(away+1)%c.n].Kill)
+			c.stopWith(c.hosts[(away+1)%c.n].Kill)
 			c.awaitOps(done, 50)
 		})
 	}
 }
 
-// A replica that lost its disk has its old server's address, but not that server's votes. Its vote must not count, so
-// the remaining replicas wait for the leader instead of continuing without acknowledged entries.
+// A replica that lost its disk keeps its address, but has no record of its votes. Its vote must therefore not count.
+// The remaining replicas wait for the old leader instead of electing a leader that lacks acknowledged entries.
 func TestLostDiskHasNoVote(t *testing.T) {
 	testenv.Campaign(t)
 	c := newCluster(t, 3, 8, t.TempDir(), fastOptions())
-	c.prepare()
+	c.prepareDisks()
 	for i := range c.n {
 		c.start(i)
 	}
-	done := c.clients(8)
+	done := c.startClients(8)
 	c.awaitOps(done, 50)
 	leader := c.currentLeader()
 	behind, lost := (leader+1)%c.n, (leader+2)%c.n
-	c.end(c.hosts[behind].Kill)
+	c.stopWith(c.hosts[behind].Kill)
 	c.awaitOps(done, 1000)
-	c.end(c.hosts[lost].Kill)
-	c.end(c.hosts[leader].Kill)
+	c.stopWith(c.hosts[lost].Kill)
+	c.stopWith(c.hosts[leader].Kill)
 	require.NoError(t, os.RemoveAll(c.disk(lost).Dir))
 	acknowledged := uint64(done())
 	c.mu.Lock()
@@ -365,39 +367,39 @@ func TestLostDiskHasNoVote(t *testing.T) {
 	c.mu.Unlock()
 	c.start(behind)
 	c.start(lost)
-	c.until("the wiped replica's votes are rejected", func() bool {
+	c.waitUntil("the wiped replica's votes are rejected", func() bool {
 		require.Equal(t, int(protocols.Nobody), c.currentLeader(), "the leader lacks acknowledged entries")
 		return c.countLogLines("its address now belongs to server") >= 5
 	})
 	c.start(leader)
 	for i := range c.n {
-		c.until("the acknowledged requests are executed", func() bool { return c.height(i) >= acknowledged })
+		c.waitUntil("the acknowledged requests are executed", func() bool { return c.executedCount(i) >= acknowledged })
 	}
-	c.until("it is a server again", func() bool { return c.replicas[lost].lib.isMember() })
-	c.end(c.hosts[leader].Kill) // progress now needs the readmitted replica
+	c.waitUntil("it is a server again", func() bool { return c.replicas[lost].lib.isMember() })
+	c.stopWith(c.hosts[leader].Kill) // progress now needs the readmitted replica
 	c.awaitOps(done, 50)
 }
 
-// The others may readmit a replica that lost its disk before it learns of that. If all replicas then stop and another
-// loses its disk, they need its vote.
+// A replica that lost its disk must vote even before it has received the configuration that readmits it. The cluster
+// needs that vote if all replicas stop at that point and a second replica loses its disk.
 func TestReadmittedServerVotesBeforeLearningOfIt(t *testing.T) {
 	c := newCluster(t, 3, 8, t.TempDir(), fastOptions())
-	c.prepare()
+	c.prepareDisks()
 	for i := range c.n {
 		c.start(i)
 	}
-	done := c.clients(8)
+	done := c.startClients(8)
 	c.awaitOps(done, 50)
 	leader := c.currentLeader()
 	first, second := (leader+1)%c.n, (leader+2)%c.n
-	c.end(c.hosts[first].Kill)
+	c.stopWith(c.hosts[first].Kill)
 	const incarnation = 4_000_000_000 // preset, so that the leader can readmit the replica before it sends JOIN
 	require.NoError(t, os.RemoveAll(c.disk(first).Dir))
 	require.NoError(t, os.MkdirAll(c.disk(first).Dir, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(c.disk(first).Dir, "lost"), []byte(strconv.FormatInt(incarnation, 10)), 0o600))
-	require.NoError(t, c.replicas[leader].lib.replace(join{protocols.NodeID(first), incarnation}))
-	c.end(c.hosts[second].Kill)
-	c.end(c.hosts[leader].Kill)
+	require.NoError(t, c.replicas[leader].lib.replaceServer(joinRequest{protocols.NodeID(first), incarnation}))
+	c.stopWith(c.hosts[second].Kill)
+	c.stopWith(c.hosts[leader].Kill)
 	require.NoError(t, os.RemoveAll(c.disk(second).Dir))
 	for i := range c.n {
 		c.start(i)
@@ -405,7 +407,7 @@ func TestReadmittedServerVotesBeforeLearningOfIt(t *testing.T) {
 	c.awaitOps(done, 50)
 	require.Equal(t, uint64(incarnation), c.replicas[first].lossIncarnation)
 	for i := range c.n {
-		c.until("all are servers", func() bool { return c.replicas[i].lib.isMember() })
+		c.waitUntil("all are servers", func() bool { return c.replicas[i].lib.isMember() })
 	}
 }
 
@@ -415,20 +417,20 @@ func TestCorruptionCountsAsDiskLoss(t *testing.T) {
 	set := fastOptions()
 	set["trailing_logs"] = 1 << 20 // followers have a log, and not just snapshots
 	c := newCluster(t, 3, 8, t.TempDir(), set)
-	c.prepare()
+	c.prepareDisks()
 	for i := range c.n {
 		c.start(i)
 	}
-	done := c.clients(8)
+	done := c.startClients(8)
 	c.awaitOps(done, 1000)
 	victim := (c.currentLeader() + 1) % c.n
 	native := filepath.Join(c.disk(victim).Dir, "native")
 	for n, pattern := range []string{"log/meta", "log/*.wal", "snapshots/*/meta.json", "snapshots/*/state.bin"} {
 		c.awaitOps(done, 500)
 		at := uint64(done())
-		c.until("the replica catches up", func() bool { return c.height(victim) >= at })
+		c.waitUntil("the replica catches up", func() bool { return c.executedCount(victim) >= at })
 		c.awaitSnapshot(victim)
-		c.end(c.hosts[victim].Kill)
+		c.stopWith(c.hosts[victim].Kill)
 		incarnation := c.replicas[victim].lossIncarnation
 		found, err := filepath.Glob(filepath.Join(native, pattern))
 		require.NoError(t, err)
@@ -439,11 +441,11 @@ func TestCorruptionCountsAsDiskLoss(t *testing.T) {
 			require.NoError(t, os.WriteFile(path, data, 0o600))
 		}
 		c.restart(victim)
-		c.until("it is a server again", func() bool { return c.replicas[victim].lib.isMember() })
+		c.waitUntil("it is a server again", func() bool { return c.replicas[victim].lib.isMember() })
 		require.Greater(t, c.replicas[victim].lossIncarnation, incarnation, pattern)
 		require.DirExists(t, fmt.Sprintf("%s.damaged-%d", native, n+1))
 	}
-	c.end(c.hosts[victim].Kill)
+	c.stopWith(c.hosts[victim].Kill)
 	incarnation := c.replicas[victim].lossIncarnation
 	c.restart(victim)
 	require.Equal(t, incarnation, c.replicas[victim].lossIncarnation, "nothing was lost")
@@ -458,34 +460,36 @@ func (incompatibleApp) Restore(io.Reader) error { return errors.New("not mine") 
 // files.
 func TestUnfitSnapshot(t *testing.T) {
 	c := newCluster(t, 3, 8, t.TempDir(), fastOptions())
-	c.prepare()
+	c.prepareDisks()
 	for i := range c.n {
 		c.start(i)
 	}
-	done := c.clients(8)
+	done := c.startClients(8)
 	c.awaitOps(done, 1000)
 	victim := (c.currentLeader() + 1) % c.n
 	native := filepath.Join(c.disk(victim).Dir, "native")
 	c.awaitSnapshot(victim)
-	c.end(c.hosts[victim].Kill)
-	before := content(t, native)
-	c.wrap = func(a protocols.Application) protocols.Application { return incompatibleApp{a} }
+	c.stopWith(c.hosts[victim].Kill)
+	before := readAllFiles(t, native)
+	c.wrapApp = func(a protocols.Application) protocols.Application { return incompatibleApp{a} }
 	c.start(victim)
-	c.until("the replica reports the error", func() bool {
+	c.waitUntil("the replica reports the error", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return strings.Contains(c.unfit, "not mine")
+		return strings.Contains(c.unfitNote, "not mine")
 	})
-	c.end(c.hosts[victim].Stop)
-	require.Equal(t, before, content(t, native))
-	c.wrap = nil
+	c.stopWith(c.hosts[victim].Stop)
+	require.Equal(t, before, readAllFiles(t, native))
+	c.wrapApp = nil
 	c.restart(victim)
-	c.until("the replica resumes with the right application", func() bool { return c.replicas[victim].lib.isMember() })
+	c.waitUntil("the replica resumes with the right application", func() bool {
+		return c.replicas[victim].lib.isMember()
+	})
 	require.Zero(t, c.replicas[victim].lossIncarnation)
 }
 
-// content returns the files below a folder.
-func content(t *testing.T, dir string) map[string]string {
+// readAllFiles returns the files below a folder.
+func readAllFiles(t *testing.T, dir string) map[string]string {
 	all := make(map[string]string)
 	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -504,7 +508,7 @@ func TestPartition(t *testing.T) {
 	for i := range c.n {
 		c.start(i)
 	}
-	done := c.clients(4)
+	done := c.startClients(4)
 	c.awaitOps(done, 100)
 	old := c.currentLeader()
 	cut := map[protocols.NodeID]nettcp.Path{}
@@ -515,13 +519,13 @@ func TestPartition(t *testing.T) {
 		}
 	}
 	require.NoError(t, c.hosts[old].Shape(nettcp.Shape{Paths: cut}))
-	c.until("another leader", func() bool { return c.currentLeader() != old })
+	c.waitUntil("another leader", func() bool { return c.currentLeader() != old })
 	c.awaitOps(done, 100)
 	for i := range c.n {
 		require.NoError(t, c.hosts[i].Shape(nettcp.Shape{}))
 	}
 	at := uint64(done())
-	c.until("the old leader catches up", func() bool { return c.height(old) >= at })
+	c.waitUntil("the old leader catches up", func() bool { return c.executedCount(old) >= at })
 }
 
 // The protocol requires a native host and does not run in the simulator. Server IDs can be parsed back.

@@ -18,14 +18,14 @@ func TestExtremeOptions(t *testing.T) {
 	try := func(name string, set map[string]int64, wait bool) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 3, 8, "", set)
-			require.NoError(t, raft.ValidateConfig(settings(c.options, serverID(0, 0), hclog.NewNullLogger())))
+			require.NoError(t, raft.ValidateConfig(libraryConfig(c.options, serverID(0, 0), hclog.NewNullLogger())))
 			if !wait || !testenv.All() { // the quick tests only validate the options
 				return
 			}
 			for i := range c.n {
 				c.start(i)
 			}
-			c.awaitOps(c.clients(8), 100)
+			c.awaitOps(c.startClients(8), 100)
 		})
 	}
 	least := fastOptions()

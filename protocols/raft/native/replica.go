@@ -22,11 +22,11 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Replica is a replica of raft. Its handlers run in its lane, and the library's goroutines communicate with it by
-// messages.
+// Replica is a replica of the protocol "raft". Its handlers run in its lane (event loop), and the library's goroutines
+// communicate with it by messages.
 //
-// Memory is bounded: at most window requests are in the library or in the entry that is being filled, at most
-// pending_max more are queued, and at most one committed batch waits for the lane.
+// Memory is bounded. The option "window" limits the requests in the library and in the entry that is being filled. The
+// option "pending_max" limits the queued requests. At most one committed batch waits for the lane.
 type Replica struct {
 	cfg  *protocols.Config
 	env  protocols.Env
@@ -40,7 +40,7 @@ type Replica struct {
 	term       uint64
 	view       uint64
 	leader     protocols.NodeID // Nobody if none is known
-	leads      bool
+	isLeader   bool
 	recovering bool // the replica lost its disk and has not been readmitted yet
 	pending    *smr.Pending
 	progress   probe.Progress
@@ -53,8 +53,9 @@ type Replica struct {
 
 	scratch protocols.Request // reused for decoding entries
 
-	mismatch  error         // set once the replay has contradicted the journal; nothing more is executed or saved
-	persisted atomic.Uint64 // requests in the last snapshot that the library has stored
+	// set if replay yields a different state root than before; stops execution and snapshots
+	replayErr         error
+	persistedRequests atomic.Uint64 // requests in the last snapshot that the library has stored
 }
 
 const (
@@ -62,9 +63,9 @@ const (
 	timerEntry uint32 = 0x0321
 )
 
-// entryBytes is the size at which an entry is full, however few requests it holds. The
+// fullEntryBytes is the size at which an entry is full, however few requests it holds. The
 // library advises against more than 512 KiB.
-const entryBytes = 64 << 10
+const fullEntryBytes = 64 << 10
 
 // New returns a replica.
 func New(c *protocols.Config) *Replica {
@@ -121,7 +122,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 
 // begin restores the state from disk and starts the library.
 func (x *Replica) begin(boot protocols.Boot) (*library, error) {
-	d, err := x.identify(boot)
+	d, err := x.loadIdentity(boot)
 	if err != nil {
 		return nil, err
 	}
@@ -135,12 +136,12 @@ func (x *Replica) begin(boot protocols.Boot) (*library, error) {
 		}
 		d.state = nil
 	}
-	return start(x.cfg, x.host, d, x.lossIncarnation)
+	return startLibrary(x.cfg, x.host, d, x.lossIncarnation)
 }
 
-// identify reads the disk and determines this replica's server ID. A replica that lost all or part of its disk gets a
-// new ID.
-func (x *Replica) identify(boot protocols.Boot) (*diskState, error) {
+// loadIdentity reads the disk and determines this replica's server ID. A replica that lost all or part of its disk gets
+// a new ID.
+func (x *Replica) loadIdentity(boot protocols.Boot) (*diskState, error) {
 	for _, r := range boot.For(x.env.Path()).Records {
 		if m, ok := r.Message.(*LifeRecord); ok {
 			x.lossIncarnation = m.Life
@@ -188,8 +189,8 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 	case *probe.Probe:
 		x.onProbe(e.From, m)
 	case *Join:
-		if e.From.IsReplica() && int(e.From) < x.cfg.N && x.leads {
-			x.lib.admit(e.From, m.Life)
+		if e.From.IsReplica() && int(e.From) < x.cfg.N && x.isLeader {
+			x.lib.queueJoin(e.From, m.Life)
 		}
 	case *apply:
 		x.onApply(m)
@@ -230,11 +231,11 @@ func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request) {
 		return
 	}
 	switch {
-	case x.leads || x.leader == protocols.Nobody:
+	case x.isLeader || x.leader == protocols.Nobody:
 		if _, ok := x.inFlight[k]; ok {
 			return
 		}
-		if x.leads && x.pending.Len() == 0 && len(x.inFlight) < x.window {
+		if x.isLeader && x.pending.Len() == 0 && len(x.inFlight) < x.window {
 			x.addToEntry(r) // bypass the empty queue
 		} else if x.pending.Add(r, x.env.Now()) {
 			x.submit()
@@ -253,7 +254,7 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	_, proposed := x.inFlight[k]
 	held := proposed || x.pending.Get(k) != nil
 	x.env.Send(client, &probe.Busy{
-		Timestamp: m.Timestamp, Round: m.Round, Held: held, Leads: x.leads, Final: held && x.leads,
+		Timestamp: m.Timestamp, Round: m.Round, Held: held, Leads: x.isLeader, Final: held && x.isLeader,
 		Stalled: x.progress.OnProbe(x.env.Now(), client, m, math.MaxInt64),
 	})
 }
@@ -264,7 +265,7 @@ func (x *Replica) reply(k protocols.RequestKey, result []byte) {
 
 // submit hands waiting requests to the library, if this replica leads.
 func (x *Replica) submit() {
-	for x.leads && x.pending.Len() > 0 && len(x.inFlight) < x.window {
+	for x.isLeader && x.pending.Len() > 0 && len(x.inFlight) < x.window {
 		r := x.pending.Oldest()
 		k := r.Key()
 		x.pending.Remove(k)
@@ -287,7 +288,7 @@ func (x *Replica) addToEntry(r *protocols.Request) {
 	x.inFlight[r.Key()] = struct{}{}
 	x.entry = entry
 	x.entryRequests++
-	if x.entryRequests >= x.batchMax || len(x.entry) >= entryBytes {
+	if x.entryRequests >= x.batchMax || len(x.entry) >= fullEntryBytes {
 		x.propose()
 	} else if !x.flushScheduled {
 		x.flushScheduled = true
@@ -301,7 +302,7 @@ func (x *Replica) propose() {
 	if x.entryRequests == 0 {
 		return
 	}
-	if !x.leads || !x.lib.submit(x.entry) {
+	if !x.isLeader || !x.lib.submit(x.entry) {
 		x.releaseInFlight(x.entry)
 	}
 	x.entry, x.entryRequests = make([]byte, 0, len(x.entry)+len(x.entry)/4), 0 // the library keeps the old buffer
@@ -319,7 +320,7 @@ func (x *Replica) releaseInFlight(entry []byte) {
 	}
 }
 
-// apply is a batch that is committed; done is closed when it is executed.
+// apply asks the replica to execute a batch of committed entries. The channel done is closed after execution.
 type apply struct {
 	logs []*raft.Log
 	done chan struct{}
@@ -328,8 +329,8 @@ type apply struct {
 // Tag implements protocols.Message.
 func (*apply) Tag() protocols.Tag { return tagApply }
 
-// rootEvery is the number of executed requests between two state roots that are reported to observers.
-const rootEvery = 128
+// requestsPerStateRoot is the interval, in executed requests, at which the state root is reported to observers.
+const requestsPerStateRoot = 128
 
 func (x *Replica) onApply(m *apply) {
 	defer close(m.done)
@@ -337,7 +338,7 @@ func (x *Replica) onApply(m *apply) {
 		if l.Type != raft.LogCommand {
 			continue
 		}
-		for data := l.Data; len(data) > 0 && x.mismatch == nil; {
+		for data := l.Data; len(data) > 0 && x.replayErr == nil; {
 			x.scratch = protocols.Request{} // reset the cached digest and Op, which the application may retain
 			rest, err := x.scratch.UnmarshalMsg(data)
 			if err != nil { // decoding fails identically at every replica
@@ -358,10 +359,10 @@ func (x *Replica) execute(r *protocols.Request) {
 	if !res.Duplicate {
 		x.progress.Served(x.env.Now(), r.Key(), len(r.Op))
 	}
-	if x.leads && (!res.Duplicate || res.Reply != nil) {
+	if x.isLeader && (!res.Duplicate || res.Reply != nil) {
 		x.reply(k, res.Reply)
 	}
-	if !res.Duplicate && x.exec.Executed()%rootEvery == 0 {
+	if !res.Duplicate && x.exec.Executed()%requestsPerStateRoot == 0 {
 		x.checkpoint()
 	}
 }
@@ -370,8 +371,8 @@ func (x *Replica) execute(r *protocols.Request) {
 // incarnation.
 func (x *Replica) checkpoint() {
 	index, root := x.exec.Executed(), x.exec.Application().Root()
-	if x.mismatch = divergence.CheckReplay(x.cfg.Journal, index, root); x.mismatch != nil {
-		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: x.mismatch.Error()})
+	if x.replayErr = divergence.CheckReplay(x.cfg.Journal, index, root); x.replayErr != nil {
+		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: x.replayErr.Error()})
 		return
 	}
 	if x.cfg.Journal != nil {
@@ -395,13 +396,13 @@ func (*leaderChange) Tag() protocols.Tag { return tagLeaderChange }
 // refreshLeader reads the current leader and term from the library, and handles any change.
 func (x *Replica) refreshLeader() {
 	leader, leads, term := x.lib.leader()
-	if term != x.term || leads != x.leads {
+	if term != x.term || leads != x.isLeader {
 		clear(x.inFlight) // clients retransmit the requests that were lost
 	}
 	if term != x.term {
 		x.env.Emit(protocols.Event{Kind: protocols.EventViewChange, View: term * uint64(x.cfg.N), Peer: leader})
 	}
-	x.term, x.leader, x.leads = term, leader, leads
+	x.term, x.leader, x.isLeader = term, leader, leads
 	if leader == protocols.Nobody {
 		return
 	}

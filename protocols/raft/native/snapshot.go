@@ -19,7 +19,7 @@ import (
 // if it is large, and then continues while the library copies it to its own files. To restore a state, the lane streams
 // it from those files while the library waits.
 
-// snapshot asks the lane for the state. done receives an *fsmSnapshot or an error.
+// snapshot asks the replica to serialise its state. The channel done receives an *fsmSnapshot or an error.
 type snapshot struct{ done chan any }
 
 // Tag implements protocols.Message.
@@ -27,12 +27,13 @@ func (*snapshot) Tag() protocols.Tag { return tagSnapshot }
 
 func (x *Replica) onSnapshot(m *snapshot) {
 	if j := x.cfg.Journal; j != nil {
-		// A state must not replace the log before it has passed the replay check.
-		if at, _ := j.Checkpoint(); x.mismatch != nil || x.exec.Executed() < at {
+		// A snapshot lets the library discard the log. Take none until replay has reproduced the last recorded state
+		// root.
+		if at, _ := j.Checkpoint(); x.replayErr != nil || x.exec.Executed() < at {
 			m.done <- raft.ErrNothingNewToSnapshot
 			return
 		}
-		j.Compacted(x.persisted.Load())
+		j.Compacted(x.persistedRequests.Load())
 	}
 	digest, _ := x.exec.Digest()
 	s, err := x.exec.SnapshotTo(x.env, x.exec.Executed())
@@ -40,7 +41,7 @@ func (x *Replica) onSnapshot(m *snapshot) {
 		m.done <- err
 		return
 	}
-	m.done <- &fsmSnapshot{digest, s, x.exec.Executed(), &x.persisted}
+	m.done <- &fsmSnapshot{digest, s, x.exec.Executed(), &x.persistedRequests}
 }
 
 // restore asks the lane to replace the state.
@@ -131,7 +132,7 @@ type fsmSnapshot struct {
 	digest    protocols.Digest
 	state     *smr.State
 	index     uint64
-	persisted *atomic.Uint64 // receives index once the state is stored
+	persisted *atomic.Uint64 // set to the field index once the state is stored
 }
 
 // Persist implements raft.FSMSnapshot.

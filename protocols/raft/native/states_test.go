@@ -26,7 +26,7 @@ func TestLargeStates(t *testing.T) {
 		t.Skip("hashing states of 64 MiB takes long under the race detector, and smaller ones take the same code path in TestCatchUpBySnapshot")
 	}
 	const size = 64 << 20
-	require.Less(t, largeStates(t, size), int64(size))
+	require.Less(t, runWithLargeStates(t, size), int64(size))
 }
 
 // BenchmarkLargeStates reports the memory that three replicas need in addition to their application, in MB: the peak in
@@ -35,7 +35,7 @@ func BenchmarkLargeStates(b *testing.B) {
 	for _, size := range []int{64 << 20, 256 << 20} {
 		b.Run(fmt.Sprintf("state=%dMiB", size>>20), func(b *testing.B) {
 			for b.Loop() {
-				most := largeStates(b, size)
+				most := runWithLargeStates(b, size)
 				require.Less(b, most, int64(64<<20))
 				b.ReportMetric(float64(most)/1e6, "MB-in-use")
 			}
@@ -46,22 +46,22 @@ func BenchmarkLargeStates(b *testing.B) {
 	}
 }
 
-// largeStates makes replicas with large states write snapshots, restart from them, and send them to a replica that
-// missed compacted entries, with and without its disk. It returns the peak number of bytes in use.
-func largeStates(t testing.TB, size int) int64 {
+// runWithLargeStates makes replicas with large states write snapshots, restart from them, and send them to a replica
+// that missed compacted entries, with and without its disk. It returns the peak number of bytes in use.
+func runWithLargeStates(t testing.TB, size int) int64 {
 	largestate.AwaitRest()
 	var most atomic.Int64
 	c := newCluster(t, 3, 1, t.TempDir(), map[string]int64{
 		"batch_max": 1, "snapshot_every": 100, "trailing_logs": 64, "snapshot_interval": int64(5 * time.Millisecond), "election_timeout": int64(longTimeout),
 	})
-	c.wrap = func(a protocols.Application) protocols.Application {
+	c.wrapApp = func(a protocols.Application) protocols.Application {
 		return largestate.App{Application: a, Size: size, Most: &most}
 	}
-	c.prepare()
+	c.prepareDisks()
 	for i := range c.n {
 		c.start(i)
 	}
-	c.until("a leader", func() bool {
+	c.waitUntil("a leader", func() bool {
 		return c.currentLeader() >= 0 && c.replicas[c.currentLeader()].lib.raft.State() == raft.Leader
 	})
 	leader, sent := c.currentLeader(), uint64(0)
@@ -70,20 +70,20 @@ func largeStates(t testing.TB, size int) int64 {
 			sent++
 			c.replicas[leader].host.Tell(&protocols.Request{Client: protocols.FirstClient, Timestamp: sent, Op: make([]byte, 64)})
 		}
-		c.until("they are executed", func() bool { return c.height(leader) >= sent })
+		c.waitUntil("they are executed", func() bool { return c.executedCount(leader) >= sent })
 	}
 	snapshots := func(i int) []string {
-		list, err := filepath.Glob(filepath.Join(c.disk(i).Dir, "native", "snapshots", "*", sumFile))
+		list, err := filepath.Glob(filepath.Join(c.disk(i).Dir, "native", "snapshots", "*", checksumFile))
 		require.NoError(t, err)
 		return list
 	}
 	ask(150)
 	for i := range c.n {
-		c.until("a snapshot", func() bool { return len(snapshots(i)) > 0 })
+		c.waitUntil("a snapshot", func() bool { return len(snapshots(i)) > 0 })
 	}
 	away := (leader + 1) % c.n
 	for _, wipe := range []bool{false, true} {
-		c.end(c.hosts[away].Kill)
+		c.stopWith(c.hosts[away].Kill)
 		has := c.replicas[away].lib.raft.LastIndex()
 		for first := uint64(0); first <= has+1; { // until the leader has compacted the missing entries
 			ask(200)
@@ -96,7 +96,7 @@ func largeStates(t testing.TB, size int) int64 {
 		}
 		before := c.transfers(away)
 		c.start(away)
-		c.until("it catches up", func() bool { return c.height(away) >= sent })
+		c.waitUntil("it catches up", func() bool { return c.executedCount(away) >= sent })
 		require.Greater(t, c.transfers(away), before+1, "one transfer event at startup, one for the snapshot")
 	}
 	return most.Load()

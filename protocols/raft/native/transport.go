@@ -10,12 +10,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// transport wraps the library's transport, which sends to addresses. A replica that lost its disk is a new server at
-// the address of the old one, whose votes and entries it no longer has. A response therefore counts only if it comes
-// from the server that the request was meant for. This covers votes, replicated entries and the leader's lease.
+// transport wraps the library's transport, and accepts a response only from the server that the request was meant for.
+// An address is not enough to identify a server: a replica that lost its disk is a new server at the old address,
+// without the old server's votes and entries. The check covers votes, replicated entries and the leader's lease.
 //
-// The new server responds from the start, even before it knows a configuration: other servers may already have one
-// that includes it, and may need its vote.
+// The new server responds even before it has a configuration, because other servers may already count it as a member
+// and need its vote.
 type transport struct{ *raft.NetworkTransport }
 
 var (
@@ -71,7 +71,8 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 	return p, nil
 }
 
-// pipeline closes itself when the wrong server responds. The library then falls back to unpipelined requests.
+// pipeline wraps a raft.AppendPipeline, and closes it if a response comes from a different server than was addressed.
+// The library then falls back to unpipelined requests.
 type pipeline struct {
 	raft.AppendPipeline
 	answers chan raft.AppendFuture

@@ -11,17 +11,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// broken is a file system in memory whose disk cannot sync.
-type broken struct {
+// failingSyncFS is a file system in memory whose disk cannot sync.
+type failingSyncFS struct {
 	types.VFS
 	written []byte
 }
 
-func (b *broken) Create(string, string, uint64) (types.WritableFile, error) {
+func (b *failingSyncFS) Create(string, string, uint64) (types.WritableFile, error) {
 	return &brokenFile{b: b}, nil
 }
 
-func (b *broken) OpenWriter(_, name string) (types.WritableFile, error) {
+func (b *failingSyncFS) OpenWriter(_, name string) (types.WritableFile, error) {
 	if name != "there" {
 		return nil, io.ErrUnexpectedEOF
 	}
@@ -30,7 +30,7 @@ func (b *broken) OpenWriter(_, name string) (types.WritableFile, error) {
 
 type brokenFile struct {
 	types.WritableFile
-	b *broken
+	b *failingSyncFS
 }
 
 func (f *brokenFile) WriteAt(p []byte, _ int64) (int, error) {
@@ -42,7 +42,7 @@ func (*brokenFile) Sync() error { return errors.New("a sync") }
 
 // Writes and errors pass through the wrapper, and the underlying files are never synced.
 func TestNothingIsSynced(t *testing.T) {
-	below := new(broken)
+	below := new(failingSyncFS)
 	fs := FS{VFS: below}
 	made, err := fs.Create("dir", "new", 10)
 	require.NoError(t, err)

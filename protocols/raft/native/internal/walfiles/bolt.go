@@ -54,9 +54,9 @@ func parseBolt(data []byte) (state types.PersistentState, values map[string][]by
 	}
 	values = make(map[string][]byte)
 	for k, v := range all {
-		if name, ok := strings.CutPrefix(k, boltValues); ok {
+		if name, ok := strings.CutPrefix(k, boltValuePrefix); ok {
 			values[name] = bytes.Clone(v)
-		} else if k != boltState {
+		} else if k != boltStateKey {
 			return state, nil, fmt.Errorf("%q is not a valid log metadata key", k)
 		} else if err := parseState(v, &state); err != nil {
 			return state, nil, fmt.Errorf("segment list: %w", err)
@@ -65,50 +65,50 @@ func parseBolt(data []byte) (state types.PersistentState, values map[string][]by
 	return state, values, nil
 }
 
-// Keys, prefixed with their bucket: the key of the segment list, and the prefix of all other keys.
+// boltStateKey is the key of the segment list, and boltValuePrefix starts all other keys. Both include the bucket name.
 const (
-	boltState  = "wal-meta/m"
-	boltValues = "stable/"
+	boltStateKey    = "wal-meta/m"
+	boltValuePrefix = "stable/"
 )
 
-// The parts of the bbolt format that are needed here. Numbers are little-endian, like all machines that ran the old
-// release.
+// Constants of the bbolt file format. Numbers are read as little-endian, because all machines that ran the release with
+// bbolt files are little-endian.
 const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2
 
-	boltHeader  = 16 // page header size: page number, flags, element count, overflow pages
-	boltElement = 16 // leaf element size: flags, key offset, key size, value size
-	boltBucket  = 16 // bucket header size: root page (0 if inline), sequence counter
+	boltHeaderSize  = 16 // page header size: page number, flags, element count, overflow pages
+	boltElementSize = 16 // leaf element size: flags, key offset, key size, value size
+	boltBucketSize  = 16 // bucket header size: root page (0 if inline), sequence counter
 
-	boltLeaf = 2
-	boltMeta = 4
+	boltLeafFlag = 2
+	boltMetaFlag = 4
 )
 
 // boltRoot is the root of one version of the content, stored in one of the first two pages.
 type boltRoot struct {
-	page   uint64 // page size in bytes
-	root   uint64
-	pages  uint64 // number of pages in use
-	number uint64 // version number
+	pageSize  uint64 // page size in bytes
+	root      uint64
+	pageCount uint64 // version of pages in use
+	version   uint64 // version number
 }
 
 func parseRoot(data []byte, id uint64) (r boltRoot, err error) {
-	if len(data) < boltHeader+64 {
+	if len(data) < boltHeaderSize+64 {
 		return r, fmt.Errorf("%d bytes are too few for a page", len(data))
 	}
-	if binary.LittleEndian.Uint64(data) != id || binary.LittleEndian.Uint16(data[8:]) != boltMeta {
+	if binary.LittleEndian.Uint64(data) != id || binary.LittleEndian.Uint16(data[8:]) != boltMetaFlag {
 		return r, fmt.Errorf("page %d is not a root page", id)
 	}
-	m := data[boltHeader:]
+	m := data[boltHeaderSize:]
 	sum := fnv.New64a()
 	_, _ = sum.Write(m[:56]) // writing to a hash never fails
 	if binary.LittleEndian.Uint32(m) != boltMagic || binary.LittleEndian.Uint32(m[4:]) != boltVersion || binary.LittleEndian.Uint64(m[56:]) != sum.Sum64() {
 		return r, fmt.Errorf("root %d has a wrong checksum", id)
 	}
 	r = boltRoot{uint64(binary.LittleEndian.Uint32(m[8:])), binary.LittleEndian.Uint64(m[16:]), binary.LittleEndian.Uint64(m[40:]), binary.LittleEndian.Uint64(m[48:])}
-	if r.page < 512 || r.page > 1<<16 || r.number%2 != id {
-		return r, fmt.Errorf("root %d is invalid: version %d with pages of %d bytes", id, r.number, r.page)
+	if r.pageSize < 512 || r.pageSize > 1<<16 || r.version%2 != id {
+		return r, fmt.Errorf("root %d is invalid: version %d with pages of %d bytes", id, r.version, r.pageSize)
 	}
 	return r, nil
 }
@@ -122,26 +122,26 @@ func boltContent(data []byte) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if uint64(len(data)) < 2*now.page {
+	if uint64(len(data)) < 2*now.pageSize {
 		return nil, fmt.Errorf("%d bytes are too few for two pages", len(data))
 	}
-	before, err := parseRoot(data[now.page:], 1)
+	before, err := parseRoot(data[now.pageSize:], 1)
 	if err != nil {
 		return nil, err
 	}
-	if now.number < before.number {
+	if now.version < before.version {
 		now, before = before, now
 	}
-	// Every update writes one root, and the disk writes a root atomically.
-	if now.number != before.number+1 || now.page != before.page {
-		return nil, fmt.Errorf("the root versions %d and %d are inconsistent", before.number, now.number)
+	// The two roots must have consecutive versions, because every update writes exactly one root, atomically.
+	if now.version != before.version+1 || now.pageSize != before.pageSize {
+		return nil, fmt.Errorf("the root versions %d and %d are inconsistent", before.version, now.version)
 	}
-	content, err := now.content(data)
+	content, err := now.readContent(data)
 	if err != nil {
 		return nil, err
 	}
 	// An unfinished update may have partly overwritten the previous version. The comparison is then skipped.
-	if old, err := before.content(data); err == nil {
+	if old, err := before.readContent(data); err == nil {
 		changed := 0
 		for k := range union(content, old) {
 			a, now := content[k]
@@ -163,22 +163,22 @@ func union(a, b map[string][]byte) map[string][]byte {
 	return all
 }
 
-// content reads the buckets of a version with their values.
-func (r boltRoot) content(data []byte) (map[string][]byte, error) {
+// readContent reads the buckets of a version with their values.
+func (r boltRoot) readContent(data []byte) (map[string][]byte, error) {
 	all := make(map[string][]byte)
-	top, err := r.leaf(data, r.root)
+	top, err := r.readLeaf(data, r.root)
 	if err != nil {
 		return nil, err
 	}
 	for _, bucket := range top {
-		if !bucket.bucket || len(bucket.value) < boltBucket {
+		if !bucket.bucket || len(bucket.value) < boltBucketSize {
 			return nil, fmt.Errorf("%q is not a valid bucket", bucket.key)
 		}
 		var inside []boltItem
 		if id := binary.LittleEndian.Uint64(bucket.value); id != 0 {
-			inside, err = r.leaf(data, id)
+			inside, err = r.readLeaf(data, id)
 		} else {
-			inside, err = parseLeaf(bucket.value[boltBucket:], 0)
+			inside, err = parseLeaf(bucket.value[boltBucketSize:], 0)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("bucket %q: %w", bucket.key, err)
@@ -196,18 +196,18 @@ func (r boltRoot) content(data []byte) (map[string][]byte, error) {
 	return all, nil
 }
 
-// leaf reads a non-inline leaf page. Branch pages do not occur: a bucket is split only when it holds more than four
+// readLeaf reads a non-inline leaf page. Branch pages do not occur: a bucket is split only when it holds more than four
 // keys, and these buckets hold at most three.
-func (r boltRoot) leaf(data []byte, id uint64) ([]boltItem, error) {
-	if id < 2 || id >= r.pages || id >= uint64(len(data))/r.page {
-		return nil, fmt.Errorf("page %d is out of range; the file has %d pages", id, min(r.pages, uint64(len(data))/r.page))
+func (r boltRoot) readLeaf(data []byte, id uint64) ([]boltItem, error) {
+	if id < 2 || id >= r.pageCount || id >= uint64(len(data))/r.pageSize {
+		return nil, fmt.Errorf("page %d is out of range; the file has %d pages", id, min(r.pageCount, uint64(len(data))/r.pageSize))
 	}
-	page := data[id*r.page:]
+	page := data[id*r.pageSize:]
 	more := uint64(binary.LittleEndian.Uint32(page[12:]))
-	if more >= uint64(len(page))/r.page {
+	if more >= uint64(len(page))/r.pageSize {
 		return nil, fmt.Errorf("page %d has an invalid overflow of %d pages", id, more)
 	}
-	return parseLeaf(page[:(more+1)*r.page], id)
+	return parseLeaf(page[:(more+1)*r.pageSize], id)
 }
 
 type boltItem struct {
@@ -217,17 +217,18 @@ type boltItem struct {
 
 // parseLeaf accepts exactly the pages that the library writes: keys in order, and no gaps.
 func parseLeaf(page []byte, id uint64) ([]boltItem, error) {
-	if len(page) < boltHeader || binary.LittleEndian.Uint64(page) != id || binary.LittleEndian.Uint16(page[8:]) != boltLeaf {
+	if len(page) < boltHeaderSize || binary.LittleEndian.Uint64(page) != id ||
+		binary.LittleEndian.Uint16(page[8:]) != boltLeafFlag {
 		return nil, fmt.Errorf("page %d is not a leaf page", id)
 	}
 	count := int(binary.LittleEndian.Uint16(page[10:]))
-	at := boltHeader + count*boltElement // where the next key begins
+	at := boltHeaderSize + count*boltElementSize // where the next key begins
 	if at > len(page) {
 		return nil, fmt.Errorf("page %d has %d elements", id, count)
 	}
 	items := make([]boltItem, 0, count)
 	for i := range count {
-		begin := boltHeader + i*boltElement
+		begin := boltHeaderSize + i*boltElementSize
 		e := page[begin:]
 		flags, distance := binary.LittleEndian.Uint32(e), binary.LittleEndian.Uint32(e[4:])
 		key, value := uint64(binary.LittleEndian.Uint32(e[8:])), uint64(binary.LittleEndian.Uint32(e[12:]))

@@ -19,31 +19,31 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// golden is the metadata file of a raft replica of release 0.1, after two starts and with three segments. The last
+// goldenFile is the metadata file of a raft replica of release 0.1, after two starts and with three segments. The last
 // value written is the vote.
-const golden = "testdata/wal-meta.db"
+const goldenFile = "testdata/wal-meta.db"
 
-func date(t *testing.T, text string) time.Time {
+func parseDate(t *testing.T, text string) time.Time {
 	at, err := time.Parse(time.RFC3339Nano, text)
 	require.NoError(t, err)
 	return at
 }
 
-func term(n uint64) []byte { return binary.LittleEndian.AppendUint64(nil, n) }
+func encodeTerm(n uint64) []byte { return binary.LittleEndian.AppendUint64(nil, n) }
 
 func TestReadBolt(t *testing.T) {
-	state, values, err := ReadBolt(golden)
+	state, values, err := ReadBolt(goldenFile)
 	require.NoError(t, err)
 	ends := []time.Time{
-		date(t, "2026-12-20T10:53:53.002120381Z"), date(t, "2026-12-20T10:54:22.329364246Z"), date(t, "2026-12-20T10:54:22.329366952Z"),
-		date(t, "2026-12-20T10:54:57.774439058Z"), date(t, "2026-12-20T10:54:57.77445089Z"),
+		parseDate(t, "2026-12-20T10:53:53.002120381Z"), parseDate(t, "2026-12-20T10:54:22.329364246Z"), parseDate(t, "2026-12-20T10:54:22.329366952Z"),
+		parseDate(t, "2026-12-20T10:54:57.774439058Z"), parseDate(t, "2026-12-20T10:54:57.77445089Z"),
 	}
 	require.Equal(t, types.PersistentState{NextSegmentID: 3, Segments: []types.SegmentInfo{
 		{ID: 0, BaseIndex: 1, MinIndex: 1, MaxIndex: 3894, Codec: 1, IndexStart: 8378016, CreateTime: ends[0], SealTime: ends[1], SizeLimit: 8 << 20},
 		{ID: 1, BaseIndex: 3895, MinIndex: 3895, MaxIndex: 7995, Codec: 1, IndexStart: 8372864, CreateTime: ends[2], SealTime: ends[3], SizeLimit: 8 << 20},
 		{ID: 2, BaseIndex: 7996, MinIndex: 7996, Codec: 1, CreateTime: ends[4], SizeLimit: 8 << 20},
 	}}, state)
-	require.Equal(t, map[string][]byte{"CurrentTerm": term(4), "LastVoteTerm": term(4), "LastVoteCand": []byte("0")}, values)
+	require.Equal(t, map[string][]byte{"CurrentTerm": encodeTerm(4), "LastVoteTerm": encodeTerm(4), "LastVoteCand": []byte("0")}, values)
 	_, _, err = ReadBolt("testdata/none.db")
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
@@ -51,9 +51,9 @@ func TestReadBolt(t *testing.T) {
 // Corrupting any byte of the file yields either the correct content or an error. Only corruption of the last written
 // value can go undetected.
 func TestReadBoltDamaged(t *testing.T) {
-	data, err := os.ReadFile(golden)
+	data, err := os.ReadFile(goldenFile)
 	require.NoError(t, err)
-	state, values, err := ReadBolt(golden)
+	state, values, err := ReadBolt(goldenFile)
 	require.NoError(t, err)
 	found := 0
 	step := testenv.Size(17, 1)
@@ -98,11 +98,11 @@ func TestReadBoltHistories(t *testing.T) {
 		values := make(map[string][]byte)
 		for range 25 {
 			if draw.IntN(3) == 0 {
-				change(draw, &state)
+				changeSegments(draw, &state)
 				require.NoError(t, db.CommitState(state))
 			} else {
 				key := []string{"CurrentTerm", "LastVoteTerm", "LastVoteCand"}[draw.IntN(3)]
-				values[key] = term(draw.Uint64())
+				values[key] = encodeTerm(draw.Uint64())
 				require.NoError(t, db.SetStable([]byte(key), values[key]))
 			}
 			s, v, err := ReadBolt(filepath.Join(dir, BoltFile))
@@ -114,8 +114,8 @@ func TestReadBoltHistories(t *testing.T) {
 	}
 }
 
-// change seals the last segment and adds a new one, or removes the first segment.
-func change(draw *rand.Rand, state *types.PersistentState) {
+// changeSegments seals the last segment and adds a new one, or removes the first segment.
+func changeSegments(draw *rand.Rand, state *types.PersistentState) {
 	s := state.Segments
 	if len(s) > 1 && draw.IntN(4) == 0 {
 		state.Segments = s[1:]
@@ -132,7 +132,7 @@ func change(draw *rand.Rand, state *types.PersistentState) {
 }
 
 func FuzzReadBolt(f *testing.F) {
-	data, err := os.ReadFile(golden)
+	data, err := os.ReadFile(goldenFile)
 	require.NoError(f, err)
 	f.Add(data)
 	f.Add(data[:2*4096])

@@ -27,8 +27,8 @@ import (
 // atomically on every change. A wrong checksum therefore means corruption, never an unfinished write.
 const metaFile = "meta"
 
-// changesFile is a Level that counts how often metaFile was replaced. It detects a stale metaFile, which would list the
-// wrong segments and lose a vote.
+// changesFile stores, as a [Level], how often metaFile was replaced. The count reveals a stale metaFile, which would
+// list the wrong segments and lose a vote.
 const changesFile = "meta.changes"
 
 // Meta is a types.MetaStore. The zero value is ready for Read or Load.
@@ -39,7 +39,7 @@ type Meta struct {
 	content            metaContent
 	fromBolt           bool // the content was read from a bbolt file
 	placeholderWritten bool // boltPlaceholder has been written
-	last               groups
+	lastSegment        completeGroups
 }
 
 type metaContent struct {
@@ -60,7 +60,7 @@ func (m *Meta) Read(dir string) error {
 	case err == nil:
 		err = m.content.parse(data)
 	case errors.Is(err, fs.ErrNotExist):
-		err = m.readOld(dir)
+		err = m.readLegacy(dir)
 	}
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (m *Meta) Read(dir string) error {
 		return fmt.Errorf("%w: the file %s is stale: it has since been replaced %d times", types.ErrCorrupt, metaFile, changes-m.content.Changes)
 	}
 	for i := range m.content.State.Segments {
-		if m.last, err = checkSegment(dir, &m.content.State.Segments[i], i == len(m.content.State.Segments)-1); err != nil {
+		if m.lastSegment, err = checkSegment(dir, &m.content.State.Segments[i], i == len(m.content.State.Segments)-1); err != nil {
 			return err
 		}
 	}
@@ -84,10 +84,10 @@ func (m *Meta) Read(dir string) error {
 // Range returns the indexes of the first and last entry that Read found, or 0, 0 for an empty log.
 func (m *Meta) Range() (first, last uint64) {
 	s := m.content.State.Segments
-	if len(s) == 0 || len(s) == 1 && m.last.entries == 0 {
+	if len(s) == 0 || len(s) == 1 && m.lastSegment.entries == 0 {
 		return 0, 0
 	}
-	return s[0].MinIndex, s[len(s)-1].BaseIndex + uint64(m.last.entries) - 1
+	return s[0].MinIndex, s[len(s)-1].BaseIndex + uint64(m.lastSegment.entries) - 1
 }
 
 func (c *metaContent) parse(data []byte) error {
@@ -98,8 +98,8 @@ func (c *metaContent) parse(data []byte) error {
 	return json.Unmarshal(body, c) // the checksum is valid, so an error means another format, not corruption
 }
 
-// readOld reads the metadata of a log without a metaFile: none, or a bbolt file.
-func (m *Meta) readOld(dir string) error {
+// readLegacy reads the metadata of a log that has no metaFile. Such a log has either a bbolt file or no metadata yet.
+func (m *Meta) readLegacy(dir string) error {
 	var err error
 	m.content.State, m.content.Values, err = ReadBolt(filepath.Join(dir, BoltFile))
 	segments, e := hidden.Glob(dir, "*.wal")
@@ -123,8 +123,8 @@ func (m *Meta) readOld(dir string) error {
 			return fmt.Errorf("%w: %s has segments that %s does not list, and a listed segment is missing", types.ErrCorrupt, dir, BoltFile)
 		}
 	}
-	// The recorded candidate may be corrupt. Replace it with a name that matches no server, so that the vote of that term
-	// stays used.
+	// The recorded candidate may be corrupt. Replace it with a name that matches no server, so that this server cannot
+	// vote a second time in that term.
 	if _, ok := m.content.Values["LastVoteCand"]; ok {
 		m.content.Values["LastVoteCand"] = []byte("?")
 	}
@@ -141,7 +141,7 @@ func (m *Meta) Load(dir string) (types.PersistentState, error) {
 	if m.dir != dir {
 		return types.PersistentState{}, fmt.Errorf("walfiles: the store belongs to %s, not to %s", m.dir, dir)
 	}
-	if m.last.index > 0 {
+	if m.lastSegment.indexOffset > 0 {
 		m.sealLastSegment()
 	} else if !m.fromBolt {
 		return m.content.State, nil
@@ -155,7 +155,7 @@ func (m *Meta) sealLastSegment() {
 	state := &m.content.State
 	s := &state.Segments[len(state.Segments)-1]
 	now := time.Now()
-	s.MaxIndex, s.IndexStart, s.SealTime = s.BaseIndex+uint64(m.last.entries)-1, uint64(m.last.index), now
+	s.MaxIndex, s.IndexStart, s.SealTime = s.BaseIndex+uint64(m.lastSegment.entries)-1, uint64(m.lastSegment.indexOffset), now
 	state.Segments = append(state.Segments, types.SegmentInfo{
 		ID: state.NextSegmentID, BaseIndex: s.MaxIndex + 1, MinIndex: s.MaxIndex + 1, Codec: s.Codec, CreateTime: now, SizeLimit: s.SizeLimit,
 	})

@@ -28,8 +28,8 @@ func entry(i uint64) *raft.Log {
 	return &raft.Log{Index: i, Term: 1 + i/50, Data: fmt.Appendf(nil, "entry %d", i)}
 }
 
-// fill appends entries, in groups of up to three.
-func fill(t *testing.T, w *wal.WAL, from, to uint64) {
+// appendEntries appends entries, in groups of up to three.
+func appendEntries(t *testing.T, w *wal.WAL, from, to uint64) {
 	for i := from; i <= to; {
 		var group []*raft.Log
 		for range min(1+i%3, to-i+1) {
@@ -60,10 +60,10 @@ func TestMeta(t *testing.T) {
 	require.NoError(t, w.SetUint64([]byte("term"), 7))
 	require.NoError(t, w.Set([]byte("gone"), []byte("x")))
 	require.NoError(t, w.Set([]byte("gone"), nil))
-	fill(t, w, 1, 300)
+	appendEntries(t, w, 1, 300)
 	require.NoError(t, w.DeleteRange(1, 110))
 	require.NoError(t, w.DeleteRange(251, 300))
-	fill(t, w, 251, 260)
+	appendEntries(t, w, 251, 260)
 	require.NoError(t, w.Close())
 	for range 2 {
 		w = open(t, dir, new(Meta))
@@ -84,14 +84,14 @@ func TestMeta(t *testing.T) {
 func TestMetaConvertsBoltFile(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir, new(metadb.BoltMetaDB))
-	fill(t, w, 1, 200)
+	appendEntries(t, w, 1, 200)
 	require.NoError(t, w.DeleteRange(1, 30))
 	require.NoError(t, w.SetUint64([]byte("LastVoteTerm"), 9))
 	require.NoError(t, w.Set([]byte("LastVoteCand"), []byte("1")))
 	require.NoError(t, w.Close())
-	before := files(t, dir)
+	before := readFiles(t, dir)
 	require.NoError(t, new(Meta).Read(dir))
-	require.Equal(t, before, files(t, dir), "Read must not change any file")
+	require.Equal(t, before, readFiles(t, dir), "Read must not change any file")
 	for range 2 {
 		w = open(t, dir, new(Meta))
 		requireEntries(t, w, 31, 200)
@@ -105,7 +105,7 @@ func TestMetaConvertsBoltFile(t *testing.T) {
 	}
 }
 
-func files(t *testing.T, dir string) map[string]string {
+func readFiles(t *testing.T, dir string) map[string]string {
 	all := make(map[string]string)
 	names, err := os.ReadDir(dir)
 	require.NoError(t, err)
@@ -153,22 +153,22 @@ func TestMetaFinishesSegments(t *testing.T) {
 	require.NoError(t, w.Close())
 	w = open(t, dir, new(Meta))
 	requireEntries(t, w, 1, n-1)
-	fill(t, w, n, n+100)
+	appendEntries(t, w, n, n+100)
 	requireEntries(t, w, 1, n+100)
 	require.NoError(t, w.Close())
 }
 
-// Corruption of any byte is detected, unless the byte is unused or in the last group.
+// Corruption of any byte is detected, unless the byte is unused or belongs to the last group of entries written.
 func TestDamagedLog(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir, new(Meta))
-	fill(t, w, 1, 30)
+	appendEntries(t, w, 1, 30)
 	require.NoError(t, w.Close())
 	good := new(Meta)
 	require.NoError(t, good.Read(dir))
 	names := good.content.State.Segments
 	require.Len(t, names, 2)
-	all := files(t, dir)
+	all := readFiles(t, dir)
 	for name, data := range all {
 		if name == BoltFile || name == changesFile { // these files hold only redundant data
 			continue
@@ -191,7 +191,7 @@ func TestDamagedLog(t *testing.T) {
 				require.ErrorIs(t, err, types.ErrCorrupt)
 				require.Less(t, i, usedBytes, "byte %d of %s", i, name)
 			case last:
-				require.GreaterOrEqual(t, m.last.entries, good.last.entries-3, "byte %d of %s", i, name)
+				require.GreaterOrEqual(t, m.lastSegment.entries, good.lastSegment.entries-3, "byte %d of %s", i, name)
 			default:
 				require.GreaterOrEqual(t, i, usedBytes, "byte %d of %s", i, name)
 			}
@@ -208,11 +208,11 @@ func TestDamagedLog(t *testing.T) {
 func TestOlderMeta(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir, new(Meta))
-	fill(t, w, 1, 10)
-	older := files(t, dir)
+	appendEntries(t, w, 1, 10)
+	older := readFiles(t, dir)
 	require.NoError(t, w.SetUint64([]byte("LastVoteTerm"), 9))
 	require.NoError(t, w.Close())
-	newest := files(t, dir)
+	newest := readFiles(t, dir)
 	put := func(name, content string) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}

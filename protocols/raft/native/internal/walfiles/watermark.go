@@ -10,11 +10,11 @@ import (
 	"os"
 )
 
-// Level is a high-water mark in a separate file, such as the durable length of another file. It detects that the other
-// file has lost its tail, even if the rest looks complete.
+// Level is a high-water mark stored in its own file, such as the durable length of a log. Comparing the log with the
+// mark reveals a lost tail, even if the rest of the log looks complete.
 //
-// The number is written without a sync. The latest value survives a process crash. A machine failure may leave an
-// earlier value, which detects fewer losses but causes no false alarms.
+// The mark is written without a sync. The latest value survives a process crash. A machine failure may leave an earlier
+// value, which detects fewer losses but causes no false alarms.
 type Level struct{ file *os.File }
 
 // levelSize is the size of the number and its checksum, in bytes.
