@@ -15,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// Replicas submit BEGIN and END through every protocol that fits into a Backup.
+// Replicas must be able to order their BEGIN and END requests through every protocol that can run inside a Backup
+// instance.
 func TestAdaptiveBackupOverEveryProtocol(t *testing.T) {
 	registry := catalog.Protocols()
 	for _, name := range registry.Names() {
@@ -30,7 +31,7 @@ func TestAdaptiveBackupOverEveryProtocol(t *testing.T) {
 				plan = append(plan, cluster.Shift{Begin: time.Duration(i+1) * time.Second / 2, Ops: 1})
 			}
 			e := abstract.Compose("composed", "", "", chain.Kind(0), backup.Over(*inner, backup.DefaultQuota))
-			w := cluster.New(t, cluster.Setup{Entry: e, Plan: plan, Config: crash(time.Second, 10*time.Second, 0)})
+			w := cluster.New(t, cluster.Setup{Entry: e, Plan: plan, Config: withCrash(time.Second, 10*time.Second, 0)})
 			w.Run(t, 11*time.Second)
 			require.Greater(t, len(w.Samples), 10)
 			w.Finish(t, time.Minute)

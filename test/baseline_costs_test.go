@@ -22,21 +22,21 @@ import (
 
 // protocolCosts holds the replicas' message and signature counts from the simulator.
 type protocolCosts struct {
-	sent            map[string]int // messages by type
-	signed, checked int            // signatures; excludes the verification of client requests
+	sentByType                            map[string]int // messages by type
+	signaturesCreated, signaturesVerified int            // signatures; excludes the verification of client requests
 }
 
 func costsOf(w *cluster.World) protocolCosts {
-	st, b := w.Sim.Stats(), protocolCosts{sent: map[string]int{}}
+	st, b := w.Sim.Stats(), protocolCosts{sentByType: map[string]int{}}
 	for _, x := range st.Types {
 		if x.Sent > 0 && x.Name != "REQUEST" && x.Name != "REPLY" {
-			b.sent[x.Name] = int(x.Sent)
+			b.sentByType[x.Name] = int(x.Sent)
 		}
 	}
 	for _, x := range st.Nodes {
 		if x.ID.IsReplica() {
-			b.signed += int(x.Ops[protocols.OpSign])
-			b.checked += int(x.Ops[protocols.OpVerify]) - len(w.Samples)
+			b.signaturesCreated += int(x.Ops[protocols.OpSign])
+			b.signaturesVerified += int(x.Ops[protocols.OpVerify]) - len(w.Samples)
 		}
 	}
 	return b
@@ -64,10 +64,10 @@ func TestCostsOfBaselines(t *testing.T) {
 			{hotstuff.Jolteon(), nil, 5, chained(3)},
 			{tendermint.Protocol(), nil, 3, protocolCosts{map[string]int{"PROPOSAL": n - 1, "PREVOTE": all, "PRECOMMIT": all}, 2*n + 1, n - 1 + 2*n*(q-1)}},
 			{spinning.Protocol(), nil, 3, protocolCosts{map[string]int{"PRE-PREPARE": n - 1, "PREPARE": all, "COMMIT": all}, 2 * n, 2 * n * (q - 1)}},
-			{hotstuff.Kauri(), nil, 14, protocolCosts{sent: map[string]int{"PROPOSE": 4 * m, "FORWARD": 4 * (n - 1 - m), "VOTE": 4 * (n - 1 - m), "AGGREGATE": 4 * m}, signed: 4 * (n + 1)}},
-			{prime.Protocol(), nil, 6, protocolCosts{sent: map[string]int{
+			{hotstuff.Kauri(), nil, 14, protocolCosts{sentByType: map[string]int{"PROPOSE": 4 * m, "FORWARD": 4 * (n - 1 - m), "VOTE": 4 * (n - 1 - m), "AGGREGATE": 4 * m}, signaturesCreated: 4 * (n + 1)}},
+			{prime.Protocol(), nil, 6, protocolCosts{sentByType: map[string]int{
 				"PO-REQUEST": n - 1, "PO-ACK": all - (n - 1), "PO-SUMMARY": all, "PRE-PREPARE": n - 1, "PREPARE": all, "COMMIT": all,
-			}, signed: 4 * n, checked: 3*n*(q-1) + all}}, // a quorum of PO-ACKs, of PREPAREs and of COMMITs, and every summary
+			}, signaturesCreated: 4 * n, signaturesVerified: 3*n*(q-1) + all}}, // a quorum of PO-ACKs, of PREPAREs and of COMMITs, and every summary
 		} {
 			t.Run(fmt.Sprintf("%s/n=%d", c.entry.Name, n), func(t *testing.T) {
 				var log cluster.Events
@@ -79,7 +79,7 @@ func TestCostsOfBaselines(t *testing.T) {
 				require.Equal(t, time.Duration(1+c.delays)*cluster.Hop, time.Duration(executed[n-1].At).Round(cluster.Hop), "the client request adds one delay")
 				got := costsOf(w)
 				if c.entry.Name == "kauri" { // the counts depend on the position in the tree; see TestCostsOfKauri
-					got.checked = 0
+					got.signaturesVerified = 0
 				}
 				require.Equal(t, c.want, got, "the costs must match, with no further messages")
 			})
@@ -118,7 +118,8 @@ func TestCostsOfKauri(t *testing.T) {
 	}
 }
 
-// Under load a chained protocol makes a block every two delays, and Tendermint decides a height every three.
+// Under load, a chained protocol produces a block every two message delays, and Tendermint decides a height every three
+// message delays.
 func TestCostsUnderLoad(t *testing.T) {
 	for _, c := range []struct {
 		entry  protocols.Entry
@@ -147,7 +148,7 @@ func TestCostsUnderLoad(t *testing.T) {
 	}
 }
 
-// A round of Bullshark takes three delays and 3n(n-1) messages, and an anchor is committed after six.
+// A round of Bullshark takes three message delays and 3n(n-1) messages. An anchor is committed after six delays.
 func TestCostsOfBullshark(t *testing.T) {
 	for _, f := range []int{1, 5} {
 		n, q := 3*f+1, 2*f+1
@@ -176,10 +177,10 @@ func TestCostsOfBullshark(t *testing.T) {
 		}
 		require.Len(t, first, n)
 		b, rounds := costsOf(w), len(roundStart)
-		require.Equal(t, rounds*n*(n-1), b.sent["HEADER"])
-		require.Equal(t, rounds*n*(n-1), b.sent["CERT"])
-		require.LessOrEqual(t, b.sent["ACK"], rounds*n*(n-1), "no ACK for a header that is certified before its parents arrive")
-		require.Len(t, b.sent, 4, "the only other type is BATCH: %v", b.sent)
-		require.InDelta(t, rounds*n*(n-1+q-1+(n-1)*q), b.checked, 0)
+		require.Equal(t, rounds*n*(n-1), b.sentByType["HEADER"])
+		require.Equal(t, rounds*n*(n-1), b.sentByType["CERT"])
+		require.LessOrEqual(t, b.sentByType["ACK"], rounds*n*(n-1), "no ACK for a header that is certified before its parents arrive")
+		require.Len(t, b.sentByType, 4, "the only other type is BATCH: %v", b.sentByType)
+		require.InDelta(t, rounds*n*(n-1+q-1+(n-1)*q), b.signaturesVerified, 0)
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// Replica 0 serves no blocks and signs every fifth, and its votes arrive first. The readers are so far away that they
-// would need more than six seconds at one block per round trip.
+// Replica 0 serves no blocks and signs only every fifth block, and its votes arrive first. The readers are so far away
+// that fetching one block per round trip would take more than six seconds.
 func TestDistantReadersGetEveryBlockDespiteSelectiveVotes(t *testing.T) {
 	selective := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if vote, ok := m.(*smr.Certify); m.Tag() == smr.TagBlock || ok && vote.Applied%5 != 0 {

@@ -21,9 +21,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-type coalescing struct{ protocols.Application }
+type coalescingApp struct{ protocols.Application }
 
-func (coalescing) CoalescesBlocks() bool { return true }
+func (coalescingApp) CoalescesBlocks() bool { return true }
 
 // The reader checks that the blocks have no gap and lead to the certified roots.
 func TestCoalescedBlocksReachReaders(t *testing.T) {
@@ -48,7 +48,7 @@ func TestCoalescedBlocksReachReaders(t *testing.T) {
 				w := cluster.New(t, cluster.Setup{
 					Entry: entry, Clients: clients, PerClient: c.perClient, OpBytes: c.opBytes, Readers: cluster.AgentsOf(1),
 					Options: map[string]int64{"block": 1, "certificates": c.certificates, "pipeline": 1, "checkpoint": 8, "snapshot_every": 100},
-					App:     func() protocols.Application { return coalescing{micro.New(micro.Config{ReplyBytes: 8})} },
+					App:     func() protocols.Application { return coalescingApp{micro.New(micro.Config{ReplyBytes: 8})} },
 					Config:  func(cfg *netsim.Config) { cfg.Faults = c.faults },
 				})
 				r, blocks, total := w.ReadLate(t, 1, w.Entry.Outstanding, c.begin), 0, clients*c.perClient

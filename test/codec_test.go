@@ -35,16 +35,16 @@ func (nullHasher) Digest(b []byte) protocols.Digest {
 	return d
 }
 
-// fill sets every exported field of a message to something random, lists included.
-func fill(v reflect.Value, r *rand.Rand) {
+// fillRandomly sets every exported field of a message to something random, lists included.
+func fillRandomly(v reflect.Value, r *rand.Rand) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		fill(v.Elem(), r)
+		fillRandomly(v.Elem(), r)
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if v.Type().Field(i).IsExported() {
-				fill(v.Field(i), r)
+				fillRandomly(v.Field(i), r)
 			}
 		}
 	case reflect.Slice:
@@ -54,11 +54,11 @@ func fill(v reflect.Value, r *rand.Rand) {
 		}
 		v.Set(reflect.MakeSlice(v.Type(), n, n))
 		for i := range n {
-			fill(v.Index(i), r)
+			fillRandomly(v.Index(i), r)
 		}
 	case reflect.Array:
 		for i := range v.Len() {
-			fill(v.Index(i), r)
+			fillRandomly(v.Index(i), r)
 		}
 	case reflect.Bool:
 		v.SetBool(r.IntN(2) == 0)
@@ -71,7 +71,7 @@ func fill(v reflect.Value, r *rand.Rand) {
 	}
 }
 
-func eachMessageType(t *testing.T, f func(t *testing.T, mt *protocols.MessageType)) {
+func forEachMessageType(t *testing.T, f func(t *testing.T, mt *protocols.MessageType)) {
 	reg := catalog.Protocols()
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
@@ -80,13 +80,14 @@ func eachMessageType(t *testing.T, f func(t *testing.T, mt *protocols.MessageTyp
 			t.Run(name+"/"+mt.Name, func(t *testing.T) { f(t, mt) })
 		}
 	}
-	for _, mt := range agentTypes(t) {
+	for _, mt := range agentMessageTypes(t) {
 		t.Run("agents/"+mt.Name, func(t *testing.T) { f(t, mt) })
 	}
 }
 
-// agentTypes returns the message types of the nodes other than replicas: agents, devices, gateways and gossip nodes.
-func agentTypes(t testing.TB) []*protocols.MessageType {
+// agentMessageTypes returns the message types of the nodes other than replicas: agents, devices, gateways and gossip
+// nodes.
+func agentMessageTypes(t testing.TB) []*protocols.MessageType {
 	app, err := workloads.Lookup("market")
 	require.NoError(t, err)
 	var out []*protocols.MessageType
@@ -101,12 +102,12 @@ func agentTypes(t testing.TB) []*protocols.MessageType {
 // Every message of every protocol round-trips through its codec. Whatever its content, the callbacks in the message
 // table neither panic nor modify it.
 func TestEveryMessageRoundTrips(t *testing.T) {
-	eachMessageType(t, func(t *testing.T, mt *protocols.MessageType) {
+	forEachMessageType(t, func(t *testing.T, mt *protocols.MessageType) {
 		r := rand.New(rand.NewPCG(uint64(mt.Tag), 1))
 		for i := range testenv.Size(20, 200) {
 			m := mt.New()
 			if i > 0 { // the first message stays empty
-				fill(reflect.ValueOf(m).Elem(), r)
+				fillRandomly(reflect.ValueOf(m).Elem(), r)
 			}
 			body, err := m.MarshalMsg(nil)
 			require.NoError(t, err)
@@ -145,11 +146,11 @@ func FuzzEveryDecoder(f *testing.F) {
 		require.NoError(f, err)
 		types = append(types, e.Messages().Types()...)
 	}
-	types = append(types, agentTypes(f)...)
+	types = append(types, agentMessageTypes(f)...)
 	r := rand.New(rand.NewPCG(1, 2))
 	for i, mt := range types {
 		m := mt.New()
-		fill(reflect.ValueOf(m).Elem(), r)
+		fillRandomly(reflect.ValueOf(m).Elem(), r)
 		body, err := m.MarshalMsg(nil)
 		require.NoError(f, err)
 		f.Add(uint16(i), body)

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-func slotProtocols(t *testing.T, run func(t *testing.T, e *protocols.Entry)) {
+func forEachSlotProtocol(t *testing.T, run func(t *testing.T, e *protocols.Entry)) {
 	for _, name := range []string{
 		"hotstuff", "jolteon", "kauri", "tendermint", "bullshark", "spinning", "prime", "simplex", "minimmit",
 	} {
@@ -27,17 +27,17 @@ func slotProtocols(t *testing.T, run func(t *testing.T, e *protocols.Entry)) {
 	}
 }
 
-// Replica 0 loses its disk at diskLoss, and the messages that it needs are dropped until healing.
+// Replica 0 loses its disk at diskLossAt. The messages that it needs for its recovery are dropped until healAt.
 const (
-	diskLoss = protocols.Time(2 * time.Second)
-	healing  = protocols.Time(15 * time.Second)
+	diskLossAt = protocols.Time(2 * time.Second)
+	healAt     = protocols.Time(15 * time.Second)
 )
 
-// loseDisk creates a cluster in which replica 0 loses its disk and the needed messages are dropped. The returned
-// function runs it, and requires that the replica recovers, but not before healing.
-func loseDisk(t *testing.T, s cluster.Setup, needed ...protocols.Tag) (*cluster.World, func()) {
+// newDiskLossCluster creates a cluster in which replica 0 loses its disk. The parameter needed lists the message types
+// to drop. The returned function runs the cluster, and requires that the replica recovers, but not before healAt.
+func newDiskLossCluster(t *testing.T, s cluster.Setup, needed ...protocols.Tag) (*cluster.World, func()) {
 	drop := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-		if slices.Contains(needed, m.Tag()) && env.Now() < healing && (to != 0 || env.Now() >= diskLoss) {
+		if slices.Contains(needed, m.Tag()) && env.Now() < healAt && (to != 0 || env.Now() >= diskLossAt) {
 			return nil
 		}
 		return m
@@ -47,37 +47,38 @@ func loseDisk(t *testing.T, s cluster.Setup, needed ...protocols.Tag) (*cluster.
 	for _, id := range protocols.Replicas(s.Entry.Replicas(1)) {
 		s.Taps[id] = drop
 	}
-	s.Config = events.With(netsim.Fault{Kind: netsim.FaultCrash, At: diskLoss, For: time.Millisecond, Nodes: protocols.Group{0}, Wipe: true})
+	s.Config = events.With(netsim.Fault{Kind: netsim.FaultCrash, At: diskLossAt, For: time.Millisecond, Nodes: protocols.Group{0}, Wipe: true})
 	w := cluster.New(t, s)
 	return w, func() {
 		w.Run(t, time.Minute)
 		i := slices.IndexFunc(events, func(e cluster.Event) bool { return e.Node == 0 && e.Note == protocols.NoteRecovered })
 		require.NotEqual(t, -1, i, "the replica recovers")
-		require.GreaterOrEqual(t, events[i].At, healing)
+		require.GreaterOrEqual(t, events[i].At, healAt)
 	}
 }
 
-// An operator who waits for each recovery must be able to replace all disks in turn.
+// A replica reports its recovery only after it has received the state. An operator who waits for each report can
+// therefore replace all disks in turn.
 func TestRecoveryWaitsForTheState(t *testing.T) {
-	slotProtocols(t, func(t *testing.T, e *protocols.Entry) {
-		_, check := loseDisk(t, cluster.Setup{Entry: *e, Clients: 2, PerClient: 80, Options: map[string]int64{"checkpoint": 8, "snapshot_every": 1}}, smr.TagStateChunk)
+	forEachSlotProtocol(t, func(t *testing.T, e *protocols.Entry) {
+		_, check := newDiskLossCluster(t, cluster.Setup{Entry: *e, Clients: 2, PerClient: 80, Options: map[string]int64{"checkpoint": 8, "snapshot_every": 1}}, smr.TagStateChunk)
 		check()
 	})
 }
 
-// singleChange makes an operator submit one reconfiguration.
-type singleChange struct{ env protocols.LoadEnv }
+// reconfigureOnceLoad makes an operator submit one reconfiguration.
+type reconfigureOnceLoad struct{ env protocols.LoadEnv }
 
-func (s *singleChange) Start(env protocols.LoadEnv, _ int) {
+func (s *reconfigureOnceLoad) Start(env protocols.LoadEnv, _ int) {
 	s.env = env
 	env.WakeAt(1)
 }
-func (s *singleChange) Wake(protocols.Time)               { s.env.Invoke(0, 0, nil) }
-func (*singleChange) Completed(int, protocols.Completion) {}
+func (s *reconfigureOnceLoad) Wake(protocols.Time)               { s.env.Invoke(0, 0, nil) }
+func (*reconfigureOnceLoad) Completed(int, protocols.Completion) {}
 
 // Only replica 0 has entered epoch 1. If it recovered in epoch 0, it could sign a second time in epoch 1.
 func TestNoRecoveryInAnEndedEpoch(t *testing.T) {
-	slotProtocols(t, func(t *testing.T, inner *protocols.Entry) {
+	forEachSlotProtocol(t, func(t *testing.T, inner *protocols.Entry) {
 		n := inner.Replicas(1)
 		key, scheme := [32]byte{7}, netsim.AppSchemeOf(&netsim.Config{Seed: 1, Cluster: cluster.ID})
 		e, err := epoch.Of(inner, epoch.Founding(protocols.Byzantine, make([]epoch.Member, n), 1, 1, []protocols.Digest{scheme.Public(key)}), epoch.Options{})
@@ -93,10 +94,11 @@ func TestNoRecoveryInAnEndedEpoch(t *testing.T) {
 			}
 			return o
 		}
-		w, check := loseDisk(t, cluster.Setup{Entry: *e, Clients: 1, PerClient: 1}, epoch.TagHandover, epoch.TagLinks)
+		w, check := newDiskLossCluster(t, cluster.Setup{Entry: *e, Clients: 1, PerClient: 1}, epoch.TagHandover,
+			epoch.TagLinks)
 		host, err := w.Sim.AddHost(netsim.HostSpec{})
 		require.NoError(t, err)
-		require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{Host: host, First: protocols.FirstClient + 1, Count: 1, Outstanding: 1, Load: new(singleChange), New: newOperator}))
+		require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{Host: host, First: protocols.FirstClient + 1, Count: 1, Outstanding: 1, Load: new(reconfigureOnceLoad), New: newOperator}))
 		check()
 	})
 }

@@ -18,20 +18,21 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// censor is a Byzantine replica that ignores the first clients, in every instance including a Backup, and answers their
-// probes as if their requests were queued. With repliesOnly, it handles their requests and only withholds the replies.
+// censor is a Byzantine replica that ignores the first victimCount clients in every protocol instance, including a
+// Backup. It answers their probes as if their requests were queued. If repliesOnly is set, it handles their requests
+// and only withholds the replies.
 type censor struct {
-	victims     int
+	victimCount int
 	repliesOnly bool
 }
 
-func (c censor) targets(id protocols.NodeID) bool {
-	return id.IsClient() && int(id-protocols.FirstClient) < c.victims
+func (c censor) isVictim(id protocols.NodeID) bool {
+	return id.IsClient() && int(id-protocols.FirstClient) < c.victimCount
 }
 
 func (c censor) Env(lane int, inner protocols.Env) protocols.Env {
 	return cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-		if !c.targets(to) {
+		if !c.isVictim(to) {
 			return m
 		}
 		if b, ok := m.(*probe.Busy); ok {
@@ -53,13 +54,13 @@ func (n censorNode) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 	if relayed, ok := m.(*protocols.Request); ok {
 		client = relayed.Client
 	}
-	if _, carries := m.(protocols.Bringer); !carries || !n.censor.targets(client) || n.censor.repliesOnly {
+	if _, carries := m.(protocols.Bringer); !carries || !n.censor.isVictim(client) || n.censor.repliesOnly {
 		n.Node.Receive(e, m, v)
 	}
 }
 
-// sensors is a load in which each client reports once per period, unless its last report is still open.
-type sensors struct {
+// sensorLoad is a load in which each client sends one report per period, unless its last report is still unanswered.
+type sensorLoad struct {
 	period     time.Duration
 	maxReports uint64 // of all clients together; 0 is no limit
 
@@ -69,12 +70,12 @@ type sensors struct {
 	maxWait  time.Duration
 }
 
-func (s *sensors) Start(env protocols.LoadEnv, clients int) {
+func (s *sensorLoad) Start(env protocols.LoadEnv, clients int) {
 	s.env, s.openedAt = env, make([]protocols.Time, clients)
 	env.WakeAt(protocols.Time(s.period / time.Duration(clients+2)))
 }
 
-func (s *sensors) Wake(now protocols.Time) {
+func (s *sensorLoad) Wake(now protocols.Time) {
 	if client := int(s.reports) % len(s.openedAt); s.openedAt[client] == 0 {
 		s.openedAt[client] = now
 		s.env.Invoke(client, s.reports+1, binary.LittleEndian.AppendUint64(make([]byte, 8), s.reports))
@@ -84,12 +85,12 @@ func (s *sensors) Wake(now protocols.Time) {
 	}
 }
 
-func (s *sensors) Completed(client int, _ protocols.Completion) {
+func (s *sensorLoad) Completed(client int, _ protocols.Completion) {
 	s.maxWait, s.openedAt[client] = max(s.maxWait, s.env.Now().Sub(s.openedAt[client])), 0
 }
 
-// longestWait includes the reports that are still open.
-func (s *sensors) longestWait(now protocols.Time) time.Duration {
+// longestWait returns the highest latency of any report, including reports that are still unanswered.
+func (s *sensorLoad) longestWait(now protocols.Time) time.Duration {
 	longest := s.maxWait
 	for _, at := range s.openedAt {
 		if at != 0 {
@@ -100,12 +101,12 @@ func (s *sensors) longestWait(now protocols.Time) time.Duration {
 }
 
 // addSensors adds one client process.
-func addSensors(t *testing.T, w *cluster.World, first protocols.NodeID, count int, period time.Duration) *sensors {
+func addSensors(t *testing.T, w *cluster.World, first protocols.NodeID, count int, period time.Duration) *sensorLoad {
 	options, err := protocols.ResolveOptions(w.Entry.Options, w.Options)
 	require.NoError(t, err)
 	host, err := w.Sim.AddHost(netsim.HostSpec{})
 	require.NoError(t, err)
-	load := &sensors{period: period}
+	load := &sensorLoad{period: period}
 	cfg := protocols.Config{Cluster: cluster.ID, N: w.N, F: w.F, Replicas: protocols.Replicas(w.N), Options: options}
 	require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{
 		Host: host, First: first, Count: count, Load: load,
@@ -118,22 +119,22 @@ func addSensors(t *testing.T, w *cluster.World, first protocols.NodeID, count in
 	return load
 }
 
-// The first f replicas ignore some devices. They serve 50 others per second, none of which returns during the run, so
-// that they appear to be working through a queue.
+// The first f replicas ignore some devices. They serve 50 other devices per second, each of which sends only once
+// during the run. The replicas therefore appear to be working through a queue.
 func TestIgnoredDevicesAreServedWithinThirtySeconds(t *testing.T) {
 	for _, c := range []struct {
 		protocol string
 		attack   censor
 	}{
-		{"pbft", censor{victims: 1}},
-		{"quorum", censor{victims: 1, repliesOnly: true}},
-		{"quorum", censor{victims: 20}},
-		{"chain", censor{victims: 1}},
-		{"chain", censor{victims: 20}},
-		{"rbft", censor{victims: 1}},
-		{"xpaxos", censor{victims: 1}},
-		{"xpaxos", censor{victims: 20, repliesOnly: true}},
-		{"aliph", censor{victims: 1, repliesOnly: true}},
+		{"pbft", censor{victimCount: 1}},
+		{"quorum", censor{victimCount: 1, repliesOnly: true}},
+		{"quorum", censor{victimCount: 20}},
+		{"chain", censor{victimCount: 1}},
+		{"chain", censor{victimCount: 20}},
+		{"rbft", censor{victimCount: 1}},
+		{"xpaxos", censor{victimCount: 1}},
+		{"xpaxos", censor{victimCount: 20, repliesOnly: true}},
+		{"aliph", censor{victimCount: 1, repliesOnly: true}},
 	} {
 		for _, v := range []struct{ f, edge int }{{1, 0}, {2, 0}, {1, 1}, {2, 1}} {
 			t.Run(fmt.Sprintf("%s/%+v/%+v", c.protocol, c.attack, v), func(t *testing.T) {
@@ -150,8 +151,8 @@ func TestIgnoredDevicesAreServedWithinThirtySeconds(t *testing.T) {
 					Entry: *entry, F: v.f, Liars: byzantine, Options: map[string]int64{"edge": int64(v.edge)},
 				})
 				const length = 42 * time.Second
-				ignored := addSensors(t, w, protocols.FirstClient, c.attack.victims, 10*time.Second)
-				addSensors(t, w, protocols.FirstClient+protocols.NodeID(c.attack.victims), 2100, length)
+				ignored := addSensors(t, w, protocols.FirstClient, c.attack.victimCount, 10*time.Second)
+				addSensors(t, w, protocols.FirstClient+protocols.NodeID(c.attack.victimCount), 2100, length)
 				w.Run(t, length)
 				wait := ignored.longestWait(w.Sim.Now())
 				t.Log("longest wait:", wait)

@@ -33,7 +33,7 @@ func TestOutageAfterLeadersCrash(t *testing.T) {
 			e, err := catalog.Protocols().Lookup(c.protocol)
 			require.NoError(t, err)
 			w := cluster.New(t, cluster.Setup{
-				Entry: *e, F: c.f, Clients: 2, PerClient: 20, Config: crash(30*ms, 0, protocols.Replicas(c.f)...),
+				Entry: *e, F: c.f, Clients: 2, PerClient: 20, Config: withCrash(30*ms, 0, protocols.Replicas(c.f)...),
 			})
 			w.Finish(t, time.Minute)
 			for _, s := range w.Samples {

@@ -17,8 +17,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the generated tables in the documents")
 
-// linesOf counts the non-blank lines of a package, excluding generated code, tests and injected bugs.
-func linesOf(t *testing.T, dir string) int {
+// countLines counts the non-blank lines of a package, excluding generated code, tests and injected bugs.
+func countLines(t *testing.T, dir string) int {
 	files, err := filepath.Glob("../" + dir + "/*.go")
 	require.NoError(t, err)
 	n := 0
@@ -38,8 +38,8 @@ func linesOf(t *testing.T, dir string) int {
 	return n
 }
 
-// rounded rounds a line count up for the documentation.
-func rounded(n int) int {
+// roundUpLines rounds a line count up for the documentation.
+func roundUpLines(n int) int {
 	step := 50
 	if n > 2000 {
 		step = 500
@@ -51,15 +51,15 @@ func rounded(n int) int {
 // framework. docs/concepts/architecture.md lists the counts, rounded up so that small changes to a protocol do not
 // change the page.
 func TestInstancesAreSmall(t *testing.T) {
-	all := linesOf(t, "protocols/pbft")
+	all := countLines(t, "protocols/pbft")
 	var rows strings.Builder
 	rows.WriteString("| package | lines | relative to PBFT |\n|---|---|---|\n")
 	for _, dir := range []string{"protocols/pbft", "abstract/quorum", "abstract/zlight", "abstract/chain", "abstract/backup", "abstract"} {
-		n := linesOf(t, dir)
+		n := countLines(t, dir)
 		if dir == "abstract/quorum" || dir == "abstract/chain" || dir == "abstract/zlight" {
 			require.Less(t, 4*n, all, "%s has %d lines, PBFT has %d", dir, n, all)
 		}
-		fmt.Fprintf(&rows, "| `%s` | %d | %d %% |\n", dir, rounded(n), 100*rounded(n)/rounded(all))
+		fmt.Fprintf(&rows, "| `%s` | %d | %d %% |\n", dir, roundUpLines(n), 100*roundUpLines(n)/roundUpLines(all))
 	}
 	requireGenerated(t, "../docs/concepts/architecture.md", "lines of code", rows.String())
 }

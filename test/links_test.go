@@ -23,7 +23,8 @@ var (
 	pageName    = regexp.MustCompile(`\bdocs/[\w/-]+\.md`)
 )
 
-// Relative links and their anchors resolve, and so do the pages that messages and comments name.
+// Every relative link in the documents must lead to an existing page and anchor. Pages named in messages and comments
+// must exist too.
 func TestLinksToDocumentsResolve(t *testing.T) {
 	root, links := os.DirFS(".."), 0
 	read := func(name string) string {

@@ -25,13 +25,13 @@ import (
 // replayLoad submits a list of operations in order, each from its own client. It either waits for each result, or
 // submits at fixed intervals.
 type replayLoad struct {
-	ops     [][]byte
-	gap     time.Duration // the time between two submissions; 0 waits for each result
-	results [][]byte
-	next    int
-	// answered counts results.
-	answered int
-	env      protocols.LoadEnv
+	ops            [][]byte
+	submitInterval time.Duration // the time between two submissions; 0 waits for each result
+	results        [][]byte
+	nextOp         int
+	// answeredCount counts results.
+	answeredCount int
+	env           protocols.LoadEnv
 }
 
 func (r *replayLoad) Start(env protocols.LoadEnv, _ int) {
@@ -41,13 +41,13 @@ func (r *replayLoad) Start(env protocols.LoadEnv, _ int) {
 }
 
 func (r *replayLoad) submit() {
-	if r.next == len(r.ops) {
+	if r.nextOp == len(r.ops) {
 		return
 	}
-	r.env.Invoke(r.next, uint64(r.next), r.ops[r.next])
-	r.next++
-	if r.gap > 0 {
-		r.env.WakeAt(r.env.Now().Add(r.gap))
+	r.env.Invoke(r.nextOp, uint64(r.nextOp), r.ops[r.nextOp])
+	r.nextOp++
+	if r.submitInterval > 0 {
+		r.env.WakeAt(r.env.Now().Add(r.submitInterval))
 	}
 }
 
@@ -55,57 +55,57 @@ func (r *replayLoad) Wake(protocols.Time) { r.submit() }
 
 func (r *replayLoad) Completed(_ int, c protocols.Completion) {
 	r.results[c.ID] = c.Result
-	r.answered++
-	if r.gap == 0 {
+	r.answeredCount++
+	if r.submitInterval == 0 {
 		r.submit()
 	}
 }
 
-func (r *replayLoad) done() bool {
+func (r *replayLoad) isDone() bool {
 	for _, x := range r.results {
 		if x == nil {
 			return false
 		}
 	}
-	return r.next == len(r.ops)
+	return r.nextOp == len(r.ops)
 }
 
-// script configures a replicated run of a story.
+// script configures a replicated run of a story, which is a fixed sequence of marketplace transactions.
 type script struct {
 	system
-	real    bool // use real signatures instead of modelled ones
-	options map[string]int64
-	gap     time.Duration // the time between two submissions; 0 waits for each result
-	// after is the number of operations that execute before fault is injected.
-	after uint64
-	fault netsim.Fault
+	realSignatures bool // use real signatures instead of modelled ones
+	options        map[string]int64
+	gap            time.Duration // the time between two submissions; 0 waits for each result
+	// faultAfterOps is the number of operations that execute before fault is injected.
+	faultAfterOps uint64
+	fault         netsim.Fault
 	// attack, if set, names the attack that replica 0 runs.
 	attack string
 }
 
 // outcome is the result of a replicated run.
 type outcome struct {
-	states   []*market.State // the final states of the correct replicas
-	restored int             // states that came from a snapshot
-	load     *replayLoad
-	stats    netsim.Stats
+	states       []*market.State // the final states of the correct replicas
+	restoreCount int             // states that came from a snapshot
+	load         *replayLoad
+	stats        netsim.Stats
 }
 
 // trackedState records which of a replica's application instances executes operations, and counts restores from
 // snapshots.
 type trackedState struct {
 	*market.State
-	executes **market.State
-	restored *int
+	executingState **market.State
+	restoreCount   *int
 }
 
 func (w trackedState) Apply(op []byte, verify protocols.Verify) []byte {
-	*w.executes = w.State
+	*w.executingState = w.State
 	return w.State.Apply(op, verify)
 }
 
 func (w trackedState) Restore(r io.Reader) error {
-	*w.restored++
+	*w.restoreCount++
 	return w.State.Restore(r)
 }
 
@@ -125,7 +125,7 @@ func runReplicated(t *testing.T, st *stories.Story, sc script) outcome {
 		observers = append(observers, entry.Observers(&protocols.Config{N: n, F: f, Options: resolved}, correct)...)
 	}
 	sim, err := netsim.New(netsim.Config{
-		Seed: 1, Cluster: 1, Table: table, Topology: cluster.OneHop(), Observers: observers, RealCrypto: sc.real, Interactive: sc.after > 0,
+		Seed: 1, Cluster: 1, Table: table, Topology: cluster.OneHop(), Observers: observers, RealCrypto: sc.realSignatures, Interactive: sc.faultAfterOps > 0,
 	})
 	require.NoError(t, err)
 	out := outcome{states: make([]*market.State, n)}
@@ -136,7 +136,7 @@ func runReplicated(t *testing.T, st *stories.Story, sc script) outcome {
 		c.NewApplication = checker.Audit(c.Self, func() protocols.Application {
 			s, err := market.New(st.Genesis)
 			require.NoError(t, err)
-			return trackedState{s, &out.states[i], &out.restored}
+			return trackedState{s, &out.states[i], &out.restoreCount}
 		})
 		var attacker protocols.Adversary
 		if !correct(c.Self) {
@@ -152,7 +152,7 @@ func runReplicated(t *testing.T, st *stories.Story, sc script) outcome {
 		_, err = sim.AddNode(netsim.NodeSpec{ID: c.Self, Host: host, Adversary: attacker, New: func() []protocols.Node { return entry.NewReplica(c) }})
 		require.NoError(t, err)
 	}
-	load := &replayLoad{gap: sc.gap}
+	load := &replayLoad{submitInterval: sc.gap}
 	for _, step := range st.Steps {
 		load.ops = append(load.ops, step.Tx)
 	}
@@ -166,21 +166,21 @@ func runReplicated(t *testing.T, st *stories.Story, sc script) outcome {
 	}))
 	executed := checker.Executed
 	if entry.Finality == protocols.Speculative { // speculative executions become final later, if at all
-		executed = func() uint64 { return uint64(load.answered) }
+		executed = func() uint64 { return uint64(load.answeredCount) }
 	}
-	for sc.after > 0 && executed() < sc.after {
+	for sc.faultAfterOps > 0 && executed() < sc.faultAfterOps {
 		require.NoError(t, sim.Run(sim.Now().Add(500*time.Microsecond)))
 	}
-	if sc.after > 0 {
-		require.Equal(t, sc.after, executed(), "the fault is injected at the planned position")
+	if sc.faultAfterOps > 0 {
+		require.Equal(t, sc.faultAfterOps, executed(), "the fault is injected at the planned position")
 		f := sc.fault
 		f.At = sim.Now()
 		require.NoError(t, sim.Inject(f))
 	}
-	for end := protocols.Time(10 * time.Minute); !load.done() && sim.Now() < end; {
+	for end := protocols.Time(10 * time.Minute); !load.isDone() && sim.Now() < end; {
 		require.NoError(t, sim.Run(sim.Now().Add(100*time.Millisecond)))
 	}
-	require.True(t, load.done(), "%s: %d of %d answered", st.Name, load.next, len(load.ops))
+	require.True(t, load.isDone(), "%s: %d of %d answered", st.Name, load.nextOp, len(load.ops))
 	require.NoError(t, sim.Run(sim.Now().Add(sc.fault.For+2*time.Second))) // let all replicas catch up
 	require.Empty(t, sim.Finish())
 	require.Equal(t, observe.True, checker.Report().Application)
@@ -232,10 +232,10 @@ func (r *referenceRun) requireSameOutcome(t *testing.T, o outcome) {
 type system struct {
 	protocol string
 	f        int
-	// proposal is the message type that carries a batch, or "" if the protocol has none.
-	proposal string
-	// recovery lists the message types that are sent only after a required replica has failed.
-	recovery []string
+	// proposalType is the message type that carries a batch, or "" if the protocol has none.
+	proposalType string
+	// recoveryTypes lists the message types that are sent only after a required replica has failed.
+	recoveryTypes []string
 }
 
 var systems = []system{
@@ -261,8 +261,8 @@ func (s system) replicas(t *testing.T) protocols.Group {
 	return protocols.Replicas(s.entry(t).Replicas(s.f))
 }
 
-// options returns the subset of wanted that the protocol supports.
-func (s system) options(t *testing.T, wanted map[string]int64) map[string]int64 {
+// supportedOptions returns those entries of the parameter wanted that the protocol has as options.
+func (s system) supportedOptions(t *testing.T, wanted map[string]int64) map[string]int64 {
 	out := make(map[string]int64)
 	for _, o := range s.entry(t).Options {
 		if v, ok := wanted[o.Name]; ok {
@@ -297,16 +297,16 @@ func TestStoriesThroughProtocols(t *testing.T) {
 						continue // takes seconds and adds no coverage
 					}
 					t.Log(batching.name)
-					o := runReplicated(t, &st.Story, script{system: sys, gap: batching.gap, options: sys.options(t, map[string]int64{
+					o := runReplicated(t, &st.Story, script{system: sys, gap: batching.gap, options: sys.supportedOptions(t, map[string]int64{
 						"batch_max": batching.batch, "pipeline": 1, "client_timeout": hour, "client_timeout_max": hour, "view_change_timeout": hour, "request_timeout": hour,
 					})})
 					st.requireSameOutcome(t, o)
-					for _, messageType := range sys.recovery {
+					for _, messageType := range sys.recoveryTypes {
 						require.Zero(t, o.stats.Type(messageType).Sent, messageType)
 					}
-					proposals[batching.batch] = o.stats.Type(sys.proposal).Sent
+					proposals[batching.batch] = o.stats.Type(sys.proposalType).Sent
 				}
-				if sys.proposal != "" && len(st.Steps) > 8 {
+				if sys.proposalType != "" && len(st.Steps) > 8 {
 					require.Less(t, 2*proposals[256], proposals[1], "requests were batched")
 				}
 			})
@@ -354,35 +354,35 @@ func TestReplayUnderFaults(t *testing.T) {
 	for i, sys := range systems {
 		incidents := []incident{
 			{"nothing", script{}, false, false},
-			{"a replica restarts from its log", script{after: middle, fault: crash(50*time.Millisecond, false, 1)}, false, false},
+			{"a replica restarts from its log", script{faultAfterOps: middle, fault: crash(50*time.Millisecond, false, 1)}, false, false},
 			// A PBFT or RBFT replica fetches requests instead of a snapshot, as long as its peers retain them all.
-			{"a replica restarts with an empty disk and catches up", script{after: middle, fault: crash(50*time.Millisecond, true, 2)}, false, sys.protocol != "pbft" && sys.protocol != "rbft"},
-			{"all replicas crash and restart at once", script{after: middle, fault: crash(50*time.Millisecond, false, sys.replicas(t)...)}, false, false},
+			{"a replica restarts with an empty disk and catches up", script{faultAfterOps: middle, fault: crash(50*time.Millisecond, true, 2)}, false, sys.protocol != "pbft" && sys.protocol != "rbft"},
+			{"all replicas crash and restart at once", script{faultAfterOps: middle, fault: crash(50*time.Millisecond, false, sys.replicas(t)...)}, false, false},
 			{"replica 0 equivocates", script{attack: "equivocate"}, false, false},
 		}
 		for _, r := range sys.replicas(t) {
 			// Every protocol needs replica 0, either as the leader or because it needs all replicas.
 			name := fmt.Sprintf("replica %d is killed between the bond-mode close and the payment", r)
-			incidents = append(incidents, incident{name, script{after: closed, fault: crash(3*time.Second, false, r)}, r == 0, false})
+			incidents = append(incidents, incident{name, script{faultAfterOps: closed, fault: crash(3*time.Second, false, r)}, r == 0, false})
 		}
 		// The quick tests give each system a different incident.
 		for _, incident := range testenv.Size(incidents[(i+1)%len(incidents):][:1], incidents) {
 			t.Run(sys.String()+", "+incident.name, func(t *testing.T) {
 				sc := incident.script
-				sc.system, sc.real = sys, true
-				sc.options = sys.options(t, map[string]int64{
+				sc.system, sc.realSignatures = sys, true
+				sc.options = sys.supportedOptions(t, map[string]int64{
 					"checkpoint": 8, "client_timeout": 100 * ms, "request_timeout": 100 * ms, "view_change_timeout": 200 * ms, "resend": 20 * ms,
 				})
 				o := runReplicated(t, &log.Story, sc)
 				log.requireSameOutcome(t, o)
-				for _, messageType := range sys.recovery {
+				for _, messageType := range sys.recoveryTypes {
 					// Replicas can detect the crash, and send ABORT, before any client panics.
 					if incident.recovers && messageType != "PANIC" {
 						require.NotZero(t, o.stats.Type(messageType).Sent, messageType)
 					}
 				}
 				if incident.restores {
-					require.NotZero(t, o.restored)
+					require.NotZero(t, o.restoreCount)
 				}
 			})
 		}

@@ -13,7 +13,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// The Byzantine replica signs no block and confirms only to the other active replica, which therefore suspects nothing.
+// The Byzantine replica signs no block. It sends its CONFIRM only to the other active replica, which therefore does not
+// suspect it. The passive replica must sign without that CONFIRM.
 func TestPassiveReplicaSignsWithoutAByzantineConfirm(t *testing.T) {
 	const passive, requests = 2, 5
 	withhold := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
@@ -28,6 +29,6 @@ func TestPassiveReplicaSignsWithoutAByzantineConfirm(t *testing.T) {
 			Plan: []cluster.Shift{{Ops: requests}}, Liars: map[protocols.NodeID]protocols.Adversary{active: withhold},
 		}, 1)
 		x.Run(t, 10*time.Second)
-		require.EqualValues(t, requests, x.chain[0].Status().Applied, "replica %d is Byzantine", active)
+		require.EqualValues(t, requests, x.followers[0].Status().Applied, "replica %d is Byzantine", active)
 	}
 }

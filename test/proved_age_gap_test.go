@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// proposeAhead makes a primary add an empty proposal, distance slots after its first, for the backups up to last. It
-// sends no VOUCH.
+// proposeAhead makes a primary send an extra, empty proposal, whose sequence number exceeds that of its first proposal
+// by distance. Only backups with an ID <= last receive it. The primary also withholds its VOUCH messages.
 func proposeAhead(distance uint64, last protocols.NodeID, sent map[protocols.NodeID]bool) cluster.Hook {
 	return func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if pp, ok := m.(*pbft.PrePrepare); ok && to <= last && !sent[to] {
@@ -54,7 +54,7 @@ func TestUndeliveredSlotDoesNotStallTheProvedAge(t *testing.T) {
 		for _, protocol := range []string{"pbft", "rbft", "quorum", "chain"} {
 			t.Run(protocol+"/"+c.name, func(t *testing.T) {
 				sent := map[protocols.NodeID]bool{}
-				forceBackup := dropping(func(to protocols.NodeID, _ protocols.WireMessage) bool {
+				forceBackup := dropMessagesIf(func(to protocols.NodeID, _ protocols.WireMessage) bool {
 					return (protocol == "quorum" || protocol == "chain") && to.IsClient()
 				})
 				x := newSite(t, protocol, cluster.Setup{

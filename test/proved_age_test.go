@@ -23,17 +23,18 @@ import (
 // site is a cluster with a chain of followers: a relay, a leaf, and a portal behind the leaf.
 type site struct {
 	*cluster.World
-	t     *testing.T
-	ids   protocols.Group
-	chain []*follow.Follower
+	t           *testing.T
+	followerIDs protocols.Group
+	followers   []*follow.Follower
 }
 
-// newSite adds the followers to a cluster. They fail the test if they ever claim an age that is too low.
+// newSite creates a cluster with its followers. The test fails if a follower ever reports its state as fresher than it
+// is.
 func newSite(t *testing.T, protocol string, s cluster.Setup, leaves int) *site {
 	e, err := catalog.Protocols().Lookup(protocol)
 	require.NoError(t, err)
-	x := &site{t: t, ids: cluster.AgentsOf(2 + leaves)}
-	s.Entry, s.Readers, s.Options = *e, x.ids[:1], map[string]int64{"block": 1, "certificates": 1024}
+	x := &site{t: t, followerIDs: cluster.AgentsOf(2 + leaves)}
+	s.Entry, s.Readers, s.Options = *e, x.followerIDs[:1], map[string]int64{"block": 1, "certificates": 1024}
 	s.Config = func(c *netsim.Config) {
 		types := follow.MessageTypes()
 		for _, mt := range c.Table.Types() {
@@ -49,10 +50,10 @@ func newSite(t *testing.T, protocol string, s cluster.Setup, leaves int) *site {
 		Founding: epoch.Founding(e.FaultModel, make([]epoch.Member, x.N), x.F, 0, nil), Window: e.Outstanding,
 		Config: func(*epoch.Record) *protocols.Config { return cfg }, Speculative: e.Finality == protocols.Speculative,
 	}
-	for i, id := range x.ids {
+	for i, id := range x.followerIDs {
 		m := follow.NewMachine(x.App(), smr.Certificate{}, nil)
 		c := follow.Config{Ledger: ledger, Machine: m, Reader: i == 0, Retain: 1 << 20, ProveAge: true}
-		if upstream := x.ids[i/(1+leaves):][:1]; i > 0 {
+		if upstream := x.followerIDs[i/(1+leaves):][:1]; i > 0 {
 			c.Peers = func(*epoch.Record) (_, _ protocols.Group) { return upstream, nil }
 		}
 		c.OnFreshness = func(f follow.Freshness) {
@@ -60,22 +61,23 @@ func newSite(t *testing.T, protocol string, s cluster.Setup, leaves int) *site {
 				require.GreaterOrEqual(t, x.Samples[applied].Finished, f.Vouched, "follower %d at height %d", i, applied)
 			}
 		}
-		x.chain = append(x.chain, follow.New(c))
+		x.followers = append(x.followers, follow.New(c))
 		host, err := x.Sim.AddHost(netsim.HostSpec{})
 		require.NoError(t, err)
 		_, err = x.Sim.AddNode(netsim.NodeSpec{
-			ID: id, Host: host, New: func() []protocols.Node { return []protocols.Node{x.chain[i]} },
+			ID: id, Host: host, New: func() []protocols.Node { return []protocols.Node{x.followers[i]} },
 		})
 		require.NoError(t, err)
 	}
 	return x
 }
 
-// requireAges runs for d, and requires that all ages are then in a range of seconds.
+// requireAges runs the simulation for d. It then requires that the proved age of every follower's state is in [low,
+// high] seconds.
 func (x *site) requireAges(d time.Duration, low, high float64) {
 	x.t.Helper()
 	x.Run(x.t, d)
-	for i, f := range x.chain {
+	for i, f := range x.followers {
 		at, ok := f.Vouched()
 		require.True(x.t, ok, "follower %d", i)
 		require.InDelta(x.t, (low+high)/2, x.Sim.Now().Sub(at).Seconds(), (high-low)/2, "follower %d", i)
@@ -88,18 +90,19 @@ func forEachEdgeProtocol(t *testing.T, test func(t *testing.T, protocol string))
 	}
 }
 
-// vouchFor makes a replica sign a fixed position, and withholds the messages that drop selects.
+// vouchFor makes a replica sign the given position in all its VOUCH messages, whatever its real position. The replica
+// withholds other messages for which the predicate drop returns true.
 func vouchFor(position uint64, drop func(to protocols.NodeID, m protocols.WireMessage) bool) cluster.Hook {
 	return func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if v, ok := m.(*vouch.Vouch); ok {
 			signature := env.Auth().Sign(smr.TagCertify, vouch.Statement(env.Auth(), 0, position, v.Nonce))
 			return &vouch.Vouch{Nonce: v.Nonce, Position: position, Signature: signature}
 		}
-		return dropping(drop)(env, to, m)
+		return dropMessagesIf(drop)(env, to, m)
 	}
 }
 
-func dropping(drop func(to protocols.NodeID, m protocols.WireMessage) bool) cluster.Hook {
+func dropMessagesIf(drop func(to protocols.NodeID, m protocols.WireMessage) bool) cluster.Hook {
 	return func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if drop != nil && drop(to, m) {
 			return nil
@@ -116,7 +119,7 @@ func TestProvedAgeGrowsOnlyWithoutAQuorum(t *testing.T) {
 		x.requireAges(30*time.Second, 0, 6)
 		require.NoError(t, x.Sim.Recover(true, 0))
 		rest := append(protocols.Replicas(x.N).Without(2), protocols.FirstClient, protocols.FirstClient+1)
-		require.NoError(t, x.Sim.Partition(time.Minute, append(protocols.Group{2}, x.ids...), rest))
+		require.NoError(t, x.Sim.Partition(time.Minute, append(protocols.Group{2}, x.followerIDs...), rest))
 		x.requireAges(59*time.Second, 59, 65)
 		x.requireAges(time.Minute, 0, 5)
 		x.Finish(t, 0)
@@ -134,8 +137,8 @@ func TestInflatedPositionDoesNotRaiseTheProvedAge(t *testing.T) {
 	})
 }
 
-// Replicas 0 and 1 acknowledge a write, which the others do not execute. Replica 1 then denies it, and no block reaches
-// the followers.
+// Replicas 0 and 1 acknowledge a write that the other replicas do not execute. Replica 1 then vouches for a position
+// before the write, and no block reaches the followers. The followers must not consider their state fresh.
 func TestReplicasDoNotVouchBelowWhatTheyHelpedToCommit(t *testing.T) {
 	forEachEdgeProtocol(t, func(t *testing.T, protocol string) {
 		hide := func(to protocols.NodeID, m protocols.WireMessage) bool {
@@ -151,7 +154,7 @@ func TestReplicasDoNotVouchBelowWhatTheyHelpedToCommit(t *testing.T) {
 		x := newSite(t, protocol, cluster.Setup{
 			Plan:  []cluster.Shift{{Begin: 5900 * time.Millisecond, Ops: 1}},
 			Liars: map[protocols.NodeID]protocols.Adversary{1: byzantine},
-			Taps:  map[protocols.NodeID]protocols.Adversary{0: dropping(hide), 2: dropping(hide), 3: dropping(silent)},
+			Taps:  map[protocols.NodeID]protocols.Adversary{0: dropMessagesIf(hide), 2: dropMessagesIf(hide), 3: dropMessagesIf(silent)},
 		}, 1)
 		x.requireAges(30*time.Second, 20, 30)
 		require.Len(t, x.Samples, 1)

@@ -25,8 +25,9 @@ import (
 	"github.com/edgebft/edgebft/xpaxos"
 )
 
-// questioner returns the attack "questions" for the last replica of a cluster with f = 1.
-func questioner(t *testing.T, e *protocols.Entry) map[protocols.NodeID]protocols.Adversary {
+// newQuestionFlooder returns an adversary that runs the attack named "questions" on the last replica of a cluster with
+// f = 1.
+func newQuestionFlooder(t *testing.T, e *protocols.Entry) map[protocols.NodeID]protocols.Adversary {
 	attacks := adversary.All(e.Messages())
 	attack := attacks[slices.IndexFunc(attacks, func(a protocols.Attack) bool { return a.Name == "questions" })]
 	options, err := protocols.ResolveOptions(attack.Options, nil)
@@ -63,7 +64,7 @@ func TestFloodOfQuestionsLeavesThroughput(t *testing.T) {
 				w.Run(t, window)
 				return len(w.Samples) - before
 			}
-			healthy, attacked := answered(nil), answered(questioner(t, &e))
+			healthy, attacked := answered(nil), answered(newQuestionFlooder(t, &e))
 			t.Logf("%d of %d requests", attacked, healthy)
 			require.Positive(t, healthy)
 			require.GreaterOrEqual(t, 100*attacked, 75*healthy)

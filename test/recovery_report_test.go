@@ -21,11 +21,11 @@ func replaceDisks(t *testing.T, name string, load []cluster.Shift, faults ...net
 	e, err := catalog.Protocols().Lookup(name)
 	require.NoError(t, err)
 	all := protocols.Replicas(e.Replicas(1))
-	loss := netsim.Fault{Kind: netsim.FaultCrash, At: diskLoss, For: time.Millisecond, Wipe: true}
+	loss := netsim.Fault{Kind: netsim.FaultCrash, At: diskLossAt, For: time.Millisecond, Wipe: true}
 	for _, r := range all {
 		loss.Nodes = protocols.Group{r}
 		faults = append(faults, loss)
-		loss.At, loss.On = 1, onRecovery(r)
+		loss.At, loss.On = 1, recoveryTrigger(r)
 	}
 	options := make(map[string]int64)
 	for _, o := range e.Options {
@@ -51,7 +51,7 @@ func replaceDisks(t *testing.T, name string, load []cluster.Shift, faults ...net
 	w.Finish(t, time.Minute)
 }
 
-func onRecovery(r protocols.NodeID) *netsim.Trigger {
+func recoveryTrigger(r protocols.NodeID) *netsim.Trigger {
 	return &netsim.Trigger{Event: protocols.EventProtocol, Note: protocols.NoteRecovered, Node: r, Nth: 1}
 }
 
@@ -63,11 +63,12 @@ func TestIdleClusterReplacesAllDisks(t *testing.T) {
 	}
 }
 
-// A crash sends the composition into Backups. The last one has ended or still runs, depending on the number of requests.
+// A crash makes the composed protocol switch to Backup instances. Depending on the number of requests, the last Backup
+// has ended or is still running.
 func TestIdleBackupReplacesAllDisks(t *testing.T) {
 	for ops := 1; ops <= 3; ops++ {
 		replaceDisks(t, "quorum", []cluster.Shift{{Ops: ops}},
-			netsim.Fault{Kind: netsim.FaultCrash, For: time.Duration(diskLoss) * 9 / 10, Nodes: protocols.Group{3}})
+			netsim.Fault{Kind: netsim.FaultCrash, For: time.Duration(diskLossAt) * 9 / 10, Nodes: protocols.Group{3}})
 	}
 }
 
@@ -76,7 +77,7 @@ func TestRecoverySurvivesRestarts(t *testing.T) {
 	for _, name := range []string{"aliph", "rbft", "xpaxos", "pbft", "etcd-raft", "tendermint", "simplex", "minimmit"} {
 		for when, on := range map[string]*netsim.Trigger{
 			"at the state transfer": {Event: protocols.EventTransfer, Nth: 1},
-			"at the report":         onRecovery(0),
+			"at the report":         recoveryTrigger(0),
 		} {
 			t.Run(name+" "+when, func(t *testing.T) {
 				replaceDisks(t, name, []cluster.Shift{{Ops: 20}}, slowDisk,

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// The leader crashes while one process sends 500 requests per second. Hundreds of requests become late, and the
-// remaining devices have not heard of the new leader.
+// The leader crashes while one client process sends 500 requests per second. Hundreds of requests become overdue, and
+// the remaining devices still address the old leader. The number of probes must stay small nevertheless.
 func TestProbesAfterACrashDoNotGrowWithTheBacklog(t *testing.T) {
 	for _, name := range []string{"pbft", "quorum", "chain", "rbft", "xpaxos"} {
 		t.Run(name, func(t *testing.T) {
@@ -43,8 +43,8 @@ func TestProbesAfterACrashDoNotGrowWithTheBacklog(t *testing.T) {
 	}
 }
 
-// All messages to the clients of one process are lost until each has an open request, so no later request can reveal
-// the loss. They must not recover one turn at a time.
+// All messages to the clients of one process are lost until every client has an unanswered request. No later request
+// can therefore reveal the loss. The clients must recover together, not one after another.
 func TestLostRepliesOfAProcessAreRecoveredTogether(t *testing.T) {
 	lose := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if to.IsClient() && time.Duration(env.Now()) < 70*time.Millisecond {
@@ -67,8 +67,8 @@ func TestLostRepliesOfAProcessAreRecoveredTogether(t *testing.T) {
 	}
 }
 
-// Each of 600 processes sends one request to a leader that has crashed. The new leader must invite the requests of the
-// processes beyond the cluster's budget, which have not retransmitted.
+// Each of 600 client processes sends one request to a leader that has crashed. The replicas allow only a limited number
+// of processes to retransmit. The new leader must then invite the other processes to resend their requests.
 func TestRetransmissionsAfterACrashDoNotGrowWithTheProcesses(t *testing.T) {
 	const processes, budget = 600, 128
 	for _, name := range []string{"pbft", "xpaxos"} {

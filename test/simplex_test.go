@@ -34,18 +34,19 @@ func TestCostsOfSimplexAndMinimmit(t *testing.T) {
 					require.Equal(t, time.Duration(proposed+1+rounds)*cluster.Hop, time.Duration(c.At).Round(cluster.Hop))
 				}
 				b, messages := costsOf(w), 0
-				for _, count := range b.sent {
+				for _, count := range b.sentByType {
 					messages += count
 				}
-				require.Equal(t, blocks*(n-1), b.sent["CERTIFICATE"], "forwarded to the next leader")
-				require.Equal(t, blocks*rounds*n*(n-1), messages-b.sent["CERTIFICATE"], "%v", b.sent)
-				require.Equal(t, blocks*rounds*n, b.signed)
+				require.Equal(t, blocks*(n-1), b.sentByType["CERTIFICATE"], "forwarded to the next leader")
+				require.Equal(t, blocks*rounds*n*(n-1), messages-b.sentByType["CERTIFICATE"], "%v", b.sentByType)
+				require.Equal(t, blocks*rounds*n, b.signaturesCreated)
 			})
 		}
 	}
 }
 
-// The view of a dead leader lasts 2D+d, where 2D is round_timeout. With fast skip, its later views last d.
+// The view of a crashed leader lasts 2D+d, where 2D is round_timeout and d is the message delay. With fast skip, that
+// leader's later views last only d.
 func TestCostsOfSimplexAndMinimmitWithADeadLeader(t *testing.T) {
 	for _, e := range []protocols.Entry{simplex.Simplex(), simplex.Minimmit()} {
 		for leaders, later := range []time.Duration{cluster.Hop, time.Second + cluster.Hop} {

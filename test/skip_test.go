@@ -17,7 +17,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// With fast skip a dead leader costs one timeout. With the published rotation it costs one in each of its turns.
+// With fast skip, a crashed leader costs a single timeout. With the leader rotation of the original papers, it costs a
+// timeout in each of its turns.
 func TestFastSkipWaitsOnceForADeadLeader(t *testing.T) {
 	for _, e := range []protocols.Entry{tendermint.Protocol(), bullshark.Protocol(), simplex.Simplex()} {
 		for dead := range protocols.NodeID(4) {

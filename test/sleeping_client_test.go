@@ -16,8 +16,9 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// probingProtocols runs a test for each simulated protocol, except the compositions, whose clients follow instances.
-func probingProtocols(t *testing.T, run func(t *testing.T, e protocols.Entry)) {
+// forEachProbingProtocol runs a test for each simulated protocol whose clients probe for the leader. It skips composed
+// protocols, whose clients track the current instance instead.
+func forEachProbingProtocol(t *testing.T, run func(t *testing.T, e protocols.Entry)) {
 	registry := catalog.Protocols()
 	for _, name := range registry.Names() {
 		e, err := registry.Lookup(name)
@@ -29,11 +30,12 @@ func probingProtocols(t *testing.T, run func(t *testing.T, e protocols.Entry)) {
 	}
 }
 
-// Replicas 0 to f-1 crash, and one client takes the cluster to a working view. Then clients that know only view 0 wake
-// in turn, one for each replica, because some protocols spread their clients.
+// Replicas 0 to f-1 crash, and the requests of one client move the cluster to a working view. Further clients, which
+// still assume view 0, then start one after another. There is one such client per replica, because some protocols
+// spread their clients over the replicas.
 func TestSleepingClientFindsTheLeaderWithOneProbe(t *testing.T) {
 	const wake, spacing = 30 * time.Second, 3 * time.Second
-	probingProtocols(t, func(t *testing.T, e protocols.Entry) {
+	forEachProbingProtocol(t, func(t *testing.T, e protocols.Entry) {
 		options, err := protocols.ResolveOptions(e.Options, nil)
 		require.NoError(t, err)
 		for f := 1; f <= 2; f++ {
@@ -50,7 +52,7 @@ func TestSleepingClientFindsTheLeaderWithOneProbe(t *testing.T) {
 					w.Run(t, shift.Begin-time.Duration(w.Sim.Now()))
 					want := len(w.Samples) + shift.Ops
 					w.Answered(t, spacing, want)
-					// The probe leaves after half of the timeout, and the second request must not need one.
+					// A probe is sent after half of the timeout, so this bound holds only if the second request needs no probe.
 					require.Less(t, time.Duration(w.Sim.Now())-shift.Begin, options.Duration("client_timeout"))
 				}
 				w.Finish(t, 0)
@@ -59,10 +61,11 @@ func TestSleepingClientFindsTheLeaderWithOneProbe(t *testing.T) {
 	})
 }
 
-// Only the probes of the second client arrive, first while the cluster is busy and then while it is idle.
+// The second client's requests are dropped, but its probes arrive: first while the cluster is busy, then while it is
+// idle. No replica may answer that it holds the request.
 func TestReplicasDoNotReportHoldingAnUnknownRequest(t *testing.T) {
 	const client = protocols.FirstClient + 1
-	probingProtocols(t, func(t *testing.T, e protocols.Entry) {
+	forEachProbingProtocol(t, func(t *testing.T, e protocols.Entry) {
 		answers := 0
 		tap := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if b, ok := m.(*probe.Busy); ok && to == client {

@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// trickleConfirmations queues a replica's CONFIRMs, and releases one new position per interval.
+// trickleConfirmations delays a replica's CONFIRM messages: it queues them, and releases one new position per interval.
 func trickleConfirmations(interval time.Duration) cluster.Hook {
 	var queue []*smr.Confirm
 	return func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
@@ -32,7 +32,7 @@ func trickleConfirmations(interval time.Duration) cluster.Hook {
 
 func TestSlowConfirmationsEndTheTerm(t *testing.T) {
 	const seconds = 60
-	speculativeProtocols(t, func(t *testing.T, e protocols.Entry) {
+	forEachSpeculativeProtocol(t, func(t *testing.T, e protocols.Entry) {
 		bound := 10            // client_timeout_max, and 2 s for the next term to begin
 		if e.Name == "aliph" { // Quorum, then Chain
 			bound *= 2
@@ -56,7 +56,8 @@ func TestSlowConfirmationsEndTheTerm(t *testing.T) {
 	})
 }
 
-// Quorum needs no messages between replicas, so only its CONFIRMs are late, by more than client_timeout_max.
+// The links between replicas have a delay above client_timeout_max. Quorum orders requests without these links, so only
+// its CONFIRM messages are late.
 func TestSlowLinksBetweenAllReplicasDoNotEndTheTerm(t *testing.T) {
 	e, err := catalog.Protocols().Lookup("quorum")
 	require.NoError(t, err)

@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-func speculativeProtocols(t *testing.T, run func(t *testing.T, e protocols.Entry)) {
+func forEachSpeculativeProtocol(t *testing.T, run func(t *testing.T, e protocols.Entry)) {
 	for _, name := range []string{"quorum", "chain", "aliph", "xpaxos"} {
 		e, err := catalog.Protocols().Lookup(name)
 		require.NoError(t, err)
@@ -24,18 +24,18 @@ func speculativeProtocols(t *testing.T, run func(t *testing.T, e protocols.Entry
 	}
 }
 
-func crash(at, length time.Duration, nodes ...protocols.NodeID) func(*netsim.Config) {
+func withCrash(at, length time.Duration, nodes ...protocols.NodeID) func(*netsim.Config) {
 	return func(c *netsim.Config) {
 		c.Faults = []netsim.Fault{{Kind: netsim.FaultCrash, At: protocols.Time(at), For: length, Nodes: nodes}}
 	}
 }
 
-// unconfirming is a replica that withholds CONFIRM and CERTIFY.
-type unconfirming struct{ protocols.Node }
+// unconfirmingReplica is a replica that withholds CONFIRM and CERTIFY.
+type unconfirmingReplica struct{ protocols.Node }
 
 type unconfirmingEnv struct{ protocols.Env }
 
-func (n unconfirming) Start(env protocols.Env, boot protocols.Boot) {
+func (n unconfirmingReplica) Start(env protocols.Env, boot protocols.Boot) {
 	n.Node.Start(unconfirmingEnv{env}, boot)
 }
 
@@ -53,8 +53,8 @@ func (e unconfirmingEnv) Multicast(to protocols.Group, m protocols.WireMessage) 
 
 // The reader checks that the blocks have no gap and lead to the certified roots.
 func TestSpeculativeProtocolsCertifyAllRequests(t *testing.T) {
-	speculativeProtocols(t, func(t *testing.T, e protocols.Entry) {
-		restart := crash(20*time.Second, time.Second, protocols.Replicas(e.Replicas(1))...)
+	forEachSpeculativeProtocol(t, func(t *testing.T, e protocols.Entry) {
+		restart := withCrash(20*time.Second, time.Second, protocols.Replicas(e.Replicas(1))...)
 		for _, c := range []struct {
 			name                string
 			block, certificates int64
@@ -64,7 +64,7 @@ func TestSpeculativeProtocolsCertifyAllRequests(t *testing.T) {
 		}{
 			{name: "live", block: 1, certificates: 1024, begin: 1},
 			{name: "long blocks", block: 11, certificates: 8, begin: 1},
-			{name: "crashed leader", block: 1, certificates: 1024, begin: 1, faults: crash(30*time.Millisecond, 0, 0)},
+			{name: "crashed leader", block: 1, certificates: 1024, begin: 1, faults: withCrash(30*time.Millisecond, 0, 0)},
 			{name: "after a restart", block: 1, certificates: 1024, begin: 40 * time.Second, faults: restart},
 			{name: "long blocks after a restart", block: 11, certificates: 1024, begin: 40 * time.Second, faults: restart},
 			{name: "after pruning", block: 1, certificates: 16, begin: 40 * time.Second, restores: true},
@@ -74,11 +74,11 @@ func TestSpeculativeProtocolsCertifyAllRequests(t *testing.T) {
 				w := cluster.New(t, cluster.Setup{
 					Entry: e, Clients: 4, PerClient: 30, Plan: []cluster.Shift{{Begin: 30 * time.Second, Ops: 1}}, Readers: cluster.AgentsOf(1), Config: c.faults,
 					Options: map[string]int64{"block": c.block, "certificates": c.certificates, "checkpoint": 16, "snapshot_every": 50},
-					App:     func() protocols.Application { return coalescing{micro.New(micro.Config{ReplyBytes: 8})} },
+					App:     func() protocols.Application { return coalescingApp{micro.New(micro.Config{ReplyBytes: 8})} },
 					Replica: func(cfg *protocols.Config) []protocols.Node {
 						lanes := e.NewReplica(cfg)
 						if c.withheld && cfg.Self == 1 {
-							lanes[0] = unconfirming{lanes[0]}
+							lanes[0] = unconfirmingReplica{lanes[0]}
 						}
 						return lanes
 					},
@@ -94,7 +94,7 @@ func TestSpeculativeProtocolsCertifyAllRequests(t *testing.T) {
 }
 
 func TestSpeculativeProtocolsAreBackedUpAndRestored(t *testing.T) {
-	speculativeProtocols(t, func(t *testing.T, e protocols.Entry) {
+	forEachSpeculativeProtocol(t, func(t *testing.T, e protocols.Entry) {
 		lost := protocols.Replicas(e.Replicas(1) - 2)
 		for _, c := range []struct {
 			name   string
@@ -103,7 +103,7 @@ func TestSpeculativeProtocolsAreBackedUpAndRestored(t *testing.T) {
 		}{
 			{"under load", 50 * time.Millisecond, nil},
 			{"idle", 10 * time.Second, nil},
-			{"from survivors", 10 * time.Second, crash(9*time.Second, 0, lost...)},
+			{"from survivors", 10 * time.Second, withCrash(9*time.Second, 0, lost...)},
 		} {
 			t.Run(c.name, func(t *testing.T) {
 				s := cluster.Setup{Entry: e, Clients: 1, PerClient: 300, Keepers: cluster.AgentsOf(1), Config: c.faults}
@@ -118,7 +118,7 @@ func TestSpeculativeProtocolsAreBackedUpAndRestored(t *testing.T) {
 				require.Equal(t, c.faults != nil, backup.Certificate.Root.IsZero(), "only a final state has a certified root")
 
 				s.PerClient, s.Config = 0, func(cfg *netsim.Config) {
-					crash(4*time.Second, time.Second, protocols.Replicas(w.N)...)(cfg)
+					withCrash(4*time.Second, time.Second, protocols.Replicas(w.N)...)(cfg)
 					cfg.Faults = append(cfg.Faults, netsim.Fault{Kind: netsim.FaultCrash, At: 1, For: time.Second, Nodes: protocols.Group{2}, Wipe: true})
 				}
 				s.Inherited = func() (protocols.State, protocols.Digest, error) { return backup.State, backup.Certificate.State, nil }

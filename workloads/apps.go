@@ -49,9 +49,9 @@ type App struct {
 	NewGenerator   func(s *Spec, env *Env, o protocols.Options, le protocols.LoadEnv, first, users int) load.Generator
 	// MaxRules is the newest version of a custom application's behaviour, at most 255; 0 means 1. See [Versioned].
 	MaxRules int
-	// warmTicks is the number of ledger ticks until steady state, in which sessions of every kind end at the rate at
-	// which they begin.
-	warmTicks int
+	// warmupTicks is the number of ledger ticks until the steady state. In that state, sessions of every kind end at the
+	// same rate as they begin.
+	warmupTicks int
 }
 
 // Versioned is implemented by a custom application, or an edgebft.StateMachine, whose behaviour has several versions.
@@ -63,8 +63,8 @@ type Versioned interface {
 	SetRules(rules int)
 }
 
-// Replays describes the operations that a trace may contain: how many of the application's classes, counted from the
-// first, and whether they have keys and sizes.
+// Replays describes the operations that a trace may contain. A trace may use only the application's first few classes.
+// Replays gives their number, and whether the operations have keys and sizes.
 type Replays struct {
 	Classes     int
 	Keys, Sizes bool
@@ -73,20 +73,20 @@ type Replays struct {
 // Warmup returns the time that a load needs to reach steady state. Before then, sessions have started but none has
 // ended, so the class shares differ from the mix.
 func (a *App) Warmup(o protocols.Options) time.Duration {
-	if a.warmTicks == 0 {
+	if a.warmupTicks == 0 {
 		return 0
 	}
-	ticks, delay := a.warmTicks, time.Duration(0)
+	ticks, delay := a.warmupTicks, time.Duration(0)
 	for i := range a.Options {
 		switch name := a.Options[i].Name; name {
 		case "epoch_ticks":
 			ticks = max(ticks, o.Int(name))
 		case "start":
 			if o.Int(name) == startSteady {
-				return steadyWarmTicks * o.Duration("tick")
+				return steadyWarmupTicks * o.Duration("tick")
 			}
 		case "stories":
-			ticks = max(ticks, a.coldWarmTicks(o.Int(name) == 1))
+			ticks = max(ticks, a.coldStartWarmupTicks(o.Int(name) == 1))
 		case "tick_delay":
 			delay = o.Duration(name)
 		}
@@ -96,13 +96,14 @@ func (a *App) Warmup(o protocols.Options) time.Duration {
 	return time.Duration(ticks)*tick + 2*max(delay-2*tick, 0)
 }
 
-// coldWarmTicks returns the warm-up ticks of a cold start. With stories, it allows for payment defaults and provider
-// replacements, which take longer than other sessions.
-func (a *App) coldWarmTicks(stories bool) int {
-	if w := ledgers[a.Name].Weights; stories && w[mix.Auction]+w[mix.Service] > 0 {
+// coldStartWarmupTicks returns the number of warm-up ticks for a load that starts without open sessions. If the
+// parameter stories is set, it allows for unpaid auctions and provider replacements, which take longer than other
+// sessions.
+func (a *App) coldStartWarmupTicks(stories bool) int {
+	if w := marketMixes[a.Name].Weights; stories && w[mix.Auction]+w[mix.Service] > 0 {
 		return 40
 	}
-	return a.warmTicks
+	return a.warmupTicks
 }
 
 // Messages returns the message types of the application's agents, for the cluster's message table.
@@ -130,14 +131,14 @@ func (a *App) Table(e *protocols.Entry, gateways bool) *protocols.MessageTable {
 	return protocols.NewMessageTable(types, more)
 }
 
-// kvDefault is the default mix of the kv workload: half of the operations are reads.
-var kvDefault = map[string]int{"get": 50, "put": 40, "cas": 10}
+// defaultKVMix is the default mix of the kv workload: half of the operations are reads.
+var defaultKVMix = map[string]int{"get": 50, "put": 40, "cas": 10}
 
 const (
-	// startSteady is the value of the option start for a steady mix.
+	// startSteady is the value of the option "start" that selects a steady mix, whose genesis already has open sessions.
 	startSteady = 1
-	// steadyWarmTicks is the default warm-up of a steady mix, which only has to fill the protocol's queues.
-	steadyWarmTicks = 4
+	// steadyWarmupTicks is the default warm-up of a steady mix, which only has to fill the protocol's queues.
+	steadyWarmupTicks = 4
 )
 
 // paramPrefix is the name prefix of options that set marketplace parameters.
@@ -245,15 +246,15 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 }
 
 // The marketplace applications and their mixes.
-var ledgers = map[string]mix.Config{
+var marketMixes = map[string]mix.Config{
 	"market": {
 		Weights:      mix.Weights{mix.Register: 10, mix.Auction: 30, mix.Service: 25, mix.Channel: 25, mix.Transfer: 10},
 		BondPermille: 400, DefaultPermille: 200, UnrevealedPermille: 20, FailPermille: 50, Services: 16, EpochTicks: 10,
 	},
-	"registrations": registrations, "w1": registrations,
-	"auctions": auctions, "w3": auctions,
-	"savs": savs, "w4": savs,
-	"channels": channels, "w5": channels,
+	"registrations": registrationMix, "w1": registrationMix,
+	"auctions": auctionMix, "w3": auctionMix,
+	"savs": serviceMix, "w4": serviceMix,
+	"channels": channelMix, "w5": channelMix,
 
 	"w2":  {Weights: mix.Weights{mix.Anchor: 1}},
 	"w2d": {Weights: mix.Weights{mix.Reading: 1}},
@@ -268,12 +269,12 @@ var ledgers = map[string]mix.Config{
 		Services: 200, EpochTicks: 20, NoSampling: true, BondPermille: 1000, FailPermille: 50,
 	},
 
-	"charging": charging, "w6": charging,
-	"supply-chain": supplyChain, "w7": supplyChain,
-	"energy": energy, "w9": energy,
+	"charging": chargingMix, "w6": chargingMix,
+	"supply-chain": supplyChainMix, "w7": supplyChainMix,
+	"energy": energyMix, "w9": energyMix,
 	"city": {
 		Weights: mix.Weights{mix.Anchor: 40, mix.Channel: 20, mix.Service: 15, mix.Access: 5, mix.Auction: 5, mix.Register: 1},
-		Tier2:   [...]int{3, 1, 10, 0, 0}, StationTheta: 600, Params: retain(time.Minute),
+		Tier2:   [...]int{3, 1, 10, 0, 0}, StationTheta: 600, Params: retentionParams(time.Minute),
 		Services: 200, EpochTicks: 20, NoSampling: true, BondPermille: 1000, FailPermille: 50,
 		Classes: []string{"anchor", "channel", "service", "energy", "access", "auction", "charging", "supply-chain", "register", "cover", "firmware", "unsent"},
 	},
@@ -281,37 +282,37 @@ var ledgers = map[string]mix.Config{
 
 // The four workloads of the marketplace benchmark.
 var (
-	registrations = mix.Config{Weights: mix.Weights{mix.Register: 1}}
-	auctions      = mix.Config{Weights: mix.Weights{mix.Auction: 1}, BondPermille: 1000, Explicit: true}
-	savs          = mix.Config{Weights: mix.Weights{mix.Service: 1}, NoSampling: true, SampleSurplus: true, Services: 200, EpochTicks: 20, FailPermille: 50}
-	channels      = mix.Config{Weights: mix.Weights{mix.Channel: 1}, Explicit: true}
+	registrationMix = mix.Config{Weights: mix.Weights{mix.Register: 1}}
+	auctionMix      = mix.Config{Weights: mix.Weights{mix.Auction: 1}, BondPermille: 1000, Explicit: true}
+	serviceMix      = mix.Config{Weights: mix.Weights{mix.Service: 1}, NoSampling: true, SampleSurplus: true, Services: 200, EpochTicks: 20, FailPermille: 50}
+	channelMix      = mix.Config{Weights: mix.Weights{mix.Channel: 1}, Explicit: true}
 )
 
 // The tier 2 workloads. The Tier2 weights are, in order: charging, supply chain, energy, insurance and firmware.
 var (
-	charging = mix.Config{
-		Tier2: [...]int{1, 0, 0, 0, 0}, Params: retain(time.Minute),
+	chargingMix = mix.Config{
+		Tier2: [...]int{1, 0, 0, 0, 0}, Params: retentionParams(time.Minute),
 		Classes: []string{"SessionReserve", "SessionStart", "SessionStop", "SessionExpire", "TariffPut", "unsent"},
 	}
 	// A pallet can have a new escrow only after its previous escrow has been pruned.
-	supplyChain = mix.Config{Tier2: [...]int{0, 1, 0, 0, 0}, Params: retain(2 * time.Second), Classes: []string{"EpcisAnchor", "ShipmentEscrow", "unsent"}}
-	energy      = mix.Config{
-		Tier2: [...]int{0, 0, 1, 0, 0}, Params: retain(time.Minute),
+	supplyChainMix = mix.Config{Tier2: [...]int{0, 1, 0, 0, 0}, Params: retentionParams(2 * time.Second), Classes: []string{"EpcisAnchor", "ShipmentEscrow", "unsent"}}
+	energyMix      = mix.Config{
+		Tier2: [...]int{0, 0, 1, 0, 0}, Params: retentionParams(time.Minute),
 		Classes: []string{"EnergyOrder", "MeterDeliver", "SlotOpen", "SlotClear", "unsent"},
 	}
 )
 
-// retain returns parameters that make the ledger prune finished objects after d, so that its state does not grow under
-// a time-compressed load.
-func retain(d time.Duration) []market.GenesisParam {
+// retentionParams returns parameters that make the ledger prune finished objects after d, so that its state does not
+// grow under a time-compressed load.
+func retentionParams(d time.Duration) []market.GenesisParam {
 	return []market.GenesisParam{{Key: market.TRetain, Value: uint64(d.Milliseconds())}}
 }
 
-// storms is an arrival process of back-to-back storms, so that a load of any length has arrivals.
-const storms = arrival.Beta + ":every=10s"
+// stormArrivals is an arrival process of back-to-back storms, so that a load of any length has arrivals.
+const stormArrivals = arrival.Beta + ":every=10s"
 
-// energyDay compresses the day so that a slot lasts 15 s, as in workload w2.
-const energyDay = arrival.Timetable + ":day=24m"
+// energyArrivals compresses the day so that a slot lasts 15 s, as in workload w2.
+const energyArrivals = arrival.Timetable + ":day=24m"
 
 var apps = makeApps()
 
@@ -331,11 +332,11 @@ func makeApps() []App {
 		doc            string
 	}{
 		{"market", arrival.Poisson, 20, "the IoT marketplace: registrations, auctions, verified services, channels and transfers at once"},
-		{"registrations", storms, 4, "marketplace: devices register and check in (open loop: a registration storm every 10 s)"},
+		{"registrations", stormArrivals, 4, "marketplace: devices register and check in (open loop: a registration storm every 10 s)"},
 		{"auctions", arrival.Poisson, 20, "marketplace: sealed-bid auctions in bond mode, from opening to key delivery"},
 		{"savs", arrival.Poisson, 15, "marketplace: service verification (SAVS), in which panels vote on the epochs of services"},
 		{"channels", arrival.MMPP, 12, "marketplace: payment channels from opening to claim, with off-ledger payments (open loop: bursts)"},
-		{"w1", storms, 4, "marketplace: alias of registrations"},
+		{"w1", stormArrivals, 4, "marketplace: alias of registrations"},
 		{"w2", "aligned:period=15s,jitter=1s", 0, "marketplace: gateways anchor the readings of 100 devices each; keys are sites (open loop: arrivals at slot boundaries, at 60 times real speed)"},
 		{"w2d", "aligned:period=15s,jitter=1s", 0, "marketplace: readings are appended one by one"},
 		{"w3", arrival.Poisson, 20, "marketplace: alias of auctions"},
@@ -348,21 +349,21 @@ func makeApps() []App {
 		{"w6", arrival.Diurnal, 20, "marketplace: alias of charging"},
 		{"w7", arrival.MMPP, 0, "marketplace: alias of supply-chain"},
 		{"w8", arrival.Diurnal, 0, "marketplace: live data is bought by the hour; brokers' access queries are counted but not ordered"},
-		{"w9", energyDay, 20, "marketplace: alias of energy"},
+		{"w9", energyArrivals, 20, "marketplace: alias of energy"},
 		{"w10", arrival.Poisson, 20, "marketplace: a weighted mix of w1, w2, w3, w4, w5 and w8 (city without charging, supply-chain and energy)"},
 		{"charging", arrival.Diurnal, 20, "marketplace: drivers reserve a connector, charge and pay, and operators change tariffs; keys are stations"},
 		{"supply-chain", arrival.MMPP, 0, "marketplace: events of pallets are anchored, and some release an escrow; keys are pallets (open loop: bursts)"},
-		{"energy", energyDay, 20, "marketplace: households order energy for a slot and their meters report (open loop: half of the orders come just before gate closure, at 60 times real speed)"},
+		{"energy", energyArrivals, 20, "marketplace: households order energy for a slot and their meters report (open loop: half of the orders come just before gate closure, at 60 times real speed)"},
 		{"city", arrival.Poisson, 20, "marketplace: a whole city, that is w10 with charging, supply-chain and energy; arrivals: timetable gives each family a daily load profile"},
 	} {
 		a := App{
-			Name: l.name, Doc: l.doc, Classes: mix.Classes(), Touches: market.Touches, Ledger: true, Zipf: 990, Arrivals: l.arrivals, warmTicks: l.warmTicks,
-			Options: ledgerOptions(ledgers[l.name]),
+			Name: l.name, Doc: l.doc, Classes: mix.Classes(), Touches: market.Touches, Ledger: true, Zipf: 990, Arrivals: l.arrivals, warmupTicks: l.warmTicks,
+			Options: ledgerOptions(marketMixes[l.name]),
 		}
 		if l.name == "market" || l.name == "w10" {
 			a.Weights = mix.Families()
 		}
-		if c := ledgers[l.name]; c.Classes != nil {
+		if c := marketMixes[l.name]; c.Classes != nil {
 			a.Classes = c.Classes
 			if l.name == "city" {
 				a.Weights = c.Classes[:len(c.Classes)-1]

@@ -76,7 +76,7 @@ func (s *Spec) Check() error {
 		return fieldError("gateways", "%w", err)
 	}
 	if s.Arrivals.Kind == arrival.Timetable {
-		if s.Own != nil || ledgers[s.App].Classes == nil {
+		if s.Own != nil || marketMixes[s.App].Classes == nil {
 			return fieldError("arrivals", "workload %s has no timetable; only charging, supply-chain, energy and city have one", s.App)
 		}
 		if s.Queue != 0 {
@@ -197,7 +197,7 @@ func (s *Spec) CheckFor(clients []int, outstanding int) error {
 		if s.Kind == Closed || s.Outstanding > 0 {
 			outstanding = s.Outstanding
 		}
-		c := s.ladder(clients, max(outstanding, 1), o)
+		c := s.ladderConfig(clients, max(outstanding, 1), o)
 		if err := c.Check(); err != nil {
 			return fieldError("options", "workload w11: %w", err)
 		}
@@ -213,7 +213,7 @@ func (s *Spec) CheckFor(clients []int, outstanding int) error {
 	if s.Kind == Closed || s.Outstanding > 0 {
 		outstanding = s.Outstanding
 	}
-	cfg, err := s.mix(app, clients, max(outstanding, 1), o)
+	cfg, err := s.mixConfig(app, clients, max(outstanding, 1), o)
 	if err != nil {
 		return fieldError("options", "%w", err)
 	}

@@ -59,18 +59,18 @@ func New(s Spec, env Env) (*Workload, error) {
 	}
 	switch {
 	case s.Own != nil:
-		err = w.custom(&s, &env, options)
+		err = w.setUpCustom(&s, &env, options)
 	case app.Ledger:
-		err = w.ledger(&s, &env, options)
+		err = w.setUpMarketplace(&s, &env, options)
 	case s.App == "kv":
-		err = w.kv(&s, &env)
+		err = w.setUpKV(&s, &env)
 	case s.App == "w11":
-		err = w.ladder(&s, &env, options)
+		err = w.setUpLadder(&s, &env, options)
 	default:
-		err = w.micro(&s, &env)
+		err = w.setUpMicro(&s, &env)
 	}
 	if err == nil && s.Gateways.Count > 0 {
-		err = w.gateways(&s, &env)
+		err = w.setUpGateways(&s, &env)
 	}
 	if err != nil {
 		return nil, err
@@ -78,8 +78,8 @@ func New(s Spec, env Env) (*Workload, error) {
 	return w, nil
 }
 
-// gateways inserts the gateways between the clients and the application.
-func (w *Workload) gateways(s *Spec, env *Env) error {
+// setUpGateways inserts the gateways between the clients and the application.
+func (w *Workload) setUpGateways(s *Spec, env *Env) error {
 	devices := 0
 	for _, n := range env.Clients {
 		devices += n
@@ -101,7 +101,8 @@ func (w *Workload) gateways(s *Spec, env *Env) error {
 	return nil
 }
 
-// addLoads creates one load per client process. generator returns the constructor of a process's generator.
+// addLoads creates one load per client process. The parameter generator maps a process to the constructor of its
+// generator.
 func (w *Workload) addLoads(s *Spec, env *Env, unsent uint8, generator func(process int) func(protocols.LoadEnv, int) load.Generator) error {
 	for i, part := range s.splitTrace(env.Clients, w.App.Replays == Replays{}) {
 		if s.Trace != nil && w.App.Replays != (Replays{}) {
@@ -110,7 +111,7 @@ func (w *Workload) addLoads(s *Spec, env *Env, unsent uint8, generator func(proc
 			l, err := load.NewReplay(load.ReplayConfig{Arrivals: arrivals, Queue: s.Queue, Config: load.Config{
 				Timeout: s.Timeout, Until: s.Until, Unsent: unsent,
 				Generator: func(le protocols.LoadEnv, users int) load.Generator {
-					return &player{maker: g(le, users).(maker), app: w.App, events: events}
+					return &tracePlayer{operationMaker: g(le, users).(operationMaker), app: w.App, events: events}
 				},
 			}})
 			if err != nil {
@@ -142,21 +143,21 @@ func (s *Spec) newLoad(
 	if s.Kind == Open {
 		return load.NewOpen(load.OpenConfig{Config: c, Arrivals: s.Arrivals.Share(process, len(clients)), Queue: s.Queue})
 	}
-	return load.NewClosed(load.ClosedConfig{Config: c, Think: s.Think, Exponential: s.ThinkExponential, Ramp: s.Ramp, Phases: s.phases(outstanding, process, clients)})
+	return load.NewClosed(load.ClosedConfig{Config: c, Think: s.Think, Exponential: s.ThinkExponential, Ramp: s.Ramp, Phases: s.phasesOfProcess(outstanding, process, clients)})
 }
 
-// phases returns the phases of one process. Active clients are assigned to the processes round-robin, so that even two
-// active clients run on different machines.
-func (s *Spec) phases(outstanding, process int, clients []int) []load.Phase {
+// phasesOfProcess returns the phases of one process. Active clients are assigned to the processes round-robin, so that
+// even two active clients run on different machines.
+func (s *Spec) phasesOfProcess(outstanding, process int, clients []int) []load.Phase {
 	var out []load.Phase
 	for _, p := range s.Phases {
-		out = append(out, load.Phase{From: p.From, Users: distribute(p.Clients, clients)[process] * outstanding})
+		out = append(out, load.Phase{From: p.From, Users: distributeClients(p.Clients, clients)[process] * outstanding})
 	}
 	return out
 }
 
-// distribute assigns n active clients to the processes round-robin. Process i gets at most clients[i].
-func distribute(n int, clients []int) []int {
+// distributeClients assigns n active clients to the processes round-robin. Process i gets at most clients[i].
+func distributeClients(n int, clients []int) []int {
 	assigned := make([]int, len(clients))
 	for before := -1; n > 0 && n != before; {
 		before = n
@@ -179,8 +180,8 @@ func (w *Workload) firstUser(env *Env, process int) int {
 	return n
 }
 
-// custom sets up an application that is defined outside this package.
-func (w *Workload) custom(s *Spec, env *Env, o protocols.Options) error {
+// setUpCustom sets up an application that is defined outside this package.
+func (w *Workload) setUpCustom(s *Spec, env *Env, o protocols.Options) error {
 	w.NewApplication = func() protocols.Application {
 		app := w.App.NewApplication(s, env, o)
 		if versioned, ok := app.(Versioned); ok {
@@ -196,7 +197,7 @@ func (w *Workload) custom(s *Spec, env *Env, o protocols.Options) error {
 	})
 }
 
-func (w *Workload) micro(s *Spec, env *Env) error {
+func (w *Workload) setUpMicro(s *Spec, env *Env) error {
 	cfg := micro.Config{ReplyBytes: s.ReplyBytes}
 	w.NewApplication = func() protocols.Application { return micro.New(cfg) }
 	return w.addLoads(s, env, 0, func(process int) func(protocols.LoadEnv, int) load.Generator {
@@ -212,10 +213,10 @@ func (w *Workload) micro(s *Spec, env *Env) error {
 	})
 }
 
-func (w *Workload) kv(s *Spec, env *Env) error {
+func (w *Workload) setUpKV(s *Spec, env *Env) error {
 	weights := s.Mix
 	if len(weights) == 0 {
-		weights = kvDefault
+		weights = defaultKVMix
 	}
 	m := kv.Mix{Get: weights["get"], Put: weights["put"], CAS: weights["cas"]}
 	zipf, err := arrival.NewZipf(s.Keys, s.Zipf)
@@ -237,8 +238,8 @@ func (w *Workload) kv(s *Spec, env *Env) error {
 	})
 }
 
-// ladder returns the configuration of the contention ladder, without the fields that describe the cluster.
-func (s *Spec) ladder(clients []int, outstanding int, o protocols.Options) ladder.Config {
+// ladderConfig returns the configuration of the contention ladder, without the fields that describe the cluster.
+func (s *Spec) ladderConfig(clients []int, outstanding int, o protocols.Options) ladder.Config {
 	c := ladder.Config{Rung: ladder.Rung(o.Int("rung")), Bids: o.Int("operation") == 1, Turn: o.Duration("turn"), Keys: s.Keys, Theta: s.Zipf}
 	for _, n := range clients {
 		c.Users += n * outstanding
@@ -246,11 +247,11 @@ func (s *Spec) ladder(clients []int, outstanding int, o protocols.Options) ladde
 	return c
 }
 
-func (w *Workload) ladder(s *Spec, env *Env, o protocols.Options) error {
+func (w *Workload) setUpLadder(s *Spec, env *Env, o protocols.Options) error {
 	if env.Scheme == nil {
 		return fmt.Errorf("workload %s: a signature scheme is required", s.App)
 	}
-	c := s.ladder(env.Clients, w.Outstanding, o)
+	c := s.ladderConfig(env.Clients, w.Outstanding, o)
 	c.Chain, c.N, c.F, c.Minimum, c.Origin = env.Chain, env.N, env.F, env.Minimum, env.Origin
 	world, err := ladder.New(c, env.Scheme)
 	if err == nil && len(env.Successors) > 0 {
@@ -269,9 +270,9 @@ func (w *Workload) ladder(s *Spec, env *Env, o protocols.Options) error {
 	})
 }
 
-// mix returns the configuration of a marketplace mix, without its origin.
-func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options) (mix.Config, error) {
-	cfg := ledgers[s.App]
+// mixConfig returns the configuration of a marketplace mix, without its origin.
+func (s *Spec) mixConfig(app *App, clients []int, outstanding int, o protocols.Options) (mix.Config, error) {
+	cfg := marketMixes[s.App]
 	cfg.Params = nil // these parameters are already the defaults of the options
 	for f, name := range mix.AllFamilies() {
 		if len(s.Mix) > 0 {
@@ -364,7 +365,7 @@ func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options
 	if cfg.Persistent && cfg.Day != 0 {
 		return cfg, fmt.Errorf("workload %s: processes cannot share a timetable; set persistent to false", s.App)
 	}
-	if cfg.Stories && cfg.FailPermille != ledgers[s.App].FailPermille && cfg.Weights[mix.Uptime] == 0 {
+	if cfg.Stories && cfg.FailPermille != marketMixes[s.App].FailPermille && cfg.Weights[mix.Uptime] == 0 {
 		return cfg, fmt.Errorf("workload %s: stories have a fixed share of failed epochs; remove fail or stories", s.App)
 	}
 	if err := cfg.ResolveEpochs(s.Until); err != nil {
@@ -373,8 +374,8 @@ func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options
 	return cfg, nil
 }
 
-func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
-	cfg, err := s.mix(w.App, env.Clients, w.Outstanding, o)
+func (w *Workload) setUpMarketplace(s *Spec, env *Env, o protocols.Options) error {
+	cfg, err := s.mixConfig(w.App, env.Clients, w.Outstanding, o)
 	if err != nil {
 		return err
 	}

@@ -19,14 +19,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/replay"
 )
 
-// roots is an observer that compares the digests of the operations that the replicas execute.
-type roots struct {
+// digestObserver is an observer that compares the digests of the operations that the replicas execute.
+type digestObserver struct {
 	digests    map[uint64]protocols.Digest
 	mismatches int
 	maxIndex   uint64
 }
 
-func (r *roots) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (r *digestObserver) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if ev.Kind != protocols.EventExecuted || !node.IsReplica() {
 		return
 	}
@@ -37,13 +37,13 @@ func (r *roots) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.E
 	r.maxIndex = max(r.maxIndex, ev.Index)
 }
 
-func (r *roots) Finish(protocols.Time) []protocols.Violation { return nil }
+func (r *digestObserver) Finish(protocols.Time) []protocols.Violation { return nil }
 
 type outcome struct {
 	trace   string
 	samples []protocols.Sample
 	apps    []protocols.Application
-	roots   *roots
+	digests *digestObserver
 	w       *workloads.Workload
 }
 
@@ -60,11 +60,11 @@ func simulate(t *testing.T, s workloads.Spec, end time.Duration, seed uint64, fa
 	}
 	lan, err := topology.Load("lan")
 	require.NoError(t, err)
-	out := outcome{roots: &roots{digests: map[uint64]protocols.Digest{}}}
+	out := outcome{digests: &digestObserver{digests: map[uint64]protocols.Digest{}}}
 	epoch := protocols.Time(1_800_000_000_000_000_000)
 	sim, err := netsim.New(netsim.Config{
 		Seed: seed, Cluster: 7, Table: protocols.NewMessageTable(types, app.Messages()), Topology: lan, Epoch: epoch,
-		Observers: []protocols.Observer{out.roots}, NoRing: true, Faults: faults,
+		Observers: []protocols.Observer{out.digests}, NoRing: true, Faults: faults,
 	})
 	require.NoError(t, err)
 	clients := []int{5, 3}
@@ -120,7 +120,7 @@ func simulate(t *testing.T, s workloads.Spec, end time.Duration, seed uint64, fa
 	return out
 }
 
-func count(o outcome) (done, rejected int, classes map[string]int) {
+func countSamples(o outcome) (done, rejected int, classes map[string]int) {
 	classes = map[string]int{}
 	for _, x := range o.samples {
 		switch x.Outcome {
@@ -140,11 +140,11 @@ func TestMarketOverPBFT(t *testing.T) {
 		Keys: 200, Zipf: 990, Timeout: 5 * time.Second, Options: map[string]int64{"tick": 100e6},
 	}
 	a := simulate(t, s, 6*time.Second, 7)
-	done, rejected, classes := count(a)
+	done, rejected, classes := countSamples(a)
 	t.Log(done, rejected, classes)
 	require.InEpsilon(t, 2400, done, 0.05)
 	require.Less(t, rejected*100, done)
-	require.Zero(t, a.roots.mismatches)
+	require.Zero(t, a.digests.mismatches)
 	for _, name := range a.w.App.Classes {
 		switch name {
 		case "AuctionClose", "ChannelSettle", "unsent", "ReadingAppend", "AccessBuy", "BidOpen", "AuctionBatchOpen", "UptimeReport":
@@ -173,9 +173,9 @@ func TestLedgerTimeSurvivesCrashes(t *testing.T) {
 		netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(time.Second), Nodes: []protocols.NodeID{0, protocols.FirstAgent}},
 		netsim.Fault{Kind: netsim.FaultPause, At: protocols.Time(2 * time.Second), Nodes: []protocols.NodeID{protocols.FirstClient + 8}, For: time.Second},
 	)
-	done, rejected, classes := count(a)
+	done, rejected, classes := countSamples(a)
 	t.Log(done, rejected, classes)
-	require.Zero(t, a.roots.mismatches)
+	require.Zero(t, a.digests.mismatches)
 	var last protocols.Time
 	for _, x := range a.samples {
 		if x.Outcome == protocols.Done && a.w.App.Classes[x.Class] == "KeyDeliver" {
@@ -192,10 +192,10 @@ func TestPlainApplicationsOverPBFT(t *testing.T) {
 			s.Keys, s.Zipf, s.RequestBytes, s.ReplyBytes = 0, 0, 1024, 16
 		}
 		a := simulate(t, s, 300*time.Millisecond, 1)
-		done, rejected, _ := count(a)
+		done, rejected, _ := countSamples(a)
 		require.Greater(t, done, 500, fmt.Sprint(app, done))
 		require.Zero(t, rejected)
-		require.Zero(t, a.roots.mismatches)
+		require.Zero(t, a.digests.mismatches)
 	}
 }
 
@@ -205,7 +205,7 @@ func TestTracedOperations(t *testing.T) {
 	x, err := replay.Parse("t.csv", []byte(text))
 	require.NoError(t, err)
 	out := simulate(t, workloads.Spec{App: "kv", Kind: workloads.Open, Keys: 5, Trace: x}, 100*time.Millisecond, 1)
-	done, _, classes := count(out)
+	done, _, classes := countSamples(out)
 	require.Equal(t, 3, done)
 	require.Equal(t, map[string]int{"put": 1, "get": 1, "cas": 1}, classes)
 }

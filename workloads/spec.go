@@ -80,9 +80,9 @@ type Env struct {
 	// N is the number of replicas, of which F may fail. Minimum selects the ledger's mode for protocols with n = 2f+1.
 	N, F    int
 	Minimum bool
-	// Cofactored is market.Genesis.Cofactored for a generated ledger.
+	// Cofactored sets market.Genesis.Cofactored if the ledger's genesis is generated.
 	Cofactored bool
-	// Rules is mix.Cluster.Rules for a generated ledger.
+	// Rules is the minimum version of the rules of a generated ledger; see mix.Cluster.Rules.
 	Rules uint8
 	// Clients is the number of clients in each client process.
 	Clients []int
@@ -104,10 +104,11 @@ type Env struct {
 	// CopyGenesis makes NewApplication copy a single initial ledger state instead of rebuilding it from the genesis each
 	// time. This is faster, but allowed only if one goroutine runs all replicas; see market.Template.
 	CopyGenesis bool
-	// SharedExecution, if set, makes the marketplace's replicas execute each history once, and is the hash of their
-	// modelled roots: see market.NewShared. It is for simulations that do not encode log records.
+	// SharedExecution, if set, makes the marketplace's replicas share their work, so that each history is executed only
+	// once. Its value is the hash function for their modelled state roots; see market.NewShared. Use it only in
+	// simulations that do not encode log records.
 	SharedExecution protocols.Hasher
-	// AmendGenesis is mix.Cluster.AmendGenesis for a generated ledger.
+	// AmendGenesis, if set, may append accounts to a generated genesis; see mix.Cluster.AmendGenesis.
 	AmendGenesis func(*market.Genesis)
 	// WrapGenerator, if set, decorates the generator of each client process of a generated ledger.
 	WrapGenerator func(inner load.Generator, env protocols.LoadEnv, firstUser int) load.Generator
@@ -118,7 +119,7 @@ func (e *Env) currentChain() uint32 { return market.PresentChain(e.Chain, e.Succ
 
 // Agent is an auxiliary node on a replica's host.
 type Agent struct {
-	// ID identifies the agent, and Beside the replica on whose host it runs.
+	// ID identifies the agent. Beside is the ID of the replica on whose host the agent runs.
 	ID, Beside protocols.NodeID
 	// New returns a fresh node; it is called again at every restart.
 	New func() protocols.Node
@@ -156,8 +157,8 @@ type Workload struct {
 	// Clock creates a replica's clock agent from its signing seed. It is used for replicas that joined later, and with
 	// a genesis file (NewFounded), where no process has all seeds. It is nil if the application has no ledger time.
 	Clock func(replica int, seed [32]byte) Agent
-	// Collector wraps the protocol's client of Env.Collector; nil if there are no
-	// agents. That client gets no load.
+	// Collector wraps a protocol client in the collector that advances ledger time. That client has its ID in
+	// Env.Collector and gets no load. Collector is nil if there are no agents.
 	Collector func(inner protocols.Client) protocols.Client
 	// Due returns a query that checks whether the ledger has caught up with a clock. A load must wait until it has. Due
 	// is nil if the application has no ledger time.
@@ -169,10 +170,10 @@ type Workload struct {
 	// run directly on protocol clients.
 	Gateways *gateway.Config
 
-	timeSource func() uint64 // agents.ClockConfig.Source
+	timeSource func() uint64 // passed to the clocks as agents.ClockConfig.Source
 }
 
-// application returns the application that App or Own names.
+// application returns Spec.Own if it is set, and otherwise the application named by Spec.App.
 func (s *Spec) application() (*App, error) {
 	if s.Own != nil {
 		return s.Own, nil

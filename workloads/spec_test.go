@@ -135,7 +135,7 @@ func TestUsersAreNumberedAcrossProcesses(t *testing.T) {
 
 func TestActiveClientsAreDistributedRoundRobin(t *testing.T) {
 	for n, want := range map[int][]int{0: {0, 0, 0}, 1: {1, 0, 0}, 4: {2, 1, 1}, 6: {3, 1, 2}, 7: {4, 1, 2}, 9: {4, 1, 2}} {
-		require.Equal(t, want, distribute(n, []int{4, 1, 2}), "%d", n)
+		require.Equal(t, want, distributeClients(n, []int{4, 1, 2}), "%d", n)
 	}
 }
 

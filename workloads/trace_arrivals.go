@@ -23,7 +23,7 @@ func (s *Spec) checkTimesOnly(a *App) error {
 	return nil
 }
 
-// recordedTimes is an arrival.Process.
+// recordedTimes is an arrival.Process that yields the times of a trace.
 type recordedTimes []time.Duration
 
 func (r *recordedTimes) Next() (at time.Duration, ok bool) {
@@ -35,7 +35,8 @@ func (r *recordedTimes) Next() (at time.Duration, ok bool) {
 
 // tracePart is the part of a trace for one client process.
 type tracePart struct {
-	// times is set for an application that takes only times, events and arrivals for the others.
+	// The field times is set if the application takes only times from the trace. Otherwise the fields events and arrivals
+	// are set.
 	times    recordedTimes
 	events   []*replay.Event
 	arrivals []load.Arrival
@@ -74,10 +75,10 @@ func (s *Spec) splitTrace(clients []int, timesOnly bool) []tracePart {
 	return parts
 }
 
-// sparseStep returns the mean time between the requests of a trace, in whole seconds, as the tick of a steady mix. In
-// such a mix ledger time advances with the requests, so more frequent ticks change no outcome. The tick is capped so
-// that, at the rate of the busiest second, one tick fills at most half of the smallest horizon.
-func (d *derivation) sparseStep() time.Duration {
+// sparseTraceTick returns a tick period for a steady mix that replays a trace: the mean time between requests, in whole
+// seconds. In a steady mix, ledger time advances with the requests, so more frequent ticks would change no outcome. The
+// period is capped so that, at the rate of the busiest second, it spans at most mix.MinHorizon/2 requests.
+func (d *derivation) sparseTraceTick() time.Duration {
 	if d.Trace == nil || len(d.Trace.Events) == 0 {
 		return 0
 	}

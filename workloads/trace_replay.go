@@ -12,28 +12,28 @@ import (
 	"github.com/edgebft/edgebft/workloads/replay"
 )
 
-// maker builds the operations that a trace specifies.
-type maker interface {
+// operationMaker builds the operations that a trace specifies.
+type operationMaker interface {
 	load.Forgetter
 	// Make returns a user's operation with this class, key and size. key and size are replay.Left if the trace omits
 	// them.
 	Make(user int, class uint8, key, size int) []byte
 }
 
-// player replays one process's part of a trace.
-type player struct {
-	maker
-	app     *App
-	events  []*replay.Event
-	current int
+// tracePlayer replays one process's part of a trace.
+type tracePlayer struct {
+	operationMaker
+	app          *App
+	events       []*replay.Event
+	currentEvent int
 }
 
 // Play implements load.Player.
-func (p *player) Play(arrival int) { p.current = arrival }
+func (p *tracePlayer) Play(arrival int) { p.currentEvent = arrival }
 
 // Next implements load.Generator.
-func (p *player) Next(user int, _ protocols.Time) (uint8, []byte, bool) {
-	e := p.events[p.current]
+func (p *tracePlayer) Next(user int, _ protocols.Time) (uint8, []byte, bool) {
+	e := p.events[p.currentEvent]
 	class := uint8(max(classIndex(p.app.Classes, e.Class), 0))
 	return class, p.Make(user, class, e.Key, e.Size), true
 }

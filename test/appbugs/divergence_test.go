@@ -18,8 +18,9 @@ import (
 	"github.com/edgebft/edgebft/xpaxos"
 )
 
-// load has a second client, which continues while the first waits for matching results.
-func load() []cluster.Shift {
+// twoClientPlan returns a load of two clients. The second client keeps sending while the first waits for matching
+// results.
+func twoClientPlan() []cluster.Shift {
 	return []cluster.Shift{{Ops: 300}, {Begin: 3 * time.Second, Ops: 700}}
 }
 
@@ -30,20 +31,20 @@ func TestDivergedClusterReportsItAndResumesAfterTheFix(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			forEachProtocol(t, func(t *testing.T, e protocols.Entry) {
-				w := newWorld(t, cluster.Setup{Entry: e, Plan: load(), Options: map[string]int64{"snapshot_every": 256}}, b)
+				w := newWorld(t, cluster.Setup{Entry: e, Plan: twoClientPlan(), Options: map[string]int64{"snapshot_every": 256}}, b)
 				w.Run(t, 20*time.Second)
 				require.Less(t, len(w.Samples), w.Want())
-				require.NotEmpty(t, w.reporters(protocols.NoteWrongState))
-				require.Empty(t, w.reporters(divergence.NoteResolved))
+				require.NotEmpty(t, w.replicasReporting(protocols.NoteWrongState))
+				require.Empty(t, w.replicasReporting(divergence.NoteResolved))
 
 				require.NoError(t, w.restart(b))
 				w.Run(t, 20*time.Second)
-				require.NotEmpty(t, w.reporters(protocols.NoteWrongState), "a restart must not hide the divergence")
+				require.NotEmpty(t, w.replicasReporting(protocols.NoteWrongState), "a restart must not hide the divergence")
 
 				require.NoError(t, w.restart(nil))
 				w.requireAnswered()
 				w.requireSum(w.Want())
-				require.Empty(t, w.reporters(protocols.NoteWrongState))
+				require.Empty(t, w.replicasReporting(protocols.NoteWrongState))
 				require.NoError(t, w.restart(nil))
 			})
 		})
@@ -54,48 +55,50 @@ func TestOneDivergedReplicaReportsItAndFetchesTheState(t *testing.T) {
 	forEachProtocol(t, func(t *testing.T, e protocols.Entry) {
 		for _, faulty := range protocols.Replicas(e.Replicas(1)) {
 			t.Run(fmt.Sprint(faulty), func(t *testing.T) {
-				w := newWorld(t, cluster.Setup{Entry: e, Plan: load()}, func(r protocols.NodeID, sum *int) string {
+				w := newWorld(t, cluster.Setup{Entry: e, Plan: twoClientPlan()}, func(r protocols.NodeID, sum *int) string {
 					if r == faulty {
 						*sum += 100
 					}
 					return "ok"
 				})
 				w.requireAnswered()
-				require.Equal(t, []protocols.NodeID{faulty}, w.reporters(protocols.NoteWrongState))
-				require.Equal(t, []protocols.NodeID{faulty}, w.reporters(divergence.NoteResolved))
+				require.Equal(t, []protocols.NodeID{faulty}, w.replicasReporting(protocols.NoteWrongState))
+				require.Equal(t, []protocols.NodeID{faulty}, w.replicasReporting(divergence.NoteResolved))
 				w.requireSum(w.Want())
-				require.NoError(t, w.restart(w.installed))
+				require.NoError(t, w.restart(w.installedBug))
 			})
 		}
 	})
 }
 
-// Only f+1 replicas execute the request in Quorum. The others reach its checkpoint through the next init history.
+// Only f+1 replicas execute the faulty request in the Quorum instance. The other replicas reach the request's
+// checkpoint through the history that initializes the next instance.
 func TestDivergenceIsReportedAcrossASwitch(t *testing.T) {
 	quorum, err := catalog.Protocols().Lookup("quorum")
 	require.NoError(t, err)
 	var w *world
 	skipTwo := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-		if to >= 2 && len(w.Samples) > 0 && w.sum(to) == fmt.Sprint(trigger-1) {
+		if to >= 2 && len(w.Samples) > 0 && w.sum(to) == fmt.Sprint(triggerOpNumber-1) {
 			return nil
 		}
 		return m
 	})
 	noAbort := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-		if _, ok := m.(*abstract.Abort); ok { // the proof then has both histories with the request
+		if _, ok := m.(*abstract.Abort); ok { // the abort proof then includes both histories that contain the request
 			return nil
 		}
 		return m
 	})
 	w = newWorld(t, cluster.Setup{
-		Entry: *quorum, Clients: 1, PerClient: trigger, Options: map[string]int64{"checkpoint": 2, "switching": 1},
+		Entry: *quorum, Clients: 1, PerClient: triggerOpNumber, Options: map[string]int64{"checkpoint": 2, "switching": 1},
 		Taps: map[protocols.NodeID]protocols.Adversary{protocols.FirstClient: skipTwo, 3: noAbort},
 	}, func(r protocols.NodeID, sum *int) string { *sum += 1 + int(r); return "ok" })
 	w.Run(t, 20*time.Second)
-	require.Subset(t, w.reporters(protocols.NoteWrongState), []protocols.NodeID{2, 3})
+	require.Subset(t, w.replicasReporting(protocols.NoteWrongState), []protocols.NodeID{2, 3})
 }
 
-// Three clients contend, so speculative replicas also reach checkpoints with different histories.
+// Three clients send concurrently, so even correct speculative replicas reach checkpoints with different histories.
+// Neither this nor a forged checkpoint may be reported as a divergence.
 func TestForgedCheckpointsAndSpeculationRaiseNoAlarm(t *testing.T) {
 	forEachProtocol(t, func(t *testing.T, e protocols.Entry) {
 		forged := byte(0)
@@ -121,7 +124,7 @@ func TestForgedCheckpointsAndSpeculationRaiseNoAlarm(t *testing.T) {
 		}, nil)
 		w.requireAnswered()
 		require.NotZero(t, forged)
-		require.Empty(t, w.reporters(protocols.NoteWrongState))
+		require.Empty(t, w.replicasReporting(protocols.NoteWrongState))
 		require.NoError(t, w.restart(nil))
 	})
 }

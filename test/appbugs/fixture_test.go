@@ -26,8 +26,8 @@ import (
 	"github.com/edgebft/edgebft/xpaxos"
 )
 
-// trigger is the number of the first client's operation that runs into the bug.
-const trigger = 140
+// triggerOpNumber is the number of the first client's operation that runs into the bug.
+const triggerOpNumber = 140
 
 // bug replaces the execution of the triggering operation on a replica.
 type bug func(replica protocols.NodeID, sum *int) (result string)
@@ -41,7 +41,7 @@ type counter struct {
 
 func (c *counter) Apply(op []byte) []byte {
 	c.sum++
-	if c.bug != nil && binary.BigEndian.Uint64(op) == trigger && binary.BigEndian.Uint32(op[8:]) == 0 {
+	if c.bug != nil && binary.BigEndian.Uint64(op) == triggerOpNumber && binary.BigEndian.Uint32(op[8:]) == 0 {
 		return []byte(c.bug(c.replica, &c.sum))
 	}
 	return []byte("ok")
@@ -51,12 +51,12 @@ func (c *counter) Query([]byte) []byte        { return fmt.Append(nil, c.sum) }
 func (c *counter) Snapshot(w io.Writer) error { _, err := fmt.Fprint(w, c.sum); return err }
 func (c *counter) Restore(r io.Reader) error  { _, err := fmt.Fscan(r, &c.sum); return err }
 
-func machineCounter(replica protocols.NodeID, b bug) workloads.App {
+func newStateMachineCounter(replica protocols.NodeID, b bug) workloads.App {
 	return statemachine.App("counter", func() statemachine.Machine { return &counter{replica, b, 0} }, nil)
 }
 
-// storeCounter keeps the sum under the store's empty key.
-func storeCounter(replica protocols.NodeID, b bug) workloads.App {
+// newStoreCounter keeps the sum under the store's empty key.
+func newStoreCounter(replica protocols.NodeID, b bug) workloads.App {
 	return edgebft.NewStoreApplication("counter", func(s *edgebft.Store, op []byte) []byte {
 		sum, _ := strconv.Atoi(string(s.Get("")))
 		c := counter{replica, b, sum}
@@ -72,22 +72,22 @@ func forEachProtocol(t *testing.T, test func(*testing.T, protocols.Entry), more 
 	}
 }
 
-// world is a cluster whose replicas run with the bug that is installed when they start.
+// world is a simulated cluster. Each replica runs with the bug that was in installedBug when the replica started.
 type world struct {
 	*cluster.World
-	t         *testing.T
-	events    cluster.Events
-	installed bug
-	journals  map[protocols.NodeID]string // each replica's journal directory
+	t            *testing.T
+	events       cluster.Events
+	installedBug bug
+	journalDirs  map[protocols.NodeID]string // each replica's journal directory
 }
 
 func newWorld(t *testing.T, s cluster.Setup, b bug) *world {
-	return newWorldOf(t, s, machineCounter, b)
+	return newWorldWithApp(t, s, newStateMachineCounter, b)
 }
 
-func newWorldOf(t *testing.T, s cluster.Setup, newApp func(protocols.NodeID, bug) workloads.App, b bug) *world {
+func newWorldWithApp(t *testing.T, s cluster.Setup, newApp func(protocols.NodeID, bug) workloads.App, b bug) *world {
 	dirs := make(map[protocols.NodeID]string)
-	w := &world{t: t, installed: b, journals: dirs}
+	w := &world{t: t, installedBug: b, journalDirs: dirs}
 	s.Config = func(c *netsim.Config) { c.Observers = []protocols.Observer{&w.events} } // checkers would end the run
 	s.Replica = func(c *protocols.Config) []protocols.Node {
 		if dirs[c.Self] == "" {
@@ -96,7 +96,7 @@ func newWorldOf(t *testing.T, s cluster.Setup, newApp func(protocols.NodeID, bug
 		files, err := journal.Open(dirs[c.Self], func(err error) { t.Error(err) })
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, files.Close()) })
-		own, app := *c, newApp(c.Self, w.installed)
+		own, app := *c, newApp(c.Self, w.installedBug)
 		own.Journal = files
 		own.NewApplication = func() protocols.Application { return app.NewApplication(nil, nil, protocols.Options{}) }
 		return s.Entry.NewReplica(&own)
@@ -110,7 +110,7 @@ func (w *world) restart(b bug) error {
 	all := protocols.Replicas(w.N)
 	require.NoError(w.t, w.Sim.Crash(all...))
 	w.Run(w.t, time.Second)
-	w.installed, w.events = b, nil
+	w.installedBug, w.events = b, nil
 	if err := w.Sim.Recover(true, all...); err != nil {
 		return err
 	}
@@ -123,8 +123,8 @@ func (w *world) requireAnswered() {
 	w.Run(w.t, 5*time.Second)
 }
 
-// reporters returns the replicas that emitted a note since the last restart.
-func (w *world) reporters(note string) (replicas []protocols.NodeID) {
+// replicasReporting returns the replicas that have emitted an event with the given note since the last restart.
+func (w *world) replicasReporting(note string) (replicas []protocols.NodeID) {
 	for _, ev := range w.events {
 		if ev.Note == note {
 			replicas = append(replicas, ev.Node)

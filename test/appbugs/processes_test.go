@@ -34,7 +34,7 @@ const (
 	releaseVariable = "APPBUGS_RELEASE"
 )
 
-// The test binary is also the command line and the daemon.
+// TestMain lets the test binary also act as the command-line tool and as the daemon.
 func TestMain(m *testing.M) {
 	if name := filepath.Base(os.Args[0]); name == programName || name == node.DaemonName {
 		release := os.Getenv(releaseVariable)
@@ -50,12 +50,12 @@ func TestMain(m *testing.M) {
 
 type bank struct {
 	counter
-	release string
-	fixed   bool
-	rules   int
+	release      string
+	fixed        bool
+	rulesVersion int
 }
 
-func (b *bank) SetRules(rules int) { b.rules = rules }
+func (b *bank) SetRules(rules int) { b.rulesVersion = rules }
 
 func (b *bank) Snapshot(w io.Writer) error {
 	if b.release == "reformatted" {
@@ -68,8 +68,8 @@ func (b *bank) Snapshot(w io.Writer) error {
 func (b *bank) Apply(op []byte) []byte {
 	switch string(op) {
 	case "add":
-		if b.sum += b.rules; b.release == "doubled" {
-			b.sum += b.rules
+		if b.sum += b.rulesVersion; b.release == "doubled" {
+			b.sum += b.rulesVersion
 		}
 	case "pay":
 		if b.sum += 100; !b.fixed {
@@ -90,7 +90,7 @@ type site struct {
 	dir, release string
 }
 
-func onRealProcesses(t *testing.T, flags string, test func(*testing.T, *site)) {
+func runOnRealProcesses(t *testing.T, flags string, test func(*testing.T, *site)) {
 	testenv.Campaign(t)
 	for _, protocol := range []string{"chain", "quorum", "rbft", "xpaxos"} {
 		t.Run(protocol, func(t *testing.T) { test(t, newSite(t, "--protocol "+protocol+" "+flags)) })
@@ -99,8 +99,8 @@ func onRealProcesses(t *testing.T, flags string, test func(*testing.T, *site)) {
 
 func newSite(t *testing.T, flags string) *site {
 	s := &site{t: t, dir: t.TempDir()}
-	t.Cleanup(func() { s.must("cluster down edge") })
-	s.must("cluster up edge --fsync never --workload bank " + flags)
+	t.Cleanup(func() { s.mustRun("cluster down edge") })
+	s.mustRun("cluster up edge --fsync never --workload bank " + flags)
 	return s
 }
 
@@ -113,7 +113,7 @@ func (s *site) run(line string) (output string, code int) {
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-func (s *site) must(line string) {
+func (s *site) mustRun(line string) {
 	s.t.Helper()
 	out, code := s.run(line)
 	require.Zero(s.t, code, "%s: %s", line, out)
@@ -135,7 +135,7 @@ func (s *site) invoke(cluster string, ops ...string) string {
 	return string(result)
 }
 
-func (s *site) logs() (all string) {
+func (s *site) readLogs() (all string) {
 	files, _ := filepath.Glob(filepath.Join(s.dir, "edge", "replica-*", "log"))
 	for _, name := range files {
 		text, err := os.ReadFile(name)
@@ -172,7 +172,7 @@ func (s *site) awaitStatus(code int, text string) {
 	var last string
 	defer func() {
 		if s.t.Failed() {
-			s.t.Log(last, s.logs())
+			s.t.Log(last, s.readLogs())
 		}
 	}()
 	testenv.Eventually(s.t, fmt.Sprintf("status exits with code %d and prints %q", code, text), func() bool {
@@ -182,50 +182,50 @@ func (s *site) awaitStatus(code int, text string) {
 	})
 }
 
-func adds(n int) []string { return slices.Repeat([]string{"add"}, n) }
+func addOperations(n int) []string { return slices.Repeat([]string{"add"}, n) }
 
 func TestRollingUpgradeFixesAPanicAndRaisesTheRules(t *testing.T) {
-	onRealProcesses(t, "", func(t *testing.T, s *site) {
+	runOnRealProcesses(t, "", func(t *testing.T, s *site) {
 		require.Equal(t, divergence.PanicResult, s.invoke("edge", "add", "pay"))
 		s.awaitFile("panics")
 		out, code := s.run("cluster upgrade edge --rules 2")
 		require.Equal(t, exit.Usage, code, out)
 
 		s.release = "fixed"
-		s.must("cluster upgrade edge --rules 2")
+		s.mustRun("cluster upgrade edge --rules 2")
 		require.Equal(t, "103", s.invoke("edge", "add", "pay"))
-		s.must("cluster backup edge last.backup")
-		s.must("cluster down edge")
+		s.mustRun("cluster backup edge last.backup")
+		s.mustRun("cluster down edge")
 
 		s.release = ""
 		_, code = s.run("cluster up edge")
 		require.NotZero(t, code)
-		require.Contains(t, s.logs(), "uses version 2 of the application's rules")
+		require.Contains(t, s.readLogs(), "uses version 2 of the application's rules")
 
 		s.release = "fixed"
-		s.must("cluster restore last.backup edge2")
-		t.Cleanup(func() { s.must("cluster down edge2") })
-		s.must("cluster up edge2")
+		s.mustRun("cluster restore last.backup edge2")
+		t.Cleanup(func() { s.mustRun("cluster down edge2") })
+		s.mustRun("cluster up edge2")
 		require.Equal(t, "105", s.invoke("edge2", "add"))
 	})
 }
 
 func TestStatusFailsUntilTheDivergedClusterIsFixed(t *testing.T) {
-	onRealProcesses(t, "--set options.checkpoint=2", func(t *testing.T, s *site) {
+	runOnRealProcesses(t, "--set options.checkpoint=2", func(t *testing.T, s *site) {
 		s.invoke("edge", "add", "stamp")
 		s.awaitStatus(exit.Liveness, "position 2; "+divergence.Remedy)
-		s.must("cluster down edge")
-		require.Contains(t, s.logs(), "state has diverged")
+		s.mustRun("cluster down edge")
+		require.Contains(t, s.readLogs(), "state has diverged")
 
 		s.release = "fixed"
-		s.must("cluster up edge")
-		require.Equal(t, "9", s.invoke("edge", adds(8)...))
+		s.mustRun("cluster up edge")
+		require.Equal(t, "9", s.invoke("edge", addOperations(8)...))
 		s.awaitStatus(exit.OK, "")
 	})
 }
 
 func TestBackupReportsADivergenceBetweenCheckpoints(t *testing.T) {
-	onRealProcesses(t, "", func(t *testing.T, s *site) {
+	runOnRealProcesses(t, "", func(t *testing.T, s *site) {
 		s.invoke("edge", "stamp")
 		out, code := s.run("cluster backup edge edge.backup")
 		require.Equal(t, exit.Infrastructure, code, out)
@@ -243,69 +243,69 @@ func TestFollowerAddNamesTheProgramAndTheCostOfRoots(t *testing.T) {
 }
 
 func TestRelayFollowsAFixedPanicAndRaisedRules(t *testing.T) {
-	onRealProcesses(t, "--relays 1", func(t *testing.T, s *site) {
+	runOnRealProcesses(t, "--relays 1", func(t *testing.T, s *site) {
 		s.awaitRelay(s.invoke("edge", "add", "pay", "add"))
 		s.awaitFile("panics")
-		s.must("cluster down edge")
+		s.mustRun("cluster down edge")
 		require.NoError(t, os.Remove(filepath.Join(s.dir, "edge", "relay-0", node.DataDir, "state")))
 
 		s.release = "fixed"
-		s.must("cluster up edge")
+		s.mustRun("cluster up edge")
 		require.Equal(t, "3", s.invoke("edge", "add"))
 		s.awaitRelay("3")
-		s.must("cluster upgrade edge --rules 2")
+		s.mustRun("cluster upgrade edge --rules 2")
 		require.Equal(t, "105", s.invoke("edge", "add", "pay"))
 		s.awaitRelay("105")
 	})
 }
 
 func TestStatusReportsAReplicaThatExecutedAFixedPanic(t *testing.T) {
-	onRealProcesses(t, "", func(t *testing.T, s *site) {
+	runOnRealProcesses(t, "", func(t *testing.T, s *site) {
 		s.invoke("edge", "add", "pay", "add")
 		s.awaitFile("panics")
 		s.awaitStatus(exit.OK, "")
-		s.must("cluster down edge")
+		s.mustRun("cluster down edge")
 		require.NoError(t, os.Remove(filepath.Join(s.dir, "edge", "replica-2", node.DataDir, "panics")))
 
 		s.release = "fixed"
-		s.must("cluster up edge")
+		s.mustRun("cluster up edge")
 		s.awaitStatus(exit.Liveness, "replica 2 has diverged from the other replicas at or before position 2")
 	})
 }
 
 func TestBackupsRestoreIntoAnotherSnapshotEncoding(t *testing.T) {
-	onRealProcesses(t, "", func(t *testing.T, s *site) {
+	runOnRealProcesses(t, "", func(t *testing.T, s *site) {
 		s.invoke("edge", "add", "pay", "add")
-		s.must("cluster backup edge online.backup")
-		s.must("cluster down edge")
-		s.must("cluster backup edge offline.backup --offline edge/replica-0")
+		s.mustRun("cluster backup edge online.backup")
+		s.mustRun("cluster down edge")
+		s.mustRun("cluster backup edge offline.backup --offline edge/replica-0")
 
 		s.release = "reformatted"
 		for name, flags := range map[string]string{"online": "", "offline": " --trust-replica"} {
-			s.must("cluster restore " + name + ".backup " + name + " --fsync never" + flags)
-			t.Cleanup(func() { s.must("cluster down " + name) })
-			s.must("cluster up " + name)
+			s.mustRun("cluster restore " + name + ".backup " + name + " --fsync never" + flags)
+			t.Cleanup(func() { s.mustRun("cluster down " + name) })
+			s.mustRun("cluster up " + name)
 			require.Equal(t, "3", s.invoke(name, "add"), name)
 		}
 	})
 }
 
-// The simulator cannot run this protocol.
+// This test uses real processes, because the simulator cannot run the native Raft protocol.
 func TestNativeRaftProtectsItsReplay(t *testing.T) {
 	testenv.Campaign(t)
 	s := newSite(t, "--protocol raft")
-	require.Equal(t, "130", s.invoke("edge", append([]string{"pay"}, adds(130)...)...))
+	require.Equal(t, "130", s.invoke("edge", append([]string{"pay"}, addOperations(130)...)...))
 	s.awaitFile("checkpoint")
-	s.must("cluster down edge")
+	s.mustRun("cluster down edge")
 
 	s.release = "doubled"
 	s.run("cluster up edge --wait 5s") // the replay begins after the election, so the command may succeed
 	testenv.Eventually(t, "a replica refuses", func() bool {
-		return strings.Contains(s.logs(), "after 128 requests does not match its checkpoint")
+		return strings.Contains(s.readLogs(), "after 128 requests does not match its checkpoint")
 	})
-	s.must("cluster down edge")
+	s.mustRun("cluster down edge")
 
 	s.release = "fixed"
-	s.must("cluster up edge")
+	s.mustRun("cluster up edge")
 	require.Equal(t, "131", s.invoke("edge", "add"))
 }

@@ -15,7 +15,7 @@ type fault struct {
 	cause, repair, remedy string
 }
 
-func firewall(board int, rule, remedy string) fault {
+func firewallFault(board int, rule, remedy string) fault {
 	return fault{
 		board, "nft 'table inet fault { chain input { type filter hook input priority 0; " + rule + "; }; }'",
 		"nft delete table inet fault", remedy,
@@ -23,12 +23,12 @@ func firewall(board int, rule, remedy string) fault {
 }
 
 var (
-	unreachable  = firewall(3, "reject with icmpx host-unreachable", `replica 3.*Check the address`)
-	silent       = firewall(3, "drop", `replica 3.*Check the address`)
-	unnamed      = firewall(1, "drop", `(?is)pi2\.local.*check the`)
-	closedPorts  = firewall(3, "tcp dport 7000-7999 drop", `firewall`)
-	sudoPassword = fault{0, "mv /etc/sudoers.d/nopasswd /root", "mv /root/nopasswd /etc/sudoers.d", `pi1.*NOPASSWD`}
-	noDirectory  = fault{
+	unreachableHost  = firewallFault(3, "reject with icmpx host-unreachable", `replica 3.*Check the address`)
+	silentHost       = firewallFault(3, "drop", `replica 3.*Check the address`)
+	unresolvableHost = firewallFault(1, "drop", `(?is)pi2\.local.*check the`)
+	closedPorts      = firewallFault(3, "tcp dport 7000-7999 drop", `firewall`)
+	sudoPassword     = fault{0, "mv /etc/sudoers.d/nopasswd /root", "mv /root/nopasswd /etc/sudoers.d", `pi1.*NOPASSWD`}
+	noDirectory      = fault{
 		2, "for d in /home /dev/shm; do mount --bind -o noexec $d $d; done", "umount -l /home /dev/shm", `pi3.*TMPDIR`,
 	}
 	noKey         = fault{1, "mv /home/pi/.ssh /root", "mv /root/.ssh /home/pi", `ssh-copy-id pi@pi2\.local`}
@@ -39,15 +39,15 @@ var (
 	}
 )
 
-// refuses checks that a command fails, names the remedies of all faults, and leaves nothing behind.
-func (s *site) refuses(t *testing.T, name, command string, faults ...fault) {
+// requireRefusal checks that a command fails, names the remedies of all faults, and leaves nothing behind.
+func (s *site) requireRefusal(t *testing.T, name, command string, faults ...fault) {
 	t.Run(name, func(t *testing.T) {
 		for _, f := range faults {
-			s.boards[f.board].root(t, f.cause)
-			defer s.boards[f.board].root(t, f.repair)
+			s.boards[f.board].runAsRoot(t, f.cause)
+			defer s.boards[f.board].runAsRoot(t, f.repair)
 		}
-		s.leavesNothing(t, func() {
-			out, code := s.try(t, command)
+		s.requireNoLeftovers(t, func() {
+			out, code := s.tryRun(t, command)
 			assert.Contains(t, []int{1, 2}, code, "exit code")
 			for _, f := range faults {
 				assert.Regexp(t, f.remedy, out)

@@ -18,13 +18,14 @@ import (
 // writeNextGeneration writes the next generation of values through a gateway, and checks that they replace the previous
 // generation.
 func (s *site) writeNextGeneration(t *testing.T, previous uint64) {
-	s.controller.root(t, "systemd-run -u gateway --collect --uid pi --working-directory /home/pi -E GODEBUG=netdns=go "+
-		manual(t, "clients", "edgebft gateway"))
-	defer s.controller.root(t, "systemctl stop gateway")
+	s.controller.runAsRoot(t, "systemd-run -u gateway --collect --uid pi --working-directory /home/pi -E GODEBUG=netdns=go "+
+		commandFromManual(t, "clients", "edgebft gateway"))
+	defer s.controller.runAsRoot(t, "systemctl stop gateway")
 	const curl = "curl -sSf http://127.0.0.1:8470"
-	testenv.Eventually(t, "the gateway is ready", func() bool { return s.controller.user(curl+"/readyz").Run() == nil })
-	for key := range uint64(registers) {
-		cmd := s.controller.user(curl + "/v1/invoke --data-binary @-")
+	testenv.Eventually(t, "the gateway is ready",
+		func() bool { return s.controller.userCommand(curl+"/readyz").Run() == nil })
+	for key := range uint64(registerCount) {
+		cmd := s.controller.userCommand(curl + "/v1/invoke --data-binary @-")
 		cmd.Stdin = bytes.NewReader(kv.Input{Kind: kv.Put, Key: uint32(key), Value: (previous + 1) << key}.Append(nil))
 		result, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s", result)
@@ -34,12 +35,13 @@ func (s *site) writeNextGeneration(t *testing.T, previous uint64) {
 	}
 }
 
-const registers = 16
+const registerCount = 16
 
-// lifecycle returns the starts and stops of all replicas in the order of their journals' common clock, such as "pi1 up".
-func (s *site) lifecycle(t *testing.T) (events []string) {
+// lifecycleEvents returns the starts and stops of all replicas, such as "pi1 up", in time order. The times come from
+// the boards' systemd journals, which share one clock.
+func (s *site) lifecycleEvents(t *testing.T) (events []string) {
 	for _, b := range s.boards {
-		for line := range strings.Lines(b.root(t, "journalctl -q -u edgebft -o short-unix")) {
+		for line := range strings.Lines(b.runAsRoot(t, "journalctl -q -u edgebft -o short-unix")) {
 			at, message, _ := strings.Cut(line, " ")
 			switch {
 			case strings.Contains(message, `"msg":"up"`):
@@ -56,8 +58,8 @@ func (s *site) lifecycle(t *testing.T) (events []string) {
 	return events
 }
 
-// requireRolling checks that each replica restarted once, and was up before the next one stopped.
-func (s *site) requireRolling(t *testing.T, events []string) {
+// requireRollingRestart checks that each replica restarted once, and was up before the next one stopped.
+func (s *site) requireRollingRestart(t *testing.T, events []string) {
 	var want [][]string
 	for _, b := range s.boards {
 		want = append(want, []string{b.name + " down", b.name + " up"})

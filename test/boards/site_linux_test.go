@@ -11,8 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// network has a LAN and a cloud. The cloud's host is reachable only at a public address, which it cannot bind or dial.
-const network = `ip link set lo up
+// networkSetupScript creates a LAN and a cloud network. The cloud host is behind NAT: it is reachable only at a public
+// address, which the host itself can neither bind nor dial.
+const networkSetupScript = `ip link set lo up
 for bridge in lan cloud; do ip link add $bridge up type bridge mcast_snooping 0; done
 ip link set lan address 02:00:00:00:00:01
 ip link set cloud address 02:00:00:00:00:02
@@ -20,14 +21,15 @@ ip addr add 192.168.1.1/24 dev lan
 ip addr add 10.0.0.1/24 dev cloud
 echo 1 >/proc/sys/net/ipv4/ip_forward`
 
-const nat = `table ip router {
+const natRules = `table ip router {
 	chain inbound { type nat hook prerouting priority -100; iifname lan ip daddr 203.0.113.14 dnat to 10.0.0.14; }
 	chain outbound { type nat hook postrouting priority 100; oifname lan ip saddr 10.0.0.14 snat to 203.0.113.14; }
 	chain private { type filter hook prerouting priority -300; iifname lan ip daddr 10.0.0.0/24 drop; }
 }`
 
-// names stands in for DNS. On the LAN, pi2.local exists only in mDNS, and pi3 only in sshConfig.
-const names = `echo 192.168.1.11 pi1 | grep -vwf /etc/hostname >>/etc/hosts || true
+// hostsFileScript fills /etc/hosts, because there is no DNS. On the LAN, pi2.local resolves only through mDNS, and pi3
+// only through sshConfig.
+const hostsFileScript = `echo 192.168.1.11 pi1 | grep -vwf /etc/hostname >>/etc/hosts || true
 echo 203.0.113.14 pi4 | grep -vwf /etc/hostname >>/etc/hosts || true`
 
 const sshConfig = `Host pi3 192.168.1.13
@@ -38,14 +40,15 @@ Host pi4 203.0.113.14
 	HostKeyAlias pi4
 `
 
-// site is four boards. The first is also the controller, and like every board resolves its own name to 127.0.1.1.
+// site is a test network of four boards. The first board is also the controller, on which the operator's commands run.
+// Every board resolves its own name to 127.0.1.1.
 type site struct {
 	boards     []*board
 	controller *board
 	publicKey  string
 }
 
-func needPackages(t *testing.T) {
+func requirePackages(t *testing.T) {
 	for name, pattern := range map[string]string{
 		"systemd": "/usr/lib/systemd/systemd", "dbus": "/usr/lib/systemd/system/dbus.service", "sudo": "/usr/bin/sudo",
 		"avahi-daemon": "/usr/sbin/avahi-daemon", "libnss-mdns": "/usr/lib/*/libnss_mdns4_minimal.so.2",
@@ -60,13 +63,13 @@ func needPackages(t *testing.T) {
 }
 
 func newSite(t *testing.T) *site {
-	onRouter(t, network)
-	if out, err := exec.Command("nft", nat).CombinedOutput(); err != nil {
+	runOnRouter(t, networkSetupScript)
+	if out, err := exec.Command("nft", natRules).CombinedOutput(); err != nil {
 		t.Skipf("the boards need a kernel with NAT: %v: %s", err, out)
 	}
 	key := filepath.Join(t.TempDir(), "id_ed25519")
-	output(t, exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key))
-	s := &site{publicKey: output(t, exec.Command("cat", key+".pub")), boards: []*board{
+	mustOutput(t, exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key))
+	s := &site{publicKey: mustOutput(t, exec.Command("cat", key+".pub")), boards: []*board{
 		{
 			name: "pi1", destination: "pi1", shell: "/bin/bash", locale: "de_DE.UTF-8",
 			bridge: "lan", address: "192.168.1.11", router: "192.168.1.1",
@@ -78,20 +81,20 @@ func newSite(t *testing.T) *site {
 		{
 			name: "pi3", destination: "pi3", shell: "/bin/fish", locale: "C",
 			bridge: "lan", address: "192.168.1.13", router: "192.168.1.1",
-			setup: "for d in /tmp /var/tmp; do mount --bind -o noexec $d $d; done",
+			setupScript: "for d in /tmp /var/tmp; do mount --bind -o noexec $d $d; done",
 		},
 		{
 			name: "pi4", destination: "pi4", shell: "/usr/local/bin/ash", locale: "C",
 			bridge: "cloud", address: "10.0.0.14", router: "10.0.0.1",
-			setup: "echo 192.168.1.12 pi2.local >>/etc/hosts", // mDNS does not cross routers
+			setupScript: "echo 192.168.1.12 pi2.local >>/etc/hosts", // mDNS does not cross routers
 		},
 	}}
 	s.controller = s.boards[0]
 	for _, b := range s.boards {
 		s.bootBlank(t, b)
 	}
-	dir := s.controller.disk + "/home/pi/.ssh"
-	output(t, exec.Command("install", "-o", "1000", "-m", "600", key, dir))
+	dir := s.controller.diskDir + "/home/pi/.ssh"
+	mustOutput(t, exec.Command("install", "-o", "1000", "-m", "600", key, dir))
 	require.NoError(t, os.WriteFile(dir+"/config", []byte(sshConfig), 0o644))
 	for _, b := range s.boards {
 		s.acceptHostKey(t, b)
@@ -102,15 +105,16 @@ func newSite(t *testing.T) *site {
 func (s *site) bootBlank(t *testing.T, b *board) {
 	b.flash(t, s.publicKey)
 	b.boot(t)
-	b.root(t, names)
+	b.runAsRoot(t, hostsFileScript)
 }
 
-// acceptHostKey logs in once. The shell and sudo create their own files on that occasion.
+// acceptHostKey logs in to a board once, to accept its SSH host key. This first login also makes the shell and sudo
+// create their own files.
 func (s *site) acceptHostKey(t *testing.T, b *board) {
-	output(t, s.controller.user("ssh -T -o RemoteCommand=none -o StrictHostKeyChecking=accept-new "+b.destination+" sudo true"))
+	mustOutput(t, s.controller.userCommand("ssh -T -o RemoteCommand=none -o StrictHostKeyChecking=accept-new "+b.destination+" sudo true"))
 }
 
 // install copies programs to the controller.
 func (s *site) install(t *testing.T, programs ...string) {
-	output(t, exec.Command("install", append(programs, s.controller.disk+"/opt")...))
+	mustOutput(t, exec.Command("install", append(programs, s.controller.diskDir+"/opt")...))
 }

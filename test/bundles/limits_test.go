@@ -34,7 +34,7 @@ func (c bundlingClient) Invoke(id uint64, op []byte) {
 // bundleApp executes the first entry of a bundle, and counts the versions that can be rolled back.
 type bundleApp struct {
 	protocols.Application
-	released uint64 // the last released or restored version
+	releasedVersion uint64 // the last released or restored version
 }
 
 func (*bundleApp) CoalescesBlocks() bool { return true }
@@ -47,17 +47,17 @@ func (a *bundleApp) Apply(op []byte, verify protocols.Verify) []byte {
 }
 
 func (a *bundleApp) Release(v uint64) {
-	a.released = max(a.released, v)
+	a.releasedVersion = max(a.releasedVersion, v)
 	a.Application.Release(v)
 }
 
 func (a *bundleApp) Restore(r io.Reader) error {
 	err := a.Application.Restore(r)
-	a.released = a.Version()
+	a.releasedVersion = a.Version()
 	return err
 }
 
-func (a *bundleApp) unreleased() int { return int(a.Version() - a.released) }
+func (a *bundleApp) unreleasedVersions() int { return int(a.Version() - a.releasedVersion) }
 
 func newApp() *bundleApp { return &bundleApp{Application: micro.New(micro.Config{ReplyBytes: 8})} }
 
@@ -95,7 +95,7 @@ func TestLargeBundlesStayBoundedThroughCrashAndRestart(t *testing.T) {
 
 func runLargeBundles(t *testing.T, e protocols.Entry, options map[string]int64) {
 	const clients, size = 8, bundle.MaxBytes
-	// The long tier has the default checkpoint interval.
+	// The long test tier uses the default checkpoint interval; the other tiers use a shorter interval.
 	interval, total := testenv.Size(8, 128), testenv.Size(160, 1280)
 	options["block"], options["certificates"] = 1, 1024
 	for _, o := range e.Options {
@@ -127,7 +127,7 @@ func runLargeBundles(t *testing.T, e protocols.Entry, options map[string]int64) 
 				require.Fail(t, "the cluster has stalled", "%d answers; %v", len(w.Samples), w.Sim.Finish())
 			}
 			for _, app := range apps {
-				maxUnreleased = max(maxUnreleased, app.unreleased())
+				maxUnreleased = max(maxUnreleased, app.unreleasedVersions())
 			}
 		}
 		maxLog = max(maxLog, logBytes(t, w, 1))

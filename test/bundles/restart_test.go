@@ -24,17 +24,18 @@ import (
 )
 
 const (
-	// transferBytes is the size of a marketplace transfer. Here it holds a key, a number and a signature.
-	transferBytes, signatureAt = 126, 62
-	devices, portalClients     = 1024, 62
-	// restarted is the replica whose log is replayed. It is active under XPaxos.
-	restarted protocols.NodeID = 1
+	// transferBytes is the size of a marketplace transfer. In this test, a transfer consists of a public key, a number
+	// and a signature, which begins at signatureOffset.
+	transferBytes, signatureOffset = 126, 62
+	devices, portalClients         = 1024, 62
+	// restartedReplica is the replica whose log is replayed. Under XPaxos, it is one of the active replicas.
+	restartedReplica protocols.NodeID = 1
 )
 
-// signedApp verifies and counts transactions. The simulator charges it the ledger's costs.
+// signedApp verifies and counts transactions. The simulator charges it the same CPU costs as the marketplace ledger.
 type signedApp struct {
 	protocols.Application
-	executed *int
+	executedCount *int
 }
 
 func (signedApp) CoalescesBlocks() bool { return true }
@@ -46,7 +47,7 @@ func (signedApp) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigChec
 	}
 	for _, tx := range transactions {
 		dst = append(dst, protocols.SigCheck{
-			Key: [32]byte(tx), Message: tx[:signatureAt], Signature: tx[signatureAt:], Cofactored: true,
+			Key: [32]byte(tx), Message: tx[:signatureOffset], Signature: tx[signatureOffset:], Cofactored: true,
 		})
 	}
 	return dst
@@ -56,7 +57,7 @@ func (a signedApp) Apply(op []byte, verify protocols.Verify) (results []byte) {
 	a.Application.Apply(op, verify)
 	for _, c := range a.Checks(nil, op) {
 		if verify(c) {
-			*a.executed++
+			*a.executedCount++
 		}
 		results = bundle.AppendResult(results, nil)
 	}
@@ -66,9 +67,9 @@ func (a signedApp) Apply(op []byte, verify protocols.Verify) (results []byte) {
 // portalLoad runs devices in a closed loop behind the portal's batcher.
 type portalLoad struct {
 	*batcher.Batcher
-	env       protocols.LoadEnv
-	key       [32]byte
-	committed int
+	env            protocols.LoadEnv
+	key            [32]byte
+	committedCount int
 }
 
 func (l *portalLoad) Start(env protocols.LoadEnv, _ int) {
@@ -83,25 +84,25 @@ func (l *portalLoad) Wake(now protocols.Time)           { l.Flush(now) }
 func (*portalLoad) Completed(int, protocols.Completion) {}
 
 func (l *portalLoad) submit() {
-	tx := make([]byte, signatureAt, transferBytes)
+	tx := make([]byte, signatureOffset, transferBytes)
 	binary.BigEndian.PutUint64(tx[copy(tx, l.key[:]):], l.Added())
 	signature := l.env.Scheme().Sign([32]byte{}, tx)
 	// Add cannot fail, because the queue has room for all devices.
 	_ = l.Add(batcher.Submission{Op: append(tx, signature[:]...), OnResult: func([]byte, error) {
-		l.committed++
+		l.committedCount++
 		l.submit()
 	}})
 }
 
-// beforeSnapshot is a tap that is called before a snapshot replaces a log, which is when that log is longest.
-type beforeSnapshot func()
+// beforeSnapshotHook is called just before a snapshot replaces a replica's log. The log is longest at that moment.
+type beforeSnapshotHook func()
 
-func (f beforeSnapshot) Env(_ int, env protocols.Env) protocols.Env { return tappedEnv{env, f} }
-func (beforeSnapshot) Node(_ int, n protocols.Node) protocols.Node  { return n }
+func (f beforeSnapshotHook) Env(_ int, env protocols.Env) protocols.Env { return tappedEnv{env, f} }
+func (beforeSnapshotHook) Node(_ int, n protocols.Node) protocols.Node  { return n }
 
 type tappedEnv struct {
 	protocols.Env
-	tap beforeSnapshot
+	tap beforeSnapshotHook
 }
 
 func (e tappedEnv) Sub(label string) protocols.Env { return tappedEnv{e.Env.Sub(label), e.tap} }
@@ -114,19 +115,20 @@ func (e tappedEnv) Compact(m protocols.WireMessage) {
 	e.Env.Compact(m)
 }
 
-// replay is the work of one restart.
-type replay struct {
+// replayCost is the cost of replaying a log at one restart.
+type replayCost struct {
 	transactions int
 	duration     time.Duration
 }
 
-// replayingLane starts from the log of another simulation, and polls for the end of the replay.
+// replayingLane wraps one lane (event loop) of a replica. It boots the lane from the log of another simulation, and
+// polls to find out when the replay ends.
 type replayingLane struct {
 	protocols.Node
-	boot   protocols.Boot
-	replay *replay
-	env    protocols.Env
-	seen   int
+	boot             protocols.Boot
+	replay           *replayCost
+	env              protocols.Env
+	seenTransactions int
 }
 
 func (l *replayingLane) Start(env protocols.Env, _ protocols.Boot) {
@@ -140,13 +142,13 @@ func (l *replayingLane) Timeout(t protocols.Timer) {
 		l.Node.Timeout(t)
 		return
 	}
-	if l.seen < l.replay.transactions {
-		l.seen, l.replay.duration = l.replay.transactions, l.env.Now().Sub(0)
+	if l.seenTransactions < l.replay.transactions {
+		l.seenTransactions, l.replay.duration = l.replay.transactions, l.env.Now().Sub(0)
 	}
 	l.env.SetTimer(10*cluster.Hop, 0, 0)
 }
 
-// restartCase is a cluster of Raspberry Pis on a cable, behind one saturated portal.
+// restartCase describes a cluster of Raspberry Pis on a wired LAN, loaded by one saturated portal.
 type restartCase struct {
 	entry    protocols.Entry
 	bundled  bool
@@ -168,20 +170,21 @@ func (c restartCase) setup(t testing.TB, executed *int) cluster.Setup {
 	}
 }
 
-// restart starts a copy of a replica from its current log, without peers.
-func (c restartCase) restart(t testing.TB, from *cluster.World) (r replay) {
-	boots, err := from.Sim.Boots(restarted)
+// measureRestart starts a copy of restartedReplica from its current log, without peers, and returns the cost of the
+// replay.
+func (c restartCase) measureRestart(t testing.TB, from *cluster.World) (r replayCost) {
+	boots, err := from.Sim.Boots(restartedReplica)
 	require.NoError(t, err)
 	s := c.setup(t, &r.transactions)
 	s.Replica = func(cfg *protocols.Config) []protocols.Node {
 		lanes := c.entry.NewReplica(cfg)
-		for i := 0; cfg.Self == restarted && i < len(lanes); i++ {
+		for i := 0; cfg.Self == restartedReplica && i < len(lanes); i++ {
 			lanes[i] = &replayingLane{Node: lanes[i], boot: boots[i], replay: &r}
 		}
 		return lanes
 	}
 	w := cluster.New(t, s)
-	require.NoError(t, w.Sim.Crash(protocols.Replicas(w.N).Without(restarted)...))
+	require.NoError(t, w.Sim.Crash(protocols.Replicas(w.N).Without(restartedReplica)...))
 	for w.Sim.Now().Sub(0) < time.Second+time.Duration(r.transactions)*time.Millisecond { // twice the replay's cost
 		w.Run(t, time.Second)
 	}
@@ -189,15 +192,16 @@ func (c restartCase) restart(t testing.TB, from *cluster.World) (r replay) {
 	return r
 }
 
-// run commits transactions, and returns the goodput and the replay before each snapshot.
-func (c restartCase) run(t testing.TB, transactions int) (goodput float64, replays []replay) {
+// run commits the given number of transactions. It returns the goodput and, for each snapshot, the cost of a restart
+// just before that snapshot.
+func (c restartCase) run(t testing.TB, transactions int) (goodput float64, replays []replayCost) {
 	var w *cluster.World
 	load := &portalLoad{Batcher: batcher.New(batcher.Config{
 		Instances: c.entry.Instances, CanBundle: func() bool { return c.bundled },
 	})}
 	s := c.setup(t, new(int))
 	s.Taps = map[protocols.NodeID]protocols.Adversary{
-		restarted: beforeSnapshot(func() { replays = append(replays, c.restart(t, w)) }),
+		restartedReplica: beforeSnapshotHook(func() { replays = append(replays, c.measureRestart(t, w)) }),
 	}
 	w = cluster.New(t, s)
 	options, err := protocols.ResolveOptions(c.entry.Options, s.Options)
@@ -215,16 +219,16 @@ func (c restartCase) run(t testing.TB, transactions int) (goodput float64, repla
 	if c.degraded {
 		require.NoError(t, w.Sim.Crash(protocols.NodeID(w.N-1)))
 	}
-	for load.committed < transactions {
+	for load.committedCount < transactions {
 		w.Run(t, 100*time.Millisecond)
-		require.Less(t, w.Sim.Now().Sub(0).Seconds(), float64(10+load.committed/100), "the cluster has stalled")
+		require.Less(t, w.Sim.Now().Sub(0).Seconds(), float64(10+load.committedCount/100), "the cluster has stalled")
 	}
-	return float64(load.committed) / w.Sim.Now().Sub(0).Seconds(), replays
+	return float64(load.committedCount) / w.Sim.Now().Sub(0).Seconds(), replays
 }
 
-func longest(replays []replay) (r replay) {
+func longestReplay(replays []replayCost) (r replayCost) {
 	for _, x := range replays {
-		r = replay{max(r.transactions, x.transactions), max(r.duration, x.duration)}
+		r = replayCost{max(r.transactions, x.transactions), max(r.duration, x.duration)}
 	}
 	return r
 }
@@ -247,20 +251,21 @@ func BenchmarkRestart(b *testing.B) {
 			c := cases[name]
 			c.entry = e
 			b.Run(fmt.Sprint(e.Name, "/", name), func(b *testing.B) {
-				if b.N == 1 { // the trial run
+				if b.N == 1 { // skip the initial run that package testing makes
 					return
 				}
 				goodput, replays := c.run(b, b.N)
 				b.ReportMetric(goodput, "tx/s")
-				b.ReportMetric(float64(longest(replays).transactions), "replayed-tx")
-				b.ReportMetric(longest(replays).duration.Seconds(), "restart-s")
-				b.ReportMetric(longest(replays[len(replays)/2:]).duration.Seconds(), "late-restart-s")
+				b.ReportMetric(float64(longestReplay(replays).transactions), "replayed-tx")
+				b.ReportMetric(longestReplay(replays).duration.Seconds(), "restart-s")
+				b.ReportMetric(longestReplay(replays[len(replays)/2:]).duration.Seconds(), "late-restart-s")
 			})
 		}
 	}
 }
 
-// A checkpoint interval of these bundles is just below snapshot_every.
+// One checkpoint interval holds slightly fewer transactions than snapshot_every. The snapshot must not be postponed by
+// a whole further interval.
 func TestBundlesDoNotDelayASnapshotByAnInterval(t *testing.T) {
 	const interval, snapshotEvery = 24, 24*devices/batcher.WindowSize + 100
 	for _, e := range mainProtocols() {
@@ -269,7 +274,7 @@ func TestBundlesDoNotDelayASnapshotByAnInterval(t *testing.T) {
 			_, replays := restartCase{entry: e, bundled: true, options: options}.run(t, 5*snapshotEvery)
 			require.Greater(t, len(replays), 1)
 			// Requests in flight add to the replay. The first bundle holds the transactions of all devices.
-			require.Less(t, longest(replays[1:]).transactions, snapshotEvery*3/2)
+			require.Less(t, longestReplay(replays[1:]).transactions, snapshotEvery*3/2)
 		})
 	}
 }

@@ -35,13 +35,15 @@ func OneHop() *topology.Topology {
 	}
 }
 
-// Setup describes a cluster and its clients. Only Entry has to be set, and Clients or Plan.
+// Setup describes a cluster and its clients. Entry and either Clients or Plan are required; all other fields are
+// optional.
 type Setup struct {
 	Entry protocols.Entry
 	// F is the number of tolerated faults (default 1). N is the number of replicas (default: as the protocol requires for
 	// F).
 	F, N int
-	// Each of Clients clients invokes PerClient operations in sequence. Plan describes clients individually instead.
+	// Clients is the number of clients, and PerClient is the number of operations that each invokes in sequence. Set Plan
+	// instead to describe each client individually.
 	Clients, PerClient int
 	Plan               []Shift
 	// OpBytes is the size of an operation (default 16), and ReplyBytes the size of a reply (default 8).
@@ -54,9 +56,9 @@ type Setup struct {
 	// Liars are the Byzantine nodes. Taps wrap nodes that the checkers still treat as correct, in order to count, modify
 	// or drop their messages, or to inject bugs.
 	Liars, Taps map[protocols.NodeID]protocols.Adversary
-	// Readers may fetch certified blocks.
+	// Readers lists the nodes that may fetch certified blocks.
 	Readers protocols.Group
-	// Keepers may copy the state.
+	// Keepers lists the nodes that may copy the cluster's state.
 	Keepers protocols.Group
 	// Inherited returns the state that the cluster resumes from.
 	Inherited func() (protocols.State, protocols.Digest, error)
@@ -76,7 +78,7 @@ type World struct {
 	Sim *netsim.Sim
 	// Own holds the protocol-specific observers.
 	Own []protocols.Observer
-	// Nodes holds the lanes of each replica's current incarnation.
+	// Nodes maps each replica to the lanes (event loops) of its current incarnation.
 	Nodes map[protocols.NodeID][]protocols.Node
 	// Samples holds the operations of all correct clients, in order of completion.
 	Samples []protocols.Sample
@@ -184,7 +186,8 @@ func (w *World) Run(t testing.TB, d time.Duration) {
 	require.NoError(t, w.Sim.Run(w.Sim.Now().Add(d)))
 }
 
-// Answered runs for at most d, until want operations have completed, and reports whether they have.
+// Answered runs the simulation until the number of completed operations reaches want, but for at most d. It reports
+// whether that number was reached.
 func (w *World) Answered(t testing.TB, d time.Duration, want int) bool {
 	t.Helper()
 	for end := w.Sim.Now().Add(d); len(w.Samples) < want && w.Sim.Now() < end; {
@@ -209,16 +212,16 @@ func (w *World) Finish(t testing.TB, d time.Duration) {
 // limitedGenerator stops after a fixed number of operations.
 type limitedGenerator struct {
 	load.Generator
-	left int
+	remainingOps int
 }
 
 func (l *limitedGenerator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
-	if l.left == 0 {
+	if l.remainingOps == 0 {
 		return 0, nil, false
 	}
 	class, op, ok := l.Generator.Next(user, now)
 	if ok {
-		l.left--
+		l.remainingOps--
 	}
 	return class, op, ok
 }
@@ -227,23 +230,23 @@ func (l *limitedGenerator) Next(user int, now protocols.Time) (uint8, []byte, bo
 type recordingLoad struct {
 	protocols.Load
 	protocols.LoadEnv
-	begin time.Duration
-	id    protocols.NodeID
-	h     *observe.History
+	startDelay time.Duration
+	id         protocols.NodeID
+	history    *observe.History
 }
 
 func (r *recordingLoad) Start(env protocols.LoadEnv, clients int) {
 	r.LoadEnv = env
-	if r.begin == 0 {
+	if r.startDelay == 0 {
 		r.Load.Start(r, clients)
 		return
 	}
-	env.WakeAt(env.Now().Add(r.begin))
+	env.WakeAt(env.Now().Add(r.startDelay))
 }
 
 func (r *recordingLoad) Wake(now protocols.Time) {
-	if r.begin > 0 {
-		r.begin = 0
+	if r.startDelay > 0 {
+		r.startDelay = 0
 		r.Load.Start(r, 1)
 		return
 	}
@@ -251,11 +254,11 @@ func (r *recordingLoad) Wake(now protocols.Time) {
 }
 
 func (r *recordingLoad) Invoke(client int, id uint64, op []byte) {
-	r.h.Invoked(r.Now(), r.id, id, op)
+	r.history.Invoked(r.Now(), r.id, id, op)
 	r.LoadEnv.Invoke(client, id, op)
 }
 
 func (r *recordingLoad) Completed(client int, c protocols.Completion) {
-	r.h.Completed(r.Now(), r.id, c.ID, c.Result)
+	r.history.Completed(r.Now(), r.id, c.ID, c.Result)
 	r.Load.Completed(client, c)
 }

@@ -13,23 +13,23 @@ import (
 type Hook func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage
 
 // Env implements protocols.Adversary.
-func (h Hook) Env(_ int, inner protocols.Env) protocols.Env { return hooked{inner, h} }
+func (h Hook) Env(_ int, inner protocols.Env) protocols.Env { return hookedEnv{inner, h} }
 
 // Node implements protocols.Adversary.
 func (h Hook) Node(_ int, inner protocols.Node) protocols.Node { return inner }
 
-type hooked struct {
+type hookedEnv struct {
 	protocols.Env
 	hook Hook
 }
 
-func (e hooked) Send(to protocols.NodeID, m protocols.WireMessage) {
+func (e hookedEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	if m = e.hook(e.Env, to, m); m != nil {
 		e.Env.Send(to, m)
 	}
 }
 
-func (e hooked) Multicast(to protocols.Group, m protocols.WireMessage) {
+func (e hookedEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
 	for _, id := range to {
 		if id != e.Self() {
 			e.Send(id, m)
@@ -37,9 +37,9 @@ func (e hooked) Multicast(to protocols.Group, m protocols.WireMessage) {
 	}
 }
 
-func (e hooked) Sub(label string) protocols.Env { return hooked{e.Env.Sub(label), e.hook} }
+func (e hookedEnv) Sub(label string) protocols.Env { return hookedEnv{e.Env.Sub(label), e.hook} }
 
 // QueueDelay implements protocols.QueueEnv.
-func (e hooked) QueueDelay(to protocols.NodeID) time.Duration {
+func (e hookedEnv) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(e.Env, to)
 }

@@ -34,12 +34,12 @@ func (m *Memory) Size() int64 { return int64(m.Len()) }
 // Release implements protocols.State.
 func (*Memory) Release() {}
 
-// Copy adds a node that starts to copy the cluster's state after the delay begin. The node retries until accept returns
-// true for a copy.
+// Copy adds a node that copies the cluster's state. The parameter begin is the delay before the node starts. The node
+// retries until the callback accept returns true for a copy.
 func (w *World) Copy(t testing.TB, begin time.Duration, holder protocols.NodeID, accept func(*Copy) bool) *[]Copy {
 	t.Helper()
 	var list []Copy
-	k := &delayedCopier{begin: begin}
+	k := &delayedCopier{startDelay: begin}
 	k.Copier = smr.Copier{
 		Config: &protocols.Config{N: w.N, F: w.F, Replicas: protocols.Replicas(w.N)}, Holder: holder,
 		NewState: func() protocols.State { return new(Memory) },
@@ -62,19 +62,19 @@ func (w *World) Copy(t testing.TB, begin time.Duration, holder protocols.NodeID,
 // delayedCopier is a Copier that starts after a delay.
 type delayedCopier struct {
 	smr.Copier
-	begin time.Duration
-	env   protocols.Env
+	startDelay time.Duration
+	env        protocols.Env
 }
 
 // Start implements protocols.Node.
 func (k *delayedCopier) Start(env protocols.Env, _ protocols.Boot) {
 	k.env = env
-	env.SetTimer(k.begin, timerLate, 0)
+	env.SetTimer(k.startDelay, timerLateStart, 0)
 }
 
 // Timeout implements protocols.Node.
 func (k *delayedCopier) Timeout(t protocols.Timer) {
-	if t.Kind == timerLate {
+	if t.Kind == timerLateStart {
 		k.Copier.Start(k.env, protocols.Boot{})
 		return
 	}

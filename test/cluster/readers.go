@@ -80,12 +80,12 @@ type Late struct {
 	env      protocols.Env
 }
 
-const timerLate = 1
+const timerLateStart = 1
 
 // Start implements protocols.Node.
 func (r *Late) Start(env protocols.Env, _ protocols.Boot) {
 	r.env = env
-	env.SetTimer(r.Begin, timerLate, 0)
+	env.SetTimer(r.Begin, timerLateStart, 0)
 }
 
 // Receive implements protocols.Node.
@@ -100,14 +100,14 @@ func (r *Late) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.V
 
 // Timeout implements protocols.Node.
 func (r *Late) Timeout(t protocols.Timer) {
-	if t.Kind == timerLate {
+	if t.Kind == timerLateStart {
 		r.Reader.Start(r.env, 0)
 		return
 	}
 	r.Reader.Timeout(t)
 }
 
-// ReadLate attaches a reader to replica 0. The reader starts after the delay begin.
+// ReadLate attaches a reader to replica 0. The parameter begin is the delay before the reader starts.
 func (w *World) ReadLate(t testing.TB, block uint64, window int, begin time.Duration) *Late {
 	t.Helper()
 	r := &Late{Begin: begin, App: w.App()}

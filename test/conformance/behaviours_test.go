@@ -22,12 +22,14 @@ var frequentCheckpointOptions = map[string]int64{"batch_max": 4, "block": 16, "c
 // shortTimeoutOptions shorten the view change and client timeouts.
 var shortTimeoutOptions = map[string]time.Duration{"view_change_timeout": 200 * time.Millisecond, "client_timeout": 100 * time.Millisecond}
 
-// commonOptions apply to every cluster, because with rotating leaders a crashed replica costs a timeout in each of its
-// turns. Kauri has a stable root and keeps the default: on a busy machine, a short timeout would replace the root
-// constantly, and clients would have to find each new root.
+// commonOptions apply to every cluster. They shorten the round timeout, because with rotating leaders a crashed replica
+// costs a timeout in each of its turns.
+//
+// Kauri has a stable root and keeps the default. On a busy machine, a short timeout would replace the root constantly,
+// and clients would have to find each new root.
 var commonOptions = map[string]time.Duration{"round_timeout": 30 * time.Millisecond}
 
-// behaviour is a test case that every protocol must pass on every host that it declares.
+// behaviour is a test case that every protocol must pass on each host (simulator or TCP) that the protocol supports.
 type behaviour struct {
 	name string
 	spec spec
@@ -42,7 +44,7 @@ var behaviours = []behaviour{
 		j := c.verifier
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		if slots := j.committed[0]; slots > 0 {
+		if slots := j.commitCounts[0]; slots > 0 {
 			require.Less(c.t, slots, j.executed[0], "no requests were batched, despite 64 concurrent clients")
 		}
 	}},
@@ -66,7 +68,7 @@ var behaviours = []behaviour{
 	{"clients restart", spec{inRaceRun: true}, func(c *cluster) {
 		for range 2 {
 			c.submit(50)
-			c.awaitAnswers(c.clientLoad.answered() + 20)
+			c.awaitAnswers(c.clientLoad.answeredCount() + 20)
 			c.restartClients()
 			c.awaitAll()
 		}
@@ -103,7 +105,7 @@ var behaviours = []behaviour{
 	{"every replica crashes once", spec{frequentCheckpoints: true}, func(c *cluster) {
 		c.submit(200)
 		for i := range c.n {
-			c.awaitAnswers(c.clientLoad.answered() + 40)
+			c.awaitAnswers(c.clientLoad.answeredCount() + 40)
 			c.kill(i)
 			c.restart(i, false)
 		}
@@ -112,7 +114,7 @@ var behaviours = []behaviour{
 	{"all replicas crash at once", spec{frequentCheckpoints: true, inRaceRun: true}, func(c *cluster) {
 		c.submit(150)
 		for range 2 {
-			c.awaitAnswers(c.clientLoad.answered() + 100)
+			c.awaitAnswers(c.clientLoad.answeredCount() + 100)
 			c.kill(c.replicaIndexes()...)
 			for i := range c.n {
 				c.restart(i, false)
@@ -133,7 +135,7 @@ var behaviours = []behaviour{
 		// other replicas may fail.
 		c.submitAndWait(60)
 		c.awaitAgreement()
-		if c.e.Finality == protocols.Speculative {
+		if c.entry.Finality == protocols.Speculative {
 			return // the protocol inside a Backup orders too few requests to make the lost votes obsolete
 		}
 		for i := range c.f {
@@ -144,7 +146,7 @@ var behaviours = []behaviour{
 	{"a lagging replica catches up by state transfer", spec{frequentCheckpoints: true}, func(c *cluster) {
 		c.submitAndWait(1)
 		away := c.backup(1) // the leader is known after the first operation
-		before := c.transfers(away)
+		before := c.stateTransferCount(away)
 		c.partition([]protocols.NodeID{protocols.NodeID(away)}, c.allExcept(away), false)
 		c.submitAndWait(30)
 		c.advance(700 * time.Millisecond) // a leader may retain its log for a recently connected replica
@@ -154,8 +156,8 @@ var behaviours = []behaviour{
 		c.awaitAgreement()
 		// Native protocols retain more of their logs, and speculative protocols may catch up by fetching individual
 		// requests.
-		if c.compacts() && c.e.Hosts&protocols.Native == 0 && c.e.Finality == protocols.Immediate {
-			require.Greater(c.t, c.transfers(away), before, "replica %d made no state transfer", away)
+		if c.canCompactLog() && c.entry.Hosts&protocols.Native == 0 && c.entry.Finality == protocols.Immediate {
+			require.Greater(c.t, c.stateTransferCount(away), before, "replica %d made no state transfer", away)
 		}
 	}},
 	{"a paused leader", spec{}, func(c *cluster) {
@@ -185,10 +187,10 @@ var behaviours = []behaviour{
 			c.kill(c.n - 1)
 		}
 		c.advance(20 * time.Millisecond) // let in-flight messages arrive
-		before := c.clientLoad.answered()
+		before := c.clientLoad.answeredCount()
 		c.submit(5)
 		c.advance(700 * time.Millisecond)
-		require.Equal(c.t, before, c.clientLoad.answered(), "half of the replicas must not make progress")
+		require.Equal(c.t, before, c.clientLoad.answeredCount(), "half of the replicas must not make progress")
 		c.heal()
 		if c.down[c.n-1] {
 			c.restart(c.n-1, false)
@@ -197,7 +199,7 @@ var behaviours = []behaviour{
 	}},
 	{"messages of a rogue client have no effect", spec{}, func(c *cluster) {
 		c.rogueLoad.mu.Lock()
-		c.rogueLoad.left = 20
+		c.rogueLoad.remainingOps = 20
 		c.rogueLoad.mu.Unlock()
 		c.submit(50)
 		c.awaitAll()
@@ -205,25 +207,25 @@ var behaviours = []behaviour{
 	{"corrupted messages have no effect", spec{inRaceRun: true}, func(c *cluster) {
 		c.submit(100)
 		for i := range c.n {
-			c.awaitAnswers(c.clientLoad.answered() + 20)
+			c.awaitAnswers(c.clientLoad.answeredCount() + 20)
 			c.corrupt(i)
 		}
 		c.awaitAll()
 	}},
 	{"memory is bounded", spec{clients: 16, frequentCheckpoints: true}, func(c *cluster) { c.submitAndWait(100) }},
-	{"histories under crashes and partitions are linearizable", spec{clients: 6, shared: true, frequentCheckpoints: true, seed: 11}, func(c *cluster) {
+	{"histories under crashes and partitions are linearizable", spec{clients: 6, sharedRegisters: true, frequentCheckpoints: true, seed: 11}, func(c *cluster) {
 		c.submit(400)
 		for round := range 12 {
-			c.awaitAnswers(c.clientLoad.answered() + 60)
+			c.awaitAnswers(c.clientLoad.answeredCount() + 60)
 			victim := c.clientLoad.randomInt(c.n)
 			switch round % 4 {
 			case 0:
 				c.kill(victim)
-				c.awaitAnswers(c.clientLoad.answered() + 30)
+				c.awaitAnswers(c.clientLoad.answeredCount() + 30)
 				c.restart(victim, false)
 			case 1:
-				c.partition(nodes(victim), c.allExcept(victim), c.clientLoad.randomInt(2) == 0)
-				c.awaitAnswers(c.clientLoad.answered() + 60)
+				c.partition(toNodeIDs(victim), c.allExcept(victim), c.clientLoad.randomInt(2) == 0)
+				c.awaitAnswers(c.clientLoad.answeredCount() + 60)
 				c.heal()
 			case 2:
 				c.kill(c.replicaIndexes()...)
@@ -231,7 +233,7 @@ var behaviours = []behaviour{
 					c.restart(i, false)
 				}
 			case 3:
-				c.partition(nodes(victim), append(c.allExcept(victim), firstClient), false)
+				c.partition(toNodeIDs(victim), append(c.allExcept(victim), firstClient), false)
 				c.advance(50 * time.Millisecond)
 				c.heal()
 			}
@@ -265,11 +267,11 @@ func (c *cluster) allExcept(replica int) []protocols.NodeID {
 	return protocols.Replicas(c.n).Without(protocols.NodeID(replica))
 }
 
-// transfers returns the number of state transfers that a replica has completed.
-func (c *cluster) transfers(replica int) int {
+// stateTransferCount returns the number of state transfers that a replica has completed.
+func (c *cluster) stateTransferCount(replica int) int {
 	c.verifier.mu.Lock()
 	defer c.verifier.mu.Unlock()
-	return c.verifier.transfers[replica]
+	return c.verifier.stateTransfers[replica]
 }
 
 // hosts lists the runtimes on which clusters are tested.
@@ -278,19 +280,19 @@ var hosts = []struct {
 	on    func(*cluster) host
 	needs protocols.Hosts
 }{
-	{"simulator", onSimulator, protocols.OnSimulator},
-	{"tcp", onTCP, protocols.OnTCP},
+	{"simulator", newSimHost, protocols.OnSimulator},
+	{"tcp", newTCPHost, protocols.OnTCP},
 }
 
-// TestBehaviours runs every behaviour of every protocol on every host that it declares.
+// TestBehaviours runs every behaviour for every protocol, on each host that the protocol supports.
 func TestBehaviours(t *testing.T) {
 	t.Parallel()
 	forEachProtocolAndHost(t, func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host) {
 		for i, b := range behaviours {
-			if quickTCP(name) && i > 0 || !quickTCP(name) && !sampled(name, e) && !selected(e, i, 10) {
+			if isQuickTCPRun(name) && i > 0 || !isQuickTCPRun(name) && !runsOnlySample(name, e) && !isCaseSelected(e, i, 10) {
 				continue
 			}
-			if (testing.Short() || sampled(name, e)) && !b.spec.inRaceRun {
+			if (testing.Short() || runsOnlySample(name, e)) && !b.spec.inRaceRun {
 				continue
 			}
 			t.Run(name+b.name, func(t *testing.T) {
@@ -313,10 +315,10 @@ func TestByzantineReplica(t *testing.T) {
 			return
 		}
 		for i, attack := range append(adversary.All(e.Messages()), e.Attacks...) {
-			if quickTCP(name) || !sampled(name, e) && !selected(e, i, 8) {
+			if isQuickTCPRun(name) || !runsOnlySample(name, e) && !isCaseSelected(e, i, 8) {
 				continue
 			}
-			if attack.Copies > 1 || testing.Short() && attack.Name != "flood" || sampled(name, e) && attack.Name != "traitor" {
+			if attack.Copies > 1 || testing.Short() && attack.Name != "flood" || runsOnlySample(name, e) && attack.Name != "traitor" {
 				continue
 			}
 			t.Run(name+attack.Name, func(t *testing.T) {
@@ -330,15 +332,16 @@ func TestByzantineReplica(t *testing.T) {
 	})
 }
 
-// quickTCP reports whether name is a TCP host in the quick tests, which run only the first, fault-free behaviour there.
-func quickTCP(name string) bool {
-	return !full() && !testing.Short() && strings.HasSuffix(name, "/tcp/")
+// isQuickTCPRun reports whether the named subtest uses TCP and only the quick tests are running. Such a subtest runs
+// only the first behaviour, which has no faults.
+func isQuickTCPRun(name string) bool {
+	return !isFullRun() && !testing.Short() && strings.HasSuffix(name, "/tcp/")
 }
 
-// sampled reports whether only a sample of the cases runs, because real signatures are slow. This applies to baseline
-// protocols over TCP, unless -protocol selects one.
-func sampled(name string, e *protocols.Entry) bool {
-	return *only == "" && catalog.IsRival(e.Name) && strings.HasSuffix(name, "/tcp/")
+// runsOnlySample reports whether a subtest runs only a sample of the cases. That is true for baseline protocols over
+// TCP, where real signatures are slow, unless the flag -protocol selects the protocol.
+func runsOnlySample(name string, e *protocols.Entry) bool {
+	return *onlyProtocol == "" && catalog.IsRival(e.Name) && strings.HasSuffix(name, "/tcp/")
 }
 
 // forEachProtocolAndHost calls f for every complete protocol and each host that it declares. name is the prefix for
@@ -348,11 +351,12 @@ func forEachProtocolAndHost(t *testing.T, f func(t *testing.T, name string, e *p
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
 		require.NoError(t, err)
-		// The race run skips the baselines, which have one lane and start no goroutines.
-		if !e.Complete || *only != "" && *only != name || *only == "" && testing.Short() && catalog.IsRival(name) {
+		// A -short run looks for data races. It skips the baseline protocols, because they are single-threaded.
+		if !e.Complete || *onlyProtocol != "" && *onlyProtocol != name ||
+			*onlyProtocol == "" && testing.Short() && catalog.IsRival(name) {
 			continue
 		}
-		if *only == "" && catalog.IsSingleInstance(e) { // aliph and azyzzyva run these instances
+		if *onlyProtocol == "" && catalog.IsSingleInstance(e) { // aliph and azyzzyva run these instances
 			continue
 		}
 		for _, h := range hosts {

@@ -21,14 +21,14 @@ func TestBrokenProtocolsAreCaught(t *testing.T) {
 		injectBug func(e *protocols.Entry)
 		run       func(c *cluster)
 	}{
-		{"one replica answers reads without the others", localReads, func(c *cluster) {
+		{"one replica answers reads without the others", injectLocalReads, func(c *cluster) {
 			behind := c.n - 1
 			c.submitAndWait(1)
-			c.partition(nodes(behind), c.allExcept(behind), false)
+			c.partition(toNodeIDs(behind), c.allExcept(behind), false)
 			c.submitAndWait(15) // the checker lists at most 32 violations, and each read adds a distinct one
 			c.heal()
 		}},
-		{"a request is executed twice", executesTwice, func(c *cluster) { c.submitAndWait(20) }},
+		{"a request is executed twice", injectDoubleExecution, func(c *cluster) { c.submitAndWait(20) }},
 	} {
 		for _, h := range hosts {
 			t.Run(tc.name+"/"+h.name, func(t *testing.T) {
@@ -37,7 +37,7 @@ func TestBrokenProtocolsAreCaught(t *testing.T) {
 				require.NoError(t, err)
 				broken := *e
 				tc.injectBug(&broken)
-				c := newCluster(t, &broken, spec{clients: 4, shared: true, seed: 3}, h.on)
+				c := newCluster(t, &broken, spec{clients: 4, sharedRegisters: true, seed: 3}, h.on)
 				c.start()
 				tc.run(c)
 				var details []string
@@ -50,11 +50,12 @@ func TestBrokenProtocolsAreCaught(t *testing.T) {
 	}
 }
 
-// localReads injects a bug: replicas answer reads from their local state, and clients trust a single replica's reply.
-func localReads(e *protocols.Entry) {
+// injectLocalReads injects a bug: replicas answer reads from their local state, and clients trust a single replica's
+// reply.
+func injectLocalReads(e *protocols.Entry) {
 	newReplica, newClient := e.NewReplica, e.NewClient
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
-		x, own := &readReplica{}, *c
+		x, own := &localReadReplica{}, *c
 		own.NewApplication = func() protocols.Application {
 			x.app = c.NewApplication()
 			return x.app
@@ -63,11 +64,11 @@ func localReads(e *protocols.Entry) {
 		return []protocols.Node{x}
 	}
 	e.NewClient = func(c *protocols.Config) protocols.Client {
-		return &readClient{Client: newClient(c), cfg: c}
+		return &localReadClient{Client: newClient(c), cfg: c}
 	}
 }
 
-type readReplica struct {
+type localReadReplica struct {
 	protocols.Node
 	app protocols.Application
 	env protocols.Env
@@ -78,12 +79,12 @@ func isRead(op []byte) bool {
 	return err == nil && in.Kind == kv.Get
 }
 
-func (x *readReplica) Start(env protocols.Env, boot protocols.Boot) {
+func (x *localReadReplica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env = env
 	x.Node.Start(env, boot)
 }
 
-func (x *readReplica) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+func (x *localReadReplica) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if r, ok := m.(*protocols.Request); ok && isRead(r.Op) {
 		x.env.Send(r.Client, &protocols.Reply{Client: r.Client, Timestamp: r.Timestamp, Replica: x.env.Self(), Result: x.app.Query(r.Op)})
 		return
@@ -91,7 +92,7 @@ func (x *readReplica) Receive(e *protocols.Envelope, m protocols.Message, v prot
 	x.Node.Receive(e, m, v)
 }
 
-type readClient struct {
+type localReadClient struct {
 	protocols.Client
 	cfg   *protocols.Config
 	env   protocols.Env
@@ -99,12 +100,12 @@ type readClient struct {
 	id    uint64
 }
 
-func (x *readClient) Start(env protocols.Env, boot protocols.Boot) {
+func (x *localReadClient) Start(env protocols.Env, boot protocols.Boot) {
 	x.env = env
 	x.Client.Start(env, boot)
 }
 
-func (x *readClient) Invoke(id uint64, op []byte) {
+func (x *localReadClient) Invoke(id uint64, op []byte) {
 	if !isRead(op) {
 		x.Client.Invoke(id, op)
 		return
@@ -118,7 +119,7 @@ func (x *readClient) Invoke(id uint64, op []byte) {
 	x.env.Send(protocols.NodeID(int(x.cfg.Self)%x.cfg.N), r)
 }
 
-func (x *readClient) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+func (x *localReadClient) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if r, ok := m.(*protocols.Reply); ok && r.Timestamp == 1<<62+x.reads {
 		x.env.Complete(protocols.Completion{ID: x.id, Result: r.Result})
 		return
@@ -126,8 +127,8 @@ func (x *readClient) Receive(e *protocols.Envelope, m protocols.Message, v proto
 	x.Client.Receive(e, m, v)
 }
 
-// executesTwice injects a bug: every compare-and-swap returns the result of executing it a second time.
-func executesTwice(e *protocols.Entry) {
+// injectDoubleExecution injects a bug: every compare-and-swap returns the result of executing it a second time.
+func injectDoubleExecution(e *protocols.Entry) {
 	newReplica := e.NewReplica
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
 		own := *c

@@ -52,14 +52,14 @@ const (
 	rogueClient = protocols.FirstClient + 1024
 )
 
-// registers is the number of keys in the key-value application.
-const registers = 1024
+// registerCount is the number of keys in the key-value application.
+const registerCount = 1024
 
 // cluster is the system under test, which a behaviour drives.
 type cluster struct {
 	host
 	t          testing.TB
-	e          *protocols.Entry
+	entry      *protocols.Entry
 	n, f       int
 	clients    int
 	options    protocols.Options
@@ -77,10 +77,10 @@ type spec struct {
 	clients int
 	// frequentCheckpoints applies frequentCheckpointOptions.
 	frequentCheckpoints bool
-	// shared makes the clients read, write and compare-and-swap a few shared registers, instead of incrementing one
-	// register each.
-	shared bool
-	seed   uint64
+	// sharedRegisters makes the clients read, write and compare-and-swap a few shared registers, instead of incrementing
+	// one register each.
+	sharedRegisters bool
+	seed            uint64
 	// inRaceRun includes the behaviour in -short runs, which look for data races.
 	inRaceRun bool
 	// shortTimeouts applies shortTimeoutOptions.
@@ -91,7 +91,7 @@ type spec struct {
 
 // newCluster creates a cluster on a host, without starting it.
 func newCluster(t testing.TB, e *protocols.Entry, sp spec, on func(*cluster) host) *cluster {
-	c := &cluster{t: t, e: e, f: 1, n: e.Replicas(1), clients: sp.clients, attack: sp.attack, down: make(map[int]bool)}
+	c := &cluster{t: t, entry: e, f: 1, n: e.Replicas(1), clients: sp.clients, attack: sp.attack, down: make(map[int]bool)}
 	if c.clients == 0 {
 		c.clients = 4
 	}
@@ -114,7 +114,7 @@ func newCluster(t testing.TB, e *protocols.Entry, sp spec, on func(*cluster) hos
 		return &junkClient{cfg: cfg, table: e.Messages(), seed: sp.seed}
 	}
 	c.verifier = newVerifier(c)
-	c.clientLoad = &clientLoad{c: c, shared: sp.shared, random: rand.New(rand.NewPCG(sp.seed, 1))}
+	c.clientLoad = &clientLoad{c: c, sharedRegisters: sp.sharedRegisters, random: rand.New(rand.NewPCG(sp.seed, 1))}
 	c.host = on(c)
 	cleanup(t, func() {
 		if t.Failed() {
@@ -126,8 +126,8 @@ func newCluster(t testing.TB, e *protocols.Entry, sp spec, on func(*cluster) hos
 	return c
 }
 
-// cleanup is t.Cleanup, but releases f afterwards. Package testing keeps the cleanup functions of parallel subtests, and
-// with them their clusters, until the parent test ends.
+// cleanup is like t.Cleanup, but drops the reference to f after calling it. Package testing keeps the cleanup functions
+// of parallel subtests until the parent test ends, which would keep all their clusters in memory.
 func cleanup(t testing.TB, f func()) {
 	t.Cleanup(func() {
 		f()
@@ -148,10 +148,10 @@ func (c *cluster) adversary(id protocols.NodeID) protocols.Adversary {
 	return c.attack.New(c.config(id), o, protocols.Group{byzantineReplica})
 }
 
-// compacts reports whether the protocol has options that bound its log, so that a replica needs a state transfer after
-// a long absence.
-func (c *cluster) compacts() bool {
-	for _, o := range c.e.Options {
+// canCompactLog reports whether the protocol has options that bound its log. If so, a replica needs a state transfer
+// after a long absence.
+func (c *cluster) canCompactLog() bool {
+	for _, o := range c.entry.Options {
 		if _, ok := frequentCheckpointOptions[baseOptionName(o.Name)]; ok && o.Name != "batch_max" {
 			return true
 		}
@@ -177,8 +177,8 @@ func (c *cluster) submit(each int) {
 // while a replica restarted; the clients then get more operations.
 func (c *cluster) awaitAnswers(answered int) {
 	for {
-		c.wait(fmt.Sprintf("%d operations are answered", answered), func() bool { return c.clientLoad.idle() || c.clientLoad.answered() >= answered })
-		lacking := answered - c.clientLoad.answered()
+		c.wait(fmt.Sprintf("%d operations are answered", answered), func() bool { return c.clientLoad.isIdle() || c.clientLoad.answeredCount() >= answered })
+		lacking := answered - c.clientLoad.answeredCount()
 		if lacking <= 0 {
 			return
 		}
@@ -188,7 +188,7 @@ func (c *cluster) awaitAnswers(answered int) {
 
 // awaitAll waits until every submitted operation has completed.
 func (c *cluster) awaitAll() {
-	c.wait("all operations are answered", c.clientLoad.idle)
+	c.wait("all operations are answered", c.clientLoad.isIdle)
 }
 
 // submitAndWait submits the given number of operations per client, and waits for them to complete.
@@ -221,14 +221,14 @@ func (c *cluster) stop(replica int) {
 }
 
 func (c *cluster) restart(replica int, wipe bool) {
-	c.verifier.restarted(protocols.NodeID(replica))
+	c.verifier.recordRestart(protocols.NodeID(replica))
 	c.host.restart(replica, wipe)
 	delete(c.down, replica)
 }
 
 // awaitAgreement waits until all running replicas have the same height and state.
 func (c *cluster) awaitAgreement() {
-	c.wait("all replicas have the same height and state", func() bool { return c.verifier.agree(c.down) })
+	c.wait("all replicas have the same height and state", func() bool { return c.verifier.haveSameState(c.down) })
 }
 
 // finish ends the run and checks all invariants.
@@ -248,7 +248,7 @@ func (c *cluster) finish() {
 	rep := c.verifier.checker.Report()
 	require.Equal(c.t, observe.True, rep.Linearizable, "%v", rep.Notes)
 	require.NotZero(c.t, c.verifier.windows.Checked(), "porcupine checked no operations")
-	require.NotZero(c.t, c.verifier.bounds, "no lane of a replica declares bounds")
+	require.NotZero(c.t, c.verifier.boundsChecked, "no lane of a replica declares bounds")
 }
 
 // violations finishes the checker and returns the violations that it found.
@@ -269,15 +269,15 @@ type verifier struct {
 	history *observe.History
 	windows *observe.Windows
 
-	leader       protocols.NodeID
-	heights      []uint64
-	transfers    []int
-	committed    []int
-	executed     []int
-	views        int
-	bounds       int
-	apps         [][]*lockedApp // the applications of each replica's current incarnation, newest last
-	recentEvents recentEvents
+	leader         protocols.NodeID
+	heights        []uint64
+	stateTransfers []int
+	commitCounts   []int
+	executed       []int
+	viewEventCount int
+	boundsChecked  int
+	apps           [][]*lockedApp // the applications of each replica's current incarnation, newest last
+	recentEvents   recentEvents
 }
 
 // The same verifier observes both simulated and TCP clusters.
@@ -288,16 +288,17 @@ var (
 
 func newVerifier(c *cluster) *verifier {
 	j := &verifier{
-		c: c, heights: make([]uint64, c.n), transfers: make([]int, c.n), committed: make([]int, c.n), executed: make([]int, c.n), apps: make([][]*lockedApp, c.n),
+		c: c, heights: make([]uint64, c.n), stateTransfers: make([]int, c.n), commitCounts: make([]int, c.n), executed: make([]int, c.n), apps: make([][]*lockedApp, c.n),
 		windows: observe.NewWindows(run.KVModel(), 0, 0), recentEvents: make(recentEvents, c.n),
 	}
 	j.history = observe.NewHistory(observe.HistoryConfig{
-		First: firstClient, NewApplication: func() protocols.Application { return kv.New(registers) }, Windows: j.windows,
+		First: firstClient, NewApplication: func() protocols.Application { return kv.New(registerCount) },
+		Windows: j.windows,
 	})
 	j.checker = observe.New(observe.Config{
 		N: c.n, Correct: func(id protocols.NodeID) bool {
 			return id != rogueClient && (id != byzantineReplica || c.attack == nil)
-		}, Finality: c.e.Finality, Restarts: true, History: j.history,
+		}, Finality: c.entry.Finality, Restarts: true, History: j.history,
 	})
 	return j
 }
@@ -318,18 +319,18 @@ func (j *verifier) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 	case protocols.EventRolledBack:
 		j.heights[node] = ev.Index
 	case protocols.EventTransfer:
-		j.transfers[node]++
+		j.stateTransfers[node]++
 		j.heights[node] = ev.Index
 	case protocols.EventCommitted:
-		j.committed[node]++
+		j.commitCounts[node]++
 	case protocols.EventNewView:
 		j.leader = ev.Peer
-		j.views++
+		j.viewEventCount++
 	}
 }
 
-// Sent implements protocols.SendObserver. Only the simulator calls it, because only there is it known when a message
-// has irrevocably been sent.
+// Sent implements protocols.SendObserver. Only the simulator calls it, because a real host cannot determine when a
+// message has irrevocably been sent.
 func (j *verifier) Sent(at protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
 	j.checker.Sent(at, node, path, mt, m)
 }
@@ -344,8 +345,8 @@ func (j *verifier) Exceeded(at protocols.Time, node protocols.NodeID, b protocol
 // Finish implements protocols.Observer. It returns nothing, because cluster.finish collects the violations.
 func (j *verifier) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// restarted records the start of a replica's new incarnation.
-func (j *verifier) restarted(node protocols.NodeID) {
+// recordRestart records the start of a replica's new incarnation.
+func (j *verifier) recordRestart(node protocols.NodeID) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.checker.Restarted(node)
@@ -357,7 +358,7 @@ func (j *verifier) checkBounds(node protocols.NodeID, b protocols.Bounded, list 
 	list = b.Bounds(list[:0])
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.bounds += len(list)
+	j.boundsChecked += len(list)
 	for _, x := range list {
 		if x.Value > x.Max {
 			j.checker.Exceeded(j.now(), node, x)
@@ -366,8 +367,8 @@ func (j *verifier) checkBounds(node protocols.NodeID, b protocols.Bounded, list 
 	return list
 }
 
-// agree reports whether all running replicas have the same height and state.
-func (j *verifier) agree(down map[int]bool) bool {
+// haveSameState reports whether all running replicas have the same height and state.
+func (j *verifier) haveSameState(down map[int]bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	first := -1
@@ -405,7 +406,7 @@ const maxTrackedApps = 8
 
 // newApp creates an application, and tracks it if node is a replica.
 func (j *verifier) newApp(node protocols.NodeID) protocols.Application {
-	a := &lockedApp{app: kv.New(registers)}
+	a := &lockedApp{app: kv.New(registerCount)}
 	if !node.IsReplica() {
 		return a
 	}
@@ -484,23 +485,23 @@ func (a *lockedApp) Root() protocols.Digest {
 // acknowledged operation were lost or executed twice, the next one would find an unexpected value. If shared is set,
 // the clients share a few registers, and only the history check verifies their results.
 type clientLoad struct {
-	c      *cluster
-	shared bool
-	random *rand.Rand
+	c               *cluster
+	sharedRegisters bool
+	random          *rand.Rand
 
-	mu           sync.Mutex
-	env          protocols.LoadEnv
-	users        []user
-	count        int
-	unique       uint64
-	resent       int
-	wrongResults []string
+	mu                  sync.Mutex
+	env                 protocols.LoadEnv
+	users               []user
+	completedOps        int
+	lastUniqueValue     uint64
+	retransmissionCount int
+	wrongResults        []string
 }
 
 // user is the state of one client in a clientLoad.
 type user struct {
 	value          uint64 // the expected value of the client's register
-	left           int    // operations not yet invoked
+	remainingOps   int    // operations not yet invoked
 	inFlight       []byte // the pending operation, or nil
 	id             uint64
 	outcomeUnknown bool // the previous incarnation's last increment may or may not have executed
@@ -516,28 +517,28 @@ func (l *clientLoad) addOps(each int) {
 		l.users = make([]user, l.c.clients)
 	}
 	for i := range l.users {
-		l.users[i].left += each
+		l.users[i].remainingOps += each
 	}
 }
 
-func (l *clientLoad) answered() int {
+func (l *clientLoad) answeredCount() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.count
+	return l.completedOps
 }
 
 // retransmissions returns the total number of client retransmissions.
 func (l *clientLoad) retransmissions() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.resent
+	return l.retransmissionCount
 }
 
-func (l *clientLoad) idle() bool {
+func (l *clientLoad) isIdle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range l.users {
-		if l.users[i].left > 0 || l.users[i].inFlight != nil {
+		if l.users[i].remainingOps > 0 || l.users[i].inFlight != nil {
 			return false
 		}
 	}
@@ -567,7 +568,7 @@ func (l *clientLoad) Restarted() error {
 		u := &l.users[i]
 		if u.inFlight != nil {
 			u.inFlight, u.outcomeUnknown = nil, true
-			u.left++
+			u.remainingOps++
 		}
 	}
 	l.mu.Unlock()
@@ -585,24 +586,24 @@ func (l *clientLoad) Wake(protocols.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range l.users {
-		l.next(i)
+		l.invokeNext(i)
 	}
 }
 
-// next invokes a client's next operation, unless one is in flight.
-func (l *clientLoad) next(i int) {
+// invokeNext invokes a client's next operation, unless one is in flight.
+func (l *clientLoad) invokeNext(i int) {
 	u := &l.users[i]
-	if u.inFlight != nil || u.left == 0 {
+	if u.inFlight != nil || u.remainingOps == 0 {
 		return
 	}
-	u.left--
+	u.remainingOps--
 	u.id++
 	in := kv.Input{Kind: kv.CAS, Key: uint32(i), Expected: u.value, Value: u.value + 1}
-	if l.shared {
-		l.unique++
-		in = kv.Input{Kind: kv.Kind(1 + l.random.IntN(3)), Key: uint32(l.random.IntN(3)), Value: l.unique}
+	if l.sharedRegisters {
+		l.lastUniqueValue++
+		in = kv.Input{Kind: kv.Kind(1 + l.random.IntN(3)), Key: uint32(l.random.IntN(3)), Value: l.lastUniqueValue}
 		if in.Kind == kv.CAS {
-			in.Expected = uint64(l.random.IntN(int(l.unique) + 1))
+			in.Expected = uint64(l.random.IntN(int(l.lastUniqueValue) + 1))
 		}
 	}
 	u.inFlight = in.Append(nil)
@@ -624,14 +625,14 @@ func (l *clientLoad) Completed(i int, c protocols.Completion) {
 	u := &l.users[i]
 	in, out, err := kv.Decode(u.inFlight, c.Result)
 	late := u.outcomeUnknown && out.Status == kv.Mismatch && out.Previous == u.value+1
-	if err != nil || c.ID != u.id || !l.shared && !late && (out.Status != kv.OK || out.Previous != in.Expected) {
+	if err != nil || c.ID != u.id || !l.sharedRegisters && !late && (out.Status != kv.OK || out.Previous != in.Expected) {
 		l.wrongResults = append(l.wrongResults, fmt.Sprintf("client %d invoked %+v and got %+v, %v", i, in, out, err))
 	}
 	u.inFlight, u.outcomeUnknown = nil, false
 	u.value++
-	l.count++
-	l.resent += c.Retransmissions
-	l.next(i)
+	l.completedOps++
+	l.retransmissionCount += c.Retransmissions
+	l.invokeNext(i)
 }
 
 // junkClient sends every message type of the protocol to every replica, under its own identity: once empty, and once
@@ -667,10 +668,10 @@ func (x *junkClient) Invoke(id uint64, _ []byte) {
 
 // rogueLoad drives the rogue client.
 type rogueLoad struct {
-	mu   sync.Mutex
-	env  protocols.LoadEnv
-	id   uint64
-	left int
+	mu           sync.Mutex
+	env          protocols.LoadEnv
+	id           uint64
+	remainingOps int
 }
 
 func (r *rogueLoad) Start(env protocols.LoadEnv, _ int) {
@@ -683,8 +684,8 @@ func (r *rogueLoad) Start(env protocols.LoadEnv, _ int) {
 func (r *rogueLoad) Wake(protocols.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.left > 0 {
-		r.left--
+	if r.remainingOps > 0 {
+		r.remainingOps--
 		r.id++
 		r.env.Invoke(0, r.id, nil)
 	}

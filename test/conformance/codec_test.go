@@ -19,8 +19,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// fill sets a value to random content, with numbers and lengths near the boundaries at which their encoding grows.
-func fill(r *rand.Rand, v reflect.Value, depth int) {
+// fillRandomly sets a value to random content, with numbers and lengths near the boundaries at which their encoding
+// grows.
+func fillRandomly(r *rand.Rand, v reflect.Value, depth int) {
 	edges := []uint64{0, 1, 31, 127, 128, 255, 256, 1 << 15, 1<<16 - 1, 1 << 16, 1 << 31, 1<<32 - 1, 1 << 32, 1 << 63}
 	if !v.CanSet() {
 		return
@@ -34,7 +35,7 @@ func fill(r *rand.Rand, v reflect.Value, depth int) {
 		v.SetUint(edges[r.IntN(len(edges))])
 	case reflect.Array:
 		for i := range v.Len() {
-			fill(r, v.Index(i), depth)
+			fillRandomly(r, v.Index(i), depth)
 		}
 	case reflect.Slice:
 		n := r.IntN(2)
@@ -48,16 +49,16 @@ func fill(r *rand.Rand, v reflect.Value, depth int) {
 		}
 		v.Set(reflect.MakeSlice(v.Type(), n, n))
 		for i := range n {
-			fill(r, v.Index(i), depth+1)
+			fillRandomly(r, v.Index(i), depth+1)
 		}
 	case reflect.Pointer:
 		if depth < 4 && (depth == 0 || r.IntN(2) == 0) {
 			v.Set(reflect.New(v.Type().Elem()))
-			fill(r, v.Elem(), depth+1)
+			fillRandomly(r, v.Elem(), depth+1)
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			fill(r, v.Field(i), depth)
+			fillRandomly(r, v.Field(i), depth)
 		}
 	}
 }
@@ -77,7 +78,7 @@ func TestMessagesHaveOneEncoding(t *testing.T) {
 		tables[name] = e.Messages()
 	}
 	rounds := 30
-	if full() {
+	if isFullRun() {
 		rounds = 400
 	}
 	for name, table := range tables {
@@ -88,7 +89,7 @@ func TestMessagesHaveOneEncoding(t *testing.T) {
 				accepted, rejected := 0, 0
 				for range rounds {
 					m := mt.New()
-					fill(r, reflect.ValueOf(m).Elem(), 0)
+					fillRandomly(r, reflect.ValueOf(m).Elem(), 0)
 					b, err := m.MarshalMsg(nil)
 					require.NoError(t, err)
 					if r.IntN(4) > 0 {
@@ -104,7 +105,7 @@ func TestMessagesHaveOneEncoding(t *testing.T) {
 					require.NoError(t, err)
 					require.True(t, bytes.Equal(b, again), "%s: %x was accepted, but the canonical encoding is %x", mt.Name, b, again)
 				}
-				if full() {
+				if isFullRun() {
 					require.NotZero(t, accepted, mt.Name)
 					require.NotZero(t, rejected, mt.Name)
 				}

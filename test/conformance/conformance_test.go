@@ -21,17 +21,19 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-var only = flag.String("protocol", "", "test only this protocol")
+var onlyProtocol = flag.String("protocol", "", "test only this protocol")
 
-// full reports whether the tests run at their full size, which -protocol also requests.
-func full() bool { return testenv.All() || *only != "" }
+// isFullRun reports whether the tests run at their full size. Setting the flag -protocol also selects the full size.
+func isFullRun() bool { return testenv.All() || *onlyProtocol != "" }
 
-// selected reports whether case i runs for a protocol. The quick tests run one case in every stride, at an offset that
-// depends on the protocol. Only the long tier runs every case for protocols other than the main ones and Aliph, which
-// covers Quorum and Chain together. A run with -short makes its own selection.
-func selected(e *protocols.Entry, i, stride int) bool {
+// isCaseSelected reports whether case i runs for a protocol. The quick tests run every n-th case, with n = stride, from
+// an offset that depends on the protocol.
+//
+// Outside the long test tier, only the main protocols and Aliph (which covers Quorum and Chain) ever run all cases. A
+// run with -short makes its own selection.
+func isCaseSelected(e *protocols.Entry, i, stride int) bool {
 	main := slices.Contains([]string{"quorum", "chain", "aliph", "rbft", "xpaxos", "pbft"}, e.Name)
-	if *only != "" || testenv.IsLong() || full() && main {
+	if *onlyProtocol != "" || testenv.IsLong() || isFullRun() && main {
 		return true
 	}
 	return testing.Short() || i%stride == slices.Index(protocolNames(), e.Name)%stride
@@ -91,7 +93,8 @@ var scripts = []script{
 	{name: "marketplace, leader wiped", keys: "costs: pi4, workload: {app: market, kind: open, rate: 100/s, options: {tick: 100ms}}, faults: [{kind: crash, at: 500ms, for: 100ms, nodes: [0], disk: wipe}]", frequentCheckpoints: true},
 	{name: "silent leader", keys: "duration: 6s, adversaries: [{nodes: [0], attack: silent}]", byzantine: true, changesView: true},
 	{name: "silent backup", keys: "duration: 3s, adversaries: [{nodes: [1], attack: silent}]", byzantine: true},
-	// These two windows have room for a switch to the Backup and for a view change per leader, at doubling timeouts.
+	// These two scripts run long enough for a switch to the Backup instance and for one view change per leader, with
+	// doubling timeouts.
 	{name: "equivocating leader", keys: "duration: 3s, adversaries: [{nodes: [0], attack: equivocate}]", byzantine: true},
 	{name: "two Byzantine replicas of seven", keys: "f: 2, duration: 8s, adversaries: [{nodes: [0, 1], attack: equivocate}]", byzantine: true},
 	{name: "bad MACs", keys: "adversaries: [{nodes: [0], attack: bad-macs}]", byzantine: true},
@@ -103,16 +106,16 @@ var scripts = []script{
 	{name: "Byzantine client", keys: "client_hosts: 8, adversaries: [{nodes: [c1], attack: bad-macs}]", byzantine: true, skipHistoryCheck: true},
 }
 
-func eachProtocol(t *testing.T, f func(t *testing.T, e *protocols.Entry)) {
+func forEachProtocol(t *testing.T, f func(t *testing.T, e *protocols.Entry)) {
 	reg := run.Catalog().Registry
 	names := reg.Names()
-	if *only != "" {
-		names = []string{*only}
+	if *onlyProtocol != "" {
+		names = []string{*onlyProtocol}
 	}
 	for _, name := range names {
 		e, err := reg.Lookup(name)
 		require.NoError(t, err)
-		if *only != "" {
+		if *onlyProtocol != "" {
 			require.True(t, e.Complete, "%s works only inside a composition: test that", name)
 			if e.Hosts&protocols.OnSimulator == 0 {
 				t.Skipf("%s does not declare the simulator; TestBehaviours covers it", name)
@@ -170,9 +173,9 @@ func TestProtocolsSurvive(t *testing.T) {
 		t.Skip("a short run looks for data races, and a simulation is one goroutine")
 	}
 	t.Parallel()
-	eachProtocol(t, func(t *testing.T, e *protocols.Entry) {
+	forEachProtocol(t, func(t *testing.T, e *protocols.Entry) {
 		for i, sc := range scripts {
-			if !selected(e, i, 16) {
+			if !isCaseSelected(e, i, 16) {
 				continue
 			}
 			keys := sc.keys
@@ -195,8 +198,9 @@ func TestProtocolsSurvive(t *testing.T) {
 			t.Run(sc.name, func(t *testing.T) {
 				t.Parallel()
 				seeds := 3
-				if !full() || *only == "" && (!testenv.IsLong() || catalog.IsRival(e.Name) || catalog.IsSingleInstance(e) ||
-					strings.HasPrefix(sc.name, "marketplace")) { // the ledger takes most of the time
+				if !isFullRun() || *onlyProtocol == "" &&
+					(!testenv.IsLong() || catalog.IsRival(e.Name) || catalog.IsSingleInstance(e) ||
+						strings.HasPrefix(sc.name, "marketplace")) { // the ledger takes most of the time
 					seeds = 1
 				}
 				for seed := 1; seed <= seeds; seed++ {
@@ -217,7 +221,8 @@ func TestProtocolsSurvive(t *testing.T) {
 					if r.Workload == "market" {
 						require.Equal(t, result.Pass, r.Safety.Application, "money and the other invariants of the marketplace")
 					}
-					// Reputation may skip a leader that crashed just after its proposal, without any view change.
+					// A protocol that selects leaders by reputation may need no view change: it can skip a leader that crashed
+					// just after proposing.
 					if sc.changesView && !slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == "leaders" }) {
 						require.NotZero(t, r.ViewChanges+r.InstanceChanges)
 					}
@@ -232,12 +237,12 @@ func TestProtocolsAreDeterministic(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	eachProtocol(t, func(t *testing.T, e *protocols.Entry) {
+	forEachProtocol(t, func(t *testing.T, e *protocols.Entry) {
 		t.Parallel()
 		faults := "duration: 600ms, faults: [{kind: crash, at: 200ms, for: 100ms, nodes: [0]}, {kind: partition, at: 400ms, for: 100ms, groups: [[1]]}]"
 		want := simulate(t, e, faults, 5).Sim.TraceHash
 		variants := []string{"", ", wire: true", ", crypto: real", ", wire: true, crypto: real"}
-		if !full() && e.Name != "pbft" { // real cryptography takes most of the time
+		if !isFullRun() && e.Name != "pbft" { // real cryptography takes most of the time
 			variants = []string{", wire: true"}
 		}
 		for _, keys := range variants {

@@ -18,19 +18,19 @@ import (
 // connections that lost data.
 type faultyNetwork struct {
 	mu           sync.Mutex
-	all          map[*faultyConn]struct{}
+	conns        map[*faultyConn]struct{}
 	blockedLinks []blockedLink
 }
 
 type blockedLink struct{ from, to []protocols.NodeID }
 
-func newFaultyNetwork() *faultyNetwork { return &faultyNetwork{all: make(map[*faultyConn]struct{})} }
+func newFaultyNetwork() *faultyNetwork { return &faultyNetwork{conns: make(map[*faultyConn]struct{})} }
 
 var errPartitioned = errors.New("the link is partitioned")
 
 // dial opens a connection. from is the first node of the dialling process.
 func (w *faultyNetwork) dial(ctx context.Context, from protocols.NodeID, to *nettcp.Member) (net.Conn, error) {
-	if w.blocked(from, to.First) || w.blocked(to.First, from) {
+	if w.isBlocked(from, to.First) || w.isBlocked(to.First, from) {
 		return nil, errPartitioned
 	}
 	var d net.Dialer
@@ -38,14 +38,14 @@ func (w *faultyNetwork) dial(ctx context.Context, from protocols.NodeID, to *net
 	if err != nil {
 		return nil, err
 	}
-	x := &faultyConn{Conn: raw, w: w, from: from, to: to.First}
+	x := &faultyConn{Conn: raw, network: w, from: from, to: to.First}
 	w.mu.Lock()
-	w.all[x] = struct{}{}
+	w.conns[x] = struct{}{}
 	w.mu.Unlock()
 	return x, nil
 }
 
-func (w *faultyNetwork) blocked(from, to protocols.NodeID) bool {
+func (w *faultyNetwork) isBlocked(from, to protocols.NodeID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.ContainsFunc(w.blockedLinks, func(c blockedLink) bool { return slices.Contains(c.from, from) && slices.Contains(c.to, to) })
@@ -64,8 +64,8 @@ func (w *faultyNetwork) heal() {
 	w.mu.Lock()
 	w.blockedLinks = nil
 	var broken []*faultyConn
-	for x := range w.all {
-		if x.lost {
+	for x := range w.conns {
+		if x.lostBytes {
 			broken = append(broken, x)
 		}
 	}
@@ -79,40 +79,40 @@ func (w *faultyNetwork) heal() {
 func (w *faultyNetwork) corrupt(node protocols.NodeID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for x := range w.all {
-		x.corrupt = x.corrupt || x.from == node || x.to == node
+	for x := range w.conns {
+		x.corruptNextWrite = x.corruptNextWrite || x.from == node || x.to == node
 	}
 }
 
 // faultyConn is a connection in a faultyNetwork.
 type faultyConn struct {
 	net.Conn
-	w        *faultyNetwork
-	from, to protocols.NodeID
-	lost     bool // some bytes were dropped
-	corrupt  bool
+	network          *faultyNetwork
+	from, to         protocols.NodeID
+	lostBytes        bool // some bytes were dropped
+	corruptNextWrite bool
 }
 
-// drops reports whether bytes in the given direction are dropped, and records the loss.
-func (x *faultyConn) drops(from, to protocols.NodeID) bool {
-	if !x.w.blocked(from, to) {
+// dropIfBlocked reports whether bytes in the given direction are dropped, and records the loss.
+func (x *faultyConn) dropIfBlocked(from, to protocols.NodeID) bool {
+	if !x.network.isBlocked(from, to) {
 		return false
 	}
-	x.w.mu.Lock()
-	defer x.w.mu.Unlock()
-	x.lost = true
+	x.network.mu.Lock()
+	defer x.network.mu.Unlock()
+	x.lostBytes = true
 	return true
 }
 
 // Write implements net.Conn.
 func (x *faultyConn) Write(b []byte) (int, error) {
-	if x.drops(x.from, x.to) {
+	if x.dropIfBlocked(x.from, x.to) {
 		return len(b), nil
 	}
-	x.w.mu.Lock()
-	corrupt, lost := x.corrupt, x.lost
-	x.corrupt = false
-	x.w.mu.Unlock()
+	x.network.mu.Lock()
+	corrupt, lost := x.corruptNextWrite, x.lostBytes
+	x.corruptNextWrite = false
+	x.network.mu.Unlock()
 	if lost {
 		return 0, errPartitioned // the stream has a gap and cannot continue
 	}
@@ -127,7 +127,7 @@ func (x *faultyConn) Write(b []byte) (int, error) {
 func (x *faultyConn) Read(b []byte) (int, error) {
 	for {
 		n, err := x.Conn.Read(b)
-		if n == 0 || !x.drops(x.to, x.from) {
+		if n == 0 || !x.dropIfBlocked(x.to, x.from) {
 			return n, err
 		}
 		if err != nil {
@@ -138,8 +138,8 @@ func (x *faultyConn) Read(b []byte) (int, error) {
 
 // Close implements net.Conn.
 func (x *faultyConn) Close() error {
-	x.w.mu.Lock()
-	delete(x.w.all, x)
-	x.w.mu.Unlock()
+	x.network.mu.Lock()
+	delete(x.network.conns, x)
+	x.network.mu.Unlock()
 	return x.Conn.Close()
 }

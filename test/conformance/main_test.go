@@ -19,6 +19,6 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
-	debug.SetGCPercent(400) // thousands of short runs keep little memory
+	debug.SetGCPercent(400) // collect less often: the thousands of short runs retain little memory
 	os.Exit(m.Run())
 }

@@ -12,9 +12,9 @@ import (
 
 // recentEvents holds the last events of each replica. A run on sockets cannot be reproduced from a seed, so a failure
 // must show the replicas' progress.
-type recentEvents [][]step
+type recentEvents [][]timedEvent
 
-type step struct {
+type timedEvent struct {
 	at protocols.Time
 	protocols.Event
 }
@@ -27,7 +27,7 @@ func (t recentEvents) add(at protocols.Time, node protocols.NodeID, ev *protocol
 	if n := len(steps); n > 0 && steps[n-1].Kind == ev.Kind && ev.Note == "" {
 		steps = steps[:n-1] // keep only the last of consecutive events of one kind
 	}
-	t[node] = append(steps[max(len(steps)+1-maxRecentEvents, 0):], step{at, *ev})
+	t[node] = append(steps[max(len(steps)+1-maxRecentEvents, 0):], timedEvent{at, *ev})
 }
 
 func (t recentEvents) String() string {

@@ -20,21 +20,21 @@ type simHost struct {
 	sim *netsim.Sim
 }
 
-func onSimulator(c *cluster) host {
+func newSimHost(c *cluster) host {
 	h := &simHost{c: c}
 	var err error
 	h.sim, err = netsim.New(netsim.Config{
-		Seed: 5, Cluster: 7, Table: c.e.Messages(), Interactive: true, Observers: []protocols.Observer{c.verifier}, BoundsEvery: 1, Wire: true,
+		Seed: 5, Cluster: 7, Table: c.entry.Messages(), Interactive: true, Observers: []protocols.Observer{c.verifier}, BoundsEvery: 1, Wire: true,
 		Topology: &topology.Topology{Places: []topology.Place{{Name: "here"}}, Paths: [][]topology.Path{{{Floor: int64(200 * time.Microsecond)}}}},
 		Profile:  &profile.Profile{Fsync: 300_000_000},
 	})
 	require.NoError(c.t, err)
 	c.verifier.now = h.sim.Now
-	c.verifier.bounds = 1 // the simulator checks the bounds itself; see Config.BoundsEvery
+	c.verifier.boundsChecked = 1 // the simulator checks the bounds itself; see Config.BoundsEvery
 	return h
 }
 
-func (h *simHost) machine() netsim.HostID {
+func (h *simHost) addMachine() netsim.HostID {
 	id, err := h.sim.AddHost(netsim.HostSpec{})
 	require.NoError(h.c.t, err)
 	return id
@@ -44,14 +44,14 @@ func (h *simHost) start() {
 	for i := range h.c.n {
 		id := protocols.NodeID(i)
 		_, err := h.sim.AddNode(netsim.NodeSpec{
-			ID: id, Host: h.machine(), Adversary: h.c.adversary(id),
-			New: func() []protocols.Node { return h.c.e.NewReplica(h.c.config(id)) },
+			ID: id, Host: h.addMachine(), Adversary: h.c.adversary(id),
+			New: func() []protocols.Node { return h.c.entry.NewReplica(h.c.config(id)) },
 		})
 		require.NoError(h.c.t, err)
 	}
-	newClient := func(id protocols.NodeID) protocols.Client { return h.c.e.NewClient(h.c.config(id)) }
+	newClient := func(id protocols.NodeID) protocols.Client { return h.c.entry.NewClient(h.c.config(id)) }
 	require.NoError(h.c.t, h.sim.AddClients(netsim.ClientsSpec{
-		Host: h.machine(), First: firstClient, Count: h.c.clients, New: newClient, Load: h.c.clientLoad, Outstanding: h.c.e.Outstanding,
+		Host: h.addMachine(), First: firstClient, Count: h.c.clients, New: newClient, Load: h.c.clientLoad, Outstanding: h.c.entry.Outstanding,
 	}))
 	h.addRogueClient()
 	h.advance(1)
@@ -59,7 +59,7 @@ func (h *simHost) start() {
 
 func (h *simHost) addRogueClient() {
 	require.NoError(h.c.t, h.sim.AddClients(netsim.ClientsSpec{
-		Host: h.machine(), First: rogueClient, Count: 1, Load: &h.c.rogueLoad,
+		Host: h.addMachine(), First: rogueClient, Count: 1, Load: &h.c.rogueLoad,
 		New: func(id protocols.NodeID) protocols.Client { return h.c.newRogueClient(h.c.config(id)) },
 	}))
 }
@@ -71,7 +71,7 @@ func (h *simHost) inject(f netsim.Fault) {
 	h.advance(1)
 }
 
-func nodes(replicas ...int) (ids []protocols.NodeID) {
+func toNodeIDs(replicas ...int) (ids []protocols.NodeID) {
 	for _, i := range replicas {
 		ids = append(ids, protocols.NodeID(i))
 	}
@@ -79,22 +79,22 @@ func nodes(replicas ...int) (ids []protocols.NodeID) {
 }
 
 func (h *simHost) kill(replicas ...int) {
-	h.inject(netsim.Fault{Kind: netsim.FaultCrash, Nodes: nodes(replicas...)})
+	h.inject(netsim.Fault{Kind: netsim.FaultCrash, Nodes: toNodeIDs(replicas...)})
 }
 
 // stop crashes the replica, because the simulator has no graceful shutdown.
 func (h *simHost) stop(replica int) { h.kill(replica) }
 
 func (h *simHost) restart(replica int, wipe bool) {
-	h.inject(netsim.Fault{Kind: netsim.FaultRecover, Nodes: nodes(replica), Wipe: wipe})
+	h.inject(netsim.Fault{Kind: netsim.FaultRecover, Nodes: toNodeIDs(replica), Wipe: wipe})
 }
 
 func (h *simHost) pause(replica int) {
-	h.inject(netsim.Fault{Kind: netsim.FaultPause, Nodes: nodes(replica)})
+	h.inject(netsim.Fault{Kind: netsim.FaultPause, Nodes: toNodeIDs(replica)})
 }
 
 func (h *simHost) resume(replica int) {
-	h.inject(netsim.Fault{Kind: netsim.FaultResume, Nodes: nodes(replica)})
+	h.inject(netsim.Fault{Kind: netsim.FaultResume, Nodes: toNodeIDs(replica)})
 }
 
 func (h *simHost) partition(a, b []protocols.NodeID, oneWay bool) {
@@ -107,7 +107,7 @@ func (h *simHost) heal() {
 }
 
 func (h *simHost) corrupt(replica int) {
-	h.inject(netsim.Fault{Kind: netsim.FaultCorrupt, Nodes: nodes(replica), PPM: 1_000_000, For: 5 * time.Millisecond})
+	h.inject(netsim.Fault{Kind: netsim.FaultCorrupt, Nodes: toNodeIDs(replica), PPM: 1_000_000, For: 5 * time.Millisecond})
 }
 
 func (h *simHost) restartClients() {

@@ -30,11 +30,11 @@ type tcpHost struct {
 	c         *cluster
 	authority *nettcp.Authority
 	dir       *nettcp.Directory
-	data      string
+	dataDir   string
 	network   *faultyNetwork
 
 	replicas         []*nettcp.Host
-	guards           [][]*guard
+	guards           [][]*laneGuard
 	clientHost       *nettcp.Host
 	clientsStarted   bool      // the client process has started at least once
 	clientsStartedAt time.Time // when its latest incarnation started
@@ -46,8 +46,8 @@ func privateKey(id protocols.NodeID) (s [32]byte) {
 	return s
 }
 
-func onTCP(c *cluster) host {
-	h := &tcpHost{c: c, data: c.t.TempDir(), network: newFaultyNetwork(), replicas: make([]*nettcp.Host, c.n), guards: make([][]*guard, c.n)}
+func newTCPHost(c *cluster) host {
+	h := &tcpHost{c: c, dataDir: c.t.TempDir(), network: newFaultyNetwork(), replicas: make([]*nettcp.Host, c.n), guards: make([][]*laneGuard, c.n)}
 	base := time.Now()
 	c.verifier.now = func() protocols.Time { return protocols.Time(time.Since(base)) }
 	var err error
@@ -74,7 +74,7 @@ func (h *tcpHost) config(id protocols.NodeID) nettcp.Config {
 	identity, err := h.authority.Issue(id, privateKey(id), time.Now(), time.Hour)
 	require.NoError(h.c.t, err)
 	return nettcp.Config{
-		Directory: h.dir, Identity: identity, Table: h.c.e.Messages(), Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		Directory: h.dir, Identity: identity, Table: h.c.entry.Messages(), Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
 		Dial: func(ctx context.Context, to *nettcp.Member) (net.Conn, error) { return h.network.dial(ctx, id, to) },
 		Observer: func(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 			h.c.verifier.Observe(h.c.verifier.now(), node, ev)
@@ -83,7 +83,7 @@ func (h *tcpHost) config(id protocols.NodeID) nettcp.Config {
 }
 
 func (h *tcpHost) storage(replica int) *nettcp.Storage {
-	return &nettcp.Storage{Dir: filepath.Join(h.data, strconv.Itoa(replica)), Log: wal.Options{Policy: wal.Drill}}
+	return &nettcp.Storage{Dir: filepath.Join(h.dataDir, strconv.Itoa(replica)), Log: wal.Options{Policy: wal.Drill}}
 }
 
 func (h *tcpHost) start() {
@@ -94,7 +94,7 @@ func (h *tcpHost) start() {
 		h.startReplica(i)
 	}
 	h.startClientLoad()
-	h.rogueHost = h.clients(rogueClient, nettcp.ClientsSpec{
+	h.rogueHost = h.startClientProcess(rogueClient, nettcp.ClientsSpec{
 		Count: 1, Load: &h.c.rogueLoad, New: func(id protocols.NodeID) protocols.Client { return h.c.newRogueClient(h.c.config(id)) },
 	})
 }
@@ -107,10 +107,10 @@ func (h *tcpHost) startReplica(i int) {
 	host, err := nettcp.New(cfg)
 	require.NoError(h.c.t, err)
 	require.NoError(h.c.t, host.AddReplica(nettcp.ReplicaSpec{New: func() []protocols.Node {
-		nodes := h.c.e.NewReplica(h.c.config(id))
+		nodes := h.c.entry.NewReplica(h.c.config(id))
 		h.guards[i] = nil
 		for k, n := range nodes {
-			g := &guard{Node: n, self: id, verifier: h.c.verifier}
+			g := &laneGuard{Node: n, self: id, verifier: h.c.verifier}
 			g.bounded, _ = n.(protocols.Bounded)
 			h.guards[i] = append(h.guards[i], g)
 			nodes[k] = g
@@ -129,8 +129,8 @@ func (h *tcpHost) shutDown(stop func(context.Context) error) {
 	require.NoError(h.c.t, stop(ctx))
 }
 
-// clients starts a client process.
-func (h *tcpHost) clients(first protocols.NodeID, spec nettcp.ClientsSpec) *nettcp.Host {
+// startClientProcess starts a client process.
+func (h *tcpHost) startClientProcess(first protocols.NodeID, spec nettcp.ClientsSpec) *nettcp.Host {
 	host, err := nettcp.New(h.config(first))
 	require.NoError(h.c.t, err)
 	spec.First, spec.Seed = first, 7
@@ -162,9 +162,9 @@ func (l *incarnationLoad) Start(env protocols.LoadEnv, clients int) {
 
 func (h *tcpHost) startClientLoad() {
 	h.clientsStartedAt = time.Now()
-	h.clientHost = h.clients(firstClient, nettcp.ClientsSpec{
-		Count: h.c.clients, Load: &incarnationLoad{h.c.clientLoad, h.clientsStarted}, Outstanding: h.c.e.Outstanding,
-		New: func(id protocols.NodeID) protocols.Client { return h.c.e.NewClient(h.c.config(id)) },
+	h.clientHost = h.startClientProcess(firstClient, nettcp.ClientsSpec{
+		Count: h.c.clients, Load: &incarnationLoad{h.c.clientLoad, h.clientsStarted}, Outstanding: h.c.entry.Outstanding,
+		New: func(id protocols.NodeID) protocols.Client { return h.c.entry.NewClient(h.c.config(id)) },
 	})
 	h.clientsStarted = true
 }
@@ -225,9 +225,9 @@ func (h *tcpHost) wakeLoad() {
 // stalled cluster.
 func (h *tcpHost) wait(what string, cond func() bool) {
 	h.c.t.Helper()
-	answered, since := h.c.clientLoad.answered(), time.Now()
+	answered, since := h.c.clientLoad.answeredCount(), time.Now()
 	for ; !cond(); time.Sleep(time.Millisecond) {
-		if n := h.c.clientLoad.answered(); n != answered {
+		if n := h.c.clientLoad.answeredCount(); n != answered {
 			answered, since = n, time.Now()
 		}
 		if time.Since(since) > time.Minute {
@@ -238,24 +238,25 @@ func (h *tcpHost) wait(what string, cond func() bool) {
 
 func (h *tcpHost) advance(d time.Duration) { time.Sleep(d) }
 
-// guard wraps a lane so that the test can pause it, and checks its bounds after every handler.
-type guard struct {
+// laneGuard wraps one lane (event loop) of a replica so that the test can pause it. It also checks the lane's resource
+// bounds after every handler call.
+type laneGuard struct {
 	protocols.Node
-	mu       sync.Mutex
-	self     protocols.NodeID
-	verifier *verifier
-	bounded  protocols.Bounded
-	list     []protocols.Bound
+	mu           sync.Mutex
+	self         protocols.NodeID
+	verifier     *verifier
+	bounded      protocols.Bounded
+	boundsBuffer []protocols.Bound
 }
 
-func (g *guard) checkBounds() {
+func (g *laneGuard) checkBounds() {
 	if g.bounded != nil {
-		g.list = g.verifier.checkBounds(g.self, g.bounded, g.list)
+		g.boundsBuffer = g.verifier.checkBounds(g.self, g.bounded, g.boundsBuffer)
 	}
 }
 
 // Start implements protocols.Node.
-func (g *guard) Start(env protocols.Env, boot protocols.Boot) {
+func (g *laneGuard) Start(env protocols.Env, boot protocols.Boot) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.Node.Start(env, boot)
@@ -263,7 +264,7 @@ func (g *guard) Start(env protocols.Env, boot protocols.Boot) {
 }
 
 // Receive implements protocols.Node.
-func (g *guard) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+func (g *laneGuard) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.Node.Receive(e, m, v)
@@ -271,7 +272,7 @@ func (g *guard) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 }
 
 // Timeout implements protocols.Node.
-func (g *guard) Timeout(t protocols.Timer) {
+func (g *laneGuard) Timeout(t protocols.Timer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.Node.Timeout(t)

@@ -53,8 +53,8 @@ func TestTranscripts(t *testing.T) {
 				t.Skip("a short run looks for data races, and a simulation is one goroutine")
 			}
 			datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-				p := &scriptRun{t: t, on: h.on, needs: h.needs}
-				datadriven.RunTest(t, path, p.step)
+				p := &scriptRun{t: t, newDriver: h.on, requiredHosts: h.needs}
+				datadriven.RunTest(t, path, p.runCommand)
 			})
 		})
 	}
@@ -64,8 +64,8 @@ func TestTranscripts(t *testing.T) {
 type driver interface {
 	// start starts all nodes.
 	start()
-	// arrived returns the messages that have become pending since the last call.
-	arrived() []*heldMessage
+	// takeNewMessages returns the messages that have become pending since the last call.
+	takeNewMessages() []*heldMessage
 	// deliver delivers a message and waits until all nodes are idle. drop discards a message.
 	deliver(w *heldMessage)
 	drop(w *heldMessage)
@@ -88,20 +88,20 @@ const deliveryGap = time.Microsecond
 
 // scriptRun executes a script.
 type scriptRun struct {
-	t       *testing.T
-	on      func(*scriptRun) driver
-	needs   protocols.Hosts
-	e       *protocols.Entry
-	n       int
-	clients int
-	options protocols.Options
-	driver  driver
-	pending []*heldMessage // oldest first
-	ops     uint64
+	t             *testing.T
+	newDriver     func(*scriptRun) driver
+	requiredHosts protocols.Hosts
+	entry         *protocols.Entry
+	n             int
+	clients       int
+	options       protocols.Options
+	driver        driver
+	pending       []*heldMessage // oldest first
+	ops           uint64
 
-	mu    sync.Mutex
-	notes []note
-	names map[protocols.Digest]int
+	mu            sync.Mutex
+	notes         []note
+	digestNumbers map[protocols.Digest]int
 }
 
 // note is a transcript entry for an action of a node. Its message is formatted only after the notes have been sorted.
@@ -111,7 +111,7 @@ type note struct {
 	m    any
 }
 
-func (p *scriptRun) note(node protocols.NodeID, text string, m any) {
+func (p *scriptRun) addNote(node protocols.NodeID, text string, m any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.notes = append(p.notes, note{node, text, m})
@@ -124,7 +124,7 @@ func (p *scriptRun) flush(out *strings.Builder) {
 	defer p.mu.Unlock()
 	slices.SortStableFunc(p.notes, func(a, b note) int { return cmp.Compare(a.node, b.node) })
 	for _, x := range p.notes {
-		fmt.Fprintf(out, "    %s %s", id(x.node), x.text)
+		fmt.Fprintf(out, "    %s %s", formatID(x.node), x.text)
 		if x.m != nil {
 			out.WriteString(" " + p.format(reflect.ValueOf(x.m)))
 		}
@@ -133,17 +133,17 @@ func (p *scriptRun) flush(out *strings.Builder) {
 	p.notes = p.notes[:0]
 }
 
-func id(n protocols.NodeID) string {
+func formatID(n protocols.NodeID) string {
 	if n.IsClient() {
 		return "c" + strconv.Itoa(int(n-protocols.FirstClient))
 	}
 	return strconv.Itoa(int(n))
 }
 
-func ids(group []protocols.NodeID) string {
+func formatIDs(group []protocols.NodeID) string {
 	var list []string
 	for _, n := range group {
-		list = append(list, id(n))
+		list = append(list, formatID(n))
 	}
 	return strings.Join(list, ",")
 }
@@ -152,14 +152,14 @@ func ids(group []protocols.NodeID) string {
 func (p *scriptRun) format(v reflect.Value) string {
 	switch x := v.Interface().(type) {
 	case protocols.Digest:
-		n, ok := p.names[x]
+		n, ok := p.digestNumbers[x]
 		if !ok {
-			n = len(p.names) + 1
-			p.names[x] = n
+			n = len(p.digestNumbers) + 1
+			p.digestNumbers[x] = n
 		}
 		return "d" + strconv.Itoa(n)
 	case protocols.NodeID:
-		return id(x)
+		return formatID(x)
 	case []byte:
 		if len(x) >= 1024 { // padding
 			return strconv.Itoa(len(x)) + "B"
@@ -199,11 +199,11 @@ func (p *scriptRun) format(v reflect.Value) string {
 func (p *scriptRun) config(self protocols.NodeID) *protocols.Config {
 	return &protocols.Config{
 		Cluster: 7, Self: self, N: p.n, F: 1, Replicas: protocols.Replicas(p.n), Options: p.options,
-		NewApplication: func() protocols.Application { return kv.New(registers) },
+		NewApplication: func() protocols.Application { return kv.New(registerCount) },
 	}
 }
 
-func (p *scriptRun) step(t *testing.T, d *datadriven.TestData) string {
+func (p *scriptRun) runCommand(t *testing.T, d *datadriven.TestData) string {
 	var out strings.Builder
 	number := func(name string) (v int) {
 		d.ScanArgs(t, name, &v)
@@ -211,7 +211,7 @@ func (p *scriptRun) step(t *testing.T, d *datadriven.TestData) string {
 	}
 	switch d.Cmd {
 	case "cluster":
-		p.begin(d)
+		p.startCluster(d)
 	case "put", "get":
 		in := kv.Input{Kind: kv.Get, Key: uint32(number("key"))}
 		if d.Cmd == "put" {
@@ -227,7 +227,7 @@ func (p *scriptRun) step(t *testing.T, d *datadriven.TestData) string {
 			if !p.matches(d, w) {
 				return false
 			}
-			what := fmt.Sprintf("%s>%s %s", id(w.from), id(w.to), w.mt.Name)
+			what := fmt.Sprintf("%s>%s %s", formatID(w.from), formatID(w.to), w.mt.Name)
 			if lost[what]++; lost[what] == 1 {
 				order = append(order, what)
 			}
@@ -249,21 +249,21 @@ func (p *scriptRun) step(t *testing.T, d *datadriven.TestData) string {
 		t.Fatalf("%s: unknown command %q; allowed are cluster, put, get, run, drop and pass", d.Pos, d.Cmd)
 	}
 	p.flush(&out)
-	p.pending = append(p.pending, p.driver.arrived()...)
+	p.pending = append(p.pending, p.driver.takeNewMessages()...)
 	if d.Cmd == "run" {
 		fmt.Fprintf(&out, "%d messages wait\n", len(p.pending))
 	}
 	return out.String()
 }
 
-// begin starts a cluster.
-func (p *scriptRun) begin(d *datadriven.TestData) {
+// startCluster starts a cluster.
+func (p *scriptRun) startCluster(d *datadriven.TestData) {
 	set := make(map[string]int64)
 	for _, a := range d.CmdArgs {
 		switch a.Key {
 		case "protocol":
 			var err error
-			p.e, err = run.Catalog().Registry.Lookup(a.Vals[0])
+			p.entry, err = run.Catalog().Registry.Lookup(a.Vals[0])
 			require.NoError(p.t, err, d.Pos)
 		case "clients":
 			d.ScanArgs(p.t, "clients", &p.clients)
@@ -273,14 +273,14 @@ func (p *scriptRun) begin(d *datadriven.TestData) {
 			set[a.Key] = v
 		}
 	}
-	if p.e.Hosts&p.needs == 0 {
-		p.t.Skipf("%s does not declare this host", p.e.Name)
+	if p.entry.Hosts&p.requiredHosts == 0 {
+		p.t.Skipf("%s does not declare this host", p.entry.Name)
 	}
 	var err error
-	p.options, err = protocols.ResolveOptions(p.e.Options, set)
+	p.options, err = protocols.ResolveOptions(p.entry.Options, set)
 	require.NoError(p.t, err, d.Pos)
-	p.n, p.names = p.e.Replicas(1), make(map[protocols.Digest]int)
-	p.driver = p.on(p)
+	p.n, p.digestNumbers = p.entry.Replicas(1), make(map[protocols.Digest]int)
+	p.driver = p.newDriver(p)
 	p.driver.start()
 }
 
@@ -306,7 +306,7 @@ func (p *scriptRun) run(d *datadriven.TestData, out *strings.Builder) {
 		seen := make(map[connection]bool)
 		var eligible []int
 		for i, w := range p.pending {
-			c := connection{process(w.from), process(w.to), w.mt.Class}
+			c := connection{processOf(w.from), processOf(w.to), w.mt.Class}
 			if !seen[c] && p.matches(d, w) {
 				eligible = append(eligible, i)
 			}
@@ -325,16 +325,16 @@ func (p *scriptRun) run(d *datadriven.TestData, out *strings.Builder) {
 		w := p.pending[i]
 		p.pending = slices.Delete(p.pending, i, i+1)
 		p.mu.Lock()
-		fmt.Fprintf(out, "%s>%s %s %s\n", id(w.from), id(w.to), w.mt.Name, p.format(reflect.ValueOf(w.m)))
+		fmt.Fprintf(out, "%s>%s %s %s\n", formatID(w.from), formatID(w.to), w.mt.Name, p.format(reflect.ValueOf(w.m)))
 		p.mu.Unlock()
 		p.driver.deliver(w)
 		p.flush(out)
-		p.pending = append(p.pending, p.driver.arrived()...)
+		p.pending = append(p.pending, p.driver.takeNewMessages()...)
 	}
 }
 
-// process returns the ID of the process that hosts a node. All clients share one process.
-func process(n protocols.NodeID) protocols.NodeID {
+// processOf returns the ID of the process that hosts a node. All clients share one process.
+func processOf(n protocols.NodeID) protocols.NodeID {
 	if n.IsClient() {
 		return protocols.FirstClient
 	}
@@ -344,7 +344,7 @@ func process(n protocols.NodeID) protocols.NodeID {
 // matches reports whether a message matches the filters of a command.
 func (p *scriptRun) matches(d *datadriven.TestData, w *heldMessage) bool {
 	for _, a := range d.CmdArgs {
-		has := map[string]string{"from": id(w.from), "to": id(w.to), "type": w.mt.Name}
+		has := map[string]string{"from": formatID(w.from), "to": formatID(w.to), "type": w.mt.Name}
 		key, not := strings.CutPrefix(a.Key, "but-")
 		if x, ok := has[key]; ok && slices.Contains(a.Vals, x) == not {
 			return false
@@ -362,7 +362,7 @@ type recorder struct {
 
 // Env implements protocols.Adversary.
 func (s *recorder) Env(_ int, inner protocols.Env) protocols.Env {
-	return &recorderEnv{Env: inner, p: s.p, subs: make(map[string]*recorderEnv)}
+	return &recorderEnv{Env: inner, p: s.p, subEnvs: make(map[string]*recorderEnv)}
 }
 
 // Node implements protocols.Adversary.
@@ -385,7 +385,7 @@ func (n *recorderNode) Start(env protocols.Env, boot protocols.Boot) {
 }
 
 func (n *recorderNode) Timeout(t protocols.Timer) {
-	n.p.note(n.self, fmt.Sprintf("timer %#x of %q, %d", t.Kind, t.Path, t.Arg), nil)
+	n.p.addNote(n.self, fmt.Sprintf("timer %#x of %q, %d", t.Kind, t.Path, t.Arg), nil)
 	n.Node.Timeout(t)
 }
 
@@ -398,9 +398,9 @@ func (n *recorderClient) Invoke(id uint64, op []byte) { n.client.Invoke(id, op) 
 
 type recorderEnv struct {
 	protocols.Env
-	p    *scriptRun
-	rand *rand.Rand
-	subs map[string]*recorderEnv
+	p       *scriptRun
+	rand    *rand.Rand
+	subEnvs map[string]*recorderEnv
 }
 
 func (e *recorderEnv) Rand() *rand.Rand {
@@ -414,52 +414,52 @@ func (e *recorderEnv) Rand() *rand.Rand {
 
 func (e *recorderEnv) Clock() protocols.Time { return e.Now() }
 
-func (e *recorderEnv) name(m protocols.WireMessage) string {
-	return e.p.e.Messages().Lookup(m.Tag()).Name
+func (e *recorderEnv) messageName(m protocols.WireMessage) string {
+	return e.p.entry.Messages().Lookup(m.Tag()).Name
 }
 
 func (e *recorderEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
-	e.p.note(e.Self(), "sends "+id(to)+" "+e.name(m), m)
+	e.p.addNote(e.Self(), "sends "+formatID(to)+" "+e.messageName(m), m)
 	e.Env.Send(to, m)
 }
 
 func (e *recorderEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
-	e.p.note(e.Self(), "sends "+ids(to)+" "+e.name(m), m)
+	e.p.addNote(e.Self(), "sends "+formatIDs(to)+" "+e.messageName(m), m)
 	e.Env.Multicast(to, m)
 }
 
 func (e *recorderEnv) Log(m protocols.WireMessage) {
-	e.p.note(e.Self(), "logs "+e.name(m), m)
+	e.p.addNote(e.Self(), "logs "+e.messageName(m), m)
 	e.Env.Log(m)
 }
 
 func (e *recorderEnv) LogLazily(m protocols.WireMessage) {
-	e.p.note(e.Self(), "logs lazily "+e.name(m), m)
+	e.p.addNote(e.Self(), "logs lazily "+e.messageName(m), m)
 	e.Env.LogLazily(m)
 }
 
 func (e *recorderEnv) Compact(m protocols.WireMessage) {
-	e.p.note(e.Self(), "compacts to "+e.name(m), m)
+	e.p.addNote(e.Self(), "compacts to "+e.messageName(m), m)
 	e.Env.Compact(m)
 }
 
 func (e *recorderEnv) Emit(ev protocols.Event) {
 	own := ev
 	own.Kind = 0
-	e.p.note(e.Self(), ev.Kind.String(), own)
+	e.p.addNote(e.Self(), ev.Kind.String(), own)
 	e.Env.Emit(ev)
 }
 
 func (e *recorderEnv) Complete(c protocols.Completion) {
-	e.p.note(e.Self(), "answers", c)
+	e.p.addNote(e.Self(), "answers", c)
 	e.Env.Complete(c)
 }
 
 func (e *recorderEnv) Sub(label string) protocols.Env {
-	k := e.subs[label]
+	k := e.subEnvs[label]
 	if k == nil {
-		k = &recorderEnv{Env: e.Env.Sub(label), p: e.p, subs: make(map[string]*recorderEnv)}
-		e.subs[label] = k
+		k = &recorderEnv{Env: e.Env.Sub(label), p: e.p, subEnvs: make(map[string]*recorderEnv)}
+		e.subEnvs[label] = k
 	}
 	return k
 }
@@ -491,7 +491,7 @@ func newSimDriver(p *scriptRun) driver {
 	s := &simDriver{p: p}
 	var err error
 	s.sim, err = netsim.New(netsim.Config{
-		Cluster: 7, Table: p.e.Messages(), Manual: true, RealCrypto: true,
+		Cluster: 7, Table: p.entry.Messages(), Manual: true, RealCrypto: true,
 		Topology: &topology.Topology{Places: []topology.Place{{Name: "here"}}, Paths: [][]topology.Path{{{Floor: 1}}}},
 	})
 	require.NoError(p.t, err)
@@ -508,18 +508,18 @@ func (s *simDriver) start() {
 		self := protocols.NodeID(i)
 		_, err := s.sim.AddNode(netsim.NodeSpec{
 			ID: self, Host: host(), Adversary: &recorder{s.p, self},
-			New: func() []protocols.Node { return s.p.e.NewReplica(s.p.config(self)) },
+			New: func() []protocols.Node { return s.p.entry.NewReplica(s.p.config(self)) },
 		})
 		require.NoError(s.p.t, err)
 	}
 	require.NoError(s.p.t, s.sim.AddClients(netsim.ClientsSpec{
-		Host: host(), First: protocols.FirstClient, Count: s.p.clients, Load: &s.scriptedLoad, Outstanding: s.p.e.Outstanding, Adversary: &recorder{p: s.p},
-		New: func(self protocols.NodeID) protocols.Client { return s.p.e.NewClient(s.p.config(self)) },
+		Host: host(), First: protocols.FirstClient, Count: s.p.clients, Load: &s.scriptedLoad, Outstanding: s.p.entry.Outstanding, Adversary: &recorder{p: s.p},
+		New: func(self protocols.NodeID) protocols.Client { return s.p.entry.NewClient(s.p.config(self)) },
 	}))
 	s.advance(deliveryGap)
 }
 
-func (s *simDriver) arrived() (list []*heldMessage) {
+func (s *simDriver) takeNewMessages() (list []*heldMessage) {
 	for _, h := range s.sim.Held() {
 		if h.ID > s.seen {
 			s.seen = h.ID
@@ -560,11 +560,11 @@ type tcpDriver struct {
 func newTCPDriver(p *scriptRun) driver {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // ends a test that hangs
 	p.t.Cleanup(cancel)
-	factory := onTCP(&cluster{t: p.t, e: p.e, n: p.n, clients: p.clients, verifier: new(verifier)}).(*tcpHost)
+	factory := newTCPHost(&cluster{t: p.t, entry: p.entry, n: p.n, clients: p.clients, verifier: new(verifier)}).(*tcpHost)
 	return &tcpDriver{p: p, ctx: ctx, control: nettcp.NewController(), factory: factory}
 }
 
-func (s *tcpDriver) add(self protocols.NodeID, nodes func(h *nettcp.Host) error) {
+func (s *tcpDriver) addHost(self protocols.NodeID, nodes func(h *nettcp.Host) error) {
 	cfg := s.factory.config(self)
 	cfg.Control, cfg.Observer = s.control, nil
 	h, err := nettcp.New(cfg)
@@ -576,17 +576,17 @@ func (s *tcpDriver) add(self protocols.NodeID, nodes func(h *nettcp.Host) error)
 func (s *tcpDriver) start() {
 	for i := range s.p.n {
 		self := protocols.NodeID(i)
-		s.add(self, func(h *nettcp.Host) error {
+		s.addHost(self, func(h *nettcp.Host) error {
 			return h.AddReplica(nettcp.ReplicaSpec{
-				New:       func() []protocols.Node { return s.p.e.NewReplica(s.p.config(self)) },
+				New:       func() []protocols.Node { return s.p.entry.NewReplica(s.p.config(self)) },
 				Adversary: &recorder{s.p, self},
 			})
 		})
 	}
-	s.add(protocols.FirstClient, func(h *nettcp.Host) error {
+	s.addHost(protocols.FirstClient, func(h *nettcp.Host) error {
 		return h.AddClients(nettcp.ClientsSpec{
-			First: protocols.FirstClient, Count: s.p.clients, Load: &s.scriptedLoad, Outstanding: s.p.e.Outstanding, Adversary: &recorder{p: s.p}, Seed: 1,
-			New: func(self protocols.NodeID) protocols.Client { return s.p.e.NewClient(s.p.config(self)) },
+			First: protocols.FirstClient, Count: s.p.clients, Load: &s.scriptedLoad, Outstanding: s.p.entry.Outstanding, Adversary: &recorder{p: s.p}, Seed: 1,
+			New: func(self protocols.NodeID) protocols.Client { return s.p.entry.NewClient(s.p.config(self)) },
 		})
 	})
 	for _, h := range s.hosts {
@@ -599,7 +599,7 @@ func (s *tcpDriver) start() {
 	s.advance(deliveryGap)
 }
 
-func (s *tcpDriver) arrived() (list []*heldMessage) {
+func (s *tcpDriver) takeNewMessages() (list []*heldMessage) {
 	for _, d := range s.control.Take() {
 		list = append(list, &heldMessage{d.From, d.To, d.Type, d.Message, d})
 	}

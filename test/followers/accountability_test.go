@@ -19,25 +19,25 @@ import (
 
 // startByzantine starts relay-0 with an attack.
 func (c *cluster) startByzantine(attack string) {
-	scenario, _, _ := strings.Cut(c.read("scenario.yaml"), "window:") // gossip has its own default window
-	c.write("adversaries.yaml", fmt.Sprintf("%sgossip: {content: blocks, nodes: 12}\n"+
+	scenario, _, _ := strings.Cut(c.readFile("scenario.yaml"), "window:") // gossip has its own default window
+	c.writeFile("adversaries.yaml", fmt.Sprintf("%sgossip: {content: blocks, nodes: 12}\n"+
 		"adversaries: [{nodes: [m0], attack: %s}]\n", scenario, attack))
-	c.write("load-start", fmt.Sprintln(time.Now().UnixNano()))
+	c.writeFile("load-start", fmt.Sprintln(time.Now().UnixNano()))
 	c.start("relay-0", "--adversaries", c.path("adversaries.yaml"))
 }
 
-// requireExcluded checks that exactly these relays are barred, and at full size that none is suspended. On a busy
-// machine, a stalled relay is indistinguishable from one that refuses blocks.
+// requireExcluded checks that exactly the given relays are barred from gossip. With -full, it also checks that no relay
+// is suspended. That check needs an idle machine, because a stalled relay looks like a relay that refuses blocks.
 func (c *cluster) requireExcluded(ids ...protocols.NodeID) {
 	for _, name := range c.replicas {
 		r := c.roster(name)
 		require.ElementsMatch(c.t, ids, r.Barred, name)
-		require.Empty(c.t, size(nil, r.Suspended), name)
+		require.Empty(c.t, chooseBySize(nil, r.Suspended), name)
 	}
 }
 
-// barsWithin reports whether a relay is barred within n terms.
-func (c *cluster) barsWithin(n int) bool {
+// isRelayBarredWithin reports whether a relay is barred within n terms.
+func (c *cluster) isRelayBarredWithin(n int) bool {
 	r := c.roster(c.replicas[0])
 	for ; n > 0 && len(r.Barred) == 0; n-- {
 		term := r.Term
@@ -55,15 +55,16 @@ func (c *cluster) awaitStanding(standing string, names ...string) {
 }
 
 func TestFreeRiderIsExcluded(t *testing.T) {
-	campaign(t)
-	c, rider := newCluster(t, "pbft", "--relays", size("7", "12")), enrol.RelayID(0)
+	markCampaignTest(t)
+	c, rider := newCluster(t, "pbft", "--relays", chooseBySize("7", "12")), enrol.RelayID(0)
 	c.startByzantine("hoard")
-	c.up()
-	c.addLeaves("leaf-a", size(2, 20))
-	c.startLoad(size([]string{"--rate", "5/s"}, nil)...)
-	// PAG stops when messages take more than a fraction of a round. On a busy machine, do what an operator would do.
-	for round := time.Second; !c.barsWithin(6); round *= 2 {
-		require.True(t, !*full && round <= 4*time.Second, "no relay was barred with rounds of %v", round/2)
+	c.startRemaining()
+	c.addLeaves("leaf-a", chooseBySize(2, 20))
+	c.startLoad(chooseBySize([]string{"--rate", "5/s"}, nil)...)
+	// The gossip protocol PAG stalls if messages take more than a fraction of a round. On a busy machine, lengthen the
+	// round, as an operator would.
+	for round := time.Second; !c.isRelayBarredWithin(6); round *= 2 {
+		require.True(t, !*fullSize && round <= 4*time.Second, "no relay was barred with rounds of %v", round/2)
 		t.Logf("raising the round to %v", round)
 		var args []string
 		for _, id := range c.roster(c.replicas[0]).Suspended {
@@ -80,7 +81,7 @@ func TestFreeRiderIsExcluded(t *testing.T) {
 			return slices.Contains(r.Barred, rider) && !slices.Contains(r.Members, rider)
 		})
 	}
-	c.awaitGossip(size(0, 11))
+	c.awaitGossip(chooseBySize(0, 11))
 	c.pauseLoad()
 	c.awaitEqualRoots()
 	c.requireExcluded(rider)
@@ -95,17 +96,17 @@ func TestFreeRiderIsExcluded(t *testing.T) {
 }
 
 func TestHonestRelaysAreNotExcluded(t *testing.T) {
-	fullOnly(t)
+	skipUnlessFull(t)
 	c := newCluster(t, "pbft", "--relays", "12")
 	c.start("relay-0", "--clock-offset=5s")
 	c.start("relay-1", "--clock-offset=-5s")
 	c.start("relay-2", fmt.Sprint("--clock-offset=", time.Until(time.Unix(0, 0))))
-	c.up()
+	c.startRemaining()
 	c.run("cluster follower add relay-0 --round 500ms") // a default round would grow
 	c.addLeaves("leaf-a", 20)
 	c.startLoad()
 	check := func(condition string, members int) {
-		require.False(t, c.barsWithin(4), condition)
+		require.False(t, c.isRelayBarredWithin(4), condition)
 		c.awaitGossip(members)
 		c.awaitProgress()
 		c.requireExcluded()
@@ -129,7 +130,7 @@ func TestHonestRelaysAreNotExcluded(t *testing.T) {
 }
 
 func TestLeavesAbandonByzantineRelays(t *testing.T) {
-	fullOnly(t)
+	skipUnlessFull(t)
 	for attack, forges := range map[string]bool{
 		"withhold-blocks": false, "trickle": false,
 		"forge-block": true, "forge-certificate": true, "forge-link": true, "forge-state": true,
@@ -137,7 +138,7 @@ func TestLeavesAbandonByzantineRelays(t *testing.T) {
 		t.Run(attack, func(t *testing.T) {
 			c, byzantine := newCluster(t, "xpaxos", "--relays", "2"), enrol.RelayID(0)
 			c.startByzantine(attack)
-			c.up()
+			c.startRemaining()
 			c.kill("relay-1") // so that all leaves begin with relay-0
 			c.orderBlocks(150)
 			c.addLeaves("leaf-a", 4)
@@ -145,9 +146,9 @@ func TestLeavesAbandonByzantineRelays(t *testing.T) {
 				return slices.Contains(s.Suspects, byzantine) || !forges && s.Upstream == byzantine
 			})
 			if forges {
-				require.Regexp(t, `is suspected.*"peer":"relay-0"`, c.read(c.leaves[0], "log"))
+				require.Regexp(t, `is suspected.*"peer":"relay-0"`, c.readFile(c.leaves[0], "log"))
 			}
-			c.up()
+			c.startRemaining()
 			c.awaitEqualRoots()
 			for _, name := range c.leaves {
 				require.NotContains(t, c.status(name).Suspects, enrol.RelayID(1))

@@ -21,7 +21,7 @@ import (
 	"github.com/edgebft/edgebft/internal/follow/relay"
 )
 
-// measuredOperations take about 40 s.
+// measuredOperations is the number of operations in a measurement. They take about 40 s.
 const measuredOperations = 1000
 
 // BenchmarkLeaves measures the validators' upload, and the time from a block's certificate until 99 % of the leaves
@@ -31,7 +31,7 @@ func BenchmarkLeaves(b *testing.B) {
 		b.Run(strconv.Itoa(leaves), func(b *testing.B) {
 			c := newCluster(b, "pbft", "--relays", "12")
 			c.daemonProgram = "edgebftd"
-			c.up()
+			c.startRemaining()
 			c.addLeaves("leaf-a", leaves)
 			c.awaitEach(c.leaves, "has a relay", func(s follow.Status) bool { return s.Upstream > 0 })
 			c.awaitStanding(relay.Member, c.relays...)
@@ -63,7 +63,7 @@ func BenchmarkMemory(b *testing.B) {
 	const fillBytes, operationBytes = 32 << 20, 32 << 10
 	c := newCluster(b, "pbft", "--relays", "1")
 	c.daemonProgram = "edgebftd"
-	c.up()
+	c.startRemaining()
 	alone := c.addLeaves("leaf-a", 1)[0]
 	c.orderBlocks(20)
 	c.awaitEqualRoots()
@@ -83,8 +83,8 @@ func BenchmarkMemory(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// sum adds the numbers that a pattern captures in a text.
-func (c *cluster) sum(pattern string, text []byte) (total float64) {
+// sumMatches adds the numbers that a pattern captures in a text.
+func (c *cluster) sumMatches(pattern string, text []byte) (total float64) {
 	matches := regexp.MustCompile(pattern).FindAllSubmatch(text, -1)
 	require.NotEmpty(c.t, matches, pattern)
 	for _, match := range matches {
@@ -97,7 +97,7 @@ func (c *cluster) sum(pattern string, text []byte) (total float64) {
 
 func (c *cluster) validatorUpload() (total float64) {
 	for _, name := range c.replicas {
-		total += c.sum(`(?m)^edgebft_bytes_out_total\S* (\S+)$`, c.get(name, "/metrics"))
+		total += c.sumMatches(`(?m)^edgebft_bytes_out_total\S* (\S+)$`, c.get(name, "/metrics"))
 	}
 	return total
 }
@@ -105,17 +105,17 @@ func (c *cluster) validatorUpload() (total float64) {
 func (c *cluster) peakMB(process string) float64 {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.processes[process].Process.Pid))
 	require.NoError(c.t, err)
-	return c.sum(`VmHWM:\s+(\d+) kB`, status) * 1024 / 1e6
+	return c.sumMatches(`VmHWM:\s+(\d+) kB`, status) * 1024 / 1e6
 }
 
-// blockTimes returns the times at which processes logged a message, by height.
+// blockTimes maps each block height to the times at which the given processes logged the message for that height.
 func (c *cluster) blockTimes(message string, processes []string) map[uint64][]time.Time {
 	times := map[uint64][]time.Time{}
 	for _, name := range processes {
 		if c.processes[name] == nil {
 			continue
 		}
-		for line := range strings.Lines(c.read(name, "log")) {
+		for line := range strings.Lines(c.readFile(name, "log")) {
 			var entry struct {
 				Time   time.Time
 				Msg    string

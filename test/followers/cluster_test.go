@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	full     = flag.Bool("full", testenv.IsLong(), "run with 12 relays and 200 leaves, and add the slower cases")
+	fullSize = flag.Bool("full", testenv.IsLong(), "run with 12 relays and 200 leaves, and add the slower cases")
 	protocol = flag.String("protocol", "", "run all tests with this protocol")
 )
 
@@ -33,28 +33,28 @@ const (
 	leavesPerProcess = 50
 )
 
-func size[T any](small, large T) T {
-	if *full {
+func chooseBySize[T any](small, large T) T {
+	if *fullSize {
 		return large
 	}
 	return small
 }
 
-// campaign marks a test that runs on a small cluster in the campaign tier, and on a large one with -full.
-func campaign(t *testing.T) {
-	if !*full {
+// markCampaignTest marks a test that runs on a small cluster in the campaign tier, and on a large one with -full.
+func markCampaignTest(t *testing.T) {
+	if !*fullSize {
 		testenv.Campaign(t)
 		t.Parallel()
 	}
 }
 
-func fullOnly(t *testing.T) {
-	if !*full {
+func skipUnlessFull(t *testing.T) {
+	if !*fullSize {
 		testenv.Long(t)
 	}
 }
 
-func numbered(prefix string, n int) (names []string) {
+func numberedNames(prefix string, n int) (names []string) {
 	for i := range n {
 		names = append(names, prefix+"-"+strconv.Itoa(i))
 	}
@@ -83,10 +83,10 @@ func initCluster(t testing.TB, flags ...string) *cluster {
 	c.run("cluster init --log debug", flags...)
 	replicas, _ := filepath.Glob(c.path("replica-[0-9]*"))
 	relays, _ := filepath.Glob(c.path("relay-[0-9]*"))
-	c.replicas, c.relays = numbered("replica", len(replicas)), numbered("relay", len(relays))
+	c.replicas, c.relays = numberedNames("replica", len(replicas)), numberedNames("relay", len(relays))
 	t.Cleanup(func() {
 		if t.Failed() {
-			c.dump()
+			c.logDiagnostics()
 		}
 		c.killAll()
 		c.run("cluster down")
@@ -127,7 +127,7 @@ func (c *cluster) spawn(name string, cmd *exec.Cmd) {
 	c.processes[name] = cmd
 }
 
-func (c *cluster) daemon(name string, args ...string) {
+func (c *cluster) spawnDaemon(name string, args ...string) {
 	cmd := c.command(append(args, "--with-parent")...)
 	cmd.Path, cmd.Args[0] = testenv.Program(c.t, c.daemonProgram), "edgebftd"
 	c.spawn(name, cmd)
@@ -135,12 +135,12 @@ func (c *cluster) daemon(name string, args ...string) {
 
 // start starts a replica or a relay, and records its process id where the commands expect it.
 func (c *cluster) start(name string, flags ...string) {
-	c.daemon(name, append(flags, "--config", c.path(name, "node.yaml"))...)
-	c.write(filepath.Join(name, "pid"), fmt.Sprintln(c.processes[name].Process.Pid))
+	c.spawnDaemon(name, append(flags, "--config", c.path(name, "node.yaml"))...)
+	c.writeFile(filepath.Join(name, "pid"), fmt.Sprintln(c.processes[name].Process.Pid))
 }
 
-// up starts the replicas and relays that the test has not started yet.
-func (c *cluster) up() {
+// startRemaining starts the replicas and relays that the test has not started yet.
+func (c *cluster) startRemaining() {
 	for _, name := range slices.Concat(c.replicas, c.relays) {
 		if c.processes[name] == nil {
 			c.start(name)
@@ -157,7 +157,7 @@ func (c *cluster) up() {
 
 // addLeaves issues n leaf files and starts the leaves.
 func (c *cluster) addLeaves(prefix string, n int) []string {
-	names := numbered(prefix, n)
+	names := numberedNames(prefix, n)
 	c.run("cluster follower add", names...)
 	c.leaves = append(c.leaves, names...)
 	c.startLeaves(names)
@@ -170,7 +170,7 @@ func (c *cluster) startLeaves(names []string) {
 		for _, name := range group {
 			args = append(args, "--join", c.path("followers", name+".leaf"))
 		}
-		c.daemon(group[0], args...)
+		c.spawnDaemon(group[0], args...)
 	}
 }
 
@@ -191,7 +191,8 @@ func (c *cluster) killAll() {
 	}
 }
 
-// startLoad starts or resumes the marketplace load. A second load would begin with thousands of queries.
+// startLoad starts the marketplace load, or resumes it if it is paused. Resuming is cheaper, because a new load process
+// would begin with thousands of queries.
 func (c *cluster) startLoad(flags ...string) {
 	if cmd := c.processes["load"]; cmd != nil {
 		require.NoError(c.t, cmd.Process.Signal(proc.SIGCONT))
@@ -208,32 +209,32 @@ func (c *cluster) pauseLoad() {
 
 // orderBlocks orders at least n blocks. The cluster must have relays.
 func (c *cluster) orderBlocks(n int) {
-	certified := func() int { return strings.Count(c.read(c.replicas[0], "log"), `"msg":"certified"`) }
+	certified := func() int { return strings.Count(c.readFile(c.replicas[0], "log"), `"msg":"certified"`) }
 	target := certified() + n
 	c.startLoad()
 	c.await("the blocks are ordered", func() bool { return certified() >= target })
 	c.pauseLoad()
 }
 
-func (c *cluster) read(names ...string) string {
+func (c *cluster) readFile(names ...string) string {
 	data, err := os.ReadFile(c.path(names...))
 	require.NoError(c.t, err)
 	return string(data)
 }
 
-func (c *cluster) write(name, content string) {
+func (c *cluster) writeFile(name, content string) {
 	require.NoError(c.t, os.WriteFile(c.path(name), []byte(content), 0o600))
 }
 
-// dump logs the status of some followers and the end of each log.
-func (c *cluster) dump() {
+// logDiagnostics logs the status of some followers and the end of each log.
+func (c *cluster) logDiagnostics() {
 	for _, name := range slices.Concat(c.relays, c.leaves[:min(len(c.leaves), 8)]) {
 		c.t.Logf("%s: %+v", name, c.status(name))
 	}
 	logs, _ := filepath.Glob(c.path("*", "log"))
 	for _, path := range logs {
 		name := filepath.Base(filepath.Dir(path))
-		lines := slices.Collect(strings.Lines(c.read(name, "log")))
+		lines := slices.Collect(strings.Lines(c.readFile(name, "log")))
 		lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, `"DEBUG"`) })
 		c.t.Logf("log of %s:\n%s", name, strings.Join(lines[max(len(lines)-5, 0):], ""))
 	}

@@ -13,9 +13,9 @@ import (
 )
 
 func TestEnrolReplaceAndRevoke(t *testing.T) {
-	campaign(t)
+	markCampaignTest(t)
 	c := newCluster(t, "chain", "--set", "options.block=1")
-	c.up()
+	c.startRemaining()
 	c.startLoad()
 	c.await("the ledger has a history", func() bool { return c.height() > 3 })
 	c.pauseLoad()
@@ -23,25 +23,25 @@ func TestEnrolReplaceAndRevoke(t *testing.T) {
 	t.Log("enrolling the first relay on an idle ledger")
 	c.relays = []string{"relay-0"}
 	c.run("cluster follower add relay-0")
-	kept, revoked := c.addLeaves("leaf-a", size(2, 20)), c.addLeaves("leaf-b", 1)
+	kept, revoked := c.addLeaves("leaf-a", chooseBySize(2, 20)), c.addLeaves("leaf-b", 1)
 	c.awaitEqualRoots()
 
 	t.Log("enrolling and revoking under load")
 	c.startLoad()
-	c.relays = numbered("relay", size(2, 7))[1:]
+	c.relays = numberedNames("relay", chooseBySize(2, 7))[1:]
 	c.run("cluster follower add", c.relays...)
 	c.awaitProgress()
-	seed := c.read("relay-0", "seed")
+	seed := c.readFile("relay-0", "seed")
 	c.run("cluster follower remove relay-0", revoked...)
 	c.leaves = kept
-	c.await("the leaf learns why", func() bool { return strings.Contains(c.read(revoked[0], "log"), "is revoked") })
+	c.await("the leaf learns why", func() bool { return strings.Contains(c.readFile(revoked[0], "log"), "is revoked") })
 	c.awaitProgress()
 
 	t.Log("replacing the relay under load")
 	c.run("cluster follower add relay-0")
-	require.NotEqual(t, seed, c.read("relay-0", "seed"))
+	require.NotEqual(t, seed, c.readFile("relay-0", "seed"))
 	c.relays = append(c.relays, "relay-0")
-	c.awaitGossip(size(0, 7))
+	c.awaitGossip(chooseBySize(0, 7))
 	replaced := c.height()
 	c.awaitProgress()
 	c.pauseLoad()
@@ -50,27 +50,27 @@ func TestEnrolReplaceAndRevoke(t *testing.T) {
 }
 
 func TestRelaysPadDefaultBlocksAndAreUpgraded(t *testing.T) {
-	campaign(t)
+	markCampaignTest(t)
 	c := newCluster(t, "rbft", "--set", "options.block=1024", "--cluster-version", "1")
 	c.run("cluster up")
-	c.relays = numbered("relay", 1)
+	c.relays = numberedNames("relay", 1)
 	c.run("cluster follower add relay-0")
 	c.awaitEach(c.relays, "the enrolment is visible", func(s follow.Status) bool { return s.Applied > 0 })
 
-	before := c.read("relay-0", "pid")
+	before := c.readFile("relay-0", "pid")
 	c.run("cluster upgrade")
-	require.NotEqual(t, before, c.read("relay-0", "pid"))
+	require.NotEqual(t, before, c.readFile("relay-0", "pid"))
 	c.get("relay-0", "/healthz")
 }
 
 func TestBlocksAreEnabledAndDisabledWithTheRelays(t *testing.T) {
-	campaign(t)
+	markCampaignTest(t)
 	for _, protocol := range []string{"chain", "quorum", "xpaxos"} { // RBFT cannot disable its blocks
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, protocol, "--set", "options.block=0", "--cluster-version", "1")
 			c.run("cluster up")
-			c.relays = numbered("relay", 1)
+			c.relays = numberedNames("relay", 1)
 			for _, block := range []string{"1", "7"} {
 				c.run("cluster follower add relay-0 --block " + block)
 				c.startLoad()
@@ -85,16 +85,16 @@ func TestBlocksAreEnabledAndDisabledWithTheRelays(t *testing.T) {
 }
 
 func TestFollowersCrossChangesOfTheBlockLength(t *testing.T) {
-	campaign(t)
-	c := newCluster(t, "rbft", "--relays", size("1", "5"))
-	c.up()
+	markCampaignTest(t)
+	c := newCluster(t, "rbft", "--relays", chooseBySize("1", "5"))
+	c.startRemaining()
 	c.addLeaves("leaf", 1)
 	c.startLoad()
 	c.awaitProgress()
 	for _, options := range []string{"options.block=16 --set options.edge=true", "options.block=1"} {
 		c.run("cluster upgrade --set " + options)
 		c.awaitProgress()
-		c.awaitGossip(size(0, 5))
+		c.awaitGossip(chooseBySize(0, 5))
 	}
 	c.pauseLoad()
 	c.awaitEqualRoots()

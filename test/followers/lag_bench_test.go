@@ -32,10 +32,11 @@ const (
 	// peakClients is the number of closed-loop clients that measure the peak.
 	peakClients = 1024
 	lagWarmup   = 10 * time.Second
-	// lagCooldown keeps the load running while the last measured blocks travel.
+	// lagCooldown is how long the load continues after the measurement, while the last measured blocks reach the
+	// followers.
 	lagCooldown = 6 * time.Second
-	// maxSimulated limits the measured time of the simulation.
-	maxSimulated = time.Minute
+	// maxSimulatedTime limits the measured time of the simulation.
+	maxSimulatedTime = time.Minute
 )
 
 const uniformTopology = `schema: 1
@@ -73,7 +74,7 @@ func BenchmarkLag(b *testing.B) {
 					rate = int(peak / 2)
 				}
 				scenario = append(scenario, "--rate", fmt.Sprintf("%d/s", rate))
-				c := startFollowed(b, scenario)
+				c := startWithFollowers(b, scenario)
 				c.measureLag(b)
 				c.simulateDelay(b, scenario)
 				b.ReportMetric(0, "ns/op")
@@ -93,16 +94,16 @@ type runResult struct {
 	}
 }
 
-// result runs a measurement, and fails if it is invalid.
-func (c *cluster) result(line string, args ...string) (r runResult) {
+// runMeasurement runs a measurement, and fails if it is invalid.
+func (c *cluster) runMeasurement(line string, args ...string) (r runResult) {
 	require.NoError(c.t, json.Unmarshal([]byte(c.run(line+" --json -q", args...)), &r))
 	return r
 }
 
-// startFollowed starts a cluster with relays and one leaf.
-func startFollowed(b *testing.B, scenario []string) *cluster {
+// startWithFollowers starts a cluster with relays and one leaf.
+func startWithFollowers(b *testing.B, scenario []string) *cluster {
 	c := initCluster(b, append(slices.Clip(scenario), "--relays", strconv.Itoa(*lagRelays))...)
-	c.up()
+	c.startRemaining()
 	c.addLeaves("leaf-a", 1)
 	c.awaitEach(c.leaves, "has a relay", func(s follow.Status) bool { return s.Upstream > 0 })
 	return c
@@ -110,9 +111,9 @@ func startFollowed(b *testing.B, scenario []string) *cluster {
 
 // measurePeak returns the throughput of closed-loop clients. The followers run too, because they share the CPUs.
 func measurePeak(b *testing.B, scenario []string) float64 {
-	c := startFollowed(b, append(slices.Clip(scenario), "--clients", strconv.Itoa(peakClients)))
+	c := startWithFollowers(b, append(slices.Clip(scenario), "--clients", strconv.Itoa(peakClients)))
 	defer c.killAll()
-	return c.result("load --duration 15s --set window.warmup=" + lagWarmup.String()).Throughput
+	return c.runMeasurement("load --duration 15s --set window.warmup=" + lagWarmup.String()).Throughput
 }
 
 // measureLag runs the load, reports the metrics of the real processes and stops them.
@@ -120,7 +121,7 @@ func (c *cluster) measureLag(b *testing.B) {
 	if len(c.relays) >= minGossipRelays {
 		c.awaitStanding(relay.Member, c.relays...)
 	}
-	load := c.result(fmt.Sprintf("load --duration %v --set window.warmup=%v --set window.cooldown=%v",
+	load := c.runMeasurement(fmt.Sprintf("load --duration %v --set window.warmup=%v --set window.cooldown=%v",
 		*lagDuration, lagWarmup, lagCooldown))
 	c.awaitEqualRoots()
 	defer c.killAll()
@@ -130,7 +131,7 @@ func (c *cluster) measureLag(b *testing.B) {
 	var followers []progress
 	for _, name := range c.followers() {
 		s := c.status(name)
-		followers, transfers = append(followers, c.progress("applied", name)), transfers+s.Transfers
+		followers, transfers = append(followers, c.readProgress("applied", name)), transfers+s.Transfers
 		if slices.Contains(c.relays, name) {
 			gossiped, all = gossiped+s.Offered, all+s.Offered+s.Pulled
 		}
@@ -138,7 +139,7 @@ func (c *cluster) measureLag(b *testing.B) {
 	b.ReportMetric(100*float64(gossiped)/float64(all), "%-through-PAG")
 	b.ReportMetric(float64(transfers), "state-transfers")
 
-	ledger := c.progress("certified", c.replicas...)
+	ledger := c.readProgress("certified", c.replicas...)
 	end := ledger[len(ledger)-1].at.Add(-lagCooldown)
 	start, fifth := end.Add(-*lagDuration), *lagDuration/5
 	reportLag(b, "start", ledger.between(start, start.Add(fifth)), followers)
@@ -169,8 +170,8 @@ func reportLag(b *testing.B, when string, blocks progress, followers []progress)
 }
 
 func (c *cluster) simulateDelay(b *testing.B, scenario []string) {
-	r := c.result(fmt.Sprintf("sim --duration %v --set gossip.content=blocks --set gossip.nodes=%d --set gossip.leaves=%d",
-		min(*lagDuration, maxSimulated), len(c.relays), len(c.leaves)), scenario...)
+	r := c.runMeasurement(fmt.Sprintf("sim --duration %v --set gossip.content=blocks --set gossip.nodes=%d --set gossip.leaves=%d",
+		min(*lagDuration, maxSimulatedTime), len(c.relays), len(c.leaves)), scenario...)
 	for _, p := range r.Gossip.Coverage {
 		if p.Percent == 50 || p.Percent == 99 {
 			require.NotNil(b, p.MS, "fewer than %d %% of the simulated blocks arrived in time", p.Percent)
@@ -180,17 +181,17 @@ func (c *cluster) simulateDelay(b *testing.B, scenario []string) {
 }
 
 // progress lists when each height was first reached, in ascending order.
-type progress []arrival
+type progress []heightReached
 
-type arrival struct {
+type heightReached struct {
 	height uint64
 	at     time.Time
 }
 
-func (c *cluster) progress(message string, processes ...string) (p progress) {
+func (c *cluster) readProgress(message string, processes ...string) (p progress) {
 	times := c.blockTimes(message, processes)
 	for _, height := range slices.Sorted(maps.Keys(times)) {
-		p = append(p, arrival{height, slices.MinFunc(times[height], time.Time.Compare)})
+		p = append(p, heightReached{height, slices.MinFunc(times[height], time.Time.Compare)})
 	}
 	require.NotEmpty(c.t, p, "blocks %s by %v", message, processes)
 	return p
@@ -209,7 +210,8 @@ func (p progress) heightAt(t time.Time) uint64 {
 	return 0
 }
 
-// delay returns how long after its certificate a block was reached. The follower must have reached it.
-func (p progress) delay(block arrival) time.Duration {
+// delay returns the time from a block's certificate until the follower executed the block. The follower must have
+// executed it already.
+func (p progress) delay(block heightReached) time.Duration {
 	return p[sort.Search(len(p), func(i int) bool { return p[i].height >= block.height })].at.Sub(block.at)
 }

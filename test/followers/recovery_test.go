@@ -14,18 +14,21 @@ import (
 )
 
 func TestFollowersConvergeAndRecover(t *testing.T) {
-	campaign(t)
-	// The outage is longer than the replicas retain blocks. PAG at the small size is left to TestFreeRiderIsExcluded.
-	outage := size(60, 1000)
+	markCampaignTest(t)
+	// The outage spans more blocks than the replicas retain. The small cluster has too few relays to gossip;
+	// TestFreeRiderIsExcluded covers gossip at that size.
+	outage := chooseBySize(60, 1000)
 	// Frequent snapshots remove the first blocks from the logs too. Restarted RBFT replicas certify their whole log again,
 	// so an agent that subscribes early enough would otherwise get every block and make the state transfer unnecessary.
-	c := newCluster(t, "rbft", "--relays", size("2", "12"), "--set", "options.certificates="+size("32", "256"),
-		"--set", "options.checkpoint="+size("16", "128"), "--set", "options.snapshot_every=16")
-	c.up()
-	c.addLeaves("leaf-a", size(4, 200))
+	c := newCluster(t, "rbft", "--relays", chooseBySize("2", "12"), "--set",
+		"options.certificates="+chooseBySize("32", "256"),
+		"--set", "options.checkpoint="+chooseBySize("16", "128"), "--set", "options.snapshot_every=16")
+	c.startRemaining()
+	c.addLeaves("leaf-a", chooseBySize(4, 200))
 	c.startLoad()
-	c.awaitGossip(size(0, 12))
-	c.awaitEach(c.leaves, "follows the load", func(s follow.Status) bool { return s.Applied > size[uint64](20, 1000) })
+	c.awaitGossip(chooseBySize(0, 12))
+	c.awaitEach(c.leaves, "follows the load",
+		func(s follow.Status) bool { return s.Applied > chooseBySize[uint64](20, 1000) })
 	for group := range slices.Chunk(c.leaves, leavesPerProcess) {
 		c.requireNoListener(group[0])
 	}
@@ -41,11 +44,11 @@ func TestFollowersConvergeAndRecover(t *testing.T) {
 	}
 	c.kill(c.followers()...)
 	c.orderBlocks(outage)
-	c.up()
+	c.startRemaining()
 	c.startLeaves(c.leaves)
 	c.awaitEqualRoots()
 	for _, process := range []string{c.relays[0], c.leaves[0]} {
-		require.Regexp(t, `"msg":"up".*"height":[1-9]`, c.read(process, "log"), "it resumes from its disk")
+		require.Regexp(t, `"msg":"up".*"height":[1-9]`, c.readFile(process, "log"), "it resumes from its disk")
 	}
 
 	t.Logf("killing all followers, ordering %d blocks, restarting without disks", outage)
@@ -55,7 +58,7 @@ func TestFollowersConvergeAndRecover(t *testing.T) {
 	}
 	c.orderBlocks(outage)
 	c.kill(c.replicas...) // their agents would still have all blocks in memory
-	c.up()
+	c.startRemaining()
 	c.startLeaves(c.leaves)
 	c.awaitEqualRoots()
 	for _, name := range c.followers() {
@@ -65,9 +68,9 @@ func TestFollowersConvergeAndRecover(t *testing.T) {
 }
 
 func TestFollowersSleepUntilAllValidatorsAreReplaced(t *testing.T) {
-	fullOnly(t)
+	skipUnlessFull(t)
 	c := newCluster(t, "pbft", "--relays", "2")
-	c.up()
+	c.startRemaining()
 	c.addLeaves("leaf-a", 2)
 	c.orderBlocks(20)
 	c.awaitEqualRoots()
@@ -77,9 +80,9 @@ func TestFollowersSleepUntilAllValidatorsAreReplaced(t *testing.T) {
 	for _, name := range c.replicas {
 		c.run("cluster member replace", name[len("replica-"):])
 	}
-	c.replicas = numbered("replica", 2*n)[n:]
+	c.replicas = numberedNames("replica", 2*n)[n:]
 	c.startLoad()
-	c.daemon("relay-0", "--config", filepath.Join(stale, "relay-0", "node.yaml"))
+	c.spawnDaemon("relay-0", "--config", filepath.Join(stale, "relay-0", "node.yaml"))
 	c.startLeaves(c.leaves)
 	c.awaitProgress()
 	c.pauseLoad()
@@ -88,7 +91,7 @@ func TestFollowersSleepUntilAllValidatorsAreReplaced(t *testing.T) {
 }
 
 func TestIdleLedgerGetsABlockAfterAKeyRetires(t *testing.T) {
-	campaign(t)
+	markCampaignTest(t)
 	for protocol, block := range map[string]string{"xpaxos": "1", "chain": "2"} {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
@@ -116,7 +119,7 @@ func (c *cluster) copyRelayFiles() string {
 		files = append(files, name+"/node.yaml", name+"/seed", name+"/tls.crt")
 	}
 	for _, name := range files {
-		require.NoError(c.t, os.WriteFile(filepath.Join(dir, name), []byte(c.read(name)), 0o600))
+		require.NoError(c.t, os.WriteFile(filepath.Join(dir, name), []byte(c.readFile(name)), 0o600))
 	}
 	return dir
 }

@@ -22,7 +22,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// pollPeriod keeps polling cheap. Followers write their status only once a second.
+// pollPeriod is the interval between status polls. Faster polling would waste CPU, because followers write their status
+// only once a second.
 const pollPeriod = 200 * time.Millisecond
 
 func (c *cluster) await(what string, done func() bool) {
@@ -54,7 +55,7 @@ func (c *cluster) dataDir(follower string) string {
 	return c.path("leaves", follower)
 }
 
-// status returns the zero Status until the follower has written one.
+// status returns a follower's status, or the zero Status if the follower has not written any yet.
 func (c *cluster) status(follower string) (s follow.Status) {
 	// A relay that was added later does not log at the level debug, so under load it writes its status only rarely.
 	if config, err := os.ReadFile(c.path(follower, "node.yaml")); err == nil && httpAddress.Match(config) &&
@@ -78,7 +79,7 @@ var (
 )
 
 func (c *cluster) url(name, path string) string {
-	return "http://" + httpAddress.FindStringSubmatch(c.read(name, "node.yaml"))[1] + path
+	return "http://" + httpAddress.FindStringSubmatch(c.readFile(name, "node.yaml"))[1] + path
 }
 
 // get returns a page of a replica or a relay.
@@ -107,8 +108,8 @@ func (c *cluster) roster(replica string) (r relay.Report) {
 	return r
 }
 
-// awaitHeight waits until all followers have reached a height. Hundreds of them need minutes of CPU time for that, so it
-// fails only if none advances.
+// awaitHeight waits until all followers have reached a height. Hundreds of followers need minutes of CPU time for that,
+// so the wait fails only if no follower advances.
 func (c *cluster) awaitHeight(height uint64) {
 	c.t.Helper()
 	missing := func() (sum uint64) {
@@ -144,14 +145,15 @@ func (c *cluster) awaitEqualRoots() {
 		len(c.relays), len(c.leaves), all[0].Root, all[0].Applied)
 }
 
-// awaitProgress waits until all followers have applied an operation that has not been ordered yet.
+// awaitProgress waits until all followers have applied an operation that was ordered after this call began.
 func (c *cluster) awaitProgress() {
 	c.t.Helper()
 	height := c.height()
 	c.awaitEach(c.followers(), "applies a new block", func(s follow.Status) bool { return s.Applied > height })
 }
 
-// awaitGossip waits until PAG has brought new blocks to n relays. Pulling alone would pass all other checks.
+// awaitGossip waits until n relays have received new blocks by gossip (PAG). All other checks would also pass if the
+// relays only pulled their blocks.
 func (c *cluster) awaitGossip(n int) {
 	c.t.Helper()
 	before := map[string]uint64{}

@@ -34,8 +34,9 @@ func renewCertificates(t *testing.T, c *deploy.Cluster) {
 	}
 }
 
-// redatePromises sets the time of each channel's last sale to now, in a promise file of version 1. The device would
-// otherwise claim its channels at startup once the recording is a day old. The signed promises do not change.
+// redatePromises edits a device's file of payment promises (format version 1): it sets the time of each channel's last
+// sale to now. Once the recording is a day old, the device would otherwise redeem its promises at startup. The signed
+// promises do not change.
 func redatePromises(t *testing.T, path string) {
 	const (
 		slotSize   = 128

@@ -40,9 +40,10 @@ func TestApplication(t *testing.T) {
 		execute(t, store, "cluster", "cert", "renew", cluster)
 		t.Cleanup(func() { execute(t, store, "cluster", "down", cluster) })
 		execute(t, store, "cluster", "up", cluster, "--wait", waitTimeout.String())
-		url, _ := serve(t, store, "gateway", filepath.Join(cluster, "clients-0"), "--timeout", waitTimeout.String())
+		url, _ := startServer(t, store, "gateway", filepath.Join(cluster, "clients-0"), "--timeout", waitTimeout.String())
 
-		// Every operation is "append NAME VALUE" and returns the name's whole value. The unfinished one has its own name.
+		// Every operation is "append NAME VALUE" and returns the whole value stored under NAME. No other operation uses the
+		// NAME of the unfinished operation.
 		want.Unfinished.Result = "ok " + strings.Fields(want.Unfinished.Op)[2]
 		values := map[string]string{}
 		for _, x := range append(want.Finished, want.Unfinished) {

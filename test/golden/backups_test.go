@@ -29,22 +29,22 @@ func TestBackups(t *testing.T) {
 		t.Parallel()
 		name := strings.TrimSuffix(filepath.Base(file), ".backup") + ".json"
 		var want, got summary
-		var source recorded
+		var source recordedStatus
 		readJSON(t, filepath.Join(filepath.Dir(file), name), &want)
 		readJSON(t, filepath.Join(filepath.Dir(file), "..", name), &source)
-		verified := edgebft(t, ".", "cluster", "backup", "verify", file, "--anchor", want.Anchor, "--json")
+		verified := runEdgebft(t, ".", "cluster", "backup", "verify", file, "--anchor", want.Anchor, "--json")
 		require.NoError(t, json.Unmarshal([]byte(verified), &got))
 		require.Equal(t, want, got)
 
 		dir := filepath.Join(t.TempDir(), "cluster")
-		edgebft(t, ".", "cluster", "restore", file, dir, "--anchor", want.Anchor)
+		runEdgebft(t, ".", "cluster", "restore", file, dir, "--anchor", want.Anchor)
 		reassignPorts(t, dir) // the reservation of its ports ended with the command
 		c, err := deploy.Open(dir, run.Catalog())
 		require.NoError(t, err)
 		require.Equal(t, source.Protocol, c.Resolved().Protocol)
 		requireStoredOptions(t, c)
-		t.Cleanup(func() { down(t, c) })
-		up(t, c, testenv.Program(t, node.DaemonName))
+		t.Cleanup(func() { stopReplicas(t, c) })
+		startReplicas(t, c, testenv.Program(t, node.DaemonName))
 		_, state := readState(t, c, want.Height)
 		if source.Application == "kv" { // a restored marketplace has a new chain id, and so another root
 			require.Equal(t, source.Root, state.root(source.RootAt))

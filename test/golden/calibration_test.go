@@ -10,15 +10,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestCalibration simulates with a profile that a release measured. The profile's costs determine the throughput of one
-// client on a LAN, so it stays close to the release's result while protocols and the network model change.
+// TestCalibration runs a simulation with a hardware profile that a release measured. The throughput of one client on a
+// LAN is determined by the profile's costs. It must therefore stay close to the release's result, even if the protocols
+// and the network model change.
 func TestCalibration(t *testing.T) {
 	forEachGoldenFile(t, "calibration/sim.json", func(t *testing.T, file string) {
 		var want, got struct {
 			Throughput float64 `json:"throughput_tps"`
 		}
 		readJSON(t, file, &want)
-		out := edgebft(t, filepath.Dir(file), "sim", "--protocol", "pbft", "--clients", "1", "--duration", "2s",
+		out := runEdgebft(t, filepath.Dir(file), "sim", "--protocol", "pbft", "--clients", "1", "--duration", "2s",
 			"--set", "costs=profile.yaml", "--json")
 		require.NoError(t, json.Unmarshal([]byte(out), &got))
 		require.InEpsilon(t, want.Throughput, got.Throughput, 0.05)

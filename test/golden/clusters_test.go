@@ -33,9 +33,9 @@ import (
 // waitTimeout bounds each wait for real processes. It expires only if something hangs.
 const waitTimeout = 2 * time.Minute
 
-// recorded is the status that a cluster's replicas reported before they stopped. Root, taken at position RootAt,
+// recordedStatus is the status that a cluster's replicas reported before they stopped. Root, taken at position RootAt,
 // describes their final state, because no write followed it.
-type recorded struct {
+type recordedStatus struct {
 	Protocol    string
 	Application string
 	Epoch       uint64
@@ -52,13 +52,13 @@ func TestClusters(t *testing.T) {
 			testenv.Campaign(t)
 		}
 		t.Parallel()
-		var want recorded
+		var want recordedStatus
 		readJSON(t, strings.TrimSuffix(archive, ".tar.zst")+".json", &want)
 		resumeCluster(t, archive, want)
 	})
 }
 
-func resumeCluster(t *testing.T, archive string, want recorded) {
+func resumeCluster(t *testing.T, archive string, want recordedStatus) {
 	program := testenv.Program(t, node.DaemonName)
 	dir := filepath.Join(unpack(t, archive), "cluster")
 	if want.Epoch == 0 {
@@ -78,18 +78,18 @@ func resumeCluster(t *testing.T, archive string, want recorded) {
 		lockPorts(t, c)
 	}
 	renewCertificates(t, c)
-	t.Cleanup(func() { down(t, c) })
+	t.Cleanup(func() { stopReplicas(t, c) })
 
-	up(t, c, program)
+	startReplicas(t, c, program)
 	height, state := readState(t, c, want.Height)
 	requireRecoveredFromLog(t, c)
 	require.Equal(t, want.Root, state.root(want.RootAt), "the state at height %d differs from the recorded state", want.Height)
 
 	// A request that was in flight when the load ended, such as a clock tick, may still be executed.
-	height, state = readStateWithInFlight(t, c, load(t, c, height), uint64(c.Resolved().Clients)+1)
+	height, state = readStateWithInFlight(t, c, runLoad(t, c, height), uint64(c.Resolved().Clients)+1)
 
-	down(t, c)
-	up(t, c, program)
+	stopReplicas(t, c)
+	startReplicas(t, c, program)
 	_, again := readState(t, c, height)
 	requireRecoveredFromLog(t, c)
 	require.Equal(t, state.root(height), again.root(height), "the state at height %d differs after a restart", height)
@@ -104,9 +104,9 @@ func requireStoredOptions(t *testing.T, c *deploy.Cluster) {
 	require.Equal(t, stored.Workload.Options.Set, c.Resolved().Workload.Options.Set)
 }
 
-// load runs the cluster's own workload and returns the height afterwards. It leaves out w4, whose services have a fixed
-// number of epochs: they end minutes after the cluster was made, and then there is nothing to submit.
-func load(t *testing.T, c *deploy.Cluster, height uint64) uint64 {
+// runLoad runs the cluster's own workload and returns the height afterwards. It skips workload w4, which has nothing to
+// submit: the services of w4 have a fixed number of epochs, and ended minutes after the cluster was created.
+func runLoad(t *testing.T, c *deploy.Cluster, height uint64) uint64 {
 	if c.Resolved().Workload.App == "w4" {
 		return height
 	}
@@ -123,7 +123,7 @@ func load(t *testing.T, c *deploy.Cluster, height uint64) uint64 {
 	return awaitEqualHeights(t, c, height+uint64(o.Result.Committed))
 }
 
-var address = regexp.MustCompile(`127\.0\.0\.1:\d+`)
+var addressPattern = regexp.MustCompile(`127\.0\.0\.1:\d+`)
 
 // reassignPorts moves a cluster to free ports, by editing its configuration files. The ports must not be stored
 // anywhere else.
@@ -135,7 +135,7 @@ func reassignPorts(t *testing.T, dir string) {
 		data, err := os.ReadFile(f)
 		require.NoError(t, err)
 		texts[f] = string(data)
-		for _, a := range address.FindAllString(texts[f], -1) {
+		for _, a := range addressPattern.FindAllString(texts[f], -1) {
 			to[a] = ""
 		}
 	}
@@ -146,13 +146,14 @@ func reassignPorts(t *testing.T, dir string) {
 		free = free[1:]
 	}
 	for f, text := range texts {
-		text = address.ReplaceAllStringFunc(text, func(a string) string { return to[a] })
+		text = addressPattern.ReplaceAllStringFunc(text, func(a string) string { return to[a] })
 		require.NoError(t, os.WriteFile(f, []byte(text), 0o644))
 	}
 }
 
-// lockPorts keeps other runs of these tests off the ports of a cluster that cannot be moved, because a membership
-// change has put its addresses into a signed record. The lock is a UDP socket, as in package ports.
+// lockPorts prevents concurrent runs of these tests from using a cluster's ports. It is needed after a membership
+// change, which stores the addresses in a signed record, so that the ports cannot be reassigned. The lock is a UDP
+// socket, as in package ports.
 func lockPorts(t *testing.T, c *deploy.Cluster) {
 	var lock net.PacketConn
 	testenv.Eventually(t, c.Replicas[0].Address+" is free", func() bool {
@@ -163,8 +164,8 @@ func lockPorts(t *testing.T, c *deploy.Cluster) {
 	t.Cleanup(func() { require.NoError(t, lock.Close()) })
 }
 
-// up deletes the replicas' diagnostic logs and starts all replicas.
-func up(t *testing.T, c *deploy.Cluster, program string) {
+// startReplicas deletes the replicas' diagnostic logs and starts all replicas.
+func startReplicas(t *testing.T, c *deploy.Cluster, program string) {
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	for i := range c.Replicas {
@@ -193,7 +194,7 @@ func requireRecoveredFromLog(t *testing.T, c *deploy.Cluster) {
 	}
 }
 
-func down(t *testing.T, c *deploy.Cluster) {
+func stopReplicas(t *testing.T, c *deploy.Cluster) {
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	require.NoError(t, c.Down(ctx, false))
@@ -227,8 +228,8 @@ func (s *state) root(at uint64) string {
 // the start time at this granularity, and would otherwise collide.
 const minClientLifetime = 250 * time.Millisecond
 
-// readState executes operations that change nothing, starting at height, until every replica has reported a new root.
-// It returns the resulting height and state.
+// readState executes no-op operations until every replica has reported a new state root. The parameter height is the
+// cluster's height before the call. It returns the new height and the state.
 func readState(t *testing.T, c *deploy.Cluster, height uint64) (uint64, *state) {
 	return readStateWithInFlight(t, c, height, 0)
 }
@@ -262,7 +263,7 @@ func readStateWithInFlight(t *testing.T, c *deploy.Cluster, height, inFlight uin
 	}
 	begun := height
 	for known := false; !known; {
-		require.Less(t, height, begun+10_000, "the replicas report no root: %+v", status(t, c))
+		require.Less(t, height, begun+10_000, "the replicas report no root: %+v", readStatuses(t, c))
 		op := []byte("?") // an invalid operation, which is ordered but changes nothing
 		key := int(height-begun) % max(len(s.keys), 1)
 		if s.keys != nil {
@@ -278,19 +279,19 @@ func readStateWithInFlight(t *testing.T, c *deploy.Cluster, height, inFlight uin
 			}
 			height++
 		case <-time.After(waitTimeout):
-			require.Fail(t, "no answer", "at height %d: %+v", height, status(t, c))
+			require.Fail(t, "no answer", "at height %d: %+v", height, readStatuses(t, c))
 		}
 		if known = time.Since(started) > minClientLifetime && height >= begun+uint64(len(s.keys)); !known {
 			continue
 		}
-		for _, st := range status(t, c) {
+		for _, st := range readStatuses(t, c) {
 			known = known && st.Said.RootAt > begun
 		}
 	}
 	reached := awaitEqualHeights(t, c, height)
 	require.LessOrEqual(t, reached, height+inFlight)
 	height = reached
-	for _, st := range status(t, c) {
+	for _, st := range readStatuses(t, c) {
 		if s.reportedRoot == "" {
 			s.reportedRoot = st.Said.Root
 		}
@@ -299,7 +300,7 @@ func readStateWithInFlight(t *testing.T, c *deploy.Cluster, height, inFlight uin
 	return height, s
 }
 
-func status(t *testing.T, c *deploy.Cluster) []deploy.Status {
+func readStatuses(t *testing.T, c *deploy.Cluster) []deploy.Status {
 	list, err := c.Status(context.Background())
 	require.NoError(t, err)
 	return list
@@ -314,7 +315,7 @@ func awaitEqualHeights(t *testing.T, c *deploy.Cluster, minHeight uint64) uint64
 		}
 	}()
 	testenv.Eventually(t, fmt.Sprintf("the replicas have the same height, at least %d", minHeight), func() bool {
-		list = status(t, c)
+		list = readStatuses(t, c)
 		return !slices.ContainsFunc(list, func(st deploy.Status) bool {
 			return st.Said.Height < minHeight || st.Said.Height != list[0].Said.Height
 		})

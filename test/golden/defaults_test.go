@@ -18,14 +18,15 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// neutralFlags were added to released commands, with a default that does what the command did before.
+// neutralFlags lists flags that were added to released commands, and whose defaults preserve the earlier behaviour.
 var neutralFlags = []string{
 	"--machines", "--ssh-config", "edgebftd -data", "edgebftd -listen", "cluster init --portals", "cluster up --portals",
 	"portal audit --interval", "portal demo --protocol", "portal device --promises", "portal provide --frames",
 	"portal service post --delay", "portal service post --method",
 }
 
-// rewordedDefaults maps flags to the current description of a computed default that a release described in other words.
+// rewordedDefaults maps a flag to the current description of its computed default. It lists the flags for which only
+// the wording has changed since a release.
 var rewordedDefaults = map[string]string{
 	"cluster uninstall --hosts": "those of all current members, portals, gateways and followers",
 }
@@ -62,11 +63,11 @@ func TestDefaults(t *testing.T) {
 
 type defaultChange struct{ released, current string }
 
-// changedDefaults returns the differences from all releases, by command and flag.
+// changedDefaults returns the defaults that differ from those of any release, keyed by command and flag.
 func changedDefaults(t *testing.T) map[string][]defaultChange {
 	paths, err := filepath.Glob("testdata/*/interface/help.txt")
 	require.NoError(t, err)
-	changes, present := map[string][]defaultChange{}, map[string]map[string]parameter{}
+	changes, present := map[string][]defaultChange{}, map[string]map[string]flagInfo{}
 	for _, path := range paths {
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)
@@ -74,9 +75,9 @@ func changedDefaults(t *testing.T) map[string][]defaultChange {
 			line, help, _ := strings.Cut(section, "\n")
 			if words := strings.Fields(line); present[line] == nil {
 				text, _ := exec.Command(testenv.Program(t, words[0]), words[1:]...).CombinedOutput() // TestCommands checks it
-				present[line] = flags(string(text))
+				present[line] = parseFlags(string(text))
 			}
-			released := flags(help)
+			released := parseFlags(help)
 			for name, is := range present[line] {
 				flag := strings.TrimSuffix(strings.TrimPrefix(line, "edgebft "), "--help") + name
 				was, existed := released[name]

@@ -25,14 +25,14 @@ import (
 func TestFollowers(t *testing.T) {
 	testenv.Campaign(t)
 	forEachGoldenFile(t, "followers.tar.zst", func(t *testing.T, archive string) {
-		var want recorded
+		var want recordedStatus
 		readJSON(t, strings.TrimSuffix(archive, ".tar.zst")+".json", &want)
 		program := testenv.Program(t, node.DaemonName)
 		c, err := deploy.Open(filepath.Join(unpack(t, archive), "cluster"), run.Catalog())
 		require.NoError(t, err)
 		lockPorts(t, c)
 		renewCertificates(t, c)
-		t.Cleanup(func() { down(t, c) })
+		t.Cleanup(func() { stopReplicas(t, c) })
 		requireRecovered := func(address string) {
 			s := awaitFollower(t, address, 0)
 			require.Equal(t, want.Height, s.Applied)
@@ -41,11 +41,12 @@ func TestFollowers(t *testing.T) {
 			require.Zero(t, s.Transfers+s.Pulled)
 		}
 
-		// A follower replaces unreadable files with its peers' data, so each starts before its upstream does.
+		// Start each follower before its upstream. Otherwise it could replace unreadable files with the upstream's data,
+		// which would hide the failure.
 		free, err := ports.Free("127.0.0.1", 1)
 		require.NoError(t, err)
 		leaf := fmt.Sprintf("127.0.0.1:%d", free[0])
-		start(t, exec.Command(program, "--join", c.Path("followers/leaf-0.leaf"), "--listen", leaf))
+		startProcess(t, exec.Command(program, "--join", c.Path("followers/leaf-0.leaf"), "--listen", leaf))
 		requireRecovered(leaf)
 
 		relay, err := node.LoadNode(filepath.Join(c.Path("relay-0"), node.NodeFile))
@@ -53,8 +54,8 @@ func TestFollowers(t *testing.T) {
 		require.NoError(t, c.SyncRelays(t.Context(), []string{"relay-0"}, program))
 		requireRecovered(relay.Metrics)
 
-		up(t, c, program)
-		height, state := readStateWithInFlight(t, c, load(t, c, want.Height), uint64(c.Resolved().Clients)+1)
+		startReplicas(t, c, program)
+		height, state := readStateWithInFlight(t, c, runLoad(t, c, want.Height), uint64(c.Resolved().Clients)+1)
 		require.NotEqual(t, want.Root, state.root(height))
 		for _, address := range []string{relay.Metrics, leaf} {
 			require.Equal(t, state.root(height), awaitFollower(t, address, height).Root)

@@ -22,10 +22,10 @@ import (
 // flagLine matches a flag in the help of either program, with the name of its value. defaultText matches the default at
 // the end of the flag's description.
 var (
-	flagLine    = regexp.MustCompile(`(?m)^ +(?:-\w, )?(--?[a-z][a-z-]*)(?: (\w+))?(?:$|  +(.*))`)
-	defaultText = regexp.MustCompile(`.*\(default(:?) (.*)\)$`)
-	aliasText   = regexp.MustCompile(`\(alias: (--[a-z-]+)\)`)
-	codeLine    = regexp.MustCompile(`(?m)^ +(\d+)  (.+)$`)
+	flagLine     = regexp.MustCompile(`(?m)^ +(?:-\w, )?(--?[a-z][a-z-]*)(?: (\w+))?(?:$|  +(.*))`)
+	defaultText  = regexp.MustCompile(`.*\(default(:?) (.*)\)$`)
+	aliasText    = regexp.MustCompile(`\(alias: (--[a-z-]+)\)`)
+	exitCodeLine = regexp.MustCompile(`(?m)^ +(\d+)  (.+)$`)
 )
 
 // rewordedExitCodes maps released exit code descriptions to their current wording, which has the same meaning.
@@ -35,18 +35,18 @@ var rewordedExitCodes = map[string]string{
 	"interrupted; the same command goes on where it stopped":                                 "interrupted; rerun the command to resume",
 }
 
-type parameter struct {
+type flagInfo struct {
 	Value, Default, Alias string
 	// Computed is set if Default describes how the command chooses the value.
 	Computed bool
 }
 
-// flags returns the flags in a help text. An alias has the type and default of the flag that lists it.
-func flags(help string) map[string]parameter {
-	out := map[string]parameter{}
+// parseFlags returns the flags in a help text. An alias has the type and default of the flag that lists it.
+func parseFlags(help string) map[string]flagInfo {
+	out := map[string]flagInfo{}
 	help = strings.ReplaceAll(help, "\n    \t", "  ") // edgebftd describes a flag on the next line
 	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
-		p := parameter{Value: m[2]}
+		p := flagInfo{Value: m[2]}
 		if d := defaultText.FindStringSubmatch(m[3]); d != nil && d[2] != "[]" {
 			p.Default, p.Computed = d[2], d[1] != ""
 		}
@@ -80,8 +80,8 @@ func TestCommands(t *testing.T) {
 				require.Contains(t, usage, command)
 				require.Contains(t, now, "\nUsage:\n  "+command, "the command is gone")
 			}
-			current := flags(now)
-			for name, was := range flags(old) {
+			current := parseFlags(now)
+			for name, was := range parseFlags(old) {
 				is, ok := current[name]
 				require.True(t, ok, "%s: %s is gone", line, name)
 				require.Equal(t, was.Value, is.Value, "%s: %s", line, name)
@@ -92,7 +92,7 @@ func TestCommands(t *testing.T) {
 				}
 				known++
 			}
-			for _, code := range codeLine.FindAllStringSubmatch(old, -1) {
+			for _, code := range exitCodeLine.FindAllStringSubmatch(old, -1) {
 				require.Regexp(t, `(?m)^ +`+code[1]+`  `+regexp.QuoteMeta(cmp.Or(rewordedExitCodes[code[2]], code[2])), now, "an exit code has another meaning")
 				known++
 			}
@@ -110,7 +110,7 @@ func TestKeys(t *testing.T) {
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)
 		require.NoError(t, json.Unmarshal(data, &was))
-		require.NoError(t, json.Unmarshal([]byte(edgebft(t, ".", "schema", format)), &is))
+		require.NoError(t, json.Unmarshal([]byte(runEdgebft(t, ".", "schema", format)), &is))
 		require.NotEmpty(t, was["properties"])
 		require.Empty(t, schemaRegressions(format, was, is, format == "result"))
 	})
@@ -216,7 +216,7 @@ func TestNames(t *testing.T) {
 		what := strings.TrimSuffix(filepath.Base(path), ".json")
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)
-		was, is := read(t, data), read(t, []byte(edgebft(t, ".", "list", what, "--json")))
+		was, is := read(t, data), read(t, []byte(runEdgebft(t, ".", "list", what, "--json")))
 		require.NotEmpty(t, was)
 		for name, value := range was {
 			require.Contains(t, is, name)

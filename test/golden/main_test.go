@@ -21,8 +21,8 @@ import (
 
 func TestMain(m *testing.M) { testenv.Main(m) }
 
-// edgebft runs the current program in a directory and returns its standard output.
-func edgebft(t *testing.T, dir string, args ...string) string {
+// runEdgebft runs the current program in a directory and returns its standard output.
+func runEdgebft(t *testing.T, dir string, args ...string) string {
 	cmd := exec.Command(testenv.Program(t, "edgebft"), args...)
 	var stderr strings.Builder
 	cmd.Dir, cmd.Stderr = dir, &stderr

@@ -39,7 +39,7 @@ func TestDemo(t *testing.T) {
 		}
 		readJSON(t, strings.TrimSuffix(archive, ".tar.zst")+".json", &want)
 		dir, c := openDemo(t, archive)
-		url, _ := serve(t, testenv.Program(t, "edgebft"), "portal", "demo", dir)
+		url, _ := startServer(t, testenv.Program(t, "edgebft"), "portal", "demo", dir)
 		p := demoPortal{t, dir, url}
 
 		height := max(p.status().Applied, want.Status.Applied)
@@ -49,7 +49,7 @@ func TestDemo(t *testing.T) {
 		require.Equal(t, want.Status, status)
 		var devices struct{ Items []portalDevice }
 		p.get("/v1/devices", &devices)
-		// The demo adds its weather station to the ledger of a release that lacks it.
+		// If the released demo had no weather station, the current demo adds one to the ledger.
 		if seed, err := founders.ReadSeed(filepath.Join(dir, "keys", "weather-station.key")); err == nil {
 			devices.Items = slices.DeleteFunc(devices.Items, func(d portalDevice) bool {
 				return d.Key == fmt.Sprintf("%x", [32]byte(seed.Public())) && !slices.Contains(want.Devices, d)
@@ -67,7 +67,7 @@ func openDemo(t *testing.T, archive string) (dir string, c *deploy.Cluster) {
 	c, err := deploy.Open(filepath.Join(dir, "cluster"), run.Catalog())
 	require.NoError(t, err)
 	renewCertificates(t, c)
-	t.Cleanup(func() { down(t, c) })
+	t.Cleanup(func() { stopReplicas(t, c) })
 	return dir, c
 }
 

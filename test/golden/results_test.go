@@ -28,48 +28,48 @@ func TestResults(t *testing.T) {
 	forEachGoldenFile(t, "results/store.tar.zst", func(t *testing.T, archive string) {
 		t.Parallel()
 		dir := filepath.Join(unpack(t, archive), "store")
-		before := tables(t, dir)
+		before := readTables(t, dir)
 		require.NotEmpty(t, before)
 		for _, store := range []string{"results/tiny", "results/tiny-local"} {
-			edgebft(t, dir, "sweep", "index", store)
-			edgebft(t, dir, "plot", store, "--format", "png")
-			edgebft(t, dir, "report", store)
-			edgebft(t, dir, "report", store, "--artifact")
-			require.Contains(t, edgebft(t, dir, "compare", store, store, "--fail-on-regression"), "holds in both")
+			runEdgebft(t, dir, "sweep", "index", store)
+			runEdgebft(t, dir, "plot", store, "--format", "png")
+			runEdgebft(t, dir, "report", store)
+			runEdgebft(t, dir, "report", store, "--artifact")
+			require.Contains(t, runEdgebft(t, dir, "compare", store, store, "--fail-on-regression"), "holds in both")
 			page, err := os.ReadFile(filepath.Join(dir, store, "ARTIFACT.md"))
 			require.NoError(t, err)
 			require.Contains(t, string(page), "4 of 4 cells are fine")
 		}
-		ran, _ := resume(t, dir, "tiny-suite.yaml", "--mode", "local")
+		ran, _ := resumeSweep(t, dir, "tiny-suite.yaml", "--mode", "local")
 		require.Zero(t, ran, "real processes on unshaped links do not depend on the model")
-		requireSameTables(t, before, tables(t, dir))
+		requireSameTables(t, before, readTables(t, dir))
 	})
 }
 
-// TestMarketplaceResults opens recorded marketplace cells on a slow topology: they are drawn and reported with the old
-// numbers. Their profiles and derived timeouts have changed since.
+// TestMarketplaceResults opens marketplace results that were recorded on a slow topology. Figures and reports must show
+// the recorded numbers, although the profiles and derived timeouts have changed since.
 func TestMarketplaceResults(t *testing.T) {
 	forEachGoldenFile(t, "results/market.tar.zst", func(t *testing.T, archive string) {
 		dir := filepath.Join(unpack(t, archive), "store")
 		store := filepath.Join("results", "market")
-		before := tables(t, dir)
+		before := readTables(t, dir)
 		index := before[filepath.Join(dir, store, "index.csv")]
 		require.Len(t, index, 8)
 
-		edgebft(t, dir, "sweep", "index", store)
-		edgebft(t, dir, "plot", store, "--format", "svg")
-		edgebft(t, dir, "report", store)
-		edgebft(t, dir, "compare", store, store, "--fail-on-regression")
+		runEdgebft(t, dir, "sweep", "index", store)
+		runEdgebft(t, dir, "plot", store, "--format", "svg")
+		runEdgebft(t, dir, "report", store)
+		runEdgebft(t, dir, "compare", store, store, "--fail-on-regression")
 		for _, name := range []string{"report.html", "figures/tput-latency.svg", "figures/latency-cdf.svg"} {
 			require.FileExists(t, filepath.Join(dir, store, name))
 		}
 		// The figures now have one panel per workload and show goodput, which changes their series, their order and
 		// their rates. They must keep every point with its latency.
-		after := tables(t, dir)
+		after := readTables(t, dir)
 		for name, columns := range map[string][]string{"tput-latency.csv": {"y", "label"}, "latency-cdf.csv": {"x", "y"}} {
 			path := filepath.Join(dir, store, "figures", name)
 			require.NotEmpty(t, before[path], name)
-			require.ElementsMatch(t, project(before[path], columns), project(after[path], columns), name)
+			require.ElementsMatch(t, selectColumns(before[path], columns), selectColumns(after[path], columns), name)
 			delete(before, path)
 		}
 		requireSameTables(t, before, after)
@@ -77,12 +77,13 @@ func TestMarketplaceResults(t *testing.T) {
 		page, err := os.ReadFile(filepath.Join(dir, store, "report.html"))
 		require.NoError(t, err)
 		require.NotContains(t, string(page), "not run yet")
-		due := edgebft(t, dir, "sweep", "market-suite.yaml", "--dry-run", "--json")
+		due := runEdgebft(t, dir, "sweep", "market-suite.yaml", "--dry-run", "--json")
 		require.Equal(t, len(index), strings.Count(due, "recorded with model version "+recordedModel(index)))
 	})
 }
 
-// recordedModel returns the model version of a store's index. Version 1 has no such column.
+// recordedModel returns the simulator model version in the index of a result store. An index without that column has
+// version 1.
 func recordedModel(index []map[string]string) string { return cmp.Or(index[0]["model_version"], "1") }
 
 // TestResumeWithNewModel resumes, in two steps, a sweep recorded with an earlier model version. The results of both
@@ -92,36 +93,36 @@ func TestResumeWithNewModel(t *testing.T) {
 		t.Parallel()
 		dir := filepath.Join(unpack(t, archive), "store")
 		store := filepath.Join(dir, "results", "tiny")
-		was, is := recordedModel(tables(t, store)[filepath.Join(store, "index.csv")]), fmt.Sprint(scenario.ModelVersion)
+		was, is := recordedModel(readTables(t, store)[filepath.Join(store, "index.csv")]), fmt.Sprint(scenario.ModelVersion)
 		old := filepath.Join(store, "model-"+was)
 		before := map[string][]map[string]string{}
-		for path, rows := range tables(t, store) {
+		for path, rows := range readTables(t, store) {
 			before[strings.Replace(path, store, old, 1)] = rows
 		}
 		for i, where := range []string{"seed=1", "seed=1,2"} {
-			ran, log := resume(t, dir, "tiny-suite.yaml", "--where", where)
+			ran, log := resumeSweep(t, dir, "tiny-suite.yaml", "--where", where)
 			require.Equal(t, 2, ran)
 			require.Contains(t, log, "2 cells need a rerun for that reason, and 0 are new")
 			require.Contains(t, log, "4 cells of model version "+was+" are kept")
-			index := tables(t, store)[filepath.Join(store, "index.csv")]
-			require.Equal(t, slices.Repeat([]string{is + ";"}, 2*(i+1)), project(index, []string{"model_version"}))
+			index := readTables(t, store)[filepath.Join(store, "index.csv")]
+			require.Equal(t, slices.Repeat([]string{is + ";"}, 2*(i+1)), selectColumns(index, []string{"model_version"}))
 		}
-		requireSameTables(t, before, tables(t, old))
+		requireSameTables(t, before, readTables(t, old))
 		for path, caption := range map[string]string{old: "Model version " + was + ".", store: "Model version " + is + "."} {
-			edgebft(t, dir, "sweep", "index", path)
-			edgebft(t, dir, "plot", path, "--format", "svg")
-			edgebft(t, dir, "report", path)
+			runEdgebft(t, dir, "sweep", "index", path)
+			runEdgebft(t, dir, "plot", path, "--format", "svg")
+			runEdgebft(t, dir, "report", path)
 			page, err := os.ReadFile(filepath.Join(path, "report.html"))
 			require.NoError(t, err)
 			require.Contains(t, string(page), caption)
 		}
-		requireSameTables(t, before, tables(t, old))
-		require.Contains(t, edgebft(t, dir, "compare", old, store), "A has model version "+was+" and B has model version "+is)
+		requireSameTables(t, before, readTables(t, old))
+		require.Contains(t, runEdgebft(t, dir, "compare", old, store), "A has model version "+was+" and B has model version "+is)
 	})
 }
 
-// resume runs a sweep, and returns the number of cells that ran and the standard error.
-func resume(t *testing.T, dir string, args ...string) (ran int, log string) {
+// resumeSweep runs a sweep, and returns the number of cells that ran and the standard error.
+func resumeSweep(t *testing.T, dir string, args ...string) (ran int, log string) {
 	cmd := exec.Command(testenv.Program(t, "edgebft"), append([]string{"sweep", "--json"}, args...)...)
 	var stderr strings.Builder
 	cmd.Dir, cmd.Stderr = dir, &stderr
@@ -141,8 +142,8 @@ func resume(t *testing.T, dir string, args ...string) (ran int, log string) {
 	return ran, stderr.String()
 }
 
-// project returns the values of some columns, one string for each row.
-func project(rows []map[string]string, columns []string) []string {
+// selectColumns returns the values of some columns, one string for each row.
+func selectColumns(rows []map[string]string, columns []string) []string {
 	out := make([]string, len(rows))
 	for i, row := range rows {
 		for _, column := range columns {
@@ -164,8 +165,8 @@ func requireSameTables(t *testing.T, before, after map[string][]map[string]strin
 	}
 }
 
-// tables reads all CSV files below a directory. Each row maps column names to values.
-func tables(t *testing.T, dir string) map[string][]map[string]string {
+// readTables reads all CSV files below a directory. Each row maps column names to values.
+func readTables(t *testing.T, dir string) map[string][]map[string]string {
 	out := map[string][]map[string]string{}
 	require.NoError(t, filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".csv" {
@@ -207,7 +208,7 @@ func TestSuites(t *testing.T) {
 			require.NoError(t, err)
 			var was, is any
 			require.NoError(t, json.Unmarshal(old, &was))
-			require.NoError(t, json.Unmarshal([]byte(edgebft(t, dir, "sweep", "expand", file, "--json")), &is))
+			require.NoError(t, json.Unmarshal([]byte(runEdgebft(t, dir, "sweep", "expand", file, "--json")), &is))
 			derived := derivedKeys(t, file)
 			require.Empty(t, slices.DeleteFunc(missingOrChanged("", was, is), func(change string) bool {
 				key, _, _ := strings.Cut(change, " ")
@@ -217,7 +218,8 @@ func TestSuites(t *testing.T) {
 	})
 }
 
-// derivedKeys returns the paths of the values that a suite's cells derive from the model, and that change with it.
+// derivedKeys returns the key paths of the scenario values in a suite that are derived from the simulator model. These
+// values may change with the model.
 func derivedKeys(t *testing.T, file string) map[string]bool {
 	s, err := suite.Load(file, "")
 	require.NoError(t, err)
@@ -231,7 +233,7 @@ func derivedKeys(t *testing.T, file string) map[string]bool {
 			keys[prefix+key] = true
 		}
 		if len(c.Scenario.Derived()) > 0 && c.Scenario.Workload.App != "micro" {
-			// The derived tick may now be the default, which is left out. The warm-up follows the tick.
+			// The derived tick may now equal the default, and is then omitted. The warm-up depends on the tick.
 			for _, key := range []string{"workload.options", "workload.options.tick", "window.warmup"} {
 				keys[prefix+key] = true
 			}

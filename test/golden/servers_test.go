@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// start runs a process until stop is called or the test ends. The process must then exit cleanly.
-func start(t *testing.T, cmd *exec.Cmd) (stop func()) {
+// startProcess runs a process until stop is called or the test ends. The process must then exit cleanly.
+func startProcess(t *testing.T, cmd *exec.Cmd) (stop func()) {
 	cmd.Stderr = t.Output()
 	require.NoError(t, cmd.Start())
 	var once sync.Once
@@ -27,12 +27,12 @@ func start(t *testing.T, cmd *exec.Cmd) (stop func()) {
 	return stop
 }
 
-// serve starts a portal or a gateway on a free port.
-func serve(t *testing.T, program string, args ...string) (url string, stop func()) {
+// startServer starts a portal or a gateway on a free port.
+func startServer(t *testing.T, program string, args ...string) (url string, stop func()) {
 	cmd := exec.Command(program, append(args, "--listen", "127.0.0.1:0", "--quiet", "--json")...)
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
-	stop = start(t, cmd)
+	stop = startProcess(t, cmd)
 	var printed struct{ URL string }
 	require.NoError(t, json.NewDecoder(out).Decode(&printed), "%v printed no URL", args)
 	return printed.URL, stop

@@ -44,10 +44,11 @@ func TestDemoTrades(t *testing.T) {
 		program := testenv.Program(t, "edgebft")
 
 		// Without a clock, ledger time stays where the demo stopped, so no deadline has passed.
-		url, stop := serve(t, program, "portal", "serve", c.Dir, "--no-clock", "--mqtt=", "--reads=10000", "--log=warn")
+		url, stop := startServer(t, program, "portal", "serve", c.Dir, "--no-clock", "--mqtt=", "--reads=10000",
+			"--log=warn")
 		p := demoPortal{t, dir, url}
 		require.Positive(t, p.status().Applied, "the portal must load its saved ledger while the validators are down")
-		up(t, c, testenv.Program(t, node.DaemonName))
+		startReplicas(t, c, testenv.Program(t, node.DaemonName))
 		testenv.Eventually(t, "the portal is ready and has the final state", func() bool {
 			var s struct{ Validators struct{ Up int } }
 			p.get("/v1/status", &s)
@@ -63,9 +64,9 @@ func TestDemoTrades(t *testing.T) {
 		p.reportFirstEpoch(want.Service)
 		requireRecoveredFromLog(t, c)
 		stop()
-		down(t, c)
+		stopReplicas(t, c)
 
-		p.url, _ = serve(t, program, "portal", "demo", dir)
+		p.url, _ = startServer(t, program, "portal", "demo", dir)
 		p.payAndClose(want.Unused)
 		var service serviceRecord
 		testenv.Eventually(t, "the service has ended", func() bool {
@@ -84,7 +85,8 @@ type serviceRecord struct {
 	SampleK                                     uint16
 }
 
-// claimChannel redeems the promise in the grid meter's file, which splits the deposit.
+// claimChannel redeems the payment promise stored in the grid meter's file. This splits the channel's deposit between
+// payee and payer.
 func (p demoPortal) claimChannel(id string, promised uint64) {
 	var r client.ChannelRecord
 	p.get("/v1/channels/"+id, &r)
@@ -93,13 +95,14 @@ func (p demoPortal) claimChannel(id string, promised uint64) {
 		account, key = r.Owner, "keys/garage.key"
 	}
 	payer, payee := p.balance(r.Payer), p.balance(account)
-	edgebft(p.t, p.dir, "portal", "channel", "claim", id, "--key", key, "--promises", "keys/grid-meter.promises",
+	runEdgebft(p.t, p.dir, "portal", "channel", "claim", id, "--key", key, "--promises", "keys/grid-meter.promises",
 		"--portal", p.url)
 	require.Equal(p.t, payer+r.Deposit-promised, p.balance(r.Payer))
 	require.Equal(p.t, payee+promised, p.balance(account))
 }
 
-// reportFirstEpoch passes a service's first epoch, which pays the provider and the auditor and refunds the rest.
+// reportFirstEpoch submits a passing report for a service's first epoch. The ledger then pays the provider and the
+// auditor, and refunds the rest.
 func (p demoPortal) reportFirstEpoch(id string) {
 	var s serviceRecord
 	var epoch struct {

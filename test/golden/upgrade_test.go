@@ -32,7 +32,7 @@ func TestRaisedDemoSettlesItsTrades(t *testing.T) {
 		dir, c := openDemo(t, strings.TrimSuffix(file, ".json")+".tar.zst")
 		redatePromises(t, dir+"/keys/grid-meter.promises")
 		program, newest := testenv.Program(t, "edgebft"), fmt.Sprint(market.MaxRules())
-		url, stop := serve(t, program, "portal", "demo", dir, "--rules", newest)
+		url, stop := startServer(t, program, "portal", "demo", dir, "--rules", newest)
 		p := demoPortal{t, dir, url}
 		var ledger struct{ Params map[string]string }
 		p.await("/v1/params", &ledger, func() bool { return ledger.Params[market.RulesVersion.String()] == newest })
@@ -41,9 +41,9 @@ func TestRaisedDemoSettlesItsTrades(t *testing.T) {
 		p.get("/v1/channels/"+open.Channel, &channel)
 		require.Equal(t, "open", channel.State)
 		bob := p.balance(channel.Payer)
-		start(t, exec.Command(program, "portal", "buy", "auction", "--bids", dir+"/edgebft-bids.json",
+		startProcess(t, exec.Command(program, "portal", "buy", "auction", "--bids", dir+"/edgebft-bids.json",
 			"--key", dir+"/keys/bob.key", "--portal", url))
-		edgebft(t, dir, "portal", "channel", "close", open.Channel, "--key", "keys/bob.key", "--portal", url)
+		runEdgebft(t, dir, "portal", "channel", "close", open.Channel, "--key", "keys/bob.key", "--portal", url)
 		p.await("/v1/channels/"+open.Channel, &channel, func() bool { return channel.State == "closed" })
 		require.Equal(t, open.Promised, channel.Paid)
 
@@ -68,8 +68,8 @@ func TestRaisedDemoSettlesItsTrades(t *testing.T) {
 	})
 }
 
-// awaitSettledService waits until a service has spent or refunded its budget. Its provider must have been paid for an
-// epoch after the first, which ended before the upgrade.
+// awaitSettledService waits until a service has spent or refunded its budget. The first epoch ended before the upgrade,
+// so the provider must also have been paid for a later epoch.
 func (p demoPortal) awaitSettledService(id string) {
 	var s serviceRecord
 	p.await("/v1/services/"+id, &s, func() bool { return s.State == "ended" })

@@ -18,11 +18,11 @@ import (
 
 func TestCommandsOpenPayAndFreeze(t *testing.T) {
 	testenv.Campaign(t)
-	hub := newLedger(t, loopback, "quorum", nil).serve()
-	site := newLedger(t, loopback, "xpaxos", hub).serve()
+	hub := newLedger(t, loopback, "quorum", nil).startPortal()
+	site := newLedger(t, loopback, "xpaxos", hub).startPortal()
 	refuses := func(l *ledger, message, format string, args ...any) {
 		t.Helper()
-		require.Contains(t, l.as("administrator-1", exit.Usage, format, args...), message)
+		require.Contains(t, l.runAs("administrator-1", exit.Usage, format, args...), message)
 	}
 	refuses(site, "does not have the fingerprint", "join %s --fingerprint %s", hub.portal.URL(), site.status().Fingerprint)
 	refuses(site, "both have the chain id", "join %s --fingerprint %s", site.portal.URL(), site.status().Fingerprint)
@@ -39,26 +39,27 @@ func TestCommandsOpenPayAndFreeze(t *testing.T) {
 
 	require.Contains(t, site.pay(exit.Usage, hub, 0), "not a valid amount")
 	require.Contains(t, site.pay(exit.Usage, hub, startBalance+1), "has 50000")
-	require.Contains(t, site.as("alice", exit.Usage, "pay 1 --chain 5 --to %x", hub.key("bob")), "has not opened chain 5")
-	require.Zero(t, site.record(alice).Nonce)
+	require.Contains(t, site.runAs("alice", exit.Usage, "pay 1 --chain 5 --to %x", hub.key("bob")),
+		"has not opened chain 5")
+	require.Zero(t, site.readAccount(alice).Nonce)
 
 	hub.pay(exit.OK, site, 40)
 	hub.killPortal()
 	require.Contains(t, site.pay(exit.OK, hub, 250), "could not check")
-	site.as("alice", exit.OK, "pay 7 --chain %d --to %x", hub.chain, site.key("bob"))
+	site.runAs("alice", exit.OK, "pay 7 --chain %d --to %x", hub.chain, site.key("bob"))
 	site.killPortal()
-	require.Regexp(t, `(?s)pending +250 .*\npending +7 `, site.serve().as("alice", exit.OK, "payments"))
-	hub.serve().awaitBalance(bob, startBalance+250)
+	require.Regexp(t, `(?s)pending +250 .*\npending +7 `, site.startPortal().runAs("alice", exit.OK, "payments"))
+	hub.startPortal().awaitBalance(bob, startBalance+250)
 	site.awaitBalance(alice, startBalance-250)
 	site.awaitBalance(bob, startBalance+40)
-	require.Regexp(t, `(?s)handedOver +250 .*\nreturned +7 .*unknownKey`, site.as("alice", exit.OK, "payments"))
+	require.Regexp(t, `(?s)handedOver +250 .*\nreturned +7 .*unknownKey`, site.runAs("alice", exit.OK, "payments"))
 	requireConserved(hub, site)
 
 	hub.administer("freeze %d", site.chain)
 	refuses(hub, "restoring a backup", "%s", open)
 	require.Contains(t, site.pay(exit.Usage, hub, 1), "frozen")
 	refuses(hub, "has 999790 unclaimed", "payout %d --chain %d --to %d", siteSupply, site.chain, bob)
-	hub.administer("payout %d --chain %d --to %d", site.money(), site.chain, bob)
+	hub.administer("payout %d --chain %d --to %d", site.totalBalance(), site.chain, bob)
 	requireConserved(hub)
 }
 
@@ -73,29 +74,29 @@ func TestPortalsRelayThroughFollowers(t *testing.T) {
 		leaf := freeAddress(t, loopback)
 		l.start("--join c/followers/leaf-0.leaf --listen %s", leaf)
 		l.serveFlags += " --follow " + leaf
-		l.serve()
+		l.startPortal()
 	}
-	hub.open(site)
+	hub.openSite(site)
 	payBothWays(hub, site)
 	hub.reconfigure("member replace c 0")
 	site.reconfigure("member replace c 0")
 	site.killPortal()
-	payBothWays(hub, site.serve())
+	payBothWays(hub, site.startPortal())
 }
 
 func TestStandbyTakesOverFromADeadPortalOfTheHub(t *testing.T) {
 	testenv.Long(t)
-	hub := newLedger(t, loopback, "chain", nil).serve()
+	hub := newLedger(t, loopback, "chain", nil).startPortal()
 	site, preferred := newLedger(t, loopback, "rbft", hub), freeAddress(t, loopback)
 	kill := hub.start("portal serve c/portal-1 --mqtt= --listen %s", preferred)
 	site.serveFlags = "--hub " + preferred + " " + site.serveFlags
-	payBothWays(hub, hub.open(site.serve()))
+	payBothWays(hub, hub.openSite(site.startPortal()))
 	kill()
 	payBothWays(hub, site)
 }
 
 func payBothWays(hub, site *ledger) {
-	atHub, atSite := hub.record(bob).Balance, site.record(bob).Balance
+	atHub, atSite := hub.readAccount(bob).Balance, site.readAccount(bob).Balance
 	site.pay(exit.OK, hub, 250)
 	hub.pay(exit.OK, site, 40)
 	hub.awaitBalance(bob, atHub+250)
@@ -105,8 +106,8 @@ func payBothWays(hub, site *ledger) {
 
 func TestRestoredLedgersJoinAgain(t *testing.T) {
 	testenv.Long(t)
-	hub := newLedger(t, loopback, "pbft", nil).serve()
-	site := hub.open(newLedger(t, loopback, "chain", hub).serve())
+	hub := newLedger(t, loopback, "pbft", nil).startPortal()
+	site := hub.openSite(newLedger(t, loopback, "chain", hub).startPortal())
 	payBothWays(hub, site)
 	for _, pair := range [][2]*ledger{{site, hub}, {hub, site}} {
 		restored, other, formerChain, backed := pair[0], pair[1], pair[0].chain, site.chain
@@ -120,7 +121,7 @@ func TestRestoredLedgersJoinAgain(t *testing.T) {
 			"frozen by a restore")
 		restored.pay(exit.Usage, other, 1)
 		other.administer("freeze %d", formerChain)
-		hub.administer("payout %d --chain %d --to %d", site.money(), backed, hub.account("administrator-0").Number)
-		payBothWays(hub, hub.open(site))
+		hub.administer("payout %d --chain %d --to %d", site.totalBalance(), backed, hub.account("administrator-0").Number)
+		payBothWays(hub, hub.openSite(site))
 	}
 }

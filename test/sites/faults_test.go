@@ -23,17 +23,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// load sends random amounts from each Alice to the other Bobs, and some to unknown keys. A lost or repeated payment
-// makes a final balance differ from its totals.
-type load struct {
+// paymentLoad sends random amounts from Alice on each ledger to Bob on the other ledgers, and sometimes to unknown
+// keys. It keeps totals, so a lost or repeated payment shows as a wrong final balance.
+type paymentLoad struct {
 	senders        errgroup.Group
 	stopped        atomic.Bool
 	count          atomic.Uint64
 	paid, received [3]atomic.Uint64
 }
 
-func startLoad(t *testing.T, all []*ledger) *load {
-	x, chains, keys := new(load), []uint32{}, []market.Key{}
+func startLoad(t *testing.T, all []*ledger) *paymentLoad {
+	x, chains, keys := new(paymentLoad), []uint32{}, []market.Key{}
 	for _, l := range all {
 		chains, keys = append(chains, l.chain), append(keys, l.key("bob"))
 	}
@@ -44,7 +44,7 @@ func startLoad(t *testing.T, all []*ledger) *load {
 	return x
 }
 
-func (x *load) send(ctx context.Context, sender *client.Account, from int, chains []uint32, keys []market.Key) error {
+func (x *paymentLoad) send(ctx context.Context, sender *client.Account, from int, chains []uint32, keys []market.Key) error {
 	for tick := time.Tick(500 * time.Millisecond); !x.stopped.Load(); <-tick {
 		to := (from + 1 + rand.N(2)) % len(chains)
 		p := &market.RemoteTransfer{Chain: chains[to], Amount: 1 + rand.Uint64N(50)}
@@ -65,7 +65,7 @@ func (x *load) send(ctx context.Context, sender *client.Account, from int, chain
 	return nil
 }
 
-// awaitTraffic waits until each stream has carried a further packet.
+// awaitTraffic waits until each stream between two ledgers has carried at least one more packet.
 func awaitTraffic(t *testing.T, all []*ledger) {
 	for _, l := range all {
 		for _, before := range l.status().Peers {
@@ -77,7 +77,7 @@ func awaitTraffic(t *testing.T, all []*ledger) {
 }
 
 func TestPaymentsEndOnceThroughOutagesCrashesAndReplacements(t *testing.T) {
-	if testenv.Long(t); !isolated(t) {
+	if testenv.Long(t); !rerunInNamespaces(t) {
 		return
 	}
 	hub, a, b := newFederation(t)
@@ -86,11 +86,11 @@ func TestPaymentsEndOnceThroughOutagesCrashesAndReplacements(t *testing.T) {
 	awaitTraffic(t, all)
 
 	t.Log("cutting the uplinks; one loses only the hub's responses")
-	cuts := []func(){drop(a, hub), drop(hub, a), drop(hub, b)}
+	cuts := []func(){dropPackets(a, hub), dropPackets(hub, a), dropPackets(hub, b)}
 	for _, site := range all[1:] {
 		site.awaitUplink(fedapi.UplinkDown)
 		site.run(exit.OK, "portal account transfer 5 --to 9 --key keys/registrar.key --portal %s", site.portal.URL())
-		require.Contains(t, site.as("alice", exit.OK, "payments"), "pending")
+		require.Contains(t, site.runAs("alice", exit.OK, "payments"), "pending")
 	}
 	t.Log("replacing a validator of each ledger")
 	for _, l := range all {
@@ -116,16 +116,17 @@ func TestPaymentsEndOnceThroughOutagesCrashesAndReplacements(t *testing.T) {
 	require.NoError(t, x.senders.Wait())
 	awaitSettled(t, all)
 	for i, l := range all {
-		require.Equal(t, startBalance-x.paid[i].Load(), l.record(alice).Balance)
-		require.Equal(t, startBalance+x.received[i].Load(), l.record(bob).Balance)
-		require.NotContains(t, l.as("alice", exit.OK, "payments"), "pending")
+		require.Equal(t, startBalance-x.paid[i].Load(), l.readAccount(alice).Balance)
+		require.Equal(t, startBalance+x.received[i].Load(), l.readAccount(bob).Balance)
+		require.NotContains(t, l.runAs("alice", exit.OK, "payments"), "pending")
 		require.Positive(t, l.status().Peers[0].Epoch)
 	}
 	requireConserved(hub, a, b)
 	t.Logf("%d payments ended", x.count.Load())
 }
 
-// awaitSettled waits for two equal readings without a backlog, because the ledgers are not read at one instant.
+// awaitSettled waits until no payment is in flight. The ledgers cannot be read at one instant, so it requires two equal
+// readings without a backlog.
 func awaitSettled(t *testing.T, all []*ledger) {
 	var last []fedapi.Peer
 	testenv.Eventually(t, "all packets are acknowledged", func() bool {

@@ -44,7 +44,7 @@ const (
 	hubBacking   = 3 * siteSupply
 )
 
-// ledger is a marketplace with one running portal. Its commands run in dir, where the cluster is "c".
+// ledger is a marketplace with one running portal. Its commands run in dir, and its cluster directory is dir/c.
 type ledger struct {
 	host
 	t          *testing.T
@@ -86,13 +86,13 @@ func freeAddress(t *testing.T, h host) string {
 }
 
 func (l *ledger) command(ctx context.Context, format string, args ...any) *exec.Cmd {
-	line := slices.Concat(l.enter, []string{testenv.Program(l.t, "edgebft")}, strings.Fields(fmt.Sprintf(format, args...)))
+	line := slices.Concat(l.commandPrefix, []string{testenv.Program(l.t, "edgebft")}, strings.Fields(fmt.Sprintf(format, args...)))
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Dir = l.dir
 	return cmd
 }
 
-// run returns the output of a command that must exit with a code.
+// run runs a command, requires the given exit code, and returns the output.
 func (l *ledger) run(code int, format string, args ...any) string {
 	l.t.Helper()
 	testenv.Program(l.t, "edgebft") // the build does not count towards the timeout
@@ -121,8 +121,8 @@ func (l *ledger) start(format string, args ...any) (kill func()) {
 	return kill
 }
 
-// serve starts the portal.
-func (l *ledger) serve() *ledger {
+// startPortal starts the portal.
+func (l *ledger) startPortal() *ledger {
 	l.killPortal = l.start("portal serve c --mqtt= --reads 1e6 --listen %s %s", l.address, l.serveFlags)
 	testenv.Eventually(l.t, "the portal has a certified state", func() bool {
 		identity, err := fedclient.Identity(l.t.Context(), l.portal)
@@ -144,7 +144,7 @@ func (l *ledger) kill() {
 
 func (l *ledger) restart() {
 	l.run(exit.OK, "cluster up c --wait 2m")
-	l.serve()
+	l.startPortal()
 }
 
 // reconfigure runs a cluster command, and has two administrators approve each of its steps.
@@ -161,8 +161,8 @@ func (l *ledger) reconfigure(command string) {
 	}
 }
 
-// as runs a command under "portal federation" with a party's key.
-func (l *ledger) as(party string, code int, format string, args ...any) string {
+// runAs runs a command under "portal federation" with a party's key.
+func (l *ledger) runAs(party string, code int, format string, args ...any) string {
 	l.t.Helper()
 	return l.run(code, "portal federation %s --portal %s --key keys/%s.key",
 		fmt.Sprintf(format, args...), l.portal.URL(), party)
@@ -171,11 +171,11 @@ func (l *ledger) as(party string, code int, format string, args ...any) string {
 // administer runs a "portal federation" command as each of two administrators.
 func (l *ledger) administer(format string, args ...any) {
 	l.t.Helper()
-	require.Contains(l.t, l.as("administrator-0", exit.OK, format, args...), "more signatures are needed")
-	require.NotContains(l.t, l.as("administrator-2", exit.OK, format, args...), "more signatures are needed")
+	require.Contains(l.t, l.runAs("administrator-0", exit.OK, format, args...), "more signatures are needed")
+	require.NotContains(l.t, l.runAs("administrator-2", exit.OK, format, args...), "more signatures are needed")
 }
 
-// join joins a hub, and returns the command for the hub's administrators.
+// join makes this ledger join a hub. It returns the command that the hub's administrators must then run.
 func (l *ledger) join(hub *ledger) (open string) {
 	l.administer("join %s --fingerprint %s", hub.portal.URL(), hub.status().Fingerprint)
 	identity, err := l.command(l.t.Context(), "portal federation export --portal %s", l.portal.URL()).Output()
@@ -184,7 +184,7 @@ func (l *ledger) join(hub *ledger) (open string) {
 	return fmt.Sprintf("open site.json --fingerprint %s --backing %d", l.status().Fingerprint, l.status().Supply)
 }
 
-func (l *ledger) open(site *ledger) *ledger {
+func (l *ledger) openSite(site *ledger) *ledger {
 	l.administer("%s", site.join(l))
 	return site
 }
@@ -212,14 +212,14 @@ func (l *ledger) account(party string) *client.Account {
 // pay sends tokens from Alice to the Bob of another ledger.
 func (l *ledger) pay(code int, to *ledger, amount uint64) string {
 	l.t.Helper()
-	return l.as("alice", code, "pay %d --chain %d --to %x", amount, to.chain, to.key("bob"))
+	return l.runAs("alice", code, "pay %d --chain %d --to %x", amount, to.chain, to.key("bob"))
 }
 
 type accountRecord struct {
 	Balance, Nonce uint64 `json:",string"`
 }
 
-func (l *ledger) record(account int) (a accountRecord) {
+func (l *ledger) readAccount(account int) (a accountRecord) {
 	require.NoError(l.t, l.portal.Get(l.t.Context(), fmt.Sprint("/v1/accounts/", account), &a))
 	return a
 }
@@ -227,7 +227,7 @@ func (l *ledger) record(account int) (a accountRecord) {
 func (l *ledger) awaitBalance(account int, want uint64) {
 	l.t.Helper()
 	testenv.Eventually(l.t, fmt.Sprintf("account %d has %d", account, want), func() bool {
-		return l.record(account).Balance == want
+		return l.readAccount(account).Balance == want
 	})
 }
 
@@ -236,8 +236,9 @@ func (l *ledger) awaitUplink(state string) {
 	testenv.Eventually(l.t, "the uplink is "+state, func() bool { return l.status().Uplink.State == state })
 }
 
-// money adds up the accounts. The tests lock no money and pay no fees.
-func (l *ledger) money() uint64 {
+// totalBalance returns the sum of all account balances. That is all the money, because the tests lock none and pay no
+// fees.
+func (l *ledger) totalBalance() uint64 {
 	var totals struct {
 		Balances, Stakes uint64 `json:",string"`
 	}
@@ -245,12 +246,12 @@ func (l *ledger) money() uint64 {
 	return totals.Balances + totals.Stakes
 }
 
-// requireConserved checks a federation in which no payment is in flight.
+// requireConserved checks that no money was created or lost in a federation. No payment may be in flight.
 func requireConserved(hub *ledger, sites ...*ledger) {
-	total := hub.money()
+	total := hub.totalBalance()
 	for _, site := range sites {
-		require.Equal(hub.t, site.money(), hub.status().Peer(site.chain).Backing)
-		total += site.money()
+		require.Equal(hub.t, site.totalBalance(), hub.status().Peer(site.chain).Backing)
+		total += site.totalBalance()
 	}
 	require.EqualValues(hub.t, siteSupply+hubBacking, total)
 }

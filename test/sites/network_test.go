@@ -16,18 +16,18 @@ import (
 
 // host is the network of one ledger.
 type host struct {
-	ip    string
-	enter []string // the command prefix that enters the host's network namespace
+	ip            string
+	commandPrefix []string // the command prefix that enters the host's network namespace
 }
 
 var loopback = host{ip: "127.0.0.1"}
 
-// isolated reruns a test in its own namespaces, where it is the router between the hosts, and reports whether this is
-// that run. All its processes end with it.
-func isolated(t *testing.T) bool {
+// rerunInNamespaces reruns a test in new Linux namespaces, where the test acts as the router between the hosts. It
+// returns true in the rerun and false in the original run. All processes of the rerun end with it.
+func rerunInNamespaces(t *testing.T) bool {
 	const variable = "EDGEBFT_TEST_ISOLATED"
 	if os.Getenv(variable) != "" {
-		shell(t, "mount -t tmpfs tmpfs /run; ip link set lo up; echo 1 >/proc/sys/net/ipv4/ip_forward")
+		runShell(t, "mount -t tmpfs tmpfs /run; ip link set lo up; echo 1 >/proc/sys/net/ipv4/ip_forward")
 		return true
 	}
 	unshare := func(args ...string) *exec.Cmd {
@@ -44,31 +44,31 @@ func isolated(t *testing.T) bool {
 	return false
 }
 
-func shell(t *testing.T, format string, args ...any) {
+func runShell(t *testing.T, format string, args ...any) {
 	out, err := exec.Command("sh", "-ec", fmt.Sprintf(format, args...)).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 }
 
 func newHost(t *testing.T, number int) host {
-	shell(t, `n=%d; ip netns add h$n; ip link add v$n type veth peer name eth0 netns h$n
+	runShell(t, `n=%d; ip netns add h$n; ip link add v$n type veth peer name eth0 netns h$n
 		ip addr add 10.78.$n.1/24 dev v$n; ip link set v$n up
 		ip -n h$n addr add 10.78.$n.2/24 dev eth0; ip -n h$n link set eth0 up; ip -n h$n link set lo up
 		ip -n h$n route add default via 10.78.$n.1`, number)
 	return host{fmt.Sprintf("10.78.%d.2", number), []string{"nsenter", fmt.Sprint("--net=/run/netns/h", number)}}
 }
 
-// drop silently discards the packets from one ledger to another until restore is called.
-func drop(from, to *ledger) (restore func()) {
-	rule := func(verb string) { shell(from.t, "ip rule %s from %s to %s blackhole", verb, from.ip, to.ip) }
+// dropPackets silently discards the packets from one ledger to another until restore is called.
+func dropPackets(from, to *ledger) (restore func()) {
+	rule := func(verb string) { runShell(from.t, "ip rule %s from %s to %s blackhole", verb, from.ip, to.ip) }
 	rule("add")
 	return func() { rule("del") }
 }
 
 // newFederation starts a hub and two sites with different protocols, each in its own namespace.
 func newFederation(t *testing.T) (hub, a, b *ledger) {
-	hub = newLedger(t, newHost(t, 0), "rbft", nil).serve()
-	a = hub.open(newLedger(t, newHost(t, 1), "chain", hub).serve())
-	b = hub.open(newLedger(t, newHost(t, 2), "xpaxos", hub).serve())
+	hub = newLedger(t, newHost(t, 0), "rbft", nil).startPortal()
+	a = hub.openSite(newLedger(t, newHost(t, 1), "chain", hub).startPortal())
+	b = hub.openSite(newLedger(t, newHost(t, 2), "xpaxos", hub).startPortal())
 	a.awaitUplink("up")
 	b.awaitUplink("up")
 	return hub, a, b

@@ -29,26 +29,26 @@ const callPrice = 2
 // shop is a ledger on which Bob buys numbered calls from a device of Alice.
 type shop struct {
 	*ledger
-	device, sell string
-	killDevice   func()
-	payer        *payer.Transport
-	// executing signals the start of a call at the upstream to a waiting receiver.
-	executing chan struct{}
+	device, sellCommand string
+	killDevice          func()
+	payer               *payer.Transport
+	// callStarted is signalled when the upstream server starts to execute a call, if a receiver is waiting.
+	callStarted chan struct{}
 
 	mu         sync.Mutex
 	executions map[int]int
 }
 
 func newShop(t *testing.T, protocol string, deposit int) *shop {
-	s := &shop{ledger: newLedger(t, loopback, protocol, nil).serve()}
-	s.executing, s.executions = make(chan struct{}), map[int]int{}
+	s := &shop{ledger: newLedger(t, loopback, protocol, nil).startPortal()}
+	s.callStarted, s.executions = make(chan struct{}), map[int]int{}
 	upstream := httptest.NewServer(s)
 	t.Cleanup(upstream.Close)
 	s.run(exit.OK, "portal key new keys/station.key")
 	s.run(exit.OK, "portal account open keys/station.key --key keys/registrar.key --portal %s", s.portal.URL())
 	s.run(exit.OK, "portal spending limit --key keys/bob.key --per-day %d --deposit %d", startBalance, deposit)
 	s.device = fmt.Sprintf("%x", market.DeviceID(s.key("station")))
-	s.sell = fmt.Sprintf("portal device keys/station.key --maker keys/maker.key --owner keys/alice.key --portal %s "+
+	s.sellCommand = fmt.Sprintf("portal device keys/station.key --maker keys/maker.key --owner keys/alice.key --portal %s "+
 		"--listen %s --upstream %s --route /=%d", s.portal.URL(), freeAddress(t, loopback), upstream.URL, callPrice)
 	s.payer = payer.New(s.portal.URL(), s.seed("bob"), filepath.Join(s.dir, "keys", "bob.spending"))
 	t.Cleanup(s.payer.CloseIdleConnections)
@@ -57,7 +57,7 @@ func newShop(t *testing.T, protocol string, deposit int) *shop {
 }
 
 func (s *shop) startDevice() {
-	s.killDevice = s.start("%s", s.sell)
+	s.killDevice = s.start("%s", s.sellCommand)
 	s.payer.CloseIdleConnections()
 	testenv.Eventually(s.t, "the device accepts connections", func() bool {
 		response, err := (&http.Client{Transport: s.payer}).Get("edgebft://" + s.device + "/.edgebft/terms")
@@ -75,26 +75,27 @@ func responseTo(call int) []byte {
 	return fmt.Append(nil, call)
 }
 
-// ServeHTTP is the upstream.
+// ServeHTTP implements the upstream server, whose calls the device sells.
 func (s *shop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	call, _ := strconv.Atoi(r.URL.Path[1:])
 	s.mu.Lock()
 	s.executions[call]++
 	s.mu.Unlock()
 	select {
-	case s.executing <- struct{}{}:
+	case s.callStarted <- struct{}{}:
 	default:
 	}
 	_, _ = w.Write(responseTo(call))
 }
 
-func (s *shop) executed(call int) int {
+func (s *shop) executionCount(call int) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.executions[call]
 }
 
-// buy returns the status of a call, or 0 for a wrong body. The call's number is its idempotency key.
+// buy makes a paid call and returns its HTTP status, or 0 if the body is wrong. The call's number is its idempotency
+// key.
 func buy(t *payer.Transport, device string, call int) (status int, err error) {
 	r, err := http.NewRequest(http.MethodGet, fmt.Sprintf("edgebft://%s/%d", device, call), nil)
 	if err != nil {
@@ -116,10 +117,11 @@ func buy(t *payer.Transport, device string, call int) (status int, err error) {
 func (s *shop) mustBuy(call int) {
 	status, err := buy(s.payer, s.device, call)
 	require.NoError(s.t, err)
-	require.Equal(s.t, []int{http.StatusOK, 1}, []int{status, s.executed(call)}, "call %d", call)
+	require.Equal(s.t, []int{http.StatusOK, 1}, []int{status, s.executionCount(call)}, "call %d", call)
 }
 
-// settle closes the channel, requires that the ledger moves exactly the listed payments, and returns their calls.
+// settle closes the payment channel, and requires that the ledger transfers exactly the sum of the listed payments. It
+// returns the set of calls that were charged.
 func (s *shop) settle() (charged map[int]bool) {
 	charged = map[int]bool{}
 	require.NoError(s.t, s.payer.Payments(time.Time{}, func(p payer.Payment) {
@@ -129,9 +131,9 @@ func (s *shop) settle() (charged map[int]bool) {
 		charged[call] = true
 	}))
 	s.run(exit.OK, "portal channel close %s --key keys/bob.key --portal %s", s.device, s.portal.URL())
-	testenv.Eventually(s.t, "the owner is paid", func() bool { return s.record(alice).Balance != startBalance })
-	require.EqualValues(s.t, startBalance+callPrice*len(charged), s.record(alice).Balance)
-	require.EqualValues(s.t, startBalance-callPrice*len(charged), s.record(bob).Balance)
+	testenv.Eventually(s.t, "the owner is paid", func() bool { return s.readAccount(alice).Balance != startBalance })
+	require.EqualValues(s.t, startBalance+callPrice*len(charged), s.readAccount(alice).Balance)
+	require.EqualValues(s.t, startBalance-callPrice*len(charged), s.readAccount(bob).Balance)
 	return charged
 }
 

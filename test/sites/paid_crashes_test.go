@@ -23,10 +23,11 @@ import (
 	"github.com/edgebft/edgebft/portal/payer"
 )
 
-// payerVariable turns the test binary into a payer. It has the portal, the device and the first call.
+// payerVariable is the environment variable that makes the test binary act as a payer. Its value holds the portal's
+// URL, the device and the number of the first call.
 const payerVariable = "EDGEBFT_TEST_PAYER"
 
-// payUntilKilled prints the status of each call, and repeats a call until it has a status.
+// payUntilKilled buys consecutive calls and prints the HTTP status of each. It retries a call until it gets a response.
 func payUntilKilled(job string) error {
 	var portal, device string
 	var call int
@@ -47,7 +48,8 @@ func payUntilKilled(job string) error {
 	}
 }
 
-// startPayer starts a payer at the first call without a status. kill appends the statuses that it printed.
+// startPayer starts a payer process, which begins with the first call that has no entry in statuses. The returned
+// function kills the process and appends the statuses that the process printed.
 func (s *shop) startPayer(statuses *[]int) (kill func()) {
 	program, err := os.Executable()
 	require.NoError(s.t, err)
@@ -65,11 +67,12 @@ func (s *shop) startPayer(statuses *[]int) (kill func()) {
 	}
 }
 
-// awaitRandomPoint returns up to 3 ms after the start of one of the next calls. A timer would be too coarse.
+// awaitRandomPoint waits for the start of one of the next six calls, and then for a random time of up to 3 ms. It uses
+// nanosleep, because a Go timer would be too coarse.
 func (s *shop) awaitRandomPoint(random *rand.Rand) {
 	for range 1 + random.IntN(6) {
 		select {
-		case <-s.executing:
+		case <-s.callStarted:
 		case <-time.After(testenv.Hang):
 			s.t.Fatal("the payer makes no further call")
 		}
@@ -77,8 +80,8 @@ func (s *shop) awaitRandomPoint(random *rand.Rand) {
 	_ = syscall.Nanosleep(new(syscall.NsecToTimespec(random.Int64N(3e6))), nil) // any delay is valid
 }
 
-// crash kills the payer, the device or both in each round, and returns the statuses of all calls.
-func (s *shop) crash(random *rand.Rand, rounds int) (statuses []int, payerKills, deviceKills int) {
+// runCrashRounds kills the payer, the device or both in each round, and returns the statuses of all calls.
+func (s *shop) runCrashRounds(random *rand.Rand, rounds int) (statuses []int, payerKills, deviceKills int) {
 	killPayer := s.startPayer(&statuses)
 	for range rounds {
 		victims := 1 + random.IntN(3)
@@ -91,7 +94,7 @@ func (s *shop) crash(random *rand.Rand, rounds int) (statuses []int, payerKills,
 			killPayer, payerKills = s.startPayer(&statuses), payerKills+1
 		}
 		if hitsDevice {
-			s.killDevice, deviceKills = s.start("%s", s.sell), deviceKills+1
+			s.killDevice, deviceKills = s.start("%s", s.sellCommand), deviceKills+1
 		}
 	}
 	s.awaitRandomPoint(random)
@@ -111,11 +114,11 @@ func TestPaidCallsSurviveKills(t *testing.T) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := newShop(t, "pbft", 50*callPrice) // some kills interrupt a refill
-			statuses, payerKills, deviceKills := s.crash(rand.New(rand.NewPCG(seed, 0)), rounds)
+			statuses, payerKills, deviceKills := s.runCrashRounds(rand.New(rand.NewPCG(seed, 0)), rounds)
 			charged := s.settle()
 			var unknown, unpaid, undelivered int
 			for call, status := range statuses {
-				executed := s.executed(call)
+				executed := s.executionCount(call)
 				if status == http.StatusGatewayTimeout {
 					unknown++
 					require.True(t, executed <= 1 && !charged[call], "call %d, %d executions", call, executed)

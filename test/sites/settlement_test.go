@@ -24,8 +24,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// simulated is the set-up of newFederation and measure as a scenario.
-const simulated = `
+// settlementScenario is a simulator scenario with the same federation as newFederation and the same load as
+// measureSettlement.
+const settlementScenario = `
 protocol: chain
 topology: lan
 devices: 8
@@ -44,7 +45,7 @@ const paymentsPerSite = 120
 // TestSettlementTime prints the median time from a payment's submission until the recipient's portal reports it, for
 // real processes and for their simulation. It asserts nothing about these times; compare them on an idle machine.
 func TestSettlementTime(t *testing.T) {
-	if testenv.Long(t); !isolated(t) {
+	if testenv.Long(t); !rerunInNamespaces(t) {
 		return
 	}
 	hub, a, b := newFederation(t)
@@ -52,8 +53,8 @@ func TestSettlementTime(t *testing.T) {
 	defer cancel()
 	group, ctx := errgroup.WithContext(limited)
 	times := make([]time.Duration, 2*paymentsPerSite)
-	measure(ctx, group, a, b, times[:paymentsPerSite])
-	measure(ctx, group, b, a, times[paymentsPerSite:])
+	measureSettlement(ctx, group, a, b, times[:paymentsPerSite])
+	measureSettlement(ctx, group, b, a, times[paymentsPerSite:])
 	require.NoError(t, group.Wait())
 	requireConserved(hub, a, b)
 	slices.Sort(times)
@@ -65,7 +66,7 @@ func TestSettlementTime(t *testing.T) {
 			}
 		}
 	}
-	require.NoError(t, os.WriteFile(filepath.Join(hub.dir, "simulated.yaml"), []byte(simulated), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(hub.dir, "simulated.yaml"), []byte(settlementScenario), 0o600))
 	require.NoError(t, json.Unmarshal([]byte(hub.run(exit.OK, "sim simulated.yaml --json --quiet")), &result))
 	measured, predicted := times[len(times)/2].Seconds()*1000, result.Federation.Payments.Settlement.P50
 	require.Positive(t, predicted)
@@ -73,8 +74,9 @@ func TestSettlementTime(t *testing.T) {
 		measured, predicted, 100*(predicted/measured-1))
 }
 
-// measure sends a Poisson stream of one payment per second, and fills times. A payment's amount is its number.
-func measure(ctx context.Context, group *errgroup.Group, from, to *ledger, times []time.Duration) {
+// measureSettlement sends payments as a Poisson stream of one per second, and stores their settlement times in the
+// parameter times. Each payment's amount is its sequence number.
+func measureSettlement(ctx context.Context, group *errgroup.Group, from, to *ledger, times []time.Duration) {
 	sender, key, after := from.account("alice"), to.key("bob"), fmt.Sprint(to.status().Applied)
 	submitted := make(chan time.Time, len(times))
 	group.Go(func() (err error) {

@@ -29,17 +29,17 @@ import (
 )
 
 var (
-	keys   = flag.Int("keys", 30_000, "keys of 100 bytes in the state of real replicas")
-	rounds = flag.Int("kills", 2, "number of times that all real replicas are killed")
+	keyCount   = flag.Int("keys", 30_000, "keys of 100 bytes in the state of real replicas")
+	killRounds = flag.Int("kills", 2, "number of times that all real replicas are killed")
 )
 
 const (
 	programName = "counterbft"
-	writers     = 8
+	writerCount = 8
 	keysPerFill = 1000
 )
 
-// The test binary is also the command line and the daemon.
+// TestMain lets the test binary also act as the command-line tool and as the daemon.
 func TestMain(m *testing.M) {
 	if name := filepath.Base(os.Args[0]); name == programName || name == node.DaemonName {
 		edgebft.Program{Applications: []workloads.App{edgebft.NewStoreApplication("counters", apply, nil, nil)}}.Main()
@@ -65,31 +65,31 @@ type loadedCluster struct {
 	t        *testing.T
 	dir      string
 	answered atomic.Int64
-	load     context.Context // done when a client has failed
+	loadCtx  context.Context // done when a client has failed
 }
 
 func startLoadedCluster(t *testing.T, protocol string, snapshotEvery int, flags ...string) *loadedCluster {
 	c := &loadedCluster{t: t, dir: filepath.Join(t.TempDir(), "edge")}
-	t.Cleanup(func() { c.command("down") })
-	c.command("up", append(flags, "--fsync=drill", "--workload=counters", "--protocol="+protocol,
-		fmt.Sprint("--clients=", writers), "--set=options.checkpoint=16",
+	t.Cleanup(func() { c.runCommand("down") })
+	c.runCommand("up", append(flags, "--fsync=drill", "--workload=counters", "--protocol="+protocol,
+		fmt.Sprint("--clients=", writerCount), "--set=options.checkpoint=16",
 		fmt.Sprint("--set=options.snapshot_every=", snapshotEvery))...)
 	conn, err := client.Dial(t.Context(), filepath.Join(c.dir, "clients-0"))
 	require.NoError(t, err)
 	var group *errgroup.Group
-	group, c.load = errgroup.WithContext(t.Context())
+	group, c.loadCtx = errgroup.WithContext(t.Context())
 	t.Cleanup(func() {
 		require.ErrorIs(t, group.Wait(), context.Canceled)
 		require.NoError(t, conn.Close())
 	})
-	for i := range *keys / keysPerFill {
-		_, err := conn.Invoke(c.load, fmt.Append(nil, "fill ", i))
+	for i := range *keyCount / keysPerFill {
+		_, err := conn.Invoke(c.loadCtx, fmt.Append(nil, "fill ", i))
 		require.NoError(t, err)
 	}
-	for writer := range writers {
+	for writer := range writerCount {
 		group.Go(func() error {
 			for want := 1; ; want++ {
-				got, err := conn.Invoke(c.load, fmt.Append(nil, writer))
+				got, err := conn.Invoke(c.loadCtx, fmt.Append(nil, writer))
 				if err != nil {
 					return err
 				}
@@ -102,7 +102,7 @@ func startLoadedCluster(t *testing.T, protocol string, snapshotEvery int, flags 
 	return c
 }
 
-func (c *loadedCluster) command(name string, args ...string) string {
+func (c *loadedCluster) runCommand(name string, args ...string) string {
 	c.t.Helper()
 	self, err := os.Executable()
 	require.NoError(c.t, err)
@@ -128,8 +128,8 @@ func (c *loadedCluster) kill(pidFiles ...string) {
 func (c *loadedCluster) awaitAnswers(n int) {
 	c.t.Helper()
 	want := c.answered.Load() + int64(n)
-	testenv.Eventually(c.t, "requests are answered", func() bool { return c.answered.Load() >= want || c.load.Err() != nil })
-	require.NoError(c.t, context.Cause(c.load))
+	testenv.Eventually(c.t, "requests are answered", func() bool { return c.answered.Load() >= want || c.loadCtx.Err() != nil })
+	require.NoError(c.t, context.Cause(c.loadCtx))
 }
 
 func (c *loadedCluster) files(pattern string) []string {
@@ -143,15 +143,15 @@ func TestKillDuringSnapshotsLosesNoAcknowledgedRequest(t *testing.T) {
 	for seed, protocol := range coreProtocols {
 		t.Run(protocol, func(t *testing.T) {
 			c, rng := startLoadedCluster(t, protocol, 128), rand.New(rand.NewPCG(uint64(seed), 0))
-			for range *rounds {
+			for range *killRounds {
 				c.awaitAnswers(300 + rng.IntN(300))
 				testenv.Eventually(t, "a snapshot has been logged, and another is being written", func() bool {
 					return len(c.files("data/log/journal/*.body")) > 0 && len(c.files("data/log/journal/*.state")) > 0
 				})
-				c.awaitAnswers(rng.IntN(*keys / keysPerFill))
+				c.awaitAnswers(rng.IntN(*keyCount / keysPerFill))
 				c.kill(c.files("pid")...)
-				c.command("down")
-				c.command("up", "--wait=2m")
+				c.runCommand("down")
+				c.runCommand("up", "--wait=2m")
 			}
 			c.awaitAnswers(100)
 			testenv.Eventually(t, "requests were executed while a logged snapshot was written", func() bool {
@@ -173,16 +173,16 @@ func TestReplicaWithLostDiskRejoinsUnderLoad(t *testing.T) {
 			c.kill(filepath.Join(c.dir, "replica-2", "pid"))
 			c.awaitAnswers(300)
 			require.NoError(t, os.RemoveAll(filepath.Join(c.dir, "replica-2", node.DataDir)))
-			c.command("up", "--wait=2m")
+			c.runCommand("up", "--wait=2m")
 			height := regexp.MustCompile(`(?m)^2 .* (\d+)$`)
 			testenv.Eventually(t, "the replica keeps up with the clients", func() bool {
 				want := int(c.answered.Load())
 				c.awaitAnswers(100)
 				got := 0
-				if match := height.FindStringSubmatch(c.command("status")); match != nil {
+				if match := height.FindStringSubmatch(c.runCommand("status")); match != nil {
 					got, _ = strconv.Atoi(match[1])
 				}
-				return got >= want+*keys/keysPerFill
+				return got >= want+*keyCount/keysPerFill
 			})
 		})
 	}
@@ -194,15 +194,15 @@ func TestKillAfterReconfigurationLosesNoAcknowledgedRequest(t *testing.T) {
 		t.Run(protocol, func(t *testing.T) {
 			c := startLoadedCluster(t, protocol, 100_000, "--cluster-version=1")
 			c.awaitAnswers(100)
-			c.command("upgrade")
+			c.runCommand("upgrade")
 			c.awaitAnswers(100)
 			c.kill(c.files("pid")...)
-			c.command("down")
+			c.runCommand("down")
 			require.True(t, slices.ContainsFunc(c.files("data/log/journal/*.body"), func(name string) bool {
 				data, err := os.ReadFile(name)
 				return err == nil && bytes.Contains(data, []byte("edgebftE1"))
 			}), "the epoch begins with a prepared state")
-			c.command("up", "--wait=2m")
+			c.runCommand("up", "--wait=2m")
 			c.awaitAnswers(100)
 		})
 	}

@@ -37,8 +37,9 @@ func (a *epochApp) Restore(r io.Reader) error {
 	return a.paddedApp.Restore(r)
 }
 
-// changingWorld is a loaded cluster with one spare replica. It is also the load of the cluster's operator.
-type changingWorld struct {
+// reconfiguringWorld is a cluster under load with one spare replica. It also implements the protocols.Load that drives
+// the operator's client.
+type reconfiguringWorld struct {
 	*cluster.World
 	events   cluster.Events
 	restores int
@@ -47,22 +48,22 @@ type changingWorld struct {
 	env      protocols.LoadEnv
 }
 
-func (w *changingWorld) Start(env protocols.LoadEnv, _ int) {
+func (w *reconfiguringWorld) Start(env protocols.LoadEnv, _ int) {
 	w.env = env
 	env.WakeAt(env.Now().Add(time.Second))
 }
 
-func (w *changingWorld) Wake(protocols.Time) { w.env.Invoke(0, uint64(len(w.verdicts)), nil) }
+func (w *reconfiguringWorld) Wake(protocols.Time) { w.env.Invoke(0, uint64(len(w.verdicts)), nil) }
 
-func (w *changingWorld) Completed(_ int, c protocols.Completion) {
+func (w *reconfiguringWorld) Completed(_ int, c protocols.Completion) {
 	if w.verdicts = append(w.verdicts, epoch.Verdict(c.Result)); len(w.verdicts) < len(w.plans) {
 		w.Start(w.env, 1)
 	}
 }
 
-// startChanging returns a world whose operator changes the configuration twice. The second change may add the spare.
-// wrappers apply to each replica's first lane.
-func startChanging(t *testing.T, protocol string, join bool, wrappers ...func(protocols.Node) protocols.Node) *changingWorld {
+// startReconfiguringWorld returns a world whose operator changes the configuration twice. If join is set, the second
+// change adds the spare replica. The functions in wrappers wrap each replica's first lane.
+func startReconfiguringWorld(t *testing.T, protocol string, join bool, wrappers ...func(protocols.Node) protocols.Node) *reconfiguringWorld {
 	fixed, err := catalog.Protocols().Lookup(protocol)
 	require.NoError(t, err)
 	n, scheme, key := fixed.Replicas(1), netsim.AppSchemeOf(&netsim.Config{Seed: 1, Cluster: cluster.ID}), [32]byte{1}
@@ -71,7 +72,7 @@ func startChanging(t *testing.T, protocol string, join bool, wrappers ...func(pr
 		MaxFaults: 1, Prepare: func(app protocols.Application, r *epoch.Record) { app.(*epochApp).epoch = r.Epoch },
 	})
 	require.NoError(t, err)
-	w := &changingWorld{plans: []epoch.Plan{{F: -1, Version: epoch.MaxVersion()}, {F: -1}}}
+	w := &reconfiguringWorld{plans: []epoch.Plan{{F: -1, Version: epoch.MaxVersion()}, {F: -1}}}
 	if fixed.FaultModel != protocols.Crash { // changing the block length converts the state
 		w.plans[1].Settings = []epoch.Setting{{Name: "block", Value: 16}}
 	}
@@ -95,7 +96,7 @@ func startChanging(t *testing.T, protocol string, join bool, wrappers ...func(pr
 		},
 		Config: func(c *netsim.Config) { // the default checker's history has neither the operator nor the epochs
 			c.Observers[0] = observe.New(observe.Config{N: n + 1, Finality: entry.Finality, Restarts: true})
-			c.Profile, c.Observers = slowSnapshots(4), append(c.Observers, &w.events)
+			c.Profile, c.Observers = slowSnapshotProfile(4), append(c.Observers, &w.events)
 		},
 	})
 	options, err := protocols.ResolveOptions(entry.Options, w.Options)
@@ -117,7 +118,7 @@ func startChanging(t *testing.T, protocol string, join bool, wrappers ...func(pr
 	return w
 }
 
-func (w *changingWorld) finish(t *testing.T) {
+func (w *reconfiguringWorld) finish(t *testing.T) {
 	w.Run(t, 20*time.Second)
 	w.Finish(t, time.Minute)
 	require.Equal(t, []error{nil, nil}, w.verdicts)
@@ -139,7 +140,7 @@ func forEachReconfigurable(t *testing.T, test func(t *testing.T, protocol string
 
 func TestReconfigurationNeitherWaitsForASnapshotNorRestoresOne(t *testing.T) {
 	forEachReconfigurable(t, func(t *testing.T, protocol string) {
-		w := startChanging(t, protocol, false)
+		w := startReconfiguringWorld(t, protocol, false)
 		w.finish(t)
 		require.Zero(t, w.restores)
 		for _, x := range w.Samples[1:] { // in simulated time, which counts only the bytes of snapshots and the hops
@@ -151,52 +152,55 @@ func TestReconfigurationNeitherWaitsForASnapshotNorRestoresOne(t *testing.T) {
 // stateCounter counts the states that a lane has created and not released.
 type stateCounter struct {
 	protocols.Node
-	open int
+	openStates int
 }
 
 func (c *stateCounter) Start(env protocols.Env, boot protocols.Boot) {
-	c.Node.Start(countingEnv{env, &c.open}, boot)
+	c.Node.Start(countingEnv{env, &c.openStates}, boot)
 }
 
 type countingEnv struct {
 	protocols.Env
-	open *int
+	openStates *int
 }
 
-func (e countingEnv) Sub(label string) protocols.Env { return countingEnv{e.Env.Sub(label), e.open} }
+func (e countingEnv) Sub(label string) protocols.Env {
+	return countingEnv{e.Env.Sub(label), e.openStates}
+}
 
 func (e countingEnv) NewState() protocols.State {
-	*e.open++
-	return countedState{protocols.NewState(e.Env).(protocols.BackgroundState), e.open}
+	*e.openStates++
+	return countedState{protocols.NewState(e.Env).(protocols.BackgroundState), e.openStates}
 }
 
 type countedState struct {
 	protocols.BackgroundState
-	open *int
+	openStates *int
 }
 
 func (s countedState) Release() {
-	*s.open--
+	*s.openStates--
 	s.BackgroundState.Release()
 }
 
 func TestReconfigurationReleasesItsStates(t *testing.T) {
 	forEachReconfigurable(t, func(t *testing.T, protocol string) {
-		w := startChanging(t, protocol, false, func(n protocols.Node) protocols.Node { return &stateCounter{Node: n} })
+		w := startReconfiguringWorld(t, protocol, false,
+			func(n protocols.Node) protocols.Node { return &stateCounter{Node: n} })
 		w.finish(t)
 		served := 0
 		if protocol == "etcd-raft" { // it offers its logged state to peers
 			served = 1
 		}
 		for _, id := range protocols.Replicas(w.N - 1) {
-			require.Equal(t, served, w.Nodes[id][0].(*stateCounter).open, "replica %d", id)
+			require.Equal(t, served, w.Nodes[id][0].(*stateCounter).openStates, "replica %d", id)
 		}
 	})
 }
 
 func TestNewMemberGetsALargeState(t *testing.T) {
 	forEachReconfigurable(t, func(t *testing.T, protocol string) {
-		w := startChanging(t, protocol, true)
+		w := startReconfiguringWorld(t, protocol, true)
 		w.finish(t)
 		joined := w.Nodes[protocols.NodeID(w.N-1)][0].(*epoch.Replica)
 		require.EqualValues(t, w.Want()+len(w.plans), joined.Executor().Executed())
@@ -205,7 +209,7 @@ func TestNewMemberGetsALargeState(t *testing.T) {
 
 func TestAllReplicasCrashDuringReconfiguration(t *testing.T) {
 	forEachReconfigurable(t, func(t *testing.T, protocol string) {
-		w := startChanging(t, protocol, false)
+		w := startReconfiguringWorld(t, protocol, false)
 		w.finish(t)
 		var ends []time.Duration
 		for _, e := range w.events {
@@ -215,7 +219,7 @@ func TestAllReplicasCrashDuringReconfiguration(t *testing.T) {
 		}
 		const hop = cluster.Hop
 		for _, at := range []time.Duration{ends[0] - 200*hop, ends[0] + hop/2, ends[0] + 2*hop, ends[1] + 100*hop} {
-			w := startChanging(t, protocol, false)
+			w := startReconfiguringWorld(t, protocol, false)
 			w.Run(t, at)
 			require.NoError(t, w.Sim.Crash(protocols.Replicas(w.N)...))
 			w.Run(t, hop)

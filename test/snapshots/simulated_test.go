@@ -25,12 +25,13 @@ import (
 
 var coreProtocols = []string{"chain", "quorum", "rbft", "xpaxos"}
 
-// A simulated snapshot consists of padding, which takes snapshotTime of CPU, and a few more bytes.
+// padding makes up nearly all of a simulated snapshot. Writing it takes snapshotTime of simulated CPU time.
 var padding = make([]byte, 2<<20)
 
 const snapshotTime = 400 * time.Millisecond
 
-// paddedApp has a large state, which it passes as a view unless blocking is set.
+// paddedApp has a large state. Unless blocking is set, it provides a view of the state that can be written in the
+// background.
 type paddedApp struct {
 	protocols.Application
 	blocking bool
@@ -53,8 +54,8 @@ func (a paddedApp) Restore(r io.Reader) error {
 	return a.Application.Restore(r)
 }
 
-// slowSnapshots returns a profile in which only snapshots take time.
-func slowSnapshots(cores int) *profile.Profile {
+// slowSnapshotProfile returns a profile in which only snapshots take time.
+func slowSnapshotProfile(cores int) *profile.Profile {
 	p := &profile.Profile{Cores: cores, ScalePermille: 1000}
 	p.Ops[protocols.OpSnapshot] = profile.Cost{B: 1000 * int64(snapshotTime) / int64(len(padding))}
 	return p
@@ -82,7 +83,7 @@ func forEachProtocol(t *testing.T, test func(*testing.T, func(setup) (*cluster.W
 						return paddedApp{micro.New(micro.Config{ReplyBytes: 8}), s.blocking}
 					},
 					Config: func(c *netsim.Config) {
-						c.Profile, c.Wire, c.Observers = slowSnapshots(s.cores), s.wire, append(c.Observers, events)
+						c.Profile, c.Wire, c.Observers = slowSnapshotProfile(s.cores), s.wire, append(c.Observers, events)
 					},
 				}), events
 			})
@@ -143,7 +144,8 @@ func TestReplicaWithLostDiskWaitsForASnapshotUnderLoad(t *testing.T) {
 	})
 }
 
-// A replica executes a long backlog in slices. A slice that ended inside a batch would give it another history.
+// A replica executes a long backlog in several parts. If a part ended inside a batch, the replica's history would
+// differ from that of its peers.
 func TestRejoinedReplicaHasTheSameBatchBoundaries(t *testing.T) {
 	testenv.Campaign(t)
 	entry, err := catalog.Protocols().Lookup("chain")
@@ -160,7 +162,7 @@ func TestRejoinedReplicaHasTheSameBatchBoundaries(t *testing.T) {
 	w := cluster.New(t, cluster.Setup{
 		Entry: *entry, Clients: 60, PerClient: 500, Options: map[string]int64{"block": 1, "pbft_pipeline": 1},
 		App:    func() protocols.Application { return paddedApp{Application: micro.New(micro.Config{ReplyBytes: 8})} },
-		Config: func(c *netsim.Config) { c.Profile = slowSnapshots(4) },
+		Config: func(c *netsim.Config) { c.Profile = slowSnapshotProfile(4) },
 		Taps:   map[protocols.NodeID]protocols.Adversary{0: compare, 3: compare},
 	})
 	require.True(t, w.Answered(t, time.Minute, 1000))

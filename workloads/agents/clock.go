@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Memory is the number of recent reports that a clock without a view retains and can resend.
+// Memory is the number of recent reports that a clock retains for resending if it has no ClockConfig.View.
 const Memory = 16
 
 // ClockConfig configures the clock of one replica.
@@ -22,11 +22,11 @@ type ClockConfig struct {
 	Origin protocols.Time
 	// Collectors are the nodes whose requests are answered.
 	Collectors protocols.Group
-	// Source, if set, replaces the wall clock. It returns ledger time in ms. While it stands still, each tick adds 1 ms.
-	// Such a clock also follows ClockRequest.After, so it suits only generated workloads.
+	// Source, if set, replaces the wall clock and returns ledger time in ms. While its value does not change, each tick
+	// adds 1 ms. A clock with a Source also trusts ClockRequest.After, so use Source only for generated workloads.
 	Source func() uint64
-	// View is the replica's ledger. The clock then signs only the tick that this ledger expects next. While View is nil or
-	// empty, the clock trusts its collectors.
+	// View shows the last tick in the replica's ledger. With a view, the clock signs only the tick that the ledger
+	// expects next. While View is nil or empty, the clock trusts the tick numbers of its collectors.
 	View *clockview.View
 }
 
@@ -36,13 +36,14 @@ type Clock struct {
 	cfg   ClockConfig
 	env   protocols.Env
 	wiped bool
-	// floor is the highest tick that the clock no longer signs.
-	floor  uint64
-	signed []ClockReport // the most recent reports, in ascending order of tick
-	// waits holds, for each collector, at most one request that cannot be answered yet.
-	waits []pendingRequest
+	// The clock signs no new reading for any tick up to and including lastClosedTick.
+	lastClosedTick uint64
+	signedReports  []ClockReport // the most recent reports, in ascending order of tick
+	// pendingRequests holds, for each collector, at most one request that cannot be answered yet.
+	pendingRequests []pendingRequest
 
-	// With a view, the latest reading and the time of its signature replace wiped, floor and signed.
+	// reading is the latest signed reading, and readAt is when it was signed. A clock with a view uses these fields
+	// instead of wiped, lastClosedTick and signedReports.
 	reading ClockReport
 	readAt  protocols.Time
 }
@@ -57,7 +58,7 @@ var _ protocols.Node = (*Clock)(nil)
 
 // NewClock returns the clock of one replica.
 func NewClock(cfg ClockConfig) *Clock {
-	return &Clock{cfg: cfg, waits: make([]pendingRequest, len(cfg.Collectors))}
+	return &Clock{cfg: cfg, pendingRequests: make([]pendingRequest, len(cfg.Collectors))}
 }
 
 // Start implements protocols.Node.
@@ -70,7 +71,7 @@ func (c *Clock) Start(env protocols.Env, boot protocols.Boot) {
 	case protocols.Recovered:
 		for _, r := range boot.For(c.env.Path()).Records {
 			if rec, ok := r.Message.(*ClockRecord); ok {
-				c.wiped, c.floor, c.signed = rec.Wiped, rec.Floor, append([]ClockReport(nil), rec.Reports...)
+				c.wiped, c.lastClosedTick, c.signedReports = rec.Wiped, rec.Floor, append([]ClockReport(nil), rec.Reports...)
 			}
 		}
 	}
@@ -91,8 +92,8 @@ func (c *Clock) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.
 		if !r.Synced {
 			return
 		}
-		c.wiped, c.floor = false, max(r.Tick, r.Tick+1)
-		c.env.Compact(&ClockRecord{Floor: c.floor})
+		c.wiped, c.lastClosedTick = false, max(r.Tick, r.Tick+1)
+		c.env.Compact(&ClockRecord{Floor: c.lastClosedTick})
 		return
 	}
 	c.answer(i, *r)
@@ -100,32 +101,32 @@ func (c *Clock) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.
 
 // Timeout implements protocols.Node. It reconsiders a waiting request.
 func (c *Clock) Timeout(t protocols.Timer) {
-	if i := int(t.Arg); i < len(c.waits) && c.waits[i].timer == t.ID {
-		c.waits[i].timer = 0
+	if i := int(t.Arg); i < len(c.pendingRequests) && c.pendingRequests[i].timer == t.ID {
+		c.pendingRequests[i].timer = 0
 		if p := c.cfg.View.Load(); p != nil {
 			c.reportNextTick(i, p)
 		} else {
-			c.answer(i, c.waits[i].request)
+			c.answer(i, c.pendingRequests[i].request)
 		}
 	}
 }
 
 // answer handles a request at a clock that has no view of its ledger.
 func (c *Clock) answer(collector int, r ClockRequest) {
-	w := &c.waits[collector]
+	w := &c.pendingRequests[collector]
 	c.env.CancelTimer(w.timer)
 	*w = pendingRequest{}
 	to := c.cfg.Collectors[collector]
-	if n := len(c.signed); n > 0 && r.Tick <= c.signed[n-1].Tick {
-		for i := range c.signed[:n-1] {
-			if c.signed[i].Tick == r.Tick {
-				c.send(to, c.signed[i])
+	if n := len(c.signedReports); n > 0 && r.Tick <= c.signedReports[n-1].Tick {
+		for i := range c.signedReports[:n-1] {
+			if c.signedReports[i].Tick == r.Tick {
+				c.send(to, c.signedReports[i])
 			}
 		}
-		c.send(to, c.signed[n-1]) // the last report shows the time that was reached
+		c.send(to, c.signedReports[n-1]) // the last report shows the time that was reached
 		return
 	}
-	if r.Tick <= c.floor {
+	if r.Tick <= c.lastClosedTick {
 		return
 	}
 	clock := int64(c.env.Clock() - c.cfg.Origin)
@@ -134,7 +135,7 @@ func (c *Clock) answer(collector int, r ClockRequest) {
 		now = int64(max(c.cfg.Source(), r.After+1))
 	}
 	if now <= 0 || uint64(now) <= r.After {
-		if r.After >= 1<<43 { // beyond any clock
+		if r.After >= 1<<43 { // no wall clock will reach this time
 			return
 		}
 		past := int64(r.After+1)*int64(time.Millisecond) - clock
@@ -142,7 +143,7 @@ func (c *Clock) answer(collector int, r ClockRequest) {
 		return
 	}
 	c.sign(r.Tick, uint64(now))
-	c.send(to, c.signed[len(c.signed)-1])
+	c.send(to, c.signedReports[len(c.signedReports)-1])
 }
 
 func (c *Clock) newReport(tick, now uint64) ClockReport {
@@ -152,13 +153,13 @@ func (c *Clock) newReport(tick, now uint64) ClockReport {
 }
 
 func (c *Clock) sign(tick, now uint64) {
-	if len(c.signed) == Memory {
-		c.signed = append(c.signed[:0], c.signed[1:]...)
+	if len(c.signedReports) == Memory {
+		c.signedReports = append(c.signedReports[:0], c.signedReports[1:]...)
 	}
-	c.signed = append(c.signed, c.newReport(tick, now))
-	c.floor = tick
+	c.signedReports = append(c.signedReports, c.newReport(tick, now))
+	c.lastClosedTick = tick
 	// The record replaces all earlier ones, so the log stays small.
-	c.env.Compact(&ClockRecord{Floor: c.floor, Reports: append([]ClockReport(nil), c.signed...)})
+	c.env.Compact(&ClockRecord{Floor: c.lastClosedTick, Reports: append([]ClockReport(nil), c.signedReports...)})
 }
 
 func (c *Clock) send(to protocols.NodeID, r ClockReport) { c.env.Send(to, &r) }

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// readingReuse is how long a clock reuses a reading. It bounds the number of signatures that requests can cause.
-	readingReuse = 50 * time.Millisecond
-	// A request that is ahead of the ledger or the wall clock is reconsidered every viewPoll, at most maxViewPolls times.
-	// By then, its collector has repeated it.
-	viewPoll     = 10 * time.Millisecond
-	maxViewPolls = 100
+	// maxReadingAge is how long a clock reuses a reading. It bounds the number of signatures that requests can cause.
+	maxReadingAge = 50 * time.Millisecond
+	// A request that is ahead of the ledger or the wall clock is rechecked every viewPollInterval, at most maxViewPolls
+	// times. By then, the collector has resent the request.
+	viewPollInterval = 10 * time.Millisecond
+	maxViewPolls     = 100
 )
 
 // onRequest handles a request at a clock that has a view of its ledger.
@@ -25,16 +25,16 @@ func (c *Clock) onRequest(collector int, r ClockRequest, p *clockview.Position) 
 	if r.Tick > 0 {
 		c.cfg.View.RecordRequest(c.env.Clock())
 	}
-	w := &c.waits[collector]
+	w := &c.pendingRequests[collector]
 	c.env.CancelTimer(w.timer)
 	*w = pendingRequest{request: r}
 	c.reportNextTick(collector, p)
 }
 
-// reportNextTick answers a collector's request with a reading for the tick after p, even if it names an earlier one. A
-// request for a later tick waits until the replica has caught up.
+// reportNextTick answers a collector's pending request with a reading for the tick after position p, even if the
+// request names an earlier tick. A request for a later tick waits until the replica has caught up.
 func (c *Clock) reportNextTick(collector int, p *clockview.Position) {
-	w := &c.waits[collector]
+	w := &c.pendingRequests[collector]
 	if w.request.Tick <= p.Tick+1 && c.refreshReading(p, w.request.After) {
 		c.send(c.cfg.Collectors[collector], c.reading)
 		if w.request.Tick == c.reading.Tick {
@@ -43,15 +43,15 @@ func (c *Clock) reportNextTick(collector int, p *clockview.Position) {
 		return
 	}
 	if w.polls++; w.polls <= maxViewPolls {
-		w.timer = c.env.SetTimer(viewPoll, 0, uint64(collector))
+		w.timer = c.env.SetTimer(viewPollInterval, 0, uint64(collector))
 	}
 }
 
-// refreshReading makes c.reading a recent reading that advances the ledger at p. It returns false if the wall clock is
-// not ahead of the ledger.
+// refreshReading ensures that c.reading is recent, and would advance a ledger that is at position p. It returns false
+// if the wall clock is not ahead of the ledger.
 func (c *Clock) refreshReading(p *clockview.Position, after uint64) bool {
 	now := uint64(max(c.env.Clock().Sub(c.cfg.Origin).Milliseconds(), 0))
-	recent := c.env.Now().Sub(c.readAt) < readingReuse
+	recent := c.env.Now().Sub(c.readAt) < maxReadingAge
 	if c.cfg.Source != nil {
 		now = max(c.cfg.Source(), after+1, p.Reading+1)
 		recent = now == c.reading.Time

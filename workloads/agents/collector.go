@@ -23,7 +23,7 @@ type CollectorConfig struct {
 	// Quorum is how many readings a tick needs: 2f+1, or f+1 where the ledger
 	// takes the minimum (n = 2f+1).
 	Quorum int
-	// Weak is f+1, the number of clocks that must include a correct one.
+	// Weak is f+1, the smallest number of clocks that is certain to include a correct clock.
 	Weak int
 	// Median is the index of the reading that becomes ledger time, among a quorum's readings in ascending order: f for
 	// the lower median, 0 for the minimum.
@@ -32,17 +32,19 @@ type CollectorConfig struct {
 	Period time.Duration
 	// Retry is how long to wait for a quorum before repeating the request. 0 means Period, capped at 1 s.
 	Retry time.Duration
-	// MaxSpread, if set, is how far the readings of a quorum may differ. Beyond it, the collector waits for the other
-	// clocks until its next retry, and submits the latest readings. Where the ledger takes the minimum, one clock could
-	// otherwise stop ledger time by answering first with an old reading.
+	// MaxSpread, if set, is the maximum difference between the readings of a quorum. If it is exceeded, the collector
+	// waits for the other clocks until its next retry, and then submits the latest readings.
+	//
+	// This matters if the ledger takes the minimum reading: one clock could otherwise stop ledger time by answering first
+	// with an old reading.
 	MaxSpread time.Duration
 	// Genesis is the ledger time at genesis in ms.
 	Genesis uint64
 	// Present, if set, returns the clocks of the current epoch, or nil to use the fields above. It returns the same
 	// pointer until the clocks change.
 	Present func() *Clocks
-	// Source, if set, returns a ledger time in ms that the readings must reach. It passes the time of a
-	// ClockConfig.Source on to clocks in other processes.
+	// Source, if set, returns a lower bound for the readings, in ms of ledger time. The collector sends it with its
+	// requests, so that clocks in other processes can follow a ClockConfig.Source.
 	Source func() uint64
 }
 
@@ -78,38 +80,38 @@ func (c CollectorConfig) Check() error {
 // Collector advances ledger time. It wraps the protocol's client and runs as that client's node. External operations
 // pass through it one at a time, after any tick in flight. It implements protocols.Client.
 type Collector struct {
-	cfg    CollectorConfig
-	clocks *Clocks // the clocks last copied into cfg; initially nil
-	inner  protocols.Client
-	outer  protocols.Env // the node's environment
-	env    protocols.Env // the sub-environment for Path
+	cfg      CollectorConfig
+	clocks   *Clocks // the clocks last copied into cfg; initially nil
+	inner    protocols.Client
+	outerEnv protocols.Env // the node's environment
+	env      protocols.Env // the sub-environment for Path
 
-	tick    uint64 // the tick that is being collected or is in flight
-	now     uint64 // the last known ledger time
-	reports []*Report
+	tick       uint64 // the tick that is being collected or is in flight
+	ledgerTime uint64 // the last known ledger time
+	reports    []*Report
 	// lastReports holds the latest valid report from each clock.
-	lastReports    []ClockReport
-	collecting     bool
-	stuck          bool    // the readings of this tick did not advance time
-	spreadExceeded bool    // the readings of this tick exceeded MaxSpread
-	passed         int     // consecutive ticks that had already been applied
-	querying       bool    // a query for the ledger's last tick is in progress
-	search         *search // replaces that query if Ledger.Ask is nil
-	began          protocols.Time
-	synced         bool // the previous tick was sent by this collector, and applied
-	timer          protocols.TimerID
-	applied        uint64
-	reserve        reserve
-	standby        standby
-	pauses         pauseBudget
+	lastReports     []ClockReport
+	collecting      bool
+	timeNotAdvanced bool        // the readings of this tick did not advance time
+	spreadExceeded  bool        // the readings of this tick exceeded MaxSpread
+	passedTicks     int         // consecutive ticks that had already been applied
+	querying        bool        // a query for the ledger's last tick is in progress
+	search          *tickSearch // replaces that query if Ledger.Ask is nil
+	collectingSince protocols.Time
+	synced          bool // the previous tick was sent by this collector, and applied
+	timer           protocols.TimerID
+	appliedTicks    uint64
+	reserve         reserveState
+	standby         portalStandby
+	pauses          pauseBudget
 
-	answered   []int // the clocks that have sent any report since this tick began
-	unanswered atomic.Bool
+	answeredClocks []int // the clocks that have sent any report since this tick began
+	lacksQuorum    atomic.Bool
 
-	busy   bool // the inner client has an operation
-	ownOps uint64
-	ready  []byte // a tick that waits for the inner client
-	queue  []invocation
+	innerBusy    bool // the inner client has an operation
+	ownOpCount   uint64
+	pendingOwnOp []byte // a tick that waits for the inner client
+	queue        []invocation
 }
 
 type invocation struct {
@@ -124,8 +126,8 @@ const (
 	timerPoll
 )
 
-// ownID marks the ids of the collector's own operations.
-const ownID = 1 << 63
+// ownOpIDBit is set in the IDs of the collector's own operations.
+const ownOpIDBit = 1 << 63
 
 var _ protocols.Client = (*Collector)(nil)
 
@@ -139,27 +141,27 @@ func NewCollector(cfg CollectorConfig, inner protocols.Client) *Collector {
 		cfg.Retry = min(cfg.Period, time.Second)
 	}
 	return &Collector{
-		cfg: cfg, inner: inner, tick: 1, now: cfg.Genesis,
+		cfg: cfg, inner: inner, tick: 1, ledgerTime: cfg.Genesis,
 		reports: make([]*Report, len(cfg.Agents)), lastReports: make([]ClockReport, len(cfg.Agents)),
 	}
 }
 
 // Applied counts the ticks of this collector that were applied.
-func (c *Collector) Applied() uint64 { return c.applied }
+func (c *Collector) Applied() uint64 { return c.appliedTicks }
 
 // LedgerTime returns the last known ledger time in ms.
-func (c *Collector) LedgerTime() uint64 { return c.now }
+func (c *Collector) LedgerTime() uint64 { return c.ledgerTime }
 
 // Unanswered reports whether the collector is repeating a request because fewer than a quorum of clocks have answered.
 // Any goroutine may call it.
-func (c *Collector) Unanswered() bool { return c.unanswered.Load() }
+func (c *Collector) Unanswered() bool { return c.lacksQuorum.Load() }
 
 // Start implements protocols.Node.
 func (c *Collector) Start(env protocols.Env, boot protocols.Boot) {
-	c.outer, c.env = env, env.Sub(Path)
+	c.outerEnv, c.env = env, env.Sub(Path)
 	for _, r := range boot.For(c.env.Path()).Records {
 		if p, ok := r.Message.(*ClockProgress); ok {
-			c.tick, c.now = p.Tick, p.Now
+			c.tick, c.ledgerTime = p.Tick, p.Now
 		}
 	}
 	c.inner.Start(&innerEnv{env, c}, boot)
@@ -167,8 +169,8 @@ func (c *Collector) Start(env protocols.Env, boot protocols.Boot) {
 		c.deactivate()
 		return
 	}
-	c.standby.since = env.Now()
-	c.arm(0, timerTick)
+	c.standby.waitingSince = env.Now()
+	c.resetTimer(0, timerTick)
 }
 
 // Receive implements protocols.Node.
@@ -196,11 +198,11 @@ func (c *Collector) Timeout(t protocols.Timer) {
 	c.timer = 0
 	switch t.Kind {
 	case timerTick:
-		if !c.leavesTickToOthers() {
+		if !c.tryPostponeTick() {
 			c.collect()
 		}
 	case timerRetry:
-		if c.spreadExceeded && !c.stuck {
+		if c.spreadExceeded && !c.timeNotAdvanced {
 			c.submit()
 		} else {
 			c.requestMissing()
@@ -213,7 +215,7 @@ func (c *Collector) Timeout(t protocols.Timer) {
 // Invoke implements protocols.Client.
 func (c *Collector) Invoke(id uint64, op []byte) {
 	c.queue = append(c.queue, invocation{id, op})
-	c.pump()
+	c.invokeNext()
 }
 
 // refreshClocks switches to the clocks of the current replicas, and reports whether they have changed.
@@ -225,24 +227,24 @@ func (c *Collector) refreshClocks() bool {
 	if k == nil || k == c.clocks {
 		return false
 	}
-	c.clocks, c.reserve.paused = k, nil
+	c.clocks, c.reserve.pausedByClock = k, nil
 	c.cfg.Agents, c.cfg.Keys, c.cfg.Quorum, c.cfg.Weak, c.cfg.Median = k.Agents, k.Keys, k.Quorum, k.Weak, k.Median
 	c.reports, c.lastReports = make([]*Report, len(k.Agents)), make([]ClockReport, len(k.Agents))
 	return true
 }
 
-// collect begins a tick.
+// collect starts collecting the clocks' readings for the current tick.
 func (c *Collector) collect() {
 	c.refreshClocks()
-	c.collecting, c.stuck, c.spreadExceeded, c.began = true, false, false, c.env.Now()
+	c.collecting, c.timeNotAdvanced, c.spreadExceeded, c.collectingSince = true, false, false, c.env.Now()
 	clear(c.reports)
-	c.answered = c.answered[:0]
-	c.env.Multicast(c.cfg.Agents, c.request())
-	c.arm(c.cfg.Retry, timerRetry)
+	c.answeredClocks = c.answeredClocks[:0]
+	c.env.Multicast(c.cfg.Agents, c.newRequest())
+	c.resetTimer(c.cfg.Retry, timerRetry)
 }
 
-func (c *Collector) request() *ClockRequest {
-	r := &ClockRequest{Tick: c.tick, After: c.now, Synced: c.synced}
+func (c *Collector) newRequest() *ClockRequest {
+	r := &ClockRequest{Tick: c.tick, After: c.ledgerTime, Synced: c.synced}
 	if c.cfg.Source != nil {
 		r.After = max(r.After+1, c.cfg.Source()) - 1
 	}
@@ -255,36 +257,36 @@ func (c *Collector) requestMissing() {
 		c.collect()
 		return
 	}
-	timeout := max(splitTimeout, c.cfg.Retry)
-	if c.stuck { // allow the missing readings time to arrive
+	timeout := max(disagreementTimeout, c.cfg.Retry)
+	if c.timeNotAdvanced { // allow the missing readings time to arrive
 		timeout *= 2
 	}
-	overdue := c.env.Now().Sub(c.began) >= timeout
-	if len(c.answered) < c.cfg.Quorum {
-		c.unanswered.Store(true)
+	overdue := c.env.Now().Sub(c.collectingSince) >= timeout
+	if len(c.answeredClocks) < c.cfg.Quorum {
+		c.lacksQuorum.Store(true)
 	} else if overdue {
-		c.locate()
-		c.pump()
+		c.lookUpNextTick()
+		c.invokeNext()
 		return
 	}
-	r := c.request()
+	r := c.newRequest()
 	for i, a := range c.cfg.Agents {
 		if c.reports[i] == nil || overdue { // all validators then show that a collector is waiting
 			c.env.Send(a, r)
 		}
 	}
-	c.arm(c.cfg.Retry, timerRetry)
+	c.resetTimer(c.cfg.Retry, timerRetry)
 }
 
-func (c *Collector) arm(d time.Duration, kind uint32) {
+func (c *Collector) resetTimer(d time.Duration, kind uint32) {
 	c.env.CancelTimer(c.timer)
 	c.timer = c.env.SetTimer(max(d, 1), kind, 0)
 }
 
 func (c *Collector) onReport(i int, r *ClockReport) {
-	if !slices.Contains(c.answered, i) {
-		if c.answered = append(c.answered, i); len(c.answered) >= c.cfg.Quorum {
-			c.unanswered.Store(false)
+	if !slices.Contains(c.answeredClocks, i) {
+		if c.answeredClocks = append(c.answeredClocks, i); len(c.answeredClocks) >= c.cfg.Quorum {
+			c.lacksQuorum.Store(false)
 		}
 	}
 	if r.Tick == 0 {
@@ -306,7 +308,7 @@ func (c *Collector) onReport(i int, r *ClockReport) {
 		c.lastReports[i] = *r
 	}
 	if r.Tick > c.tick {
-		if synced := c.synced; c.catchUp() && !c.yields(synced) {
+		if synced := c.synced; c.catchUp() && !c.tryYieldTick(synced) {
 			c.collect()
 		}
 		return
@@ -315,16 +317,16 @@ func (c *Collector) onReport(i int, r *ClockReport) {
 	if c.clocks != nil {
 		c.reports[i].Replica = c.clocks.Replicas[i]
 	}
-	if c.disagree() {
-		if c.spreadExceeded = true; !c.stuck && slices.Contains(c.reports, nil) {
+	if c.exceedsMaxSpread() {
+		if c.spreadExceeded = true; !c.timeNotAdvanced && slices.Contains(c.reports, nil) {
 			return
 		}
 	}
 	c.submit()
 }
 
-// disagree reports whether there is a quorum whose readings exceed MaxSpread.
-func (c *Collector) disagree() bool {
+// exceedsMaxSpread reports whether a quorum of readings has arrived, and these readings differ by more than MaxSpread.
+func (c *Collector) exceedsMaxSpread() bool {
 	if c.cfg.MaxSpread <= 0 {
 		return false
 	}
@@ -352,8 +354,8 @@ func (c *Collector) confirmedTick() uint64 {
 	return ticks[len(ticks)-c.cfg.Weak]
 }
 
-// catchUp skips to the tick of a correct clock that is ahead, and reports whether it found such a clock. Readings
-// exceed the ledger time in their request, so ledger time is estimated from the lowest of the f+1 latest readings.
+// catchUp skips ahead if f+1 clocks have reported a later tick, and reports whether it did. A reading always exceeds
+// the ledger time in its request, so ledger time is estimated from the lowest of the f+1 latest readings.
 func (c *Collector) catchUp() bool {
 	t, heard := c.confirmedTick(), c.lastReports
 	if t <= c.tick {
@@ -366,20 +368,21 @@ func (c *Collector) catchUp() bool {
 		}
 	}
 	slices.Sort(times)
-	c.now = max(c.now, times[len(times)-c.cfg.Weak]-1)
+	c.ledgerTime = max(c.ledgerTime, times[len(times)-c.cfg.Weak]-1)
 	c.tick, c.synced = t, false
 	return true
 }
 
-// yields reports whether a standby that has fallen behind the clocks leaves the next tick to other collectors. If so,
-// it sets the timer. wasActive is true if this collector sent the last known tick.
-func (c *Collector) yields(wasActive bool) bool {
+// tryYieldTick is called when this collector has fallen behind the clocks. It reports whether the collector, being a
+// standby, leaves the next tick to other collectors; if so, it sets the timer. wasActive is true if this collector sent
+// the last known tick.
+func (c *Collector) tryYieldTick(wasActive bool) bool {
 	switch {
-	case c.distrustsOthers():
+	case c.isPauseBudgetExceeded():
 		return false
-	case c.standby.observe != nil:
-		c.collecting, c.standby.waiting, c.standby.since = false, true, c.env.Now()
-		c.arm(c.cfg.Period/pollsPerPeriod, timerTick)
+	case c.standby.observeLedger != nil:
+		c.collecting, c.standby.waiting, c.standby.waitingSince = false, true, c.env.Now()
+		c.resetTimer(c.cfg.Period/pollsPerPeriod, timerTick)
 	case c.reserve.timeout > 0 && wasActive:
 		c.deactivate()
 	default:
@@ -397,7 +400,7 @@ func (c *Collector) selectQuorum() []Report {
 			reports = append(reports, *r)
 		}
 	}
-	if c.stuck || c.spreadExceeded {
+	if c.timeNotAdvanced || c.spreadExceeded {
 		sort.SliceStable(reports, func(i, j int) bool { return reports[i].Time > reports[j].Time })
 	}
 	reports = reports[:min(len(reports), c.cfg.Quorum)]
@@ -419,32 +422,33 @@ func (c *Collector) submit() {
 	c.collecting = false
 	c.env.CancelTimer(c.timer)
 	c.timer = 0
-	c.ready = op
-	c.pump()
+	c.pendingOwnOp = op
+	c.invokeNext()
 }
 
-// pump gives the inner client its next operation.
-func (c *Collector) pump() {
+// invokeNext passes the next operation to the inner client, if that client is idle. The collector's own operations go
+// first.
+func (c *Collector) invokeNext() {
 	switch {
-	case c.busy:
-	case c.ready != nil:
-		op := c.ready
-		c.busy, c.ready = true, nil
-		c.ownOps++
-		c.inner.Invoke(ownID|c.ownOps, op)
+	case c.innerBusy:
+	case c.pendingOwnOp != nil:
+		op := c.pendingOwnOp
+		c.innerBusy, c.pendingOwnOp = true, nil
+		c.ownOpCount++
+		c.inner.Invoke(ownOpIDBit|c.ownOpCount, op)
 	case len(c.queue) > 0:
 		inv := c.queue[0]
 		c.queue = append(c.queue[:0], c.queue[1:]...)
-		c.busy = true
+		c.innerBusy = true
 		c.inner.Invoke(inv.id, inv.op)
 	}
 }
 
-// complete handles a result of the inner client.
-func (c *Collector) complete(r protocols.Completion) {
-	c.busy = false
-	if r.ID != ownID|c.ownOps {
-		c.outer.Complete(r)
+// onCompletion handles a result of the inner client.
+func (c *Collector) onCompletion(r protocols.Completion) {
+	c.innerBusy = false
+	if r.ID != ownOpIDBit|c.ownOpCount {
+		c.outerEnv.Complete(r)
 	} else {
 		switch {
 		case c.querying:
@@ -455,59 +459,60 @@ func (c *Collector) complete(r protocols.Completion) {
 			c.onTickVerdict(c.cfg.Ledger.Verdict(r.Result))
 		}
 	}
-	c.pump()
+	c.invokeNext()
 }
 
-// maxPassedTicks is the number of consecutive Passed verdicts after which the collector looks up the ledger's last
-// tick.
+// maxPassedTicks is the number of consecutive ticks with the verdict [Passed] (already applied) after which the
+// collector looks up the ledger's last tick.
 const maxPassedTicks = 3
 
 func (c *Collector) onTickVerdict(v Verdict) {
-	if c.passed++; v != Passed {
-		c.passed = 0
+	if c.passedTicks++; v != Passed {
+		c.passedTicks = 0
 	}
 	switch v {
 	case Applied:
-		c.applied++
-		c.reserve.passed = 0
-		c.now = max(c.now, c.median())
+		c.appliedTicks++
+		c.reserve.passedTicks = 0
+		c.ledgerTime = max(c.ledgerTime, c.medianReading())
 		c.tick++
 		c.synced = true
-		c.standby.dateReading(c.median(), c.env.Now())
-		if c.standby.observe == nil { // a portal resumes from its ledger, and its requests must not wait for a disk
-			c.env.Compact(&ClockProgress{Tick: c.tick, Now: c.now})
+		c.standby.estimateReadingTime(c.medianReading(), c.env.Now())
+		if c.standby.observeLedger == nil { // a portal resumes from its ledger, and its requests must not wait for a disk
+			c.env.Compact(&ClockProgress{Tick: c.tick, Now: c.ledgerTime})
 		}
 	case Passed:
-		if c.overtaken() {
+		if c.recordPassedTick() {
 			c.deactivate()
 			return
 		}
-		c.synced, c.standby.waiting, c.standby.since = false, true, c.env.Now()
-		c.now = max(c.now, c.median()) // another collector got it applied with similar readings
+		c.synced, c.standby.waiting, c.standby.waitingSince = false, true, c.env.Now()
+		c.ledgerTime = max(c.ledgerTime, c.medianReading()) // another collector got it applied with similar readings
 		c.tick++
-		if c.passed >= maxPassedTicks {
-			c.locate()
+		if c.passedTicks >= maxPassedTicks {
+			c.lookUpNextTick()
 			return
 		}
-		if c.standby.observe != nil && c.distrustsOthers() { // the other tick may have been stale
-			c.arm(c.cfg.Period/pollsPerPeriod, timerTick)
+		if c.standby.observeLedger != nil && c.isPauseBudgetExceeded() { // the other tick may have been stale
+			c.resetTimer(c.cfg.Period/pollsPerPeriod, timerTick)
 			return
 		}
 	case Early:
 		c.synced = false
 		c.tick = max(c.tick-1, 1)
 	case NotAhead, Short:
-		// Readings that are still missing may help. Otherwise, requestMissing starts over.
-		c.stuck = true
-		c.collecting, c.began = true, c.env.Now()
-		c.arm(c.cfg.Retry, timerRetry)
+		// Keep collecting, because the missing readings may still make the tick succeed. If they do not, requestMissing
+		// starts over.
+		c.timeNotAdvanced = true
+		c.collecting, c.collectingSince = true, c.env.Now()
+		c.resetTimer(c.cfg.Retry, timerRetry)
 		return
 	}
-	c.arm(c.cfg.Period-c.env.Now().Sub(c.began), timerTick)
+	c.resetTimer(c.cfg.Period-c.env.Now().Sub(c.collectingSince), timerTick)
 }
 
-// median returns the ledger time that results from the submitted readings.
-func (c *Collector) median() uint64 {
+// medianReading returns the ledger time that results from the submitted readings.
+func (c *Collector) medianReading() uint64 {
 	reports := c.selectQuorum()
 	sort.Slice(reports, func(i, j int) bool { return reports[i].Time < reports[j].Time })
 	return reports[c.cfg.Median].Time
@@ -519,7 +524,7 @@ type innerEnv struct {
 	c *Collector
 }
 
-func (t *innerEnv) Complete(r protocols.Completion) { t.c.complete(r) }
+func (t *innerEnv) Complete(r protocols.Completion) { t.c.onCompletion(r) }
 
 func (t *innerEnv) Sub(label string) protocols.Env { return &innerEnv{t.Env.Sub(label), t.c} }
 

@@ -26,21 +26,22 @@ const (
 
 func millis(ms uint64) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-// age is the time since the reading of the last tick.
-func (x *trial) age() time.Duration {
+// lastReadingAge is the time since the reading of the last tick.
+func (x *trial) lastReadingAge() time.Duration {
 	return time.Duration(x.now) - millis(x.ledger.LastTick().Reading)
 }
 
-// outage orders nothing for a while. It returns the latest ledger time that is allowed at its end.
-func (x *trial) outage(length time.Duration) time.Duration {
+// runOutage simulates an outage of the given length, in which no operation is ordered. It returns the highest ledger
+// time that is allowed at the end of the outage.
+func (x *trial) runOutage(length time.Duration) time.Duration {
 	step := millis(x.ledger.Param(market.MaxTickMS) + x.ledger.Param(market.IdleTickMS))
 	allowed := millis(x.ledger.Now()) + 2*step + maxSkew
 	if x.genesis.Minimum { // time from before the outage may carry over
-		allowed += x.age() + maxSkew
+		allowed += x.lastReadingAge() + maxSkew
 	}
-	x.down = true
-	x.play(time.Duration(x.now) + length)
-	x.down = false
+	x.inOutage = true
+	x.runUntil(time.Duration(x.now) + length)
+	x.inOutage = false
 	for _, execute := range x.backlog {
 		execute()
 	}
@@ -48,20 +49,21 @@ func (x *trial) outage(length time.Duration) time.Duration {
 	return allowed
 }
 
-// run alternates between service and outages, while up to f clocks crash and restart. It returns the first violation.
+// run alternates between normal operation and outages, while up to f clocks crash and restart. It returns the first
+// violation.
 func (x *trial) run() (violation, details string) {
 	allowed := maxSkew
-	for _, length := range []time.Duration{x.upTo(time.Minute), x.upTo(time.Minute), 5 * time.Minute} {
+	for _, length := range []time.Duration{x.randomDuration(time.Minute), x.randomDuration(time.Minute), 5 * time.Minute} {
 		start, first := time.Duration(x.now), millis(x.ledger.Now())
 		for up := time.Duration(0); up < length; up += time.Second / 2 {
-			x.play(start + up)
+			x.runUntil(start + up)
 			now := millis(x.ledger.Now())
 			switch {
 			case now > allowed+up:
 				return outageCounted, fmt.Sprintf("by %v too much at %v", now-allowed-up, start+up)
-			case min(x.age(), up) > 3*x.timeout:
-				return timeStopped, fmt.Sprintf("for %v at %v", x.age(), start+up)
-			case now-first < up*95/100-6*x.timeout:
+			case min(x.lastReadingAge(), up) > 3*x.takeoverTimeout:
+				return timeStopped, fmt.Sprintf("for %v at %v", x.lastReadingAge(), start+up)
+			case now-first < up*95/100-6*x.takeoverTimeout:
 				return timeSlowed, fmt.Sprintf("%v in %v", now-first, up)
 			}
 			if h := x.clocks[x.rand.IntN(x.genesis.F)]; x.rand.IntN(100) == 0 {
@@ -71,7 +73,7 @@ func (x *trial) run() (violation, details string) {
 			}
 		}
 		if length <= time.Minute {
-			allowed = x.outage(x.upTo(time.Minute))
+			allowed = x.runOutage(x.randomDuration(time.Minute))
 		}
 	}
 	return "", ""

@@ -24,29 +24,30 @@ type trial struct {
 	genesis *market.Genesis
 	ledger  *market.State
 	clocks  []*host
-	// copies are the validators' views and then the correct portal's. Each follows the ledger with its own lag.
-	copies []*clockview.View
-	lags   []time.Duration
-	// timeout is how long the correct collector waits for the ticks of others.
-	timeout time.Duration
+	// ledgerViews holds each validator's view of the ledger, followed by the correct portal's view. Each view lags by its
+	// entry in viewLags.
+	ledgerViews []*clockview.View
+	viewLags    []time.Duration
+	// takeoverTimeout is how long the correct collector waits for the ticks of other collectors.
+	takeoverTimeout time.Duration
 
-	down    bool
-	backlog []func()
+	inOutage bool
+	backlog  []func()
 
-	saved      map[uint64][]market.ClockReport // by the hostile portals
-	overtakers []*hostilePortal
+	savedReports map[uint64][]market.ClockReport // reports that the hostile portals have collected, by tick
+	frontRunners []*hostilePortal
 }
 
-func (x *trial) upTo(d time.Duration) time.Duration {
+func (x *trial) randomDuration(d time.Duration) time.Duration {
 	return 1 + time.Duration(x.rand.Int64N(int64(d)))
 }
 
-func (x *trial) after(d time.Duration, f func()) {
-	x.net.at(d, protocols.Nobody, 0, func(protocols.Node) { f() })
+func (x *trial) runAfter(d time.Duration, f func()) {
+	x.net.schedule(d, protocols.Nobody, 0, func(protocols.Node) { f() })
 }
 
 func newTrial(t *testing.T, seed uint64, rules uint8, views bool) *trial {
-	x := &trial{net: newNet(t, seed), saved: make(map[uint64][]market.ClockReport)}
+	x := &trial{net: newNet(t, seed), savedReports: make(map[uint64][]market.ClockReport)}
 	f := pick(x.rand, 1, 1, 2)
 	g := &market.Genesis{Chain: trialChain, Rules: rules, F: f, Minimum: x.rand.IntN(3) == 0}
 	g.Params = []market.GenesisParam{{Key: market.IdleTickMS, Value: pick[uint64](x.rand, 0, 0, 0, 3000)}}
@@ -58,7 +59,7 @@ func newTrial(t *testing.T, seed uint64, rules uint8, views bool) *trial {
 	for i := range pick[protocols.NodeID](x.rand, 1, 1, 1, 2, 3, 8) {
 		portals = append(portals, collectorID+1+i)
 		h := x.add(collectorID+1+i, 0, func() protocols.Node { return &hostilePortal{trial: x} })
-		x.after(x.upTo(pick(x.rand, time.Second, time.Minute)), func() { h.start(protocols.Fresh) })
+		x.runAfter(x.randomDuration(pick(x.rand, time.Second, time.Minute)), func() { h.start(protocols.Fresh) })
 	}
 	for i := range cfg.Quorum + f {
 		g.Replicas = append(g.Replicas, uint64(i+1))
@@ -66,9 +67,10 @@ func newTrial(t *testing.T, seed uint64, rules uint8, views bool) *trial {
 		cfg.Agents, cfg.Keys = append(cfg.Agents, protocols.FirstAgent+protocols.NodeID(i)), append(cfg.Keys, seedOf(i))
 		clock := ClockConfig{Seed: seedOf(i), Scheme: scheme{}, Ledger: cfg.Ledger, Collectors: portals}
 		if views {
-			clock.View = x.addCopy()
+			clock.View = x.addLedgerView()
 		}
-		x.clocks = append(x.clocks, x.add(cfg.Agents[i], x.upTo(maxSkew), func() protocols.Node { return NewClock(clock) }))
+		x.clocks = append(x.clocks, x.add(cfg.Agents[i], x.randomDuration(maxSkew),
+			func() protocols.Node { return NewClock(clock) }))
 		x.clocks[i].start(protocols.Fresh)
 	}
 	var err error
@@ -79,24 +81,26 @@ func newTrial(t *testing.T, seed uint64, rules uint8, views bool) *trial {
 	return x
 }
 
-func (x *trial) addCopy() *clockview.View {
+func (x *trial) addLedgerView() *clockview.View {
 	v := new(clockview.View)
 	v.Store(clockview.Position{})
-	x.copies, x.lags = append(x.copies, v), append(x.lags, x.upTo(pick(x.rand, 1, 100*time.Millisecond)))
+	x.ledgerViews, x.viewLags = append(x.ledgerViews, v), append(x.viewLags,
+		x.randomDuration(pick(x.rand, 1, 100*time.Millisecond)))
 	return v
 }
 
-// newCollector returns a collector that is always active, in reserve, or in an idle or a busy portal.
+// newCollector returns a collector of a random kind: always active, in reserve, or the standby of an idle or a busy
+// portal.
 func (x *trial) newCollector(cfg CollectorConfig) *Collector {
 	c := NewCollector(cfg, &trialClient{trial: x})
-	x.timeout = 3 * time.Second
+	x.takeoverTimeout = 3 * time.Second
 	switch kind := x.rand.IntN(6); kind {
 	case 0:
 	case 1, 2:
 		c.Reserve(5*time.Second, 0, nil)
-		x.timeout = 7250 * time.Millisecond // with a poll before and after
+		x.takeoverTimeout = 7250 * time.Millisecond // with a poll before and after
 	default:
-		ledger, submitted := x.addCopy(), uint64(0)
+		ledger, submitted := x.addLedgerView(), uint64(0)
 		c.Standby(x.rand.IntN(2), func() clockview.Observation {
 			if kind == 3 {
 				submitted++
@@ -110,7 +114,7 @@ func (x *trial) newCollector(cfg CollectorConfig) *Collector {
 
 // order executes an operation now, or when the outage ends.
 func (x *trial) order(op []byte, onResult func([]byte)) {
-	if x.down {
+	if x.inOutage {
 		x.backlog = append(x.backlog, func() { x.order(op, onResult) })
 		return
 	}
@@ -118,9 +122,9 @@ func (x *trial) order(op []byte, onResult func([]byte)) {
 	onResult(x.ledger.Apply(op, auth{}.VerifyApp))
 	x.ledger.Release(x.ledger.Version())
 	if t := x.ledger.LastTick(); t != before {
-		delete(x.saved, t.Tick)
-		for i, v := range x.copies {
-			x.after(x.lags[i], func() { v.Store(clockview.Position{Tick: t.Tick, Reading: t.Reading, Paused: t.Paused}) })
+		delete(x.savedReports, t.Tick)
+		for i, v := range x.ledgerViews {
+			x.runAfter(x.viewLags[i], func() { v.Store(clockview.Position{Tick: t.Tick, Reading: t.Reading, Paused: t.Paused}) })
 		}
 	}
 }
@@ -135,19 +139,21 @@ type trialClient struct {
 func (c *trialClient) Start(env protocols.Env, _ protocols.Boot) { c.env = env }
 
 func (c *trialClient) Invoke(id uint64, op []byte) {
-	c.after(c.upTo(30*time.Millisecond), func() {
-		waiting := c.overtakers
-		c.overtakers = nil
+	c.runAfter(c.randomDuration(30*time.Millisecond), func() {
+		waiting := c.frontRunners
+		c.frontRunners = nil
 		for _, p := range waiting {
 			p.Timeout(protocols.Timer{})
 		}
 		c.order(op, func(result []byte) {
-			c.after(c.upTo(30*time.Millisecond), func() { c.env.Complete(protocols.Completion{ID: id, Result: result}) })
+			c.runAfter(c.randomDuration(30*time.Millisecond),
+				func() { c.env.Complete(protocols.Completion{ID: id, Result: result}) })
 		})
 	})
 }
 
-// marketLedger has no Ask, so the collector needs the slower search.
+// marketLedger adapts the marketplace for the agents. It leaves Ledger.Ask unset, so the collector must use the slower
+// tickSearch.
 func marketLedger() Ledger {
 	verdicts := map[market.Code]Verdict{
 		market.OK: Applied, market.ErrClockNotAhead: NotAhead, market.ErrNonceReplay: Passed, market.ErrNonceGap: Early,

@@ -28,16 +28,17 @@ const (
 
 // Ledger is the interface of the agents to the replicated state machine.
 type Ledger struct {
-	// Message returns the bytes that a replica signs to report the reading now (ms) for a tick.
+	// Message returns the bytes that a replica signs to report a reading for a tick. The parameter now is the reading in
+	// ms.
 	Message func(tick, now uint64) []byte
 	// Tick builds the operation that carries the reports, which are given in
 	// ascending order of replica.
 	Tick func(tick uint64, reports []Report) ([]byte, error)
 	// Verdict interprets the result of a tick operation.
 	Verdict func(result []byte) Verdict
-	// Ask is an operation that reads the ledger's last tick and time, and Answer decodes its result. Both are optional.
-	// Without them, a collector that starts behind the ledger, and whose clocks have also lost their state, finds the
-	// last tick by probing with ticks that have no reports.
+	// Ask is an operation that reads the ledger's last tick and time, and Answer decodes its result. A collector needs
+	// the last tick if it starts behind the ledger and its clocks have also lost their state. Both fields are optional:
+	// without them, the collector finds the last tick by submitting ticks that have no reports.
 	Ask    []byte
 	Answer func(result []byte) (tick, now uint64, ok bool)
 }

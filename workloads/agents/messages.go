@@ -35,8 +35,9 @@ type ClockRequest struct {
 
 // ClockReport (CLOCK-REPORT) is a clock's signed reading for a tick.
 //
-// A clock with a view acknowledges a request for tick 0, or for a tick ahead of its ledger, with a report for tick 0. Its
-// signature is zero, and its Time is the total of the ledger's pauses.
+// A report for tick 0 is only an acknowledgement. A clock with a view of its ledger sends it in reply to a request for
+// tick 0, or for a tick ahead of the ledger. Its signature is zero, and its Time is the total time for which ledger
+// time has been paused.
 type ClockReport struct {
 	Tick uint64
 	// Time is the reading in ms.

@@ -15,14 +15,14 @@ import (
 
 // net is a small deterministic network of nodes for tests: lossy, with crashes.
 type net struct {
-	t      require.TestingT
-	now    protocols.Time
-	rand   *rand.Rand
-	loss   int // percent
-	queue  []event
-	serial uint64
-	hosts  map[protocols.NodeID]*host
-	sent   map[protocols.Tag]int
+	t           require.TestingT
+	now         protocols.Time
+	rand        *rand.Rand
+	lossPercent int // percent
+	queue       []event
+	serial      uint64
+	hosts       map[protocols.NodeID]*host
+	sent        map[protocols.Tag]int
 }
 
 type event struct {
@@ -37,15 +37,15 @@ type host struct {
 	net         *net
 	id          protocols.NodeID
 	node        protocols.Node
-	build       func() protocols.Node
+	newNode     func() protocols.Node
 	incarnation int // incremented at each start
 	up          bool
-	offset      time.Duration
+	clockOffset time.Duration
 	records     []protocols.Record
-	complete    func(protocols.Completion)
+	onComplete  func(protocols.Completion)
 }
 
-// fastT hides the method Helper, which would take most of the time of a search.
+// fastT hides the method Helper from testify, because calls to it would dominate the run time of a random search.
 type fastT struct{ require.TestingT }
 
 func newNet(t require.TestingT, seed uint64) *net {
@@ -53,7 +53,7 @@ func newNet(t require.TestingT, seed uint64) *net {
 }
 
 func (n *net) add(id protocols.NodeID, offset time.Duration, build func() protocols.Node) *host {
-	h := &host{net: n, id: id, build: build, offset: offset}
+	h := &host{net: n, id: id, newNode: build, clockOffset: offset}
 	n.hosts[id] = h
 	return h
 }
@@ -64,19 +64,19 @@ func (h *host) start(kind protocols.BootKind) {
 	}
 	h.incarnation++
 	h.up = true
-	h.node = h.build()
+	h.node = h.newNode()
 	h.node.Start(&env{h: h, incarnation: h.incarnation}, protocols.Boot{Kind: kind, Incarnation: uint32(h.incarnation - 1), Records: slices.Clone(h.records)})
 }
 
 func (h *host) crash() { h.up = false }
 
-func (n *net) at(d time.Duration, to protocols.NodeID, incarnation int, run func(protocols.Node)) {
+func (n *net) schedule(d time.Duration, to protocols.NodeID, incarnation int, run func(protocols.Node)) {
 	n.serial++
 	n.queue = append(n.queue, event{n.now.Add(d), n.serial, incarnation, to, run})
 }
 
-// play runs until end.
-func (n *net) play(end time.Duration) {
+// runUntil runs until end.
+func (n *net) runUntil(end time.Duration) {
 	for {
 		best := -1
 		for i, e := range n.queue {
@@ -112,13 +112,13 @@ func (e *env) Self() protocols.NodeID { return e.h.id }
 func (e *env) Lane() int              { return 0 }
 func (e *env) Path() string           { return e.path }
 func (e *env) Now() protocols.Time    { return e.h.net.now }
-func (e *env) Clock() protocols.Time  { return e.h.net.now.Add(e.h.offset) }
+func (e *env) Clock() protocols.Time  { return e.h.net.now.Add(e.h.clockOffset) }
 func (e *env) Rand() *rand.Rand       { return e.h.net.rand }
 
 func (e *env) Send(to protocols.NodeID, m protocols.WireMessage) {
 	n := e.h.net
 	n.sent[m.Tag()]++
-	if n.hosts[to] == nil || n.rand.IntN(100) < n.loss {
+	if n.hosts[to] == nil || n.rand.IntN(100) < n.lossPercent {
 		return
 	}
 	mt := messageTable.Lookup(m.Tag())
@@ -128,7 +128,7 @@ func (e *env) Send(to protocols.NodeID, m protocols.WireMessage) {
 	copied, err := protocols.DecodeMessage(mt, body)
 	require.NoError(n.t, err)
 	from, path := e.h.id, e.path
-	n.at(time.Duration(1+n.rand.IntN(3000))*time.Microsecond, to, 0, func(node protocols.Node) {
+	n.schedule(time.Duration(1+n.rand.IntN(3000))*time.Microsecond, to, 0, func(node protocols.Node) {
 		node.Receive(&protocols.Envelope{From: from, To: to, Path: path, Type: mt}, copied, protocols.Verdicts{})
 	})
 }
@@ -146,7 +146,7 @@ func (e *env) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.Timer
 	require.Positive(n.t, d)
 	id := protocols.TimerID(n.serial + 1)
 	path := e.path
-	n.at(d, e.h.id, e.incarnation, func(node protocols.Node) {
+	n.schedule(d, e.h.id, e.incarnation, func(node protocols.Node) {
 		node.Timeout(protocols.Timer{ID: id, Path: path, Kind: kind, Arg: arg})
 	})
 	return id
@@ -162,7 +162,7 @@ func (e *env) Check(uint64, []protocols.SigCheck) { panic("not used") }
 func (e *env) LogLazily(protocols.WireMessage)    { panic("not used") }
 func (e *env) Log(protocols.WireMessage)          { panic("not used") }
 func (e *env) Emit(protocols.Event)               {}
-func (e *env) Complete(c protocols.Completion)    { e.h.complete(c) }
+func (e *env) Complete(c protocols.Completion)    { e.h.onComplete(c) }
 func (e *env) Compact(m protocols.WireMessage) {
 	body, err := m.MarshalMsg(nil)
 	require.NoError(e.h.net.t, err)
@@ -184,7 +184,7 @@ func (e *env) Sub(label string) protocols.Env {
 	return &sub
 }
 
-// auth and scheme: the public key is the seed, a signature is a hash over both.
+// auth and scheme are fake cryptography: the public key is the seed, and a signature is a hash of key and message.
 type (
 	auth   struct{ protocols.Auth }
 	scheme struct{}

@@ -13,18 +13,18 @@ import (
 )
 
 func TestClockFollowsThePortalInUse(t *testing.T) {
-	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+	forEachClockKind(t, func(t *testing.T, newCluster clusterConstructor) {
 		c := newCluster(t, 1, 1, time.Second, noSkew)
-		portals, busy := []*host{c.coll, c.hosts[collectorID+1]}, 0
+		portals, busy := []*host{c.collector, c.hosts[collectorID+1]}, 0
 		for i, h := range portals {
-			build, submitted := h.build, uint64(0)
-			h.build = func() protocols.Node {
+			build, submitted := h.newNode, uint64(0)
+			h.newNode = func() protocols.Node {
 				n := build().(*Collector)
 				n.Standby(i, func() clockview.Observation {
 					if busy == i {
 						submitted++
 					}
-					return clockview.Observation{Tick: c.bank.tick, Now: c.bank.now, Submitted: submitted}
+					return clockview.Observation{Tick: c.ledger.tick, Now: c.ledger.now, Submitted: submitted}
 				})
 				return n
 			}
@@ -32,14 +32,14 @@ func TestClockFollowsThePortalInUse(t *testing.T) {
 		var end time.Duration
 		requireSoleCollector := func(portal int, after time.Duration) {
 			t.Helper()
-			c.play(end + after)
+			c.runUntil(end + after)
 			own := portals[portal].node.(*Collector)
-			sent, ticks, repeats := own.ownOps, c.bank.tick, c.bank.verdicts[Passed]
+			sent, ticks, repeats := own.ownOpCount, c.ledger.tick, c.ledger.verdicts[Passed]
 			end += after + 20*time.Second
-			c.play(end)
-			require.InDelta(t, 20, own.ownOps-sent, 1)
-			require.InDelta(t, 20, c.bank.tick-ticks, 1)
-			require.Equal(t, repeats, c.bank.verdicts[Passed])
+			c.runUntil(end)
+			require.InDelta(t, 20, own.ownOpCount-sent, 1)
+			require.InDelta(t, 20, c.ledger.tick-ticks, 1)
+			require.Equal(t, repeats, c.ledger.verdicts[Passed])
 		}
 		c.startAll()
 		portals[1].start(protocols.Fresh)
@@ -57,44 +57,45 @@ func TestClockFollowsThePortalInUse(t *testing.T) {
 	})
 }
 
-// The last tick in its ledger is the portal's own. A gap of two periods would pause ledger time.
+// The last tick in the ledger is the restarted portal's own. The portal must send the next tick within two periods, or
+// ledger time would pause.
 func TestRestartedPortalTicksInTime(t *testing.T) {
-	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+	forEachClockKind(t, func(t *testing.T, newCluster clusterConstructor) {
 		c := newCluster(t, 1, 1, time.Second, noSkew)
-		build := c.coll.build
-		c.coll.build = func() protocols.Node {
+		build := c.collector.newNode
+		c.collector.newNode = func() protocols.Node {
 			n := build().(*Collector)
 			n.Standby(0, func() clockview.Observation {
-				return clockview.Observation{Tick: c.bank.tick, Now: c.bank.now, Age: time.Second / 2}
+				return clockview.Observation{Tick: c.ledger.tick, Now: c.ledger.now, Age: time.Second / 2}
 			})
 			return n
 		}
 		c.startAll()
-		c.play(5500 * time.Millisecond)
-		c.coll.crash()
-		c.coll.start(protocols.Fresh)
-		ticks := c.bank.tick
-		c.play(6900 * time.Millisecond)
-		require.Equal(t, ticks+1, c.bank.tick)
+		c.runUntil(5500 * time.Millisecond)
+		c.collector.crash()
+		c.collector.start(protocols.Fresh)
+		ticks := c.ledger.tick
+		c.runUntil(6900 * time.Millisecond)
+		require.Equal(t, ticks+1, c.ledger.tick)
 	})
 }
 
 // The active portal's tick may be on its way, and a second tick would abort Quorum.
 func TestStartingStandbyWaitsForTheActivePortal(t *testing.T) {
-	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+	forEachClockKind(t, func(t *testing.T, newCluster clusterConstructor) {
 		c := newCluster(t, 1, 1, time.Second, noSkew)
-		build := c.coll.build
-		c.coll.build = func() protocols.Node {
+		build := c.collector.newNode
+		c.collector.newNode = func() protocols.Node {
 			n := build().(*Collector)
 			n.Standby(1, func() clockview.Observation {
-				return clockview.Observation{Tick: c.bank.tick, Now: c.bank.now, Age: time.Minute}
+				return clockview.Observation{Tick: c.ledger.tick, Now: c.ledger.now, Age: time.Minute}
 			})
 			return n
 		}
 		c.startAll()
-		c.play(2500 * time.Millisecond)
-		require.Zero(t, c.bank.tick)
-		c.play(5 * time.Second)
-		require.Positive(t, c.bank.tick)
+		c.runUntil(2500 * time.Millisecond)
+		require.Zero(t, c.ledger.tick)
+		c.runUntil(5 * time.Second)
+		require.Positive(t, c.ledger.tick)
 	})
 }

@@ -14,8 +14,8 @@ import (
 // Of three clocks, the first always reports the earliest time that the ledger accepts.
 func TestCollectorAvoidsLaggingClock(t *testing.T) {
 	for _, running := range []int{3, 2} {
-		net, ledger := newNet(t, 1), &bank{t: t} // the lower median of two readings is their minimum
-		cfg := CollectorConfig{Ledger: ledger.rules(), Quorum: 2, Weak: 2, Period: time.Second, MaxSpread: time.Second}
+		net, ledger := newNet(t, 1), &fakeLedger{t: t} // the lower median of two readings is their minimum
+		cfg := CollectorConfig{Ledger: ledger.asLedger(), Quorum: 2, Weak: 2, Period: time.Second, MaxSpread: time.Second}
 		for i := range 3 {
 			clock := ClockConfig{Seed: seedOf(i), Scheme: scheme{}, Ledger: cfg.Ledger, Collectors: protocols.Group{collectorID}}
 			if i == 0 {
@@ -27,9 +27,9 @@ func TestCollectorAvoidsLaggingClock(t *testing.T) {
 			}
 		}
 		net.add(collectorID, 0, func() protocols.Node {
-			return NewCollector(cfg, &client{bank: ledger, net: net})
+			return NewCollector(cfg, &client{ledger: ledger, net: net})
 		}).start(protocols.Fresh)
-		net.play(time.Minute)
+		net.runUntil(time.Minute)
 
 		require.Greater(t, ledger.tick, uint64(55), "the collector waits one retry at most")
 		for i, at := range ledger.when {

@@ -9,29 +9,30 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// reserve keeps a collector idle while another collector advances ledger time. The idle collector polls the clocks for
-// their latest reports, which puts no load on the ledger. The reports show progress, because a clock signs a new tick
-// only after the previous tick was applied.
-type reserve struct {
-	timeout    time.Duration // 0 for a collector that is always active
-	onChange   func(works bool)
-	idle       bool
-	newest     uint64         // the highest tick that f+1 clocks have reached
-	advancedAt protocols.Time // when newest last increased
-	rechecked  bool           // the clocks were polled once more after the timeout
-	passed     int            // consecutive ticks that other collectors had already applied
-	paused     []uint64       // the total of the ledger's pauses, by clock
+// reserveState keeps a collector idle while another collector advances ledger time. The idle collector polls the clocks
+// for their latest reports, which puts no load on the ledger. The reports show progress, because a clock signs a new
+// tick only after the previous tick was applied.
+type reserveState struct {
+	timeout       time.Duration // 0 for a collector that is always active
+	onChange      func(works bool)
+	idle          bool
+	newestTick    uint64         // the highest tick that f+1 clocks have reached
+	advancedAt    protocols.Time // when newestTick last increased
+	rechecked     bool           // the clocks were polled once more after the timeout
+	passedTicks   int            // consecutive ticks that other collectors had already applied
+	pausedByClock []uint64       // the total pause of ledger time that each clock reported, in ms, plus 1
 }
 
-// Reserve keeps the collector idle until ledger time has not advanced for the timeout patience, which is raised to at
-// least three periods. The collector becomes idle again when it detects another active collector. place is its rank
-// among the reserve collectors, from 0: they take over in this order, three periods apart. tell, if set, is called
-// whenever the collector becomes active or idle. Call Reserve before Start.
+// Reserve keeps the collector idle until ledger time stalls. The collector becomes idle again when it detects another
+// active collector. Call Reserve before Start. The parameters are:
+//   - patience: how long ledger time must stall; it is raised to at least three periods.
+//   - place: the rank among the reserve collectors, from 0. They take over in this order, three periods apart.
+//   - tell: an optional callback, called whenever the collector becomes active or idle.
 func (c *Collector) Reserve(patience time.Duration, place int, tell func(works bool)) {
-	c.reserve = reserve{timeout: max(patience, 3*c.cfg.Period) + time.Duration(3*place)*c.cfg.Period, onChange: tell}
+	c.reserve = reserveState{timeout: max(patience, 3*c.cfg.Period) + time.Duration(3*place)*c.cfg.Period, onChange: tell}
 }
 
-func (r *reserve) setActive(active bool) {
+func (r *reserveState) setActive(active bool) {
 	r.idle = !active
 	if r.onChange != nil {
 		r.onChange(active)
@@ -41,7 +42,7 @@ func (r *reserve) setActive(active bool) {
 // deactivate makes the collector idle.
 func (c *Collector) deactivate() {
 	r := &c.reserve
-	r.advancedAt, r.passed = c.env.Now(), 0
+	r.advancedAt, r.passedTicks = c.env.Now(), 0
 	r.setActive(false)
 	c.collecting, c.synced = false, false
 	c.pollClocks()
@@ -54,7 +55,7 @@ func (c *Collector) pollClocks() {
 	left := r.timeout - c.env.Now().Sub(r.advancedAt)
 	nextPoll := min(r.timeout/4, left)
 	switch {
-	case left > 0 && !c.distrustsOthers():
+	case left > 0 && !c.isPauseBudgetExceeded():
 		r.rechecked = false
 	case !r.rechecked: // another collector may have taken over since the last poll
 		r.rechecked, nextPoll = true, c.cfg.Period
@@ -65,8 +66,8 @@ func (c *Collector) pollClocks() {
 		c.collect()
 		return
 	}
-	c.env.Multicast(c.cfg.Agents, &ClockRequest{}) // no tick has this number
-	c.arm(nextPoll, timerPoll)
+	c.env.Multicast(c.cfg.Agents, &ClockRequest{}) // tick 0 does not exist, so this is only a poll
+	c.resetTimer(nextPoll, timerPoll)
 }
 
 // onIdleReport records a report that arrives while the collector is idle, to track the progress of other collectors.
@@ -75,30 +76,33 @@ func (c *Collector) onIdleReport(i int, m *ClockReport) {
 		return
 	}
 	c.lastReports[i] = *m
-	if t := c.confirmedTick(); t > c.reserve.newest {
-		c.reserve.newest, c.reserve.advancedAt = t, c.env.Now()
+	if t := c.confirmedTick(); t > c.reserve.newestTick {
+		c.reserve.newestTick, c.reserve.advancedAt = t, c.env.Now()
 	}
 }
 
-// onPauseReport records one clock's total of the ledger's pauses. The pause budget uses the highest total that f+1
-// clocks, and thus a correct clock, have reached.
+// onPauseReport records the total pause of ledger time that clock i reported. The pause budget uses the highest total
+// that f+1 clocks have reached, because at least one of these clocks is correct.
 func (c *Collector) onPauseReport(i int, ms uint64) {
 	r := &c.reserve
 	if !r.idle {
 		return
 	}
-	if r.paused == nil {
-		r.paused = make([]uint64, len(c.cfg.Agents))
+	if r.pausedByClock == nil {
+		r.pausedByClock = make([]uint64, len(c.cfg.Agents))
 	}
-	r.paused[i] = ms + 1 // 0 is a clock that has not answered
-	if total := slices.Sorted(slices.Values(r.paused))[len(r.paused)-c.cfg.Weak]; total > 0 {
+	r.pausedByClock[i] = ms + 1 // 0 is a clock that has not answered
+	if total := slices.Sorted(slices.Values(r.pausedByClock))[len(r.pausedByClock)-c.cfg.Weak]; total > 0 {
 		c.pauses.observe(c.env.Now(), total-1, r.timeout+r.timeout/4+c.cfg.Period)
 	}
 }
 
-// overtaken counts a Passed verdict, and reports whether another collector is advancing time. A single Passed tick may
-// be a leftover of the previous collector. Two in a row cannot be, nor can one that follows this collector's own tick.
-func (c *Collector) overtaken() bool {
-	c.reserve.passed++
-	return c.reserve.timeout > 0 && !c.distrustsOthers() && (c.synced || c.reserve.passed > 1)
+// recordPassedTick counts a tick that had already been applied. It returns true if this shows that another collector is
+// active, so that this reserve collector should become idle.
+//
+// A single such tick may be a leftover of the previous collector. It is conclusive only if it is the second in a row,
+// or if it follows this collector's own tick.
+func (c *Collector) recordPassedTick() bool {
+	c.reserve.passedTicks++
+	return c.reserve.timeout > 0 && !c.isPauseBudgetExceeded() && (c.synced || c.reserve.passedTicks > 1)
 }

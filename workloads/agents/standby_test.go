@@ -15,15 +15,15 @@ import (
 
 // When time stalls, exactly one running reserve collector takes over, and the others stay idle.
 func TestCollectorsInReserve(t *testing.T) {
-	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+	forEachClockKind(t, func(t *testing.T, newCluster clusterConstructor) {
 		for seed := range testenv.Size[uint64](3, 20) {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				c := newCluster(t, seed, 1, 100*time.Millisecond, noSkew)
-				all := []*host{c.coll, c.hosts[collectorID+1]}
+				all := []*host{c.collector, c.hosts[collectorID+1]}
 				works := make([]bool, len(all))
 				for i, h := range all {
-					build := h.build
-					h.build = func() protocols.Node {
+					build := h.newNode
+					h.newNode = func() protocols.Node {
 						n := build().(*Collector)
 						n.Reserve(time.Second, i, func(now bool) {
 							works[i] = now
@@ -35,7 +35,7 @@ func TestCollectorsInReserve(t *testing.T) {
 				c.startAll()
 				all[1].start(protocols.Fresh)
 				end := 4 * time.Second
-				c.play(end)
+				c.runUntil(end)
 				one := 0
 				if works[1] {
 					one = 1
@@ -43,23 +43,23 @@ func TestCollectorsInReserve(t *testing.T) {
 				for range 5 {
 					require.True(t, works[one])
 					require.False(t, works[1-one])
-					at, sent := c.bank.tick, all[1-one].node.(*Collector).ownOps
+					at, sent := c.ledger.tick, all[1-one].node.(*Collector).ownOpCount
 					end += 10 * time.Second
-					c.play(end)
-					require.InDelta(t, 100, c.bank.tick-at, 2)
-					require.Equal(t, sent, all[1-one].node.(*Collector).ownOps, "the idle collector submits no operations")
+					c.runUntil(end)
+					require.InDelta(t, 100, c.ledger.tick-at, 2)
+					require.Equal(t, sent, all[1-one].node.(*Collector).ownOpCount, "the idle collector submits no operations")
 
-					at = c.bank.tick
+					at = c.ledger.tick
 					all[one].crash()
 					works[one] = false
 					end += 3 * time.Second
-					c.play(end)
-					require.Greater(t, c.bank.tick, at+10, "the other one has taken over")
+					c.runUntil(end)
+					require.Greater(t, c.ledger.tick, at+10, "the other one has taken over")
 					all[one].start(protocols.Fresh) // it restarts and stays idle
 					one = 1 - one
 				}
-				require.Zero(t, c.bank.verdicts[NotAhead])
-				require.Zero(t, c.bank.verdicts[Early])
+				require.Zero(t, c.ledger.verdicts[NotAhead])
+				require.Zero(t, c.ledger.verdicts[Early])
 			})
 		}
 	})
@@ -68,27 +68,27 @@ func TestCollectorsInReserve(t *testing.T) {
 // An always-active collector, such as a portal's, keeps the reserve collectors idle, and its return after a crash is
 // harmless.
 func TestReserveCollectorTakesOverFromPortal(t *testing.T) {
-	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+	forEachClockKind(t, func(t *testing.T, newCluster clusterConstructor) {
 		c := newCluster(t, 1, 1, 100*time.Millisecond, noSkew)
 		second := c.hosts[collectorID+1]
-		build, works := second.build, false
-		second.build = func() protocols.Node {
+		build, works := second.newNode, false
+		second.newNode = func() protocols.Node {
 			n := build().(*Collector)
 			n.Reserve(time.Second, 0, func(now bool) { works = now })
 			return n
 		}
 		c.startAll()
 		second.start(protocols.Fresh)
-		c.play(10 * time.Second)
+		c.runUntil(10 * time.Second)
 		require.False(t, works)
-		c.coll.crash()
-		c.play(12 * time.Second)
+		c.collector.crash()
+		c.runUntil(12 * time.Second)
 		require.True(t, works)
-		c.coll.start(protocols.Fresh)
-		at := c.bank.tick
-		c.play(22 * time.Second)
-		require.InDelta(t, 100, c.bank.tick-at, 2)
-		require.Zero(t, c.bank.verdicts[NotAhead])
-		require.Zero(t, c.bank.verdicts[Early])
+		c.collector.start(protocols.Fresh)
+		at := c.ledger.tick
+		c.runUntil(22 * time.Second)
+		require.InDelta(t, 100, c.ledger.tick-at, 2)
+		require.Zero(t, c.ledger.verdicts[NotAhead])
+		require.Zero(t, c.ledger.verdicts[Early])
 	})
 }

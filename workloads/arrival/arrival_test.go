@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func build(t testing.TB, text string, rate Rate) Process {
+func buildProcess(t testing.TB, text string, rate Rate) Process {
 	t.Helper()
 	c, err := Parse(text, rate)
 	require.NoError(t, err)
@@ -40,13 +40,13 @@ func countUntil(p Process, end, bin time.Duration) (n int, dispersion float64) {
 }
 
 func TestPoisson(t *testing.T) {
-	n, d := countUntil(build(t, Poisson, 1000*PerSecond), 500*time.Second, 100*time.Millisecond)
+	n, d := countUntil(buildProcess(t, Poisson, 1000*PerSecond), 500*time.Second, 100*time.Millisecond)
 	require.InEpsilon(t, 500_000, n, 0.01)
 	require.InDelta(t, 1, d, 0.06)
 }
 
 func TestConstantDoesNotDrift(t *testing.T) {
-	p := build(t, Constant, 3*PerSecond) // a third of a second is not a whole number of nanoseconds
+	p := buildProcess(t, Constant, 3*PerSecond) // a third of a second is not a whole number of nanoseconds
 	for i := 1; i <= 3000; i++ {
 		at, ok := p.Next()
 		require.True(t, ok)
@@ -57,7 +57,7 @@ func TestConstantDoesNotDrift(t *testing.T) {
 // A Beta(3,4) wave peaks at two fifths of its duration.
 func TestStormPeak(t *testing.T) {
 	const n, bins = 1_000_000, 50
-	p := build(t, "beta:devices=1000000,over=10s", 0)
+	p := buildProcess(t, "beta:devices=1000000,over=10s", 0)
 	var count [bins]int
 	last := time.Duration(0)
 	for range n {
@@ -82,22 +82,22 @@ func TestStormPeak(t *testing.T) {
 	require.InEpsilon(t, 2.0736*n/10, rate, 0.05)
 }
 
-// The mean is 2.58 times the quiet rate.
+// The mean rate of the process is 2.58 times its rate in the quiet state.
 func TestMMPPMean(t *testing.T) {
-	mean := PerSecond.times(310, 120)
+	mean := PerSecond.scaledBy(310, 120)
 	c, err := Parse(MMPP, mean)
 	require.NoError(t, err)
 	c.setDefaults()
 	require.InEpsilon(t, float64(PerSecond), float64(c.quietRate()), 1e-5)
 	const cycles = 10_000
-	n, d := countUntil(build(t, MMPP, mean), cycles*120*time.Second, 10*time.Second)
+	n, d := countUntil(buildProcess(t, MMPP, mean), cycles*120*time.Second, 10*time.Second)
 	require.InEpsilon(t, 2.5833*cycles*120, n, 0.03)
 	require.Greater(t, d, 5.0, "index of dispersion")
 }
 
 func TestMMPPStatesAreIndependentOfRate(t *testing.T) {
 	times := func(rate Rate) []time.Duration {
-		ch := newChain(rand.NewPCG(1, 2), rate, 20*rate, time.Second, time.Second)
+		ch := newMarkovChain(rand.NewPCG(1, 2), rate, 20*rate, time.Second, time.Second)
 		var out []time.Duration
 		for range 10 {
 			at, _, _ := ch.next()
@@ -109,7 +109,7 @@ func TestMMPPStatesAreIndependentOfRate(t *testing.T) {
 }
 
 func TestDiurnal(t *testing.T) {
-	p := build(t, "diurnal:day=96s", 10_000*PerSecond) // a quarter of an hour lasts a second
+	p := buildProcess(t, "diurnal:day=96s", 10_000*PerSecond) // a quarter of an hour lasts a second
 	var count [96]int
 	total := 0
 	for {
@@ -128,7 +128,7 @@ func TestDiurnal(t *testing.T) {
 // Every day, 70 % of the arrivals are around 08:45 and the rest around 17:30. 68 % of each group are within 50 minutes
 // of its peak.
 func TestWorkday(t *testing.T) {
-	p := build(t, Workday, PerSecond)
+	p := buildProcess(t, Workday, PerSecond)
 	var all, morning, evening float64
 	for at, _ := p.Next(); at < 48*time.Hour; at, _ = p.Next() {
 		all++
@@ -145,7 +145,7 @@ func TestWorkday(t *testing.T) {
 }
 
 func TestPiecewise(t *testing.T) {
-	p := build(t, "piecewise:0s=100/s,2s=0/s,3s=1k/s,4s=0/s,gaps=constant", 0)
+	p := buildProcess(t, "piecewise:0s=100/s,2s=0/s,3s=1k/s,4s=0/s,gaps=constant", 0)
 	var count [5]int
 	for {
 		at, ok := p.Next()
@@ -160,14 +160,14 @@ func TestPiecewise(t *testing.T) {
 }
 
 func TestAligned(t *testing.T) {
-	p := build(t, "aligned:period=1s,jitter=100ms,devices=50", 0)
+	p := buildProcess(t, "aligned:period=1s,jitter=100ms,devices=50", 0)
 	for i := range 500 {
 		at, ok := p.Next()
 		require.True(t, ok)
 		require.Equal(t, time.Duration(i/50), at/time.Second)
 		require.Less(t, at%time.Second, 100*time.Millisecond)
 	}
-	p = build(t, "aligned:period=1s,start=250ms,jitter=0s", 7*PerSecond) // no jitter, devices from the rate
+	p = buildProcess(t, "aligned:period=1s,start=250ms,jitter=0s", 7*PerSecond) // no jitter, devices from the rate
 	for i := range 21 {
 		at, _ := p.Next()
 		require.Equal(t, 250*time.Millisecond+time.Duration(i/7)*time.Second, at)
@@ -175,7 +175,7 @@ func TestAligned(t *testing.T) {
 }
 
 func TestUniformWavesRepeat(t *testing.T) {
-	p := build(t, "uniform:devices=1000,over=1s,every=2s", 0)
+	p := buildProcess(t, "uniform:devices=1000,over=1s,every=2s", 0)
 	var count [6]int
 	for range 3000 {
 		at, _ := p.Next()
@@ -232,7 +232,7 @@ func TestEqualGapsAreShared(t *testing.T) {
 			parts[i], err = New(s, uint64(i), 12)
 			require.NoError(t, err)
 		}
-		whole := build(t, text, rate)
+		whole := buildProcess(t, text, rate)
 		for k := range 200 {
 			want, _ := whole.Next()
 			got, ok := parts[k%n].Next()
@@ -242,7 +242,8 @@ func TestEqualGapsAreShared(t *testing.T) {
 	}
 }
 
-// The bursts of parts that share a Background coincide, so their sum is as dispersed as the whole process.
+// Processes with the same Config.Background burst at the same times, so their combined arrivals are as bursty as those
+// of the undivided process.
 func TestSharedBackgroundAlignsBursts(t *testing.T) {
 	const n, end, bin = 4, 4000 * time.Second, 10 * time.Second
 	dispersion := func(background uint64) float64 {
@@ -293,7 +294,7 @@ func TestExplicitZeros(t *testing.T) {
 		"aligned:devices=1000,jitter=0s":            1,
 		"aligned:devices=1000,jitter=5s,period=10s": 5 * time.Second,
 	} {
-		p, last := build(t, text, 0), time.Duration(0)
+		p, last := buildProcess(t, text, 0), time.Duration(0)
 		for range 1000 {
 			last, _ = p.Next()
 		}
@@ -355,13 +356,13 @@ func TestZipfWeightsAreExact(t *testing.T) {
 		h += math.Pow(float64(i), -.99)
 	}
 	for _, i := range []int{0, 1, 9, 499, 999} {
-		require.InDelta(t, math.Pow(float64(i+1), -.99)/h, q(z.Share(i), 32), 3e-9)
+		require.InDelta(t, math.Pow(float64(i+1), -.99)/h, fixedToFloat(z.Share(i), 32), 3e-9)
 	}
 	require.Zero(t, z.Key(0))
 	require.Equal(t, 999, z.Key(math.MaxUint64))
 }
 
-// The parts of a distribution have the weights of the whole.
+// When a distribution is split into parts, every key keeps its relative weight.
 func TestZipfParts(t *testing.T) {
 	const n, parts = 1003, 4
 	whole, err := NewZipf(n, 990)
@@ -373,8 +374,8 @@ func TestZipfParts(t *testing.T) {
 		total += z.Keys()
 		for i := range z.Keys() {
 			// All weights are relative to the first key of the part.
-			want := q(whole.Share(part+i*parts), 32) / q(whole.Share(part), 32)
-			require.InDelta(t, want, q(z.Share(i), 32)/q(z.Share(0), 32), 1e-6)
+			want := fixedToFloat(whole.Share(part+i*parts), 32) / fixedToFloat(whole.Share(part), 32)
+			require.InDelta(t, want, fixedToFloat(z.Share(i), 32)/fixedToFloat(z.Share(0), 32), 1e-6)
 		}
 	}
 	require.Equal(t, n, total)
@@ -400,10 +401,10 @@ func TestZipfKeyIsMonotonic(t *testing.T) {
 		require.LessOrEqual(t, i, j)
 		require.GreaterOrEqual(t, i, 0)
 		require.Less(t, j, n)
-		if z.cum != nil { // the guide table agrees with a plain search
-			v := below(a, z.cum[n-1])
-			require.Greater(t, z.cum[i], v)
-			require.True(t, i == 0 || z.cum[i-1] <= v)
+		if z.cumulativeWeights != nil { // the guide table agrees with a plain search
+			v := scaleToRange(a, z.cumulativeWeights[n-1])
+			require.Greater(t, z.cumulativeWeights[i], v)
+			require.True(t, i == 0 || z.cumulativeWeights[i-1] <= v)
 		}
 	})
 }
@@ -449,7 +450,7 @@ func TestEqualSeedsGiveEqualSequences(t *testing.T) {
 		if text[:2] == "pi" {
 			rate = 0
 		}
-		a, b := build(t, text, rate), build(t, text, rate)
+		a, b := buildProcess(t, text, rate), buildProcess(t, text, rate)
 		c, err := Parse(text, rate)
 		require.NoError(t, err)
 		other, err := New(c, 11, 13)
@@ -474,7 +475,7 @@ func TestEqualSeedsGiveEqualSequences(t *testing.T) {
 // The sequence is part of every trace hash: it must never change by accident.
 func TestGolden(t *testing.T) {
 	var got []time.Duration
-	p := build(t, Poisson, 1000*PerSecond)
+	p := buildProcess(t, Poisson, 1000*PerSecond)
 	for range 5 {
 		at, _ := p.Next()
 		got = append(got, at)
@@ -491,7 +492,7 @@ func TestGolden(t *testing.T) {
 }
 
 func BenchmarkPoisson(b *testing.B) {
-	p := build(b, Poisson, 1000*PerSecond)
+	p := buildProcess(b, Poisson, 1000*PerSecond)
 	b.ReportAllocs()
 	for b.Loop() {
 		p.Next()

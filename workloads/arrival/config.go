@@ -77,8 +77,8 @@ type Config struct {
 	// same Background burst together.
 	Background uint64
 
-	// Share sets part and parts for a process with constant gaps, which then yields one of every parts arrivals, at
-	// offset part. If parts is 0, it yields all arrivals.
+	// part and parts are set by [Config.Share] for a process with constant gaps. The process then yields every n-th
+	// arrival, with n = parts, starting at the offset in part. If parts is 0, it yields all arrivals.
 	part, parts int
 }
 
@@ -87,7 +87,7 @@ var kinds = []string{Aligned, Beta, Constant, Diurnal, MMPP, Piecewise, Poisson,
 // Kinds returns the names of all kinds in ascending order.
 func Kinds() []string { return append([]string(nil), kinds...) }
 
-var optionsOf = map[string][]string{
+var optionsByKind = map[string][]string{
 	Poisson: {}, Constant: {},
 	MMPP:      {"ratio", "quiet", "burst"},
 	Diurnal:   {"amplitude", "peak", "day"},
@@ -102,7 +102,7 @@ var optionsOf = map[string][]string{
 // Parse reads the text form and checks it together with the rate.
 func Parse(text string, rate Rate) (Config, error) {
 	kind, rest, more := strings.Cut(text, ":")
-	allowed, ok := optionsOf[kind]
+	allowed, ok := optionsByKind[kind]
 	if !ok {
 		return Config{}, fmt.Errorf("unknown arrival process %q%s", kind, protocols.Suggest(kind, kinds))
 	}
@@ -135,7 +135,7 @@ func Parse(text string, rate Rate) (Config, error) {
 			c.Steps = append(c.Steps, Step{at, r})
 			continue
 		}
-		if err := c.set(key, value, allowed); err != nil {
+		if err := c.setOption(key, value, allowed); err != nil {
 			return Config{}, fmt.Errorf("arrivals %q: %w", text, err)
 		}
 	}
@@ -147,7 +147,7 @@ func Parse(text string, rate Rate) (Config, error) {
 	return c, c.Check()
 }
 
-func (c *Config) set(key, value string, allowed []string) (err error) {
+func (c *Config) setOption(key, value string, allowed []string) (err error) {
 	known := false
 	for _, a := range allowed {
 		known = known || a == key
@@ -219,13 +219,13 @@ func (c *Config) setDefaults() {
 		setDefault(&c.Gaps, Poisson)
 	case Beta, Uniform:
 		setDefault(&c.Over, 10*time.Second)
-		setDefault(&c.Devices, int(min(c.Rate.over(max(c.Over, c.Every)), MaxDevices+1)))
+		setDefault(&c.Devices, int(min(c.Rate.operationsIn(max(c.Over, c.Every)), MaxDevices+1)))
 	case Aligned:
 		setDefault(&c.Period, 900*time.Second)
 		if !c.NoJitter {
 			setDefault(&c.Jitter, min(time.Minute, c.Period))
 		}
-		setDefault(&c.Devices, int(min(c.Rate.over(c.Period), MaxDevices+1)))
+		setDefault(&c.Devices, int(min(c.Rate.operationsIn(c.Period), MaxDevices+1)))
 	}
 }
 
@@ -238,10 +238,10 @@ func setDefault[T comparable](v *T, def T) {
 
 // Check returns an error if the configuration is invalid.
 func (c Config) Check() error {
-	if _, ok := optionsOf[c.Kind]; !ok {
+	if _, ok := optionsByKind[c.Kind]; !ok {
 		return fmt.Errorf("unknown arrival process %q%s", c.Kind, protocols.Suggest(c.Kind, kinds))
 	}
-	if f := c.unused(); f != "" {
+	if f := c.inapplicableField(); f != "" {
 		return fmt.Errorf("arrivals %s: %s is not used by this process; it must be left out", c.Kind, f)
 	}
 	c.setDefaults()
@@ -287,8 +287,8 @@ func (c Config) Check() error {
 		if c.Amplitude > 1000 {
 			return bad("amplitude", c.Amplitude, Milli(0), Milli(1000))
 		}
-		if c.Day < daySteps*time.Millisecond {
-			return bad("day", c.Day, daySteps*time.Millisecond, MaxDuration)
+		if c.Day < stepsPerDay*time.Millisecond {
+			return bad("day", c.Day, stepsPerDay*time.Millisecond, MaxDuration)
 		}
 		if c.Peak > c.Day {
 			return bad("peak", c.Peak, time.Duration(0), c.Day)
@@ -345,14 +345,14 @@ func (c *Config) checkSteps() error {
 	return nil
 }
 
-// unused returns the name of a field that is set but does not apply to the kind, or "".
-func (c *Config) unused() string {
+// inapplicableField returns the name of a field that is set but does not apply to the kind, or "".
+func (c *Config) inapplicableField() string {
 	set := map[string]bool{
 		"ratio": c.Ratio != 0, "quiet": c.Quiet != 0, "burst": c.Burst != 0, "amplitude": c.Amplitude != 0,
 		"peak": c.Peak != 0, "day": c.Day != 0, "gaps": c.Gaps != "", "devices": c.Devices != 0, "over": c.Over != 0,
 		"every": c.Every != 0, "start": c.Start != 0, "period": c.Period != 0, "jitter": c.Jitter != 0 || c.NoJitter,
 	}
-	for _, o := range optionsOf[c.Kind] {
+	for _, o := range optionsByKind[c.Kind] {
 		delete(set, o)
 	}
 	for _, o := range []string{"ratio", "quiet", "burst", "amplitude", "peak", "day", "gaps", "devices", "over", "every", "start", "period", "jitter"} {
@@ -366,8 +366,8 @@ func (c *Config) unused() string {
 	return ""
 }
 
-// maxParts is the maximum number of parts into which a process with constant gaps can be split exactly. This many units
-// of work still fit in 64 bits.
+// maxParts is the maximum number of parts into which a process with constant gaps can be split exactly. The limit
+// ensures that maxParts*workPerOperation fits in 64 bits.
 const maxParts = 16_384
 
 // Share returns part i of n of the process. Together, the n parts have the original mean rate. Their storms and edges
@@ -413,7 +413,7 @@ func (c Config) Share(i, n int) Config {
 // durations count in microseconds, which keeps the products in 64 bits.
 func (c *Config) quietRate() Rate {
 	q, b := uint64(max(c.Quiet/time.Microsecond, 1)), uint64(max(c.Burst/time.Microsecond, 1))
-	return c.Rate.times(q+b, q+uint64(c.Ratio)*b)
+	return c.Rate.scaledBy(q+b, q+uint64(c.Ratio)*b)
 }
 
 // New returns the process. The two seeds select its random streams; see protocols.LoadEnv.Stream.
@@ -425,9 +425,9 @@ func New(c Config, seed1, seed2 uint64) (Process, error) {
 	r := rand.NewPCG(seed1, seed2)
 	switch c.Kind {
 	case Poisson:
-		return newModulated(&steady{rate: c.Rate}, exponential(r)), nil
+		return newModulated(&constantRate{rate: c.Rate}, exponentialGaps(r)), nil
 	case Constant:
-		return newModulated(&steady{rate: c.Rate}, c.constantGap()), nil
+		return newModulated(&constantRate{rate: c.Rate}, c.constantGap()), nil
 	case MMPP:
 		quiet := c.quietRate()
 		const mmpp = 0x6d6d7070 // the states use a separate stream, so that changing the rate does not move the bursts
@@ -435,25 +435,26 @@ func New(c Config, seed1, seed2 uint64) (Process, error) {
 		if c.Background != 0 {
 			states = rand.NewPCG(c.Background, mmpp)
 		}
-		ch := newChain(states, quiet, quiet.times(uint64(c.Ratio), 1), c.Quiet, c.Burst)
-		return newModulated(ch, exponential(r)), nil
+		ch := newMarkovChain(states, quiet, quiet.scaledBy(uint64(c.Ratio), 1), c.Quiet, c.Burst)
+		return newModulated(ch, exponentialGaps(r)), nil
 	case Diurnal:
-		return newModulated(&diurnal{rate: c.Rate, amplitude: c.Amplitude, day: c.Day, peak: c.Peak}, exponential(r)), nil
+		return newModulated(&diurnalRate{rate: c.Rate, amplitude: c.Amplitude, day: c.Day, peak: c.Peak},
+			exponentialGaps(r)), nil
 	case Workday:
-		return newModulated(newWorkday(c.Rate, c.Day), exponential(r)), nil
+		return newModulated(newWorkday(c.Rate, c.Day), exponentialGaps(r)), nil
 	case Timetable:
 		return nil, errors.New("arrivals timetable: requires a workload that defines a timetable")
 	case Piecewise:
-		gap := exponential(r)
+		gap := exponentialGaps(r)
 		if c.Gaps == Constant {
 			gap = c.constantGap()
 		}
-		return newModulated(&steps{list: c.Steps}, gap), nil
+		return newModulated(&piecewiseRate{list: c.Steps}, gap), nil
 	case Aligned:
-		return &waves{draw: uniformDraw(r, c.Jitter), n: c.Devices, start: c.Start, every: c.Period}, nil
+		return &waveProcess{draw: uniformDraw(r, c.Jitter), arrivalsPerWave: c.Devices, start: c.Start, every: c.Period}, nil
 	case Beta:
-		return &waves{draw: betaDraw(r, c.Over), n: c.Devices, start: c.Start, every: c.Every}, nil
+		return &waveProcess{draw: betaDraw(r, c.Over), arrivalsPerWave: c.Devices, start: c.Start, every: c.Every}, nil
 	default:
-		return &waves{draw: uniformDraw(r, c.Over), n: c.Devices, start: c.Start, every: c.Every}, nil
+		return &waveProcess{draw: uniformDraw(r, c.Over), arrivalsPerWave: c.Devices, start: c.Start, every: c.Every}, nil
 	}
 }

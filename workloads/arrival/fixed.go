@@ -7,20 +7,20 @@ import (
 	"math/bits"
 )
 
-// Logarithms are kept as Q56: 56 bits after the point, so that 64 (the largest
-// base-2 logarithm here) fits.
+// Logarithms are stored in Q56 fixed point, that is, with 56 fractional bits. This leaves room for 64, the largest
+// base-2 logarithm here.
 const (
-	logBits = 56
-	logOne  = 1 << logBits
+	logFractionBits = 56
+	logOne          = 1 << logFractionBits
 )
 
-// roots[k] is 2^(-2^-k) for k = 1..logBits as Q64, that is divided by 2^64.
-var roots = makeRoots()
+// rootsOfHalf[k] is 2^(-2^-k) for k = 1..logFractionBits, in Q64 fixed point (64 fractional bits).
+var rootsOfHalf = makeRootsOfHalf()
 
-func makeRoots() (r [logBits + 1]uint64) {
+func makeRootsOfHalf() (r [logFractionBits + 1]uint64) {
 	const p = 192 // working precision in bits
 	v := new(big.Int).Lsh(big.NewInt(1), p-1)
-	for k := 1; k <= logBits; k++ {
+	for k := 1; k <= logFractionBits; k++ {
 		v.Lsh(v, p)
 		v.Sqrt(v)
 		r[k] = new(big.Int).Rsh(v, p-64).Uint64()
@@ -31,14 +31,14 @@ func makeRoots() (r [logBits + 1]uint64) {
 // exp2neg returns 2^-e as Q63, for e >= 0 in Q56. Its relative error is below
 // 2^-57 as long as the result keeps that many bits.
 func exp2neg(e uint64) uint64 {
-	shift := e >> logBits
+	shift := e >> logFractionBits
 	if shift > 63 {
 		return 0
 	}
 	v := ^uint64(0)
-	for k, f := 1, e<<(64-logBits); f != 0; k, f = k+1, f<<1 {
+	for k, f := 1, e<<(64-logFractionBits); f != 0; k, f = k+1, f<<1 {
 		if f>>63 == 1 {
-			v, _ = bits.Mul64(v, roots[k])
+			v, _ = bits.Mul64(v, rootsOfHalf[k])
 		}
 	}
 	return v >> (1 + shift)
@@ -50,7 +50,7 @@ func log2(x uint64) uint64 {
 	n := bits.Len64(x) - 1
 	m := x << (63 - n) // the mantissa in [1,2) as Q63
 	l := uint64(n)
-	for i := 0; i < logBits; i++ {
+	for i := 0; i < logFractionBits; i++ {
 		hi, lo := bits.Mul64(m, m) // in [1,4) as Q126
 		l <<= 1
 		if hi>>63 == 1 {
@@ -63,15 +63,16 @@ func log2(x uint64) uint64 {
 	return l
 }
 
-// Each random draw needs a logarithm, so draws interpolate in a table. The absolute error is below 1.1e-8.
-const tableBits = 12
+// logTableBits is the number of index bits of logTable. Each random draw needs a logarithm, and interpolates it in that
+// table for speed. The absolute error is below 1.1e-8.
+const logTableBits = 12
 
 var logTable = makeLogTable()
 
-func makeLogTable() *[1<<tableBits + 1]uint64 {
-	t := new([1<<tableBits + 1]uint64)
+func makeLogTable() *[1<<logTableBits + 1]uint64 {
+	t := new([1<<logTableBits + 1]uint64)
 	for i := range t {
-		t[i] = log2(1<<tableBits+uint64(i)) - tableBits<<logBits
+		t[i] = log2(1<<logTableBits+uint64(i)) - logTableBits<<logFractionBits
 	}
 	return t
 }
@@ -84,13 +85,13 @@ func negLog2(x uint64) uint64 {
 	}
 	n := bits.Len64(x) - 1
 	m := x << (64 - n) // fraction of the mantissa, without its leading one
-	i := m >> (64 - tableBits)
-	step, _ := bits.Mul64(logTable[i+1]-logTable[i], m<<tableBits)
-	return 64<<logBits - (uint64(n)<<logBits + logTable[i] + step)
+	i := m >> (64 - logTableBits)
+	step, _ := bits.Mul64(logTable[i+1]-logTable[i], m<<logTableBits)
+	return 64<<logFractionBits - (uint64(n)<<logFractionBits + logTable[i] + step)
 }
 
-// below maps the uniform x to [0, n) by multiply-shift.
-func below(x, n uint64) uint64 {
+// scaleToRange maps a uniform 64-bit value x to [0, n) by multiply-shift.
+func scaleToRange(x, n uint64) uint64 {
 	hi, _ := bits.Mul64(x, n)
 	return hi
 }

@@ -18,67 +18,68 @@ type Process interface {
 // forever is later than any run.
 const forever = time.Duration(1<<63 - 1)
 
-// segments yields intervals of constant rate, each with its end time.
-type segments interface {
+// rateSegments yields intervals of constant rate, each with its end time.
+type rateSegments interface {
 	next() (until time.Duration, rate Rate, ok bool)
 }
 
-// modulated is a process with unit-rate gaps in operational time (the integral of the rate, called work here). The
-// excess from rounding a gap up is credited to the next gap, so that the rate does not drift.
-type modulated struct {
-	gap        func() uint64 // work until the next arrival
-	seg        segments
-	now, until time.Duration
-	rate       Rate
-	credit     uint64
-	live       bool
+// modulatedProcess is an arrival process whose rate varies over time. Its gaps are measured in work, which is the
+// integral of the rate over time. When a gap is rounded up, the excess is credited to the next gap, so that the rate
+// does not drift.
+type modulatedProcess struct {
+	nextGap         func() uint64 // work until the next arrival
+	segments        rateSegments
+	now, segmentEnd time.Duration
+	rate            Rate
+	workCredit      uint64
+	hasSegment      bool
 }
 
-func newModulated(seg segments, gap func() uint64) *modulated {
-	m := &modulated{gap: gap, seg: seg}
-	m.until, m.rate, m.live = seg.next()
+func newModulated(seg rateSegments, gap func() uint64) *modulatedProcess {
+	m := &modulatedProcess{nextGap: gap, segments: seg}
+	m.segmentEnd, m.rate, m.hasSegment = seg.next()
 	return m
 }
 
 // Next implements Process.
-func (m *modulated) Next() (time.Duration, bool) {
-	if !m.live {
+func (m *modulatedProcess) Next() (time.Duration, bool) {
+	if !m.hasSegment {
 		return 0, false
 	}
-	need := m.gap()
-	if need <= m.credit {
-		m.credit -= need
+	need := m.nextGap()
+	if need <= m.workCredit {
+		m.workCredit -= need
 		return m.now, true
 	}
-	need -= m.credit
-	m.credit = 0
+	need -= m.workCredit
+	m.workCredit = 0
 	for {
 		if m.rate > 0 {
-			r, left := uint64(m.rate), m.until-m.now
+			r, left := uint64(m.rate), m.segmentEnd-m.now
 			if dt := (need-1)/r + 1; dt <= uint64(left) {
 				m.now += time.Duration(dt)
-				m.credit = r*dt - need
+				m.workCredit = r*dt - need
 				return m.now, true
 			}
 			need -= r * uint64(left) // less than need, so it cannot overflow
 		}
-		m.now = m.until
-		if m.until, m.rate, m.live = m.seg.next(); !m.live {
+		m.now = m.segmentEnd
+		if m.segmentEnd, m.rate, m.hasSegment = m.segments.next(); !m.hasSegment {
 			return 0, false
 		}
 	}
 }
 
-// exponential returns a source of exponentially distributed gaps whose mean is one unit of work.
-func exponential(r *rand.PCG) func() uint64 {
-	return func() uint64 { return scaleLog(negLog2(r.Uint64()), unit) }
+// exponentialGaps returns a source of exponentially distributed gaps whose mean is one unit of work.
+func exponentialGaps(r *rand.PCG) func() uint64 {
+	return func() uint64 { return scaleLog(negLog2(r.Uint64()), workPerOperation) }
 }
 
-// constantGap returns a source of constant gaps of one unit of work. After Share, it yields the gaps between this
-// part's arrivals.
+// constantGap returns a source of constant gaps of workPerOperation. For a part created by [Config.Share], the source
+// yields the gaps between that part's arrivals.
 func (c *Config) constantGap() func() uint64 {
-	gap := uint64(max(c.parts, 1)) * unit
-	next := uint64(c.part+1) * unit
+	gap := uint64(max(c.parts, 1)) * workPerOperation
+	next := uint64(c.part+1) * workPerOperation
 	return func() uint64 {
 		now := next
 		next = gap
@@ -92,19 +93,19 @@ func scaleLog(e, mean uint64) uint64 {
 	const ln2 = 0xB17217F7D1CF79AB // ln 2 as Q64
 	e, _ = bits.Mul64(e, ln2)
 	hi, lo := bits.Mul64(e, mean)
-	if hi>>(logBits-2) != 0 {
+	if hi>>(logFractionBits-2) != 0 {
 		return 1 << 62
 	}
-	return max(1, min(hi<<(64-logBits)|lo>>logBits, 1<<62))
+	return max(1, min(hi<<(64-logFractionBits)|lo>>logFractionBits, 1<<62))
 }
 
-// steady is a single, endless segment.
-type steady struct {
+// constantRate is a rateSegments with a single, endless segment.
+type constantRate struct {
 	rate Rate
 	done bool
 }
 
-func (s *steady) next() (time.Duration, Rate, bool) {
+func (s *constantRate) next() (time.Duration, Rate, bool) {
 	if s.done || s.rate == 0 {
 		return 0, 0, false
 	}
@@ -118,13 +119,13 @@ type Step struct {
 	Rate Rate
 }
 
-// steps yields the segments of a piecewise rate. The last rate lasts forever.
-type steps struct {
+// piecewiseRate yields the segments of a piecewise rate. The last rate lasts forever.
+type piecewiseRate struct {
 	list []Step
 	i    int
 }
 
-func (s *steps) next() (time.Duration, Rate, bool) {
+func (s *piecewiseRate) next() (time.Duration, Rate, bool) {
 	if s.i == len(s.list) {
 		return 0, 0, false
 	}
@@ -136,27 +137,28 @@ func (s *steps) next() (time.Duration, Rate, bool) {
 	return forever, st.Rate, st.Rate > 0
 }
 
-// chain is the two-state Markov chain of an MMPP.
-type chain struct {
-	r     *rand.PCG
-	rate  [2]Rate
-	mean  [2]time.Duration
-	state int
-	now   time.Duration
+// markovChain is the two-state Markov chain of an MMPP.
+type markovChain struct {
+	r            *rand.PCG
+	rate         [2]Rate
+	meanDuration [2]time.Duration
+	state        int
+	now          time.Duration
 }
 
-func newChain(r *rand.PCG, quiet, burst Rate, quietMean, burstMean time.Duration) *chain {
-	c := &chain{r: r, rate: [2]Rate{quiet, burst}, mean: [2]time.Duration{quietMean, burstMean}, state: 1}
-	// Draw the first state from the stationary distribution. It is stored inverted, because next flips it first.
-	if below(r.Uint64(), uint64(quietMean+burstMean)) >= uint64(quietMean) {
+func newMarkovChain(r *rand.PCG, quiet, burst Rate, quietMean, burstMean time.Duration) *markovChain {
+	c := &markovChain{r: r, rate: [2]Rate{quiet, burst}, meanDuration: [2]time.Duration{quietMean, burstMean}, state: 1}
+	// Draw the first state from the stationary distribution. Store the opposite state, because the method next flips the
+	// state before using it.
+	if scaleToRange(r.Uint64(), uint64(quietMean+burstMean)) >= uint64(quietMean) {
 		c.state = 0
 	}
 	return c
 }
 
-func (c *chain) next() (time.Duration, Rate, bool) {
+func (c *markovChain) next() (time.Duration, Rate, bool) {
 	c.state = 1 - c.state
-	stay := time.Duration(scaleLog(negLog2(c.r.Uint64()), uint64(c.mean[c.state])))
+	stay := time.Duration(scaleLog(negLog2(c.r.Uint64()), uint64(c.meanDuration[c.state])))
 	if stay > forever-c.now {
 		return forever, c.rate[c.state], true
 	}
@@ -164,14 +166,14 @@ func (c *chain) next() (time.Duration, Rate, bool) {
 	return c.now, c.rate[c.state], true
 }
 
-// daySteps is the resolution of the diurnal rate: a quarter of an hour.
-const daySteps = 96
+// stepsPerDay is the resolution of the diurnal rate: a quarter of an hour.
+const stepsPerDay = 96
 
-// cosines of 2 pi k/daySteps as Q30, by the recurrence
+// cosines[k] is cos(2 pi k/stepsPerDay) in Q30 fixed point. The table is computed by the recurrence
 // cos((k+1)x) = 2 cos x cos kx - cos((k-1)x).
 var cosines = makeCosines()
 
-func makeCosines() (c [daySteps]int64) {
+func makeCosines() (c [stepsPerDay]int64) {
 	const one = 1 << 30
 	// cos(2 pi/96) as Q60; in this precision the recurrence loses less than one
 	// part in 2^50 over a day.
@@ -194,76 +196,77 @@ func mulQ60(a, b int64) int64 {
 	return v
 }
 
-// diurnal is rate * (1 + amplitude cos(2 pi (t-peak)/day)).
-type diurnal struct {
+// diurnalRate is rate * (1 + amplitude cos(2 pi (t-peak)/day)).
+type diurnalRate struct {
 	rate      Rate
 	amplitude Milli
 	day, peak time.Duration
-	k         int64
+	stepIndex int64
 }
 
-func (d *diurnal) next() (time.Duration, Rate, bool) {
-	at := time.Duration(d.k) * (d.day / daySteps)
-	d.k++
+func (d *diurnalRate) next() (time.Duration, Rate, bool) {
+	at := time.Duration(d.stepIndex) * (d.day / stepsPerDay)
+	d.stepIndex++
 	// The phase at the middle of the step, in steps from the peak.
-	phase := int64((at + d.day/daySteps/2 - d.peak) % d.day * daySteps / d.day)
+	phase := int64((at + d.day/stepsPerDay/2 - d.peak) % d.day * stepsPerDay / d.day)
 	if phase < 0 {
-		phase += daySteps
+		phase += stepsPerDay
 	}
 	scale := 1000<<30 + int64(d.amplitude)*cosines[phase] // in thousandths, Q30
-	return at + d.day/daySteps, d.rate.times(uint64(scale), 1000<<30), true
+	return at + d.day/stepsPerDay, d.rate.scaledBy(uint64(scale), 1000<<30), true
 }
 
-// workday models the arrival of cars at workplace chargers as two Gaussian peaks with a standard deviation of 50
+// workdayRate models the arrival of cars at workplace chargers as two Gaussian peaks with a standard deviation of 50
 // minutes: 70 % around 08:45 and the rest around 17:30.
-type workday struct {
-	rates [daySteps]Rate
-	step  time.Duration
-	k     int64
+type workdayRate struct {
+	rates     [stepsPerDay]Rate
+	step      time.Duration
+	stepIndex int64
 }
 
-func newWorkday(mean Rate, day time.Duration) *workday {
+func newWorkday(mean Rate, day time.Duration) *workdayRate {
 	// bell is exp(-d^2 / (2 * 100^2)) as Q31, for a distance d in half minutes.
 	bell := func(d int) uint64 {
 		const log2e = 103957133576908768 // Q56
 		return exp2neg(log2e/20_000*uint64(min(d*d, 1_000_000))) >> 32
 	}
-	var weights [daySteps]uint64
+	var weights [stepsPerDay]uint64
 	sum := uint64(0)
 	for k := range weights {
 		middle := 30*k + 15
 		weights[k] = 7*bell(middle-2*(8*60+45)) + 3*bell(middle-2*(17*60+30))
 		sum += weights[k]
 	}
-	w := &workday{step: day / daySteps}
+	w := &workdayRate{step: day / stepsPerDay}
 	for k, v := range weights {
-		w.rates[k] = mean.times(v*daySteps, sum)
+		w.rates[k] = mean.scaledBy(v*stepsPerDay, sum)
 	}
 	return w
 }
 
-func (w *workday) next() (time.Duration, Rate, bool) {
-	w.k++
-	return time.Duration(w.k) * w.step, w.rates[(w.k-1)%daySteps], w.k < int64(MaxDuration/w.step)
+func (w *workdayRate) next() (time.Duration, Rate, bool) {
+	w.stepIndex++
+	return time.Duration(w.stepIndex) * w.step, w.rates[(w.stepIndex-1)%stepsPerDay], w.stepIndex < int64(MaxDuration/w.step)
 }
 
-// waves repeats a batch of n independent draws, sorted.
-type waves struct {
-	draw         func() time.Duration
-	n            int
-	start, every time.Duration // every = 0: one wave only
-	buf          []time.Duration
-	i            int
-	begun        bool
+// waveProcess yields arrivals in waves. Each wave consists of arrivalsPerWave independently drawn times, in ascending
+// order.
+type waveProcess struct {
+	draw            func() time.Duration
+	arrivalsPerWave int
+	start, every    time.Duration // every = 0: one wave only
+	buf             []time.Duration
+	i               int
+	begun           bool
 }
 
 // Next implements Process.
-func (w *waves) Next() (time.Duration, bool) {
+func (w *waveProcess) Next() (time.Duration, bool) {
 	if w.i == len(w.buf) {
 		switch {
 		case !w.begun:
 			w.begun = true
-			w.buf = make([]time.Duration, w.n)
+			w.buf = make([]time.Duration, w.arrivalsPerWave)
 		case w.every == 0 || w.start > forever-2*w.every:
 			return 0, false
 		default:
@@ -281,7 +284,7 @@ func (w *waves) Next() (time.Duration, bool) {
 
 // uniformDraw returns a source of uniform times in [0, over).
 func uniformDraw(r *rand.PCG, over time.Duration) func() time.Duration {
-	return func() time.Duration { return time.Duration(below(r.Uint64(), uint64(over))) }
+	return func() time.Duration { return time.Duration(scaleToRange(r.Uint64(), uint64(over))) }
 }
 
 // betaDraw returns a source of Beta(3,4) times in [0, over). Each is the third smallest of six uniform variables.
@@ -296,7 +299,7 @@ func betaDraw(r *rand.PCG, over time.Duration) func() time.Duration {
 			}
 			u[j] = x
 		}
-		return time.Duration(below(u[2], uint64(over)))
+		return time.Duration(scaleToRange(u[2], uint64(over)))
 	}
 }
 

@@ -27,35 +27,36 @@ func WithDefaults(c Config) Config {
 func Bursts(c Config) iter.Seq2[time.Duration, time.Duration] {
 	return func(yield func(from, to time.Duration) bool) {
 		p, _ := New(c, 0, 0)
-		states := p.(*modulated).seg.(*chain)
+		states := p.(*modulatedProcess).segments.(*markovChain)
 		for from := time.Duration(0); states.state == 0 || yield(from, states.now); states.next() {
 			from = states.now
 		}
 	}
 }
 
-// Expected returns bounds on the mean number of arrivals in [from, to) of a [Seeded] process, given its bursts. The
-// bounds differ if the interval cuts a wave. ok is false for a configuration that [New] rejects.
+// Expected returns bounds on the mean number of arrivals in [from, to) for a [Seeded] process. It takes the actual
+// burst times into account. The bounds differ if the interval covers only part of a wave. ok is false for a
+// configuration that [New] rejects.
 func Expected(c Config, from, to time.Duration) (low, high int64, ok bool) {
 	c.setDefaults()
 	switch p, _ := New(c, 0, 0); p := p.(type) {
-	case *modulated:
+	case *modulatedProcess:
 		var work, part big.Int // exact, because a segment may have far less than one arrival
-		for ; p.live && p.now < to; p.until, p.rate, p.live = p.seg.next() {
-			part.SetInt64(int64(max(min(p.until, to)-max(p.now, from), 0)))
+		for ; p.hasSegment && p.now < to; p.segmentEnd, p.rate, p.hasSegment = p.segments.next() {
+			part.SetInt64(int64(max(min(p.segmentEnd, to)-max(p.now, from), 0)))
 			work.Add(&work, part.Mul(&part, big.NewInt(int64(p.rate))))
-			p.now = p.until
+			p.now = p.segmentEnd
 		}
-		mean := work.Quo(&work, big.NewInt(unit)).Int64()
+		mean := work.Quo(&work, big.NewInt(workPerOperation)).Int64()
 		return mean, mean, true
-	case *waves:
+	case *waveProcess:
 		for start := p.start; start < to; start += p.every {
 			end := start + max(c.Over, c.Jitter, 1)
 			if start >= from && end <= to {
-				low += int64(p.n)
+				low += int64(p.arrivalsPerWave)
 			}
 			if end > from {
-				high += int64(p.n)
+				high += int64(p.arrivalsPerWave)
 			}
 			if p.every == 0 {
 				break

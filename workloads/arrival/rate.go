@@ -21,9 +21,8 @@ const (
 	MaxRate        = 1_000_000_000 * PerSecond
 )
 
-// unit is the work of one operation: a rate in millionths per second multiplied
-// by nanoseconds.
-const unit = 1_000_000_000_000_000
+// workPerOperation is the product of a Rate and a duration in nanoseconds that amounts to one operation.
+const workPerOperation = 1_000_000_000_000_000
 
 // ParseRate reads the text form of a rate.
 func ParseRate(s string) (Rate, error) {
@@ -114,9 +113,9 @@ func formatDecimal(v, one uint64) string {
 	return s
 }
 
-// times returns the rate multiplied by num/den, rounded down and bounded by
+// scaledBy returns the rate multiplied by num/den, rounded down and bounded by
 // MaxRate.
-func (r Rate) times(num, den uint64) Rate {
+func (r Rate) scaledBy(num, den uint64) Rate {
 	hi, lo := bits.Mul64(uint64(r), num)
 	if hi >= den {
 		return MaxRate
@@ -125,14 +124,14 @@ func (r Rate) times(num, den uint64) Rate {
 	return min(Rate(q), MaxRate)
 }
 
-// over returns the number of operations in d at this rate, rounded to the nearest integer.
-func (r Rate) over(d time.Duration) uint64 {
+// operationsIn returns the number of operations in d at this rate, rounded to the nearest integer.
+func (r Rate) operationsIn(d time.Duration) uint64 {
 	hi, lo := bits.Mul64(uint64(r), uint64(d))
-	lo, carry := bits.Add64(lo, unit/2, 0)
-	if hi += carry; hi >= unit {
+	lo, carry := bits.Add64(lo, workPerOperation/2, 0)
+	if hi += carry; hi >= workPerOperation {
 		return 1 << 63
 	}
-	q, _ := bits.Div64(hi, lo, unit)
+	q, _ := bits.Div64(hi, lo, workPerOperation)
 	return q
 }
 

@@ -14,16 +14,16 @@ const (
 	MaxTheta = Milli(2000)
 )
 
-// zipfBits is the base-2 logarithm of the hottest key's weight. The sum of MaxKeys such weights fits in 64 bits.
-const zipfBits = 43
+// maxWeightBits is the base-2 logarithm of the hottest key's weight. The sum of MaxKeys such weights fits in 64 bits.
+const maxWeightBits = 43
 
 // Zipf draws keys 0..n-1, key i with probability proportional to 1/(i+1)^theta.
 // It is immutable and may be shared.
 type Zipf struct {
-	n     uint64
-	cum   []uint64 // cum[i] is the weight of the keys up to and including i
-	guide []uint32 // first candidate for each range of equal leading bits
-	shift uint
+	n                 uint64
+	cumulativeWeights []uint64 // entry i is the total weight of the keys 0..i
+	guideTable        []uint32 // first candidate for each range of equal leading bits
+	guideShift        uint
 }
 
 // NewZipf returns the distribution over n keys, 1..MaxKeys, with exponent theta,
@@ -51,22 +51,22 @@ func NewZipfPart(n int, theta Milli, part, parts int) (*Zipf, error) {
 }
 
 func buildZipf(n int, theta Milli, part, parts int) *Zipf {
-	z := &Zipf{n: uint64(n), cum: make([]uint64, n)}
+	z := &Zipf{n: uint64(n), cumulativeWeights: make([]uint64, n)}
 	var sum uint64
-	for i := range z.cum {
+	for i := range z.cumulativeWeights {
 		sum += z.weight(part+i*parts, theta)
-		z.cum[i] = sum
+		z.cumulativeWeights[i] = sum
 	}
 	g := uint(bits.Len(uint(n)))
-	z.shift = 64 - g
-	z.guide = make([]uint32, 1<<g)
+	z.guideShift = 64 - g
+	z.guideTable = make([]uint32, 1<<g)
 	i := 0
-	for b := range z.guide {
-		v := below(uint64(b)<<z.shift, sum)
-		for z.cum[i] <= v {
+	for b := range z.guideTable {
+		v := scaleToRange(uint64(b)<<z.guideShift, sum)
+		for z.cumulativeWeights[i] <= v {
 			i++
 		}
-		z.guide[b] = uint32(i)
+		z.guideTable[b] = uint32(i)
 	}
 	return z
 }
@@ -75,7 +75,7 @@ func (z *Zipf) weight(i int, theta Milli) uint64 {
 	// log2 is at most 20 in Q56, below 2^61; theta/1000 at most 2.
 	hi, lo := bits.Mul64(log2(uint64(i)+1), uint64(theta))
 	e, _ := bits.Div64(hi, lo, 1000)
-	return max(exp2neg(e)>>(63-zipfBits), 1)
+	return max(exp2neg(e)>>(63-maxWeightBits), 1)
 }
 
 // Keys returns the number of keys.
@@ -83,14 +83,14 @@ func (z *Zipf) Keys() int { return int(z.n) }
 
 // Key maps a uniform 64-bit value to a key; 0 is the hottest.
 func (z *Zipf) Key(x uint64) int {
-	if z.cum == nil {
-		return int(below(x, z.n))
+	if z.cumulativeWeights == nil {
+		return int(scaleToRange(x, z.n))
 	}
-	v := below(x, z.cum[len(z.cum)-1])
-	i := int(z.guide[x>>z.shift])
-	for n := 0; z.cum[i] <= v; i++ {
+	v := scaleToRange(x, z.cumulativeWeights[len(z.cumulativeWeights)-1])
+	i := int(z.guideTable[x>>z.guideShift])
+	for n := 0; z.cumulativeWeights[i] <= v; i++ {
 		if n++; n == 16 { // many keys in this range: finish with a binary search
-			rest := z.cum[i:]
+			rest := z.cumulativeWeights[i:]
 			return i + sort.Search(len(rest), func(j int) bool { return rest[j] > v })
 		}
 	}
@@ -99,13 +99,13 @@ func (z *Zipf) Key(x uint64) int {
 
 // Share returns the probability of key i as Q32, for reports and tests.
 func (z *Zipf) Share(i int) uint64 {
-	if z.cum == nil {
+	if z.cumulativeWeights == nil {
 		return (1 << 32) / z.n
 	}
-	w := z.cum[i]
+	w := z.cumulativeWeights[i]
 	if i > 0 {
-		w -= z.cum[i-1]
+		w -= z.cumulativeWeights[i-1]
 	}
-	q, _ := bits.Div64(w>>32, w<<32, z.cum[len(z.cum)-1])
+	q, _ := bits.Div64(w>>32, w<<32, z.cumulativeWeights[len(z.cumulativeWeights)-1])
 	return q
 }

@@ -37,11 +37,14 @@ type Options struct {
 	Patience time.Duration
 	// CheckPPM is the share of replies, in parts per million, that a device cross-checks with another gateway.
 	CheckPPM int
-	// Edge is the protocol's option "edge": gateways pack their requests, and keep several in flight.
+	// Edge is the protocol's option "edge". If it is set, gateways use a compact request encoding and keep several
+	// requests in flight.
 	Edge bool
-	// Portals replaces the gateways of this package by the portals of the marketplace. Batch and Delay then apply
-	// to the HTTP requests of each client host, and devices check no answers. Unbundled portals send each transaction
-	// as a request, as they do before version 7 of the ledger's rules.
+	// Portals replaces the gateways of this package with the marketplace's portals. Batch and Delay then apply to the
+	// HTTP requests of each client host, and devices do not cross-check replies.
+	//
+	// Unbundled makes the portals send each transaction as a separate request, as they do before version 7 of the
+	// ledger's rules.
 	Portals, Unbundled bool
 }
 
@@ -136,8 +139,8 @@ func New(c Config) (*Config, error) {
 	return &c, nil
 }
 
-// senders returns the number of clients that send through gateways.
-func (c *Config) senders() int {
+// senderCount returns the number of clients that send through gateways.
+func (c *Config) senderCount() int {
 	if c.Collector {
 		return c.Devices + 1
 	}
@@ -151,7 +154,7 @@ func (c *Config) Fork() *Config {
 	return &x
 }
 
-// AddStats counts the events of portals and of their devices.
+// AddStats adds s to the counters. Portals and their devices use it to report their events.
 func (c *Config) AddStats(s Stats) { c.stats.Add(s) }
 
 // Stats returns the counters so far.
@@ -168,8 +171,8 @@ func (c *Config) seed(k kind, signer uint32) [32]byte {
 	return sha256.Sum256(binary.BigEndian.AppendUint32(b, signer))
 }
 
-// key returns the public key of a device or gateway.
-func (c *Config) key(k kind, signer uint32) [32]byte {
+// publicKey returns the public key of a device or gateway.
+func (c *Config) publicKey(k kind, signer uint32) [32]byte {
 	at := uint64(k)<<32 | uint64(signer)
 	if key, ok := c.keys.Load(at); ok {
 		return key.([32]byte)
@@ -193,18 +196,18 @@ func (c *Config) signatureCheck(e *entry) (check protocols.SigCheck, needed, ok 
 		return check, false, false
 	}
 	switch e.kind {
-	case transaction:
-		if e.owner >= uint32(c.senders()) {
+	case kindTransaction:
+		if e.owner >= uint32(c.senderCount()) {
 			return check, false, false
 		}
 		if c.Signed {
 			return check, false, len(e.signature) == 0
 		}
-	case anchor:
+	case kindAnchor:
 		if e.owner >= uint32(c.Count) || len(e.body) != anchorSize {
 			return check, false, false
 		}
-	case lookup:
+	case kindLookup:
 		return check, false, e.owner < uint32(c.Count) && len(e.body) == 0 && len(e.signature) == 0
 	default:
 		return check, false, false
@@ -212,5 +215,5 @@ func (c *Config) signatureCheck(e *entry) (check protocols.SigCheck, needed, ok 
 	if len(e.signature) == 0 {
 		return check, false, false
 	}
-	return protocols.SigCheck{Key: c.key(e.kind, e.owner), Message: e.signedBytes(c.Chain), Signature: e.signature}, true, true
+	return protocols.SigCheck{Key: c.publicKey(e.kind, e.owner), Message: e.signedBytes(c.Chain), Signature: e.signature}, true, true
 }

@@ -9,31 +9,31 @@ import (
 // Device is a client that sends to gateways instead of replicas. It has one outstanding operation at a time, and
 // implements protocols.Client.
 type Device struct {
-	cfg   *Config
-	index uint32
-	env   protocols.Env // the sub-environment for Path
-	outer protocols.Env
+	cfg      *Config
+	index    uint32
+	env      protocols.Env // the sub-environment for Path
+	outerEnv protocols.Env
 
-	preferred   int // the gateway to try first
-	blacklisted []bool
-	number      uint64 // the number of the last request
+	preferredGateway int // the gateway to try first
+	blacklisted      []bool
+	requestNumber    uint64 // the number of the last request
 
-	outstanding bool
-	id          uint64
-	op          []byte
-	message     protocols.WireMessage // the current request
-	current     int                   // the gateway contacted last
-	asked       []bool
-	answers     []string // per gateway: status and result, or "" without a reply
-	quorum      int      // the number of matching replies required
-	proof       *Proof   // the proof that is being cross-checked
-	retries     int      // the number of timeouts of this operation
-	timer       protocols.TimerID
-	lastProof   *Proof
+	hasOutstandingOp bool
+	id               uint64
+	op               []byte
+	message          protocols.WireMessage // the current request
+	currentGateway   int                   // the gateway contacted last
+	askedGateways    []bool
+	answers          []string // per gateway: status and result, or "" without a reply
+	quorum           int      // the number of matching replies required
+	proof            *Proof   // the proof that is being cross-checked
+	retries          int      // the number of timeouts of this operation
+	timer            protocols.TimerID
+	lastProof        *Proof
 }
 
-// Proof proves that a reading is included in a gateway's anchor. Verifying it requires only the root from the ledger;
-// see Proof.Root.
+// Proof proves that a reading is included in an anchor, which is a Merkle root that a gateway wrote to the ledger.
+// Verifying the proof requires only that root; see [Proof.Root].
 type Proof struct {
 	Device  uint32
 	Reading []byte
@@ -44,7 +44,7 @@ type Proof struct {
 
 // Root returns the root that must be in the ledger, or false if the proof is malformed.
 func (p *Proof) Root(h protocols.Hasher) (protocols.Digest, bool) {
-	return rootFromPath(h, leaf(h, p.Device, p.Number, p.Reading), p.Index, p.Count, p.Path)
+	return rootFromPath(h, hashLeaf(h, p.Device, p.Number, p.Reading), p.Index, p.Count, p.Path)
 }
 
 var _ protocols.Client = (*Device)(nil)
@@ -52,7 +52,7 @@ var _ protocols.Client = (*Device)(nil)
 // NewDevice returns the device with this ID. Device i initially prefers gateway i modulo the number of gateways.
 func NewDevice(cfg *Config, id protocols.NodeID) *Device {
 	d := &Device{cfg: cfg, index: uint32(id - protocols.FirstClient), blacklisted: make([]bool, cfg.Count)}
-	d.preferred = int(d.index) % cfg.Count
+	d.preferredGateway = int(d.index) % cfg.Count
 	return d
 }
 
@@ -61,21 +61,21 @@ func (d *Device) Proof() *Proof { return d.lastProof }
 
 // Start implements protocols.Node. Request numbers of earlier incarnations are not reused.
 func (d *Device) Start(env protocols.Env, boot protocols.Boot) {
-	d.outer, d.env, d.number = env, env.Sub(Path), boot.Timestamp()
+	d.outerEnv, d.env, d.requestNumber = env, env.Sub(Path), boot.Timestamp()
 }
 
 // Invoke implements protocols.Client.
 func (d *Device) Invoke(id uint64, op []byte) {
-	d.outstanding, d.id, d.op, d.retries = true, id, op, 0
+	d.hasOutstandingOp, d.id, d.op, d.retries = true, id, op, 0
 	d.submit()
 }
 
 // submit sends the operation under a new request number.
 func (d *Device) submit() {
-	d.number++
-	m := &Submit{Number: d.number, Op: d.op}
+	d.requestNumber++
+	m := &Submit{Number: d.requestNumber, Op: d.op}
 	if !d.cfg.Anchored && !d.cfg.Signed {
-		e := entry{kind: transaction, owner: d.index, number: d.number, body: d.op}
+		e := entry{kind: kindTransaction, owner: d.index, number: d.requestNumber, body: d.op}
 		d.cfg.sign(d.env.Auth(), &e)
 		m.Signature = e.signature
 	}
@@ -89,11 +89,11 @@ func (d *Device) submit() {
 
 // startRound discards all replies and sends the request to the preferred gateway.
 func (d *Device) startRound() {
-	d.asked, d.answers = make([]bool, d.cfg.Count), make([]string, d.cfg.Count)
-	if d.blacklisted[d.preferred] {
-		d.preferred = d.nextGateway(d.preferred)
+	d.askedGateways, d.answers = make([]bool, d.cfg.Count), make([]string, d.cfg.Count)
+	if d.blacklisted[d.preferredGateway] {
+		d.preferredGateway = d.nextGateway(d.preferredGateway)
 	}
-	d.sendTo(d.preferred)
+	d.sendTo(d.preferredGateway)
 }
 
 // trustedCount returns the number of gateways that are not blacklisted.
@@ -112,7 +112,7 @@ func (d *Device) trustedCount() int {
 func (d *Device) nextGateway(g int) int {
 	next := g
 	for i := d.cfg.Count - 1; i > 0; i-- {
-		if x := (g + i) % d.cfg.Count; !d.blacklisted[x] && (!d.asked[x] || d.asked[next]) {
+		if x := (g + i) % d.cfg.Count; !d.blacklisted[x] && (!d.askedGateways[x] || d.askedGateways[next]) {
 			next = x
 		}
 	}
@@ -120,7 +120,7 @@ func (d *Device) nextGateway(g int) int {
 }
 
 func (d *Device) sendTo(g int) {
-	d.current, d.asked[g] = g, true
+	d.currentGateway, d.askedGateways[g] = g, true
 	d.env.Send(d.cfg.gateways[g], d.message)
 	d.env.CancelTimer(d.timer)
 	d.timer = d.env.SetTimer(d.cfg.Patience<<min(d.retries, 4), 0, 0)
@@ -129,25 +129,25 @@ func (d *Device) sendTo(g int) {
 // Timeout implements protocols.Node. Either the gateway did not reply, or no two replies match. An unresponsive gateway
 // stops being the preferred gateway.
 func (d *Device) Timeout(t protocols.Timer) {
-	if t.ID != d.timer || !d.outstanding {
+	if t.ID != d.timer || !d.hasOutstandingOp {
 		return
 	}
 	d.retries++
-	if d.answers[d.current] != "" {
-		d.restart()
+	if d.answers[d.currentGateway] != "" {
+		d.retryOperation()
 		return
 	}
 	d.cfg.stats.Silent++
-	next := d.nextGateway(d.current)
-	if d.current == d.preferred {
-		d.preferred = next
+	next := d.nextGateway(d.currentGateway)
+	if d.currentGateway == d.preferredGateway {
+		d.preferredGateway = next
 	}
 	d.sendTo(next)
 }
 
-// restart retries the operation from the beginning. A transaction keeps its number, so that it is not executed twice; a
-// reading may be anchored twice.
-func (d *Device) restart() {
+// retryOperation retries the operation from the beginning. A transaction keeps its number, so that it is not executed
+// twice; a reading may be anchored twice.
+func (d *Device) retryOperation() {
 	if d.cfg.Anchored {
 		d.submit()
 	} else {
@@ -158,28 +158,29 @@ func (d *Device) restart() {
 // Receive implements protocols.Node.
 func (d *Device) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	g := d.cfg.gateways.Index(e.From)
-	if !d.outstanding || e.Local || g < 0 || !d.asked[g] || d.blacklisted[g] || d.answers[g] != "" {
+	if !d.hasOutstandingOp || e.Local || g < 0 || !d.askedGateways[g] || d.blacklisted[g] || d.answers[g] != "" {
 		return
 	}
 	switch m := m.(type) {
 	case *Answer:
 		_, reading := d.message.(*Submit)
 		switch {
-		case m.Number != d.number || reading && d.cfg.Anchored:
+		case m.Number != d.requestNumber || reading && d.cfg.Anchored:
 		case reading && m.Status != statusOK: // the ledger rejects only transactions with a bad signature
 			d.blacklist(g)
 			d.tryNextGateway(g)
 		default:
-			d.vote(g, string(append([]byte{m.Status}, m.Result...)))
+			d.recordReply(g, string(append([]byte{m.Status}, m.Result...)))
 		}
 	case *Inclusion:
-		if m.Number == d.number && d.cfg.Anchored && d.proof == nil {
+		if m.Number == d.requestNumber && d.cfg.Anchored && d.proof == nil {
 			d.onInclusion(g, m)
 		}
 	}
 }
 
-// onInclusion handles an inclusion proof. To cross-check it, the device looks up its root through another gateway.
+// onInclusion handles an inclusion proof. To cross-check the proof, the device looks up the anchored root through
+// another gateway.
 func (d *Device) onInclusion(g int, m *Inclusion) {
 	p := &Proof{Device: d.index, Reading: d.op, Gateway: uint32(g), Inclusion: *m}
 	root, ok := p.Root(d.env.Auth())
@@ -192,10 +193,10 @@ func (d *Device) onInclusion(g int, m *Inclusion) {
 		d.complete(nil)
 	default:
 		d.proof = p
-		d.number++
-		d.message = &Lookup{Number: d.number, Gateway: uint32(g), Slot: m.Slot}
-		clear(d.asked)
-		d.asked[g], d.answers[g] = true, string(append([]byte{statusOK}, anchorBody(m.Count, root)...))
+		d.requestNumber++
+		d.message = &Lookup{Number: d.requestNumber, Gateway: uint32(g), Slot: m.Slot}
+		clear(d.askedGateways)
+		d.askedGateways[g], d.answers[g] = true, string(append([]byte{statusOK}, anchorBody(m.Count, root)...))
 		d.sendTo(d.nextGateway(g))
 	}
 }
@@ -203,13 +204,13 @@ func (d *Device) onInclusion(g int, m *Inclusion) {
 // tryNextGateway sends the request to a gateway that has not been contacted yet. If none is left, the device waits for
 // its timer, because a gateway may just be slow.
 func (d *Device) tryNextGateway(g int) {
-	if next := d.nextGateway(g); !d.asked[next] {
+	if next := d.nextGateway(g); !d.askedGateways[next] {
 		d.sendTo(next)
 	}
 }
 
-// vote records a gateway's reply. Once a quorum of replies match, it blacklists the gateways that disagree.
-func (d *Device) vote(g int, answer string) {
+// recordReply records a gateway's reply. Once a quorum of replies match, it blacklists the gateways that disagree.
+func (d *Device) recordReply(g int, answer string) {
 	d.answers[g] = answer
 	same := 0
 	for _, a := range d.answers {
@@ -246,7 +247,7 @@ func (d *Device) blacklist(g int) {
 }
 
 func (d *Device) complete(result []byte) {
-	d.outstanding = false
+	d.hasOutstandingOp = false
 	d.env.CancelTimer(d.timer)
-	d.outer.Complete(protocols.Completion{ID: d.id, Result: result, Retransmissions: d.retries})
+	d.outerEnv.Complete(protocols.Completion{ID: d.id, Result: result, Retransmissions: d.retries})
 }

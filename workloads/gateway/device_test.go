@@ -73,7 +73,7 @@ func TestDevice(t *testing.T) {
 		{"denied root", true, true, "ask; g1 proof; g2 unknown; g0 root; ask", `submit g1; lookup g2; lookup g0; done ""; submit g1`},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			cfg := config(t, func(c *Config) {
+			cfg := newTestConfig(t, func(c *Config) {
 				if c.Anchored = x.anchored; x.all {
 					c.CheckPPM = 1_000_000
 				}
@@ -84,7 +84,7 @@ func TestDevice(t *testing.T) {
 			var root []byte
 			for _, event := range strings.Split(x.events, "; ") {
 				from, reply, _ := strings.Cut(event, " ")
-				number := d.number
+				number := d.requestNumber
 				answer := &Answer{Number: number, Result: []byte(reply)}
 				var m protocols.WireMessage = answer
 				switch {
@@ -99,7 +99,7 @@ func TestDevice(t *testing.T) {
 				case reply == "root":
 					answer.Result = root
 				case strings.HasSuffix(reply, "proof"):
-					leaves := []protocols.Digest{{1}, leaf(hasher{}, 1, number, []byte("reading"))}
+					leaves := []protocols.Digest{{1}, hashLeaf(hasher{}, 1, number, []byte("reading"))}
 					tree := newTree(hasher{}, leaves)
 					root = anchorBody(2, tree.root())
 					p := &Inclusion{Number: number, Slot: 1, Index: 1, Count: 2, Path: tree.path(1)}

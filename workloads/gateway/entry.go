@@ -16,9 +16,9 @@ const magic = wrapper.GatewayDomain
 type kind uint8
 
 const (
-	transaction kind = iota + 1 // owner: a device; body: its operation
-	anchor                      // owner: the index of a gateway; body: count and root
-	lookup                      // owner: the index of a gateway; body: empty
+	kindTransaction kind = iota + 1 // owner: a device; body: its operation
+	kindAnchor                      // owner: the index of a gateway; body: count and root
+	kindLookup                      // owner: the index of a gateway; body: empty
 )
 
 // entry is one item in a gateway's operation. Its encoding is:
@@ -82,8 +82,9 @@ func nextEntry(op []byte) (e entry, rest []byte, ok bool) {
 	return e, op, true
 }
 
-// entries decodes the entries of an operation that begins with magic. It returns false if the operation is malformed.
-func entries(op []byte) ([]entry, bool) {
+// decodeEntries decodes the entries of an operation that begins with magic. It returns false if the operation is
+// malformed.
+func decodeEntries(op []byte) ([]entry, bool) {
 	var list []entry
 	for op = op[len(magic):]; len(op) > 0; {
 		e, rest, ok := nextEntry(op)

@@ -19,17 +19,17 @@ type Gateway struct {
 	OnCommit func(view uint64, transactions int)
 
 	cfg     *Config
-	senders []*sender     // the first has the id that devices address
+	senders []*sender     // devices send to the ID of senders[0]
 	env     protocols.Env // the sub-environment for Path
 	index   uint32
 
-	queue  []deviceRequest // oldest first; at most one per device
-	bytes  int             // the total size of the queue
-	window batcher.Window
-	state  []deviceState // by device
-	timer  protocols.TimerID
-	lastID uint64 // the ID of the last request to the ledger
-	slot   uint64 // the slot of the last anchor
+	queue          []deviceRequest // oldest first; at most one per device
+	queuedBytes    int             // the total size of the queue
+	window         batcher.Window
+	deviceStates   []deviceState // by device
+	timer          protocols.TimerID
+	lastID         uint64 // the ID of the last request to the ledger
+	lastAnchorSlot uint64 // the slot of the last anchor
 }
 
 // deviceRequest is a Submit or Lookup received from a device.
@@ -53,7 +53,7 @@ var (
 // NewGateway returns a gateway with this ID that wraps the protocol client inner.
 func NewGateway(cfg *Config, id protocols.NodeID, inner protocols.Client) *Gateway {
 	index, _ := Locate(id)
-	g := &Gateway{cfg: cfg, index: uint32(index), state: make([]deviceState, cfg.senders())}
+	g := &Gateway{cfg: cfg, index: uint32(index), deviceStates: make([]deviceState, cfg.senderCount())}
 	g.addSender(inner)
 	return g
 }
@@ -61,7 +61,7 @@ func NewGateway(cfg *Config, id protocols.NodeID, inner protocols.Client) *Gatew
 // Bounds implements protocols.Bounded.
 func (g *Gateway) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(g.senders[0].Client.(protocols.Bounded).Bounds(dst),
-		protocols.Bound{Quantity: "queued device requests", Value: uint64(len(g.queue)), Max: uint64(g.cfg.senders())},
+		protocols.Bound{Quantity: "queued device requests", Value: uint64(len(g.queue)), Max: uint64(g.cfg.senderCount())},
 		protocols.Bound{
 			Quantity: "device requests in flight", Value: uint64(g.window.InFlight()),
 			Max: uint64(len(g.senders) * g.cfg.Batch),
@@ -70,7 +70,7 @@ func (g *Gateway) Bounds(dst []protocols.Bound) []protocols.Bound {
 
 // Start implements protocols.Node. Anchor slots of earlier incarnations are not reused.
 func (g *Gateway) Start(env protocols.Env, boot protocols.Boot) {
-	g.env, g.slot = env.Sub(Path), boot.Timestamp()
+	g.env, g.lastAnchorSlot = env.Sub(Path), boot.Timestamp()
 	g.senders[0].Start(env, boot)
 }
 
@@ -85,7 +85,7 @@ func (g *Gateway) Timeout(t protocols.Timer) {
 	}
 	if t.ID == g.timer {
 		g.timer = 0
-		g.pump()
+		g.sendBatches()
 	}
 }
 
@@ -95,61 +95,64 @@ func (g *Gateway) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		g.senders[0].Receive(e, m, v)
 		return
 	}
-	if e.From < protocols.FirstClient || int(e.From-protocols.FirstClient) >= g.cfg.senders() {
+	if e.From < protocols.FirstClient || int(e.From-protocols.FirstClient) >= g.cfg.senderCount() {
 		return
 	}
 	device := uint32(e.From - protocols.FirstClient)
 	switch m := m.(type) {
 	case *Submit:
-		g.enqueue(deviceRequest{device: device, number: m.Number, entry: entry{kind: transaction, owner: device, number: m.Number, body: m.Op, signature: m.Signature}})
+		g.enqueue(deviceRequest{device: device, number: m.Number, entry: entry{kind: kindTransaction, owner: device, number: m.Number, body: m.Op, signature: m.Signature}})
 	case *Lookup:
-		g.enqueue(deviceRequest{device: device, number: m.Number, entry: entry{kind: lookup, owner: m.Gateway, number: m.Slot}})
+		g.enqueue(deviceRequest{device: device, number: m.Number, entry: entry{kind: kindLookup, owner: m.Gateway, number: m.Slot}})
 	}
 }
 
 // enqueue queues a device request. It replaces any queued request of the same device, which the device has abandoned.
 func (g *Gateway) enqueue(q deviceRequest) {
-	s := &g.state[q.device]
+	s := &g.deviceStates[q.device]
 	if q.number == 0 || q.number == s.queued || q.number == s.inFlight || q.size() > MaxBytes {
 		return
 	}
 	q.at = g.env.Now()
-	g.bytes += q.size()
+	g.queuedBytes += q.size()
 	if s.queued == 0 {
 		g.queue = append(g.queue, q)
 	} else {
 		for i := range g.queue {
 			if g.queue[i].device == q.device {
-				g.bytes -= g.queue[i].size()
+				g.queuedBytes -= g.queue[i].size()
 				q.at, g.queue[i] = g.queue[i].at, q
 			}
 		}
 	}
 	s.queued = q.number
-	g.pump()
+	g.sendBatches()
 }
 
-// pump sends as many requests as the window allows. It prefers the first idle client, so that a light load uses only
-// one.
-func (g *Gateway) pump() {
+// sendBatches sends as many requests as the window allows. It prefers the first idle client, so that a light load uses
+// only one client.
+func (g *Gateway) sendBatches() {
 	for _, s := range g.senders {
 		if len(s.batch) > 0 {
 			continue
 		}
 		backlog := batcher.Backlog{
-			Count: len(g.queue), Full: g.bytes >= MaxBytes, Senders: len(g.senders), MaxBatch: g.cfg.Batch,
+			Count: len(g.queue), Full: g.queuedBytes >= MaxBytes, Senders: len(g.senders), MaxBatch: g.cfg.Batch,
 		}
-		if limit := g.window.NextBatchSize(g.env.Now(), backlog); limit == 0 || !g.send(s, limit) {
+		if limit := g.window.NextBatchSize(g.env.Now(), backlog); limit == 0 || !g.trySendBatch(s, limit) {
 			return
 		}
 	}
 }
 
-// send sends a batch of at most limit device requests if the queue fills a batch, the batch delay has expired, or every
-// device has a pending request. Lookups are sent without delay. It reports whether it sent a batch.
-func (g *Gateway) send(s *sender, limit int) bool {
+// trySendBatch sends a batch of device requests if one is due, and reports whether it did. The parameter limit is the
+// maximum batch size.
+//
+// A batch is due if it is full, if the batch delay has expired, or if every device has a pending request. Lookups are
+// sent without delay.
+func (g *Gateway) trySendBatch(s *sender, limit int) bool {
 	wait := g.queue[0].at.Add(g.cfg.Delay).Sub(g.env.Now())
-	due := wait <= 0 || len(g.queue) >= g.cfg.Batch || g.bytes >= MaxBytes || g.allDevicesPending()
+	due := wait <= 0 || len(g.queue) >= g.cfg.Batch || g.queuedBytes >= MaxBytes || g.allDevicesPending()
 	if due {
 		g.env.CancelTimer(g.timer)
 		g.timer = 0
@@ -159,23 +162,23 @@ func (g *Gateway) send(s *sender, limit int) bool {
 	size, room, rest := 0, true, g.queue[:0]
 	for _, q := range g.queue {
 		room = room && len(s.batch) < limit && size+q.size() <= MaxBytes
-		// Requests in flight may be ordered either way, so a device is in at most one of them.
-		if !room || !due && q.entry.kind != lookup || g.state[q.device].inFlight != 0 {
+		// Concurrent batches may be executed in any order, so each device may appear in at most one batch in flight.
+		if !room || !due && q.entry.kind != kindLookup || g.deviceStates[q.device].inFlight != 0 {
 			rest = append(rest, q)
 			continue
 		}
 		size += q.size()
-		g.state[q.device] = deviceState{inFlight: q.number}
+		g.deviceStates[q.device] = deviceState{inFlight: q.number}
 		s.batch = append(s.batch, q)
 	}
 	clear(g.queue[len(rest):])
 	g.queue = rest
-	if g.bytes -= size; len(s.batch) == 0 {
+	if g.queuedBytes -= size; len(s.batch) == 0 {
 		return false
 	}
 	g.lastID++
 	g.cfg.stats.Requests++
-	op := g.request(s)
+	op := g.encodeRequest(s)
 	g.cfg.stats.Bytes += uint64(len(op))
 	s.sentAt = g.env.Now()
 	g.window.Sent(s.sentAt, len(s.batch))
@@ -186,26 +189,27 @@ func (g *Gateway) send(s *sender, limit int) bool {
 // allDevicesPending reports whether every device has a request in the queue or in flight.
 func (g *Gateway) allDevicesPending() bool {
 	devices := len(g.queue) + g.window.InFlight()
-	if g.cfg.Collector && g.state[g.cfg.Devices] != (deviceState{}) {
+	if g.cfg.Collector && g.deviceStates[g.cfg.Devices] != (deviceState{}) {
 		devices--
 	}
 	return devices >= g.cfg.Devices
 }
 
-// request encodes a sender's batch. In anchored mode readings become one root, which comes first.
-func (g *Gateway) request(s *sender) []byte {
+// encodeRequest encodes a sender's batch. In anchored mode, the readings are replaced by their Merkle root, which is
+// the first entry.
+func (g *Gateway) encodeRequest(s *sender) []byte {
 	op := []byte(magic)
 	if g.cfg.Anchored {
 		var leaves []protocols.Digest
 		for i := range s.batch {
-			if q := &s.batch[i]; q.entry.kind == transaction {
-				leaves = append(leaves, leaf(g.env.Auth(), q.device, q.number, q.entry.body))
+			if q := &s.batch[i]; q.entry.kind == kindTransaction {
+				leaves = append(leaves, hashLeaf(g.env.Auth(), q.device, q.number, q.entry.body))
 			}
 		}
 		if s.tree = nil; len(leaves) > 0 {
-			g.slot++
-			s.tree, s.slot = newTree(g.env.Auth(), leaves), g.slot
-			e := entry{kind: anchor, owner: g.index, number: s.slot, body: anchorBody(uint32(len(leaves)), s.tree.root())}
+			g.lastAnchorSlot++
+			s.tree, s.anchorSlot = newTree(g.env.Auth(), leaves), g.lastAnchorSlot
+			e := entry{kind: kindAnchor, owner: g.index, number: s.anchorSlot, body: anchorBody(uint32(len(leaves)), s.tree.root())}
 			g.cfg.sign(g.env.Auth(), &e)
 			op = e.append(op)
 		}
@@ -213,11 +217,11 @@ func (g *Gateway) request(s *sender) []byte {
 	s.transactions = 0
 	for i := range s.batch {
 		e := &s.batch[i].entry
-		if e.kind == transaction && int(e.owner) < g.cfg.Devices {
+		if e.kind == kindTransaction && int(e.owner) < g.cfg.Devices {
 			g.cfg.stats.Transactions++
 			s.transactions++
 		}
-		if e.kind != transaction || !g.cfg.Anchored {
+		if e.kind != kindTransaction || !g.cfg.Anchored {
 			op = e.append(op)
 		}
 	}
@@ -227,23 +231,23 @@ func (g *Gateway) request(s *sender) []byte {
 	return op
 }
 
-// completed handles the commit of a sender's request.
-func (g *Gateway) completed(s *sender, c protocols.Completion) {
+// onCompletion handles the commit of a sender's request.
+func (g *Gateway) onCompletion(s *sender, c protocols.Completion) {
 	if g.OnCommit != nil {
 		g.OnCommit(c.View, s.transactions)
 	}
-	g.answer(s, c.Result)
+	g.forwardResults(s, c.Result)
 	g.window.Committed(g.env.Now(), s.sentAt, len(s.batch), c.View)
 	for i := range s.batch {
-		g.state[s.batch[i].device].inFlight = 0
+		g.deviceStates[s.batch[i].device].inFlight = 0
 	}
 	clear(s.batch)
 	s.batch = s.batch[:0]
-	g.pump()
+	g.sendBatches()
 }
 
-// answer forwards the ledger's results to the devices. Devices without a result get no reply and retry.
-func (g *Gateway) answer(s *sender, result []byte) {
+// forwardResults forwards the ledger's results to the devices. Devices without a result get no reply and retry.
+func (g *Gateway) forwardResults(s *sender, result []byte) {
 	anchored := s.tree != nil
 	if anchored {
 		var ok bool
@@ -255,10 +259,10 @@ func (g *Gateway) answer(s *sender, result []byte) {
 	for i := range s.batch {
 		q := &s.batch[i]
 		to := protocols.FirstClient + protocols.NodeID(q.device)
-		if q.entry.kind == transaction && g.cfg.Anchored {
+		if q.entry.kind == kindTransaction && g.cfg.Anchored {
 			if anchored {
 				g.env.Send(to, &Inclusion{
-					Number: q.number, Slot: s.slot, Index: uint32(leafIndex), Count: uint32(len(s.tree[0])),
+					Number: q.number, Slot: s.anchorSlot, Index: uint32(leafIndex), Count: uint32(len(s.tree[0])),
 					Path: s.tree.path(leafIndex),
 				})
 			}

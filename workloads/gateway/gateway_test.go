@@ -23,12 +23,12 @@ func (c *client) Invoke(_ uint64, op []byte)                { c.ops = append(c.o
 // One request is in flight at a time. Transactions wait until the batch is full or the batch delay expires; lookups do
 // not wait for a batch.
 func TestGatewayBatches(t *testing.T) {
-	cfg := config(t, func(c *Config) { c.Anchored, c.Batch = true, 3 })
+	cfg := newTestConfig(t, func(c *Config) { c.Anchored, c.Batch = true, 3 })
 	inner, h := &client{}, &host{}
 	g := NewGateway(cfg, First, inner)
 	g.Start(h, protocols.Boot{})
 	kinds := func() (out []kind) {
-		list, ok := entries(inner.ops[len(inner.ops)-1])
+		list, ok := decodeEntries(inner.ops[len(inner.ops)-1])
 		require.True(t, ok)
 		for _, e := range list {
 			out = append(out, e.kind)
@@ -43,13 +43,13 @@ func TestGatewayBatches(t *testing.T) {
 	from(9, &Submit{Number: 1})                  // an unknown device
 	require.Empty(t, inner.ops)
 	from(1, &Lookup{Number: 1, Gateway: 1, Slot: 5})
-	require.Equal(t, []kind{lookup}, kinds())
+	require.Equal(t, []kind{kindLookup}, kinds())
 
 	from(1, &Submit{Number: 2, Op: []byte("b")})
 	from(2, &Submit{Number: 1, Op: []byte("c")})
 	require.Len(t, inner.ops, 1, "a request is in flight")
 	inner.env.Complete(protocols.Completion{Result: appendResult(nil, statusOld, nil)})
-	require.Equal(t, []kind{anchor}, kinds(), "three readings share one root")
+	require.Equal(t, []kind{kindAnchor}, kinds(), "three readings share one root")
 	require.Equal(t, Stats{Requests: 2, Transactions: 3, Bytes: uint64(len(inner.ops[0]) + len(inner.ops[1]))}, cfg.Stats())
 
 	from(3, &Submit{Number: 1, Op: []byte("d")})
@@ -57,14 +57,14 @@ func TestGatewayBatches(t *testing.T) {
 	require.Len(t, inner.ops, 2)
 	h.now += protocols.Time(cfg.Delay)
 	g.Timeout(protocols.Timer{ID: h.timers})
-	require.Equal(t, []kind{anchor}, kinds())
+	require.Equal(t, []kind{kindAnchor}, kinds())
 	require.Len(t, inner.ops, 3)
 }
 
 // A gateway does not wait for more transactions once every device has sent one. The collector's transactions are not
 // counted.
 func TestGatewaySendsOnceAllDevicesArePending(t *testing.T) {
-	cfg := config(t, func(c *Config) { c.Devices, c.Batch, c.Collector = 2, 100, true })
+	cfg := newTestConfig(t, func(c *Config) { c.Devices, c.Batch, c.Collector = 2, 100, true })
 	inner, served := &client{}, 0
 	g := NewGateway(cfg, First, inner)
 	g.OnCommit = func(_ uint64, transactions int) { served += transactions }
@@ -74,7 +74,7 @@ func TestGatewaySendsOnceAllDevicesArePending(t *testing.T) {
 		g.Receive(&protocols.Envelope{From: protocols.FirstClient + sender}, &Submit{Number: 1}, protocols.Verdicts{})
 	}
 	require.Len(t, inner.ops, 1)
-	list, _ := entries(inner.ops[0])
+	list, _ := decodeEntries(inner.ops[0])
 	require.Len(t, list, 3)
 	inner.env.Complete(protocols.Completion{})
 	require.Equal(t, 2, served)

@@ -14,23 +14,24 @@ const windowSize = batcher.WindowSize
 // other clients.
 const First = protocols.FirstClient + 1<<20
 
-// firstEdge is the first ID of gateways with Options.Edge. The range is separate so that an ID alone identifies its
+// firstEdgeID is the first ID of gateways with Options.Edge. The range is separate so that an ID alone identifies its
 // gateway.
-const firstEdge = First + MaxCount
+const firstEdgeID = First + MaxCount
 
-// Portals use a third ID range. The maximum number of portals and the IDs per portal match a real cluster.
+// Portals use a third ID range. The maximum number of portals and the number of IDs per portal are the same as in a
+// real cluster.
 const (
-	firstPortal           = firstEdge + MaxCount*windowSize
-	maxPortals, portalIDs = 64, 64
+	firstPortalID            = firstEdgeID + MaxCount*windowSize
+	maxPortals, idsPerPortal = 64, 64
 )
 
 // IDs returns the consecutive client ids of gateway i. Devices address the first.
 func (o *Options) IDs(i int) protocols.Group {
 	first, count := First, 1
 	if o.Portals {
-		first, count = firstPortal, portalIDs
+		first, count = firstPortalID, idsPerPortal
 	} else if o.Edge {
-		first, count = firstEdge, windowSize
+		first, count = firstEdgeID, windowSize
 	}
 	ids := make(protocols.Group, count)
 	for k := range ids {
@@ -42,11 +43,11 @@ func (o *Options) IDs(i int) protocols.Group {
 // Locate is the inverse of Options.IDs: it returns the index of a gateway, and the position of id among its ids. For
 // any other node, the index is negative or at least MaxCount.
 func Locate(id protocols.NodeID) (index, client int) {
-	if id < firstEdge {
+	if id < firstEdgeID {
 		return int(id - First), 0
 	}
-	if i := int(id - firstPortal); i >= 0 && i < maxPortals*portalIDs {
-		return i / portalIDs, i % portalIDs
+	if i := int(id - firstPortalID); i >= 0 && i < maxPortals*idsPerPortal {
+		return i / idsPerPortal, i % idsPerPortal
 	}
-	return int(id-firstEdge) / windowSize, int(id-firstEdge) % windowSize
+	return int(id-firstEdgeID) / windowSize, int(id-firstEdgeID) % windowSize
 }

@@ -29,10 +29,10 @@ type Ledger struct {
 	log      undo.Around[undoRecord]
 }
 
-// session is the last transaction of a device.
+// session caches the last transaction of a device and its result.
 type session struct {
 	number uint64
-	sum    protocols.Digest // the operation's hash, if the number is not signed
+	opHash protocols.Digest // the operation's hash, if the number is not signed
 	result []byte
 }
 
@@ -44,35 +44,35 @@ type anchorRecord struct {
 
 // undoRecord holds the old values needed to roll back one operation.
 type undoRecord struct {
-	sessions []changed[session]
-	anchors  []changed[anchorRecord]
+	sessions []overwrittenValue[session]
+	anchors  []overwrittenValue[anchorRecord]
 }
 
-type changed[T any] struct {
-	at  int
-	old T
+type overwrittenValue[T any] struct {
+	index int
+	old   T
 }
 
 // NewLedger wraps an application, which must be at genesis.
 func NewLedger(cfg *Config, inside protocols.Application) protocols.Application {
-	l := &Ledger{Application: inside, cfg: cfg, sessions: make([]session, cfg.senders()), anchors: make([]anchorRecord, cfg.Count*Kept)}
+	l := &Ledger{Application: inside, cfg: cfg, sessions: make([]session, cfg.senderCount()), anchors: make([]anchorRecord, cfg.Count*Kept)}
 	if a, ok := inside.(protocols.Auditor); ok {
-		return &audited{l, a}
+		return &auditedLedger{l, a}
 	}
 	return l
 }
 
-// audited is a Ledger whose inner application checks its own invariants, as stores and state machines do.
-type audited struct {
+// auditedLedger is a Ledger whose inner application checks its own invariants, as stores and state machines do.
+type auditedLedger struct {
 	*Ledger
 	protocols.Auditor
 }
 
 // Inner implements wrapper.Wrapper.
-func (l *audited) Inner() protocols.Application { return l.Application }
+func (l *auditedLedger) Inner() protocols.Application { return l.Application }
 
 // RootPrefix implements wrapper.Wrapper.
-func (l *audited) RootPrefix() []byte { return l.state() }
+func (l *auditedLedger) RootPrefix() []byte { return l.encodeState() }
 
 // Checks implements protocols.Application.
 func (l *Ledger) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
@@ -86,7 +86,7 @@ func (l *Ledger) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigChec
 		if c, needed, ok := l.cfg.signatureCheck(e); needed && ok {
 			dst = append(dst, c)
 		}
-		if e.kind == transaction {
+		if e.kind == kindTransaction {
 			dst = l.Application.Checks(dst, e.body)
 		}
 	}
@@ -108,25 +108,25 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) []byte {
 	}
 	out := make([]byte, 0, 64*len(list))
 	for i := range list {
-		status, result := l.entry(&list[i], verify, &changes)
+		status, result := l.applyEntry(&list[i], verify, &changes)
 		out = appendResult(out, status, result)
 	}
 	return out
 }
 
-func (l *Ledger) entry(e *entry, verify protocols.Verify, changes *undoRecord) (status uint8, result []byte) {
+func (l *Ledger) applyEntry(e *entry, verify protocols.Verify, changes *undoRecord) (status uint8, result []byte) {
 	if check, needed, ok := l.cfg.signatureCheck(e); !ok || needed && !verify(check) {
 		return statusRefused, nil
 	}
 	switch e.kind {
-	case transaction:
-		return l.transaction(e, verify, changes)
-	case anchor:
+	case kindTransaction:
+		return l.applyTransaction(e, verify, changes)
+	case kindAnchor:
 		at := l.anchorIndex(e)
 		if e.number <= l.anchors[at].slot {
 			return statusOld, nil
 		}
-		changes.anchors = append(changes.anchors, changed[anchorRecord]{at, l.anchors[at]})
+		changes.anchors = append(changes.anchors, overwrittenValue[anchorRecord]{at, l.anchors[at]})
 		l.anchors[at] = anchorRecord{e.number, [anchorSize]byte(e.body)}
 		return statusOK, nil
 	default:
@@ -140,21 +140,21 @@ func (l *Ledger) entry(e *entry, verify protocols.Verify, changes *undoRecord) (
 // anchorIndex returns the index in l.anchors of the anchor that e refers to.
 func (l *Ledger) anchorIndex(e *entry) int { return int(e.owner)*Kept + int(e.number%Kept) }
 
-// transaction executes a device's transaction, or returns its cached result. If devices sign their request numbers, the
-// number identifies stale transactions. Otherwise numbers can be forged: a session then only caches the result, and the
-// application must reject replayed transactions itself.
-func (l *Ledger) transaction(e *entry, verify protocols.Verify, changes *undoRecord) (status uint8, result []byte) {
+// applyTransaction executes a device's transaction, or returns its cached result. If devices sign their request
+// numbers, the number identifies stale transactions. Otherwise numbers can be forged, so the ledger only caches the
+// result, and the application must reject replayed transactions itself.
+func (l *Ledger) applyTransaction(e *entry, verify protocols.Verify, changes *undoRecord) (status uint8, result []byte) {
 	s, sum := &l.sessions[e.owner], protocols.Digest{}
 	if l.cfg.Signed {
 		sum = sha256.Sum256(e.body)
 	}
 	switch {
-	case e.number == s.number && sum == s.sum:
+	case e.number == s.number && sum == s.opHash:
 		return statusOK, s.result
 	case e.number <= s.number && !l.cfg.Signed:
 		return statusOld, nil
 	}
-	changes.sessions = append(changes.sessions, changed[session]{int(e.owner), *s})
+	changes.sessions = append(changes.sessions, overwrittenValue[session]{int(e.owner), *s})
 	*s = session{e.number, sum, l.Application.Apply(e.body, verify)}
 	return statusOK, s.result
 }
@@ -166,10 +166,10 @@ func (l *Ledger) Version() uint64 { return l.log.Version() }
 func (l *Ledger) Rollback(v uint64) error {
 	if err := l.log.Rollback(v, l.Application, func(s undoRecord) {
 		for i := len(s.sessions) - 1; i >= 0; i-- {
-			l.sessions[s.sessions[i].at] = s.sessions[i].old
+			l.sessions[s.sessions[i].index] = s.sessions[i].old
 		}
 		for i := len(s.anchors) - 1; i >= 0; i-- {
-			l.anchors[s.anchors[i].at] = s.anchors[i].old
+			l.anchors[s.anchors[i].index] = s.anchors[i].old
 		}
 	}); err != nil {
 		return fmt.Errorf("gateway: %w", err)
@@ -180,8 +180,8 @@ func (l *Ledger) Rollback(v uint64) error {
 // Release implements protocols.Application.
 func (l *Ledger) Release(v uint64) { l.log.Release(v, l.Application) }
 
-// state encodes the wrapper's own state: its version, sessions and anchors.
-func (l *Ledger) state() []byte {
+// encodeState encodes the wrapper's own state: its version, sessions and anchors.
+func (l *Ledger) encodeState() []byte {
 	b := binary.BigEndian.AppendUint64([]byte(magic), l.Version())
 	used := func(n int, is func(i int) bool, add func(i int)) {
 		at, count := len(b), uint32(0)
@@ -197,7 +197,7 @@ func (l *Ledger) state() []byte {
 	}
 	used(len(l.sessions), func(i int) bool { return l.sessions[i].number > 0 }, func(i int) {
 		s := &l.sessions[i]
-		b = append(binary.BigEndian.AppendUint64(b, s.number), s.sum[:]...)
+		b = append(binary.BigEndian.AppendUint64(b, s.number), s.opHash[:]...)
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(s.result))), s.result...)
 	})
 	used(len(l.anchors), func(i int) bool { return l.anchors[i].slot > 0 }, func(i int) {
@@ -208,7 +208,7 @@ func (l *Ledger) state() []byte {
 
 // Snapshot implements protocols.Application.
 func (l *Ledger) Snapshot(w io.Writer) error {
-	if _, err := w.Write(l.state()); err != nil {
+	if _, err := w.Write(l.encodeState()); err != nil {
 		return err
 	}
 	return l.Application.Snapshot(w)
@@ -217,7 +217,7 @@ func (l *Ledger) Snapshot(w io.Writer) error {
 // Root implements protocols.Application.
 func (l *Ledger) Root() protocols.Digest {
 	inside := l.Application.Root()
-	return sha256.Sum256(append(l.state(), inside[:]...))
+	return sha256.Sum256(append(l.encodeState(), inside[:]...))
 }
 
 // Restore implements protocols.Application.
@@ -232,7 +232,7 @@ func (l *Ledger) Restore(r io.Reader) error {
 	in.readSparse(len(l.sessions), "devices", func(i int) {
 		s := &l.sessions[i]
 		s.number = in.u64()
-		copy(s.sum[:], in.take(len(s.sum)))
+		copy(s.opHash[:], in.take(len(s.opHash)))
 		if n := in.u32(); n <= protocols.MaxOperation {
 			s.result = in.take(int(n))
 		} else {

@@ -40,7 +40,7 @@ type hasher struct{ protocols.Auth }
 func (hasher) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
 func (hasher) Charge(protocols.Op, int)         {}
 
-func config(t require.TestingT, change func(*Config)) *Config {
+func newTestConfig(t require.TestingT, change func(*Config)) *Config {
 	c := Config{Options: Options{Count: 3, Batch: 8, Delay: DefaultDelay, Patience: DefaultPatience}, Devices: 4, Chain: 7, Scheme: scheme{}}
 	if change != nil {
 		change(&c)
@@ -50,8 +50,8 @@ func config(t require.TestingT, change func(*Config)) *Config {
 	return cfg
 }
 
-// request encodes a gateway request.
-func request(list ...entry) []byte {
+// encodeRequest encodes a gateway request.
+func encodeRequest(list ...entry) []byte {
 	op := []byte(magic)
 	for i := range list {
 		op = list[i].append(op)
@@ -61,7 +61,7 @@ func request(list ...entry) []byte {
 
 // signedEntry returns a transaction signed by a device.
 func signedEntry(cfg *Config, device uint32, number uint64, op string) entry {
-	e := entry{kind: transaction, owner: device, number: number, body: []byte(op)}
+	e := entry{kind: kindTransaction, owner: device, number: number, body: []byte(op)}
 	cfg.sign(hasher{}, &e)
 	return e
 }
@@ -71,7 +71,7 @@ type outcome struct {
 	result string
 }
 
-func results(t require.TestingT, b []byte) (list []outcome) {
+func decodeResults(t require.TestingT, b []byte) (list []outcome) {
 	for len(b) > 0 {
 		status, result, rest, ok := nextResult(b)
 		require.True(t, ok)
@@ -80,36 +80,36 @@ func results(t require.TestingT, b []byte) (list []outcome) {
 	return list
 }
 
-// recorder is an application that answers with the number of operations so far.
-type recorder struct{ protocols.Application }
+// countingApp is an application that answers with the number of operations so far.
+type countingApp struct{ protocols.Application }
 
-func newRecorder() protocols.Application { return recorder{micro.New(micro.Config{})} }
+func newCountingApp() protocols.Application { return countingApp{micro.New(micro.Config{})} }
 
-func (r recorder) Apply(op []byte, v protocols.Verify) []byte {
+func (r countingApp) Apply(op []byte, v protocols.Verify) []byte {
 	r.Application.Apply(op, v)
 	return fmt.Appendf(nil, "%s is %d", op, r.Version())
 }
 
 func TestTransactionsAreExecutedOnce(t *testing.T) {
-	cfg := config(t, nil)
+	cfg := newTestConfig(t, nil)
 	forged := signedEntry(cfg, 1, 2, "b")
 	forged.body = []byte("c")
-	l := NewLedger(cfg, newRecorder())
+	l := NewLedger(cfg, newCountingApp())
 	for _, x := range []struct {
 		name string
 		op   []byte
 		want []outcome
 	}{
-		{"two devices", request(signedEntry(cfg, 0, 5, "a"), signedEntry(cfg, 1, 1, "b")), []outcome{{statusOK, "a is 1"}, {statusOK, "b is 2"}}},
-		{"through another gateway", request(signedEntry(cfg, 1, 1, "b"), signedEntry(cfg, 0, 5, "a")), []outcome{{statusOK, "b is 2"}, {statusOK, "a is 1"}}},
-		{"an earlier number", request(signedEntry(cfg, 0, 4, "z")), []outcome{{statusOld, ""}}},
-		{"twice in one request", request(signedEntry(cfg, 0, 6, "c"), signedEntry(cfg, 0, 6, "c")), []outcome{{statusOK, "c is 3"}, {statusOK, "c is 3"}}},
-		{"changed by the gateway", request(forged), []outcome{{statusRefused, ""}}},
-		{"unknown device", request(signedEntry(cfg, 9, 1, "x")), []outcome{{statusRefused, ""}}},
-		{"not signed", request(entry{kind: transaction, owner: 2, number: 1, body: []byte("u")}), []outcome{{statusRefused, ""}}},
-		{"malformed", append(request(signedEntry(cfg, 3, 1, "m")), 1), nil},
+		{"two devices", encodeRequest(signedEntry(cfg, 0, 5, "a"), signedEntry(cfg, 1, 1, "b")), []outcome{{statusOK, "a is 1"}, {statusOK, "b is 2"}}},
+		{"through another gateway", encodeRequest(signedEntry(cfg, 1, 1, "b"), signedEntry(cfg, 0, 5, "a")), []outcome{{statusOK, "b is 2"}, {statusOK, "a is 1"}}},
+		{"an earlier number", encodeRequest(signedEntry(cfg, 0, 4, "z")), []outcome{{statusOld, ""}}},
+		{"twice in one request", encodeRequest(signedEntry(cfg, 0, 6, "c"), signedEntry(cfg, 0, 6, "c")), []outcome{{statusOK, "c is 3"}, {statusOK, "c is 3"}}},
+		{"changed by the gateway", encodeRequest(forged), []outcome{{statusRefused, ""}}},
+		{"unknown device", encodeRequest(signedEntry(cfg, 9, 1, "x")), []outcome{{statusRefused, ""}}},
+		{"not signed", encodeRequest(entry{kind: kindTransaction, owner: 2, number: 1, body: []byte("u")}), []outcome{{statusRefused, ""}}},
+		{"malformed", append(encodeRequest(signedEntry(cfg, 3, 1, "m")), 1), nil},
 	} {
-		require.Equal(t, x.want, results(t, l.Apply(x.op, verify)), x.name)
+		require.Equal(t, x.want, decodeResults(t, l.Apply(x.op, verify)), x.name)
 	}
 	require.Equal(t, "from no gateway is 4", string(l.Apply([]byte("from no gateway"), verify)))
 	require.Equal(t, uint64(9), l.Version())
@@ -118,37 +118,37 @@ func TestTransactionsAreExecutedOnce(t *testing.T) {
 // If the application identifies operations by their own signatures, a request number forged by a gateway does not block
 // the device's later transactions.
 func TestForgedNumberDoesNotBlockDevice(t *testing.T) {
-	cfg := config(t, func(c *Config) { c.Signed = true })
+	cfg := newTestConfig(t, func(c *Config) { c.Signed = true })
 	plain := func(number uint64, op string) entry {
-		return entry{kind: transaction, owner: 0, number: number, body: []byte(op)}
+		return entry{kind: kindTransaction, owner: 0, number: number, body: []byte(op)}
 	}
-	l := NewLedger(cfg, newRecorder())
+	l := NewLedger(cfg, newCountingApp())
 	require.Equal(t, []outcome{{statusOK, "a is 1"}, {statusOK, "lie is 2"}, {statusOK, "b is 3"}, {statusOK, "b is 3"}},
-		results(t, l.Apply(request(plain(1, "a"), plain(1<<60, "lie"), plain(2, "b"), plain(2, "b")), verify)))
+		decodeResults(t, l.Apply(encodeRequest(plain(1, "a"), plain(1<<60, "lie"), plain(2, "b"), plain(2, "b")), verify)))
 }
 
 func TestAnchors(t *testing.T) {
-	cfg := config(t, func(c *Config) { c.Anchored = true })
+	cfg := newTestConfig(t, func(c *Config) { c.Anchored = true })
 	add := func(gateway uint32, slot uint64) entry {
-		e := entry{kind: anchor, owner: gateway, number: slot, body: anchorBody(3, protocols.Digest{byte(slot)})}
+		e := entry{kind: kindAnchor, owner: gateway, number: slot, body: anchorBody(3, protocols.Digest{byte(slot)})}
 		cfg.sign(hasher{}, &e)
 		return e
 	}
-	ask := func(gateway uint32, slot uint64) entry { return entry{kind: lookup, owner: gateway, number: slot} }
+	ask := func(gateway uint32, slot uint64) entry { return entry{kind: kindLookup, owner: gateway, number: slot} }
 	other := add(1, 7)
 	other.owner = 2
-	l := NewLedger(cfg, newRecorder())
+	l := NewLedger(cfg, newCountingApp())
 	root := string(anchorBody(3, protocols.Digest{7}))
 	require.Equal(t, []outcome{{statusOK, ""}, {statusOK, root}, {statusOld, ""}, {statusOld, ""}, {statusOld, ""}, {statusRefused, ""}},
-		results(t, l.Apply(request(add(1, 7), ask(1, 7), ask(0, 7), ask(1, 8), add(1, 7), other), verify)))
-	l.Apply(request(add(1, 7+Kept)), verify)
-	require.Equal(t, []outcome{{statusOld, ""}}, results(t, l.Apply(request(ask(1, 7)), verify)), "the anchor was overwritten")
+		decodeResults(t, l.Apply(encodeRequest(add(1, 7), ask(1, 7), ask(0, 7), ask(1, 8), add(1, 7), other), verify)))
+	l.Apply(encodeRequest(add(1, 7+Kept)), verify)
+	require.Equal(t, []outcome{{statusOld, ""}}, decodeResults(t, l.Apply(encodeRequest(ask(1, 7)), verify)), "the anchor was overwritten")
 }
 
 // Versions, rollbacks, releases and snapshots are checked against a model that stores every root.
 func TestLedgerMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		cfg := config(t, func(c *Config) { c.Anchored = rapid.Bool().Draw(t, "anchored") })
+		cfg := newTestConfig(t, func(c *Config) { c.Anchored = rapid.Bool().Draw(t, "anchored") })
 		fresh := func() protocols.Application { return NewLedger(cfg, kv.New(8)) }
 		l, numbers := fresh(), [4]uint64{}
 		roots, base, released := []protocols.Digest{l.Root()}, uint64(0), uint64(0)
@@ -160,12 +160,12 @@ func TestLedgerMatchesModel(t *testing.T) {
 					numbers[who] += uint64(rapid.IntRange(0, 1).Draw(t, "new"))
 					e := signedEntry(cfg, who, numbers[who]+1, rapid.StringN(0, 3, 9).Draw(t, "op"))
 					if rapid.Bool().Draw(t, "anchor") {
-						e = entry{kind: anchor, owner: who, number: numbers[who] + 1, body: anchorBody(1, protocols.Digest{byte(who)})}
+						e = entry{kind: kindAnchor, owner: who, number: numbers[who] + 1, body: anchorBody(1, protocols.Digest{byte(who)})}
 						cfg.sign(hasher{}, &e)
 					}
 					list = append(list, e)
 				}
-				op := request(list...)
+				op := encodeRequest(list...)
 				if rapid.IntRange(0, 5).Draw(t, "direct") == 0 {
 					op = []byte("direct")
 				}
@@ -203,18 +203,18 @@ func TestLedgerMatchesModel(t *testing.T) {
 }
 
 func FuzzRequests(f *testing.F) {
-	cfg := config(f, nil)
-	f.Add(request(signedEntry(cfg, 0, 1, "a"), entry{kind: lookup, owner: 1, number: 2})[len(magic):])
+	cfg := newTestConfig(f, nil)
+	f.Add(encodeRequest(signedEntry(cfg, 0, 1, "a"), entry{kind: kindLookup, owner: 1, number: 2})[len(magic):])
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		op := append([]byte(magic), b...)
 		l := NewLedger(cfg, kv.New(8))
 		l.Checks(nil, op)
-		list, ok := entries(op)
+		list, ok := decodeEntries(op)
 		if ok {
-			require.Equal(t, op, request(list...), "the encoding is canonical")
+			require.Equal(t, op, encodeRequest(list...), "the encoding is canonical")
 		}
-		require.Len(t, results(t, l.Apply(op, verify)), len(list))
+		require.Len(t, decodeResults(t, l.Apply(op, verify)), len(list))
 		require.Equal(t, uint64(1), l.Version())
 	})
 }
@@ -223,7 +223,7 @@ func TestPathsLeadToTheRoot(t *testing.T) {
 	for n := 1; n <= 40; n++ {
 		leaves := make([]protocols.Digest, n)
 		for i := range leaves {
-			leaves[i] = leaf(hasher{}, uint32(i), 1, nil)
+			leaves[i] = hashLeaf(hasher{}, uint32(i), 1, nil)
 		}
 		tree := newTree(hasher{}, leaves)
 		for i := range n {
@@ -231,7 +231,7 @@ func TestPathsLeadToTheRoot(t *testing.T) {
 			root, ok := rootFromPath(hasher{}, leaves[i], uint32(i), uint32(n), path)
 			require.True(t, ok)
 			require.Equal(t, tree.root(), root, "leaf %d of %d", i, n)
-			other, _ := rootFromPath(hasher{}, leaf(hasher{}, uint32(i), 2, nil), uint32(i), uint32(n), path)
+			other, _ := rootFromPath(hasher{}, hashLeaf(hasher{}, uint32(i), 2, nil), uint32(i), uint32(n), path)
 			require.NotEqual(t, root, other)
 			_, ok = rootFromPath(hasher{}, leaves[i], uint32(i), uint32(n), append(path, make([]byte, 32)...))
 			require.False(t, ok)

@@ -26,10 +26,10 @@ func pack(op []byte) []byte {
 	out = binary.BigEndian.AppendUint32(out, uint32(len(op)))
 	var packer bundle.Packer
 	var lastNumber uint64
-	list, _ := entries(op)
+	list, _ := decodeEntries(op)
 	for i := range list {
 		e := &list[i]
-		if e.kind != transaction || len(e.signature) > 0 || !bundle.CanPack(e.body) {
+		if e.kind != kindTransaction || len(e.signature) > 0 || !bundle.CanPack(e.body) {
 			out = e.append(append(out, 0))
 			continue
 		}
@@ -47,7 +47,7 @@ func pack(op []byte) []byte {
 func (c *Config) decode(op []byte) ([]entry, bool) {
 	packed, ok := bytes.CutPrefix(op, []byte(packedMagic))
 	if !ok || !c.Edge {
-		return entries(op)
+		return decodeEntries(op)
 	}
 	var list []entry
 	var number uint64
@@ -58,7 +58,7 @@ func (c *Config) decode(op []byte) ([]entry, bool) {
 			e, u.Rest, ok = nextEntry(u.Rest)
 		} else {
 			number += u.Difference()
-			e = entry{kind: transaction, owner: uint32(device - 1), number: number, body: u.Transaction()}
+			e = entry{kind: kindTransaction, owner: uint32(device - 1), number: number, body: u.Transaction()}
 		}
 		if list = append(list, e); !ok || u.Malformed || len(list) > MaxBatch {
 			return nil, false

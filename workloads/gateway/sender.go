@@ -7,9 +7,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// NewNodes returns a constructor for the nodes of gateway processes, each around a client of the protocol. A host must
-// call it for all of a gateway's Options.IDs in order, again after each restart, and run these nodes on one event loop.
-// instances is the protocol's Entry.BaseInstances. onCreate is called with each new Gateway and its first id.
+// NewNodes returns a constructor for gateway nodes, each of which wraps a protocol client. A host must call the
+// constructor for all of a gateway's Options.IDs in order, and again after each restart. These nodes must run on one
+// event loop.
+//
+// The parameter instances is the protocol's Entry.BaseInstances. onCreate is called with each new Gateway and its first
+// ID.
 func NewNodes(
 	cfg *Config, instances []string, onCreate func(*Gateway, protocols.NodeID),
 ) func(inner protocols.Client, id protocols.NodeID) protocols.Client {
@@ -32,13 +35,13 @@ type sender struct {
 	batch        []deviceRequest // empty while the client is idle
 	transactions int             // the number of device transactions in the batch
 	tree         tree            // the Merkle tree over the batch's readings
-	slot         uint64          // the slot of the batch's anchor
+	anchorSlot   uint64          // the slot of the batch's anchor
 	sentAt       protocols.Time
 }
 
 func (g *Gateway) addSender(inner protocols.Client) *sender {
 	s := new(sender)
-	s.Client = batcher.Intercept(inner, func(_ protocols.Time, c protocols.Completion) { g.completed(s, c) })
+	s.Client = batcher.Intercept(inner, func(_ protocols.Time, c protocols.Completion) { g.onCompletion(s, c) })
 	g.senders = append(g.senders, s)
 	return s
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// leaf returns the hash of a reading together with its device and number.
-func leaf(h protocols.Hasher, device uint32, number uint64, reading []byte) protocols.Digest {
+// hashLeaf returns the hash of a reading together with its device and number.
+func hashLeaf(h protocols.Hasher, device uint32, number uint64, reading []byte) protocols.Digest {
 	b := make([]byte, 0, 13+len(reading))
 	b = binary.BigEndian.AppendUint32(append(b, 0), device)
 	return h.Digest(append(binary.BigEndian.AppendUint64(b, number), reading...))
 }
 
-func inner(h protocols.Hasher, left, right protocols.Digest) protocols.Digest {
+func hashInnerNode(h protocols.Hasher, left, right protocols.Digest) protocols.Digest {
 	var b [1 + 2*protocols.DigestSize]byte
 	b[0] = 1
 	copy(b[1:], left[:])
@@ -32,7 +32,7 @@ func newTree(h protocols.Hasher, leaves []protocols.Digest) tree {
 	for level := leaves; len(level) > 1; {
 		up := make([]protocols.Digest, 0, (len(level)+1)/2)
 		for i := 0; i+1 < len(level); i += 2 {
-			up = append(up, inner(h, level[i], level[i+1]))
+			up = append(up, hashInnerNode(h, level[i], level[i+1]))
 		}
 		if len(level)%2 == 1 {
 			up = append(up, level[len(level)-1])
@@ -72,9 +72,9 @@ func rootFromPath(h protocols.Hasher, d protocols.Digest, i, count uint32, path 
 		sibling := protocols.Digest(path[:protocols.DigestSize])
 		path = path[protocols.DigestSize:]
 		if i%2 == 0 {
-			d = inner(h, d, sibling)
+			d = hashInnerNode(h, d, sibling)
 		} else {
-			d = inner(h, sibling, d)
+			d = hashInnerNode(h, sibling, d)
 		}
 	}
 	return d, len(path) == 0

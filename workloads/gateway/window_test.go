@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// windowFixture is a gateway with the option edge whose first request, of device 0, is in flight.
+// windowFixture is a gateway with Options.Edge. Its first request, which comes from device 0, is in flight.
 type windowFixture struct {
 	*Gateway
 	host    host
@@ -19,7 +19,7 @@ type windowFixture struct {
 }
 
 func newWindowFixture(t *testing.T, instances ...string) *windowFixture {
-	cfg := config(t, func(c *Config) { c.Edge, c.Devices, c.Batch, c.Delay = true, 2000, 200, 0 })
+	cfg := newTestConfig(t, func(c *Config) { c.Edge, c.Devices, c.Batch, c.Delay = true, 2000, 200, 0 })
 	f := new(windowFixture)
 	newNode := NewNodes(cfg, instances, func(g *Gateway, _ protocols.NodeID) { f.Gateway = g })
 	for k, id := range cfg.IDs(1) {
@@ -95,5 +95,5 @@ func TestDeviceIsInOneRequestAtATime(t *testing.T) {
 	f.commit(1, 0)
 	require.Equal(t, batchSizes{1}, f.inFlight())
 	f.commit(0, 0)
-	require.Equal(t, deviceState{inFlight: 3}, f.state[0])
+	require.Equal(t, deviceState{inFlight: 3}, f.deviceStates[0])
 }

@@ -111,8 +111,8 @@ func Decode(op, result []byte) (Input, Output, error) {
 	return in, out, err
 }
 
-// Step is the sequential specification of one register. It reports whether out is a legal result of in when the
-// register holds value, and returns the new value.
+// Step is the sequential specification of one register. Given the register's current value, it reports whether the
+// output is legal for the input, and returns the new value.
 func Step(value uint64, in Input, out Output) (legal bool, after uint64) {
 	want := Output{Previous: value}
 	after = value

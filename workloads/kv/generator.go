@@ -15,16 +15,17 @@ type Mix struct{ Get, Put, CAS int }
 // Classes names the classes of the generator's operations by their index.
 func Classes() []string { return []string{"get", "put", "cas"} }
 
-// Generator creates operations on keys drawn by pick. Every written value is unique across all processes, which makes
+// Generator creates operations on randomly drawn keys. Every written value is unique across all processes, which makes
 // histories more informative. It implements load.Generator.
 type Generator struct {
-	mix    Mix
-	first  uint64
-	pick   func(x uint64) int
-	r      *rand.PCG
-	counts []uint64
-	// seen[k] is the last value of key k that any client observed. The next compare-and-swap expects it.
-	seen []uint64
+	mix         Mix
+	firstClient uint64
+	pickKey     func(x uint64) int
+	r           *rand.PCG
+	counts      []uint64
+	// lastSeenValues[k] is the last value of key k that any client observed. The next compare-and-swap on k expects this
+	// value.
+	lastSeenValues []uint64
 }
 
 // MaxClients bounds the total number of clients across all generators of a run.
@@ -43,12 +44,12 @@ func NewGenerator(mix Mix, keys, first, clients int, pick func(x uint64) int, se
 	if first < 0 || clients < 0 || first+clients > MaxClients {
 		return nil, fmt.Errorf("kv: clients %d to %d; allowed is 0 to %d", first, first+clients-1, MaxClients-1)
 	}
-	return &Generator{mix: mix, first: uint64(first), pick: pick, r: rand.NewPCG(seed1, seed2), counts: make([]uint64, clients), seen: make([]uint64, keys)}, nil
+	return &Generator{mix: mix, firstClient: uint64(first), pickKey: pick, r: rand.NewPCG(seed1, seed2), counts: make([]uint64, clients), lastSeenValues: make([]uint64, keys)}, nil
 }
 
 // Next implements load.Generator.
 func (g *Generator) Next(client int, _ protocols.Time) (uint8, []byte, bool) {
-	key := g.pick(g.r.Uint64())
+	key := g.pickKey(g.r.Uint64())
 	total := uint64(g.mix.Get + g.mix.Put + g.mix.CAS)
 	kind := CAS
 	switch x := int(g.r.Uint64() >> 32 * total >> 32); {
@@ -64,20 +65,20 @@ func (g *Generator) Next(client int, _ protocols.Time) (uint8, []byte, bool) {
 // Make returns an operation of the given class on key. If key is negative, a random key is drawn.
 func (g *Generator) Make(client int, class uint8, key, _ int) []byte {
 	if key < 0 {
-		key = g.pick(g.r.Uint64())
+		key = g.pickKey(g.r.Uint64())
 	}
 	in := Input{Kind: Get + Kind(class), Key: uint32(key)}
 	if in.Kind == CAS {
-		in.Expected = g.seen[key]
+		in.Expected = g.lastSeenValues[key]
 	}
 	if in.Kind != Get {
 		g.counts[client]++
-		in.Value = (g.first+uint64(client)+1)<<40 | g.counts[client]
+		in.Value = (g.firstClient+uint64(client)+1)<<40 | g.counts[client]
 	}
 	return in.Append(nil)
 }
 
-// Forget implements load.Forgetter. A lost result is harmless, because the values in seen are only guesses.
+// Forget implements load.Forgetter. A lost result is harmless, because lastSeenValues holds only guesses.
 func (*Generator) Forget(int) {}
 
 // Result implements load.Generator. A compare-and-swap mismatch counts as Done, not as Rejected.
@@ -86,6 +87,6 @@ func (g *Generator) Result(_ int, _ protocols.Time, op, result []byte) protocols
 	if err != nil || out.Unknown || out.Status > Mismatch {
 		return protocols.Rejected
 	}
-	_, g.seen[in.Key] = Step(out.Previous, in, out)
+	_, g.lastSeenValues[in.Key] = Step(out.Previous, in, out)
 	return protocols.Done
 }

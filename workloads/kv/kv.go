@@ -22,14 +22,14 @@ const pageSize = 64
 // App is the application; it implements protocols.Application.
 type App struct {
 	values []uint64
-	log    undo.Log[write]
+	log    undo.Log[undoRecord]
 
-	pages []protocols.Digest
-	dirty []bool
+	pageHashes []protocols.Digest
+	dirtyPages []bool
 }
 
-// write is an undo record. It holds the value that an operation overwrote, if any.
-type write struct {
+// undoRecord is an undo record. It holds the value that an operation overwrote, if any.
+type undoRecord struct {
 	key     uint32
 	changed bool
 	value   uint64
@@ -43,14 +43,14 @@ func New(keys int) *App {
 		panic(fmt.Sprintf("kv: %d keys; allowed is 1 to %d", keys, MaxKeys))
 	}
 	n := (keys + pageSize - 1) / pageSize
-	a := &App{values: make([]uint64, keys), pages: make([]protocols.Digest, n), dirty: make([]bool, n)}
-	a.touchAll()
+	a := &App{values: make([]uint64, keys), pageHashes: make([]protocols.Digest, n), dirtyPages: make([]bool, n)}
+	a.markAllDirty()
 	return a
 }
 
-func (a *App) touchAll() {
-	for i := range a.dirty {
-		a.dirty[i] = true
+func (a *App) markAllDirty() {
+	for i := range a.dirtyPages {
+		a.dirtyPages[i] = true
 	}
 }
 
@@ -61,11 +61,11 @@ func (*App) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck { re
 func (a *App) Apply(op []byte, _ protocols.Verify) []byte {
 	in, err := DecodeInput(op)
 	if err != nil {
-		a.log.Apply(write{})
+		a.log.Apply(undoRecord{})
 		return Output{Status: Malformed}.encode()
 	}
 	if int64(in.Key) >= int64(len(a.values)) {
-		a.log.Apply(write{})
+		a.log.Apply(undoRecord{})
 		return Output{Status: NoKey}.encode()
 	}
 	old := a.values[in.Key]
@@ -74,7 +74,7 @@ func (a *App) Apply(op []byte, _ protocols.Verify) []byte {
 		out.Status = Mismatch
 	}
 	change := in.Kind != Get && out.Status == OK
-	a.log.Apply(write{in.Key, change, old})
+	a.log.Apply(undoRecord{in.Key, change, old})
 	if change {
 		a.set(in.Key, in.Value)
 	}
@@ -83,7 +83,7 @@ func (a *App) Apply(op []byte, _ protocols.Verify) []byte {
 
 func (a *App) set(key uint32, v uint64) {
 	a.values[key] = v
-	a.dirty[key/pageSize] = true
+	a.dirtyPages[key/pageSize] = true
 }
 
 // Query implements protocols.Application: q is a get operation.
@@ -103,7 +103,7 @@ func (a *App) Version() uint64 { return a.log.Version() }
 
 // Rollback implements protocols.Application.
 func (a *App) Rollback(v uint64) error {
-	if err := a.log.Rollback(v, func(w write) {
+	if err := a.log.Rollback(v, func(w undoRecord) {
 		if w.changed {
 			a.set(w.key, w.value)
 		}
@@ -149,27 +149,27 @@ func (a *App) Restore(r io.Reader) error {
 		a.values[i] = binary.BigEndian.Uint64(b[20+8*i:])
 	}
 	a.log.Reset(binary.BigEndian.Uint64(b[8:]))
-	a.touchAll()
+	a.markAllDirty()
 	return nil
 }
 
 // Root implements protocols.Application.
 func (a *App) Root() protocols.Digest {
 	var b [8 * pageSize]byte
-	for p := range a.pages {
-		if !a.dirty[p] {
+	for p := range a.pageHashes {
+		if !a.dirtyPages[p] {
 			continue
 		}
 		page := a.values[p*pageSize : min((p+1)*pageSize, len(a.values))]
 		for i, v := range page {
 			binary.BigEndian.PutUint64(b[8*i:], v)
 		}
-		a.pages[p], a.dirty[p] = sha256.Sum256(b[:8*len(page)]), false
+		a.pageHashes[p], a.dirtyPages[p] = sha256.Sum256(b[:8*len(page)]), false
 	}
 	h := sha256.New()
 	h.Write(binary.BigEndian.AppendUint64(nil, a.log.Version()))
-	for i := range a.pages {
-		h.Write(a.pages[i][:])
+	for i := range a.pageHashes {
+		h.Write(a.pageHashes[i][:])
 	}
 	return protocols.Digest(h.Sum(nil))
 }

@@ -44,7 +44,7 @@ func Rungs() []string { return []string{"k0", "k1", "k2", "k3"} }
 // Config describes a ladder.
 type Config struct {
 	Rung Rung
-	// Bids makes users bid; otherwise they pay.
+	// Bids makes users bid in auctions. If it is false, they send transfers.
 	Bids bool
 	// Keys is the number of payees or auctions, 1..MaxKeys. Disjoint needs one key per user.
 	Keys int
@@ -88,7 +88,7 @@ type World struct {
 	cfg        Config
 	genesis    *market.Genesis
 	popularity *arrival.Zipf
-	keys       []market.ID // auctions
+	auctionIDs []market.ID // auctions
 	nonces     []uint64    // per user: the nonce read from the ledger; nil at genesis
 }
 
@@ -141,7 +141,7 @@ func New(c Config, scheme protocols.AppScheme) (*World, error) {
 		device := market.DeviceID(key)
 		g.Devices = append(g.Devices, market.GenesisDevice{Key: key, Model: model, Owner: owner, CheckedIn: true})
 		g.Auctions = append(g.Auctions, market.GenesisAuction{Device: device, Kind: market.English, CommitUntil: forever - 1, RevealUntil: forever})
-		w.keys = append(w.keys, market.AuctionID(c.Chain, device, 0, 0))
+		w.auctionIDs = append(w.auctionIDs, market.AuctionID(c.Chain, device, 0, 0))
 	}
 	return w, w.check()
 }
@@ -166,8 +166,8 @@ func (w *World) Application() protocols.Application {
 	return s
 }
 
-// Questions returns queries that read the nonces of one process's users, numbered from first, from a previously used
-// ledger. Generators created after the replies continue from these nonces.
+// Questions returns queries that read the nonces of one process's users from a previously used ledger. The parameter
+// first is the number of the process's first user. Generators created after the replies continue from these nonces.
 func (w *World) Questions(first, users int) []market.Question {
 	if w.nonces == nil {
 		w.nonces = make([]uint64, w.cfg.Users)
@@ -200,18 +200,18 @@ const (
 
 // Generator creates the transactions of one process's users. It implements load.Generator.
 type Generator struct {
-	w       *World
-	env     protocols.LoadEnv
-	first   int
-	wallets []market.Wallet
-	sentAt  []protocols.Time
-	r       *rand.PCG
-	guard   time.Duration // twice the recent latency; a user stops sending this long before its turn ends
+	w             *World
+	env           protocols.LoadEnv
+	firstUser     int
+	wallets       []market.Wallet
+	sentAt        []protocols.Time
+	r             *rand.PCG
+	turnEndMargin time.Duration // twice the recent latency; a user stops sending this long before its turn ends
 }
 
-// NewGenerator returns a generator for the given number of users, numbered from first.
+// NewGenerator returns a generator for the users first..first+users-1.
 func (w *World) NewGenerator(env protocols.LoadEnv, first, users int) *Generator {
-	g := &Generator{w: w, env: env, first: first, wallets: make([]market.Wallet, users), sentAt: make([]protocols.Time, users), guard: w.cfg.Turn / 2}
+	g := &Generator{w: w, env: env, firstUser: first, wallets: make([]market.Wallet, users), sentAt: make([]protocols.Time, users), turnEndMargin: w.cfg.Turn / 2}
 	g.r = rand.NewPCG(env.Stream("ladder"))
 	for i := range g.wallets {
 		g.wallets[i] = market.Wallet{
@@ -232,11 +232,11 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 	switch c.Rung {
 	case Token:
 		turn := clock / c.Turn
-		if int(turn%time.Duration(c.Users)) != g.first+user || clock+g.guard >= (turn+1)*c.Turn {
+		if int(turn%time.Duration(c.Users)) != g.firstUser+user || clock+g.turnEndMargin >= (turn+1)*c.Turn {
 			return 0, nil, false
 		}
 	case Disjoint:
-		key = g.first + user
+		key = g.firstUser + user
 	case Skewed:
 		key = g.w.popularity.Key(g.r.Uint64())
 	}
@@ -257,7 +257,7 @@ func (g *Generator) Make(user int, class uint8, key, _ int) []byte {
 	var p market.Payload = &market.Transfer{To: uint64(c.N + c.Users + 1 + key), Amount: 1}
 	if class == classBid {
 		clock := max(g.env.Clock().Sub(c.Origin), 0)
-		p = &market.BidOpen{Auction: g.w.keys[key], Amount: uint64(clock/time.Microsecond) + 1}
+		p = &market.BidOpen{Auction: g.w.auctionIDs[key], Amount: uint64(clock/time.Microsecond) + 1}
 	}
 	op, err := g.wallets[user].Tx(p)
 	if err != nil { // no payload here is too long
@@ -269,7 +269,7 @@ func (g *Generator) Make(user int, class uint8, key, _ int) []byte {
 // Result implements load.Generator.
 func (g *Generator) Result(user int, now protocols.Time, _, result []byte) protocols.Outcome {
 	took := now.Sub(g.sentAt[user])
-	g.guard = max(2*took, g.guard-g.guard/8)
+	g.turnEndMargin = max(2*took, g.turnEndMargin-g.turnEndMargin/8)
 	code := market.CodeOf(result)
 	g.wallets[user].Answered(code)
 	if code != market.OK {

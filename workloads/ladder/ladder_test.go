@@ -28,8 +28,8 @@ func config() Config {
 	return Config{Rung: Skewed, Keys: 20, Theta: 990, Users: 8, Turn: 100 * time.Millisecond, Chain: 7, N: 4, F: 1}
 }
 
-// keys runs all users for a while and returns the keys that each user accessed.
-func keys(t *testing.T, c Config) [][]string {
+// collectAccessedKeys runs all users for a while and returns the keys that each user accessed.
+func collectAccessedKeys(t *testing.T, c Config) [][]string {
 	h := &host{now: 1}
 	w, err := New(c, h.Scheme())
 	require.NoError(t, err)
@@ -78,23 +78,24 @@ func TestRungs(t *testing.T) {
 			}
 			return len(all)
 		}
-		require.Greater(t, distinct(keys(t, c)...), 15)
+		require.Greater(t, distinct(collectAccessedKeys(t, c)...), 15)
 		c.Rung = Single
-		require.Equal(t, 1, distinct(keys(t, c)...))
+		require.Equal(t, 1, distinct(collectAccessedKeys(t, c)...))
 		c.Rung = Disjoint
-		own := keys(t, c)
+		own := collectAccessedKeys(t, c)
 		require.Equal(t, 8, distinct(own...))
 		for _, l := range own {
 			require.Equal(t, 1, distinct(l))
 		}
 		c.Rung = Token
-		for u, l := range keys(t, c) {
+		for u, l := range collectAccessedKeys(t, c) {
 			require.NotEmpty(t, l, "user %d has its turn", u)
 		}
 	}
 }
 
-// On the Token rung, a user stops sending before a reply could arrive after its turn.
+// With the contention level Token, users take turns. A user stops sending early, so that its last reply arrives within
+// its turn.
 func TestTurns(t *testing.T) {
 	c := config()
 	c.Rung = Token

@@ -14,9 +14,9 @@ import (
 // ClosedConfig configures a closed loop.
 type ClosedConfig struct {
 	Config
-	// Think is the pause between a result and the same user's next operation, 0..MaxTimeout. With Exponential, it is the
-	// mean of an exponentially distributed pause, and each user begins with a pause, so that request times are random
-	// from the start.
+	// Think is the pause between a result and the same user's next operation, 0..MaxTimeout. If Exponential is set, the
+	// pauses are exponentially distributed with mean Think. Each user then also begins with a pause, so that request
+	// times are random from the start.
 	Think       time.Duration
 	Exponential bool
 	// Ramp spreads the first operations of the users evenly over this time.
@@ -38,14 +38,14 @@ type Phase struct {
 // Closed is a closed loop: each client keeps Config.Outstanding operations in flight.
 type Closed struct {
 	pool
-	cfg       ClosedConfig
-	rand      *rand.PCG
-	think     heap
-	starved   ring[int] // users for whom the generator had no operation
-	retry     protocols.Time
-	counted   protocols.Time // the time of the last update of Stats.Idle
-	startedAt protocols.Time
-	remaining int // operations left to submit after Further; otherwise 0
+	cfg           ClosedConfig
+	rand          *rand.PCG
+	thinkingUsers thinkEndHeap
+	starvedUsers  ring[int] // users for whom the generator had no operation
+	retryAt       protocols.Time
+	idleCountedAt protocols.Time // the time of the last update of Stats.Idle
+	startedAt     protocols.Time
+	remainingOps  int // operations left to submit after Further; otherwise 0
 }
 
 var _ Load = (*Closed)(nil)
@@ -69,7 +69,7 @@ func NewClosed(cfg ClosedConfig) (*Closed, error) {
 	if cfg.Purpose == "" {
 		cfg.Purpose = "think"
 	}
-	return &Closed{pool: pool{cfg: cfg.Config}, cfg: cfg, retry: never}, nil
+	return &Closed{pool: pool{cfg: cfg.Config}, cfg: cfg, retryAt: never}, nil
 }
 
 // Start implements protocols.Load.
@@ -78,12 +78,12 @@ func (l *Closed) Start(env protocols.LoadEnv, clients int) {
 	l.rand = rand.NewPCG(env.Stream(l.cfg.Purpose))
 	now := env.Now()
 	l.startedAt = now
-	for u := range l.slots {
-		at := now.Add(l.cfg.Ramp / time.Duration(len(l.slots)) * time.Duration(u))
+	for u := range l.users {
+		at := now.Add(l.cfg.Ramp / time.Duration(len(l.users)) * time.Duration(u))
 		if l.cfg.Exponential && l.cfg.Think > 0 {
 			at = at.Add(arrival.Exponential(l.rand.Uint64(), l.cfg.Think))
 		}
-		l.think.push(event{at, u})
+		l.thinkingUsers.push(thinkEnd{at, u})
 	}
 	l.Wake(now)
 }
@@ -93,43 +93,43 @@ func (l *Closed) Wake(now protocols.Time) {
 	l.nextWake = never
 	l.countIdle(now)
 	l.expire(now)
-	if l.retry <= now {
+	if l.retryAt <= now {
 		l.retryStarved()
 	}
-	for len(l.think) > 0 && l.think[0].at <= now {
-		l.next(l.think.pop().user)
+	for len(l.thinkingUsers) > 0 && l.thinkingUsers[0].at <= now {
+		l.submitNext(l.thinkingUsers.pop().user)
 	}
-	l.schedule(now)
+	l.scheduleWake(now)
 }
 
 // Restarted implements protocols.Restarter. A user whose operation was lost waits for the think time, as it does after
 // a result.
 func (l *Closed) Restarted() error {
 	now := l.env.Now()
-	if err := l.restarted(func(user int) { l.think.push(event{now.Add(l.cfg.Think), user}) }); err != nil {
+	if err := l.abandonOutstanding(func(user int) { l.thinkingUsers.push(thinkEnd{now.Add(l.cfg.Think), user}) }); err != nil {
 		return err
 	}
 	l.Wake(now)
 	return nil
 }
 
-func (l *Closed) next(user int) {
+func (l *Closed) submitNext(user int) {
 	now := l.env.Now()
 	if now >= l.end {
 		return
 	}
 	if at := l.nextActiveTime(user, now); at > now {
 		if at != never {
-			l.think.push(event{at, user})
+			l.thinkingUsers.push(thinkEnd{at, user})
 		}
 		return
 	}
 	if !l.submit(user, now) {
-		l.starved.push(user)
+		l.starvedUsers.push(user)
 		return
 	}
-	if l.remaining > 0 {
-		if l.remaining--; l.remaining == 0 {
+	if l.remainingOps > 0 {
+		if l.remainingOps--; l.remainingOps == 0 {
 			l.end = now
 		}
 	}
@@ -138,13 +138,13 @@ func (l *Closed) next(user int) {
 // Further extends the load beyond Config.Until by the given number of operations. One user per client submits them back
 // to back. The load must be idle.
 func (l *Closed) Further(now protocols.Time, operations int) {
-	l.remaining, l.end = operations, never
+	l.remainingOps, l.end = operations, never
 	l.cfg.Think, l.cfg.Exponential, l.cfg.Phases = time.Nanosecond, false, nil
-	l.think, l.starved = l.think[:0], ring[int]{}
-	for user := 0; user < len(l.slots); user += l.pool.cfg.Outstanding {
-		l.think.push(event{now, user})
+	l.thinkingUsers, l.starvedUsers = l.thinkingUsers[:0], ring[int]{}
+	for user := 0; user < len(l.users); user += l.pool.cfg.Outstanding {
+		l.thinkingUsers.push(thinkEnd{now, user})
 	}
-	l.schedule(now)
+	l.scheduleWake(now)
 }
 
 // Idle reports whether the load has ended and has no outstanding operations.
@@ -173,30 +173,30 @@ func (l *Closed) nextActiveTime(user int, now protocols.Time) protocols.Time {
 	return never
 }
 
-// countIdle adds the time that starved users have waited since the last call.
+// countIdle adds to Stats.Idle the time that starvedUsers have waited since the last call.
 func (l *Closed) countIdle(now protocols.Time) {
-	l.stats.Idle += now.Sub(l.counted) * time.Duration(l.starved.len())
-	l.counted = now
+	l.stats.Idle += now.Sub(l.idleCountedAt) * time.Duration(l.starvedUsers.len())
+	l.idleCountedAt = now
 }
 
 // retryStarved calls the generator again for every starved user, in FIFO order.
 func (l *Closed) retryStarved() {
-	l.retry = never
-	for range l.starved.len() {
-		l.next(l.starved.pop())
+	l.retryAt = never
+	for range l.starvedUsers.len() {
+		l.submitNext(l.starvedUsers.pop())
 	}
 }
 
-func (l *Closed) schedule(now protocols.Time) {
+func (l *Closed) scheduleWake(now protocols.Time) {
 	at := l.nextDeadline()
-	if len(l.think) > 0 && l.think[0].at < l.end {
-		at = min(at, l.think[0].at)
+	if len(l.thinkingUsers) > 0 && l.thinkingUsers[0].at < l.end {
+		at = min(at, l.thinkingUsers[0].at)
 	}
-	if l.starved.len() > 0 {
-		if l.retry == never {
-			l.retry = now.Add(Retry)
+	if l.starvedUsers.len() > 0 {
+		if l.retryAt == never {
+			l.retryAt = now.Add(Retry)
 		}
-		at = min(at, l.retry)
+		at = min(at, l.retryAt)
 	}
 	l.wakeAt(at)
 }
@@ -206,38 +206,39 @@ func (l *Closed) Completed(client int, c protocols.Completion) {
 	now := l.env.Now()
 	l.countIdle(now)
 	l.expire(now)
-	user := l.completed(client, c)
+	user := l.recordCompletion(client, c)
 	if user < 0 {
 		return
 	}
 	switch think := l.cfg.Think; {
 	case think == 0:
-		l.next(user)
+		l.submitNext(user)
 	case l.cfg.Exponential:
-		l.think.push(event{now.Add(arrival.Exponential(l.rand.Uint64(), think)), user})
+		l.thinkingUsers.push(thinkEnd{now.Add(arrival.Exponential(l.rand.Uint64(), think)), user})
 	default:
-		l.think.push(event{now.Add(think), user})
+		l.thinkingUsers.push(thinkEnd{now.Add(think), user})
 	}
-	if l.starved.len() > 0 {
+	if l.starvedUsers.len() > 0 {
 		l.retryStarved()
 	}
-	l.schedule(now)
+	l.scheduleWake(now)
 }
 
-// event is the end of a user's think time. Events are totally ordered, because each user has at most one.
-type event struct {
+// thinkEnd is the end of a user's think time. These values are totally ordered by time and user, because each user has
+// at most one.
+type thinkEnd struct {
 	at   protocols.Time
 	user int
 }
 
-func (e event) before(f event) bool {
+func (e thinkEnd) before(f thinkEnd) bool {
 	return e.at < f.at || e.at == f.at && e.user < f.user
 }
 
-// heap is a binary heap of events.
-type heap []event
+// thinkEndHeap is a binary min-heap of thinkEnd values.
+type thinkEndHeap []thinkEnd
 
-func (h *heap) push(e event) {
+func (h *thinkEndHeap) push(e thinkEnd) {
 	*h = append(*h, e)
 	for i := len(*h) - 1; i > 0; {
 		up := (i - 1) / 2
@@ -249,7 +250,7 @@ func (h *heap) push(e event) {
 	}
 }
 
-func (h *heap) pop() event {
+func (h *thinkEndHeap) pop() thinkEnd {
 	s := *h
 	top, n := s[0], len(s)-1
 	s[0] = s[n]

@@ -29,7 +29,7 @@ type Forgetter interface {
 	Forget(user int)
 }
 
-// Worker is a Generator whose operations may complete useful work.
+// Worker is a Generator that reports which operations complete a unit of useful work, such as an auction.
 type Worker interface {
 	// Work returns protocols.Sample.Work for the user's last operation, which the application accepted.
 	Work(user int) uint8
@@ -126,14 +126,14 @@ type Stats struct {
 	ResultBytes uint64
 }
 
-// slot is the state of one user.
-type slot struct {
-	busy, late     bool
-	stalled        bool
-	class          uint8
-	id             uint64
-	op             []byte
-	intended, sent protocols.Time
+// userState is the state of one user.
+type userState struct {
+	busy, timedOut     bool
+	stalled            bool
+	class              uint8
+	id                 uint64
+	op                 []byte
+	intendedAt, sentAt protocols.Time
 }
 
 type deadline struct {
@@ -148,7 +148,7 @@ type pool struct {
 	env       protocols.LoadEnv
 	gen       Generator
 	planner   Planner // gen, if it schedules its own operations
-	slots     []slot
+	users     []userState
 	deadlines ring[deadline]
 	lastID    uint64
 	end       protocols.Time // the end of the load; no operation is scheduled at or after it
@@ -159,8 +159,8 @@ type pool struct {
 
 func (p *pool) start(env protocols.LoadEnv, clients int) {
 	p.env = env
-	p.slots = make([]slot, clients*p.cfg.Outstanding)
-	p.gen = p.cfg.Generator(env, len(p.slots))
+	p.users = make([]userState, clients*p.cfg.Outstanding)
+	p.gen = p.cfg.Generator(env, len(p.users))
 	p.nextWake = never
 	p.end = never
 	if p.cfg.Until > 0 {
@@ -188,7 +188,7 @@ func (p *pool) submit(user int, intended protocols.Time) bool {
 		intended = p.planner.Intended()
 	}
 	p.lastID++
-	p.slots[user] = slot{busy: true, class: class, id: p.lastID, op: op, intended: intended, sent: now}
+	p.users[user] = userState{busy: true, class: class, id: p.lastID, op: op, intendedAt: intended, sentAt: now}
 	if p.cfg.Timeout > 0 {
 		p.deadlines.push(deadline{intended.Add(p.cfg.Timeout), user, p.lastID})
 	}
@@ -199,17 +199,18 @@ func (p *pool) submit(user int, intended protocols.Time) bool {
 	return true
 }
 
-// completed frees and returns the user that waited for c. It returns -1 if c matches no outstanding operation.
-func (p *pool) completed(client int, c protocols.Completion) int {
-	user := p.find(client, c.ID)
+// recordCompletion records the result c, marks the user that waited for it as idle, and returns that user. It returns
+// -1 if c matches no outstanding operation.
+func (p *pool) recordCompletion(client int, c protocols.Completion) int {
+	user := p.findUser(client, c.ID)
 	if user < 0 {
 		return -1
 	}
-	s := &p.slots[user]
+	s := &p.users[user]
 	now := p.env.Now()
 	outcome := p.gen.Result(user, now, s.op, c.Result)
-	if !s.late {
-		sample := protocols.Sample{Class: s.class, Intended: s.intended, Sent: s.sent, Finished: now, Outcome: outcome, Retransmissions: c.Retransmissions, Stalled: s.stalled}
+	if !s.timedOut {
+		sample := protocols.Sample{Class: s.class, Intended: s.intendedAt, Sent: s.sentAt, Finished: now, Outcome: outcome, Retransmissions: c.Retransmissions, Stalled: s.stalled}
 		if w, ok := p.gen.(Worker); ok && outcome == protocols.Done {
 			sample.Work = w.Work(user)
 		}
@@ -218,15 +219,15 @@ func (p *pool) completed(client int, c protocols.Completion) int {
 		}
 		p.env.Record(sample)
 	}
-	*s = slot{}
+	*s = userState{}
 	p.stats.Completed++
 	p.stats.ResultBytes += uint64(len(c.Result))
 	p.stats.Open--
 	return user
 }
 
-// restarted abandons the outstanding operations and calls onFree, in order, for each user that this frees.
-func (p *pool) restarted(onFree func(user int)) error {
+// abandonOutstanding abandons the outstanding operations and calls onFree, in order, for each user that this frees.
+func (p *pool) abandonOutstanding(onFree func(user int)) error {
 	g, ok := p.gen.(Forgetter)
 	if !ok {
 		return errors.New("load: its operations depend on the results of earlier ones, which are lost when the clients crash")
@@ -234,54 +235,54 @@ func (p *pool) restarted(onFree func(user int)) error {
 	p.nextWake = never
 	now := p.env.Now()
 	p.expire(now)
-	for u := range p.slots {
-		s := &p.slots[u]
+	for u := range p.users {
+		s := &p.users[u]
 		if !s.busy {
 			continue
 		}
 		g.Forget(u)
-		if !s.late {
+		if !s.timedOut {
 			end := now
 			if p.cfg.Timeout > 0 {
-				end = s.intended.Add(p.cfg.Timeout)
+				end = s.intendedAt.Add(p.cfg.Timeout)
 			}
 			p.stats.TimedOut++
-			p.env.Record(protocols.Sample{Class: s.class, Intended: s.intended, Sent: s.sent, Finished: end, Outcome: protocols.TimedOut, Stalled: s.stalled})
+			p.env.Record(protocols.Sample{Class: s.class, Intended: s.intendedAt, Sent: s.sentAt, Finished: end, Outcome: protocols.TimedOut, Stalled: s.stalled})
 		}
-		*s = slot{}
+		*s = userState{}
 		p.stats.Open--
 		onFree(u)
 	}
 	return nil
 }
 
-func (p *pool) find(client int, id uint64) int {
+func (p *pool) findUser(client int, id uint64) int {
 	first := client * p.cfg.Outstanding
-	if client < 0 || first >= len(p.slots) {
+	if client < 0 || first >= len(p.users) {
 		return -1
 	}
 	for u := first; u < first+p.cfg.Outstanding; u++ {
-		if p.slots[u].busy && p.slots[u].id == id {
+		if p.users[u].busy && p.users[u].id == id {
 			return u
 		}
 	}
 	return -1
 }
 
-// expire records the timeouts up to now.
+// expire records all operations whose timeout has expired by now as timed out.
 func (p *pool) expire(now protocols.Time) {
 	for p.deadlines.len() > 0 {
 		d := p.deadlines.front()
-		s := &p.slots[d.user]
-		open := s.busy && s.id == d.id && !s.late
+		s := &p.users[d.user]
+		open := s.busy && s.id == d.id && !s.timedOut
 		if open && d.at > now {
 			return
 		}
 		p.deadlines.pop()
 		if open {
-			s.late = true
+			s.timedOut = true
 			p.stats.TimedOut++
-			p.env.Record(protocols.Sample{Class: s.class, Intended: s.intended, Sent: s.sent, Finished: d.at, Outcome: protocols.TimedOut, Stalled: s.stalled})
+			p.env.Record(protocols.Sample{Class: s.class, Intended: s.intendedAt, Sent: s.sentAt, Finished: d.at, Outcome: protocols.TimedOut, Stalled: s.stalled})
 		}
 	}
 }
@@ -289,11 +290,11 @@ func (p *pool) expire(now protocols.Time) {
 // Close implements Load.
 func (p *pool) Close(now protocols.Time) {
 	p.expire(now)
-	for u := range p.slots {
-		if s := &p.slots[u]; s.busy && !s.late {
-			s.late = true
+	for u := range p.users {
+		if s := &p.users[u]; s.busy && !s.timedOut {
+			s.timedOut = true
 			p.stats.TimedOut++
-			p.env.Record(protocols.Sample{Class: s.class, Intended: s.intended, Sent: s.sent, Finished: now, Outcome: protocols.TimedOut, Stalled: s.stalled})
+			p.env.Record(protocols.Sample{Class: s.class, Intended: s.intendedAt, Sent: s.sentAt, Finished: now, Outcome: protocols.TimedOut, Stalled: s.stalled})
 		}
 	}
 }

@@ -20,9 +20,9 @@ type world struct {
 	t           require.TestingT
 	load        protocols.Load
 	now         protocols.Time
-	wake        protocols.Time
+	wakeAt      protocols.Time
 	delay       func(client int, id uint64) time.Duration // negative: never answers
-	open        map[int][]uint64
+	openIDs     map[int][]uint64
 	outstanding int
 	pending     []completion
 	samples     []protocols.Sample
@@ -43,15 +43,15 @@ type invocation struct {
 
 func (w *world) Now() protocols.Time                    { return w.now }
 func (w *world) Clock() protocols.Time                  { return w.now }
-func (w *world) WakeAt(t protocols.Time)                { w.wake = t }
+func (w *world) WakeAt(t protocols.Time)                { w.wakeAt = t }
 func (w *world) Scheme() protocols.AppScheme            { return nil }
 func (w *world) Stream(purpose string) (uint64, uint64) { return uint64(len(purpose)), 7 }
 func (w *world) Record(s protocols.Sample)              { w.samples = append(w.samples, s) }
 
 func (w *world) Invoke(client int, id uint64, op []byte) {
-	require.NotContains(w.t, w.open[client], id)
-	w.open[client] = append(w.open[client], id)
-	require.LessOrEqual(w.t, len(w.open[client]), max(w.outstanding, 1))
+	require.NotContains(w.t, w.openIDs[client], id)
+	w.openIDs[client] = append(w.openIDs[client], id)
+	require.LessOrEqual(w.t, len(w.openIDs[client]), max(w.outstanding, 1))
 	w.invoked = append(w.invoked, invocation{w.now, client, string(op)})
 	if d := w.delay(client, id); d >= 0 {
 		w.pending = append(w.pending, completion{w.now.Add(d), client, protocols.Completion{ID: id, Result: []byte("r"), Retransmissions: 3}})
@@ -60,18 +60,18 @@ func (w *world) Invoke(client int, id uint64, op []byte) {
 
 // run starts the load with this many clients and simulates it until end.
 func run(t require.TestingT, l protocols.Load, clients int, end time.Duration, delay func(int, uint64) time.Duration) *world {
-	w := &world{t: t, load: l, wake: never, delay: delay, open: map[int][]uint64{}, now: 1000}
+	w := &world{t: t, load: l, wakeAt: never, delay: delay, openIDs: map[int][]uint64{}, now: 1000}
 	last := w.now.Add(end)
 	if c, ok := l.(*Closed); ok {
 		w.outstanding = c.pool.cfg.Outstanding
 	}
 	l.Start(w, clients)
-	w.play(last)
+	w.runUntil(last)
 	return w
 }
 
-// play continues the simulation until last.
-func (w *world) play(last protocols.Time) {
+// runUntil continues the simulation until the given time.
+func (w *world) runUntil(last protocols.Time) {
 	t, l := w.t, w.load
 	for {
 		best := -1
@@ -81,16 +81,16 @@ func (w *world) play(last protocols.Time) {
 			}
 		}
 		switch {
-		case best >= 0 && w.pending[best].at <= w.wake && w.pending[best].at <= last:
+		case best >= 0 && w.pending[best].at <= w.wakeAt && w.pending[best].at <= last:
 			c := w.pending[best]
 			w.pending = append(w.pending[:best], w.pending[best+1:]...)
 			w.now = c.at
-			i := slices.Index(w.open[c.client], c.c.ID)
-			w.open[c.client] = slices.Delete(w.open[c.client], i, i+1)
+			i := slices.Index(w.openIDs[c.client], c.c.ID)
+			w.openIDs[c.client] = slices.Delete(w.openIDs[c.client], i, i+1)
 			l.Completed(c.client, c.c)
-		case w.wake <= last:
-			require.GreaterOrEqual(t, w.wake, w.now, "no wake-up in the past")
-			w.now, w.wake = w.wake, never
+		case w.wakeAt <= last:
+			require.GreaterOrEqual(t, w.wakeAt, w.now, "no wake-up in the past")
+			w.now, w.wakeAt = w.wakeAt, never
 			l.Wake(w.now)
 		default:
 			w.now = last
@@ -125,17 +125,17 @@ func (s *script) Result(_ int, _ protocols.Time, op, _ []byte) protocols.Outcome
 
 func (s *script) build(protocols.LoadEnv, int) Generator { return s }
 
-func fixed(d time.Duration) func(int, uint64) time.Duration {
+func fixedDelay(d time.Duration) func(int, uint64) time.Duration {
 	return func(int, uint64) time.Duration { return d }
 }
 
 const ms = time.Millisecond
 
-func constant(perSecond int) arrival.Config {
+func constantArrivals(perSecond int) arrival.Config {
 	return arrival.Config{Kind: arrival.Constant, Rate: arrival.Rate(perSecond) * arrival.PerSecond}
 }
 
-func outcomes(w *world) (n [4]int) {
+func countOutcomes(w *world) (n [4]int) {
 	for _, s := range w.samples {
 		n[s.Outcome]++
 	}
@@ -146,10 +146,10 @@ func TestClosedLoop(t *testing.T) {
 	g := &script{}
 	l, err := NewClosed(ClosedConfig{Config: Config{Generator: g.build}, Think: 5 * ms})
 	require.NoError(t, err)
-	w := run(t, l, 3, time.Second, fixed(15*ms))
+	w := run(t, l, 3, time.Second, fixedDelay(15*ms))
 	// Each client completes one operation per 20 ms, and has one outstanding at the end.
 	require.Equal(t, Stats{Submitted: 153, Completed: 150, Bytes: 153 * 8, Open: 3, ResultBytes: 150}, l.Stats())
-	require.Equal(t, [4]int{120, 30, 0, 0}, outcomes(w))
+	require.Equal(t, [4]int{120, 30, 0, 0}, countOutcomes(w))
 	for _, s := range w.samples {
 		require.Equal(t, s.Intended, s.Sent)
 		require.Equal(t, 15*ms, s.Finished.Sub(s.Intended))
@@ -165,14 +165,14 @@ func TestClosedLoopWithSeveralOperationsPerClient(t *testing.T) {
 	w := run(t, l, 2, time.Second, func(_ int, id uint64) time.Duration { return time.Duration(10+id%3) * ms })
 	require.Equal(t, 6, l.Stats().Open)
 	require.InDelta(t, 6*1000/11, l.Stats().Completed, 30)
-	require.Len(t, w.open[0], 3)
-	require.Len(t, w.open[1], 3)
+	require.Len(t, w.openIDs[0], 3)
+	require.Len(t, w.openIDs[1], 3)
 }
 
 func TestClosedLoopRampSpreadsTheStart(t *testing.T) {
 	l, err := NewClosed(ClosedConfig{Config: Config{Generator: (&script{}).build}, Ramp: 40 * ms})
 	require.NoError(t, err)
-	w := run(t, l, 4, 39*ms, fixed(time.Second))
+	w := run(t, l, 4, 39*ms, fixedDelay(time.Second))
 	for i, inv := range w.invoked {
 		require.Equal(t, protocols.Time(1000).Add(time.Duration(i)*10*ms), inv.at)
 		require.Equal(t, i, inv.client)
@@ -183,7 +183,7 @@ func TestClosedLoopRampSpreadsTheStart(t *testing.T) {
 func TestClosedLoopExponentialThink(t *testing.T) {
 	l, err := NewClosed(ClosedConfig{Config: Config{Generator: (&script{}).build}, Think: 9 * ms, Exponential: true})
 	require.NoError(t, err)
-	run(t, l, 10, 10*time.Second, fixed(ms))
+	run(t, l, 10, 10*time.Second, fixedDelay(ms))
 	require.InEpsilon(t, 10_000, l.Stats().Completed, 0.05)
 }
 
@@ -198,7 +198,7 @@ func TestTimeoutIsCensoredAndTheClientStaysBusy(t *testing.T) {
 		return 250 * ms
 	})
 	require.Equal(t, Stats{Submitted: 6, Completed: 4, Bytes: 6 * 8, TimedOut: 5, Open: 2, ResultBytes: 4}, l.Stats())
-	require.Equal(t, [4]int{0, 0, 5, 0}, outcomes(w), "a late result gives no second sample")
+	require.Equal(t, [4]int{0, 0, 5, 0}, countOutcomes(w), "a late result gives no second sample")
 	for _, s := range w.samples {
 		require.Equal(t, 100*ms, s.Finished.Sub(s.Intended))
 	}
@@ -209,7 +209,7 @@ func TestStarvedClientsAreRetried(t *testing.T) {
 	g := &script{dryFrom: 2, dryTo: protocols.Time(1000).Add(55 * ms)}
 	l, err := NewClosed(ClosedConfig{Config: Config{Generator: g.build}})
 	require.NoError(t, err)
-	w := run(t, l, 2, 100*ms, fixed(20*ms))
+	w := run(t, l, 2, 100*ms, fixedDelay(20*ms))
 	var at []time.Duration
 	for _, inv := range w.invoked {
 		at = append(at, inv.at.Sub(1000))
@@ -217,9 +217,9 @@ func TestStarvedClientsAreRetried(t *testing.T) {
 	require.Equal(t, []time.Duration{0, 0, 60 * ms, 60 * ms, 80 * ms, 80 * ms, 100 * ms, 100 * ms}, at)
 
 	g = &script{dryFrom: 2, dryTo: protocols.Time(1000).Add(35 * ms)}
-	o, err := NewOpen(OpenConfig{Config: Config{Generator: g.build}, Arrivals: constant(100)})
+	o, err := NewOpen(OpenConfig{Config: Config{Generator: g.build}, Arrivals: constantArrivals(100)})
 	require.NoError(t, err)
-	w = run(t, o, 3, 55*ms, fixed(time.Second))
+	w = run(t, o, 3, 55*ms, fixedDelay(time.Second))
 	require.Len(t, w.invoked, 3)
 	require.Equal(t, protocols.Time(1000).Add(40*ms), w.invoked[2].at)
 	require.Equal(t, 2, o.Stats().Waiting)
@@ -228,11 +228,11 @@ func TestStarvedClientsAreRetried(t *testing.T) {
 
 func TestOpenLoopCountsFromTheIntendedTime(t *testing.T) {
 	g := &script{}
-	o, err := NewOpen(OpenConfig{Config: Config{Generator: g.build, Unsent: 9}, Arrivals: constant(100), Queue: 5})
+	o, err := NewOpen(OpenConfig{Config: Config{Generator: g.build, Unsent: 9}, Arrivals: constantArrivals(100), Queue: 5})
 	require.NoError(t, err)
 	// Two clients serve 80 of the 100 arrivals per second.
-	w := run(t, o, 2, time.Second, fixed(25*ms))
-	n := outcomes(w)
+	w := run(t, o, 2, time.Second, fixedDelay(25*ms))
+	n := countOutcomes(w)
 	require.InDelta(t, 78, n[protocols.Done]+n[protocols.Rejected], 2)
 	require.InDelta(t, 15, n[protocols.Dropped], 2)
 	require.Equal(t, 5, o.Stats().MostWaiting)
@@ -253,11 +253,11 @@ func TestOpenLoopCountsFromTheIntendedTime(t *testing.T) {
 }
 
 func TestOpenLoopExpiresQueuedArrivals(t *testing.T) {
-	o, err := NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build, Timeout: 50 * ms, Unsent: 7}, Arrivals: constant(100)})
+	o, err := NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build, Timeout: 50 * ms, Unsent: 7}, Arrivals: constantArrivals(100)})
 	require.NoError(t, err)
-	w := run(t, o, 1, 145*ms, fixed(-1))
+	w := run(t, o, 1, 145*ms, fixedDelay(-1))
 	require.Len(t, w.invoked, 1, "the client stays busy")
-	require.Equal(t, [4]int{0, 0, 9, 0}, outcomes(w))
+	require.Equal(t, [4]int{0, 0, 9, 0}, countOutcomes(w))
 	for i, s := range w.samples {
 		require.Equal(t, 50*ms, s.Finished.Sub(s.Intended))
 		require.Equal(t, protocols.Time(1000).Add(time.Duration(i+1)*10*ms), s.Intended)
@@ -268,7 +268,7 @@ func TestOpenLoopExpiresQueuedArrivals(t *testing.T) {
 func TestOpenLoopEndsWithItsArrivals(t *testing.T) {
 	o, err := NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build}, Arrivals: arrival.Config{Kind: arrival.Beta, Devices: 500, Over: time.Second}})
 	require.NoError(t, err)
-	w := run(t, o, 4, time.Hour, fixed(ms))
+	w := run(t, o, 4, time.Hour, fixedDelay(ms))
 	require.Equal(t, uint64(500), o.Stats().Completed)
 	require.Len(t, w.samples, 500)
 	used := map[int]int{}
@@ -280,9 +280,9 @@ func TestOpenLoopEndsWithItsArrivals(t *testing.T) {
 
 func TestNothingIsIntendedAfterTheEnd(t *testing.T) {
 	// One client serves 50 of the 100 arrivals per second.
-	o, err := NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build, Until: 200 * ms}, Arrivals: constant(100)})
+	o, err := NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build, Until: 200 * ms}, Arrivals: constantArrivals(100)})
 	require.NoError(t, err)
-	w := run(t, o, 1, time.Second, fixed(20*ms))
+	w := run(t, o, 1, time.Second, fixedDelay(20*ms))
 	require.Len(t, w.samples, 19, "arrivals queued at the end were served")
 	for _, s := range w.samples {
 		require.Less(t, s.Intended, protocols.Time(1000).Add(200*ms))
@@ -301,26 +301,26 @@ func TestNothingIsIntendedAfterTheEnd(t *testing.T) {
 		}
 		l, err := NewClosed(c)
 		require.NoError(t, err, name)
-		w := run(t, l, 5, time.Second, fixed(30*ms))
+		w := run(t, l, 5, time.Second, fixedDelay(30*ms))
 		require.NotEmpty(t, w.invoked, name)
 		for _, inv := range w.invoked {
 			require.Less(t, inv.at, protocols.Time(1000).Add(200*ms), name)
 		}
 		require.Zero(t, l.Stats().Open, name)
-		require.Equal(t, never, w.wake, name)
+		require.Equal(t, never, w.wakeAt, name)
 	}
 
-	_, err = NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build, Until: -1}, Arrivals: constant(100)})
+	_, err = NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build, Until: -1}, Arrivals: constantArrivals(100)})
 	require.ErrorContains(t, err, "the duration is -1ns; it must be positive")
 }
 
 func TestCloseCensorsUnfinishedOperations(t *testing.T) {
-	o, err := NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build, Timeout: 80 * ms, Unsent: 9}, Arrivals: constant(100)})
+	o, err := NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build, Timeout: 80 * ms, Unsent: 9}, Arrivals: constantArrivals(100)})
 	require.NoError(t, err)
-	w := run(t, o, 2, 115*ms, fixed(-1))
-	require.Equal(t, [4]int{0, 0, 3, 0}, outcomes(w))
+	w := run(t, o, 2, 115*ms, fixedDelay(-1))
+	require.Equal(t, [4]int{0, 0, 3, 0}, countOutcomes(w))
 	o.Close(w.now)
-	require.Equal(t, [4]int{0, 0, 11, 0}, outcomes(w))
+	require.Equal(t, [4]int{0, 0, 11, 0}, countOutcomes(w))
 	require.Equal(t, uint64(11), o.Stats().TimedOut)
 	for _, s := range w.samples[3:] {
 		require.Equal(t, w.now, s.Finished)
@@ -329,9 +329,9 @@ func TestCloseCensorsUnfinishedOperations(t *testing.T) {
 
 	l, err := NewClosed(ClosedConfig{Config: Config{Generator: (&script{}).build}})
 	require.NoError(t, err)
-	w = run(t, l, 2, 100*ms, fixed(-1))
+	w = run(t, l, 2, 100*ms, fixedDelay(-1))
 	l.Close(w.now)
-	require.Equal(t, [4]int{0, 0, 2, 0}, outcomes(w))
+	require.Equal(t, [4]int{0, 0, 2, 0}, countOutcomes(w))
 }
 
 // For any delays, every arrival has exactly one sample, is outstanding or is queued. After Close, every arrival has a
@@ -347,16 +347,16 @@ func TestEveryArrivalIsAccountedFor(t *testing.T) {
 		clients := rapid.IntRange(1, 6).Draw(t, "clients")
 		o, err := NewOpen(OpenConfig{
 			Config:   Config{Generator: (&script{}).build, Timeout: timeout, Unsent: 9},
-			Arrivals: constant(200), Queue: rapid.IntRange(1, 20).Draw(t, "queue"),
+			Arrivals: constantArrivals(200), Queue: rapid.IntRange(1, 20).Draw(t, "queue"),
 		})
 		require.NoError(t, err)
 		w := run(t, o, clients, time.Second, delay)
 		s := o.Stats()
-		n := outcomes(w)
+		n := countOutcomes(w)
 		late := 0 // timed out, but still outstanding
-		for i := range o.slots {
-			require.Equal(t, o.slots[i].busy, len(w.open[i]) == 1)
-			if o.slots[i].late {
+		for i := range o.users {
+			require.Equal(t, o.users[i].busy, len(w.openIDs[i]) == 1)
+			if o.users[i].timedOut {
 				late++
 			}
 		}
@@ -394,10 +394,10 @@ func TestConfigurationIsChecked(t *testing.T) {
 		cfg  OpenConfig
 		want string
 	}{
-		{OpenConfig{Arrivals: constant(1)}, "generator is missing"},
+		{OpenConfig{Arrivals: constantArrivals(1)}, "generator is missing"},
 		{OpenConfig{Config: good}, "unknown arrival process"},
-		{OpenConfig{Config: good, Arrivals: constant(1), Queue: -1}, "allowed is 1 to"},
-		{OpenConfig{Config: Config{Generator: good.Generator, Timeout: -1}, Arrivals: constant(1)}, "timeout is -1ns"},
+		{OpenConfig{Config: good, Arrivals: constantArrivals(1), Queue: -1}, "allowed is 1 to"},
+		{OpenConfig{Config: Config{Generator: good.Generator, Timeout: -1}, Arrivals: constantArrivals(1)}, "timeout is -1ns"},
 	} {
 		_, err := NewOpen(c.cfg)
 		require.ErrorContains(t, err, c.want)
@@ -419,7 +419,7 @@ func TestConfigurationIsChecked(t *testing.T) {
 func TestForeignCompletionsAreIgnored(t *testing.T) {
 	l, err := NewClosed(ClosedConfig{Config: Config{Generator: (&script{}).build}})
 	require.NoError(t, err)
-	w := run(t, l, 1, ms, fixed(time.Second))
+	w := run(t, l, 1, ms, fixedDelay(time.Second))
 	l.Completed(0, protocols.Completion{ID: 77})
 	l.Completed(5, protocols.Completion{ID: 1})
 	require.Empty(t, w.samples)
@@ -428,13 +428,13 @@ func TestForeignCompletionsAreIgnored(t *testing.T) {
 
 func BenchmarkClosed(b *testing.B) {
 	l, _ := NewClosed(ClosedConfig{Config: Config{Generator: (&script{}).build, Timeout: time.Second}})
-	w := &world{t: b, load: l, wake: never, delay: fixed(-1), open: map[int][]uint64{}}
+	w := &world{t: b, load: l, wakeAt: never, delay: fixedDelay(-1), openIDs: map[int][]uint64{}}
 	l.Start(w, 1)
 	b.ReportAllocs()
 	id := uint64(0)
 	for b.Loop() {
 		id++
-		delete(w.open, 0)
+		delete(w.openIDs, 0)
 		w.samples, w.invoked = w.samples[:0], w.invoked[:0]
 		l.Completed(0, protocols.Completion{ID: id})
 	}
@@ -447,13 +447,13 @@ func TestClosedLoopPhases(t *testing.T) {
 		Phases: []Phase{{10 * ms, 1}, {20 * ms, 3}, {30 * ms, 0}, {40 * ms, 2}, {50 * ms, 1}},
 	})
 	require.NoError(t, err)
-	w := run(t, l, 4, 60*ms, fixed(ms))
+	w := run(t, l, 4, 60*ms, fixedDelay(ms))
 	var asked [6][4]int // per 10 ms interval and client
 	for _, inv := range w.invoked {
 		asked[inv.at.Sub(1000)/(10*ms)][inv.client]++
 	}
 	require.Equal(t, [6][4]int{{}, {10}, {10, 10, 10}, {}, {10, 10}, {10}}, asked)
-	require.Equal(t, protocols.Time(never), w.wake, "no unnecessary wake-up is pending")
+	require.Equal(t, protocols.Time(never), w.wakeAt, "no unnecessary wake-up is pending")
 
 	_, err = NewClosed(ClosedConfig{Config: Config{Generator: (&script{}).build}, Phases: []Phase{{ms, 1}, {ms, 2}}})
 	require.ErrorContains(t, err, "phases must ascend in time")
@@ -488,12 +488,12 @@ func TestOutageIsDistinguishedFromSmallPool(t *testing.T) {
 		{"too few clients and a short outage", 1, outage(100*ms, 130*ms, 2*ms), true, 50},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			l, err := NewOpen(OpenConfig{Config: Config{Generator: new(script).build, Until: end}, Arrivals: constant(rate)})
+			l, err := NewOpen(OpenConfig{Config: Config{Generator: new(script).build, Until: end}, Arrivals: constantArrivals(rate)})
 			require.NoError(t, err)
-			w := &world{t: t, load: l, wake: never, open: map[int][]uint64{}, now: 1000}
+			w := &world{t: t, load: l, wakeAt: never, openIDs: map[int][]uint64{}, now: 1000}
 			w.delay = tc.delay(w)
 			l.Start(w, tc.clients)
-			w.play(w.now.Add(end))
+			w.runUntil(w.now.Add(end))
 			l.Close(w.now)
 			blamed, stalled := 0, 0
 			for _, s := range w.samples {
@@ -516,16 +516,16 @@ func TestOutageIsDistinguishedFromSmallPool(t *testing.T) {
 // After a pause, a process finds many replies and overdue arrivals. The delay is attributed to the process and not to
 // an outage, however long the gap between replies.
 func TestProcessPauseIsNotAnOutage(t *testing.T) {
-	o := outage{latency: 2 * ms}
+	o := outageDetector{latency: 2 * ms}
 	o.onQueued(0)
 	o.onReply(protocols.Time(500*ms), protocols.Time(1*ms), 0, 0)
-	require.False(t, o.stalls(protocols.Time(501*ms)))
-	o = outage{latency: 2 * ms}
+	require.False(t, o.isStalled(protocols.Time(501*ms)))
+	o = outageDetector{latency: 2 * ms}
 	o.onQueued(0)
 	o.onReply(protocols.Time(500*ms), protocols.Time(501*ms), 0, 0)
-	require.True(t, o.stalls(protocols.Time(501*ms)))
+	require.True(t, o.isStalled(protocols.Time(501*ms)))
 	o.onQueueEmpty(1, 1)
-	require.False(t, o.stalls(protocols.Time(502*ms)))
+	require.False(t, o.isStalled(protocols.Time(502*ms)))
 }
 
 // Further extends a finished closed loop by some operations, which one user per client submits sequentially. Idle
@@ -536,15 +536,15 @@ func TestFurtherExtendsClosedLoop(t *testing.T) {
 	require.False(t, l.Idle(never-1), "the load has not started")
 	w := run(t, l, 2, 9*time.Millisecond, func(int, uint64) time.Duration { return 3 * time.Millisecond })
 	require.False(t, l.Idle(w.now), "answers are missing, or the load is not over")
-	w.play(w.now.Add(20 * time.Millisecond))
+	w.runUntil(w.now.Add(20 * time.Millisecond))
 	require.True(t, l.Idle(w.now))
 	before := len(w.invoked)
 
 	l.Further(w.now, 5)
 	require.False(t, l.Idle(w.now))
-	w.play(w.now.Add(4 * time.Millisecond))
+	w.runUntil(w.now.Add(4 * time.Millisecond))
 	require.Len(t, w.invoked, before+4, "each client has received one reply and submitted again")
-	w.play(w.now.Add(time.Second))
+	w.runUntil(w.now.Add(time.Second))
 	require.Len(t, w.invoked, before+5)
 	require.True(t, l.Idle(w.now))
 }

@@ -34,13 +34,13 @@ type OpenConfig struct {
 // each of them is used.
 type Open struct {
 	pool
-	cfg     OpenConfig
-	process arrival.Process
-	base    protocols.Time
-	next    protocols.Time // the time of the next arrival, or never
-	idle    ring[int]
-	waiting ring[protocols.Time]
-	outage  outage
+	cfg            OpenConfig
+	process        arrival.Process
+	startedAt      protocols.Time
+	nextArrival    protocols.Time // the time of the next arrival, or never
+	idleUsers      ring[int]
+	queuedArrivals ring[protocols.Time]
+	outage         outageDetector
 }
 
 var _ Load = (*Open)(nil)
@@ -68,32 +68,32 @@ func NewOpen(cfg OpenConfig) (*Open, error) {
 // Start implements protocols.Load.
 func (o *Open) Start(env protocols.LoadEnv, clients int) {
 	o.start(env, clients)
-	if o.process, o.base = o.cfg.Process, env.Now(); o.process == nil {
+	if o.process, o.startedAt = o.cfg.Process, env.Now(); o.process == nil {
 		s1, s2 := env.Stream(o.cfg.Purpose)
 		var err error
 		if o.process, err = arrival.New(o.cfg.Arrivals, s1, s2); err != nil {
 			panic("load: checked configuration: " + err.Error())
 		}
 	}
-	// Every client gets one arrival before any gets a second.
+	// Order the idle users so that every client gets one arrival before any client gets a second.
 	for k := range o.pool.cfg.Outstanding {
-		for u := k; u < len(o.slots); u += o.pool.cfg.Outstanding {
-			o.idle.push(u)
+		for u := k; u < len(o.users); u += o.pool.cfg.Outstanding {
+			o.idleUsers.push(u)
 		}
 	}
-	o.advance()
-	o.Wake(o.base)
+	o.fetchNextArrival()
+	o.Wake(o.startedAt)
 }
 
-// advance fetches the next arrival.
-func (o *Open) advance() {
+// fetchNextArrival fetches the next arrival.
+func (o *Open) fetchNextArrival() {
 	at, ok := o.process.Next()
-	if !ok || at > time.Duration(never-o.base) {
-		o.next = never
+	if !ok || at > time.Duration(never-o.startedAt) {
+		o.nextArrival = never
 		return
 	}
-	if o.next = o.base.Add(at); o.next >= o.end {
-		o.next = never
+	if o.nextArrival = o.startedAt.Add(at); o.nextArrival >= o.end {
+		o.nextArrival = never
 	}
 }
 
@@ -102,79 +102,79 @@ func (o *Open) Wake(now protocols.Time) {
 	o.nextWake = never
 	for {
 		// Process events in time order: an earlier timeout may free a place in the queue for this arrival.
-		due := min(o.next, now)
+		due := min(o.nextArrival, now)
 		o.expire(due)
 		o.expireQueued(due)
-		o.serve()
-		if o.next > now {
+		o.dispatchQueued()
+		if o.nextArrival > now {
 			break
 		}
-		o.arrive(o.next)
-		o.advance()
+		o.onArrival(o.nextArrival)
+		o.fetchNextArrival()
 	}
-	o.schedule(now)
+	o.scheduleWake(now)
 }
 
-func (o *Open) arrive(intended protocols.Time) {
-	if o.waiting.len() == 0 {
-		o.outage.onQueueEmpty(o.idle.len(), len(o.slots))
-		if o.idle.len() > 0 && o.dispatch(intended) {
+func (o *Open) onArrival(intended protocols.Time) {
+	if o.queuedArrivals.len() == 0 {
+		o.outage.onQueueEmpty(o.idleUsers.len(), len(o.users))
+		if o.idleUsers.len() > 0 && o.dispatch(intended) {
 			return
 		}
 	}
-	if o.idle.len() > 0 {
+	if o.idleUsers.len() > 0 {
 		o.stats.Held++
 	} else {
 		o.outage.onQueued(o.env.Now())
 	}
-	if o.waiting.len() >= o.cfg.Queue {
+	if o.queuedArrivals.len() >= o.cfg.Queue {
 		o.stats.Dropped++
-		o.env.Record(protocols.Sample{Class: o.cfg.Unsent, Intended: intended, Sent: intended, Finished: intended, Outcome: protocols.Dropped, Stalled: o.outage.stalls(intended)})
+		o.env.Record(protocols.Sample{Class: o.cfg.Unsent, Intended: intended, Sent: intended, Finished: intended, Outcome: protocols.Dropped, Stalled: o.outage.isStalled(intended)})
 		return
 	}
-	o.waiting.push(intended)
-	o.stats.MostWaiting = max(o.stats.MostWaiting, o.waiting.len())
+	o.queuedArrivals.push(intended)
+	o.stats.MostWaiting = max(o.stats.MostWaiting, o.queuedArrivals.len())
 }
 
 // dispatch submits an arrival through the next idle user. It returns false if the generator had no operation.
 func (o *Open) dispatch(intended protocols.Time) bool {
-	user := o.idle.front()
+	user := o.idleUsers.front()
 	if !o.submit(user, intended) {
 		return false
 	}
-	o.slots[user].stalled = o.env.Now() < o.outage.until
-	o.idle.pop()
+	o.users[user].stalled = o.env.Now() < o.outage.recoveryUntil
+	o.idleUsers.pop()
 	return true
 }
 
-// serve dispatches queued arrivals to idle users.
-func (o *Open) serve() {
-	for o.waiting.len() > 0 && o.idle.len() > 0 && o.dispatch(o.waiting.front()) {
-		o.waiting.pop()
+// dispatchQueued dispatches queued arrivals to idle users.
+func (o *Open) dispatchQueued() {
+	for o.queuedArrivals.len() > 0 && o.idleUsers.len() > 0 && o.dispatch(o.queuedArrivals.front()) {
+		o.queuedArrivals.pop()
 	}
 }
 
 // expireQueued removes the queued arrivals whose timeout has expired, and records them as timed out.
 func (o *Open) expireQueued(now protocols.Time) {
-	for o.cfg.Timeout > 0 && o.waiting.len() > 0 {
-		intended := o.waiting.front()
+	for o.cfg.Timeout > 0 && o.queuedArrivals.len() > 0 {
+		intended := o.queuedArrivals.front()
 		end := intended.Add(o.cfg.Timeout)
 		if end > now {
 			return
 		}
-		o.waiting.pop()
+		o.queuedArrivals.pop()
 		o.stats.TimedOut++
-		o.env.Record(protocols.Sample{Class: o.cfg.Unsent, Intended: intended, Sent: end, Finished: end, Outcome: protocols.TimedOut, Stalled: o.outage.stalls(end)})
+		o.env.Record(protocols.Sample{Class: o.cfg.Unsent, Intended: intended, Sent: end, Finished: end, Outcome: protocols.TimedOut, Stalled: o.outage.isStalled(end)})
 	}
 }
 
-func (o *Open) schedule(now protocols.Time) {
-	at := min(o.next, o.nextDeadline())
-	if o.waiting.len() > 0 {
+func (o *Open) scheduleWake(now protocols.Time) {
+	at := min(o.nextArrival, o.nextDeadline())
+	if o.queuedArrivals.len() > 0 {
 		if o.cfg.Timeout > 0 {
-			at = min(at, o.waiting.front().Add(o.cfg.Timeout))
+			at = min(at, o.queuedArrivals.front().Add(o.cfg.Timeout))
 		}
-		if o.idle.len() > 0 { // the generator had no operation
+		if o.idleUsers.len() > 0 { // the generator had no operation
 			at = min(at, now.Add(Retry))
 		}
 	}
@@ -186,24 +186,24 @@ func (o *Open) Completed(client int, c protocols.Completion) {
 	now := o.env.Now()
 	o.expire(now)
 	o.expireQueued(now)
-	if user := o.find(client, c.ID); user >= 0 {
-		o.outage.onReply(now, o.next, o.slots[user].sent, c.Retransmissions)
+	if user := o.findUser(client, c.ID); user >= 0 {
+		o.outage.onReply(now, o.nextArrival, o.users[user].sentAt, c.Retransmissions)
 	}
-	user := o.completed(client, c)
+	user := o.recordCompletion(client, c)
 	if user < 0 {
 		return
 	}
-	o.idle.push(user)
-	if o.waiting.len() > 0 {
-		o.serve()
-		o.schedule(now)
+	o.idleUsers.push(user)
+	if o.queuedArrivals.len() > 0 {
+		o.dispatchQueued()
+		o.scheduleWake(now)
 	}
 }
 
 // Restarted implements protocols.Restarter. Arrivals during the downtime are submitted late, and their latency counts
 // from the arrival time.
 func (o *Open) Restarted() error {
-	if err := o.restarted(o.idle.push); err != nil {
+	if err := o.abandonOutstanding(o.idleUsers.push); err != nil {
 		return err
 	}
 	o.Wake(o.env.Now())
@@ -214,15 +214,15 @@ func (o *Open) Restarted() error {
 func (o *Open) Close(now protocols.Time) {
 	o.pool.Close(now)
 	o.expireQueued(now)
-	for o.waiting.len() > 0 {
+	for o.queuedArrivals.len() > 0 {
 		o.stats.TimedOut++
-		o.env.Record(protocols.Sample{Class: o.cfg.Unsent, Intended: o.waiting.pop(), Sent: now, Finished: now, Outcome: protocols.TimedOut, Stalled: o.outage.stalls(now)})
+		o.env.Record(protocols.Sample{Class: o.cfg.Unsent, Intended: o.queuedArrivals.pop(), Sent: now, Finished: now, Outcome: protocols.TimedOut, Stalled: o.outage.isStalled(now)})
 	}
 }
 
 // Stats returns the counters.
 func (o *Open) Stats() Stats {
 	s := o.stats
-	s.Waiting = o.waiting.len()
+	s.Waiting = o.queuedArrivals.len()
 	return s
 }

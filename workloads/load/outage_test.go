@@ -13,23 +13,23 @@ import (
 
 func TestRecoveryLastsUntilBacklogHasDrained(t *testing.T) {
 	const second = protocols.Time(time.Second)
-	o := outage{latency: 10 * time.Millisecond}
+	o := outageDetector{latency: 10 * time.Millisecond}
 	o.onQueued(second)
 	o.onReply(2*second, never, second, 0)
 	o.onQueueEmpty(1, 64)
-	require.True(t, o.stalls(3*second), "the queue is empty, but nearly all users wait")
-	require.False(t, o.stalls(13*second), "a pool that stays full is too small")
+	require.True(t, o.isStalled(3*second), "the queue is empty, but nearly all users wait")
+	require.False(t, o.isStalled(13*second), "a pool that stays full is too small")
 	o.onQueueEmpty(32, 64)
-	require.False(t, o.stalls(3*second))
+	require.False(t, o.isStalled(3*second))
 }
 
 func TestOutageIsRecognisedIfThePoolFillsLate(t *testing.T) {
 	const second = protocols.Time(time.Second)
 	for sent, want := range map[protocols.Time]bool{second: true, 5 * second: false} {
-		o := outage{latency: time.Second}
+		o := outageDetector{latency: time.Second}
 		o.onQueued(6 * second)
 		o.onReply(7*second, never, sent, 0)
-		require.Equal(t, want, o.stalls(8*second), sent)
+		require.Equal(t, want, o.isStalled(8*second), sent)
 	}
 }
 
@@ -40,9 +40,9 @@ func TestShortOutageIsRecognisedOnlyIfThePoolWasLargeEnough(t *testing.T) {
 		silence protocols.Time
 		want    bool
 	}{{32, 3 * second, true}, {31, 3 * second, false}, {32, 2 * second, false}} {
-		o := outage{latency: time.Second}
+		o := outageDetector{latency: time.Second}
 		o.onQueueEmpty(c.idle, 64)
 		o.onReply(c.silence, never, 0, 0)
-		require.Equal(t, c.want, o.stalls(4*second), c)
+		require.Equal(t, c.want, o.isStalled(4*second), c)
 	}
 }

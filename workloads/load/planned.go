@@ -10,7 +10,8 @@ type Planner interface {
 	// Plan queues the operations that are due by now. It returns the next due time and the number of operations skipped
 	// since the previous call.
 	Plan(now protocols.Time) (next protocols.Time, missed int)
-	// Ready returns the number of operations queued for Next, and the time since which the first has waited.
+	// Ready returns the number of operations that are queued for [Generator.Next], and the time at which the first was
+	// queued.
 	Ready() (n int, since protocols.Time)
 	// Intended returns the due time of the operation that Next returned last.
 	Intended() protocols.Time
@@ -20,9 +21,9 @@ type Planner interface {
 // from the due time. Operations that the planner skipped count as Stats.Held.
 type Planned struct {
 	pool
-	idle   ring[int]
-	outage outage
-	next   protocols.Time
+	idleUsers ring[int]
+	outage    outageDetector
+	nextDue   protocols.Time
 }
 
 var _ Load = (*Planned)(nil)
@@ -40,8 +41,8 @@ func NewPlanned(cfg Config) (*Planned, error) {
 func (p *Planned) Start(env protocols.LoadEnv, clients int) {
 	p.start(env, clients)
 	p.planner = p.gen.(Planner)
-	for u := range p.slots {
-		p.idle.push(u)
+	for u := range p.users {
+		p.idleUsers.push(u)
 	}
 	p.Wake(env.Now())
 }
@@ -49,37 +50,37 @@ func (p *Planned) Start(env protocols.LoadEnv, clients int) {
 // Wake implements protocols.Load.
 func (p *Planned) Wake(now protocols.Time) {
 	p.nextWake = never
-	p.serve(now)
+	p.dispatchReady(now)
 }
 
-func (p *Planned) serve(now protocols.Time) {
+func (p *Planned) dispatchReady(now protocols.Time) {
 	p.expire(now)
-	for p.plan(now); p.idle.len() > 0 && p.waiting() > 0; p.plan(now) {
-		if user := p.idle.front(); p.submit(user, now) {
-			p.slots[user].stalled = now < p.outage.until
-			p.idle.pop()
+	for p.plan(now); p.idleUsers.len() > 0 && p.waitingCount() > 0; p.plan(now) {
+		if user := p.idleUsers.front(); p.submit(user, now) {
+			p.users[user].stalled = now < p.outage.recoveryUntil
+			p.idleUsers.pop()
 		}
 	}
-	if n := p.waiting(); n > 0 {
+	if n := p.waitingCount(); n > 0 {
 		p.outage.onQueued(now)
 		p.stats.MostWaiting = max(p.stats.MostWaiting, n)
 	} else {
-		p.outage.onQueueEmpty(p.idle.len(), len(p.slots))
+		p.outage.onQueueEmpty(p.idleUsers.len(), len(p.users))
 	}
-	p.wakeAt(min(p.next, p.nextDeadline()))
+	p.wakeAt(min(p.nextDue, p.nextDeadline()))
 }
 
 func (p *Planned) plan(now protocols.Time) {
 	next, missed := p.planner.Plan(min(now, p.end-1))
 	p.stats.Held += uint64(missed)
-	if p.next = next; next >= p.end {
-		p.next = never
+	if p.nextDue = next; next >= p.end {
+		p.nextDue = never
 	}
 }
 
-// waiting returns the number of operations that wait for a client. It returns 0 if they are all due at or after the end
-// of the load.
-func (p *Planned) waiting() int {
+// waitingCount returns the number of operations that wait for a client. It returns 0 if they are all due at or after
+// the end of the load.
+func (p *Planned) waitingCount() int {
 	if p.planner == nil {
 		return 0
 	}
@@ -93,16 +94,16 @@ func (p *Planned) waiting() int {
 func (p *Planned) Completed(client int, c protocols.Completion) {
 	now := p.env.Now()
 	p.expire(now)
-	if user := p.find(client, c.ID); user >= 0 {
-		p.outage.onReply(now, p.next, p.slots[user].sent, c.Retransmissions)
-		p.idle.push(p.completed(client, c))
-		p.serve(now)
+	if user := p.findUser(client, c.ID); user >= 0 {
+		p.outage.onReply(now, p.nextDue, p.users[user].sentAt, c.Retransmissions)
+		p.idleUsers.push(p.recordCompletion(client, c))
+		p.dispatchReady(now)
 	}
 }
 
 // Restarted implements protocols.Restarter.
 func (p *Planned) Restarted() error {
-	if err := p.restarted(p.idle.push); err != nil {
+	if err := p.abandonOutstanding(p.idleUsers.push); err != nil {
 		return err
 	}
 	p.Wake(p.env.Now())
@@ -113,16 +114,16 @@ func (p *Planned) Restarted() error {
 // them.
 func (p *Planned) Close(now protocols.Time) {
 	p.pool.Close(now)
-	for range p.waiting() {
+	for range p.waitingCount() {
 		_, since := p.planner.Ready()
 		p.stats.TimedOut++
-		p.env.Record(protocols.Sample{Class: p.cfg.Unsent, Intended: since, Sent: now, Finished: now, Outcome: protocols.TimedOut, Stalled: p.outage.stalls(now)})
+		p.env.Record(protocols.Sample{Class: p.cfg.Unsent, Intended: since, Sent: now, Finished: now, Outcome: protocols.TimedOut, Stalled: p.outage.isStalled(now)})
 	}
 }
 
 // Stats returns the counters.
 func (p *Planned) Stats() Stats {
 	s := p.stats
-	s.Waiting = p.waiting()
+	s.Waiting = p.waitingCount()
 	return s
 }

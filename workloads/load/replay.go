@@ -19,7 +19,7 @@ type Arrival struct {
 // Player is a Generator that creates the operations of a recorded load.
 type Player interface {
 	Generator
-	// Play selects, by index, the arrival whose operation the following call to Next returns.
+	// Play selects an arrival by its index. The following call to Next returns that arrival's operation.
 	Play(arrival int)
 }
 
@@ -36,15 +36,15 @@ type ReplayConfig struct {
 // Requests queue while their client is busy, and latency counts from the recorded time.
 type Replay struct {
 	pool
-	cfg     ReplayConfig
-	player  Player
-	base    protocols.Time
-	next    int
-	waiting []ring[int] // by client
-	aging   ring[int]   // arrivals that were queued, oldest first
-	expired map[int]bool
-	count   int // the number of queued arrivals
-	outage  outage
+	cfg            ReplayConfig
+	player         Player
+	startedAt      protocols.Time
+	nextArrival    int
+	queuedByClient []ring[int] // by client
+	queuedByAge    ring[int]   // arrivals that were queued, oldest first
+	expired        map[int]bool
+	queuedCount    int // the number of queued arrivals
+	outage         outageDetector
 }
 
 var _ Load = (*Replay)(nil)
@@ -70,111 +70,111 @@ func NewReplay(cfg ReplayConfig) (*Replay, error) {
 func (l *Replay) Start(env protocols.LoadEnv, clients int) {
 	l.start(env, clients)
 	l.player = l.gen.(Player)
-	l.base = env.Now()
-	l.waiting = make([]ring[int], clients)
-	l.Wake(l.base)
+	l.startedAt = env.Now()
+	l.queuedByClient = make([]ring[int], clients)
+	l.Wake(l.startedAt)
 }
 
-func (l *Replay) intended(i int) protocols.Time { return l.base.Add(l.cfg.Arrivals[i].At) }
+func (l *Replay) intendedTime(i int) protocols.Time { return l.startedAt.Add(l.cfg.Arrivals[i].At) }
 
 // Wake implements protocols.Load.
 func (l *Replay) Wake(now protocols.Time) {
 	l.nextWake = never
-	for l.next < len(l.cfg.Arrivals) && l.intended(l.next) <= now {
-		at := l.intended(l.next)
+	for l.nextArrival < len(l.cfg.Arrivals) && l.intendedTime(l.nextArrival) <= now {
+		at := l.intendedTime(l.nextArrival)
 		if at >= l.end {
-			l.next = len(l.cfg.Arrivals)
+			l.nextArrival = len(l.cfg.Arrivals)
 			break
 		}
 		// An earlier timeout may free a place in the queue for this arrival.
 		l.expire(at)
 		l.expireQueued(at)
-		l.arrive(l.next)
-		l.next++
+		l.onArrival(l.nextArrival)
+		l.nextArrival++
 	}
 	l.expire(now)
 	l.expireQueued(now)
-	l.schedule()
+	l.scheduleWake()
 }
 
-func (l *Replay) arrive(i int) {
+func (l *Replay) onArrival(i int) {
 	client := l.cfg.Arrivals[i].Client
-	if !l.slots[client].busy && l.waiting[client].len() == 0 {
-		l.play(i)
+	if !l.users[client].busy && l.queuedByClient[client].len() == 0 {
+		l.submitArrival(i)
 		return
 	}
-	if l.count >= l.cfg.Queue {
-		at := l.intended(i)
+	if l.queuedCount >= l.cfg.Queue {
+		at := l.intendedTime(i)
 		l.stats.Dropped++
-		l.env.Record(protocols.Sample{Class: l.cfg.Unsent, Intended: at, Sent: at, Finished: at, Outcome: protocols.Dropped, Stalled: l.outage.stalls(at)})
+		l.env.Record(protocols.Sample{Class: l.cfg.Unsent, Intended: at, Sent: at, Finished: at, Outcome: protocols.Dropped, Stalled: l.outage.isStalled(at)})
 		return
 	}
-	l.waiting[client].push(i)
-	l.aging.push(i)
-	l.count++
+	l.queuedByClient[client].push(i)
+	l.queuedByAge.push(i)
+	l.queuedCount++
 	l.outage.onQueued(l.env.Now())
-	l.stats.MostWaiting = max(l.stats.MostWaiting, l.count)
+	l.stats.MostWaiting = max(l.stats.MostWaiting, l.queuedCount)
 }
 
-func (l *Replay) play(i int) {
+func (l *Replay) submitArrival(i int) {
 	l.player.Play(i)
-	l.submit(l.cfg.Arrivals[i].Client, l.intended(i))
+	l.submit(l.cfg.Arrivals[i].Client, l.intendedTime(i))
 }
 
-// serve submits a client's next queued request if the client is idle.
-func (l *Replay) serve(client int) {
-	for w := &l.waiting[client]; w.len() > 0 && !l.slots[client].busy; {
+// dispatchQueued submits a client's next queued request if the client is idle.
+func (l *Replay) dispatchQueued(client int) {
+	for w := &l.queuedByClient[client]; w.len() > 0 && !l.users[client].busy; {
 		i := w.pop()
 		if l.expired[i] {
 			delete(l.expired, i)
 			continue
 		}
-		l.count--
-		l.play(i)
-		l.slots[client].stalled = l.env.Now() < l.outage.until
+		l.queuedCount--
+		l.submitArrival(i)
+		l.users[client].stalled = l.env.Now() < l.outage.recoveryUntil
 	}
-	if l.count == 0 {
-		l.outage.onQueueEmpty(len(l.slots)-l.stats.Open, len(l.slots))
+	if l.queuedCount == 0 {
+		l.outage.onQueueEmpty(len(l.users)-l.stats.Open, len(l.users))
 	}
 }
 
 // expireQueued marks the queued arrivals whose timeout has expired, and records them as timed out.
 func (l *Replay) expireQueued(now protocols.Time) {
-	for l.aging.len() > 0 {
-		i := l.aging.front()
-		w := &l.waiting[l.cfg.Arrivals[i].Client]
+	for l.queuedByAge.len() > 0 {
+		i := l.queuedByAge.front()
+		w := &l.queuedByClient[l.cfg.Arrivals[i].Client]
 		if w.len() == 0 || w.front() > i { // already submitted
-			l.aging.pop()
+			l.queuedByAge.pop()
 			continue
 		}
-		end := l.intended(i).Add(l.cfg.Timeout)
+		end := l.intendedTime(i).Add(l.cfg.Timeout)
 		if l.cfg.Timeout == 0 || end > now {
 			return
 		}
-		l.aging.pop()
+		l.queuedByAge.pop()
 		l.expired[i] = true
-		l.count--
+		l.queuedCount--
 		l.recordUnsent(i, end)
 	}
 }
 
 func (l *Replay) recordUnsent(i int, end protocols.Time) {
 	l.stats.TimedOut++
-	l.env.Record(protocols.Sample{Class: l.cfg.Unsent, Intended: l.intended(i), Sent: end, Finished: end, Outcome: protocols.TimedOut, Stalled: l.outage.stalls(end)})
+	l.env.Record(protocols.Sample{Class: l.cfg.Unsent, Intended: l.intendedTime(i), Sent: end, Finished: end, Outcome: protocols.TimedOut, Stalled: l.outage.isStalled(end)})
 }
 
-// due returns the time of the next arrival, or never.
-func (l *Replay) due() protocols.Time {
-	if l.next < len(l.cfg.Arrivals) {
-		return l.intended(l.next)
+// nextArrivalTime returns the time of the next arrival, or never.
+func (l *Replay) nextArrivalTime() protocols.Time {
+	if l.nextArrival < len(l.cfg.Arrivals) {
+		return l.intendedTime(l.nextArrival)
 	}
 	return never
 }
 
-func (l *Replay) schedule() {
-	at := min(l.nextDeadline(), l.due())
-	if l.aging.len() > 0 && l.cfg.Timeout > 0 {
-		at = min(at, l.intended(l.aging.front()).Add(l.cfg.Timeout))
+func (l *Replay) scheduleWake() {
+	at := min(l.nextDeadline(), l.nextArrivalTime())
+	if l.queuedByAge.len() > 0 && l.cfg.Timeout > 0 {
+		at = min(at, l.intendedTime(l.queuedByAge.front()).Add(l.cfg.Timeout))
 	}
 	l.wakeAt(at)
 }
@@ -184,22 +184,22 @@ func (l *Replay) Completed(client int, c protocols.Completion) {
 	now := l.env.Now()
 	l.expire(now)
 	l.expireQueued(now)
-	if user := l.find(client, c.ID); user >= 0 {
-		l.outage.onReply(now, l.due(), l.slots[user].sent, c.Retransmissions)
+	if user := l.findUser(client, c.ID); user >= 0 {
+		l.outage.onReply(now, l.nextArrivalTime(), l.users[user].sentAt, c.Retransmissions)
 	}
-	if user := l.completed(client, c); user >= 0 {
-		l.serve(user)
-		l.schedule()
+	if user := l.recordCompletion(client, c); user >= 0 {
+		l.dispatchQueued(user)
+		l.scheduleWake()
 	}
 }
 
 // Restarted implements protocols.Restarter.
 func (l *Replay) Restarted() error {
-	if err := l.restarted(func(int) {}); err != nil {
+	if err := l.abandonOutstanding(func(int) {}); err != nil {
 		return err
 	}
-	for client := range l.waiting {
-		l.serve(client)
+	for client := range l.queuedByClient {
+		l.dispatchQueued(client)
 	}
 	l.Wake(l.env.Now())
 	return nil
@@ -209,19 +209,19 @@ func (l *Replay) Restarted() error {
 func (l *Replay) Close(now protocols.Time) {
 	l.pool.Close(now)
 	l.expireQueued(now)
-	for client := range l.waiting {
-		for w := &l.waiting[client]; w.len() > 0; {
+	for client := range l.queuedByClient {
+		for w := &l.queuedByClient[client]; w.len() > 0; {
 			if i := w.pop(); !l.expired[i] {
 				l.recordUnsent(i, now)
 			}
 		}
 	}
-	l.count = 0
+	l.queuedCount = 0
 }
 
 // Stats returns the counters.
 func (l *Replay) Stats() Stats {
 	s := l.stats
-	s.Waiting = l.count
+	s.Waiting = l.queuedCount
 	return s
 }

@@ -15,18 +15,18 @@ import (
 // indexPlayer is a Player whose operations hold the index of their arrival.
 type indexPlayer struct {
 	script
-	now int
+	currentArrival int
 }
 
-func (c *indexPlayer) Play(arrival int) { c.now = arrival }
+func (c *indexPlayer) Play(arrival int) { c.currentArrival = arrival }
 
 func (c *indexPlayer) Next(int, protocols.Time) (uint8, []byte, bool) {
-	return 0, []byte{byte(c.now), 0, 0, 0, 0, 0, 0, 1}, true
+	return 0, []byte{byte(c.currentArrival), 0, 0, 0, 0, 0, 0, 1}, true
 }
 
 func (c *indexPlayer) Forget(int) {}
 
-func replayed(t require.TestingT, c ReplayConfig) *Replay {
+func mustNewReplay(t require.TestingT, c ReplayConfig) *Replay {
 	c.Generator = func(protocols.LoadEnv, int) Generator { return new(indexPlayer) }
 	l, err := NewReplay(c)
 	require.NoError(t, err)
@@ -34,18 +34,18 @@ func replayed(t require.TestingT, c ReplayConfig) *Replay {
 }
 
 func TestReplayFollowsTheTrace(t *testing.T) {
-	l := replayed(t, ReplayConfig{
+	l := mustNewReplay(t, ReplayConfig{
 		Config:   Config{Unsent: 9, Timeout: 100 * ms, Until: 900 * ms},
 		Arrivals: []Arrival{{0, 1}, {5 * ms, 1}, {5 * ms, 0}, {6 * ms, 1}, {300 * ms, 0}, {900 * ms, 0}},
 	})
-	w := run(t, l, 2, time.Second, fixed(60*ms))
+	w := run(t, l, 2, time.Second, fixedDelay(60*ms))
 	var got []invocation
 	for _, x := range w.invoked {
 		got = append(got, invocation{x.at - 1000, x.client, x.op[:1]})
 	}
 	at := func(d time.Duration) protocols.Time { return protocols.Time(d) }
 	require.Equal(t, []invocation{{0, 1, "\x00"}, {at(5 * ms), 0, "\x02"}, {at(60 * ms), 1, "\x01"}, {at(300 * ms), 0, "\x04"}}, got)
-	require.Equal(t, [4]int{2, 1, 2, 0}, outcomes(w), "the second reply is late, the third request expires in the queue, and nothing is sent after the end")
+	require.Equal(t, [4]int{2, 1, 2, 0}, countOutcomes(w), "the second reply is late, the third request expires in the queue, and nothing is sent after the end")
 	require.Equal(t, 100*ms, w.samples[2].Finished.Sub(w.samples[2].Intended))
 }
 
@@ -57,7 +57,7 @@ func TestEveryRequestOfATraceIsAccountedFor(t *testing.T) {
 			at += time.Duration(rapid.IntRange(0, 30).Draw(t, "gap")) * ms
 			arrivals = append(arrivals, Arrival{at, rapid.IntRange(0, clients-1).Draw(t, "client")})
 		}
-		l := replayed(t, ReplayConfig{
+		l := mustNewReplay(t, ReplayConfig{
 			Config:   Config{Unsent: 9, Timeout: time.Duration(rapid.IntRange(0, 80).Draw(t, "timeout")) * ms},
 			Arrivals: arrivals, Queue: rapid.IntRange(1, 9).Draw(t, "queue"),
 		})
@@ -67,8 +67,8 @@ func TestEveryRequestOfATraceIsAccountedFor(t *testing.T) {
 		})
 		s := l.Stats()
 		late := 0
-		for i := range l.slots {
-			if l.slots[i].late {
+		for i := range l.users {
+			if l.users[i].timedOut {
 				late++
 			}
 		}

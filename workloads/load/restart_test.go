@@ -31,7 +31,7 @@ func TestRestart(t *testing.T) {
 			return NewClosed(ClosedConfig{Config: Config{Generator: g.build, Timeout: 50 * ms}, Think: 5 * ms})
 		}},
 		"open": {func(g *forgetter) (protocols.Restarter, error) {
-			return NewOpen(OpenConfig{Config: Config{Generator: g.build, Timeout: 50 * ms}, Arrivals: constant(100)})
+			return NewOpen(OpenConfig{Config: Config{Generator: g.build, Timeout: 50 * ms}, Arrivals: constantArrivals(100)})
 		}},
 	} {
 		for _, outage := range []time.Duration{10 * ms, 100 * ms} {
@@ -40,10 +40,10 @@ func TestRestart(t *testing.T) {
 				l, err := c.load(g)
 				require.NoError(t, err)
 				// The first incarnation gets no replies and ends after 30 ms.
-				w := run(t, l, 3, 30*ms, fixed(-1))
-				w.open, w.pending, w.wake = map[int][]uint64{}, nil, never
+				w := run(t, l, 3, 30*ms, fixedDelay(-1))
+				w.openIDs, w.pending, w.wakeAt = map[int][]uint64{}, nil, never
 				w.now = w.now.Add(outage)
-				w.delay = fixed(15 * ms)
+				w.delay = fixedDelay(15 * ms)
 				require.NoError(t, l.Restarted())
 				require.Equal(t, []int{0, 1, 2}, g.forgotten)
 				timedOut := 0
@@ -54,17 +54,17 @@ func TestRestart(t *testing.T) {
 				}
 				require.GreaterOrEqual(t, timedOut, 3)
 				before := len(w.invoked)
-				w.play(protocols.Time(time.Second))
+				w.runUntil(protocols.Time(time.Second))
 				require.Greater(t, len(w.invoked)-before, 80, "every user resumes")
 				st := l.(interface{ Stats() Stats }).Stats()
 				require.Equal(t, st.Submitted, st.Completed+uint64(st.Open)+3)
-				require.EqualValues(t, st.TimedOut, outcomes(w)[protocols.TimedOut])
+				require.EqualValues(t, st.TimedOut, countOutcomes(w)[protocols.TimedOut])
 			})
 		}
 	}
 	g := &script{}
 	l, err := NewClosed(ClosedConfig{Config: Config{Generator: g.build}})
 	require.NoError(t, err)
-	run(t, l, 3, time.Millisecond, fixed(15*ms))
+	run(t, l, 3, time.Millisecond, fixedDelay(15*ms))
 	require.ErrorContains(t, l.Restarted(), "depend on the results of earlier ones")
 }

@@ -14,10 +14,10 @@ import (
 // Generator creates operations of a fixed size. Each operation begins with a counter and the client number (12 bytes),
 // so it is unique within the run if its size allows. Generator implements load.Generator.
 type Generator struct {
-	first  uint32
-	size   int
-	counts []uint64
-	fill   []byte
+	firstClient uint32
+	size        int
+	counts      []uint64
+	padding     []byte
 }
 
 // NewGenerator returns a generator for clients first to first+clients-1 of the run. size is the operation size in
@@ -29,12 +29,12 @@ func NewGenerator(size, first, clients int, seed1, seed2 uint64) (*Generator, er
 	if limit := math.MaxUint32 - int64(clients); first < 0 || int64(first) > limit {
 		return nil, fmt.Errorf("the first of %d clients is %d; allowed is 0 to %d", clients, first, limit)
 	}
-	g := &Generator{first: uint32(first), size: size, counts: make([]uint64, clients), fill: make([]byte, size)}
+	g := &Generator{firstClient: uint32(first), size: size, counts: make([]uint64, clients), padding: make([]byte, size)}
 	r := rand.NewPCG(seed1, seed2)
 	for i := 0; i < size; i += 8 {
 		var b [8]byte
 		binary.BigEndian.PutUint64(b[:], r.Uint64())
-		copy(g.fill[i:], b[:])
+		copy(g.padding[i:], b[:])
 	}
 	return g, nil
 }
@@ -54,12 +54,12 @@ func (g *Generator) Make(client int, _ uint8, _, size int) []byte {
 		return nil
 	}
 	op := make([]byte, size)
-	for n := 0; n < size && len(g.fill) > 0; {
-		n += copy(op[n:], g.fill)
+	for n := 0; n < size && len(g.padding) > 0; {
+		n += copy(op[n:], g.padding)
 	}
 	var id [12]byte
 	binary.BigEndian.PutUint64(id[:], g.counts[client])
-	binary.BigEndian.PutUint32(id[8:], g.first+uint32(client))
+	binary.BigEndian.PutUint32(id[8:], g.firstClient+uint32(client))
 	copy(op, id[max(0, 8-size):]) // a short operation keeps the counter's low-order bytes
 	return op
 }

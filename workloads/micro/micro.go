@@ -27,13 +27,13 @@ func (c Config) Check() error {
 	return nil
 }
 
-type state struct{ a, b uint64 }
+type hashState struct{ a, b uint64 }
 
 // App is the application; it implements protocols.Application.
 type App struct {
 	cfg   Config
-	state state
-	log   undo.Log[state] // the state before each operation
+	state hashState
+	log   undo.Log[hashState] // the state before each operation
 }
 
 var _ protocols.Application = (*App)(nil)
@@ -44,7 +44,7 @@ func New(cfg Config) *App {
 	if err := cfg.Check(); err != nil {
 		panic("micro: " + err.Error())
 	}
-	return &App{cfg: cfg, state: state{0x6a09e667f3bcc908, 0xbb67ae8584caa73b}}
+	return &App{cfg: cfg, state: hashState{0x6a09e667f3bcc908, 0xbb67ae8584caa73b}}
 }
 
 // Checks implements protocols.Application: operations carry no signatures.
@@ -79,13 +79,13 @@ const (
 	k3 = 0x9b05688c2b3e6c1f
 )
 
-// fold multiplies to 128 bits and folds the halves.
+// fold computes the 128-bit product of x and y, and combines its two halves into 64 bits.
 func fold(x, y uint64) uint64 {
 	hi, lo := bits.Mul64(x, y)
 	return hi ^ lo
 }
 
-func (s *state) absorb(op []byte) {
+func (s *hashState) absorb(op []byte) {
 	n := uint64(len(op))
 	a, b := s.a^n*k0, s.b+n
 	for len(op) >= 16 {
@@ -108,7 +108,7 @@ func (a *App) Version() uint64 { return a.log.Version() }
 
 // Rollback implements protocols.Application.
 func (a *App) Rollback(v uint64) error {
-	if err := a.log.Rollback(v, func(before state) { a.state = before }); err != nil {
+	if err := a.log.Rollback(v, func(before hashState) { a.state = before }); err != nil {
 		return fmt.Errorf("micro: %w", err)
 	}
 	return nil
@@ -147,7 +147,7 @@ func (a *App) Restore(r io.Reader) error {
 	if [8]byte(b[:8]) != magic {
 		return fmt.Errorf("micro: snapshot begins with %q; want %q", b[:8], magic[:])
 	}
-	a.state = state{binary.BigEndian.Uint64(b[16:]), binary.BigEndian.Uint64(b[24:])}
+	a.state = hashState{binary.BigEndian.Uint64(b[16:]), binary.BigEndian.Uint64(b[24:])}
 	a.log.Reset(binary.BigEndian.Uint64(b[8:]))
 	return nil
 }

@@ -13,33 +13,33 @@ import (
 
 // auction is a sealed-bid auction of a device, from its opening to the delivery of the access key.
 type auction struct {
-	id          market.ID
-	device      int
-	owner       *account
-	kind        market.AuctionKind
-	mode        market.AuctionMode
-	commitUntil int64
-	revealFrom  int64 // wall clock
-	revealUntil int64
-	payMS       int64
-	bids        []bid
-	revealing   int // reveals that are not decided yet
-	candidates  []int
-	position    int
-	defaults    bool     // the winner does not pay, and the runner-up does
-	buyer       *account // whose batch request opened the auction, if any
-	bidDelay    int64    // from the opening to the bids
-	// runnerUpDelay is the time from the earliest default to the runner-up's payment.
+	id             market.ID
+	device         int
+	owner          *account
+	kind           market.AuctionKind
+	mode           market.AuctionMode
+	commitUntil    int64
+	revealFrom     int64 // when the bidders start to reveal, in ms of wall clock
+	revealUntil    int64
+	payWindowMS    int64
+	bids           []bid
+	pendingReveals int // bids whose reveal has neither succeeded nor failed yet
+	rankedBids     []int
+	nextCandidate  int
+	winnerDefaults bool     // the winner does not pay, and the runner-up does
+	buyer          *account // the sender of the batch request that opened the auction, or nil
+	bidDelay       int64    // time from the opening to the bids, in ms
+	// runnerUpDelay is the time in ms from the earliest end of the winner's payment window to the runner-up's payment.
 	runnerUpDelay int64
 }
 
 type bid struct {
-	acc      *account
-	amount   uint64
-	lock     uint64
-	salt     market.Hash
-	revealed bool
-	hidden   bool // will not be revealed
+	acc          *account
+	amount       uint64
+	lockedAmount uint64
+	salt         market.Hash
+	revealed     bool
+	skipsReveal  bool // the bidder will not reveal this bid
 }
 
 const (
@@ -52,32 +52,33 @@ const (
 	stepKey
 )
 
-// newAuction reserves a popular device whose last auction is over. It returns nil if it finds none.
+// newAuction draws a device by popularity, reserves it, and returns an auction for it. It returns nil if it finds no
+// device whose last auction is over.
 func (g *Generator) newAuction() *auction {
 	if len(g.devices) == 0 || !g.canPlan() {
 		return nil
 	}
-	d, old := 0, len(g.c.devices)
+	d, old := 0, len(g.shard.devices)
 	if old > 0 {
-		d = g.c.popular.Key(g.r.Uint64())
+		d = g.shard.deviceZipf.Key(g.r.Uint64())
 	}
 	if extra := len(g.devices) - old; extra > 0 && g.uniform(len(g.devices)) < extra {
 		d = old + g.uniform(extra) // devices registered during the run get a proportional share
 	}
-	now := g.clock()
-	for i := 0; g.devices[d].busy || g.devices[d].free > now || g.account(g.c.users, g.devices[d].owner).busy; i++ {
+	now := g.clockMS()
+	for i := 0; g.devices[d].busy || g.devices[d].freeAt > now || g.account(g.shard.users, g.devices[d].owner).busy; i++ {
 		switch {
 		case i == 256:
 			return nil
 		case i < 8:
 			d = (d + 1) % len(g.devices)
-		default: // the popular devices are taken, and the others take turns
+		default: // the popular devices are taken, so try all devices round-robin
 			g.nextDevice = (g.nextDevice + 1) % len(g.devices)
 			d = g.nextDevice
 		}
 	}
 	g.devices[d].busy = true
-	return &auction{device: d, owner: g.account(g.c.users, g.devices[d].owner), kind: market.FirstPrice, mode: market.Full}
+	return &auction{device: d, owner: g.account(g.shard.users, g.devices[d].owner), kind: market.FirstPrice, mode: market.Full}
 }
 
 func (g *Generator) startAuction() bool {
@@ -90,42 +91,42 @@ func (g *Generator) startAuction() bool {
 	case g.chance(500):
 		s.kind = market.SecondPrice
 	}
-	g.after(0, s, s.owner, stepAuctionOpen, 0)
+	g.schedule(0, s, s.owner, stepAuctionOpen, 0)
 	return true
 }
 
-// plan chooses the deadlines of an auction whose opening is about to be sent.
-func (s *auction) plan(g *Generator) {
-	// The bids follow the answer to the opening, and queue behind those of earlier auctions.
+// planDeadlines chooses the deadlines of an auction whose opening is about to be sent.
+func (s *auction) planDeadlines(g *Generator) {
+	// The bids are sent after the result of the opening, and queue behind the bids of earlier auctions.
 	g.unsentBids += g.cfg.Bidders
-	s.commitUntil = g.clock() + g.measured.mean/1000 + g.allowance(g.unsentBids)
-	s.payMS = g.window()
-	if g.planned() {
-		s.commitUntil = g.clock() + g.window()
+	s.commitUntil = g.clockMS() + g.measuredLatency.mean/1000 + g.deliveryMS(g.unsentBids)
+	s.payWindowMS = g.windowMS()
+	if g.hasTimetable() {
+		s.commitUntil = g.clockMS() + g.windowMS()
 	}
-	s.revealFrom = g.auctions.book(g, Auction, g.reached(s.commitUntil))
-	s.revealUntil = s.revealFrom + g.allowance(g.cfg.Bidders)
-	if g.planned() {
-		s.revealUntil += g.window() / 2
+	s.revealFrom = g.auctionCalendar.book(g, Auction, g.whenLedgerPasses(s.commitUntil))
+	s.revealUntil = s.revealFrom + g.deliveryMS(g.cfg.Bidders)
+	if g.hasTimetable() {
+		s.revealUntil += g.windowMS() / 2
 	}
-	if s.defaults { // the runner-up's window opens after two waits for ledger time
-		slack := g.allowance(g.cfg.Bidders)
-		if s.runnerUpDelay = 2 * g.reached(0); !g.cfg.steady() { // the latency may rise during so long a session
+	if s.winnerDefaults { // the runner-up's window opens after two waits for ledger time
+		slack := g.deliveryMS(g.cfg.Bidders)
+		if s.runnerUpDelay = 2 * g.whenLedgerPasses(0); !g.cfg.isSteady() { // the latency may rise during so long a session
 			s.runnerUpDelay += slack
 		}
-		s.payMS = s.runnerUpDelay + slack
+		s.payWindowMS = s.runnerUpDelay + slack
 	} else if g.cfg.DefaultPermille == 0 { // no session waits for the end of this window
-		s.payMS *= 16
+		s.payWindowMS *= 16
 	}
 }
 
-func (s *auction) payload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer) {
+func (s *auction) buildPayload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer) {
 	switch step {
 	case stepAuctionOpen:
-		s.plan(g)
+		s.planDeadlines(g)
 		p := &market.AuctionOpen{
-			Device: g.devices[s.device].id, Kind: s.kind, Mode: s.mode, Reserve: floorPrice, Term: g.cfg.term(),
-			CommitUntil: uint64(s.commitUntil), RevealUntil: uint64(s.revealUntil), PayMS: uint32(min(s.payMS, 1<<31)),
+			Device: g.devices[s.device].id, Kind: s.kind, Mode: s.mode, Reserve: floorPrice, Term: g.cfg.accessTerm(),
+			CommitUntil: uint64(s.commitUntil), RevealUntil: uint64(s.revealUntil), PayMS: uint32(min(s.payWindowMS, 1<<31)),
 		}
 		if s.mode == market.Bond {
 			p.Bond = bond
@@ -135,15 +136,15 @@ func (s *auction) payload(g *Generator, step uint8, arg int) (market.Payload, []
 		g.unsentBids--
 		b := &s.bids[arg]
 		return &market.BidCommit{
-			Auction: s.id, Lock: b.lock,
-			Commitment: market.BidCommitment(g.w.cluster.Chain, s.id, b.acc.w.Account, b.amount, b.salt),
+			Auction: s.id, Lock: b.lockedAmount,
+			Commitment: market.BidCommitment(g.w.cluster.Chain, s.id, b.acc.wallet.Account, b.amount, b.salt),
 		}, nil
 	case stepReveal:
 		return &market.BidReveal{Auction: s.id, Amount: s.bids[arg].amount, Salt: s.bids[arg].salt}, nil
 	case stepPay:
 		return &market.AwardPay{Auction: s.id, Amount: s.bids[arg].amount}, nil
 	case stepKey:
-		key := salt(s.owner.w.Seed, s.id, 1<<40)
+		key := deriveSalt(s.owner.wallet.Seed, s.id, 1<<40)
 		sealed := make([]byte, 80)
 		copy(sealed, key[:])
 		return &market.KeyDeliver{Auction: s.id, SealedKey: sealed, KeyHash: key}, nil
@@ -152,25 +153,25 @@ func (s *auction) payload(g *Generator, step uint8, arg int) (market.Payload, []
 	}
 }
 
-func (s *auction) result(g *Generator, j *job, code market.Code, result []byte) {
-	now := g.clock()
+func (s *auction) onResult(g *Generator, j *job, code market.Code, result []byte) {
+	now := g.clockMS()
 	switch j.step {
 	case stepAuctionOpen:
 		accepted := code == market.OK && len(result) >= 18
 		if accepted {
 			s.id = market.ID(result[2:18])
 		}
-		s.opened(g, accepted)
+		s.onOpened(g, accepted)
 	case stepCommit:
-		if code == expired {
+		if code == codeExpired {
 			g.unsentBids--
 		}
 		if code != market.OK {
-			s.revealDone(g)
+			s.onBidFinished(g)
 			return
 		}
 		if s.mode == market.Full {
-			g.confirm(fullDeposit)
+			g.confirmEvent(fullDeposit)
 		}
 		s.scheduleReveal(g, j.arg)
 	case stepReveal:
@@ -178,30 +179,30 @@ func (s *auction) result(g *Generator, j *job, code market.Code, result []byte) 
 			return
 		}
 		s.bids[j.arg].revealed = code == market.OK
-		s.revealDone(g)
+		s.onBidFinished(g)
 	case stepClose:
-		if code == market.ErrPhase && now < s.revealUntil+g.lag() && g.retry(j) {
+		if code == market.ErrPhase && now < s.revealUntil+g.ledgerLagMS() && g.retry(j) {
 			return
 		}
-		s.closed(g, now)
+		s.onClosed(g, now)
 	case stepPay:
 		switch {
 		case code == market.OK:
-			if j.arg != s.candidates[0] {
-				g.confirm(winnerDefaulted)
+			if j.arg != s.rankedBids[0] {
+				g.confirmEvent(winnerDefaulted)
 			}
-			g.after(0, s, s.owner, stepKey, 0)
+			g.schedule(0, s, s.owner, stepKey, 0)
 		case (code == market.ErrPhase || code == market.ErrNotWinner) && g.retry(j):
 		default:
 			s.giveUp(g, now)
 		}
 	case stepForceDefault:
-		s.pay(g, now)
+		s.schedulePayment(g, now)
 	case stepKey:
 		switch {
 		case code == market.OK:
 			g.stats.Delivered++
-			s.end(g, 0)
+			s.releaseDevice(g, 0)
 		case code == market.ErrPhase && g.retry(j):
 		default:
 			s.giveUp(g, now)
@@ -209,143 +210,146 @@ func (s *auction) result(g *Generator, j *job, code market.Code, result []byte) 
 	}
 }
 
-// opened continues after the result of the opening.
-func (s *auction) opened(g *Generator, accepted bool) {
+// onOpened handles the result of the opening transaction: it places the bids, or abandons a rejected auction.
+func (s *auction) onOpened(g *Generator, accepted bool) {
 	g.unsentBids -= g.cfg.Bidders
 	if !accepted {
-		g.auctions.pending--
-		s.end(g, g.clock()+20*g.tick)
+		g.auctionCalendar.pendingSessions--
+		s.releaseDevice(g, g.clockMS()+20*g.tickMS)
 		g.stats.GivenUp++
 		return
 	}
-	s.placeBids(g, g.clock())
+	s.placeBids(g, g.clockMS())
 }
 
-// placeBids draws the bidders. Under a timetable they bid late, by the power law; other loads decide by themselves
-// when transactions are sent, and the bids are next.
+// placeBids draws the bidders and schedules their bids. With a timetable (Config.Day), bids are sent shortly before the
+// deadline, following a power law. Otherwise the load controls the send times, and the bids are simply queued.
 func (s *auction) placeBids(g *Generator, now int64) {
-	guard := 3*g.latency() + 2*g.late + 20
+	guard := 3*g.latencyMS() + 2*g.sendDelayMS + 20
 	span := s.commitUntil - guard - now
 	seen := make([]*account, 0, g.cfg.Bidders+1)
 	seen = append(seen, s.owner)
-	draw := func() int { return g.w.bidder.Key(g.r.Uint64()) }
-	bidsAlready := func(user int) bool { return slices.Contains(seen, g.account(g.c.users, user)) }
-	for i := range min(g.cfg.Bidders, g.c.users.n-1) {
+	draw := func() int { return g.w.bidderZipf.Key(g.r.Uint64()) }
+	bidsAlready := func(user int) bool { return slices.Contains(seen, g.account(g.shard.users, user)) }
+	for i := range min(g.cfg.Bidders, g.shard.users.n-1) {
 		acc := s.buyer
 		if acc == nil || slices.Contains(seen, acc) {
-			acc = g.account(g.c.users, g.pickUser(draw, bidsAlready))
+			acc = g.account(g.shard.users, g.pickUser(draw, bidsAlready))
 		}
 		seen = append(seen, acc)
-		b := bid{acc: acc, amount: uint64(floorPrice + g.uniform(9*floorPrice)), salt: salt(acc.w.Seed, s.id, uint64(i)), hidden: g.chance(g.cfg.UnrevealedPermille)}
-		b.lock = b.amount + uint64(g.uniform(floorPrice))
+		b := bid{acc: acc, amount: uint64(floorPrice + g.uniform(9*floorPrice)), salt: deriveSalt(acc.wallet.Seed, s.id, uint64(i)), skipsReveal: g.chance(g.cfg.UnrevealedPermille)}
+		b.lockedAmount = b.amount + uint64(g.uniform(floorPrice))
 		if s.mode == market.Bond {
-			b.lock = bond
+			b.lockedAmount = bond
 		}
 		s.bids = append(s.bids, b)
-		s.revealing++
+		s.pendingReveals++
 		g.unsentBids++
 		due := int64(0)
 		if s.bidDelay > 0 {
 			due = now + s.bidDelay
 		}
-		if g.planned() && span > 0 {
+		if g.hasTimetable() && span > 0 {
 			before := g.w.sniper.Before(g.r.Uint64(), time.Duration(span)*time.Millisecond)
 			due = s.commitUntil - guard - before.Milliseconds()
 		}
-		g.between(due, s.commitUntil, s, acc, stepCommit, i)
+		g.scheduleBetween(due, s.commitUntil, s, acc, stepCommit, i)
 	}
 }
 
 // scheduleReveal schedules a bid's reveal in the first part of the reveal window.
 func (s *auction) scheduleReveal(g *Generator, i int) {
-	if s.bids[i].hidden {
-		s.revealDone(g)
+	if s.bids[i].skipsReveal {
+		s.onBidFinished(g)
 		return
 	}
-	spread := max((s.revealUntil-s.revealFrom-g.allowance(g.cfg.Bidders))/2, 0)
+	spread := max((s.revealUntil-s.revealFrom-g.deliveryMS(g.cfg.Bidders))/2, 0)
 	if s.buyer != nil { // the rest of the window is for the later lots
 		spread = 0
 	}
-	g.between(s.revealFrom+int64(g.uniform(int(min(spread, 1<<30))+1)), s.revealUntil, s, s.bids[i].acc, stepReveal, i)
+	g.scheduleBetween(s.revealFrom+int64(g.uniform(int(min(spread, 1<<30))+1)), s.revealUntil, s, s.bids[i].acc,
+		stepReveal, i)
 }
 
-// revealDone counts the bids that need no further step; after the last one the auction waits for its end.
-func (s *auction) revealDone(g *Generator) {
-	if s.revealing--; s.revealing > 0 {
+// onBidFinished is called when a bid needs no further transaction. After the last bid, it ranks the revealed bids and
+// schedules the auction's next step for the end of the reveal window.
+func (s *auction) onBidFinished(g *Generator) {
+	if s.pendingReveals--; s.pendingReveals > 0 {
 		return
 	}
-	g.auctions.pending--
+	g.auctionCalendar.pendingSessions--
 	for i := range s.bids {
 		if s.bids[i].revealed {
-			s.candidates = append(s.candidates, i)
+			s.rankedBids = append(s.rankedBids, i)
 		}
 	}
-	sort.SliceStable(s.candidates, func(a, b int) bool {
-		x, y := &s.bids[s.candidates[a]], &s.bids[s.candidates[b]]
+	sort.SliceStable(s.rankedBids, func(a, b int) bool {
+		x, y := &s.bids[s.rankedBids[a]], &s.bids[s.rankedBids[b]]
 		if x.amount != y.amount {
 			return x.amount > y.amount
 		}
-		tx, ty := market.TieHash(s.id, x.acc.w.Account), market.TieHash(s.id, y.acc.w.Account)
+		tx, ty := market.TieHash(s.id, x.acc.wallet.Account), market.TieHash(s.id, y.acc.wallet.Account)
 		return bytes.Compare(tx[:], ty[:]) < 0
 	})
-	due := g.reached(s.revealUntil)
+	due := g.whenLedgerPasses(s.revealUntil)
 	switch {
 	case g.cfg.Explicit:
-		g.after(due, s, s.owner, stepClose, 0)
-	case len(s.candidates) == 0:
-		s.end(g, due)
+		g.schedule(due, s, s.owner, stepClose, 0)
+	case len(s.rankedBids) == 0:
+		s.releaseDevice(g, due)
 	case s.mode == market.Full:
-		g.after(due, s, s.owner, stepKey, 0)
+		g.schedule(due, s, s.owner, stepKey, 0)
 	default:
-		s.pay(g, due)
+		s.schedulePayment(g, due)
 	}
 }
 
-// closed continues after an explicit close.
-func (s *auction) closed(g *Generator, now int64) {
+// onClosed schedules the key delivery or the payment after an AuctionClose transaction.
+func (s *auction) onClosed(g *Generator, now int64) {
 	switch {
-	case len(s.candidates) == 0:
-		s.end(g, now+g.lag())
+	case len(s.rankedBids) == 0:
+		s.releaseDevice(g, now+g.ledgerLagMS())
 	case s.mode == market.Full:
-		g.after(0, s, s.owner, stepKey, 0)
+		g.schedule(0, s, s.owner, stepKey, 0)
 	default:
-		s.pay(g, now)
+		s.schedulePayment(g, now)
 	}
 }
 
-// pay makes the next candidate of a bond auction pay or default. from is the latest time at which the candidate's
-// payment window opens.
-func (s *auction) pay(g *Generator, from int64) {
-	if s.defaults && len(s.candidates) > 1 && !g.cfg.Explicit {
-		turn, runnerUp := s.revealUntil+s.payMS, s.candidates[1]
-		g.between(turn+s.runnerUpDelay, turn+s.payMS, s, s.bids[runnerUp].acc, stepPay, runnerUp)
+// schedulePayment makes the next-ranked bidder either pay or miss its payment window. It applies to bond mode, in which
+// bidders lock only a bond and pay after winning. The parameter from is the latest time at which that bidder's window
+// opens.
+func (s *auction) schedulePayment(g *Generator, from int64) {
+	if s.winnerDefaults && len(s.rankedBids) > 1 && !g.cfg.Explicit {
+		turn, runnerUp := s.revealUntil+s.payWindowMS, s.rankedBids[1]
+		g.scheduleBetween(turn+s.runnerUpDelay, turn+s.payWindowMS, s, s.bids[runnerUp].acc, stepPay, runnerUp)
 		return
 	}
-	cascade, margin := g.cfg.param(market.Cascade), g.lag()
-	if g.cfg.steady() { // the margins add up, and must stay within the last candidate's window
+	cascade, margin := g.cfg.param(market.Cascade), g.ledgerLagMS()
+	if g.cfg.isSteady() { // the margins add up, and must stay within the last candidate's window
 		margin /= 2 * int64(cascade)
 	}
-	for ; s.position < len(s.candidates) && uint64(s.position) < cascade; from += s.payMS + margin {
-		i := s.candidates[s.position]
-		s.position++
-		if s.defaults && s.position > 1 || !s.defaults && !g.chance(g.cfg.DefaultPermille) {
-			g.between(from, from+s.payMS, s, s.bids[i].acc, stepPay, i)
+	for ; s.nextCandidate < len(s.rankedBids) && uint64(s.nextCandidate) < cascade; from += s.payWindowMS + margin {
+		i := s.rankedBids[s.nextCandidate]
+		s.nextCandidate++
+		if s.winnerDefaults && s.nextCandidate > 1 || !s.winnerDefaults && !g.chance(g.cfg.DefaultPermille) {
+			g.scheduleBetween(from, from+s.payWindowMS, s, s.bids[i].acc, stepPay, i)
 			return
 		}
 		if g.cfg.Explicit {
-			g.after(from+s.payMS+g.lag(), s, s.owner, stepForceDefault, 0)
+			g.schedule(from+s.payWindowMS+g.ledgerLagMS(), s, s.owner, stepForceDefault, 0)
 			return
 		}
 	}
-	s.end(g, from+g.lag()) // no candidate pays
+	s.releaseDevice(g, from+g.ledgerLagMS()) // no candidate pays
 }
 
-// giveUp leaves the rest of the auction to the ledger's queue.
+// giveUp abandons the auction. The ledger's expiry queue will end it, so the device becomes available again much later.
 func (s *auction) giveUp(g *Generator, now int64) {
-	s.end(g, now+3*s.payMS+1000*g.tick)
+	s.releaseDevice(g, now+3*s.payWindowMS+1000*g.tickMS)
 }
 
-// end makes the device available from time at.
-func (s *auction) end(g *Generator, at int64) {
-	g.devices[s.device].busy, g.devices[s.device].free = false, at
+// releaseDevice makes the device available for other auctions from the given time on.
+func (s *auction) releaseDevice(g *Generator, at int64) {
+	g.devices[s.device].busy, g.devices[s.device].freeAt = false, at
 }

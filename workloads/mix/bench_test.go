@@ -22,18 +22,18 @@ import (
 // collection.
 func BenchmarkCity(b *testing.B) {
 	cfg := tableConfig("whole city")
-	cfg.Devices, cfg.Clients, cfg.Tick, cfg.Services, cfg.Epochs, cfg.Params = 10_000, 64, 100*time.Millisecond, 400, 11, retain(5000)
-	s := newStage(b, cfg, modelled())
+	cfg.Devices, cfg.Clients, cfg.Tick, cfg.Services, cfg.Epochs, cfg.Params = 10_000, 64, 100*time.Millisecond, 400, 11, retentionParams(5000)
+	s := newTestHost(b, cfg, modelledScheme())
 	var ops [][]byte
-	s.applied = func(op, _ []byte) { ops = append(ops, op) }
+	s.onApplied = func(op, _ []byte) { ops = append(ops, op) }
 	var g *Generator
 	var err error
-	s.load, err = load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+	s.load, err = load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 	require.NoError(b, err)
-	s.play(cfg.Clients, 20*time.Second)
+	s.runLoad(cfg.Clients, 20*time.Second)
 	require.Less(b, g.Stats().Rejected*1000, g.Stats().Sent)
 	world, root := s.world, s.state.Root()
-	*s = stage{} // so that the garbage collector does not scan a second ledger
+	*s = testHost{} // so that the garbage collector does not scan a second ledger
 
 	for _, every := range []int{256, 1024, 8192, 0} {
 		b.Run(fmt.Sprint("root every ", every), func(b *testing.B) {
@@ -54,7 +54,8 @@ func BenchmarkCity(b *testing.B) {
 	}
 }
 
-// execute applies ops, and computes the root at intervals of every operations, or never if every is 0.
+// execute applies ops and computes the state root periodically. The parameter every is the number of operations between
+// two roots; 0 computes none.
 func execute(app protocols.Application, ops [][]byte, every int) {
 	for i, op := range ops {
 		app.Apply(op, func(protocols.SigCheck) bool { return true })

@@ -6,19 +6,23 @@ import "github.com/edgebft/edgebft/workloads/market"
 
 // channel is a payment channel from its opening to its end.
 type channel struct {
-	id           market.ID
-	payer, payee *account
-	deposit, cum uint64
-	settle       uint64 // ms
-	ending       uint8
-	lifetime     int64
-	// With stories, payeeAccount is a device's account, and payee is the device's owner, which sends the claim. If the
-	// deposit is used up, the device sends the claim itself. The ledger pays either claim to the owner at once.
+	id                     market.ID
+	payer, payee           *account
+	deposit, promisedTotal uint64
+	settleMS               uint64 // how long the payee can still claim after the payer has started to settle
+	ending                 uint8
+	lifetimeMS             int64
+	// payeeAccount is the account that the channel pays. With Config.Stories it belongs to a device, and the field payee
+	// is the sender of the claim: normally the device's owner, or the device itself if the deposit is used up. In both
+	// cases, the ledger pays the owner at once.
 	payeeAccount uint64
 }
 
-// How a channel ends. As in the workload table, 44 of 48 channels are simply claimed, two get a second deposit first,
-// one is claimed while its payer settles, and one is settled.
+// The ways in which a channel ends. The shares follow the workload table. Of every 48 channels:
+//   - 44 are claimed by the payee;
+//   - two get a second deposit before the claim;
+//   - one is claimed after the payer has started to settle;
+//   - one is settled by the payer.
 const (
 	endByClaim uint8 = iota
 	endAfterDeposit
@@ -39,25 +43,26 @@ const promisesPerTick = 2
 
 const promisePrice = 7
 
-func (s *channel) payments(g *Generator) uint64 {
-	return uint64(max(1, s.lifetime*promisesPerTick/g.tick))
+func (s *channel) paymentCount(g *Generator) uint64 {
+	return uint64(max(1, s.lifetimeMS*promisesPerTick/g.tickMS))
 }
 
 func (g *Generator) startChannel() bool {
-	n := g.c.users.n
-	from := g.free(g.c.users, g.uniform(n))
+	n := g.shard.users.n
+	from := g.findIdle(g.shard.users, g.uniform(n))
 	if from < 0 {
 		return false
 	}
-	to := g.pickUser(func() int { return g.payee(from) }, func(user int) bool { return user == from })
+	to := g.pickUser(func() int { return g.drawShardPayee(from) }, func(user int) bool { return user == from })
 	s := &channel{
-		payer: g.account(g.c.users, from), payee: g.account(g.c.users, to), payeeAccount: g.c.account(g.c.users, to),
-		deposit: 10_000, settle: uint64(4*g.tick + 6*g.latency()), lifetime: g.pause(),
+		payer: g.account(g.shard.users, from), payee: g.account(g.shard.users, to),
+		payeeAccount: g.shard.account(g.shard.users, to),
+		deposit:      10_000, settleMS: uint64(4*g.tickMS + 6*g.latencyMS()), lifetimeMS: g.randomDelayMS(),
 	}
-	if g.cfg.steady() {
-		s.settle, s.lifetime = uint64(g.window()), g.cfg.stepMS()
+	if g.cfg.isSteady() {
+		s.settleMS, s.lifetimeMS = uint64(g.windowMS()), g.cfg.stepMS()
 	}
-	switch g.channels % 48 {
+	switch g.channelCount % 48 {
 	case 12, 36:
 		s.ending = endAfterDeposit
 	case 24:
@@ -66,27 +71,27 @@ func (g *Generator) startChannel() bool {
 		s.ending = endBySettle
 	}
 	if g.cfg.Stories {
-		s.payeeAccount = g.c.account(g.c.sensors, to)
-		if g.channels%4 == 1 {
-			s.payee, s.deposit = g.account(g.c.sensors, to), s.payments(g)*promisePrice
+		s.payeeAccount = g.shard.account(g.shard.sensors, to)
+		if g.channelCount%4 == 1 {
+			s.payee, s.deposit = g.account(g.shard.sensors, to), s.paymentCount(g)*promisePrice
 		}
 	}
-	g.channels++
-	g.after(0, s, s.payer, stepOpen, 0)
+	g.channelCount++
+	g.schedule(0, s, s.payer, stepOpen, 0)
 	return true
 }
 
-func (s *channel) payload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
+func (s *channel) buildPayload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
 	switch step {
 	case stepOpen:
-		return &market.ChannelOpen{Payee: s.payeeAccount, Deposit: s.deposit, SettleMS: s.settle}, nil
+		return &market.ChannelOpen{Payee: s.payeeAccount, Deposit: s.deposit, SettleMS: s.settleMS}, nil
 	case stepDeposit:
 		return &market.ChannelDeposit{Channel: s.id, Amount: 1_000}, nil
 	case stepClaim:
 		if s.ending == endByClaim {
-			g.claims.pending--
+			g.claimCalendar.pendingSessions--
 		}
-		return g.promise(s).Claim(), nil
+		return g.signLastPromise(s).Claim(), nil
 	case stepStartSettle:
 		return &market.ChannelStartSettle{Channel: s.id}, nil
 	default:
@@ -94,20 +99,19 @@ func (s *channel) payload(g *Generator, step uint8, _ int) (market.Payload, []ma
 	}
 }
 
-// promise is the last of the channel's off-ledger payments, as the payee received
-// it.
-func (g *Generator) promise(s *channel) *market.Promise {
+// signLastPromise signs the channel's last off-ledger payment, verifies it as the payee would, and returns it.
+func (g *Generator) signLastPromise(s *channel) *market.Promise {
 	chain := g.w.cluster.Chain
-	scheme := s.payer.w.Scheme
-	p := market.SignPromise(scheme, s.payer.w.Seed, chain, s.id, s.cum)
-	r := market.Receiver{Chain: chain, Channel: s.id, PayerKey: scheme.Public(s.payer.w.Seed), Deposit: s.deposit, Settle: s.settle}
-	if err := r.Accept(p, s.cum, scheme); err != nil {
+	scheme := s.payer.wallet.Scheme
+	p := market.SignPromise(scheme, s.payer.wallet.Seed, chain, s.id, s.promisedTotal)
+	r := market.Receiver{Chain: chain, Channel: s.id, PayerKey: scheme.Public(s.payer.wallet.Seed), Deposit: s.deposit, Settle: s.settleMS}
+	if err := r.Accept(p, s.promisedTotal, scheme); err != nil {
 		panic("mix: a payee refuses its own channel's promise: " + err.Error())
 	}
 	return &r.Best
 }
 
-func (s *channel) result(g *Generator, j *job, code market.Code, result []byte) {
+func (s *channel) onResult(g *Generator, j *job, code market.Code, result []byte) {
 	if code == market.ErrTooEarly {
 		g.retry(j)
 		return
@@ -118,7 +122,7 @@ func (s *channel) result(g *Generator, j *job, code market.Code, result []byte) 
 		}
 		return
 	}
-	now := g.clock()
+	now := g.clockMS()
 	switch j.step {
 	case stepOpen:
 		if len(result) < 18 {
@@ -126,28 +130,28 @@ func (s *channel) result(g *Generator, j *job, code market.Code, result []byte) 
 			return
 		}
 		s.id = market.ID(result[2:18])
-		s.cum = s.payments(g) * promisePrice
-		g.stats.Promises += s.payments(g)
-		end := now + s.lifetime
+		s.promisedTotal = s.paymentCount(g) * promisePrice
+		g.stats.Promises += s.paymentCount(g)
+		end := now + s.lifetimeMS
 		switch s.ending {
 		case endByClaim:
-			g.after(g.claims.spread(g, Channel, end), s, s.payee, stepClaim, 0)
+			g.schedule(g.claimCalendar.bookWithoutDeadline(g, Channel, end), s, s.payee, stepClaim, 0)
 		case endAfterDeposit:
-			g.after(now+s.lifetime/2, s, s.payer, stepDeposit, 0)
+			g.schedule(now+s.lifetimeMS/2, s, s.payer, stepDeposit, 0)
 		default:
-			g.after(end, s, s.payer, stepStartSettle, 0)
+			g.schedule(end, s, s.payer, stepStartSettle, 0)
 		}
 	case stepClaim:
-		g.confirm(ownerPaid)
+		g.confirmEvent(ownerPaid)
 	case stepDeposit:
 		s.deposit += 1_000
-		g.after(now+s.lifetime/2, s, s.payee, stepClaim, 0)
+		g.schedule(now+s.lifetimeMS/2, s, s.payee, stepClaim, 0)
 	case stepStartSettle:
 		switch {
 		case s.ending == endByClaimWhileSettling:
-			g.after(0, s, s.payee, stepClaim, 0)
+			g.schedule(0, s, s.payee, stepClaim, 0)
 		case g.cfg.Explicit:
-			g.after(now+int64(s.settle)+g.lag(), s, s.payer, stepSettle, 0)
+			g.schedule(now+int64(s.settleMS)+g.ledgerLagMS(), s, s.payer, stepSettle, 0)
 		}
 	}
 }

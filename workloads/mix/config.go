@@ -13,7 +13,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Family is a kind of session.
+// Family is a kind of session. A session is a sequence of related transactions, such as an auction or a payment
+// channel.
 type Family uint8
 
 // Families.
@@ -30,31 +31,31 @@ const (
 	Batch
 	Uptime
 	Crash
-	numFamilies
+	numTier1Families
 )
 
-// Families of tier 2 of the ledger.
+// The families of tier 2, the ledger's sector-specific markets.
 const (
-	Charging Family = numFamilies + iota
+	Charging Family = numTier1Families + iota
 	Supply
 	Energy
 	Cover
 	Firmware
-	allFamilies
+	numAllFamilies
 )
 
-var familyNames = [allFamilies]string{
+var familyNames = [numAllFamilies]string{
 	"register", "auction", "service", "channel", "transfer", "anchor", "reading", "access", "english", "batch", "uptime", "crash",
 	"charging", "supply-chain", "energy", "cover", "firmware",
 }
 
-// Weights is indexed by Family.
-type Weights [numFamilies]int
+// Weights holds each family's relative share of the transactions, indexed by Family.
+type Weights [numTier1Families]int
 
 func (f Family) String() string { return familyNames[f] }
 
 // Families returns the names of the families of tier 1 in the order of their values.
-func Families() []string { return familyNames[:numFamilies:numFamilies] }
+func Families() []string { return familyNames[:numTier1Families:numTier1Families] }
 
 // AllFamilies returns the names of the families of both tiers in the order of their values.
 func AllFamilies() []string { return familyNames[:] }
@@ -66,19 +67,20 @@ type Config struct {
 	Weights Weights
 	// Tier2 holds the weights of Charging and the later families; see Weight. If any is positive, the ledger uses version
 	// 4 of the rules, otherwise version 1.
-	Tier2 [allFamilies - numFamilies]int
+	Tier2 [numAllFamilies - numTier1Families]int
 	// Classes names the operation classes. Each is a transaction type or a family, except the last, "unsent", which
 	// collects all other operations. The default is Classes(), or all families with tier 2.
 	Classes []string
-	// Day, if not 0, selects a timetable: each family starts its sessions by its own arrival process over a day of this
-	// length, and their transactions add up to Rate. The generator is then a load.Planner.
+	// Day, if not 0, selects timetable mode and is the length of the simulated day. Each family then starts its sessions
+	// by its own arrival process, and the transactions of all families add up to Rate. The generator is a load.Planner in
+	// this mode.
 	Day time.Duration
 	// Seed seeds the randomness that the timetables of all shards share.
 	Seed uint64
 	// Tick is the period of ledger time, 10 ms to 1 h, default 250 ms.
 	Tick time.Duration
-	// TickDelay is the minimum time that a generator allows for a tick to reach the ledger, 0 to 1 h. The measured
-	// latency does not show the rare delays of lossy links, which stop ledger time.
+	// TickDelay is the minimum time that a generator allows for a tick to reach the ledger, 0 to 1 h. Set it for lossy
+	// links: their rare long delays stop ledger time, but do not show in the measured latency.
 	TickDelay time.Duration
 	// Origin is the wall clock at ledger time 0; clocks that report to the ledger
 	// subtract it.
@@ -86,25 +88,28 @@ type Config struct {
 	// Devices is the number of devices that are registered and checked in at genesis, across all shards: 1..MaxDevices,
 	// default 1,000. Device d belongs to shard d%Shards and has popularity rank d. Registrations during the run add more.
 	Devices int
-	// IdleDevices are registered in addition, 0..MaxDevices. No session uses them, so they have no private keys, which
-	// makes a large genesis much faster to build.
+	// IdleDevices is the number of additional devices that no session uses, 0..MaxDevices. They have no private keys,
+	// which makes a large genesis much faster to build.
 	IdleDevices int
-	// Persistent adds the account of InstallerSeed. All processes share a single shard through World.SharedGenerators.
+	// Persistent adds an account that can enrol real devices; see [InstallerSeed]. All processes then share a single
+	// shard through [World.SharedGenerators].
 	Persistent bool
-	// Users are the accounts without a role, per shard: owners, bidders, payers
-	// and clients of services; 8..MaxUsers. 0 stands for 64 plus twice Clients.
+	// Users is the number of ordinary accounts per shard, 8..MaxUsers. They act as owners, bidders, payers and clients of
+	// services. The default is 64 plus twice the number of clients per shard.
 	Users int
-	// Makers are the OEM accounts per shard, Voters the accounts that sit on panels; each 0..MaxUsers. There are at
-	// least a sixteenth and an eighth of Users. More voters come with more providers and auditors.
+	// Makers is the number of OEM accounts per shard, and Voters the number of accounts that sit on voting panels; each
+	// is 0..MaxUsers. Makers is raised to at least Users/16, and Voters to at least Users/8. The numbers of providers and
+	// auditors grow with Voters.
 	Makers, Voters int
 	// Clients is the number of clients across all shards. The population grows with it.
 	Clients int
 	// Rate is the transaction rate across all shards if it is known (in an open loop), and otherwise 0. Generators use it
 	// as their initial estimate, and then adapt.
 	Rate arrival.Rate
-	// Theta is the Zipf exponent for devices and payees, and BidderTheta for bidders. All signers of a session belong to
-	// its shard, so a shard draws from its own ranks, which keep their weights. The payee of a transfer need not sign,
-	// and is drawn from the users of all shards.
+	// Theta is the Zipf exponent for devices and payees, and BidderTheta the exponent for bidders.
+	//
+	// All signers of a session belong to one shard, so a shard draws only from its own members, which keep their weights
+	// from the global distribution. The payee of a transfer need not sign, and is drawn from the users of all shards.
 	Theta, BidderTheta arrival.Milli
 	// StationTheta, if not 0, takes the place of Theta for charging stations and pallets.
 	StationTheta arrival.Milli
@@ -115,16 +120,17 @@ type Config struct {
 	// Hot is the number of concurrent English auctions per shard, 1..64, default 10. Crowd is the number of bidders in
 	// each, 1..1024, default 48.
 	Hot, Crowd int
-	// BondPermille of the auctions are in bond mode; half of the others are
-	// second-price.
+	// BondPermille is the share of auctions in bond mode, in which bidders lock only a bond and pay after winning. Half
+	// of the other auctions are second-price.
 	BondPermille int
-	// DefaultPermille of the bond auctions' candidates do not pay; UnrevealedPermille
-	// of the bids are not revealed; FailPermille of the verdicts are FAIL.
+	// DefaultPermille is the share of winners in bond mode that do not pay. UnrevealedPermille is the share of bids that
+	// are not revealed. FailPermille is the share of service verdicts that are FAIL.
 	DefaultPermille, UnrevealedPermille, FailPermille int
-	// Services is the number of genesis services per shard that are verified by vote, 0..MaxServices. Each runs Epochs
-	// epochs (1..MaxEpochs, default 32) of EpochTicks ticks (10..10,000, default 10; at most 2^32 ms) with a panel of
-	// Panel voters (1..64, default 5). Their start times are staggered evenly over one epoch, beginning one epoch before
-	// the load; see Lead.
+	// Services is the number of genesis services per shard that are verified by vote, 0..MaxServices. Their start times
+	// are staggered evenly over one epoch, beginning one epoch before the load; see [Config.Lead].
+	//
+	// Epochs is the number of epochs per service, 1..MaxEpochs, default 32. EpochTicks is the length of an epoch in
+	// ticks, 10..10,000, default 10, and at most 2^32 ms. Panel is the number of voters per epoch, 1..64, default 5.
 	Services, Epochs, EpochTicks, Panel int
 	// CommitTenths and RevealTenths are the windows of a vote in tenths of an epoch, each 1..MaxTenths, default 7 and
 	// 2. They may be longer than an epoch.
@@ -132,25 +138,27 @@ type Config struct {
 	// NoSampling leaves out the services that are posted during the run and verified by sampling. With SampleSurplus
 	// they are posted when the generator has nothing else to send.
 	NoSampling, SampleSurplus bool
-	// ExpiryBatch, if not 0, is how many entries of its queue the ledger handles per tick, up to 2^20.
+	// ExpiryBatch, if not 0, is the number of entries of its expiry queue that the ledger processes per tick, up to 2^20.
 	ExpiryBatch int
-	// Explicit closes auctions, settles channels, clears slots and ends reservations by transactions instead of
-	// the ledger's queue. It excludes services, which need the queue.
+	// Explicit makes the generator send transactions to close auctions, settle channels, clear energy slots and end
+	// reservations. Otherwise the ledger's expiry queue does this. Explicit cannot be combined with services, which need
+	// that queue.
 	Explicit bool
 	// Params sets marketplace parameters at genesis. Only those in Tunable are allowed.
 	Params []market.GenesisParam
 	// Shard is this process's index among the Shards processes that share a ledger. Each simulates a different part of
 	// the population. Shards is 1..ShardLimit, default 1.
 	Shard, Shards int
-	// Horizon, if not 0, selects a steady mix: see the package comment. It is the number of transactions that may be
-	// sent while one request or one clock tick is under way, MinHorizon..MaxHorizon. It replaces Tick, TickDelay,
-	// Explicit, ExpiryBatch, the shards, and the number and periods of services.
+	// Horizon, if not 0, selects a steady mix, whose time is counted in transactions; see the package comment. It is the
+	// number of transactions that may be sent while one request or one clock tick is in flight, MinHorizon..MaxHorizon.
+	// It overrides Tick, TickDelay, Explicit, ExpiryBatch, the shards, and the number and periods of services.
 	Horizon int
-	// Stories adds the central steps of each family's story in fixed shares: see the package comment. It needs version 6
-	// of the rules. FailPermille then applies only to the family Uptime.
+	// Stories adds fixed shares of the less common use cases, such as device sales, unpaid auctions and provider
+	// replacements; see the package comment. It needs version 6 of the ledger's rules. FailPermille then applies only to
+	// the family Uptime.
 	Stories bool
 
-	hires bool // the mix includes hirings; NewWorld sets it
+	hasHirings bool // the mix includes hirings; NewWorld sets it
 }
 
 // Bounds of a configuration.
@@ -159,7 +167,7 @@ const (
 	MaxUsers    = 1 << 18
 	MaxServices = 4096
 	MaxEpochs   = 4096
-	// ShardLimit allows a process for each station of a Wi-Fi channel.
+	// ShardLimit is the maximum of Config.Shards. It is high enough for one process per station of a Wi-Fi channel.
 	ShardLimit = 2048
 	// Deprecated: MaxShards is no longer enforced; use ShardLimit.
 	MaxShards = 256
@@ -174,7 +182,7 @@ func setDefault[T comparable](v *T, def T) {
 	}
 }
 
-func (c *Config) fill() {
+func (c *Config) setDefaults() {
 	setDefault(&c.Tick, 250*time.Millisecond)
 	setDefault(&c.Devices, 1000)
 	setDefault(&c.Shards, 1)
@@ -190,7 +198,7 @@ func (c *Config) fill() {
 	setDefault(&c.RevealTenths, int(market.RevealTenths.Default()))
 	switch {
 	case c.Classes != nil:
-	case c.tier2():
+	case c.hasTier2():
 		c.Classes = append(AllFamilies(), "unsent")
 	default:
 		c.Classes = Classes()
@@ -199,47 +207,49 @@ func (c *Config) fill() {
 
 // Weight returns a pointer to a family's weight.
 func (c *Config) Weight(f Family) *int {
-	if f < numFamilies {
+	if f < numTier1Families {
 		return &c.Weights[f]
 	}
-	return &c.Tier2[f-numFamilies]
+	return &c.Tier2[f-numTier1Families]
 }
 
-func (c *Config) has(f Family) bool { return *c.Weight(f) > 0 }
+func (c *Config) hasFamily(f Family) bool { return *c.Weight(f) > 0 }
 
-func (c *Config) tier2() bool { return c.Tier2 != [len(c.Tier2)]int{} }
+func (c *Config) hasTier2() bool { return c.Tier2 != [len(c.Tier2)]int{} }
 
 // totalWeight returns the sum of all weights.
 func (c *Config) totalWeight() (sum uint64) {
-	for f := range allFamilies {
+	for f := range numAllFamilies {
 		sum += uint64(*c.Weight(f))
 	}
 	return sum
 }
 
-// term returns the access term that auctions request. Later rules reject a term above the owner's maximum, and
-// interpret 0 as that maximum.
-func (c *Config) term() uint64 {
-	if c.tier2() {
+// accessTerm returns the duration of device access that auctions request. It is 0 for tier 2 mixes: their ledger rules
+// reject a term above the owner's maximum, and interpret 0 as that maximum.
+func (c *Config) accessTerm() uint64 {
+	if c.hasTier2() {
 		return 0
 	}
 	return c.param(market.GrantTerm)
 }
 
-// retention returns how long the ledger retains finished records, in ms, capped far beyond the length of any load.
-func (c *Config) retention() int64 { return int64(min(c.param(market.TRetain), 1<<50)) }
+// retentionMS returns how long the ledger retains finished records, in ms, capped far beyond the length of any load.
+func (c *Config) retentionMS() int64 { return int64(min(c.param(market.TRetain), 1<<50)) }
 
-// tunable are the parameters of the marketplace that may have any value. The others are set by other means
-// (tick, panel), or the sessions rely on their values (windows, fees), or they belong to transactions that no
-// mix sends.
-var tunable = []market.Param{
+// tunableParams lists the marketplace parameters that Config.Params may set. Every other parameter is excluded for one
+// of these reasons:
+//   - another field sets it (tick, panel);
+//   - the sessions rely on its value (windows, fees);
+//   - it affects only transactions that no mix sends.
+var tunableParams = []market.Param{
 	market.BeaconEpoch, market.MarketFeeBps, market.NoRevealBps, market.BondOwnerBps, market.Cascade, market.GrantTerm,
 	market.SlashBps, market.RepInit, market.RepGainDivisor, market.RepLossThirds, market.KittyBps, market.KittyMin,
 	market.DefaultHystBps, market.CooldownEpochs, market.SampleC, market.StakeRef, market.TUnbond, market.TRetain, market.QMode,
 }
 
 // Tunable returns the parameters of the marketplace that Config.Params may set.
-func Tunable() []market.Param { return slices.Clone(tunable) }
+func Tunable() []market.Param { return slices.Clone(tunableParams) }
 
 // param is the value of a parameter in genesis.
 func (c *Config) param(p market.Param) uint64 {
@@ -251,14 +261,14 @@ func (c *Config) param(p market.Param) uint64 {
 	return p.Default()
 }
 
-// payees is the number of users of all shards that are drawn as payees.
-func (c *Config) payees() int { return min(c.Users*c.Shards, arrival.MaxKeys) }
+// payeeCount is the number of users of all shards that are drawn as payees.
+func (c *Config) payeeCount() int { return min(c.Users*c.Shards, arrival.MaxKeys) }
 
 // Check returns an error if the configuration is wrong.
 func (c Config) Check() error {
-	c.fill()
+	c.setDefaults()
 	sum := 0
-	for f := range allFamilies {
+	for f := range numAllFamilies {
 		w := *c.Weight(f)
 		if w < 0 || w > 1_000_000 {
 			return fmt.Errorf("mix: weight of %v is %d; allowed is 0 to 1000000", f, w)
@@ -324,7 +334,7 @@ func (c Config) Check() error {
 		return fmt.Errorf("mix: %d services of each of %d processes run %d epochs, which is %d panels; at most %d are allowed: use fewer services or longer epochs", c.Services, c.Shards, c.Epochs, n, maxPanels)
 	}
 	for _, p := range c.Params {
-		if !slices.Contains(tunable, p.Key) {
+		if !slices.Contains(tunableParams, p.Key) {
 			return fmt.Errorf("mix: parameter %v cannot be set; the sessions rely on its value, or never use it", p.Key)
 		}
 		if err := p.Key.Check(p.Value); err != nil {
@@ -334,11 +344,11 @@ func (c Config) Check() error {
 	if len(c.Classes) < 1 || len(c.Classes) > 256 {
 		return fmt.Errorf("mix: %d classes; allowed is 1 to 256", len(c.Classes))
 	}
-	if c.Day != 0 && (c.Rate == 0 || c.Day < slotsOfDay*minSlotTicks*c.Tick) {
-		return fmt.Errorf("mix: a timetable needs a rate, and a day of %d ticks or more, which is %v, not %v; give a longer day or a shorter tick", slotsOfDay*minSlotTicks, slotsOfDay*minSlotTicks*c.Tick, c.Day)
+	if c.Day != 0 && (c.Rate == 0 || c.Day < slotsPerDay*minSlotTicks*c.Tick) {
+		return fmt.Errorf("mix: a timetable needs a rate, and a day of %d ticks or more, which is %v, not %v; give a longer day or a shorter tick", slotsPerDay*minSlotTicks, slotsPerDay*minSlotTicks*c.Tick, c.Day)
 	}
-	if least := c.meterMS(); c.has(Energy) && c.retention() < least {
-		return fmt.Errorf("mix: the ledger prunes orders after t_retain_ms = %d, before meters have reported on them; give %d or more", c.retention(), least)
+	if least := c.maxMeterDelayMS(); c.hasFamily(Energy) && c.retentionMS() < least {
+		return fmt.Errorf("mix: the ledger prunes orders after t_retain_ms = %d, before meters have reported on them; give %d or more", c.retentionMS(), least)
 	}
 	if c.Explicit && c.hasServices() {
 		return fmt.Errorf("mix: explicit closing excludes services; set the weight of service to 0")
@@ -352,26 +362,29 @@ func (c Config) Check() error {
 // hasServices reports whether the mix has services whose epochs need verdicts.
 func (c *Config) hasServices() bool { return c.Weights[Service] > 0 || c.Weights[Uptime] > 0 }
 
-// finalTenths is when the ledger gives up on a verdict, in tenths of an epoch after its end.
-func (c *Config) finalTenths() int { return c.CommitTenths + c.RevealTenths + 1 }
+// verdictDeadlineTenths returns how long after the end of an epoch the ledger stops waiting for a verdict, in tenths of
+// an epoch.
+func (c *Config) verdictDeadlineTenths() int { return c.CommitTenths + c.RevealTenths + 1 }
 
-// Lead returns the ledger time at which the load begins, or 0 if no service is verified by vote. By then the first
-// service has finished its first epoch, so verdicts are due from the start. The wall clock at the start of the load is
-// Origin plus Lead. If commit windows are longer than an epoch, the load begins when the first window ends, so that it
-// finds open windows of every remaining length.
+// Lead returns the ledger time at which the load begins, or 0 if no service is verified by vote. The wall clock at the
+// start of the load is Origin plus Lead.
+//
+// By that time the first service has finished its first epoch, so verdicts are due from the start. If commit windows
+// are longer than an epoch, the load begins when the first window ends. The generator can then choose among open
+// windows with any remaining time.
 func (c Config) Lead() time.Duration {
-	c.fill()
-	if !c.hasServices() || c.Services == 0 || c.steady() {
+	c.setDefaults()
+	if !c.hasServices() || c.Services == 0 || c.isSteady() {
 		return 0
 	}
 	if c.CommitTenths > 10 {
-		return c.epoch() + c.epoch()*time.Duration(c.CommitTenths)/10
+		return c.epochLength() + c.epochLength()*time.Duration(c.CommitTenths)/10
 	}
-	return c.epoch()
+	return c.epochLength()
 }
 
-func (c Config) epoch() time.Duration {
-	c.fill()
+func (c Config) epochLength() time.Duration {
+	c.setDefaults()
 	return c.Tick * time.Duration(c.EpochTicks)
 }
 
@@ -381,12 +394,12 @@ func (c *Config) ResolveEpochs(load time.Duration) error {
 	if c.Lead() == 0 || load <= 0 {
 		return nil
 	}
-	epoch := c.epoch()
+	epoch := c.epochLength()
 	need := int((load + epoch - 1) / epoch)
 	if c.Epochs == 0 {
 		c.Epochs = need
 	}
-	if !c.has(Uptime) && (c.SampleSurplus || c.totalWeight() > uint64(c.Weights[Service])) {
+	if !c.hasFamily(Uptime) && (c.SampleSurplus || c.totalWeight() > uint64(c.Weights[Service])) {
 		c.Epochs = min(c.Epochs, MaxEpochs)
 		return nil
 	}
@@ -396,25 +409,25 @@ func (c *Config) ResolveEpochs(load time.Duration) error {
 	return nil
 }
 
-// opsPerVote and opsPerSampling count the transactions of the two kinds of service session, in thousandths. A vote has
-// commits, reveals and the finalization. A sampled service has the post, offers, anchors and reports.
-func (c *Config) opsPerVote() uint64 { return uint64(2000*c.Panel + 1000) }
+// milliOpsPerVote and milliOpsPerSampling count the transactions of the two kinds of service session, in thousandths. A
+// vote has commits, reveals and the finalization. A sampled service has the post, offers, anchors and reports.
+func (c *Config) milliOpsPerVote() uint64 { return uint64(2000*c.Panel + 1000) }
 
-const opsPerSampling = 3000 + 2000*sampledEpochs
+const milliOpsPerSampling = 3000 + 2000*sampledEpochs
 
-// opsPerSession is how many transactions a session of the family makes on
+// milliOpsPerSession is how many transactions a session of the family makes on
 // average, in thousandths.
-func (c *Config) opsPerSession(f Family) uint64 {
+func (c *Config) milliOpsPerSession(f Family) uint64 {
 	switch f {
 	case Register:
 		if c.Stories {
-			return 2000 + 1000/uint64(len(registrationRound)) // one sale
+			return 2000 + 1000/uint64(len(registrationRoutes)) // one device per round is also sold
 		}
 		return 2000
-	case Auction: // open, bids, key; bonds are paid for
+	case Auction: // opening, commits, reveals, key delivery, and a payment in bond mode
 		n := 2000 + 2000*c.Bidders + c.BondPermille
 		if c.Stories { // per auction: the lots of a batch share one opening, and the runner-up of a default pays
-			n += (plainAuctions*c.BondPermille+1000-(batchLots-1)*1000)/auctionsInRound - c.BondPermille
+			n += (plainAuctions*c.BondPermille+1000-(lotsPerBatch-1)*1000)/auctionsInRound - c.BondPermille
 		}
 		if c.Explicit {
 			n += 1000
@@ -422,33 +435,33 @@ func (c *Config) opsPerSession(f Family) uint64 {
 		return uint64(n)
 	case Service: // the initial estimate, before any session has been opened
 		switch {
-		case c.NoSampling && c.hires:
+		case c.NoSampling && c.hasHirings:
 			votes := uint64(c.votesPerHiring())
-			return (votes*c.opsPerVote() + c.opsPerHiring()) / (votes + 1)
+			return (votes*c.milliOpsPerVote() + c.milliOpsPerHiring()) / (votes + 1)
 		case c.NoSampling:
-			return c.opsPerVote()
+			return c.milliOpsPerVote()
 		case c.Services == 0:
-			return opsPerSampling
+			return milliOpsPerSampling
 		}
-		return (c.opsPerVote() + opsPerSampling) / 2
+		return (c.milliOpsPerVote() + milliOpsPerSampling) / 2
 	case Channel:
-		return 2083 // of 48 channels four make a third transaction
+		return 2083 // four of every 48 channels need a third transaction
 	case English: // open, bids, key
 		return uint64(2000 + 1000*c.Crowd)
 	case Charging:
 		if c.Explicit {
-			return 100_000 / chargingRound
+			return 100_000 / chargingSessionsPerRound
 		}
-		return 98_000 / chargingRound
+		return 98_000 / chargingSessionsPerRound
 	case Supply:
-		return 100_000 / supplyRound
-	case Energy: // an order and the meter's report; in a timetable a whole slot
-		n := uint64(2000*traders + 1000)
+		return 100_000 / supplySessionsPerRound
+	case Energy: // an order and a meter report; with a timetable, a session is a whole slot
+		n := uint64(2000*tradersPerMarket + 1000)
 		if c.Explicit {
 			n += 1000
 		}
 		if c.Day == 0 {
-			n /= traders + 1
+			n /= tradersPerMarket + 1
 		}
 		return n
 	case Cover:

@@ -13,195 +13,196 @@ import (
 
 // Gateways and meters submit readings in batches of a hundred, or individually.
 const (
-	siteDevices = 100
-	slotMS      = 900_000
+	devicesPerSite = 100
+	slotMS         = 900_000
 )
 
-// anchor submits the Merkle root of a site's readings in one slot.
+// anchor is a session that submits the Merkle root of a site's readings for one time slot.
 type anchor struct {
 	site int
 	slot uint64
 }
 
 func (g *Generator) startAnchor() bool {
-	site := g.free(g.c.gateways, g.uniform(g.c.gateways.n))
+	site := g.findIdle(g.shard.gateways, g.uniform(g.shard.gateways.n))
 	if site < 0 {
 		return false
 	}
-	g.slots[site]++
-	g.after(0, &anchor{site, g.slots[site]}, g.account(g.c.gateways, site), 0, 0)
+	g.lastAnchorSlots[site]++
+	g.schedule(0, &anchor{site, g.lastAnchorSlots[site]}, g.account(g.shard.gateways, site), 0, 0)
 	return true
 }
 
-func (s *anchor) payload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
+func (s *anchor) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
 	low := int32(10 + g.uniform(20))
 	return &market.AnchorReadings{
-		Site: g.c.firstSite + uint32(s.site), Slot: s.slot, SlotMS: slotMS, Count: siteDevices,
-		Root: salt(g.account(g.c.gateways, s.site).w.Seed, market.ID{}, s.slot), Sum: siteDevices * int64(low+5), Min: low, Max: low + 10,
+		Site: g.shard.firstSite + uint32(s.site), Slot: s.slot, SlotMS: slotMS, Count: devicesPerSite,
+		Root: deriveSalt(g.account(g.shard.gateways, s.site).wallet.Seed, market.ID{}, s.slot), Sum: devicesPerSite * int64(low+5), Min: low, Max: low + 10,
 	}, nil
 }
 
-func (*anchor) result(*Generator, *job, market.Code, []byte) {}
+func (*anchor) onResult(*Generator, *job, market.Code, []byte) {}
 
-// reading is one value of a device, which a gateway sends for it.
+// reading is a session in which a gateway submits one measured value on behalf of a device.
 type reading struct {
 	device int
 	seq    uint64
 }
 
 func (g *Generator) startReading() bool {
-	gateway := g.free(g.c.gateways, g.uniform(g.c.gateways.n))
-	d := g.idleSeries()
-	if g.w.hasRulesV5() && gateway >= 0 && d >= 0 { // the nearest device of that gateway
-		if d += gateway - d%g.c.gateways.n; d >= len(g.series) {
-			d = gateway % len(g.series)
+	gateway := g.findIdle(g.shard.gateways, g.uniform(g.shard.gateways.n))
+	d := g.drawIdleDevice()
+	if g.w.hasRulesV5() && gateway >= 0 && d >= 0 { // use the device of that gateway whose index is near d
+		if d += gateway - d%g.shard.gateways.n; d >= len(g.readingCursors) {
+			d = gateway % len(g.readingCursors)
 		}
-		if gateway = d % g.c.gateways.n; g.series[d].busy {
+		if gateway = d % g.shard.gateways.n; g.readingCursors[d].busy {
 			return false
 		}
 	}
 	if gateway < 0 || d < 0 {
 		return false
 	}
-	g.series[d].busy = true
-	g.after(0, &reading{d, g.series[d].seq + 1}, g.account(g.c.gateways, gateway), 0, 0)
+	g.readingCursors[d].busy = true
+	g.schedule(0, &reading{d, g.readingCursors[d].seq + 1}, g.account(g.shard.gateways, gateway), 0, 0)
 	return true
 }
 
-// idleSeries draws a device whose readings no session is using. It returns -1 if it finds none.
-func (g *Generator) idleSeries() int {
-	n := len(g.series)
+// drawIdleDevice draws a device whose readings no session is using. It returns -1 if it finds none.
+func (g *Generator) drawIdleDevice() int {
+	n := len(g.readingCursors)
 	from := g.uniform(n)
 	for i := range min(n, 65) {
-		if d := (from + i) % n; !g.series[d].busy {
+		if d := (from + i) % n; !g.readingCursors[d].busy {
 			return d
 		}
 	}
 	return -1
 }
 
-func (s *reading) payload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
-	x := &g.series[s.device]
-	x.time = max(x.time+1, uint64(max(g.clock(), 0)))
-	return &market.ReadingAppend{Device: g.c.devices[s.device].id, Seq: s.seq, Time: x.time, Value: int64(g.uniform(10_000)), Unit: 1}, nil
+func (s *reading) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
+	x := &g.readingCursors[s.device]
+	x.time = max(x.time+1, uint64(max(g.clockMS(), 0)))
+	return &market.ReadingAppend{Device: g.shard.devices[s.device].id, Seq: s.seq, Time: x.time, Value: int64(g.uniform(10_000)), Unit: 1}, nil
 }
 
-func (s *reading) result(g *Generator, _ *job, code market.Code, _ []byte) {
-	x := &g.series[s.device]
+func (s *reading) onResult(g *Generator, _ *job, code market.Code, _ []byte) {
+	x := &g.readingCursors[s.device]
 	x.busy = false
 	if code == market.OK {
 		x.seq = s.seq
 	}
 }
 
-// series is the position in the readings of a device.
-type series struct {
+// readingCursor holds the sequence number and time of a device's last reading.
+type readingCursor struct {
 	seq, time uint64
 	busy      bool
 }
 
-// Live topics cost topicPrice per hour. Brokers check access with the ledger again after brokerCache; any
-// replica answers from its own state, without ordering anything.
+// Access to a device's live topic costs topicPrice per hour. A broker caches an access check for brokerCacheTTL. Any
+// replica answers such a check from its local state, so the check is not ordered.
 const (
-	topicPrice  = 500
-	topicMS     = 3_600_000
-	brokerCache = 10 * time.Second
+	topicPrice     = 500
+	topicAccessMS  = 3_600_000
+	brokerCacheTTL = 10 * time.Second
 )
 
 var topicName = market.Hash(sha256.Sum256([]byte("live")))
 
-// access buys one hour of a popular device's live data.
-type access struct{ topic market.ID }
+// accessPurchase is a session that buys one hour of a popular device's live data.
+type accessPurchase struct{ topic market.ID }
 
 func (g *Generator) startAccess() bool {
-	user := g.free(g.c.users, g.uniform(g.c.users.n))
-	if user < 0 || len(g.c.devices) == 0 {
+	user := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
+	if user < 0 || len(g.shard.devices) == 0 {
 		return false
 	}
-	d := g.c.popular.Key(g.r.Uint64())
-	g.after(0, &access{market.TopicID(g.w.cluster.Chain, g.c.devices[d].id, topicName)}, g.account(g.c.users, user), 0, 0)
+	d := g.shard.deviceZipf.Key(g.r.Uint64())
+	g.schedule(0, &accessPurchase{market.TopicID(g.w.cluster.Chain, g.shard.devices[d].id, topicName)},
+		g.account(g.shard.users, user), 0, 0)
 	return true
 }
 
-func (s *access) payload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
+func (s *accessPurchase) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
 	cred := make([]byte, 80)
-	key := salt(g.seed(), s.topic, g.r.Uint64())
+	key := deriveSalt(g.firstUserSeed(), s.topic, g.r.Uint64())
 	copy(cred, key[:])
 	return &market.AccessBuy{Topic: s.topic, Units: 1, MaxTotal: topicPrice, Cred: cred}, nil
 }
 
-func (g *Generator) seed() [32]byte { return g.account(g.c.users, 0).w.Seed }
+func (g *Generator) firstUserSeed() [32]byte { return g.account(g.shard.users, 0).wallet.Seed }
 
-func (*access) result(g *Generator, _ *job, code market.Code, _ []byte) {
+func (*accessPurchase) onResult(g *Generator, _ *job, code market.Code, _ []byte) {
 	if code == market.OK {
-		g.stats.Reads += uint64(topicMS * time.Millisecond / brokerCache)
+		g.stats.Reads += uint64(topicAccessMS * time.Millisecond / brokerCacheTTL)
 	}
 }
 
-// uptime is the report of a third party on an epoch of a service.
-type uptime struct {
-	id    market.ID
-	epoch uint32
-	due   int64
-	up    uint64
+// uptimeReport is a session in which an auditor reports a service's uptime in one epoch.
+type uptimeReport struct {
+	id       market.ID
+	epoch    uint32
+	epochEnd int64
+	uptimeMS uint64
 }
 
 // startUptime reports on the next finished epoch that has no report yet. As with votes, the services' epochs end in
 // sequence.
 func (g *Generator) startUptime() bool {
-	n, ms, now := len(g.c.watched), int64(g.w.epochMS()), g.clock()
-	for n > 0 && g.reports/n < g.cfg.Epochs {
-		service, epoch := g.reports%n, g.reports/n
+	n, ms, now := len(g.shard.auditedServices), int64(g.w.epochMS()), g.clockMS()
+	for n > 0 && g.uptimeReportCount/n < g.cfg.Epochs {
+		service, epoch := g.uptimeReportCount%n, g.uptimeReportCount/n
 		due := g.w.serviceStart(g.cfg.Shard, service) + int64(epoch+1)*ms
-		if now < g.reached(due) {
+		if now < g.whenLedgerPasses(due) {
 			return false
 		}
-		g.reports++
+		g.uptimeReportCount++
 		if now > due+ms/2 { // the epoch may be closed before the report arrives
 			continue
 		}
-		if p := g.w.past; p != nil && uint32(epoch) < p.judged[service] {
+		if p := g.w.resumeFrom; p != nil && uint32(epoch) < p.settledEpochs[service] {
 			continue
 		}
-		s := &uptime{id: g.c.watched[service], epoch: uint32(epoch), due: due, up: uint64(ms)}
+		s := &uptimeReport{id: g.shard.auditedServices[service], epoch: uint32(epoch), epochEnd: due, uptimeMS: uint64(ms)}
 		if g.chance(g.cfg.FailPermille) {
-			s.up = uint64(ms) / 2
+			s.uptimeMS = uint64(ms) / 2
 		}
-		g.after(0, s, g.account(g.c.auditors, service%g.c.auditors.n), 0, 0)
+		g.schedule(0, s, g.account(g.shard.auditors, service%g.shard.auditors.n), 0, 0)
 		return true
 	}
 	return false
 }
 
-func (s *uptime) payload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
-	return &market.UptimeReport{Service: s.id, Epoch: s.epoch, UpMS: s.up, TotalMS: uint64(g.w.epochMS())}, nil
+func (s *uptimeReport) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
+	return &market.UptimeReport{Service: s.id, Epoch: s.epoch, UpMS: s.uptimeMS, TotalMS: uint64(g.w.epochMS())}, nil
 }
 
-func (s *uptime) result(g *Generator, j *job, code market.Code, _ []byte) {
+func (s *uptimeReport) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 	switch {
 	case code == market.OK:
 		g.stats.Judged++
-	case code == market.ErrReportGap && g.clock() < s.due+int64(g.w.epochMS())/2 && g.retry(j):
+	case code == market.ErrReportGap && g.clockMS() < s.epochEnd+int64(g.w.epochMS())/2 && g.retry(j):
 	default:
 		g.stats.GivenUp++
 	}
 }
 
-// english is an open auction with a crowd of bidders at its end.
-type english struct {
-	id     market.ID
-	device int
-	owner  *account
-	ticks  int64 // duration in ticks
-	until  int64 // the hard end
-	high   uint64
-	bids   int // bids without a result yet
+// englishAuction is an auction with open, ascending bids. Most bids arrive shortly before its end.
+type englishAuction struct {
+	id          market.ID
+	device      int
+	owner       *account
+	ticks       int64 // duration in ticks
+	latestEnd   int64 // the end including the maximum extension
+	highestBid  uint64
+	pendingBids int // bids without a result yet
 }
 
 // The duration of an English auction and its maximum extension, in ticks.
 const (
-	englishTicks    = 60
-	englishOvertime = 10
+	englishAuctionTicks  = 60
+	englishOvertimeTicks = 10
 )
 
 const (
@@ -211,80 +212,83 @@ const (
 )
 
 func (g *Generator) startEnglish() bool {
-	now := g.clock()
+	now := g.clockMS()
 	// The first auctions are shortened as if they had started at staggered times before the load, so that some auction is
 	// always nearing its end.
-	pace := g.englishPace()
+	pace := g.englishAuctionInterval()
 	concurrent := g.cfg.Hot
 	if pace > 0 {
-		concurrent = min(concurrent, int(1000*englishTicks*g.tick/pace)+1)
+		concurrent = min(concurrent, int(1000*englishAuctionTicks*g.tickMS/pace)+1)
 	}
 	early := int(g.stats.Sessions[English]) < concurrent
-	if g.hot >= g.cfg.Hot || len(g.c.devices) == 0 || !early && now*1000 < g.nextEnglishAt {
+	if g.openEnglishAuctions >= g.cfg.Hot || len(g.shard.devices) == 0 || !early && now*1000 < g.nextEnglishAt {
 		return false
 	}
-	for d := range min(len(g.c.devices), 2*g.cfg.Hot) {
+	for d := range min(len(g.shard.devices), 2*g.cfg.Hot) {
 		x := &g.devices[d]
-		if x.busy || x.free > now {
+		if x.busy || x.freeAt > now {
 			continue
 		}
 		x.busy = true
-		g.hot++
-		g.nextEnglishAt = max(g.nextEnglishAt, (now-4*g.tick)*1000) + pace
-		s := &english{device: d, owner: g.account(g.c.users, x.owner), high: floorPrice, ticks: englishTicks}
+		g.openEnglishAuctions++
+		g.nextEnglishAt = max(g.nextEnglishAt, (now-4*g.tickMS)*1000) + pace
+		s := &englishAuction{device: d, owner: g.account(g.shard.users, x.owner), highestBid: floorPrice, ticks: englishAuctionTicks}
 		if early {
-			s.ticks = max(4, englishTicks*int64(g.stats.Sessions[English]+1)/int64(concurrent))
+			s.ticks = max(4, englishAuctionTicks*int64(g.stats.Sessions[English]+1)/int64(concurrent))
 		}
-		g.after(0, s, s.owner, stepEnglishOpen, 0)
+		g.schedule(0, s, s.owner, stepEnglishOpen, 0)
 		return true
 	}
 	return false
 }
 
-// englishPace returns the interval between the shard's auctions, in microseconds, that yields the rate of an open loop.
-// It returns 0 for a closed loop, where Hot is the only bound. The smoothed time between a user's transactions does not
-// help here, because an auction's bids come long after its opening.
-func (g *Generator) englishPace() int64 {
+// englishAuctionInterval returns the interval between the shard's English auctions, in microseconds, that yields
+// Config.Rate. It returns 0 for a closed loop, where only Config.Hot limits the auctions.
+//
+// The interval cannot be derived from the measured time between a user's transactions, because an auction's bids come
+// long after its opening.
+func (g *Generator) englishAuctionInterval() int64 {
 	if g.cfg.Rate == 0 {
 		return 0
 	}
-	return int64(g.cfg.opsPerSession(English) * uint64(g.cfg.Shards) * 1000 * uint64(arrival.PerSecond) / uint64(g.cfg.Rate))
+	return int64(g.cfg.milliOpsPerSession(English) * uint64(g.cfg.Shards) * 1000 * uint64(arrival.PerSecond) / uint64(g.cfg.Rate))
 }
 
-func (s *english) payload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
+func (s *englishAuction) buildPayload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
 	switch step {
 	case stepEnglishOpen:
-		end := g.clock() + s.ticks*g.tick
-		s.until = end + englishOvertime*g.tick
+		end := g.clockMS() + s.ticks*g.tickMS
+		s.latestEnd = end + englishOvertimeTicks*g.tickMS
 		return &market.AuctionOpen{
-			Device: g.devices[s.device].id, Kind: market.English, Mode: market.Full, Reserve: floorPrice, Term: g.cfg.term(),
-			CommitUntil: uint64(end), RevealUntil: uint64(s.until),
+			Device: g.devices[s.device].id, Kind: market.English, Mode: market.Full, Reserve: floorPrice,
+			Term:        g.cfg.accessTerm(),
+			CommitUntil: uint64(end), RevealUntil: uint64(s.latestEnd),
 		}, nil
 	case stepBid:
-		s.high += s.high/100 + 1 + uint64(g.uniform(10))
-		return &market.BidOpen{Auction: s.id, Amount: s.high}, nil
+		s.highestBid += s.highestBid/100 + 1 + uint64(g.uniform(10))
+		return &market.BidOpen{Auction: s.id, Amount: s.highestBid}, nil
 	default:
-		key := salt(s.owner.w.Seed, s.id, 1<<40)
+		key := deriveSalt(s.owner.wallet.Seed, s.id, 1<<40)
 		sealed := make([]byte, 80)
 		copy(sealed, key[:])
 		return &market.KeyDeliver{Auction: s.id, SealedKey: sealed, KeyHash: key}, nil
 	}
 }
 
-func (s *english) result(g *Generator, j *job, code market.Code, result []byte) {
-	now := g.clock()
+func (s *englishAuction) onResult(g *Generator, j *job, code market.Code, result []byte) {
+	now := g.clockMS()
 	switch j.step {
 	case stepEnglishOpen:
 		if code != market.OK || len(result) < 18 {
 			g.stats.GivenUp++
-			s.end(g, now+g.tick)
+			s.end(g, now+g.tickMS)
 			return
 		}
 		s.id = market.ID(result[2:18])
-		s.snipe(g, now)
+		s.scheduleLateBids(g, now)
 	case stepBid: // a bid that was too late or too low is not repeated
-		if s.bids--; s.bids == 0 {
-			g.after(s.until+g.lag(), s, s.owner, stepEnglishKey, 0)
+		if s.pendingBids--; s.pendingBids == 0 {
+			g.schedule(s.latestEnd+g.ledgerLagMS(), s, s.owner, stepEnglishKey, 0)
 		}
 	case stepEnglishKey:
 		if code == market.ErrPhase && g.retry(j) {
@@ -295,30 +299,30 @@ func (s *english) result(g *Generator, j *job, code market.Code, result []byte) 
 		} else {
 			g.stats.GivenUp++
 		}
-		s.end(g, now+g.lag())
+		s.end(g, now+g.ledgerLagMS())
 	}
 }
 
-func (s *english) end(g *Generator, free int64) {
-	g.devices[s.device].busy, g.devices[s.device].free = false, free
-	g.hot--
+func (s *englishAuction) end(g *Generator, free int64) {
+	g.devices[s.device].busy, g.devices[s.device].freeAt = false, free
+	g.openEnglishAuctions--
 }
 
-// snipe draws the times of all bids: late, by the power law.
-func (s *english) snipe(g *Generator, now int64) {
-	guard := 3*g.latency() + 2*g.late + g.tick
-	end := s.until - englishOvertime*g.tick - guard
+// scheduleLateBids schedules all bids of the auction. Their distance from the end follows a power law.
+func (s *englishAuction) scheduleLateBids(g *Generator, now int64) {
+	guard := 3*g.latencyMS() + 2*g.sendDelayMS + g.tickMS
+	end := s.latestEnd - englishOvertimeTicks*g.tickMS - guard
 	for range g.cfg.Crowd {
-		u := g.w.bidder.Key(g.r.Uint64())
-		if g.account(g.c.users, u) == s.owner {
-			u = (u + 1) % g.c.users.n
+		u := g.w.bidderZipf.Key(g.r.Uint64())
+		if g.account(g.shard.users, u) == s.owner {
+			u = (u + 1) % g.shard.users.n
 		}
 		due := now
 		if end > now {
 			due = end - g.w.sniper.Before(g.r.Uint64(), time.Duration(end-now)*time.Millisecond).Milliseconds()
 		}
-		s.bids++
-		g.between(due, s.until-englishOvertime*g.tick, s, g.account(g.c.users, u), stepBid, 0)
+		s.pendingBids++
+		g.scheduleBetween(due, s.latestEnd-englishOvertimeTicks*g.tickMS, s, g.account(g.shard.users, u), stepBid, 0)
 	}
 }
 
@@ -326,23 +330,23 @@ func (s *english) snipe(g *Generator, now int64) {
 // log-normal with median 100 and deviation 0.8, capped at 256.
 var batchSizes = [...]int{23, 35, 44, 53, 62, 72, 83, 94, 107, 121, 139, 161, 188, 226, 256, 256}
 
-// batch requests auctions on many devices in one transaction.
-type batch struct {
-	devices []int
-	until   int64
+// auctionBatch requests auctions on many devices in one transaction.
+type auctionBatch struct {
+	devices     []int
+	revealUntil int64
 }
 
 func (g *Generator) startBatch() bool {
-	user := g.free(g.c.users, g.uniform(g.c.users.n))
-	if user < 0 || len(g.c.devices) == 0 {
+	user := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
+	if user < 0 || len(g.shard.devices) == 0 {
 		return false
 	}
-	want, now := batchSizes[g.uniform(len(batchSizes))], g.clock()
-	want = min(want, len(g.c.devices)/4+1) // some are left for others
-	from, s := g.uniform(len(g.c.devices)), new(batch)
-	for i := range g.c.devices {
-		d := (from + i) % len(g.c.devices)
-		if x := &g.devices[d]; !x.busy && x.free <= now {
+	want, now := batchSizes[g.uniform(len(batchSizes))], g.clockMS()
+	want = min(want, len(g.shard.devices)/4+1) // leave devices for other sessions
+	from, s := g.uniform(len(g.shard.devices)), new(auctionBatch)
+	for i := range g.shard.devices {
+		d := (from + i) % len(g.shard.devices)
+		if x := &g.devices[d]; !x.busy && x.freeAt <= now {
 			if s.devices = append(s.devices, d); len(s.devices) == want {
 				break
 			}
@@ -354,16 +358,16 @@ func (g *Generator) startBatch() bool {
 	for _, d := range s.devices {
 		g.devices[d].busy = true
 	}
-	g.after(0, s, g.account(g.c.users, user), 0, 0)
+	g.schedule(0, s, g.account(g.shard.users, user), 0, 0)
 	return true
 }
 
-func (s *batch) payload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
-	window := 4*g.tick + 6*g.latency() // it may end without a bid
-	commit := g.clock() + window
-	s.until = commit + window
+func (s *auctionBatch) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
+	window := 4*g.tickMS + 6*g.latencyMS() // it may end without a bid
+	commit := g.clockMS() + window
+	s.revealUntil = commit + window
 	p := &market.AuctionBatchOpen{
-		Kind: market.FirstPrice, Mode: market.Full, MaxPrice: floorPrice, Term: g.cfg.term(), CommitUntil: uint64(commit), RevealUntil: uint64(s.until),
+		Kind: market.FirstPrice, Mode: market.Full, MaxPrice: floorPrice, Term: g.cfg.accessTerm(), CommitUntil: uint64(commit), RevealUntil: uint64(s.revealUntil),
 	}
 	for _, d := range s.devices {
 		p.Devices = append(p.Devices, g.devices[d].id)
@@ -372,43 +376,44 @@ func (s *batch) payload(g *Generator, _ uint8, _ int) (market.Payload, []market.
 	return p, nil
 }
 
-func (s *batch) result(g *Generator, _ *job, _ market.Code, _ []byte) {
+func (s *auctionBatch) onResult(g *Generator, _ *job, _ market.Code, _ []byte) {
 	for _, d := range s.devices { // there are no bids: the ledger's queue ends the auctions
-		g.devices[d].busy, g.devices[d].free = false, s.until+2*g.lag()
+		g.devices[d].busy, g.devices[d].freeAt = false, s.revealUntil+2*g.ledgerLagMS()
 	}
 }
 
-// crash is a session in which a payer reclaims the deposit of a channel whose payee has disappeared.
-type crash struct{ id market.ID }
+// abandonedChannel is a session in which a payer reclaims the deposit of a channel whose payee has disappeared.
+type abandonedChannel struct{ id market.ID }
 
-// crashDeposit is each channel's deposit, and crashSettle is how long its payee may still claim, in ms.
+// abandonedDeposit is each channel's deposit, and abandonedSettleMS is how long its payee may still claim, in ms.
 const (
-	crashDeposit = 10_000
-	crashSettle  = 172_800_000
+	abandonedDeposit  = 10_000
+	abandonedSettleMS = 172_800_000
 )
 
-func (g *Generator) startCrash() bool {
-	n := len(g.c.channels)
+func (g *Generator) startDepositReclaim() bool {
+	n := len(g.shard.channels)
 	if n == 0 {
 		return false
 	}
-	i := g.c.popular.Key(g.r.Uint64())
+	i := g.shard.deviceZipf.Key(g.r.Uint64())
 	for k := range n {
-		x := &g.settling[(i+k)%n]
-		ch := g.c.channels[(i+k)%n]
-		if *x || g.account(g.c.users, ch.payer).busy {
+		x := &g.channelSettling[(i+k)%n]
+		ch := g.shard.channels[(i+k)%n]
+		if *x || g.account(g.shard.users, ch.payer).busy {
 			continue
 		}
 		*x = true
-		payer, payee := g.c.account(g.c.users, ch.payer), g.c.account(g.c.users, ch.payee)
-		g.after(0, &crash{market.ChannelID(g.w.cluster.Chain, payer, payee, 0)}, g.account(g.c.users, ch.payer), 0, 0)
+		payer, payee := g.shard.account(g.shard.users, ch.payer), g.shard.account(g.shard.users, ch.payee)
+		g.schedule(0, &abandonedChannel{market.ChannelID(g.w.cluster.Chain, payer, payee, 0)},
+			g.account(g.shard.users, ch.payer), 0, 0)
 		return true
 	}
 	return false
 }
 
-func (s *crash) payload(*Generator, uint8, int) (market.Payload, []market.Signer) {
+func (s *abandonedChannel) buildPayload(*Generator, uint8, int) (market.Payload, []market.Signer) {
 	return &market.ChannelStartSettle{Channel: s.id}, nil
 }
 
-func (*crash) result(*Generator, *job, market.Code, []byte) {}
+func (*abandonedChannel) onResult(*Generator, *job, market.Code, []byte) {}

@@ -33,8 +33,8 @@ var classTypes = [...]market.Type{
 	market.TypeReadingAppend, market.TypeAccessBuy, market.TypeBidOpen, market.TypeAuctionBatchOpen, market.TypeUptimeReport,
 }
 
-// classify fills in the classes of the types of transactions and of the families.
-func (g *Generator) classify() {
+// buildClassTables fills the tables that label samples: classOfType, classOfFamily, workOfType and bitOfEvent.
+func (g *Generator) buildClassTables() {
 	names := g.cfg.Classes
 	place := func(name string) uint8 {
 		if i := slices.Index(names, name); i >= 0 {
@@ -45,12 +45,13 @@ func (g *Generator) classify() {
 	for t := range g.classOfType {
 		g.classOfType[t] = place(market.Type(t).String())
 	}
-	// Unsent is a released constant, so later types share the classes of their closest relatives.
+	// New classes would change the released constant Unsent, so newer transaction types share the class of a similar
+	// type.
 	g.classOfType[market.TypeServiceNotice] = g.classOfType[market.TypeServicePost]
 	g.classOfType[market.TypeVoterEnrol] = g.classOfType[market.TypeProviderOffer]
 	g.classOfType[market.TypeDeviceClaim] = g.classOfType[market.TypeDeviceRegister]
 	g.classOfType[market.TypeOwnershipTransfer] = g.classOfType[market.TypeTransfer]
-	for i, e := range g.cfg.events() {
+	for i, e := range g.cfg.countedEvents() {
 		g.bitOfEvent[e] = 1 << i
 	}
 	for f, name := range familyNames {
@@ -65,19 +66,19 @@ func (g *Generator) classify() {
 
 // Stats counts the transactions and sessions of the generator.
 type Stats struct {
-	// Sent, Accepted and Rejected transactions.
+	// Sent, Accepted and Rejected count transactions.
 	Sent, Accepted, Rejected uint64
 	// Codes counts the results other than OK, by code.
 	Codes map[market.Code]uint64
-	// Sessions opened, by family.
-	Sessions [numFamilies]uint64
+	// Sessions counts the opened sessions, by family.
+	Sessions [numTier1Families]uint64
 	// Tier2 counts the sessions of Charging and the later families.
-	Tier2 [allFamilies - numFamilies]uint64
+	Tier2 [numAllFamilies - numTier1Families]uint64
 	// Retried counts retried transactions, and GivenUp abandoned sessions.
 	Retried, GivenUp uint64
 	// Expired counts the transactions that were not sent because their deadline had passed.
 	Expired uint64
-	// Surplus counts the services that were sampled because there was no epoch to vote on.
+	// Surplus counts the sampling-verified services that were started because no epoch was available to vote on.
 	Surplus uint64
 	// Promises counts off-ledger payments.
 	Promises uint64
@@ -87,113 +88,113 @@ type Stats struct {
 	Delivered, Judged uint64
 }
 
-func (s *Stats) sessions(f Family) *uint64 {
-	if f < numFamilies {
+func (s *Stats) sessionCounter(f Family) *uint64 {
+	if f < numTier1Families {
 		return &s.Sessions[f]
 	}
-	return &s.Tier2[f-numFamilies]
+	return &s.Tier2[f-numTier1Families]
 }
 
 // session is a running sequence of transactions, each of which is a step. arg distinguishes steps of the same kind.
 type session interface {
-	// payload returns the transaction of a step just before it is sent, or nil to skip the step.
-	payload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer)
-	// result handles the result of a transaction.
-	result(g *Generator, j *job, code market.Code, result []byte)
+	// buildPayload returns the transaction of a step just before it is sent, or nil to skip the step.
+	buildPayload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer)
+	// onResult handles the result of a transaction.
+	onResult(g *Generator, j *job, code market.Code, result []byte)
 }
 
 // job is a transaction to be sent.
 type job struct {
-	s      session
-	acc    *account
-	step   uint8
-	tries  uint8
-	family Family
-	since  protocols.Time // when the job entered its current queue
-	arg    int
+	session  session
+	acc      *account
+	step     uint8
+	retries  uint8
+	family   Family
+	queuedAt protocols.Time // when the job entered its current queue
+	arg      int
 	// due and deadline bound when the job is sent, in ms of wall clock; 0 is no bound.
 	due, deadline int64
-	key           int64 // sort key in a jobHeap
+	sortKey       int64 // sort key in a jobHeap
 	seq           uint64
-	r             *rand.PCG // the stream of the session
+	r             *rand.PCG // the session's random stream
 }
 
-// expired is the code that a session gets for a job that missed its deadline and was not sent.
-const expired = ^market.Code(0)
+// codeExpired is the result code for a job that missed its deadline and was not sent.
+const codeExpired = ^market.Code(0)
 
 // account is an account of the shard.
 type account struct {
-	w    market.Wallet
-	busy bool
-	// waiting queues the jobs to send when the account becomes free, oldest first.
-	waiting []*job
+	wallet market.Wallet
+	busy   bool
+	// waitingJobs queues the jobs to send when the account becomes free, oldest first.
+	waitingJobs []*job
 	// eligibleAt is when pickUser may pick the account again, in ms of wall clock.
 	eligibleAt int64
 }
 
 // Generator generates the transactions of one shard of a world. It implements load.Generator.
 type Generator struct {
-	w   *World
-	c   *population
-	cfg *Config
-	env protocols.LoadEnv
+	w     *World
+	shard *population
+	cfg   *Config
+	env   protocols.LoadEnv
 	// r is the random stream of the current session. It depends only on the session's family and number, not on other
-	// sessions. choice is the stream that selects families.
-	r, choice    *rand.PCG
-	seed1, seed2 uint64
-	family       Family // of that session
+	// sessions. familyRand is the stream that selects the family of each new session.
+	r, familyRand *rand.PCG
+	seed1, seed2  uint64
+	family        Family // the family of the current session
 
 	classOfType   [256]uint8
-	classOfFamily [allFamilies]uint8
+	classOfFamily [numAllFamilies]uint8
 	workOfType    [256]uint8
 	bitOfEvent    [numEvents]uint16 // 0 if the mix does not count the event
 
-	confirmed    uint16   // events of the result that is being handled
-	eventsOfUser []uint16 // events of each user's last result
+	confirmedEvents uint16   // bit set of the story events that the current result confirms
+	eventsOfUser    []uint16 // confirmedEvents of each user's last result
 
-	accounts       []account
-	devices        []device
-	ready          []*job
-	readyAt        int     // ready[:readyAt] is done
-	urgent         jobHeap // ready jobs that have a deadline, by deadline
-	timed          jobHeap // jobs that are not due yet, by due time
-	seq            uint64
-	open           []*job        // by user
-	types          []market.Type // of each user's last transaction
-	sent           []protocols.Time
-	freed          []protocols.Time // when each user got its last result; 0 after its next request
-	votes          int              // opened or skipped so far
-	channels       int              // opened so far
-	devs           int              // registered so far
-	earlierDevices uint64           // upper bound on the devices that earlier loads registered
-	reports        int              // uptime reports sent or skipped so far
-	hot            int              // English auctions under way
-	slots          []uint64         // the last slot of each gateway
-	series         []series         // of each device
-	settling       []bool           // by channel: settlement has started
-	tick           int64            // ms
-	// Smoothed latency, and smoothed time from a user's result to its next request, in microseconds. Their initial
-	// estimates are stored negated.
-	lat, idle     int64
-	late          int64 // how late recent transactions were sent, in ms
-	nextEnglishAt int64 // when the next English auction may open, in microseconds of wall clock
-	serviceOps    int64 // mean transactions per service session, in thousandths
-	stats         Stats
+	accounts            []account
+	devices             []device
+	readyJobs           []*job
+	readyHead           int     // index of the next job in readyJobs
+	deadlineJobs        jobHeap // ready jobs that have a deadline, by deadline
+	futureJobs          jobHeap // jobs that are not due yet, by due time
+	seq                 uint64
+	inFlight            []*job        // by user
+	lastTypes           []market.Type // the type of each user's last transaction
+	sentAt              []protocols.Time
+	idleSince           []protocols.Time // when each user got its last result; 0 after its next request
+	voteCount           int              // votes opened or skipped so far
+	channelCount        int              // channels opened so far
+	registrationCount   int              // devices registered so far
+	earlierDevices      uint64           // upper bound on the devices that earlier loads registered
+	uptimeReportCount   int              // uptime reports sent or skipped so far
+	openEnglishAuctions int              // English auctions under way
+	lastAnchorSlots     []uint64         // the last slot of each gateway
+	readingCursors      []readingCursor  // indexed by device
+	channelSettling     []bool           // by channel: settlement has started
+	tickMS              int64            // the tick period
+	// latencyMicros is the smoothed latency, and idleMicros the smoothed time from a user's result to its next request. A
+	// negative value is the negated initial estimate, before the first sample.
+	latencyMicros, idleMicros int64
+	sendDelayMS               int64 // how late recent transactions were sent, in ms
+	nextEnglishAt             int64 // when the next English auction may open, in microseconds of wall clock
+	serviceMilliOps           int64 // mean transactions per service session, in thousandths
+	stats                     Stats
 
-	measured             latencyStats
-	auctions, panels     calendar
-	checkIns, claims     calendar
-	sinceHiring          int // votes opened
-	replacements         int // opened
-	unsentBids           int // of the auctions that were opened
-	nextUser, nextDevice int // where the search resumes when the popular ones are taken
+	measuredLatency                latencyStats
+	auctionCalendar, voteCalendar  calendar
+	checkInCalendar, claimCalendar calendar
+	votesSinceHiring               int // votes opened since the last hiring session
+	replacementCount               int // replacement sessions opened so far
+	unsentBids                     int // bids that open auctions have yet to send
+	nextUser, nextDevice           int // round-robin cursors, used when the popular users or devices are busy
 
 	stations          []station
 	pallets           []pallet
-	slotsOpen         []*slot // slots that accept orders, oldest first
-	orderCapacity     int     // orders that fit into the open slots and those being opened
-	nextNeighbourhood int     // the neighbourhood whose turn it is
-	rolling           []bool  // by model: a firmware rollout is in progress
+	slotsOpen         []*tradingSlot // slots that accept orders, oldest first
+	orderCapacity     int            // orders that fit into the open slots and those being opened
+	nextNeighbourhood int            // the neighbourhood whose turn it is
+	rolloutActive     []bool         // by model: a firmware rollout is in progress
 	timetable
 }
 
@@ -201,42 +202,44 @@ type Generator struct {
 // users of the load.
 func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 	g := &Generator{
-		w: w, c: &w.shards[w.cfg.Shard], cfg: &w.cfg, env: env, open: make([]*job, users), sent: make([]protocols.Time, users),
-		freed: make([]protocols.Time, users), types: make([]market.Type, users), eventsOfUser: make([]uint16, users),
-		tick: w.cfg.Tick.Milliseconds(), lat: -50_000, idle: -1, stats: Stats{Codes: make(map[market.Code]uint64)},
+		w: w, shard: &w.shards[w.cfg.Shard], cfg: &w.cfg, env: env, inFlight: make([]*job, users), sentAt: make([]protocols.Time, users),
+		idleSince: make([]protocols.Time, users), lastTypes: make([]market.Type, users),
+		eventsOfUser: make([]uint16, users),
+		tickMS:       w.cfg.Tick.Milliseconds(), latencyMicros: -50_000, idleMicros: -1,
+		stats: Stats{Codes: make(map[market.Code]uint64)},
 	}
 	g.seed1, g.seed2 = env.Stream("market")
 	if r := uint64(w.cfg.Rate); r > 0 {
-		g.idle = -int64(min(uint64(users*w.cfg.Shards)*1_000_000*uint64(arrival.PerSecond)/r, uint64(time.Hour/time.Microsecond)))
+		g.idleMicros = -int64(min(uint64(users*w.cfg.Shards)*1_000_000*uint64(arrival.PerSecond)/r, uint64(time.Hour/time.Microsecond)))
 	}
-	g.choice = g.stream(choiceStream, 0)
-	g.devices = append([]device(nil), g.c.devices...)
-	g.slots, g.settling = make([]uint64, g.c.gateways.n), make([]bool, len(g.c.channels))
-	if w.cfg.has(Reading) || w.cfg.has(Cover) {
-		g.series = make([]series, len(g.c.devices))
+	g.familyRand = g.stream(familyChoiceStream, 0)
+	g.devices = append([]device(nil), g.shard.devices...)
+	g.lastAnchorSlots, g.channelSettling = make([]uint64, g.shard.gateways.n), make([]bool, len(g.shard.channels))
+	if w.cfg.hasFamily(Reading) || w.cfg.hasFamily(Cover) {
+		g.readingCursors = make([]readingCursor, len(g.shard.devices))
 	}
-	if w.cfg.has(Charging) {
-		g.stations = make([]station, len(g.c.devices))
+	if w.cfg.hasFamily(Charging) {
+		g.stations = make([]station, len(g.shard.devices))
 	}
-	if w.cfg.has(Supply) {
-		g.pallets = make([]pallet, len(g.c.devices))
+	if w.cfg.hasFamily(Supply) {
+		g.pallets = make([]pallet, len(g.shard.devices))
 	}
-	g.rolling = make([]bool, g.c.oems.n)
-	g.classify()
+	g.rolloutActive = make([]bool, g.shard.oems.n)
+	g.buildClassTables()
 	scheme := generatorScheme(env.Scheme())
-	for _, gr := range g.c.groups() {
+	for _, gr := range g.shard.groups() {
 		for i := range gr.n {
-			g.accounts = append(g.accounts, account{w: market.Wallet{
-				Scheme: scheme, Chain: market.PresentChain(w.cluster.Chain, w.cluster.Successors), Account: g.c.account(gr, i), Seed: seedOf(w.cluster.Chain, gr.kind, w.cfg.Shard, i),
+			g.accounts = append(g.accounts, account{wallet: market.Wallet{
+				Scheme: scheme, Chain: market.PresentChain(w.cluster.Chain, w.cluster.Successors), Account: g.shard.account(gr, i), Seed: seedOf(w.cluster.Chain, gr.kind, w.cfg.Shard, i),
 			}})
 		}
 	}
-	g.serviceOps = int64(w.cfg.opsPerSession(Service))
+	g.serviceMilliOps = int64(w.cfg.milliOpsPerSession(Service))
 	if w.cfg.Stories {
-		g.sinceHiring = g.cfg.votesPerHiring() - g.turn(0, g.cfg.votesPerHiring())
+		g.votesSinceHiring = g.cfg.votesPerHiring() - g.indexInRound(0, g.cfg.votesPerHiring())
 	}
-	if w.past != nil {
-		g.resume(w.past)
+	if w.resumeFrom != nil {
+		g.resume(w.resumeFrom)
 	}
 	if w.cfg.Day != 0 {
 		g.makeTimetable()
@@ -261,8 +264,8 @@ func (g *Generator) Counters(add func(name string, value uint64)) {
 	if s.Surplus > 0 {
 		add("sampled_surplus", s.Surplus)
 	}
-	for f := range allFamilies {
-		if n := *s.sessions(f); n > 0 {
+	for f := range numAllFamilies {
+		if n := *s.sessionCounter(f); n > 0 {
 			add("sessions_"+f.String(), n)
 		}
 	}
@@ -276,16 +279,16 @@ func (g *Generator) Counters(add func(name string, value uint64)) {
 	}
 }
 
-func (g *Generator) account(gr group, i int) *account { return &g.accounts[gr.first+i] }
+func (g *Generator) account(gr accountGroup, i int) *account { return &g.accounts[gr.first+i] }
 
-// choiceStream is a pseudo-family that identifies the stream for selecting families.
-const choiceStream Family = 0xff
+// familyChoiceStream is a pseudo-family that identifies the stream for selecting families.
+const familyChoiceStream Family = 0xff
 
 // stream returns the random stream of a session.
 func (g *Generator) stream(f Family, session uint64) *rand.PCG {
 	const golden = 0x9e3779b97f4a7c15 // spreads the numbers over all bits
-	// The stream for selecting families is numbered after the first five families, and shifts the others by one.
-	if f == choiceStream {
+	// The stream that selects families has number 5, so the families after Transfer are shifted up by one.
+	if f == familyChoiceStream {
 		f = Transfer + 1
 	} else if f > Transfer {
 		f++
@@ -301,9 +304,8 @@ func (g *Generator) uniform(n int) int {
 // chance returns true with probability permille/1000.
 func (g *Generator) chance(permille int) bool { return g.uniform(1000) < permille }
 
-// clock is the wall clock in ms from the ledger's origin, which ledger time
-// follows.
-func (g *Generator) clock() int64 {
+// clockMS returns the wall-clock time in ms since Config.Origin. Ledger time follows this clock with a lag.
+func (g *Generator) clockMS() int64 {
 	return int64(g.env.Clock()-g.cfg.Origin) / int64(time.Millisecond)
 }
 
@@ -320,200 +322,201 @@ func smooth(v *int64, d time.Duration) {
 	}
 }
 
-// latency returns the current transaction latency in ms, rounded up.
-func (g *Generator) latency() int64 { return abs(g.lat)/1000 + 1 }
+// latencyMS returns the current transaction latency in ms, rounded up.
+func (g *Generator) latencyMS() int64 { return abs(g.latencyMicros)/1000 + 1 }
 
 func abs(v int64) int64 { return max(v, -v) }
 
-// lag returns how far ledger time may be behind the wall clock: one tick period plus the tick's commit latency.
-func (g *Generator) lag() int64 {
-	if g.cfg.steady() {
+// ledgerLagMS returns how far ledger time may be behind the wall clock: one tick period plus the tick's commit latency.
+func (g *Generator) ledgerLagMS() int64 {
+	if g.cfg.isSteady() {
 		return g.cfg.horizonMS()
 	}
-	return g.tick + 2*g.latency() + 10
+	return g.tickMS + 2*g.latencyMS() + 10
 }
 
-// window is the length of a window in which several transactions have to arrive.
-func (g *Generator) window() int64 {
-	if g.cfg.steady() {
+// windowMS returns a time window that is long enough for several transactions to reach the ledger.
+func (g *Generator) windowMS() int64 {
+	if g.cfg.isSteady() {
 		return 2 * g.cfg.horizonMS()
 	}
-	return 4*g.tick + 6*g.latency() + 4*g.late + 2*g.spacing(g.cfg.opsPerSession(Auction))/1000
+	return 4*g.tickMS + 6*g.latencyMS() + 4*g.sendDelayMS + 2*g.sendTimeMicros(g.cfg.milliOpsPerSession(Auction))/1000
 }
 
-// spacing returns the time in microseconds that the users need to send ops/1000 transactions, less a tenth.
-func (g *Generator) spacing(ops uint64) int64 {
-	if g.planned() { // steps are sent when they are due, and wait for no arrival
+// sendTimeMicros returns about 90 % of the time that the users need to send ops/1000 transactions.
+func (g *Generator) sendTimeMicros(ops uint64) int64 {
+	if g.hasTimetable() { // steps are sent when they are due, and wait for no arrival
 		return 0
 	}
-	return int64(ops) * max(abs(g.lat)+abs(g.idle), 100) / int64(len(g.open)) / 1100
+	return int64(ops) * max(abs(g.latencyMicros)+abs(g.idleMicros), 100) / int64(len(g.inFlight)) / 1100
 }
 
-// free finds an account of the group that has nothing to send. It tries the next few from the given one on, then a
-// few across the group, and returns -1 if all of these are busy.
-func (g *Generator) free(gr group, from int) int {
+// findIdle returns the index of an account in the group that has nothing to send. It tries a few accounts starting at
+// the given index, then a few spread across the group. It returns -1 if all of these are busy.
+func (g *Generator) findIdle(gr accountGroup, from int) int {
 	const near = 32
 	skip := max(gr.n-2*near, 0) / near
 	for k := range min(gr.n, 2*near) {
 		i := (from + k + max(k-near, 0)*skip) % gr.n
-		if a := g.account(gr, i); !a.busy && len(a.waiting) == 0 {
+		if a := g.account(gr, i); !a.busy && len(a.waitingJobs) == 0 {
 			return i
 		}
 	}
 	return -1
 }
 
-// after schedules a step of a session; due is in ms of wall clock, 0 is now.
-func (g *Generator) after(due int64, s session, acc *account, step uint8, arg int) {
-	g.push(&job{s: s, acc: acc, step: step, arg: arg, due: due, r: g.r, family: g.family})
+// schedule schedules a step of a session. The parameter due is in ms of wall clock; 0 means now.
+func (g *Generator) schedule(due int64, s session, acc *account, step uint8, arg int) {
+	g.push(&job{session: s, acc: acc, step: step, arg: arg, due: due, r: g.r, family: g.family})
 }
 
-// between schedules a step that the ledger rejects after a deadline.
-func (g *Generator) between(due, deadline int64, s session, acc *account, step uint8, arg int) {
-	g.push(&job{s: s, acc: acc, step: step, arg: arg, due: due, deadline: deadline, r: g.r, family: g.family})
+// scheduleBetween is like [Generator.schedule], but for a step that the ledger rejects after a deadline.
+func (g *Generator) scheduleBetween(due, deadline int64, s session, acc *account, step uint8, arg int) {
+	g.push(&job{session: s, acc: acc, step: step, arg: arg, due: due, deadline: deadline, r: g.r, family: g.family})
 }
 
 func (g *Generator) push(j *job) {
-	j.since = g.now
-	if g.cfg.steady() { // see script.result
-		j.due = max(j.due, g.clock())
+	j.queuedAt = g.now
+	if g.cfg.isSteady() { // script.onResult has set the clock to the earliest time for this step
+		j.due = max(j.due, g.clockMS())
 	}
 	if j.due == 0 {
 		g.makeReady(j)
 		return
 	}
 	g.seq++
-	j.key, j.seq = j.due, g.seq
-	g.timed.push(j)
+	j.sortKey, j.seq = j.due, g.seq
+	g.futureJobs.push(j)
 }
 
 func (g *Generator) makeReady(j *job) {
-	if j.deadline == 0 || g.planned() {
-		g.ready = append(g.ready, j)
+	if j.deadline == 0 || g.hasTimetable() {
+		g.readyJobs = append(g.readyJobs, j)
 		return
 	}
 	g.seq++
-	j.key, j.seq = j.deadline, g.seq
-	g.urgent.push(j)
+	j.sortKey, j.seq = j.deadline, g.seq
+	g.deadlineJobs.push(j)
 }
 
 // retry reschedules a step for one tick later. It returns false if the step has used up its retries.
 func (g *Generator) retry(j *job) bool {
-	if j.tries >= 3 {
+	if j.retries >= 3 {
 		g.stats.GivenUp++
 		return false
 	}
 	g.stats.Retried++
 	again := *j
-	again.tries++
-	again.due = g.clock() + g.tick
+	again.retries++
+	again.due = g.clockMS() + g.tickMS
 	g.push(&again)
 	return true
 }
 
 // Next implements load.Generator.
 func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
-	clock := g.clock()
-	if at := g.freed[user]; at != 0 {
-		smooth(&g.idle, now.Sub(at))
-		g.freed[user] = 0
+	clock := g.clockMS()
+	if at := g.idleSince[user]; at != 0 {
+		smooth(&g.idleMicros, now.Sub(at))
+		g.idleSince[user] = 0
 	}
-	for !g.planned() && len(g.timed) > 0 && g.timed[0].due <= clock {
-		g.makeReady(g.timed.pop())
+	for !g.hasTimetable() && len(g.futureJobs) > 0 && g.futureJobs[0].due <= clock {
+		g.makeReady(g.futureJobs.pop())
 	}
 	for starts := 0; ; {
 		j := g.pop()
 		if j == nil {
-			if starts++; g.planned() || g.cfg.steady() || starts > maxStarts || !g.start() {
+			if starts++; g.hasTimetable() || g.cfg.isSteady() || starts > maxStartsPerCall || !g.startAnySession() {
 				return 0, nil, false
 			}
 			continue
 		}
 		if j.acc.busy {
-			j.acc.waiting = append(j.acc.waiting, j)
+			j.acc.waitingJobs = append(j.acc.waitingJobs, j)
 			continue
 		}
 		g.r, g.family, g.now = j.r, j.family, now
 		if j.deadline != 0 && clock >= j.deadline {
 			g.stats.Expired++
 			g.release(j.acc)
-			j.s.result(g, j, expired, nil)
+			j.session.onResult(g, j, codeExpired, nil)
 			continue
 		}
-		p, co := j.s.payload(g, j.step, j.arg)
+		p, co := j.session.buildPayload(g, j.step, j.arg)
 		if p == nil {
 			g.release(j.acc)
 			continue
 		}
-		op, err := j.acc.w.Tx(p, co...)
+		op, err := j.acc.wallet.Tx(p, co...)
 		if err != nil { // no payload here is too long
 			panic("mix: " + err.Error())
 		}
 		if j.due != 0 {
-			g.late = max(clock-j.due, g.late-g.late/16-1, 0)
+			g.sendDelayMS = max(clock-j.due, g.sendDelayMS-g.sendDelayMS/16-1, 0)
 		}
 		j.acc.busy = true
-		g.open[user], g.types[user] = j, p.Type()
-		g.sent[user] = now
+		g.inFlight[user], g.lastTypes[user] = j, p.Type()
+		g.sentAt[user] = now
 		g.stats.Sent++
-		g.measured.sent()
-		g.intended = j.since
+		g.measuredLatency.recordSend()
+		g.lastDueTime = j.queuedAt
 		return min(g.classOfType[p.Type()], g.classOfFamily[j.family]), op, true
 	}
 }
 
-// maxStarts bounds the sessions that one call of Next opens if their first steps have to wait.
-const maxStarts = 32
+// maxStartsPerCall is the maximum number of sessions that one call to Next opens while it looks for a step that can be
+// sent.
+const maxStartsPerCall = 32
 
 // release frees an account and makes its next waiting job ready.
 func (g *Generator) release(a *account) {
 	a.busy = false
-	if n := len(a.waiting); n > 0 {
-		a.waiting[0].since = g.now
-		g.makeReady(a.waiting[0])
-		a.waiting[0] = nil
-		a.waiting = a.waiting[1:]
+	if n := len(a.waitingJobs); n > 0 {
+		a.waitingJobs[0].queuedAt = g.now
+		g.makeReady(a.waitingJobs[0])
+		a.waitingJobs[0] = nil
+		a.waitingJobs = a.waitingJobs[1:]
 		if n == 1 {
-			a.waiting = nil
+			a.waitingJobs = nil
 		}
 	}
 }
 
-// pop takes the ready job with the earliest deadline, or else the oldest.
+// pop removes and returns the ready job with the earliest deadline or, if none has a deadline, the oldest ready job.
 func (g *Generator) pop() *job {
-	if len(g.urgent) > 0 {
-		return g.urgent.pop()
+	if len(g.deadlineJobs) > 0 {
+		return g.deadlineJobs.pop()
 	}
-	if g.readyAt == len(g.ready) {
-		g.ready, g.readyAt = g.ready[:0], 0
+	if g.readyHead == len(g.readyJobs) {
+		g.readyJobs, g.readyHead = g.readyJobs[:0], 0
 		return nil
 	}
-	j := g.ready[g.readyAt]
-	g.ready[g.readyAt] = nil
-	g.readyAt++
-	if g.readyAt >= 1024 && g.readyAt*2 >= len(g.ready) {
-		n := copy(g.ready, g.ready[g.readyAt:])
-		g.ready, g.readyAt = g.ready[:n], 0
+	j := g.readyJobs[g.readyHead]
+	g.readyJobs[g.readyHead] = nil
+	g.readyHead++
+	if g.readyHead >= 1024 && g.readyHead*2 >= len(g.readyJobs) {
+		n := copy(g.readyJobs, g.readyJobs[g.readyHead:])
+		g.readyJobs, g.readyHead = g.readyJobs[:n], 0
 	}
 	return j
 }
 
 // Result implements load.Generator.
 func (g *Generator) Result(user int, now protocols.Time, _, result []byte) protocols.Outcome {
-	j := g.open[user]
+	j := g.inFlight[user]
 	if j == nil {
 		return protocols.Rejected
 	}
-	g.open[user] = nil
-	g.freed[user] = max(now, 1)
-	smooth(&g.lat, now.Sub(g.sent[user]))
-	g.measured.add(now.Sub(g.sent[user]), len(g.open))
+	g.inFlight[user] = nil
+	g.idleSince[user] = max(now, 1)
+	smooth(&g.latencyMicros, now.Sub(g.sentAt[user]))
+	g.measuredLatency.add(now.Sub(g.sentAt[user]), len(g.inFlight))
 	code := market.CodeOf(result)
-	j.acc.w.Answered(code)
+	j.acc.wallet.Answered(code)
 	g.r, g.family, g.now = j.r, j.family, now
 	g.release(j.acc)
-	j.s.result(g, j, code, result)
-	g.eventsOfUser[user], g.confirmed = g.confirmed, 0
+	j.session.onResult(g, j, code, result)
+	g.eventsOfUser[user], g.confirmedEvents = g.confirmedEvents, 0
 	if code != market.OK {
 		g.stats.Rejected++
 		g.stats.Codes[code]++
@@ -523,17 +526,17 @@ func (g *Generator) Result(user int, now protocols.Time, _, result []byte) proto
 	return protocols.Done
 }
 
-// start opens a session. It returns false if no family can open one now.
-func (g *Generator) start() bool {
-	var weight [allFamilies]uint64
+// startAnySession opens a session. It returns false if no family can open one now.
+func (g *Generator) startAnySession() bool {
+	var weight [numAllFamilies]uint64
 	for {
-		// Each family's weight counts transactions; a session makes several.
+		// A family's weight is its share of the transactions, so divide it by the number of transactions per session.
 		total := uint64(0)
-		for f := range allFamilies {
-			if weight[f] != tried && g.cfg.has(f) {
-				ops := g.cfg.opsPerSession(f)
+		for f := range numAllFamilies {
+			if weight[f] != alreadyTried && g.cfg.hasFamily(f) {
+				ops := g.cfg.milliOpsPerSession(f)
 				if f == Service {
-					ops = uint64(g.serviceOps)
+					ops = uint64(g.serviceMilliOps)
 				} else if f == Auction && g.cfg.Stories {
 					ops = ops * auctionsInRound / sessionsInRound
 				}
@@ -542,34 +545,34 @@ func (g *Generator) start() bool {
 			}
 		}
 		if total == 0 {
-			return g.startSpare()
+			return g.startFallback()
 		}
-		x := g.choice.Uint64() % total
-		for f := range allFamilies {
-			if weight[f] == tried {
+		x := g.familyRand.Uint64() % total
+		for f := range numAllFamilies {
+			if weight[f] == alreadyTried {
 				continue
 			}
 			if x >= weight[f] {
 				x -= weight[f]
 				continue
 			}
-			if g.begin(f) {
+			if g.startSession(f) {
 				return true
 			}
-			weight[f] = tried
+			weight[f] = alreadyTried
 			break
 		}
 	}
 }
 
-// startSpare opens a fallback session when no family can open one. While auctions and services wait for a latency
+// startFallback opens a fallback session when no family can open one. While auctions and services wait for a latency
 // estimate, it sends payments to measure the latency. If the load runs out of epochs to vote on, it may start a sampled
 // service.
-func (g *Generator) startSpare() bool {
+func (g *Generator) startFallback() bool {
 	switch {
 	case !g.canPlan():
-		return (g.cfg.has(Auction) || g.cfg.has(Service)) && g.begin(Transfer)
-	case g.cfg.SampleSurplus && g.cfg.has(Service):
+		return (g.cfg.hasFamily(Auction) || g.cfg.hasFamily(Service)) && g.startSession(Transfer)
+	case g.cfg.SampleSurplus && g.cfg.hasFamily(Service):
 		g.r = g.stream(Service, g.stats.Sessions[Service])
 		if g.family = Service; g.startSampling() {
 			g.stats.Sessions[Service]++
@@ -580,11 +583,11 @@ func (g *Generator) startSpare() bool {
 	return false
 }
 
-const tried = 1<<64 - 1
+const alreadyTried = 1<<64 - 1
 
-// begin opens a session of a family, if it can.
-func (g *Generator) begin(f Family) bool {
-	n := g.stats.sessions(f)
+// startSession opens a session of the given family, and reports whether that was possible.
+func (g *Generator) startSession(f Family) bool {
+	n := g.stats.sessionCounter(f)
 	g.r, g.family = g.stream(f, *n), f
 	if !g.startFamily(f) {
 		return false
@@ -593,8 +596,8 @@ func (g *Generator) begin(f Family) bool {
 	return true
 }
 
-// pause returns a random delay of one to eight ticks, in ms.
-func (g *Generator) pause() int64 { return g.tick + int64(g.uniform(int(7*g.tick))) }
+// randomDelayMS returns a random delay of one to eight ticks, in ms.
+func (g *Generator) randomDelayMS() int64 { return g.tickMS + int64(g.uniform(int(7*g.tickMS))) }
 
 func (g *Generator) startFamily(f Family) bool {
 	switch f {
@@ -622,7 +625,7 @@ func (g *Generator) startFamily(f Family) bool {
 	case Uptime:
 		return g.startUptime()
 	case Crash:
-		return g.startCrash()
+		return g.startDepositReclaim()
 	case Charging:
 		return g.startCharging()
 	case Supply:
@@ -630,7 +633,7 @@ func (g *Generator) startFamily(f Family) bool {
 	case Energy:
 		return g.startEnergy()
 	case Cover:
-		return g.startCover()
+		return g.startInsurance()
 	case Firmware:
 		return g.startRollout()
 	default:

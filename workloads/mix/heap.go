@@ -6,7 +6,7 @@ package mix
 type jobHeap []*job
 
 func (t jobHeap) before(i, j int) bool {
-	return t[i].key < t[j].key || t[i].key == t[j].key && t[i].seq < t[j].seq
+	return t[i].sortKey < t[j].sortKey || t[i].sortKey == t[j].sortKey && t[i].seq < t[j].seq
 }
 
 func (t *jobHeap) push(j *job) {

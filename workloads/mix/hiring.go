@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// votesPerHiring is the number of votes on services of the genesis between two hirings.
+// votesPerHiring returns how many votes on genesis services are opened between two hiring sessions.
 func (c *Config) votesPerHiring() int {
 	if c.Stories { // replacements are longer than hirings
 		return 12
@@ -16,68 +16,71 @@ func (c *Config) votesPerHiring() int {
 	return 9
 }
 
-// district contains the cameras of all providers.
+// district is the geographic area that contains the cameras of all providers.
 var district = market.BBox{MinLat: 48_100, MaxLat: 48_200, MinLon: 11_500, MaxLon: 11_600}
 
-// hiring is the full lifecycle of a service under version 6 of the rules. A client posts its requirements, two
-// providers offer their cameras, and voters enrol. The client gives notice during the first epoch, on which the voters
-// then vote.
+// hiring is a session that covers the full lifecycle of a service under version 6 of the ledger's rules. A client posts
+// its requirements, two providers offer their cameras, and voters enrol. The client gives notice of termination during
+// the first epoch. The voters then vote on that epoch.
 type hiring struct {
-	id              market.ID
-	client          *account
-	provider, voter int // indexes of the first provider and the first voter
-	epochMS         int64
-	// The ledger's time at the post lies between earliest and latest.
-	earliest, latest int64
-	pending          int // offers and enrolments
-	incomplete       bool
+	id                        market.ID
+	client                    *account
+	firstProvider, firstVoter int // indexes of the first provider and the first voter
+	epochMS                   int64
+	// earliestPost and latestPost bound the ledger time at which the service was posted.
+	earliestPost, latestPost int64
+	pendingSignUps           int // offers and enrolments without a result yet
+	signUpFailed             bool
 }
 
 const (
-	stepRequire uint8 = iota
+	stepPostRequirements uint8 = iota
 	stepOfferCamera
 	stepEnrol
 	stepNotice
 )
 
-// opsPerHiring counts the post, the offers, the notice, the enrolments and a vote, in thousandths.
-func (c *Config) opsPerHiring() uint64 {
+// milliOpsPerHiring returns the number of transactions in a hiring session, in thousandths: the post, the offers, the
+// notice, the enrolments and one vote.
+func (c *Config) milliOpsPerHiring() uint64 {
 	if c.Stories {
-		return c.opsPerReplacement()
+		return c.milliOpsPerReplacement()
 	}
-	return uint64(4000+1000*c.Panel) + c.opsPerVote()
+	return uint64(4000+1000*c.Panel) + c.milliOpsPerVote()
 }
 
-// startHiring opens a hiring, or with stories a replacement.
+// startHiring opens a hiring session or, with Config.Stories, a replacement session.
 func (g *Generator) startHiring() bool {
 	if g.cfg.Stories {
-		return g.startReplacement(replacementRound[g.turn(g.replacements, len(replacementRound))])
+		return g.startReplacement(replacementMechanisms[g.indexInRound(g.replacementCount, len(replacementMechanisms))])
 	}
-	client := g.free(g.c.users, g.uniform(g.c.users.n))
+	client := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
 	if client < 0 {
 		return false
 	}
-	s := &hiring{client: g.account(g.c.users, client), provider: g.uniform(g.c.providers.n), voter: g.uniform(g.c.voters.n)}
-	g.after(0, s, s.client, stepRequire, 0)
+	s := &hiring{client: g.account(g.shard.users, client), firstProvider: g.uniform(g.shard.providers.n), firstVoter: g.uniform(g.shard.voters.n)}
+	g.schedule(0, s, s.client, stepPostRequirements, 0)
 	return true
 }
 
-// hiringEpochMS returns an epoch whose shortest window suffices although its position in ledger time is uncertain.
+// hiringEpochMS returns the epoch length for a newly posted service. The service's shortest window, of shortestTenths
+// of an epoch, must leave all parties time to send. The length includes a margin, because the ledger time of the post
+// is uncertain.
 func (g *Generator) hiringEpochMS(shortestTenths, parties int) int64 {
-	if g.cfg.steady() {
+	if g.cfg.isSteady() {
 		return g.cfg.steadyHiringEpochMS()
 	}
-	window := 2 * (g.reached(0) + g.allowance(parties))
+	window := 2 * (g.whenLedgerPasses(0) + g.deliveryMS(parties))
 	return min(window*10/int64(min(shortestTenths, 10)), 1<<31)
 }
 
-func (s *hiring) payload(g *Generator, step uint8, provider int) (market.Payload, []market.Signer) {
+func (s *hiring) buildPayload(g *Generator, step uint8, provider int) (market.Payload, []market.Signer) {
 	const epochs = 24
 	switch step {
-	case stepRequire:
+	case stepPostRequirements:
 		s.epochMS = g.hiringEpochMS(min(g.cfg.CommitTenths, g.cfg.RevealTenths), g.cfg.Panel+2)
-		s.earliest = g.clock() - g.reached(0)
-		return g.w.requireCamera(&market.ServicePost{
+		s.earliestPost = g.clockMS() - g.whenLedgerPasses(0)
+		return g.w.addCameraRequirements(&market.ServicePost{
 			SpecHash: sha256.Sum256([]byte("camera/720p")), DelayMS: 200, PriceMax: servicePrice, EpochMS: uint32(s.epochMS),
 			Epochs: epochs, Mechanism: market.Voting, MinStake: minStake, PanelFee: panelFee,
 			Budget: epochs * (servicePrice + panelFee), Quorum: uint8(g.cfg.Panel/2 + 1),
@@ -85,7 +88,7 @@ func (s *hiring) payload(g *Generator, step uint8, provider int) (market.Payload
 	case stepOfferCamera:
 		return &market.ProviderOffer{
 			Service: s.id, Price: servicePrice - uint64(g.uniform(servicePrice/2)), Stake: minStake, Q: 9000,
-			TTLEpochs: epochs, Device: g.c.camera(provider),
+			TTLEpochs: epochs, Device: g.shard.camera(provider),
 		}, nil
 	case stepEnrol:
 		return &market.VoterEnrol{Service: s.id}, nil
@@ -93,64 +96,69 @@ func (s *hiring) payload(g *Generator, step uint8, provider int) (market.Payload
 	return &market.ServiceNotice{Service: s.id}, nil
 }
 
-func (s *hiring) result(g *Generator, j *job, code market.Code, result []byte) {
+func (s *hiring) onResult(g *Generator, j *job, code market.Code, result []byte) {
 	switch {
 	case j.step == stepNotice:
-	case j.step != stepRequire:
-		s.incomplete = s.incomplete || code != market.OK || g.clock() >= j.deadline
-		if s.pending--; s.pending == 0 {
-			s.conclude(g)
+	case j.step != stepPostRequirements:
+		s.signUpFailed = s.signUpFailed || code != market.OK || g.clockMS() >= j.deadline
+		if s.pendingSignUps--; s.pendingSignUps == 0 {
+			s.scheduleNoticeAndVote(g)
 		}
 	case code != market.OK || len(result) < 18:
 		g.stats.GivenUp++
 	default:
-		s.id, s.latest, s.pending = market.ID(result[2:18]), g.clock(), 2+g.cfg.Panel
+		s.id, s.latestPost, s.pendingSignUps = market.ID(result[2:18]), g.clockMS(), 2+g.cfg.Panel
 		for i := range 2 {
-			provider := (s.provider + i) % g.c.providers.n
-			g.between(0, s.earliest+s.epochMS, s, g.account(g.c.providers, provider), stepOfferCamera, provider)
+			provider := (s.firstProvider + i) % g.shard.providers.n
+			g.scheduleBetween(0, s.earliestPost+s.epochMS, s, g.account(g.shard.providers, provider), stepOfferCamera,
+				provider)
 		}
 		for i := range g.cfg.Panel {
-			g.between(0, s.earliest+s.epochMS, s, g.voter(s.voter+i), stepEnrol, 0)
+			g.scheduleBetween(0, s.earliestPost+s.epochMS, s, g.voter(s.firstVoter+i), stepEnrol, 0)
 		}
 	}
 }
 
-// conclude schedules the notice and the vote. If a party may have missed the first epoch, the client only gives notice.
-func (s *hiring) conclude(g *Generator) {
-	if s.incomplete {
+// scheduleNoticeAndVote schedules the notice and the vote. If a party may have missed the first epoch, the client only
+// gives notice.
+func (s *hiring) scheduleNoticeAndVote(g *Generator) {
+	if s.signUpFailed {
 		g.stats.GivenUp++
-		g.after(0, s, s.client, stepNotice, 0)
+		g.schedule(0, s, s.client, stepNotice, 0)
 		return
 	}
-	g.after(g.reached(s.latest+s.epochMS), s, s.client, stepNotice, 0)
-	g.openVote(g.hiredVote(s.id, 0, s.epochMS, s.earliest, s.latest), s.voter)
+	g.schedule(g.whenLedgerPasses(s.latestPost+s.epochMS), s, s.client, stepNotice, 0)
+	g.openVote(g.planHiringVote(s.id, 0, s.epochMS, s.earliestPost, s.latestPost), s.firstVoter)
 }
 
-// hiredVote plans the vote on an epoch of a service that was posted between two ledger times.
-func (g *Generator) hiredVote(id market.ID, epoch int, epochMS, earliest, latest int64) vote {
-	due := int64(epoch+2) * epochMS // after the post
+// planHiringVote plans the vote on one epoch of a service. The parameters earliest and latest bound the ledger time at
+// which the service was posted.
+func (g *Generator) planHiringVote(id market.ID, epoch int, epochMS, earliest, latest int64) vote {
+	due := int64(epoch+2) * epochMS // the end of the epoch, relative to the post
 	reveal := due + epochMS*int64(g.cfg.CommitTenths)/10
 	return vote{
-		id: id, epoch: uint32(epoch), hired: true, commitFrom: g.reached(latest + due), commitUntil: earliest + reveal,
-		revealFrom: g.reached(latest + reveal), revealUntil: earliest + reveal + epochMS*int64(g.cfg.RevealTenths)/10,
+		id: id, epoch: uint32(epoch), partOfHiring: true, commitFrom: g.whenLedgerPasses(latest + due),
+		commitUntil: earliest + reveal,
+		revealFrom:  g.whenLedgerPasses(latest + reveal),
+		revealUntil: earliest + reveal + epochMS*int64(g.cfg.RevealTenths)/10,
 	}
 }
 
-func (g *Generator) voter(i int) *account { return g.account(g.c.voters, i%g.c.voters.n) }
+func (g *Generator) voter(i int) *account { return g.account(g.shard.voters, i%g.shard.voters.n) }
 
 // hasRulesV6 reports whether the ledger has the service rules of version 6.
 func (w *World) hasRulesV6() bool { return w.cluster.Rules >= 6 }
 
-// requireCamera adds the requirements of version 6 to a post, if the ledger supports them.
-func (w *World) requireCamera(p *market.ServicePost) *market.ServicePost {
+// addCameraRequirements adds the requirements of version 6 to a post, if the ledger supports them.
+func (w *World) addCameraRequirements(p *market.ServicePost) *market.ServicePost {
 	if w.hasRulesV6() {
 		p.Hire, p.Resolution, p.District = true, 720, district
 	}
 	return p
 }
 
-// cause returns the cause that a verifier reports with its verdict.
-func (w *World) cause(verdict market.Verdict) market.Cause {
+// verdictCause returns the cause that a verifier reports with its verdict.
+func (w *World) verdictCause(verdict market.Verdict) market.Cause {
 	if w.hasRulesV6() && verdict == market.Fail {
 		return market.CauseLate
 	}

@@ -22,17 +22,17 @@ func marketConfig() Config {
 	}
 }
 
-func closed(t require.TestingT, cfg Config, clients int, end time.Duration) (*stage, *Generator) {
-	s := newStage(t, cfg, modelled())
+func runClosedLoop(t require.TestingT, cfg Config, clients int, end time.Duration) (*testHost, *Generator) {
+	s := newTestHost(t, cfg, modelledScheme())
 	var g *Generator
-	l, err := load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+	l, err := load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 	require.NoError(t, err)
 	s.load = l
-	s.play(clients, end)
+	s.runLoad(clients, end)
 	return s, g
 }
 
-func report(t *testing.T, g *Generator) {
+func logStats(t *testing.T, g *Generator) {
 	st := g.Stats()
 	t.Logf("sent %d accepted %d rejected %d codes %v sessions %v %v retried %d given up %d promises %d delivered %d judged %d",
 		st.Sent, st.Accepted, st.Rejected, st.Codes, st.Sessions, st.Tier2, st.Retried, st.GivenUp, st.Promises, st.Delivered, st.Judged)
@@ -40,8 +40,8 @@ func report(t *testing.T, g *Generator) {
 
 func TestMarketDrivesAllFamilies(t *testing.T) {
 	cfg := marketConfig()
-	s, g := closed(t, cfg, 16, 8*time.Second)
-	report(t, g)
+	s, g := runClosedLoop(t, cfg, 16, 8*time.Second)
+	logStats(t, g)
 	count := map[string]int{}
 	done := map[string]int{}
 	for _, x := range s.samples {
@@ -53,7 +53,7 @@ func TestMarketDrivesAllFamilies(t *testing.T) {
 	t.Log(count)
 	for _, name := range Classes() {
 		switch name {
-		case "unsent", "AuctionClose", "ChannelSettle", // the queue closes
+		case "unsent", "AuctionClose", "ChannelSettle", // the ledger's expiry queue does the closing
 			"ReadingAppend", "AccessBuy", "BidOpen", "AuctionBatchOpen", "UptimeReport": // their families have weight 0
 			require.Zero(t, count[name], name)
 		default:
@@ -86,15 +86,16 @@ func tableConfig(id string) Config {
 	case "w5x":
 		return Config{Weights: Weights{Crash: 1}, Clients: 16, Theta: 990, Devices: 8000}
 	case "w6":
-		return Config{Tier2: [...]int{1, 0, 0, 0, 0}, Clients: 16, Theta: 600, Tick: 50 * time.Millisecond, Params: retain(500)}
+		return Config{Tier2: [...]int{1, 0, 0, 0, 0}, Clients: 16, Theta: 600, Tick: 50 * time.Millisecond, Params: retentionParams(500)}
 	case "w7":
-		return Config{Tier2: [...]int{0, 1, 0, 0, 0}, Clients: 16, Theta: 600, Tick: 50 * time.Millisecond, Params: retain(500)}
+		return Config{Tier2: [...]int{0, 1, 0, 0, 0}, Clients: 16, Theta: 600, Tick: 50 * time.Millisecond, Params: retentionParams(500)}
 	case "w9":
-		return Config{Tier2: [...]int{0, 0, 1, 0, 0}, Clients: 16, Tick: 50 * time.Millisecond, Params: retain(500)}
+		return Config{Tier2: [...]int{0, 0, 1, 0, 0}, Clients: 16, Tick: 50 * time.Millisecond, Params: retentionParams(500)}
 	case "city", "whole city":
 		c := Config{
 			Weights: Weights{Anchor: 40, Channel: 20, Service: 15, Access: 5, Auction: 5, Register: 1}, Tier2: [...]int{3, 1, 10, 0, 0},
-			Clients: 16, Theta: 990, StationTheta: 600, BidderTheta: 600, Tick: 50 * time.Millisecond, Params: retain(500),
+			Clients: 16, Theta: 990, StationTheta: 600, BidderTheta: 600, Tick: 50 * time.Millisecond,
+			Params:   retentionParams(500),
 			Services: 100, Epochs: 16, EpochTicks: 20, NoSampling: true, BondPermille: 1000, FailPermille: 50,
 		}
 		if id == "whole city" {
@@ -117,10 +118,10 @@ func TestMeanWireBytes(t *testing.T) {
 			if id != "w2" && id != "w4" && id != "w8" {
 				testenv.Campaign(t)
 			}
-			s := newStage(t, tableConfig(id), modelled())
+			s := newTestHost(t, tableConfig(id), modelledScheme())
 			var g *Generator
 			bytes, count, total := 0, 0, map[market.Type]int{}
-			s.applied = func(op, _ []byte) {
+			s.onApplied = func(op, _ []byte) {
 				x, _, err := market.DecodeTx(op)
 				require.NoError(t, err)
 				if x.Type == market.TypeClockTick {
@@ -130,7 +131,7 @@ func TestMeanWireBytes(t *testing.T) {
 				count++
 				total[x.Type]++
 			}
-			l, err := load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+			l, err := load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 			require.NoError(t, err)
 			s.load = l
 			lasts := 20 * time.Second
@@ -138,8 +139,8 @@ func TestMeanWireBytes(t *testing.T) {
 			case "w2", "w2d", "w4u", "w5x", "w8": // all transactions are alike
 				lasts = 4 * time.Second
 			}
-			s.play(16, lasts)
-			report(t, g)
+			s.runLoad(16, lasts)
+			logStats(t, g)
 			t.Log(total)
 			require.Greater(t, count, 5000)
 			require.InEpsilon(t, want, float64(bytes)/float64(count), 0.01)
@@ -160,15 +161,15 @@ func TestWeightsAreShares(t *testing.T) {
 	cfg := marketConfig()
 	cfg.Weights = Weights{20, 20, 20, 20, 20}
 	cfg.Devices = 2000
-	s, g := closed(t, cfg, 8, 25*time.Second)
-	report(t, g)
+	s, g := runClosedLoop(t, cfg, 8, 25*time.Second)
+	logStats(t, g)
 	family := map[market.Type]Family{}
-	for f, types := range [numFamilies][]int{Register: {1, 2}, Auction: {3, 4, 5, 6, 7, 8}, Service: {9, 10, 11, 12, 13, 14, 15}, Channel: {16, 17, 18, 19, 20}, Transfer: {0}} {
+	for f, types := range [numTier1Families][]int{Register: {1, 2}, Auction: {3, 4, 5, 6, 7, 8}, Service: {9, 10, 11, 12, 13, 14, 15}, Channel: {16, 17, 18, 19, 20}, Transfer: {0}} {
 		for _, i := range types {
 			family[classTypes[i]] = Family(f)
 		}
 	}
-	var count [numFamilies]int
+	var count [numTier1Families]int
 	for _, x := range s.samples {
 		count[family[classTypes[x.Class]]]++
 	}
@@ -178,8 +179,8 @@ func TestWeightsAreShares(t *testing.T) {
 }
 
 func TestRunsAreDeterministic(t *testing.T) {
-	a, _ := closed(t, marketConfig(), 8, 3*time.Second)
-	b, _ := closed(t, marketConfig(), 8, 3*time.Second)
+	a, _ := runClosedLoop(t, marketConfig(), 8, 3*time.Second)
+	b, _ := runClosedLoop(t, marketConfig(), 8, 3*time.Second)
 	require.Equal(t, a.samples, b.samples)
 	require.Equal(t, a.state.Root(), b.state.Root())
 }
@@ -187,15 +188,15 @@ func TestRunsAreDeterministic(t *testing.T) {
 // Under overload the windows grow with the latency, so that sessions still succeed.
 func TestOverload(t *testing.T) {
 	testenv.Campaign(t)
-	s := newStage(t, marketConfig(), modelled())
+	s := newTestHost(t, marketConfig(), modelledScheme())
 	n := 0
 	s.latency = func() time.Duration { n++; return time.Duration(400+n%300) * time.Millisecond }
 	var g *Generator
-	l, err := load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+	l, err := load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 	require.NoError(t, err)
 	s.load = l
-	s.play(200, 30*time.Second)
-	report(t, g)
+	s.runLoad(200, 30*time.Second)
+	logStats(t, g)
 	st := g.Stats()
 	require.Less(t, st.Rejected*20, st.Sent)
 	require.Positive(t, st.Delivered)
@@ -205,13 +206,13 @@ func TestOverload(t *testing.T) {
 func TestOpenLoop(t *testing.T) {
 	cfg := marketConfig()
 	cfg.Origin = 1_700_000_000_000_000_000 // a wall clock
-	s := newStage(t, cfg, modelled())
+	s := newTestHost(t, cfg, modelledScheme())
 	var g *Generator
-	l, err := load.NewOpen(load.OpenConfig{Config: s.config(&g), Arrivals: arrival.Config{Kind: arrival.Poisson, Rate: 800 * arrival.PerSecond}})
+	l, err := load.NewOpen(load.OpenConfig{Config: s.loadConfig(&g), Arrivals: arrival.Config{Kind: arrival.Poisson, Rate: 800 * arrival.PerSecond}})
 	require.NoError(t, err)
 	s.load = l
-	s.play(32, 10*time.Second)
-	report(t, g)
+	s.runLoad(32, 10*time.Second)
+	logStats(t, g)
 	require.InEpsilon(t, 8000, len(s.samples), 0.03)
 	require.Less(t, g.Stats().Rejected*100, g.Stats().Sent)
 	require.NoError(t, market.Check(s.state))
@@ -224,9 +225,9 @@ func TestShardsUseDisjointAccounts(t *testing.T) {
 	var seen [2]map[uint64]bool
 	for shard := range 2 {
 		cfg.Shard = shard
-		s := newStage(t, cfg, modelled())
+		s := newTestHost(t, cfg, modelledScheme())
 		seen[shard] = map[uint64]bool{}
-		s.applied = func(op, _ []byte) {
+		s.onApplied = func(op, _ []byte) {
 			x, _, err := market.DecodeTx(op)
 			require.NoError(t, err)
 			if x.Sender != 0 {
@@ -234,10 +235,10 @@ func TestShardsUseDisjointAccounts(t *testing.T) {
 			}
 		}
 		var g *Generator
-		l, err := load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+		l, err := load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 		require.NoError(t, err)
 		s.load = l
-		s.play(8, 6*time.Second)
+		s.runLoad(8, 6*time.Second)
 		require.Less(t, g.Stats().Rejected*100, g.Stats().Sent)
 		require.Positive(t, g.Stats().Judged)
 	}
@@ -245,36 +246,36 @@ func TestShardsUseDisjointAccounts(t *testing.T) {
 	for acc := range seen[0] {
 		require.False(t, seen[1][acc], "account %d", acc)
 	}
-	a, err := NewWorld(cfg, cluster(), modelled())
+	a, err := NewWorld(cfg, testCluster(), modelledScheme())
 	require.NoError(t, err)
 	cfg.Shard = 0
-	b, err := NewWorld(cfg, cluster(), modelled())
+	b, err := NewWorld(cfg, testCluster(), modelledScheme())
 	require.NoError(t, err)
 	require.Equal(t, a.Application().Root(), b.Application().Root(), "one genesis for all")
 }
 
 // The nonce stays correct after a rejected transaction, and is repaired after an unexpected replay or gap.
 func TestNoncesAreRepaired(t *testing.T) {
-	s := newStage(t, marketConfig(), modelled())
+	s := newTestHost(t, marketConfig(), modelledScheme())
 	g := s.world.NewGenerator(s, 4)
-	acc := g.account(g.c.users, 0)
+	acc := g.account(g.shard.users, 0)
 	send := func() market.Code {
-		op, err := acc.w.Tx(&market.Transfer{To: g.c.account(g.c.users, 1), Amount: 1})
+		op, err := acc.wallet.Tx(&market.Transfer{To: g.shard.account(g.shard.users, 1), Amount: 1})
 		require.NoError(t, err)
 		code := market.CodeOf(s.state.Apply(op, s.verify))
-		acc.w.Answered(code)
+		acc.wallet.Answered(code)
 		return code
 	}
 	require.Equal(t, market.OK, send())
-	acc.w.Seed[0]++
+	acc.wallet.Seed[0]++
 	require.Equal(t, market.ErrSignature, send())
-	acc.w.Seed[0]--
+	acc.wallet.Seed[0]--
 	require.Equal(t, market.OK, send())
-	acc.w.Nonce -= 2
+	acc.wallet.Nonce -= 2
 	require.Equal(t, market.ErrNonceReplay, send())
 	require.Equal(t, market.ErrNonceReplay, send())
 	require.Equal(t, market.OK, send())
-	acc.w.Nonce += 2
+	acc.wallet.Nonce += 2
 	require.Equal(t, market.ErrNonceGap, send())
 	require.Equal(t, market.ErrNonceGap, send())
 	require.Equal(t, market.OK, send())
@@ -283,12 +284,12 @@ func TestNoncesAreRepaired(t *testing.T) {
 func TestRealSignaturesVerify(t *testing.T) {
 	cfg := marketConfig()
 	cfg.Devices, cfg.Users, cfg.Clients = 20, 32, 4
-	s := newStage(t, cfg, realScheme{})
+	s := newTestHost(t, cfg, realScheme{})
 	var g *Generator
-	l, err := load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+	l, err := load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 	require.NoError(t, err)
 	s.load = l
-	s.play(4, 1500*time.Millisecond)
+	s.runLoad(4, 1500*time.Millisecond)
 	require.Zero(t, g.Stats().Codes[market.ErrSignature])
 	require.Greater(t, g.Stats().Accepted, uint64(500))
 }
@@ -297,9 +298,9 @@ func BenchmarkGenerator(b *testing.B) {
 	for _, scheme := range []struct {
 		name string
 		s    protocols.AppScheme
-	}{{"modelled", modelled()}, {"ed25519", realScheme{}}} {
+	}{{"modelled", modelledScheme()}, {"ed25519", realScheme{}}} {
 		b.Run(scheme.name, func(b *testing.B) {
-			s := newStage(b, marketConfig(), scheme.s)
+			s := newTestHost(b, marketConfig(), scheme.s)
 			g := s.world.NewGenerator(s, 1)
 			s.now = 1
 			result := []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
@@ -317,13 +318,13 @@ func BenchmarkGenerator(b *testing.B) {
 }
 
 func BenchmarkApply(b *testing.B) {
-	s := newStage(b, marketConfig(), modelled())
+	s := newTestHost(b, marketConfig(), modelledScheme())
 	var g *Generator
-	l, _ := load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+	l, _ := load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 	var ops [][]byte
-	s.applied = func(op, _ []byte) { ops = append(ops, op) }
+	s.onApplied = func(op, _ []byte) { ops = append(ops, op) }
 	s.load = l
-	s.play(16, 10*time.Second)
+	s.runLoad(16, 10*time.Second)
 	b.ReportAllocs()
 	i := len(ops)
 	var app *market.State
@@ -339,7 +340,7 @@ func BenchmarkApply(b *testing.B) {
 
 func BenchmarkWorld(b *testing.B) {
 	for b.Loop() {
-		w, err := NewWorld(marketConfig(), cluster(), modelled())
+		w, err := NewWorld(marketConfig(), testCluster(), modelledScheme())
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -365,10 +366,10 @@ func TestWorldIsChecked(t *testing.T) {
 	} {
 		c := marketConfig()
 		change(&c)
-		_, err := NewWorld(c, cluster(), modelled())
+		_, err := NewWorld(c, testCluster(), modelledScheme())
 		require.ErrorContains(t, err, want)
 	}
-	_, err := NewWorld(marketConfig(), Cluster{Chain: 1, N: 3, F: 1}, modelled())
+	_, err := NewWorld(marketConfig(), Cluster{Chain: 1, N: 3, F: 1}, modelledScheme())
 	require.ErrorContains(t, err, "at least 4 needed")
 }
 
@@ -380,7 +381,7 @@ func TestServicesLastAsLongAsTheLoad(t *testing.T) {
 	require.Equal(t, 5*time.Second, cfg.Lead())
 	require.NoError(t, cfg.ResolveEpochs(load))
 	require.Equal(t, 5, cfg.Epochs)
-	s, _ := closed(t, cfg, 16, load)
+	s, _ := runClosedLoop(t, cfg, 16, load)
 	done := make([]int, load/(4*time.Second))
 	for _, x := range s.samples {
 		if x.Outcome == protocols.Done {
@@ -401,18 +402,18 @@ func TestServicesLastAsLongAsTheLoad(t *testing.T) {
 	require.Zero(t, cfg.Lead())
 }
 
-// In an open loop of few requests no more votes are opened than can be finished.
+// In an open loop with a low rate, the generator opens only as many votes as it can finish.
 func TestVotesCompleteInAnOpenLoop(t *testing.T) {
 	for _, perSecond := range []arrival.Rate{50, 200} {
 		cfg := tableConfig("w4")
 		cfg.Tick, cfg.Rate = 100*time.Millisecond, perSecond*arrival.PerSecond
-		s := newStage(t, cfg, modelled())
+		s := newTestHost(t, cfg, modelledScheme())
 		var g *Generator
-		l, err := load.NewOpen(load.OpenConfig{Config: s.config(&g), Arrivals: arrival.Config{Kind: arrival.Poisson, Rate: cfg.Rate}})
+		l, err := load.NewOpen(load.OpenConfig{Config: s.loadConfig(&g), Arrivals: arrival.Config{Kind: arrival.Poisson, Rate: cfg.Rate}})
 		require.NoError(t, err)
 		s.load = l
-		s.play(128, 12*time.Second)
-		report(t, g)
+		s.runLoad(128, 12*time.Second)
+		logStats(t, g)
 		st := g.Stats()
 		require.Greater(t, st.Judged, uint64(perSecond)*12/11/2)
 		require.Less(t, st.Rejected*10, st.Sent)
@@ -423,9 +424,9 @@ func TestVotesCompleteInAnOpenLoop(t *testing.T) {
 // slow system.
 func TestSessionDrawsAreIndependentOfLatency(t *testing.T) {
 	amounts := func(latency time.Duration) (out []uint64) {
-		s := newStage(t, marketConfig(), modelled())
+		s := newTestHost(t, marketConfig(), modelledScheme())
 		s.latency = func() time.Duration { return latency }
-		s.applied = func(op, _ []byte) {
+		s.onApplied = func(op, _ []byte) {
 			x, p, err := market.DecodeTx(op)
 			require.NoError(t, err)
 			if x.Type == market.TypeTransfer {
@@ -433,10 +434,10 @@ func TestSessionDrawsAreIndependentOfLatency(t *testing.T) {
 			}
 		}
 		var g *Generator
-		l, err := load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+		l, err := load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 		require.NoError(t, err)
 		s.load = l
-		s.play(8, 3*time.Second)
+		s.runLoad(8, 3*time.Second)
 		return out
 	}
 	fast, slow := amounts(2*time.Millisecond), amounts(9*time.Millisecond)
@@ -444,25 +445,24 @@ func TestSessionDrawsAreIndependentOfLatency(t *testing.T) {
 	require.Equal(t, slow, fast[:len(slow)])
 }
 
-// The devices are divided among the processes, and popularity with them; transfers
-// go to users of all processes.
+// The devices are divided among the processes, and keep their popularity. Transfers go to the users of all processes.
 func TestShardsDivideTheKeys(t *testing.T) {
 	cfg := marketConfig()
 	cfg.Weights = Weights{Transfer: 1}
 	cfg.Devices, cfg.Shards = 10, 4
-	w, err := NewWorld(cfg, cluster(), modelled())
+	w, err := NewWorld(cfg, testCluster(), modelledScheme())
 	require.NoError(t, err)
 	require.Len(t, w.genesis.Devices, 10)
 	for shard, want := range []int{3, 3, 2, 2} {
 		require.Len(t, w.shards[shard].devices, want)
-		require.Equal(t, want, w.shards[shard].popular.Keys())
+		require.Equal(t, want, w.shards[shard].deviceZipf.Keys())
 	}
-	g := w.Shard(1).NewGenerator(newStage(t, cfg, modelled()), 4)
+	g := w.Shard(1).NewGenerator(newTestHost(t, cfg, modelledScheme()), 4)
 	g.r = g.stream(Transfer, 0)
 	count := map[uint64]int{}
 	var per [4]int
 	for range 20_000 {
-		acc := g.anyPayee(0)
+		acc := g.drawGlobalPayee(0)
 		count[acc]++
 		for s := range w.shards {
 			k := &w.shards[s]
@@ -474,24 +474,24 @@ func TestShardsDivideTheKeys(t *testing.T) {
 	require.Equal(t, 20_000, per[0]+per[1]+per[2]+per[3])
 	n := w.cfg.Users
 	top := w.shards[0].account(w.shards[0].users, n/3)
-	require.InDelta(t, q32(w.payee.Share(0)), float64(count[top])/20_000, 0.01, "rank 0 of all users")
+	require.InDelta(t, q32ToFloat(w.payeeZipf.Share(0)), float64(count[top])/20_000, 0.01, "rank 0 of all users")
 	require.Greater(t, per[3], 2_000)
 
 	cfg.Devices, cfg.Weights = 2, Weights{Auction: 1}
-	w, err = NewWorld(cfg, cluster(), modelled())
+	w, err = NewWorld(cfg, testCluster(), modelledScheme())
 	require.NoError(t, err)
-	require.False(t, w.Shard(3).NewGenerator(newStage(t, cfg, modelled()), 4).startAuction(), "this process has no device")
+	require.False(t, w.Shard(3).NewGenerator(newTestHost(t, cfg, modelledScheme()), 4).startAuction(), "this process has no device")
 }
 
-func q32(v uint64) float64 { return float64(v) / (1 << 32) }
+func q32ToFloat(v uint64) float64 { return float64(v) / (1 << 32) }
 
 // A batch request opens an auction on each of its devices. These auctions get no bids.
 func TestBatches(t *testing.T) {
 	cfg := Config{Weights: Weights{Batch: 1}, Clients: 16, Devices: 8000, Tick: 50 * time.Millisecond}
-	s := newStage(t, cfg, modelled())
+	s := newTestHost(t, cfg, modelledScheme())
 	var g *Generator
 	sizes := 0
-	s.applied = func(op, result []byte) {
+	s.onApplied = func(op, result []byte) {
 		x, p, err := market.DecodeTx(op)
 		require.NoError(t, err)
 		if x.Type == market.TypeAuctionBatchOpen {
@@ -504,10 +504,10 @@ func TestBatches(t *testing.T) {
 			sizes += len(codes)
 		}
 	}
-	l, err := load.NewOpen(load.OpenConfig{Config: s.config(&g), Arrivals: arrival.Config{Kind: arrival.Poisson, Rate: 10 * arrival.PerSecond}})
+	l, err := load.NewOpen(load.OpenConfig{Config: s.loadConfig(&g), Arrivals: arrival.Config{Kind: arrival.Poisson, Rate: 10 * arrival.PerSecond}})
 	require.NoError(t, err)
 	s.load = l
-	s.play(16, 20*time.Second)
+	s.runLoad(16, 20*time.Second)
 	require.Zero(t, g.Stats().Rejected)
 	require.InEpsilon(t, 126, float64(sizes)/float64(g.Stats().Sent), 0.25, "the mean of the sizes")
 	require.NoError(t, market.Check(s.state))

@@ -25,23 +25,23 @@ func TestSessionsMatchTheModel(t *testing.T) {
 				testenv.Campaign(t)
 			}
 			cfg.Devices, cfg.Services, cfg.Users, cfg.Hot = 20, min(cfg.Services, 4), 20, 0
-			s := newStage(t, cfg, modelled())
+			s := newTestHost(t, cfg, modelledScheme())
 			judge, err := marketmodel.NewJudge(s.world.Genesis())
 			require.NoError(t, err)
 			n := 0
-			s.applied = func(op, result []byte) {
+			s.onApplied = func(op, result []byte) {
 				n++
 				require.Equal(t, result, judge.Apply(op, s.verify))
 				require.NoError(t, judge.Err(), "operation %d", n)
 				judge.Release(judge.Version())
 			}
 			var g *Generator
-			s.load, err = load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+			s.load, err = load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 			require.NoError(t, err)
-			if cfg.tier2() { // these clients always have something to send
-				s.play(2, time.Second)
+			if cfg.hasTier2() { // these clients always have something to send
+				s.runLoad(2, time.Second)
 			} else {
-				s.play(16, time.Second)
+				s.runLoad(16, time.Second)
 			}
 			require.Greater(t, n, 20)
 		})

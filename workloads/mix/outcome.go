@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// outcome is a kind of useful work. A mix has it if one of the families has a weight. Each accepted transaction of
-// one of the types completes one unit.
+// outcome is a kind of useful work. A mix produces it if any of the listed families has a positive weight. Each
+// accepted transaction of a listed type completes one unit of the work.
 type outcome struct {
 	name     string
 	families []Family
@@ -24,7 +24,7 @@ var outcomes = []outcome{
 }
 
 func (c *Config) outcomes() []outcome {
-	return slices.DeleteFunc(slices.Clone(outcomes), func(o outcome) bool { return !slices.ContainsFunc(o.families, c.has) })
+	return slices.DeleteFunc(slices.Clone(outcomes), func(o outcome) bool { return !slices.ContainsFunc(o.families, c.hasFamily) })
 }
 
 // Outcomes names the kinds of useful work that the mix completes, in the order of protocols.Sample.Work.
@@ -36,4 +36,4 @@ func (w *World) Outcomes() (names []string) {
 }
 
 // Work implements load.Worker.
-func (g *Generator) Work(user int) uint8 { return g.workOfType[g.types[user]] }
+func (g *Generator) Work(user int) uint8 { return g.workOfType[g.lastTypes[user]] }

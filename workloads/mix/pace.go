@@ -4,122 +4,129 @@ package mix
 
 import "time"
 
-// latencyStats measures the latency of a shard's transactions over about two rounds of its users. Sessions with
-// deadlines are planned by it, and none starts before it is known.
+// latencyStats holds moving averages of a shard's transaction latency, over about two transactions per user. The
+// deadlines of sessions are planned from these values, so no session with deadlines starts until the field known is
+// true.
 type latencyStats struct {
 	mean, deviation int64 // in microseconds
-	results         int64
-	// firstRound counts the transactions that were sent before the first result.
-	firstRound int64
-	known      bool
+	resultCount     int64
+	// firstRoundSize counts the transactions that were sent before the first result.
+	firstRoundSize int64
+	known          bool
 }
 
-func (l *latencyStats) sent() {
-	if l.results == 0 {
-		l.firstRound++
+func (l *latencyStats) recordSend() {
+	if l.resultCount == 0 {
+		l.firstRoundSize++
 	}
 }
 
 func (l *latencyStats) add(d time.Duration, users int) {
 	us := d.Microseconds()
-	l.results++
+	l.resultCount++
 	if !l.known {
-		// The first round queues behind itself, so its later results count more.
-		l.mean += (us - l.mean) * 3 / (l.results + 2)
+		// The first transactions are sent together and queue behind each other, so give later results more weight.
+		l.mean += (us - l.mean) * 3 / (l.resultCount + 2)
 		l.deviation = l.mean / 4
-		// A few results may show only how the protocol starts, so few users take more than one round.
-		l.known = l.results >= max(l.firstRound*3/4, min(2*l.firstRound+1, 9))
+		// The first few results may reflect only the protocol's startup. With few users, therefore wait for more than one
+		// result per user.
+		l.known = l.resultCount >= max(l.firstRoundSize*3/4, min(2*l.firstRoundSize+1, 9))
 		return
 	}
-	weight := min(int64(max(16, 2*users)), l.results)
+	weight := min(int64(max(16, 2*users)), l.resultCount)
 	l.deviation += (abs(us-l.mean) - l.deviation) / weight
 	l.mean += (us - l.mean) / weight
 }
 
-// planned reports whether a timetable sends each step when it is due. Otherwise a step waits for an arrival or for a
-// client of a closed loop.
-func (g *Generator) planned() bool { return g.cfg.Day != 0 }
+// hasTimetable reports whether Config.Day is set, so that each step is sent exactly when it is due. Otherwise a step
+// waits for an open-loop arrival or for an idle closed-loop client.
+func (g *Generator) hasTimetable() bool { return g.cfg.Day != 0 }
 
-// canPlan reports whether sessions with deadlines may start.
-func (g *Generator) canPlan() bool { return g.measured.known || g.planned() }
+// canPlan reports whether sessions with deadlines may start. That requires a latency estimate or a timetable.
+func (g *Generator) canPlan() bool { return g.measuredLatency.known || g.hasTimetable() }
 
-// gap is the mean time between two transactions of the shard, in microseconds; 0 under a timetable or script.
-func (g *Generator) gap() int64 {
-	if g.planned() || g.cfg.steady() {
+// sendGapMicros returns the mean time between two transactions of the shard. It is 0 with a timetable and in a steady
+// mix.
+func (g *Generator) sendGapMicros() int64 {
+	if g.hasTimetable() || g.cfg.isSteady() {
 		return 0
 	}
-	return (g.measured.mean + abs(g.idle)) / int64(len(g.open))
+	return (g.measuredLatency.mean + abs(g.idleMicros)) / int64(len(g.inFlight))
 }
 
-// allowance returns the time in ms within which the given number of ready transactions very likely reach the ledger.
-// Each may wait for a client and for an earlier transaction of its account.
-func (g *Generator) allowance(transactions int) int64 {
-	if g.cfg.steady() {
+// deliveryMS returns the time within which the given number of ready transactions very likely reach the ledger. It
+// allows for each transaction to wait for a client, and for an earlier transaction of the same account.
+func (g *Generator) deliveryMS(transactions int) int64 {
+	if g.cfg.isSteady() {
 		return g.cfg.horizonMS()
 	}
-	return (g.measured.mean+4*g.measured.deviation+int64(transactions*3/2+3)*g.gap())/1000 + 20
+	return (g.measuredLatency.mean+4*g.measuredLatency.deviation+int64(transactions*3/2+3)*g.sendGapMicros())/1000 + 20
 }
 
-// reached returns the wall-clock time by which ledger time has very likely passed t.
-func (g *Generator) reached(t int64) int64 {
-	if g.cfg.steady() {
+// whenLedgerPasses returns the wall-clock time by which ledger time has very likely passed t.
+func (g *Generator) whenLedgerPasses(t int64) int64 {
+	if g.cfg.isSteady() {
 		return t + g.cfg.horizonMS()
 	}
 	// A tick is sent only after the reply to the previous tick, and has the latency of any other request.
-	period := max(1000*g.tick, g.measured.mean)
-	delay := max(g.cfg.TickDelay.Microseconds(), g.measured.mean+2*g.measured.deviation)
+	period := max(1000*g.tickMS, g.measuredLatency.mean)
+	delay := max(g.cfg.TickDelay.Microseconds(), g.measuredLatency.mean+2*g.measuredLatency.deviation)
 	return t + (period+delay)/1000 + 10
 }
 
-// calendar spaces the later steps of one family's sessions. A generator opens a session whenever it has nothing else to
-// send, so it opens too many before the first of these steps are due. If all sessions took equally long, their later steps
-// would come in waves and miss their deadlines. With the calendar the surplus sessions take longer, and the mix of
-// transactions is stationary from the end of the first session on.
+// calendar spreads the later steps of one family's sessions evenly over time.
+//
+// A generator opens a session whenever it has nothing else to send, so it opens too many sessions at the start. If all
+// of them took equally long, their later steps would come in waves and miss their deadlines. The calendar makes the
+// surplus sessions take longer. The transaction mix is then stationary once the first session has ended.
 type calendar struct {
-	last    int64 // the latest slot, in microseconds of wall clock
-	pending int64 // sessions that are booked and have not taken the step yet
+	lastBookedMicros int64 // the last booked time, in microseconds of wall clock
+	pendingSessions  int64 // sessions that are booked and have not taken the step yet
 }
 
-// next returns when a session may take the step, in ms of wall clock and not before earliest. It changes nothing.
-func (c *calendar) next(g *Generator, f Family, earliest int64) int64 {
-	return max(c.slot(g, f, earliest)/1000, earliest)
+// peek returns the next free time for a step, in ms of wall clock, without reserving it. The parameter earliest is a
+// lower bound on the result.
+func (c *calendar) peek(g *Generator, f Family, earliest int64) int64 {
+	return max(c.nextFreeMicros(g, f, earliest)/1000, earliest)
 }
 
-// book is like next, but reserves the slot for a session that is starting.
+// book is like [calendar.peek], but reserves the time for a session that is starting.
 func (c *calendar) book(g *Generator, f Family, earliest int64) int64 {
-	c.last = c.slot(g, f, earliest)
-	c.pending++
-	return max(c.last/1000, earliest)
+	c.lastBookedMicros = c.nextFreeMicros(g, f, earliest)
+	c.pendingSessions++
+	return max(c.lastBookedMicros/1000, earliest)
 }
 
-// spread is like book, for a step that has no deadline. Only a closed loop needs it: open-loop arrivals do not come in
-// rounds, and their bursts should not delay the step.
-func (c *calendar) spread(g *Generator, f Family, earliest int64) int64 {
+// bookWithoutDeadline is like [calendar.book], but for a step that has no deadline. It delays the step only in a closed
+// loop. Open-loop arrivals do not come in waves, and their bursts should not delay the step.
+func (c *calendar) bookWithoutDeadline(g *Generator, f Family, earliest int64) int64 {
 	if due := c.book(g, f, earliest); g.cfg.Rate == 0 {
 		return due
 	}
 	return earliest
 }
 
-func (c *calendar) slot(g *Generator, f Family, earliest int64) int64 {
-	if c.pending == 0 {
+func (c *calendar) nextFreeMicros(g *Generator, f Family, earliest int64) int64 {
+	if c.pendingSessions == 0 {
 		return 1000 * earliest
 	}
-	ops := g.cfg.opsPerSession(f)
+	ops := g.cfg.milliOpsPerSession(f)
 	if f == Service {
-		ops = g.cfg.opsPerVote()
+		ops = g.cfg.milliOpsPerVote()
 	}
-	// Sessions end 5 % faster than the users can replace them, so that a surplus shrinks. The bound by the pending
-	// sessions discards the long spacings that were measured during an outage.
-	spacing := int64(ops) * g.gap() / 1050
-	// The estimate of earliest is noisy, and one high value must not delay all later sessions.
-	return min(max(500*(g.clock()+earliest), c.last+spacing), 1000*earliest+c.pending*spacing)
+	// Let sessions end 5 % faster than the users can replace them, so that a surplus of sessions shrinks. The result is
+	// capped in proportion to pendingSessions, which discards long spacings that were measured during an outage.
+	spacing := int64(ops) * g.sendGapMicros() / 1050
+	// The parameter earliest is a noisy estimate. Go only halfway from now to it, so that one high value does not delay
+	// all later sessions.
+	return min(max(500*(g.clockMS()+earliest), c.lastBookedMicros+spacing), 1000*earliest+c.pendingSessions*spacing)
 }
 
-// pickUser returns a user that is drawn by popularity and not excluded. An account has one transaction under way at
-// most, so a user is picked at most once in two latencies; when the popular users are taken, the others take turns.
+// pickUser draws a user by popularity, skipping excluded users. An account can have only one transaction in flight, so
+// a user is picked at most once in two latencies. If the popular users are unavailable, the other users are picked
+// round-robin.
 func (g *Generator) pickUser(draw func() int, excluded func(user int) bool) int {
-	now, users := g.clock(), g.c.users
+	now, users := g.clockMS(), g.shard.users
 	u := draw()
 	for tries := 0; excluded(u) || tries < 32 && g.account(users, u).eligibleAt > now; tries++ {
 		if tries < 2 {
@@ -129,6 +136,6 @@ func (g *Generator) pickUser(draw func() int, excluded func(user int) bool) int 
 			u = g.nextUser
 		}
 	}
-	g.account(users, u).eligibleAt = now + 2*g.measured.mean/1000
+	g.account(users, u).eligibleAt = now + 2*g.measuredLatency.mean/1000
 	return u
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// InstallerSeed returns the private key of the account that enrols real devices in a persistent world. It is a
-// registrar and a maker with one model. Like all keys of a world, it is public knowledge.
+// InstallerSeed returns the private key of the account that enrols real devices if Config.Persistent is set. The
+// account is a registrar, and a maker with one device model. Like all generated keys, this key is not secret.
 func InstallerSeed() [32]byte { return seedOf(0, "installer", 0, 0) }
 
-// buildInstaller adds that account, which no generator uses.
+// buildInstaller adds the account of [InstallerSeed] to the genesis. No generator uses this account.
 func (w *World) buildInstaller(account uint64) {
 	g := w.genesis
 	g.Accounts = append(g.Accounts, market.GenesisAccount{
@@ -24,24 +24,24 @@ func (w *World) buildInstaller(account uint64) {
 	g.Models = append(g.Models, market.GenesisModel{ID: modelID(w.cfg.Shards, 0), Model: market.Model{OEM: account}})
 }
 
-// SharedGenerators returns a constructor for the generators of a persistent world, one for each client process, whose
-// users are numbered from first. They share their sessions, which therefore advance at the rate of the whole load,
-// however rarely each process sends.
+// SharedGenerators returns a constructor for the generators of a world with Config.Persistent. Call it once per client
+// process, with the number of the process's first user. The generators share their sessions, so sessions advance at the
+// rate of the whole load, even if each process sends rarely.
 func (w *World) SharedGenerators() func(env protocols.LoadEnv, first int) load.Generator {
 	shared := &sharedGenerator{scheme: w.scheme}
 	return func(env protocols.LoadEnv, first int) load.Generator {
-		p := sharedPart{shared, env, first}
+		p := processGenerator{shared, env, first}
 		defer p.lock().Unlock()
-		if shared.g == nil { // not earlier, because it resumes from the answers to Questions
+		if shared.g == nil { // created lazily, because it resumes from the answers to World.Questions
 			shared.g = w.NewGenerator(shared, w.cfg.Clients)
 		}
 		return p
 	}
 }
 
-// sharedGenerator is the environment of its generator.
+// sharedGenerator holds the Generator that all processes share, and acts as that Generator's protocols.LoadEnv.
 type sharedGenerator struct {
-	protocols.LoadEnv // of the process that holds mu
+	protocols.LoadEnv // the environment of the process that holds mu
 	scheme            protocols.AppScheme
 	mu                sync.Mutex
 	g                 *Generator
@@ -49,45 +49,45 @@ type sharedGenerator struct {
 
 func (s *sharedGenerator) Scheme() protocols.AppScheme { return s.scheme }
 
-// sharedPart connects the users of one process to the generator.
-type sharedPart struct {
-	shared *sharedGenerator
-	env    protocols.LoadEnv
-	first  int
+// processGenerator connects the users of one process to the generator.
+type processGenerator struct {
+	shared    *sharedGenerator
+	env       protocols.LoadEnv
+	firstUser int
 }
 
-func (p sharedPart) lock() *sync.Mutex {
+func (p processGenerator) lock() *sync.Mutex {
 	p.shared.mu.Lock()
 	p.shared.LoadEnv = p.env
 	return &p.shared.mu
 }
 
-func (p sharedPart) Next(user int, now protocols.Time) (uint8, []byte, bool) {
+func (p processGenerator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 	defer p.lock().Unlock()
-	return p.shared.g.Next(p.first+user, now)
+	return p.shared.g.Next(p.firstUser+user, now)
 }
 
-func (p sharedPart) Result(user int, now protocols.Time, op, result []byte) protocols.Outcome {
+func (p processGenerator) Result(user int, now protocols.Time, op, result []byte) protocols.Outcome {
 	defer p.lock().Unlock()
-	return p.shared.g.Result(p.first+user, now, op, result)
+	return p.shared.g.Result(p.firstUser+user, now, op, result)
 }
 
 // Work implements load.Worker.
-func (p sharedPart) Work(user int) uint8 {
+func (p processGenerator) Work(user int) uint8 {
 	defer p.lock().Unlock()
-	return p.shared.g.Work(p.first + user)
+	return p.shared.g.Work(p.firstUser + user)
 }
 
 // StoryEvents implements load.StoryReporter.
-func (p sharedPart) StoryEvents(user int) uint16 {
+func (p processGenerator) StoryEvents(user int) uint16 {
 	defer p.lock().Unlock()
-	return p.shared.g.StoryEvents(p.first + user)
+	return p.shared.g.StoryEvents(p.firstUser + user)
 }
 
-// Counters implements load.Counter. The first process reports for all.
-func (p sharedPart) Counters(add func(name string, value uint64)) {
+// Counters implements load.Counter. Only the first process reports the shared counters.
+func (p processGenerator) Counters(add func(name string, value uint64)) {
 	defer p.lock().Unlock()
-	if p.first == 0 {
+	if p.firstUser == 0 {
 		p.shared.g.Counters(add)
 	}
 }

@@ -9,9 +9,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// registration brings one new device: it is registered, and its owner then checks it in.
+// registration is a session that adds one device. The device is registered, and its owner then checks it in, which
+// makes it available for auctions.
 type registration struct {
-	route route
+	route registrationRoute
 	maker *account
 	owner int
 	seed  [32]byte
@@ -25,22 +26,23 @@ const (
 	stepSell
 )
 
-// route is how a new device reaches its owner.
-type route uint8
+// registrationRoute is how a new device reaches its owner.
+type registrationRoute uint8
 
 const (
-	byMaker       route = iota // the maker registers it for the owner
-	byCertificate              // the owner registers it with the maker's certificate
-	// With bySale, the maker registers the device for itself and then sells it. A later sale would have to name a link
-	// that depends on ledger time, which a generator cannot read.
+	byMaker       registrationRoute = iota // the maker registers it for the owner
+	byCertificate                          // the owner registers it with the maker's certificate
+	// With bySale, the maker registers the device for itself and then sells it. Only this first sale is generated. A
+	// later sale must name the previous link in the ownership chain, and that link depends on ledger time, which a
+	// generator cannot read.
 	bySale
 )
 
-// registrationRound has the routes of consecutive devices, with stories.
-var registrationRound = [...]route{bySale, byCertificate, byMaker, byCertificate}
+// registrationRoutes is the cycle of routes that consecutive devices take if Config.Stories is set.
+var registrationRoutes = [...]registrationRoute{bySale, byCertificate, byMaker, byCertificate}
 
 func (g *Generator) startRegistration() bool {
-	oem := g.free(g.c.oems, g.devs%g.c.oems.n)
+	oem := g.findIdle(g.shard.oems, g.registrationCount%g.shard.oems.n)
 	if oem < 0 {
 		return false
 	}
@@ -48,30 +50,30 @@ func (g *Generator) startRegistration() bool {
 	if g.earlierDevices > 0 { // earlier loads have already used these device numbers
 		kind += " after " + strconv.FormatUint(g.earlierDevices, 10)
 	}
-	s := &registration{owner: g.uniform(g.c.users.n), seed: seedOf(g.w.cluster.Chain, kind, g.cfg.Shard, g.devs), model: modelID(g.cfg.Shard, oem)}
-	s.maker = g.account(g.c.oems, oem)
+	s := &registration{owner: g.uniform(g.shard.users.n), seed: seedOf(g.w.cluster.Chain, kind, g.cfg.Shard, g.registrationCount), model: modelID(g.cfg.Shard, oem)}
+	s.maker = g.account(g.shard.oems, oem)
 	if g.cfg.Stories {
-		s.route = registrationRound[g.turn(g.devs, len(registrationRound))]
+		s.route = registrationRoutes[g.indexInRound(g.registrationCount, len(registrationRoutes))]
 	}
 	sender := s.maker
 	if s.route == byCertificate {
-		if idle := g.free(g.c.users, s.owner); idle >= 0 {
+		if idle := g.findIdle(g.shard.users, s.owner); idle >= 0 {
 			s.owner = idle
 		}
-		sender = g.account(g.c.users, s.owner)
+		sender = g.account(g.shard.users, s.owner)
 	}
-	g.devs++
+	g.registrationCount++
 	s.key = g.env.Scheme().Public(s.seed)
-	g.after(0, s, sender, stepRegister, 0)
+	g.schedule(0, s, sender, stepRegister, 0)
 	return true
 }
 
-func (s *registration) payload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
+func (s *registration) buildPayload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
 	if step == stepCheckIn {
-		g.checkIns.pending--
-		return &market.DeviceCheckIn{Device: market.DeviceID(s.key), MinPrice: floorPrice, Term: g.cfg.term()}, nil
+		g.checkInCalendar.pendingSessions--
+		return &market.DeviceCheckIn{Device: market.DeviceID(s.key), MinPrice: floorPrice, Term: g.cfg.accessTerm()}, nil
 	}
-	owner, maker := &g.account(g.c.users, s.owner).w, &s.maker.w
+	owner, maker := &g.account(g.shard.users, s.owner).wallet, &s.maker.wallet
 	if step == stepSell {
 		id := market.DeviceID(s.key)
 		return &market.OwnershipTransfer{
@@ -98,20 +100,21 @@ func (s *registration) payload(g *Generator, step uint8, _ int) (market.Payload,
 	return p, []market.Signer{owner.Signer(market.RoleOwner), deviceSigner}
 }
 
-func (s *registration) result(g *Generator, j *job, code market.Code, _ []byte) {
+func (s *registration) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 	switch {
 	case code != market.OK:
 		g.stats.GivenUp++
 	case j.step == stepRegister && s.route == bySale:
-		g.after(0, s, s.maker, stepSell, 0)
+		g.schedule(0, s, s.maker, stepSell, 0)
 	case j.step != stepCheckIn:
 		switch s.route {
 		case byCertificate:
-			g.confirm(certifiedRegistration)
+			g.confirmEvent(certifiedRegistration)
 		case bySale:
-			g.confirm(deviceSale)
+			g.confirmEvent(deviceSale)
 		}
-		g.after(g.checkIns.spread(g, Register, g.clock()), s, g.account(g.c.users, s.owner), stepCheckIn, 0)
+		g.schedule(g.checkInCalendar.bookWithoutDeadline(g, Register, g.clockMS()), s, g.account(g.shard.users, s.owner),
+			stepCheckIn, 0)
 	case len(g.devices) < MaxDevices:
 		g.devices = append(g.devices, device{id: market.DeviceID(s.key), owner: s.owner})
 	}

@@ -11,29 +11,31 @@ import (
 
 // resumeState is a shard's ledger state after earlier loads. The zero value is genesis.
 type resumeState struct {
-	nonces   []uint64 // by account of the population
-	series   []series // by device
-	live     []bool   // by device: it has an auction
-	settled  []bool   // by channel
-	judged   []uint32 // by watched service: epochs below this one are settled
-	stations []station
-	pallets  []pallet
+	nonces         []uint64        // by account of the population
+	readingCursors []readingCursor // by device
+	hasAuction     []bool          // indexed by device
+	channelSettled []bool          // by channel
+	settledEpochs  []uint32        // the number of settled epochs of each audited service
+	stations       []station
+	pallets        []pallet
 }
 
-// Due returns a query that checks whether the ledger has caught up with clock, or nil if the mix has no time-driven
-// state. Ledger time stops between loads. When it resumes, the ends of all missed epochs wait in the ledger's queue,
-// and each tick processes only some of them. Until they are done, the ledger rejects votes and reports on current
-// epochs. The queue is processed in time order, so a single service shows its progress. Without services, tier 2 waits
-// for the first tick.
+// Due returns a query that checks whether the ledger has caught up with the given clock, or nil if the mix has no
+// time-driven state.
+//
+// Ledger time stops between loads. When it resumes, the ends of all missed epochs wait in the ledger's expiry queue,
+// and each tick processes only some of them. Until all are processed, the ledger rejects votes and reports on current
+// epochs. The queue is processed in time order, so it is enough to query one service. A tier 2 mix without services
+// only waits for the first tick.
 func (w *World) Due(clock func() protocols.Time) []market.Question {
 	var id market.ID
 	switch k := &w.shards[0]; {
 	case len(k.services) > 0:
 		id = k.services[0]
-	case len(k.watched) > 0:
-		id = k.watched[0]
-	case w.cfg.tier2():
-		return []market.Question{market.Ask(market.QueryClock, func(c *market.Clock) error { return w.behind(clock(), c.Now) })}
+	case len(k.auditedServices) > 0:
+		id = k.auditedServices[0]
+	case w.cfg.hasTier2():
+		return []market.Question{market.Ask(market.QueryClock, func(c *market.Clock) error { return w.checkCaughtUp(clock(), c.Now) })}
 	default:
 		return nil
 	}
@@ -41,71 +43,73 @@ func (w *World) Due(clock func() protocols.Time) []market.Question {
 		if v.State == market.ServiceEnded || v.Epoch == v.Epochs {
 			return nil
 		}
-		return w.behind(clock(), v.NextEdge)
+		return w.checkCaughtUp(clock(), v.NextEdge)
 	}, id)}
 }
 
-// behind returns an error if the wall clock is more than two ticks past a time of the ledger.
-func (w *World) behind(clock protocols.Time, ms uint64) error {
+// checkCaughtUp returns an error if the wall clock is more than two ticks ahead of the given ledger time.
+func (w *World) checkCaughtUp(clock protocols.Time, ms uint64) error {
 	if late := clock.Sub(w.cfg.Origin) - time.Duration(ms)*time.Millisecond; late > 2*w.cfg.Tick {
 		return &market.Behind{By: late}
 	}
 	return nil
 }
 
-// Questions returns the queries for a ledger that was loaded before, so that new generators continue from its
-// state: otherwise they repeat nonces, slots and sequence numbers, and nearly everything is refused. There is
-// one query for each account of the shard, and for each device, channel, service or pallet whose state matters to the
-// mix.
+// Questions returns the queries that read the state of a previously used ledger, so that new generators can continue
+// from that state. Without the answers, generators would reuse nonces, slots and sequence numbers, and the ledger would
+// reject nearly everything.
+//
+// There is one query for each account of the shard, and for each device, channel, service or pallet whose state matters
+// to the mix.
 func (w *World) Questions() []market.Question {
 	k := &w.shards[w.cfg.Shard]
-	w.past = &resumeState{nonces: make([]uint64, k.accounts())}
-	p := w.past
+	w.resumeFrom = &resumeState{nonces: make([]uint64, k.accountCount())}
+	p := w.resumeFrom
 	var list []market.Question
 	for i := range p.nonces {
 		list = append(list, market.Ask(market.QueryAccount, func(a *market.Account) error {
 			p.nonces[i] = a.Nonce
 			return nil
-		}, k.first+uint64(i)))
+		}, k.firstAccount+uint64(i)))
 	}
-	if w.cfg.has(Reading) || w.cfg.has(Cover) || w.cfg.lingering() {
-		p.series, p.live = make([]series, len(k.devices)), make([]bool, len(k.devices))
+	if w.cfg.hasFamily(Reading) || w.cfg.hasFamily(Cover) || w.cfg.hasLingeringAuctions() {
+		p.readingCursors, p.hasAuction = make([]readingCursor, len(k.devices)), make([]bool, len(k.devices))
 		for i, d := range k.devices {
 			list = append(list, market.Ask(market.QueryDevice, func(d *market.Device) error {
-				p.series[i], p.live[i] = series{seq: d.ReadSeq, time: d.ReadTime}, d.LiveAuction != market.ID{}
+				p.readingCursors[i], p.hasAuction[i] = readingCursor{seq: d.ReadSeq, time: d.ReadTime}, d.LiveAuction != market.ID{}
 				return nil
 			}, d.id))
 		}
 	}
 	if w.cfg.Weights[Uptime] > 0 {
-		p.judged = make([]uint32, len(k.watched))
-		for i, id := range k.watched {
+		p.settledEpochs = make([]uint32, len(k.auditedServices))
+		for i, id := range k.auditedServices {
 			list = append(list, market.Ask(market.QueryService, func(v *market.Service) error {
-				p.judged[i] = v.Judged
+				p.settledEpochs[i] = v.Judged
 				return nil
 			}, id))
 		}
 	}
 	if w.cfg.Weights[Crash] > 0 {
-		p.settled = make([]bool, len(k.channels))
+		p.channelSettled = make([]bool, len(k.channels))
 		for i, c := range k.channels {
 			id := market.ChannelID(w.cluster.Chain, k.account(k.users, c.payer), k.account(k.users, c.payee), 0)
 			list = append(list, market.Ask(market.QueryChannel, func(c *market.Channel) error {
-				p.settled[i] = c.State != market.ChannelOpened
+				p.channelSettled[i] = c.State != market.ChannelOpened
 				return nil
 			}, id))
 		}
 	}
-	if w.cfg.has(Charging) {
+	if w.cfg.hasFamily(Charging) {
 		p.stations = make([]station, len(k.devices))
 		for i, d := range k.devices {
 			list = append(list, market.Ask(market.QueryTariff, func(t *market.Tariff) error {
-				p.stations[i].changes = t.Revision - 1
+				p.stations[i].tariffChanges = t.Revision - 1
 				return nil
 			}, d.id))
 		}
 	}
-	if w.cfg.has(Supply) {
+	if w.cfg.hasFamily(Supply) {
 		p.pallets = make([]pallet, len(k.devices))
 		for i, d := range k.devices {
 			list = append(list, allowMissing(market.Ask(market.QueryParcel, func(v *market.Parcel) error {
@@ -113,7 +117,7 @@ func (w *World) Questions() []market.Question {
 				return nil
 			}, d.id)), allowMissing(market.Ask(market.QueryShipment, func(v *market.Shipment) error {
 				if p.pallets[i].prunedAt = int64(v.Due); v.State == market.ShipmentLocked {
-					p.pallets[i].prunedAt += w.cfg.retention() + w.cfg.Tick.Milliseconds()
+					p.pallets[i].prunedAt += w.cfg.retentionMS() + w.cfg.Tick.Milliseconds()
 				}
 				return nil
 			}, d.id)))
@@ -132,14 +136,14 @@ func allowMissing(q market.Question) market.Question {
 	}}
 }
 
-// lingering reports whether a load's unfinished auctions interfere with the next load for long. In other mixes they end
-// within the first ticks, or are too few to matter.
-func (c *Config) lingering() bool {
+// hasLingeringAuctions reports whether auctions that a load leaves unfinished block their devices far into the next
+// load. In other mixes, such auctions end within the first ticks, or are too few to matter.
+func (c *Config) hasLingeringAuctions() bool {
 	return c.Weights[English] > 0 || c.Weights[Auction] > 0 && c.Explicit
 }
 
-// accounts returns the number of accounts in the shard.
-func (k *population) accounts() (n int) {
+// accountCount returns the number of accounts in the shard.
+func (k *population) accountCount() (n int) {
 	for _, g := range k.groups() {
 		n += g.n
 	}
@@ -149,42 +153,43 @@ func (k *population) accounts() (n int) {
 // resume lets a new generator continue from the state of an earlier load.
 func (g *Generator) resume(p *resumeState) {
 	for i := range g.accounts {
-		g.accounts[i].w.Nonce = p.nonces[i]
+		g.accounts[i].wallet.Nonce = p.nonces[i]
 	}
-	copy(g.series, p.series)
-	if g.cfg.lingering() {
-		g.avoid(p.live)
+	copy(g.readingCursors, p.readingCursors)
+	if g.cfg.hasLingeringAuctions() {
+		g.excludeAuctionedDevices(p.hasAuction)
 	}
-	copy(g.settling, p.settled)
+	copy(g.channelSettling, p.channelSettled)
 	copy(g.stations, p.stations)
 	copy(g.pallets, p.pallets)
 	// Numbers that the generator chooses itself must start above any that earlier loads used. They are derived from
 	// nonces, because using a number has raised the account's nonce. A load uses fewer than slotsOfLoad slots per site.
 	const slotsOfLoad = 1 << 20
-	for i := range g.slots {
-		g.slots[i] = g.account(g.c.gateways, i).w.Nonce * slotsOfLoad
+	for i := range g.lastAnchorSlots {
+		g.lastAnchorSlots[i] = g.account(g.shard.gateways, i).wallet.Nonce * slotsOfLoad
 	}
-	for i := range g.c.oems.n {
-		g.earlierDevices += g.account(g.c.oems, i).w.Nonce
+	for i := range g.shard.oems.n {
+		g.earlierDevices += g.account(g.shard.oems, i).wallet.Nonce
 	}
-	for i := 0; g.cfg.Stories && i < g.c.users.n; i++ { // owners register devices too
-		g.earlierDevices += g.account(g.c.users, i).w.Nonce
+	for i := 0; g.cfg.Stories && i < g.shard.users.n; i++ { // owners register devices too
+		g.earlierDevices += g.account(g.shard.users, i).wallet.Nonce
 	}
 }
 
-// avoid excludes the devices that have an auction. It spreads them evenly over the ranks of popularity: they
-// were the most popular ones, and the search for a free device tries only a few neighbours.
-func (g *Generator) avoid(live []bool) {
+// excludeAuctionedDevices marks the devices with an open auction as unavailable, and spreads them evenly over the
+// popularity ranks. Otherwise they would fill the top ranks, and the search for a free device, which tries only a few
+// neighbours, would fail.
+func (g *Generator) excludeAuctionedDevices(live []bool) {
 	var taken, free []device
 	for i, d := range g.devices {
 		switch {
 		case !live[i]:
 			free = append(free, d)
 			continue
-		case g.cfg.Explicit: // no generator is left that would close it
+		case g.cfg.Explicit: // the generator that would have closed the auction is gone
 			d.busy = true
 		default:
-			d.free = g.clock() + (englishTicks+englishOvertime)*g.tick + g.lag()
+			d.freeAt = g.clockMS() + (englishAuctionTicks+englishOvertimeTicks)*g.tickMS + g.ledgerLagMS()
 		}
 		taken = append(taken, d)
 	}

@@ -16,28 +16,28 @@ import (
 
 // restartClients stops the client process and starts a new one after a delay. The new process gets its state only from
 // ledger queries. Operations in flight are executed, but their results are lost.
-func (s *stage) restartClients(cfg Config, after time.Duration) {
-	slices.SortStableFunc(s.queue, func(a, b pending) int { return int(a.apply - b.apply) })
+func (s *testHost) restartClients(cfg Config, after time.Duration) {
+	slices.SortStableFunc(s.queue, func(a, b pendingOp) int { return int(a.applyAt - b.applyAt) })
 	for _, p := range s.queue {
 		if !p.applied {
 			s.state.Apply(p.op, s.verify)
 		}
 	}
-	s.queue, s.samples, s.wake, s.nextAt = nil, nil, never, 0
+	s.queue, s.samples, s.wakeAt, s.nextTickAt = nil, nil, never, 0
 	s.origin, s.now = s.origin.Add(time.Duration(s.now)+after), 0
 	var err error
-	s.world, err = NewWorld(cfg, cluster(), s.scheme)
+	s.world, err = NewWorld(cfg, testCluster(), s.scheme)
 	require.NoError(s.t, err)
 	for late := true; late; { // the collector starts before the load
 		s.now = s.now.Add(s.world.cfg.Tick)
-		s.clockTick()
+		s.applyClockTick()
 		require.Equal(s.t, market.OK, market.CodeOf(s.state.Apply(s.queue[0].op, s.verify)))
 		s.queue, late = nil, false
 		for _, q := range s.world.Due(s.Clock) {
 			if err := q.Answer(s.state.Apply(q.Op, s.verify)); err != nil {
 				require.ErrorAs(s.t, err, new(*market.Behind))
 				late = true
-				s.waited++
+				s.catchUpTicks++
 			}
 		}
 	}
@@ -57,18 +57,18 @@ func TestLoadsResumeOnAUsedLedger(t *testing.T) {
 				cfg = marketConfig()
 			}
 			lasts := 4 * time.Second
-			if cfg.tier2() {
+			if cfg.hasTier2() {
 				lasts = 1500 * time.Millisecond
 			}
-			s, g := closed(t, cfg, 16, lasts)
+			s, g := runClosedLoop(t, cfg, 16, lasts)
 			first := g.Stats()
 			for i, after := range []time.Duration{time.Millisecond, 10 * time.Minute} {
 				s.restartClients(cfg, after)
-				l, err := load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+				l, err := load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 				require.NoError(t, err)
 				s.load = l
-				s.play(16, lasts)
-				report(t, g)
+				s.runLoad(16, lasts)
+				logStats(t, g)
 				st := g.Stats()
 				switch {
 				case id == "w5x" || id == "w4u" && i == 1: // every channel is settled, every epoch is over
@@ -91,15 +91,15 @@ func TestLoadsResumeOnAUsedLedger(t *testing.T) {
 func TestLoadWaitsForTheLedger(t *testing.T) {
 	cfg := marketConfig()
 	cfg.Tick, cfg.Epochs = 100*time.Millisecond, 2000
-	s, _ := closed(t, cfg, 16, 2*time.Second)
+	s, _ := runClosedLoop(t, cfg, 16, 2*time.Second)
 	s.restartClients(cfg, 1000*time.Second)
-	require.Greater(t, s.waited, 10)
+	require.Greater(t, s.catchUpTicks, 10)
 	var g *Generator
-	l, err := load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+	l, err := load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 	require.NoError(t, err)
 	s.load = l
-	s.play(16, 4*time.Second)
-	report(t, g)
+	s.runLoad(16, 4*time.Second)
+	logStats(t, g)
 	require.Less(t, g.Stats().Rejected*100, g.Stats().Sent)
 	require.Greater(t, g.Stats().Judged, uint64(100))
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func retain(ms uint64) []market.GenesisParam {
+func retentionParams(ms uint64) []market.GenesisParam {
 	return []market.GenesisParam{{Key: market.TRetain, Value: ms}}
 }
 
-// watch calls see with every transaction of a stage but the ticks.
-func (s *stage) watch(see func(p market.Payload, bytes int)) {
-	s.applied = func(op, _ []byte) {
+// watchTransactions registers a callback for every transaction that the host applies, except clock ticks.
+func (s *testHost) watchTransactions(see func(p market.Payload, bytes int)) {
+	s.onApplied = func(op, _ []byte) {
 		x, p, err := market.DecodeTx(op)
 		require.NoError(s.t, err)
 		if x.Type != market.TypeClockTick {
@@ -31,27 +31,27 @@ func (s *stage) watch(see func(p market.Payload, bytes int)) {
 	}
 }
 
-// size returns the size of the ledger's snapshot in bytes.
-func (s *stage) size() int {
+// snapshotBytes returns the size of the ledger's snapshot in bytes.
+func (s *testHost) snapshotBytes() int {
 	var b bytes.Buffer
 	require.NoError(s.t, s.state.Snapshot(&b))
 	return b.Len()
 }
 
-// open runs an open loop with the given arrivals, or with the timetable if Config.Day is set.
-func (s *stage) open(arrivals string, clients int, lasts time.Duration) *Generator {
+// runOpenLoop runs an open loop with the given arrivals, or with the timetable if Config.Day is set.
+func (s *testHost) runOpenLoop(arrivals string, clients int, lasts time.Duration) *Generator {
 	var g *Generator
 	var err error
 	if cfg := &s.world.cfg; cfg.Day != 0 {
-		s.load, err = load.NewPlanned(s.config(&g))
+		s.load, err = load.NewPlanned(s.loadConfig(&g))
 	} else {
 		var a arrival.Config
 		a, err = arrival.Parse(arrivals, cfg.Rate)
 		require.NoError(s.t, err)
-		s.load, err = load.NewOpen(load.OpenConfig{Config: s.config(&g), Arrivals: a})
+		s.load, err = load.NewOpen(load.OpenConfig{Config: s.loadConfig(&g), Arrivals: a})
 	}
 	require.NoError(s.t, err)
-	s.play(clients, lasts)
+	s.runLoad(clients, lasts)
 	return g
 }
 
@@ -79,27 +79,27 @@ func TestTier2Mixes(t *testing.T) {
 			}
 			cfg := tableConfig(c.id)
 			cfg.Explicit, cfg.Devices = c.closing != 0, 200
-			s := newStage(t, cfg, modelled())
+			s := newTestHost(t, cfg, modelledScheme())
 			var bytes, count float64
 			var before int
 			total := map[market.Type]float64{}
-			s.watch(func(p market.Payload, n int) {
+			s.watchTransactions(func(p market.Payload, n int) {
 				if s.now < protocols.Time(2*time.Second) {
 					return
 				}
 				if count == 0 {
-					before = s.size()
+					before = s.snapshotBytes()
 				}
 				bytes, count = bytes+float64(n), count+1
 				total[p.Type()]++
 			})
 			var g *Generator
 			var err error
-			s.load, err = load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+			s.load, err = load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 			require.NoError(t, err)
-			s.play(16, 6*time.Second)
-			report(t, g)
-			t.Logf("%.1f bytes; state of %d, then %d bytes; %v", bytes/count, before, s.size(), total)
+			s.runLoad(16, 6*time.Second)
+			logStats(t, g)
+			t.Logf("%.1f bytes; state of %d, then %d bytes; %v", bytes/count, before, s.snapshotBytes(), total)
 			require.InEpsilon(t, c.bytes, bytes/count, 0.01)
 			for typ, share := range c.shares {
 				require.InEpsilon(t, share, 100*total[typ]/count, 0.1, "%v", typ)
@@ -112,7 +112,7 @@ func TestTier2Mixes(t *testing.T) {
 			}
 			require.Zero(t, g.Stats().Rejected)
 			if c.id != "city" { // in city, registrations and access grants are permanent
-				require.Less(t, s.size(), before*5/4)
+				require.Less(t, s.snapshotBytes(), before*5/4)
 			}
 		})
 	}
@@ -133,10 +133,10 @@ func TestTier2InAnOpenLoop(t *testing.T) {
 			t.Run(id+", "+name, func(t *testing.T) {
 				cfg := tableConfig(id)
 				cfg.Rate, cfg.Clients, cfg.Tick, cfg.Devices, cfg.Params = c.rate*arrival.PerSecond, 100, 100*time.Millisecond, 200, nil
-				s := newStage(t, cfg, modelled())
+				s := newTestHost(t, cfg, modelledScheme())
 				s.latency = func() time.Duration { return c.latency }
-				g := s.open(c.arrivals, cfg.Clients, 20*time.Second)
-				report(t, g)
+				g := s.runOpenLoop(c.arrivals, cfg.Clients, 20*time.Second)
+				logStats(t, g)
 				st := s.load.(load.Load).Stats()
 				require.Less(t, st.Held*50, st.Submitted)
 				require.LessOrEqual(t, g.Stats().Rejected*500, g.Stats().Sent)
@@ -145,15 +145,15 @@ func TestTier2InAnOpenLoop(t *testing.T) {
 	}
 }
 
-// In a timetable each family has its share of the rate, and its shape.
+// With a timetable, each family gets its share of the rate and has its own arrival pattern over the day.
 func TestTimetable(t *testing.T) {
 	const slot = 3 * time.Second
 	cfg := tableConfig("whole city")
-	cfg.Day, cfg.Rate, cfg.Devices = slotsOfDay*slot, 80*arrival.PerSecond, 200
-	cfg.Services, cfg.Epochs, cfg.EpochTicks = 4, slotsOfDay, 60
-	s := newStage(t, cfg, modelled())
+	cfg.Day, cfg.Rate, cfg.Devices = slotsPerDay*slot, 80*arrival.PerSecond, 200
+	cfg.Services, cfg.Epochs, cfg.EpochTicks = 4, slotsPerDay, 60
+	s := newTestHost(t, cfg, modelledScheme())
 	var late, orders float64
-	s.watch(func(p market.Payload, _ int) {
+	s.watchTransactions(func(p market.Payload, _ int) {
 		if o, ok := p.(*market.EnergyOrder); ok {
 			a, err := market.DecodeAnswer(s.state.Query(market.NewQuery(market.QuerySlot, market.SlotID(o.Market, o.Slot))))
 			require.NoError(t, err)
@@ -164,15 +164,15 @@ func TestTimetable(t *testing.T) {
 			}
 		}
 	})
-	g := s.open("", 64, cfg.Day)
-	report(t, g)
+	g := s.runOpenLoop("", 64, cfg.Day)
+	logStats(t, g)
 	require.Zero(t, g.Stats().Rejected)
 	require.Less(t, s.load.(load.Load).Stats().Held*200, g.Stats().Sent)
 	require.NoError(t, market.Check(s.state))
 	require.InDelta(t, 0.5, late/orders, 0.05, "orders just before the gate")
 
-	var byHour [allFamilies][24]int
-	var all [allFamilies]float64
+	var byHour [numAllFamilies][24]int
+	var all [numAllFamilies]float64
 	for _, x := range s.samples {
 		require.LessOrEqual(t, x.Sent.Sub(x.Intended), 20*time.Millisecond)
 		if Family(x.Class) == Anchor {
@@ -181,7 +181,7 @@ func TestTimetable(t *testing.T) {
 		byHour[x.Class][time.Duration(x.Intended)*24/cfg.Day]++
 		all[x.Class]++
 	}
-	for f := range allFamilies {
+	for f := range numAllFamilies {
 		want := float64(*cfg.Weight(f)) / float64(cfg.totalWeight()) * 80 * cfg.Day.Seconds()
 		require.InDelta(t, want, all[f], want*0.3, "%v", f)
 	}
@@ -194,9 +194,9 @@ func TestTimetable(t *testing.T) {
 func TestTimetableDoesNotWaitForClients(t *testing.T) {
 	cfg := tableConfig("w7")
 	cfg.Day, cfg.Rate = 24*time.Minute, 400*arrival.PerSecond
-	s := newStage(t, cfg, modelled())
+	s := newTestHost(t, cfg, modelledScheme())
 	s.latency = func() time.Duration { return 20 * time.Millisecond }
-	s.open("", 1, 2*time.Second)
+	s.runOpenLoop("", 1, 2*time.Second)
 	last := s.samples[len(s.samples)-1]
 	require.Greater(t, last.Sent.Sub(last.Intended), time.Second)
 	l, answered := s.load.(load.Load), len(s.samples)
@@ -210,7 +210,7 @@ func TestTier2IsChecked(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"weight of energy is -1":                     func(c *Config) { *c.Weight(Energy) = -1 },
 		"a day of 960 ticks or more, which is 48s":   func(c *Config) { c.Rate, c.Day = arrival.PerSecond, time.Second },
-		"before meters have reported on them; give ": func(c *Config) { c.Params = retain(10) },
+		"before meters have reported on them; give ": func(c *Config) { c.Params = retentionParams(10) },
 	} {
 		c := tableConfig("w9")
 		change(&c)

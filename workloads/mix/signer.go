@@ -28,11 +28,13 @@ func generatorScheme(host protocols.AppScheme) protocols.AppScheme {
 		return host
 	}
 	digest := sha512.Sum512([]byte("edgebft/mix/nonce"))
-	nonce, _ := edwards25519.NewScalar().SetUniformBytes(digest[:]) // the setters here fail only for another length
+	// the scalar setters fail only on a wrong input length
+	nonce, _ := edwards25519.NewScalar().SetUniformBytes(digest[:])
 	return &leakySigner{AppScheme: host, nonce: nonce, commitment: [32]byte(new(edwards25519.Point).ScalarBaseMult(nonce).Bytes())}
 }
 
-// Verify implements protocols.AppScheme. A generator verifies only what it has just signed.
+// Verify implements protocols.AppScheme. A generator verifies only signatures that it has just created, so Verify first
+// tries the cheap way: it signs again with the last key and compares.
 func (s *leakySigner) Verify(key [32]byte, message, signature []byte) bool {
 	if key == s.Public(s.lastSeed) {
 		if own := s.Sign(s.lastSeed, message); string(own[:]) == string(signature) {

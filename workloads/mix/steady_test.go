@@ -16,13 +16,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// newSteadyStage returns a closed loop with a mean latency.
-func newSteadyStage(t *testing.T, cfg Config, clients int, latency time.Duration) *stage {
-	c := cluster()
+// newSteadyHost returns a test host with a closed-loop load and the given mean latency.
+func newSteadyHost(t *testing.T, cfg Config, clients int, latency time.Duration) *testHost {
+	c := testCluster()
 	c.CopyGenesis, cfg.Horizon, cfg.Clients = true, MinHorizon, clients
-	s, r := newStageOn(t, cfg, c, modelled()), rand.New(rand.NewPCG(1, 2))
+	s, r := newTestHostOn(t, cfg, c, modelledScheme()), rand.New(rand.NewPCG(1, 2))
 	require.Zero(t, s.state.Version())
-	s.period = 2 * latency
+	s.tickPeriod = 2 * latency
 	s.latency = func() time.Duration { return latency/2 + time.Duration(r.Int64N(int64(latency))) }
 	var err error
 	s.load, err = load.NewClosed(load.ClosedConfig{Config: load.Config{
@@ -32,11 +32,11 @@ func newSteadyStage(t *testing.T, cfg Config, clients int, latency time.Duration
 	return s
 }
 
-// playSteady runs a closed loop for a number of mean latencies, and returns the share of each class. It requires that
+// runSteadyMix runs a closed loop for a number of mean latencies, and returns the share of each class. It requires that
 // the ledger accepts every transaction.
-func playSteady(t *testing.T, cfg Config, clients int, latency time.Duration, latencies int) []float64 {
-	s := newSteadyStage(t, cfg, clients, latency)
-	s.play(clients, time.Duration(latencies)*latency)
+func runSteadyMix(t *testing.T, cfg Config, clients int, latency time.Duration, latencies int) []float64 {
+	s := newSteadyHost(t, cfg, clients, latency)
+	s.runLoad(clients, time.Duration(latencies)*latency)
 	stats := s.world.script.g.Stats()
 	require.Empty(t, stats.Codes)
 	require.Zero(t, stats.Expired+stats.GivenUp)
@@ -49,12 +49,13 @@ func playSteady(t *testing.T, cfg Config, clients int, latency time.Duration, la
 	return shares
 }
 
-// Each real process builds the first state by itself, and a simulation copies one.
+// Each real process builds the genesis state itself, whereas a simulation copies it from a template. Both must get the
+// same state.
 func TestSteadyStartHasOneGenesisOnBothHosts(t *testing.T) {
 	root := func(copies bool) protocols.Digest {
-		c := cluster()
+		c := testCluster()
 		c.CopyGenesis = copies
-		w, err := NewWorld(Config{Weights: Weights{Auction: 1, Register: 1}, Horizon: MinHorizon, IdleDevices: 50}, c, modelled())
+		w, err := NewWorld(Config{Weights: Weights{Auction: 1, Register: 1}, Horizon: MinHorizon, IdleDevices: 50}, c, modelledScheme())
 		require.NoError(t, err)
 		return w.Application().Root()
 	}
@@ -78,19 +79,20 @@ func TestSteadyStartHasTheLongRunMix(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			// 400 latencies outlast all sessions of the prelude.
-			long := playSteady(t, c.cfg, 64, 20*time.Millisecond, testenv.Size(80, 2000))
+			long := runSteadyMix(t, c.cfg, 64, 20*time.Millisecond, testenv.Size(80, 2000))
 			require.InEpsilon(t, c.share, long[slices.Index(classTypes[:], c.outcome)], 0.02)
-			require.InDeltaSlice(t, long, playSteady(t, c.cfg, 32, 10*time.Second, 10), 0.025, "few slow clients")
-			require.InDeltaSlice(t, long, playSteady(t, c.cfg, MinHorizon/6, time.Second, 10), 0.01, "many clients")
+			require.InDeltaSlice(t, long, runSteadyMix(t, c.cfg, 32, 10*time.Second, 10), 0.025, "few slow clients")
+			require.InDeltaSlice(t, long, runSteadyMix(t, c.cfg, MinHorizon/6, time.Second, 10), 0.01, "many clients")
 		})
 	}
 }
 
-// A ledger whose genesis lists the panel of every epoch gives the same results as one with standing panels.
+// A genesis may list the voting panel of every epoch, or one standing panel for all epochs. Both must give the same
+// results.
 func TestStandingPanelsEqualListedPanels(t *testing.T) {
-	c := cluster()
+	c := testCluster()
 	c.CopyGenesis = true
-	w, err := NewWorld(Config{Weights: Weights{Service: 1}, NoSampling: true, Services: 1, Horizon: MinHorizon}, c, modelled())
+	w, err := NewWorld(Config{Weights: Weights{Service: 1}, NoSampling: true, Services: 1, Horizon: MinHorizon}, c, modelledScheme())
 	require.NoError(t, err)
 	listed, state := *w.Genesis(), w.Application()
 	listed.StandingPanels = nil
@@ -103,7 +105,7 @@ func TestStandingPanelsEqualListedPanels(t *testing.T) {
 		}, p.Service)
 		require.NoError(t, q.Answer(state.Apply(q.Op, nil)))
 	}
-	template, err := market.NewTemplateAfter(&listed, newScript(w).prelude)
+	template, err := market.NewTemplateAfter(&listed, newScript(w).runPrelude)
 	require.NoError(t, err)
 	require.Equal(t, w.Application().Root(), template.New().Root())
 }
@@ -116,6 +118,6 @@ func TestSteadyStartRefusals(t *testing.T) {
 func TestSteadyStartPostsServicesWithALongHorizon(t *testing.T) {
 	testenv.Campaign(t)
 	cfg := Config{Weights: Weights{Service: 1, Transfer: 50}, NoSampling: true, Services: 1, Horizon: 40_000}
-	_, err := NewWorld(cfg, cluster(), modelled())
+	_, err := NewWorld(cfg, testCluster(), modelledScheme())
 	require.NoError(t, err)
 }

@@ -8,15 +8,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// storyRules is the first version of the ledger's rules that has all steps of the stories.
-const storyRules = 6
+// minStoryRulesVersion is the first version of the ledger's rules that supports Config.Stories.
+const minStoryRulesVersion = 6
 
-// event is a central step of a story. A session reports it when the ledger accepts a transaction that it would have
-// rejected had the event not taken place.
-type event uint8
+// storyEvent is an event that Config.Stories adds, such as the sale of a device. A generator cannot read the ledger, so
+// a session infers the event from an accepted transaction that would otherwise have been rejected.
+type storyEvent uint8
 
 const (
-	certifiedRegistration event = iota
+	certifiedRegistration storyEvent = iota
 	deviceSale
 	batchRequested
 	fullDeposit
@@ -45,10 +45,10 @@ var events = [numEvents]struct {
 	ownerPaid:             {"claims_paid_to_owners", Channel},
 }
 
-// events returns the events that the mix counts.
-func (c *Config) events() (list []event) {
+// countedEvents returns the events that the mix counts.
+func (c *Config) countedEvents() (list []storyEvent) {
 	for e := range numEvents {
-		if c.Stories && c.has(events[e].family) {
+		if c.Stories && c.hasFamily(events[e].family) {
 			list = append(list, e)
 		}
 	}
@@ -60,13 +60,13 @@ func (c *Config) checkStories() error {
 	case !c.Stories:
 	case c.Day != 0:
 		return fmt.Errorf("mix: a timetable has no stories; set stories to false")
-	case c.has(Service) && c.Panel < 2:
+	case c.hasFamily(Service) && c.Panel < 2:
 		return fmt.Errorf("mix: panel is %d, but stories need 2 or more voters for a quorum", c.Panel)
-	case c.has(Service) && c.param(market.SlashBps) < minSlashBps:
+	case c.hasFamily(Service) && c.param(market.SlashBps) < minSlashBps:
 		return fmt.Errorf("mix: param.slash_bps is %d, but stories need %d or more", c.param(market.SlashBps), minSlashBps)
-	case c.has(Service) && c.param(market.SampleC) >= sampleFails:
+	case c.hasFamily(Service) && c.param(market.SampleC) >= sampleFails:
 		return fmt.Errorf("mix: param.sample_c is %d, but stories need less than %d", c.param(market.SampleC), sampleFails)
-	case c.has(Auction) && (c.Bidders < 2 || c.param(market.Cascade) < 2):
+	case c.hasFamily(Auction) && (c.Bidders < 2 || c.param(market.Cascade) < 2):
 		return fmt.Errorf("mix: bidders is %d and param.cascade is %d, but stories need 2 or more of each, so that "+
 			"the runner-up can replace a defaulting winner", c.Bidders, c.param(market.Cascade))
 	}
@@ -76,7 +76,7 @@ func (c *Config) checkStories() error {
 // StoryEvents names the events of the mix's stories, in the order of the bits of protocols.Sample.StoryEvents. It is
 // empty without Config.Stories.
 func (w *World) StoryEvents() (names []string) {
-	for _, e := range w.cfg.events() {
+	for _, e := range w.cfg.countedEvents() {
 		names = append(names, events[e].name)
 	}
 	return names
@@ -85,9 +85,9 @@ func (w *World) StoryEvents() (names []string) {
 // StoryEvents implements load.StoryReporter.
 func (g *Generator) StoryEvents(user int) uint16 { return g.eventsOfUser[user] }
 
-// confirm attributes an event to the result that is being handled.
-func (g *Generator) confirm(e event) { g.confirmed |= g.bitOfEvent[e] }
+// confirmEvent records that the result being handled proves that event e took place.
+func (g *Generator) confirmEvent(e storyEvent) { g.confirmedEvents |= g.bitOfEvent[e] }
 
-// turn returns the place of a shard's nth session in a round of the given length. The shards begin at different places,
-// so that a short run with many shards has sessions of all kinds.
-func (g *Generator) turn(n, round int) int { return (n + g.cfg.Shard) % round }
+// indexInRound returns the index of a shard's n-th session in a repeating round of the given length. The shards begin
+// at different indexes, so that a short run with many shards has sessions of all kinds.
+func (g *Generator) indexInRound(n, round int) int { return (n + g.cfg.Shard) % round }

@@ -45,7 +45,7 @@ var storyRounds = map[string]struct {
 }
 
 // reportedEvents counts the events in the samples.
-func (s *stage) reportedEvents() eventCounts {
+func (s *testHost) reportedEvents() eventCounts {
 	n := eventCounts{}
 	for i, name := range s.world.StoryEvents() {
 		for _, x := range s.samples {
@@ -56,7 +56,7 @@ func (s *stage) reportedEvents() eventCounts {
 }
 
 // watchEvents counts events from the changes of the ledger's rows, independently of the generator.
-func (s *stage) watchEvents() eventCounts {
+func (s *testHost) watchEvents() eventCounts {
 	n := eventCounts{}
 	count := func(name string, occurred bool) {
 		if occurred {
@@ -64,7 +64,7 @@ func (s *stage) watchEvents() eventCounts {
 		}
 	}
 	gains, newDevice, requested := map[uint64]uint64{}, false, false // by the current operation
-	s.applied = func(op, _ []byte) {
+	s.onApplied = func(op, _ []byte) {
 		tx, _, _ := market.DecodeTx(op)
 		count("certified_registrations", newDevice && tx.Type == market.TypeDeviceClaim)
 		count("batch_requests", requested && tx.Type == market.TypeAuctionBatchOpen)
@@ -104,10 +104,10 @@ func (s *stage) watchEvents() eventCounts {
 	return n
 }
 
-// playToTheEnd opens sessions for three seconds after a cold start, and lets them finish.
-func playToTheEnd(t *testing.T, cfg Config, latency func() time.Duration) (reported, onLedger eventCounts, _ Stats) {
+// runToCompletion opens sessions for three seconds after a cold start, and lets them finish.
+func runToCompletion(t *testing.T, cfg Config, latency func() time.Duration) (reported, onLedger eventCounts, _ Stats) {
 	cfg.Clients, cfg.Tick, cfg.Devices, cfg.RevealTenths = 16, 50*time.Millisecond, 200, 10
-	s := newStage(t, cfg, modelled())
+	s := newTestHost(t, cfg, modelledScheme())
 	onLedger = s.watchEvents()
 	s.latency = func() time.Duration {
 		if time.Duration(s.now) > 3*time.Second {
@@ -117,9 +117,9 @@ func playToTheEnd(t *testing.T, cfg Config, latency func() time.Duration) (repor
 	}
 	var g *Generator
 	var err error
-	s.load, err = load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+	s.load, err = load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 	require.NoError(t, err)
-	s.play(cfg.Clients, 40*time.Second)
+	s.runLoad(cfg.Clients, 40*time.Second)
 	require.NoError(t, market.Check(s.state))
 	s.world.cfg.Weights = cfg.Weights
 	return s.reportedEvents(), onLedger, g.Stats()
@@ -130,7 +130,7 @@ func steadyLatency() time.Duration { return 20 * time.Millisecond }
 func TestStoryEventsEqualTheLedgersChanges(t *testing.T) {
 	for name, round := range storyRounds {
 		t.Run(name, func(t *testing.T) {
-			reported, onLedger, stats := playToTheEnd(t, round.cfg, steadyLatency)
+			reported, onLedger, stats := runToCompletion(t, round.cfg, steadyLatency)
 			require.Empty(t, stats.Codes)
 			require.Len(t, onLedger, len(round.events))
 			require.Equal(t, onLedger, reported)
@@ -141,7 +141,7 @@ func TestStoryEventsEqualTheLedgersChanges(t *testing.T) {
 func TestStoryEventsNeverExceedTheLedgersChanges(t *testing.T) {
 	for _, name := range []string{"auctions", "savs"} {
 		r := rand.New(rand.NewPCG(3, 4))
-		reported, onLedger, stats := playToTheEnd(t, storyRounds[name].cfg, func() time.Duration {
+		reported, onLedger, stats := runToCompletion(t, storyRounds[name].cfg, func() time.Duration {
 			if r.IntN(150) == 0 {
 				return 4 * time.Second
 			}
@@ -154,17 +154,17 @@ func TestStoryEventsNeverExceedTheLedgersChanges(t *testing.T) {
 	}
 }
 
-// The long form outlasts all sessions of the prelude.
+// In the full-size test, the load outlasts all sessions that were open at genesis.
 func TestSteadyStoriesKeepTheirShares(t *testing.T) {
 	for name, round := range storyRounds {
 		t.Run(name, func(t *testing.T) {
-			s := newSteadyStage(t, round.cfg, 64, time.Second)
+			s := newSteadyHost(t, round.cfg, 64, time.Second)
 			onLedger := s.watchEvents()
 			length := 80 * time.Second
 			if name == "auctions" || name == "savs" {
 				length = testenv.Size(length, 1200*time.Second)
 			}
-			s.play(64, length)
+			s.runLoad(64, length)
 			stats := s.world.script.g.Stats()
 			require.Empty(t, stats.Codes)
 			require.Zero(t, stats.Expired+stats.GivenUp)
@@ -187,12 +187,12 @@ func TestSteadyStoriesKeepTheirShares(t *testing.T) {
 
 func TestStoriesResumeOnAUsedLedger(t *testing.T) {
 	cfg := storyRounds["registrations"].cfg
-	s, g := closed(t, cfg, 4, 50*time.Millisecond)
+	s, g := runClosedLoop(t, cfg, 4, 50*time.Millisecond)
 	s.restartClients(cfg, time.Millisecond)
 	var err error
-	s.load, err = load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+	s.load, err = load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 	require.NoError(t, err)
-	s.play(4, 50*time.Millisecond)
+	s.runLoad(4, 50*time.Millisecond)
 	require.Empty(t, g.Stats().Codes)
 	require.Positive(t, s.reportedEvents()["devices_sold"])
 }
@@ -200,11 +200,11 @@ func TestStoriesResumeOnAUsedLedger(t *testing.T) {
 func TestStoriesRejectUnsuitableOptions(t *testing.T) {
 	require.ErrorContains(t, Config{Stories: true, Weights: Weights{Service: 1}, Panel: 1}.Check(), "panel is 1")
 	require.ErrorContains(t, Config{Stories: true, Weights: Weights{Auction: 1}, Bidders: 1}.Check(), "bidders is 1")
-	for _, p := range []market.GenesisParam{{Key: market.SlashBps, Value: 0}, {Key: market.SampleC, Value: sampleK}} {
+	for _, p := range []market.GenesisParam{{Key: market.SlashBps, Value: 0}, {Key: market.SampleC, Value: sampleSize}} {
 		cfg := storyRounds["savs"].cfg
 		cfg.Params = []market.GenesisParam{p}
 		require.ErrorContains(t, cfg.Check(), p.Key.String())
 	}
-	_, err := NewWorld(storyRounds["channels"].cfg, Cluster{Chain: 7, N: 4, F: 1, Rules: 5}, modelled())
+	_, err := NewWorld(storyRounds["channels"].cfg, Cluster{Chain: 7, N: 4, F: 1, Rules: 5}, modelledScheme())
 	require.ErrorContains(t, err, "stories need version 6")
 }

@@ -4,9 +4,9 @@ package mix
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// As in the workload table, one of every supplyRound sessions is a paid shipment with an escrow and three events. The
-// others have one event each. The paid shipment's shipping and receiving events fire the escrow's triggers.
-const supplyRound = 97
+// As in the workload table, one of every supplySessionsPerRound sessions is a paid shipment with an escrow and three
+// events. The others have one event each. The paid shipment's shipping and receiving events fire the escrow's triggers.
+const supplySessionsPerRound = 97
 
 // maxTemp is the temperature limit of a paid shipment, in tenths of °C.
 const maxTemp = 80
@@ -21,84 +21,84 @@ type pallet struct {
 
 // shipment is a pallet's next event or, with an escrow, its whole trip to the next site.
 type shipment struct {
-	pallet int
-	paid   bool
-	to     uint64 // the next site
+	pallet   int
+	paid     bool
+	nextSite uint64 // the next site
 }
 
-// The other steps are market.BizStep values.
+// stepEscrow creates a shipment's escrow. All other steps of a shipment are market.BizStep values.
 const stepEscrow uint8 = 0
 
 // site returns the user with this account.
-func (g *Generator) site(account uint64) *account { return &g.accounts[account-g.c.first] }
+func (g *Generator) site(account uint64) *account { return &g.accounts[account-g.shard.firstAccount] }
 
 // startSupply starts a session on a popular pallet or, if that pallet is unavailable, on one of the next few.
 func (g *Generator) startSupply() bool {
 	if len(g.pallets) == 0 {
 		return false
 	}
-	users, past := g.c.users, g.clock()-g.lag()
-	paid, first := *g.stats.sessions(Supply)%supplyRound == supplyRound-1, g.c.stationZipf.Key(g.r.Uint64())
+	users, past := g.shard.users, g.clockMS()-g.ledgerLagMS()
+	paid, first := *g.stats.sessionCounter(Supply)%supplySessionsPerRound == supplySessionsPerRound-1, g.shard.stationZipf.Key(g.r.Uint64())
 	site := g.uniform(users.n)
 	for i := range 256 {
-		s := shipment{pallet: (first + i) % len(g.pallets), paid: paid && i < 192, to: g.c.account(users, (site+i)%users.n)}
+		s := shipment{pallet: (first + i) % len(g.pallets), paid: paid && i < 192, nextSite: g.shard.account(users, (site+i)%users.n)}
 		x := &g.pallets[s.pallet]
 		step, sender := market.Shipping, x.custodian
 		switch {
-		case x.busy || s.to == x.custodian:
+		case x.busy || s.nextSite == x.custodian:
 			continue
 		case s.paid:
 			if x.custodian == 0 || x.receiver != 0 || x.prunedAt > max(past, 0) {
 				continue
 			}
-			step, sender = market.BizStep(stepEscrow), s.to
+			step, sender = market.BizStep(stepEscrow), s.nextSite
 		case x.custodian == 0:
-			step, sender = market.Commissioning, s.to
+			step, sender = market.Commissioning, s.nextSite
 		case g.chance(500):
 			step = market.SensorReporting
 		case x.receiver != 0:
 			step, sender = market.Receiving, x.receiver
 		}
-		if a := g.site(sender); len(a.waiting) == 0 {
+		if a := g.site(sender); len(a.waitingJobs) == 0 {
 			x.busy = true
-			g.after(0, new(s), a, uint8(step), 0)
+			g.schedule(0, new(s), a, uint8(step), 0)
 			return true
 		}
 	}
 	return false
 }
 
-func (s *shipment) payload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
-	id, x, now := g.c.devices[s.pallet].id, &g.pallets[s.pallet], g.clock()
+func (s *shipment) buildPayload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
+	id, x, now := g.shard.devices[s.pallet].id, &g.pallets[s.pallet], g.clockMS()
 	if step == stepEscrow {
-		deadline := now + 100*g.window()
-		x.prunedAt = deadline + g.cfg.retention() + g.lag()
+		deadline := now + 100*g.windowMS()
+		x.prunedAt = deadline + g.cfg.retentionMS() + g.ledgerLagMS()
 		return &market.ShipmentEscrow{
-			Parcel: id, Consignee: s.to, Amount: 5_000, Deadline: uint64(deadline), MaxTemp: maxTemp, PenaltyBps: 2_000,
+			Parcel: id, Consignee: s.nextSite, Amount: 5_000, Deadline: uint64(deadline), MaxTemp: maxTemp, PenaltyBps: 2_000,
 			Payee: g.w.ifRulesV5(x.custodian),
 		}, nil
 	}
 	p := &market.EpcisAnchor{
 		EventType: market.ObjectEvent, Action: market.ActionObserve, BizStep: market.BizStep(step), Parent: id,
-		EpcRoot: salt(g.seed(), id, 0), EpcCount: 48, EventTime: uint64(now), ZoneMin: 60,
+		EpcRoot: deriveSalt(g.firstUserSeed(), id, 0), EpcCount: 48, EventTime: uint64(now), ZoneMin: 60,
 	}
 	sender := x.custodian
 	switch p.BizStep {
 	case market.Commissioning:
-		p.Action, sender = market.ActionAdd, s.to
+		p.Action, sender = market.ActionAdd, s.nextSite
 	case market.Shipping:
-		p.ReadPoint = s.to
+		p.ReadPoint = s.nextSite
 	case market.SensorReporting: // one in twenty is too warm
 		p.Disposition = uint16(market.TempOffset + maxTemp - 37 + g.uniform(40))
 	default:
 		sender = x.receiver
 	}
-	w := &g.site(sender).w
-	p.EventHash = salt(w.Seed, id, w.Nonce) // unique, even after an earlier load
+	w := &g.site(sender).wallet
+	p.EventHash = deriveSalt(w.Seed, id, w.Nonce) // unique, even after an earlier load
 	return p, nil
 }
 
-func (s *shipment) result(g *Generator, j *job, code market.Code, _ []byte) {
+func (s *shipment) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 	x := &g.pallets[s.pallet]
 	if code != market.OK {
 		g.stats.GivenUp++
@@ -108,9 +108,9 @@ func (s *shipment) result(g *Generator, j *job, code market.Code, _ []byte) {
 	step := market.BizStep(j.step)
 	switch step {
 	case market.Commissioning:
-		x.custodian = s.to
+		x.custodian = s.nextSite
 	case market.Shipping:
-		x.receiver = s.to
+		x.receiver = s.nextSite
 	case market.Receiving:
 		x.custodian, x.receiver = x.receiver, 0
 	}
@@ -118,10 +118,10 @@ func (s *shipment) result(g *Generator, j *job, code market.Code, _ []byte) {
 	case !s.paid:
 		x.busy = false
 	case step == market.Receiving:
-		x.busy, x.prunedAt = false, g.clock()+g.cfg.retention()
+		x.busy, x.prunedAt = false, g.clockMS()+g.cfg.retentionMS()
 	case step == market.SensorReporting:
-		g.after(0, s, g.site(x.receiver), uint8(market.Receiving), 0)
+		g.schedule(0, s, g.site(x.receiver), uint8(market.Receiving), 0)
 	default:
-		g.after(0, s, g.site(x.custodian), uint8(max(step+1, market.Shipping)), 0)
+		g.schedule(0, s, g.site(x.custodian), uint8(max(step+1, market.Shipping)), 0)
 	}
 }

@@ -10,41 +10,42 @@ import (
 )
 
 const (
-	// slotsOfDay is the number of 15-minute slots in a day. A slot lasts at least minSlotTicks, so that orders and
+	// slotsPerDay is the number of 15-minute slots in a day. A slot lasts at least minSlotTicks, so that orders and
 	// reports fit into it.
-	slotsOfDay   = 96
+	slotsPerDay  = 96
 	minSlotTicks = 10
-	// maxReady is how many transactions may wait for a client while a timetable still opens sessions.
-	maxReady = 1 << 16
+	// maxReadyJobs limits the transactions that wait for a client. At this limit, a timetable opens no new sessions.
+	maxReadyJobs = 1 << 16
 
 	never = protocols.Time(1<<63 - 1)
 )
 
 // slotMS returns the length of a timetable slot, or 0 without a timetable.
-func (c *Config) slotMS() int64 { return c.Day.Milliseconds() / slotsOfDay }
+func (c *Config) slotMS() int64 { return c.Day.Milliseconds() / slotsPerDay }
 
-// timetable has the times at which the sessions of each family begin. The day begins with the load.
+// timetable holds the times at which the sessions of each family begin. The load starts at midnight of the simulated
+// day.
 type timetable struct {
 	schedules  []familySchedule
 	midnight   protocols.Time
 	midnightMS int64 // midnight in ms of wall clock
-	// now is the time of the event being handled. intended is the due time of the last transaction sent.
-	now, intended protocols.Time
+	// now is the time of the event being handled. lastDueTime is the due time of the last transaction sent.
+	now, lastDueTime protocols.Time
 }
 
 // familySchedule is one family's part of the timetable.
 type familySchedule struct {
-	family  Family
-	process arrival.Process
-	next    protocols.Time
+	family    Family
+	process   arrival.Process
+	nextStart protocols.Time
 }
 
 // arrivalConfig returns the arrival process of a family's sessions, across all shards.
 func (c *Config) arrivalConfig(f Family) arrival.Config {
-	// Both divisions lose less than a session in a million seconds.
+	// Rounding in the two divisions loses less than one session per million seconds.
 	share := uint64(*c.Weight(f))
 	rate := uint64(c.Rate)/c.totalWeight()*share + uint64(c.Rate)%c.totalWeight()*share/c.totalWeight()
-	a := arrival.Config{Kind: arrival.Poisson, Rate: arrival.Rate(rate * 1000 / c.opsPerSession(f))}
+	a := arrival.Config{Kind: arrival.Poisson, Rate: arrival.Rate(rate * 1000 / c.milliOpsPerSession(f))}
 	slot := time.Duration(c.slotMS()) * time.Millisecond
 	switch f {
 	case Register: // two storms of 10 s in an hour
@@ -57,15 +58,15 @@ func (c *Config) arrivalConfig(f Family) arrival.Config {
 		a.Kind, a.Day = arrival.Workday, c.Day
 	case Channel, Supply: // 110 s of quiet and 10 s of burst
 		a.Kind, a.Quiet, a.Burst, a.Background = arrival.MMPP, slot/90*11, slot/90, c.Seed<<8|uint64(f)
-	case Service, Uptime: // as their epochs end
+	case Service, Uptime: // their epochs end at constant intervals
 		a.Kind = arrival.Constant
 	}
 	return a
 }
 
 func (g *Generator) makeTimetable() {
-	g.midnight, g.midnightMS = g.env.Now(), g.clock()
-	for f := range allFamilies {
+	g.midnight, g.midnightMS = g.env.Now(), g.clockMS()
+	for f := range numAllFamilies {
 		a := g.cfg.arrivalConfig(f)
 		if a.Check() != nil { // less than one session in a wave
 			a = arrival.Config{Kind: arrival.Poisson, Rate: a.Rate}
@@ -80,45 +81,45 @@ func (g *Generator) makeTimetable() {
 }
 
 func (l *familySchedule) advance(midnight protocols.Time) {
-	l.next = never
+	l.nextStart = never
 	if at, ok := l.process.Next(); ok && at < never.Sub(midnight) {
-		l.next = midnight.Add(at)
+		l.nextStart = midnight.Add(at)
 	}
 }
 
-// Plan implements load.Planner, for a configuration with a Day. It leaves out a session that its family
-// cannot open when it is due.
+// Plan implements load.Planner if Config.Day is set. A session that cannot be opened at its due time is skipped and
+// counted as missed.
 func (g *Generator) Plan(now protocols.Time) (next protocols.Time, missed int) {
 	next = never
 	for i := range g.schedules {
 		l := &g.schedules[i]
-		for ; l.next <= now; l.advance(g.midnight) {
-			if g.now = l.next; len(g.ready)-g.readyAt >= maxReady || !g.begin(l.family) {
+		for ; l.nextStart <= now; l.advance(g.midnight) {
+			if g.now = l.nextStart; len(g.readyJobs)-g.readyHead >= maxReadyJobs || !g.startSession(l.family) {
 				missed++
 			}
 		}
-		next = min(next, l.next)
+		next = min(next, l.nextStart)
 	}
-	zero := g.env.Now() - (g.env.Clock() - g.cfg.Origin) // of the wall clock
-	for len(g.timed) > 0 {
-		at := zero.Add(time.Duration(g.timed[0].due) * time.Millisecond)
+	zero := g.env.Now() - (g.env.Clock() - g.cfg.Origin) // the host time at which clockMS is 0
+	for len(g.futureJobs) > 0 {
+		at := zero.Add(time.Duration(g.futureJobs[0].due) * time.Millisecond)
 		if at > now {
 			return min(next, at), missed
 		}
-		j := g.timed.pop()
-		j.since = max(j.since, at)
-		g.ready = append(g.ready, j)
+		j := g.futureJobs.pop()
+		j.queuedAt = max(j.queuedAt, at)
+		g.readyJobs = append(g.readyJobs, j)
 	}
 	return next, missed
 }
 
 // Ready implements load.Planner.
 func (g *Generator) Ready() (n int, since protocols.Time) {
-	if n = len(g.ready) - g.readyAt; n > 0 {
-		since = g.ready[g.readyAt].since
+	if n = len(g.readyJobs) - g.readyHead; n > 0 {
+		since = g.readyJobs[g.readyHead].queuedAt
 	}
 	return n, since
 }
 
 // Intended implements load.Planner.
-func (g *Generator) Intended() protocols.Time { return g.intended }
+func (g *Generator) Intended() protocols.Time { return g.lastDueTime }

@@ -13,15 +13,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Cluster describes the replicas to the world.
+// Cluster holds the properties of the replicated ledger that a World depends on.
 type Cluster struct {
 	// Chain is the ledger's original chain ID, and Successors are its later IDs; see market.Genesis.
 	Chain      uint32
 	Successors []uint32
-	// N replicas of which F may fail. Minimum is the ledger's 2f+1 mode.
+	// N is the number of replicas, of which F may fail. Minimum selects the ledger's mode for protocols with n = 2f+1.
 	N, F    int
 	Minimum bool
-	// Cofactored is market.Genesis.Cofactored.
+	// Cofactored is passed on to market.Genesis.Cofactored.
 	Cofactored bool
 	// Rules is the minimum version of the ledger's rules. Workloads need version 1, or 4 for tier 2.
 	Rules uint8
@@ -50,63 +50,63 @@ func seedOf(chain uint32, kind string, shard, i int) [32]byte {
 type device struct {
 	id    market.ID
 	owner int // index of the user
-	// free is the time by which its last auction has certainly ended, in ms of wall clock.
-	free int64
-	busy bool
+	// freeAt is the time by which the device's last auction has certainly ended, in ms of wall clock.
+	freeAt int64
+	busy   bool
 }
 
 // population holds the accounts of one shard. They are numbered consecutively, group by group.
 type population struct {
-	first                                    uint64
-	users, oems, providers, voters, auditors group
+	firstAccount                             uint64
+	users, oems, providers, voters, auditors accountGroup
 	devices                                  []device
-	popular                                  *arrival.Zipf // of devices; nil if there are none
+	deviceZipf                               *arrival.Zipf // popularity of devices; nil if there are none
 	stationZipf                              *arrival.Zipf // popularity of charging stations and pallets
-	payees                                   *arrival.Zipf // of the users
+	payeeZipf                                *arrival.Zipf // popularity of the users as payees
 	cameras                                  []market.ID   // by provider
 	services                                 []market.ID
-	// Used by individual families: gateways, whose sites are numbered from firstSite, services whose uptime is audited,
-	// and channels that are open at genesis.
-	gateways  group
-	firstSite uint32
-	watched   []market.ID
-	channels  []pair
+	// The following fields serve individual families. The gateways' sites are numbered from firstSite. auditedServices
+	// get uptime reports. The listed channels are open at genesis.
+	gateways        accountGroup
+	firstSite       uint32
+	auditedServices []market.ID
+	channels        []channelParties
 	// Used by tier 2: households that trade energy, their market operators, and the accounts of the first devices.
-	households, operators, deviceAccounts group
-	// sensors are the accounts of the devices that channels pay, with stories. User i owns sensor i.
-	sensors group
+	households, operators, deviceAccounts accountGroup
+	// sensors are the device accounts that payment channels pay if Config.Stories is set. User i owns sensor i.
+	sensors accountGroup
 }
 
 // groups returns all groups in the order of their accounts.
-func (k *population) groups() []group {
-	return []group{
+func (k *population) groups() []accountGroup {
+	return []accountGroup{
 		k.users, k.oems, k.providers, k.auditors, k.voters, k.gateways, k.households, k.operators, k.deviceAccounts, k.sensors,
 	}
 }
 
-// pair identifies the two users of a channel.
-type pair struct{ payer, payee int }
+// channelParties identifies the two users of a channel.
+type channelParties struct{ payer, payee int }
 
-// group is a range of accounts in a population.
-type group struct {
+// accountGroup is a range of accounts in a population.
+type accountGroup struct {
 	kind  string
-	first int // offset from population.first
+	first int // offset from population.firstAccount
 	n     int
 }
 
 // World is the population of all shards.
 type World struct {
-	cfg      Config
-	cluster  Cluster
-	scheme   protocols.AppScheme
-	shards   []population
-	genesis  *market.Genesis
-	template *market.Template // nil without Cluster.CopyGenesis
-	bidder   *arrival.Zipf    // of the shard's users
-	payee    *arrival.Zipf    // of all users
-	sniper   arrival.Sniper
-	past     *resumeState // of the shard; nil is genesis
-	script   *script      // nil unless the mix is steady
+	cfg        Config
+	cluster    Cluster
+	scheme     protocols.AppScheme
+	shards     []population
+	genesis    *market.Genesis
+	template   *market.Template // nil without Cluster.CopyGenesis
+	bidderZipf *arrival.Zipf    // popularity of the shard's users as bidders
+	payeeZipf  *arrival.Zipf    // popularity of all users as payees
+	sniper     arrival.Sniper
+	resumeFrom *resumeState // the shard's state after earlier loads; nil at genesis
+	script     *script      // nil unless the mix is steady
 }
 
 // Amounts, in base units. All accounts are rich: no session fails for lack of money.
@@ -117,8 +117,8 @@ const (
 	panelFee     = 20
 	minStake     = 1_000
 	voterStake   = 50
-	sampleK      = 10
-	sampleFails  = 2 // in the sample of a failed epoch
+	sampleSize   = 10
+	sampleFails  = 2 // the number of failures in the sample of a failed epoch
 	devicePrice  = 50
 	voterScore   = 30
 )
@@ -128,24 +128,24 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 	if err := cfg.Check(); err != nil {
 		return nil, err
 	}
-	if cfg.Stories && cluster.Rules < storyRules {
+	if cfg.Stories && cluster.Rules < minStoryRulesVersion {
 		return nil, fmt.Errorf("mix: stories need version %d of the ledger's rules, but this ledger began with version %d; "+
-			"set stories to false, or create a new cluster", storyRules, max(cluster.Rules, 1))
+			"set stories to false, or create a new cluster", minStoryRulesVersion, max(cluster.Rules, 1))
 	}
-	cfg.fill()
-	cfg.hires = cluster.Rules >= 6 && cfg.has(Service) && cfg.Panel > 1
-	if cfg.steady() {
-		cfg.fitHorizon()
+	cfg.setDefaults()
+	cfg.hasHirings = cluster.Rules >= 6 && cfg.hasFamily(Service) && cfg.Panel > 1
+	if cfg.isSteady() {
+		cfg.sizeForHorizon()
 	}
 	if cluster.Seed == nil {
 		cluster.Seed = DerivedSeed(cluster.Chain)
 	}
 	w := &World{cfg: cfg, cluster: cluster, scheme: scheme}
 	var err error
-	if w.bidder, err = arrival.NewZipf(cfg.Users, cfg.BidderTheta); err != nil {
+	if w.bidderZipf, err = arrival.NewZipf(cfg.Users, cfg.BidderTheta); err != nil {
 		return nil, err
 	}
-	if w.payee, err = arrival.NewZipf(cfg.payees(), cfg.Theta); err != nil {
+	if w.payeeZipf, err = arrival.NewZipf(cfg.payeeCount(), cfg.Theta); err != nil {
 		return nil, err
 	}
 	if w.sniper, err = arrival.NewSniper(cfg.Alpha); err != nil {
@@ -157,25 +157,25 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 	}
 	for s := range w.shards {
 		k := &w.shards[s]
-		if k.payees, err = arrival.NewZipfPart(cfg.payees(), cfg.Theta, s, cfg.Shards); err != nil {
+		if k.payeeZipf, err = arrival.NewZipfPart(cfg.payeeCount(), cfg.Theta, s, cfg.Shards); err != nil {
 			return nil, err
 		}
 		if len(k.devices) == 0 {
 			continue
 		}
-		if k.popular, err = arrival.NewZipfPart(cfg.Devices, cfg.Theta, s, cfg.Shards); err != nil {
+		if k.deviceZipf, err = arrival.NewZipfPart(cfg.Devices, cfg.Theta, s, cfg.Shards); err != nil {
 			return nil, err
 		}
-		if k.stationZipf = k.popular; cfg.tier2() && cfg.StationTheta != 0 {
+		if k.stationZipf = k.deviceZipf; cfg.hasTier2() && cfg.StationTheta != 0 {
 			if k.stationZipf, err = arrival.NewZipfPart(cfg.Devices, cfg.StationTheta, s, cfg.Shards); err != nil {
 				return nil, err
 			}
 		}
 	}
 	var prelude market.Prelude
-	if cfg.steady() {
+	if cfg.isSteady() {
 		w.script = newScript(w)
-		prelude = w.script.prelude
+		prelude = w.script.runPrelude
 	}
 	if cluster.CopyGenesis {
 		w.template, err = market.NewTemplateAfter(w.genesis, prelude)
@@ -206,15 +206,15 @@ func (w *World) Application() protocols.Application {
 	return s
 }
 
-// Shard returns the same world for another process.
+// Shard returns a copy of the world that generates the load of shard i.
 func (w *World) Shard(i int) *World {
 	other := *w
 	other.cfg.Shard = i
 	return &other
 }
 
-// Genesis returns the description of the first state of all replicas, without the prelude of a steady mix. It must
-// not be changed.
+// Genesis returns the description of the replicas' initial state. It excludes the transactions that a steady mix
+// executes before the load. The caller must not modify it.
 func (w *World) Genesis() *market.Genesis { return w.genesis }
 
 // ReplicaKeys returns the public application keys of the replicas.
@@ -236,7 +236,7 @@ func (w *World) build() {
 	}
 	tick := uint64(c.Tick.Milliseconds())
 	queue := uint64(max(256, 4*c.Services*c.Shards))
-	if c.tier2() { // nearly every tier 2 session leaves a record to prune
+	if c.hasTier2() { // nearly every tier 2 session leaves a record to prune
 		queue = 1 << 16
 	}
 	if c.Explicit {
@@ -258,7 +258,7 @@ func (w *World) build() {
 	for _, p := range []market.GenesisParam{
 		{Key: market.CommitTenths, Value: uint64(c.CommitTenths)},
 		{Key: market.RevealTenths, Value: uint64(c.RevealTenths)},
-		{Key: market.FinalTenths, Value: uint64(c.finalTenths())},
+		{Key: market.FinalTenths, Value: uint64(c.verdictDeadlineTenths())},
 	} {
 		if p.Value != p.Key.Default() { // a row with the default would change the root of existing ledgers
 			g.Params = append(g.Params, p)
@@ -266,15 +266,15 @@ func (w *World) build() {
 	}
 	if c.Weights[English] > 0 {
 		g.Params = append(g.Params,
-			market.GenesisParam{Key: market.EnglishWindow, Value: englishOvertime * tick},
-			market.GenesisParam{Key: market.EnglishExtension, Value: englishOvertime * tick})
+			market.GenesisParam{Key: market.EnglishWindow, Value: englishOvertimeTicks * tick},
+			market.GenesisParam{Key: market.EnglishExtension, Value: englishOvertimeTicks * tick})
 	}
-	if c.tier2() {
+	if c.hasTier2() {
 		g.Rules = 4
 		g.Params = append(g.Params,
 			market.GenesisParam{Key: market.ReserveMS, Value: 1 << 40},
 			market.GenesisParam{Key: market.AuctionMS, Value: 1 << 40},
-			market.GenesisParam{Key: market.SessionMS, Value: longestCharge + 16*tick},
+			market.GenesisParam{Key: market.SessionMS, Value: maxChargingMS + 16*tick},
 			market.GenesisParam{Key: market.EVDispute, Value: 0})
 	}
 	if g.Rules = max(g.Rules, w.cluster.Rules); w.hasRulesV5() { // deadlines follow the measured latency, however long
@@ -318,7 +318,7 @@ func (k *population) gatewayOf(device int) uint64 {
 	return k.account(k.gateways, device%k.gateways.n)
 }
 
-// Organisations: the roles that check on each other belong to different ones.
+// Organisation IDs. Roles that verify each other's work belong to different organisations.
 const (
 	orgUsers = 1 + iota
 	orgOEMs
@@ -327,14 +327,14 @@ const (
 
 func (w *World) buildShard(shard int, next uint64) uint64 {
 	c, g := &w.cfg, w.genesis
-	k := population{first: next}
+	k := population{firstAccount: next}
 	size := 0
 	baseSize := max(8, c.Users/16)
-	add := func(kind string, n int, change func(i int, a *market.GenesisAccount)) group {
-		gr := group{kind: kind, first: size, n: n}
+	add := func(kind string, n int, change func(i int, a *market.GenesisAccount)) accountGroup {
+		gr := accountGroup{kind: kind, first: size, n: n}
 		for i := range n {
 			a := market.GenesisAccount{
-				ID: k.first + uint64(size), Key: w.scheme.Public(seedOf(g.Chain, kind, shard, i)),
+				ID: k.firstAccount + uint64(size), Key: w.scheme.Public(seedOf(g.Chain, kind, shard, i)),
 				Balance: 1_000_000_000, Org: orgUsers,
 			}
 			change(i, &a)
@@ -356,23 +356,24 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 		})
 	}
 	devices := (c.Devices - shard + c.Shards - 1) / c.Shards
-	if c.has(Anchor) || c.has(Reading) || c.has(Cover) {
+	if c.hasFamily(Anchor) || c.hasFamily(Reading) || c.hasFamily(Cover) {
 		n := 2 * baseSize
 		switch {
-		case c.tier2(): // enough to keep all clients busy
-			n = max(n, c.Users/2, devices/siteDevices)
-		case c.has(Anchor): // one site per device
+		case c.hasTier2(): // enough to keep all clients busy
+			n = max(n, c.Users/2, devices/devicesPerSite)
+		case c.hasFamily(Anchor): // one site per device
 			n = max(n, devices)
 		}
 		k.firstSite = org()
 		k.gateways = add("gateway", n, func(i int, a *market.GenesisAccount) { a.Roles, a.Org = market.Gateway, k.firstSite+uint32(i) })
 	}
-	if c.has(Energy) { // a fifth of the devices, but enough to keep all clients busy
-		n := (max(devices/5, c.Users) + traders - 1) / traders
-		k.households = add("household", n*traders, func(_ int, a *market.GenesisAccount) { a.Roles = market.Meter })
+	if c.hasFamily(Energy) { // a fifth of the devices, but enough to keep all clients busy
+		n := (max(devices/5, c.Users) + tradersPerMarket - 1) / tradersPerMarket
+		k.households = add("household", n*tradersPerMarket,
+			func(_ int, a *market.GenesisAccount) { a.Roles = market.Meter })
 		k.operators = add("operator", n, func(_ int, a *market.GenesisAccount) { a.Roles = market.MarketOp })
 	}
-	if c.has(Firmware) { // these have the keys of the devices
+	if c.hasFamily(Firmware) { // the device accounts use the devices' keys
 		k.deviceAccounts = add("device", min(devices, rolloutDevices*k.oems.n), func(int, *market.GenesisAccount) {})
 	}
 	for i := range k.oems.n {
@@ -387,7 +388,7 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 			Gateway: w.ifRulesV5(k.gatewayOf(i)),
 		})
 	}
-	if c.Stories && c.has(Channel) {
+	if c.Stories && c.hasFamily(Channel) {
 		k.sensors = add("sensor", c.Users, func(i int, a *market.GenesisAccount) {
 			a.Balance = 0
 			owner := k.account(k.users, i)
@@ -404,15 +405,15 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 	}
 	if c.Weights[Uptime] > 0 {
 		for i := range c.Services {
-			w.buildWatched(&k, shard, i)
+			w.buildAuditedService(&k, shard, i)
 		}
 	}
 	if c.Weights[Access] > 0 {
 		for _, d := range k.devices {
-			g.Topics = append(g.Topics, market.GenesisTopic{Device: d.id, Name: topicName, Topic: market.Topic{Kind: market.Live, UnitPrice: topicPrice, UnitMS: topicMS, MinUnits: 1}})
+			g.Topics = append(g.Topics, market.GenesisTopic{Device: d.id, Name: topicName, Topic: market.Topic{Kind: market.Live, UnitPrice: topicPrice, UnitMS: topicAccessMS, MinUnits: 1}})
 		}
 	}
-	if c.has(Charging) {
+	if c.hasFamily(Charging) {
 		for _, d := range k.devices {
 			g.Tariffs = append(g.Tariffs, tariffOf(d.id, kwhPrice))
 		}
@@ -420,10 +421,10 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 	if c.Weights[Crash] > 0 {
 		n := k.users.n
 		for i := range min(len(k.devices), n*(n-1)) {
-			p := pair{payer: i % n, payee: (i%n + 1 + i/n) % n}
+			p := channelParties{payer: i % n, payee: (i%n + 1 + i/n) % n}
 			k.channels = append(k.channels, p)
 			g.Channels = append(g.Channels, market.GenesisChannel{
-				Payer: k.account(k.users, p.payer), Payee: k.account(k.users, p.payee), Deposit: crashDeposit, Settle: crashSettle,
+				Payer: k.account(k.users, p.payer), Payee: k.account(k.users, p.payee), Deposit: abandonedDeposit, Settle: abandonedSettleMS,
 			})
 		}
 	}
@@ -438,19 +439,19 @@ func (w *World) buildService(k *population, shard, i int) {
 	k.services = append(k.services, id)
 	g.Services = append(g.Services, market.GenesisService{
 		ID: id, Client: k.account(k.users, i%k.users.n), Provider: k.account(k.providers, i), Price: servicePrice, Stake: 100 * minStake, Q: 9000,
-		Post: *w.requireCamera(&market.ServicePost{
+		Post: *w.addCameraRequirements(&market.ServicePost{
 			PriceMax: servicePrice, EpochMS: w.epochMS(), Epochs: uint32(c.Epochs), Mechanism: market.Voting, Trust: 100, PanelFee: panelFee,
 		}),
 		Start: uint64(w.serviceStart(shard, i)), Device: k.camera(i),
 	})
-	if c.steady() {
+	if c.isSteady() {
 		g.StandingPanels = append(g.StandingPanels, market.GenesisPanel{Service: id, Voters: w.panel(k, i, 0)})
 		return
 	}
-	g.Panels = slices.Grow(g.Panels, c.Epochs*(c.Services-i)) // of all services still to come
+	g.Panels = slices.Grow(g.Panels, c.Epochs*(c.Services-i)) // room for all remaining services
 	panels := make([][]uint64, k.voters.n)                    // by the voter in seat 0
 	for e := range c.Epochs {
-		first := w.seat(k, i, e, 0)
+		first := w.voterInSeat(k, i, e, 0)
 		if panels[first] == nil {
 			panels[first] = w.panel(k, i, e)
 		}
@@ -462,18 +463,18 @@ func (w *World) buildService(k *population, shard, i int) {
 func (w *World) panel(k *population, service, epoch int) []uint64 {
 	voters := make([]uint64, w.cfg.Panel)
 	for j := range voters {
-		voters[j] = k.account(k.voters, w.seat(k, service, epoch, j))
+		voters[j] = k.account(k.voters, w.voterInSeat(k, service, epoch, j))
 	}
 	return voters
 }
 
-// buildWatched adds a genesis service whose uptime an auditor reports.
-func (w *World) buildWatched(k *population, shard, i int) {
+// buildAuditedService adds a genesis service whose uptime an auditor reports.
+func (w *World) buildAuditedService(k *population, shard, i int) {
 	c, g := &w.cfg, w.genesis
 	seed := seedOf(g.Chain, "watched", shard, i)
-	k.watched = append(k.watched, market.ID(seed[:16]))
+	k.auditedServices = append(k.auditedServices, market.ID(seed[:16]))
 	g.Services = append(g.Services, market.GenesisService{
-		ID: k.watched[i], Client: k.account(k.users, i%k.users.n), Provider: k.account(k.providers, i), Price: servicePrice, Stake: 100 * minStake, Q: 9000,
+		ID: k.auditedServices[i], Client: k.account(k.users, i%k.users.n), Provider: k.account(k.providers, i), Price: servicePrice, Stake: 100 * minStake, Q: 9000,
 		Post: market.ServicePost{
 			PriceMax: servicePrice, EpochMS: w.epochMS(), Epochs: uint32(c.Epochs), Mechanism: market.Uptime, UptimeBps: 9900, PanelFee: panelFee,
 			Auditor: w.ifRulesV5(k.account(k.auditors, i%k.auditors.n)),
@@ -482,9 +483,9 @@ func (w *World) buildWatched(k *population, shard, i int) {
 	})
 }
 
-// seat returns the voter in seat j of a service's panel in an epoch. Seats rotate, except in a steady mix.
-func (w *World) seat(k *population, service, epoch, j int) int {
-	if w.cfg.steady() {
+// voterInSeat returns the voter in seat j of a service's panel in an epoch. Seats rotate, except in a steady mix.
+func (w *World) voterInSeat(k *population, service, epoch, j int) int {
+	if w.cfg.isSteady() {
 		epoch = 0
 	}
 	return ((service+epoch*7)*w.cfg.Panel + j) % k.voters.n
@@ -502,8 +503,8 @@ func (w *World) epochMS() uint32 {
 	return uint32(w.cfg.Tick.Milliseconds()) * uint32(w.cfg.EpochTicks)
 }
 
-// tenths returns n tenths of an epoch in ms, with the ledger's rounding.
-func (w *World) tenths(n int) int64 { return int64(w.epochMS()) * int64(n) / 10 }
+// epochTenthsMS returns n tenths of an epoch in ms, with the ledger's rounding.
+func (w *World) epochTenthsMS(n int) int64 { return int64(w.epochMS()) * int64(n) / 10 }
 
 func modelID(shard, i int) (id market.ID) {
 	binary.BigEndian.PutUint32(id[:], uint32(shard)+1)
@@ -511,4 +512,4 @@ func modelID(shard, i int) (id market.ID) {
 	return id
 }
 
-func (k *population) account(g group, i int) uint64 { return k.first + uint64(g.first+i) }
+func (k *population) account(g accountGroup, i int) uint64 { return k.firstAccount + uint64(g.first+i) }

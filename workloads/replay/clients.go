@@ -10,27 +10,27 @@ import (
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 )
 
-// serialDigits is the minimum length at which a number is treated as a serial number, such as an IMEI, instead of a
+// minSerialDigits is the minimum length at which a number is treated as a serial number, such as an IMEI, instead of a
 // client index.
-const serialDigits = 8
+const minSerialDigits = 8
 
-// clientNames numbers the clients of a trace in the sort order of their names. It returns nil if the trace already uses
-// client indexes.
-func clientNames(r *csvtable.Reader, column csvtable.Column) map[string]int {
-	if r.Position(client) == 0 {
+// numberClientNames numbers the clients of a trace in the sort order of their names. It returns nil if the trace
+// already uses client indexes.
+func numberClientNames(r *csvtable.Reader, column csvtable.Column) map[string]int {
+	if r.Position(clientColumn) == 0 {
 		return nil
 	}
 	defer r.Rewind()
 	var names []string
 	numbers, named := map[string]int{}, !column.Number
 	for r.Next() {
-		cell := r.Text(client)
+		cell := r.Text(clientColumn)
 		if _, seen := numbers[cell]; !seen && !csvtable.Blank(cell) {
 			cell = strings.Clone(cell)
 			names, numbers[cell] = append(names, cell), 0
 			_, err := strconv.ParseUint(cell, 10, 64)
-			named = named || !r.IsNumber(client) || strings.Count(cell, ".") > 1 ||
-				err == nil && len(strings.TrimLeft(cell, "0")) >= serialDigits
+			named = named || !r.IsNumber(clientColumn) || strings.Count(cell, ".") > 1 ||
+				err == nil && len(strings.TrimLeft(cell, "0")) >= minSerialDigits
 		}
 	}
 	if !named {
@@ -43,15 +43,15 @@ func clientNames(r *csvtable.Reader, column csvtable.Column) map[string]int {
 	return numbers
 }
 
-// readClient returns the client of the current row, or Left.
+// readClient returns the client of the current row, or [Left] if the row names none.
 func readClient(r *csvtable.Reader, names map[string]int) int {
 	if names == nil {
-		if number, ok := r.Number(client, 0, MaxClient-1); ok {
+		if number, ok := r.Number(clientColumn, 0, MaxClient-1); ok {
 			return int(number)
 		}
-	} else if number, ok := names[r.Text(client)]; ok {
+	} else if number, ok := names[r.Text(clientColumn)]; ok {
 		if number >= MaxClient {
-			r.Failf(client, "has %d different names; the limit is %d", len(names), MaxClient)
+			r.Failf(clientColumn, "has %d different names; the limit is %d", len(names), MaxClient)
 		}
 		return number
 	}

@@ -23,9 +23,9 @@ func splitDateTime(cell string) (date, clock string) {
 	return date, cell[len(date):]
 }
 
-// parseClock reads a time of day such as 14:05, 2:05:09 PM or 14:05:09.25 +0200. It subtracts a numeric offset, and
+// parseTimeOfDay reads a time of day such as 14:05, 2:05:09 PM or 14:05:09.25 +0200. It subtracts a numeric offset, and
 // returns the zone's abbreviation, if any.
-func parseClock(text string) (since time.Duration, zone string, ok bool) {
+func parseTimeOfDay(text string) (since time.Duration, zone string, ok bool) {
 	if strings.ContainsFunc(text, unicode.IsSpace) {
 		text = strings.Join(strings.Fields(text), "")
 	}
@@ -67,8 +67,9 @@ func isZoneName(s string) bool {
 	return len(s) >= 3 && len(s) <= 5 && !strings.ContainsFunc(s, func(c rune) bool { return c < 'A' || c > 'Z' })
 }
 
-// zones maps common abbreviations to their UTC offsets in minutes. An ambiguous abbreviation has a partner, which is
-// its standard-time or daylight-saving counterpart. It is resolved only if the trace uses exactly these two zones.
+// zones maps common time zone abbreviations to their UTC offsets in minutes. An ambiguous abbreviation has a partner,
+// which is its standard-time or daylight-saving counterpart. Such an abbreviation is accepted only if the trace uses
+// exactly that zone and its partner.
 var zones = map[string]struct {
 	minutes time.Duration
 	partner string

@@ -50,79 +50,80 @@ func possibleOrders(date string, orders []string) []string {
 
 func isDateTime(cell string) bool {
 	date, clock := splitDateTime(cell)
-	_, _, ok := parseClock(clock)
+	_, _, ok := parseTimeOfDay(clock)
 	return ok && len(possibleOrders(date, dateOrders)) > 0
 }
 
-// day is a date in a time zone, both as written.
+// day holds a date and a time zone, both as written in the trace.
 type day struct{ date, zone string }
 
-// calendar parses the dates of a trace. The order of day, month and year, and the meaning of zone abbreviations, can be
-// determined only after all rows have been read.
-type calendar struct {
-	// column is the column that holds the dates: at or date. name is its name in the header.
-	column int
-	name   string
+// dateParser parses the dates of a trace. The order of day, month and year, and the meaning of zone abbreviations, can
+// be determined only after all rows have been read.
+type dateParser struct {
+	// column is the column that holds the dates: timeColumn or dateColumn. columnName is its name in the header.
+	column     int
+	columnName string
 	// orders lists the date orders in which all dates so far are valid.
-	orders []string
-	days   []day
-	index  map[day]int32
-	dayOf  []int32 // by event
+	orders     []string
+	days       []day
+	dayIndex   map[day]int32
+	dayOfEvent []int32 // by event
 }
 
-// newCalendar returns a calendar if the current row has a date and a time, and otherwise nil.
-func newCalendar(r *csvtable.Reader, own []csvtable.Column) *calendar {
-	c := &calendar{column: at, orders: dateOrders, index: map[day]int32{}}
-	if _, _, ok := parseClock(r.Text(at)); ok && len(own) > date {
-		c.column = date
+// newDateParser returns a calendar if the current row has a date and a time, and otherwise nil.
+func newDateParser(r *csvtable.Reader, own []csvtable.Column) *dateParser {
+	c := &dateParser{column: timeColumn, orders: dateOrders, dayIndex: map[day]int32{}}
+	if _, _, ok := parseTimeOfDay(r.Text(timeColumn)); ok && len(own) > dateColumn {
+		c.column = dateColumn
 	}
-	c.name = own[c.column].Name
-	text, clock := c.cells(r)
-	if i := slices.IndexFunc(dateOrders, func(order string) bool { return strings.HasSuffix(c.name, order) }); i >= 0 {
+	c.columnName = own[c.column].Name
+	text, clock := c.dateAndTime(r)
+	if i := slices.IndexFunc(dateOrders,
+		func(order string) bool { return strings.HasSuffix(c.columnName, order) }); i >= 0 {
 		c.orders = dateOrders[i : i+1]
 	} else if strings.Count(text, ".") >= 2 { // no locale has the month first in 01.03.2025
 		c.orders = dateOrders[:2]
 	}
-	if c.column == at && !isDateTime(text+clock) {
+	if c.column == timeColumn && !isDateTime(text+clock) {
 		return nil
 	}
 	return c
 }
 
-// cells returns the date of the current row, which ends with a separator, and its time of day.
-func (c *calendar) cells(r *csvtable.Reader) (date, clock string) {
-	if c.column == at {
-		return splitDateTime(r.Text(at))
+// dateAndTime returns the date of the current row, which ends with a separator, and its time of day.
+func (c *dateParser) dateAndTime(r *csvtable.Reader) (date, clock string) {
+	if c.column == timeColumn {
+		return splitDateTime(r.Text(timeColumn))
 	}
-	return r.Text(c.column) + " ", r.Text(at)
+	return r.Text(c.column) + " ", r.Text(timeColumn)
 }
 
-// read returns the time of day of the current row; addDates completes it.
-func (c *calendar) read(r *csvtable.Reader) time.Duration {
-	date, clock := c.cells(r)
-	since, zone, ok := parseClock(clock)
+// readTimeOfDay returns the time of day of the current row. addDates adds the date later.
+func (c *dateParser) readTimeOfDay(r *csvtable.Reader) time.Duration {
+	date, clock := c.dateAndTime(r)
+	since, zone, ok := parseTimeOfDay(clock)
 	if !ok {
-		r.Failf(at, "is %q; a date and time as in the first row is needed", r.Text(at))
+		r.Failf(timeColumn, "is %q; a date and time as in the first row is needed", r.Text(timeColumn))
 	}
-	i, seen := c.index[day{date, zone}]
+	i, seen := c.dayIndex[day{date, zone}]
 	if !seen {
 		i = int32(len(c.days))
 		d := day{strings.Clone(date), strings.Clone(zone)}
-		c.days, c.index[d] = append(c.days, d), i
+		c.days, c.dayIndex[d] = append(c.days, d), i
 		if c.orders = possibleOrders(date, c.orders); len(c.orders) == 0 {
 			r.Failf(c.column, "is %q; a valid date is needed, in the order of the header and the rows above",
 				r.Text(c.column))
 		} else if (zone == "") != (c.days[0].zone == "") {
-			r.Failf(at, "is %q; either all rows or none must state a time zone", r.Text(at))
+			r.Failf(timeColumn, "is %q; either all rows or none must state a time zone", r.Text(timeColumn))
 		}
 	}
-	c.dayOf = append(c.dayOf, i)
+	c.dayOfEvent = append(c.dayOfEvent, i)
 	return since
 }
 
 // addDates adds to each event the time from the first row's day to the event's day. It fails unless all possible date
 // orders give the same result.
-func (c *calendar) addDates(t *Trace) error {
+func (c *dateParser) addDates(t *Trace) error {
 	used := map[string]bool{}
 	for _, d := range c.days {
 		used[d.zone] = true
@@ -130,7 +131,7 @@ func (c *calendar) addDates(t *Trace) error {
 	starts := make([]time.Duration, len(c.days))
 	for i, d := range c.days {
 		fail := func(format string, args ...any) error {
-			return t.Errorf(&t.Events[slices.Index(c.dayOf, int32(i))], format, args...)
+			return t.Errorf(&t.Events[slices.Index(c.dayOfEvent, int32(i))], format, args...)
 		}
 		offset, ok := zoneOffset(d.zone, used)
 		if !ok {
@@ -143,21 +144,21 @@ func (c *calendar) addDates(t *Trace) error {
 			start := own.Sub(first) - offset
 			if k > 0 && start != starts[i] {
 				return fail("the date %q is ambiguous; state the order of day, month and year in the header: %s",
-					strings.TrimRight(d.date, " ,T"), c.headers())
+					strings.TrimRight(d.date, " ,T"), c.suggestedHeaders())
 			}
 			starts[i] = start
 		}
 	}
 	for i := range t.Events {
-		t.Events[i].At += starts[c.dayOf[i]]
+		t.Events[i].At += starts[c.dayOfEvent[i]]
 	}
 	return nil
 }
 
-// headers lists the names of the date column that select one of the possible orders.
-func (c *calendar) headers() string {
+// suggestedHeaders lists the names of the date column that select one of the possible orders.
+func (c *dateParser) suggestedHeaders() string {
 	stem := "timestamp"
-	if c.column == date {
+	if c.column == dateColumn {
 		stem = "date"
 	}
 	var names []string

@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 )
 
-// timeStems lists the names of timestamp columns by priority. A list applies only if the table has no column from an
-// earlier list.
-var timeStems = [][]string{
+// timeColumnStems holds groups of timestamp column names, by descending priority. A group applies only if the table has
+// no column from an earlier group.
+var timeColumnStems = [][]string{
 	{
 		"timestamp", "@timestamp", "time", "datetime", "date_time", "ts", "t", "arrival", "arrival_time", "created_at",
 		"received_at",
@@ -24,38 +24,40 @@ var timeStems = [][]string{
 	{"date"},
 }
 
-// clientAliases name columns of client identifiers, which are names even if they consist of digits.
+// clientAliases lists alternative names of the client column. The values in such a column are treated as names, even if
+// they consist of digits.
 var clientAliases = []string{"client_id", "clientid", "client_name"}
 
 // withSuffixes returns each stem alone, with "_utc", and with each unit and date order suffix.
 func withSuffixes(stems ...string) (names []string) {
 	for _, stem := range stems {
-		for _, suffix := range slices.Concat([]string{"", "_utc"}, units, dateOrders) {
+		for _, suffix := range slices.Concat([]string{"", "_utc"}, unitSuffixes, dateOrders) {
 			names = append(names, stem+suffix)
 		}
 	}
 	return names
 }
 
-// inHeader returns the names that occur in header.
-func inHeader(header, names []string) []string {
+// namesInHeader returns the names that occur in header.
+func namesInHeader(header, names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(header, name) })
 }
 
-// open returns a reader and its columns, named as in this file. The date column is included only if the file has it.
-func open(file string, data []byte) (*csvtable.Reader, []csvtable.Column, error) {
+// openTable returns a reader for a trace, and the columns under the names that the trace uses. The date column is
+// included only if the trace has it.
+func openTable(file string, data []byte) (*csvtable.Reader, []csvtable.Column, error) {
 	own := slices.Clone(columns[:])
-	names := []string{own[at].Name}
+	names := []string{own[timeColumn].Name}
 	header := csvtable.Header(data, names...)
-	for _, stems := range timeStems {
-		if len(inHeader(header, names)) == 0 {
+	for _, stems := range timeColumnStems {
+		if len(namesInHeader(header, names)) == 0 {
 			names = withSuffixes(stems...)
 			header = csvtable.Header(data, names...)
 		}
 	}
-	found := inHeader(header, names)
+	found := namesInHeader(header, names)
 	if len(found) == 0 {
-		own[at].Name = "timestamp"
+		own[timeColumn].Name = "timestamp"
 		if r, ok := csvtable.NewListReader(file, data, isDateTime, own...); ok {
 			return r, own, nil
 		}
@@ -68,14 +70,15 @@ func open(file string, data []byte) (*csvtable.Reader, []csvtable.Column, error)
 		return nil, nil, fmt.Errorf("%s: the columns %s may each hold the arrival times; rename all but one",
 			file, strings.Join(found, " and "))
 	}
-	own[at].Name = found[0]
-	if aliases := inHeader(header, clientAliases); len(aliases) > 0 && !slices.Contains(header, own[client].Name) {
-		own[client] = csvtable.Column{Name: aliases[0]}
+	own[timeColumn].Name = found[0]
+	if aliases := namesInHeader(header, clientAliases); len(aliases) > 0 &&
+		!slices.Contains(header, own[clientColumn].Name) {
+		own[clientColumn] = csvtable.Column{Name: aliases[0]}
 	}
-	if dates := inHeader(header, withSuffixes("date")); len(dates) == 1 && dates[0] != own[at].Name {
+	if dates := namesInHeader(header, withSuffixes("date")); len(dates) == 1 && dates[0] != own[timeColumn].Name {
 		own = append(own, csvtable.Column{Name: dates[0]})
 	}
-	if own[at].Name == columns[at].Name {
+	if own[timeColumn].Name == columns[timeColumn].Name {
 		r, err := csvtable.NewReader(file, data, own...)
 		return r, own, err
 	}

@@ -43,46 +43,46 @@ const Left = -1
 // Event is a request of a trace.
 type Event struct {
 	At     time.Duration
-	Client int // or Left
+	Client int // Left if unset
 	Class  string
-	Key    int // or Left
-	Size   int // or Left
-	Line   int // in the file
+	Key    int // Left if unset
+	Size   int // Left if unset
+	Line   int // the line number in the file
 }
 
 // Trace is a recorded load.
 type Trace struct {
 	File   string
 	Events []Event
-	// Notes lists the ignored columns that may have been intended as known columns.
+	// Notes lists ignored columns that the user may have meant as one of the known columns.
 	Notes []string
 }
 
 // The columns of a trace.
 const (
-	at = iota
-	client
-	class
-	key
-	size
-	date // only in a log with separate date and time columns
+	timeColumn = iota
+	clientColumn
+	classColumn
+	keyColumn
+	sizeColumn
+	dateColumn // only in a log with separate date and time columns
 )
 
-var columns = [...]csvtable.Column{at: {Name: "t_ms", Number: true}, client: {Name: "client", Number: true}, class: {Name: "class"}, key: {Name: "key", Number: true}, size: {Name: "size", Number: true}}
+var columns = [...]csvtable.Column{timeColumn: {Name: "t_ms", Number: true}, clientColumn: {Name: "client", Number: true}, classColumn: {Name: "class"}, keyColumn: {Name: "key", Number: true}, sizeColumn: {Name: "size", Number: true}}
 
 // Parse reads a trace. Errors include the file name and the line number.
 func Parse(file string, data []byte) (*Trace, error) {
-	r, own, err := open(file, data)
+	r, own, err := openTable(file, data)
 	if err != nil {
 		return nil, err
 	}
 	t := &Trace{File: file, Notes: r.Notes()}
-	names := clientNames(r, own[client])
+	names := numberClientNames(r, own[clientColumn])
 	var format timeFormat
 	for r.Next() {
 		e := Event{Key: Left, Size: Left, Line: r.Line()}
-		if csvtable.Blank(r.Text(at)) {
-			r.Failf(at, "is empty; every request needs its time")
+		if csvtable.Blank(r.Text(timeColumn)) {
+			r.Failf(timeColumn, "is empty; every request needs its time")
 		}
 		if len(t.Events) == 0 {
 			format = detectFormat(r, own)
@@ -92,19 +92,19 @@ func Parse(file string, data []byte) (*Trace, error) {
 			column int
 			v      *int
 			limit  int64
-		}{{key, &e.Key, 1 << 30}, {size, &e.Size, protocols.MaxOperation}} {
+		}{{keyColumn, &e.Key, 1 << 30}, {sizeColumn, &e.Size, protocols.MaxOperation}} {
 			if v, ok := r.Number(x.column, 0, x.limit); ok {
 				*x.v = int(v)
 			}
 		}
-		if text := r.Text(class); !csvtable.Blank(text) {
+		if text := r.Text(classColumn); !csvtable.Blank(text) {
 			e.Class = strings.Clone(text)
 		}
 		switch n := len(t.Events); {
-		case format.offsets && n > 0 && e.At < t.Events[n-1].At:
-			r.Failf(at, "is %s, earlier than the previous row; sort the trace by time", r.Text(at))
+		case format.isRelative && n > 0 && e.At < t.Events[n-1].At:
+			r.Failf(timeColumn, "is %s, earlier than the previous row; sort the trace by time", r.Text(timeColumn))
 		case n == MaxEvents:
-			r.Failf(at, "exceeds the line limit: a trace has at most %d requests", MaxEvents)
+			r.Failf(timeColumn, "exceeds the line limit: a trace has at most %d requests", MaxEvents)
 		}
 		t.Events = append(t.Events, e)
 	}
@@ -113,20 +113,20 @@ func Parse(file string, data []byte) (*Trace, error) {
 		return nil, r.Err()
 	case len(t.Events) == 0:
 		return nil, fmt.Errorf("%s:%d: the trace has no requests", file, r.Line())
-	case format.calendar != nil:
-		if err := format.calendar.addDates(t); err != nil {
+	case format.dates != nil:
+		if err := format.dates.addDates(t); err != nil {
 			return nil, err
 		}
 	}
-	if !format.offsets {
-		if err := t.rebase(); err != nil {
+	if !format.isRelative {
+		if err := t.sortAndRebase(); err != nil {
 			return nil, err
 		}
 	}
 	return t, nil
 }
 
-// Compress divides all times by a speed of 1 or more, which is given in thousandths.
+// Compress speeds up the trace by dividing all times by speedMilli/1000. speedMilli must be at least 1000.
 func (t *Trace) Compress(speedMilli int64) {
 	speed := time.Duration(max(speedMilli, 1000))
 	for i := range t.Events {
