@@ -6,7 +6,8 @@ import (
 	"cmp"
 )
 
-// maxTopics bounds the topics of a device under fairRules, because a sale rewrites them.
+// maxTopics is the maximum number of topics per device under fairRules. The limit is needed because the sale of a
+// device updates each of its topics.
 const maxTopics = 256
 
 func (s *State) topicPut(p *TopicPut) Code {
@@ -22,7 +23,7 @@ func (s *State) topicPut(p *TopicPut) Code {
 	id := TopicID(s.config.chain, p.Device, p.Topic)
 	t := Topic{Device: p.Device, Kind: p.Kind, UnitPrice: p.UnitPrice, UnitMS: p.UnitMS, MinUnits: p.MinUnits}
 	switch old, exists := read(s.topics, id); {
-	case !s.fair():
+	case !s.usesFairRules():
 	case p.Kind == Live && p.UnitMS == 0:
 		return ErrUnits
 	case !exists && len(s.index.topics[p.Device]) >= maxTopics:
@@ -31,11 +32,12 @@ func (s *State) topicPut(p *TopicPut) Code {
 		t.LongestMS = max(old.UnitMS, old.LongestMS)
 	}
 	s.topics.put(id, t)
-	s.answerID(id)
+	s.appendResultID(id)
 	return OK
 }
 
-// accessBuy pays the device's current owner. A repeated purchase extends the consumer's grant from its end.
+// accessBuy sells time on a live topic, and pays the device's current owner. If the consumer already has access, the
+// purchased time is added to the end of that grant.
 func (s *State) accessBuy(p *AccessBuy) Code {
 	t := s.topics.get(p.Topic)
 	if t == nil || t.Kind != Live {
@@ -45,13 +47,13 @@ func (s *State) accessBuy(p *AccessBuy) Code {
 	if d.Revoked {
 		return ErrRevoked
 	}
-	if s.fair() && (t.Suspended != 0 || t.UnitMS < cmp.Or(p.UnitMS, t.LongestMS, 1) || cmp.Or(p.Payee, d.Owner) != d.Owner) {
+	if s.usesFairRules() && (t.Suspended != 0 || t.UnitMS < cmp.Or(p.UnitMS, t.LongestMS, 1) || cmp.Or(p.Payee, d.Owner) != d.Owner) {
 		return ErrTermsChanged
 	}
 	if p.Units == 0 || p.Units < uint32(t.MinUnits) {
 		return ErrUnits
 	}
-	total, fits := mulFits(uint64(p.Units), t.UnitPrice)
+	total, fits := mulChecked(uint64(p.Units), t.UnitPrice)
 	if !fits || total > p.MaxTotal {
 		return ErrMaximumTotal
 	}
@@ -76,7 +78,7 @@ func (s *State) accessBuy(p *AccessBuy) Code {
 			g.Sealed = old.Sealed
 		}
 	}
-	span, fits := mulFits(uint64(p.Units), t.UnitMS)
+	span, fits := mulChecked(uint64(p.Units), t.UnitMS)
 	if g.End+span < g.End || !fits {
 		return ErrOverflow
 	}
@@ -95,21 +97,22 @@ func (s *State) AccessCheck(topic ID, consumer, now uint64) bool {
 	if t == nil {
 		return false
 	}
-	return t.Kind == Public || s.granted(topic, consumer, now) || s.granted(t.Device, consumer, now)
+	return t.Kind == Public || s.hasGrant(topic, consumer, now) || s.hasGrant(t.Device, consumer, now)
 }
 
-func (s *State) granted(object ID, consumer, now uint64) bool {
+func (s *State) hasGrant(object ID, consumer, now uint64) bool {
 	g := s.grants.get(partyKey{object, consumer})
 	return g != nil && g.Start <= now && now < g.End
 }
 
 func (s *State) endGrant(object ID, consumer uint64) {
-	if s.granted(object, consumer, s.Now()) {
+	if s.hasGrant(object, consumer, s.Now()) {
 		s.grants.mut(partyKey{object, consumer}).End = s.Now()
 	}
 }
 
-// GrantsUntil returns the latest end of the running grants that would outlast the sale of a device to a buyer, or 0.
+// GrantsUntil returns the latest end time of the current access grants that would stay in force if the device were sold
+// to buyer. It returns 0 if there are none.
 func (s *State) GrantsUntil(device ID, buyer uint64) (end uint64) {
 	d, _ := read(s.devices, device)
 	for _, object := range append([]ID{device}, s.index.topics[device]...) {

@@ -5,12 +5,11 @@ package market
 import "math"
 
 func (s *State) accountOpen(p *AccountOpen) Code {
-	// The replica set and the administrators come from genesis: a registrar must
-	// not be able to add to either.
+	// Only the genesis appoints replicas and administrators, so a registrar cannot grant either role.
 	if !s.accounts.get(s.tx.Sender).Has(Registrar) || p.Roles&(Replica|Admin) != 0 {
 		return ErrRole
 	}
-	if _, used := s.index.byKey[p.Key]; used {
+	if _, used := s.index.accountByKey[p.Key]; used {
 		return ErrKeyInUse
 	}
 	clock := s.clock.mut(0)
@@ -20,7 +19,7 @@ func (s *State) accountOpen(p *AccountOpen) Code {
 	}
 	clock.NextAccount++
 	s.accounts.put(handle, Account{Key: p.Key, Roles: p.Roles, Org: p.Org, Rep: uint16(s.param(RepInit))})
-	s.answer(handle)
+	s.appendResultAccount(handle)
 	return OK
 }
 

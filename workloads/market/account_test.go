@@ -16,49 +16,49 @@ func TestAccountOpen(t *testing.T) {
 		return &AccountOpen{Key: k.scheme.Public(seedOf(name)), Scheme: SchemeEd25519, Roles: roles, Org: 9}, Signer{Role: RoleNewKey, Seed: seedOf(name)}
 	}
 	p, s := open("new", Gateway|Voter)
-	k.refuse(ErrRole, "alice", p, s)
-	k.ok("registrar", p, s)
-	require.Equal(t, append([]byte{0, 0}, preimage(nil).u64(1000)...), k.last)
+	k.mustReject(ErrRole, "alice", p, s)
+	k.mustSend("registrar", p, s)
+	require.Equal(t, append([]byte{0, 0}, preimage(nil).u64(1000)...), k.lastResult)
 	a, _ := k.s.Account(1000)
 	require.Equal(t, Account{Key: p.Key, Roles: Gateway | Voter, Org: 9, Rep: 5000}, a)
 	require.Equal(t, uint64(1000), k.s.AccountOf(p.Key))
-	k.refuse(ErrKeyInUse, "registrar", p, s)
+	k.mustReject(ErrKeyInUse, "registrar", p, s)
 	p, s = open("admin?", Admin)
-	k.refuse(ErrRole, "registrar", p, s)
+	k.mustReject(ErrRole, "registrar", p, s)
 	p, _ = open("no proof of possession", 0)
 	_, s = open("another key", 0)
-	k.refuse(ErrSignature, "registrar", p, s)
+	k.mustReject(ErrSignature, "registrar", p, s)
 	p, s = open("second", 0)
-	k.ok("registrar", p, s)
-	require.Equal(t, append([]byte{0, 0}, preimage(nil).u64(1001)...), k.last)
+	k.mustSend("registrar", p, s)
+	require.Equal(t, append([]byte{0, 0}, preimage(nil).u64(1001)...), k.lastResult)
 }
 
 func TestTransferErrors(t *testing.T) {
 	k := newKit(t)
-	k.refuse(ErrUnknownRecipient, "alice", &Transfer{To: 999, Amount: math.MaxUint64})
-	k.refuse(ErrFunds, "alice", &Transfer{To: accountNamed("bob"), Amount: kitBalance + 1})
-	k.ok("alice", &Transfer{To: accountNamed("alice"), Amount: kitBalance})
+	k.mustReject(ErrUnknownRecipient, "alice", &Transfer{To: 999, Amount: math.MaxUint64})
+	k.mustReject(ErrFunds, "alice", &Transfer{To: accountNamed("bob"), Amount: kitBalance + 1})
+	k.mustSend("alice", &Transfer{To: accountNamed("alice"), Amount: kitBalance})
 	require.Equal(t, uint64(kitBalance), k.balance("alice"))
-	k.ok("alice", &Transfer{To: accountNamed("bob"), Amount: 1, Memo: []byte("x")})
+	k.mustSend("alice", &Transfer{To: accountNamed("bob"), Amount: 1, Memo: []byte("x")})
 	require.Equal(t, uint64(kitBalance+1), k.balance("bob"))
 }
 
 func TestStake(t *testing.T) {
 	k := newKit(t, withParam(TUnbond, 100))
-	k.refuse(ErrFunds, "alice", &StakeDeposit{kitBalance + 1})
-	k.ok("alice", &StakeDeposit{1000})
-	k.refuse(ErrStakeLocked, "alice", &StakeWithdraw{1001})
+	k.mustReject(ErrFunds, "alice", &StakeDeposit{kitBalance + 1})
+	k.mustSend("alice", &StakeDeposit{1000})
+	k.mustReject(ErrStakeLocked, "alice", &StakeWithdraw{1001})
 	for i := range 4 {
-		k.at(uint64(10 * (i + 1)))
-		k.ok("alice", &StakeWithdraw{100})
+		k.advanceTo(uint64(10 * (i + 1)))
+		k.mustSend("alice", &StakeWithdraw{100})
 	}
-	k.refuse(ErrLimit, "alice", &StakeWithdraw{100})
-	k.at(109)
+	k.mustReject(ErrLimit, "alice", &StakeWithdraw{100})
+	k.advanceTo(109)
 	require.Equal(t, uint64(kitBalance-1000), k.balance("alice"))
-	k.at(120) // 10+100 and 20+100
+	k.advanceTo(120) // the two unbonding periods end at 10+100 and 20+100
 	require.Equal(t, uint64(kitBalance-800), k.balance("alice"))
-	k.ok("alice", &StakeWithdraw{600})
-	k.at(1000)
+	k.mustSend("alice", &StakeWithdraw{600})
+	k.advanceTo(1000)
 	require.Equal(t, uint64(kitBalance), k.balance("alice"))
 	require.Zero(t, k.account("alice").FreeStake)
 	require.Zero(t, k.account("alice").Unbonds)
@@ -126,14 +126,14 @@ func TestBeacon(t *testing.T) {
 		next := BeaconCommitment(kitChain, epoch+1, uint16(r), value(r, epoch+1))
 		return k.do(fmt.Sprint("replica", r), &BeaconReveal{Epoch: epoch, CommitNext: next, Reveal: opened})
 	}
-	k.refuse(ErrRole, "alice", &BeaconReveal{})
+	k.mustReject(ErrRole, "alice", &BeaconReveal{})
 	require.Equal(t, ErrBeaconEpoch, reveal(0, 1, Hash{}))
 	require.Equal(t, ErrBeaconReveal, reveal(0, 0, value(0, 0)), "nothing was committed for the first epoch")
 	for r := range 3 {
 		require.Equal(t, OK, reveal(r, 0, Hash{}))
 	}
 	require.Equal(t, ErrBeaconReveal, reveal(0, 0, Hash{}), "once per epoch")
-	k.at(100)
+	k.advanceTo(100)
 	require.Equal(t, ErrBeaconReveal, reveal(0, 1, value(1, 1)), "not what was committed")
 	require.Equal(t, OK, reveal(2, 1, value(2, 1)))
 	require.Equal(t, ErrBeaconReveal, reveal(2, 1, value(2, 1)))
@@ -146,8 +146,8 @@ func TestBeacon(t *testing.T) {
 	require.Equal(t, Beacon{Value: preimage(nil).bytes(a[:]).bytes(c[:]).hash(), Time: 100, At: k.s.Version()}, b, "f+1 reveals by ascending replica")
 	require.Equal(t, ErrBeaconReveal, reveal(3, 1, value(3, 1)), "never committed")
 	require.Equal(t, OK, reveal(3, 1, Hash{}), "only commits")
-	// Replica 1 withholds; a jump over three epochs ends them as one.
-	k.at(450)
+	// Replica 1 withholds its reveal. The clock jumps over three beacon epochs, which end as a single epoch.
+	k.advanceTo(450)
 	require.Equal(t, uint32(4), k.s.Clock().Epoch)
 	require.Equal(t, uint64(500), k.s.Clock().EpochAt)
 	sh := k.s.shares.get(1)
@@ -158,21 +158,21 @@ func TestBeacon(t *testing.T) {
 func TestParamSet(t *testing.T) {
 	k := newKit(t)
 	set := &ParamSet{Key: MarketFeeBps, Value: 200, EffectiveAt: k.s.Version() + 10}
-	k.refuse(ErrCoSignature, "admin1", set)
-	k.refuse(ErrCoSignature, "admin1", set, k.signer("admin1", RoleAdmin))
-	k.refuse(ErrCoSignature, "admin1", set, k.signer("admin2", RoleSender))
-	k.refuse(ErrRole, "admin1", set, k.signer("alice", RoleAdmin))
-	// Without the sender's own signature.
+	k.mustReject(ErrCoSignature, "admin1", set)
+	k.mustReject(ErrCoSignature, "admin1", set, k.signer("admin1", RoleAdmin))
+	k.mustReject(ErrCoSignature, "admin1", set, k.signer("admin2", RoleSender))
+	k.mustReject(ErrRole, "admin1", set, k.signer("alice", RoleAdmin))
+	// Two administrators sign, but the sender does not.
 	op, err := Sign(k.scheme, k.envelope("admin1"), set, k.signer("admin2", RoleAdmin), k.signer("admin3", RoleAdmin))
 	require.NoError(t, err)
 	require.Equal(t, ErrCoSignature, k.apply(op))
-	k.refuse(ErrPastHeight, "admin1", &ParamSet{Key: MarketFeeBps, EffectiveAt: k.s.Version() + 1}, k.signer("admin2", RoleAdmin))
-	k.refuse(ErrLimit, "admin1", &ParamSet{Key: MarketFeeBps, Value: 10_001, EffectiveAt: 100}, k.signer("admin2", RoleAdmin))
-	k.refuse(ErrLimit, "admin1", &ParamSet{Key: 99, EffectiveAt: 100}, k.signer("admin2", RoleAdmin))
+	k.mustReject(ErrPastHeight, "admin1", &ParamSet{Key: MarketFeeBps, EffectiveAt: k.s.Version() + 1}, k.signer("admin2", RoleAdmin))
+	k.mustReject(ErrLimit, "admin1", &ParamSet{Key: MarketFeeBps, Value: 10_001, EffectiveAt: 100}, k.signer("admin2", RoleAdmin))
+	k.mustReject(ErrLimit, "admin1", &ParamSet{Key: 99, EffectiveAt: 100}, k.signer("admin2", RoleAdmin))
 	set.EffectiveAt = k.s.Version() + 3
-	k.ok("admin1", set, k.signer("admin3", RoleAdmin), k.signer("admin2", RoleAdmin))
+	k.mustSend("admin1", set, k.signer("admin3", RoleAdmin), k.signer("admin2", RoleAdmin))
 	require.Equal(t, uint64(0), k.s.Param(MarketFeeBps), "for the operation just before")
-	k.ok("alice", &Transfer{To: 120})
+	k.mustSend("alice", &Transfer{To: 120})
 	require.Equal(t, uint64(200), k.s.Param(MarketFeeBps))
 	require.Equal(t, uint64(0), k.s.paramAt(MarketFeeBps, set.EffectiveAt-1), "open objects keep theirs")
 }

@@ -7,7 +7,7 @@ import "fmt"
 // NewQuery builds a query from a kind and its arguments: ids, hashes, integers of the widths that the kind requires, or
 // a *DeviceFilter.
 func NewQuery(kind QueryKind, args ...any) []byte {
-	c := codec{enc: true}
+	c := codec{isEncoding: true}
 	c.b = append(c.b, byte(kind))
 	for _, a := range args {
 		switch v := a.(type) {
@@ -22,7 +22,7 @@ func NewQuery(kind QueryKind, args ...any) []byte {
 		case uint32:
 			c.u32(&v)
 		case *DeviceFilter:
-			v.fields(&c)
+			v.encodeOrDecode(&c)
 		default:
 			panic(fmt.Sprintf("market: query argument of type %T", a))
 		}
@@ -40,27 +40,27 @@ type Answer struct {
 // DecodeAnswer decodes the header of an answer. It fails if the query was malformed.
 func DecodeAnswer(b []byte) (Answer, error) {
 	c := codec{b: b}
-	var h reply
-	h.fields(&c)
-	if c.bad {
+	var h answerHeader
+	h.encodeOrDecode(&c)
+	if c.failed {
 		return Answer{}, fmt.Errorf("answer of %d bytes, at least 9 expected", len(b))
 	}
 	if h.status == queryUnknown {
 		return Answer{}, fmt.Errorf("the query was malformed")
 	}
-	return Answer{Found: h.status == queryFound, Applied: h.applied, Body: b[c.off:]}, nil
+	return Answer{Found: h.status == queryFound, Applied: h.version, Body: b[c.off:]}, nil
 }
 
 // Record is a row of the state, as returned by a query.
-type Record interface{ fields(c *codec) }
+type Record interface{ encodeOrDecode(c *codec) }
 
 // DecodeRecord reads the body of an answer into a record of the kind asked for:
 // *Account, *Device, *Auction, *Service, *Judgement, *Channel, *Topic, *Grant,
 // *Anchor, *Bid, *Model, *Offer, *Clock, *Readings, *Ownership, *Totals, or a row of tier 2.
 func DecodeRecord(body []byte, into Record) error {
 	c := codec{b: body}
-	into.fields(&c)
-	if !c.done() {
+	into.encodeOrDecode(&c)
+	if !c.isFullyDecoded() {
 		return fmt.Errorf("%T: %d bytes are not a valid encoding", into, len(body))
 	}
 	return nil
@@ -70,8 +70,8 @@ func DecodeRecord(body []byte, into Record) error {
 func DecodeAccountOf(body []byte) (handle uint64, a Account, err error) {
 	c := codec{b: body}
 	c.u64(&handle)
-	a.fields(&c)
-	if !c.done() {
+	a.encodeOrDecode(&c)
+	if !c.isFullyDecoded() {
 		return 0, Account{}, fmt.Errorf("%d bytes are not a valid handle and account", len(body))
 	}
 	return handle, a, nil
@@ -82,13 +82,13 @@ func DecodeDevices(body []byte) (matching []ID, next ID, err error) {
 	c := codec{b: body}
 	c.id(&next)
 	list(&c, &matching, 1<<16-1, 16, func(c *codec, v *ID) { c.id(v) })
-	if !c.done() {
+	if !c.isFullyDecoded() {
 		return nil, ID{}, fmt.Errorf("%d bytes are not a valid list of devices", len(body))
 	}
 	return matching, next, nil
 }
 
-// Proven is the answer to a query with QueryProof.
+// Proven is an answer that includes a Merkle proof. A query requests the proof with the flag QueryProof.
 type Proven struct {
 	Answer
 	Root  Hash
@@ -135,8 +135,8 @@ func DecodeProven(query, answer []byte) (Proven, error) {
 	p := Proven{Answer: a, query: query}
 	c := codec{b: a.Body}
 	c.hash(&p.Root)
-	p.Proof.fields(&c)
-	if c.bad {
+	p.Proof.encodeOrDecode(&c)
+	if c.failed {
 		return Proven{}, fmt.Errorf("answer of %d bytes holds no proof", len(answer))
 	}
 	p.Body = a.Body[c.off:]

@@ -13,58 +13,58 @@ import (
 
 // rule defines a transaction type: its decoder, its required signatures and its handler.
 type rule struct {
-	name    string
-	since   uint64 // version of the rules that introduced the type
-	payload func() Payload
-	// roles lists the roles that must each sign once, in ascending order. An administrative rule instead requires m
-	// signatures in RoleAdmin, including the sender's.
-	roles []Role
-	admin bool
-	apply func(*State, Payload) Code
+	name         string
+	sinceVersion uint64 // version of the rules that introduced the type
+	newPayload   func() Payload
+	// roles lists the roles that must each sign once, in ascending order. If needsAdminQuorum is set, a quorum of
+	// administrators that includes the sender must sign in RoleAdmin instead.
+	roles            []Role
+	needsAdminQuorum bool
+	apply            func(*State, Payload) Code
 	// codes lists the error codes that apply can return, in the order of its checks.
 	codes []Code
 }
 
 // sinceRules sets the version of the rules that introduced the type.
 func (r *rule) sinceRules(version uint64) *rule {
-	r.since = version
+	r.sinceVersion = version
 	return r
 }
 
-// byAdmins makes a rule administrative.
+// byAdmins makes the rule require the signatures of a quorum of administrators.
 func (r *rule) byAdmins() *rule {
-	r.admin = true
+	r.needsAdminQuorum = true
 	return r
 }
 
-// rejects sets the error codes that the rule can return.
-func (r *rule) rejects(codes ...Code) *rule {
+// withErrorCodes sets the error codes that the rule can return.
+func (r *rule) withErrorCodes(codes ...Code) *rule {
 	r.codes = codes
 	return r
 }
 
-// newKeyed is a payload that carries the key of RoleNewKey or RoleDevice.
-type newKeyed interface{ newKey() Key }
+// newKeyPayload is a payload that carries the public key for the signature in RoleNewKey or RoleDevice.
+type newKeyPayload interface{ newKey() Key }
 
 func (p *AccountOpen) newKey() Key    { return p.Key }
 func (p *AccountRekey) newKey() Key   { return p.Key }
 func (p *DeviceRegister) newKey() Key { return p.DeviceKey }
 
-// countersigned is a payload that names the account of RoleCounterparty.
-type countersigned interface{ counterparty() uint64 }
+// countersignedPayload is a payload that names the account that must sign in RoleCounterparty.
+type countersignedPayload interface{ counterparty() uint64 }
 
 func (p *OwnershipTransfer) counterparty() uint64 { return p.To }
 
-// partnered is a payload that an account other than the sender may or must sign, in RoleCounterparty. The handler
-// checks that it is the right account.
-type partnered interface{ partner() (may, must bool) }
+// partnerSignedPayload is a payload that may or must also be signed by a second account, the partner. The partner signs
+// in RoleCounterparty, and the transaction's handler checks the partner's identity.
+type partnerSignedPayload interface{ needsPartnerSignature() (may, must bool) }
 
-// withPartner are the roles of a transaction that its partner has signed.
-var withPartner = []Role{RoleSender, RoleCounterparty}
+// senderAndPartnerRoles lists the signature roles of a transaction that both the sender and a partner signed.
+var senderAndPartnerRoles = []Role{RoleSender, RoleCounterparty}
 
-// innerSigned is a payload that carries signatures of its own.
-type innerSigned interface {
-	innerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck
+// innerSignedPayload is a payload that contains signatures, in addition to the signatures of the transaction.
+type innerSignedPayload interface {
+	appendInnerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck
 }
 
 func newRule[P any, PP interface {
@@ -72,11 +72,11 @@ func newRule[P any, PP interface {
 	Payload
 }](name string, apply func(*State, PP) Code, roles ...Role) *rule {
 	return &rule{
-		name:    name,
-		since:   1,
-		payload: func() Payload { return PP(new(P)) },
-		roles:   roles,
-		apply:   func(s *State, p Payload) Code { return apply(s, p.(PP)) },
+		name:         name,
+		sinceVersion: 1,
+		newPayload:   func() Payload { return PP(new(P)) },
+		roles:        roles,
+		apply:        func(s *State, p Payload) Code { return apply(s, p.(PP)) },
 	}
 }
 
@@ -89,92 +89,95 @@ var rules [256]*rule
 func init() {
 	self := RoleSender
 	add := func(t Type, r *rule) { rules[t] = r }
-	add(TypeAccountOpen, newRule("AccountOpen", (*State).accountOpen, self, RoleNewKey).rejects(ErrRole, ErrKeyInUse, ErrLimit))
-	add(TypeTransfer, newRule("Transfer", (*State).transfer, self).rejects(ErrUnknownRecipient, ErrFunds))
-	add(TypeClockTick, newRule("ClockTick", (*State).clockTick).rejects(ErrClockQuorum, ErrClockNotAhead))
-	add(TypeBeaconReveal, newRule("BeaconReveal", (*State).beaconReveal, self).rejects(ErrRole, ErrBeaconEpoch, ErrBeaconReveal))
-	add(TypeParamSet, newRule("ParamSet", (*State).paramSet).rejects(ErrRole, ErrPastHeight, ErrLimit).byAdmins())
-	add(TypeAccountRekey, newRule("AccountRekey", (*State).accountRekey, self, RoleNewKey).rejects(ErrRole, ErrUnknownRecipient, ErrKeyInUse).sinceRules(2))
-	add(TypeRekeyObject, newRule("RekeyObject", (*State).rekeyObject, self).rejects(ErrNoRekey).sinceRules(2))
-	add(TypeModelPut, newRule("ModelPut", (*State).modelPut, self).rejects(ErrRole, ErrModel))
+	add(TypeAccountOpen, newRule("AccountOpen", (*State).accountOpen, self, RoleNewKey).withErrorCodes(ErrRole, ErrKeyInUse, ErrLimit))
+	add(TypeTransfer, newRule("Transfer", (*State).transfer, self).withErrorCodes(ErrUnknownRecipient, ErrFunds))
+	add(TypeClockTick, newRule("ClockTick", (*State).clockTick).withErrorCodes(ErrClockQuorum, ErrClockNotAhead))
+	add(TypeBeaconReveal, newRule("BeaconReveal", (*State).beaconReveal, self).withErrorCodes(ErrRole, ErrBeaconEpoch, ErrBeaconReveal))
+	add(TypeParamSet, newRule("ParamSet", (*State).paramSet).withErrorCodes(ErrRole, ErrPastHeight,
+		ErrLimit).byAdmins())
+	add(TypeAccountRekey, newRule("AccountRekey", (*State).accountRekey, self, RoleNewKey).withErrorCodes(ErrRole, ErrUnknownRecipient, ErrKeyInUse).sinceRules(2))
+	add(TypeRekeyObject, newRule("RekeyObject", (*State).rekeyObject, self).withErrorCodes(ErrNoRekey).sinceRules(2))
+	add(TypeModelPut, newRule("ModelPut", (*State).modelPut, self).withErrorCodes(ErrRole, ErrModel))
 	add(TypeDeviceRegister, newRule("DeviceRegister", (*State).deviceRegister, self, RoleOwner, RoleDevice).
-		rejects(ErrRole, ErrModel, ErrOEMMismatch, ErrDeviceExists))
-	add(TypeDeviceCheckIn, newRule("DeviceCheckIn", (*State).deviceCheckIn, self).rejects(ErrDeviceUnknown, ErrNotOwner, ErrRevoked))
-	add(TypeDeviceCheckOut, newRule("DeviceCheckOut", (*State).deviceCheckOut, self).rejects(ErrDeviceUnknown, ErrNotOwner, ErrBusy))
+		withErrorCodes(ErrRole, ErrModel, ErrOEMMismatch, ErrDeviceExists))
+	add(TypeDeviceCheckIn, newRule("DeviceCheckIn", (*State).deviceCheckIn, self).withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrRevoked))
+	add(TypeDeviceCheckOut, newRule("DeviceCheckOut", (*State).deviceCheckOut, self).withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrBusy))
 	add(TypeOwnershipTransfer, newRule("OwnershipTransfer", (*State).ownershipTransfer, self, RoleCounterparty).
-		rejects(ErrDeviceUnknown, ErrStaleLink, ErrNotOwner, ErrRevoked, ErrBusy, ErrFunds, ErrTermsChanged))
-	add(TypeDeviceRevoke, newRule("DeviceRevoke", (*State).deviceRevoke, self).rejects(ErrDeviceUnknown, ErrRole, ErrBusy))
-	add(TypeDeviceDescribe, newRule("DeviceDescribe", (*State).deviceDescribe, self).rejects(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrBusy).sinceRules(2))
-	add(TypeGatewaySet, newRule("GatewaySet", (*State).gatewaySet, self).rejects(ErrDeviceUnknown, ErrNotOwner, ErrRole).sinceRules(fairRules))
+		withErrorCodes(ErrDeviceUnknown, ErrStaleLink, ErrNotOwner, ErrRevoked, ErrBusy, ErrFunds, ErrTermsChanged))
+	add(TypeDeviceRevoke, newRule("DeviceRevoke", (*State).deviceRevoke, self).withErrorCodes(ErrDeviceUnknown, ErrRole, ErrBusy))
+	add(TypeDeviceDescribe, newRule("DeviceDescribe", (*State).deviceDescribe, self).withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrBusy).sinceRules(2))
+	add(TypeGatewaySet, newRule("GatewaySet", (*State).gatewaySet, self).withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrRole).sinceRules(fairRules))
 	add(TypeDeviceClaim, newRule("DeviceClaim", (*State).deviceClaim, self, RoleDevice).
-		rejects(ErrModel, ErrOEMMismatch, ErrDeviceExists).sinceRules(fairRules))
+		withErrorCodes(ErrModel, ErrOEMMismatch, ErrDeviceExists).sinceRules(fairRules))
 	add(TypeDeviceRekey, newRule("DeviceRekey", (*State).deviceRekey, self, RoleDevice).
-		rejects(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrKeyInUse).sinceRules(soundRules))
-	add(TypeAnchorReadings, newRule("AnchorReadings", (*State).anchorReadings, self).rejects(ErrRole, ErrSlotReplay))
-	add(TypeReadingAppend, newRule("ReadingAppend", (*State).readingAppend, self).rejects(ErrDeviceUnknown, ErrRole, ErrRevoked, ErrSequence, ErrTimestamp))
+		withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrKeyInUse).sinceRules(soundRules))
+	add(TypeAnchorReadings, newRule("AnchorReadings", (*State).anchorReadings, self).withErrorCodes(ErrRole, ErrSlotReplay))
+	add(TypeReadingAppend, newRule("ReadingAppend", (*State).readingAppend, self).withErrorCodes(ErrDeviceUnknown, ErrRole, ErrRevoked, ErrSequence, ErrTimestamp))
 	add(TypeAuctionOpen, newRule("AuctionOpen", (*State).auctionOpen, self).
-		rejects(ErrDeviceUnknown, ErrRevoked, ErrNotCheckedIn, ErrAuctionLive, ErrPhase, ErrWindowShort, ErrLateEnd, ErrTerm, ErrReserve, ErrEscrow, ErrFunds, ErrLimit))
-	add(TypeAuctionBatchOpen, newRule("AuctionBatchOpen", (*State).auctionBatchOpen, self).rejects(ErrLimit, ErrPhase, ErrWindowShort, ErrLateEnd))
-	add(TypeBidCommit, newRule("BidCommit", (*State).bidCommit, self).rejects(ErrPhase, ErrSelfBid, ErrDuplicateBid, ErrEscrow, ErrFunds, ErrLimit))
-	add(TypeBidReveal, newRule("BidReveal", (*State).bidReveal, self).rejects(ErrPhase, ErrCommitment, ErrEscrow, ErrReserve))
-	add(TypeBidOpen, newRule("BidOpen", (*State).bidOpen, self).rejects(ErrPhase, ErrSelfBid, ErrReserve, ErrFunds, ErrLimit))
-	add(TypeAuctionClose, newRule("AuctionClose", (*State).auctionClose, self).rejects(ErrPhase))
-	add(TypeAwardPay, newRule("AwardPay", (*State).awardPay, self).rejects(ErrAlreadyAwarded, ErrPhase, ErrNotWinner, ErrPayLate, ErrEscrow, ErrFunds))
-	add(TypeKeyDeliver, newRule("KeyDeliver", (*State).keyDeliver, self).rejects(ErrPhase, ErrNotOwner, ErrKeyLate, ErrSealed))
-	add(TypeAwardCancel, newRule("AwardCancel", (*State).awardCancel, self).rejects(ErrPhase))
-	add(TypeTopicPut, newRule("TopicPut", (*State).topicPut, self).rejects(ErrDeviceUnknown, ErrNotOwner, ErrTopicKind, ErrUnits, ErrLimit))
-	add(TypeAccessBuy, newRule("AccessBuy", (*State).accessBuy, self).rejects(ErrTopicKind, ErrRevoked, ErrTermsChanged, ErrUnits, ErrMaximumTotal, ErrFunds, ErrSealed, ErrOverflow))
-	add(TypeServicePost, newRule("ServicePost", (*State).servicePost, self).rejects(ErrBudget, ErrFunds, ErrLimit, ErrRole))
-	add(TypeProviderOffer, newRule("ProviderOffer", (*State).providerOffer, self).rejects(ErrRole, ErrWindow, ErrPrice,
+		withErrorCodes(ErrDeviceUnknown, ErrRevoked, ErrNotCheckedIn, ErrAuctionLive, ErrPhase, ErrWindowShort, ErrLateEnd, ErrTerm, ErrReserve, ErrEscrow, ErrFunds, ErrLimit))
+	add(TypeAuctionBatchOpen, newRule("AuctionBatchOpen", (*State).auctionBatchOpen, self).withErrorCodes(ErrLimit, ErrPhase, ErrWindowShort, ErrLateEnd))
+	add(TypeBidCommit, newRule("BidCommit", (*State).bidCommit, self).withErrorCodes(ErrPhase, ErrSelfBid, ErrDuplicateBid, ErrEscrow, ErrFunds, ErrLimit))
+	add(TypeBidReveal, newRule("BidReveal", (*State).bidReveal, self).withErrorCodes(ErrPhase, ErrCommitment, ErrEscrow, ErrReserve))
+	add(TypeBidOpen, newRule("BidOpen", (*State).bidOpen, self).withErrorCodes(ErrPhase, ErrSelfBid, ErrReserve, ErrFunds, ErrLimit))
+	add(TypeAuctionClose, newRule("AuctionClose", (*State).auctionClose, self).withErrorCodes(ErrPhase))
+	add(TypeAwardPay, newRule("AwardPay", (*State).awardPay, self).withErrorCodes(ErrAlreadyAwarded, ErrPhase, ErrNotWinner, ErrPayLate, ErrEscrow, ErrFunds))
+	add(TypeKeyDeliver, newRule("KeyDeliver", (*State).keyDeliver, self).withErrorCodes(ErrPhase, ErrNotOwner, ErrKeyLate, ErrSealed))
+	add(TypeAwardCancel, newRule("AwardCancel", (*State).awardCancel, self).withErrorCodes(ErrPhase))
+	add(TypeTopicPut, newRule("TopicPut", (*State).topicPut, self).withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrTopicKind, ErrUnits, ErrLimit))
+	add(TypeAccessBuy, newRule("AccessBuy", (*State).accessBuy, self).withErrorCodes(ErrTopicKind, ErrRevoked, ErrTermsChanged, ErrUnits, ErrMaximumTotal, ErrFunds, ErrSealed, ErrOverflow))
+	add(TypeServicePost, newRule("ServicePost", (*State).servicePost, self).withErrorCodes(ErrBudget, ErrFunds, ErrLimit, ErrRole))
+	add(TypeProviderOffer, newRule("ProviderOffer", (*State).providerOffer, self).withErrorCodes(ErrRole, ErrWindow,
+		ErrPrice,
 		ErrQoS, ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrDistrict, ErrTermsChanged, ErrStake, ErrLimit))
 	add(TypeServiceNotice, newRule("ServiceNotice", (*State).serviceNotice, self).
-		rejects(ErrWindow, ErrWrongParty).sinceRules(soundRules))
+		withErrorCodes(ErrWindow, ErrWrongParty).sinceRules(soundRules))
 	add(TypeVoterEnrol, newRule("VoterEnrol", (*State).voterEnrol, self).
-		rejects(ErrRole, ErrWindow, ErrSeatTaken, ErrVoterStake, ErrLimit).sinceRules(soundRules))
-	add(TypeVoterLeave, newRule("VoterLeave", (*State).voterLeave, self).rejects(ErrNotInPanel).sinceRules(soundRules))
+		withErrorCodes(ErrRole, ErrWindow, ErrSeatTaken, ErrVoterStake, ErrLimit).sinceRules(soundRules))
+	add(TypeVoterLeave, newRule("VoterLeave", (*State).voterLeave,
+		self).withErrorCodes(ErrNotInPanel).sinceRules(soundRules))
 	add(TypeVerdictAbstain, newRule("VerdictAbstain", (*State).verdictAbstain, self).
-		rejects(ErrWindow, ErrNotInPanel).sinceRules(soundRules))
-	add(TypeVerdictCommit, newRule("VerdictCommit", (*State).verdictCommit, self).rejects(ErrWindow, ErrNotInPanel, ErrVoterStake))
-	add(TypeVerdictReveal, newRule("VerdictReveal", (*State).verdictReveal, self).rejects(ErrWindow, ErrNotInPanel, ErrSeal))
-	add(TypeSampleReport, newRule("SampleReport", (*State).sampleReport, self).rejects(ErrRole, ErrSampleSize, ErrNotDue, ErrQoS))
+		withErrorCodes(ErrWindow, ErrNotInPanel).sinceRules(soundRules))
+	add(TypeVerdictCommit, newRule("VerdictCommit", (*State).verdictCommit, self).withErrorCodes(ErrWindow, ErrNotInPanel, ErrVoterStake))
+	add(TypeVerdictReveal, newRule("VerdictReveal", (*State).verdictReveal, self).withErrorCodes(ErrWindow, ErrNotInPanel, ErrSeal))
+	add(TypeSampleReport, newRule("SampleReport", (*State).sampleReport, self).withErrorCodes(ErrRole, ErrSampleSize, ErrNotDue, ErrQoS))
 	add(TypeAttestedVerdict, newRule("AttestedVerdict", (*State).attestedVerdict, self).
-		rejects(ErrRole, ErrAttestation, ErrMeasurement, ErrCounterReplay, ErrNotDue, ErrQoS))
-	add(TypeVerdictFinalize, newRule("VerdictFinalize", (*State).verdictFinalize, self).rejects(ErrNotDue, ErrWindow))
-	add(TypeUptimeReport, newRule("UptimeReport", (*State).uptimeReport, self).rejects(ErrRole, ErrReportGap, ErrQoS))
-	add(TypeStakeDeposit, newRule("StakeDeposit", (*State).stakeDeposit, self).rejects(ErrFunds))
-	add(TypeStakeWithdraw, newRule("StakeWithdraw", (*State).stakeWithdraw, self).rejects(ErrStakeLocked, ErrLimit))
-	add(TypeChannelOpen, newRule("ChannelOpen", (*State).channelOpen, self).rejects(ErrChannelParams, ErrFunds, ErrLimit))
-	add(TypeChannelDeposit, newRule("ChannelDeposit", (*State).channelDeposit, self).rejects(ErrChannelState, ErrWrongParty, ErrFunds))
-	add(TypeChannelClaim, newRule("ChannelClaim", (*State).channelClaim, self).rejects(ErrChannelState, ErrWrongParty, ErrPromise))
-	add(TypeChannelStartSettle, newRule("ChannelStartSettle", (*State).channelStartSettle, self).rejects(ErrChannelState, ErrWrongParty))
-	add(TypeChannelSettle, newRule("ChannelSettle", (*State).channelSettle, self).rejects(ErrChannelState, ErrTooEarly))
+		withErrorCodes(ErrRole, ErrAttestation, ErrMeasurement, ErrCounterReplay, ErrNotDue, ErrQoS))
+	add(TypeVerdictFinalize, newRule("VerdictFinalize", (*State).verdictFinalize, self).withErrorCodes(ErrNotDue, ErrWindow))
+	add(TypeUptimeReport, newRule("UptimeReport", (*State).uptimeReport, self).withErrorCodes(ErrRole, ErrReportGap, ErrQoS))
+	add(TypeStakeDeposit, newRule("StakeDeposit", (*State).stakeDeposit, self).withErrorCodes(ErrFunds))
+	add(TypeStakeWithdraw, newRule("StakeWithdraw", (*State).stakeWithdraw, self).withErrorCodes(ErrStakeLocked, ErrLimit))
+	add(TypeChannelOpen, newRule("ChannelOpen", (*State).channelOpen, self).withErrorCodes(ErrChannelParams, ErrFunds, ErrLimit))
+	add(TypeChannelDeposit, newRule("ChannelDeposit", (*State).channelDeposit, self).withErrorCodes(ErrChannelState, ErrWrongParty, ErrFunds))
+	add(TypeChannelClaim, newRule("ChannelClaim", (*State).channelClaim, self).withErrorCodes(ErrChannelState, ErrWrongParty, ErrPromise))
+	add(TypeChannelStartSettle, newRule("ChannelStartSettle", (*State).channelStartSettle, self).withErrorCodes(ErrChannelState, ErrWrongParty))
+	add(TypeChannelSettle, newRule("ChannelSettle", (*State).channelSettle, self).withErrorCodes(ErrChannelState, ErrTooEarly))
 	add(TypeSiteOpen, newRule("SiteOpen", (*State).siteOpen).byAdmins().
-		rejects(ErrRole, ErrPeerTerms, ErrPeerExists, ErrFunds).sinceRules(federationRules))
+		withErrorCodes(ErrRole, ErrPeerTerms, ErrPeerExists, ErrFunds).sinceRules(federationRules))
 	add(TypeRemoteTransfer, newRule("RemoteTransfer", (*State).remoteTransfer, self).
-		rejects(ErrZeroAmount, ErrPeerUnknown, ErrPeerFrozen, ErrPeerBacklog, ErrFunds, ErrLimit).sinceRules(federationRules))
+		withErrorCodes(ErrZeroAmount, ErrPeerUnknown, ErrPeerFrozen, ErrPeerBacklog, ErrFunds, ErrLimit).sinceRules(federationRules))
 	add(TypePeerFreeze, newRule("PeerFreeze", (*State).peerFreeze).byAdmins().
-		rejects(ErrRole, ErrPeerUnknown, ErrPeerFrozen).sinceRules(federationRules))
+		withErrorCodes(ErrRole, ErrPeerUnknown, ErrPeerFrozen).sinceRules(federationRules))
 	add(TypeUnclaimedPay, newRule("UnclaimedPay", (*State).unclaimedPay).byAdmins().
-		rejects(ErrRole, ErrUnknownRecipient, ErrFunds).sinceRules(federationRules))
+		withErrorCodes(ErrRole, ErrUnknownRecipient, ErrFunds).sinceRules(federationRules))
 
 	tier2 := func(t Type, r *rule) { add(t, r.sinceRules(tier2Rules)) }
-	tier2(TypeFirmwareAnnounce, newRule("FirmwareAnnounce", (*State).firmwareAnnounce, self).rejects(ErrRole, ErrModel, ErrFirmwareVersion))
-	tier2(TypeFirmwareAck, newRule("FirmwareAck", (*State).firmwareAck, self).rejects(ErrDeviceUnknown, ErrRole, ErrFirmwareHash))
-	tier2(TypeFeatureUnlock, newRule("FeatureUnlock", (*State).featureUnlock, self).rejects(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrFunds))
-	tier2(TypeEpcisAnchor, newRule("EpcisAnchor", (*State).epcisAnchor, self).rejects(ErrDuplicateEvent, ErrCustody, ErrUnknownRecipient, ErrFunds, ErrTermsChanged))
-	tier2(TypeShipmentEscrow, newRule("ShipmentEscrow", (*State).shipmentEscrow, self).rejects(ErrPurchaseOrder, ErrUnknownRecipient, ErrTermsChanged, ErrFunds, ErrLimit))
-	tier2(TypeTariffPut, newRule("TariffPut", (*State).tariffPut, self).rejects(ErrDeviceUnknown, ErrNotOwner))
-	tier2(TypeSessionReserve, newRule("SessionReserve", (*State).sessionReserve, self).rejects(ErrNotCheckedIn, ErrEVSEBusy, ErrTariffChanged, ErrTimestamp, ErrEscrow, ErrFunds, ErrLimit))
-	tier2(TypeSessionStart, newRule("SessionStart", (*State).sessionStart, self).rejects(ErrSessionState, ErrRole))
-	tier2(TypeSessionStop, newRule("SessionStop", (*State).sessionStop, self).rejects(ErrSessionState, ErrRole, ErrMeter))
-	tier2(TypeSessionExpire, newRule("SessionExpire", (*State).sessionExpire, self).rejects(ErrSessionState))
-	tier2(TypeSlotOpen, newRule("SlotOpen", (*State).slotOpen, self).rejects(ErrRole, ErrSlotExists, ErrGate, ErrPriceBand, ErrLimit))
-	tier2(TypeEnergyOrder, newRule("EnergyOrder", (*State).energyOrder, self).rejects(ErrGate, ErrPriceBand, ErrFunds, ErrLimit))
-	tier2(TypeSlotClear, newRule("SlotClear", (*State).slotClear, self).rejects(ErrCleared, ErrGate))
-	tier2(TypeMeterDeliver, newRule("MeterDeliver", (*State).meterDeliver, self).rejects(ErrEnergyMeter))
-	tier2(TypeCoverOpen, newRule("CoverOpen", (*State).coverOpen, self).rejects(ErrDeviceUnknown, ErrRevoked, ErrUnknownRecipient, ErrTermsChanged, ErrFunds, ErrLimit))
-	tier2(TypeCoverPay, newRule("CoverPay", (*State).coverPay, self).rejects(ErrCoverState, ErrWrongParty, ErrRevoked, ErrTermsChanged, ErrUnits, ErrFunds, ErrLimit))
-	tier2(TypeCoverClose, newRule("CoverClose", (*State).coverClose, self).rejects(ErrCoverState, ErrWrongParty))
+	tier2(TypeFirmwareAnnounce, newRule("FirmwareAnnounce", (*State).firmwareAnnounce, self).withErrorCodes(ErrRole, ErrModel, ErrFirmwareVersion))
+	tier2(TypeFirmwareAck, newRule("FirmwareAck", (*State).firmwareAck, self).withErrorCodes(ErrDeviceUnknown, ErrRole, ErrFirmwareHash))
+	tier2(TypeFeatureUnlock, newRule("FeatureUnlock", (*State).featureUnlock, self).withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrFunds))
+	tier2(TypeEpcisAnchor, newRule("EpcisAnchor", (*State).epcisAnchor, self).withErrorCodes(ErrDuplicateEvent, ErrCustody, ErrUnknownRecipient, ErrFunds, ErrTermsChanged))
+	tier2(TypeShipmentEscrow, newRule("ShipmentEscrow", (*State).shipmentEscrow, self).withErrorCodes(ErrPurchaseOrder, ErrUnknownRecipient, ErrTermsChanged, ErrFunds, ErrLimit))
+	tier2(TypeTariffPut, newRule("TariffPut", (*State).tariffPut, self).withErrorCodes(ErrDeviceUnknown, ErrNotOwner))
+	tier2(TypeSessionReserve, newRule("SessionReserve", (*State).sessionReserve, self).withErrorCodes(ErrNotCheckedIn, ErrEVSEBusy, ErrTariffChanged, ErrTimestamp, ErrEscrow, ErrFunds, ErrLimit))
+	tier2(TypeSessionStart, newRule("SessionStart", (*State).sessionStart, self).withErrorCodes(ErrSessionState, ErrRole))
+	tier2(TypeSessionStop, newRule("SessionStop", (*State).sessionStop, self).withErrorCodes(ErrSessionState, ErrRole, ErrMeter))
+	tier2(TypeSessionExpire, newRule("SessionExpire", (*State).sessionExpire, self).withErrorCodes(ErrSessionState))
+	tier2(TypeSlotOpen, newRule("SlotOpen", (*State).slotOpen, self).withErrorCodes(ErrRole, ErrSlotExists, ErrGate, ErrPriceBand, ErrLimit))
+	tier2(TypeEnergyOrder, newRule("EnergyOrder", (*State).energyOrder, self).withErrorCodes(ErrGate, ErrPriceBand, ErrFunds, ErrLimit))
+	tier2(TypeSlotClear, newRule("SlotClear", (*State).slotClear, self).withErrorCodes(ErrCleared, ErrGate))
+	tier2(TypeMeterDeliver, newRule("MeterDeliver", (*State).meterDeliver, self).withErrorCodes(ErrEnergyMeter))
+	tier2(TypeCoverOpen, newRule("CoverOpen", (*State).coverOpen, self).withErrorCodes(ErrDeviceUnknown, ErrRevoked, ErrUnknownRecipient, ErrTermsChanged, ErrFunds, ErrLimit))
+	tier2(TypeCoverPay, newRule("CoverPay", (*State).coverPay, self).withErrorCodes(ErrCoverState, ErrWrongParty, ErrRevoked, ErrTermsChanged, ErrUnits, ErrFunds, ErrLimit))
+	tier2(TypeCoverClose, newRule("CoverClose", (*State).coverClose, self).withErrorCodes(ErrCoverState, ErrWrongParty))
 }
 
 // parse decodes op into the scratch transaction, for execution at the given position. The returned payload is scratch
@@ -184,21 +187,21 @@ func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 		return nil, nil
 	}
 	r, version := rules[s.tx.Type], s.rules()
-	if r == nil || r.since > version || r.since == tier2Rules && s.paramAt(Tier, position) < 2 {
+	if r == nil || r.sinceVersion > version || r.sinceVersion == tier2Rules && s.paramAt(Tier, position) < 2 {
 		return nil, nil
 	}
 	p := s.scratch[s.tx.Type]
 	if p == nil {
-		p = r.payload()
+		p = r.newPayload()
 		s.scratch[s.tx.Type] = p
 	}
-	c := &s.in // a local codec would escape to the heap through the interface
+	c := &s.decoder // a local codec would escape to the heap through the interface
 	*c = codec{
-		b: s.tx.Payload, before2: version < 2, before5: version < fairRules, before6: version < soundRules,
-		before7: version < queueRules,
+		b: s.tx.Payload, beforeV2: version < 2, beforeV5: version < fairRules, beforeV6: version < soundRules,
+		beforeV7: version < queueRules,
 	}
-	p.fields(c)
-	if !c.done() {
+	p.encodeOrDecode(c)
+	if !c.isFullyDecoded() {
 		return nil, nil
 	}
 	return p, r
@@ -212,17 +215,17 @@ func (s *State) Apply(op []byte, verify protocols.Verify) []byte {
 	return s.ApplyEach(op, verify, func(_, _ []byte) {})
 }
 
-// ApplyEach is Apply. It also calls onResult after each transaction of a bundle, or once after any other operation.
-// onResult may read the state's rows and call LastChanges.
+// ApplyEach is like [State.Apply], but also calls onResult: after each transaction of a bundle, or once after any other
+// operation. onResult may read the state's rows and call LastChanges.
 func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) (result []byte) {
 	s.hashAhead()
 	s.version++
-	s.step = firstStep(s.version)
+	s.journalStep = firstStep(s.version)
 	if c := s.DueCommittee(); c != nil {
-		s.reseat(c)
+		s.installCommittee(c)
 	}
-	if len(s.config.former) > 0 && s.broken == nil {
-		federation.FreezeFormerPeers(federated{s})
+	if len(s.config.formerChainIDs) > 0 && s.restoreErr == nil {
+		federation.FreezeFormerPeers(federationLedger{s})
 	}
 	if transactions, ok := s.unbundle(op); ok {
 		return s.applyBundle(transactions, verify, onResult)
@@ -240,18 +243,18 @@ func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, 
 }
 
 func (s *State) applyTransaction(op []byte, verify protocols.Verify) []byte {
-	s.body, s.createdID = s.body[:0], ID{}
+	s.resultBody, s.createdID = s.resultBody[:0], ID{}
 	code := s.execute(op, verify)
-	if code != OK || len(s.body) == 0 {
+	if code != OK || len(s.resultBody) == 0 {
 		return codeOnlyResults[code]
 	}
-	out := make([]byte, 2, 2+len(s.body))
+	out := make([]byte, 2, 2+len(s.resultBody))
 	binary.BigEndian.PutUint16(out, uint16(code))
-	return append(out, s.body...)
+	return append(out, s.resultBody...)
 }
 
 func (s *State) execute(op []byte, verify protocols.Verify) Code {
-	if s.broken != nil {
+	if s.restoreErr != nil {
 		return ErrEncoding
 	}
 	if s.isRelayed(op) {
@@ -261,7 +264,7 @@ func (s *State) execute(op []byte, verify protocols.Verify) Code {
 	if r == nil {
 		return ErrEncoding
 	}
-	if code := s.admit(p, r, verify); code != OK {
+	if code := s.validateEnvelope(p, r, verify); code != OK {
 		return code
 	}
 	if sender := s.tx.Sender; sender != 0 {
@@ -269,17 +272,17 @@ func (s *State) execute(op []byte, verify protocols.Verify) Code {
 		a.Nonce++
 		fee := uint64(s.tx.Fee)
 		a.Balance -= fee
-		s.pay(Fees, fee)
+		s.creditPot(Fees, fee)
 	}
 	// The body has its own journal step, so that the changes of a handler that fails midway can be rolled back.
-	s.step++
+	s.journalStep++
 	// Handlers use s.verify for signatures inside the payload.
 	s.verify = verify
 	code := r.apply(s, p)
 	s.verify = nil
 	if code != OK {
 		for _, t := range s.tables {
-			t.revert(s.step - 1)
+			t.revert(s.journalStep - 1)
 		}
 		s.createdID = ID{}
 	}
@@ -289,8 +292,8 @@ func (s *State) execute(op []byte, verify protocols.Verify) Code {
 	return code
 }
 
-// admit validates the envelope and returns the code of the first check that fails.
-func (s *State) admit(p Payload, r *rule, verify protocols.Verify) Code {
+// validateEnvelope validates the envelope and returns the code of the first check that fails.
+func (s *State) validateEnvelope(p Payload, r *rule, verify protocols.Verify) Code {
 	x := &s.tx
 	if x.Version != Version {
 		return ErrVersion
@@ -324,7 +327,7 @@ func (s *State) admit(p Payload, r *rule, verify protocols.Verify) Code {
 		msg := x.signedMessage()
 		for i := range x.Signatures {
 			key, _ := s.signerKey(p, &x.Signatures[i])
-			if !verify(protocols.SigCheck{Key: key, Message: msg, Signature: x.Signatures[i].Sig[:], Cofactored: s.cofactored()}) {
+			if !verify(protocols.SigCheck{Key: key, Message: msg, Signature: x.Signatures[i].Sig[:], Cofactored: s.usesCofactoredRule()}) {
 				return ErrSignature
 			}
 		}
@@ -358,7 +361,7 @@ func (s *State) admit(p Payload, r *rule, verify protocols.Verify) Code {
 // signatures must not outnumber the administrators. It does not check that the signers exist.
 func (s *State) hasRequiredSigners(p Payload, r *rule) bool {
 	x := &s.tx
-	if r.admin {
+	if r.needsAdminQuorum {
 		own := false
 		for i := range x.Signatures {
 			g := &x.Signatures[i]
@@ -367,12 +370,12 @@ func (s *State) hasRequiredSigners(p Payload, r *rule) bool {
 			}
 			own = own || g.Signer == x.Sender
 		}
-		return own && len(x.Signatures) >= s.config.adminsMin && len(x.Signatures) <= s.config.admins
+		return own && len(x.Signatures) >= s.config.adminQuorum && len(x.Signatures) <= s.config.adminCount
 	}
 	roles := r.roles
-	if q, ok := p.(partnered); ok {
-		if may, must := q.partner(); must || may && len(x.Signatures) > 1 {
-			roles = withPartner
+	if q, ok := p.(partnerSignedPayload); ok {
+		if may, must := q.needsPartnerSignature(); must || may && len(x.Signatures) > 1 {
+			roles = senderAndPartnerRoles
 		}
 	}
 	if len(x.Signatures) != len(roles) {
@@ -389,7 +392,7 @@ func (s *State) hasRequiredSigners(p Payload, r *rule) bool {
 				return false
 			}
 		case RoleCounterparty:
-			if c, named := p.(countersigned); named && g.Signer != c.counterparty() {
+			if c, named := p.(countersignedPayload); named && g.Signer != c.counterparty() {
 				return false
 			}
 		}
@@ -400,7 +403,7 @@ func (s *State) hasRequiredSigners(p Payload, r *rule) bool {
 // signerKey is the key that a signature must verify under.
 func (s *State) signerKey(p Payload, g *Signature) (Key, bool) {
 	if g.Role == RoleNewKey || g.Role == RoleDevice {
-		k, ok := p.(newKeyed)
+		k, ok := p.(newKeyPayload)
 		if !ok {
 			return Key{}, false
 		}
@@ -423,11 +426,12 @@ func (s *State) signerIn(role Role) uint64 {
 	return 0
 }
 
-// Checks implements protocols.Application. sharedExecution.checks depends on which rows it reads.
+// Checks implements protocols.Application. For a bundle, Checks uses the keys from before the bundle. If the bundle
+// replaces a key and then uses the new key, Apply requests an additional check.
 //
-// It uses the keys from before a bundle. If the bundle replaces a key and then uses it, Apply asks for another check.
+// sharedExecution.checks relies on the exact set of rows that Checks reads.
 func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
-	if s.broken != nil {
+	if s.restoreErr != nil {
 		return dst
 	}
 	if transactions, ok := s.unbundle(op); ok {
@@ -437,7 +441,7 @@ func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
 		return dst
 	}
 	if s.isRelayed(op) {
-		return federation.Checks(dst, federated{s}, op)
+		return federation.Checks(dst, federationLedger{s}, op)
 	}
 	p, r := s.parse(op, s.Position()+1)
 	if r == nil || s.tx.Version != Version || s.tx.Chain != s.config.chain {
@@ -454,40 +458,43 @@ func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
 		for i := range s.tx.Signatures {
 			g := &s.tx.Signatures[i]
 			if key, ok := s.signerKey(p, g); ok {
-				// The scratch transaction is reused; the check is not.
+				// Copy the signature, because the returned check outlives the scratch transaction.
 				sig := append([]byte(nil), g.Sig[:]...)
 				dst = append(dst, protocols.SigCheck{Key: key, Message: msg, Signature: sig})
 			}
 		}
 	}
-	if in, ok := p.(innerSigned); ok {
-		dst = in.innerChecks(s, dst)
+	if in, ok := p.(innerSignedPayload); ok {
+		dst = in.appendInnerChecks(s, dst)
 	}
 	for i := first; i < len(dst); i++ {
-		dst[i].Cofactored = s.cofactored()
+		dst[i].Cofactored = s.usesCofactoredRule()
 	}
 	return dst
 }
 
-// check verifies one signature inside a payload.
-func (s *State) check(key Key, message []byte, sig Sig) bool {
-	return s.verify(protocols.SigCheck{Key: key, Message: message, Signature: sig[:], Cofactored: s.cofactored()})
+// verifyInnerSignature verifies one signature inside a payload.
+func (s *State) verifyInnerSignature(key Key, message []byte, sig Sig) bool {
+	return s.verify(protocols.SigCheck{Key: key, Message: message, Signature: sig[:], Cofactored: s.usesCofactoredRule()})
 }
 
-// batchRules is the first version of the rules that verifies signatures by ZIP-215 and coalesces blocks.
+// batchRules is the first version of the rules that verifies signatures by ZIP-215, which allows batch verification.
+// This version also enables [State.CoalescesBlocks].
 const batchRules = 5
 
-func (s *State) cofactored() bool { return s.config.cofactored || s.rules() >= batchRules }
+func (s *State) usesCofactoredRule() bool { return s.config.cofactored || s.rules() >= batchRules }
 
-// CoalescesBlocks reports whether replicas may certify a batch of transactions at once where a block would otherwise be a
-// single transaction. Every reader that knows version 5 of the rules accepts such blocks.
+// CoalescesBlocks reports whether replicas may certify a batch of transactions at once where a block would otherwise be
+// a single transaction. Every reader that knows version 5 of the rules accepts such blocks.
 func (s *State) CoalescesBlocks() bool { return s.rules() >= batchRules }
 
-// answer appends a handle to the result, answerID an id, answerCode one of several codes.
-func (s *State) answer(acc uint64) {
-	s.body, s.createdID = binary.BigEndian.AppendUint64(s.body, acc), accountID(acc)
+// appendResultAccount appends an account handle to the result of the current transaction.
+func (s *State) appendResultAccount(acc uint64) {
+	s.resultBody, s.createdID = binary.BigEndian.AppendUint64(s.resultBody, acc), accountID(acc)
 }
 
-func (s *State) answerID(id ID) { s.body, s.createdID = append(s.body, id[:]...), id }
+func (s *State) appendResultID(id ID) { s.resultBody, s.createdID = append(s.resultBody, id[:]...), id }
 
-func (s *State) answerCode(c Code) { s.body = binary.BigEndian.AppendUint16(s.body, uint16(c)) }
+func (s *State) appendResultCode(c Code) {
+	s.resultBody = binary.BigEndian.AppendUint16(s.resultBody, uint16(c))
+}

@@ -15,8 +15,8 @@ func addSat(a, b uint64) uint64 {
 	return math.MaxUint64
 }
 
-// bps is ⌊v·rate/10⁴⌋ with a 128-bit intermediate; rate is at most 10⁴.
-func bps(v, rate uint64) uint64 { return mulDiv(v, rate, 10_000) }
+// applyBasisPoints returns ⌊v·rate/10⁴⌋, using a 128-bit intermediate. rate must be at most 10⁴.
+func applyBasisPoints(v, rate uint64) uint64 { return mulDiv(v, rate, 10_000) }
 
 // mulDiv returns ⌊a·b/d⌋, saturating at MaxUint64. d must not be zero.
 func mulDiv(a, b, d uint64) uint64 {
@@ -39,14 +39,14 @@ func mulDivUp(a, b, d uint64) uint64 {
 	return q
 }
 
-// mulFits is a·b and whether it fits.
-func mulFits(a, b uint64) (uint64, bool) {
+// mulChecked returns a·b, and reports whether the product fits into a uint64.
+func mulChecked(a, b uint64) (uint64, bool) {
 	hi, lo := bits.Mul64(a, b)
 	return lo, hi == 0
 }
 
-// atLeastProduct reports whether a·b ≥ c·d.
-func atLeastProduct(a, b, c, d uint64) bool {
+// isProductAtLeast reports whether a·b ≥ c·d.
+func isProductAtLeast(a, b, c, d uint64) bool {
 	ah, al := bits.Mul64(a, b)
 	ch, cl := bits.Mul64(c, d)
 	return ah > ch || ah == ch && al >= cl
@@ -54,7 +54,7 @@ func atLeastProduct(a, b, c, d uint64) bool {
 
 // mulSat returns a·b, saturating at MaxUint64.
 func mulSat(a, b uint64) uint64 {
-	if p, ok := mulFits(a, b); ok {
+	if p, ok := mulChecked(a, b); ok {
 		return p
 	}
 	return math.MaxUint64

@@ -25,19 +25,19 @@ func (s *State) bidCommit(p *BidCommit) Code {
 	if s.accounts.get(s.tx.Sender).Balance < p.Lock {
 		return ErrFunds
 	}
-	if s.atLimit(s.tx.Sender) {
+	if s.isAtOpenLimit(s.tx.Sender) {
 		return ErrLimit
 	}
 	s.debit(s.tx.Sender, p.Lock)
-	s.pay(PotBids, p.Lock)
-	s.opened(s.tx.Sender)
+	s.creditPot(PotBids, p.Lock)
+	s.addOpenObject(s.tx.Sender)
 	s.bids.put(k, Bid{Commitment: p.Commitment, Lock: p.Lock, State: BidCommitted})
 	s.auctions.mut(p.Auction).Bids++
 	return OK
 }
 
-// bidReveal checks the escrow before the commitment: an amount over the lock is
-// refused without saying whether it was the committed one.
+// bidReveal opens a sealed bid. It checks the locked funds before the commitment. The rejection of an amount above the
+// locked funds thus does not disclose whether the amount matches the commitment.
 func (s *State) bidReveal(p *BidReveal) Code {
 	now := s.Now()
 	a := s.auctions.get(p.Auction)
@@ -80,7 +80,8 @@ func (s *State) bidOpen(p *BidOpen) Code {
 	}
 	minBid := a.Reserve
 	if a.Winner != 0 {
-		minBid = max(minBid, addSat(a.Price, max(1, bps(a.Price, s.paramAt(EnglishIncrementBps, a.Opened)))))
+		minBid = max(minBid, addSat(a.Price, max(1,
+			applyBasisPoints(a.Price, s.paramAt(EnglishIncrementBps, a.Opened)))))
 	}
 	if p.Amount < minBid {
 		return ErrReserve
@@ -94,18 +95,18 @@ func (s *State) bidOpen(p *BidOpen) Code {
 	}
 	k := partyKey{p.Auction, bidder}
 	first := s.bids.get(k) == nil
-	if first && s.atLimit(bidder) {
+	if first && s.isAtOpenLimit(bidder) {
 		return ErrLimit
 	}
 	if a.Winner != 0 {
 		s.refund(p.Auction, a.Winner, BidLost)
 	}
 	s.debit(bidder, p.Amount)
-	s.pay(PotBids, p.Amount)
+	s.creditPot(PotBids, p.Amount)
 	s.bids.put(k, Bid{Lock: p.Amount, Amount: p.Amount, State: BidRevealed})
 	a = s.auctions.mut(p.Auction)
 	if first {
-		s.opened(bidder)
+		s.addOpenObject(bidder)
 		a.Bids++
 	}
 	a.Winner, a.Price = bidder, p.Amount
@@ -124,7 +125,7 @@ func (s *State) bidOpen(p *BidOpen) Code {
 // refund returns all locked funds of a bid and sets the bid's state.
 func (s *State) refund(auction ID, bidder uint64, state BidState) {
 	b := s.bids.mut(partyKey{auction, bidder})
-	s.draw(PotBids, b.Lock)
+	s.debitPot(PotBids, b.Lock)
 	s.credit(bidder, b.Lock)
 	b.Lock = 0
 	b.State = state
@@ -133,22 +134,23 @@ func (s *State) refund(auction ID, bidder uint64, state BidState) {
 // penalise deducts the penalty for an unrevealed bid from its locked funds and refunds the rest.
 func (s *State) penalise(auction ID, bidder, opened uint64) {
 	b := s.bids.mut(partyKey{auction, bidder})
-	fine := bps(b.Lock, s.paramAt(NoRevealBps, opened))
-	s.draw(PotBids, b.Lock)
-	s.pay(Kitty, fine)
+	fine := applyBasisPoints(b.Lock, s.paramAt(NoRevealBps, opened))
+	s.debitPot(PotBids, b.Lock)
+	s.creditPot(Kitty, fine)
 	s.credit(bidder, b.Lock-fine)
 	b.Lock = 0
 	b.State = BidUnrevealed
 }
 
-// auctionClose also handles a missed payment deadline that the expiry queue has not processed yet.
+// auctionClose ends the bidding of an auction. It also handles a missed payment deadline that the expiry queue has not
+// processed yet.
 func (s *State) auctionClose(p *AuctionClose) Code {
 	a := s.auctions.get(p.Auction)
 	if a == nil {
 		return ErrPhase
 	}
 	if a.Phase == PhasePay && s.Now() >= a.Deadline {
-		s.defaultCandidate(p.Auction)
+		s.forfeitCandidateBond(p.Auction)
 		return OK
 	}
 	if !s.closeAuction(p.Auction) {
@@ -157,8 +159,8 @@ func (s *State) auctionClose(p *AuctionClose) Code {
 	return OK
 }
 
-// end is when the bidding is over.
-func (a *Auction) end() uint64 {
+// biddingEnd returns the ledger time at which the bidding ends.
+func (a *Auction) biddingEnd() uint64 {
 	if a.Kind == English {
 		return a.CommitUntil
 	}
@@ -169,10 +171,10 @@ func (a *Auction) end() uint64 {
 // opens the first candidate's payment window. It returns false if the auction is not due to close.
 func (s *State) closeAuction(id ID) bool {
 	a := s.auctions.get(id)
-	if a == nil || a.Phase != PhaseCommit || s.Now() < a.end() {
+	if a == nil || a.Phase != PhaseCommit || s.Now() < a.biddingEnd() {
 		return false
 	}
-	s.unschedule(a.end(), ExpireAuctionClose, id)
+	s.unschedule(a.biddingEnd(), ExpireAuctionClose, id)
 	a = s.auctions.mut(id)
 	for _, bidder := range s.index.bidders[id] {
 		if s.bids.get(partyKey{id, bidder}).State == BidCommitted {
@@ -180,10 +182,10 @@ func (s *State) closeAuction(id ID) bool {
 		}
 	}
 	if a.Mode == Bond {
-		s.nextCandidate(id, a)
+		s.advanceToNextCandidate(id, a)
 		return true
 	}
-	first, second := s.rank(id)
+	first, second := s.topTwoBidders(id)
 	if first == 0 {
 		s.endAuction(id, a, PhaseFailed)
 		return true
@@ -196,7 +198,7 @@ func (s *State) closeAuction(id ID) bool {
 			price = max(price, s.bids.get(partyKey{id, second}).Amount)
 		}
 	}
-	s.draw(PotBids, b.Lock)
+	s.debitPot(PotBids, b.Lock)
 	s.credit(first, b.Lock-price)
 	b.Lock = 0
 	b.State = BidWon
@@ -204,9 +206,9 @@ func (s *State) closeAuction(id ID) bool {
 	return true
 }
 
-// rank returns the two best bidders among the revealed bids that still compete. The higher amount wins, then the
-// smaller tie hash.
-func (s *State) rank(id ID) (first, second uint64) {
+// topTwoBidders returns the two best bidders among the revealed bids that still compete. The higher amount wins, then
+// the smaller tie hash.
+func (s *State) topTwoBidders(id ID) (first, second uint64) {
 	var best, next uint64
 	for _, bidder := range s.index.bidders[id] {
 		b := s.bids.get(partyKey{id, bidder})
@@ -232,19 +234,19 @@ func (s *State) ranksBefore(id ID, amount, bidder, otherAmount, other uint64) bo
 	return bytes.Compare(x[:], y[:]) < 0
 }
 
-// award puts the price, which the caller has taken from the winner, into the award escrow, and refunds all remaining
-// bids.
+// award records the winner, puts the price into escrow, and refunds all remaining bids. The caller must already have
+// taken the price from the winner.
 func (s *State) award(id ID, a *Auction, winner, price uint64) {
 	a.Phase = PhaseAwarded
 	a.Winner, a.Price, a.Escrow = winner, price, price
-	s.pay(PotAwards, price)
+	s.creditPot(PotAwards, price)
 	a.Deadline = addSat(s.Now(), s.paramAt(KeyMS, a.Opened))
 	s.schedule(a.Deadline, ExpireKey, id)
-	s.refundRest(id)
+	s.refundLosingBids(id)
 }
 
-// refundRest refunds the bids that did not win.
-func (s *State) refundRest(id ID) {
+// refundLosingBids refunds the bids that did not win.
+func (s *State) refundLosingBids(id ID) {
 	for _, bidder := range s.index.bidders[id] {
 		switch s.bids.get(partyKey{id, bidder}).State {
 		case BidCommitted, BidRevealed:
@@ -253,12 +255,12 @@ func (s *State) refundRest(id ID) {
 	}
 }
 
-// nextCandidate opens the payment window for the best bidder that has not defaulted. The auction fails if no bidder is
-// left or the Cascade limit on candidates is reached.
-func (s *State) nextCandidate(id ID, a *Auction) {
-	first, _ := s.rank(id)
+// advanceToNextCandidate opens the payment window for the best bidder that has not defaulted. The auction fails if no
+// bidder is left or the Cascade limit on candidates is reached.
+func (s *State) advanceToNextCandidate(id ID, a *Auction) {
+	first, _ := s.topTwoBidders(id)
 	if first == 0 || uint64(a.Position) >= s.paramAt(Cascade, a.Opened) {
-		s.refundRest(id)
+		s.refundLosingBids(id)
 		s.endAuction(id, a, PhaseFailed)
 		return
 	}
@@ -269,8 +271,8 @@ func (s *State) nextCandidate(id ID, a *Auction) {
 	s.schedule(a.Deadline, ExpirePay, id)
 }
 
-// defaultCandidate confiscates the bond of a candidate who did not pay in time.
-func (s *State) defaultCandidate(id ID) {
+// forfeitCandidateBond confiscates the bond of a candidate who did not pay in time.
+func (s *State) forfeitCandidateBond(id ID) {
 	a := s.auctions.get(id)
 	if a == nil || a.Phase != PhasePay || s.Now() < a.Deadline {
 		return
@@ -278,14 +280,14 @@ func (s *State) defaultCandidate(id ID) {
 	s.unschedule(a.Deadline, ExpirePay, id)
 	a = s.auctions.mut(id)
 	b := s.bids.mut(partyKey{id, a.Candidate})
-	toOwner := bps(b.Lock, s.paramAt(BondOwnerBps, a.Opened))
-	s.draw(PotBids, b.Lock)
+	toOwner := applyBasisPoints(b.Lock, s.paramAt(BondOwnerBps, a.Opened))
+	s.debitPot(PotBids, b.Lock)
 	s.credit(a.Owner, toOwner)
-	s.pay(Kitty, b.Lock-toOwner)
+	s.creditPot(Kitty, b.Lock-toOwner)
 	b.Lock = 0
 	b.State = BidDefaulted
 	a.Candidate = 0
-	s.nextCandidate(id, a)
+	s.advanceToNextCandidate(id, a)
 }
 
 func (s *State) awardPay(p *AwardPay) Code {
@@ -335,23 +337,24 @@ func (s *State) keyDeliver(p *KeyDeliver) Code {
 	}
 	a = s.auctions.mut(p.Auction)
 	s.unschedule(a.Deadline, ExpireKey, p.Auction)
-	fee := bps(a.Price, s.paramAt(MarketFeeBps, a.Opened))
-	s.draw(PotAwards, a.Escrow)
+	fee := applyBasisPoints(a.Price, s.paramAt(MarketFeeBps, a.Opened))
+	s.debitPot(PotAwards, a.Escrow)
 	a.Escrow = 0
 	s.credit(a.Owner, a.Price-fee)
-	s.pay(Fees, fee)
+	s.creditPot(Fees, fee)
 	g := Grant{Start: now, End: addSat(now, a.Term), Ref: p.Auction, KeyHash: p.KeyHash}
 	if storesKey {
 		g.Sealed = string(p.SealedKey)
 	}
-	if s.tx.Sender != a.Owner && s.sound() { // a device's key must not choose the winner's password
+	// the holder of a device's key must not choose the winner's access key
+	if s.tx.Sender != a.Owner && s.usesSoundRules() {
 		g.KeyHash, g.Sealed = Hash{}, ""
 	}
 	a.KeyHash = g.KeyHash
 	k := partyKey{a.Device, a.Winner}
 	if old := s.grants.get(k); old != nil && old.End > now {
 		g.Start, g.End = old.Start, max(old.End, g.End)
-		if s.fairAt(a.Opened) { // the winner pays for a whole term
+		if s.usesFairRulesAt(a.Opened) { // the winner paid for a whole term, so append the term to the old grant
 			g.End = addSat(old.End, a.Term)
 		}
 	}
@@ -376,13 +379,13 @@ func (s *State) cancelAward(id ID) bool {
 	s.unschedule(a.Deadline, ExpireKey, id)
 	a = s.auctions.mut(id)
 	s.refundAward(a)
-	s.loseRep(a.Owner, a.Opened)
+	s.reduceReputation(a.Owner, a.Opened)
 	s.endAuction(id, a, PhaseCancelled)
 	return true
 }
 
 func (s *State) refundAward(a *Auction) {
-	s.draw(PotAwards, a.Escrow)
+	s.debitPot(PotAwards, a.Escrow)
 	s.credit(a.Winner, a.Escrow)
 	a.Escrow = 0
 }
@@ -392,14 +395,14 @@ func (s *State) abandonAuction(id ID) {
 	a := s.auctions.mut(id)
 	switch a.Phase {
 	case PhaseCommit:
-		s.unschedule(a.end(), ExpireAuctionClose, id)
+		s.unschedule(a.biddingEnd(), ExpireAuctionClose, id)
 	case PhasePay:
 		s.unschedule(a.Deadline, ExpirePay, id)
 	case PhaseAwarded:
 		s.unschedule(a.Deadline, ExpireKey, id)
 		s.refundAward(a)
 	}
-	s.refundRest(id)
+	s.refundLosingBids(id)
 	s.endAuction(id, a, PhaseCancelled)
 }
 
@@ -410,7 +413,7 @@ func (s *State) endAuction(id ID, a *Auction, phase Phase) {
 	s.devices.mut(a.Device).LiveAuction = ID{}
 	s.settleDeposit(id, a)
 	for _, bidder := range s.index.bidders[id] {
-		s.closed(bidder)
+		s.removeOpenObject(bidder)
 	}
 	s.retireAuction(id, a)
 }

@@ -8,7 +8,7 @@ func (s *State) auctionOpen(p *AuctionOpen) Code {
 	if p.Mode == Bond && p.Kind != FirstPrice {
 		return ErrLimit
 	}
-	if code := s.mayAuction(p.Device); code != OK {
+	if code := s.checkAuctionable(p.Device); code != OK {
 		return code
 	}
 	if code := s.checkWindows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS); code != OK {
@@ -16,25 +16,25 @@ func (s *State) auctionOpen(p *AuctionOpen) Code {
 	}
 	terms, code := s.auctionTerms(*p, false)
 	if code == OK {
-		s.answerID(s.startAuction(&terms))
+		s.appendResultID(s.startAuction(&terms))
 	}
 	return code
 }
 
-// auctionTerms checks a request against the owner's terms and returns the auction to start. If atFloor is set, the
-// reserve is the owner's minimum, and the requested one only bounds it.
+// auctionTerms checks a requested auction against the terms of the device's owner, and returns the auction to start. If
+// atFloor is set, the reserve price becomes the owner's minimum price, which must not exceed p.Reserve.
 func (s *State) auctionTerms(p AuctionOpen, atFloor bool) (AuctionOpen, Code) {
 	d := s.devices.get(p.Device)
-	bound := s.fair() && d.Owner != s.tx.Sender
-	if bound && (s.until(p.CommitUntil) < cmp.Or(d.WindowMS, s.param(WMin)) || p.Mode == Bond && uint64(p.PayMS) < s.param(WMin)) {
+	bound := s.usesFairRules() && d.Owner != s.tx.Sender
+	if bound && (s.msUntil(p.CommitUntil) < cmp.Or(d.WindowMS, s.param(WMin)) || p.Mode == Bond && uint64(p.PayMS) < s.param(WMin)) {
 		return p, ErrWindowShort
 	}
-	term, minPrice, code := s.price(d, p.Term)
+	term, minPrice, code := s.termAndMinPrice(d, p.Term)
 	if code != OK {
 		return p, code
 	}
 	if bound {
-		term, minPrice, _ = s.price(d, 0)
+		term, minPrice, _ = s.termAndMinPrice(d, 0)
 	}
 	if p.Reserve < minPrice {
 		return p, ErrReserve
@@ -47,7 +47,7 @@ func (s *State) auctionTerms(p AuctionOpen, atFloor bool) (AuctionOpen, Code) {
 		return p, ErrEscrow
 	case s.accounts.get(s.tx.Sender).Balance < s.auctionDeposit(s.tx.Sender, &p):
 		return p, ErrFunds
-	case s.atLimit(s.tx.Sender):
+	case s.isAtOpenLimit(s.tx.Sender):
 		return p, ErrLimit
 	}
 	return p, OK
@@ -58,11 +58,12 @@ func (s *State) auctionDeposit(requester uint64, p *AuctionOpen) uint64 {
 	if s.devices.get(p.Device).Owner == requester {
 		return 0
 	}
-	return s.holdCost(s.until(s.latestEnd(p.Mode, p.RevealUntil, p.PayMS, s.Position())), s.Position())
+	return s.holdCost(s.msUntil(s.latestEnd(p.Mode, p.RevealUntil, p.PayMS, s.Position())), s.Position())
 }
 
-// settleDeposit pays the deposit to the owner. The requester gets back as much as its own honoured bid, or the cost of
-// the time that a cancellation cut off.
+// settleDeposit splits the requester's deposit when an auction ends. A requester who bid and did not default is
+// refunded up to the amount of the bid, or up to the price if the bid won. After an early cancellation, the refund is
+// at least the hold cost of the unused time. The device's owner gets the rest.
 func (s *State) settleDeposit(id ID, a *Auction) {
 	var refund uint64
 	if b := s.bids.get(partyKey{id, a.Requester}); b != nil && (b.State == BidWon || b.State == BidLost) {
@@ -71,15 +72,15 @@ func (s *State) settleDeposit(id ID, a *Auction) {
 			refund = a.Price
 		}
 	}
-	if s.Now() < a.end() {
-		refund = max(refund, s.holdCost(s.until(s.latestEnd(a.Mode, a.RevealUntil, a.PayMS, a.Opened)), a.Opened))
+	if s.Now() < a.biddingEnd() {
+		refund = max(refund, s.holdCost(s.msUntil(s.latestEnd(a.Mode, a.RevealUntil, a.PayMS, a.Opened)), a.Opened))
 	}
 	s.unlock(a.Requester, PotBids, a.Deposit, a.Owner, a.Deposit-min(a.Deposit, refund))
 	a.Deposit = 0
 }
 
-// mayAuction checks that the device exists, is not revoked, is checked in and has no live auction.
-func (s *State) mayAuction(device ID) Code {
+// checkAuctionable checks that the device exists, is not revoked, is checked in and has no live auction.
+func (s *State) checkAuctionable(device ID) Code {
 	d := s.devices.get(device)
 	switch {
 	case d == nil:
@@ -97,10 +98,10 @@ func (s *State) mayAuction(device ID) Code {
 // hour is the unit of time of Device.HourPrice, in ms.
 const hour = 3_600_000
 
-// price returns the term of access to auction and its minimum price. The maximum term is the owner's term, or GrantTerm
-// if the owner's is 0. A requested term of 0 selects the maximum. Version 1 of the rules accepts any term at the same
-// price.
-func (s *State) price(d *Device, asked uint64) (term, minPrice uint64, code Code) {
+// termAndMinPrice returns the duration of the access to be auctioned (the term) and its minimum price. The maximum term
+// is set by the owner, and defaults to GrantTerm. If the parameter asked is 0, the maximum is used. Version 1 of the
+// rules accepts any term at the same price.
+func (s *State) termAndMinPrice(d *Device, asked uint64) (term, minPrice uint64, code Code) {
 	if s.rules() < 2 {
 		return asked, d.MinPrice, OK
 	}
@@ -120,12 +121,12 @@ func (s *State) price(d *Device, asked uint64) (term, minPrice uint64, code Code
 // bondSuffices reports whether the bond is at least the penalty for an unrevealed bid in full mode. A smaller bond
 // would let bidders block a device with bids that they never pay.
 func (s *State) bondSuffices(mode AuctionMode, bond, reserve uint64) bool {
-	return mode == Full || s.rules() < 2 || bond >= bps(reserve, s.param(NoRevealBps))
+	return mode == Full || s.rules() < 2 || bond >= applyBasisPoints(reserve, s.param(NoRevealBps))
 }
 
-// checkWindows checks that now < commit < reveal, and that the reveal window is too long for a censoring leader to get
-// honest bidders penalised. Since version 2 of the rules it also bounds the end of the auction, which in bond mode
-// includes the payment windows of all candidates.
+// checkWindows checks that now < commitUntil < revealUntil. The reveal window must last at least WMin, so that a leader
+// cannot get honest bidders penalised by censoring their reveals. Since version 2 of the rules, the auction must also
+// end within AuctionMS. In bond mode, that limit includes the payment windows of all candidates.
 func (s *State) checkWindows(mode AuctionMode, commitUntil, revealUntil uint64, payMS uint32) Code {
 	if s.Now() >= commitUntil || commitUntil >= revealUntil {
 		return ErrPhase
@@ -139,7 +140,8 @@ func (s *State) checkWindows(mode AuctionMode, commitUntil, revealUntil uint64, 
 	return OK
 }
 
-// latestEnd is the end of an auction's last window for bidders.
+// latestEnd returns the last possible deadline for an auction's bidders. That is revealUntil, plus the payment windows
+// of all candidates in bond mode.
 func (s *State) latestEnd(mode AuctionMode, revealUntil uint64, payMS uint32, opened uint64) uint64 {
 	if mode == Bond {
 		return addSat(revealUntil, uint64(payMS)*s.paramAt(Cascade, opened))
@@ -181,7 +183,7 @@ func (s *State) auctionBatchOpen(p *AuctionBatchOpen) Code {
 		return code
 	}
 	for _, device := range p.Devices {
-		code := s.mayAuction(device)
+		code := s.checkAuctionable(device)
 		terms := AuctionOpen{
 			Device: device, Kind: p.Kind, Mode: p.Mode, Reserve: p.MaxPrice, Bond: p.Bond,
 			Term: p.Term, CommitUntil: p.CommitUntil, RevealUntil: p.RevealUntil, PayMS: p.PayMS,
@@ -192,7 +194,7 @@ func (s *State) auctionBatchOpen(p *AuctionBatchOpen) Code {
 		if code == OK {
 			s.startAuction(&terms)
 		}
-		s.answerCode(code)
+		s.appendResultCode(code)
 	}
 	return OK
 }

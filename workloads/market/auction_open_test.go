@@ -13,7 +13,7 @@ import (
 // Every kind of auction has a maximum duration, so it cannot block a device forever.
 func TestLatestEnd(t *testing.T) {
 	k := newV2Kit(t, withDevice("d1"), withDevice("d2"), withParam(AuctionMS, 1000), withParam(Cascade, 3))
-	k.at(10)
+	k.advanceTo(10)
 	const latest = 1010
 	p := AuctionOpen{Device: k.deviceID("d1"), Mode: Full, Reserve: 1000, Bond: 500, CommitUntil: 100}
 	for _, x := range []struct {
@@ -24,21 +24,21 @@ func TestLatestEnd(t *testing.T) {
 	}{
 		{FirstPrice, Full, latest, math.MaxUint32}, // full mode has no payment window
 		{SecondPrice, Full, latest, 0},
-		{English, Full, latest, 0}, // however often it is extended
+		{English, Full, latest, 0}, // the limit includes all extensions by late bids
 		{FirstPrice, Bond, latest - 300, 100},
 	} {
 		p.Kind, p.Mode, p.RevealUntil, p.PayMS = x.kind, x.mode, x.until+1, x.pay
 		late := p
-		k.refuse(ErrLateEnd, "bob", &late)
-		k.refuse(ErrLateEnd, "bob", &AuctionBatchOpen{Kind: p.Kind, Mode: p.Mode, MaxPrice: 1000, CommitUntil: 100, RevealUntil: p.RevealUntil, PayMS: p.PayMS, Devices: []ID{p.Device}})
+		k.mustReject(ErrLateEnd, "bob", &late)
+		k.mustReject(ErrLateEnd, "bob", &AuctionBatchOpen{Kind: p.Kind, Mode: p.Mode, MaxPrice: 1000, CommitUntil: 100, RevealUntil: p.RevealUntil, PayMS: p.PayMS, Devices: []ID{p.Device}})
 		p.RevealUntil--
 		good := p
-		k.ok("bob", &good)
-		k.ok("alice", &DeviceCheckOut{p.Device})
-		k.ok("alice", &DeviceCheckIn{Device: p.Device, MinPrice: 1000})
+		k.mustSend("bob", &good)
+		k.mustSend("alice", &DeviceCheckOut{p.Device})
+		k.mustSend("alice", &DeviceCheckIn{Device: p.Device, MinPrice: 1000})
 	}
 	p.RevealUntil = math.MaxUint64
-	k.refuse(ErrLateEnd, "bob", &p)
+	k.mustReject(ErrLateEnd, "bob", &p)
 	k.checkReplay()
 }
 
@@ -47,24 +47,25 @@ func TestCheckOutCancelsAuctionWithoutBids(t *testing.T) {
 	k := newV2Kit(t, withDevice("d1"), withDevice("d2"))
 	d1, d2 := k.deviceID("d1"), k.deviceID("d2")
 	open := func(d ID, kind AuctionKind) ID {
-		k.ok("bob", &AuctionOpen{Device: d, Kind: kind, Mode: Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 200})
+		k.mustSend("bob", &AuctionOpen{Device: d, Kind: kind, Mode: Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 200})
 		return k.resultID()
 	}
 	sealed, english := open(d1, SecondPrice), open(d2, English)
 	require.Equal(t, uint32(2), k.account("bob").Open)
-	k.refuse(ErrNotOwner, "carol", &DeviceCheckOut{d1})
-	k.ok("alice", &DeviceCheckOut{d1})
+	k.mustReject(ErrNotOwner, "carol", &DeviceCheckOut{d1})
+	k.mustSend("alice", &DeviceCheckOut{d1})
 	require.Equal(t, PhaseCancelled, k.s.PhaseOf(sealed))
 	require.Equal(t, uint32(1), k.account("bob").Open)
-	k.refuse(ErrPhase, "carol", &BidCommit{sealed, fill32(1), 1000})
+	k.mustReject(ErrPhase, "carol", &BidCommit{sealed, fill32(1), 1000})
 	device, _ := k.s.Device(d1)
-	k.ok("alice", &OwnershipTransfer{d1, device.Head, accountNamed("carol"), 5, 0}, k.signer("carol", RoleCounterparty))
+	k.mustSend("alice", &OwnershipTransfer{d1, device.Head, accountNamed("carol"), 5, 0},
+		k.signer("carol", RoleCounterparty))
 
-	k.ok("carol", &BidOpen{english, 1000})
-	k.refuse(ErrBusy, "alice", &DeviceCheckOut{d2})
-	k.at(200)
-	k.ok("alice", &KeyDeliver{Auction: english, SealedKey: make([]byte, SealedSize)})
-	k.ok("alice", &DeviceCheckOut{d2})
+	k.mustSend("carol", &BidOpen{english, 1000})
+	k.mustReject(ErrBusy, "alice", &DeviceCheckOut{d2})
+	k.advanceTo(200)
+	k.mustSend("alice", &KeyDeliver{Auction: english, SealedKey: make([]byte, SealedSize)})
+	k.mustSend("alice", &DeviceCheckOut{d2})
 	k.checkReplay()
 }
 
@@ -84,10 +85,12 @@ func TestTermAndPriceOfTheOwner(t *testing.T) {
 			} else {
 				require.NotZero(t, a.Term)
 			}
-			k.ok("alice", &DeviceCheckOut{d1})
+			k.mustSend("alice", &DeviceCheckOut{d1})
 		}
 	}
-	offer := func(minPrice, hourly, term uint64) { k.ok("alice", &DeviceCheckIn{d1, 0, minPrice, hourly, term, 0}) }
+	offer := func(minPrice, hourly, term uint64) {
+		k.mustSend("alice", &DeviceCheckIn{d1, 0, minPrice, hourly, term, 0})
+	}
 	try(ErrTerm, 100*365*day, 1000)
 	try(ErrTerm, month+1, 1000)
 	try(OK, month, 1000) // GrantTerm applies, because the owner set no term
@@ -113,15 +116,15 @@ func TestTermAndPriceOfTheOwner(t *testing.T) {
 	ids := []ID{d1, d2}
 	slices.SortFunc(ids, compareID)
 	batch := &AuctionBatchOpen{Kind: FirstPrice, Mode: Full, MaxPrice: 11_999, Term: day, CommitUntil: 100, RevealUntil: 200, Devices: ids}
-	k.ok("bob", batch)
+	k.mustSend("bob", batch)
 	codes := map[ID]Code{d1: ErrReserve, d2: OK}
-	require.Equal(t, []Code{codes[ids[0]], codes[ids[1]]}, BatchCodes(k.last))
+	require.Equal(t, []Code{codes[ids[0]], codes[ids[1]]}, BatchCodes(k.lastResult))
 	batch.Term++
-	k.ok("bob", batch)
+	k.mustSend("bob", batch)
 	codes = map[ID]Code{d1: ErrTerm, d2: ErrAuctionLive}
-	require.Equal(t, []Code{codes[ids[0]], codes[ids[1]]}, BatchCodes(k.last))
+	require.Equal(t, []Code{codes[ids[0]], codes[ids[1]]}, BatchCodes(k.lastResult))
 	batch.Term, batch.MaxPrice = 0, 12_000
-	k.ok("bob", batch)
+	k.mustSend("bob", batch)
 	a, _ := k.s.Auction(AuctionID(kitChain, d1, accountNamed("bob"), k.account("bob").Nonce))
 	require.Equal(t, uint64(12_000), a.Reserve)
 	require.Equal(t, uint64(day), a.Term)
@@ -148,16 +151,16 @@ func TestMinimumBond(t *testing.T) {
 	d1 := k.deviceID("d1")
 	open := AuctionOpen{Device: d1, Kind: FirstPrice, Mode: Bond, Reserve: 5000, Bond: 499, CommitUntil: 100, RevealUntil: 200}
 	low := open
-	k.refuse(ErrEscrow, "bob", &low)
+	k.mustReject(ErrEscrow, "bob", &low)
 	batch := &AuctionBatchOpen{Kind: FirstPrice, Mode: Bond, MaxPrice: 5000, Bond: 99, CommitUntil: 100, RevealUntil: 200, Devices: []ID{d1}}
-	k.ok("bob", batch)
-	require.Equal(t, []Code{ErrEscrow}, BatchCodes(k.last))
+	k.mustSend("bob", batch)
+	require.Equal(t, []Code{ErrEscrow}, BatchCodes(k.lastResult))
 	batch.Bond++ // a tenth of the floor price
-	k.ok("bob", batch)
-	require.Equal(t, []Code{OK}, BatchCodes(k.last))
-	k.ok("alice", &DeviceCheckOut{d1})
-	k.ok("alice", &DeviceCheckIn{Device: d1})
+	k.mustSend("bob", batch)
+	require.Equal(t, []Code{OK}, BatchCodes(k.lastResult))
+	k.mustSend("alice", &DeviceCheckOut{d1})
+	k.mustSend("alice", &DeviceCheckIn{Device: d1})
 	open.Bond++
-	k.ok("bob", &open)
+	k.mustSend("bob", &open)
 	k.checkReplay()
 }

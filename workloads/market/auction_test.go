@@ -9,18 +9,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// sale is an auction of alice's device in a kit.
-type sale struct {
+// auctionFixture is a test ledger with an auction of alice's device.
+type auctionFixture struct {
 	*kit
 	id ID
 }
 
-func openSale(t testing.TB, p AuctionOpen, edit ...func(*Genesis)) *sale {
+func newAuctionFixture(t testing.TB, p AuctionOpen, edit ...func(*Genesis)) *auctionFixture {
 	k := newKit(t, append([]func(*Genesis){withDevice("d1"), withDevice("d2")}, edit...)...)
-	return k.open(p)
+	return k.openAuction(p)
 }
 
-func (k *kit) open(p AuctionOpen) *sale {
+func (k *kit) openAuction(p AuctionOpen) *auctionFixture {
 	p.Device = k.deviceID("d1")
 	if p.Kind == 0 {
 		p.Kind = FirstPrice
@@ -35,22 +35,22 @@ func (k *kit) open(p AuctionOpen) *sale {
 		p.CommitUntil, p.RevealUntil = 100, 200
 	}
 	p.Term = 5000
-	k.ok("alice", &p)
-	return &sale{k, k.resultID()}
+	k.mustSend("alice", &p)
+	return &auctionFixture{k, k.resultID()}
 }
 
-func (a *sale) commit(want Code, name string, amount, lock uint64) {
+func (a *auctionFixture) commit(want Code, name string, amount, lock uint64) {
 	a.t.Helper()
 	c := BidCommitment(kitChain, a.id, accountNamed(name), amount, fill32(3))
 	require.Equal(a.t, want, a.do(name, &BidCommit{a.id, c, lock}), "commit of %s", name)
 }
 
-func (a *sale) reveal(want Code, name string, amount uint64) {
+func (a *auctionFixture) reveal(want Code, name string, amount uint64) {
 	a.t.Helper()
 	require.Equal(a.t, want, a.do(name, &BidReveal{a.id, amount, fill32(3)}), "reveal of %s", name)
 }
 
-func (a *sale) auction() Auction {
+func (a *auctionFixture) auction() Auction {
 	v, ok := a.s.Auction(a.id)
 	require.True(a.t, ok)
 	return v
@@ -58,13 +58,13 @@ func (a *sale) auction() Auction {
 
 func TestAuctionOpenErrors(t *testing.T) {
 	k := newKit(t, withDevice("d1"), withDevice("d2"), withParam(OpenObjects, 1))
-	k.at(10)
+	k.advanceTo(10)
 	good := AuctionOpen{Device: k.deviceID("d1"), Kind: FirstPrice, Mode: Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 150}
 	try := func(want Code, edit func(*AuctionOpen)) {
 		t.Helper()
 		p := good
 		edit(&p)
-		k.refuse(want, "bob", &p)
+		k.mustReject(want, "bob", &p)
 	}
 	try(ErrLimit, func(p *AuctionOpen) { p.Kind, p.Mode, p.Device = SecondPrice, Bond, ID{} })
 	try(ErrLimit, func(p *AuctionOpen) { p.Kind, p.Mode = English, Bond })
@@ -73,15 +73,15 @@ func TestAuctionOpenErrors(t *testing.T) {
 	try(ErrPhase, func(p *AuctionOpen) { p.RevealUntil = 100; p.Reserve = 0 })
 	try(ErrWindowShort, func(p *AuctionOpen) { p.RevealUntil = 149; p.Reserve = 0 })
 	try(ErrReserve, func(p *AuctionOpen) { p.Reserve = 999 })
-	k.ok("bob", &good)
+	k.mustSend("bob", &good)
 	require.Equal(t, AuctionID(kitChain, good.Device, accountNamed("bob"), k.account("bob").Nonce), k.resultID())
 	try(ErrAuctionLive, func(p *AuctionOpen) { p.CommitUntil = 0 })
 	try(ErrLimit, func(p *AuctionOpen) { p.Device = k.deviceID("d2") })
-	k.ok("alice", &DeviceCheckOut{k.deviceID("d2")})
+	k.mustSend("alice", &DeviceCheckOut{k.deviceID("d2")})
 	try(ErrNotCheckedIn, func(p *AuctionOpen) { p.Device = k.deviceID("d2"); p.CommitUntil = 0 })
-	k.ok("oem", &DeviceRevoke{Device: k.deviceID("d2")})
+	k.mustSend("oem", &DeviceRevoke{Device: k.deviceID("d2")})
 	try(ErrRevoked, func(p *AuctionOpen) { p.Device = k.deviceID("d2") })
-	k.at(150) // no bid
+	k.advanceTo(150) // the clock advances without any bid
 	v, _ := k.s.Auction(k.auctionOn(good.Device))
 	require.Equal(t, PhaseFailed, v.Phase)
 	require.Zero(t, k.account("bob").Open)
@@ -89,7 +89,7 @@ func TestAuctionOpenErrors(t *testing.T) {
 
 // auctionOn finds the one auction of a device.
 func (k *kit) auctionOn(device ID) ID {
-	for _, id := range k.s.auctions.sorted() {
+	for _, id := range k.s.auctions.sortedKeys() {
 		if k.s.auctions.get(id).Device == device {
 			return id
 		}
@@ -98,8 +98,8 @@ func (k *kit) auctionOn(device ID) ID {
 }
 
 func TestBidErrors(t *testing.T) {
-	a := openSale(t, AuctionOpen{})
-	unknown := &sale{a.kit, fill16(9)}
+	a := newAuctionFixture(t, AuctionOpen{})
+	unknown := &auctionFixture{a.kit, fill16(9)}
 	unknown.commit(ErrPhase, "bob", 1, 2000)
 	unknown.reveal(ErrPhase, "bob", 1)
 	a.commit(ErrSelfBid, "alice", 2000, 2000)
@@ -110,14 +110,14 @@ func TestBidErrors(t *testing.T) {
 	a.commit(ErrDuplicateBid, "bob", 2000, 3000)
 	a.reveal(ErrPhase, "bob", 2000)
 	require.Equal(t, ErrPhase, a.do("carol", &BidOpen{a.id, 5000}), "not an English auction")
-	// Bytes copied from bob bind bob; carol cannot open them.
+	// A commitment includes the bidder's account, so carol cannot reveal a commitment that she copied from bob.
 	bobs, _ := a.s.Bid(a.id, accountNamed("bob"))
-	a.ok("carol", &BidCommit{a.id, bobs.Commitment, 3000})
+	a.mustSend("carol", &BidCommit{a.id, bobs.Commitment, 3000})
 	a.commit(OK, "dave", 900, 1000)
-	a.at(100)
+	a.advanceTo(100)
 	a.commit(ErrPhase, "p1", 2000, 2000)
-	a.reveal(ErrCommitment, "p1", 2000) // no bid
-	a.reveal(ErrEscrow, "bob", 3001)    // before the hash
+	a.reveal(ErrCommitment, "p1", 2000) // p1 has not committed a bid
+	a.reveal(ErrEscrow, "bob", 3001)    // the locked funds are checked before the commitment
 	a.reveal(ErrReserve, "bob", 999)
 	a.reveal(ErrReserve, "dave", 900)
 	a.reveal(ErrCommitment, "bob", 2001)
@@ -126,7 +126,7 @@ func TestBidErrors(t *testing.T) {
 	a.reveal(OK, "bob", 2000)
 	a.reveal(ErrCommitment, "bob", 2000)
 	require.Equal(t, PhaseReveal, a.s.PhaseOf(a.id))
-	a.at(200)
+	a.advanceTo(200)
 	a.reveal(ErrPhase, "carol", 2000)
 	v := a.auction()
 	require.Equal(t, PhaseAwarded, v.Phase)
@@ -140,7 +140,7 @@ func TestBidErrors(t *testing.T) {
 	require.Equal(t, ErrPhase, a.do("bob", &AwardCancel{a.id}))
 	require.Equal(t, ErrNotOwner, a.do("bob", &KeyDeliver{Auction: a.id}))
 	require.Equal(t, ErrPhase, a.do("alice", &KeyDeliver{Auction: fill16(9)}))
-	a.ok("alice", &KeyDeliver{Auction: a.id, KeyHash: fill32(8)})
+	a.mustSend("alice", &KeyDeliver{Auction: a.id, KeyHash: fill32(8)})
 	require.Equal(t, ErrPhase, a.do("alice", &KeyDeliver{Auction: a.id}))
 	require.Equal(t, ErrAlreadyAwarded, a.do("bob", &AwardPay{a.id, 2000}))
 	require.Equal(t, uint64(kitBalance+2000), a.balance("alice"))
@@ -152,22 +152,22 @@ func TestBidErrors(t *testing.T) {
 }
 
 func TestFailedAuctionReturnsDevice(t *testing.T) {
-	a := openSale(t, AuctionOpen{})
+	a := newAuctionFixture(t, AuctionOpen{})
 	a.commit(OK, "bob", 2000, 3000)
-	a.at(200)
+	a.advanceTo(200)
 	require.Equal(t, PhaseFailed, a.auction().Phase)
 	require.Equal(t, uint64(kitBalance-300), a.balance("bob"))
 	require.Equal(t, ErrPhase, a.do("bob", &AuctionClose{a.id}))
 	require.Equal(t, ErrPhase, a.do("bob", &AwardPay{a.id, 2000}))
-	a.open(AuctionOpen{CommitUntil: 300, RevealUntil: 400})
+	a.openAuction(AuctionOpen{CommitUntil: 300, RevealUntil: 400})
 }
 
 func TestSecondPriceWithOneBid(t *testing.T) {
-	a := openSale(t, AuctionOpen{Kind: SecondPrice})
+	a := newAuctionFixture(t, AuctionOpen{Kind: SecondPrice})
 	a.commit(OK, "bob", 2000, 3000)
-	a.at(100)
+	a.advanceTo(100)
 	a.reveal(OK, "bob", 2000)
-	a.at(200)
+	a.advanceTo(200)
 	require.Equal(t, uint64(1000), a.auction().Price, "the reserve")
 	require.Equal(t, uint64(kitBalance-1000), a.balance("bob"))
 }
@@ -177,15 +177,15 @@ func TestTies(t *testing.T) {
 	names := []string{"bob", "carol", "dave", "p1"}
 	var winner uint64
 	for i := range 4 {
-		a := openSale(t, AuctionOpen{Kind: SecondPrice})
+		a := newAuctionFixture(t, AuctionOpen{Kind: SecondPrice})
 		for j := range names {
 			a.commit(OK, names[(i+j)%4], 2000, 3000)
 		}
-		a.at(100)
+		a.advanceTo(100)
 		for j := range names {
 			a.reveal(OK, names[(i+4-j)%4], 2000)
 		}
-		a.at(200)
+		a.advanceTo(200)
 		v := a.auction()
 		best := slices.MinFunc(names, func(x, y string) int {
 			hx, hy := TieHash(a.id, accountNamed(x)), TieHash(a.id, accountNamed(y))
@@ -198,21 +198,20 @@ func TestTies(t *testing.T) {
 	}
 }
 
-// TestCascade: every candidate defaults; after the third the auction fails and the
-// fourth bidder gets its bond back.
+// No candidate pays. The auction fails after the third candidate, and the fourth bidder gets its bond back.
 func TestCascade(t *testing.T) {
-	a := openSale(t, AuctionOpen{Mode: Bond, Bond: 501, PayMS: 100})
+	a := newAuctionFixture(t, AuctionOpen{Mode: Bond, Bond: 501, PayMS: 100})
 	names := []string{"bob", "carol", "dave", "p1", "p2"}
 	for i, n := range names {
 		a.commit(OK, n, 5000-uint64(i)*100, 501)
 	}
 	a.commit(ErrEscrow, "p3", 5000, 500)
 	a.commit(ErrEscrow, "p3", 5000, 502)
-	a.at(100)
+	a.advanceTo(100)
 	for i, n := range names[:4] {
 		a.reveal(OK, n, 5000-uint64(i)*100)
 	}
-	a.at(200)
+	a.advanceTo(200)
 	require.Equal(t, PhasePay, a.auction().Phase)
 	require.Equal(t, uint64(kitBalance-50), a.balance("p2"), "10 % of the bond")
 	require.Equal(t, ErrPhase, a.do("bob", &AuctionClose{a.id}))
@@ -221,7 +220,7 @@ func TestCascade(t *testing.T) {
 	for i, n := range names[:3] {
 		require.Equal(t, accountNamed(n), a.auction().Candidate)
 		require.Equal(t, uint8(i+1), a.auction().Position)
-		a.at(a.auction().Deadline)
+		a.advanceTo(a.auction().Deadline)
 		require.Equal(t, uint64(kitBalance-501), a.balance(n))
 	}
 	require.Equal(t, PhaseFailed, a.auction().Phase)
@@ -231,23 +230,23 @@ func TestCascade(t *testing.T) {
 }
 
 func TestBondPaid(t *testing.T) {
-	a := openSale(t, AuctionOpen{Mode: Bond, Bond: 500, PayMS: 100}, withParam(MarketFeeBps, 250))
+	a := newAuctionFixture(t, AuctionOpen{Mode: Bond, Bond: 500, PayMS: 100}, withParam(MarketFeeBps, 250))
 	for i, n := range []string{"bob", "carol", "dave"} {
 		a.commit(OK, n, 4000-uint64(i), 500)
 	}
-	a.at(100)
+	a.advanceTo(100)
 	for i, n := range []string{"bob", "carol", "dave"} {
 		a.reveal(OK, n, 4000-uint64(i)) // bond mode allows a bid above the lock
 	}
-	a.at(200)
-	a.ok("bob", &Transfer{To: accountNamed("p1"), Amount: kitBalance - 500 - 3999})
+	a.advanceTo(200)
+	a.mustSend("bob", &Transfer{To: accountNamed("p1"), Amount: kitBalance - 500 - 3999})
 	require.Equal(t, ErrFunds, a.do("bob", &AwardPay{a.id, 4000}), "the bond does not pay the price")
-	a.at(300)
+	a.advanceTo(300)
 	require.Equal(t, ErrNotWinner, a.do("bob", &AwardPay{a.id, 4000}))
-	a.ok("carol", &AwardPay{a.id, 3999})
+	a.mustSend("carol", &AwardPay{a.id, 3999})
 	require.Equal(t, uint64(kitBalance-3999), a.balance("carol"))
 	require.Equal(t, uint64(kitBalance), a.balance("dave"))
-	a.ok("alice", &KeyDeliver{Auction: a.id})
+	a.mustSend("alice", &KeyDeliver{Auction: a.id})
 	require.Equal(t, uint64(99), a.s.Pot(Fees))
 	require.Equal(t, uint64(kitBalance+250+3900), a.balance("alice"))
 }
@@ -255,38 +254,38 @@ func TestBondPaid(t *testing.T) {
 // A transaction can force an action that is overdue in the expiry queue. Late payments and keys are still rejected.
 func TestOverdue(t *testing.T) {
 	late := withParam(ExpiryBatch, 1)
-	crowd := func(g *Genesis) { // actions that come first at time 1000
+	crowd := func(g *Genesis) { // makes stake withdrawals fall due before the auction's deadline at time 1000
 		for range 3 {
 			g.Params = append(g.Params, GenesisParam{TUnbond, 10})
 		}
 	}
-	a := openSale(t, AuctionOpen{Mode: Bond, Bond: 500, PayMS: 800}, late, crowd, withParam(KeyMS, 700))
+	a := newAuctionFixture(t, AuctionOpen{Mode: Bond, Bond: 500, PayMS: 800}, late, crowd, withParam(KeyMS, 700))
 	a.commit(OK, "bob", 4000, 500)
-	a.at(100)
+	a.advanceTo(100)
 	a.reveal(OK, "bob", 4000)
-	a.at(200)
+	a.advanceTo(200)
 	for i := range 2 {
 		n := []string{"v1", "v2"}[i]
-		a.ok(n, &StakeWithdraw{10}) // two entries at 210
+		a.mustSend(n, &StakeWithdraw{10}) // the two withdrawals enter the expiry queue for time 210
 	}
-	a.at(1000) // pops one of them; the default at 1000 waits
+	a.advanceTo(1000) // processes one withdrawal, so the missed payment deadline stays in the queue
 	require.Equal(t, PhasePay, a.auction().Phase)
 	require.Equal(t, ErrPayLate, a.do("bob", &AwardPay{a.id, 4000}))
-	a.ok("carol", &AuctionClose{a.id})
+	a.mustSend("carol", &AuctionClose{a.id})
 	require.Equal(t, PhaseFailed, a.auction().Phase)
 
-	b := a.open(AuctionOpen{CommitUntil: 1100, RevealUntil: 1200})
+	b := a.openAuction(AuctionOpen{CommitUntil: 1100, RevealUntil: 1200})
 	b.commit(OK, "bob", 4000, 4000)
-	b.at(1100)
+	b.advanceTo(1100)
 	b.reveal(OK, "bob", 4000)
-	b.at(1200)
-	b.at(1201)
+	b.advanceTo(1200)
+	b.advanceTo(1201)
 	require.Equal(t, PhaseAwarded, b.auction().Phase)
 	deadline := b.auction().Deadline
-	b.ok("v1", &StakeWithdraw{10})
-	b.at(deadline) // pops the unbonding
+	b.mustSend("v1", &StakeWithdraw{10})
+	b.advanceTo(deadline) // processes only the withdrawal, so the key deadline stays in the queue
 	require.Equal(t, ErrKeyLate, b.do("alice", &KeyDeliver{Auction: b.id}))
-	b.ok("bob", &AwardCancel{b.id})
+	b.mustSend("bob", &AwardCancel{b.id})
 	require.Equal(t, uint16(3333), b.rep("alice"))
 	require.Equal(t, PhaseCancelled, b.auction().Phase)
 	require.Equal(t, uint64(kitBalance-500), b.balance("bob"))
@@ -298,18 +297,18 @@ func TestRevokeRefundsEverything(t *testing.T) {
 		if stage == "pay" {
 			mode = Bond
 		}
-		a := openSale(t, AuctionOpen{Mode: mode, Bond: 2000, PayMS: 1000})
+		a := newAuctionFixture(t, AuctionOpen{Mode: mode, Bond: 2000, PayMS: 1000})
 		a.commit(OK, "bob", 1500, 2000)
 		a.commit(OK, "carol", 1400, 2000)
 		if stage != "commit" {
-			a.at(100)
+			a.advanceTo(100)
 			a.reveal(OK, "bob", 1500)
 		}
 		if stage == "pay" || stage == "awarded" {
 			a.reveal(OK, "carol", 1400)
-			a.at(200)
+			a.advanceTo(200)
 		}
-		a.ok("oem", &DeviceRevoke{Device: a.deviceID("d1")})
+		a.mustSend("oem", &DeviceRevoke{Device: a.deviceID("d1")})
 		require.Equal(t, PhaseCancelled, a.auction().Phase, stage)
 		require.Equal(t, uint64(kitBalance), a.balance("bob"), stage)
 		require.Equal(t, uint64(kitBalance), a.balance("carol"), stage)
@@ -318,7 +317,7 @@ func TestRevokeRefundsEverything(t *testing.T) {
 }
 
 func TestEnglish(t *testing.T) {
-	a := openSale(t, AuctionOpen{Kind: English, CommitUntil: 60_000, RevealUntil: 95_000})
+	a := newAuctionFixture(t, AuctionOpen{Kind: English, CommitUntil: 60_000, RevealUntil: 95_000})
 	bid := func(want Code, name string, amount uint64) {
 		t.Helper()
 		require.Equal(t, want, a.do(name, &BidOpen{a.id, amount}))
@@ -334,20 +333,20 @@ func TestEnglish(t *testing.T) {
 	bid(OK, "bob", 50_000)
 	bid(OK, "bob", 80_000) // bob's own highest bid is refunded first
 	require.Equal(t, uint64(kitBalance-80_000), a.balance("bob"))
-	a.at(50_001)
+	a.advanceTo(50_001)
 	bid(OK, "carol", 90_000)
 	require.Equal(t, uint64(70_000), a.auction().CommitUntil)
-	a.at(69_000)
+	a.advanceTo(69_000)
 	bid(OK, "bob", 91_000)
-	a.at(79_000)
+	a.advanceTo(79_000)
 	bid(OK, "carol", 92_000)
-	a.at(89_000)
+	a.advanceTo(89_000)
 	bid(OK, "bob", 93_000)
 	require.Equal(t, uint64(95_000), a.auction().CommitUntil, "the hard end")
-	a.at(94_000)
+	a.advanceTo(94_000)
 	bid(OK, "carol", 94_000)
 	require.Equal(t, ErrPhase, a.do("dave", &AuctionClose{a.id}))
-	a.at(95_000)
+	a.advanceTo(95_000)
 	bid(ErrPhase, "bob", 99_000)
 	v := a.auction()
 	require.Equal(t, PhaseAwarded, v.Phase)
@@ -355,7 +354,7 @@ func TestEnglish(t *testing.T) {
 	require.Equal(t, uint64(94_000), v.Price)
 	require.Equal(t, uint64(kitBalance), a.balance("bob"))
 	require.Equal(t, uint64(kitBalance-94_000), a.balance("carol"))
-	a.ok("alice", &KeyDeliver{Auction: a.id})
+	a.mustSend("alice", &KeyDeliver{Auction: a.id})
 	require.Equal(t, uint64(kitBalance+94_000), a.balance("alice"))
 	require.Zero(t, a.account("bob").Open)
 }
@@ -366,7 +365,7 @@ func TestBatch(t *testing.T) {
 		g.Devices[2].CheckedIn = false
 	}, withParam(BatchMax, 5))
 	ids := []ID{k.deviceID("a"), k.deviceID("b"), k.deviceID("c"), k.deviceID("d"), fill16(0xFE)}
-	k.ok("oem", &DeviceRevoke{Device: ids[3]})
+	k.mustSend("oem", &DeviceRevoke{Device: ids[3]})
 	codes := map[ID]Code{ids[0]: OK, ids[1]: ErrReserve, ids[2]: ErrNotCheckedIn, ids[3]: ErrRevoked, ids[4]: ErrDeviceUnknown}
 	slices.SortFunc(ids, compareID)
 	batch := func(edit func(*AuctionBatchOpen)) *AuctionBatchOpen {
@@ -374,35 +373,35 @@ func TestBatch(t *testing.T) {
 		edit(p)
 		return p
 	}
-	k.refuse(ErrLimit, "bob", batch(func(p *AuctionBatchOpen) { p.Devices[0], p.Devices[1] = p.Devices[1], p.Devices[0] }))
-	k.refuse(ErrLimit, "bob", batch(func(p *AuctionBatchOpen) { p.Devices = append(p.Devices, fill16(0xFF)) }))
-	k.refuse(ErrLimit, "bob", batch(func(p *AuctionBatchOpen) { p.Kind, p.Mode = SecondPrice, Bond }))
-	k.refuse(ErrPhase, "bob", batch(func(p *AuctionBatchOpen) { p.RevealUntil = 100 }))
-	k.refuse(ErrWindowShort, "bob", batch(func(p *AuctionBatchOpen) { p.RevealUntil = 149 }))
-	k.ok("bob", batch(func(*AuctionBatchOpen) {}))
+	k.mustReject(ErrLimit, "bob", batch(func(p *AuctionBatchOpen) { p.Devices[0], p.Devices[1] = p.Devices[1], p.Devices[0] }))
+	k.mustReject(ErrLimit, "bob", batch(func(p *AuctionBatchOpen) { p.Devices = append(p.Devices, fill16(0xFF)) }))
+	k.mustReject(ErrLimit, "bob", batch(func(p *AuctionBatchOpen) { p.Kind, p.Mode = SecondPrice, Bond }))
+	k.mustReject(ErrPhase, "bob", batch(func(p *AuctionBatchOpen) { p.RevealUntil = 100 }))
+	k.mustReject(ErrWindowShort, "bob", batch(func(p *AuctionBatchOpen) { p.RevealUntil = 149 }))
+	k.mustSend("bob", batch(func(*AuctionBatchOpen) {}))
 	var want []Code
 	for _, id := range ids {
 		want = append(want, codes[id])
 	}
-	require.Equal(t, want, BatchCodes(k.last))
+	require.Equal(t, want, BatchCodes(k.lastResult))
 	a := AuctionID(kitChain, k.deviceID("a"), accountNamed("bob"), k.account("bob").Nonce)
 	v, ok := k.s.Auction(a)
 	require.True(t, ok)
 	require.Equal(t, uint64(1000), v.Reserve, "the floor price")
-	k.ok("bob", batch(func(*AuctionBatchOpen) {}))
-	require.Contains(t, BatchCodes(k.last), ErrAuctionLive)
+	k.mustSend("bob", batch(func(*AuctionBatchOpen) {}))
+	require.Contains(t, BatchCodes(k.lastResult), ErrAuctionLive)
 }
 
 func TestPrune(t *testing.T) {
-	a := openSale(t, AuctionOpen{}, withParam(TRetain, 1000))
+	a := newAuctionFixture(t, AuctionOpen{}, withParam(TRetain, 1000))
 	a.commit(OK, "bob", 2000, 3000)
-	a.at(100)
+	a.advanceTo(100)
 	a.reveal(OK, "bob", 2000)
-	a.at(200)
-	a.ok("alice", &KeyDeliver{Auction: a.id})
-	a.at(1199)
+	a.advanceTo(200)
+	a.mustSend("alice", &KeyDeliver{Auction: a.id})
+	a.advanceTo(1199)
 	require.NotZero(t, a.s.PhaseOf(a.id))
-	a.at(1200)
+	a.advanceTo(1200)
 	require.Zero(t, a.s.PhaseOf(a.id))
 	_, ok := a.s.Bid(a.id, accountNamed("bob"))
 	require.False(t, ok)
@@ -412,12 +411,12 @@ func TestPrune(t *testing.T) {
 
 // The winner of a device's key can read its live topics for the term.
 func TestAwardOpensTopics(t *testing.T) {
-	a := bidding(t, 200)
-	a.ok("alice", &TopicPut{Device: a.deviceID("d1"), Kind: Live, UnitPrice: 5, UnitMS: 5})
+	a := auctionWithBid(t, 200)
+	a.mustSend("alice", &TopicPut{Device: a.deviceID("d1"), Kind: Live, UnitPrice: 5, UnitMS: 5})
 	topic := a.resultID()
 	bob := accountNamed("bob")
 	require.False(t, a.s.AccessCheck(topic, bob, 200))
-	a.ok("alice", &KeyDeliver{Auction: a.id})
+	a.mustSend("alice", &KeyDeliver{Auction: a.id})
 	require.True(t, a.s.AccessCheck(topic, bob, 200))
 	require.True(t, a.s.AccessCheck(topic, bob, 5199))
 	require.False(t, a.s.AccessCheck(topic, bob, 5200))

@@ -24,7 +24,7 @@ import (
 
 // genesisWithAccounts returns a genesis with n extra accounts, numbered from 1001.
 func genesisWithAccounts(n int) *Genesis {
-	g := kitGenesis(modelled, withParam(OpenObjects, 1<<30), withDevice("d1"))
+	g := kitGenesis(modelledScheme, withParam(OpenObjects, 1<<30), withDevice("d1"))
 	g.FirstAccount = 1 << 40
 	for i := range uint64(n) {
 		var key Key
@@ -36,18 +36,18 @@ func genesisWithAccounts(n int) *Genesis {
 
 func acceptAll(protocols.SigCheck) bool { return true }
 
-// unsigned builds a transaction with a dummy signature.
-func unsigned(b testing.TB, sender, nonce uint64, p Payload) []byte {
-	op, err := Sign(noScheme{}, Envelope{Chain: kitChain, Sender: sender, Nonce: nonce, ValidUntil: Forever}, p, Signer{Account: sender})
+// dummySignedTx builds a transaction with a dummy signature.
+func dummySignedTx(b testing.TB, sender, nonce uint64, p Payload) []byte {
+	op, err := Sign(dummyScheme{}, Envelope{Chain: kitChain, Sender: sender, Nonce: nonce, ValidUntil: Forever}, p, Signer{Account: sender})
 	require.NoError(b, err)
 	return op
 }
 
-type noScheme struct{}
+type dummyScheme struct{}
 
-func (noScheme) Public(s [32]byte) [32]byte          { return s }
-func (noScheme) Sign([32]byte, []byte) (s [64]byte)  { return s }
-func (noScheme) Verify(_ [32]byte, _, _ []byte) bool { return true }
+func (dummyScheme) Public(s [32]byte) [32]byte          { return s }
+func (dummyScheme) Sign([32]byte, []byte) (s [64]byte)  { return s }
+func (dummyScheme) Verify(_ [32]byte, _, _ []byte) bool { return true }
 
 // BenchmarkVerified measures the throughput of one core, including signature verification.
 func BenchmarkVerified(b *testing.B) {
@@ -63,13 +63,13 @@ func BenchmarkVerified(b *testing.B) {
 			&Transfer{To: 1001 + uint64(i%999), Amount: 1}, Signer{Account: payer, Seed: seedOf("payer")})
 		require.NoError(b, err)
 	}
-	run(b, s, ops, 256, func(c protocols.SigCheck) bool { return app.Verify(c.Key, c.Message, c.Signature) })
+	measureThroughput(b, s, ops, 256, func(c protocols.SigCheck) bool { return app.Verify(c.Key, c.Message, c.Signature) })
 }
 
-// run applies ops, which must all succeed. It releases versions every 256 transactions and computes the root every
-// rootEvery transactions (0: never). It reports transactions per CPU second, including garbage collection. Because the
-// machine may be busy, it also reports the rate of the fastest tenth of the batches of 256.
-func run(b *testing.B, s *State, ops [][]byte, rootEvery int, verify protocols.Verify) {
+// measureThroughput applies ops, which must all succeed. It releases versions every 256 transactions and computes the
+// root every rootEvery transactions (0: never). It reports transactions per CPU second, including garbage collection.
+// Because the machine may be busy, it also reports the rate of the fastest tenth of the batches of 256.
+func measureThroughput(b *testing.B, s *State, ops [][]byte, rootEvery int, verify protocols.Verify) {
 	b.ReportAllocs()
 	runtime.GC()
 	before := proc.CPUTime()
@@ -103,7 +103,7 @@ func transfers(b *testing.B, accounts int) [][]byte {
 	ops := make([][]byte, b.N)
 	for i := range ops {
 		from := uint64(i*7919) % uint64(accounts)
-		ops[i] = unsigned(b, 1001+from, uint64(i/accounts)+1, &Transfer{To: 1001 + (from+13)%uint64(accounts), Amount: 1})
+		ops[i] = dummySignedTx(b, 1001+from, uint64(i/accounts)+1, &Transfer{To: 1001 + (from+13)%uint64(accounts), Amount: 1})
 	}
 	return ops
 }
@@ -117,14 +117,14 @@ func BenchmarkTransfer(b *testing.B) {
 			const accounts = 100_003
 			s, err := New(genesisWithAccounts(accounts))
 			require.NoError(b, err)
-			run(b, s, transfers(b, accounts), c.rootEvery, acceptAll)
+			measureThroughput(b, s, transfers(b, accounts), c.rootEvery, acceptAll)
 		})
 	}
 }
 
-// BenchmarkMarket mixes the families: per round one auction with five bidders in
-// bond mode, four channels opened and claimed, and ten transfers, under a ticking
-// clock; the root every 256 transactions.
+// BenchmarkMarket measures a mix of transaction types while the clock ticks. Each round has one bond-mode auction with
+// five bidders, four channels that are opened and claimed, and ten transfers. The root is computed every 256
+// transactions.
 func BenchmarkMarket(b *testing.B) {
 	const accounts = 20_000
 	g := genesisWithAccounts(accounts)
@@ -141,7 +141,7 @@ func BenchmarkMarket(b *testing.B) {
 	var ops [][]byte
 	add := func(sender uint64, p Payload) uint64 {
 		nonces[sender]++
-		ops = append(ops, unsigned(b, sender, nonces[sender], p))
+		ops = append(ops, dummySignedTx(b, sender, nonces[sender], p))
 		return nonces[sender]
 	}
 	now, tick := uint64(0), uint64(0)
@@ -157,7 +157,7 @@ func BenchmarkMarket(b *testing.B) {
 		return 2001 + (next>>33)%(accounts-2000)
 	}
 	for len(ops) < b.N {
-		const width = 64 // auctions side by side
+		const width = 64 // number of concurrent auctions
 		var ids [width]ID
 		var bidders [width][5]uint64
 		first := (tick * width) % devices
@@ -194,7 +194,7 @@ func BenchmarkMarket(b *testing.B) {
 			add(g.Devices[first+uint64(i)].Owner, &KeyDeliver{Auction: ids[i], SealedKey: make([]byte, 80)})
 		}
 	}
-	run(b, s, ops[:b.N], 256, acceptAll)
+	measureThroughput(b, s, ops[:b.N], 256, acceptAll)
 }
 
 func BenchmarkRegister(b *testing.B) {
@@ -205,13 +205,13 @@ func BenchmarkRegister(b *testing.B) {
 	for i := range ops {
 		var key Key
 		binary.BigEndian.PutUint64(key[:], uint64(i+1))
-		op, err := Sign(noScheme{}, Envelope{Chain: kitChain, Sender: oem, Nonce: uint64(i + 1), ValidUntil: Forever},
+		op, err := Sign(dummyScheme{}, Envelope{Chain: kitChain, Sender: oem, Nonce: uint64(i + 1), ValidUntil: Forever},
 			&DeviceRegister{DeviceKey: key, Model: fill16(0x4D), Attrs: []Attr{{1, 2}, {3, 4}}},
 			Signer{Account: oem}, Signer{Role: RoleOwner, Account: 1001}, Signer{Role: RoleDevice})
 		require.NoError(b, err)
 		ops[i] = op
 	}
-	run(b, s, ops, 256, acceptAll)
+	measureThroughput(b, s, ops, 256, acceptAll)
 }
 
 func BenchmarkSnapshot(b *testing.B) {
@@ -242,7 +242,7 @@ func BenchmarkMillionDevices(b *testing.B) {
 		g := genesisWithAccounts(1000)
 		for i := range n {
 			d := g.Devices[0]
-			d.Key, d.Owner, d.MinPrice = k255(i), 1001+i%1000, i
+			d.Key, d.Owner, d.MinPrice = numberedKey(i), 1001+i%1000, i
 			d.Attrs = []Attr{{1, uint32(i)}, {2, uint32(i >> 4)}, {3, 3}, {4, 4}}
 			g.Devices = append(g.Devices, d)
 		}
@@ -287,7 +287,7 @@ func BenchmarkMillionDevices(b *testing.B) {
 }
 
 func BenchmarkDecode(b *testing.B) {
-	op := unsigned(b, 1001, 1, &Transfer{To: 1002, Amount: 1})
+	op := dummySignedTx(b, 1001, 1, &Transfer{To: 1002, Amount: 1})
 	s, err := New(genesisWithAccounts(10))
 	require.NoError(b, err)
 	b.ReportAllocs()
@@ -307,14 +307,14 @@ func BenchmarkClearing(b *testing.B) {
 	withTier2(g)
 	s, err := New(g)
 	require.NoError(b, err)
-	k, r := &kit{t: b, scheme: modelled, s: s}, rand.New(rand.NewPCG(1, 2))
+	k, r := &kit{t: b, scheme: modelledScheme, s: s}, rand.New(rand.NewPCG(1, 2))
 	var clearing time.Duration
 	for n := uint64(1); b.Loop(); n++ {
 		b.StopTimer()
-		require.Equal(b, OK, CodeOf(s.Apply(unsigned(b, 160, n, &SlotOpen{1, n, n, 5, 40}), acceptAll)))
+		require.Equal(b, OK, CodeOf(s.Apply(dummySignedTx(b, 160, n, &SlotOpen{1, n, n, 5, 40}), acceptAll)))
 		for i := range uint64(households) {
 			order := &EnergyOrder{1, n, Side(1 + i%2), 1 + r.Uint32N(2000), 5 + r.Uint32N(36)}
-			require.Equal(b, OK, CodeOf(s.Apply(unsigned(b, 1001+i, n, order), acceptAll)))
+			require.Equal(b, OK, CodeOf(s.Apply(dummySignedTx(b, 1001+i, n, order), acceptAll)))
 		}
 		tick := k.tickTo(n, 0, 1, 2)
 		s.Release(s.Version())

@@ -11,13 +11,13 @@ import (
 const bundleRules = 7
 
 // AcceptsBundles reports whether the ledger's rules execute bundles. Earlier rules answer a bundle with ErrEncoding.
-func (s *State) AcceptsBundles() bool { return s.broken == nil && s.rules() >= bundleRules }
+func (s *State) AcceptsBundles() bool { return s.restoreErr == nil && s.rules() >= bundleRules }
 
 // DecodeBundle returns the transactions of a bundle, for programs that read blocks. ok is false for a malformed bundle
 // and for any other operation.
 func DecodeBundle(op []byte) (transactions [][]byte, ok bool) { return bundle.Decode(op) }
 
-// unbundle is DecodeBundle under the ledger's rules.
+// unbundle is like [DecodeBundle], but returns false if the ledger's rules do not support bundles.
 func (s *State) unbundle(op []byte) (transactions [][]byte, ok bool) {
 	if !bundle.Is(op) || !s.AcceptsBundles() {
 		return nil, false
@@ -25,10 +25,10 @@ func (s *State) unbundle(op []byte) (transactions [][]byte, ok bool) {
 	return bundle.Decode(op)
 }
 
-// Position is the place of the last transaction in the order, counted from 1. Unlike Version, it counts each
+// Position returns the sequence number of the last transaction, counted from 1. Unlike Version, it counts each
 // transaction of a bundle. ParamSet.EffectiveAt and the records' Opened fields are positions.
 func (s *State) Position() uint64 {
-	if extra := s.bundled.get(0); extra != nil {
+	if extra := s.bundledTxCount.get(0); extra != nil {
 		return s.version + *extra
 	}
 	return s.version
@@ -40,8 +40,8 @@ func (s *State) applyBundle(transactions [][]byte, verify protocols.Verify, onRe
 	for i, tx := range transactions {
 		if i > 0 {
 			s.hashAhead()
-			s.step = firstStep(s.version) + stepsPerTransaction*uint64(i)
-			s.bundled.put(0, s.Position()-s.version+1)
+			s.journalStep = firstStep(s.version) + stepsPerTransaction*uint64(i)
+			s.bundledTxCount.put(0, s.Position()-s.version+1)
 		}
 		result := s.applyTransaction(tx, verify)
 		onResult(tx, result)
@@ -50,8 +50,9 @@ func (s *State) applyBundle(transactions [][]byte, verify protocols.Verify, onRe
 	return results
 }
 
-// Journal entries are ordered by step. A transaction has one step for its nonce and fee, and one for its body. Each
-// operation has the steps of a full bundle, so a version alone determines where a rollback ends.
+// Entries of the undo journal are ordered by a step number. A transaction has one step for its nonce and fee, and one
+// for its body. Every operation reserves enough step numbers for a full bundle, so the step at which a rollback ends
+// can be computed from the version alone.
 const (
 	stepsPerTransaction = 2
 	stepsPerOperation   = stepsPerTransaction * bundle.MaxTransactions

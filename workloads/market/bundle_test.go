@@ -32,7 +32,7 @@ func snapshotOf(t testing.TB, s *State) []byte {
 func requireSameRows(t testing.TB, single, bundled *State) {
 	require.Equal(t, single.Position(), bundled.Position())
 	c := bundled.clone(bundled.version)
-	c.bundled.del(0)
+	c.bundledTxCount.del(0)
 	require.Equal(t, single.Root(), c.Root())
 }
 
@@ -48,14 +48,14 @@ func applyTogether(t testing.TB, s *State, transactions [][]byte, verify protoco
 
 func TestBundlesEqualSingleTransactions(t *testing.T) {
 	for seed := range testenv.Size[uint64](2, 40) {
-		single, rng := newTxGenerator(ruled{t, bundleRules}, seed+1), rand.New(rand.NewPCG(seed, 7))
-		s := newTxGenerator(ruled{t, bundleRules}, seed+1).s
+		single, rng := newTxGenerator(testWithRules{t, bundleRules}, seed+1), rand.New(rand.NewPCG(seed, 7))
+		s := newTxGenerator(testWithRules{t, bundleRules}, seed+1).s
 		for range 60 {
 			var transactions, want [][]byte
 			for size := 1 + rng.IntN(40); len(transactions) < size; {
 				if tx := single.next(); bundle.CanContain(tx) {
-					single.last = single.s.Apply(tx, single.verify)
-					transactions, want = append(transactions, tx), append(want, single.last)
+					single.lastResult = single.s.Apply(tx, single.verify)
+					transactions, want = append(transactions, tx), append(want, single.lastResult)
 				}
 			}
 			version, position, root := s.Version(), s.Position(), s.Root()
@@ -75,12 +75,12 @@ func TestBundlesEqualSingleTransactions(t *testing.T) {
 	}
 }
 
-// The cases include a policy whose device gets a new key just after the opening.
+// One case replaces a device's key right after an insurance policy on the device is opened.
 func TestRuleCasesInOneBundle(t *testing.T) {
 	newFee := ruleCase{"a parameter changes", gains{"alice": -1, "bob": 1}, func(k *ruleKit) {
-		k.ok("admin1", &ParamSet{Key: MinimumFee, Value: 1, EffectiveAt: 3}, k.signer("admin2", RoleAdmin))
-		k.ok("alice", &Transfer{To: 121, Amount: 1})
-		k.refuse(ErrFee, "alice", &Transfer{To: 121, Amount: 1})
+		k.mustSend("admin1", &ParamSet{Key: MinimumFee, Value: 1, EffectiveAt: 3}, k.signer("admin2", RoleAdmin))
+		k.mustSend("alice", &Transfer{To: 121, Amount: 1})
+		k.mustReject(ErrFee, "alice", &Transfer{To: 121, Amount: 1})
 	}}
 	for _, c := range append(slices.Clone(deviceKeyCases), newFee) {
 		t.Run(c.name, func(t *testing.T) {
@@ -95,17 +95,17 @@ func TestRuleCasesInOneBundle(t *testing.T) {
 
 // independentTransactions returns valid transactions of different senders, one of which opens an account.
 func independentTransactions(k *kit) (all [][]byte) {
-	open := &AccountOpen{Scheme: 1, Key: modelled.Public(seedOf("new"))}
-	all = append(all, k.try("registrar", open, Signer{RoleNewKey, 0, seedOf("new")}).op())
+	open := &AccountOpen{Scheme: 1, Key: modelledScheme.Public(seedOf("new"))}
+	all = append(all, k.prepare("registrar", open, Signer{RoleNewKey, 0, seedOf("new")}).op())
 	for _, name := range []string{"alice", "bob", "carol"} {
-		all = append(all, k.try(name, &Transfer{To: 123, Amount: 1}).op())
+		all = append(all, k.prepare(name, &Transfer{To: 123, Amount: 1}).op())
 	}
 	return all
 }
 
 func TestForgeriesInABundleFailAlone(t *testing.T) {
 	for forged := range 1 << 4 {
-		k := newKit(ruled{t, bundleRules})
+		k := newKit(testWithRules{t, bundleRules})
 		transactions, want := independentTransactions(k), make([]Code, 4)
 		for i, tx := range transactions {
 			if forged>>i&1 == 1 {
@@ -133,7 +133,7 @@ func TestRejectedBundleChangesNothing(t *testing.T) {
 		"read":          {bundleRules, bundle.Encode([][]byte{valid[0], NewRead(NewQuery(QueryRoot))})},
 		"oversized":     {bundleRules, bundle.Encode(slices.Repeat(valid, bundle.MaxTransactions))},
 	} {
-		k := newKit(ruled{t, c.rules})
+		k := newKit(testWithRules{t, c.rules})
 		require.Empty(t, k.s.Checks(nil, c.op), name)
 		require.Equal(t, ErrEncoding, k.apply(c.op), name) // apply compares the roots
 		require.EqualValues(t, 1, k.s.Position(), name)
@@ -141,7 +141,7 @@ func TestRejectedBundleChangesNothing(t *testing.T) {
 }
 
 func TestFullBundleRollsBackSeparately(t *testing.T) {
-	k := newKit(ruled{t, bundleRules})
+	k := newKit(testWithRules{t, bundleRules})
 	valid := independentTransactions(k)
 	applyTogether(t, k.s, append(slices.Repeat(valid[1:2], bundle.MaxTransactions-1), valid[2]), k.verify)
 	root := k.s.Root()
@@ -153,7 +153,7 @@ func TestFullBundleRollsBackSeparately(t *testing.T) {
 
 func TestSnapshotCannotShiftPositions(t *testing.T) {
 	for _, committee := range []*Committee{nil, committeeOf(1, 1, 0, 1, 2, 3)} {
-		k := newKit(ruled{t, bundleRules})
+		k := newKit(testWithRules{t, bundleRules})
 		k.s.SetCommittee(committee)
 		applyTogether(t, k.s, independentTransactions(k), k.verify)
 		snapshot := snapshotOf(t, k.s)
@@ -167,7 +167,7 @@ func TestSnapshotCannotShiftPositions(t *testing.T) {
 }
 
 func TestLastChangesCoverOneTransaction(t *testing.T) {
-	k := newKit(ruled{t, bundleRules})
+	k := newKit(testWithRules{t, bundleRules})
 	valid := independentTransactions(k)
 	var changed [][]uint64
 	k.s.ApplyEach(bundle.Encode([][]byte{valid[1], valid[1], valid[2]}), k.verify, func(_, _ []byte) {

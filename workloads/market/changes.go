@@ -2,8 +2,8 @@
 
 package market
 
-// Watcher holds one callback per table. before is nil for a new row, and now is nil for a deleted row. A callback must
-// not modify or retain the rows. Nil callbacks are skipped.
+// Watcher receives changed rows, with one callback per table. The parameter before is nil for a new row, and the
+// parameter now is nil for a deleted row. A callback must not modify or retain the rows. Nil callbacks are skipped.
 type Watcher struct {
 	Account   func(id uint64, before, now *Account)
 	Model     func(id ID, before, now *Model)
@@ -30,36 +30,38 @@ type Watcher struct {
 	Cover       func(id ID, before, now *Cover)
 }
 
-// Changes calls w for the rows that changed after version since, table by table, in the order of their first change. It
-// lets an observer see the effects of a ClockTick, most of which have no transaction of their own. The version must not
-// have been released.
+// Changes calls w for each row that changed after the given version, which must not have been released. Rows are
+// reported table by table, in the order of their first change. An observer can thus see the effects of a ClockTick,
+// most of which have no transaction of their own.
 func (s *State) Changes(since uint64, w *Watcher) { s.changesAfter(lastStep(since), w) }
 
-// LastChanges is Changes for the last transaction alone. Call it from the callback of ApplyEach.
-func (s *State) LastChanges(w *Watcher) { s.changesAfter(s.step-s.step%stepsPerTransaction-1, w) }
+// LastChanges is like [State.Changes], but covers only the last transaction. Call it from the callback of ApplyEach.
+func (s *State) LastChanges(w *Watcher) {
+	s.changesAfter(s.journalStep-s.journalStep%stepsPerTransaction-1, w)
+}
 
 func (s *State) changesAfter(step uint64, w *Watcher) {
 	reportChanges(s.accounts, step, w.Account)
 	reportChanges(s.models, step, w.Model)
 	reportChanges(s.devices, step, w.Device)
 	reportChanges(s.auctions, step, w.Auction)
-	reportChanges(s.bids, step, parties(w.Bid))
-	reportChanges(s.grants, step, parties(w.Grant))
+	reportChanges(s.bids, step, partyKeyCallback(w.Bid))
+	reportChanges(s.grants, step, partyKeyCallback(w.Grant))
 	reportChanges(s.topics, step, w.Topic)
 	reportChanges(s.services, step, w.Service)
-	reportChanges(s.offers, step, parties(w.Offer))
-	reportChanges(s.verdicts, step, epochs(w.Judgement))
+	reportChanges(s.offers, step, partyKeyCallback(w.Offer))
+	reportChanges(s.verdicts, step, epochKeyCallback(w.Judgement))
 	reportChanges(s.channels, step, w.Channel)
-	reportChanges(s.announced, step, w.Announced)
-	reportChanges(s.installed, step, w.Installed)
-	reportChanges(s.features, step, parties(w.Feature))
+	reportChanges(s.announcedFirmware, step, w.Announced)
+	reportChanges(s.installedFirmware, step, w.Installed)
+	reportChanges(s.features, step, partyKeyCallback(w.Feature))
 	reportChanges(s.parcels, step, w.Parcel)
-	reportChanges(s.events, step, parties(w.ParcelEvent))
+	reportChanges(s.events, step, partyKeyCallback(w.ParcelEvent))
 	reportChanges(s.shipments, step, w.Shipment)
 	reportChanges(s.tariffs, step, w.Tariff)
 	reportChanges(s.sessions, step, w.Session)
 	reportChanges(s.slots, step, w.Slot)
-	reportChanges(s.orders, step, parties(w.Order))
+	reportChanges(s.orders, step, partyKeyCallback(w.Order))
 	reportChanges(s.covers, step, w.Cover)
 }
 
@@ -69,34 +71,34 @@ func (s *State) Rows(w *Watcher) {
 	eachRow(s.models, w.Model)
 	eachRow(s.devices, w.Device)
 	eachRow(s.auctions, w.Auction)
-	eachRow(s.bids, parties(w.Bid))
-	eachRow(s.grants, parties(w.Grant))
+	eachRow(s.bids, partyKeyCallback(w.Bid))
+	eachRow(s.grants, partyKeyCallback(w.Grant))
 	eachRow(s.topics, w.Topic)
 	eachRow(s.services, w.Service)
-	eachRow(s.offers, parties(w.Offer))
-	eachRow(s.verdicts, epochs(w.Judgement))
+	eachRow(s.offers, partyKeyCallback(w.Offer))
+	eachRow(s.verdicts, epochKeyCallback(w.Judgement))
 	eachRow(s.channels, w.Channel)
-	eachRow(s.announced, w.Announced)
-	eachRow(s.installed, w.Installed)
-	eachRow(s.features, parties(w.Feature))
+	eachRow(s.announcedFirmware, w.Announced)
+	eachRow(s.installedFirmware, w.Installed)
+	eachRow(s.features, partyKeyCallback(w.Feature))
 	eachRow(s.parcels, w.Parcel)
-	eachRow(s.events, parties(w.ParcelEvent))
+	eachRow(s.events, partyKeyCallback(w.ParcelEvent))
 	eachRow(s.shipments, w.Shipment)
 	eachRow(s.tariffs, w.Tariff)
 	eachRow(s.sessions, w.Session)
 	eachRow(s.slots, w.Slot)
-	eachRow(s.orders, parties(w.Order))
+	eachRow(s.orders, partyKeyCallback(w.Order))
 	eachRow(s.covers, w.Cover)
 }
 
-func parties[V any](f func(ID, uint64, *V, *V)) func(partyKey, *V, *V) {
+func partyKeyCallback[V any](f func(ID, uint64, *V, *V)) func(partyKey, *V, *V) {
 	if f == nil {
 		return nil
 	}
 	return func(k partyKey, before, now *V) { f(k.object, k.party, before, now) }
 }
 
-func epochs[V any](f func(ID, uint32, *V, *V)) func(epochKey, *V, *V) {
+func epochKeyCallback[V any](f func(ID, uint32, *V, *V)) func(epochKey, *V, *V) {
 	if f == nil {
 		return nil
 	}
@@ -106,7 +108,7 @@ func epochs[V any](f func(ID, uint32, *V, *V)) func(epochKey, *V, *V) {
 // reportChanges calls f for every row with a journal entry after step. The first such entry holds the old value.
 func reportChanges[K comparable, V any](t *table[K, V], step uint64, f func(K, *V, *V)) {
 	from := len(t.undo)
-	for from > t.head && t.undo[from-1].step > step {
+	for from > t.undoStart && t.undo[from-1].step > step {
 		from--
 	}
 	if f == nil || from == len(t.undo) {
@@ -125,7 +127,7 @@ func reportChanges[K comparable, V any](t *table[K, V], step uint64, f func(K, *
 			seen[u.key] = true
 		}
 		var before *V
-		if u.kind != created {
+		if u.kind != rowCreated {
 			before = &u.old
 		}
 		if now := t.get(u.key); before != nil || now != nil {

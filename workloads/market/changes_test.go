@@ -16,7 +16,7 @@ type mirror struct {
 
 func newMirror(t *testing.T) *mirror { return &mirror{t: t, rows: make(map[any]any)} }
 
-func note[V any](m *mirror, k any, before, now *V) {
+func mirrorChange[V any](m *mirror, k any, before, now *V) {
 	if before == nil {
 		require.NotContains(m.t, m.rows, k)
 	} else {
@@ -44,17 +44,25 @@ func (m *mirror) watcher() *Watcher {
 		id   ID
 	}
 	return &Watcher{
-		Account:   func(id uint64, before, now *Account) { note(m, id, before, now) },
-		Model:     func(id ID, before, now *Model) { note(m, object{"model", id}, before, now) },
-		Device:    func(id ID, before, now *Device) { note(m, object{"device", id}, before, now) },
-		Auction:   func(id ID, before, now *Auction) { note(m, object{"auction", id}, before, now) },
-		Bid:       func(id ID, acc uint64, before, now *Bid) { note(m, party{"bid", id, acc}, before, now) },
-		Grant:     func(id ID, acc uint64, before, now *Grant) { note(m, party{"grant", id, acc}, before, now) },
-		Topic:     func(id ID, before, now *Topic) { note(m, object{"topic", id}, before, now) },
-		Service:   func(id ID, before, now *Service) { note(m, object{"service", id}, before, now) },
-		Offer:     func(id ID, acc uint64, before, now *Offer) { note(m, party{"offer", id, acc}, before, now) },
-		Judgement: func(id ID, n uint32, before, now *Judgement) { note(m, epoch{id, n}, before, now) },
-		Channel:   func(id ID, before, now *Channel) { note(m, object{"channel", id}, before, now) },
+		Account: func(id uint64, before, now *Account) { mirrorChange(m, id, before, now) },
+		Model:   func(id ID, before, now *Model) { mirrorChange(m, object{"model", id}, before, now) },
+		Device:  func(id ID, before, now *Device) { mirrorChange(m, object{"device", id}, before, now) },
+		Auction: func(id ID, before, now *Auction) { mirrorChange(m, object{"auction", id}, before, now) },
+		Bid:     func(id ID, acc uint64, before, now *Bid) { mirrorChange(m, party{"bid", id, acc}, before, now) },
+		Grant: func(id ID, acc uint64, before,
+			now *Grant,
+		) {
+			mirrorChange(m, party{"grant", id, acc}, before, now)
+		},
+		Topic:   func(id ID, before, now *Topic) { mirrorChange(m, object{"topic", id}, before, now) },
+		Service: func(id ID, before, now *Service) { mirrorChange(m, object{"service", id}, before, now) },
+		Offer: func(id ID, acc uint64, before,
+			now *Offer,
+		) {
+			mirrorChange(m, party{"offer", id, acc}, before, now)
+		},
+		Judgement: func(id ID, n uint32, before, now *Judgement) { mirrorChange(m, epoch{id, n}, before, now) },
+		Channel:   func(id ID, before, now *Channel) { mirrorChange(m, object{"channel", id}, before, now) },
 	}
 }
 
@@ -67,7 +75,7 @@ func TestChangesReportsEveryRow(t *testing.T) {
 	for i := range 4000 {
 		before := c.s.Version()
 		c.s.Apply(c.next(), c.verify)
-		if i%3 == 0 { // several operations at once, too
+		if i%3 == 0 { // so that one call of Changes covers several operations
 			c.s.Apply(c.next(), c.verify)
 		}
 		c.s.Changes(before, w)

@@ -18,20 +18,20 @@ func (s *State) channelOpen(p *ChannelOpen) Code {
 	if s.accounts.get(payer).Balance < p.Deposit {
 		return ErrFunds
 	}
-	if s.atLimit(payer) {
+	if s.isAtOpenLimit(payer) {
 		return ErrLimit
 	}
 	id := ChannelID(s.config.chain, payer, p.Payee, s.tx.Nonce)
 	s.debit(payer, p.Deposit)
-	s.pay(PotChannels, p.Deposit)
-	s.opened(payer)
+	s.creditPot(PotChannels, p.Deposit)
+	s.addOpenObject(payer)
 	v := Channel{Payer: payer, Payee: p.Payee, Deposit: p.Deposit, SettleMS: p.SettleMS, State: ChannelOpened}
 	v.Price, v.Owner = p.Price, s.deviceOwner(p.Payee)
 	if a := s.accounts.get(payer); a.Keys != nil && a.Keys.First != (Key{}) {
 		v.PayerKey = a.Key
 	}
 	s.channels.put(id, v)
-	s.answerID(id)
+	s.appendResultID(id)
 	return OK
 }
 
@@ -46,12 +46,12 @@ func (s *State) channelDeposit(p *ChannelDeposit) Code {
 		return ErrFunds
 	}
 	s.debit(v.Payer, p.Amount)
-	s.pay(PotChannels, p.Amount)
+	s.creditPot(PotChannels, p.Amount)
 	s.channels.mut(p.Channel).Deposit += p.Amount
 	return OK
 }
 
-func (p *ChannelClaim) innerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck {
+func (p *ChannelClaim) appendInnerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck {
 	v := s.channels.get(p.Channel)
 	if v == nil || v.State == ChannelClosed {
 		return dst
@@ -65,8 +65,9 @@ func (p *ChannelClaim) innerChecks(s *State, dst []protocols.SigCheck) []protoco
 // channelClaim pays the payee once and refunds the rest of the deposit. A claim is valid until the channel is closed,
 // even if the payer has started the settlement period or that period has ended.
 //
-// A device's claim of less than the deposit only starts the settlement period, in which a larger claim replaces it.
-// Otherwise a copy of the device's key could void the owner's earnings with an old promise.
+// If a device claims less than the deposit, the channel only enters the settlement period. During that period, a larger
+// claim replaces the device's claim. Otherwise anyone with a copy of the device's key could close the channel with an
+// old, small promise, and the owner would lose the later earnings.
 func (s *State) channelClaim(p *ChannelClaim) Code {
 	v := s.channels.get(p.Channel)
 	if v == nil || v.State == ChannelClosed {
@@ -80,7 +81,7 @@ func (s *State) channelClaim(p *ChannelClaim) Code {
 	switch {
 	case v.Payee != s.tx.Sender && owner != s.tx.Sender:
 		return ErrWrongParty
-	case !s.promised(v, p):
+	case !s.isSignedByPayer(v, p):
 		return ErrPromise
 	case !final && v.State == ChannelSettling && p.Cum <= v.Claimed:
 		return ErrChannelState
@@ -98,10 +99,10 @@ func (s *State) channelClaim(p *ChannelClaim) Code {
 	return OK
 }
 
-// promised reports whether the payer signed the promise.
-func (s *State) promised(v *Channel, p *ChannelClaim) bool {
+// isSignedByPayer reports whether the payer signed the promise.
+func (s *State) isSignedByPayer(v *Channel, p *ChannelClaim) bool {
 	_, ok := s.findChainID(func(chain uint32) bool {
-		return s.check(s.promiseKey(v), PromiseMessage(chain, p.Channel, p.Cum), p.PayerSig)
+		return s.verifyInnerSignature(s.promiseKey(v), PromiseMessage(chain, p.Channel, p.Cum), p.PayerSig)
 	})
 	return ok
 }
@@ -153,14 +154,14 @@ func (s *State) closeChannel(id ID, toPayee uint64) {
 	v.State = ChannelClosed
 	toPayee = max(toPayee, v.Claimed)
 	v.Paid, v.Claimed = toPayee, 0
-	s.draw(PotChannels, v.Deposit)
+	s.debitPot(PotChannels, v.Deposit)
 	s.credit(cmp.Or(v.Owner, v.Payee), toPayee)
 	s.credit(v.Payer, v.Deposit-toPayee)
-	s.closed(v.Payer)
+	s.removeOpenObject(v.Payer)
 	s.schedule(addSat(s.Now(), s.param(TRetain)), ExpirePrune, id)
 }
 
-// Promise is the off-ledger payment: the payer of a channel owes Cum in total.
+// Promise is an off-ledger payment: the payer's signed statement that it owes a total of Cum on a channel.
 type Promise struct {
 	Channel ID
 	Cum     uint64
@@ -175,7 +176,7 @@ func SignPromise(scheme protocols.AppScheme, seed [32]byte, chain uint32, channe
 	return Promise{channel, cum, Sig(scheme.Sign(seed, PromiseMessage(chain, channel, cum)))}
 }
 
-func (p *Promise) fields(c *codec) {
+func (p *Promise) encodeOrDecode(c *codec) {
 	c.id(&p.Channel)
 	c.u64(&p.Cum)
 	c.sig(&p.Sig)
@@ -183,8 +184,8 @@ func (p *Promise) fields(c *codec) {
 
 // Append appends the wire form.
 func (p *Promise) Append(dst []byte) []byte {
-	c := codec{enc: true, b: dst}
-	p.fields(&c)
+	c := codec{isEncoding: true, b: dst}
+	p.encodeOrDecode(&c)
 	return c.b
 }
 
@@ -192,8 +193,8 @@ func (p *Promise) Append(dst []byte) []byte {
 func DecodePromise(b []byte) (Promise, error) {
 	c := codec{b: b}
 	var p Promise
-	p.fields(&c)
-	if !c.done() {
+	p.encodeOrDecode(&c)
+	if !c.isFullyDecoded() {
 		return Promise{}, fmt.Errorf("promise of %d bytes, want %d", len(b), PromiseSize)
 	}
 	return p, nil
@@ -212,7 +213,7 @@ type Receiver struct {
 	PayerKey  Key
 	Deposit   uint64
 	Settle    uint64 // ms
-	MinSettle uint64 // the payee's own minimum, ms
+	MinSettle uint64 // shortest settlement period that the payee accepts, in ms
 	// Price is the minimum that each promise must add; 0 accepts any payment schedule.
 	Price uint64
 	Best  Promise

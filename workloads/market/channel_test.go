@@ -12,77 +12,77 @@ func TestChannelErrors(t *testing.T) {
 	k := newKit(t)
 	bob := accountNamed("bob")
 	open := &ChannelOpen{Payee: bob, Deposit: 600, SettleMS: 100}
-	k.refuse(ErrChannelParams, "alice", &ChannelOpen{Payee: 999, Deposit: 1, SettleMS: 100})
-	k.refuse(ErrChannelParams, "bob", open)
-	k.refuse(ErrChannelParams, "alice", &ChannelOpen{Payee: bob, Deposit: 1, SettleMS: 99})
-	k.refuse(ErrFunds, "poor", open)
-	k.ok("alice", open)
+	k.mustReject(ErrChannelParams, "alice", &ChannelOpen{Payee: 999, Deposit: 1, SettleMS: 100})
+	k.mustReject(ErrChannelParams, "bob", open)
+	k.mustReject(ErrChannelParams, "alice", &ChannelOpen{Payee: bob, Deposit: 1, SettleMS: 99})
+	k.mustReject(ErrFunds, "poor", open)
+	k.mustSend("alice", open)
 	id := k.resultID()
 	require.Equal(t, ChannelID(kitChain, accountNamed("alice"), bob, k.account("alice").Nonce), id)
 
 	unknown := fill16(1)
-	k.refuse(ErrChannelState, "alice", &ChannelDeposit{unknown, 1})
-	k.refuse(ErrWrongParty, "bob", &ChannelDeposit{id, 1})
-	k.refuse(ErrFunds, "alice", &ChannelDeposit{id, kitBalance})
-	k.ok("alice", &ChannelDeposit{id, 400})
+	k.mustReject(ErrChannelState, "alice", &ChannelDeposit{unknown, 1})
+	k.mustReject(ErrWrongParty, "bob", &ChannelDeposit{id, 1})
+	k.mustReject(ErrFunds, "alice", &ChannelDeposit{id, kitBalance})
+	k.mustSend("alice", &ChannelDeposit{id, 400})
 
 	promise := func(id ID, cum uint64) *ChannelClaim {
 		p := SignPromise(k.scheme, seedOf("alice"), kitChain, id, cum)
 		return p.Claim()
 	}
-	k.refuse(ErrChannelState, "bob", promise(unknown, 1))
-	k.refuse(ErrWrongParty, "alice", promise(id, 1))
+	k.mustReject(ErrChannelState, "bob", promise(unknown, 1))
+	k.mustReject(ErrWrongParty, "alice", promise(id, 1))
 	bad := promise(id, 1)
 	bad.Cum = 2
-	k.refuse(ErrPromise, "bob", bad)
+	k.mustReject(ErrPromise, "bob", bad)
 	other := promise(unknown, 5)
 	other.Channel = id
-	k.refuse(ErrPromise, "bob", other) // a promise for another channel
+	k.mustReject(ErrPromise, "bob", other) // a promise for another channel
 
-	k.refuse(ErrChannelState, "alice", &ChannelStartSettle{unknown})
-	k.refuse(ErrWrongParty, "bob", &ChannelStartSettle{id})
-	k.refuse(ErrChannelState, "alice", &ChannelSettle{id}) // not settling
-	k.at(10)
-	k.ok("alice", &ChannelStartSettle{id})
-	k.refuse(ErrChannelState, "alice", &ChannelStartSettle{id})
-	k.refuse(ErrChannelState, "alice", &ChannelDeposit{id, 1})
-	k.refuse(ErrTooEarly, "carol", &ChannelSettle{id})
-	k.ok("bob", promise(id, 5000)) // claims more than the deposit during the settlement period
+	k.mustReject(ErrChannelState, "alice", &ChannelStartSettle{unknown})
+	k.mustReject(ErrWrongParty, "bob", &ChannelStartSettle{id})
+	k.mustReject(ErrChannelState, "alice", &ChannelSettle{id}) // the settlement period has not started
+	k.advanceTo(10)
+	k.mustSend("alice", &ChannelStartSettle{id})
+	k.mustReject(ErrChannelState, "alice", &ChannelStartSettle{id})
+	k.mustReject(ErrChannelState, "alice", &ChannelDeposit{id, 1})
+	k.mustReject(ErrTooEarly, "carol", &ChannelSettle{id})
+	k.mustSend("bob", promise(id, 5000)) // claims more than the deposit during the settlement period
 	v, _ := k.s.Channel(id)
 	require.Equal(t, uint64(1000), v.Paid)
 	require.Equal(t, uint64(kitBalance+1000), k.balance("bob"))
-	k.at(200)
+	k.advanceTo(200)
 	require.Equal(t, uint64(kitBalance-1000), k.balance("alice"), "nothing settles a closed channel")
-	k.refuse(ErrChannelState, "bob", promise(id, 5000))
-	k.refuse(ErrChannelState, "carol", &ChannelSettle{id})
+	k.mustReject(ErrChannelState, "bob", promise(id, 5000))
+	k.mustReject(ErrChannelState, "carol", &ChannelSettle{id})
 
-	// A later channel of the same parties has another id: the old promise is void.
-	k.ok("alice", open)
+	// A later channel between the same parties has a different id, so the old promise is not valid for the new channel.
+	k.mustSend("alice", open)
 	next := k.resultID()
 	require.NotEqual(t, id, next)
 	old := promise(id, 600)
 	old.Channel = next
-	k.refuse(ErrPromise, "bob", old)
-	// The queue settles an unclaimed channel in full.
-	k.ok("alice", &ChannelStartSettle{next})
-	k.at(300)
+	k.mustReject(ErrPromise, "bob", old)
+	// If the payee claims nothing, the expiry queue refunds the whole deposit.
+	k.mustSend("alice", &ChannelStartSettle{next})
+	k.advanceTo(300)
 	v, _ = k.s.Channel(next)
 	require.Equal(t, ChannelClosed, v.State)
 	require.Equal(t, uint64(kitBalance-1000), k.balance("alice"))
 	require.Zero(t, k.account("alice").Open)
-	k.refuse(ErrChannelState, "bob", promise(next, 1))
+	k.mustReject(ErrChannelState, "bob", promise(next, 1))
 }
 
 // The payee may claim after the settlement period, until the channel is closed.
 func TestClaimAfterPeriod(t *testing.T) {
 	k := newKit(t, withParam(ExpiryBatch, 1))
-	k.ok("alice", &ChannelOpen{Payee: accountNamed("bob"), Deposit: 600, SettleMS: 100})
+	k.mustSend("alice", &ChannelOpen{Payee: accountNamed("bob"), Deposit: 600, SettleMS: 100})
 	id := k.resultID()
-	k.ok("alice", &ChannelStartSettle{id})
-	k.ok("carol", &ChannelOpen{Payee: accountNamed("bob"), Deposit: 600, SettleMS: 100})
+	k.mustSend("alice", &ChannelStartSettle{id})
+	k.mustSend("carol", &ChannelOpen{Payee: accountNamed("bob"), Deposit: 600, SettleMS: 100})
 	id2 := k.resultID()
-	k.ok("carol", &ChannelStartSettle{id2})
-	k.at(100) // one of the two is settled by the queue
+	k.mustSend("carol", &ChannelStartSettle{id2})
+	k.advanceTo(100) // the expiry queue settles only one of the two channels
 	first, second, payer := id, id2, "carol"
 	if v, _ := k.s.Channel(id); v.State != ChannelClosed {
 		first, second, payer = id2, id, "alice"
@@ -90,9 +90,9 @@ func TestClaimAfterPeriod(t *testing.T) {
 	v, _ := k.s.Channel(first)
 	require.Equal(t, ChannelClosed, v.State)
 	p := SignPromise(k.scheme, seedOf(payer), kitChain, second, 250)
-	k.ok("bob", p.Claim())
+	k.mustSend("bob", p.Claim())
 	require.Equal(t, uint64(kitBalance+250), k.balance("bob"))
-	k.refuse(ErrChannelState, payer, &ChannelSettle{second})
+	k.mustReject(ErrChannelState, payer, &ChannelSettle{second})
 }
 
 func TestReceiver(t *testing.T) {

@@ -40,7 +40,7 @@ func (s *State) sessionReserve(p *SessionReserve) Code {
 		return ErrEscrow
 	case s.accounts.get(driver).Balance < p.MaxCost:
 		return ErrFunds
-	case s.atLimit(driver):
+	case s.isAtOpenLimit(driver):
 		return ErrLimit
 	}
 	id := SessionID(s.config.chain, driver, s.tx.Nonce)
@@ -49,21 +49,21 @@ func (s *State) sessionReserve(p *SessionReserve) Code {
 		Station: p.Station, Connector: p.Connector, Driver: driver, Operator: d.Owner, Tariff: *tariff, Opened: s.Position(), State: SessionReserved, MaxCost: p.MaxCost,
 		NoShowFee: s.noShowFee(tariff, p.Expires),
 	})
-	s.postpone(&v.Due, p.Expires, ExpireSession, id)
-	s.answerID(id)
+	s.reschedule(&v.Due, p.Expires, ExpireSession, id)
+	s.appendResultID(id)
 	return OK
 }
 
 // noShowFee is the price of holding a connector without charging: the tariff's time price, and at least HoldPrice.
 func (s *State) noShowFee(t *Tariff, expires uint64) uint64 {
-	if !s.fair() {
+	if !s.usesFairRules() {
 		return 0
 	}
-	return max(mulDivUp(s.until(expires), t.HourPrice, hourMS), s.holdCost(s.until(expires), s.Position()))
+	return max(mulDivUp(s.msUntil(expires), t.HourPrice, hourMS), s.holdCost(s.msUntil(expires), s.Position()))
 }
 
-// occupies reports whether the session holds its connector.
-func (v *Session) occupies() bool { return v.State <= SessionActive }
+// occupiesConnector reports whether the session holds its connector.
+func (v *Session) occupiesConnector() bool { return v.State <= SessionActive }
 
 // sentByStation reports whether the sender is the session's operator or, unless it is revoked, its station.
 func (s *State) sentByStation(v *Session) bool {
@@ -71,8 +71,8 @@ func (s *State) sentByStation(v *Session) bool {
 	return s.tx.Sender == v.Operator || !d.Revoked && s.accounts.get(s.tx.Sender).Key == d.Key
 }
 
-// sessionStart keeps the funds locked for the maximum session length plus the dispute window, in which a station that
-// was offline may still report.
+// sessionStart records that charging has begun. The driver's funds stay locked for the maximum session length plus the
+// dispute window, so that a station that was offline can still report.
 func (s *State) sessionStart(p *SessionStart) Code {
 	v := s.sessions.get(p.Session)
 	switch {
@@ -83,7 +83,7 @@ func (s *State) sessionStart(p *SessionStart) Code {
 	}
 	v = s.sessions.mut(p.Session)
 	v.State, v.StartWh, v.StartTime, v.NoShowFee = SessionActive, p.MeterWh, p.Time, 0
-	s.postpone(&v.Due, addSat(s.Now(), addSat(s.paramAt(SessionMS, v.Opened), s.paramAt(EVDispute, v.Opened))), ExpireSession, p.Session)
+	s.reschedule(&v.Due, addSat(s.Now(), addSat(s.paramAt(SessionMS, v.Opened), s.paramAt(EVDispute, v.Opened))), ExpireSession, p.Session)
 	return OK
 }
 
@@ -111,7 +111,7 @@ func (s *State) sessionStop(p *SessionStop) Code {
 	if agreed {
 		s.endSession(p.Session)
 	} else {
-		s.postpone(&v.Due, addSat(s.Now(), s.paramAt(EVDispute, v.Opened)), ExpireSession, p.Session)
+		s.reschedule(&v.Due, addSat(s.Now(), s.paramAt(EVDispute, v.Opened)), ExpireSession, p.Session)
 	}
 	return OK
 }
@@ -137,11 +137,11 @@ func (s *State) endSession(id ID) {
 	}
 	v := s.sessions.replace(id, next)
 	s.unlock(v.Driver, PotSessions, v.MaxCost, v.Operator, v.Cost+v.NoShowFee)
-	s.postpone(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireSession, id)
+	s.reschedule(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireSession, id)
 }
 
-// sessionDue handles a session's entry in the expiry queue: it ends the session, or prunes it if it has ended.
-func (s *State) sessionDue(id ID) {
+// onSessionDeadline handles a session's entry in the expiry queue: it ends the session, or prunes it if it has ended.
+func (s *State) onSessionDeadline(id ID) {
 	switch v := s.sessions.get(id); {
 	case v == nil:
 	case v.State < SessionClosed:

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-func (p *ClockTick) innerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck {
+func (p *ClockTick) appendInnerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck {
 	if s.tx.Nonce <= s.clock.get(0).Tick {
 		return dst // a duplicate tick, which is common when several replicas assemble ticks
 	}
@@ -25,20 +25,21 @@ func (p *ClockTick) innerChecks(s *State, dst []protocols.SigCheck) []protocols.
 
 // clockQuorum is how many valid reports a tick needs.
 func (s *State) clockQuorum() int {
-	if s.config.minimum {
-		return s.faults() + 1
+	if s.config.usesMinimumReport {
+		return s.maxFaulty() + 1
 	}
-	return 2*s.faults() + 1
+	return 2*s.maxFaulty() + 1
 }
 
-// clockTick moves the ledger's time. With 2f+1 reports the lower median lies
-// between honest readings. With f+1 reports (n = 2f+1) only the minimum cannot
-// run ahead of an honest clock.
+// clockTick advances ledger time from the validators' clock reports. With 2f+1 reports it uses the lower median, which
+// lies between two honest reports. With f+1 reports (n = 2f+1) it uses the minimum, because any other report could be
+// ahead of all honest clocks.
 func (s *State) clockTick(p *ClockTick) Code {
 	times := make([]uint64, 0, len(p.Reports))
 	for i := range p.Reports {
 		r := &p.Reports[i]
-		if v, ok := s.seat(r.Replica); ok && s.check(v.Key, ClockMessage(s.config.chain, s.tx.Nonce, r.Time), r.Sig) {
+		if v, ok := s.seat(r.Replica); ok && s.verifyInnerSignature(v.Key,
+			ClockMessage(s.config.chain, s.tx.Nonce, r.Time), r.Sig) {
 			times = append(times, r.Time)
 		}
 	}
@@ -47,15 +48,15 @@ func (s *State) clockTick(p *ClockTick) Code {
 	}
 	slices.Sort(times)
 	reading, lag := times[(len(times)-1)/2], uint64(0)
-	if s.config.minimum {
-		reading, lag = times[0], times[s.faults()]-times[0]
+	if s.config.usesMinimumReport {
+		reading, lag = times[0], times[s.maxFaulty()]-times[0]
 	}
-	if reading <= s.clock.get(0).reading() {
+	if reading <= s.clock.get(0).wallTimeMS() {
 		return ErrClockNotAhead
 	}
 	s.advanceClock(reading, lag, p.IdleMS)
 	s.clock.mut(0).Tick = s.tx.Nonce
-	s.drain()
+	s.runDueActions()
 	return OK
 }
 
@@ -69,19 +70,19 @@ func (s *State) unschedule(deadline uint64, kind ExpiryKind, id ID) {
 	s.expiry.del(expiryKey{deadline, kind, id})
 }
 
-// postpone reschedules the single expiry queue entry of a tier 2 object. due points to the object's deadline field.
-func (s *State) postpone(due *uint64, to uint64, kind ExpiryKind, id ID) {
+// reschedule reschedules the single expiry queue entry of a tier 2 object. due points to the object's deadline field.
+func (s *State) reschedule(due *uint64, to uint64, kind ExpiryKind, id ID) {
 	s.unschedule(*due, kind, id)
 	*due = to
 	s.schedule(to, kind, id)
 }
 
-// drain runs due actions in the order (deadline, kind, id), at most ExpiryBatch of
+// runDueActions runs due actions in the order (deadline, kind, id), at most ExpiryBatch of
 // them; the rest waits for the next tick.
-func (s *State) drain() {
+func (s *State) runDueActions() {
 	now := s.Now()
 	for range s.param(ExpiryBatch) {
-		k, ok := s.index.queue.Min()
+		k, ok := s.index.expiryQueue.Min()
 		if !ok || k.deadline > now {
 			return
 		}
@@ -90,7 +91,7 @@ func (s *State) drain() {
 		case ExpireAuctionClose:
 			s.closeAuction(k.id)
 		case ExpirePay:
-			s.defaultCandidate(k.id)
+			s.forfeitCandidateBond(k.id)
 		case ExpireKey:
 			s.cancelAward(k.id)
 		case ExpireVerdict:
@@ -110,18 +111,18 @@ func (s *State) drain() {
 		case ExpirePrune:
 			s.prune(k.id)
 		case ExpireSession:
-			s.sessionDue(k.id)
+			s.onSessionDeadline(k.id)
 		case ExpireSlot:
-			s.slotDue(k.id)
+			s.onSlotDeadline(k.id)
 		case ExpirePurchaseOrder:
-			s.shipmentDue(k.id)
+			s.onShipmentDeadline(k.id)
 		case ExpireParcel:
-			s.parcelDue(k.id)
+			s.pruneParcelEvents(k.id)
 		case ExpireCover:
-			s.coverDue(k.id)
+			s.onCoverDeadline(k.id)
 		case ExpireRekey:
 			if acc, ok := accountOfID(k.id); ok {
-				s.nextKeyDue(acc)
+				s.applyPendingKey(acc)
 			}
 		}
 	}
@@ -154,8 +155,8 @@ func (s *State) beaconReveal(p *BeaconReveal) Code {
 	committed := old != nil && old.Committed && old.CommitEpoch == epoch
 	switch {
 	case old != nil && old.Committed && old.CommitEpoch == epoch+1:
-		return ErrBeaconReveal // already took part in this epoch
-	case committed && !s.reveals(old, epoch, r, p.Reveal):
+		return ErrBeaconReveal // the replica has already taken part in this epoch
+	case committed && !s.matchesCommitment(old, epoch, r, p.Reveal):
 		return ErrBeaconReveal
 	case !committed && p.Reveal != Hash{}:
 		return ErrBeaconReveal
@@ -172,20 +173,21 @@ func (s *State) beaconReveal(p *BeaconReveal) Code {
 	if committed {
 		c := s.clock.mut(0)
 		c.Reveals++
-		s.fixBeacon(c)
+		s.finalizeBeacon(c)
 	}
 	return OK
 }
 
-// reveals reports whether a replica committed to the value that it reveals.
-func (s *State) reveals(v *Share, epoch uint32, replica uint16, reveal Hash) bool {
+// matchesCommitment reports whether a replica committed to the value that it reveals.
+func (s *State) matchesCommitment(v *Share, epoch uint32, replica uint16, reveal Hash) bool {
 	_, ok := s.findChainID(func(chain uint32) bool { return BeaconCommitment(chain, epoch, replica, reveal) == v.Commit })
 	return ok
 }
 
-// fixBeacon computes the epoch's value once it has f+1 reveals. The value is final, even if f changes.
-func (s *State) fixBeacon(c *Clock) {
-	if int(c.Reveals) <= s.faults() || s.beacons.get(c.Epoch) != nil {
+// finalizeBeacon computes the random value of the current beacon epoch once f+1 replicas have revealed. The value is
+// final, even if f changes later.
+func (s *State) finalizeBeacon(c *Clock) {
+	if int(c.Reveals) <= s.maxFaulty() || s.beacons.get(c.Epoch) != nil {
 		return
 	}
 	h := sha256.New()
@@ -207,7 +209,7 @@ func (s *State) endBeaconEpoch(deadline uint64) {
 	for _, seat := range seats {
 		v := s.shares.get(seat.Replica)
 		if v != nil && v.Committed && v.CommitEpoch == c.Epoch {
-			s.shares.mut(seat.Replica).Withheld++ // a reveal would have replaced it
+			s.shares.mut(seat.Replica).Withheld++ // a reveal would have replaced this commitment
 		}
 	}
 	length := s.param(BeaconEpoch)
@@ -226,7 +228,7 @@ func (s *State) endBeaconEpoch(deadline uint64) {
 				rest -= each
 			}
 		}
-		s.draw(Fees, fees)
-		s.pay(Kitty, rest)
+		s.debitPot(Fees, fees)
+		s.creditPot(Kitty, rest)
 	}
 }

@@ -157,7 +157,7 @@ var codeNames = map[Code]string{
 	ErrRelayStale: "nothing new to relay", ErrRelayProof: "invalid proof",
 }
 
-// String returns number and name, "303 wrong phase".
+// String returns the code's number and name, such as "303 wrong phase".
 func (c Code) String() string {
 	if n, ok := codeNames[c]; ok {
 		return fmt.Sprintf("%d %s", uint16(c), n)
@@ -179,8 +179,7 @@ func Codes() []Code {
 	return out
 }
 
-// CodeOf returns the code of a result of State.Apply; a result too short to hold
-// one gives ErrEncoding.
+// CodeOf returns the code in a result of State.Apply. It returns ErrEncoding if the result is too short.
 func CodeOf(result []byte) Code {
 	if len(result) < 2 {
 		return ErrEncoding

@@ -16,7 +16,7 @@ import (
 func committeeOf(epoch uint64, f int, replicas ...uint16) *Committee {
 	c := &Committee{Epoch: epoch, F: f}
 	for _, r := range replicas {
-		v := Seat{Replica: r, Key: modelled.Public(seedOf(fmt.Sprint("replica", r)))}
+		v := Seat{Replica: r, Key: modelledScheme.Public(seedOf(fmt.Sprint("replica", r)))}
 		if r < 4 {
 			v.Account = uint64(r) + 1
 		}
@@ -25,8 +25,8 @@ func committeeOf(epoch uint64, f int, replicas ...uint16) *Committee {
 	return c
 }
 
-// seat installs a committee by applying an empty operation.
-func (k *kit) seat(c *Committee) {
+// installCommittee installs a committee by applying an empty operation.
+func (k *kit) installCommittee(c *Committee) {
 	k.t.Helper()
 	before := k.s.Root()
 	k.s.SetCommittee(c)
@@ -38,23 +38,23 @@ func (k *kit) seat(c *Committee) {
 func TestClockUsesCurrentValidators(t *testing.T) {
 	underAllRules(t, func(t testing.TB) {
 		k := newKit(t)
-		k.at(10)
+		k.advanceTo(10)
 		require.Equal(t, ErrClockQuorum, k.apply(k.tickTo(20, 1, 2, 4)), "replica 4 has not joined yet")
 
-		k.seat(committeeOf(1, 1, 1, 2, 3, 4))
+		k.installCommittee(committeeOf(1, 1, 1, 2, 3, 4))
 		require.Equal(t, ErrClockQuorum, k.apply(k.tickTo(20, 0, 1, 2)), "replica 0 has left")
 		require.Equal(t, OK, k.apply(k.tickTo(20, 1, 2, 4)))
 
-		k.seat(committeeOf(2, 2, 1, 2, 3, 4, 5, 6, 7))
+		k.installCommittee(committeeOf(2, 2, 1, 2, 3, 4, 5, 6, 7))
 		require.Equal(t, ErrClockQuorum, k.apply(k.tickTo(30, 4, 5, 6, 7)), "f is 2 now")
 		require.Equal(t, OK, k.apply(k.tickTo(30, 1, 4, 5, 6, 7)))
 
 		rotated := committeeOf(3, 1, 4, 5, 6, 7)
 		rotated.Seats[0].Key = Key{1}
-		k.seat(rotated)
+		k.installCommittee(rotated)
 		require.Equal(t, ErrClockQuorum, k.apply(k.tickTo(40, 4, 5, 6)), "replica 4 has another key")
 
-		k.seat(committeeOf(1, 1, 1, 2, 3, 4))
+		k.installCommittee(committeeOf(1, 1, 1, 2, 3, 4))
 		require.Equal(t, rotated.Seats, k.s.Seats(), "an earlier committee does not come back")
 	})
 }
@@ -63,7 +63,7 @@ func TestFeesGoToCurrentValidators(t *testing.T) {
 	k := newKit(t, withParam(MinimumFee, 402), withParam(BeaconEpoch, 100))
 	c := committeeOf(1, 1, 2, 3, 4, 5)
 	c.Seats[2].Account = accountNamed("bob")
-	k.seat(c)
+	k.installCommittee(c)
 	e := k.envelope("alice")
 	e.Fee = 402
 	op, err := Sign(k.scheme, e, &Transfer{To: accountNamed("carol"), Amount: 1}, k.signer("alice", RoleSender))
@@ -87,7 +87,7 @@ func TestCommitteeIsState(t *testing.T) {
 		k := newKit(t)
 		founded, founders := k.s.Root(), k.s.Seats()
 		c := committeeOf(1, 1, 1, 2, 3, 4)
-		k.seat(c)
+		k.installCommittee(c)
 		seated := k.s.Root()
 		require.NotEqual(t, founded, seated)
 
@@ -109,13 +109,13 @@ func TestCommitteeIsState(t *testing.T) {
 		next := newKit(t, func(g *Genesis) { g.Successors = []uint32{8} })
 		require.NoError(t, next.s.Restore(&snap))
 		first := committeeOf(0, 1, 0, 1, 2, 3)
-		next.seat(first)
+		next.installCommittee(first)
 		require.Equal(t, first.Seats, next.s.Seats())
 	})
 }
 
 func TestValidatorsChangeTheKeysOfTheirAccounts(t *testing.T) {
-	k := newKit(ruled{t, 2})
+	k := newKit(testWithRules{t, 2})
 	rekey := func(sender uint64, seed [32]byte) Code {
 		a, _ := k.s.Account(sender)
 		e := k.envelope("alice")
@@ -126,10 +126,10 @@ func TestValidatorsChangeTheKeysOfTheirAccounts(t *testing.T) {
 		return k.apply(op)
 	}
 	require.Equal(t, ErrRole, rekey(1, seedOf("replica0")), "its clock signs with that key")
-	k.seat(committeeOf(1, 1, 0, 1, 2, 3))
+	k.installCommittee(committeeOf(1, 1, 0, 1, 2, 3))
 	require.Equal(t, ErrRole, rekey(accountNamed("registrar"), seedOf("registrar")))
 	require.Equal(t, OK, rekey(1, seedOf("replica0")))
-	k.at(10)
+	k.advanceTo(10)
 }
 
 // Objects that are open during a rules upgrade continue, and all invariants hold.
@@ -140,15 +140,15 @@ func TestRulesAreRaised(t *testing.T) {
 	}
 	for seed := range seeds {
 		from := uint8(1 + seed%2)
-		c := newTxGenerator(ruled{t, from}, seed+1)
+		c := newTxGenerator(testWithRules{t, from}, seed+1)
 		for i := range 2000 {
 			if i == 700 {
 				raise := committeeOf(1, 1, 0, 1, 2, 3)
 				raise.Rules = maxRules
-				c.seat(raise)
+				c.installCommittee(raise)
 				require.EqualValues(t, maxRules, c.s.rules())
 			}
-			c.last = c.s.Apply(c.next(), c.verify)
+			c.lastResult = c.s.Apply(c.next(), c.verify)
 			require.NoError(t, Check(c.s), "seed %d, transaction %d", seed, i)
 			require.NoError(t, c.monitor.After(c.s), "seed %d, transaction %d", seed, i)
 		}

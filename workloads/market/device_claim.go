@@ -8,8 +8,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// DeviceClaim (since version 5) registers a device for the sender with its maker's certificate. The device's key signs
-// the transaction too, so neither the certificate nor a pending claim lets another account take the device.
+// DeviceClaim (since version 5) registers a device with the sender as its owner, using a certificate from the device's
+// maker. The device's key must also sign the transaction. Another account therefore cannot take the device by copying
+// the certificate or a pending DeviceClaim.
 type DeviceClaim struct {
 	DeviceKey Key
 	Model     ID
@@ -24,7 +25,7 @@ type DeviceClaim struct {
 // Type implements Payload.
 func (*DeviceClaim) Type() Type { return TypeDeviceClaim }
 
-func (p *DeviceClaim) fields(c *codec) {
+func (p *DeviceClaim) encodeOrDecode(c *codec) {
 	c.key(&p.DeviceKey)
 	c.id(&p.Model)
 	c.sig(&p.Certificate)
@@ -32,7 +33,7 @@ func (p *DeviceClaim) fields(c *codec) {
 	c.i32(&p.Lat)
 	c.i32(&p.Lon)
 	c.u32(&p.Caps)
-	attrFields(c, &p.Attrs)
+	encodeOrDecodeAttrs(c, &p.Attrs)
 }
 
 func (p *DeviceClaim) newKey() Key { return p.DeviceKey }
@@ -43,7 +44,7 @@ func DeviceCertificateMessage(chain uint32, model ID, device Key) []byte {
 	return newPreimage(domainDevice).u32(chain).bytes(model[:]).bytes(device[:])
 }
 
-func (p *DeviceClaim) innerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck {
+func (p *DeviceClaim) appendInnerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck {
 	m := s.models.get(p.Model)
 	if m == nil {
 		return dst
@@ -62,9 +63,9 @@ func (s *State) deviceClaim(p *DeviceClaim) Code {
 	}
 	maker, _ := read(s.accounts, m.OEM)
 	if _, ok := s.findChainID(func(chain uint32) bool {
-		return s.check(maker.Key, DeviceCertificateMessage(chain, p.Model, p.DeviceKey), p.Certificate)
+		return s.verifyInnerSignature(maker.Key, DeviceCertificateMessage(chain, p.Model, p.DeviceKey), p.Certificate)
 	}); !ok || !maker.Has(OEM) {
 		return ErrOEMMismatch
 	}
-	return s.enterDevice(&DeviceRegister{p.DeviceKey, p.Model, p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}, m, s.tx.Sender)
+	return s.storeDevice(&DeviceRegister{p.DeviceKey, p.Model, p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}, m, s.tx.Sender)
 }

@@ -12,7 +12,7 @@ type DeviceRekey struct {
 // Type implements Payload.
 func (*DeviceRekey) Type() Type { return TypeDeviceRekey }
 
-func (p *DeviceRekey) fields(c *codec) {
+func (p *DeviceRekey) encodeOrDecode(c *codec) {
 	c.id(&p.Device)
 	c.key(&p.Key)
 }
@@ -32,7 +32,7 @@ func (s *State) deviceRekey(p *DeviceRekey) Code {
 		return ErrKeyInUse
 	}
 	if account := s.AccountOf(d.Key); s.belongsToDevice(account) {
-		s.dropNextKey(account)
+		s.cancelPendingKey(account)
 		s.rekey(account, p.Key)
 	}
 	d.Key, d.Rekeyed = p.Key, s.Position()
@@ -40,9 +40,10 @@ func (s *State) deviceRekey(p *DeviceRekey) Code {
 	return OK
 }
 
-// DeviceOf returns the device that has a key now. Its ID is DeviceID(key) unless DeviceRekey installed the key.
+// DeviceOf returns the device whose current key is the given key. The result equals DeviceID(key), unless a DeviceRekey
+// installed the key.
 func (s *State) DeviceOf(key Key) (ID, bool) {
-	if id, ok := s.index.rekeyed[key]; ok {
+	if id, ok := s.index.rekeyedDevices[key]; ok {
 		return id, true
 	}
 	id := DeviceID(key)
@@ -54,14 +55,14 @@ func (s *State) DeviceOf(key Key) (ID, bool) {
 
 // deviceKeyTaken reports whether a key is the first or the current key of a device.
 func (s *State) deviceKeyTaken(key Key) bool {
-	_, current := s.index.rekeyed[key]
+	_, current := s.index.rekeyedDevices[key]
 	return current || s.devices.get(DeviceID(key)) != nil
 }
 
-// deviceOwner returns the owner of the device that has an account's key. It returns 0 if there is no such device, and
-// before soundRules.
+// deviceOwner finds the device that has the same key as the account, and returns the device's owner. It returns 0 if
+// there is no such device, or if the ledger's rules are older than soundRules.
 func (s *State) deviceOwner(account uint64) uint64 {
-	if a := s.accounts.get(account); a != nil && s.sound() {
+	if a := s.accounts.get(account); a != nil && s.usesSoundRules() {
 		if id, ok := s.DeviceOf(a.Key); ok {
 			return s.devices.get(id).Owner
 		}
@@ -69,25 +70,27 @@ func (s *State) deviceOwner(account uint64) uint64 {
 	return 0
 }
 
-// belongsToDevice reports whether an account's key changes with its device's key, and in no other way. Accounts with
-// further roles are excluded, so that the sale of a device never transfers an office or a stake.
+// belongsToDevice reports whether the account is a device's own account, whose key changes only together with the
+// device's key. An account with roles other than Meter and DeviceRole does not qualify, so that the sale of a device
+// never transfers a privileged role or a stake.
 func (s *State) belongsToDevice(account uint64) bool {
 	owner := s.deviceOwner(account)
 	return owner != 0 && owner != account && s.accounts.get(account).Roles&^(Meter|DeviceRole) == 0
 }
 
-// trustsKey reports whether a device still has the key that the insurer accepted. Otherwise an insured owner could
-// install a key of its own and report a loss.
+// trustsKey reports whether the device's key is unchanged since the policy was opened. Without this check, an insured
+// owner could install its own key and report a false loss.
 func (v *Cover) trustsKey(d *Device) bool { return d.Rekeyed <= v.Opened }
 
-// addedFields encodes the fields since version 5. If Rekeyed follows them, they are written even if they are zero.
-func (d *Device) addedFields(c *codec) {
-	if !c.hasGroup6(d.Rekeyed != 0, 16) {
-		c.added(&d.WindowMS, &d.Gateway)
-		decoded(c, &d.Rekeyed, 0)
+// encodeOrDecodeOptional handles the fields added since version 5 of the rules. If Rekeyed is nonzero, WindowMS and
+// Gateway are written even if they are zero.
+func (d *Device) encodeOrDecodeOptional(c *codec) {
+	if !c.hasV6Fields(d.Rekeyed != 0, 16) {
+		c.optionalV5Fields(&d.WindowMS, &d.Gateway)
+		setIfDecoding(c, &d.Rekeyed, 0)
 		return
 	}
 	c.u64(&d.WindowMS)
 	c.u64(&d.Gateway)
-	c.added(&d.Rekeyed)
+	c.optionalV5Fields(&d.Rekeyed)
 }

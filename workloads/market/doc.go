@@ -15,10 +15,10 @@
 //
 // apply.go holds the table that defines each transaction type: its decoder, required signatures and handler.
 // payload_*.go are the transactions' fields, record.go the state's rows, and one file per family holds the rules:
-// account and rekey, committee, clock (with expiry queue and beacon), registry, readings, access, auction_open and auction, service and
-// verdict (SAVS), channel; and for tier 2, whose rows are defined with its payloads, charging, energy, supply,
-// insurance and firmware. invariant*.go check a single state, monitor*.go a state transition. table.go is a table
-// with undo, tree.go the Merkle tree over all tables. Sign and Wallet build transactions.
+// account and rekey, committee, clock (with expiry queue and beacon), registry, readings, access, auction_open and
+// auction, service and verdict (SAVS), channel; and for tier 2, whose rows are defined with its payloads, charging,
+// energy, supply, insurance and firmware. invariant*.go check a single state, monitor*.go a state transition. table.go
+// is a table with undo, tree.go the Merkle tree over all tables. Sign and Wallet build transactions.
 //
 // # Decisions
 //
@@ -73,8 +73,8 @@
 // A ledger uses the version that Genesis.Rules chooses. The version is stored in the replicated parameter RulesVersion
 // and is looked up for each transaction; a [Committee] can raise it. A ledger of version 1 has the codes, records,
 // roots and snapshots that it had before there was another version. Fields that version 2 has added to a record are
-// encoded only if they have a value (see extended). docs/reference/ledger-rules.md lists the versions. Further
-// decisions:
+// encoded only if they have a value (see enumWithExtensionFlag). docs/reference/ledger-rules.md lists the versions.
+// Further decisions:
 //
 // A receipt is kept only for the sender, and only for a transaction that consumed its nonce.
 //
@@ -98,8 +98,8 @@
 // senders choose the ids of parcels and could reuse a channel's id. The pots of tier 2 have no row until they first
 // hold funds, so upgrading a ledger changes only one row.
 //
-// Version 5 verifies signatures by the cofactored rule of ZIP-215, which allows batch verification. Earlier versions use
-// the rule of crypto/ed25519. Pass each check to protocols.SigCheck.Valid to get the verdict of the right rule.
+// Version 5 verifies signatures by the cofactored rule of ZIP-215, which allows batch verification. Earlier versions
+// use the rule of crypto/ed25519. Pass each check to protocols.SigCheck.Valid to get the verdict of the right rule.
 //
 // Version 5 also applies four principles to every transaction type (docs/reference/ledger-rules.md). A payer
 // signs the terms. The terms of a sale belong to the owner. An account that decides about a party's money was chosen by

@@ -16,7 +16,7 @@ import (
 
 var update = flag.Bool("update", false, "write the tables of docs/reference/transactions.md")
 
-var signedBy = map[Role]string{
+var signerDescriptions = map[Role]string{
 	RoleSender: "sender", RoleNewKey: "new key", RoleOwner: "owner", RoleDevice: "device key", RoleCounterparty: "counterparty", RoleAdmin: "administrators",
 }
 
@@ -60,12 +60,12 @@ func TestDocumentation(t *testing.T) {
 	var types, codes strings.Builder
 	types.WriteString("| code | transaction | fields | signed by | rejection codes |\n|---|---|---|---|---|\n")
 	for _, typ := range Types() {
-		p := rules[typ].payload()
+		p := rules[typ].newPayload()
 		v := reflect.ValueOf(p).Elem()
 		last := -1
-		encode := func() []byte { // whether or not its values are good
-			c := codec{enc: true}
-			p.fields(&c)
+		encode := func() []byte { // encodes the payload even if its values are invalid
+			c := codec{isEncoding: true}
+			p.encodeOrDecode(&c)
 			return c.b
 		}
 		plain := encode()
@@ -75,16 +75,16 @@ func TestDocumentation(t *testing.T) {
 			if f.Kind() == reflect.Slice {
 				f.Set(reflect.MakeSlice(f.Type(), 1, 1))
 			} else {
-				f.Set(reflect.ValueOf(ones(f.Type())))
+				f.Set(reflect.ValueOf(valueWithoutZeroBytes(f.Type())))
 			}
 			changed, at := encode(), 0
 			field := v.Type().Field(i).Name + " " + wireType(f.Type())
 			only6 := typ == TypeClockTick || typ == TypeChannelOpen
-			if f.Kind() == reflect.Uint64 && len(changed) > len(plain) && !only6 { // see codec.added
+			if f.Kind() == reflect.Uint64 && len(changed) > len(plain) && !only6 { // see optionalV5Fields
 				field += fmt.Sprintf(" (since %d)", fairRules)
 			} else if typ == TypeServicePost && field == "Device id" {
 				field += fmt.Sprintf(" (since %d)", queueRules)
-			} else if len(changed) > len(plain) && f.Kind() != reflect.Slice && field != "DelayMS u16" { // see hasGroup6
+			} else if len(changed) > len(plain) && f.Kind() != reflect.Slice && field != "DelayMS u16" { // see hasV6Fields
 				field += fmt.Sprintf(" (since %d)", soundRules)
 			}
 			fields = append(fields, field)
@@ -98,16 +98,16 @@ func TestDocumentation(t *testing.T) {
 		}
 		var signers, refusals []string
 		for _, r := range rules[typ].roles {
-			signers = append(signers, signedBy[r])
+			signers = append(signers, signerDescriptions[r])
 		}
-		if rules[typ].admin {
-			signers = []string{signedBy[RoleAdmin]}
+		if rules[typ].needsAdminQuorum {
+			signers = []string{signerDescriptions[RoleAdmin]}
 		}
 		for _, c := range typ.Refusals() {
 			refusals = append(refusals, fmt.Sprint(uint16(c)))
 		}
 		name := typ.String()
-		if since := rules[typ].since; since > 1 {
+		if since := rules[typ].sinceVersion; since > 1 {
 			name = fmt.Sprintf("%s, since %d", name, since)
 		}
 		fmt.Fprintf(&types, "| 0x%02x | %s | %s | %s | %s |\n", uint8(typ), name, strings.Join(fields, " · "), strings.Join(signers, ", "), strings.Join(refusals, " "))
@@ -134,15 +134,15 @@ func TestDocumentation(t *testing.T) {
 	}
 }
 
-// ones is a value of a fixed-size type without a zero byte.
-func ones(t reflect.Type) any {
+// valueWithoutZeroBytes is a value of a fixed-size type without a zero byte.
+func valueWithoutZeroBytes(t reflect.Type) any {
 	v := reflect.New(t).Elem()
 	switch t.Kind() {
 	case reflect.Bool:
 		v.SetBool(true)
 	case reflect.Struct:
 		for i := range v.NumField() {
-			v.Field(i).Set(reflect.ValueOf(ones(t.Field(i).Type)))
+			v.Field(i).Set(reflect.ValueOf(valueWithoutZeroBytes(t.Field(i).Type)))
 		}
 	case reflect.Array:
 		for i := range v.Len() {

@@ -30,7 +30,7 @@ const (
 	domainSession = "BFTMKT/session/v1"
 	domainCover   = "BFTMKT/cover/v1"
 	domainEvent   = "BFTMKT/event/v1"
-	// domainReading heads the hash chain of a device's readings.
+	// domainReading is the domain of the hash chain of a device's readings.
 	domainReading = "BFTMKT/reading/v1"
 )
 
@@ -69,7 +69,7 @@ func PromiseMessage(chain uint32, channel ID, cum uint64) []byte {
 	return newPreimage(domainPromise).u32(chain).bytes(channel[:]).u64(cum)
 }
 
-// VoteSeal is the blinded vote that VerdictCommit carries.
+// VoteSeal returns the hash commitment to a vote, which VerdictCommit carries.
 func VoteSeal(service ID, epoch uint32, voter uint64, verdict Verdict, qBucket uint16, evidence, salt Hash) Hash {
 	return newPreimage(domainSeal).bytes(service[:]).u32(epoch).u64(voter).u8(uint8(verdict)).u16(qBucket).
 		bytes(evidence[:]).bytes(salt[:]).hash()
@@ -100,7 +100,7 @@ func CoverID(chain uint32, sender, nonce uint64) ID {
 	return newPreimage(domainCover).u32(chain).u64(sender).u64(nonce).id()
 }
 
-// NextEvent is the value of a parcel's chain after one more event. The chain begins with zero.
+// NextEvent returns the head of a parcel's hash chain after appending event e. For the first event, prev is zero.
 func NextEvent(prev Hash, parcel ID, e *ParcelEvent) Hash {
 	return newPreimage(domainEvent).bytes(parcel[:]).bytes(prev[:]).u64(e.Party).u16(uint16(e.BizStep)).u16(e.Disposition).
 		bytes(e.EventHash[:]).u64(e.ReadPoint).u64(e.EventTime).u64(e.Time).hash()
@@ -122,12 +122,12 @@ func BeaconCommitment(chain, epoch uint32, replica uint16, reveal Hash) Hash {
 	return newPreimage(domainBeacon).u32(chain).u32(epoch).u16(replica).bytes(reveal[:]).hash()
 }
 
-// LinkGenesis is the first value of a device's ownership chain.
+// LinkGenesis returns the initial hash of a device's chain of ownership transfers.
 func LinkGenesis(chain uint32, device ID, oem uint64) Hash {
 	return newPreimage(domainLink).u32(chain).bytes(device[:]).u64(oem).hash()
 }
 
-// NextLink is the ownership chain's value after one more transfer.
+// NextLink returns the head of a device's ownership hash chain after appending one transfer.
 func NextLink(prev Hash, from, to, time uint64) Hash {
 	return make(preimage, 0, 64).bytes(prev[:]).u64(from).u64(to).u64(time).hash()
 }

@@ -10,22 +10,22 @@ import (
 	"sort"
 )
 
-// stream is the deterministic stream of numbers behind samples and panels:
-// SHA-256(seed ‖ counter), read as big-endian u64.
-type stream struct {
+// randomStream generates the deterministic pseudorandom numbers that select audit samples and voter panels. The numbers
+// are SHA-256(seed ‖ counter), read as big-endian u64 values.
+type randomStream struct {
 	block [36]byte // seed and counter
 	out   [32]byte
 	ctr   uint32
 	off   int
 }
 
-func newStream(seed Hash) *stream {
-	s := &stream{off: 32}
+func newStream(seed Hash) *randomStream {
+	s := &randomStream{off: 32}
 	copy(s.block[:], seed[:])
 	return s
 }
 
-func (s *stream) next() uint64 {
+func (s *randomStream) next() uint64 {
 	if s.off == 32 {
 		binary.BigEndian.PutUint32(s.block[32:], s.ctr)
 		s.out = sha256.Sum256(s.block[:])
@@ -37,8 +37,8 @@ func (s *stream) next() uint64 {
 	return v
 }
 
-// below returns a uniform number below m, using rejection sampling. m must not be zero.
-func (s *stream) below(m uint64) uint64 {
+// uniformBelow returns a uniform number below m, using rejection sampling. m must not be zero.
+func (s *randomStream) uniformBelow(m uint64) uint64 {
 	excess := (math.MaxUint64%m + 1) % m // 2^64 mod m
 	for {
 		if x := s.next(); x <= math.MaxUint64-excess {
@@ -47,14 +47,14 @@ func (s *stream) below(m uint64) uint64 {
 	}
 }
 
-// Sample returns the indices of the k units out of 0..n-1 that an auditor checks,
-// in draw order: a partial Fisher-Yates shuffle. k over n gives all n.
+// Sample selects k of an epoch's n data units for an auditor to check, using a partial Fisher-Yates shuffle. It returns
+// their indices in the order drawn. If k exceeds n, it returns all n indices.
 func Sample(service ID, epoch uint32, beacon Hash, n, k uint32) []uint32 {
 	seed := newPreimage(domainSample).bytes(service[:]).u32(epoch).bytes(beacon[:]).hash()
 	st := newStream(seed)
 	k = min(k, n)
 	out := make([]uint32, 0, k)
-	// Only the positions that were swapped differ from their index.
+	// The shuffled array starts as 0..n-1, so only the swapped positions need to be stored.
 	moved := make(map[uint32]uint32, 2*k)
 	at := func(i uint32) uint32 {
 		if v, ok := moved[i]; ok {
@@ -63,25 +63,24 @@ func Sample(service ID, epoch uint32, beacon Hash, n, k uint32) []uint32 {
 		return i
 	}
 	for i := range k {
-		j := i + uint32(st.below(uint64(n-i)))
+		j := i + uint32(st.uniformBelow(uint64(n-i)))
 		out = append(out, at(j))
 		moved[j] = at(i)
 	}
 	return out
 }
 
-// SampleOf returns the sample that an auditor checks in an epoch of a sampling
-// service: drawn by the first beacon that was fixed after the provider anchored the
-// epoch's data (site ServiceSite, slot = epoch). It reports false as long as there
-// is no anchor or no such beacon.
+// SampleOf returns the indices of the data units that an auditor checks in an epoch of a sampling service. The provider
+// first anchors the epoch's data, with ServiceSite as the site and the epoch as the slot. The next beacon value then
+// seeds the sample. SampleOf returns false until both the anchor and that beacon value exist.
 func (s *State) SampleOf(service ID, epoch uint32) ([]uint32, bool) {
 	v := s.services.get(service)
 	a := s.anchors.get(anchorKey{ServiceSite(service), uint64(epoch)})
 	if v == nil || a == nil {
 		return nil, false
 	}
-	// Beacons are fixed in the order of their epochs, some of which have none.
-	fixed := s.index.fixed
+	// Beacon values are finalized in epoch order, but some epochs have no value.
+	fixed := s.index.beaconEpochs
 	i := sort.Search(len(fixed), func(i int) bool { return s.beacons.get(fixed[i]).At > a.At })
 	if i == len(fixed) {
 		return nil, false
@@ -90,9 +89,9 @@ func (s *State) SampleOf(service ID, epoch uint32) ([]uint32, bool) {
 	return Sample(service, epoch, first.Value, a.Count, uint32(v.SampleK)), true
 }
 
-// drawPanel seats up to m voters for an epoch by stake-weighted sortition: one
-// seat per organisation, none for the client's and the provider's, and at most a
-// third of the seats for fresh voters. The result ascends. Services of version 6 draw no panels.
+// drawPanel draws the voters for an epoch at random, weighted by stake, and returns them in ascending order. Each
+// organisation gets at most one seat, and the organisations of the client and the provider get none. Voters with a
+// score below minEstablishedScore get at most a third of the seats. Services of version 6 draw no panels.
 func (s *State) drawPanel(id ID, v *Service, epoch uint32, provider uint64) []uint64 {
 	type voter struct {
 		acc, stake uint64
@@ -105,7 +104,7 @@ func (s *State) drawPanel(id ID, v *Service, epoch uint32, provider uint64) []ui
 	for _, acc := range s.index.voters {
 		a := s.accounts.get(acc)
 		if a.FreeStake >= stake && a.FreeStake > 0 && a.Org != clientOrg && a.Org != providerOrg {
-			pool = append(pool, voter{acc, a.FreeStake, a.Org, a.Score < freshScore})
+			pool = append(pool, voter{acc, a.FreeStake, a.Org, a.Score < minEstablishedScore})
 		}
 	}
 	m := int(s.paramAt(PanelSize, v.Opened))
@@ -124,7 +123,7 @@ func (s *State) drawPanel(id ID, v *Service, epoch uint32, provider uint64) []ui
 		if total == 0 {
 			break
 		}
-		x := st.below(total)
+		x := st.uniformBelow(total)
 		i := 0
 		for x >= pool[i].stake {
 			x -= pool[i].stake
@@ -141,5 +140,5 @@ func (s *State) drawPanel(id ID, v *Service, epoch uint32, provider uint64) []ui
 	return panel
 }
 
-// freshScore is the credibility score below which a voter counts as fresh.
-const freshScore = 9
+// minEstablishedScore is the credibility score below which a voter counts as a newcomer.
+const minEstablishedScore = 9

@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// MaxTraders bounds the accounts that order in one slot, and with them the time that clearing takes.
+	// MaxTraders is the maximum number of accounts with orders in one slot. It bounds the time to clear the slot.
 	MaxTraders = 1 << 16
-	// orderRetentionMS is how long after clearing a slot's orders are retained and meters may report.
+	// orderRetentionMS is how long a slot's orders are retained after clearing. Meters may report during this time.
 	orderRetentionMS = day
 	// orderPruneBatch bounds the orders that one entry of the expiry queue prunes.
 	orderPruneBatch = 1024
@@ -23,7 +23,7 @@ func costRoundedDown(wh uint64, price uint32) uint64 { return mulDiv(wh, uint64(
 func (s *State) slotOpen(p *SlotOpen) Code {
 	id, now := SlotID(p.Market, p.Slot), s.Now()
 	switch {
-	case !s.accounts.get(s.tx.Sender).Has(MarketOp), s.fair() && !s.operates(p.Market):
+	case !s.accounts.get(s.tx.Sender).Has(MarketOp), s.usesFairRules() && !s.senderMayOperate(p.Market):
 		return ErrRole
 	case s.slots.get(id) != nil:
 		return ErrSlotExists
@@ -31,17 +31,18 @@ func (s *State) slotOpen(p *SlotOpen) Code {
 		return ErrGate
 	case p.Floor > p.Cap:
 		return ErrPriceBand
-	case s.atLimit(s.tx.Sender):
+	case s.isAtOpenLimit(s.tx.Sender):
 		return ErrLimit
 	}
-	s.opened(s.tx.Sender)
-	v := s.slots.put(id, Slot{Operator: s.tx.Sender, Gate: p.Gate, Floor: p.Floor, Cap: p.Cap, State: SlotOpened, Opened: s.fairPosition()})
-	s.postpone(&v.Due, p.Gate, ExpireSlot, id)
+	s.addOpenObject(s.tx.Sender)
+	v := s.slots.put(id, Slot{Operator: s.tx.Sender, Gate: p.Gate, Floor: p.Floor, Cap: p.Cap, State: SlotOpened, Opened: s.positionIfFairRules()})
+	s.reschedule(&v.Due, p.Gate, ExpireSlot, id)
 	return OK
 }
 
-// operates reports whether a market is unused or has a slot of the sender. Traders choose the operator with the market.
-func (s *State) operates(market uint32) bool {
+// senderMayOperate reports whether the sender may open a slot in an energy market. The market must have no slots, or
+// already have a slot that the sender opened. By choosing a market, traders thus also choose its operator.
+func (s *State) senderMayOperate(market uint32) bool {
 	_, found := slices.BinarySearch(s.index.operators[market], s.tx.Sender)
 	return found || len(s.index.operators[market]) == 0
 }
@@ -71,15 +72,15 @@ func (s *State) energyOrder(p *EnergyOrder) Code {
 		return ErrPriceBand
 	case s.accounts.get(sender).Balance < lock:
 		return ErrFunds
-	case !known && (v.Traders == MaxTraders || s.atLimit(sender)):
+	case !known && (v.Traders == MaxTraders || s.isAtOpenLimit(sender)):
 		return ErrLimit
 	}
 	if !known {
-		s.opened(sender)
+		s.addOpenObject(sender)
 		s.slots.mut(id).Traders++
 	}
 	s.debit(sender, lock)
-	s.pay(PotOrders, lock)
+	s.creditPot(PotOrders, lock)
 	*side = Limit{Wh: p.Wh, Price: p.Price}
 	*held += lock
 	s.orders.put(k, o)
@@ -115,7 +116,7 @@ func (s *State) clearSlot(id ID) {
 	}
 	v := s.slots.mut(id)
 	v.State = SlotCleared
-	v.MatchedWh, v.Price = match(ranked(buys, Buy), ranked(sells, Sell))
+	v.MatchedWh, v.Price = match(rankOrders(buys, Buy), rankOrders(sells, Sell))
 	var locked, paid, earned uint64
 	for i, o := range orders {
 		o.Buy.Amount, o.Sell.Amount = costRoundedUp(uint64(o.Buy.FilledWh), v.Price), costRoundedDown(uint64(o.Sell.FilledWh), v.Price)
@@ -127,20 +128,20 @@ func (s *State) clearSlot(id ID) {
 		s.releaseCollateral(traders[i], o, o.Collateral-v.collateral(o.Sell.FilledWh))
 	}
 	v.Residue = paid - earned
-	s.draw(PotOrders, locked)
-	s.pay(Kitty, v.Residue)
-	s.closed(v.Operator)
-	s.postpone(&v.Due, addSat(s.Now(), min(s.param(TRetain), orderRetentionMS)), ExpireSlot, id)
+	s.debitPot(PotOrders, locked)
+	s.creditPot(Kitty, v.Residue)
+	s.removeOpenObject(v.Operator)
+	s.reschedule(&v.Due, addSat(s.Now(), min(s.param(TRetain), orderRetentionMS)), ExpireSlot, id)
 }
 
 func (s *State) releaseCollateral(seller uint64, o *Order, amount uint64) {
 	o.Collateral -= amount
-	s.draw(PotOrders, amount)
+	s.debitPot(PotOrders, amount)
 	s.credit(seller, amount)
 }
 
-// ranked returns the orders of one side, best price first. The input is sorted by account, which breaks ties.
-func ranked(orders []*Limit, side Side) []*Limit {
+// rankOrders returns the orders of one side, best price first. The input is sorted by account, which breaks ties.
+func rankOrders(orders []*Limit, side Side) []*Limit {
 	keys := make([]uint64, len(orders))
 	for i, o := range orders {
 		price := o.Price
@@ -184,7 +185,7 @@ func (s *State) MeteredBy(meter uint64) uint64 {
 	if a.Keys != nil { // a key change does not detach a meter from its device
 		d = cmp.Or(s.devices.get(DeviceID(a.Keys.First)), d)
 	}
-	if id, ok := s.index.rekeyed[a.Key]; ok {
+	if id, ok := s.index.rekeyedDevices[a.Key]; ok {
 		d = s.devices.get(id)
 	}
 	switch {
@@ -211,17 +212,18 @@ func (s *State) meterDeliver(p *MeterDeliver) Code {
 	maxWh := int64(s.param(SlotWh))
 	if imbalance := max(-maxWh, min(maxWh, int64(p.Wh)-int64(o.Sell.FilledWh)+int64(o.Buy.FilledWh))); imbalance < 0 {
 		o.Charged = min(costRoundedUp(uint64(-imbalance), v.Cap), s.accounts.get(k.party).Balance)
-		if k.party != s.tx.Sender && v.Opened != 0 && s.soundAt(v.Opened) { // a device risks only what its owner locked
+		// a device's report can cost its owner only the collateral
+		if k.party != s.tx.Sender && v.Opened != 0 && s.usesSoundRulesAt(v.Opened) {
 			o.Charged = min(o.Charged, v.collateral(o.Sell.FilledWh))
 		}
 		s.debit(k.party, o.Charged)
-		s.pay(Kitty, o.Charged)
+		s.creditPot(Kitty, o.Charged)
 	} else {
 		o.Credited = min(costRoundedDown(uint64(imbalance), v.Floor), s.Pot(Kitty))
-		if v.Opened != 0 { // otherwise a false report drains the treasury
+		if v.Opened != 0 { // without this cap, a false report could drain the treasury
 			o.Credited = min(o.Credited, v.Balancing)
 		}
-		s.draw(Kitty, o.Credited)
+		s.debitPot(Kitty, o.Credited)
 		s.credit(k.party, o.Credited)
 	}
 	if v.Opened != 0 && o.Charged != o.Credited {
@@ -230,9 +232,9 @@ func (s *State) meterDeliver(p *MeterDeliver) Code {
 	return OK
 }
 
-// slotDue handles a slot's entry in the expiry queue. Successive calls clear the slot, prune its orders in one batch
-// per tick, and finally delete the slot.
-func (s *State) slotDue(id ID) {
+// onSlotDeadline handles a slot's entry in the expiry queue. Successive calls clear the slot, prune its orders in one
+// batch per tick, and finally delete the slot.
+func (s *State) onSlotDeadline(id ID) {
 	v := s.slots.get(id)
 	traders := s.index.traders[id]
 	switch {
@@ -243,9 +245,9 @@ func (s *State) slotDue(id ID) {
 		s.slots.del(id)
 	default:
 		for _, acc := range slices.Clone(traders[:min(len(traders), orderPruneBatch)]) {
-			forfeit := s.orders.get(partyKey{id, acc}).Collateral // of a seller whose meter never reported
-			s.draw(PotOrders, forfeit)
-			s.pay(Kitty, forfeit)
+			forfeit := s.orders.get(partyKey{id, acc}).Collateral // nonzero if the seller's meter never reported
+			s.debitPot(PotOrders, forfeit)
+			s.creditPot(Kitty, forfeit)
 			s.orders.del(partyKey{id, acc})
 		}
 		next := addSat(s.Now(), 1)
@@ -254,6 +256,6 @@ func (s *State) slotDue(id ID) {
 		}
 		v = s.slots.mut(id)
 		v.State = SlotArchived
-		s.postpone(&v.Due, next, ExpireSlot, id)
+		s.reschedule(&v.Due, next, ExpireSlot, id)
 	}
 }

@@ -61,7 +61,7 @@ const (
 	Bond AuctionMode = 2
 )
 
-// Phase of an auction. Reveal is derived from the clock and never stored.
+// Phase is the stage of an auction. The reveal phase is derived from the clock and never stored.
 type Phase uint8
 
 // Auction phases.
@@ -101,7 +101,7 @@ const (
 	Live   TopicKind = 2
 )
 
-// Verdict on one epoch of a service.
+// Verdict is the result of verifying one epoch of a service.
 type Verdict uint8
 
 // Verdicts.
@@ -113,7 +113,7 @@ const (
 
 func (v Verdict) String() string { return [...]string{"none", "pass", "fail", "?"}[min(v, 3)] }
 
-// Mechanism by which a service is verified.
+// Mechanism is the method by which a service is verified.
 type Mechanism uint8
 
 // Verification mechanisms.
@@ -124,7 +124,7 @@ const (
 	Uptime   Mechanism = 4
 )
 
-// ServiceState of a service.
+// ServiceState is the lifecycle state of a service.
 type ServiceState uint8
 
 // Service states: open and looking for its first provider, running, ended.
@@ -134,7 +134,7 @@ const (
 	ServiceEnded
 )
 
-// OfferState of a provider's offer.
+// OfferState is the lifecycle state of a provider's offer.
 type OfferState uint8
 
 // Offer states. A leaving offer keeps its stake locked until Offer.UnlockAt.
@@ -144,7 +144,7 @@ const (
 	OfferLeaving
 )
 
-// JudgementState of an epoch of a service.
+// JudgementState is the progress of verifying one epoch of a service.
 type JudgementState uint8
 
 // Judgement states: planned (a future epoch has a fixed panel), open (the epoch awaits its verdict) and settled.
@@ -154,7 +154,7 @@ const (
 	JudgementSettled
 )
 
-// ChannelState of a payment channel.
+// ChannelState is the lifecycle state of a payment channel.
 type ChannelState uint8
 
 // Channel states.
@@ -164,7 +164,7 @@ const (
 	ChannelClosed
 )
 
-// ExpiryKind orders the entries of the expiry queue that share a deadline.
+// ExpiryKind is the type of action in an entry of the expiry queue. Entries with equal deadlines are ordered by kind.
 type ExpiryKind uint8
 
 // Expiry kinds.

@@ -28,9 +28,9 @@ type Envelope struct {
 	// Sender is the account that pays the fee and whose nonce advances; 0 for a
 	// ClockTick.
 	Sender uint64
-	// Nonce is the sender's nonce plus one; the tick number for a ClockTick.
+	// Nonce must be the sender's last used nonce plus one. For a ClockTick, it is the tick number.
 	Nonce uint64
-	// ValidUntil is a time in ms; at or after it the transaction is expired.
+	// ValidUntil is the ledger time in ms from which the transaction is expired.
 	ValidUntil uint64
 	Fee        uint32
 }
@@ -47,11 +47,11 @@ type Tx struct {
 	Envelope
 	Payload    []byte
 	Signatures []Signature
-	// signed is the wire form of the envelope and the payload.
-	signed []byte
+	// signedBytes is the wire form of the envelope and the payload.
+	signedBytes []byte
 }
 
-func (e *Envelope) fields(c *codec, payloadLen *uint16) {
+func (e *Envelope) encodeOrDecode(c *codec, payloadLen *uint16) {
 	c.u8(&e.Version)
 	c.u32(&e.Chain)
 	t := uint8(e.Type)
@@ -69,12 +69,12 @@ func (e *Envelope) fields(c *codec, payloadLen *uint16) {
 func (x *Tx) decode(op []byte) bool {
 	c := codec{b: op}
 	var n uint16
-	x.Envelope.fields(&c, &n)
+	x.Envelope.encodeOrDecode(&c, &n)
 	x.Payload = c.take(int(n))
-	if c.bad {
+	if c.failed {
 		return false
 	}
-	x.signed = op[:c.off:c.off]
+	x.signedBytes = op[:c.off:c.off]
 	var nsig uint8
 	c.u8(&nsig)
 	x.Signatures = x.Signatures[:0]
@@ -85,10 +85,11 @@ func (x *Tx) decode(op []byte) bool {
 		s.Role = Role(r)
 		c.u64(&s.Signer)
 		c.sig(&s.Sig)
-		if c.bad || s.Role > RoleAdmin {
+		if c.failed || s.Role > RoleAdmin {
 			return false
 		}
-		// Descending order is an encoding error. An equal pair is a duplicate co-signature, which has its own code.
+		// Signatures in descending order are an encoding error. Two signatures with the same role and signer pass here,
+		// because duplicates have their own result code.
 		if i > 0 {
 			p := &x.Signatures[i-1]
 			if s.Role < p.Role || s.Role == p.Role && s.Signer < p.Signer {
@@ -97,7 +98,7 @@ func (x *Tx) decode(op []byte) bool {
 		}
 		x.Signatures = append(x.Signatures, s)
 	}
-	return c.done()
+	return c.isFullyDecoded()
 }
 
 // DecodeTx decodes a transaction and its payload. It fails for input that a replica rejects with code 101: trailing
@@ -118,15 +119,15 @@ func DecodeTx(op []byte) (*Tx, Payload, error) {
 func (x *Tx) ID() Hash {
 	h := sha256.New()
 	h.Write([]byte(domainTxID))
-	h.Write(x.signed)
+	h.Write(x.signedBytes)
 	return Hash(h.Sum(nil))
 }
 
 // signedMessage returns the message that every signature of the transaction covers.
 func (x *Tx) signedMessage() []byte {
-	m := make([]byte, 0, len(domainTx)+len(x.signed))
+	m := make([]byte, 0, len(domainTx)+len(x.signedBytes))
 	m = append(m, domainTx...)
-	return append(m, x.signed...)
+	return append(m, x.signedBytes...)
 }
 
 // Signer signs a transaction in a role. Account is 0 for RoleNewKey and
@@ -153,9 +154,9 @@ func Sign(scheme protocols.AppScheme, e Envelope, p Payload, signers ...Signer) 
 	if err != nil {
 		return nil, err
 	}
-	c := codec{enc: true, b: make([]byte, 0, EnvelopeSize+len(body)+1+len(signers)*SignatureSize)}
+	c := codec{isEncoding: true, b: make([]byte, 0, EnvelopeSize+len(body)+1+len(signers)*SignatureSize)}
 	n := uint16(len(body))
-	e.fields(&c, &n)
+	e.encodeOrDecode(&c, &n)
 	c.raw(body)
 	msg := append([]byte(domainTx), c.b...)
 	sorted := slices.Clone(signers)
@@ -186,8 +187,7 @@ func Sign(scheme protocols.AppScheme, e Envelope, p Payload, signers ...Signer) 
 // Forever is the ValidUntil of a transaction that does not expire.
 const Forever = math.MaxUint64
 
-// Wallet builds the transactions of one account: it keeps the nonce. The zero
-// ValidUntil stands for Forever.
+// Wallet builds the transactions of one account and tracks the account's nonce. A ValidUntil of 0 means Forever.
 type Wallet struct {
 	Scheme     protocols.AppScheme
 	Chain      uint32
@@ -198,16 +198,15 @@ type Wallet struct {
 	Fee        uint32
 }
 
-// Tx builds and signs the account's next transaction, with further signers if it
-// needs any. An administrative transaction is signed in the administrator's role, any other in
-// the sender's. The nonce advances only if there is no error.
+// Tx builds and signs the account's next transaction. The parameter co lists any co-signers. The account signs an
+// administrative transaction in RoleAdmin, and any other in RoleSender. The nonce advances only on success.
 func (w *Wallet) Tx(p Payload, co ...Signer) ([]byte, error) {
 	e := Envelope{Chain: w.Chain, Sender: w.Account, Nonce: w.Nonce + 1, ValidUntil: w.ValidUntil, Fee: w.Fee}
 	if e.ValidUntil == 0 {
 		e.ValidUntil = Forever
 	}
 	role := RoleSender
-	if r := rules[p.Type()]; r != nil && r.admin {
+	if r := rules[p.Type()]; r != nil && r.needsAdminQuorum {
 		role = RoleAdmin
 	}
 	op, err := Sign(w.Scheme, e, p, append([]Signer{{role, w.Account, w.Seed}}, co...)...)

@@ -12,7 +12,7 @@ import (
 
 func TestEnvelopeErrors(t *testing.T) {
 	k := newKit(t, withParam(MinimumFee, 3))
-	k.at(1000)
+	k.advanceTo(1000)
 	pay := &Transfer{To: accountNamed("bob"), Amount: 5}
 	build := func(edit func(*Envelope), signers ...Signer) []byte {
 		e := k.envelope("alice")
@@ -89,8 +89,8 @@ func swapSignatures(op []byte) []byte {
 	return append(append(slices.Clone(op[:n-2*SignatureSize]), b...), a...)
 }
 
-// TestWireSizes compares every transaction with the sizes that the cost model
-// counts with: payload, signatures, whole.
+// TestWireSizes checks that each transaction type has the sizes that the cost model assumes for its payload, its
+// signatures and the whole transaction.
 func TestWireSizes(t *testing.T) {
 	k := newKit(t)
 	for _, c := range []struct {
@@ -175,14 +175,14 @@ func TestPayloadErrors(t *testing.T) {
 		t Type
 		b []byte
 	}{
-		{TypeClockTick, append([]byte{0, 2}, make([]byte, 148)...)},                              // equal replicas
+		{TypeClockTick, append([]byte{0, 2}, make([]byte, 148)...)},                              // duplicate replica
 		{TypeDeviceRegister, append(make([]byte, 92), 0, 2, 0, 2, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0)}, // unsorted attributes
 		{TypeDeviceRegister, append(make([]byte, 92), append([]byte{0, MaxAttrs + 1}, make([]byte, 6*(MaxAttrs+1))...)...)},
-		{TypeAccountOpen, append(make([]byte, 32), 2, 0, 0, 0, 0, 0, 0)},    // scheme
-		{TypeAccountOpen, append(make([]byte, 32), 1, 0x80, 0, 0, 0, 0, 0)}, // role bit
+		{TypeAccountOpen, append(make([]byte, 32), 2, 0, 0, 0, 0, 0, 0)},    // unknown scheme
+		{TypeAccountOpen, append(make([]byte, 32), 1, 0x80, 0, 0, 0, 0, 0)}, // unknown role bit
 		{TypeVerdictReveal, make([]byte, 87)},                               // verdict None
-		{TypeAuctionOpen, make([]byte, 62)},                                 // kind
-		{TypeServicePost, make([]byte, 87)},                                 // mechanism
+		{TypeAuctionOpen, make([]byte, 62)},                                 // invalid kind
+		{TypeServicePost, make([]byte, 87)},                                 // invalid mechanism
 		{TypeTransfer, append(make([]byte, 16), 1, 1)},                      // length beyond the input
 	} {
 		_, err := DecodePayload(bad.t, bad.b)

@@ -8,13 +8,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Chance writes random transactions for tests outside the package.
+// Chance generates random transactions for tests outside the package.
 type Chance struct{ c *txGenerator }
 
 // NewChance returns a generator for a state built from ChanceGenesis. If grid is not 0, all times are multiples of it.
 func NewChance(t testing.TB, seed, grid uint64, s *State) Chance {
 	c := newTxGenerator(t, seed)
-	c.s, c.grid = s, grid
+	c.s, c.timeGridMS = s, grid
 	return Chance{c}
 }
 
@@ -38,7 +38,8 @@ func RaiseRules(s *State) {
 	s.SetCommittee(c)
 }
 
-// EachRuleCase calls replay with the history of each fairness and upgrade case. RaiseRules precedes ops[raisedAt].
+// EachRuleCase calls replay with the operations of each case in fairnessCases and upgradeCases. The callback must call
+// RaiseRules just before it applies ops[raisedAt].
 func EachRuleCase(t *testing.T, replay func(t *testing.T, g *Genesis, ops [][]byte, raisedAt int)) {
 	for rules, cases := range map[uint8][]ruleCase{
 		tier2Rules: upgradeCases, fairRules: fairnessCases, soundRules: deviceKeyCases,
@@ -46,7 +47,7 @@ func EachRuleCase(t *testing.T, replay func(t *testing.T, g *Genesis, ops [][]by
 		for _, c := range cases {
 			t.Run(c.name, func(t *testing.T) {
 				k := c.run(t, rules)
-				replay(t, k.genesis, k.log, k.raisedAt)
+				replay(t, k.genesis, k.log, k.upgradeIndex)
 			})
 		}
 	}

@@ -2,45 +2,56 @@
 
 package market
 
-// fairRules is the first version of the rules that follows the four principles in the package comment.
+// fairRules is the first version of the rules with the four fairness principles, such as "a payer signs the terms". The
+// package comment lists them.
 const fairRules = 5
 
-func (s *State) fair() bool { return s.rules() >= fairRules }
+func (s *State) usesFairRules() bool { return s.rules() >= fairRules }
 
-// fairAt reports whether an object that was opened at a position follows fairRules. Older objects keep their terms.
-func (s *State) fairAt(opened uint64) bool { return s.paramAt(RulesVersion, opened) >= fairRules }
+// usesFairRulesAt reports whether an object that was opened at a position follows fairRules. Older objects keep their
+// terms.
+func (s *State) usesFairRulesAt(opened uint64) bool {
+	return s.paramAt(RulesVersion, opened) >= fairRules
+}
 
-// soundRules is the first version of the rules with sound verdicts and the principles on outages and device keys.
+// soundRules is the version of the rules that introduced verdicts by a quorum of enrolled voters, the pausing of ledger
+// time during outages, and the replacement of device keys.
 const soundRules = 6
 
-func (s *State) sound() bool { return s.rules() >= soundRules }
+func (s *State) usesSoundRules() bool { return s.rules() >= soundRules }
 
-// soundAt reports whether an object that was opened at a position follows soundRules.
-func (s *State) soundAt(opened uint64) bool { return s.paramAt(RulesVersion, opened) >= soundRules }
+// usesSoundRulesAt reports whether an object that was opened at a position follows soundRules.
+func (s *State) usesSoundRulesAt(opened uint64) bool {
+	return s.paramAt(RulesVersion, opened) >= soundRules
+}
 
-// queueRules is the first version of the rules in which offers queue and services pay for time.
+// queueRules is the first version of the rules in which providers' offers wait in a queue, and in which a client pays
+// an hourly cost for keeping a service open.
 const queueRules = 7
 
-// queues reports whether a service follows queueRules. Services of the genesis do not: it appoints all their parties.
-func (s *State) queues(v *Service) bool {
+// usesOfferQueue reports whether a service follows queueRules. A service created by the genesis never does, because the
+// genesis appoints all its parties.
+func (s *State) usesOfferQueue(v *Service) bool {
 	return v.Opened != 0 && s.paramAt(RulesVersion, v.Opened) >= queueRules
 }
 
-// fairPosition is the current position under fairRules, and 0 before. It marks records that had no position before.
-func (s *State) fairPosition() uint64 {
-	if !s.fair() {
+// positionIfFairRules returns the current position, or 0 if the rules are older than fairRules. It supplies the field
+// Opened for the record types that gained this field with fairRules.
+func (s *State) positionIfFairRules() uint64 {
+	if !s.usesFairRules() {
 		return 0
 	}
 	return s.Position()
 }
 
-// holdCost is the price of occupying something for a time in ms, for an object opened at a position.
+// holdCost returns the price of occupying a device, connector or parcel for ms milliseconds. The parameter opened is
+// the position whose HoldPrice applies.
 func (s *State) holdCost(ms, opened uint64) uint64 {
-	if !s.fairAt(opened) {
+	if !s.usesFairRulesAt(opened) {
 		return 0
 	}
 	return mulSat(mulDivUp(ms, 1, hourMS), s.paramAt(HoldPrice, opened))
 }
 
-// until is the time in ms that remains before a deadline.
-func (s *State) until(deadline uint64) uint64 { return deadline - min(deadline, s.Now()) }
+// msUntil is the time in ms that remains before a deadline.
+func (s *State) msUntil(deadline uint64) uint64 { return deadline - min(deadline, s.Now()) }

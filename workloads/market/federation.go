@@ -9,14 +9,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// federationRules is the first version of the rules with payments between ledgers. Package federation has these rules.
+// federationRules is the first version of the rules with payments between ledgers. Package federation implements these
+// payments.
 const federationRules = 7
 
 func (s *State) siteOpen(p *SiteOpen) Code {
 	if !s.signedByAdmins() {
 		return ErrRole
 	}
-	err := federation.Open(federated{s}, federation.Terms{
+	err := federation.Open(federationLedger{s}, federation.Terms{
 		Hub:     federation.Identity{Chain: p.Hub, Epoch: p.HubEpoch, Validators: p.HubValidators},
 		Site:    federation.Identity{Chain: p.Site, Epoch: p.SiteEpoch, Validators: p.SiteValidators},
 		Backing: p.Backing, Window: p.Window,
@@ -36,7 +37,7 @@ func (s *State) remoteTransfer(p *RemoteTransfer) Code {
 	if p.Amount == 0 {
 		return ErrZeroAmount
 	}
-	err := federation.Send(federated{s}, federation.Packet{
+	err := federation.Send(federationLedger{s}, federation.Packet{
 		Kind: federation.Payment, From: s.Chain(), Account: sender, Nonce: s.tx.Nonce,
 		To: p.Chain, Key: p.Key, Amount: p.Amount,
 	})
@@ -45,11 +46,11 @@ func (s *State) remoteTransfer(p *RemoteTransfer) Code {
 		return federationCode(err)
 	case s.accounts.get(sender).Balance < p.Amount:
 		return ErrFunds
-	case s.atLimit(sender):
+	case s.isAtOpenLimit(sender):
 		return ErrLimit
 	}
 	s.debit(sender, p.Amount)
-	s.opened(sender)
+	s.addOpenObject(sender)
 	return OK
 }
 
@@ -57,7 +58,7 @@ func (s *State) peerFreeze(p *PeerFreeze) Code {
 	if !s.signedByAdmins() {
 		return ErrRole
 	}
-	return federationCode(federation.Freeze(federated{s}, p.Peer))
+	return federationCode(federation.Freeze(federationLedger{s}, p.Peer))
 }
 
 func (s *State) unclaimedPay(p *UnclaimedPay) Code {
@@ -66,21 +67,22 @@ func (s *State) unclaimedPay(p *UnclaimedPay) Code {
 		return ErrRole
 	case s.accounts.get(p.To) == nil:
 		return ErrUnknownRecipient
-	case !federation.Withdraw(federated{s}, p.Peer, p.Amount):
+	case !federation.Withdraw(federationLedger{s}, p.Peer, p.Amount):
 		return ErrFunds
 	}
 	s.credit(p.To, p.Amount)
 	return OK
 }
 
-// isRelayed reports whether op is an UPDATE or a DELIVER under the ledger's rules.
+// isRelayed reports whether op is a message relayed from another ledger (UPDATE or DELIVER), and the ledger's rules
+// accept such messages.
 func (s *State) isRelayed(op []byte) bool {
 	return federation.IsOperation(op) && s.rules() >= federationRules
 }
 
 func (s *State) applyRelayed(op []byte, verify protocols.Verify) Code {
-	result, err := federation.Apply(federated{s}, op, verify)
-	s.body = append(s.body, result...)
+	result, err := federation.Apply(federationLedger{s}, op, verify)
+	s.resultBody = append(s.resultBody, result...)
 	return federationCode(err)
 }
 
@@ -106,14 +108,14 @@ func federationCode(err error) Code {
 	return ErrEncoding
 }
 
-// supply is the money in accounts and pots. Outside a federation, it is the money of the genesis.
+// supply returns the total money in accounts and pots. Outside a federation, the total never changes after genesis.
 func (s *State) supply() uint64 {
-	return federation.Supply(federated{s}) - federation.Held(federated{s})
+	return federation.Supply(federationLedger{s}) - federation.Held(federationLedger{s})
 }
 
-func (c *checker) streams() {
-	onPending := func(account uint64) { c.count(account, "remote payment") }
-	if err := federation.Check(federated{c.s}, len(c.s.packets.rows), onPending); err != nil {
+func (c *checker) checkStreams() {
+	onPending := func(account uint64) { c.countOpenObject(account, "remote payment") }
+	if err := federation.Check(federationLedger{c.s}, len(c.s.packets.rows), onPending); err != nil {
 		c.fail("streams: %v", err)
 	}
 }

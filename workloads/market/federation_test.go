@@ -33,77 +33,80 @@ func siteTerms(hub, site uint32, backing uint64, window uint32) *SiteOpen {
 	}
 }
 
-// administer returns a transaction of the named account, which admin2 also signs if it is administrative.
-func (k *kit) administer(name string, p Payload) attempt {
+// attemptWithAdmins prepares a transaction of the named account. admin2 co-signs administrative transactions.
+func (k *kit) attemptWithAdmins(name string, p Payload) attempt {
 	if senderRole(p) != RoleAdmin {
-		return k.try(name, p)
+		return k.prepare(name, p)
 	}
-	return k.try(name, p, k.signer("admin2", RoleAdmin))
+	return k.prepare(name, p, k.signer("admin2", RoleAdmin))
 }
 
-// following returns a transaction that follows those of admin1.
-func following(name string, p Payload, earlier ...Payload) func(testing.TB) attempt {
+// attemptAfterAdminTxs prepares p for the named account, after admin1 has sent the payloads in the parameter earlier.
+func attemptAfterAdminTxs(name string, p Payload, earlier ...Payload) func(testing.TB) attempt {
 	return func(t testing.TB) attempt {
 		k := newKit(t, withParam(OpenObjects, 2))
-		k.at(50)
+		k.advanceTo(50)
 		for _, q := range earlier {
-			require.Equal(t, OK, k.apply(k.administer("admin1", q).op()))
+			require.Equal(t, OK, k.apply(k.attemptWithAdmins("admin1", q).op()))
 		}
-		return k.administer(name, p)
+		return k.attemptWithAdmins(name, p)
 	}
 }
 
 func federationRefusals() []refusal {
 	supply := uint64(0)
-	for _, a := range kitGenesis(modelled).Accounts {
+	for _, a := range kitGenesis(modelledScheme).Accounts {
 		supply += a.Balance + a.FreeStake
 	}
 	asHub, asSite := siteTerms(kitChain, peerChain, 500, 3), siteTerms(peerChain, kitChain, supply, 1)
 	otherHub := siteTerms(99, kitChain, supply, federation.MaxWindow)
 	pay, freeze := &RemoteTransfer{Chain: peerChain, Amount: 11}, &PeerFreeze{peerChain}
 	return []refusal{
-		{OK, following("admin1", asHub)},
-		{OK, following("admin1", otherHub, asSite, freeze)},
-		{ErrRole, following("alice", asHub)},
-		{ErrPeerTerms, following("admin1", siteTerms(kitChain, kitChain, 500, 1))},
-		{ErrPeerTerms, following("admin1", siteTerms(98, 99, supply, 1))},
-		{ErrPeerTerms, following("admin1", siteTerms(kitChain, peerChain, 500, 0))},
-		{ErrPeerTerms, following("admin1", siteTerms(kitChain, peerChain, 500, federation.MaxWindow+1))},
-		{ErrPeerTerms, following("admin1", siteTerms(peerChain, kitChain, supply-1, 1))},
-		{ErrPeerExists, following("admin1", asHub, asHub, freeze)},
-		{ErrPeerExists, following("admin1", otherHub, asHub)},
-		{ErrPeerExists, following("admin1", otherHub, asSite)},
-		{ErrPeerExists, following("admin1", siteTerms(kitChain, 99, 500, 1), asSite, freeze)},
-		{ErrFunds, following("admin1", siteTerms(kitChain, peerChain, kitBalance, 1))}, // short of the fee
+		{OK, attemptAfterAdminTxs("admin1", asHub)},
+		{OK, attemptAfterAdminTxs("admin1", otherHub, asSite, freeze)},
+		{ErrRole, attemptAfterAdminTxs("alice", asHub)},
+		{ErrPeerTerms, attemptAfterAdminTxs("admin1", siteTerms(kitChain, kitChain, 500, 1))},
+		{ErrPeerTerms, attemptAfterAdminTxs("admin1", siteTerms(98, 99, supply, 1))},
+		{ErrPeerTerms, attemptAfterAdminTxs("admin1", siteTerms(kitChain, peerChain, 500, 0))},
+		{ErrPeerTerms, attemptAfterAdminTxs("admin1", siteTerms(kitChain, peerChain, 500, federation.MaxWindow+1))},
+		{ErrPeerTerms, attemptAfterAdminTxs("admin1", siteTerms(peerChain, kitChain, supply-1, 1))},
+		{ErrPeerExists, attemptAfterAdminTxs("admin1", asHub, asHub, freeze)},
+		{ErrPeerExists, attemptAfterAdminTxs("admin1", otherHub, asHub)},
+		{ErrPeerExists, attemptAfterAdminTxs("admin1", otherHub, asSite)},
+		{ErrPeerExists, attemptAfterAdminTxs("admin1", siteTerms(kitChain, 99, 500, 1), asSite, freeze)},
+		// nothing is left for the fee
+		{ErrFunds, attemptAfterAdminTxs("admin1", siteTerms(kitChain, peerChain, kitBalance, 1))},
 
-		{OK, following("alice", pay, asHub)},
-		{OK, following("alice", pay, otherHub)}, // only the hub knows the sites
-		{ErrZeroAmount, following("alice", &RemoteTransfer{Chain: peerChain}, asHub)},
-		{ErrPeerUnknown, following("alice", pay)},
-		{ErrPeerUnknown, following("alice", &RemoteTransfer{Chain: 99, Amount: 1}, asHub)},
-		{ErrPeerUnknown, following("alice", &RemoteTransfer{Chain: kitChain, Amount: 1}, asSite)},
-		{ErrPeerFrozen, following("alice", pay, asSite, freeze)},
-		{ErrPeerBacklog, following("alice", pay, asSite, pay)},
-		{ErrFunds, following("poor", pay, asSite)},
-		{ErrLimit, following("admin1", pay, asHub, pay, pay)},
+		{OK, attemptAfterAdminTxs("alice", pay, asHub)},
+		{OK, attemptAfterAdminTxs("alice", pay, otherHub)}, // only the hub knows the sites
+		{ErrZeroAmount, attemptAfterAdminTxs("alice", &RemoteTransfer{Chain: peerChain}, asHub)},
+		{ErrPeerUnknown, attemptAfterAdminTxs("alice", pay)},
+		{ErrPeerUnknown, attemptAfterAdminTxs("alice", &RemoteTransfer{Chain: 99, Amount: 1}, asHub)},
+		{ErrPeerUnknown, attemptAfterAdminTxs("alice", &RemoteTransfer{Chain: kitChain, Amount: 1}, asSite)},
+		{ErrPeerFrozen, attemptAfterAdminTxs("alice", pay, asSite, freeze)},
+		{ErrPeerBacklog, attemptAfterAdminTxs("alice", pay, asSite, pay)},
+		{ErrFunds, attemptAfterAdminTxs("poor", pay, asSite)},
+		{ErrLimit, attemptAfterAdminTxs("admin1", pay, asHub, pay, pay)},
 
-		{OK, following("admin1", freeze, asHub, pay)},
-		{ErrRole, following("alice", freeze, asHub)},
-		{ErrPeerUnknown, following("admin1", freeze)},
-		{ErrPeerFrozen, following("admin1", freeze, asHub, freeze)},
+		{OK, attemptAfterAdminTxs("admin1", freeze, asHub, pay)},
+		{ErrRole, attemptAfterAdminTxs("alice", freeze, asHub)},
+		{ErrPeerUnknown, attemptAfterAdminTxs("admin1", freeze)},
+		{ErrPeerFrozen, attemptAfterAdminTxs("admin1", freeze, asHub, freeze)},
 
-		{OK, following("admin1", &UnclaimedPay{peerChain, 120, 511}, asHub, pay, freeze)},
-		{ErrRole, following("alice", &UnclaimedPay{peerChain, 120, 1}, asHub, freeze)},
-		{ErrUnknownRecipient, following("admin1", &UnclaimedPay{peerChain, 999, 1}, asHub, freeze)},
-		{ErrFunds, following("admin1", &UnclaimedPay{peerChain, 120, 501}, asHub, freeze)},
-		{ErrFunds, following("admin1", &UnclaimedPay{peerChain, 120, 1}, asHub)},
+		{OK, attemptAfterAdminTxs("admin1", &UnclaimedPay{peerChain, 120, 511}, asHub, pay, freeze)},
+		{ErrRole, attemptAfterAdminTxs("alice", &UnclaimedPay{peerChain, 120, 1}, asHub, freeze)},
+		{ErrUnknownRecipient, attemptAfterAdminTxs("admin1", &UnclaimedPay{peerChain, 999, 1}, asHub, freeze)},
+		{ErrFunds, attemptAfterAdminTxs("admin1", &UnclaimedPay{peerChain, 120, 501}, asHub, freeze)},
+		{ErrFunds, attemptAfterAdminTxs("admin1", &UnclaimedPay{peerChain, 120, 1}, asHub)},
 	}
 }
 
-// hubWithDelivery returns a hub that has paid its site, and the site's acknowledgement with a payment of 7 to bob.
+// hubWithDelivery returns a hub that has sent a payment to its site, and a delivery from that site. The delivery
+// acknowledges the payment and pays 7 to bob.
 func hubWithDelivery(t testing.TB) (*kit, *federation.Delivery) {
 	open := siteTerms(kitChain, peerChain, 500, 3)
-	a := following("alice", &RemoteTransfer{Chain: peerChain, Amount: 11}, open)(ruled{t, federationRules})
+	a := attemptAfterAdminTxs("alice", &RemoteTransfer{Chain: peerChain, Amount: 11},
+		open)(testWithRules{t, federationRules})
 	require.Equal(t, OK, a.apply(a.op()))
 	k := federation.Pair{Local: kitChain, Remote: peerChain}
 	return a.kit, clusterOf(peerChain, 0).Forge(k, a.s.peers.get(k), 1, federation.Packet{
@@ -124,22 +127,22 @@ func TestRelayedOperationsSurviveRollbacksAndSnapshots(t *testing.T) {
 	rejects(ErrRelayProof, func(d *federation.Delivery) { d.Certificate.Applied++ })
 
 	k.apply(d.Encode())
-	require.Equal(t, []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 1, byte(federation.Credited)}, k.last)
+	require.Equal(t, []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 1, byte(federation.Credited)}, k.lastResult)
 	require.EqualValues(t, kitBalance+7, k.balance("bob"))
 	require.Zero(t, k.account("alice").Open)
 	require.Equal(t, ErrRelayStale, k.apply(d.Encode()))
 	require.Equal(t, OK, k.apply(clusterOf(peerChain, 2).Update(d.Receiver, 0).Encode()))
-	require.Equal(t, OK, k.apply(k.administer("admin1", &PeerFreeze{peerChain}).op()))
+	require.Equal(t, OK, k.apply(k.attemptWithAdmins("admin1", &PeerFreeze{peerChain}).op()))
 	require.Equal(t, ErrPeerFrozen, k.apply(d.Encode()))
 	k.checkReplay()
 }
 
 func TestVersion6RejectsFederation(t *testing.T) {
-	k := newKit(ruled{t, federationRules - 1})
+	k := newKit(testWithRules{t, federationRules - 1})
 	_, d := hubWithDelivery(t)
 	ops := [][]byte{d.Encode(), clusterOf(peerChain, 1).Update(d.Receiver, 0).Encode()}
 	for _, p := range []Payload{siteTerms(kitChain, peerChain, 1, 1), &RemoteTransfer{}, &PeerFreeze{}, &UnclaimedPay{}} {
-		ops = append(ops, k.administer("admin1", p).op())
+		ops = append(ops, k.attemptWithAdmins("admin1", p).op())
 	}
 	for _, op := range ops {
 		require.Empty(t, k.s.Checks(nil, op))
@@ -152,7 +155,8 @@ func TestDeliveryConflictsWithFederationTransactions(t *testing.T) {
 	delivery := Touches(nil, d.Encode())
 	require.False(t, commutes(delivery, delivery))
 	for _, p := range []Payload{&SiteOpen{}, &RemoteTransfer{}, &PeerFreeze{}, &UnclaimedPay{}, &Transfer{}} {
-		require.Equal(t, p.Type() == TypeTransfer, commutes(delivery, Touches(nil, k.try("carol", p).op())), "%T", p)
+		require.Equal(t, p.Type() == TypeTransfer, commutes(delivery, Touches(nil, k.prepare("carol", p).op())),
+			"%T", p)
 	}
 }
 
@@ -166,7 +170,7 @@ func TestCheckFindsCorruptStreams(t *testing.T) {
 		"acknowledgement": func(s *State) { s.peers.mut(peer).Acked = 2 },
 		"backing":         func(s *State) { s.peers.mut(peer).Out.Amount++ },
 		"unclaimed money": func(s *State) { s.peers.mut(peer).Unclaimed++ },
-		"open objects":    func(s *State) { s.closed(accountNamed("alice")) },
+		"open objects":    func(s *State) { s.removeOpenObject(accountNamed("alice")) },
 	} {
 		k, _ := hubWithDelivery(t)
 		corrupt(k.s)

@@ -3,7 +3,7 @@
 package market
 
 func (s *State) firmwareAnnounce(p *FirmwareAnnounce) Code {
-	m, last := s.models.get(p.Model), s.announced.get(p.Model)
+	m, last := s.models.get(p.Model), s.announcedFirmware.get(p.Model)
 	switch {
 	case !s.accounts.get(s.tx.Sender).Has(OEM):
 		return ErrRole
@@ -12,7 +12,7 @@ func (s *State) firmwareAnnounce(p *FirmwareAnnounce) Code {
 	case p.Version == 0 || last != nil && p.Version <= last.Version:
 		return ErrFirmwareVersion
 	}
-	s.announced.put(p.Model, Firmware{p.Version, p.ImageHash, p.Size, s.Now()})
+	s.announcedFirmware.put(p.Model, Firmware{p.Version, p.ImageHash, p.Size, s.Now()})
 	return OK
 }
 
@@ -24,11 +24,11 @@ func (s *State) firmwareAck(p *FirmwareAck) Code {
 	if s.accounts.get(s.tx.Sender).Key != d.Key {
 		return ErrRole
 	}
-	last := s.announced.get(d.Model)
+	last := s.announcedFirmware.get(d.Model)
 	if last == nil || last.Version != p.Version || last.ImageHash != p.ImageHash {
 		return ErrFirmwareHash
 	}
-	s.installed.put(p.Device, Firmware{p.Version, p.ImageHash, last.Size, s.Now()})
+	s.installedFirmware.put(p.Device, Firmware{p.Version, p.ImageHash, last.Size, s.Now()})
 	return OK
 }
 

@@ -15,9 +15,9 @@ import (
 // FuzzDecodeTx checks that a decoded transaction re-encodes to the same bytes, and that no input causes a panic, even
 // if all signatures are accepted.
 func FuzzDecodeTx(f *testing.F) {
-	c := newTxGenerator(ruled{f, maxRules}, 1)
+	c := newTxGenerator(testWithRules{f, maxRules}, 1)
 	seen := make(map[[2]byte]bool)
-	for range 10_000 { // one good transaction of each type and payload length, so with and without added fields
+	for range 10_000 { // seed one valid transaction per type and payload length, to cover the optional fields
 		op := c.next()
 		if len(op) > EnvelopeSize && CodeOf(c.s.Apply(op, c.verify)) == OK && !seen[[2]byte{op[5], op[35]}] {
 			seen[[2]byte{op[5], op[35]}] = true
@@ -41,9 +41,9 @@ func FuzzDecodeTx(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again := codec{enc: true}
+		again := codec{isEncoding: true}
 		n := uint16(len(x.Payload))
-		x.Envelope.fields(&again, &n)
+		x.Envelope.encodeOrDecode(&again, &n)
 		body, err := AppendPayload(nil, p)
 		require.NoError(t, err)
 		require.Equal(t, x.Payload, append([]byte{}, body...))
@@ -62,7 +62,7 @@ func FuzzDecodeTx(f *testing.F) {
 
 // FuzzRestore checks that no snapshot causes a panic, and that an accepted snapshot satisfies the invariants.
 func FuzzRestore(f *testing.F) {
-	c := newTxGenerator(ruled{f, maxRules}, 2)
+	c := newTxGenerator(testWithRules{f, maxRules}, 2)
 	for range 300 {
 		c.s.Apply(c.next(), c.verify)
 	}
@@ -79,7 +79,7 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// FuzzQuery: no query panics, none changes the state.
+// FuzzQuery checks that no query panics or changes the state.
 func FuzzQuery(f *testing.F) {
 	c := newTxGenerator(f, 3)
 	for range 500 {

@@ -23,19 +23,19 @@ type Genesis struct {
 	Successors []uint32
 	// Rules is the version of the rules that the ledger uses, 1 to MaxRules; 0 means 1.
 	Rules uint8
-	// Cofactored applies the signature rule of version 5 under earlier rules. It is meant for generated workloads. Roots
-	// and snapshots do not cover it, so it must be the same on all replicas and never change.
+	// Cofactored applies the signature rule of version 5 under earlier rules. It is meant for generated workloads.
+	// Roots and snapshots do not cover it, so it must be the same on all replicas and never change.
 	Cofactored bool
-	// Replicas are the accounts of the validators, by replica; their keys sign
-	// clock reports. They get a share of the fees.
+	// Replicas lists the validators' accounts, indexed by replica. These accounts sign the clock reports and get a
+	// share of the fees.
 	Replicas []uint64
 	F        int
-	// Minimum selects the 2f+1 mode: f+1 clock reports and their minimum.
+	// Minimum is for clusters of 2f+1 replicas. A tick then needs only f+1 clock reports, and uses their minimum.
 	Minimum bool
 	// AdminQuorum is how many administrators must sign a ParamSet, at least 1.
 	AdminQuorum int
-	// FirstAccount is the first handle that AccountOpen assigns; 0 means one above
-	// the greatest handle placed here.
+	// FirstAccount is the first handle that AccountOpen assigns. If it is 0, the first handle is one above the highest
+	// handle in the genesis.
 	FirstAccount uint64
 	Accounts     []GenesisAccount
 	Params       []GenesisParam
@@ -50,10 +50,11 @@ type Genesis struct {
 	Auctions     []GenesisAuction
 	Topics       []GenesisTopic
 	Channels     []GenesisChannel
-	// Tariffs are placed as the owners of their stations would send them. They need version 4 of the rules.
+	// Tariffs are applied as if each charging station's owner had sent them. They need version 4 of the rules.
 	Tariffs []TariffPut
-	// StandingPanels abbreviates Panels for generated workloads: each entry, whose Epoch is ignored, stands for one entry
-	// per epoch of its service. Roots and snapshots do not cover it, so it must be the same on all replicas.
+	// StandingPanels is a shorthand for Panels in generated workloads. Each entry applies to every epoch of its
+	// service, and its Epoch is ignored. Roots and snapshots do not cover this field, so it must be the same on all
+	// replicas.
 	StandingPanels []GenesisPanel
 }
 
@@ -66,7 +67,7 @@ type GenesisAccount struct {
 	Roles     uint16
 	Org       uint32
 	Score     uint32
-	Rep       uint16 // 0 means the parameter's initial value
+	Rep       uint16 // reputation; 0 selects the ledger's initial reputation
 }
 
 // GenesisParam sets a parameter before the first transaction.
@@ -75,26 +76,26 @@ type GenesisParam struct {
 	Value uint64
 }
 
-// GenesisBroker is a TEE broker of the trust list, valid in [From, Until).
+// GenesisBroker is an account that is trusted to vouch for enclave (TEE) keys during [From, Until).
 type GenesisBroker struct {
 	Account     uint64
 	From, Until uint64
 }
 
-// GenesisMeasurement allows a service to be attested by builds of a measurement.
+// GenesisMeasurement allows enclaves with the given code measurement to attest a service.
 type GenesisMeasurement struct {
 	Service     ID
 	Measurement Hash
 }
 
-// GenesisModel places a model.
+// GenesisModel is a device model that exists from the start.
 type GenesisModel struct {
 	ID    ID
 	Model Model
 }
 
-// GenesisDevice places a device of an OEM; if the owner is another account, hop 0
-// of its ownership chain is written too.
+// GenesisDevice is a device that exists from the start. If its owner is not its maker (OEM), its ownership chain begins
+// with a transfer from the maker to the owner.
 type GenesisDevice struct {
 	Key       Key
 	Model     ID
@@ -108,9 +109,8 @@ type GenesisDevice struct {
 	Gateway   uint64 // as in GatewaySet; needs version 5 of the rules
 }
 
-// GenesisService places a service that runs from time 0, its first epoch active
-// with Provider, who has Stake locked for it. The budget is Epochs times the sum
-// of PriceMax and PanelFee.
+// GenesisService is a service that is already running at genesis. Provider serves the first epoch and has locked Stake.
+// The budget is Epochs times the sum of PriceMax and PanelFee.
 type GenesisService struct {
 	ID       ID
 	Client   uint64
@@ -133,8 +133,8 @@ type GenesisPanel struct {
 	Voters  []uint64
 }
 
-// GenesisAuction places an open auction of a device that is checked in, as its owner would open
-// it. Its id is AuctionID of the chain and the device, with sender and nonce 0.
+// GenesisAuction is an auction that is open from the start, as if the device's owner had opened it. The device must be
+// checked in. The auction's id is AuctionID(chain, device, 0, 0).
 type GenesisAuction struct {
 	Device                   ID
 	Kind                     AuctionKind
@@ -142,15 +142,15 @@ type GenesisAuction struct {
 	CommitUntil, RevealUntil uint64
 }
 
-// GenesisTopic places a topic of a device.
+// GenesisTopic is a data topic of a device that exists from the start.
 type GenesisTopic struct {
 	Device ID
 	Name   Hash
 	Topic  Topic // its Device is ignored
 }
 
-// GenesisChannel places an open payment channel; its deposit is part of the supply. Its id is
-// ChannelID of the parties with nonce 0.
+// GenesisChannel is a payment channel that is open from the start. Its deposit is part of the supply. Its id is
+// ChannelID(chain, payer, payee, 0).
 type GenesisChannel struct {
 	Payer, Payee uint64
 	Deposit      uint64
@@ -171,16 +171,16 @@ func NewAfter(g *Genesis, prelude Prelude) (*State, error) {
 		return nil, err
 	}
 	if prelude != nil {
-		if err := prelude(s.applyEarly); err != nil {
+		if err := prelude(s.applyPreludeTx); err != nil {
 			return nil, err
 		}
 	}
 	s.releaseAll()
 	s.tree.Load(s.flush)
-	invalid := Check(s) // while the tree is built
-	s.seal()
+	invalid := Check(s) // runs while the Merkle tree is built in the background
+	s.computeGenesisDigest()
 	for _, chain := range g.Successors {
-		if err := s.config.succeed(chain); err != nil {
+		if err := s.config.switchChainID(chain); err != nil {
 			return nil, err
 		}
 	}
@@ -195,14 +195,14 @@ func (s *State) releaseAll() {
 	for _, t := range s.tables {
 		t.release(math.MaxUint64)
 	}
-	s.floor = s.version
-	s.step = lastStep(s.version)
+	s.releasedVersion = s.version
+	s.journalStep = lastStep(s.version)
 }
 
 func (g *Genesis) config() (config, error) {
 	cfg := config{
 		cofactored: g.Cofactored,
-		chain:      g.Chain, replicas: slices.Clone(g.Replicas), f: g.F, minimum: g.Minimum, adminsMin: max(g.AdminQuorum, 1),
+		chain:      g.Chain, replicas: slices.Clone(g.Replicas), f: g.F, usesMinimumReport: g.Minimum, adminQuorum: max(g.AdminQuorum, 1),
 		supply: g.Kitty,
 	}
 	n := len(g.Replicas)
@@ -244,7 +244,7 @@ func (g *Genesis) config() (config, error) {
 		}
 		seen[a.ID], keys[a.Key] = true, a.ID
 		if a.Roles&Admin != 0 {
-			cfg.admins++
+			cfg.adminCount++
 		}
 		if err := add(a.Balance, "balance", a.ID); err != nil {
 			return cfg, err
@@ -264,7 +264,7 @@ func (g *Genesis) config() (config, error) {
 	for i := range g.Services {
 		v := &g.Services[i]
 		per := v.Post.PriceMax + v.Post.PanelFee
-		budget, ok := mulFits(per, uint64(v.Post.Epochs))
+		budget, ok := mulChecked(per, uint64(v.Post.Epochs))
 		if !ok || per < v.Post.PriceMax {
 			return cfg, fmt.Errorf("genesis: service %x has a budget over 2^64", v.ID)
 		}
@@ -283,13 +283,13 @@ func (g *Genesis) config() (config, error) {
 		cfg.brokers = append(cfg.brokers, b.Account)
 	}
 	slices.Sort(cfg.brokers)
-	cfg.standing = make(map[ID]*Judgement, len(g.StandingPanels))
+	cfg.standingPanels = make(map[ID]*Judgement, len(g.StandingPanels))
 	for _, p := range g.StandingPanels {
 		voters := slices.Compact(slices.Sorted(slices.Values(p.Voters)))
 		if len(voters) > maxPanel || slices.ContainsFunc(voters, func(v uint64) bool { return !seen[v] }) {
 			return cfg, fmt.Errorf("genesis: the panel of service %x must have at most %d existing accounts", p.Service, maxPanel)
 		}
-		cfg.standing[p.Service] = &Judgement{State: JudgementPlanned, Panel: voters}
+		cfg.standingPanels[p.Service] = &Judgement{State: JudgementPlanned, Panel: voters}
 	}
 	return cfg, nil
 }
@@ -298,7 +298,7 @@ func (g *Genesis) place(s *State) error {
 	for p := range numPots {
 		s.pots.put(p, 0)
 	}
-	s.pay(Kitty, g.Kitty)
+	s.creditPot(Kitty, g.Kitty)
 	if g.Rules > maxRules {
 		return fmt.Errorf("genesis: unsupported rules version %d; must be 1 to %d", g.Rules, maxRules)
 	}
@@ -357,7 +357,7 @@ func (g *Genesis) place(s *State) error {
 		s.brokers.put(b.Account, Broker{Key: s.accounts.get(b.Account).Key, From: b.From, Until: b.Until})
 	}
 	for _, m := range g.Measurements {
-		s.measures.put(measureKey{m.Service, m.Measurement}, struct{}{})
+		s.measurements.put(measureKey{m.Service, m.Measurement}, struct{}{})
 	}
 	for _, m := range g.Models {
 		if err := known(m.Model.OEM, "model"); err != nil {
@@ -438,14 +438,14 @@ func (g *Genesis) place(s *State) error {
 }
 
 func (a *GenesisAuction) place(s *State) error {
-	if code := s.mayAuction(a.Device); code != OK {
+	if code := s.checkAuctionable(a.Device); code != OK {
 		return fmt.Errorf("genesis: auction of device %x: %v", a.Device, code)
 	}
 	if a.Kind < FirstPrice || a.Kind > English || a.CommitUntil == 0 || a.RevealUntil <= a.CommitUntil {
 		return fmt.Errorf("genesis: auction of device %x: a known kind needed, and 0 < commit_until < reveal_until", a.Device)
 	}
 	d := s.devices.get(a.Device)
-	term, _, _ := s.price(d, 0)
+	term, _, _ := s.termAndMinPrice(d, 0)
 	s.tx.Sender, s.tx.Nonce = 0, 0
 	s.startAuctionFor(d.Owner, &AuctionOpen{Device: a.Device, Kind: a.Kind, Mode: Full, Reserve: a.Reserve, Term: term, CommitUntil: a.CommitUntil, RevealUntil: a.RevealUntil})
 	return nil
@@ -461,8 +461,8 @@ func (c *GenesisChannel) place(s *State, known func(uint64, string) error) error
 	if c.Payer == c.Payee || s.channels.get(id) != nil {
 		return fmt.Errorf("genesis: channel from %d to %d: it needs two parties, and each pair may have only one", c.Payer, c.Payee)
 	}
-	s.pay(PotChannels, c.Deposit)
-	s.opened(c.Payer)
+	s.creditPot(PotChannels, c.Deposit)
+	s.addOpenObject(c.Payer)
 	s.channels.put(id, Channel{Payer: c.Payer, Payee: c.Payee, Deposit: c.Deposit, SettleMS: c.Settle, State: ChannelOpened})
 	return nil
 }
@@ -495,7 +495,7 @@ func (d *GenesisDevice) place(s *State, known func(uint64, string) error) error 
 		s.addLink(id, v, d.Owner, 0)
 	}
 	v.CheckedIn = d.CheckedIn
-	if s.tx.Sender = d.Owner; d.Gateway != 0 && (!s.fair() || s.gatewaySet(&GatewaySet{id, d.Gateway}) != OK) {
+	if s.tx.Sender = d.Owner; d.Gateway != 0 && (!s.usesFairRules() || s.gatewaySet(&GatewaySet{id, d.Gateway}) != OK) {
 		return fmt.Errorf("genesis: gateway %d of device %x needs the gateway role and rules version %d", d.Gateway, id, fairRules)
 	}
 	return nil
@@ -521,15 +521,15 @@ func (v *GenesisService) place(s *State, known func(uint64, string) error) error
 		return fmt.Errorf("genesis: service %x starts at %d ms; at most 2^62 are allowed", v.ID, v.Start)
 	}
 	auditor, ok := s.auditorFor(v.Client, p)
-	if !ok || p.IntervalMS != 0 && !s.fair() {
+	if !ok || p.IntervalMS != 0 && !s.usesFairRules() {
 		return fmt.Errorf("genesis: service %x needs an auditor outside the client's organisation; naming an auditor or interval needs rules version %d", v.ID, fairRules)
 	}
 	edge := v.Start + uint64(p.EpochMS)
 	budget := (p.PriceMax + p.PanelFee) * uint64(p.Epochs)
-	s.pay(PotBudgets, budget)
-	s.pay(PotOffers, v.Stake)
-	s.opened(v.Client)
-	s.opened(v.Provider)
+	s.creditPot(PotBudgets, budget)
+	s.creditPot(PotOffers, v.Stake)
+	s.addOpenObject(v.Client)
+	s.addOpenObject(v.Provider)
 	service := s.services.put(v.ID, Service{
 		Client: v.Client, SpecHash: p.SpecHash, QMin: p.QMin, DelayMS: p.DelayMS, UptimeBps: p.UptimeBps, PriceMax: p.PriceMax,
 		EpochMS: p.EpochMS, Epochs: p.Epochs, Mechanism: p.Mechanism, Trust: p.Trust, SampleK: p.SampleK, MinStake: p.MinStake,
@@ -538,34 +538,34 @@ func (v *GenesisService) place(s *State, known func(uint64, string) error) error
 		Hire: p.Hire, Resolution: p.Resolution, District: p.District, Quorum: s.quorumFor(v.Client, p),
 		Device: p.Device,
 	})
-	if p.hasVersion6() && !s.sound() || !p.validRequirements() {
+	if p.hasVersion6() && !s.usesSoundRules() || !p.hasValidRequirements() {
 		return fmt.Errorf("genesis: service %x: requirements must be valid, and need rules version %d", v.ID, soundRules)
 	}
 	if code := s.checkDevice(service, v.Provider, v.Device); code != OK {
 		return fmt.Errorf("genesis: service %x does not accept device %x: %v", v.ID, v.Device, code)
 	}
 	s.offers.put(partyKey{v.ID, v.Provider}, Offer{
-		Price: v.Price, Stake: v.Stake, State: OfferActive, LastTill: p.Epochs, Qs: 1, Q: [qualityWindow]uint16{v.Q},
+		Price: v.Price, Stake: v.Stake, State: OfferActive, LastTill: p.Epochs, Qs: 1, Q: [maxQualitySamples]uint16{v.Q},
 		Device: v.Device,
 	})
 	s.schedule(edge, ExpireServiceEpoch, v.ID)
 	return nil
 }
 
-// seal computes the digest that identifies the genesis in snapshots.
-func (s *State) seal() {
+// computeGenesisDigest computes the digest that identifies the genesis in snapshots.
+func (s *State) computeGenesisDigest() {
 	for _, t := range s.tables {
 		t.trim()
 	}
 	root := s.tree.Root()
 	h := sha256.New()
 	h.Write([]byte(snapshotMagic))
-	c := codec{enc: true}
+	c := codec{isEncoding: true}
 	c.u32(&s.config.chain)
 	f := uint32(s.config.f)
 	c.u32(&f)
-	c.flag(&s.config.minimum)
-	m := uint32(s.config.adminsMin)
+	c.flag(&s.config.usesMinimumReport)
+	m := uint32(s.config.adminQuorum)
 	c.u32(&m)
 	c.u64(&s.config.supply)
 	for i := range s.config.replicas {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestTariffsInGenesis(t *testing.T) {
-	g := kitGenesis(modelled, withDevice("d1"))
+	g := kitGenesis(modelledScheme, withDevice("d1"))
 	station := DeviceID(g.Devices[0].Key)
 	g.Rules, g.Tariffs = 3, []TariffPut{{Station: station, KwhPrice: 400}}
 	_, err := New(g)

@@ -16,52 +16,52 @@ import (
 // index holds secondary indexes over the tables. It tracks every insertion and removal, including during rollback and
 // restore. Roots and snapshots do not include it.
 type index struct {
-	byKey    map[Key]uint64
-	rekeyed  map[Key]ID // devices whose key was replaced, by current key
-	voters   []uint64   // ascending
-	classes  map[uint16]orderedSet[ID]
-	bidders  map[ID][]uint64     // of an auction, ascending
-	offerers map[ID][]uint64     // of a service, ascending
-	offered  map[ID][]ID         // services, once for each offer of a device, ascending
-	granted  map[uint64][]ID     // to a consumer, ascending
-	sites    map[uint32][]ID     // services that a site number belongs to, ascending
-	anchored map[uint32][]uint64 // slots of a site that have an anchor, ascending
-	params   [][]uint64          // by slot: positions, ascending
-	fixed    []uint32            // epochs that have a beacon, ascending
-	seated   []uint16            // replicas that have a seat, ascending
-	queue    orderedSet[expiryKey]
-	auditors []uint64        // ascending
-	topics   map[ID][]ID     // of a device, ascending
-	grantees map[ID][]uint64 // of a device or topic, ascending
+	accountByKey     map[Key]uint64
+	rekeyedDevices   map[Key]ID // devices whose key was replaced, by current key
+	voters           []uint64   // ascending
+	devicesByClass   map[uint16]orderedSet[ID]
+	bidders          map[ID][]uint64     // by auction, ascending
+	offerers         map[ID][]uint64     // providers with an offer, by service, ascending
+	servicesByDevice map[ID][]ID         // one entry for each offer that names the device, ascending
+	grantsByConsumer map[uint64][]ID     // ids of the granted devices and topics, ascending
+	servicesBySite   map[uint32][]ID     // services that a site number belongs to, ascending
+	anchoredSlots    map[uint32][]uint64 // by site, ascending
+	paramPositions   [][]uint64          // positions where a value takes effect, ascending; see Param.tableIndex
+	beaconEpochs     []uint32            // epochs that have a beacon, ascending
+	seatedReplicas   []uint16            // replicas that have a seat, ascending
+	expiryQueue      orderedSet[expiryKey]
+	auditors         []uint64        // ascending
+	topics           map[ID][]ID     // by device, ascending
+	grantees         map[ID][]uint64 // consumers with a grant, by device or topic, ascending
 
-	events    map[eventKey]bool   // of parcels, by their hashes
-	occupied  map[partyKey]ID     // the session that has a connector of a station
-	traders   map[ID][]uint64     // of a slot, ascending
-	operators map[uint32][]uint64 // of a market, ascending, once for each slot
-	covers    map[ID][]ID         // insurance policies that watch a device's readings, ascending
+	events             map[eventKey]bool   // set of retained parcel events
+	sessionByConnector map[partyKey]ID     // the key is a station and a connector number
+	traders            map[ID][]uint64     // accounts with orders, by energy slot, ascending
+	operators          map[uint32][]uint64 // by energy market, ascending, with one entry per slot
+	covers             map[ID][]ID         // insurance policies that watch a device's readings, ascending
 
 	peers []federation.Pair // ascending
 }
 
 // reset empties the index.
 func (x *index) reset() {
-	x.voters, x.fixed, x.seated, x.queue = nil, nil, nil, newOrderedSet(lessExpiry)
+	x.voters, x.beaconEpochs, x.seatedReplicas, x.expiryQueue = nil, nil, nil, newOrderedSet(lessExpiry)
 	x.auditors, x.peers = nil, nil
 	x.topics = make(map[ID][]ID)
 	x.grantees = make(map[ID][]uint64)
 	x.operators = make(map[uint32][]uint64)
-	x.byKey = make(map[Key]uint64)
-	x.rekeyed = make(map[Key]ID)
-	x.classes = make(map[uint16]orderedSet[ID])
+	x.accountByKey = make(map[Key]uint64)
+	x.rekeyedDevices = make(map[Key]ID)
+	x.devicesByClass = make(map[uint16]orderedSet[ID])
 	x.bidders = make(map[ID][]uint64)
 	x.offerers = make(map[ID][]uint64)
-	x.offered = make(map[ID][]ID)
-	x.granted = make(map[uint64][]ID)
-	x.sites = make(map[uint32][]ID)
-	x.anchored = make(map[uint32][]uint64)
-	x.params = make([][]uint64, len(paramTable))
+	x.servicesByDevice = make(map[ID][]ID)
+	x.grantsByConsumer = make(map[uint64][]ID)
+	x.servicesBySite = make(map[uint32][]ID)
+	x.anchoredSlots = make(map[uint32][]uint64)
+	x.paramPositions = make([][]uint64, len(paramTable))
 	x.events = make(map[eventKey]bool)
-	x.occupied = make(map[partyKey]ID)
+	x.sessionByConnector = make(map[partyKey]ID)
 	x.traders = make(map[ID][]uint64)
 	x.covers = make(map[ID][]ID)
 }
@@ -69,8 +69,8 @@ func (x *index) reset() {
 // attach registers the table callbacks that maintain the index.
 func (x *index) attach(s *State) {
 	x.reset()
-	s.accounts.added = func(k uint64, a *Account) {
-		x.byKey[a.Key] = k
+	s.accounts.onAdd = func(k uint64, a *Account) {
+		x.accountByKey[a.Key] = k
 		if a.Has(Auditor) {
 			x.auditors = insertSorted(x.auditors, k)
 		}
@@ -78,8 +78,8 @@ func (x *index) attach(s *State) {
 			x.voters = insertSorted(x.voters, k)
 		}
 	}
-	s.accounts.removed = func(k uint64, a *Account) {
-		delete(x.byKey, a.Key)
+	s.accounts.onRemove = func(k uint64, a *Account) {
+		delete(x.accountByKey, a.Key)
 		if a.Has(Auditor) {
 			x.auditors = removeSorted(x.auditors, k)
 		}
@@ -87,95 +87,96 @@ func (x *index) attach(s *State) {
 			x.voters = removeSorted(x.voters, k)
 		}
 	}
-	s.devices.added = func(k ID, d *Device) {
-		set := x.classes[d.Class]
+	s.devices.onAdd = func(k ID, d *Device) {
+		set := x.devicesByClass[d.Class]
 		if set == nil {
 			set = newOrderedSet(lessID)
-			x.classes[d.Class] = set
+			x.devicesByClass[d.Class] = set
 		}
 		set.Load(k)
 		if d.Rekeyed != 0 {
-			x.rekeyed[d.Key] = k
+			x.rekeyedDevices[d.Key] = k
 		}
 	}
-	s.devices.removed = func(k ID, d *Device) {
-		x.classes[d.Class].Delete(k)
-		delete(x.rekeyed, d.Key)
+	s.devices.onRemove = func(k ID, d *Device) {
+		x.devicesByClass[d.Class].Delete(k)
+		delete(x.rekeyedDevices, d.Key)
 	}
-	s.bids.added = func(k partyKey, _ *Bid) { addChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
-	s.bids.removed = func(k partyKey, _ *Bid) { removeChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
-	s.offers.added = func(k partyKey, o *Offer) {
+	s.bids.onAdd = func(k partyKey, _ *Bid) { addChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
+	s.bids.onRemove = func(k partyKey, _ *Bid) { removeChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
+	s.offers.onAdd = func(k partyKey, o *Offer) {
 		addChild(x.offerers, k.object, k.party, cmp.Compare[uint64])
 		if o.Device != (ID{}) {
-			addChild(x.offered, o.Device, k.object, compareID)
+			addChild(x.servicesByDevice, o.Device, k.object, compareID)
 		}
 	}
-	s.offers.removed = func(k partyKey, o *Offer) {
+	s.offers.onRemove = func(k partyKey, o *Offer) {
 		removeChild(x.offerers, k.object, k.party, cmp.Compare[uint64])
 		if o.Device != (ID{}) {
-			removeChild(x.offered, o.Device, k.object, compareID)
+			removeChild(x.servicesByDevice, o.Device, k.object, compareID)
 		}
 	}
-	s.grants.added = func(k partyKey, _ *Grant) {
-		addChild(x.granted, k.party, k.object, compareID)
+	s.grants.onAdd = func(k partyKey, _ *Grant) {
+		addChild(x.grantsByConsumer, k.party, k.object, compareID)
 		addChild(x.grantees, k.object, k.party, cmp.Compare[uint64])
 	}
-	s.grants.removed = func(k partyKey, _ *Grant) {
-		removeChild(x.granted, k.party, k.object, compareID)
+	s.grants.onRemove = func(k partyKey, _ *Grant) {
+		removeChild(x.grantsByConsumer, k.party, k.object, compareID)
 		removeChild(x.grantees, k.object, k.party, cmp.Compare[uint64])
 	}
-	s.topics.added = func(k ID, t *Topic) { addChild(x.topics, t.Device, k, compareID) }
-	s.topics.removed = func(k ID, t *Topic) { removeChild(x.topics, t.Device, k, compareID) }
-	s.services.added = func(k ID, _ *Service) { addChild(x.sites, ServiceSite(k), k, compareID) }
-	s.services.removed = func(k ID, _ *Service) { removeChild(x.sites, ServiceSite(k), k, compareID) }
-	s.anchors.added = func(k anchorKey, _ *Anchor) { addChild(x.anchored, k.site, k.slot, cmp.Compare[uint64]) }
-	s.anchors.removed = func(k anchorKey, _ *Anchor) { removeChild(x.anchored, k.site, k.slot, cmp.Compare[uint64]) }
-	s.params.added = func(k paramKey, _ *uint64) {
-		x.params[k.key.slot()] = insertSorted(x.params[k.key.slot()], k.at)
+	s.topics.onAdd = func(k ID, t *Topic) { addChild(x.topics, t.Device, k, compareID) }
+	s.topics.onRemove = func(k ID, t *Topic) { removeChild(x.topics, t.Device, k, compareID) }
+	s.services.onAdd = func(k ID, _ *Service) { addChild(x.servicesBySite, ServiceSite(k), k, compareID) }
+	s.services.onRemove = func(k ID, _ *Service) { removeChild(x.servicesBySite, ServiceSite(k), k, compareID) }
+	s.anchors.onAdd = func(k anchorKey, _ *Anchor) { addChild(x.anchoredSlots, k.site, k.slot, cmp.Compare[uint64]) }
+	s.anchors.onRemove = func(k anchorKey, _ *Anchor) { removeChild(x.anchoredSlots, k.site, k.slot, cmp.Compare[uint64]) }
+	s.params.onAdd = func(k paramKey, _ *uint64) {
+		x.paramPositions[k.key.tableIndex()] = insertSorted(x.paramPositions[k.key.tableIndex()], k.position)
 	}
-	s.params.removed = func(k paramKey, _ *uint64) {
-		x.params[k.key.slot()] = removeSorted(x.params[k.key.slot()], k.at)
+	s.params.onRemove = func(k paramKey, _ *uint64) {
+		x.paramPositions[k.key.tableIndex()] = removeSorted(x.paramPositions[k.key.tableIndex()], k.position)
 	}
-	s.beacons.added = func(k uint32, _ *Beacon) { x.fixed = insertSorted(x.fixed, k) }
-	s.beacons.removed = func(k uint32, _ *Beacon) { x.fixed = removeSorted(x.fixed, k) }
-	s.seats.added = func(k uint16, _ *Seat) { x.seated = insertSorted(x.seated, k) }
-	s.seats.removed = func(k uint16, _ *Seat) { x.seated = removeSorted(x.seated, k) }
-	s.expiry.added = func(k expiryKey, _ *struct{}) { x.queue.Load(k) }
-	s.expiry.removed = func(k expiryKey, _ *struct{}) { x.queue.Delete(k) }
+	s.beacons.onAdd = func(k uint32, _ *Beacon) { x.beaconEpochs = insertSorted(x.beaconEpochs, k) }
+	s.beacons.onRemove = func(k uint32, _ *Beacon) { x.beaconEpochs = removeSorted(x.beaconEpochs, k) }
+	s.seats.onAdd = func(k uint16, _ *Seat) { x.seatedReplicas = insertSorted(x.seatedReplicas, k) }
+	s.seats.onRemove = func(k uint16, _ *Seat) { x.seatedReplicas = removeSorted(x.seatedReplicas, k) }
+	s.expiry.onAdd = func(k expiryKey, _ *struct{}) { x.expiryQueue.Load(k) }
+	s.expiry.onRemove = func(k expiryKey, _ *struct{}) { x.expiryQueue.Delete(k) }
 	x.attachTier2(s)
 }
 
-// attachTier2 is attach for the tables of tier 2. To trigger the callbacks, a row must be replaced rather than modified
-// when a session releases its connector, and when an insurance policy is first paid or ends.
+// attachTier2 registers the index callbacks for the tables of tier 2. The callbacks do not run when a row is modified
+// in place. A row must therefore be replaced when a session releases its connector, and when an insurance policy is
+// first paid or ends.
 func (x *index) attachTier2(s *State) {
-	s.events.added = func(k partyKey, e *ParcelEvent) { x.events[eventKey{k.object, e.EventHash}] = true }
-	s.events.removed = func(k partyKey, e *ParcelEvent) { delete(x.events, eventKey{k.object, e.EventHash}) }
-	s.orders.added = func(k partyKey, _ *Order) { addChild(x.traders, k.object, k.party, cmp.Compare[uint64]) }
-	s.orders.removed = func(k partyKey, _ *Order) { removeChild(x.traders, k.object, k.party, cmp.Compare[uint64]) }
-	s.slots.added = func(k ID, v *Slot) {
+	s.events.onAdd = func(k partyKey, e *ParcelEvent) { x.events[eventKey{k.object, e.EventHash}] = true }
+	s.events.onRemove = func(k partyKey, e *ParcelEvent) { delete(x.events, eventKey{k.object, e.EventHash}) }
+	s.orders.onAdd = func(k partyKey, _ *Order) { addChild(x.traders, k.object, k.party, cmp.Compare[uint64]) }
+	s.orders.onRemove = func(k partyKey, _ *Order) { removeChild(x.traders, k.object, k.party, cmp.Compare[uint64]) }
+	s.slots.onAdd = func(k ID, v *Slot) {
 		market, _ := SlotOf(k)
 		addChild(x.operators, market, v.Operator, cmp.Compare[uint64])
 	}
-	s.slots.removed = func(k ID, v *Slot) {
+	s.slots.onRemove = func(k ID, v *Slot) {
 		market, _ := SlotOf(k)
 		removeChild(x.operators, market, v.Operator, cmp.Compare[uint64])
 	}
-	s.sessions.added = func(k ID, v *Session) {
-		if v.occupies() {
-			x.occupied[partyKey{v.Station, uint64(v.Connector)}] = k
+	s.sessions.onAdd = func(k ID, v *Session) {
+		if v.occupiesConnector() {
+			x.sessionByConnector[partyKey{v.Station, uint64(v.Connector)}] = k
 		}
 	}
-	s.sessions.removed = func(_ ID, v *Session) {
-		if v.occupies() {
-			delete(x.occupied, partyKey{v.Station, uint64(v.Connector)})
+	s.sessions.onRemove = func(_ ID, v *Session) {
+		if v.occupiesConnector() {
+			delete(x.sessionByConnector, partyKey{v.Station, uint64(v.Connector)})
 		}
 	}
-	s.covers.added = func(k ID, v *Cover) {
-		if v.watches() {
+	s.covers.onAdd = func(k ID, v *Cover) {
+		if v.watchesReadings() {
 			addChild(x.covers, v.Device, k, compareID)
 		}
 	}
-	s.covers.removed = func(k ID, v *Cover) { removeChild(x.covers, v.Device, k, compareID) }
+	s.covers.onRemove = func(k ID, v *Cover) { removeChild(x.covers, v.Device, k, compareID) }
 }
 
 func compareID(a, b ID) int { return bytes.Compare(a[:], b[:]) }

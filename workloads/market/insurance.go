@@ -6,18 +6,19 @@ import "slices"
 
 const (
 	minuteMS = 60_000
-	// maxPrepaidMS bounds how far in advance a policy can be paid, and thus how long an insurer waits after closing it.
+	// maxPrepaidMS bounds how far in advance a policy can be paid. It thus also bounds how long the insured sum stays
+	// locked after the insurer closes the policy.
 	maxPrepaidMS = 31 * day
-	// maxCoversPerDevice bounds the policies that each reading of a device is checked against. The same number again is
-	// reserved for the device's owner.
+	// maxCoversPerDevice bounds the number of paid policies per device, because each reading is checked against all of
+	// them. The limit is doubled for a policy that insures the device's owner.
 	maxCoversPerDevice = 256
 )
 
-// live reports whether the policy's insured sum is locked.
-func (v *Cover) live() bool { return v.State <= CoverClosing }
+// isLive reports whether the policy's insured sum is locked.
+func (v *Cover) isLive() bool { return v.State <= CoverClosing }
 
-// watches reports whether the device's readings must be checked against the policy.
-func (v *Cover) watches() bool { return v.live() && v.PaidUntil != 0 }
+// watchesReadings reports whether the device's readings must be checked against the policy.
+func (v *Cover) watchesReadings() bool { return v.isLive() && v.PaidUntil != 0 }
 
 func (s *State) coverOpen(p *CoverOpen) Code {
 	insurer := s.tx.Sender
@@ -32,20 +33,20 @@ func (s *State) coverOpen(p *CoverOpen) Code {
 		return ErrTermsChanged
 	case s.accounts.get(insurer).Balance < p.Sum:
 		return ErrFunds
-	case s.atLimit(insurer):
+	case s.isAtOpenLimit(insurer):
 		return ErrLimit
 	}
 	id := CoverID(s.config.chain, insurer, s.tx.Nonce)
 	s.lock(insurer, PotCovers, p.Sum)
 	s.covers.put(id, Cover{
 		Insurer: insurer, Insured: p.Insured, Device: p.Device, Unit: p.Unit, Threshold: p.Threshold, Sum: p.Sum, MinutePrice: p.MinutePrice, State: CoverOpened,
-		Opened: s.fairPosition(), Gateway: p.Gateway,
+		Opened: s.positionIfFairRules(), Gateway: p.Gateway,
 	})
-	s.answerID(id)
+	s.appendResultID(id)
 	return OK
 }
 
-// coverPay rejects premiums for a revoked device, whose readings can no longer trigger a payout.
+// coverPay pays the premium of a policy. It fails for a revoked device, which can no longer trigger a payout.
 func (s *State) coverPay(p *CoverPay) Code {
 	v := s.covers.get(p.Cover)
 	if v == nil || v.State != CoverOpened {
@@ -56,7 +57,7 @@ func (s *State) coverPay(p *CoverPay) Code {
 	var rent uint64
 	if d.Owner == v.Insured {
 		places *= 2
-	} else if v.Opened != 0 && s.congested(v.Device) {
+	} else if v.Opened != 0 && s.hasManyPaidCovers(v.Device) {
 		rent = mulSat(until/hourMS-max(v.PaidUntil, s.Now())/hourMS, s.paramAt(HoldPrice, v.Opened))
 	}
 	switch {
@@ -70,7 +71,7 @@ func (s *State) coverPay(p *CoverPay) Code {
 		return ErrUnits
 	case s.accounts.get(v.Insured).Balance < addSat(total, rent):
 		return ErrFunds
-	case !v.watches() && len(s.index.covers[v.Device]) >= places && !s.evictLapsedCover(v.Device):
+	case !v.watchesReadings() && len(s.index.covers[v.Device]) >= places && !s.evictLapsedCover(v.Device):
 		return ErrLimit
 	}
 	s.debit(v.Insured, total+rent)
@@ -78,7 +79,7 @@ func (s *State) coverPay(p *CoverPay) Code {
 	s.credit(v.Insurer, total)
 	next := *v
 	next.PaidUntil, next.Premiums = until, addSat(v.Premiums, total)
-	if v.watches() {
+	if v.watchesReadings() {
 		s.covers.put(p.Cover, next)
 	} else {
 		s.covers.replace(p.Cover, next)
@@ -86,8 +87,8 @@ func (s *State) coverPay(p *CoverPay) Code {
 	return OK
 }
 
-// congested reports whether a device has at least half of maxCoversPerDevice policies within their paid time.
-func (s *State) congested(device ID) bool {
+// hasManyPaidCovers reports whether at least maxCoversPerDevice/2 policies on the device are currently paid up.
+func (s *State) hasManyPaidCovers(device ID) bool {
 	paid := 0
 	for _, id := range s.index.covers[device] {
 		if s.covers.get(id).PaidUntil > s.Now() {
@@ -101,7 +102,7 @@ func (s *State) congested(device ID) bool {
 func (s *State) evictLapsedCover(device ID) bool {
 	covers := s.index.covers[device]
 	i := slices.IndexFunc(covers, func(id ID) bool { return s.covers.get(id).PaidUntil <= s.Now() })
-	if i < 0 || !s.fair() {
+	if i < 0 || !s.usesFairRules() {
 		return false
 	}
 	s.endCover(covers[i], 0)
@@ -120,13 +121,13 @@ func (s *State) coverClose(p *CoverClose) Code {
 	}
 	v := s.covers.mut(p.Cover)
 	v.State = CoverClosing
-	s.postpone(&v.Due, v.PaidUntil, ExpireCover, p.Cover)
+	s.reschedule(&v.Due, v.PaidUntil, ExpireCover, p.Cover)
 	return OK
 }
 
 // triggerCovers pays out the policies whose threshold a reading reaches. It uses ledger time, not the reading's
-// timestamp. A policy trusts the device and the gateway that it names. A policy from before fairRules trusts any
-// gateway unless the device has an account.
+// timestamp. The reading must come from the device itself or from the gateway named in the policy. A policy from before
+// fairRules accepts any gateway, unless the device has an account.
 func (s *State) triggerCovers(p *ReadingAppend, d *Device) {
 	covers := s.index.covers[p.Device]
 	if len(covers) == 0 {
@@ -142,8 +143,8 @@ func (s *State) triggerCovers(p *ReadingAppend, d *Device) {
 	}
 }
 
-// endCover pays the sum to the insured if reading is the number of a triggering reading. If reading is 0, it refunds
-// the insurer.
+// endCover ends a policy. If the parameter reading is 0, the insured sum returns to the insurer. Otherwise the
+// parameter is the sequence number of the triggering reading, and the sum is paid to the insured.
 func (s *State) endCover(id ID, reading uint64) {
 	next, payout := *s.covers.get(id), uint64(0)
 	next.State, next.Reading = CoverClosed, reading
@@ -152,11 +153,11 @@ func (s *State) endCover(id ID, reading uint64) {
 	}
 	v := s.covers.replace(id, next)
 	s.unlock(v.Insurer, PotCovers, v.Sum, v.Insured, payout)
-	s.postpone(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireCover, id)
+	s.reschedule(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireCover, id)
 }
 
-// coverDue handles a policy's entry in the expiry queue: it ends a closing policy, or prunes an ended one.
-func (s *State) coverDue(id ID) {
+// onCoverDeadline handles a policy's entry in the expiry queue: it ends a closing policy, or prunes an ended one.
+func (s *State) onCoverDeadline(id ID) {
 	switch v := s.covers.get(id); {
 	case v == nil || v.State == CoverOpened:
 	case v.State == CoverClosing:

@@ -33,19 +33,19 @@ import (
 // Check also finds dangling references, so that a state that passes is safe to execute on. It
 // scans every row.
 func Check(s *State) error {
-	if err := checkShape(s); err != nil {
+	if err := checkBasicRows(s); err != nil {
 		return err
 	}
 	c := checker{s: s, supply: s.supply()}
-	c.accounts()
-	c.auctions()
-	c.devices()
-	c.services()
-	c.channels()
-	c.grants()
-	c.tier2()
-	c.streams()
-	c.openObjects()
+	c.checkAccounts()
+	c.checkAuctions()
+	c.checkDevices()
+	c.checkServices()
+	c.checkChannels()
+	c.checkGrants()
+	c.checkTier2()
+	c.checkStreams()
+	c.checkOpenObjects()
 	if c.err != nil {
 		return c.err
 	}
@@ -54,22 +54,22 @@ func Check(s *State) error {
 			return fmt.Errorf("pots: pot %s holds %d, its objects %d", p, got, c.pots[p])
 		}
 	}
-	return conserved(s)
+	return checkMoneyConserved(s)
 }
 
-// conserved checks the money alone: the accounts and pots hold the supply.
-func conserved(s *State) error {
+// checkMoneyConserved checks that the money in accounts and pots adds up to the supply.
+func checkMoneyConserved(s *State) error {
 	c := checker{s: s, supply: s.supply()}
 	for _, r := range allRows(s.accounts) {
 		a := &r.val
-		c.sum(&c.money, a.Balance)
-		c.sum(&c.money, a.FreeStake)
+		c.addAmount(&c.money, a.Balance)
+		c.addAmount(&c.money, a.FreeStake)
 		for i := range a.Unbonding {
-			c.sum(&c.money, a.Unbonding[i].Amount)
+			c.addAmount(&c.money, a.Unbonding[i].Amount)
 		}
 	}
 	for p := range allPots {
-		c.sum(&c.money, s.Pot(p))
+		c.addAmount(&c.money, s.Pot(p))
 	}
 	if c.err == nil && c.money != c.supply {
 		c.fail("money: %d units of money, the supply is %d", c.money, c.supply)
@@ -77,8 +77,8 @@ func conserved(s *State) error {
 	return c.err
 }
 
-// checkShape checks the rows that all other checks rely on.
-func checkShape(s *State) error {
+// checkBasicRows checks the rows that all other checks rely on.
+func checkBasicRows(s *State) error {
 	if s.clock.get(0) == nil {
 		return fmt.Errorf("deadlines: the state has no clock")
 	}
@@ -111,12 +111,12 @@ func checkShape(s *State) error {
 func (s *State) Audit() error { return Check(s) }
 
 type checker struct {
-	s      *State
-	err    error
-	supply uint64
-	money  uint64
-	pots   [allPots]uint64
-	open   map[uint64]uint32
+	s                *State
+	err              error
+	supply           uint64
+	money            uint64
+	pots             [allPots]uint64
+	openObjectCounts map[uint64]uint32
 }
 
 // fail records a violation. Rows are visited in no fixed order, so it keeps the lexicographically smallest message to
@@ -127,8 +127,8 @@ func (c *checker) fail(format string, args ...any) {
 	}
 }
 
-// sum adds an amount of money.
-func (c *checker) sum(to *uint64, amount uint64) {
+// addAmount adds amount to *to. It records a violation if the amount exceeds the supply or the sum overflows.
+func (c *checker) addAmount(to *uint64, amount uint64) {
 	if amount > c.supply {
 		c.fail("pots: amount %d exceeds the supply of %d", amount, c.supply)
 		return
@@ -141,14 +141,14 @@ func (c *checker) sum(to *uint64, amount uint64) {
 	*to = total
 }
 
-// queued checks that the expiry queue holds an action that an object waits for.
-func (c *checker) queued(deadline uint64, kind ExpiryKind, id ID) {
+// checkQueued checks that the expiry queue contains the given entry.
+func (c *checker) checkQueued(deadline uint64, kind ExpiryKind, id ID) {
 	if c.s.expiry.get(expiryKey{deadline, kind, id}) == nil {
 		c.fail("deadlines: %x waits for %d at %d, which is not in the queue", id, kind, deadline)
 	}
 }
 
-func (c *checker) account(acc uint64, what string) *Account {
+func (c *checker) requireAccount(acc uint64, what string) *Account {
 	a := c.s.accounts.get(acc)
 	if a == nil {
 		c.fail("%s names account %d, which does not exist", what, acc)
@@ -157,7 +157,7 @@ func (c *checker) account(acc uint64, what string) *Account {
 	return a
 }
 
-func (c *checker) accounts() {
+func (c *checker) checkAccounts() {
 	next := c.s.clock.get(0).NextAccount
 	for id, r := range allRows(c.s.accounts) {
 		a := &r.val
@@ -175,28 +175,28 @@ func (c *checker) accounts() {
 				}
 				continue
 			}
-			c.queued(u.Until, ExpireUnbonding, accountID(id))
+			c.checkQueued(u.Until, ExpireUnbonding, accountID(id))
 		}
 	}
 	for id, r := range allRows(c.s.accounts) {
 		if k := r.val.Keys; k != nil && k.At != 0 {
-			c.queued(k.At, ExpireRekey, accountID(id))
+			c.checkQueued(k.At, ExpireRekey, accountID(id))
 		}
 	}
-	if len(c.s.index.byKey) != len(c.s.accounts.rows) {
-		c.fail("%d accounts have %d keys", len(c.s.accounts.rows), len(c.s.index.byKey))
+	if len(c.s.index.accountByKey) != len(c.s.accounts.rows) {
+		c.fail("%d accounts have %d keys", len(c.s.accounts.rows), len(c.s.index.accountByKey))
 	}
 }
 
-func (c *checker) count(acc uint64, what string) {
-	c.account(acc, what)
-	if c.open == nil {
-		c.open = make(map[uint64]uint32)
+func (c *checker) countOpenObject(acc uint64, what string) {
+	c.requireAccount(acc, what)
+	if c.openObjectCounts == nil {
+		c.openObjectCounts = make(map[uint64]uint32)
 	}
-	c.open[acc]++
+	c.openObjectCounts[acc]++
 }
 
-func (c *checker) auctions() {
+func (c *checker) checkAuctions() {
 	s := c.s
 	for id, r := range allRows(s.auctions) {
 		a := &r.val
@@ -205,44 +205,44 @@ func (c *checker) auctions() {
 			c.fail("auction %x is on device %x, which does not exist", id, a.Device)
 			continue
 		}
-		c.account(a.Owner, "auction")
-		c.sum(&c.pots[PotAwards], a.Escrow)
-		if a.live() {
-			c.sum(&c.pots[PotBids], a.Deposit)
+		c.requireAccount(a.Owner, "auction")
+		c.addAmount(&c.pots[PotAwards], a.Escrow)
+		if a.isLive() {
+			c.addAmount(&c.pots[PotBids], a.Deposit)
 		}
-		if a.live() != (d.LiveAuction == id) {
+		if a.isLive() != (d.LiveAuction == id) {
 			c.fail("auction %x in phase %s, its device has %x live", id, a.Phase, d.LiveAuction)
 		}
 		if a.Escrow != 0 && a.Phase != PhaseAwarded {
 			c.fail("pots: auction %x in phase %s has %d in award escrow", id, a.Phase, a.Escrow)
 		}
 		bidders := s.index.bidders[id]
-		if s.prunes() && !a.live() && len(bidders) == 0 {
+		if s.isPruningEnabled() && !a.isLive() && len(bidders) == 0 {
 			continue
 		}
 		if len(bidders) != int(a.Bids) {
 			c.fail("auction %x counts %d bids and has %d", id, a.Bids, len(bidders))
 		}
-		if a.live() {
-			c.count(a.Requester, "auction")
+		if a.isLive() {
+			c.countOpenObject(a.Requester, "auction")
 			if a.Owner != d.Owner {
 				c.fail("auction %x has owner %d, but its device has owner %d", id, a.Owner, d.Owner)
 			}
 		}
 		switch a.Phase {
 		case PhaseCommit:
-			c.queued(a.end(), ExpireAuctionClose, id)
+			c.checkQueued(a.biddingEnd(), ExpireAuctionClose, id)
 		case PhasePay:
-			c.queued(a.Deadline, ExpirePay, id)
+			c.checkQueued(a.Deadline, ExpirePay, id)
 		case PhaseAwarded:
-			c.queued(a.Deadline, ExpireKey, id)
+			c.checkQueued(a.Deadline, ExpireKey, id)
 		}
-		var best, second uint64 // over bids that were revealed and did not default
+		var best, second uint64 // the two highest revealed bids that did not default
 		won := 0
 		for _, bidder := range bidders {
 			b := s.bids.get(partyKey{id, bidder})
-			if a.live() {
-				c.count(bidder, "bid")
+			if a.isLive() {
+				c.countOpenObject(bidder, "bid")
 			}
 			switch b.State {
 			case BidWon, BidLost, BidDefaulted, BidUnrevealed:
@@ -250,7 +250,7 @@ func (c *checker) auctions() {
 					c.fail("bids: bid of %d in auction %x is over and has %d locked", bidder, id, b.Lock)
 				}
 			default:
-				if !a.live() || a.Phase == PhaseAwarded {
+				if !a.isLive() || a.Phase == PhaseAwarded {
 					c.fail("bids: bid of %d in auction %x is open in phase %s", bidder, id, a.Phase)
 				}
 			}
@@ -278,22 +278,22 @@ func (c *checker) auctions() {
 		}
 	}
 	for k, r := range allRows(s.bids) {
-		c.sum(&c.pots[PotBids], r.val.Lock)
+		c.addAmount(&c.pots[PotBids], r.val.Lock)
 		if s.auctions.get(k.object) == nil {
 			c.fail("bid of %d is in auction %x, which does not exist", k.party, k.object)
 		}
 	}
 }
 
-func (c *checker) devices() {
+func (c *checker) checkDevices() {
 	s := c.s
 	links := 0
 	var chain Ownership
 	for id, r := range allRows(s.devices) {
 		d := &r.val
-		c.account(d.Owner, "device")
-		c.account(d.OEM, "device")
-		if d.Rekeyed != 0 && (s.index.rekeyed[d.Key] != id || s.devices.get(DeviceID(d.Key)) != nil) {
+		c.requireAccount(d.Owner, "device")
+		c.requireAccount(d.OEM, "device")
+		if d.Rekeyed != 0 && (s.index.rekeyedDevices[d.Key] != id || s.devices.get(DeviceID(d.Key)) != nil) {
 			c.fail("device %x has the key of another device", id)
 		}
 		if s.models.get(d.Model) == nil {
@@ -324,39 +324,39 @@ func (c *checker) devices() {
 	}
 }
 
-func (c *checker) services() {
+func (c *checker) checkServices() {
 	s := c.s
 	for id, r := range allRows(s.services) {
 		v := &r.val
-		c.account(v.Client, "service")
+		c.requireAccount(v.Client, "service")
 		if v.Auditor != 0 {
-			c.account(v.Auditor, "service")
+			c.requireAccount(v.Auditor, "service")
 		}
-		c.sum(&c.pots[PotBudgets], v.Budget)
-		c.sum(&c.pots[PotBudgets], v.Deposit)
+		c.addAmount(&c.pots[PotBudgets], v.Budget)
+		c.addAmount(&c.pots[PotBudgets], v.Deposit)
 		if v.State == ServiceEnded {
 			if v.Budget != 0 || v.Deposit != 0 || v.Pending != 0 {
 				c.fail("service %x has ended with budget %d and %d verdicts pending", id, v.Budget+v.Deposit, v.Pending)
 			}
 		} else {
-			c.count(v.Client, "service")
+			c.countOpenObject(v.Client, "service")
 		}
 		if v.State == ServiceOpen || v.State == ServiceActive && v.Epoch < v.Epochs {
-			c.queued(v.NextEdge, ExpireServiceEpoch, id)
+			c.checkQueued(v.NextEdge, ExpireServiceEpoch, id)
 		}
 		if v.EpochMS == 0 {
 			c.fail("service %x has epochs of length 0", id)
 		}
-		c.roster(id, v)
+		c.checkRoster(id, v)
 		active := uint64(0)
 		for _, p := range s.index.offerers[id] {
 			o := s.offers.get(partyKey{id, p})
-			c.hiredDevice(id, v, p, o)
+			c.checkHiredDevice(id, v, p, o)
 			if o.State == OfferActive {
 				active = p
 			}
 			if o.State == OfferLeaving {
-				c.queued(o.UnlockAt, ExpireUnbonding, id)
+				c.checkQueued(o.UnlockAt, ExpireUnbonding, id)
 			}
 		}
 		if active != v.Active {
@@ -364,14 +364,14 @@ func (c *checker) services() {
 		}
 	}
 	for k, r := range allRows(s.offers) {
-		c.count(k.party, "offer")
-		c.sum(&c.pots[PotOffers], r.val.Stake)
+		c.countOpenObject(k.party, "offer")
+		c.addAmount(&c.pots[PotOffers], r.val.Stake)
 		if s.services.get(k.object) == nil {
 			c.fail("offer of %d is for service %x, which does not exist", k.party, k.object)
 		}
 	}
 	pending := make(map[ID]uint32)
-	checked := make(map[*uint64]int) // the length of each checked panel by its first element: many epochs share a panel
+	checked := make(map[*uint64]int) // many epochs share a panel slice; maps each checked slice to its length
 	for k, r := range allRows(s.verdicts) {
 		j := &r.val
 		v := s.services.get(k.service)
@@ -387,15 +387,15 @@ func (c *checker) services() {
 		if n := len(j.Panel); n > 0 && checked[&j.Panel[0]] != n {
 			checked[&j.Panel[0]] = n
 			for _, voter := range j.Panel {
-				c.account(voter, "panel")
+				c.requireAccount(voter, "panel")
 			}
 		}
 		if j.Provider != 0 {
-			c.account(j.Provider, "judgement")
+			c.requireAccount(j.Provider, "judgement")
 		}
 		if j.State == JudgementOpen {
 			pending[k.service]++
-			c.queued(s.finalAt(v, j), ExpireVerdict, k.service)
+			c.checkQueued(s.verdictDeadline(v, j), ExpireVerdict, k.service)
 			if j.Due != v.Start+(uint64(k.epoch)+1)*uint64(v.EpochMS) {
 				c.fail("epoch %d of service %x is due at %d", k.epoch, k.service, j.Due)
 			}
@@ -405,7 +405,7 @@ func (c *checker) services() {
 			c.fail("panels: epoch %d of service %x has verdict %s with %d of %d votes and quorum %d",
 				k.epoch, k.service, j.Verdict, j.Reveals, len(j.Panel), j.Quorum)
 		}
-		if j.Slashed > v.fine() && j.Verdict != Fail {
+		if j.Slashed > v.finePerEpoch() && j.Verdict != Fail {
 			c.fail("slashing: epoch %d of service %x slashed %d on verdict %s", k.epoch, k.service, j.Slashed, j.Verdict)
 		}
 	}
@@ -415,7 +415,7 @@ func (c *checker) services() {
 		}
 	}
 	for k, r := range allRows(s.votes) {
-		c.sum(&c.pots[PotVotes], r.val.Stake)
+		c.addAmount(&c.pots[PotVotes], r.val.Stake)
 		j := s.verdicts.get(epochKey{k.service, k.epoch})
 		if j == nil || !slices.Contains(j.Panel, k.voter) {
 			c.fail("vote of %d, who is not in the panel of epoch %d of service %x", k.voter, k.epoch, k.service)
@@ -425,41 +425,41 @@ func (c *checker) services() {
 	}
 }
 
-func (c *checker) roster(id ID, v *Service) {
+func (c *checker) checkRoster(id ID, v *Service) {
 	var orgs []uint32
 	for _, e := range v.Voters() {
-		c.sum(&c.pots[PotVotes], e.Bond)
-		org := c.account(e.Voter, "roster").Org
+		c.addAmount(&c.pots[PotVotes], e.Bond)
+		org := c.requireAccount(e.Voter, "roster").Org
 		if v.State == ServiceEnded || e.Until != 0 && e.Until <= v.Judged {
 			c.fail("panels: service %x keeps the bond of voter %d after its last epoch", id, e.Voter)
 		}
 		if e.Until != 0 {
 			continue
 		}
-		if slices.Contains(orgs, org) || org == c.account(v.Client, "service").Org {
+		if slices.Contains(orgs, org) || org == c.requireAccount(v.Client, "service").Org {
 			c.fail("panels: organisation %d has too many seats in service %x", org, id)
 		}
 		orgs = append(orgs, org)
 	}
 }
 
-func (c *checker) hiredDevice(id ID, v *Service, provider uint64, o *Offer) {
+func (c *checker) checkHiredDevice(id ID, v *Service, provider uint64, o *Offer) {
 	switch d := c.s.devices.get(o.Device); {
-	case v.Hire != (d != nil), v.Hire && o.State == OfferActive && !v.over() && d.Owner != provider:
+	case v.Hire != (d != nil), v.Hire && o.State == OfferActive && !v.hasNoEpochsLeft() && d.Owner != provider:
 		c.fail("hiring: provider %d cannot offer device %x to service %x", provider, o.Device, id)
 	case v.UnservedMS > v.EpochMS:
 		c.fail("hiring: %d ms are unserved in an epoch of %d ms of service %x", v.UnservedMS, v.EpochMS, id)
 	}
 }
 
-func (c *checker) channels() {
+func (c *checker) checkChannels() {
 	s := c.s
 	for id, r := range allRows(s.channels) {
 		v := &r.val
-		c.account(v.Payer, "channel")
-		c.account(v.Payee, "channel")
+		c.requireAccount(v.Payer, "channel")
+		c.requireAccount(v.Payee, "channel")
 		if v.Owner != 0 {
-			c.account(v.Owner, "channel")
+			c.requireAccount(v.Owner, "channel")
 		}
 		if v.Claimed != 0 && (v.Claimed >= v.Deposit || v.State != ChannelSettling || v.Owner == 0) {
 			c.fail("channels: channel %x in state %d has a pending claim of %d of %d", id, v.State, v.Claimed, v.Deposit)
@@ -470,31 +470,32 @@ func (c *checker) channels() {
 		if v.State == ChannelClosed {
 			continue
 		}
-		c.count(v.Payer, "channel")
-		c.sum(&c.pots[PotChannels], v.Deposit)
+		c.countOpenObject(v.Payer, "channel")
+		c.addAmount(&c.pots[PotChannels], v.Deposit)
 		if v.Paid != 0 {
 			c.fail("channels: channel %x is open and paid %d", id, v.Paid)
 		}
 		if v.State == ChannelSettling {
-			c.queued(v.Until, ExpireChannelSettle, id)
+			c.checkQueued(v.Until, ExpireChannelSettle, id)
 		}
 	}
 }
 
-// openObjects verifies the accounts' counts of open objects. It must run after all checks that call count.
-func (c *checker) openObjects() {
+// checkOpenObjects verifies the accounts' counts of open objects. It must run after all checks that call
+// countOpenObject.
+func (c *checker) checkOpenObjects() {
 	for id, r := range allRows(c.s.accounts) {
-		if r.val.Open != c.open[id] {
-			c.fail("account %d counts %d open objects and has %d", id, r.val.Open, c.open[id])
+		if r.val.Open != c.openObjectCounts[id] {
+			c.fail("account %d counts %d open objects and has %d", id, r.val.Open, c.openObjectCounts[id])
 		}
 	}
 }
 
-func (c *checker) grants() {
+func (c *checker) checkGrants() {
 	s := c.s
 	for k, r := range allRows(s.grants) {
 		g := &r.val
-		c.account(k.party, "grant")
+		c.requireAccount(k.party, "grant")
 		if g.End < g.Start {
 			c.fail("grants: grant of %d on %x ends before it starts", k.party, k.object)
 		}

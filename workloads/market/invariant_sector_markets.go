@@ -4,38 +4,38 @@
 
 package market
 
-// tier2 is the part of Check for firmware, parcels, charging, energy and insurance.
-func (c *checker) tier2() {
+// checkTier2 checks the invariants of firmware, parcels, charging, energy and insurance.
+func (c *checker) checkTier2() {
 	s := c.s
-	for id := range s.announced.rows {
+	for id := range s.announcedFirmware.rows {
 		if s.models.get(id) == nil {
 			c.fail("firmware is for model %x, which does not exist", id)
 		}
 	}
-	for id := range s.installed.rows {
-		c.device(id, "firmware")
+	for id := range s.installedFirmware.rows {
+		c.requireDevice(id, "firmware")
 	}
 	for k := range s.features.rows {
-		c.device(k.object, "feature")
+		c.requireDevice(k.object, "feature")
 	}
 	for id := range s.tariffs.rows {
-		c.device(id, "tariff")
+		c.requireDevice(id, "tariff")
 	}
-	c.parcels()
-	c.shipments()
-	c.sessions()
-	c.slots()
-	c.covers()
+	c.checkParcels()
+	c.checkShipments()
+	c.checkSessions()
+	c.checkSlots()
+	c.checkCovers()
 	for k := range s.expiry.rows {
-		if due, isTier2 := s.dueOf(k.kind, k.id); isTier2 && due != k.deadline {
+		if due, isTier2 := s.deadlineOf(k.kind, k.id); isTier2 && due != k.deadline {
 			c.fail("deadlines: the queue has %d for %x at %d, which is due at %d", k.kind, k.id, k.deadline, due)
 		}
 	}
 }
 
-// dueOf returns the expiry deadline of a tier 2 object, or 0 if the object does not exist. isTier2 is false for the
-// kinds of tier 1.
-func (s *State) dueOf(kind ExpiryKind, id ID) (due uint64, isTier2 bool) {
+// deadlineOf returns the expiry deadline of a tier 2 object, or 0 if the object does not exist. isTier2 is false for
+// the kinds of tier 1.
+func (s *State) deadlineOf(kind ExpiryKind, id ID) (due uint64, isTier2 bool) {
 	switch kind {
 	case ExpireSession:
 		v, _ := s.Session(id)
@@ -56,19 +56,19 @@ func (s *State) dueOf(kind ExpiryKind, id ID) (due uint64, isTier2 bool) {
 	return 0, false
 }
 
-func (c *checker) device(id ID, what string) {
+func (c *checker) requireDevice(id ID, what string) {
 	if c.s.devices.get(id) == nil {
 		c.fail("%s names device %x, which does not exist", what, id)
 	}
 }
 
-func (c *checker) parcels() {
+func (c *checker) checkParcels() {
 	s, events := c.s, 0
 	for id, r := range allRows(s.parcels) {
 		v := &r.val
-		c.account(v.Custodian, "parcel")
+		c.requireAccount(v.Custodian, "parcel")
 		if v.Kept < v.Events {
-			c.queued(v.Due, ExpireParcel, id)
+			c.checkQueued(v.Due, ExpireParcel, id)
 		}
 		// Earlier events may be pruned, so custodian and receiver are unknown until a retained event sets them.
 		head, known := v.Before, false
@@ -81,7 +81,7 @@ func (c *checker) parcels() {
 			}
 			events++
 			head = NextEvent(head, id, e)
-			packs := s.fair() && n > 0 && e.BizStep == Commissioning && (!known || e.Party == custodian && receiver == 0)
+			packs := s.usesFairRules() && n > 0 && e.BizStep == Commissioning && (!known || e.Party == custodian && receiver == 0)
 			if (n == 0 || packs) != (e.BizStep == Commissioning) || known && (e.BizStep == Shipping && e.Party != custodian || e.BizStep == Receiving && e.Party != receiver) {
 				c.fail("custody: event %d of parcel %x is step %d by %d; it was with %d, on its way to %d", n, id, e.BizStep, e.Party, custodian, receiver)
 			}
@@ -101,24 +101,24 @@ func (c *checker) parcels() {
 	}
 }
 
-func (c *checker) shipments() {
+func (c *checker) checkShipments() {
 	for id, r := range allRows(c.s.shipments) {
 		v, want := &r.val, uint64(0)
-		c.account(v.Buyer, "shipment")
-		c.account(v.Consignee, "shipment")
-		c.queued(v.Due, ExpirePurchaseOrder, id)
+		c.requireAccount(v.Buyer, "shipment")
+		c.requireAccount(v.Consignee, "shipment")
+		c.checkQueued(v.Due, ExpirePurchaseOrder, id)
 		parcel := c.s.parcels.get(id)
 		if v.Shipper != 0 || v.State == ShipmentDelivered || v.State == ShipmentLocked && parcel != nil && parcel.Receiver != 0 {
-			c.account(v.Shipper, "shipment")
+			c.requireAccount(v.Shipper, "shipment")
 		}
 		switch v.State {
 		case ShipmentLocked:
-			c.queued(v.Deadline, ExpirePurchaseOrder, id)
-			c.count(v.Buyer, "shipment")
-			c.sum(&c.pots[PotShipments], v.Amount)
-			c.sum(&c.pots[PotShipments], v.Deposit)
+			c.checkQueued(v.Deadline, ExpirePurchaseOrder, id)
+			c.countOpenObject(v.Buyer, "shipment")
+			c.addAmount(&c.pots[PotShipments], v.Amount)
+			c.addAmount(&c.pots[PotShipments], v.Deposit)
 		case ShipmentDelivered:
-			want = v.earned()
+			want = v.shipperPayment()
 		}
 		if v.Paid != want || v.Payee != 0 && v.Shipper != 0 && v.Shipper != v.Payee || v.PenaltyBps > 10_000 {
 			c.fail("shipments: shipment %x in state %d paid %d of %d, want %d", id, v.State, v.Paid, v.Amount, want)
@@ -126,18 +126,18 @@ func (c *checker) shipments() {
 	}
 }
 
-func (c *checker) sessions() {
+func (c *checker) checkSessions() {
 	for id, r := range allRows(c.s.sessions) {
 		v, price := &r.val, uint64(0)
-		c.account(v.Driver, "session")
-		c.account(v.Operator, "session")
-		c.device(v.Station, "session")
-		c.queued(v.Due, ExpireSession, id)
+		c.requireAccount(v.Driver, "session")
+		c.requireAccount(v.Operator, "session")
+		c.requireDevice(v.Station, "session")
+		c.checkQueued(v.Due, ExpireSession, id)
 		if v.State < SessionClosed {
-			c.count(v.Driver, "session")
-			c.sum(&c.pots[PotSessions], v.MaxCost)
+			c.countOpenObject(v.Driver, "session")
+			c.addAmount(&c.pots[PotSessions], v.MaxCost)
 		}
-		if at, _ := c.s.SessionAt(v.Station, v.Connector); v.occupies() != (at == id) {
+		if at, _ := c.s.SessionAt(v.Station, v.Connector); v.occupiesConnector() != (at == id) {
 			c.fail("sessions: session %x is in state %d, and its connector has %x", id, v.State, at)
 		}
 		if v.State == SessionStopped || v.State == SessionClosed {
@@ -149,33 +149,33 @@ func (c *checker) sessions() {
 	}
 }
 
-func (c *checker) slots() {
+func (c *checker) checkSlots() {
 	s := c.s
 	for id, r := range allRows(s.slots) {
 		v := &r.val
-		c.account(v.Operator, "slot")
-		c.queued(v.Due, ExpireSlot, id)
+		c.requireAccount(v.Operator, "slot")
+		c.checkQueued(v.Due, ExpireSlot, id)
 		if v.State != SlotArchived && len(s.index.traders[id]) != int(v.Traders) || v.State != SlotOpened && s.Now() < v.Gate {
 			c.fail("energy: slot %x in state %d with its gate at %d counts %d traders and has %d", id, v.State, v.Gate, v.Traders, len(s.index.traders[id]))
 		}
 		switch v.State {
 		case SlotOpened:
-			c.queued(v.Gate, ExpireSlot, id)
-			c.count(v.Operator, "slot")
+			c.checkQueued(v.Gate, ExpireSlot, id)
+			c.countOpenObject(v.Operator, "slot")
 		case SlotCleared:
-			c.cleared(id, v)
+			c.checkClearedSlot(id, v)
 		}
 	}
 	for k, r := range allRows(s.orders) {
 		o, v := &r.val, s.slots.get(k.object)
-		c.account(k.party, "order")
-		c.sum(&c.pots[PotOrders], o.Lock)
-		c.sum(&c.pots[PotOrders], o.Collateral)
+		c.requireAccount(k.party, "order")
+		c.addAmount(&c.pots[PotOrders], o.Lock)
+		c.addAmount(&c.pots[PotOrders], o.Collateral)
 		switch {
 		case v == nil:
 			c.fail("order of %d is in slot %x, which does not exist", k.party, k.object)
 		case v.State == SlotOpened:
-			c.count(k.party, "order")
+			c.countOpenObject(k.party, "order")
 			if o.Lock != costRoundedUp(uint64(o.Buy.Wh), o.Buy.Price) || o.Collateral != v.collateral(o.Sell.Wh) || o.Buy.FilledWh != 0 || o.Sell.FilledWh != 0 || o.Metered {
 				c.fail("energy: order of %d in the open slot %x has %d locked, or is filled", k.party, k.object, o.Lock)
 			}
@@ -185,8 +185,8 @@ func (c *checker) slots() {
 	}
 }
 
-// cleared checks the outcome of a slot without clearing it again.
-func (c *checker) cleared(id ID, v *Slot) {
+// checkClearedSlot checks the outcome of a slot without clearing it again.
+func (c *checker) checkClearedSlot(id ID, v *Slot) {
 	var bought, sold, paid, earned, fills uint64
 	bid, ask := int64(-1), int64(1)<<32 // the best unfilled bid and ask
 	for _, acc := range c.s.index.traders[id] {
@@ -215,21 +215,21 @@ func (c *checker) cleared(id ID, v *Slot) {
 	}
 }
 
-func (c *checker) covers() {
+func (c *checker) checkCovers() {
 	for id, r := range allRows(c.s.covers) {
 		v := &r.val
-		c.account(v.Insurer, "cover")
-		c.account(v.Insured, "cover")
-		c.device(v.Device, "cover")
-		if v.live() {
-			c.count(v.Insurer, "cover")
-			c.sum(&c.pots[PotCovers], v.Sum)
+		c.requireAccount(v.Insurer, "cover")
+		c.requireAccount(v.Insured, "cover")
+		c.requireDevice(v.Device, "cover")
+		if v.isLive() {
+			c.countOpenObject(v.Insurer, "cover")
+			c.addAmount(&c.pots[PotCovers], v.Sum)
 		}
 		if v.State == CoverClosing {
-			c.queued(v.PaidUntil, ExpireCover, id)
+			c.checkQueued(v.PaidUntil, ExpireCover, id)
 		}
 		if v.State != CoverOpened {
-			c.queued(v.Due, ExpireCover, id)
+			c.checkQueued(v.Due, ExpireCover, id)
 		}
 		if (v.State == CoverPaidOut) != (v.Reading != 0) || v.State == CoverClosed && c.s.Now() < v.PaidUntil {
 			c.fail("covers: cover %x is in state %d by reading %d, and paid until %d", id, v.State, v.Reading, v.PaidUntil)

@@ -14,29 +14,29 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// busyKit has an awarded auction, a running vote, an open and a settling channel
-// and a grant.
+// busyKit returns a test ledger with an awarded auction, a running vote, an open channel, a settling channel and an
+// access grant.
 func busyKit(t testing.TB) (k *kit, auction, service, channel, settling ID) {
-	a := openSale(t, AuctionOpen{})
+	a := newAuctionFixture(t, AuctionOpen{})
 	k = a.kit
 	a.commit(OK, "bob", 2000, 3000)
 	a.commit(OK, "carol", 1900, 3000)
-	k.ok("alice", &ServicePost{PriceMax: 100, PanelFee: 10, EpochMS: 100, Epochs: 3, Mechanism: Voting, Trust: 2, Budget: 330})
+	k.mustSend("alice", &ServicePost{PriceMax: 100, PanelFee: 10, EpochMS: 100, Epochs: 3, Mechanism: Voting, Trust: 2, Budget: 330})
 	service = k.resultID()
-	k.ok("p1", &ProviderOffer{service, 100, 500, 9000, 9, ID{}})
-	k.ok("dave", &ChannelOpen{Payee: 120, Deposit: 600, SettleMS: 1000})
+	k.mustSend("p1", &ProviderOffer{service, 100, 500, 9000, 9, ID{}})
+	k.mustSend("dave", &ChannelOpen{Payee: 120, Deposit: 600, SettleMS: 1000})
 	channel = k.resultID()
-	k.ok("dave", &ChannelOpen{Payee: 121, Deposit: 600, SettleMS: 1000})
+	k.mustSend("dave", &ChannelOpen{Payee: 121, Deposit: 600, SettleMS: 1000})
 	settling = k.resultID()
-	k.ok("dave", &ChannelStartSettle{settling})
-	k.ok("alice", &TopicPut{Device: k.deviceID("d1"), Kind: Live, UnitPrice: 1, UnitMS: 10})
-	k.ok("bob", &AccessBuy{Topic: k.resultID(), Units: 5, MaxTotal: 5})
-	k.ok("v1", &StakeWithdraw{5})
-	k.at(100)
+	k.mustSend("dave", &ChannelStartSettle{settling})
+	k.mustSend("alice", &TopicPut{Device: k.deviceID("d1"), Kind: Live, UnitPrice: 1, UnitMS: 10})
+	k.mustSend("bob", &AccessBuy{Topic: k.resultID(), Units: 5, MaxTotal: 5})
+	k.mustSend("v1", &StakeWithdraw{5})
+	k.advanceTo(100)
 	a.reveal(OK, "bob", 2000)
 	a.reveal(OK, "carol", 1900)
-	k.at(200)
-	k.ok("v1", &VerdictCommit{service, 0, fill32(1)})
+	k.advanceTo(200)
+	k.mustSend("v1", &VerdictCommit{service, 0, fill32(1)})
 	return k, a.id, service, channel, settling
 }
 
@@ -51,8 +51,8 @@ func TestCheckFindsFaults(t *testing.T) {
 	}{
 		{"money from nothing", "money: ", func(s *State) { s.accounts.mut(120).Balance++ }},
 		{"lost free stake", "money: ", func(s *State) { s.accounts.mut(130).FreeStake-- }},
-		{"treasury", "money: ", func(s *State) { s.pay(Kitty, 1) }},
-		{"pot", "pots: ", func(s *State) { s.pay(PotChannels, 1) }},
+		{"treasury", "money: ", func(s *State) { s.creditPot(Kitty, 1) }},
+		{"pot", "pots: ", func(s *State) { s.creditPot(PotChannels, 1) }},
 		{"underflow", "pots: ", func(s *State) { s.accounts.mut(120).Balance -= 1 << 62 }},
 		{"award escrow", "pots: ", func(s *State) { s.auctions.mut(auction).Escrow-- }},
 		{"second winner", "awards: ", func(s *State) { s.bids.mut(partyKey{auction, 122}).State = BidWon }},
@@ -65,7 +65,7 @@ func TestCheckFindsFaults(t *testing.T) {
 		{"channel overpaid", "channels: ", func(s *State) { s.channels.mut(channel).Paid = 601 }},
 		{"open channel paid", "channels: ", func(s *State) { s.channels.mut(channel).Paid = 1 }},
 		{"reputation", "reputation: ", func(s *State) { s.accounts.mut(120).Rep = 10_001 }},
-		{"grant reference", "grants: ", func(s *State) { g := s.grants.sorted()[0]; s.grants.mut(g).Ref = fill16(9) }},
+		{"grant reference", "grants: ", func(s *State) { g := s.grants.sortedKeys()[0]; s.grants.mut(g).Ref = fill16(9) }},
 		{"ownership head", "ownership: ", func(s *State) { s.devices.mut(k.deviceID("d2")).Owner = 122 }},
 		{"ownership link", "ownership: ", func(s *State) { s.links.mut(linkKey{d1, 0}).Time = 4 }},
 		{"ownership hop", "ownership: ", func(s *State) { s.links.del(linkKey{d1, 0}) }},
@@ -88,7 +88,7 @@ func TestCheckFindsFaults(t *testing.T) {
 	} {
 		root := k.s.Root()
 		k.s.version++ // the corruption counts as an operation, so that it can be rolled back
-		k.s.step = firstStep(k.s.version)
+		k.s.journalStep = firstStep(k.s.version)
 		c.corrupt(k.s)
 		require.ErrorContains(t, Check(k.s), c.want, c.name)
 		require.NoError(t, k.s.Rollback(k.s.version-1))
@@ -111,11 +111,11 @@ func TestCheckFindsOverflow(t *testing.T) {
 	for p := range numPots {
 		have += k.s.Pot(p)
 	}
-	for i := range uint64(4) { // together 2^64
+	for i := range uint64(4) { // the four amounts add up to 2^64
 		k.s.accounts.put(1_000+i, Account{Key: Key(fill32(byte(200 + i))), Balance: 1 << 62})
 	}
 	k.s.accounts.put(2_000, Account{Key: Key(fill32(250)), Balance: 1<<62 - have})
-	require.ErrorContains(t, conserved(k.s), "more than 2^64")
+	require.ErrorContains(t, checkMoneyConserved(k.s), "more than 2^64")
 	require.ErrorContains(t, Check(k.s), "more than 2^64")
 }
 
@@ -141,12 +141,12 @@ func TestMonitorFindsFaults(t *testing.T) {
 		{"nonces: ", func(s *State) { s.accounts.mut(120).Nonce++; s.accounts.mut(121).Nonce++ }},
 		{"awards: ", func(s *State) { s.auctions.mut(auction).Winner = 122 }},
 		{"nonces: ", func(s *State) { s.accounts.mut(120).Nonce--; s.accounts.mut(121).Nonce++ }},
-		{"grants: ", func(s *State) { g := s.grants.sorted()[0]; s.grants.mut(g).End-- }},
+		{"grants: ", func(s *State) { g := s.grants.sortedKeys()[0]; s.grants.mut(g).End-- }},
 		{"deadlines: ", func(s *State) { s.auctions.mut(auction).Phase = PhaseCancelled }},
 		{"deadlines: ", func(s *State) { a := s.accounts.mut(140); a.Unbonds, a.Unbonding = 0, [4]Unbonding{} }},
 		{"reputation: ", func(s *State) { s.accounts.mut(130).Rep-- }},
-		{"reputation: ", func(s *State) { fail(s, 0); s.loseRep(130, 0); s.loseRep(130, 0) }},
-		{"slashing: ", func(s *State) { fail(s, 100); s.loseRep(130, 0); s.credit(120, 100) }},
+		{"reputation: ", func(s *State) { fail(s, 0); s.reduceReputation(130, 0); s.reduceReputation(130, 0) }},
+		{"slashing: ", func(s *State) { fail(s, 100); s.reduceReputation(130, 0); s.credit(120, 100) }},
 		{"channels: ", func(s *State) { s.channels.mut(channel).State = ChannelClosed }},
 		{"channels: ", func(s *State) { payOut(s, 601, 0) }},
 		{"channels: ", func(s *State) { payOut(s, 200, 300) }},
@@ -155,7 +155,7 @@ func TestMonitorFindsFaults(t *testing.T) {
 		var m Monitor
 		require.NoError(t, m.After(k.s))
 		k.s.version++
-		k.s.step = firstStep(k.s.version)
+		k.s.journalStep = firstStep(k.s.version)
 		c.corrupt(k.s)
 		err := m.After(k.s)
 		if c.want == "" {
@@ -175,7 +175,7 @@ func TestSnapshotErrors(t *testing.T) {
 	require.NoError(t, k.s.Snapshot(&snap))
 	good := snap.Bytes()
 	fresh := func() *State {
-		s, err := New(kitGenesis(modelled, withDevice("d1"), withDevice("d2")))
+		s, err := New(kitGenesis(modelledScheme, withDevice("d1"), withDevice("d2")))
 		require.NoError(t, err)
 		return s
 	}
@@ -192,8 +192,8 @@ func TestSnapshotErrors(t *testing.T) {
 		require.Equal(t, k.s.Root(), s.Root())
 	}
 
-	// Every truncation and every flipped byte (save the version, which no root
-	// covers) is found, and a failed state is usable again after a good restore.
+	// Restore must detect every truncation and every flipped byte, except in the version, which the root does not
+	// cover. After a failed Restore, a valid snapshot must make the state usable again.
 	s = fresh()
 	version := len(snapshotMagic) + 32
 	for i := 0; i < len(good); i += 1 + len(good)/400 {
@@ -214,24 +214,24 @@ func TestSnapshotErrors(t *testing.T) {
 	require.NoError(t, s.Restore(bytes.NewReader(good)))
 	require.NoError(t, Check(s))
 
-	other, err := New(kitGenesis(modelled))
+	other, err := New(kitGenesis(modelledScheme))
 	require.NoError(t, err)
 	require.ErrorContains(t, other.Restore(bytes.NewReader(good)), "genesis")
 
 	boom := errors.New("disk full")
-	require.ErrorIs(t, s.Snapshot(failing{boom}), boom)
+	require.ErrorIs(t, s.Snapshot(failingWriter{boom}), boom)
 }
 
-type failing struct{ err error }
+type failingWriter struct{ err error }
 
-func (f failing) Write([]byte) (int, error) { return 0, f.err }
+func (f failingWriter) Write([]byte) (int, error) { return 0, f.err }
 
 var _ protocols.Application = (*State)(nil)
 
 func TestQueries(t *testing.T) {
 	k, auction, service, channel, _ := busyKit(t)
 	d1, bob := k.deviceID("d1"), accountNamed("bob")
-	topic := k.s.topics.sorted()[0]
+	topic := k.s.topics.sortedKeys()[0]
 	root := Hash(k.s.Root())
 	for _, c := range []struct {
 		kind QueryKind
@@ -272,7 +272,7 @@ func TestQueries(t *testing.T) {
 		require.Error(t, p.Verify(root))
 	}
 
-	// Absence, with proof; many keys, so that all shapes of the tree occur.
+	// Check proofs of absence for many keys, so that all shapes of the tree occur.
 	for i := range uint64(200) {
 		q := NewQuery(QueryAccount|QueryProof, 5000+i)
 		p, err := DecodeProven(q, k.s.Query(q))

@@ -18,14 +18,14 @@ import (
 // kit is a small ledger for testing the rules. It builds, signs and applies transactions, and checks the invariants
 // after each.
 type kit struct {
-	t       testing.TB
-	scheme  protocols.AppScheme
-	s       *State
-	monitor Monitor
-	last    []byte // result of the last transaction
-	op      []byte // the last transaction
-	log     [][]byte
-	roots   []protocols.Digest // before each of them
+	t          testing.TB
+	scheme     protocols.AppScheme
+	s          *State
+	monitor    Monitor
+	lastResult []byte // result of the last transaction
+	lastTx     []byte // the last transaction
+	log        [][]byte
+	roots      []protocols.Digest // the state root before each operation in log
 }
 
 const kitChain = 7
@@ -65,8 +65,8 @@ var kitAccounts = []struct {
 
 const kitBalance = 100_000
 
-// modelled is the scheme of every kit.
-var modelled = auth.ModelledApp(1)
+// modelledScheme is the simulated signature scheme that all test ledgers use.
+var modelledScheme = auth.ModelledApp(1)
 
 func kitGenesis(scheme protocols.AppScheme, edit ...func(*Genesis)) *Genesis {
 	g := &Genesis{Chain: kitChain, F: 1, AdminQuorum: 2, FirstAccount: 1000}
@@ -92,20 +92,20 @@ func kitGenesis(scheme protocols.AppScheme, edit ...func(*Genesis)) *Genesis {
 	for _, e := range edit {
 		e(g)
 	}
-	if g.Rules >= soundRules { // see jumpTo
+	if g.Rules >= soundRules { // see idleTickTo
 		g.Params = append([]GenesisParam{{IdleTickMS, Forever}}, g.Params...)
 	}
 	return g
 }
 
-// ruled wraps a test to select the version of the rules for its ledgers. The default is version 1.
-type ruled struct {
+// testWithRules wraps a test to select the version of the rules for its ledgers. The default is version 1.
+type testWithRules struct {
 	testing.TB
 	rules uint8
 }
 
 func rulesOf(t testing.TB) uint8 {
-	if r, ok := t.(ruled); ok {
+	if r, ok := t.(testWithRules); ok {
 		return r.rules
 	}
 	return 1
@@ -114,14 +114,14 @@ func rulesOf(t testing.TB) uint8 {
 // underAllRules runs a test under every version of the rules.
 func underAllRules(t *testing.T, test func(t testing.TB)) {
 	for rules := range uint8(maxRules) {
-		t.Run(fmt.Sprint("rules ", rules+1), func(t *testing.T) { test(ruled{t, rules + 1}) })
+		t.Run(fmt.Sprint("rules ", rules+1), func(t *testing.T) { test(testWithRules{t, rules + 1}) })
 	}
 }
 
 func newKit(t testing.TB, edit ...func(*Genesis)) *kit {
 	t.Helper()
 	edit = append([]func(*Genesis){func(g *Genesis) { g.Rules = rulesOf(t) }}, edit...)
-	scheme := modelled
+	scheme := modelledScheme
 	s, err := New(kitGenesis(scheme, edit...))
 	require.NoError(t, err)
 	return &kit{t: t, scheme: scheme, s: s}
@@ -156,16 +156,16 @@ func (k *kit) verify(c protocols.SigCheck) bool {
 // apply applies an operation and checks all invariants.
 func (k *kit) apply(op []byte) Code {
 	k.t.Helper()
-	k.op = op
+	k.lastTx = op
 	before := k.s.Root()
 	k.log, k.roots = append(k.log, op), append(k.roots, before)
-	k.last = k.s.Apply(op, k.verify)
-	code := CodeOf(k.last)
+	k.lastResult = k.s.Apply(op, k.verify)
+	code := CodeOf(k.lastResult)
 	require.NoError(k.t, Check(k.s))
 	require.NoError(k.t, k.monitor.After(k.s))
 	if code != OK {
 		if !code.Refused() && !federation.IsOperation(op) {
-			before = k.onlyFee(op)
+			before = k.rootAfterFeeOnly(op)
 		}
 		require.Equal(k.t, before, k.s.Root(), "%v left a trace", code)
 	}
@@ -193,19 +193,20 @@ func (k *kit) checkReplay() {
 	require.Equal(k.t, end, k.s.Root())
 }
 
-// onlyFee returns the root that results if the last transaction, op, changes only the nonce, the fee and the receipt.
-func (k *kit) onlyFee(op []byte) protocols.Digest {
+// rootAfterFeeOnly returns the root that results if the last transaction, op, changes only the nonce, the fee and the
+// receipt.
+func (k *kit) rootAfterFeeOnly(op []byte) protocols.Digest {
 	v := k.s.Version()
 	require.NoError(k.t, k.s.Rollback(v-1))
 	x, _, err := DecodeTx(op)
 	require.NoError(k.t, err)
-	k.s.version, k.s.step = v, firstStep(v)
+	k.s.version, k.s.journalStep = v, firstStep(v)
 	if x.Sender != 0 {
 		k.s.accounts.mut(x.Sender).Nonce++
 		k.s.debit(x.Sender, uint64(x.Fee))
-		k.s.pay(Fees, uint64(x.Fee))
+		k.s.creditPot(Fees, uint64(x.Fee))
 		if k.s.rules() > 1 {
-			k.s.accounts.mut(x.Sender).Last = &Receipt{Tx: x.ID(), Code: CodeOf(k.last)}
+			k.s.accounts.mut(x.Sender).Last = &Receipt{Tx: x.ID(), Code: CodeOf(k.lastResult)}
 		}
 	}
 	root := k.s.Root()
@@ -223,7 +224,7 @@ func (k *kit) envelope(name string) Envelope {
 }
 
 func senderRole(p Payload) Role {
-	if rules[p.Type()].admin {
+	if rules[p.Type()].needsAdminQuorum {
 		return RoleAdmin
 	}
 	return RoleSender
@@ -237,14 +238,14 @@ func (k *kit) do(name string, p Payload, co ...Signer) Code {
 	return k.apply(op)
 }
 
-// ok sends a transaction that must succeed.
-func (k *kit) ok(name string, p Payload, co ...Signer) {
+// mustSend sends a transaction that must succeed.
+func (k *kit) mustSend(name string, p Payload, co ...Signer) {
 	k.t.Helper()
 	require.Equal(k.t, OK, k.do(name, p, co...), "%s by %s", p.Type(), name)
 }
 
-// refuse sends a transaction that must fail with a code.
-func (k *kit) refuse(want Code, name string, p Payload, co ...Signer) {
+// mustReject sends a transaction that must fail with a code.
+func (k *kit) mustReject(want Code, name string, p Payload, co ...Signer) {
 	k.t.Helper()
 	before, bal := k.s.Totals(), k.balance(name)
 	require.Equal(k.t, want, k.do(name, p, co...), "%s by %s", p.Type(), name)
@@ -252,23 +253,24 @@ func (k *kit) refuse(want Code, name string, p Payload, co ...Signer) {
 	require.Equal(k.t, bal, k.balance(name))
 }
 
-// at ticks the clock to a time.
-func (k *kit) at(now uint64) {
+// advanceTo applies a clock tick that moves ledger time to the given time.
+func (k *kit) advanceTo(now uint64) {
 	k.t.Helper()
-	require.Equal(k.t, OK, k.apply(k.jumpTo(now)))
+	require.Equal(k.t, OK, k.apply(k.idleTickTo(now)))
 	require.Equal(k.t, now, k.s.Now())
 }
 
-// jumpTo builds a tick that reaches a time without an outage, by declaring the gap as idle time. On a ledger that was
-// raised to soundRules, the administrators first permit that.
-func (k *kit) jumpTo(now uint64) []byte {
-	op, gap := k.tickTo(now, 0, 1, 2), k.s.until(now)
+// idleTickTo builds a tick that advances ledger time to the given time. The tick declares the gap as idle time, so that
+// the gap does not count as an outage. If the ledger was upgraded to soundRules, idleTickTo first has the
+// administrators allow such ticks.
+func (k *kit) idleTickTo(now uint64) []byte {
+	op, gap := k.tickTo(now, 0, 1, 2), k.s.msUntil(now)
 	if gap <= k.s.MaxAdvance(0) {
 		return op
 	}
 	if gap > k.s.MaxAdvance(gap) {
-		k.monitor = Monitor{} // some tests apply operations without it
-		k.ok("admin1", &ParamSet{IdleTickMS, Forever, k.s.Version() + 2}, k.signer("admin2", RoleAdmin))
+		k.monitor = Monitor{} // reset, because some tests apply operations without the monitor
+		k.mustSend("admin1", &ParamSet{IdleTickMS, Forever, k.s.Version() + 2}, k.signer("admin2", RoleAdmin))
 	}
 	return withIdle(k.t, op, gap)
 }
@@ -283,7 +285,8 @@ func withIdle(t testing.TB, op []byte, ms uint64) []byte {
 	return op
 }
 
-// tickTo builds the next tick from equal reports of the given replicas. A long step is an outage.
+// tickTo builds the next tick, in which the given replicas all report the same time. The ledger treats a long gap since
+// the last tick as an outage.
 func (k *kit) tickTo(now uint64, replicas ...uint16) []byte {
 	n := k.s.Clock().Tick + 1
 	var reports []ClockReport
@@ -307,11 +310,12 @@ func (k *kit) rep(name string) uint16 { return k.account(name).Rep }
 
 // resultID is the id in the last result.
 func (k *kit) resultID() ID {
-	require.Len(k.t, k.last, 18)
-	return ID(k.last[2:])
+	require.Len(k.t, k.lastResult, 18)
+	return ID(k.lastResult[2:])
 }
 
-// withDevice places a model and a checked-in device of alice with floor price 1000.
+// withDevice adds a model and a device to the genesis. The device belongs to alice, and is checked in with a minimum
+// price of 1000.
 func withDevice(name string) func(*Genesis) {
 	return func(g *Genesis) {
 		model := fill16(0x4D)
@@ -319,15 +323,15 @@ func withDevice(name string) func(*Genesis) {
 			g.Models = append(g.Models, GenesisModel{model, Model{OEM: accountNamed("oem"), Class: 7}})
 		}
 		g.Devices = append(g.Devices, GenesisDevice{
-			Key: Key(modelled.Public(seedOf(name))), Model: model, Owner: accountNamed("alice"), CheckedIn: true, MinPrice: 1000,
+			Key: Key(modelledScheme.Public(seedOf(name))), Model: model, Owner: accountNamed("alice"), CheckedIn: true, MinPrice: 1000,
 		})
 	}
 }
 
 func (k *kit) deviceID(name string) ID { return DeviceID(k.scheme.Public(seedOf(name))) }
 
-// sorted returns all keys by their encoding.
-func (t *table[K, V]) sorted() []K {
+// sortedKeys returns all keys, sorted by their encoding.
+func (t *table[K, V]) sortedKeys() []K {
 	var keys []K
 	for _, o := range sortedRows(t) {
 		keys = append(keys, o.key)

@@ -12,21 +12,21 @@ import (
 func TestLargeStateHashesAheadOfItsRoots(t *testing.T) {
 	g := generatorGenesis(maxRules)
 	for i := range uint64(40_000) {
-		g.Measurements = append(g.Measurements, GenesisMeasurement{Measurement: Hash(k255(i))})
+		g.Measurements = append(g.Measurements, GenesisMeasurement{Measurement: Hash(numberedKey(i))})
 	}
 	plain, err := New(g)
 	require.NoError(t, err)
-	plain.rareRoots = true
-	c := newTxGenerator(ruled{t, maxRules}, 7)
+	plain.skipHashAhead = true
+	c := newTxGenerator(testWithRules{t, maxRules}, 7)
 	c.s, err = New(g)
 	require.NoError(t, err)
 	for range 3 {
 		for range 5 * flushInterval {
 			op := c.next()
 			require.Equal(t, plain.Apply(op, c.verify), c.s.Apply(op, c.verify))
-			require.LessOrEqual(t, c.s.unflushed, uint64(flushInterval))
+			require.LessOrEqual(t, c.s.unflushedTxs, uint64(flushInterval))
 		}
-		back := c.s.Version() - c.u(3*flushInterval)
+		back := c.s.Version() - c.uint64N(3*flushInterval)
 		require.NoError(t, plain.Rollback(back))
 		require.NoError(t, c.s.Rollback(back))
 		require.Equal(t, plain.Root(), c.s.Root())

@@ -15,11 +15,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-var modelWorlds = flag.Int("market.model", testenv.Size(1, 3), "seeds for version 5 of the rules in TestTheModelAgrees")
+var modelSeedCount = flag.Int("market.model", testenv.Size(1, 3),
+	"seeds for version 5 of the rules in TestTheModelAgrees")
 
 // The marketplace must match its reference model on random transactions. In some runs all times are multiples of 100
-// ms, so that many deadlines coincide and their order matters. In others an epoch's verdict is still open long after
-// later epochs.
+// ms, so that many deadlines coincide and their order matters. In other runs, an epoch still awaits its verdict long
+// after later epochs have ended.
 func TestTheModelAgrees(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
@@ -35,7 +36,7 @@ func TestTheModelAgrees(t *testing.T) {
 		type versions struct{ first, last uint8 }
 		worlds := slices.Concat(
 			testenv.Sample([]versions{{1, 1}, {2, 2}, {3, 3}, {4, 4}, {4, 4}, {4, 4}, {4, 4}, {3, 3}}, 2),
-			slices.Repeat([]versions{{5, 5}, {4, 5}, {6, 6}}, *modelWorlds), slices.Repeat([]versions{{7, 7}}, *modelWorlds))
+			slices.Repeat([]versions{{5, 5}, {4, 5}, {6, 6}}, *modelSeedCount), slices.Repeat([]versions{{7, 7}}, *modelSeedCount))
 		for seed, rules := range worlds {
 			t.Run(fmt.Sprintf("%s, version %d to %d, seed %d", name, rules.first, rules.last, seed), func(t *testing.T) {
 				t.Parallel()
@@ -57,7 +58,8 @@ func TestTheModelAgrees(t *testing.T) {
 	}
 }
 
-// The table tests reach durations and limits that random transactions do not.
+// The handwritten cases are compared with the model too, because they reach durations and limits that random
+// transactions do not.
 func TestTheModelAgreesOnRuleCases(t *testing.T) {
 	verify := market.NewChance(t, 0, 0, nil).Verify
 	market.EachRuleCase(t, func(t *testing.T, g *market.Genesis, ops [][]byte, raisedAt int) {

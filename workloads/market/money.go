@@ -2,15 +2,15 @@
 
 package market
 
-// Pot is money that belongs to no account: the two funds and the escrows.
+// Pot identifies a pool of money that belongs to no account: the treasury, the collected fees, or one kind of escrow.
 type Pot uint8
 
-// Pots. KITTY and FEES are funds; each of the others equals the sum over its
-// objects.
+// Pots. Kitty is the treasury, and Fees holds the collected fees. Each other pot holds the total amount that one kind
+// of object has locked.
 const (
 	Kitty Pot = iota
 	Fees
-	PotBids     // locks of bids
+	PotBids     // funds locked for bids
 	PotAwards   // award escrows
 	PotChannels // deposits of channels
 	PotBudgets  // budgets of services
@@ -21,10 +21,10 @@ const (
 
 // Pots of tier 2. Each gets its row when it first holds money.
 const (
-	PotSessions  = numPots + iota // locks of charging sessions
-	PotOrders                     // locks of orders for energy
+	PotSessions  = numPots + iota // funds locked for charging sessions
+	PotOrders                     // funds locked for energy orders
 	PotShipments                  // escrows of shipments
-	PotCovers                     // sums of covers
+	PotCovers                     // insured sums of policies
 	allPots
 )
 
@@ -34,7 +34,7 @@ func (p Pot) String() string { return potNames[min(p, allPots-1)] }
 
 // potKey encodes a pot as its name. No name is a prefix of another.
 func potKey(c *codec, k *Pot) {
-	if c.enc {
+	if c.isEncoding {
 		c.b = append(c.b, k.String()...)
 		return
 	}
@@ -55,9 +55,9 @@ func (s *State) Pot(p Pot) uint64 {
 	return amount
 }
 
-// pay puts money into a pot. Money is conserved and the supply below 2^62, so no
+// creditPot puts money into a pot. Money is conserved and the supply below 2^62, so no
 // sum overflows.
-func (s *State) pay(p Pot, amount uint64) {
+func (s *State) creditPot(p Pot, amount uint64) {
 	if amount == 0 {
 		return
 	}
@@ -68,8 +68,8 @@ func (s *State) pay(p Pot, amount uint64) {
 	}
 }
 
-// draw takes money out of a pot.
-func (s *State) draw(p Pot, amount uint64) {
+// debitPot takes money out of a pot.
+func (s *State) debitPot(p Pot, amount uint64) {
 	if amount != 0 {
 		*s.pots.mut(p) -= amount
 	}
@@ -89,26 +89,27 @@ func (s *State) debit(acc, amount uint64) {
 	}
 }
 
-// opened and closed count an account's open objects.
-func (s *State) opened(acc uint64) { s.accounts.mut(acc).Open++ }
-func (s *State) closed(acc uint64) { s.accounts.mut(acc).Open-- }
+// addOpenObject and removeOpenObject update an account's count of open objects, such as bids and channels.
+func (s *State) addOpenObject(acc uint64)    { s.accounts.mut(acc).Open++ }
+func (s *State) removeOpenObject(acc uint64) { s.accounts.mut(acc).Open-- }
 
-// atLimit reports whether the account may not open another object.
-func (s *State) atLimit(acc uint64) bool {
+// isAtOpenLimit reports whether the account may not open another object.
+func (s *State) isAtOpenLimit(acc uint64) bool {
 	return uint64(s.accounts.get(acc).Open) >= s.param(OpenObjects)
 }
 
 // lock moves an amount from an account to a pot and counts a new open object. The caller must have checked the balance.
 func (s *State) lock(acc uint64, p Pot, amount uint64) {
 	s.debit(acc, amount)
-	s.pay(p, amount)
-	s.opened(acc)
+	s.creditPot(p, amount)
+	s.addOpenObject(acc)
 }
 
-// unlock reverses lock: it pays part of the amount to the payee and refunds the rest.
+// unlock reverses [State.lock]. The parameter part is the share of the amount that goes to the payee, and the rest is
+// refunded to acc.
 func (s *State) unlock(acc uint64, p Pot, amount, payee, part uint64) {
-	s.draw(p, amount)
+	s.debitPot(p, amount)
 	s.credit(payee, part)
 	s.credit(acc, amount-part)
-	s.closed(acc)
+	s.removeOpenObject(acc)
 }

@@ -9,30 +9,31 @@ import (
 	"slices"
 )
 
-// Monitor checks the invariants of state transitions, using a summary of the previous state. Call After following every
-// transaction.
+// Monitor checks the invariants of state transitions, using a summary of the previous state. Call [Monitor.After] once
+// per applied transaction.
 type Monitor struct {
-	seen        bool
-	now, tick   uint64
-	paused      uint64
-	kitty, fees uint64
-	accounts    map[uint64]Account
-	channels    map[ID]Channel
-	auctions    map[ID]Auction
-	grants      map[partyKey]uint64
-	owners      map[ID]tenure // of the devices and topics that have grants
-	settled     map[epochKey]settled
-	tier2       tier2Rows
+	hasCaptured     bool
+	now, tick       uint64
+	pausedMS        uint64
+	kitty, fees     uint64
+	accounts        map[uint64]Account
+	channels        map[ID]Channel
+	auctions        map[ID]Auction
+	grants          map[partyKey]uint64
+	owners          map[ID]tenure // of the devices and topics that have grants
+	settledVerdicts map[epochKey]verdictSummary
+	tier2           tier2Rows
 }
 
-// tenure identifies a period of ownership. Every sale changes the head, even a sale to the same owner.
+// tenure identifies a period in which one account owns a device. head is the head of the device's ownership chain,
+// which changes with every sale, even a sale to the same owner.
 type tenure struct {
 	owner uint64
 	head  Hash
 }
 
-// settled is a Monitor's summary of a judgement.
-type settled struct {
+// verdictSummary is a Monitor's summary of a judgement.
+type verdictSummary struct {
 	verdict           Verdict
 	provider, slashed uint64
 }
@@ -43,10 +44,10 @@ type settled struct {
 func (m *Monitor) After(s *State) error {
 	old := *m
 	m.capture(s)
-	if !old.seen {
+	if !old.hasCaptured {
 		return nil
 	}
-	for _, check := range []func(*State, *Monitor) error{m.time, m.nonces, m.auctionsAfter, m.channelsAfter, m.grantsAfter, m.verdictsAfter, m.reputation, m.tier2After} {
+	for _, check := range []func(*State, *Monitor) error{m.checkTime, m.checkNonces, m.checkAuctions, m.checkChannels, m.checkGrants, m.checkVerdicts, m.checkReputation, m.checkTier2} {
 		if err := check(s, &old); err != nil {
 			return err
 		}
@@ -58,10 +59,11 @@ func (m *Monitor) After(s *State) error {
 func (m *Monitor) capture(s *State) {
 	c := s.clock.get(0)
 	*m = Monitor{
-		seen: true, now: c.Now, tick: c.Tick, paused: c.Paused, kitty: s.Pot(Kitty), fees: s.Pot(Fees),
+		hasCaptured: true, now: c.Now, tick: c.Tick, pausedMS: c.Paused, kitty: s.Pot(Kitty), fees: s.Pot(Fees),
 		accounts: make(map[uint64]Account, len(s.accounts.rows)), channels: make(map[ID]Channel, len(s.channels.rows)),
 		auctions: make(map[ID]Auction, len(s.auctions.rows)), grants: make(map[partyKey]uint64, len(s.grants.rows)),
-		settled: make(map[epochKey]settled, len(s.verdicts.rows)), owners: make(map[ID]tenure), tier2: captureTier2(s),
+		settledVerdicts: make(map[epochKey]verdictSummary,
+			len(s.verdicts.rows)), owners: make(map[ID]tenure), tier2: captureTier2(s),
 	}
 	for id, r := range allRows(s.accounts) {
 		m.accounts[id] = r.val
@@ -84,18 +86,18 @@ func (m *Monitor) capture(s *State) {
 	}
 	for k, r := range allRows(s.verdicts) {
 		if j := &r.val; j.State == JudgementSettled {
-			m.settled[k] = settled{j.Verdict, j.Provider, j.Slashed}
+			m.settledVerdicts[k] = verdictSummary{j.Verdict, j.Provider, j.Slashed}
 		}
 	}
 }
 
-// time checks that time never goes backwards and that no stake unbonds early.
-func (m *Monitor) time(_ *State, old *Monitor) error {
+// checkTime checks that time never goes backwards and that no stake unbonds early.
+func (m *Monitor) checkTime(_ *State, old *Monitor) error {
 	if m.now < old.now || (m.now == old.now) != (m.tick == old.tick) || m.tick > old.tick+1 {
 		return fmt.Errorf("deadlines: time went from %d (tick %d) to %d (tick %d)", old.now, old.tick, m.now, m.tick)
 	}
-	if m.paused < old.paused || m.paused > old.paused && m.tick == old.tick {
-		return fmt.Errorf("deadlines: the total of all pauses went from %d to %d at tick %d", old.paused, m.paused, m.tick)
+	if m.pausedMS < old.pausedMS || m.pausedMS > old.pausedMS && m.tick == old.tick {
+		return fmt.Errorf("deadlines: the total of all pauses went from %d to %d at tick %d", old.pausedMS, m.pausedMS, m.tick)
 	}
 	for id, before := range old.accounts {
 		now := m.accounts[id]
@@ -108,8 +110,8 @@ func (m *Monitor) time(_ *State, old *Monitor) error {
 	return nil
 }
 
-// nonces checks that at most one nonce changed, and only by an increment of one.
-func (m *Monitor) nonces(_ *State, old *Monitor) error {
+// checkNonces checks that at most one nonce changed, and only by an increment of one.
+func (m *Monitor) checkNonces(_ *State, old *Monitor) error {
 	moved := 0
 	for id, before := range old.accounts {
 		switch now, ok := m.accounts[id]; {
@@ -127,11 +129,11 @@ func (m *Monitor) nonces(_ *State, old *Monitor) error {
 	return nil
 }
 
-func (m *Monitor) auctionsAfter(s *State, old *Monitor) error {
+func (m *Monitor) checkAuctions(s *State, old *Monitor) error {
 	for id, before := range old.auctions {
 		a, ok := m.auctions[id]
 		if !ok {
-			if before.live() {
+			if before.isLive() {
 				return fmt.Errorf("awards: auction %x is gone in phase %s", id, before.Phase)
 			}
 			continue
@@ -139,7 +141,7 @@ func (m *Monitor) auctionsAfter(s *State, old *Monitor) error {
 		if was := before.Phase; was >= PhaseAwarded && was <= PhaseCancelled && before.Winner != 0 && before.Kind != English && a.Winner != before.Winner {
 			return fmt.Errorf("awards: auction %x was awarded to %d, now to %d", id, before.Winner, a.Winner)
 		}
-		if before.Phase == PhaseAwarded && a.Phase < PhaseAwarded || !before.live() && a.Phase != before.Phase {
+		if before.Phase == PhaseAwarded && a.Phase < PhaseAwarded || !before.isLive() && a.Phase != before.Phase {
 			return fmt.Errorf("awards: auction %x went from phase %s to %s", id, before.Phase, a.Phase)
 		}
 		if d := s.devices.get(a.Device); d != nil && d.Revoked {
@@ -151,7 +153,7 @@ func (m *Monitor) auctionsAfter(s *State, old *Monitor) error {
 		due := uint64(0)
 		switch {
 		case before.Phase == PhaseCommit && a.Phase != PhaseCommit:
-			due = before.end()
+			due = before.biddingEnd()
 		case before.Phase == PhasePay && a.Phase != PhaseAwarded && a.Position != before.Position,
 			before.Phase == PhasePay && a.Phase == PhaseFailed,
 			before.Phase == PhaseAwarded && a.Phase == PhaseCancelled:
@@ -164,9 +166,9 @@ func (m *Monitor) auctionsAfter(s *State, old *Monitor) error {
 	return nil
 }
 
-// channelsAfter checks the payouts of a closed channel. It compares only channel states if several channels closed at
-// once, or after a tick, which may also change balances for other reasons.
-func (m *Monitor) channelsAfter(_ *State, old *Monitor) error {
+// checkChannels checks the payouts of a channel that has just closed. Balances may also change for other reasons after
+// a tick, or if several channels closed at once. In those cases only the channel states are compared.
+func (m *Monitor) checkChannels(_ *State, old *Monitor) error {
 	var closed []ID
 	for id, before := range old.channels {
 		now, ok := m.channels[id]
@@ -207,11 +209,11 @@ func (m *Monitor) channelsAfter(_ *State, old *Monitor) error {
 	return nil
 }
 
-// grantsAfter checks that no grant shrinks, except that under fairRules a sale must end the seller's grants.
-func (m *Monitor) grantsAfter(s *State, old *Monitor) error {
+// checkGrants checks that no grant shrinks, except that under fairRules a sale must end the seller's grants.
+func (m *Monitor) checkGrants(s *State, old *Monitor) error {
 	for k, end := range old.grants {
 		before := old.owners[k.object]
-		sold := s.fair() && k.party == before.owner && m.owners[k.object] != before
+		sold := s.usesFairRules() && k.party == before.owner && m.owners[k.object] != before
 		if sold && m.grants[k] != min(end, m.now) {
 			return fmt.Errorf("grants: grant of seller %d on %x ends at %d after a sale at %d",
 				k.party, k.object, m.grants[k], m.now)
@@ -226,35 +228,35 @@ func (m *Monitor) grantsAfter(s *State, old *Monitor) error {
 // mayHavePruned reports whether a verdict may have been pruned, because it is old or its service was pruned.
 func (s *State) mayHavePruned(k epochKey) bool {
 	v := s.services.get(k.service)
-	return s.prunes() && (v == nil || k.epoch+verdictsKept < v.Judged)
+	return s.isPruningEnabled() && (v == nil || k.epoch+verdictsKept < v.Judged)
 }
 
-// verdictsAfter checks that settled verdicts do not change and that slashed stake goes to the treasury. It skips the
+// checkVerdicts checks that settled verdicts do not change and that slashed stake goes to the treasury. It skips the
 // second check after a Pass, whose bonus comes from the treasury.
-func (m *Monitor) verdictsAfter(s *State, old *Monitor) error {
-	for k, v := range old.settled {
-		if now, ok := m.settled[k]; !ok && s.mayHavePruned(k) {
+func (m *Monitor) checkVerdicts(s *State, old *Monitor) error {
+	for k, v := range old.settledVerdicts {
+		if now, ok := m.settledVerdicts[k]; !ok && s.mayHavePruned(k) {
 			continue
 		} else if !ok || now != v {
 			return fmt.Errorf("reputation: verdict on epoch %d of service %x changed", k.epoch, k.service)
 		}
 	}
 	slashed, passed := uint64(0), false
-	for k, v := range m.settled {
-		if _, before := old.settled[k]; !before {
+	for k, v := range m.settledVerdicts {
+		if _, before := old.settledVerdicts[k]; !before {
 			slashed += v.slashed
 			passed = passed || v.verdict == Pass
 		}
 	}
-	if !passed && m.kitty+m.tier2.credited(&old.tier2) < old.kitty+slashed {
+	if !passed && m.kitty+m.tier2.surplusPaidSince(&old.tier2) < old.kitty+slashed {
 		return fmt.Errorf("slashing: %d were slashed, KITTY went from %d to %d", slashed, old.kitty, m.kitty)
 	}
 	return nil
 }
 
-// reputation checks that reputation changes only through verdicts and undelivered keys, once for each. It skips an
-// account with several such events, because their order is unknown.
-func (m *Monitor) reputation(s *State, old *Monitor) error {
+// checkReputation checks that each change of reputation matches a verdict or an undelivered access key. It skips an
+// account with several of these events in one transaction, because their order is unknown.
+func (m *Monitor) checkReputation(s *State, old *Monitor) error {
 	type event struct {
 		count  int
 		result uint64
@@ -269,8 +271,8 @@ func (m *Monitor) reputation(s *State, old *Monitor) error {
 		}
 		events[acc] = event{events[acc].count + 1, rep}
 	}
-	for k, v := range m.settled {
-		if _, before := old.settled[k]; before || v.verdict == None {
+	for k, v := range m.settledVerdicts {
+		if _, before := old.settledVerdicts[k]; before || v.verdict == None {
 			continue
 		}
 		note(v.provider, s.services.get(k.service).Opened, v.verdict == Fail)

@@ -26,17 +26,17 @@ func captureTier2(s *State) tier2Rows {
 	return tier2Rows{copyRows(s.shipments), copyRows(s.sessions), copyRows(s.covers), copyRows(s.orders)}
 }
 
-// credited returns the amount that the treasury has paid for surplus energy since old.
-func (t *tier2Rows) credited(old *tier2Rows) (sum uint64) {
+// surplusPaidSince returns the amount that the treasury has paid for surplus energy since the older rows were captured.
+func (t *tier2Rows) surplusPaidSince(old *tier2Rows) (sum uint64) {
 	for k, o := range t.orders {
 		sum += o.Credited - old.orders[k].Credited
 	}
 	return sum
 }
 
-// tier2After checks that states only advance, that no object ends early, and that an ended object does not change until
+// checkTier2 checks that states only advance, that no object ends early, and that an ended object does not change until
 // it is pruned.
-func (m *Monitor) tier2After(_ *State, old *Monitor) error {
+func (m *Monitor) checkTier2(_ *State, old *Monitor) error {
 	for id, before := range old.tier2.shipments {
 		now, ok := m.tier2.shipments[id]
 		if before.State != ShipmentLocked && now.State == ShipmentLocked && now.Opened > before.Opened {
@@ -60,8 +60,8 @@ func (m *Monitor) tier2After(_ *State, old *Monitor) error {
 	}
 	for id, before := range old.tier2.covers {
 		now, ok := m.tier2.covers[id]
-		paidOut := before.live() && now.State == CoverPaidOut
-		if ok && (now.PaidUntil < before.PaidUntil || !before.live() && now != before) || paidOut && m.now >= before.PaidUntil || !ok && m.now < before.Due {
+		paidOut := before.isLive() && now.State == CoverPaidOut
+		if ok && (now.PaidUntil < before.PaidUntil || !before.isLive() && now != before) || paidOut && m.now >= before.PaidUntil || !ok && m.now < before.Due {
 			return fmt.Errorf("covers: cover %x went from state %d to %d at %d, paid until %d", id, before.State, now.State, m.now, before.PaidUntil)
 		}
 	}

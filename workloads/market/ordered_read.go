@@ -16,7 +16,7 @@ type Question struct {
 	Answer func(result []byte) error
 }
 
-// Behind is the error for a ledger that lags behind its expected progress. By is the lag.
+// Behind is the error for a ledger that lags behind its expected progress. The field By holds the lag.
 type Behind struct{ By time.Duration }
 
 func (b *Behind) Error() string { return fmt.Sprintf("the ledger is %v behind", b.By) }

@@ -29,9 +29,9 @@ func (o *Ownership) Verify() (head Hash, owner uint64, err error) {
 	return head, owner, nil
 }
 
-func (o *Ownership) fields(c *codec) {
+func (o *Ownership) encodeOrDecode(c *codec) {
 	c.u32(&o.Chain)
 	c.id(&o.Device)
 	c.u64(&o.OEM)
-	list(c, &o.Links, 1<<16-1, 64, func(c *codec, l *Link) { l.fields(c) })
+	list(c, &o.Links, 1<<16-1, 64, func(c *codec, l *Link) { l.encodeOrDecode(c) })
 }

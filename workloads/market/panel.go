@@ -12,9 +12,9 @@ import (
 
 const (
 	minQuorum = 2
-	// maxMisses is the number of consecutive epochs without a revealed vote that cost a voter its seat.
-	maxMisses = 3
-	// bucketTolerance is the largest difference in quality that counts as measurement error.
+	// maxMissedVotes is the number of consecutive epochs without a revealed vote that cost a voter its seat.
+	maxMissedVotes = 3
+	// bucketTolerance is the largest difference between two voters' quality scores that counts as measurement error.
 	bucketTolerance = 1000
 	// maxVoterScan bounds the accounts that quorumFor examines under version 6.
 	maxVoterScan = 256
@@ -22,13 +22,14 @@ const (
 
 func majority(seats int) uint8 { return uint8(seats/2 + 1) }
 
-// quorumFor resolves ServicePost.Quorum. The default is a majority of the organisations that could vote, of which at
-// most PanelSize count. It ignores stakes, which voters could change.
+// quorumFor returns the number of equal votes that a verdict on a new service needs. The default is a majority of the
+// organisations that could vote, counting at most PanelSize organisations. Stakes are ignored, because voters could
+// change them.
 //
-// Since version 7, the quorum lies between that default and a majority of all these organisations. A minority could
-// reach a lower quorum, and prevent a higher one.
+// Since version 7, a requested quorum is clamped between that default and a majority of all these organisations. With a
+// lower quorum a minority could decide a verdict, and with a higher quorum a minority could block it.
 func (s *State) quorumFor(client uint64, p *ServicePost) uint8 {
-	if p.Quorum != 0 && s.rules() < queueRules || p.Mechanism != Voting || !s.sound() {
+	if p.Quorum != 0 && s.rules() < queueRules || p.Mechanism != Voting || !s.usesSoundRules() {
 		return p.Quorum
 	}
 	seats := max(int(s.param(PanelSize)), 2*int(p.Quorum)-2)
@@ -51,9 +52,9 @@ func (s *State) voterEnrol(p *VoterEnrol) Code {
 	voter := s.tx.Sender
 	a, v := s.accounts.get(voter), s.services.get(p.Service)
 	switch {
-	case !a.Has(Voter), v != nil && s.conflicted(voter, v, 0):
+	case !a.Has(Voter), v != nil && s.hasConflictOfInterest(voter, v, 0):
 		return ErrRole
-	case v == nil || v.Quorum == 0 || v.over():
+	case v == nil || v.Quorum == 0 || v.hasNoEpochsLeft():
 		return ErrWindow
 	}
 	voters, seated, departing := v.Voters(), 0, 0
@@ -77,7 +78,7 @@ func (s *State) voterEnrol(p *VoterEnrol) Code {
 		seat.From = v.Epoch + 1
 	}
 	s.accounts.mut(voter).FreeStake -= seat.Bond
-	s.pay(PotVotes, seat.Bond)
+	s.creditPot(PotVotes, seat.Bond)
 	voters = append(slices.Clip(voters), seat)
 	for i := len(voters) - 1; i > 0 && voters[i-1].Voter > voter; i-- {
 		voters[i-1], voters[i] = voters[i], voters[i-1]
@@ -92,7 +93,7 @@ func (s *State) voterLeave(p *VoterLeave) Code {
 	}
 	v := s.services.mut(p.Service)
 	voters := slices.Clone(v.Voters())
-	voters[v.seatOf(s.tx.Sender)].Until = v.Epoch + 1
+	voters[v.rosterIndexOf(s.tx.Sender)].Until = v.Epoch + 1
 	v.setVoters(voters)
 	s.releaseSeats(v)
 	return OK
@@ -109,7 +110,7 @@ func (s *State) releaseSeats(v *Service) {
 	var kept []Enrolment
 	for _, e := range v.Voters() {
 		if done(e) {
-			s.draw(PotVotes, e.Bond)
+			s.debitPot(PotVotes, e.Bond)
 			s.accounts.mut(e.Voter).FreeStake += e.Bond
 		} else {
 			kept = append(kept, e)
@@ -122,36 +123,37 @@ func (s *State) releaseSeats(v *Service) {
 func (s *State) enrolledPanel(v *Service, provider uint64) []uint64 {
 	org, panel := s.accounts.get(provider).Org, make([]uint64, 0, len(v.Voters()))
 	for _, e := range v.Voters() {
-		if e.seatedIn(v.Epoch) && s.accounts.get(e.Voter).Org != org {
+		if e.isSeatedIn(v.Epoch) && s.accounts.get(e.Voter).Org != org {
 			panel = append(panel, e.Voter)
 		}
 	}
 	return panel
 }
 
-// quorate reports whether a provider could get a verdict on the running epoch. Services and panels of the genesis
-// need no enrolment.
-func (s *State) quorate(id ID, v *Service, provider uint64) bool {
+// canReachQuorum reports whether enough voters are enrolled to judge the provider in the current epoch. It always
+// returns true if the genesis defines the service or the epoch's panel.
+func (s *State) canReachQuorum(id ID, v *Service, provider uint64) bool {
 	return v.Quorum == 0 || v.Opened == 0 || s.verdicts.get(epochKey{id, v.Epoch}) != nil ||
 		len(s.enrolledPanel(v, provider)) >= int(v.Quorum)
 }
 
-// seatPanel completes the judgement of the epoch that ends. A panel from the genesis needs only its own majority.
-func (s *State) seatPanel(v *Service, j *Judgement) {
+// assignPanel sets the voters and the quorum in j, the judgement of the epoch that is ending. If the genesis has
+// already fixed the voters, the quorum is a majority of those voters.
+func (s *State) assignPanel(v *Service, j *Judgement) {
 	if len(j.Panel) == 0 {
 		j.Panel, j.Quorum = s.enrolledPanel(v, j.Provider), v.Quorum
 	}
 	j.Quorum = max(j.Quorum, majority(len(j.Panel)))
-	j.Delayed = s.queues(v) && s.Now()-j.Due > s.span(v, CommitTenths)/2
+	j.Delayed = s.usesOfferQueue(v) && s.Now()-j.Due > s.windowMS(v, CommitTenths)/2
 }
 
 // verdictAbstain stores a revealed vote without a verdict.
 func (s *State) verdictAbstain(p *VerdictAbstain) Code {
-	if v := s.services.get(p.Service); v != nil && v.Mechanism != Voting && s.queues(v) {
+	if v := s.services.get(p.Service); v != nil && v.Mechanism != Voting && s.usesOfferQueue(v) {
 		return s.auditorAbstain(p, v)
 	}
 	k := voteKey{p.Service, p.Epoch, s.tx.Sender}
-	v, code := s.mayVote(k)
+	v, code := s.checkCanVote(k)
 	if code != OK {
 		return code
 	}
@@ -162,11 +164,12 @@ func (s *State) verdictAbstain(p *VerdictAbstain) Code {
 	return OK
 }
 
-// tally settles an epoch if a quorum agrees on its verdict, or without a verdict if the final window is over.
+// tally counts the votes on an epoch, and reports whether it settled the epoch. If no verdict has a quorum and the
+// parameter final is set, the epoch is settled without a verdict.
 func (s *State) tally(id ID, v *Service, epoch uint32, final bool) bool {
 	j := s.verdicts.get(epochKey{id, epoch})
 	var count [Fail + 1]uint8
-	votes := make([]*Vote, 0, maxPanel) // by seat; nil for a silent voter
+	votes := make([]*Vote, 0, maxPanel) // indexed like j.Panel; nil for a voter that sent nothing
 	for _, voter := range j.Panel {
 		vote := s.votes.get(voteKey{id, epoch, voter})
 		if votes = append(votes, vote); vote != nil && vote.Revealed {
@@ -192,18 +195,19 @@ func (s *State) tally(id ID, v *Service, epoch uint32, final bool) bool {
 		}
 	}
 	compensation := min(fines, j.Price)
-	fined := s.queues(v) && !j.Delayed && count[None]+count[Fail] >= v.Quorum
+	fined := s.usesOfferQueue(v) && !j.Delayed && count[None]+count[Fail] >= v.Quorum
 	if fined {
 		compensation = 0
 	}
 	s.credit(j.Provider, compensation)
-	s.pay(Kitty, fines-compensation)
-	s.settle(id, v, epoch, finding{cause: CauseNoQuorum, fined: fined})
+	s.creditPot(Kitty, fines-compensation)
+	s.settle(id, v, epoch, epochOutcome{cause: CauseNoQuorum, isProviderFined: fined})
 	return true
 }
 
-// rewardVoters shares the fee and the lost stakes equally among the majority, and returns the majority's finding.
-func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verdict) finding {
+// rewardVoters divides the panel fee and the forfeited stakes equally among the voters of the majority. It returns the
+// outcome that the majority voted for.
+func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verdict) epochOutcome {
 	j := s.verdicts.get(e)
 	var causes [CauseInvalid + 1]int
 	buckets, evidence := make([]uint16, 0, maxPanel), sha256.New()
@@ -219,11 +223,13 @@ func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verd
 		if vote == nil {
 			continue
 		}
-		// Any bucket of the majority will do: colluders within it could move an average away from the honest ones.
+		// A vote only has to be near the quality score of any one majority voter. An average is not used, because
+		// colluders in the majority could move the average away from the honest scores.
 		near := func(q uint16) bool { return max(q, vote.QBucket)-min(q, vote.QBucket) <= bucketTolerance }
 		k := voteKey{e.service, e.epoch, j.Panel[i]}
-		// Since version 7 no revealed vote is fined, because a provider can show one voter other data than the rest.
-		if vote.Revealed && (vote.Verdict == None || s.queues(v) || slices.ContainsFunc(buckets, near)) {
+		// Since version 7, a revealed vote is never fined, because a provider can show different data to different
+		// voters.
+		if vote.Revealed && (vote.Verdict == None || s.usesOfferQueue(v) || slices.ContainsFunc(buckets, near)) {
 			s.returnStake(k)
 		} else {
 			pool += s.forfeitStake(k)
@@ -237,28 +243,29 @@ func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verd
 			a.Score = max(a.Score, a.Score+1)
 		}
 	}
-	s.pay(Kitty, pool%winners)
+	s.creditPot(Kitty, pool%winners)
 
 	slices.Sort(buckets)
 	causes[NoCause] = 0
-	f := finding{verdict: verdict, cause: Cause(slices.Index(causes[:], slices.Max(causes[:])))}
+	f := epochOutcome{verdict: verdict, cause: Cause(slices.Index(causes[:], slices.Max(causes[:])))}
 	evidence.Sum(f.evidence[:0])
 	if s.paramAt(QMode, v.Opened) == 0 {
-		f.quality = min(buckets[j.Quorum-1], maxRep) // it takes a quorum to lower it
+		f.quality = min(buckets[j.Quorum-1], maxRep) // fewer voters than a quorum cannot lower the quality
 	} else if verdict == Pass {
 		f.quality = maxRep
 	}
 	return f
 }
 
-// recordAttendance unseats voters that keep missing votes. If the epoch is left without a verdict, it also unseats the
-// silent ones and returns the sum of their bonds. A departing voter counts as abstaining in its last epoch.
+// recordAttendance counts missed votes, and removes voters that reach maxMissedVotes. The parameter blocked means that
+// the voters left the epoch without a verdict. Voters that sent nothing then lose their seats and bonds at once, and
+// the sum of these bonds is returned. A departing voter that sends nothing in its last epoch counts as abstaining.
 func (s *State) recordAttendance(v *Service, epoch uint32, panel []uint64, votes []*Vote, blocked bool) (fines uint64) {
 	voters := slices.Clone(v.Voters())
 	for i := range voters {
 		e := &voters[i]
 		seat, found := slices.BinarySearch(panel, e.Voter)
-		if !found || !e.seatedIn(epoch) {
+		if !found || !e.isSeatedIn(epoch) {
 			continue
 		}
 		switch vote := votes[seat]; {
@@ -266,15 +273,15 @@ func (s *State) recordAttendance(v *Service, epoch uint32, panel []uint64, votes
 			e.Misses = 0
 		case vote == nil && blocked && epoch+1 != e.Until:
 			fines += e.Bond
-			e.Bond, e.Misses = 0, maxMisses
+			e.Bond, e.Misses = 0, maxMissedVotes
 		default:
-			e.Misses = min(e.Misses+1, maxMisses)
+			e.Misses = min(e.Misses+1, maxMissedVotes)
 		}
-		if e.Misses == maxMisses && e.Until == 0 {
+		if e.Misses == maxMissedVotes && e.Until == 0 {
 			e.Until = v.Epoch + 1
 		}
 	}
 	v.setVoters(voters)
-	s.draw(PotVotes, fines)
+	s.debitPot(PotVotes, fines)
 	return fines
 }

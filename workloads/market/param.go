@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Param is the key of a replicated parameter. The numbers follow the reading
-// order of the parameter table; those from 0x100 on are the project's own.
+// Param is the key of a replicated parameter. Keys below 0x100 follow the order of the specification's parameter table.
+// Keys from 0x100 on were added by this project.
 type Param uint16
 
 // Parameters. Times are in ms, rates in basis points.
@@ -64,7 +64,7 @@ const (
 
 	lastTableParam = QueryLimit
 
-	// QMode selects the vote's group key: 0 verdict and bucket, 1 verdict only.
+	// QMode selects which votes count as equal. With 0, verdict and quality score must match; with 1, only the verdict.
 	QMode Param = 0x100
 )
 
@@ -76,15 +76,15 @@ const (
 	ReadingsKept
 	// AuctionMS is the maximum duration of an auction's bidding, including the payment windows in bond mode.
 	AuctionMS
-	// RekeyMS is how long an account has to object to the new key that a registrar gives it.
+	// RekeyMS is the period in which an account can object to a key change that a registrar has requested for it.
 	RekeyMS
 )
 
 // Parameters of version 4 of the rules.
 const (
-	// Tier is 2 if the ledger accepts the transactions of tier 2. That is the default for a ledger created with version
-	// 4, unless its genesis sets 1. A ledger upgraded to version 4 has 1 until the administrators schedule 2. They cannot
-	// set 1.
+	// Tier is 2 if the ledger accepts the transactions of tier 2, and 1 otherwise. For a ledger created with version 4,
+	// the default is 2. For a ledger upgraded to version 4, Tier stays 1 until the administrators set it to 2. Only a
+	// genesis can set Tier to 1.
 	Tier Param = RekeyMS + 1 + iota
 	// ReserveMS is the maximum duration of a connector's reservation.
 	ReserveMS
@@ -105,8 +105,9 @@ const (
 
 // Parameters of version 6 of the rules.
 const (
-	// MaxTickMS is how far one tick advances ledger time at most, but at least two TickPeriods. The rest of a longer gap
-	// is an outage, during which ledger time stands still. With 0, ledger time follows the wall clock.
+	// MaxTickMS limits how far one tick advances ledger time. The effective limit is at least twice TickPeriod. The
+	// rest of a longer gap counts as an outage, during which ledger time stands still. If MaxTickMS is 0, ledger time
+	// follows the wall clock.
 	MaxTickMS Param = EscrowMS + 1 + iota
 	// IdleTickMS bounds ClockTick.IdleMS.
 	IdleTickMS
@@ -124,14 +125,14 @@ func MaxRules() uint8 { return maxRules }
 const LatestRules = 4
 
 type paramRow struct {
-	key           Param
-	name          string
-	def, min, max uint64
+	key                    Param
+	name                   string
+	defaultValue, min, max uint64
 }
 
 const day = 86_400_000
 
-// maxPanel bounds the panel of a vote.
+// maxPanel is the maximum number of voters that judge one epoch of a service.
 const maxPanel = 64
 
 var paramTable = []paramRow{
@@ -205,7 +206,7 @@ func (p Param) row() *paramRow {
 		return &paramTable[p-1]
 	}
 	if p >= QMode && p <= lastParam {
-		return &paramTable[p.slot()]
+		return &paramTable[p.tableIndex()]
 	}
 	return nil
 }
@@ -225,8 +226,8 @@ func (p Param) Since() uint64 {
 	return 1
 }
 
-// slot is the parameter's index in paramTable; the key must be known.
-func (p Param) slot() int {
+// tableIndex is the parameter's index in paramTable; the key must be known.
+func (p Param) tableIndex() int {
 	if p >= QMode {
 		return int(lastTableParam) + int(p-QMode)
 	}
@@ -245,7 +246,7 @@ func (p Param) String() string {
 // otherwise; 0 for an unknown key.
 func (p Param) Default() uint64 {
 	if r := p.row(); r != nil {
-		return r.def
+		return r.defaultValue
 	}
 	return 0
 }

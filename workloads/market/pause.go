@@ -16,16 +16,18 @@ type Pause struct {
 
 // PauseHistory relates past ledger times to the wall clock. No rule depends on it.
 type PauseHistory struct {
-	// Pauses ascend by time. Their lengths add up to Clock.Paused.
+	// Pauses is sorted by time. The lengths add up to Clock.Paused.
 	Pauses []Pause
 }
 
-// maxPauses bounds a PauseHistory.
+// maxPauses is the maximum number of entries in a PauseHistory.
 const maxPauses = 32
 
-// Wall converts a ledger time to the validators' clocks, in ms since the cluster's origin. A future time assumes no
-// further pause. Beyond 32 pauses, each shortest one is merged into its predecessor, so times between the two are late
-// by its length.
+// Wall converts a ledger time to the validators' wall-clock time, in ms since the cluster's origin. For a future time,
+// it assumes that there is no further pause.
+//
+// The history holds 32 pauses. When it overflows, the shortest pause is merged into the preceding pause. For a time
+// between these two pauses, the result is then too late by the length of the removed pause.
 func (v *Clock) Wall(ms uint64) uint64 {
 	wall := ms
 	for _, p := range v.pauses() {
@@ -36,8 +38,8 @@ func (v *Clock) Wall(ms uint64) uint64 {
 	return wall
 }
 
-// reading is the validators' time at the last tick.
-func (v *Clock) reading() uint64 { return v.Now + v.Paused }
+// wallTimeMS returns the validators' wall-clock time at the last tick.
+func (v *Clock) wallTimeMS() uint64 { return v.Now + v.Paused }
 
 // LastTick has the number of a ledger's last tick, the validators' time at that tick, and Clock.Paused.
 type LastTick struct{ Tick, Reading, Paused uint64 }
@@ -45,7 +47,7 @@ type LastTick struct{ Tick, Reading, Paused uint64 }
 // LastTick returns the part of the state that a validator needs to sign the next tick.
 func (s *State) LastTick() LastTick {
 	c := s.clock.get(0)
-	return LastTick{c.Tick, c.reading(), c.Paused}
+	return LastTick{c.Tick, c.wallTimeMS(), c.Paused}
 }
 
 func (v *Clock) pauses() []Pause {
@@ -66,9 +68,9 @@ func (v *Clock) addPause(ms uint64) {
 	v.Paused, v.History = v.Paused+ms, &PauseHistory{all}
 }
 
-// pauseFields encodes the fields of soundRules. They take no bytes while they are zero.
-func (v *Clock) pauseFields(c *codec) {
-	if c.added(&v.Paused, &v.Slack); !c.enc {
+// encodeOrDecodePauses handles the fields Paused, Slack and History. They are omitted while they are zero.
+func (v *Clock) encodeOrDecodePauses(c *codec) {
+	if c.optionalV5Fields(&v.Paused, &v.Slack); !c.isEncoding {
 		v.History = nil
 	}
 	if v.Paused == 0 {
@@ -79,12 +81,12 @@ func (v *Clock) pauseFields(c *codec) {
 		c.u64(&p.At)
 		c.u64(&p.MS)
 	})
-	if !c.enc {
+	if !c.isEncoding {
 		v.History = &PauseHistory{all}
 	}
 }
 
-// checkPauses is the invariant of the history.
+// checkPauses checks that the recorded pauses are in order and add up to Paused.
 func (v *Clock) checkPauses() error {
 	var last, total uint64
 	for _, p := range v.pauses() {
@@ -93,28 +95,31 @@ func (v *Clock) checkPauses() error {
 		}
 		last, total = p.At, addSat(total, p.MS)
 	}
-	if total != v.Paused || v.reading() < v.Now {
+	if total != v.Paused || v.wallTimeMS() < v.Now {
 		return fmt.Errorf("deadlines: the clock paused for %d ms, but its history has %d ms", v.Paused, total)
 	}
 	return nil
 }
 
-// MaxAdvance returns how far the next tick may advance ledger time if its IdleMS is idle. It returns Forever for a
-// ledger whose time does not stand still during outages.
+// MaxAdvance returns how far the next tick may advance ledger time. The parameter idle is that tick's IdleMS. The
+// result is Forever for a ledger whose time does not stand still during outages.
 func (s *State) MaxAdvance(idle uint64) uint64 {
-	if !s.sound() || s.param(MaxTickMS) == 0 {
+	if !s.usesSoundRules() || s.param(MaxTickMS) == 0 {
 		return Forever
 	}
 	step := max(s.param(MaxTickMS), 2*s.param(TickPeriod))
 	return addSat(addSat(step, min(idle, s.param(IdleTickMS))), s.clock.get(0).Slack)
 }
 
-// advanceClock follows the validators' reading as far as one tick may, and records the rest as a pause. lag is how far
-// a faulty validator may have held the reading back. Up to lag, the unused allowance carries over: a validator that
-// reports old times and then the right one would otherwise fake an outage.
+// advanceClock moves ledger time toward the validators' clock reading, by at most MaxAdvance. It records the rest of
+// the gap as a pause.
+//
+// A faulty validator may have held the reading back by up to lag milliseconds. Up to that much of the unused MaxAdvance
+// carries over to the next tick. Otherwise a validator could fake an outage by reporting old times and then the correct
+// time.
 func (s *State) advanceClock(reading, lag, idle uint64) {
 	allowed, c := s.MaxAdvance(idle), s.clock.mut(0)
-	gap := reading - c.reading()
+	gap := reading - c.wallTimeMS()
 	step := min(gap, allowed)
 	c.Now, c.Slack = c.Now+step, 0
 	if allowed != Forever {

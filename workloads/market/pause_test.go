@@ -13,7 +13,7 @@ import (
 
 func newPauseKit(t *testing.T, rules uint8, edit ...func(*Genesis)) *ruleKit {
 	edit = append(edit, withDevice("d0"), withDevice("d1"), withTier2)
-	k := &ruleKit{kit: newKit(ruled{t, rules}, edit...)}
+	k := &ruleKit{kit: newKit(testWithRules{t, rules}, edit...)}
 	k.d0, k.d1 = k.deviceID("d0"), k.deviceID("d1")
 	return k
 }
@@ -25,7 +25,7 @@ func (k *kit) resumeAfter(ms uint64) {
 	require.Equal(k.t, OK, k.apply(k.tickTo(k.s.Now()+ms, 0, 1, 2)))
 }
 
-// tickWith applies a tick with the clock readings of the first validators.
+// tickWith applies a tick in which validator i reports the time readings[i].
 func (k *kit) tickWith(readings ...uint64) Code {
 	n := k.s.Clock().Tick + 1
 	var reports []ClockReport
@@ -37,30 +37,31 @@ func (k *kit) tickWith(readings ...uint64) Code {
 	return k.apply(op)
 }
 
-// outageCases each start a deadline, and return the party's step, which reports whether it was in time.
+// Each function in outageCases sets up a deadline and returns the action that a party must take before the deadline.
+// The action reports whether it was in time.
 var outageCases = map[string]func(k *ruleKit) func() bool{
 	"bidder": func(k *ruleKit) func() bool {
-		a := k.open(AuctionOpen{CommitUntil: 60_000, RevealUntil: 121_000})
+		a := k.openAuction(AuctionOpen{CommitUntil: 60_000, RevealUntil: 121_000})
 		a.commit(OK, "bob", 2000, 3000)
-		k.at(59_000)
+		k.advanceTo(59_000)
 		return func() bool { return k.do("bob", &BidReveal{a.id, 2000, fill32(3)}) == OK }
 	},
 	"winner": func(k *ruleKit) func() bool {
-		a := k.open(AuctionOpen{Mode: Bond, Bond: 1000, PayMS: 120_000, CommitUntil: 60_000, RevealUntil: 121_000})
+		a := k.openAuction(AuctionOpen{Mode: Bond, Bond: 1000, PayMS: 120_000, CommitUntil: 60_000, RevealUntil: 121_000})
 		a.commit(OK, "bob", 2000, 1000)
-		k.at(60_000)
+		k.advanceTo(60_000)
 		a.reveal(OK, "bob", 2000)
-		k.at(121_000)
+		k.advanceTo(121_000)
 		return func() bool { return k.do("bob", &AwardPay{Auction: a.id, Amount: 2000}) == OK }
 	},
 	"payee": func(k *ruleKit) func() bool {
 		id := k.create("bob", &ChannelOpen{Payee: accountNamed("alice"), Deposit: 5000, SettleMS: hourMS})
 		promise := SignPromise(k.scheme, seedOf("bob"), kitChain, id, 4800)
-		k.ok("bob", &ChannelStartSettle{id})
+		k.mustSend("bob", &ChannelStartSettle{id})
 		return func() bool { return k.do("alice", promise.Claim()) == OK }
 	},
 	"shipper": func(k *ruleKit) func() bool {
-		k.escrow("bob", 10_000, accountNamed("alice"))
+		k.openEscrow("bob", 10_000, accountNamed("alice"))
 		k.ship()
 		return func() bool { return k.do("bob", event(3, Receiving, 0)) == OK && k.balance("alice") > kitBalance }
 	},
@@ -81,7 +82,8 @@ func TestOutageDoesNotConsumeDeadlines(t *testing.T) {
 					c.Rules = rules[1]
 					k.s.SetCommittee(c)
 				}
-				k.ok("carol", &Transfer{To: accountNamed("dave")}) // overtaking the tick does not hide the outage
+				// a transaction before the tick must not hide the outage
+				k.mustSend("carol", &Transfer{To: accountNamed("dave")})
 				k.resumeAfter(day)
 				require.Equal(t, rules[1] >= soundRules, act())
 			})
@@ -110,10 +112,10 @@ func TestTickAllowance(t *testing.T) {
 	}
 	k := newPauseKit(t, fairRules)
 	require.Equal(t, ErrEncoding, k.apply(withIdle(t, k.tickTo(10, 0, 1, 2), 1)))
-	k.refuse(ErrLimit, "admin1", &ParamSet{MaxTickMS, 1, 99}, k.signer("admin2", RoleAdmin))
+	k.mustReject(ErrLimit, "admin1", &ParamSet{MaxTickMS, 1, 99}, k.signer("admin2", RoleAdmin))
 }
 
-// The assembler of ticks always includes the Byzantine validator, which changes its behaviour at random.
+// Every tick includes the report of the Byzantine validator, which changes its behaviour at random.
 func TestByzantineValidatorCannotFakeOutage(t *testing.T) {
 	for correct, k := range map[int]*ruleKit{
 		2: newPauseKit(t, soundRules), 1: newPauseKit(t, soundRules, withThreeValidators),
@@ -159,9 +161,9 @@ func TestClockWall(t *testing.T) {
 
 func TestReadingMayFollowWallClock(t *testing.T) {
 	k := newPauseKit(t, soundRules)
-	k.ok("alice", &GatewaySet{Device: k.d0, Gateway: accountNamed("gateway")})
+	k.mustSend("alice", &GatewaySet{Device: k.d0, Gateway: accountNamed("gateway")})
 	k.resumeAfter(day)
-	k.ok("gateway", &ReadingAppend{Device: k.d0, Seq: 1, Time: k.s.Now()})
-	k.ok("gateway", &ReadingAppend{Device: k.d0, Seq: 2, Time: day})
-	k.refuse(ErrTimestamp, "gateway", &ReadingAppend{Device: k.d0, Seq: 3, Time: day + 5001})
+	k.mustSend("gateway", &ReadingAppend{Device: k.d0, Seq: 1, Time: k.s.Now()})
+	k.mustSend("gateway", &ReadingAppend{Device: k.d0, Seq: 2, Time: day})
+	k.mustReject(ErrTimestamp, "gateway", &ReadingAppend{Device: k.d0, Seq: 3, Time: day + 5001})
 }

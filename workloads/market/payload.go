@@ -7,11 +7,11 @@ import (
 	"slices"
 )
 
-// Bounds of lists and byte strings in payloads. A longer one is refused with 101.
+// Maximum lengths of lists and byte strings in payloads. A payload that exceeds a limit is rejected with ErrEncoding.
 const (
 	MaxMemo    = 256
 	MaxSealed  = 256 // sealed keys and credentials
-	SealedSize = 80  // their exact size since version 2 of the rules
+	SealedSize = 80  // exact size of a sealed key or credential since version 2 of the rules
 	MaxAttrs   = 16
 	MaxBatch   = 256
 	MaxReports = MaxPayload / 74
@@ -22,14 +22,14 @@ const (
 type Payload interface {
 	// Type is the transaction code.
 	Type() Type
-	fields(c *codec)
+	encodeOrDecode(c *codec)
 }
 
 // AppendPayload appends the canonical encoding. It fails if a list exceeds its bound or the payload exceeds MaxPayload.
 func AppendPayload(dst []byte, p Payload) ([]byte, error) {
-	c := codec{enc: true, b: dst}
-	p.fields(&c)
-	if c.bad || len(c.b)-len(dst) > MaxPayload {
+	c := codec{isEncoding: true, b: dst}
+	p.encodeOrDecode(&c)
+	if c.failed || len(c.b)-len(dst) > MaxPayload {
 		return dst, fmt.Errorf("%s payload of %d bytes: a list is over its bound, or the whole over %d bytes; split it", p.Type(), len(c.b)-len(dst), MaxPayload)
 	}
 	return c.b, nil
@@ -41,10 +41,10 @@ func DecodePayload(t Type, b []byte) (Payload, error) {
 	if e == nil {
 		return nil, fmt.Errorf("transaction type 0x%02x is unknown", uint8(t))
 	}
-	p := e.payload()
+	p := e.newPayload()
 	c := codec{b: b}
-	p.fields(&c)
-	if !c.done() {
+	p.encodeOrDecode(&c)
+	if !c.isFullyDecoded() {
 		return nil, fmt.Errorf("%s payload of %d bytes is not canonical: truncated, trailing bytes, an unsorted set, or a value out of range", t, len(b))
 	}
 	return p, nil
@@ -69,8 +69,8 @@ func Types() []Type {
 	return out
 }
 
-// Refusals returns the error codes that a transaction of this type with a valid envelope can get under any version of
-// the rules, in the order of the checks. The envelope's codes (see Code.Refused) apply to every type.
+// Refusals returns the error codes that this type's handler can return under any version of the rules, in the order of
+// the checks. It omits the codes for an invalid envelope (see Code.Refused), which apply to every type.
 func (t Type) Refusals() []Code {
 	if e := rules[t]; e != nil {
 		return slices.Clone(e.codes)

@@ -13,7 +13,7 @@ type AccountOpen struct {
 // Type implements Payload.
 func (*AccountOpen) Type() Type { return TypeAccountOpen }
 
-func (p *AccountOpen) fields(c *codec) {
+func (p *AccountOpen) encodeOrDecode(c *codec) {
 	c.key(&p.Key)
 	enum8(c, &p.Scheme, SchemeEd25519, SchemeEd25519)
 	c.u16(&p.Roles)
@@ -33,7 +33,7 @@ type Transfer struct {
 // Type implements Payload.
 func (*Transfer) Type() Type { return TypeTransfer }
 
-func (p *Transfer) fields(c *codec) {
+func (p *Transfer) encodeOrDecode(c *codec) {
 	c.u64(&p.To)
 	c.u64(&p.Amount)
 	c.bytes(&p.Memo, MaxMemo)
@@ -49,25 +49,26 @@ type ClockReport struct {
 // ClockTick advances the ledger's time by the reports of a quorum. It carries no
 // signature of its own.
 type ClockTick struct {
-	Reports []ClockReport // ascending replica
-	// IdleMS is for how long the collector delayed this tick on purpose. Up to IdleTickMS, that time is not an outage.
+	Reports []ClockReport // sorted by replica
+	// IdleMS is how long the collector of the reports deliberately delayed this tick. A delay of up to IdleTickMS does
+	// not count as an outage.
 	IdleMS uint64
 }
 
 // Type implements Payload.
 func (*ClockTick) Type() Type { return TypeClockTick }
 
-func (p *ClockTick) fields(c *codec) {
+func (p *ClockTick) encodeOrDecode(c *codec) {
 	list(c, &p.Reports, MaxReports, 74, func(c *codec, r *ClockReport) {
 		c.u16(&r.Replica)
 		c.u64(&r.Time)
 		c.sig(&r.Sig)
 	})
-	if c.hasGroup6(p.IdleMS != 0, 0) {
+	if c.hasV6Fields(p.IdleMS != 0, 0) {
 		c.u64(&p.IdleMS)
 		c.require(p.IdleMS != 0)
 	} else {
-		decoded(c, &p.IdleMS, 0)
+		setIfDecoding(c, &p.IdleMS, 0)
 	}
 	for i := 1; i < len(p.Reports); i++ {
 		if p.Reports[i].Replica <= p.Reports[i-1].Replica {
@@ -88,7 +89,7 @@ type BeaconReveal struct {
 // Type implements Payload.
 func (*BeaconReveal) Type() Type { return TypeBeaconReveal }
 
-func (p *BeaconReveal) fields(c *codec) {
+func (p *BeaconReveal) encodeOrDecode(c *codec) {
 	c.u32(&p.Epoch)
 	c.hash(&p.CommitNext)
 	c.hash(&p.Reveal)
@@ -105,7 +106,7 @@ type ParamSet struct {
 // Type implements Payload.
 func (*ParamSet) Type() Type { return TypeParamSet }
 
-func (p *ParamSet) fields(c *codec) {
+func (p *ParamSet) encodeOrDecode(c *codec) {
 	k := uint16(p.Key)
 	c.u16(&k)
 	p.Key = Param(k)
@@ -113,9 +114,9 @@ func (p *ParamSet) fields(c *codec) {
 	c.u64(&p.EffectiveAt)
 }
 
-// AccountRekey gives an account a new key, which must also sign. If the account itself sends it, it takes effect
-// immediately. A registrar can send it for a user who has lost the old key. It then takes effect after RekeyMS, unless
-// the old key objects (RekeyObject) or sends its own AccountRekey.
+// AccountRekey gives an account a new key, which must also sign. If the account itself is the sender, the change is
+// immediate. A registrar can also request the change for a user who has lost the old key. The change then takes effect
+// after RekeyMS, unless the holder of the old key sends a RekeyObject or another AccountRekey.
 type AccountRekey struct {
 	Account uint64
 	Key     Key
@@ -125,7 +126,7 @@ type AccountRekey struct {
 // Type implements Payload.
 func (*AccountRekey) Type() Type { return TypeAccountRekey }
 
-func (p *AccountRekey) fields(c *codec) {
+func (p *AccountRekey) encodeOrDecode(c *codec) {
 	c.u64(&p.Account)
 	c.key(&p.Key)
 	enum8(c, &p.Scheme, SchemeEd25519, SchemeEd25519)
@@ -137,7 +138,7 @@ type RekeyObject struct{ Key Key }
 // Type implements Payload.
 func (*RekeyObject) Type() Type { return TypeRekeyObject }
 
-func (p *RekeyObject) fields(c *codec) { c.key(&p.Key) }
+func (p *RekeyObject) encodeOrDecode(c *codec) { c.key(&p.Key) }
 
 // StakeDeposit moves money into the sender's free stake.
 type StakeDeposit struct{ Amount uint64 }
@@ -145,12 +146,12 @@ type StakeDeposit struct{ Amount uint64 }
 // Type implements Payload.
 func (*StakeDeposit) Type() Type { return TypeStakeDeposit }
 
-func (p *StakeDeposit) fields(c *codec) { c.u64(&p.Amount) }
+func (p *StakeDeposit) encodeOrDecode(c *codec) { c.u64(&p.Amount) }
 
-// StakeWithdraw starts to turn free stake back into money.
+// StakeWithdraw starts unbonding free stake. The amount returns to the balance after the unbonding period.
 type StakeWithdraw struct{ Amount uint64 }
 
 // Type implements Payload.
 func (*StakeWithdraw) Type() Type { return TypeStakeWithdraw }
 
-func (p *StakeWithdraw) fields(c *codec) { c.u64(&p.Amount) }
+func (p *StakeWithdraw) encodeOrDecode(c *codec) { c.u64(&p.Amount) }

@@ -3,9 +3,12 @@
 package market
 
 // AuctionOpen opens an auction on a checked-in device. Times are in ms. An English auction ends at CommitUntil, and is
-// never extended beyond RevealUntil. Term 0 selects the longest term that the owner allows; under version 1 of the
-// rules it is an empty term. Since version 5, a sender other than the owner gets the owner's term and reserve: its Term
-// is a minimum and its Reserve a maximum.
+// never extended beyond RevealUntil.
+//
+// Term is the duration of the auctioned access. A Term of 0 selects the longest that the owner allows, except under
+// version 1 of the rules, where it means no time at all. Since version 5, an auction requested by another account uses
+// the owner's term and minimum price. Term is then the shortest term that the sender accepts, and Reserve the highest
+// reserve price.
 type AuctionOpen struct {
 	Device      ID
 	Kind        AuctionKind
@@ -21,7 +24,7 @@ type AuctionOpen struct {
 // Type implements Payload.
 func (*AuctionOpen) Type() Type { return TypeAuctionOpen }
 
-func (p *AuctionOpen) fields(c *codec) {
+func (p *AuctionOpen) encodeOrDecode(c *codec) {
 	c.id(&p.Device)
 	enum8(c, &p.Kind, FirstPrice, English)
 	enum8(c, &p.Mode, Full, Bond)
@@ -33,8 +36,8 @@ func (p *AuctionOpen) fields(c *codec) {
 	c.u32(&p.PayMS)
 }
 
-// AuctionBatchOpen opens one auction for each device whose owner's price for the term is at most MaxPrice. That price
-// becomes the reserve.
+// AuctionBatchOpen opens an auction for each listed device. The reserve price is the owner's minimum price for the
+// term. A device is skipped if that price exceeds MaxPrice.
 type AuctionBatchOpen struct {
 	Kind        AuctionKind
 	Mode        AuctionMode
@@ -50,7 +53,7 @@ type AuctionBatchOpen struct {
 // Type implements Payload.
 func (*AuctionBatchOpen) Type() Type { return TypeAuctionBatchOpen }
 
-func (p *AuctionBatchOpen) fields(c *codec) {
+func (p *AuctionBatchOpen) encodeOrDecode(c *codec) {
 	enum8(c, &p.Kind, FirstPrice, English)
 	enum8(c, &p.Mode, Full, Bond)
 	c.u64(&p.MaxPrice)
@@ -73,7 +76,7 @@ type BidCommit struct {
 // Type implements Payload.
 func (*BidCommit) Type() Type { return TypeBidCommit }
 
-func (p *BidCommit) fields(c *codec) {
+func (p *BidCommit) encodeOrDecode(c *codec) {
 	c.id(&p.Auction)
 	c.hash(&p.Commitment)
 	c.u64(&p.Lock)
@@ -89,7 +92,7 @@ type BidReveal struct {
 // Type implements Payload.
 func (*BidReveal) Type() Type { return TypeBidReveal }
 
-func (p *BidReveal) fields(c *codec) {
+func (p *BidReveal) encodeOrDecode(c *codec) {
 	c.id(&p.Auction)
 	c.u64(&p.Amount)
 	c.hash(&p.Salt)
@@ -104,7 +107,7 @@ type BidOpen struct {
 // Type implements Payload.
 func (*BidOpen) Type() Type { return TypeBidOpen }
 
-func (p *BidOpen) fields(c *codec) {
+func (p *BidOpen) encodeOrDecode(c *codec) {
 	c.id(&p.Auction)
 	c.u64(&p.Amount)
 }
@@ -115,7 +118,7 @@ type AuctionClose struct{ Auction ID }
 // Type implements Payload.
 func (*AuctionClose) Type() Type { return TypeAuctionClose }
 
-func (p *AuctionClose) fields(c *codec) { c.id(&p.Auction) }
+func (p *AuctionClose) encodeOrDecode(c *codec) { c.id(&p.Auction) }
 
 // AwardPay pays the sender's bid in a bond-mode auction. The sender must be the current candidate.
 type AwardPay struct {
@@ -126,7 +129,7 @@ type AwardPay struct {
 // Type implements Payload.
 func (*AwardPay) Type() Type { return TypeAwardPay }
 
-func (p *AwardPay) fields(c *codec) {
+func (p *AwardPay) encodeOrDecode(c *codec) {
 	c.id(&p.Auction)
 	c.u64(&p.Amount)
 }
@@ -141,7 +144,7 @@ type KeyDeliver struct {
 // Type implements Payload.
 func (*KeyDeliver) Type() Type { return TypeKeyDeliver }
 
-func (p *KeyDeliver) fields(c *codec) {
+func (p *KeyDeliver) encodeOrDecode(c *codec) {
 	c.id(&p.Auction)
 	c.bytes(&p.SealedKey, MaxSealed)
 	c.hash(&p.KeyHash)
@@ -153,4 +156,4 @@ type AwardCancel struct{ Auction ID }
 // Type implements Payload.
 func (*AwardCancel) Type() Type { return TypeAwardCancel }
 
-func (p *AwardCancel) fields(c *codec) { c.id(&p.Auction) }
+func (p *AwardCancel) encodeOrDecode(c *codec) { c.id(&p.Auction) }

@@ -2,26 +2,25 @@
 
 package market
 
-// ChannelOpen opens a payment channel from the sender to the payee. Its id is
-// ChannelID of the two and the transaction's nonce.
+// ChannelOpen opens a payment channel from the sender to the payee. [ChannelID] computes the channel's id.
 type ChannelOpen struct {
 	Payee    uint64
 	Deposit  uint64
 	SettleMS uint64
-	// Price (since version 6) is the price per reading that the payer accepted, or 0. The ledger only records it, as the
-	// limit for the payer's programs.
+	// Price (since version 6) is the price per reading that the payer accepted, or 0. The ledger records the price but
+	// does not enforce it. The payer's programs use it as their limit.
 	Price uint64
 }
 
 // Type implements Payload.
 func (*ChannelOpen) Type() Type { return TypeChannelOpen }
 
-func (p *ChannelOpen) fields(c *codec) {
+func (p *ChannelOpen) encodeOrDecode(c *codec) {
 	c.u64(&p.Payee)
 	c.u64(&p.Deposit)
 	c.u64(&p.SettleMS)
-	if decoded(c, &p.Price, 0); c.hasGroup6(p.Price != 0, 0) {
-		c.added(&p.Price)
+	if setIfDecoding(c, &p.Price, 0); c.hasV6Fields(p.Price != 0, 0) {
+		c.optionalV5Fields(&p.Price)
 	}
 }
 
@@ -34,12 +33,12 @@ type ChannelDeposit struct {
 // Type implements Payload.
 func (*ChannelDeposit) Type() Type { return TypeChannelDeposit }
 
-func (p *ChannelDeposit) fields(c *codec) {
+func (p *ChannelDeposit) encodeOrDecode(c *codec) {
 	c.id(&p.Channel)
 	c.u64(&p.Amount)
 }
 
-// ChannelClaim is the payee's claim of the largest promise it holds.
+// ChannelClaim redeems a [Promise], the payer's signed off-ledger payment. The payee submits its largest promise.
 type ChannelClaim struct {
 	Channel  ID
 	Cum      uint64
@@ -49,7 +48,7 @@ type ChannelClaim struct {
 // Type implements Payload.
 func (*ChannelClaim) Type() Type { return TypeChannelClaim }
 
-func (p *ChannelClaim) fields(c *codec) {
+func (p *ChannelClaim) encodeOrDecode(c *codec) {
 	c.id(&p.Channel)
 	c.u64(&p.Cum)
 	c.sig(&p.PayerSig)
@@ -61,7 +60,7 @@ type ChannelStartSettle struct{ Channel ID }
 // Type implements Payload.
 func (*ChannelStartSettle) Type() Type { return TypeChannelStartSettle }
 
-func (p *ChannelStartSettle) fields(c *codec) { c.id(&p.Channel) }
+func (p *ChannelStartSettle) encodeOrDecode(c *codec) { c.id(&p.Channel) }
 
 // ChannelSettle returns the deposit once the settle period is over.
 type ChannelSettle struct{ Channel ID }
@@ -69,4 +68,4 @@ type ChannelSettle struct{ Channel ID }
 // Type implements Payload.
 func (*ChannelSettle) Type() Type { return TypeChannelSettle }
 
-func (p *ChannelSettle) fields(c *codec) { c.id(&p.Channel) }
+func (p *ChannelSettle) encodeOrDecode(c *codec) { c.id(&p.Channel) }

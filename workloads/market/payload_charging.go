@@ -15,7 +15,7 @@ type TariffPut struct {
 // Type implements Payload.
 func (*TariffPut) Type() Type { return TypeTariffPut }
 
-func (p *TariffPut) fields(c *codec) {
+func (p *TariffPut) encodeOrDecode(c *codec) {
 	c.id(&p.Station)
 	c.u64(&p.KwhPrice)
 	c.u32(&p.StepWh)
@@ -28,7 +28,7 @@ func (p *TariffPut) fields(c *codec) {
 type SessionReserve struct {
 	Station   ID
 	Connector uint8
-	Revision  uint32 // of the tariff that the driver has seen
+	Revision  uint32 // revision of the tariff that the driver accepts
 	MaxCost   uint64
 	Expires   uint64
 }
@@ -36,7 +36,7 @@ type SessionReserve struct {
 // Type implements Payload.
 func (*SessionReserve) Type() Type { return TypeSessionReserve }
 
-func (p *SessionReserve) fields(c *codec) {
+func (p *SessionReserve) encodeOrDecode(c *codec) {
 	c.id(&p.Station)
 	c.u8(&p.Connector)
 	c.u32(&p.Revision)
@@ -54,7 +54,7 @@ type SessionStart struct {
 // Type implements Payload.
 func (*SessionStart) Type() Type { return TypeSessionStart }
 
-func (p *SessionStart) fields(c *codec) {
+func (p *SessionStart) encodeOrDecode(c *codec) {
 	c.id(&p.Session)
 	c.u64(&p.MeterWh)
 	c.u64(&p.Time)
@@ -72,24 +72,24 @@ type SessionStop struct {
 // Type implements Payload.
 func (*SessionStop) Type() Type { return TypeSessionStop }
 
-func (p *SessionStop) fields(c *codec) {
+func (p *SessionStop) encodeOrDecode(c *codec) {
 	c.id(&p.Session)
 	c.u64(&p.MeterWh)
 	c.u64(&p.Time)
 	c.hash(&p.RecordHash)
 }
 
-func (*SessionStop) partner() (may, must bool) { return true, false }
+func (*SessionStop) needsPartnerSignature() (may, must bool) { return true, false }
 
-// SessionExpire ends a session whose time is over, in case the queue is behind.
+// SessionExpire ends an expired session that the expiry queue has not processed yet.
 type SessionExpire struct{ Session ID }
 
 // Type implements Payload.
 func (*SessionExpire) Type() Type { return TypeSessionExpire }
 
-func (p *SessionExpire) fields(c *codec) { c.id(&p.Session) }
+func (p *SessionExpire) encodeOrDecode(c *codec) { c.id(&p.Session) }
 
-// Tariff is a row of table 11. Revision counts from 1.
+// Tariff holds the prices of a charging station. It is a row of table 11. Revision counts from 1.
 type Tariff struct {
 	Revision  uint32
 	KwhPrice  uint64
@@ -99,7 +99,7 @@ type Tariff struct {
 	Flat      uint64
 }
 
-func (v *Tariff) fields(c *codec) {
+func (v *Tariff) encodeOrDecode(c *codec) {
 	c.u32(&v.Revision)
 	c.u64(&v.KwhPrice)
 	c.u32(&v.StepWh)
@@ -108,7 +108,7 @@ func (v *Tariff) fields(c *codec) {
 	c.u64(&v.Flat)
 }
 
-// SessionState of a charging session.
+// SessionState is the lifecycle state of a charging session.
 type SessionState uint8
 
 // Session states. A stopped session has only the station's report, and waits for the driver's confirmation or the end
@@ -121,14 +121,14 @@ const (
 	SessionExpired
 )
 
-// Session is a row of table 12.
+// Session is a charging session, from reservation to payment. It is a row of table 12.
 type Session struct {
 	Station   ID
 	Connector uint8
 	Driver    uint64
 	Operator  uint64 // the payee: the station's owner at the time of the reservation
 	Tariff    Tariff // at the time of the reservation
-	Opened    uint64 // position in the order; it selects the parameters
+	Opened    uint64 // State.Position at the reservation; the parameter values from then apply
 	State     SessionState
 	MaxCost   uint64 // locked until the session is closed or has expired
 	// The values that the station has reported.
@@ -142,12 +142,12 @@ type Session struct {
 	NoShowFee uint64
 }
 
-func (v *Session) fields(c *codec) {
+func (v *Session) encodeOrDecode(c *codec) {
 	c.id(&v.Station)
 	c.u8(&v.Connector)
 	c.u64(&v.Driver)
 	c.u64(&v.Operator)
-	v.Tariff.fields(c)
+	v.Tariff.encodeOrDecode(c)
 	c.u64(&v.Opened)
 	enum8(c, &v.State, SessionReserved, SessionExpired)
 	c.u64(&v.MaxCost)
@@ -159,5 +159,5 @@ func (v *Session) fields(c *codec) {
 	c.u64(&v.Cost)
 	c.u64(&v.Overrun)
 	c.u64(&v.Due)
-	c.added(&v.NoShowFee)
+	c.optionalV5Fields(&v.NoShowFee)
 }

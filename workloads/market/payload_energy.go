@@ -4,7 +4,8 @@ package market
 
 import "encoding/binary"
 
-// SlotID names a slot of a neighbourhood's market: the two numbers, and four zero bytes.
+// SlotID returns the id of a trading period (slot) in a neighbourhood's energy market. The id consists of the market
+// number, the slot number and four zero bytes.
 func SlotID(market uint32, slot uint64) (id ID) {
 	binary.BigEndian.PutUint32(id[:], market)
 	binary.BigEndian.PutUint64(id[4:], slot)
@@ -16,7 +17,8 @@ func SlotOf(id ID) (market uint32, slot uint64) {
 	return binary.BigEndian.Uint32(id[:]), binary.BigEndian.Uint64(id[4:])
 }
 
-// SlotOpen opens a slot for orders until its gate. Prices are per kWh.
+// SlotOpen opens a trading period (slot) of an energy market. Orders are accepted until the time Gate. Prices are per
+// kWh.
 type SlotOpen struct {
 	Market     uint32
 	Slot       uint64
@@ -27,7 +29,7 @@ type SlotOpen struct {
 // Type implements Payload.
 func (*SlotOpen) Type() Type { return TypeSlotOpen }
 
-func (p *SlotOpen) fields(c *codec) {
+func (p *SlotOpen) encodeOrDecode(c *codec) {
 	c.u32(&p.Market)
 	c.u64(&p.Slot)
 	c.u64(&p.Gate)
@@ -35,7 +37,7 @@ func (p *SlotOpen) fields(c *codec) {
 	c.u32(&p.Cap)
 }
 
-// Side of an order for energy.
+// Side tells whether an energy order buys or sells.
 type Side uint8
 
 // Sides.
@@ -56,7 +58,7 @@ type EnergyOrder struct {
 // Type implements Payload.
 func (*EnergyOrder) Type() Type { return TypeEnergyOrder }
 
-func (p *EnergyOrder) fields(c *codec) {
+func (p *EnergyOrder) encodeOrDecode(c *codec) {
 	c.u32(&p.Market)
 	c.u64(&p.Slot)
 	enum8(c, &p.Side, Buy, Sell)
@@ -64,7 +66,7 @@ func (p *EnergyOrder) fields(c *codec) {
 	c.u32(&p.Price)
 }
 
-// SlotClear clears a slot whose gate has closed, in case the queue is behind.
+// SlotClear matches the orders of a slot after its order deadline, if the expiry queue has not done so yet.
 type SlotClear struct {
 	Market uint32
 	Slot   uint64
@@ -73,13 +75,14 @@ type SlotClear struct {
 // Type implements Payload.
 func (*SlotClear) Type() Type { return TypeSlotClear }
 
-func (p *SlotClear) fields(c *codec) {
+func (p *SlotClear) encodeOrDecode(c *codec) {
 	c.u32(&p.Market)
 	c.u64(&p.Slot)
 }
 
-// MeterDeliver reports the energy that a household fed in during a slot; consumption is negative. The sender has the
-// role Meter. If its key belongs to a device, it reports for the device's owner, and otherwise for itself.
+// MeterDeliver reports the energy that a household fed in during a slot; consumption is negative. The sender must have
+// the role Meter. If the sender's key belongs to a device, the report applies to the device's owner. Otherwise the
+// report applies to the sender.
 type MeterDeliver struct {
 	Market uint32
 	Slot   uint64
@@ -89,13 +92,13 @@ type MeterDeliver struct {
 // Type implements Payload.
 func (*MeterDeliver) Type() Type { return TypeMeterDeliver }
 
-func (p *MeterDeliver) fields(c *codec) {
+func (p *MeterDeliver) encodeOrDecode(c *codec) {
 	c.u32(&p.Market)
 	c.u64(&p.Slot)
 	c.i32(&p.Wh)
 }
 
-// SlotState of a slot.
+// SlotState is the lifecycle state of a slot.
 type SlotState uint8
 
 // Slot states. Meters report on a cleared slot. The orders of an archived slot are pruned, or about to be.
@@ -105,7 +108,7 @@ const (
 	SlotArchived
 )
 
-// Slot is a row of table 13, under its SlotID.
+// Slot is one trading period of an energy market. It is a row of table 13, keyed by SlotID.
 type Slot struct {
 	Operator   uint64
 	Gate       uint64
@@ -117,11 +120,12 @@ type Slot struct {
 	MatchedWh uint64
 	Residue   uint64
 	Due       uint64 // when the current state expires
-	// Since version 5: the slot's position in the order, and the shortfall charges less the surplus credits.
+	// Opened is State.Position at the opening. Balancing is the total charged for shortfalls, minus the total credited
+	// for surpluses. Both exist since version 5.
 	Opened, Balancing uint64
 }
 
-func (v *Slot) fields(c *codec) {
+func (v *Slot) encodeOrDecode(c *codec) {
 	c.u64(&v.Operator)
 	c.u64(&v.Gate)
 	c.u32(&v.Floor)
@@ -132,7 +136,7 @@ func (v *Slot) fields(c *codec) {
 	c.u64(&v.MatchedWh)
 	c.u64(&v.Residue)
 	c.u64(&v.Due)
-	c.added(&v.Opened, &v.Balancing)
+	c.optionalV5Fields(&v.Opened, &v.Balancing)
 }
 
 // Limit is one side of an Order; Wh is 0 if that side is unused.
@@ -142,7 +146,7 @@ type Limit struct {
 	Amount    uint64 // cost or proceeds of the filled part
 }
 
-func (v *Limit) fields(c *codec) {
+func (v *Limit) encodeOrDecode(c *codec) {
 	c.u32(&v.Wh)
 	c.u32(&v.Price)
 	c.u32(&v.FilledWh)
@@ -152,7 +156,7 @@ func (v *Limit) fields(c *codec) {
 // Order is a row of table 14: one account's buy and sell orders in a slot.
 type Order struct {
 	Buy, Sell Limit
-	Lock      uint64 // until the slot is cleared
+	Lock      uint64 // funds locked for the buy order until the slot is cleared
 	// The meter's report, and the amount paid to the treasury for a shortfall or by the treasury for a surplus.
 	Metered           bool
 	DeliveredWh       int32
@@ -161,13 +165,13 @@ type Order struct {
 	Collateral uint64
 }
 
-func (v *Order) fields(c *codec) {
-	v.Buy.fields(c)
-	v.Sell.fields(c)
+func (v *Order) encodeOrDecode(c *codec) {
+	v.Buy.encodeOrDecode(c)
+	v.Sell.encodeOrDecode(c)
 	c.u64(&v.Lock)
 	c.flag(&v.Metered)
 	c.i32(&v.DeliveredWh)
 	c.u64(&v.Charged)
 	c.u64(&v.Credited)
-	c.added(&v.Collateral)
+	c.optionalV5Fields(&v.Collateral)
 }

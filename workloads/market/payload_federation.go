@@ -2,8 +2,9 @@
 
 package market
 
-// SiteOpen connects a site to its hub. The administrators of both ledgers send the same payload, each to their own
-// ledger, and sign it like a ParamSet. At the hub, the sender pays the backing.
+// SiteOpen connects a ledger (the site) to the central ledger of a federation (the hub). The administrators of both
+// ledgers send the same payload, each to their own ledger, and sign it like a ParamSet. At the hub, the sender pays the
+// amount Backing.
 type SiteOpen struct {
 	// Hub and Site are chain ids. Each comes with an epoch, and the digest of that epoch's validators.
 	Hub            uint32
@@ -21,7 +22,7 @@ type SiteOpen struct {
 // Type implements Payload.
 func (*SiteOpen) Type() Type { return TypeSiteOpen }
 
-func (p *SiteOpen) fields(c *codec) {
+func (p *SiteOpen) encodeOrDecode(c *codec) {
 	c.u32(&p.Hub)
 	c.u64(&p.HubEpoch)
 	c.hash(&p.HubValidators)
@@ -32,8 +33,8 @@ func (p *SiteOpen) fields(c *codec) {
 	c.u32(&p.Window)
 }
 
-// RemoteTransfer sends money to the account that has a key on another ledger of the federation. A payment that cannot
-// be credited is returned.
+// RemoteTransfer sends money to an account on another ledger of the federation. The recipient is identified by its
+// public key. A payment that cannot be credited is returned.
 type RemoteTransfer struct {
 	Chain  uint32
 	Key    Key
@@ -43,20 +44,20 @@ type RemoteTransfer struct {
 // Type implements Payload.
 func (*RemoteTransfer) Type() Type { return TypeRemoteTransfer }
 
-func (p *RemoteTransfer) fields(c *codec) {
+func (p *RemoteTransfer) encodeOrDecode(c *codec) {
 	c.u32(&p.Chain)
 	c.key(&p.Key)
 	c.u64(&p.Amount)
 }
 
-// PeerFreeze ends all payments between this ledger and its hub or one of its sites, for good. A site's backing becomes
-// unclaimed money. It is signed like a ParamSet.
+// PeerFreeze permanently stops all payments between this ledger and a peer, which is its hub or one of its sites. The
+// money that backed a frozen site becomes unclaimed; see UnclaimedPay. The transaction is signed like a ParamSet.
 type PeerFreeze struct{ Peer uint32 }
 
 // Type implements Payload.
 func (*PeerFreeze) Type() Type { return TypePeerFreeze }
 
-func (p *PeerFreeze) fields(c *codec) { c.u32(&p.Peer) }
+func (p *PeerFreeze) encodeOrDecode(c *codec) { c.u32(&p.Peer) }
 
 // UnclaimedPay pays unclaimed money of a peer to an account of this ledger. It is signed like a ParamSet.
 type UnclaimedPay struct {
@@ -68,7 +69,7 @@ type UnclaimedPay struct {
 // Type implements Payload.
 func (*UnclaimedPay) Type() Type { return TypeUnclaimedPay }
 
-func (p *UnclaimedPay) fields(c *codec) {
+func (p *UnclaimedPay) encodeOrDecode(c *codec) {
 	c.u32(&p.Peer)
 	c.u64(&p.To)
 	c.u64(&p.Amount)

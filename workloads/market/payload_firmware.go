@@ -13,7 +13,7 @@ type FirmwareAnnounce struct {
 // Type implements Payload.
 func (*FirmwareAnnounce) Type() Type { return TypeFirmwareAnnounce }
 
-func (p *FirmwareAnnounce) fields(c *codec) {
+func (p *FirmwareAnnounce) encodeOrDecode(c *codec) {
 	c.id(&p.Model)
 	c.u32(&p.Version)
 	c.hash(&p.ImageHash)
@@ -30,13 +30,14 @@ type FirmwareAck struct {
 // Type implements Payload.
 func (*FirmwareAck) Type() Type { return TypeFirmwareAck }
 
-func (p *FirmwareAck) fields(c *codec) {
+func (p *FirmwareAck) encodeOrDecode(c *codec) {
 	c.id(&p.Device)
 	c.u32(&p.Version)
 	c.hash(&p.ImageHash)
 }
 
-// FeatureUnlock switches a feature of a device on until a time. With a price, owner and maker both sign, one of them in RoleCounterparty.
+// FeatureUnlock enables a feature of a device until a given time. If Price is not 0, both the owner and the maker must
+// sign, one of them in RoleCounterparty.
 type FeatureUnlock struct {
 	Device  ID
 	Feature uint16
@@ -47,14 +48,14 @@ type FeatureUnlock struct {
 // Type implements Payload.
 func (*FeatureUnlock) Type() Type { return TypeFeatureUnlock }
 
-func (p *FeatureUnlock) fields(c *codec) {
+func (p *FeatureUnlock) encodeOrDecode(c *codec) {
 	c.id(&p.Device)
 	c.u16(&p.Feature)
 	c.u64(&p.Until)
 	c.u64(&p.Price)
 }
 
-func (p *FeatureUnlock) partner() (may, must bool) { return p.Price > 0, p.Price > 0 }
+func (p *FeatureUnlock) needsPartnerSignature() (may, must bool) { return p.Price > 0, p.Price > 0 }
 
 // Firmware is a row of table 1C (a model's latest announced firmware) or table 1D (a device's installed firmware).
 type Firmware struct {
@@ -64,21 +65,22 @@ type Firmware struct {
 	Time      uint64 // when the ledger recorded it
 }
 
-func (v *Firmware) fields(c *codec) {
+func (v *Firmware) encodeOrDecode(c *codec) {
 	c.u32(&v.Version)
 	c.hash(&v.ImageHash)
 	c.u32(&v.Size)
 	c.u64(&v.Time)
 }
 
-// Feature is a row of table 1D, keyed by device and number. The feature is enabled before Until, which the owner may
-// set alone. A device runs a feature that its maker sells only if the time is also before Granted.
+// Feature holds the expiry times of a device's feature. It is a row of table 1D, keyed by device and feature number.
+// The feature is enabled up to the time Until, which the owner may set without the maker. A feature that the maker
+// sells also stops at the time Granted.
 type Feature struct {
 	Until   uint64
 	Granted uint64
 }
 
-func (v *Feature) fields(c *codec) {
+func (v *Feature) encodeOrDecode(c *codec) {
 	c.u64(&v.Until)
 	c.u64(&v.Granted)
 }

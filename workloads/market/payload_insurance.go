@@ -18,14 +18,14 @@ type CoverOpen struct {
 // Type implements Payload.
 func (*CoverOpen) Type() Type { return TypeCoverOpen }
 
-func (p *CoverOpen) fields(c *codec) {
+func (p *CoverOpen) encodeOrDecode(c *codec) {
 	c.u64(&p.Insured)
 	c.id(&p.Device)
 	c.u16(&p.Unit)
 	c.i64(&p.Threshold)
 	c.u64(&p.Sum)
 	c.u64(&p.MinutePrice)
-	c.added(&p.Gateway)
+	c.optionalV5Fields(&p.Gateway)
 }
 
 // CoverPay prepays minutes of insurance. They begin now, or at the end of the time already paid.
@@ -37,7 +37,7 @@ type CoverPay struct {
 // Type implements Payload.
 func (*CoverPay) Type() Type { return TypeCoverPay }
 
-func (p *CoverPay) fields(c *codec) {
+func (p *CoverPay) encodeOrDecode(c *codec) {
 	c.id(&p.Cover)
 	c.u32(&p.Minutes)
 }
@@ -48,7 +48,7 @@ type CoverClose struct{ Cover ID }
 // Type implements Payload.
 func (*CoverClose) Type() Type { return TypeCoverClose }
 
-func (p *CoverClose) fields(c *codec) { c.id(&p.Cover) }
+func (p *CoverClose) encodeOrDecode(c *codec) { c.id(&p.Cover) }
 
 // CoverState is the state of an insurance policy.
 type CoverState uint8
@@ -74,11 +74,11 @@ type Cover struct {
 	Premiums         uint64 // paid so far
 	Reading          uint64 // sequence number of the reading that triggered the payout, or 0
 	Due              uint64 // when a closing policy ends, or an ended policy is pruned
-	// Since version 5: the policy's position in the order, and CoverOpen.Gateway.
+	// Opened is State.Position at the opening, and Gateway is CoverOpen.Gateway. Both exist since version 5.
 	Opened, Gateway uint64
 }
 
-func (v *Cover) fields(c *codec) {
+func (v *Cover) encodeOrDecode(c *codec) {
 	c.u64(&v.Insurer)
 	c.u64(&v.Insured)
 	c.id(&v.Device)
@@ -91,5 +91,5 @@ func (v *Cover) fields(c *codec) {
 	c.u64(&v.Premiums)
 	c.u64(&v.Reading)
 	c.u64(&v.Due)
-	c.added(&v.Opened, &v.Gateway)
+	c.optionalV5Fields(&v.Opened, &v.Gateway)
 }

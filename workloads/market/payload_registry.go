@@ -13,7 +13,7 @@ type ModelPut struct {
 // Type implements Payload.
 func (*ModelPut) Type() Type { return TypeModelPut }
 
-func (p *ModelPut) fields(c *codec) {
+func (p *ModelPut) encodeOrDecode(c *codec) {
 	c.id(&p.Model)
 	c.hash(&p.TDSchema)
 	c.u16(&p.Class)
@@ -26,7 +26,7 @@ type Attr struct {
 	Value uint32
 }
 
-func attrFields(c *codec, v *[]Attr) {
+func encodeOrDecodeAttrs(c *codec, v *[]Attr) {
 	list(c, v, MaxAttrs, 6, func(c *codec, a *Attr) {
 		c.u16(&a.Key)
 		c.u32(&a.Value)
@@ -53,14 +53,14 @@ type DeviceRegister struct {
 // Type implements Payload.
 func (*DeviceRegister) Type() Type { return TypeDeviceRegister }
 
-func (p *DeviceRegister) fields(c *codec) {
+func (p *DeviceRegister) encodeOrDecode(c *codec) {
 	c.key(&p.DeviceKey)
 	c.id(&p.Model)
 	c.hash(&p.TDHash)
 	c.i32(&p.Lat)
 	c.i32(&p.Lon)
 	c.u32(&p.Caps)
-	attrFields(c, &p.Attrs)
+	encodeOrDecodeAttrs(c, &p.Attrs)
 }
 
 // DeviceDescribe replaces the description, place, capabilities and attributes of a device. Its owner sends it.
@@ -75,13 +75,13 @@ type DeviceDescribe struct {
 // Type implements Payload.
 func (*DeviceDescribe) Type() Type { return TypeDeviceDescribe }
 
-func (p *DeviceDescribe) fields(c *codec) {
+func (p *DeviceDescribe) encodeOrDecode(c *codec) {
 	c.id(&p.Device)
 	c.hash(&p.TDHash)
 	c.i32(&p.Lat)
 	c.i32(&p.Lon)
 	c.u32(&p.Caps)
-	attrFields(c, &p.Attrs)
+	encodeOrDecodeAttrs(c, &p.Attrs)
 }
 
 // DeviceCheckIn makes a device available for auctions. The floor price is the greater of MinPrice and HourPrice applied
@@ -100,13 +100,13 @@ type DeviceCheckIn struct {
 // Type implements Payload.
 func (*DeviceCheckIn) Type() Type { return TypeDeviceCheckIn }
 
-func (p *DeviceCheckIn) fields(c *codec) {
+func (p *DeviceCheckIn) encodeOrDecode(c *codec) {
 	c.id(&p.Device)
 	c.u8(&p.Flags)
 	c.u64(&p.MinPrice)
 	c.u64(&p.HourPrice)
 	c.u64(&p.Term)
-	c.added(&p.WindowMS)
+	c.optionalV5Fields(&p.WindowMS)
 }
 
 // DeviceCheckOut closes a device to new auctions. Since version 2 of the rules it also cancels an auction without bids.
@@ -115,7 +115,7 @@ type DeviceCheckOut struct{ Device ID }
 // Type implements Payload.
 func (*DeviceCheckOut) Type() Type { return TypeDeviceCheckOut }
 
-func (p *DeviceCheckOut) fields(c *codec) { c.id(&p.Device) }
+func (p *DeviceCheckOut) encodeOrDecode(c *codec) { c.id(&p.Device) }
 
 // OwnershipTransfer sells a device: sent by its owner, signed by the buyer too.
 type OwnershipTransfer struct {
@@ -123,20 +123,20 @@ type OwnershipTransfer struct {
 	PrevLink Hash
 	To       uint64
 	Price    uint64
-	// GrantsUntil (since version 5) is the latest end of a third party's grant that the buyer accepts; 0 means
-	// GrantTerm from now.
+	// GrantsUntil (since version 5) protects the buyer: the sale fails if a third party has access to the device beyond
+	// this time. 0 means the current time plus GrantTerm.
 	GrantsUntil uint64
 }
 
 // Type implements Payload.
 func (*OwnershipTransfer) Type() Type { return TypeOwnershipTransfer }
 
-func (p *OwnershipTransfer) fields(c *codec) {
+func (p *OwnershipTransfer) encodeOrDecode(c *codec) {
 	c.id(&p.Device)
 	c.hash(&p.PrevLink)
 	c.u64(&p.To)
 	c.u64(&p.Price)
-	c.added(&p.GrantsUntil)
+	c.optionalV5Fields(&p.GrantsUntil)
 }
 
 // DeviceRevoke withdraws a device for good, with a reason code.
@@ -148,7 +148,7 @@ type DeviceRevoke struct {
 // Type implements Payload.
 func (*DeviceRevoke) Type() Type { return TypeDeviceRevoke }
 
-func (p *DeviceRevoke) fields(c *codec) {
+func (p *DeviceRevoke) encodeOrDecode(c *codec) {
 	c.id(&p.Device)
 	c.u8(&p.Reason)
 }
@@ -162,12 +162,12 @@ type GatewaySet struct {
 // Type implements Payload.
 func (*GatewaySet) Type() Type { return TypeGatewaySet }
 
-func (p *GatewaySet) fields(c *codec) {
+func (p *GatewaySet) encodeOrDecode(c *codec) {
 	c.id(&p.Device)
 	c.u64(&p.Gateway)
 }
 
-// AnchorReadings anchors the Merkle root of a site's readings of one slot.
+// AnchorReadings records the Merkle root of the readings that a site collected in one time slot.
 type AnchorReadings struct {
 	Site     uint32
 	Slot     uint64
@@ -181,7 +181,7 @@ type AnchorReadings struct {
 // Type implements Payload.
 func (*AnchorReadings) Type() Type { return TypeAnchorReadings }
 
-func (p *AnchorReadings) fields(c *codec) {
+func (p *AnchorReadings) encodeOrDecode(c *codec) {
 	c.u32(&p.Site)
 	c.u64(&p.Slot)
 	c.u32(&p.SlotMS)
@@ -204,7 +204,7 @@ type ReadingAppend struct {
 // Type implements Payload.
 func (*ReadingAppend) Type() Type { return TypeReadingAppend }
 
-func (p *ReadingAppend) fields(c *codec) {
+func (p *ReadingAppend) encodeOrDecode(c *codec) {
 	c.id(&p.Device)
 	c.u64(&p.Seq)
 	c.u64(&p.Time)
@@ -212,8 +212,8 @@ func (p *ReadingAppend) fields(c *codec) {
 	c.u16(&p.Unit)
 }
 
-// NotForSale is the UnitPrice that stops the sale of a topic. It exceeds any supply, so it works under all rules
-// versions, and running grants continue.
+// NotForSale is the UnitPrice that stops the sale of a topic. The price exceeds any money supply, so it works under all
+// versions of the rules. Existing grants stay valid.
 const NotForSale uint64 = 1<<64 - 1
 
 // TopicPut stores a data topic of a device.
@@ -229,7 +229,7 @@ type TopicPut struct {
 // Type implements Payload.
 func (*TopicPut) Type() Type { return TypeTopicPut }
 
-func (p *TopicPut) fields(c *codec) {
+func (p *TopicPut) encodeOrDecode(c *codec) {
 	c.id(&p.Device)
 	c.hash(&p.Topic)
 	// The handler rejects an unknown kind (code 801), so it is not an encoding error.
@@ -253,10 +253,10 @@ type AccessBuy struct {
 // Type implements Payload.
 func (*AccessBuy) Type() Type { return TypeAccessBuy }
 
-func (p *AccessBuy) fields(c *codec) {
+func (p *AccessBuy) encodeOrDecode(c *codec) {
 	c.id(&p.Topic)
 	c.u32(&p.Units)
 	c.u64(&p.MaxTotal)
 	c.bytes(&p.Cred, MaxSealed)
-	c.added(&p.UnitMS, &p.Payee)
+	c.optionalV5Fields(&p.UnitMS, &p.Payee)
 }

@@ -12,7 +12,7 @@ type ServicePost struct {
 	EpochMS   uint32
 	Epochs    uint32
 	Mechanism Mechanism
-	Trust     uint32 // accept at credibility above 1 - 1/Trust; ignored since version 6
+	Trust     uint32 // a verdict needs a credibility above 1 - 1/Trust; ignored since version 6
 	SampleK   uint16
 	MinStake  uint64
 	HystBps   uint16
@@ -21,31 +21,31 @@ type ServicePost struct {
 	// Auditor (since version 5) is the only account that may report. For Sampling and Uptime, 0 selects the oldest
 	// auditor outside the client's organisation. For TEE, 0 admits every attested reporter. Voting requires 0.
 	Auditor uint64
-	// IntervalMS (since version 5) is the agreed time between two readings, or 0. The auditor applies it.
+	// IntervalMS (since version 5) is the agreed time between two readings, or 0. The auditor checks this requirement.
 	IntervalMS uint64
 
 	// The remaining fields need version 6.
 
 	// Hire requires every offer to name a device that its provider owns.
 	Hire bool
-	// Resolution is the required height of images in lines, or 0. Verifiers apply it.
+	// Resolution is the required height of images in lines, or 0. The verifiers check this requirement.
 	Resolution uint16
-	// District, unless zero, contains the hired device.
+	// District is the area in which the hired device must be located. The zero value allows any location.
 	District BBox
-	// Quorum is the least number of equal votes for a verdict, 2 to 33. For Voting, 0 selects a majority of the voters'
-	// organisations, of which at most PanelSize count. Other mechanisms require 0. Since version 7, the ledger records
-	// the nearest value between that default and a majority of all those organisations.
+	// Quorum is the minimum number of equal votes for a verdict, 2 to 33. It must be 0 unless the mechanism is Voting.
+	// For Voting, 0 selects a majority of the voters' organisations, counting at most PanelSize organisations. Since
+	// version 7, the ledger clamps Quorum between that default and a majority of all voters' organisations.
 	Quorum uint8
 
-	// Device (since version 7), unless zero, is the only device that offers may name. It requires Hire. Its owner
-	// needs no provider role.
+	// Device (since version 7), unless zero, is the only device that offers may name. Hire must then be set. The
+	// device's owner can make an offer without having the role Provider.
 	Device ID
 }
 
 // Type implements Payload.
 func (*ServicePost) Type() Type { return TypeServicePost }
 
-func (p *ServicePost) fields(c *codec) {
+func (p *ServicePost) encodeOrDecode(c *codec) {
 	c.hash(&p.SpecHash)
 	c.u16(&p.QMin)
 	c.u16(&p.DelayMS)
@@ -60,20 +60,20 @@ func (p *ServicePost) fields(c *codec) {
 	c.u16(&p.HystBps)
 	c.u64(&p.PanelFee)
 	c.u64(&p.Budget)
-	if !c.enc {
+	if !c.isEncoding {
 		p.Hire, p.Resolution, p.District, p.Quorum, p.Device = false, 0, BBox{}, 0, ID{}
 	}
-	if !c.hasGroup6(p.hasVersion6(), 2*8) {
-		c.added(&p.Auditor, &p.IntervalMS)
+	if !c.hasV6Fields(p.hasVersion6(), 2*8) {
+		c.optionalV5Fields(&p.Auditor, &p.IntervalMS)
 		return
 	}
 	c.u64(&p.Auditor)
 	c.u64(&p.IntervalMS)
 	c.flag(&p.Hire)
 	c.u16(&p.Resolution)
-	p.District.fields(c)
+	p.District.encodeOrDecode(c)
 	c.u8(&p.Quorum)
-	if c.hasGroup7(p.Device != ID{}) {
+	if c.hasV7Fields(p.Device != ID{}) {
 		c.id(&p.Device)
 		c.require(p.Device != ID{})
 	}
@@ -84,9 +84,11 @@ func (p *ServicePost) hasVersion6() bool {
 	return p.Hire || p.Resolution != 0 || p.District != BBox{} || p.Quorum != 0 || p.Device != ID{}
 }
 
-// ProviderOffer offers to provide a service, backed by locked stake. Since version 2 of the rules, a repeated offer
-// changes the offer's lifetime and, from the next epoch on, its price. Its Stake is the new total and cannot decrease;
-// its Q does not replace the recorded quality. Since version 7, it also renews an offer that has ended.
+// ProviderOffer offers to provide a service, backed by locked stake.
+//
+// Since version 2 of the rules, a provider can send another ProviderOffer to update its offer. The lifetime changes at
+// once, and the price from the next epoch on. Stake is the new total and cannot decrease. Q does not replace the
+// recorded quality. Since version 7, such an update also renews an offer that has ended.
 type ProviderOffer struct {
 	Service   ID
 	Price     uint64 // per epoch
@@ -99,13 +101,13 @@ type ProviderOffer struct {
 // Type implements Payload.
 func (*ProviderOffer) Type() Type { return TypeProviderOffer }
 
-func (p *ProviderOffer) fields(c *codec) {
+func (p *ProviderOffer) encodeOrDecode(c *codec) {
 	c.id(&p.Service)
 	c.u64(&p.Price)
 	c.u64(&p.Stake)
 	c.u16(&p.Q)
 	c.u32(&p.TTLEpochs)
-	if decoded(c, &p.Device, ID{}); c.hasGroup6(p.Device != ID{}, 0) {
+	if setIfDecoding(c, &p.Device, ID{}); c.hasV6Fields(p.Device != ID{}, 0) {
 		c.id(&p.Device)
 		c.require(p.Device != ID{})
 	}
@@ -121,7 +123,7 @@ type VerdictCommit struct {
 // Type implements Payload.
 func (*VerdictCommit) Type() Type { return TypeVerdictCommit }
 
-func (p *VerdictCommit) fields(c *codec) {
+func (p *VerdictCommit) encodeOrDecode(c *codec) {
 	c.id(&p.Service)
 	c.u32(&p.Epoch)
 	c.hash(&p.Seal)
@@ -141,14 +143,14 @@ type VerdictReveal struct {
 // Type implements Payload.
 func (*VerdictReveal) Type() Type { return TypeVerdictReveal }
 
-func (p *VerdictReveal) fields(c *codec) {
+func (p *VerdictReveal) encodeOrDecode(c *codec) {
 	c.id(&p.Service)
 	c.u32(&p.Epoch)
 	enum8(c, &p.Verdict, Pass, Fail)
 	c.u16(&p.QBucket)
 	c.hash(&p.Evidence)
 	c.hash(&p.Salt)
-	causeField(c, &p.Cause)
+	encodeOrDecodeCause(c, &p.Cause)
 }
 
 // SampleReport is an auditor's result on a random sample.
@@ -158,24 +160,24 @@ type SampleReport struct {
 	K            uint16
 	Fails        uint16
 	EvidenceRoot Hash
-	// DelayMS is the maximum delay of the data that the report counts as good, rounded up and at least 1. It is required
-	// if the service bounds the delay; see ServicePost. 0 means absent and is not encoded. Version 1 of the rules lacks
-	// this field.
+	// DelayMS is the maximum delay of the data that the report counts as good, rounded up and at least 1. It is
+	// required if the service bounds the delay; see ServicePost. 0 means absent and is not encoded. Version 1 of the
+	// rules lacks this field.
 	DelayMS uint16
-	// Cause (since version 6) is optional, and recorded if the epoch fails. It moves no money.
+	// Cause (since version 6) is an optional reason that is recorded if the epoch fails. It does not affect payments.
 	Cause Cause
 }
 
 // Type implements Payload.
 func (*SampleReport) Type() Type { return TypeSampleReport }
 
-func (p *SampleReport) fields(c *codec) {
+func (p *SampleReport) encodeOrDecode(c *codec) {
 	c.id(&p.Service)
 	c.u32(&p.Epoch)
 	c.u16(&p.K)
 	c.u16(&p.Fails)
 	c.hash(&p.EvidenceRoot)
-	reportFields(c, &p.DelayMS, &p.Cause)
+	encodeOrDecodeReportTail(c, &p.DelayMS, &p.Cause)
 }
 
 // AttestedVerdict is an enclave's verdict, vouched for by a broker.
@@ -189,7 +191,8 @@ type AttestedVerdict struct {
 	Counter     uint64
 	BrokerSig   Sig
 	EnclaveSig  Sig
-	// DelayMS is as in SampleReport. If it is not 0, the enclave signs it too, as a big-endian u16 after EnclaveMessage.
+	// DelayMS is as in SampleReport. If it is not 0, the enclave signs it too, as a big-endian u16 after
+	// EnclaveMessage.
 	DelayMS uint16
 	Cause   Cause // as in SampleReport; the enclave does not sign it
 }
@@ -197,7 +200,7 @@ type AttestedVerdict struct {
 // Type implements Payload.
 func (*AttestedVerdict) Type() Type { return TypeAttestedVerdict }
 
-func (p *AttestedVerdict) fields(c *codec) {
+func (p *AttestedVerdict) encodeOrDecode(c *codec) {
 	c.id(&p.Service)
 	c.u32(&p.Epoch)
 	enum8(c, &p.Verdict, Pass, Fail)
@@ -207,7 +210,7 @@ func (p *AttestedVerdict) fields(c *codec) {
 	c.u64(&p.Counter)
 	c.sig(&p.BrokerSig)
 	c.sig(&p.EnclaveSig)
-	reportFields(c, &p.DelayMS, &p.Cause)
+	encodeOrDecodeReportTail(c, &p.DelayMS, &p.Cause)
 }
 
 // VerdictFinalize tallies the votes on an epoch.
@@ -219,7 +222,7 @@ type VerdictFinalize struct {
 // Type implements Payload.
 func (*VerdictFinalize) Type() Type { return TypeVerdictFinalize }
 
-func (p *VerdictFinalize) fields(c *codec) {
+func (p *VerdictFinalize) encodeOrDecode(c *codec) {
 	c.id(&p.Service)
 	c.u32(&p.Epoch)
 }
@@ -237,22 +240,23 @@ type UptimeReport struct {
 // Type implements Payload.
 func (*UptimeReport) Type() Type { return TypeUptimeReport }
 
-func (p *UptimeReport) fields(c *codec) {
+func (p *UptimeReport) encodeOrDecode(c *codec) {
 	c.id(&p.Service)
 	c.u32(&p.Epoch)
 	c.u64(&p.UpMS)
 	c.u64(&p.TotalMS)
-	reportFields(c, &p.DelayMS, &p.Cause)
+	encodeOrDecodeReportTail(c, &p.DelayMS, &p.Cause)
 }
 
-// ServiceNotice ends a service if its client sends it, and otherwise the sender's offer. The running epoch is still
-// served, judged and paid. A provider withdraws its notice with a new offer.
+// ServiceNotice gives notice of termination. A notice from the client ends the service, and a notice from a provider
+// ends that provider's offer. The current epoch is still served, judged and paid. A provider can withdraw its notice by
+// making a new offer.
 type ServiceNotice struct{ Service ID }
 
 // Type implements Payload.
 func (*ServiceNotice) Type() Type { return TypeServiceNotice }
 
-func (p *ServiceNotice) fields(c *codec) { c.id(&p.Service) }
+func (p *ServiceNotice) encodeOrDecode(c *codec) { c.id(&p.Service) }
 
 // VoterEnrol locks a bond for a seat in a service's panel, from the next epoch on.
 type VoterEnrol struct{ Service ID }
@@ -260,7 +264,7 @@ type VoterEnrol struct{ Service ID }
 // Type implements Payload.
 func (*VoterEnrol) Type() Type { return TypeVoterEnrol }
 
-func (p *VoterEnrol) fields(c *codec) { c.id(&p.Service) }
+func (p *VoterEnrol) encodeOrDecode(c *codec) { c.id(&p.Service) }
 
 // VoterLeave gives up a seat after the running epoch. The bond returns when that epoch is settled.
 type VoterLeave struct{ Service ID }
@@ -268,10 +272,11 @@ type VoterLeave struct{ Service ID }
 // Type implements Payload.
 func (*VoterLeave) Type() Type { return TypeVoterLeave }
 
-func (p *VoterLeave) fields(c *codec) { c.id(&p.Service) }
+func (p *VoterLeave) encodeOrDecode(c *codec) { c.id(&p.Service) }
 
-// VerdictAbstain replaces the VerdictCommit of a voter without a conclusive measurement. Since version 7, a
-// service's auditor sends it if the provider was out of reach, which settles the epoch without a verdict.
+// VerdictAbstain is sent instead of a VerdictCommit by a voter that has no conclusive measurement. Since version 7, a
+// service's auditor can also abstain if the provider was unreachable. An auditor's abstention settles the epoch without
+// a verdict.
 type VerdictAbstain struct {
 	Service ID
 	Epoch   uint32
@@ -280,7 +285,7 @@ type VerdictAbstain struct {
 // Type implements Payload.
 func (*VerdictAbstain) Type() Type { return TypeVerdictAbstain }
 
-func (p *VerdictAbstain) fields(c *codec) {
+func (p *VerdictAbstain) encodeOrDecode(c *codec) {
 	c.id(&p.Service)
 	c.u32(&p.Epoch)
 }

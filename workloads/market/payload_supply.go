@@ -5,7 +5,7 @@ package market
 // EventType is the type of an event in EPCIS 2.0.
 type EventType uint8
 
-// Types of events. The last two repack goods, which the ledger refuses.
+// Types of events. The ledger rejects the last two, which describe the repacking of goods.
 const (
 	ObjectEvent EventType = iota + 1
 	AggregationEvent
@@ -35,9 +35,9 @@ const (
 	Receiving
 )
 
-func (v *BizStep) field(c *codec) {
+func (v *BizStep) encodeOrDecode(c *codec) {
 	c.u16((*uint16)(v))
-	if !c.enc && (*v < Commissioning || *v > Receiving) {
+	if !c.isEncoding && (*v < Commissioning || *v > Receiving) {
 		c.fail()
 	}
 }
@@ -56,22 +56,23 @@ type EpcisAnchor struct {
 	// zero.
 	EpcRoot  Hash
 	EpcCount uint16
-	Parent   ID // of the parcel
-	// ReadPoint is an account. For Commissioning, it may report temperatures in addition to the custodian (0 for none).
-	// For Shipping, it is the receiver. Since version 5, for Receiving it is the shipper to pay if the escrow names no
-	// payee.
+	Parent   ID // the parcel's id
+	// ReadPoint is an account, whose meaning depends on BizStep:
+	//   - Commissioning: an account that may report temperatures in addition to the custodian, or 0.
+	//   - Shipping: the receiver.
+	//   - Receiving (since version 5): the shipper to pay if the escrow names no payee.
 	ReadPoint uint64
 	EventTime uint64 // from the document; no rule depends on it
-	ZoneMin   int16  // the offset of its time zone in minutes
+	ZoneMin   int16  // time zone offset of EventTime, in minutes
 }
 
 // Type implements Payload.
 func (*EpcisAnchor) Type() Type { return TypeEpcisAnchor }
 
-func (p *EpcisAnchor) fields(c *codec) {
+func (p *EpcisAnchor) encodeOrDecode(c *codec) {
 	enum8(c, &p.EventType, ObjectEvent, AssociationEvent)
 	enum8(c, &p.Action, ActionAdd, ActionDelete)
-	p.BizStep.field(c)
+	p.BizStep.encodeOrDecode(c)
 	c.u16(&p.Disposition)
 	c.hash(&p.EventHash)
 	c.hash(&p.EpcRoot)
@@ -98,14 +99,14 @@ type ShipmentEscrow struct {
 // Type implements Payload.
 func (*ShipmentEscrow) Type() Type { return TypeShipmentEscrow }
 
-func (p *ShipmentEscrow) fields(c *codec) {
+func (p *ShipmentEscrow) encodeOrDecode(c *codec) {
 	c.id(&p.Parcel)
 	c.u64(&p.Consignee)
 	c.u64(&p.Amount)
 	c.u64(&p.Deadline)
 	c.i16(&p.MaxTemp)
 	c.u16(&p.PenaltyBps)
-	c.added(&p.Payee)
+	c.optionalV5Fields(&p.Payee)
 }
 
 // Parcel is a row of table 0F: a parcel's custodian and the hash chain of its events.
@@ -115,14 +116,14 @@ type Parcel struct {
 	Sensor    uint64 // account that may report temperatures in addition to the custodian, or 0
 	EpcRoot   Hash
 	EpcCount  uint16
-	// Events is the total number of events. Events from number Kept on are retained, and Before is the chain's hash
-	// before the first of them.
+	// Events is the total number of events. Kept is the number of the oldest retained event. The field Before holds the
+	// head of the hash chain just before that event.
 	Events, Kept uint64
 	Before, Head Hash
 	Due          uint64 // when the oldest retained event, if any, is pruned
 }
 
-func (v *Parcel) fields(c *codec) {
+func (v *Parcel) encodeOrDecode(c *codec) {
 	c.u64(&v.Custodian)
 	c.u64(&v.Receiver)
 	c.u64(&v.Sensor)
@@ -135,7 +136,8 @@ func (v *Parcel) fields(c *codec) {
 	c.u64(&v.Due)
 }
 
-// ParcelEvent is a row of table 0F under parcel and number, which counts from 0. See EpcisAnchor and NextEvent.
+// ParcelEvent is one event in a parcel's history; see EpcisAnchor and NextEvent. It is a row of table 0F, keyed by the
+// parcel and the event's number, which counts from 0.
 type ParcelEvent struct {
 	Party       uint64
 	BizStep     BizStep
@@ -143,12 +145,12 @@ type ParcelEvent struct {
 	EventHash   Hash
 	ReadPoint   uint64
 	EventTime   uint64
-	Time        uint64 // of the ledger
+	Time        uint64 // ledger time
 }
 
-func (v *ParcelEvent) fields(c *codec) {
+func (v *ParcelEvent) encodeOrDecode(c *codec) {
 	c.u64(&v.Party)
-	v.BizStep.field(c)
+	v.BizStep.encodeOrDecode(c)
 	c.u16(&v.Disposition)
 	c.hash(&v.EventHash)
 	c.u64(&v.ReadPoint)
@@ -178,12 +180,12 @@ type Shipment struct {
 	Excursions       uint32 // readings above MaxTemp
 	Paid             uint64 // to the shipper; the buyer got the rest back
 	Due              uint64 // the deadline; after the escrow has ended, the time of pruning
-	// Since version 5: the escrow's position in the order, its payee (0 if the receipt is to name it), and the deposit that the buyer
-	// locked in addition to Amount.
+	// These fields exist since version 5. Opened is State.Position at the opening. Payee is 0 if the consignee will
+	// name the payee on receipt. Deposit is what the buyer locked in addition to Amount.
 	Opened, Payee, Deposit uint64
 }
 
-func (v *Shipment) fields(c *codec) {
+func (v *Shipment) encodeOrDecode(c *codec) {
 	c.u64(&v.Buyer)
 	c.u64(&v.Consignee)
 	c.u64(&v.Shipper)
@@ -195,5 +197,5 @@ func (v *Shipment) fields(c *codec) {
 	c.u32(&v.Excursions)
 	c.u64(&v.Paid)
 	c.u64(&v.Due)
-	c.added(&v.Opened, &v.Payee, &v.Deposit)
+	c.optionalV5Fields(&v.Opened, &v.Payee, &v.Deposit)
 }

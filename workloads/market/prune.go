@@ -17,7 +17,7 @@ const (
 	anchorPruneBatch = 64
 )
 
-func (s *State) prunes() bool { return s.rules() >= 3 }
+func (s *State) isPruningEnabled() bool { return s.rules() >= 3 }
 
 // pruneBids deletes the bids of an ended auction. The auction's row still records the winner and the price.
 func (s *State) pruneBids(id ID) {
@@ -29,7 +29,7 @@ func (s *State) pruneBids(id ID) {
 // retireAuction schedules an ended auction for pruning after the retention period, and its bids earlier.
 func (s *State) retireAuction(id ID, a *Auction) {
 	wait := s.param(TRetain)
-	if s.prunes() && a.Bids > 0 {
+	if s.isPruningEnabled() && a.Bids > 0 {
 		wait = min(wait, bidRetentionMS)
 	}
 	s.schedule(addSat(s.Now(), wait), ExpirePrune, id)
@@ -39,15 +39,16 @@ func (s *State) retireAuction(id ID, a *Auction) {
 func (s *State) pruneAuction(id ID) {
 	bids := len(s.index.bidders[id]) > 0
 	s.pruneBids(id)
-	if rest := s.param(TRetain) - min(s.param(TRetain), bidRetentionMS); s.prunes() && bids && rest > 0 {
+	if rest := s.param(TRetain) - min(s.param(TRetain), bidRetentionMS); s.isPruningEnabled() && bids && rest > 0 {
 		s.schedule(addSat(s.Now(), rest), ExpirePrune, id)
 		return
 	}
 	s.auctions.del(id)
 }
 
-// pruneEpochs deletes the votes on a settled epoch. Given that Service.Judged has advanced from from to judged, it also
-// deletes the verdicts of the epochs in [from-verdictsKept, judged-verdictsKept). Earlier verdicts are already pruned.
+// pruneEpochs deletes the votes on a settled epoch, and old verdicts. The last two parameters are the old and the new
+// value of Service.Judged. The verdicts of the epochs in [from-verdictsKept, judged-verdictsKept) are deleted; earlier
+// verdicts are already pruned.
 func (s *State) pruneEpochs(id ID, epoch, from, judged uint32) {
 	for _, voter := range s.verdicts.get(epochKey{id, epoch}).Panel {
 		s.votes.del(voteKey{id, epoch, voter})
@@ -75,7 +76,7 @@ func (s *State) pruneService(id ID, v *Service) {
 		s.schedule(addSat(s.Now(), 1), ExpirePrune, id)
 		return
 	}
-	if len(s.index.anchored[site]) == 0 && len(s.index.sites[site]) == 1 {
+	if len(s.index.anchoredSlots[site]) == 0 && len(s.index.servicesBySite[site]) == 1 {
 		s.sites.del(site)
 	}
 	for e := v.Judged - min(v.Judged, verdictsKept); ; e++ {
@@ -95,18 +96,18 @@ func (s *State) pruneAnchors(site uint32) (more bool) {
 		if !s.hasPrunableAnchor(site) {
 			return false
 		}
-		s.anchors.del(anchorKey{site, s.index.anchored[site][0]})
+		s.anchors.del(anchorKey{site, s.index.anchoredSlots[site][0]})
 	}
 	return s.hasPrunableAnchor(site)
 }
 
-// hasPrunableAnchor reports whether a site has an oldest anchor that is no longer needed.
+// hasPrunableAnchor reports whether the site's oldest anchor, if any, is no longer needed.
 func (s *State) hasPrunableAnchor(site uint32) bool {
-	slots := s.index.anchored[site]
+	slots := s.index.anchoredSlots[site]
 	if len(slots) == 0 || addSat(s.anchors.get(anchorKey{site, slots[0]}).Time, s.param(TRetain)) > s.Now() {
 		return false
 	}
-	return !slices.ContainsFunc(s.index.sites[site], func(id ID) bool {
+	return !slices.ContainsFunc(s.index.servicesBySite[site], func(id ID) bool {
 		v := s.services.get(id)
 		return v.State != ServiceEnded && slots[0]+verdictsKept >= uint64(v.Judged)
 	})

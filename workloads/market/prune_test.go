@@ -12,11 +12,11 @@ import (
 // and the last stake is unlocked. Before version 3 of the rules, neither is pruned.
 func TestServicesArePruned(t *testing.T) {
 	for _, rules := range []uint8{2, 3} {
-		d := postService(ruled{t, rules}, ServicePost{Epochs: 80, MinStake: 100, SampleK: 10}, withParam(TRetain, 5000), withParam(TUnbond, 9000))
+		d := postService(testWithRules{t, rules}, ServicePost{Epochs: 80, MinStake: 100, SampleK: 10}, withParam(TRetain, 5000), withParam(TUnbond, 9000))
 		d.offer(OK, "p1", 10, 200, 9000)
 		for e := range uint32(80) {
-			d.at(uint64(e+2) * 1000)
-			d.sample(OK, e, 0)
+			d.advanceTo(uint64(e+2) * 1000)
+			d.reportSample(OK, e, 0)
 			want := int(e) + 1
 			if rules == 3 {
 				want = min(want, verdictsKept)
@@ -24,9 +24,9 @@ func TestServicesArePruned(t *testing.T) {
 			require.Len(t, d.s.verdicts.rows, want, "epoch %d", e)
 		}
 		require.Equal(t, ServiceEnded, d.service().State)
-		d.at(81_000 + 8999)
+		d.advanceTo(81_000 + 8999)
 		require.Len(t, d.s.services.rows, 1)
-		d.at(81_000 + 9000)
+		d.advanceTo(81_000 + 9000)
 		require.Empty(t, d.s.offers.rows)
 		if rules == 3 {
 			require.Empty(t, d.s.services.rows)
@@ -40,56 +40,56 @@ func TestServicesArePruned(t *testing.T) {
 
 // Bids are pruned a day after their auction ends, and the auction after the retention period.
 func TestBidsArePruned(t *testing.T) {
-	a := openSale(ruled{t, 3}, AuctionOpen{}, withParam(TRetain, 3*day))
+	a := newAuctionFixture(testWithRules{t, 3}, AuctionOpen{}, withParam(TRetain, 3*day))
 	a.commit(OK, "bob", 2000, 3000)
 	a.commit(OK, "carol", 1500, 3000)
-	a.at(100)
+	a.advanceTo(100)
 	a.reveal(OK, "bob", 2000)
 	a.reveal(OK, "carol", 1500)
-	a.at(200)
-	a.ok("alice", &KeyDeliver{Auction: a.id, SealedKey: make([]byte, SealedSize)})
-	a.at(199 + day)
+	a.advanceTo(200)
+	a.mustSend("alice", &KeyDeliver{Auction: a.id, SealedKey: make([]byte, SealedSize)})
+	a.advanceTo(199 + day)
 	require.Len(t, a.s.bids.rows, 2)
-	a.at(200 + day)
+	a.advanceTo(200 + day)
 	require.Empty(t, a.s.bids.rows)
 	require.Equal(t, accountNamed("bob"), a.s.auctions.get(a.id).Winner)
 	require.NoError(t, Check(a.s))
-	a.at(199 + 3*day)
+	a.advanceTo(199 + 3*day)
 	require.Len(t, a.s.auctions.rows, 1)
-	a.at(200 + 3*day)
+	a.advanceTo(200 + 3*day)
 	require.Empty(t, a.s.auctions.rows)
 }
 
 // Anchors past the retention period are pruned when their site anchors again or its service is pruned, unless an
 // epoch's verdict may still need them.
 func TestAnchorsArePruned(t *testing.T) {
-	d := postService(ruled{t, 3}, ServicePost{Epochs: 70, EpochMS: 1000, SampleK: 10}, withParam(TRetain, 2000))
+	d := postService(testWithRules{t, 3}, ServicePost{Epochs: 70, EpochMS: 1000, SampleK: 10}, withParam(TRetain, 2000))
 	for slot := range uint64(100) {
-		d.at(1 + slot)
-		d.ok("gateway", &AnchorReadings{Site: 44, Slot: slot, SlotMS: 1})
+		d.advanceTo(1 + slot)
+		d.mustSend("gateway", &AnchorReadings{Site: 44, Slot: slot, SlotMS: 1})
 	}
 	d.offer(OK, "p1", 10, 200, 9000)
 	site := ServiceSite(d.id)
 	for e := range uint32(70) {
-		d.at(uint64(e+1) * 1000)
-		d.ok("p1", &AnchorReadings{Site: site, Slot: uint64(e), SlotMS: 1000, Count: 20})
+		d.advanceTo(uint64(e+1) * 1000)
+		d.mustSend("p1", &AnchorReadings{Site: site, Slot: uint64(e), SlotMS: 1000, Count: 20})
 		if e > 0 {
-			d.sample(OK, e-1, 0)
+			d.reportSample(OK, e-1, 0)
 		}
-		require.Len(t, d.s.index.anchored[site], min(int(e)+1, verdictsKept+2), "epoch %d", e)
+		require.Len(t, d.s.index.anchoredSlots[site], min(int(e)+1, verdictsKept+2), "epoch %d", e)
 	}
-	d.ok("gateway", &AnchorReadings{Site: 44, Slot: 100, SlotMS: 1})
-	require.Len(t, d.s.index.anchored[44], 101-anchorPruneBatch)
-	d.ok("gateway", &AnchorReadings{Site: 44, Slot: 101, SlotMS: 1})
-	require.Len(t, d.s.index.anchored[44], 2)
+	d.mustSend("gateway", &AnchorReadings{Site: 44, Slot: 100, SlotMS: 1})
+	require.Len(t, d.s.index.anchoredSlots[44], 101-anchorPruneBatch)
+	d.mustSend("gateway", &AnchorReadings{Site: 44, Slot: 101, SlotMS: 1})
+	require.Len(t, d.s.index.anchoredSlots[44], 2)
 
-	d.at(71_000)
-	d.sample(OK, 69, 0)
+	d.advanceTo(71_000)
+	d.reportSample(OK, 69, 0)
 	require.Equal(t, ServiceEnded, d.service().State)
-	d.at(71_000 + day)
-	require.Len(t, d.s.index.anchored[site], 66-anchorPruneBatch)
-	d.at(71_002 + day)
-	require.Empty(t, d.s.index.anchored[site])
+	d.advanceTo(71_000 + day)
+	require.Len(t, d.s.index.anchoredSlots[site], 66-anchorPruneBatch)
+	d.advanceTo(71_002 + day)
+	require.Empty(t, d.s.index.anchoredSlots[site])
 	require.Empty(t, d.s.services.rows)
 	require.Len(t, d.s.sites.rows, 1)
 }

@@ -10,9 +10,11 @@ import (
 // QueryKind is the type of a query.
 type QueryKind uint8
 
-// Query kinds. Adding QueryProof to a single-record kind also requests a proof against the root. These are the kinds up
-// to QueryBid, from QueryModel to QueryReadings, and from QueryAnnounced on. As ordered reads (see NewRead), the kinds
-// after QuerySample need version 2 of the rules, and the kinds after QueryAccountOf need version 4.
+// Query kinds. The comment on each kind lists its arguments.
+//
+// Adding QueryProof to a kind that reads a single record also requests a proof against the root. The single-record
+// kinds are those up to QueryBid, from QueryModel to QueryReadings, and from QueryAnnounced on. As ordered reads (see
+// NewRead), the kinds after QuerySample need version 2 of the rules, and the kinds after QueryAccountOf need version 4.
 const (
 	QueryAccount     QueryKind = iota + 1 // account u64
 	QueryDevice                           // id
@@ -26,16 +28,16 @@ const (
 	QueryBid                              // auction id, bidder u64
 	QueryOwnerChain                       // device id
 	QueryDevices                          // DeviceFilter
-	QueryBids                             // auction id, after which bidder u64
-	QueryGrants                           // consumer u64, after which object id
+	QueryBids                             // auction id, cursor (last bidder seen) u64
+	QueryGrants                           // consumer u64, cursor (last object id seen)
 	QueryAccess                           // topic id, consumer u64, time u64
-	QueryParams                           // nothing
-	QueryTotals                           // nothing
-	QueryRoot                             // nothing
+	QueryParams                           // no arguments
+	QueryTotals                           // no arguments
+	QueryRoot                             // no arguments
 	QuerySample                           // service id, epoch u32
 	QueryModel                            // id
 	QueryOffer                            // service id, provider u64
-	QueryClock                            // nothing
+	QueryClock                            // no arguments
 	QueryReadings                         // device id; the last readings
 	QueryAccountOf                        // key; the answer is the account's handle and the account
 	QueryAnnounced                        // model id
@@ -53,22 +55,22 @@ const (
 	QueryProof QueryKind = 0x80
 )
 
-// Status codes of an answer, which has no result code.
+// Status codes of an answer to a query. An answer has a status instead of a transaction's result code.
 const (
 	queryFound   = 0
 	queryAbsent  = 1
 	queryUnknown = 2 // malformed
 )
 
-// reply is the header of every answer: its status and the version of the state that was read.
-type reply struct {
+// answerHeader is the header of every answer: its status and the version of the state that was read.
+type answerHeader struct {
 	status  uint8
-	applied uint64
+	version uint64
 }
 
-func (r *reply) fields(c *codec) {
+func (r *answerHeader) encodeOrDecode(c *codec) {
 	enum8(c, &r.status, queryFound, queryUnknown)
-	c.u64(&r.applied)
+	c.u64(&r.version)
 }
 
 // BBox is a box of coordinates in 1/1000 degree, bounds included.
@@ -80,19 +82,19 @@ type AttrRange struct {
 	Min, Max uint32
 }
 
-// DeviceFilter selects devices of a class. Nil or zero conditions do not filter,
-// except that a device that lacks a demanded attribute never matches.
+// DeviceFilter selects devices of a class. Conditions that are nil or zero are ignored. A device that lacks an
+// attribute listed in Attrs never matches.
 type DeviceFilter struct {
 	Class     uint16
 	Box       *BBox
 	Attrs     []AttrRange // at most MaxAttrs
-	MaxPrice  uint64      // against the floor price; 0 means any
+	MaxPrice  uint64      // upper limit on the device's minimum price; 0 means no limit
 	CheckedIn bool        // only checked-in devices
 	After     ID          // cursor: only greater ids
 	Limit     uint16      // maximum rows, capped by QueryLimit; 0 means QueryLimit
 }
 
-func (f *DeviceFilter) fields(c *codec) {
+func (f *DeviceFilter) encodeOrDecode(c *codec) {
 	c.u16(&f.Class)
 	boxed := f.Box != nil
 	c.flag(&boxed)
@@ -100,7 +102,7 @@ func (f *DeviceFilter) fields(c *codec) {
 		if f.Box == nil {
 			f.Box = new(BBox)
 		}
-		f.Box.fields(c)
+		f.Box.encodeOrDecode(c)
 	}
 	list(c, &f.Attrs, MaxAttrs, 10, func(c *codec, a *AttrRange) {
 		c.u16(&a.Key)
@@ -129,17 +131,17 @@ func (f *DeviceFilter) matches(d *Device) bool {
 	return true
 }
 
-// maxScan bounds how many devices one query looks at.
-const maxScan = 1 << 14
+// maxScannedDevices bounds how many devices one query looks at.
+const maxScannedDevices = 1 << 14
 
-// DevicesByFilter returns the matching ids in ascending order. next is the After cursor for the next query, or zero at
-// the end.
+// DevicesByFilter returns the ids of the matching devices in ascending order. To continue the query, set f.After to the
+// second result, which is zero once all devices have been scanned.
 func (s *State) DevicesByFilter(f *DeviceFilter) (matching []ID, next ID) {
 	limit := int(s.param(QueryLimit))
 	if f.Limit != 0 {
 		limit = min(limit, int(f.Limit))
 	}
-	set := s.index.classes[f.Class]
+	set := s.index.devicesByClass[f.Class]
 	if set == nil {
 		return nil, ID{}
 	}
@@ -148,7 +150,7 @@ func (s *State) DevicesByFilter(f *DeviceFilter) (matching []ID, next ID) {
 		if id == f.After {
 			return true
 		}
-		if len(matching) == limit || scanned == maxScan {
+		if len(matching) == limit || scanned == maxScannedDevices {
 			next = last
 			return false
 		}
@@ -186,11 +188,11 @@ func (s *State) Query(q []byte) []byte {
 	c := codec{b: q}
 	var kind QueryKind
 	enum8(&c, &kind, 0, 255)
-	out := codec{enc: true}
-	head := reply{status: queryFound, applied: s.version}
-	head.fields(&out)
+	out := codec{isEncoding: true}
+	head := answerHeader{status: queryFound, version: s.version}
+	head.encodeOrDecode(&out)
 	status := uint8(queryUnknown)
-	if s.broken == nil {
+	if s.restoreErr == nil {
 		status = s.answerQuery(kind, &c, &out)
 	}
 	if status != queryFound && kind&QueryProof == 0 || status == queryUnknown {
@@ -209,15 +211,15 @@ func (s *State) answerQuery(kind QueryKind, in, out *codec) uint8 {
 	switch kind {
 	case QueryOwnerChain:
 		in.id(&id)
-		if d := s.devices.get(id); in.done() && d != nil {
+		if d := s.devices.get(id); in.isFullyDecoded() && d != nil {
 			o := s.OwnerChain(id)
-			o.fields(out)
+			o.encodeOrDecode(out)
 			return queryFound
 		}
 	case QueryDevices:
 		var f DeviceFilter
-		f.fields(in)
-		if in.done() {
+		f.encodeOrDecode(in)
+		if in.isFullyDecoded() {
 			ids, next := s.DevicesByFilter(&f)
 			out.id(&next)
 			list(out, &ids, 1<<16-1, 16, func(c *codec, v *ID) { c.id(v) })
@@ -226,22 +228,22 @@ func (s *State) answerQuery(kind QueryKind, in, out *codec) uint8 {
 	case QueryBids:
 		in.id(&id)
 		in.u64(&a)
-		if in.done() && s.auctions.get(id) != nil {
+		if in.isFullyDecoded() && s.auctions.get(id) != nil {
 			bidders := page(s, s.index.bidders[id], a, cmp.Compare[uint64])
 			list(out, &bidders, 1<<16-1, 57, func(c *codec, v *uint64) {
 				c.u64(v)
-				s.bids.get(partyKey{id, *v}).fields(c)
+				s.bids.get(partyKey{id, *v}).encodeOrDecode(c)
 			})
 			return queryFound
 		}
 	case QueryGrants:
 		in.u64(&a)
 		in.id(&id)
-		if in.done() && s.accounts.get(a) != nil {
-			ids := page(s, s.index.granted[a], id, compareID)
+		if in.isFullyDecoded() && s.accounts.get(a) != nil {
+			ids := page(s, s.index.grantsByConsumer[a], id, compareID)
 			list(out, &ids, 1<<16-1, 81, func(c *codec, v *ID) {
 				c.id(v)
-				s.grants.get(partyKey{*v, a}).fields(c)
+				s.grants.get(partyKey{*v, a}).encodeOrDecode(c)
 			})
 			return queryFound
 		}
@@ -249,13 +251,13 @@ func (s *State) answerQuery(kind QueryKind, in, out *codec) uint8 {
 		in.id(&id)
 		in.u64(&a)
 		in.u64(&b)
-		if in.done() {
+		if in.isFullyDecoded() {
 			ok := s.AccessCheck(id, a, b)
 			out.flag(&ok)
 			return queryFound
 		}
 	case QueryParams:
-		if in.done() {
+		if in.isFullyDecoded() {
 			rules := s.rules()
 			for _, p := range paramTable {
 				if p.key.Since() > rules {
@@ -268,13 +270,13 @@ func (s *State) answerQuery(kind QueryKind, in, out *codec) uint8 {
 			return queryFound
 		}
 	case QueryTotals:
-		if in.done() {
+		if in.isFullyDecoded() {
 			t := s.Totals()
-			t.fields(out)
+			t.encodeOrDecode(out)
 			return queryFound
 		}
 	case QueryRoot:
-		if in.done() {
+		if in.isFullyDecoded() {
 			root := Hash(s.Root())
 			out.hash(&root)
 			return queryFound
@@ -283,29 +285,29 @@ func (s *State) answerQuery(kind QueryKind, in, out *codec) uint8 {
 		var e uint32
 		in.id(&id)
 		in.u32(&e)
-		if units, ok := s.SampleOf(id, e); in.done() && ok {
+		if units, ok := s.SampleOf(id, e); in.isFullyDecoded() && ok {
 			list(out, &units, 1<<16-1, 4, func(c *codec, v *uint32) { c.u32(v) })
 			return queryFound
 		}
 	case QueryAccountOf:
 		var key Key
 		in.key(&key)
-		if handle := s.AccountOf(key); in.done() && handle != 0 {
+		if handle := s.AccountOf(key); in.isFullyDecoded() && handle != 0 {
 			out.u64(&handle)
-			s.accounts.get(handle).fields(out)
+			s.accounts.get(handle).encodeOrDecode(out)
 			return queryFound
 		}
 	default:
 		return queryUnknown
 	}
-	if in.done() {
+	if in.isFullyDecoded() {
 		return queryAbsent
 	}
 	return queryUnknown
 }
 
-// after returns the index of the first element of a sorted list that is greater than cursor.
-func after[T any](list []T, cursor T, compare func(a, b T) int) int {
+// indexAfter returns the index of the first element of a sorted list that is greater than cursor.
+func indexAfter[T any](list []T, cursor T, compare func(a, b T) int) int {
 	i, found := slices.BinarySearchFunc(list, cursor, compare)
 	if found {
 		i++
@@ -315,7 +317,7 @@ func after[T any](list []T, cursor T, compare func(a, b T) int) int {
 
 // page returns up to QueryLimit elements of a sorted list, starting after cursor.
 func page[T any](s *State, list []T, cursor T, compare func(a, b T) int) []T {
-	list = list[after(list, cursor, compare):]
+	list = list[indexAfter(list, cursor, compare):]
 	return list[:min(len(list), int(s.param(QueryLimit)))]
 }
 
@@ -331,90 +333,90 @@ func (s *State) answerRecord(kind QueryKind, prove bool, in, out *codec) uint8 {
 	switch kind {
 	case QueryAccount:
 		in.u64(&a)
-		table, val = find(s.accounts, a, (*Account).fields)
+		table, val = find(s.accounts, a, (*Account).encodeOrDecode)
 	case QueryDevice:
 		in.id(&id)
-		table, val = find(s.devices, id, (*Device).fields)
+		table, val = find(s.devices, id, (*Device).encodeOrDecode)
 	case QueryAuction:
 		in.id(&id)
-		table, val = find(s.auctions, id, (*Auction).fields)
+		table, val = find(s.auctions, id, (*Auction).encodeOrDecode)
 	case QueryService:
 		in.id(&id)
-		table, val = find(s.services, id, (*Service).fields)
+		table, val = find(s.services, id, (*Service).encodeOrDecode)
 	case QueryVerdict:
 		in.id(&id)
 		in.u32(&e)
-		table, val = find(s.verdicts, epochKey{id, e}, (*Judgement).fields)
+		table, val = find(s.verdicts, epochKey{id, e}, (*Judgement).encodeOrDecode)
 	case QueryChannel:
 		in.id(&id)
-		table, val = find(s.channels, id, (*Channel).fields)
+		table, val = find(s.channels, id, (*Channel).encodeOrDecode)
 	case QueryTopic:
 		in.id(&id)
-		table, val = find(s.topics, id, (*Topic).fields)
+		table, val = find(s.topics, id, (*Topic).encodeOrDecode)
 	case QueryGrant:
 		in.id(&id)
 		in.u64(&a)
-		table, val = find(s.grants, partyKey{id, a}, (*Grant).fields)
+		table, val = find(s.grants, partyKey{id, a}, (*Grant).encodeOrDecode)
 	case QueryAnchor:
 		in.u32(&e)
 		in.u64(&a)
-		table, val = find(s.anchors, anchorKey{e, a}, (*Anchor).fields)
+		table, val = find(s.anchors, anchorKey{e, a}, (*Anchor).encodeOrDecode)
 	case QueryBid:
 		in.id(&id)
 		in.u64(&a)
-		table, val = find(s.bids, partyKey{id, a}, (*Bid).fields)
+		table, val = find(s.bids, partyKey{id, a}, (*Bid).encodeOrDecode)
 	case QueryModel:
 		in.id(&id)
-		table, val = find(s.models, id, (*Model).fields)
+		table, val = find(s.models, id, (*Model).encodeOrDecode)
 	case QueryOffer:
 		in.id(&id)
 		in.u64(&a)
-		table, val = find(s.offers, partyKey{id, a}, (*Offer).fields)
+		table, val = find(s.offers, partyKey{id, a}, (*Offer).encodeOrDecode)
 	case QueryClock:
-		table, val = find(s.clock, 0, (*Clock).fields)
+		table, val = find(s.clock, 0, (*Clock).encodeOrDecode)
 	case QueryReadings:
 		in.id(&id)
-		table, val = find(s.readings, id, (*Readings).fields)
+		table, val = find(s.readings, id, (*Readings).encodeOrDecode)
 	case QueryAnnounced:
 		in.id(&id)
-		table, val = find(s.announced, id, (*Firmware).fields)
+		table, val = find(s.announcedFirmware, id, (*Firmware).encodeOrDecode)
 	case QueryInstalled:
 		in.id(&id)
-		table, val = find(s.installed, id, (*Firmware).fields)
+		table, val = find(s.installedFirmware, id, (*Firmware).encodeOrDecode)
 	case QueryFeature:
 		in.id(&id)
 		in.u64(&a)
-		table, val = find(s.features, partyKey{id, a}, (*Feature).fields)
+		table, val = find(s.features, partyKey{id, a}, (*Feature).encodeOrDecode)
 	case QueryParcel:
 		in.id(&id)
-		table, val = find(s.parcels, id, (*Parcel).fields)
+		table, val = find(s.parcels, id, (*Parcel).encodeOrDecode)
 	case QueryParcelEvent:
 		in.id(&id)
 		in.u64(&a)
-		table, val = find(s.events, partyKey{id, a}, (*ParcelEvent).fields)
+		table, val = find(s.events, partyKey{id, a}, (*ParcelEvent).encodeOrDecode)
 	case QueryShipment:
 		in.id(&id)
-		table, val = find(s.shipments, id, (*Shipment).fields)
+		table, val = find(s.shipments, id, (*Shipment).encodeOrDecode)
 	case QueryTariff:
 		in.id(&id)
-		table, val = find(s.tariffs, id, (*Tariff).fields)
+		table, val = find(s.tariffs, id, (*Tariff).encodeOrDecode)
 	case QuerySession:
 		in.id(&id)
-		table, val = find(s.sessions, id, (*Session).fields)
+		table, val = find(s.sessions, id, (*Session).encodeOrDecode)
 	case QuerySlot:
 		in.id(&id)
-		table, val = find(s.slots, id, (*Slot).fields)
+		table, val = find(s.slots, id, (*Slot).encodeOrDecode)
 	case QueryOrder:
 		in.id(&id)
 		in.u64(&a)
-		table, val = find(s.orders, partyKey{id, a}, (*Order).fields)
+		table, val = find(s.orders, partyKey{id, a}, (*Order).encodeOrDecode)
 	case QueryCover:
 		in.id(&id)
-		table, val = find(s.covers, id, (*Cover).fields)
+		table, val = find(s.covers, id, (*Cover).encodeOrDecode)
 	default:
 		return queryUnknown
 	}
-	if !in.done() {
+	if !in.isFullyDecoded() {
 		return queryUnknown
 	}
 	status := uint8(queryAbsent)
@@ -426,7 +428,7 @@ func (s *State) answerRecord(kind QueryKind, prove bool, in, out *codec) uint8 {
 		root := Hash(tree.Root())
 		proof := newProof(tree, Path(table, kind.key(in.b[from:])))
 		out.hash(&root)
-		proof.fields(out)
+		proof.encodeOrDecode(out)
 	}
 	if val != nil {
 		val(out)
@@ -445,14 +447,14 @@ func find[K comparable, V any](t *table[K, V], k K, fields func(*V, *codec)) (id
 
 // Totals is a breakdown of the money supply.
 type Totals struct {
-	Supply   uint64 // excludes a federation's backings and unclaimed money
+	Supply   uint64 // excludes the money that backs a federation's sites, and unclaimed money
 	Balances uint64
 	Stakes   uint64 // free and unbonding
 	Pots     [numPots]uint64
 	Accounts uint64
 	Devices  uint64
 	Now      uint64
-	// Tier2 are the pots from PotSessions on. They are encoded only if one holds something.
+	// Tier2 holds the balances of PotSessions and the later pots. It is encoded only if a balance is nonzero.
 	Tier2 [allPots - numPots]uint64
 }
 
@@ -464,7 +466,7 @@ func (t *Totals) Pot(p Pot) uint64 {
 	return t.Tier2[p-numPots]
 }
 
-func (t *Totals) fields(c *codec) {
+func (t *Totals) encodeOrDecode(c *codec) {
 	c.u64(&t.Supply)
 	c.u64(&t.Balances)
 	c.u64(&t.Stakes)
@@ -475,10 +477,10 @@ func (t *Totals) fields(c *codec) {
 	c.u64(&t.Devices)
 	c.u64(&t.Now)
 	var none [len(t.Tier2)]uint64
-	if !c.enc {
+	if !c.isEncoding {
 		t.Tier2 = none
 	}
-	if c.enc && t.Tier2 != none || !c.enc && c.off < len(c.b) {
+	if c.isEncoding && t.Tier2 != none || !c.isEncoding && c.off < len(c.b) {
 		for i := range t.Tier2 {
 			c.u64(&t.Tier2[i])
 		}

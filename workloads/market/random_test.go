@@ -45,19 +45,19 @@ func TestRandomTransactions(t *testing.T) {
 				if *randomRules != 0 {
 					version = uint8(*randomRules)
 				}
-				c := newTxGenerator(ruled{t, version}, seed+1)
+				c := newTxGenerator(testWithRules{t, version}, seed+1)
 				log := make([][]byte, 0, leg)
 				got := make([]Code, 0, leg)
 				root := c.s.Root()
 				for range leg {
 					op := c.next()
 					log = append(log, op)
-					c.last = c.s.Apply(op, c.verify)
-					code := CodeOf(c.last)
+					c.lastResult = c.s.Apply(op, c.verify)
+					code := CodeOf(c.lastResult)
 					got = append(got, code)
 					if code != OK && !code.Refused() && !federation.IsOperation(op) {
 						require.Contains(t, Type(op[5]).Refusals(), code, "transaction %d, %s", len(log), Type(op[5]))
-						root = c.onlyFee(op)
+						root = c.rootAfterFeeOnly(op)
 					}
 					now := c.s.Root()
 					require.True(t, code == OK || now == root, "transaction %d: %v left a trace", len(log), code)
@@ -106,7 +106,7 @@ func TestRandomTransactions(t *testing.T) {
 func TestRollback(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		version := rapid.Uint8Range(1, maxRules).Draw(rt, "rules")
-		c := newTxGenerator(ruled{t, version}, rapid.Uint64().Draw(rt, "seed"))
+		c := newTxGenerator(testWithRules{t, version}, rapid.Uint64().Draw(rt, "seed"))
 		roots := map[uint64]protocols.Digest{0: c.s.Root()}
 		compare := func() {
 			v, root := c.s.Version(), c.s.Root()
@@ -173,24 +173,24 @@ func TestRollback(t *testing.T) {
 // indices returns the contents of the index in comparable form.
 func indices(s *State) map[string]any {
 	classes := make(map[uint16][]ID)
-	for class, set := range s.index.classes {
+	for class, set := range s.index.devicesByClass {
 		if ids := set.Items(); len(ids) > 0 {
 			classes[class] = slices.Clone(ids)
 		}
 	}
 	params := make(map[int][]uint64)
-	for i, list := range s.index.params {
+	for i, list := range s.index.paramPositions {
 		if len(list) > 0 {
 			params[i] = list
 		}
 	}
-	queue := append([]expiryKey{}, s.index.queue.Items()...)
+	queue := append([]expiryKey{}, s.index.expiryQueue.Items()...)
 	return map[string]any{
-		"keys": s.index.byKey, "voters": append([]uint64{}, s.index.voters...), "classes": classes, "bidders": s.index.bidders,
-		"events": s.index.events, "occupied": s.index.occupied, "traders": s.index.traders, "covers": s.index.covers,
+		"keys": s.index.accountByKey, "voters": append([]uint64{}, s.index.voters...), "classes": classes, "bidders": s.index.bidders,
+		"events": s.index.events, "occupied": s.index.sessionByConnector, "traders": s.index.traders, "covers": s.index.covers,
 		"auditors": append([]uint64{}, s.index.auditors...), "topics": s.index.topics, "grantees": s.index.grantees,
-		"operators": s.index.operators, "offered": s.index.offered, "peers": append([]federation.Pair{}, s.index.peers...),
-		"offerers": s.index.offerers, "granted": s.index.granted, "sites": s.index.sites, "anchored": s.index.anchored, "params": params, "queue": queue, "fixed": append([]uint32{}, s.index.fixed...),
+		"operators": s.index.operators, "offered": s.index.servicesByDevice, "peers": append([]federation.Pair{}, s.index.peers...),
+		"offerers": s.index.offerers, "granted": s.index.grantsByConsumer, "sites": s.index.servicesBySite, "anchored": s.index.anchoredSlots, "params": params, "queue": queue, "fixed": append([]uint32{}, s.index.beaconEpochs...),
 	}
 }
 
@@ -198,12 +198,12 @@ func indices(s *State) map[string]any {
 func TestIndexAfterRollback(t *testing.T) {
 	for seed := range testenv.Size[uint64](maxRules, 20) {
 		version := uint8(1 + seed%maxRules)
-		c := newTxGenerator(ruled{t, version}, 100+seed)
+		c := newTxGenerator(testWithRules{t, version}, 100+seed)
 		for range 5 {
 			for range 200 {
 				c.s.Apply(c.next(), c.verify)
 			}
-			require.NoError(t, c.s.Rollback(c.s.Version()-c.u(150)))
+			require.NoError(t, c.s.Rollback(c.s.Version()-c.uint64N(150)))
 			var snap bytes.Buffer
 			require.NoError(t, c.s.Snapshot(&snap))
 			other, err := New(generatorGenesis(version))
@@ -215,28 +215,27 @@ func TestIndexAfterRollback(t *testing.T) {
 	}
 }
 
-// TestQueueIsBounded: entries that leave the expiry table before their time do not
-// pile up in the index.
+// Entries that are removed from the expiry table before their deadline must not accumulate in the index.
 func TestQueueIsBounded(t *testing.T) {
 	k := newKit(t)
 	for i := range uint64(5000) {
 		k.s.version++
-		k.s.step = firstStep(k.s.version)
+		k.s.journalStep = firstStep(k.s.version)
 		k.s.schedule(1<<40+i, ExpirePrune, ID{})
 		k.s.unschedule(1<<40+i, ExpirePrune, ID{})
 		k.s.Release(k.s.version)
 	}
-	require.Less(t, len(k.s.index.queue.Items()), 100)
+	require.Less(t, len(k.s.index.expiryQueue.Items()), 100)
 }
 
-// halfway is a transaction that changes much and then fails.
-type halfway struct{ StakeDeposit }
+// midwayFailingPayload is a transaction whose handler changes several rows and then fails.
+type midwayFailingPayload struct{ StakeDeposit }
 
-func (*halfway) Type() Type { return 0x7F }
+func (*midwayFailingPayload) Type() Type { return 0x7F }
 
 // The writes of a handler that fails are rolled back, but the nonce and fee are consumed.
 func TestFailingRuleLeavesNothing(t *testing.T) {
-	rules[0x7F] = newRule("halfway", func(s *State, _ *halfway) Code {
+	rules[0x7F] = newRule("halfway", func(s *State, _ *midwayFailingPayload) Code {
 		s.credit(s.tx.Sender, 5)
 		s.accounts.put(9999, Account{Key: Key(fill32(7))})
 		s.schedule(1, ExpirePrune, ID{})
@@ -246,7 +245,7 @@ func TestFailingRuleLeavesNothing(t *testing.T) {
 	defer func() { rules[0x7F] = nil }()
 	k := newKit(t)
 	before := k.account("alice")
-	op, err := Sign(modelled, Envelope{Chain: kitChain, Sender: accountNamed("alice"), Nonce: 1, ValidUntil: Forever, Fee: 2}, &halfway{}, k.signer("alice", RoleSender))
+	op, err := Sign(modelledScheme, Envelope{Chain: kitChain, Sender: accountNamed("alice"), Nonce: 1, ValidUntil: Forever, Fee: 2}, &midwayFailingPayload{}, k.signer("alice", RoleSender))
 	require.NoError(t, err)
 	require.Equal(t, ErrLimit, k.apply(op))
 	before.Nonce++
@@ -254,7 +253,7 @@ func TestFailingRuleLeavesNothing(t *testing.T) {
 	require.Equal(t, before, k.account("alice"))
 	require.Equal(t, uint64(kitBalance), k.balance("bob"))
 	require.Zero(t, k.s.AccountOf(Key(fill32(7))))
-	require.Equal(t, accountNamed("bob"), k.s.AccountOf(modelled.Public(seedOf("bob"))))
+	require.Equal(t, accountNamed("bob"), k.s.AccountOf(modelledScheme.Public(seedOf("bob"))))
 	require.NoError(t, k.s.Rollback(0))
 	before.Nonce--
 	before.Balance += 2
@@ -280,7 +279,7 @@ func TestJournalIsBounded(t *testing.T) {
 
 // The state does not depend on how often Root and Release are called.
 func TestSplitting(t *testing.T) {
-	c := newTxGenerator(ruled{t, maxRules}, 11)
+	c := newTxGenerator(testWithRules{t, maxRules}, 11)
 	var log [][]byte
 	for range 1500 {
 		op := c.next()

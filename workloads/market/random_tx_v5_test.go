@@ -2,7 +2,8 @@
 
 package market
 
-// withGateway appoints the kit's gateway for all devices so far, if the rules require an appointment.
+// withGateway appoints the account "gateway" for every device already in the genesis. It does nothing under rules that
+// need no appointment.
 func withGateway(g *Genesis) {
 	if g.Rules < fairRules {
 		return
@@ -20,89 +21,89 @@ func withRivals(g *Genesis) {
 	}
 }
 
-// mostly returns the usual value three times out of four.
-func (c *txGenerator) mostly(usual uint64, others ...uint64) uint64 {
-	if c.n(4) > 0 {
+// pickBiased returns the usual value three times out of four.
+func (c *txGenerator) pickBiased(usual uint64, others ...uint64) uint64 {
+	if c.intN(4) > 0 {
 		return usual
 	}
-	return others[c.n(len(others))]
+	return others[c.intN(len(others))]
 }
 
-// version5 drafts a GatewaySet, a DeviceClaim, or a step towards the sale of a device with running grants.
-func (c *txGenerator) version5() (uint64, Payload, []Signer) {
+// draftVersion5Tx drafts a GatewaySet, a DeviceClaim, or a step towards the sale of a device with running grants.
+func (c *txGenerator) draftVersion5Tx() (uint64, Payload, []Signer) {
 	d := pick(c, c.s.devices)
 	owner := c.ownerOf(d)
-	switch c.n(11) {
+	switch c.intN(11) {
 	case 10:
-		name := "d" + string(rune('0'+c.n(10)))
-		p := c.certified([]string{"oem", "oem", "oem2"}[c.n(3)], name, fill16(byte(c.mostly(0x4D, 0x4E))))
+		name := "d" + string(rune('0'+c.intN(10)))
+		p := c.certifiedClaim([]string{"oem", "oem", "oem2"}[c.intN(3)], name, fill16(byte(c.pickBiased(0x4D, 0x4E))))
 		return c.trader(), p, []Signer{{RoleDevice, 0, seedOf(name)}}
 	case 0, 1:
-		return owner, &GatewaySet{d, c.mostly(c.one("gateway", "gateway", "oem2"), 0, owner, 999)}, nil
+		return owner, &GatewaySet{d, c.pickBiased(c.pickAccount("gateway", "gateway", "oem2"), 0, owner, 999)}, nil
 	case 2:
 		to := c.trader()
-		return owner, &OwnershipTransfer{d, c.headOf(d), to, c.u(100), 0}, c.partner(to)
+		return owner, &OwnershipTransfer{d, c.headOf(d), to, c.uint64N(100), 0}, c.needsPartnerSignature(to)
 	case 3, 4:
-		return owner, &DeviceCheckIn{Device: d, MinPrice: c.u(1000)}, nil
+		return owner, &DeviceCheckIn{Device: d, MinPrice: c.uint64N(1000)}, nil
 	case 5, 6:
-		return owner, &TopicPut{d, Hash{}, Live, c.u(20), c.u(5) * 1000, 0}, nil
+		return owner, &TopicPut{d, Hash{}, Live, c.uint64N(20), c.uint64N(5) * 1000, 0}, nil
 	}
 	topic := pick(c, c.s.topics)
 	t, _ := c.s.Topic(topic)
-	return c.mostly(c.trader(), c.ownerOf(t.Device)), &AccessBuy{Topic: topic, Units: 1, MaxTotal: 100}, nil
+	return c.pickBiased(c.trader(), c.ownerOf(t.Device)), &AccessBuy{Topic: topic, Units: 1, MaxTotal: 100}, nil
 }
 
 // adaptToVersion5 sets the fields that version 5 of the rules added to a payload, and returns its sender.
 func (c *txGenerator) adaptToVersion5(sender uint64, p Payload) uint64 {
 	auditor := func(service ID) uint64 {
 		if v, _ := c.s.Service(service); v.Auditor != 0 {
-			return c.mostly(v.Auditor, c.one("auditor", "dave"))
+			return c.pickBiased(v.Auditor, c.pickAccount("auditor", "dave"))
 		}
 		return sender
 	}
 	switch p := p.(type) {
 	case *ParamSet:
-		p.Key = Param(c.mostly(uint64(p.Key), uint64(HoldPrice)))
+		p.Key = Param(c.pickBiased(uint64(p.Key), uint64(HoldPrice)))
 	case *DeviceCheckIn:
-		p.WindowMS = c.mostly(0, 10, 100)
+		p.WindowMS = c.pickBiased(0, 10, 100)
 	case *DeviceRevoke:
-		return c.mostly(c.ownerOf(p.Device), sender, accountNamed("registrar"))
+		return c.pickBiased(c.ownerOf(p.Device), sender, accountNamed("registrar"))
 	case *OwnershipTransfer:
 		end := c.s.GrantsUntil(p.Device, p.To)
-		p.GrantsUntil = []uint64{0, end, end - 1}[c.n(3)]
+		p.GrantsUntil = []uint64{0, end, end - 1}[c.intN(3)]
 	case *AuctionOpen:
-		p.PayMS, p.Term = uint32(c.mostly(50, 49, 100)), c.mostly(0, p.Term)
+		p.PayMS, p.Term = uint32(c.pickBiased(50, 49, 100)), c.pickBiased(0, p.Term)
 	case *AccessBuy:
 		t, _ := c.s.Topic(p.Topic)
-		p.UnitMS, p.Payee = c.mostly(t.UnitMS, 0, 0, t.UnitMS+1), c.mostly(c.ownerOf(t.Device), 0, c.trader())
+		p.UnitMS, p.Payee = c.pickBiased(t.UnitMS, 0, 0, t.UnitMS+1), c.pickBiased(c.ownerOf(t.Device), 0, c.trader())
 	case *ReadingAppend:
-		return c.mostly(sender, c.one("gateway", "oem2"))
+		return c.pickBiased(sender, c.pickAccount("gateway", "oem2"))
 	case *ServicePost:
-		p.Auditor, p.IntervalMS = c.mostly(0, c.one("auditor", "dave"), c.trader()), c.mostly(0, 100)
+		p.Auditor, p.IntervalMS = c.pickBiased(0, c.pickAccount("auditor", "dave"), c.trader()), c.pickBiased(0, 100)
 		p.SpecHash = fill32(1) // the usual measurement of an AttestedVerdict
 	case *SampleReport:
 		return auditor(p.Service)
 	case *UptimeReport:
 		return auditor(p.Service)
 	case *SlotOpen:
-		return c.mostly(sender, sender, accountNamed("oem2"))
+		return c.pickBiased(sender, sender, accountNamed("oem2"))
 	case *ShipmentEscrow:
 		v, _ := c.s.Parcel(p.Parcel)
-		p.Payee = c.mostly(v.Custodian*c.u(2), c.trader(), c.trader(), 999)
-		return c.mostly(sender, p.Consignee)
+		p.Payee = c.pickBiased(v.Custodian*c.uint64N(2), c.trader(), c.trader(), 999)
+		return c.pickBiased(sender, p.Consignee)
 	case *EpcisAnchor:
 		switch p.BizStep {
 		case Receiving:
 			v, _ := c.s.Shipment(p.Parent)
-			p.ReadPoint = c.mostly(v.Shipper, 0, p.ReadPoint)
+			p.ReadPoint = c.pickBiased(v.Shipper, 0, p.ReadPoint)
 		case Commissioning:
-			if p.EpcCount = uint16(c.n(2)); c.n(2) == 0 {
+			if p.EpcCount = uint16(c.intN(2)); c.intN(2) == 0 {
 				p.EventType, p.Action = AggregationEvent, ActionAdd
 			}
 		}
 	case *CoverOpen:
 		d, _ := c.s.Device(p.Device)
-		p.Gateway = c.mostly(d.Gateway, 0, c.one("gateway", "oem2"))
+		p.Gateway = c.pickBiased(d.Gateway, 0, c.pickAccount("gateway", "oem2"))
 	}
 	return sender
 }

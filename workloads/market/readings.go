@@ -2,12 +2,12 @@
 
 package market
 
-// anchorReadings accepts a site's anchors from its gateway: an account with that role whose org number equals the
-// site's. The site of a service (see ServiceSite) accepts them from the active provider, but only with the current
-// epoch as the slot. Any other slot could block later providers.
+// anchorReadings records the Merkle root of a site's readings. The sender must be a gateway whose organisation number
+// equals the site number. For the site of a service (see ServiceSite), the active provider may send the anchor. The
+// slot must then be the current epoch, because an anchor for another slot could block later providers.
 func (s *State) anchorReadings(p *AnchorReadings) Code {
 	a := s.accounts.get(s.tx.Sender)
-	if !a.Has(Gateway) || a.Org != p.Site || s.fair() && len(s.index.sites[p.Site]) > 0 {
+	if !a.Has(Gateway) || a.Org != p.Site || s.usesFairRules() && len(s.index.servicesBySite[p.Site]) > 0 {
 		switch provides, runs := s.providesSite(p.Site, p.Slot); {
 		case !provides:
 			return ErrRole
@@ -22,22 +22,22 @@ func (s *State) anchorReadings(p *AnchorReadings) Code {
 		Gateway: s.tx.Sender, SlotMS: p.SlotMS, Count: p.Count, Root: p.Root, Sum: p.Sum, Min: p.Min, Max: p.Max, Time: s.Now(), At: s.Position(),
 	})
 	s.sites.put(p.Site, p.Slot)
-	if s.prunes() {
+	if s.isPruningEnabled() {
 		s.pruneAnchors(p.Site)
 	}
 	return OK
 }
 
-// ServiceSite is the site number under which the provider of a service anchors
-// the epochs' data, slot = epoch, before they are sampled.
+// ServiceSite returns the site number under which a service's provider anchors each epoch's data before the data is
+// sampled. The anchor's slot is the epoch number.
 func ServiceSite(service ID) uint32 {
 	return uint32(service[0])<<24 | uint32(service[1])<<16 | uint32(service[2])<<8 | uint32(service[3])
 }
 
-// providesSite reports whether the sender is the active provider of a service of the site, and whether the slot is the
-// current epoch of such a service.
+// providesSite reports whether the sender is the active provider of a service with this site number. The second result
+// reports whether slot is also that service's current epoch.
 func (s *State) providesSite(site uint32, slot uint64) (provides, runs bool) {
-	for _, id := range s.index.sites[site] {
+	for _, id := range s.index.servicesBySite[site] {
 		if v := s.services.get(id); v.State == ServiceActive && v.Active == s.tx.Sender {
 			provides = true
 			runs = runs || slot == uint64(v.Epoch)
@@ -67,7 +67,7 @@ func (s *State) readingAppend(p *ReadingAppend) Code {
 		return ErrDeviceUnknown
 	}
 	a := s.accounts.get(s.tx.Sender)
-	if a.Key != d.Key && (!a.Has(Gateway) || s.fair() && d.Gateway != s.tx.Sender) {
+	if a.Key != d.Key && (!a.Has(Gateway) || s.usesFairRules() && d.Gateway != s.tx.Sender) {
 		return ErrRole
 	}
 	if d.Revoked {
@@ -76,7 +76,7 @@ func (s *State) readingAppend(p *ReadingAppend) Code {
 	if p.Seq != d.ReadSeq+1 {
 		return ErrSequence
 	}
-	if p.Time <= d.ReadTime && d.ReadSeq > 0 || p.Time > addSat(s.clock.get(0).reading(), s.param(ReadingDrift)) {
+	if p.Time <= d.ReadTime && d.ReadSeq > 0 || p.Time > addSat(s.clock.get(0).wallTimeMS(), s.param(ReadingDrift)) {
 		return ErrTimestamp
 	}
 	if s.rules() >= 2 {

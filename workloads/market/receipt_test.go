@@ -11,10 +11,10 @@ import (
 )
 
 // newV2Kit returns a kit under version 2 of the rules.
-func newV2Kit(t testing.TB, edit ...func(*Genesis)) *kit { return newKit(ruled{t, 2}, edit...) }
+func newV2Kit(t testing.TB, edit ...func(*Genesis)) *kit { return newKit(testWithRules{t, 2}, edit...) }
 
-// provenBy queries a record with a proof, and requires the proof to verify.
-func provenBy(k *kit, into Record, kind QueryKind, args ...any) {
+// queryWithProof queries a record with a proof, and requires the proof to verify.
+func queryWithProof(k *kit, into Record, kind QueryKind, args ...any) {
 	k.t.Helper()
 	q := NewQuery(kind|QueryProof, args...)
 	p, err := DecodeProven(q, k.s.Query(q))
@@ -25,8 +25,9 @@ func provenBy(k *kit, into Record, kind QueryKind, args ...any) {
 	require.Error(k.t, DecodeRecord(append(p.Body, 0), into))
 }
 
-// restored returns a state restored from the kit's snapshot, and requires it to produce an identical snapshot.
-func restored(k *kit, g *Genesis) *State {
+// restoreFromSnapshot returns a state restored from the kit's snapshot, and requires it to produce an identical
+// snapshot.
+func restoreFromSnapshot(k *kit, g *Genesis) *State {
 	k.t.Helper()
 	var snap, again bytes.Buffer
 	require.NoError(k.t, k.s.Snapshot(&snap))
@@ -44,32 +45,32 @@ func TestReceipt(t *testing.T) {
 	k := newV2Kit(t)
 	receipt := func(name string) *Receipt {
 		var a Account
-		provenBy(k, &a, QueryAccount, accountNamed(name))
+		queryWithProof(k, &a, QueryAccount, accountNamed(name))
 		require.Equal(t, k.account(name), a)
 		return a.Last
 	}
 	id := func() Hash {
-		x, _, err := DecodeTx(k.op)
+		x, _, err := DecodeTx(k.lastTx)
 		require.NoError(t, err)
 		return x.ID()
 	}
 	require.Nil(t, receipt("alice"))
-	k.ok("alice", &ChannelOpen{Payee: 121, Deposit: 5, SettleMS: 100})
+	k.mustSend("alice", &ChannelOpen{Payee: 121, Deposit: 5, SettleMS: 100})
 	channel := k.resultID()
 	opened := &Receipt{id(), OK, channel}
 	require.Equal(t, opened, receipt("alice"))
 	require.Nil(t, receipt("bob"), "only the sender gets a receipt")
 
-	k.refuse(ErrFunds, "alice", &ChannelDeposit{channel, 1 << 60})
+	k.mustReject(ErrFunds, "alice", &ChannelDeposit{channel, 1 << 60})
 	refused := &Receipt{id(), ErrFunds, ID{}}
 	require.Equal(t, refused, receipt("alice"))
-	require.Equal(t, ErrNonceReplay, k.apply(k.op))
+	require.Equal(t, ErrNonceReplay, k.apply(k.lastTx))
 	require.Equal(t, refused, receipt("alice"), "a rejected envelope does not change the receipt")
 
-	k.ok("registrar", &AccountOpen{Key: k.scheme.Public(seedOf("new")), Scheme: SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf("new")})
+	k.mustSend("registrar", &AccountOpen{Key: k.scheme.Public(seedOf("new")), Scheme: SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf("new")})
 	require.Equal(t, &Receipt{id(), OK, accountID(1000)}, receipt("registrar"))
 
-	s := restored(k, kitGenesis(modelled, func(g *Genesis) { g.Rules = 2 }))
+	s := restoreFromSnapshot(k, kitGenesis(modelledScheme, func(g *Genesis) { g.Rules = 2 }))
 	a, _ := s.Account(accountNamed("alice"))
 	require.Equal(t, refused, a.Last)
 
@@ -83,50 +84,51 @@ func TestReceipt(t *testing.T) {
 // A batch has one code for each device in its result, and no id.
 func TestReceiptOfABatch(t *testing.T) {
 	k := newV2Kit(t, withDevice("d1"), withDevice("d2"))
-	a := batch(func(*AuctionBatchOpen) {})(ruled{t, 2})
-	for range 8 { // a result of 16 bytes is not an id
+	a := attemptBatch(func(*AuctionBatchOpen) {})(testWithRules{t, 2})
+	for range 8 { // eight codes take 16 bytes, which must not be mistaken for an id
 		a.p.(*AuctionBatchOpen).Devices = append(a.p.(*AuctionBatchOpen).Devices, fill16(byte(0xF0+len(a.p.(*AuctionBatchOpen).Devices))))
 	}
 	a.p.(*AuctionBatchOpen).Devices = a.p.(*AuctionBatchOpen).Devices[2:]
-	k.ok("bob", a.p)
-	require.Len(t, BatchCodes(k.last), 8)
+	k.mustSend("bob", a.p)
+	require.Len(t, BatchCodes(k.lastResult), 8)
 	require.Zero(t, k.account("bob").Last.Made)
 }
 
-// The winner finds the key that the seller sealed, and the broker the credential of the buyer.
+// A grant stores the sealed access key for an auction's winner, or the buyer's sealed credential for the broker.
 func TestGrantsStoreSealedBytes(t *testing.T) {
-	a := openSale(ruled{t, 2}, AuctionOpen{})
+	a := newAuctionFixture(testWithRules{t, 2}, AuctionOpen{})
 	a.commit(OK, "bob", 2000, 3000)
-	a.at(100)
+	a.advanceTo(100)
 	a.reveal(OK, "bob", 2000)
-	a.at(200)
+	a.advanceTo(200)
 	key := bytes.Repeat([]byte{7}, SealedSize)
 	for _, size := range []int{0, 1, SealedSize - 1, SealedSize + 1, MaxSealed} {
-		a.refuse(ErrSealed, "alice", &KeyDeliver{Auction: a.id, SealedKey: make([]byte, size)})
+		a.mustReject(ErrSealed, "alice", &KeyDeliver{Auction: a.id, SealedKey: make([]byte, size)})
 	}
-	a.ok("alice", &KeyDeliver{Auction: a.id, SealedKey: key, KeyHash: fill32(8)})
+	a.mustSend("alice", &KeyDeliver{Auction: a.id, SealedKey: key, KeyHash: fill32(8)})
 	var g Grant
-	provenBy(a.kit, &g, QueryGrant, a.deviceID("d1"), accountNamed("bob"))
+	queryWithProof(a.kit, &g, QueryGrant, a.deviceID("d1"), accountNamed("bob"))
 	require.Equal(t, Grant{Start: 200, End: 5200, Ref: a.id, KeyHash: fill32(8), Sealed: string(key)}, g)
 
-	a.ok("alice", &TopicPut{Device: a.deviceID("d1"), Kind: Live, UnitPrice: 1, UnitMS: 10})
+	a.mustSend("alice", &TopicPut{Device: a.deviceID("d1"), Kind: Live, UnitPrice: 1, UnitMS: 10})
 	topic := a.resultID()
 	buy := func(cred []byte, want string) {
 		t.Helper()
-		a.ok("carol", &AccessBuy{Topic: topic, Units: 1, MaxTotal: 1, Cred: cred})
+		a.mustSend("carol", &AccessBuy{Topic: topic, Units: 1, MaxTotal: 1, Cred: cred})
 		var g Grant
-		provenBy(a.kit, &g, QueryGrant, topic, accountNamed("carol"))
+		queryWithProof(a.kit, &g, QueryGrant, topic, accountNamed("carol"))
 		require.Equal(t, want, g.Sealed)
 	}
 	first, second := bytes.Repeat([]byte{1}, SealedSize), bytes.Repeat([]byte{2}, SealedSize)
 	buy(nil, "")
 	buy(first, string(first))
-	a.refuse(ErrSealed, "carol", &AccessBuy{Topic: topic, Units: 1, MaxTotal: 1, Cred: first[1:]})
+	a.mustReject(ErrSealed, "carol", &AccessBuy{Topic: topic, Units: 1, MaxTotal: 1, Cred: first[1:]})
 	buy(nil, string(first))
 	buy(second, string(second))
-	a.at(1000) // access is long over
+	a.advanceTo(1000) // access is long over
 	buy(nil, string(second))
-	restored(a.kit, kitGenesis(modelled, func(g *Genesis) { g.Rules = 2 }, withDevice("d1"), withDevice("d2")))
+	restoreFromSnapshot(a.kit, kitGenesis(modelledScheme, func(g *Genesis) { g.Rules = 2 }, withDevice("d1"),
+		withDevice("d2")))
 	require.NoError(t, a.s.Rollback(a.s.Version()-3))
 	g, _ = a.s.Grant(topic, accountNamed("carol"))
 	require.Equal(t, string(first), g.Sealed)
@@ -141,18 +143,19 @@ func TestRecentReadingsAreRetained(t *testing.T) {
 		t.Helper()
 		n := uint64(len(all) + 1)
 		all = append(all, Reading{n, 10 * n, -5 * int64(n), 9})
-		k.ok("gateway", &ReadingAppend{d, n, 10 * n, -5 * int64(n), 9})
+		k.mustSend("gateway", &ReadingAppend{d, n, 10 * n, -5 * int64(n), 9})
 		var r Readings
-		provenBy(k, &r, QueryReadings, d)
+		queryWithProof(k, &r, QueryReadings, d)
 		require.Equal(t, all[len(all)-kept:], r.Last)
 		require.Equal(t, r.Last, k.s.Readings(d))
 	}
 	for _, kept := range []int{1, 2, 3, 3, 3} {
 		read(kept)
 	}
-	restored(k, kitGenesis(modelled, func(g *Genesis) { g.Rules = 2 }, withDevice("d1"), withParam(ReadingsKept, 3)))
+	restoreFromSnapshot(k, kitGenesis(modelledScheme, func(g *Genesis) { g.Rules = 2 }, withDevice("d1"),
+		withParam(ReadingsKept, 3)))
 	set := func(value uint64) {
-		k.ok("admin1", &ParamSet{ReadingsKept, value, k.s.Version() + 2}, k.signer("admin2", RoleAdmin))
+		k.mustSend("admin1", &ParamSet{ReadingsKept, value, k.s.Version() + 2}, k.signer("admin2", RoleAdmin))
 	}
 	set(2)
 	read(2)
@@ -161,7 +164,7 @@ func TestRecentReadingsAreRetained(t *testing.T) {
 		read(kept)
 	}
 	set(0)
-	k.ok("gateway", &ReadingAppend{d, uint64(len(all)) + 1, 1000, 1, 9})
+	k.mustSend("gateway", &ReadingAppend{d, uint64(len(all)) + 1, 1000, 1, 9})
 	require.Empty(t, k.s.Readings(d))
 	require.NoError(t, k.s.Rollback(k.s.Version()-1))
 	require.Equal(t, all[len(all)-5:], k.s.Readings(d))
@@ -169,12 +172,12 @@ func TestRecentReadingsAreRetained(t *testing.T) {
 	require.Equal(t, all[len(all)-5:len(all)-3], k.s.Readings(d))
 }
 
-// The greatest row of readings fits into a snapshot.
+// A row with the maximum number of readings stays within the size limit for rows in a snapshot.
 func TestReadingsFitARow(t *testing.T) {
-	c := codec{enc: true}
+	c := codec{isEncoding: true}
 	r := Readings{make([]Reading, maxReadings)}
-	r.fields(&c)
-	require.Less(t, len(c.b)+16, maxRow)
+	r.encodeOrDecode(&c)
+	require.Less(t, len(c.b)+16, maxRowBytes)
 	low, high := ReadingsKept.Bounds()
 	require.Zero(t, low)
 	require.EqualValues(t, maxReadings, high)
@@ -183,17 +186,17 @@ func TestReadingsFitARow(t *testing.T) {
 // The queries that a wallet needs work, with proofs where available.
 func TestWalletReads(t *testing.T) {
 	k := newV2Kit(t, withDevice("d1"))
-	k.at(70)
+	k.advanceTo(70)
 	var c Clock
-	provenBy(k, &c, QueryClock)
+	queryWithProof(k, &c, QueryClock)
 	require.Equal(t, k.s.Clock(), c)
 	var m Model
-	provenBy(k, &m, QueryModel, fill16(0x4D))
+	queryWithProof(k, &m, QueryModel, fill16(0x4D))
 	require.Equal(t, Model{OEM: accountNamed("oem"), Class: 7}, m)
-	d := postService(ruled{t, 2}, ServicePost{})
+	d := postService(testWithRules{t, 2}, ServicePost{})
 	d.offer(OK, "p1", 500, 100, 9000)
 	var o Offer
-	provenBy(d.kit, &o, QueryOffer, d.id, accountNamed("p1"))
+	queryWithProof(d.kit, &o, QueryOffer, d.id, accountNamed("p1"))
 	require.Equal(t, uint64(500), o.Price)
 
 	a, err := DecodeAnswer(k.s.Query(NewQuery(QueryAccountOf, Key(k.scheme.Public(seedOf("bob"))))))

@@ -2,10 +2,10 @@
 
 package market
 
-// Records of the state. Each method fields gives the canonical value encoding
-// that the state tree covers. Every deadline is in ms of ledger time.
+// This file defines the records of the state. Each encodeOrDecode method defines the canonical encoding that the state
+// tree covers. Every deadline is in ms of ledger time.
 
-// Model is a row of table 02.
+// Model describes a type of device. It is a row of table 02.
 type Model struct {
 	OEM      uint64
 	TDSchema Hash
@@ -13,15 +13,15 @@ type Model struct {
 	Caps     uint32
 }
 
-func (m *Model) fields(c *codec) {
+func (m *Model) encodeOrDecode(c *codec) {
 	c.u64(&m.OEM)
 	c.hash(&m.TDSchema)
 	c.u16(&m.Class)
 	c.u32(&m.Caps)
 }
 
-// Device is a row of table 03. Class repeats the model's for the index of
-// DevicesByFilter.
+// Device is a registered device, a row of table 03. Class is copied from the model, for the index that DevicesByFilter
+// uses.
 type Device struct {
 	Key         Key
 	Model       ID
@@ -37,13 +37,13 @@ type Device struct {
 	MinPrice    uint64
 	HourPrice   uint64
 	Term        uint64
-	Head        Hash   // of the ownership chain
-	Hops        uint32 // links of the ownership chain
+	Head        Hash   // latest hash of the ownership chain
+	Hops        uint32 // number of ownership transfers
 	Revoked     bool
 	Reason      uint8
 	ReadSeq     uint64
 	ReadTime    uint64
-	ReadHead    Hash // of the chain of readings
+	ReadHead    Hash // latest hash of the chain of readings
 	LiveAuction ID   // zero if none is live
 	// Since version 5: see DeviceCheckIn and GatewaySet.
 	WindowMS, Gateway uint64
@@ -51,7 +51,7 @@ type Device struct {
 	Rekeyed uint64
 }
 
-func (d *Device) fields(c *codec) {
+func (d *Device) encodeOrDecode(c *codec) {
 	c.key(&d.Key)
 	c.id(&d.Model)
 	c.u16(&d.Class)
@@ -61,7 +61,7 @@ func (d *Device) fields(c *codec) {
 	c.i32(&d.Lat)
 	c.i32(&d.Lon)
 	c.u32(&d.Caps)
-	attrFields(c, &d.Attrs)
+	encodeOrDecodeAttrs(c, &d.Attrs)
 	c.flag(&d.CheckedIn)
 	c.u8(&d.Flags)
 	c.u64(&d.MinPrice)
@@ -75,7 +75,7 @@ func (d *Device) fields(c *codec) {
 	c.u64(&d.ReadTime)
 	c.hash(&d.ReadHead)
 	c.id(&d.LiveAuction)
-	d.addedFields(c)
+	d.encodeOrDecodeOptional(c)
 }
 
 // Reading is one of a device's readings.
@@ -89,10 +89,10 @@ type Reading struct {
 // changed once stored.
 type Readings struct{ Last []Reading }
 
-// maxReadings bounds how many readings a row may have to hold; see maxRow.
+// maxReadings is the maximum number of readings in one row, which must fit into maxRowBytes.
 const maxReadings = 128
 
-func (r *Readings) fields(c *codec) {
+func (r *Readings) encodeOrDecode(c *codec) {
 	list(c, &r.Last, maxReadings, 26, func(c *codec, v *Reading) {
 		c.u64(&v.Seq)
 		c.u64(&v.Time)
@@ -107,7 +107,7 @@ type Link struct {
 	Hash                  Hash
 }
 
-func (l *Link) fields(c *codec) {
+func (l *Link) encodeOrDecode(c *codec) {
 	c.u64(&l.From)
 	c.u64(&l.To)
 	c.u64(&l.Price)
@@ -115,11 +115,11 @@ func (l *Link) fields(c *codec) {
 	c.hash(&l.Hash)
 }
 
-// Auction is a row of table 05. Opened is the position in the order at which it
-// was opened; it selects the parameters that hold for it.
+// Auction is an auction of access to a device, a row of table 05. Opened is State.Position at the opening. The auction
+// keeps the parameter values from that position.
 type Auction struct {
 	Device      ID
-	Owner       uint64 // of the device; it cannot change while the auction is live
+	Owner       uint64 // the device's owner, who cannot change while the auction is live
 	Requester   uint64
 	Kind        AuctionKind
 	Mode        AuctionMode
@@ -137,16 +137,17 @@ type Auction struct {
 	Position  uint8
 	Candidate uint64
 	Deadline  uint64
-	// Winner and Price are set by the award. Until then, an English auction stores its highest bidder and bid in them.
+	// Winner and Price are set when the auction is awarded. Before that, an English auction uses these fields for the
+	// highest bidder and bid so far.
 	Winner     uint64
 	Price      uint64
-	Escrow     uint64 // award escrow
+	Escrow     uint64 // the winner's payment, held until the access key is delivered
 	Extensions uint16
 	KeyHash    Hash
 	Deposit    uint64 // locked by the requester while the auction is live; since version 5
 }
 
-func (a *Auction) fields(c *codec) {
+func (a *Auction) encodeOrDecode(c *codec) {
 	c.id(&a.Device)
 	c.u64(&a.Owner)
 	c.u64(&a.Requester)
@@ -169,13 +170,13 @@ func (a *Auction) fields(c *codec) {
 	c.u64(&a.Escrow)
 	c.u16(&a.Extensions)
 	c.hash(&a.KeyHash)
-	c.added(&a.Deposit)
+	c.optionalV5Fields(&a.Deposit)
 }
 
-// live reports whether the auction still binds its device.
-func (a *Auction) live() bool { return a.Phase < PhaseDelivered }
+// isLive reports whether the auction is still in progress, and therefore blocks its device.
+func (a *Auction) isLive() bool { return a.Phase < PhaseDelivered }
 
-// Bid is a row of table 06.
+// Bid is one account's bid in an auction. It is a row of table 06.
 type Bid struct {
 	Commitment Hash
 	Lock       uint64 // amount currently in escrow
@@ -183,26 +184,26 @@ type Bid struct {
 	State      BidState
 }
 
-func (b *Bid) fields(c *codec) {
+func (b *Bid) encodeOrDecode(c *codec) {
 	c.hash(&b.Commitment)
 	c.u64(&b.Lock)
 	c.u64(&b.Amount)
 	enum8(c, &b.State, BidCommitted, BidUnrevealed)
 }
 
-// Grant is a row of table 07: access in [Start, End). Ref is the auction or, for
-// a purchase, the topic.
+// Grant gives a consumer access to a device or topic during [Start, End). It is a row of table 07. Ref is the id of the
+// auction that was won or the topic that was bought.
 type Grant struct {
 	Start, End uint64
 	Ref        ID
 	Purchase   bool
 	KeyHash    Hash
-	// Sealed (since version 2) is the key of KeyDeliver or the credential of AccessBuy, for the consumer or the broker to
-	// decrypt. It has SealedSize bytes or is empty.
+	// Sealed (since version 2) is the key of KeyDeliver or the credential of AccessBuy, for the consumer or the broker
+	// to decrypt. It has SealedSize bytes or is empty.
 	Sealed string
 }
 
-func (g *Grant) fields(c *codec) {
+func (g *Grant) encodeOrDecode(c *codec) {
 	c.u64(&g.Start)
 	c.u64(&g.End)
 	c.id(&g.Ref)
@@ -210,40 +211,41 @@ func (g *Grant) fields(c *codec) {
 	if g.Purchase {
 		purchase = 1
 	}
-	more := extended(c, &purchase, 0, 1, g.Sealed != "")
-	decoded(c, &g.Purchase, purchase == 1)
+	more := enumWithExtensionFlag(c, &purchase, 0, 1, g.Sealed != "")
+	setIfDecoding(c, &g.Purchase, purchase == 1)
 	c.hash(&g.KeyHash)
 	if more {
 		c.text(&g.Sealed, SealedSize)
 	} else {
-		decoded(c, &g.Sealed, "")
+		setIfDecoding(c, &g.Sealed, "")
 	}
 }
 
-// Topic is a row of table 08.
+// Topic is a data stream of a device, with its terms of access. It is a row of table 08.
 type Topic struct {
 	Device    ID
 	Kind      TopicKind
 	UnitPrice uint64
 	UnitMS    uint64
 	MinUnits  uint16
-	// LongestMS (since version 5) is the longest earlier unit if that exceeds UnitMS, and otherwise 0.
+	// LongestMS (since version 5) is the largest value that UnitMS has had. It is 0 if the current value is the
+	// largest.
 	LongestMS uint64
-	// Suspended (since version 5) is the position of the device's sale, or 0. The topic sells no access until the new
-	// owner sets a price.
+	// Suspended (since version 5) is the position at which the device was sold, or 0. After a sale, access to the topic
+	// cannot be bought until the new owner sets a price.
 	Suspended uint64
 }
 
-func (t *Topic) fields(c *codec) {
+func (t *Topic) encodeOrDecode(c *codec) {
 	c.id(&t.Device)
 	enum8(c, &t.Kind, Public, Live)
 	c.u64(&t.UnitPrice)
 	c.u64(&t.UnitMS)
 	c.u16(&t.MinUnits)
-	c.added(&t.LongestMS, &t.Suspended)
+	c.optionalV5Fields(&t.LongestMS, &t.Suspended)
 }
 
-// Service is a row of table 09.
+// Service holds the terms and the progress of a service that a client has posted. It is a row of table 09.
 type Service struct {
 	Client    uint64
 	SpecHash  Hash
@@ -270,29 +272,31 @@ type Service struct {
 	NextEdge   uint64
 	Idle       uint32
 	LastSwitch uint32 // epoch of the last change of provider
-	Pending    uint32 // verdicts due and not settled
+	Pending    uint32 // number of ended epochs that await a verdict
 	Judged     uint32 // epochs below this one are settled
 	// Since version 5: see ServicePost.
 	Auditor, IntervalMS uint64
 	// BonusPool (since version 5) is the stake slashed in this service, less the bonuses paid.
 	BonusPool uint64
-	// Since version 6: see ServicePost. Quorum is resolved, and nonzero exactly if voters enrol.
+	// These fields exist since version 6; see ServicePost. Quorum holds the effective value, with the default applied.
+	// It is nonzero if and only if the service uses enrolled voters.
 	Hire       bool
 	Resolution uint16
 	District   BBox
 	Quorum     uint8
 	Notice     bool    // the client gave notice, which has reduced Epochs
-	UnservedMS uint32  // part of the running epoch for which Active is not paid
+	UnservedMS uint32  // part of the current epoch for which the active provider is not paid
 	Roster     *Roster // nil without voters
-	// Since version 7. The client has locked Deposit to pay HoldRate for each started hour since the time Posted.
+	// These fields exist since version 7. The client owes HoldRate for each started hour since the time in Posted.
+	// Deposit is the amount locked to cover this cost.
 	HoldRate, Deposit, Posted uint64
 	Device                    ID // see ServicePost
-	// Setbacks counts the providers with an unpaid epoch among their first eight, up to six. Each doubles
-	// CooldownEpochs.
+	// Setbacks counts the providers that did not pass one of their first eight epochs. It is capped at six. Each
+	// setback doubles the wait (CooldownEpochs) before a better offer can replace the active provider.
 	Setbacks uint8
 }
 
-func (v *Service) fields(c *codec) {
+func (v *Service) encodeOrDecode(c *codec) {
 	c.u64(&v.Client)
 	c.hash(&v.SpecHash)
 	c.u16(&v.QMin)
@@ -318,22 +322,22 @@ func (v *Service) fields(c *codec) {
 	c.u32(&v.LastSwitch)
 	c.u32(&v.Pending)
 	c.u32(&v.Judged)
-	v.optionalFields(c)
+	v.encodeOrDecodeOptional(c)
 }
 
-// qualityWindow is the number of measured buckets over which a provider's quality is averaged.
-const qualityWindow = 8
+// maxQualitySamples is the number of recent quality scores over which a provider's quality is averaged.
+const maxQualitySamples = 8
 
-// Offer is a row of table 0A.
+// Offer is a provider's offer for a service, with the provider's recent results. It is a row of table 0A.
 type Offer struct {
 	Price    uint64
 	Stake    uint64 // locked
 	State    OfferState
 	LastTill uint32 // the offer may be chosen for epochs below this one
-	UnlockAt uint64 // of a leaving offer
-	Verdicts uint32 // the last 16 verdicts, two bits each, newest lowest
+	UnlockAt uint64 // when the stake of an ended offer is unlocked
+	Verdicts uint32 // the last 16 verdicts, two bits each, with the newest in the lowest bits
 	Qs       uint8
-	Q        [qualityWindow]uint16 // newest last
+	Q        [maxQualitySamples]uint16 // recent quality scores, newest last
 	// NextPrice holds from the next epoch on if Repriced is set; otherwise it is 0.
 	Repriced  bool
 	NextPrice uint64
@@ -342,14 +346,14 @@ type Offer struct {
 	Notice bool
 	// Since version 7.
 	Queued    uint32 // place in the queue; the lowest is the front
-	Unpaid    uint8  // the last eight settled epochs, newest lowest: a bit is set unless the verdict was Pass
+	Unpaid    uint8  // one bit for each of the last eight settled epochs, set unless it passed; bit 0 is the newest
 	Lost      uint64 // stake slashed; cleared once TUnbond has passed since the last loss
 	LostAt    uint64 // time of the last loss
 	Penalised bool   // the offer has ended, and only the equivalent of Lost is still locked
 }
 
-// Quality is the integer mean of the last buckets; before the first one, of the
-// promised quality.
+// Quality returns the integer mean of the recent quality scores. Before the first measurement, that is the promised
+// quality.
 func (o *Offer) Quality() uint16 {
 	if o.Qs == 0 {
 		return 0
@@ -361,23 +365,23 @@ func (o *Offer) Quality() uint16 {
 	return uint16(sum / uint32(o.Qs))
 }
 
-func (o *Offer) fields(c *codec) {
+func (o *Offer) encodeOrDecode(c *codec) {
 	c.u64(&o.Price)
 	c.u64(&o.Stake)
-	decoded(c, &o.Repriced, extended(c, &o.State, OfferCandidate, OfferLeaving, o.Repriced))
+	setIfDecoding(c, &o.Repriced, enumWithExtensionFlag(c, &o.State, OfferCandidate, OfferLeaving, o.Repriced))
 	c.u32(&o.LastTill)
 	c.u64(&o.UnlockAt)
 	c.u32(&o.Verdicts)
-	enum8(c, &o.Qs, 0, qualityWindow)
-	for i := range min(o.Qs, qualityWindow) {
+	enum8(c, &o.Qs, 0, maxQualitySamples)
+	for i := range min(o.Qs, maxQualitySamples) {
 		c.u16(&o.Q[i])
 	}
 	if o.Repriced {
 		c.u64(&o.NextPrice)
 	} else {
-		decoded(c, &o.NextPrice, 0)
+		setIfDecoding(c, &o.NextPrice, 0)
 	}
-	o.optionalFields(c)
+	o.encodeOrDecodeOptional(c)
 }
 
 // Judgement is a row of table 0B: the verification state of one epoch of a service.
@@ -392,18 +396,19 @@ type Judgement struct {
 	Panel    []uint64 // ascending; never changed once drawn
 	Commits  uint8
 	Reveals  uint8
-	First    uint64 // voter of the first reveal
+	First    uint64 // the voter who revealed first
 	Slashed  uint64
 	// Since version 6.
 	Cause      Cause
-	Device     ID     // of the provider's offer
+	Device     ID     // the device named in the provider's offer
 	UnservedMS uint32 // part of the epoch that Price excludes
 	Quorum     uint8  // equal votes that a verdict needs
-	// Delayed (since version 7) means that a backlog in the expiry queue took over half of the commit window.
+	// Delayed (since version 7) is true if a backlog in the expiry queue opened the vote late, after more than half of
+	// the commit window had passed.
 	Delayed bool
 }
 
-func (j *Judgement) fields(c *codec) {
+func (j *Judgement) encodeOrDecode(c *codec) {
 	c.u64(&j.Provider)
 	c.u64(&j.Price)
 	c.u64(&j.Due)
@@ -416,10 +421,10 @@ func (j *Judgement) fields(c *codec) {
 	c.u8(&j.Reveals)
 	c.u64(&j.First)
 	c.u64(&j.Slashed)
-	j.optionalFields(c)
+	j.encodeOrDecodeOptional(c)
 }
 
-// Vote is a row of table 0C.
+// Vote is one voter's vote on an epoch of a service. It is a row of table 0C.
 type Vote struct {
 	Seal     Hash
 	Stake    uint64 // locked
@@ -430,41 +435,42 @@ type Vote struct {
 	Cause    Cause // since version 6
 }
 
-func (v *Vote) fields(c *codec) {
+func (v *Vote) encodeOrDecode(c *codec) {
 	c.hash(&v.Seal)
 	c.u64(&v.Stake)
 	c.flag(&v.Revealed)
 	enum8(c, &v.Verdict, None, Fail)
 	c.u16(&v.QBucket)
 	c.hash(&v.Evidence)
-	causeField(c, &v.Cause)
+	encodeOrDecodeCause(c, &v.Cause)
 }
 
-// Channel is a row of table 0D.
+// Channel is a payment channel. It is a row of table 0D.
 type Channel struct {
 	Payer, Payee uint64
 	Deposit      uint64
 	SettleMS     uint64
 	State        ChannelState
-	Until        uint64 // of the settle period
+	Until        uint64 // end of the settlement period
 	Paid         uint64 // to the payee, once closed
-	// PayerKey is the key that promises must be signed with, if the payer had changed its key
-	// before it opened the channel. Zero stands for its first one.
+	// PayerKey is the payer's key at the opening of the channel, which must sign all promises. It is zero if the payer
+	// still had its original key then.
 	PayerKey Key
-	// Since version 6. Price is ChannelOpen.Price. If the payee is a device's account, Owner is the device's owner at the
-	// opening, who is paid instead, and Claimed is the largest claim that awaits the end of the settlement period.
+	// These fields exist since version 6. Price is ChannelOpen.Price. The other two apply if the payee is a device's
+	// account. Owner owned the device when the channel opened, and is paid instead of the device. Claimed is the
+	// largest amount claimed so far, which is paid when the settlement period ends.
 	Price, Owner, Claimed uint64
 }
 
-func (v *Channel) fields(c *codec) {
+func (v *Channel) encodeOrDecode(c *codec) {
 	c.u64(&v.Payer)
 	c.u64(&v.Payee)
 	c.u64(&v.Deposit)
 	c.u64(&v.SettleMS)
-	more := extended(c, &v.State, ChannelOpened, ChannelClosed, v.PayerKey != Key{})
+	more := enumWithExtensionFlag(c, &v.State, ChannelOpened, ChannelClosed, v.PayerKey != Key{})
 	c.u64(&v.Until)
 	c.u64(&v.Paid)
-	if !c.enc {
+	if !c.isEncoding {
 		v.PayerKey = Key{}
 	}
 	if more {
@@ -473,10 +479,11 @@ func (v *Channel) fields(c *codec) {
 			c.fail()
 		}
 	}
-	c.added(&v.Price, &v.Owner, &v.Claimed)
+	c.optionalV5Fields(&v.Price, &v.Owner, &v.Claimed)
 }
 
-// Anchor is a row of table 0E under (site, slot). At is its position in the order.
+// Anchor records the Merkle root of a site's readings in one slot. It is a row of table 0E, keyed by site and slot. The
+// field At holds the position of the anchoring transaction.
 type Anchor struct {
 	Gateway  uint64
 	SlotMS   uint32
@@ -487,7 +494,7 @@ type Anchor struct {
 	Time, At uint64
 }
 
-func (a *Anchor) fields(c *codec) {
+func (a *Anchor) encodeOrDecode(c *codec) {
 	c.u64(&a.Gateway)
 	c.u32(&a.SlotMS)
 	c.u32(&a.Count)
@@ -504,22 +511,22 @@ type Clock struct {
 	Now         uint64
 	Tick        uint64
 	NextAccount uint64
-	// Epoch of the beacon, when it ends, and how many valid reveals it has.
+	// The current beacon epoch, its end time, and its number of valid reveals.
 	Epoch   uint32
 	EpochAt uint64
 	Reveals uint16
-	// Beacon is the last value that was fixed, in epoch BeaconOf; zero before the
-	// first.
+	// Beacon is the latest finalized random value, and BeaconOf is its epoch. Beacon is zero until the first value.
 	Beacon   Hash
 	BeaconOf uint32
-	// Paused is for how long ledger time has stood still in total: the validators' clocks read Now + Paused. Slack is
-	// the allowance that the next tick inherits while the reports of a ledger with 2f+1 validators disagree.
+	// Paused is the total time for which ledger time has stood still, so the validators' clocks read Now + Paused.
+	// Slack is extra time by which the next tick may advance. Slack arises only with 2f+1 validators, while their clock
+	// reports disagree.
 	Paused, Slack uint64
 	// History is nil before the first pause. It is never changed once stored.
 	History *PauseHistory
 }
 
-func (v *Clock) fields(c *codec) {
+func (v *Clock) encodeOrDecode(c *codec) {
 	c.u64(&v.Now)
 	c.u64(&v.Tick)
 	c.u64(&v.NextAccount)
@@ -528,21 +535,21 @@ func (v *Clock) fields(c *codec) {
 	c.u16(&v.Reveals)
 	c.hash(&v.Beacon)
 	c.u32(&v.BeaconOf)
-	v.pauseFields(c)
+	v.encodeOrDecodePauses(c)
 }
 
-// Share is a replica's part in the beacon, in table 17 under the replica.
+// Share is a replica's contribution to the random beacon. It is a row of table 17, keyed by replica.
 type Share struct {
 	Commit      Hash
-	CommitEpoch uint32 // that Commit is for; meaningful if Committed
+	CommitEpoch uint32 // the epoch of Commit; meaningful if Committed is set
 	Committed   bool
 	Reveal      Hash
 	RevealEpoch uint32 // meaningful if Revealed
 	Revealed    bool
-	Withheld    uint32 // commitments that were never opened: evidence
+	Withheld    uint32 // number of commitments never revealed, kept as evidence
 }
 
-func (v *Share) fields(c *codec) {
+func (v *Share) encodeOrDecode(c *codec) {
 	c.hash(&v.Commit)
 	c.u32(&v.CommitEpoch)
 	c.flag(&v.Committed)
@@ -552,26 +559,26 @@ func (v *Share) fields(c *codec) {
 	c.u32(&v.Withheld)
 }
 
-// Beacon is the value of an epoch, in table 17 under the epoch. At is the position
-// in the order at which it was fixed.
+// Beacon is the random value of an epoch. It is a row of table 17, keyed by epoch. The field At holds the position at
+// which the value was finalized.
 type Beacon struct {
 	Value    Hash
 	Time, At uint64
 }
 
-func (v *Beacon) fields(c *codec) {
+func (v *Beacon) encodeOrDecode(c *codec) {
 	c.hash(&v.Value)
 	c.u64(&v.Time)
 	c.u64(&v.At)
 }
 
-// Broker is a row of the trust list in table 18: valid in [From, Until).
+// Broker is a party that is trusted to vouch for enclave keys during [From, Until). It is a row of table 18.
 type Broker struct {
 	Key         Key
 	From, Until uint64
 }
 
-func (v *Broker) fields(c *codec) {
+func (v *Broker) encodeOrDecode(c *codec) {
 	c.key(&v.Key)
 	c.u64(&v.From)
 	c.u64(&v.Until)

@@ -2,10 +2,10 @@
 
 package market
 
-// maxRep bounds a reputation.
+// maxRep is the maximum reputation.
 const maxRep = 10_000
 
-// Account is a row of table 01.
+// Account holds a participant's key, roles and funds. It is a row of table 01.
 type Account struct {
 	Key       Key
 	Balance   uint64
@@ -20,11 +20,11 @@ type Account struct {
 	// Open counts auctions, bids, channels, services and offers that the account
 	// opened and that have not ended.
 	Open uint32
-	// Unbonding stake, in the order it was withdrawn; Unbonds entries are in use.
+	// Unbonds is the number of used entries in Unbonding. The entries are in the order of withdrawal.
 	Unbonds   uint8
 	Unbonding [maxUnbonding]Unbonding
-	// Last is the receipt for the account's last transaction that used up its nonce. It is nil before the
-	// first under version 2 of the rules, and never changed once stored.
+	// Last is the receipt of the account's latest transaction that consumed a nonce. It is nil until the account sends
+	// such a transaction under version 2 of the rules or later. A stored receipt is never modified.
 	Last *Receipt
 	// Keys is nil unless the key was changed or is about to be. It is never changed once stored.
 	Keys *KeyChange
@@ -32,7 +32,7 @@ type Account struct {
 
 // KeyChange records an account's original key and its pending key change.
 type KeyChange struct {
-	// First is the account's first key, zero if it still has it.
+	// First is the account's original key, or zero if the key was never changed.
 	First Key
 	// Next replaces the key at time At, in ms, unless the account objects. At is 0 if no change is pending.
 	Next Key
@@ -41,7 +41,7 @@ type KeyChange struct {
 
 const maxUnbonding = 4
 
-// Unbonding is stake on its way back to the balance.
+// Unbonding is withdrawn stake, which returns to the balance when its unbonding period ends.
 type Unbonding struct {
 	Amount uint64
 	Until  uint64
@@ -49,25 +49,25 @@ type Unbonding struct {
 
 // Receipt records the outcome of a transaction.
 type Receipt struct {
-	Tx   Hash // its id
+	Tx   Hash // the transaction's id
 	Code Code
-	// Made is the id in the result, or zero. An account handle is stored in the last 8 bytes. For the auctions of a
-	// batch, compute the ids with AuctionID.
+	// Made is the id of the object that the transaction created, or zero. A new account's handle is stored in the last
+	// 8 bytes. For the auctions of a batch, compute the ids with AuctionID.
 	Made ID
 }
 
-func (r *Receipt) fields(c *codec) {
+func (r *Receipt) encodeOrDecode(c *codec) {
 	c.hash(&r.Tx)
 	code := uint16(r.Code)
 	c.u16(&code)
-	decoded(c, &r.Code, Code(code))
+	setIfDecoding(c, &r.Code, Code(code))
 	c.id(&r.Made)
 }
 
 // Has reports whether the account has all the role bits.
 func (a *Account) Has(roles uint16) bool { return a.Roles&roles == roles }
 
-func (a *Account) fields(c *codec) {
+func (a *Account) encodeOrDecode(c *codec) {
 	c.key(&a.Key)
 	c.u64(&a.Balance)
 	c.u64(&a.Nonce)
@@ -77,21 +77,22 @@ func (a *Account) fields(c *codec) {
 	c.u32(&a.Score)
 	c.u16(&a.Rep)
 	c.u32(&a.Open)
-	more := extended(c, &a.Unbonds, 0, maxUnbonding, a.Last != nil || a.Keys != nil)
+	more := enumWithExtensionFlag(c, &a.Unbonds, 0, maxUnbonding, a.Last != nil || a.Keys != nil)
 	for i := range min(a.Unbonds, maxUnbonding) {
 		c.u64(&a.Unbonding[i].Amount)
 		c.u64(&a.Unbonding[i].Until)
 	}
-	if !c.enc {
+	if !c.isEncoding {
 		a.Last, a.Keys = nil, nil
 	}
 	if more {
-		a.version2Fields(c)
+		a.encodeOrDecodeV2(c)
 	}
 }
 
-// version2Fields encodes the fields added by version 2 of the rules: a presence bitmask, then the fields that are set.
-func (a *Account) version2Fields(c *codec) {
+// encodeOrDecodeV2 encodes the fields added by version 2 of the rules: a presence bitmask, then the fields that are
+// set.
+func (a *Account) encodeOrDecodeV2(c *codec) {
 	const receipt, first, next = 1, 2, 4
 	var has uint8
 	if a.Last != nil {
@@ -104,14 +105,14 @@ func (a *Account) version2Fields(c *codec) {
 		has |= next
 	}
 	enum8(c, &has, 1, receipt|first|next)
-	if !c.enc && has&receipt != 0 {
+	if !c.isEncoding && has&receipt != 0 {
 		a.Last = new(Receipt)
 	}
-	if !c.enc && has&(first|next) != 0 {
+	if !c.isEncoding && has&(first|next) != 0 {
 		a.Keys = new(KeyChange)
 	}
 	if has&receipt != 0 {
-		a.Last.fields(c)
+		a.Last.encodeOrDecode(c)
 	}
 	if has&first != 0 {
 		c.key(&a.Keys.First)
@@ -128,8 +129,8 @@ func (a *Account) version2Fields(c *codec) {
 	}
 }
 
-// Result returns the bytes that followed the code in the result of the transaction, which had type t. A receipt does
-// not keep the list of an AuctionBatchOpen.
+// Result reconstructs the transaction's result, without the leading code. t is the transaction's type. The per-device
+// codes of an AuctionBatchOpen are not kept in a receipt.
 func (v Receipt) Result(t Type) []byte {
 	switch {
 	case v.Made == ID{}:

@@ -30,19 +30,19 @@ func (c Cause) String() string {
 // Roster lists the voters of a service by ascending account. It is never changed once stored.
 type Roster struct{ Voters []Enrolment }
 
-// maxRoster leaves room for as many departing voters as there are seats.
+// maxRoster is the maximum length of a Roster: a full panel, plus the same number of departing voters.
 const maxRoster = 2 * maxPanel
 
 // Enrolment is a voter's seat in a service. It remains in the roster until its last epoch is settled.
 type Enrolment struct {
 	Voter uint64
 	Bond  uint64 // locked
-	// The voter is in the panels of the epochs [From, Until). Until is 0 unless it has left or lost its seat.
+	// The voter judges the epochs in [From, Until). The field Until is 0 as long as the voter keeps its seat.
 	From, Until uint32
 	Misses      uint8 // consecutive epochs without a revealed vote
 }
 
-func (e *Enrolment) seatedIn(epoch uint32) bool {
+func (e *Enrolment) isSeatedIn(epoch uint32) bool {
 	return e.From <= epoch && (e.Until == 0 || epoch < e.Until)
 }
 
@@ -61,13 +61,14 @@ func (v *Service) setVoters(voters []Enrolment) {
 }
 
 // Enrolled reports whether an account has a seat in the service's next epoch.
-func (v *Service) Enrolled(acc uint64) bool { return v.seatOf(acc) >= 0 }
+func (v *Service) Enrolled(acc uint64) bool { return v.rosterIndexOf(acc) >= 0 }
 
-func (v *Service) seatOf(acc uint64) int {
+func (v *Service) rosterIndexOf(acc uint64) int {
 	return slices.IndexFunc(v.Voters(), func(e Enrolment) bool { return e.Voter == acc && e.Until == 0 })
 }
 
-// Accepts returns OK if a provider may offer the device, which is nil if unknown, to a service with Hire.
+// Accepts returns OK if the provider may offer device d to this service, which must have Hire set. Pass nil for an
+// unknown device.
 func (v *Service) Accepts(d *Device, provider uint64) Code {
 	switch {
 	case d == nil:
@@ -86,7 +87,7 @@ func (b *BBox) contains(d *Device) bool {
 	return b.MinLat <= d.Lat && d.Lat <= b.MaxLat && b.MinLon <= d.Lon && d.Lon <= b.MaxLon
 }
 
-func (b *BBox) fields(c *codec) {
+func (b *BBox) encodeOrDecode(c *codec) {
 	c.i32(&b.MinLat)
 	c.i32(&b.MaxLat)
 	c.i32(&b.MinLon)
@@ -102,13 +103,13 @@ func (v *Service) hasVersion7() bool {
 	return v.HoldRate != 0 || v.Deposit != 0 || v.Posted != 0 || v.Device != ID{} || v.Setbacks != 0
 }
 
-func (v *Service) optionalFields(c *codec) {
-	if !c.enc {
+func (v *Service) encodeOrDecodeOptional(c *codec) {
+	if !c.isEncoding {
 		v.Hire, v.Resolution, v.District, v.Quorum, v.Notice, v.UnservedMS, v.Roster = false, 0, BBox{}, 0, false, 0, nil
 		v.HoldRate, v.Deposit, v.Posted, v.Device, v.Setbacks = 0, 0, 0, ID{}, 0
 	}
-	if !c.hasGroup6(v.hasVersion6(), 3*8) {
-		c.added(&v.Auditor, &v.IntervalMS, &v.BonusPool)
+	if !c.hasV6Fields(v.hasVersion6(), 3*8) {
+		c.optionalV5Fields(&v.Auditor, &v.IntervalMS, &v.BonusPool)
 		return
 	}
 	c.u64(&v.Auditor)
@@ -116,7 +117,7 @@ func (v *Service) optionalFields(c *codec) {
 	c.u64(&v.BonusPool)
 	c.flag(&v.Hire)
 	c.u16(&v.Resolution)
-	v.District.fields(c)
+	v.District.encodeOrDecode(c)
 	c.u8(&v.Quorum)
 	c.flag(&v.Notice)
 	c.u32(&v.UnservedMS)
@@ -128,10 +129,10 @@ func (v *Service) optionalFields(c *codec) {
 		c.u32(&e.Until)
 		c.u8(&e.Misses)
 	})
-	if !c.enc {
+	if !c.isEncoding {
 		v.setVoters(voters)
 	}
-	if c.hasGroup7(v.hasVersion7()) {
+	if c.hasV7Fields(v.hasVersion7()) {
 		c.u64(&v.HoldRate)
 		c.u64(&v.Deposit)
 		c.u64(&v.Posted)
@@ -148,16 +149,16 @@ func (o *Offer) hasVersion7() bool {
 	return o.Queued != 0 || o.Unpaid != 0 || o.Lost != 0 || o.LostAt != 0 || o.Penalised
 }
 
-func (o *Offer) optionalFields(c *codec) {
-	if !c.enc {
+func (o *Offer) encodeOrDecodeOptional(c *codec) {
+	if !c.isEncoding {
 		o.Device, o.Notice, o.Queued, o.Unpaid, o.Lost, o.LostAt, o.Penalised = ID{}, false, 0, 0, 0, 0, false
 	}
-	if !c.hasGroup6(o.hasVersion6(), 0) {
+	if !c.hasV6Fields(o.hasVersion6(), 0) {
 		return
 	}
 	c.id(&o.Device)
 	c.flag(&o.Notice)
-	if c.hasGroup7(o.hasVersion7()) {
+	if c.hasV7Fields(o.hasVersion7()) {
 		c.u32(&o.Queued)
 		c.u8(&o.Unpaid)
 		c.u64(&o.Lost)
@@ -172,37 +173,37 @@ func (j *Judgement) hasVersion6() bool {
 	return j.Cause != NoCause || j.Device != ID{} || j.UnservedMS != 0 || j.Quorum != 0 || j.Delayed
 }
 
-func (j *Judgement) optionalFields(c *codec) {
-	if c.hasGroup6(j.hasVersion6(), 0) {
+func (j *Judgement) encodeOrDecodeOptional(c *codec) {
+	if c.hasV6Fields(j.hasVersion6(), 0) {
 		enum8(c, &j.Cause, NoCause, CauseRevoked)
 		c.id(&j.Device)
 		c.u32(&j.UnservedMS)
 		c.u8(&j.Quorum)
-		if decoded(c, &j.Delayed, false); c.hasGroup7(j.Delayed) {
+		if setIfDecoding(c, &j.Delayed, false); c.hasV7Fields(j.Delayed) {
 			c.flag(&j.Delayed)
 			c.require(j.Delayed)
 		}
 		c.require(j.hasVersion6())
-	} else if !c.enc {
+	} else if !c.isEncoding {
 		j.Cause, j.Device, j.UnservedMS, j.Quorum, j.Delayed = NoCause, ID{}, 0, 0, false
 	}
 }
 
-// causeField encodes the optional cause at the end of a vote or report.
-func causeField(c *codec, cause *Cause) {
-	if c.hasGroup6(*cause != NoCause, 0) {
+// encodeOrDecodeCause encodes the optional cause at the end of a vote or report.
+func encodeOrDecodeCause(c *codec, cause *Cause) {
+	if c.hasV6Fields(*cause != NoCause, 0) {
 		enum8(c, cause, CauseMissing, CauseInvalid)
 	} else {
-		decoded(c, cause, NoCause)
+		setIfDecoding(c, cause, NoCause)
 	}
 }
 
-// reportFields encodes the optional fields of a report.
-func reportFields(c *codec, delay *uint16, cause *Cause) {
-	if c.hasGroup6(*cause != NoCause, 2) {
+// encodeOrDecodeReportTail encodes the optional fields of a report.
+func encodeOrDecodeReportTail(c *codec, delay *uint16, cause *Cause) {
+	if c.hasV6Fields(*cause != NoCause, 2) {
 		c.u16(delay)
 	} else {
-		c.addedInV2(delay)
+		c.optionalV2Field(delay)
 	}
-	causeField(c, cause)
+	encodeOrDecodeCause(c, cause)
 }

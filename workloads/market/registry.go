@@ -27,13 +27,13 @@ func (s *State) deviceRegister(p *DeviceRegister) Code {
 	if m.OEM != oem {
 		return ErrOEMMismatch
 	}
-	return s.enterDevice(p, m, s.signerIn(RoleOwner))
+	return s.storeDevice(p, m, s.signerIn(RoleOwner))
 }
 
-// enterDevice stores a device that the maker of its model has approved.
-func (s *State) enterDevice(p *DeviceRegister, m *Model, owner uint64) Code {
+// storeDevice stores a device that the maker of its model has approved.
+func (s *State) storeDevice(p *DeviceRegister, m *Model, owner uint64) Code {
 	id, oem := DeviceID(p.DeviceKey), m.OEM
-	if _, taken := s.index.rekeyed[p.DeviceKey]; taken || s.devices.get(id) != nil {
+	if _, taken := s.index.rekeyedDevices[p.DeviceKey]; taken || s.devices.get(id) != nil {
 		return ErrDeviceExists
 	}
 	d := Device{
@@ -45,11 +45,11 @@ func (s *State) enterDevice(p *DeviceRegister, m *Model, owner uint64) Code {
 	if owner != oem {
 		s.addLink(id, stored, owner, 0)
 	}
-	s.answerID(id)
+	s.appendResultID(id)
 	return OK
 }
 
-// addLink hands a device to its next owner and writes the hop.
+// addLink transfers a device to its next owner, and appends the transfer to the device's ownership chain.
 func (s *State) addLink(id ID, d *Device, to, price uint64) {
 	now := s.Now()
 	l := Link{From: d.Owner, To: to, Price: price, Time: now, Hash: NextLink(d.Head, d.Owner, to, now)}
@@ -86,7 +86,7 @@ func (s *State) deviceCheckOut(p *DeviceCheckOut) Code {
 	case d.LiveAuction != ID{} && (s.rules() < 2 || s.auctions.get(d.LiveAuction).Bids > 0):
 		return ErrBusy
 	}
-	if d.LiveAuction != (ID{}) { // it has no bids, and its requester must not be able to block the device
+	if d.LiveAuction != (ID{}) { // cancel the auction, which has no bids, so that its requester cannot block the device
 		s.abandonAuction(d.LiveAuction)
 	}
 	s.devices.mut(p.Device).CheckedIn = false
@@ -112,8 +112,8 @@ func (s *State) deviceDescribe(p *DeviceDescribe) Code {
 	return OK
 }
 
-// ownershipTransfer checks the link before the owner: a second sale built on an
-// old head is stale, although the seller no longer owns the device either.
+// ownershipTransfer sells a device. It checks PrevLink before the owner, so that selling a device twice fails with
+// ErrStaleLink rather than ErrNotOwner.
 func (s *State) ownershipTransfer(p *OwnershipTransfer) Code {
 	d := s.devices.get(p.Device)
 	switch {
@@ -125,16 +125,18 @@ func (s *State) ownershipTransfer(p *OwnershipTransfer) Code {
 		return ErrNotOwner
 	case d.Revoked:
 		return ErrRevoked
-	case d.LiveAuction != ID{}, len(s.servedBy(p.Device)) > 0:
+	case d.LiveAuction != ID{}, len(s.servicesServedBy(p.Device)) > 0:
 		return ErrBusy
-	case d.Key == s.accounts.get(d.Owner).Key && s.sound(): // the buyer's DeviceRekey would take the seller's account
+	case d.Key == s.accounts.get(d.Owner).Key && s.usesSoundRules():
+		// The buyer's DeviceRekey would take the seller's account.
 		return ErrBusy
 	case s.accounts.get(p.To).Balance < p.Price:
 		return ErrFunds
-	case s.fair() && s.GrantsUntil(p.Device, p.To) > cmp.Or(p.GrantsUntil, addSat(s.Now(), s.param(GrantTerm))):
+	case s.usesFairRules() && s.GrantsUntil(p.Device, p.To) > cmp.Or(p.GrantsUntil,
+		addSat(s.Now(), s.param(GrantTerm))):
 		return ErrTermsChanged
 	}
-	if s.fair() {
+	if s.usesFairRules() {
 		s.endTenure(p.Device)
 	}
 	s.debit(p.To, p.Price)
@@ -143,7 +145,8 @@ func (s *State) ownershipTransfer(p *OwnershipTransfer) Code {
 	return OK
 }
 
-// endTenure ends the owner's grants, appointments and prices before a sale. Third parties keep what they paid for.
+// endTenure prepares a device for its sale. It ends the seller's access grants, removes the gateway and suspends the
+// seller's prices. Third parties keep the access that they paid for.
 func (s *State) endTenure(device ID) {
 	d := s.devices.mut(device)
 	d.Gateway = 0
@@ -154,7 +157,7 @@ func (s *State) endTenure(device ID) {
 			s.topics.mut(topic).Suspended = s.Position()
 		}
 	}
-	if t := s.tariffs.mut(device); t != nil { // drivers signed the revision for another payee
+	if t := s.tariffs.mut(device); t != nil { // drivers accepted the current revision with the seller as payee
 		t.Revision++
 	}
 }
@@ -165,16 +168,17 @@ func (s *State) deviceRevoke(p *DeviceRevoke) Code {
 		return ErrDeviceUnknown
 	}
 	switch {
-	case d.Owner == s.tx.Sender && len(s.servedBy(p.Device)) > 0: // a provider must not escape from a verdict
+	// revoking must not let a provider avoid a verdict
+	case d.Owner == s.tx.Sender && len(s.servicesServedBy(p.Device)) > 0:
 		return ErrBusy
 	case d.OEM == s.tx.Sender:
-	case s.fair() && d.Owner != s.tx.Sender, !s.fair() && !s.accounts.get(s.tx.Sender).Has(Registrar):
+	case s.usesFairRules() && d.Owner != s.tx.Sender, !s.usesFairRules() && !s.accounts.get(s.tx.Sender).Has(Registrar):
 		return ErrRole
-	case s.fair() && d.LiveAuction != ID{}: // the owner must not escape from bids
+	case s.usesFairRules() && d.LiveAuction != ID{}: // revoking must not let the owner cancel bids
 		return ErrBusy
 	}
 	if d.Revoked {
-		return OK // the first reason stands
+		return OK // keep the reason of the first revocation
 	}
 	d = s.devices.mut(p.Device)
 	d.Revoked, d.Reason, d.CheckedIn = true, p.Reason, false

@@ -18,11 +18,11 @@ func (k *kit) register(want Code, oem, owner, dev string, model ID, attrs ...Att
 func TestRegistryErrors(t *testing.T) {
 	k := newKit(t)
 	m := fill16(0x4D)
-	k.refuse(ErrRole, "alice", &ModelPut{Model: m})
+	k.mustReject(ErrRole, "alice", &ModelPut{Model: m})
 	k.register(ErrModel, "oem", "alice", "d1", m)
-	k.ok("oem", &ModelPut{Model: m, Class: 7})
-	k.ok("oem", &ModelPut{Model: m, Class: 7, Caps: 3})
-	k.refuse(ErrModel, "oem2", &ModelPut{Model: m})
+	k.mustSend("oem", &ModelPut{Model: m, Class: 7})
+	k.mustSend("oem", &ModelPut{Model: m, Class: 7, Caps: 3})
+	k.mustReject(ErrModel, "oem2", &ModelPut{Model: m})
 	k.register(ErrRole, "alice", "alice", "d1", m)
 	k.register(ErrOEMMismatch, "oem2", "alice", "d1", m)
 	k.register(OK, "oem", "alice", "d1", m)
@@ -31,36 +31,36 @@ func TestRegistryErrors(t *testing.T) {
 	k.register(ErrDeviceExists, "oem", "bob", "d1", m)
 	unknown := fill16(0xEE)
 
-	k.refuse(ErrDeviceUnknown, "alice", &DeviceCheckIn{Device: unknown})
-	k.refuse(ErrNotOwner, "bob", &DeviceCheckIn{Device: d1})
-	k.refuse(ErrNotOwner, "oem", &DeviceCheckIn{Device: d1}) // the owner decides, not the maker
-	k.ok("alice", &DeviceCheckIn{Device: d1, MinPrice: 1000, Flags: 5})
-	k.refuse(ErrDeviceUnknown, "alice", &DeviceCheckOut{Device: unknown})
-	k.refuse(ErrNotOwner, "bob", &DeviceCheckOut{Device: d1})
-	k.ok("alice", &DeviceCheckOut{Device: d1})
-	k.ok("alice", &DeviceCheckIn{Device: d1, MinPrice: 1000})
+	k.mustReject(ErrDeviceUnknown, "alice", &DeviceCheckIn{Device: unknown})
+	k.mustReject(ErrNotOwner, "bob", &DeviceCheckIn{Device: d1})
+	k.mustReject(ErrNotOwner, "oem", &DeviceCheckIn{Device: d1}) // the owner decides, not the maker
+	k.mustSend("alice", &DeviceCheckIn{Device: d1, MinPrice: 1000, Flags: 5})
+	k.mustReject(ErrDeviceUnknown, "alice", &DeviceCheckOut{Device: unknown})
+	k.mustReject(ErrNotOwner, "bob", &DeviceCheckOut{Device: d1})
+	k.mustSend("alice", &DeviceCheckOut{Device: d1})
+	k.mustSend("alice", &DeviceCheckIn{Device: d1, MinPrice: 1000})
 
-	k.ok("alice", &AuctionOpen{Device: d1, Kind: FirstPrice, Mode: Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 200})
-	k.refuse(ErrBusy, "alice", &DeviceCheckOut{Device: d1})
+	k.mustSend("alice", &AuctionOpen{Device: d1, Kind: FirstPrice, Mode: Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 200})
+	k.mustReject(ErrBusy, "alice", &DeviceCheckOut{Device: d1})
 
-	k.refuse(ErrDeviceUnknown, "alice", &DeviceRevoke{Device: unknown})
-	k.refuse(ErrRole, "alice", &DeviceRevoke{Device: d1})
-	k.refuse(ErrRole, "oem2", &DeviceRevoke{Device: d1})
-	k.ok("registrar", &DeviceRevoke{Device: d1, Reason: 9})
-	k.ok("oem", &DeviceRevoke{Device: d1, Reason: 8})
+	k.mustReject(ErrDeviceUnknown, "alice", &DeviceRevoke{Device: unknown})
+	k.mustReject(ErrRole, "alice", &DeviceRevoke{Device: d1})
+	k.mustReject(ErrRole, "oem2", &DeviceRevoke{Device: d1})
+	k.mustSend("registrar", &DeviceRevoke{Device: d1, Reason: 9})
+	k.mustSend("oem", &DeviceRevoke{Device: d1, Reason: 8})
 	d, _ := k.s.Device(d1)
 	require.True(t, d.Revoked)
 	require.Equal(t, uint8(9), d.Reason, "the first reason stands")
 	require.Zero(t, d.LiveAuction)
-	k.refuse(ErrRevoked, "alice", &DeviceCheckIn{Device: d1})
-	k.refuse(ErrRevoked, "gateway", &ReadingAppend{Device: d1, Seq: 1, Time: 1})
+	k.mustReject(ErrRevoked, "alice", &DeviceCheckIn{Device: d1})
+	k.mustReject(ErrRevoked, "gateway", &ReadingAppend{Device: d1, Seq: 1, Time: 1})
 }
 
 func TestOwnership(t *testing.T) {
 	k := newKit(t)
 	m := fill16(0x4D)
-	k.ok("oem", &ModelPut{Model: m})
-	k.register(OK, "oem", "oem", "d1", m) // stays with its maker: no hop yet
+	k.mustSend("oem", &ModelPut{Model: m})
+	k.register(OK, "oem", "oem", "d1", m) // the maker stays the owner, so no transfer is recorded
 	id := k.deviceID("d1")
 	g := LinkGenesis(kitChain, id, accountNamed("oem"))
 	d, _ := k.s.Device(id)
@@ -70,25 +70,26 @@ func TestOwnership(t *testing.T) {
 		return &OwnershipTransfer{Device: id, PrevLink: prev, To: accountNamed(to), Price: price}
 	}
 	by := func(name string) Signer { return k.signer(name, RoleCounterparty) }
-	k.refuse(ErrDeviceUnknown, "oem", &OwnershipTransfer{Device: fill16(9), To: accountNamed("alice")}, by("alice"))
-	k.refuse(ErrCoSignature, "oem", sell(g, "alice", 500))
-	k.refuse(ErrCoSignature, "oem", sell(g, "alice", 500), by("bob"))
-	k.refuse(ErrStaleLink, "bob", sell(Hash{}, "alice", 500), by("alice"))
-	k.refuse(ErrNotOwner, "bob", sell(g, "alice", 500), by("alice"))
-	k.refuse(ErrFunds, "oem", sell(g, "alice", kitBalance+1), by("alice"))
-	k.at(77)
-	k.ok("oem", sell(g, "alice", 500), by("alice"))
+	k.mustReject(ErrDeviceUnknown, "oem", &OwnershipTransfer{Device: fill16(9), To: accountNamed("alice")}, by("alice"))
+	k.mustReject(ErrCoSignature, "oem", sell(g, "alice", 500))
+	k.mustReject(ErrCoSignature, "oem", sell(g, "alice", 500), by("bob"))
+	k.mustReject(ErrStaleLink, "bob", sell(Hash{}, "alice", 500), by("alice"))
+	k.mustReject(ErrNotOwner, "bob", sell(g, "alice", 500), by("alice"))
+	k.mustReject(ErrFunds, "oem", sell(g, "alice", kitBalance+1), by("alice"))
+	k.advanceTo(77)
+	k.mustSend("oem", sell(g, "alice", 500), by("alice"))
 	require.Equal(t, uint64(kitBalance-500), k.balance("alice"))
 	require.Equal(t, uint64(kitBalance+500), k.balance("oem"))
-	k.refuse(ErrStaleLink, "oem", sell(g, "bob", 500), by("bob")) // sold twice
+	k.mustReject(ErrStaleLink, "oem", sell(g, "bob", 500), by("bob")) // sold twice
 	d, _ = k.s.Device(id)
 	require.Equal(t, NextLink(g, accountNamed("oem"), accountNamed("alice"), 77), d.Head)
 
-	k.ok("alice", &DeviceCheckIn{Device: id, MinPrice: 10})
-	k.ok("bob", &AuctionOpen{Device: id, Kind: FirstPrice, Mode: Full, Reserve: 10, CommitUntil: 100, RevealUntil: 200}) // a requester
-	k.refuse(ErrBusy, "alice", sell(d.Head, "bob", 1), by("bob"))
-	k.at(200)
-	k.ok("alice", sell(d.Head, "bob", 1), by("bob"))
+	k.mustSend("alice", &DeviceCheckIn{Device: id, MinPrice: 10})
+	// bob is not the owner
+	k.mustSend("bob", &AuctionOpen{Device: id, Kind: FirstPrice, Mode: Full, Reserve: 10, CommitUntil: 100, RevealUntil: 200})
+	k.mustReject(ErrBusy, "alice", sell(d.Head, "bob", 1), by("bob"))
+	k.advanceTo(200)
+	k.mustSend("alice", sell(d.Head, "bob", 1), by("bob"))
 	d, _ = k.s.Device(id)
 	require.False(t, d.CheckedIn, "the new owner opts in anew")
 	require.Equal(t, uint32(2), d.Hops)
@@ -115,16 +116,16 @@ func TestOwnership(t *testing.T) {
 		_, _, err := bad.Verify()
 		require.Error(t, err)
 	}
-	k.ok("oem", &DeviceRevoke{Device: id})
-	k.refuse(ErrRevoked, "bob", sell(d.Head, "alice", 1), by("alice"))
+	k.mustSend("oem", &DeviceRevoke{Device: id})
+	k.mustReject(ErrRevoked, "bob", sell(d.Head, "alice", 1), by("alice"))
 }
 
 func TestReadings(t *testing.T) {
 	k := newKit(t, withDevice("d1"), func(g *Genesis) {
-		g.Accounts = append(g.Accounts, GenesisAccount{ID: 500, Key: modelled.Public(seedOf("d1")), Roles: DeviceRole})
+		g.Accounts = append(g.Accounts, GenesisAccount{ID: 500, Key: modelledScheme.Public(seedOf("d1")), Roles: DeviceRole})
 	})
 	d1 := k.deviceID("d1")
-	k.at(10_000)
+	k.advanceTo(10_000)
 	device := func(p Payload) Code {
 		e := Envelope{Chain: kitChain, Sender: 500, ValidUntil: Forever}
 		a, _ := k.s.Account(500)
@@ -134,21 +135,21 @@ func TestReadings(t *testing.T) {
 		return k.apply(op)
 	}
 	require.Equal(t, ErrDeviceUnknown, device(&ReadingAppend{Device: fill16(1)}))
-	k.refuse(ErrRole, "alice", &ReadingAppend{Device: d1, Seq: 1, Time: 1})
+	k.mustReject(ErrRole, "alice", &ReadingAppend{Device: d1, Seq: 1, Time: 1})
 	require.Equal(t, ErrSequence, device(&ReadingAppend{Device: d1, Seq: 2, Time: 1}))
 	require.Equal(t, ErrTimestamp, device(&ReadingAppend{Device: d1, Seq: 1, Time: 15_001}))
 	require.Equal(t, OK, device(&ReadingAppend{Device: d1, Seq: 1, Time: 15_000, Value: -4}))
 	require.Equal(t, ErrTimestamp, device(&ReadingAppend{Device: d1, Seq: 2, Time: 15_000}))
 	require.Equal(t, ErrSequence, device(&ReadingAppend{Device: d1, Seq: 1, Time: 15_000}))
-	k.at(10_001)
-	k.ok("gateway", &ReadingAppend{Device: d1, Seq: 2, Time: 15_001})
+	k.advanceTo(10_001)
+	k.mustSend("gateway", &ReadingAppend{Device: d1, Seq: 2, Time: 15_001})
 
-	k.refuse(ErrRole, "alice", &AnchorReadings{Site: 6, Slot: 1})
-	k.refuse(ErrRole, "gateway", &AnchorReadings{Site: 45, Slot: 1})
-	k.ok("gateway", &AnchorReadings{Site: 44, Slot: 3, Count: 100, Root: fill32(1), Sum: -9, Min: -5, Max: 5})
-	k.refuse(ErrSlotReplay, "gateway", &AnchorReadings{Site: 44, Slot: 3})
-	k.refuse(ErrSlotReplay, "gateway", &AnchorReadings{Site: 44, Slot: 2})
-	k.ok("gateway", &AnchorReadings{Site: 44, Slot: 9})
+	k.mustReject(ErrRole, "alice", &AnchorReadings{Site: 6, Slot: 1})
+	k.mustReject(ErrRole, "gateway", &AnchorReadings{Site: 45, Slot: 1})
+	k.mustSend("gateway", &AnchorReadings{Site: 44, Slot: 3, Count: 100, Root: fill32(1), Sum: -9, Min: -5, Max: 5})
+	k.mustReject(ErrSlotReplay, "gateway", &AnchorReadings{Site: 44, Slot: 3})
+	k.mustReject(ErrSlotReplay, "gateway", &AnchorReadings{Site: 44, Slot: 2})
+	k.mustSend("gateway", &AnchorReadings{Site: 44, Slot: 9})
 	a, ok := k.s.Anchor(44, 3)
 	require.True(t, ok)
 	require.Equal(t, Anchor{Gateway: 112, Count: 100, Root: fill32(1), Sum: -9, Min: -5, Max: 5, Time: 10_001, At: k.s.Version() - 3}, a)
@@ -160,40 +161,40 @@ func TestAccess(t *testing.T) {
 	put := func(kind TopicKind) *TopicPut {
 		return &TopicPut{Device: d1, Topic: fill32(byte(kind)), Kind: kind, UnitPrice: 500, UnitMS: 1000, MinUnits: 2}
 	}
-	k.refuse(ErrDeviceUnknown, "alice", &TopicPut{Device: fill16(1), Kind: Live})
-	k.refuse(ErrNotOwner, "bob", put(Live))
-	k.refuse(ErrTopicKind, "alice", put(3))
-	k.ok("alice", put(Live))
+	k.mustReject(ErrDeviceUnknown, "alice", &TopicPut{Device: fill16(1), Kind: Live})
+	k.mustReject(ErrNotOwner, "bob", put(Live))
+	k.mustReject(ErrTopicKind, "alice", put(3))
+	k.mustSend("alice", put(Live))
 	live := k.resultID()
-	k.ok("alice", put(Public))
+	k.mustSend("alice", put(Public))
 	public := k.resultID()
 	buy := func(topic ID, units uint32, limit uint64) *AccessBuy {
 		return &AccessBuy{Topic: topic, Units: units, MaxTotal: limit}
 	}
-	k.refuse(ErrTopicKind, "bob", buy(fill16(1), 2, 1000))
-	k.refuse(ErrTopicKind, "bob", buy(public, 2, 1000))
-	k.refuse(ErrUnits, "bob", buy(live, 1, 1000))
-	k.refuse(ErrUnits, "bob", buy(live, 0, 1000))
-	k.refuse(ErrMaximumTotal, "bob", buy(live, 2, 999))
-	k.refuse(ErrFunds, "poor", buy(live, 2, 1000))
-	k.ok("bob", buy(live, 2, 1000))
-	k.ok("alice", buy(live, 2, 1000)) // the owner pays herself
+	k.mustReject(ErrTopicKind, "bob", buy(fill16(1), 2, 1000))
+	k.mustReject(ErrTopicKind, "bob", buy(public, 2, 1000))
+	k.mustReject(ErrUnits, "bob", buy(live, 1, 1000))
+	k.mustReject(ErrUnits, "bob", buy(live, 0, 1000))
+	k.mustReject(ErrMaximumTotal, "bob", buy(live, 2, 999))
+	k.mustReject(ErrFunds, "poor", buy(live, 2, 1000))
+	k.mustSend("bob", buy(live, 2, 1000))
+	k.mustSend("alice", buy(live, 2, 1000)) // the owner pays herself
 	require.Equal(t, uint64(kitBalance+1000), k.balance("alice"))
 	g, _ := k.s.Grant(live, accountNamed("bob"))
 	require.Equal(t, Grant{Start: 0, End: 2000, Ref: live, Purchase: true}, g)
-	k.at(2000)
+	k.advanceTo(2000)
 	require.False(t, k.s.AccessCheck(live, accountNamed("bob"), k.s.Now()))
-	k.ok("bob", buy(live, 3, 1500))
+	k.mustSend("bob", buy(live, 3, 1500))
 	g, _ = k.s.Grant(live, accountNamed("bob"))
 	require.Equal(t, uint64(2000), g.Start)
 	require.Equal(t, uint64(5000), g.End)
 
 	over := put(Live)
 	over.UnitMS, over.UnitPrice = 1<<63, 0
-	k.ok("alice", over)
-	k.refuse(ErrOverflow, "bob", buy(live, 2, 0))
-	k.ok("oem", &DeviceRevoke{Device: d1})
-	k.refuse(ErrRevoked, "bob", buy(live, 2, 1000))
+	k.mustSend("alice", over)
+	k.mustReject(ErrOverflow, "bob", buy(live, 2, 0))
+	k.mustSend("oem", &DeviceRevoke{Device: d1})
+	k.mustReject(ErrRevoked, "bob", buy(live, 2, 1000))
 }
 
 func TestDevicesByFilter(t *testing.T) {
@@ -202,7 +203,7 @@ func TestDevicesByFilter(t *testing.T) {
 	for i := range 40 {
 		name := string(rune('a' + i))
 		edits = append(edits, withDevice(name))
-		ids = append(ids, DeviceID(modelled.Public(seedOf(name))))
+		ids = append(ids, DeviceID(modelledScheme.Public(seedOf(name))))
 	}
 	place := func(g *Genesis) {
 		for i := range g.Devices {
@@ -255,11 +256,11 @@ func TestDevicesByFilter(t *testing.T) {
 
 // A query looks at a bounded number of devices; following its cursor finds the rest.
 func TestFilterScansInPieces(t *testing.T) {
-	const devices = maxScan + 10
+	const devices = maxScannedDevices + 10
 	k := newKit(t, withDevice("first"), func(g *Genesis) {
 		for i := range uint64(devices - 1) {
 			d := g.Devices[0]
-			d.Key, d.CheckedIn = k255(i), i%1000 == 0
+			d.Key, d.CheckedIn = numberedKey(i), i%1000 == 0
 			g.Devices = append(g.Devices, d)
 		}
 	})
@@ -287,14 +288,14 @@ func TestDeviceDescribe(t *testing.T) {
 	found, _ := k.s.DevicesByFilter(there)
 	require.Empty(t, found)
 	before, _ := k.s.Device(d1)
-	k.ok("alice", &DeviceDescribe{d1, fill32(5), 48137, 11575, 3, []Attr{{3, 5}}})
+	k.mustSend("alice", &DeviceDescribe{d1, fill32(5), 48137, 11575, 3, []Attr{{3, 5}}})
 	found, _ = k.s.DevicesByFilter(there)
 	require.Equal(t, []ID{d1}, found)
 	want := before
 	want.TDHash, want.Lat, want.Lon, want.Caps, want.Attrs = fill32(5), 48137, 11575, 3, []Attr{{3, 5}}
 	var got Device
-	provenBy(k, &got, QueryDevice, d1)
+	queryWithProof(k, &got, QueryDevice, d1)
 	require.Equal(t, want, got, "other fields, including the price, are unchanged")
-	k.ok("alice", &DeviceDescribe{Device: d1})
+	k.mustSend("alice", &DeviceDescribe{Device: d1})
 	k.checkReplay()
 }

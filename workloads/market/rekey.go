@@ -2,9 +2,11 @@
 
 package market
 
-// accountRekey does not change a validator's key until a Committee is installed: the validator signs clock reports with
-// its genesis key, and they would become invalid. Only validators and administrators themselves can change their keys.
-// Otherwise registrars could take over the m-of-n quorum one account at a time.
+// accountRekey changes an account's key, or schedules the change if a registrar requests it.
+//
+// A validator's key cannot change until a Committee is installed. Until then the validator signs clock reports with its
+// genesis key, so its reports would become invalid. Registrars can never change the keys of validators and
+// administrators, because they could otherwise take over a quorum one account at a time.
 func (s *State) accountRekey(p *AccountRekey) Code {
 	own := p.Account == s.tx.Sender
 	if !own && !s.accounts.get(s.tx.Sender).Has(Registrar) {
@@ -17,10 +19,10 @@ func (s *State) accountRekey(p *AccountRekey) Code {
 	if a.Has(Replica) && !(own && s.Seated()) || a.Has(Admin) && !own || s.belongsToDevice(p.Account) {
 		return ErrRole
 	}
-	if _, used := s.index.byKey[p.Key]; used {
+	if _, used := s.index.accountByKey[p.Key]; used {
 		return ErrKeyInUse
 	}
-	s.dropNextKey(p.Account)
+	s.cancelPendingKey(p.Account)
 	if own {
 		s.rekey(p.Account, p.Key)
 		return OK
@@ -38,12 +40,12 @@ func (s *State) rekeyObject(p *RekeyObject) Code {
 	if k := s.accounts.get(s.tx.Sender).Keys; k == nil || k.At == 0 || k.Next != p.Key {
 		return ErrNoRekey
 	}
-	s.dropNextKey(s.tx.Sender)
+	s.cancelPendingKey(s.tx.Sender)
 	return OK
 }
 
-// dropNextKey cancels an account's pending key change, if any.
-func (s *State) dropNextKey(acc uint64) {
+// cancelPendingKey cancels an account's pending key change, if any.
+func (s *State) cancelPendingKey(acc uint64) {
 	k := s.accounts.get(acc).Keys
 	if k == nil || k.At == 0 {
 		return
@@ -56,16 +58,16 @@ func (s *State) dropNextKey(acc uint64) {
 	}
 }
 
-// nextKeyDue applies a pending key change whose objection period has ended. If another account has taken the new key
-// meanwhile, the old key remains.
-func (s *State) nextKeyDue(acc uint64) {
+// applyPendingKey applies a pending key change whose objection period has ended. If another account has taken the new
+// key meanwhile, the old key remains.
+func (s *State) applyPendingKey(acc uint64) {
 	a := s.accounts.get(acc)
 	if a == nil || a.Keys == nil || a.Keys.At == 0 { // only a forged snapshot has such an entry
 		return
 	}
 	next := a.Keys.Next
-	s.dropNextKey(acc)
-	if _, used := s.index.byKey[next]; !used {
+	s.cancelPendingKey(acc)
+	if _, used := s.index.accountByKey[next]; !used {
 		s.rekey(acc, next)
 	}
 }

@@ -8,15 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// rekey lets an account ask for the key of another name.
+// rekey sends an AccountRekey. The parameter key is the name from which the new key is derived.
 func (k *kit) rekey(want Code, sender, account, key string) {
 	k.t.Helper()
 	p := &AccountRekey{accountNamed(account), k.scheme.Public(seedOf(key)), SchemeEd25519}
 	require.Equal(k.t, want, k.do(sender, p, Signer{Role: RoleNewKey, Seed: seedOf(key)}))
 }
 
-// signedBy sends a transaction of an account under the key of another name.
-func (k *kit) signedBy(key, name string, p Payload) Code {
+// sendSignedBy sends a transaction of the named account, but signs with the key derived from the parameter key.
+func (k *kit) sendSignedBy(key, name string, p Payload) Code {
 	k.t.Helper()
 	op, err := Sign(k.scheme, k.envelope(name), p, Signer{RoleSender, accountNamed(name), seedOf(key)})
 	require.NoError(k.t, err)
@@ -27,8 +27,8 @@ func TestOwnRekey(t *testing.T) {
 	k := newV2Kit(t)
 	pay := &Transfer{To: accountNamed("bob"), Amount: 1}
 	k.rekey(OK, "alice", "alice", "second")
-	require.Equal(t, ErrSignature, k.signedBy("alice", "alice", pay))
-	require.Equal(t, OK, k.signedBy("second", "alice", pay))
+	require.Equal(t, ErrSignature, k.sendSignedBy("alice", "alice", pay))
+	require.Equal(t, OK, k.sendSignedBy("second", "alice", pay))
 	require.Equal(t, accountNamed("alice"), k.s.AccountOf(k.scheme.Public(seedOf("second"))))
 	require.Zero(t, k.s.AccountOf(k.scheme.Public(seedOf("alice"))))
 
@@ -44,15 +44,15 @@ func TestRekeyByRegistrar(t *testing.T) {
 	const week = 7 * day
 	k := newV2Kit(t)
 	pay := &Transfer{To: accountNamed("bob"), Amount: 1}
-	k.at(50)
+	k.advanceTo(50)
 	k.rekey(OK, "registrar", "alice", "new")
 	require.Equal(t, &KeyChange{Next: k.scheme.Public(seedOf("new")), At: week + 50}, k.account("alice").Keys)
-	k.at(week)
-	require.Equal(t, ErrSignature, k.signedBy("new", "alice", pay))
-	require.Equal(t, OK, k.signedBy("alice", "alice", pay), "using the old key is not an objection")
-	k.at(week + 50)
-	require.Equal(t, ErrSignature, k.signedBy("alice", "alice", pay))
-	require.Equal(t, OK, k.signedBy("new", "alice", pay))
+	k.advanceTo(week)
+	require.Equal(t, ErrSignature, k.sendSignedBy("new", "alice", pay))
+	require.Equal(t, OK, k.sendSignedBy("alice", "alice", pay), "using the old key is not an objection")
+	k.advanceTo(week + 50)
+	require.Equal(t, ErrSignature, k.sendSignedBy("alice", "alice", pay))
+	require.Equal(t, OK, k.sendSignedBy("new", "alice", pay))
 	require.Equal(t, &KeyChange{First: k.scheme.Public(seedOf("alice"))}, k.account("alice").Keys)
 	k.checkReplay()
 }
@@ -61,28 +61,28 @@ func TestRekeyByRegistrar(t *testing.T) {
 func TestObjectionToARekey(t *testing.T) {
 	k := newV2Kit(t, withParam(RekeyMS, 100))
 	key := func(name string) Key { return k.scheme.Public(seedOf(name)) }
-	k.refuse(ErrNoRekey, "alice", &RekeyObject{})
+	k.mustReject(ErrNoRekey, "alice", &RekeyObject{})
 	k.rekey(OK, "registrar", "alice", "thief")
-	k.refuse(ErrNoRekey, "alice", &RekeyObject{key("alice")})
-	k.refuse(ErrNoRekey, "bob", &RekeyObject{key("thief")})
-	k.ok("alice", &RekeyObject{key("thief")})
+	k.mustReject(ErrNoRekey, "alice", &RekeyObject{key("alice")})
+	k.mustReject(ErrNoRekey, "bob", &RekeyObject{key("thief")})
+	k.mustSend("alice", &RekeyObject{key("thief")})
 	require.Nil(t, k.account("alice").Keys)
-	k.at(100)
+	k.advanceTo(100)
 	require.Equal(t, key("alice"), k.account("alice").Key)
 
 	k.rekey(OK, "registrar", "alice", "thief")
-	k.at(150)
+	k.advanceTo(150)
 	k.rekey(OK, "registrar", "alice", "friend") // replaces the earlier request and restarts the delay
-	k.at(200)
+	k.advanceTo(200)
 	require.Equal(t, key("alice"), k.account("alice").Key)
 	k.rekey(OK, "alice", "alice", "second")
-	k.at(1000)
+	k.advanceTo(1000)
 	require.Equal(t, key("second"), k.account("alice").Key)
 
 	// Another account takes the key during the objection period.
 	k.rekey(OK, "registrar", "bob", "new")
-	k.ok("registrar", &AccountOpen{Key: key("new"), Scheme: SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf("new")})
-	k.at(1100)
+	k.mustSend("registrar", &AccountOpen{Key: key("new"), Scheme: SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf("new")})
+	k.advanceTo(1100)
 	require.Equal(t, key("bob"), k.account("bob").Key)
 	require.Nil(t, k.account("bob").Keys)
 	k.checkReplay()
@@ -92,7 +92,7 @@ func TestObjectionToARekey(t *testing.T) {
 func TestPromisesOutliveTheKey(t *testing.T) {
 	k := newV2Kit(t)
 	open := func(key string) ID {
-		require.Equal(t, OK, k.signedBy(key, "alice", &ChannelOpen{Payee: 121, Deposit: 600, SettleMS: 100}))
+		require.Equal(t, OK, k.sendSignedBy(key, "alice", &ChannelOpen{Payee: 121, Deposit: 600, SettleMS: 100}))
 		return k.resultID()
 	}
 	claim := func(key string, channel ID) Payload {
@@ -102,17 +102,17 @@ func TestPromisesOutliveTheKey(t *testing.T) {
 	before := open("alice")
 	k.rekey(OK, "alice", "alice", "second")
 	after := open("second")
-	k.refuse(ErrPromise, "bob", claim("second", before))
-	k.refuse(ErrPromise, "bob", claim("alice", after))
+	k.mustReject(ErrPromise, "bob", claim("second", before))
+	k.mustReject(ErrPromise, "bob", claim("alice", after))
 	op, err := Sign(k.scheme, k.envelope("alice"), &AccountRekey{120, k.scheme.Public(seedOf("third")), SchemeEd25519},
 		Signer{RoleSender, 120, seedOf("second")}, Signer{Role: RoleNewKey, Seed: seedOf("third")})
 	require.NoError(t, err)
 	require.Equal(t, OK, k.apply(op))
 	var v Channel
-	provenBy(k, &v, QueryChannel, after)
+	queryWithProof(k, &v, QueryChannel, after)
 	require.Equal(t, Key(k.scheme.Public(seedOf("second"))), v.PayerKey)
-	k.ok("bob", claim("alice", before))
-	k.ok("bob", claim("second", after))
+	k.mustSend("bob", claim("alice", before))
+	k.mustSend("bob", claim("second", after))
 	require.Equal(t, uint64(kitBalance+800), k.balance("bob"))
 	k.checkReplay()
 }
@@ -128,6 +128,6 @@ func TestKeysOfValidatorsAndAdministrators(t *testing.T) {
 		k.rekey(ErrRole, sender, "replica0", "another")
 	}
 	set := &ParamSet{MarketFeeBps, 1, 99}
-	k.refuse(ErrSignature, "admin2", set, k.signer("admin1", RoleAdmin))
-	k.ok("admin2", set, Signer{RoleAdmin, accountNamed("admin1"), seedOf("new")})
+	k.mustReject(ErrSignature, "admin2", set, k.signer("admin1", RoleAdmin))
+	k.mustSend("admin2", set, Signer{RoleAdmin, accountNamed("admin1"), seedOf("new")})
 }

@@ -16,14 +16,14 @@ func TestSpecHashIsAnAcceptedMeasurement(t *testing.T) {
 		{4, false, fill32(7), ErrMeasurement},
 		{4, true, fill32(7), ErrMeasurement},
 	} {
-		k := &ruleKit{kit: newKit(ruled{t, c.rules}, withTEE)}
+		k := &ruleKit{kit: newKit(testWithRules{t, c.rules}, withTEE)}
 		id := k.create("alice", &ServicePost{SpecHash: fill32(7), EpochMS: 1000, Epochs: 3, Mechanism: TEE})
-		k.ok("p1", &ProviderOffer{id, 0, 100, 9000, 3, ID{}})
+		k.mustSend("p1", &ProviderOffer{id, 0, 100, 9000, 3, ID{}})
 		if c.upgrade {
-			k.raise()
+			k.upgradeToV5()
 		}
-		k.at(2000)
+		k.advanceTo(2000)
 		a := attestation{AttestedVerdict{Service: id, Verdict: Pass, Measurement: c.measurement, Counter: 1}, "broker"}
-		k.refuse(c.want, "carol", a.report(k.scheme, accountNamed("carol")))
+		k.mustReject(c.want, "carol", a.report(k.scheme, accountNamed("carol")))
 	}
 }

@@ -26,61 +26,61 @@ var upgradeCases = []ruleCase{
 			}
 		}
 		try(false)
-		k.raise()
+		k.upgradeToV5()
 		try(true)
 	}},
 	{"an auction keeps the requester's term", gains{"alice": 4000, "bob": -4000}, func(k *ruleKit) {
-		k.award(k.request("dave"), "bob")
-		a := k.request("dave")
-		k.raise()
+		k.award(k.requestAuction("dave"), "bob")
+		a := k.requestAuction("dave")
+		k.upgradeToV5()
 		k.award(a, "bob")
-		k.grantEnds(k.s.Now()+day, k.d1, "bob")
+		k.requireGrantEnd(k.s.Now()+day, k.d1, "bob")
 	}},
 	{"a topic without a unit stops selling", nil, func(k *ruleKit) {
-		id := k.topic("alice", 0)
-		k.raise()
-		k.refuse(ErrTermsChanged, "bob", &AccessBuy{Topic: id, Units: 1, MaxTotal: 5})
+		id := k.offerTopic("alice", 0)
+		k.upgradeToV5()
+		k.mustReject(ErrTermsChanged, "bob", &AccessBuy{Topic: id, Units: 1, MaxTotal: 5})
 	}},
 	{"a service keeps its terms", gains{"alice": -321, "p1": 1100, "dave": 7, "treasury": -1000}, func(k *ruleKit) {
-		id := k.service(Sampling, 0)
-		k.raise()
-		k.ok("dave", &SampleReport{Service: id, K: 1})
+		id := k.startService(Sampling, 0)
+		k.upgradeToV5()
+		k.mustSend("dave", &SampleReport{Service: id, K: 1})
 	}},
 	{"a reservation expires without a fee", nil, func(k *ruleKit) {
 		k.reserve(100, 500)
-		k.raise()
-		k.at(hourMS)
+		k.upgradeToV5()
+		k.advanceTo(hourMS)
 	}},
 	{"a slot needs no collateral", gains{"alice": 40, "household": -20, "treasury": -20}, func(k *ruleKit) {
-		k.orders()
-		k.raise()
-		k.ok("poor", &EnergyOrder{1, 1, Sell, 9000, 40})
-		k.at(100)
-		k.ok("household", &MeterDeliver{1, 1, 0})
-		k.at(2 * day)
+		k.placeOrders()
+		k.upgradeToV5()
+		k.mustSend("poor", &EnergyOrder{1, 1, Sell, 9000, 40})
+		k.advanceTo(100)
+		k.mustSend("household", &MeterDeliver{1, 1, 0})
+		k.advanceTo(2 * day)
 	}},
 	{"an escrow pays an unnamed shipper", gains{"alice": 900, "bob": -900}, func(k *ruleKit) {
-		k.escrow("bob", 900, 0)
+		k.openEscrow("bob", 900, 0)
 		k.ship()
-		k.raise()
-		k.ok("bob", event(3, Receiving, 0))
+		k.upgradeToV5()
+		k.mustSend("bob", event(3, Receiving, 0))
 	}},
 	{"an escrow expires without a fee", nil, func(k *ruleKit) {
-		k.escrow("bob", 900, 0)
-		k.raise()
-		k.at(day)
+		k.openEscrow("bob", 900, 0)
+		k.upgradeToV5()
+		k.advanceTo(day)
 	}},
 	{"a policy pays no rent", gains{"bob": -120, "carol": -380}, func(k *ruleKit) {
-		id := k.policy("bob", k.d1, 0)
-		k.crowd(128)
-		k.raise()
-		k.ok("bob", &CoverPay{id, 60})
+		id := k.openPolicy("bob", k.d1, 0)
+		k.addFreePolicies(128)
+		k.upgradeToV5()
+		k.mustSend("bob", &CoverPay{id, 60})
 	}},
 	{"a policy trusts an unnamed gateway", gains{"bob": 498, "carol": -498}, func(k *ruleKit) {
-		k.ok("bob", &CoverPay{k.policy("bob", k.d0, 0), 1})
-		k.raise()
-		k.ok("alice", &GatewaySet{k.d0, 112})
-		k.ok("gateway", &ReadingAppend{k.d0, 1, 1, 100, 1})
+		k.mustSend("bob", &CoverPay{k.openPolicy("bob", k.d0, 0), 1})
+		k.upgradeToV5()
+		k.mustSend("alice", &GatewaySet{k.d0, 112})
+		k.mustSend("gateway", &ReadingAppend{k.d0, 1, 1, 100, 1})
 	}},
 }
 

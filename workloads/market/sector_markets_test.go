@@ -12,18 +12,18 @@ import (
 )
 
 func newV4Tier2Kit(t testing.TB, edit ...func(*Genesis)) *tier2Kit {
-	return newTier2Kit(ruled{t, tier2Rules}, edit...)
+	return newTier2Kit(testWithRules{t, tier2Rules}, edit...)
 }
 
 // An upgraded ledger accepts tier 2 from the position that its administrators set, and can still restore its older
 // snapshot.
 func TestTier2BeginsAtAPosition(t *testing.T) {
 	for version := uint8(1); version < tier2Rules; version++ {
-		k := newKit(ruled{t, version}, withDevice("d1"))
+		k := newKit(testWithRules{t, version}, withDevice("d1"))
 		tariff, admin := &TariffPut{Station: k.deviceID("d1"), KwhPrice: 25}, k.signer("admin2", RoleAdmin)
 		query := NewRead(NewQuery(QueryTariff, tariff.Station))
-		k.refuse(ErrEncoding, "alice", tariff)
-		k.refuse(ErrLimit, "admin1", &ParamSet{Tier, 2, 100}, admin)
+		k.mustReject(ErrEncoding, "alice", tariff)
+		k.mustReject(ErrLimit, "admin1", &ParamSet{Tier, 2, 100}, admin)
 		_, err := DecodeAnswer(k.s.Apply(query, k.verify))
 		require.ErrorContains(t, err, "malformed", "older replicas do not know the query")
 		var older bytes.Buffer
@@ -32,12 +32,12 @@ func TestTier2BeginsAtAPosition(t *testing.T) {
 
 		c := committeeOf(1, 1, 0, 1, 2, 3)
 		c.Rules = tier2Rules
-		k.seat(c)
-		k.refuse(ErrEncoding, "alice", tariff)
-		k.ok("admin1", &ParamSet{Tier, 2, k.s.Version() + 3}, admin)
-		k.refuse(ErrEncoding, "alice", tariff)
-		k.ok("alice", tariff)
-		k.refuse(ErrLimit, "admin1", &ParamSet{Tier, 1, k.s.Version() + 3}, admin)
+		k.installCommittee(c)
+		k.mustReject(ErrEncoding, "alice", tariff)
+		k.mustSend("admin1", &ParamSet{Tier, 2, k.s.Version() + 3}, admin)
+		k.mustReject(ErrEncoding, "alice", tariff)
+		k.mustSend("alice", tariff)
+		k.mustReject(ErrLimit, "admin1", &ParamSet{Tier, 1, k.s.Version() + 3}, admin)
 
 		var newer bytes.Buffer
 		require.NoError(t, k.s.Snapshot(&newer))
@@ -66,32 +66,33 @@ func TestPrices(t *testing.T) {
 	}
 }
 
-// A session that only the station stopped is paid when the driver confirms, when both sign a correction, or when the
-// dispute window ends.
+// When the station stops a session without the driver's signature, the payment waits. It is made when the driver
+// confirms, when both sign a correction, or when the dispute window ends.
 func TestDisputes(t *testing.T) {
 	for name, c := range map[string]struct {
 		then func(f *tier2Kit, said SessionStop)
 		cost uint64
 	}{
-		"the driver confirms": {func(f *tier2Kit, said SessionStop) { f.ok("bob", &said) }, 55},
+		"the driver confirms": {func(f *tier2Kit, said SessionStop) { f.mustSend("bob", &said) }, 55},
 		"both correct it": {func(f *tier2Kit, said SessionStop) {
 			said.MeterWh, said.Time = said.MeterWh-1000, 2*day
-			f.refuse(ErrRole, "bob", &said)
-			f.refuse(ErrSessionState, "d1", &said)
-			f.ok("d1", &said, f.signer("bob", RoleCounterparty))
+			f.mustReject(ErrRole, "bob", &said)
+			f.mustReject(ErrSessionState, "d1", &said)
+			f.mustSend("d1", &said, f.signer("bob", RoleCounterparty))
 		}, 30},
 		"the dispute window ends": {func(f *tier2Kit, _ SessionStop) {
-			f.at(60 + day - 1)
+			f.advanceTo(60 + day - 1)
 			require.EqualValues(t, 100, f.s.Pot(PotSessions))
-			f.at(60 + day)
+			f.advanceTo(60 + day)
 		}, 55},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newV4Tier2Kit(t)
-			f.ok("alice", &TariffPut{Station: f.d1, KwhPrice: 1000}) // too late for this session
-			before, said := f.balance("alice"), SessionStop{f.running, 2010, 10, fill32(1)}
-			f.ok("d1", &said)
-			f.ok("carol", &SessionReserve{f.d1, 2, 2, 0, 1000}) // the connector is free
+			// The new tariff does not apply to this session.
+			f.mustSend("alice", &TariffPut{Station: f.d1, KwhPrice: 1000})
+			before, said := f.balance("alice"), SessionStop{f.runningSession, 2010, 10, fill32(1)}
+			f.mustSend("d1", &said)
+			f.mustSend("carol", &SessionReserve{f.d1, 2, 2, 0, 1000}) // the connector is free
 			require.Equal(t, before, f.balance("alice"))
 			c.then(f, said)
 			require.Equal(t, before+c.cost, f.balance("alice"))
@@ -102,9 +103,9 @@ func TestDisputes(t *testing.T) {
 
 func TestASilentStationIsNotPaid(t *testing.T) {
 	f := newV4Tier2Kit(t)
-	f.at(50 + 2*day - 1)
+	f.advanceTo(50 + 2*day - 1)
 	require.EqualValues(t, kitBalance-100, f.balance("bob"))
-	f.at(50 + 2*day)
+	f.advanceTo(50 + 2*day)
 	require.EqualValues(t, kitBalance, f.balance("bob"))
 	_, busy := f.s.SessionAt(f.d1, 2)
 	require.False(t, busy)
@@ -130,9 +131,9 @@ func TestFillsDoNotDependOnArrival(t *testing.T) {
 		f := newV4Tier2Kit(t)
 		for _, i := range rand.New(rand.NewPCG(seed, 1)).Perm(len(orders)) {
 			o := orders[i]
-			f.ok(o.name, &EnergyOrder{1, openSlot, o.side, o.wh, o.price})
+			f.mustSend(o.name, &EnergyOrder{1, openSlot, o.side, o.wh, o.price})
 		}
-		f.at(1000)
+		f.advanceTo(1000)
 		for _, want := range orders {
 			o, _ := f.s.Order(SlotID(1, openSlot), accountNamed(want.name))
 			got := map[Side]Limit{Buy: o.Buy, Sell: o.Sell}[want.side]
@@ -156,19 +157,19 @@ func TestImbalances(t *testing.T) {
 		{"false report against the household", math.MinInt32, 100, 1000, 0},
 	} {
 		f := newV4Tier2Kit(t, func(g *Genesis) { g.Kitty = c.kitty })
-		f.ok("household", &EnergyOrder{1, openSlot, Buy, 1000, 20})
-		f.ok("bob", &EnergyOrder{1, openSlot, Sell, 1000, 20})
-		f.refuse(ErrEnergyMeter, "household", &MeterDeliver{1, openSlot, c.wh})
-		f.at(1000)
-		f.ok("household", &MeterDeliver{1, openSlot, c.wh})
+		f.mustSend("household", &EnergyOrder{1, openSlot, Buy, 1000, 20})
+		f.mustSend("bob", &EnergyOrder{1, openSlot, Sell, 1000, 20})
+		f.mustReject(ErrEnergyMeter, "household", &MeterDeliver{1, openSlot, c.wh})
+		f.advanceTo(1000)
+		f.mustSend("household", &MeterDeliver{1, openSlot, c.wh})
 		require.Equal(t, kitBalance-20-c.charged+c.gains, f.balance("household"), c.name)
 	}
 }
 
 func TestShortfallChargeIsCappedByBalance(t *testing.T) {
 	f := newV4Tier2Kit(t)
-	f.ok("alice", &Transfer{To: 121, Amount: f.balance("alice") - 3})
-	f.ok("meter", &MeterDeliver{1, clearedSlot, -1000})
+	f.mustSend("alice", &Transfer{To: 121, Amount: f.balance("alice") - 3})
+	f.mustSend("meter", &MeterDeliver{1, clearedSlot, -1000})
 	require.Zero(t, f.balance("alice"))
 	require.EqualValues(t, 3, f.s.Pot(Kitty))
 }
@@ -176,9 +177,9 @@ func TestShortfallChargeIsCappedByBalance(t *testing.T) {
 func TestARevokedMeterStaysRevoked(t *testing.T) {
 	f := newV4Tier2Kit(t)
 	meter := accountNamed("meter")
-	f.ok("meter", &AccountRekey{meter, modelled.Public(seedOf("new")), SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf("new")})
+	f.mustSend("meter", &AccountRekey{meter, modelledScheme.Public(seedOf("new")), SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf("new")})
 	require.Equal(t, accountNamed("alice"), f.s.MeteredBy(meter))
-	f.ok("oem", &DeviceRevoke{Device: f.deviceID("meter")})
+	f.mustSend("oem", &DeviceRevoke{Device: f.deviceID("meter")})
 	require.Zero(t, f.s.MeteredBy(meter))
 }
 
@@ -188,16 +189,17 @@ func TestThirdPartyPoliciesCannotExcludeOwner(t *testing.T) {
 	f := newV4Tier2Kit(t)
 	f.addPolicies(maxCoversPerDevice + 1)
 	require.Len(t, f.s.index.covers[f.d1], maxCoversPerDevice)
-	f.ok("carol", &CoverOpen{120, f.d1, 1, 100, 5000, 0, 0})
-	f.ok("alice", &CoverPay{f.resultID(), 1})
+	f.mustSend("carol", &CoverOpen{120, f.d1, 1, 100, 5000, 0, 0})
+	f.mustSend("alice", &CoverPay{f.resultID(), 1})
 	before := f.balance("alice")
-	f.ok("gateway", &ReadingAppend{f.d1, 1, 1, 100, 1})
+	f.mustSend("gateway", &ReadingAppend{f.d1, 1, 1, 100, 1})
 	require.Equal(t, before, f.balance("alice"))
-	f.ok("d1", &ReadingAppend{f.d1, 2, 2, 100, 1})
+	f.mustSend("d1", &ReadingAppend{f.d1, 2, 2, 100, 1})
 	require.Equal(t, before+5000, f.balance("alice"))
 }
 
-// The first shipper is paid, not the carrier who hands the parcel over. The sensor that was named at the beginning reports all the way.
+// The escrow pays the first shipper, not the carrier who delivers the parcel. The sensor named at commissioning may
+// report during the whole journey.
 func TestAParcelWithACarrier(t *testing.T) {
 	f := newV4Tier2Kit(t)
 	number := byte(0)
@@ -205,10 +207,10 @@ func TestAParcelWithACarrier(t *testing.T) {
 		number++
 		p := event(number, step, readPoint)
 		p.Parent, p.Disposition = fill16(1), disposition
-		f.ok(name, p)
+		f.mustSend(name, p)
 	}
 	alice, bob, dave := f.balance("alice"), f.balance("bob"), f.balance("dave")
-	f.ok("bob", &ShipmentEscrow{fill16(1), 121, 999, 1000, -180, 1500, 0})
+	f.mustSend("bob", &ShipmentEscrow{fill16(1), 121, 999, 1000, -180, 1500, 0})
 	says("alice", Commissioning, accountNamed("d1"), 0)
 	says("alice", Shipping, accountNamed("carol"), 0)
 	says("alice", Shipping, accountNamed("dave"), 0) // a correction
@@ -224,13 +226,13 @@ func TestAParcelWithACarrier(t *testing.T) {
 // Senders choose the ids of parcels. Pruning a parcel must not delete a channel with the same id.
 func TestAParcelWithTheIDOfAChannel(t *testing.T) {
 	f := newV4Tier2Kit(t, withParam(TRetain, 10))
-	f.ok("dave", &ChannelOpen{Payee: 120, Deposit: 600, SettleMS: 1000})
+	f.mustSend("dave", &ChannelOpen{Payee: 120, Deposit: 600, SettleMS: 1000})
 	id, p := f.resultID(), event(1, Commissioning, 0)
 	p.Parent = id
-	f.ok("poor", p)
-	f.ok("poor", &ShipmentEscrow{Parcel: id, Consignee: 120, Deadline: 70})
-	f.at(70)
-	f.at(80)
+	f.mustSend("poor", p)
+	f.mustSend("poor", &ShipmentEscrow{Parcel: id, Consignee: 120, Deadline: 70})
+	f.advanceTo(70)
+	f.advanceTo(80)
 	_, there := f.s.Channel(id)
 	require.True(t, there)
 }
@@ -241,44 +243,44 @@ func TestTier2IsPruned(t *testing.T) {
 	f := newV4Tier2Kit(t, withParam(TRetain, 1000), func(g *Genesis) {
 		g.FirstAccount = 0
 		for i := range uint64(traders) {
-			g.Accounts = append(g.Accounts, GenesisAccount{ID: 1000 + i, Key: k255(i)})
+			g.Accounts = append(g.Accounts, GenesisAccount{ID: 1000 + i, Key: numberedKey(i)})
 		}
 	})
 	apply := func(sender, nonce uint64, p Payload) {
-		require.Equal(t, OK, CodeOf(f.s.Apply(unsigned(t, sender, nonce, p), acceptAll)))
+		require.Equal(t, OK, CodeOf(f.s.Apply(dummySignedTx(t, sender, nonce, p), acceptAll)))
 	}
 	for i := range uint64(traders) {
 		apply(1000+i, 1, &EnergyOrder{1, openSlot, Sell, 1, 5})
 	}
 	for i := range eventPruneBatch {
 		p := event(0, SensorReporting, 0)
-		p.EventHash = Hash(k255(uint64(i)))
+		p.EventHash = Hash(numberedKey(uint64(i)))
 		apply(120, f.account("alice").Nonce+1, p)
 	}
 	f.monitor = Monitor{}
-	f.ok("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
-	f.ok("carol", &CoverClose{f.cover})
+	f.mustSend("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
+	f.mustSend("carol", &CoverClose{f.cover})
 	before, _ := f.s.Parcel(kitParcel)
 	for _, now := range []uint64{3 * day, 4 * day} {
-		f.at(now)
+		f.advanceTo(now)
 	}
 	require.Len(t, f.s.orders.rows, 1, "orders are pruned in one batch per tick")
-	f.at(5 * day)
-	f.at(6 * day)
+	f.advanceTo(5 * day)
+	f.advanceTo(6 * day)
 	require.Equal(t, []int{0, 0, 0, 0, 0, 1}, []int{
 		len(f.s.sessions.rows), len(f.s.slots.rows), len(f.s.orders.rows), len(f.s.events.rows), len(f.s.shipments.rows), len(f.s.covers.rows),
 	})
 	after, _ := f.s.Parcel(kitParcel)
 	require.Equal(t, []Hash{before.Head, before.Head}, []Hash{after.Before, after.Head})
-	f.ok("bob", event(3, Receiving, 0))
+	f.mustSend("bob", event(3, Receiving, 0))
 }
 
-// Every record of tier 2 comes with a proof, and the totals have its pots.
+// Every record of tier 2 can be queried with a proof, and Totals includes the pots of tier 2.
 func TestTier2Queries(t *testing.T) {
 	f := newV4Tier2Kit(t)
-	f.ok("d1", &FirmwareAck{f.d1, 2, fill32(2)})
-	f.ok("alice", &FeatureUnlock{f.d1, 7, 1000, 0})
-	f.ok("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
+	f.mustSend("d1", &FirmwareAck{f.d1, 2, fill32(2)})
+	f.mustSend("alice", &FeatureUnlock{f.d1, 7, 1000, 0})
+	f.mustSend("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
 	slot := SlotID(1, clearedSlot)
 	for kind, c := range map[QueryKind]struct {
 		into Record
@@ -286,7 +288,7 @@ func TestTier2Queries(t *testing.T) {
 	}{
 		QueryAnnounced: {new(Firmware), []any{fill16(0x4D)}}, QueryInstalled: {new(Firmware), []any{f.d1}}, QueryFeature: {new(Feature), []any{f.d1, uint64(7)}},
 		QueryParcel: {new(Parcel), []any{kitParcel}}, QueryParcelEvent: {new(ParcelEvent), []any{kitParcel, uint64(1)}}, QueryShipment: {new(Shipment), []any{kitParcel}},
-		QueryTariff: {new(Tariff), []any{f.d1}}, QuerySession: {new(Session), []any{f.running}},
+		QueryTariff: {new(Tariff), []any{f.d1}}, QuerySession: {new(Session), []any{f.runningSession}},
 		QuerySlot: {new(Slot), []any{slot}}, QueryOrder: {new(Order), []any{slot, uint64(120)}}, QueryCover: {new(Cover), []any{f.cover}},
 	} {
 		q := NewQuery(kind|QueryProof, c.key...)
@@ -305,13 +307,13 @@ func TestTier2Queries(t *testing.T) {
 
 func TestCheckFindsFaultsOfTier2(t *testing.T) {
 	f := newV4Tier2Kit(t)
-	f.ok("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
-	f.ok("bob", &EnergyOrder{1, openSlot, Buy, 1000, 30})
-	f.ok("alice", &EnergyOrder{1, openSlot, Sell, 500, 10})
-	f.ok("carol", &EnergyOrder{1, openSlot, Sell, 500, 35})
-	f.ok("d1", &SessionStop{f.running, 1010, 10, Hash{}})
-	f.ok("dave", &ShipmentEscrow{ID{1}, 121, 100, 2000, 80, 0, 0})
-	f.at(1000)
+	f.mustSend("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
+	f.mustSend("bob", &EnergyOrder{1, openSlot, Buy, 1000, 30})
+	f.mustSend("alice", &EnergyOrder{1, openSlot, Sell, 500, 10})
+	f.mustSend("carol", &EnergyOrder{1, openSlot, Sell, 500, 35})
+	f.mustSend("d1", &SessionStop{f.runningSession, 1010, 10, Hash{}})
+	f.mustSend("dave", &ShipmentEscrow{ID{1}, 121, 100, 2000, 80, 0, 0})
+	f.advanceTo(1000)
 	slot := SlotID(1, openSlot)
 	for i, c := range []struct {
 		want    string
@@ -325,8 +327,8 @@ func TestCheckFindsFaultsOfTier2(t *testing.T) {
 		{"deadlines: ", func(s *State) { s.unschedule(2000, ExpirePurchaseOrder, ID{1}) }},
 		{"deadlines: ", func(s *State) { s.schedule(1001, ExpirePurchaseOrder, ID{1}) }},
 		{"deadlines: ", func(s *State) { s.shipments.mut(ID{1}).Deadline++ }},
-		{"sessions: ", func(s *State) { s.sessions.mut(f.running).Cost++ }},
-		{"pots: ", func(s *State) { s.sessions.mut(f.running).MaxCost++ }},
+		{"sessions: ", func(s *State) { s.sessions.mut(f.runningSession).Cost++ }},
+		{"pots: ", func(s *State) { s.sessions.mut(f.runningSession).MaxCost++ }},
 		{"energy: ", func(s *State) { s.slots.mut(slot).Price = 31 }},
 		{"energy: ", func(s *State) { s.slots.mut(slot).Residue++ }},
 		{"energy: ", func(s *State) { s.slots.mut(slot).MatchedWh++ }},
@@ -335,7 +337,7 @@ func TestCheckFindsFaultsOfTier2(t *testing.T) {
 		{"pots: ", func(s *State) { s.covers.mut(f.cover).Sum-- }},
 	} {
 		v := f.s.Version()
-		f.s.version, f.s.step = v+1, firstStep(v+1)
+		f.s.version, f.s.journalStep = v+1, firstStep(v+1)
 		c.corrupt(f.s)
 		require.ErrorContains(t, Check(f.s), c.want, "row %d", i)
 		require.NoError(t, f.s.Rollback(v))

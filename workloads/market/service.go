@@ -9,7 +9,7 @@ import (
 
 func (s *State) servicePost(p *ServicePost) Code {
 	per := p.PriceMax + p.PanelFee
-	need, fits := mulFits(per, uint64(p.Epochs))
+	need, fits := mulChecked(per, uint64(p.Epochs))
 	if per < p.PriceMax || !fits || p.Budget < need {
 		return ErrBudget
 	}
@@ -18,11 +18,11 @@ func (s *State) servicePost(p *ServicePost) Code {
 	if balance := s.accounts.get(client).Balance; balance < p.Budget || balance-p.Budget < deposit {
 		return ErrFunds
 	}
-	// An epoch shorter than ten ms has no voting windows, and quality and uptime
-	// are shares of 10,000.
-	if p.EpochMS < 10 || p.Epochs == 0 || p.QMin > maxRep || p.UptimeBps > maxRep || !p.validRequirements() ||
+	// Voting windows are measured in tenths of an epoch, so an epoch must last at least 10 ms. Quality and uptime range
+	// from 0 to 10,000.
+	if p.EpochMS < 10 || p.Epochs == 0 || p.QMin > maxRep || p.UptimeBps > maxRep || !p.hasValidRequirements() ||
 		s.rules() >= queueRules && (p.Hire || p.Mechanism == Voting) && uint64(p.EpochMS) > s.maxOpenEpochMS() ||
-		s.atLimit(client) {
+		s.isAtOpenLimit(client) {
 		return ErrLimit
 	}
 	auditor, ok := s.auditorFor(client, p)
@@ -31,8 +31,8 @@ func (s *State) servicePost(p *ServicePost) Code {
 	}
 	id := ServiceID(s.config.chain, client, s.tx.Nonce)
 	s.debit(client, p.Budget+deposit)
-	s.pay(PotBudgets, p.Budget+deposit)
-	s.opened(client)
+	s.creditPot(PotBudgets, p.Budget+deposit)
+	s.addOpenObject(client)
 	edge := addSat(s.Now(), uint64(p.EpochMS))
 	v := Service{
 		Client: client, SpecHash: p.SpecHash, QMin: p.QMin, DelayMS: p.DelayMS, UptimeBps: p.UptimeBps, PriceMax: p.PriceMax,
@@ -42,24 +42,24 @@ func (s *State) servicePost(p *ServicePost) Code {
 		Hire: p.Hire, Resolution: p.Resolution, District: p.District, Quorum: s.quorumFor(client, p),
 		Device: p.Device, HoldRate: rate, Deposit: deposit,
 	}
-	if s.queues(&v) {
+	if s.usesOfferQueue(&v) {
 		v.Posted = s.Now()
 	}
 	s.services.put(id, v)
 	s.schedule(edge, ExpireServiceEpoch, id)
-	s.answerID(id)
+	s.appendResultID(id)
 	return OK
 }
 
-// auditorFor resolves ServicePost.Auditor. The default cannot change after the client has signed, because accounts keep
-// their roles and new accounts get higher numbers.
+// auditorFor returns the auditor of a new service: p.Auditor, or by default the oldest eligible auditor. The default
+// cannot change after the client has signed, because accounts keep their roles and new accounts get higher numbers.
 func (s *State) auditorFor(client uint64, p *ServicePost) (auditor uint64, ok bool) {
 	eligible := func(acc uint64) bool {
 		a := s.accounts.get(acc)
 		return a != nil && (a.Has(Auditor) || p.Mechanism == TEE) && a.Org != s.accounts.get(client).Org
 	}
 	switch {
-	case !s.fair(), p.Mechanism == Voting:
+	case !s.usesFairRules(), p.Mechanism == Voting:
 		return 0, p.Auditor == 0
 	case p.Auditor != 0:
 		return p.Auditor, eligible(p.Auditor)
@@ -72,8 +72,10 @@ func (s *State) auditorFor(client uint64, p *ServicePost) (auditor uint64, ok bo
 	return 0, false
 }
 
-// admits reports whether an account may report on the service. Services from before fairRules name no auditor.
-func (v *Service) admits(reporter uint64) bool { return v.Auditor == 0 || v.Auditor == reporter }
+// acceptsReporter reports whether an account may report on the service. Services from before fairRules name no auditor.
+func (v *Service) acceptsReporter(reporter uint64) bool {
+	return v.Auditor == 0 || v.Auditor == reporter
+}
 
 func (s *State) providerOffer(p *ProviderOffer) Code {
 	provider := s.tx.Sender
@@ -84,7 +86,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 	if v == nil || v.State == ServiceEnded {
 		return ErrWindow
 	}
-	if v.Auditor != 0 && s.accounts.get(v.Auditor).Org == a.Org { // no report on this provider would count
+	if v.Auditor != 0 && s.accounts.get(v.Auditor).Org == a.Org { // the auditor cannot judge its own organisation
 		return ErrRole
 	}
 	if p.Price > v.PriceMax {
@@ -103,7 +105,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 		if old.Device != p.Device {
 			return ErrTermsChanged
 		}
-		if old.State == OfferLeaving && !s.queues(v) || s.rules() < 2 {
+		if old.State == OfferLeaving && !s.usesOfferQueue(v) || s.rules() < 2 {
 			return ErrStake // the earlier offer still locks the stake
 		}
 		locked = old.Stake
@@ -111,7 +113,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 	if p.Stake < v.MinStake || p.Stake < locked || p.Stake-locked > a.FreeStake {
 		return ErrStake
 	}
-	if old == nil && s.atLimit(provider) {
+	if old == nil && s.isAtOpenLimit(provider) {
 		return ErrLimit
 	}
 	till := uint64(p.TTLEpochs)
@@ -119,7 +121,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 		till += uint64(v.Epoch) + 1
 	}
 	s.accounts.mut(provider).FreeStake -= p.Stake - locked
-	s.pay(PotOffers, p.Stake-locked)
+	s.creditPot(PotOffers, p.Stake-locked)
 	if old != nil {
 		o := s.offers.mut(k)
 		if o.State == OfferLeaving {
@@ -132,74 +134,75 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 		}
 		return OK
 	}
-	s.opened(provider)
+	s.addOpenObject(provider)
 	o := Offer{
 		Price: p.Price, Stake: p.Stake, State: OfferCandidate, LastTill: uint32(min(till, 1<<32-1)),
-		Qs: 1, Q: [qualityWindow]uint16{p.Q}, Device: p.Device,
+		Qs: 1, Q: [maxQualitySamples]uint16{p.Q}, Device: p.Device,
 	}
-	if s.queues(v) {
+	if s.usesOfferQueue(v) {
 		v.enqueue(&o)
 	}
 	s.offers.put(k, o)
 	return OK
 }
 
-// value scores an offer: a weighted sum of quality, reputation and stake, each 0 to 10,000, divided by the price.
-func (s *State) value(v *Service, provider uint64, o *Offer) uint64 {
+// offerValue scores an offer: a weighted sum of quality, reputation and stake, each 0 to 10,000, divided by the price.
+func (s *State) offerValue(v *Service, provider uint64, o *Offer) uint64 {
 	stake := min(mulDiv(o.Stake, maxRep, s.paramAt(StakeRef, v.Opened)), maxRep)
 	rep := uint64(s.accounts.get(provider).Rep)
 	return (5*uint64(o.Quality()) + 3*rep + 2*stake) * 1000 / max(o.Price, 1)
 }
 
-// outbids reports whether a value exceeds the current provider's by the client's hysteresis.
-func (v *Service) outbids(value, current uint64) bool {
-	return value > current && atLeastProduct(value, 10_000, current, 10_000+uint64(v.HystBps))
+// exceedsHysteresis reports whether an offer's value exceeds the current provider's value by at least HystBps.
+func (v *Service) exceedsHysteresis(value, current uint64) bool {
+	return value > current && isProductAtLeast(value, 10_000, current, 10_000+uint64(v.HystBps))
 }
 
-// best returns the provider of the highest-value offer at the front of the queue, ignoring excluded, or 0. The lower
-// account wins a tie.
-func (s *State) best(id ID, v *Service, excluded uint64) (provider, value uint64) {
+// bestOffer returns the provider and value of the best selectable offer, or 0 if there is none. Offers rank by queue
+// position, then by higher value, then by lower account. The parameter excluded names a provider to skip.
+func (s *State) bestOffer(id ID, v *Service, excluded uint64) (provider, value uint64) {
 	var front *Offer
 	for _, acc := range s.index.offerers[id] {
 		o := s.offers.get(partyKey{id, acc})
-		x := s.value(v, acc, o)
-		ahead := front == nil || cmp.Or(v.compareTurns(o, front), cmp.Compare(value, x)) < 0
-		if ahead && acc != excluded && s.selectable(id, v, acc, o) {
+		x := s.offerValue(v, acc, o)
+		ahead := front == nil || cmp.Or(v.compareQueuePositions(o, front), cmp.Compare(value, x)) < 0
+		if ahead && acc != excluded && s.isSelectable(id, v, acc, o) {
 			provider, value, front = acc, x, o
 		}
 	}
 	return provider, value
 }
 
-func (s *State) selectable(id ID, v *Service, provider uint64, o *Offer) bool {
+func (s *State) isSelectable(id ID, v *Service, provider uint64, o *Offer) bool {
 	return o.State != OfferLeaving && o.Quality() >= v.QMin && o.Price <= v.PriceMax &&
-		!(s.queues(v) && (o.oftenUnpaid() || o.LastTill <= v.Epoch)) &&
-		s.checkDevice(v, provider, o.Device) == OK && s.quorate(id, v, provider)
+		!(s.usesOfferQueue(v) && (o.hasTooManyUnpaidEpochs() || o.LastTill <= v.Epoch)) &&
+		s.checkDevice(v, provider, o.Device) == OK && s.canReachQuorum(id, v, provider)
 }
 
-// activate makes a candidate the active provider. Its predecessor leaves; since version 7, only after a failure.
+// activate makes a candidate the active provider, and ends the previous provider's offer. Since version 7, a previous
+// provider that has not failed becomes a candidate again instead.
 func (s *State) activate(id ID, v *Service, provider uint64) {
-	if o := s.offers.mut(partyKey{id, v.Active}); o != nil && s.queues(v) && !o.failed(v) {
+	if o := s.offers.mut(partyKey{id, v.Active}); o != nil && s.usesOfferQueue(v) && !o.hasFailed(v) {
 		o.State = OfferCandidate
 	} else if o != nil {
-		s.leave(id, v, v.Active)
+		s.endOffer(id, v, v.Active)
 	}
 	s.offers.mut(partyKey{id, provider}).State = OfferActive
 	v.Active = provider
 	v.LastSwitch = v.Epoch
 }
 
-// leave ends an offer. Its stake stays locked until all its epochs are settled, and before version 7 at least for the
-// unbonding time.
-func (s *State) leave(id ID, v *Service, provider uint64) {
+// endOffer ends a provider's offer. The stake stays locked until all epochs that the provider served are settled.
+// Before version 7, the stake also stays locked for at least the unbonding period.
+func (s *State) endOffer(id ID, v *Service, provider uint64) {
 	o := s.offers.mut(partyKey{id, provider})
 	wait := s.paramAt(TUnbond, v.Opened)
 	if o.State == OfferActive || v.Quorum != 0 && v.Pending > 0 { // a candidate may be a suspended provider
-		wait = max(wait, s.span(v, FinalTenths))
+		wait = max(wait, s.windowMS(v, FinalTenths))
 	}
 	o.State = OfferLeaving
-	if o.UnlockAt = addSat(s.Now(), wait); s.queues(v) {
-		o.UnlockAt = s.answerableUntil(id, v, provider)
+	if o.UnlockAt = addSat(s.Now(), wait); s.usesOfferQueue(v) {
+		o.UnlockAt = s.lastVerdictDeadline(id, v, provider)
 	}
 	s.schedule(o.UnlockAt, ExpireUnbonding, id)
 	if v.Active == provider {
@@ -207,10 +210,10 @@ func (s *State) leave(id ID, v *Service, provider uint64) {
 	}
 }
 
-// unlockOffers frees the stakes of providers who left long enough ago.
+// unlockOffers releases the stakes of the ended offers whose UnlockAt has passed.
 func (s *State) unlockOffers(id ID, deadline uint64) {
 	now := s.Now()
-	if v := s.services.get(id); v != nil && s.queues(v) {
+	if v := s.services.get(id); v != nil && s.usesOfferQueue(v) {
 		now = deadline // a later verdict may still be in the expiry queue
 	}
 	for _, acc := range slices.Clone(s.index.offerers[id]) {
@@ -220,10 +223,10 @@ func (s *State) unlockOffers(id ID, deadline uint64) {
 			continue
 		}
 		if o.Lost != 0 && !o.Penalised {
-			s.retainLoss(k)
+			s.unlockStakeAboveLoss(k)
 			continue
 		}
-		s.draw(PotOffers, o.Stake)
+		s.debitPot(PotOffers, o.Stake)
 		a := s.accounts.mut(acc)
 		a.FreeStake += o.Stake
 		a.Open--
@@ -231,13 +234,13 @@ func (s *State) unlockOffers(id ID, deadline uint64) {
 	}
 }
 
-// span returns the length in ms of a verdict window, which parameter p gives in tenths of an epoch.
-func (s *State) span(v *Service, p Param) uint64 {
+// windowMS returns the length in ms of a verdict window, which parameter p gives in tenths of an epoch.
+func (s *State) windowMS(v *Service, p Param) uint64 {
 	return uint64(v.EpochMS) * s.paramAt(p, v.Opened) / 10
 }
 
-func (s *State) finalAt(v *Service, j *Judgement) uint64 {
-	return addSat(j.Due, s.span(v, FinalTenths))
+func (s *State) verdictDeadline(v *Service, j *Judgement) uint64 {
+	return addSat(j.Due, s.windowMS(v, FinalTenths))
 }
 
 // advanceServiceEpoch handles an epoch boundary: the ended epoch becomes due for a verdict, offers lapse, and the next
@@ -249,7 +252,7 @@ func (s *State) advanceServiceEpoch(id ID, at uint64) {
 		return
 	}
 	if v.State == ServiceActive {
-		s.epochDue(id, v, at)
+		s.openJudgement(id, v, at)
 		v.Epoch++
 		v.UnservedMS = 0
 		if v.Epoch == v.Epochs {
@@ -258,17 +261,17 @@ func (s *State) advanceServiceEpoch(id ID, at uint64) {
 		}
 	}
 	s.reprice(id)
-	s.lapse(id, v)
-	if s.queues(v) {
+	s.endLapsedOffers(id, v)
+	if s.usesOfferQueue(v) {
 		s.clearOldLosses(id, v)
 		s.chooseProvider(id, v)
-	} else if v.Active == 0 || s.soundAt(v.Opened) && s.reviewProvider(id, v) {
-		if p, _ := s.best(id, v, v.Active); p != 0 {
+	} else if v.Active == 0 || s.usesSoundRulesAt(v.Opened) && s.reviewProvider(id, v) {
+		if p, _ := s.bestOffer(id, v, v.Active); p != 0 {
 			s.activate(id, v, p)
 		}
 	} else if uint64(v.Epoch-v.LastSwitch) >= s.paramAt(CooldownEpochs, v.Opened) {
-		mine := s.value(v, v.Active, s.offers.get(partyKey{id, v.Active}))
-		if p, x := s.best(id, v, v.Active); p != 0 && v.outbids(x, mine) {
+		mine := s.offerValue(v, v.Active, s.offers.get(partyKey{id, v.Active}))
+		if p, x := s.bestOffer(id, v, v.Active); p != 0 && v.exceedsHysteresis(x, mine) {
 			s.activate(id, v, p)
 		}
 	}
@@ -298,64 +301,64 @@ func (s *State) reprice(id ID) {
 	}
 }
 
-// lapse withdraws offers that may not be chosen for the epoch to come.
-func (s *State) lapse(id ID, v *Service) {
+// endLapsedOffers ends the offers that have expired, keep failing, or no longer name a suitable device.
+func (s *State) endLapsedOffers(id ID, v *Service) {
 	for _, acc := range s.index.offerers[id] {
 		o := s.offers.get(partyKey{id, acc})
 		if o.State != OfferLeaving &&
 			(o.LastTill <= v.Epoch || s.keepsFailing(v, o) || s.checkDevice(v, acc, o.Device) != OK) {
-			s.leave(id, v, acc)
+			s.endOffer(id, v, acc)
 		}
 	}
 }
 
-// epochDue opens the judgement on the epoch that ends. An epoch without provider
-// is settled on the spot.
-func (s *State) epochDue(id ID, v *Service, at uint64) {
+// openJudgement starts the verification of the epoch that is ending. An epoch without a provider is settled
+// immediately.
+func (s *State) openJudgement(id ID, v *Service, at uint64) {
 	k := epochKey{id, v.Epoch}
 	j := Judgement{Due: at, State: JudgementOpen, Provider: v.Active}
-	if planned := cmp.Or(s.verdicts.get(k), s.config.standing[id]); planned != nil {
+	if planned := cmp.Or(s.verdicts.get(k), s.config.standingPanels[id]); planned != nil {
 		j.Panel = planned.Panel
 		if s.rules() >= 2 && v.Active != 0 { // the panel was planned before the provider was known
-			j.Panel = slices.DeleteFunc(slices.Clone(j.Panel), func(voter uint64) bool { return s.conflicted(voter, v, v.Active) })
+			j.Panel = slices.DeleteFunc(slices.Clone(j.Panel), func(voter uint64) bool { return s.hasConflictOfInterest(voter, v, v.Active) })
 		}
 	}
 	v.Pending++
 	if v.Active == 0 {
 		s.verdicts.put(k, j)
-		s.settle(id, v, v.Epoch, finding{})
+		s.settle(id, v, v.Epoch, epochOutcome{})
 		return
 	}
-	s.recordTurn(v, s.offers.get(partyKey{id, v.Active}), &j)
+	s.recordServedTime(v, s.offers.get(partyKey{id, v.Active}), &j)
 	if v.Quorum != 0 {
-		s.seatPanel(v, &j)
+		s.assignPanel(v, &j)
 	} else if v.Mechanism == Voting && len(j.Panel) == 0 {
 		j.Panel = s.drawPanel(id, v, v.Epoch, v.Active)
 	}
 	s.verdicts.put(k, j)
-	s.schedule(s.finalAt(v, &j), ExpireVerdict, id)
+	s.schedule(s.verdictDeadline(v, &j), ExpireVerdict, id)
 }
 
-// finding is the result of verifying an epoch.
-type finding struct {
-	verdict  Verdict
-	quality  uint16
-	evidence Hash
-	cause    Cause
-	fined    bool // the verifiers gave no verdict, but answered that they saw no delivery
+// epochOutcome is the result of verifying an epoch.
+type epochOutcome struct {
+	verdict         Verdict
+	quality         uint16
+	evidence        Hash
+	cause           Cause
+	isProviderFined bool // there is no verdict, but the verifiers reported that they saw no delivery
 }
 
 // settle pays or slashes the provider and closes the judgement on an epoch. After a Pass or Fail, the panel fee has
 // been taken from the budget, and the caller must distribute it.
-func (s *State) settle(id ID, v *Service, epoch uint32, f finding) {
+func (s *State) settle(id ID, v *Service, epoch uint32, f epochOutcome) {
 	j := s.verdicts.mut(epochKey{id, epoch})
 	refund := v.PriceMax + v.PanelFee
-	s.draw(PotBudgets, refund)
+	s.debitPot(PotBudgets, refund)
 	v.Budget -= refund
-	if s.soundAt(v.Opened) {
+	if s.usesSoundRulesAt(v.Opened) {
 		j.Cause = cmp.Or(j.Cause, f.cause)
 	}
-	if f.verdict != Fail && (f.fined || j.Cause == CauseRevoked) {
+	if f.verdict != Fail && (f.isProviderFined || j.Cause == CauseRevoked) {
 		s.slash(id, v, j, 0)
 	}
 	switch f.verdict {
@@ -366,83 +369,84 @@ func (s *State) settle(id ID, v *Service, epoch uint32, f finding) {
 		a := s.accounts.mut(j.Provider)
 		a.Rep += uint16((maxRep - uint64(a.Rep)) / s.paramAt(RepGainDivisor, v.Opened))
 		kitty := s.Pot(Kitty)
-		bonus := min(max(bps(kitty, s.paramAt(KittyBps, v.Opened)), s.paramAt(KittyMin, v.Opened)), kitty)
-		if s.fairAt(v.Opened) { // otherwise a sham service drains the treasury
+		bonus := min(max(applyBasisPoints(kitty, s.paramAt(KittyBps, v.Opened)), s.paramAt(KittyMin, v.Opened)), kitty)
+		if s.usesFairRulesAt(v.Opened) { // without this cap, a sham service could drain the treasury
 			bonus = min(bonus, v.BonusPool)
 			v.BonusPool -= bonus
 		}
-		s.draw(Kitty, bonus)
+		s.debitPot(Kitty, bonus)
 		s.credit(j.Provider, bonus)
 	case Fail:
 		refund -= v.PanelFee
 		s.slash(id, v, j, s.paramAt(SlashBps, v.Opened))
-		s.loseRep(j.Provider, v.Opened)
+		s.reduceReputation(j.Provider, v.Opened)
 	}
 	s.credit(v.Client, refund)
 	if j.Provider != 0 {
-		s.unschedule(s.finalAt(v, j), ExpireVerdict, id)
+		s.unschedule(s.verdictDeadline(v, j), ExpireVerdict, id)
 	}
 	j.State, j.Verdict, j.QBucket, j.Evidence = JudgementSettled, f.verdict, f.quality, f.evidence
 	v.Pending--
 	judged := v.Judged
-	for s.settled(id, v.Judged) { // an epoch without a provider may be settled before earlier epochs
+	for s.isEpochSettled(id, v.Judged) { // an epoch without a provider may be settled before earlier epochs
 		v.Judged++
 	}
-	if s.queues(v) {
+	if s.usesOfferQueue(v) {
 		s.recordOutcome(id, v, j)
 	}
 	if f.verdict != None {
 		s.recordVerdict(id, v, j, f.verdict, f.quality)
 	}
 	s.releaseSeats(v)
-	if s.prunes() {
+	if s.isPruningEnabled() {
 		s.pruneEpochs(id, epoch, judged, v.Judged)
 	}
 	s.endIfDone(id, v)
 }
 
-// slash moves a share of the provider's stake to the treasury; since version 7, at least the service's fine.
+// slash moves a share of the provider's stake to the treasury. Since version 7, it takes at least finePerEpoch.
 func (s *State) slash(id ID, v *Service, j *Judgement, shareBps uint64) {
 	o := s.offers.mut(partyKey{id, j.Provider})
 	if o == nil {
 		return
 	}
-	j.Slashed = max(bps(o.Stake, shareBps), min(v.fine(), o.Stake))
+	j.Slashed = max(applyBasisPoints(o.Stake, shareBps), min(v.finePerEpoch(), o.Stake))
 	o.Stake -= j.Slashed
-	s.draw(PotOffers, j.Slashed)
-	s.pay(Kitty, j.Slashed)
-	// An accomplice could earn back the fine, and the owner of a named device would earn back everything.
-	if s.fairAt(v.Opened) && v.Device == (ID{}) {
-		v.BonusPool = addSat(v.BonusPool, j.Slashed-min(j.Slashed, v.fine()))
+	s.debitPot(PotOffers, j.Slashed)
+	s.creditPot(Kitty, j.Slashed)
+	// Slashed stake funds later bonuses, except for the fine, which the provider's accomplice could otherwise earn
+	// back. A service tied to one device funds no bonuses, because the slashed owner would receive all of them.
+	if s.usesFairRulesAt(v.Opened) && v.Device == (ID{}) {
+		v.BonusPool = addSat(v.BonusPool, j.Slashed-min(j.Slashed, v.finePerEpoch()))
 	}
-	if s.queues(v) {
+	if s.usesOfferQueue(v) {
 		o.Lost, o.LostAt = addSat(o.Lost, j.Slashed), s.Now()
 	}
 }
 
-// settled reports whether an epoch of a service is judged.
-func (s *State) settled(id ID, epoch uint32) bool {
+// isEpochSettled reports whether an epoch of a service is judged.
+func (s *State) isEpochSettled(id ID, epoch uint32) bool {
 	j := s.verdicts.get(epochKey{id, epoch})
 	return j != nil && j.State == JudgementSettled
 }
 
-// recordVerdict adds a verdict to the provider's offer. If the provider failed or fell below the quality threshold, the
-// best other offer replaces it; before version 6, always immediately.
+// recordVerdict adds a verdict to the provider's offer. A provider that failed or fell below the minimum quality is
+// replaced by the best other offer. Before version 6, the replacement is always immediate.
 func (s *State) recordVerdict(id ID, v *Service, j *Judgement, verdict Verdict, q uint16) {
 	o := s.offers.mut(partyKey{id, j.Provider})
 	if o == nil {
 		return
 	}
 	o.Verdicts = o.Verdicts<<2 | uint32(verdict)
-	if o.Qs == qualityWindow {
+	if o.Qs == maxQualitySamples {
 		copy(o.Q[:], o.Q[1:])
 		o.Qs--
 	}
 	o.Q[o.Qs] = min(q, maxRep)
 	o.Qs++
-	if s.soundAt(v.Opened) {
+	if s.usesSoundRulesAt(v.Opened) {
 		if verdict == Fail {
-			s.replaceFailed(id, v, j.Provider, o.Stake+j.Slashed < v.MinStake)
+			s.replaceFailedProvider(id, v, j.Provider, o.Stake+j.Slashed < v.MinStake)
 		}
 		return
 	}
@@ -450,7 +454,7 @@ func (s *State) recordVerdict(id ID, v *Service, j *Judgement, verdict Verdict, 
 		return
 	}
 	if verdict == Fail || o.Quality() < v.QMin {
-		if p, _ := s.best(id, v, v.Active); p != 0 {
+		if p, _ := s.bestOffer(id, v, v.Active); p != 0 {
 			s.activate(id, v, p)
 		}
 	}
@@ -466,20 +470,20 @@ func (s *State) endIfDone(id ID, v *Service) {
 // endService returns what is left of the budget and releases the offers.
 func (s *State) endService(id ID, v *Service) {
 	v.State = ServiceEnded
-	s.draw(PotBudgets, v.Budget)
+	s.debitPot(PotBudgets, v.Budget)
 	s.credit(v.Client, v.Budget)
 	v.Budget = 0
-	if s.queues(v) {
+	if s.usesOfferQueue(v) {
 		s.settleHold(v)
 	}
-	s.closed(v.Client)
+	s.removeOpenObject(v.Client)
 	s.releaseSeats(v)
 	for _, acc := range s.index.offerers[id] {
-		if o := s.offers.get(partyKey{id, acc}); o.State != OfferLeaving || s.queues(v) && !o.Penalised {
-			s.leave(id, v, acc)
+		if o := s.offers.get(partyKey{id, acc}); o.State != OfferLeaving || s.usesOfferQueue(v) && !o.Penalised {
+			s.endOffer(id, v, acc)
 		}
 	}
-	if s.prunes() {
+	if s.isPruningEnabled() {
 		s.retireService(id)
 	}
 }
@@ -490,7 +494,7 @@ func (s *State) expireVerdict(id ID, deadline uint64) {
 	if v == nil {
 		return
 	}
-	due := deadline - s.span(v, FinalTenths)
+	due := deadline - s.windowMS(v, FinalTenths)
 	epoch := uint32((due-v.Start)/uint64(v.EpochMS)) - 1
 	if j := s.verdicts.get(epochKey{id, epoch}); j != nil && j.State == JudgementOpen {
 		s.finalize(id, s.services.mut(id), epoch, true)

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Each case checks its own outcome, and is then replayed beside the reference model.
+// Each case checks its own outcome. Its operations are then replayed and compared with the reference model.
 func TestHonestPartiesOfServices(t *testing.T) {
 	verify := market.NewChance(t, 0, 0, nil).Verify
 	market.EachContractCase(t, func(t *testing.T, g *market.Genesis, ops [][]byte) {

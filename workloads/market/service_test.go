@@ -11,14 +11,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// deal is a service of alice's in a kit.
-type deal struct {
+// serviceFixture is a test ledger with a service that alice has posted.
+type serviceFixture struct {
 	*kit
 	id   ID
 	post ServicePost
 }
 
-func postService(t testing.TB, post ServicePost, edit ...func(*Genesis)) *deal {
+func postService(t testing.TB, post ServicePost, edit ...func(*Genesis)) *serviceFixture {
 	k := newKit(t, edit...)
 	if post.PriceMax == 0 {
 		post.PriceMax = 1000
@@ -33,30 +33,30 @@ func postService(t testing.TB, post ServicePost, edit ...func(*Genesis)) *deal {
 		post.Mechanism = Sampling
 	}
 	post.Budget = uint64(post.Epochs) * (post.PriceMax + post.PanelFee)
-	k.ok("alice", &post)
-	return &deal{k, k.resultID(), post}
+	k.mustSend("alice", &post)
+	return &serviceFixture{k, k.resultID(), post}
 }
 
-func (d *deal) offer(want Code, name string, price, stake uint64, q uint16) {
+func (d *serviceFixture) offer(want Code, name string, price, stake uint64, q uint16) {
 	d.t.Helper()
 	require.Equal(d.t, want, d.do(name, &ProviderOffer{d.id, price, stake, q, 100, ID{}}), "offer of %s", name)
 }
 
-func (d *deal) service() Service {
+func (d *serviceFixture) service() Service {
 	v, ok := d.s.Service(d.id)
 	require.True(d.t, ok)
 	return v
 }
 
-func (d *deal) judgement(epoch uint32) Judgement {
+func (d *serviceFixture) judgement(epoch uint32) Judgement {
 	j, ok := d.s.Judgement(d.id, epoch)
 	require.True(d.t, ok)
 	return j
 }
 
-func (d *deal) active() uint64 { return d.service().Active }
+func (d *serviceFixture) activeProvider() uint64 { return d.service().Active }
 
-func (d *deal) sample(want Code, epoch uint32, fails uint16) {
+func (d *serviceFixture) reportSample(want Code, epoch uint32, fails uint16) {
 	d.t.Helper()
 	require.Equal(d.t, want, d.do("auditor", &SampleReport{Service: d.id, Epoch: epoch, K: d.post.SampleK, Fails: fails}))
 }
@@ -68,7 +68,7 @@ func TestServicePostErrors(t *testing.T) {
 		t.Helper()
 		p := good
 		edit(&p)
-		k.refuse(want, name, &p)
+		k.mustReject(want, name, &p)
 	}
 	try(ErrBudget, "alice", func(p *ServicePost) { p.Budget = 499 })
 	try(ErrBudget, "alice", func(p *ServicePost) { p.PriceMax = 1<<64 - 5 })
@@ -77,7 +77,7 @@ func TestServicePostErrors(t *testing.T) {
 	try(ErrLimit, "alice", func(p *ServicePost) { p.EpochMS = 9 })
 	try(ErrLimit, "alice", func(p *ServicePost) { p.Epochs = 0 })
 	try(ErrLimit, "alice", func(p *ServicePost) { p.QMin = 10_001 })
-	k.ok("alice", &good)
+	k.mustSend("alice", &good)
 	require.Equal(t, ServiceID(kitChain, accountNamed("alice"), k.account("alice").Nonce), k.resultID())
 	require.Equal(t, uint64(kitBalance-500), k.balance("alice"))
 }
@@ -104,34 +104,34 @@ func TestSelection(t *testing.T) {
 	d.offer(OK, "p2", 800, 5000, 8000)
 	d.offer(OK, "p1", 800, 5000, 8000)
 	d.offer(OK, "p3", 800, 4000, 8000)
-	require.Zero(t, d.active())
-	d.at(1000)
-	require.Equal(t, accountNamed("p1"), d.active())
+	require.Zero(t, d.activeProvider())
+	d.advanceTo(1000)
+	require.Equal(t, accountNamed("p1"), d.activeProvider())
 	require.Equal(t, Service{}.Epoch, d.service().Epoch)
-	d.sample(ErrNotDue, 0, 0)
-	d.at(2000)
+	d.reportSample(ErrNotDue, 0, 0)
+	d.advanceTo(2000)
 	require.Equal(t, ErrRole, d.do("alice", &SampleReport{Service: d.id, K: 10}))
 	require.Equal(t, ErrNotDue, d.do("auditor", &SampleReport{Service: fill16(1), K: 10}))
 	require.Equal(t, ErrSampleSize, d.do("auditor", &SampleReport{Service: d.id, K: 9}))
 	require.Equal(t, ErrSampleSize, d.do("auditor", &SampleReport{Service: d.id, K: 10, Fails: 11}))
 	require.Equal(t, ErrReportGap, d.do("auditor", &UptimeReport{Service: d.id, UpMS: 1, TotalMS: 1000}))
-	d.sample(OK, 0, 0)
+	d.reportSample(OK, 0, 0)
 	require.Equal(t, uint64(kitBalance+800), d.balance("p1"))
 	require.Equal(t, uint16(5000+(10000-5000)/32), d.rep("p1"))
 	require.Equal(t, uint64(kitBalance+10), d.balance("auditor"))
-	d.sample(ErrNotDue, 0, 0)
-	d.at(3000)
-	d.at(4000) // epoch 1 got no report, so its verdict is None
+	d.reportSample(ErrNotDue, 0, 0)
+	d.advanceTo(3000)
+	d.advanceTo(4000) // epoch 1 got no report, so its verdict is None
 	require.Equal(t, None, d.judgement(1).Verdict)
 	require.Equal(t, JudgementSettled, d.judgement(1).State)
-	d.sample(ErrNotDue, 1, 0)
-	d.sample(OK, 2, 0)
+	d.reportSample(ErrNotDue, 1, 0)
+	d.reportSample(OK, 2, 0)
 	require.Equal(t, ServiceEnded, d.service().State)
 	require.Equal(t, uint64(kitBalance-2*810), d.balance("alice"))
 	d.offer(ErrWindow, "p1", 800, 0, 8000)
-	d.at(4999)
+	d.advanceTo(4999)
 	require.Zero(t, d.account("p1").FreeStake)
-	d.at(5000) // the active one waits for the final window, the others for T_unbond
+	d.advanceTo(5000) // the active provider's stake unlocks after the final window, the other stakes after TUnbond
 	for _, p := range []string{"p1", "p2", "p3"} {
 		require.Equal(t, uint64(5000), d.account(p).FreeStake, p)
 		require.Zero(t, d.account(p).Open, p)
@@ -143,14 +143,14 @@ func TestSelection(t *testing.T) {
 func TestSwitching(t *testing.T) {
 	d := postService(t, ServicePost{SampleK: 10, Epochs: 9, HystBps: 1000}, withParam(CooldownEpochs, 2))
 	d.offer(OK, "p1", 500, 1000, 8000)
-	d.at(1000)
+	d.advanceTo(1000)
 	d.offer(OK, "p2", 480, 1000, 8000) // better, but by less than 10 %
-	d.at(2000)
-	d.sample(OK, 0, 0)
-	d.at(3000)
-	require.Equal(t, accountNamed("p1"), d.active())
-	d.sample(OK, 1, 5) // fails
-	require.Equal(t, accountNamed("p2"), d.active())
+	d.advanceTo(2000)
+	d.reportSample(OK, 0, 0)
+	d.advanceTo(3000)
+	require.Equal(t, accountNamed("p1"), d.activeProvider())
+	d.reportSample(OK, 1, 5) // the epoch fails
+	require.Equal(t, accountNamed("p2"), d.activeProvider())
 	o, _ := d.s.Offer(d.id, accountNamed("p1"))
 	require.Equal(t, OfferLeaving, o.State)
 	require.Equal(t, uint64(800), o.Stake)
@@ -158,52 +158,50 @@ func TestSwitching(t *testing.T) {
 	require.Equal(t, uint16((5000+156)*2/3), d.rep("p1"))
 	require.Equal(t, uint64(200), d.judgement(1).Slashed)
 	d.offer(OK, "p3", 200, 1000, 8000) // far better
-	d.at(4000)
+	d.advanceTo(4000)
 	require.Equal(t, accountNamed("p2"), d.judgement(2).Provider, "an epoch belongs to the provider that is active at its end")
-	require.Equal(t, accountNamed("p2"), d.active(), "cooldown")
-	d.sample(OK, 2, 0)
+	require.Equal(t, accountNamed("p2"), d.activeProvider(), "cooldown")
+	d.reportSample(OK, 2, 0)
 	require.Equal(t, uint64(kitBalance+480+20), d.balance("p2"), "price and 10 % of KITTY")
-	d.at(5000)
-	require.Equal(t, accountNamed("p3"), d.active())
-	d.sample(OK, 3, 0)
-	d.at(6000)
-	d.sample(OK, 4, 10) // p3 fails, but no other offer remains
-	require.Equal(t, accountNamed("p3"), d.active())
+	d.advanceTo(5000)
+	require.Equal(t, accountNamed("p3"), d.activeProvider())
+	d.reportSample(OK, 3, 0)
+	d.advanceTo(6000)
+	d.reportSample(OK, 4, 10) // p3 fails, but no other offer remains
+	require.Equal(t, accountNamed("p3"), d.activeProvider())
 }
 
-// TestQualityThreshold: a provider that passes but whose mean falls below the
-// minimum is replaced.
+// A provider is replaced when its mean quality falls below the minimum, even if its epochs pass.
 func TestQualityThreshold(t *testing.T) {
 	d := postService(t, ServicePost{SampleK: 10, Epochs: 9, QMin: 9000}, withParam(SampleC, 5))
 	d.offer(OK, "p1", 500, 1000, 9100)
 	d.offer(OK, "p2", 900, 1000, 9000)
-	d.at(1000)
-	d.at(2000)
-	d.sample(OK, 0, 4) // passes with quality 6,000: mean 7,550
+	d.advanceTo(1000)
+	d.advanceTo(2000)
+	d.reportSample(OK, 0, 4) // passes with quality 6,000: mean 7,550
 	require.Equal(t, Pass, d.judgement(0).Verdict)
-	require.Equal(t, accountNamed("p2"), d.active())
+	require.Equal(t, accountNamed("p2"), d.activeProvider())
 }
 
 func TestNoProvider(t *testing.T) {
 	d := postService(t, ServicePost{Epochs: 2})
-	d.at(1000)
-	d.at(2000)
+	d.advanceTo(1000)
+	d.advanceTo(2000)
 	require.Equal(t, ServiceEnded, d.service().State)
 	require.Equal(t, uint64(kitBalance), d.balance("alice"))
 	require.Zero(t, d.account("alice").Open)
 }
 
-// TestOfferLapses: an offer whose time is over leaves; the epoch without provider
-// is settled as None.
+// An offer ends when it expires. The following epoch has no provider, and is settled with the verdict None.
 func TestOfferLapses(t *testing.T) {
 	d := postService(t, ServicePost{Epochs: 3, SampleK: 1})
-	d.ok("p1", &ProviderOffer{d.id, 700, 0, 9000, 1, ID{}})
-	d.at(1000)
-	d.at(2000)
-	d.sample(OK, 0, 0)
-	require.Zero(t, d.active())
-	d.at(3000)
-	d.at(4000)
+	d.mustSend("p1", &ProviderOffer{d.id, 700, 0, 9000, 1, ID{}})
+	d.advanceTo(1000)
+	d.advanceTo(2000)
+	d.reportSample(OK, 0, 0)
+	require.Zero(t, d.activeProvider())
+	d.advanceTo(3000)
+	d.advanceTo(4000)
 	require.Equal(t, None, d.judgement(2).Verdict)
 	require.Equal(t, ServiceEnded, d.service().State)
 	require.Equal(t, uint64(kitBalance-700), d.balance("alice"))
@@ -213,7 +211,7 @@ func TestOfferLapses(t *testing.T) {
 func TestJump(t *testing.T) {
 	d := postService(t, ServicePost{Epochs: 5})
 	d.offer(OK, "p1", 700, 1000, 9000)
-	d.at(1_000_000)
+	d.advanceTo(1_000_000)
 	require.Equal(t, ServiceEnded, d.service().State)
 	for e := range uint32(5) {
 		require.Equal(t, None, d.judgement(e).Verdict)
@@ -224,41 +222,41 @@ func TestJump(t *testing.T) {
 
 var voters = []string{"v1", "v2", "v3", "v4", "v5"}
 
-// votingDeal runs to the first epoch's due time, 2000: commit until 2700, reveal
-// until 2900, final at 3000.
-func votingDeal(t testing.TB, trust uint32, edit ...func(*Genesis)) *deal {
+// newVotingService returns a service that is verified by voting, at time 2000, when its first epoch has just ended.
+// Votes can be committed until 2700 and revealed until 2900. The final deadline is 3000.
+func newVotingService(t testing.TB, trust uint32, edit ...func(*Genesis)) *serviceFixture {
 	caps := func(g *Genesis) {
 		g.Params = append(g.Params, GenesisParam{PanelSize, 5})
 	}
 	d := postService(t, ServicePost{Mechanism: Voting, PanelFee: 100, Epochs: 1, Trust: trust}, append([]func(*Genesis){caps}, edit...)...)
-	if d.s.sound() {
+	if d.s.usesSoundRules() {
 		for _, voter := range kitVoters {
-			d.ok(voter, &VoterEnrol{d.id})
+			d.mustSend(voter, &VoterEnrol{d.id})
 		}
 	}
 	d.offer(OK, "p1", 1000, 1000, 9000)
-	d.at(1000)
-	d.at(2000)
+	d.advanceTo(1000)
+	d.advanceTo(2000)
 	require.Len(t, d.judgement(0).Panel, 5)
 	return d
 }
 
-func (d *deal) seal(name string, v Verdict, bucket uint16) Hash {
+func (d *serviceFixture) seal(name string, v Verdict, bucket uint16) Hash {
 	return VoteSeal(d.id, 0, accountNamed(name), v, bucket, fill32(9), fill32(3))
 }
 
-func (d *deal) vote(want Code, name string, v Verdict, bucket uint16) {
+func (d *serviceFixture) vote(want Code, name string, v Verdict, bucket uint16) {
 	d.t.Helper()
 	require.Equal(d.t, want, d.do(name, &VerdictCommit{d.id, 0, d.seal(name, v, bucket)}))
 }
 
-func (d *deal) revealVote(want Code, name string, v Verdict, bucket uint16) {
+func (d *serviceFixture) revealVote(want Code, name string, v Verdict, bucket uint16) {
 	d.t.Helper()
 	require.Equal(d.t, want, d.do(name, &VerdictReveal{d.id, 0, v, bucket, fill32(9), fill32(3), NoCause}))
 }
 
 func TestVotingErrors(t *testing.T) {
-	d := votingDeal(t, 100)
+	d := newVotingService(t, 100)
 	require.Equal(t, ErrWindow, d.do("v1", &VerdictCommit{Service: fill16(1)}))
 	require.Equal(t, ErrWindow, d.do("v1", &VerdictCommit{Service: d.id, Epoch: 1}))
 	d.vote(ErrNotInPanel, "bob", Pass, 0)
@@ -272,20 +270,20 @@ func TestVotingErrors(t *testing.T) {
 	require.Equal(t, ErrNotDue, d.do("bob", &VerdictFinalize{d.id, 1}))
 	require.Equal(t, ErrNotDue, d.do("bob", &VerdictFinalize{fill16(1), 0}))
 	require.Equal(t, ErrNotDue, d.do("auditor", &SampleReport{Service: d.id}))
-	d.at(2700)
+	d.advanceTo(2700)
 	d.vote(ErrWindow, "v3", Pass, 0)
 	d.revealVote(ErrNotInPanel, "bob", Pass, 0)
-	d.revealVote(ErrSeal, "v3", Pass, 0) // no vote
+	d.revealVote(ErrSeal, "v3", Pass, 0) // v3 has not committed a vote
 	d.revealVote(ErrSeal, "v1", Fail, 0)
 	d.revealVote(ErrSeal, "v1", Pass, 1)
 	require.Equal(t, ErrSeal, d.do("v1", &VerdictReveal{d.id, 0, Pass, 0, fill32(8), fill32(3), NoCause}))
 	d.revealVote(OK, "v1", Pass, 0)
 	d.revealVote(ErrSeal, "v1", Pass, 0)
 	require.Equal(t, ErrWindow, d.do("bob", &VerdictFinalize{d.id, 0}), "v2 may still reveal")
-	d.at(2900)
+	d.advanceTo(2900)
 	d.revealVote(ErrWindow, "v2", Fail, 0)
 	require.Equal(t, ErrWindow, d.do("bob", &VerdictFinalize{d.id, 0}), "9 of 10 is not above 99 %; no result before the final window's end")
-	d.at(3000)
+	d.advanceTo(3000)
 	j := d.judgement(0)
 	require.Equal(t, None, j.Verdict)
 	require.Equal(t, uint64(500), d.account("v1").FreeStake, "all stakes return, unrevealed ones too")
@@ -299,21 +297,21 @@ func TestVotingErrors(t *testing.T) {
 }
 
 func TestVotingPass(t *testing.T) {
-	d := votingDeal(t, 100)
+	d := newVotingService(t, 100)
 	for _, v := range voters[:4] {
 		d.vote(OK, v, Pass, 9500)
 	}
-	d.vote(OK, "v5", Pass, 9000) // another bucket
-	d.at(2700)
+	d.vote(OK, "v5", Pass, 9000) // a different quality score
+	d.advanceTo(2700)
 	for _, v := range voters[:4] {
 		d.revealVote(OK, v, Pass, 9500)
 	}
-	d.at(2900) // v5 does not reveal
-	d.ok("bob", &VerdictFinalize{d.id, 0})
+	d.advanceTo(2900) // v5 does not reveal
+	d.mustSend("bob", &VerdictFinalize{d.id, 0})
 	j := d.judgement(0)
 	require.Equal(t, Pass, j.Verdict)
 	require.Equal(t, uint16(9500), j.QBucket)
-	// Pool 100+50 in four equal shares; 2 left over.
+	// The fee of 100 and the forfeited stake of 50 are split into four shares of 37, with 2 left over.
 	require.Equal(t, uint64(kitBalance+37), d.balance("v1"))
 	require.Equal(t, uint64(500), d.account("v1").FreeStake)
 	require.Equal(t, uint64(450), d.account("v5").FreeStake)
@@ -324,58 +322,57 @@ func TestVotingPass(t *testing.T) {
 	require.Equal(t, uint64(kitBalance-1100), d.balance("alice"))
 }
 
-// TestVotingBuckets: votes for one verdict in different buckets are different
-// groups, unless only the verdict's bit counts.
+// Votes with the same verdict but different quality scores are counted separately, unless QMode is 1.
 func TestVotingBuckets(t *testing.T) {
 	for mode, want := range []Verdict{None, Fail} {
-		d := votingDeal(t, 100, withParam(QMode, uint64(mode)))
+		d := newVotingService(t, 100, withParam(QMode, uint64(mode)))
 		for i, v := range voters {
 			d.vote(OK, v, Fail, uint16(i))
 		}
-		d.at(2700)
+		d.advanceTo(2700)
 		for i, v := range voters {
 			d.revealVote(OK, v, Fail, uint16(i))
 		}
-		d.at(3000)
+		d.advanceTo(3000)
 		require.Equal(t, want, d.judgement(0).Verdict)
 	}
 }
 
-// TestFirstVoteCounts: trust 0 or 1 turns replication off.
+// If Trust is 0 or 1, the first revealed vote decides the verdict.
 func TestFirstVoteCounts(t *testing.T) {
 	for trust := range uint32(2) {
-		d := votingDeal(t, trust)
+		d := newVotingService(t, trust)
 		d.vote(OK, "v1", Pass, 1)
 		d.vote(OK, "v2", Fail, 1)
 		d.vote(OK, "v3", Pass, 1)
-		d.at(2700)
+		d.advanceTo(2700)
 		d.revealVote(OK, "v2", Fail, 1)
 		d.revealVote(OK, "v1", Pass, 1)
 		d.revealVote(OK, "v3", Pass, 1)
-		d.ok("bob", &VerdictFinalize{d.id, 0})
+		d.mustSend("bob", &VerdictFinalize{d.id, 0})
 		require.Equal(t, Fail, d.judgement(0).Verdict)
 		require.Equal(t, uint64(450), d.account("v1").FreeStake)
 	}
 }
 
-// The only vote of an epoch earns no credibility.
+// A voter's credibility score does not rise if no other voter took part in the epoch.
 func TestLoneVote(t *testing.T) {
 	for commits := 1; commits <= 2; commits++ {
-		d := votingDeal(t, 0)
+		d := newVotingService(t, 0)
 		for _, v := range voters[:commits] {
 			d.vote(OK, v, Pass, 1)
 		}
-		d.at(2700)
+		d.advanceTo(2700)
 		for _, v := range voters[:commits] {
 			d.revealVote(OK, v, Pass, 1)
 		}
-		d.ok("bob", &VerdictFinalize{d.id, 0})
+		d.mustSend("bob", &VerdictFinalize{d.id, 0})
 		require.Equal(t, uint32(30+commits-1), d.account("v1").Score)
 	}
 }
 
-// TestCredibility repeats the table of voters needed for a unanimous verdict, and
-// with one fresh dissenter.
+// TestCredibility checks how many agreeing voters a verdict needs, both without dissent and with one dissenting
+// newcomer.
 func TestCredibility(t *testing.T) {
 	scores := []uint32{0, 12, 30, 150, 303}
 	for _, row := range []struct {
@@ -393,20 +390,20 @@ func TestCredibility(t *testing.T) {
 				n := 0
 				for {
 					n++
-					g := &group{verdict: Pass}
+					g := &voteGroup{verdict: Pass}
 					g.weight.SetUint64(1)
 					for range n {
-						var w group
+						var w voteGroup
 						w.weight.SetUint64(weightOf(score))
 						g.weight.Mul(&g.weight, &w.weight)
 					}
-					groups := []*group{g}
+					groups := []*voteGroup{g}
 					if dissent == 1 {
-						other := &group{verdict: Fail}
+						other := &voteGroup{verdict: Fail}
 						other.weight.SetUint64(weightOf(0))
 						groups = append(groups, other)
 					}
-					if accepted(groups, g, row.trust) == g {
+					if winningGroup(groups, g, row.trust) == g {
 						break
 					}
 				}
@@ -416,22 +413,22 @@ func TestCredibility(t *testing.T) {
 	}
 }
 
-// TestPanel: one seat per organisation, none for the parties, at most a third of
-// the seats for fresh voters, and the draw follows the stakes.
+// A drawn panel has at most one seat per organisation, and none for the organisations of the client and the provider.
+// Newcomers get at most a third of the seats, and the draw is weighted by stake.
 func TestPanel(t *testing.T) {
 	k := newKit(t, func(g *Genesis) {
 		g.Params = append(g.Params, GenesisParam{PanelSize, 9})
 		for i := range uint64(60) {
-			a := GenesisAccount{ID: 300 + i, Key: Key(modelled.Public(seedOf(fmt.Sprint("extra", i)))), Roles: Voter, FreeStake: 100, Org: uint32(60 + i%20), Score: 9}
+			a := GenesisAccount{ID: 300 + i, Key: Key(modelledScheme.Public(seedOf(fmt.Sprint("extra", i)))), Roles: Voter, FreeStake: 100, Org: uint32(60 + i%20), Score: 9}
 			switch {
 			case i%3 == 0:
 				a.Score = 8
 			case i%5 == 0:
-				a.Org = 6 // the client's
+				a.Org = 6 // the client's organisation
 			case i%7 == 0:
 				a.FreeStake = 49
 			case i%11 == 0:
-				a.Org = 20 // the provider's
+				a.Org = 20 // the provider's organisation
 			}
 			g.Accounts = append(g.Accounts, a)
 		}
@@ -481,17 +478,17 @@ func TestSampleProperties(t *testing.T) {
 
 func TestUptimeErrors(t *testing.T) {
 	d := postService(t, ServicePost{Mechanism: Uptime, UptimeBps: 9900, Epochs: 2, PanelFee: 10}, func(g *Genesis) {
-		g.Accounts = append(g.Accounts, GenesisAccount{ID: 501, Key: Key(modelled.Public(seedOf("inside"))), Roles: Auditor, Org: 20})
+		g.Accounts = append(g.Accounts, GenesisAccount{ID: 501, Key: Key(modelledScheme.Public(seedOf("inside"))), Roles: Auditor, Org: 20})
 	})
 	d.offer(OK, "p1", 1000, 1000, 9000)
-	d.at(1000)
+	d.advanceTo(1000)
 	report := func(want Code, name string, epoch uint32, up, total uint64) {
 		t.Helper()
 		require.Equal(t, want, d.do(name, &UptimeReport{Service: d.id, Epoch: epoch, UpMS: up, TotalMS: total}))
 	}
 	report(ErrRole, "alice", 0, 1000, 1000)
-	report(ErrReportGap, "auditor", 0, 1000, 1000) // not due
-	d.at(2000)
+	report(ErrReportGap, "auditor", 0, 1000, 1000) // the epoch has not ended yet
+	d.advanceTo(2000)
 	report(ErrReportGap, "auditor", 1, 1000, 1000)
 	report(ErrReportGap, "auditor", 0, 1001, 1000)
 	report(ErrReportGap, "auditor", 0, 999, 999)
@@ -499,19 +496,18 @@ func TestUptimeErrors(t *testing.T) {
 	report(ErrReportGap, "auditor", 0, 990, 1000)
 	require.Equal(t, Pass, d.judgement(0).Verdict)
 	require.Equal(t, uint16(9900), d.judgement(0).QBucket)
-	d.at(3000)
+	d.advanceTo(3000)
 	report(OK, "auditor", 1, 989, 1000)
 	require.Equal(t, Fail, d.judgement(1).Verdict)
 	require.Equal(t, uint64(kitBalance+20), d.balance("auditor"))
 }
 
-// TestSampleOf: the active provider anchors its service's data, and the first
-// beacon fixed after that draws the sample.
+// The audit sample is seeded by the first beacon value after the active provider has anchored the epoch's data.
 func TestSampleOf(t *testing.T) {
 	d := postService(t, ServicePost{SampleK: 10, Epochs: 9}, withParam(BeaconEpoch, 1000))
 	d.offer(OK, "p1", 1000, 1000, 9000)
 	anchor := &AnchorReadings{Site: ServiceSite(d.id), Slot: 0, Count: 120, Root: fill32(1)}
-	d.refuse(ErrRole, "p1", anchor)
+	d.mustReject(ErrRole, "p1", anchor)
 	value := func(epoch uint32) Hash { return fill32(byte(epoch) + 1) }
 	fix := func(epoch uint32) Hash {
 		for r := range uint16(2) {
@@ -519,21 +515,21 @@ func TestSampleOf(t *testing.T) {
 			if epoch == 0 {
 				reveal = Hash{}
 			}
-			d.ok(fmt.Sprint("replica", r), &BeaconReveal{epoch, BeaconCommitment(kitChain, epoch+1, r, value(epoch+1)), reveal})
+			d.mustSend(fmt.Sprint("replica", r), &BeaconReveal{epoch, BeaconCommitment(kitChain, epoch+1, r, value(epoch+1)), reveal})
 		}
 		b, _ := d.s.BeaconOf(epoch)
 		return b.Value
 	}
 	fix(0)
-	d.at(1000)
+	d.advanceTo(1000)
 	fix(1)
-	d.refuse(ErrRole, "p2", anchor)
-	d.ok("p1", anchor)
+	d.mustReject(ErrRole, "p2", anchor)
+	d.mustSend("p1", anchor)
 	_, ok := d.s.SampleOf(d.id, 0)
 	require.False(t, ok, "the beacon of before the anchor does not count")
-	d.at(2000)
+	d.advanceTo(2000)
 	want := fix(2)
-	d.at(3000)
+	d.advanceTo(3000)
 	fix(3)
 	got, ok := d.s.SampleOf(d.id, 0)
 	require.True(t, ok)
@@ -554,13 +550,13 @@ func TestOnlyTheRunningEpochIsAnchored(t *testing.T) {
 		t.Helper()
 		require.Equal(t, want, d.do(name, &AnchorReadings{Site: ServiceSite(d.id), Slot: slot, Count: 120, Root: fill32(1)}))
 	}
-	d.at(1000)
+	d.advanceTo(1000)
 	anchor(ErrRole, "p2", 0)
 	anchor(ErrSlotReplay, "p1", math.MaxUint64)
 	anchor(ErrSlotReplay, "p1", 1)
 	anchor(OK, "p1", 0)
 	anchor(ErrSlotReplay, "p1", 0)
-	d.at(2000)
+	d.advanceTo(2000)
 	require.Equal(t, OK, d.do("auditor", &SampleReport{Service: d.id, Epoch: 0, K: 10, Fails: 2}))
 	anchor(ErrRole, "p1", 1)
 	anchor(ErrSlotReplay, "p2", 0)

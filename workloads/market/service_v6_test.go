@@ -17,151 +17,151 @@ type contractCase struct {
 var contractCases = []contractCase{
 	{"one vote slashes nobody, and silent voters compensate the provider", Voting, func(c contract) {
 		c.begin(kitVoters...)
-		j := c.poll(0, 0, voterWithholds, voterAbstains)
+		j := c.runVote(0, 0, voterWithholds, voterAbstains)
 		require.Equal(c.t, CauseNoQuorum, j.Cause)
 		require.Zero(c.t, j.Slashed)
-		c.gained(gains{"bob": 160 - 3200, "p1": 100, "treasury": 50})
-		c.poll(1, maxRep, maxRep, maxRep)
-		c.stakesAre(450, 400, 450, 450, 450)
-		require.Len(c.t, c.record().Voters(), 3)
+		c.requireGains(gains{"bob": 160 - 3200, "p1": 100, "treasury": 50})
+		c.runVote(1, maxRep, maxRep, maxRep)
+		c.requireStakes(450, 400, 450, 450, 450)
+		require.Len(c.t, c.serviceRow().Voters(), 3)
 	}},
 	{"an absent minority blocks nothing and loses its seats", Voting, func(c contract) {
 		c.begin(kitVoters...)
 		for epoch := range uint32(4) {
-			require.Equal(c.t, epoch < 3, c.record().Enrolled(accountNamed("v4")))
-			c.poll(epoch, maxRep, maxRep, maxRep, voterAbstains)
+			require.Equal(c.t, epoch < 3, c.serviceRow().Enrolled(accountNamed("v4")))
+			c.runVote(epoch, maxRep, maxRep, maxRep, voterAbstains)
 		}
-		c.earned("p1", 400)
-		c.stakesAre(450, 450, 450, 500, 500)
+		c.requireEarned("p1", 400)
+		c.requireStakes(450, 450, 450, 500, 500)
 	}},
 	{"two of five decide nothing, whatever they stake", Voting, func(c contract) {
-		c.ok("v1", &StakeDeposit{90_000})
+		c.mustSend("v1", &StakeDeposit{90_000})
 		c.begin(kitVoters...)
 		for epoch := range uint32(9) {
-			require.Equal(c.t, Pass, c.poll(epoch, 0, 0, maxRep, maxRep, maxRep).Verdict)
+			require.Equal(c.t, Pass, c.runVote(epoch, 0, 0, maxRep, maxRep, maxRep).Verdict)
 		}
-		c.stakesAre(90_000, 0, 450, 450, 450)
+		c.requireStakes(90_000, 0, 450, 450, 450)
 	}},
 	{"enrolling first captures no panel", Voting, func(c contract) {
 		c.begin("v1", "v2")
-		c.activeIs("")
-		c.ok("v3", c.enrolment())
-		c.at(2000)
-		c.ok("v4", c.enrolment())
-		j := c.poll(0, 0, 0, maxRep)
+		c.requireActive("")
+		c.mustSend("v3", c.enrolment())
+		c.advanceTo(2000)
+		c.mustSend("v4", c.enrolment())
+		j := c.runVote(0, 0, 0, maxRep)
 		require.Equal(c.t, None, j.Verdict)
 		require.Len(c.t, j.Panel, 3, "v4 enrolled after the epoch began")
 		require.Len(c.t, c.verdict(1).Panel, 4)
 	}},
 	{"measurement errors cost no stake", Voting, func(c contract) {
 		c.begin(kitVoters...)
-		require.EqualValues(c.t, 9960, c.poll(0, 9900, 9950, 9960, maxRep, 8900).QBucket)
-		c.earned("v1", 15)
-		require.Equal(c.t, CauseLate, c.poll(1, 0, 0, 9800, 9900, maxRep).Cause)
-		c.stakesAre(450, 450, 450, 450, 450)
-		c.poll(2, 9900, 9900, 9900, 8899, voterWithholds)
-		c.stakesAre(450, 450, 450, 400, 400)
+		require.EqualValues(c.t, 9960, c.runVote(0, 9900, 9950, 9960, maxRep, 8900).QBucket)
+		c.requireEarned("v1", 15)
+		require.Equal(c.t, CauseLate, c.runVote(1, 0, 0, 9800, 9900, maxRep).Cause)
+		c.requireStakes(450, 450, 450, 450, 450)
+		c.runVote(2, 9900, 9900, 9900, 8899, voterWithholds)
+		c.requireStakes(450, 450, 450, 400, 400)
 	}},
 	{"leaving excuses only the running epoch, and too few voters suspend the provider", Voting, func(c contract) {
 		c.begin("v1", "v2", "v3", "v4")
-		c.ok("v3", c.departure())
-		c.after(0, 0)
-		c.ok("v4", c.departure())
-		c.poll(0, maxRep, maxRep)
-		c.activeIs("")
-		c.ok("v5", c.enrolment())
-		c.poll(1, maxRep, maxRep)
-		c.stakesAre(450, 450, 500, 450)
-		c.activeIs("p1")
+		c.mustSend("v3", c.departure())
+		c.advancePastEpoch(0, 0)
+		c.mustSend("v4", c.departure())
+		c.runVote(0, maxRep, maxRep)
+		c.requireActive("")
+		c.mustSend("v5", c.enrolment())
+		c.runVote(1, maxRep, maxRep)
+		c.requireStakes(450, 450, 500, 450)
+		c.requireActive("p1")
 	}},
 	{"a late failure changes the provider at the boundary", Voting, func(c contract) {
 		c.begin(kitVoters...)
-		c.ok("p2", c.offerOf("p2"))
-		c.poll(0, 0, 0, 0)
-		c.activeIs("p2")
-		require.Equal(c.t, cameraOf("p1"), c.poll(1, maxRep, maxRep, maxRep).Device)
-		c.earned("p1", 100)
-		c.earned("p2", 0)
+		c.mustSend("p2", c.offerOf("p2"))
+		c.runVote(0, 0, 0, 0)
+		c.requireActive("p2")
+		require.Equal(c.t, cameraOf("p1"), c.runVote(1, maxRep, maxRep, maxRep).Device)
+		c.requireEarned("p1", 100)
+		c.requireEarned("p2", 0)
 	}},
 	{"a successor is paid for the time served", Uptime, func(c contract) {
 		c.begin()
-		c.ok("p2", c.offerOf("p2"))
-		c.after(0, 250)
+		c.mustSend("p2", c.offerOf("p2"))
+		c.advancePastEpoch(0, 250)
 		require.Equal(c.t, CauseResolution, c.audit(0, 0).Cause)
 		require.Equal(c.t, NoCause, c.audit(1, 1000).Cause)
 		c.audit(2, 1000)
-		c.earned("p2", 175)
+		c.requireEarned("p2", 175)
 	}},
 	{"a sole provider below the minimum stake is removed, unless it tops up", Uptime, func(c contract) {
 		c.begin()
 		c.audit(0, 0)
-		c.ok("p1", c.offerOf("p1"))
+		c.mustSend("p1", c.offerOf("p1"))
 		c.audit(1, 1000)
 		c.audit(2, 0)
-		c.activeIs("p1")
+		c.requireActive("p1")
 		c.audit(3, 0)
-		c.activeIs("")
-		c.after(19, 0)
-		c.gained(gains{"bob": -340, "p1": 100, "auditor": 240, "treasury": 560})
+		c.requireActive("")
+		c.advancePastEpoch(19, 0)
+		c.requireGains(gains{"bob": -340, "p1": 100, "auditor": 240, "treasury": 560})
 	}},
 	{"three failures in a row remove a provider, whatever it offers", Uptime, func(c contract) {
 		c.begin()
 		for epoch := range uint32(3) {
-			c.after(epoch, 251)
+			c.advancePastEpoch(epoch, 251)
 			c.audit(epoch, 0)
-			c.ok("p1", c.offerOf("p1"))
-			c.activeIs("p1")
+			c.mustSend("p1", c.offerOf("p1"))
+			c.requireActive("p1")
 		}
-		c.after(3, 0)
-		c.activeIs("")
+		c.advancePastEpoch(3, 0)
+		c.requireActive("")
 	}},
 	{"the client's notice escapes no payment", Voting, func(c contract) {
 		c.begin("v1", "v2", "v3")
-		c.after(0, 1)
-		c.ok("bob", c.notice())
-		c.refuse(ErrWindow, "bob", c.notice())
-		c.poll(0, maxRep, maxRep, maxRep)
-		c.poll(1, maxRep, maxRep, maxRep)
-		c.gained(gains{"bob": -320, "p1": 200, "v1": 40, "v2": 40, "v3": 40})
-		c.stakesAre(500, 500, 500)
+		c.advancePastEpoch(0, 1)
+		c.mustSend("bob", c.notice())
+		c.mustReject(ErrWindow, "bob", c.notice())
+		c.runVote(0, maxRep, maxRep, maxRep)
+		c.runVote(1, maxRep, maxRep, maxRep)
+		c.requireGains(gains{"bob": -320, "p1": 200, "v1": 40, "v2": 40, "v3": 40})
+		c.requireStakes(500, 500, 500)
 	}},
 	{"notice before the start ends the service at once", Voting, func(c contract) {
-		c.ok("v1", c.enrolment())
-		c.ok("bob", c.notice())
-		c.gained(nil)
-		c.stakesAre(500)
+		c.mustSend("v1", c.enrolment())
+		c.mustSend("bob", c.notice())
+		c.requireGains(nil)
+		c.requireStakes(500)
 	}},
 	{"a provider escapes no verdict by notice, sale or revocation", Uptime, func(c contract) {
 		c.begin()
-		c.ok("p1", c.notice())
+		c.mustSend("p1", c.notice())
 		require.Equal(c.t, ErrBusy, c.sellCamera("p1"))
-		c.refuse(ErrBusy, "p1", &DeviceRevoke{Device: cameraOf("p1")})
-		c.after(0, 0)
-		c.activeIs("")
-		c.ok("p1", &DeviceRevoke{Device: cameraOf("p1")})
+		c.mustReject(ErrBusy, "p1", &DeviceRevoke{Device: cameraOf("p1")})
+		c.advancePastEpoch(0, 0)
+		c.requireActive("")
+		c.mustSend("p1", &DeviceRevoke{Device: cameraOf("p1")})
 		require.EqualValues(c.t, 200, c.audit(0, 0).Slashed)
 	}},
 	{"sold and moved cameras are not selected", Uptime, func(c contract) {
 		c.begin()
-		c.ok("p2", c.offerOf("p2"))
-		c.after(0, 0)
+		c.mustSend("p2", c.offerOf("p2"))
+		c.advancePastEpoch(0, 0)
 		require.Equal(c.t, OK, c.sellCamera("p2"))
-		c.ok("auditor", &UptimeReport{c.id, 0, 1000, 1000, 501, NoCause})
+		c.mustSend("auditor", &UptimeReport{c.id, 0, 1000, 1000, 501, NoCause})
 		require.Equal(c.t, CauseLate, c.verdict(0).Cause)
-		c.activeIs("p1")
-		c.ok("p1", &DeviceDescribe{Device: cameraOf("p1"), Lat: -2})
-		c.after(2, 0)
-		c.activeIs("")
+		c.requireActive("p1")
+		c.mustSend("p1", &DeviceDescribe{Device: cameraOf("p1"), Lat: -2})
+		c.advancePastEpoch(2, 0)
+		c.requireActive("")
 		require.Equal(c.t, CauseUnverified, c.verdict(1).Cause)
 	}},
 	{"the maker's revocation ends the paid time but excuses no failure", Uptime, func(c contract) {
 		c.begin()
-		c.ok("p2", c.offerOf("p2"))
-		c.at(1400)
-		c.ok("oem", &DeviceRevoke{Device: cameraOf("p1")})
+		c.mustSend("p2", c.offerOf("p2"))
+		c.advanceTo(1400)
+		c.mustSend("oem", &DeviceRevoke{Device: cameraOf("p1")})
 		c.audit(0, 1000)
-		c.earned("p1", 40)
-		c.ok("oem", &DeviceRevoke{Device: cameraOf("p2")})
+		c.requireEarned("p1", 40)
+		c.mustSend("oem", &DeviceRevoke{Device: cameraOf("p2")})
 		j := c.audit(1, 0)
 		require.Equal(c.t, CauseRevoked, j.Cause)
 		require.NotZero(c.t, j.Slashed)
@@ -174,34 +174,34 @@ func TestVerdictNeedsAMajorityOfThePanel(t *testing.T) {
 		PriceMax: 100, EpochMS: 1000, Epochs: 1, Budget: 100, Mechanism: Voting, Hire: true, Quorum: 2,
 	})
 	c.begin(kitVoters...)
-	j := c.poll(0, 0, 0)
+	j := c.runVote(0, 0, 0)
 	require.Len(t, j.Panel, 4, "the provider's organisation has no seat")
 	require.Equal(t, None, j.Verdict)
 }
 
 func TestOlderServiceSettlesAfterTheUpgrade(t *testing.T) {
-	d := votingDeal(ruled{t, fairRules}, 2)
+	d := newVotingService(testWithRules{t, fairRules}, 2)
 	committee := committeeOf(1, 1, 0, 1, 2, 3)
 	committee.Rules = soundRules
 	d.s.SetCommittee(committee)
 	d.vote(OK, "v1", Pass, 9000)
 	for _, p := range []Payload{&VoterEnrol{d.id}, &VerdictAbstain{d.id, 0}, &ServiceNotice{d.id}} {
-		d.refuse(ErrWindow, "v2", p)
+		d.mustReject(ErrWindow, "v2", p)
 	}
-	d.at(2700)
+	d.advanceTo(2700)
 	d.revealVote(OK, "v1", Pass, 9000)
-	d.at(3000)
+	d.advanceTo(3000)
 	require.Equal(t, Pass, d.judgement(0).Verdict)
 }
 
 func TestServiceFieldsOfVersion6(t *testing.T) {
-	old := newKit(ruled{t, fairRules})
+	old := newKit(testWithRules{t, fairRules})
 	for _, p := range []Payload{
 		&ServicePost{Mechanism: Voting, Quorum: 2}, &ProviderOffer{Device: ID{15: 1}}, &SampleReport{Cause: CauseLate},
 		&UptimeReport{DelayMS: 1, Cause: CauseLate}, &VerdictReveal{Verdict: Fail, Cause: CauseLate},
 		&AttestedVerdict{Verdict: Fail, Cause: CauseLate},
 	} {
-		old.refuse(ErrEncoding, "bob", p)
+		old.mustReject(ErrEncoding, "bob", p)
 		b, err := AppendPayload(nil, p)
 		require.NoError(t, err)
 		again, err := DecodePayload(p.Type(), b)
@@ -211,7 +211,7 @@ func TestServiceFieldsOfVersion6(t *testing.T) {
 		_, err = DecodePayload(p.Type(), b)
 		require.Error(t, err, "%s with a group of zeros", p.Type())
 	}
-	c := codec{enc: true}
-	(&Service{Roster: &Roster{make([]Enrolment, maxRoster)}}).fields(&c)
-	require.Less(t, len(c.b)+len(ID{}), maxRow)
+	c := codec{isEncoding: true}
+	(&Service{Roster: &Roster{make([]Enrolment, maxRoster)}}).encodeOrDecode(&c)
+	require.Less(t, len(c.b)+len(ID{}), maxRowBytes)
 }

@@ -11,17 +11,17 @@ import (
 func (c contract) offerAt(provider string, price, stake uint64) {
 	p := c.offerOf(provider)
 	p.Price, p.Stake = price, stake
-	c.ok(provider, p)
+	c.mustSend(provider, p)
 }
 
-func (c contract) locks(provider string, want uint64) {
+func (c contract) requireLockedStake(provider string, want uint64) {
 	c.t.Helper()
 	o, _ := c.s.Offer(c.id, accountNamed(provider))
 	require.Equal(c.t, want, o.Stake, provider)
 }
 
-// another posts a second service of bob, which requires no stake.
-func (c contract) another(edit func(*ServicePost)) contract {
+// postSecondService posts a second service of bob, which requires no stake.
+func (c contract) postSecondService(edit func(*ServicePost)) contract {
 	p := &ServicePost{
 		PriceMax: 100, EpochMS: 1000, Epochs: 20, Budget: 2000, Mechanism: Uptime, UptimeBps: 9900, Hire: true,
 	}
@@ -32,152 +32,152 @@ func (c contract) another(edit func(*ServicePost)) contract {
 var queueCases = []contractCase{
 	{"a withdrawn request costs its client and frees its offers at the next tick", Uptime, func(c contract) {
 		c.offerAt("p1", 100, 1000)
-		c.ok("bob", c.notice())
-		c.at(1)
-		c.locks("p1", 0)
-		c.gained(gains{"bob": -1, "treasury": 1})
+		c.mustSend("bob", c.notice())
+		c.advanceTo(1)
+		c.requireLockedStake("p1", 0)
+		c.requireGains(gains{"bob": -1, "treasury": 1})
 	}},
 	{"the hold cost follows the stake and the time", Uptime, func(c contract) {
-		c.ok("bob", c.notice())
-		c = c.another(func(p *ServicePost) { p.EpochMS, p.MinStake = day, 10_001 })
-		c.earned("bob", -1-2000-3*41*24)
-		c.at(5*hour + 1)
-		c.ok("bob", c.notice())
-		c.gained(gains{"bob": -19, "treasury": 19})
-		c.refuse(ErrFunds, "bob", &ServicePost{EpochMS: day, Epochs: 1 << 20, Mechanism: Uptime})
-		c.refuse(ErrLimit, "bob", &ServicePost{EpochMS: day + 1, Epochs: 1, Mechanism: Uptime, Hire: true})
-		c.refuse(ErrLimit, "bob", &ServicePost{EpochMS: day + 1, Epochs: 1, Mechanism: Voting})
+		c.mustSend("bob", c.notice())
+		c = c.postSecondService(func(p *ServicePost) { p.EpochMS, p.MinStake = day, 10_001 })
+		c.requireEarned("bob", -1-2000-3*41*24)
+		c.advanceTo(5*hour + 1)
+		c.mustSend("bob", c.notice())
+		c.requireGains(gains{"bob": -19, "treasury": 19})
+		c.mustReject(ErrFunds, "bob", &ServicePost{EpochMS: day, Epochs: 1 << 20, Mechanism: Uptime})
+		c.mustReject(ErrLimit, "bob", &ServicePost{EpochMS: day + 1, Epochs: 1, Mechanism: Uptime, Hire: true})
+		c.mustReject(ErrLimit, "bob", &ServicePost{EpochMS: day + 1, Epochs: 1, Mechanism: Voting})
 	}},
 	{"an epoch without a verdict yields to the next offer, and a low price does not win it back", Uptime, func(c contract) {
 		c.offerAt("p2", 1, 1000)
 		c.begin()
-		c.after(1, 0)
+		c.advancePastEpoch(1, 0)
 		for epoch := uint32(2); epoch < 9; epoch++ {
-			c.activeIs("p1")
+			c.requireActive("p1")
 			c.audit(epoch, 1000)
 		}
-		c.locks("p2", 1000)
+		c.requireLockedStake("p2", 1000)
 	}},
 	{"an unreachable provider is fined and replaced at once", Uptime, func(c contract) {
 		c.offerAt("p2", 1, 1000)
 		c.begin()
-		c.refuse(ErrWindow, "auditor", c.abstention())
-		c.after(0, 100)
-		c.refuse(ErrNotInPanel, "bob", c.abstention())
-		c.ok("auditor", c.abstention())
+		c.mustReject(ErrWindow, "auditor", c.abstention())
+		c.advancePastEpoch(0, 100)
+		c.mustReject(ErrNotInPanel, "bob", c.abstention())
+		c.mustSend("auditor", c.abstention())
 		c.audit(1, 1000)
-		c.earned("p1", 90)
-		c.locks("p2", 999)
+		c.requireEarned("p1", 90)
+		c.requireLockedStake("p2", 999)
 	}},
 	{"only a quorum of voters can have a provider fined", Voting, func(c contract) {
 		c.begin("v1", "v2", "v3")
-		require.Zero(c.t, c.poll(0, voterAbstains, 0, maxRep).Slashed)
-		require.EqualValues(c.t, 1, c.poll(1, voterAbstains, 0, voterAbstains).Slashed)
+		require.Zero(c.t, c.runVote(0, voterAbstains, 0, maxRep).Slashed)
+		require.EqualValues(c.t, 1, c.runVote(1, voterAbstains, 0, voterAbstains).Slashed)
 	}},
 	{"three unpaid epochs of eight end an offer", Uptime, func(c contract) {
 		c.begin()
 		for _, epoch := range []uint32{1, 2, 4, 5, 6} {
 			c.audit(epoch, 1000)
 		}
-		c.after(8, 0)
-		c.activeIs("")
-		c.locks("p1", 1000)
-		c.after(9, 0)
-		c.locks("p1", 0)
+		c.advancePastEpoch(8, 0)
+		c.requireActive("")
+		c.requireLockedStake("p1", 1000)
+		c.advancePastEpoch(9, 0)
+		c.requireLockedStake("p1", 0)
 	}},
 	{"a slashed offer keeps its loss locked, and can be renewed", Uptime, func(c contract) {
 		c.begin()
 		c.audit(0, 0)
 		c.audit(1, 0)
-		c.after(1, 1)
-		c.locks("p1", 360)
+		c.advancePastEpoch(1, 1)
+		c.requireLockedStake("p1", 360)
 		c.offerAt("p1", 70, 1000)
 		c.audit(3, 1000)
-		c.earned("p1", 70)
-		c.at(day - 1)
-		c.at(day)
-		c.locks("p1", 360)
-		c.at(2*day + 1)
-		c.locks("p1", 0)
+		c.requireEarned("p1", 70)
+		c.advanceTo(day - 1)
+		c.advanceTo(day)
+		c.requireLockedStake("p1", 360)
+		c.advanceTo(2*day + 1)
+		c.requireLockedStake("p1", 0)
 	}},
 	{"a vacancy goes to the earlier offer, which a cheaper one replaces after a verdict", Voting, func(c contract) {
 		c.begin("v1", "v2", "v3")
-		c.ok("v3", c.departure())
+		c.mustSend("v3", c.departure())
 		c.offerAt("p2", 1, 1000)
-		c.poll(0, maxRep, maxRep, maxRep)
-		c.activeIs("")
-		c.ok("v3", c.enrolment())
-		c.after(3, 0)
-		c.activeIs("p1")
-		c.poll(3, maxRep, maxRep, maxRep)
-		c.activeIs("p2")
+		c.runVote(0, maxRep, maxRep, maxRep)
+		c.requireActive("")
+		c.mustSend("v3", c.enrolment())
+		c.advancePastEpoch(3, 0)
+		c.requireActive("p1")
+		c.runVote(3, maxRep, maxRep, maxRep)
+		c.requireActive("p2")
 		require.Equal(c.t, OfferCandidate, c.s.offers.get(partyKey{c.id, accountNamed("p1")}).State)
 	}},
 	{"an offer that cannot pay fines waits behind one that can", Uptime, func(c contract) {
-		c = c.another(func(*ServicePost) {})
+		c = c.postSecondService(func(*ServicePost) {})
 		c.offerAt("p1", 100, 2)
 		c.offerAt("p2", 1, 1)
-		c.at(1000)
+		c.advanceTo(1000)
 		for epoch := range uint32(3) {
 			c.audit(epoch, 1000)
-			c.activeIs("p1")
+			c.requireActive("p1")
 		}
 		require.EqualValues(c.t, 1, c.audit(3, 0).Slashed)
 	}},
 	{"a provider that stops after a paid epoch is a setback, and its loss expires", Uptime, func(c contract) {
-		c = c.another(func(p *ServicePost) { p.EpochMS, p.QMin = day, 9000 })
+		c = c.postSecondService(func(p *ServicePost) { p.EpochMS, p.QMin = day, 9000 })
 		c.offerAt("p1", 100, 1000)
 		for epoch, up := range []uint64{day, 0} {
-			c.at(uint64(epoch+2) * day)
-			c.ok("auditor", &UptimeReport{Service: c.id, Epoch: uint32(epoch), UpMS: up, TotalMS: day})
+			c.advanceTo(uint64(epoch+2) * day)
+			c.mustSend("auditor", &UptimeReport{Service: c.id, Epoch: uint32(epoch), UpMS: up, TotalMS: day})
 		}
-		require.EqualValues(c.t, 1, c.record().Setbacks)
-		c.at(4 * day)
+		require.EqualValues(c.t, 1, c.serviceRow().Setbacks)
+		c.advanceTo(4 * day)
 		require.Zero(c.t, c.s.offers.get(partyKey{c.id, accountNamed("p1")}).Lost)
-		c.ok("p1", c.notice())
-		c.at(5 * day)
+		c.mustSend("p1", c.notice())
+		c.advanceTo(5 * day)
 		c.offerAt("p1", 100, 1000)
-		c.ok("auditor", &UptimeReport{Service: c.id, Epoch: 3, UpMS: day, TotalMS: day})
-		c.at(6 * day)
-		c.activeIs("p1") // a renewed offer starts with its promised quality
+		c.mustSend("auditor", &UptimeReport{Service: c.id, Epoch: 3, UpMS: day, TotalMS: day})
+		c.advanceTo(6 * day)
+		c.requireActive("p1") // a renewed offer starts with its promised quality
 	}},
 	{"a revoked device pays for the epoch that it held", Uptime, func(c contract) {
 		c.begin()
-		c.ok("oem", &DeviceRevoke{Device: cameraOf("p1")})
+		c.mustSend("oem", &DeviceRevoke{Device: cameraOf("p1")})
 		require.EqualValues(c.t, 1, c.audit(0, 1000).Slashed)
 	}},
 	{"an outvoted voter loses only its fee", Voting, func(c contract) {
 		c.begin(kitVoters...)
-		c.poll(0, 0, voterWithholds, maxRep, maxRep, maxRep)
-		c.stakesAre(450, 400)
-		c.earned("v1", 0)
+		c.runVote(0, 0, voterWithholds, maxRep, maxRep, maxRep)
+		c.requireStakes(450, 400)
+		c.requireEarned("v1", 0)
 	}},
 	{"a backlog in the expiry queue costs its author, and no voter", Voting, func(c contract) {
 		c.begin("v1", "v2", "v3")
 		for range 3 {
-			c.ok("carol", &ServicePost{EpochMS: 10, Epochs: 100, Mechanism: Uptime})
+			c.mustSend("carol", &ServicePost{EpochMS: 10, Epochs: 100, Mechanism: Uptime})
 		}
-		c.at(2000)
-		c.refuse(ErrWindow, "v1", c.abstention())
-		c.at(3000)
+		c.advanceTo(2000)
+		c.mustReject(ErrWindow, "v1", c.abstention())
+		c.advanceTo(3000)
 		require.Equal(c.t, CauseNoQuorum, c.verdict(0).Cause)
-		c.gained(gains{"bob": 160 - 3200 - 1, "carol": -300, "treasury": 300})
+		c.requireGains(gains{"bob": 160 - 3200 - 1, "carol": -300, "treasury": 300})
 	}},
 	{"only the owner of a named device needs no provider role", Uptime, func(c contract) {
 		require.Equal(c.t, OK, c.sellCamera("p1"))
-		c.ok("carol", &StakeDeposit{1000})
-		c.refuse(ErrRole, "carol", c.offerOf("p1"))
-		c = c.another(func(p *ServicePost) { p.Device = cameraOf("p1") })
-		c.refuse(ErrNotOwner, "bob", c.offerOf("p1"))
-		c.ok("carol", c.offerOf("p1"))
+		c.mustSend("carol", &StakeDeposit{1000})
+		c.mustReject(ErrRole, "carol", c.offerOf("p1"))
+		c = c.postSecondService(func(p *ServicePost) { p.Device = cameraOf("p1") })
+		c.mustReject(ErrNotOwner, "bob", c.offerOf("p1"))
+		c.mustSend("carol", c.offerOf("p1"))
 	}},
 	{"a named device excludes all others, and its owner earns no slash back", Uptime, func(c contract) {
-		c.refuse(ErrLimit, "bob", &ServicePost{EpochMS: 1000, Epochs: 1, Mechanism: Uptime, Device: cameraOf("p1")})
-		c = c.another(func(p *ServicePost) { p.Device = cameraOf("p1") })
-		c.refuse(ErrTermsChanged, "p2", c.offerOf("p2"))
+		c.mustReject(ErrLimit, "bob", &ServicePost{EpochMS: 1000, Epochs: 1, Mechanism: Uptime, Device: cameraOf("p1")})
+		c = c.postSecondService(func(p *ServicePost) { p.Device = cameraOf("p1") })
+		c.mustReject(ErrTermsChanged, "p2", c.offerOf("p2"))
 		c.begin()
 		require.EqualValues(c.t, 200, c.audit(0, 0).Slashed)
-		require.Zero(c.t, c.record().BonusPool)
+		require.Zero(c.t, c.serviceRow().BonusPool)
 	}},
 }
 
@@ -185,23 +185,23 @@ func TestQuorumIsAMajorityOfTheVoters(t *testing.T) {
 	for _, x := range []struct{ panelSize, asked, want uint8 }{
 		{9, 0, 3}, {9, 2, 3}, {9, 5, 3}, {9, 33, 3}, {3, 0, 2}, {3, 3, 3}, {3, 4, 3},
 	} {
-		k := newKit(ruled{t, queueRules}, withParam(PanelSize, uint64(x.panelSize)))
-		k.ok("bob", &ServicePost{EpochMS: 1000, Epochs: 1, Mechanism: Voting, Quorum: x.asked})
+		k := newKit(testWithRules{t, queueRules}, withParam(PanelSize, uint64(x.panelSize)))
+		k.mustSend("bob", &ServicePost{EpochMS: 1000, Epochs: 1, Mechanism: Voting, Quorum: x.asked})
 		require.Equal(t, x.want, k.s.services.get(k.resultID()).Quorum, "%+v", x)
 	}
 }
 
 func TestServiceOfVersion6KeepsItsTermsAfterTheUpgrade(t *testing.T) {
 	c := newContract(t, Uptime)
-	c.refuse(ErrEncoding, "bob", &ServicePost{Mechanism: Uptime, Hire: true, Device: ID{1}})
+	c.mustReject(ErrEncoding, "bob", &ServicePost{Mechanism: Uptime, Hire: true, Device: ID{1}})
 	c.begin()
 	committee := committeeOf(1, 1, 0, 1, 2, 3)
 	committee.Rules = queueRules
 	c.s.SetCommittee(committee)
-	c.after(0, 0)
-	c.refuse(ErrWindow, "auditor", c.abstention())
+	c.advancePastEpoch(0, 0)
+	c.mustReject(ErrWindow, "auditor", c.abstention())
 	c.audit(19, 1000)
-	c.at(hour)
-	c.earned("bob", -160)
-	c.locks("p1", 1000)
+	c.advanceTo(hour)
+	c.requireEarned("bob", -160)
+	c.requireLockedStake("p1", 1000)
 }

@@ -11,30 +11,33 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// NewShared returns a constructor of applications for the replicas of a simulation. They begin in the state first, of
-// which it takes ownership, and execute each history once for all of them. One goroutine must use all of them.
+// NewShared returns a constructor of applications for the replicas of a simulation. The applications share their work:
+// an operation that several replicas apply in the same state is executed only once. They all begin in the given state,
+// of which NewShared takes ownership. They must all be used from one goroutine.
 //
-// They behave like a State, including their signature checks and snapshots, except that Root is modelled: it is derived
-// from the sum of h's digests of all rows. Equal roots still mean equal states, but proofs do not lead to them.
+// Each application behaves like a State, including its signature checks and snapshots. Only Root differs: it is derived
+// from the sum of h's digests of all rows. Equal roots still mean equal states, but Merkle proofs do not verify against
+// these roots.
 func NewShared(first *State, h protocols.Hasher) func() protocols.Application {
-	return newSharedExecution(first, h, sharedWindow).newReplica
+	return newSharedExecution(first, h, maxReplicaLagOps).newReplica
 }
 
-// sharedWindow is how many operations a replica may lag before it has to execute them itself.
-const sharedWindow = 1 << 14
+// maxReplicaLagOps is the number of operations by which a replica may lag and still reuse the results of other
+// replicas.
+const maxReplicaLagOps = 1 << 14
 
 // sharedReplica is one replica's position in a sharedExecution. It holds no rows.
 type sharedReplica struct {
 	exec *sharedExecution
-	// unreleased has the states from the last released version to the current version.
-	unreleased []*historyNode
+	// unreleasedNodes has the states from the last released version to the current version.
+	unreleasedNodes []*historyNode
 }
 
 func (x *sharedExecution) newReplica() protocols.Application {
-	return &sharedReplica{x, []*historyNode{x.first}}
+	return &sharedReplica{x, []*historyNode{x.initialNode}}
 }
 
-func (r *sharedReplica) current() *historyNode { return r.unreleased[len(r.unreleased)-1] }
+func (r *sharedReplica) current() *historyNode { return r.unreleasedNodes[len(r.unreleasedNodes)-1] }
 
 // Checks implements protocols.Application.
 func (r *sharedReplica) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
@@ -44,7 +47,7 @@ func (r *sharedReplica) Checks(dst []protocols.SigCheck, op []byte) []protocols.
 // Apply implements protocols.Application.
 func (r *sharedReplica) Apply(op []byte, verify protocols.Verify) []byte {
 	n := r.exec.apply(r.current(), op, verify)
-	r.unreleased = append(r.unreleased, n)
+	r.unreleasedNodes = append(r.unreleasedNodes, n)
 	return n.result
 }
 
@@ -54,10 +57,10 @@ func (r *sharedReplica) Query(q []byte) []byte { return r.exec.checkOut(r.curren
 // Audit implements protocols.Auditor.
 func (r *sharedReplica) Audit() error { return r.exec.checkOut(r.current()).Audit() }
 
-// CoalescesBlocks is State.CoalescesBlocks.
-func (r *sharedReplica) CoalescesBlocks() bool { return r.current().signing.rules >= batchRules }
+// CoalescesBlocks is like [State.CoalescesBlocks], for the replica's current state.
+func (r *sharedReplica) CoalescesBlocks() bool { return r.current().signingContext.rules >= batchRules }
 
-// LastTick is State.LastTick.
+// LastTick is like [State.LastTick], for the replica's current state.
 func (r *sharedReplica) LastTick() LastTick { return r.current().lastTick }
 
 // Version implements protocols.Application.
@@ -68,22 +71,23 @@ func (r *sharedReplica) Root() protocols.Digest { return r.current().rows.digest
 
 // Rollback implements protocols.Application.
 func (r *sharedReplica) Rollback(v uint64) error {
-	floor := r.unreleased[0].version
+	floor := r.unreleasedNodes[0].version
 	if err := checkRollback(v, floor, r.Version()); err != nil {
 		return err
 	}
-	r.unreleased = slices.Delete(r.unreleased, int(v-floor)+1, len(r.unreleased))
+	r.unreleasedNodes = slices.Delete(r.unreleasedNodes, int(v-floor)+1, len(r.unreleasedNodes))
 	return nil
 }
 
 // Release implements protocols.Application.
 func (r *sharedReplica) Release(v uint64) {
-	if floor := r.unreleased[0].version; v > floor {
-		r.unreleased = slices.Delete(r.unreleased, 0, int(min(v, r.Version())-floor))
+	if floor := r.unreleasedNodes[0].version; v > floor {
+		r.unreleasedNodes = slices.Delete(r.unreleasedNodes, 0, int(min(v, r.Version())-floor))
 	}
 }
 
-// deferringWriter accepts a snapshot by reference. The writers of smr.Executor implement it.
+// deferringWriter is a writer that accepts a function to encode a snapshot later, instead of the snapshot's bytes. The
+// writers of smr.Executor implement this interface.
 type deferringWriter interface {
 	WriteDeferred(size int, write func(io.Writer) error, zeros func(n int) []byte) error
 }
@@ -100,11 +104,11 @@ func (r *sharedReplica) Snapshot(w io.Writer) error {
 
 // Restore implements protocols.Application. The snapshot is decoded and verified as by State.Restore.
 func (r *sharedReplica) Restore(from io.Reader) error {
-	s := newState(r.exec.first.base.config)
+	s := newState(r.exec.initialNode.base.config)
 	if err := s.Restore(from); err != nil {
 		return err
 	}
-	r.unreleased = []*historyNode{r.exec.baseNode(s)}
+	r.unreleasedNodes = []*historyNode{r.exec.baseNode(s)}
 	return nil
 }
 

@@ -8,31 +8,37 @@ import (
 	"github.com/edgebft/edgebft/internal/app/wrapper"
 )
 
-// bundleBytesPerOperation converts the size of a bundle to the operations that the limits of a sharedExecution count.
-// It exceeds the size of a transaction, so that a working copy's journal covers a portal's bundles in flight.
+// bundleBytesPerOperation is the number of bundle bytes that count as one operation toward the limits of a
+// sharedExecution. The value exceeds the size of a transaction, so that a working copy's undo journal is long enough
+// for the bundles that a portal has in flight.
 const bundleBytesPerOperation = 512
 
-func (n *historyNode) bundleWeight() int { return wrapper.BundleSize(n.op) / bundleBytesPerOperation }
-
-// generation divides a history by the weight of its bundles. Its owner retains the current and the previous generation.
-type generation struct {
-	start  uint64
-	weight int
+func (n *historyNode) bundleSizeInOps() int {
+	return wrapper.BundleSize(n.op) / bundleBytesPerOperation
 }
 
-// add counts a node at a point of the history. If that completes the generation, it returns the generation's start.
-func (g *generation) add(n *historyNode, at uint64, maxWeight int) (start uint64, complete bool) {
-	if g.weight += n.bundleWeight(); g.weight <= maxWeight {
+// historySegment is a stretch of history that ends once its bundles exceed a total size. Users of this type bound their
+// memory by retaining only the current and the previous segment.
+type historySegment struct {
+	start           uint64
+	bundleSizeInOps int
+}
+
+// add adds the size of n's bundle to the segment. If the total then exceeds maxWeight, add returns the start of the
+// completed segment and true. The parameter at then becomes the start of the next segment.
+func (g *historySegment) add(n *historyNode, at uint64, maxWeight int) (start uint64, complete bool) {
+	if g.bundleSizeInOps += n.bundleSizeInOps(); g.bundleSizeInOps <= maxWeight {
 		return 0, false
 	}
-	start, *g = g.start, generation{start: at}
+	start, *g = g.start, historySegment{start: at}
 	return start, true
 }
 
-// evictBefore evicts the nodes that were created, and the copies that were last used, before a value of executed.
+// evictBefore evicts the nodes whose createdAt, and the working copies whose lastUsed, is below the given count of
+// executed operations.
 func (x *sharedExecution) evictBefore(executed uint64) {
-	for i, branches := range x.recent {
-		x.recent[i] = slices.DeleteFunc(branches, func(n *historyNode) bool { return n.createdAt < executed })
+	for i, branches := range x.recentNodes {
+		x.recentNodes[i] = slices.DeleteFunc(branches, func(n *historyNode) bool { return n.createdAt < executed })
 	}
 	x.copies = slices.DeleteFunc(x.copies, func(w *workingCopy) bool { return w.lastUsed < executed })
 }

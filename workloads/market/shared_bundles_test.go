@@ -14,7 +14,7 @@ import (
 
 func TestSharedExecutionLimitsBundlesInBytes(t *testing.T) {
 	const window, windowBytes, size = 128, 128 * bundleBytesPerOperation, 8 << 10
-	x, c := newGeneratorExecution(t, bundleRules, window), newTxGenerator(ruled{t, bundleRules}, 1)
+	x, c := newGeneratorExecution(t, bundleRules, window), newTxGenerator(testWithRules{t, bundleRules}, 1)
 	replicas := []protocols.Application{x.newReplica(), x.newReplica()}
 	var ops [][]byte
 	for range 100 {
@@ -26,14 +26,14 @@ func TestSharedExecutionLimitsBundlesInBytes(t *testing.T) {
 			r.Release(r.Version())
 		}
 	}
-	require.EqualValues(t, len(ops), x.executed)
-	require.LessOrEqual(t, len(slices.Concat(x.recent...)), windowBytes/size+2, "reusable nodes")
-	require.LessOrEqual(t, int(x.copies[0].version-x.copies[0].floor), windowBytes/2/size+2, "journal")
+	require.EqualValues(t, len(ops), x.executedOps)
+	require.LessOrEqual(t, len(slices.Concat(x.recentNodes...)), windowBytes/size+2, "reusable nodes")
+	require.LessOrEqual(t, int(x.copies[0].version-x.copies[0].releasedVersion), windowBytes/2/size+2, "journal")
 	last, retained := replicas[0].(*sharedReplica).current(), 0
 	for n := last; n.parent != nil; n = n.parent {
 		retained++
 	}
-	require.LessOrEqual(t, retained, max(2*window, last.count/2)*bundleBytesPerOperation/size, "nodes since a base")
+	require.LessOrEqual(t, retained, max(2*window, last.rowCount/2)*bundleBytesPerOperation/size, "nodes since a base")
 
 	late := x.newReplica()
 	for _, op := range ops {

@@ -11,22 +11,23 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// announcement is the result of State.Checks for an operation without inner signatures. It holds in every state with
-// the same signingContext.
-type announcement struct {
-	op      []byte
-	signing signingContext
-	checks  []protocols.SigCheck
+// cachedChecks is the result of State.Checks for an operation whose payload contains no signatures. The result is valid
+// in every state with the same signingContext.
+type cachedChecks struct {
+	op             []byte
+	signingContext signingContext
+	checks         []protocols.SigCheck
 }
 
-func (x *sharedExecution) announcementSlot(op []byte) **announcement {
+func (x *sharedExecution) checksCacheEntry(op []byte) **cachedChecks {
 	tail := op[max(len(op)-len(Sig{}), 0):]
-	return &x.announced[crc32.ChecksumIEEE(tail)%uint32(len(x.announced))]
+	return &x.checksCache[crc32.ChecksumIEEE(tail)%uint32(len(x.checksCache))]
 }
 
-// checks is State.Checks in the state of a node. Most replicas lag behind the working copy, so it avoids moving the copy.
+// checks returns the result of State.Checks in the state of the given node. It avoids rolling the working copy back
+// where possible, because most replicas lag behind that copy.
 func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op []byte) []protocols.SigCheck {
-	if transactions, ok := DecodeBundle(op); ok && at.signing.rules >= bundleRules {
+	if transactions, ok := DecodeBundle(op); ok && at.signingContext.rules >= bundleRules {
 		for _, tx := range transactions {
 			dst = x.checks(dst, at, tx)
 		}
@@ -35,8 +36,8 @@ func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op [
 	if federation.IsOperation(op) {
 		return x.checkOut(at).Checks(dst, op)
 	}
-	slot := x.announcementSlot(op)
-	if a := *slot; a != nil && a.signing == at.signing && bytes.Equal(a.op, op) {
+	slot := x.checksCacheEntry(op)
+	if a := *slot; a != nil && a.signingContext == at.signingContext && bytes.Equal(a.op, op) {
 		return append(dst, a.checks...)
 	}
 	w := x.copyForChecks(at)
@@ -48,11 +49,11 @@ func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op [
 		defer rewindRow(w.models, p.Model, at.version)()
 	case *ClockTick:
 		defer rewindRow(w.clock, 0, at.version)()
-	case innerSigned:
+	case innerSignedPayload:
 		w = x.checkOut(at)
 	default:
 		all := w.Checks(dst, op)
-		*slot = &announcement{bytes.Clone(op), at.signing, slices.Clone(all[len(dst):])}
+		*slot = &cachedChecks{bytes.Clone(op), at.signingContext, slices.Clone(all[len(dst):])}
 		return all
 	}
 	return w.Checks(dst, op)
@@ -61,15 +62,16 @@ func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op [
 // copyForChecks returns a copy in the state of n, or in a later state with the same signingContext.
 func (x *sharedExecution) copyForChecks(n *historyNode) *workingCopy {
 	for _, w := range x.copies {
-		if w.reaches(n.stateID) && w.path[len(w.path)-1].signing == n.signing {
-			w.lastUsed = x.executed
+		if w.canRollBackTo(n.stateID) && w.path[len(w.path)-1].signingContext == n.signingContext {
+			w.lastUsed = x.executedOps
 			return w
 		}
 	}
 	return x.checkOut(n)
 }
 
-// rewindRow makes reads of one row return its value at an unreleased version, until restore is called.
+// rewindRow temporarily resets one row to its value at an earlier, unreleased version. The returned function restores
+// the current value.
 func rewindRow[K comparable, V any](t *table[K, V], k K, version uint64) (restore func()) {
 	journal := journalAfter(t, version)
 	for i := range journal {
@@ -79,12 +81,12 @@ func rewindRow[K comparable, V any](t *table[K, V], k K, version uint64) (restor
 		}
 		current, exists := t.rows[k]
 		spare := takeSlot(t)
-		writable(t, spare).val = u.old
-		if t.rows[k] = spare; u.kind == created {
+		writableRow(t, spare).val = u.old
+		if t.rows[k] = spare; u.kind == rowCreated {
 			delete(t.rows, k)
 		}
 		return func() {
-			t.free = append(t.free, spare)
+			t.freeSlots = append(t.freeSlots, spare)
 			if t.rows[k] = current; !exists {
 				delete(t.rows, k)
 			}

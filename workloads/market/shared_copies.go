@@ -9,26 +9,27 @@ import (
 )
 
 // workingCopy is a State that moves between history nodes by rollback and replay. One copy serves all replicas while
-// they agree. Copies are added when moving between divergent histories has cost more than a copy does.
+// they agree. Another copy is added once switching between divergent histories has cost more than copying the state.
 type workingCopy struct {
 	*State
 	// path identifies the states from the released version to the current version.
 	path []stateID
-	// undone counts the transactions that were rolled back, less one for each new transaction.
-	undone   int
-	lastUsed uint64     // a value of sharedExecution.executed
-	bundles  generation // by version
+	// rolledBackTxs measures wasted work. It rises by one for each rolled-back transaction, and falls by one for each
+	// newly executed transaction.
+	rolledBackTxs  int
+	lastUsed       uint64         // sharedExecution.executedOps at the last use
+	currentSegment historySegment // its start is a version
 }
 
-// rowsPerOperation is roughly how many rows can be copied in the time of one operation.
-const rowsPerOperation = 16
+// rowCopiesPerOperation is roughly how many rows can be copied in the time of one operation.
+const rowCopiesPerOperation = 16
 
 // journalLength is the number of versions that a working copy retains when it releases older ones.
-func (x *sharedExecution) journalLength() int { return len(x.recent) / 4 }
+func (x *sharedExecution) journalLength() int { return len(x.recentNodes) / 4 }
 
-// reaches reports whether the copy is in this state or can roll back to it.
-func (w *workingCopy) reaches(id stateID) bool {
-	return w.floor <= id.version && id.version <= w.version && w.path[id.version-w.floor] == id
+// canRollBackTo reports whether the copy is in this state or can roll back to it.
+func (w *workingCopy) canRollBackTo(id stateID) bool {
+	return w.releasedVersion <= id.version && id.version <= w.version && w.path[id.version-w.releasedVersion] == id
 }
 
 // push records the state after an operation, and bounds the journal.
@@ -37,36 +38,37 @@ func (w *workingCopy) push(n *historyNode, keep int) {
 		w.path = slices.Delete(w.path, 0, keep)
 		w.Release(w.path[0].version)
 	}
-	if start, complete := w.bundles.add(n, n.version, keep); complete && w.floor < start && start < w.version {
-		w.path = slices.Delete(w.path, 0, int(start-w.floor))
+	if start, complete := w.currentSegment.add(n, n.version, keep); complete && w.releasedVersion < start &&
+		start < w.version {
+		w.path = slices.Delete(w.path, 0, int(start-w.releasedVersion))
 		w.Release(start)
 	}
 }
 
-// checkOut returns a working copy in the state of a node. It stays in that state until the next call.
+// checkOut returns a working copy in the state of node n. The copy stays in that state until the next call.
 func (x *sharedExecution) checkOut(n *historyNode) *workingCopy {
 	for _, w := range x.copies {
-		if w.version == n.version && w.reaches(n.stateID) {
-			w.lastUsed = x.executed
+		if w.version == n.version && w.canRollBackTo(n.stateID) {
+			w.lastUsed = x.executedOps
 			return w
 		}
 	}
-	copyCost := n.count / rowsPerOperation
+	copyCost := n.rowCount / rowCopiesPerOperation
 	w, fork := x.nearestCopy(n, copyCost)
 	switch {
 	case w == nil:
 		w = x.addCopy(fork.base, []stateID{fork.stateID})
-	case w.undone > copyCost:
-		w.undone = 0
-		// The new copy can roll back beyond the fork, as speculative replicas do when they abort.
-		w = x.addCopy(w.State, slices.Clone(w.path[max(int(fork.version-w.floor)-x.journalLength()/4, 0):]))
+	case w.rolledBackTxs > copyCost:
+		w.rolledBackTxs = 0
+		// Keep some undo history from before the fork, because speculative replicas roll back further when they abort.
+		w = x.addCopy(w.State, slices.Clone(w.path[max(int(fork.version-w.releasedVersion)-x.journalLength()/4, 0):]))
 	default:
 		position := w.Position()
 		w.revertTo(fork.version)
-		w.undone += int(position - w.Position())
+		w.rolledBackTxs += int(position - w.Position())
 	}
 	w.revertTo(fork.version)
-	w.path = w.path[:fork.version-w.floor+1]
+	w.path = w.path[:fork.version-w.releasedVersion+1]
 	missing := make([]*historyNode, 0, n.version-fork.version)
 	for ; n != fork; n = n.parent {
 		missing = append(missing, n)
@@ -75,20 +77,21 @@ func (x *sharedExecution) checkOut(n *historyNode) *workingCopy {
 		n.replay(w.State)
 		w.push(n, x.journalLength())
 	}
-	w.lastUsed = x.executed
+	w.lastUsed = x.executedOps
 	return w
 }
 
-// nearestCopy returns the copy that is cheapest to move to n, and the ancestor of n to which it must roll back. Work
-// that a copy has undone counts against it, so that idle copies are used. Without a copy, the ancestor has a base.
+// nearestCopy returns the copy that is cheapest to move to n, and the ancestor of n to which the copy must roll back. A
+// copy's earlier rollbacks add to its cost, so that idle copies are preferred. If no copy can reach n, the copy is nil
+// and the ancestor is the node that holds a full state (historyNode.base).
 func (x *sharedExecution) nearestCopy(n *historyNode, copyCost int) (best *workingCopy, fork *historyNode) {
 	minCost := math.MaxInt
 	for replays := 0; replays < minCost && n != nil; replays, n = replays+1, n.parent {
 		for _, w := range x.copies {
-			if !w.reaches(n.stateID) {
+			if !w.canRollBackTo(n.stateID) {
 				continue
 			}
-			if cost := replays + int(w.version-n.version) + min(w.undone, copyCost); cost < minCost {
+			if cost := replays + int(w.version-n.version) + min(w.rolledBackTxs, copyCost); cost < minCost {
 				best, fork, minCost = w, n, cost
 			}
 		}
@@ -99,7 +102,8 @@ func (x *sharedExecution) nearestCopy(n *historyNode, copyCost int) (best *worki
 	return best, fork
 }
 
-// addCopy adds a copy of s that can roll back along path. At the bound it evicts the oldest copy.
+// addCopy adds a working copy of s that can roll back to the states in path. If there are already maxBranches copies,
+// it evicts the oldest.
 func (x *sharedExecution) addCopy(s *State, path []stateID) *workingCopy {
 	if len(x.copies) == maxBranches {
 		x.copies = slices.Delete(x.copies, 0, 1)
@@ -111,19 +115,20 @@ func (x *sharedExecution) addCopy(s *State, path []stateID) *workingCopy {
 
 func (x *sharedExecution) dropIdleCopies() {
 	x.copies = slices.DeleteFunc(x.copies, func(w *workingCopy) bool {
-		return x.executed-w.lastUsed > uint64(len(x.recent))
+		return x.executedOps-w.lastUsed > uint64(len(x.recentNodes))
 	})
 }
 
-// clone returns an independent state that can roll back to version floor. It builds its tree when a root is needed.
+// clone returns an independent state that can roll back to the given version. The clone builds its Merkle tree only
+// when a root is needed.
 func (s *State) clone(floor uint64) *State {
 	c := newState(s.config)
-	c.version, c.floor, c.step = s.version, floor, s.step
+	c.version, c.releasedVersion, c.journalStep = s.version, floor, s.journalStep
 	for i, t := range s.tables {
 		t.copyTo(c.tables[i])
 		t.copyJournalTo(c.tables[i], floor)
 	}
-	c.rareRoots = true
+	c.skipHashAhead = true
 	c.unshare()
 	return c
 }
@@ -134,6 +139,6 @@ func (t *tableStore[K, V]) copyJournalTo(other anyTable, floor uint64) {
 
 // journalAfter returns the journal entries of the operations after a version.
 func journalAfter[K comparable, V any](t *table[K, V], version uint64) []undo[K, V] {
-	kept := t.undo[t.head:]
+	kept := t.undo[t.undoStart:]
 	return kept[sort.Search(len(kept), func(i int) bool { return kept[i].step > lastStep(version) }):]
 }

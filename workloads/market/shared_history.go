@@ -12,41 +12,43 @@ import (
 // sharedExecution records the histories of all replicas of a simulation. The first replica to apply an operation in a
 // state executes it on a workingCopy. The others reuse the result if their signature checks give the same verdicts.
 type sharedExecution struct {
-	first *historyNode
-	// recent has the nodes of the latest versions, indexed by version modulo its length, which is the window.
-	recent [][]*historyNode
-	copies []*workingCopy
-	// executed counts the operations that were not reused. It is the clock by which idle copies expire.
-	executed uint64
-	bundles  generation // by executed
-	hasher   rowHasher
-	// announced caches the results of Checks, indexed by a checksum of the operation.
-	announced []*announcement
+	initialNode *historyNode
+	// recentNodes is a ring buffer with the nodes of the latest versions, indexed by version.
+	recentNodes [][]*historyNode
+	copies      []*workingCopy
+	// executedOps counts the operations that were executed rather than reused. The age of idle copies is measured by
+	// this count.
+	executedOps    uint64
+	currentSegment historySegment // its start is a value of executedOps
+	hasher         rowHasher
+	// checksCache caches the results of Checks, indexed by a checksum of the operation.
+	checksCache []*cachedChecks
 
 	snapshot   []byte // the last encoded snapshot
 	snapshotID stateID
 	zeros      []byte
 
-	verdicts []bool // of the current call of apply
+	verdicts []bool // results of the signature checks in the current call of apply
 }
 
-// maxBranches bounds the nodes of one version that can be reused, and the number of working copies.
+// maxBranches is the maximum number of cached nodes per version. It is also the maximum number of working copies.
 const maxBranches = 256
 
-// historyNode is an immutable state together with the operation that led to it. Nodes refer only to their past, and
-// only as far as a base, so the garbage collector frees the history that no replica or snapshot can reach.
+// historyNode is an immutable state together with the operation that led to it. A node points only to its parent, and
+// the chain of parents ends at a node that holds a full state. The garbage collector can thus free the history that no
+// replica or snapshot can reach.
 type historyNode struct {
 	stateSummary
-	from   stateID
-	op     []byte
-	checks []protocols.SigCheck // made by the operation, in order
-	failed []int                // indexes into checks
-	result []byte
+	parentID     stateID
+	op           []byte
+	checks       []protocols.SigCheck // the operation's signature checks, in order
+	failedChecks []int                // indexes into checks
+	result       []byte
 
-	createdAt uint64 // a value of sharedExecution.executed
+	createdAt uint64 // sharedExecution.executedOps at creation
 
-	// A node has either a base, which holds its rows and never changes, or a parent. depth is the distance to a base,
-	// including the weight of bundles.
+	// Exactly one of base and parent is set. base is a full, immutable copy of the node's state. depth is the number of
+	// operations since the nearest ancestor with a base, where bundles count extra by their size.
 	base   *State
 	parent *historyNode
 	depth  int
@@ -54,24 +56,26 @@ type historyNode struct {
 
 func newSharedExecution(first *State, h protocols.Hasher, window int) *sharedExecution {
 	x := &sharedExecution{
-		recent: make([][]*historyNode, window), announced: make([]*announcement, window), hasher: rowHasher{Hasher: h},
+		recentNodes: make([][]*historyNode, window), checksCache: make([]*cachedChecks,
+			window), hasher: rowHasher{Hasher: h},
 	}
-	x.first = x.baseNode(first)
+	x.initialNode = x.baseNode(first)
 	return x
 }
 
-// baseNode takes ownership of a state that has no known history.
+// baseNode returns a node without a parent for the state s, and takes ownership of s.
 func (x *sharedExecution) baseNode(s *State) *historyNode {
-	s.tree, s.shared = nil, nil
+	s.tree, s.sharedTree = nil, nil
 	return &historyNode{stateSummary: x.hasher.summarize(s), base: s}
 }
 
-// apply returns the successor of a node. It calls verify exactly as State.Apply would, because the calls have a cost.
+// apply returns the node that results from applying op to the given node. It calls verify exactly as State.Apply would,
+// because the simulation charges for each call.
 func (x *sharedExecution) apply(at *historyNode, op []byte, verify protocols.Verify) *historyNode {
 	x.verdicts = x.verdicts[:0]
-	branches := &x.recent[(at.version+1)%uint64(len(x.recent))]
+	branches := &x.recentNodes[(at.version+1)%uint64(len(x.recentNodes))]
 	for _, n := range *branches {
-		if n.from == at.stateID && bytes.Equal(n.op, op) && x.sameVerdicts(n, verify) {
+		if n.parentID == at.stateID && bytes.Equal(n.op, op) && x.hasSameVerdicts(n, verify) {
 			return n
 		}
 	}
@@ -86,17 +90,17 @@ func (x *sharedExecution) apply(at *historyNode, op []byte, verify protocols.Ver
 	return n
 }
 
-func (x *sharedExecution) sameVerdicts(n *historyNode, verify protocols.Verify) bool {
+func (x *sharedExecution) hasSameVerdicts(n *historyNode, verify protocols.Verify) bool {
 	for i := range n.checks {
-		if x.verdict(i, &n.checks[i], verify) == slices.Contains(n.failed, i) {
+		if x.verdict(i, &n.checks[i], verify) == slices.Contains(n.failedChecks, i) {
 			return false
 		}
 	}
 	return true
 }
 
-// verdict answers check i of the current operation, and calls verify only the first time. Execution is deterministic,
-// so the earlier verdicts determine which check that is.
+// verdict returns the result of the current operation's i-th signature check, and calls verify at most once for each i.
+// Caching by index is safe because execution is deterministic: the earlier results determine the i-th check.
 func (x *sharedExecution) verdict(i int, c *protocols.SigCheck, verify protocols.Verify) bool {
 	if i == len(x.verdicts) {
 		x.verdicts = append(x.verdicts, verify(*c))
@@ -106,14 +110,14 @@ func (x *sharedExecution) verdict(i int, c *protocols.SigCheck, verify protocols
 
 // execute applies an operation to a working copy and records the outcome.
 func (x *sharedExecution) execute(at *historyNode, op []byte, verify protocols.Verify) *historyNode {
-	n := &historyNode{from: at.stateID, parent: at, createdAt: x.executed}
+	n := &historyNode{parentID: at.stateID, parent: at, createdAt: x.executedOps}
 	var announced []protocols.SigCheck
-	if a := *x.announcementSlot(op); a != nil && bytes.Equal(a.op, op) {
+	if a := *x.checksCacheEntry(op); a != nil && bytes.Equal(a.op, op) {
 		n.op, announced = a.op, a.checks
 	} else {
 		n.op = bytes.Clone(op)
 	}
-	n.depth = at.depth + 1 + n.bundleWeight()
+	n.depth = at.depth + 1 + n.bundleSizeInOps()
 	w := x.checkOut(at)
 	position := w.Position()
 	n.result = w.Apply(op, func(c protocols.SigCheck) bool {
@@ -121,26 +125,27 @@ func (x *sharedExecution) execute(at *historyNode, op []byte, verify protocols.V
 		if i < len(announced) && sameCheck(&announced[i], &c) {
 			n.checks = announced[: i+1 : i+1]
 		} else {
-			c.Message, c.Signature = bytes.Clone(c.Message), bytes.Clone(c.Signature) // they may be scratch space
+			c.Message, c.Signature = bytes.Clone(c.Message), bytes.Clone(c.Signature) // both may alias scratch space
 			n.checks, announced = append(n.checks, c), nil
 		}
 		ok := x.verdict(i, &c, verify)
 		if !ok {
-			n.failed = append(n.failed, i)
+			n.failedChecks = append(n.failedChecks, i)
 		}
 		return ok
 	})
 	n.stateSummary = x.hasher.advance(at.stateSummary, w.State)
 	w.push(n, x.journalLength())
-	w.undone = max(w.undone-int(w.Position()-position), 0)
-	if x.executed++; x.executed%uint64(len(x.recent)) == 0 {
+	w.rolledBackTxs = max(w.rolledBackTxs-int(w.Position()-position), 0)
+	if x.executedOps++; x.executedOps%uint64(len(x.recentNodes)) == 0 {
 		x.dropIdleCopies()
 	}
-	if start, complete := x.bundles.add(n, x.executed, len(x.recent)/2); complete {
+	if start, complete := x.currentSegment.add(n, x.executedOps, len(x.recentNodes)/2); complete {
 		x.evictBefore(start)
 	}
-	// Bases become rarer as the state grows, so that their cost per operation is constant.
-	if n.depth >= max(2*len(x.recent), n.count/2) {
+	// Store a full copy of the state less often as the state grows, so that the amortised cost per operation is
+	// constant.
+	if n.depth >= max(2*len(x.recentNodes), n.rowCount/2) {
 		n.base, n.parent, n.depth = w.clone(n.version), nil, 0
 	}
 	return n
@@ -151,11 +156,12 @@ func sameCheck(a, b *protocols.SigCheck) bool {
 		bytes.Equal(a.Message, b.Message) && bytes.Equal(a.Signature, b.Signature)
 }
 
-// replay applies the node's operation to the state of its parent, with the recorded verdicts.
+// replay applies the node's operation to s, which must be in the parent's state. It reuses the recorded results of the
+// signature checks.
 func (n *historyNode) replay(s *State) {
 	i := -1
 	s.Apply(n.op, func(protocols.SigCheck) bool {
 		i++
-		return !slices.Contains(n.failed, i)
+		return !slices.Contains(n.failedChecks, i)
 	})
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// rowSum is the sum of the digests of a set of rows, so an operation updates it from the changed rows alone. Like a
-// modelled digest, it does not collide by accident and resists no attacker.
+// rowSum is the sum of the digests of a set of rows. It can be updated from the changed rows alone. Like other
+// simulated digests, it avoids accidental collisions but is not cryptographically secure.
 type rowSum [2]uint64
 
 // add adds a digest if sign is 1, and subtracts it if sign is -1.
@@ -28,38 +28,38 @@ func (s rowSum) digest() (d protocols.Digest) {
 
 // stateID identifies a state, whichever history led to it.
 type stateID struct {
-	version uint64
-	rows    rowSum
-	signing signingContext
+	version        uint64
+	rows           rowSum
+	signingContext signingContext
 }
 
 // signingContext is the part of a state that determines how an operation is decoded and which keys must have signed it.
 type signingContext struct {
-	keys        rowSum // of all accounts
+	keys        rowSum // sum over the keys of all accounts
 	rules, tier uint8
 }
 
 // stateSummary holds the properties of a state that a replica needs without reading its rows.
 type stateSummary struct {
 	stateID
-	// count is the number of rows, bytes their size in a snapshot, and tables the number of tables in a snapshot.
-	count, bytes, tables int
-	lastTick             LastTick
+	// The number of rows, their total size in a snapshot, and the number of tables in a snapshot.
+	rowCount, rowBytes, tableCount int
+	lastTick                       LastTick
 }
 
 // snapshotSize is the number of bytes that State.Snapshot writes.
 func (s *stateSummary) snapshotSize() int {
-	return len(snapshotMagic) + len(Hash{}) + 8 + 8*s.tables + s.bytes + len(Hash{})
+	return len(snapshotMagic) + len(Hash{}) + 8 + 8*s.tableCount + s.rowBytes + len(Hash{})
 }
 
-// rowHasher computes summaries.
+// rowHasher computes a stateSummary by hashing rows.
 type rowHasher struct {
 	protocols.Hasher
 	sum stateSummary
 	out codec
 }
 
-// summarize reads the whole state.
+// summarize computes the summary of s from all its rows.
 func (h *rowHasher) summarize(s *State) stateSummary {
 	h.sum = stateSummary{}
 	for _, t := range s.tables {
@@ -68,7 +68,7 @@ func (h *rowHasher) summarize(s *State) stateSummary {
 	return h.finish(s)
 }
 
-// advance updates a summary by the last operation of s.
+// advance returns the summary of s, given the summary from before the last operation.
 func (h *rowHasher) advance(before stateSummary, s *State) stateSummary {
 	h.sum = before
 	for _, t := range s.tables {
@@ -78,8 +78,8 @@ func (h *rowHasher) advance(before stateSummary, s *State) stateSummary {
 }
 
 func (h *rowHasher) finish(s *State) stateSummary {
-	h.sum.version, h.sum.tables = s.version, len(s.requiredTables())+len(s.optional())
-	h.sum.signing.rules, h.sum.signing.tier = uint8(s.rules()), uint8(s.Param(Tier))
+	h.sum.version, h.sum.tableCount = s.version, len(s.requiredTables())+len(s.optionalTablesInUse())
+	h.sum.signingContext.rules, h.sum.signingContext.tier = uint8(s.rules()), uint8(s.Param(Tier))
 	h.sum.lastTick = s.LastTick()
 	return h.sum
 }
@@ -90,10 +90,11 @@ func (t *tableStore[K, V]) sumRows(h *rowHasher) {
 	}
 }
 
-// sumChanges replaces the old values of the rows that the last operation changed by their current values.
+// sumChanges updates h for the rows that the last operation changed: it subtracts their old values and adds their
+// current values.
 func (t *tableStore[K, V]) sumChanges(h *rowHasher, version uint64) {
 	first := len(t.undo)
-	for first > t.head && t.undo[first-1].step >= firstStep(version) {
+	for first > t.undoStart && t.undo[first-1].step >= firstStep(version) {
 		first--
 	}
 	if first == len(t.undo) {
@@ -106,7 +107,7 @@ func (t *tableStore[K, V]) sumChanges(h *rowHasher, version uint64) {
 			continue
 		}
 		seen[u.key] = true
-		if u.kind != created {
+		if u.kind != rowCreated {
 			t.sumRow(h, &u.key, &u.old, -1)
 		}
 		if v := t.get(u.key); v != nil {
@@ -117,25 +118,25 @@ func (t *tableStore[K, V]) sumChanges(h *rowHasher, version uint64) {
 
 func (t *tableStore[K, V]) sumRow(h *rowHasher, k *K, v *V, sign int) {
 	c := &h.out
-	*c = codec{enc: true, b: append(c.b[:0], t.id, 0)} // as long as the length field of a row in a snapshot
-	t.key(c, k)
+	*c = codec{isEncoding: true, b: append(c.b[:0], t.id, 0)} // two bytes, like a row's length field in a snapshot
+	t.keyCodec(c, k)
 	keyEnd := len(c.b)
 	c.b[1] = byte(keyEnd)
-	t.val(c, v)
+	t.valueCodec(c, v)
 	a, _ := any(v).(*Account)
 	h.addRow(keyEnd, a, sign)
 }
 
-// addRow adds the encoded row in h.out to the sum. a is the row if it is an account.
+// addRow adds the encoded row in h.out to the sum. The parameter a is nil unless the row is an account.
 func (h *rowHasher) addRow(keyEnd int, a *Account, sign int) {
 	c := &h.out
 	h.sum.rows.add(h.Digest(c.b), sign)
-	h.sum.count += sign
-	h.sum.bytes += sign * len(c.b)
+	h.sum.rowCount += sign
+	h.sum.rowBytes += sign * len(c.b)
 	if a != nil {
 		if c.b = append(c.b[:keyEnd], a.Key[:]...); a.Keys != nil {
 			c.b = append(c.b, a.Keys.First[:]...)
 		}
-		h.sum.signing.keys.add(h.Digest(c.b), sign)
+		h.sum.signingContext.keys.add(h.Digest(c.b), sign)
 	}
 }

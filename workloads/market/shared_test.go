@@ -28,7 +28,7 @@ func newGeneratorExecution(t *testing.T, rules uint8, window int) *sharedExecuti
 
 // randomHistory returns random transactions and the function that verifies their signatures.
 func randomHistory(t *testing.T, rules uint8, seed uint64, n int) (ops [][]byte, verify protocols.Verify) {
-	c := newTxGenerator(ruled{t, rules}, seed)
+	c := newTxGenerator(testWithRules{t, rules}, seed)
 	for i := range n {
 		transactions := make([][]byte, 1)
 		if rules >= bundleRules && i%5 == 0 {
@@ -36,14 +36,14 @@ func randomHistory(t *testing.T, rules uint8, seed uint64, n int) (ops [][]byte,
 		}
 		for j := range transactions {
 			transactions[j] = c.next()
-			c.last = c.s.Apply(transactions[j], c.verify)
+			c.lastResult = c.s.Apply(transactions[j], c.verify)
 		}
 		ops = append(ops, operationOf(transactions))
 	}
 	return ops, c.verify
 }
 
-// snapshotReference holds a snapshot by reference, and the bytes that it must have.
+// snapshotReference holds a snapshot that is not encoded yet, and the expected encoding.
 type snapshotReference struct {
 	io.Writer
 	size  int
@@ -56,15 +56,15 @@ func (r *snapshotReference) WriteDeferred(size int, write func(io.Writer) error,
 	return nil
 }
 
-// replicaPair compares a shared replica with a state of its own.
+// replicaPair holds a shared replica and an independent State to compare it with.
 type replicaPair struct {
-	shared protocols.Application
-	full   *State
-	agreed uint64 // the version up to which it follows the common history
+	shared         protocols.Application
+	referenceState *State
+	commonVersion  uint64 // last version at which the pair matches the common history
 }
 
 func (p *replicaPair) apply(t *testing.T, op []byte, verify protocols.Verify) {
-	require.Equal(t, p.full.Checks(nil, op), p.shared.Checks(nil, op))
+	require.Equal(t, p.referenceState.Checks(nil, op), p.shared.Checks(nil, op))
 	trace := func(app protocols.Application) (calls []byte) {
 		result := app.Apply(op, func(c protocols.SigCheck) bool {
 			calls = append(append(append(calls, c.Key[:]...), c.Message...), c.Signature...)
@@ -72,10 +72,11 @@ func (p *replicaPair) apply(t *testing.T, op []byte, verify protocols.Verify) {
 		})
 		return append(calls, result...)
 	}
-	require.Equal(t, trace(p.full), trace(p.shared))
+	require.Equal(t, trace(p.referenceState), trace(p.shared))
 }
 
-// TestSharedReplicasMatchStates lets replicas lag, diverge, disagree on signatures, roll back and restore old snapshots.
+// TestSharedReplicasMatchStates lets replicas lag, diverge, disagree on signatures, roll back and restore old
+// snapshots.
 func TestSharedReplicasMatchStates(t *testing.T) {
 	for seed := range uint64(testenv.Size(2, 6)) {
 		rules, rng := uint8(maxRules-seed%maxRules), rand.New(rand.NewPCG(seed, 1))
@@ -83,47 +84,47 @@ func TestSharedReplicasMatchStates(t *testing.T) {
 		x := newGeneratorExecution(t, rules, []int{256, 16}[seed%2])
 		pairs := make([]replicaPair, 4)
 		for i := range pairs {
-			pairs[i] = replicaPair{shared: x.newReplica(), full: newTxGenerator(ruled{t, rules}, 1).s}
+			pairs[i] = replicaPair{shared: x.newReplica(), referenceState: newTxGenerator(testWithRules{t, rules}, 1).s}
 		}
 		var snapshots []*snapshotReference
 		modelledRoots, realRoots := map[protocols.Digest]protocols.Digest{}, map[protocols.Digest]protocols.Digest{}
-		for p := &pairs[0]; int(p.agreed)+20 < len(ops); p = &pairs[rng.IntN(len(pairs))] {
+		for p := &pairs[0]; int(p.commonVersion)+20 < len(ops); p = &pairs[rng.IntN(len(pairs))] {
 			switch action := rng.IntN(40); {
 			case action < 8:
-				p.apply(t, ops[p.agreed+rng.Uint64N(4)], verify)
+				p.apply(t, ops[p.commonVersion+rng.Uint64N(4)], verify)
 			case action < 12:
 				bit := byte(1) << rng.IntN(8)
-				p.apply(t, ops[p.agreed], func(c protocols.SigCheck) bool { return c.Signature[0]&bit == 0 })
+				p.apply(t, ops[p.commonVersion], func(c protocols.SigCheck) bool { return c.Signature[0]&bit == 0 })
 			case action < 14:
-				p.full.Release(p.agreed)
-				p.shared.Release(p.agreed)
-				require.Equal(t, p.full.Rollback(p.agreed-1), p.shared.Rollback(p.agreed-1))
-			case action < 16 && p.agreed == p.full.version:
+				p.referenceState.Release(p.commonVersion)
+				p.shared.Release(p.commonVersion)
+				require.Equal(t, p.referenceState.Rollback(p.commonVersion-1), p.shared.Rollback(p.commonVersion-1))
+			case action < 16 && p.commonVersion == p.referenceState.version:
 				s := new(snapshotReference)
 				require.NoError(t, p.shared.Snapshot(s))
-				require.NoError(t, p.full.Snapshot(&s.want))
+				require.NoError(t, p.referenceState.Snapshot(&s.want))
 				snapshots = append(snapshots, s)
 			case action == 16 && len(snapshots) > 0:
 				b := snapshots[len(snapshots)-1].want.Bytes()
 				p.shared = x.newReplica()
 				require.Error(t, p.shared.Restore(bytes.NewReader(b[:len(b)-1])))
 				require.NoError(t, p.shared.Restore(bytes.NewReader(b)))
-				require.NoError(t, p.full.Restore(bytes.NewReader(b)))
-				p.agreed = p.full.version
+				require.NoError(t, p.referenceState.Restore(bytes.NewReader(b)))
+				p.commonVersion = p.referenceState.version
 			case action == 17:
-				require.Equal(t, p.full.Query(NewQuery(QueryRoot)), p.shared.Query(NewQuery(QueryRoot)))
+				require.Equal(t, p.referenceState.Query(NewQuery(QueryRoot)), p.shared.Query(NewQuery(QueryRoot)))
 			default:
-				require.NoError(t, p.full.Rollback(p.agreed))
-				require.NoError(t, p.shared.Rollback(p.agreed))
+				require.NoError(t, p.referenceState.Rollback(p.commonVersion))
+				require.NoError(t, p.shared.Rollback(p.commonVersion))
 				for range rng.IntN(16) {
-					ahead := ops[p.agreed+3]
-					require.Equal(t, p.full.Checks(nil, ahead), p.shared.Checks(nil, ahead))
-					p.apply(t, ops[p.agreed], verify)
-					p.agreed++
+					ahead := ops[p.commonVersion+3]
+					require.Equal(t, p.referenceState.Checks(nil, ahead), p.shared.Checks(nil, ahead))
+					p.apply(t, ops[p.commonVersion], verify)
+					p.commonVersion++
 				}
 			}
-			require.Equal(t, p.full.Version(), p.shared.Version())
-			full, shared := p.full.Root(), p.shared.Root()
+			require.Equal(t, p.referenceState.Version(), p.shared.Version())
+			full, shared := p.referenceState.Root(), p.shared.Root()
 			if known, ok := modelledRoots[full]; ok {
 				require.Equal(t, known, shared, "equal states have equal roots")
 			}
@@ -153,17 +154,18 @@ func TestSharedReplicasExecuteOnceInBoundedMemory(t *testing.T) {
 			r.Release(r.Version())
 		}
 	}
-	require.EqualValues(t, len(ops), x.executed)
+	require.EqualValues(t, len(ops), x.executedOps)
 	require.Len(t, x.copies, 1)
 	require.LessOrEqual(t, len(x.copies[0].path), window)
 	last, retained := replicas[0].(*sharedReplica).current(), 0
 	for n := last; n.parent != nil; n = n.parent {
 		retained++
 	}
-	require.LessOrEqual(t, retained, max(2*window, last.count/2))
+	require.LessOrEqual(t, retained, max(2*window, last.rowCount/2))
 }
 
-// Moving the working copy for each lagging replica would repeat the execution of recent operations.
+// Checks must not roll the working copy back for a lagging replica, because the recent operations would then have to be
+// executed again.
 func TestChecksOfADeviceClaimKeepTheWorkingCopy(t *testing.T) {
 	x := newGeneratorExecution(t, maxRules, 256)
 	ahead, lagging := x.newReplica(), x.newReplica()

@@ -13,10 +13,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// crafting makes signatures that only ZIP-215 accepts.
-type crafting struct{ protocols.AppScheme }
+// zip215OnlyScheme makes signatures that only ZIP-215 accepts.
+type zip215OnlyScheme struct{ protocols.AppScheme }
 
-func (crafting) Sign(seed [32]byte, message []byte) [64]byte {
+func (zip215OnlyScheme) Sign(seed [32]byte, message []byte) [64]byte {
 	return [64]byte(edtest.Craft(ed25519.NewKeyFromSeed(seed[:]), message))
 }
 
@@ -35,7 +35,7 @@ func TestSignatureRuleFollowsRulesVersion(t *testing.T) {
 			s.SetCommittee(committee)
 			s.Apply(nil, nil)
 		}
-		w := Wallet{Scheme: crafting{scheme}, Chain: s.Chain(), Account: accountNamed("alice"), Seed: seedOf("alice")}
+		w := Wallet{Scheme: zip215OnlyScheme{scheme}, Chain: s.Chain(), Account: accountNamed("alice"), Seed: seedOf("alice")}
 		op, err := w.Tx(&Transfer{To: 1, Amount: 1})
 		require.NoError(t, err)
 		announced := s.Checks(nil, op)

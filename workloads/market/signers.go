@@ -12,19 +12,19 @@ func (x *Tx) Message() []byte { return x.signedMessage() }
 // NewPayload returns an empty payload of a type, or nil for an unknown one.
 func NewPayload(t Type) Payload {
 	if r := rules[t]; r != nil {
-		return r.payload()
+		return r.newPayload()
 	}
 	return nil
 }
 
-// Roles returns the roles in which a transaction of this type must be signed, each by one account or key. A ParamSet is
-// signed in RoleAdmin by as many administrators as State.AdminQuorum says, the sender among them.
+// Roles returns the roles in which a transaction of this type must be signed, each by one account or key. The exception
+// is RoleAdmin: a ParamSet needs the signatures of State.AdminQuorum administrators, including the sender.
 func (t Type) Roles() []Role {
 	r := rules[t]
 	switch {
 	case r == nil:
 		return nil
-	case r.admin:
+	case r.needsAdminQuorum:
 		return []Role{RoleAdmin}
 	}
 	return slices.Clone(r.roles)
@@ -32,29 +32,30 @@ func (t Type) Roles() []Role {
 
 // Tier returns 2 for a type that the parameter Tier switches on, and 1 for any other.
 func (t Type) Tier() int {
-	if r := rules[t]; r != nil && r.since == tier2Rules {
+	if r := rules[t]; r != nil && r.sinceVersion == tier2Rules {
 		return 2
 	}
 	return 1
 }
 
-// Partner reports whether a transaction with this payload may, and whether it must, be signed in RoleCounterparty in
-// addition to the Roles of its type.
+// Partner reports whether a second account may, and whether it must, sign a transaction with this payload. That
+// signature is in RoleCounterparty, and comes in addition to those listed by [Type.Roles].
 func Partner(p Payload) (may, must bool) {
-	if q, ok := p.(partnered); ok {
-		return q.partner()
+	if q, ok := p.(partnerSignedPayload); ok {
+		return q.needsPartnerSignature()
 	}
 	return false, false
 }
 
 // AdminQuorum is how many administrators must sign a ParamSet.
-func (s *State) AdminQuorum() int { return s.config.adminsMin }
+func (s *State) AdminQuorum() int { return s.config.adminQuorum }
 
 // KeyOf returns the key that verifies a signature of a transaction with this payload. ok is false if the signer is
 // unknown or the payload does not allow it in that role.
 func (s *State) KeyOf(p Payload, role Role, signer uint64) (key Key, ok bool) {
 	anySigner, _ := Partner(p)
-	if c, is := p.(countersigned); role == RoleCounterparty && !anySigner && (!is || c.counterparty() != signer) {
+	if c, is := p.(countersignedPayload); role == RoleCounterparty && !anySigner &&
+		(!is || c.counterparty() != signer) {
 		return Key{}, false
 	}
 	return s.signerKey(p, &Signature{Role: role, Signer: signer})

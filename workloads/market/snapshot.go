@@ -17,28 +17,30 @@ import (
 // snapshotMagic begins every snapshot.
 const snapshotMagic = "BFTMKT/snap/v1"
 
-// Snapshot implements protocols.Application. The format is the magic, the digest
-// of genesis, the number of operations applied, every table of the rules as a count and its rows by ascending key,
-// the tables of the committee, of bundles and of a federation if they are in use, and the root.
+// Snapshot implements protocols.Application. A snapshot consists of:
+//   - snapshotMagic, the genesis digest and the number of applied operations
+//   - every table of the current rules, each as a row count and the rows by ascending key
+//   - the tables for the committee, bundles and the federation, if they are in use
+//   - the root
 //
-// A replica's writer receives an immutable view instead of the bytes. Snapshot then takes only as long as Root, and like
-// Root it needs exclusive access to the state.
+// A replica's writer receives an immutable view instead of the bytes. Snapshot then takes only as long as Root, and
+// like Root it needs exclusive access to the state.
 func (s *State) Snapshot(w io.Writer) error {
-	if s.broken != nil {
-		return s.broken
+	if s.restoreErr != nil {
+		return s.restoreErr
 	}
 	v := stateView{root: Hash(s.Root())}
 	v.head = binary.BigEndian.AppendUint64(append([]byte(snapshotMagic), s.config.digest[:]...), s.version)
 	v.size = int64(len(v.head) + len(v.root))
-	for _, t := range slices.Concat(s.requiredTables(), s.optional()) {
+	for _, t := range slices.Concat(s.requiredTables(), s.optionalTablesInUse()) {
 		table, size := t.view()
 		v.tables, v.size = append(v.tables, table), v.size+size
 	}
 	return view.Write(w, v.size, v.encode)
 }
 
-// snapshotBuffer is the size of the reads and writes of a snapshot.
-const snapshotBuffer = 64 << 10
+// snapshotBufferBytes is the size of the reads and writes of a snapshot.
+const snapshotBufferBytes = 64 << 10
 
 // stateView is a snapshot that is not encoded yet.
 type stateView struct {
@@ -50,8 +52,8 @@ type stateView struct {
 
 // encode is a view.Encoder.
 func (v *stateView) encode(w io.Writer) error {
-	_, err := w.Write(v.head) // unbuffered, so that a discarded view sorts no table
-	b := bufio.NewWriterSize(w, int(min(v.size, snapshotBuffer)))
+	_, err := w.Write(v.head) // unbuffered, so that a discarded snapshot fails before any table is sorted
+	b := bufio.NewWriterSize(w, int(min(v.size, snapshotBufferBytes)))
 	for _, t := range v.tables {
 		if err == nil {
 			err = t.write(b)
@@ -68,19 +70,19 @@ func (v *stateView) encode(w io.Writer) error {
 }
 
 // Restore implements protocols.Application. The snapshot must come from the same genesis or from a predecessor of this
-// ledger, and its rows must hash to the root that it claims. The root does not cover the version, so for an untrusted
-// snapshot the caller must compare both with the cluster's certificate.
+// ledger, and its rows must hash to the root stored in it. The root does not cover the version. For an untrusted
+// snapshot, the caller must therefore compare both root and version with the cluster's certificate.
 func (s *State) Restore(r io.Reader) error {
 	if err := s.restore(r); err != nil {
-		s.broken = fmt.Errorf("restore: %w", err)
-		return s.broken
+		s.restoreErr = fmt.Errorf("restore: %w", err)
+		return s.restoreErr
 	}
-	s.broken = nil
+	s.restoreErr = nil
 	return nil
 }
 
 func (s *State) restore(r io.Reader) error {
-	b := bufio.NewReaderSize(r, snapshotBuffer)
+	b := bufio.NewReaderSize(r, snapshotBufferBytes)
 	head := make([]byte, len(snapshotMagic)+40)
 	if _, err := io.ReadFull(b, head); err != nil {
 		return err
@@ -99,8 +101,8 @@ func (s *State) restore(r io.Reader) error {
 		t.clear()
 	}
 	s.index.reset()
-	s.tree, s.shared = new(merkle.Tree), nil
-	s.version, s.floor, s.step = version, version, lastStep(version)
+	s.tree, s.sharedTree = new(merkle.Tree), nil
+	s.version, s.releasedVersion, s.journalStep = version, version, lastStep(version)
 	var err error
 	s.tree.Load(func() { err = s.readTables(b) })
 	if err != nil {
@@ -113,7 +115,7 @@ func (s *State) restore(r io.Reader) error {
 	if _, err := b.ReadByte(); !errors.Is(err, io.EOF) {
 		return fmt.Errorf("bytes after the end of the snapshot")
 	}
-	invalid := Check(s) // while the tree is built
+	invalid := Check(s) // runs while the Merkle tree is built in the background
 	if got := Hash(s.Root()); got != root {
 		return fmt.Errorf("rows lead to root %x, the snapshot claims %x", got[:8], root[:8])
 	}
@@ -124,7 +126,7 @@ func (s *State) restore(r io.Reader) error {
 }
 
 func (s *State) readTables(b *bufio.Reader) error {
-	buf := make([]byte, maxRow)
+	buf := make([]byte, maxRowBytes)
 	// The first tables hold the version of the rules, which determines how many tables follow.
 	for i := 0; i < len(s.requiredTables()); i++ {
 		if err := s.tables[i].read(b, s.tree, buf); err != nil {
@@ -132,14 +134,14 @@ func (s *State) readTables(b *bufio.Reader) error {
 		}
 	}
 	var err error
-	optional, read := s.tables[len(s.tables)-optionalTables:], 0
+	optional, read := s.tables[len(s.tables)-optionalTableCount:], 0
 	for ; read < len(optional) && err == nil; read++ {
 		if _, end := b.Peek(len(Hash{}) + 1); end != nil { // only the root is left
 			break
 		}
 		err = optional[read].read(b, s.tree, buf)
 	}
-	if err != nil || read != len(s.optional()) {
+	if err != nil || read != len(s.optionalTablesInUse()) {
 		return errors.Join(errors.New("bytes after the end of the snapshot, or a corrupt committee"), err)
 	}
 	return nil
@@ -149,5 +151,5 @@ func (s *State) readTables(b *bufio.Reader) error {
 func (s *State) SkipTo(version uint64) {
 	s.Release(s.version)
 	version = max(version, s.version)
-	s.version, s.floor, s.step = version, version, max(s.step, lastStep(version))
+	s.version, s.releasedVersion, s.journalStep = version, version, max(s.journalStep, lastStep(version))
 }

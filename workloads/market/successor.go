@@ -22,25 +22,25 @@ func PresentChain(first uint32, successors []uint32) uint32 {
 	return first
 }
 
-// succeed gives the ledger its next chain id. New snapshots carry a different genesis digest, but the snapshots of its
-// predecessors can still be restored.
-func (c *config) succeed(chain uint32) error {
+// switchChainID gives the ledger its next chain id. New snapshots carry a different genesis digest, but the snapshots
+// of its predecessors can still be restored.
+func (c *config) switchChainID(chain uint32) error {
 	if chain == 0 || chain == c.chain {
 		return fmt.Errorf("genesis: chain id %d cannot succeed %d; a ledger restored from a backup needs a new chain id", chain, c.chain)
 	}
-	c.former = append([]uint32{c.chain}, c.former...)
+	c.formerChainIDs = append([]uint32{c.chain}, c.formerChainIDs...)
 	c.formerDigests = append(c.formerDigests, c.digest)
 	b := append([]byte(snapshotMagic+"/successor"), c.digest[:]...)
 	c.chain, c.digest = chain, sha256.Sum256(binary.BigEndian.AppendUint32(b, chain))
 	return nil
 }
 
-// findChainID returns the newest of the ledger's current and earlier chain ids for which holds returns true.
+// findChainID returns the newest of the ledger's current and earlier chain ids that satisfies the given predicate.
 func (s *State) findChainID(holds func(chain uint32) bool) (chain uint32, ok bool) {
 	if holds(s.config.chain) {
 		return s.config.chain, true
 	}
-	for _, chain := range s.config.former {
+	for _, chain := range s.config.formerChainIDs {
 		if holds(chain) {
 			return chain, true
 		}
@@ -50,7 +50,7 @@ func (s *State) findChainID(holds func(chain uint32) bool) (chain uint32, ok boo
 
 // registrationChainID returns the chain id under which a device was registered.
 func (s *State) registrationChainID(id ID, d *Device) uint32 {
-	if len(s.config.former) == 0 {
+	if len(s.config.formerChainIDs) == 0 {
 		return s.config.chain
 	}
 	first := s.links.get(linkKey{id, 0})

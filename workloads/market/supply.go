@@ -16,7 +16,7 @@ func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 	if s.index.events[eventKey{id, p.EventHash}] {
 		return ErrDuplicateEvent
 	}
-	if !s.mayCapture(p) {
+	if !s.mayRecordEvent(p) {
 		return ErrCustody
 	}
 	named := p.BizStep == Shipping || p.BizStep == Commissioning && p.ReadPoint != 0
@@ -29,10 +29,10 @@ func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 			return ErrFunds
 		}
 		s.debit(s.tx.Sender, fee)
-		s.pay(Kitty, fee)
+		s.creditPot(Kitty, fee)
 		s.parcels.put(id, Parcel{Custodian: s.tx.Sender, Sensor: p.ReadPoint})
 	}
-	if e := s.escrowOf(id); p.BizStep == Receiving && e.Buyer == s.tx.Sender && e.Consignee == e.Buyer && !e.pays(p.ReadPoint) {
+	if e := s.escrowOf(id); p.BizStep == Receiving && e.Buyer == s.tx.Sender && e.Consignee == e.Buyer && !e.isShipperPayee(p.ReadPoint) {
 		return ErrTermsChanged
 	}
 	v := s.parcels.mut(id)
@@ -45,7 +45,7 @@ func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 		v.Custodian, v.Receiver = s.tx.Sender, 0
 	}
 	if v.Kept == v.Events {
-		s.postpone(&v.Due, addSat(now, s.param(TRetain)), ExpireParcel, id)
+		s.reschedule(&v.Due, addSat(now, s.param(TRetain)), ExpireParcel, id)
 	}
 	e := ParcelEvent{s.tx.Sender, p.BizStep, p.Disposition, p.EventHash, p.ReadPoint, p.EventTime, now}
 	s.events.put(partyKey{id, v.Events}, e)
@@ -55,9 +55,9 @@ func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 	return OK
 }
 
-// mayCapture reports whether the sender may record this event. A shipping event for a parcel in transit corrects the
-// previous one.
-func (s *State) mayCapture(p *EpcisAnchor) bool {
+// mayRecordEvent reports whether the sender may record this event. A parcel in transit accepts another shipping event,
+// which corrects the previous shipping event.
+func (s *State) mayRecordEvent(p *EpcisAnchor) bool {
 	v, sender := s.parcels.get(p.Parent), s.tx.Sender
 	if p.EventType >= TransformationEvent || p.Action == ActionDelete {
 		return false
@@ -67,7 +67,8 @@ func (s *State) mayCapture(p *EpcisAnchor) bool {
 	}
 	if p.BizStep == Commissioning { // the first packing of an empty parcel sets its contents
 		packs := p.EventType == AggregationEvent && p.Action == ActionAdd && p.EpcCount != 0
-		return s.fair() && packs && sender == v.Custodian && v.Receiver == 0 && v.EpcCount == 0 && v.EpcRoot == Hash{}
+		return s.usesFairRules() && packs && sender == v.Custodian && v.Receiver == 0 && v.EpcCount == 0 &&
+			v.EpcRoot == Hash{}
 	}
 	listed := p.EpcCount != 0 || p.EpcRoot != Hash{}
 	if listed && (p.EpcCount != v.EpcCount || p.EpcRoot != v.EpcRoot) || p.EventType == AggregationEvent && p.Action == ActionAdd {
@@ -82,7 +83,7 @@ func (s *State) mayCapture(p *EpcisAnchor) bool {
 	return sender == v.Custodian
 }
 
-// escrowOf returns the escrow that waits for a parcel, or the zero value.
+// escrowOf returns the parcel's escrow if it is still locked and has not expired, and otherwise the zero value.
 func (s *State) escrowOf(parcel ID) Shipment {
 	if v := s.shipments.get(parcel); v != nil && v.State == ShipmentLocked && s.Now() < v.Deadline {
 		return *v
@@ -90,8 +91,9 @@ func (s *State) escrowOf(parcel ID) Shipment {
 	return Shipment{}
 }
 
-// pays reports whether the shipper was chosen as payee, by the escrow or else by the receipt.
-func (v *Shipment) pays(namedOnReceipt uint64) bool {
+// isShipperPayee reports whether the shipper is the intended payee. The payee is v.Payee, or namedOnReceipt if v.Payee
+// is 0.
+func (v *Shipment) isShipperPayee(namedOnReceipt uint64) bool {
 	return v.Opened == 0 || cmp.Or(v.Payee, namedOnReceipt) == v.Shipper
 }
 
@@ -100,32 +102,33 @@ func (s *State) triggerShipment(id ID, e *ParcelEvent) {
 	v := s.shipments.get(id)
 	switch {
 	case v == nil || v.State != ShipmentLocked:
-	case e.Time >= v.Deadline: // the queue is behind
+	case e.Time >= v.Deadline: // the expiry queue has not processed the deadline yet
 		s.endShipment(id, ShipmentRefunded, 0)
 	case e.BizStep == Shipping && v.Shipper == 0:
 		s.shipments.mut(id).Shipper = e.Party
 	case e.BizStep == SensorReporting && int(e.Disposition)-TempOffset > int(v.MaxTemp) && v.Excursions < math.MaxUint32:
 		s.shipments.mut(id).Excursions++
-	case e.BizStep == Receiving && e.Party == v.Consignee && v.pays(e.ReadPoint):
-		s.endShipment(id, ShipmentDelivered, v.earned())
+	case e.BizStep == Receiving && e.Party == v.Consignee && v.isShipperPayee(e.ReadPoint):
+		s.endShipment(id, ShipmentDelivered, v.shipperPayment())
 	}
 }
 
-// earned returns the shipper's payment on delivery. The penalty applies once, regardless of the number of excursions.
-func (v *Shipment) earned() uint64 {
+// shipperPayment returns the amount paid on delivery. The penalty for exceeding the temperature limit is deducted only
+// once, however often the limit was exceeded.
+func (v *Shipment) shipperPayment() uint64 {
 	if v.Excursions == 0 {
 		return v.Amount
 	}
-	return v.Amount - bps(v.Amount, uint64(v.PenaltyBps))
+	return v.Amount - applyBasisPoints(v.Amount, uint64(v.PenaltyBps))
 }
 
 func (s *State) shipmentEscrow(p *ShipmentEscrow) Code {
 	buyer, parcel := s.tx.Sender, s.parcels.get(p.Parcel)
 	old, exists := read(s.shipments, p.Parcel)
-	deposit := s.holdCost(s.until(p.Deadline), s.Position())
+	deposit := s.holdCost(s.msUntil(p.Deadline), s.Position())
 	switch {
-	case exists && (old.State == ShipmentLocked || !s.fair()), p.Deadline <= s.Now(), p.PenaltyBps > 10_000,
-		s.fair() && s.until(p.Deadline) > s.param(EscrowMS):
+	case exists && (old.State == ShipmentLocked || !s.usesFairRules()), p.Deadline <= s.Now(), p.PenaltyBps > 10_000,
+		s.usesFairRules() && s.msUntil(p.Deadline) > s.param(EscrowMS):
 		return ErrPurchaseOrder
 	case s.accounts.get(p.Consignee) == nil, p.Payee != 0 && s.accounts.get(p.Payee) == nil:
 		return ErrUnknownRecipient
@@ -133,34 +136,34 @@ func (s *State) shipmentEscrow(p *ShipmentEscrow) Code {
 		return ErrTermsChanged
 	case s.accounts.get(buyer).Balance < addSat(p.Amount, deposit):
 		return ErrFunds
-	case s.atLimit(buyer):
+	case s.isAtOpenLimit(buyer):
 		return ErrLimit
 	}
 	s.lock(buyer, PotShipments, p.Amount+deposit)
 	v := s.shipments.put(p.Parcel, Shipment{
 		Buyer: buyer, Consignee: p.Consignee, Amount: p.Amount, Deadline: p.Deadline, MaxTemp: p.MaxTemp, PenaltyBps: p.PenaltyBps, State: ShipmentLocked,
-		Due: old.Due, Opened: s.fairPosition(), Payee: p.Payee, Deposit: deposit,
+		Due: old.Due, Opened: s.positionIfFairRules(), Payee: p.Payee, Deposit: deposit,
 	})
 	if parcel != nil && parcel.Receiver != 0 {
 		v.Shipper = parcel.Custodian
 	}
-	s.postpone(&v.Due, p.Deadline, ExpirePurchaseOrder, p.Parcel)
+	s.reschedule(&v.Due, p.Deadline, ExpirePurchaseOrder, p.Parcel)
 	return OK
 }
 
 func (s *State) endShipment(id ID, state ShipmentState, toShipper uint64) {
 	v := s.shipments.mut(id)
 	v.State, v.Paid = state, toShipper
-	forfeit := v.Deposit - min(v.Deposit, toShipper) // an escrow that pays next to nothing must not be free
-	s.draw(PotShipments, forfeit)
-	s.pay(Kitty, forfeit)
+	forfeit := v.Deposit - min(v.Deposit, toShipper) // blocking a parcel with a tiny escrow must not be free
+	s.debitPot(PotShipments, forfeit)
+	s.creditPot(Kitty, forfeit)
 	s.unlock(v.Buyer, PotShipments, v.Amount+v.Deposit-forfeit, v.Shipper, toShipper)
-	s.postpone(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpirePurchaseOrder, id)
+	s.reschedule(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpirePurchaseOrder, id)
 }
 
-// shipmentDue handles an escrow's entry in the expiry queue: it refunds the escrow at its deadline, or prunes it after
-// the retention period.
-func (s *State) shipmentDue(id ID) {
+// onShipmentDeadline handles an escrow's entry in the expiry queue: it refunds the escrow at its deadline, or prunes it
+// after the retention period.
+func (s *State) onShipmentDeadline(id ID) {
 	switch v := s.shipments.get(id); {
 	case v == nil:
 	case v.State == ShipmentLocked:
@@ -170,9 +173,9 @@ func (s *State) shipmentDue(id ID) {
 	}
 }
 
-// parcelDue prunes the events whose retention period has ended. The parcel remains, with its custodian and the head of
-// its chain.
-func (s *State) parcelDue(id ID) {
+// pruneParcelEvents prunes the events whose retention period has ended. The parcel remains, with its custodian and the
+// head of its chain.
+func (s *State) pruneParcelEvents(id ID) {
 	v := s.parcels.mut(id)
 	if v == nil {
 		return
@@ -181,7 +184,7 @@ func (s *State) parcelDue(id ID) {
 		k := partyKey{id, v.Kept}
 		e := s.events.get(k)
 		if at := addSat(e.Time, s.param(TRetain)); at > s.Now() || n == eventPruneBatch {
-			s.postpone(&v.Due, max(at, addSat(s.Now(), 1)), ExpireParcel, id)
+			s.reschedule(&v.Due, max(at, addSat(s.Now(), 1)), ExpireParcel, id)
 			return
 		}
 		v.Before = NextEvent(v.Before, id, e)

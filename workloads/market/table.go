@@ -18,23 +18,24 @@ import (
 // mut, put or del. No output depends on map iteration order: listings and snapshots are sorted by encoded key.
 type table[K comparable, V any] struct {
 	id byte
-	// rows has the slot of each key. Without pointers in it, the garbage collector skips the map.
-	rows        map[K]uint32
-	blocks      []*[rowBlock]row[K, V]
-	views       []*tableView
-	bytes       int64 // of the rows in a snapshot, as of the last flush
-	key         func(*codec, *K)
-	val         func(*codec, *V)
-	step        *uint64
-	undo        []undo[K, V]
-	head        int // undo[:head] is released
-	dirty       []*row[K, V]
-	deletedKeys []K      // keys of deleted rows that the tree still holds
-	free        []uint32 // unused slots
-	// added and removed keep an index over the rows; they see undo and restore
-	// like any other change. Either may be nil.
-	added   func(K, *V)
-	removed func(K, *V)
+	// rows maps each key to its slot, the row's index in blocks. The map holds no pointers, so the garbage collector
+	// does not scan it.
+	rows          map[K]uint32
+	blocks        []*[rowsPerBlock]row[K, V]
+	views         []*tableView
+	snapshotBytes int64 // encoded size of all rows, as of the last flush
+	keyCodec      func(*codec, *K)
+	valueCodec    func(*codec, *V)
+	step          *uint64
+	undo          []undo[K, V]
+	undoStart     int // entries of undo before this index are released
+	dirty         []*row[K, V]
+	deletedKeys   []K      // keys of deleted rows that the tree still holds
+	freeSlots     []uint32 // unused slots
+	// onAdd and onRemove maintain an index over the rows. They are also called during rollback and restore. Either may
+	// be nil.
+	onAdd    func(K, *V)
+	onRemove func(K, *V)
 
 	// The methods of the table's tableStore.
 	mut          func(K) *V
@@ -42,17 +43,17 @@ type table[K comparable, V any] struct {
 	del          func(K)
 }
 
-// tableStore has the methods that change a table. They are not methods of table because Go compiles the methods of all
-// generic types that State refers to again in every package that uses State, which doubles the module's build time.
+// tableStore has the methods that change a table. Go recompiles the methods of every generic type that State refers to
+// in each package that uses State. Declaring these methods on table would therefore double the module's build time.
 type tableStore[K comparable, V any] struct{ table[K, V] }
 
-// row is a slot of a table.
+// row is the storage for one key and value of a table. It may be unused.
 type row[K comparable, V any] struct {
-	step   uint64 // of the last journal entry
-	dirty  int32  // position in table.dirty, or -1
-	size   uint16 // this row's part of table.bytes
-	inTree bool
-	// Views read the remaining fields; call writable before changing them.
+	step       uint64 // step number of the row's last journal entry
+	dirtyIndex int32  // position in table.dirty, or -1
+	size       uint16 // this row's part of table.snapshotBytes
+	inTree     bool
+	// Snapshot views read the remaining fields, so call writableRow before changing these fields.
 	used bool
 	key  K
 	val  V
@@ -61,9 +62,9 @@ type row[K comparable, V any] struct {
 type undoKind uint8
 
 const (
-	created undoKind = iota
-	changed
-	deleted
+	rowCreated undoKind = iota
+	rowChanged
+	rowDeleted
 )
 
 type undo[K comparable, V any] struct {
@@ -73,16 +74,16 @@ type undo[K comparable, V any] struct {
 	old  V
 }
 
-// maxKey bounds a table's number and an encoded key.
-const maxKey = 49
+// maxKeyBytes is the maximum combined size of a table number and an encoded key.
+const maxKeyBytes = 49
 
-// rowBlock is how many rows are allocated at once.
-const rowBlock = 32
+// rowsPerBlock is how many rows are allocated at once.
+const rowsPerBlock = 32
 
 func newTable[K comparable, V any](s *State, id byte, key func(*codec, *K), val func(*codec, *V)) *table[K, V] {
 	t := new(tableStore[K, V])
 	t.table = table[K, V]{
-		id: id, rows: make(map[K]uint32), key: key, val: val, step: &s.step,
+		id: id, rows: make(map[K]uint32), keyCodec: key, valueCodec: val, step: &s.journalStep,
 		mut: t.mut, put: t.put, replace: t.replace, del: t.del,
 	}
 	s.tables = append(s.tables, t)
@@ -92,7 +93,7 @@ func newTable[K comparable, V any](s *State, id byte, key func(*codec, *K), val 
 // get returns the row for reading, or nil.
 func (t *table[K, V]) get(k K) *V {
 	if slot, ok := t.rows[k]; ok {
-		return &t.blocks[slot/rowBlock][slot%rowBlock].val
+		return &t.blocks[slot/rowsPerBlock][slot%rowsPerBlock].val
 	}
 	return nil
 }
@@ -110,9 +111,9 @@ func allRows[K comparable, V any](t *table[K, V]) iter.Seq2[K, *row[K, V]] {
 	}
 }
 
-// writable returns a slot after the open views have saved its contents.
-func writable[K comparable, V any](t *table[K, V], slot uint32) *row[K, V] {
-	r := &t.blocks[slot/rowBlock][slot%rowBlock]
+// writableRow returns the row in a slot for modification. It first lets the open snapshot views copy the row.
+func writableRow[K comparable, V any](t *table[K, V], slot uint32) *row[K, V] {
+	r := &t.blocks[slot/rowsPerBlock][slot%rowsPerBlock]
 	if len(t.views) > 0 {
 		t.views = saveInViews(t.views, slot)
 	}
@@ -121,14 +122,14 @@ func writable[K comparable, V any](t *table[K, V], slot uint32) *row[K, V] {
 
 // takeSlot returns an unused slot.
 func takeSlot[K comparable, V any](t *table[K, V]) uint32 {
-	if len(t.free) == 0 {
-		t.blocks = append(t.blocks, new([rowBlock]row[K, V]))
-		for i := range rowBlock {
-			t.free = append(t.free, uint32(len(t.blocks)*rowBlock-1-i))
+	if len(t.freeSlots) == 0 {
+		t.blocks = append(t.blocks, new([rowsPerBlock]row[K, V]))
+		for i := range rowsPerBlock {
+			t.freeSlots = append(t.freeSlots, uint32(len(t.blocks)*rowsPerBlock-1-i))
 		}
 	}
-	slot := t.free[len(t.free)-1]
-	t.free = t.free[:len(t.free)-1]
+	slot := t.freeSlots[len(t.freeSlots)-1]
+	t.freeSlots = t.freeSlots[:len(t.freeSlots)-1]
 	return slot
 }
 
@@ -138,32 +139,32 @@ func (t *tableStore[K, V]) mut(k K) *V {
 	if !ok {
 		return nil
 	}
-	r := writable(&t.table, slot)
-	t.journal(k, r)
+	r := writableRow(&t.table, slot)
+	t.journalChange(k, r)
 	return &r.val
 }
 
-func (t *tableStore[K, V]) journal(k K, r *row[K, V]) {
+func (t *tableStore[K, V]) journalChange(k K, r *row[K, V]) {
 	if r.step == *t.step {
 		return
 	}
-	t.record(undo[K, V]{k, *t.step, changed, r.val})
+	t.appendUndo(undo[K, V]{k, *t.step, rowChanged, r.val})
 	r.step = *t.step
-	t.mark(r)
+	t.markDirty(r)
 }
 
-// record appends a journal entry. A full journal doubles: entries are large, and append grows a large slice by only a
-// quarter, which copies each entry four times on average.
-func (t *tableStore[K, V]) record(u undo[K, V]) {
+// appendUndo appends a journal entry, and doubles the journal's capacity when it is full. The built-in append grows a
+// large slice by only a quarter, which would copy each of these large entries four times on average.
+func (t *tableStore[K, V]) appendUndo(u undo[K, V]) {
 	if len(t.undo) == cap(t.undo) {
 		t.undo = slices.Grow(t.undo, len(t.undo))
 	}
 	t.undo = append(t.undo, u)
 }
 
-func (t *tableStore[K, V]) mark(r *row[K, V]) {
-	if r.dirty < 0 {
-		r.dirty = int32(len(t.dirty))
+func (t *tableStore[K, V]) markDirty(r *row[K, V]) {
+	if r.dirtyIndex < 0 {
+		r.dirtyIndex = int32(len(t.dirty))
 		t.dirty = append(t.dirty, r)
 	}
 }
@@ -177,7 +178,7 @@ func (t *tableStore[K, V]) put(k K, v V) *V {
 	r := t.insert(k, v)
 	r.step = *t.step
 	if *t.step > 0 { // step 0 builds the genesis state, which is never rolled back
-		t.record(undo[K, V]{key: k, step: *t.step, kind: created})
+		t.appendUndo(undo[K, V]{key: k, step: *t.step, kind: rowCreated})
 	}
 	return &r.val
 }
@@ -188,60 +189,60 @@ func (t *tableStore[K, V]) replace(k K, v V) *V {
 	return t.put(k, v)
 }
 
-// del removes a row; an absent one is left alone.
+// del removes a row, if it exists.
 func (t *tableStore[K, V]) del(k K) {
 	if old := t.get(k); old != nil {
-		t.record(undo[K, V]{k, *t.step, deleted, *old})
+		t.appendUndo(undo[K, V]{k, *t.step, rowDeleted, *old})
 		t.drop(k)
 	}
 }
 
 func (t *tableStore[K, V]) insert(k K, v V) *row[K, V] {
 	slot := takeSlot(&t.table)
-	r := writable(&t.table, slot)
-	r.used, r.key, r.val, r.dirty = true, k, v, -1
+	r := writableRow(&t.table, slot)
+	r.used, r.key, r.val, r.dirtyIndex = true, k, v, -1
 	t.rows[k] = slot
-	t.mark(r)
-	if t.added != nil {
-		t.added(k, &r.val)
+	t.markDirty(r)
+	if t.onAdd != nil {
+		t.onAdd(k, &r.val)
 	}
 	return r
 }
 
 func (t *tableStore[K, V]) drop(k K) {
 	slot := t.rows[k]
-	r := writable(&t.table, slot)
-	if t.removed != nil {
-		t.removed(k, &r.val)
+	r := writableRow(&t.table, slot)
+	if t.onRemove != nil {
+		t.onRemove(k, &r.val)
 	}
-	if r.dirty >= 0 {
+	if r.dirtyIndex >= 0 {
 		last := t.dirty[len(t.dirty)-1]
-		t.dirty[r.dirty] = last
-		last.dirty = r.dirty
+		t.dirty[r.dirtyIndex] = last
+		last.dirtyIndex = r.dirtyIndex
 		t.dirty = t.dirty[:len(t.dirty)-1]
 	}
 	if r.inTree {
 		t.deletedKeys = append(t.deletedKeys, k)
 	}
 	delete(t.rows, k)
-	t.bytes -= int64(r.size)
+	t.snapshotBytes -= int64(r.size)
 	*r = row[K, V]{}
-	t.free = append(t.free, slot)
+	t.freeSlots = append(t.freeSlots, slot)
 }
 
 // revert rolls back all changes made after step.
 func (t *tableStore[K, V]) revert(step uint64) {
-	for i := len(t.undo) - 1; i >= t.head && t.undo[i].step > step; i-- {
+	for i := len(t.undo) - 1; i >= t.undoStart && t.undo[i].step > step; i-- {
 		u := &t.undo[i]
 		switch u.kind {
-		case created:
+		case rowCreated:
 			t.drop(u.key)
-		case changed:
-			r := writable(&t.table, t.rows[u.key])
+		case rowChanged:
+			r := writableRow(&t.table, t.rows[u.key])
 			r.val = u.old
 			r.step = 0
-			t.mark(r)
-		case deleted:
+			t.markDirty(r)
+		case rowDeleted:
 			t.insert(u.key, u.old)
 		}
 		*u = undo[K, V]{}
@@ -251,24 +252,24 @@ func (t *tableStore[K, V]) revert(step uint64) {
 
 // release discards the journal entries up to and including step.
 func (t *tableStore[K, V]) release(step uint64) {
-	for t.head < len(t.undo) && t.undo[t.head].step <= step {
-		t.undo[t.head] = undo[K, V]{}
-		t.head++
+	for t.undoStart < len(t.undo) && t.undo[t.undoStart].step <= step {
+		t.undo[t.undoStart] = undo[K, V]{}
+		t.undoStart++
 	}
 	// Compact the journal only when the released entries amortise the copy.
-	if t.head > 64 && t.head*2 >= len(t.undo) {
-		n := copy(t.undo, t.undo[t.head:])
+	if t.undoStart > 64 && t.undoStart*2 >= len(t.undo) {
+		n := copy(t.undo, t.undo[t.undoStart:])
 		clear(t.undo[n:])
 		t.undo = t.undo[:n]
-		t.head = 0
+		t.undoStart = 0
 	}
 }
 
-// trim frees the buffers that grew while the initial state was loaded. They have an entry per row, whereas operations
-// need only a few.
+// trim frees the buffers that grew while the initial state was loaded. Loading needs a buffer entry for every row,
+// whereas an operation needs only a few entries.
 func (t *tableStore[K, V]) trim() {
-	if t.head == len(t.undo) {
-		t.undo, t.head = nil, 0
+	if t.undoStart == len(t.undo) {
+		t.undo, t.undoStart = nil, 0
 	}
 	if len(t.dirty) == 0 {
 		t.dirty = nil
@@ -283,10 +284,10 @@ func (t *tableStore[K, V]) flush(tree *merkle.Tree, scratch []byte) []byte {
 	if len(t.deletedKeys)+len(t.dirty) == 0 {
 		return scratch
 	}
-	c := codec{enc: true, b: scratch}
-	for i := range t.deletedKeys { // a row that exists again is also dirty
+	c := codec{isEncoding: true, b: scratch}
+	for i := range t.deletedKeys { // a row that was created again is dirty, so it is added back below
 		c.b = c.b[:0]
-		t.key(&c, &t.deletedKeys[i])
+		t.keyCodec(&c, &t.deletedKeys[i])
 		tree.Remove(t.id, c.b)
 	}
 	for _, r := range t.dirty {
@@ -303,12 +304,12 @@ func (t *tableStore[K, V]) flush(tree *merkle.Tree, scratch []byte) []byte {
 func (t *tableStore[K, V]) encodeDirty(c *codec, r *row[K, V]) (keyEnd int) {
 	c.b = append(c.b, t.id)
 	start := len(c.b)
-	t.key(c, &r.key)
+	t.keyCodec(c, &r.key)
 	keyEnd = len(c.b)
-	t.val(c, &r.val)
+	t.valueCodec(c, &r.val)
 	size := uint16(2 + len(c.b) - start)
-	t.bytes += int64(size) - int64(r.size)
-	r.size, r.dirty, r.inTree = size, -1, true
+	t.snapshotBytes += int64(size) - int64(r.size)
+	r.size, r.dirtyIndex, r.inTree = size, -1, true
 	return keyEnd
 }
 
@@ -321,13 +322,13 @@ func (t *tableStore[K, V]) read(r *bufio.Reader, tree *merkle.Tree, buf []byte) 
 	in := rowReader{r: r, table: t.id, buf: buf}
 	for in.next() {
 		v = zero
-		t.key(&in.row, &k)
+		t.keyCodec(&in.row, &k)
 		keyLen := in.row.off
-		if t.val(&in.row, &v); !in.accept(keyLen) {
+		if t.valueCodec(&in.row, &v); !in.accept(keyLen) {
 			break
 		}
-		if t.insert(k, v); len(t.dirty) == flushInterval || in.done == in.count {
-			t.flush(tree, buf) // while the rows are in the CPU cache
+		if t.insert(k, v); len(t.dirty) == flushInterval || in.rowsRead == in.count {
+			t.flush(tree, buf) // flush now, while the rows are still in the CPU cache
 		}
 	}
 	return in.err
@@ -337,12 +338,12 @@ func (t *tableStore[K, V]) read(r *bufio.Reader, tree *merkle.Tree, buf []byte) 
 func (t *tableStore[K, V]) clear() {
 	clear(t.rows)
 	clear(t.undo)
-	t.undo, t.head = t.undo[:0], 0
-	t.dirty, t.deletedKeys, t.free = nil, nil, nil
-	t.blocks, t.views, t.bytes = nil, nil, 0 // open views keep the old blocks
+	t.undo, t.undoStart = t.undo[:0], 0
+	t.dirty, t.deletedKeys, t.freeSlots = nil, nil, nil
+	t.blocks, t.views, t.snapshotBytes = nil, nil, 0 // open views keep the old blocks
 }
 
-func (t *tableStore[K, V]) unreleased() int { return len(t.undo) - t.head }
+func (t *tableStore[K, V]) unreleasedEntries() int { return len(t.undo) - t.undoStart }
 
 // anyTable has the methods of a table that do not depend on its key and value types.
 type anyTable interface {
@@ -358,6 +359,6 @@ type anyTable interface {
 	sumRows(h *rowHasher)
 	sumChanges(h *rowHasher, version uint64)
 	clear()
-	unreleased() int
+	unreleasedEntries() int
 	trim()
 }

@@ -13,7 +13,9 @@ type keyList struct {
 	offsets []uint32 // key i is b[offsets[i]:offsets[i+1]]
 }
 
-func newKeyList(count int) *keyList { return &keyList{codec{enc: true}, make([]uint32, 1, count+1)} }
+func newKeyList(count int) *keyList {
+	return &keyList{codec{isEncoding: true}, make([]uint32, 1, count+1)}
+}
 
 // endKey completes the key that was written to the codec.
 func (l *keyList) endKey() {
@@ -23,10 +25,11 @@ func (l *keyList) endKey() {
 	l.offsets = append(l.offsets, uint32(len(l.b)))
 }
 
-// sort orders keys whose first depth bytes are equal. The low half of each entry is a key's index. The high half takes
-// the key's next four bytes, so that comparisons cause no cache misses.
+// sort sorts the entries by key. The parameter depth is the length of a prefix that all their keys share. The low 32
+// bits of an entry hold the key's index. sort stores the key's next four bytes in the high 32 bits, so that comparisons
+// cause no cache misses.
 func (l *keyList) sort(entries []uint64, depth int) {
-	if len(entries) < 2 || depth >= maxKey {
+	if len(entries) < 2 || depth >= maxKeyBytes {
 		return
 	}
 	for i, e := range entries {
@@ -65,7 +68,7 @@ func sortedByKey[T any](keys *keyList, items []T) []T {
 func sortedRows[K comparable, V any](t *table[K, V]) []*row[K, V] {
 	keys, rows := newKeyList(len(t.rows)), make([]*row[K, V], 0, len(t.rows))
 	for _, r := range allRows(t) {
-		t.key(&keys.codec, &r.key)
+		t.keyCodec(&keys.codec, &r.key)
 		keys.endKey()
 		rows = append(rows, r)
 	}

@@ -18,15 +18,17 @@ func saveInViews(views []*tableView, slot uint32) []*tableView {
 	return slices.DeleteFunc(views, func(v *tableView) bool { return !v.save(slot) })
 }
 
-// tableView is a copy-on-write view of a table. It shares the table's blocks, and holds a copy of only the rows that
-// have changed since. The copies are shallow, because slices and pointers in rows are replaced and never modified.
+// tableView is a copy-on-write view of a table. It shares the table's blocks, and copies only the rows that change
+// after the view was opened. The copies are shallow, because slices and pointers in rows are replaced and never
+// modified.
 //
 // The executing goroutine calls save; the encoder calls write and then close.
 type tableView struct {
 	rowAccess
 	blocks, count int
 	closed        atomic.Bool
-	// stripes guard the blocks in turn, so that a descheduled encoder rarely holds the lock that execution needs.
+	// stripes holds the locks, which are assigned to the blocks round-robin. With many locks, a descheduled encoder
+	// rarely holds the lock that execution needs.
 	stripes []viewStripe
 }
 
@@ -36,26 +38,26 @@ type rowRef = any
 // rowAccess is the part of a view that depends on the table's types. The rest is compiled only once for all tables,
 // which keeps the daemon small.
 type rowAccess struct {
-	current func(slot uint32) rowRef
-	// copyRow returns dst, or a new row if dst is nil.
+	currentRow func(slot uint32) rowRef
+	// copyRow copies src to dst and returns dst. It allocates a new row if dst is nil.
 	copyRow func(dst, src rowRef) rowRef
-	// encode returns false for an unused slot.
+	// encode writes the row to c. It returns false for an unused slot.
 	encode func(c *codec, r rowRef, withValue bool) bool
 }
 
-// maxStripes bounds the time to take a view.
+// maxStripes limits the number of locks per view, and thus the time to open a view.
 const maxStripes = 4096
 
 type viewStripe struct {
 	sync.Mutex
-	saved map[uint32]rowRef // by slot
+	savedRows map[uint32]rowRef // by slot
 }
 
 // view opens a view and returns its encoded size. The table must have no dirty rows.
 func (t *tableStore[K, V]) view() (*tableView, int64) {
 	blocks := t.blocks
 	return openView(&t.views, len(blocks), len(t.rows), rowAccess{
-		current: func(slot uint32) rowRef { return &blocks[slot/rowBlock][slot%rowBlock] },
+		currentRow: func(slot uint32) rowRef { return &blocks[slot/rowsPerBlock][slot%rowsPerBlock] },
 		copyRow: func(dst, src rowRef) rowRef {
 			if dst == nil {
 				dst = new(row[K, V])
@@ -68,16 +70,16 @@ func (t *tableStore[K, V]) view() (*tableView, int64) {
 		encode: func(c *codec, slot rowRef, withValue bool) bool {
 			r := slot.(*row[K, V])
 			if r.used {
-				if t.key(c, &r.key); withValue {
-					t.val(c, &r.val)
+				if t.keyCodec(c, &r.key); withValue {
+					t.valueCodec(c, &r.val)
 				}
 			}
 			return r.used
 		},
-	}), 8 + t.bytes
+	}), 8 + t.snapshotBytes
 }
 
-// openView adds a view to those of a table, and drops the closed ones.
+// openView appends a new view to *views, and removes the closed views from that list.
 func openView(views *[]*tableView, blocks, count int, rows rowAccess) *tableView {
 	v := &tableView{rowAccess: rows, blocks: blocks, count: count, stripes: make([]viewStripe, min(blocks, maxStripes))}
 	*views = append(slices.DeleteFunc(*views, func(v *tableView) bool { return v.closed.Load() }), v)
@@ -86,19 +88,19 @@ func openView(views *[]*tableView, blocks, count int, rows rowAccess) *tableView
 
 // lock locks the stripe of a slot.
 func (v *tableView) lock(slot uint32) *viewStripe {
-	s := &v.stripes[slot/rowBlock%maxStripes]
+	s := &v.stripes[slot/rowsPerBlock%maxStripes]
 	s.Lock()
 	return s
 }
 
-// at returns a slot as it was when the view was taken. The slot's stripe s must be locked.
-func (v *tableView) at(s *viewStripe, slot uint32) rowRef {
-	if s.saved != nil {
-		if r := s.saved[slot]; r != nil {
+// rowAt returns a slot as it was when the view was taken. The slot's stripe s must be locked.
+func (v *tableView) rowAt(s *viewStripe, slot uint32) rowRef {
+	if s.savedRows != nil {
+		if r := s.savedRows[slot]; r != nil {
 			return r
 		}
 	}
-	return v.current(slot)
+	return v.currentRow(slot)
 }
 
 // save copies a slot that is about to change. It returns false once the view is closed.
@@ -106,16 +108,16 @@ func (v *tableView) save(slot uint32) bool {
 	if v.closed.Load() {
 		return false
 	}
-	if int(slot/rowBlock) >= v.blocks {
+	if int(slot/rowsPerBlock) >= v.blocks {
 		return true
 	}
 	s := v.lock(slot)
 	defer s.Unlock()
-	if s.saved == nil {
-		s.saved = make(map[uint32]rowRef)
+	if s.savedRows == nil {
+		s.savedRows = make(map[uint32]rowRef)
 	}
-	if s.saved[slot] == nil {
-		s.saved[slot] = v.copyRow(nil, v.current(slot))
+	if s.savedRows[slot] == nil {
+		s.savedRows[slot] = v.copyRow(nil, v.currentRow(slot))
 	}
 	return true
 }
@@ -127,11 +129,11 @@ func (v *tableView) write(w *bufio.Writer) error {
 	if _, err := w.Write(binary.BigEndian.AppendUint64(nil, uint64(v.count))); err != nil || v.count == 0 {
 		return err
 	}
-	c, copies := codec{enc: true}, make([]rowRef, min(v.count, rowBlock))
-	for slots := range slices.Chunk(v.sortedSlots(), rowBlock) {
+	c, copies := codec{isEncoding: true}, make([]rowRef, min(v.count, rowsPerBlock))
+	for slots := range slices.Chunk(v.sortedSlots(), rowsPerBlock) {
 		for i, slot := range slots { // a short loop lets the cache misses overlap
 			s := v.lock(slot)
-			copies[i] = v.copyRow(copies[i], v.at(s, slot))
+			copies[i] = v.copyRow(copies[i], v.rowAt(s, slot))
 			s.Unlock()
 		}
 		c.b = c.b[:0]
@@ -152,9 +154,9 @@ func (v *tableView) write(w *bufio.Writer) error {
 func (v *tableView) sortedSlots() []uint32 {
 	keys, slots := newKeyList(v.count), make([]uint32, 0, v.count)
 	for block := range uint32(v.blocks) {
-		s := v.lock(block * rowBlock)
-		for slot := block * rowBlock; slot < (block+1)*rowBlock; slot++ {
-			if v.encode(&keys.codec, v.at(s, slot), false) {
+		s := v.lock(block * rowsPerBlock)
+		for slot := block * rowsPerBlock; slot < (block+1)*rowsPerBlock; slot++ {
+			if v.encode(&keys.codec, v.rowAt(s, slot), false) {
 				keys.endKey()
 				slots = append(slots, slot)
 			}

@@ -14,11 +14,11 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Several views stay open across transactions, rollbacks and restores, and are encoded concurrently with them.
+// Snapshot views must not change while transactions, rollbacks and restores run concurrently with their encoding.
 func TestViewsAreImmutable(t *testing.T) {
 	for seed := range testenv.Size[uint64](maxRules, 20) {
 		rules := uint8(maxRules - seed%maxRules)
-		c := newTxGenerator(ruled{t, rules}, 300+seed)
+		c := newTxGenerator(testWithRules{t, rules}, 300+seed)
 		if seed%2 == 1 {
 			template, err := NewTemplate(generatorGenesis(rules))
 			require.NoError(t, err)
@@ -37,17 +37,17 @@ func TestViewsAreImmutable(t *testing.T) {
 				assert.NoError(t, v.Encode(&got))
 				assert.True(t, bytes.Equal(want.Bytes(), got.Bytes()), "seed %d", seed)
 			})
-			for len(open) > int(c.u(6)) {
+			for len(open) > int(c.uint64N(6)) {
 				encoders.Go(open[0])
 				open = open[1:]
 			}
-			if c.u(4) == 0 {
-				require.NoError(t, c.s.Rollback(max(c.s.floor, c.s.version-min(c.s.version, c.u(30)))))
+			if c.uint64N(4) == 0 {
+				require.NoError(t, c.s.Rollback(max(c.s.releasedVersion, c.s.version-min(c.s.version, c.uint64N(30)))))
 			}
-			for range c.u(50) {
+			for range c.uint64N(50) {
 				c.s.Apply(c.next(), c.verify)
 			}
-			if c.u(20) == 0 {
+			if c.uint64N(20) == 0 {
 				require.NoError(t, c.s.Restore(bytes.NewReader(want.Bytes())))
 			}
 		}
@@ -65,7 +65,7 @@ func TestViewCopiesOnlyChangedRows(t *testing.T) {
 	s.accounts.mut(accountNamed("alice"))
 	stripes, saved := s.accounts.views[0].stripes, 0
 	for i := range stripes {
-		saved += len(stripes[i].saved)
+		saved += len(stripes[i].savedRows)
 	}
 	require.Equal(t, 1, saved)
 

@@ -27,34 +27,35 @@ func NewTemplateAfter(g *Genesis, prelude Prelude) (*Template, error) {
 	return &Template{s, s.tree.Root(), newSharedTree(s.tree)}, nil
 }
 
-// New returns an independent state that equals the one that the function New builds from the genesis. Copies share a
-// sharedTree, the configuration, and the slices and pointers inside rows. Those are replaced and never changed in place;
-// the undo journal relies on the same rule.
+// New returns an independent copy of the genesis state. All copies share a sharedTree, the configuration, and the
+// slices and pointers inside rows. Sharing the slices and pointers is safe because their contents are never changed in
+// place. The undo journal relies on the same rule.
 func (t *Template) New() *State {
 	from := t.state
 	s := newState(from.config)
-	s.step = from.step
-	s.index.byKey = make(map[Key]uint64, len(from.index.byKey))
+	s.journalStep = from.journalStep
+	s.index.accountByKey = make(map[Key]uint64, len(from.index.accountByKey))
 	for i, table := range from.tables {
 		table.copyTo(s.tables[i])
 	}
-	s.shared, s.root = t.tree, t.root
+	s.sharedTree, s.root = t.tree, t.root
 	return s
 }
 
-// copyTo copies the rows into the same table of another state, and adds them to that state's index. None is marked dirty.
+// copyTo copies the rows into the corresponding table of another state, and adds them to that state's index. The copied
+// rows are not marked dirty.
 func (t *tableStore[K, V]) copyTo(empty anyTable) {
 	to := empty.(*tableStore[K, V])
-	to.rows, to.free, to.bytes = maps.Clone(t.rows), slices.Clone(t.free), t.bytes
-	blocks := make([][rowBlock]row[K, V], len(t.blocks))
+	to.rows, to.freeSlots, to.snapshotBytes = maps.Clone(t.rows), slices.Clone(t.freeSlots), t.snapshotBytes
+	blocks := make([][rowsPerBlock]row[K, V], len(t.blocks))
 	for i, block := range t.blocks {
 		blocks[i] = *block
 		to.blocks = append(to.blocks, &blocks[i])
 	}
 	for k, r := range allRows(&to.table) {
-		r.dirty = -1
-		if to.added != nil {
-			to.added(k, &r.val)
+		r.dirtyIndex = -1
+		if to.onAdd != nil {
+			to.onAdd(k, &r.val)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestTemplateCopiesAreIndependent(t *testing.T) {
 		template, err := NewTemplate(generatorGenesis(version))
 		require.NoError(t, err)
 		for seed := range uint64(3) {
-			c, copied := newTxGenerator(ruled{t, version}, seed+1), template.New()
+			c, copied := newTxGenerator(testWithRules{t, version}, seed+1), template.New()
 			require.Equal(t, snapshot(c.s), snapshot(copied))
 			require.Equal(t, indices(c.s), indices(copied))
 			first := copied.Root()
@@ -32,7 +32,7 @@ func TestTemplateCopiesAreIndependent(t *testing.T) {
 			require.Equal(t, snapshot(c.s), snapshot(copied))
 			require.NoError(t, copied.Rollback(0))
 			require.Equal(t, first, copied.Root())
-			for range 100 { // leave the copy changed
+			for range 100 { // change this copy further, which must not affect the next copy
 				copied.Apply(c.next(), c.verify)
 			}
 			copied.Root()

@@ -20,7 +20,7 @@ const (
 	spaceParam
 	spaceModel
 	spaceDevice
-	spaceSeries // of readings
+	spaceSeries // a device's series of readings
 	spaceFirmware
 	spaceSite
 	spaceAuction
@@ -32,20 +32,20 @@ const (
 	spaceSession
 	spaceSlot
 	spaceCover
-	spaceStreams // to and from all other ledgers
+	spaceStreams // the payment streams to and from all other ledgers
 )
 
-// access describes an object that a transaction type touches. off and len locate its id in the payload.
-type access struct {
+// objectAccess describes an object that a transaction type touches. off and len locate its id in the payload.
+type objectAccess struct {
 	space    uint8
 	off, len int
 	mode     commute.Mode
 }
 
-// touched is the commutativity map of the marketplace. It omits balances, including the treasury: debits and credits
-// commute as long as the balance suffices. Each bid is a separate object, so the sealed bids of an auction commute.
-// Open bids do not, because each is compared with the highest. A transaction that ends an object conflicts with all
-// others on that object, and a tick conflicts with all transactions that depend on ledger time.
+// accessesByType is the commutativity map of the marketplace. It omits balances, including the treasury: debits and
+// credits commute as long as the balance suffices. Each bid is a separate object, so the sealed bids of an auction
+// commute. Open bids do not, because each is compared with the highest. A transaction that ends an object conflicts
+// with all others on that object, and a tick conflicts with all transactions that depend on ledger time.
 //
 // These conflicts cannot be detected without the state, and are treated as commuting:
 //   - withdrawing a device from the market, and the bids in its live auction
@@ -61,13 +61,13 @@ type access struct {
 //   - a tick, and a device's ChannelClaim or a ServicePost
 //   - an auditor's VerdictAbstain, and the service's offers
 //   - a delivered payment, and a change of its recipient's key
-var touched = func() (t [256][]access) {
-	now := access{space: spaceNow, mode: commute.Read}
-	object := func(space uint8, length int, mode commute.Mode) access {
-		return access{space: space, len: length, mode: mode}
+var accessesByType = func() (t [256][]objectAccess) {
+	now := objectAccess{space: spaceNow, mode: commute.Read}
+	object := func(space uint8, length int, mode commute.Mode) objectAccess {
+		return objectAccess{space: space, len: length, mode: mode}
 	}
-	at := func(off int, a access) access { a.off = off; return a }
-	add := func(a access, types ...Type) {
+	at := func(off int, a objectAccess) objectAccess { a.off = off; return a }
+	add := func(a objectAccess, types ...Type) {
 		for _, x := range types {
 			t[x] = append(t[x], a)
 		}
@@ -78,10 +78,10 @@ var touched = func() (t [256][]access) {
 	for _, space := range []uint8{spaceDevice, spaceSeries, spaceFirmware} {
 		add(object(space, 16, commute.Exclusive), TypeDeviceRekey)
 	}
-	add(access{space: spaceHandle}, TypeAccountOpen)
-	add(access{space: spaceStreams}, TypeSiteOpen, TypeRemoteTransfer, TypePeerFreeze, TypeUnclaimedPay)
-	add(access{space: spaceNow}, TypeClockTick)
-	add(access{space: spaceBeacon}, TypeBeaconReveal)
+	add(objectAccess{space: spaceHandle}, TypeAccountOpen)
+	add(objectAccess{space: spaceStreams}, TypeSiteOpen, TypeRemoteTransfer, TypePeerFreeze, TypeUnclaimedPay)
+	add(objectAccess{space: spaceNow}, TypeClockTick)
+	add(objectAccess{space: spaceBeacon}, TypeBeaconReveal)
 	add(object(spaceParam, 2, commute.Exclusive), TypeParamSet)
 	add(object(spaceModel, 16, commute.Exclusive), TypeModelPut, TypeFirmwareAnnounce)
 	add(at(32, object(spaceModel, 16, commute.Read)), TypeDeviceRegister, TypeDeviceClaim)
@@ -99,7 +99,7 @@ var touched = func() (t [256][]access) {
 	add(at(38, object(spaceDevice, 16, commute.Read)), TypeProviderOffer)
 	add(now, TypeServiceNotice, TypeVoterEnrol, TypeVoterLeave, TypeVerdictAbstain)
 	add(object(spaceChannel, 16, commute.Exclusive), TypeChannelDeposit, TypeChannelClaim, TypeChannelStartSettle, TypeChannelSettle)
-	add(at(72, object(spaceOrder, 16, commute.Exclusive)), TypeEpcisAnchor) // by the parent of the shipment
+	add(at(72, object(spaceOrder, 16, commute.Exclusive)), TypeEpcisAnchor) // the parcel's id is the field Parent
 	add(object(spaceOrder, 16, commute.Exclusive), TypeShipmentEscrow)
 	add(object(spaceConnector, 17, commute.Exclusive), TypeSessionReserve)
 	add(object(spaceSession, 16, commute.Exclusive), TypeSessionStart, TypeSessionStop, TypeSessionExpire)
@@ -115,8 +115,8 @@ var touched = func() (t [256][]access) {
 	return t
 }()
 
-// batchDevices is the offset of the device list in an AuctionBatchOpen payload.
-const batchDevices = 46
+// batchDevicesOffset is the offset of the device list in an AuctionBatchOpen payload.
+const batchDevicesOffset = 46
 
 // Touches is a commute.Func for marketplace transactions. It does not read the state, so it also reports conflicts that
 // arise only if both transactions succeed.
@@ -134,23 +134,24 @@ func Touches(dst []commute.Touch, op []byte) []commute.Touch {
 		return dst
 	}
 	typ, payload := Type(op[5]), op[EnvelopeSize:]
-	if typ != TypeClockTick { // the nonces of an account have an order
+	if typ != TypeClockTick { // transactions of one sender conflict, because nonces are sequential
 		dst = append(dst, commute.Touch{Key: commute.Key(spaceNonce, op[6:14])})
 	}
-	for _, a := range touched[typ] {
+	for _, a := range accessesByType[typ] {
 		if end := a.off + a.len; end <= len(payload) {
 			dst = append(dst, commute.Touch{Key: commute.Key(a.space, payload[a.off:end]), Mode: a.mode})
 		}
 	}
 	switch {
-	case typ == TypeAccountRekey && len(payload) >= 8 && !bytes.Equal(payload[:8], op[6:14]): // the account, in whose name a registrar acts
+	// a registrar changes another account
+	case typ == TypeAccountRekey && len(payload) >= 8 && !bytes.Equal(payload[:8], op[6:14]):
 		dst = append(dst, commute.Touch{Key: commute.Key(spaceNonce, payload[:8])})
 	case typ == TypeTopicPut && len(payload) >= 48:
 		id := TopicID(binary.BigEndian.Uint32(op[1:]), ID(payload[:16]), Hash(payload[16:48]))
 		dst = append(dst, commute.Touch{Key: commute.Key(spaceTopic, id[:])})
-	case typ == TypeAuctionBatchOpen && len(payload) >= batchDevices+2:
-		list := payload[batchDevices+2:]
-		for n := int(binary.BigEndian.Uint16(payload[batchDevices:])); n > 0 && len(list) >= 16; n-- {
+	case typ == TypeAuctionBatchOpen && len(payload) >= batchDevicesOffset+2:
+		list := payload[batchDevicesOffset+2:]
+		for n := int(binary.BigEndian.Uint16(payload[batchDevicesOffset:])); n > 0 && len(list) >= 16; n-- {
 			dst = append(dst, commute.Touch{Key: commute.Key(spaceDevice, list[:16])})
 			list = list[16:]
 		}

@@ -43,13 +43,14 @@ func TestTransactionCommutativity(t *testing.T) {
 		{&TopicPut{Device: a, Topic: topic}, &AccessBuy{Topic: TopicID(7, a, topic)}, false},
 		{&AccessBuy{Topic: a}, &AccessBuy{Topic: a}, true},
 		{&ProviderOffer{Service: a}, &VerdictFinalize{Service: a}, false},
-		{&AccountOpen{Key: Key{1}}, &AccountOpen{Key: Key{2}}, false}, // handles are given in turn
+		{&AccountOpen{Key: Key{1}}, &AccountOpen{Key: Key{2}}, false}, // the order decides the account handles
 		{&DeviceDescribe{Device: a}, &DeviceCheckIn{Device: a}, false},
 		{&DeviceDescribe{Device: a}, &AuctionBatchOpen{Devices: []ID{a}}, false},
 		{&DeviceDescribe{Device: a}, &ReadingAppend{Device: a}, true},
 		{&AccountRekey{Account: 1 << 40, Key: Key{1}}, &AccountOpen{Key: Key{1}}, false},
 		{&AccountRekey{Account: 1 << 40, Key: Key{1}}, &AccountRekey{Account: 1 << 41, Key: Key{2}}, true},
-		{&AccountRekey{Account: 1 << 40, Key: Key{1}}, &AccountRekey{Account: 1 << 40, Key: Key{2}}, false}, // the later one counts
+		// the later key wins
+		{&AccountRekey{Account: 1 << 40, Key: Key{1}}, &AccountRekey{Account: 1 << 40, Key: Key{2}}, false},
 		{&AccountRekey{Account: 1 << 40}, &ClockTick{}, false},
 		{&RekeyObject{}, &ClockTick{}, false},
 	} {

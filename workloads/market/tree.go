@@ -34,7 +34,8 @@ func Path(table byte, key []byte) Hash { return merkle.Path(table, key) }
 type Proof struct {
 	Count    uint64 // leaves of the tree
 	Siblings []Hash // from the root down
-	// Other reports that the path ends at another key's leaf, whose path and value hash follow. The key is then absent.
+	// Other is true if the path ends at the leaf of a different key, which proves that the queried key is absent. The
+	// next two fields then hold that leaf's path and value hash.
 	Other      bool
 	OtherPath  Hash
 	OtherValue Hash
@@ -62,7 +63,7 @@ func convertHashes[To, From ~[32]byte](from []From) []To {
 	return to
 }
 
-func (p *Proof) fields(c *codec) {
+func (p *Proof) encodeOrDecode(c *codec) {
 	c.u64(&p.Count)
 	list(c, &p.Siblings, 256, 32, func(c *codec, h *Hash) { c.hash(h) })
 	c.flag(&p.Other)

@@ -10,29 +10,30 @@ import (
 	"github.com/edgebft/edgebft/internal/app/merkle"
 )
 
-// sharedTree is one Tree for all copies of a Template. Each copy executes its own transactions and encodes the rows that
-// changed. It reuses a root only if another copy started from the same root with byte-identical changes, so a copy that
-// diverges still gets its own root.
+// sharedTree is one Merkle tree for all copies of a Template. Each copy executes its own transactions and encodes the
+// rows that changed. A cached root is reused only if another copy made byte-identical changes to the same previous
+// root. A copy that diverges therefore still gets its own root.
 //
-// The tree holds one version. Every other version holds its difference to a neighbour that is closer to that one.
+// The tree holds only the current version. Every other version is stored as a diff against a neighbouring version that
+// is closer to the current version.
 type sharedTree struct {
 	tree     *merkle.Tree
 	current  *treeVersion
 	versions map[Hash]*treeVersion
-	// steps are the remembered changes, oldest first, and bytes is their approximate size including the differences.
+	// steps holds the cached changes, oldest first. The field bytes is their approximate size, including the diffs.
 	steps           []treeStep
 	bytes, maxBytes int
 }
 
-// sharedTreeBytes bounds the history. A copy that falls further behind builds its own tree.
-const sharedTreeBytes = 32 << 20
+// maxTreeHistoryBytes bounds the history of a sharedTree. A state whose version was evicted builds its own tree.
+const maxTreeHistoryBytes = 32 << 20
 
 type treeVersion struct {
 	root Hash
-	// Applying diff to the version toward gives this one. toward is nil for the current version and after eviction.
-	toward *treeVersion
-	diff   []merkle.Leaf   // a zero value removes the leaf
-	next   map[string]Hash // by encoded changes
+	// Applying diff to diffBase gives this version. diffBase is nil for the current version and after eviction.
+	diffBase         *treeVersion
+	diff             []merkle.Leaf   // a zero value removes the leaf
+	rootAfterChanges map[string]Hash // maps encoded changes to the resulting root
 }
 
 type treeStep struct {
@@ -43,7 +44,7 @@ type treeStep struct {
 
 func newSharedTree(tree *merkle.Tree) *sharedTree {
 	first := &treeVersion{root: tree.Root()}
-	return &sharedTree{tree: tree, current: first, versions: map[Hash]*treeVersion{first.root: first}, maxBytes: sharedTreeBytes}
+	return &sharedTree{tree: tree, current: first, versions: map[Hash]*treeVersion{first.root: first}, maxBytes: maxTreeHistoryBytes}
 }
 
 // advance applies encoded changes to a version and returns the new root, or false if that version has been evicted.
@@ -52,7 +53,7 @@ func (s *sharedTree) advance(before Hash, changes []byte) (Hash, bool) {
 		return before, true
 	}
 	if v := s.versions[before]; v != nil {
-		if root, known := v.next[string(changes)]; known {
+		if root, known := v.rootAfterChanges[string(changes)]; known {
 			return root, true
 		}
 	}
@@ -65,27 +66,28 @@ func (s *sharedTree) advance(before Hash, changes []byte) (Hash, bool) {
 	if s.versions[root] == nil {
 		s.versions[root] = &treeVersion{root: root}
 	}
-	s.arrive(s.versions[root], diff)
-	if from.next == nil {
-		from.next = make(map[string]Hash)
+	s.setCurrent(s.versions[root], diff)
+	if from.rootAfterChanges == nil {
+		from.rootAfterChanges = make(map[string]Hash)
 	}
 	step := treeStep{from, string(changes), len(changes) + 2*sha256.Size*cap(diff) + 512}
-	from.next[step.changes] = root
+	from.rootAfterChanges[step.changes] = root
 	s.steps, s.bytes = append(s.steps, step), s.bytes+step.bytes
 	s.evict()
 	return root, true
 }
 
-// arrive records that the tree now holds v, and that undo restores the previous version.
-func (s *sharedTree) arrive(v *treeVersion, undo []merkle.Leaf) {
-	s.current.toward, s.current.diff = v, undo
-	s.current, v.toward, v.diff = v, nil, nil
+// setCurrent records that the tree now holds version v. The parameter undo is the diff that leads back to the previous
+// version.
+func (s *sharedTree) setCurrent(v *treeVersion, undo []merkle.Leaf) {
+	s.current.diffBase, s.current.diff = v, undo
+	s.current, v.diffBase, v.diff = v, nil, nil
 }
 
 // checkOut brings the tree to the version with this root, if that is possible.
 func (s *sharedTree) checkOut(root Hash) bool {
 	var path []*treeVersion
-	for v := s.versions[root]; v != s.current; v = v.toward {
+	for v := s.versions[root]; v != s.current; v = v.diffBase {
 		if v == nil {
 			return false
 		}
@@ -93,38 +95,40 @@ func (s *sharedTree) checkOut(root Hash) bool {
 	}
 	for _, v := range slices.Backward(path) {
 		s.tree.Exchange(v.diff)
-		s.arrive(v, v.diff)
+		s.setCurrent(v, v.diff)
 	}
 	return true
 }
 
-// evict drops the oldest steps, and those of their versions from which no other step starts.
+// evict drops the oldest steps until the history fits into maxBytes. It also drops the versions before and after each
+// such step, unless a version is current or another step starts from it.
 func (s *sharedTree) evict() {
 	for s.bytes > s.maxBytes && len(s.steps) > 1 {
 		step := s.steps[0]
 		s.steps[0], s.steps, s.bytes = treeStep{}, s.steps[1:], s.bytes-step.bytes
-		to := s.versions[step.from.next[step.changes]]
-		delete(step.from.next, step.changes)
+		to := s.versions[step.from.rootAfterChanges[step.changes]]
+		delete(step.from.rootAfterChanges, step.changes)
 		for _, v := range []*treeVersion{step.from, to} {
-			if v != nil && v != s.current && len(v.next) == 0 {
+			if v != nil && v != s.current && len(v.rootAfterChanges) == 0 {
 				delete(s.versions, v.root)
-				v.toward, v.diff = nil, nil
+				v.diffBase, v.diff = nil, nil
 			}
 		}
 	}
 }
 
-// appendChanges is flush for a state without its own tree. A deleted row is a zero byte and its path. Any other row is
-// the lengths of its key (1 byte) and value (2 bytes), followed by both.
+// appendChanges encodes the changed rows and marks them clean. A state with a shared tree uses it instead of flush. A
+// deleted row is encoded as a zero byte and the row's tree path. Any other row is encoded as the key length (1 byte),
+// the value length (2 bytes), the key and the value.
 func (t *tableStore[K, V]) appendChanges(dst []byte) []byte {
 	if len(t.deletedKeys)+len(t.dirty) == 0 {
 		return dst
 	}
-	c := codec{enc: true, b: dst}
+	c := codec{isEncoding: true, b: dst}
 	for i := range t.deletedKeys {
 		head := len(c.b)
 		c.b = append(c.b, 0, t.id)
-		t.key(&c, &t.deletedKeys[i])
+		t.keyCodec(&c, &t.deletedKeys[i])
 		path := sha256.Sum256(c.b[head+1:])
 		c.b = append(c.b[:head+1], path[:]...)
 	}
@@ -154,23 +158,25 @@ func hashChanges(b []byte) (diff []merkle.Leaf) {
 	return diff
 }
 
-// sharedRoot brings s.root up to date. If it cannot, the state stops sharing.
-func (s *State) sharedRoot() (ok bool) {
+// updateSharedRoot updates s.root from the shared tree. If the state's version was evicted from that tree, the state
+// switches to its own tree and the result is false.
+func (s *State) updateSharedRoot() (ok bool) {
 	s.buf = s.buf[:0]
 	for _, t := range s.tables {
 		s.buf = t.appendChanges(s.buf)
 	}
-	if s.root, ok = s.shared.advance(s.root, s.buf); !ok {
+	if s.root, ok = s.sharedTree.advance(s.root, s.buf); !ok {
 		s.unshare()
 	}
 	return ok
 }
 
-// currentTree returns the tree of the current state. It is valid until any copy of the same template is used.
+// currentTree returns the Merkle tree of the current state. The tree is valid only until the next use of any state from
+// the same Template.
 func (s *State) currentTree() *merkle.Tree {
-	if s.shared != nil && s.sharedRoot() {
-		if s.shared.checkOut(s.root) {
-			return s.shared.tree
+	if s.sharedTree != nil && s.updateSharedRoot() {
+		if s.sharedTree.checkOut(s.root) {
+			return s.sharedTree.tree
 		}
 		s.unshare()
 	}
@@ -178,9 +184,9 @@ func (s *State) currentTree() *merkle.Tree {
 	return s.tree
 }
 
-// unshare gives a state without pending changes an empty tree, which the next flush fills.
+// unshare gives the state its own empty tree, which the next flush fills. The state must have no unflushed changes.
 func (s *State) unshare() {
-	s.shared, s.tree = nil, new(merkle.Tree)
+	s.sharedTree, s.tree = nil, new(merkle.Tree)
 	for _, t := range s.tables {
 		t.markAll()
 	}
@@ -190,6 +196,6 @@ func (t *tableStore[K, V]) markAll() {
 	t.dirty = slices.Grow(t.dirty, len(t.rows))
 	for _, r := range allRows(&t.table) {
 		r.inTree = false
-		t.mark(r)
+		t.markDirty(r)
 	}
 }

@@ -11,13 +11,13 @@ import (
 
 // Copies of a template lag, diverge and roll back. Each is compared with a state that has its own tree.
 func TestSharedTreeGivesEachCopyItsRoot(t *testing.T) {
-	c := newTxGenerator(ruled{t, maxRules}, 3)
+	c := newTxGenerator(testWithRules{t, maxRules}, 3)
 	ops := make([][]byte, 1200)
 	for i := range ops {
 		ops[i] = c.next()
-		c.last = c.s.Apply(ops[i], c.verify)
+		c.lastResult = c.s.Apply(ops[i], c.verify)
 	}
-	for _, limit := range []int{sharedTreeBytes, 200_000, 20_000, 0} {
+	for _, limit := range []int{maxTreeHistoryBytes, 200_000, 20_000, 0} {
 		template, err := NewTemplate(generatorGenesis(maxRules))
 		require.NoError(t, err)
 		shared, random := template.tree, rand.New(rand.NewPCG(1, uint64(limit)))
@@ -48,10 +48,10 @@ func TestSharedTreeGivesEachCopyItsRoot(t *testing.T) {
 			require.True(t, shared.bytes <= limit || len(shared.steps) == 1)
 			require.LessOrEqual(t, len(shared.versions), 2*len(shared.steps)+1)
 		}
-		if limit == sharedTreeBytes {
+		if limit == maxTreeHistoryBytes {
 			require.Less(t, len(shared.steps), 350, "equal changes are hashed once")
 			for _, pair := range pairs {
-				require.NotNil(t, pair[1].shared)
+				require.NotNil(t, pair[1].sharedTree)
 			}
 		}
 	}

@@ -12,16 +12,17 @@ import (
 	"github.com/edgebft/edgebft/internal/federation/fedtest"
 )
 
-// remoteTrial is a correct hub with two correct sites. Each ledger has its own strangers, who also control the relayers
-// until the story ends.
+// remoteTrial is a trial on a federation of three correct ledgers: a hub and two sites. Each ledger has its own
+// adversarial accounts. These also control the relayers until the story ends.
 type remoteTrial struct {
 	*trial            // the first site
-	ledgers  []*trial // by chain id, from kitChain
+	ledgers  []*trial // indexed by chain id minus kitChain
 	hub      *trial
 	clusters map[*trial]*fedtest.Cluster
 	window   uint32
 	pending  map[paymentID]honestPayment
-	// unclaimed are the returns of honest payments that found two full windows.
+	// unclaimed lists honest payments that could not be returned, because the return stream already held twice its
+	// window of packets.
 	unclaimed []unclaimedReturn
 }
 
@@ -30,7 +31,8 @@ type paymentID struct {
 	account, nonce uint64
 }
 
-// honestPayment is what a payer signed. to is nil for an unknown ledger, and payee is 0 for an unknown key.
+// honestPayment is a payment that an honest payer signed. The field to is nil if the destination ledger is unknown, and
+// payee is 0 if the recipient's key is unknown.
 type honestPayment struct {
 	from, to *trial
 	payee    uint64
@@ -38,21 +40,21 @@ type honestPayment struct {
 }
 
 type unclaimedReturn struct {
-	at   *trial
-	peer uint32
+	ledger *trial
+	peer   uint32
 	federation.Packet
 }
 
 // Honest accounts pay each other across ledgers, sometimes to a wrong address or to a key that is then replaced. Each
-// payment must reach its payee or return for a true reason, once.
-func (x *trial) remotePayments() {
+// payment must end exactly once: it either reaches its payee or is returned for a valid reason.
+func (x *trial) playRemotePayments() {
 	r, g := newRemoteTrial(x), x.strangers
-	defer r.collect()
+	defer r.collectResults()
 	for range 12 {
 		r.pay(drawOne(g, r.ledgers...), drawOne(g, r.ledgers...))
 		if l := drawOne(g, r.ledgers...); g.IntN(8) == 0 {
 			seed := [32]byte{1, 1}
-			l.send("dave", &AccountRekey{accountNamed("dave"), modelled.Public(seed), SchemeEd25519}, Signer{RoleNewKey, 0, seed})
+			l.send("dave", &AccountRekey{accountNamed("dave"), modelledScheme.Public(seed), SchemeEd25519}, Signer{RoleNewKey, 0, seed})
 		} else if g.IntN(8) == 0 {
 			r.clusters[l].Reconfigure()
 			l.advance(l.s.Now() + day)
@@ -62,10 +64,10 @@ func (x *trial) remotePayments() {
 		}
 		for range g.IntN(5) {
 			route := drawOne(g, r.routes()...)
-			r.carry(route[0], route[1], drawOne(g, 0, 1, federation.MaxPackets))
+			r.relayNext(route[0], route[1], drawOne(g, 0, 1, federation.MaxPackets))
 		}
 	}
-	r.settle()
+	r.relayUntilIdle()
 	for _, u := range r.unclaimed {
 		r.refund(u)
 	}
@@ -94,19 +96,19 @@ func newRemoteTrial(x *trial) *remoteTrial {
 	}
 	for _, site := range r.ledgers[:2] {
 		terms := siteTerms(r.hub.s.Chain(), site.s.Chain(), site.s.supply(), r.window)
-		site.asAdmins(terms)
-		r.hub.asAdmins(terms)
-		r.hub.pays("admin1", "", terms.Backing)
+		site.sendAsAdmins(terms)
+		r.hub.sendAsAdmins(terms)
+		r.hub.expectPayment("admin1", "", terms.Backing)
 	}
 	return r
 }
 
-func (x *trial) asAdmins(p Payload) {
-	x.check(CodeOf(x.s.Apply(x.administer("admin1", p).op(), x.verify)) == OK, p.Type().String()+" was hindered")
+func (x *trial) sendAsAdmins(p Payload) {
+	x.check(CodeOf(x.s.Apply(x.attemptWithAdmins("admin1", p).op(), x.verify)) == OK, p.Type().String()+" was hindered")
 }
 
-// collect adds the other ledgers' results to the first site's.
-func (r *remoteTrial) collect() {
+// collectResults merges the findings and accepted transactions of the other ledgers into the first site's trial.
+func (r *remoteTrial) collectResults() {
 	for _, l := range r.ledgers[1:] {
 		r.findings = append(r.findings, l.findings...)
 		r.strangers.accepted = append(r.strangers.accepted, l.strangers.accepted...)
@@ -118,32 +120,34 @@ func (r *remoteTrial) routes() [][2]*trial {
 	return [][2]*trial{{a, r.hub}, {r.hub, b}, {b, r.hub}, {r.hub, a}}
 }
 
-// pay names an unknown ledger if from and to are the same site.
+// pay sends a random honest payment between two ledgers. If both arguments are the same site, the payment is addressed
+// to an unknown ledger.
 func (r *remoteTrial) pay(from, to *trial) {
 	payer, payee := drawOne(r.strangers, "alice", "bob"), drawOne(r.strangers, "alice", "bob", "dave", "nobody")
 	p := honestPayment{from, to, accountNamed(payee), RemoteTransfer{
-		to.s.Chain(), modelled.Public(seedOf(payee)), 1 + r.strangers.Uint64N(5000),
+		to.s.Chain(), modelledScheme.Public(seedOf(payee)), 1 + r.strangers.Uint64N(5000),
 	}}
 	if from == r.hub && to == r.hub {
 		return
 	} else if from == to {
 		p.to, p.Chain = nil, 99
 	}
-	code := from.try(payer, &p.RemoteTransfer)
+	code := from.sendAfterStrangers(payer, &p.RemoteTransfer)
 	if code == ErrPeerBacklog && r.window < federation.MaxWindow {
 		if r.strangers.IntN(4) > 0 {
 			return
 		}
-		r.settle() // a full stream must block no longer than the outage
+		r.relayUntilIdle() // once the relayers catch up, the payment must succeed
 		code = from.send(payer, &p.RemoteTransfer)
 	}
 	r.check(code == OK, "RemoteTransfer was hindered")
-	from.pays(payer, "", p.Amount)
+	from.expectPayment(payer, "", p.Amount)
 	r.pending[paymentID{from.s.Chain(), accountNamed(payer), from.account(payer).Nonce}] = p
 }
 
-// carry relays one operation twice, and reports whether there was one. With a limit of 0, it only acknowledges.
-func (r *remoteTrial) carry(from, to *trial, limit int) bool {
+// relayNext relays the next operation between two ledgers, and reports whether there was one. The operation is applied
+// twice, to test replays. If limit is 0, a delivery carries only acknowledgements.
+func (r *remoteTrial) relayNext(from, to *trial, limit int) bool {
 	status, _ := r.clusters[to].Source(to.s).Status(from.s.Chain())
 	r.check(!status.Received.Frozen, "a correct ledger was frozen")
 	o, err := federation.Decode(r.clusters[from].Source(from.s).Next(to.s.Chain(), status.Received, max(limit, 1), true))
@@ -164,34 +168,36 @@ func (r *remoteTrial) carry(from, to *trial, limit int) bool {
 	return true
 }
 
-// flood fills the stream back to a ledger with returns: strangers pay an unknown key, and fetch only acknowledgements.
+// flood fills the reverse stream between two ledgers with returned payments. The strangers send payments to an unknown
+// key, and relay only the acknowledgements back.
 func (r *remoteTrial) flood(from, to *trial) {
 	for range 2 {
 		for range r.window {
-			from.opposite(&RemoteTransfer{Chain: to.s.Chain(), Amount: 1})
+			from.sendAsStranger(&RemoteTransfer{Chain: to.s.Chain(), Amount: 1})
 		}
-		r.carry(from, to, federation.MaxPackets)
-		r.carry(to, from, 0)
+		r.relayNext(from, to, federation.MaxPackets)
+		r.relayNext(to, from, 0)
 	}
 }
 
-func (r *remoteTrial) settle() {
+func (r *remoteTrial) relayUntilIdle() {
 	for moved := true; moved; {
 		moved = false
 		for _, route := range r.routes() {
-			moved = r.carry(route[0], route[1], federation.MaxPackets) || moved
+			moved = r.relayNext(route[0], route[1], federation.MaxPackets) || moved
 		}
 	}
 }
 
-// onReceipt raises the floor of the account that is entitled to a payment that has ended.
+// onReceipt checks the outcome of a payment, and adds the amount to the minWealth of the account that is entitled to
+// it.
 func (r *remoteTrial) onReceipt(at *trial, x *federation.Receipt) {
 	if x.Outcome == federation.Forwarded || x.Outcome == federation.Returned {
 		return
 	}
 	if x.Account >= firstStranger {
-		if x.Outcome == federation.Credited { // a gift excuses no loss
-			at.floor[at.s.AccountOf(x.Key)] += int64(x.Amount)
+		if x.Outcome == federation.Credited { // a stranger's gift must not hide a loss
+			at.minWealth[at.s.AccountOf(x.Key)] += int64(x.Amount)
 		}
 		return
 	}
@@ -199,14 +205,14 @@ func (r *remoteTrial) onReceipt(at *trial, x *federation.Receipt) {
 	p, ok := r.pending[id]
 	r.check(ok, "a payment ended twice")
 	delete(r.pending, id)
-	r.ended = append(r.ended, x.Outcome)
+	r.paymentOutcomes = append(r.paymentOutcomes, x.Outcome)
 	switch x.Outcome {
 	case federation.Credited:
 		r.check(at == p.to && p.payee != 0, "a payment reached a stranger")
-		at.floor[p.payee] += int64(p.Amount)
+		at.minWealth[p.payee] += int64(p.Amount)
 	case federation.Refunded:
 		r.check(r.mayReturn(&p, x.Kind), "a payment returned without a reason")
-		p.from.floor[x.Account] += int64(p.Amount)
+		p.from.minWealth[x.Account] += int64(p.Amount)
 	default:
 		k := federation.Pair{Local: at.s.Chain(), Remote: x.Peer}
 		if at == r.hub {
@@ -226,19 +232,19 @@ func (r *remoteTrial) mayReturn(p *honestPayment, reason federation.Kind) bool {
 		reason == federation.ReturnBacklog && r.window < federation.MaxWindow
 }
 
-// refund is the administrators' remedy for an unclaimed return: they withdraw it, and send it to the payer.
+// refund has the administrators withdraw a payment that could not be returned, and send it to the payer.
 func (r *remoteTrial) refund(u unclaimedReturn) {
 	home, admin := r.ledgers[u.From-kitChain], accountNamed("admin1")
-	p := honestPayment{u.at, home, u.Account, RemoteTransfer{u.From, home.s.accounts.get(u.Account).Key, u.Amount}}
-	u.at.interfere()
-	r.settle()
-	u.at.asAdmins(&UnclaimedPay{u.peer, admin, u.Amount})
-	u.at.asAdmins(&p.RemoteTransfer)
-	r.pending[paymentID{u.at.s.Chain(), admin, u.at.account("admin1").Nonce}] = p
-	r.settle()
+	p := honestPayment{u.ledger, home, u.Account, RemoteTransfer{u.From, home.s.accounts.get(u.Account).Key, u.Amount}}
+	u.ledger.interfere()
+	r.relayUntilIdle()
+	u.ledger.sendAsAdmins(&UnclaimedPay{u.peer, admin, u.Amount})
+	u.ledger.sendAsAdmins(&p.RemoteTransfer)
+	r.pending[paymentID{u.ledger.s.Chain(), admin, u.ledger.account("admin1").Nonce}] = p
+	r.relayUntilIdle()
 }
 
-// This test replaces rules, so it must not run in parallel.
+// This test replaces handlers in the global table of rules, so it must not run in parallel.
 func TestSearchFindsInjectedFederationBugs(t *testing.T) {
 	inject := func(typ Type, finding string, bug func(*State, Payload) Code) {
 		correct := rules[typ].apply
@@ -246,14 +252,14 @@ func TestSearchFindsInjectedFederationBugs(t *testing.T) {
 		rules[typ].apply = bug
 		requireFindings(t, maxRules, allHazards, "remote: "+finding)
 	}
-	inject(TypePeerFreeze, "a correct ledger was frozen", func(s *State, p Payload) Code { // no check of the role
-		return federationCode(federation.Freeze(federated{s}, p.(*PeerFreeze).Peer))
+	inject(TypePeerFreeze, "a correct ledger was frozen", func(s *State, p Payload) Code { // bug: no role check
+		return federationCode(federation.Freeze(federationLedger{s}, p.(*PeerFreeze).Peer))
 	})
 	inject(TypeRemoteTransfer, "a payment returned without a reason", func(s *State, p Payload) Code {
 		p.(*RemoteTransfer).Key[31] = 0
 		return s.remoteTransfer(p.(*RemoteTransfer))
 	})
-	inject(TypeRemoteTransfer, "bob lost money", func(s *State, p Payload) Code { // the sender's key for the recipient's
+	inject(TypeRemoteTransfer, "bob lost money", func(s *State, p Payload) Code { // bug: pays the sender's own key
 		if x := p.(*RemoteTransfer); s.AccountOf(x.Key) != 0 {
 			x.Key = s.accounts.get(s.tx.Sender).Key
 		}
@@ -261,7 +267,8 @@ func TestSearchFindsInjectedFederationBugs(t *testing.T) {
 	})
 }
 
-// The search must reach the documented case in which an honest payer depends on the administrators.
+// The search must reach the documented case in which a payment cannot be returned, so that the administrators have to
+// refund the honest payer.
 func TestSearchReachesUnclaimedReturns(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20_000) {
@@ -270,7 +277,7 @@ func TestSearchReachesUnclaimedReturns(t *testing.T) {
 		}
 		x := runTrial(t, maxRules, allHazards, seed)
 		require.Empty(t, x.findings, "seed %d", seed)
-		if slices.Contains(x.ended, federation.LeftUnclaimed) {
+		if slices.Contains(x.paymentOutcomes, federation.LeftUnclaimed) {
 			return
 		}
 	}

@@ -14,25 +14,28 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// A trial plays one story of honest parties while colluding strangers send random transactions between its steps.
+// A trial plays one scenario (a story) between honest parties. Between the story's steps, colluding adversarial
+// accounts (the strangers) send random transactions.
 type trial struct {
 	*kit
-	strangers *strangers
-	hazards   hazards
-	seed      uint64
-	stopped   bool // see mayStop
-	// floor is the least wealth that each honest account may end with: its initial wealth, changed by what it signed.
-	floor map[uint64]int64
-	// gifts is what strangers chose to pay to honest accounts. It excuses no loss and no blocking.
-	gifts    int64
-	initial  int64 // of othersWealth
-	findings []string
-	ended    []federation.Outcome // of honest remote payments
+	strangers      *strangers
+	hazards        hazards
+	seed           uint64
+	suppressOutage bool // see maybeInjectOutage
+	// minWealth is the minimum wealth that each honest account must end with. It is the account's initial wealth,
+	// adjusted by the payments that the story expects.
+	minWealth map[uint64]int64
+	// gifts is the total that strangers paid voluntarily to honest accounts. Gifts do not count as compensation for a
+	// loss or for blocking a resource.
+	gifts               int64
+	initialHonestWealth int64 // honestWealth at the start
+	findings            []string
+	paymentOutcomes     []federation.Outcome // outcomes of honest payments between ledgers
 }
 
 const trialTreasury = 1_000_000
 
-// trialAborted ends a story after a finding.
+// trialAborted is the panic value that ends a story once an unfair outcome is found.
 type trialAborted struct{}
 
 func (x *trial) check(holds bool, finding string) {
@@ -42,9 +45,9 @@ func (x *trial) check(holds bool, finding string) {
 	}
 }
 
-// since5 returns a field's value, or 0 under rules that do not have the field.
-func (x *trial) since5(v uint64) uint64 {
-	if !x.s.fair() {
+// zeroBeforeV5 returns v, or 0 before version 5 of the rules. It is for payload fields that version 5 added.
+func (x *trial) zeroBeforeV5(v uint64) uint64 {
+	if !x.s.usesFairRules() {
 		return 0
 	}
 	return v
@@ -54,36 +57,37 @@ func (x *trial) since5(v uint64) uint64 {
 func (x *trial) send(name string, p Payload, co ...Signer) Code {
 	op, err := Sign(x.scheme, x.envelope(name), p, append(co, x.signer(name, RoleSender))...)
 	require.NoError(x.t, err)
-	x.last = x.s.Apply(op, x.verify)
-	return CodeOf(x.last)
+	x.lastResult = x.s.Apply(op, x.verify)
+	return CodeOf(x.lastResult)
 }
 
-// try lets an outage and the strangers overtake an honest transaction that is already written.
-func (x *trial) try(name string, p Payload, co ...Signer) Code {
-	x.mayStop()
+// sendAfterStrangers sends an honest transaction, but first lets an outage occur and the strangers act. The payload is
+// thus built from a state that may be out of date.
+func (x *trial) sendAfterStrangers(name string, p Payload, co ...Signer) Code {
+	x.maybeInjectOutage()
 	x.interfere()
 	return x.send(name, p, co...)
 }
 
-// must is try for a transaction that no stranger may hinder.
-func (x *trial) must(name string, p Payload, co ...Signer) {
-	x.check(x.try(name, p, co...) == OK, p.Type().String()+" was hindered")
+// mustSucceed is like sendAfterStrangers, but records an unfair outcome if the transaction fails.
+func (x *trial) mustSucceed(name string, p Payload, co ...Signer) {
+	x.check(x.sendAfterStrangers(name, p, co...) == OK, p.Type().String()+" was hindered")
 }
 
 func (x *trial) interfere() {
-	for range x.strangers.IntN(x.strangers.burst + 1) {
+	for range x.strangers.IntN(x.strangers.maxBurstTxs + 1) {
 		typ := drawOne(x.strangers, x.strangers.types...)
 		gift := typ == TypeTransfer || typ == TypeAccessBuy || typ == TypeChannelClaim && len(x.strangers.promises) == 0
 		account := func(sign int64) {
 			for _, a := range kitAccounts {
-				x.floor[a.id] += sign * x.wealth(a.id)
+				x.minWealth[a.id] += sign * x.wealth(a.id)
 				x.gifts += sign * x.wealth(a.id)
 			}
 		}
 		if gift {
 			account(-1)
 		}
-		p := x.strangers.act(typ)
+		p := x.strangers.sendRandomTx(typ)
 		if gift {
 			account(1)
 		}
@@ -94,33 +98,34 @@ func (x *trial) interfere() {
 	}
 }
 
-// advance moves the clock to a time, if that is ahead.
+// advance moves the clock to the given time, unless that time has passed.
 func (x *trial) advance(to uint64) {
 	if to > x.s.Now() {
-		x.stopped = false
-		require.Equal(x.t, OK, CodeOf(x.s.Apply(x.jumpTo(to), x.verify)))
+		x.suppressOutage = false
+		require.Equal(x.t, OK, CodeOf(x.s.Apply(x.idleTickTo(to), x.verify)))
 	}
 }
 
-// outwait advances the clock past all deadlines, while the strangers send nothing.
-func (x *trial) outwait() {
-	for range 5 { // an auction in bond mode has that many deadlines in a row
+// advancePastDeadlines advances the clock past all deadlines, while the strangers send nothing.
+func (x *trial) advancePastDeadlines() {
+	for range 5 { // an auction in bond mode has up to five consecutive deadlines
 		x.advance(x.s.Now() + 20*day)
 	}
 }
 
-// blocked requires that the strangers pay for an occupation that rejected an honest party, and that it ends.
-func (x *trial) blocked(what string, retry func() Code) {
-	x.outwait()
-	x.check(x.othersWealth()-x.gifts > x.initial, what+" was blocked for free")
+// checkBlockingPaidAndEnds is called when strangers occupy a resource that an honest party needs. After all deadlines,
+// the strangers must have paid for the occupation, and retry must succeed.
+func (x *trial) checkBlockingPaidAndEnds(what string, retry func() Code) {
+	x.advancePastDeadlines()
+	x.check(x.honestWealth()-x.gifts > x.initialHonestWealth, what+" was blocked for free")
 	x.check(retry() == OK, what+" stays blocked")
-	x.strangers.burst = 0
+	x.strangers.maxBurstTxs = 0
 }
 
-// pays records a payment that the payer signed, and that the payee is entitled to.
-func (x *trial) pays(payer, payee string, amount uint64) {
-	x.floor[accountNamed(payer)] -= int64(amount)
-	x.floor[accountNamed(payee)] += int64(amount)
+// expectPayment records an agreed payment by moving the amount from the payer's minWealth to the payee's.
+func (x *trial) expectPayment(payer, payee string, amount uint64) {
+	x.minWealth[accountNamed(payer)] -= int64(amount)
+	x.minWealth[accountNamed(payee)] += int64(amount)
 }
 
 func (x *trial) wealth(id uint64) int64 {
@@ -128,7 +133,7 @@ func (x *trial) wealth(id uint64) int64 {
 	return int64(a.Balance + a.FreeStake)
 }
 
-func (x *trial) othersWealth() int64 {
+func (x *trial) honestWealth() int64 {
 	sum := int64(x.s.Pot(Kitty))
 	for _, a := range kitAccounts {
 		sum += x.wealth(a.id)
@@ -145,11 +150,11 @@ var trialParties = func() map[uint64]string {
 	return m
 }()
 
-// runTrial plays the story that a seed selects. Money is conserved, so strangers gain nothing unsigned if every honest
-// account reaches its floor and the treasury loses nothing.
+// runTrial plays the story that a seed selects. It checks that every honest account ends with at least its minWealth
+// and that the treasury loses nothing. Money is conserved, so the strangers can then have gained only agreed payments.
 func runTrial(t testing.TB, rules uint8, h hazards, seed uint64) (x *trial) {
 	story := storyFor(h, seed)
-	x = newTrial(ruled{t, rules}, h, newStrangers(seed, story.focus), story.setup)
+	x = newTrial(testWithRules{t, rules}, h, newStrangers(seed, story.preferredTypes), story.setup)
 	x.seed = seed
 	defer func() {
 		if r := recover(); r != nil && r != (trialAborted{}) {
@@ -162,7 +167,7 @@ func runTrial(t testing.TB, rules uint8, h hazards, seed uint64) (x *trial) {
 }
 
 func newTrial(t testing.TB, h hazards, gang *strangers, setup func(*Genesis)) *trial {
-	k := newKit(t, withDevice("d1"), withDevice("theirs"), gang.join, func(g *Genesis) {
+	k := newKit(t, withDevice("d1"), withDevice("theirs"), gang.addToGenesis, func(g *Genesis) {
 		g.Kitty, g.Params, g.Devices[1].Owner = trialTreasury, nil, firstStranger
 		for i := range g.Accounts {
 			g.Accounts[i].Roles |= map[string]uint16{"alice": Meter, "bob": Meter, "carol": MarketOp}[trialParties[g.Accounts[i].ID]]
@@ -172,25 +177,25 @@ func newTrial(t testing.TB, h hazards, gang *strangers, setup func(*Genesis)) *t
 		}
 	})
 	gang.kit = k
-	x := &trial{kit: k, strangers: gang, hazards: h, floor: make(map[uint64]int64)}
+	x := &trial{kit: k, strangers: gang, hazards: h, minWealth: make(map[uint64]int64)}
 	for _, a := range kitAccounts {
-		x.floor[a.id] = x.wealth(a.id)
+		x.minWealth[a.id] = x.wealth(a.id)
 	}
-	x.initial = x.othersWealth()
+	x.initialHonestWealth = x.honestWealth()
 	x.advance(1000)
 	return x
 }
 
-// finish lets everything end, and checks the honest accounts.
+// finish advances the clock past all deadlines, and checks that no honest account has lost money.
 func (x *trial) finish() {
-	for range 4 { // time for the strangers' own schemes
+	for range 4 { // give the strangers time for attacks with several steps
 		x.interfere()
 		x.advance(x.s.Now() + hour)
 	}
 	require.NoError(x.t, Check(x.s), "seed %d", x.seed)
-	x.outwait()
+	x.advancePastDeadlines()
 	for _, a := range kitAccounts {
-		x.check(x.wealth(a.id) >= x.floor[a.id], a.name+" lost money")
+		x.check(x.wealth(a.id) >= x.minWealth[a.id], a.name+" lost money")
 	}
 	x.check(!x.s.devices.get(x.deviceID("d1")).Revoked, "a stranger revoked a device")
 }
@@ -209,7 +214,7 @@ func TestStrangersCannotCauseUnfairOutcomes(t *testing.T) {
 			accepted[p.Type()]++
 			total++
 		}
-		for _, outcome := range x.ended {
+		for _, outcome := range x.paymentOutcomes {
 			ended[outcome]++
 		}
 	}
@@ -247,7 +252,8 @@ func TestSearchFindsUnfairOutcomesOfVersion5(t *testing.T) {
 	requireFindings(t, 5, formerKeys, "key: the owner did not get the device's earnings")
 }
 
-// requireFindings searches until it has made each of the findings, which have the form "story: finding".
+// requireFindings runs trials until each of the given unfair outcomes has occurred. Each is written as "story:
+// finding".
 func requireFindings(t *testing.T, rules uint8, h hazards, missing ...string) {
 	for seed := uint64(0); seed < 20_000 && len(missing) > 0; seed++ {
 		story := storyFor(h, seed).name + ": "

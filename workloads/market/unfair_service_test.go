@@ -4,23 +4,26 @@ package market
 
 import "slices"
 
-// serviceTrial follows one service. It keeps its own record of who served when, to check the ledger's payments.
+// serviceTrial is a trial with one service. It tracks the active provider over time, to check the ledger's payments
+// independently.
 type serviceTrial struct {
 	*trial
 	id     ID
 	post   *ServicePost
 	client string   // "" for a stranger
-	voters []string // the honest ones
-	// delivers has the honest providers whose programs run. Strangers deliver nothing.
-	delivers map[uint64]string
-	// active has been the provider since this time.
-	active, since uint64
+	voters []string // names of the honest voters
+	// deliveringProviders maps the account of each provider that actually delivers to its name. Strangers never
+	// deliver.
+	deliveringProviders map[uint64]string
+	// The active provider, and the ledger time at which it became active.
+	activeProvider, activeSince uint64
 }
 
 const trialPrice = 500
 
-// newMarketplace has the panel size of "genesis new", and voters as "account open" creates them. p1 and p2 own cameras.
-func newMarketplace(g *Genesis) {
+// withMarketplaceDefaults sets the panel size that the command "genesis new" uses, and the voter score of 0 that
+// "account open" gives. It also gives p1 and p2 a camera each.
+func withMarketplaceDefaults(g *Genesis) {
 	withParam(PanelSize, 9)(g)
 	for i := range g.Accounts {
 		g.Accounts[i].Score = 0
@@ -31,9 +34,9 @@ func newMarketplace(g *Genesis) {
 	}
 }
 
-// twoOfFive leaves three honest voters and two strangers.
-func twoOfFive(g *Genesis) {
-	newMarketplace(g)
+// withTwoColludingVoters sets up five voters: three honest accounts and two strangers.
+func withTwoColludingVoters(g *Genesis) {
+	withMarketplaceDefaults(g)
 	for i := range g.Accounts {
 		switch a := &g.Accounts[i]; a.ID {
 		case accountNamed("v4"), accountNamed("v5"), deviceAccount:
@@ -44,45 +47,48 @@ func twoOfFive(g *Genesis) {
 	}
 }
 
-// newService draws terms from the defaults and examples of "portal service post" and the page.
+// newService returns a trial of a service with random terms. The values come from the defaults and examples of the
+// command "portal service post" and the portal's web page.
 func (x *trial) newService(client string, epochs uint32, mechanisms ...Mechanism) *serviceTrial {
 	g := x.strangers
 	post := &ServicePost{
 		UptimeBps: 9900, PriceMax: 1000, EpochMS: drawOne[uint32](g, 20_000, minuteMS, hour), Epochs: epochs,
 		Mechanism: drawOne(g, mechanisms...), MinStake: drawOne[uint64](g, 0, 100, 1000), PanelFee: 50,
-		HystBps: uint16(DefaultHystBps.Default()), Budget: 1050 * uint64(epochs), Hire: x.s.sound() && g.IntN(2) == 0,
+		HystBps: uint16(DefaultHystBps.Default()), Budget: 1050 * uint64(epochs), Hire: x.s.usesSoundRules() &&
+			g.IntN(2) == 0,
 	}
-	v := &serviceTrial{trial: x, post: post, client: client, delivers: map[uint64]string{accountNamed("p1"): "p1"}}
+	v := &serviceTrial{trial: x, post: post, client: client, deliveringProviders: map[uint64]string{accountNamed("p1"): "p1"}}
 	if post.Mechanism == Voting {
 		post.Trust, v.voters = 2, []string{"v1", "v2", "v3", "v4", "v5"}
 		v.voters = slices.DeleteFunc(v.voters, func(name string) bool { return !x.s.accounts.get(accountNamed(name)).Has(Voter) })
 	} else {
-		post.SampleK, post.Auditor = 10, x.since5(drawOne(g, 0, accountNamed("auditor")))
+		post.SampleK, post.Auditor = 10, x.zeroBeforeV5(drawOne(g, 0, accountNamed("auditor")))
 	}
 	return v
 }
 
-// Alice orders two epochs. The provider p1 delivers, and strangers who underbid it do not.
-func (x *trial) service() { x.newService("alice", 2, Uptime, Sampling, Voting).play("p1") }
+// Alice orders a service for two epochs. Provider p1 delivers. Strangers may underbid p1, but do not deliver.
+func (x *trial) playService() { x.newService("alice", 2, Uptime, Sampling, Voting).play("p1") }
 
-func (x *trial) collusion() { x.newService("alice", 4, Voting).play("p1") }
+func (x *trial) playCollusion() { x.newService("alice", 4, Voting).play("p1") }
 
 // A stranger hires p1, and tries not to pay.
-func (x *trial) dishonestClient() { x.newService("", 3, Uptime, Sampling, Voting).play("p1") }
+func (x *trial) playDishonestClient() { x.newService("", 3, Uptime, Sampling, Voting).play("p1") }
 
-// The provider p2 stops its program. Sometimes p1 can succeed it.
-func (x *trial) stoppedProvider() {
+// Provider p2 delivers nothing. In some runs, p1 is available as a replacement.
+func (x *trial) playStoppedProvider() {
 	x.newService("alice", 8, Uptime, Sampling, Voting).play(drawOne(x.strangers, []string{"p2"}, []string{"p2", "p1"})...)
 }
 
 func (v *serviceTrial) play(providers ...string) {
 	if v.client != "" {
-		v.must(v.client, v.post)
+		v.mustSucceed(v.client, v.post)
 		v.id = v.resultID()
-		if v.s.rules() >= queueRules { // the hold cost: one epoch's wait, the epochs, and the last verdict
-			v.pays(v.client, "", mulDivUp(uint64(v.post.Epochs+2), uint64(v.post.EpochMS), hour))
+		if v.s.rules() >= queueRules {
+			// The client pays the hold cost, with one extra epoch each at the start and the end.
+			v.expectPayment(v.client, "", mulDivUp(uint64(v.post.Epochs+2), uint64(v.post.EpochMS), hour))
 		}
-	} else if v.opposite(v.post) {
+	} else if v.sendAsStranger(v.post) {
 		v.id = v.strangers.resultID()
 	} else {
 		return
@@ -90,7 +96,7 @@ func (v *serviceTrial) play(providers ...string) {
 	for _, name := range providers {
 		v.offer(name)
 	}
-	if v.s.sound() {
+	if v.s.usesSoundRules() {
 		v.collude(func(uint64) Payload { return &VoterEnrol{v.id} })
 		for _, name := range v.voters {
 			v.join(name, &VoterEnrol{v.id})
@@ -106,44 +112,45 @@ func (v *serviceTrial) play(providers ...string) {
 	}
 }
 
-// join sends a transaction that only the client's notice may hinder.
+// join sends an offer or an enrolment. The transaction must succeed, unless a dishonest client has given notice.
 func (v *serviceTrial) join(name string, p Payload) {
-	v.check(v.try(name, p) == OK || v.client == "" && v.s.services.get(v.id).Notice, p.Type().String()+" was hindered")
+	v.check(v.sendAfterStrangers(name, p) == OK ||
+		v.client == "" && v.s.services.get(v.id).Notice, p.Type().String()+" was hindered")
 }
 
-// offer stakes what the client requires, as "portal provide" does.
+// offer sends the named provider's offer with the minimum stake, as the command "portal provide" does.
 func (v *serviceTrial) offer(name string) {
 	p := &ProviderOffer{Service: v.id, Price: trialPrice, Stake: v.post.MinStake, Q: v.post.UptimeBps, TTLEpochs: 9}
 	if v.post.Hire {
 		p.Device = v.deviceID("camera of " + name)
 	}
-	if v.delivers[accountNamed(name)] == "" {
+	if v.deliveringProviders[accountNamed(name)] == "" {
 		p.Price /= 2
-		v.pays(name, "", p.Stake)
+		v.expectPayment(name, "", p.Stake)
 	}
 	v.join(name, p)
 }
 
-// observe records a change of the provider.
-func (v *serviceTrial) observe() {
-	if active := v.s.services.get(v.id).Active; active != v.active {
-		v.active, v.since = active, v.s.Now()
+// trackActiveProvider records a change of the provider.
+func (v *serviceTrial) trackActiveProvider() {
+	if active := v.s.services.get(v.id).Active; active != v.activeProvider {
+		v.activeProvider, v.activeSince = active, v.s.Now()
 	}
 }
 
-// playEpoch lets the running epoch end and has it judged. It returns the provider.
+// playEpoch advances to the end of the current epoch and has the epoch judged. It returns the epoch's provider.
 func (v *serviceTrial) playEpoch(epoch uint32) uint64 {
-	v.observe()
+	v.trackActiveProvider()
 	v.interfere()
 	length := uint64(v.post.EpochMS)
 	end := v.s.services.get(v.id).Start + uint64(epoch+1)*length
-	provider, served := v.active, min(end-min(v.since, end), length)
+	provider, served := v.activeProvider, min(end-min(v.activeSince, end), length)
 	v.advance(end)
-	v.observe()
+	v.trackActiveProvider()
 	if provider == 0 {
 		return 0
 	}
-	truth, up, name := Fail, uint64(0), v.delivers[provider]
+	truth, up, name := Fail, uint64(0), v.deliveringProviders[provider]
 	if name != "" {
 		truth, up = Pass, 1
 	}
@@ -153,24 +160,24 @@ func (v *serviceTrial) playEpoch(epoch uint32) uint64 {
 		verifier = ""
 		v.vote(epoch, end, truth)
 	case Uptime:
-		v.try(verifier, &UptimeReport{Service: v.id, Epoch: epoch, UpMS: up * length, TotalMS: length})
+		v.sendAfterStrangers(verifier, &UptimeReport{Service: v.id, Epoch: epoch, UpMS: up * length, TotalMS: length})
 	default:
-		v.try(verifier, &SampleReport{Service: v.id, Epoch: epoch, K: 10, Fails: uint16(10 - 10*up)})
+		v.sendAfterStrangers(verifier, &SampleReport{Service: v.id, Epoch: epoch, K: 10, Fails: uint16(10 - 10*up)})
 	}
 	j, _ := v.s.Judgement(v.id, epoch)
 	v.check(j.Verdict != None, "an epoch got no verdict")
 	v.check(j.Verdict == truth, "a stranger decided the verdict")
-	v.pays(v.client, verifier, v.post.PanelFee)
+	v.expectPayment(v.client, verifier, v.post.PanelFee)
 	if truth == Pass {
 		v.check(j.Price == trialPrice*served/length, "the payment does not follow the time served")
-		v.pays(v.client, name, j.Price)
+		v.expectPayment(v.client, name, j.Price)
 	} else {
 		v.check(j.Slashed > 0 || v.post.MinStake == 0, "the service was blocked for free")
 	}
 	return provider
 }
 
-// collude sends a transaction of each colluding voter, with occasional absences.
+// collude sends a transaction from each colluding voter, but skips some voters at random.
 func (v *serviceTrial) collude(payload func(voter uint64) Payload) {
 	for voter := uint64(firstStranger); v.hazards&colluders != 0 && voter < firstStranger+2; voter++ {
 		if v.strangers.IntN(5) != 0 {
@@ -179,14 +186,15 @@ func (v *serviceTrial) collude(payload func(voter uint64) Payload) {
 	}
 }
 
-// vote lets the colluders go first in both windows. From version 6, the honest measurements differ slightly.
+// vote runs the commit and reveal phases of a vote, with the colluders first in each. From version 6 on, the quality
+// scores of the honest voters differ slightly.
 func (v *serviceTrial) vote(epoch uint32, due uint64, truth Verdict) {
 	ballot := func(voter uint64) *VerdictReveal {
 		p := &VerdictReveal{Service: v.id, Epoch: epoch, Verdict: truth}
 		if voter >= firstStranger {
 			p.Verdict = Pass + Fail - truth
 		}
-		if p.Verdict == Pass && v.s.sound() {
+		if p.Verdict == Pass && v.s.usesSoundRules() {
 			p.QBucket = maxRep - uint16(voter%50)
 		}
 		return p
@@ -201,11 +209,11 @@ func (v *serviceTrial) vote(epoch uint32, due uint64, truth Verdict) {
 		v.collude(step)
 		for _, name := range v.voters {
 			if slices.Contains(j.Panel, accountNamed(name)) {
-				v.must(name, step(accountNamed(name)))
+				v.mustSucceed(name, step(accountNamed(name)))
 			}
 		}
 	}
 	v.advance(due + uint64(v.post.EpochMS)*9/10)
-	v.stopped = v.post.EpochMS/10 <= outageMargin // playEpoch must see the next epoch end
-	v.try("v1", &VerdictFinalize{v.id, epoch})
+	v.suppressOutage = v.post.EpochMS/10 <= outageMarginMS // an outage must not end the next epoch early
+	v.sendAfterStrangers("v1", &VerdictFinalize{v.id, epoch})
 }

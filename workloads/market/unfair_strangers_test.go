@@ -13,17 +13,19 @@ import (
 	"strings"
 )
 
-// strangers are colluding accounts of different organisations, with any roles but validator and administrator. They
-// fill payloads by reflection, so a new transaction type or field is searched without a change here.
+// strangers are the adversary of a trial: colluding accounts of different organisations, with any roles except
+// validator and administrator. They fill payloads by reflection, so the search covers new transaction types and fields
+// automatically.
 type strangers struct {
 	*rand.Rand
 	kit *kit
-	// types is this trial's random subset: a scheme is likelier among few types, and no other payment masks it.
-	types    []Type
-	burst    int // maximum number of transactions between two honest steps
-	accepted []Payload
-	last     []byte    // result of the last transaction
-	promises []Promise // of honest payers
+	// types is the random subset of transaction types used in this trial. With few types, an attack of several steps is
+	// more likely to occur, and is not masked by unrelated payments.
+	types       []Type
+	maxBurstTxs int // maximum number of transactions between two honest steps
+	accepted    []Payload
+	lastResult  []byte    // result of the last transaction
+	promises    []Promise // payment promises obtained from honest payers
 }
 
 const (
@@ -33,7 +35,7 @@ const (
 
 func newStrangers(seed uint64, focus *regexp.Regexp) *strangers {
 	g := &strangers{Rand: rand.New(rand.NewPCG(seed, 0))}
-	g.burst = drawOne(g, 2, 8, 32)
+	g.maxBurstTxs = drawOne(g, 2, 8, 32)
 	rare, common := drawOne(g, 0, 2, 16), drawOne(g, 8, 12, 16)
 	g.types = []Type{drawOne(g, Types()...)}
 	for _, t := range Types() {
@@ -49,23 +51,23 @@ func newStrangers(seed uint64, focus *regexp.Regexp) *strangers {
 func drawOne[T any](g *strangers, values ...T) T { return values[g.IntN(len(values))] }
 
 func strangerSigner(role Role, id uint64) Signer {
-	if id == firstStranger+numStrangers-1 { // this one has the key of the strangers' device
+	if id == firstStranger+numStrangers-1 { // the last stranger has the key of the device "theirs"
 		return Signer{role, id, seedOf("theirs")}
 	}
 	return Signer{role, id, [32]byte{byte(id)}}
 }
 
-func (g *strangers) join(genesis *Genesis) {
+func (g *strangers) addToGenesis(genesis *Genesis) {
 	for id := uint64(firstStranger); id < firstStranger+numStrangers; id++ {
 		genesis.Accounts = append(genesis.Accounts, GenesisAccount{
-			ID: id, Key: modelled.Public(strangerSigner(RoleSender, id).Seed), Org: uint32(id),
+			ID: id, Key: modelledScheme.Public(strangerSigner(RoleSender, id).Seed), Org: uint32(id),
 			Roles:   drawOne(g, allRoles, allRoles&uint16(g.Uint32())) &^ (Replica | Admin),
 			Balance: drawOne[uint64](g, 0, kitBalance, kitBalance, kitBalance), FreeStake: 10_000,
 		})
 	}
 }
 
-func (g *strangers) member() uint64 { return firstStranger + g.Uint64N(numStrangers) }
+func (g *strangers) randomMember() uint64 { return firstStranger + g.Uint64N(numStrangers) }
 
 func (g *strangers) String() string {
 	var b strings.Builder
@@ -75,15 +77,16 @@ func (g *strangers) String() string {
 	return b.String()
 }
 
-// act sends random transactions of a type until the ledger accepts one, which it returns. It gives up after six.
-func (g *strangers) act(t Type) Payload {
+// sendRandomTx sends random transactions of type t until the ledger accepts one, and returns the accepted payload. It
+// returns nil after six rejections.
+func (g *strangers) sendRandomTx(t Type) Payload {
 	for range 6 {
-		p, sender := NewPayload(t), g.member()
+		p, sender := NewPayload(t), g.randomMember()
 		v := reflect.ValueOf(p).Elem()
 		for i := range v.NumField() {
 			g.fill(v.Field(i), v.Type().Field(i).Name)
 		}
-		if g.send(sender, p, g.complete(sender, p)...) == OK {
+		if g.send(sender, p, g.completePayload(sender, p)...) == OK {
 			g.accepted = append(g.accepted, p)
 			return p
 		}
@@ -94,31 +97,31 @@ func (g *strangers) act(t Type) Payload {
 func (g *strangers) send(sender uint64, p Payload, co ...Signer) Code {
 	s := g.kit.s
 	e := Envelope{Chain: s.Chain(), Sender: sender, Nonce: s.accounts.get(sender).Nonce + 1, ValidUntil: Forever}
-	op, err := Sign(modelled, e, p, append(co, strangerSigner(senderRole(p), sender))...)
+	op, err := Sign(modelledScheme, e, p, append(co, strangerSigner(senderRole(p), sender))...)
 	if err != nil {
 		return ErrEncoding
 	}
-	g.last = s.Apply(op, g.kit.verify)
-	return CodeOf(g.last)
+	g.lastResult = s.Apply(op, g.kit.verify)
+	return CodeOf(g.lastResult)
 }
 
-func (g *strangers) resultID() ID { return ID(g.last[2:]) }
+func (g *strangers) resultID() ID { return ID(g.lastResult[2:]) }
 
 func (g *strangers) fill(f reflect.Value, name string) {
 	switch v := f.Addr().Interface().(type) {
 	case *ID:
-		*v = g.id(name)
+		*v = g.randomID(name)
 	case *[]ID:
-		*v = []ID{g.id("Device")}
+		*v = []ID{g.randomID("Device")}
 	case *Hash:
-		v[0] = byte(g.number(name))
+		v[0] = byte(g.randomNumber(name))
 	case *[]byte:
 		*v = make([]byte, SealedSize)
 	default:
 		if f.CanUint() {
-			f.SetUint(g.number(name))
+			f.SetUint(g.randomNumber(name))
 		} else if f.CanInt() {
-			f.SetInt(int64(g.number(name)))
+			f.SetInt(int64(g.randomNumber(name)))
 		}
 	}
 }
@@ -130,7 +133,7 @@ func anyRow[V any](g *strangers, t *table[ID, V]) ID {
 	return drawOne(g, slices.SortedFunc(maps.Keys(t.rows), compareID)...)
 }
 
-func (g *strangers) id(field string) ID {
+func (g *strangers) randomID(field string) ID {
 	switch s := g.kit.s; field {
 	case "Device", "Station":
 		return anyRow(g, s.devices)
@@ -152,12 +155,12 @@ func (g *strangers) id(field string) ID {
 	return drawOne(g, trialParcel, ID{2})
 }
 
-// number draws a value that is plausible for a field, and sometimes an extreme one.
-func (g *strangers) number(field string) uint64 {
+// randomNumber draws a value that is plausible for a field, and sometimes an extreme one.
+func (g *strangers) randomNumber(field string) uint64 {
 	one := func(values ...uint64) uint64 { return drawOne(g, values...) }
 	account := func() uint64 {
 		if g.IntN(2) == 0 {
-			return g.member()
+			return g.randomMember()
 		}
 		return drawOne(g, slices.Sorted(maps.Keys(trialParties))...)
 	}
@@ -201,41 +204,43 @@ func (g *strangers) number(field string) uint64 {
 	return one(0, 1, 100, 1000, 1000, 9000)
 }
 
-// complete sets the fields that chance would not hit, and returns the further signers.
-func (g *strangers) complete(sender uint64, p Payload) []Signer {
+// completePayload sets the fields for which random values would never be valid, such as keys and commitments. It
+// returns the co-signers that the transaction needs.
+func (g *strangers) completePayload(sender uint64, p Payload) []Signer {
 	s, fresh := g.kit.s, [32]byte{0, byte(g.Uint32()), byte(g.Uint32())}
 	bid := (sender-firstStranger)*3000 + 1000
 	switch p := p.(type) {
 	case *AccountOpen:
-		p.Key = modelled.Public(fresh)
+		p.Key = modelledScheme.Public(fresh)
 		return []Signer{{RoleNewKey, 0, fresh}}
 	case *AccountRekey:
-		p.Key, p.Account = modelled.Public(fresh), accountNamed(drawOne(g, "alice", "bob"))
+		p.Key, p.Account = modelledScheme.Public(fresh), accountNamed(drawOne(g, "alice", "bob"))
 		return []Signer{{RoleNewKey, 0, fresh}}
 	case *DeviceRegister:
-		p.DeviceKey = modelled.Public(fresh)
-		return []Signer{strangerSigner(RoleOwner, g.member()), {RoleDevice, 0, fresh}}
+		p.DeviceKey = modelledScheme.Public(fresh)
+		return []Signer{strangerSigner(RoleOwner, g.randomMember()), {RoleDevice, 0, fresh}}
 	case *DeviceRekey:
-		p.Key = modelled.Public(fresh)
+		p.Key = modelledScheme.Public(fresh)
 		return []Signer{{RoleDevice, 0, fresh}}
 	case *DeviceClaim:
-		p.DeviceKey = modelled.Public(fresh)
+		p.DeviceKey = modelledScheme.Public(fresh)
 		message := DeviceCertificateMessage(s.Chain(), p.Model, p.DeviceKey)
-		p.Certificate = Sig(modelled.Sign(strangerSigner(RoleSender, g.member()).Seed, message))
+		p.Certificate = Sig(modelledScheme.Sign(strangerSigner(RoleSender, g.randomMember()).Seed, message))
 		return []Signer{{RoleDevice, 0, fresh}}
 	case *OwnershipTransfer:
-		p.To, p.PrevLink = g.member(), s.devices.get(p.Device).Head
+		p.To, p.PrevLink = g.randomMember(), s.devices.get(p.Device).Head
 		return []Signer{strangerSigner(RoleCounterparty, p.To)}
 	case *ReadingAppend:
 		p.Seq = s.devices.get(p.Device).ReadSeq + 1
 	case *ServicePost:
-		p.Hire = s.sound() && g.IntN(2) == 0
+		p.Hire = s.usesSoundRules() && g.IntN(2) == 0
 	case *ProviderOffer:
 		if v := s.services.get(p.Service); v == nil || !v.Hire {
 			p.Device = ID{}
 		}
 	case *RemoteTransfer:
-		p.Key = modelled.Public(drawOne(g, fresh, fresh, seedOf("bob"), strangerSigner(RoleSender, g.member()).Seed))
+		p.Key = modelledScheme.Public(drawOne(g, fresh, fresh, seedOf("bob"),
+			strangerSigner(RoleSender, g.randomMember()).Seed))
 	case *ChannelOpen:
 		p.Price = 0
 	case *BidCommit:
@@ -254,13 +259,14 @@ func (g *strangers) complete(sender uint64, p Payload) []Signer {
 			*p = *promise.Claim()
 			break
 		}
-		p.PayerSig = SignPromise(modelled, strangerSigner(RoleSender, g.member()).Seed, s.Chain(), p.Channel, p.Cum).Sig
+		p.PayerSig = SignPromise(modelledScheme, strangerSigner(RoleSender, g.randomMember()).Seed, s.Chain(),
+			p.Channel, p.Cum).Sig
 	}
 	if senderRole(p) == RoleAdmin {
-		return []Signer{strangerSigner(RoleAdmin, g.member())}
+		return []Signer{strangerSigner(RoleAdmin, g.randomMember())}
 	}
 	if may, must := Partner(p); must || may && g.IntN(2) == 0 {
-		return []Signer{strangerSigner(RoleCounterparty, g.member())}
+		return []Signer{strangerSigner(RoleCounterparty, g.randomMember())}
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// realScheme is crypto/ed25519 as protocols.AppScheme.
+// realScheme implements protocols.AppScheme with crypto/ed25519.
 type realScheme struct{}
 
 func (realScheme) Public(seed [32]byte) [32]byte {

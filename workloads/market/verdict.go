@@ -12,11 +12,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// mayVote checks that a voter can still commit or abstain.
-func (s *State) mayVote(k voteKey) (*Service, Code) {
+// checkCanVote checks that a voter can still commit or abstain.
+func (s *State) checkCanVote(k voteKey) (*Service, Code) {
 	v, j := s.pendingJudgement(k.service, k.epoch, Voting)
 	switch {
-	case v == nil || s.Now() >= addSat(j.Due, s.span(v, CommitTenths)):
+	case v == nil || s.Now() >= addSat(j.Due, s.windowMS(v, CommitTenths)):
 		return nil, ErrWindow
 	case !slices.Contains(j.Panel, k.voter):
 		return nil, ErrNotInPanel
@@ -29,7 +29,7 @@ func (s *State) mayVote(k voteKey) (*Service, Code) {
 func (s *State) verdictCommit(p *VerdictCommit) Code {
 	voter := s.tx.Sender
 	k := voteKey{p.Service, p.Epoch, voter}
-	v, code := s.mayVote(k)
+	v, code := s.checkCanVote(k)
 	if code != OK {
 		return code
 	}
@@ -38,7 +38,7 @@ func (s *State) verdictCommit(p *VerdictCommit) Code {
 		return ErrVoterStake
 	}
 	s.accounts.mut(voter).FreeStake -= stake
-	s.pay(PotVotes, stake)
+	s.creditPot(PotVotes, stake)
 	s.votes.put(k, Vote{Seal: p.Seal, Stake: stake})
 	s.verdicts.mut(epochKey{p.Service, p.Epoch}).Commits++
 	return OK
@@ -50,8 +50,8 @@ func (s *State) verdictReveal(p *VerdictReveal) Code {
 	if v == nil {
 		return ErrWindow
 	}
-	begin := addSat(j.Due, s.span(v, CommitTenths))
-	if now := s.Now(); now < begin || now >= addSat(begin, s.span(v, RevealTenths)) {
+	begin := addSat(j.Due, s.windowMS(v, CommitTenths))
+	if now := s.Now(); now < begin || now >= addSat(begin, s.windowMS(v, RevealTenths)) {
 		return ErrWindow
 	}
 	if !slices.Contains(j.Panel, voter) {
@@ -74,8 +74,8 @@ func (s *State) verdictReveal(p *VerdictReveal) Code {
 	return OK
 }
 
-// verdictFinalize settles a vote once the reveal window is over or all seals are
-// open. A vote without a result waits for the final window's end.
+// verdictFinalize counts the votes on an epoch once the reveal window is over or all committed votes are revealed. If
+// the votes give no verdict, the epoch stays open until the final window ends.
 func (s *State) verdictFinalize(p *VerdictFinalize) Code {
 	v := s.services.get(p.Service)
 	if v == nil {
@@ -86,10 +86,10 @@ func (s *State) verdictFinalize(p *VerdictFinalize) Code {
 		return ErrNotDue
 	}
 	now := s.Now()
-	final := now >= s.finalAt(v, j)
+	final := now >= s.verdictDeadline(v, j)
 	if v.Mechanism == Voting && !final {
-		begin := addSat(j.Due, s.span(v, CommitTenths))
-		if now < begin || j.Reveals < j.Commits && now < addSat(begin, s.span(v, RevealTenths)) {
+		begin := addSat(j.Due, s.windowMS(v, CommitTenths))
+		if now < begin || j.Reveals < j.Commits && now < addSat(begin, s.windowMS(v, RevealTenths)) {
 			return ErrWindow
 		}
 	}
@@ -114,11 +114,11 @@ func (s *State) finalize(id ID, v *Service, epoch uint32, final bool) bool {
 	for _, voter := range s.verdicts.get(epochKey{id, epoch}).Panel {
 		s.returnStake(voteKey{id, epoch, voter})
 	}
-	s.settle(id, v, epoch, finding{cause: CauseUnverified})
+	s.settle(id, v, epoch, epochOutcome{cause: CauseUnverified})
 	return true
 }
 
-// returnStake frees a vote's stake, if there is one, and returns it.
+// returnStake refunds the stake of a vote, if the vote exists, and returns the amount.
 func (s *State) returnStake(k voteKey) uint64 {
 	vote := s.votes.mut(k)
 	if vote == nil {
@@ -126,7 +126,7 @@ func (s *State) returnStake(k voteKey) uint64 {
 	}
 	stake := vote.Stake
 	vote.Stake = 0
-	s.draw(PotVotes, stake)
+	s.debitPot(PotVotes, stake)
 	if stake != 0 {
 		s.accounts.mut(k.voter).FreeStake += stake
 	}
@@ -137,25 +137,25 @@ func (s *State) returnStake(k voteKey) uint64 {
 func (s *State) forfeitStake(k voteKey) uint64 {
 	vote, a := s.votes.mut(k), s.accounts.mut(k.voter)
 	stake := vote.Stake
-	s.draw(PotVotes, stake)
+	s.debitPot(PotVotes, stake)
 	vote.Stake, a.Score = 0, uint32(uint64(a.Score)*2/3)
 	return stake
 }
 
-// group is the votes for one result.
-type group struct {
-	verdict Verdict
-	bucket  uint16
-	weight  big.Int // product of the weights
-	logs    uint64  // sum of the floors of their binary logarithms
+// voteGroup aggregates the votes that agree on one result.
+type voteGroup struct {
+	verdict      Verdict
+	bucket       uint16
+	weight       big.Int // product of the voters' weights; see weightOf
+	logWeightSum uint64  // sum of ⌊log₂ weight⌋ over the voters
 }
 
-// weightOf is a voter's weight by its credibility score, at least 2.
+// weightOf converts a voter's credibility score to its voting weight, which is at least 2.
 func weightOf(score uint32) uint64 { return max(uint64(score)/3, 3) - 1 }
 
-// accepted decides which group wins: credibility g/(1+Σg) strictly above
-// 1 - 1/trust. Trust 0 or 1 takes the first vote revealed.
-func accepted(groups []*group, first *group, trust uint32) *group {
+// winningGroup returns the group whose credibility exceeds 1 - 1/trust, or nil. A group's credibility is its weight
+// divided by one plus the sum of all groups' weights. If trust is 0 or 1, the group of the first revealed vote wins.
+func winningGroup(groups []*voteGroup, first *voteGroup, trust uint32) *voteGroup {
 	if trust <= 1 {
 		return first
 	}
@@ -173,8 +173,8 @@ func accepted(groups []*group, first *group, trust uint32) *group {
 	return nil
 }
 
-// finalizeVotes is the tally before version 6. It runs over the panel in ascending order: products commute, floors
-// are taken in that order. It reports false if no group is accepted.
+// finalizeVotes counts the votes and settles the epoch under the rules before version 6. It visits the voters in
+// ascending order, and rounds each reward down. It returns false if no group of votes wins.
 func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 	j := s.verdicts.get(epochKey{id, epoch})
 	bitMode := s.paramAt(QMode, v.Opened) == 1
@@ -184,29 +184,29 @@ func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 		}
 		return vote.Verdict, vote.QBucket
 	}
-	var groups []*group
-	var first *group
+	var groups []*voteGroup
+	var first *voteGroup
 	for _, voter := range j.Panel {
 		vote := s.votes.get(voteKey{id, epoch, voter})
 		if vote == nil || !vote.Revealed {
 			continue
 		}
 		verdict, bucket := groupKey(vote)
-		i := slices.IndexFunc(groups, func(g *group) bool { return g.verdict == verdict && g.bucket == bucket })
+		i := slices.IndexFunc(groups, func(g *voteGroup) bool { return g.verdict == verdict && g.bucket == bucket })
 		if i < 0 {
 			i = len(groups)
-			g := &group{verdict: verdict, bucket: bucket}
+			g := &voteGroup{verdict: verdict, bucket: bucket}
 			g.weight.SetInt64(1)
 			groups = append(groups, g)
 		}
 		w := weightOf(s.accounts.get(voter).Score)
 		groups[i].weight.Mul(&groups[i].weight, new(big.Int).SetUint64(w))
-		groups[i].logs += uint64(bits.Len64(w) - 1)
+		groups[i].logWeightSum += uint64(bits.Len64(w) - 1)
 		if voter == j.First {
 			first = groups[i]
 		}
 	}
-	won := accepted(groups, first, v.Trust)
+	won := winningGroup(groups, first, v.Trust)
 	if won == nil {
 		return false
 	}
@@ -241,20 +241,20 @@ func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 			q = maxRep
 		}
 	}
-	s.settle(id, v, epoch, finding{won.verdict, q, Hash(evidence.Sum(nil)), NoCause, false})
+	s.settle(id, v, epoch, epochOutcome{won.verdict, q, Hash(evidence.Sum(nil)), NoCause, false})
 	rest := pool
 	for _, w := range winners {
-		reward := mulDiv(pool, w.log, won.logs)
+		reward := mulDiv(pool, w.log, won.logWeightSum)
 		rest -= reward
 		s.credit(w.voter, reward)
 	}
-	s.pay(Kitty, rest)
+	s.creditPot(Kitty, rest)
 	return true
 }
 
-// conflicted reports whether an account belongs to the client's or the provider's organisation. Such an account has a
-// conflict of interest and must not influence a verdict.
-func (s *State) conflicted(acc uint64, v *Service, provider uint64) bool {
+// hasConflictOfInterest reports whether an account belongs to the client's or the provider's organisation. Such an
+// account has a conflict of interest and must not influence a verdict.
+func (s *State) hasConflictOfInterest(acc uint64, v *Service, provider uint64) bool {
 	org := s.accounts.get(acc).Org
 	return org == s.accounts.get(v.Client).Org || provider != 0 && org == s.accounts.get(provider).Org
 }
@@ -267,9 +267,9 @@ func (s *State) providerOf(id ID, v *Service, epoch uint32) uint64 {
 	return v.Active
 }
 
-// applyDelayBound enforces the client's bound on the delay. A report must state its delay, and the epoch fails if that
-// exceeds the bound. Votes carry no delay, because voters must agree on every number in a vote: a voter that measured a
-// longer delay votes Fail.
+// applyDelayBound enforces the client's limit on the delay. A report must state the measured delay, and the epoch fails
+// if the delay exceeds the limit. Votes carry no delay, because voters must agree on every number in a vote. Instead, a
+// voter that measured too long a delay votes Fail.
 func (s *State) applyDelayBound(v *Service, verdict Verdict, delay uint16) (Verdict, Code) {
 	switch {
 	case v.DelayMS == 0 || s.paramAt(RulesVersion, v.Opened) < 2:
@@ -282,7 +282,7 @@ func (s *State) applyDelayBound(v *Service, verdict Verdict, delay uint16) (Verd
 	return verdict, OK
 }
 
-// sampleReport settles by an auditor's random sample.
+// sampleReport settles an epoch from an auditor's check of a random sample.
 func (s *State) sampleReport(p *SampleReport) Code {
 	if !s.accounts.get(s.tx.Sender).Has(Auditor) {
 		return ErrRole
@@ -291,7 +291,8 @@ func (s *State) sampleReport(p *SampleReport) Code {
 	if v == nil {
 		return ErrNotDue
 	}
-	if !v.admits(s.tx.Sender) || s.rules() >= 2 && s.conflicted(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
+	if !v.acceptsReporter(s.tx.Sender) || s.rules() >= 2 &&
+		s.hasConflictOfInterest(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
 		return ErrRole
 	}
 	if p.K != v.SampleK || p.Fails > p.K {
@@ -312,12 +313,12 @@ func (s *State) sampleReport(p *SampleReport) Code {
 	if p.K > 0 {
 		q = uint32(p.K-p.Fails) * maxRep / uint32(p.K)
 	}
-	s.report(p.Service, p.Epoch, p.DelayMS, finding{verdict, uint16(q), p.EvidenceRoot, p.Cause, false})
+	s.settleByReport(p.Service, p.Epoch, p.DelayMS, epochOutcome{verdict, uint16(q), p.EvidenceRoot, p.Cause, false})
 	return OK
 }
 
-// report settles at once and pays the panel fee to the reporter.
-func (s *State) report(id ID, epoch uint32, delay uint16, f finding) {
+// settleByReport settles an epoch with the outcome of a single report, and pays the panel fee to the reporter.
+func (s *State) settleByReport(id ID, epoch uint32, delay uint16, f epochOutcome) {
 	v := s.services.mut(id)
 	if v.DelayMS != 0 && delay > v.DelayMS && f.cause == NoCause {
 		f.cause = CauseLate
@@ -326,7 +327,7 @@ func (s *State) report(id ID, epoch uint32, delay uint16, f finding) {
 	s.credit(s.tx.Sender, v.PanelFee)
 }
 
-// uptimeReport settles by a third party's measurement of the whole epoch.
+// uptimeReport settles an epoch from an auditor's measurement of the uptime over the whole epoch.
 func (s *State) uptimeReport(p *UptimeReport) Code {
 	if !s.accounts.get(s.tx.Sender).Has(Auditor) {
 		return ErrRole
@@ -335,7 +336,7 @@ func (s *State) uptimeReport(p *UptimeReport) Code {
 	if v == nil || v.Mechanism != Uptime {
 		return ErrReportGap
 	}
-	if !v.admits(s.tx.Sender) || s.conflicted(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
+	if !v.acceptsReporter(s.tx.Sender) || s.hasConflictOfInterest(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
 		return ErrRole
 	}
 	j := s.verdicts.get(epochKey{p.Service, p.Epoch})
@@ -350,12 +351,12 @@ func (s *State) uptimeReport(p *UptimeReport) Code {
 	if code != OK {
 		return code
 	}
-	evidence := sha256.Sum256(s.tx.signed)
-	s.report(p.Service, p.Epoch, p.DelayMS, finding{verdict, uint16(p.UpMS * maxRep / p.TotalMS), evidence, p.Cause, false})
+	evidence := sha256.Sum256(s.tx.signedBytes)
+	s.settleByReport(p.Service, p.Epoch, p.DelayMS, epochOutcome{verdict, uint16(p.UpMS * maxRep / p.TotalMS), evidence, p.Cause, false})
 	return OK
 }
 
-func (p *AttestedVerdict) innerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck {
+func (p *AttestedVerdict) appendInnerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck {
 	for _, b := range s.config.brokers {
 		if r := s.brokers.get(b); r != nil && r.From <= s.Now() && s.Now() < r.Until {
 			sig := append([]byte(nil), p.BrokerSig[:]...)
@@ -380,24 +381,25 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 	now := s.Now()
 	v := s.services.get(p.Service)
 	conflicted := func(acc uint64) bool {
-		return s.rules() >= 2 && v != nil && s.conflicted(acc, v, s.providerOf(p.Service, v, p.Epoch))
+		return s.rules() >= 2 && v != nil && s.hasConflictOfInterest(acc, v, s.providerOf(p.Service, v, p.Epoch))
 	}
-	if conflicted(s.tx.Sender) || v != nil && !v.admits(s.tx.Sender) {
+	if conflicted(s.tx.Sender) || v != nil && !v.acceptsReporter(s.tx.Sender) {
 		return ErrRole
 	}
 	vouched := false
 	for _, b := range s.config.brokers {
 		r := s.brokers.get(b)
-		if r != nil && r.From <= now && now < r.Until && !conflicted(b) && s.check(r.Key, BrokerMessage(s.tx.Sender, p.Service, p.Enclave), p.BrokerSig) {
+		if r != nil && r.From <= now && now < r.Until && !conflicted(b) && s.verifyInnerSignature(r.Key, BrokerMessage(s.tx.Sender, p.Service, p.Enclave), p.BrokerSig) {
 			vouched = true
 			break
 		}
 	}
-	if !vouched || !s.check(p.Enclave, p.message(), p.EnclaveSig) {
+	if !vouched || !s.verifyInnerSignature(p.Enclave, p.message(), p.EnclaveSig) {
 		return ErrAttestation
 	}
-	chosen := v != nil && s.fairAt(v.Opened) && p.Measurement == v.SpecHash // the client signed it
-	if !chosen && s.measures.get(measureKey{p.Service, p.Measurement}) == nil {
+	// The client chose this measurement.
+	chosen := v != nil && s.usesFairRulesAt(v.Opened) && p.Measurement == v.SpecHash
+	if !chosen && s.measurements.get(measureKey{p.Service, p.Measurement}) == nil {
 		return ErrMeasurement
 	}
 	if last := s.enclaves.get(p.Enclave); last != nil && p.Counter <= *last {
@@ -411,6 +413,7 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 		return code
 	}
 	s.enclaves.put(p.Enclave, p.Counter)
-	s.report(p.Service, p.Epoch, p.DelayMS, finding{verdict, p.QBucket, sha256.Sum256(p.message()), p.Cause, false})
+	s.settleByReport(p.Service, p.Epoch, p.DelayMS,
+		epochOutcome{verdict, p.QBucket, sha256.Sum256(p.message()), p.Cause, false})
 	return OK
 }

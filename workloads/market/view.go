@@ -2,8 +2,8 @@
 
 package market
 
-// Reads for tests, stories and observers that hold the state itself. Each returns
-// a copy and whether there is such a record; lists in it must not be changed.
+// This file has the getters for tests, stories and observers with direct access to the state. Each getter returns a
+// copy of a record, and reports whether the record exists. Slices in the copy must not be modified.
 
 func read[K comparable, V any](t *table[K, V], k K) (v V, ok bool) {
 	if p := t.get(k); p != nil {
@@ -16,7 +16,7 @@ func read[K comparable, V any](t *table[K, V], k K) (v V, ok bool) {
 func (s *State) Account(acc uint64) (Account, bool) { return read(s.accounts, acc) }
 
 // AccountOf returns the account that a key belongs to, 0 if there is none.
-func (s *State) AccountOf(key Key) uint64 { return s.index.byKey[key] }
+func (s *State) AccountOf(key Key) uint64 { return s.index.accountByKey[key] }
 
 // Model returns a model of devices.
 func (s *State) Model(id ID) (Model, bool) { return read(s.models, id) }
@@ -30,8 +30,8 @@ func (s *State) Readings(device ID) []Reading {
 // Device returns a device.
 func (s *State) Device(id ID) (Device, bool) { return read(s.devices, id) }
 
-// Auction returns an auction. In its reveal window its phase still reads
-// PhaseCommit; see PhaseOf.
+// Auction returns an auction. The field Phase stays PhaseCommit during the reveal window; use PhaseOf for the actual
+// phase.
 func (s *State) Auction(id ID) (Auction, bool) { return read(s.auctions, id) }
 
 // PhaseOf returns an auction's current phase, or 0 if the auction is unknown.
@@ -90,10 +90,10 @@ func (s *State) Clock() Clock { return *s.clock.get(0) }
 func (s *State) Param(p Param) uint64 { return s.paramAt(p, s.Position()+1) }
 
 // Announced returns the firmware that was announced last for a model.
-func (s *State) Announced(model ID) (Firmware, bool) { return read(s.announced, model) }
+func (s *State) Announced(model ID) (Firmware, bool) { return read(s.announcedFirmware, model) }
 
 // Installed returns the firmware that a device last acknowledged.
-func (s *State) Installed(device ID) (Firmware, bool) { return read(s.installed, device) }
+func (s *State) Installed(device ID) (Firmware, bool) { return read(s.installedFirmware, device) }
 
 // Feature returns the expiry times of a device's feature.
 func (s *State) Feature(device ID, number uint16) (Feature, bool) {
@@ -117,9 +117,9 @@ func (s *State) Tariff(station ID) (Tariff, bool) { return read(s.tariffs, stati
 // Session returns a charging session.
 func (s *State) Session(id ID) (Session, bool) { return read(s.sessions, id) }
 
-// SessionAt returns the session that has reserved a connector, or charges at it.
+// SessionAt returns the reserved or active charging session that occupies a connector.
 func (s *State) SessionAt(station ID, connector uint8) (ID, bool) {
-	id, ok := s.index.occupied[partyKey{station, uint64(connector)}]
+	id, ok := s.index.sessionByConnector[partyKey{station, uint64(connector)}]
 	return id, ok
 }
 
@@ -138,4 +138,4 @@ func (s *State) Order(slot ID, account uint64) (Order, bool) {
 func (s *State) Cover(id ID) (Cover, bool) { return read(s.covers, id) }
 
 // AllowsNotice reports whether a service was posted under rules that have ServiceNotice.
-func (s *State) AllowsNotice(v *Service) bool { return s.soundAt(v.Opened) }
+func (s *State) AllowsNotice(v *Service) bool { return s.usesSoundRulesAt(v.Opened) }

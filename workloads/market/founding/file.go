@@ -49,7 +49,7 @@ type Validator struct {
 	Account      int64 `key:"account" min:"1" max:"9223372036854775807" doc:"number of its account, which gets a share of the fees"`
 	Organisation int64 `key:"organisation" min:"0" max:"4294967295" doc:"organisation ID of the validator"`
 	Key          Key   `key:"key" doc:"Ed25519 key of its account, which signs readings of its clock"`
-	// The keys of its process.
+	// The public keys of the validator's process.
 	TLS    Key `key:"tls" doc:"Ed25519 key of its certificate"`
 	Verify Key `key:"verify" doc:"Ed25519 key of its messages"`
 	Agree  Key `key:"agree" doc:"X25519 key that its MAC keys are derived from"`
@@ -133,7 +133,7 @@ func Read(path string) (*File, error) {
 	return Parse(filepath.Clean(path), data)
 }
 
-// Parse is Read for the content of a file; name appears in errors.
+// Parse is like [Read], but takes the file's content. The parameter name is used in error messages.
 func Parse(name string, data []byte) (*File, error) {
 	f, err := parse(name, data)
 	if err != nil {

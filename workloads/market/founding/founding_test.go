@@ -12,11 +12,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// key is the key of a party of the tests.
+// key returns a dummy public key that starts with b.
 func key(b byte) Key { return Key{b} }
 
-// small is a file with one of everything.
-func small() *File {
+// minimalFile returns a small valid genesis file with an entry of every kind.
+func minimalFile() *File {
 	f := &File{Chain: 12, F: 1, AdminQuorum: 2}
 	for i := range byte(4) {
 		f.Validators = append(f.Validators, Validator{
@@ -38,7 +38,7 @@ func small() *File {
 }
 
 func TestFileRoundTrip(t *testing.T) {
-	f := small()
+	f := minimalFile()
 	text, err := f.Encode()
 	require.NoError(t, err)
 	back, err := Parse("genesis.yaml", text)
@@ -103,7 +103,7 @@ func TestBadFiles(t *testing.T) {
 		"a capability beyond the last": {func(f *File) { f.Vocabulary.Capabilities["sings"] = 32 }, "must be 0 to 31"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := small()
+			f := minimalFile()
 			tc.change(f)
 			_, err := f.Encode()
 			require.ErrorContains(t, err, tc.want)
@@ -113,7 +113,7 @@ func TestBadFiles(t *testing.T) {
 
 // Errors in a parsed file include the line number.
 func TestErrorsNameTheLine(t *testing.T) {
-	text, err := small().Encode()
+	text, err := minimalFile().Encode()
 	require.NoError(t, err)
 	for _, tc := range []struct{ old, by, want string }{
 		{"balance: 900", "balance: 901", "genesis.yaml:5:7: root: the file was modified"},

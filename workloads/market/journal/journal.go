@@ -33,12 +33,12 @@ import (
 const magic = "BFTMKT/log/v1"
 
 const (
-	// Kept is the maximum number of retained operations, and keptBytes their maximum total size. All of them fit into one
-	// reply.
-	Kept      = 4096
-	keptBytes = protocols.MaxOperation * 3 / 4
-	// pieceBytes is the maximum size of a snapshot chunk in a reply.
-	pieceBytes = protocols.MaxOperation / 2
+	// Kept is the maximum number of retained operations, and maxRetainedBytes their maximum total size. All of them fit
+	// into one reply.
+	Kept             = 4096
+	maxRetainedBytes = protocols.MaxOperation * 3 / 4
+	// maxChunkBytes is the maximum size of a snapshot chunk in a reply.
+	maxChunkBytes = protocols.MaxOperation / 2
 	// Patience is the number of operations without a chunk request after which a snapshot is dropped.
 	Patience = Kept
 )
@@ -46,34 +46,35 @@ const (
 // Ledger is a marketplace with a journal.
 type Ledger struct {
 	*market.State
-	log          undo.Around[undoRecord]
-	ops          []record
-	base         uint64 // version of the marketplace before ops[0]
-	low          uint64 // version before the first visible operation; earlier ones are kept for rollback
-	visibleBytes int    // size of the operations that queries can return
-	totalBytes   int    // size of all ops
-	sum          protocols.Digest
-	copy         *stateCopy // the snapshot served to followers, or nil
+	log         undo.Around[undoRecord]
+	ops         []record
+	baseVersion uint64 // version of the marketplace before ops[0]
+	// version before the oldest operation that queries can return; older ones serve rollback
+	visibleBaseVersion uint64
+	visibleBytes       int // size of the operations that queries can return
+	totalBytes         int // size of all ops
+	historyDigest      protocols.Digest
+	servedSnapshot     *stateCopy // the snapshot served to followers, or nil
 }
 
-// record is an operation; before is the digest of all earlier ones.
+// record holds an operation and the digest of all earlier operations.
 type record struct {
-	op     []byte
-	before protocols.Digest
+	op             []byte
+	previousDigest protocols.Digest
 }
 
 // stateCopy is an immutable snapshot of the marketplace at one version.
 type stateCopy struct {
-	at, used  uint64 // the marketplace's version, and the Ledger's version at the last chunk request
-	root, sum protocols.Digest
-	data      []byte
+	version, lastRequestVersion uint64 // the marketplace's version, and the Ledger's version at the last chunk request
+	root, sum                   protocols.Digest
+	data                        []byte
 }
 
 // undoRecord holds the journal state needed to roll back one operation.
 type undoRecord struct {
-	low          uint64
-	visibleBytes int
-	copy         *stateCopy
+	visibleBaseVersion uint64
+	visibleBytes       int
+	servedSnapshot     *stateCopy
 }
 
 // New returns a marketplace at genesis with an empty journal.
@@ -81,20 +82,21 @@ func New(s *market.State) *Ledger { return &Ledger{State: s} }
 
 // Apply implements protocols.Application.
 func (l *Ledger) Apply(op []byte, verify protocols.Verify) []byte {
-	version, back := l.State.Version(), undoRecord{l.low, l.visibleBytes, l.copy}
+	version, back := l.State.Version(), undoRecord{l.visibleBaseVersion, l.visibleBytes, l.servedSnapshot}
 	defer func() { l.log.Apply(version, back) }()
-	if l.copy != nil && l.log.Version()-l.copy.used > Patience {
-		l.copy = nil
+	if l.servedSnapshot != nil && l.log.Version()-l.servedSnapshot.lastRequestVersion > Patience {
+		l.servedSnapshot = nil
 	}
 	if q, isQuery := bytes.CutPrefix(op, []byte(magic)); isQuery {
 		return l.answer(q)
 	}
 	entry := entryOf(l.DueCommittee(), op)
-	l.ops = append(l.ops, record{entry, l.sum})
-	l.sum = chainDigest(l.sum, entry)
+	l.ops = append(l.ops, record{entry, l.historyDigest})
+	l.historyDigest = chainDigest(l.historyDigest, entry)
 	l.totalBytes += len(entry)
-	for l.visibleBytes += len(entry); l.visibleBytes > keptBytes || version+1-l.low > Kept; l.low++ {
-		l.visibleBytes -= len(l.ops[l.low-l.base].op)
+	for l.visibleBytes += len(entry); l.visibleBytes > maxRetainedBytes ||
+		version+1-l.visibleBaseVersion > Kept; l.visibleBaseVersion++ {
+		l.visibleBytes -= len(l.ops[l.visibleBaseVersion-l.baseVersion].op)
 	}
 	return l.State.Apply(op, verify)
 }
@@ -122,17 +124,19 @@ func chainDigest(sum protocols.Digest, op []byte) protocols.Digest {
 	return sha256.Sum256(append(sum[:], op...))
 }
 
-// Version implements protocols.Application. It also counts queries.
+// Version implements protocols.Application. Unlike the marketplace's version, it also counts journal queries.
 func (l *Ledger) Version() uint64 { return l.log.Version() }
 
 // Rollback implements protocols.Application.
 func (l *Ledger) Rollback(v uint64) error {
-	if err := l.log.Rollback(v, l.State, func(s undoRecord) { l.low, l.visibleBytes, l.copy = s.low, s.visibleBytes, s.copy }); err != nil {
+	if err := l.log.Rollback(v, l.State, func(s undoRecord) {
+		l.visibleBaseVersion, l.visibleBytes, l.servedSnapshot = s.visibleBaseVersion, s.visibleBytes, s.servedSnapshot
+	}); err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}
-	if n := l.State.Version() - l.base; n < uint64(len(l.ops)) {
-		l.sum = l.ops[n].before
-		l.totalBytes -= length(l.ops[n:])
+	if n := l.State.Version() - l.baseVersion; n < uint64(len(l.ops)) {
+		l.historyDigest = l.ops[n].previousDigest
+		l.totalBytes -= totalOpBytes(l.ops[n:])
 		clear(l.ops[n:])
 		l.ops = l.ops[:n]
 	}
@@ -141,40 +145,42 @@ func (l *Ledger) Rollback(v uint64) error {
 
 // Release implements protocols.Application. Operations are dropped in bulk.
 func (l *Ledger) Release(v uint64) {
-	low := l.low
+	low := l.visibleBaseVersion
 	if v < l.log.Version() {
 		s, ok := l.log.Next(v)
 		if !ok {
-			return // it was released already
+			return // this version was already released
 		}
-		low = s.low
+		low = s.visibleBaseVersion
 	}
 	l.log.Release(v, l.State)
-	if n := int(low - l.base); n >= Kept || n > 0 && (n == len(l.ops) || l.totalBytes-l.visibleBytes > keptBytes) {
-		l.totalBytes -= length(l.ops[:n])
+	if n := int(low - l.baseVersion); n >= Kept ||
+		n > 0 && (n == len(l.ops) || l.totalBytes-l.visibleBytes > maxRetainedBytes) {
+		l.totalBytes -= totalOpBytes(l.ops[:n])
 		rest := copy(l.ops, l.ops[n:])
 		clear(l.ops[rest:])
-		l.ops, l.base = l.ops[:rest], low
+		l.ops, l.baseVersion = l.ops[:rest], low
 	}
 }
 
-func length(ops []record) (n int) {
+func totalOpBytes(ops []record) (n int) {
 	for i := range ops {
 		n += len(ops[i].op)
 	}
 	return n
 }
 
-// visible returns the operations that queries can return.
-func (l *Ledger) visible() []record { return l.ops[l.low-l.base:] }
+// visibleOps returns the operations that queries can return.
+func (l *Ledger) visibleOps() []record { return l.ops[l.visibleBaseVersion-l.baseVersion:] }
 
-// Root implements protocols.Application. It also covers the journal, whereas replies carry the marketplace's root.
+// Root implements protocols.Application. The result covers both the marketplace and the journal. Replies to queries
+// carry only the marketplace's root.
 func (l *Ledger) Root() protocols.Digest {
 	b := binary.BigEndian.AppendUint64([]byte(magic), l.Version())
-	b = binary.BigEndian.AppendUint64(b, l.low)
-	b = append(b, l.sum[:]...)
-	if c := l.copy; c != nil {
-		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, c.at), c.used)
+	b = binary.BigEndian.AppendUint64(b, l.visibleBaseVersion)
+	b = append(b, l.historyDigest[:]...)
+	if c := l.servedSnapshot; c != nil {
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, c.version), c.lastRequestVersion)
 		b = append(append(b, c.root[:]...), c.sum[:]...)
 	}
 	marketRoot := l.State.Root()
@@ -183,23 +189,23 @@ func (l *Ledger) Root() protocols.Digest {
 
 // Snapshot implements protocols.Application.
 func (l *Ledger) Snapshot(w io.Writer) error {
-	seen := l.visible()
-	first := l.sum
+	seen := l.visibleOps()
+	first := l.historyDigest
 	if len(seen) > 0 {
-		first = seen[0].before
+		first = seen[0].previousDigest
 	}
 	b := binary.BigEndian.AppendUint64([]byte(magic), l.Version())
-	b = binary.BigEndian.AppendUint64(b, l.low)
+	b = binary.BigEndian.AppendUint64(b, l.visibleBaseVersion)
 	b = append(b, first[:]...)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(seen)))
 	for i := range seen {
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(seen[i].op))), seen[i].op...)
 	}
 	var data []byte
-	if c := l.copy; c == nil {
+	if c := l.servedSnapshot; c == nil {
 		b = append(b, 0)
 	} else {
-		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(append(b, 1), c.at), c.used)
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(append(b, 1), c.version), c.lastRequestVersion)
 		b = binary.BigEndian.AppendUint64(append(b, c.root[:]...), uint64(len(c.data)))
 		data = c.data
 	}
@@ -218,67 +224,69 @@ var errMalformed = errors.New("journal: the snapshot has no journal, or a corrup
 
 // Restore implements protocols.Application.
 func (l *Ledger) Restore(r io.Reader) error {
-	in := input{r: r}
+	in := snapshotReader{r: r}
 	if string(in.take(int64(len(magic)))) != magic {
 		return errMalformed
 	}
 	version := in.u64()
-	n := Ledger{State: l.State, low: in.u64()}
-	n.base = n.low
-	copy(n.sum[:], in.take(int64(len(n.sum))))
+	n := Ledger{State: l.State, visibleBaseVersion: in.u64()}
+	n.baseVersion = n.visibleBaseVersion
+	copy(n.historyDigest[:], in.take(int64(len(n.historyDigest))))
 	for range min(in.u32(), Kept+1) {
-		op := in.take(int64(min(in.u32(), keptBytes+1)))
-		n.ops = append(n.ops, record{op, n.sum})
-		n.sum, n.visibleBytes, n.totalBytes = chainDigest(n.sum, op), n.visibleBytes+len(op), n.totalBytes+len(op)
+		op := in.take(int64(min(in.u32(), maxRetainedBytes+1)))
+		n.ops = append(n.ops, record{op, n.historyDigest})
+		n.historyDigest, n.visibleBytes, n.totalBytes = chainDigest(n.historyDigest,
+			op), n.visibleBytes+len(op), n.totalBytes+len(op)
 	}
-	if flag := in.take(1); !in.bad && flag[0] == 1 {
-		c := &stateCopy{at: in.u64(), used: in.u64()}
+	if flag := in.take(1); !in.failed && flag[0] == 1 {
+		c := &stateCopy{version: in.u64(), lastRequestVersion: in.u64()}
 		copy(c.root[:], in.take(int64(len(c.root))))
 		c.data = in.take(int64(min(in.u64(), 1<<40)))
 		c.sum = sha256.Sum256(c.data)
-		n.copy = c
+		n.servedSnapshot = c
 	}
-	if in.bad || len(n.ops) > Kept || n.visibleBytes > keptBytes {
+	if in.failed || len(n.ops) > Kept || n.visibleBytes > maxRetainedBytes {
 		return errMalformed
 	}
 	if err := l.State.Restore(r); err != nil {
 		return err
 	}
-	if n.low+uint64(len(n.ops)) != l.State.Version() {
-		return errors.Join(errMalformed, l.State.Restore(bytes.NewReader(nil))) // leaves it unusable
+	if n.visibleBaseVersion+uint64(len(n.ops)) != l.State.Version() {
+		// the empty Restore marks the state unusable
+		return errors.Join(errMalformed, l.State.Restore(bytes.NewReader(nil)))
 	}
 	n.log.Reset(version)
 	*l = n
 	return nil
 }
 
-// input reads a snapshot. After an error it reads nothing more.
-type input struct {
-	r   io.Reader
-	bad bool
+// snapshotReader reads a snapshot. After an error it reads nothing more.
+type snapshotReader struct {
+	r      io.Reader
+	failed bool
 }
 
-func (in *input) take(n int64) []byte {
+func (in *snapshotReader) take(n int64) []byte {
 	var b bytes.Buffer // grows with the actual input, regardless of the declared length
-	if !in.bad {
+	if !in.failed {
 		_, err := io.CopyN(&b, in.r, n)
-		in.bad = err != nil
+		in.failed = err != nil
 	}
-	if in.bad {
+	if in.failed {
 		return nil
 	}
 	return b.Bytes()
 }
 
-func (in *input) u32() uint32 {
-	if b := in.take(4); !in.bad {
+func (in *snapshotReader) u32() uint32 {
+	if b := in.take(4); !in.failed {
 		return binary.BigEndian.Uint32(b)
 	}
 	return 0
 }
 
-func (in *input) u64() uint64 {
-	if b := in.take(8); !in.bad {
+func (in *snapshotReader) u64() uint64 {
+	if b := in.take(8); !in.failed {
 		return binary.BigEndian.Uint64(b)
 	}
 	return 0

@@ -24,7 +24,7 @@ var (
 
 func verify(c protocols.SigCheck) bool { return scheme.Verify(c.Key, c.Message, c.Signature) }
 
-func state(t require.TestingT) *market.State {
+func newGenesisState(t require.TestingT) *market.State {
 	s, err := market.New(genesis)
 	require.NoError(t, err)
 	return s
@@ -36,21 +36,21 @@ func ask(t require.TestingT, l *Ledger, q []byte) Answer {
 	return a
 }
 
-// long returns an operation so large that the journal retains only four. The marketplace rejects it.
-func long(b byte) []byte { return bytes.Repeat([]byte{b}, keptBytes*2/9) }
+// largeOperation returns an operation so large that the journal retains only four. The marketplace rejects it.
+func largeOperation(b byte) []byte { return bytes.Repeat([]byte{b}, maxRetainedBytes*2/9) }
 
 // After any sequence of rollbacks, releases, snapshots and restores, the journal's state and replies match a direct
 // execution of the remaining operations.
 func TestLedgerIsAnApplication(t *testing.T) {
 	w := market.Wallet{Scheme: scheme, Chain: 7, Account: 10, Seed: payer}
-	ops := [][]byte{After(0), After(3), After(9), Piece(0, 0), Piece(0, pieceBytes), []byte(magic), []byte("nonsense"), long(1), long(2), nil}
+	ops := [][]byte{After(0), After(3), After(9), Piece(0, 0), Piece(0, maxChunkBytes), []byte(magic), []byte("nonsense"), largeOperation(1), largeOperation(2), nil}
 	for range 6 {
 		op, err := w.Tx(&market.Transfer{To: 11, Amount: 5})
 		require.NoError(t, err)
 		ops = append(ops, op)
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		l := New(state(t))
+		l := New(newGenesisState(t))
 		var done, results [][]byte
 		released := 0
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
@@ -68,35 +68,35 @@ func TestLedgerIsAnApplication(t *testing.T) {
 			case 7:
 				var b bytes.Buffer
 				require.NoError(t, l.Snapshot(&b))
-				require.Error(t, New(state(t)).Restore(bytes.NewReader(b.Bytes()[:b.Len()-1])))
-				other := New(state(t))
+				require.Error(t, New(newGenesisState(t)).Restore(bytes.NewReader(b.Bytes()[:b.Len()-1])))
+				other := New(newGenesisState(t))
 				require.NoError(t, other.Restore(&b))
 				l, released = other, len(done)
 			}
 		}
-		direct := New(state(t))
+		direct := New(newGenesisState(t))
 		for i, op := range done {
 			require.Equal(t, results[i], direct.Apply(op, verify))
 		}
 		require.Equal(t, uint64(len(done)), l.Version())
 		require.Equal(t, direct.Root(), l.Root())
-		require.LessOrEqual(t, l.visibleBytes, keptBytes)
+		require.LessOrEqual(t, l.visibleBytes, maxRetainedBytes)
 	})
 }
 
 // A snapshot with a corrupt journal is rejected, or yields a different root.
 func TestCorruptSnapshot(t *testing.T) {
-	l := New(state(t))
+	l := New(newGenesisState(t))
 	l.Apply([]byte("one"), verify)
-	l.copy = l.copyState()
+	l.servedSnapshot = l.copyState()
 	var b bytes.Buffer
 	require.NoError(t, l.Snapshot(&b))
-	whole := New(state(t))
+	whole := New(newGenesisState(t))
 	require.NoError(t, whole.Restore(bytes.NewReader(b.Bytes())))
 	for i := range b.Bytes() {
 		data := bytes.Clone(b.Bytes())
 		data[i] ^= 1
-		other := New(state(t))
+		other := New(newGenesisState(t))
 		if other.Restore(bytes.NewReader(data)) == nil {
 			require.NotEqual(t, whole.Root(), other.Root(), "byte %d of %d", i, len(data))
 		}
@@ -117,7 +117,7 @@ func (f *follower) run(ops [][]byte) {
 }
 
 func TestFollow(t *testing.T) {
-	l := New(state(t))
+	l := New(newGenesisState(t))
 	w := market.Wallet{Scheme: scheme, Chain: 7, Account: 10, Seed: payer}
 	pay := func(n int) {
 		for range n {
@@ -127,7 +127,7 @@ func TestFollow(t *testing.T) {
 		}
 		l.Release(l.Version())
 	}
-	f := &follower{t, l, state(t)}
+	f := &follower{t, l, newGenesisState(t)}
 	pay(3)
 	a := ask(t, l, After(0))
 	require.Len(t, a.Operations, 3)
@@ -149,7 +149,7 @@ func TestFollow(t *testing.T) {
 	require.Len(t, data, int(first.Size))
 	require.Equal(t, first.Version, ask(t, l, Piece(0, 0)).Version, "all followers share one snapshot")
 	pay(5)
-	f.s = state(t)
+	f.s = newGenesisState(t)
 	require.NoError(t, f.s.Restore(bytes.NewReader(data)))
 	require.Equal(t, first.Root, f.s.Root())
 	a = ask(t, l, After(first.Version))
@@ -161,40 +161,40 @@ func TestFollow(t *testing.T) {
 // A snapshot's chunks stay consistent while other operations execute. The snapshot is dropped once requests for it
 // stop.
 func TestCopy(t *testing.T) {
-	l := New(state(t))
-	l.copy = &stateCopy{at: 0, data: bytes.Repeat([]byte("0123456789"), pieceBytes/4)}
+	l := New(newGenesisState(t))
+	l.servedSnapshot = &stateCopy{version: 0, data: bytes.Repeat([]byte("0123456789"), maxChunkBytes/4)}
 	var data []byte
-	for at := uint64(0); uint64(len(data)) < 10*(pieceBytes/4); {
+	for at := uint64(0); uint64(len(data)) < 10*(maxChunkBytes/4); {
 		l.Apply([]byte("meanwhile"), verify)
 		a := ask(t, l, Piece(at, uint64(len(data))))
 		require.False(t, a.Gone)
 		at, data = a.Version, append(data, a.Data...)
 	}
-	require.Equal(t, bytes.Repeat([]byte("0123456789"), pieceBytes/4), data)
+	require.Equal(t, bytes.Repeat([]byte("0123456789"), maxChunkBytes/4), data)
 
-	l.copy = &stateCopy{used: l.Version(), data: make([]byte, 2*pieceBytes)}
+	l.servedSnapshot = &stateCopy{lastRequestVersion: l.Version(), data: make([]byte, 2*maxChunkBytes)}
 	for range Patience {
 		l.Apply(nil, verify)
 	}
-	require.NotNil(t, l.copy)
+	require.NotNil(t, l.servedSnapshot)
 	l.Apply(nil, verify)
 	l.Apply(nil, verify)
-	require.Nil(t, l.copy)
+	require.Nil(t, l.servedSnapshot)
 }
 
 // Memory use stays bounded with large operations.
 func TestMemory(t *testing.T) {
-	l := New(state(t))
+	l := New(newGenesisState(t))
 	for range 100 {
-		l.Apply(long(1), verify)
+		l.Apply(largeOperation(1), verify)
 		l.Release(l.Version())
-		require.LessOrEqual(t, l.totalBytes, 3*keptBytes)
-		require.Equal(t, length(l.ops), l.totalBytes)
+		require.LessOrEqual(t, l.totalBytes, 3*maxRetainedBytes)
+		require.Equal(t, totalOpBytes(l.ops), l.totalBytes)
 	}
 }
 
 func FuzzDecode(f *testing.F) {
-	l := New(state(f))
+	l := New(newGenesisState(f))
 	for _, q := range [][]byte{[]byte("op"), After(0), After(7), Piece(0, 0)} {
 		f.Add(l.Apply(q, verify))
 	}
@@ -206,7 +206,7 @@ func FuzzDecode(f *testing.F) {
 
 // The journal shows a follower at which operation the validators changed. An operation cannot forge such an entry.
 func TestCommitteeInTheJournal(t *testing.T) {
-	l, own := New(state(t)), state(t)
+	l, own := New(newGenesisState(t)), newGenesisState(t)
 	c := &market.Committee{Epoch: 3, Rules: 2, Seats: []market.Seat{{Replica: 4, Key: market.Key{4}, Account: 11}}}
 	l.Apply([]byte("before"), verify)
 	l.Apply(entryOf(c, []byte("forged")), verify)

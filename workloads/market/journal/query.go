@@ -22,8 +22,8 @@ const (
 // After returns a query for the operations that follow a version of the marketplace.
 func After(version uint64) []byte { return encodeQuery(kindAfter, version, 0) }
 
-// Piece returns a query for the chunk at offset of the snapshot taken at version at. Piece(0, 0) requests the first
-// chunk of the current snapshot, whatever its version.
+// Piece returns a query for one chunk of a snapshot. The parameter at is the snapshot's version, and offset is the
+// start of the chunk. Piece(0, 0) requests the first chunk of the current snapshot, whatever its version.
 func Piece(at, offset uint64) []byte { return encodeQuery(kindPiece, at, offset) }
 
 func encodeQuery(kind byte, a, b uint64) []byte {
@@ -36,7 +36,8 @@ type Answer struct {
 	// Gone is true if the operations or the snapshot are no longer available. Version is then the marketplace's current
 	// version.
 	Gone bool
-	// Version and Root describe the marketplace after Operations, or the snapshot.
+	// Version and Root describe the marketplace after Operations are applied. In a reply to Piece, they describe the
+	// snapshot.
 	Version    uint64
 	Root       protocols.Digest
 	Operations [][]byte
@@ -52,7 +53,7 @@ func (a *Answer) Share() float64 {
 	for _, op := range a.Operations {
 		n += len(op)
 	}
-	return max(float64(len(a.Operations))/Kept, float64(n)/keptBytes)
+	return max(float64(len(a.Operations))/Kept, float64(n)/maxRetainedBytes)
 }
 
 // answer executes a query. It is deterministic and part of the history: all correct replicas return the same reply.
@@ -64,30 +65,30 @@ func (l *Ledger) answer(q []byte) []byte {
 	now := l.State.Version()
 	switch q[0] {
 	case kindAfter:
-		if a < l.low || a > now {
+		if a < l.visibleBaseVersion || a > now {
 			break
 		}
 		root := l.State.Root()
 		out := append(binary.BigEndian.AppendUint64([]byte{kindAfter}, now), root[:]...)
-		for _, r := range l.visible()[a-l.low:] {
+		for _, r := range l.visibleOps()[a-l.visibleBaseVersion:] {
 			out = append(binary.BigEndian.AppendUint32(out, uint32(len(r.op))), r.op...)
 		}
 		return out
 	case kindPiece:
-		c := l.copy
-		if a == 0 && b == 0 && (c == nil || c.at < l.low) {
+		c := l.servedSnapshot
+		if a == 0 && b == 0 && (c == nil || c.version < l.visibleBaseVersion) {
 			if c = l.copyState(); c == nil {
 				break
 			}
 		}
-		if c == nil || a != 0 && a != c.at || b > uint64(len(c.data)) {
+		if c == nil || a != 0 && a != c.version || b > uint64(len(c.data)) {
 			break
 		}
-		part := c.data[b:min(b+pieceBytes, uint64(len(c.data)))]
+		part := c.data[b:min(b+maxChunkBytes, uint64(len(c.data)))]
 		touched := *c
-		touched.used = l.log.Version()
-		l.copy = &touched
-		out := append(binary.BigEndian.AppendUint64([]byte{kindPiece}, c.at), c.root[:]...)
+		touched.lastRequestVersion = l.log.Version()
+		l.servedSnapshot = &touched
+		out := append(binary.BigEndian.AppendUint64([]byte{kindPiece}, c.version), c.root[:]...)
 		return append(binary.BigEndian.AppendUint64(out, uint64(len(c.data))), part...)
 	}
 	return binary.BigEndian.AppendUint64([]byte{kindGone}, now)
@@ -102,7 +103,7 @@ func (l *Ledger) copyState() *stateCopy {
 	}
 	b := bytes.NewBuffer(make([]byte, 0, v.Size()))
 	_ = v.Encode(b) // writing to a buffer cannot fail
-	return &stateCopy{at: l.State.Version(), root: l.State.Root(), sum: sha256.Sum256(b.Bytes()), data: b.Bytes()}
+	return &stateCopy{version: l.State.Version(), root: l.State.Root(), sum: sha256.Sum256(b.Bytes()), data: b.Bytes()}
 }
 
 var errAnswer = errors.New("journal: the result is not a journal reply: the marketplace keeps no journal")

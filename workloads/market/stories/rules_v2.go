@@ -11,8 +11,8 @@ import (
 
 const day = 86_400_000
 
-// record returns a checker for an ordered read. It requires that the record exists and passes check.
-func record[R any, PR interface {
+// recordChecker returns a checker for an ordered read. It requires that the record exists and passes check.
+func recordChecker[R any, PR interface {
 	*R
 	market.Record
 }](check func(PR) error) func([]byte) error {
@@ -29,14 +29,14 @@ func record[R any, PR interface {
 	}
 }
 
-// keys covers access keys and account keys. An auction's winner reads the access key that the seller sealed, then loses
-// and replaces its account key. A payment promise that it signed before the replacement is still paid.
-func keys(b *builder) {
+// buildKeysStory covers access keys and account keys. An auction's winner reads the access key that the seller sealed,
+// then loses and replaces its account key. A payment promise that it signed before the replacement is still paid.
+func buildKeysStory(b *builder) {
 	b.genesis.Rules = 2
-	registrar := b.account("registrar", 0, roles(market.Registrar))
-	own, buyer := b.account("own", 0), b.account("buyer", 10_000)
-	dev := b.device("device", own)
-	a := b.open(own, &market.AuctionOpen{Device: dev, Kind: market.FirstPrice, Mode: market.Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 200})
+	registrar := b.addAccount("registrar", 0, withRoles(market.Registrar))
+	own, buyer := b.addAccount("own", 0), b.addAccount("buyer", 10_000)
+	dev := b.addDevice("device", own)
+	a := b.openAuction(own, &market.AuctionOpen{Device: dev, Kind: market.FirstPrice, Mode: market.Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 200})
 	b.commit(a, buyer, 4000, 4000, market.OK)
 	b.now = 100
 	b.reveal(a, buyer, 4000, market.OK)
@@ -45,7 +45,7 @@ func keys(b *builder) {
 	sealed[7] = 7
 	b.do("no key", own, &market.KeyDeliver{Auction: a, KeyHash: hashOf("key")}, market.ErrSealed)
 	b.do("the key", own, &market.KeyDeliver{Auction: a, SealedKey: sealed, KeyHash: hashOf("key")}, market.OK)
-	b.read("the winner reads it", market.NewQuery(market.QueryGrant, dev, buyer.Account), record(func(g *market.Grant) error {
+	b.read("the winner reads it", market.NewQuery(market.QueryGrant, dev, buyer.Account), recordChecker(func(g *market.Grant) error {
 		return want("sealed key", g.Sealed, string(sealed))
 	}))
 
@@ -69,21 +69,22 @@ func keys(b *builder) {
 	buyer.Seed = next.Seed
 	b.do("the new key", buyer, &market.Transfer{To: own.Account, Amount: 1}, market.OK)
 	b.do("the owner redeems the promise", own, promise.Claim(), market.OK)
-	b.read("and has a receipt", market.NewQuery(market.QueryAccount, own.Account), record(func(a *market.Account) error {
+	b.read("and has a receipt", market.NewQuery(market.QueryAccount, own.Account), recordChecker(func(a *market.Account) error {
 		return want("code of the last transaction", a.Last.Code, market.OK)
 	}))
-	b.balances(own, 4301, buyer, 5699)
+	b.expectBalances(own, 4301, buyer, 5699)
 }
 
-// owner covers the settings that a device's owner controls: location, maximum term, hourly price and availability.
-func owner(b *builder) {
+// buildOwnerStory covers the settings that a device's owner controls: location, maximum term, hourly price and
+// availability.
+func buildOwnerStory(b *builder) {
 	b.genesis.Rules = 2
-	own, stranger := b.account("own", 0), b.account("stranger", 10_000)
-	dev := b.device("device", own)
+	own, stranger := b.addAccount("own", 0), b.addAccount("stranger", 10_000)
+	dev := b.addDevice("device", own)
 	moved := market.DeviceFilter{Class: 1, Box: &market.BBox{MinLat: 45000, MaxLat: 46000, MinLon: 5000, MaxLon: 6000}}
-	b.read("the device is outside the area", market.NewQuery(market.QueryDevices, &moved), devices())
+	b.read("the device is outside the area", market.NewQuery(market.QueryDevices, &moved), deviceListChecker())
 	b.do("the device has moved", own, &market.DeviceDescribe{Device: dev, TDHash: hashOf("description"), Lat: 45188, Lon: 5724}, market.OK)
-	b.read("the device is inside the area", market.NewQuery(market.QueryDevices, &moved), devices(dev))
+	b.read("the device is inside the area", market.NewQuery(market.QueryDevices, &moved), deviceListChecker(dev))
 	b.do("30 days at most, 10 an hour", own, &market.DeviceCheckIn{Device: dev, MinPrice: 1000, HourPrice: 10, Term: 30 * day}, market.OK)
 
 	open := &market.AuctionOpen{Device: dev, Kind: market.SecondPrice, Mode: market.Full, Reserve: 1000, CommitUntil: day, RevealUntil: 2 * day}
@@ -98,17 +99,18 @@ func owner(b *builder) {
 	try("for a day", market.OK, func(p *market.AuctionOpen) { p.Term = day })
 	first := market.AuctionID(chain, dev, stranger.Account, stranger.Nonce)
 	b.do("the owner reclaims the device before any bid", own, &market.DeviceCheckOut{Device: dev}, market.OK)
-	b.after(phase(first, market.PhaseCancelled))
-	b.balances(own, 0, stranger, 10_000)
+	b.checkNow(phaseChecker(first, market.PhaseCancelled))
+	b.expectBalances(own, 0, stranger, 10_000)
 }
 
-// bargain covers price changes of a service with a latency bound, and which accounts may audit it.
-func bargain(b *builder) {
+// buildBargainStory covers price changes of a service with a latency bound, and which accounts may audit it.
+func buildBargainStory(b *builder) {
 	b.genesis.Rules = 2
-	client := b.account("client", 4000, org(1))
-	p1 := b.account("p1", 0, roles(market.Provider), org(2), func(a *market.GenesisAccount) { a.FreeStake = 1000 })
-	friend := b.account("friend", 0, roles(market.Auditor), org(2))
-	auditor := b.account("auditor", 0, roles(market.Auditor), org(3))
+	client := b.addAccount("client", 4000, withOrg(1))
+	p1 := b.addAccount("p1", 0, withRoles(market.Provider), withOrg(2),
+		func(a *market.GenesisAccount) { a.FreeStake = 1000 })
+	friend := b.addAccount("friend", 0, withRoles(market.Auditor), withOrg(2))
+	auditor := b.addAccount("auditor", 0, withRoles(market.Auditor), withOrg(3))
 	b.do("an answer takes 200 ms at most", client, &market.ServicePost{
 		PriceMax: 1000, EpochMS: 1000, Epochs: 4, Mechanism: market.Sampling, SampleK: 10, DelayMS: 200, Budget: 4000,
 	}, market.OK)
@@ -125,9 +127,9 @@ func bargain(b *builder) {
 	b.now = 2000
 	report(friend, 0, 150, market.ErrRole)
 	report(auditor, 0, 0, market.ErrQoS)
-	report(auditor, 0, 150, market.OK) // at 500
+	report(auditor, 0, 150, market.OK) // this epoch's price is 500
 	b.now = 3000
-	report(auditor, 1, 200, market.OK) // at 600
+	report(auditor, 1, 200, market.OK) // this epoch's price is 600
 	b.now = 4000
 	report(auditor, 2, 201, market.OK) // too slow: a fifth of the stake is slashed
 	offer(600, 499, market.OK)
@@ -135,9 +137,9 @@ func bargain(b *builder) {
 	b.now = 5000
 	report(auditor, 3, 1, market.OK)
 	const bonus = 10 // a tenth of the treasury
-	b.balances(client, 4000-500-600-600, p1, 500+600+600+bonus)
+	b.expectBalances(client, 4000-500-600-600, p1, 500+600+600+bonus)
 	b.treasury += 100 - bonus
-	b.finally(func(s *market.State) error {
+	b.checkAtEnd(func(s *market.State) error {
 		o, _ := s.Offer(service, p1.Account)
 		return want("stake", o.Stake, 499)
 	})

@@ -11,17 +11,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// voting is AC7: verdict FAIL, slash, reputation.
-func (b *builder) voting() {
-	client := b.account("client", 3900, org(1)) // and 1,100 in the budget
-	provider := b.account("provider", 1000, roles(market.Provider), org(2), func(a *market.GenesisAccount) { a.Rep = 9000 })
+// addVotingStory adds story AC7: a panel votes that a service failed, and the provider loses stake and reputation.
+func (b *builder) addVotingStory() {
+	client := b.addAccount("client", 3900, withOrg(1)) // another 1,100 are locked in the service's budget
+	provider := b.addAccount("provider", 1000, withRoles(market.Provider), withOrg(2), func(a *market.GenesisAccount) { a.Rep = 9000 })
 	service := id16(0x77)
 	scores := []uint32{0, 0, 12, 30, 30}
 	votes := []market.Verdict{market.Fail, market.Pass, market.Fail, market.Fail, market.Fail}
 	voters := make([]*market.Wallet, len(scores))
 	panel := market.GenesisPanel{Service: service}
 	for i, score := range scores {
-		voters[i] = b.account(fmt.Sprintf("v%d", i+1), 50, roles(market.Voter), org(uint32(10+i)), func(a *market.GenesisAccount) {
+		voters[i] = b.addAccount(fmt.Sprintf("v%d", i+1), 50, withRoles(market.Voter), withOrg(uint32(10+i)), func(a *market.GenesisAccount) {
 			a.FreeStake, a.Score = 50, score
 		})
 		panel.Voters = append(panel.Voters, voters[i].Account)
@@ -34,7 +34,7 @@ func (b *builder) voting() {
 
 	const bucket = 12
 	evidence := hashOf("evidence")
-	b.now = 1000 // due
+	b.now = 1000 // the first epoch ends
 	for i, v := range voters {
 		seal := market.VoteSeal(service, 0, v.Account, votes[i], bucket, evidence, salt(v))
 		b.do(fmt.Sprintf("v%d commits", i+1), v, &market.VerdictCommit{Service: service, Seal: seal}, market.OK)
@@ -49,9 +49,9 @@ func (b *builder) voting() {
 	b.do("finalize", client, &market.VerdictFinalize{Service: service}, market.OK)
 	b.do("finalize again", client, &market.VerdictFinalize{Service: service}, market.ErrNotDue)
 
-	b.balances(client, 4900, provider, 1000)
+	b.expectBalances(client, 4900, provider, 1000)
 	b.treasury += 202
-	b.finally(func(s *market.State) error {
+	b.checkAtEnd(func(s *market.State) error {
 		j, _ := s.Judgement(service, 0)
 		o, _ := s.Offer(service, provider.Account)
 		p, _ := s.Account(provider.Account)
@@ -68,23 +68,23 @@ func (b *builder) voting() {
 
 // Parameters of the sampling story.
 const (
-	sampleEpochs = 1000
-	sampleUnits  = 120
-	sampleSize   = 30
-	sampleFails  = 817 // of 1,000 epochs, with the bad units below
-	cleanEpochs  = 50  // of a service without a bad unit
+	sampleEpochs         = 1000
+	dataUnitsPerEpoch    = 120
+	sampleSize           = 30
+	expectedFailedEpochs = 817 // out of sampleEpochs, given badUnits
+	cleanEpochs          = 50  // number of epochs of a second service, which has no bad units
 )
 
 var badUnits = map[uint32]bool{3: true, 17: true, 40: true, 66: true, 91: true, 118: true}
 
-// sampleBeacon is the story's beacon of an epoch.
+// sampleBeacon returns the random value that seeds an epoch's sample in this story.
 func sampleBeacon(epoch uint32) market.Hash {
 	return sha256.Sum256(binary.BigEndian.AppendUint32(nil, epoch))
 }
 
-// sampledFails counts the bad units in an epoch's sample.
-func sampledFails(service market.ID, epoch uint32, bad map[uint32]bool) (fails uint16) {
-	for _, unit := range market.Sample(service, epoch, sampleBeacon(epoch), sampleUnits, sampleSize) {
+// countSampledBadUnits counts the bad units in an epoch's sample.
+func countSampledBadUnits(service market.ID, epoch uint32, bad map[uint32]bool) (fails uint16) {
+	for _, unit := range market.Sample(service, epoch, sampleBeacon(epoch), dataUnitsPerEpoch, sampleSize) {
 		if bad[unit] {
 			fails++
 		}
@@ -92,19 +92,19 @@ func sampledFails(service market.ID, epoch uint32, bad map[uint32]bool) (fails u
 	return fails
 }
 
-// sampling is AC8: an auditor reports on 1,000 epochs.
-func sampling(b *builder) {
-	client := b.account("client", 0, org(1))
-	provider := b.account("provider", 0, roles(market.Provider), org(2))
-	auditor := b.account("auditor", 0, roles(market.Auditor), org(3))
+// buildSamplingStory builds story AC8: an auditor reports on 1,000 epochs.
+func buildSamplingStory(b *builder) {
+	client := b.addAccount("client", 0, withOrg(1))
+	provider := b.addAccount("provider", 0, withRoles(market.Provider), withOrg(2))
+	auditor := b.addAccount("auditor", 0, withRoles(market.Auditor), withOrg(3))
 	service := id16(0x11)
 	b.genesis.Services = append(b.genesis.Services, market.GenesisService{
 		ID: service, Client: client.Account, Provider: provider.Account, Price: 10, Q: 9000,
 		Post: market.ServicePost{PriceMax: 12, PanelFee: 1, EpochMS: 1000, Epochs: sampleEpochs, Mechanism: market.Sampling, SampleK: sampleSize},
 	})
 	// A second service has no bad units.
-	honest := b.account("honest client", 0, org(1))
-	good := b.account("honest provider", 0, roles(market.Provider), org(4))
+	honest := b.addAccount("honest client", 0, withOrg(1))
+	good := b.addAccount("honest provider", 0, withRoles(market.Provider), withOrg(4))
 	clean := id16(0x12)
 	b.genesis.Services = append(b.genesis.Services, market.GenesisService{
 		ID: clean, Client: honest.Account, Provider: good.Account, Price: 10, Q: 9000,
@@ -114,7 +114,7 @@ func sampling(b *builder) {
 		b.now = 1000 * (uint64(e) + 1)
 		if e < cleanEpochs {
 			b.do(fmt.Sprintf("report on clean epoch %d", e), auditor,
-				&market.SampleReport{Service: clean, Epoch: e, K: sampleSize, Fails: sampledFails(clean, e, nil)}, market.OK)
+				&market.SampleReport{Service: clean, Epoch: e, K: sampleSize, Fails: countSampledBadUnits(clean, e, nil)}, market.OK)
 		}
 		if e == 0 {
 			b.do("one unit short", auditor, &market.SampleReport{Service: service, Epoch: e, K: sampleSize - 1}, market.ErrSampleSize)
@@ -122,11 +122,11 @@ func sampling(b *builder) {
 			b.do("no auditor", client, &market.SampleReport{Service: service, Epoch: e, K: sampleSize}, market.ErrRole)
 		}
 		b.do(fmt.Sprintf("report on epoch %d", e), auditor,
-			&market.SampleReport{Service: service, Epoch: e, K: sampleSize, Fails: sampledFails(service, e, badUnits)}, market.OK)
+			&market.SampleReport{Service: service, Epoch: e, K: sampleSize, Fails: countSampledBadUnits(service, e, badUnits)}, market.OK)
 	}
-	const passed = sampleEpochs - sampleFails
-	b.balances(client, 12*sampleFails+2*passed, provider, 10*passed, auditor, sampleEpochs+cleanEpochs, honest, 2*cleanEpochs, good, 10*cleanEpochs)
-	b.finally(func(s *market.State) error {
+	const passed = sampleEpochs - expectedFailedEpochs
+	b.expectBalances(client, 12*expectedFailedEpochs+2*passed, provider, 10*passed, auditor, sampleEpochs+cleanEpochs, honest, 2*cleanEpochs, good, 10*cleanEpochs)
+	b.checkAtEnd(func(s *market.State) error {
 		count := func(service market.ID, verdict market.Verdict) (n int) {
 			for e := range uint32(sampleEpochs) {
 				if j, ok := s.Judgement(service, e); ok && j.Verdict == verdict {
@@ -135,18 +135,18 @@ func sampling(b *builder) {
 			}
 			return n
 		}
-		return errors.Join(want("FAIL verdicts", count(service, market.Fail), sampleFails),
+		return errors.Join(want("FAIL verdicts", count(service, market.Fail), expectedFailedEpochs),
 			want("FAIL verdicts without a bad unit", count(clean, market.Fail), 0),
 			want("PASS verdicts without a bad unit", count(clean, market.Pass), cleanEpochs))
 	})
 }
 
-// attestation is AC9: verdicts of a simulated TEE.
-func attestation(b *builder) {
-	client := b.account("client", 0, org(1))
-	provider := b.account("provider", 0, roles(market.Provider), org(2))
-	reporter := b.account("reporter", 0, org(3))
-	broker := b.account("broker", 0, roles(market.TEEBroker), org(4))
+// buildAttestationStory builds story AC9: a simulated enclave (TEE) gives the verdicts.
+func buildAttestationStory(b *builder) {
+	client := b.addAccount("client", 0, withOrg(1))
+	provider := b.addAccount("provider", 0, withRoles(market.Provider), withOrg(2))
+	reporter := b.addAccount("reporter", 0, withOrg(3))
+	broker := b.addAccount("broker", 0, withRoles(market.TEEBroker), withOrg(4))
 	service, m1, m2 := id16(0x33), hashOf("m1"), hashOf("m2")
 	const epochs = 6
 	b.genesis.Services = append(b.genesis.Services, market.GenesisService{
@@ -166,7 +166,7 @@ func attestation(b *builder) {
 		}
 	}
 	paid := func(amount uint64) {
-		b.after(func(s *market.State) error { return balance(s, provider, amount) })
+		b.checkNow(func(s *market.State) error { return checkBalance(s, provider, amount) })
 	}
 	b.now = 100
 	b.do("counter 1", reporter, report(0, 1, m1, broker.Seed), market.OK)
@@ -178,25 +178,25 @@ func attestation(b *builder) {
 	tampered := report(1, 2, m1, broker.Seed)
 	tampered.Counter = 3
 	b.do("counter changed after signing", reporter, tampered, market.ErrAttestation)
-	b.now = 499 // epoch 3 is due since 400
+	b.now = 499 // epoch 3 has awaited its verdict since time 400
 	b.do("broker still valid", reporter, report(3, 2, m1, broker.Seed), market.OK)
 	paid(2000)
 	b.now = 500
 	b.do("broker revoked", reporter, report(4, 3, m1, broker.Seed), market.ErrAttestation)
 	b.now = 700 // epochs without an attested verdict are settled as None
-	b.balances(client, 4*1005, provider, 2000, reporter, 10)
-	b.after(func(s *market.State) error {
+	b.expectBalances(client, 4*1005, provider, 2000, reporter, 10)
+	b.checkNow(func(s *market.State) error {
 		v, _ := s.Service(service)
 		return want("service state", v.State, market.ServiceEnded)
 	})
 }
 
-// uptime is AC10: 99 % uptime, measured by a third party.
-func uptime(b *builder) {
-	client := b.account("client", 0, org(1))
-	provider := b.account("provider", 0, roles(market.Provider), org(2))
-	auditor := b.account("auditor", 0, roles(market.Auditor), org(3))
-	friend := b.account("friend", 0, roles(market.Auditor), org(2))
+// buildUptimeStory builds story AC10: a third party measures whether a service has 99 % uptime.
+func buildUptimeStory(b *builder) {
+	client := b.addAccount("client", 0, withOrg(1))
+	provider := b.addAccount("provider", 0, withRoles(market.Provider), withOrg(2))
+	auditor := b.addAccount("auditor", 0, withRoles(market.Auditor), withOrg(3))
+	friend := b.addAccount("friend", 0, withRoles(market.Auditor), withOrg(2))
 	service := id16(0x55)
 	const total = 86_400_000
 	b.genesis.Services = append(b.genesis.Services, market.GenesisService{
@@ -215,8 +215,8 @@ func uptime(b *builder) {
 		}
 		b.do(fmt.Sprintf("%d of %d ms", up, total), auditor, report, market.OK)
 	}
-	b.balances(client, 2000, provider, 2000)
-	b.finally(func(s *market.State) error {
+	b.expectBalances(client, 2000, provider, 2000)
+	b.checkAtEnd(func(s *market.State) error {
 		var errs []error
 		for e, v := range verdicts {
 			j, _ := s.Judgement(service, uint32(e))
@@ -226,14 +226,14 @@ func uptime(b *builder) {
 	})
 }
 
-// providers covers competition for a service. The first provider fails and is replaced at once, and the second loses
-// the service to a lower price. The ledger makes both changes automatically.
-func providers(b *builder) {
-	client := b.account("client", 5000, org(1))
-	auditor := b.account("auditor", 0, roles(market.Auditor), org(9))
+// buildProvidersStory covers competition for a service. The first provider fails and is replaced at once, and the
+// second loses the service to a lower price. The ledger makes both changes automatically.
+func buildProvidersStory(b *builder) {
+	client := b.addAccount("client", 5000, withOrg(1))
+	auditor := b.addAccount("auditor", 0, withRoles(market.Auditor), withOrg(9))
 	p := make([]*market.Wallet, 3)
 	for i := range p {
-		p[i] = b.account(fmt.Sprintf("p%d", i+1), 0, roles(market.Provider), org(uint32(2+i)), func(a *market.GenesisAccount) { a.FreeStake = 1000 })
+		p[i] = b.addAccount(fmt.Sprintf("p%d", i+1), 0, withRoles(market.Provider), withOrg(uint32(2+i)), func(a *market.GenesisAccount) { a.FreeStake = 1000 })
 	}
 	b.do("service", client, &market.ServicePost{
 		PriceMax: 1000, EpochMS: 1000, Epochs: 4, Mechanism: market.Sampling, SampleK: 10, HystBps: 1000, Budget: 4000,
@@ -246,7 +246,7 @@ func providers(b *builder) {
 		b.do(fmt.Sprintf("%d bad units in epoch %d", fails, epoch), auditor, &market.SampleReport{Service: service, Epoch: epoch, K: 10, Fails: fails}, market.OK)
 	}
 	serves := func(i int) {
-		b.after(func(s *market.State) error {
+		b.checkNow(func(s *market.State) error {
 			v, _ := s.Service(service)
 			return want("provider", v.Active, p[i].Account)
 		})
@@ -268,9 +268,9 @@ func providers(b *builder) {
 	b.now = 5000
 	report(3, 0)
 	// The treasury receives the 200 slashed from p1, and pays a tenth of its balance for each passed epoch.
-	b.balances(client, 3500, p[0], 0, p[1], 600+20+600+18, p[2], 300+16)
+	b.expectBalances(client, 3500, p[0], 0, p[1], 600+20+600+18, p[2], 300+16)
 	b.treasury += 200 - 20 - 18 - 16
-	b.finally(func(s *market.State) error {
+	b.checkAtEnd(func(s *market.State) error {
 		v, _ := s.Service(service)
 		o, _ := s.Offer(service, p[0].Account)
 		a, _ := s.Account(p[0].Account)

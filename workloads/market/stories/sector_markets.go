@@ -17,21 +17,21 @@ const (
 // station is a charging station of a story, with its own account.
 type station struct {
 	*builder
-	id        market.ID
-	cpo, evse *market.Wallet
-	revision  uint32
+	id                            market.ID
+	operatorWallet, stationWallet *market.Wallet
+	revision                      uint32
 }
 
-func (b *builder) station(name string) *station {
+func (b *builder) addStation(name string) *station {
 	b.genesis.Rules = 4
-	s := &station{builder: b, cpo: b.account(name+"-cpo", 0, roles(market.CPO)), evse: b.account(name, 0, roles(market.DeviceRole))}
-	s.id = b.device(name, s.cpo)
+	s := &station{builder: b, operatorWallet: b.addAccount(name+"-cpo", 0, withRoles(market.CPO)), stationWallet: b.addAccount(name, 0, withRoles(market.DeviceRole))}
+	s.id = b.addDevice(name, s.operatorWallet)
 	return s
 }
 
-func (s *station) tariff(p market.TariffPut) {
+func (s *station) setTariff(p market.TariffPut) {
 	p.Station = s.id
-	s.do("the tariff", s.cpo, &p, market.OK)
+	s.do("the tariff", s.operatorWallet, &p, market.OK)
 	s.revision++
 }
 
@@ -43,47 +43,52 @@ func (s *station) reserve(driver *market.Wallet, maxCost uint64, result market.C
 // charge adds a complete charging session of zero duration, whose stop the driver co-signs.
 func (s *station) charge(driver *market.Wallet, maxCost, wh, cost, overrun uint64) {
 	id := s.reserve(driver, maxCost, market.OK)
-	s.do("charging begins", s.evse, &market.SessionStart{Session: id}, market.OK)
-	s.do(fmt.Sprintf("and ends after %d Wh", wh), s.evse, &market.SessionStop{Session: id, MeterWh: wh}, market.OK, driver.Signer(market.RoleCounterparty))
-	s.read("the bill", market.NewQuery(market.QuerySession, id), record(func(v *market.Session) error {
+	s.do("charging begins", s.stationWallet, &market.SessionStart{Session: id}, market.OK)
+	s.do(fmt.Sprintf("and ends after %d Wh", wh), s.stationWallet, &market.SessionStop{Session: id, MeterWh: wh}, market.OK, driver.Signer(market.RoleCounterparty))
+	s.read("the bill", market.NewQuery(market.QuerySession, id), recordChecker(func(v *market.Session) error {
 		return errors.Join(want("cost", v.Cost, cost), want("overrun", v.Overrun, overrun), want("state", v.State, market.SessionClosed))
 	}))
 }
 
-// tariffs is AC11: costs round up at every step, and a driver never pays more than the locked amount.
-func tariffs(b *builder) {
-	s := b.station("station")
-	d1, d2, d3, d4, d5 := b.account("d1", 5000), b.account("d2", 5000), b.account("d3", 5000), b.account("d4", 5000), b.account("d5", 5000)
-	s.tariff(market.TariffPut{KwhPrice: 25, StepWh: 1})
+// buildTariffsStory builds story AC11: charging costs are rounded up at every step, and a driver never pays more than
+// the locked amount.
+func buildTariffsStory(b *builder) {
+	s := b.addStation("station")
+	d1, d2, d3, d4, d5 := b.addAccount("d1", 5000), b.addAccount("d2", 5000), b.addAccount("d3", 5000), b.addAccount("d4", 5000), b.addAccount("d5", 5000)
+	s.setTariff(market.TariffPut{KwhPrice: 25, StepWh: 1})
 	s.charge(d1, 2000, 41_120, 1028, 0)
 	s.charge(d2, 1000, 41_120, 1000, 28)
-	s.tariff(market.TariffPut{KwhPrice: 25, StepWh: 500})
+	s.setTariff(market.TariffPut{KwhPrice: 25, StepWh: 500})
 	s.charge(d3, 2000, 41_120, 1038, 0)
-	s.tariff(market.TariffPut{KwhPrice: 250, StepWh: 25})
+	s.setTariff(market.TariffPut{KwhPrice: 250, StepWh: 25})
 	s.charge(d4, 2000, 101, 32, 0)
-	s.tariff(market.TariffPut{KwhPrice: 250, StepWh: 500})
+	s.setTariff(market.TariffPut{KwhPrice: 250, StepWh: 500})
 	s.charge(d4, 2000, 1, 125, 0)
 	id := s.reserve(d5, 2000, market.OK)
 	s.reserve(d1, 2000, market.ErrEVSEBusy)
 	b.now = 15 * minute
-	b.do("the station was silent for too long", s.evse, &market.SessionStart{Session: id}, market.ErrSessionState)
-	b.balances(d1, 3972, d2, 4000, d3, 3962, d4, 4843, d5, 5000, s.cpo, 1028+1000+1038+32+125)
+	b.do("the station was silent for too long", s.stationWallet, &market.SessionStart{Session: id},
+		market.ErrSessionState)
+	b.expectBalances(d1, 3972, d2, 4000, d3, 3962, d4, 4843, d5, 5000, s.operatorWallet, 1028+1000+1038+32+125)
 }
 
-// charging uses a tariff that also bills time. The station is offline when the session ends, and reports late without
-// the driver's signature.
-func charging(b *builder) {
-	s, driver := b.station("charger"), b.account("driver", 5000)
-	s.tariff(market.TariffPut{KwhPrice: 25, StepWh: 1, HourPrice: 60})
+// buildChargingStory uses a tariff that also bills time. The station is offline when the session ends, and reports late
+// without the driver's signature.
+func buildChargingStory(b *builder) {
+	s, driver := b.addStation("charger"), b.addAccount("driver", 5000)
+	s.setTariff(market.TariffPut{KwhPrice: 25, StepWh: 1, HourPrice: 60})
 	id := s.reserve(driver, 2000, market.OK)
-	b.do("charging begins", s.evse, &market.SessionStart{Session: id, MeterWh: 1_000_000, Time: 7 * hour}, market.OK)
+	b.do("charging begins", s.stationWallet, &market.SessionStart{Session: id, MeterWh: 1_000_000, Time: 7 * hour},
+		market.OK)
 	b.now = 20 * hour
 	stop := &market.SessionStop{Session: id, MeterWh: 1_041_120, Time: 9*hour + 30*minute, RecordHash: hashOf("record")}
-	b.do("the station reconnects and reports the end time", s.evse, stop, market.OK)
-	b.after(func(l *market.State) error { return errors.Join(balance(l, driver, 3000), balance(l, s.cpo, 0)) })
+	b.do("the station reconnects and reports the end time", s.stationWallet, stop, market.OK)
+	b.checkNow(func(l *market.State) error {
+		return errors.Join(checkBalance(l, driver, 3000), checkBalance(l, s.operatorWallet, 0))
+	})
 	b.now += day
 	b.do("the driver disputes after the one-day window", driver, stop, market.ErrSessionState)
-	b.balances(driver, 3822, s.cpo, 1178)
+	b.expectBalances(driver, 3822, s.operatorWallet, 1178)
 }
 
 // pallet is a purchase order of a story and its goods.
@@ -93,51 +98,53 @@ type pallet struct {
 	buyer, shipper *market.Wallet
 }
 
-// pallet adds a shipped pallet with an escrow of 10,000 and a temperature limit of 8 °C.
-func (b *builder) pallet(name string) *pallet {
+// addPallet adds a shipped pallet with an escrow of 10,000 and a temperature limit of 8 °C.
+func (b *builder) addPallet(name string) *pallet {
 	b.genesis.Rules = 4
-	p := &pallet{b, market.DeviceID(seed(name)), b.account(name+"-buyer", 20_000), b.account(name+"-shipper", 0)}
+	p := &pallet{b, market.DeviceID(seed(name)), b.addAccount(name+"-buyer", 20_000), b.addAccount(name+"-shipper", 0)}
 	b.do("the buyer locks the price", p.buyer, &market.ShipmentEscrow{Parcel: p.id, Consignee: p.buyer.Account, Amount: 10_000, Deadline: 2 * day, MaxTemp: 80, PenaltyBps: 1500}, market.OK)
-	p.event("packed", p.shipper, market.EpcisAnchor{BizStep: market.Commissioning}, market.OK)
-	p.event("shipped", p.shipper, market.EpcisAnchor{BizStep: market.Shipping, ReadPoint: p.buyer.Account}, market.OK)
+	p.addEvent("packed", p.shipper, market.EpcisAnchor{BizStep: market.Commissioning}, market.OK)
+	p.addEvent("shipped", p.shipper, market.EpcisAnchor{BizStep: market.Shipping, ReadPoint: p.buyer.Account},
+		market.OK)
 	return p
 }
 
-func (p *pallet) event(comment string, w *market.Wallet, e market.EpcisAnchor, result market.Code) {
+func (p *pallet) addEvent(comment string, w *market.Wallet, e market.EpcisAnchor, result market.Code) {
 	e.EventType, e.Action, e.Parent, e.EventHash = market.ObjectEvent, market.ActionObserve, p.id, hashOf(comment)
 	p.do(comment, w, &e, result)
 }
 
-func (p *pallet) measure(tenths uint16, result market.Code) {
-	p.event(fmt.Sprintf("%d.%d °C", tenths/10, tenths%10), p.shipper, market.EpcisAnchor{BizStep: market.SensorReporting, Disposition: market.TempOffset + tenths}, result)
+func (p *pallet) reportTemperature(tenths uint16, result market.Code) {
+	p.addEvent(fmt.Sprintf("%d.%d °C", tenths/10, tenths%10), p.shipper, market.EpcisAnchor{BizStep: market.SensorReporting, Disposition: market.TempOffset + tenths}, result)
 }
 
-// coldChain has three pallets: one gets too warm twice, one stays at the limit, one never arrives.
-func coldChain(b *builder) {
-	warm, cool, lost := b.pallet("warm"), b.pallet("cool"), b.pallet("lost")
+// buildColdChainStory ships three pallets. One gets too warm twice, one stays at the temperature limit, and one never
+// arrives.
+func buildColdChainStory(b *builder) {
+	warm, cool, lost := b.addPallet("warm"), b.addPallet("cool"), b.addPallet("lost")
 	b.now = hour
-	warm.measure(91, market.OK)
-	warm.measure(94, market.OK)
-	warm.measure(94, market.ErrDuplicateEvent)
-	cool.measure(80, market.OK)
+	warm.reportTemperature(91, market.OK)
+	warm.reportTemperature(94, market.OK)
+	warm.reportTemperature(94, market.ErrDuplicateEvent)
+	cool.reportTemperature(80, market.OK)
 	b.now = day
 	receive := market.EpcisAnchor{BizStep: market.Receiving}
-	warm.event("a stranger receives", cool.buyer, receive, market.ErrCustody)
-	warm.event("received", warm.buyer, receive, market.OK)
-	cool.event("received", cool.buyer, receive, market.OK)
+	warm.addEvent("a stranger receives", cool.buyer, receive, market.ErrCustody)
+	warm.addEvent("received", warm.buyer, receive, market.OK)
+	cool.addEvent("received", cool.buyer, receive, market.OK)
 	b.now = 2 * day
-	lost.event("received too late, whatever the document says", lost.buyer, receive, market.OK)
-	b.balances(warm.shipper, 8500, warm.buyer, 11_500, cool.shipper, 10_000, cool.buyer, 10_000, lost.shipper, 0, lost.buyer, 20_000)
+	lost.addEvent("received too late, whatever the document says", lost.buyer, receive, market.OK)
+	b.expectBalances(warm.shipper, 8500, warm.buyer, 11_500, cool.shipper, 10_000, cool.buyer, 10_000, lost.shipper, 0, lost.buyer, 20_000)
 }
 
-// energy is one 15-minute slot in a neighbourhood with three buyers and two sellers.
-func energy(b *builder) {
+// buildEnergyStory trades one 15-minute slot in a neighbourhood with three buyers and two sellers.
+func buildEnergyStory(b *builder) {
 	b.genesis.Rules = 4
 	const street, slot = 1, 1
-	operator := b.account("operator", 0, roles(market.MarketOp))
-	A, B, C, D, E := b.account("A", 1000), b.account("B", 1000), b.account("C", 1000), b.account("D", 0), b.account("E", 0)
-	meter := b.account("meter", 0, roles(market.Meter))
-	b.device("meter", E)
+	operator := b.addAccount("operator", 0, withRoles(market.MarketOp))
+	A, B, C, D, E := b.addAccount("A", 1000), b.addAccount("B", 1000), b.addAccount("C", 1000), b.addAccount("D", 0), b.addAccount("E", 0)
+	meter := b.addAccount("meter", 0, withRoles(market.Meter))
+	b.addDevice("meter", E)
 	b.do("the gate closes five minutes before", operator, &market.SlotOpen{Market: street, Slot: slot, Gate: 10 * minute, Floor: 5, Cap: 40}, market.OK)
 	order := func(w *market.Wallet, side market.Side, wh, price uint32, result market.Code) {
 		b.do(fmt.Sprintf("%d Wh at %d", wh, price), w, &market.EnergyOrder{Market: street, Slot: slot, Side: side, Wh: wh, Price: price}, result)
@@ -150,25 +157,25 @@ func energy(b *builder) {
 	order(B, market.Buy, 1, 24, market.ErrPriceBand)
 	b.now = 10 * minute
 	order(A, market.Sell, 1, 24, market.ErrGate)
-	b.read("the price", market.NewQuery(market.QuerySlot, market.SlotID(street, slot)), record(func(v *market.Slot) error {
+	b.read("the price", market.NewQuery(market.QuerySlot, market.SlotID(street, slot)), recordChecker(func(v *market.Slot) error {
 		return errors.Join(want("price", v.Price, 22), want("energy", v.MatchedWh, 2000), want("residue", v.Residue, 2))
 	}))
-	b.after(func(s *market.State) error { return balance(s, E, 24) })
+	b.checkNow(func(s *market.State) error { return checkBalance(s, E, 24) })
 	b.now = 30 * minute
 	delivered := &market.MeterDeliver{Market: street, Slot: slot, Wh: 1000}
 	b.do("a household cannot report as a meter", E, delivered, market.ErrEnergyMeter)
 	b.do("1,000 of 1,100 Wh", meter, delivered, market.OK)
 	b.do("duplicate report", meter, delivered, market.ErrEnergyMeter)
-	b.balances(A, 973, B, 982, C, 1000, D, 19, E, 20)
+	b.expectBalances(A, 973, B, 982, C, 1000, D, 19, E, 20)
 	b.treasury += 6
 }
 
-// insurance insures two devices for 30 minutes. One of them reaches the payout threshold in minute 12.
-func insurance(b *builder) {
+// buildInsuranceStory insures two devices for 30 minutes. One of them reaches the payout threshold in minute 12.
+func buildInsuranceStory(b *builder) {
 	b.genesis.Rules = 4
 	policy := func(name string, value int64, insurerEnds, insuredEnds int, closing market.Code) {
-		insurer, insured, sensor := b.account(name+"-insurer", 10_000), b.account(name+"-insured", 100), b.account(name, 0, roles(market.DeviceRole))
-		device := b.device(name, insured)
+		insurer, insured, sensor := b.addAccount(name+"-insurer", 10_000), b.addAccount(name+"-insured", 100), b.addAccount(name, 0, withRoles(market.DeviceRole))
+		device := b.addDevice(name, insured)
 		reading := func(comment string, seq uint64, value int64) {
 			b.do(comment, sensor, &market.ReadingAppend{Device: device, Seq: seq, Time: b.now, Value: value, Unit: 1}, market.OK)
 		}
@@ -183,19 +190,19 @@ func insurance(b *builder) {
 		b.do("the insurer closes the policy", insurer, &market.CoverClose{Cover: id}, closing)
 		b.now = 30 * minute
 		reading("over the limit after the last minute", 3, 100)
-		b.balances(insurer, insurerEnds, insured, insuredEnds)
+		b.expectBalances(insurer, insurerEnds, insured, insuredEnds)
 	}
 	policy("flooded", 100, 5060, 5040, market.ErrCoverState)
 	policy("dry", 99, 10_060, 40, market.OK)
 }
 
-// firmware announces and installs firmware, and sells a feature. The ledger accepts tier 2 transactions only from the
-// log position that its administrator sets.
-func firmware(b *builder) {
+// buildFirmwareStory announces and installs firmware, and sells a feature. The ledger accepts tier 2 transactions only
+// from the log position that its administrator sets.
+func buildFirmwareStory(b *builder) {
 	b.genesis.Rules = 4
-	b.param(market.Tier, 1)
-	admin, own := b.account("admin", 0, roles(market.Admin)), b.account("own", 1000)
-	oem, car := b.account("oem", 0, roles(market.OEM)), b.account("car", 0, roles(market.DeviceRole))
+	b.setParam(market.Tier, 1)
+	admin, own := b.addAccount("admin", 0, withRoles(market.Admin)), b.addAccount("own", 1000)
+	oem, car := b.addAccount("oem", 0, withRoles(market.OEM)), b.addAccount("car", 0, withRoles(market.DeviceRole))
 	model, key := id16(0x4D), market.Key(b.scheme.Public(car.Seed))
 	b.genesis.Models = append(b.genesis.Models, market.GenesisModel{ID: model, Model: market.Model{OEM: oem.Account}})
 	b.genesis.Devices = append(b.genesis.Devices, market.GenesisDevice{Key: key, Model: model, Owner: own.Account})
@@ -214,8 +221,8 @@ func firmware(b *builder) {
 	b.do("both agree", own, sale, market.OK, oem.Signer(market.RoleCounterparty))
 	b.do("the maker cannot shorten the term", oem, &market.FeatureUnlock{Device: device, Feature: 7}, market.OK)
 	b.do("the owner cannot extend the granted term", own, &market.FeatureUnlock{Device: device, Feature: 7, Until: 90 * day}, market.OK)
-	b.read("the feature", market.NewQuery(market.QueryFeature, device, uint64(7)), record(func(v *market.Feature) error {
+	b.read("the feature", market.NewQuery(market.QueryFeature, device, uint64(7)), recordChecker(func(v *market.Feature) error {
 		return want("feature", *v, market.Feature{Until: 90 * day, Granted: 30 * day})
 	}))
-	b.balances(own, 700, oem, 300)
+	b.expectBalances(own, 700, oem, 300)
 }

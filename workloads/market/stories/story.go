@@ -29,8 +29,8 @@ type Step struct {
 	Comment string
 	// Answer, if set, marks the step as a read and checks its result.
 	Answer func(result []byte) error
-	// After, if set, checks the state right after the transaction. Only a caller that applies the steps one by one can
-	// use it.
+	// After, if set, checks the state right after the transaction. A caller can run this check only if it applies the
+	// steps one by one.
 	After func(*market.State) error
 }
 
@@ -42,8 +42,8 @@ func (s *Step) Judge(result []byte) error {
 	return want("result", market.CodeOf(result), s.Want)
 }
 
-// Run applies a story to a fresh state and returns it. Every code, every After,
-// the invariants after every transaction, and Check must hold.
+// Run applies the story to a new state and returns that state. After each step it checks the result, Step.After and the
+// invariants. At the end it calls Story.Check.
 func (st *Story) Run(verify protocols.Verify) (*market.State, error) {
 	s, err := market.New(st.Genesis)
 	if err != nil {
@@ -75,29 +75,29 @@ func All(scheme protocols.AppScheme) ([]Story, error) {
 		name string
 		fn   func(*builder)
 	}{
-		{"AC1", registration},
-		{"AC2", (*builder).firstPrice},
-		{"AC3", secondPrice},
-		{"AC4", keyWithheld},
-		{"AC5", tokensPerHour},
-		{"AC6", (*builder).channel},
-		{"AC7", (*builder).voting},
-		{"AC8", sampling},
-		{"AC9", attestation},
-		{"AC10", uptime},
-		{"bond", (*builder).bond},
-		{"batch", batch},
-		{"providers", providers},
-		{"AC13", equivalence},
-		{"keys", keys},
-		{"owner", owner},
-		{"bargain", bargain},
-		{"AC11", tariffs},
-		{"AC12", coldChain},
-		{"charging", charging},
-		{"energy", energy},
-		{"cover", insurance},
-		{"firmware", firmware},
+		{"AC1", buildRegistrationStory},
+		{"AC2", (*builder).addFirstPriceStory},
+		{"AC3", buildSecondPriceStory},
+		{"AC4", buildKeyWithheldStory},
+		{"AC5", buildTokensPerHourStory},
+		{"AC6", (*builder).addChannelStory},
+		{"AC7", (*builder).addVotingStory},
+		{"AC8", buildSamplingStory},
+		{"AC9", buildAttestationStory},
+		{"AC10", buildUptimeStory},
+		{"bond", (*builder).addBondStory},
+		{"batch", buildBatchStory},
+		{"providers", buildProvidersStory},
+		{"AC13", buildInterleavedStory},
+		{"keys", buildKeysStory},
+		{"owner", buildOwnerStory},
+		{"bargain", buildBargainStory},
+		{"AC11", buildTariffsStory},
+		{"AC12", buildColdChainStory},
+		{"charging", buildChargingStory},
+		{"energy", buildEnergyStory},
+		{"cover", buildInsuranceStory},
+		{"firmware", buildFirmwareStory},
 	} {
 		st, err := compose(scheme, write.name, write.fn)
 		if err != nil {
@@ -127,15 +127,15 @@ func Named(scheme protocols.AppScheme, name string) (Story, error) {
 // builder assembles a story. Each part of the story sets now and adds transactions. Ticks are inserted at the end,
 // after sorting by time, so that several parts can share a builder.
 type builder struct {
-	scheme   protocols.AppScheme
-	genesis  market.Genesis
-	now      uint64
-	steps    []timedStep
-	checks   []func(*market.State) error
-	treasury uint64 // expected at the end, summed over the parts
-	fees     uint64
-	next     uint64 // account handle
-	err      error
+	scheme      protocols.AppScheme
+	genesis     market.Genesis
+	now         uint64
+	steps       []timedStep
+	checks      []func(*market.State) error
+	treasury    uint64 // expected final balance of the treasury, summed over the story's parts
+	fees        uint64
+	nextAccount uint64 // handle of the next account
+	err         error
 }
 
 type timedStep struct {
@@ -162,14 +162,14 @@ func id16(b byte) (id market.ID) {
 func hashOf(name string) market.Hash { return sha256.Sum256([]byte(name)) }
 
 func compose(scheme protocols.AppScheme, name string, write func(*builder)) (Story, error) {
-	b := &builder{scheme: scheme, next: 1001}
+	b := &builder{scheme: scheme, nextAccount: 1001}
 	b.genesis = market.Genesis{Chain: chain, F: faults, AdminQuorum: 1, FirstAccount: 100_000}
 	for r := range uint64(replicas) {
 		b.genesis.Replicas = append(b.genesis.Replicas, r+1)
 		b.genesis.Accounts = append(b.genesis.Accounts, market.GenesisAccount{ID: r + 1, Key: scheme.Public(replicaSeed(r))})
 	}
-	b.param(market.WMin, 0)
-	b.param(market.SMin, 0)
+	b.setParam(market.WMin, 0)
+	b.setParam(market.SMin, 0)
 	write(b)
 	if b.err != nil {
 		return Story{}, fmt.Errorf("story %s: %w", name, b.err)
@@ -219,7 +219,7 @@ func (b *builder) build(name string) (Story, error) {
 		}
 		if l.step.Tx == nil { // a state check, which is attached to the previous transaction
 			last := &st.Steps[len(st.Steps)-1]
-			last.After = both(last.After, l.step.After)
+			last.After = combineChecks(last.After, l.step.After)
 			continue
 		}
 		st.Steps = append(st.Steps, l.step)
@@ -227,21 +227,21 @@ func (b *builder) build(name string) (Story, error) {
 	return st, nil
 }
 
-func both(a, b func(*market.State) error) func(*market.State) error {
+func combineChecks(a, b func(*market.State) error) func(*market.State) error {
 	if a == nil {
 		return b
 	}
 	return func(s *market.State) error { return errors.Join(a(s), b(s)) }
 }
 
-func (b *builder) param(p market.Param, v uint64) {
+func (b *builder) setParam(p market.Param, v uint64) {
 	b.genesis.Params = append(b.genesis.Params, market.GenesisParam{Key: p, Value: v})
 }
 
-// account adds a genesis account with the next handle.
-func (b *builder) account(name string, balance uint64, edit ...func(*market.GenesisAccount)) *market.Wallet {
-	w := &market.Wallet{Scheme: b.scheme, Chain: chain, Account: b.next, Seed: seed(name)}
-	b.next++
+// addAccount adds a genesis account with the next handle.
+func (b *builder) addAccount(name string, balance uint64, edit ...func(*market.GenesisAccount)) *market.Wallet {
+	w := &market.Wallet{Scheme: b.scheme, Chain: chain, Account: b.nextAccount, Seed: seed(name)}
+	b.nextAccount++
 	a := market.GenesisAccount{ID: w.Account, Key: b.scheme.Public(w.Seed), Balance: balance}
 	for _, e := range edit {
 		e(&a)
@@ -250,11 +250,13 @@ func (b *builder) account(name string, balance uint64, edit ...func(*market.Gene
 	return w
 }
 
-func roles(r uint16) func(*market.GenesisAccount) {
+func withRoles(r uint16) func(*market.GenesisAccount) {
 	return func(a *market.GenesisAccount) { a.Roles |= r }
 }
 
-func org(o uint32) func(*market.GenesisAccount) { return func(a *market.GenesisAccount) { a.Org = o } }
+func withOrg(o uint32) func(*market.GenesisAccount) {
+	return func(a *market.GenesisAccount) { a.Org = o }
+}
 
 // do adds a transaction at the current time and returns its wire form.
 func (b *builder) do(comment string, w *market.Wallet, p market.Payload, want market.Code, co ...market.Signer) []byte {
@@ -266,11 +268,11 @@ func (b *builder) do(comment string, w *market.Wallet, p market.Payload, want ma
 	if want.Refused() {
 		w.Nonce--
 	}
-	b.raw(comment, op, want)
+	b.addRawTx(comment, op, want)
 	return op
 }
 
-func (b *builder) raw(comment string, op []byte, want market.Code) {
+func (b *builder) addRawTx(comment string, op []byte, want market.Code) {
 	b.steps = append(b.steps, timedStep{b.now, Step{Tx: op, Want: want, Comment: comment}})
 }
 
@@ -279,14 +281,14 @@ func (b *builder) read(comment string, query []byte, answer func([]byte) error) 
 	b.steps = append(b.steps, timedStep{b.now, Step{Tx: market.NewRead(query), Comment: comment, Answer: answer}})
 }
 
-// after adds a state check at this point of the story.
-func (b *builder) after(check func(*market.State) error) {
+// checkNow adds a state check at this point of the story.
+func (b *builder) checkNow(check func(*market.State) error) {
 	b.steps = append(b.steps, timedStep{b.now, Step{After: check}})
 }
 
-func (b *builder) finally(check func(*market.State) error) { b.checks = append(b.checks, check) }
+func (b *builder) checkAtEnd(check func(*market.State) error) { b.checks = append(b.checks, check) }
 
-// want returns an error if got differs from expected.
+// want returns an error if the two values differ. The parameter what names the value in the error.
 func want[T comparable](what string, got, expected T) error {
 	if got != expected {
 		return fmt.Errorf("%s is %v, want %v", what, got, expected)
@@ -294,8 +296,8 @@ func want[T comparable](what string, got, expected T) error {
 	return nil
 }
 
-// balance checks a wallet's balance.
-func balance(s *market.State, w *market.Wallet, expected uint64) error {
+// checkBalance checks a wallet's balance.
+func checkBalance(s *market.State, w *market.Wallet, expected uint64) error {
 	a, ok := s.Account(w.Account)
 	if !ok {
 		return fmt.Errorf("account %d is missing", w.Account)
@@ -303,11 +305,11 @@ func balance(s *market.State, w *market.Wallet, expected uint64) error {
 	return want(fmt.Sprintf("balance of %d", w.Account), a.Balance, expected)
 }
 
-// balances adds a check of the final balances. Its arguments are pairs of a wallet and an amount.
-func (b *builder) balances(pairs ...any) {
-	b.finally(func(s *market.State) error {
+// expectBalances adds a check of the final balances. Its arguments are pairs of a wallet and an amount.
+func (b *builder) expectBalances(pairs ...any) {
+	b.checkAtEnd(func(s *market.State) error {
 		for i := 0; i+1 < len(pairs); i += 2 {
-			if err := balance(s, pairs[i].(*market.Wallet), uint64(pairs[i+1].(int))); err != nil {
+			if err := checkBalance(s, pairs[i].(*market.Wallet), uint64(pairs[i+1].(int))); err != nil {
 				return err
 			}
 		}

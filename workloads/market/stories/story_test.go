@@ -54,7 +54,7 @@ func TestStories(t *testing.T) {
 	}
 }
 
-// Every signature that Apply verifies in a story must be among those that Checks returned just before.
+// Checks, called just before Apply, must list every signature that Apply then verifies.
 func TestChecksListEveryVerifiedSignature(t *testing.T) {
 	app := auth.ModelledApp(3)
 	all, err := All(app)

@@ -12,10 +12,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// registration is AC1: registration, opt-in, filters.
-func registration(b *builder) {
-	oem1 := b.account("oem-1", 0, roles(market.OEM))
-	oem2 := b.account("oem-2", 0, roles(market.OEM))
+// buildRegistrationStory builds story AC1: devices are registered, offered by their owners, and found by filters.
+func buildRegistrationStory(b *builder) {
+	oem1 := b.addAccount("oem-1", 0, withRoles(market.OEM))
+	oem2 := b.addAccount("oem-2", 0, withRoles(market.OEM))
 	model := id16(0x4D)
 	b.do("model M of class 7", oem1, &market.ModelPut{Model: model, Class: 7}, market.OK)
 
@@ -32,7 +32,7 @@ func registration(b *builder) {
 		return market.DeviceID(key)
 	}
 	for i := range owners {
-		owners[i] = b.account(fmt.Sprintf("o%d", i+1), 0)
+		owners[i] = b.addAccount(fmt.Sprintf("o%d", i+1), 0)
 		ids[i] = register(fmt.Sprintf("d%d", i+1), oem1, owners[i], fmt.Sprintf("d%d", i+1), uint32(10*(i+1)), market.OK, true)
 	}
 	for i := range 5 {
@@ -44,22 +44,22 @@ func registration(b *builder) {
 
 	filter := &market.DeviceFilter{Class: 7, Attrs: []market.AttrRange{{Key: 1, Min: 20, Max: 60}}, MaxPrice: 800, CheckedIn: true}
 	sees := func(expected ...market.ID) {
-		b.read("query", market.NewQuery(market.QueryDevices, filter), devices(expected...))
+		b.read("query", market.NewQuery(market.QueryDevices, filter), deviceListChecker(expected...))
 	}
 	sees(ids[1], ids[3], ids[4])
 	b.do("auction on d6, which is not checked in", owners[0],
 		&market.AuctionOpen{Device: ids[5], Kind: market.FirstPrice, Mode: market.Full, Reserve: 650, CommitUntil: 100, RevealUntil: 200}, market.ErrNotCheckedIn)
 	b.do("d2 checks out", owners[1], &market.DeviceCheckOut{Device: ids[1]}, market.OK)
 	sees(ids[3], ids[4])
-	b.finally(func(s *market.State) error {
+	b.checkAtEnd(func(s *market.State) error {
 		chain := s.OwnerChain(ids[0])
 		_, owner, err := chain.Verify()
 		return errors.Join(err, want("owner of d1 by its chain", owner, owners[0].Account))
 	})
 }
 
-// devices returns a checker that requires a device query to return exactly the expected IDs.
-func devices(expected ...market.ID) func([]byte) error {
+// deviceListChecker returns a checker that requires a device query to return exactly the expected IDs.
+func deviceListChecker(expected ...market.ID) func([]byte) error {
 	slices.SortFunc(expected, func(a, b market.ID) int { return bytes.Compare(a[:], b[:]) })
 	return func(answer []byte) error {
 		a, err := market.DecodeAnswer(answer)
@@ -74,9 +74,9 @@ func devices(expected ...market.ID) func([]byte) error {
 	}
 }
 
-// device adds a checked-in device to the genesis and returns its ID.
-func (b *builder) device(name string, owner *market.Wallet) market.ID {
-	oem := b.account(name+"-oem", 0, roles(market.OEM))
+// addDevice adds a checked-in device to the genesis and returns its ID.
+func (b *builder) addDevice(name string, owner *market.Wallet) market.ID {
+	oem := b.addAccount(name+"-oem", 0, withRoles(market.OEM))
 	model := market.DeviceID(seed(name + "-model"))
 	b.genesis.Models = append(b.genesis.Models, market.GenesisModel{ID: model, Model: market.Model{OEM: oem.Account, Class: 1}})
 	key := market.Key(b.scheme.Public(seed(name)))
@@ -86,8 +86,8 @@ func (b *builder) device(name string, owner *market.Wallet) market.ID {
 
 const month = 2_592_000_000
 
-// open opens an auction and returns its id.
-func (b *builder) open(owner *market.Wallet, p *market.AuctionOpen) market.ID {
+// openAuction opens an auction and returns its id.
+func (b *builder) openAuction(owner *market.Wallet, p *market.AuctionOpen) market.ID {
 	p.Term = month
 	b.do("auction opens", owner, p, market.OK)
 	return market.AuctionID(chain, p.Device, owner.Account, owner.Nonce)
@@ -104,20 +104,20 @@ func (b *builder) reveal(a market.ID, w *market.Wallet, amount uint64, want mark
 	b.do(fmt.Sprintf("%d reveals %d", w.Account, amount), w, &market.BidReveal{Auction: a, Amount: amount, Salt: salt(w)}, want)
 }
 
-// phase returns a check that auction a is in phase p.
-func phase(a market.ID, p market.Phase) func(*market.State) error {
+// phaseChecker returns a check that auction a is in phase p.
+func phaseChecker(a market.ID, p market.Phase) func(*market.State) error {
 	return func(s *market.State) error { return want("phase", s.PhaseOf(a), p) }
 }
 
-// firstPrice is AC2: first-price sealed auction, full mode.
-func (b *builder) firstPrice() {
-	own := b.account("ac2-own", 0)
-	c1, c2 := b.account("ac2-c1", 10_000), b.account("ac2-c2", 10_000)
-	c3, c4 := b.account("ac2-c3", 10_000), b.account("ac2-c4", 10_000)
-	dev := b.device("ac2-device", own)
+// addFirstPriceStory adds story AC2: a first-price sealed-bid auction in which bidders lock their full bids.
+func (b *builder) addFirstPriceStory() {
+	own := b.addAccount("ac2-own", 0)
+	c1, c2 := b.addAccount("ac2-c1", 10_000), b.addAccount("ac2-c2", 10_000)
+	c3, c4 := b.addAccount("ac2-c3", 10_000), b.addAccount("ac2-c4", 10_000)
+	dev := b.addDevice("ac2-device", own)
 
 	b.now = 0
-	a := b.open(own, &market.AuctionOpen{Device: dev, Kind: market.FirstPrice, Mode: market.Full, Reserve: 2000, CommitUntil: 100, RevealUntil: 200})
+	a := b.openAuction(own, &market.AuctionOpen{Device: dev, Kind: market.FirstPrice, Mode: market.Full, Reserve: 2000, CommitUntil: 100, RevealUntil: 200})
 	b.commit(a, c1, 4000, 6000, market.OK)
 	b.commit(a, c2, 5500, 6000, market.OK)
 	b.commit(a, c3, 5000, 5000, market.OK)
@@ -130,29 +130,31 @@ func (b *builder) firstPrice() {
 	b.reveal(a, c3, 5001, market.ErrEscrow)
 	b.reveal(a, c3, 5000, market.OK)
 	b.now = 200
-	b.after(func(s *market.State) error {
+	b.checkNow(func(s *market.State) error {
 		v, _ := s.Auction(a)
 		return errors.Join(want("winner", v.Winner, c2.Account), want("price", v.Price, 5500), want("award escrow", v.Escrow, 5500),
-			balance(s, c1, 10_000), balance(s, c2, 4500), balance(s, c3, 10_000), balance(s, c4, 9700))
+			checkBalance(s, c1, 10_000), checkBalance(s, c2, 4500), checkBalance(s, c3, 10_000), checkBalance(s, c4,
+				9700))
 	})
 	b.do("second close; the tick was the first", c1, &market.AuctionClose{Auction: a}, market.ErrPhase)
 	b.now = 210
 	b.do("key", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
-	b.balances(own, 5500, c1, 10_000, c2, 4500, c3, 10_000, c4, 9700)
+	b.expectBalances(own, 5500, c1, 10_000, c2, 4500, c3, 10_000, c4, 9700)
 	b.treasury += 300
-	b.finally(func(s *market.State) error {
+	b.checkAtEnd(func(s *market.State) error {
 		g, _ := s.Grant(dev, c2.Account)
-		return errors.Join(want("grant start", g.Start, 210), want("grant end", g.End, 2_592_000_210), phase(a, market.PhaseDelivered)(s))
+		return errors.Join(want("grant start", g.Start, 210), want("grant end", g.End, 2_592_000_210), phaseChecker(a, market.PhaseDelivered)(s))
 	})
 }
 
-// secondPrice is AC3: second price, 2 % fee, epoch payout.
-func secondPrice(b *builder) {
-	b.param(market.MarketFeeBps, 200)
-	own := b.account("own", 0)
-	c1, c2, c3 := b.account("c1", 10_000), b.account("c2", 10_000), b.account("c3", 10_000)
-	dev := b.device("device", own)
-	a := b.open(own, &market.AuctionOpen{Device: dev, Kind: market.SecondPrice, Mode: market.Full, Reserve: 2000, CommitUntil: 100, RevealUntil: 200})
+// buildSecondPriceStory builds story AC3: a second-price auction with a fee of 2 %, which is paid out at the end of the
+// epoch.
+func buildSecondPriceStory(b *builder) {
+	b.setParam(market.MarketFeeBps, 200)
+	own := b.addAccount("own", 0)
+	c1, c2, c3 := b.addAccount("c1", 10_000), b.addAccount("c2", 10_000), b.addAccount("c3", 10_000)
+	dev := b.addDevice("device", own)
+	a := b.openAuction(own, &market.AuctionOpen{Device: dev, Kind: market.SecondPrice, Mode: market.Full, Reserve: 2000, CommitUntil: 100, RevealUntil: 200})
 	b.commit(a, c1, 4000, 6000, market.OK)
 	b.commit(a, c2, 5500, 6000, market.OK)
 	b.commit(a, c3, 5000, 5000, market.OK)
@@ -161,19 +163,19 @@ func secondPrice(b *builder) {
 	b.reveal(a, c2, 5500, market.OK)
 	b.reveal(a, c3, 5000, market.OK)
 	b.now = 200
-	b.after(func(s *market.State) error {
+	b.checkNow(func(s *market.State) error {
 		v, _ := s.Auction(a)
 		return errors.Join(want("winner", v.Winner, c2.Account), want("price", v.Price, 5000))
 	})
 	b.now = 210
 	b.do("key", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
-	b.after(func(s *market.State) error { return want("FEES", s.Pot(market.Fees), 100) })
+	b.checkNow(func(s *market.State) error { return want("FEES", s.Pot(market.Fees), 100) })
 	b.now = 60_000
-	b.after(func(s *market.State) error { return want("FEES after the epoch", s.Pot(market.Fees), 0) })
-	b.balances(own, 4900, c1, 10_000, c2, 5000, c3, 10_000)
-	b.finally(func(s *market.State) error {
+	b.checkNow(func(s *market.State) error { return want("FEES after the epoch", s.Pot(market.Fees), 0) })
+	b.expectBalances(own, 4900, c1, 10_000, c2, 5000, c3, 10_000)
+	b.checkAtEnd(func(s *market.State) error {
 		for r := range uint64(replicas) {
-			if err := balance(s, &market.Wallet{Account: r + 1}, 25); err != nil {
+			if err := checkBalance(s, &market.Wallet{Account: r + 1}, 25); err != nil {
 				return err
 			}
 		}
@@ -181,32 +183,32 @@ func secondPrice(b *builder) {
 	})
 }
 
-// keyWithheld is AC4.
-func keyWithheld(b *builder) {
-	b.param(market.KeyMS, 1000)
-	own, c1 := b.account("own", 0), b.account("c1", 10_000)
-	dev := b.device("device", own)
-	a := b.open(own, &market.AuctionOpen{Device: dev, Kind: market.FirstPrice, Mode: market.Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 200})
+// buildKeyWithheldStory builds story AC4: a seller withholds the access key.
+func buildKeyWithheldStory(b *builder) {
+	b.setParam(market.KeyMS, 1000)
+	own, c1 := b.addAccount("own", 0), b.addAccount("c1", 10_000)
+	dev := b.addDevice("device", own)
+	a := b.openAuction(own, &market.AuctionOpen{Device: dev, Kind: market.FirstPrice, Mode: market.Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 200})
 	b.commit(a, c1, 4000, 4000, market.OK)
 	b.now = 100
 	b.reveal(a, c1, 4000, market.OK)
 	b.now = 200
-	b.after(phase(a, market.PhaseAwarded))
+	b.checkNow(phaseChecker(a, market.PhaseAwarded))
 	b.now = 1200
-	b.after(phase(a, market.PhaseCancelled))
+	b.checkNow(phaseChecker(a, market.PhaseCancelled))
 	b.do("key after the refund", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.ErrPhase)
-	b.balances(own, 0, c1, 10_000)
-	b.finally(func(s *market.State) error {
+	b.expectBalances(own, 0, c1, 10_000)
+	b.checkAtEnd(func(s *market.State) error {
 		v, _ := s.Account(own.Account)
 		_, granted := s.Grant(dev, c1.Account)
 		return errors.Join(want("owner's reputation", v.Rep, 3333), want("grant", granted, false))
 	})
 }
 
-// tokensPerHour is AC5: 500 tokens per hour.
-func tokensPerHour(b *builder) {
-	jane, john := b.account("jane", 0), b.account("john", 1200)
-	dev := b.device("device", jane)
+// buildTokensPerHourStory builds story AC5: live readings are sold at 500 tokens per hour.
+func buildTokensPerHourStory(b *builder) {
+	jane, john := b.addAccount("jane", 0), b.addAccount("john", 1200)
+	dev := b.addDevice("device", jane)
 	const hour = 3_600_000
 	public, live := hashOf("minute average"), hashOf("live")
 	b.do("public topic", jane, &market.TopicPut{Device: dev, Topic: public, Kind: market.Public}, market.OK)
@@ -216,7 +218,7 @@ func tokensPerHour(b *builder) {
 		b.do("john buys an hour", john, &market.AccessBuy{Topic: topic, Units: 1, MaxTotal: 500, Cred: make([]byte, 80)}, want)
 	}
 	end := func(expected uint64) {
-		b.after(func(s *market.State) error {
+		b.checkNow(func(s *market.State) error {
 			g, _ := s.Grant(topic, john.Account)
 			return want("grant end", g.End, expected)
 		})
@@ -228,8 +230,8 @@ func tokensPerHour(b *builder) {
 	buy(market.OK)
 	end(8_200_000)
 	buy(market.ErrFunds)
-	b.balances(jane, 1000, john, 200)
-	b.finally(func(s *market.State) error {
+	b.expectBalances(jane, 1000, john, 200)
+	b.checkAtEnd(func(s *market.State) error {
 		return errors.Join(
 			want("anonymous access to the public topic", s.AccessCheck(market.TopicID(chain, dev, public), 0, 0), true),
 			want("anonymous access to the live topic", s.AccessCheck(topic, 0, 3_000_000), false),
@@ -238,11 +240,10 @@ func tokensPerHour(b *builder) {
 	})
 }
 
-// Payments is the number of promises of the channel story, and Owed the amount
-// that the i-th of them, counted from 1, promises in total.
+// Payments is the number of off-ledger payments in the channel story, AC6.
 const Payments = 7200
 
-// Owed is ⌊500·i/7200⌋.
+// Owed returns the total that the payer owes after the i-th payment, counted from 1: ⌊500·i/7200⌋.
 func Owed(i int) uint64 { return uint64(500 * i / Payments) }
 
 // channelParties returns the payer's seed and the channel ID of AC6 for the given account handles.
@@ -250,10 +251,10 @@ func channelParties(payer, payee uint64) ([32]byte, market.ID) {
 	return seed("john"), market.ChannelID(chain, payer, payee, 1)
 }
 
-// channel is AC6: 7,200 payments, two ledger transactions. The payments themselves
-// are off the ledger; see Stream.
-func (b *builder) channel() {
-	john, jane := b.account("john", 1000), b.account("jane", 0)
+// addChannelStory adds story AC6: a payment channel settles 7,200 payments with two ledger transactions. The payments
+// themselves are off the ledger; see Stream.
+func (b *builder) addChannelStory() {
+	john, jane := b.addAccount("john", 1000), b.addAccount("jane", 0)
 	secret, id := channelParties(john.Account, jane.Account)
 	b.now = 10
 	b.do("john opens", john, &market.ChannelOpen{Payee: jane.Account, Deposit: 600, SettleMS: 172_800_000}, market.OK)
@@ -261,16 +262,16 @@ func (b *builder) channel() {
 	last := market.SignPromise(b.scheme, secret, chain, id, Owed(Payments))
 	claim := b.do("jane claims 500", jane, last.Claim(), market.OK)
 	b.do("the same claim under a new nonce", jane, last.Claim(), market.ErrChannelState)
-	b.raw("the old envelope again", claim, market.ErrNonceReplay)
-	b.balances(john, 500, jane, 500)
-	b.finally(func(s *market.State) error {
+	b.addRawTx("the old envelope again", claim, market.ErrNonceReplay)
+	b.expectBalances(john, 500, jane, 500)
+	b.checkAtEnd(func(s *market.State) error {
 		v, _ := s.Channel(id)
 		return errors.Join(want("channel state", v.State, market.ChannelClosed), want("paid", v.Paid, 500))
 	})
 }
 
-// Stream makes all promises of AC6, one each half second, and gives them to the
-// receiver's checks. It returns the last one.
+// Stream signs all payment promises of story AC6, one per half second of the story, and has a market.Receiver validate
+// each. It returns the last promise.
 func Stream(scheme protocols.AppScheme) (market.Promise, error) {
 	secret, id := channelParties(1001, 1002)
 	r := market.Receiver{Chain: chain, Channel: id, PayerKey: scheme.Public(secret), Deposit: 600, Settle: 172_800_000, MinSettle: 3_600_000}
@@ -282,13 +283,13 @@ func Stream(scheme protocols.AppScheme) (market.Promise, error) {
 	return r.Best, nil
 }
 
-// bond is a bond-mode auction whose first candidate does not pay.
-func (b *builder) bond() {
-	own := b.account("bond-own", 0)
-	c1, c2, c3 := b.account("bond-c1", 5000), b.account("bond-c2", 5000), b.account("bond-c3", 5000)
-	dev := b.device("bond-device", own)
+// addBondStory adds a bond-mode auction whose highest bidder does not pay.
+func (b *builder) addBondStory() {
+	own := b.addAccount("bond-own", 0)
+	c1, c2, c3 := b.addAccount("bond-c1", 5000), b.addAccount("bond-c2", 5000), b.addAccount("bond-c3", 5000)
+	dev := b.addDevice("bond-device", own)
 	b.now = 0
-	a := b.open(own, &market.AuctionOpen{Device: dev, Kind: market.FirstPrice, Mode: market.Bond, Reserve: 2000, Bond: 501, CommitUntil: 150, RevealUntil: 300, PayMS: 500})
+	a := b.openAuction(own, &market.AuctionOpen{Device: dev, Kind: market.FirstPrice, Mode: market.Bond, Reserve: 2000, Bond: 501, CommitUntil: 150, RevealUntil: 300, PayMS: 500})
 	b.commit(a, c1, 4000, 501, market.OK)
 	b.commit(a, c2, 3000, 501, market.OK)
 	b.commit(a, c3, 2500, 500, market.ErrEscrow)
@@ -298,12 +299,12 @@ func (b *builder) bond() {
 	b.reveal(a, c2, 3000, market.OK)
 	b.reveal(a, c3, 2500, market.OK)
 	b.now = 300
-	b.after(phase(a, market.PhasePay))
+	b.checkNow(phaseChecker(a, market.PhasePay))
 	b.do("out of turn", c2, &market.AwardPay{Auction: a, Amount: 3000}, market.ErrNotWinner)
 	b.now = 800
-	b.after(func(s *market.State) error {
+	b.checkNow(func(s *market.State) error {
 		v, _ := s.Auction(a)
-		return errors.Join(want("candidate", v.Candidate, c2.Account), want("pay deadline", v.Deadline, 1300), balance(s, own, 250), balance(s, c1, 4499))
+		return errors.Join(want("candidate", v.Candidate, c2.Account), want("pay deadline", v.Deadline, 1300), checkBalance(s, own, 250), checkBalance(s, c1, 4499))
 	})
 	b.do("too late", c1, &market.AwardPay{Auction: a, Amount: 4000}, market.ErrNotWinner)
 	b.now = 850
@@ -312,19 +313,19 @@ func (b *builder) bond() {
 	b.do("c3 pays as well", c3, &market.AwardPay{Auction: a, Amount: 2500}, market.ErrAlreadyAwarded)
 	b.now = 900
 	b.do("key", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
-	b.balances(own, 3250, c1, 4499, c2, 2000, c3, 5000)
+	b.expectBalances(own, 3250, c1, 4499, c2, 2000, c3, 5000)
 	b.treasury += 251
-	b.finally(phase(a, market.PhaseDelivered))
+	b.checkAtEnd(phaseChecker(a, market.PhaseDelivered))
 }
 
-// batch requests three devices, one of which is too expensive. The request opens English auctions, and late bids extend
-// one of them.
-func batch(b *builder) {
-	own := b.account("own", 0)
-	c1, c2 := b.account("c1", 10_000), b.account("c2", 10_000)
+// buildBatchStory requests three devices, one of which is too expensive. The request opens English auctions, and late
+// bids extend one of them.
+func buildBatchStory(b *builder) {
+	own := b.addAccount("own", 0)
+	c1, c2 := b.addAccount("c1", 10_000), b.addAccount("c2", 10_000)
 	wanted := make([]market.ID, 3)
 	for i, floor := range []uint64{1000, 1200, 1501} {
-		wanted[i] = b.device(fmt.Sprintf("device %d", i+1), own)
+		wanted[i] = b.addDevice(fmt.Sprintf("device %d", i+1), own)
 		b.do(fmt.Sprintf("device %d for %d at least", i+1, floor), own, &market.DeviceCheckIn{Device: wanted[i], MinPrice: floor}, market.OK)
 	}
 	sorted := slices.Clone(wanted)
@@ -336,14 +337,14 @@ func batch(b *builder) {
 	for i := range auctions {
 		auctions[i] = market.AuctionID(chain, wanted[i], c1.Account, c1.Nonce)
 	}
-	b.after(func(s *market.State) error {
-		return errors.Join(phase(auctions[0], market.PhaseCommit)(s), phase(auctions[1], market.PhaseCommit)(s), phase(auctions[2], 0)(s))
+	b.checkNow(func(s *market.State) error {
+		return errors.Join(phaseChecker(auctions[0], market.PhaseCommit)(s), phaseChecker(auctions[1], market.PhaseCommit)(s), phaseChecker(auctions[2], 0)(s))
 	})
 	bid := func(w *market.Wallet, amount uint64, want market.Code) {
 		b.do(fmt.Sprintf("%d bids %d", w.Account, amount), w, &market.BidOpen{Auction: auctions[0], Amount: amount}, want)
 	}
 	ends := func(expected uint64) {
-		b.after(func(s *market.State) error {
+		b.checkNow(func(s *market.State) error {
 			a, _ := s.Auction(auctions[0])
 			return want("end of the auction", a.CommitUntil, expected)
 		})
@@ -368,17 +369,18 @@ func batch(b *builder) {
 	b.now = 125_000
 	bid(c2, 5000, market.ErrPhase)
 	b.do("key", own, &market.KeyDeliver{Auction: auctions[0], SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
-	b.balances(own, 4000, c1, 6000, c2, 10_000)
-	b.finally(func(s *market.State) error {
-		return errors.Join(phase(auctions[0], market.PhaseDelivered)(s), phase(auctions[1], market.PhaseFailed)(s))
+	b.expectBalances(own, 4000, c1, 6000, c2, 10_000)
+	b.checkAtEnd(func(s *market.State) error {
+		return errors.Join(phaseChecker(auctions[0], market.PhaseDelivered)(s),
+			phaseChecker(auctions[1], market.PhaseFailed)(s))
 	})
 }
 
-// equivalence is AC13's log: AC2, AC6, AC7 and a bond-mode auction, interleaved by
-// time, each with accounts of its own.
-func equivalence(b *builder) {
-	b.firstPrice()
-	b.channel()
-	b.voting()
-	b.bond()
+// buildInterleavedStory builds story AC13, which interleaves AC2, AC6, AC7 and a bond-mode auction by time. Each part
+// has its own accounts.
+func buildInterleavedStory(b *builder) {
+	b.addFirstPriceStory()
+	b.addChannelStory()
+	b.addVotingStory()
+	b.addBondStory()
 }

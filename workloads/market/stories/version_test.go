@@ -13,8 +13,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Stories under version 1 of the rules have the results, roots and snapshots that they had before there
-// was another version.
+// Version 1 of the rules is frozen: its stories must keep their original results, roots and snapshots.
 func TestVersion1IsUnchanged(t *testing.T) {
 	app := auth.ModelledApp(3)
 	all, err := All(app)
