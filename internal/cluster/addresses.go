@@ -51,26 +51,26 @@ func (c *Cluster) loadAddresses() (text addressesFile, err error) {
 
 func (c *Cluster) readAddresses() error {
 	text, err := c.loadAddresses()
-	c.moved, c.addressesRevision = text.Replicas, text.Revision
+	c.movedReplicas, c.addressesRevision = text.Replicas, text.Revision
 	c.applyAddresses()
 	return err
 }
 
 func (c *Cluster) applyAddresses() {
-	for _, m := range c.moved {
+	for _, m := range c.movedReplicas {
 		if m.Replica < len(c.Replicas) {
 			c.Replicas[m.Replica].Address = m.Address
 		}
 	}
 }
 
-// movedTo reads the file again, so that running processes follow a move. It returns "" for a replica that has not
-// moved.
-func (c *Cluster) movedTo(replica protocols.NodeID) string {
+// movedAddressOf returns a replica's address in AddressesFile, or "" if the replica has not moved. Every call rereads
+// the file, so that running processes pick up new addresses.
+func (c *Cluster) movedAddressOf(replica protocols.NodeID) string {
 	text, err := c.loadAddresses()
 	moved := text.Replicas
 	if err != nil {
-		moved = c.moved
+		moved = c.movedReplicas
 	}
 	if i := slices.IndexFunc(moved, func(m movedReplica) bool { return m.Replica == int(replica) }); i >= 0 {
 		return moved[i].Address
@@ -80,29 +80,31 @@ func (c *Cluster) movedTo(replica protocols.NodeID) string {
 
 // SaveAddresses records the current addresses of some replicas in AddressesFile.
 func (c *Cluster) SaveAddresses(ids []int) error {
-	c.moved = slices.DeleteFunc(slices.Clone(c.moved), func(m movedReplica) bool { return slices.Contains(ids, m.Replica) })
+	c.movedReplicas = slices.DeleteFunc(slices.Clone(c.movedReplicas),
+		func(m movedReplica) bool { return slices.Contains(ids, m.Replica) })
 	for _, id := range ids {
-		c.moved = append(c.moved, movedReplica{id, c.Replicas[id].Address})
+		c.movedReplicas = append(c.movedReplicas, movedReplica{id, c.Replicas[id].Address})
 	}
-	slices.SortFunc(c.moved, func(a, b movedReplica) int { return a.Replica - b.Replica })
+	slices.SortFunc(c.movedReplicas, func(a, b movedReplica) int { return a.Replica - b.Replica })
 	c.addressesRevision++
 	text := fmt.Sprintf("schema: 1\nrevision: %d\nreplicas:\n", c.addressesRevision)
-	for _, m := range c.moved {
+	for _, m := range c.movedReplicas {
 		text += fmt.Sprintf("  - {replica: %d, address: %q}\n", m.Replica, m.Address)
 	}
-	return publish(c.Path(AddressesFile), text)
+	return writePublicFile(c.Path(AddressesFile), text)
 }
 
-// AddressesRevision returns the revision of AddressesFile, or 0 without one.
+// AddressesRevision returns the revision of AddressesFile, or 0 if that file does not exist.
 func (c *Cluster) AddressesRevision() int { return c.addressesRevision }
 
 // IgnoredAddress returns an error if the address of a member was edited in the cluster file. Addresses in that file
 // apply only until the first reconfiguration.
 func (c *Cluster) IgnoredAddress() error {
 	for _, id := range c.Present() {
-		if id < len(c.initial) && c.initial[id].Address != c.Replicas[id].Address && !slices.ContainsFunc(c.moved, func(m movedReplica) bool { return m.Replica == id }) {
+		if id < len(c.initialReplicas) && c.initialReplicas[id].Address != c.Replicas[id].Address &&
+			!slices.ContainsFunc(c.movedReplicas, func(m movedReplica) bool { return m.Replica == id }) {
 			return fmt.Errorf("%s has %s for replica %d, but the members have agreed on %s; change addresses with edgebft cluster member move",
-				ClusterFile, c.initial[id].Address, id, c.Replicas[id].Address)
+				ClusterFile, c.initialReplicas[id].Address, id, c.Replicas[id].Address)
 		}
 	}
 	return nil

@@ -26,7 +26,7 @@ const (
 // Liars holds the adversaries (Byzantine nodes) of a run on real processes. A nil *Liars has no adversaries.
 type Liars struct {
 	roles     map[protocols.NodeID]*byzantine.Role
-	c         *Cluster
+	cluster   *Cluster
 	loadStart atomic.Int64 // start time of the load; 0 until LoadFile has been read
 }
 
@@ -43,7 +43,7 @@ func NewLiars(c *Cluster, s *scenario.Scenario, table *protocols.MessageTable, a
 	roles, err := byzantine.For(s, s.Entry(), table).Roles(s, func(replica protocols.NodeID) []protocols.NodeID {
 		return append(workloads.Beside(agents, replica), byzantine.Colocated(s, replica)...)
 	})
-	l := &Liars{c: c, roles: make(map[protocols.NodeID]*byzantine.Role)}
+	l := &Liars{cluster: c, roles: make(map[protocols.NodeID]*byzantine.Role)}
 	for i, r := range roles {
 		if r.Attack.Copies > 1 {
 			return nil, fmt.Errorf("attack %s runs several endpoints with one identity, which real processes do not support", r.Attack.Name)
@@ -62,16 +62,16 @@ func (l *Liars) Of(id protocols.NodeID, c *protocols.Config) protocols.Adversary
 		return nil
 	}
 	own := *c
-	own.Elapsed = l.elapsed
+	own.Elapsed = l.timeSinceLoadStart
 	return l.roles[id].New(own)
 }
 
-// elapsed returns the time since the load began, or -1 before that. Until then every call checks for LoadFile, so that
-// the attack already affects the first request.
-func (l *Liars) elapsed() time.Duration {
+// timeSinceLoadStart returns the time since the load began, or -1 if it has not begun. Until the load begins, every
+// call checks for LoadFile, so that the attack already affects the first request.
+func (l *Liars) timeSinceLoadStart() time.Duration {
 	began := l.loadStart.Load()
 	if began == 0 {
-		at, _ := readTime(l.c.Path(LoadFile)) // an unreadable file starts no attack
+		at, _ := readTime(l.cluster.Path(LoadFile)) // an unreadable file starts no attack
 		if began = int64(at); began == 0 {
 			return -1
 		}
@@ -80,7 +80,8 @@ func (l *Liars) elapsed() time.Duration {
 	return max(time.Duration(time.Now().UnixNano()-began), 0)
 }
 
-// MemberAdversary is Liars.Of for a gossip process, whose network numbers the members from 0.
+// MemberAdversary is like [Liars.Of], but for a gossip process. id is the node id in the gossip network, which numbers
+// its members from 0.
 func MemberAdversary(l *Liars, id protocols.NodeID) protocols.Adversary {
 	r := l.roles[scenario.FirstMember+id]
 	if r == nil {
@@ -90,11 +91,12 @@ func MemberAdversary(l *Liars, id protocols.NodeID) protocols.Adversary {
 	for _, peer := range r.Peers {
 		own.Peers = append(own.Peers, peer-scenario.FirstMember)
 	}
-	n := l.c.scenario.Gossip.Nodes
-	return own.New(protocols.Config{N: n, Replicas: protocols.Replicas(n), Elapsed: l.elapsed})
+	n := l.cluster.scenario.Gossip.Nodes
+	return own.New(protocols.Config{N: n, Replicas: protocols.Replicas(n), Elapsed: l.timeSinceLoadStart})
 }
 
-// RelayAdversary returns the adversary of a relay in an experiment, or nil. Member m0 of a scenario is relay-0.
+// RelayAdversary returns the adversary that controls a relay in an experiment, or nil if the relay is correct. A
+// scenario refers to the relay in slot N as gossip member mN.
 func RelayAdversary(x *System, adversaries *Liars, slot int) (_ protocols.Adversary, err error) {
 	if !Lab {
 		return nil, nil
@@ -104,7 +106,7 @@ func RelayAdversary(x *System, adversaries *Liars, slot int) (_ protocols.Advers
 	switch member := scenario.FirstMember + protocols.NodeID(slot); {
 	case adversaries.Lies(member):
 		r := adversaries.roles[member]
-		role.Attack, role.Options, cfg.Elapsed = r.Attack, r.Options, adversaries.elapsed
+		role.Attack, role.Options, cfg.Elapsed = r.Attack, r.Options, adversaries.timeSinceLoadStart
 		for _, peer := range r.Peers {
 			role.Peers = append(role.Peers, enrol.RelayID(int(peer-scenario.FirstMember)))
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// MaxApplicationRules returns the newest rules that this program implements for a cluster's custom application. It
-// returns 0 for a built-in application.
+// MaxApplicationRules returns the highest version of a custom application's execution rules that this program
+// implements. It returns 0 if the cluster runs a built-in application.
 func MaxApplicationRules(c *Cluster) int {
 	app, err := c.scenario.Application()
 	if err != nil || app.NewApplication == nil {
@@ -25,7 +25,8 @@ func MaxApplicationRules(c *Cluster) int {
 	return max(app.MaxRules, 1)
 }
 
-// ApplicationRules returns the rules of a custom application in the epoch of a record; see workloads.Versioned.
+// ApplicationRules returns the version of a custom application's execution rules in the epoch of r; see
+// workloads.Versioned.
 func ApplicationRules(c *Cluster, r *epoch.Record) int {
 	raised, _ := r.Setting(epoch.AppSetting(RulesSetting))
 	return int(max(1, raised, c.Restored.Rules))
@@ -41,7 +42,7 @@ func (c *Cluster) checkRules(r *epoch.Record) error {
 	return nil
 }
 
-// setRules gives a custom application the rules of an epoch.
+// setRules makes a custom application use the version of its execution rules that applies in the epoch of r.
 func (c *Cluster) setRules(app protocols.Application, r *epoch.Record) {
 	if versioned, ok := wrapper.Innermost(app).(workloads.Versioned); ok {
 		versioned.SetRules(ApplicationRules(c, r))

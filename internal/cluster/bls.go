@@ -15,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// BLSKey derives Replica.BLS from a replica's seed. It returns "" in the daemon for edge nodes.
+// BLSKey derives the public key for Replica.BLS from a replica's seed. The build for edge nodes (tag nobaselines)
+// replaces this function with a stub.
 func BLSKey(seed [32]byte) string { return hex.EncodeToString(auth.SumKey(new(bls.Scheme), seed)) }
 
 // AggregateKeys returns the BLS keys with which a replica aggregates votes, or nil if the scenario does not use

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// Catalog returns the catalog against which a cluster's scenario is resolved: the given protocols, the built-in
-// applications, and the additions in own, which may be nil.
+// Catalog returns the catalog against which a cluster's scenario is resolved. It contains the given protocols, the
+// built-in applications, and the program's extensions from the parameter own, which may be nil.
 func Catalog(entries *protocols.Registry, own *registry.Own) *scenario.Catalog {
 	c := &scenario.Catalog{
 		Registry: entries, Topologies: []string{"real"}, DefaultTopology: "real", DefaultCosts: scenario.CostsNone,
@@ -28,20 +28,21 @@ func Catalog(entries *protocols.Registry, own *registry.Own) *scenario.Catalog {
 	return c
 }
 
-// Apps describes the applications for scenarios.
+// Apps returns the built-in applications that a scenario can name.
 func Apps() []scenario.App {
 	var out []scenario.App
 	for _, a := range workloads.Apps() {
-		out = append(out, describe(&a))
+		out = append(out, describeApp(&a))
 	}
-	// The store imports package workloads, so its workload is attached like a custom application.
+	// Package store imports package workloads, so workloads.Apps cannot list the store's workload. Add it here, in the
+	// same way as a custom application.
 	puts := store.Puts()
-	out = append(out, describe(&puts))
+	out = append(out, describeApp(&puts))
 	out[len(out)-1].Own = &puts
 	return out
 }
 
-func describe(a *workloads.App) scenario.App {
+func describeApp(a *workloads.App) scenario.App {
 	return scenario.App{
 		Name: a.Name, Doc: a.Doc, Classes: a.Weights, Options: a.Options,
 		Zipf: strict.Milli(a.Zipf), Arrivals: a.Arrivals, Warmup: a.Warmup, Sessions: a.Ledger,
@@ -56,7 +57,7 @@ func Extend(c *scenario.Catalog, own *registry.Own) {
 	}
 	c.Instances = own.Instances
 	for i := range own.Applications {
-		a := describe(&own.Applications[i])
+		a := describeApp(&own.Applications[i])
 		a.Own = &own.Applications[i]
 		c.Apps = append(c.Apps, a)
 	}
@@ -77,6 +78,6 @@ func checkApplicationKnown(s *scenario.Scenario, c *scenario.Catalog) error {
 		"contain; use the program that created the cluster, both for commands and as the replicas' %s", name, DaemonName)
 }
 
-// DaemonName is the executable name under which a program acts as the daemon. edgebft itself does so too, and therefore
-// needs no second binary.
+// DaemonName is the executable name under which a program acts as the daemon. The edgebft binary also acts as the
+// daemon when it is run under this name, so no second binary is needed.
 const DaemonName = "edgebftd"

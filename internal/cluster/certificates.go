@@ -67,7 +67,7 @@ func readCertificate(path string) (*x509.Certificate, error) {
 func (c *Cluster) AuthorityFile() string { return filepath.Join(c.Dir, c.Authority) }
 
 // CertificateFile returns the path of the node's certificate.
-func (n *Node) CertificateFile() string { return n.file(n.Certificate) }
+func (n *Node) CertificateFile() string { return n.resolvePath(n.Certificate) }
 
 // Issuer returns the CA that signed a certificate, or nil if it is not among the given CAs.
 func Issuer(x *x509.Certificate, authorities []*x509.Certificate) *x509.Certificate {
@@ -91,7 +91,7 @@ func Ends(x, authority *x509.Certificate) time.Time {
 // a clock battery boots with an old date, so the program's build time and the cluster's creation time serve as lower
 // bounds for the current time.
 func (c *Cluster) Judge(cfg *nettcp.Config, n *Node) {
-	cfg.Address = c.movedTo
+	cfg.Address = c.movedAddressOf
 	cfg.Since, cfg.Back = time.Unix(0, c.Origin), n.CertTimeShift.Std()
 	if built := version.Built(); built.After(cfg.Since) {
 		cfg.Since = built
@@ -110,8 +110,9 @@ type certReloader struct {
 	warnedAt         time.Time // time of the last expiry warning
 }
 
-// KeepCertificates reloads the certificate files once a minute, and whenever now receives a value, until ctx is done.
-// It logs and ignores invalid files, and warns when a certificate is about to expire.
+// KeepCertificates reloads the certificate files once a minute until ctx is done. A signal on the channel argument
+// triggers an immediate reload. KeepCertificates logs and ignores invalid files, and warns when a certificate is about
+// to expire.
 func KeepCertificates(ctx context.Context, c *Cluster, n *Node, h *nettcp.Host, logger *slog.Logger, now <-chan os.Signal) {
 	if logger == nil {
 		logger = slog.Default()

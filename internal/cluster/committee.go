@@ -22,9 +22,9 @@ const (
 	RulesSetting = "rules"
 )
 
-// rulesOf returns the latest ledger rules that every program with the given cluster version implements. Members
+// maxLedgerRules returns the latest ledger rules that every program with the given cluster version implements. Members
 // announce support for cluster versions only, so new rules need a new cluster version.
-func rulesOf(version uint32) int64 {
+func maxLedgerRules(version uint32) int64 {
 	byVersion := [...]int64{0: 3, 1: 3, epoch.Seated: 3, epoch.Extended: 4, epoch.Cofactored: 5, 5: 6, 6: 7}
 	return byVersion[min(version, uint32(len(byVersion)-1))]
 }
@@ -40,7 +40,7 @@ func (x *System) Committee(r *epoch.Record) *market.Committee {
 		return nil
 	}
 	rules, _ := r.Setting(epoch.AppSetting(RulesSetting))
-	c := &market.Committee{Epoch: r.Epoch, F: int(r.F), Rules: uint8(max(min(rules, rulesOf(r.Version)), x.cluster.Restored.Rules))}
+	c := &market.Committee{Epoch: r.Epoch, F: int(r.F), Rules: uint8(max(min(rules, maxLedgerRules(r.Version)), x.cluster.Restored.Rules))}
 	for _, m := range r.Members {
 		seat := market.Seat{Replica: uint16(m.ID), Key: market.Key(m.Verify), Account: x.Account(r, m.ID)}
 		if x.usesGenesisClockKey(m.ID, m.Verify) {
@@ -52,7 +52,7 @@ func (x *System) Committee(r *epoch.Record) *market.Committee {
 	return c
 }
 
-// Account returns the account of the marketplace that gets a member's share of the fees, 0 for none.
+// Account returns the marketplace account that receives a member's share of the fees, or 0 if there is no such account.
 func (x *System) Account(r *epoch.Record, id protocols.NodeID) uint64 {
 	if account, ok := r.Setting(epoch.MemberSetting(id, AccountSetting)); ok {
 		return uint64(account)
@@ -73,7 +73,7 @@ func (x *System) usesGenesisClockKey(id protocols.NodeID, verify protocols.Diges
 		return false
 	}
 	f := x.cluster.founding
-	// the clock keys of a ledger that is derived from a scenario do not depend on the replica's keys
+	// Without a genesis file, the clock keys are derived from the scenario, so a key rotation does not affect them.
 	return f == nil || protocols.Digest(f.Validators[id].Verify) == verify
 }
 
@@ -95,7 +95,8 @@ func AgentsOf(x *System, id protocols.NodeID, seed [32]byte) ([]workloads.Agent,
 	return beside, nil
 }
 
-// Prepare sets a custom application's rules and authority, or a marketplace's validators, for the epoch of a record.
+// Prepare configures app for the epoch of r. A custom application gets its rules version and the administrators who
+// approve device changes. A marketplace gets its validators.
 func Prepare(x *System, app protocols.Application, r *epoch.Record) {
 	x.cluster.setRules(app, r)
 	x.cluster.setAuthority(app, r)

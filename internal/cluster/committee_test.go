@@ -14,6 +14,6 @@ import (
 // New ledger rules need a new cluster version. Otherwise replicas of two releases would announce the same version but
 // execute differently.
 func TestNewRulesNeedNewClusterVersion(t *testing.T) {
-	require.Equal(t, []int64{3, 4}, []int64{rulesOf(epoch.Seated), rulesOf(epoch.Extended)})
-	require.EqualValues(t, market.MaxRules(), rulesOf(epoch.MaxVersion()))
+	require.Equal(t, []int64{3, 4}, []int64{maxLedgerRules(epoch.Seated), maxLedgerRules(epoch.Extended)})
+	require.EqualValues(t, market.MaxRules(), maxLedgerRules(epoch.MaxVersion()))
 }

@@ -40,10 +40,10 @@ type Control struct {
 	server  *http.Server
 	path    string
 
-	mu       sync.Mutex     // serializes reloads
-	relays   *[]enrol.Relay // a pointer keeps Control comparable
-	replicas int            // number of replica ids in the epochs seen so far
-	applied  atomic.Pointer[Going]
+	mu               sync.Mutex     // serializes reloads
+	relays           *[]enrol.Relay // a pointer keeps Control comparable
+	replicaCount     int            // number of replica ids in the epochs seen so far
+	appliedEmulation atomic.Pointer[Going]
 }
 
 // Going describes the network emulation that a process currently applies.
@@ -61,11 +61,12 @@ const maxSocketPath = 103
 // descriptorDir lists the open files of this process on Linux. Tests replace it.
 var descriptorDir = "/proc/self/fd"
 
-// OpenControl shapes the links of a process, now and after every change of network.yaml. Call it before the host
-// starts, so that no message is sent unshaped. dir is the directory of the process, and self is its first node.
+// OpenControl applies the emulated delays, rates and partitions to the links of a process, and opens the socket that
+// notifies the process of changes to network.yaml. Call it before the host starts, so that no message bypasses the
+// emulation. dir is the directory of the process, and self is its first node.
 func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, logger *slog.Logger) (*Control, error) {
 	relays := c.currentRelays
-	x := &Control{cluster: c, relays: &relays, replicas: len(c.Replicas), host: h, self: self, logger: logger}
+	x := &Control{cluster: c, relays: &relays, replicaCount: len(c.Replicas), host: h, self: self, logger: logger}
 	ln, err := x.listen(dir)
 	if err != nil {
 		return nil, err
@@ -86,8 +87,9 @@ func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, 
 	return x, nil
 }
 
-// withSocket calls f with a path of the control socket that fits maxSocketPath. If the real path is too long, it
-// reaches the directory through descriptorDir, which needs no writable /tmp, or else through a temporary symbolic link.
+// withSocket calls f with a path to the control socket that is at most maxSocketPath bytes long. If the real path is
+// too long, the short path leads through descriptorDir, which needs no writable /tmp. If descriptorDir is unavailable,
+// the short path leads through a temporary symbolic link.
 func withSocket(dir string, f func(name string) error) error {
 	path, err := filepath.Abs(filepath.Join(dir, ControlFile))
 	if err != nil {
@@ -144,7 +146,8 @@ func (x *Control) reload() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	c.Replicas = make([]Replica, max(len(c.Replicas), x.replicas, c.founders+len(joined))) // shaping needs only their number
+	// shaping needs only their number
+	c.Replicas = make([]Replica, max(len(c.Replicas), x.replicaCount, c.initialReplicaCount+len(joined)))
 	n, err := c.Network()
 	if err != nil {
 		return 0, err
@@ -160,20 +163,20 @@ func (x *Control) reload() (int64, error) {
 	if t := x.cluster.topology; t != nil {
 		g.Topology = t.Name
 	}
-	x.applied.Store(g)
+	x.appliedEmulation.Store(g)
 	x.logger.Info("network", "revision", g.Revision, "topology", g.Topology, "faults", strings.Join(g.Faults, "; "))
 	return n.Revision, nil
 }
 
-// ShapeEpochPaths shapes the paths to the replicas and relays of a new epoch. x may be nil.
+// ShapeEpochPaths extends the network emulation to the replicas and relays of a new epoch. x may be nil.
 func ShapeEpochPaths(x *Control, r *epoch.Record) (err error) {
 	if x == nil {
 		return nil
 	}
 	relays := x.cluster.Followers(r).Relays
 	x.mu.Lock()
-	changed := !slices.Equal(relays, *x.relays) || int(r.Next) > x.replicas
-	x.relays, x.replicas = &relays, max(x.replicas, int(r.Next))
+	changed := !slices.Equal(relays, *x.relays) || int(r.Next) > x.replicaCount
+	x.relays, x.replicaCount = &relays, max(x.replicaCount, int(r.Next))
 	x.mu.Unlock()
 	if changed {
 		_, err = x.reload()
@@ -182,7 +185,7 @@ func ShapeEpochPaths(x *Control, r *epoch.Record) (err error) {
 }
 
 // Going returns the network emulation that the process currently applies.
-func (x *Control) Going() Going { return *x.applied.Load() }
+func (x *Control) Going() Going { return *x.appliedEmulation.Load() }
 
 func (x *Control) serve(w http.ResponseWriter, _ *http.Request) {
 	revision, err := x.reload()

@@ -10,8 +10,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// NewClientSystem is NewSystem for a process that stores membership changes in its own directory. It rejects a revoked
-// identity. onEpoch, if set, is called with every epoch that a client enters.
+// NewClientSystem is like [NewSystem], but for a client process, which stores membership changes in its own directory.
+// It returns an error if the process's identity is revoked. onEpoch, if set, is called with every epoch that a client
+// enters.
 func NewClientSystem(
 	c *Cluster, s *scenario.Scenario, n *Node, logger *slog.Logger, onEpoch func(*epoch.Record),
 ) (*System, error) {

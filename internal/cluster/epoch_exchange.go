@@ -35,7 +35,7 @@ func NewEpochExchange(x *System, onLearn func(all []epoch.Link)) nettcp.Epochs {
 }
 
 // OfferEpochs makes a verified chain of epochs available to the nodes of this process, which poll for it.
-func OfferEpochs(x *System, links []epoch.Link) { x.exchanged.Store(&links) }
+func OfferEpochs(x *System, links []epoch.Link) { x.linksFromPeers.Store(&links) }
 
 // Current implements nettcp.Epochs.
 func (e *epochExchange) Current() uint64 {
@@ -67,7 +67,8 @@ func (e *epochExchange) Learn(proof []byte) {
 	}
 }
 
-// Verifier returns an Auth that verifies the cluster's signatures. Its own keys are random.
+// Verifier returns an Auth that is only useful for verifying the cluster's signatures, because its private keys are
+// random.
 func (x *System) Verifier() (protocols.Auth, error) {
 	var seed [32]byte
 	if _, err := rand.Read(seed[:]); err != nil {
@@ -85,20 +86,20 @@ func (x *System) Verifier() (protocols.Auth, error) {
 type EpochStore struct {
 	Path string
 
-	mu    sync.Mutex
-	saved int // length of the saved chain
+	mu             sync.Mutex
+	savedLinkCount int // length of the saved chain
 }
 
 // Save writes a chain of epochs unless a chain of at least that length has been saved.
 func (f *EpochStore) Save(links []epoch.Link) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(links) <= f.saved {
+	if len(links) <= f.savedLinkCount {
 		return nil
 	}
 	err := saveEpochs(f.Path, links)
 	if err == nil {
-		f.saved = len(links)
+		f.savedLinkCount = len(links)
 	}
 	return err
 }

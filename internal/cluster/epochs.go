@@ -34,8 +34,8 @@ type Joined struct {
 
 // readJoined applies JoinedFile, EpochsFile and AddressesFile.
 func (c *Cluster) readJoined() error {
-	if c.founders == 0 {
-		c.founders, c.initial = len(c.Replicas), slices.Clone(c.Replicas)
+	if c.initialReplicaCount == 0 {
+		c.initialReplicaCount, c.initialReplicas = len(c.Replicas), slices.Clone(c.Replicas)
 		c.setRelays(nil)
 	}
 	joined, err := c.joinedReplicas()
@@ -64,11 +64,11 @@ func (c *Cluster) joinedReplicas() ([]Replica, error) {
 	return j.Replicas, nil
 }
 
-// Refresh rereads the membership files and reports whether they have changed. If not, it does not write to c, which
-// other goroutines may be reading.
+// Refresh rereads the membership files and reports whether they have changed. If they have not, Refresh does not write
+// to c, because other goroutines may be reading c.
 func (c *Cluster) Refresh() (bool, error) {
 	updated := *c
-	updated.Replicas, updated.links = slices.Clone(c.initial), nil
+	updated.Replicas, updated.links = slices.Clone(c.initialReplicas), nil
 	if err := updated.readJoined(); err != nil || len(updated.Replicas) == len(c.Replicas) && len(updated.links) == len(c.links) {
 		return false, err
 	}
@@ -77,8 +77,8 @@ func (c *Cluster) Refresh() (bool, error) {
 	return true, nil
 }
 
-// ReadEpochs reads a chain of epochs from a file, if it exists. A chain that is longer than the known one updates the
-// members' addresses and keys.
+// ReadEpochs reads a chain of epochs from a file, if the file exists. If that chain is longer than c's chain, c adopts
+// it and updates the members' addresses and keys.
 func (c *Cluster) ReadEpochs(path string) error {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -102,7 +102,7 @@ func AdoptEpochs(c *Cluster, links []epoch.Link) {
 	for i := len(c.links); i < len(links); i++ { // a member may have joined and left in between
 		c.setRelays(&links[i].Record)
 		for _, m := range links[i].Record.Members {
-			for int(m.ID) >= len(c.Replicas) { // it joined after this copy of the files was made
+			for int(m.ID) >= len(c.Replicas) { // the member joined after these files were copied
 				c.Replicas = append(c.Replicas, Replica{})
 			}
 			if m.Address != "" {
@@ -129,11 +129,11 @@ func (c *Cluster) SaveEpochs(links []epoch.Link) error {
 // that saves later epochs there. Without this copy, a restarted client could not connect once all replicas in the
 // cluster's files have left.
 func (c *Cluster) Remember(n *Node, logger *slog.Logger) (func(*epoch.Record, []epoch.Link), error) {
-	path := n.file(EpochsFile)
+	path := n.resolvePath(EpochsFile)
 	if err := c.ReadEpochs(path); err != nil {
 		return nil, err
 	}
-	file := &EpochStore{Path: path, saved: len(c.links)}
+	file := &EpochStore{Path: path, savedLinkCount: len(c.links)}
 	return func(_ *epoch.Record, links []epoch.Link) {
 		if err := file.Save(links); err != nil {
 			logger.Warn("cannot save the cluster membership; it will be fetched from peers at the next start", "error", err)
@@ -146,11 +146,11 @@ func saveEpochs(path string, links []epoch.Link) error {
 	if err != nil {
 		return err
 	}
-	return publish(path, string(data))
+	return writePublicFile(path, string(data))
 }
 
-// publish atomically replaces a world-readable file.
-func publish(path, text string) error {
+// writePublicFile atomically replaces a world-readable file.
+func writePublicFile(path, text string) error {
 	return disk.WriteAtomic(path, disk.AtomicOptions{Perm: 0o644, IgnoreUmask: true}, disk.Bytes([]byte(text)))
 }
 
@@ -160,15 +160,15 @@ func (c *Cluster) SaveJoined(list []Replica) error {
 	if err != nil {
 		return err
 	}
-	if err := publish(c.Path(JoinedFile), string(text)); err != nil {
+	if err := writePublicFile(c.Path(JoinedFile), string(text)); err != nil {
 		return err
 	}
-	c.Replicas = slices.Concat(c.Replicas[:c.founders:c.founders], list)
+	c.Replicas = slices.Concat(c.Replicas[:c.initialReplicaCount:c.initialReplicaCount], list)
 	return nil
 }
 
 // Founders returns the initial number of replicas.
-func (c *Cluster) Founders() int { return c.founders }
+func (c *Cluster) Founders() int { return c.initialReplicaCount }
 
 // Record returns the record of the last known epoch.
 func (c *Cluster) Record() *epoch.Record {
@@ -181,7 +181,7 @@ func (c *Cluster) Record() *epoch.Record {
 // Founding returns the record of the first epoch.
 func (c *Cluster) Founding() *epoch.Record {
 	var members []epoch.Member
-	for _, r := range c.initial {
+	for _, r := range c.initialReplicas {
 		members = append(members, epoch.Member{Verify: protocols.Digest(r.Verify)})
 	}
 	var administrators []protocols.Digest
@@ -215,10 +215,10 @@ func Changing(e *protocols.Entry) bool {
 	return err == nil
 }
 
-// withEpochs adds reconfiguration to the cluster's protocol. It returns e unchanged if the protocol does not support
-// that.
+// withEpochs wraps the protocol e so that its membership can be reconfigured. It returns e unchanged if the protocol
+// does not support reconfiguration.
 func (c *Cluster) withEpochs(e *protocols.Entry, opt epoch.Options) (*protocols.Entry, error) {
-	if c.founders == 0 || !Changing(c.scenario.Entry()) { // founders is 0 unless c comes from LoadCluster
+	if c.initialReplicaCount == 0 || !Changing(c.scenario.Entry()) { // founders is 0 unless c comes from LoadCluster
 		return e, nil
 	}
 	opt.LegacyBatchDigest, opt.Readers = c.BatchDigest < 2, c.followerReaders
@@ -226,16 +226,16 @@ func (c *Cluster) withEpochs(e *protocols.Entry, opt epoch.Options) (*protocols.
 	return epoch.Of(e, c.Founding(), opt)
 }
 
-// knownLinks returns the function for epoch.Options.Known. That function picks the longest of three epoch chains: the
-// chain known at startup, the chain in EpochsFile, and the chain received from peers.
-func (x *System) knownLinks() func() []epoch.Link {
+// knownLinksFunc returns the function for epoch.Options.Known. That function picks the longest of three epoch chains:
+// the chain known at startup, the chain in EpochsFile, and the chain received from peers.
+func (x *System) knownLinksFunc() func() []epoch.Link {
 	atStartup, path := x.cluster.links, x.cluster.Path(EpochsFile)
 	return func() []epoch.Link {
-		if x.logOnly {
+		if x.ignoresLaterEpochs {
 			return nil
 		}
 		known := atStartup
-		if links := x.exchanged.Load(); links != nil && len(*links) > len(known) {
+		if links := x.linksFromPeers.Load(); links != nil && len(*links) > len(known) {
 			known = *links
 		}
 		if data, err := os.ReadFile(path); err == nil {
@@ -247,7 +247,8 @@ func (x *System) knownLinks() func() []epoch.Link {
 	}
 }
 
-// LatestEpoch returns the last epoch that the nodes have entered, or that they will read from the files.
+// LatestEpoch returns the record and the chain of the latest epoch known to this process. That is the later of the last
+// epoch that a node has entered and the last epoch loaded from the cluster's files.
 func LatestEpoch(x *System) (*epoch.Record, []epoch.Link) {
 	if r, links := x.Epoch(); len(links) >= len(x.cluster.links) {
 		return r, links
@@ -258,13 +259,13 @@ func LatestEpoch(x *System) (*epoch.Record, []epoch.Link) {
 // LongestChain returns the links of LatestEpoch, or the chain given to OfferEpochs if that is longer.
 func LongestChain(x *System) []epoch.Link {
 	_, links := LatestEpoch(x)
-	if exchanged := x.exchanged.Load(); exchanged != nil && len(*exchanged) > len(links) {
+	if exchanged := x.linksFromPeers.Load(); exchanged != nil && len(*exchanged) > len(links) {
 		return *exchanged
 	}
 	return links
 }
 
-// RecordOf returns the record of an epoch whose number is at most len(links).
+// RecordOf returns the record of the epoch with the given number, which must not exceed len(links).
 func RecordOf(c *Cluster, number uint64, links []epoch.Link) *epoch.Record {
 	if number == 0 {
 		return c.Founding()

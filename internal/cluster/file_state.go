@@ -11,11 +11,11 @@ import (
 
 // FileState is a file-backed protocols.State for programs that have no log. It is not safe for concurrent use.
 type FileState struct {
-	file   *os.File
-	size   int64
-	buffer []byte // unflushed writes, or cached file content from offset at
-	at     int64  // -1 until the first read
-	err    error
+	file         *os.File
+	size         int64
+	buffer       []byte // unflushed writes, or the cached file content at bufferOffset
+	bufferOffset int64  // -1 until the first read
+	err          error
 }
 
 // stateBufferSize is the number of bytes that a FileState reads or writes at once.
@@ -24,7 +24,7 @@ const stateBufferSize = 256 << 10
 // NewState creates an empty state on the file system of dir. Its file is unlinked, so it disappears when the process
 // exits. Write reports any error from the creation.
 func NewState(dir string) *FileState {
-	s := &FileState{at: -1}
+	s := &FileState{bufferOffset: -1}
 	if s.file, s.err = os.CreateTemp(dir, "state-*"); s.err == nil {
 		s.err = os.Remove(s.file.Name())
 	}
@@ -46,7 +46,7 @@ func OpenState(path string) (*FileState, error) {
 
 // Write implements io.Writer.
 func (s *FileState) Write(b []byte) (int, error) {
-	if s.at >= 0 && s.err == nil {
+	if s.bufferOffset >= 0 && s.err == nil {
 		return 0, fmt.Errorf("%s: cannot write to a state after it has been read", s.file.Name())
 	}
 	s.buffer, s.size = append(s.buffer, b...), s.size+int64(len(b))
@@ -65,24 +65,24 @@ func (s *FileState) flush() {
 
 // ReadAt implements io.ReaderAt.
 func (s *FileState) ReadAt(b []byte, at int64) (int, error) {
-	if s.at < 0 {
+	if s.bufferOffset < 0 {
 		s.flush()
-		s.at = 0
+		s.bufferOffset = 0
 	}
 	done := 0
 	for done < len(b) && s.err == nil {
 		if at >= s.size {
 			return done, io.EOF
 		}
-		if at < s.at || at >= s.at+int64(len(s.buffer)) {
+		if at < s.bufferOffset || at >= s.bufferOffset+int64(len(s.buffer)) {
 			s.buffer = append(s.buffer[:0], make([]byte, min(stateBufferSize, s.size-at))...)
-			s.at = at
+			s.bufferOffset = at
 			if _, err := s.file.ReadAt(s.buffer, at); err != nil {
 				s.buffer = s.buffer[:0]
 				return done, err
 			}
 		}
-		n := copy(b[done:], s.buffer[at-s.at:])
+		n := copy(b[done:], s.buffer[at-s.bufferOffset:])
 		done, at = done+n, at+int64(n)
 	}
 	return done, s.err

@@ -46,18 +46,20 @@ type Cluster struct {
 	Origin int64  `key:"origin" min:"0" doc:"creation time of the cluster, in ns since 1970; ledger time counts from it"`
 	MAC    string `key:"mac" enum:"aes-cmac,hmac-sha256" doc:"algorithm of all MACs"`
 	// Signatures is the verification rule for signatures on protocol messages. It defaults to the rule of
-	// crypto/ed25519, which clusters used before the key existed.
+	// crypto/ed25519, which all clusters used before this setting was introduced.
 	Signatures string `key:"signatures" enum:"single,batch" doc:"verification rule for signatures on protocol messages: single follows crypto/ed25519; batch (ZIP-215) verifies many at once, in a third of the time or less"`
 	// WorkloadSignatures does not apply to a ledger with a genesis file, where the rules version selects the verification
 	// rule.
 	WorkloadSignatures string `key:"workload_signatures" enum:"single,batch" doc:"verification rule for the transactions of a ledger that is derived from the scenario; default single; it cannot change in an existing cluster"`
 	Scenario           string `key:"scenario" doc:"scenario file, in the same directory"`
 	Authority          string `key:"authority" doc:"file with the certificates of one or more CAs that sign the node certificates, in the same directory"`
-	// WorkloadRules is 0 in clusters created by release 0.2 or earlier, and in clusters restored from them.
+	// WorkloadRules is the minimum rules version of a ledger that is derived from the scenario. It is 0 in clusters
+	// created by release 0.2 or earlier, and in clusters restored from their backups.
 	WorkloadRules int `key:"workload_rules" min:"0" max:"7" doc:"minimum version of the rules of a ledger that is derived from the scenario; it cannot change"`
-	// BatchDigest is 0 in clusters created by release 0.2 or earlier.
+	// BatchDigest is the version of RBFT's batch digest. It is 0 in clusters created by release 0.2 or earlier.
 	BatchDigest int `key:"batch_digest" min:"0" max:"2" doc:"version of RBFT's batch digest below cluster version 4; 1 if omitted; it cannot change in an existing cluster"`
-	// InitialVersion stores version 1 as 0, which omits the key, because releases up to 0.4 reject it.
+	// InitialVersion is the cluster version of the first epoch. Version 1 is stored as 0, which omits initial_version
+	// from the file, because releases up to 0.4 reject that YAML key.
 	InitialVersion int `key:"initial_version" min:"0" max:"6" doc:"cluster version of the first epoch; 1 if omitted; it cannot change"`
 	// TopologyFile names the topology that the links between the processes emulate.
 	TopologyFile string    `key:"topology" doc:"topology file for link shaping, in the same directory; if omitted, links are not shaped"`
@@ -92,13 +94,13 @@ type Cluster struct {
 	topology            *topology.Topology
 	backgroundSnapshots bool // see Node.BackgroundSnapshots
 
-	founding          *founding.File
-	founders          int            // initial number of replicas
-	initial           []Replica      // the initial replicas, with their initial addresses and keys
-	links             []epoch.Link   // chain to the last known epoch
-	moved             []movedReplica // from AddressesFile
-	addressesRevision int            // revision of AddressesFile
-	revoked           []int64        // first ids of revoked grants
+	founding            *founding.File
+	initialReplicaCount int            // initialReplicas number of replicas
+	initialReplicas     []Replica      // the initial replicas, with their initial addresses and keys
+	links               []epoch.Link   // chain to the last known epoch
+	movedReplicas       []movedReplica // from AddressesFile
+	addressesRevision   int            // revision of AddressesFile
+	revokedFirstIDs     []int64        // first ids of revoked grants
 
 	currentRelays []enrol.Relay // the relays of the last known epoch
 	relaySlots    int           // one more than the highest relay slot used in any known epoch
@@ -113,7 +115,7 @@ type Replica struct {
 	BLS     string `key:"bls" doc:"BLS12-381 public key for its votes with the proof of possession, in hexadecimal; only with the option votes: bls"`
 }
 
-// Grant is one range of clients in cluster.yaml.
+// Grant is an entry of cluster.yaml that assigns a range of client ids to the process with the listed public keys.
 type Grant struct {
 	First  int64 `key:"first" min:"1048576" max:"1073741823" doc:"first id"`
 	Count  int   `key:"count" min:"1" max:"1000001" doc:"number of ids"`
@@ -143,7 +145,7 @@ func LoadCluster(path string, catalog *scenario.Catalog) (*Cluster, error) {
 		return nil, err
 	}
 	c := DefaultCluster()
-	c.BatchDigest = 0 // a file without the key was written before the key existed
+	c.BatchDigest = 0 // the default for old files, which lack batch_digest
 	if err := doc.Decode(c); err != nil {
 		return nil, err
 	}
@@ -209,7 +211,7 @@ func (c *Cluster) Files() []string {
 
 // Directory returns the CA certificates, and the addresses and public keys of all nodes.
 func (c *Cluster) Directory() (*nettcp.Directory, error) {
-	d, err := c.directory(c.Replicas, c.clients())
+	d, err := c.buildDirectory(c.Replicas, c.clients())
 	if err != nil {
 		return nil, c.doc.Errorf("", "%w", err)
 	}
@@ -221,7 +223,7 @@ func (c *Cluster) Directory() (*nettcp.Directory, error) {
 	return d, nil
 }
 
-func (c *Cluster) directory(replicas []Replica, clients []nettcp.Member) (*nettcp.Directory, error) {
+func (c *Cluster) buildDirectory(replicas []Replica, clients []nettcp.Member) (*nettcp.Directory, error) {
 	authorities, err := ReadCertificates(c.AuthorityFile())
 	if err != nil {
 		return nil, c.doc.Errorf("authority", "%w", err)

@@ -20,7 +20,8 @@ func (c *Cluster) Followers(r *epoch.Record) enrol.Set {
 	if c.scenario != nil && c.scenario.Gossip.Tiered() {
 		founding.MaxRound = c.scenario.Gossip.MaxRound.Std()
 	} else if founding.Round == enrol.LANRound || founding.Round == enrol.DefaultRound {
-		// Only the default rounds adapt. Any other value was chosen by the operator.
+		// The round length grows on slow links only if it is one of the defaults. Any other length was chosen by the
+		// operator, so it stays fixed.
 		founding.MaxRound = enrol.MaxAdaptiveRound
 	}
 	for slot, x := range c.Relays {
@@ -32,7 +33,7 @@ func (c *Cluster) Followers(r *epoch.Record) enrol.Set {
 	return enrol.At(founding, r)
 }
 
-// Following describes the cluster to a follower.
+// Following returns the description of the cluster that a follower needs to verify and execute its blocks.
 func (x *System) Following() *follow.Ledger {
 	c := x.cluster
 	return &follow.Ledger{
@@ -59,7 +60,7 @@ func ConfigAt(x *System, r *epoch.Record) *protocols.Config {
 	return cfg
 }
 
-// setRelays makes the relays of a record the current ones. A nil record stands for the first epoch.
+// setRelays sets c.currentRelays to the relays in the epoch of r. A nil r stands for the first epoch.
 func (c *Cluster) setRelays(r *epoch.Record) {
 	if c.currentRelays = c.Followers(r).Relays; len(c.currentRelays) > 0 {
 		c.relaySlots = max(c.relaySlots, c.currentRelays[len(c.currentRelays)-1].Slot+1)
@@ -101,8 +102,8 @@ func (c *Cluster) followerReaders(r *epoch.Record) protocols.Group {
 	return enrol.Readers(RelayIDs(c.Followers(r).Relays), r)
 }
 
-// setTable sets the message table, which includes the followers' messages in all processes of a cluster that can have
-// followers.
+// setTable sets the system's message table. If the cluster can have followers, setTable adds the followers' message
+// types. Otherwise it stores the reason in x.followErr.
 func (x *System) setTable(t *protocols.MessageTable) {
 	x.Table = t
 	if !x.cluster.scenario.Certifies() {

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// FirstPortal is the first client id of the first portal. It is well above the ids of a load generator, which uses at
-// most a million from protocols.FirstClient.
+// FirstPortal is the first client id of the first portal. It cannot collide with a load generator, which uses at most a
+// million ids starting at protocols.FirstClient.
 const FirstPortal = protocols.FirstClient + 10_000_000
 
 // FirstOperator is the client id of the first process that submits reconfigurations.
@@ -27,21 +27,22 @@ const PortalIDs = 64
 // MaxPortals bounds the portals of a cluster.
 const MaxPortals = 64
 
-// Reader is the client of a portal that may fetch certified blocks.
+// Reader returns the client id with which a portal fetches certified blocks.
 func (g *Grant) Reader() protocols.NodeID { return protocols.NodeID(g.First) }
 
 // Collector is the client of a portal that collects the replicas' clock readings. One portal at a time should collect;
 // the others are on standby.
 func (g *Grant) Collector() protocols.NodeID { return protocols.NodeID(g.First) + 1 }
 
-// Senders are the clients of a portal that send transactions.
+// Senders returns the range of client ids with which a portal sends transactions.
 func (g *Grant) Senders() (first protocols.NodeID, count int) {
 	return protocols.NodeID(g.First) + 2, g.Count - 2
 }
 
 // grants returns all ranges of client ids that are not revoked.
 func (c *Cluster) grants() []Grant {
-	return slices.DeleteFunc(slices.Concat(c.shapedGrants(), c.Backups, c.Operators), func(g Grant) bool { return slices.Contains(c.revoked, g.First) })
+	return slices.DeleteFunc(slices.Concat(c.shapedGrants(), c.Backups, c.Operators),
+		func(g Grant) bool { return slices.Contains(c.revokedFirstIDs, g.First) })
 }
 
 // shapedGrants returns the client ranges whose links can be shaped and partitioned. The links of backup and operator
@@ -58,8 +59,8 @@ func (c *Cluster) gatewayGrants() (list []Grant) {
 	return list
 }
 
-// readers are the clients that may fetch certified blocks.
-func (c *Cluster) readers() (ids protocols.Group) {
+// blockReaderIDs returns the ids of the clients that may fetch certified blocks.
+func (c *Cluster) blockReaderIDs() (ids protocols.Group) {
 	if c == nil { // the System does not come from NewSystem
 		return nil
 	}

@@ -14,17 +14,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// GossipFile contains the start time of the first gossip round, in ns since 1970. It is written once all gossip
-// processes are connected, and they wait for it.
+// GossipFile contains the start time of the first gossip round, in ns since 1970. The gossip processes wait for this
+// file, which is written once they are all connected.
 const GossipFile = "gossip-start"
 
 // GossipDirectory returns the addresses and public keys of the gossip processes.
 func (c *Cluster) GossipDirectory() (*nettcp.Directory, error) {
-	d, err := c.directory(c.Members, nil)
+	d, err := c.buildDirectory(c.Members, nil)
 	if err != nil {
 		return nil, c.doc.Errorf("members", "%w", err)
 	}
-	d.Cluster++ // a different id makes gossip signatures invalid among the replicas; cluster ids are odd, so it is unused
+	d.Cluster++ // an unused id (real ids are odd), so that replicas never accept a gossip signature
 	return d, nil
 }
 

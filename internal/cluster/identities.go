@@ -21,9 +21,10 @@ import (
 //
 //	app.identity.portal-1.TLS.VERIFY.AGREE   grants the identity to these public keys
 //	app.identity.portal-1                    revokes it
-const identitySetting = "identity."
+const identitySettingPrefix = "identity."
 
-// firstAddedClient is the first client id for clients-N identities that are added later. Each has PortalIDs ids.
+// firstAddedClient is the first client id of the clients-N identities that are added to an existing cluster. Each such
+// identity gets as many ids as a portal (PortalIDs).
 const firstAddedClient = protocols.FirstClient + 5_000_000
 
 // ClientIdentity is the identity of a process that is not a replica.
@@ -36,8 +37,8 @@ type ClientIdentity struct {
 
 var identityKinds = []string{"clients", "portal", "backup"}
 
-// grantsOf returns the grants of an identity kind. Grants that are added later have count ids each, numbered from
-// first.
+// grantsOf returns the list of grants for a kind of identity. It also returns the layout for adding grants of that
+// kind: the base client id, and the number of ids per grant.
 func (c *Cluster) grantsOf(kind string) (list *[]Grant, first protocols.NodeID, count int) {
 	switch kind {
 	case "clients":
@@ -53,13 +54,14 @@ func (c *Cluster) Identities() (all []ClientIdentity) {
 	for _, kind := range identityKinds {
 		list, _, _ := c.grantsOf(kind)
 		for i, g := range *list {
-			all = append(all, ClientIdentity{fmt.Sprintf("%s-%d", kind, i), g, slices.Contains(c.revoked, g.First)})
+			all = append(all, ClientIdentity{fmt.Sprintf("%s-%d", kind, i), g, slices.Contains(c.revokedFirstIDs, g.First)})
 		}
 	}
 	return all
 }
 
-// NextIdentities lists the identities that can be added, without keys.
+// NextIdentities returns the next unused identity of each kind that can be added to the cluster. Their keys are not
+// set.
 func (c *Cluster) NextIdentities() (all []ClientIdentity) {
 	for _, kind := range identityKinds {
 		list, first, count := c.grantsOf(kind)
@@ -72,22 +74,24 @@ func (c *Cluster) NextIdentities() (all []ClientIdentity) {
 
 // Setting returns the setting that grants or revokes the identity in an epoch.
 func (x *ClientIdentity) Setting(number uint64) epoch.Setting {
-	name := identitySetting + x.Name
+	name := identitySettingPrefix + x.Name
 	if !x.Revoked {
 		name += fmt.Sprintf(".%s.%s.%s", x.TLS, x.Verify, x.Agree)
 	}
 	return epoch.Setting{Name: epoch.AppSetting(name), Value: int64(number)}
 }
 
-// IdentityOf is the inverse of ClientIdentity.Setting, without the client ids. ok is false for other settings.
+// IdentityOf parses a setting made by [ClientIdentity.Setting]. The result has no client ids. ok is false for any other
+// setting.
 func IdentityOf(s epoch.Setting) (x ClientIdentity, ok bool) {
-	rest, ok := strings.CutPrefix(s.Name, epoch.AppSetting(identitySetting))
+	rest, ok := strings.CutPrefix(s.Name, epoch.AppSetting(identitySettingPrefix))
 	parts := strings.Split(rest, ".")
 	x = ClientIdentity{Name: parts[0], Revoked: len(parts) == 1}
 	return x, ok && (x.Revoked || len(parts) == 4 && errors.Join(x.TLS.ParseScalar(parts[1]), x.Verify.ParseScalar(parts[2]), x.Agree.ParseScalar(parts[3])) == nil)
 }
 
-// applyIdentities replays the changes in a record. It modifies no slice, because copies of c share them.
+// applyIdentities applies the grants and revocations in r to c. It never modifies a slice in place, because shallow
+// copies of c share the slices.
 func (c *Cluster) applyIdentities(r *epoch.Record) {
 	c.setRelays(r)
 	for _, s := range slices.SortedStableFunc(slices.Values(r.Settings), func(a, b epoch.Setting) int { return cmp.Compare(a.Value, b.Value) }) {
@@ -104,9 +108,10 @@ func (c *Cluster) applyIdentities(r *epoch.Record) {
 }
 
 func (c *Cluster) applyIdentity(x *ClientIdentity) {
-	c.revoked = slices.DeleteFunc(slices.Clone(c.revoked), func(first int64) bool { return first == x.First })
+	c.revokedFirstIDs = slices.DeleteFunc(slices.Clone(c.revokedFirstIDs),
+		func(first int64) bool { return first == x.First })
 	if x.Revoked {
-		c.revoked = append(c.revoked, x.First)
+		c.revokedFirstIDs = append(c.revokedFirstIDs, x.First)
 		return
 	}
 	kind, _, _ := strings.Cut(x.Name, "-")
@@ -129,14 +134,15 @@ func (c *Cluster) CheckIdentity(first int64) error {
 	return nil
 }
 
-// ClientsAt returns the client processes of an epoch that is not older than the last known one.
+// ClientsAt returns the client processes in the epoch of r. That epoch must not be older than c.Record().
 func ClientsAt(c *Cluster, r *epoch.Record) []nettcp.Member {
 	later := *c
 	later.applyIdentities(r)
 	return later.clients()
 }
 
-// GrantsAt returns the grants of clients-N in an epoch that is not older than the last known one.
+// GrantsAt returns the grants of the clients-N identities in the epoch of r. That epoch must not be older than
+// c.Record().
 func GrantsAt(c *Cluster, r *epoch.Record) []Grant {
 	later := *c
 	later.applyIdentities(r)

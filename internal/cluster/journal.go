@@ -34,28 +34,30 @@ func (c *Cluster) CertifiesBlocks(r *epoch.Record) bool {
 }
 
 func (x *System) addJournal() {
-	x.unjournaled = &workloads.Workload{NewApplication: x.Load.NewApplication}
-	x.Load.NewApplication = func() protocols.Application { return journal.New(x.unjournaled.NewApplication().(*market.State)) }
+	x.unjournaledWorkload = &workloads.Workload{NewApplication: x.Load.NewApplication}
+	x.Load.NewApplication = func() protocols.Application {
+		return journal.New(x.unjournaledWorkload.NewApplication().(*market.State))
+	}
 }
 
-// applicationAt returns the constructor of the ledger without a journal if the epoch has dropped the journal, and nil
-// otherwise. It implements epoch.Options.Application.
+// applicationAt implements epoch.Options.Application. If the cluster began with a journal and no longer needs it in the
+// epoch of r, applicationAt returns the constructor of the plain ledger. Otherwise it returns nil.
 func (x *System) applicationAt(r *epoch.Record) func() protocols.Application {
-	if x.unjournaled != nil && x.cluster.CertifiesBlocks(r) {
-		return x.unjournaled.NewApplication
+	if x.unjournaledWorkload != nil && x.cluster.CertifiesBlocks(r) {
+		return x.unjournaledWorkload.NewApplication
 	}
 	return nil
 }
 
-// removeJournal implements epoch.Options.Migrate. Heights in certificates include the queries to the journal, which the
-// inner ledger has not counted, so the ledger's height is advanced to match.
+// removeJournal implements epoch.Options.Migrate by copying the ledger out of its journal wrapper. Certified heights
+// count the queries to the journal, but the wrapped ledger does not, so the copy's height is advanced to match.
 func (x *System) removeJournal(app protocols.Application, next *epoch.Record) protocols.Application {
 	old, journaled := app.(*journal.Ledger)
 	if !journaled || x.applicationAt(next) == nil {
 		return nil
 	}
 	var snapshot bytes.Buffer
-	ledger := x.unjournaled.NewApplication().(*market.State)
+	ledger := x.unjournaledWorkload.NewApplication().(*market.State)
 	if err := cmp.Or(old.State.Snapshot(&snapshot), ledger.Restore(&snapshot)); err != nil {
 		panic("node: cannot copy the ledger in memory: " + err.Error())
 	}

@@ -18,10 +18,11 @@ import (
 // NextSuffix marks the seed and certificate files to which a replica switches once the members agree on its new key.
 const NextSuffix = ".next"
 
-// RotateKey replaces the node's seed and certificate with the next ones if known, the TLS key that the members have
-// agreed on, belongs to the next seed. This destroys the old seed.
+// RotateKey completes a key rotation by replacing the node's seed and certificate with their NextSuffix files. This
+// destroys the old seed. The parameter known is the TLS key that the members have agreed on for this node; RotateKey
+// does nothing unless that key is derived from the next seed.
 func RotateKey(n *Node, known Key) error {
-	seed, certificate := n.file(n.Seed), n.file(n.Certificate)
+	seed, certificate := n.resolvePath(n.Seed), n.resolvePath(n.Certificate)
 	text, err := os.ReadFile(seed + NextSuffix)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

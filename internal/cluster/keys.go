@@ -73,7 +73,7 @@ func KeysOf(path, which string) (*Keys, error) {
 	default:
 		return nil, fmt.Errorf("--keys=%s is not valid; use --keys, or --keys=%s for the keys of the next key rotation", which, NextKeys)
 	}
-	file := n.file(n.Seed)
+	file := n.resolvePath(n.Seed)
 	if _, err := os.Lstat(file); errors.Is(err, fs.ErrNotExist) {
 		if err := createSeed(file); err != nil {
 			return nil, err

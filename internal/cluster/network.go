@@ -32,7 +32,7 @@ type Network struct {
 	doc *strict.Document
 }
 
-// Link is one path in network.yaml.
+// Link is an entry of network.yaml: the faults injected on the path from one process to another.
 type Link struct {
 	From   scenario.Node   `key:"from" doc:"sender: a replica (0), a relay (m0), or a client (c0) to select its process"`
 	To     scenario.Node   `key:"to" doc:"receiver"`
@@ -121,7 +121,7 @@ func (c *Cluster) CheckNetwork(n *Network) error {
 			return fail(key, "a side of the partition is empty")
 		}
 		for _, x := range g {
-			p, err := c.process(x)
+			p, err := c.processNumber(x)
 			if err != nil {
 				return fail(key, "%v", err)
 			}
@@ -144,11 +144,11 @@ func (c *Cluster) CheckNetwork(n *Network) error {
 	}
 	for i := range n.Paths {
 		l, key := &n.Paths[i], fmt.Sprintf("paths[%d]", i)
-		from, err := c.process(l.From)
+		from, err := c.processNumber(l.From)
 		if err != nil {
 			return fail(key+".from", "%v", err)
 		}
-		to, err := c.process(l.To)
+		to, err := c.processNumber(l.To)
 		if err != nil {
 			return fail(key+".to", "%v", err)
 		}
@@ -159,9 +159,9 @@ func (c *Cluster) CheckNetwork(n *Network) error {
 	return nil
 }
 
-// process returns the number of the process of a node: replicas come first, then the ranges of clients, then the relay
-// slots. A removed relay keeps its number, because network.yaml may still name it.
-func (c *Cluster) process(x scenario.Node) (int, error) {
+// processNumber returns the number of the process that runs a node. Processes are numbered in this order: replicas,
+// client ranges, relay slots. A removed relay keeps its number, because network.yaml may still name it.
+func (c *Cluster) processNumber(x scenario.Node) (int, error) {
 	if i, ok := x.Replica(); ok {
 		if i >= len(c.Replicas) {
 			return 0, fmt.Errorf("there is no replica %s; the cluster has 0 to %d", x, len(c.Replicas)-1)
@@ -169,13 +169,13 @@ func (c *Cluster) process(x scenario.Node) (int, error) {
 		return i, nil
 	}
 	if i, ok := x.Gateway(); ok && i < len(c.Gateways) {
-		return c.machine(len(c.Replicas) + len(c.Clients) + i), nil
+		return c.hostingProcess(len(c.Replicas) + len(c.Clients) + i), nil
 	}
 	if slot, end, ok := x.Members(); ok && end == slot+1 && c.relaySlots > 0 {
 		if slot >= c.relaySlots {
 			return 0, fmt.Errorf("there is no relay %s; the last is m%d, which is relay-%[2]d", x, c.relaySlots-1)
 		}
-		return c.firstRelay() + slot, nil
+		return c.firstRelayProcess() + slot, nil
 	}
 	i, ok := x.Client()
 	if !ok {
@@ -194,32 +194,32 @@ func (c *Cluster) process(x scenario.Node) (int, error) {
 	return 0, fmt.Errorf("there is no client %s; the cluster has %s", x, strings.Join(known, ", "))
 }
 
-// firstRelay returns the process number of relay slot 0.
-func (c *Cluster) firstRelay() int {
+// firstRelayProcess returns the process number of relay slot 0.
+func (c *Cluster) firstRelayProcess() int {
 	return len(c.Replicas) + len(c.Clients) + len(c.Gateways) + len(c.Portals)
 }
 
-// processes returns the numbers of all processes, without the empty relay slots.
-func (c *Cluster) processes() (list []int) {
-	for p := range c.firstRelay() {
+// processNumbers returns the numbers of all processes, without the empty relay slots.
+func (c *Cluster) processNumbers() (list []int) {
+	for p := range c.firstRelayProcess() {
 		list = append(list, p)
 	}
 	for _, r := range c.currentRelays {
-		list = append(list, c.firstRelay()+r.Slot)
+		list = append(list, c.firstRelayProcess()+r.Slot)
 	}
 	return list
 }
 
-// gateway returns the gateway index of a process, and whether the process is a device gateway.
-func (c *Cluster) gateway(process int) (int, bool) {
+// gatewayIndex returns the gateway index of a process, and whether the process is a device gateway.
+func (c *Cluster) gatewayIndex(process int) (int, bool) {
 	i := process - len(c.Replicas) - len(c.Clients)
 	return i, i >= 0 && i < len(c.Gateways)
 }
 
-// machine returns the process that determines the location and faults of a process: the replica for a gateway on a
-// replica's machine, and otherwise the process itself.
-func (c *Cluster) machine(process int) int {
-	if i, ok := c.gateway(process); ok && c.scenario.Gateways.Beside() {
+// hostingProcess maps a gateway that runs on a replica's machine to that replica, whose location and faults it shares.
+// It maps any other process to itself.
+func (c *Cluster) hostingProcess(process int) int {
+	if i, ok := c.gatewayIndex(process); ok && c.scenario.Gateways.Beside() {
 		return i % c.scenario.N
 	}
 	return process
@@ -229,8 +229,8 @@ func (c *Cluster) machine(process int) int {
 // gateway on a replica's machine is represented by that replica.
 func (c *Cluster) Processes() []scenario.Node {
 	var out []scenario.Node
-	for _, p := range c.processes() {
-		if c.machine(p) == p {
+	for _, p := range c.processNumbers() {
+		if c.hostingProcess(p) == p {
 			out = append(out, c.processName(p))
 		}
 	}
@@ -238,21 +238,21 @@ func (c *Cluster) Processes() []scenario.Node {
 }
 
 func (c *Cluster) processName(process int) scenario.Node {
-	if i, ok := c.gateway(process); ok {
+	if i, ok := c.gatewayIndex(process); ok {
 		return scenario.Node(fmt.Sprintf("g%d", i))
 	}
 	if process < len(c.Replicas) {
 		return scenario.Node(fmt.Sprint(process))
 	}
-	if slot := process - c.firstRelay(); slot >= 0 {
+	if slot := process - c.firstRelayProcess(); slot >= 0 {
 		return scenario.Node(fmt.Sprintf("m%d", slot))
 	}
 	return scenario.Node(fmt.Sprintf("c%d", c.firstNode(process)-protocols.FirstClient))
 }
 
-// Process returns the name that Processes gives to the process of a node.
+// Process returns the name of the process that runs a node, as listed by [Cluster.Processes].
 func (c *Cluster) Process(x scenario.Node) (scenario.Node, error) {
-	i, err := c.process(x)
+	i, err := c.processNumber(x)
 	if err != nil {
 		return "", err
 	}
@@ -264,7 +264,7 @@ func (c *Cluster) firstNode(process int) protocols.NodeID {
 	if process < len(c.Replicas) {
 		return protocols.NodeID(process)
 	}
-	if slot := process - c.firstRelay(); slot >= 0 {
+	if slot := process - c.firstRelayProcess(); slot >= 0 {
 		return enrol.RelayID(slot)
 	}
 	return protocols.NodeID(c.shapedGrants()[process-len(c.Replicas)].First)
@@ -273,17 +273,17 @@ func (c *Cluster) firstNode(process int) protocols.NodeID {
 // Topology returns the topology that the links emulate, or nil.
 func (c *Cluster) Topology() *topology.Topology { return c.topology }
 
-// place returns the index of a process's location in the topology.
-func (c *Cluster) place(process int) int {
-	t, process := c.topology, c.machine(process)
-	if i, ok := c.gateway(process); ok {
+// locationIndex returns the index of a process's location in the topology.
+func (c *Cluster) locationIndex(process int) int {
+	t, process := c.topology, c.hostingProcess(process)
+	if i, ok := c.gatewayIndex(process); ok {
 		return t.Gateways[i%len(t.Gateways)]
 	}
 	if process < len(c.Replicas) {
 		return t.Replicas[process%len(t.Replicas)]
 	}
 	places := t.Clients
-	if slot := process - c.firstRelay(); slot >= 0 {
+	if slot := process - c.firstRelayProcess(); slot >= 0 {
 		return places[slot%len(places)]
 	}
 	if len(c.Gateways) > 0 {
@@ -301,7 +301,7 @@ func (c *Cluster) processOf(first protocols.NodeID) int {
 		return len(c.Replicas) + i
 	}
 	if slot, ok := enrol.Slot(first); ok && slot < c.relaySlots {
-		return c.firstRelay() + slot
+		return c.firstRelayProcess() + slot
 	}
 	return -1
 }
@@ -313,29 +313,29 @@ func (c *Cluster) Link(first protocols.NodeID) *topology.Link {
 	if c.topology == nil || p < 0 {
 		return new(topology.Link)
 	}
-	return &c.topology.Places[c.place(p)].Link
+	return &c.topology.Places[c.locationIndex(p)].Link
 }
 
 // Shape returns the delays, rates and partitions for the links of a process, combining the topology with the faults in
 // n.
 func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error) {
 	s := nettcp.Shape{Paths: make(map[protocols.NodeID]nettcp.Path)}
-	total := c.firstRelay() + c.relaySlots
+	total := c.firstRelayProcess() + c.relaySlots
 	own := c.processOf(self)
 	if own < 0 {
 		return s, fmt.Errorf("node %d is not the first id of any process in the cluster", self)
 	}
-	paths := make([]nettcp.Path, total) // by machine
-	home := c.machine(own)
+	paths := make([]nettcp.Path, total) // indexed by hostingProcess
+	home := c.hostingProcess(own)
 	if t := c.topology; t != nil {
-		here := c.place(own)
+		here := c.locationIndex(own)
 		s.Up, s.Down = t.Places[here].Link.Up, t.Places[here].Link.Down
 		if i := t.ChannelOf(here); i >= 0 { // processes cannot share a channel; each gets a private link of its rate
 			rate := t.Channels[i].Rate
 			s.Up, s.Down = min(cmp.Or(s.Up, rate), rate), min(cmp.Or(s.Down, rate), rate)
 		}
 		for p := range total {
-			route := &t.Paths[here][c.place(p)]
+			route := &t.Paths[here][c.locationIndex(p)]
 			paths[p].Delay = protocols.Time(route.Floor).Sub(0)
 			paths[p].IndependentJitter = t.IndependentJitter
 			if route.Jitter != nil {
@@ -345,11 +345,11 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 	}
 	for i := range n.Paths {
 		l := &n.Paths[i]
-		from, err := c.process(l.From)
+		from, err := c.processNumber(l.From)
 		if err != nil {
 			return s, err
 		}
-		to, err := c.process(l.To)
+		to, err := c.processNumber(l.To)
 		if err != nil {
 			return s, err
 		}
@@ -363,12 +363,12 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 		}
 		x.Stall = x.Stall || l.Stall
 	}
-	side, err := c.sides(n)
+	side, err := c.partitionSides(n)
 	if err != nil {
 		return s, err
 	}
-	for _, p := range c.processes() {
-		if there := c.machine(p); there != home && !slices.Contains(c.revoked, int64(c.firstNode(p))) {
+	for _, p := range c.processNumbers() {
+		if there := c.hostingProcess(p); there != home && !slices.Contains(c.revokedFirstIDs, int64(c.firstNode(p))) {
 			paths[there].Cut = side[there] != side[home] && side[there] >= 0 && side[home] >= 0
 			s.Paths[c.firstNode(p)] = paths[there]
 		}
@@ -376,9 +376,9 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 	return s, nil
 }
 
-// sides returns each process's side of the partition, or -1 for a process that reaches all sides.
-func (c *Cluster) sides(n *Network) ([]int, error) {
-	side := make([]int, c.firstRelay()+c.relaySlots)
+// partitionSides returns each process's side of the partition, or -1 for a process that reaches all sides.
+func (c *Cluster) partitionSides(n *Network) ([]int, error) {
+	side := make([]int, c.firstRelayProcess()+c.relaySlots)
 	for p := range side {
 		if side[p] = len(n.Groups); p >= len(c.Replicas) || len(n.Groups) == 0 {
 			side[p] = -1
@@ -386,7 +386,7 @@ func (c *Cluster) sides(n *Network) ([]int, error) {
 	}
 	for i, g := range n.Groups {
 		for _, x := range g {
-			p, err := c.process(x)
+			p, err := c.processNumber(x)
 			if err != nil {
 				return nil, err
 			}
@@ -396,7 +396,7 @@ func (c *Cluster) sides(n *Network) ([]int, error) {
 	return side, nil
 }
 
-// Change sets the faults of a path, or removes them.
+// Change replaces the faults of the path from l.From to l.To. If l has no faults, the path's entry is removed.
 func (n *Network) Change(l Link) {
 	i := slices.IndexFunc(n.Paths, func(x Link) bool { return x.From == l.From && x.To == l.To })
 	switch {

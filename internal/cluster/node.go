@@ -27,7 +27,8 @@ type Node struct {
 	Certificate string `key:"certificate" doc:"certificate file"`
 	Data        string `key:"data" doc:"directory of a replica's write-ahead log or a follower's state"`
 	Fsync       string `key:"fsync" enum:"always,never,off,drill" doc:"always: the log is synced before any message that depends on it is sent; drill: like always, but unsynced records stay in memory, so that kill -9 loses as much as a machine failure would; never: the operating system decides when to write; off: no log, and the replica restarts as a new node"`
-	// BackgroundSnapshots is not in the cluster file, which the clients of earlier releases must be able to read.
+	// BackgroundSnapshots lets a replica truncate its log without waiting for snapshots. It is set per node because
+	// clients of earlier releases could not read a cluster file with this setting.
 	BackgroundSnapshots bool `key:"background_snapshots" doc:"a replica truncates its log without waiting for snapshots even below cluster version 5; false if omitted"`
 
 	Listen        string `key:"listen" doc:"listen address, if different from the address in the cluster file"`
@@ -59,14 +60,14 @@ func LoadNode(path string) (*Node, error) {
 		return nil, err
 	}
 	n.dir, n.doc = filepath.Dir(path), doc
-	n.fingerprint = fingerprint(n.file(n.Certificate))
+	n.fingerprint = fingerprint(n.resolvePath(n.Certificate))
 	if !doc.Has("node") {
 		return nil, doc.Errorf("", "node is missing; give the replica id or the first client id")
 	}
 	return n, nil
 }
 
-func (n *Node) file(name string) string {
+func (n *Node) resolvePath(name string) string {
 	if filepath.IsAbs(name) {
 		return name
 	}
@@ -75,7 +76,7 @@ func (n *Node) file(name string) string {
 
 // readSeed reads the private seed from which all keys of the node are derived.
 func (n *Node) readSeed() (seed Key, err error) {
-	path := n.file(n.Seed)
+	path := n.resolvePath(n.Seed)
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return seed, n.doc.Errorf("seed", "%w", err)
@@ -95,7 +96,7 @@ func (n *Node) Identity() (*nettcp.Identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	path := n.file(n.Certificate)
+	path := n.resolvePath(n.Certificate)
 	x, err := readCertificate(path)
 	if err != nil {
 		return nil, n.doc.Errorf("certificate", "%w", err)
@@ -110,7 +111,7 @@ func (n *Node) Storage() *nettcp.Storage {
 	if n.Fsync == "off" {
 		return nil
 	}
-	return &nettcp.Storage{Dir: n.file(n.Data), Log: wal.Options{Policy: wal.Policy(n.Fsync)}}
+	return &nettcp.Storage{Dir: n.resolvePath(n.Data), Log: wal.Options{Policy: wal.Policy(n.Fsync)}}
 }
 
 // fingerprint returns a prefix of the public key in a certificate file, which identifies a node across clusters. It
@@ -134,7 +135,7 @@ func (n *Node) Another(fingerprint string) bool {
 func NodeDir(n *Node) string { return n.dir }
 
 // NodePath resolves a path from the node file against the file's directory.
-func NodePath(n *Node, name string) string { return n.file(name) }
+func NodePath(n *Node, name string) string { return n.resolvePath(name) }
 
 // NodeDocument returns the parsed node file, for errors that name a key and its line.
 func NodeDocument(n *Node) *strict.Document { return n.doc }

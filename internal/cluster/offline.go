@@ -29,10 +29,11 @@ type Replayed struct {
 	State       []byte
 }
 
-// replayIdleTime is how long an isolated replica must execute nothing before its log counts as replayed.
+// replayIdleTime is how long an isolated replica must be idle before the replay of its log counts as complete.
 const replayIdleTime = time.Second
 
-// Replay runs the stopped replica in dir without a network, on a copy of its data in the directory scratch.
+// Replay recovers the state of the stopped replica in dir. It copies the replica's data to the scratch directory, and
+// runs the replica on that copy without a network.
 func (c *Cluster) Replay(ctx context.Context, dir, scratch string) (*Replayed, error) {
 	n, err := LoadNode(filepath.Join(dir, NodeFile))
 	if err != nil {
@@ -46,7 +47,8 @@ func (c *Cluster) Replay(ctx context.Context, dir, scratch string) (*Replayed, e
 		return nil, err
 	}
 	own := *c
-	own.Replicas, own.links = slices.Clone(c.initial), nil // the replica may have stopped before its key was rotated
+	// the replica may have stopped before its key was rotated
+	own.Replicas, own.links = slices.Clone(c.initialReplicas), nil
 	if err := own.ReadEpochs(filepath.Join(scratch, EpochsFile)); err != nil {
 		return nil, err
 	}
@@ -57,7 +59,7 @@ func (c *Cluster) Replay(ctx context.Context, dir, scratch string) (*Replayed, e
 	if err != nil {
 		return nil, err
 	}
-	x.logOnly = true
+	x.ignoresLaterEpochs = true
 	storage.Dir, storage.Genesis = scratch, StorageGenesis(x)
 	executor, err := x.runIsolated(ctx, n, storage)
 	if err != nil {
@@ -81,7 +83,8 @@ func (n *Node) publicKey() ed25519.PublicKey {
 	return nettcp.TLSKey(seed).Public().(ed25519.PublicKey)
 }
 
-// runIsolated returns the executor of a replica that has replayed its log and stopped, or nil if it has none.
+// runIsolated runs a replica without a network until it has replayed its log, and then stops it. It returns the
+// replica's executor, which may be nil.
 func (x *System) runIsolated(ctx context.Context, n *Node, storage *nettcp.Storage) (*smr.Executor, error) {
 	identity, err := n.Identity()
 	if err != nil {

@@ -23,12 +23,13 @@ const (
 	retainedRequests = 1 << 16
 )
 
-// BlockLength returns the option block in the last known epoch. The protocol must have that option.
+// BlockLength returns the value of the protocol option "block" in the last known epoch. The protocol must have that
+// option.
 func BlockLength(c *Cluster) int { return OptionsAt(c, c.Record()).Int(scenario.BlockOption) }
 
-// BlockLengthIsOpen reports whether enrolling the next relay may set the block length. It may if the cluster has no
-// blocks, or if it uses its protocol's default length and has no reader yet. Default blocks are long, and relays would
-// have to fill them with no-ops.
+// BlockLengthIsOpen reports whether the block length may be changed when the next relay is enrolled. That is the case
+// if the cluster certifies no blocks, or if it uses the default length and no node reads its blocks yet. The default
+// length does not suit relays, which would have to fill the long blocks with no-ops.
 func BlockLengthIsOpen(c *Cluster) bool {
 	_, inScenario := c.scenario.Options.Set[scenario.BlockOption]
 	_, inRecord := c.Record().Setting(scenario.BlockOption)

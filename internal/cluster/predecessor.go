@@ -18,7 +18,7 @@ import (
 const (
 	// KeyStoreFile has an HTTP gateway's idempotency keys.
 	KeyStoreFile = "gateway.db"
-	// PredecessorFile has the Predecessor of an identity that a restore has recreated.
+	// PredecessorFile holds a [Predecessor]. It exists if the identity was recreated by restoring a backup.
 	PredecessorFile = "restored.json"
 )
 
@@ -29,13 +29,13 @@ type Predecessor struct {
 	Schema int `json:"schema"`
 	// Cluster is the id of the old cluster.
 	Cluster int64 `json:"cluster"`
-	// Executed has the timestamp of the last executed request of each client id.
+	// Executed maps each client id to the timestamp of its last executed request.
 	Executed map[protocols.NodeID]uint64 `json:"executed"`
 	// CompleteUntil, if not zero, guarantees that the backup contains every request answered before this time.
 	CompleteUntil time.Time `json:"complete_until,omitzero"`
 }
 
-// Covers reports whether the backup contains a request or a later one of the same client id.
+// Covers reports whether the backup contains request k, or a later request from the same client id.
 func (p *Predecessor) Covers(k protocols.RequestKey) bool { return k.Timestamp <= p.Executed[k.Client] }
 
 // WritePredecessor writes the PredecessorFile in dir.
@@ -45,7 +45,7 @@ func WritePredecessor(dir string, p Predecessor) error {
 	if err != nil {
 		return err
 	}
-	return publish(filepath.Join(dir, PredecessorFile), string(data)+"\n")
+	return writePublicFile(filepath.Join(dir, PredecessorFile), string(data)+"\n")
 }
 
 // ReadPredecessor reads the PredecessorFile in dir, and returns nil if there is none.

@@ -36,16 +36,16 @@ type Restored struct {
 // Empty implements strict.Emptier.
 func (r Restored) Empty() bool { return r.File == "" }
 
-func (r *Restored) successors() (list []uint32) {
+func (r *Restored) successorChainIDs() (list []uint32) {
 	for _, c := range r.Chains {
 		list = append(list, uint32(c))
 	}
 	return list
 }
 
-// genesis returns the digest that identifies the ledger's origin in the replicas' data: own, or for a restored ledger a
-// hash that also covers the restore.
-func (r *Restored) genesis(own protocols.Digest) protocols.Digest {
+// genesisDigest returns the digest that identifies the ledger's origin in the replicas' data. If the ledger was not
+// restored, that is the argument itself. Otherwise it is a hash of the argument and of the restore's details.
+func (r *Restored) genesisDigest(own protocols.Digest) protocols.Digest {
 	if r.Empty() {
 		return own
 	}
@@ -63,7 +63,7 @@ func (c *Cluster) Ledger() *market.Genesis {
 		return nil
 	}
 	g := c.founding.Genesis()
-	g.Successors = c.Restored.successors()
+	g.Successors = c.Restored.successorChainIDs()
 	return g
 }
 
@@ -71,8 +71,8 @@ func (c *Cluster) Ledger() *market.Genesis {
 const FirstBackup = protocols.FirstClient + 15_000_000
 
 // backupClients returns the clients that may copy the state: the first client of each backup process. Clusters from
-// earlier releases have no backup process. They use the load generator's last client, which otherwise only advances
-// ledger time and is free while no load runs.
+// earlier releases have no backup process, so they use the load generator's last client. That client's only other job
+// is to advance ledger time, so it is free while no load runs.
 func (c *Cluster) backupClients() (ids protocols.Group) {
 	if c == nil {
 		return nil
@@ -87,7 +87,8 @@ func (c *Cluster) backupClients() (ids protocols.Group) {
 	return ids
 }
 
-// Keeper returns a client that may copy the state, and the first client id of its process.
+// Keeper returns the id of a client that may copy the state for a backup (keeper), and the first client id of that
+// client's process (first).
 func (c *Cluster) Keeper() (first, keeper protocols.NodeID, ok bool) {
 	ids := c.backupClients()
 	switch {
@@ -99,7 +100,8 @@ func (c *Cluster) Keeper() (first, keeper protocols.NodeID, ok bool) {
 	return ids[0], ids[0], true
 }
 
-// NewKeeper is NewSystem for a process that copies the state. Its Entry calls newClient once for each membership epoch.
+// NewKeeper is like [NewSystem], but for a process that takes backups. The system's Entry calls newClient once for each
+// membership epoch.
 func NewKeeper(c *Cluster, newClient func(*protocols.Config) protocols.Client) (*System, error) {
 	e := *c.scenario.Entry()
 	e.NewClient = func(c *protocols.Config) protocols.Client { return backupClient{newClient(c)} }
@@ -109,7 +111,8 @@ func NewKeeper(c *Cluster, newClient func(*protocols.Config) protocols.Client) (
 // backupClient is a client that submits no requests, so it has none to carry into the next epoch.
 type backupClient struct{ protocols.Client }
 
-// Resume does nothing. Package epoch requires it of clients that may have several outstanding requests.
+// Resume does nothing. It exists because package epoch requires this method if a protocol allows several outstanding
+// requests.
 func (backupClient) Resume(uint64, uint64, []byte) {}
 
 // Proven verifies a chain of epochs that begins at the cluster's first epoch, and returns its last record.
@@ -161,8 +164,8 @@ func (c *Cluster) Anchor() string {
 	b := append([]byte("edgebft/anchor/v1"), c.Signatures...)
 	b = binary.BigEndian.AppendUint64(b, uint64(c.ID))
 	b = binary.BigEndian.AppendUint32(b, uint32(c.scenario.F))
-	for i := range c.initial { // the initial keys, which rotation does not affect
-		b = append(b, c.initial[i].Verify[:]...)
+	for i := range c.initialReplicas { // the initial keys, which rotation does not affect
+		b = append(b, c.initialReplicas[i].Verify[:]...)
 	}
 	if c.InitialVersion > 1 {
 		b = binary.BigEndian.AppendUint32(b, uint32(c.InitialVersion))

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// HasScenarioPortals reports whether the cluster's gateways are portals. Unlike Cluster.Portals, they serve the
-// generated accounts of a workload, and they start and stop with the replicas.
+// HasScenarioPortals reports whether the scenario's gateways run as portals. Unlike those in Cluster.Portals, such
+// portals serve the generated accounts of a workload, and start and stop with the replicas.
 func HasScenarioPortals(c *Cluster) bool { return c.scenario.Gateways.Options().Portals }
 
 // PortalGrants returns the client ids of the scenario's portals if it has any, and otherwise Cluster.Portals.
@@ -35,11 +35,12 @@ type ScenarioPortal struct {
 	// Listen is called when the portal has caught up, and returns the listener for its HTTP API. query reads the
 	// portal's copy of the ledger.
 	Listen func(host *nettcp.Host, api http.Handler, query func([]byte) []byte) (net.Listener, error)
-	// OnCommit is batcher.Config.OnCommit.
+	// OnCommit is used as the portal's batcher.Config.OnCommit.
 	OnCommit func(view uint64, transactions, size int)
 }
 
-// ServePortal runs a portal until ctx is done. Package portal sets it, so it is nil in edgebftd.
+// ServePortal runs a portal until ctx is done. Package portal sets this variable, so it is nil in edgebftd, which does
+// not link that package.
 var ServePortal func(ctx context.Context, p *ScenarioPortal) error
 
 // IsScenarioPortal reports whether dir is the node directory of a portal that serves a scenario's generated accounts.

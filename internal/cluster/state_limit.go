@@ -18,8 +18,8 @@ func StateTooLarge(bytes uint64) error {
 		"application (see docs/operations/memory.md)", (bytes-1)>>20+1, budget.MaxStateBytes>>20)
 }
 
-// LogOversizedStates returns an observer for all lanes of a host. At most once a minute, it logs that a peer's state is
-// too large to fetch. logger may be nil.
+// LogOversizedStates returns an event observer that logs when a peer's state is too large to fetch, at most once a
+// minute. All event loops of a host may share the observer. logger may be nil.
 func LogOversizedStates(logger *slog.Logger) func(protocols.Time, protocols.NodeID, *protocols.Event) {
 	var next atomic.Int64
 	return func(at protocols.Time, _ protocols.NodeID, ev *protocols.Event) {

@@ -30,11 +30,12 @@ type System struct {
 	// Load has the application, its agents and the loads of its clients.
 	Load *workloads.Workload
 
-	cluster     *Cluster
-	epochs      *epochTracker
-	unjournaled *workloads.Workload          // nil if the first epoch has no journal
-	exchanged   atomic.Pointer[[]epoch.Link] // see EpochExchange
-	logOnly     bool                         // ignore later epochs, which would replace the state in the log
+	cluster             *Cluster
+	epochs              *epochTracker
+	unjournaledWorkload *workloads.Workload          // nil if the first epoch has no journal
+	linksFromPeers      atomic.Pointer[[]epoch.Link] // see EpochExchange
+	// set for an offline replay, where a later epoch would replace the logged state
+	ignoresLaterEpochs bool
 
 	followErr error // why the cluster cannot have followers, or nil
 }
@@ -66,8 +67,8 @@ func (x *System) Epoch() (*epoch.Record, []epoch.Link) {
 	return x.epochs.record, x.epochs.links
 }
 
-// Follow sets a function that is called, on the node's lane, whenever a node of this process enters an epoch. Call
-// Follow before the nodes start.
+// Follow registers a callback that runs whenever a node of this process enters an epoch. The callback runs on that
+// node's event loop. Call Follow before the nodes start.
 func (x *System) Follow(entered func(r *epoch.Record, links []epoch.Link)) {
 	x.epochs.onEnter = entered
 }
@@ -78,14 +79,14 @@ func EnterEpoch(x *System, r *epoch.Record, links []epoch.Link) { x.epochs.enter
 // Of returns the cluster from which a system was built.
 func Of(x *System) *Cluster { return x.cluster }
 
-// NewSystem builds the application and its clients for a scenario that agrees with the
-// cluster on everything but the load. With a nil scenario the system runs only protocol clients: its Load is empty, and
-// the program need not contain the application.
+// NewSystem builds the application and its clients for the scenario s, which may differ from the cluster's scenario
+// only in its load. If s is nil, the system runs only protocol clients: its Load is empty, and the program need not
+// contain the application.
 func NewSystem(c *Cluster, s *scenario.Scenario) (*System, error) {
 	return newSystem(c, s, cmp.Or(s, c.scenario).Entry())
 }
 
-// NewReplicaSystem is NewSystem for the process of a replica with this node file.
+// NewReplicaSystem is like [NewSystem], but also applies the settings from a replica's node file.
 func NewReplicaSystem(c *Cluster, n *Node, s *scenario.Scenario) (*System, error) {
 	c.backgroundSnapshots = n.BackgroundSnapshots
 	return NewSystem(c, s)
@@ -93,7 +94,7 @@ func NewReplicaSystem(c *Cluster, n *Node, s *scenario.Scenario) (*System, error
 
 func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, error) {
 	x := &System{cluster: c, epochs: &epochTracker{record: new(epoch.Record)}}
-	if c.founders > 0 {
+	if c.initialReplicaCount > 0 {
 		x.epochs.record = c.Founding()
 	}
 	var err error
@@ -101,7 +102,7 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 		return nil, err
 	}
 	if x.Entry, err = c.withEpochs(e, epoch.Options{
-		Known: x.knownLinks(), Entered: x.epochs.enter, Application: x.applicationAt, Migrate: x.removeJournal,
+		Known: x.knownLinksFunc(), Entered: x.epochs.enter, Application: x.applicationAt, Migrate: x.removeJournal,
 		Prepare: func(app protocols.Application, r *epoch.Record) { Prepare(x, app, r) }, Supports: c.checkRules,
 	}); err != nil {
 		return nil, err
@@ -127,7 +128,8 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 		return x, x.buildGenesisWorkload(c, s)
 	}
 	x.Load, err = workloads.New(s.Spec(), workloads.Env{
-		Scheme: auth.RealApp(), Chain: scenarioChainID, Successors: c.Restored.successors(), N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
+		Scheme: auth.RealApp(), Chain: scenarioChainID, Successors: c.Restored.successorChainIDs(), N: s.N, F: s.F,
+		Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin),
 		Collector: protocols.Group{protocols.FirstClient + protocols.NodeID(s.Clients)}, Seed: uint64(s.Seed), Committee: x.currentCommittee,
 		Cofactored: c.WorkloadSignatures == string(auth.Batch), Rules: uint8(c.WorkloadRules),
@@ -135,14 +137,16 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 	return x, err
 }
 
-// ShareApplication makes x use the application constructors and genesis of another system of the same cluster.
-func ShareApplication(x, from *System) { x.Load, x.unjournaled = from.Load, from.unjournaled }
+// ShareApplication copies the application constructors and the genesis to x from another system of the same cluster.
+func ShareApplication(x, from *System) {
+	x.Load, x.unjournaledWorkload = from.Load, from.unjournaledWorkload
+}
 
 // Config returns the configuration of a node.
 func (x *System) Config(self protocols.NodeID, s *scenario.Scenario) *protocols.Config {
 	return &protocols.Config{
 		Cluster: x.Directory.Cluster, Self: self, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N),
-		Options: s.Options.Resolved, NewApplication: x.Load.NewApplication, Readers: x.cluster.readers(),
+		Options: s.Options.Resolved, NewApplication: x.Load.NewApplication, Readers: x.cluster.blockReaderIDs(),
 		Keepers: x.cluster.backupClients(), Inherited: x.cluster.restoredStateOpener(),
 	}
 }
@@ -164,12 +168,12 @@ func StorageGenesis(x *System) protocols.Digest {
 	if c.Resolved().Edge() { // the option changes batch digests, too
 		genesis = sha256.Sum256(append([]byte("edgebft/option edge"), genesis[:]...))
 	}
-	// A replica with a different first epoch record could diverge. Only the last byte changes, because operators compare
-	// the digest's prefix with the hash of the genesis file.
+	// Include the initial version, because replicas that disagree on it could diverge. Change only the last byte,
+	// because operators compare the digest's prefix with the hash of the genesis file.
 	if c.InitialVersion > 1 {
 		genesis[len(genesis)-1] ^= byte(c.InitialVersion)
 	}
-	return c.Restored.genesis(genesis)
+	return c.Restored.genesisDigest(genesis)
 }
 
 // Stopping is the timeout for a node's shutdown.

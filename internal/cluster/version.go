@@ -10,10 +10,12 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// OptionsVersion is the cluster version from which a reconfiguration can change the options block and edge.
+// OptionsVersion is the minimum cluster version in which a reconfiguration can change the protocol options "block" and
+// "edge".
 const OptionsVersion = 6
 
-// InitialVersion returns the version of a new cluster. If requested is 0, that is the newest that the scenario allows.
+// InitialVersion validates the requested version for a new cluster and returns it. A request for 0 selects the newest
+// version that the scenario allows.
 func InitialVersion(s *scenario.Scenario, requested int) (int, error) {
 	newest, limitedBy := int(epoch.MaxVersion()), "this release"
 	if !Changing(s.Entry()) {
@@ -29,4 +31,4 @@ func InitialVersion(s *scenario.Scenario, requested int) (int, error) {
 
 // InitialWorkloadRules returns Cluster.WorkloadRules for a new cluster of the given version. The result is at least 6,
 // because release 0.4 creates clusters of version 1 with those rules.
-func InitialWorkloadRules(version int) int { return int(max(6, rulesOf(uint32(version)))) }
+func InitialWorkloadRules(version int) int { return int(max(6, maxLedgerRules(uint32(version)))) }

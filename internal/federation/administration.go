@@ -2,7 +2,8 @@
 
 package federation
 
-// Open registers the other ledger that the terms name. At a hub, the caller debits t.Backing.
+// Open registers the other ledger in t as a peer of l. If l is the hub, the caller must debit t.Backing from an
+// account.
 func Open(l Ledger, t Terms) error {
 	atHub, peer := t.Hub.Chain == l.Chain(), t.Hub
 	if atHub {
@@ -43,18 +44,18 @@ func FreezeFormerPeers(l Ledger) {
 	}
 }
 
-// freeze freezes a peer, but keeps the unacknowledged packets: the peer may still accept them, and administrators need
-// them for payouts.
+// freeze ends all traffic with a peer. It keeps the unacknowledged packets, because the peer may still accept them, and
+// because administrators need them to decide on payouts.
 func freeze(l Ledger, k Pair) {
 	p := l.WritablePeer(k)
 	p.Unclaimed += p.Backing(k)
 	p.Frozen = true
 	for n := p.Acked + 1; n <= p.Out.Count; n++ {
-		handOver(l, RowKey{k, n})
+		notifyHandedOver(l, RowKey{k, n})
 	}
 }
 
-// Unclaimed returns the unclaimed money of a peer, under all chain ids that this ledger has had.
+// Unclaimed returns the sum of [Peer.Unclaimed] for one peer, over all chain ids that this ledger has had.
 func Unclaimed(v View, peer uint32) (total uint64) {
 	for _, k := range v.Peers() {
 		if k.Remote == peer {
@@ -64,7 +65,8 @@ func Unclaimed(v View, peer uint32) (total uint64) {
 	return total
 }
 
-// Withdraw takes unclaimed money of a peer, which the caller credits. It returns false if there is too little.
+// Withdraw subtracts amount from a peer's unclaimed money; the caller must credit it to an account. Withdraw returns
+// false and changes nothing if the unclaimed money is insufficient.
 func Withdraw(l Ledger, peer uint32, amount uint64) bool {
 	if amount > Unclaimed(l, peer) {
 		return false

@@ -13,40 +13,40 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// newAuditor audits all further operations of some ledgers.
+// newAuditor returns an auditor that records all further operations of the given ledgers.
 func newAuditor(ledgers ...*ledger) *audit.Auditor {
 	a := audit.New()
 	for _, l := range ledgers {
-		l.audited = a.Add(l.State).Watch(l.State)
+		l.auditedApp = a.Add(l.State).Watch(l.State)
 	}
 	return a
 }
 
 func (l *ledger) Apply(op []byte, verify protocols.Verify) []byte {
-	if l.audited != nil {
-		return l.audited.Apply(op, verify)
+	if l.auditedApp != nil {
+		return l.auditedApp.Apply(op, verify)
 	}
 	return l.State.Apply(op, verify)
 }
 
 func TestAuditFollowsPaymentsToTheirEnd(t *testing.T) {
 	hub, a, b := newFederation(t, 4)
-	late := newLedger(t, 4, 0, modelled(4))
+	late := newLedger(t, 4, 0, newModelledRing(4))
 	auditor := newAuditor(hub, a, b, late)
-	open(hub, late, 4)
+	openSite(hub, late, 4)
 	hub.pay(b, 3)
-	late.pay(b, 2) // the second finds the stream full
-	a.must(user, &market.RemoteTransfer{Chain: 9, Amount: 5})
-	a.must(user, &market.RemoteTransfer{Chain: 4, Amount: 6})
-	require.Equal(t, market.ErrFunds, a.submit(user, &market.RemoteTransfer{Chain: 1, Amount: funds}))
+	late.pay(b, 2) // the hub's stream to b has no room for the second payment
+	a.mustSubmit(user, &market.RemoteTransfer{Chain: 9, Amount: 5})
+	a.mustSubmit(user, &market.RemoteTransfer{Chain: 4, Amount: 6})
+	require.Equal(t, market.ErrFunds, a.submit(user, &market.RemoteTransfer{Chain: 1, Amount: initialFunds}))
 	require.Nil(t, auditor.Finish())
 	require.Equal(t, 7, auditor.Pending())
 	require.Equal(t, 7, auditor.Unacknowledged())
 	settle(hub, late, a, b)
 
 	a.pay(b, 1)
-	hub.must(admin, &market.PeerFreeze{Peer: a.Chain()})
-	hub.must(admin, &market.UnclaimedPay{Peer: a.Chain(), To: user, Amount: 9})
+	hub.mustSubmit(admin, &market.PeerFreeze{Peer: a.Chain()})
+	hub.mustSubmit(admin, &market.UnclaimedPay{Peer: a.Chain(), To: user, Amount: 9})
 	settle(hub, a)
 	require.Nil(t, auditor.Finish())
 	require.Zero(t, auditor.Pending()+auditor.Unacknowledged())
@@ -63,18 +63,18 @@ func TestAuditReportsViolations(t *testing.T) {
 	writable := func(l *ledger) federation.Ledger { return l.Federation().(federation.Ledger) }
 	for name, c := range map[string]struct {
 		invariant string
-		bySite    bool // a Byzantine site may do this
+		bySite    bool // not a violation if the site is marked as Byzantine
 		cause     func(hub, site *ledger)
 	}{
-		"unsent packet":  {audit.Prefix, true, func(h, s *ledger) { h.take(s.forge(h, 0, forged)) }},
-		"changed packet": {audit.Prefix, true, func(h, s *ledger) { s.pay(h, 1); h.take(s.forge(h, 0, forged)) }},
-		"false ack":      {audit.Prefix, true, func(h, s *ledger) { h.pay(s, 1); h.take(s.forge(h, 1)) }},
-		"frozen peer":    {audit.Freeze, true, func(h, s *ledger) { h.take(s.forge(h, 0, federation.Packet{Kind: 1})) }},
+		"unsent packet":  {audit.Prefix, true, func(h, s *ledger) { h.applyRelayed(s.forge(h, 0, forged)) }},
+		"changed packet": {audit.Prefix, true, func(h, s *ledger) { s.pay(h, 1); h.applyRelayed(s.forge(h, 0, forged)) }},
+		"false ack":      {audit.Prefix, true, func(h, s *ledger) { h.pay(s, 1); h.applyRelayed(s.forge(h, 1)) }},
+		"frozen peer":    {audit.Freeze, true, func(h, s *ledger) { h.applyRelayed(s.forge(h, 0, federation.Packet{Kind: 1})) }},
 		"new money":      {audit.Money, false, func(h, _ *ledger) { writable(h).Credit(user, 1) }},
-		"lost backing":   {audit.Backing, false, func(h, s *ledger) { writable(h).WritablePeer(h.pair(s)).Terms.Backing-- }},
+		"lost backing":   {audit.Backing, false, func(h, s *ledger) { writable(h).WritablePeer(h.peerKey(s)).Terms.Backing-- }},
 		"wrong account": {audit.Payment, false, func(h, s *ledger) {
 			s.pay(h, 1)
-			h.Apply(s.next(h, 1), func(protocols.SigCheck) bool { return writable(h).Credit(admin, 1) })
+			h.Apply(s.nextOperation(h, 1), func(protocols.SigCheck) bool { return writable(h).Credit(admin, 1) })
 		}},
 	} {
 		for _, distrusted := range []bool{false, true} {

@@ -17,25 +17,25 @@ const MaxPackets = 512
 // the state rather than inclusion in a block, because a block also contains rejected transactions.
 type Delivery struct {
 	Header
-	// Certificate has the epoch of Header.Validators.
+	// Certificate certifies the sender's state. It belongs to the same epoch as Header.Validators.
 	Certificate smr.Certificate
-	// Sender is the sending ledger's row about the receiver.
+	// Sender is the [Peer] entry that the sending ledger stores for the receiver.
 	Sender      Peer
 	SenderProof merkle.Proof
-	// Packets follow the first After packets of the stream.
+	// After is the number of packets in the stream that precede Packets.
 	After   uint64
 	Packets []Packet
 	// LastProof proves the Row of the last packet. It is encoded only if IsPartial.
 	LastProof merkle.Proof
 
-	streams []Stream // set by verify: the receiver's stream after each new packet
+	streamAfterPacket []Stream // set by verify: the receiver's stream after each new packet
 }
 
 // End returns the number of the last packet.
 func (d *Delivery) End() uint64 { return d.After + uint64(len(d.Packets)) }
 
-// IsPartial reports whether the packets end before the sender's stream does. If not, the stream's head hash proves
-// them.
+// IsPartial reports whether the sender's stream has further packets after those in d. A partial delivery needs
+// LastProof; in a complete delivery, the stream's head hash proves the packets.
 func (d *Delivery) IsPartial() bool { return len(d.Packets) > 0 && d.End() < d.Sender.Out.Count }
 
 // Encode returns the operation.
@@ -57,32 +57,34 @@ func (d *Delivery) Encode() []byte {
 	return b
 }
 
-func (r *reader) delivery(h Header) *Delivery {
+func (r *reader) readDelivery(h Header) *Delivery {
 	d := &Delivery{Header: h}
 	c := &d.Certificate
 	*c = smr.Certificate{Epoch: h.Validators.Record.Epoch, Applied: r.u64(), Block: r.hash(), Root: r.hash(), State: r.hash()}
-	for range r.count(MaxValidators, 1+protocols.SignatureSize) {
+	for range r.readCount(MaxValidators, 1+protocols.SignatureSize) {
 		c.Signers = append(c.Signers, protocols.NodeID(r.u8()))
 		c.Signatures = append(c.Signatures, r.take(protocols.SignatureSize))
 	}
 	r.require(d.Sender.Decode(r.take(PeerSize)))
-	d.SenderProof, d.After, d.Packets = r.proof(), r.u64(), make([]Packet, r.count(MaxPackets, PacketSize))
+	d.SenderProof, d.After, d.Packets = r.readProof(), r.u64(), make([]Packet, r.readCount(MaxPackets, PacketSize))
 	for i := range d.Packets {
-		d.Packets[i] = r.packet()
+		d.Packets[i] = r.readPacket()
 	}
 	r.require(d.After <= d.End() && d.End() <= d.Sender.Out.Count)
 	if d.IsPartial() {
-		d.LastProof = r.proof()
+		d.LastProof = r.readProof()
 	}
 	return d
 }
 
 func (d *Delivery) advances(p *Peer) bool {
-	return len(d.Packets) > 0 && d.End() > p.In.Count || d.Sender.In.Count > p.Acked || d.closes(p)
+	return len(d.Packets) > 0 && d.End() > p.In.Count || d.Sender.In.Count > p.Acked || d.endsStream(p)
 }
 
-// closes reports whether the sender has frozen the receiver, and has no further packets for it.
-func (d *Delivery) closes(p *Peer) bool { return d.Sender.Frozen && p.In.Count >= d.Sender.Out.Count }
+// endsStream reports whether the sender has frozen the receiver, and the receiver has all of the sender's packets.
+func (d *Delivery) endsStream(p *Peer) bool {
+	return d.Sender.Frozen && p.In.Count >= d.Sender.Out.Count
+}
 
 func (d *Delivery) verify(p *Peer, verify protocols.Verify) error {
 	if d.Sender.Terms != p.Terms {
@@ -114,7 +116,7 @@ func (d *Delivery) verifyProofs(p *Peer, verify protocols.Verify) error {
 	in := p.In
 	for in.Count < d.End() {
 		in = in.Extend(sender, &d.Packets[in.Count-d.After])
-		d.streams = append(d.streams, in)
+		d.streamAfterPacket = append(d.streamAfterPacket, in)
 	}
 	if d.IsPartial() {
 		last := Row{d.Packets[len(d.Packets)-1], in.Head}
@@ -128,20 +130,20 @@ func (d *Delivery) verifyProofs(p *Peer, verify protocols.Verify) error {
 
 func (d *Delivery) apply(l Ledger) (outcomes []Outcome) {
 	k := d.Receiver
-	acknowledge(l, k, d.Sender.In.Count) // first, to make room for returns
-	for i, packet := range d.Packets[len(d.Packets)-len(d.streams):] {
+	acknowledge(l, k, d.Sender.In.Count) // do this first, to free room in the stream for returned payments
+	for i, packet := range d.Packets[len(d.Packets)-len(d.streamAfterPacket):] {
 		if !isLegitimate(l, k, &packet) {
 			freeze(l, k)
 			return outcomes
 		}
-		l.WritablePeer(k).In = d.streams[i]
+		l.WritablePeer(k).In = d.streamAfterPacket[i]
 		take := takeReturn
 		if packet.Kind == Payment {
 			take = takePayment
 		}
 		outcomes = append(outcomes, take(l, k, packet))
 	}
-	if d.closes(l.Peer(k)) {
+	if d.endsStream(l.Peer(k)) {
 		freeze(l, k)
 	}
 	return outcomes

@@ -20,13 +20,14 @@ func decodeDelivery(t *testing.T, op []byte) *federation.Delivery {
 	return o.(*federation.Delivery)
 }
 
-// sampleOperations returns a hub, and a partial DELIVER, a complete one and an UPDATE that it accepts in this order.
+// sampleOperations returns a hub and three operations that the hub accepts in this order: a partial DELIVER, a complete
+// DELIVER and an UPDATE.
 func sampleOperations(t testing.TB) (*ledger, [][]byte) {
 	hub, a, b := newFederation(t, 8)
 	a.pay(b, 3)
-	ops := [][]byte{a.next(hub, 2), a.next(hub, 3)}
+	ops := [][]byte{a.nextOperation(hub, 2), a.nextOperation(hub, 3)}
 	a.cluster.Reconfigure()
-	return hub, append(ops, a.next(hub, 1))
+	return hub, append(ops, a.nextOperation(hub, 1))
 }
 
 func TestAlteredAndTruncatedOperationsAreRejected(t *testing.T) {
@@ -35,13 +36,13 @@ func TestAlteredAndTruncatedOperationsAreRejected(t *testing.T) {
 		for i := range op {
 			altered := bytes.Clone(op)
 			altered[i] ^= 1
-			require.NotEqual(t, market.OK, hub.take(altered), "byte %d", i)
-			require.Equal(t, market.ErrEncoding, hub.take(op[:i]))
+			require.NotEqual(t, market.OK, hub.applyRelayed(altered), "byte %d", i)
+			require.Equal(t, market.ErrEncoding, hub.applyRelayed(op[:i]))
 		}
-		require.Equal(t, market.ErrEncoding, hub.take(append(bytes.Clone(op), 0)))
+		require.Equal(t, market.ErrEncoding, hub.applyRelayed(append(bytes.Clone(op), 0)))
 	}
 	for _, op := range ops {
-		require.Equal(t, market.OK, hub.take(op))
+		require.Equal(t, market.OK, hub.applyRelayed(op))
 		require.Empty(t, hub.Checks(nil, op))
 		result := hub.Apply(op, func(protocols.SigCheck) bool { panic("a replay must cost no verification") })
 		require.Equal(t, market.ErrRelayStale, market.CodeOf(result))
@@ -63,56 +64,56 @@ func TestDeliveriesInAnyOrderYieldAPrefix(t *testing.T) {
 		}
 	}
 	for range 3000 {
-		hub.take(ops[random.IntN(len(ops))])
+		hub.applyRelayed(ops[random.IntN(len(ops))])
 	}
 	require.Len(t, hub.receipts, payments)
 	for i, r := range hub.receipts {
 		require.EqualValues(t, i+1, r.Nonce)
 	}
-	require.EqualValues(t, funds+payments, hub.account(user).Balance)
+	require.EqualValues(t, initialFunds+payments, hub.account(user).Balance)
 }
 
 func TestDeliveryIsBoundToBothLedgers(t *testing.T) {
 	hub, a, b := newFederation(t, 8)
 	hub.pay(a, 1)
-	op := hub.next(a, 1)
-	require.Equal(t, market.ErrPeerUnknown, b.take(op))
-	require.Equal(t, market.ErrPeerUnknown, hub.take(op))
+	op := hub.nextOperation(a, 1)
+	require.Equal(t, market.ErrPeerUnknown, b.applyRelayed(op))
+	require.Equal(t, market.ErrPeerUnknown, hub.applyRelayed(op))
 	d := decodeDelivery(t, op)
-	d.Receiver = b.pair(hub)
-	require.Equal(t, market.ErrPeerTerms, b.take(d.Encode()))
-	d.Sender.Terms = b.peer(hub).Terms
-	require.Equal(t, market.ErrRelayProof, b.take(d.Encode()))
+	d.Receiver = b.peerKey(hub)
+	require.Equal(t, market.ErrPeerTerms, b.applyRelayed(d.Encode()))
+	d.Sender.Terms = b.peerRow(hub).Terms
+	require.Equal(t, market.ErrRelayProof, b.applyRelayed(d.Encode()))
 
-	namesake := newLedger(t, a.Chain(), 0, modelled(9))
-	namesake.must(admin, terms(hub, namesake, 8))
-	require.Equal(t, market.ErrPeerTerms, namesake.take(op))
+	namesake := newLedger(t, a.Chain(), 0, newModelledRing(9))
+	namesake.mustSubmit(admin, siteOpenTx(hub, namesake, 8))
+	require.Equal(t, market.ErrPeerTerms, namesake.applyRelayed(op))
 	namesake.pay(hub, 1)
-	require.Equal(t, market.ErrRelayProof, hub.take(namesake.next(hub, 1)))
+	require.Equal(t, market.ErrRelayProof, hub.applyRelayed(namesake.nextOperation(hub, 1)))
 }
 
 func TestRetiredAndTooFewKeysProveNothing(t *testing.T) {
 	hub, a, _ := newFederation(t, 8)
 	a.pay(hub, 1)
-	retired := a.next(hub, 1)
+	retired := a.nextOperation(hub, 1)
 	a.cluster.Reconfigure()
-	require.Equal(t, market.OK, hub.take(a.next(hub, 1)))
-	require.Equal(t, market.ErrRelayStale, hub.take(retired))
+	require.Equal(t, market.OK, hub.applyRelayed(a.nextOperation(hub, 1)))
+	require.Equal(t, market.ErrRelayStale, hub.applyRelayed(retired))
 
 	d := decodeDelivery(t, retired)
 	d.Validators = a.cluster.Validators()
-	require.Equal(t, market.ErrRelayProof, hub.take(d.Encode()))
+	require.Equal(t, market.ErrRelayProof, hub.applyRelayed(d.Encode()))
 
-	d = decodeDelivery(t, a.next(hub, 1))
+	d = decodeDelivery(t, a.nextOperation(hub, 1))
 	require.Len(t, hub.Checks(nil, d.Encode()), 2)
 	d.Certificate.Signers = d.Certificate.Signers[:1]
-	require.Equal(t, market.ErrRelayProof, hub.take(d.Encode()))
+	require.Equal(t, market.ErrRelayProof, hub.applyRelayed(d.Encode()))
 }
 
 func TestPeerCannotAcknowledgeUnsentPackets(t *testing.T) {
 	hub, a, _ := newFederation(t, 8)
 	hub.pay(a, 1)
-	require.Equal(t, market.ErrRelayProof, hub.take(a.forge(hub, 2)))
+	require.Equal(t, market.ErrRelayProof, hub.applyRelayed(a.forge(hub, 2)))
 }
 
 func FuzzApply(f *testing.F) {

@@ -23,8 +23,8 @@ func (r *reader) require(ok bool) {
 	}
 }
 
-// done reports whether the input was valid and has been consumed.
-func (r *reader) done() bool { return !r.malformed && len(r.rest) == 0 }
+// isFullyDecoded reports whether the input was valid and has been consumed.
+func (r *reader) isFullyDecoded() bool { return !r.malformed && len(r.rest) == 0 }
 
 func (r *reader) take(n int) (b []byte) {
 	if r.require(n <= len(r.rest)); r.malformed {
@@ -40,14 +40,15 @@ func (r *reader) u32() uint32 { return be.Uint32(r.take(4)) }
 func (r *reader) u64() uint64 { return be.Uint64(r.take(8)) }
 func (r *reader) hash() Hash  { return Hash(r.take(len(Hash{}))) }
 
-func (r *reader) flag() bool {
+func (r *reader) readBool() bool {
 	b := r.u8()
 	r.require(b <= 1)
 	return b == 1
 }
 
-// count reads the length of a list whose elements have a size in bytes.
-func (r *reader) count(limit, size int) int {
+// readCount reads the length of a list. The input is malformed if the length exceeds limit, or if too few bytes remain
+// for that many elements of the given size.
+func (r *reader) readCount(limit, size int) int {
 	n := int(r.u16())
 	if r.require(n <= limit && n*size <= len(r.rest)); r.malformed {
 		return 0
@@ -64,7 +65,7 @@ func appendFlag(dst []byte, v bool) []byte {
 	return append(dst, 0)
 }
 
-// appendProof encodes the proof of a row that is present.
+// appendProof appends the encoding of a Merkle inclusion proof. Proofs of absence are not supported.
 func appendProof(dst []byte, p *merkle.Proof) []byte {
 	dst = appendCount(be.AppendUint64(dst, p.Count), len(p.Siblings))
 	for i := range p.Siblings {
@@ -73,9 +74,9 @@ func appendProof(dst []byte, p *merkle.Proof) []byte {
 	return dst
 }
 
-func (r *reader) proof() merkle.Proof {
+func (r *reader) readProof() merkle.Proof {
 	const maxDepth = 256
-	p := merkle.Proof{Count: r.u64(), Siblings: make([]Hash, r.count(maxDepth, len(Hash{})))}
+	p := merkle.Proof{Count: r.u64(), Siblings: make([]Hash, r.readCount(maxDepth, len(Hash{})))}
 	for i := range p.Siblings {
 		p.Siblings[i] = r.hash()
 	}

@@ -20,28 +20,28 @@ import (
 // Accounts of every test ledger, and the initial balance of the user.
 const (
 	admin, user, validator = 1, 2, 3
-	funds                  = 100_000
+	initialFunds           = 100_000
 )
 
 // ledger is a marketplace whose validators certify each operation at once.
 type ledger struct {
 	*market.State
-	t        testing.TB
-	genesis  *market.Genesis
-	scheme   protocols.AppScheme
-	cluster  *fedtest.Cluster
-	receipts []federation.Receipt
-	audited  protocols.Application // see newAuditor
+	t          testing.TB
+	genesis    *market.Genesis
+	scheme     protocols.AppScheme
+	cluster    *fedtest.Cluster
+	receipts   []federation.Receipt
+	auditedApp protocols.Application // see newAuditor
 }
 
 func newLedger(t testing.TB, chain uint32, adminFunds uint64, ring *auth.Ring) *ledger {
 	l := &ledger{t: t, scheme: ring.App(), cluster: fedtest.NewCluster(ring)}
 	l.genesis = &market.Genesis{
 		Chain: chain, Rules: market.MaxRules(), Replicas: []uint64{validator}, AdminQuorum: 1,
-		Params: []market.GenesisParam{{Key: market.OpenObjects, Value: funds}},
+		Params: []market.GenesisParam{{Key: market.OpenObjects, Value: initialFunds}},
 		Accounts: []market.GenesisAccount{
 			{ID: admin, Key: l.key(admin), Roles: market.Admin, Balance: adminFunds},
-			{ID: user, Key: l.key(user), Balance: funds},
+			{ID: user, Key: l.key(user), Balance: initialFunds},
 			{ID: validator, Key: l.key(validator), Roles: market.Replica},
 		},
 	}
@@ -51,17 +51,18 @@ func newLedger(t testing.TB, chain uint32, adminFunds uint64, ring *auth.Ring) *
 	return l
 }
 
-func modelled(cluster uint64) *auth.Ring { return auth.NewFederated(cluster, 1) }
+func newModelledRing(cluster uint64) *auth.Ring { return auth.NewFederated(cluster, 1) }
 
 // newFederation returns the hub with chain id 1, and its sites 2 and 3.
 func newFederation(t testing.TB, window uint32) (hub, a, b *ledger) {
-	hub, a, b = newLedger(t, 1, 10*funds, modelled(1)), newLedger(t, 2, 0, modelled(2)), newLedger(t, 3, 0, modelled(3))
-	open(hub, a, window)
-	open(hub, b, window)
+	hub, a, b = newLedger(t, 1, 10*initialFunds, newModelledRing(1)), newLedger(t, 2, 0,
+		newModelledRing(2)), newLedger(t, 3, 0, newModelledRing(3))
+	openSite(hub, a, window)
+	openSite(hub, b, window)
 	return hub, a, b
 }
 
-func terms(hub, site *ledger, window uint32) *market.SiteOpen {
+func siteOpenTx(hub, site *ledger, window uint32) *market.SiteOpen {
 	return &market.SiteOpen{
 		Hub: hub.Chain(), HubEpoch: hub.cluster.Epoch(), HubValidators: hub.cluster.Validators().Digest(),
 		Site: site.Chain(), SiteEpoch: site.cluster.Epoch(), SiteValidators: site.cluster.Validators().Digest(),
@@ -69,9 +70,9 @@ func terms(hub, site *ledger, window uint32) *market.SiteOpen {
 	}
 }
 
-func open(hub, site *ledger, window uint32) {
-	hub.must(admin, terms(hub, site, window))
-	site.must(admin, terms(hub, site, window))
+func openSite(hub, site *ledger, window uint32) {
+	hub.mustSubmit(admin, siteOpenTx(hub, site, window))
+	site.mustSubmit(admin, siteOpenTx(hub, site, window))
 }
 
 func (l *ledger) key(account byte) market.Key      { return l.scheme.Public([32]byte{account}) }
@@ -83,11 +84,11 @@ func (l *ledger) account(id uint64) market.Account {
 	return a
 }
 
-func (l *ledger) pair(peer *ledger) federation.Pair {
+func (l *ledger) peerKey(peer *ledger) federation.Pair {
 	return federation.Pair{Local: l.Chain(), Remote: peer.Chain()}
 }
 
-func (l *ledger) peer(peer *ledger) federation.Peer { return *l.Federation().Peer(l.pair(peer)) }
+func (l *ledger) peerRow(peer *ledger) federation.Peer { return *l.Federation().Peer(l.peerKey(peer)) }
 
 func (l *ledger) submit(sender uint64, p market.Payload) market.Code {
 	return market.CodeOf(l.Apply(l.sign(sender, p), l.verify))
@@ -102,22 +103,22 @@ func (l *ledger) sign(sender uint64, p market.Payload) []byte {
 	return op
 }
 
-func (l *ledger) must(sender uint64, p market.Payload) {
+func (l *ledger) mustSubmit(sender uint64, p market.Payload) {
 	l.t.Helper()
 	require.Equal(l.t, market.OK, l.submit(sender, p))
 }
 
-// pay sends count payments of 1 token to the user of another ledger.
+// pay sends the given number of 1-token payments to the user account of another ledger.
 func (l *ledger) pay(to *ledger, count int) {
 	l.t.Helper()
 	for range count {
-		l.must(user, &market.RemoteTransfer{Chain: to.Chain(), Key: to.key(user), Amount: 1})
+		l.mustSubmit(user, &market.RemoteTransfer{Chain: to.Chain(), Key: to.key(user), Amount: 1})
 	}
 }
 
-// take applies a relayed operation. It also checks that Verify predicts the result, that a rejection changes nothing,
-// and that the operation can be rolled back.
-func (l *ledger) take(op []byte) market.Code {
+// applyRelayed applies a relayed operation. It also checks that Verify predicts the result, that a rejection changes
+// nothing, and that the operation can be rolled back.
+func (l *ledger) applyRelayed(op []byte) market.Code {
 	l.t.Helper()
 	version, root := l.Version(), l.Root()
 	_, err := federation.Verify(l.Federation(), op, l.verify)
@@ -131,42 +132,43 @@ func (l *ledger) take(op []byte) market.Code {
 	return code
 }
 
-// next returns the next operation for a peer, with at most limit packets.
-func (l *ledger) next(to *ledger, limit int) []byte {
+// nextOperation returns the next operation for a peer, with at most limit packets.
+func (l *ledger) nextOperation(to *ledger, limit int) []byte {
 	status, _ := to.source().Status(l.Chain())
 	return l.source().Next(to.Chain(), status.Received, limit, true)
 }
 
-// carry relays everything in one direction, and reports whether there was anything.
-func carry(from, to *ledger) (moved bool) {
+// relayAll relays all pending operations in one direction, and reports whether there were any.
+func relayAll(from, to *ledger) (moved bool) {
 	from.t.Helper()
-	for op := from.next(to, federation.MaxPackets); op != nil; op = from.next(to, federation.MaxPackets) {
-		require.Equal(from.t, market.OK, to.take(op))
+	for op := from.nextOperation(to, federation.MaxPackets); op != nil; op = from.nextOperation(to, federation.MaxPackets) {
+		require.Equal(from.t, market.OK, to.applyRelayed(op))
 		moved = true
 	}
 	return moved
 }
 
-// settle relays until nothing moves, and checks that each site is backed exactly.
+// settle relays operations until none are pending. It then checks that the hub's backing for each unfrozen site equals
+// that site's money.
 func settle(hub *ledger, sites ...*ledger) {
 	hub.t.Helper()
 	for moved := true; moved; {
 		moved = false
 		for _, site := range sites {
-			up, down := carry(site, hub), carry(hub, site)
+			up, down := relayAll(site, hub), relayAll(hub, site)
 			moved = moved || up || down
 		}
 	}
 	for _, site := range sites {
-		if p := hub.peer(site); !p.Frozen {
-			require.Equal(hub.t, federation.Supply(site.Federation()), p.Backing(hub.pair(site)))
+		if p := hub.peerRow(site); !p.Frozen {
+			require.Equal(hub.t, federation.Supply(site.Federation()), p.Backing(hub.peerKey(site)))
 		}
 		require.Zero(hub.t, site.account(user).Open)
 	}
 }
 
-// restored returns the ledger after a backup and a restore under a new chain id.
-func (l *ledger) restored(chain uint32) *ledger {
+// restoreFromBackup returns the ledger after a backup and a restore under a new chain id.
+func (l *ledger) restoreFromBackup(chain uint32) *ledger {
 	var backup bytes.Buffer
 	require.NoError(l.t, l.Snapshot(&backup))
 	genesis := *l.genesis
@@ -174,13 +176,13 @@ func (l *ledger) restored(chain uint32) *ledger {
 	s, err := market.New(&genesis)
 	require.NoError(l.t, err)
 	require.NoError(l.t, s.Restore(&backup))
-	return &ledger{State: s, t: l.t, genesis: &genesis, scheme: l.scheme, cluster: fedtest.NewCluster(modelled(uint64(chain)))}
+	return &ledger{State: s, t: l.t, genesis: &genesis, scheme: l.scheme, cluster: fedtest.NewCluster(newModelledRing(uint64(chain)))}
 }
 
-// forge returns a delivery that the ledger's validators certify although their state has no such packets.
+// forge returns a validly certified delivery of packets that l never sent.
 func (l *ledger) forge(to *ledger, acks uint64, packets ...federation.Packet) []byte {
-	header := federation.Header{Receiver: to.pair(l), Validators: l.cluster.Validators()}
-	d := forge.Delivery(header, new(to.peer(l)), acks, packets...)
+	header := federation.Header{Receiver: to.peerKey(l), Validators: l.cluster.Validators()}
+	d := forge.Delivery(header, new(to.peerRow(l)), acks, packets...)
 	d.Certificate = *l.cluster.Certify(l.cluster.Epoch(), 1, d.Certificate.Root)
 	return d.Encode()
 }

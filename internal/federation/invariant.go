@@ -4,8 +4,9 @@ package federation
 
 import "fmt"
 
-// Check verifies the peers and streams of one ledger. rows is the number of packet rows in its state. It calls
-// onPending with the sender of each payment that awaits Ledger.OnHandedOver.
+// Check verifies the invariants of one ledger's peers and streams. rows is the number of packets stored in the ledger's
+// state. Check calls onPending with the sending account of each payment for which Ledger.OnHandedOver has not been
+// called yet.
 func Check(v View, rows int, onPending func(account uint64)) error {
 	free := Supply(v)
 	if free > MaxSupply {
@@ -44,7 +45,7 @@ func checkStream(v View, k Pair, onPending func(account uint64)) error {
 		if row.Head != s.Head || s.Count == p.Out.Count && row.Head != p.Out.Head {
 			return fmt.Errorf("packet %d breaks the hash chain", s.Count)
 		}
-		if row.sentBy(k.Local) && !p.Frozen {
+		if row.isPaymentFrom(k.Local) && !p.Frozen {
 			onPending(row.Account)
 		}
 	}

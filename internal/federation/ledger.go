@@ -31,12 +31,12 @@ type Ledger interface {
 	WritablePeer(Pair) *Peer
 	PutRow(RowKey, Row)
 	DeleteRow(RowKey)
-	// AccountOf returns the account that has a key, or 0.
+	// AccountOf returns the account with the given public key, or 0 if there is none.
 	AccountOf(key [32]byte) uint64
 	// Credit adds to a balance. It returns false if the account does not exist.
 	Credit(account, amount uint64) bool
-	// OnHandedOver is called once for each payment that an account of this ledger sent, when the peer has acknowledged
-	// it or is frozen.
+	// OnHandedOver is called once for each payment that an account of this ledger has sent. The call happens when the
+	// peer acknowledges the payment, or when the peer is frozen.
 	OnHandedOver(account uint64)
 }
 
@@ -58,7 +58,8 @@ func IsHub(v View) bool {
 	return len(peers) > 0 && v.Peer(peers[0]).IsSite(peers[0])
 }
 
-// HubOf returns the key of a site's hub. It is frozen only if all hubs of the site are.
+// HubOf returns the key of a site's hub. If the site has joined several hubs over time, HubOf prefers the hub that is
+// not frozen.
 func HubOf(v View) (hub Pair, ok bool) {
 	if IsHub(v) {
 		return hub, false
@@ -71,8 +72,8 @@ func HubOf(v View) (hub Pair, ok bool) {
 	return hub, ok
 }
 
-// Supply returns all money of a ledger. A site creates the money that it takes and destroys the money that it sends. A
-// hub only moves money to and from backings.
+// Supply returns the total money of a ledger. A site mints the money that it receives and burns the money that it
+// sends. A hub's supply is constant, because a hub only moves money to and from its sites' backings.
 func Supply(v View) uint64 {
 	supply := v.GenesisSupply()
 	if !IsHub(v) {
@@ -93,7 +94,7 @@ func Held(v View) (total uint64) {
 	return total
 }
 
-// activePeer returns a peer that exists and is not frozen.
+// activePeer returns the peer with key k, or an error if the peer is unknown or frozen.
 func activePeer(v View, k Pair) (*Peer, error) {
 	switch p := v.Peer(k); {
 	case p == nil || k.Local != v.Chain():

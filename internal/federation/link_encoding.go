@@ -16,9 +16,9 @@ func appendLink(dst []byte, l *epoch.Link) []byte {
 	return dst
 }
 
-// link accepts only the output of appendLink. It checks the declared lengths first, because the generated decoder
-// allocates arrays in advance.
-func (r *reader) link() (l epoch.Link) {
+// readLink decodes an epoch link, and accepts only the exact encoding that appendLink produces. It checks the declared
+// lengths against the input first, because the generated decoder allocates arrays before it reads their elements.
+func (r *reader) readLink() (l epoch.Link) {
 	encoded := r.rest
 	for values := 1; values > 0 && !r.malformed; values-- {
 		values += r.skipValue()
@@ -27,12 +27,13 @@ func (r *reader) link() (l epoch.Link) {
 	if !r.malformed {
 		encoded = encoded[:len(encoded)-len(r.rest)]
 		_, err := l.UnmarshalMsg(encoded)
-		r.require(err == nil && isUsable(&l.Record) && bytes.Equal(appendLink(nil, &l), encoded))
+		r.require(err == nil && hasValidSize(&l.Record) && bytes.Equal(appendLink(nil, &l), encoded))
 	}
 	return l
 }
 
-// skipValue skips a MessagePack value of a type that links have. Of an array, it skips only the header.
+// skipValue skips one MessagePack value. It supports only the types that occur in an epoch link. For an array, it skips
+// only the header and returns the number of elements.
 func (r *reader) skipValue() (elements int) {
 	var size uint32
 	switch lead := r.u8(); {

@@ -9,19 +9,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// prefix begins UPDATE and DELIVER. Its sixth byte is not a valid transaction type, so they never decode as one.
-const prefix = "RELAY/v1"
+// operationPrefix begins every UPDATE and DELIVER. Its sixth byte is not a valid transaction type, so these operations
+// cannot be mistaken for marketplace transactions.
+const operationPrefix = "RELAY/v1"
 
 const (
 	kindUpdate   = 1
 	kindDelivery = 2
 )
 
-// Header is common to both operations.
+// Header is the part that [Update] and [Delivery] have in common.
 type Header struct {
-	// Receiver is the key of the sending ledger's row at the receiving ledger.
+	// Receiver is the key under which the receiving ledger stores its [Peer] entry for the sender.
 	Receiver Pair
-	// Validators are the sender's, in the epoch that the receiver has stored.
+	// Validators are the sending ledger's validators, in the latest epoch known to the receiver.
 	Validators Validators
 }
 
@@ -38,33 +39,34 @@ type Operation interface {
 func (h *Header) header() *Header { return h }
 
 func (h *Header) encode(kind byte, size int) []byte {
-	return h.Validators.append(h.Receiver.Append(append(append(make([]byte, 0, size), prefix...), kind)))
+	return h.Validators.append(h.Receiver.Append(append(append(make([]byte, 0, size), operationPrefix...), kind)))
 }
 
 // IsOperation reports whether op begins like an UPDATE or a DELIVER.
-func IsOperation(op []byte) bool { return bytes.HasPrefix(op, []byte(prefix)) }
+func IsOperation(op []byte) bool { return bytes.HasPrefix(op, []byte(operationPrefix)) }
 
 // Decode returns an operation that may alias op, or ErrMalformed.
 func Decode(op []byte) (Operation, error) {
 	if !IsOperation(op) {
 		return nil, ErrMalformed
 	}
-	r := &reader{rest: op[len(prefix):]}
+	r := &reader{rest: op[len(operationPrefix):]}
 	var o Operation
-	switch kind, h := r.u8(), (Header{Pair{r.u32(), r.u32()}, r.validators()}); kind {
+	switch kind, h := r.u8(), (Header{Pair{r.u32(), r.u32()}, r.readValidators()}); kind {
 	case kindUpdate:
-		o = r.update(h)
+		o = r.readUpdate(h)
 	case kindDelivery:
-		o = r.delivery(h)
+		o = r.readDelivery(h)
 	}
-	if o == nil || !r.done() {
+	if o == nil || !r.isFullyDecoded() {
 		return nil, ErrMalformed
 	}
 	return o, nil
 }
 
-// admit makes the checks that need no signature and no proof.
-func admit(v View, op []byte) (Operation, *Peer, error) {
+// decodeAndPrecheck decodes op and looks up its sender. It makes only the checks that need no signature or proof
+// verification.
+func decodeAndPrecheck(v View, op []byte) (Operation, *Peer, error) {
 	o, err := Decode(op)
 	if err != nil {
 		return nil, nil, err
@@ -85,17 +87,17 @@ func admit(v View, op []byte) (Operation, *Peer, error) {
 // Verify returns the error that Apply would return, without changing the state. It also returns the sender's chain id
 // if the operation is valid.
 func Verify(v View, op []byte, verify protocols.Verify) (sender uint32, err error) {
-	o, p, err := admit(v, op)
+	o, p, err := decodeAndPrecheck(v, op)
 	if err != nil {
 		return 0, err
 	}
 	return o.header().Receiver.Remote, o.verify(p, verify)
 }
 
-// Checks appends the signatures of a DELIVER, so that a host can verify them in advance. Those of an UPDATE are left to
-// Apply, which stops at the first forged link.
+// Checks appends the signatures of a DELIVER to dst, so that a host can verify them in advance. It appends nothing for
+// an UPDATE: Apply verifies those signatures itself, and can stop at the first forged link.
 func Checks(dst []protocols.SigCheck, v View, op []byte) []protocols.SigCheck {
-	o, _, _ := admit(v, op)
+	o, _, _ := decodeAndPrecheck(v, op)
 	if d, ok := o.(*Delivery); ok {
 		_ = d.Validators.VerifyCertificate(&d.Certificate, func(c protocols.SigCheck) bool { // Apply reports errors
 			dst = append(dst, c)
@@ -105,10 +107,10 @@ func Checks(dst []protocols.SigCheck, v View, op []byte) []protocols.SigCheck {
 	return dst
 }
 
-// Apply executes an operation. If it takes packets, the result has the number of the first as a u64, and one Outcome
-// for each.
+// Apply executes an operation. If the ledger accepts packets, the result contains the first packet's number as a
+// uint64, followed by one Outcome byte per packet.
 func Apply(l Ledger, op []byte, verify protocols.Verify) (result []byte, err error) {
-	o, p, err := admit(l, op)
+	o, p, err := decodeAndPrecheck(l, op)
 	if err != nil {
 		return nil, err
 	}
@@ -125,16 +127,18 @@ func Apply(l Ledger, op []byte, verify protocols.Verify) (result []byte, err err
 	return result, nil
 }
 
-// Receipt describes a packet that a ledger took.
+// Receipt describes a packet that a ledger has accepted from a peer.
 type Receipt struct {
 	Packet
-	// Peer is the chain id of the ledger that handed the packet over, and Number its place in that stream.
+	// Peer is the chain id of the ledger that delivered the packet. Number is the packet's sequence number in the
+	// stream from that ledger.
 	Peer    uint32
 	Number  uint64
 	Outcome Outcome
 }
 
-// Receipts lists the packets that an operation took, given the result of Apply. It accepts any operation of a ledger.
+// Receipts lists the packets that a ledger accepted from op, given the result of Apply. It returns nil if op is not a
+// DELIVER.
 func Receipts(op, result []byte) (receipts []Receipt) {
 	o, _ := Decode(op)
 	d, ok := o.(*Delivery)

@@ -19,13 +19,15 @@ const (
 	ReturnBacklog          // the hub's stream to the destination is full
 )
 
-// Packet is a payment or its return. A return differs from its payment only in Kind, and travels from To to From.
+// Packet is a payment, or the return of an undeliverable payment. A return differs from its payment only in Kind, and
+// travels in the opposite direction.
 type Packet struct {
 	Kind Kind
 	// From, Account and Nonce identify the transaction that sent the payment.
 	From           uint32
 	Account, Nonce uint64
-	// To and Key name the recipient. Account numbers differ between ledgers.
+	// To and Key are the recipient's chain id and public key. The key is used because account numbers differ between
+	// ledgers.
 	To     uint32
 	Key    [32]byte
 	Amount uint64
@@ -48,7 +50,7 @@ func (p *Packet) append(dst []byte) []byte {
 	return be.AppendUint64(append(be.AppendUint32(dst, p.To), p.Key[:]...), p.Amount)
 }
 
-func (r *reader) packet() Packet {
+func (r *reader) readPacket() Packet {
 	p := Packet{Kind(r.u8()), r.u32(), r.u64(), r.u64(), r.u32(), r.hash(), r.u64()}
 	r.require(p.Kind >= Payment && p.Kind <= ReturnBacklog)
 	return p
@@ -72,7 +74,7 @@ func (s *Stream) append(dst []byte) []byte {
 	return append(be.AppendUint64(be.AppendUint64(dst, s.Count), s.Amount), s.Head[:]...)
 }
 
-func (r *reader) stream() Stream { return Stream{r.u64(), r.u64(), r.hash()} }
+func (r *reader) readStream() Stream { return Stream{r.u64(), r.u64(), r.hash()} }
 
 // RowKey is the key of an outgoing packet in the state.
 type RowKey struct {
@@ -83,7 +85,8 @@ type RowKey struct {
 // Append appends the key's encoding.
 func (k RowKey) Append(dst []byte) []byte { return be.AppendUint64(k.Pair.Append(dst), k.Number) }
 
-// Row is an unacknowledged packet, with the head of its stream after it.
+// Row is an unacknowledged packet in the sender's state, together with the hash of the stream up to and including that
+// packet.
 type Row struct {
 	Packet
 	Head Hash
@@ -98,6 +101,6 @@ func (v *Row) Append(dst []byte) []byte { return append(v.append(dst), v.Head[:]
 // Decode is the inverse of Append, and reports whether b is valid.
 func (v *Row) Decode(b []byte) bool {
 	r := reader{rest: b}
-	*v = Row{r.packet(), r.hash()}
-	return r.done()
+	*v = Row{r.readPacket(), r.hash()}
+	return r.isFullyDecoded()
 }

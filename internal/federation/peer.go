@@ -27,29 +27,30 @@ func (i *Identity) append(dst []byte) []byte {
 	return append(be.AppendUint64(be.AppendUint32(dst, i.Chain), i.Epoch), i.Validators[:]...)
 }
 
-func (r *reader) identity() Identity { return Identity{r.u32(), r.u64(), r.hash()} }
+func (r *reader) readIdentity() Identity { return Identity{r.u32(), r.u64(), r.hash()} }
 
-// MaxWindow is the largest and the usual Terms.Window.
+// MaxWindow is the maximum of Terms.Window, and also the value that is normally used.
 const MaxWindow = 1 << 16
 
 // Terms are what the administrators of a hub and of a site agree on.
 type Terms struct {
 	Hub, Site Identity
-	// Backing is all money of the site when it opens.
+	// Backing is the amount that the hub locks as collateral for the site. It equals the site's total money when the
+	// site joins.
 	Backing uint64
 	// Window is the number of unacknowledged packets at which a stream refuses payments.
 	Window uint32
 }
 
-// Peer is a ledger's row about its hub, or about one of its sites.
+// Peer is the entry (row) that a ledger's state holds for its hub, or for one of its sites.
 type Peer struct {
 	Terms Terms
 	// Epoch and Validators identify the peer's latest known validators.
 	Epoch      uint64
 	Validators Hash
-	// Out has the packets sent to the peer, and In the packets taken from it.
+	// Out summarises the packets sent to the peer, and In the packets accepted from the peer.
 	Out, In Stream
-	// Acked is the number of packets that the peer has provably taken. Each later packet has a Row.
+	// Acked is the number of packets that the peer has provably accepted. Each later packet is still stored as a [Row].
 	Acked uint64
 	// Unclaimed is money for the administrators to pay out: undeliverable returns, and a frozen site's backing.
 	Unclaimed uint64
@@ -59,7 +60,7 @@ type Peer struct {
 // PeerSize is the encoded size of a Peer.
 const PeerSize = 253
 
-// IsSite reports whether the peer is a site, which makes the ledger that holds the row its hub.
+// IsSite reports whether the peer is a site. If so, the local ledger is its hub.
 func (p *Peer) IsSite(k Pair) bool { return p.Terms.Site.Chain == k.Remote }
 
 // Backing returns the money that a hub holds for a site. It is 0 for a frozen site, and in a site's row about its hub.
@@ -85,7 +86,7 @@ func (p *Peer) Append(dst []byte) []byte {
 // Decode is the inverse of Append, and reports whether b is valid.
 func (p *Peer) Decode(b []byte) bool {
 	r := reader{rest: b}
-	terms := Terms{r.identity(), r.identity(), r.u64(), r.u32()}
-	*p = Peer{terms, r.u64(), r.hash(), r.stream(), r.stream(), r.u64(), r.u64(), r.flag()}
-	return r.done()
+	terms := Terms{r.readIdentity(), r.readIdentity(), r.u64(), r.u32()}
+	*p = Peer{terms, r.u64(), r.hash(), r.readStream(), r.readStream(), r.u64(), r.u64(), r.readBool()}
+	return r.isFullyDecoded()
 }

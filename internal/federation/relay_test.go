@@ -22,7 +22,7 @@ type uplink struct {
 	relays    []*route
 }
 
-// route is a relay and the behaviour of its path.
+// route is a relay, together with the size limit and the counters of its simulated connection.
 type route struct {
 	*relay.Relay
 	maxBytes              int // larger exchanges time out
@@ -40,7 +40,8 @@ func newUplink(t *testing.T, relays int) *uplink {
 	return u
 }
 
-// run calls eachSecond, unless it is nil, at the start of every second.
+// run advances virtual time and polls all relays. It calls eachSecond, unless that is nil, at the start of every
+// second.
 func (u *uplink) run(seconds int, eachSecond func()) {
 	for range seconds {
 		if eachSecond != nil {
@@ -84,9 +85,9 @@ func (u *uplink) exchange(r *route, body []byte) error {
 	return err
 }
 
-// undelivered counts the packets of both directions that their receiver has not taken.
-func (u *uplink) undelivered() int {
-	h, s := u.hub.peer(u.site), u.site.peer(u.hub)
+// undeliveredPackets counts the packets, in both directions, that have been sent but not yet accepted.
+func (u *uplink) undeliveredPackets() int {
+	h, s := u.hub.peerRow(u.site), u.site.peerRow(u.hub)
 	return int(h.Out.Count - s.In.Count + s.Out.Count - h.In.Count)
 }
 
@@ -98,7 +99,7 @@ func TestRelayGathersPacketsAndDelaysAcknowledgements(t *testing.T) {
 	require.Zero(t, r.operations)
 
 	u.run(30, func() { u.site.pay(u.hub, 5) })
-	require.Zero(t, u.undelivered())
+	require.Zero(t, u.undeliveredPackets())
 	require.Equal(t, 30+3, r.operations)
 	u.run(15, nil)
 	require.Zero(t, u.site.account(user).Open)
@@ -119,7 +120,7 @@ func TestRelayClearsABacklog(t *testing.T) {
 		u.hub.cluster.Reconfigure()
 		u.relays[0].maxBytes = c.maxBytes
 		u.run(c.seconds, nil)
-		require.Zero(t, u.undelivered(), name)
+		require.Zero(t, u.undeliveredPackets(), name)
 	}
 }
 
@@ -135,7 +136,7 @@ func TestStandbyRelaysOnlyWhileNeeded(t *testing.T) {
 
 		first.maxBytes = 0
 		u.run(22, load)
-		require.LessOrEqual(t, u.undelivered(), 1, name)
+		require.LessOrEqual(t, u.undeliveredPackets(), 1, name)
 
 		first.maxBytes = relay.MaxMessage
 		u.run(20, load)
@@ -149,8 +150,8 @@ func TestSlowRelayerCannotKeepAStandbyPassive(t *testing.T) {
 	u.relays[0].maxBytes = 0
 	u.run(200, func() {
 		u.site.pay(u.hub, 10)
-		u.hub.take(u.site.next(u.hub, 1))
-		require.LessOrEqual(t, u.undelivered(), 10*21)
+		u.hub.applyRelayed(u.site.nextOperation(u.hub, 1))
+		require.LessOrEqual(t, u.undeliveredPackets(), 10*21)
 	})
 }
 
@@ -188,6 +189,6 @@ func TestPortalDropsThePacketsThatWereTaken(t *testing.T) {
 		admitted, err := hub.source().Admit(&relay.Request{Query: query, Op: op}, hub.verify)
 		require.NoError(t, err)
 		require.Len(t, decodeDelivery(t, admitted.Op).Packets, 1)
-		require.Equal(t, market.OK, hub.take(admitted.Op))
+		require.Equal(t, market.OK, hub.applyRelayed(admitted.Op))
 	}
 }

@@ -4,19 +4,20 @@ package federation
 
 import "errors"
 
-// Outcome is what a ledger did with a packet that it took.
+// Outcome describes what a ledger did with a packet that it accepted.
 type Outcome uint8
 
-// Outcomes. The first three end a payment.
+// Values of Outcome. Credited, Refunded and LeftUnclaimed are final; after the others, the packet travels on.
 const (
 	Credited      Outcome = iota + 1 // a payment reached its recipient
 	Refunded                         // a return reached the payment's sender
-	LeftUnclaimed                    // a return could not travel on
+	LeftUnclaimed                    // a returned payment could be neither refunded nor forwarded
 	Forwarded                        // the hub appended the packet to another site's stream
 	Returned                         // a payment was turned into a return
 )
 
-// Send appends a payment with a positive amount from an account of this ledger. The caller debits the account.
+// Send queues a payment from an account of this ledger for delivery. The amount must be positive, and the caller must
+// debit the account.
 func Send(l Ledger, p Packet) error {
 	if p.To == l.Chain() {
 		return ErrUnknownPeer
@@ -50,22 +51,22 @@ func enqueue(l Ledger, k Pair, packet *Packet) error {
 	return nil
 }
 
-// acknowledge deletes the rows of the first count packets.
+// acknowledge deletes the stored outgoing packets whose numbers are at most count.
 func acknowledge(l Ledger, k Pair, count uint64) {
 	for p := l.WritablePeer(k); p.Acked < count; p.Acked++ {
 		row := RowKey{k, p.Acked + 1}
-		handOver(l, row)
+		notifyHandedOver(l, row)
 		l.DeleteRow(row)
 	}
 }
 
-func handOver(l Ledger, k RowKey) {
-	if row := l.Row(k); row.sentBy(k.Local) {
+func notifyHandedOver(l Ledger, k RowKey) {
+	if row := l.Row(k); row.isPaymentFrom(k.Local) {
 		l.OnHandedOver(row.Account)
 	}
 }
 
-func (p *Packet) sentBy(chain uint32) bool { return p.Kind == Payment && p.From == chain }
+func (p *Packet) isPaymentFrom(chain uint32) bool { return p.Kind == Payment && p.From == chain }
 
 // isLegitimate reports whether a correct peer can send this packet next.
 func isLegitimate(v View, k Pair, packet *Packet) bool {
@@ -105,7 +106,8 @@ func takePayment(l Ledger, from Pair, p Packet) Outcome {
 	return LeftUnclaimed
 }
 
-// takeReturn refunds or forwards a return from a peer. A return is never returned.
+// takeReturn refunds or forwards a returned payment from a peer. If neither is possible, the money becomes unclaimed;
+// it never bounces a second time.
 func takeReturn(l Ledger, from Pair, p Packet) Outcome {
 	owner := Pair{l.Chain(), p.From}
 	if p.From == l.Chain() && l.Credit(p.Account, p.Amount) {

@@ -31,14 +31,14 @@ func TestPaymentsEndOnce(t *testing.T) {
 			hub, a, b := newFederation(t, 8)
 			ledgers := map[uint32]*ledger{1: hub, 2: a, 3: b}
 			from := ledgers[c.from]
-			from.must(user, &market.RemoteTransfer{Chain: c.to, Key: a.key(c.key), Amount: 7})
-			require.EqualValues(t, funds-7, from.account(user).Balance)
+			from.mustSubmit(user, &market.RemoteTransfer{Chain: c.to, Key: a.key(c.key), Amount: 7})
+			require.EqualValues(t, initialFunds-7, from.account(user).Balance)
 			require.EqualValues(t, 1, from.account(user).Open)
 			settle(hub, a, b)
 
-			last, balance, outcome := from, funds, federation.Refunded
+			last, balance, outcome := from, initialFunds, federation.Refunded
 			if c.endsAs == federation.Payment {
-				last, balance, outcome = ledgers[c.to], funds+7, federation.Credited
+				last, balance, outcome = ledgers[c.to], initialFunds+7, federation.Credited
 			}
 			require.EqualValues(t, balance, last.account(user).Balance)
 			require.Len(t, last.receipts, 1)
@@ -58,9 +58,9 @@ func TestFullStreamsBlockNoOtherDestination(t *testing.T) {
 	// Site b acknowledges nothing, and sends payments that the hub must return.
 	bad := federation.Packet{Kind: federation.Payment, From: b.Chain(), To: hub.Chain(), Amount: 1}
 	for range 3 * window {
-		require.Equal(t, market.OK, hub.take(b.forge(hub, 0, bad)))
+		require.Equal(t, market.OK, hub.applyRelayed(b.forge(hub, 0, bad)))
 	}
-	p := hub.peer(b)
+	p := hub.peerRow(b)
 	require.EqualValues(t, 2*window, p.Backlog())
 	require.EqualValues(t, 2*window, p.Unclaimed)
 
@@ -68,7 +68,7 @@ func TestFullStreamsBlockNoOtherDestination(t *testing.T) {
 	a.pay(hub, 1)
 	settle(hub, a)
 	require.Equal(t, federation.ReturnBacklog, a.receipts[0].Kind)
-	require.EqualValues(t, funds+1, hub.account(user).Balance)
+	require.EqualValues(t, initialFunds+1, hub.account(user).Balance)
 }
 
 func TestByzantineSiteTakesAtMostItsBacking(t *testing.T) {
@@ -83,17 +83,17 @@ func TestByzantineSiteTakesAtMostItsBacking(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			hub, a, b := newFederation(t, 8)
-			theft := federation.Packet{Kind: federation.Payment, From: 2, To: 3, Key: b.key(user), Amount: funds - 10}
-			require.Equal(t, market.OK, hub.take(a.forge(hub, 0, theft, lie, theft)))
-			require.True(t, hub.peer(a).Frozen)
-			require.Equal(t, market.ErrPeerFrozen, hub.take(a.forge(hub, 0, theft)))
+			theft := federation.Packet{Kind: federation.Payment, From: 2, To: 3, Key: b.key(user), Amount: initialFunds - 10}
+			require.Equal(t, market.OK, hub.applyRelayed(a.forge(hub, 0, theft, lie, theft)))
+			require.True(t, hub.peerRow(a).Frozen)
+			require.Equal(t, market.ErrPeerFrozen, hub.applyRelayed(a.forge(hub, 0, theft)))
 			b.pay(a, 1)
 			settle(hub, b)
-			require.EqualValues(t, 2*funds-10, b.account(user).Balance)
+			require.EqualValues(t, 2*initialFunds-10, b.account(user).Balance)
 			require.Equal(t, federation.ReturnFrozen, b.receipts[1].Kind)
 
 			require.Equal(t, market.ErrFunds, hub.submit(admin, &market.UnclaimedPay{Peer: 2, To: user, Amount: 11}))
-			hub.must(admin, &market.UnclaimedPay{Peer: 2, To: user, Amount: 10})
+			hub.mustSubmit(admin, &market.UnclaimedPay{Peer: 2, To: user, Amount: 10})
 			require.NoError(t, market.Check(hub.State))
 		})
 	}
@@ -101,12 +101,12 @@ func TestByzantineSiteTakesAtMostItsBacking(t *testing.T) {
 
 func TestSiteFreezesAByzantineHub(t *testing.T) {
 	for name, lie := range map[string]federation.Packet{
-		"supply":      {Kind: federation.Payment, From: 1, To: 2, Amount: market.MaxSupply - funds + 1},
+		"supply":      {Kind: federation.Payment, From: 1, To: 2, Amount: market.MaxSupply - initialFunds + 1},
 		"destination": {Kind: federation.Payment, From: 1, To: 3, Amount: 1},
 	} {
 		hub, a, _ := newFederation(t, 8)
-		require.Equal(t, market.OK, a.take(hub.forge(a, 0, lie)), name)
-		require.True(t, a.peer(hub).Frozen, name)
+		require.Equal(t, market.OK, a.applyRelayed(hub.forge(a, 0, lie)), name)
+		require.True(t, a.peerRow(hub).Frozen, name)
 	}
 }
 
@@ -114,18 +114,18 @@ func TestFreezeReachesThePeerAfterItsPackets(t *testing.T) {
 	hub, a, _ := newFederation(t, 8)
 	hub.pay(a, 2)
 	a.pay(hub, 1)
-	hub.must(admin, &market.PeerFreeze{Peer: a.Chain()})
-	require.Equal(t, market.OK, a.take(hub.next(a, 1)))
-	require.False(t, a.peer(hub).Frozen)
+	hub.mustSubmit(admin, &market.PeerFreeze{Peer: a.Chain()})
+	require.Equal(t, market.OK, a.applyRelayed(hub.nextOperation(a, 1)))
+	require.False(t, a.peerRow(hub).Frozen)
 	settle(hub, a)
-	require.EqualValues(t, funds+1, a.account(user).Balance)
-	require.EqualValues(t, funds+2, hub.peer(a).Unclaimed, "the site's money and its pending payment")
+	require.EqualValues(t, initialFunds+1, a.account(user).Balance)
+	require.EqualValues(t, initialFunds+2, hub.peerRow(a).Unclaimed, "the site's money and its pending payment")
 	require.Equal(t, market.ErrPeerFrozen, a.submit(user, &market.RemoteTransfer{Chain: 1, Amount: 1}))
 }
 
 func TestAllValidatorsAreReplacedDuringAnOutage(t *testing.T) {
-	hub, site := newLedger(t, 1, funds, auth.NewReal(1, nil)), newLedger(t, 2, 0, auth.NewReal(2, nil))
-	open(hub, site, 8)
+	hub, site := newLedger(t, 1, initialFunds, auth.NewReal(1, nil)), newLedger(t, 2, 0, auth.NewReal(2, nil))
+	openSite(hub, site, 8)
 	site.pay(hub, 3)
 	hub.pay(site, 1)
 	for range federation.MaxLinks + 1 {
@@ -133,34 +133,34 @@ func TestAllValidatorsAreReplacedDuringAnOutage(t *testing.T) {
 		site.cluster.Reconfigure()
 	}
 	settle(hub, site)
-	require.EqualValues(t, funds+2, hub.account(user).Balance)
+	require.EqualValues(t, initialFunds+2, hub.account(user).Balance)
 }
 
 func TestRestoredSiteIsANewPeer(t *testing.T) {
 	hub, a, b := newFederation(t, 8)
 	a.pay(b, 1)
-	restored := a.restored(4)
-	a.pay(b, 2) // the backup lacks these
+	restored := a.restoreFromBackup(4)
+	a.pay(b, 2) // these payments are not in the backup
 	settle(hub, a, b)
 	require.Equal(t, market.ErrPeerUnknown, restored.submit(user, &market.RemoteTransfer{Chain: 3, Amount: 1}))
 
-	hub.must(admin, &market.PeerFreeze{Peer: a.Chain()})
-	hub.must(admin, &market.UnclaimedPay{Peer: a.Chain(), To: admin, Amount: funds - 3})
-	require.Equal(t, market.ErrPeerExists, hub.submit(admin, terms(hub, a, 8)))
-	open(hub, restored, 8)
+	hub.mustSubmit(admin, &market.PeerFreeze{Peer: a.Chain()})
+	hub.mustSubmit(admin, &market.UnclaimedPay{Peer: a.Chain(), To: admin, Amount: initialFunds - 3})
+	require.Equal(t, market.ErrPeerExists, hub.submit(admin, siteOpenTx(hub, a, 8)))
+	openSite(hub, restored, 8)
 	restored.pay(b, 1)
 	settle(hub, restored, b)
-	require.EqualValues(t, funds+4, b.account(user).Balance, "the payment in the backup is not sent again")
+	require.EqualValues(t, initialFunds+4, b.account(user).Balance, "the payment in the backup is not sent again")
 }
 
 func TestRestoredHubReopensItsSites(t *testing.T) {
 	old, a, _ := newFederation(t, 8)
-	hub := old.restored(4)
-	hub.must(admin, &market.UnclaimedPay{Peer: a.Chain(), To: admin, Amount: funds})
-	require.Equal(t, market.ErrPeerExists, a.submit(admin, terms(hub, a, 8)))
-	a.must(admin, &market.PeerFreeze{Peer: old.Chain()})
-	open(hub, a, 8)
+	hub := old.restoreFromBackup(4)
+	hub.mustSubmit(admin, &market.UnclaimedPay{Peer: a.Chain(), To: admin, Amount: initialFunds})
+	require.Equal(t, market.ErrPeerExists, a.submit(admin, siteOpenTx(hub, a, 8)))
+	a.mustSubmit(admin, &market.PeerFreeze{Peer: old.Chain()})
+	openSite(hub, a, 8)
 	a.pay(hub, 1)
 	settle(hub, a)
-	require.EqualValues(t, funds+1, hub.account(user).Balance)
+	require.EqualValues(t, initialFunds+1, hub.account(user).Balance)
 }

@@ -12,7 +12,7 @@ import (
 // MaxLinks bounds the links of an Update.
 const MaxLinks = 16
 
-// Update (UPDATE) moves a ledger's knowledge of its peer's validators to a later epoch.
+// Update (UPDATE) proves a peer's reconfigurations, so that the receiving ledger stores the peer's new validators.
 type Update struct {
 	Header
 	Links []epoch.Link
@@ -27,10 +27,10 @@ func (u *Update) Encode() []byte {
 	return b
 }
 
-func (r *reader) update(h Header) *Update {
-	u := &Update{h, make([]epoch.Link, r.count(MaxLinks, 1))}
+func (r *reader) readUpdate(h Header) *Update {
+	u := &Update{h, make([]epoch.Link, r.readCount(MaxLinks, 1))}
 	for i := range u.Links {
-		u.Links[i] = r.link()
+		u.Links[i] = r.readLink()
 	}
 	return u
 }

@@ -14,8 +14,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// updateWith returns an UPDATE in which other bytes replace the encoded settings of the record.
-func updateWith(t *testing.T, settings string) []byte {
+// updateWithSettings returns an encoded UPDATE in which the epoch record's settings are replaced by the given raw
+// bytes.
+func updateWithSettings(t *testing.T, settings string) []byte {
 	record := epoch.Record{Members: make([]epoch.Member, 1), Settings: []epoch.Setting{{Name: "name", Value: 1}}}
 	u := federation.Update{Links: []epoch.Link{{Record: record}}}
 	u.Validators.Record = &record
@@ -25,12 +26,12 @@ func updateWith(t *testing.T, settings string) []byte {
 }
 
 func TestUpdateRejectsLengthsBeyondInt32(t *testing.T) {
-	_, err := federation.Decode(updateWith(t, "\x91\x92\xdb\xff\xff\xff\xffname\x01"))
+	_, err := federation.Decode(updateWithSettings(t, "\x91\x92\xdb\xff\xff\xff\xffname\x01"))
 	require.ErrorIs(t, err, federation.ErrMalformed)
 }
 
 func TestUpdateAllocatesNothingForMissingElements(t *testing.T) {
-	op := updateWith(t, "\x90\xdc\x40\x00") // no settings, and 16,384 members
+	op := updateWithSettings(t, "\x90\xdc\x40\x00") // no settings, and 16,384 members
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	_, err := federation.Decode(op)
@@ -41,7 +42,7 @@ func TestUpdateAllocatesNothingForMissingElements(t *testing.T) {
 
 func TestUpdateHasOneEncoding(t *testing.T) {
 	for _, settings := range []string{"\x91\x92\xd9\x04name\x01", "\x91\x92\xa4name\xd0\x01"} {
-		_, err := federation.Decode(updateWith(t, settings))
+		_, err := federation.Decode(updateWithSettings(t, settings))
 		require.ErrorIs(t, err, federation.ErrMalformed)
 	}
 }
@@ -61,7 +62,8 @@ func TestUpdateDecodesValuesOfEverySize(t *testing.T) {
 	}
 }
 
-// Clients and followers also send records, which replicas decode without the checks of an UPDATE.
+// The record's own decoder must handle an oversized length. Replicas also receive records from clients and followers,
+// and decode those without the length checks that protect an UPDATE.
 func TestRecordWithALengthBeyondInt32(t *testing.T) {
 	valid, err := (&epoch.Record{Settings: []epoch.Setting{{Name: "name"}}}).MarshalMsg(nil)
 	require.NoError(t, err)

@@ -12,13 +12,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// MaxValidators bounds the validators of one ledger, and so the signatures that it can make its peer verify at once.
+// MaxValidators is the maximum number of validators of one ledger. It limits how many signatures a ledger can make its
+// peer verify at once.
 const MaxValidators = 256
 
 // Validators are what another ledger needs to verify a cluster's signatures in one epoch.
 type Validators struct {
 	Cluster uint64
-	// Of the Record, only Epoch, F, Model, and the members' ID and Verify are encoded.
+	// Record is encoded only in part: the fields Epoch, F and Model, and each member's ID and Verify.
 	Record *epoch.Record
 }
 
@@ -40,19 +41,19 @@ func (v Validators) append(dst []byte) []byte {
 	return dst
 }
 
-func (r *reader) validators() Validators {
+func (r *reader) readValidators() Validators {
 	v := Validators{r.u64(), &epoch.Record{Epoch: r.u64(), F: r.u32(), Model: r.u8()}}
-	v.Record.Members = make([]epoch.Member, r.count(MaxValidators, 4+len(Hash{})))
+	v.Record.Members = make([]epoch.Member, r.readCount(MaxValidators, 4+len(Hash{})))
 	for i := range v.Record.Members {
 		v.Record.Members[i] = epoch.Member{ID: protocols.NodeID(r.u32()), Verify: r.hash()}
 	}
-	r.require(isUsable(v.Record))
+	r.require(hasValidSize(v.Record))
 	return v
 }
 
-// isUsable reports whether a record's F and number of members are in range. The check also keeps quorum arithmetic
+// hasValidSize reports whether a record's F and number of members are in range. The check also keeps quorum arithmetic
 // independent of the size of an int.
-func isUsable(r *epoch.Record) bool {
+func hasValidSize(r *epoch.Record) bool {
 	return len(r.Members) <= MaxValidators && r.F < uint32(len(r.Members))
 }
 
@@ -62,14 +63,14 @@ func (v Validators) VerifyCertificate(c *smr.Certificate, verify protocols.Verif
 	return smr.VerifyCertificate(c, a, v.Record.Certified(a), len(v.Record.Members), int(v.Record.F))
 }
 
-// Follow returns the validators that verified links lead to.
+// Follow verifies a chain of epoch links that starts at v, and returns the validators of its last epoch.
 func (v Validators) Follow(links []epoch.Link, verify protocols.Verify) (Validators, error) {
 	last, err := epoch.Prove(v.Record, links, &foreignAuth{cluster: v.Cluster, verify: verify})
 	return Validators{v.Cluster, last}, err
 }
 
-// foreignAuth verifies the signatures of another cluster. A replica's own Auth is bound to its own cluster, and
-// epoch.Prove could switch its signature rule.
+// foreignAuth verifies the signatures of another cluster. A replica's own Auth cannot be used for this: it is bound to
+// the local cluster, and epoch.Prove could change its signature verification rule.
 type foreignAuth struct {
 	protocols.Auth // nil: verification calls only the methods below
 	cluster        uint64

@@ -23,58 +23,60 @@ type Freshness struct {
 	Unconfirmed      error
 }
 
-// ageClaim is a verified statement by a quorum: the state at position contains every operation that was acknowledged
-// before the given local time.
+// ageClaim is what a verified proof of age guarantees: the state at the given position contains every operation that
+// was acknowledged to a client before the local time completeBefore.
 type ageClaim struct {
-	before   protocols.Time
-	position uint64
+	completeBefore protocols.Time
+	position       uint64
 }
 
-// ageBound bounds the age of the state. A claim is pending until the state reaches its position, and then advances the
-// vouched time.
+// ageBound tracks the latest time up to which the state is proved to be complete (vouchedAt). Each ageClaim stays
+// pending until the state reaches the claim's position, and then advances that time.
 type ageBound struct {
-	vouched instant
-	pending []ageClaim // sorted by both time and position
+	vouchedAt     optionalTime
+	pendingClaims []ageClaim // sorted by both time and position
 }
 
-// add records a claim, unless a pending claim proves at least the same time at the same or a lower position. It drops
-// the claims that the new claim supersedes, which include those with an inflated or rolled-back position.
+// add records a pending claim. One claim supersedes another if its time is not earlier and its position is not higher.
+// add ignores c if c is superseded, and drops the claims that c supersedes. This also removes claims whose position was
+// inflated or rolled back.
 func (b *ageBound) add(c ageClaim) {
 	var earlier, later []ageClaim
-	for _, p := range b.pending {
+	for _, p := range b.pendingClaims {
 		switch {
-		case p.before >= c.before && p.position <= c.position:
+		case p.completeBefore >= c.completeBefore && p.position <= c.position:
 			return
-		case p.before > c.before:
+		case p.completeBefore > c.completeBefore:
 			later = append(later, p)
 		case p.position < c.position:
 			earlier = append(earlier, p)
 		}
 	}
-	b.pending = append(append(earlier, c), later...)
-	if n := len(b.pending); n > maxClaims { // keep the oldest claims, which a lagging follower will reach first
-		b.pending = append(b.pending[:n-2], b.pending[n-1])
+	b.pendingClaims = append(append(earlier, c), later...)
+	if n := len(b.pendingClaims); n > maxClaims { // keep the oldest claims, which a lagging follower will reach first
+		b.pendingClaims = append(b.pendingClaims[:n-2], b.pendingClaims[n-1])
 	}
 }
 
-// advance applies the pending claims up to a position.
+// advance moves vouchedAt forward for each pending claim whose position the state has reached, and removes those
+// claims.
 func (b *ageBound) advance(position uint64) {
-	for ; len(b.pending) > 0 && b.pending[0].position <= position; b.pending = b.pending[1:] {
-		b.vouched = b.vouched.later(instant{b.pending[0].before, true})
+	for ; len(b.pendingClaims) > 0 && b.pendingClaims[0].position <= position; b.pendingClaims = b.pendingClaims[1:] {
+		b.vouchedAt = b.vouchedAt.later(optionalTime{b.pendingClaims[0].completeBefore, true})
 	}
 }
 
-func (a instant) later(b instant) instant {
+func (a optionalTime) later(b optionalTime) optionalTime {
 	if b.set && (!a.set || b.at > a.at) {
 		return b
 	}
 	return a
 }
 
-// Vouched returns the latest time, by Env.Now, for which the state provably holds all operations that had been
-// acknowledged. ok is false without a proof.
+// Vouched returns a time, on the clock of Env.Now, such that the state provably contains every operation acknowledged
+// before it. It is the latest such time. ok is false if there is no proof.
 func (f *Follower) Vouched() (at protocols.Time, ok bool) {
-	return f.prover.vouched.at, f.prover.vouched.set
+	return f.prover.vouchedAt.at, f.prover.vouchedAt.set
 }
 
 // Demand requests a proof that the state is at most maxAge old at the time of the call. The returned function reports
@@ -82,28 +84,28 @@ func (f *Follower) Vouched() (at protocols.Time, ok bool) {
 // acknowledged before the call.
 func (f *Follower) Demand(maxAge time.Duration) (met func() bool) {
 	p, oldest := &f.prover, f.env.Now().Add(-maxAge)
-	met = func() bool { return p.vouched.set && p.vouched.at >= oldest }
+	met = func() bool { return p.vouchedAt.set && p.vouchedAt.at >= oldest }
 	if !met() {
 		p.urgent = true
-		f.proceedProofs()
+		f.advanceProver()
 	}
 	return met
 }
 
-// updateAge applies the claims whose position the state has reached. A state that retired keys could have forged has no
-// proved age.
+// updateAge recomputes the result of Vouched from the proofs whose position the state has reached. It clears that
+// result while the state could have been forged with retired keys.
 func (f *Follower) updateAge() {
 	p, unconfirmed := &f.prover, f.Confirmed()
-	var vouched instant
+	var vouched optionalTime
 	for i := range p.bounds {
 		if b := &p.bounds[i]; unconfirmed == nil {
-			b.advance(f.at.Applied)
-			vouched = vouched.later(b.vouched)
+			b.advance(f.stateCert.Applied)
+			vouched = vouched.later(b.vouchedAt)
 		} else {
-			b.vouched = instant{}
+			b.vouchedAt = optionalTime{}
 		}
 	}
-	p.vouched = vouched
+	p.vouchedAt = vouched
 	if f.cfg.OnFreshness != nil {
 		f.cfg.OnFreshness(Freshness{vouched.at, vouched.set, f.expectsProofs(), unconfirmed})
 	}
@@ -115,7 +117,8 @@ func (f *Follower) expectsProofs() bool {
 	return f.cfg.ProveAge && (f.prover.sawQuorum || f.trail.Record().Version >= vouchingVersion)
 }
 
-// CheckAge returns an error if the proved age exceeds a limit, or is missing although it is expected.
+// CheckAge returns an error if the state is unconfirmed, if its proved age exceeds limit, or if an expected proof of
+// age is missing.
 func (s *Status) CheckAge(limit time.Duration) error {
 	switch {
 	case s.Unconfirmed != "":

@@ -33,16 +33,16 @@ func TestAgeBoundAdvancesFarBehindTheLedger(t *testing.T) {
 		b.add(ageClaim{protocols.Time(now), 1 << 60})
 		b.add(ageClaim{protocols.Time(now), now + lag})
 		b.advance(now)
-		require.LessOrEqual(t, len(b.pending), maxClaims)
+		require.LessOrEqual(t, len(b.pendingClaims), maxClaims)
 		if now >= lag {
-			require.InDelta(t, 1.5*lag, now-uint64(b.vouched.at), 0.5*lag)
+			require.InDelta(t, 1.5*lag, now-uint64(b.vouchedAt.at), 0.5*lag)
 		}
 	}
 }
 
-// provingLeaf adds a leaf whose relay gets no answers from replicas.
-func (w *world) provingLeaf() (leaf, relay *testNode) {
-	relay = w.relay()
+// addProvingLeaf adds a relay, and a leaf that requests proofs of age from that relay. No replica answers the relay.
+func (w *world) addProvingLeaf() (leaf, relay *testNode) {
+	relay = w.addRelay()
 	peers := func(*epoch.Record) (_, _ protocols.Group) { return protocols.Group{relay.id}, nil }
 	return w.add(Config{Peers: peers, ProveAge: true}, ""), relay
 }
@@ -57,10 +57,10 @@ func TestProofOfAgeNeedsAQuorumForTheFollowersNonce(t *testing.T) {
 		"another nonce":    func(p *AgeProof) { p.Path = make([]protocols.Digest, 1) },
 	} {
 		w := newWorld(t)
-		leaf, relay := w.provingLeaf()
+		leaf, relay := w.addProvingLeaf()
 		c := leaf.prover.challenges[0]
 		p := &AgeProof{ID: c.calls[usualRoute].id}
-		for rank, position := range []uint64{0, testBlock, 0} {
+		for rank, position := range []uint64{0, testBlockLength, 0} {
 			s := signer(protocols.NodeID(rank))
 			signature := s.Sign(smr.TagCertify, vouch.Statement(s, 0, position, c.nonce))
 			p.Vouchers = append(p.Vouchers, Voucher{protocols.NodeID(rank), position, signature})
@@ -85,7 +85,7 @@ func TestMissingProofIsAcceptedOnlyBeforeTheUpgrade(t *testing.T) {
 	for _, version := range []uint32{vouchingVersion - 1, vouchingVersion} {
 		w := newWorld(t)
 		w.ledger.Founding.Version = version
-		leaf, _ := w.provingLeaf()
+		leaf, _ := w.addProvingLeaf()
 		w.run(time.Minute)
 		s := leaf.Status()
 		require.Nil(t, s.ProvedAgeMS)
@@ -95,7 +95,7 @@ func TestMissingProofIsAcceptedOnlyBeforeTheUpgrade(t *testing.T) {
 
 func TestValidatorWithoutQuorumDoesNotCountAsContact(t *testing.T) {
 	w, connected := newWorld(t), true
-	leaf := w.leaf(w.add(Config{HasQuorum: func() bool { return connected }}, ""))
+	leaf := w.addLeaf(w.add(Config{HasQuorum: func() bool { return connected }}, ""))
 	w.run(time.Second)
 	connected = false
 	w.run(time.Minute)
@@ -104,11 +104,11 @@ func TestValidatorWithoutQuorumDoesNotCountAsContact(t *testing.T) {
 
 func TestSecondPeerIsAskedIfTheUpstreamGivesNoProofs(t *testing.T) {
 	w := newWorld(t)
-	upstream, other := w.relay(), w.relay()
-	w.leaf(upstream, other).cfg.ProveAge = true
-	w.run(secondOpinionAge - tick)
-	require.Positive(t, upstream.prover.unanswered)
-	require.Zero(t, other.prover.unanswered)
+	upstream, other := w.addRelay(), w.addRelay()
+	w.addLeaf(upstream, other).cfg.ProveAge = true
+	w.run(secondOpinionAge - tickPeriod)
+	require.Positive(t, upstream.prover.unansweredCount)
+	require.Zero(t, other.prover.unansweredCount)
 	w.run(2 * challengePeriod)
-	require.Positive(t, other.prover.unanswered)
+	require.Positive(t, other.prover.unansweredCount)
 }

@@ -15,9 +15,9 @@ import (
 // Attacks returns the Byzantine behaviours of a follower towards the followers that it serves.
 func Attacks() []protocols.Attack {
 	attack := func(name, doc string, delay time.Duration, change falsifier) protocols.Attack {
-		return adversary.Own(name, doc, nil, func() *protocols.MessageTable { return table },
+		return adversary.Own(name, doc, nil, func() *protocols.MessageTable { return messageTable },
 			func(*protocols.Config, protocols.Options) adversary.Behaviour {
-				return &byzantine{change: change, delay: delay}
+				return &byzantineFollower{falsify: change, delay: delay}
 			})
 	}
 	return []protocols.Attack{
@@ -28,9 +28,9 @@ func Attacks() []protocols.Attack {
 		attack("forge-state", "a relay offers a corrupted state instead of blocks", 0, forgeState),
 		attack("trickle", "a relay serves one piece, or one byte of a state, per second", time.Second, trickle),
 		adversary.Own("replay-proof", "a relay sends no blocks, and repeats its first proof of age", nil,
-			func() *protocols.MessageTable { return table },
+			func() *protocols.MessageTable { return messageTable },
 			func(*protocols.Config, protocols.Options) adversary.Behaviour {
-				return &byzantine{change: replayProof()}
+				return &byzantineFollower{falsify: replayProof()}
 			}),
 	}
 }
@@ -38,40 +38,40 @@ func Attacks() []protocols.Attack {
 // falsifier returns a changed copy of a message, or nil to send the original. lastEpoch is the latest epoch requested.
 type falsifier func(m protocols.WireMessage, lastEpoch uint64) protocols.WireMessage
 
-// maxDelayed bounds the replies that an attacker delays; it drops further ones.
-const maxDelayed = 1024
+// maxDelayedReplies bounds the replies that an attacker delays; it drops further ones.
+const maxDelayedReplies = 1024
 
-type byzantine struct {
+type byzantineFollower struct {
 	adversary.Honest
-	change    falsifier
-	delay     time.Duration
-	lastEpoch uint64
-	delayed   []func()
+	falsify      falsifier
+	delay        time.Duration
+	lastEpoch    uint64
+	delayedSends []func()
 }
 
-func (b *byzantine) Receive(_ *adversary.Actor, _ *protocols.Envelope, m protocols.WireMessage) {
+func (b *byzantineFollower) Receive(_ *adversary.Actor, _ *protocols.Envelope, m protocols.WireMessage) {
 	if pull, ok := m.(*Pull); ok {
 		b.lastEpoch = pull.Epoch
 	}
 }
 
-func (b *byzantine) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	changed := b.change(m, b.lastEpoch)
+func (b *byzantineFollower) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	changed := b.falsify(m, b.lastEpoch)
 	switch {
 	case changed == nil || !slices.ContainsFunc(to, a.Outsider):
 		a.Pass(e, to, m)
 	case b.delay == 0:
 		a.Pass(e, to, changed)
-	case len(b.delayed) < maxDelayed:
+	case len(b.delayedSends) < maxDelayedReplies:
 		to = slices.Clone(to)
-		b.delayed = append(b.delayed, func() { a.Pass(e, to, changed) })
+		b.delayedSends = append(b.delayedSends, func() { a.Pass(e, to, changed) })
 		a.SetTimer(b.delay, 0)
 	}
 }
 
-func (b *byzantine) Timeout(*adversary.Actor, uint64) {
-	b.delayed[0]()
-	b.delayed = b.delayed[1:]
+func (b *byzantineFollower) Timeout(*adversary.Actor, uint64) {
+	b.delayedSends[0]()
+	b.delayedSends = b.delayedSends[1:]
 }
 
 // firstPiece returns a private copy of the first piece of BLOCKS, and nil for other messages.

@@ -11,45 +11,47 @@ import (
 )
 
 const (
-	// Thresholds for the size of the backlog, in bytes. At pullBacklog the follower stops pulling, at offerBacklog it
-	// drops offered pieces, and above maxBacklog it executes blocks without waiting for their background checks.
-	pullBacklog  = 512 << 10
-	offerBacklog = 4 << 20
-	maxBacklog   = 16 << 20
-	// checkWindow limits the signatures being verified; once it is reached, later blocks wait. The limit is needed
-	// because incoming messages are verified on the same cores.
-	checkWindow = 512
-	// checkBatch is the number of requests that fills a batch. Short blocks are batched into one Env.Check.
-	checkBatch = 32
+	// Thresholds for the size of the backlog. At pullBacklogBytes, the follower stops pulling. At offerBacklogBytes, it
+	// also drops offered pieces. Above maxBacklogBytes, it executes blocks without waiting for their background
+	// signature checks.
+	pullBacklogBytes  = 512 << 10
+	offerBacklogBytes = 4 << 20
+	maxBacklogBytes   = 16 << 20
+	// maxPendingSignatures limits the signatures being verified; once it is reached, later blocks wait. The limit is
+	// needed because incoming messages are verified on the same cores.
+	maxPendingSignatures = 512
+	// requestsPerCheck is the number of requests in a full batch. Short blocks are combined into such batches, each of
+	// which is verified by one call of Env.Check.
+	requestsPerCheck = 32
 )
 
 // backlog holds the certified blocks whose application signatures are being verified.
 type backlog struct {
-	blocks     []*queuedBlock // ascending
-	bytes      int
-	started    int // number of leading blocks whose checks have started
-	signatures int // number of signatures in the started blocks
+	blocks         []*queuedBlock // ascending
+	bytes          int
+	startedBlocks  int // number of leading blocks whose checks have started
+	signatureCount int // number of signatures in the started blocks
 }
 
 type queuedBlock struct {
-	certificate *smr.Certificate
-	requests    []protocols.Request
-	pieces      []storedPiece
-	counter     *uint64
-	size        int
+	certificate   *smr.Certificate
+	requests      []protocols.Request
+	pieces        []storedPiece
+	statusCounter *uint64
+	size          int
 
-	checks  []protocols.SigCheck
-	checkID uint64 // 0 unless the verdicts are pending
-	invalid []int  // indexes into the shared check, in which this block's signatures begin at offset
-	offset  int
+	checks         []protocols.SigCheck
+	checkID        uint64 // id of the pending Env.Check, or 0
+	invalidIndexes []int  // indexes within the batch, where this block's signatures begin at checkOffset
+	checkOffset    int
 }
 
-// assembled returns the position at which the last complete block ends.
-func (f *Follower) assembled() uint64 {
+// assembledPosition returns the position at which the last complete block ends.
+func (f *Follower) assembledPosition() uint64 {
 	if n := len(f.backlog.blocks); n > 0 {
 		return f.backlog.blocks[n-1].certificate.Applied
 	}
-	return f.at.Applied
+	return f.stateCert.Applied
 }
 
 func (f *Follower) enqueue(b *queuedBlock) {
@@ -66,42 +68,44 @@ func (f *Follower) enqueue(b *queuedBlock) {
 }
 
 func (f *Follower) onChecked(m *protocols.Checked) {
-	for _, b := range f.backlog.blocks[:f.backlog.started] {
+	for _, b := range f.backlog.blocks[:f.backlog.startedBlocks] {
 		if b.checkID == m.ID {
-			b.checkID, b.invalid = 0, m.Bad
+			b.checkID, b.invalidIndexes = 0, m.Bad
 		}
 	}
 	f.executeBacklog()
 }
 
-// executeBacklog applies the blocks that have their verdicts, in order, and starts further checks.
+// executeBacklog applies, in order, the blocks whose signatures have been checked, and starts the checks of further
+// blocks.
 func (f *Follower) executeBacklog() {
 	for q := &f.backlog; len(q.blocks) > 0; {
 		for batch := q.nextBatch(); len(batch) > 0; batch = q.nextBatch() {
 			f.startChecks(batch)
 		}
 		b := q.blocks[0]
-		if b.checkID != 0 && q.bytes <= maxBacklog {
+		if b.checkID != 0 && q.bytes <= maxBacklogBytes {
 			return
 		}
 		q.blocks[0] = nil
-		*q = backlog{q.blocks[1:], q.bytes - b.size, q.started - 1, q.signatures - len(b.checks)}
+		*q = backlog{q.blocks[1:], q.bytes - b.size, q.startedBlocks - 1, q.signatureCount - len(b.checks)}
 		f.apply(b)
 	}
 }
 
-// nextBatch returns the blocks to check next. A batch that is not full waits for the previous check.
+// nextBatch returns the blocks whose signatures are checked next, or nil. It returns a partial batch only once the
+// previous check has finished.
 func (q *backlog) nextBatch() []*queuedBlock {
-	if q.signatures >= checkWindow {
+	if q.signatureCount >= maxPendingSignatures {
 		return nil
 	}
-	waiting, requests := q.blocks[q.started:], 0
+	waiting, requests := q.blocks[q.startedBlocks:], 0
 	for i, b := range waiting {
-		if requests += len(b.requests); requests >= checkBatch {
+		if requests += len(b.requests); requests >= requestsPerCheck {
 			return waiting[:i+1]
 		}
 	}
-	if q.started > 0 && q.blocks[q.started-1].checkID != 0 {
+	if q.startedBlocks > 0 && q.blocks[q.startedBlocks-1].checkID != 0 {
 		return nil
 	}
 	return waiting
@@ -111,22 +115,22 @@ func (f *Follower) startChecks(batch []*queuedBlock) {
 	checks := make([]protocols.SigCheck, 0, len(batch))
 	f.lastID++
 	for _, b := range batch {
-		b.offset = len(checks)
+		b.checkOffset = len(checks)
 		for i := range b.requests {
 			checks = f.cfg.Checks(checks, b.certificate.Applied-uint64(len(b.requests)-1-i), b.requests[i].Op)
 		}
-		if b.checks = checks[b.offset:]; len(checks) > 0 {
+		if b.checks = checks[b.checkOffset:]; len(checks) > 0 {
 			b.checkID = f.lastID
 		}
 	}
-	f.backlog.started += len(batch)
-	f.backlog.signatures += len(checks)
+	f.backlog.startedBlocks += len(batch)
+	f.backlog.signatureCount += len(checks)
 	if len(checks) > 0 {
 		f.env.Check(f.lastID, checks)
 	}
 }
 
-// auth returns an Auth that uses the block's verdicts, if it has any.
+// auth returns an Auth that reuses the results of the block's background signature checks, if they are available.
 func (b *queuedBlock) auth(a protocols.Auth) protocols.Auth {
 	if b.checkID != 0 || len(b.checks) == 0 {
 		return a
@@ -136,19 +140,19 @@ func (b *queuedBlock) auth(a protocols.Auth) protocols.Auth {
 
 type checkedAuth struct {
 	protocols.Auth
-	block *queuedBlock
-	next  int // applications usually verify in the order of their checks
+	block     *queuedBlock
+	nextCheck int // index at which to start searching block.checks, which are usually used in order
 }
 
-// VerifyApp returns the precomputed verdict for a signature. It verifies the signature only if Config.Checks did not
-// predict it, for example because a block in the backlog changed a key.
+// VerifyApp returns the result of the background check of a signature. If Config.Checks did not predict this signature,
+// VerifyApp verifies it now. That happens, for example, if an earlier block in the backlog changed a key.
 func (a *checkedAuth) VerifyApp(c protocols.SigCheck) bool {
 	for range a.block.checks {
-		i := a.next
-		a.next = (i + 1) % len(a.block.checks)
+		i := a.nextCheck
+		a.nextCheck = (i + 1) % len(a.block.checks)
 		if q := &a.block.checks[i]; q.Key == c.Key && q.Cofactored == c.Cofactored &&
 			bytes.Equal(q.Signature, c.Signature) && bytes.Equal(q.Message, c.Message) {
-			return !slices.Contains(a.block.invalid, a.block.offset+i)
+			return !slices.Contains(a.block.invalidIndexes, a.block.checkOffset+i)
 		}
 	}
 	return a.Auth.VerifyApp(c)

@@ -15,7 +15,8 @@ import (
 
 var noVerdicts protocols.Verdicts
 
-// signedJournal verifies one signature per operation. All are invalid, unless a test supplies another verdict.
+// signedJournal is a test application that verifies one signature per operation and records the results. All signatures
+// are invalid, unless the test fakes the result of a background check.
 type signedJournal struct {
 	journal
 	verdicts []bool
@@ -26,9 +27,9 @@ func (j *signedJournal) Apply(op []byte, verify protocols.Verify) []byte {
 	return j.journal.Apply(op, verify)
 }
 
-// checkSignatures enables background checks on the node. The fourth check is predicted with the wrong verification
-// rule, so its verdict must not be used.
-func (n *testNode) checkSignatures() *signedJournal {
+// enableSignatureChecks enables background checks on the node. The fourth check is predicted with the wrong
+// verification rule, so its verdict must not be used.
+func (n *testNode) enableSignatureChecks() *signedJournal {
 	app := new(signedJournal)
 	n.cfg.Machine = NewMachine(app, smr.Certificate{}, nil)
 	n.cfg.Checks = func(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck {
@@ -49,14 +50,14 @@ func (n *testNode) answerChecks(invalid ...int) {
 
 func TestBlocksExecuteInOrderWithTheVerdictsOfTheHost(t *testing.T) {
 	w := newWorld(t)
-	n := w.relay()
-	app := n.checkSignatures()
+	n := w.addRelay()
+	app := n.enableSignatureChecks()
 	w.publish(11, 8, n)
 	require.Len(t, n.host.Posts, 2, "the first block is checked at once, and the next eight in one batch")
 	n.answerChecks(1)
 	require.Len(t, n.host.Posts, 1, "the last two blocks have waited")
 	n.answerChecks(6)
-	w.requireCurrent(n)
+	w.requireCaughtUp(n)
 	want := slices.Repeat([]bool{true}, 44)
 	want[1], want[3], want[4+1], want[36+6] = false, false, false, false
 	require.Equal(t, want, app.verdicts)
@@ -64,16 +65,16 @@ func TestBlocksExecuteInOrderWithTheVerdictsOfTheHost(t *testing.T) {
 
 func TestSlowChecksBoundTheBacklog(t *testing.T) {
 	w := newWorld(t)
-	relay := w.relay()
-	n := w.leaf(relay)
-	n.checkSignatures()
+	relay := w.addRelay()
+	n := w.addLeaf(relay)
+	n.enableSignatureChecks()
 	w.publish(12, 100_000, relay, n)
 	require.Less(t, n.position(), w.state.version, "offers are dropped")
 	w.run(time.Second)
-	require.Less(t, relay.sent, 200_000, "only the first PULL is sent")
+	require.Less(t, relay.sentBytes, 200_000, "only the first PULL is sent")
 	for range 3 {
 		n.answerChecks()
 		w.run(time.Second)
 	}
-	w.requireCurrent(n)
+	w.requireCaughtUp(n)
 }

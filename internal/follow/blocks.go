@@ -16,34 +16,35 @@ import (
 // Limits on the buffered out-of-order pieces. Above a limit, the pieces with the highest positions are dropped, and
 // pulled later.
 const (
-	maxWaiting      = 8192
-	maxWaitingBytes = 16 << 20
+	maxWaitingPieces = 8192
+	maxWaitingBytes  = 16 << 20
 )
 
-// assembly holds verified requests that are not applied yet.
-type assembly struct {
+// blockAssembly holds verified requests that are not applied yet.
+type blockAssembly struct {
 	// requests is the prefix of the next block that has arrived. pieces holds the same requests as they were encoded by
 	// the sender, unless needsEncoding is set.
 	requests      []protocols.Request
 	pieces        []storedPiece
 	needsEncoding bool
 
-	waiting      []span // out-of-order pieces, sorted by start
-	waitingBytes int
+	waitingPieces []verifiedPiece // out-of-order pieces, sorted by start
+	waitingBytes  int
 }
 
-// Offer hands over a piece that another follower passed to its Config.OnBlock. Pieces may come in any order. from is
-// reported as a suspect if the piece is forged. A follower with a Cache keeps the slice.
+// Offer gives the follower an encoded piece of a block, as produced by another follower's Config.OnBlock. Pieces may
+// arrive in any order. If the piece is forged, its sender is reported as a suspect. A follower with a Cache keeps the
+// slice.
 func (f *Follower) Offer(from protocols.NodeID, piece []byte) {
-	f.offered(from, f.addEncoded(piece, &f.status.Offered))
+	f.finishOffer(from, f.addEncoded(piece, &f.status.Offered))
 }
 
-// OfferPiece is Offer for a decoded piece.
+// OfferPiece is like [Follower.Offer], but takes a decoded piece.
 func (f *Follower) OfferPiece(from protocols.NodeID, p *Piece) {
-	f.offered(from, f.addPiece(p, nil, &f.status.Offered))
+	f.finishOffer(from, f.addPiece(p, nil, &f.status.Offered))
 }
 
-func (f *Follower) offered(from protocols.NodeID, err error) {
+func (f *Follower) finishOffer(from protocols.NodeID, err error) {
 	if errors.Is(err, epoch.ErrLater) {
 		f.Inquire(from)
 	} else if err != nil {
@@ -52,8 +53,10 @@ func (f *Follower) offered(from protocols.NodeID, err error) {
 	f.sendPending()
 }
 
-// position returns the number of requests that the follower has without a gap.
-func (f *Follower) position() uint64 { return f.assembled() + uint64(len(f.next.requests)) }
+// position returns the number of consecutive requests that the follower has received, including those not yet applied.
+func (f *Follower) position() uint64 {
+	return f.assembledPosition() + uint64(len(f.nextBlock.requests))
+}
 
 func (f *Follower) addEncoded(b []byte, counter *uint64) error {
 	if f.cfg.Cache == nil { // a retained piece must not keep its whole message in memory
@@ -69,7 +72,7 @@ func (f *Follower) addEncoded(b []byte, counter *uint64) error {
 // addPiece verifies a piece and applies the blocks that it completes. counter is incremented when the piece's own block
 // is applied.
 func (f *Follower) addPiece(p *Piece, encoded []byte, counter *uint64) error {
-	if f.stopped || p.Certificate.Applied <= f.assembled() {
+	if f.stopped || p.Certificate.Applied <= f.assembledPosition() {
 		return nil
 	}
 	s, err := f.verifyPiece(p, encoded)
@@ -77,48 +80,50 @@ func (f *Follower) addPiece(p *Piece, encoded []byte, counter *uint64) error {
 		return err
 	}
 	if f.trail.Current(&p.Certificate) != nil {
-		f.retiredUntil = max(f.retiredUntil, s.end)
+		f.forgeableUpTo = max(f.forgeableUpTo, s.end)
 	}
 	if s.start > f.position() {
-		f.next.hold(s)
-	} else if f.backlog.bytes < offerBacklog {
-		f.extend(s, counter)
-		f.drain()
+		f.nextBlock.hold(s)
+	} else if f.backlog.bytes < offerBacklogBytes {
+		f.extendBlock(s, counter)
+		f.drainWaitingPieces()
 	}
 	f.noteHead(p.Certificate.Applied)
 	return nil
 }
 
-// hold keeps a piece until the gap before it is closed.
-func (a *assembly) hold(s span) {
-	i := sort.Search(len(a.waiting), func(i int) bool { return a.waiting[i].start > s.start })
-	if i > 0 && a.waiting[i-1].end >= s.end {
+// hold buffers an out-of-order piece until the requests before it have arrived.
+func (a *blockAssembly) hold(s verifiedPiece) {
+	i := sort.Search(len(a.waitingPieces), func(i int) bool { return a.waitingPieces[i].start > s.start })
+	if i > 0 && a.waitingPieces[i-1].end >= s.end {
 		return
 	}
-	a.waiting, a.waitingBytes = slices.Insert(a.waiting, i, s), a.waitingBytes+s.size
-	for n := len(a.waiting); n > maxWaiting || a.waitingBytes > maxWaitingBytes; n-- {
-		a.waitingBytes -= a.waiting[n-1].size
-		a.waiting = slices.Delete(a.waiting, n-1, n)
+	a.waitingPieces, a.waitingBytes = slices.Insert(a.waitingPieces, i, s), a.waitingBytes+s.size
+	for n := len(a.waitingPieces); n > maxWaitingPieces || a.waitingBytes > maxWaitingBytes; n-- {
+		a.waitingBytes -= a.waitingPieces[n-1].size
+		a.waitingPieces = slices.Delete(a.waitingPieces, n-1, n)
 	}
 }
 
 // restart discards the partially assembled next block.
-func (a *assembly) restart() { a.requests, a.pieces, a.needsEncoding = nil, nil, false }
+func (a *blockAssembly) restart() { a.requests, a.pieces, a.needsEncoding = nil, nil, false }
 
-// drain appends the waiting pieces whose gap has closed. They count as offered, because pulled pieces arrive in order.
-func (f *Follower) drain() {
-	for a := &f.next; len(a.waiting) > 0 && a.waiting[0].start <= f.position(); {
-		s := a.waiting[0]
-		a.waiting[0], a.waiting, a.waitingBytes = span{}, a.waiting[1:], a.waitingBytes-s.size
-		f.extend(s, &f.status.Offered)
+// drainWaitingPieces appends the buffered out-of-order pieces that have become next in line. Their blocks count towards
+// Status.Offered, because pulled pieces never arrive out of order.
+func (f *Follower) drainWaitingPieces() {
+	for a := &f.nextBlock; len(a.waitingPieces) > 0 && a.waitingPieces[0].start <= f.position(); {
+		s := a.waitingPieces[0]
+		a.waitingPieces[0], a.waitingPieces, a.waitingBytes = verifiedPiece{}, a.waitingPieces[1:], a.waitingBytes-s.size
+		f.extendBlock(s, &f.status.Offered)
 	}
 }
 
-// extend appends a piece that leaves no gap, and queues its block if that is complete.
-func (f *Follower) extend(s span, counter *uint64) {
-	a, position := &f.next, f.position()
+// extendBlock appends a piece to the block being assembled, and queues the block once it is complete. The piece must
+// not start after the follower's position.
+func (f *Follower) extendBlock(s verifiedPiece, counter *uint64) {
+	a, position := &f.nextBlock, f.position()
 	switch {
-	case f.stopped || f.discarded || s.end <= position:
+	case f.stopped || f.stateDiscarded || s.end <= position:
 		return
 	case s.start < position:
 		// Copy the new part, so that a peer cannot fill the memory with pieces that mostly overlap.
@@ -135,21 +140,21 @@ func (f *Follower) extend(s span, counter *uint64) {
 		a.pieces = append(a.pieces, storedPiece{s.start, s.end, s.encoded})
 	}
 	if s.end == s.Certificate.Applied {
-		f.complete(&s.Certificate, counter)
+		f.completeBlock(&s.Certificate, counter)
 	}
 }
 
-// complete moves the assembled block to the backlog.
-func (f *Follower) complete(c *smr.Certificate, counter *uint64) {
-	requests, pieces := f.next.requests, f.next.pieces
-	if f.next.needsEncoding && (f.cfg.Retain > 0 || f.cfg.OnBlock != nil) {
+// completeBlock moves the assembled block to the backlog.
+func (f *Follower) completeBlock(c *smr.Certificate, counter *uint64) {
+	requests, pieces := f.nextBlock.requests, f.nextBlock.pieces
+	if f.nextBlock.needsEncoding && (f.cfg.Retain > 0 || f.cfg.OnBlock != nil) {
 		pieces = f.encodeBlock(c, requests)
 	}
-	f.next.restart()
-	f.enqueue(&queuedBlock{certificate: c, requests: requests, pieces: pieces, counter: counter})
+	f.nextBlock.restart()
+	f.enqueue(&queuedBlock{certificate: c, requests: requests, pieces: pieces, statusCounter: counter})
 }
 
-// apply executes a block, retains it and reports it.
+// apply executes a block, stores it for peers, and calls Config.OnBlock.
 func (f *Follower) apply(b *queuedBlock) {
 	c, pieces := b.certificate, b.pieces
 	if m := f.cfg.Machine; m != nil {
@@ -158,7 +163,7 @@ func (f *Follower) apply(b *queuedBlock) {
 			return
 		}
 	}
-	*b.counter++
+	*b.statusCounter++
 	if f.cfg.Retain > 0 {
 		f.store.add(pieces, f.cfg.Retain)
 	}
@@ -169,10 +174,11 @@ func (f *Follower) apply(b *queuedBlock) {
 	f.advanceTo(c, encoded)
 }
 
-// adopt replaces the state by a verified later one.
-func (f *Follower) adopt(c *smr.Certificate, app protocols.Application) {
+// adoptState replaces the follower's state with a later state that has been verified.
+func (f *Follower) adoptState(c *smr.Certificate, app protocols.Application) {
 	// The certificate's epoch may have ended during the transfer.
-	if f.stopped || c.Applied <= f.assembled() || c.Epoch < f.epoch() && (f.verify(c) != nil || f.admitState(c) != nil) {
+	if f.stopped || c.Applied <= f.assembledPosition() ||
+		c.Epoch < f.epoch() && (f.verify(c) != nil || f.admitState(c) != nil) {
 		return
 	}
 	if err := f.cfg.Machine.Adopt(c, app); err != nil {
@@ -180,16 +186,16 @@ func (f *Follower) adopt(c *smr.Certificate, app protocols.Application) {
 		return
 	}
 	f.status.Transfers++
-	f.next.restart()
-	f.store, f.backlog, f.discarded = store{}, backlog{}, false
+	f.nextBlock.restart()
+	f.store, f.backlog, f.stateDiscarded = store{}, backlog{}, false
 	f.advanceTo(c, nil)
 	f.resetFailures()
-	f.drain()
-	f.upstream.leave = !slices.Contains(f.peers.preferred, f.upstream.peer)
+	f.drainWaitingPieces()
+	f.upstream.mustSwitch = !slices.Contains(f.peers.preferred, f.upstream.peer)
 }
 
 func (f *Follower) advanceTo(c *smr.Certificate, pieces [][]byte) {
-	f.at, f.advanced, f.server.news = c, instant{f.env.Now(), true}, true
+	f.stateCert, f.lastAdvance, f.server.hasNewData = c, optionalTime{f.env.Now(), true}, true
 	f.noteHead(c.Applied)
 	if f.cfg.OnBlock != nil {
 		f.cfg.OnBlock(f.env.Now(), c, pieces)
@@ -203,7 +209,8 @@ func (f *Follower) halt() {
 	f.endTransfer()
 }
 
-// stop ends following after a divergence: more than f replicas are Byzantine, or the application differs from theirs.
+// stop permanently stops the follower because its state has diverged from the certified state. Either more than f
+// replicas are Byzantine, or the follower runs a different application than the replicas.
 func (f *Follower) stop(c *smr.Certificate, err error) {
 	f.halt()
 	err = f.withUpgradeAdvice(err)

@@ -26,7 +26,7 @@ func TestForgedPieceIsRejectedAndItsSenderNamed(t *testing.T) {
 		"no proof":      func(p *Piece) { p.From, p.Proof = 0, nil },
 		"padding":       func(p *Piece) { p.Requests[0].Auth = []byte{1} },
 		"root":          func(p *Piece) { p.Certificate.Root[0]++ },
-		"position":      func(p *Piece) { p.Certificate.Applied += testBlock },
+		"position":      func(p *Piece) { p.Certificate.Applied += testBlockLength },
 		"signature":     func(p *Piece) { p.Certificate.Signatures[1][0]++ },
 		"double signer": func(p *Piece) { p.Certificate.Signers[1] = 0 },
 		"identifier": func(p *Piece) {
@@ -36,9 +36,9 @@ func TestForgedPieceIsRejectedAndItsSenderNamed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			n, block := w.relay(), w.certify(8)
-			n.Offer(1, marshal(nil, part(block, 0, 2)))
-			forged, err := new(Cache).decode(marshal(nil, part(block, 2, 2)))
+			n, block := w.addRelay(), w.certifyNextBlock(8)
+			n.Offer(1, marshal(nil, pieceOf(block, 0, 2)))
+			forged, err := new(Cache).decode(marshal(nil, pieceOf(block, 2, 2)))
 			require.NoError(t, err)
 			forge(forged)
 			n.Offer(7, marshal(nil, forged))
@@ -47,8 +47,8 @@ func TestForgedPieceIsRejectedAndItsSenderNamed(t *testing.T) {
 			require.Equal(t, protocols.EventSuspect, n.host.Events[0].Kind)
 			require.EqualValues(t, 7, n.host.Events[0].Peer)
 
-			n.Offer(1, marshal(nil, part(block, 2, 2)))
-			w.requireCurrent(n)
+			n.Offer(1, marshal(nil, pieceOf(block, 2, 2)))
+			w.requireCaughtUp(n)
 		})
 	}
 }
@@ -56,37 +56,37 @@ func TestForgedPieceIsRejectedAndItsSenderNamed(t *testing.T) {
 func TestPiecesMayOverlapAndComeInAnyOrder(t *testing.T) {
 	for seed := range uint64(20) {
 		w, r := newWorld(t), rand.New(rand.NewPCG(seed, 0))
-		relay := w.relay()
+		relay := w.addRelay()
 		var pieces []*Piece
 		for range 5 {
-			block := w.certify(r.IntN(pieceBytes))
-			for from := range testBlock {
-				pieces = append(pieces, part(block, from, 1+r.IntN(testBlock-from)))
+			block := w.certifyNextBlock(r.IntN(pieceBytes))
+			for from := range testBlockLength {
+				pieces = append(pieces, pieceOf(block, from, 1+r.IntN(testBlockLength-from)))
 			}
 		}
 		for _, i := range r.Perm(len(pieces)) {
 			relay.Offer(0, marshal(nil, pieces[i]))
 		}
-		w.requireCurrent(relay)
-		require.Zero(t, relay.next.waitingBytes)
+		w.requireCaughtUp(relay)
+		require.Zero(t, relay.nextBlock.waitingBytes)
 		require.Less(t, relay.store.bytes, len(w.state.data)+len(pieces)*400, "no overlap is retained")
 
-		leaf := w.leaf(relay)
+		leaf := w.addLeaf(relay)
 		w.run(time.Second)
-		w.requireCurrent(leaf)
+		w.requireCaughtUp(leaf)
 		require.Zero(t, leaf.Status().Transfers)
 	}
 }
 
 func TestLargestOperationsPassAndWaitingPiecesAreBounded(t *testing.T) {
 	w := newWorld(t)
-	relay := w.relay()
-	leaf := w.leaf(relay)
+	relay := w.addRelay()
+	leaf := w.addLeaf(relay)
 	w.publish(1, 1, relay)
 	w.publish(4, protocols.MaxOperation, relay, leaf)
-	require.Len(t, leaf.next.waiting, 3)
+	require.Len(t, leaf.nextBlock.waitingPieces, 3)
 	w.run(time.Second)
-	w.requireCurrent(leaf)
+	w.requireCaughtUp(leaf)
 }
 
 func TestDivergenceStopsTheFollower(t *testing.T) {

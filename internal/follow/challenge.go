@@ -20,58 +20,60 @@ const (
 	challengePeriod = 2 * time.Second
 	// challengeTTL is how long answers to a challenge are accepted.
 	challengeTTL  = 30 * time.Second
-	maxChallenges = int((challengeTTL+tick)/vouch.MinInterval) + 1
-	// secondOpinionAge is the age, in addition to the gossip delay, above which each challenge is also sent to a second
-	// peer.
+	maxChallenges = int((challengeTTL+tickPeriod)/vouch.MinInterval) + 1
+	// secondOpinionAge is the threshold for asking a second peer. Once the state's proved age exceeds this value plus
+	// the gossip delay, each challenge is also sent on secondRoute.
 	secondOpinionAge = 3 * challengePeriod
 	maxNoncePath     = 64
 )
 
-// The routes of a challenge.
+// The routes on which a follower can send a challenge, which is a request for a proof of its state's age.
 const (
-	usualRoute  = iota // to the replicas if the follower is their reader, and otherwise to the upstream
+	usualRoute  = iota // to the replicas if Config.Reader is set, and otherwise to the upstream
 	secondRoute        // to another peer
-	routes
+	routeCount
 )
 
 // prover obtains the proofs of age for a follower and its peers.
 type prover struct {
-	challenges    []*challenge // oldest first
-	started, last protocols.Time
-	urgent        bool
-	epoch         uint64
-	sawQuorum     bool
+	challenges                 []*challenge // oldest first
+	startedAt, lastChallengeAt protocols.Time
+	urgent                     bool
+	epoch                      uint64
+	sawQuorum                  bool
 
-	// bounds are kept by route, so that a second peer is asked for as long as the usual route fails.
-	bounds  [routes]ageBound
-	vouched instant
+	// bounds tracks the proved age separately for each route. Proofs from a second peer thus do not hide that the usual
+	// route still fails, and the second peer keeps being asked.
+	bounds    [routeCount]ageBound
+	vouchedAt optionalTime
 
-	queued     []proofRequest           // for the next challenge
-	perPeer    map[protocols.NodeID]int // number of unanswered requests of each peer
-	unanswered int                      // total of perPeer
+	queuedRequests   []proofRequest           // the peers' requests that the next challenge will include
+	unansweredByPeer map[protocols.NodeID]int // number of unanswered requests of each peer
+	unansweredCount  int                      // total of unansweredByPeer
 }
 
-// challenge is a fresh nonce and the answers to it.
+// challenge is one attempt to prove the state's age: a fresh nonce, and the validators' signed answers to it.
 type challenge struct {
-	created protocols.Time
-	nonce   protocols.Digest
-	calls   [routes]call
-	urgent  bool // a read waits for it
+	createdAt protocols.Time
+	nonce     protocols.Digest
+	calls     [routeCount]call
+	urgent    bool // a read is waiting for this challenge's proof
 
-	answered smr.Bitset // by rank
-	vouchers []Voucher  // valid answers of replicas, by ascending position
+	answeredRanks smr.Bitset // ranks of the replicas that have answered
+	vouchers      []Voucher  // valid answers of replicas, by ascending position
 
-	// best is the proof with the lowest position so far. proved is when the first proof was complete.
-	best     *AgeProof
-	position uint64
-	proved   protocols.Time
-	final    bool // no better proof is expected
+	// bestProof is the proof with the lowest ledger position so far, which is stored in the field position.
+	bestProof    *AgeProof
+	position     uint64
+	firstProofAt protocols.Time
+	proofIsFinal bool // no better proof is expected
 
 	requests []proofRequest
-	tree     nonceTree // over the nonces of requests, and then the follower's own
+	tree     nonceTree // its leaves are the peers' nonces, followed by the follower's own nonce
 }
 
-// vouchQuorum returns the number of vouchers that include a correct member of every quorum that commits.
+// vouchQuorum returns the number of replicas that must answer a challenge. Any set of that size shares a correct
+// replica with every commit quorum.
 func vouchQuorum(r *epoch.Record) int {
 	if protocols.FaultModel(r.Model) == protocols.Byzantine {
 		return protocols.Quorum(len(r.Members), int(r.F))
@@ -81,54 +83,54 @@ func vouchQuorum(r *epoch.Record) int {
 
 func (f *Follower) startProver() {
 	p := &f.prover
-	p.started, p.last, p.urgent = f.env.Now(), f.env.Now().Add(-challengePeriod), f.cfg.ProveAge
+	p.startedAt, p.lastChallengeAt, p.urgent = f.env.Now(), f.env.Now().Add(-challengePeriod), f.cfg.ProveAge
 }
 
-// proceedProofs updates the age, answers peers, and sends the next challenge if one is due.
-func (f *Follower) proceedProofs() {
+// advanceProver updates the age, answers peers, and sends the next challenge if one is due.
+func (f *Follower) advanceProver() {
 	p := &f.prover
-	if p.epoch != f.epoch() { // the signers of pending claims may have retired
+	if p.epoch != f.epoch() { // drop pending proofs, whose signers may have retired
 		f.dropChallenges(len(p.challenges))
 		p.epoch, p.urgent = f.epoch(), f.cfg.ProveAge
-		p.bounds[usualRoute].pending, p.bounds[secondRoute].pending = nil, nil
+		p.bounds[usualRoute].pendingClaims, p.bounds[secondRoute].pendingClaims = nil, nil
 	}
-	if !f.cfg.ProveAge && p.unanswered == 0 {
+	if !f.cfg.ProveAge && p.unansweredCount == 0 {
 		return
 	}
 	f.updateAge()
 	f.answerProofRequests()
-	if f.stopped || !f.cfg.ProveAge && len(p.queued) == 0 {
+	if f.stopped || !f.cfg.ProveAge && len(p.queuedRequests) == 0 {
 		return
 	}
-	// Only a reader holds its peers' requests until the next period. If every follower did so, the delays would add up
-	// along a chain of followers.
+	// A follower that asks the replicas directly batches its peers' requests until the next period. Other followers
+	// forward requests as soon as possible, because the delays would otherwise add up along a chain of followers.
 	interval := challengePeriod
-	if p.urgent || !f.cfg.Reader && len(p.queued) > 0 {
+	if p.urgent || !f.cfg.Reader && len(p.queuedRequests) > 0 {
 		interval = vouch.MinInterval
 	}
-	if f.since(p.last) >= interval {
+	if f.since(p.lastChallengeAt) >= interval {
 		f.sendChallenge()
 		interval = challengePeriod
 	}
-	f.wakeAt(p.last.Add(interval))
+	f.wakeAt(p.lastChallengeAt.Add(interval))
 }
 
 func (f *Follower) sendChallenge() {
 	p := &f.prover
 	expired := 0
-	for expired < len(p.challenges) && f.since(p.challenges[expired].created) > challengeTTL {
+	for expired < len(p.challenges) && f.since(p.challenges[expired].createdAt) > challengeTTL {
 		expired++
 	}
 	f.dropChallenges(expired)
-	nonces := make([]protocols.Digest, 0, len(p.queued)+1)
-	for _, r := range p.queued {
+	nonces := make([]protocols.Digest, 0, len(p.queuedRequests)+1)
+	for _, r := range p.queuedRequests {
 		nonces = append(nonces, r.Nonce)
 	}
-	c := &challenge{created: f.env.Now(), requests: p.queued, urgent: p.urgent}
+	c := &challenge{createdAt: f.env.Now(), requests: p.queuedRequests, urgent: p.urgent}
 	c.tree = newNonceTree(f.env.Auth(), append(nonces, f.newNonce()))
 	c.nonce = c.tree.root()
-	urgent := p.urgent || !p.vouched.set && f.since(p.started) < secondOpinionAge
-	p.challenges, p.queued, p.last, p.urgent = append(p.challenges, c), nil, c.created, false
+	urgent := p.urgent || !p.vouchedAt.set && f.since(p.startedAt) < secondOpinionAge
+	p.challenges, p.queuedRequests, p.lastChallengeAt, p.urgent = append(p.challenges, c), nil, c.createdAt, false
 
 	ask := func(route int, peer protocols.NodeID) {
 		if f.peers.has(peer) {
@@ -137,14 +139,14 @@ func (f *Follower) sendChallenge() {
 		}
 	}
 	if f.cfg.Reader {
-		env := f.trail.Within(f.outer)
+		env := f.trail.Within(f.outerEnv)
 		for rank := range f.trail.Record().Members {
 			env.Send(protocols.NodeID(rank), &vouch.Challenge{Nonce: c.nonce})
 		}
 	} else {
 		ask(usualRoute, f.upstream.peer)
 	}
-	if f.since(max(p.started, p.bounds[usualRoute].vouched.at)) < secondOpinionAge+f.lag.gossipWait {
+	if f.since(max(p.startedAt, p.bounds[usualRoute].vouchedAt.at)) < secondOpinionAge+f.lag.gossipWait {
 		return
 	}
 	if f.cfg.Reader {
@@ -156,7 +158,8 @@ func (f *Follower) sendChallenge() {
 	}
 }
 
-// newNonce returns an unpredictable value. The time keeps it unique where incarnations share a random seed.
+// newNonce returns an unpredictable value. It includes the current time, so that it is unique even if a restarted node
+// reuses its random seed.
 func (f *Follower) newNonce() (nonce protocols.Digest) {
 	binary.BigEndian.PutUint64(nonce[:], uint64(f.env.Now()))
 	for i := 8; i < len(nonce); i += 8 {
@@ -174,8 +177,9 @@ func (f *Follower) dropChallenges(n int) {
 	p.challenges = slices.Delete(p.challenges, 0, n)
 }
 
-// onVouch handles VOUCH. The quorum with the lowest positions counts, so an inflated position only delays the proof
-// until the correct replicas have answered.
+// onVouch handles a replica's answer to a challenge (VOUCH). The proof is built from the quorum with the lowest
+// positions. A replica that inflates its position therefore delays the proof only until the correct replicas have
+// answered.
 func (f *Follower) onVouch(from protocols.NodeID, m *vouch.Vouch) {
 	record := f.trail.Record()
 	i := slices.IndexFunc(f.prover.challenges, func(c *challenge) bool { return c.nonce == m.Nonce })
@@ -184,10 +188,10 @@ func (f *Follower) onVouch(from protocols.NodeID, m *vouch.Vouch) {
 		return
 	}
 	c := f.prover.challenges[i]
-	if c.answered.Has(rank) || c.best != nil && c.position <= f.at.Applied {
+	if c.answeredRanks.Has(rank) || c.bestProof != nil && c.position <= f.stateCert.Applied {
 		return
 	}
-	c.answered.Add(rank)
+	c.answeredRanks.Add(rank)
 	v := Voucher{protocols.NodeID(rank), m.Position, slices.Clone(m.Signature)}
 	if err := v.verify(f.env.Auth(), record, c.nonce); err != nil {
 		f.suspect(from, err)
@@ -196,16 +200,16 @@ func (f *Follower) onVouch(from protocols.NodeID, m *vouch.Vouch) {
 	c.vouchers = append(c.vouchers, v)
 	slices.SortStableFunc(c.vouchers, func(a, b Voucher) int { return cmp.Compare(a.Position, b.Position) })
 	if quorum := vouchQuorum(record); len(c.vouchers) >= quorum {
-		c.final = len(c.vouchers) == len(record.Members)
+		c.proofIsFinal = len(c.vouchers) == len(record.Members)
 		f.acceptProof(c, usualRoute, &AgeProof{Epoch: record.Epoch, Vouchers: slices.Clone(c.vouchers[:quorum])})
 	}
 }
 
-// onProofReply handles a reply if it belongs to a challenge, and reports whether it does.
+// onProofReply handles m if it is the reply to a pending GET-PROOF. It reports whether it handled m.
 func (f *Follower) onProofReply(from protocols.NodeID, id uint64, m protocols.WireMessage) bool {
 	for _, c := range f.prover.challenges {
 		for route := range c.calls {
-			if !c.calls[route].close(from, id) {
+			if !c.calls[route].closeIfMatches(from, id) {
 				continue
 			}
 			switch m := m.(type) {
@@ -255,8 +259,9 @@ func (v *Voucher) verify(auth protocols.Auth, record *epoch.Record, nonce protoc
 	return nil
 }
 
-// Position returns the height that a state must reach to be covered by a valid proof of the trail's last epoch. It is
-// at least the height at which that epoch began, because new members may not have that state yet.
+// Position returns the height that a state must reach before the proof applies to it. The proof must be valid in the
+// last epoch of trail. The result is at least the height at which that epoch began, because new members may still
+// report a lower height.
 func (m *AgeProof) Position(trail *epoch.Trail) uint64 {
 	position := trail.Begun()
 	for _, v := range m.Vouchers {
@@ -268,15 +273,15 @@ func (m *AgeProof) Position(trail *epoch.Trail) uint64 {
 // acceptProof records a valid proof.
 func (f *Follower) acceptProof(c *challenge, route int, m *AgeProof) {
 	position := m.Position(f.trail)
-	if c.best == nil {
-		c.proved = f.env.Now()
+	if c.bestProof == nil {
+		c.firstProofAt = f.env.Now()
 	}
-	if c.best == nil || position < c.position {
-		c.best, c.position = m, position
+	if c.bestProof == nil || position < c.position {
+		c.bestProof, c.position = m, position
 	}
-	if u := &f.urgentPull; c.urgent && (u.challenge == nil || c.created > u.challenge.created) {
+	if u := &f.urgentPull; c.urgent && (u.challenge == nil || c.createdAt > u.challenge.createdAt) {
 		u.challenge = c
 	}
 	f.prover.sawQuorum = true
-	f.prover.bounds[route].add(ageClaim{c.created, position})
+	f.prover.bounds[route].add(ageClaim{c.createdAt, position})
 }

@@ -31,19 +31,20 @@ const (
 	headerBytes   = 3
 )
 
-var table = protocols.NewMessageTable(MessageTypes())
+var messageTable = protocols.NewMessageTable(MessageTypes())
 
-// MessageTypes returns the message types of this package. They need no seal, because their content is
-// self-authenticating and the transport identifies the sender.
+// MessageTypes returns the message types of this package. They carry no MAC or signature of their sender, because their
+// content is self-authenticating and the transport identifies the sender.
 func MessageTypes() []protocols.MessageType {
 	return append([]protocols.MessageType{
-		declare[Pull]("PULL"), declare[Blocks]("BLOCKS"), declare[Peek]("PEEK"), declare[Head]("HEAD"),
-		declare[Links]("EPOCHS"), declare[GetState]("GET-STATE"), declare[State]("SNAPSHOT"),
-		declare[Submit]("SUBMIT"), declare[Result]("RESULT"), declare[Refused]("REFUSED"),
+		newMessageType[Pull]("PULL"), newMessageType[Blocks]("BLOCKS"), newMessageType[Peek]("PEEK"),
+		newMessageType[Head]("HEAD"),
+		newMessageType[Links]("EPOCHS"), newMessageType[GetState]("GET-STATE"), newMessageType[State]("SNAPSHOT"),
+		newMessageType[Submit]("SUBMIT"), newMessageType[Result]("RESULT"), newMessageType[Refused]("REFUSED"),
 	}, proofTypes()...)
 }
 
-func declare[T any, P interface {
+func newMessageType[T any, P interface {
 	*T
 	protocols.WireMessage
 }](name string) protocols.MessageType {
@@ -67,7 +68,7 @@ func Decode(b []byte) (protocols.WireMessage, error) {
 		return nil, fmt.Errorf("follower message has format version %d; this release supports %d", b[0], formatVersion)
 	}
 	tag := binary.BigEndian.Uint16(b[1:])
-	mt := table.Lookup(protocols.Tag(tag))
+	mt := messageTable.Lookup(protocols.Tag(tag))
 	if mt == nil {
 		return nil, fmt.Errorf("follower message has the unknown tag %#04x", tag)
 	}

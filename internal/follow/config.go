@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Path is the instance path of this package's messages and timers.
+// Path is the label, as passed to Env.Sub, that separates this package's messages and timers from others on the same
+// node.
 const Path = "follow"
 
 // Ledger describes the cluster that is followed. It is immutable, and followers may share it.
@@ -19,40 +20,44 @@ type Ledger struct {
 	Founding *epoch.Record
 	// Config returns N, F, Options and NewApplication of an epoch. Options must include "block".
 	Config func(r *epoch.Record) *protocols.Config
-	// Window is the protocol's Entry.Outstanding.
+	// Window is the number of requests that a client may have outstanding; see protocols.Entry.Outstanding.
 	Window int
 	// Speculative is true if the protocol's finality is speculative. Reconfigurable is true if the replicas run under
 	// package epoch.
 	Speculative, Reconfigurable bool
 }
 
-// Config configures a Follower. Only Ledger is required. All functions are called on the follower's lane.
+// Config configures a Follower. Only Ledger is required. All callbacks run on the follower's event loop.
 type Config struct {
 	*Ledger
 	// Machine executes the blocks. Without one, the follower only verifies and retains them, and tolerates gaps.
 	Machine Machine
-	// Checks is Application.Checks for the operation at a position, which counts from 1. If it is set, Env.Check verifies
-	// signatures in batches on all cores, and the owner must pass protocols.Checked to Receive.
+	// Checks appends the signatures that an operation will need verified, like Application.Checks. Positions count from
+	// 1. If Checks is set, Env.Check verifies the signatures in batches on all cores, and the follower's owner must
+	// pass the resulting protocols.Checked messages to Receive.
 	Checks func(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck
 	// Peers returns the nodes to pull from. The follower uses fallback only while all preferred peers have failed.
 	// Peers is called about once a second and whenever an upstream is chosen. If it is nil, the follower reads from the
 	// replicas.
 	Peers func(r *epoch.Record) (preferred, fallback protocols.Group)
-	// Sources returns the peers that are colocated with the validators. If it is set, a reply from any other peer counts
-	// as contact in Status only if it carries data. Relays thereby detect that they are all partitioned from the
-	// validators.
+	// Sources returns the peers that are colocated with the validators. If Sources is set, a reply from any other peer
+	// updates Status.ContactAgeMS only if it carries data. This lets relays that can only reach each other detect that
+	// they are cut off from the validators.
 	Sources func() protocols.Group
-	// Reader is true if this node is in protocols.Config.Readers. It then turns to the replicas if no peer can help.
+	// Reader is true if this node may read blocks from the replicas (protocols.Config.Readers). The follower then falls
+	// back to the replicas if no peer has the blocks.
 	Reader bool
-	// ProveAge makes the follower keep a proof of its state's age. Without it, it obtains proofs only for its peers.
+	// ProveAge makes the follower maintain a proof of how fresh its state is. If ProveAge is false, the follower
+	// obtains such proofs only when its peers request them.
 	ProveAge bool
-	// HasQuorum reports whether the validator colocated with this follower is connected to a quorum. While it is not,
-	// this follower's replies do not count as contact with a validator. Peers without proofs of age rely on this to
-	// detect an outage.
+	// HasQuorum reports whether the validator colocated with this follower is connected to a quorum. While HasQuorum
+	// returns false, this follower's replies report no contact with a validator. Peers without proofs of age rely on
+	// these reports to detect an outage.
 	HasQuorum func() bool
 	// Beside is the member id of the replica that is asked first.
 	Beside protocols.NodeID
-	// Known returns the links that the host has stored or learned. It is polled once a second; the links are verified.
+	// Known returns the epoch links that the host has stored or received. The follower calls it once a second, and
+	// verifies the links.
 	Known func() []epoch.Link
 	// Retain is the number of bytes of recent blocks to keep for peers. If it is positive, the latest block is kept
 	// whatever its size.
@@ -61,8 +66,9 @@ type Config struct {
 	MaxPeers int
 	// NewState returns storage for a snapshot. If it is nil or returns nil, snapshots are held in memory.
 	NewState func() protocols.State
-	// CanStore returns false for a while after such storage has failed. The follower then neither fetches states nor
-	// takes snapshots. If it is nil, storage is always available.
+	// CanStore reports whether the storage from NewState is usable. It returns false for a while after a storage
+	// failure, and the follower then neither fetches states nor takes snapshots. If CanStore is nil, storage is always
+	// available.
 	CanStore func() bool
 	// Cache lets the followers of a simulation share decoded blocks.
 	Cache *Cache
@@ -75,7 +81,8 @@ type Config struct {
 	PadAfter func() time.Duration
 	// OnBlock is called after a block is applied, and with nil pieces after a state is adopted.
 	OnBlock func(now protocols.Time, c *smr.Certificate, pieces [][]byte)
-	// OnEpoch is called when the follower has verified links to a later epoch, including those from Known in Start.
+	// OnEpoch is called whenever the follower has verified a later epoch. This can already happen during Start, for the
+	// links that Config.Known returns.
 	OnEpoch func(r *epoch.Record, links []epoch.Link)
 	// OnFreshness is called at the end of each handler if ProveAge is set.
 	OnFreshness func(Freshness)
@@ -98,19 +105,20 @@ type Status struct {
 	Upstream protocols.NodeID `json:"upstream"`
 	// Peers is the number of peers being served.
 	Peers int `json:"peers"`
-	// Switches counts changes of upstream, Transfers adopted states, Rejected forgeries received, and Refused the
-	// requests that this node refused.
+	// Switches counts the changes of upstream. Transfers counts the adopted states. Rejected counts the forgeries
+	// received. Refused counts the requests that this node refused.
 	Switches  uint64 `json:"switches"`
 	Transfers uint64 `json:"transfers"`
 	Rejected  uint64 `json:"rejected"`
 	Refused   uint64 `json:"refused"`
 	// Discarded counts the states that were discarded because retired keys may have forged them.
 	Discarded uint64 `json:"discarded,omitempty"`
-	// Offered counts the applied blocks that came through Offer or OfferPiece, and Pulled all others.
+	// Offered counts the applied blocks that arrived through Offer or OfferPiece. Pulled counts all other applied
+	// blocks.
 	Offered uint64 `json:"offered"`
 	Pulled  uint64 `json:"pulled"`
-	// AgeMS is the time since the state last advanced, and ContactAgeMS the time since a validator last answered
-	// this follower or its upstream peers. Both are nil until that has happened once since the start.
+	// AgeMS is the time since the state last advanced. ContactAgeMS is the time since a validator last answered this
+	// follower or its upstream peers. Each is nil until its event first occurs after startup.
 	AgeMS        *int64 `json:"age_ms"`
 	ContactAgeMS *int64 `json:"contact_age_ms"`
 	// ProvedAgeMS is the time since a quorum vouched for the state (see Follower.Vouched), or nil without a proof.

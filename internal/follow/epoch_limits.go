@@ -10,12 +10,12 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// NoteRepeatedEpochs is the note of the protocols.EventProtocol that names a peer whose epoch exchanges are throttled.
+// NoteRepeatedEpochs is the Note of the event that a follower emits when it throttles a peer's epoch exchanges.
 const NoteRepeatedEpochs = "a peer repeats an epoch exchange without progress; check that it belongs to this cluster"
 
-// maxAskPause is the longest time between two requests to the replicas for later links. These are a fallback: a replica
-// also sends its links in reply to any message of an earlier epoch.
-const maxAskPause = 8 * time.Second
+// maxLinkRequestInterval is the maximum time between two requests to the replicas for new epoch links. The requests are
+// only a fallback, because a replica also sends its links in reply to any message from an earlier epoch.
+const maxLinkRequestInterval = 8 * time.Second
 
 // epochLimits throttles the peers that request or send the same links again and again.
 type epochLimits struct {

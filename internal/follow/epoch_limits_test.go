@@ -17,9 +17,9 @@ import (
 func TestRepeatedEpochExchangesBackOff(t *testing.T) {
 	for _, limiter := range []string{"server", "requester"} {
 		w := newWorld(t)
-		relay := w.relay()
+		relay := w.addRelay()
 		relay.links = []epoch.Link{{Record: epoch.Record{Epoch: 1}}} // like a link from another cluster
-		leaf := w.leaf(relay)
+		leaf := w.addLeaf(relay)
 		limits, other := relay, leaf
 		if limiter == "requester" {
 			limits, other = leaf, relay

@@ -18,7 +18,8 @@ func (f *Follower) Links() []epoch.Link { return slices.Clip(f.links) }
 
 func (f *Follower) epoch() uint64 { return uint64(len(f.links)) }
 
-// withUpgradeAdvice adds the likely cause to the error for a block or state, if the cluster is newer than this release.
+// withUpgradeAdvice adds the advice to upgrade to err if the cluster's version is newer than this release supports.
+// That is then the likely reason why a block or state was rejected.
 func (f *Follower) withUpgradeAdvice(err error) error {
 	if version := f.trail.Record().Version; version > epoch.MaxVersion() {
 		return fmt.Errorf("the cluster has version %d, but this release supports versions up to %d; "+
@@ -27,21 +28,22 @@ func (f *Follower) withUpgradeAdvice(err error) error {
 	return err
 }
 
-// pollKnown verifies the host's links. Invalid links are reported once, and then fetched from peers.
-func (f *Follower) pollKnown() {
+// pollKnownLinks verifies and adopts the epoch links from Config.Known. It reports invalid links once; the follower
+// then gets the valid links from its peers.
+func (f *Follower) pollKnownLinks() {
 	if f.cfg.Known == nil {
 		return
 	}
-	if links := f.cfg.Known(); len(links) != f.known {
-		f.known = len(links)
-		if err := f.learn(links); err != nil {
+	if links := f.cfg.Known(); len(links) != f.polledLinkCount {
+		f.polledLinkCount = len(links)
+		if err := f.learnLinks(links); err != nil {
 			f.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: "stored links: " + err.Error()})
 		}
 	}
 }
 
-// learn extends the chain of epochs by the valid prefix of links.
-func (f *Follower) learn(links []epoch.Link) error {
+// learnLinks extends the chain of epochs by the valid prefix of links.
+func (f *Follower) learnLinks(links []epoch.Link) error {
 	for len(links) > 0 && links[0].Record.Epoch <= f.epoch() {
 		links = links[1:]
 	}
@@ -52,11 +54,11 @@ func (f *Follower) learn(links []epoch.Link) error {
 	}
 	ended := f.epoch()
 	f.links = append(f.links, links[:record.Epoch-ended]...)
-	f.verified, f.server.news = nil, true
+	f.lastVerifiedCert, f.server.hasNewData = nil, true
 	if f.cfg.OnEpoch != nil {
 		f.cfg.OnEpoch(record, f.Links())
 	}
-	f.recheck(ended)
+	f.recheckAfterEpoch(ended)
 	if f.reader != nil {
 		f.stopReader()
 		f.startReader()
@@ -64,19 +66,21 @@ func (f *Follower) learn(links []epoch.Link) error {
 	return err
 }
 
-// onLinks handles EPOCHS in reply to a call, and reports whether the call is worth repeating.
+// onLinks handles an EPOCHS reply. It reports whether the follower's epoch has advanced since the call was sent, in
+// which case the call is worth repeating.
 func (f *Follower) onLinks(c call, m *Links) bool {
 	if !f.admitLinks(c.peer, m.Links) {
 		return f.epoch() > c.epoch
 	}
-	if err := f.learn(m.Links); err != nil {
+	if err := f.learnLinks(m.Links); err != nil {
 		f.suspect(c.peer, err)
 		return false
 	}
 	return f.epoch() > c.epoch
 }
 
-// linksFrom returns the reply for a peer that is in an earlier epoch: at most minReplyBytes, or one link.
+// linksFrom returns an EPOCHS reply with the links after peerEpoch. The reply holds as many links as fit in
+// minReplyBytes, but at least one.
 func (f *Follower) linksFrom(id, peerEpoch uint64) *Links {
 	links, n := f.links[peerEpoch:], 1
 	for size := links[0].Msgsize(); n < len(links); n++ {

@@ -10,13 +10,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxSkipAttempts bounds the executions of one block in skipFixedPanics. It suffices for any subset of 8 operations.
-// A larger block gets one attempt per operation, up to maxSingleAttempts, which covers a gateway's full batch.
+// maxSkipAttempts limits how often skipFixedPanics re-executes one block. The limit suffices to try every subset of 8
+// operations. A block with more operations than the limit gets one attempt per operation, up to maxSingleAttempts,
+// which covers a gateway's full batch.
 const maxSkipAttempts, maxSingleAttempts = 256, 1024
 
-// skipFixedPanics handles a block whose root differs because operations that panicked on the replicas succeed in this
-// program. Blocks do not mark those operations, so it executes the block again from the version before, without each
-// subset of them, smallest first. It reports whether it has reached the certified root, which proves the state correct.
+// skipFixedPanics tries to recover from a root mismatch that a bug fix has caused: an operation panicked on the
+// replicas, but succeeds in this program. Blocks do not mark the operations that panicked. skipFixedPanics therefore
+// rolls the block back and re-executes it with different subsets of operations skipped, smallest subsets first. It
+// reports whether an attempt reached the certified root, which proves the state correct.
 func (m *machine) skipFixedPanics(
 	before uint64, requests []protocols.Request, certified protocols.Digest,
 	execute func(skipped []operationPart) protocols.Digest,

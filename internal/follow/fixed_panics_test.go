@@ -15,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// newAppender returns an application that concatenates its operations. Until it is fixed, it panics on upper case.
+// newAppender returns an application that concatenates its operations. If the parameter fixed is false, the application
+// panics on operations that begin with an upper-case letter.
 func newAppender(fixed bool) protocols.Application {
 	return appstore.App("appender", func(tx *appstore.Tx, op []byte) []byte {
 		if tx.Put("", append(tx.Get(""), op...)); !fixed && op[0] < 'a' {

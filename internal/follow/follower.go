@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// tick is the period of housekeeping, and therefore the precision of timeouts.
-	tick = time.Second
-	// contactTimeout is the silence after which Status reports no upstream.
+	// tickPeriod is the period of housekeeping, and therefore the precision of timeouts.
+	tickPeriod = time.Second
+	// contactTimeout is the time without contact with a validator after which Status reports no upstream.
 	contactTimeout  = 10 * time.Second
 	maxSuspects     = 128
 	defaultMaxPeers = 512
@@ -29,26 +29,27 @@ const (
 	timerWake
 )
 
-// Follower follows the certified blocks of a cluster and serves them to other followers. It is a complete node, and
-// may also be embedded: it ignores messages and timers that are not its own. Call its methods on its lane only.
+// Follower follows the certified blocks of a cluster and serves them to other followers. It can run as a node by
+// itself, or inside another node, because it ignores messages and timers that are not its own. Call its methods only on
+// its event loop.
 type Follower struct {
-	cfg   Config
-	outer protocols.Env
-	env   protocols.Env // at Path
+	cfg      Config
+	outerEnv protocols.Env
+	env      protocols.Env // outerEnv.Sub(Path)
 
-	trail    *epoch.Trail
-	links    []epoch.Link
-	known    int              // the number of links in Config.Known at the last poll
-	verified *smr.Certificate // the last valid certificate
-	at       *smr.Certificate // the certificate of the current state
-	next     assembly
-	backlog  backlog
-	store    store
-	stopped  bool
+	trail            *epoch.Trail
+	links            []epoch.Link
+	polledLinkCount  int              // the number of links in Config.Known at the last poll
+	lastVerifiedCert *smr.Certificate // the last valid certificate
+	stateCert        *smr.Certificate // the certificate of the current state
+	nextBlock        blockAssembly
+	backlog          backlog
+	store            store
+	stopped          bool
 
-	mismatch     *mismatch // implies stopped
-	discarded    bool      // the follower waits for a state that current validators certified
-	retiredUntil uint64    // the last position of any piece that retired keys may have signed
+	mismatch       *mismatch // while this is set, the field stopped is true
+	stateDiscarded bool      // the follower waits for a state that current validators certified
+	forgeableUpTo  uint64    // the last position of any piece that retired keys may have signed
 
 	lag         lag
 	peers       peers
@@ -66,9 +67,9 @@ type Follower struct {
 	wakeTimer protocols.TimerID
 	wakeTime  protocols.Time
 
-	status            Status // Head, the counters and Suspects
-	advanced, contact instant
-	contactPeer       protocols.NodeID
+	status                   Status // only Head, Suspects and the counters are kept here
+	lastAdvance, lastContact optionalTime
+	contactPeer              protocols.NodeID
 }
 
 var (
@@ -76,8 +77,8 @@ var (
 	_ protocols.Bounded = (*Follower)(nil)
 )
 
-// instant is the time of an event that may not have happened yet.
-type instant struct {
+// optionalTime is the time of an event that may not have happened yet.
+type optionalTime struct {
 	at  protocols.Time
 	set bool
 }
@@ -86,14 +87,15 @@ type instant struct {
 type call struct {
 	peer      protocols.NodeID
 	id, epoch uint64
-	sent      protocols.Time
+	sentAt    protocols.Time
 }
 
-func (c *call) open() bool { return c.id != 0 }
+func (c *call) isOpen() bool { return c.id != 0 }
 
-// close ends the call if a reply belongs to it, and reports whether it does.
-func (c *call) close(from protocols.NodeID, id uint64) bool {
-	if !c.open() || c.peer != from || c.id != id {
+// closeIfMatches reports whether a reply with this sender and id answers the call. If so, it marks the call as
+// finished.
+func (c *call) closeIfMatches(from protocols.NodeID, id uint64) bool {
+	if !c.isOpen() || c.peer != from || c.id != id {
 		return false
 	}
 	c.id = 0
@@ -102,34 +104,34 @@ func (c *call) close(from protocols.NodeID, id uint64) bool {
 
 func (f *Follower) newCall(to protocols.NodeID) call {
 	f.lastID++
-	return call{peer: to, id: f.lastID, epoch: f.epoch(), sent: f.env.Now()}
+	return call{peer: to, id: f.lastID, epoch: f.epoch(), sentAt: f.env.Now()}
 }
 
 // New returns a follower that continues from the state of c.Machine.
 func New(c Config) *Follower {
 	c.MaxPeers = cmp.Or(c.MaxPeers, defaultMaxPeers)
 	return &Follower{
-		cfg: c, trail: epoch.NewTrail(c.Founding), at: new(smr.Certificate),
-		upstream: upstream{peer: protocols.Nobody, timeout: minTimeout, limit: minReplyBytes},
-		peers:    peers{ahead: protocols.Nobody},
+		cfg: c, trail: epoch.NewTrail(c.Founding), stateCert: new(smr.Certificate),
+		upstream: upstream{peer: protocols.Nobody, timeout: minTimeout, replyByteLimit: minReplyBytes},
+		peers:    peers{peerAhead: protocols.Nobody},
 	}
 }
 
 // Start implements protocols.Node. env must be the node's outermost Env.
 func (f *Follower) Start(env protocols.Env, boot protocols.Boot) {
-	f.outer, f.env = env, env.Sub(Path)
+	f.outerEnv, f.env = env, env.Sub(Path)
 	if f.cfg.Send == nil {
 		f.cfg.Send = f.env.Send
 	}
 	if f.cfg.Machine != nil {
-		*f.at = f.cfg.Machine.Certificate()
+		*f.stateCert = f.cfg.Machine.Certificate()
 	}
-	f.status.Head = f.at.Applied
+	f.status.Head = f.stateCert.Applied
 	// A reply to an earlier incarnation must not match a new request.
 	f.lastID = boot.Timestamp() + uint64(f.env.Rand().Uint32())
-	f.env.SetTimer(1+time.Duration(f.env.Rand().Int64N(int64(tick))), timerTick, 0)
+	f.env.SetTimer(1+time.Duration(f.env.Rand().Int64N(int64(tickPeriod))), timerTick, 0)
 	f.startProver()
-	f.pollKnown()
+	f.pollKnownLinks()
 	if f.cfg.Peers == nil {
 		f.startReader()
 	}
@@ -159,7 +161,7 @@ func (f *Follower) Receive(e *protocols.Envelope, m protocols.Message, _ protoco
 		if b, ok := m.(*smr.Block); ok && b.Certificate.Applied == 0 {
 			f.onUnfinished(from, b.From)
 		} else if (f.reader != nil || f.mismatch != nil) && from.IsReplica() {
-			f.onReplica(e, m)
+			f.onReplicaMessage(e, m)
 			f.sendPending()
 		}
 	}
@@ -171,15 +173,15 @@ func (f *Follower) Deliver(from protocols.NodeID, m protocols.WireMessage) {
 	id := idOf(m)
 	switch u := &f.upstream; {
 	case f.onSubmitReply(from, id, m), f.stopped && f.mismatch == nil:
-	case u.call.close(from, id):
+	case u.call.closeIfMatches(from, id):
 		f.onPullReply(u.call, m)
 	case f.onProofReply(from, id, m):
-	case f.transfer.call.close(from, id):
+	case f.transfer.call.closeIfMatches(from, id):
 		f.onStateReply(f.transfer.call, m)
 	default:
 		if c, ok := f.peers.peeks.close(from, id); ok {
 			f.onPeekReply(c, m)
-		} else if c, ok := u.abandoned.close(from, id); ok {
+		} else if c, ok := u.abandonedCalls.close(from, id); ok {
 			f.onLateReply(c, m)
 		}
 	}
@@ -189,7 +191,7 @@ func (f *Follower) Deliver(from protocols.NodeID, m protocols.WireMessage) {
 // Timeout implements protocols.Node.
 func (f *Follower) Timeout(t protocols.Timer) { f.HandleTimeout(t) }
 
-// HandleTimeout handles a timer if it is the follower's, and reports whether it is.
+// HandleTimeout handles t if it is one of the follower's timers. It reports whether it handled t.
 func (f *Follower) HandleTimeout(t protocols.Timer) bool {
 	switch {
 	case t.Path != f.env.Path():
@@ -199,8 +201,8 @@ func (f *Follower) HandleTimeout(t protocols.Timer) bool {
 	case t.Kind == timerWake:
 		f.wakeTimer = 0
 	default:
-		f.env.SetTimer(tick, timerTick, 0)
-		f.pollKnown()
+		f.env.SetTimer(tickPeriod, timerTick, 0)
+		f.pollKnownLinks()
 		f.tickServer()
 		f.expireSubmissions()
 		f.tickReader()
@@ -226,7 +228,7 @@ func (f *Follower) sendPending() {
 		f.pullUrgently()
 		f.forwardSubmissions()
 	}
-	f.proceedProofs()
+	f.advanceProver()
 }
 
 // wakeAt arranges for sendPending to run no later than t.
@@ -262,27 +264,28 @@ func (f *Follower) noteAnswer(peer protocols.NodeID, ageMS uint32) {
 // noteContact records a reply from a peer whose own contact with a validator was ageMS ago.
 func (f *Follower) noteContact(peer protocols.NodeID, ageMS uint32) {
 	at := f.env.Now().Add(-time.Duration(ageMS) * time.Millisecond)
-	if ageMS != math.MaxUint32 && (!f.contact.set || at >= f.contact.at) {
-		f.contact, f.contactPeer = instant{at, true}, peer
+	if ageMS != math.MaxUint32 && (!f.lastContact.set || at >= f.lastContact.at) {
+		f.lastContact, f.contactPeer = optionalTime{at, true}, peer
 	}
 }
 
-// contactAgeMS returns the contact age for a reply. A follower without peers is colocated with a validator.
+// contactAgeMS returns the time since the last contact with a validator, for use in a reply, or MaxUint32 if there is
+// no contact. A follower without peers is colocated with a validator, so its age is 0.
 func (f *Follower) contactAgeMS() uint32 {
 	switch {
 	case f.cfg.HasQuorum != nil && !f.cfg.HasQuorum():
 		return math.MaxUint32
 	case f.cfg.Peers == nil:
 		return 0
-	case !f.contact.set:
+	case !f.lastContact.set:
 		return math.MaxUint32
 	}
-	return uint32(min(f.since(f.contact.at).Milliseconds(), math.MaxUint32))
+	return uint32(min(f.since(f.lastContact.at).Milliseconds(), math.MaxUint32))
 }
 
 // Status returns the follower's position and counters.
 func (f *Follower) Status() Status {
-	age := func(t instant) *int64 {
+	age := func(t optionalTime) *int64 {
 		if !t.set {
 			return nil
 		}
@@ -290,18 +293,18 @@ func (f *Follower) Status() Status {
 		return &ms
 	}
 	s := f.status
-	s.Applied, s.Epoch, s.Peers = f.at.Applied, f.epoch(), f.server.subscribers
-	s.AgeMS, s.ContactAgeMS = age(f.advanced), age(f.contact)
-	s.ProvedAgeMS, s.ProofExpected = age(f.prover.vouched), f.expectsProofs()
+	s.Applied, s.Epoch, s.Peers = f.stateCert.Applied, f.epoch(), f.server.subscribers
+	s.AgeMS, s.ContactAgeMS = age(f.lastAdvance), age(f.lastContact)
+	s.ProvedAgeMS, s.ProofExpected = age(f.prover.vouchedAt), f.expectsProofs()
 	if err := f.Confirmed(); err != nil {
 		s.Unconfirmed = err.Error()
 	}
 	s.Suspects = append([]protocols.NodeID{}, s.Suspects...)
 	if s.Applied > 0 {
-		s.Root = hex.EncodeToString(f.at.Root[:])
+		s.Root = hex.EncodeToString(f.stateCert.Root[:])
 	}
 	switch {
-	case !f.contact.set || f.since(f.contact.at) > contactTimeout:
+	case !f.lastContact.set || f.since(f.lastContact.at) > contactTimeout:
 		s.Upstream = protocols.Nobody
 	case f.upstream.responsive && f.lag.gossipWait == 0:
 		s.Upstream = f.upstream.peer
@@ -317,13 +320,13 @@ func (f *Follower) Bounds(dst []protocols.Bound) []protocols.Bound {
 		return protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(limit)}
 	}
 	return append(dst,
-		bound("pieces that wait for earlier blocks", len(f.next.waiting), maxWaiting),
-		bound("bytes that wait for earlier blocks", f.next.waitingBytes, maxWaitingBytes),
-		bound("bytes that wait for signature checks", f.backlog.bytes, maxBacklog),
+		bound("pieces that wait for earlier blocks", len(f.nextBlock.waitingPieces), maxWaitingPieces),
+		bound("bytes that wait for earlier blocks", f.nextBlock.waitingBytes, maxWaitingBytes),
+		bound("bytes that wait for signature checks", f.backlog.bytes, maxBacklogBytes),
 		bound("bytes of retained blocks", f.store.bytes, f.store.limit),
 		bound("accounts of served peers", len(f.server.accounts), f.maxAccounts()),
 		bound("open challenges", len(f.prover.challenges), maxChallenges),
-		bound("requests that wait for a proof of age", f.prover.unanswered, f.maxUnansweredProofs()),
+		bound("requests that wait for a proof of age", f.prover.unansweredCount, f.maxUnansweredProofs()),
 		bound("submitted operations", len(f.submissions), maxSubmissions),
 		bound("positions that wait to become overdue", len(f.lag.sightings), maxSightings),
 	)

@@ -16,7 +16,7 @@ import (
 
 func TestMerkleNodeIsNotARequest(t *testing.T) {
 	w, h := newWorld(t), signer(0)
-	n, block := w.relay(), w.certify(8)
+	n, block := w.addRelay(), w.certifyNextBlock(8)
 	leaves := smr.RequestDigests(h, block.Requests)
 	left, right := smr.NewBlockTree(h, leaves[:2]).Root(), smr.NewBlockTree(h, leaves[2:]).Root()
 	node := slices.Concat([]byte("edgebft/block/v2"), left[:], right[:])
@@ -25,12 +25,12 @@ func TestMerkleNodeIsNotARequest(t *testing.T) {
 	}
 	require.Equal(t, block.Certificate.Block, forged.Digest(h))
 
-	n.OfferPiece(1, part(block, 0, testBlock-1))
+	n.OfferPiece(1, pieceOf(block, 0, testBlockLength-1))
 	n.OfferPiece(1, &Piece{Certificate: block.Certificate, Requests: []protocols.Request{forged}})
 	require.False(t, n.stopped, "the forged request was executed")
 	require.Equal(t, []protocols.NodeID{1}, n.Status().Suspects)
 	n.OfferPiece(0, block)
-	w.requireCurrent(n)
+	w.requireCaughtUp(n)
 }
 
 // panickingApp is an application that panics on a snapshot instead of rejecting it.
@@ -43,8 +43,8 @@ func TestForgedStateCannotPanicAFollower(t *testing.T) {
 	w.ledger.Config(nil).NewApplication = func() protocols.Application { return new(panickingApp) }
 	relay := w.add(Config{}, "forge-state")
 	w.publish(2, 8, relay)
-	leaf := w.leaf(relay)
-	require.NotPanics(t, func() { w.run(tick) })
+	leaf := w.addLeaf(relay)
+	require.NotPanics(t, func() { w.run(tickPeriod) })
 	require.Zero(t, leaf.Status().Applied)
 	require.Equal(t, []protocols.NodeID{relay.id}, leaf.Status().Suspects)
 }
@@ -53,7 +53,7 @@ func TestForgedStateCannotPanicAFollower(t *testing.T) {
 // its own size counts towards the bounds.
 func TestOfferedPieceDoesNotRetainItsMessage(t *testing.T) {
 	w := newWorld(t)
-	n, piece := w.relay(), marshal(nil, w.certify(8))
+	n, piece := w.addRelay(), marshal(nil, w.certifyNextBlock(8))
 	n.Offer(0, piece)
 	require.Equal(t, piece, n.store.pieces[0].encoded)
 	require.NotSame(t, &piece[0], &n.store.pieces[0].encoded[0])

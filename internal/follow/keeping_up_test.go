@@ -12,69 +12,72 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Gossip misses every fourth block, as it does if one of four injectors is silent. That leaves two gaps per round trip.
+// Gossip misses every fourth block, as happens if one of four validators injects no blocks. Two gaps then arise per
+// round trip, so one PULL must close several gaps.
 func TestPatientFollowerClosesManyGapsPerPull(t *testing.T) {
 	const patience = 500 * time.Millisecond
 	w := newWorld(t)
-	relay := w.relay()
-	n := w.leaf(relay)
+	relay := w.addRelay()
+	n := w.addLeaf(relay)
 	n.SetPatience(patience)
-	for range 6 * patience / step {
+	for range 6 * patience / timeStep {
 		w.publish(1, 1, relay)
 		w.publish(3, 1, relay, n)
-		w.run(step)
+		w.run(timeStep)
 	}
-	w.run(patience + 5*step)
-	w.requireCurrent(n)
+	w.run(patience + 5*timeStep)
+	w.requireCaughtUp(n)
 }
 
 func TestPatientFollowerDoesNotWaitForMoreThanGossipCarries(t *testing.T) {
 	const size = 64 << 10
 	w := newWorld(t)
-	relay := w.relay()
+	relay := w.addRelay()
 	n := w.add(Config{Retain: 1 << 20, Peers: func(*epoch.Record) (_, _ protocols.Group) {
 		return protocols.Group{relay.id}, nil
 	}}, "")
 	n.SetPatience(time.Hour)
-	w.run(tick)
+	w.run(tickPeriod)
 	w.publish(1, size, relay, n)
-	w.publish(3*maxAwaitedBytes/size/testBlock, 1, relay)
+	w.publish(3*maxAwaitedBytes/size/testBlockLength, 1, relay)
 	w.run(2 * peekPeriod)
 	require.InDelta(t, w.state.version, n.Status().Applied, maxAwaitedBytes/size)
 }
 
-// The relay delivers all blocks, but always just before the timeout, which grows with each slow reply.
+// A leaf must abandon a relay that delivers all blocks, but always just before the timeout. Each such reply would raise
+// the timeout further.
 func TestLeafLeavesARelayThatAnswersJustInTime(t *testing.T) {
 	w := newWorld(t)
-	slow, correct := w.relay(), w.relay()
-	leaf := w.leaf(slow, correct)
+	slow, correct := w.addRelay(), w.addRelay()
+	leaf := w.addLeaf(slow, correct)
 	slow.down = true
 	u := &leaf.upstream
 	for range 30 {
 		w.publish(1, 8, slow, correct)
-		w.run(tick)
-		if u.call.open() && u.peer == slow.id && leaf.since(u.call.sent) > u.timeout-tick {
+		w.run(tickPeriod)
+		if u.call.isOpen() && u.peer == slow.id && leaf.since(u.call.sentAt) > u.timeout-tickPeriod {
 			reply := slow.answerPull(u.request).(*Blocks)
-			reply.Latest = slow.latest()
+			reply.Latest = slow.latestCertificate()
 			leaf.Deliver(slow.id, reply)
 		}
 	}
 	require.Equal(t, correct.id, u.peer)
-	w.requireCurrent(leaf)
+	w.requireCaughtUp(leaf)
 	require.Less(t, u.timeout, 2*minTimeout, "quick replies shorten the timeout again")
 }
 
-// The upstream and one more relay pretend that the ledger is idle. No random choice may keep a leaf with these two.
+// The upstream and one other relay pretend that the ledger is idle. Whatever its random choices, a leaf must get past
+// these two and find the relay that has blocks.
 func TestLeavesFindTheRelayThatHasBlocksWithinOnePass(t *testing.T) {
 	w := newWorld(t)
-	upstream, accomplice, correct := w.relay(), w.relay(), w.relay()
+	upstream, accomplice, correct := w.addRelay(), w.addRelay(), w.addRelay()
 	w.publish(1, 8, correct)
 	var leaves []*testNode
 	for range 30 {
-		leaves = append(leaves, w.leaf(upstream, accomplice, correct))
+		leaves = append(leaves, w.addLeaf(upstream, accomplice, correct))
 	}
-	w.run(witnessRotation/3 + 2*peekPeriod + defaultLagGrace + maxPark)
+	w.run(witnessRotation/3 + 2*peekPeriod + defaultLagGrace + maxPullWait)
 	for _, leaf := range leaves {
-		w.requireCurrent(leaf)
+		w.requireCaughtUp(leaf)
 	}
 }

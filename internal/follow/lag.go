@@ -13,26 +13,28 @@ const (
 	// defaultLagGrace is how long an upstream may lack a block that is known to exist.
 	defaultLagGrace = 3 * time.Second
 	maxSightings    = 16
-	// maxAwaitedBytes bounds the estimated size of the blocks that a follower awaits from gossip instead of pulling them.
-	// Without it, if the ledger grew faster than gossip delivers it, peers could evict blocks before they became overdue.
+	// maxAwaitedBytes bounds the estimated size of the blocks that a follower waits for gossip to deliver. Blocks
+	// beyond this bound are pulled at once. Otherwise, if the ledger grew faster than gossip delivers it, peers could
+	// evict blocks before the follower pulls them.
 	maxAwaitedBytes = 4 << 20
 )
 
-// lag tracks which missing requests are overdue. Only verified certificates count, so no peer can invent a lag.
+// lag tracks which missing requests are overdue. It uses only verified certificates, so a Byzantine peer cannot make
+// the follower appear to be behind.
 type lag struct {
-	gossipWait time.Duration
-	sightings  []headSighting // ascending
-	due        uint64         // the position that the follower should have reached
+	gossipWait  time.Duration
+	sightings   []headSighting // ascending
+	duePosition uint64         // the position that the follower should have reached
 }
 
 // headSighting records when a position was first known to be certified.
 type headSighting struct {
 	position uint64
-	seen     protocols.Time
+	seenAt   protocols.Time
 }
 
-// SetPatience makes the follower wait for Offer, and pull only what is still missing d after it is known to exist. With
-// 0, the default, the follower pulls continuously.
+// SetPatience sets how long the follower waits for a block to arrive through Offer before it pulls the block. The wait
+// begins when the follower learns that the block exists. With 0, the default, the follower pulls continuously.
 func (f *Follower) SetPatience(d time.Duration) {
 	if f.env != nil && d != f.lag.gossipWait {
 		f.wakeAt(f.env.Now())
@@ -40,7 +42,7 @@ func (f *Follower) SetPatience(d time.Duration) {
 	f.lag.gossipWait = d
 }
 
-func (l *lag) grace() time.Duration { return cmp.Or(l.gossipWait, defaultLagGrace) }
+func (l *lag) gracePeriod() time.Duration { return cmp.Or(l.gossipWait, defaultLagGrace) }
 
 // noteHead records the position of a valid certificate.
 func (f *Follower) noteHead(position uint64) {
@@ -50,38 +52,39 @@ func (f *Follower) noteHead(position uint64) {
 	f.status.Head = position
 	l := &f.lag
 	if size := f.store.bytesPerRequest(); l.gossipWait > 0 && size > 0 {
-		l.due = max(l.due, position-min(position, maxAwaitedBytes/size))
+		l.duePosition = max(l.duePosition, position-min(position, maxAwaitedBytes/size))
 	}
 	switch n := len(l.sightings); {
 	case position <= f.position():
-	case n == maxSightings || n > 0 && f.since(l.sightings[n-1].seen) < l.grace()/maxSightings:
+	case n == maxSightings || n > 0 && f.since(l.sightings[n-1].seenAt) < l.gracePeriod()/maxSightings:
 		l.sightings[n-1].position = position
 	default:
 		l.sightings = append(l.sightings, headSighting{position, f.env.Now()})
 	}
 }
 
-// overdue reports whether requests are missing that should have arrived by now.
-func (f *Follower) overdue() bool {
+// isOverdue reports whether requests are missing that should have arrived by now.
+func (f *Follower) isOverdue() bool {
 	l := &f.lag
-	for len(l.sightings) > 0 && (l.sightings[0].position <= f.position() || f.since(l.sightings[0].seen) >= l.grace()) {
-		l.due, l.sightings = max(l.due, l.sightings[0].position), l.sightings[1:]
+	for len(l.sightings) > 0 && (l.sightings[0].position <= f.position() ||
+		f.since(l.sightings[0].seenAt) >= l.gracePeriod()) {
+		l.duePosition, l.sightings = max(l.duePosition, l.sightings[0].position), l.sightings[1:]
 	}
-	return l.due > f.position()
+	return l.duePosition > f.position()
 }
 
-// lastOverdue returns the position of the last overdue request that is missing. One PULL covers all gaps up to there,
-// since gossip can leave many of them per round trip.
+// lastOverdue returns the position of the last overdue request that is missing. A single PULL covers all gaps up to
+// that position, because gossip can leave many gaps per round trip.
 func (f *Follower) lastOverdue() uint64 {
-	last, held := f.lag.due, f.position()
-	for i := range f.next.waiting {
-		s := &f.next.waiting[i]
+	last, held := f.lag.duePosition, f.position()
+	for i := range f.nextBlock.waitingPieces {
+		s := &f.nextBlock.waitingPieces[i]
 		if s.start > held {
 			last = s.start
 		}
-		if held = max(held, s.end); held >= f.lag.due {
-			return min(last, f.lag.due)
+		if held = max(held, s.end); held >= f.lag.duePosition {
+			return min(last, f.lag.duePosition)
 		}
 	}
-	return f.lag.due
+	return f.lag.duePosition
 }

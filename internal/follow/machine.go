@@ -17,8 +17,9 @@ import (
 type Machine interface {
 	// Certificate returns the certificate of the current state, which is zero at genesis.
 	Certificate() smr.Certificate
-	// Apply executes the requests that lead from the current state to c, and fails if the root differs from c.Root. at
-	// returns the record of the epoch that executed a request; requests count from 1.
+	// Apply executes the requests that lead from the current state to c, and fails if the resulting root differs from
+	// c.Root. The callback maps a request's position, counted from 1, to the record of the epoch that executed the
+	// request.
 	Apply(a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record) error
 	// Adopt replaces the state by app, whose root is c.Root. If c is zero, app is the genesis, and everything derived
 	// from the old state must be dropped.
@@ -27,26 +28,26 @@ type Machine interface {
 	Application() protocols.Application
 }
 
-// NewMachine returns a Machine over an application whose state matches the certificate at. prepare, if not nil, is
+// NewMachine returns a Machine for an application whose state matches the given certificate. prepare, if not nil, is
 // called before the first request of each epoch and after a state transfer.
 func NewMachine(
 	app protocols.Application, at smr.Certificate, prepare func(protocols.Application, *epoch.Record),
 ) Machine {
-	return &machine{app: app, at: at, prepare: prepare}
+	return &machine{app: app, stateCert: at, prepare: prepare}
 }
 
 type machine struct {
-	app      protocols.Application
-	at       smr.Certificate
-	prepare  func(protocols.Application, *epoch.Record)
-	prepared *epoch.Record
+	app            protocols.Application
+	stateCert      smr.Certificate
+	prepare        func(protocols.Application, *epoch.Record)
+	preparedRecord *epoch.Record
 }
 
-func (m *machine) Certificate() smr.Certificate       { return m.at }
+func (m *machine) Certificate() smr.Certificate       { return m.stateCert }
 func (m *machine) Application() protocols.Application { return m.app }
 
 func (m *machine) Adopt(c *smr.Certificate, app protocols.Application) error {
-	m.app, m.at, m.prepared = app, *c, nil
+	m.app, m.stateCert, m.preparedRecord = app, *c, nil
 	return nil
 }
 
@@ -62,7 +63,7 @@ func (m *machine) Apply(
 		return errors.Join(err, m.app.Rollback(before))
 	}
 	m.app.Release(m.app.Version())
-	m.at = *c
+	m.stateCert = *c
 	return nil
 }
 
@@ -74,9 +75,9 @@ func (m *machine) execute(
 	attributed, _ := m.app.(protocols.Attributed)
 	for i := range requests {
 		if m.prepare != nil {
-			if record := at(m.at.Applied + uint64(i) + 1); record != m.prepared {
+			if record := at(m.stateCert.Applied + uint64(i) + 1); record != m.preparedRecord {
 				m.prepare(m.app, record)
-				m.prepared = record
+				m.preparedRecord = record
 			}
 		}
 		r := &requests[i]

@@ -41,7 +41,7 @@ type Pull struct {
 	ID, Epoch, After uint64
 	// Until is the last position wanted, or 0 for all.
 	Until uint64
-	// Limit bounds the bytes of a reply with more than one piece.
+	// Limit is the maximum size of the reply in bytes. A reply with a single piece may exceed it.
 	Limit uint32
 	// Wait delays an empty reply until a block arrives, for at most two seconds.
 	Wait bool
@@ -53,17 +53,17 @@ type Blocks struct {
 	Pieces []Encoded
 	// Latest is the sender's latest certificate if Pull.Limit cut the reply short.
 	Latest *smr.Certificate
-	// ContactAgeMS is as in Head.
+	// ContactAgeMS has the same meaning as [Head.ContactAgeMS].
 	ContactAgeMS uint32
 }
 
-// Peek (PEEK) asks for HEAD.
+// Peek (PEEK) asks a peer for its latest position. The reply is a [Head].
 type Peek struct{ ID, Epoch uint64 }
 
 // Head (HEAD) describes the sender's position.
 type Head struct {
 	ID uint64
-	// Latest is nil at genesis.
+	// Latest is the sender's latest certificate, or nil at genesis.
 	Latest   *smr.Certificate
 	HasState bool
 	// Barred lists the relays that are excluded from the gossip. It is an unverified hint.
@@ -78,8 +78,8 @@ type Links struct {
 	Links []epoch.Link
 }
 
-// GetState (GET-STATE) asks for at most Limit bytes of a snapshot. At Offset 0 any snapshot beyond position Applied
-// will do; at other offsets Applied identifies the snapshot.
+// GetState (GET-STATE) asks for at most Limit bytes of a snapshot. If Offset is 0, the server may choose any snapshot
+// whose position is above Applied. Otherwise Applied is the exact position of the snapshot being fetched.
 type GetState struct {
 	ID, Epoch, Applied, Offset uint64
 	Limit                      uint32
@@ -106,7 +106,8 @@ type Result struct {
 	Result  []byte `msg:",zerocopy,limit=1048576"`
 }
 
-// Refused (REFUSED) answers any request that had no effect. Retry means that the request may succeed shortly.
+// Refused (REFUSED) is the reply to a request that was rejected without any effect. If Retry is set, the same request
+// may succeed shortly.
 type Refused struct {
 	ID     uint64
 	Retry  bool

@@ -11,8 +11,9 @@ import (
 
 const nonceDomain = "edgebft/nonces/v1"
 
-// nonceTree is a Merkle tree, stored by level from the leaves up. It proves only that its root was computed after a
-// nonce. Siblings are therefore hashed in sorted order, and the paths of nested trees are simply concatenated.
+// nonceTree is a Merkle tree of nonces, stored by level from the leaves up. A path only has to prove that the root was
+// computed after a nonce was drawn, so the nonce's index does not matter. Siblings are therefore hashed in sorted
+// order, and the paths of nested trees can simply be concatenated.
 type nonceTree [][]protocols.Digest
 
 func newNonceTree(h protocols.Hasher, level []protocols.Digest) nonceTree {

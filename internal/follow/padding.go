@@ -11,19 +11,19 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// paddingWindow is the number of no-ops in flight. It leaves some of a relay's clients free for transactions.
-const paddingWindow = 48
+// maxNoOpsInFlight limits the concurrent no-ops, so that some of a relay's clients stay free for transactions.
+const maxNoOpsInFlight = 48
 
 // padder completes an unfinished block with no-ops, because only whole blocks are certified.
 type padder struct {
-	head  uint64        // at the last tick
-	quiet time.Duration // since the last new block or query
+	head     uint64        // Status.Head at the last tick
+	idleTime time.Duration // since the last new block or query
 
-	needed   int             // answers still needed for the query, out of f+1
-	answered protocols.Group // replicas that reported an unfinished block
-	block    uint32
-	missing  uint32 // no-ops still to order; starts at the largest number that a replica reported
-	inFlight int
+	answersNeeded int             // answers still needed for the query, out of f+1
+	answeredBy    protocols.Group // replicas that reported an unfinished block
+	blockLength   uint32
+	missingNoOps  uint32 // no-ops still to order; starts at the largest number that a replica reported
+	inFlight      int
 }
 
 // tickPadding asks the replicas about their unfinished block if no block has been certified for a while.
@@ -36,38 +36,40 @@ func (f *Follower) tickPadding() {
 		*p = padder{head: f.status.Head, inFlight: p.inFlight}
 		return
 	}
-	if p.quiet += tick; p.quiet < f.cfg.PadAfter() || p.inFlight > 0 {
+	if p.idleTime += tickPeriod; p.idleTime < f.cfg.PadAfter() || p.inFlight > 0 {
 		return
 	}
 	*p = padder{head: p.head}
 	cfg := f.cfg.Config(f.trail.Record())
 	if block := cfg.Options.Int("block"); block > 1 && block <= padding.MaxBlock {
-		p.needed, p.block = protocols.WeakQuorum(cfg.F), uint32(block)
-		env := f.trail.Within(f.outer)
+		p.answersNeeded, p.blockLength = protocols.WeakQuorum(cfg.F), uint32(block)
+		env := f.trail.Within(f.outerEnv)
 		for rank := range protocols.NodeID(cfg.N) {
 			env.Send(rank, &smr.FetchBlock{After: padding.Query})
 		}
 	}
 }
 
-// onUnfinished handles a replica's answer.
+// onUnfinished handles a replica's report of how many requests its unfinished block lacks. Padding starts after f+1
+// reports.
 func (f *Follower) onUnfinished(from protocols.NodeID, missing uint32) {
 	p := &f.padder
-	if p.needed == 0 || missing > p.block || f.trail.Record().Member(from) == nil || slices.Contains(p.answered, from) {
+	if p.answersNeeded == 0 || missing > p.blockLength || f.trail.Record().Member(from) == nil ||
+		slices.Contains(p.answeredBy, from) {
 		return
 	}
-	p.answered, p.missing = append(p.answered, from), max(p.missing, missing)
-	if p.needed--; p.needed == 0 {
+	p.answeredBy, p.missingNoOps = append(p.answeredBy, from), max(p.missingNoOps, missing)
+	if p.answersNeeded--; p.answersNeeded == 0 {
 		f.pad()
 	}
 }
 
 func (f *Follower) pad() {
-	for p := &f.padder; p.missing > 0 && p.inFlight < paddingWindow; {
-		p.missing, p.inFlight = p.missing-1, p.inFlight+1
+	for p := &f.padder; p.missingNoOps > 0 && p.inFlight < maxNoOpsInFlight; {
+		p.missingNoOps, p.inFlight = p.missingNoOps-1, p.inFlight+1
 		f.cfg.Order([]byte(padding.NoOp), func(_ []byte, err error) {
 			if p.inFlight--; err != nil {
-				p.missing = 0
+				p.missingNoOps = 0
 			}
 			f.pad()
 		})

@@ -22,30 +22,31 @@ const (
 
 // peers holds the candidates for the upstream.
 type peers struct {
-	preferred, fallback protocols.Group
-	tried               protocols.Group  // peers that failed in the current pass
-	ahead               protocols.NodeID // the last peer that showed a later certificate
-	barred, hinted      protocols.Group  // relays to avoid, from SetBarred and from the last HEAD respectively
+	preferred, fallback  protocols.Group
+	tried                protocols.Group  // peers that failed in the current pass
+	peerAhead            protocols.NodeID // the last peer that showed a later certificate
+	barred, barredByHint protocols.Group  // relays to avoid, from SetBarred and from the last HEAD respectively
 
-	peeks    recentCalls // including urgent PULLs
-	ticks    int         // until the next PEEK
-	source   int         // index of the last peer of Config.Sources that was asked
-	inquired protocols.Group
+	peeks          recentCalls // recent PEEKs and urgent PULLs
+	ticksUntilPeek int
+	sourceIndex    int // index of the last peer of Config.Sources that was asked
+	inquiredPeers  protocols.Group
 
-	witness        protocols.NodeID
-	witnessChosen  protocols.Time
-	witnessAnswers bool
+	witness            protocols.NodeID
+	witnessChosenAt    protocols.Time
+	witnessHasAnswered bool
 
-	preferredOrder, fallbackOrder shuffle
+	preferredOrder, fallbackOrder peerShuffler
 	peeksAtFallback               bool
 }
 
-// shuffle draws peers at random without replacement, so that b Byzantine peers cannot be drawn more than 2b times in a
-// row. It holds the peers that remain in the current pass.
-type shuffle protocols.Group
+// peerShuffler draws peers at random without replacement, so that b Byzantine peers cannot be drawn more than 2b times
+// in a row. It holds the peers that remain in the current pass.
+type peerShuffler protocols.Group
 
-// next returns a member of g, which must not be empty. It returns avoid only if that is the sole member.
-func (s *shuffle) next(r *rand.Rand, g protocols.Group, avoid protocols.NodeID) protocols.NodeID {
+// next draws the next peer from g, which must not be empty. It skips the peer given as the last argument, unless that
+// peer is the only member of g.
+func (s *peerShuffler) next(r *rand.Rand, g protocols.Group, avoid protocols.NodeID) protocols.NodeID {
 	for range len(*s) + len(g) {
 		if len(*s) == 0 {
 			*s = append(*s, g...)
@@ -69,7 +70,7 @@ func (r *recentCalls) add(c call) {
 
 func (r *recentCalls) close(from protocols.NodeID, id uint64) (call, bool) {
 	for i := range r {
-		if r[i].close(from, id) {
+		if r[i].closeIfMatches(from, id) {
 			return r[i], true
 		}
 	}
@@ -94,8 +95,9 @@ func (p *peers) has(id protocols.NodeID) bool {
 	return slices.Contains(p.preferred, id) || slices.Contains(p.fallback, id)
 }
 
-// choose returns a random peer of the best rank among those not tried in this pass, or Nobody.
-func (f *Follower) choose() protocols.NodeID {
+// chooseUpstream picks a random peer from the best category that still has untried peers. It returns protocols.Nobody
+// if all peers have been tried.
+func (f *Follower) chooseUpstream() protocols.NodeID {
 	const (
 		preferred = iota
 		fallback
@@ -116,7 +118,7 @@ func (f *Follower) choose() protocols.NodeID {
 			rank = suspected
 		case i >= len(p.preferred):
 			rank = fallback
-		case slices.Contains(p.barred, id) || slices.Contains(p.hinted, id):
+		case slices.Contains(p.barred, id) || slices.Contains(p.barredByHint, id):
 			rank = barred
 		case len(p.tried) >= preferredTries:
 			rank = remaining
@@ -128,8 +130,8 @@ func (f *Follower) choose() protocols.NodeID {
 			candidates = append(candidates, id)
 		}
 	}
-	ahead := p.ahead
-	p.ahead = protocols.Nobody
+	ahead := p.peerAhead
+	p.peerAhead = protocols.Nobody
 	switch {
 	case len(candidates) == 0:
 		return protocols.Nobody
@@ -144,17 +146,17 @@ func (f *Follower) choose() protocols.NodeID {
 func (f *Follower) tickPeers() {
 	f.refreshPeers()
 	p := &f.peers
-	p.inquired = p.inquired[:0]
-	if f.cfg.Sources != nil && (!f.contact.set || f.since(f.contact.at) > contactTimeout/3) {
+	p.inquiredPeers = p.inquiredPeers[:0]
+	if f.cfg.Sources != nil && (!f.lastContact.set || f.since(f.lastContact.at) > contactTimeout/3) {
 		if sources := f.cfg.Sources(); len(sources) > 0 {
-			p.source = (p.source + 1) % len(sources)
-			f.peek(sources[p.source])
+			p.sourceIndex = (p.sourceIndex + 1) % len(sources)
+			f.peek(sources[p.sourceIndex])
 		}
 	}
-	if p.ticks--; p.ticks > 0 {
+	if p.ticksUntilPeek--; p.ticksUntilPeek > 0 {
 		return
 	}
-	p.ticks = int(min(peekPeriod, f.lag.grace()) / tick)
+	p.ticksUntilPeek = int(min(peekPeriod, f.lag.gracePeriod()) / tickPeriod)
 	p.peeksAtFallback = len(p.fallback) > 0 && (len(p.preferred) == 0 || !p.peeksAtFallback)
 	switch {
 	case p.peeksAtFallback:
@@ -164,25 +166,27 @@ func (f *Follower) tickPeers() {
 	}
 }
 
-// nextWitness returns the preferred peer to peek at. A new one costs a leaf a TLS handshake, so a witness that answers
-// is kept for a while. It is replaced sooner while no blocks arrive, since it may collude with the upstream.
+// nextWitness returns the witness: the peer that is sent PEEKs to cross-check the upstream. Changing the witness costs
+// a leaf a TLS handshake, so a witness that answers is kept for a while. It is replaced sooner while no blocks arrive,
+// because it may collude with the upstream.
 func (f *Follower) nextWitness() protocols.NodeID {
 	p, tenure := &f.peers, witnessRotation
-	if !f.advanced.set || f.since(f.advanced.at) > peekPeriod {
+	if !f.lastAdvance.set || f.since(f.lastAdvance.at) > peekPeriod {
 		tenure /= 3
 	}
-	if !p.witnessAnswers || p.witness == f.upstream.peer || f.since(p.witnessChosen) >= tenure || !p.has(p.witness) {
-		p.witness, p.witnessChosen = p.preferredOrder.next(f.env.Rand(), p.preferred, f.upstream.peer), f.env.Now()
+	if !p.witnessHasAnswered || p.witness == f.upstream.peer || f.since(p.witnessChosenAt) >= tenure ||
+		!p.has(p.witness) {
+		p.witness, p.witnessChosenAt = p.preferredOrder.next(f.env.Rand(), p.preferred, f.upstream.peer), f.env.Now()
 	}
-	p.witnessAnswers = false
+	p.witnessHasAnswered = false
 	return p.witness
 }
 
 // Inquire asks a node that seems to be ahead for its links and its latest certificate. At most four nodes are asked per
 // second.
 func (f *Follower) Inquire(peer protocols.NodeID) {
-	if p := &f.peers; len(p.inquired) < len(p.peeks)/2 && !slices.Contains(p.inquired, peer) {
-		p.inquired = append(p.inquired, peer)
+	if p := &f.peers; len(p.inquiredPeers) < len(p.peeks)/2 && !slices.Contains(p.inquiredPeers, peer) {
+		p.inquiredPeers = append(p.inquiredPeers, peer)
 		f.peek(peer)
 	}
 }
@@ -202,18 +206,18 @@ func (f *Follower) onPeekReply(c call, m protocols.WireMessage) {
 	case *Blocks:
 		f.onUrgentBlocks(c, m)
 	case *Head:
-		f.peers.hinted = m.Barred
-		f.peers.witnessAnswers = f.peers.witnessAnswers || c.peer == f.peers.witness
+		f.peers.barredByHint = m.Barred
+		f.peers.witnessHasAnswered = f.peers.witnessHasAnswered || c.peer == f.peers.witness
 		f.noteAnswer(c.peer, m.ContactAgeMS)
-		if f.onLatest(c.peer, m.Latest) {
-			f.peers.ahead = c.peer
+		if f.onLatestCertificate(c.peer, m.Latest) {
+			f.peers.peerAhead = c.peer
 		}
 	}
 }
 
-// onLatest handles a peer's latest certificate, and reports whether it is valid and ahead of this follower. A correct
-// peer sends its links first, so a certificate of an unknown epoch is a forgery.
-func (f *Follower) onLatest(from protocols.NodeID, c *smr.Certificate) bool {
+// onLatestCertificate handles a peer's latest certificate, and reports whether it is valid and ahead of this follower.
+// A correct peer sends its links first, so a certificate of an unknown epoch is a forgery.
+func (f *Follower) onLatestCertificate(from protocols.NodeID, c *smr.Certificate) bool {
 	if c == nil || c.Applied <= f.position() {
 		return false
 	}

@@ -12,23 +12,24 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// A block is cut into pieces of about pieceBytes. A piece is larger only if it is one request or a coalesced block.
+// A block is split into pieces of about pieceBytes. A piece is larger only if it cannot be split, because it holds a
+// single request or a coalesced block.
 const (
 	pieceBytes    = 32 << 10
 	maxPieceBytes = protocols.MaxOperation + 256<<10
 )
 
-// span is a verified piece. It holds the requests at the positions from start+1 to end.
-type span struct {
+// verifiedPiece is a verified piece. It holds the requests at the positions from start+1 to end.
+type verifiedPiece struct {
 	*Piece
 	start, end uint64
 	encoded    []byte // nil if the piece arrived decoded
 	size       int
 }
 
-// newSpan computes the ledger positions of a piece. total is the number of requests in its block.
-func newSpan(p *Piece, total uint64, encoded []byte) span {
-	s := span{Piece: p, start: p.Certificate.Applied - total + uint64(p.From), encoded: encoded, size: len(encoded)}
+// newVerifiedPiece computes the ledger positions of a piece. total is the number of requests in its block.
+func newVerifiedPiece(p *Piece, total uint64, encoded []byte) verifiedPiece {
+	s := verifiedPiece{Piece: p, start: p.Certificate.Applied - total + uint64(p.From), encoded: encoded, size: len(encoded)}
 	s.end = s.start + uint64(len(p.Requests))
 	if encoded == nil {
 		s.size = p.Msgsize()
@@ -37,28 +38,30 @@ func newSpan(p *Piece, total uint64, encoded []byte) span {
 }
 
 // verifyPiece checks a piece's certificate and its Merkle path.
-func (f *Follower) verifyPiece(p *Piece, encoded []byte) (span, error) {
+func (f *Follower) verifyPiece(p *Piece, encoded []byte) (verifiedPiece, error) {
 	c, auth := &p.Certificate, f.env.Auth()
 	if err := f.verify(c); err != nil {
-		return span{}, err
+		return verifiedPiece{}, err
 	}
-	// A Merkle path does not authenticate the length of a block, so only blocks of the configured length are cut.
+	// A Merkle path does not authenticate the number of requests in a block. Only blocks of the configured length are
+	// therefore split, and a piece with a path implies that length.
 	total := uint64(len(p.Requests))
 	if len(p.Proof) > 0 {
 		total = f.blockLength(c)
 	}
-	// The digest of a request covers none of these fields, and a request with Ident names its own digest.
+	// Reject the fields that the certificate does not protect. A request's digest covers none of them, and Ident would
+	// even let the request choose its own digest.
 	unproved := func(r protocols.Request) bool { return len(r.Ident) > 0 || len(r.Auth) > 0 || r.Signed }
 	root, err := smr.BlockRoot(auth, int(total), int(p.From), smr.RequestDigests(auth, p.Requests), p.Proof)
 	if err != nil || root != c.Block || total > c.Applied || slices.ContainsFunc(p.Requests, unproved) {
-		return span{}, fmt.Errorf("block %d: its requests do not match the certificate", c.Applied)
+		return verifiedPiece{}, fmt.Errorf("block %d: its requests do not match the certificate", c.Applied)
 	}
-	return newSpan(p, total, encoded), nil
+	return newVerifiedPiece(p, total, encoded), nil
 }
 
-// verify checks a certificate. It skips the signatures if they are those of the previous valid certificate.
+// verify checks a certificate. It skips the work if c is identical to the last certificate that it accepted.
 func (f *Follower) verify(c *smr.Certificate) error {
-	if v := f.verified; v != nil && v.Applied == c.Applied && v.Epoch == c.Epoch && v.Block == c.Block &&
+	if v := f.lastVerifiedCert; v != nil && v.Applied == c.Applied && v.Epoch == c.Epoch && v.Block == c.Block &&
 		v.Root == c.Root && v.State == c.State && slices.Equal(v.Signers, c.Signers) &&
 		slices.EqualFunc(v.Signatures, c.Signatures, bytes.Equal) {
 		return nil
@@ -68,7 +71,7 @@ func (f *Follower) verify(c *smr.Certificate) error {
 	}
 	err := f.trail.Certified(c, f.env.Auth())
 	if err == nil {
-		f.verified = c
+		f.lastVerifiedCert = c
 	}
 	return err
 }
@@ -94,7 +97,7 @@ func (f *Follower) encodeBlock(c *smr.Certificate, block []protocols.Request) (l
 			p.Requests = p.Requests[:requestsPerPiece(p.Requests)]
 			p.Proof = tree.Path(from, len(p.Requests))
 		}
-		s := newSpan(&p, uint64(len(requests)), marshal(nil, &p))
+		s := newVerifiedPiece(&p, uint64(len(requests)), marshal(nil, &p))
 		list = append(list, storedPiece{s.start, s.end, s.encoded})
 		from += len(p.Requests)
 	}
@@ -124,8 +127,8 @@ type sliceID struct {
 	length int
 }
 
-// maxCached is the number of encoded bytes at which a Cache is emptied.
-const maxCached = 16 << 20
+// maxCachedBytes is the number of encoded bytes at which a Cache is emptied.
+const maxCachedBytes = 16 << 20
 
 // decode decodes a piece, which then aliases b. The cache may be nil.
 func (c *Cache) decode(b []byte) (*Piece, error) {
@@ -141,7 +144,7 @@ func (c *Cache) decode(b []byte) (*Piece, error) {
 		return nil, errors.New("block: malformed piece")
 	}
 	if c != nil {
-		if c.bytes += len(b); c.pieces == nil || c.bytes > maxCached {
+		if c.bytes += len(b); c.pieces == nil || c.bytes > maxCachedBytes {
 			c.pieces, c.bytes = make(map[sliceID]*Piece), len(b)
 		}
 		c.pieces[id] = p

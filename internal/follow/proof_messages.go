@@ -43,7 +43,7 @@ type Voucher struct {
 }
 
 func proofTypes() []protocols.MessageType {
-	get, proof := declare[GetProof]("GET-PROOF"), declare[AgeProof]("AGE-PROOF")
+	get, proof := newMessageType[GetProof]("GET-PROOF"), newMessageType[AgeProof]("AGE-PROOF")
 	get.Since, proof.Since = vouch.Since, vouch.Since
 	return []protocols.MessageType{get, proof}
 }

@@ -17,7 +17,7 @@ const (
 	// The size of a reply adapts so that it takes about a second.
 	minReplyBytes = 16 << 10
 	maxReplyBytes = 256 << 10
-	// retryDelay is the unit of the delay after a reply without progress.
+	// retryDelay is the base delay before the next PULL after a reply that brought no progress.
 	retryDelay = 50 * time.Millisecond
 	// maxFallbackTime is how long a fallback peer is used before the preferred peers are tried again.
 	maxFallbackTime = 10 * time.Second
@@ -26,29 +26,29 @@ const (
 // upstream is the peer that blocks are pulled from. One PULL is outstanding at a time.
 type upstream struct {
 	peer       protocols.NodeID
-	chosen     protocols.Time
+	chosenAt   protocols.Time
 	responsive bool // the peer has answered since it was chosen
-	leave      bool // the next PULL goes to another peer
+	mustSwitch bool // the next PULL goes to another peer
 	failures   int  // number of consecutive peers that failed
 
-	call      call
-	request   *Pull
-	notBefore protocols.Time
-	abandoned recentCalls
-	timeout   time.Duration
-	limit     uint32
+	call           call
+	request        *Pull
+	notBefore      protocols.Time
+	abandonedCalls recentCalls
+	timeout        time.Duration
+	replyByteLimit uint32
 }
 
 // pull sends the next PULL if one is due.
 func (f *Follower) pull() {
-	u, overdue := &f.upstream, f.overdue()
+	u, overdue := &f.upstream, f.isOverdue()
 	switch {
-	case u.call.open(), f.discarded, f.backlog.bytes >= pullBacklog:
+	case u.call.isOpen(), f.stateDiscarded, f.backlog.bytes >= pullBacklogBytes:
 		return
 	case f.lag.gossipWait > 0 && !overdue:
 		f.resetFailures()
 		if len(f.lag.sightings) > 0 {
-			f.wakeAt(f.lag.sightings[0].seen.Add(f.lag.gossipWait))
+			f.wakeAt(f.lag.sightings[0].seenAt.Add(f.lag.gossipWait))
 		}
 		return
 	case f.env.Now() < u.notBefore:
@@ -59,12 +59,12 @@ func (f *Follower) pull() {
 		f.switchUpstream()
 	}
 	if u.peer == protocols.Nobody {
-		u.notBefore = f.env.Now().Add(tick)
+		u.notBefore = f.env.Now().Add(tickPeriod)
 		f.escalate()
 		return
 	}
 	u.call = f.newCall(u.peer)
-	u.request = &Pull{ID: u.call.id, Epoch: u.call.epoch, After: f.position(), Limit: u.limit}
+	u.request = &Pull{ID: u.call.id, Epoch: u.call.epoch, After: f.position(), Limit: u.replyByteLimit}
 	u.request.Wait = u.responsive && !overdue
 	if f.lag.gossipWait > 0 {
 		u.request.Until = f.lastOverdue()
@@ -73,41 +73,42 @@ func (f *Follower) pull() {
 }
 
 // shouldSwitchUpstream reports whether the next PULL goes to another peer. A follower that stays behind switches even
-// if its upstream delivers some data, so a peer cannot retain it by trickling blocks. Switching between two requests
-// wastes no download.
+// if its upstream delivers some data, so that a peer cannot hold on to the follower by trickling blocks. The switch
+// happens between two requests, so no download is wasted.
 func (f *Follower) shouldSwitchUpstream(overdue bool) bool {
 	u, p := &f.upstream, &f.peers
-	tenure := f.since(u.chosen)
-	return u.leave || !p.has(u.peer) || slices.Contains(p.tried, u.peer) || overdue && tenure >= defaultLagGrace ||
+	tenure := f.since(u.chosenAt)
+	return u.mustSwitch || !p.has(u.peer) || slices.Contains(p.tried, u.peer) || overdue && tenure >= defaultLagGrace ||
 		tenure >= maxFallbackTime && len(p.preferred) > 0 && !slices.Contains(p.preferred, u.peer)
 }
 
-// switchUpstream chooses another upstream. When all peers have been tried, a new pass begins.
+// switchUpstream chooses another upstream. Once all peers have been tried, they all become candidates again.
 func (f *Follower) switchUpstream() {
 	u, p := &f.upstream, &f.peers
 	if u.peer != protocols.Nobody && !slices.Contains(p.tried, u.peer) {
 		p.tried = append(p.tried, u.peer)
 	}
-	next := f.choose()
+	next := f.chooseUpstream()
 	if next == protocols.Nobody {
 		p.tried = nil
 		f.transfer.endPass()
-		next = f.choose()
+		next = f.chooseUpstream()
 	}
 	if next != u.peer {
 		if u.responsive = false; u.peer != protocols.Nobody {
 			f.status.Switches++
 		}
 	}
-	u.peer, u.chosen, u.leave = next, f.env.Now(), false
+	u.peer, u.chosenAt, u.mustSwitch = next, f.env.Now(), false
 }
 
 func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 	u := &f.upstream
 	switch m := m.(type) {
 	case *Blocks:
-		// Leave a peer that delays blocks even if it then delivers them all. Otherwise it could keep raising the timeout.
-		u.leave = u.leave || f.overdue() && f.since(c.sent) >= defaultLagGrace
+		// Switch away from a peer that delays blocks, even if it eventually delivers them all. Otherwise its slow
+		// replies could keep raising the timeout.
+		u.mustSwitch = u.mustSwitch || f.isOverdue() && f.since(c.sentAt) >= defaultLagGrace
 		if !f.onBlocks(c.peer, m) {
 			break
 		}
@@ -116,16 +117,16 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 		progress := len(m.Pieces) > 0 && f.position() > u.request.After
 		if progress {
 			f.noteContact(c.peer, m.ContactAgeMS)
-		} else if f.overdue() {
+		} else if f.isOverdue() {
 			break
 		}
 		f.resetFailures()
 		if !progress {
-			u.notBefore = c.sent.Add(retryDelay)
+			u.notBefore = c.sentAt.Add(retryDelay)
 		} else if m.Latest != nil || !u.request.Wait {
-			u.adapt(f.since(c.sent), m.Latest != nil)
+			u.adaptToReplyTime(f.since(c.sentAt), m.Latest != nil)
 		} else { // the time includes the wait for a block, so it can only shorten the timeout
-			u.timeout = min(u.timeout, u.timeoutAfter(f.since(c.sent)))
+			u.timeout = min(u.timeout, u.timeoutAfter(f.since(c.sentAt)))
 		}
 		return
 	case *Links:
@@ -133,9 +134,9 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 			return
 		}
 	case *Head: // the peer no longer has the next block
-		if f.onLatest(c.peer, m.Latest) {
+		if f.onLatestCertificate(c.peer, m.Latest) {
 			f.noteAnswer(c.peer, m.ContactAgeMS)
-			f.lag.due = max(f.lag.due, m.Latest.Applied)
+			f.lag.duePosition = max(f.lag.duePosition, m.Latest.Applied)
 			if m.HasState {
 				f.transfer.addHolder(c.peer)
 			}
@@ -154,11 +155,12 @@ func (f *Follower) onBlocks(from protocols.NodeID, m *Blocks) bool {
 			return false
 		}
 	}
-	f.onLatest(from, m.Latest)
+	f.onLatestCertificate(from, m.Latest)
 	return true
 }
 
-// onLateReply handles the reply to a PULL that timed out. The link is slower than assumed.
+// onLateReply handles the reply to a PULL that has timed out. Such a reply shows that the link is slower than assumed,
+// so the timeout is doubled.
 func (f *Follower) onLateReply(c call, m protocols.WireMessage) {
 	f.upstream.timeout = min(2*f.upstream.timeout, maxTimeout)
 	switch m := m.(type) {
@@ -169,14 +171,15 @@ func (f *Follower) onLateReply(c call, m protocols.WireMessage) {
 	}
 }
 
-// adapt adjusts the timeout and the size of replies to the time that a reply took. full is true if the size limited it.
-func (u *upstream) adapt(took time.Duration, full bool) {
+// adaptToReplyTime adjusts the timeout and the size limit of replies, given how long the last reply took. The parameter
+// full is true if that reply reached the size limit.
+func (u *upstream) adaptToReplyTime(took time.Duration, full bool) {
 	u.timeout = u.timeoutAfter(took)
 	switch {
 	case took > minTimeout:
-		u.limit = max(u.limit/2, minReplyBytes)
+		u.replyByteLimit = max(u.replyByteLimit/2, minReplyBytes)
 	case took < minTimeout/2 && full:
-		u.limit = min(2*u.limit, maxReplyBytes)
+		u.replyByteLimit = min(2*u.replyByteLimit, maxReplyBytes)
 	}
 }
 
@@ -186,16 +189,16 @@ func (u *upstream) timeoutAfter(took time.Duration) time.Duration {
 
 func (f *Follower) tickUpstream() {
 	u := &f.upstream
-	if !u.call.open() {
+	if !u.call.isOpen() {
 		return
 	}
 	timeout := u.timeout
 	if u.request.Wait {
-		timeout += maxPark
+		timeout += maxPullWait
 	}
-	if f.since(u.call.sent) > timeout {
-		u.abandoned.add(u.call)
-		u.call, u.limit = call{}, minReplyBytes
+	if f.since(u.call.sentAt) > timeout {
+		u.abandonedCalls.add(u.call)
+		u.call, u.replyByteLimit = call{}, minReplyBytes
 		f.onUpstreamFailure()
 	}
 }
@@ -213,7 +216,8 @@ func (f *Follower) onUpstreamFailure() {
 	u.notBefore = f.env.Now().Add(delay)
 }
 
-// escalate turns to the costlier sources once enough peers have failed: a peer's state, and then the replicas.
+// escalate falls back to more expensive sources once enough peers have failed: first a state transfer from a peer, and
+// then reading from the replicas.
 func (f *Follower) escalate() {
 	tries := min(preferredTries, len(f.peers.preferred))
 	if f.upstream.failures >= tries {
@@ -227,13 +231,13 @@ func (f *Follower) escalate() {
 // resetFailures ends a series of failures.
 func (f *Follower) resetFailures() {
 	u, p := &f.upstream, &f.peers
-	u.failures, u.notBefore, p.tried, f.transfer.holders = 0, 0, p.tried[:0], nil
-	if f.cfg.Peers != nil && !f.discarded {
+	u.failures, u.notBefore, p.tried, f.transfer.stateHolders = 0, 0, p.tried[:0], nil
+	if f.cfg.Peers != nil && !f.stateDiscarded {
 		f.stopReader()
 	}
 }
 
-// reportRefusal emits a peer's refusal for the operator.
+// reportRefusal emits an event that shows the operator why a peer refused a request.
 func (f *Follower) reportRefusal(from protocols.NodeID, m *Refused) {
 	f.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: from, Note: m.err().Error()})
 }

@@ -15,15 +15,15 @@ import (
 
 func TestWaitingLeafGetsABlockAfterOneDelay(t *testing.T) {
 	w := newWorld(t)
-	relay := w.relay()
-	leaf := w.leaf(relay, w.relay())
+	relay := w.addRelay()
+	leaf := w.addLeaf(relay, w.addRelay())
 	w.run(time.Minute + 500*time.Millisecond)
 	require.Zero(t, leaf.Status().Switches, "an idle ledger is not a fault")
 	require.Nil(t, leaf.Status().AgeMS)
-	require.Less(t, leaf.sent, 1500)
+	require.Less(t, leaf.sentBytes, 1500)
 	w.publish(1, 8, relay)
-	w.run(step)
-	w.requireCurrent(leaf)
+	w.run(timeStep)
+	w.requireCaughtUp(leaf)
 	require.Equal(t, relay.id, leaf.Status().Upstream)
 }
 
@@ -42,14 +42,14 @@ func TestLeafLeavesAFaultyRelay(t *testing.T) {
 	} {
 		t.Run(c.attack, func(t *testing.T) {
 			w := newWorld(t)
-			faulty, correct := w.add(Config{Retain: 1 << 20}, c.attack), w.relay()
-			leaf := w.leaf(faulty, correct)
+			faulty, correct := w.add(Config{Retain: 1 << 20}, c.attack), w.addRelay()
+			leaf := w.addLeaf(faulty, correct)
 			w.run(2 * time.Second)
 			require.Equal(t, faulty.id, leaf.Status().Upstream)
 			faulty.down = c.attack == "crash"
 			w.publish(100, 8, faulty, correct)
 			w.run(8 * time.Second)
-			w.requireCurrent(leaf)
+			w.requireCaughtUp(leaf)
 			s := leaf.Status()
 			require.Equal(t, correct.id, s.Upstream)
 			require.Equal(t, c.named, slices.Equal(s.Suspects, protocols.Group{faulty.id}))
@@ -59,27 +59,27 @@ func TestLeafLeavesAFaultyRelay(t *testing.T) {
 	}
 }
 
-// A relay that restarts loses the waiting PULL, and only the timeout reveals that.
+// A relay that restarts loses the PULL that it was holding. The leaf can detect this only through its timeout.
 func TestLeafRepeatsALostPullWithinFiveSeconds(t *testing.T) {
 	w := newWorld(t)
-	relay := w.relay()
-	leaf := w.leaf(relay)
+	relay := w.addRelay()
+	leaf := w.addLeaf(relay)
 	w.publish(1, 8, relay)
-	w.run(10 * step)
+	w.run(10 * timeStep)
 	relay.server = server{}
 	w.publish(1, 8, relay)
 	w.run(3 * time.Second)
-	require.EqualValues(t, testBlock, leaf.Status().Applied)
+	require.EqualValues(t, testBlockLength, leaf.Status().Applied)
 	w.run(2 * time.Second)
-	w.requireCurrent(leaf)
+	w.requireCaughtUp(leaf)
 }
 
 func TestStatusShowsAnOutage(t *testing.T) {
 	w := newWorld(t)
-	relay := w.relay()
-	leaf := w.leaf(relay)
+	relay := w.addRelay()
+	leaf := w.addLeaf(relay)
 	w.publish(1, 8, relay)
-	w.run(2 * step)
+	w.run(2 * timeStep)
 	relay.down = true
 	w.publish(1, 8, relay)
 	w.run(time.Minute)
@@ -88,13 +88,13 @@ func TestStatusShowsAnOutage(t *testing.T) {
 	require.Equal(t, []int64{60_000, 60_000}, []int64{*s.AgeMS, *s.ContactAgeMS})
 	relay.down = false
 	w.run(5 * time.Second)
-	w.requireCurrent(leaf)
+	w.requireCaughtUp(leaf)
 }
 
 func TestContactAgeIsEndToEnd(t *testing.T) {
 	w := newWorld(t)
-	agent := w.relay()
-	portal := w.leaf(w.leaf(w.leaf(agent)))
+	agent := w.addRelay()
+	portal := w.addLeaf(w.addLeaf(w.addLeaf(agent)))
 	agent.down = true
 	w.run(contactTimeout)
 	require.Nil(t, portal.Status().ContactAgeMS)
@@ -109,65 +109,66 @@ func TestContactAgeIsEndToEnd(t *testing.T) {
 
 func TestRelaysThatReachOnlyEachOtherReportNoUpstream(t *testing.T) {
 	w := newWorld(t)
-	a, b := w.relay(), w.relay()
-	n := w.leaf(w.relay())
+	a, b := w.addRelay(), w.addRelay()
+	n := w.addLeaf(w.addRelay())
 	n.cfg.Sources = func() protocols.Group { return protocols.Group{a.id, b.id} }
 	a.down = true
 	for range 30 {
-		w.run(2 * tick)
+		w.run(2 * tickPeriod)
 		require.NotEqual(t, protocols.Nobody, n.Status().Upstream)
 	}
 	b.down = true
-	w.run(contactTimeout + step)
+	w.run(contactTimeout + timeStep)
 	require.Equal(t, protocols.Nobody, n.Status().Upstream)
 }
 
 func TestPatientFollowerPullsOnlyWhatGossipMissed(t *testing.T) {
 	w := newWorld(t)
-	relay := w.relay()
-	n := w.leaf(relay)
+	relay := w.addRelay()
+	n := w.addLeaf(relay)
 	n.SetPatience(2 * time.Second)
 	w.run(time.Second)
 	w.publish(1, 1000, relay)
 	w.publish(9, 1000, relay, n)
-	w.run(2*time.Second - step)
+	w.run(2*time.Second - timeStep)
 	require.Zero(t, n.Status().Applied)
-	w.run(3 * step)
-	w.requireCurrent(n)
-	require.Less(t, relay.sent, 2*testBlock*1000)
+	w.run(3 * timeStep)
+	w.requireCaughtUp(n)
+	require.Less(t, relay.sentBytes, 2*testBlockLength*1000)
 
 	w.publish(1, 1000, relay) // no later piece reveals this loss
 	w.run(5 * time.Second)
-	w.requireCurrent(n)
+	w.requireCaughtUp(n)
 	require.Equal(t, []uint64{9, 2}, []uint64{n.Status().Offered, n.Status().Pulled})
 }
 
 func TestFallbackIsUsedOnlyWhilePreferredPeersAreBehind(t *testing.T) {
 	w := newWorld(t)
-	agent, relay := w.relay(), w.relay()
+	agent, relay := w.addRelay(), w.addRelay()
 	n := w.add(Config{Peers: func(*epoch.Record) (_, _ protocols.Group) {
 		return protocols.Group{relay.id}, protocols.Group{agent.id}
 	}}, "")
-	block := w.certify(8)
+	block := w.certifyNextBlock(8)
 	agent.OfferPiece(0, block)
 	w.run(20 * time.Second)
-	w.requireCurrent(n)
+	w.requireCaughtUp(n)
 	relay.OfferPiece(0, block)
-	w.run(maxFallbackTime + maxPark)
+	w.run(maxFallbackTime + maxPullWait)
 	require.Equal(t, relay.id, n.Status().Upstream)
 }
 
-// At 32 kbit/s one piece takes several times the initial timeout, and the state ten times the initial allowance.
+// A leaf must catch up at 32 kbit/s. At that rate, one piece takes several times the initial timeout, and a state
+// transfer takes ten times initialTimeAllowance.
 func TestCatchUpOverAThinLink(t *testing.T) {
 	for name, retain := range map[string]int{"blocks": 1 << 30, "state": 1} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			a, b := w.add(Config{Retain: retain}, ""), w.add(Config{Retain: retain}, "")
 			w.publish(10, 30_000, a, b)
-			leaf := w.leaf(a, b)
-			leaf.rate = 4000
+			leaf := w.addLeaf(a, b)
+			leaf.downlinkRate = 4000
 			w.run(400 * time.Second) // the payload alone takes 300 s
-			w.requireCurrent(leaf)
+			w.requireCaughtUp(leaf)
 			require.Empty(t, leaf.Status().Suspects)
 		})
 	}

@@ -12,17 +12,18 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Polling intervals of smr.Reader, which also scale its timeouts. A follower without peers runs close to the replicas.
+// Polling intervals of smr.Reader, which also scale its timeouts. A follower without peers runs close to the replicas,
+// so it uses the shorter interval.
 const (
-	nearPoll = 100 * time.Millisecond
-	farPoll  = 500 * time.Millisecond
+	localPollInterval  = 100 * time.Millisecond
+	remotePollInterval = 500 * time.Millisecond
 )
 
 // reader reads from the replicas of one epoch, which it addresses by rank.
 type reader struct {
 	smr.Reader
-	env *readerEnv
-	ask backoff.Timer // paces the requests for later epoch links
+	env                *readerEnv
+	linkRequestBackoff backoff.Timer // paces the requests for later epoch links
 }
 
 func (f *Follower) startReader() {
@@ -35,23 +36,24 @@ func (f *Follower) startReader() {
 	if beside < 0 {
 		beside = f.env.Rand().IntN(len(members))
 	}
-	r := &reader{env: &readerEnv{Env: f.trail.Within(f.outer), follower: f, members: members}}
+	r := &reader{env: &readerEnv{Env: f.trail.Within(f.outerEnv), follower: f, members: members}}
 	r.Reader = smr.Reader{
-		Config: cfg, Block: uint64(cfg.Options.Int("block")), Beside: protocols.NodeID(beside), Every: nearPoll,
-		Window: f.cfg.Window, Speculative: f.cfg.Speculative, Deliver: f.onRead,
+		Config: cfg, Block: uint64(cfg.Options.Int("block")), Beside: protocols.NodeID(beside),
+		Every:  localPollInterval,
+		Window: f.cfg.Window, Speculative: f.cfg.Speculative, Deliver: f.onReaderBlock,
 		Verify: func(c *smr.Certificate) error { return cmp.Or(f.trail.Certified(c, f.env.Auth()), f.admitState(c)) },
 	}
 	if f.cfg.Peers != nil {
-		r.Every = farPoll
+		r.Every = remotePollInterval
 	}
 	if f.cfg.Machine != nil {
-		r.Restore = f.adopt
+		r.Restore = f.adoptState
 	}
 	f.reader = r
-	if f.discarded {
+	if f.stateDiscarded {
 		r.StartFromState(r.env)
 	} else {
-		r.Start(r.env, f.assembled())
+		r.Start(r.env, f.assembledPosition())
 	}
 }
 
@@ -62,22 +64,22 @@ func (f *Follower) stopReader() {
 	}
 }
 
-// onRead handles a block that the reader has verified. The reader skips blocks only if there is no Machine.
-func (f *Follower) onRead(c *smr.Certificate, requests []protocols.Request, _ *smr.BlockTree) {
-	s := newSpan(&Piece{Certificate: *c, Requests: requests}, uint64(len(requests)), nil)
+// onReaderBlock handles a block that the reader has verified. The reader skips blocks only if there is no Machine.
+func (f *Follower) onReaderBlock(c *smr.Certificate, requests []protocols.Request, _ *smr.BlockTree) {
+	s := newVerifiedPiece(&Piece{Certificate: *c, Requests: requests}, uint64(len(requests)), nil)
 	if s.start > f.position() {
-		f.next.restart()
+		f.nextBlock.restart()
 	}
-	f.extend(s, &f.status.Pulled)
-	f.drain()
+	f.extendBlock(s, &f.status.Pulled)
+	f.drainWaitingPieces()
 }
 
-func (f *Follower) onReplica(e *protocols.Envelope, m protocols.Message) {
+func (f *Follower) onReplicaMessage(e *protocols.Envelope, m protocols.Message) {
 	if links, ok := m.(*epoch.Links); ok {
 		if !f.admitLinks(e.From, links.Links) {
 			return
 		}
-		if err := f.learn(links.Links); err != nil {
+		if err := f.learnLinks(links.Links); err != nil {
 			f.suspect(e.From, err)
 		}
 		return
@@ -99,14 +101,15 @@ func (f *Follower) onReplica(e *protocols.Envelope, m protocols.Message) {
 	}
 }
 
-// tickReader asks a random replica for later links. An agent also asks its own replica, which may be a new member.
+// tickReader asks a random replica for new epoch links. A follower that runs in a replica's process also asks that
+// replica, which may have joined in an epoch that the follower has not seen yet.
 func (f *Follower) tickReader() {
 	if f.reader == nil || !f.cfg.Reconfigurable {
 		return
 	}
-	env, members := f.outer.Sub(epoch.Path), f.reader.env.members
-	if now := f.since(0); f.reader.ask.Ready(now) {
-		f.reader.ask.Pause(now, tick, maxAskPause)
+	env, members := f.outerEnv.Sub(epoch.Path), f.reader.env.members
+	if now := f.since(0); f.reader.linkRequestBackoff.Ready(now) {
+		f.reader.linkRequestBackoff.Pause(now, tickPeriod, maxLinkRequestInterval)
 		env.Send(members[f.env.Rand().IntN(len(members))], f.trail.Ask())
 	}
 	if f.cfg.Beside >= f.trail.Record().Next && f.cfg.Beside.IsReplica() && !f.env.Self().IsClient() {
@@ -114,12 +117,13 @@ func (f *Follower) tickReader() {
 	}
 }
 
-// readerEnv gives the reader the follower's storage, and counts the forgeries that it finds.
+// readerEnv is the Env of an smr.Reader. It provides the follower's snapshot storage, and counts the forgeries that the
+// reader reports.
 type readerEnv struct {
 	protocols.Env
 	follower *Follower
 	members  protocols.Group
-	state    *readerState // the latest; a reader fetches one state at a time
+	state    *readerState // the latest state; a reader fetches only one at a time
 }
 
 func (e *readerEnv) NewState() protocols.State {
@@ -141,7 +145,7 @@ func (e *readerEnv) Emit(ev protocols.Event) {
 	e.Env.Emit(ev)
 }
 
-// readerState is released once: by the reader, or when the reader is stopped during a transfer.
+// readerState wraps a State to make Release idempotent. Both the reader and stopReader may call Release.
 type readerState struct {
 	protocols.State
 	released bool
@@ -150,10 +154,10 @@ type readerState struct {
 // backgroundReaderState is a readerState that the host can decode in the background.
 type backgroundReaderState struct {
 	protocols.BackgroundState
-	once *readerState
+	releaseGuard *readerState
 }
 
-func (s backgroundReaderState) Release() { s.once.Release() }
+func (s backgroundReaderState) Release() { s.releaseGuard.Release() }
 
 func (s *readerState) Release() {
 	if s != nil && !s.released {

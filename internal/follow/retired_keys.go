@@ -12,51 +12,55 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// inquiryTicks is how long a follower waits for later links after it has asked its last peer.
+// inquiryTicks is the number of ticks that a follower with a mismatch waits for new epoch links, after it has asked its
+// last peer.
 const inquiryTicks = 3
 
 var errDiscarded = errors.New("the state may have been forged with retired keys; it was discarded and is being fetched again")
 
-// mismatch is a certified block that the Machine has rejected. Before the follower stops for good, it asks all its
-// peers, or else the replicas, whether the block's epoch has ended.
+// mismatch describes a certified block that the Machine has rejected. The block may have been forged with retired keys.
+// Before the follower stops permanently, it therefore asks all its peers, or else the replicas, whether the block's
+// epoch has ended.
 type mismatch struct {
-	certificate *smr.Certificate
-	err         error
-	unasked     protocols.Group
-	ticks       int // since the last peer was asked
+	certificate  *smr.Certificate
+	err          error
+	unaskedPeers protocols.Group
+	ticksWaited  int // since the last peer was asked
 }
 
-// Confirmed returns an error if retired keys could have forged the state. Such a state must not be read. Replaying the
-// blocks of past epochs is safe, because the first root that current validators certify confirms or refutes them all.
+// Confirmed returns an error if the state could have been forged with the keys of retired validators. Such a state must
+// not be read. The follower may still replay the blocks of past epochs, because the first root that current validators
+// certify confirms or refutes all those blocks.
 func (f *Follower) Confirmed() error {
 	switch {
-	case f.discarded:
+	case f.stateDiscarded:
 		return errDiscarded
 	case f.mismatch != nil:
 		return f.mismatch.err
-	case f.at.Applied == 0:
+	case f.stateCert.Applied == 0:
 		return nil
 	}
-	return f.trail.Current(f.at)
+	return f.trail.Current(f.stateCert)
 }
 
-// onMismatch handles a certified block that does not lead from the state to its root.
+// onMismatch handles a certified block whose execution did not produce the certified root.
 func (f *Follower) onMismatch(c *smr.Certificate, err error) {
 	switch {
-	case f.forgeable(c):
-		f.discard(fmt.Errorf("block %d does not follow from state %d", c.Applied, f.at.Applied))
+	case f.mayBeForged(c):
+		f.discardState(fmt.Errorf("block %d does not follow from state %d", c.Applied, f.stateCert.Applied))
 	case f.cfg.Reconfigurable:
 		f.halt()
 		f.upstream.call = call{}
-		f.mismatch = &mismatch{certificate: c, err: err, unasked: slices.Concat(f.peers.fallback, f.peers.preferred)}
+		f.mismatch = &mismatch{certificate: c, err: err, unaskedPeers: slices.Concat(f.peers.fallback, f.peers.preferred)}
 	default:
 		f.stop(c, err)
 	}
 }
 
-// forgeable reports whether retired keys could have signed the state, or any piece of the next block.
-func (f *Follower) forgeable(next *smr.Certificate) bool {
-	return f.at.Applied > 0 && f.trail.Current(f.at) != nil || f.trail.Current(next) != nil || f.at.Applied < f.retiredUntil
+// mayBeForged reports whether retired keys could have signed the state, or any piece of the next block.
+func (f *Follower) mayBeForged(next *smr.Certificate) bool {
+	return f.stateCert.Applied > 0 && f.trail.Current(f.stateCert) != nil || f.trail.Current(next) != nil ||
+		f.stateCert.Applied < f.forgeableUpTo
 }
 
 func (f *Follower) tickMismatch() {
@@ -66,62 +70,62 @@ func (f *Follower) tickMismatch() {
 	}
 	if f.cfg.Peers == nil {
 		for _, replica := range f.trail.Record().Group() {
-			f.outer.Sub(epoch.Path).Send(replica, f.trail.Ask())
+			f.outerEnv.Sub(epoch.Path).Send(replica, f.trail.Ask())
 		}
 	}
-	n := min(len(m.unasked), len(f.peers.peeks)/2)
-	for _, peer := range m.unasked[:n] {
+	n := min(len(m.unaskedPeers), len(f.peers.peeks)/2)
+	for _, peer := range m.unaskedPeers[:n] {
 		f.peek(peer)
 	}
-	if m.unasked = m.unasked[n:]; n > 0 {
+	if m.unaskedPeers = m.unaskedPeers[n:]; n > 0 {
 		return
 	}
-	if m.ticks++; m.ticks == inquiryTicks {
+	if m.ticksWaited++; m.ticksWaited == inquiryTicks {
 		f.mismatch = nil
 		f.stop(m.certificate, m.err)
 	}
 }
 
-// recheck drops the state or pieces that newly learned links prove false. ended is the epoch that was the latest until
-// now.
-func (f *Follower) recheck(ended uint64) {
+// recheckAfterEpoch discards the state or the buffered pieces if new epoch links show that they were forged. Its
+// argument is the follower's epoch before those links arrived.
+func (f *Follower) recheckAfterEpoch(ended uint64) {
 	end := f.links[ended].Applied
 	if f.mismatch != nil { // an earlier piece of the rejected block may have had other signers than its last one
-		f.retiredUntil = max(f.retiredUntil, end)
+		f.forgeableUpTo = max(f.forgeableUpTo, end)
 	}
 	switch {
-	case f.at.Epoch < f.epoch() && f.at.Applied > f.links[f.at.Epoch].Applied:
-		f.discard(fmt.Errorf("state %d lies beyond the end of epoch %d", f.at.Applied, f.at.Epoch))
-	case f.mismatch != nil && f.forgeable(f.mismatch.certificate):
+	case f.stateCert.Epoch < f.epoch() && f.stateCert.Applied > f.links[f.stateCert.Epoch].Applied:
+		f.discardState(fmt.Errorf("state %d lies beyond the end of epoch %d", f.stateCert.Applied, f.stateCert.Epoch))
+	case f.mismatch != nil && f.mayBeForged(f.mismatch.certificate):
 		f.onMismatch(f.mismatch.certificate, f.mismatch.err)
-	case f.status.Head > max(end, f.at.Applied):
+	case f.status.Head > max(end, f.stateCert.Applied):
 		f.dropUnapplied()
-	case len(f.next.requests) > 0 || len(f.next.waiting) > 0 || len(f.backlog.blocks) > 0:
-		f.retiredUntil = end // their signers may have retired since they were verified
+	case len(f.nextBlock.requests) > 0 || len(f.nextBlock.waitingPieces) > 0 || len(f.backlog.blocks) > 0:
+		f.forgeableUpTo = end // the signers of the buffered pieces may have retired since
 	}
 }
 
-// dropUnapplied drops all certificates and pieces beyond the state.
+// dropUnapplied drops all certificates and pieces that have not been applied to the state.
 func (f *Follower) dropUnapplied() {
-	f.next, f.backlog, f.lag = assembly{}, backlog{}, lag{gossipWait: f.lag.gossipWait}
-	f.status.Head = f.at.Applied
+	f.nextBlock, f.backlog, f.lag = blockAssembly{}, backlog{}, lag{gossipWait: f.lag.gossipWait}
+	f.status.Head = f.stateCert.Applied
 }
 
-// discard returns to the genesis. A follower with a Machine then ignores blocks until it has adopted a state that
-// current validators certified, so the forgery cannot be repeated. The sender is not reported as a suspect, because it
-// may be a correct peer that was itself deceived.
-func (f *Follower) discard(cause error) {
+// discardState resets a possibly forged state to the genesis. A follower with a Machine then ignores blocks until it
+// has adopted a state that current validators certified, so the forgery cannot be repeated. The sender is not reported
+// as a suspect, because it may be a correct peer that was itself deceived.
+func (f *Follower) discardState(cause error) {
 	f.halt()
 	f.stopped, f.mismatch, f.upstream.call = false, nil, call{}
-	f.at, f.store = new(smr.Certificate), store{}
+	f.stateCert, f.store = new(smr.Certificate), store{}
 	f.server.snapshot.release()
 	f.dropUnapplied()
 	f.status.Discarded++
 	f.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: fmt.Sprintf("%v: %v", cause, errDiscarded)})
 	if m := f.cfg.Machine; m != nil {
-		f.discarded = true
-		if err := m.Adopt(f.at, f.cfg.Config(f.cfg.Founding).NewApplication()); err != nil {
-			f.stop(f.at, err)
+		f.stateDiscarded = true
+		if err := m.Adopt(f.stateCert, f.cfg.Config(f.cfg.Founding).NewApplication()); err != nil {
+			f.stop(f.stateCert, err)
 		}
 	}
 	if f.cfg.Reader || f.cfg.Peers == nil {
@@ -129,9 +133,10 @@ func (f *Follower) discard(cause error) {
 	}
 }
 
-// tickDiscarded asks the peers in turn for a state. A follower that reads from the replicas gets it from them instead.
+// tickDiscarded asks the peers in turn for a state to replace the discarded state. It does nothing if the follower is
+// already fetching a state from the replicas.
 func (f *Follower) tickDiscarded() {
-	if t := &f.transfer; f.discarded && f.reader == nil {
+	if t := &f.transfer; f.stateDiscarded && f.reader == nil {
 		t.endPass()
 		peers := slices.Concat(f.peers.preferred, f.peers.fallback)
 		for _, i := range f.env.Rand().Perm(len(peers)) {
@@ -141,9 +146,10 @@ func (f *Follower) tickDiscarded() {
 	}
 }
 
-// admitState returns an error if a state with a valid certificate must not be adopted.
+// admitState returns an error if the follower has discarded its state and c is not from current validators. c must
+// already have been verified.
 func (f *Follower) admitState(c *smr.Certificate) error {
-	if f.discarded {
+	if f.stateDiscarded {
 		return f.trail.Current(c)
 	}
 	return nil

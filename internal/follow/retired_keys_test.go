@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// handOver returns a link that ends the first epoch at a position and installs the given members.
-func (w *world) handOver(position uint64, members ...protocols.NodeID) epoch.Link {
+// handoverLink returns a link that ends the first epoch at a position and installs the given members.
+func (w *world) handoverLink(position uint64, members ...protocols.NodeID) epoch.Link {
 	hasher, link := signer(0), epoch.Link{Record: *w.ledger.Founding, Applied: position, Signers: protocols.Replicas(3)}
 	r := &link.Record
 	r.Epoch, r.Former, r.Next, r.Members = 1, w.ledger.Founding.Digest(hasher), slices.Max(members)+1, nil
@@ -36,8 +36,8 @@ func (w *world) handOver(position uint64, members ...protocols.NodeID) epoch.Lin
 	return link
 }
 
-// resign signs a changed certificate with the first two members of a record.
-func resign(p *Piece, r *epoch.Record) *Piece {
+// signAgain signs a changed certificate with the first two members of a record.
+func signAgain(p *Piece, r *epoch.Record) *Piece {
 	c := &p.Certificate
 	c.Epoch = r.Epoch
 	for i := range c.Signatures {
@@ -48,7 +48,7 @@ func resign(p *Piece, r *epoch.Record) *Piece {
 }
 
 func TestFollowerRecoversFromRetiredKeys(t *testing.T) {
-	const trueBlocks = 3 // of the first epoch
+	const trueBlocks = 3 // the number of genuine blocks in the first epoch
 	forge := func(blocks int) func(*world, *testNode) {
 		return func(w *world, leaf *testNode) { w.publish(blocks, 5, leaf) }
 	}
@@ -56,19 +56,23 @@ func TestFollowerRecoversFromRetiredKeys(t *testing.T) {
 		"a short history":              forge(1),
 		"a history up to the handover": forge(trueBlocks),
 		"a history beyond the ledger":  forge(50),
-		"half a block":                 func(w *world, leaf *testNode) { leaf.OfferPiece(0, part(w.certify(5), 0, 2)) },
-		"a distant block":              func(w *world, leaf *testNode) { w.publish(50, 5); w.publish(1, 5, leaf) },
+		"half a block": func(w *world,
+			leaf *testNode,
+		) {
+			leaf.OfferPiece(0, pieceOf(w.certifyNextBlock(5), 0, 2))
+		},
+		"a distant block": func(w *world, leaf *testNode) { w.publish(50, 5); w.publish(1, 5, leaf) },
 		"a block with a wrong root": func(w *world, leaf *testNode) {
-			p := w.certify(5)
+			p := w.certifyNextBlock(5)
 			p.Certificate.Root[0]++
-			leaf.OfferPiece(0, resign(p, w.ledger.Founding))
+			leaf.OfferPiece(0, signAgain(p, w.ledger.Founding))
 		},
 	} {
 		for files, known := range map[string]int{"old files": 0, "current files": 1} {
 			t.Run(name+"/"+files, func(t *testing.T) {
 				w := newWorld(t)
 				w.ledger.Reconfigurable = true
-				links := []epoch.Link{w.handOver(trueBlocks*testBlock, 2, 3, 4, 5)}
+				links := []epoch.Link{w.handoverLink(trueBlocks*testBlockLength, 2, 3, 4, 5)}
 				relay := w.add(Config{Retain: 1 << 30, Known: func() []epoch.Link { return links }}, "")
 				leaf := w.add(Config{
 					Known:   func() []epoch.Link { return links[:known] },
@@ -76,7 +80,7 @@ func TestFollowerRecoversFromRetiredKeys(t *testing.T) {
 					OnError: func(err error) { t.Errorf("the leaf stopped: %v", err) },
 				}, "")
 				attack(w, leaf)
-				if known > 0 && leaf.at.Applied > 0 {
+				if known > 0 && leaf.stateCert.Applied > 0 {
 					require.Error(t, leaf.Confirmed())
 				}
 				w.state = journal{}
@@ -84,9 +88,9 @@ func TestFollowerRecoversFromRetiredKeys(t *testing.T) {
 				w.run(5 * time.Second)
 				require.Error(t, leaf.Confirmed(), "current validators have certified nothing")
 				for range 2 {
-					relay.OfferPiece(0, resign(w.certify(8), &links[0].Record))
+					relay.OfferPiece(0, signAgain(w.certifyNextBlock(8), &links[0].Record))
 					w.run(10 * time.Second)
-					w.requireCurrent(leaf)
+					w.requireCaughtUp(leaf)
 				}
 				require.NoError(t, leaf.Confirmed())
 				require.Equal(t, w.state.version, leaf.Status().Head)
@@ -100,24 +104,24 @@ func TestFollowerRecoversFromRetiredKeys(t *testing.T) {
 func TestFollowerRecoversFromABlockWithOneForgedPiece(t *testing.T) {
 	w := newWorld(t)
 	w.ledger.Reconfigurable = true
-	links := []epoch.Link{w.handOver(testBlock, 2, 3, 4, 5)}
+	links := []epoch.Link{w.handoverLink(testBlockLength, 2, 3, 4, 5)}
 	relay := w.add(Config{Retain: 1 << 30, Known: func() []epoch.Link { return links }}, "")
 	leaf := w.add(Config{
 		Peers:   func(*epoch.Record) (_, _ protocols.Group) { return protocols.Group{relay.id}, nil },
 		OnError: func(err error) { t.Errorf("the leaf stopped: %v", err) },
 	}, "")
-	leaf.OfferPiece(0, part(w.certify(5), 0, 2))
+	leaf.OfferPiece(0, pieceOf(w.certifyNextBlock(5), 0, 2))
 	w.state = journal{}
-	genuine := w.certify(8)
+	genuine := w.certifyNextBlock(8)
 	c := &genuine.Certificate
-	c.Signers = protocols.Group{2, 3} // they remain members
+	c.Signers = protocols.Group{2, 3} // these replicas remain members in the next epoch
 	for i, id := range c.Signers {
 		c.Signatures[i] = signer(id).Sign(smr.TagCertify, c.Digest(signer(0)))
 	}
 	relay.OfferPiece(0, genuine)
 	leaf.OfferPiece(0, genuine)
 	w.run(20 * time.Second)
-	w.requireCurrent(leaf)
+	w.requireCaughtUp(leaf)
 }
 
 func TestFollowerWithoutPeersWaitsForLinksBeforeItStops(t *testing.T) {
@@ -125,12 +129,12 @@ func TestFollowerWithoutPeersWaitsForLinksBeforeItStops(t *testing.T) {
 		w, stopped := newWorld(t), false
 		w.ledger.Reconfigurable = true
 		n := w.add(Config{OnError: func(error) { stopped = true }}, "")
-		p := w.certify(5)
+		p := w.certifyNextBlock(5)
 		p.Certificate.Root[0]++
-		n.OfferPiece(0, resign(p, w.ledger.Founding))
-		w.run(tick)
+		n.OfferPiece(0, signAgain(p, w.ledger.Founding))
+		w.run(tickPeriod)
 		if retired {
-			links := &epoch.Links{Links: []epoch.Link{w.handOver(testBlock, 2, 3, 4, 5)}}
+			links := &epoch.Links{Links: []epoch.Link{w.handoverLink(testBlockLength, 2, 3, 4, 5)}}
 			n.Follower.Receive(&protocols.Envelope{From: 2}, links, protocols.Verdicts{})
 		}
 		w.run(10 * time.Second)
@@ -145,9 +149,9 @@ func TestStateStaysConfirmedWhileItsSignersAreMembers(t *testing.T) {
 		confirmed bool
 	}{{protocols.Group{0, 1, 4, 5}, true}, {protocols.Group{1, 2, 3, 4}, false}} {
 		w := newWorld(t)
-		n := w.relay()
+		n := w.addRelay()
 		w.publish(1, 8, n)
-		require.NoError(t, n.learn([]epoch.Link{w.handOver(testBlock, c.members...)}))
+		require.NoError(t, n.learnLinks([]epoch.Link{w.handoverLink(testBlockLength, c.members...)}))
 		require.Equal(t, c.confirmed, n.Confirmed() == nil, c.members)
 	}
 }
@@ -155,7 +159,7 @@ func TestStateStaysConfirmedWhileItsSignersAreMembers(t *testing.T) {
 func TestDivergenceStopsTheFollowerIfNoPeerKnowsALaterEpoch(t *testing.T) {
 	w := newWorld(t)
 	w.ledger.Reconfigurable = true
-	relay, stops := w.relay(), 0
+	relay, stops := w.addRelay(), 0
 	leaf := w.add(Config{
 		Machine: NewMachine(&journal{data: []byte("another genesis")}, smr.Certificate{}, nil),
 		Peers:   func(*epoch.Record) (_, _ protocols.Group) { return protocols.Group{relay.id}, nil },

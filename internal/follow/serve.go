@@ -13,40 +13,42 @@ import (
 )
 
 const (
-	// maxPark is the longest time that a PULL waits for a block.
-	maxPark = 2 * tick
-	// peerBudget is the number of bytes served to one peer per tick. A request counts as at least requestCost.
-	peerBudget  = 8 << 20
-	requestCost = 1 << 10
+	// maxPullWait is the longest time that a PULL waits for a block.
+	maxPullWait = 2 * tickPeriod
+	// peerBytesPerTick is the number of bytes served to one peer per tick. A request counts as at least
+	// minRequestCostBytes.
+	peerBytesPerTick    = 8 << 20
+	minRequestCostBytes = 1 << 10
 	// subscriptionIdleTimeout is the idle time after which a peer no longer counts towards Config.MaxPeers.
 	subscriptionIdleTimeout = 5 * time.Second
-	// reservedAccounts are for the follower's own peers, so that leaves cannot lock out relays.
+	// reservedAccounts is the number of extra peerAccount entries for the nodes in Config.Peers, so that leaves cannot
+	// lock out relays.
 	reservedAccounts = 256
 )
 
-// server holds the accounts of the peers that a follower serves.
+// server holds the state for serving other followers: each peer's resource usage, and the shared snapshot.
 type server struct {
-	accounts    []*account // in order of arrival
-	byPeer      map[protocols.NodeID]*account
+	accounts    []*peerAccount // in order of arrival
+	byPeer      map[protocols.NodeID]*peerAccount
 	subscribers int
-	news        bool // a block or an epoch arrived since the parked requests were last checked
+	hasNewData  bool // a block or an epoch arrived since the parked requests were last checked
 	snapshot    snapshot
 }
 
-type account struct {
-	peer       protocols.NodeID
-	spent      int // bytes
-	submitted  int // operations in flight
-	subscribed bool
-	seen       protocols.Time // of the last request other than PEEK
+type peerAccount struct {
+	peer          protocols.NodeID
+	spentBytes    int // bytes
+	opsInFlight   int // operations in flight
+	subscribed    bool
+	lastRequestAt protocols.Time // of the last request other than PEEK
 
-	parked   *Pull
-	parkedAt protocols.Time
-	reply    func(protocols.WireMessage)
+	parkedPull *Pull
+	parkedAt   protocols.Time
+	reply      func(protocols.WireMessage)
 }
 
-// Serve answers a request of another follower. It calls reply exactly once, perhaps in a later handler. Limits apply
-// per value of from, and a second PULL ends the wait of the first.
+// Serve answers a request from another follower. It calls reply exactly once, possibly after Serve has returned. Limits
+// apply per sender. If a sender already has a PULL waiting, a second PULL causes the first to be answered at once.
 func (f *Follower) Serve(from protocols.NodeID, m protocols.WireMessage, reply func(protocols.WireMessage)) {
 	a, refusal := f.admit(from, m)
 	if refusal != nil {
@@ -55,14 +57,14 @@ func (f *Follower) Serve(from protocols.NodeID, m protocols.WireMessage, reply f
 	}
 	charged := func(m protocols.WireMessage) {
 		m = f.limitLinks(from, m)
-		a.spent += m.Msgsize()
+		a.spentBytes += m.Msgsize()
 		reply(m)
 	}
 	switch m := m.(type) {
 	case *Pull:
 		f.unpark(a)
-		a.parked, a.parkedAt, a.reply = m, f.env.Now(), charged
-		if !m.Wait || f.hasNews(m) {
+		a.parkedPull, a.parkedAt, a.reply = m, f.env.Now(), charged
+		if !m.Wait || f.hasNewDataFor(m) {
 			f.unpark(a)
 		}
 	case *Peek:
@@ -80,9 +82,9 @@ func (f *Follower) Serve(from protocols.NodeID, m protocols.WireMessage, reply f
 
 func (f *Follower) maxAccounts() int { return 2*f.cfg.MaxPeers + reservedAccounts }
 
-// admit charges a request to its sender's account, or refuses it. PEEK and GET-PROOF do not make the sender a
-// subscriber.
-func (f *Follower) admit(from protocols.NodeID, m protocols.WireMessage) (*account, *Refused) {
+// admit charges a request to its sender's byte budget, or returns a refusal if a limit is reached. A sender of only
+// PEEK and GET-PROOF does not count towards Config.MaxPeers.
+func (f *Follower) admit(from protocols.NodeID, m protocols.WireMessage) (*peerAccount, *Refused) {
 	s, id := &f.server, idOf(m)
 	if f.stopped {
 		return nil, f.refuse(id, "this follower has stopped, because its state differs from the certified state")
@@ -94,22 +96,22 @@ func (f *Follower) admit(from protocols.NodeID, m protocols.WireMessage) (*accou
 		return nil, f.refuse(id, "the limit of %d peers is reached; use another relay, or add relays", f.cfg.MaxPeers)
 	}
 	if a == nil {
-		if a = (&account{peer: from}); s.byPeer == nil {
-			s.byPeer = make(map[protocols.NodeID]*account)
+		if a = (&peerAccount{peer: from}); s.byPeer == nil {
+			s.byPeer = make(map[protocols.NodeID]*peerAccount)
 		}
 		s.accounts, s.byPeer[from] = append(s.accounts, a), a
 	}
-	if a.spent >= peerBudget {
-		refusal := f.refuse(id, "the limit of %d MiB per second and peer is reached; retry later", peerBudget>>20)
+	if a.spentBytes >= peerBytesPerTick {
+		refusal := f.refuse(id, "the limit of %d MiB per second and peer is reached; retry later", peerBytesPerTick>>20)
 		refusal.Retry = true
 		return nil, refusal
 	}
-	a.spent += max(requestCost, m.Msgsize())
+	a.spentBytes += max(minRequestCostBytes, m.Msgsize())
 	if joins {
 		s.subscribers++
 	}
 	if subscribes {
-		a.subscribed, a.seen = true, f.env.Now()
+		a.subscribed, a.lastRequestAt = true, f.env.Now()
 	}
 	return a, nil
 }
@@ -121,12 +123,13 @@ func (f *Follower) refuse(id uint64, format string, args ...any) *Refused {
 	return &Refused{ID: id, Reason: reason[:min(len(reason), maxReason)]}
 }
 
-// latest returns the certificate of the state, or nil at genesis and while the links that prove it are missing.
-func (f *Follower) latest() *smr.Certificate {
-	if len(f.at.Signers) == 0 || f.at.Epoch > f.epoch() {
+// latestCertificate returns the certificate of the state, or nil at genesis and while the links that prove it are
+// missing.
+func (f *Follower) latestCertificate() *smr.Certificate {
+	if len(f.stateCert.Signers) == 0 || f.stateCert.Epoch > f.epoch() {
 		return nil
 	}
-	return f.at
+	return f.stateCert
 }
 
 func (f *Follower) answerPeek(id, peerEpoch uint64) protocols.WireMessage {
@@ -134,55 +137,58 @@ func (f *Follower) answerPeek(id, peerEpoch uint64) protocols.WireMessage {
 		return f.linksFrom(id, peerEpoch)
 	}
 	return &Head{
-		ID: id, Latest: f.latest(), HasState: f.servesStates(), Barred: f.peers.barred, ContactAgeMS: f.contactAgeMS(),
+		ID: id, Latest: f.latestCertificate(), HasState: f.servesStates(), Barred: f.peers.barred,
+		ContactAgeMS: f.contactAgeMS(),
 	}
 }
 
-func (f *Follower) hasNews(m *Pull) bool { return m.After < f.at.Applied || m.Epoch < f.epoch() }
+func (f *Follower) hasNewDataFor(m *Pull) bool {
+	return m.After < f.stateCert.Applied || m.Epoch < f.epoch()
+}
 
 func replyLimit(asked uint32) int { return int(min(max(asked, minReplyBytes), maxReplyBytes)) }
 
 func (f *Follower) answerPull(m *Pull) protocols.WireMessage {
-	until := min(cmp.Or(m.Until, f.at.Applied), f.at.Applied)
+	until := min(cmp.Or(m.Until, f.stateCert.Applied), f.stateCert.Applied)
 	pieces, end := f.store.read(m.After, until, replyLimit(m.Limit))
 	switch {
 	case m.Epoch < f.epoch() || len(pieces) == 0 && end < until:
 		return f.answerPeek(m.ID, m.Epoch)
 	case end < until:
-		return &Blocks{ID: m.ID, Pieces: pieces, Latest: f.latest(), ContactAgeMS: f.contactAgeMS()}
+		return &Blocks{ID: m.ID, Pieces: pieces, Latest: f.latestCertificate(), ContactAgeMS: f.contactAgeMS()}
 	}
 	return &Blocks{ID: m.ID, Pieces: pieces, ContactAgeMS: f.contactAgeMS()}
 }
 
 // unpark answers a peer's waiting PULL, if it has one.
-func (f *Follower) unpark(a *account) {
-	if m, reply := a.parked, a.reply; m != nil {
-		a.parked, a.reply = nil, nil
+func (f *Follower) unpark(a *peerAccount) {
+	if m, reply := a.parkedPull, a.reply; m != nil {
+		a.parkedPull, a.reply = nil, nil
 		reply(f.answerPull(m))
 	}
 }
 
 func (f *Follower) answerParked() {
-	if !f.server.news {
+	if !f.server.hasNewData {
 		return
 	}
-	f.server.news = false
+	f.server.hasNewData = false
 	for _, a := range f.server.accounts {
-		if a.parked != nil && f.hasNews(a.parked) {
+		if a.parkedPull != nil && f.hasNewDataFor(a.parkedPull) {
 			f.unpark(a)
 		}
 	}
 }
 
-// tickServer ends long waits, refills the budgets and evicts idle peers.
+// tickServer answers the PULLs that have waited too long, refills the peers' byte budgets, and evicts idle peers.
 func (f *Follower) tickServer() {
 	s := &f.server
 	for _, a := range s.accounts {
-		if f.since(a.parkedAt) > maxPark-tick {
+		if f.since(a.parkedAt) > maxPullWait-tickPeriod {
 			f.unpark(a)
 		}
-		a.spent = max(a.spent-peerBudget, 0)
-		if a.subscribed && a.submitted == 0 && f.since(a.seen) > subscriptionIdleTimeout {
+		a.spentBytes = max(a.spentBytes-peerBytesPerTick, 0)
+		if a.subscribed && a.opsInFlight == 0 && f.since(a.lastRequestAt) > subscriptionIdleTimeout {
 			a.subscribed = false
 			s.subscribers--
 		}
@@ -190,8 +196,8 @@ func (f *Follower) tickServer() {
 			delete(s.byPeer, a.peer)
 		}
 	}
-	s.accounts = slices.DeleteFunc(s.accounts, func(a *account) bool { return !a.subscribed })
-	if f.since(s.snapshot.read) > snapshotIdleTimeout {
+	s.accounts = slices.DeleteFunc(s.accounts, func(a *peerAccount) bool { return !a.subscribed })
+	if f.since(s.snapshot.lastReadAt) > snapshotIdleTimeout {
 		s.snapshot.release()
 	}
 }

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// betterProofWait is how long a proof is held back while no certificate shows that its position exists. A Byzantine
-	// replica may have inflated it, and a peer gets only one reply.
+	// betterProofWait is how long a follower waits for a better proof of age if the proof's position is beyond all
+	// known certificates. A Byzantine replica may have inflated that position, and each peer's request can be answered
+	// only once.
 	betterProofWait = 5 * time.Second
 	// proofTimeout is how long a request waits for any proof.
 	proofTimeout = 10 * time.Second
@@ -32,15 +33,16 @@ func (f *Follower) onGetProof(from protocols.NodeID, m *GetProof, reply func(pro
 	switch {
 	case m.Epoch < f.epoch():
 		reply(f.linksFrom(m.ID, m.Epoch))
-	case p.perPeer[from] >= maxProofRequests || p.unanswered >= f.maxUnansweredProofs():
+	case p.unansweredByPeer[from] >= maxProofRequests || p.unansweredCount >= f.maxUnansweredProofs():
 		reply(f.refuse(m.ID, "the limit of %d pending proofs of age per peer is reached; retry later", maxProofRequests))
 	default:
-		if p.perPeer == nil {
-			p.perPeer = make(map[protocols.NodeID]int)
+		if p.unansweredByPeer == nil {
+			p.unansweredByPeer = make(map[protocols.NodeID]int)
 		}
-		p.perPeer[from]++
-		p.queued, p.unanswered, p.urgent = append(p.queued, proofRequest{m, from, reply}), p.unanswered+1, p.urgent || m.Urgent
-		f.proceedProofs()
+		p.unansweredByPeer[from]++
+		p.queuedRequests, p.unansweredCount, p.urgent = append(p.queuedRequests,
+			proofRequest{m, from, reply}), p.unansweredCount+1, p.urgent || m.Urgent
+		f.advanceProver()
 	}
 }
 
@@ -48,15 +50,16 @@ func (f *Follower) onGetProof(from protocols.NodeID, m *GetProof, reply func(pro
 func (f *Follower) answerProofRequests() {
 	p := &f.prover
 	if f.stopped {
-		f.answerRequestsOf(&challenge{requests: p.queued})
-		p.queued = nil
+		f.answerRequestsOf(&challenge{requests: p.queuedRequests})
+		p.queuedRequests = nil
 	}
-	if p.unanswered == len(p.queued) {
+	if p.unansweredCount == len(p.queuedRequests) {
 		return
 	}
 	for _, c := range p.challenges {
-		if f.since(c.created) >= proofTimeout ||
-			c.best != nil && (c.final || c.position <= f.status.Head || f.since(c.proved) >= betterProofWait) {
+		if f.since(c.createdAt) >= proofTimeout ||
+			c.bestProof != nil && (c.proofIsFinal || c.position <= f.status.Head ||
+				f.since(c.firstProofAt) >= betterProofWait) {
 			f.answerRequestsOf(c)
 		}
 	}
@@ -65,19 +68,19 @@ func (f *Follower) answerProofRequests() {
 func (f *Follower) answerRequestsOf(c *challenge) {
 	p := &f.prover
 	for i, r := range c.requests {
-		if p.perPeer[r.peer]--; p.perPeer[r.peer] == 0 {
-			delete(p.perPeer, r.peer)
+		if p.unansweredByPeer[r.peer]--; p.unansweredByPeer[r.peer] == 0 {
+			delete(p.unansweredByPeer, r.peer)
 		}
 		switch {
 		case r.Epoch < f.epoch():
 			r.reply(f.linksFrom(r.ID, r.Epoch))
-		case c.best == nil:
+		case c.bestProof == nil:
 			r.reply(&Refused{ID: r.ID, Retry: true, Reason: []byte("no quorum of validators has answered")})
 		default:
-			path := append(c.tree.path(i), c.best.Path...)
-			r.reply(&AgeProof{ID: r.ID, Epoch: c.best.Epoch, Path: path, Vouchers: c.best.Vouchers})
+			path := append(c.tree.path(i), c.bestProof.Path...)
+			r.reply(&AgeProof{ID: r.ID, Epoch: c.bestProof.Epoch, Path: path, Vouchers: c.bestProof.Vouchers})
 		}
 	}
-	p.unanswered -= len(c.requests)
+	p.unansweredCount -= len(c.requests)
 	c.requests, c.tree = nil, nil
 }

@@ -18,18 +18,20 @@ import (
 const (
 	// snapshotIdleTimeout is the idle time after which the shared snapshot is released.
 	snapshotIdleTimeout = time.Minute
-	// An outdated snapshot is replaced once it has been idle for snapshotIdle, or is older than snapshotAge.
-	snapshotIdle = 2 * time.Second
-	snapshotAge  = 10 * time.Minute
-	// backgroundBytes is the size from which a snapshot is written in the background, while its requester waits a tick.
-	backgroundBytes = 1 << 20
+	// An outdated snapshot is replaced once it has been idle for outdatedSnapshotIdle, or is older than
+	// outdatedSnapshotAge.
+	outdatedSnapshotIdle = 2 * time.Second
+	outdatedSnapshotAge  = 10 * time.Minute
+	// minBackgroundBytes is the minimum size of a snapshot that is written in the background. The requester of such a
+	// snapshot retries at its next tick.
+	minBackgroundBytes = 1 << 20
 )
 
 // snapshot is the state that a follower serves. All peers share one, so that requests cannot force repeated work.
 type snapshot struct {
-	certificate *smr.Certificate
-	data        protocols.State // nil if there is no snapshot
-	made, read  protocols.Time
+	certificate           *smr.Certificate
+	data                  protocols.State // nil if there is no snapshot
+	createdAt, lastReadAt protocols.Time
 }
 
 func (s *snapshot) release() {
@@ -40,7 +42,7 @@ func (s *snapshot) release() {
 }
 
 func (f *Follower) servesStates() bool {
-	return f.latest() != nil && f.cfg.Machine != nil && f.cfg.Machine.Application() != nil
+	return f.latestCertificate() != nil && f.cfg.Machine != nil && f.cfg.Machine.Application() != nil
 }
 
 // answerGetState returns the reply to GET-STATE.
@@ -49,21 +51,21 @@ func (f *Follower) answerGetState(m *GetState) protocols.WireMessage {
 		return f.linksFrom(m.ID, m.Epoch)
 	}
 	s := &f.server.snapshot
-	if m.Offset == 0 && m.Applied < f.at.Applied && f.servesStates() && f.needsSnapshot() {
+	if m.Offset == 0 && m.Applied < f.stateCert.Applied && f.servesStates() && f.needsSnapshot() {
 		if err := f.takeSnapshot(); err != nil {
 			return f.refuse(m.ID, "cannot write a snapshot: %v", err)
 		}
 	}
 	switch {
-	case s.busy():
-		s.read = f.env.Now()
+	case s.isBeingWritten():
+		s.lastReadAt = f.env.Now()
 		return &Refused{ID: m.ID, Reason: []byte("the snapshot is being written; retry later"), Retry: true}
 	case m.Offset == 0 && (s.data == nil || s.certificate.Applied <= m.Applied):
 		return f.refuse(m.ID, "no state beyond %d is available", m.Applied)
 	case m.Offset > 0 && (s.data == nil || s.certificate.Applied != m.Applied || m.Offset >= uint64(s.data.Size())):
 		return f.refuse(m.ID, "offset %d of state %d is not available", m.Offset, m.Applied)
 	}
-	s.read = f.env.Now()
+	s.lastReadAt = f.env.Now()
 	data := make([]byte, min(int64(replyLimit(m.Limit)), s.data.Size()-int64(m.Offset)))
 	if n, err := s.data.ReadAt(data, int64(m.Offset)); n < len(data) || err != nil && !errors.Is(err, io.EOF) {
 		s.release()
@@ -72,22 +74,22 @@ func (f *Follower) answerGetState(m *GetState) protocols.WireMessage {
 	return &State{ID: m.ID, Certificate: *s.certificate, Size: uint64(s.data.Size()), Data: data}
 }
 
-// needsSnapshot reports whether a new transfer gets a new snapshot. The old one will do while the blocks after it are
-// retained.
+// needsSnapshot reports whether a new snapshot must be taken for a new transfer. The existing snapshot is reused while
+// the follower still retains the blocks after it.
 func (f *Follower) needsSnapshot() bool {
 	s := &f.server.snapshot
 	if s.data == nil {
 		return true
 	}
-	if s.busy() {
+	if s.isBeingWritten() {
 		return false
 	}
-	if f.trail.Current(s.certificate) != nil && f.Confirmed() == nil { // a peer that discarded its state would reject it
+	if f.trail.Current(s.certificate) != nil && f.Confirmed() == nil { // peers may reject its retired signers
 		return true
 	}
-	next, _ := f.store.read(s.certificate.Applied, f.at.Applied, 0)
-	outdated := len(next) == 0 && s.certificate.Applied < f.at.Applied
-	return outdated && (f.since(s.read) >= snapshotIdle || f.since(s.made) >= snapshotAge)
+	next, _ := f.store.read(s.certificate.Applied, f.stateCert.Applied, 0)
+	outdated := len(next) == 0 && s.certificate.Applied < f.stateCert.Applied
+	return outdated && (f.since(s.lastReadAt) >= outdatedSnapshotIdle || f.since(s.createdAt) >= outdatedSnapshotAge)
 }
 
 func (f *Follower) takeSnapshot() error {
@@ -96,31 +98,32 @@ func (f *Follower) takeSnapshot() error {
 	}
 	s := &f.server.snapshot
 	s.release()
-	*s = snapshot{certificate: f.at, data: f.newState(), made: f.env.Now(), read: f.env.Now()}
+	*s = snapshot{certificate: f.stateCert, data: f.newState(), createdAt: f.env.Now(), lastReadAt: f.env.Now()}
 	err := s.write(f.cfg.Machine.Application())
 	if err != nil {
 		s.release()
-	} else if !s.busy() {
+	} else if !s.isBeingWritten() {
 		f.env.Auth().Charge(protocols.OpSnapshot, int(s.data.Size()))
 	}
 	return err
 }
 
-// write fills s.data. The host does that in the background if the application provides a view of a large state.
+// write serializes app into s.data. A large state is written in the background if the application provides an immutable
+// view of it.
 func (s *snapshot) write(app protocols.Application) error {
 	w := bufio.NewWriter(s.data)
 	rest, err := view.Split(w, app.Snapshot)
 	if err != nil {
 		return err
 	}
-	if host, ok := s.data.(protocols.BackgroundState); ok && rest.Size() >= backgroundBytes && w.Flush() == nil {
+	if host, ok := s.data.(protocols.BackgroundState); ok && rest.Size() >= minBackgroundBytes && w.Flush() == nil {
 		host.WriteInBackground(rest.Size(), rest.Encode)
 		return nil
 	}
 	return cmp.Or(rest.Encode(w), w.Flush())
 }
 
-func (s *snapshot) busy() bool {
+func (s *snapshot) isBeingWritten() bool {
 	host, ok := s.data.(protocols.BackgroundState)
 	return ok && host.Busy()
 }

@@ -18,10 +18,10 @@ type viewingJournal struct{ journal }
 
 func (j *viewingJournal) Snapshot(w io.Writer) error {
 	frozen := j.journal
-	return view.Write(w, backgroundBytes, frozen.Snapshot)
+	return view.Write(w, minBackgroundBytes, frozen.Snapshot)
 }
 
-// slowState is busy until the test clears encode.
+// slowState simulates a background write that lasts until the test sets the field encode to nil.
 type slowState struct {
 	memoryState
 	encode view.Encoder
@@ -34,28 +34,28 @@ func (s *slowState) Busy() bool                                     { return s.e
 func TestRelayExecutesWhileItsSnapshotIsWritten(t *testing.T) {
 	w, state := newWorld(t), new(slowState)
 	relay := w.add(Config{
-		Retain: 25_000 * testBlock, Machine: NewMachine(new(viewingJournal), smr.Certificate{}, nil),
+		Retain: 25_000 * testBlockLength, Machine: NewMachine(new(viewingJournal), smr.Certificate{}, nil),
 		NewState: func() protocols.State { return state },
 	}, "")
 	w.publish(20, 10_000, relay)
-	leaf := w.leaf(relay)
+	leaf := w.addLeaf(relay)
 	w.run(2 * time.Second)
 	require.True(t, state.Busy())
 
 	w.publish(1, 10, relay)
-	w.run(2 * transferGrace) // the leaf gives up once, and returns
-	w.requireCurrent(relay)
+	w.run(2 * transferGrace) // the leaf abandons the transfer once, and then retries
+	w.requireCaughtUp(relay)
 	require.Zero(t, leaf.Status().Transfers)
 
 	require.NoError(t, state.encode(state))
 	state.encode = nil
 	w.run(2 * transferGrace)
-	w.requireCurrent(leaf)
+	w.requireCaughtUp(leaf)
 	require.EqualValues(t, 1, leaf.Status().Transfers)
 	require.Empty(t, leaf.Status().Suspects)
 }
 
-// undecodedState is busy until the test clears decode.
+// undecodedState simulates a background read that lasts until the test sets the field decode to nil.
 type undecodedState struct {
 	slowState
 	decode func(io.ReaderAt)
@@ -70,15 +70,15 @@ func TestFollowerRestoresInTheBackground(t *testing.T) {
 		w.ledger.Config(nil).NewApplication = func() protocols.Application { return new(viewingJournal) }
 		relay := w.add(Config{Retain: 1}, attack)
 		w.publish(30, 10_000, relay)
-		leaf := w.leaf(relay)
+		leaf := w.addLeaf(relay)
 		leaf.cfg.NewState = func() protocols.State { return state }
-		w.run(4 * transferGrace) // the source is not blamed for this time
+		w.run(4 * transferGrace) // slow local decoding must not time out the transfer
 		require.True(t, state.Busy())
 		require.Zero(t, leaf.Status().Transfers)
 
 		state.decode(state)
 		state.decode = nil
-		w.run(2 * restorePoll)
+		w.run(2 * restorePollInterval)
 		require.EqualValues(t, transfers, leaf.Status().Transfers)
 		require.Len(t, leaf.Status().Suspects, 1-transfers)
 	}

@@ -9,7 +9,8 @@ import (
 
 func (f *Follower) canStore() bool { return f.cfg.CanStore == nil || f.cfg.CanStore() }
 
-// Send drops the reader's requests for a state that the host could not store. The reader repeats them.
+// Send forwards the reader's messages, but drops requests for a state while the host's storage is failing. The reader
+// retries those requests.
 func (e *readerEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	if _, fetches := m.(*smr.FetchState); !fetches || e.follower.canStore() {
 		e.Env.Send(to, m)

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// unflushedState accepts writes into a buffer that the disk has no room for.
+// unflushedState simulates a full disk behind a write buffer: writes succeed, but reads fail with ENOSPC.
 type unflushedState struct {
 	memoryState
 	failures *int
@@ -24,11 +24,11 @@ func (s *unflushedState) ReadAt([]byte, int64) (int, error) {
 }
 
 func TestFullDiskPausesTransfersAndBlamesNoPeer(t *testing.T) {
-	for _, full := range []int{0, 1} { // the relay, or the leaf
+	for _, full := range []int{0, 1} { // the node whose disk is full: the relay, then the leaf
 		w, failures := newWorld(t), 0
 		relay := w.add(Config{Retain: 1}, "")
 		w.publish(4, 100, relay)
-		leaf := w.leaf(relay)
+		leaf := w.addLeaf(relay)
 		cfg := &w.nodes[full].cfg
 		cfg.NewState = func() protocols.State { return &unflushedState{failures: &failures} }
 		cfg.CanStore = func() bool { return failures == 0 }
@@ -38,6 +38,6 @@ func TestFullDiskPausesTransfersAndBlamesNoPeer(t *testing.T) {
 
 		cfg.NewState, failures = nil, 0
 		w.run(10 * time.Second)
-		w.requireCurrent(leaf)
+		w.requireCaughtUp(leaf)
 	}
 }

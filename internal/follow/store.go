@@ -19,7 +19,8 @@ type store struct {
 	limit  int // Config.Retain, or the size of the latest block if that is larger
 }
 
-// add appends the pieces of a block, and evicts the oldest pieces beyond retain bytes.
+// add appends the pieces of a block. It then evicts the oldest pieces until the store fits the given number of bytes,
+// but always keeps the new block.
 func (s *store) add(block []storedPiece, retain int) {
 	size := 0
 	for _, p := range block {
@@ -40,8 +41,8 @@ func (s *store) bytesPerRequest() uint64 {
 	return uint64(s.bytes) / max(s.pieces[len(s.pieces)-1].end-s.pieces[0].start, 1)
 }
 
-// read returns consecutive pieces for the positions from after+1 to until: at most limit bytes, or one piece. end is
-// the position that they reach.
+// read returns consecutive pieces for the positions in (after, until], and the position at which the last piece ends.
+// The pieces fit the byte limit, except that the first piece is returned whatever its size.
 func (s *store) read(after, until uint64, limit int) (pieces []Encoded, end uint64) {
 	first := sort.Search(len(s.pieces), func(i int) bool { return s.pieces[i].end > after })
 	end = after

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// maxInFlight bounds the operations of one peer at its upstream. Further operations wait at the peer.
+	// maxInFlight is the maximum number of operations that a follower may have pending at its upstream. The follower
+	// queues further operations locally.
 	maxInFlight = 4
 	// A follower holds at most maxSubmissions operations with maxSubmissionBytes in all.
 	maxSubmissions     = 1024
@@ -30,31 +31,32 @@ var ErrOutcomeUnknown = errors.New("the outcome is unknown: the operation may st
 	"read the state before you submit it again")
 
 type submission struct {
-	op     []byte
-	done   func([]byte, error)
-	queued protocols.Time
-	call   call // open once the operation has been passed on
+	op       []byte
+	onDone   func([]byte, error)
+	queuedAt protocols.Time
+	call     call // open once the operation has been passed on
 }
 
-// Submit passes an operation towards the replicas, at most once, and calls done exactly once, perhaps before it
-// returns. The result, or the refusal, is the upstream's unverified statement; only a read proves the effect. An error
-// other than ErrOutcomeUnknown means that the operation was not submitted.
+// Submit forwards an operation towards the replicas, at most once. It calls done exactly once, possibly before Submit
+// returns. The result or refusal comes from the upstream and is not verified, so only a read can prove the operation's
+// effect. An error other than ErrOutcomeUnknown means that the operation was not submitted.
 func (f *Follower) Submit(op []byte, done func(result []byte, err error)) {
 	if err := f.checkSubmission(op); err != nil {
 		done(nil, err)
 		return
 	}
-	s := &submission{op: op, done: done, queued: f.env.Now()}
+	s := &submission{op: op, onDone: done, queuedAt: f.env.Now()}
 	f.submissions = append(f.submissions, s)
 	if f.cfg.Order == nil {
 		f.forwardSubmissions()
 		return
 	}
 	s.call = f.newCall(protocols.Nobody)
-	f.cfg.Order(op, func(result []byte, err error) { f.finish(s, result, err) })
+	f.cfg.Order(op, func(result []byte, err error) { f.finishSubmission(s, result, err) })
 }
 
-// CheckOperation returns an error for an operation that no follower passes on.
+// CheckOperation returns an error if followers would refuse to forward op, because it is too large or has a reserved
+// prefix.
 func CheckOperation(op []byte) error {
 	switch {
 	case len(op) > protocols.MaxOperation:
@@ -87,7 +89,7 @@ func (f *Follower) forwardSubmissions() {
 		return
 	}
 	for _, s := range f.submissions {
-		if !s.call.open() {
+		if !s.call.isOpen() {
 			s.call = f.newCall(u.peer)
 			f.cfg.Send(u.peer, &Submit{ID: s.call.id, Op: s.op})
 		}
@@ -99,21 +101,21 @@ func (f *Follower) forwardSubmissions() {
 	}
 }
 
-// onSubmitReply handles a reply if it belongs to a submission, and reports whether it does.
+// onSubmitReply handles m if it is the reply to a pending SUBMIT. It reports whether it handled m.
 func (f *Follower) onSubmitReply(from protocols.NodeID, id uint64, m protocols.WireMessage) bool {
 	for _, s := range f.submissions {
-		if !s.call.close(from, id) {
+		if !s.call.closeIfMatches(from, id) {
 			continue
 		}
 		if r, ok := m.(*Result); ok && !r.Unknown {
-			f.finish(s, r.Result, nil)
+			f.finishSubmission(s, r.Result, nil)
 			return true
 		}
 		f.leaveUpstream(from)
 		if r, ok := m.(*Refused); ok {
-			f.finish(s, nil, r.err())
+			f.finishSubmission(s, nil, r.err())
 		} else {
-			f.finish(s, nil, ErrOutcomeUnknown)
+			f.finishSubmission(s, nil, ErrOutcomeUnknown)
 		}
 		return true
 	}
@@ -124,39 +126,39 @@ func (f *Follower) onSubmitReply(from protocols.NodeID, id uint64, m protocols.W
 // blocks, but fails to get operations ordered or sends an invalid proof of age.
 func (f *Follower) leaveUpstream(peer protocols.NodeID) {
 	u := &f.upstream
-	u.leave = u.leave || peer == u.peer
+	u.mustSwitch = u.mustSwitch || peer == u.peer
 }
 
-// finish ends a submission, unless it has ended already.
-func (f *Follower) finish(s *submission, result []byte, err error) {
+// finishSubmission ends a submission, unless it has ended already.
+func (f *Follower) finishSubmission(s *submission, result []byte, err error) {
 	if i := slices.Index(f.submissions, s); i >= 0 {
 		f.submissions = slices.Delete(f.submissions, i, i+1)
-		s.done(result, err)
+		s.onDone(result, err)
 	}
 }
 
 func (f *Follower) expireSubmissions() {
 	for _, s := range slices.Clone(f.submissions) {
 		switch {
-		case s.call.open() && f.since(s.call.sent) > resultTimeout:
+		case s.call.isOpen() && f.since(s.call.sentAt) > resultTimeout:
 			f.leaveUpstream(s.call.peer)
-			f.finish(s, nil, ErrOutcomeUnknown)
-		case !s.call.open() && f.since(s.queued) > queueTimeout:
-			f.finish(s, nil, fmt.Errorf("the operation was not submitted: no upstream was available within %v; "+
+			f.finishSubmission(s, nil, ErrOutcomeUnknown)
+		case !s.call.isOpen() && f.since(s.queuedAt) > queueTimeout:
+			f.finishSubmission(s, nil, fmt.Errorf("the operation was not submitted: no upstream was available within %v; "+
 				"check the uplink and retry", queueTimeout))
 		}
 	}
 }
 
 // onSubmit handles a peer's SUBMIT.
-func (f *Follower) onSubmit(a *account, m *Submit, reply func(protocols.WireMessage)) {
-	if a.submitted >= maxInFlight {
+func (f *Follower) onSubmit(a *peerAccount, m *Submit, reply func(protocols.WireMessage)) {
+	if a.opsInFlight >= maxInFlight {
 		reply(f.refuse(m.ID, "the limit of %d operations in flight per peer is reached; retry later", maxInFlight))
 		return
 	}
-	a.submitted++
+	a.opsInFlight++
 	f.Submit(m.Op, func(result []byte, err error) {
-		a.submitted--
+		a.opsInFlight--
 		if err != nil && !errors.Is(err, ErrOutcomeUnknown) {
 			reply(f.refuse(m.ID, "%v", err))
 			return

@@ -13,21 +13,21 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// submitter is a leaf of two relays that record the operations instead of ordering them.
+// submitter is a test fixture with one leaf and two relays. The relays record operations instead of ordering them.
 type submitter struct {
 	*world
-	node    *testNode
-	ordered []func(error) // completes an operation with itself as the result
-	results []string
-	errs    []error
+	node            *testNode
+	completionFuncs []func(error) // one per recorded operation; the result echoes the operation
+	results         []string
+	errs            []error
 }
 
 func newSubmitter(t *testing.T) *submitter {
 	s := &submitter{world: newWorld(t)}
 	c := Config{Order: func(op []byte, done func([]byte, error)) {
-		s.ordered = append(s.ordered, func(err error) { done(op, err) })
+		s.completionFuncs = append(s.completionFuncs, func(err error) { done(op, err) })
 	}}
-	s.node = s.leaf(s.add(c, ""), s.add(c, ""))
+	s.node = s.addLeaf(s.add(c, ""), s.add(c, ""))
 	return s
 }
 
@@ -42,12 +42,12 @@ func TestSubmitQueuesBeyondTheLimitInFlight(t *testing.T) {
 	for _, op := range ops {
 		s.submit(op)
 	}
-	s.run(tick)
-	require.Len(t, s.ordered, maxInFlight)
+	s.run(tickPeriod)
+	require.Len(t, s.completionFuncs, maxInFlight)
 	requireRefusal(t, s.nodes[0].ask(s.node.id, new(Submit)), "the limit of 4 operations in flight")
 	for i := range ops {
-		s.ordered[i](nil)
-		s.run(2 * step)
+		s.completionFuncs[i](nil)
+		s.run(2 * timeStep)
 	}
 	require.Equal(t, ops, s.results)
 	require.NoError(t, errors.Join(s.errs...))
@@ -56,10 +56,10 @@ func TestSubmitQueuesBeyondTheLimitInFlight(t *testing.T) {
 func TestSubmitNeverResendsAndLeavesARelayThatDropsOperations(t *testing.T) {
 	s := newSubmitter(t)
 	s.submit("a")
-	s.run(resultTimeout + 2*maxPark)
-	require.Len(t, s.ordered, 1)
-	s.ordered[0](nil)
-	s.run(tick)
+	s.run(resultTimeout + 2*maxPullWait)
+	require.Len(t, s.completionFuncs, 1)
+	s.completionFuncs[0](nil)
+	s.run(tickPeriod)
 	require.Equal(t, []error{ErrOutcomeUnknown}, s.errs)
 	require.Equal(t, s.nodes[1].id, s.node.Status().Upstream)
 }
@@ -72,10 +72,10 @@ func TestSubmitReportsUnsubmittedOperations(t *testing.T) {
 	for range maxSubmissions + 1 {
 		s.submit("a")
 	}
-	s.run(queueTimeout + tick)
+	s.run(queueTimeout + tickPeriod)
 	require.Len(t, s.errs, maxSubmissions+2)
 	require.ErrorContains(t, s.errs[0], "1048577 bytes; the limit is 1048576")
 	require.ErrorContains(t, s.errs[1], "the limit of 1024 pending operations")
 	require.ErrorContains(t, s.errs[2], "not submitted: no upstream")
-	require.Empty(t, s.ordered)
+	require.Empty(t, s.completionFuncs)
 }

@@ -15,26 +15,27 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// A snapshot can be verified only when complete, and its sender states its size. A minimum rate in bytes would let
-// a Byzantine peer occupy the follower for hours. Instead the transfer must progress fast enough to complete within a
-// time allowance. The allowance and the size limit are quadrupled whenever several peers, or all, have exceeded them.
+// Limits of a state transfer. A snapshot can be verified only when it is complete, and its sender chooses its size.
+// With only a minimum byte rate, a Byzantine peer could thus occupy the follower for hours. Instead, a transfer must
+// progress fast enough to complete within a time allowance. The allowance and the size limit are quadrupled whenever
+// several peers, or all peers, have exceeded them.
 const (
-	transferGrace  = 5 * time.Second
-	firstAllowance = 30 * time.Second
-	firstSizeLimit = 64 << 20
-	maxLevel       = 6
+	transferGrace        = 5 * time.Second
+	initialTimeAllowance = 30 * time.Second
+	firstSizeLimit       = 64 << 20
+	maxLimitLevel        = 6
 )
 
 // transfer fetches a state from one peer. Blocks are pulled and accepted meanwhile.
 type transfer struct {
-	holders protocols.Group // peers that offered a state instead of blocks
-	failed  protocols.Group // peers whose transfer failed in this pass
-	misses  int             // transfers at this level that were too slow or too large
-	level   int
+	stateHolders  protocols.Group // peers that offered a state instead of blocks
+	failedPeers   protocols.Group // peers whose transfer failed in this pass
+	limitOverruns int             // transfers at this level that were too slow or too large
+	limitLevel    int
 
 	active      bool
 	call        call
-	began       protocols.Time
+	startedAt   protocols.Time
 	certificate smr.Certificate
 	size        uint64
 	data        protocols.State // nil before the first reply
@@ -47,52 +48,55 @@ type restoredState struct {
 	err error
 }
 
-// restorePoll is the interval at which a follower checks whether a state has been restored.
-const restorePoll = 20 * time.Millisecond
+// restorePollInterval is the interval at which a follower checks whether a state has been restored.
+const restorePollInterval = 20 * time.Millisecond
 
 func (t *transfer) addHolder(peer protocols.NodeID) {
-	if !slices.Contains(t.holders, peer) && !slices.Contains(t.failed, peer) {
-		t.holders = append(t.holders, peer)
+	if !slices.Contains(t.stateHolders, peer) && !slices.Contains(t.failedPeers, peer) {
+		t.stateHolders = append(t.stateHolders, peer)
 	}
 }
 
-// endPass is called when all peers have been asked. If no new holder turned up, the failed ones get another chance.
+// endPass is called once all peers have been asked. If no untried peer offers a state, the peers whose transfers failed
+// become candidates again.
 func (t *transfer) endPass() {
-	if !t.active && len(t.holders) == 0 {
-		if t.failed = nil; t.misses > 0 {
+	if !t.active && len(t.stateHolders) == 0 {
+		if t.failedPeers = nil; t.limitOverruns > 0 {
 			t.raiseLimits()
 		}
 	}
 }
 
-func (t *transfer) raiseLimits() { t.level, t.misses = min(t.level+1, maxLevel), 0 }
+func (t *transfer) raiseLimits() {
+	t.limitLevel, t.limitOverruns = min(t.limitLevel+1, maxLimitLevel), 0
+}
 
-func (t *transfer) received() uint64 {
+func (t *transfer) receivedBytes() uint64 {
 	if t.data == nil {
 		return 0
 	}
 	return uint64(t.data.Size())
 }
 
-// AwaitsState reports whether the follower is behind and its peers have not supplied the next block, so that it has
-// turned to a peer's state or to the replicas.
+// AwaitsState reports whether the follower is behind and has fallen back to a state transfer or to the replicas,
+// because no peer supplied the next block.
 func (f *Follower) AwaitsState() bool {
-	return f.at.Applied < f.status.Head && (f.transfer.active || f.reader != nil)
+	return f.stateCert.Applied < f.status.Head && (f.transfer.active || f.reader != nil)
 }
 
 func (f *Follower) startTransfer() {
-	if t := &f.transfer; !t.active && len(t.holders) > 0 && f.cfg.Machine != nil && !f.stopped && f.canStore() {
-		t.active, t.began = true, f.env.Now()
-		f.getState(t.holders[0])
+	if t := &f.transfer; !t.active && len(t.stateHolders) > 0 && f.cfg.Machine != nil && !f.stopped && f.canStore() {
+		t.active, t.startedAt = true, f.env.Now()
+		f.getState(t.stateHolders[0])
 	}
 }
 
 func (f *Follower) getState(peer protocols.NodeID) {
 	t := &f.transfer
 	t.call = f.newCall(peer)
-	m := &GetState{ID: t.call.id, Epoch: t.call.epoch, Applied: f.at.Applied, Limit: f.upstream.limit}
+	m := &GetState{ID: t.call.id, Epoch: t.call.epoch, Applied: f.stateCert.Applied, Limit: f.upstream.replyByteLimit}
 	if t.data != nil {
-		m.Applied, m.Offset = t.certificate.Applied, t.received()
+		m.Applied, m.Offset = t.certificate.Applied, t.receivedBytes()
 	}
 	f.cfg.Send(peer, m)
 }
@@ -100,7 +104,7 @@ func (f *Follower) getState(peer protocols.NodeID) {
 func (f *Follower) onStateReply(c call, m protocols.WireMessage) {
 	switch m := m.(type) {
 	case *State:
-		f.upstream.adapt(f.since(c.sent), true)
+		f.upstream.adaptToReplyTime(f.since(c.sentAt), true)
 		f.onState(c.peer, m)
 		return
 	case *Links:
@@ -129,7 +133,7 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 			f.failTransfer()
 			return
 		}
-		if limit := min(uint64(firstSizeLimit)<<(2*t.level), budget.MaxStateBytes); m.Size > limit {
+		if limit := min(uint64(firstSizeLimit)<<(2*t.limitLevel), budget.MaxStateBytes); m.Size > limit {
 			f.abandonTransfer(fmt.Sprintf("the state has %d bytes; the current limit is %d", m.Size, limit))
 			if m.Size > budget.MaxStateBytes {
 				f.env.Emit(protocols.Event{
@@ -140,11 +144,11 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 		}
 		t.certificate, t.size, t.data = m.Certificate, m.Size, f.newState()
 	}
-	if t.certificate.Applied <= f.at.Applied { // the follower is already at or beyond this state
+	if t.certificate.Applied <= f.stateCert.Applied { // the follower is already at or beyond this state
 		f.failTransfer()
 		return
 	}
-	if left, n := t.size-t.received(), uint64(len(m.Data)); n > left || n == 0 && left > 0 {
+	if left, n := t.size-t.receivedBytes(), uint64(len(m.Data)); n > left || n == 0 && left > 0 {
 		f.suspect(from, fmt.Errorf("state %d: a part has %d bytes, but %d remain", t.certificate.Applied, n, left))
 		f.failTransfer()
 		return
@@ -154,7 +158,7 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 		f.failTransfer()
 		return
 	}
-	if t.received() < t.size {
+	if t.receivedBytes() < t.size {
 		f.getState(from)
 		return
 	}
@@ -168,7 +172,7 @@ func (f *Follower) startRestore() {
 	c, size, result := t.certificate, t.data.Size(), new(restoredState)
 	t.restored, result.app = result, f.cfg.Config(f.trail.At(c.Applied)).NewApplication()
 	decode := func(r io.ReaderAt) { result.err = restore(result.app, &c, io.NewSectionReader(r, 0, size)) }
-	if host, ok := t.data.(protocols.BackgroundState); ok && size >= backgroundBytes {
+	if host, ok := t.data.(protocols.BackgroundState); ok && size >= minBackgroundBytes {
 		if _, ok := view.Probe(result.app.Snapshot); ok {
 			host.ReadInBackground(decode)
 			return
@@ -185,7 +189,7 @@ func (f *Follower) finishTransfer() {
 		return
 	}
 	if host, ok := t.data.(protocols.BackgroundState); ok && host.Busy() {
-		f.wakeAt(f.env.Now().Add(restorePoll))
+		f.wakeAt(f.env.Now().Add(restorePollInterval))
 		return
 	}
 	c, app := t.certificate, t.restored.app
@@ -198,7 +202,7 @@ func (f *Follower) finishTransfer() {
 	}
 	f.endTransfer()
 	f.transfer = transfer{}
-	f.adopt(&c, app)
+	f.adoptState(&c, app)
 }
 
 // restore loads a snapshot into a fresh application and compares it with the certificate.
@@ -223,32 +227,33 @@ func (f *Follower) tickTransfer() {
 		return
 	}
 	const steps = 1 << 16
-	grace, allowance := transferGrace<<t.level, firstAllowance<<(2*t.level)
-	earned := allowance / steps * time.Duration(t.received()*steps/max(t.size, 1))
-	switch elapsed := f.since(t.began); {
-	case elapsed > grace+earned || f.since(t.call.sent) > grace:
-		f.abandonTransfer(fmt.Sprintf("%d bytes in %v is too slow", t.received(), elapsed.Round(tick)))
-	case !t.call.open():
+	grace, allowance := transferGrace<<t.limitLevel, initialTimeAllowance<<(2*t.limitLevel)
+	earned := allowance / steps * time.Duration(t.receivedBytes()*steps/max(t.size, 1))
+	switch elapsed := f.since(t.startedAt); {
+	case elapsed > grace+earned || f.since(t.call.sentAt) > grace:
+		f.abandonTransfer(fmt.Sprintf("%d bytes in %v is too slow", t.receivedBytes(), elapsed.Round(tickPeriod)))
+	case !t.call.isOpen():
 		f.getState(t.call.peer)
 	}
 }
 
-// abandonTransfer abandons a transfer that exceeds the current limits, which a correct peer's transfer may also do.
+// abandonTransfer aborts a transfer that is too slow or too large for the current limits. The peer is not reported as a
+// suspect, because a correct peer can also exceed the limits.
 func (f *Follower) abandonTransfer(reason string) {
 	t := &f.transfer
 	f.env.Emit(protocols.Event{
 		Kind: protocols.EventProtocol, Peer: t.call.peer, Note: "state transfer abandoned: " + reason,
 	})
-	if t.misses++; t.misses == preferredTries {
+	if t.limitOverruns++; t.limitOverruns == preferredTries {
 		t.raiseLimits()
 	}
 	f.failTransfer()
 }
 
-// failTransfer continues with the next source.
+// failTransfer ends the current transfer, marks its peer as failed, and tries the next source.
 func (f *Follower) failTransfer() {
 	t := &f.transfer
-	t.holders, t.failed = t.holders.Without(t.call.peer), append(t.failed, t.call.peer)
+	t.stateHolders, t.failedPeers = t.stateHolders.Without(t.call.peer), append(t.failedPeers, t.call.peer)
 	f.endTransfer()
 	f.escalate()
 }

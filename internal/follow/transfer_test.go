@@ -19,10 +19,10 @@ import (
 // countedState counts the states that are not released.
 type countedState struct {
 	memoryState
-	open *int
+	unreleasedCount *int
 }
 
-func (s *countedState) Release() { *s.open-- }
+func (s *countedState) Release() { *s.unreleasedCount-- }
 
 func TestTransferLeavesAFaultySource(t *testing.T) {
 	for attack, named := range map[string]bool{"forge-state": true, "trickle": false} {
@@ -30,20 +30,20 @@ func TestTransferLeavesAFaultySource(t *testing.T) {
 			w, open, made := newWorld(t), 0, 0
 			faulty, correct := w.add(Config{Retain: 1}, attack), w.add(Config{Retain: 1}, "")
 			w.publish(10, 10_000, faulty, correct)
-			leaf := w.leaf(faulty, correct)
+			leaf := w.addLeaf(faulty, correct)
 			for _, n := range w.nodes {
 				n.cfg.NewState = func() protocols.State {
 					open, made = open+1, made+1
-					return &countedState{open: &open}
+					return &countedState{unreleasedCount: &open}
 				}
 			}
 			w.run(8 * time.Second)
-			w.requireCurrent(leaf)
+			w.requireCaughtUp(leaf)
 			require.False(t, leaf.AwaitsState())
 			require.EqualValues(t, 1, leaf.Status().Transfers)
 			require.Equal(t, named, slices.Equal(leaf.Status().Suspects, protocols.Group{faulty.id}))
 
-			w.run(snapshotIdleTimeout + tick)
+			w.run(snapshotIdleTimeout + tickPeriod)
 			require.Equal(t, 4, made, "each source was tried once")
 			require.Zero(t, open)
 		})
@@ -52,16 +52,16 @@ func TestTransferLeavesAFaultySource(t *testing.T) {
 
 func TestBlocksAreAppliedDuringATransfer(t *testing.T) {
 	w := newWorld(t)
-	trickler, first := w.add(Config{Retain: 1}, "trickle"), w.certify(1000)
+	trickler, first := w.add(Config{Retain: 1}, "trickle"), w.certifyNextBlock(1000)
 	trickler.OfferPiece(0, first)
 	w.publish(1, 1000, trickler)
-	leaf := w.leaf(trickler)
+	leaf := w.addLeaf(trickler)
 	w.run(2 * time.Second)
 	require.True(t, leaf.transfer.active)
 	require.True(t, leaf.AwaitsState())
 	leaf.OfferPiece(0, first)
 	w.run(3 * time.Second)
-	w.requireCurrent(leaf)
+	w.requireCaughtUp(leaf)
 	require.Zero(t, leaf.Status().Transfers)
 }
 
@@ -76,8 +76,8 @@ func TestTransferRejectsBadReplies(t *testing.T) {
 		w := newWorld(t)
 		relay := w.add(Config{}, "")
 		w.publish(2, 8, relay)
-		leaf := w.leaf(relay)
-		w.run(2 * step)
+		leaf := w.addLeaf(relay)
+		w.run(2 * timeStep)
 		m := relay.ask(leaf.id, scripted.Sent[*GetState](leaf.host)[0]).(*State)
 		forge(m)
 		leaf.Deliver(relay.id, m)
@@ -88,7 +88,7 @@ func TestTransferRejectsBadReplies(t *testing.T) {
 			require.Equal(t, budget.NoteStateTooLarge, leaf.host.Events[1].Note)
 		}
 		w.run(10 * time.Second)
-		w.requireCurrent(leaf)
+		w.requireCaughtUp(leaf)
 	}
 }
 
@@ -96,22 +96,22 @@ func TestTrickledBlocksDoNotPreventATransfer(t *testing.T) {
 	w := newWorld(t)
 	trickler, correct := w.add(Config{Retain: 1 << 20}, "trickle"), w.add(Config{Retain: 1}, "")
 	w.publish(100, 8, trickler, correct)
-	leaf := w.leaf(trickler, correct)
+	leaf := w.addLeaf(trickler, correct)
 	w.run(10 * time.Second)
-	w.requireCurrent(leaf)
+	w.requireCaughtUp(leaf)
 }
 
 func TestFollowerReturnsToAPreferredPeerAfterATransfer(t *testing.T) {
 	w := newWorld(t)
-	agent, idle := w.add(Config{Retain: 1}, ""), w.relay()
+	agent, idle := w.add(Config{Retain: 1}, ""), w.addRelay()
 	w.publish(2, 8, agent)
 	n := w.add(Config{Peers: func(*epoch.Record) (_, _ protocols.Group) {
 		return protocols.Group{agent.id}, protocols.Group{idle.id}
 	}}, "")
 	n.upstream.peer, n.upstream.call = idle.id, call{}
-	n.adopt(agent.at, &journal{version: w.state.version, data: slices.Clone(w.state.data)})
-	w.run(tick)
+	n.adoptState(agent.stateCert, &journal{version: w.state.version, data: slices.Clone(w.state.data)})
+	w.run(tickPeriod)
 	w.publish(1, 8, agent)
-	w.run(2 * step)
-	w.requireCurrent(n)
+	w.run(2 * timeStep)
+	w.requireCaughtUp(n)
 }

@@ -52,11 +52,12 @@ var ring = auth.NewModelled(1, 1)
 func signer(replica protocols.NodeID) protocols.Auth { return auth.New(ring.Keys(replica), "", nil) }
 
 const (
-	testBlock = 4
-	step      = 10 * time.Millisecond
+	testBlockLength = 4
+	timeStep        = 10 * time.Millisecond
 )
 
-// world connects followers by links with a delay of one step, and certifies blocks in place of four replicas.
+// world is a simulated network of followers, whose links have a delay of one timeStep. It signs blocks itself, with the
+// keys of four replicas.
 type world struct {
 	t      testing.TB
 	ledger *Ledger
@@ -67,23 +68,23 @@ type world struct {
 
 type testNode struct {
 	*Follower
-	id    protocols.NodeID
-	host  *scripted.Host
-	outer protocols.Node
-	down  bool
-	rate  int // of the downlink in bytes per second; 0 is unlimited
-	inbox []packet
-	sent  int // bytes
+	id           protocols.NodeID
+	host         *scripted.Host
+	outerNode    protocols.Node
+	down         bool
+	downlinkRate int // in bytes per second; 0 is unlimited
+	inbox        []packet
+	sentBytes    int
 }
 
 type packet struct {
-	from protocols.NodeID
-	due  protocols.Time
-	body []byte
+	from      protocols.NodeID
+	arrivesAt protocols.Time
+	body      []byte
 }
 
 func newWorld(t testing.TB) *world {
-	declared := []protocols.Option{{Name: "block", Kind: protocols.OptionInt, Default: testBlock, Max: testBlock}}
+	declared := []protocols.Option{{Name: "block", Kind: protocols.OptionInt, Default: testBlockLength, Max: testBlockLength}}
 	options, err := protocols.ResolveOptions(declared, nil)
 	require.NoError(t, err)
 	cfg := &protocols.Config{N: 4, F: 1, Options: options}
@@ -100,7 +101,7 @@ func (w *world) add(c Config, attack string) *testNode {
 		c.Machine = NewMachine(new(journal), smr.Certificate{}, nil)
 	}
 	n := &testNode{Follower: New(c), id: protocols.FirstClient + protocols.NodeID(len(w.nodes))}
-	n.host, n.outer = scripted.NewHost(ring.Keys(n.id), table, 4), n.Follower
+	n.host, n.outerNode = scripted.NewHost(ring.Keys(n.id), messageTable, 4), n.Follower
 	n.host.Now = w.now
 	env := n.host.Env("")
 	for _, a := range Attacks() {
@@ -108,19 +109,19 @@ func (w *world) add(c Config, attack string) *testNode {
 			options, err := protocols.ResolveOptions(a.Options, nil)
 			require.NoError(w.t, err)
 			adversary := a.New(&protocols.Config{Self: n.id, N: 4, F: 1}, options, protocols.Group{n.id})
-			env, n.outer = adversary.Env(0, env), adversary.Node(0, n.outer)
+			env, n.outerNode = adversary.Env(0, env), adversary.Node(0, n.outerNode)
 		}
 	}
 	w.nodes = append(w.nodes, n)
-	n.outer.Start(env, protocols.Boot{})
+	n.outerNode.Start(env, protocols.Boot{})
 	return n
 }
 
-// relay adds a follower that gets its blocks from publish, and retains all of them.
-func (w *world) relay() *testNode { return w.add(Config{Retain: 1 << 30}, "") }
+// addRelay adds a follower that gets its blocks from world.publish, and retains all of them.
+func (w *world) addRelay() *testNode { return w.add(Config{Retain: 1 << 30}, "") }
 
-// leaf adds a follower whose first upstream is the first of its peers.
-func (w *world) leaf(peers ...*testNode) *testNode {
+// addLeaf adds a follower whose first upstream is the first of its peers.
+func (w *world) addLeaf(peers ...*testNode) *testNode {
 	ids := protocols.Group{peers[0].id}
 	n := w.add(Config{Peers: func(*epoch.Record) (_, _ protocols.Group) { return ids, nil }}, "")
 	for _, p := range peers[1:] {
@@ -129,10 +130,10 @@ func (w *world) leaf(peers ...*testNode) *testNode {
 	return n
 }
 
-// certify returns the next block, with operations of size bytes.
-func (w *world) certify(size int) *Piece {
+// certifyNextBlock creates and signs the next block. size is the length of each operation in bytes.
+func (w *world) certifyNextBlock(size int) *Piece {
 	p, h := new(Piece), signer(0)
-	for range testBlock {
+	for range testBlockLength {
 		op := bytes.Repeat([]byte{byte(w.state.version)}, size)
 		w.state.Apply(op, nil)
 		p.Requests = append(p.Requests, protocols.Request{Timestamp: w.state.version, Op: op})
@@ -146,15 +147,15 @@ func (w *world) certify(size int) *Piece {
 	return p
 }
 
-// part returns count requests of a block with their proof.
-func part(block *Piece, from, count int) *Piece {
+// pieceOf returns a piece with the requests [from, from+count) of a block, and their Merkle proof.
+func pieceOf(block *Piece, from, count int) *Piece {
 	tree := smr.NewBlockTree(signer(0), smr.RequestDigests(signer(0), block.Requests))
 	return &Piece{block.Certificate, uint32(from), block.Requests[from : from+count], tree.Path(from, count)}
 }
 
 func (w *world) publish(blocks, size int, to ...*testNode) {
 	for range blocks {
-		p := w.certify(size)
+		p := w.certifyNextBlock(size)
 		for _, n := range to {
 			n.OfferPiece(0, p)
 		}
@@ -163,17 +164,17 @@ func (w *world) publish(blocks, size int, to ...*testNode) {
 
 // run advances virtual time, and checks all bounds after each step.
 func (w *world) run(d time.Duration) {
-	for range d / step {
+	for range d / timeStep {
 		for _, n := range w.nodes {
 			w.transmit(n)
 		}
-		w.now = w.now.Add(step)
+		w.now = w.now.Add(timeStep)
 		for _, n := range w.nodes {
-			n.host.Advance(n.outer, step)
-			for ; len(n.inbox) > 0 && n.inbox[0].due <= w.now; n.inbox = n.inbox[1:] {
+			n.host.Advance(n.outerNode, timeStep)
+			for ; len(n.inbox) > 0 && n.inbox[0].arrivesAt <= w.now; n.inbox = n.inbox[1:] {
 				m, err := Decode(n.inbox[0].body)
 				require.NoError(w.t, err)
-				n.host.Deliver(n.outer, n.inbox[0].from, Path, m)
+				n.host.Deliver(n.outerNode, n.inbox[0].from, Path, m)
 			}
 			for _, b := range n.Bounds(nil) {
 				if b.Value > b.Max {
@@ -191,17 +192,17 @@ func (w *world) transmit(from *testNode) {
 		}
 		to, p := w.nodes[s.To[0]-protocols.FirstClient], packet{from.id, w.now, Encode(s.Message)}
 		if n := len(to.inbox); n > 0 {
-			p.due = max(p.due, to.inbox[n-1].due)
+			p.arrivesAt = max(p.arrivesAt, to.inbox[n-1].arrivesAt)
 		}
-		if to.rate > 0 {
-			p.due = p.due.Add(time.Duration(len(p.body)) * time.Second / time.Duration(to.rate))
+		if to.downlinkRate > 0 {
+			p.arrivesAt = p.arrivesAt.Add(time.Duration(len(p.body)) * time.Second / time.Duration(to.downlinkRate))
 		}
-		to.inbox, from.sent = append(to.inbox, p), from.sent+len(p.body)
+		to.inbox, from.sentBytes = append(to.inbox, p), from.sentBytes+len(p.body)
 	}
 	from.host.Sends = nil
 }
 
-func (w *world) requireCurrent(n *testNode) {
+func (w *world) requireCaughtUp(n *testNode) {
 	w.t.Helper()
 	require.Equal(w.t, w.state.version, n.Status().Applied, "%+v", n.Status())
 	require.Equal(w.t, w.state.Root(), n.cfg.Machine.Application().Root())

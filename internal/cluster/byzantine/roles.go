@@ -18,27 +18,27 @@ import (
 
 // Attacks lists the attacks available to the nodes of a scenario. It is read-only, so runs can share it.
 type Attacks struct {
-	own, generic, members []protocols.Attack
+	protocolAttacks, genericAttacks, gossipAttacks []protocols.Attack
 }
 
-// For returns the attacks on a scenario's protocol and gossip, given their message table. With a nil table, the attacks
-// can be looked up but not instantiated. hostAttacks are additional attacks that only the calling host supports.
+// For returns the attacks available against a scenario's protocol and gossip. If table is nil, the attacks can be
+// looked up but not instantiated. hostAttacks are additional attacks that only the calling host supports.
 func For(s *scenario.Scenario, e *protocols.Entry, table *protocols.MessageTable, hostAttacks ...protocols.Attack) *Attacks {
 	a := &Attacks{
-		own:     slices.Concat(e.Attacks, e.ClientAttacks),
-		generic: slices.Concat(adversary.All(table), stealth.Attacks(e), hostAttacks),
+		protocolAttacks: slices.Concat(e.Attacks, e.ClientAttacks),
+		genericAttacks:  slices.Concat(adversary.All(table), stealth.Attacks(e), hostAttacks),
 	}
 	if s.Gossip != nil {
-		a.members = s.Gossip.Attacks()
+		a.gossipAttacks = s.Gossip.Attacks()
 	}
 	if s.Gossip.Tiered() {
-		a.generic = append(a.generic, relay.ValidatorAttacks(table)...)
+		a.genericAttacks = append(a.genericAttacks, relay.ValidatorAttacks(table)...)
 	}
 	return a
 }
 
-// find returns the last attack with the given name, or nil.
-func find(list []protocols.Attack, name string) *protocols.Attack {
+// findAttack returns the last attack with the given name, or nil.
+func findAttack(list []protocols.Attack, name string) *protocols.Attack {
 	for i := len(list) - 1; i >= 0; i-- {
 		if list[i].Name == name {
 			return &list[i]
@@ -48,10 +48,10 @@ func find(list []protocols.Attack, name string) *protocols.Attack {
 }
 
 // OfMembers returns the gossip attack with the given name, or nil.
-func (a *Attacks) OfMembers(name string) *protocols.Attack { return find(a.members, name) }
+func (a *Attacks) OfMembers(name string) *protocols.Attack { return findAttack(a.gossipAttacks, name) }
 
-// Colocated returns the gateways and the block agent on a replica's machine. Like the application's agents, they share
-// the replica's faults and its adversary.
+// Colocated returns the ids of the gateways and of the block-forwarding agent that run on a replica's machine. These
+// nodes share the replica's faults and its adversary, as the application's agents do.
 func Colocated(s *scenario.Scenario, replica protocols.NodeID) []protocols.NodeID {
 	ids := s.GatewaysBeside(replica)
 	switch {
@@ -63,10 +63,11 @@ func Colocated(s *scenario.Scenario, replica protocols.NodeID) []protocols.NodeI
 	return ids
 }
 
-// Role is the attack of one node.
+// Role assigns an attack to one Byzantine node.
 type Role struct {
 	Node protocols.NodeID
-	// Self is the node named in the scenario: Node itself, or the replica whose machine Node shares.
+	// Self is the node that the scenario names as Byzantine. It equals Node, unless Node is Byzantine only because it
+	// shares a replica's machine; Self is then that replica.
 	Self    protocols.NodeID
 	Attack  *protocols.Attack
 	Options protocols.Options
@@ -85,11 +86,11 @@ func (r *Role) New(c protocols.Config) protocols.Adversary {
 func (a *Attacks) Roles(s *scenario.Scenario, colocated func(replica protocols.NodeID) []protocols.NodeID) (roles []Role, err error) {
 	for i := range s.Adversaries {
 		adv := &s.Adversaries[i]
-		own, generic := a.own, find(a.generic, adv.Attack)
+		own, generic := a.protocolAttacks, findAttack(a.genericAttacks, adv.Attack)
 		if _, _, members := adv.Nodes[0].Members(); members {
-			own = a.members
+			own = a.gossipAttacks
 		}
-		attack := find(own, adv.Attack)
+		attack := findAttack(own, adv.Attack)
 		if attack == nil {
 			attack = generic
 		}

@@ -26,7 +26,8 @@ type Own struct {
 	Instances []abstract.Kind
 	// Applications need NewApplication and Classes. Without NewGenerator they serve only real clients.
 	Applications []workloads.App
-	// Topologies are files in the format of package netsim/topology, known by the names in them.
+	// Topologies holds the contents of files in the format of package netsim/topology. Each file declares the name of
+	// its topology.
 	Topologies [][]byte
 }
 
@@ -140,7 +141,7 @@ func (o *Own) Check() error {
 	return nil
 }
 
-// claimName checks that a name is valid and unused, and appends it to taken.
+// claimName checks that a name is valid and not yet in *taken, and then appends it to that list.
 func claimName(what, name string, taken *[]string) error {
 	if !strict.IsName(name) {
 		return fmt.Errorf("%s %q: a name has up to 64 lower-case letters, digits, '.', '_' or '-'", what, name)
@@ -152,8 +153,8 @@ func claimName(what, name string, taken *[]string) error {
 	return nil
 }
 
-// checkEntry returns an error for an entry that would make a registry or message table panic: a missing field, or a tag
-// that is already in use, possibly by a workload's agents or gateways.
+// checkEntry returns an error if an entry would make a registry or message table panic. That happens if a field is
+// missing or a message tag is already in use. Tags of a workload's agents and gateways also count as used.
 func checkEntry(e *protocols.Entry) (err error) {
 	defer func() {
 		if what := recover(); what != nil {

@@ -29,8 +29,9 @@ func Entries() []protocols.Entry {
 
 func singleInstances() []protocols.Entry { return composition.SingleInstances(pbft.Protocol()) }
 
-// IsSingleInstance reports whether an entry is the built-in quorum, chain or zlight: one of the instances of aliph and
-// azyzzyva, with a Backup. It is false for a program's own protocol of such a name.
+// IsSingleInstance reports whether e is the built-in protocol "quorum", "chain" or "zlight". Each of these combines one
+// fast instance of Aliph or AZyzzyva with a Backup instance. The result is false for a custom protocol with one of
+// these names.
 func IsSingleInstance(e *protocols.Entry) bool {
 	return slices.ContainsFunc(singleInstances(), func(s protocols.Entry) bool { return s.Name == e.Name && s.Doc == e.Doc })
 }

@@ -17,24 +17,28 @@ import (
 
 // Names of the invariants.
 const (
-	// Prefix: a ledger has taken a prefix of its peer's packets, and keeps each of its own until the peer has taken it.
+	// Prefix requires that a ledger accepts its peer's packets in order and without gaps, and stores each packet that
+	// it sends until the peer has accepted it.
 	Prefix = "stream-prefix"
-	// Payment: a payment takes the right route, and ends at most once and at the right account.
+	// Payment requires that a payment takes the right route, and is paid out at most once and to the right account.
 	Payment = "payment"
-	// Money: a hub's money is constant, and a site's money changes only by what it takes and sends.
+	// Money requires that a hub's total money is constant, and that a site's total changes only by the packets that it
+	// receives and sends.
 	Money = "money"
-	// Backing: a correct site's backing equals its money plus the packets in flight, and no site takes out more.
+	// Backing requires that the money a hub holds for a correct site equals the site's money plus the packets in
+	// flight. No site may withdraw more than the hub holds for it.
 	Backing = "backing"
-	// Freeze: only administrators freeze a correct peer.
+	// Freeze requires that a correct peer is only ever frozen by administrators.
 	Freeze = "freeze"
-	// Settlement: every payment between correct, unfrozen ledgers ends. The caller decides when; see Auditor.Pending.
+	// Settlement requires that every payment between correct, unfrozen ledgers eventually completes. The caller chooses
+	// the deadline, and checks it with [Auditor.Pending].
 	Settlement = "settlement"
 )
 
 // Violation is a broken invariant.
 type Violation struct {
 	Invariant string
-	// Chain is the ledger at which it shows.
+	// Chain is the chain id of the ledger at which the violation was detected.
 	Chain  uint32
 	Detail string
 }
@@ -56,37 +60,38 @@ func idOf(p *federation.Packet) paymentID { return paymentID{p.From, p.Account, 
 
 // Auditor checks one federation. Its methods must not run concurrently with Ledger.Record.
 type Auditor struct {
-	ledgers   []*Ledger
-	byChain   map[uint32]*Ledger
-	byzantine map[uint32]bool
-	open      map[paymentID]bool
-	routes    map[[2]uint32]int // the number of open payments by origin and destination
-	counts    Counts
+	ledgers         []*Ledger
+	byChain         map[uint32]*Ledger
+	byzantineChains map[uint32]bool
+	pendingPayments map[paymentID]bool
+	pendingPerRoute map[[2]uint32]int // the number of open payments by origin and destination
+	counts          Counts
 }
 
 // New returns an auditor without ledgers.
 func New() *Auditor {
 	return &Auditor{
-		byChain: make(map[uint32]*Ledger), byzantine: make(map[uint32]bool), open: make(map[paymentID]bool),
-		routes: make(map[[2]uint32]int),
+		byChain: make(map[uint32]*Ledger), byzantineChains: make(map[uint32]bool),
+		pendingPayments: make(map[paymentID]bool),
+		pendingPerRoute: make(map[[2]uint32]int),
 	}
 }
 
-// Add registers a ledger in a state in which it has not yet sent or taken a packet.
+// Add registers a ledger for auditing. The ledger must not have sent or received a packet yet.
 func (a *Auditor) Add(s *market.State) *Ledger {
 	l := newLedger(s)
 	a.ledgers, a.byChain[l.chain] = append(a.ledgers, l), l
 	return l
 }
 
-// Distrust declares, before the first Check, that a site's validators may certify anything. The site must still stay
-// within its backing, and must not affect payments between other ledgers.
-func (a *Auditor) Distrust(chain uint32) { a.byzantine[chain] = true }
+// Distrust marks a site as Byzantine: its validators may certify anything. Call it before the first Check. The auditor
+// still requires that the site spends at most its backing, and does not affect payments between other ledgers.
+func (a *Auditor) Distrust(chain uint32) { a.byzantineChains[chain] = true }
 
-// Check returns the first violation so far, or nil. Each ledger must have recorded all states that it has proved to a
-// peer. After a Ledger.Gap, only the invariants of single ledgers are checked.
+// Check returns the first violation so far, or nil. Before the call, each ledger must have recorded every state that it
+// has proved to a peer. If a ledger has missed a transaction (see [Ledger.Gap]), the checks across ledgers are skipped.
 func (a *Auditor) Check() *Violation {
-	if a.violation() == nil && a.Complete() {
+	if a.firstViolation() == nil && a.Complete() {
 		for _, pass := range []func(*Ledger){a.matchPeers, a.openPayments, a.endPayments} {
 			for _, l := range a.ledgers {
 				if pass(l); l.violation != nil {
@@ -95,10 +100,11 @@ func (a *Auditor) Check() *Violation {
 			}
 		}
 	}
-	return a.violation()
+	return a.firstViolation()
 }
 
-// Finish is Check after adding up all accounts of the states that were last recorded.
+// Finish is like [Auditor.Check], but first verifies each ledger's total money by adding up all accounts in its last
+// recorded state.
 func (a *Auditor) Finish() *Violation {
 	for _, l := range a.ledgers {
 		l.checkMoney()
@@ -106,7 +112,7 @@ func (a *Auditor) Finish() *Violation {
 	return a.Check()
 }
 
-// Complete reports whether no ledger has a gap.
+// Complete reports whether all ledgers have recorded every transaction; see [Ledger.Gap].
 func (a *Auditor) Complete() bool {
 	for _, l := range a.ledgers {
 		if l.Gap() {
@@ -116,7 +122,7 @@ func (a *Auditor) Complete() bool {
 	return true
 }
 
-func (a *Auditor) violation() (first *Violation) {
+func (a *Auditor) firstViolation() (first *Violation) {
 	for _, l := range a.ledgers {
 		first = cmp.Or(first, l.violation)
 	}
@@ -128,7 +134,7 @@ func (a *Auditor) Counts() Counts { return a.counts }
 
 // Pending returns the number of payments between correct, unfrozen ledgers that had not ended at the last Check.
 func (a *Auditor) Pending() (payments int) {
-	for route, n := range a.routes {
+	for route, n := range a.pendingPerRoute {
 		if !a.isFrozen(route[0]) && !a.isFrozen(route[1]) {
 			payments += n
 		}
@@ -140,8 +146,8 @@ func (a *Auditor) Pending() (payments int) {
 func (a *Auditor) Unacknowledged() (packets int) {
 	for _, l := range a.ledgers {
 		for _, p := range l.peers {
-			if a.trusts(l.chain, p.chain) && !p.frozen && !a.mirror(l, p).frozen {
-				packets += int(p.sent.count - p.acked)
+			if a.areBothCorrect(l.chain, p.chain) && !p.frozen && !a.counterpartBooks(l, p).frozen {
+				packets += int(p.sent.count - p.ackedCount)
 			}
 		}
 	}
@@ -151,29 +157,33 @@ func (a *Auditor) Unacknowledged() (packets int) {
 // isFrozen reports whether a chain is a site that has frozen its hub, or that its hub has frozen.
 func (a *Auditor) isFrozen(chain uint32) bool {
 	l := a.byChain[chain]
-	return l != nil && l.hub != nil && (l.hub.frozen || a.mirror(l, l.hub).frozen)
+	return l != nil && l.hub != nil && (l.hub.frozen || a.counterpartBooks(l, l.hub).frozen)
 }
 
-func (a *Auditor) trusts(x, y uint32) bool { return !a.byzantine[x] && !a.byzantine[y] }
+func (a *Auditor) areBothCorrect(x, y uint32) bool {
+	return !a.byzantineChains[x] && !a.byzantineChains[y]
+}
 
-// mirror returns the books that a ledger's peer keeps about it. They are empty if the peer has not opened it.
-func (a *Auditor) mirror(l *Ledger, p *peer) *peer {
+// counterpartBooks returns the books that the peer p keeps about the ledger l. They are empty if p has not registered l
+// as its peer.
+func (a *Auditor) counterpartBooks(l *Ledger, p *peerBooks) *peerBooks {
 	if other := a.byChain[p.chain]; other != nil && other.byChain[l.chain] != nil {
 		return other.byChain[l.chain]
 	}
-	return new(peer)
+	return new(peerBooks)
 }
 
 func (a *Auditor) matchPeers(l *Ledger) {
 	for _, p := range l.peers {
-		if !a.trusts(l.chain, p.chain) {
-			p.sent.unmatched, p.taken.unmatched = nil, nil
+		if !a.areBothCorrect(l.chain, p.chain) {
+			p.sent.unmatchedPackets, p.taken.unmatchedPackets = nil, nil
 			continue
 		}
-		q := a.mirror(l, p)
+		q := a.counterpartBooks(l, p)
 		matchPackets(l, p, q)
-		if p.acked > q.taken.count {
-			l.fail(Prefix, "%d packets to chain %d are deleted, but it has taken only %d", p.acked, p.chain, q.taken.count)
+		if p.ackedCount > q.taken.count {
+			l.fail(Prefix, "%d packets to chain %d are deleted, but it has taken only %d", p.ackedCount, p.chain,
+				q.taken.count)
 		}
 		if p.frozen && !p.frozenByAdmins && !q.frozenByAdmins {
 			l.fail(Freeze, "a delivery froze chain %d, which is correct", p.chain)
@@ -187,47 +197,47 @@ func (a *Auditor) matchPeers(l *Ledger) {
 	}
 }
 
-// matchPackets compares the packets that a ledger has newly taken with those that its peer sent.
-func matchPackets(l *Ledger, receiver, sender *peer) {
-	number := receiver.taken.count - uint64(len(receiver.taken.unmatched))
-	for _, taken := range receiver.taken.unmatched {
-		if number++; len(sender.sent.unmatched) == 0 {
+// matchPackets checks that the packets that l has accepted since the last call equal the packets that its peer sent.
+func matchPackets(l *Ledger, receiver, sender *peerBooks) {
+	number := receiver.taken.count - uint64(len(receiver.taken.unmatchedPackets))
+	for _, taken := range receiver.taken.unmatchedPackets {
+		if number++; len(sender.sent.unmatchedPackets) == 0 {
 			l.fail(Prefix, "took packet %d from chain %d, which has sent only %d: %s",
-				number, receiver.chain, sender.sent.count, describe(&taken))
+				number, receiver.chain, sender.sent.count, describePacket(&taken))
 			return
 		}
-		if sent := &sender.sent.unmatched[0]; taken != *sent {
+		if sent := &sender.sent.unmatchedPackets[0]; taken != *sent {
 			l.fail(Prefix, "packet %d from chain %d is %s, but was taken as %s",
-				number, receiver.chain, describe(sent), describe(&taken))
+				number, receiver.chain, describePacket(sent), describePacket(&taken))
 		}
-		sender.sent.unmatched = sender.sent.unmatched[1:]
+		sender.sent.unmatchedPackets = sender.sent.unmatchedPackets[1:]
 	}
-	receiver.taken.unmatched = receiver.taken.unmatched[:0]
+	receiver.taken.unmatchedPackets = receiver.taken.unmatchedPackets[:0]
 }
 
 func (a *Auditor) openPayments(l *Ledger) {
-	for _, p := range l.opened {
-		if a.trusts(p.From, p.To) {
-			a.open[idOf(&p)] = true
-			a.routes[[2]uint32{p.From, p.To}]++
+	for _, p := range l.newPayments {
+		if a.areBothCorrect(p.From, p.To) {
+			a.pendingPayments[idOf(&p)] = true
+			a.pendingPerRoute[[2]uint32{p.From, p.To}]++
 			a.counts.Sent++
 		}
 	}
-	l.opened = l.opened[:0]
+	l.newPayments = l.newPayments[:0]
 }
 
 func (a *Auditor) endPayments(l *Ledger) {
-	for _, r := range l.ended {
-		if !a.trusts(r.From, r.To) {
+	for _, r := range l.endedPayments {
+		if !a.areBothCorrect(r.From, r.To) {
 			continue
 		}
-		if !a.open[idOf(&r.Packet)] {
-			l.fail(Payment, "%s has ended before, or was never sent", describe(&r.Packet))
+		if !a.pendingPayments[idOf(&r.Packet)] {
+			l.fail(Payment, "%s has ended before, or was never sent", describePacket(&r.Packet))
 		}
-		delete(a.open, idOf(&r.Packet))
+		delete(a.pendingPayments, idOf(&r.Packet))
 		route := [2]uint32{r.From, r.To}
-		if a.routes[route]--; a.routes[route] == 0 {
-			delete(a.routes, route)
+		if a.pendingPerRoute[route]--; a.pendingPerRoute[route] == 0 {
+			delete(a.pendingPerRoute, route)
 		}
 		switch r.Outcome {
 		case federation.Credited:
@@ -238,10 +248,10 @@ func (a *Auditor) endPayments(l *Ledger) {
 			a.counts.Unclaimed++
 		}
 	}
-	l.ended = l.ended[:0]
+	l.endedPayments = l.endedPayments[:0]
 }
 
-func describe(p *federation.Packet) string {
+func describePacket(p *federation.Packet) string {
 	kind := "the payment"
 	if p.Kind != federation.Payment {
 		kind = "the returned payment"

@@ -19,15 +19,15 @@ func (l *Ledger) onTransaction(tx, result []byte) bool {
 	if err != nil || market.CodeOf(result).Refused() {
 		return false
 	}
-	if l.due[x.Sender] -= uint64(x.Fee); market.CodeOf(result) != market.OK {
+	if l.expectedChanges[x.Sender] -= uint64(x.Fee); market.CodeOf(result) != market.OK {
 		return true
 	}
 	switch t := payload.(type) {
 	case *market.SiteOpen:
 		if t.Hub == l.chain {
-			l.due[x.Sender] -= l.open(t.Site).backing
+			l.expectedChanges[x.Sender] -= l.openPeer(t.Site).backing
 		} else {
-			l.open(t.Hub)
+			l.openPeer(t.Hub)
 		}
 	case *market.RemoteTransfer:
 		l.onSend(federation.Packet{
@@ -35,7 +35,7 @@ func (l *Ledger) onTransaction(tx, result []byte) bool {
 			To: t.Chain, Key: t.Key, Amount: t.Amount,
 		})
 	case *market.PeerFreeze:
-		p := l.touch(t.Peer)
+		p := l.touchPeer(t.Peer)
 		p.freeze()
 		p.frozenByAdmins = true
 	case *market.UnclaimedPay:
@@ -44,19 +44,19 @@ func (l *Ledger) onTransaction(tx, result []byte) bool {
 	return true
 }
 
-// touch returns the books of a peer that the current transaction changes.
-func (l *Ledger) touch(chain uint32) *peer {
+// touchPeer returns the books of a peer, and marks them as changed by the current transaction.
+func (l *Ledger) touchPeer(chain uint32) *peerBooks {
 	p := l.byChain[chain]
 	if p == nil {
 		l.fail(Payment, "transaction %d succeeded for chain %d, which is not a peer", l.position, chain)
-		return new(peer)
+		return new(peerBooks)
 	}
-	l.touched = append(l.touched, p)
+	l.touchedPeers = append(l.touchedPeers, p)
 	return p
 }
 
-func (l *Ledger) open(chain uint32) *peer {
-	p := &peer{chain: chain, terms: l.row(chain).Terms}
+func (l *Ledger) openPeer(chain uint32) *peerBooks {
+	p := &peerBooks{chain: chain, terms: l.peerRow(chain).Terms}
 	if p.terms.Hub.Chain == chain {
 		l.hub = p
 	} else {
@@ -66,45 +66,46 @@ func (l *Ledger) open(chain uint32) *peer {
 	return p
 }
 
-func (p *peer) freeze() { p.frozen, p.backing, p.unclaimed = true, 0, p.unclaimed+p.backing }
+func (p *peerBooks) freeze() { p.frozen, p.backing, p.unclaimed = true, 0, p.unclaimed+p.backing }
 
 func (l *Ledger) onPayout(t *market.UnclaimedPay) {
 	if t.Amount == 0 {
 		return
 	}
-	p := l.touch(t.Peer)
+	p := l.touchPeer(t.Peer)
 	if t.Amount > p.unclaimed {
 		l.fail(Money, "paid out %d for chain %d, which has %d unclaimed", t.Amount, t.Peer, p.unclaimed)
 	}
 	p.unclaimed -= t.Amount
-	l.due[t.To] += t.Amount
+	l.expectedChanges[t.To] += t.Amount
 }
 
 func (l *Ledger) onSend(packet federation.Packet) {
-	if !l.send(cmp.Or(l.hub, l.byChain[packet.To]), packet) {
-		l.fail(Payment, "%s was accepted for an unknown, frozen or full stream", describe(&packet))
+	if !l.bookOutgoing(cmp.Or(l.hub, l.byChain[packet.To]), packet) {
+		l.fail(Payment, "%s was accepted for an unknown, frozen or full stream", describePacket(&packet))
 	}
-	l.due[packet.Account] -= packet.Amount
-	l.opened = append(l.opened, packet)
+	l.expectedChanges[packet.Account] -= packet.Amount
+	l.newPayments = append(l.newPayments, packet)
 }
 
-// send books an outgoing packet, unless the peer is nil or frozen or its stream is full.
-func (l *Ledger) send(to *peer, packet federation.Packet) bool {
+// bookOutgoing books an outgoing packet. It returns false and books nothing if the peer is nil or frozen, or if the
+// stream to the peer is full.
+func (l *Ledger) bookOutgoing(to *peerBooks, packet federation.Packet) bool {
 	windows := uint64(2)
 	if packet.Kind == federation.Payment {
 		windows = 1
 	}
-	if to == nil || to.frozen || to.sent.count-to.acked >= windows*uint64(to.terms.Window) {
+	if to == nil || to.frozen || to.sent.count-to.ackedCount >= windows*uint64(to.terms.Window) {
 		return false
 	}
-	if l.touch(to.chain).sent.add(packet); to == l.hub {
+	if l.touchPeer(to.chain).sent.add(packet); to == l.hub {
 		l.money -= packet.Amount
 	} else {
 		to.backing += packet.Amount
 	}
-	row := l.state.Federation().Row(federation.RowKey{Pair: l.pair(to.chain), Number: to.sent.count})
+	row := l.lastState.Federation().Row(federation.RowKey{Pair: l.peerKey(to.chain), Number: to.sent.count})
 	if row == nil || row.Packet != packet {
-		l.fail(Payment, "packet %d to chain %d is not %s", to.sent.count, to.chain, describe(&packet))
+		l.fail(Payment, "packet %d to chain %d is not %s", to.sent.count, to.chain, describePacket(&packet))
 	}
 	return true
 }
@@ -115,22 +116,22 @@ func (l *Ledger) onRelayed(op, result []byte) {
 	if !ok || market.CodeOf(result) != market.OK {
 		return
 	}
-	p := l.touch(d.Receiver.Remote)
+	p := l.touchPeer(d.Receiver.Remote)
 	if p.frozen {
 		l.fail(Freeze, "accepted a delivery from chain %d, which is frozen", p.chain)
 	}
-	if p.acked = max(p.acked, d.Sender.In.Count); p.acked > p.sent.count {
-		l.fail(Prefix, "chain %d acknowledged %d of %d packets", p.chain, p.acked, p.sent.count)
+	if p.ackedCount = max(p.ackedCount, d.Sender.In.Count); p.ackedCount > p.sent.count {
+		l.fail(Prefix, "chain %d acknowledged %d of %d packets", p.chain, p.ackedCount, p.sent.count)
 	}
 	for _, r := range federation.Receipts(op, result[2:]) {
-		l.take(p, r)
+		l.bookIncoming(p, r)
 	}
-	if l.violation == nil && l.row(p.chain).Frozen {
+	if l.violation == nil && l.peerRow(p.chain).Frozen {
 		p.freeze()
 	}
 }
 
-func (l *Ledger) take(from *peer, r federation.Receipt) {
+func (l *Ledger) bookIncoming(from *peerBooks, r federation.Receipt) {
 	if from.taken.add(r.Packet); r.Number != from.taken.count {
 		l.fail(Prefix, "took packet %d from chain %d when packet %d was next", r.Number, from.chain, from.taken.count)
 	}
@@ -142,30 +143,31 @@ func (l *Ledger) take(from *peer, r federation.Receipt) {
 	case from == l.hub:
 		l.money += r.Amount
 	case r.Amount > from.backing:
-		l.fail(Backing, "chain %d has a backing of %d, but handed over %s", from.chain, from.backing, describe(&r.Packet))
+		l.fail(Backing, "chain %d has a backing of %d, but handed over %s", from.chain, from.backing,
+			describePacket(&r.Packet))
 	case source != from.chain:
-		l.fail(Payment, "chain %d handed over %s in the name of another ledger", from.chain, describe(&r.Packet))
+		l.fail(Payment, "chain %d handed over %s in the name of another ledger", from.chain, describePacket(&r.Packet))
 	default:
 		from.backing -= r.Amount
 	}
 	if due := route(from, r.Packet); due != r.Outcome {
-		l.fail(Payment, "%s has outcome %d instead of %d", describe(&r.Packet), r.Outcome, due)
+		l.fail(Payment, "%s has outcome %d instead of %d", describePacket(&r.Packet), r.Outcome, due)
 	}
 	if r.Outcome != federation.Forwarded && r.Outcome != federation.Returned {
-		l.ended = append(l.ended, r)
+		l.endedPayments = append(l.endedPayments, r)
 	}
 }
 
 // routePayment books a received payment, and returns the outcome that the rules must produce.
-func (l *Ledger) routePayment(from *peer, p federation.Packet) federation.Outcome {
-	recipient, next := l.state.AccountOf(p.Key), l.byChain[p.To]
+func (l *Ledger) routePayment(from *peerBooks, p federation.Packet) federation.Outcome {
+	recipient, next := l.lastState.AccountOf(p.Key), l.byChain[p.To]
 	switch {
 	case p.To == l.chain && recipient != 0:
-		l.due[recipient] += p.Amount
+		l.expectedChanges[recipient] += p.Amount
 		return federation.Credited
 	case p.To == l.chain:
 		p.Kind = federation.ReturnUnknownKey
-	case l.send(next, p):
+	case l.bookOutgoing(next, p):
 		return federation.Forwarded
 	case next == nil:
 		p.Kind = federation.ReturnUnknownSite
@@ -174,22 +176,22 @@ func (l *Ledger) routePayment(from *peer, p federation.Packet) federation.Outcom
 	default:
 		p.Kind = federation.ReturnBacklog
 	}
-	if l.send(from, p) {
+	if l.bookOutgoing(from, p) {
 		return federation.Returned
 	}
 	from.unclaimed += p.Amount
 	return federation.LeftUnclaimed
 }
 
-// routeReturn books a received return, and returns the outcome that the rules must produce.
-func (l *Ledger) routeReturn(from *peer, p federation.Packet) federation.Outcome {
-	if _, exists := l.state.Account(p.Account); exists && p.From == l.chain {
-		l.due[p.Account] += p.Amount
+// routeReturn books a returned payment that has arrived, and computes the outcome that the rules must produce for it.
+func (l *Ledger) routeReturn(from *peerBooks, p federation.Packet) federation.Outcome {
+	if _, exists := l.lastState.Account(p.Account); exists && p.From == l.chain {
+		l.expectedChanges[p.Account] += p.Amount
 		return federation.Refunded
 	}
-	if l.send(l.byChain[p.From], p) {
+	if l.bookOutgoing(l.byChain[p.From], p) {
 		return federation.Forwarded
 	}
-	l.touch(cmp.Or(l.byChain[p.From], from).chain).unclaimed += p.Amount
+	l.touchPeer(cmp.Or(l.byChain[p.From], from).chain).unclaimed += p.Amount
 	return federation.LeftUnclaimed
 }

@@ -10,88 +10,92 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Ledger holds the books of one ledger. Different ledgers may record concurrently.
+// Ledger holds the auditor's independent bookkeeping for one ledger. Record may be called concurrently on different
+// Ledgers.
 type Ledger struct {
 	chain uint32
-	// state is the copy that was last recorded, position the last recorded transaction, and latest the last one offered.
-	state            *market.State
-	position, latest uint64
+	// lastState is the state in which the last transaction was recorded, and position is that transaction's position.
+	// highestSeenPosition also covers the transactions that Record has skipped.
+	lastState                     *market.State
+	position, highestSeenPosition uint64
 
 	money   uint64 // includes backings and unclaimed money
-	peers   []*peer
-	byChain map[uint32]*peer
-	hub     *peer // nil unless the ledger is a site
+	peers   []*peerBooks
+	byChain map[uint32]*peerBooks
+	hub     *peerBooks // nil unless the ledger is a site
 
-	due     map[uint64]uint64 // the changes of balances, modulo 2^64, that the current transaction must make
-	touched []*peer           // by the current transaction
+	expectedChanges map[uint64]uint64 // by account: the balance change, modulo 2^64, of the current transaction
+	touchedPeers    []*peerBooks      // the peers that the current transaction changes
 
-	opened    []federation.Packet // since the last Check
-	ended     []federation.Receipt
-	violation *Violation
+	newPayments   []federation.Packet // since the last Check
+	endedPayments []federation.Receipt
+	violation     *Violation
 }
 
-// peer holds a ledger's books about its hub, or about one of its sites.
-type peer struct {
+// peerBooks holds a ledger's books about its hub, or about one of its sites.
+type peerBooks struct {
 	chain                  uint32
 	terms                  federation.Terms
 	sent, taken            stream
-	acked                  uint64
+	ackedCount             uint64
 	backing, unclaimed     uint64
 	frozen, frozenByAdmins bool
 }
 
 type stream struct {
-	count, amount uint64
-	unmatched     []federation.Packet // not yet compared with the other ledger's books
+	count, amount    uint64
+	unmatchedPackets []federation.Packet // not yet compared with the other ledger's books
 }
 
 func (s *stream) add(p federation.Packet) {
-	s.count, s.amount, s.unmatched = s.count+1, s.amount+p.Amount, append(s.unmatched, p)
+	s.count, s.amount, s.unmatchedPackets = s.count+1, s.amount+p.Amount, append(s.unmatchedPackets, p)
 }
 
 func newLedger(s *market.State) *Ledger {
 	l := &Ledger{
-		chain: s.Chain(), state: s, position: s.Position(), money: s.Federation().GenesisSupply(),
-		byChain: make(map[uint32]*peer), due: make(map[uint64]uint64),
+		chain: s.Chain(), lastState: s, position: s.Position(), money: s.Federation().GenesisSupply(),
+		byChain: make(map[uint32]*peerBooks), expectedChanges: make(map[uint64]uint64),
 	}
 	for _, k := range s.Federation().Peers() {
-		l.open(k.Remote)
+		l.openPeer(k.Remote)
 	}
 	return l
 }
 
-// Record books a final transaction. Call it from the callback of State.ApplyEach. Several copies of a ledger may call
-// it, because it skips all but the next transaction.
+// Record books a final transaction. Call it from the callback of State.ApplyEach. Several replicas of a ledger may
+// report the same transaction, because Record ignores every transaction except the next in sequence.
 func (l *Ledger) Record(s *market.State, tx, result []byte) {
 	position := s.Position()
-	if l.latest = max(l.latest, position); position != l.position+1 || l.violation != nil {
+	if l.highestSeenPosition = max(l.highestSeenPosition, position); position != l.position+1 || l.violation != nil {
 		return
 	}
-	l.state, l.position = s, position
+	l.lastState, l.position = s, position
 	if federation.IsOperation(tx) {
 		l.onRelayed(tx, result)
 	} else if !l.onTransaction(tx, result) {
 		return
 	}
 	l.checkBalances()
-	for _, p := range l.touched {
+	for _, p := range l.touchedPeers {
 		l.checkRow(p)
 	}
-	l.touched = l.touched[:0]
+	l.touchedPeers = l.touchedPeers[:0]
 }
 
-// Gap reports whether a copy has skipped a transaction that no other copy has recorded.
-func (l *Ledger) Gap() bool { return l.latest > l.position }
+// Gap reports whether the books lack a transaction, because one replica has skipped it and no other replica has
+// recorded it.
+func (l *Ledger) Gap() bool { return l.highestSeenPosition > l.position }
 
-// Watch returns an application that records everything that it executes. It must not be rolled back.
-func (l *Ledger) Watch(s *market.State) protocols.Application { return watched{s, l} }
+// Watch wraps s in an application that passes every executed transaction to Record. The application must not be rolled
+// back.
+func (l *Ledger) Watch(s *market.State) protocols.Application { return auditedState{s, l} }
 
-type watched struct {
+type auditedState struct {
 	*market.State
 	books *Ledger
 }
 
-func (w watched) Apply(op []byte, verify protocols.Verify) []byte {
+func (w auditedState) Apply(op []byte, verify protocols.Verify) []byte {
 	return w.ApplyEach(op, verify, func(tx, result []byte) { w.books.Record(w.State, tx, result) })
 }
 
@@ -101,38 +105,41 @@ func (l *Ledger) fail(invariant, format string, args ...any) {
 	}
 }
 
-func (l *Ledger) pair(peer uint32) federation.Pair {
+func (l *Ledger) peerKey(peer uint32) federation.Pair {
 	return federation.Pair{Local: l.chain, Remote: peer}
 }
 
-func (l *Ledger) row(peer uint32) *federation.Peer { return l.state.Federation().Peer(l.pair(peer)) }
+func (l *Ledger) peerRow(peer uint32) *federation.Peer {
+	return l.lastState.Federation().Peer(l.peerKey(peer))
+}
 
 func (l *Ledger) checkBalances() {
-	l.state.LastChanges(&market.Watcher{Account: func(id uint64, before, now *market.Account) {
-		if before != nil && now.Balance != before.Balance+l.due[id] {
+	l.lastState.LastChanges(&market.Watcher{Account: func(id uint64, before, now *market.Account) {
+		if before != nil && now.Balance != before.Balance+l.expectedChanges[id] {
 			l.fail(Payment, "transaction %d changed the balance of account %d by %d instead of %d",
-				l.position, id, int64(now.Balance-before.Balance), int64(l.due[id]))
+				l.position, id, int64(now.Balance-before.Balance), int64(l.expectedChanges[id]))
 		}
-		delete(l.due, id)
+		delete(l.expectedChanges, id)
 	}})
-	if len(l.due) > 0 {
-		l.fail(Payment, "transaction %d left %d balances unchanged that it had to change", l.position, len(l.due))
+	if len(l.expectedChanges) > 0 {
+		l.fail(Payment, "transaction %d left %d balances unchanged that it had to change", l.position,
+			len(l.expectedChanges))
 	}
 }
 
-func (l *Ledger) checkRow(p *peer) {
-	row := l.row(p.chain)
+func (l *Ledger) checkRow(p *peerBooks) {
+	row := l.peerRow(p.chain)
 	for _, field := range []struct {
 		invariant, name string
 		stored, booked  uint64
 	}{
 		{Prefix, "packets sent to", row.Out.Count, p.sent.count},
 		{Prefix, "packets taken from", row.In.Count, p.taken.count},
-		{Prefix, "packets acknowledged by", row.Acked, p.acked},
+		{Prefix, "packets acknowledged by", row.Acked, p.ackedCount},
 		{Money, "money sent to", row.Out.Amount, p.sent.amount},
 		{Money, "money taken from", row.In.Amount, p.taken.amount},
 		{Money, "unclaimed money of", row.Unclaimed, p.unclaimed},
-		{Backing, "backing of", row.Backing(l.pair(p.chain)), p.backing},
+		{Backing, "backing of", row.Backing(l.peerKey(p.chain)), p.backing},
 	} {
 		if field.stored != field.booked {
 			l.fail(field.invariant, "%s chain %d: the state has %d, but the transactions give %d",
@@ -145,10 +152,10 @@ func (l *Ledger) checkRow(p *peer) {
 }
 
 func (l *Ledger) checkMoney() {
-	if l.state.Position() != l.position {
+	if l.lastState.Position() != l.position {
 		return
 	}
-	t := l.state.Totals()
+	t := l.lastState.Totals()
 	sum := t.Balances + t.Stakes
 	for _, pot := range append(t.Pots[:], t.Tier2[:]...) {
 		sum += pot

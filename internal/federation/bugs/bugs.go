@@ -15,15 +15,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Correct is the name under which the rules without a bug are explored.
+// Correct is the name that selects the bug-free rules for schedule exploration.
 const Correct = "federation"
 
-// Bug is a variant of the rules.
+// Bug is a variant of the federation's rules with one injected bug.
 type Bug struct {
 	// Name, Wrong and Breaks are as in zoo.Mistake.
 	Name, Wrong, Breaks string
-	// accepts reports whether the variant takes the packets of a delivery. If not, the correct rules decide.
-	accepts func(*attempt) bool
+	// accepts reports whether the buggy variant accepts the packets of a delivery. If it returns false, the delivery is
+	// passed to the correct rules.
+	accepts func(*deliveryAttempt) bool
 }
 
 // All returns the injected bugs.
@@ -37,7 +38,7 @@ func All() []Bug {
 	}
 }
 
-// Named returns a bug, or nil.
+// Named returns the bug with the given name, or nil.
 func Named(name string) *Bug {
 	all := All()
 	if i := slices.IndexFunc(all, func(b Bug) bool { return b.Name == name }); i >= 0 {
@@ -46,8 +47,9 @@ func Named(name string) *Bug {
 	return nil
 }
 
-// skipsGap also omits the hash chain after a gap, because the receiver's head would expose the gap.
-func skipsGap(a *attempt) bool {
+// skipsGap accepts a delivery that skips packets. It does not verify the hash chain either, because that check would
+// also detect the gap.
+func skipsGap(a *deliveryAttempt) bool {
 	if a.After <= a.row.In.Count || len(a.Packets) == 0 || !a.isCertified() {
 		return false
 	}
@@ -55,64 +57,65 @@ func skipsGap(a *attempt) bool {
 	return true
 }
 
-// ignoresChainIDs verifies a delivery as the site for which it was made. That removes the ids from the hash chain, and
-// also from the terms and the keys of the rows.
-func ignoresChainIDs(a *attempt) bool {
+// ignoresChainIDs accepts a delivery that was meant for another site, by verifying it as that site would. This has the
+// same effect as omitting the chain ids from the hash chain, the terms and the row keys.
+func ignoresChainIDs(a *deliveryAttempt) bool {
 	d := *a.Delivery
 	d.Receiver.Local = d.Sender.Terms.Site.Chain
 	row := *a.row
 	row.Terms = d.Sender.Terms
-	return row.Terms != a.row.Terms && a.verifies(&d, &row)
+	return row.Terms != a.row.Terms && a.passesCorrectRules(&d, &row)
 }
 
-// trustsBlocks accepts packets without the proof of a row. A delivery has no field for a Merkle path into a block, so
-// Ordered simulates that proof.
-func trustsBlocks(a *attempt) bool {
-	unordered := func(p federation.Packet) bool { return !a.ordered(p, a.Certificate.Applied) }
+// trustsBlocks accepts packets whose transactions are in a certified block, without proof that they reached the
+// sender's state. A delivery has no field for a Merkle path into a block, so a.wasOrdered simulates that proof.
+func trustsBlocks(a *deliveryAttempt) bool {
+	unordered := func(p federation.Packet) bool { return !a.wasOrdered(p, a.Certificate.Applied) }
 	return a.After == a.row.In.Count && len(a.Packets) > 0 && a.isCertified() && !slices.ContainsFunc(a.Packets, unordered)
 }
 
-func ignoresBacking(a *attempt) bool {
-	a.credit = federation.MaxSupply
-	return a.row.IsSite(a.Receiver) && !a.Sender.Frozen && a.verifies(a.Delivery, a.row)
+func ignoresBacking(a *deliveryAttempt) bool {
+	a.extraBacking = federation.MaxSupply
+	return a.row.IsSite(a.Receiver) && !a.Sender.Frozen && a.passesCorrectRules(a.Delivery, a.row)
 }
 
-// trustsPastEpoch omits the comparison with both the number and the digest of the stored epoch.
-func trustsPastEpoch(a *attempt) bool {
+// trustsPastEpoch accepts a delivery that the peer's initial validators have signed, even if the receiver has stored a
+// later epoch. It ignores both the number and the digest of the stored epoch.
+func trustsPastEpoch(a *deliveryAttempt) bool {
 	first, row := a.row.Terms.Hub, *a.row
 	if row.IsSite(a.Receiver) {
 		first = row.Terms.Site
 	}
 	row.Epoch, row.Validators = first.Epoch, first.Validators
-	return row != *a.row && a.verifies(a.Delivery, &row)
+	return row != *a.row && a.passesCorrectRules(a.Delivery, &row)
 }
 
-// attempt is a delivery from an active peer.
-type attempt struct {
+// deliveryAttempt holds a delivery from an unfrozen peer, and the context that a Bug needs to decide on it.
+type deliveryAttempt struct {
 	*federation.Delivery
-	ledger  federation.Ledger
-	row     *federation.Peer
-	verify  protocols.Verify
-	ordered Ordered
-	credit  uint64 // is added to the backing while the packets are taken
+	ledger       federation.Ledger
+	row          *federation.Peer
+	verify       protocols.Verify
+	wasOrdered   Ordered
+	extraBacking uint64 // temporarily added to the site's backing in forceApply
 }
 
-func (a *attempt) isCertified() bool {
+func (a *deliveryAttempt) isCertified() bool {
 	return a.Validators.Digest() == a.row.Validators && a.Validators.VerifyCertificate(&a.Certificate, a.verify) == nil
 }
 
-// verifies reports whether the correct rules accept a delivery at a receiver with this row.
-func (a *attempt) verifies(d *federation.Delivery, row *federation.Peer) bool {
-	_, err := federation.Verify(receiver{chain: d.Receiver.Local, row: row}, d.Encode(), a.verify)
+// passesCorrectRules reports whether the correct rules accept a delivery at a receiver with this row.
+func (a *deliveryAttempt) passesCorrectRules(d *federation.Delivery, row *federation.Peer) bool {
+	_, err := federation.Verify(receiverView{chain: d.Receiver.Local, row: row}, d.Encode(), a.verify)
 	return err == nil
 }
 
-// receiver is the part of a state that federation.Verify reads.
-type receiver struct {
+// receiverView is the part of a state that federation.Verify reads.
+type receiverView struct {
 	federation.View
 	chain uint32
 	row   *federation.Peer
 }
 
-func (r receiver) Chain() uint32                         { return r.chain }
-func (r receiver) Peer(federation.Pair) *federation.Peer { return r.row }
+func (r receiverView) Chain() uint32                         { return r.chain }
+func (r receiverView) Peer(federation.Pair) *federation.Peer { return r.row }

@@ -12,7 +12,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Ordered reports whether a rejected payment is among the first applied operations of the ledger that it names.
+// Ordered reports whether the ledger p.From ordered, but rejected, the payment p. It searches that ledger's operations
+// up to the height given by the second parameter.
 type Ordered func(p federation.Packet, applied uint64) bool
 
 // State executes operations on a marketplace with a bug.
@@ -22,8 +23,9 @@ type State struct {
 	Ordered Ordered
 }
 
-// ApplyEach replaces market.State.ApplyEach. For each relayed operation, the correct ledger executes a malformed
-// placeholder. The real operation then runs in the placeholder's step of the undo journal, so it can be rolled back.
+// ApplyEach is like market.State.ApplyEach, but executes relayed operations with the bug. For each relayed operation,
+// the correct ledger first executes a malformed placeholder. The real operation then shares the placeholder's entry in
+// the undo journal, so that it can be rolled back.
 func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) (results []byte) {
 	transactions, isBundle := bundle.Decode(op)
 	if !isBundle {
@@ -51,7 +53,7 @@ func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, 
 	return results
 }
 
-// encodeResult gives all rejections one code.
+// encodeResult encodes the result of a relayed operation. Every error is encoded as market.ErrRelayProof.
 func encodeResult(body []byte, err error) []byte {
 	code := market.OK
 	if err != nil {
@@ -64,27 +66,27 @@ func (s *State) applyRelayed(op []byte, verify protocols.Verify) ([]byte, error)
 	l := s.State.Federation().(federation.Ledger)
 	o, _ := federation.Decode(op) // nil if malformed
 	if d, ok := o.(*federation.Delivery); ok {
-		a := &attempt{Delivery: d, ledger: l, row: l.Peer(d.Receiver), verify: verify, ordered: s.Ordered}
+		a := &deliveryAttempt{Delivery: d, ledger: l, row: l.Peer(d.Receiver), verify: verify, wasOrdered: s.Ordered}
 		if a.row != nil && !a.row.Frozen && s.Bug.accepts(a) {
-			return a.take()
+			return a.forceApply()
 		}
 	}
 	return federation.Apply(l, op, verify)
 }
 
-// take makes the correct rules take the packets, by building proofs that fit the receiver's row.
-func (a *attempt) take() ([]byte, error) {
+// forceApply makes the correct rules accept the delivery's packets, by forging proofs that match the receiver's state.
+func (a *deliveryAttempt) forceApply() ([]byte, error) {
 	row := a.ledger.WritablePeer(a.Receiver)
 	stored := *row
 	row.Epoch, row.Validators = a.Validators.Record.Epoch, a.Validators.Digest()
-	row.Terms.Backing += a.credit
+	row.Terms.Backing += a.extraBacking
 	d := forge.Delivery(a.Header, row, a.Sender.In.Count, a.Packets[min(row.In.Count, a.End())-a.After:]...)
 	a.Certificate.Root = d.Certificate.Root
 	d.Certificate = a.Certificate
 	result, err := federation.Apply(a.ledger, d.Encode(), func(protocols.SigCheck) bool { return true })
 	row = a.ledger.WritablePeer(a.Receiver)
 	if row.Epoch, row.Validators, row.Terms = stored.Epoch, stored.Validators, stored.Terms; row.Frozen {
-		row.Unclaimed -= a.credit
+		row.Unclaimed -= a.extraBacking
 	}
 	return result, err
 }

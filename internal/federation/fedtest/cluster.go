@@ -13,15 +13,16 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Cluster holds the keys of all validators that a ledger ever has. Each epoch has four.
+// Cluster holds the keys of a ledger's validators in all epochs. Each epoch has four validators.
 type Cluster struct {
 	ring   *auth.Ring
-	epochs relay.Source // without a state
+	epochs relay.Source // holds only the chain of epochs, not a ledger state
 }
 
-const members = 4
+const membersPerEpoch = 4
 
-// NewCluster returns a cluster in epoch 0. The ring must be real or federated, and its App verifies the signatures.
+// NewCluster returns a cluster in epoch 0. The key ring must come from auth.NewReal or auth.NewFederated. Use
+// ring.App() to verify the cluster's signatures.
 func NewCluster(ring *auth.Ring) *Cluster {
 	c := &Cluster{ring: ring}
 	c.epochs = relay.Source{Cluster: ring.Cluster(), Founding: c.record(0)}
@@ -30,7 +31,7 @@ func NewCluster(ring *auth.Ring) *Cluster {
 
 func (c *Cluster) record(number uint64) *epoch.Record {
 	r := &epoch.Record{Epoch: number, F: 1, Model: uint8(protocols.Byzantine)}
-	for i := range uint64(members) {
+	for i := range uint64(membersPerEpoch) {
 		id := protocols.NodeID(number + i)
 		public, _ := c.ring.Public(id)
 		r.Members = append(r.Members, epoch.Member{ID: id, Verify: public.Verify})
@@ -50,19 +51,20 @@ func (c *Cluster) Reconfigure() {
 	c.epochs.Links = append(c.epochs.Links, link)
 }
 
-// Certify returns a certificate of any epoch for any root.
+// Certify returns a certificate for an arbitrary root, signed by the validators of the epoch with the given number.
 func (c *Cluster) Certify(number, applied uint64, root protocols.Digest) *smr.Certificate {
 	return forge.Keys(c.ring.Keys).Certify(c.record(number), applied, root)
 }
 
-// State is a *market.State. This package does not import it, so that the marketplace's own tests can use a Cluster.
+// State is the part of *market.State that a Cluster needs. It avoids an import of package market, whose own tests use a
+// Cluster.
 type State interface {
 	Federation() federation.View
 	Version() uint64
 	Root() protocols.Digest
 }
 
-// Source certifies a state in the current epoch.
+// Source returns a relay.Source for state, with a certificate from the current epoch.
 func (c *Cluster) Source(state State) *relay.Source {
 	s := c.epochs
 	s.View, s.Certificate = state.Federation(), c.Certify(c.Epoch(), state.Version(), state.Root())

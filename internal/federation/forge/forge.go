@@ -35,7 +35,8 @@ func (k Keys) Certify(r *epoch.Record, applied uint64, root protocols.Digest) *s
 	return c
 }
 
-// Link signs the handover to the next epoch with some members of the previous one.
+// Link returns the epoch link that leads to the record next. The signers are members of the preceding epoch; those
+// whose keys k lacks are skipped.
 func (k Keys) Link(signers []epoch.Member, next *epoch.Record) epoch.Link {
 	link := epoch.Link{Record: *next}
 	for i := range signers {
@@ -51,8 +52,8 @@ func (k Keys) Link(signers []epoch.Member, next *epoch.Record) epoch.Link {
 	return link
 }
 
-// Delivery returns a delivery that continues a receiver's row with any packets and acknowledgements. Its certificate
-// has only the root of an invented state.
+// Delivery forges a delivery with arbitrary packets and acknowledgements. The packets continue the incoming stream of
+// the given Peer entry. The certificate is unsigned, and contains only the root of an invented state.
 func Delivery(
 	h federation.Header, at *federation.Peer, acks uint64, packets ...federation.Packet,
 ) *federation.Delivery {

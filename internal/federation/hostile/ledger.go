@@ -17,11 +17,11 @@ import (
 type Ledger struct {
 	// View is the state after all final operations.
 	federation.View
-	// Source returns the certified copy of a portal, or nil.
+	// Source returns a portal's certified copy of the ledger, or nil.
 	Source func() *relay.Source
 	// Keys has the keys of all validators. Each attack states which of them it uses.
 	Keys forge.Keys
-	// Account and Key belong to an accomplice.
+	// Account and Key identify an account on this ledger that colludes with the attacker.
 	Account uint64
 	Key     [32]byte
 	// Rejected lists the payments that the ledger has ordered but rejected.
@@ -34,8 +34,8 @@ type Rejected struct {
 	Applied uint64
 }
 
-// pair returns the key of the ledger's row about a peer.
-func (l *Ledger) pair(peer *Ledger) federation.Pair {
+// peerKey returns the key under which l stores its entry for a peer.
+func (l *Ledger) peerKey(peer *Ledger) federation.Pair {
 	return federation.Pair{Local: l.Chain(), Remote: peer.Chain()}
 }
 

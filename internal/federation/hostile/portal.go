@@ -11,7 +11,7 @@ import (
 
 // Attacks of a Portal.
 const (
-	Withhold    = "withhold"     // answers, but passes no operation on
+	Withhold    = "withhold"     // responds, but forwards no operations
 	Trickle     = "trickle"      // forwards the operation of one request in four, and serves single packets
 	FalseStatus = "false-status" // reports wrong cursors
 	BadResponse = "bad-response" // responds with an earlier or a corrupt operation
@@ -24,10 +24,10 @@ func PortalAttacks() []string { return []string{Withhold, Trickle, FalseStatus, 
 type Portal struct {
 	Rand *rand.Rand
 
-	served [][]byte
+	servedOps [][]byte
 }
 
-// Request attacks a request before the portal handles it, and reports whether that had an effect.
+// Request tampers with a request before the portal handles it, and reports whether it dropped the request's operation.
 func (p *Portal) Request(attack string, q *relay.Request) bool {
 	if attack == Trickle {
 		q.Limit = min(q.Limit, 1)
@@ -39,7 +39,7 @@ func (p *Portal) Request(attack string, q *relay.Request) bool {
 	return drop
 }
 
-// Response attacks the portal's response, and reports whether that had an effect.
+// Response tampers with the portal's response, and reports whether the attack applied to that response.
 func (p *Portal) Response(attack string, m *relay.Response) bool {
 	switch {
 	case attack == FalseStatus:
@@ -47,8 +47,8 @@ func (p *Portal) Response(attack string, m *relay.Response) bool {
 	case len(m.Op) > 0 && attack == Withhold:
 		m.Op = nil
 	case len(m.Op) > 0 && attack == BadResponse:
-		p.served = append(p.served, m.Op)
-		if m.Op = bytes.Clone(pick(p.Rand, p.served)); p.Rand.IntN(2) == 0 {
+		p.servedOps = append(p.servedOps, m.Op)
+		if m.Op = bytes.Clone(pick(p.Rand, p.servedOps)); p.Rand.IntN(2) == 0 {
 			m.Op[p.Rand.IntN(len(m.Op))]++
 		}
 	default:

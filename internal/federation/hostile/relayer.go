@@ -16,7 +16,7 @@ import (
 // Attacks of a Relayer.
 const (
 	Replay      = "replay"       // resends an earlier operation
-	Reorder     = "reorder"      // sends packets ahead of their turn
+	Reorder     = "reorder"      // skips the packets that the receiver expects next
 	Overlap     = "overlap"      // starts with packets that the receiver already has
 	Truncate    = "truncate"     // omits the last bytes or packets
 	Alter       = "alter"        // changes one bit or field
@@ -33,74 +33,77 @@ func RelayerAttacks() []string {
 // Relayer attacks the stream from one ledger to another. It holds no key of a current validator.
 type Relayer struct {
 	From, To *Ledger
-	// Hub is From or To, and Others are its other sites.
+	// Hub is the federation's hub, which equals either From or To. Others lists the remaining sites.
 	Hub    *Ledger
 	Others []*Ledger
 	Rand   *rand.Rand
 
-	source   *relay.Source
-	row      *federation.Peer // the receiver's
-	captured [][]byte
+	source      *relay.Source
+	receiverRow *federation.Peer // the receiver's entry for the sender
+	capturedOps [][]byte
 }
 
 // Attack returns an operation for the receiver, or nil if the attack is impossible at present.
 func (r *Relayer) Attack(name string) []byte {
-	if r.source, r.row = r.From.Source(), r.To.Peer(r.To.pair(r.From)); r.source == nil || r.row == nil {
+	if r.source, r.receiverRow = r.From.Source(), r.To.Peer(r.To.peerKey(r.From)); r.source == nil ||
+		r.receiverRow == nil {
 		return nil
 	}
-	switch taken := r.row.In.Count; name {
+	switch taken := r.receiverRow.In.Count; name {
 	case Replay:
 		return r.replay()
 	case Reorder:
-		if d := delivery(r.next(r.source, r.To, taken+1+r.Rand.Uint64N(2))); d != nil && len(d.Packets) > 0 {
+		if d := decodeDelivery(r.nextAuthenticOp(r.source, r.To, taken+1+r.Rand.Uint64N(2))); d != nil &&
+			len(d.Packets) > 0 {
 			return d.Encode()
 		}
 	case Overlap:
-		d := delivery(r.next(r.source, r.To, taken-min(taken, 1+r.Rand.Uint64N(2))))
+		d := decodeDelivery(r.nextAuthenticOp(r.source, r.To, taken-min(taken, 1+r.Rand.Uint64N(2))))
 		if d != nil && d.After < taken && taken < d.End() {
 			return d.Encode()
 		}
 	case Truncate:
-		return r.truncate(r.next(r.source, r.To, taken))
+		return r.truncate(r.nextAuthenticOp(r.source, r.To, taken))
 	case Alter:
-		return r.alter(r.next(r.source, r.To, taken))
+		return r.alter(r.nextAuthenticOp(r.source, r.To, taken))
 	case Misdirect:
 		return r.misdirect()
 	case RetiredKeys:
 		return r.useRetiredKeys()
 	case RejectedTx:
-		return r.passOffRejected()
+		return r.forgeFromRejected()
 	}
 	return nil
 }
 
-// next returns an authentic operation with a few packets, or nil.
-func (r *Relayer) next(s *relay.Source, to *Ledger, after uint64) []byte {
+// nextAuthenticOp returns an authentic operation with a few packets, or nil.
+func (r *Relayer) nextAuthenticOp(s *relay.Source, to *Ledger, after uint64) []byte {
 	if s == nil {
 		return nil
 	}
-	return s.Next(to.Chain(), relay.Cursor{Epoch: r.row.Epoch, Packets: after, Acks: r.row.Acked}, 1+r.Rand.IntN(4), true)
+	return s.Next(to.Chain(), relay.Cursor{Epoch: r.receiverRow.Epoch, Packets: after, Acks: r.receiverRow.Acked},
+		1+r.Rand.IntN(4), true)
 }
 
-// delivery returns nil unless op is a DELIVER.
-func delivery(op []byte) *federation.Delivery {
+// decodeDelivery decodes a DELIVER operation. It returns nil for any other input.
+func decodeDelivery(op []byte) *federation.Delivery {
 	o, _ := federation.Decode(op)
 	d, _ := o.(*federation.Delivery)
 	return d
 }
 
 func (r *Relayer) replay() (op []byte) {
-	if len(r.captured) > 0 {
-		op = pick(r.Rand, r.captured)
+	if len(r.capturedOps) > 0 {
+		op = pick(r.Rand, r.capturedOps)
 	}
-	if next := r.next(r.source, r.To, 0); next != nil {
-		r.captured = append(r.captured, next)
+	if next := r.nextAuthenticOp(r.source, r.To, 0); next != nil {
+		r.capturedOps = append(r.capturedOps, next)
 	}
 	return op
 }
 
 func (r *Relayer) truncate(op []byte) []byte {
-	if d := delivery(op); d != nil && len(d.Packets) > 1 {
+	if d := decodeDelivery(op); d != nil && len(d.Packets) > 1 {
 		if d.Packets = d.Packets[:len(d.Packets)-1]; r.Rand.IntN(2) == 0 {
 			d.Sender.Out.Count = d.End()
 		}
@@ -113,7 +116,7 @@ func (r *Relayer) truncate(op []byte) []byte {
 }
 
 func (r *Relayer) alter(op []byte) []byte {
-	switch d, choice := delivery(op), r.Rand.IntN(8); {
+	switch d, choice := decodeDelivery(op), r.Rand.IntN(8); {
 	case op == nil:
 		return nil
 	case d == nil || choice == 0:
@@ -131,7 +134,7 @@ func (r *Relayer) alterField(d *federation.Delivery) {
 		func() { d.Sender.Frozen = !d.Sender.Frozen },
 		func() { // a consistent state, with the signatures of a different state
 			c := d.Certificate
-			*d = *forge.Delivery(d.Header, r.row, r.row.Acked, payment(r.From, r.To, 1))
+			*d = *forge.Delivery(d.Header, r.receiverRow, r.receiverRow.Acked, payment(r.From, r.To, 1))
 			c.Root = d.Certificate.Root
 			d.Certificate = c
 		},
@@ -154,23 +157,24 @@ func (r *Relayer) misdirect() []byte {
 	if r.To == r.Hub {
 		from, to = to.Source(), r.Hub
 	}
-	d := delivery(r.next(from, to, r.row.In.Count))
+	d := decodeDelivery(r.nextAuthenticOp(from, to, r.receiverRow.In.Count))
 	if d == nil {
 		return nil
 	}
-	if d.Receiver = r.To.pair(r.From); r.Rand.IntN(3) == 0 {
-		d.Sender.Terms = r.row.Terms
+	if d.Receiver = r.To.peerKey(r.From); r.Rand.IntN(3) == 0 {
+		d.Sender.Terms = r.receiverRow.Terms
 	}
 	return d.Encode()
 }
 
-// useRetiredKeys needs f+1 retired keys of one epoch. It waits for the receiver's UPDATE, because the rules cannot
-// reject such a forgery earlier.
+// useRetiredKeys forges a delivery with f+1 retired keys of one past epoch, or returns nil. It uses only keys that the
+// receiver knows to be retired, because the rules cannot detect such a forgery before the receiver has applied the
+// UPDATE.
 func (r *Relayer) useRetiredKeys() []byte {
-	if r.row.Epoch == 0 || r.row.Epoch > uint64(len(r.source.Links)) {
+	if r.receiverRow.Epoch == 0 || r.receiverRow.Epoch > uint64(len(r.source.Links)) {
 		return nil
 	}
-	past, current := r.source.Validators(r.Rand.Uint64N(r.row.Epoch)), r.source.Validators(r.row.Epoch)
+	past, current := r.source.Validators(r.Rand.Uint64N(r.receiverRow.Epoch)), r.source.Validators(r.receiverRow.Epoch)
 	retired := forge.Keys(func(id protocols.NodeID) auth.Keys {
 		if current.Record.Member(id) != nil {
 			return nil
@@ -179,28 +183,29 @@ func (r *Relayer) useRetiredKeys() []byte {
 	})
 	if r.Rand.IntN(3) == 0 { // the retired members, with the current epoch number
 		past.Record = new(*past.Record)
-		past.Record.Epoch = r.row.Epoch
+		past.Record.Epoch = r.receiverRow.Epoch
 	}
-	header := federation.Header{Receiver: r.To.pair(r.From), Validators: past}
-	d := forge.Delivery(header, r.row, r.row.Acked, payment(r.From, r.To, 1))
+	header := federation.Header{Receiver: r.To.peerKey(r.From), Validators: past}
+	d := forge.Delivery(header, r.receiverRow, r.receiverRow.Acked, payment(r.From, r.To, 1))
 	if op := retired.Sign(d); len(d.Certificate.Signers) > int(past.Record.F) {
 		return op
 	}
 	return nil
 }
 
-// passOffRejected combines a rejected payment with an authentic certificate of a history that contains it.
-func (r *Relayer) passOffRejected() []byte {
+// forgeFromRejected presents a rejected payment as a packet. The delivery carries an authentic certificate from after
+// the payment was ordered.
+func (r *Relayer) forgeFromRejected() []byte {
 	c := r.source.Certificate
-	if len(r.From.Rejected) == 0 || c.Epoch != r.row.Epoch || c.Epoch > uint64(len(r.source.Links)) {
+	if len(r.From.Rejected) == 0 || c.Epoch != r.receiverRow.Epoch || c.Epoch > uint64(len(r.source.Links)) {
 		return nil
 	}
 	tx := pick(r.Rand, r.From.Rejected)
 	if tx.Applied > c.Applied {
 		return nil
 	}
-	header := federation.Header{Receiver: r.To.pair(r.From), Validators: r.source.Validators(c.Epoch)}
-	d := forge.Delivery(header, r.row, r.row.Acked, tx.Packet)
+	header := federation.Header{Receiver: r.To.peerKey(r.From), Validators: r.source.Validators(c.Epoch)}
+	d := forge.Delivery(header, r.receiverRow, r.receiverRow.Acked, tx.Packet)
 	d.Certificate = *c
 	return d.Encode()
 }

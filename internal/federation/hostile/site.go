@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Attacks of a Site. The hub must freeze the site for the last two.
+// Attacks of a Site. The hub must react to Impersonate and Overdraw by freezing the site.
 const (
 	Spend       = "spend"        // pays out a part of the backing, or all of it
 	FalseReturn = "false-return" // returns a payment that it never received
@@ -31,16 +31,16 @@ func SiteAttacks() []string {
 // keeps running, so the hub is offered two histories.
 type Site struct {
 	Own, Hub *Ledger
-	// Others are all ledgers but Own.
+	// Others lists all ledgers except the attacker's own site.
 	Others []*Ledger
 	Rand   *rand.Rand
 
-	invented []federation.Validators
+	inventedValidators []federation.Validators
 }
 
 // Attack returns an operation for the hub, or nil if the attack is impossible at present.
 func (s *Site) Attack(name string) []byte {
-	header, row := s.header()
+	header, row := s.expectedHeader()
 	if row == nil {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (s *Site) Attack(name string) []byte {
 	case Spend:
 		p.Amount = max(backing>>s.Rand.IntN(8), 1)
 	case FalseReturn:
-		p = s.returned(p)
+		p = s.asReturn(p)
 	case Flood:
 		p.Key, count = [32]byte{}, 2*min(int(row.Terms.Window), 8)+1
 	case FalseAck:
@@ -59,12 +59,12 @@ func (s *Site) Attack(name string) []byte {
 		return s.reconfigure(header)
 	case Impersonate:
 		if p.From = pick(s.Rand, s.Others).Chain(); s.Rand.IntN(2) == 0 {
-			p = s.returned(p)
+			p = s.asReturn(p)
 		}
 	case Overdraw:
 		count, p.Amount = 2, pick(s.Rand, []uint64{backing/2 + 1, backing, backing + 1, 1 << 63, ^uint64(0)})
 		if s.Rand.IntN(3) == 0 {
-			p = s.returned(p)
+			p = s.asReturn(p)
 		}
 	default:
 		return nil
@@ -72,12 +72,13 @@ func (s *Site) Attack(name string) []byte {
 	return s.Own.Keys.Sign(forge.Delivery(header, row, acks, slices.Repeat([]federation.Packet{p}, count)...))
 }
 
-// header returns the header that the hub expects, and its row about the site. The row is nil without such a header.
-func (s *Site) header() (federation.Header, *federation.Peer) {
-	k := s.Hub.pair(s.Own)
+// expectedHeader returns a header with the validators that the hub currently expects from this site, and the hub's
+// entry for the site. The entry is nil if no such header can be built.
+func (s *Site) expectedHeader() (federation.Header, *federation.Peer) {
+	k := s.Hub.peerKey(s.Own)
 	source, row := s.Own.Source(), s.Hub.Peer(k)
 	if source != nil && row != nil {
-		for _, v := range append(slices.Clip(s.invented), source.Validators(min(row.Epoch, uint64(len(source.Links))))) {
+		for _, v := range append(slices.Clip(s.inventedValidators), source.Validators(min(row.Epoch, uint64(len(source.Links))))) {
 			if v.Digest() == row.Validators {
 				return federation.Header{Receiver: k, Validators: v}, row
 			}
@@ -86,8 +87,9 @@ func (s *Site) header() (federation.Header, *federation.Peer) {
 	return federation.Header{}, nil
 }
 
-// returned turns a payment into a return with the same route. It names a likely nonce, or a missing account.
-func (s *Site) returned(p federation.Packet) federation.Packet {
+// asReturn disguises a payment as a return that travels in the same direction. The return has a low nonce, which a real
+// payment is likely to have used. Sometimes it names an account that does not exist.
+func (s *Site) asReturn(p federation.Packet) federation.Packet {
 	p.Kind, p.From, p.To, p.Nonce = federation.ReturnUnknownKey, p.To, p.From, s.Rand.Uint64N(4)
 	if s.Rand.IntN(4) == 0 {
 		p.Account = 0
@@ -98,6 +100,7 @@ func (s *Site) returned(p federation.Packet) federation.Packet {
 func (s *Site) reconfigure(h federation.Header) []byte {
 	next := *h.Validators.Record
 	next.Epoch++
-	s.invented = append(s.invented, federation.Validators{Cluster: h.Validators.Cluster, Record: &next})
+	s.inventedValidators = append(s.inventedValidators,
+		federation.Validators{Cluster: h.Validators.Cluster, Record: &next})
 	return (&federation.Update{Header: h, Links: []epoch.Link{s.Own.Keys.Link(next.Members, &next)}}).Encode()
 }

@@ -14,7 +14,8 @@ import (
 // MaxMessage bounds an encoded Request or Response.
 const MaxMessage = protocols.MaxOperation
 
-// Request offers an operation to a portal, and asks for one in the other direction. Anyone may send it.
+// Request carries an operation to a portal, and asks the portal for an operation in the opposite direction. It needs no
+// authentication.
 type Request struct {
 	Query
 	Op []byte // may be empty
@@ -36,10 +37,10 @@ type Response struct {
 	Op []byte // may be empty
 }
 
-// Report is the fixed part of a Response. It is not proven.
+// Report is the fixed-size part of a Response. It carries no proof, so a Byzantine portal can falsify it.
 type Report struct {
 	Status
-	// Before is Status.Received at the arrival of the request.
+	// Before is the value that Status.Received had when the request arrived.
 	Before Cursor
 }
 
@@ -78,13 +79,14 @@ func decode(b []byte, fixed any) (op []byte, err error) {
 
 // Admitted is a request that a portal has checked.
 type Admitted struct {
-	// Op, unless it is nil, is to be submitted and executed before Source.Answer.
-	Op     []byte
-	query  Query
-	before Cursor
+	// Op is the operation to submit, or nil. The caller must wait for its execution before calling Source.Answer.
+	Op             []byte
+	query          Query
+	receivedBefore Cursor
 }
 
-// Admit checks a request on the portal's copy, so that only operations that advance the ledger reach the validators.
+// Admit checks a request against the portal's copy of the ledger, so that invalid and redundant operations do not reach
+// the validators.
 func (s *Source) Admit(r *Request, verify protocols.Verify) (*Admitted, error) {
 	if r.Chain != s.Chain() {
 		return nil, fmt.Errorf("%w: the request is for chain %d, but this is chain %d", federation.ErrUnknownPeer, r.Chain, s.Chain())
@@ -93,7 +95,7 @@ func (s *Source) Admit(r *Request, verify protocols.Verify) (*Admitted, error) {
 	if !ok {
 		return nil, fmt.Errorf("%w: chain %d", federation.ErrUnknownPeer, r.Peer)
 	}
-	op, err := s.filter(r.Peer, r.Op, verify)
+	op, err := s.verifyAndTrim(r.Peer, r.Op, verify)
 	if err != nil {
 		return nil, err
 	}
@@ -104,11 +106,12 @@ func (s *Source) Admit(r *Request, verify protocols.Verify) (*Admitted, error) {
 func (s *Source) Answer(a *Admitted) *Response {
 	q := &a.query
 	status, _ := s.Status(q.Peer)
-	return &Response{Report{status, a.before}, s.Next(q.Peer, q.Received, int(q.Limit), q.Acks)}
+	return &Response{Report{status, a.receivedBefore}, s.Next(q.Peer, q.Received, int(q.Limit), q.Acks)}
 }
 
-// filter returns the part of op that advances the ledger's row about a peer, or nil if op comes too late.
-func (s *Source) filter(peer uint32, op []byte, verify protocols.Verify) ([]byte, error) {
+// verifyAndTrim verifies an operation from a peer, and removes the packets that the ledger already has. It returns nil
+// if op contains nothing new or the peer is frozen.
+func (s *Source) verifyAndTrim(peer uint32, op []byte, verify protocols.Verify) ([]byte, error) {
 	if len(op) == 0 {
 		return nil, nil
 	}
@@ -120,12 +123,12 @@ func (s *Source) filter(peer uint32, op []byte, verify protocols.Verify) ([]byte
 	case sender != peer:
 		return nil, fmt.Errorf("%w: the operation is from chain %d instead of %d", federation.ErrProof, sender, peer)
 	}
-	return trim(op, s.Peer(s.pair(peer)).In.Count), nil
+	return trimKnownPackets(op, s.Peer(s.peerKey(peer)).In.Count), nil
 }
 
-// trim removes the packets that the ledger has taken from a valid operation. The rules skip them unverified, so a
-// relayer could pad deliveries with them.
-func trim(op []byte, taken uint64) []byte {
+// trimKnownPackets removes from a valid operation the packets that the ledger has already accepted. The rules skip such
+// packets without verifying them, so a relayer could otherwise use them to inflate deliveries.
+func trimKnownPackets(op []byte, taken uint64) []byte {
 	o, _ := federation.Decode(op)
 	d, ok := o.(*federation.Delivery)
 	if !ok || d.After == taken {

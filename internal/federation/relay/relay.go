@@ -31,66 +31,70 @@ const (
 	// Timeout bounds a request, and the execution of an operation.
 	Timeout = 10 * time.Second
 
-	// gatherPeriod is the time between exchanges while payments flow. All packets of a period share one proof.
-	gatherPeriod = time.Second
-	// idlePeriod is the time between exchanges otherwise, and after a failure.
+	// busyPeriod is the time between exchanges while payments flow. All packets of a period share one proof.
+	busyPeriod = time.Second
+	// idlePeriod is the time between exchanges while no payments flow, and after a failure.
 	idlePeriod = 4 * time.Second
-	// ackDelay is how long acknowledgements wait for a packet in their direction.
+	// ackDelay is how long acknowledgements wait to be piggybacked on a packet before they are sent alone.
 	ackDelay = 10 * time.Second
 	// probePeriod, multiplied by a standby's rank, is the interval between its probes.
 	probePeriod = 10 * time.Second
-	// minLimit is the smallest limit on the packets of a delivery. Its proofs have about the same size.
-	minLimit = 16
+	// minPacketLimit is the lower bound of Relay.packetLimit. A lower limit would save little, because a delivery's
+	// proofs are about as large as this many packets.
+	minPacketLimit = 16
 )
 
-// Rank returns the rank of the relay between a site's portal and a hub's portal, given their indexes and numbers. Rank 1
-// shares no portal with rank 0 if that is possible, so it survives any single failure.
+// Rank returns the failover rank of the relay between one portal of a site and one portal of its hub. The arguments are
+// each portal's index and the number of portals on its side. If possible, ranks 0 and 1 share no portal, so that no
+// single failure stops both.
 func Rank(sitePortal, sitePortals, hubPortal, hubPortals int) int {
 	return sitePortal + sitePortals*((hubPortal+hubPortals-sitePortal%hubPortals)%hubPortals)
 }
 
 // Relay decides when a site exchanges operations with one portal of its hub.
 type Relay struct {
-	rank   int
-	active bool
-	limit  int // shrinks after failures, so that deliveries fit a thin uplink
+	rank        int
+	active      bool
+	packetLimit int // shrinks after failures, so that deliveries fit a thin uplink
 
-	request   *Request // the exchange in progress
-	startedAt protocols.Time
-	hurry     bool // the next exchange is due at once
-	busyUntil protocols.Time
-	acksAt    protocols.Time // when bare acknowledgements are due
-	uploaded  Cursor         // the furthest epoch and packet of any answered request
+	request       *Request // the exchange in progress
+	startedAt     protocols.Time
+	exchangeIsDue bool // the next exchange is due at once
+	busyUntil     protocols.Time
+	acksDueAt     protocols.Time // when to send acknowledgements even without a packet
+	uploadedUpTo  Cursor         // the furthest epoch and packet of any answered request
 
-	connected bool // the last exchange succeeded, so site and hub are set
-	site, hub Status
-	toHub     deadline
-	toSite    deadline
+	connected  bool // the last exchange succeeded, so the fields site and hub are valid
+	site, hub  Status
+	hubTarget  progressTarget
+	siteTarget progressTarget
 }
 
-// deadline is the progress that a receiver must have made by a standby's next probe.
-type deadline struct {
-	due      Cursor
-	nextAcks uint64 // acknowledgements are due one period later, because they are delayed on purpose
+// progressTarget is the progress that a receiving ledger must make before a standby relay's next probe. If the ledger
+// misses the target, the standby takes over.
+type progressTarget struct {
+	requiredCursor Cursor
+	nextAcks       uint64 // acknowledgements are due one period later, because they are delayed on purpose
 }
 
-// missed reports whether a receiver has missed the deadline, and sets the next one.
-func (d *deadline) missed(received, offered Cursor) bool {
-	missed := !received.covers(d.due)
-	d.due = offered
-	d.due.Acks, d.nextAcks = d.nextAcks, offered.Acks
+// checkAndRenew reports whether the receiver has missed the target. It then sets the next target to what the sender
+// currently offers.
+func (d *progressTarget) checkAndRenew(received, offered Cursor) bool {
+	missed := !received.covers(d.requiredCursor)
+	d.requiredCursor = offered
+	d.requiredCursor.Acks, d.nextAcks = d.nextAcks, offered.Acks
 	return missed
 }
 
-// New returns a relay with a Rank.
+// New returns a relay with the given failover rank; see [Rank].
 func New(rank int) *Relay {
-	return &Relay{rank: rank, active: rank == 0, limit: federation.MaxPackets, hurry: true}
+	return &Relay{rank: rank, active: rank == 0, packetLimit: federation.MaxPackets, exchangeIsDue: true}
 }
 
 // Hub returns the status that the hub's portal last reported, and whether the last exchange succeeded.
 func (r *Relay) Hub() (s Status, connected bool) { return r.hub, r.connected }
 
-// Active returns false for a relay that only probes.
+// Active reports whether the relay carries operations. It is false for a standby, which only probes the hub's status.
 func (r *Relay) Active() bool { return r.active }
 
 // Poll returns the request that is due, or nil.
@@ -100,48 +104,51 @@ func (r *Relay) Poll(now protocols.Time, s *Source) *Request {
 		return nil
 	}
 	site, _ := s.Status(k.Remote)
-	if site.Received.Frozen && r.hub.Received.Frozen || !r.hurry && now < r.startedAt.Add(r.period(now, site)) {
+	if site.Received.Frozen && r.hub.Received.Frozen ||
+		!r.exchangeIsDue && now < r.startedAt.Add(r.exchangePeriod(now, site)) {
 		return nil
 	}
 	q := &Request{Query: Query{Peer: k.Local, Chain: k.Remote, Received: site.Received}}
 	if r.active && r.connected {
-		q.Limit, q.Acks = uint16(r.limit), now >= r.acksAt
-		q.Op = s.Next(k.Remote, r.hub.Received, r.limit, q.Acks)
+		q.Limit, q.Acks = uint16(r.packetLimit), now >= r.acksDueAt
+		q.Op = s.Next(k.Remote, r.hub.Received, r.packetLimit, q.Acks)
 	}
-	r.request, r.startedAt, r.hurry = q, now, false
+	r.request, r.startedAt, r.exchangeIsDue = q, now, false
 	return q
 }
 
-func (r *Relay) period(now protocols.Time, site Status) time.Duration {
+func (r *Relay) exchangePeriod(now protocols.Time, site Status) time.Duration {
 	switch {
 	case !r.active:
 		return time.Duration(r.rank) * probePeriod
 	case r.connected && (now < r.busyUntil || site.Offered.Packets > r.hub.Received.Packets):
-		return gatherPeriod
+		return busyPeriod
 	}
 	return idlePeriod
 }
 
-// OnResponse returns the operation to submit at the site, or nil. An error is for Finish.
+// OnResponse handles the hub's response, and returns the operation to submit at the site, or nil. The caller must pass
+// any error to Finish.
 func (r *Relay) OnResponse(s *Source, m *Response, verify protocols.Verify) (op []byte, err error) {
 	q := r.request
-	if op, err = s.filter(q.Chain, m.Op, verify); err != nil {
+	if op, err = s.verifyAndTrim(q.Chain, m.Op, verify); err != nil {
 		return nil, err
 	}
 	site, _ := s.Status(q.Chain)
 	switch {
 	case !r.active:
-		toHub, toSite := r.toHub.missed(m.Received, site.Offered), r.toSite.missed(site.Received, m.Offered)
+		toHub, toSite := r.hubTarget.checkAndRenew(m.Received, site.Offered), r.siteTarget.checkAndRenew(site.Received,
+			m.Offered)
 		r.active = toHub || toSite
-		r.hurry = r.active
+		r.exchangeIsDue = r.active
 	case !r.connected:
-		r.hurry = !m.Received.covers(site.Offered) || !site.Received.covers(m.Offered)
-	case r.continuesUpload(q.Op) || hasMore(op):
-		r.hurry = true
+		r.exchangeIsDue = !m.Received.covers(site.Offered) || !site.Received.covers(m.Offered)
+	case r.recordUpload(q.Op) || hasMore(op):
+		r.exchangeIsDue = true
 	case r.rank > 0 && (m.Before != r.hub.Received || site.Received != r.site.Received):
 		r.active = false
-		r.toHub.missed(m.Received, site.Offered)
-		r.toSite.missed(site.Received, m.Offered)
+		r.hubTarget.checkAndRenew(m.Received, site.Offered)
+		r.siteTarget.checkAndRenew(site.Received, m.Offered)
 	}
 	if len(op)+len(q.Op) > 0 {
 		r.busyUntil = r.startedAt.Add(ackDelay)
@@ -150,22 +157,23 @@ func (r *Relay) OnResponse(s *Source, m *Response, verify protocols.Verify) (op 
 	return op, nil
 }
 
-// continuesUpload records an uploaded operation, and reports whether the next may follow at once. It may not if this one
-// repeated anything, so a portal that reports false progress cannot fill the uplink.
-func (r *Relay) continuesUpload(op []byte) bool {
-	before := r.uploaded
+// recordUpload records an operation that was sent to the hub, and reports whether the next operation may follow at
+// once. It returns false if op repeated earlier data, so that a portal that reports false progress cannot saturate the
+// uplink.
+func (r *Relay) recordUpload(op []byte) bool {
+	before := r.uploadedUpTo
 	switch o, _ := federation.Decode(op); o := o.(type) {
 	case *federation.Update:
-		r.uploaded.Epoch = max(before.Epoch, o.Validators.Record.Epoch+uint64(len(o.Links)))
+		r.uploadedUpTo.Epoch = max(before.Epoch, o.Validators.Record.Epoch+uint64(len(o.Links)))
 		return o.Validators.Record.Epoch >= before.Epoch
 	case *federation.Delivery:
-		r.uploaded.Packets = max(before.Packets, o.End())
+		r.uploadedUpTo.Packets = max(before.Packets, o.End())
 		return o.After >= before.Packets && o.IsPartial()
 	}
 	return false
 }
 
-// hasMore reports whether op is an UPDATE or a partial DELIVER.
+// hasMore reports whether another operation may follow op, because op is an UPDATE or a partial DELIVER.
 func hasMore(op []byte) bool {
 	o, err := federation.Decode(op)
 	d, isDelivery := o.(*federation.Delivery)
@@ -178,16 +186,17 @@ func (r *Relay) Finish(now protocols.Time, s *Source, err error) {
 	r.request, r.connected = nil, err == nil
 	if err != nil {
 		if q.Limit > 0 {
-			r.limit = max(r.limit/4, minLimit)
+			r.packetLimit = max(r.packetLimit/4, minPacketLimit)
 		}
-		r.hurry, r.toHub, r.toSite = false, deadline{}, deadline{} // after an outage, rank 0 goes first
+		// after an outage, rank 0 goes first
+		r.exchangeIsDue, r.hubTarget, r.siteTarget = false, progressTarget{}, progressTarget{}
 		return
 	}
 	if q.Limit > 0 && now < r.startedAt.Add(Timeout/4) {
-		r.limit = min(2*r.limit, federation.MaxPackets)
+		r.packetLimit = min(2*r.packetLimit, federation.MaxPackets)
 	}
 	r.site, _ = s.Status(q.Chain)
 	if q.Acks || r.site.Received.Acks >= r.hub.Offered.Acks && r.hub.Received.Acks >= r.site.Offered.Acks {
-		r.acksAt = now.Add(ackDelay)
+		r.acksDueAt = now.Add(ackDelay)
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Cursor is a position in everything that one ledger can prove to its peer.
+// Cursor measures progress in one direction between two ledgers: the epoch, the numbers of packets and
+// acknowledgements, and the frozen flag.
 type Cursor struct {
 	Epoch, Packets, Acks uint64
 	Frozen               bool
@@ -22,8 +23,8 @@ func (c Cursor) covers(o Cursor) bool {
 // Status is what a ledger has received from a peer, and what it offers to that peer.
 type Status struct{ Received, Offered Cursor }
 
-// Source is a portal's copy of its ledger. The state must have the root of Certificate, and the caller needs exclusive
-// access to it.
+// Source is a portal's copy of its ledger, from which operations for peers are built. Certificate must certify the
+// current state, and the caller needs exclusive access to that state.
 type Source struct {
 	federation.View
 	Certificate *smr.Certificate
@@ -32,11 +33,11 @@ type Source struct {
 	Links       []epoch.Link
 }
 
-func (s *Source) pair(peer uint32) federation.Pair {
+func (s *Source) peerKey(peer uint32) federation.Pair {
 	return federation.Pair{Local: s.Chain(), Remote: peer}
 }
 
-// Validators returns the validators of an epoch up to len(s.Links).
+// Validators returns the validators of the epoch with the given number, which must not exceed len(s.Links).
 func (s *Source) Validators(number uint64) federation.Validators {
 	if number == 0 {
 		return federation.Validators{Cluster: s.Cluster, Record: s.Founding}
@@ -44,9 +45,9 @@ func (s *Source) Validators(number uint64) federation.Validators {
 	return federation.Validators{Cluster: s.Cluster, Record: &s.Links[number-1].Record}
 }
 
-// Status returns false for an unknown peer.
+// Status returns the ledger's progress with a peer. The second result is false if the peer is unknown.
 func (s *Source) Status(peer uint32) (Status, bool) {
-	p := s.Peer(s.pair(peer))
+	p := s.Peer(s.peerKey(peer))
 	if p == nil {
 		return Status{}, false
 	}
@@ -56,11 +57,11 @@ func (s *Source) Status(peer uint32) (Status, bool) {
 	}, true
 }
 
-// Next returns the next UPDATE or DELIVER for a peer that is at a cursor, or nil. The operation is at most about as
-// large as limit packets. If only a few acknowledgements are pending, Next returns a delivery only if acks is set. The
-// cursor is untrusted.
+// Next returns the next UPDATE or DELIVER for a peer that has reached the given cursor, or nil. The cursor need not be
+// trusted. limit bounds the approximate size of the operation, measured in packets. If only a few acknowledgements are
+// pending, Next returns a delivery only if acks is true.
 func (s *Source) Next(peer uint32, at Cursor, limit int, acks bool) []byte {
-	k := s.pair(peer)
+	k := s.peerKey(peer)
 	p, latest := s.Peer(k), uint64(len(s.Links))
 	if limit = min(limit, federation.MaxPackets); p == nil || limit <= 0 || at.Frozen || at.Epoch > latest {
 		return nil

@@ -7,6 +7,7 @@ const (
 	// DefaultBlock is the default of the protocol option "block". Followers see only whole blocks; with one operation per
 	// block, no operation has to wait for its block to fill.
 	DefaultBlock = 1
-	// DefaultCertificates is the protocol option certificates: the number of blocks that replicas keep for followers.
+	// DefaultCertificates is the default of the protocol option "certificates": the number of blocks that replicas keep
+	// for followers.
 	DefaultCertificates = 1024
 )

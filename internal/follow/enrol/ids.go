@@ -15,7 +15,7 @@ const (
 	MaxRelays = 128
 	// RelayIDs is the number of client ids of a relay. The first identifies the relay; the others submit transactions.
 	RelayIDs = 64
-	// FirstLeaf is the first of LeafIDs ids, from which leaves draw theirs at random.
+	// FirstLeaf is the start of the range from which leaf ids are drawn at random.
 	FirstLeaf protocols.NodeID = 1 << 29
 	// LeafIDs is the size of the range of leaf ids.
 	LeafIDs = 1 << 28
@@ -35,7 +35,8 @@ func Slot(id protocols.NodeID) (slot int, ok bool) {
 	return int(id-firstRelay) / RelayIDs, true
 }
 
-// AgentID returns the id of the source agent in a replica's process.
+// AgentID returns the id of a replica's source agent: the node in the replica's process that passes its blocks to the
+// relays.
 func AgentID(replica protocols.NodeID) protocols.NodeID { return firstAgent + replica }
 
 // IsAgent reports whether id is the id of a source agent.
@@ -43,8 +44,8 @@ func IsAgent(id protocols.NodeID) bool {
 	return id >= firstAgent && id < AgentID(protocols.MaxReplicas)
 }
 
-// Readers returns the followers that may read from the replicas of a record: the relays and the members' source agents.
-// It is empty without relays, because readers make replicas retain blocks.
+// Readers returns the followers that may read blocks from the replicas in the epoch of r: the relays and the members'
+// source agents. If there are no relays, the result is empty, so that the replicas need not retain blocks.
 func Readers(relays protocols.Group, r *epoch.Record) protocols.Group {
 	if len(relays) == 0 {
 		return nil

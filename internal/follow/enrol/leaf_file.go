@@ -49,7 +49,7 @@ func (l *LeafFile) Encode() []byte {
 	return append(b, '\n')
 }
 
-// DecodeLeaf parses a leaf file. Its name and the names of its files satisfy PlainName.
+// DecodeLeaf parses a leaf file. It checks that the leaf's name and the names of the embedded files satisfy PlainName.
 func DecodeLeaf(b []byte) (*LeafFile, error) {
 	if len(b) > MaxLeafFile {
 		return nil, fmt.Errorf("not a valid leaf file: it exceeds the limit of %d MiB", MaxLeafFile>>20)

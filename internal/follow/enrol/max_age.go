@@ -5,7 +5,7 @@ package enrol
 import "time"
 
 const (
-	// baseAge is the age that a healthy follower may reach without gossip.
+	// baseAge is the maximum age of a healthy follower's state, excluding the delay that gossip adds.
 	baseAge = 10 * time.Second
 	// transitRounds is the number of gossip rounds that a block may need to reach a follower.
 	transitRounds = 8

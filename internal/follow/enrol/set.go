@@ -18,11 +18,13 @@ import (
 const (
 	// MaxRevokedLeaves bounds the revocations in a record.
 	MaxRevokedLeaves = 1024
-	// DefaultRound applies if neither the record nor the founding set has a round.
+	// DefaultRound is the length of a gossip round if neither the epoch record nor the cluster's initial configuration
+	// sets a length.
 	DefaultRound = 2 * time.Second
 	// MinRound and MaxRound bound the duration of a round.
 	MinRound, MaxRound = 50 * time.Millisecond, time.Minute
-	// LANRound is the default for relays on one LAN. It lets a block reach all of them within 3 s.
+	// LANRound is the default round length for relays on one LAN. With this length, a block reaches all relays within 3
+	// s.
 	LANRound = 500 * time.Millisecond
 	// MaxAdaptiveRound is the length to which a default round can grow. It allows a one-way delay of 400 ms.
 	MaxAdaptiveRound = 8 * time.Second
@@ -32,8 +34,9 @@ var (
 	relayPrefix  = epoch.AppSetting("relay.")
 	leafPrefix   = epoch.AppSetting("leaf.")
 	roundSetting = epoch.AppSetting("relays.round")
-	// adaptiveSetting marks the round as adaptive. Its value is a copy of the round, so it stops applying if an earlier
-	// release, which ignores this setting, changes the round.
+	// adaptiveSetting allows the round length to grow. It applies only while its value equals the value of
+	// roundSetting. If an earlier release, which ignores adaptiveSetting, changes the round length, the new length is
+	// therefore fixed.
 	adaptiveSetting = epoch.AppSetting("relays.adaptive")
 )
 
@@ -42,7 +45,8 @@ type Relay struct {
 	Slot               int
 	Address            string
 	TLS, Verify, Agree protocols.Digest
-	// Since is the epoch of its last enrolment. Convictions from earlier epochs do not count.
+	// Since is the epoch in which the relay was last enrolled. Misbehaviour proved in earlier epochs does not count
+	// against the relay.
 	Since uint64
 }
 
@@ -62,12 +66,13 @@ func (s Set) Relay(slot int) *Relay {
 	return nil
 }
 
-// At applies the settings of a record, which may be nil, to the founding set. It ignores malformed settings.
+// At returns the followers in the epoch of r, by applying r's settings to the cluster's initial set. r may be nil.
+// Malformed settings are ignored.
 func At(founding Set, r *epoch.Record) Set {
 	var c Change
 	if r != nil {
 		for _, s := range r.Settings {
-			c.read(s)
+			c.applySetting(s)
 		}
 	}
 	set := Set{Round: cmp.Or(c.Round, founding.Round, DefaultRound)}
@@ -89,13 +94,14 @@ func At(founding Set, r *epoch.Record) Set {
 
 // Change alters the followers in one reconfiguration.
 type Change struct {
-	// Enrol replaces the relays in these slots. Since is ignored.
+	// Enrol lists the relays to enrol. Each replaces any relay in its slot. Their field Since is ignored.
 	Enrol        []Relay
 	RevokeRelays []int
 	RevokeLeaves []protocols.NodeID
-	// PruneLeaves are revoked leaves whose certificates are no longer accepted anyway.
+	// PruneLeaves lists revoked leaves whose revocations can be deleted, because their certificates are no longer
+	// accepted anyway.
 	PruneLeaves []protocols.NodeID
-	// Round is 0 if it does not change.
+	// Round is the new length of a gossip round, or 0 to keep the current length.
 	Round time.Duration
 	// Adaptive lets Round grow with the measured delay.
 	Adaptive bool
@@ -137,12 +143,12 @@ func (c *Change) Plan(p *epoch.Plan, r *epoch.Record) {
 	}
 }
 
-// read adds the meaning of one setting to c.
-func (c *Change) read(s epoch.Setting) {
+// applySetting parses one setting of an epoch record, and adds the change that it describes to c.
+func (c *Change) applySetting(s epoch.Setting) {
 	if round := time.Duration(s.Value); s.Name == roundSetting && round >= MinRound && round <= MaxRound {
 		c.Round = round
 	} else if rest, ok := strings.CutPrefix(s.Name, leafPrefix); ok {
-		if id, ok := number(rest); ok && IsLeaf(protocols.NodeID(id)) {
+		if id, ok := parseCanonicalInt(rest); ok && IsLeaf(protocols.NodeID(id)) {
 			c.RevokeLeaves = append(c.RevokeLeaves, protocols.NodeID(id))
 		}
 	} else if rest, ok := strings.CutPrefix(s.Name, relayPrefix); ok {
@@ -151,7 +157,7 @@ func (c *Change) read(s epoch.Setting) {
 }
 
 func (c *Change) readRelay(parts []string, since uint64) {
-	switch slot, ok := number(parts[0]); {
+	switch slot, ok := parseCanonicalInt(parts[0]); {
 	case !ok || slot >= MaxRelays:
 	case len(parts) == 1:
 		c.RevokeRelays = append(c.RevokeRelays, slot)
@@ -168,8 +174,9 @@ func (c *Change) readRelay(parts []string, since uint64) {
 	}
 }
 
-// number parses a decimal number in its shortest form, so that each follower has one name.
-func number(text string) (int, bool) {
+// parseCanonicalInt parses a decimal number and rejects leading zeros, so that a follower cannot appear under two
+// setting names.
+func parseCanonicalInt(text string) (int, bool) {
 	n, err := strconv.ParseUint(text, 10, 31)
 	return int(n), err == nil && strconv.FormatUint(n, 10) == text
 }
@@ -177,7 +184,7 @@ func number(text string) (int, bool) {
 // Describe explains a setting to an administrator. It returns "" for settings that At ignores.
 func Describe(s epoch.Setting) string {
 	var c Change
-	switch c.read(s); {
+	switch c.applySetting(s); {
 	case c.Enrol != nil:
 		r := c.Enrol[0]
 		return fmt.Sprintf("relay-%d is enrolled at %q with the key %x", r.Slot, r.Address, r.Verify[:])

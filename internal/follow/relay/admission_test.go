@@ -11,7 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// One client process or replica owns enough ids to fill a follower's table of peers.
+// Requests from nodes other than followers must be ignored, because a single client process or replica owns enough ids
+// to fill a follower's table of peers.
 func TestOnlyFollowersAreServed(t *testing.T) {
 	w := newWorld(t, setup{relays: 1})
 	leaf := protocols.FirstClient + 7

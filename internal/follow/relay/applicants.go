@@ -9,36 +9,39 @@ import (
 )
 
 const (
-	// readyRounds is the number of rounds for which a ping marks its relay as ready. It tolerates one lost ping.
+	// readyRounds is the number of rounds for which a relay counts as ready after its ping. The value tolerates one
+	// lost ping.
 	readyRounds = 2 * pingRounds
-	// maxStrikes caps the number of departures that count against a relay, so it waits at most 16 terms to rejoin.
+	// maxStrikes caps the number of departures from the roster (strikes) that count against a relay. Each strike
+	// doubles the wait to rejoin, so the longest wait is 16 terms.
 	maxStrikes = 5
 	// strikeDecayTerms is the number of consecutive terms of membership that cancel one strike.
 	strikeDecayTerms = 8
 )
 
-// applicant is an agent's in-memory state for one relay.
+// applicant holds what a source agent tracks about one relay to decide on its admission to the roster. It is kept only
+// in memory.
 type applicant struct {
 	readyUntil protocols.Time // monotonic
-	// demand is the round length that the relay needs. It expires at demandUntil.
-	demand      time.Duration
-	demandUntil protocols.Time
-	// unresponsiveUntil is set by a verdict of unresponsiveness. The relay's membership is not extended into any term
-	// before it.
+	// neededRound is the round length that the relay needs. It expires at neededRoundExpiry.
+	neededRound       time.Duration
+	neededRoundExpiry protocols.Time
+	// unresponsiveUntil is a term number that is set when the relay is proved unresponsive. The relay's membership is
+	// not renewed for any earlier term.
 	unresponsiveUntil uint64
 	// strikes counts the relay's recent departures from the roster. memberTerms counts its terms as a member since
-	// strikes last changed. notBefore is the first term in which it may rejoin.
+	// strikes last changed. firstRejoinTerm is the first term in which it may rejoin.
 	strikes, memberTerms int
-	notBefore            uint64
-	// suspendedBy and barredBy are the agents that have sent a conviction from an earlier epoch record that suspends or
-	// bars the relay.
+	firstRejoinTerm      uint64
+	// suspendedBy and barredBy list the agents that have sent proof of an offence by this relay in an earlier epoch,
+	// separated by penalty. Such a proof takes effect only once f+1 agents have sent one.
 	suspendedBy, barredBy protocols.Group
 }
 
 func (s *Source) onPing(from protocols.NodeID, m *Ping) {
 	g, t := &s.gossip, s.gossip.tier
-	a, reply := &s.applicants[t.index(from)], &Pong{Sent: m.Sent, Clock: g.env.Clock()}
-	a.readyUntil, a.demandUntil = 0, g.env.Now().Add(2*TermRounds*t.round)
+	a, reply := &s.applicants[t.relayIndex(from)], &Pong{Sent: m.Sent, Clock: g.env.Clock()}
+	a.readyUntil, a.neededRoundExpiry = 0, g.env.Now().Add(2*TermRounds*t.round)
 	if m.Record == t.id() {
 		if m.Ready {
 			a.readyUntil = g.env.Now().Add(readyRounds * t.round)
@@ -50,30 +53,31 @@ func (s *Source) onPing(from protocols.NodeID, m *Ping) {
 	g.env.Send(from, reply)
 }
 
-// eligible reports whether a relay that has no conviction belongs in the roster of a term.
-func (s *Source) eligible(i int, term uint64) bool {
+// isEligible reports whether relay i may be in the roster of a term. It does not consider convictions.
+func (s *Source) isEligible(i int, term uint64) bool {
 	a, current := &s.applicants[i], s.gossip.rosters.at(term-1)
 	if s.gossip.env.Now() >= a.readyUntil {
 		return false
 	}
-	if current != nil && bit(current.Roster.Members, i) {
+	if current != nil && hasBit(current.Roster.Members, i) {
 		return term >= a.unresponsiveUntil
 	}
-	return term >= a.notBefore
+	return term >= a.firstRejoinTerm
 }
 
-// countDepartures doubles the wait of each relay that leaves the roster, because a member's last rounds are not
-// checked. A term in which gossip ends for all is an outage, and is not held against any relay.
+// countDepartures penalizes each relay that leaves the roster, by doubling its wait before it may rejoin. A member's
+// last rounds are not audited, so a free rider could otherwise profit from leaving often. If gossip ends for all
+// relays, that is an outage, and no relay is penalized.
 func (s *Source) countDepartures(previous, next *Roster) {
-	if t := s.gossip.tier; !t.active(previous) || !t.active(next) {
+	if t := s.gossip.tier; !t.hasEnoughMembers(previous) || !t.hasEnoughMembers(next) {
 		return
 	}
 	for i := range s.applicants {
 		switch a := &s.applicants[i]; {
-		case !bit(previous.Members, i):
-		case !bit(next.Members, i):
+		case !hasBit(previous.Members, i):
+		case !hasBit(next.Members, i):
 			a.strikes, a.memberTerms = min(a.strikes+1, maxStrikes), 0
-			a.notBefore = next.Term + 1<<(a.strikes-1)
+			a.firstRejoinTerm = next.Term + 1<<(a.strikes-1)
 		default:
 			if a.memberTerms++; a.memberTerms == strikeDecayTerms {
 				a.strikes, a.memberTerms = max(a.strikes-1, 0), 0

@@ -32,55 +32,57 @@ func ValidatorAttacks(table *protocols.MessageTable) []protocols.Attack {
 	return []protocols.Attack{
 		attack("slow-blocks", "a validator serves blocks late, and one at a time",
 			func(o protocols.Options) behaviour {
-				return &slowBlocks{by: o.Duration("by"), due: map[protocols.NodeID]protocols.Time{}}
+				return &slowBlocks{delayPerBlock: o.Duration("by"), lastSendAt: map[protocols.NodeID]protocols.Time{}}
 			}, by),
 		attack("sparse-votes", "a validator sends CERTIFY for only some blocks, and serves none",
-			func(o protocols.Options) behaviour { return &sparseVotes{every: o.Int("every")} },
+			func(o protocols.Options) behaviour { return &sparseVotes{voteInterval: o.Int("every")} },
 			number("every", 8, "one of this many votes is sent")),
 		attack("hide-roster", "a validator alone holds the rosters that it proposes, until their terms have begun",
-			func(o protocols.Options) behaviour { return &hideRoster{every: o.Int("every")} },
+			func(o protocols.Options) behaviour { return &hideRoster{victimStride: o.Int("every")} },
 			number("every", 1, "the roster is hidden from one of this many relays")),
 		attack("by-type", "a validator delays, thins out or drops some message types for some recipients",
 			func(o protocols.Options) behaviour {
-				return &byType{
-					table: table, plan: uint64(o.Int("plan")), rate: o.Int("rate"), by: o.Duration("by"), flows: map[flow]*rule{},
+				return &perTypeAttack{
+					table: table, planSeed: uint64(o.Int("plan")), attackedPerMille: o.Int("rate"),
+					delay: o.Duration("by"), flows: map[flow]*flowRule{},
 				}
 			}, by, adversary.Rate(300, "message types attacked per 1,000"),
 			number("plan", 1, "seed that selects the types, the recipients and the treatment")),
 	}
 }
 
-// maxDelayed bounds the messages that an attacker delays; it drops further ones.
-const maxDelayed = 4096
+// maxDelayedMessages bounds the messages that an attacker delays; it drops further ones.
+const maxDelayedMessages = 4096
 
 // delayer is the part of an attack that sends messages late.
 type delayer struct {
 	adversary.Honest
-	last    uint64
-	delayed map[uint64]func()
+	lastTimerID  uint64
+	delayedSends map[uint64]func()
 }
 
-func (d *delayer) after(a *adversary.Actor, delay time.Duration, send func()) {
-	if d.delayed == nil {
-		d.delayed = make(map[uint64]func())
+func (d *delayer) sendAfter(a *adversary.Actor, delay time.Duration, send func()) {
+	if d.delayedSends == nil {
+		d.delayedSends = make(map[uint64]func())
 	}
-	if len(d.delayed) < maxDelayed {
-		d.last++
-		d.delayed[d.last] = send
-		a.SetTimer(delay, d.last)
+	if len(d.delayedSends) < maxDelayedMessages {
+		d.lastTimerID++
+		d.delayedSends[d.lastTimerID] = send
+		a.SetTimer(delay, d.lastTimerID)
 	}
 }
 
 func (d *delayer) Timeout(_ *adversary.Actor, id uint64) {
-	d.delayed[id]()
-	delete(d.delayed, id)
+	d.delayedSends[id]()
+	delete(d.delayedSends, id)
 }
 
-// slowBlocks keeps its readers supplied, so that they do not time out, but at a lower rate than the ledger's.
+// slowBlocks is an attack that serves blocks more slowly than the ledger grows, but often enough that the recipients do
+// not time out.
 type slowBlocks struct {
 	delayer
-	by  time.Duration
-	due map[protocols.NodeID]protocols.Time // when the last block for each recipient is sent
+	delayPerBlock time.Duration
+	lastSendAt    map[protocols.NodeID]protocols.Time // when the last block for each recipient is sent
 }
 
 func (s *slowBlocks) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
@@ -91,15 +93,16 @@ func (s *slowBlocks) Send(a *adversary.Actor, e protocols.Env, to protocols.Grou
 		return
 	}
 	for _, id := range to {
-		s.due[id] = max(s.due[id], a.Now()).Add(s.by)
-		s.after(a, s.due[id].Sub(a.Now()), func() { e.Send(id, m) })
+		s.lastSendAt[id] = max(s.lastSendAt[id], a.Now()).Add(s.delayPerBlock)
+		s.sendAfter(a, s.lastSendAt[id].Sub(a.Now()), func() { e.Send(id, m) })
 	}
 }
 
-// sparseVotes completes certificates out of order if its votes arrive before those of the correct replicas.
+// sparseVotes is an attack that sends CERTIFY votes for only some blocks, and serves no blocks. If its votes arrive
+// before those of the correct replicas, certificates are completed out of order.
 type sparseVotes struct {
 	adversary.Honest
-	every, votes int
+	voteInterval, voteCount int
 }
 
 func (s *sparseVotes) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
@@ -107,35 +110,35 @@ func (s *sparseVotes) Send(a *adversary.Actor, e protocols.Env, to protocols.Gro
 	case *smr.Block, *follow.Blocks:
 		return
 	case *smr.Certify:
-		if s.votes++; s.votes%s.every != 0 {
+		if s.voteCount++; s.voteCount%s.voteInterval != 0 {
 			return
 		}
 	}
 	a.Pass(e, to, m)
 }
 
-// hideRoster sends its proposal to one agent fewer than a quorum and withholds its own vote, so only it holds the
-// certified roster. The other agents receive that roster during its term, before they sign their views for the next
-// term.
+// hideRoster is an attack in which the attacker becomes the only holder of a certified roster. It sends its proposal to
+// one agent fewer than a quorum, and withholds its own vote. It reveals the roster only during the roster's term,
+// before the other agents sign their views for the next term.
 type hideRoster struct {
 	delayer
-	every    int
-	term     uint64         // of the latest proposal
-	lastView protocols.Time // when the latest view was sent
-	termTime time.Duration  // between the last two views
-	hidden   *Certified
+	victimStride int
+	term         uint64         // of the latest proposal
+	lastViewAt   protocols.Time // when the latest view was sent
+	termTime     time.Duration  // between the last two views
+	hiddenRoster *Certified
 }
 
 func (h *hideRoster) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	switch m := m.(type) {
 	case *View:
-		h.lastView, h.termTime = a.Now(), a.Now().Sub(h.lastView)
+		h.lastViewAt, h.termTime = a.Now(), a.Now().Sub(h.lastViewAt)
 	case *Proposal:
 		agents, _ := a.Split(to, a.Outsider)
-		h.term, h.hidden, to = m.Views[0].Term, nil, agents[:max(len(agents)-a.Config().F, 0)]
-		h.after(a, h.termTime*(TermRounds-viewRound)/TermRounds, func() {
-			if h.hidden != nil {
-				a.Pass(e, agents, h.hidden)
+		h.term, h.hiddenRoster, to = m.Views[0].Term, nil, agents[:max(len(agents)-a.Config().F, 0)]
+		h.sendAfter(a, h.termTime*(TermRounds-viewRound)/TermRounds, func() {
+			if h.hiddenRoster != nil {
+				a.Pass(e, agents, h.hiddenRoster)
 			}
 		})
 	case *Vote:
@@ -144,12 +147,12 @@ func (h *hideRoster) Send(a *adversary.Actor, e protocols.Env, to protocols.Grou
 		}
 	case *Certified:
 		if m.Roster.Term == h.term {
-			h.hidden = m
+			h.hiddenRoster = m
 			return
 		}
 	case *Pong:
 		if m.Roster != nil && m.Roster.Roster.Term == h.term {
-			if h.hidden = m.Roster; int(to[0])%h.every == 0 {
+			if h.hiddenRoster = m.Roster; int(to[0])%h.victimStride == 0 {
 				a.Pass(e, to, &Pong{Sent: m.Sent, Clock: m.Clock})
 				return
 			}
@@ -158,14 +161,15 @@ func (h *hideRoster) Send(a *adversary.Actor, e protocols.Env, to protocols.Grou
 	a.Pass(e, to, m)
 }
 
-// byType applies a fixed rule to each flow. It emits each rule at its first use, so a trace shows the plan.
-type byType struct {
+// perTypeAttack drops, thins out or delays messages, with a fixed rule for each message type and recipient. It emits an
+// event when it first uses a rule, so that a trace shows the rules.
+type perTypeAttack struct {
 	delayer
-	table *protocols.MessageTable
-	plan  uint64
-	rate  int
-	by    time.Duration
-	flows map[flow]*rule
+	table            *protocols.MessageTable
+	planSeed         uint64
+	attackedPerMille int
+	delay            time.Duration
+	flows            map[flow]*flowRule
 }
 
 // flow identifies the messages of one type for one recipient.
@@ -174,45 +178,47 @@ type flow struct {
 	to  protocols.NodeID
 }
 
-// rule delays the messages of a flow, and passes only each n-th, where n is every. If every is 0, it drops all.
-type rule struct {
-	every, count int
-	delay        time.Duration
+// flowRule lets one in every passInterval messages of a flow through, after the given delay. If passInterval is 0, all
+// messages are dropped.
+type flowRule struct {
+	passInterval, count int
+	delay               time.Duration
 }
 
-func (b *byType) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (b *perTypeAttack) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	prompt, _ := a.Split(to, func(id protocols.NodeID) bool {
 		f := flow{m.Tag(), id}
 		if b.flows[f] == nil {
-			b.flows[f] = b.draw(e, f)
+			b.flows[f] = b.drawRule(e, f)
 		}
 		r := b.flows[f]
-		if r.count++; r.every == 0 || r.count%r.every != 0 {
+		if r.count++; r.passInterval == 0 || r.count%r.passInterval != 0 {
 			return false
 		}
 		if r.delay > 0 {
-			b.after(a, r.delay, func() { e.Send(id, m) })
+			b.sendAfter(a, r.delay, func() { e.Send(id, m) })
 		}
 		return r.delay == 0
 	})
 	a.Pass(e, prompt, m)
 }
 
-// draw returns the rule of a flow. An attacked type is treated in one way, for all recipients or for about half.
-func (b *byType) draw(e protocols.Env, f flow) *rule {
-	r, d := &rule{every: 1}, rand.New(rand.NewPCG(b.plan, uint64(f.tag)))
+// drawRule derives the rule for a flow from planSeed. Each attacked message type gets a single treatment, which applies
+// either to all recipients or to about half of them.
+func (b *perTypeAttack) drawRule(e protocols.Env, f flow) *flowRule {
+	r, d := &flowRule{passInterval: 1}, rand.New(rand.NewPCG(b.planSeed, uint64(f.tag)))
 	spared := rand.NewPCG(d.Uint64(), uint64(f.to)).Uint64()%2 == 0
-	if d.IntN(1000) >= b.rate || d.IntN(3) > 0 && spared {
+	if d.IntN(1000) >= b.attackedPerMille || d.IntN(3) > 0 && spared {
 		return r
 	}
 	var treatment string
 	switch d.IntN(3) {
 	case 0:
-		r.every, treatment = 0, "drops"
+		r.passInterval, treatment = 0, "drops"
 	case 1:
-		r.every, treatment = 2+d.IntN(7), "thins out"
+		r.passInterval, treatment = 2+d.IntN(7), "thins out"
 	default:
-		r.delay, treatment = b.by, "delays"
+		r.delay, treatment = b.delay, "delays"
 	}
 	name := fmt.Sprintf("type %#x", uint64(f.tag))
 	if t := b.table.Lookup(f.tag); t != nil {

@@ -4,8 +4,8 @@ package relay
 
 import "github.com/edgebft/edgebft/protocols"
 
-// viewRound is the round of a term in which the agents begin to prepare the roster of the next. An agent that was
-// stalled can begin one round later.
+// viewRound is the round within each term in which the agents send their views for the next term's roster. An agent
+// that was stalled may send its view one round later.
 const viewRound = 3
 
 // ballot is an agent's state for the vote on one roster.
@@ -13,11 +13,11 @@ type ballot struct {
 	term    uint64
 	views   []acceptedView     // by rank
 	votes   []*Vote            // by rank
-	digests []protocols.Digest // of the votes' rosters
+	digests []protocols.Digest // by rank: the digest of the roster that each agent voted for
 
-	steps  int               // the steps of the broadcast that have ended
-	unsent []Witnessed       // the views that were accepted in the current step
-	timer  protocols.TimerID // ends the current step
+	completedSteps int               // the steps of the broadcast that have ended
+	viewsToEcho    []Witnessed       // the views that were accepted in the current step
+	timer          protocols.TimerID // ends the current step
 }
 
 func (s *Source) openBallot(term uint64) {
@@ -26,7 +26,8 @@ func (s *Source) openBallot(term uint64) {
 	s.ballot = ballot{term: term, views: make([]acceptedView, n), votes: make([]*Vote, n), digests: make([]protocols.Digest, n)}
 }
 
-// proposer returns the first rank in this term's rotation whose view has arrived, or -1.
+// proposer returns the rank of the first agent whose view has arrived, or -1. The search starts at a rank that rotates
+// with the term.
 func (b *ballot) proposer() int {
 	n := uint64(len(b.views))
 	for i := range n {
@@ -37,19 +38,20 @@ func (b *ballot) proposer() int {
 	return -1
 }
 
-// maySign reports whether the agent has run for the whole term in which the ballot takes place. If not, an earlier
-// incarnation may have voted in it.
+// maySign reports whether the agent may sign in the current ballot. The agent must have started before the current term
+// began, because it might otherwise have voted in this ballot before a restart.
 func (s *Source) maySign() bool {
-	return s.ballot.term == s.gossip.term()+1 && s.started < s.gossip.tier.startOf(s.ballot.term-1)
+	return s.ballot.term == s.gossip.term()+1 && s.startedAt < s.gossip.tier.startOf(s.ballot.term-1)
 }
 
-// advanceBallot runs once per round.
+// advanceBallot opens a new ballot at the start of each term, and sends this agent's view when it is due. It is called
+// once per round.
 func (s *Source) advanceBallot() {
 	g, b := &s.gossip, &s.ballot
 	round := g.tier.roundAt(g.env.Clock())
 	if next := round/TermRounds + 1; next != b.term {
 		s.openBallot(next)
-		clear(s.failures)
+		clear(s.invalidProofCounts)
 		s.report()
 	}
 	due := round%TermRounds == viewRound || round%TermRounds == viewRound+1
@@ -62,13 +64,13 @@ func (s *Source) advanceBallot() {
 func (s *Source) sendView() {
 	g, t := &s.gossip, s.gossip.tier
 	v := &View{Record: t.id(), Term: s.ballot.term, Signature: Signature{Rank: uint32(s.rank())}}
-	v.Suspended, v.Barred = s.excluded()
+	v.Suspended, v.Barred = s.excludedRelays()
 	v.Eligible = bitmap(len(t.relays), func(i int) bool {
-		return s.eligible(i, v.Term) && !bit(v.Suspended, i) && !bit(v.Barred, i)
+		return s.isEligible(i, v.Term) && !hasBit(v.Suspended, i) && !hasBit(v.Barred, i)
 	})
-	if c := g.rosters.at(v.Term - 1); c != nil && t.active(&c.Roster) {
-		v.Continues, v.Away = true, !g.running()
-		g.env.Multicast(t.agents, c) // every receiver of the view can then continue the roster
+	if c := g.rosters.at(v.Term - 1); c != nil && t.hasEnoughMembers(&c.Roster) {
+		v.Continues, v.Away = true, !g.isRunning()
+		g.env.Multicast(t.agents, c) // receivers need this roster to compute its successor
 	}
 	d := v.digest(g.env.Auth())
 	v.Signature.Value = g.env.Auth().Sign(tagView, d)
@@ -76,17 +78,18 @@ func (s *Source) sendView() {
 	g.env.Multicast(t.agents, v)
 }
 
-// proposeToOldAgents obtains the votes of agents of release 0.3, which take their views from a rotating proposer.
+// proposeToOldAgents sends a ROSTER-PROPOSAL if this agent is the term's proposer. Agents of release 0.3 vote only
+// after they receive that message.
 func (s *Source) proposeToOldAgents() {
 	if g, b := &s.gossip, &s.ballot; b.proposer() == s.rank() {
-		g.env.Multicast(g.tier.agents, &Proposal{Views: b.agreed()})
+		g.env.Multicast(g.tier.agents, &Proposal{Views: b.agreedViews()})
 	}
 }
 
-// vote signs the roster that follows from the views.
+// vote merges the agents' views into a roster, signs it, and sends the vote to all agents.
 func (s *Source) vote(views []View) {
 	g, t, b := &s.gossip, s.gossip.tier, &s.ballot
-	if b.term <= s.voted[t.scale] || !s.maySign() || len(views) < t.quorum() {
+	if b.term <= s.lastVotedTerm[t.scale] || !s.maySign() || len(views) < t.quorum() {
 		return
 	}
 	a := g.env.Auth()
@@ -94,20 +97,21 @@ func (s *Source) vote(views []View) {
 	if r == nil {
 		return
 	}
-	s.voted[t.scale] = b.term
+	s.lastVotedTerm[t.scale] = b.term
 	v := &Vote{Roster: *r, Signature: Signature{Rank: uint32(s.rank()), Value: a.Sign(tagVote, r.digest(a))}}
 	g.env.Multicast(t.agents, v)
 	s.onVote(s.rank(), v)
 }
 
-// onVote certifies a roster with a quorum of votes, and adds later votes, which may prove it unique.
+// onVote records a vote, and adopts the roster once a quorum has voted for it. Later votes are still collected, because
+// they may prove that the term has no other certified roster.
 func (s *Source) onVote(rank int, v *Vote) {
 	t, b, a := s.gossip.tier, &s.ballot, s.gossip.env.Auth()
 	if b.votes[rank] != nil || v.Roster.Record != t.id() || v.Roster.Term != b.term {
 		return
 	}
 	d := v.Roster.digest(a)
-	if v.Signature.Rank != uint32(rank) || !t.signed(a, tagVote, d, v.Signature) {
+	if v.Signature.Rank != uint32(rank) || !t.isValidSignature(a, tagVote, d, v.Signature) {
 		return
 	}
 	b.votes[rank], b.digests[rank] = v, d
@@ -123,12 +127,13 @@ func (s *Source) onVote(rank int, v *Vote) {
 }
 
 func (s *Source) onCertified(c *Certified) {
-	if s.improves(c) && s.gossip.tier.certifies(s.gossip.env.Auth(), c) {
+	if s.improves(c) && s.gossip.tier.isCertified(s.gossip.env.Auth(), c) {
 		s.adopt(c)
 	}
 }
 
-// improves reports whether c is the first roster of its term, or the first that is provably unique.
+// improves reports whether the agent should store c. That is the case if the agent has no roster for c's term, or if c
+// reaches uniqueQuorum votes and the stored roster does not.
 func (s *Source) improves(c *Certified) bool {
 	if held, unique := s.gossip.rosters.at(c.Roster.Term), s.gossip.tier.uniqueQuorum(); held != nil {
 		return len(held.Votes) < unique && len(c.Votes) >= unique
@@ -142,5 +147,5 @@ func (s *Source) adopt(c *Certified) {
 		s.countDepartures(&previous.Roster, &c.Roster)
 	}
 	g.rosters.put(c)
-	g.prepare()
+	g.prepareNextTerm()
 }

@@ -4,7 +4,7 @@ package relay
 
 import "github.com/edgebft/edgebft/protocols"
 
-// bitmap returns the bitmap of the indexes below n for which set is true.
+// bitmap returns a bitmap of n bits in which bit i has the value set(i).
 func bitmap(n int, set func(i int) bool) []byte {
 	b := make([]byte, (n+7)/8)
 	for i := range n {
@@ -15,14 +15,14 @@ func bitmap(n int, set func(i int) bool) []byte {
 	return b
 }
 
-// bit reports whether a bitmap contains an index, which may be out of range.
-func bit(b []byte, i int) bool { return i >= 0 && i/8 < len(b) && b[i/8]&(1<<(i%8)) != 0 }
+// hasBit reports whether bit i of a bitmap is set. It returns false if i is out of range.
+func hasBit(b []byte, i int) bool { return i >= 0 && i/8 < len(b) && b[i/8]&(1<<(i%8)) != 0 }
 
-// selected returns the nodes whose indexes are in a bitmap.
-func selected(all protocols.Group, b []byte) protocols.Group {
+// selectNodes returns the nodes whose indexes are in a bitmap.
+func selectNodes(all protocols.Group, b []byte) protocols.Group {
 	ids := protocols.Group{}
 	for i, id := range all {
-		if bit(b, i) {
+		if hasBit(b, i) {
 			ids = append(ids, id)
 		}
 	}

@@ -21,8 +21,8 @@ type acceptedView struct {
 	equivocated bool // the author has signed a second view, so neither counts
 }
 
-// agreed returns the views that count, in ascending order of rank.
-func (b *ballot) agreed() (views []View) {
+// agreedViews returns the accepted views of all agents that have not equivocated, in ascending order of rank.
+func (b *ballot) agreedViews() (views []View) {
 	for _, r := range b.views {
 		if r.view != nil && !r.equivocated {
 			views = append(views, *r.view)
@@ -57,43 +57,44 @@ func (s *Source) accept(w *Witnessed) bool {
 		return false
 	}
 	r, d := &b.views[v.Signature.Rank], v.digest(a)
-	if r.equivocated || r.digest == d || len(w.Witnesses) < b.steps {
+	if r.equivocated || r.digest == d || len(w.Witnesses) < b.completedSteps {
 		return true
 	}
-	if !t.signed(a, tagView, d, v.Signature) {
+	if !t.isValidSignature(a, tagView, d, v.Signature) {
 		return false
 	}
 	signers := []uint32{v.Signature.Rank}
 	for _, x := range w.Witnesses {
-		if slices.Contains(signers, x.Rank) || !t.signed(a, tagEcho, d, x) {
+		if slices.Contains(signers, x.Rank) || !t.isValidSignature(a, tagEcho, d, x) {
 			return false
 		}
 		signers = append(signers, x.Rank)
 	}
 	*r = acceptedView{view: v, digest: d, equivocated: r.view != nil}
-	b.unsent = append(b.unsent, *w)
+	b.viewsToEcho = append(b.viewsToEcho, *w)
 	return true
 }
 
-// endStep passes on the views that were accepted in this step, or votes after the last step. The first step takes a
-// round. The remaining steps matter only if some agents are faulty, and share a second round.
+// endStep ends a step of the Dolev-Strong broadcast. It forwards the views that were accepted in this step, or votes if
+// this was the last step. The first step lasts one round. The remaining steps matter only if some agents are faulty,
+// and together last one more round.
 func (s *Source) endStep() {
 	g, b, a := &s.gossip, &s.ballot, s.gossip.env.Auth()
-	if b.steps++; b.steps == 1 {
+	if b.completedSteps++; b.completedSteps == 1 {
 		s.proposeToOldAgents()
 	}
 	faults := int(g.tier.record.F)
-	if b.steps > faults {
-		s.vote(b.agreed())
+	if b.completedSteps > faults {
+		s.vote(b.agreedViews())
 		return
 	}
-	for i := range b.unsent {
-		w := &b.unsent[i]
+	for i := range b.viewsToEcho {
+		w := &b.viewsToEcho[i]
 		own := Signature{Rank: uint32(s.rank()), Value: a.Sign(tagEcho, w.View.digest(a))}
 		w.Witnesses = append(slices.Clip(w.Witnesses), own)
 	}
-	if len(b.unsent) > 0 {
-		g.env.Multicast(g.tier.agents, &Echo{Views: b.unsent})
+	if len(b.viewsToEcho) > 0 {
+		g.env.Multicast(g.tier.agents, &Echo{Views: b.viewsToEcho})
 	}
-	b.unsent, b.timer = nil, g.env.SetTimer(g.tier.round/time.Duration(faults), timerBroadcast, 0)
+	b.viewsToEcho, b.timer = nil, g.env.SetTimer(g.tier.round/time.Duration(faults), timerBroadcast, 0)
 }

@@ -29,7 +29,7 @@ func TestViewCountsAtAllCorrectAgentsOrNone(t *testing.T) {
 	} {
 		w := newWorld(t, setup{relays: 1, protocol: xpaxos.Protocol, faults: 2})
 		w.hook = func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-			if w.faulty(env.Self()) {
+			if w.isFaulty(env.Self()) {
 				return nil
 			}
 			return m
@@ -42,7 +42,7 @@ func TestViewCountsAtAllCorrectAgentsOrNone(t *testing.T) {
 		w.runTo(1, 2)
 		var deliver func()
 		deliver = func() {
-			if s := w.source[0]; s.ballot.steps == tc.steps {
+			if s := w.source[0]; s.ballot.completedSteps == tc.steps {
 				s.onEcho(&Echo{Views: []Witnessed{late}})
 			} else {
 				w.actions[agentID(0)] = deliver
@@ -53,7 +53,7 @@ func TestViewCountsAtAllCorrectAgentsOrNone(t *testing.T) {
 		for _, s := range w.source[:3] {
 			c := s.gossip.rosters.at(2)
 			require.NotNil(t, c, "%v", tc)
-			require.Equal(t, tc.counts, bit(c.Roster.Injectors, 3), "%v", tc)
+			require.Equal(t, tc.counts, hasBit(c.Roster.Injectors, 3), "%v", tc)
 		}
 	}
 }

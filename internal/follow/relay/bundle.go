@@ -8,10 +8,12 @@ import (
 )
 
 const (
-	// bundleBytes is the size up to which pieces share one update, and so one signature and one set element.
-	bundleBytes = 32 << 10
-	// roundBytes limits what the sources inject in one round. Relays pull the blocks beyond it.
-	roundBytes = 1 << 20
+	// maxBundleBytes is the size up to which pieces are bundled into one gossip update. Each update costs one signature
+	// and one element in PAG's set hashes.
+	maxBundleBytes = 32 << 10
+	// maxBytesPerRound limits the blocks that all sources together inject into gossip in one round. Relays pull the
+	// blocks that exceed the limit.
+	maxBytesPerRound = 1 << 20
 	// lengthBytes is the size of the length that precedes each piece in a bundle.
 	lengthBytes = 4
 )
@@ -22,18 +24,19 @@ type outbox struct {
 	size    int
 }
 
-// add queues a whole block if it fits this injector's share of roundBytes. A round's first block may use all of it.
+// add queues the pieces of a block, or drops the whole block if it exceeds this source's equal share of
+// maxBytesPerRound. The first block of a round may use all of maxBytesPerRound.
 func (o *outbox) add(pieces [][]byte, injectors int) {
 	size := o.size
 	for _, p := range pieces {
 		size += lengthBytes + len(p)
 	}
-	if size > roundBytes || o.size > 0 && size > roundBytes/injectors {
+	if size > maxBytesPerRound || o.size > 0 && size > maxBytesPerRound/injectors {
 		return
 	}
 	o.size = size
 	for _, p := range pieces {
-		if n := len(o.bundles); n == 0 || len(o.bundles[n-1])+lengthBytes+len(p) > bundleBytes {
+		if n := len(o.bundles); n == 0 || len(o.bundles[n-1])+lengthBytes+len(p) > maxBundleBytes {
 			o.bundles = append(o.bundles, nil)
 		}
 		b := &o.bundles[len(o.bundles)-1]
@@ -47,8 +50,8 @@ func (o *outbox) take() [][]byte {
 	return bundles
 }
 
-// unbundle yields the pieces of a bundle. It yields a malformed remainder as it is, so that the follower rejects it and
-// names its source.
+// unbundle yields the pieces of a bundle. A malformed remainder is yielded as one piece, so that the follower rejects
+// it and reports the sender as a suspect.
 func unbundle(b []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for rest := b; len(rest) > 0; {

@@ -11,10 +11,11 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Path is the instance path of the roster protocol and of gossip. Evidence is bound to it.
+// Path is the label, as passed to Env.Sub, under which the roster protocol and gossip run. Signatures cover it, so
+// evidence must be verified with the same path.
 const Path = "gossip"
 
-// TermRounds is the number of gossip rounds for which one roster holds.
+// TermRounds is the number of gossip rounds in a term, the period for which one roster is valid.
 const TermRounds = 8
 
 // Values of Config.Way.
@@ -27,9 +28,9 @@ const (
 // Enrolled is a relay of an epoch record.
 type Enrolled struct {
 	ID protocols.NodeID
-	// Verify is its public key. Zero means the key that the host has for ID.
+	// Verify is the relay's public signing key. If it is zero, the host's key for ID is used.
 	Verify protocols.Digest
-	// Since is the epoch of its latest enrolment. Convictions from earlier epochs do not count.
+	// Since is the epoch in which the relay was last enrolled. Convictions from earlier epochs do not count.
 	Since uint64
 }
 
@@ -40,16 +41,16 @@ type Config struct {
 	Way string
 	// Offers makes push gossip send only the updates that the receiver lacks.
 	Offers bool
-	// Gossip is a template, of which Relations, Scheme, Buffermap, Window, Expiry, Memory, Start, Sizes and Metered are
-	// used, and Plans if it is set.
+	// Gossip is the template for the PAG configuration. Only these fields are used: Relations, Scheme, Buffermap,
+	// Window, Expiry, Memory, Start, Sizes, Metered and, if set, Plans.
 	Gossip pag.Config
 	// Evict removes convicted relays from the roster. Without it, convictions are only reported.
 	Evict bool
 	// Relays returns the relays of a record in ascending order of id, and the length of a round. It must depend on the
 	// record alone.
 	Relays func(r *epoch.Record) (ascending []Enrolled, round time.Duration)
-	// MaxRound, if set, returns the limit up to which the round length is doubled if the relays' links need it. It must
-	// depend on the record alone. A result of 0 keeps the length fixed.
+	// MaxRound, if set, returns the maximum round length. On slow links, the round length is doubled up to this limit.
+	// A result of 0 keeps the length fixed. The result must depend only on the record.
 	MaxRound func(r *epoch.Record) time.Duration
 	// Agent returns the id of the source agent that runs beside a replica and signs with the replica's key.
 	Agent func(replica protocols.NodeID) protocols.NodeID
@@ -57,7 +58,8 @@ type Config struct {
 	IsLeaf func(protocols.NodeID) bool
 }
 
-// Defaults returns Config.Gossip for real clusters. Round 0 begins at the wall-clock time start.
+// Defaults returns the value of Config.Gossip for real clusters. Its argument is the wall-clock time at which round 0
+// begins.
 func Defaults(start protocols.Time) (pag.Config, error) {
 	scheme, err := sethash.New("ristretto255")
 	if err != nil {
@@ -70,8 +72,8 @@ func Defaults(start protocols.Time) (pag.Config, error) {
 	}, err
 }
 
-// MinMembers returns the size of the smallest roster that gossips: with fewer, a member would serve, or be monitored
-// by, all others.
+// MinMembers returns the minimum number of members that a roster needs for gossip. With fewer, a member would have to
+// serve all other members, or be monitored by all of them.
 func (c *Config) MinMembers() int {
 	return max(c.Gossip.Successors, c.Gossip.Monitors, c.Gossip.Targets) + 2
 }

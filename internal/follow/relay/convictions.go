@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	// suspensionTerms is the length of a suspension, from the term of the offence.
+	// suspensionTerms is the number of terms that a suspension lasts, counted from the term of the offence.
 	suspensionTerms = 64
-	// disputeRounds is the number of rounds after an offence that its proof can refer to.
+	// disputeRounds is how many rounds after an offence the evidence for that offence can extend.
 	disputeRounds = 2
-	// maxFailures is the number of invalid proofs after which a sender is ignored for the rest of the term.
-	maxFailures = 4
+	// maxInvalidProofs is the number of invalid proofs after which a sender is ignored for the rest of the term.
+	maxInvalidProofs = 4
 	// convictionMagic begins a stored conviction. The number is the version of the format.
 	convictionMagic = "edgebft conviction 1\n"
 )
@@ -30,7 +30,7 @@ type Conviction struct {
 	Verdict     *pag.Verdict
 	Epochs      []*pag.Epoch
 	RecordEpoch uint64
-	// Barred is false for a suspension.
+	// Barred is true if the relay is excluded until it is enrolled again, and false if it is only suspended.
 	Barred bool
 	// Encoded is the serialized conviction, to be stored and passed back in SourceHooks.Saved.
 	Encoded []byte
@@ -38,46 +38,46 @@ type Conviction struct {
 
 // penalty is the suspension or bar that a proof of misbehaviour imposes on a relay.
 type penalty struct {
-	proof  *Proof
-	barred bool
-	until  protocols.Time // the end of a suspension, by the wall clock
-	round  time.Duration  // the round length at the time of the offence
+	proof          *Proof
+	barred         bool
+	suspendedUntil protocols.Time // the end of a suspension, by the wall clock
+	round          time.Duration  // the round length at the time of the offence
 }
 
-func (p *Proof) record() uint64 { return p.Rosters[0].Roster.Record % (1 << recordBits) }
+func (p *Proof) recordEpoch() uint64 { return p.Rosters[0].Roster.Record % (1 << recordBits) }
 
 func (p *Proof) scale() uint8 { return uint8(min(p.Rosters[0].Roster.Record>>recordBits, maxScale)) }
 
-// penaltyFor returns the penalty that a proof imposes if it is valid. A relay is barred only by a kind of proof that
-// cannot exist against a correct relay; other proofs suspend it.
+// penaltyFor returns the penalty that p imposes, assuming that p is valid. A relay is barred only if no such proof
+// could exist against a correct relay. Any other proof only suspends the relay.
 func (t *tier) penaltyFor(p *Proof) *penalty {
 	v := &p.Verdict
 	ambiguous := slices.ContainsFunc(p.Rosters, func(c Certified) bool { return len(c.Votes) < t.uniqueQuorum() })
 	return &penalty{
-		proof:  p,
-		barred: v.Kind.Cheating() && v.Kind != pag.BadBox && !ambiguous,
-		until:  t.startOf(v.Round/TermRounds + suspensionTerms),
-		round:  t.round,
+		proof:          p,
+		barred:         v.Kind.Cheating() && v.Kind != pag.BadBox && !ambiguous,
+		suspendedUntil: t.startOf(v.Round/TermRounds + suspensionTerms),
+		round:          t.round,
 	}
 }
 
-func (t *tier) epochs(p *Proof) (epochs []*pag.Epoch) {
+func (t *tier) pagEpochs(p *Proof) (epochs []*pag.Epoch) {
 	for i := range p.Rosters {
-		epochs = append(epochs, t.epoch(&p.Rosters[i].Roster))
+		epochs = append(epochs, t.pagEpoch(&p.Rosters[i].Roster))
 	}
 	return epochs
 }
 
-// verify checks a proof that has at least one roster.
+// verify checks a proof of misbehaviour. p must contain at least one roster.
 func (t *tier) verify(a protocols.Auth, p *Proof) error {
 	v, covered := &p.Verdict, false
 	for i := range p.Rosters {
 		r := &p.Rosters[i].Roster
-		if !t.certifies(a, &p.Rosters[i]) {
+		if !t.isCertified(a, &p.Rosters[i]) {
 			return fmt.Errorf("the roster of term %d is not certified", r.Term)
 		}
 		// A member that rejoins has no forwarding duties from earlier terms. pag.Prove does not check this.
-		rejoined := i > 1 && bit(r.Joined, t.index(v.Accused))
+		rejoined := i > 1 && hasBit(r.Joined, t.relayIndex(v.Accused))
 		if rejoined || i > 0 && !r.continues(a, &p.Rosters[i-1].Roster) {
 			return fmt.Errorf("the roster of term %d does not continue the previous one", r.Term)
 		}
@@ -86,7 +86,7 @@ func (t *tier) verify(a protocols.Auth, p *Proof) error {
 	if !covered {
 		return fmt.Errorf("no roster covers round %d", v.Round)
 	}
-	epochs := t.epochs(p)
+	epochs := t.pagEpochs(p)
 	c, err := t.pagConfig(epochs[0])
 	if err != nil {
 		return err
@@ -94,11 +94,12 @@ func (t *tier) verify(a protocols.Auth, p *Proof) error {
 	return pag.Prove(c, epochs, recordAuth{a, t}, Path, v)
 }
 
-// onVerdict completes a verdict with the rosters that it may refer to.
+// onVerdict handles a PAG verdict against a relay. It builds a Proof by attaching the rosters that the verdict may
+// refer to, and then acts on that proof.
 func (s *Source) onVerdict(from protocols.NodeID, v *pag.Verdict) {
 	g, a, term := &s.gossip, s.gossip.env.Auth(), v.Round/TermRounds
-	c, i := g.rosters.at(term), g.tier.index(v.Accused)
-	if c == nil || !bit(c.Roster.Members, i) {
+	c, i := g.rosters.at(term), g.tier.relayIndex(v.Accused)
+	if c == nil || !hasBit(c.Roster.Members, i) {
 		return
 	}
 	p := &Proof{Verdict: *v, Rosters: []Certified{*c}}
@@ -114,52 +115,52 @@ func (s *Source) onVerdict(from protocols.NodeID, v *pag.Verdict) {
 		return
 	}
 	// The roster of term+1 may already be signed, so the exclusion must also cover term+2.
-	if till := &s.applicants[i].unresponsiveUntil; s.config.Evict && *till < term+3 && s.check(from, g.tier, p) {
+	if till := &s.applicants[i].unresponsiveUntil; s.config.Evict && *till < term+3 && s.checkProof(from, g.tier, p) {
 		*till = term + 3
 	}
 }
 
-// check verifies a proof, unless its sender has already sent maxFailures invalid proofs in this term.
-func (s *Source) check(from protocols.NodeID, t *tier, p *Proof) bool {
-	if s.failures[from] >= maxFailures {
+// checkProof verifies a proof, unless its sender has already sent maxInvalidProofs invalid proofs in this term.
+func (s *Source) checkProof(from protocols.NodeID, t *tier, p *Proof) bool {
+	if s.invalidProofCounts[from] >= maxInvalidProofs {
 		return false
 	}
 	err := t.verify(s.gossip.env.Auth(), p)
 	if err != nil {
-		s.failures[from]++
+		s.invalidProofCounts[from]++
 		note := "invalid proof: " + err.Error()
 		s.gossip.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: from, Note: note})
 	}
 	return err == nil
 }
 
-// tierOf returns the tier under which a proof is verified, or nil if the proof cannot convict a relay as it is enrolled
-// now.
+// tierOf returns the gossip configuration that applied at the time of the offence, which is needed to verify p. It
+// returns nil if p cannot convict the relay, for example because the relay has been enrolled again since.
 func (s *Source) tierOf(p *Proof) *tier {
 	t := s.gossip.tier
-	i := t.index(p.Verdict.Accused)
+	i := t.relayIndex(p.Verdict.Accused)
 	switch {
 	case i < 0 || len(p.Rosters) == 0 || p.Verdict.Kind == pag.Unresponsive:
 		return nil
-	case p.record() < t.enrolled[i].Since || p.record() > t.record.Epoch:
+	case p.recordEpoch() < t.enrolled[i].Since || p.recordEpoch() > t.record.Epoch:
 		return nil
-	case p.record() == t.record.Epoch:
-		return t.scaled(p.scale())
+	case p.recordEpoch() == t.record.Epoch:
+		return t.withScale(p.scale())
 	}
-	return newTier(s.config, s.follow.Founding, s.links[:p.record()]).scaled(p.scale())
+	return newTier(s.config, s.followConfig.Founding, s.links[:p.recordEpoch()]).withScale(p.scale())
 }
 
-// inForce reports whether a penalty, which may be nil, excludes its relay now. A suspension lapses when the agents
-// lengthen the round, because a round that is too short makes correct relays appear to refuse.
-func (s *Source) inForce(x *penalty) bool {
+// isInForce reports whether a penalty currently excludes its relay. x may be nil. A suspension ends early when the
+// agents lengthen the round, because a round that is too short makes correct relays appear to refuse service.
+func (s *Source) isInForce(x *penalty) bool {
 	t := s.gossip.tier
-	return x != nil && (x.barred || s.gossip.env.Clock() < x.until && (t.scale == 0 || t.round <= x.round))
+	return x != nil && (x.barred || s.gossip.env.Clock() < x.suspendedUntil && (t.scale == 0 || t.round <= x.round))
 }
 
-// supersedes reports whether a penalty changes the standing of its relay.
+// supersedes reports whether x is in force and is harsher than the relay's current penalty, if the relay has one.
 func (s *Source) supersedes(x *penalty) bool {
 	old := s.penalties[x.proof.Verdict.Accused]
-	return s.inForce(x) && (!s.inForce(old) || x.barred && !old.barred)
+	return s.isInForce(x) && (!s.isInForce(old) || x.barred && !old.barred)
 }
 
 func (s *Source) onProof(from protocols.NodeID, p *Proof) {
@@ -172,8 +173,9 @@ func (s *Source) onProof(from protocols.NodeID, p *Proof) {
 		return
 	}
 	if t.record.Epoch != current.record.Epoch {
-		// The keys of an earlier record may have leaked since, so a correct agent must confirm the conviction.
-		a := &s.applicants[current.index(p.Verdict.Accused)]
+		// The keys of an earlier epoch may have leaked, so wait until f+1 current agents, and thus a correct agent,
+		// have sent the conviction.
+		a := &s.applicants[current.relayIndex(p.Verdict.Accused)]
 		witnesses := &a.suspendedBy
 		if x.barred {
 			witnesses = &a.barredBy
@@ -182,7 +184,7 @@ func (s *Source) onProof(from protocols.NodeID, p *Proof) {
 			return
 		}
 	}
-	if s.check(from, t, p) {
+	if s.checkProof(from, t, p) {
 		s.convict(t, x)
 		s.report()
 	}
@@ -193,62 +195,64 @@ func (s *Source) convict(t *tier, x *penalty) {
 	s.penalties[p.Verdict.Accused] = x
 	if s.hooks.OnConviction != nil {
 		s.hooks.OnConviction(Conviction{
-			Verdict: &p.Verdict, Epochs: t.epochs(p), RecordEpoch: p.record(), Barred: x.barred,
+			Verdict: &p.Verdict, Epochs: t.pagEpochs(p), RecordEpoch: p.recordEpoch(), Barred: x.barred,
 			Encoded: encode(convictionMagic, p),
 		})
 	}
 }
 
-// excluded returns the bitmaps of the relays that this agent keeps out of the roster.
-func (s *Source) excluded() (suspended, barred []byte) {
+// excludedRelays returns the bitmaps of the relays that this agent keeps out of the roster.
+func (s *Source) excludedRelays() (suspended, barred []byte) {
 	relays := s.gossip.tier.relays
 	list := func(barred bool) []byte {
 		return bitmap(len(relays), func(i int) bool {
 			x := s.penalties[relays[i]]
-			return s.config.Evict && s.inForce(x) && x.barred == barred
+			return s.config.Evict && s.isInForce(x) && x.barred == barred
 		})
 	}
 	return list(false), list(true)
 }
 
-// shareConviction sends an agent one conviction that its view lacks. One per term bounds what a faulty agent can ask
-// for; the random choice keeps a conviction that the agent rejects from blocking the others.
+// shareConviction sends another agent one conviction that is missing from that agent's view. Sending only one per term
+// limits the traffic that a faulty agent can cause. The conviction is chosen at random, so that a conviction that the
+// agent rejects cannot block the others.
 func (s *Source) shareConviction(rank int, v *View) {
 	g := &s.gossip
-	suspended, barred := s.excluded()
-	missing := selected(g.tier.relays, bitmap(len(g.tier.relays), func(i int) bool {
-		return !bit(v.Barred, i) && (bit(barred, i) || bit(suspended, i) && !bit(v.Suspended, i))
+	suspended, barred := s.excludedRelays()
+	missing := selectNodes(g.tier.relays, bitmap(len(g.tier.relays), func(i int) bool {
+		return !hasBit(v.Barred, i) && (hasBit(barred, i) || hasBit(suspended, i) && !hasBit(v.Suspended, i))
 	}))
 	if len(missing) > 0 {
 		g.env.Send(g.tier.agents[rank], s.penalties[missing[g.env.Rand().IntN(len(missing))]].proof)
 	}
 }
 
-// reviewPenalties drops the penalties that a new record lifts, and restores the saved ones whose record is now known.
+// reviewPenalties is called after an epoch change. It drops the penalties of relays that were removed or enrolled
+// again, and restores the saved convictions whose epoch is now known.
 func (s *Source) reviewPenalties() {
 	old := s.penalties
 	s.penalties = map[protocols.NodeID]*penalty{}
 	for _, r := range s.gossip.tier.enrolled {
-		if x := old[r.ID]; x != nil && x.proof.record() >= r.Since {
+		if x := old[r.ID]; x != nil && x.proof.recordEpoch() >= r.Since {
 			s.penalties[r.ID] = x
 		}
 	}
 	saved := s.hooks.Saved
 	s.hooks.Saved = nil
 	for _, b := range saved {
-		if err := s.restore(b); err != nil {
+		if err := s.restoreConviction(b); err != nil {
 			note := "ignoring a saved conviction: " + err.Error()
 			s.gossip.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: protocols.Nobody, Note: note})
 		}
 	}
 }
 
-func (s *Source) restore(b []byte) error {
+func (s *Source) restoreConviction(b []byte) error {
 	p, err := decodeProof(b)
 	if err != nil {
 		return err
 	}
-	if p.record() > s.gossip.tier.record.Epoch {
+	if p.recordEpoch() > s.gossip.tier.record.Epoch {
 		s.hooks.Saved = append(s.hooks.Saved, b)
 	} else if t := s.tierOf(p); t != nil && s.supersedes(t.penaltyFor(p)) {
 		if err = t.verify(s.gossip.env.Auth(), p); err == nil {

@@ -16,12 +16,12 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-func attack(name string) map[protocols.NodeID]string {
+func attackByFirstRelay(name string) map[protocols.NodeID]string {
 	return map[protocols.NodeID]string{relayID(0): name}
 }
 
 func TestFreeRiderIsBarredWithOfflineProof(t *testing.T) {
-	w := newWorld(t, setup{relays: 6, real: true, attacks: attack("hoard")})
+	w := newWorld(t, setup{relays: 6, realCrypto: true, attacks: attackByFirstRelay("hoard")})
 	w.runTo(4, 1)
 	w.requireStandings(Member, map[int]string{0: Barred})
 	w.requireConvictedOnly(relayID(0))
@@ -45,7 +45,7 @@ func TestAttacksExcludeOnlyTheAttacker(t *testing.T) {
 			case "no-ack", "false-accuser", "repeat": // the exchanges still complete
 				want = Member
 			}
-			w := newWorld(t, setup{attacks: attack(a.Name)})
+			w := newWorld(t, setup{attacks: attackByFirstRelay(a.Name)})
 			w.runTo(5, 1)
 			w.requireConvictedOnly(relayID(0))
 			w.requireStandings(Member, map[int]string{0: want})
@@ -54,13 +54,13 @@ func TestAttacksExcludeOnlyTheAttacker(t *testing.T) {
 }
 
 func TestSuspensionEnds(t *testing.T) {
-	w := newWorld(t, setup{relays: 5, attacks: attack("mute")})
+	w := newWorld(t, setup{relays: 5, attacks: attackByFirstRelay("mute")})
 	w.runTo(2+suspensionTerms+1, 1)
-	require.Equal(t, []uint64{2, 2 + suspensionTerms + 1}, w.terms(relayID(0)))
+	require.Equal(t, []uint64{2, 2 + suspensionTerms + 1}, w.membershipTerms(relayID(0)))
 }
 
 func TestConvictionLastsUntilReadmission(t *testing.T) {
-	w := newWorld(t, setup{attacks: attack("hoard")})
+	w := newWorld(t, setup{attacks: attackByFirstRelay("hoard")})
 	requireBarred := func(why string) {
 		t.Helper()
 		for i, r := range w.reports {
@@ -97,7 +97,7 @@ func TestConvictionLastsUntilReadmission(t *testing.T) {
 // forgeStrangerProof builds a false proof that a correct relay contacted a non-member. It combines one of the relay's
 // requests of term 2 with a roster that omits the receiver.
 func (w *world) forgeStrangerProof(record uint64, ranks ...uint32) *Proof {
-	m := sentOf(w, func(m *pag.KeyRequest) bool { return m.Exchange.From == relayID(0) })[0]
+	m := sentMessagesOfType(w, func(m *pag.KeyRequest) bool { return m.Exchange.From == relayID(0) })[0]
 	r := Roster{Record: record, Term: 2}
 	r.Members = bitmap(w.relays, func(i int) bool { return relayID(i) != m.Exchange.To })
 	return &Proof{
@@ -137,7 +137,8 @@ func TestSecondRosterBarsNoRelay(t *testing.T) {
 	}
 }
 
-// Two majorities of three agents may overlap in only the Byzantine agent.
+// Under XPaxos, two majorities of three agents may overlap only in the Byzantine agent, so a term can have two rosters.
+// A proof may therefore bar a relay only if all agents signed its roster.
 func TestCrossFaultBarsOnlyWithAllVotes(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.runTo(2, 1)
@@ -150,13 +151,14 @@ func TestCrossFaultBarsOnlyWithAllVotes(t *testing.T) {
 	require.True(t, tier.penaltyFor(w.forgeStrangerProof(0, 0, 1, 2)).barred)
 }
 
-// After a roster that does not continue the previous one, members do not forward what they received before.
+// If a roster starts afresh, its members do not forward the updates from the previous term. That must not count as an
+// offence.
 func TestFreshStartIsNotAnOffence(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.runTo(2, 1)
 	second := *w.source[0].gossip.rosters.at(2)
 	for _, s := range w.source {
-		s.gossip.rosters = history{}
+		s.gossip.rosters = rosterHistory{}
 	}
 	w.runTo(3, 4)
 	w.requireStandings(Member, nil)
@@ -164,9 +166,9 @@ func TestFreshStartIsNotAnOffence(t *testing.T) {
 
 	victim, tier := relayID(0), w.tier()
 	report := func(round uint64) pag.Report {
-		return *sentOf(w, func(m *pag.Report) bool { return m.Node == victim && m.Round == round })[0]
+		return *sentMessagesOfType(w, func(m *pag.Report) bool { return m.Node == victim && m.Round == round })[0]
 	}
-	ack := sentOf(w, func(m *pag.Ack) bool { return m.Exchange.From == victim && m.Exchange.Round == 24 })[0]
+	ack := sentMessagesOfType(w, func(m *pag.Ack) bool { return m.Exchange.From == victim && m.Exchange.Round == 24 })[0]
 	p := &Proof{
 		Verdict: pag.Verdict{
 			Kind: pag.Unbalanced, Accused: victim, Round: 24, Acks: []pag.Ack{*ack},
@@ -174,19 +176,19 @@ func TestFreshStartIsNotAnOffence(t *testing.T) {
 		},
 		Rosters: []Certified{second, *w.source[0].gossip.rosters.at(3)},
 	}
-	receipts := sentOf(w, func(m *pag.Receipt) bool {
+	receipts := sentMessagesOfType(w, func(m *pag.Receipt) bool {
 		return m.Ack.Exchange.To == victim && m.Ack.Exchange.Round == 22
 	})
 	slices.SortFunc(receipts, func(a, b *pag.Receipt) int { return int(a.Ack.Exchange.From - b.Ack.Exchange.From) })
 	for _, m := range receipts {
 		p.Verdict.Receipts = append(p.Verdict.Receipts, *m)
 	}
-	require.NoError(t, pag.Prove(&w.config.Gossip, tier.epochs(p), w.auth(0), Path, &p.Verdict), "PAG alone")
+	require.NoError(t, pag.Prove(&w.config.Gossip, tier.pagEpochs(p), w.auth(0), Path, &p.Verdict), "PAG alone")
 	require.ErrorContains(t, tier.verify(w.auth(0), p), "does not continue")
 }
 
 func TestFreeRiderIsBarredWithAgentDown(t *testing.T) {
-	w := newWorld(t, setup{attacks: attack("drop")})
+	w := newWorld(t, setup{attacks: attackByFirstRelay("drop")})
 	w.inject(netsim.Fault{Kind: netsim.FaultCrash}, agentID(2))
 	w.runTo(4, 1)
 	w.requireStandings(Member, map[int]string{0: Barred})
@@ -195,12 +197,13 @@ func TestFreeRiderIsBarredWithAgentDown(t *testing.T) {
 func TestVerdictShownOnlyToMonitorsReachesAgents(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.runTo(2, 2)
-	first := *sentOf(w, func(m *pag.Report) bool { return m.Node == relayID(0) })[0]
-	// The same relay signs another report of that round in a run where some of its partners crash.
+	first := *sentMessagesOfType(w, func(m *pag.Report) bool { return m.Node == relayID(0) })[0]
+	// Obtain a conflicting report, from the same relay and round, in a second run where some of the relay's partners
+	// crash.
 	other := newWorld(t, setup{})
 	other.inject(netsim.Fault{Kind: netsim.FaultCrash, At: 7.5e9}, relayID(1), relayID(2), relayID(3))
 	other.runTo(2, 2)
-	second := *sentOf(other, func(m *pag.Report) bool { return m.Node == relayID(0) })[0]
+	second := *sentMessagesOfType(other, func(m *pag.Report) bool { return m.Node == relayID(0) })[0]
 	w.actions[relayID(1)] = func() {
 		v := &pag.Verdict{Kind: pag.TwoReports, Accused: relayID(0), Round: first.Round}
 		v.Reports = []pag.Report{first, second}

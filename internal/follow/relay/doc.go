@@ -70,8 +70,8 @@
 //     only from its own disk or from f+1 current agents (onProof).
 //  4. A relay runs each term at most once. After a restart or a change of tier it waits until a majority of the agents
 //     confirm its clock, and skips every term whose roster can exist by then (onAgentPong).
-//  5. A relay starts an empty PAG node only in a term whose roster lists it as joined (prepare), and no proof may span
-//     such a start (verify). It is thus never asked for updates that an earlier node received.
+//  5. A relay starts an empty PAG node only in a term whose roster lists it as joined (prepareNextTerm), and no proof
+//     may span such a start (verify). It is thus never asked for updates that an earlier node received.
 //
 // Two offences can be provoked, and only suspend: refusal, which a slow link or a faulty majority of the monitors
 // can cause, and bad-box, because faulty predecessors can make a correct SERVE too large to decode. A member withdraws

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Timer kinds, above those of pag and baseline, which share the path.
+// Timer kinds. They start at 0x100 to avoid the kinds of packages pag and baseline, which set timers on the same Env.
 const (
 	timerTick uint32 = iota + 0x100
 	timerDormant
@@ -27,33 +27,33 @@ type gossipNode interface {
 // gossip runs a gossip node during the terms for which the relay or source has a roster. A run is the lifetime of one
 // such node, and spans rosters that continue each other. A stopped run is never resumed.
 type gossip struct {
-	env     protocols.Env // at Path
+	env     protocols.Env // the Env returned by Sub(Path)
 	tier    *tier
-	rosters history
+	rosters rosterHistory
 	produce func(protocols.NodeID, uint64) [][]byte
 	deliver func(protocols.NodeID, protocols.Time, uint64, *pag.Update)
 
-	pag             pag.Node      // reused in place, because adversaries keep its address
-	node            gossipNode    // nil between runs
-	first           uint64        // the first term of the run
-	last            *Roster       // the last roster of the run; nil for plain gossip
-	firstUnusedTerm uint64        // the first term in which this node cannot have signed anything
-	clockBase       time.Duration // wall clock minus monotonic time at the last step
-	convicted       bool          // the node has accepted the verdict that it was given
-	step, tick      protocols.TimerID
-	stepDue         protocols.Time
-	stalled         protocols.Time // when a step was last found overdue
-	traffic         pag.Traffic    // of earlier runs
+	pag                  pag.Node      // reused in place, because adversaries keep its address
+	node                 gossipNode    // nil between runs
+	firstTerm            uint64        // the first term of the run
+	lastRoster           *Roster       // the last roster of the run; nil for plain gossip
+	firstUnusedTerm      uint64        // this node may already have signed messages in earlier terms
+	clockBase            time.Duration // wall clock minus monotonic time at the last step
+	verdictAccepted      bool          // the node has accepted the verdict that it was given
+	stepTimer, tickTimer protocols.TimerID
+	stepDue              protocols.Time
+	lastStallAt          protocols.Time // when a step was last found overdue
+	pastTraffic          pag.Traffic    // traffic of the gossip nodes that have stopped
 }
 
-// reset ends all activity under the previous tier and begins under a new one.
+// reset stops gossip, discards all rosters, and restarts with the configuration t.
 func (g *gossip) reset(t *tier) {
 	g.stop()
-	g.env.CancelTimer(g.tick)
-	g.tier, g.rosters, g.firstUnusedTerm = t, history{}, 0
+	g.env.CancelTimer(g.tickTimer)
+	g.tier, g.rosters, g.firstUnusedTerm = t, rosterHistory{}, 0
 	self := g.env.Self()
 	switch {
-	case len(t.relays) == 0 || t.index(self) < 0 && t.agents.Index(self) < 0:
+	case len(t.relays) == 0 || t.relayIndex(self) < 0 && t.agents.Index(self) < 0:
 	case t.Way == wayPAG:
 		g.scheduleTick()
 	case t.Way == wayPush && len(t.relays) >= t.MinMembers():
@@ -62,36 +62,37 @@ func (g *gossip) reset(t *tier) {
 }
 
 func (g *gossip) scheduleTick() {
-	g.tick = g.env.SetTimer(g.tier.untilTick(g.env.Clock()), timerTick, 0)
+	g.tickTimer = g.env.SetTimer(g.tier.untilTick(g.env.Clock()), timerTick, 0)
 }
 
 func (g *gossip) term() uint64 { return g.tier.termAt(g.env.Clock()) }
 
-// running reports whether the node gossips in the current term.
-func (g *gossip) running() bool { return g.node != nil && g.first <= g.term() }
+// isRunning reports whether the node gossips in the current term.
+func (g *gossip) isRunning() bool { return g.node != nil && g.firstTerm <= g.term() }
 
-// prepare extends the run into the next term, or starts a run for it, if that term's roster allows.
-func (g *gossip) prepare() {
+// prepareNextTerm sets up gossip for the next term, if that term's roster includes this node. It either passes the
+// roster to the running gossip node, or starts a new gossip node.
+func (g *gossip) prepareNextTerm() {
 	t, term := g.tier, g.term()+1
 	next := g.rosters.at(term)
-	if next == nil || term < g.firstUnusedTerm || !t.active(&next.Roster) {
+	if next == nil || term < g.firstUnusedTerm || !t.hasEnoughMembers(&next.Roster) {
 		return
 	}
-	r, i := &next.Roster, t.index(g.env.Self())
+	r, i := &next.Roster, t.relayIndex(g.env.Self())
 	source := t.agents.Index(g.env.Self()) >= 0
 	switch {
-	case !source && !bit(r.Members, i):
+	case !source && !hasBit(r.Members, i):
 		return
-	case g.node != nil && r.continues(g.env.Auth(), g.last):
-		g.pag.Announce(t.epoch(r))
-	case !source && !bit(r.Joined, i):
-		return // a new node would lack the updates that this member must forward, which is a provable offence
+	case g.node != nil && r.continues(g.env.Auth(), g.lastRoster):
+		g.pag.Announce(t.pagEpoch(r))
+	case !source && !hasBit(r.Joined, i):
+		return // a new node could not forward earlier updates, and would be convicted for that
 	case g.node != nil && t.startOf(term).Sub(g.env.Clock()) > t.round/2:
 		return // the current run lasts until the final tick of its term
 	default:
-		g.start(t.epoch(r))
+		g.start(t.pagEpoch(r))
 	}
-	g.last, g.firstUnusedTerm = r, term+1
+	g.lastRoster, g.firstUnusedTerm = r, term+1
 }
 
 func (g *gossip) start(e *pag.Epoch) {
@@ -108,17 +109,17 @@ func (g *gossip) start(e *pag.Epoch) {
 		g.pag = *pag.New(c)
 		g.node = &g.pag
 	}
-	g.first, g.clockBase = e.First/TermRounds, g.env.Clock().Sub(g.env.Now())
+	g.firstTerm, g.clockBase = e.First/TermRounds, g.env.Clock().Sub(g.env.Now())
 	g.node.Start(gossipEnv{g.env, g}, protocols.Boot{Kind: protocols.Fresh})
 }
 
 func (g *gossip) stop() {
-	g.env.CancelTimer(g.step)
-	g.traffic = g.sent()
-	g.node, g.last = nil, nil
+	g.env.CancelTimer(g.stepTimer)
+	g.pastTraffic = g.totalTraffic()
+	g.node, g.lastRoster = nil, nil
 }
 
-// withdraw stops the run, if there is one, and reports the reason.
+// withdraw stops the gossip node, if one is running, and emits an event with the reason.
 func (g *gossip) withdraw(reason string) {
 	if g.node != nil {
 		note := "left gossip: " + reason
@@ -127,8 +128,8 @@ func (g *gossip) withdraw(reason string) {
 	}
 }
 
-func (g *gossip) sent() pag.Traffic {
-	sum := g.traffic
+func (g *gossip) totalTraffic() pag.Traffic {
+	sum := g.pastTraffic
 	if g.node != nil {
 		current := g.node.Encoded()
 		sum.Add(&current)
@@ -140,14 +141,15 @@ func (g *gossip) timeout(t protocols.Timer) {
 	if g.node == nil {
 		return
 	}
-	if g.last == nil {
+	if g.lastRoster == nil {
 		g.node.Timeout(t)
 		return
 	}
 	clock, round := g.env.Clock(), g.tier.round
 	base := clock.Sub(g.env.Now())
-	// The margin is half the distance between the last step of a round and the first step of the next.
-	if g.tier.termAt(clock.Add(round/40)) > g.last.Term {
+	// Add a margin, so that a timer that fires slightly early still counts for the next term. round/40 is half the time
+	// between the last step of a round and the first step of the next round.
+	if g.tier.termAt(clock.Add(round/40)) > g.lastRoster.Term {
 		g.withdraw("no roster of the next term includes this node")
 		return
 	}
@@ -162,20 +164,21 @@ func (g *gossip) timeout(t protocols.Timer) {
 	}
 }
 
-// noteStall records whether this node's own lane has just been held up, for example by a large block.
+// noteStall sets lastStallAt if the gossip timer is overdue. That means that this node's own event loop was blocked,
+// for example by a large block.
 func (g *gossip) noteStall() {
 	if now := g.env.Now(); now.Sub(g.stepDue) > g.tier.round/10 {
-		g.stalled = now
+		g.lastStallAt = now
 	}
 }
 
-// receive passes on the messages of members and sources.
+// receive passes a message to the gossip node if its sender is a roster member or a source agent.
 func (g *gossip) receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if g.node == nil || m.Tag() == pag.TagEpoch { // epochs come from certified rosters only
 		return
 	}
 	members := g.tier.relays
-	if g.last != nil {
+	if g.lastRoster != nil {
 		members = g.pag.Members()
 	}
 	if _, member := slices.BinarySearch(members, e.From); !member && g.tier.agents.Index(e.From) < 0 {
@@ -186,11 +189,11 @@ func (g *gossip) receive(e *protocols.Envelope, m protocols.Message, v protocols
 		g.node.Receive(e, m, v)
 		return
 	}
-	// Monitors stop checking a convicted member. A verdict that only they see, or that is too old for the agents to act
-	// on, would therefore shelter a free rider.
+	// Monitors stop checking a convicted member, so a verdict that the agents never act on would shelter a free rider.
+	// Therefore ignore verdicts that are too old for the agents, and forward accepted verdicts to the agents.
 	if round := g.tier.roundAt(g.env.Clock()); verdict.Round <= round && round-verdict.Round < TermRounds {
-		g.convicted = false
-		if g.node.Receive(e, m, v); g.convicted {
+		g.verdictAccepted = false
+		if g.node.Receive(e, m, v); g.verdictAccepted {
 			g.env.Multicast(g.tier.agents, verdict)
 		}
 	}
@@ -203,7 +206,8 @@ func (g *gossip) bounds(dst []protocols.Bound) []protocols.Bound {
 	return dst
 }
 
-// gossipEnv gives a gossip node the record's keys, and notes its timer and its convictions.
+// gossipEnv is the Env of a gossip node. It verifies signatures with the keys in the epoch record, and tracks the
+// node's timer and whether the node accepts a verdict.
 type gossipEnv struct {
 	protocols.Env
 	g *gossip
@@ -212,12 +216,12 @@ type gossipEnv struct {
 func (e gossipEnv) Auth() protocols.Auth { return recordAuth{e.Env.Auth(), e.g.tier} }
 
 func (e gossipEnv) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
-	e.g.step, e.g.stepDue = e.Env.SetTimer(d, kind, arg), e.Now().Add(d)
-	return e.g.step
+	e.g.stepTimer, e.g.stepDue = e.Env.SetTimer(d, kind, arg), e.Now().Add(d)
+	return e.g.stepTimer
 }
 
 func (e gossipEnv) Emit(ev protocols.Event) {
-	e.g.convicted = e.g.convicted || ev.Kind == protocols.EventSuspect
+	e.g.verdictAccepted = e.g.verdictAccepted || ev.Kind == protocols.EventSuspect
 	e.Env.Emit(ev)
 }
 

@@ -11,8 +11,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// MessageTypes returns all types that agents, relays and leaves exchange. They travel on client connections, which
-// replicas of earlier releases accept, and have no seal, because the connection authenticates the sender.
+// MessageTypes returns all message types that agents, relays and leaves exchange. The messages travel on client
+// connections, which replicas of earlier releases also accept. They need no MAC or signature on the envelope, because
+// the connection authenticates the sender.
 func MessageTypes() []protocols.MessageType {
 	types := slices.Concat(rosterTypes(), pag.MessageTypes(), baseline.MessageTypes())
 	for i := range types {
@@ -40,8 +41,8 @@ func rosterTypes() []protocols.MessageType {
 	}
 }
 
-// verifyAsOutsider makes admission use the signature rule of the offline checker. Otherwise a cheater could craft
-// signatures that its partners accept but that are invalid in a proof.
+// verifyAsOutsider makes receivers verify the signatures in a message type by the same rule as the offline checker of
+// proofs. Otherwise a cheater could craft signatures that its partners accept, but that are invalid in a proof.
 func verifyAsOutsider(t *protocols.MessageType) {
 	parts := t.Parts
 	t.Parts = func(

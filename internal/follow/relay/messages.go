@@ -40,11 +40,13 @@ const (
 
 // Roster lists the relays that gossip in one term.
 type Roster struct {
-	// Record identifies the record that enrols the relays and names the agents, and the round length (tier.id).
+	// Record encodes the epoch and the round length for which the roster is valid; see tier.id.
 	Record, Term uint64
-	// Previous is the digest of the roster that this one continues. If it is zero, all members start afresh.
+	// Previous is the digest of the preceding roster, from which the members' forwarding duties carry over. If it is
+	// zero, all members start afresh.
 	Previous protocols.Digest
-	// Members, Joined, Suspended and Barred are bitmaps over the record's relays, and Injectors over its agents.
+	// Members, Joined, Suspended and Barred are bitmaps with one bit per enrolled relay. Injectors has one bit per
+	// agent.
 	Members   []byte `msg:",zerocopy,limit=2048"`
 	Joined    []byte `msg:",zerocopy,limit=2048"`
 	Suspended []byte `msg:",zerocopy,limit=2048"`
@@ -64,7 +66,8 @@ type Certified struct {
 	Votes  []Signature
 }
 
-// Ping (RELAY-PING) asks an agent or a monitor for its clock, and an agent for a newer roster.
+// Ping (RELAY-PING) is sent by a relay to measure the round trip to an agent or a monitor. An agent's reply also
+// carries its clock, and a newer roster if it has one.
 type Ping struct {
 	// Sent is the sender's monotonic time.
 	Sent protocols.Time
@@ -85,7 +88,7 @@ type View struct {
 	Record, Term uint64
 	// Continues is true if the agent holds an active roster of the preceding term.
 	Continues bool
-	// Away is true if the agent could not take part in that term, so it should not be an injector.
+	// Away is true if the agent could not gossip in the preceding term, so it should not be chosen to inject blocks.
 	Away bool
 	// Eligible, Suspended and Barred are bitmaps over the record's relays.
 	Eligible  []byte `msg:",zerocopy,limit=2048"`
@@ -100,7 +103,8 @@ type Witnessed struct {
 	Witnesses []Signature
 }
 
-// Echo (ROSTER-ECHO) passes on the views that an agent has accepted in one step, at most two of each author.
+// Echo (ROSTER-ECHO) forwards the views that an agent has accepted in one step of the broadcast. It contains at most
+// two views per author.
 type Echo struct {
 	Views []Witnessed `msg:",limit=512"`
 }

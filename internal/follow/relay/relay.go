@@ -12,7 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Standings of a relay. In all but Member it pulls blocks; in all of them it serves leaves.
+// Values of [Relay.Standing]. A Member receives blocks by gossip, and any other relay pulls them. A relay serves leaves
+// regardless of its standing.
 const (
 	Member     = "member"      // gossips
 	Joining    = "joining"     // waits for a roster that admits it
@@ -24,29 +25,29 @@ const (
 	Barred     = "barred"      // excluded until it is enrolled again
 )
 
-// Relay is a follower that receives blocks by gossip when it can. Its methods must be called on its lane.
+// Relay is a follower that receives blocks by gossip when it can. Its methods must be called on its event loop.
 type Relay struct {
 	config   *Config
 	founding *epoch.Record
 	follower *follow.Follower
 	gossip   gossip
-	// delivered holds the updates of the message that is being handled.
-	delivered []*pag.Update
+	// deliveredUpdates holds the updates of the message that is being handled.
+	deliveredUpdates []*pag.Update
 
-	timing    timing
-	synced    bool               // the clock has been confirmed once under this tier
-	heads     [TermRounds]uint64 // the ledger's head at the latest ticks
-	ticks     uint64
-	behind    bool
-	monitors  protocols.Group // monitors that have not answered late since the latest tick
-	late      int             // number of monitors that have answered late
-	slowUntil protocols.Time  // until then, slow links to its monitors keep the relay out
-	demand    demand
-	claims    roundClaims
+	timing           pingHistory
+	clockConfirmed   bool               // a majority of the agents have confirmed the clock since startTier
+	recentHeads      [TermRounds]uint64 // the ledger's head at the latest ticks
+	ticks            uint64
+	isBehind         bool
+	timelyMonitors   protocols.Group // monitors that have not answered late since the latest tick
+	lateMonitorCount int             // number of monitors that have answered late
+	slowUntil        protocols.Time  // the relay stays out of the roster until then, because its monitors were slow
+	demand           linkMeasurements
+	claims           roundClaims
 
-	ready    bool // as last sent to the agents
-	standing string
-	patience time.Duration
+	reportedReady bool // as last sent to the agents
+	standing      string
+	gossipWait    time.Duration
 }
 
 var (
@@ -54,7 +55,7 @@ var (
 	_ pag.Member       = (*Relay)(nil)
 )
 
-// New returns a relay. It sets f.Peers and f.Sources; the hooks in f are called as usual.
+// New returns a relay. It overwrites f.Peers and f.Sources, but still calls the other callbacks in f.
 func New(c *Config, f follow.Config) *Relay {
 	r := &Relay{config: c, founding: f.Founding, standing: Joining, claims: roundClaims{}}
 	onEpoch, onBlock := f.OnEpoch, f.OnBlock
@@ -76,7 +77,7 @@ func New(c *Config, f follow.Config) *Relay {
 	}
 	r.follower = follow.New(f)
 	r.gossip.deliver = func(_ protocols.NodeID, _ protocols.Time, _ uint64, u *pag.Update) {
-		r.delivered = append(r.delivered, u)
+		r.deliveredUpdates = append(r.deliveredUpdates, u)
 	}
 	return r
 }
@@ -91,28 +92,28 @@ func (r *Relay) Gossip() *pag.Node { return &r.gossip.pag }
 func (r *Relay) Standing() string { return r.standing }
 
 // Traffic returns the encoded size of the gossip that the relay has sent, if Config.Gossip.Metered is set.
-func (r *Relay) Traffic() pag.Traffic { return r.gossip.sent() }
+func (r *Relay) Traffic() pag.Traffic { return r.gossip.totalTraffic() }
 
 // Start implements protocols.Node. env is the outermost Env.
 func (r *Relay) Start(env protocols.Env, boot protocols.Boot) {
 	r.gossip.env = env.Sub(Path)
 	r.enter(nil)
 	r.follower.Start(env, boot)
-	r.update()
+	r.updateStanding()
 }
 
 // enter switches to the epoch record at the end of links.
 func (r *Relay) enter(links []epoch.Link) {
 	t := newTier(r.config, r.founding, links)
-	r.timing = make(timing, len(t.agents))
-	r.startTier(t.scaled(r.claims.scale(t)))
+	r.timing = make(pingHistory, len(t.agents))
+	r.startTier(t.withScale(r.claims.scale(t)))
 }
 
-// startTier ends all gossip under the previous tier. The relay may have been in the new tier before, so it proceeds as
-// after a restart.
+// startTier stops gossip and switches to the configuration t. The relay may have signed messages under t before, so it
+// must have its clock confirmed again, as after a restart.
 func (r *Relay) startTier(t *tier) {
 	r.gossip.reset(t)
-	r.synced, r.ready, r.monitors = false, false, nil
+	r.clockConfirmed, r.reportedReady, r.timelyMonitors = false, false, nil
 	r.standing = Joining
 }
 
@@ -126,7 +127,7 @@ func (r *Relay) Bounds(dst []protocols.Bound) []protocols.Bound {
 
 // Receive implements protocols.Node.
 func (r *Relay) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if follow.IsRequest(m) && !r.serves(e.From) {
+	if follow.IsRequest(m) && !r.mayServe(e.From) {
 		return
 	}
 	if e.Path != Path || e.Local {
@@ -134,12 +135,12 @@ func (r *Relay) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 		return
 	}
 	g := &r.gossip
-	if g.tier.index(g.env.Self()) < 0 {
+	if g.tier.relayIndex(g.env.Self()) < 0 {
 		return
 	}
 	switch m := m.(type) {
 	case *Ping:
-		if g.tier.index(e.From) >= 0 {
+		if g.tier.relayIndex(e.From) >= 0 {
 			g.env.Send(e.From, &Pong{Sent: m.Sent})
 		}
 	case *Pong:
@@ -152,21 +153,21 @@ func (r *Relay) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 		r.onAgentRound(e.From, m)
 	default:
 		g.receive(e, m, v)
-		r.offer()
+		r.offerDeliveredUpdates()
 	}
 }
 
-// serves reports whether a node may send requests to the follower. Only leaves and relays may: the follower's limits
-// apply per id, and any other process owns enough ids to lock out all peers.
-func (r *Relay) serves(id protocols.NodeID) bool {
-	return r.config.IsLeaf == nil || r.config.IsLeaf(id) || r.gossip.tier.index(id) >= 0
+// mayServe reports whether the relay answers a node's requests, which it does only for leaves and relays. The
+// follower's limits apply per node id, and any other process owns enough ids to lock out all peers.
+func (r *Relay) mayServe(id protocols.NodeID) bool {
+	return r.config.IsLeaf == nil || r.config.IsLeaf(id) || r.gossip.tier.relayIndex(id) >= 0
 }
 
-// offer hands delivered updates to the follower. It runs after the gossip node's handler, because a block can begin an
-// epoch, which stops that node.
-func (r *Relay) offer() {
-	updates := r.delivered
-	r.delivered = nil
+// offerDeliveredUpdates passes the blocks that gossip has delivered to the follower. It must run after the gossip
+// node's handler has returned, because a block can begin a new epoch, which stops the gossip node.
+func (r *Relay) offerDeliveredUpdates() {
+	updates := r.deliveredUpdates
+	r.deliveredUpdates = nil
 	for _, u := range updates {
 		for piece := range unbundle(u.Payload) {
 			r.follower.Offer(u.Source, piece)
@@ -184,25 +185,25 @@ func (r *Relay) Timeout(t protocols.Timer) {
 	default:
 		r.gossip.timeout(t)
 	}
-	r.update()
+	r.updateStanding()
 }
 
 func (r *Relay) tick() {
 	g := &r.gossip
 	g.scheduleTick()
-	status, head := r.follower.Status(), &r.heads[r.ticks%TermRounds]
-	r.behind, *head = status.Applied < *head, status.Head
+	status, head := r.follower.Status(), &r.recentHeads[r.ticks%TermRounds]
+	r.isBehind, *head = status.Applied < *head, status.Head
 	r.ticks++
 	r.demand.blockBytes[r.ticks%TermRounds] = 0
-	if r.synced {
-		g.prepare()
+	if r.clockConfirmed {
+		g.prepareNextTerm()
 	}
 	round := g.tier.roundAt(g.env.Clock())
 	rosterOverdue := round%TermRounds == TermRounds-1 && g.rosters.at(g.term()+1) == nil
-	if round%pingRounds == 0 || r.isReady() != r.ready || r.ready && rosterOverdue {
+	if round%pingRounds == 0 || r.isReady() != r.reportedReady || r.reportedReady && rosterOverdue {
 		r.pingAgents()
 	}
-	if round%pingRounds == 0 && g.tier.adaptive() {
+	if round%pingRounds == 0 && g.tier.isAdaptive() {
 		r.sendDemand()
 	}
 	r.pingMonitors()
@@ -210,8 +211,8 @@ func (r *Relay) tick() {
 
 func (r *Relay) pingAgents() {
 	g := &r.gossip
-	r.ready = r.isReady()
-	m := &Ping{Sent: g.env.Now(), Record: g.tier.id(), Ready: r.ready}
+	r.reportedReady = r.isReady()
+	m := &Ping{Sent: g.env.Now(), Record: g.tier.id(), Ready: r.reportedReady}
 	if c := g.rosters.latest(); c != nil {
 		m.Term = c.Roster.Term
 	}
@@ -221,53 +222,54 @@ func (r *Relay) pingAgents() {
 func (r *Relay) onAgentPong(rank int, m *Pong) {
 	g, t := &r.gossip, r.gossip.tier
 	r.timing.add(rank, g.env.Now(), m)
-	if !r.synced && r.timing.notReadyReason(g.env.Now(), g.env.Clock(), t.round) == "" {
+	if !r.clockConfirmed && r.timing.notReadyReason(g.env.Now(), g.env.Clock(), t.round) == "" {
 		// An earlier incarnation may have signed messages in any term whose roster can exist by now.
-		r.synced, g.firstUnusedTerm = true, (t.roundAt(g.env.Clock())+TermRounds-viewRound)/TermRounds+1
+		r.clockConfirmed, g.firstUnusedTerm = true, (t.roundAt(g.env.Clock())+TermRounds-viewRound)/TermRounds+1
 		r.pingAgents()
 	}
 	if c := m.Roster; c != nil && g.rosters.lacks(c.Roster.Term) {
 		if c.Roster.Record != t.id() {
 			return
 		}
-		if !t.certifies(g.env.Auth(), c) {
+		if !t.isCertified(g.env.Auth(), c) {
 			g.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: t.agents[rank], Note: "forged roster"})
 			return
 		}
 		g.rosters.put(c)
-		r.follower.SetBarred(selected(t.relays, g.rosters.latest().Roster.Barred))
-		if r.synced {
-			g.prepare()
+		r.follower.SetBarred(selectNodes(t.relays, g.rosters.latest().Roster.Barred))
+		if r.clockConfirmed {
+			g.prepareNextTerm()
 		}
 	}
 }
 
-// pingMonitors measures the links on which this member's answers have to arrive in time.
+// pingMonitors measures the round-trip times to this relay's monitors, the members that audit it. The relay's answers
+// must reach them in time.
 func (r *Relay) pingMonitors() {
 	g := &r.gossip
-	r.monitors, r.late, r.demand.queued = nil, 0, nil
-	if c := g.rosters.at(g.term()); c != nil && g.running() {
-		if plan, err := g.pag.Plans.Of(g.tier.epoch(&c.Roster)); err == nil {
-			r.monitors = plan.Monitors(g.env.Self())
-			g.env.Multicast(r.monitors, &Ping{Sent: g.env.Now()})
+	r.timelyMonitors, r.lateMonitorCount, r.demand.congestedMonitors = nil, 0, nil
+	if c := g.rosters.at(g.term()); c != nil && g.isRunning() {
+		if plan, err := g.pag.Plans.Of(g.tier.pagEpoch(&c.Roster)); err == nil {
+			r.timelyMonitors = plan.Monitors(g.env.Self())
+			g.env.Multicast(r.timelyMonitors, &Ping{Sent: g.env.Now()})
 		}
 	}
 }
 
-// onMonitorPong withdraws a member whose links to most of its monitors have become too slow for a dispute. If it stayed,
-// late answers from it or to it would count as refusal.
+// onMonitorPong handles a monitor's reply to a ping. If most monitors reply too slowly for a dispute to be settled in
+// time, the relay leaves gossip. Otherwise late answers, in either direction, would count as refusals.
 func (r *Relay) onMonitorPong(from protocols.NodeID, m *Pong) {
 	g := &r.gossip
 	g.noteStall() // a local stall is not evidence of slow links, and PAG handles it as a pause
-	if r.monitors.Index(from) < 0 || m.Sent < g.stalled {
+	if r.timelyMonitors.Index(from) < 0 || m.Sent < g.lastStallAt {
 		return
 	}
 	roundTrip := g.env.Now().Sub(m.Sent)
-	if r.noteQueue(from, roundTrip); roundTrip < g.tier.round/2 {
+	if r.noteCongestion(from, roundTrip); roundTrip < g.tier.round/2 {
 		return
 	}
-	r.monitors = r.monitors.Without(from)
-	if r.late++; r.late > r.config.Gossip.Monitors/2 {
+	r.timelyMonitors = r.timelyMonitors.Without(from)
+	if r.lateMonitorCount++; r.lateMonitorCount > r.config.Gossip.Monitors/2 {
 		r.slowUntil = g.env.Now().Add(TermRounds * g.tier.round)
 		r.demandLongerRound()
 		g.withdraw("most monitors answer too slowly")
@@ -278,7 +280,7 @@ func (r *Relay) onMonitorPong(from protocols.NodeID, m *Pong) {
 func (r *Relay) notReadyReason() string {
 	g := &r.gossip
 	switch {
-	case r.behind:
+	case r.isBehind:
 		return CatchingUp
 	case g.env.Now() < r.slowUntil:
 		return Delay
@@ -286,43 +288,44 @@ func (r *Relay) notReadyReason() string {
 	return r.timing.notReadyReason(g.env.Now(), g.env.Clock(), g.tier.round)
 }
 
-// isReady reports whether the relay asks for a place in the next roster. A member whose run has stopped must first be
-// left out of one, because only a roster that lists it as joined releases it from its earlier duties.
+// isReady reports whether the relay asks for a place in the next roster. A member whose gossip node has stopped must
+// first sit out one roster. It is then listed as newly joined, which is the only way to be released from its earlier
+// forwarding duties.
 func (r *Relay) isReady() bool {
 	g := &r.gossip
 	c := g.rosters.latest()
-	listed := c != nil && c.Roster.Term >= g.term() && g.tier.active(&c.Roster) &&
-		bit(c.Roster.Members, g.tier.index(g.env.Self()))
+	listed := c != nil && c.Roster.Term >= g.term() && g.tier.hasEnoughMembers(&c.Roster) &&
+		hasBit(c.Roster.Members, g.tier.relayIndex(g.env.Self()))
 	nextBallot := (g.tier.roundAt(g.env.Clock())+TermRounds-viewRound-1)/TermRounds + 1
-	return r.synced && nextBallot >= g.firstUnusedTerm && r.notReadyReason() == "" && (!listed || g.node != nil)
+	return r.clockConfirmed && nextBallot >= g.firstUnusedTerm && r.notReadyReason() == "" && (!listed || g.node != nil)
 }
 
-// update recomputes the standing, and how long the follower waits for gossip before it pulls a block.
-func (r *Relay) update() {
+// updateStanding recomputes the result of Standing, and how long the follower waits for gossip before it pulls a block.
+func (r *Relay) updateStanding() {
 	g := &r.gossip
 	r.standing = r.currentStanding()
 	var patience time.Duration
-	if g.running() {
+	if g.isRunning() {
 		patience = g.tier.round
 		for reached := 1; reached < len(g.tier.relays); reached *= r.config.Gossip.Successors + 1 {
 			patience += g.tier.round
 		}
 	}
-	if patience != r.patience {
-		r.patience = patience
+	if patience != r.gossipWait {
+		r.gossipWait = patience
 		r.follower.SetPatience(patience)
 	}
 }
 
 func (r *Relay) currentStanding() string {
 	g, t := &r.gossip, r.gossip.tier
-	c, i := g.rosters.latest(), t.index(g.env.Self())
+	c, i := g.rosters.latest(), t.relayIndex(g.env.Self())
 	switch {
-	case c != nil && bit(c.Roster.Barred, i):
+	case c != nil && hasBit(c.Roster.Barred, i):
 		return Barred
-	case c != nil && bit(c.Roster.Suspended, i):
+	case c != nil && hasBit(c.Roster.Suspended, i):
 		return Suspended
-	case g.running():
+	case g.isRunning():
 		return Member
 	case r.follower.AwaitsState():
 		return CatchingUp
@@ -332,7 +335,7 @@ func (r *Relay) currentStanding() string {
 	if obstacle := r.notReadyReason(); obstacle != "" {
 		return obstacle
 	}
-	if c != nil && !t.active(&c.Roster) {
+	if c != nil && !t.hasEnoughMembers(&c.Roster) {
 		return TooFew
 	}
 	return Joining
@@ -342,13 +345,14 @@ func (r *Relay) currentStanding() string {
 func (r *Relay) peers(*epoch.Record) (preferred, fallback protocols.Group) {
 	g, t := &r.gossip, r.gossip.tier
 	self := g.env.Self()
-	if t.Way == wayPush && g.running() {
+	if t.Way == wayPush && g.isRunning() {
 		return t.relays.Without(self), t.agents
 	}
-	if c := g.rosters.latest(); c != nil && t.active(&c.Roster) {
-		// Members that are not gossiping would otherwise all wait for each other.
-		if g.running() || !bit(c.Roster.Members, t.index(self)) {
-			return selected(t.relays, c.Roster.Members).Without(self), t.agents
+	if c := g.rosters.latest(); c != nil && t.hasEnoughMembers(&c.Roster) {
+		// A member that is not gossiping pulls from the agents instead, because such members could all wait for each
+		// other.
+		if g.isRunning() || !hasBit(c.Roster.Members, t.relayIndex(self)) {
+			return selectNodes(t.relays, c.Roster.Members).Without(self), t.agents
 		}
 	}
 	if t.Way != wayPAG {

@@ -41,7 +41,7 @@ func TestGossipCarriesBlocks(t *testing.T) {
 }
 
 func TestFreshReadDoesNotWaitForGossip(t *testing.T) {
-	w := newWorld(t, setup{round: 8 * time.Second, block: 1, proveAge: true})
+	w := newWorld(t, setup{round: 8 * time.Second, blockLength: 1, proveAge: true})
 	w.runTo(3, 0)
 	w.inject(netsim.Fault{Kind: netsim.FaultCrash}, agentID(1))
 	w.Run(t, w.round/2+time.Second)
@@ -74,21 +74,21 @@ func TestSourceIsSilentWithoutRelays(t *testing.T) {
 	w.inject(netsim.Fault{Kind: netsim.FaultCrash}, w.tier().relays...)
 	w.relays = 0
 	w.runTo(0, 1)
-	w.sent = nil
+	w.sentMessages = nil
 	w.runTo(3, 0)
-	require.Empty(t, w.sent)
+	require.Empty(t, w.sentMessages)
 }
 
 func TestRelayWithWrongClockStaysOutOfRoster(t *testing.T) {
 	const years = 36 * 365 * 24 * time.Hour // the most that the simulator allows
-	w := newWorld(t, setup{relays: 10, clocks: map[protocols.NodeID]time.Duration{
+	w := newWorld(t, setup{relays: 10, clockOffsets: map[protocols.NodeID]time.Duration{
 		relayID(0): 5 * time.Second, relayID(1): -5 * time.Second, relayID(2): -years, relayID(3): years,
 		relayID(4): 20 * time.Millisecond, agentID(3): 5 * time.Second,
 	}})
 	w.runTo(7, 1)
 	w.requireStandings(Member, map[int]string{0: Clock, 1: Clock, 2: Clock, 3: Clock})
 	w.requireConvictedOnly()
-	require.Equal(t, []uint64{2, 3, 4, 5, 6, 7}, w.terms(relayID(4)))
+	require.Equal(t, []uint64{2, 3, 4, 5, 6, 7}, w.membershipTerms(relayID(4)))
 }
 
 func TestDelayOf200ms(t *testing.T) {
@@ -104,7 +104,8 @@ func TestDelayOf200ms(t *testing.T) {
 	}
 }
 
-// A fault that begins in the middle of a term convicts no relay, and the relay returns after it.
+// A fault that begins in the middle of a term must not get any relay convicted. The affected relay must rejoin once the
+// fault ends.
 func TestMemberSurvivesFault(t *testing.T) {
 	others := protocols.Group{relayID(1), relayID(2), relayID(3), relayID(4), relayID(5), relayID(6), relayID(7)}
 	const long, delay = 6 * time.Second, 200 * time.Millisecond
@@ -131,7 +132,7 @@ func TestMemberSurvivesFault(t *testing.T) {
 	}
 }
 
-// Slow monitors withdraw before they can accuse a member whose answers reach them late.
+// Monitors on slow links must leave gossip before they accuse a correct member whose answers reach them late.
 func TestSlowLinksBetweenRelaysCauseNoSuspension(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.runTo(2, 1)
@@ -196,7 +197,7 @@ func TestRandomFaults(t *testing.T) {
 
 func TestOutboxLimits(t *testing.T) {
 	var o outbox
-	small, large := make([]byte, 100), make([]byte, roundBytes/2)
+	small, large := make([]byte, 100), make([]byte, maxBytesPerRound/2)
 	o.add([][]byte{large, large}, 4)
 	require.Empty(t, o.take(), "a block above the limit is left to pulling")
 	o.add([][]byte{small, small, large}, 4)

@@ -11,29 +11,31 @@ import (
 )
 
 const (
-	// delaysPerRound is the round length that a relay asks for, as a multiple of its one-way delay. It leaves a margin
-	// above toleranceDivisor.
+	// delaysPerRound is the round length that a relay asks for, as a multiple of its one-way delay. PAG needs a
+	// multiple of toleranceDivisor; the rest is a safety margin.
 	delaysPerRound = 25
 	// A round trip to a monitor of at least round/congestionDivisor indicates a standing queue.
 	congestionDivisor = 5
-	// congestionTerms is how long a relay remembers that a round was too short for its links. Only another attempt
-	// can show that this has changed.
+	// congestionTerms is the number of terms for which a relay keeps asking for a longer round after congestion. The
+	// request must expire, because only trying the shorter round again can show that the congestion is over.
 	congestionTerms = 64
-	// holdTerms is the number of terms for which a shorter round must suffice before an agent asks for it.
-	holdTerms = 16
-	// At least 1/outlierDivisor of the relays must need a longer round before it grows. If fewer need it, they stay out
-	// of the roster.
+	// termsBeforeShortening is the number of terms for which a shorter round must suffice before an agent asks for it.
+	termsBeforeShortening = 16
+	// The round grows only if at least 1/outlierDivisor of the relays need a longer round. If fewer relays need it,
+	// those relays stay out of the roster.
 	outlierDivisor = 4
-	// busyRoundBytes is the volume of blocks per round above which queues are attributed to the ledger's load rather than
-	// to PAG's fixed overhead. A longer round would then carry a larger burst, and only add delay.
-	busyRoundBytes = roundBytes / 4
+	// busyRoundBytes is the volume of blocks per round above which congestion is attributed to the ledger's load
+	// instead of PAG's fixed overhead. The relay then does not ask for a longer round, which would only carry a larger
+	// burst and add delay.
+	busyRoundBytes = maxBytesPerRound / 4
 )
 
-// roundClaims holds the latest ROUND-LENGTH of each agent.
+// roundClaims maps each agent to the round length that it last announced in a ROUND-LENGTH message.
 type roundClaims map[protocols.NodeID]time.Duration
 
-// scale returns the scale of the longest round that f+1 agents claim, which lies between the claims of two correct
-// agents. An agent that has made no claim counts for the shortest round.
+// scale returns how often the minimum round length must be doubled to reach the (f+1)-th longest announced length. That
+// length lies between the announcements of two correct agents. An agent that has announced nothing counts as asking for
+// the minimum.
 func (c roundClaims) scale(t *tier) uint8 {
 	rounds := make([]time.Duration, len(t.agents))
 	for rank, id := range t.agents {
@@ -43,21 +45,22 @@ func (c roundClaims) scale(t *tier) uint8 {
 	return t.scaleFor(rounds[len(rounds)-t.weakQuorum()])
 }
 
-// demand holds the measurements from which a relay derives the round length that its links need.
-type demand struct {
+// linkMeasurements holds the measurements from which a relay derives the round length that its links need.
+type linkMeasurements struct {
 	delay time.Duration // to a majority of the agents, at the previous ping
-	// queued holds the monitors whose answer has shown a queue since the latest tick. congestedUntil is one term after
-	// the latest round in which most monitors did so.
-	queued         protocols.Group
-	congestedUntil protocols.Time
-	// floor is the minimum length to demand: twice the latest round that was too short. It expires at floorUntil.
-	floor      time.Duration
-	floorUntil protocols.Time
+	// congestedMonitors lists the monitors whose ping replies have shown congestion since the latest tick.
+	// congestedUntil is one term after the last time that a majority of the monitors were in this list.
+	congestedMonitors protocols.Group
+	congestedUntil    protocols.Time
+	// minRound is the minimum round length to ask for: twice the latest length that proved too short. It applies until
+	// minRoundExpiry.
+	minRound       time.Duration
+	minRoundExpiry protocols.Time
 	// blockBytes holds the size of the applied blocks in each of the latest rounds.
 	blockBytes [TermRounds]int
 }
 
-func (d *demand) ledgerIsBusy() bool {
+func (d *linkMeasurements) ledgerIsBusy() bool {
 	sum := 0
 	for _, n := range d.blockBytes {
 		sum += n
@@ -65,11 +68,12 @@ func (d *demand) ledgerIsBusy() bool {
 	return sum >= busyRoundBytes*TermRounds
 }
 
-// sendDemand tells the agents the shortest round that suits this relay. A delay counts once it has been measured
-// twice, because the first pings wait for the connection, and not while the relay's own download fills its link.
+// sendDemand sends the agents the shortest round length that this relay's links allow. A higher delay counts only once
+// it has been measured twice, because the first pings include the connection setup. Increases are ignored while the
+// relay's own state download fills its link.
 func (r *Relay) sendDemand() {
 	g, d := &r.gossip, &r.demand
-	delay := r.timing.delay(g.env.Now(), g.tier.round)
+	delay := r.timing.majorityDelay(g.env.Now(), g.tier.round)
 	if r.follower.AwaitsState() {
 		delay = min(delay, d.delay)
 	}
@@ -77,19 +81,20 @@ func (r *Relay) sendDemand() {
 	if toleranceDivisor*min(delay, d.delay) < g.tier.maxRound {
 		round = min(round, g.tier.maxRound) // maxRound is long enough, although without the margin
 	}
-	if d.delay = delay; g.env.Now() < d.floorUntil {
-		round = max(round, d.floor)
+	if d.delay = delay; g.env.Now() < d.minRoundExpiry {
+		round = max(round, d.minRound)
 	}
 	g.env.Multicast(g.tier.agents, &RoundLength{Nanoseconds: int64(round)})
 }
 
-// noteQueue asks for a longer round if, twice within a term, the links to most monitors were still busy at the tick.
-func (r *Relay) noteQueue(monitor protocols.NodeID, roundTrip time.Duration) {
+// noteCongestion records whether the round trip to a monitor shows congestion. If most monitors show congestion twice
+// within one term, the relay asks for a longer round.
+func (r *Relay) noteCongestion(monitor protocols.NodeID, roundTrip time.Duration) {
 	g, d := &r.gossip, &r.demand
-	if roundTrip < g.tier.round/congestionDivisor || d.queued.Index(monitor) >= 0 {
+	if roundTrip < g.tier.round/congestionDivisor || d.congestedMonitors.Index(monitor) >= 0 {
 		return
 	}
-	if d.queued = append(d.queued, monitor); len(d.queued) == r.config.Gossip.Monitors/2+1 {
+	if d.congestedMonitors = append(d.congestedMonitors, monitor); len(d.congestedMonitors) == r.config.Gossip.Monitors/2+1 {
 		if g.env.Now() < d.congestedUntil {
 			r.demandLongerRound()
 		}
@@ -102,8 +107,8 @@ func (r *Relay) demandLongerRound() {
 	if d.ledgerIsBusy() {
 		return
 	}
-	d.floor = min(2*g.tier.round, g.tier.maxRound)
-	d.floorUntil = g.env.Now().Add(congestionTerms * TermRounds * d.floor)
+	d.minRound = min(2*g.tier.round, g.tier.maxRound)
+	d.minRoundExpiry = g.env.Now().Add(congestionTerms * TermRounds * d.minRound)
 }
 
 // onAgentRound records an agent's round length, and switches to the longest length that f+1 agents use.
@@ -114,29 +119,31 @@ func (r *Relay) onAgentRound(from protocols.NodeID, m *RoundLength) {
 	}
 	r.claims[from] = time.Duration(m.Nanoseconds)
 	if scale := r.claims.scale(t); scale != t.scale {
-		r.startTier(t.scaled(scale))
+		r.startTier(t.withScale(scale))
 		r.gossip.reportRound()
 		r.pingAgents()
-		r.update()
+		r.updateStanding()
 	}
 }
 
-// onDemand records the round that a relay needs, and answers with the current one.
+// onDemand records the round length that a relay needs, and replies with the current round length.
 func (s *Source) onDemand(from protocols.NodeID, m *RoundLength) {
 	g := &s.gossip
-	s.applicants[g.tier.index(from)].demand = time.Duration(m.Nanoseconds)
+	s.applicants[g.tier.relayIndex(from)].neededRound = time.Duration(m.Nanoseconds)
 	g.env.Send(from, &RoundLength{Nanoseconds: int64(g.tier.round)})
 }
 
-// demandedRound returns the shortest round that suits enough relays to gossip, and more than three quarters of those
-// that any round can suit. It returns 0 if there are too few.
+// demandedRound returns the shortest round length that satisfies more than three quarters of the relays, and at least
+// MinMembers relays. Relays that need more than maxRound are ignored. It returns 0 if fewer than MinMembers relays
+// remain.
 func (s *Source) demandedRound() time.Duration {
 	g, t := &s.gossip, s.gossip.tier
-	_, barred := s.excluded()
+	_, barred := s.excludedRelays()
 	var demands []time.Duration
 	for i := range s.applicants {
-		if a := &s.applicants[i]; g.env.Now() < a.demandUntil && a.demand <= t.maxRound && !bit(barred, i) {
-			demands = append(demands, a.demand)
+		if a := &s.applicants[i]; g.env.Now() < a.neededRoundExpiry && a.neededRound <= t.maxRound &&
+			!hasBit(barred, i) {
+			demands = append(demands, a.neededRound)
 		}
 	}
 	if len(demands) < t.MinMembers() {
@@ -147,20 +154,22 @@ func (s *Source) demandedRound() time.Duration {
 	return t.minRound << t.scaleFor(demands[suited-1])
 }
 
-// claimRound runs once per round, and tells the other agents the longest round that the relays have needed recently.
-// The claim must not depend on the current round: a faulty agent could then keep the correct agents' claims apart.
+// claimRound announces to the other agents the longest round length that the relays have needed recently. It is called
+// once per round. The announcement must not depend on the current length, because a faulty agent could then prevent the
+// correct agents from converging.
 func (s *Source) claimRound() {
 	g := &s.gossip
 	round := s.claims[g.env.Self()]
 	if demanded := s.demandedRound(); demanded >= round || g.env.Now() >= s.holdClaimUntil {
-		round, s.holdClaimUntil = demanded, g.env.Now().Add(holdTerms*TermRounds*demanded)
+		round, s.holdClaimUntil = demanded, g.env.Now().Add(termsBeforeShortening*TermRounds*demanded)
 	}
 	m := &RoundLength{Nanoseconds: int64(round)}
 	g.env.Multicast(g.tier.agents, m)
 	s.onClaim(g.env.Self(), m)
 }
 
-// onClaim changes to the round length that f+1 agents support.
+// onClaim records the round length that an agent has announced, and switches to the longest length that f+1 agents
+// support.
 func (s *Source) onClaim(from protocols.NodeID, m *RoundLength) {
 	g := &s.gossip
 	s.claims[from] = time.Duration(m.Nanoseconds)
@@ -168,9 +177,9 @@ func (s *Source) onClaim(from protocols.NodeID, m *RoundLength) {
 	if scale == g.tier.scale {
 		return
 	}
-	s.startTier(g.tier.scaled(scale))
+	s.startTier(g.tier.withScale(scale))
 	for i, a := range s.applicants { // reset the other fields, which depend on the old round length
-		s.applicants[i] = applicant{demandUntil: a.demandUntil, demand: a.demand}
+		s.applicants[i] = applicant{neededRoundExpiry: a.neededRoundExpiry, neededRound: a.neededRound}
 	}
 	g.env.Multicast(g.tier.relays, &RoundLength{Nanoseconds: int64(g.tier.round)})
 	g.reportRound()

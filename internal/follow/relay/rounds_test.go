@@ -49,9 +49,9 @@ func TestRoundGrowsAndShrinksDespiteErraticAgent(t *testing.T) {
 		w := newWorld(t, s)
 		w.hook = w.sendErratically()
 		w.delayRelays(30*time.Millisecond, 8*time.Second)
-		require.Equal(t, 100, w.minMemberPercent(4, 2*holdTerms))
+		require.Equal(t, 100, w.minMemberPercent(4, 2*termsBeforeShortening))
 		w.requireRound(time.Second)
-		require.Equal(t, 100, w.minMemberPercent(2*holdTerms+6, 2*holdTerms+8))
+		require.Equal(t, 100, w.minMemberPercent(2*termsBeforeShortening+6, 2*termsBeforeShortening+8))
 		w.requireRound(w.round)
 		w.requireConvictedOnly()
 	}
@@ -62,7 +62,7 @@ func TestRoundGrowsOnThinLinks(t *testing.T) {
 	w.runTo(3, 0)
 	w.inject(netsim.Fault{Kind: netsim.FaultCapacity, Rate: 80_000, OneWay: true}, w.tier().relays...)
 	w.runTo(5, 0)
-	serves := sentOf(w, func(*pag.Serve) bool { return true })
+	serves := sentMessagesOfType(w, func(*pag.Serve) bool { return true })
 	exchanges := map[pag.Exchange]bool{}
 	for _, m := range serves {
 		exchanges[m.Attestation.Exchange] = true
@@ -91,8 +91,8 @@ func TestFalseClaimsCannotInflateRounds(t *testing.T) {
 		{protocols.Group{agentID(3), relayID(0)}, longestRound, 500 * time.Millisecond},
 		{protocols.Group{agentID(3), relayID(0), relayID(1)}, math.MaxInt64, 500 * time.Millisecond},
 		{protocols.Group{agentID(3), relayID(0), relayID(1)}, math.MinInt64, 500 * time.Millisecond},
-		{protocols.Group{relayID(0), relayID(1)}, longestRound, longestRound},  // a quarter
-		{protocols.Group{agentID(2), agentID(3)}, math.MaxInt64, longestRound}, // more than f
+		{protocols.Group{relayID(0), relayID(1)}, longestRound, longestRound},  // a quarter of the relays
+		{protocols.Group{agentID(2), agentID(3)}, math.MaxInt64, longestRound}, // more than f agents
 	} {
 		w := newWorld(t, setup{maxRound: longestRound})
 		w.hook = func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
@@ -107,7 +107,7 @@ func TestFalseClaimsCannotInflateRounds(t *testing.T) {
 }
 
 func TestConvictionUnderLongerRounds(t *testing.T) {
-	w := newWorld(t, setup{relays: 6, maxRound: longestRound, real: true, attacks: attack("hoard")})
+	w := newWorld(t, setup{relays: 6, maxRound: longestRound, realCrypto: true, attacks: attackByFirstRelay("hoard")})
 	w.delayRelays(30*time.Millisecond, 0)
 	w.runTo(6, 0)
 	w.restart(w.tier().agents...)

@@ -18,17 +18,18 @@ import (
 	"github.com/edgebft/edgebft/xpaxos"
 )
 
-// faulty reports whether a node is one of the last f agents.
-func (w *world) faulty(id protocols.NodeID) bool {
+// isFaulty reports whether a node is one of the last f agents.
+func (w *world) isFaulty(id protocols.NodeID) bool {
 	rank := int(id - agentID(0))
 	return rank >= len(w.source)-int(w.founding.F) && rank < len(w.source)
 }
 
-// hoardCertificates makes the faulty agents try to be the only holders of a certified roster. They leave agent 0 out of
-// the ballot, keep their votes, show the relays nothing, and show the agents the roster once its term has begun.
+// hoardCertificates makes the faulty agents try to be the only holders of a certified roster. They send nothing to
+// agent 0, withhold their votes, and send no rosters to the relays. They reveal a roster to the other agents only once
+// its term has begun.
 func (w *world) hoardCertificates() cluster.Hook {
 	return func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-		if !w.faulty(env.Self()) || w.faulty(to) {
+		if !w.isFaulty(env.Self()) || w.isFaulty(to) {
 			return m
 		}
 		if p, ok := m.(*Pong); ok {
@@ -55,7 +56,7 @@ func (w *world) sendErratically() cluster.Hook {
 	var held []delayed
 	r := rand.New(rand.NewPCG(w.seed, 2))
 	return func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-		if !w.faulty(env.Self()) || env.Path() != Path {
+		if !w.isFaulty(env.Self()) || env.Path() != Path {
 			return m
 		}
 		held = slices.DeleteFunc(held, func(d delayed) bool {

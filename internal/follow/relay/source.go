@@ -15,7 +15,8 @@ import (
 // Report is an agent's summary of the current term. Suspended and Barred include the convictions that it has verified
 // since the roster was signed.
 type Report struct {
-	// Term is the start of the term, counted in terms of the shortest round. Round is the current round.
+	// Term is the number of the current term, scaled as if all rounds had the minimum length. Round is the current
+	// round length.
 	Term  uint64        `json:"term"`
 	Round time.Duration `json:"round_ns"`
 	// Active is true if the term has a roster with enough members to gossip.
@@ -25,12 +26,12 @@ type Report struct {
 	Barred    []protocols.NodeID `json:"barred"`
 }
 
-// SourceHooks connect a Source to its host. All are optional; the functions are called on the source's lane.
+// SourceHooks connect a Source to its host. All fields are optional. The callbacks run on the source's event loop.
 type SourceHooks struct {
 	// Saved holds the latest Conviction.Encoded of each relay from earlier incarnations.
 	Saved [][]byte
-	// OnConviction is called for each conviction that supersedes a relay's previous one, and for those in Saved that
-	// still count.
+	// OnConviction is called for each conviction that gives a relay a new or harsher penalty. It is also called for the
+	// convictions in Saved that are still in force.
 	OnConviction func(Conviction)
 	// OnRoster is called in the first round of each term, and after a conviction, a new record or a new round length.
 	OnRoster func(Report)
@@ -39,44 +40,44 @@ type SourceHooks struct {
 // Source is the agent that is colocated with a replica. It reads certified blocks, injects them into gossip, serves the
 // relays that pull, signs rosters and verifies verdicts. While the ledger has no relays, it sends nothing.
 type Source struct {
-	config    *Config
-	follow    follow.Config
-	hooks     SourceHooks
-	outer     protocols.Env
-	boot      protocols.Boot
-	started   protocols.Time   // by the wall clock
-	follower  *follow.Follower // nil while dormant
-	pollTimer protocols.TimerID
-	links     []epoch.Link
-	gossip    gossip
-	outbox    outbox
+	config       *Config
+	followConfig follow.Config
+	hooks        SourceHooks
+	outerEnv     protocols.Env
+	boot         protocols.Boot
+	startedAt    protocols.Time   // by the wall clock
+	follower     *follow.Follower // nil while the cluster has no relays
+	pollTimer    protocols.TimerID
+	links        []epoch.Link
+	gossip       gossip
+	outbox       outbox
 
-	ballot     ballot
-	voted      [maxScale + 1]uint64 // the last term voted for under this record, by scale
-	applicants []applicant          // by index in the record
-	penalties  map[protocols.NodeID]*penalty
-	failures   map[protocols.NodeID]int // invalid proofs in this term, by sender
+	ballot             ballot
+	lastVotedTerm      [maxScale + 1]uint64 // the last term voted for under this record, by scale
+	applicants         []applicant          // by index in the record
+	penalties          map[protocols.NodeID]*penalty
+	invalidProofCounts map[protocols.NodeID]int // invalid proofs in this term, by sender
 
 	claims         roundClaims
-	holdClaimUntil protocols.Time // until then, this agent claims no shorter round
+	holdClaimUntil protocols.Time // until then, this agent does not ask for a shorter round
 }
 
-// dormantPoll is the interval at which a dormant source looks for relays in the host's links.
-const dormantPoll = 250 * time.Millisecond
+// dormantPollInterval is how often a source in a cluster without relays checks whether a new epoch has enrolled any.
+const dormantPollInterval = 250 * time.Millisecond
 
-// NewSource returns a source agent. The hooks in f are called as usual.
+// NewSource returns a source agent whose follower is configured by f. The callbacks in f are still called.
 func NewSource(c *Config, f follow.Config, h SourceHooks) *Source {
 	s := &Source{
-		config: c, follow: f, hooks: h, claims: roundClaims{},
-		penalties: map[protocols.NodeID]*penalty{}, failures: map[protocols.NodeID]int{},
+		config: c, followConfig: f, hooks: h, claims: roundClaims{},
+		penalties: map[protocols.NodeID]*penalty{}, invalidProofCounts: map[protocols.NodeID]int{},
 	}
-	s.follow.OnBlock = func(now protocols.Time, c *smr.Certificate, pieces [][]byte) {
+	s.followConfig.OnBlock = func(now protocols.Time, c *smr.Certificate, pieces [][]byte) {
 		s.inject(c, pieces)
 		if f.OnBlock != nil {
 			f.OnBlock(now, c, pieces)
 		}
 	}
-	s.follow.OnEpoch = func(record *epoch.Record, links []epoch.Link) {
+	s.followConfig.OnEpoch = func(record *epoch.Record, links []epoch.Link) {
 		if f.OnEpoch != nil {
 			f.OnEpoch(record, links)
 		}
@@ -89,48 +90,48 @@ func NewSource(c *Config, f follow.Config, h SourceHooks) *Source {
 }
 
 // Traffic returns the encoded size of the gossip that the source has sent, if Config.Gossip.Metered is set.
-func (s *Source) Traffic() pag.Traffic { return s.gossip.sent() }
+func (s *Source) Traffic() pag.Traffic { return s.gossip.totalTraffic() }
 
 // Start implements protocols.Node. env is the outermost Env.
 func (s *Source) Start(env protocols.Env, boot protocols.Boot) {
-	s.outer, s.boot, s.started, s.gossip.env = env, boot, env.Clock(), env.Sub(Path)
-	s.enter(s.known())
+	s.outerEnv, s.boot, s.startedAt, s.gossip.env = env, boot, env.Clock(), env.Sub(Path)
+	s.enter(s.knownLinks())
 	s.poll()
 }
 
-// known returns the links that the source's own replica has verified.
-func (s *Source) known() []epoch.Link {
-	if s.follow.Known == nil {
+// knownLinks returns the links that the source's own replica has verified.
+func (s *Source) knownLinks() []epoch.Link {
+	if s.followConfig.Known == nil {
 		return nil
 	}
-	return s.follow.Known()
+	return s.followConfig.Known()
 }
 
-// poll runs a follower if the latest record has relays, and otherwise waits for such a record.
+// poll starts the follower if the latest epoch has relays. Otherwise it schedules another poll.
 func (s *Source) poll() {
-	if links := s.known(); len(links) > len(s.links) {
+	if links := s.knownLinks(); len(links) > len(s.links) {
 		s.enter(links)
 	}
 	if len(s.gossip.tier.relays) == 0 {
 		s.follower = nil
 		s.schedulePoll()
 	} else if s.follower == nil {
-		s.follower = follow.New(s.follow)
-		s.follower.Start(s.outer, s.boot)
+		s.follower = follow.New(s.followConfig)
+		s.follower.Start(s.outerEnv, s.boot)
 	}
 }
 
 func (s *Source) schedulePoll() {
 	s.gossip.env.CancelTimer(s.pollTimer)
-	s.pollTimer = s.gossip.env.SetTimer(dormantPoll, timerDormant, 0)
+	s.pollTimer = s.gossip.env.SetTimer(dormantPollInterval, timerDormant, 0)
 }
 
 // enter switches to the epoch record at the end of links.
 func (s *Source) enter(links []epoch.Link) {
-	t := newTier(s.config, s.follow.Founding, links)
-	s.startTier(t.scaled(s.claims.scale(t)))
+	t := newTier(s.config, s.followConfig.Founding, links)
+	s.startTier(t.withScale(s.claims.scale(t)))
 	s.links, s.applicants = links, make([]applicant, len(t.relays))
-	clear(s.voted[:])
+	clear(s.lastVotedTerm[:])
 	s.reviewPenalties()
 	if len(t.relays) == 0 {
 		s.schedulePoll()
@@ -138,7 +139,7 @@ func (s *Source) enter(links []epoch.Link) {
 	s.report()
 }
 
-// startTier ends all gossip and voting under the previous tier.
+// startTier stops all gossip and voting, and switches to the configuration t.
 func (s *Source) startTier(t *tier) {
 	s.gossip.reset(t)
 	s.outbox = outbox{}
@@ -152,7 +153,7 @@ func (s *Source) Bounds(dst []protocols.Bound) []protocols.Bound {
 	}
 	return append(
 		s.gossip.bounds(s.follower.Bounds(dst)),
-		protocols.Bound{Quantity: "bytes that wait for injection", Value: uint64(s.outbox.size), Max: roundBytes},
+		protocols.Bound{Quantity: "bytes that wait for injection", Value: uint64(s.outbox.size), Max: maxBytesPerRound},
 		protocols.Bound{Quantity: "convictions", Value: uint64(len(s.penalties)), Max: uint64(len(s.applicants))},
 	)
 }
@@ -162,15 +163,15 @@ func (s *Source) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	t := s.gossip.tier
 	switch {
 	case s.follower == nil || len(t.relays) == 0:
-	case follow.IsRequest(m) && t.index(e.From) < 0 && t.Way != wayUnicast: // see Relay.serves
+	case follow.IsRequest(m) && t.relayIndex(e.From) < 0 && t.Way != wayUnicast: // see Relay.mayServe
 	case e.Path != Path || e.Local:
 		s.follower.Receive(e, m, v)
 	case t.Way != wayPAG:
 		s.gossip.receive(e, m, v)
 	case s.rank() < 0:
 	case t.agents.Index(e.From) >= 0:
-		s.fromAgent(t.agents.Index(e.From), m)
-	case t.index(e.From) >= 0:
+		s.onAgentMessage(t.agents.Index(e.From), m)
+	case t.relayIndex(e.From) >= 0:
 		switch m := m.(type) {
 		case *Ping:
 			s.onPing(e.From, m)
@@ -184,7 +185,7 @@ func (s *Source) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	}
 }
 
-func (s *Source) fromAgent(rank int, m protocols.Message) {
+func (s *Source) onAgentMessage(rank int, m protocols.Message) {
 	switch m := m.(type) {
 	case *View:
 		s.onView(rank, m)
@@ -215,8 +216,8 @@ func (s *Source) Timeout(t protocols.Timer) {
 	case t.Kind == timerTick:
 		s.gossip.scheduleTick()
 		s.advanceBallot()
-		s.gossip.prepare()
-		if s.gossip.tier.adaptive() {
+		s.gossip.prepareNextTerm()
+		if s.gossip.tier.isAdaptive() {
 			s.claimRound()
 		}
 	case t.Kind == timerBroadcast:
@@ -228,18 +229,20 @@ func (s *Source) Timeout(t protocols.Timer) {
 
 func (s *Source) rank() int { return s.gossip.tier.agents.Index(s.gossip.env.Self()) }
 
-// inject queues a block for the next round if this source is its injector.
+// inject queues a block for the next gossip round if this source is responsible for that block. The block's position
+// selects one responsible source.
 func (s *Source) inject(c *smr.Certificate, pieces [][]byte) {
 	g := &s.gossip
-	if !g.running() {
+	if !g.isRunning() {
 		s.outbox = outbox{}
 		return
 	}
 	injectors := g.tier.agents
 	if current := g.rosters.at(g.term()); current != nil {
-		injectors = selected(injectors, current.Roster.Injectors)
+		injectors = selectNodes(injectors, current.Roster.Injectors)
 	}
-	// Positions are often multiples of the block size, so they are mixed first.
+	// Hash the position first. Positions are often multiples of the block size, so a plain modulus would favour some
+	// sources.
 	const goldenRatio = 0x9e3779b97f4a7c15
 	if n := uint64(len(injectors)); n > 0 && injectors[c.Applied*goldenRatio>>32%n] == g.env.Self() {
 		s.outbox.add(pieces, len(injectors))
@@ -258,10 +261,10 @@ func (s *Source) report() {
 			roster = c.Roster
 		}
 	}
-	suspended, barred := s.excluded()
+	suspended, barred := s.excludedRelays()
 	s.hooks.OnRoster(Report{
 		Term: roster.Term << t.scale, Round: t.round,
-		Active: t.active(&roster), Members: selected(t.relays, roster.Members),
-		Suspended: selected(t.relays, suspended), Barred: selected(t.relays, barred),
+		Active: t.hasEnoughMembers(&roster), Members: selectNodes(t.relays, roster.Members),
+		Suspended: selectNodes(t.relays, suspended), Barred: selectNodes(t.relays, barred),
 	})
 }

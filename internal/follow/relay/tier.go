@@ -16,7 +16,7 @@ import (
 const (
 	// maxScale is the largest number of doublings of the round.
 	maxScale = 7
-	// recordBits is the width of the record's epoch in a tier's id. The scale is above it.
+	// recordBits is the number of low bits of tier.id that hold the epoch number. The higher bits hold tier.scale.
 	recordBits = 20
 )
 
@@ -30,12 +30,14 @@ type tier struct {
 	agents   protocols.Group // by rank
 	sources  protocols.Group // the agents, ascending
 	seed     protocols.Digest
-	// round is minRound, doubled scale times. maxRound is the round at the largest scale that the record allows.
+	// round is the current round length, minRound << scale. maxRound is the longest length that the epoch record
+	// allows.
 	round, minRound, maxRound time.Duration
 	scale                     uint8
 }
 
-// newTier returns the tier of the record at the end of verified links, with its shortest round.
+// newTier returns the gossip configuration for the last epoch in links, with the minimum round length. The links must
+// have been verified.
 func newTier(c *Config, founding *epoch.Record, links []epoch.Link) *tier {
 	t := &tier{Config: c, record: founding}
 	seed := binary.BigEndian.AppendUint64([]byte("edgebft/relay/seed/v1"), c.Cluster)
@@ -67,16 +69,16 @@ func newTier(c *Config, founding *epoch.Record, links []epoch.Link) *tier {
 // id identifies the tier in all signed messages. With the shortest round it equals the record's epoch.
 func (t *tier) id() uint64 { return uint64(t.scale)<<recordBits | t.record.Epoch }
 
-func (t *tier) adaptive() bool { return t.maxRound > t.minRound }
+func (t *tier) isAdaptive() bool { return t.maxRound > t.minRound }
 
-// scaled returns the tier of the same record with another round length.
-func (t *tier) scaled(scale uint8) *tier {
+// withScale returns a copy of t whose round length is minRound << scale.
+func (t *tier) withScale(scale uint8) *tier {
 	other := *t
 	other.scale, other.round = scale, t.minRound<<scale
 	return &other
 }
 
-// scaleFor returns the smallest scale whose round has at least the given length, or else the largest allowed scale.
+// scaleFor returns how often minRound must be doubled to reach the given length, without exceeding maxRound.
 func (t *tier) scaleFor(round time.Duration) (scale uint8) {
 	for t.minRound<<scale < min(round, t.maxRound) {
 		scale++
@@ -84,8 +86,8 @@ func (t *tier) scaleFor(round time.Duration) (scale uint8) {
 	return scale
 }
 
-// index returns the position of a relay in the bitmaps, or -1.
-func (t *tier) index(id protocols.NodeID) int {
+// relayIndex returns the position of a relay in the bitmaps, or -1.
+func (t *tier) relayIndex(id protocols.NodeID) int {
 	if i, ok := slices.BinarySearch(t.relays, id); ok {
 		return i
 	}
@@ -94,7 +96,7 @@ func (t *tier) index(id protocols.NodeID) int {
 
 func (t *tier) weakQuorum() int { return protocols.WeakQuorum(int(t.record.F)) }
 
-// quorum returns the number of votes that certify a roster. It is available with f agents down.
+// quorum returns the number of votes that certify a roster. That number can be reached even if f agents are down.
 func (t *tier) quorum() int {
 	if protocols.FaultModel(t.record.Model) == protocols.Byzantine {
 		return protocols.Quorum(len(t.agents), int(t.record.F))
@@ -102,7 +104,8 @@ func (t *tier) quorum() int {
 	return len(t.agents)/2 + 1
 }
 
-// uniqueQuorum returns the number of votes that share a correct agent with every quorum.
+// uniqueQuorum returns the number of votes that prove that a term has no other certified roster. Any set of that many
+// agents shares a correct agent with every quorum.
 func (t *tier) uniqueQuorum() int {
 	if protocols.FaultModel(t.record.Model) == protocols.CrossFault {
 		return len(t.agents) - t.quorum() + t.weakQuorum()
@@ -121,8 +124,8 @@ func (t *tier) startOf(term uint64) protocols.Time {
 	return t.Gossip.Start.Add(time.Duration(term*TermRounds) * t.round)
 }
 
-// untilTick returns the time to the next tick of the roster protocol. Ticks are at 0.6 of each round, when the
-// exchanges are normally over and the links are idle.
+// untilTick returns the time until the next tick of the roster protocol. A tick occurs 60% of the way through each
+// round, when the gossip exchanges are normally over and the links are idle.
 func (t *tier) untilTick(clock protocols.Time) time.Duration {
 	phase := (clock.Sub(t.Gossip.Start)%t.round + t.round) % t.round
 	d := t.round*6/10 - phase
@@ -132,7 +135,8 @@ func (t *tier) untilTick(clock protocols.Time) time.Duration {
 	return d
 }
 
-// pagConfig completes the template for a node or a proof that begins with an epoch.
+// pagConfig returns the PAG configuration for running a node or verifying a proof. genesis is the first PAG epoch of
+// that node or proof.
 func (t *tier) pagConfig(genesis *pag.Epoch) (*pag.Config, error) {
 	c := t.Gossip
 	c.Genesis, c.Round, c.Certified, c.Reliable = genesis, t.round, nil, true
@@ -152,7 +156,7 @@ func (a recordAuth) VerifyPart(p *protocols.Part, index, size int) bool {
 	keyed.Outside = true
 	if rank := a.tier.agents.Index(p.Signer); rank >= 0 {
 		keyed.Key = a.tier.record.Members[rank].Verify
-	} else if i := a.tier.index(p.Signer); i >= 0 && p.Type != pag.TagUpdate {
+	} else if i := a.tier.relayIndex(p.Signer); i >= 0 && p.Type != pag.TagUpdate {
 		keyed.Key = a.tier.enrolled[i].Verify
 	} else {
 		return false
@@ -160,8 +164,8 @@ func (a recordAuth) VerifyPart(p *protocols.Part, index, size int) bool {
 	return a.Auth.VerifyPart(&keyed, index, size)
 }
 
-// signed reports whether s is a valid signature of an agent.
-func (t *tier) signed(a protocols.Auth, tag protocols.Tag, d protocols.Digest, s Signature) bool {
+// isValidSignature reports whether s is a valid signature of an agent.
+func (t *tier) isValidSignature(a protocols.Auth, tag protocols.Tag, d protocols.Digest, s Signature) bool {
 	return s.Rank < uint32(len(t.agents)) && recordAuth{a, t}.VerifyPart(&protocols.Part{
 		Kind: protocols.PartSignature, Signer: t.agents[s.Rank], Path: Path, Type: tag, Digest: d, Proof: s.Value,
 	}, 0, 0)

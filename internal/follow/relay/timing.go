@@ -19,27 +19,27 @@ const (
 	toleranceDivisor = 20
 )
 
-// sample is one round trip to an agent.
-type sample struct {
-	at    protocols.Time // monotonic time of the reply
-	delay time.Duration  // one way
-	base  time.Duration  // the agent's clock minus this node's monotonic time; unaffected by local clock steps
+// pingSample is one round trip to an agent.
+type pingSample struct {
+	at          protocols.Time // monotonic time of the reply
+	delay       time.Duration  // one way
+	clockOffset time.Duration  // the agent's clock minus this node's monotonic time; unaffected by local clock steps
 }
 
-// timing holds the latest samples of each agent, by rank.
-type timing [][]sample
+// pingHistory holds the latest samples of each agent, by rank.
+type pingHistory [][]pingSample
 
-func (t timing) add(rank int, now protocols.Time, m *Pong) {
+func (t pingHistory) add(rank int, now protocols.Time, m *Pong) {
 	if delay := now.Sub(m.Sent) / 2; delay >= 0 {
 		kept := t[rank][max(len(t[rank])-keptSamples+1, 0):]
-		t[rank] = append(kept, sample{at: now, delay: delay, base: m.Clock.Sub(now) + delay})
+		t[rank] = append(kept, pingSample{at: now, delay: delay, clockOffset: m.Clock.Sub(now) + delay})
 	}
 }
 
-// fastest returns the fastest recent sample of each agent that has one, in ascending order of delay.
-func (t timing) fastest(now protocols.Time, round time.Duration) (list []sample) {
+// fastestSamples returns the fastest recent sample of each agent that has one, in ascending order of delay.
+func (t pingHistory) fastestSamples(now protocols.Time, round time.Duration) (list []pingSample) {
 	for _, samples := range t {
-		var best *sample
+		var best *pingSample
 		for i, s := range samples {
 			if now.Sub(s.at) <= keptSamples*pingRounds*round && (best == nil || s.delay <= best.delay) {
 				best = &samples[i]
@@ -49,27 +49,27 @@ func (t timing) fastest(now protocols.Time, round time.Duration) (list []sample)
 			list = append(list, *best)
 		}
 	}
-	slices.SortFunc(list, func(a, b sample) int { return cmp.Compare(a.delay, b.delay) })
+	slices.SortFunc(list, func(a, b pingSample) int { return cmp.Compare(a.delay, b.delay) })
 	return list
 }
 
-// delay returns the one-way delay needed to reach a majority of the agents, or 0 if no majority has answered.
-func (t timing) delay(now protocols.Time, round time.Duration) time.Duration {
-	if list := t.fastest(now, round); len(list) > len(t)/2 {
+// majorityDelay returns the one-way delay needed to reach a majority of the agents, or 0 if no majority has answered.
+func (t pingHistory) majorityDelay(now protocols.Time, round time.Duration) time.Duration {
+	if list := t.fastestSamples(now, round); len(list) > len(t)/2 {
 		return list[len(t)/2].delay
 	}
 	return 0
 }
 
-// notReadyReason returns the standing that keeps this node out of gossip, or "" if a majority of the agents are near
-// enough and agree with its clock.
-func (t timing) notReadyReason(now, clock protocols.Time, round time.Duration) string {
+// notReadyReason returns why this node cannot gossip: Joining, Delay or Clock. It returns "" if a majority of the
+// agents answer quickly enough and agree with the node's clock.
+func (t pingHistory) notReadyReason(now, clock protocols.Time, round time.Duration) string {
 	var answered, near, agreeing int
-	for _, best := range t.fastest(now, round) {
+	for _, best := range t.fastestSamples(now, round) {
 		answered++
 		if best.delay < round/toleranceDivisor {
 			near++
-			if (best.base - clock.Sub(now)).Abs() < round/toleranceDivisor {
+			if (best.clockOffset - clock.Sub(now)).Abs() < round/toleranceDivisor {
 				agreeing++
 			}
 		}

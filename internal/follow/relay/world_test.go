@@ -27,20 +27,20 @@ func relayID(i int) protocols.NodeID                    { return protocols.First
 
 // setup describes a test cluster with relays. Its replicas certify about one block per round.
 type setup struct {
-	relays   int           // default 8
-	round    time.Duration // default 500 ms
-	maxRound time.Duration
-	protocol func() protocols.Entry // default PBFT
-	faults   int                    // default 1
-	way      string
-	seed     uint64
-	block    int64
-	opBytes  int
-	real     bool
-	proveAge bool
-	clocks   map[protocols.NodeID]time.Duration
-	attacks  map[protocols.NodeID]string
-	hook     cluster.Hook // sees what the other agents and relays send
+	relays       int           // default 8
+	round        time.Duration // default 500 ms
+	maxRound     time.Duration
+	protocol     func() protocols.Entry // default PBFT
+	faults       int                    // default 1
+	way          string
+	seed         uint64
+	blockLength  int64
+	opBytes      int
+	realCrypto   bool
+	proveAge     bool
+	clockOffsets map[protocols.NodeID]time.Duration
+	attacks      map[protocols.NodeID]string
+	hook         cluster.Hook // intercepts the messages of all agents and relays that run no attack
 }
 
 type world struct {
@@ -52,13 +52,13 @@ type world struct {
 	links    []epoch.Link // given to all nodes at their next timer
 	relay    []*Relay
 	source   []*Source
-	// convictions and reports are per agent; rosters are the reports of agent 0 by term.
-	convictions [][]Conviction
-	reports     []Report
-	rosters     map[uint64]Report
-	sent        []protocols.WireMessage // one entry per copy
-	votes       map[[3]uint64]protocols.Digest
-	actions     map[protocols.NodeID]func()
+	// convictions and reports are indexed by agent. rosters maps each term to agent 0's report for that term.
+	convictions  [][]Conviction
+	reports      []Report
+	rosters      map[uint64]Report
+	sentMessages []protocols.WireMessage // one entry per recipient
+	votes        map[[3]uint64]protocols.Digest
+	actions      map[protocols.NodeID]func()
 }
 
 func newWorld(t *testing.T, s setup) *world {
@@ -75,14 +75,14 @@ func newWorld(t *testing.T, s setup) *world {
 		founding: epoch.Founding(entry.FaultModel, make([]epoch.Member, n), f, 1, nil),
 		rosters:  map[uint64]Report{}, votes: map[[3]uint64]protocols.Digest{}, actions: map[protocols.NodeID]func(){},
 	}
-	w.config = &Config{Cluster: cluster.ID, Way: cmp.Or(s.way, wayPAG), Evict: true, Agent: agentID, Relays: w.enrolled}
+	w.config = &Config{Cluster: cluster.ID, Way: cmp.Or(s.way, wayPAG), Evict: true, Agent: agentID, Relays: w.enrolledRelays}
 	w.config.MaxRound = func(*epoch.Record) time.Duration { return s.maxRound }
 	g := &w.config.Gossip
 	var err error
 	*g, err = Defaults(0)
 	require.NoError(t, err)
 	g.Plans = pag.NewPlans(g.Relations)
-	if !s.real {
+	if !s.realCrypto {
 		g.Scheme, err = sethash.New("modelled-ristretto255")
 		require.NoError(t, err)
 		g.Buffermap, err = sethash.NewBuffermap("mac", g.Scheme)
@@ -90,14 +90,15 @@ func newWorld(t *testing.T, s setup) *world {
 	}
 	tier := w.tier()
 	w.World = cluster.New(t, cluster.Setup{
-		Entry: entry, F: f, Clients: 1, PerClient: 1 << 20, Seed: s.seed, Options: map[string]int64{"block": cmp.Or(s.block, 2)},
+		Entry: entry, F: f, Clients: 1, PerClient: 1 << 20, Seed: s.seed,
+		Options: map[string]int64{"block": cmp.Or(s.blockLength, 2)},
 		Readers: slices.Concat(tier.agents, tier.relays), OpBytes: s.opBytes,
 		Config: func(c *netsim.Config) {
 			types := MessageTypes()
 			for _, mt := range c.Table.Types() {
 				types = append(types, *mt)
 			}
-			c.Table, c.RealCrypto, c.Wire, c.NoRing = protocols.NewMessageTable(types), s.real, s.real, true
+			c.Table, c.RealCrypto, c.Wire, c.NoRing = protocols.NewMessageTable(types), s.realCrypto, s.realCrypto, true
 			client := protocols.Group{protocols.FirstClient}
 			c.Faults = []netsim.Fault{{Kind: netsim.FaultDelay, Nodes: client, Delay: s.round / 4}}
 		},
@@ -143,8 +144,8 @@ func (w *world) addNodes() {
 	}
 }
 
-// enrolled implements Config.Relays. The record's only setting, if any, is the epoch of all enrolments.
-func (w *world) enrolled(r *epoch.Record) (relays []Enrolled, round time.Duration) {
+// enrolledRelays implements Config.Relays. The record's only setting, if any, is the epoch of all enrolments.
+func (w *world) enrolledRelays(r *epoch.Record) (relays []Enrolled, round time.Duration) {
 	for i := range w.relays {
 		relays = append(relays, Enrolled{ID: relayID(i)})
 		if len(r.Settings) > 0 {
@@ -168,7 +169,7 @@ type node interface {
 	enter([]epoch.Link)
 }
 
-// controlledNode lets a test act on a node's lane.
+// controlledNode wraps a node so that a test can run code on the node's event loop.
 type controlledNode struct {
 	node
 	w *world
@@ -197,7 +198,7 @@ func (w *world) add(id protocols.NodeID, build func() (node, *gossip)) {
 			adversary = a.New(&protocols.Config{Self: id, N: 4, Replicas: protocols.Replicas(4)}, o, nil)
 		}
 	}
-	host, err := w.Sim.AddHost(netsim.HostSpec{Clock: netsim.ClockSpec{Offset: int64(w.clocks[id])}})
+	host, err := w.Sim.AddHost(netsim.HostSpec{Clock: netsim.ClockSpec{Offset: int64(w.clockOffsets[id])}})
 	require.NoError(w.t, err)
 	_, err = w.Sim.AddNode(netsim.NodeSpec{ID: id, Host: host, Adversary: adversary, New: func() []protocols.Node {
 		n, g := build()
@@ -208,7 +209,7 @@ func (w *world) add(id protocols.NodeID, build func() (node, *gossip)) {
 
 // observe records messages, and checks that no agent votes for two rosters of one term.
 func (w *world) observe(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-	w.sent = append(w.sent, m)
+	w.sentMessages = append(w.sentMessages, m)
 	if v, ok := m.(*Vote); ok {
 		key, d := [3]uint64{uint64(env.Self()), v.Roster.Record, v.Roster.Term}, v.Roster.digest(env.Auth())
 		require.Equal(w.t, cmp.Or(w.votes[key], d), d, "second vote of %s in term %d", env.Self().Name(), key[2])
@@ -220,7 +221,7 @@ func (w *world) observe(env protocols.Env, to protocols.NodeID, m protocols.Wire
 	return m
 }
 
-// runTo runs until a round of a term begins.
+// runTo runs the simulation until the start of the given round of the given term.
 func (w *world) runTo(term, round int) {
 	w.t.Helper()
 	end := protocols.Time(time.Duration(term*TermRounds+round) * w.round)
@@ -260,8 +261,8 @@ func (w *world) certify(r Roster, ranks ...uint32) Certified {
 	return c
 }
 
-// requireStandings checks that all relays follow the ledger, and that each has the standing given in others, or else
-// the usual standing.
+// requireStandings checks that every relay is up to date and returns the expected value from Standing. The map holds
+// the expected values by relay index; the string is expected for all relays that are not in the map.
 func (w *world) requireStandings(usual string, others map[int]string) {
 	w.t.Helper()
 	for i, r := range w.relay {
@@ -277,8 +278,8 @@ func (w *world) requireConvictedOnly(guilty ...protocols.NodeID) {
 	}
 }
 
-// terms returns the terms in which a relay was a member.
-func (w *world) terms(id protocols.NodeID) (terms []uint64) {
+// membershipTerms returns the terms in which a relay was in the roster.
+func (w *world) membershipTerms(id protocols.NodeID) (terms []uint64) {
 	for term := range w.reports[0].Term + 1 {
 		if slices.Contains(w.rosters[term].Members, id) {
 			terms = append(terms, term)
@@ -287,12 +288,13 @@ func (w *world) terms(id protocols.NodeID) (terms []uint64) {
 	return terms
 }
 
-// minMemberPercent runs through a range of terms, and returns the percentage in which the worst-off relay gossips.
+// minMemberPercent runs the terms in [first, end). It computes the percentage of those terms in which each relay
+// gossips, and returns the lowest percentage.
 func (w *world) minMemberPercent(first, end int) int {
 	terms := make([]int, w.relays)
 	for term := first; term < end; term++ {
 		w.runTo(term, 5)
-		w.sent = nil
+		w.sentMessages = nil
 		for i, r := range w.relay {
 			if r.Standing() == Member {
 				terms[i]++
@@ -302,9 +304,9 @@ func (w *world) minMemberPercent(first, end int) int {
 	return 100 * slices.Min(terms) / (end - first)
 }
 
-// sentOf returns the sent messages of one type that satisfy a condition.
-func sentOf[M protocols.WireMessage](w *world, keep func(M) bool) (list []M) {
-	for _, m := range w.sent {
+// sentMessagesOfType returns the sent messages of one type that satisfy a condition.
+func sentMessagesOfType[M protocols.WireMessage](w *world, keep func(M) bool) (list []M) {
+	for _, m := range w.sentMessages {
 		if m, ok := m.(M); ok && keep(m) {
 			list = append(list, m)
 		}

@@ -21,12 +21,12 @@ import (
 )
 
 const (
-	maxSessions = 1024
-	maxLoops    = 4
+	maxSessions   = 1024
+	maxEventLoops = 4
 	// dialTimeout applies if the context has no deadline.
 	dialTimeout = 10 * time.Second
-	// dialGrace is how long Dial waits for the remaining replicas once a quorum is connected. The Quorum and Chain
-	// instances need all replicas, and would otherwise fall back to Backup for the first request.
+	// dialGrace is how long Dial waits for the remaining replicas once a quorum is connected. The fast protocols Quorum
+	// and Chain need all replicas, so without this wait the first request would fall back to the slower Backup.
 	dialGrace    = 250 * time.Millisecond
 	pollInterval = 10 * time.Millisecond
 )
@@ -41,13 +41,15 @@ type Conn struct {
 
 // Dial locks the identity and returns when a quorum of replicas is connected.
 func Dial(ctx context.Context, id *Identity) (*Conn, error) {
-	return dial(ctx, id, min(runtime.GOMAXPROCS(0), maxLoops), nil)
+	return dial(ctx, id, min(runtime.GOMAXPROCS(0), maxEventLoops), nil)
 }
 
-// DialOrdered is Dial with one event loop, so that all replicas receive the requests in the same order.
+// DialOrdered is like [Dial], but uses a single event loop, so that all replicas receive the requests in the same
+// order.
 func DialOrdered(ctx context.Context, id *Identity) (*Conn, error) { return dial(ctx, id, 1, nil) }
 
-// dial implements Dial. The client of each request in resend continues from that request's timestamp.
+// dial implements Dial. For each request in the parameter resend, it rewinds that request's client, so that the
+// client's next request reuses the original timestamp.
 func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Conn, err error) {
 	x, err := cluster.NewClientSystem(id.cluster, nil, id.node, id.logger, nil)
 	if err != nil {
@@ -83,7 +85,7 @@ func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Co
 		First: first, Count: min(id.grant.Count, maxSessions), Loops: loops,
 		New: func(self protocols.NodeID) protocols.Client {
 			client := x.Entry.NewClient(x.Config(self, id.cluster.Resolved()))
-			if self == first { // even an idle process must track the membership, before all members that it knows have left
+			if self == first { // track the membership even when idle, or all known members might leave unnoticed
 				return epoch.Attend(client)
 			}
 			return client
@@ -91,7 +93,7 @@ func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Co
 	}); err != nil {
 		return nil, err
 	}
-	if err := c.pool.rewind(resend); err != nil {
+	if err := c.pool.rewindTimestamps(resend); err != nil {
 		return nil, err
 	}
 	if err := host.Start(); errors.Is(err, disk.ErrLocked) {
@@ -116,14 +118,14 @@ func (c *Conn) connect(ctx context.Context) error {
 		return err
 	}
 	for end := time.Now().Add(dialGrace); ctx.Err() == nil && time.Now().Before(end); time.Sleep(pollInterval) {
-		if connected, _, members := c.replicas(); connected == members {
+		if connected, _, members := c.replicaCounts(); connected == members {
 			break
 		}
 	}
 	return nil
 }
 
-func (c *Conn) replicas() (connected, quorum, members int) {
+func (c *Conn) replicaCounts() (connected, quorum, members int) {
 	r, _ := c.system.Epoch()
 	return c.host.ConnectedOf(r.Group()), c.system.Entry.QuorumSize(len(r.Members), int(r.F)), len(r.Members)
 }
@@ -143,7 +145,7 @@ func (c *Conn) Authority() (*device.Authority, error) {
 
 // Ready reports whether a quorum of the current members is connected.
 func (c *Conn) Ready() bool {
-	connected, quorum, _ := c.replicas()
+	connected, quorum, _ := c.replicaCounts()
 	return connected >= quorum
 }
 
@@ -153,10 +155,10 @@ func (c *Conn) AwaitQuorum(ctx context.Context) error {
 	for !c.Ready() {
 		select {
 		case <-time.After(pollInterval):
-		case <-c.pool.stop.Done():
+		case <-c.pool.stopCtx.Done():
 			return ErrClosed
 		case <-ctx.Done():
-			connected, quorum, members := c.replicas()
+			connected, quorum, members := c.replicaCounts()
 			return fmt.Errorf("%d of %d replicas are connected, but %d are needed: %w; check edgebft cluster status, "+
 				"and that the identity is not revoked, expired or in use on another machine",
 				connected, members, quorum, context.Cause(ctx))
@@ -173,7 +175,8 @@ func (c *Conn) Acquire(ctx context.Context) (*Session, error) {
 	return c.pool.Acquire(ctx)
 }
 
-// Invoke returns the result of an operation. After any error but ErrOutcomeUnknown, the operation has not been sent.
+// Invoke submits an operation and returns its result. Any error other than ErrOutcomeUnknown means that the operation
+// was not sent.
 func (c *Conn) Invoke(ctx context.Context, op []byte) ([]byte, error) {
 	if len(op) > protocols.MaxOperation {
 		return nil, fmt.Errorf("%w: it has %d bytes and the limit is %d; split it",

@@ -4,7 +4,7 @@ package clusterclient
 
 import "errors"
 
-// ErrClusterVersion is the error of Conn.Authority.
+// ErrClusterVersion is returned by Conn.Authority if the cluster's version does not support devices.
 var ErrClusterVersion = errors.New("devices need cluster version 6; " +
 	"if the protocol supports reconfiguration, raise the version with: edgebft cluster upgrade")
 

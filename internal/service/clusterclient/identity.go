@@ -26,12 +26,13 @@ type Identity struct {
 	logger  *slog.Logger
 }
 
-// LoadIdentity reads a directory clients-N, or the node file in it. own adds protocols and may be nil.
+// LoadIdentity reads a client identity. path is a clients-N directory, or the node file in that directory. The
+// parameter own adds custom protocols, and may be nil.
 func LoadIdentity(path string, own *registry.Own, logger *slog.Logger) (*Identity, error) {
 	return load(path, own, logger, func(c *cluster.Cluster) []cluster.Grant { return c.Clients })
 }
 
-// LoadOperator is LoadIdentity for a directory operator-N.
+// LoadOperator is like [LoadIdentity], but for an operator-N directory.
 func LoadOperator(path string, own *registry.Own, logger *slog.Logger) (*Identity, error) {
 	return load(path, own, logger, func(c *cluster.Cluster) []cluster.Grant { return c.Operators })
 }
@@ -71,21 +72,22 @@ func load(
 	i := slices.IndexFunc(grants(id.cluster), func(g cluster.Grant) bool { return g.First == id.node.Node })
 	if i < 0 {
 		return nil, fmt.Errorf("%s is not a clients-N identity of this cluster, or %s is out of date; %s",
-			id.Dir, id.cluster.Path(cluster.EpochsFile), id.howToAdd())
+			id.Dir, id.cluster.Path(cluster.EpochsFile), id.creationHint())
 	}
 	id.grant = grants(id.cluster)[i]
 	return id, nil
 }
 
-// Owner returns the cluster id and the first client id, which together scope request timestamps.
+// Owner returns the cluster id and the identity's first client id. Request timestamps are meaningful only for this
+// pair.
 func (id *Identity) Owner() (clusterID, first int64) { return id.cluster.ID, id.grant.First }
 
-func (id *Identity) howToAdd() string {
+func (id *Identity) creationHint() string {
 	return fmt.Sprintf("to create an identity, run: edgebft cluster identity add %s clients-%d",
 		id.cluster.Dir, len(id.cluster.Clients))
 }
 
-// InUse returns ErrIdentityInUse with the remedy.
+// InUse returns an error that wraps ErrIdentityInUse and explains how to create another identity.
 func (id *Identity) InUse() error {
-	return fmt.Errorf("%s: %w; %s", id.Dir, ErrIdentityInUse, id.howToAdd())
+	return fmt.Errorf("%s: %w; %s", id.Dir, ErrIdentityInUse, id.creationHint())
 }

@@ -22,25 +22,26 @@ type PoolConfig struct {
 
 // Pool shares client ids among goroutines. Each id has at most one operation in flight.
 type Pool struct {
-	stop     context.Context
+	stopCtx  context.Context
 	sessions []Session     // by client id
 	inUse    chan struct{} // a semaphore
 
-	// free is a stack, so that a light load reuses the same few clients. Each protocol client must find a new leader by
-	// itself, often through a timeout.
-	mu   sync.Mutex
-	free []*Session
+	// freeSessions is a stack, so that a light load reuses the same few clients. This matters after a leader change,
+	// because each client must discover the new leader by itself, often through a timeout.
+	mu           sync.Mutex
+	freeSessions []*Session
 }
 
-// AddPool adds clients to a host that has not started. Calls return ErrClosed once stop is done.
+// AddPool adds a pool of clients to a host that has not started. Once the context is done, the pool's methods return
+// ErrClosed.
 func AddPool(stop context.Context, host *nettcp.Host, cfg PoolConfig) (*Pool, error) {
-	p := &Pool{stop: stop, sessions: make([]Session, cfg.Count), inUse: make(chan struct{}, cfg.Count)}
+	p := &Pool{stopCtx: stop, sessions: make([]Session, cfg.Count), inUse: make(chan struct{}, cfg.Count)}
 	loops := max(cfg.Loops, 1)
 	perLoop := (cfg.Count + loops - 1) / loops
 	for from := 0; from < cfg.Count; from += perLoop {
-		l := &eventLoop{host: host, first: cfg.First + protocols.NodeID(from)}
+		l := &eventLoop{host: host, firstClientID: cfg.First + protocols.NodeID(from)}
 		if err := host.AddClients(nettcp.ClientsSpec{
-			First: l.first, Count: min(perLoop, cfg.Count-from),
+			First: l.firstClientID, Count: min(perLoop, cfg.Count-from),
 			New: func(id protocols.NodeID) protocols.Client {
 				s := &p.sessions[id-cfg.First]
 				*s = Session{pool: p, loop: l, id: id, result: make(chan protocols.Completion, 1)}
@@ -56,7 +57,7 @@ func AddPool(stop context.Context, host *nettcp.Host, cfg PoolConfig) (*Pool, er
 	}
 	for rank := perLoop - 1; rank >= 0; rank-- { // neighbours in the stack belong to different loops
 		for i := rank; i < cfg.Count; i += perLoop {
-			p.free = append(p.free, &p.sessions[i])
+			p.freeSessions = append(p.freeSessions, &p.sessions[i])
 		}
 	}
 	return p, nil
@@ -64,7 +65,7 @@ func AddPool(stop context.Context, host *nettcp.Host, cfg PoolConfig) (*Pool, er
 
 // Acquire waits for a free client id.
 func (p *Pool) Acquire(ctx context.Context) (*Session, error) {
-	if p.stop.Err() != nil {
+	if p.stopCtx.Err() != nil {
 		return nil, ErrClosed
 	}
 	if ctx.Err() != nil {
@@ -72,21 +73,21 @@ func (p *Pool) Acquire(ctx context.Context) (*Session, error) {
 	}
 	select {
 	case p.inUse <- struct{}{}:
-	case <-p.stop.Done():
+	case <-p.stopCtx.Done():
 		return nil, ErrClosed
 	case <-ctx.Done():
 		return nil, fmt.Errorf("all %d client ids are waiting for results: %w", len(p.sessions), context.Cause(ctx))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := p.free[len(p.free)-1]
-	p.free = p.free[:len(p.free)-1]
+	s := p.freeSessions[len(p.freeSessions)-1]
+	p.freeSessions = p.freeSessions[:len(p.freeSessions)-1]
 	return s, nil
 }
 
 func (p *Pool) put(s *Session) {
 	p.mu.Lock()
-	p.free = append(p.free, s)
+	p.freeSessions = append(p.freeSessions, s)
 	p.mu.Unlock()
 	<-p.inUse
 }

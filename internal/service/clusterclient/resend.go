@@ -22,10 +22,10 @@ type Request struct {
 
 // Resent is the outcome of Resend.
 type Resent struct {
-	// Results lacks the requests that got no result within the timeout.
+	// Results maps each answered request to its result. Requests that timed out are absent.
 	Results map[protocols.RequestKey][]byte
-	// Ordering reports that the cluster kept executing other requests while results were missing. It distinguishes
-	// results that the replicas have discarded from an outage.
+	// Ordering is true if the cluster kept executing other requests while results were missing. The missing results
+	// were then discarded by the replicas, and not delayed by an outage.
 	Ordering bool
 }
 
@@ -63,7 +63,7 @@ func Resend(ctx context.Context, id *Identity, requests []Request, timeout time.
 		})
 	}
 	probes := make(chan int)
-	go func() { probes <- probe(waiting, c.pool.spare(requests), timeout/(maxProbes+1)) }()
+	go func() { probes <- probe(waiting, c.pool.spareSession(requests), timeout/(maxProbes+1)) }()
 	wg.Wait()
 	cancel()
 	ordering := <-probes >= minProbes
@@ -85,8 +85,8 @@ func probe(ctx context.Context, s *Session, interval time.Duration) (executed in
 	return executed
 }
 
-// spare returns a session that none of the requests uses, or nil.
-func (p *Pool) spare(requests []Request) *Session {
+// spareSession returns a session that none of the requests uses, or nil.
+func (p *Pool) spareSession(requests []Request) *Session {
 	for i := range p.sessions {
 		if s := &p.sessions[i]; !slices.ContainsFunc(requests, func(r Request) bool { return r.Key.Client == s.id }) {
 			return s
@@ -96,7 +96,7 @@ func (p *Pool) spare(requests []Request) *Session {
 }
 
 // ReserveSpare keeps one client id free at all times, for the no-ops of a later Resend. Call it once, before Acquire.
-// It returns the number of the other ids.
+// It returns the number of ids that remain available.
 func (c *Conn) ReserveSpare() int {
 	if len(c.pool.sessions) > 1 {
 		c.pool.inUse <- struct{}{}
@@ -104,8 +104,9 @@ func (c *Conn) ReserveSpare() int {
 	return cap(c.pool.inUse) - len(c.pool.inUse)
 }
 
-// rewind resets the timestamps so that each request is the next request of its client. The host must not have started.
-func (p *Pool) rewind(requests []Request) error {
+// rewindTimestamps resets the timestamps so that each request is the next request of its client. The host must not have
+// started.
+func (p *Pool) rewindTimestamps(requests []Request) error {
 	for _, r := range requests {
 		s := p.session(r.Key.Client)
 		if s == nil || s.client.timestamp != 0 || r.Key.Timestamp < 2 {

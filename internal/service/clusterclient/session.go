@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Session is the exclusive use of a client id for one operation. Replicas cache the last result of each client id, so
-// Resend can fetch it until the session is released.
+// Session reserves a client id for one operation. Replicas cache the last result of each client id, so Resend can
+// recover the result as long as the session has not been released.
 type Session struct {
 	pool     *Pool
 	loop     *eventLoop
@@ -41,10 +41,10 @@ func (s *Session) Invoke(ctx context.Context, op []byte) ([]byte, error) {
 	select {
 	case c := <-s.result:
 		s.inFlight, s.view = false, c.View
-		return bytes.Clone(c.Result), nil // it points into a message
+		return bytes.Clone(c.Result), nil // c.Result aliases a message buffer
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, context.Cause(ctx))
-	case <-s.pool.stop.Done():
+	case <-s.pool.stopCtx.Done():
 		return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, ErrClosed)
 	}
 }
@@ -64,7 +64,7 @@ func (s *Session) Release() {
 		case <-s.result:
 			s.inFlight = false
 			s.pool.put(s)
-		case <-s.pool.stop.Done():
+		case <-s.pool.stopCtx.Done():
 		}
 	}()
 }
@@ -93,8 +93,8 @@ func (c *countingClient) Invoke(id uint64, op []byte) {
 
 // eventLoop passes operations to one event loop of the host in batches, so that most callers block only once.
 type eventLoop struct {
-	host  *nettcp.Host
-	first protocols.NodeID
+	host          *nettcp.Host
+	firstClientID protocols.NodeID
 
 	mu    sync.Mutex
 	queue []*Session
@@ -106,7 +106,7 @@ func (l *eventLoop) submit(s *Session) {
 	first := len(l.queue) == 1
 	l.mu.Unlock()
 	if first {
-		l.host.Do(l.first, l.drain)
+		l.host.Do(l.firstClientID, l.drain)
 	}
 }
 
@@ -114,7 +114,7 @@ func (l *eventLoop) drain(env protocols.LoadEnv) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.queue {
-		env.Invoke(int(s.id-l.first), 0, s.op)
+		env.Invoke(int(s.id-l.firstClientID), 0, s.op)
 		s.op = nil
 	}
 	l.queue = l.queue[:0]

@@ -47,7 +47,8 @@ func Open(ctx context.Context, dir string, own *registry.Own, logger *slog.Logge
 	if _, err := os.Stat(operator); err != nil {
 		return nil, exit.Errorf(exit.Usage, "%s is missing; %w", operator, clusterclient.ErrClusterVersion)
 	}
-	// A reconfiguration releases the operator's identity between its steps, and fails if it is taken meanwhile.
+	// Lock out concurrent reconfigurations. A reconfiguration releases the operator's identity between its steps, and
+	// would fail if this command took the identity then.
 	release, err := (&deploy.Cluster{Cluster: &node.Cluster{Dir: dir}}).Reserve()
 	if err != nil {
 		return nil, err
@@ -62,13 +63,13 @@ func Open(ctx context.Context, dir string, own *registry.Own, logger *slog.Logge
 		release()
 		return nil, err
 	}
-	if err := a.read(ctx); err != nil {
+	if err := a.readRoster(ctx); err != nil {
 		return nil, errors.Join(err, a.Close())
 	}
 	return a, nil
 }
 
-func (a *Admin) read(ctx context.Context) error {
+func (a *Admin) readRoster(ctx context.Context) error {
 	_, err := device.ReadRoster(0, func(op []byte) ([]byte, error) { return a.invoke(ctx, op) }, a.Roster.add)
 	if err != nil && !errors.Is(err, device.ErrUnsupported) {
 		return err
@@ -94,8 +95,8 @@ func (a *Admin) Close() error {
 	return a.conn.Close()
 }
 
-// Submit orders entries, in changes of up to device.MaxEntries. It can be repeated after an interruption. If
-// approvals are missing, it writes ProposalFile and returns an error.
+// Submit sends the entries to the cluster, in batches of up to device.MaxEntries. It is safe to call again after an
+// interruption. If approvals are missing, it writes ProposalFile and returns an error.
 func (a *Admin) Submit(ctx context.Context, entries []device.Entry) error {
 	if a.Roster.CountNew(entries) == 0 {
 		return nil

@@ -16,17 +16,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-func publicOf(n byte) device.Key {
+func testPublicKey(n byte) device.Key {
 	seed := [ed25519.SeedSize]byte{n}
 	return device.Key(ed25519.NewKeyFromSeed(seed[:]).Public().(ed25519.PublicKey))
 }
 
 func TestTablesBecomeEntriesOrAreRefused(t *testing.T) {
 	var r Roster
-	r.add([]device.Entry{{Key: publicOf(1), Name: "old"}, {Key: publicOf(2), Name: "gone"}, {Key: publicOf(2)}})
+	r.add([]device.Entry{{Key: testPublicKey(1), Name: "old"}, {Key: testPublicKey(2), Name: "gone"}, {Key: testPublicKey(2)}})
 	pairs := []string{"ZERO", strings.Repeat("0", 64)}
 	for n := range byte(5) {
-		key := publicOf(n)
+		key := testPublicKey(n)
 		pairs = append(pairs, "K"+string('0'+n), hex.EncodeToString(key[:]))
 	}
 	for _, c := range []struct {
@@ -91,8 +91,8 @@ func TestPublicKeyGeneratesOnlyPrivateKeyFiles(t *testing.T) {
 
 func TestSubmitKeepsApprovalsOfAnotherChange(t *testing.T) {
 	a := &Admin{dir: t.TempDir()}
-	a.Authority = &device.Authority{Administrators: []protocols.Digest{publicOf(1), publicOf(2)}, Approvals: 2}
-	first, second := []device.Entry{{Key: publicOf(3), Name: "a"}}, []device.Entry{{Key: publicOf(4), Name: "b"}}
+	a.Authority = &device.Authority{Administrators: []protocols.Digest{testPublicKey(1), testPublicKey(2)}, Approvals: 2}
+	first, second := []device.Entry{{Key: testPublicKey(3), Name: "a"}}, []device.Entry{{Key: testPublicKey(4), Name: "b"}}
 	require.ErrorContains(t, a.Submit(t.Context(), second), "0 of 2")
 	require.ErrorContains(t, a.Submit(t.Context(), first), "0 of 2", "an unsigned proposal is replaced")
 
@@ -107,7 +107,7 @@ func TestSubmitKeepsApprovalsOfAnotherChange(t *testing.T) {
 }
 
 func TestProposalCollectsApprovalsForEveryChange(t *testing.T) {
-	a := &device.Authority{Cluster: 1<<63 - 1, Administrators: []protocols.Digest{publicOf(1), publicOf(2)}, Approvals: 2}
+	a := &device.Authority{Cluster: 1<<63 - 1, Administrators: []protocols.Digest{testPublicKey(1), testPublicKey(2)}, Approvals: 2}
 	p, path := newProposal(a, make([]device.Entry, device.MaxEntries+1)), filepath.Join(t.TempDir(), ProposalFile)
 	for n := range byte(3) {
 		require.NotEmpty(t, p.Missing())

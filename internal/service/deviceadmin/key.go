@@ -57,7 +57,8 @@ func PublicKey(path string, stdin io.Reader) (key ed25519.PublicKey, generated b
 		path)
 }
 
-// parseKey rejects points of small order, such as a key of zeros, for which anyone can sign.
+// parseKey parses a hexadecimal Ed25519 public key. It rejects points of small order, such as a key of zeros, because
+// anyone can forge their signatures.
 func parseKey(text string) (key device.Key, err error) {
 	b, err := hex.DecodeString(strings.TrimSpace(text))
 	if err != nil || len(b) != len(key) {

@@ -40,14 +40,16 @@ func (k *HexKey) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Proposal is a list of entries with the approvals that it has so far. It contains no private key.
+// Proposal is a list of device enrolments or revocations, with the administrators' approvals collected so far. It
+// contains no private key.
 type Proposal struct {
 	Schema         int             `json:"schema"`
 	Cluster        uint64          `json:"cluster,string"`
 	Administrators []HexKey        `json:"administrators"`
 	Approvals      int             `json:"approvals"`
 	Devices        []proposedEntry `json:"devices"`
-	// Signatures has, for each administrator who has approved, one signature per device.MaxEntries devices.
+	// Signatures maps each approving administrator to their signatures, one for each batch of device.MaxEntries
+	// devices.
 	Signatures map[HexKey][][]byte `json:"signatures"`
 }
 
@@ -96,7 +98,7 @@ func (p *Proposal) check() error {
 			return fmt.Errorf("%.80q is not a valid device name", d.Name)
 		}
 	}
-	messages := p.messages()
+	messages := p.messagesToSign()
 	for key, signatures := range p.Signatures {
 		if !slices.EqualFunc(messages, signatures, func(m, s []byte) bool { return ed25519.Verify(key[:], m, s) }) {
 			return fmt.Errorf("%x has not signed these devices", key)
@@ -119,14 +121,15 @@ func (p *Proposal) Entries() (entries []device.Entry) {
 	return entries
 }
 
-func (p *Proposal) messages() (list [][]byte) {
+func (p *Proposal) messagesToSign() (list [][]byte) {
 	for entries := range slices.Chunk(p.Entries(), device.MaxEntries) {
 		list = append(list, device.ChangeMessage(p.Cluster, entries))
 	}
 	return list
 }
 
-// Sign adds an approval, and reports whether the private key is an administrator's.
+// Sign adds an approval with the given private key. It returns false and adds nothing if the key is not an
+// administrator's.
 func (p *Proposal) Sign(seed [ed25519.SeedSize]byte) bool {
 	private := ed25519.NewKeyFromSeed(seed[:])
 	key := HexKey(private.Public().(ed25519.PublicKey))
@@ -134,7 +137,7 @@ func (p *Proposal) Sign(seed [ed25519.SeedSize]byte) bool {
 		return false
 	}
 	p.Signatures[key] = nil
-	for _, m := range p.messages() {
+	for _, m := range p.messagesToSign() {
 		p.Signatures[key] = append(p.Signatures[key], ed25519.Sign(private, m))
 	}
 	return true
@@ -153,7 +156,8 @@ func (p *Proposal) Missing() string {
 	return ""
 }
 
-// discardsApprovalsOf reports whether an administrator has signed old, but not p.
+// discardsApprovalsOf reports whether replacing the old proposal with p would lose an approval, because an
+// administrator has signed only the old proposal.
 func (p *Proposal) discardsApprovalsOf(old *Proposal) bool {
 	return old.Cluster == p.Cluster &&
 		slices.ContainsFunc(old.Signers(), func(k HexKey) bool { return p.Signatures[k] == nil })

@@ -17,7 +17,8 @@ type Device struct {
 	Revoked bool   `json:"revoked"`
 }
 
-// Roster is the operator's view of the devices. The replicas accept any entry; the checks here catch mistakes.
+// Roster is the operator's copy of the list of devices. The replicas accept any approved entry, so Roster's methods
+// check the operator's input for mistakes.
 type Roster struct {
 	// Devices is in the order of enrolment.
 	Devices []*Device
@@ -59,11 +60,11 @@ func (r *Roster) Enrolments(rows []Row) (entries []device.Entry, err error) {
 				"beginning with a letter or digit", row.Name, device.MaxName)
 		}
 		e := device.Entry{Key: key, Name: row.Name}
-		if conflict := earlier.conflict(e); err == nil && conflict != nil {
+		if conflict := earlier.checkConflict(e); err == nil && conflict != nil {
 			err = fmt.Errorf("an earlier row has the name %s or its key; give each device its own name and key", e.Name)
 		}
-		if err = cmp.Or(err, r.conflict(e)); err != nil {
-			return nil, row.wrap(err)
+		if err = cmp.Or(err, r.checkConflict(e)); err != nil {
+			return nil, row.wrapWithPosition(err)
 		}
 		if earlier.byKey[key] == nil {
 			earlier.add([]device.Entry{e})
@@ -73,7 +74,7 @@ func (r *Roster) Enrolments(rows []Row) (entries []device.Entry, err error) {
 	return entries, nil
 }
 
-func (r *Roster) conflict(e device.Entry) error {
+func (r *Roster) checkConflict(e device.Entry) error {
 	if d := r.byKey[e.Key]; d != nil && d.Revoked {
 		return fmt.Errorf("the key %s is revoked, which is permanent; generate a new key", d.Key)
 	} else if d != nil && d.Name != e.Name {
@@ -87,7 +88,8 @@ func (r *Roster) conflict(e device.Entry) error {
 	return nil
 }
 
-// Revocations returns the entries that revoke each row's key or, if the row has none, all keys of its name.
+// Revocations returns the entries that revoke the key in each row. A row without a key revokes all keys of the named
+// device.
 func (r *Roster) Revocations(rows []Row) (entries []device.Entry, err error) {
 	listed := make(map[device.Key]bool)
 	for _, row := range rows {
@@ -100,10 +102,10 @@ func (r *Roster) Revocations(rows []Row) (entries []device.Entry, err error) {
 				err = fmt.Errorf("the key %x belongs to %s, not to %.80q", key, d.Name, row.Name)
 			}
 			if keys = []device.Key{key}; err != nil {
-				return nil, row.wrap(err)
+				return nil, row.wrapWithPosition(err)
 			}
 		} else if len(keys) == 0 || row.Name == "" {
-			return nil, row.wrap(fmt.Errorf("%.80q is not an enrolled device; see edgebft cluster device list", row.Name))
+			return nil, row.wrapWithPosition(fmt.Errorf("%.80q is not an enrolled device; see edgebft cluster device list", row.Name))
 		}
 		for _, key := range keys {
 			if !listed[key] {

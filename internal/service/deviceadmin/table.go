@@ -18,18 +18,18 @@ const maxTableBytes = 128 << 20
 type Row struct {
 	Name, Key string
 
-	file string // empty for flags
+	file string // empty if the row comes from command-line flags
 	line int
 }
 
-func (r Row) wrap(err error) error {
+func (r Row) wrapWithPosition(err error) error {
 	if r.file == "" {
 		return err
 	}
 	return fmt.Errorf("%s:%d: %w", r.file, r.line, err)
 }
 
-// ReadTable reads a CSV file with the columns name and key. Unless needBoth is set, one of them suffices.
+// ReadTable reads a CSV file with the columns "name" and "key". If needBoth is false, either column suffices.
 func ReadTable(path string, needBoth bool) (rows []Row, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -42,7 +42,7 @@ func ReadTable(path string, needBoth bool) (rows []Row, err error) {
 	} else if len(data) > maxTableBytes {
 		return nil, fmt.Errorf("%s exceeds the limit of %d MiB; split it", path, maxTableBytes>>20)
 	}
-	name, key := 0, 1 // the reader requires column 0
+	name, key := 0, 1 // csvtable treats the column with index 0 as mandatory
 	if !needBoth && csvtable.CountColumns(data, "name") == 0 {
 		name, key = 1, 0
 	}

@@ -3,10 +3,10 @@
 // Package fedapi defines the JSON of a portal's routes under /v1/federation, for the portal and for the commands.
 package fedapi
 
-// ExchangePath is the route of the requests of package relay.
+// ExchangePath is the HTTP route that accepts a relay.Request.
 const ExchangePath = "/v1/federation/exchange"
 
-// Rules is the first version of the ledger rules with federations.
+// Rules is the minimum version of the ledger rules that supports federations.
 const Rules = 7
 
 // Roles of a ledger.
@@ -27,7 +27,8 @@ type Federation struct {
 	Applied     uint64  `json:"applied,string"`
 }
 
-// Peer returns the peer that was opened under the ledger's current chain id, or nil.
+// Peer returns the peer with the given chain id, or nil. It ignores peers that were opened under one of this ledger's
+// former chain ids.
 func (f *Federation) Peer(chain uint32) *Peer {
 	for i := range f.Peers {
 		if p := &f.Peers[i]; p.Chain == chain && !p.Former {

@@ -39,9 +39,9 @@ type HubProof struct {
 	Siblings string `json:"siblings" doc:"Concatenated, from the root down."`
 }
 
-// Fingerprint returns the hash that the operators of two ledgers compare. It also covers the current validators,
-// because the keys of retired founding validators could sign a different chain of epochs. It reads only the epochs of
-// s.
+// Fingerprint returns the hash that the operators of two ledgers compare to authenticate a ledger. It covers the
+// current validators as well as the founding validators, because retired founding keys could sign a different chain of
+// epochs. s need not contain a state.
 func Fingerprint(chain uint32, s *relay.Source) string {
 	first, last := s.Validators(0).Digest(), s.Validators(uint64(len(s.Links))).Digest()
 	head := binary.BigEndian.AppendUint32([]byte("BFTMKT/fingerprint/v1"), chain)
@@ -83,7 +83,7 @@ type Verified struct {
 	epochs *relay.Source
 }
 
-// Had reports whether an identity names this ledger in one of its epochs.
+// Had reports whether i matches this ledger's chain id and validators in the current epoch or an earlier epoch.
 func (v *Verified) Had(i federation.Identity) bool {
 	return i.Epoch <= v.Current.Epoch && v.epochs.Validators(i.Epoch).Identity(v.Current.Chain) == i
 }
@@ -118,7 +118,7 @@ func (x *LedgerIdentity) Verify(fingerprint string) (*Verified, error) {
 	return v, nil
 }
 
-// decode returns a source without a state.
+// decode parses the epochs and the certificate into a relay.Source that has no ledger state.
 func (x *LedgerIdentity) decode() (*relay.Source, error) {
 	if x.Version != identityVersion {
 		return nil, fmt.Errorf("version %d; this release reads version %d", x.Version, identityVersion)

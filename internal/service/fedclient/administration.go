@@ -30,13 +30,13 @@ func inspect(ctx context.Context, c *client.Client, fingerprint *string) (l ledg
 		return l, err
 	}
 	if l.identity, err = identity.Verify(*cmp.Or(fingerprint, &l.Fingerprint)); err != nil {
-		return l, refuse("%s: %w", c.URL(), err)
+		return l, usageErrorf("%s: %w", c.URL(), err)
 	}
 	l.Chain = identity.Chain
 	return l, nil
 }
 
-// checkHub returns an error unless the ledger can open a site with that chain id and supply.
+// checkHub returns an error unless l can act as the hub of a new site with the given chain id and backing.
 func (l ledger) checkHub(site uint32, backing uint64) error {
 	free := l.Supply
 	for _, p := range l.Peers {
@@ -44,23 +44,24 @@ func (l ledger) checkHub(site uint32, backing uint64) error {
 	}
 	switch {
 	case l.Chain == site:
-		return refuse("the hub and the site both have the chain id %d; check the addresses of the portals", site)
+		return usageErrorf("the hub and the site both have the chain id %d; check the addresses of the portals", site)
 	case l.Role == fedapi.RoleSite:
-		return refuse("chain %d is a site, so it cannot be a hub", l.Chain)
+		return usageErrorf("chain %d is a site, so it cannot be a hub", l.Chain)
 	case l.Peer(site) != nil && !l.Peer(site).Frozen:
-		return refuse("chain %d is already open at this hub, and cannot be opened twice; "+
+		return usageErrorf("chain %d is already open at this hub, and cannot be opened twice; "+
 			"a further site needs a genesis with its own chain id", site)
 	case l.Peer(site) != nil:
-		return refuse("the hub has frozen chain %d, and a chain id cannot be opened twice; "+
+		return usageErrorf("the hub has frozen chain %d, and a chain id cannot be opened twice; "+
 			"restoring a backup gives a ledger a new id", site)
 	case backing > free:
-		return refuse("the site has %d tokens, but the hub has only %d left to back them", backing, free)
+		return usageErrorf("the site has %d tokens, but the hub has only %d left to back them", backing, free)
 	}
 	return nil
 }
 
-// JoinTerms returns the transaction with which a site joins a hub. The site signs first: its ledger rejects a backing
-// other than its supply, so its certified state then proves that supply to the hub.
+// JoinTerms returns the transaction with which a site joins a hub. The site must execute it before the hub does. The
+// site's ledger accepts the transaction only if the backing equals the site's money supply, so the site's certified
+// state then proves that supply to the hub.
 func JoinTerms(
 	ctx context.Context, sitePortal, hubPortal *client.Client, hubFingerprint string,
 ) (*market.SiteOpen, error) {
@@ -73,13 +74,15 @@ func JoinTerms(
 	case err != nil:
 		return nil, err
 	case site.Role == fedapi.RoleHub:
-		return nil, refuse("chain %d is a hub, so it cannot be a site; --portal must name the site's portal", site.Chain)
+		return nil, usageErrorf("chain %d is a hub, so it cannot be a site; --portal must name the site's portal",
+			site.Chain)
 	case site.Hub() != nil:
-		return nil, refuse("this site has already joined the hub %d", site.Hub().Chain)
+		return nil, usageErrorf("this site has already joined the hub %d", site.Hub().Chain)
 	case site.Peer(hub.Chain) != nil:
-		return nil, refuse("this site has frozen the hub %d; restore the site from a new backup to join it again", hub.Chain)
+		return nil, usageErrorf("this site has frozen the hub %d; restore the site from a new backup to join it again",
+			hub.Chain)
 	}
-	return siteOpen(federation.Terms{
+	return siteOpenTx(federation.Terms{
 		Hub: hub.identity.Current, Site: site.identity.Current, Backing: site.Supply, Window: federation.MaxWindow,
 	}), hub.checkHub(site.Chain, site.Supply)
 }
@@ -90,26 +93,28 @@ func OpenTerms(
 ) (*market.SiteOpen, error) {
 	site, err := x.Verify(fingerprint)
 	if err != nil {
-		return nil, refuse("%w", err)
+		return nil, usageErrorf("%w", err)
 	}
 	if site.Hub == nil || site.Hub.Frozen {
 		return nil,
-			refuse("chain %d has not joined a hub; its administrators run edgebft portal federation join first", x.Chain)
+			usageErrorf("chain %d has not joined a hub; its administrators run edgebft portal federation join first",
+				x.Chain)
 	}
 	hub, err := inspect(ctx, hubPortal, nil)
 	switch t := site.Hub.Terms; {
 	case err != nil:
 		return nil, err
 	case t.Hub.Chain != hub.Chain:
-		return nil, refuse("the site has joined chain %d, but --portal serves chain %d", t.Hub.Chain, hub.Chain)
+		return nil, usageErrorf("the site has joined chain %d, but --portal serves chain %d", t.Hub.Chain, hub.Chain)
 	case !hub.identity.Had(t.Hub) || !site.Had(t.Site):
-		return nil, refuse("the terms of chain %d name the wrong validators, so no payment could be proven", x.Chain)
+		return nil, usageErrorf("the terms of chain %d name the wrong validators, so no payment could be proven",
+			x.Chain)
 	default:
-		return siteOpen(t), hub.checkHub(x.Chain, t.Backing)
+		return siteOpenTx(t), hub.checkHub(x.Chain, t.Backing)
 	}
 }
 
-func siteOpen(t federation.Terms) *market.SiteOpen {
+func siteOpenTx(t federation.Terms) *market.SiteOpen {
 	return &market.SiteOpen{
 		Hub: t.Hub.Chain, HubEpoch: t.Hub.Epoch, HubValidators: t.Hub.Validators,
 		Site: t.Site.Chain, SiteEpoch: t.Site.Epoch, SiteValidators: t.Site.Validators,
@@ -120,28 +125,28 @@ func siteOpen(t federation.Terms) *market.SiteOpen {
 // CheckSponsor returns an error unless the sender of a hub's SiteOpen can pay the backing.
 func CheckSponsor(ctx context.Context, c *client.Client, x *market.Tx, backing uint64) error {
 	a, err := accountOf(ctx, c, x.Sender)
-	if err == nil && !a.covers(backing, x.Fee) {
-		return refuse("the first signer pays the backing of %d tokens and %d in fees, but account %d has %d; "+
+	if err == nil && !a.canPay(backing, x.Fee) {
+		return usageErrorf("the first signer pays the backing of %d tokens and %d in fees, but account %d has %d; "+
 			"transfer the rest to it first", backing, x.Fee, x.Sender, a.Balance)
 	}
 	return err
 }
 
-// CheckFreeze returns a peer that can be frozen.
+// CheckFreeze returns the peer with the given chain id, or an error if that peer is unknown or already frozen.
 func CheckFreeze(ctx context.Context, c *client.Client, peer uint32) (*fedapi.Peer, error) {
-	rows, err := rowsOf(ctx, c, peer)
+	rows, err := fetchPeerRows(ctx, c, peer)
 	if err != nil {
 		return nil, err
 	}
 	if i := slices.IndexFunc(rows, func(p fedapi.Peer) bool { return !p.Frozen }); i >= 0 {
 		return &rows[i], nil
 	}
-	return nil, refuse("chain %d is already frozen", peer)
+	return nil, usageErrorf("chain %d is already frozen", peer)
 }
 
 // CheckPayout returns an error if the ledger would reject a payout.
 func CheckPayout(ctx context.Context, c *client.Client, p *market.UnclaimedPay) error {
-	rows, err := rowsOf(ctx, c, p.Peer)
+	rows, err := fetchPeerRows(ctx, c, p.Peer)
 	if err != nil {
 		return err
 	}
@@ -150,7 +155,7 @@ func CheckPayout(ctx context.Context, c *client.Client, p *market.UnclaimedPay) 
 		unclaimed += row.Unclaimed
 	}
 	if p.Amount > unclaimed {
-		return refuse("cannot pay out %d tokens: chain %d has %d unclaimed", p.Amount, p.Peer, unclaimed)
+		return usageErrorf("cannot pay out %d tokens: chain %d has %d unclaimed", p.Amount, p.Peer, unclaimed)
 	}
 	_, err = accountOf(ctx, c, p.To)
 	return err

@@ -21,7 +21,7 @@ type Sent struct {
 	Checked bool `json:"checked"`
 }
 
-// Pay sends money to another ledger. If the hub cannot be reached, it prints a warning and sends it nevertheless.
+// Pay sends money to another ledger. If the hub is unreachable, Pay prints a warning and still sends the payment.
 func Pay(ctx context.Context, c *client.Client, seed [32]byte, p *market.RemoteTransfer) (*Sent, error) {
 	sender, err := c.Account(ctx, seed)
 	if err != nil {
@@ -35,7 +35,7 @@ func Pay(ctx context.Context, c *client.Client, seed [32]byte, p *market.RemoteT
 	case err != nil:
 		return nil, err
 	case d.State == fedapi.DestinationRefused:
-		return nil, refuse("cannot pay to chain %d: %s", p.Chain, d.Detail)
+		return nil, usageErrorf("cannot pay to chain %d: %s", p.Chain, d.Detail)
 	case d.State != fedapi.DestinationOpen:
 		warn.Printf(ctx, "could not check that chain %d accepts payments: %s. The payment stays pending until it "+
 			"reaches the hub, which returns it if that site is unknown or frozen.", p.Chain, d.Detail)
@@ -60,11 +60,11 @@ func checkSender(ctx context.Context, c *client.Client, sender *client.Account, 
 	switch err = errors.Join(err, c.Get(ctx, "/v1/params", &rules)); {
 	case err != nil:
 		return err
-	case !a.covers(amount, sender.Fee()):
-		return refuse("cannot pay %d tokens and %d in fees: account %d has %d",
+	case !a.canPay(amount, sender.Fee()):
+		return usageErrorf("cannot pay %d tokens and %d in fees: account %d has %d",
 			amount, sender.Fee(), sender.Number, a.Balance)
 	case a.Open >= rules.Params.MaxOpen:
-		return refuse("account %d has %d pending payments and other open objects, which is the limit (open_objects); "+
+		return usageErrorf("account %d has %d pending payments and other open objects, which is the limit (open_objects); "+
 			"wait until some have ended", sender.Number, a.Open)
 	}
 	return nil

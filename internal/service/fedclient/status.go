@@ -17,29 +17,31 @@ import (
 	"github.com/edgebft/edgebft/portal/client"
 )
 
-func refuse(format string, args ...any) error { return exit.Errorf(exit.Usage, format, args...) }
+func usageErrorf(format string, args ...any) error { return exit.Errorf(exit.Usage, format, args...) }
 
 func hasStatus(err error, status int) bool {
 	var p *client.Problem
 	return errors.As(err, &p) && p.Status == status
 }
 
-// get reads a route that every portal with federations has.
+// get fetches and decodes a federation route. Every portal that supports federations has these routes, so status 404 is
+// reported as a wrong URL or an outdated portal.
 func get[T any](ctx context.Context, c *client.Client, path string) (*T, error) {
 	x := new(T)
 	switch err := c.Get(ctx, path, x); {
 	case hasStatus(err, http.StatusNotFound):
-		return nil, refuse("%s has no route %s; check the URL, or restart that portal with this release", c.URL(), path)
+		return nil, usageErrorf("%s has no route %s; check the URL, or restart that portal with this release", c.URL(),
+			path)
 	case hasStatus(err, http.StatusConflict):
-		return nil, refuse("%s: %w", c.URL(), err)
+		return nil, usageErrorf("%s: %w", c.URL(), err)
 	case err != nil:
 		return nil, err
 	}
 	return x, nil
 }
 
-// list reads all pages of a list.
-func list[T any](ctx context.Context, c *client.Client, path string) ([]T, error) {
+// getAllPages reads all pages of a list.
+func getAllPages[T any](ctx context.Context, c *client.Client, path string) ([]T, error) {
 	all := []T{}
 	for after := "0"; after != ""; {
 		page, err := get[struct {
@@ -69,26 +71,28 @@ func Payments(ctx context.Context, c *client.Client, number uint64) ([]fedapi.Re
 	if _, err := accountOf(ctx, c, number); err != nil {
 		return nil, err
 	}
-	return list[fedapi.RemotePayment](ctx, c, fmt.Sprintf("/v1/accounts/%d/payments", number))
+	return getAllPages[fedapi.RemotePayment](ctx, c, fmt.Sprintf("/v1/accounts/%d/payments", number))
 }
 
 // Backlog returns the packets that a peer has not acknowledged.
 func Backlog(ctx context.Context, c *client.Client, peer uint32) ([]fedapi.Packet, error) {
-	if _, err := rowsOf(ctx, c, peer); err != nil {
+	if _, err := fetchPeerRows(ctx, c, peer); err != nil {
 		return nil, err
 	}
-	return list[fedapi.Packet](ctx, c, fmt.Sprint("/v1/federation/backlog/", peer))
+	return getAllPages[fedapi.Packet](ctx, c, fmt.Sprint("/v1/federation/backlog/", peer))
 }
 
-// rowsOf returns a peer's row under each chain id that the ledger has had.
-func rowsOf(ctx context.Context, c *client.Client, peer uint32) ([]fedapi.Peer, error) {
+// fetchPeerRows returns the ledger's entries for a peer. There can be one entry for each chain id that the ledger has
+// had.
+func fetchPeerRows(ctx context.Context, c *client.Client, peer uint32) ([]fedapi.Peer, error) {
 	f, err := Status(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	rows := slices.DeleteFunc(f.Peers, func(p fedapi.Peer) bool { return p.Chain != peer })
 	if len(rows) == 0 {
-		return nil, refuse("chain %d is not a peer of this ledger; edgebft portal federation status lists them", peer)
+		return nil, usageErrorf("chain %d is not a peer of this ledger; edgebft portal federation status lists them",
+			peer)
 	}
 	return rows, nil
 }
@@ -100,11 +104,11 @@ type account struct {
 
 func accountOf(ctx context.Context, c *client.Client, number uint64) (a account, err error) {
 	if err = c.Get(ctx, fmt.Sprint("/v1/accounts/", number), &a); hasStatus(err, http.StatusNotFound) {
-		err = refuse("account %d does not exist; check the number", number)
+		err = usageErrorf("account %d does not exist; check the number", number)
 	}
 	return a, err
 }
 
-func (a account) covers(amount uint64, fee uint32) bool {
+func (a account) canPay(amount uint64, fee uint32) bool {
 	return a.Balance >= amount && a.Balance-amount >= uint64(fee)
 }

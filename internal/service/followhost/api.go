@@ -28,12 +28,13 @@ import (
 const (
 	// Concurrent requests per route, which bound the memory for bodies and results.
 	maxQueries, maxInvocations, maxSubscribers = 64, 16, 64
-	// maxWaitingQueries is the number of queries that may wait for the state to meet their Demand.
+	// maxWaitingQueries is the maximum number of queries that may be waiting for the state to become fresh enough.
 	maxWaitingQueries = 48
 	maxQueryBytes     = 64 << 10
 	// resultTimeout bounds the wait for the follower, and transferTimeout the time to write its response.
 	resultTimeout, transferTimeout = 45 * time.Second, time.Minute
-	// firstSubscriber is the first of the ids under which the follower serves HTTP callers. No node has these ids.
+	// firstSubscriber is the start of the range of pseudo node ids that identify HTTP callers to the follower. No real
+	// node has such an id.
 	firstSubscriber = enrol.FirstLeaf + enrol.LeafIDs
 
 	proofPath, sessionPath = "/v1/proof", "/v1/session"
@@ -68,7 +69,7 @@ type API struct {
 }
 
 // SkippedQueries returns the number of queries that were not run because their callers had gone or waited too long.
-func (a *API) SkippedQueries() uint64 { return a.queries.skipped.Load() }
+func (a *API) SkippedQueries() uint64 { return a.queries.skippedCount.Load() }
 
 // Answer is the response of /v1/query, /v1/proof and /v1/session.
 type Answer struct {
@@ -90,19 +91,20 @@ type Answer struct {
 // Register adds the routes to a server.
 func (a *API) Register(mux *http.ServeMux) {
 	a.queries = newQueryQueue(a.Logger)
-	query := a.route(maxQueries, "application/json", a.query)
+	query := a.limitedHandler(maxQueries, "application/json", a.serveQuery)
 	for _, path := range []string{"/v1/query", proofPath, sessionPath} {
 		mux.Handle("GET "+path, query)
 		mux.Handle("POST "+path, query)
 	}
-	mux.Handle("POST /v1/invoke", a.route(maxInvocations, "application/octet-stream", a.invoke))
-	mux.Handle("POST /v1/follow", a.route(maxSubscribers, "application/octet-stream", a.follow))
+	mux.Handle("POST /v1/invoke", a.limitedHandler(maxInvocations, "application/octet-stream", a.serveInvoke))
+	mux.Handle("POST /v1/follow", a.limitedHandler(maxSubscribers, "application/octet-stream", a.serveFollow))
 }
 
-// handler returns the body of a response. No two concurrent calls have the same slot.
+// handler serves a request and returns the response body. slot is a small index that is unique among the route's
+// concurrent requests.
 type handler func(w http.ResponseWriter, r *http.Request, slot int) ([]byte, error)
 
-func (a *API) route(limit int, contentType string, h handler) http.HandlerFunc {
+func (a *API) limitedHandler(limit int, contentType string, h handler) http.HandlerFunc {
 	busy := make([]atomic.Bool, limit)
 	serve := func(w http.ResponseWriter, r *http.Request) error {
 		if err := checkCaller(r, a.Loopback); err != nil {
@@ -134,7 +136,8 @@ func (a *API) route(limit int, contentType string, h handler) http.HandlerFunc {
 	}
 }
 
-// checkCaller rejects web pages and, if local is true, callers on other machines.
+// checkCaller rejects requests made by web pages. If the parameter local is true, it also rejects callers on other
+// machines.
 func checkCaller(r *http.Request, local bool) error {
 	if err := httpserver.RejectPages(r); err != nil || !local {
 		return err
@@ -146,8 +149,9 @@ func checkCaller(r *http.Request, local bool) error {
 	return httpserver.RequireLoopbackHost(r, "use 127.0.0.1")
 }
 
-// await calls start on the lane and waits until the lane has called done. It returns timeout if that does not happen.
-func (a *API) await(r *http.Request, timeout error, start func(done func([]byte, error))) ([]byte, error) {
+// runOnLaneAndWait runs the function start on the follower's event loop, and waits for the result that is passed to its
+// callback. If no result arrives in time, it returns the error given as timeout.
+func (a *API) runOnLaneAndWait(r *http.Request, timeout error, start func(done func([]byte, error))) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), resultTimeout)
 	defer cancel()
 	type outcome struct {
@@ -170,7 +174,7 @@ func (a *API) await(r *http.Request, timeout error, start func(done func([]byte,
 	}
 }
 
-func (a *API) query(w http.ResponseWriter, r *http.Request, _ int) ([]byte, error) {
+func (a *API) serveQuery(w http.ResponseWriter, r *http.Request, _ int) ([]byte, error) {
 	q, err := readQuery(w, r)
 	if err != nil {
 		return nil, err
@@ -186,7 +190,7 @@ func (a *API) query(w http.ResponseWriter, r *http.Request, _ int) ([]byte, erro
 		var unmet error
 		if queueErr = a.queries.run(r.Context(), a.Lane, func() {
 			if unmet = check(); unmet == nil {
-				body, readErr = a.read(q, r.URL.Path)
+				body, readErr = a.readState(q, r.URL.Path)
 			}
 		}); queueErr != nil {
 			return nil
@@ -202,15 +206,16 @@ func (a *API) query(w http.ResponseWriter, r *http.Request, _ int) ([]byte, erro
 	return body, readErr
 }
 
-// resemblesDemand matches likely misspellings of max_age and min_height: names that contain either half of one.
-var resemblesDemand = regexp.MustCompile(`(?i)^(max|min)([-_ .]|$)|^(max_?a|min_?h)|(^|[-_ .])age$|height$`)
+// misspeltDemandPattern matches likely misspellings of the URL parameters max_age and min_height, such as "maxage" or
+// "height".
+var misspeltDemandPattern = regexp.MustCompile(`(?i)^(max|min)([-_ .]|$)|^(max_?a|min_?h)|(^|[-_ .])age$|height$`)
 
-// readDemand rejects a misspelt demand, which would let stale data pass as fresh. It ignores other unknown parameters,
-// such as those that clients add to bypass caches.
+// readDemand parses the freshness parameters of a request. It rejects likely misspellings, because ignoring them would
+// let stale data pass as fresh. It ignores other unknown parameters, such as those that clients add to bypass caches.
 func readDemand(r *http.Request) (Demand, error) {
 	d, params, err := ParseDemand(r.URL.RawQuery, "max_age", "min_height")
 	for _, name := range slices.Sorted(maps.Keys(params)) {
-		if resemblesDemand.MatchString(name) {
+		if misspeltDemandPattern.MatchString(name) {
 			return d, fmt.Errorf("%.40q is not a valid parameter; use max_age or min_height", name)
 		}
 	}
@@ -230,8 +235,9 @@ func readQuery(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	return q, nil
 }
 
-// read runs on the lane, so the result and the certificate belong to the same state.
-func (a *API) read(q []byte, path string) (body []byte, err error) {
+// readState executes a query and returns the encoded Answer. It must run on the follower's event loop, so that the
+// result and the certificate belong to the same state.
+func (a *API) readState(q []byte, path string) (body []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = queryFailed.With("the application's method Query panicked: %v", p)
@@ -272,7 +278,7 @@ func (a *API) read(q []byte, path string) (body []byte, err error) {
 	return append(body, '\n'), err
 }
 
-func (a *API) invoke(w http.ResponseWriter, r *http.Request, _ int) ([]byte, error) {
+func (a *API) serveInvoke(w http.ResponseWriter, r *http.Request, _ int) ([]byte, error) {
 	if err := checkCaller(r, true); err != nil {
 		return nil, err
 	}
@@ -286,7 +292,7 @@ func (a *API) invoke(w http.ResponseWriter, r *http.Request, _ int) ([]byte, err
 	if err := follow.CheckOperation(op); err != nil {
 		return nil, httpserver.BadRequest.With("%v", err)
 	}
-	result, err := a.await(r, follow.ErrOutcomeUnknown, func(done func([]byte, error)) {
+	result, err := a.runOnLaneAndWait(r, follow.ErrOutcomeUnknown, func(done func([]byte, error)) {
 		a.Follower.Submit(op, func(result []byte, err error) { done(bytes.Clone(result), err) })
 	})
 	if errors.Is(err, follow.ErrOutcomeUnknown) {
@@ -295,7 +301,7 @@ func (a *API) invoke(w http.ResponseWriter, r *http.Request, _ int) ([]byte, err
 	return result, err
 }
 
-func (a *API) follow(w http.ResponseWriter, r *http.Request, slot int) ([]byte, error) {
+func (a *API) serveFollow(w http.ResponseWriter, r *http.Request, slot int) ([]byte, error) {
 	body, err := httpserver.ReadBody(w, r, "message", follow.MaxMessage)
 	if err != nil {
 		return nil, err
@@ -311,7 +317,7 @@ func (a *API) follow(w http.ResponseWriter, r *http.Request, slot int) ([]byte, 
 		}
 		timeout = httpserver.OutcomeUnknown.With("%v", follow.ErrOutcomeUnknown)
 	}
-	return a.await(r, timeout, func(done func([]byte, error)) {
+	return a.runOnLaneAndWait(r, timeout, func(done func([]byte, error)) {
 		from := firstSubscriber + protocols.NodeID(slot)
 		a.Follower.Serve(from, m, func(reply protocols.WireMessage) { done(follow.Encode(reply), nil) })
 	})

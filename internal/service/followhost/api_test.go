@@ -32,12 +32,12 @@ func newRegister() protocols.Application {
 	return app.NewApplication(nil, nil, protocols.Options{})
 }
 
-// firstByte is an application whose Query panics on an empty query.
-type firstByte struct{ protocols.Application }
+// firstByteApp is an application whose Query panics on an empty query.
+type firstByteApp struct{ protocols.Application }
 
-func (firstByte) Query(q []byte) []byte { return []byte{q[0]} }
+func (firstByteApp) Query(q []byte) []byte { return []byte{q[0]} }
 
-func direct(f func()) bool { f(); return true }
+func runDirectly(f func()) bool { f(); return true }
 
 // echo is a Follower that returns its input.
 type echo struct {
@@ -61,7 +61,7 @@ func (e *echo) Serve(from protocols.NodeID, m protocols.WireMessage, reply func(
 func newServer(f Follower, app protocols.Application, loopback bool) *http.ServeMux {
 	mux := http.NewServeMux()
 	machine := follow.NewMachine(app, smr.Certificate{Applied: 1}, nil)
-	(&API{Follower: f, Machine: machine, Lane: direct, Loopback: loopback}).Register(mux)
+	(&API{Follower: f, Machine: machine, Lane: runDirectly, Loopback: loopback}).Register(mux)
 	return mux
 }
 
@@ -75,7 +75,7 @@ func post(h http.Handler, path string, body []byte, change func(*http.Request)) 
 	return w
 }
 
-func header(key, value string) func(*http.Request) {
+func withHeader(key, value string) func(*http.Request) {
 	return func(r *http.Request) { r.Header.Set(key, value) }
 }
 
@@ -85,8 +85,8 @@ func TestAPIAcceptsOperationsOnlyFromLocalPrograms(t *testing.T) {
 		local, page bool
 	}{
 		"local program":        {local: true},
-		"cross-site form":      {change: header("Origin", "https://site.example"), page: true},
-		"page on another port": {change: header("Sec-Fetch-Site", "same-site"), page: true},
+		"cross-site form":      {change: withHeader("Origin", "https://site.example"), page: true},
+		"page on another port": {change: withHeader("Sec-Fetch-Site", "same-site"), page: true},
 		"DNS rebinding":        {change: func(r *http.Request) { r.Host = "localhost.site.example:8480" }},
 		"another machine":      {change: func(r *http.Request) { r.RemoteAddr = "192.0.2.1:5000" }},
 	} {
@@ -102,7 +102,7 @@ func TestAPIAcceptsOperationsOnlyFromLocalPrograms(t *testing.T) {
 		} {
 			for _, loopback := range []bool{false, true} {
 				f, want := new(echo), http.StatusOK
-				w := post(newServer(f, firstByte{}, loopback), route.path, route.body, caller.change)
+				w := post(newServer(f, firstByteApp{}, loopback), route.path, route.body, caller.change)
 				if caller.page || !caller.local && (loopback || route.submits) {
 					want = http.StatusForbidden
 					require.Zero(t, f.calls, "%s: %+v", name, route)
@@ -128,14 +128,14 @@ func TestAPIResponses(t *testing.T) {
 		{"/v1/query", strings.Repeat("q", maxQueryBytes+1), nil, nil, 413, "65536"},
 		{"/v1/proof", "key", nil, nil, 501, "no_proofs"},
 		{"/v1/invoke", "op", get, nil, 405, "Not Allowed"},
-		{"/v1/invoke", "op", header("Idempotency-Key", "k"), nil, 400, "edgebft gateway"},
+		{"/v1/invoke", "op", withHeader("Idempotency-Key", "k"), nil, 400, "edgebft gateway"},
 		{"/v1/invoke", "\x00edgebft/epoch/1", nil, nil, 400, "reserved"},
 		{"/v1/invoke", strings.Repeat("o", protocols.MaxOperation+1), nil, nil, 413, "1048576"},
 		{"/v1/invoke", "op", nil, errors.New("no quorum"), 503, "no quorum"},
 		{"/v1/invoke", "op", nil, follow.ErrOutcomeUnknown, 504, "outcome_unknown"},
 		{"/v1/follow", "text", nil, nil, 400, "not a valid message"},
 	} {
-		w := post(newServer(&echo{err: tc.err}, firstByte{}, true), tc.path, []byte(tc.body), tc.change)
+		w := post(newServer(&echo{err: tc.err}, firstByteApp{}, true), tc.path, []byte(tc.body), tc.change)
 		require.Contains(t, w.Body.String(), tc.want)
 		require.Equal(t, tc.status, w.Code, tc.want)
 	}

@@ -15,16 +15,18 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// logMagic names the format of a block log and its version. Records follow: the length and the CRC-32 of the body as
-// 32-bit big-endian integers, and the body. A body holds consecutive blocks: the certificate of the last one, whose
-// root vouches for all of them, and then each request as client, length (both varints) and operation.
+// logMagic begins a block log, and names its format and version. Records follow. Each record has the length and the
+// CRC-32 of its body, as 32-bit big-endian integers, and then the body.
+//
+// A body holds consecutive blocks. It begins with the last block's certificate, whose root authenticates all the
+// blocks. Each request follows as its client id (varint), length (varint) and operation.
 const logMagic = "edgebft follower log 1\n"
 
-const recordHeader = 8
+const recordHeaderBytes = 8
 
 var errCorruptRecord = errors.New("a record is corrupt")
 
-// batch is the body of a record.
+// batch collects consecutive blocks that are written as one record of the block log.
 type batch struct {
 	certificate smr.Certificate
 	requests    []byte // encoded
@@ -75,12 +77,12 @@ func readLog(file io.Reader, apply func(*smr.Certificate, []protocols.Request) e
 		return 0, fmt.Errorf("unknown format %q; this release reads %q", magic, logMagic)
 	}
 	for size = int64(len(logMagic)); ; {
-		header, ok := read(recordHeader)
+		header, ok := read(recordHeaderBytes)
 		if !ok {
 			return size, err
 		}
 		length := int64(binary.BigEndian.Uint32(header))
-		if length > maxUnsaved+maxCertificate {
+		if length > maxUnsavedBytes+maxCertificateBytes {
 			return size, errCorruptRecord
 		}
 		body, ok := read(length)
@@ -97,7 +99,7 @@ func readLog(file io.Reader, apply func(*smr.Certificate, []protocols.Request) e
 		if err := apply(&c, requests); err != nil {
 			return size, err
 		}
-		size += recordHeader + length
+		size += recordHeaderBytes + length
 	}
 }
 

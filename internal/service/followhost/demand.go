@@ -18,8 +18,8 @@ import (
 const (
 	defaultWait = 10 * time.Second
 	maxWait     = 30 * time.Second
-	// demandPoll is the interval at which a waiting read checks the state.
-	demandPoll = 20 * time.Millisecond
+	// demandPollInterval is the interval at which a waiting read checks the state.
+	demandPollInterval = 20 * time.Millisecond
 )
 
 // Demand is the freshness that a read requires of the state.
@@ -27,12 +27,13 @@ type Demand struct {
 	// MaxAge, if set, bounds the proved age at the time of the request.
 	MaxAge    *time.Duration
 	MinHeight uint64
-	// Wait is how long the read waits for such a state.
+	// Wait is how long the read waits for a state that satisfies MaxAge and MinHeight.
 	Wait time.Duration
 }
 
-// ParseDemand parses the URL parameters with the given names and the parameter wait, and returns the others. It rejects
-// a malformed query that names a demand, because ignoring the demand would let stale data pass as fresh.
+// ParseDemand parses a Demand from a URL query, and also returns the remaining parameters. maxAge and minHeight are the
+// names of the URL parameters for those fields; Wait is read from "wait". A malformed query that mentions maxAge or
+// minHeight is rejected, because ignoring it would let stale data pass as fresh.
 func ParseDemand(query, maxAge, minHeight string) (Demand, url.Values, error) {
 	params, err := url.ParseQuery(query)
 	if err != nil && (strings.Contains(query, maxAge) || strings.Contains(query, minHeight)) {
@@ -85,8 +86,8 @@ type Prover interface {
 	Demand(maxAge time.Duration) (met func() bool)
 }
 
-// Checker returns a function that returns an error while the follower's state does not meet the demand. It must run on
-// the follower's lane. The age counts from its first call.
+// Checker returns a check that fails while the follower's state does not satisfy d. The check must run on the
+// follower's event loop. MaxAge is relative to the check's first call.
 func (d Demand) Checker(f Prover) func() error {
 	var fresh func() bool
 	return func() error {
@@ -108,10 +109,11 @@ func (d Demand) Checker(f Prover) func() error {
 	}
 }
 
-// Waiters bounds the reads that wait for their demands, so that they cannot crowd out the others.
+// Waiters limits the number of reads that are waiting for a fresher state, so that they cannot crowd out other reads.
 type Waiters struct{ count atomic.Int32 }
 
-// Await calls check until it succeeds, for at most wait. It does not wait if limit reads are waiting already.
+// Await polls check until it succeeds or the given duration has passed. If the number of waiting reads has already
+// reached the limit, Await calls check only once.
 func (w *Waiters) Await(ctx context.Context, limit int32, wait time.Duration, check func() error) error {
 	err := check()
 	if err == nil {
@@ -125,7 +127,7 @@ func (w *Waiters) Await(ctx context.Context, limit int32, wait time.Duration, ch
 	defer cancel()
 	for ; err != nil; err = check() {
 		select {
-		case <-time.After(demandPoll):
+		case <-time.After(demandPollInterval):
 		case <-ctx.Done():
 			return fmt.Errorf("%w; waited for %v, so retry or read elsewhere", err, wait)
 		}

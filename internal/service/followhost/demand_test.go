@@ -17,23 +17,23 @@ import (
 	"github.com/edgebft/edgebft/internal/follow"
 )
 
-// lagging is a Follower whose state is a minute old until the given time, and current afterwards.
-type lagging struct {
+// laggingFollower is a Follower whose state is a minute old until the given time, and current afterwards.
+type laggingFollower struct {
 	echo
-	until       time.Time
-	unconfirmed error
+	lagsUntil  time.Time
+	confirmErr error
 }
 
-func (l *lagging) Confirmed() error { return l.unconfirmed }
+func (l *laggingFollower) Confirmed() error { return l.confirmErr }
 
-func (l *lagging) Status() follow.Status {
-	if time.Now().Before(l.until) {
+func (l *laggingFollower) Status() follow.Status {
+	if time.Now().Before(l.lagsUntil) {
 		return follow.Status{Applied: 1, ProvedAgeMS: new(int64(60_000))}
 	}
 	return follow.Status{Applied: 7, ProvedAgeMS: new(int64)}
 }
 
-func (l *lagging) Demand(maxAge time.Duration) func() bool {
+func (l *laggingFollower) Demand(maxAge time.Duration) func() bool {
 	return func() bool { return *l.Status().ProvedAgeMS <= maxAge.Milliseconds() }
 }
 
@@ -64,8 +64,8 @@ func TestReadWaitsForItsDemand(t *testing.T) {
 		{"wait=1h", nil, 400, "limit of 30s"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f := &lagging{until: time.Now().Add(3 * time.Second), unconfirmed: tc.unconfirmed}
-			w := post(newServer(f, firstByte{}, true), "/v1/query?"+tc.params, []byte("q"), nil)
+			f := &laggingFollower{lagsUntil: time.Now().Add(3 * time.Second), confirmErr: tc.unconfirmed}
+			w := post(newServer(f, firstByteApp{}, true), "/v1/query?"+tc.params, []byte("q"), nil)
 			require.Contains(t, w.Body.String(), tc.want)
 			require.Equal(t, tc.status, w.Code, tc.params)
 		})
@@ -74,7 +74,7 @@ func TestReadWaitsForItsDemand(t *testing.T) {
 
 func TestWaitingReadsDoNotCrowdOutOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server, done := newServer(new(echo), firstByte{}, true), make(chan string, maxQueries)
+		server, done := newServer(new(echo), firstByteApp{}, true), make(chan string, maxQueries)
 		for range maxQueries {
 			go func() { done <- post(server, "/v1/query?max_age=0&wait=1s", []byte("q"), nil).Body.String() }()
 		}
@@ -94,13 +94,13 @@ func TestAbandonedQueriesAreSkipped(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 		defer cancel()
 		for range 32 {
-			go func() { done <- q.run(ctx, direct, func() { ran++; <-time.After(time.Second) }) }()
+			go func() { done <- q.run(ctx, runDirectly, func() { ran++; <-time.After(time.Second) }) }()
 		}
 		for range 32 {
 			<-done
 		}
 		require.Equal(t, 2, ran)
-		require.EqualValues(t, 30, q.skipped.Load())
+		require.EqualValues(t, 30, q.skippedCount.Load())
 		require.Equal(t, 1, strings.Count(log.String(), "skipping queries"))
 		require.Equal(t, 1, strings.Count(log.String(), "a slow query"))
 	})

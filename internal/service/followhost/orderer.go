@@ -23,23 +23,24 @@ type Orderer struct {
 	Connected func() bool
 
 	env protocols.LoadEnv
-	// free is a stack, so that a light load reuses the same few clients. Each client must find a new leader by itself.
-	free        []int
+	// freeClients is a stack, so that a light load reuses the same few clients. This matters after a leader change,
+	// because each client must discover the new leader by itself.
+	freeClients []int
 	inFlight    []func([]byte, error) // by client
 	queue       []submission
 	queuedBytes int
 }
 
 type submission struct {
-	op   []byte
-	done func([]byte, error)
+	op     []byte
+	onDone func([]byte, error)
 }
 
 // Start implements protocols.Load.
 func (o *Orderer) Start(env protocols.LoadEnv, clients int) {
 	o.env, o.inFlight = env, make([]func([]byte, error), clients)
 	for client := clients - 1; client > 0; client-- {
-		o.free = append(o.free, client)
+		o.freeClients = append(o.freeClients, client)
 	}
 }
 
@@ -59,21 +60,21 @@ func (o *Orderer) Order(op []byte, done func(result []byte, err error)) {
 }
 
 func (o *Orderer) dispatch() {
-	if len(o.queue) == 0 || len(o.free) == 0 {
+	if len(o.queue) == 0 || len(o.freeClients) == 0 {
 		return
 	}
-	next, client := o.queue[0], o.free[len(o.free)-1]
+	next, client := o.queue[0], o.freeClients[len(o.freeClients)-1]
 	o.queue[0] = submission{}
-	o.queue, o.free = o.queue[1:], o.free[:len(o.free)-1]
+	o.queue, o.freeClients = o.queue[1:], o.freeClients[:len(o.freeClients)-1]
 	o.queuedBytes -= len(next.op)
-	o.inFlight[client] = next.done
+	o.inFlight[client] = next.onDone
 	o.env.Invoke(client, 0, next.op)
 }
 
 // Completed implements protocols.Load.
 func (o *Orderer) Completed(client int, c protocols.Completion) {
 	done := o.inFlight[client]
-	o.inFlight[client], o.free = nil, append(o.free, client)
+	o.inFlight[client], o.freeClients = nil, append(o.freeClients, client)
 	o.dispatch()
 	done(bytes.Clone(c.Result), nil)
 }

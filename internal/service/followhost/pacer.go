@@ -11,9 +11,9 @@ const (
 	// settleTime is how long the content must stay unchanged to count as settled. It exceeds the interval between a
 	// marketplace's clock ticks, even when gossip delivers them in bursts.
 	settleTime = 5 * time.Second
-	// earlyWrites is the size of the token bucket for writes that do not wait for the period. The bucket gains one token
-	// per period.
-	earlyWrites = 16
+	// maxEarlyWrites is the size of the token bucket for writes that do not wait for the period. The bucket gains one
+	// token per period.
+	maxEarlyWrites = 16
 )
 
 // Pacer decides when to write a file: once per period while its content keeps changing, and earlier if the content has
@@ -21,22 +21,23 @@ const (
 type Pacer struct {
 	Period time.Duration
 
-	changed, written time.Time
-	refilled         time.Time // when all early writes are available again
+	changedAt, writtenAt time.Time
+	bucketFullAt         time.Time // when all early writes are available again
 }
 
 // Changed records a change of the content.
-func (p *Pacer) Changed(now time.Time) { p.changed = now }
+func (p *Pacer) Changed(now time.Time) { p.changedAt = now }
 
-// Due reports whether the caller should write its unwritten content now. If so, it counts the write.
+// Due reports whether the caller should write its pending changes now. If Due returns true, it assumes that the write
+// takes place.
 func (p *Pacer) Due(now time.Time, urgent bool) bool {
-	if now.Sub(p.written) < p.Period {
-		debt := max(p.refilled.Sub(now), 0)
-		if !urgent && now.Sub(p.changed) < settleTime || debt/earlyWrites >= p.Period {
+	if now.Sub(p.writtenAt) < p.Period {
+		debt := max(p.bucketFullAt.Sub(now), 0)
+		if !urgent && now.Sub(p.changedAt) < settleTime || debt/maxEarlyWrites >= p.Period {
 			return false
 		}
-		p.refilled = now.Add(debt + p.Period)
+		p.bucketFullAt = now.Add(debt + p.Period)
 	}
-	p.written = now
+	p.writtenAt = now
 	return true
 }

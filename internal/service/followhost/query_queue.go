@@ -15,32 +15,35 @@ import (
 const (
 	// queueTimeout bounds the wait of a query for its turn.
 	queueTimeout = 10 * time.Second
-	// slowQuery is the duration from which a query is logged, at most once per warningPeriod.
-	slowQuery     = 500 * time.Millisecond
-	warningPeriod = time.Minute
+	// slowQueryThreshold is the minimum duration of a query that is logged as slow. At most one such warning is logged
+	// per warningPeriod.
+	slowQueryThreshold = 500 * time.Millisecond
+	warningPeriod      = time.Minute
 )
 
-// queryQueue passes one query at a time to the lane, so that blocks and health checks wait for at most one.
+// queryQueue passes one query at a time to the follower's event loop, so that blocks and health checks wait for at most
+// one query.
 type queryQueue struct {
-	turn    chan struct{} // a semaphore
-	logger  *slog.Logger
-	skipped atomic.Uint64
+	semaphore    chan struct{} // held while a query is on the event loop
+	logger       *slog.Logger
+	skippedCount atomic.Uint64
 
-	mu     sync.Mutex
-	warned map[string]time.Time // by message
+	mu           sync.Mutex
+	lastWarnedAt map[string]time.Time // by message
 }
 
 func newQueryQueue(logger *slog.Logger) *queryQueue {
-	return &queryQueue{turn: make(chan struct{}, 1), logger: logger, warned: make(map[string]time.Time)}
+	return &queryQueue{semaphore: make(chan struct{}, 1), logger: logger, lastWarnedAt: make(map[string]time.Time)}
 }
 
-// run calls query on the lane, unless the caller has gone or its turn does not come in time.
+// run executes a query on the follower's event loop. It skips the query if ctx is done, or queueTimeout passes, before
+// the query can start.
 func (q *queryQueue) run(ctx context.Context, lane Lane, query func()) error {
 	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
 	select {
-	case q.turn <- struct{}{}:
-		defer func() { <-q.turn }()
+	case q.semaphore <- struct{}{}:
+		defer func() { <-q.semaphore }()
 	case <-ctx.Done():
 		return q.skip()
 	}
@@ -55,7 +58,7 @@ func (q *queryQueue) run(ctx context.Context, lane Lane, query func()) error {
 		return ErrStopped
 	case began.IsZero():
 		return q.skip()
-	case time.Since(began) >= slowQuery:
+	case time.Since(began) >= slowQueryThreshold:
 		q.warn("a slow query delayed blocks and other reads; make the application's Query cheaper",
 			"took", time.Since(began).Round(time.Millisecond))
 	}
@@ -63,15 +66,15 @@ func (q *queryQueue) run(ctx context.Context, lane Lane, query func()) error {
 }
 
 func (q *queryQueue) skip() error {
-	q.warn("skipping queries whose callers have gone or have waited too long", "skipped", q.skipped.Add(1))
+	q.warn("skipping queries whose callers have gone or have waited too long", "skipped", q.skippedCount.Add(1))
 	return httpserver.Unavailable.With("the follower was busy for %v; retry, or send fewer or cheaper queries", queueTimeout)
 }
 
 func (q *queryQueue) warn(message string, details ...any) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.logger != nil && time.Since(q.warned[message]) >= warningPeriod {
-		q.warned[message] = time.Now()
+	if q.logger != nil && time.Since(q.lastWarnedAt[message]) >= warningPeriod {
+		q.lastWarnedAt[message] = time.Now()
 		q.logger.Warn(message, details...)
 	}
 }

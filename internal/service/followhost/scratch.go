@@ -14,8 +14,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxInMemory is the size up to which a state in transfer does not touch the disk.
-const maxInMemory = 8 << 20
+// maxInMemoryBytes is the maximum size of a transferred state that is kept in memory. Larger states move to a temporary
+// file.
+const maxInMemoryBytes = 8 << 20
 
 // Scratch holds the states that a follower fetches or serves. It is safe for concurrent use.
 type Scratch struct {
@@ -33,7 +34,7 @@ func NewScratch(newFile func() protocols.State, onError func(error)) *Scratch {
 	return &Scratch{newFile: newFile, onError: onError, now: func() time.Duration { return time.Since(created) }}
 }
 
-// NewState is follow.Config.NewState.
+// NewState implements follow.Config.NewState.
 func (s *Scratch) NewState() protocols.State {
 	return hoststate.InBackground(&scratchState{State: hoststate.InMemory(), owner: s})
 }
@@ -46,8 +47,8 @@ func (s *Scratch) CanStore() bool {
 	return s.retry.Ready(s.now())
 }
 
-// record updates the backoff after a temporary file has worked or failed.
-func (s *Scratch) record(err error) {
+// recordFileResult updates the backoff after a temporary file has worked or failed.
+func (s *Scratch) recordFileResult(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
@@ -65,7 +66,7 @@ type scratchState struct {
 }
 
 func (s *scratchState) Write(b []byte) (n int, err error) {
-	if memory := s.State; !s.onDisk && memory.Size()+int64(len(b)) > maxInMemory {
+	if memory := s.State; !s.onDisk && memory.Size()+int64(len(b)) > maxInMemoryBytes {
 		s.State, s.onDisk = s.owner.newFile(), true
 		_, err = io.Copy(s.State, io.NewSectionReader(memory, 0, memory.Size()))
 		memory.Release()
@@ -73,23 +74,24 @@ func (s *scratchState) Write(b []byte) (n int, err error) {
 	if err == nil && s.err == nil {
 		n, err = s.State.Write(b)
 	}
-	s.check(err)
+	s.recordFirstError(err)
 	return n, s.err
 }
 
-// ReadAt can reveal a full disk too, because a file buffers its last writes.
+// ReadAt implements io.ReaderAt, and records failures as Write does. The file buffers its last writes, so a full disk
+// may only show when it is read.
 func (s *scratchState) ReadAt(b []byte, offset int64) (int, error) {
 	n, err := s.State.ReadAt(b, offset)
-	if s.check(err); s.onDisk && !s.readBack && s.err == nil {
+	if s.recordFirstError(err); s.onDisk && !s.readBack && s.err == nil {
 		s.readBack = true
-		s.owner.record(nil)
+		s.owner.recordFileResult(nil)
 	}
 	return n, err
 }
 
-func (s *scratchState) check(err error) {
+func (s *scratchState) recordFirstError(err error) {
 	if s.err == nil && err != nil && !errors.Is(err, io.EOF) {
 		s.err = err
-		s.owner.record(err)
+		s.owner.recordFileResult(err)
 	}
 }

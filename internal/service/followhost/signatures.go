@@ -11,14 +11,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// maxSignatures bounds each of the two generations of Signatures.
+// maxSignatures is the maximum number of entries in each of the two generations of the signature cache.
 const maxSignatures = 1 << 13
 
 // Signatures caches valid signatures of certificates and transactions, so that the leaves in one process verify each
-// only once. All of them must follow the same cluster. The zero value is ready for concurrent use.
+// signature only once. All those leaves must follow the same cluster. The zero value is ready for concurrent use.
 type Signatures struct {
-	mu           sync.Mutex
-	recent, past map[signatureKey]bool
+	mu                           sync.Mutex
+	newGeneration, oldGeneration map[signatureKey]bool
 }
 
 // signatureKey is the cache key. It holds every input on which the validity of a signature depends.
@@ -33,23 +33,23 @@ type signatureKey struct {
 	path   string
 }
 
-func (s *Signatures) valid(c signatureKey, signature []byte, verify func() bool) bool {
+func (s *Signatures) verifyCached(c signatureKey, signature []byte, verify func() bool) bool {
 	if len(signature) != len(c.signature) {
 		return verify()
 	}
 	copy(c.signature[:], signature)
 	s.mu.Lock()
-	known := s.recent[c] || s.past[c]
+	known := s.newGeneration[c] || s.oldGeneration[c]
 	s.mu.Unlock()
 	if known || !verify() {
 		return known
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.recent == nil || len(s.recent) == maxSignatures {
-		s.recent, s.past = map[signatureKey]bool{}, s.recent
+	if s.newGeneration == nil || len(s.newGeneration) == maxSignatures {
+		s.newGeneration, s.oldGeneration = map[signatureKey]bool{}, s.newGeneration
 	}
-	s.recent[c] = true
+	s.newGeneration[c] = true
 	return true
 }
 
@@ -85,7 +85,8 @@ func (e cachingEnv) Auth() protocols.Auth {
 	return e.Env.Auth()
 }
 
-// cachingAuth embeds the concrete type to keep its optional methods.
+// cachingAuth verifies signatures through the cache. It embeds *auth.Auth instead of the interface, so that the
+// optional methods stay available.
 type cachingAuth struct {
 	*auth.Auth
 	cache *Signatures
@@ -93,7 +94,7 @@ type cachingAuth struct {
 
 func (a cachingAuth) VerifyApp(c protocols.SigCheck) bool {
 	signed := signatureKey{key: c.Key, digest: sha256.Sum256(c.Message), transaction: true, cofactored: c.Cofactored}
-	return a.cache.valid(signed, c.Signature, func() bool { return a.Auth.VerifyApp(c) })
+	return a.cache.verifyCached(signed, c.Signature, func() bool { return a.Auth.VerifyApp(c) })
 }
 
 func (a cachingAuth) VerifyPart(p *protocols.Part, index, size int) bool {
@@ -103,5 +104,5 @@ func (a cachingAuth) VerifyPart(p *protocols.Part, index, size int) bool {
 		return verify()
 	}
 	signed := signatureKey{key: p.Key, digest: p.Digest, tag: p.Type, signer: p.Signer, path: p.Path}
-	return a.cache.valid(signed, p.Proof, verify)
+	return a.cache.verifyCached(signed, p.Proof, verify)
 }

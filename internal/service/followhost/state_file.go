@@ -22,13 +22,14 @@ import (
 // integer, the certificate, and the application's snapshot. The certified root makes a checksum unnecessary.
 const stateMagic = "edgebft follower state 1\n"
 
-const maxCertificate = 1 << 20
+const maxCertificateBytes = 1 << 20
 
 // ErrStopped is returned when the follower's host stops during a call.
 var ErrStopped = errors.New("the follower is shutting down")
 
-// SaveState atomically replaces a file with the machine's state. The lane does not wait for the disk to sync, nor for
-// the encoding if the application provides a view. If the machine has discarded its state, the file is removed.
+// SaveState atomically replaces a file with the machine's state. If the machine has discarded its state, the file is
+// removed. The disk sync runs outside the follower's event loop. So does the encoding, if the application provides an
+// immutable view of its state.
 func SaveState(path string, m follow.Machine, lane Lane) error {
 	discarded := false
 	if !lane(func() { discarded = m.Certificate().Applied == 0 }) {
@@ -42,7 +43,7 @@ func SaveState(path string, m follow.Machine, lane Lane) error {
 		begun := make(chan error, 1)
 		if !lane(func() {
 			var err error
-			rest, err = beginState(w, m)
+			rest, err = beginStateFile(w, m)
 			begun <- err
 		}) {
 			return ErrStopped
@@ -54,8 +55,9 @@ func SaveState(path string, m follow.Machine, lane Lane) error {
 	})
 }
 
-// beginState writes the part of the file that needs the lane, and returns the rest.
-func beginState(w *bufio.Writer, m follow.Machine) (*view.Snapshot, error) {
+// beginStateFile writes the part of the state file that must be produced on the follower's event loop. It returns the
+// rest of the snapshot, which any goroutine can encode.
+func beginStateFile(w *bufio.Writer, m follow.Machine) (*view.Snapshot, error) {
 	c := m.Certificate()
 	encoded, err := c.MarshalMsg(nil)
 	if err != nil {
@@ -66,8 +68,8 @@ func beginState(w *bufio.Writer, m follow.Machine) (*view.Snapshot, error) {
 	return view.Split(w, m.Application().Snapshot)
 }
 
-// LoadState returns the state in a file. verify checks the file's certificate and returns a new application of its
-// epoch.
+// LoadState reads a file written by SaveState. The callback verify must check the file's certificate, and return a new
+// application for the certificate's epoch.
 func LoadState(
 	path string, verify func(*smr.Certificate) (protocols.Application, error),
 ) (app protocols.Application, c smr.Certificate, err error) {
@@ -102,7 +104,7 @@ func readCertificate(r io.Reader) (c smr.Certificate, err error) {
 		return c, fmt.Errorf("unknown format %q; this release reads %q", magic, stateMagic)
 	}
 	size := binary.BigEndian.Uint32(header[len(stateMagic):])
-	encoded, err := io.ReadAll(io.LimitReader(r, int64(min(size, maxCertificate))))
+	encoded, err := io.ReadAll(io.LimitReader(r, int64(min(size, maxCertificateBytes))))
 	if err != nil {
 		return c, err
 	}

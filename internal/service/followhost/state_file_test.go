@@ -29,7 +29,7 @@ func TestLoadStateDetectsEveryCorruptOrMissingByte(t *testing.T) {
 		}
 		return newRegister(), nil
 	}
-	require.NoError(t, SaveState(path, follow.NewMachine(app, valid, nil), direct))
+	require.NoError(t, SaveState(path, follow.NewMachine(app, valid, nil), runDirectly))
 	require.ErrorIs(t, SaveState(path, nil, func(func()) bool { return false }), ErrStopped)
 	loaded, c, err := LoadState(path, verify)
 	require.NoError(t, err, "a failed save keeps the old file")
@@ -47,11 +47,12 @@ func TestLoadStateDetectsEveryCorruptOrMissingByte(t *testing.T) {
 			require.Error(t, err, "byte %d", i)
 		}
 	}
-	require.NoError(t, SaveState(path, follow.NewMachine(app, smr.Certificate{}, nil), direct))
+	require.NoError(t, SaveState(path, follow.NewMachine(app, smr.Certificate{}, nil), runDirectly))
 	require.NoFileExists(t, path, "a discarded state is not loaded again")
 }
 
-// viewingApp passes its snapshot as a view between two plain writes.
+// viewingApp is an application whose snapshot has three parts: a direct write, a deferred view.Write, and another
+// direct write.
 type viewingApp struct {
 	protocols.Application
 	encode view.Encoder

@@ -23,14 +23,17 @@ import (
 const LogSuffix = ".log"
 
 const (
-	// Unsaved requests are written early at either of these amounts, which are well below what peers retain.
+	// Unsaved requests are written without waiting for the save period once they reach this number or size. Both limits
+	// are well below what peers retain, so peers can resupply what a crash loses.
 	flushRequests = 512
 	flushBytes    = 1 << 20
-	// maxUnsaved bounds the bytes that wait for a stalled disk. Beyond it, the next save is a snapshot.
-	maxUnsaved = 32 << 20
-	// logFactor triggers compaction: a new snapshot replaces the log when the log is logFactor times as large as the
-	// snapshot. Snapshots thus add 1/logFactor to the bytes written. A larger value lengthens the replay after a crash.
-	logFactor = 4
+	// maxUnsavedBytes limits the requests that are buffered while the disk is stalled. Above this limit the buffer is
+	// dropped, and the next save writes a snapshot.
+	maxUnsavedBytes = 32 << 20
+	// maxLogToSnapshotRatio is the ratio of log size to snapshot size at which a new snapshot replaces the log. A
+	// larger value writes fewer snapshots, but lengthens the replay after a crash. With 4, snapshots add a quarter to
+	// the bytes written.
+	maxLogToSnapshotRatio = 4
 	// The range of the pause after a failed write.
 	minDiskPause = 30 * time.Second
 	maxDiskPause = time.Hour
@@ -42,31 +45,32 @@ const (
 // The owner loads the snapshot, calls Recover, and then calls Save about once a second and Close at the end, never
 // concurrently.
 type Store struct {
-	path      string
-	snapshot  func() error
-	freeBytes func(path string) int64
-	pacer     Pacer
-	opened    time.Time
-	retry     backoff.Timer
+	path          string
+	writeSnapshot func() error
+	freeBytes     func(path string) int64
+	pacer         Pacer
+	openedAt      time.Time
+	retry         backoff.Timer
 
 	snapshotSize, logSize int64
 
-	mu      sync.Mutex // the lane writes the remaining fields
-	unsaved batch
-	changed bool // since the last call of Save
-	dirty   bool // the files lack a change
-	gap     bool // a change is in neither the files nor unsaved, so the next save must be a snapshot
+	mu            sync.Mutex // guards the fields below, which the follower's event loop writes
+	unsavedBatch  batch
+	changed       bool // since the last call of Save
+	dirty         bool // some change has not been written yet
+	needsSnapshot bool // some change is in neither the files nor unsavedBatch
 }
 
 // NewStore returns the store of a snapshot file. snapshot atomically replaces that file with the current state.
 func NewStore(path string, period time.Duration, snapshot func() error) *Store {
-	return &Store{path: path, snapshot: snapshot, freeBytes: freeBytes, pacer: Pacer{Period: period}, opened: time.Now()}
+	return &Store{path: path, writeSnapshot: snapshot, freeBytes: freeBytes, pacer: Pacer{Period: period}, openedAt: time.Now()}
 }
 
-// Recover verifies and replays the log on a machine that holds the snapshot, or else the genesis. It returns the
-// machine for the follower, even with an error: the log is then cut off before its first unusable record.
+// Recover verifies the log and replays it on m, which must hold the snapshot's state or, without a snapshot, the
+// genesis. It returns the machine that the follower must use. That machine is valid even with an error; the log is then
+// truncated before its first unusable record.
 func (s *Store) Recover(m follow.Machine, trail *epoch.Trail, a protocols.Auth) (follow.Machine, error) {
-	s.gap = s.measureSnapshot() != nil || len(m.Certificate().Signers) == 0
+	s.needsSnapshot = s.measureSnapshot() != nil || len(m.Certificate().Signers) == 0
 	stored := storedMachine{m, s}
 	f, err := os.OpenFile(s.path+LogSuffix, os.O_RDWR, 0)
 	if err != nil {
@@ -88,34 +92,34 @@ func (s *Store) Recover(m follow.Machine, trail *epoch.Trail, a protocols.Auth) 
 	return stored, errors.Join(err, f.Truncate(s.logSize))
 }
 
-// Save writes the changes if they are due. After an error it pauses, for twice as long each time.
+// Save writes the changes if they are due. After an error it skips writing for a while, with exponential backoff.
 func (s *Store) Save(now time.Time) error {
 	s.mu.Lock()
 	if s.changed {
 		s.pacer.Changed(now)
 	}
 	s.changed = false
-	dirty, gap, size, count := s.dirty, s.gap, int64(len(s.unsaved.requests)), s.unsaved.count
+	dirty, gap, size, count := s.dirty, s.needsSnapshot, int64(len(s.unsavedBatch.requests)), s.unsavedBatch.count
 	s.mu.Unlock()
-	if !dirty || !s.retry.Ready(now.Sub(s.opened)) {
+	if !dirty || !s.retry.Ready(now.Sub(s.openedAt)) {
 		return nil
 	}
 	if size < flushBytes && count < flushRequests && !s.pacer.Due(now, gap) {
 		return nil
 	}
 	if err := s.write(s.shouldCompact(size)); err != nil {
-		return fmt.Errorf("%w; retrying in %v", err, s.retry.Pause(now.Sub(s.opened), minDiskPause, maxDiskPause))
+		return fmt.Errorf("%w; retrying in %v", err, s.retry.Pause(now.Sub(s.openedAt), minDiskPause, maxDiskPause))
 	}
 	s.retry = backoff.Timer{}
 	return nil
 }
 
-// shouldCompact reports whether a snapshot is written instead of a record of this size. The log must leave room for the
-// next snapshot, so it stays shorter on a small disk.
+// shouldCompact reports whether to write a snapshot instead of appending a log record of the given size. If disk space
+// is low, it compacts earlier, so that the log leaves room for the next snapshot.
 func (s *Store) shouldCompact(size int64) bool {
-	limit := logFactor * s.snapshotSize
+	limit := maxLogToSnapshotRatio * s.snapshotSize
 	if s.freeBytes(s.path)-size < 2*s.snapshotSize {
-		limit = s.snapshotSize / logFactor
+		limit = s.snapshotSize / maxLogToSnapshotRatio
 	}
 	return size >= s.snapshotSize || s.logSize+size >= limit
 }
@@ -128,10 +132,11 @@ func freeBytes(path string) int64 {
 	return int64(free)
 }
 
-// Close leaves a snapshot without a log, so that another release need not execute the requests again.
+// Close writes a final snapshot and removes the log, so that a different release does not have to re-execute the logged
+// requests.
 func (s *Store) Close() (err error) {
 	s.mu.Lock()
-	dirty, gap := s.dirty, s.gap
+	dirty, gap := s.dirty, s.needsSnapshot
 	s.mu.Unlock()
 	if dirty && !gap {
 		_ = s.write(false) // in case the process is killed before a large snapshot is complete
@@ -145,12 +150,12 @@ func (s *Store) Close() (err error) {
 // write saves all changes. Blocks that arrive meanwhile may be both in the snapshot and in the next record.
 func (s *Store) write(compact bool) (err error) {
 	s.mu.Lock()
-	unsaved, gap := s.unsaved, s.gap
-	s.unsaved, s.dirty, s.gap = batch{}, false, false
+	unsaved, gap := s.unsavedBatch, s.needsSnapshot
+	s.unsavedBatch, s.dirty, s.needsSnapshot = batch{}, false, false
 	s.mu.Unlock()
 	if !compact && !gap {
 		s.logSize, err = appendRecord(s.path+LogSuffix, s.logSize, &unsaved)
-	} else if err = s.snapshot(); err == nil {
+	} else if err = s.writeSnapshot(); err == nil {
 		s.logSize, err = 0, errors.Join(ignoreMissing(os.Remove(s.path+LogSuffix)), ignoreMissing(s.measureSnapshot()))
 	}
 	if err != nil {
@@ -163,7 +168,7 @@ func (s *Store) write(compact bool) (err error) {
 func (s *Store) invalidate() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.unsaved, s.dirty, s.gap = batch{}, true, true
+	s.unsavedBatch, s.dirty, s.needsSnapshot = batch{}, true, true
 }
 
 func (s *Store) measureSnapshot() error {
@@ -196,11 +201,11 @@ func (m storedMachine) Apply(
 	s := m.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.changed, s.dirty = true, true; !s.gap {
-		s.unsaved.add(c, requests)
+	if s.changed, s.dirty = true, true; !s.needsSnapshot {
+		s.unsavedBatch.add(c, requests)
 	}
-	if len(s.unsaved.requests) > maxUnsaved {
-		s.unsaved, s.gap = batch{}, true
+	if len(s.unsavedBatch.requests) > maxUnsavedBytes {
+		s.unsavedBatch, s.needsSnapshot = batch{}, true
 	}
 	return nil
 }

@@ -25,30 +25,30 @@ import (
 
 var storeRing = auth.NewModelled(1, 1)
 
-// hashMachine's state is the hash chain of its requests, which is the root of its certificate.
+// hashMachine is a test Machine whose state root is a hash chain over its requests.
 type hashMachine struct {
 	follow.Machine
-	at smr.Certificate
+	stateCert smr.Certificate
 }
 
-func chain(a protocols.Auth, root protocols.Digest, requests []protocols.Request) protocols.Digest {
+func hashChain(a protocols.Auth, root protocols.Digest, requests []protocols.Request) protocols.Digest {
 	for _, r := range requests {
 		root = a.Digest(binary.AppendVarint(append(root[:], r.Op...), int64(r.Client)))
 	}
 	return root
 }
 
-func (m *hashMachine) Certificate() smr.Certificate { return m.at }
+func (m *hashMachine) Certificate() smr.Certificate { return m.stateCert }
 
 func (m *hashMachine) Adopt(c *smr.Certificate, _ protocols.Application) error {
-	m.at = *c
+	m.stateCert = *c
 	return nil
 }
 
 func (m *hashMachine) Apply(
 	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, _ func(uint64) *epoch.Record,
 ) error {
-	if chain(a, m.at.Root, requests) != c.Root {
+	if hashChain(a, m.stateCert.Root, requests) != c.Root {
 		return errors.New("wrong root")
 	}
 	return m.Adopt(c, nil)
@@ -64,9 +64,9 @@ type storeHarness struct {
 	store     *Store
 	machine   follow.Machine
 
-	saved          smr.Certificate // of the snapshot
+	snapshotCert   smr.Certificate
 	beforeSnapshot func() error
-	written        int64
+	writtenBytes   int64
 	failures       int
 }
 
@@ -75,7 +75,7 @@ func newStoreHarness(t *testing.T, stateSize int64) *storeHarness {
 	b.auth, b.beforeSnapshot = auth.New(storeRing.Keys(0), "", nil), func() error { return nil }
 	require.NoError(t, b.boot())
 	b.run(1, 1)
-	b.written = 0
+	b.writtenBytes = 0
 	return b
 }
 
@@ -84,11 +84,11 @@ func (b *storeHarness) boot() (err error) {
 		if err := b.beforeSnapshot(); err != nil {
 			return err
 		}
-		b.saved, b.written = b.machine.Certificate(), b.written+b.stateSize
+		b.snapshotCert, b.writtenBytes = b.machine.Certificate(), b.writtenBytes+b.stateSize
 		return errors.Join(os.WriteFile(b.path, nil, 0o600), os.Truncate(b.path, b.stateSize))
 	})
 	trail := epoch.NewTrail(epoch.Founding(protocols.Byzantine, make([]epoch.Member, 1), 0, 0, nil))
-	b.machine, err = b.store.Recover(&hashMachine{at: b.saved}, trail, b.auth)
+	b.machine, err = b.store.Recover(&hashMachine{stateCert: b.snapshotCert}, trail, b.auth)
 	return err
 }
 
@@ -96,7 +96,7 @@ func (b *storeHarness) height() uint64 { return b.machine.Certificate().Applied 
 
 func (b *storeHarness) apply(size int) {
 	requests := []protocols.Request{{Client: protocols.FirstClient, Op: bytes.Repeat([]byte{byte(b.height())}, size)}}
-	c := smr.Certificate{Applied: b.height() + 1, Root: chain(b.auth, b.machine.Certificate().Root, requests)}
+	c := smr.Certificate{Applied: b.height() + 1, Root: hashChain(b.auth, b.machine.Certificate().Root, requests)}
 	c.Signers, c.Signatures = protocols.Replicas(1), [][]byte{b.auth.Sign(smr.TagCertify, c.Digest(b.auth))}
 	require.NoError(b.t, b.machine.Apply(b.auth, &c, requests, nil))
 }
@@ -111,7 +111,7 @@ func (b *storeHarness) run(seconds, size int) {
 		if b.store.Save(b.now) != nil {
 			b.failures++
 		}
-		b.written += max(b.store.logSize-before, 0)
+		b.writtenBytes += max(b.store.logSize-before, 0)
 	}
 }
 
@@ -120,15 +120,15 @@ func TestStoreWritesInProportionToTheRequests(t *testing.T) {
 	for _, stateSize := range []int64{2 << 10, 200 << 10, 64 << 20} {
 		b := newStoreHarness(t, stateSize)
 		b.run(seconds-7, size)
-		require.Less(t, b.written, min(seconds*size*13/10, 25*stateSize))
-		require.Less(t, b.store.logSize, logFactor*stateSize)
+		require.Less(t, b.writtenBytes, min(seconds*size*13/10, 25*stateSize))
+		require.Less(t, b.store.logSize, maxLogToSnapshotRatio*stateSize)
 		height := b.height()
 		require.NoError(t, b.boot())
 		require.InDelta(t, height, b.height(), SavePeriod.Seconds(), "a crash loses only recent blocks")
 
 		b.run(3, size)
 		require.NoError(t, b.store.Close())
-		require.Equal(t, b.height(), b.saved.Applied)
+		require.Equal(t, b.height(), b.snapshotCert.Applied)
 		require.NoFileExists(t, b.path+LogSuffix)
 	}
 }
@@ -167,7 +167,7 @@ func TestStoreRecoversThePrefixOfACorruptLog(t *testing.T) {
 	require.EqualValues(t, 4, b.height(), "the log continues after the prefix")
 
 	b.apply(1)
-	b.store.unsaved.certificate.Signatures[0][0]++
+	b.store.unsavedBatch.certificate.Signatures[0][0]++
 	b.run(10, 0)
 	require.ErrorContains(t, b.boot(), "does not verify")
 	require.EqualValues(t, 4, b.height())
@@ -177,7 +177,7 @@ func TestStoreContinuesAfterAnAdoptedState(t *testing.T) {
 	b := newStoreHarness(t, 1<<20)
 	b.run(400, 1)
 	require.NoError(t, b.machine.Adopt(&smr.Certificate{Applied: 7}, nil))
-	b.beforeSnapshot = func() error { b.apply(1); return nil } // this block is in both files
+	b.beforeSnapshot = func() error { b.apply(1); return nil } // this block is in both the snapshot and the log
 	b.run(3, 1)
 	b.run(10, 0)
 	require.NoError(t, b.boot())
@@ -189,10 +189,10 @@ func TestStoreBacksOffOnAFullDisk(t *testing.T) {
 	b.beforeSnapshot = func() error { return syscall.ENOSPC }
 	b.run(3*3600, 1)
 	require.InDelta(t, 9, b.failures, 1)
-	require.Empty(t, b.store.unsaved.requests)
+	require.Empty(t, b.store.unsavedBatch.requests)
 	b.beforeSnapshot = func() error { return nil }
 	b.run(3600, 0)
-	require.Equal(t, b.height(), b.saved.Applied)
+	require.Equal(t, b.height(), b.snapshotCert.Applied)
 }
 
 func TestPacerLimitsUrgentWrites(t *testing.T) {
@@ -202,16 +202,16 @@ func TestPacerLimitsUrgentWrites(t *testing.T) {
 			writes++
 		}
 	}
-	require.LessOrEqual(t, writes, earlyWrites+2*60)
+	require.LessOrEqual(t, writes, maxEarlyWrites+2*60)
 }
 
-type fullFile struct{ protocols.State }
+type diskFullState struct{ protocols.State }
 
-func (fullFile) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
+func (diskFullState) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 
 func TestScratchBacksOffUntilAFileWorks(t *testing.T) {
-	var file protocols.State = fullFile{hoststate.InMemory()}
-	now, failures, data := time.Duration(0), 0, bytes.Repeat([]byte("ab"), maxInMemory/2)
+	var file protocols.State = diskFullState{hoststate.InMemory()}
+	now, failures, data := time.Duration(0), 0, bytes.Repeat([]byte("ab"), maxInMemoryBytes/2)
 	s := NewScratch(func() protocols.State { return file }, func(error) { failures++ })
 	s.now = func() time.Duration { return now }
 	fill := func() (protocols.State, error) {

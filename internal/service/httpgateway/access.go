@@ -17,18 +17,18 @@ import (
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 )
 
-const minToken, maxToken = 16, 1024
+const minTokenLength, maxTokenLength = 16, 1024
 
-// access decides where the gateway listens and which callers it serves.
-type access struct {
-	address string
-	tls     *tls.Config
-	token   []byte // SHA-256 of the token, or nil
+// accessPolicy decides where the gateway listens and which callers it serves.
+type accessPolicy struct {
+	address     string
+	tls         *tls.Config
+	tokenDigest []byte // SHA-256 of the token, or nil
 	// devicesOnly is set if other machines can connect, and no token is configured for unsigned operations.
 	devicesOnly bool
 }
 
-func newAccess(o *Options) (*access, error) {
+func newAccess(o *Options) (*accessPolicy, error) {
 	host, port, err := net.SplitHostPort(o.Listen)
 	if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil {
 		return nil, fmt.Errorf("--listen %q is not a valid address; write host:port, such as 127.0.0.1:8470", o.Listen)
@@ -40,7 +40,7 @@ func newAccess(o *Options) (*access, error) {
 	if strings.EqualFold(host, "localhost") { // independent of the resolver
 		host = "127.0.0.1"
 	}
-	a := &access{address: net.JoinHostPort(host, port), devicesOnly: !httpserver.IsLoopback(host) && o.TokenFile == ""}
+	a := &accessPolicy{address: net.JoinHostPort(host, port), devicesOnly: !httpserver.IsLoopback(host) && o.TokenFile == ""}
 	if o.CertificateFile != "" {
 		pair, err := tls.LoadX509KeyPair(o.CertificateFile, o.KeyFile)
 		if err != nil {
@@ -49,7 +49,7 @@ func newAccess(o *Options) (*access, error) {
 		a.tls = &tls.Config{Certificates: []tls.Certificate{pair}}
 	}
 	if o.TokenFile != "" {
-		if a.token, err = readTokenDigest(o.TokenFile); err != nil {
+		if a.tokenDigest, err = readTokenDigest(o.TokenFile); err != nil {
 			return nil, fmt.Errorf("--token-file: %w", err)
 		}
 	}
@@ -62,14 +62,14 @@ func readTokenDigest(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, 2*maxToken))
+	data, err := io.ReadAll(io.LimitReader(f, 2*maxTokenLength))
 	if err != nil {
 		return nil, err
 	}
 	token := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff"))
-	if len(token) < minToken || len(token) > maxToken || !isPrintable(token) {
+	if len(token) < minTokenLength || len(token) > maxTokenLength || !isPrintable(token) {
 		return nil, fmt.Errorf("%s must contain one line of %d to %d printable ASCII characters (not UTF-16); "+
-			"generate a token with: openssl rand -hex 32", path, minToken, maxToken)
+			"generate a token with: openssl rand -hex 32", path, minTokenLength, maxTokenLength)
 	}
 	digest := sha256.Sum256([]byte(token))
 	return digest[:], nil
@@ -79,13 +79,14 @@ func isPrintable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
-// check rejects unsigned operations without the token, and all requests that a web page has caused.
-func (a *access) check(r *http.Request) error {
+// check returns an error if an unsigned operation lacks the required bearer token, or if a request was made by a web
+// page.
+func (a *accessPolicy) check(r *http.Request) error {
 	if err := httpserver.RejectPages(r); err != nil {
 		return err
 	}
 	switch {
-	case a.token == nil && !a.devicesOnly && r.URL.Path != devicePath:
+	case a.tokenDigest == nil && !a.devicesOnly && r.URL.Path != devicePath:
 		return httpserver.RequireLoopbackHost(r, "use 127.0.0.1, or set --token-file")
 	case r.URL.Path == devicePath || r.URL.Path == readyPath:
 		return nil
@@ -94,7 +95,7 @@ func (a *access) check(r *http.Request) error {
 	}
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	digest := sha256.Sum256([]byte(token))
-	if strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(digest[:], a.token) == 1 {
+	if strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(digest[:], a.tokenDigest) == 1 {
 		return nil
 	}
 	return unauthorized.With("the token is missing or wrong; send the header Authorization: Bearer TOKEN")

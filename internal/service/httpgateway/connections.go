@@ -11,8 +11,8 @@ import (
 	"sync"
 )
 
-// connections bounds a server's connections by closing old ones. If new connections had to wait instead, any sender
-// could lock out the devices by holding all of them, and so could a large fleet of idle devices.
+// connections limits the number of a server's connections by closing the oldest. If new connections had to wait
+// instead, an attacker or a large fleet of idle devices could lock out other devices by holding all connections.
 type connections struct {
 	limit int
 
@@ -25,7 +25,7 @@ type connections struct {
 
 type connection struct {
 	net.Conn
-	place *list.Element // nil during an authenticated request
+	listElement *list.Element // nil during an authenticated request
 }
 
 type connectionKey struct{}
@@ -34,20 +34,21 @@ func newConnections(limit int) *connections {
 	return &connections{limit: limit, all: make(map[net.Conn]*connection)}
 }
 
-func (t *connections) watch(s *http.Server) { s.ConnContext, s.ConnState = t.add, t.onState }
+func (t *connections) attachTo(s *http.Server) { s.ConnContext, s.ConnState = t.add, t.onState }
 
 func (t *connections) add(ctx context.Context, conn net.Conn) context.Context {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := &connection{Conn: conn}
-	t.all[conn], c.place = c, t.anonymous.PushBack(c)
+	t.all[conn], c.listElement = c, t.anonymous.PushBack(c)
 	if len(t.all) > t.limit {
 		t.evict()
 	}
 	return context.WithValue(ctx, connectionKey{}, c)
 }
 
-// evict leaves a quarter of the limit to anonymous connections, which gives new devices time to authenticate.
+// evict closes one connection. It prefers the oldest idle connection, unless unauthenticated connections take up more
+// than a quarter of the limit. That share gives new devices time to authenticate.
 func (t *connections) evict() {
 	oldest := t.idle.Front()
 	if oldest == nil || t.anonymous.Len() > t.limit/4 {
@@ -57,22 +58,22 @@ func (t *connections) evict() {
 	t.unlist(c)
 	delete(t.all, c.Conn)
 	conn := c.Conn
-	if secure, ok := conn.(*tls.Conn); ok { // its Close would wait for the peer to read
+	if secure, ok := conn.(*tls.Conn); ok { // tls.Conn.Close would wait for the peer to read
 		conn = secure.NetConn()
 	}
 	_ = conn.Close()
 }
 
 func (t *connections) unlist(c *connection) {
-	if c.place != nil {
-		t.anonymous.Remove(c.place) // only the list that has the element removes it
-		t.idle.Remove(c.place)
-		c.place = nil
+	if c.listElement != nil {
+		t.anonymous.Remove(c.listElement) // Remove does nothing if the element is in the other list
+		t.idle.Remove(c.listElement)
+		c.listElement = nil
 	}
 }
 
-// protect keeps the connection of an authenticated request open until its response is written.
-func (t *connections) protect(r *http.Request) {
+// protectFromEviction keeps the connection of an authenticated request open until its response is written.
+func (t *connections) protectFromEviction(r *http.Request) {
 	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -85,8 +86,8 @@ func (t *connections) onState(conn net.Conn, state http.ConnState) {
 	defer t.mu.Unlock()
 	switch c := t.all[conn]; {
 	case c == nil:
-	case state == http.StateIdle && c.place == nil:
-		c.place = t.idle.PushBack(c)
+	case state == http.StateIdle && c.listElement == nil:
+		c.listElement = t.idle.PushBack(c)
 	case state == http.StateClosed:
 		t.unlist(c)
 		delete(t.all, conn)

@@ -20,12 +20,13 @@ var errInProgress = httpserver.OutcomeUnknown.With("the operation has no result 
 // deduplicator executes at most one operation per idempotency key.
 type deduplicator struct {
 	link *link
-	// locks maps a key to a channel that is closed when its holder is done. Every holder occupies a request slot or is
-	// in flight, which bounds the map.
+	// locks maps each locked idempotency key to a channel that is closed on unlock. The map is bounded, because each
+	// lock belongs to an admitted HTTP request or to an operation in flight.
 	locks sync.Map
 }
 
-// invoke returns the result for a key, and whether an earlier request has produced it.
+// invoke executes op, unless its idempotency key has been used before. In that case it returns the stored result, and
+// replayed is true.
 func (d *deduplicator) invoke(ctx context.Context, key string, op []byte) (result []byte, replayed bool, err error) {
 	digest := sha256.Sum256(op)
 	unlock, err := d.lock(ctx, key, digest)
@@ -34,7 +35,7 @@ func (d *deduplicator) invoke(ctx context.Context, key string, op []byte) (resul
 	}
 	known, err := d.lookup(key, digest)
 	if known != nil && known.Pending { // the key has been pending since before a restart
-		_ = d.link.await(ctx) // after a timeout the key may still be pending
+		_ = d.link.awaitOpen(ctx) // after a timeout the key may still be pending
 		known, err = d.lookup(key, digest)
 	}
 	if err != nil {
@@ -70,7 +71,8 @@ func (d *deduplicator) makeRoom() error {
 	return nil
 }
 
-// lock waits for other requests with the same key, unless the key is stored with another operation.
+// lock locks an idempotency key, and waits if another request holds the lock. It fails instead of waiting if the key is
+// already stored with a different operation.
 func (d *deduplicator) lock(ctx context.Context, key string, digest [sha256.Size]byte) (unlock func(), err error) {
 	own := make(chan struct{})
 	for {
@@ -104,7 +106,7 @@ func (d *deduplicator) lookup(key string, digest [sha256.Size]byte) (*keystore.R
 	return r, nil
 }
 
-// problemOf returns the response for a record without a result, or nil.
+// problemOf returns the HTTP error for a key whose result is lost or pending, and nil if the key has a result.
 func problemOf(r *keystore.Record) error {
 	switch {
 	case r.Lost:
@@ -116,7 +118,7 @@ func problemOf(r *keystore.Record) error {
 	return nil
 }
 
-// outcomesOf returns the outcome of each key in a request with this result.
+// outcomesOf splits the result of a possibly batched request into one outcome per idempotency key.
 func outcomesOf(r *keystore.Request, result []byte) []keystore.Outcome {
 	if r.Count == 1 {
 		return []keystore.Outcome{{Result: result}}

@@ -37,12 +37,12 @@ func TestCorruptKeyStopsTheGateway(t *testing.T) {
 	require.NoError(t, os.WriteFile(config.Path, data, 0o600))
 
 	o := &Options{MaxRequests: 1, Timeout: testenv.Hang, Logger: slog.Default(), OnReady: func(string) {}}
-	h := newHandler(new(access), newLink(s, o), 0)
+	h := newHandler(new(accessPolicy), newLink(s, o), 0)
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "http://localhost"+invokePath, nil)
 	r.Header.Set("Idempotency-Key", key)
 	h.ServeHTTP(w, r)
 	require.Equal(t, http.StatusGatewayTimeout, w.Code)
-	require.Len(t, h.link.failed, 1)
+	require.Len(t, h.link.keyStoreFailure, 1)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	require.ErrorContains(t, serveHTTP(t.Context(), listener, o, h), config.Path+" failed: the file is corrupt")

@@ -13,28 +13,28 @@ import (
 )
 
 const (
-	invokePath = "/v1/invoke"
-	devicePath = "/v1/device"
-	readyPath  = "/readyz"
-	maxKey     = 255
+	invokePath   = "/v1/invoke"
+	devicePath   = "/v1/device"
+	readyPath    = "/readyz"
+	maxKeyLength = 255
 	// transferTimeout is the time to read a request and write its response, in addition to the wait for the result.
 	transferTimeout = time.Minute
 )
 
 type handler struct {
-	access      *access
-	link        *link
-	keyed       deduplicator
-	timeout     time.Duration
-	cluster     uint64
-	limits      *limits
-	connections *connections
-	verifier    verifier
+	access       *accessPolicy
+	link         *link
+	deduplicator deduplicator
+	timeout      time.Duration
+	clusterID    uint64
+	limits       *limits
+	connections  *connections
+	verifier     verifier
 }
 
-func newHandler(a *access, l *link, cluster uint64) *handler {
+func newHandler(a *accessPolicy, l *link, cluster uint64) *handler {
 	return &handler{
-		access: a, link: l, keyed: deduplicator{link: l}, timeout: l.options.Timeout, cluster: cluster,
+		access: a, link: l, deduplicator: deduplicator{link: l}, timeout: l.options.Timeout, clusterID: cluster,
 		limits: newLimits(l.options.MaxRequests), connections: newConnections(maxConnections),
 	}
 }
@@ -79,11 +79,11 @@ func (h *handler) invoke(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := h.limits.enter(); err != nil {
+	if err := h.limits.acquireSlot(); err != nil {
 		return err
 	}
-	defer h.limits.leave()
-	h.connections.protect(r)
+	defer h.limits.releaseSlot()
+	h.connections.protectFromEviction(r)
 	if r.ContentLength < 0 || r.ContentLength > maxSmallBody {
 		waiting, cancel := context.WithTimeout(r.Context(), h.timeout)
 		defer cancel()
@@ -105,7 +105,7 @@ func (h *handler) invoke(w http.ResponseWriter, r *http.Request) error {
 	if key == "" {
 		result, err = h.link.invoke(ctx, &operation{op: op})
 	} else {
-		result, replayed, err = h.keyed.invoke(ctx, key, op)
+		result, replayed, err = h.deduplicator.invoke(ctx, key, op)
 	}
 	if err != nil {
 		return err
@@ -132,9 +132,9 @@ func idempotencyKey(header http.Header) (string, error) {
 	if n := len(key); n >= 2 && key[0] == '"' && key[n-1] == '"' {
 		key = key[1 : n-1]
 	}
-	if len(values) > 1 || key == "" || len(key) > maxKey || !isPrintable(key) {
+	if len(values) > 1 || key == "" || len(key) > maxKeyLength || !isPrintable(key) {
 		return "", httpserver.BadRequest.With("%.40q is not a valid Idempotency-Key; "+
-			"send one key of 1 to %d printable ASCII characters, such as a UUID", values, maxKey)
+			"send one key of 1 to %d printable ASCII characters, such as a UUID", values, maxKeyLength)
 	}
 	return key, nil
 }

@@ -27,7 +27,7 @@ import (
 
 // The handler has no cluster, so a request that passed all checks would panic.
 func TestHandlerRejectsBadRequests(t *testing.T) {
-	h := newHandler(new(access), newLink(nil, &Options{MaxRequests: 1, Timeout: testenv.Hang}), 0)
+	h := newHandler(new(accessPolicy), newLink(nil, &Options{MaxRequests: 1, Timeout: testenv.Hang}), 0)
 	set := func(name string, values ...string) func(*http.Request) {
 		return func(r *http.Request) { r.Header[name] = values }
 	}
@@ -45,7 +45,7 @@ func TestHandlerRejectsBadRequests(t *testing.T) {
 		{"path", func(r *http.Request) { r.URL.Path = "/invoke" }, notFound},
 		{"empty key", set("Idempotency-Key", `""`), httpserver.BadRequest},
 		{"two keys", set("Idempotency-Key", "a", "b"), httpserver.BadRequest},
-		{"long key", set("Idempotency-Key", body[:maxKey+1]), httpserver.BadRequest},
+		{"long key", set("Idempotency-Key", body[:maxKeyLength+1]), httpserver.BadRequest},
 		{"non-ASCII key", set("Idempotency-Key", "é"), httpserver.BadRequest},
 		{"compressed", set("Content-Encoding", "gzip"), httpserver.BadRequest},
 		{"large", func(r *http.Request) { r.Host = "[::1]:8470" }, httpserver.TooLarge},
@@ -65,10 +65,11 @@ func TestHandlerRejectsBadRequests(t *testing.T) {
 func TestTimeoutBeginsAfterTheUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const upload, timeout = 3 * time.Second, 2 * time.Second
-		h := newHandler(new(access), newLink(nil, &Options{MaxRequests: 1, Timeout: timeout}), 0) // it never opens
+		// the link never opens
+		h := newHandler(new(accessPolicy), newLink(nil, &Options{MaxRequests: 1, Timeout: timeout}), 0)
 		body, sender := io.Pipe()
 		time.AfterFunc(upload, func() { sender.Close() })
-		start := time.Now() // of the simulated clock
+		start := time.Now() // synctest's simulated clock
 		h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "http://localhost"+invokePath, body))
 		require.Equal(t, upload+timeout, time.Since(start))
 	})

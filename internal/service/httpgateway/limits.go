@@ -15,12 +15,14 @@ import (
 )
 
 const (
-	// Up to maxLargeBodies requests may have more than maxSmallBody bytes. Further ones wait.
+	// At most maxLargeBodies concurrent requests may have a body of more than maxSmallBody bytes. Further large
+	// requests wait.
 	maxLargeBodies, maxSmallBody = 128, 16 << 10
-	// maxPerDevice lets a retry overlap with a request on a broken connection. Without a limit, copies of one valid
-	// request could take all slots.
-	maxPerDevice = 2
-	// Beyond refusalsPerSecond, the refusal of a signed request is delayed, which stalls the sender's connection.
+	// maxRequestsPerDevice limits the concurrent requests of one device, so that copies of one valid request cannot
+	// take all request slots. It is 2 so that a retry can overlap with a request on a broken connection.
+	maxRequestsPerDevice = 2
+	// If more than refusalsPerSecond signed requests are refused, further refusals are delayed by refusalDelay. The
+	// delay stalls the sender's connection.
 	refusalsPerSecond, refusalDelay = 100, 5 * time.Second
 )
 
@@ -30,38 +32,39 @@ type limits struct {
 	largeBodies *semaphore.Weighted
 	refusals    *rate.Limiter
 
-	mu           sync.Mutex
-	perDevice    map[deviceSlot]int
-	repeats      int                   // requests in perDevice with used sequence numbers
-	lastSequence map[device.Key]uint64 // from the replicas' replies
+	mu               sync.Mutex
+	perDevice        map[deviceQuotaKey]int
+	repeatedRequests int                   // requests in perDevice with used sequence numbers
+	lastSequence     map[device.Key]uint64 // from the replicas' replies
 }
 
-// deviceSlot groups the requests that count towards maxPerDevice. Recorded requests have valid signatures, so their
-// replays must not count against the device's next request.
-type deviceSlot struct {
+// deviceQuotaKey groups the requests that count together towards maxRequestsPerDevice. It includes the sequence class
+// because an attacker can replay old, validly signed requests. Such replays must not block the device's next request.
+type deviceQuotaKey struct {
 	key   device.Key
 	class sequenceClass
 }
 
-// sequenceClass compares a request's number with the last one that its key is known to have used.
+// sequenceClass classifies a request's sequence number relative to the last number that the device is known to have
+// used.
 type sequenceClass byte
 
 const (
 	newSequence sequenceClass = iota
 	latestSequence
 	earlierSequence
-	zeroSequence // asks for the next number
+	zeroSequence // the device asks for its next sequence number
 )
 
 func newLimits(maxRequests int) *limits {
 	return &limits{
 		requests: make(chan struct{}, maxRequests), largeBodies: semaphore.NewWeighted(maxLargeBodies),
-		refusals: rate.NewLimiter(refusalsPerSecond, refusalsPerSecond), perDevice: make(map[deviceSlot]int),
+		refusals: rate.NewLimiter(refusalsPerSecond, refusalsPerSecond), perDevice: make(map[deviceQuotaKey]int),
 		lastSequence: make(map[device.Key]uint64),
 	}
 }
 
-func (l *limits) enter() error {
+func (l *limits) acquireSlot() error {
 	select {
 	case l.requests <- struct{}{}:
 		return nil
@@ -71,52 +74,55 @@ func (l *limits) enter() error {
 	}
 }
 
-func (l *limits) leave() { <-l.requests }
+func (l *limits) releaseSlot() { <-l.requests }
 
-// slotOf classifies a request. The caller holds l.mu.
-func (l *limits) slotOf(r *device.Request) deviceSlot {
+// quotaKeyOf classifies a request. The caller holds l.mu.
+func (l *limits) quotaKeyOf(r *device.Request) deviceQuotaKey {
 	switch last := l.lastSequence[r.Key]; {
 	case r.Sequence == 0:
-		return deviceSlot{r.Key, zeroSequence}
+		return deviceQuotaKey{r.Key, zeroSequence}
 	case r.Sequence < last:
-		return deviceSlot{r.Key, earlierSequence}
+		return deviceQuotaKey{r.Key, earlierSequence}
 	case r.Sequence == last:
-		return deviceSlot{r.Key, latestSequence}
+		return deviceQuotaKey{r.Key, latestSequence}
 	}
-	return deviceSlot{r.Key, newSequence}
+	return deviceQuotaKey{r.Key, newSequence}
 }
 
-// enterDevice takes a slot for a request with a valid signature. Requests whose sequence number has already been used
-// get at most half of the slots.
-func (l *limits) enterDevice(r *device.Request) (deviceSlot, error) {
+// acquireDeviceSlot takes a slot for a request with a valid signature. Requests whose sequence number has already been
+// used get at most half of the slots.
+func (l *limits) acquireDeviceSlot(r *device.Request) (deviceQuotaKey, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	slot := l.slotOf(r)
-	if l.perDevice[slot] == maxPerDevice {
-		return slot, httpserver.Unavailable.With("%d requests of this key are waiting for results; retry", maxPerDevice)
+	slot := l.quotaKeyOf(r)
+	if l.perDevice[slot] == maxRequestsPerDevice {
+		return slot, httpserver.Unavailable.With("%d requests of this key are waiting for results; retry",
+			maxRequestsPerDevice)
 	}
-	if slot.class != newSequence && 2*l.repeats >= cap(l.requests) {
-		return slot, httpserver.Unavailable.With("%d requests with used sequence numbers are waiting; retry", l.repeats)
+	if slot.class != newSequence && 2*l.repeatedRequests >= cap(l.requests) {
+		return slot, httpserver.Unavailable.With("%d requests with used sequence numbers are waiting; retry",
+			l.repeatedRequests)
 	}
-	if err := l.enter(); err != nil {
+	if err := l.acquireSlot(); err != nil {
 		return slot, err
 	}
 	if l.perDevice[slot]++; slot.class != newSequence {
-		l.repeats++
+		l.repeatedRequests++
 	}
 	return slot, nil
 }
 
-// leaveDevice frees a slot. sequence is the session's number in the replicas' reply, or 0.
-func (l *limits) leaveDevice(slot deviceSlot, sequence uint64) {
-	l.leave()
+// releaseDeviceSlot frees a slot taken by acquireDeviceSlot. sequence is the device's last used sequence number
+// according to the replicas' reply, or 0.
+func (l *limits) releaseDeviceSlot(slot deviceQuotaKey, sequence uint64) {
+	l.releaseSlot()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.perDevice[slot]--; l.perDevice[slot] == 0 {
 		delete(l.perDevice, slot)
 	}
 	if slot.class != newSequence {
-		l.repeats--
+		l.repeatedRequests--
 	}
 	if sequence > l.lastSequence[slot.key] {
 		l.lastSequence[slot.key] = sequence

@@ -28,13 +28,13 @@ func TestOnlyEnrolledDevicesTakeSlots(t *testing.T) {
 		forged.Sequence, unknown.Key = 2, device.Key{1}
 
 		var reads atomic.Int64
-		l := newLink(nil, &Options{MaxRequests: maxPerDevice + 1})
+		l := newLink(nil, &Options{MaxRequests: maxRequestsPerDevice + 1})
 		l.roster = newRoster(func([]byte) ([]byte, error) {
 			reads.Add(1)
 			return device.EncodePage(1, 1, device.AppendEntries(nil, device.Entry{Key: valid.Key, Name: "a"})), nil
 		}, func() error { return nil })
 		close(l.opened)
-		h := newHandler(new(access), l, 0)
+		h := newHandler(new(accessPolicy), l, 0)
 		admit := func(r device.Request) error {
 			_, err := h.admit(t.Context(), httptest.NewRecorder(), &r)
 			return err
@@ -44,17 +44,17 @@ func TestOnlyEnrolledDevicesTakeSlots(t *testing.T) {
 		for i := range 200 {
 			callers.Go(func() { assert.ErrorContains(t, admit(forged), "signature is not valid") })
 			callers.Go(func() { assert.ErrorContains(t, admit(unknown), "not enrolled") })
-			if i%(200/maxPerDevice) == 50 {
+			if i%(200/maxRequestsPerDevice) == 50 {
 				callers.Go(func() { assert.NoError(t, admit(valid)) })
 			}
 		}
 		callers.Wait()
 		require.LessOrEqual(t, reads.Load(), int64(2))
 		require.ErrorContains(t, admit(valid), "requests of this key")
-		_, err := h.limits.enterDevice(&device.Request{Key: device.Key{2}, Sequence: 1})
+		_, err := h.limits.acquireDeviceSlot(&device.Request{Key: device.Key{2}, Sequence: 1})
 		require.NoError(t, err, "a slot is left for another device")
 
-		start := time.Now() // of the simulated clock
+		start := time.Now() // synctest's simulated clock
 		for range refusalsPerSecond + 1 {
 			require.Zero(t, time.Since(start))
 			h.limits.delayRefusal(t.Context())
@@ -66,9 +66,9 @@ func TestOnlyEnrolledDevicesTakeSlots(t *testing.T) {
 func TestReplaysCannotLockOutNewRequests(t *testing.T) {
 	const devices = 8
 	l := newLimits(2 * devices)
-	var held []deviceSlot
+	var held []deviceQuotaKey
 	enter := func(key byte, sequence uint64) error {
-		slot, err := l.enterDevice(&device.Request{Key: device.Key{key}, Sequence: sequence})
+		slot, err := l.acquireDeviceSlot(&device.Request{Key: device.Key{key}, Sequence: sequence})
 		if err == nil {
 			held = append(held, slot)
 		}
@@ -79,7 +79,7 @@ func TestReplaysCannotLockOutNewRequests(t *testing.T) {
 			require.NoError(t, enter(key, last))
 		}
 		for _, slot := range held {
-			l.leaveDevice(slot, last)
+			l.releaseDeviceSlot(slot, last)
 		}
 		held = nil
 		require.Empty(t, l.perDevice)
@@ -107,7 +107,7 @@ func TestAnonymousConnectionsCannotLockOutDevices(t *testing.T) {
 	connect := func(authenticated bool, state http.ConnState) *closeRecorder {
 		c := new(closeRecorder)
 		if ctx := table.add(t.Context(), c); authenticated {
-			table.protect(new(http.Request).WithContext(ctx))
+			table.protectFromEviction(new(http.Request).WithContext(ctx))
 		}
 		table.onState(c, state)
 		require.False(t, c.closed)

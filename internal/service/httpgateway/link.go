@@ -15,18 +15,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// The gateway is ready if the cluster has committed a request within commitValidity, or commits a no-op within
+// The gateway is ready if the cluster has committed a request within maxCommitAge, or commits a no-op within
 // probeTimeout. Only a call of /readyz orders a no-op, so an idle gateway causes no writes.
-const commitValidity, probeTimeout = 5 * time.Second, 3 * time.Second
+const maxCommitAge, probeTimeout = 5 * time.Second, 3 * time.Second
 
-// link is the gateway's connection to the cluster. It opens only when no key is pending, because a new request would
-// displace a pending key's result from the replicas' reply cache.
+// link is the gateway's connection to the cluster. It opens only after all requests that were pending at the last
+// shutdown are resolved, because a new request would evict their results from the replicas' reply cache.
 type link struct {
-	options *Options
-	keys    *keystore.Store
-	failed  chan error    // the first error of keys
-	stalled chan struct{} // closed if an outage delays the pending keys
-	opened  chan struct{} // closed when the following fields are set
+	options         *Options
+	keys            *keystore.Store
+	keyStoreFailure chan error    // receives the key store's first error
+	stalled         chan struct{} // closed if an outage delays the recovery of pending requests
+	opened          chan struct{} // closed when the following fields are set
 
 	conn     *clusterclient.Conn
 	pipeline *pipeline
@@ -36,11 +36,13 @@ type link struct {
 
 func newLink(keys *keystore.Store, o *Options) *link {
 	return &link{
-		options: o, keys: keys, failed: make(chan error, 1), stalled: make(chan struct{}), opened: make(chan struct{}),
+		options: o, keys: keys, keyStoreFailure: make(chan error,
+			1), stalled: make(chan struct{}), opened: make(chan struct{}),
 	}
 }
 
-// run finishes the pending keys, and then keeps the connection open until ctx is done.
+// run resolves the requests that were pending at the last shutdown. It then opens the connection, and keeps it open
+// until ctx is done.
 func (l *link) run(ctx context.Context, id *clusterclient.Identity) (err error) {
 	o := l.options
 	resend := func(requests []clusterclient.Request) (clusterclient.Resent, error) {
@@ -60,12 +62,12 @@ func (l *link) run(ctx context.Context, id *clusterclient.Identity) (err error) 
 		return err
 	})
 	l.probe.run = func() (err error) {
-		if l.pipeline.sinceCommit() > commitValidity {
+		if l.pipeline.sinceCommit() > maxCommitAge {
 			_, err = invoke([]byte(padding.NoOp))
 		}
 		return err
 	}
-	l.pipeline = newPipeline(l.conn.Instances(), l.conn.ReserveSpare(), l.roster.supported, l.send)
+	l.pipeline = newPipeline(l.conn.Instances(), l.conn.ReserveSpare(), l.roster.supportsDevices, l.send)
 	close(l.opened)
 	<-ctx.Done()
 	return l.conn.Close()
@@ -80,7 +82,7 @@ func (l *link) isOpen() bool {
 	}
 }
 
-func (l *link) await(ctx context.Context) error {
+func (l *link) awaitOpen(ctx context.Context) error {
 	if l.isOpen() {
 		return nil
 	}
@@ -99,7 +101,7 @@ func (l *link) checkReady(ctx context.Context) error {
 	if !l.conn.Ready() {
 		return errors.New("no quorum of replicas is connected")
 	}
-	if l.pipeline.sinceCommit() <= commitValidity {
+	if l.pipeline.sinceCommit() <= maxCommitAge {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -110,9 +112,9 @@ func (l *link) checkReady(ctx context.Context) error {
 	return nil
 }
 
-// invoke is pipeline.invoke, once the link is open and a quorum is connected.
+// invoke waits until the link is open and a quorum is connected, and then passes the operation to the pipeline.
 func (l *link) invoke(ctx context.Context, o *operation) ([]byte, error) {
-	if err := l.await(ctx); err != nil {
+	if err := l.awaitOpen(ctx); err != nil {
 		return nil, err
 	}
 	if err := l.conn.AwaitQuorum(ctx); err != nil {
@@ -121,7 +123,8 @@ func (l *link) invoke(ctx context.Context, o *operation) ([]byte, error) {
 	return l.pipeline.invoke(ctx, o)
 }
 
-// send is the pipeline's transport. After an error it keeps the client id, whose keys may still be pending.
+// send executes one request for the pipeline, and stores its idempotency keys and results. After an error it does not
+// release the client id, because reusing the id would evict the result of a key that may still be pending.
 func (l *link) send(r keystore.Request) (c protocols.Completion, err error) {
 	session, err := l.conn.Acquire(context.Background())
 	if err != nil {
@@ -155,7 +158,7 @@ func (l *link) send(r keystore.Request) (c protocols.Completion, err error) {
 // fail stops the gateway, because the content of the key store is uncertain after an error.
 func (l *link) fail(err error) error {
 	select {
-	case l.failed <- err:
+	case l.keyStoreFailure <- err:
 	default:
 	}
 	return errInProgress

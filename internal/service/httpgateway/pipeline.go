@@ -29,7 +29,7 @@ type operation struct {
 	err    error
 }
 
-// transport executes one protocol request, whose ID it chooses. The result is not nil.
+// transport assigns an ID to one protocol request and executes it. On success, Completion.Result must not be nil.
 type transport func(keystore.Request) (protocols.Completion, error)
 
 // pipeline runs a batcher for concurrent callers. Its mutex takes the place of the batcher's event loop.
@@ -41,12 +41,13 @@ type pipeline struct {
 	committedAt time.Time
 }
 
-// newPipeline returns a pipeline with up to senders concurrent calls of send. It batches once canBatch returns true.
+// newPipeline returns a pipeline that executes requests through the given transport. senders is the maximum number of
+// concurrent requests. Operations are batched once canBatch returns true.
 func newPipeline(instances []string, senders int, canBatch func() bool, send transport) *pipeline {
 	p := &pipeline{start: time.Now()}
 	p.batcher = batcher.New(batcher.Config{
 		Format: &batchFormat, Instances: instances, CanBundle: canBatch,
-		Unbounded: true, // see limits
+		Unbounded: true, // the type limits already bounds the number of operations
 		OnCommit:  func(uint64, int, int) { p.committedAt = time.Now() },
 	})
 	for range senders {
@@ -78,7 +79,8 @@ func markSent(op []byte, batch []batcher.Submission) keystore.Request {
 	return request
 }
 
-// invoke returns an operation's result. After any error but ErrOutcomeUnknown, the operation will not execute.
+// invoke queues an operation and waits for its result. Any error other than ErrOutcomeUnknown means that the operation
+// will not be executed.
 func (p *pipeline) invoke(ctx context.Context, o *operation) ([]byte, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)

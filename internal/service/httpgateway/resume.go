@@ -15,15 +15,15 @@ import (
 const (
 	// minResendTimeout leaves a new client time to find the leader, even if callers have a short timeout.
 	minResendTimeout = 5 * time.Second
-	// ignoredResends is the number of consecutive resends that a working cluster must ignore before a result counts as
-	// lost. The first may have begun during an outage.
-	ignoredResends = 2
+	// maxIgnoredResends is the number of consecutive resends that a working cluster must ignore before a result counts
+	// as lost. One is not enough, because the first resend may have begun during an outage.
+	maxIgnoredResends = 2
 )
 
 var errResuming = errors.New("the cluster has not yet answered the operations that were in flight at the last stop")
 
-// resumePending finishes the keys that were in flight when the gateway last stopped. It resends them for as long as an
-// outage lasts, and calls onOutage after each such attempt.
+// resumePending recovers the results of the requests that were in flight when the gateway last stopped. During an
+// outage it keeps resending those requests, and calls onOutage after each failed attempt.
 func resumePending(
 	ctx context.Context, s *keystore.Store, logger *slog.Logger,
 	resend func([]clusterclient.Request) (clusterclient.Resent, error), onOutage func(),
@@ -47,7 +47,7 @@ func resumePending(
 		}
 		for _, r := range pending {
 			result, answered := resent.Results[r.ID]
-			if !answered && ignored < ignoredResends {
+			if !answered && ignored < maxIgnoredResends {
 				continue
 			}
 			outcomes := outcomesOf(&r, result)

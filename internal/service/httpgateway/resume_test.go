@@ -23,7 +23,7 @@ func TestPendingKeyIsLostOnlyIfAWorkingClusterIgnoresIt(t *testing.T) {
 		ID: protocols.RequestKey{Client: 1, Timestamp: 2}, Op: opbatch.Encode(make([][]byte, 3)), Count: 3,
 		Keys: []keystore.Key{{Name: "key", Digest: digest, Position: 1}, {Name: "deferred", Digest: digest, Position: 2}},
 	}
-	// Each letter is one attempt: o meets an outage, q finds no quorum, i is ignored, and a is answered.
+	// Each letter is the outcome of one resend: 'o' is an outage, 'q' no quorum, 'i' ignored, and 'a' answered.
 	for attempts, lost := range map[string]bool{"a": false, "ooqooa": false, "ioiqia": false, "oii": true} {
 		s, err := keystore.Open(keystore.Config{Path: filepath.Join(t.TempDir(), "keys"), MaxBytes: 1 << 20})
 		require.NoError(t, err)

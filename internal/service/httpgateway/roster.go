@@ -13,35 +13,35 @@ import (
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 )
 
-// rosterPause is the minimum interval between reads of the enrolled keys. It bounds the load that requests with unknown
-// keys can put on the cluster.
-const rosterPause = time.Second
+// minRosterReadInterval is the minimum interval between reads of the enrolled keys. It bounds the load that requests
+// with unknown keys can put on the cluster.
+const minRosterReadInterval = time.Second
 
-// roster is a copy in memory of the enrolled keys. It is read from the cluster on first use, and again when a key is
-// unknown. It may lack a revocation; the replicas then reject the request.
+// roster caches the enrolled device keys. It is read from the cluster on first use, and again whenever a key is
+// unknown. A missed revocation is harmless, because the replicas still reject the request.
 type roster struct {
 	checkVersion func() error
 	refresh      sharedCall
-	// A successful read also shows that the application executes batches.
-	requested, available, unsupported atomic.Bool
+	// readSucceeded also implies that the application can execute batches.
+	readRequested, readSucceeded, devicesUnsupported atomic.Bool
 
 	mu      sync.RWMutex
-	revoked map[device.Key]bool // has all known keys
+	revoked map[device.Key]bool // maps every known key to whether it is revoked
 }
 
 func newRoster(invoke func(op []byte) ([]byte, error), checkVersion func() error) *roster {
 	r := &roster{checkVersion: checkVersion, revoked: make(map[device.Key]bool)}
 	var changes uint64
-	r.refresh.pause, r.refresh.run = rosterPause, func() (err error) {
+	r.refresh.pause, r.refresh.run = minRosterReadInterval, func() (err error) {
 		changes, err = device.ReadRoster(changes, invoke, r.add)
-		r.unsupported.Store(errors.Is(err, device.ErrUnsupported))
+		r.devicesUnsupported.Store(errors.Is(err, device.ErrUnsupported))
 		return err
 	}
 	return r
 }
 
 func (r *roster) add(entries []device.Entry) {
-	r.available.Store(true)
+	r.readSucceeded.Store(true)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, e := range entries {
@@ -49,12 +49,13 @@ func (r *roster) add(entries []device.Entry) {
 	}
 }
 
-// supported reports whether the cluster is known to have devices and batches. It does not block.
-func (r *roster) supported() bool {
-	if !r.requested.Load() && r.checkVersion() == nil && !r.requested.Swap(true) {
+// supportsDevices reports whether the cluster is known to support devices, and therefore batches. It does not block,
+// but may start reading the roster in the background.
+func (r *roster) supportsDevices() bool {
+	if !r.readRequested.Load() && r.checkVersion() == nil && !r.readRequested.Swap(true) {
 		r.refresh.start()
 	}
-	return r.available.Load()
+	return r.readSucceeded.Load()
 }
 
 // check returns the status with which the replicas would refuse a key, or 0.
@@ -66,10 +67,10 @@ func (r *roster) check(ctx context.Context, key device.Key) (device.Status, erro
 		return 0, noDevices.With("%v", err)
 	}
 	var err error
-	if r.requested.Store(true); !r.unsupported.Load() {
+	if r.readRequested.Store(true); !r.devicesUnsupported.Load() {
 		err = r.refresh.wait(ctx)
 	}
-	if r.unsupported.Load() {
+	if r.devicesUnsupported.Load() {
 		return 0, noDevices.With("%v", device.ErrUnsupported)
 	} else if err != nil {
 		return 0, httpserver.Unavailable.With("cannot read the enrolled keys from the cluster: %v; retry", err)

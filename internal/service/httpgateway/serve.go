@@ -29,7 +29,8 @@ const (
 	drainTimeout   = 5 * time.Second
 )
 
-// DefaultKeyStoreMiB returns the default of --key-store-mib. A 32-bit machine has less memory for the index.
+// DefaultKeyStoreMiB returns the default of --key-store-mib. It is lower on 32-bit machines, which have less memory for
+// the key store's index.
 func DefaultKeyStoreMiB() int {
 	if bits.UintSize == 32 {
 		return 256
@@ -136,7 +137,7 @@ func serveHTTP(ctx context.Context, listener net.Listener, o *Options, h *handle
 		scheme, listener = "https", tls.NewListener(listener, h.access.tls)
 	}
 	server := httpserver.New(h)
-	h.connections.watch(server)
+	h.connections.attachTo(server)
 	server.ErrorLog = slog.NewLogLogger(o.Logger.Handler(), slog.LevelInfo)
 	defer server.Close()
 	stopped := make(chan error, 1)
@@ -145,7 +146,7 @@ func serveHTTP(ctx context.Context, listener net.Listener, o *Options, h *handle
 	select {
 	case <-ctx.Done():
 	case err = <-stopped:
-	case err = <-h.link.failed:
+	case err = <-h.link.keyStoreFailure:
 	}
 	draining, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()

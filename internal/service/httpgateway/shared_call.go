@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// sharedCall runs a function for many callers, one run at a time. Unlike with singleflight, a caller never joins a run
-// that has already begun, so that the outcome is not older than its call.
+// sharedCall lets many callers share the runs of a function, one run at a time. Unlike with singleflight, a caller
+// never joins a run that has already begun, so it never gets a stale outcome.
 type sharedCall struct {
 	run func() error
 	// pause is the minimum time between two runs.
 	pause time.Duration
 
 	mu      sync.Mutex
-	next    *sharedRun
+	nextRun *sharedRun
 	running bool
 }
 
@@ -29,28 +29,28 @@ type sharedRun struct {
 func (c *sharedCall) start() *sharedRun {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.next == nil {
-		c.next = &sharedRun{done: make(chan struct{})}
+	if c.nextRun == nil {
+		c.nextRun = &sharedRun{done: make(chan struct{})}
 	}
 	if !c.running {
 		c.running = true
 		go c.loop()
 	}
-	return c.next
+	return c.nextRun
 }
 
 func (c *sharedCall) loop() {
-	for r := c.take(); r != nil; r = c.take() {
+	for r := c.takeNextRun(); r != nil; r = c.takeNextRun() {
 		r.err = c.run()
 		close(r.done)
 		time.Sleep(c.pause)
 	}
 }
 
-func (c *sharedCall) take() (r *sharedRun) {
+func (c *sharedCall) takeNextRun() (r *sharedRun) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r, c.next, c.running = c.next, nil, c.next != nil
+	r, c.nextRun, c.running = c.nextRun, nil, c.nextRun != nil
 	return r
 }
 

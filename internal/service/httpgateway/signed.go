@@ -29,10 +29,10 @@ func (h *handler) invokeSigned(w http.ResponseWriter, r *http.Request) error {
 		h.limits.delayRefusal(ctx)
 		return err
 	}
-	h.connections.protect(r)
+	h.connections.protectFromEviction(r)
 	result, err := h.link.invoke(ctx, &operation{op: request.Encode()})
 	reply := device.DecodeReply(result)
-	defer h.limits.leaveDevice(slot, reply.Sequence)
+	defer h.limits.releaseDeviceSlot(slot, reply.Sequence)
 	if errors.Is(err, clusterclient.ErrOutcomeUnknown) {
 		return httpserver.OutcomeUnknown.With("the operation has no result yet; send the same request to any gateway")
 	} else if err != nil {
@@ -45,16 +45,16 @@ func (h *handler) invokeSigned(w http.ResponseWriter, r *http.Request) error {
 	case device.Revoked:
 		h.link.roster.add([]device.Entry{{Key: request.Key}})
 	}
-	return h.refusal(w, request, reply)
+	return h.refusalError(w, request, reply)
 }
 
-// admit takes a slot for a request of an enrolled device.
-func (h *handler) admit(ctx context.Context, w http.ResponseWriter, r *device.Request) (slot deviceSlot, err error) {
-	if err := h.link.await(ctx); err != nil {
+// admit checks that a request is signed by an enrolled device, and then acquires a request slot for it.
+func (h *handler) admit(ctx context.Context, w http.ResponseWriter, r *device.Request) (slot deviceQuotaKey, err error) {
+	if err := h.link.awaitOpen(ctx); err != nil {
 		return slot, err
 	}
-	if r.Cluster != h.cluster {
-		return slot, h.refusal(w, r, device.Reply{Status: device.WrongCluster})
+	if r.Cluster != h.clusterID {
+		return slot, h.refusalError(w, r, device.Reply{Status: device.WrongCluster})
 	}
 	status, err := h.link.roster.check(ctx, r.Key)
 	if err != nil {
@@ -64,18 +64,18 @@ func (h *handler) admit(ctx context.Context, w http.ResponseWriter, r *device.Re
 		status = device.BadSignature
 	}
 	if status != 0 {
-		return slot, h.refusal(w, r, device.Reply{Status: status})
+		return slot, h.refusalError(w, r, device.Reply{Status: status})
 	}
-	return h.limits.enterDevice(r)
+	return h.limits.acquireDeviceSlot(r)
 }
 
-// refusal returns the problem for a reply without a result, and sets its headers.
-func (h *handler) refusal(w http.ResponseWriter, r *device.Request, reply device.Reply) error {
+// refusalError returns the HTTP error for a reply without a result, and sets the response headers for that error.
+func (h *handler) refusalError(w http.ResponseWriter, r *device.Request, reply device.Reply) error {
 	switch next := reply.Sequence + 1; reply.Status {
 	case device.WrongCluster:
-		w.Header().Set("Device-Cluster", strconv.FormatUint(h.cluster, 10))
+		w.Header().Set("Device-Cluster", strconv.FormatUint(h.clusterID, 10))
 		return wrongCluster.With("the request is for cluster %d, but this is cluster %d; a restore changes the id",
-			r.Cluster, h.cluster)
+			r.Cluster, h.clusterID)
 	case device.UnknownKey:
 		return unknownKey.With("the key %x is not enrolled; see edgebft cluster device enrol", r.Key)
 	case device.Revoked:
@@ -110,17 +110,17 @@ func readSigned(w http.ResponseWriter, r *http.Request) (*device.Request, error)
 			err = httpserver.BadRequest.With("the header %s is %.100q; send it once, as %s", name, values, form)
 		}
 	}
-	field("Device-Cluster", "a decimal number", decimalInto(&request.Cluster))
-	field("Device-Sequence", "a decimal number", decimalInto(&request.Sequence))
-	field("Device-Key", "64 hexadecimal digits", bytesInto(request.Key[:], hex.DecodeString))
-	field("Device-Signature", "64 bytes in base64", bytesInto(request.Signature[:], base64.StdEncoding.DecodeString))
+	field("Device-Cluster", "a decimal number", decimalParser(&request.Cluster))
+	field("Device-Sequence", "a decimal number", decimalParser(&request.Sequence))
+	field("Device-Key", "64 hexadecimal digits", bytesParser(request.Key[:], hex.DecodeString))
+	field("Device-Signature", "64 bytes in base64", bytesParser(request.Signature[:], base64.StdEncoding.DecodeString))
 	if err == nil {
 		request.Op, err = httpserver.ReadBody(w, r, "operation", device.MaxOperation)
 	}
 	return &request, err
 }
 
-func decimalInto(dst *uint64) func(string) bool {
+func decimalParser(dst *uint64) func(string) bool {
 	return func(text string) bool {
 		n, err := strconv.ParseUint(text, 10, 64)
 		*dst = n
@@ -128,7 +128,7 @@ func decimalInto(dst *uint64) func(string) bool {
 	}
 }
 
-func bytesInto(dst []byte, decode func(string) ([]byte, error)) func(string) bool {
+func bytesParser(dst []byte, decode func(string) ([]byte, error)) func(string) bool {
 	return func(text string) bool {
 		b, err := decode(text)
 		copy(dst, b)

@@ -13,24 +13,24 @@ import (
 
 // verifier verifies the signatures of concurrent requests in batches. The zero value is ready.
 type verifier struct {
-	mu   sync.Mutex
-	open *signatureBatch
+	mu        sync.Mutex
+	openBatch *signatureBatch
 }
 
 type signatureBatch struct {
-	checks  []protocols.SigCheck
-	done    chan struct{}
-	invalid []int
+	checks         []protocols.SigCheck
+	done           chan struct{}
+	invalidIndexes []int
 }
 
-// verify reports whether a signature is valid. The first caller of a batch yields to the requests that are ready to
-// run, and then verifies for all, so an idle gateway adds no delay.
+// verify reports whether a signature is valid. The first caller of a batch yields the processor so that other runnable
+// requests can join, and then verifies the whole batch. No timer is involved, so an idle gateway adds no delay.
 func (v *verifier) verify(c protocols.SigCheck) bool {
 	v.mu.Lock()
-	if v.open == nil || len(v.open.checks) == edverify.MaxBatch {
-		v.open = &signatureBatch{done: make(chan struct{})}
+	if v.openBatch == nil || len(v.openBatch.checks) == edverify.MaxBatch {
+		v.openBatch = &signatureBatch{done: make(chan struct{})}
 	}
-	b, i := v.open, len(v.open.checks)
+	b, i := v.openBatch, len(v.openBatch.checks)
 	b.checks = append(b.checks, c)
 	if i == 0 {
 		for seen := 0; seen < len(b.checks); {
@@ -39,15 +39,15 @@ func (v *verifier) verify(c protocols.SigCheck) bool {
 			runtime.Gosched()
 			v.mu.Lock()
 		}
-		if v.open == b {
-			v.open = nil
+		if v.openBatch == b {
+			v.openBatch = nil
 		}
 	}
 	v.mu.Unlock()
 	if i == 0 {
-		b.invalid = edverify.VerifyAll(b.checks)
+		b.invalidIndexes = edverify.VerifyAll(b.checks)
 		close(b.done)
 	}
 	<-b.done
-	return !slices.Contains(b.invalid, i)
+	return !slices.Contains(b.invalidIndexes, i)
 }

@@ -33,7 +33,7 @@ func fillToLimit(b *testing.B, c Config, resultBytes int) int {
 	keys := int(c.MaxBytes / uint64(len(e.encode(0))+keyOverhead))
 	s, err := Open(c)
 	require.NoError(b, err)
-	require.NoError(b, s.fill(content{eachEntry: func(visit func(entry) error) (err error) {
+	require.NoError(b, s.fill(storeContent{eachEntry: func(visit func(entry) error) (err error) {
 		for n := 0; n < keys && err == nil; n++ {
 			e.name = uuid(n)
 			err = visit(e)
@@ -62,7 +62,7 @@ func BenchmarkFullStore(b *testing.B) {
 			passed, written := ioCounter(b, "wchar"), ioCounter(b, "write_bytes")
 			for n := keys; b.Loop(); n++ {
 				require.Nil(b, get(b, s, uuid(n)))
-				require.NoError(b, execute(s, request(n, 100), resultBytes, epoch))
+				require.NoError(b, execute(s, newRequest(n, 100), resultBytes, baseTime))
 			}
 			b.ReportMetric((ioCounter(b, "wchar")-passed)/float64(b.N), "write-call-B/op")
 			b.ReportMetric((ioCounter(b, "write_bytes")-written)/float64(b.N), "kernel-B/op")

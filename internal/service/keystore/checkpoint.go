@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// magic is not printable, so no key in a file of format 1 can imitate it.
+	// magic identifies a file of format 2. It contains unprintable bytes, so an idempotency key in a file of format 1
+	// cannot imitate it.
 	magic         = "\x00edgebft keys 2\n"
 	rootOffset    = 32 << 10
 	journalOffset = rootOffset + pageSize
@@ -18,12 +19,12 @@ const (
 
 const (
 	entryQueue   = iota // finished keys, oldest first
-	indexQueue          // one word per entry
+	indexQueue          // the hash and length of each entry; see indexWord
 	pendingQueue        // length-prefixed changes; replaying them yields the pending requests
 	queueCount
 )
 
-// layout is fixed when a file is created.
+// layout holds the parameters that are fixed when a file is created.
 type layout struct {
 	Cluster, Client        int64
 	JournalSize, BlockSize uint32
@@ -31,7 +32,8 @@ type layout struct {
 	Salt                   [16]byte
 }
 
-// root describes a checkpoint. It is stored between magic and a checksum, within one sector.
+// root describes a checkpoint. In the file, it follows the magic string and is followed by a checksum, all within one
+// sector.
 type root struct {
 	Layout      layout
 	Generation  int64
@@ -40,7 +42,7 @@ type root struct {
 }
 
 // checkpoint makes the state in memory durable and empties the journal. Until the new root is synced, it overwrites
-// nothing that the previous root needs. The caller holds s.writing, so only evictions happen concurrently.
+// nothing that the previous root needs. The caller holds s.writeMu, so only evictions happen concurrently.
 func (s *Store) checkpoint() error {
 	s.mu.Lock()
 	s.savePending()
@@ -61,7 +63,7 @@ func (s *Store) checkpoint() error {
 	}
 	s.blocks.free = append(s.blocks.free, unused...)
 	s.journal = journal{file: s.file, size: s.journal.size, generation: r.Generation}
-	s.synced = s.written
+	s.syncedChanges = s.writtenChanges
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range queues {
@@ -79,38 +81,38 @@ func (s *Store) writeRoot(r root) error {
 	if err := s.file.Sync(); err != nil {
 		return err
 	}
-	if err := writePages(s.file, seal(data, rootOffset), rootOffset); err != nil {
+	if err := writePages(s.file, appendChecksum(data, rootOffset), rootOffset); err != nil {
 		return err
 	}
 	return s.file.Sync()
 }
 
-// savePending updates the pending queue. It rewrites requests that are already saved only when most of the queue is
-// obsolete.
+// savePending appends the changes to the pending requests since the last checkpoint to the pending queue. If most of
+// that queue is obsolete, it rewrites the whole queue instead.
 func (s *Store) savePending() {
 	q, live := &s.queues[pendingQueue], uint64(0)
-	for id, r := range s.saved {
+	for id, r := range s.pendingAtCheckpoint {
 		if s.pending[id] == r {
 			live += uint64(len(r.Op))
 		}
 	}
 	if q.size() > 2*live {
 		q.clear()
-		s.saved = nil
+		s.pendingAtCheckpoint = nil
 	}
-	for _, r := range byID(s.saved) {
+	for _, r := range sortedByID(s.pendingAtCheckpoint) {
 		if s.pending[r.ID] != r {
-			c := change{Request: Request{ID: r.ID}, finish: true}
+			c := change{Request: Request{ID: r.ID}, isFinish: true}
 			for range r.Keys { // the actual outcomes are in the entry queue
 				c.outcomes = append(c.outcomes, Outcome{NotExecuted: true})
 			}
 			q.push(appendBytes(nil, c.encode()))
 		}
 	}
-	for _, r := range byID(s.pending) {
-		if s.saved[r.ID] != r {
+	for _, r := range sortedByID(s.pending) {
+		if s.pendingAtCheckpoint[r.ID] != r {
 			q.push(appendBytes(nil, change{Request: *r}.encode()))
 		}
 	}
-	s.saved = maps.Clone(s.pending)
+	s.pendingAtCheckpoint = maps.Clone(s.pending)
 }

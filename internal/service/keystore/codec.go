@@ -19,7 +19,7 @@ var (
 	errMalformed = errors.New("malformed record")
 )
 
-func corrupt(format string, args ...any) error {
+func corruptionErrorf(format string, args ...any) error {
 	return fmt.Errorf("%w (%s)", errCorrupt, fmt.Sprintf(format, args...))
 }
 
@@ -27,12 +27,12 @@ func checksum(seed uint32, data []byte) uint32 {
 	return crc32.Update(seed, crc32.MakeTable(crc32.Castagnoli), data)
 }
 
-// seal appends a checksum that depends on an offset, so that misplaced or outdated data is invalid.
-func seal(data []byte, offset uint64) []byte {
+// appendChecksum appends a checksum that depends on an offset, so that misplaced or outdated data is invalid.
+func appendChecksum(data []byte, offset uint64) []byte {
 	return bigEndian.AppendUint32(data, checksum(uint32(offset^offset>>32), data))
 }
 
-func isSealed(data []byte, offset uint64) bool {
+func hasValidChecksum(data []byte, offset uint64) bool {
 	n := len(data) - crc32.Size
 	return n >= 0 && bigEndian.Uint32(data[n:]) == checksum(uint32(offset^offset>>32), data[:n])
 }
@@ -40,16 +40,16 @@ func isSealed(data []byte, offset uint64) bool {
 // change records a call of Begin or Finish. For Finish, only the ID of the request is set.
 type change struct {
 	Request
-	evicted  uint64 // the entries before this offset were evicted earlier
-	finish   bool
-	outcomes []Outcome
-	at       int64 // Unix nanoseconds
+	evictedUpTo uint64 // the entries before this offset were evicted earlier
+	isFinish    bool
+	outcomes    []Outcome
+	finishedAt  int64 // Unix nanoseconds
 }
 
 func (c change) encode() []byte {
-	b := appendBool(appendID(binary.AppendUvarint(nil, c.evicted), c.ID), c.finish)
-	if c.finish {
-		b = bigEndian.AppendUint64(b, uint64(c.at))
+	b := appendBool(appendID(binary.AppendUvarint(nil, c.evictedUpTo), c.ID), c.isFinish)
+	if c.isFinish {
+		b = bigEndian.AppendUint64(b, uint64(c.finishedAt))
 		for _, o := range c.outcomes {
 			b = appendBytes(appendBool(appendBool(b, o.Lost), o.NotExecuted), o.Result)
 		}
@@ -64,9 +64,9 @@ func (c change) encode() []byte {
 
 func decodeChange(data []byte) (change, error) {
 	d := decoder{rest: data}
-	c := change{evicted: d.uvarint(), Request: Request{ID: d.id()}, finish: d.bool()}
-	if c.finish {
-		c.at = d.int64()
+	c := change{evictedUpTo: d.uvarint(), Request: Request{ID: d.id()}, isFinish: d.bool()}
+	if c.isFinish {
+		c.finishedAt = d.int64()
 		for len(d.rest) > 0 {
 			c.outcomes = append(c.outcomes, Outcome{Lost: d.bool(), NotExecuted: d.bool(), Result: d.bytes()})
 		}
@@ -74,7 +74,7 @@ func decodeChange(data []byte) (change, error) {
 	}
 	c.Count, c.Op = int(d.uvarint()), d.bytes()
 	for len(d.rest) > 0 {
-		k := Key{Name: string(d.bytes()), Digest: [32]byte(d.fixed(32)), Position: int(d.uvarint())}
+		k := Key{Name: string(d.bytes()), Digest: [32]byte(d.readFixed(32)), Position: int(d.uvarint())}
 		if k.Position < 0 || k.Position >= c.Count {
 			d.fail()
 		}
@@ -83,31 +83,32 @@ func decodeChange(data []byte) (change, error) {
 	return c, d.err
 }
 
-// entry is a finished key.
+// entry is the stored form of an idempotency key whose request has finished.
 type entry struct {
 	Record
-	name string
-	id   protocols.RequestKey // zero if release 0.3 finished the key
-	at   int64                // Unix nanoseconds
+	name       string
+	id         protocols.RequestKey // zero if release 0.3 finished the key
+	finishedAt int64                // Unix nanoseconds
 }
 
-// encode returns the bytes for an offset of the entry queue. They begin with their total length.
+// encode serializes the entry for the given offset in the entry queue. The encoding begins with its total length, and
+// ends with a checksum that covers the offset.
 func (e entry) encode(offset uint64) []byte {
 	b := make([]byte, lengthSize, 80+len(e.name)+len(e.Result))
-	b = appendID(bigEndian.AppendUint64(b, uint64(e.at)), e.id)
+	b = appendID(bigEndian.AppendUint64(b, uint64(e.finishedAt)), e.id)
 	b = append(appendBytes(b, []byte(e.name)), e.Digest[:]...)
 	b = appendBytes(appendBool(b, e.Lost), e.Result)
 	bigEndian.PutUint32(b, uint32(len(b)+crc32.Size))
-	return seal(b, offset)
+	return appendChecksum(b, offset)
 }
 
 func decodeEntry(data []byte, offset uint64) (entry, error) {
 	d := decoder{rest: data}
-	d.fixed(lengthSize)
-	e := entry{at: d.int64(), id: d.id(), name: string(d.bytes())}
-	e.Record = Record{Digest: [32]byte(d.fixed(32)), Lost: d.bool(), Result: d.bytes()}
-	if len(d.rest) != crc32.Size || !isSealed(data, offset) {
-		return entry{}, corrupt("invalid entry at %d", offset)
+	d.readFixed(lengthSize)
+	e := entry{finishedAt: d.int64(), id: d.id(), name: string(d.bytes())}
+	e.Record = Record{Digest: [32]byte(d.readFixed(32)), Lost: d.bool(), Result: d.bytes()}
+	if len(d.rest) != crc32.Size || !hasValidChecksum(data, offset) {
+		return entry{}, corruptionErrorf("invalid entry at %d", offset)
 	}
 	return e, nil
 }
@@ -127,7 +128,7 @@ func appendBool(b []byte, v bool) []byte {
 	return append(b, 0)
 }
 
-// decoder returns zero values after its first error.
+// decoder reads fields in sequence. After its first error, it returns zero values.
 type decoder struct {
 	rest []byte
 	err  error
@@ -135,7 +136,7 @@ type decoder struct {
 
 func (d *decoder) fail() { d.rest, d.err = nil, errMalformed }
 
-func (d *decoder) fixed(n int) []byte {
+func (d *decoder) readFixed(n int) []byte {
 	if n > len(d.rest) {
 		d.fail()
 		return make([]byte, n)
@@ -159,14 +160,14 @@ func (d *decoder) bytes() []byte {
 	if n := d.uvarint(); n > uint64(len(d.rest)) {
 		d.fail()
 	} else if n > 0 {
-		return d.fixed(int(n))
+		return d.readFixed(int(n))
 	}
 	return nil
 }
 
-func (d *decoder) bool() bool     { return d.fixed(1)[0] != 0 }
-func (d *decoder) uint32() uint32 { return bigEndian.Uint32(d.fixed(4)) }
-func (d *decoder) int64() int64   { return int64(bigEndian.Uint64(d.fixed(8))) }
+func (d *decoder) bool() bool     { return d.readFixed(1)[0] != 0 }
+func (d *decoder) uint32() uint32 { return bigEndian.Uint32(d.readFixed(4)) }
+func (d *decoder) int64() int64   { return int64(bigEndian.Uint64(d.readFixed(8))) }
 
 func (d *decoder) id() protocols.RequestKey {
 	return protocols.RequestKey{Client: protocols.NodeID(d.uint32()), Timestamp: uint64(d.int64())}

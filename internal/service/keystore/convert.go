@@ -16,23 +16,23 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// maxBuffered bounds the bytes of entries that a conversion keeps in memory.
-const maxBuffered = 4 << 20
+// maxBufferedBytes bounds the bytes of entries that a conversion keeps in memory.
+const maxBufferedBytes = 4 << 20
 
-// content is a store of either format.
-type content struct {
+// storeContent gives access to a store's keys independently of the file format.
+type storeContent struct {
 	cluster, client int64
 	pending         []Request
 	eachEntry       func(visit func(entry) error) error // oldest first
 }
 
-func (o opener) emptyContent() content {
-	return content{o.Cluster, o.Client, nil, func(func(entry) error) error { return nil }}
+func (o opener) emptyContent() storeContent {
+	return storeContent{o.Cluster, o.Client, nil, func(func(entry) error) error { return nil }}
 }
 
-// carryOver filters a store for a cluster that was restored from a backup. It keeps the keys whose operations are in
-// the backup. It drops the others, because their effects are lost and a retry must execute them.
-func (c content) carryOver(from *cluster.Predecessor) content {
+// filterForRestore filters a store for a cluster that was restored from a backup. It keeps the keys whose operations
+// are in the backup. It drops the others, because their effects are lost and a retry must execute them.
+func (c storeContent) filterForRestore(from *cluster.Predecessor) storeContent {
 	c.pending = slices.DeleteFunc(c.pending, func(r Request) bool { return !from.Covers(r.ID) })
 	all := c.eachEntry
 	c.eachEntry = func(visit func(entry) error) error {
@@ -40,7 +40,7 @@ func (c content) carryOver(from *cluster.Predecessor) content {
 			switch hasID := e.id.Timestamp != 0; {
 			case hasID && !from.Covers(e.id):
 				return nil
-			case !hasID && !time.Unix(0, e.at).Before(from.CompleteUntil): // it may or may not be in the backup
+			case !hasID && !time.Unix(0, e.finishedAt).Before(from.CompleteUntil): // it may or may not be in the backup
 				e.Result, e.Lost = nil, true
 			}
 			return visit(e)
@@ -49,12 +49,12 @@ func (c content) carryOver(from *cluster.Predecessor) content {
 	return c
 }
 
-// convert writes content to a new file, which then replaces the old one. Both are locked during the rename.
-func (o opener) convert(c content) (s *Store, err error) {
+// convert writes c to a new file, which then replaces the old file. Both files are locked during the rename.
+func (o opener) convert(c storeContent) (s *Store, err error) {
 	switch {
 	case c.client == o.Client && c.cluster == o.Cluster:
 	case c.client == o.Client && o.From != nil && c.cluster == o.From.Cluster:
-		c = c.carryOver(o.From)
+		c = c.filterForRestore(o.From)
 	default:
 		return nil, exit.Errorf(exit.Usage, "it belongs to client %d of cluster %d, not %d of %d: move it away",
 			c.client, c.cluster, o.Client, o.Cluster)
@@ -73,7 +73,7 @@ func (o opener) convert(c content) (s *Store, err error) {
 	}
 	l := layout{Cluster: o.Cluster, Client: o.Client, JournalSize: journalSize, BlockSize: blockSize}
 	rand.Read(l.Salt[:])
-	if s, err = create(o.Config, o.adopt(f), l); err == nil {
+	if s, err = create(o.Config, o.wrapFile(f), l); err == nil {
 		err = s.fill(c)
 	}
 	if err == nil {
@@ -89,9 +89,9 @@ func (o opener) convert(c content) (s *Store, err error) {
 	return s, nil
 }
 
-func (s *Store) fill(c content) error {
+func (s *Store) fill(c storeContent) error {
 	if err := c.eachEntry(func(e entry) error {
-		if s.add(e); len(s.queues[entryQueue].tail) < maxBuffered {
+		if s.add(e); len(s.queues[entryQueue].tail) < maxBufferedBytes {
 			return nil
 		}
 		return s.checkpoint()

@@ -68,7 +68,8 @@ func (f *memFile) afterPowerCut(rng *rand.Rand) *memFile {
 	return fileOf(after.cached)
 }
 
-// smallStore has frequent checkpoints and block boundaries.
+// smallStore returns an in-memory store with a tiny journal and tiny blocks, so that tests often hit checkpoints and
+// block boundaries.
 func smallStore(t testing.TB, maxBytes uint64) (*Store, *memFile) {
 	f := new(memFile)
 	s, err := create(Config{Path: "small", Retention: time.Hour, MaxBytes: maxBytes}, f,
@@ -108,7 +109,7 @@ func (m *model) makeRoom(c Config, now time.Time) error {
 		}
 		if uint64(size) < c.MaxBytes {
 			return nil
-		} else if now.Sub(time.Unix(0, m.finished[0].at)) < c.Retention {
+		} else if now.Sub(time.Unix(0, m.finished[0].finishedAt)) < c.Retention {
 			return ErrFull
 		}
 	}
@@ -131,12 +132,12 @@ func (m model) matches(t *testing.T, s *Store) bool {
 
 // crashRun simulates a kill and a power cut after every write, and checks that the model allows the recovered state.
 type crashRun struct {
-	t        *testing.T
-	rng      *rand.Rand
-	store    *Store
-	current  model
-	unsynced []model  // the last synced state and all later ones
-	crashed  *memFile // one of the files that the current step could have left
+	t                 *testing.T
+	rng               *rand.Rand
+	store             *Store
+	current           model
+	recoverableModels []model  // the last synced state and all later ones
+	crashedFile       *memFile // one of the files that the current step could have left
 }
 
 func (r *crashRun) load(f *memFile, allowed []model) (*Store, model) {
@@ -148,23 +149,23 @@ func (r *crashRun) load(f *memFile, allowed []model) (*Store, model) {
 }
 
 func (r *crashRun) restart(f *memFile) {
-	r.store, r.current = r.load(f, r.unsynced)
-	r.unsynced = []model{r.current.clone()}
+	r.store, r.current = r.load(f, r.recoverableModels)
+	r.recoverableModels = []model{r.current.clone()}
 	f.onWrite = func() {
 		killed, cut := f.afterKill(), f.afterPowerCut(r.rng)
-		r.crashed = []*memFile{r.crashed, killed.afterKill(), cut}[r.rng.IntN(3)]
-		r.load(killed, r.unsynced[max(0, len(r.unsynced)-2):])
-		r.load(cut, r.unsynced)
+		r.crashedFile = []*memFile{r.crashedFile, killed.afterKill(), cut}[r.rng.IntN(3)]
+		r.load(killed, r.recoverableModels[max(0, len(r.recoverableModels)-2):])
+		r.load(cut, r.recoverableModels)
 	}
 	require.NoError(r.t, r.store.checkpoint())
 }
 
-func (r *crashRun) bytes(limit int) []byte {
+func (r *crashRun) randomBytes(limit int) []byte {
 	return bytes.Repeat([]byte{byte(r.rng.Uint32())}, 1+r.rng.IntN(limit)>>r.rng.IntN(8))
 }
 
 func (r *crashRun) begin(id protocols.RequestKey, now time.Time) {
-	request := Request{ID: id, Op: r.bytes(6000), Count: 4}
+	request := Request{ID: id, Op: r.randomBytes(6000), Count: 4}
 	for position, i := range r.rng.Perm(modelKeys)[:request.Count] {
 		require.Equal(r.t, r.current.makeRoom(r.store.config, now), r.store.MakeRoom(now))
 		if name := fmt.Sprint(i); r.current.get(name) == nil {
@@ -172,39 +173,39 @@ func (r *crashRun) begin(id protocols.RequestKey, now time.Time) {
 		}
 	}
 	r.current.pending[id.Client] = request
-	r.unsynced = append(r.unsynced, r.current.clone())
+	r.recoverableModels = append(r.recoverableModels, r.current.clone())
 	require.NoError(r.t, r.store.Begin(request))
 }
 
 func (r *crashRun) finish(request Request, now time.Time) {
 	var outcomes []Outcome
 	for _, k := range request.Keys {
-		o := []Outcome{{Lost: true}, {NotExecuted: true}, {Result: r.bytes(2000)}}[min(2, r.rng.IntN(6))]
+		o := []Outcome{{Lost: true}, {NotExecuted: true}, {Result: r.randomBytes(2000)}}[min(2, r.rng.IntN(6))]
 		if outcomes = append(outcomes, o); !o.NotExecuted {
 			record := Record{Digest: k.Digest, Lost: o.Lost, Result: o.Result}
 			r.current.finished = append(r.current.finished, entry{record, k.Name, request.ID, now.UnixNano()})
 		}
 	}
 	delete(r.current.pending, request.ID.Client)
-	r.unsynced = append(r.unsynced, r.current.clone())
+	r.recoverableModels = append(r.recoverableModels, r.current.clone())
 	require.NoError(r.t, r.store.Finish(request.ID, outcomes, now))
 }
 
 func (r *crashRun) step(n int) {
-	now, client := epoch.Add(time.Duration(n)*7*time.Minute), protocols.NodeID(r.rng.IntN(4))
+	now, client := baseTime.Add(time.Duration(n)*7*time.Minute), protocols.NodeID(r.rng.IntN(4))
 	request, pending := r.current.pending[client]
 	synced := !pending || r.rng.IntN(5) == 0
-	r.crashed = nil
+	r.crashedFile = nil
 	if !pending {
 		r.begin(protocols.RequestKey{Client: client, Timestamp: uint64(n + 1)}, now)
 	} else if r.finish(request, now); synced {
 		require.NoError(r.t, r.store.Sync())
 	}
 	require.True(r.t, r.current.matches(r.t, r.store))
-	if r.crashed != nil && r.rng.IntN(8) == 0 {
-		r.restart(r.crashed)
+	if r.crashedFile != nil && r.rng.IntN(8) == 0 {
+		r.restart(r.crashedFile)
 	} else if synced {
-		r.unsynced = r.unsynced[len(r.unsynced)-1:]
+		r.recoverableModels = r.recoverableModels[len(r.recoverableModels)-1:]
 	}
 }
 
@@ -217,7 +218,7 @@ func TestStoreMatchesModelWithCrashesAtEveryWrite(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			s, f := smallStore(t, 2500)
 			r := crashRun{t: t, rng: rand.New(rand.NewPCG(uint64(seed), 0)), store: s}
-			r.unsynced = []model{{pending: make(map[protocols.NodeID]Request)}}
+			r.recoverableModels = []model{{pending: make(map[protocols.NodeID]Request)}}
 			r.restart(f)
 			for n := range 120 {
 				r.step(n)

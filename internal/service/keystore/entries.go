@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	// keyOverhead is the number of bytes that each key counts against the limit in addition to its entry. It covers the
-	// index, and bounds the memory that short keys need. Even so, a key counts for fewer bytes than in format 1.
+	// keyOverhead is the number of bytes that each key counts against Config.MaxBytes, in addition to its entry. It
+	// accounts for the index, and thus bounds the memory that many short keys need. Including this overhead, a key
+	// still counts for fewer bytes than in format 1.
 	keyOverhead = 41
-	// maxSearch bounds the entries that one call of isExpired reads.
-	maxSearch = 1024
+	// maxSearchedEntries bounds the entries that one call of isExpired reads.
+	maxSearchedEntries = 1024
 )
 
-// ErrFull means that keys within their retention fill the size limit.
+// ErrFull means that the store has reached its size limit, and that no key is old enough to be evicted.
 var ErrFull = errors.New("the key store is full")
 
 // MakeRoom evicts the oldest expired keys until the store is below its limit, or returns ErrFull. It evicts only keys
@@ -53,26 +54,27 @@ func (s *Store) evictIfFull(now time.Time) (evicted bool, err error) {
 	return true, nil
 }
 
-// isExpired reports whether the oldest entry may be evicted. If a wrong clock has dated it in the future, it would
-// block eviction until then, so it expires with the next entry that has a plausible time.
+// isExpired reports whether the oldest entry may be evicted. An entry that a wrong clock has dated in the future would
+// block all eviction until that date. Such an entry therefore uses the time of the next entry that is not in the
+// future.
 func (s *Store) isExpired(oldest entry, now time.Time) (bool, error) {
-	at, q := oldest.at, &s.queues[entryQueue]
-	if at <= now.UnixNano() || s.plausible < q.Start || s.plausible == q.End {
-		s.plausible = q.Start
+	at, q := oldest.finishedAt, &s.queues[entryQueue]
+	if at <= now.UnixNano() || s.expirySearchOffset < q.Start || s.expirySearchOffset == q.End {
+		s.expirySearchOffset = q.Start
 	}
-	for i := 0; at > now.UnixNano() && s.plausible < q.End && i < maxSearch; i++ {
-		e, data, err := s.entryAt(s.plausible)
+	for i := 0; at > now.UnixNano() && s.expirySearchOffset < q.End && i < maxSearchedEntries; i++ {
+		e, data, err := s.entryAt(s.expirySearchOffset)
 		if err != nil {
 			return false, err
 		}
-		if at = e.at; at > now.UnixNano() {
-			s.plausible += uint64(len(data))
+		if at = e.finishedAt; at > now.UnixNano() {
+			s.expirySearchOffset += uint64(len(data))
 		}
 	}
 	return now.Sub(time.Unix(0, at)) >= s.config.Retention, nil
 }
 
-// evictBefore repeats evictions during recovery.
+// evictBefore evicts all entries before an offset. Recovery uses it to replay evictions.
 func (s *Store) evictBefore(offset uint64) error {
 	for q := &s.queues[entryQueue]; q.Start < offset; {
 		e, data, err := s.entryAt(q.Start)
@@ -111,7 +113,7 @@ func (s *Store) readEntry(r io.Reader, offset uint64) (entry, []byte, error) {
 	}
 	n := uint64(bigEndian.Uint32(data))
 	if n < lengthSize || n >= 1<<lengthBits || offset+n > s.queues[entryQueue].End {
-		return entry{}, nil, corrupt("invalid length of the entry at %d", offset)
+		return entry{}, nil, corruptionErrorf("invalid length of the entry at %d", offset)
 	}
 	data = append(data, make([]byte, n-lengthSize)...)
 	if _, err := io.ReadFull(r, data[lengthSize:]); err != nil {

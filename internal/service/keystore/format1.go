@@ -22,7 +22,7 @@ const version = 2
 
 // Format 1 is a bbolt database with these buckets and JSON values.
 var (
-	headerBucket   = []byte("header")   // its own name -> header
+	headerBucket   = []byte("header")   // "header" -> header
 	pendingBucket  = []byte("pending")  // key -> jsonRecord
 	finishedBucket = []byte("finished") // key -> jsonRecord
 	ageBucket      = []byte("age")      // Unix nanoseconds (8 bytes) and key of each finished record -> nothing
@@ -46,7 +46,8 @@ type jsonRecord struct {
 	ID     []byte `json:"id"` // encoded by appendID; release 0.3 did not store it
 }
 
-// writeStub creates a database that has only a header. It ends before rootOffset, and bbolt ignores what follows.
+// writeStub creates a bbolt database that contains only the header. The database ends before rootOffset, and bbolt
+// ignores the rest of the file.
 func writeStub(path string, h header) error {
 	data, err := json.Marshal(h)
 	if err != nil {
@@ -65,11 +66,11 @@ func writeStub(path string, h header) error {
 	}), db.Close())
 }
 
-// migrate converts a locked file of format 1 without modifying it, and closes it.
+// migrate converts the locked format 1 file f into a new file of format 2. It closes f without writing to it.
 func (o opener) migrate(f *os.File) (s *Store, err error) {
 	_, _ = io.Copy(io.Discard, f) // fills the page cache faster than the random reads that follow
 	err = catchCorruption(func() error {
-		// bbolt makes the lock a shared one, which still excludes all other gateways.
+		// bbolt downgrades the file lock to a shared lock, which still excludes all other gateways.
 		db, err := bbolt.Open(o.Path, 0, &bbolt.Options{
 			ReadOnly: true, Timeout: time.Millisecond,
 			OpenFile: func(string, int, fs.FileMode) (*os.File, error) { return f, nil },
@@ -77,7 +78,7 @@ func (o opener) migrate(f *os.File) (s *Store, err error) {
 		if errors.As(err, new(syscall.Errno)) {
 			return err
 		} else if err != nil {
-			return corrupt("%v", err)
+			return corruptionErrorf("%v", err)
 		}
 		defer db.Close()
 		return db.View(func(tx *bbolt.Tx) error {
@@ -91,7 +92,7 @@ func (o opener) migrate(f *os.File) (s *Store, err error) {
 	return s, err
 }
 
-func (o opener) readFormat1(tx *bbolt.Tx) (content, error) {
+func (o opener) readFormat1(tx *bbolt.Tx) (storeContent, error) {
 	if tx.ID() <= 1 { // the creator stopped before its first commit, or this is the corrupt stub of a larger file
 		if info, err := os.Stat(o.Path); err != nil || info.Size() < journalSize {
 			return o.emptyContent(), err
@@ -100,12 +101,12 @@ func (o opener) readFormat1(tx *bbolt.Tx) (content, error) {
 	var h header
 	switch b := tx.Bucket(headerBucket); {
 	case b == nil || json.Unmarshal(b.Get(headerBucket), &h) != nil || h.Version == version:
-		return content{}, corrupt("invalid header")
+		return storeContent{}, corruptionErrorf("invalid header")
 	case h.Version != 1:
-		return content{}, exit.Errorf(exit.Usage,
+		return storeContent{}, exit.Errorf(exit.Usage,
 			"it has version %d, but this program reads version %d: use a newer release", h.Version, version)
 	}
-	c := content{cluster: h.Cluster, client: h.Client, eachEntry: func(visit func(entry) error) error {
+	c := storeContent{cluster: h.Cluster, client: h.Client, eachEntry: func(visit func(entry) error) error {
 		return catchCorruption(func() error { return eachFinished(tx, visit) })
 	}}
 	err := tx.Bucket(pendingBucket).ForEach(func(key, data []byte) error {
@@ -136,24 +137,25 @@ func eachFinished(tx *bbolt.Tx, visit func(entry) error) error {
 		return err
 	}
 	if keys := finished.Stats().KeyN; keys != count {
-		return corrupt("%d keys have %d ages", keys, count)
+		return corruptionErrorf("%d keys have %d ages", keys, count)
 	}
 	return nil
 }
 
 func decodeJSONRecord(key, data []byte) (r jsonRecord, err error) {
 	if json.Unmarshal(data, &r) != nil || len(r.Digest) != 32 {
-		return r, corrupt("invalid record of key %.255q", key)
+		return r, corruptionErrorf("invalid record of key %.255q", key)
 	}
 	return r, nil
 }
 
-// catchCorruption converts the panics and memory faults that a corrupt or truncated file causes in bbolt to errors.
+// catchCorruption calls f, and turns panics and memory faults into errors. bbolt causes both when it reads a corrupt or
+// truncated file.
 func catchCorruption(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = corrupt("%v", cause)
+			err = corruptionErrorf("%v", cause)
 		}
 	}()
 	return f()

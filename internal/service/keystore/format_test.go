@@ -15,17 +15,18 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden file")
 
-// sample returns a synced store with pending and finished keys in both its queues and its journal.
-func sample(t testing.TB) (*Store, *memFile) {
+// newSampleStore returns a synced store with pending and finished keys in both its queues and its journal.
+func newSampleStore(t testing.TB) (*Store, *memFile) {
 	s, f := smallStore(t, 1<<20)
-	batch := request(100, 3)
+	batch := newRequest(100, 3)
 	batch.Count, batch.Keys = 4, []Key{{"a", [32]byte{1}, 0}, {"b", [32]byte{2}, 1}, {"c", [32]byte{3}, 3}}
 	require.NoError(t, s.Begin(batch))
 	for n := range 5 {
-		require.NoError(t, execute(s, request(n, 2), 100, epoch))
+		require.NoError(t, execute(s, newRequest(n, 2), 100, baseTime))
 	}
-	require.NoError(t, s.Finish(batch.ID, []Outcome{{Result: []byte("ok")}, {Lost: true}, {NotExecuted: true}}, epoch))
-	require.NoError(t, s.Begin(request(5, 600)))
+	require.NoError(t, s.Finish(batch.ID, []Outcome{{Result: []byte("ok")}, {Lost: true}, {NotExecuted: true}},
+		baseTime))
+	require.NoError(t, s.Begin(newRequest(5, 600)))
 	return s, f
 }
 
@@ -40,7 +41,7 @@ func contentOf(t testing.TB, s *Store) (all []any) {
 
 func TestGoldenBytesOfFormat2(t *testing.T) {
 	const path, width = "testdata/format2.hex", 32
-	_, f := sample(t)
+	_, f := newSampleStore(t)
 	var dump strings.Builder
 	for at := 0; at < len(f.cached); at += width {
 		if row := bytes.TrimRight(f.cached[at:min(at+width, len(f.cached))], "\x00"); len(row) > 0 {
@@ -62,7 +63,7 @@ func requireCorruptOrUnchanged(t *testing.T, data []byte, want []any) {
 }
 
 func TestCorruptionNeverLosesARecordSilently(t *testing.T) {
-	s, f := sample(t)
+	s, f := newSampleStore(t)
 	want := contentOf(t, s)
 	for at := rootOffset; at < len(f.cached); at += 101 {
 		data := bytes.Clone(f.cached)
@@ -78,7 +79,7 @@ func TestCorruptionNeverLosesARecordSilently(t *testing.T) {
 func TestLostSyncedWriteIsCorruption(t *testing.T) {
 	for _, at := range []int{rootOffset, journalOffset} {
 		_, before := smallStore(t, 1)
-		_, f := sample(t)
+		_, f := newSampleStore(t)
 		copy(f.cached[at:at+sectorSize], before.cached[at:])
 		_, err := load(Config{}, f)
 		require.ErrorIs(t, err, errCorrupt)
@@ -86,17 +87,17 @@ func TestLostSyncedWriteIsCorruption(t *testing.T) {
 }
 
 func TestCorruptEntryStopsARunningStore(t *testing.T) {
-	s, f := sample(t)
+	s, f := newSampleStore(t)
 	f.cached[bytes.LastIndex(f.cached, []byte(uuid(0)))] ^= 1
 	_, err := s.Get(uuid(0))
 	require.ErrorContains(t, err, "small failed: the file is corrupt")
-	require.Equal(t, err, s.Begin(request(6, 1)))
-	require.Equal(t, err, s.MakeRoom(epoch))
+	require.Equal(t, err, s.Begin(newRequest(6, 1)))
+	require.Equal(t, err, s.MakeRoom(baseTime))
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add(change{Request: request(1, 3)}.encode())
-	f.Add(change{finish: true, outcomes: []Outcome{{Result: []byte("x")}, {Lost: true}}}.encode())
+	f.Add(change{Request: newRequest(1, 3)}.encode())
+	f.Add(change{isFinish: true, outcomes: []Outcome{{Result: []byte("x")}, {Lost: true}}}.encode())
 	sealed := entry{name: "key"}.encode(0)
 	f.Add(sealed[:len(sealed)-4])
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -105,7 +106,7 @@ func FuzzDecode(f *testing.F) {
 			require.NoError(t, err)
 			require.Equal(t, c, again)
 		}
-		if e, err := decodeEntry(seal(bytes.Clone(data), 0), 0); err == nil {
+		if e, err := decodeEntry(appendChecksum(bytes.Clone(data), 0), 0); err == nil {
 			again, err := decodeEntry(e.encode(1), 1)
 			require.NoError(t, err)
 			require.Equal(t, e, again)
@@ -114,7 +115,7 @@ func FuzzDecode(f *testing.F) {
 }
 
 func FuzzLoad(f *testing.F) {
-	s, file := sample(f)
+	s, file := newSampleStore(f)
 	want := contentOf(f, s)
 	f.Add(uint16(journalOffset), []byte("garbage"))
 	f.Fuzz(func(t *testing.T, at uint16, garbage []byte) {

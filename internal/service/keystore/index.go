@@ -8,19 +8,19 @@ import (
 )
 
 const (
-	// In memory, the low bits of a key's hash select a bucket. A slot has the other bits and the entry's offset modulo
-	// 4 TiB, which is above the largest size limit.
+	// In memory, the low bits of a key's hash select a bucket. Each element of a bucket packs the remaining hash bits
+	// and the entry's offset modulo 4 TiB. That offset is unambiguous, because no store may be that large.
 	hashBits   = 36
 	bucketBits = 14
 	offsetBits = 64 - (hashBits - bucketBits)
 	offsetMask = 1<<offsetBits - 1
 
-	// In the file, a word has the hash and the entry's length.
+	// In the file, each entry has one index word, which packs the key's hash and the entry's length.
 	wordSize   = 8
 	lengthBits = 64 - hashBits
 )
 
-// hash is salted, so that callers cannot choose keys that collide.
+// hash returns the index hash of a key. It is salted, so that callers cannot choose keys that collide.
 func (l *layout) hash(key string) uint64 {
 	sum := sha256.Sum256(append(l.Salt[:], key...))
 	return bigEndian.Uint64(sum[:]) >> (64 - hashBits)
@@ -49,7 +49,8 @@ func (x *index) removeOldest(hash uint64) {
 	*b = (*b)[1:]
 }
 
-// find returns the offsets of the entries with a hash, newest first. The entry queue begins at start.
+// find returns the offsets of the entries with the given hash, newest first. start is the offset of the oldest entry in
+// the queue.
 func (x *index) find(hash, start uint64) (offsets []uint64) {
 	for _, slot := range slices.Backward(*x.bucket(hash)) {
 		if slot>>offsetBits == hash>>bucketBits {
@@ -59,7 +60,7 @@ func (x *index) find(hash, start uint64) (offsets []uint64) {
 	return offsets
 }
 
-// load adds the words of the index queue, the first of which describes the entry at offset.
+// load fills the in-memory index from the index queue. offset is the position of the first entry in the entry queue.
 func (x *index) load(words *queue, offset uint64) error {
 	mean := int(words.size() / wordSize >> bucketBits)
 	for i := range x {

@@ -10,17 +10,20 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// A sector has the generation, the numbers of sectors written and synced before it, a payload and a checksum.
+// payloadSize is the number of data bytes in a journal sector. A sector also holds the generation (8 bytes), the
+// numbers of sectors written and synced before it (4 bytes each), and a checksum.
 const payloadSize = sectorSize - 8 - 4 - 4 - crc32.Size
 
-// journal is a fixed region that each generation fills from its start. Unused sectors have valid checksums too. A write
-// that a power cut has lost thus shows as a sector of an older generation, and an invalid sector is corruption, even in
-// the last record. A record begins with its length, in a new sector.
+// journal is a fixed region of the file that logs changes. Each checkpoint begins a new generation, which overwrites
+// the region from its start. Each record starts in a new sector, with its length.
+//
+// Unused sectors have valid checksums too. A write that is lost in a power cut therefore shows as a sector of an older
+// generation. An invalid sector means corruption, even in the last record.
 type journal struct {
-	file            disk.File
-	generation      int64
-	size, used      uint64 // bytes
-	written, synced uint32 // sectors
+	file                          disk.File
+	generation                    int64
+	size, used                    uint64 // bytes
+	writtenSectors, syncedSectors uint32
 }
 
 func (j *journal) fits(record []byte) bool {
@@ -38,11 +41,11 @@ func (j *journal) write(data []byte) error {
 	for payload := range slices.Chunk(data, payloadSize) {
 		clear(sector)
 		b := bigEndian.AppendUint64(sector[:0], uint64(j.generation))
-		b = bigEndian.AppendUint32(bigEndian.AppendUint32(b, j.written), j.synced)
+		b = bigEndian.AppendUint32(bigEndian.AppendUint32(b, j.writtenSectors), j.syncedSectors)
 		copy(sector[len(b):], payload)
-		sectors = append(sectors, seal(sector[:sectorSize-crc32.Size], journalOffset+j.used)...)
+		sectors = append(sectors, appendChecksum(sector[:sectorSize-crc32.Size], journalOffset+j.used)...)
 		j.used += sectorSize
-		j.written++
+		j.writtenSectors++
 	}
 	return writePages(j.file, sectors, start)
 }
@@ -51,7 +54,7 @@ func (j *journal) write(data []byte) error {
 // records neither rewrite a synced page nor span more pages than they need.
 func (j *journal) endPage() uint32 {
 	j.used = (j.used + pageSize - 1) / pageSize * pageSize
-	return j.written
+	return j.writtenSectors
 }
 
 // read returns the complete records before the first missing sector.
@@ -64,15 +67,15 @@ func (j *journal) read() (records [][]byte, err error) {
 	next, ended := uint32(0), false
 	for at := uint64(0); at < j.size; at += sectorSize {
 		d := decoder{rest: region[at : at+sectorSize]}
-		valid := isSealed(d.rest, journalOffset+at)
+		valid := hasValidChecksum(d.rest, journalOffset+at)
 		switch generation, number, synced := d.int64(), d.uint32(), d.uint32(); {
 		case !valid && ended: // the sector is unused
 		case !valid:
-			return nil, corrupt("invalid sector at %d", journalOffset+at)
+			return nil, corruptionErrorf("invalid sector at %d", journalOffset+at)
 		case generation > j.generation, generation == j.generation && synced > next:
-			return nil, corrupt("a synced sector before %d is missing", journalOffset+at)
+			return nil, corruptionErrorf("a synced sector before %d is missing", journalOffset+at)
 		case generation == j.generation && number == next:
-			payloads = append(payloads, d.fixed(payloadSize)...)
+			payloads = append(payloads, d.readFixed(payloadSize)...)
 			next++
 		case at%pageSize == 0:
 			ended = true
@@ -81,7 +84,7 @@ func (j *journal) read() (records [][]byte, err error) {
 	d := decoder{rest: payloads}
 	for record := d.bytes(); d.err == nil; record = d.bytes() {
 		records = append(records, record)
-		d.fixed(len(d.rest) % payloadSize)
+		d.readFixed(len(d.rest) % payloadSize)
 	}
 	return records, nil
 }

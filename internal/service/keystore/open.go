@@ -17,29 +17,33 @@ import (
 // ErrLocked means that another process has opened the store.
 var ErrLocked = disk.ErrLocked
 
-// DefaultMiB is a limit that holds a day of UUID keys with 200-byte results, at 50 requests/s.
+// DefaultMiB is the default size limit of a store. It holds one day of UUID keys with 200-byte results, at 50
+// requests/s.
 const DefaultMiB = 2048
 
 // Config configures Open.
 type Config struct {
 	Path string
-	// Cluster and Client bind the store to the identity whose timestamps it contains.
+	// Cluster and Client identify the client identity that owns the store. The stored request timestamps are valid only
+	// for that identity.
 	Cluster, Client int64
 	// From, if set, describes the cluster from which this cluster was restored. Open then also accepts and converts the
 	// store that the same client had in the old cluster.
 	From *cluster.Predecessor
 	// Retention is the minimum time for which a finished key is kept.
 	Retention time.Duration
-	// MaxBytes limits the finished keys. The results of pending keys may exceed it.
+	// MaxBytes limits the total size of the finished keys. Results of keys that are already pending are stored even if
+	// they exceed the limit.
 	MaxBytes uint64
 }
 
-// Open opens or creates a store. It converts a file of format 1 or of c.From by replacing it atomically.
+// Open opens or creates a store. If the file has format 1, or belongs to the predecessor cluster c.From, Open
+// atomically replaces it with a converted file.
 func Open(c Config) (*Store, error) { return opener{c, disk.Adopt}.open() }
 
 type opener struct {
 	Config
-	adopt func(*os.File) disk.File // lets tests inject faults
+	wrapFile func(*os.File) disk.File // lets tests inject faults
 }
 
 func (o opener) open() (*Store, error) {
@@ -86,13 +90,13 @@ func (o opener) lockAndLoad() (*Store, error) {
 	} else if string(found) != magic {
 		return o.migrate(f)
 	}
-	s, err := load(o.Config, o.adopt(f))
+	s, err := load(o.Config, o.wrapFile(f))
 	if err != nil {
 		return nil, err
 	}
 	if s.layout.Cluster != o.Cluster || s.layout.Client != o.Client {
 		clear(s.index[:]) // frees memory for the new index
-		return o.convert(content{s.layout.Cluster, s.layout.Client, s.Pending(), s.eachEntry})
+		return o.convert(storeContent{s.layout.Cluster, s.layout.Client, s.Pending(), s.eachEntry})
 	}
 	if err := errors.Join(s.checkpoint(), disk.SyncDir(filepath.Dir(o.Path))); err != nil {
 		return nil, err

@@ -28,34 +28,34 @@ func readFile(t testing.TB, path string) []byte {
 	return data
 }
 
-// releasedKeys has each kind of record of format 1, and its state after migration and after restore.
-var releasedKeys = []struct {
+// format1Keys lists each kind of record in format 1, with the expected result after a migration and after a restore.
+var format1Keys = []struct {
 	name, fields       string
 	at                 time.Duration
 	migrated, restored *Record
 }{
-	{"pending", `,"client":1,"timestamp":5,"op":"eA=="`, 0, isPending, isPending},
-	{"pending later", `,"client":2,"timestamp":2`, 0, isPending, nil},
-	{"finished", `,"result":"eA==","id":"AAAAAQAAAAAAAAAE"`, 2, hasResult, hasResult},
-	{"finished later", `,"result":"eA==","id":"AAAAAQAAAAAAAAAG"`, -1, hasResult, nil},
-	{"lost", `,"lost":true,"id":"AAAAAQAAAAAAAAAD"`, 1, isLost, isLost},
-	{"no id", `,"result":"eA=="`, -2, hasResult, hasResult},
-	{"no id later", `,"result":"eA=="`, 0, hasResult, isLost},
-	{"no id lost", `,"lost":true`, -1, isLost, isLost},
+	{"pending", `,"client":1,"timestamp":5,"op":"eA=="`, 0, pendingRecord, pendingRecord},
+	{"pending later", `,"client":2,"timestamp":2`, 0, pendingRecord, nil},
+	{"finished", `,"result":"eA==","id":"AAAAAQAAAAAAAAAE"`, 2, resultRecord, resultRecord},
+	{"finished later", `,"result":"eA==","id":"AAAAAQAAAAAAAAAG"`, -1, resultRecord, nil},
+	{"lost", `,"lost":true,"id":"AAAAAQAAAAAAAAAD"`, 1, lostRecord, lostRecord},
+	{"no id", `,"result":"eA=="`, -2, resultRecord, resultRecord},
+	{"no id later", `,"result":"eA=="`, 0, resultRecord, lostRecord},
+	{"no id lost", `,"lost":true`, -1, lostRecord, lostRecord},
 }
 
 var (
-	isPending = &Record{Digest: [32]byte{4}, Pending: true}
-	isLost    = &Record{Digest: [32]byte{4}, Lost: true}
-	hasResult = &Record{Digest: [32]byte{4}, Result: []byte("x")}
+	pendingRecord = &Record{Digest: [32]byte{4}, Pending: true}
+	lostRecord    = &Record{Digest: [32]byte{4}, Lost: true}
+	resultRecord  = &Record{Digest: [32]byte{4}, Result: []byte("x")}
 )
 
 func jsonOf(fields string) []byte {
 	return []byte(`{"sha256":"B` + strings.Repeat("A", 42) + `="` + fields + "}")
 }
 
-// releasedStore writes releasedKeys in a format.
-func releasedStore(t testing.TB, format int) Config {
+// writeFixtureStore creates a store file in the given format that contains format1Keys, and returns its Config.
+func writeFixtureStore(t testing.TB, format int) Config {
 	c := newConfig(t)
 	require.NoError(t, writeStub(c.Path, header{1, c.Cluster, c.Client}))
 	db, err := bbolt.Open(c.Path, 0o600, nil)
@@ -66,13 +66,13 @@ func releasedStore(t testing.TB, format int) Config {
 			require.NoError(t, err)
 			require.NoError(t, b.Put(key, value))
 		}
-		for _, k := range releasedKeys {
+		for _, k := range format1Keys {
 			if k.migrated.Pending {
 				put("pending", []byte(k.name), jsonOf(k.fields))
 				continue
 			}
 			put("finished", []byte(k.name), jsonOf(k.fields))
-			put("age", append(bigEndian.AppendUint64(nil, uint64(epoch.Add(k.at).UnixNano())), k.name...), nil)
+			put("age", append(bigEndian.AppendUint64(nil, uint64(baseTime.Add(k.at).UnixNano())), k.name...), nil)
 		}
 		return nil
 	}), db.Close()))
@@ -82,15 +82,15 @@ func releasedStore(t testing.TB, format int) Config {
 	return c
 }
 
-func afterRestore(c Config) Config {
-	c.From = &cluster.Predecessor{Cluster: c.Cluster, Executed: map[protocols.NodeID]uint64{1: 5}, CompleteUntil: epoch}
+func configAfterRestore(c Config) Config {
+	c.From = &cluster.Predecessor{Cluster: c.Cluster, Executed: map[protocols.NodeID]uint64{1: 5}, CompleteUntil: baseTime}
 	c.Cluster++
 	return c
 }
 
 func eachFormat(t *testing.T, test func(*testing.T, Config)) {
 	for format := 1; format <= 2; format++ {
-		t.Run(fmt.Sprint("format=", format), func(t *testing.T) { test(t, releasedStore(t, format)) })
+		t.Run(fmt.Sprint("format=", format), func(t *testing.T) { test(t, writeFixtureStore(t, format)) })
 	}
 }
 
@@ -98,16 +98,16 @@ func TestMigrationKeepsKeysAndAges(t *testing.T) {
 	eachFormat(t, func(t *testing.T, c Config) {
 		c.MaxBytes = 1
 		s := open(t, c)
-		for _, k := range releasedKeys {
+		for _, k := range format1Keys {
 			require.Equal(t, k.migrated, get(t, s, k.name), k.name)
 		}
 		id := protocols.RequestKey{Client: 1, Timestamp: 5}
-		require.Equal(t, Request{id, []byte("x"), 1, []Key{{"pending", isPending.Digest, 0}}}, s.Pending()[0])
-		require.ErrorIs(t, s.MakeRoom(epoch.Add(time.Hour)), ErrFull)
-		for _, k := range releasedKeys {
+		require.Equal(t, Request{id, []byte("x"), 1, []Key{{"pending", pendingRecord.Digest, 0}}}, s.Pending()[0])
+		require.ErrorIs(t, s.MakeRoom(baseTime.Add(time.Hour)), ErrFull)
+		for _, k := range format1Keys {
 			require.Equal(t, k.migrated.Pending || k.at > 0, get(t, s, k.name) != nil, k.name)
 		}
-		require.NoError(t, s.MakeRoom(epoch.Add(2*time.Hour)), "evicting all keys must leave a size of 0")
+		require.NoError(t, s.MakeRoom(baseTime.Add(2*time.Hour)), "evicting all keys must leave a size of 0")
 	})
 }
 
@@ -115,14 +115,14 @@ func TestSmallestKeyCountsNoMoreThanInFormat1(t *testing.T) {
 	require.LessOrEqual(t, len(entry{name: "k"}.encode(0))+keyOverhead, 2*len("k")+len(jsonOf(""))+48)
 }
 
-// failingFile reports a full disk after a number of syncs and writes outside the journal.
+// failingFile fails with ENOSPC once remainingCalls is used up. It counts syncs, and writes outside the journal.
 type failingFile struct {
 	disk.File
-	left *int
+	remainingCalls *int
 }
 
 func (f failingFile) Sync() error {
-	if *f.left--; *f.left < 0 {
+	if *f.remainingCalls--; *f.remainingCalls < 0 {
 		return syscall.ENOSPC
 	}
 	return nil
@@ -139,7 +139,7 @@ func (f failingFile) WriteAt(b []byte, at int64) (int, error) {
 
 func TestRestoreCarriesOverTheKeysInTheBackupDespiteInterruptions(t *testing.T) {
 	eachFormat(t, func(t *testing.T, c Config) {
-		c = afterRestore(c)
+		c = configAfterRestore(c)
 		before := readFile(t, c.Path)
 		for steps := 1; ; steps++ {
 			require.NoError(t, os.WriteFile(c.Path+".tmp", []byte("left by a crash"), 0o600))
@@ -148,7 +148,7 @@ func TestRestoreCarriesOverTheKeysInTheBackupDespiteInterruptions(t *testing.T) 
 			require.NoFileExists(t, c.Path+".tmp")
 			if err == nil {
 				left = 100
-				require.NoError(t, execute(s, request(3, 1), 1, epoch))
+				require.NoError(t, execute(s, newRequest(3, 1), 1, baseTime))
 				require.NoError(t, s.Close())
 				break
 			}
@@ -156,7 +156,7 @@ func TestRestoreCarriesOverTheKeysInTheBackupDespiteInterruptions(t *testing.T) 
 			require.True(t, bytes.Equal(before, readFile(t, c.Path)))
 		}
 		s := open(t, c)
-		for _, k := range releasedKeys {
+		for _, k := range format1Keys {
 			require.Equal(t, k.restored, get(t, s, k.name), k.name)
 		}
 		require.NotNil(t, get(t, s, uuid(3)), "only the first start may filter the keys")
@@ -170,7 +170,7 @@ func TestOpenRejectsForeignAndNewerFiles(t *testing.T) {
 		require.Equal(t, exit.Usage, exit.Code(err))
 	}
 	eachFormat(t, func(t *testing.T, c Config) {
-		other := afterRestore(c)
+		other := configAfterRestore(c)
 		other.Client++
 		requireRefused(t, other, "it belongs to client 9 of cluster 7, not 10 of 8: move it away")
 		c.Cluster++

@@ -28,7 +28,7 @@ func writePages(f io.WriterAt, data []byte, offset uint64) error {
 func readFull(f io.ReaderAt, data []byte, offset uint64) error {
 	_, err := f.ReadAt(data, int64(offset))
 	if errors.Is(err, io.EOF) {
-		return corrupt("it has fewer than %d bytes", offset+uint64(len(data)))
+		return corruptionErrorf("it has fewer than %d bytes", offset+uint64(len(data)))
 	}
 	return err
 }

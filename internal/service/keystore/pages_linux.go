@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cacheSinglePages disables readahead, which creates large folios, and drops those that a copy of the file has left.
-// A failure only costs efficiency.
+// cacheSinglePages makes Linux cache the file in single pages instead of large folios. It disables readahead, which
+// creates large folios, and drops any folios left from copying the file. Errors are ignored, because they only cost
+// efficiency.
 func cacheSinglePages(f *os.File) {
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM)
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)

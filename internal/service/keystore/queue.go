@@ -12,17 +12,19 @@ import (
 // A full block ends with a link: the number of its queue's next block, and a checksum.
 const linkSize = 4 + crc32.Size
 
-// blocks allocates the space after the journal.
-type blocks struct {
+// blockAllocator manages the fixed-size blocks that follow the journal in the file.
+type blockAllocator struct {
 	file           disk.File
 	base, capacity uint64 // capacity excludes the link
 	count          uint32
 	free           []uint32
 }
 
-func (b *blocks) offset(block uint32) uint64 { return b.base + uint64(block)*(b.capacity+linkSize) }
+func (b *blockAllocator) offset(block uint32) uint64 {
+	return b.base + uint64(block)*(b.capacity+linkSize)
+}
 
-func (b *blocks) allocate() (block uint32) {
+func (b *blockAllocator) allocate() (block uint32) {
 	if len(b.free) > 0 {
 		block, b.free = b.free[0], b.free[1:]
 		return block
@@ -32,7 +34,7 @@ func (b *blocks) allocate() (block uint32) {
 }
 
 // reserve marks the blocks of the queues as used, and all others as free.
-func (b *blocks) reserve(queues []queue) {
+func (b *blockAllocator) reserve(queues []queue) {
 	used := make(map[uint32]bool)
 	for _, q := range queues {
 		for _, block := range q.chain {
@@ -46,7 +48,7 @@ func (b *blocks) reserve(queues []queue) {
 	}
 }
 
-// bounds delimit a queue's content within all bytes that were ever pushed.
+// bounds holds the start and end of a queue's content. Both are offsets into the sequence of all bytes ever pushed.
 type bounds struct {
 	Start, End       uint64
 	StartSum, EndSum uint32 // checksums of the bytes before these offsets
@@ -55,21 +57,21 @@ type bounds struct {
 // queue is a FIFO of bytes in a linked list of blocks. Only flush writes to the file.
 type queue struct {
 	bounds
-	blocks  *blocks
-	chain   []uint32 // the last block is not full
-	dropped uint64   // number of blocks that preceded chain
-	tail    []byte   // not yet flushed
+	blocks        *blockAllocator
+	chain         []uint32 // the queue's block numbers, in order; the last block is never full
+	droppedBlocks uint64   // number of blocks removed from the front of the chain
+	tail          []byte   // not yet flushed
 }
 
-// loadQueue follows the links from the block that contains the start.
-func loadQueue(b *blocks, at bounds, block uint32) (queue, error) {
-	q := queue{bounds: at, blocks: b, chain: []uint32{block}, dropped: at.Start / b.capacity}
+// loadQueue rebuilds a queue's list of blocks by following their links, beginning at the queue's first block.
+func loadQueue(b *blockAllocator, at bounds, block uint32) (queue, error) {
+	q := queue{bounds: at, blocks: b, chain: []uint32{block}, droppedBlocks: at.Start / b.capacity}
 	link := make([]byte, linkSize)
-	for end := (q.dropped + 1) * b.capacity; end <= q.End; end += b.capacity {
+	for end := (q.droppedBlocks + 1) * b.capacity; end <= q.End; end += b.capacity {
 		if err := readFull(b.file, link, b.offset(block)+b.capacity); err != nil {
 			return q, err
-		} else if !isSealed(link, end) {
-			return q, corrupt("invalid link in block %d", block)
+		} else if !hasValidChecksum(link, end) {
+			return q, corruptionErrorf("invalid link in block %d", block)
 		}
 		block = bigEndian.Uint32(link)
 		q.chain = append(q.chain, block)
@@ -95,17 +97,17 @@ func (q *queue) pop(data []byte) {
 
 func (q *queue) clear() { q.Start, q.StartSum = q.End, q.EndSum }
 
-// locate returns the file offset of a queue offset, and the bytes from there to the block's link.
+// locate maps a queue offset to a file offset. It also returns the number of data bytes that remain in that block.
 func (q *queue) locate(at uint64) (offset, room uint64) {
 	capacity := q.blocks.capacity
-	return q.blocks.offset(q.chain[at/capacity-q.dropped]) + at%capacity, capacity - at%capacity
+	return q.blocks.offset(q.chain[at/capacity-q.droppedBlocks]) + at%capacity, capacity - at%capacity
 }
 
 // ReadAt implements io.ReaderAt.
 func (q *queue) ReadAt(data []byte, from int64) (int, error) {
 	at, rest, flushed := uint64(from), data, q.End-uint64(len(q.tail))
 	if at < q.Start || at+uint64(len(data)) > q.End {
-		return 0, corrupt("%d bytes at %d are outside their queue", len(data), at)
+		return 0, corruptionErrorf("%d bytes at %d are outside their queue", len(data), at)
 	}
 	for len(rest) > 0 && at < flushed {
 		offset, room := q.locate(at)
@@ -137,7 +139,7 @@ func (q *queue) scan(visit func([]byte)) error {
 		visit(piece)
 	}
 	if sum != q.EndSum {
-		return corrupt("wrong checksum of the queue that starts in block %d", q.chain[0])
+		return corruptionErrorf("wrong checksum of the queue that starts in block %d", q.chain[0])
 	}
 	return nil
 }
@@ -152,14 +154,14 @@ func (q *queue) flush() (unused []uint32, err error) {
 		if n == room {
 			next := q.blocks.allocate()
 			q.chain = append(q.chain, next)
-			data = append(data, seal(bigEndian.AppendUint32(nil, next), at+n)...)
+			data = append(data, appendChecksum(bigEndian.AppendUint32(nil, next), at+n)...)
 		}
 		if err := writePages(q.blocks.file, data, offset); err != nil {
 			return nil, err
 		}
 		q.tail = q.tail[n:]
 	}
-	n := q.Start/q.blocks.capacity - q.dropped
-	unused, q.chain, q.dropped, q.tail = q.chain[:n], q.chain[n:], q.dropped+n, nil
+	n := q.Start/q.blocks.capacity - q.droppedBlocks
+	unused, q.chain, q.droppedBlocks, q.tail = q.chain[:n], q.chain[n:], q.droppedBlocks+n, nil
 	return unused, nil
 }

@@ -12,23 +12,25 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxScanBytes bounds the entries that are verified at startup. In a larger store, corruption is found on use.
+// maxScanBytes is the maximum size of an entry queue whose checksum is verified at startup. In a larger store,
+// corruption is found only when an entry is read.
 const maxScanBytes = 64 << 20
 
 func newStore(c Config, f disk.File, l layout) *Store {
 	s := &Store{
 		config: c, file: f, layout: l,
 		journal: journal{file: f, size: uint64(l.JournalSize)},
-		blocks: &blocks{
+		blocks: &blockAllocator{
 			file: f, base: journalOffset + uint64(l.JournalSize), capacity: uint64(l.BlockSize) - linkSize,
 		},
 		pending: make(map[protocols.RequestKey]*Request), pendingKeys: make(map[string][32]byte),
 	}
-	s.syncDone.L = &s.writing
+	s.syncDone.L = &s.writeMu
 	return s
 }
 
-// create starts an empty store in a file that has only a stub. The store needs a checkpoint before its first change.
+// create initializes an empty store in a file prepared by writeStub. The caller must write a checkpoint before the
+// first change.
 func create(c Config, f disk.File, l layout) (*Store, error) {
 	s, stub := newStore(c, f, l), make([]byte, rootOffset)
 	for i := range s.queues {
@@ -48,14 +50,15 @@ func readRoot(f disk.File) (r root, err error) {
 		return r, err
 	}
 	_, err = binary.Decode(data[rootOffset+len(magic):], bigEndian, &r)
-	if err != nil || !isSealed(data[rootOffset:], rootOffset) || r.Layout.StubSum != checksum(0, data[:rootOffset]) {
-		return r, corrupt("invalid header")
+	if err != nil || !hasValidChecksum(data[rootOffset:], rootOffset) ||
+		r.Layout.StubSum != checksum(0, data[:rootOffset]) {
+		return r, corruptionErrorf("invalid header")
 	}
 	return r, nil
 }
 
-// load reads a file of format 2. The store needs a checkpoint before its first change, which also invalidates the
-// sectors that a power cut has left after the end of the journal.
+// load reads a file of format 2. The caller must write a checkpoint before the first change. That checkpoint also
+// invalidates any sectors that a power cut has left after the end of the journal.
 func load(c Config, f disk.File) (*Store, error) {
 	if err := f.Sync(); err != nil { // a killed process may have left an unsynced root
 		return nil, err
@@ -101,7 +104,7 @@ func (s *Store) loadCheckpoint(r root) (err error) {
 		changes = append(changes, d.bytes())
 	}
 	err = s.replay(changes)
-	s.saved = maps.Clone(s.pending)
+	s.pendingAtCheckpoint = maps.Clone(s.pending)
 	return err
 }
 
@@ -110,7 +113,7 @@ func (s *Store) replay(changes [][]byte) error {
 		if err := s.apply(data); errors.Is(err, errCorrupt) {
 			return err
 		} else if err != nil {
-			return corrupt("%v", err)
+			return corruptionErrorf("%v", err)
 		}
 	}
 	return nil

@@ -37,35 +37,37 @@ type Key struct {
 	Position int
 }
 
-// Outcome ends a pending key. With NotExecuted, the key becomes unknown and may be begun again.
+// Outcome is what became of the operation of a pending key. If NotExecuted is set, the key is deleted and may be passed
+// to Begin again.
 type Outcome struct {
 	Result            []byte
 	Lost, NotExecuted bool
 }
 
-// Store is safe for concurrent use. After a disk error or corruption, all further reads and writes fail.
+// Store durably maps idempotency keys to results. It is safe for concurrent use. After a disk error or corruption, all
+// further reads and writes fail.
 type Store struct {
 	config Config
 	file   disk.File
 	layout layout
 
-	// writing orders changes, and is acquired before mu.
-	writing         sync.Mutex
-	journal         journal
-	blocks          *blocks
-	saved           map[protocols.RequestKey]*Request // pending at the last checkpoint
-	written, synced uint64                            // numbers of changes
-	syncing         bool
-	syncDone        sync.Cond
+	// writeMu serializes changes. It is acquired before mu.
+	writeMu                       sync.Mutex
+	journal                       journal
+	blocks                        *blockAllocator
+	pendingAtCheckpoint           map[protocols.RequestKey]*Request
+	writtenChanges, syncedChanges uint64
+	syncing                       bool
+	syncDone                      sync.Cond
 
 	// mu is never held during a write or a sync.
-	mu          sync.Mutex
-	failure     error
-	queues      [queueCount]queue
-	index       index
-	pending     map[protocols.RequestKey]*Request
-	pendingKeys map[string][32]byte
-	plausible   uint64 // offset at which isExpired resumes its search
+	mu                 sync.Mutex
+	failure            error
+	queues             [queueCount]queue
+	index              index
+	pending            map[protocols.RequestKey]*Request
+	pendingKeys        map[string][32]byte
+	expirySearchOffset uint64 // offset at which isExpired resumes its search
 }
 
 // Get returns the record of a key, or nil if the key is unknown. It does not wait for a sync.
@@ -94,23 +96,23 @@ func (s *Store) Pending() []Request {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var all []Request
-	for _, r := range byID(s.pending) {
+	for _, r := range sortedByID(s.pending) {
 		all = append(all, *r)
 	}
 	return all
 }
 
-func byID(requests map[protocols.RequestKey]*Request) []*Request {
+func sortedByID(requests map[protocols.RequestKey]*Request) []*Request {
 	return slices.SortedFunc(maps.Values(requests), func(a, b *Request) int {
 		return cmp.Or(cmp.Compare(a.ID.Client, b.ID.Client), cmp.Compare(a.ID.Timestamp, b.ID.Timestamp))
 	})
 }
 
-// Begin adds a request, whose keys must be unknown, regardless of the size limit. When it returns, the request and all
-// earlier changes are durable. Concurrent calls share a sync.
+// Begin records a request as pending, even if the store is full. The request's keys must not be in the store yet. When
+// Begin returns, the request and all earlier changes are durable. Concurrent calls share a sync.
 func (s *Store) Begin(r Request) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if err := s.commit(change{Request: r}); err != nil {
 		return err
 	}
@@ -120,25 +122,25 @@ func (s *Store) Begin(r Request) error {
 // Finish atomically ends a pending request with one outcome per key. The change survives a process crash as soon as
 // Finish returns. It survives a power cut only after the next Begin, Sync or Close.
 func (s *Store) Finish(id protocols.RequestKey, outcomes []Outcome, now time.Time) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	return s.commit(change{Request: Request{ID: id}, finish: true, outcomes: outcomes, at: now.UnixNano()})
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	return s.commit(change{Request: Request{ID: id}, isFinish: true, outcomes: outcomes, finishedAt: now.UnixNano()})
 }
 
 // Sync makes all earlier changes durable. It does not access the disk if they already are.
 func (s *Store) Sync() error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	return s.awaitSync()
 }
 
 // Close syncs and unlocks the file.
 func (s *Store) Close() error { return errors.Join(s.Sync(), s.file.Close()) }
 
-// commit applies a change and writes it. The caller holds s.writing.
+// commit applies a change in memory and writes it to the file. The caller holds s.writeMu.
 func (s *Store) commit(c change) error {
 	s.mu.Lock()
-	c.evicted = s.queues[entryQueue].Start
+	c.evictedUpTo = s.queues[entryQueue].Start
 	s.mu.Unlock()
 	data := c.encode()
 	for s.syncing && !s.journal.fits(data) { // if two syncs overlap, one of them may miss a disk error
@@ -153,27 +155,27 @@ func (s *Store) commit(c change) error {
 	if err != nil {
 		return err
 	}
-	s.written++
+	s.writtenChanges++
 	if !s.journal.fits(data) {
 		return s.fail(s.checkpoint())
 	}
 	return s.fail(s.journal.append(data))
 }
 
-// apply performs an encoded change in memory, and retains data.
+// apply applies an encoded change to the state in memory. It keeps references into data.
 func (s *Store) apply(data []byte) error {
 	c, err := decodeChange(data)
 	if err != nil {
 		return err
 	}
-	if err := s.evictBefore(c.evicted); err != nil {
+	if err := s.evictBefore(c.evictedUpTo); err != nil {
 		return err
 	}
 	r := s.pending[c.ID]
 	switch {
-	case !c.finish && r != nil:
+	case !c.isFinish && r != nil:
 		return fmt.Errorf("request %v is already pending", c.ID)
-	case !c.finish:
+	case !c.isFinish:
 		s.pending[c.ID] = &c.Request
 		for _, k := range c.Keys {
 			s.pendingKeys[k.Name] = k.Digest
@@ -186,15 +188,15 @@ func (s *Store) apply(data []byte) error {
 	for i, k := range r.Keys {
 		delete(s.pendingKeys, k.Name)
 		if o := c.outcomes[i]; !o.NotExecuted {
-			s.add(entry{Record{Digest: k.Digest, Lost: o.Lost, Result: o.Result}, k.Name, c.ID, c.at})
+			s.add(entry{Record{Digest: k.Digest, Lost: o.Lost, Result: o.Result}, k.Name, c.ID, c.finishedAt})
 		}
 	}
 	return nil
 }
 
-// awaitSync returns when the changes so far are durable. It releases s.writing while it waits or syncs.
+// awaitSync returns when all changes so far are durable. It releases s.writeMu while it waits or syncs.
 func (s *Store) awaitSync() error {
-	for needed := s.written; s.synced < needed; {
+	for needed := s.writtenChanges; s.syncedChanges < needed; {
 		if err := s.fail(nil); err != nil {
 			return err
 		}
@@ -202,13 +204,13 @@ func (s *Store) awaitSync() error {
 			s.syncDone.Wait()
 			continue
 		}
-		changes, sectors := s.written, s.journal.endPage()
+		changes, sectors := s.writtenChanges, s.journal.endPage()
 		s.syncing = true
-		s.writing.Unlock()
+		s.writeMu.Unlock()
 		err := s.fail(s.file.Sync())
-		s.writing.Lock()
+		s.writeMu.Lock()
 		if s.syncing = false; err == nil {
-			s.synced, s.journal.synced = changes, sectors
+			s.syncedChanges, s.journal.syncedSectors = changes, sectors
 		}
 		s.syncDone.Broadcast()
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-var epoch = time.Unix(1_000_000, 0)
+var baseTime = time.Unix(1_000_000, 0)
 
 func newConfig(t testing.TB) Config {
 	path := filepath.Join(t.TempDir(), cluster.KeyStoreFile)
@@ -38,7 +38,7 @@ func open(t testing.TB, c Config) *Store {
 // uuid returns a key with the length of a UUID.
 func uuid(n int) string { return fmt.Sprintf("%036d", n) }
 
-func request(n, opBytes int) Request {
+func newRequest(n, opBytes int) Request {
 	id, op := protocols.RequestKey{Client: protocols.NodeID(n), Timestamp: 5}, make([]byte, opBytes)
 	return Request{id, op, 1, []Key{{Name: uuid(n), Digest: sha256.Sum256(op)}}}
 }
@@ -61,8 +61,8 @@ func get(t testing.TB, s *Store, key string) *Record {
 
 func TestStoreEvictsOnlyExpiredKeysWhenFull(t *testing.T) {
 	s, f := smallStore(t, 9000)
-	add := func(n int, at time.Duration) error { return execute(s, request(n, 5000), 3000, epoch.Add(at)) }
-	for n := range 3 { // three fill the store
+	add := func(n int, at time.Duration) error { return execute(s, newRequest(n, 5000), 3000, baseTime.Add(at)) }
+	for n := range 3 { // three keys fill the store
 		require.NoError(t, add(n, 0))
 	}
 	require.ErrorIs(t, add(3, time.Hour-1), ErrFull)
@@ -79,17 +79,17 @@ func TestStoreEvictsOnlyExpiredKeysWhenFull(t *testing.T) {
 
 func TestKeyFromTheFutureDoesNotBlockEviction(t *testing.T) {
 	s, _ := smallStore(t, 5000)
-	require.NoError(t, execute(s, request(0, 1), 3000, epoch.AddDate(10, 0, 0)))
-	require.NoError(t, execute(s, request(1, 1), 3000, epoch))
-	require.ErrorIs(t, s.MakeRoom(epoch.Add(-time.Hour)), ErrFull)
-	require.ErrorIs(t, s.MakeRoom(epoch.Add(time.Hour-1)), ErrFull)
-	require.NoError(t, s.MakeRoom(epoch.Add(time.Hour)))
+	require.NoError(t, execute(s, newRequest(0, 1), 3000, baseTime.AddDate(10, 0, 0)))
+	require.NoError(t, execute(s, newRequest(1, 1), 3000, baseTime))
+	require.ErrorIs(t, s.MakeRoom(baseTime.Add(-time.Hour)), ErrFull)
+	require.ErrorIs(t, s.MakeRoom(baseTime.Add(time.Hour-1)), ErrFull)
+	require.NoError(t, s.MakeRoom(baseTime.Add(time.Hour)))
 	require.NotNil(t, get(t, s, uuid(1)))
 }
 
 func TestDefaultLimitHoldsADayAt50RequestsPerSecond(t *testing.T) {
 	s, _ := smallStore(t, DefaultMiB<<20)
-	require.NoError(t, execute(s, request(0, 1<<20), 200, epoch))
+	require.NoError(t, execute(s, newRequest(0, 1<<20), 200, baseTime))
 	require.Less(t, s.countedBytes()*50*24*3600, s.config.MaxBytes)
 }
 
@@ -100,7 +100,7 @@ func TestConcurrentBeginsShareASyncAndItsOutcome(t *testing.T) {
 			syncs, results := make(chan error), make(chan error, 4)
 			f.onSync = func() error { return <-syncs }
 			for n := range 4 {
-				go func() { results <- s.Begin(request(n, 1)) }()
+				go func() { results <- s.Begin(newRequest(n, 1)) }()
 				synctest.Wait()
 			}
 			require.True(t, get(t, s, uuid(0)).Pending)
@@ -114,7 +114,7 @@ func TestConcurrentBeginsShareASyncAndItsOutcome(t *testing.T) {
 				require.ErrorIs(t, <-results, outcome)
 			}
 			require.ErrorIs(t, s.Sync(), outcome) // a further sync would deadlock
-			require.ErrorIs(t, s.Finish(request(0, 1).ID, []Outcome{{}}, epoch), outcome)
+			require.ErrorIs(t, s.Finish(newRequest(0, 1).ID, []Outcome{{}}, baseTime), outcome)
 		})
 	}
 }
@@ -122,13 +122,13 @@ func TestConcurrentBeginsShareASyncAndItsOutcome(t *testing.T) {
 func TestGetAndMakeRoomDoNotWaitForACheckpoint(t *testing.T) {
 	s, f := smallStore(t, 5000)
 	for n := range 2 {
-		require.NoError(t, execute(s, request(n, 1), 3000, epoch))
+		require.NoError(t, execute(s, newRequest(n, 1), 3000, baseTime))
 	}
 	f.onSync = func() error {
 		require.NotNil(t, get(t, s, uuid(1)))
-		return s.MakeRoom(epoch.Add(time.Hour))
+		return s.MakeRoom(baseTime.Add(time.Hour))
 	}
-	require.NoError(t, s.Begin(request(2, 20_000)))
+	require.NoError(t, s.Begin(newRequest(2, 20_000)))
 	require.Nil(t, get(t, s, uuid(0)))
 	require.Less(t, s.countedBytes(), s.config.MaxBytes)
 }
@@ -140,7 +140,7 @@ func TestConcurrentRequestsSurviveARestart(t *testing.T) {
 	for client := range 16 {
 		clients.Go(func() {
 			for n := client; n < 320; n += 16 {
-				assert.NoError(t, execute(s, request(n, 1<<(n%21)), n, epoch))
+				assert.NoError(t, execute(s, newRequest(n, 1<<(n%21)), n, baseTime))
 				r, err := s.Get(uuid(n))
 				assert.True(t, err == nil && len(r.Result) == n)
 			}
@@ -156,13 +156,13 @@ func TestConcurrentRequestsSurviveARestart(t *testing.T) {
 
 func TestInvalidCallsChangeNothing(t *testing.T) {
 	s, f := smallStore(t, 1)
-	r := request(0, 1)
+	r := newRequest(0, 1)
 	require.NoError(t, s.Begin(r))
 	f.onWrite = func() { t.Error("unexpected write") }
 	require.Error(t, s.Begin(r))
 	require.Error(t, s.Begin(Request{Count: 1, Keys: []Key{{Position: 1}}}))
-	require.Error(t, s.Finish(r.ID, nil, epoch))
-	require.Error(t, s.Finish(request(1, 1).ID, nil, epoch))
+	require.Error(t, s.Finish(r.ID, nil, baseTime))
+	require.Error(t, s.Finish(newRequest(1, 1).ID, nil, baseTime))
 	require.Equal(t, []Request{r}, s.Pending())
 }
 
@@ -206,7 +206,7 @@ func TestRequestCostsAboutOnePageAndOneSyncDuringEviction(t *testing.T) {
 	defer s.Close()
 	counter.pages = 0
 	for n := range requests {
-		require.NoError(t, execute(s, request(n, 100), 8, epoch))
+		require.NoError(t, execute(s, newRequest(n, 100), 8, baseTime))
 	}
 	require.InEpsilon(t, requests, counter.pages, 0.05)
 	require.InEpsilon(t, requests, counter.syncs, 0.01)

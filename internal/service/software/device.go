@@ -60,8 +60,8 @@ type Device struct {
 func DeviceByID(ctx context.Context, portal *client.Client, id market.ID) (*Device, error) {
 	d := &Device{portal: portal}
 	err := portal.Get(ctx, fmt.Sprintf("/v1/devices/%x", id), d)
-	if notFound(err) {
-		return nil, refuse("device %x is not registered: check the ID or key file, and --portal", id)
+	if isNotFound(err) {
+		return nil, usageErrorf("device %x is not registered: check the ID or key file, and --portal", id)
 	}
 	return d, err
 }
@@ -70,26 +70,26 @@ func DeviceByID(ctx context.Context, portal *client.Client, id market.ID) (*Devi
 func DeviceByKey(ctx context.Context, portal *client.Client, key market.Key) (*Device, error) {
 	d := &Device{portal: portal}
 	err := portal.Get(ctx, fmt.Sprintf("/v1/device-keys/%x", key), d)
-	if notFound(err) {
+	if isNotFound(err) {
 		d, err = DeviceByID(ctx, portal, market.DeviceID(key))
 	}
 	if err == nil && d.Key != Hash(key) {
-		return nil, refuse("the owner has replaced the key of device %x: use the new key file", d.ID)
+		return nil, usageErrorf("the owner has replaced the key of device %x: use the new key file", d.ID)
 	}
 	return d, err
 }
 
-// optional returns the zero value if the ledger lacks the record.
-func optional[T any](ctx context.Context, portal *client.Client, path string) (record T, err error) {
-	if err = portal.Get(ctx, path, &record); notFound(err) {
+// getOptional fetches a record from the portal. It returns the zero value and no error if the record does not exist.
+func getOptional[T any](ctx context.Context, portal *client.Client, path string) (record T, err error) {
+	if err = portal.Get(ctx, path, &record); isNotFound(err) {
 		err = nil
 	}
 	return record, err
 }
 
-func notFound(err error) bool {
+func isNotFound(err error) bool {
 	var p *client.Problem
 	return errors.As(err, &p) && p.Status == http.StatusNotFound
 }
 
-func refuse(format string, args ...any) error { return exit.Errorf(exit.Usage, format, args...) }
+func usageErrorf(format string, args ...any) error { return exit.Errorf(exit.Usage, format, args...) }

@@ -12,14 +12,15 @@ import (
 
 // Feature is the state of a device's feature at the ledger time Now. Times are in ms.
 type Feature struct {
-	// Until is the expiry that the owner can set alone, and Granted the expiry that the maker approved.
+	// Until is the expiry time that the device's owner can set without approval. Granted is the expiry time that the
+	// manufacturer has approved.
 	Until, Granted uint64 `json:",string"`
 	Now            uint64 `json:"-"`
 }
 
 // Feature reads one of the device's features.
 func (d *Device) Feature(ctx context.Context, number uint16) (Feature, error) {
-	f, err := optional[Feature](ctx, d.portal, fmt.Sprintf("/v1/devices/%x/features/%d", d.ID, number))
+	f, err := getOptional[Feature](ctx, d.portal, fmt.Sprintf("/v1/devices/%x/features/%d", d.ID, number))
 	if err != nil {
 		return f, err
 	}
@@ -38,7 +39,7 @@ func (f Feature) Unlocked() bool { return f.Now < f.Expiry() }
 func (f Feature) String() string {
 	switch {
 	case f.Unlocked():
-		return "unlocked " + period(f.Now, f.Expiry())
+		return "unlocked " + formatRemainingTime(f.Now, f.Expiry())
 	case f.Granted == 0:
 		return "locked: it has not been bought"
 	case f.Granted <= f.Now:
@@ -47,8 +48,9 @@ func (f Feature) String() string {
 	return "locked: the owner has switched it off"
 }
 
-// period formats the remaining time as a duration, because the calendar date of a ledger time cannot be proved.
-func period(now, until uint64) string {
+// formatRemainingTime formats the remaining time as a duration, because the calendar date of a ledger time cannot be
+// proved.
+func formatRemainingTime(now, until uint64) string {
 	const dayMS = 24 * 60 * 60 * 1000
 	switch left := until - now; {
 	case until == market.Forever:

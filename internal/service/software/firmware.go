@@ -20,16 +20,18 @@ type Release struct {
 	Image
 }
 
-func latest(ctx context.Context, portal *client.Client, model ID) (Release, error) {
-	return optional[Release](ctx, portal, fmt.Sprintf("/v1/models/%x/firmware", model))
+func latestRelease(ctx context.Context, portal *client.Client, model ID) (Release, error) {
+	return getOptional[Release](ctx, portal, fmt.Sprintf("/v1/models/%x/firmware", model))
 }
 
 // Latest returns the latest release for the device's model.
-func (d *Device) Latest(ctx context.Context) (Release, error) { return latest(ctx, d.portal, d.Model) }
+func (d *Device) Latest(ctx context.Context) (Release, error) {
+	return latestRelease(ctx, d.portal, d.Model)
+}
 
 // Installed returns the release that the device last confirmed.
 func (d *Device) Installed(ctx context.Context) (Release, error) {
-	return optional[Release](ctx, d.portal, fmt.Sprintf("/v1/devices/%x/firmware", d.ID))
+	return getOptional[Release](ctx, d.portal, fmt.Sprintf("/v1/devices/%x/firmware", d.ID))
 }
 
 // Publication is a release that a maker wants to publish.
@@ -43,19 +45,20 @@ type Publication struct {
 // Publish copies the image to the directory and then announces it in the ledger. It is idempotent.
 func (p Publication) Publish(ctx context.Context, portal *client.Client, makerKey [32]byte) (r Release, err error) {
 	r.Version = p.Version
-	if r.Image, err = imageIn(p.File); err != nil {
+	if r.Image, err = hashImageFile(p.File); err != nil {
 		return r, err
 	}
 	maker, err := makerOf(ctx, portal, p.Model, makerKey)
 	if err != nil {
 		return r, err
 	}
-	last, err := latest(ctx, portal, ID(p.Model))
+	last, err := latestRelease(ctx, portal, ID(p.Model))
 	if err != nil {
 		return r, err
 	}
 	if r != last && r.Version <= last.Version {
-		return r, refuse("cannot publish this image as version %d: choose a version above %d", r.Version, last.Version)
+		return r, usageErrorf("cannot publish this image as version %d: choose a version above %d", r.Version,
+			last.Version)
 	}
 	if err := p.store(r.Image); err != nil || r == last {
 		return r, err
@@ -75,7 +78,7 @@ func makerOf(ctx context.Context, portal *client.Client, model market.ID, key [3
 		OEM uint64 `json:",string"`
 	}
 	if err = portal.Get(ctx, fmt.Sprintf("/v1/models/%x", model), &m); err == nil && m.OEM != maker.Number {
-		err = refuse("model %x belongs to account %d, not %d: use its maker's key", model, m.OEM, maker.Number)
+		err = usageErrorf("model %x belongs to account %d, not %d: use its maker's key", model, m.OEM, maker.Number)
 	}
 	return maker, err
 }
@@ -90,11 +93,12 @@ func (p Publication) store(image Image) error {
 		return err
 	}
 	return disk.WriteAtomic(filepath.Join(p.Dir, image.Name()), disk.AtomicOptions{Perm: 0o644},
-		func(w io.Writer) error { return image.copy(w, f) })
+		func(w io.Writer) error { return image.copyVerified(w, f) })
 }
 
-// Fetch stores the latest release in file if its version is above installed, and returns the release in either case.
-// source is the URL or path of a Publication's directory, and need not be trusted. file never holds unverified data.
+// Fetch returns the latest release, and downloads its image to the given file if it is newer than the installed
+// version. source is the URL or path of a Publication's directory, and need not be trusted. The file never holds
+// unverified data.
 func (d *Device) Fetch(ctx context.Context, source, file string, installed uint32) (Release, error) {
 	r, err := d.Latest(ctx)
 	if err != nil || r.Version <= installed {
@@ -105,7 +109,7 @@ func (d *Device) Fetch(ctx context.Context, source, file string, installed uint3
 		return r, err
 	}
 	defer lock.Close()
-	if stored, err := imageIn(file); err == nil && stored == r.Image {
+	if stored, err := hashImageFile(file); err == nil && stored == r.Image {
 		return r, nil
 	}
 	return r, disk.WriteAtomic(file, disk.AtomicOptions{Perm: 0o644}, func(w io.Writer) error {
@@ -122,7 +126,7 @@ func (d *Device) Fetch(ctx context.Context, source, file string, installed uint3
 
 // Confirm records that the device runs the image in file, which must be the latest release. It is idempotent.
 func (d *Device) Confirm(ctx context.Context, deviceKey [32]byte, file string) (Release, error) {
-	image, err := imageIn(file)
+	image, err := hashImageFile(file)
 	if err != nil {
 		return Release{}, err
 	}
@@ -131,7 +135,7 @@ func (d *Device) Confirm(ctx context.Context, deviceKey [32]byte, file string) (
 		return r, err
 	}
 	if r.Image != image {
-		return r, refuse("%s is not the latest release for model %x: run portal firmware fetch", file, d.Model)
+		return r, usageErrorf("%s is not the latest release for model %x: run portal firmware fetch", file, d.Model)
 	}
 	if installed, err := d.Installed(ctx); err != nil || installed == r {
 		return r, err

@@ -29,13 +29,13 @@ type Image struct {
 // Name returns the image's file name in a directory of releases.
 func (m Image) Name() string { return fmt.Sprintf("%x.bin", m.Hash) }
 
-func imageIn(file string) (Image, error) {
+func hashImageFile(file string) (Image, error) {
 	info, err := os.Stat(file)
 	if err != nil {
 		return Image{}, err
 	}
 	if !info.Mode().IsRegular() || info.Size() == 0 || info.Size() > math.MaxUint32 {
-		return Image{}, refuse("%s is not a valid image: expected a non-empty file smaller than 4 GiB", file)
+		return Image{}, usageErrorf("%s is not a valid image: expected a non-empty file smaller than 4 GiB", file)
 	}
 	f, err := os.Open(file)
 	if err != nil {
@@ -47,8 +47,9 @@ func imageIn(file string) (Image, error) {
 	return Image{Hash(sum.Sum(nil)), uint32(info.Size())}, err
 }
 
-// copy fails unless r holds exactly the image. It reads at most one byte more than the image's size.
-func (m Image) copy(w io.Writer, r io.Reader) error {
+// copyVerified copies r to w, and fails unless the data has the image's size and hash. It reads at most one byte more
+// than the image's size.
+func (m Image) copyVerified(w io.Writer, r io.Reader) error {
 	sum, size := sha256.New(), int64(m.Size)
 	switch n, err := io.Copy(io.MultiWriter(w, sum), io.LimitReader(r, size+1)); {
 	case err != nil:
@@ -71,7 +72,7 @@ func (m Image) download(ctx context.Context, w io.Writer, source string) error {
 	r, err := m.open(ctx, source)
 	if err == nil {
 		defer r.Close()
-		err = m.copy(io.MultiWriter(w, watchdog{stall}), r)
+		err = m.copyVerified(io.MultiWriter(w, watchdog{stall}), r)
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -98,7 +99,7 @@ func (m Image) open(ctx context.Context, source string) (io.ReadCloser, error) {
 	}
 	base, err := url.Parse(source)
 	if err != nil {
-		return nil, refuse("the source is not a valid URL: %w", err)
+		return nil, usageErrorf("the source is not a valid URL: %w", err)
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base.JoinPath(m.Name()).String(), nil)
 	if err != nil {

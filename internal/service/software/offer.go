@@ -15,24 +15,25 @@ import (
 )
 
 const (
-	offerFormat   = "edgebft/feature-offer/v1"
-	offerValidity = 7 * 24 * time.Hour
-	offerNonces   = 256
-	maxOfferBytes = 1 << 20
+	offerFormat    = "edgebft/feature-offer/v1"
+	offerValidity  = 7 * 24 * time.Hour
+	noncesPerOffer = 256
+	maxOfferBytes  = 1 << 20
 )
 
 // Offer is the maker's half of a paid market.FeatureUnlock, which the owner completes and sends.
 //
-// A signature covers the sender's nonce, so the maker signs once for each of the owner's next offerNonces transactions.
-// This costs the maker nothing: all variants grant the same expiry. The owner signs only the variant that it sends.
+// A signature covers the sender's nonce, so the maker signs once for each of the owner's next noncesPerOffer
+// transactions. This costs the maker nothing: all variants grant the same expiry. The owner signs only the variant that
+// it sends.
 type Offer struct {
 	Format  string `json:"format"`
 	Chain   uint32 `json:"chain"`
 	Device  ID     `json:"device"`
 	Feature uint16 `json:"feature"`
 	Price   uint64 `json:"price,string"`
-	// Until is the new expiry. Extends is the expiry when the offer was made; it is not signed, and only keeps an owner
-	// from accidentally buying two offers for one period.
+	// Until is the feature's expiry after the purchase. Extends is its expiry at the time of the offer. Extends is not
+	// signed; it only keeps an owner from accidentally buying two offers for the same period.
 	Until   uint64 `json:"until,string"`
 	Extends uint64 `json:"extends,string"`
 
@@ -47,7 +48,8 @@ type Offer struct {
 type Terms struct {
 	Feature uint16
 	Price   uint64
-	// Duration starts now, or at the end of the period that is already granted. 0 means forever.
+	// Duration is how long the feature is unlocked, counted from now or from the end of the period already granted. 0
+	// means forever.
 	Duration time.Duration
 }
 
@@ -63,7 +65,7 @@ func (d *Device) account(ctx context.Context, number uint64) (a account, err err
 
 // Offer signs an offer to the device's owner. It sends no transaction.
 func (d *Device) Offer(ctx context.Context, makerKey [32]byte, t Terms) (*Offer, error) {
-	maker, err := d.party(ctx, makerKey, "maker", d.Maker)
+	maker, err := d.partyAccount(ctx, makerKey, "maker", d.Maker)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +82,7 @@ func (d *Device) Offer(ctx context.Context, makerKey [32]byte, t Terms) (*Offer,
 		return nil, err
 	}
 	if f.Granted == market.Forever {
-		return nil, refuse("feature %d of device %x is already granted permanently", t.Feature, d.ID)
+		return nil, usageErrorf("feature %d of device %x is already granted permanently", t.Feature, d.ID)
 	}
 	o := &Offer{
 		Format: offerFormat, Chain: status.Chain, Device: d.ID, Feature: t.Feature, Price: t.Price,
@@ -94,7 +96,7 @@ func (d *Device) Offer(ctx context.Context, makerKey [32]byte, t Terms) (*Offer,
 }
 
 func (o *Offer) sign(maker market.Signer) error {
-	for i := range uint64(offerNonces) {
+	for i := range uint64(noncesPerOffer) {
 		op, err := o.transaction(o.FirstNonce+i, maker)
 		if err != nil {
 			return err
@@ -124,7 +126,7 @@ func ReadOffer(file string) (*Offer, error) {
 	defer f.Close()
 	o := new(Offer)
 	if json.NewDecoder(io.LimitReader(f, maxOfferBytes)).Decode(o) != nil || o.Format != offerFormat || o.Price == 0 {
-		return nil, refuse("%s is not a valid offer: use the file from portal feature offer", file)
+		return nil, usageErrorf("%s is not a valid offer: use the file from portal feature offer", file)
 	}
 	return o, nil
 }

@@ -10,14 +10,16 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// party returns the account of the device's maker or owner for a sale.
-func (d *Device) party(ctx context.Context, key [32]byte, role string, number uint64) (*client.Account, error) {
+// partyAccount returns the account of a private key, and checks that it has the expected number. role, "maker" or
+// "owner", is used in the error. It fails if the device is revoked.
+func (d *Device) partyAccount(ctx context.Context, key [32]byte, role string, number uint64) (*client.Account, error) {
 	if d.Revoked {
-		return nil, refuse("device %x is revoked, so its features cannot be sold", d.ID)
+		return nil, usageErrorf("device %x is revoked, so its features cannot be sold", d.ID)
 	}
 	a, err := d.portal.Account(ctx, key)
 	if err == nil && a.Number != number {
-		err = refuse("the %s of device %x is account %d, not %d: use the %[1]s's key", role, d.ID, number, a.Number)
+		err = usageErrorf("the %s of device %x is account %d, not %d: use the %[1]s's key", role, d.ID, number,
+			a.Number)
 	}
 	return a, err
 }
@@ -38,16 +40,16 @@ func (o *Offer) Buy(ctx context.Context, portal *client.Client, ownerKey [32]byt
 	if err != nil || f.Now < o.Until && o.Until <= f.Granted {
 		return 0, err
 	}
-	if reason := o.lapsed(next, f); reason != "" {
-		return 0, refuse("%s: ask the maker for a new offer", reason)
+	if reason := o.invalidReason(next, f); reason != "" {
+		return 0, usageErrorf("%s: ask the maker for a new offer", reason)
 	}
-	op, err := o.complete(ctx, d, ownerKey, next.Nonce)
+	op, err := o.completeTransaction(ctx, d, ownerKey, next.Nonce)
 	if err != nil {
 		return 0, err
 	}
 	if o.Price > maxPrice {
-		return 0, refuse("the offer unlocks feature %d of device %x %s and costs %d tokens: to accept, set --max %[4]d",
-			o.Feature, o.Device, period(f.Now, o.Until), o.Price)
+		return 0, usageErrorf("the offer unlocks feature %d of device %x %s and costs %d tokens: to accept, set --max %[4]d",
+			o.Feature, o.Device, formatRemainingTime(f.Now, o.Until), o.Price)
 	}
 	if err := o.checkFunds(ctx, d); err != nil {
 		return 0, err
@@ -60,7 +62,7 @@ func (o *Offer) Buy(ctx context.Context, portal *client.Client, ownerKey [32]byt
 
 // nextTransaction returns a draft with the owner's next nonce and the current fee, which is within the fee limit.
 func (o *Offer) nextTransaction(ctx context.Context, d *Device, ownerKey [32]byte) (*market.Tx, error) {
-	owner, err := d.party(ctx, ownerKey, "owner", d.Owner)
+	owner, err := d.partyAccount(ctx, ownerKey, "owner", d.Owner)
 	if err != nil {
 		return nil, err
 	}
@@ -72,8 +74,8 @@ func (o *Offer) nextTransaction(ctx context.Context, d *Device, ownerKey [32]byt
 	return x, err
 }
 
-// lapsed returns why the offer cannot be the owner's next transaction, or "".
-func (o *Offer) lapsed(next *market.Tx, f Feature) string {
+// invalidReason returns why the owner cannot accept the offer with their next transaction, or "" if the offer is valid.
+func (o *Offer) invalidReason(next *market.Tx, f Feature) string {
 	switch {
 	case o.Chain != next.Chain:
 		return "the offer is for another marketplace"
@@ -91,8 +93,8 @@ func (o *Offer) lapsed(next *market.Tx, f Feature) string {
 	return ""
 }
 
-// complete returns the transaction with both signatures.
-func (o *Offer) complete(ctx context.Context, d *Device, ownerKey [32]byte, nonce uint64) ([]byte, error) {
+// completeTransaction returns the purchase transaction, signed by both the owner and the maker.
+func (o *Offer) completeTransaction(ctx context.Context, d *Device, ownerKey [32]byte, nonce uint64) ([]byte, error) {
 	maker, err := d.account(ctx, d.Maker)
 	if err != nil {
 		return nil, err
@@ -105,7 +107,7 @@ func (o *Offer) complete(ctx context.Context, d *Device, ownerKey [32]byte, nonc
 	copy(lastSignature(op), o.Signatures[nonce-o.FirstNonce])
 	x, _, err := market.DecodeTx(op)
 	if err == nil && !auth.RealApp().Verify(maker.Key, x.Message(), lastSignature(op)) {
-		err = refuse("the offer is altered or not signed by the maker's current key: ask the maker for a new offer")
+		err = usageErrorf("the offer is altered or not signed by the maker's current key: ask the maker for a new offer")
 	}
 	return op, err
 }
@@ -114,7 +116,8 @@ func (o *Offer) complete(ctx context.Context, d *Device, ownerKey [32]byte, nonc
 func (o *Offer) checkFunds(ctx context.Context, d *Device) error {
 	owner, err := d.account(ctx, o.Owner)
 	if err == nil && (owner.Balance < o.Price || owner.Balance-o.Price < uint64(o.Fee)) {
-		err = refuse("account %d has %d tokens, but needs %d and a fee of %d", o.Owner, owner.Balance, o.Price, o.Fee)
+		err = usageErrorf("account %d has %d tokens, but needs %d and a fee of %d", o.Owner, owner.Balance, o.Price,
+			o.Fee)
 	}
 	return err
 }
