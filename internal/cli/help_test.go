@@ -53,6 +53,6 @@ func TestOtherEntriesWorkOnTerminals(t *testing.T) {
 }
 
 func TestListWithoutCategoryIsAnOverviewOnTerminals(t *testing.T) {
-	require.Regexp(t, `(?s) quorum .* auctions .* site-wired .*suites`, outputOn(t, true, "list"))
+	require.Regexp(t, `(?s) quorum .* auctions .* site-wired .*categories`, outputOn(t, true, "list"))
 	require.Contains(t, outputOn(t, true, "list --all"), " w1 ")
 }

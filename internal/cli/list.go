@@ -17,6 +17,8 @@ func listCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list " + strings.Join(lab.Listable, "|") + " [NAME]",
 		Short: "list protocols, workloads, topologies and more, or show one",
+		Long: `Lists the names of a category, or shows one entry in detail. "member-attacks" are attacks on gossip, "points"
+are the protocol steps at which a fault can be injected, and "mistakes" are protocols with an injected bug.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			overview := c.stdoutIsTerminal && !c.json && !cmd.Flags().Changed("sites")
 			if len(args) == 0 && !overview || len(args) > 2 {
@@ -27,7 +29,7 @@ func listCommand(c *common) *cobra.Command {
 		Example: "  edgebft list protocols rbft\n  edgebft list faults partition\n  edgebft list attacks rbft\n" +
 			"  edgebft list attacks rbft/worst-attack-2",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
+			if len(args) == 0 && !c.json {
 				return listOverview(c)
 			}
 			name := ""
@@ -57,6 +59,6 @@ func listOverview(c *common) error {
 		}
 		fmt.Fprintln(c.out)
 	}
-	_, err := fmt.Fprintf(c.out, "All categories: %s\n", strings.Join(lab.Listable, ", "))
+	_, err := fmt.Fprint(c.out, "Suites, faults, attacks and other categories: edgebft list --help\n")
 	return err
 }
