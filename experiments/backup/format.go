@@ -35,19 +35,19 @@ const (
 
 // Limits of a backup: the number of parts, the total bytes of all parts before the state, and the bytes of the state.
 const (
-	maxParts = 1 << 16 // each epoch needs a part for its link
-	maxHead  = 512 << 20
-	maxState = 1 << 40
-	// window is the zstd window size, which determines a reader's memory use.
-	window = 4 << 20
+	maxParts      = 1 << 16 // each epoch needs a part for its link
+	maxHeadBytes  = 512 << 20
+	maxStateBytes = 1 << 40
+	// zstdWindowBytes is the zstd window size, which determines a reader's memory use.
+	zstdWindowBytes = 4 << 20
 )
 
-// Head is everything but the state.
+// Head holds all parts of a backup that precede the state.
 type Head struct {
 	About
 	// Files are the public files of the cluster, and archives of its portals' files.
 	Files []File
-	// Certificate for the state, encoded.
+	// Certificate is the encoded certificate for the state.
 	Certificate []byte
 	// Links are the certificates that lead from the first membership epoch to the epoch of Certificate. They are opaque
 	// to this package.
@@ -56,7 +56,7 @@ type Head struct {
 
 // About is unauthenticated metadata from the machine that took the backup.
 type About struct {
-	// Taken is the time of the backup, by that machine's clock.
+	// Taken is the time of the backup, by the clock of the machine that took it.
 	Taken time.Time `json:"taken"`
 	// Program is the release that wrote the backup.
 	Program string `json:"program"`
@@ -76,7 +76,7 @@ func Write(w io.Writer, h *Head, state io.Reader, size int64) error {
 		return err
 	}
 	// Compress on one thread, because replicas may be running on this machine.
-	z, err := zstd.NewWriter(out, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window))
+	z, err := zstd.NewWriter(out, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(zstdWindowBytes))
 	if err != nil {
 		return err
 	}
@@ -107,10 +107,10 @@ func writeParts(w io.Writer, h *Head, state io.Reader, size int64) error {
 		return fmt.Errorf("the backup has %d parts, and the limit is %d; add --no-portals, and copy the portals' "+
 			"directories instead", len(list)+1, maxParts)
 	}
-	left := maxHead
+	left := maxHeadBytes
 	for _, p := range list {
 		if left -= len(p.Data); left < 0 {
-			return fmt.Errorf("with %s, the files beside the state exceed the limit of %d MiB; add --no-portals, and copy the portals' directories instead", p.Name, maxHead>>20)
+			return fmt.Errorf("with %s, the files beside the state exceed the limit of %d MiB; add --no-portals, and copy the portals' directories instead", p.Name, maxHeadBytes>>20)
 		}
 		if err := writePart(w, p.Name, bytes.NewReader(p.Data), int64(len(p.Data))); err != nil {
 			return err
@@ -144,10 +144,10 @@ type Reader struct {
 	// Size of the state in bytes.
 	Size int64
 
-	z    *zstd.Decoder
-	left int64
-	sum  hash.Hash
-	err  error
+	decompressor  *zstd.Decoder
+	partBytesLeft int64
+	partChecksum  hash.Hash
+	err           error
 }
 
 // Open verifies that a file is a complete backup, and reads its head. The caller must close the Reader to release a few
@@ -163,7 +163,7 @@ func Open(f io.ReadSeeker) (*Reader, error) {
 	if _, err := f.Seek(int64(len(magic))+1, io.SeekStart); err != nil {
 		return nil, err
 	}
-	return read(io.LimitReader(f, end-int64(len(magic)+1+sha256.Size+len(trailer))))
+	return newReader(io.LimitReader(f, end-int64(len(magic)+1+sha256.Size+len(trailer))))
 }
 
 // verifyFile checks the file's header, trailer and checksum.
@@ -205,13 +205,13 @@ func verifyFile(f io.ReadSeeker) error {
 	return nil
 }
 
-// read reads the compressed parts up to the state.
-func read(in io.Reader) (*Reader, error) {
-	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(window))
+// newReader returns a Reader for the compressed parts. It reads all parts that precede the state.
+func newReader(in io.Reader) (*Reader, error) {
+	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdWindowBytes))
 	if err != nil {
 		return nil, err
 	}
-	r := &Reader{z: z}
+	r := &Reader{decompressor: z}
 	if err := r.readHead(); err != nil {
 		z.Close()
 		return nil, fmt.Errorf("the backup cannot be read: %w", err)
@@ -220,7 +220,7 @@ func read(in io.Reader) (*Reader, error) {
 }
 
 // Close releases the Reader's memory.
-func (r *Reader) Close() { r.z.Close() }
+func (r *Reader) Close() { r.decompressor.Close() }
 
 // partRank returns the position of a part in the required order, or -1 for an unknown part.
 func partRank(name string) int {
@@ -240,7 +240,7 @@ func partRank(name string) int {
 }
 
 func (r *Reader) readHead() error {
-	left, last := int64(maxHead), -1
+	left, last := int64(maxHeadBytes), -1
 	for range maxParts {
 		name, size, err := r.readPartHeader()
 		if err != nil {
@@ -252,13 +252,13 @@ func (r *Reader) readHead() error {
 			return fmt.Errorf("part %q is unknown to this release", name)
 		case at < last || at == last && at != 1 && at != 3 || at > last+1 && !(last == 2 && at == 4):
 			return fmt.Errorf("part %q is out of order", name)
-		case at == 4 && size > maxState:
-			return fmt.Errorf("the state has %d bytes; the maximum is %d", size, int64(maxState))
+		case at == 4 && size > maxStateBytes:
+			return fmt.Errorf("the state has %d bytes; the maximum is %d", size, int64(maxStateBytes))
 		case at < 4 && size > left:
 			return fmt.Errorf("part %q is too large (%d bytes)", name, size)
 		}
 		last = at
-		r.sum, r.left = sha256.New(), size
+		r.partChecksum, r.partBytesLeft = sha256.New(), size
 		if at == 4 {
 			r.Size = size
 			return nil
@@ -278,25 +278,25 @@ func (r *Reader) readHead() error {
 // readPartHeader reads name and size of a part.
 func (r *Reader) readPartHeader() (name string, size int64, err error) {
 	var b [255]byte
-	if _, err := io.ReadFull(r.z, b[:1]); err != nil {
-		return "", 0, unexpected(err)
+	if _, err := io.ReadFull(r.decompressor, b[:1]); err != nil {
+		return "", 0, markEOFUnexpected(err)
 	}
 	text := b[:b[0]]
-	if _, err := io.ReadFull(r.z, text); err != nil {
-		return "", 0, unexpected(err)
+	if _, err := io.ReadFull(r.decompressor, text); err != nil {
+		return "", 0, markEOFUnexpected(err)
 	}
 	name = string(text)
-	if _, err := io.ReadFull(r.z, b[:8]); err != nil {
-		return "", 0, unexpected(err)
+	if _, err := io.ReadFull(r.decompressor, b[:8]); err != nil {
+		return "", 0, markEOFUnexpected(err)
 	}
 	n := binary.BigEndian.Uint64(b[:])
-	if n > maxState {
+	if n > maxStateBytes {
 		return "", 0, fmt.Errorf("part %q is too large (%d bytes)", name, n)
 	}
 	return name, int64(n), nil
 }
 
-func unexpected(err error) error {
+func markEOFUnexpected(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
@@ -328,21 +328,21 @@ func (r *Reader) Read(b []byte) (int, error) {
 	if r.err != nil {
 		return 0, r.err
 	}
-	if r.left == 0 {
-		if r.sum != nil {
+	if r.partBytesLeft == 0 {
+		if r.partChecksum != nil {
 			r.err = r.finishPart()
-			r.sum = nil
+			r.partChecksum = nil
 		}
 		if err := r.err; err != nil {
 			return 0, err
 		}
 		return 0, io.EOF
 	}
-	n, err := r.z.Read(b[:min(int64(len(b)), r.left)])
-	r.left -= int64(n)
-	r.sum.Write(b[:n])
-	if err != nil && (r.left > 0 || !errors.Is(err, io.EOF)) {
-		r.err = unexpected(err)
+	n, err := r.decompressor.Read(b[:min(int64(len(b)), r.partBytesLeft)])
+	r.partBytesLeft -= int64(n)
+	r.partChecksum.Write(b[:n])
+	if err != nil && (r.partBytesLeft > 0 || !errors.Is(err, io.EOF)) {
+		r.err = markEOFUnexpected(err)
 		return n, r.err
 	}
 	return n, nil
@@ -350,16 +350,16 @@ func (r *Reader) Read(b []byte) (int, error) {
 
 func (r *Reader) finishPart() error {
 	var want [sha256.Size]byte
-	if _, err := io.ReadFull(r.z, want[:]); err != nil {
-		return unexpected(err)
+	if _, err := io.ReadFull(r.decompressor, want[:]); err != nil {
+		return markEOFUnexpected(err)
 	}
-	if string(r.sum.Sum(nil)) != string(want[:]) {
+	if string(r.partChecksum.Sum(nil)) != string(want[:]) {
 		return errors.New("checksum mismatch")
 	}
 	if r.Size == 0 {
 		return nil
 	}
-	if n, err := io.ReadFull(r.z, want[:1]); n > 0 || !errors.Is(err, io.EOF) {
+	if n, err := io.ReadFull(r.decompressor, want[:1]); n > 0 || !errors.Is(err, io.EOF) {
 		return errors.New("unexpected data after the state")
 	}
 	return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// sample returns a backup and its state.
-func sample(t testing.TB, size int) (file, state []byte) {
+// sampleBackup returns a backup and its state.
+func sampleBackup(t testing.TB, size int) (file, state []byte) {
 	state = make([]byte, size)
 	r := rand.New(rand.NewPCG(1, uint64(size)))
 	for i := range state {
@@ -57,7 +57,7 @@ func TestEveryWrittenNumberOfPartsIsReadable(t *testing.T) {
 
 func TestRoundTrip(t *testing.T) {
 	for _, size := range []int{0, 1, 5000, 9 << 20} {
-		file, state := sample(t, size)
+		file, state := sampleBackup(t, size)
 		r, got, err := readAll(file)
 		require.NoError(t, err)
 		require.True(t, bytes.Equal(state, got))
@@ -71,7 +71,7 @@ func TestRoundTrip(t *testing.T) {
 
 // Open detects any flipped bit and any truncation before the content is read.
 func TestOpenDetectsCorruption(t *testing.T) {
-	file, _ := sample(t, 3000)
+	file, _ := sampleBackup(t, 3000)
 	for i := range file {
 		bad := bytes.Clone(file)
 		bad[i] ^= 1 << (i % 8)
@@ -125,7 +125,7 @@ func TestParts(t *testing.T) {
 		}
 		z, err := zstd.NewWriter(nil)
 		require.NoError(t, err)
-		r, err := read(bytes.NewReader(z.EncodeAll(b.Bytes(), nil)))
+		r, err := newReader(bytes.NewReader(z.EncodeAll(b.Bytes(), nil)))
 		if err == nil {
 			_, err = io.ReadAll(r)
 			r.Close()
@@ -142,14 +142,14 @@ func TestParts(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	z, err := zstd.NewWriter(nil)
 	require.NoError(f, err)
-	file, _ := sample(f, 100)
+	file, _ := sampleBackup(f, 100)
 	d, err := zstd.NewReader(nil)
 	require.NoError(f, err)
 	plain, err := d.DecodeAll(file[len(magic)+1:len(file)-32-len(trailer)], nil)
 	require.NoError(f, err)
 	f.Add(plain)
 	f.Fuzz(func(t *testing.T, parts []byte) {
-		r, err := read(bytes.NewReader(z.EncodeAll(parts, nil)))
+		r, err := newReader(bytes.NewReader(z.EncodeAll(parts, nil)))
 		if err != nil {
 			return
 		}

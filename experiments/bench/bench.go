@@ -35,16 +35,16 @@ type Bench struct {
 	Pairs int
 	// Duration of one measurement.
 	Duration time.Duration
-	// Profile measures both sides once more, with a CPU profile.
+	// Profile, if set, adds one run of each side that records a CPU profile.
 	Profile bool
 	// Logger receives warnings, and Say receives progress messages.
 	Logger *slog.Logger
 	Say    func(format string, args ...any)
 
-	store     *store.Store
-	env       *store.Environment
-	profiling bool             // the current run is being profiled
-	machine   *profile.Profile // this machine's cost profile; nil until measured
+	store          *store.Store
+	env            *store.Environment
+	profiling      bool             // the current run is being profiled
+	machineProfile *profile.Profile // this machine's cost profile; nil until measured
 }
 
 // Name is the name of the result store for benchmarks.
@@ -94,7 +94,7 @@ func (b *Bench) Run(ctx context.Context, contests []Contest) (*Report, error) {
 		}
 		if err != nil {
 			b.Say("%s: %v", contests[i].Name, err)
-			row = &Row{Name: contests[i].Name, Doc: contests[i].Doc, Aim: contests[i].Aim, Error: err.Error(), code: exit.Code(err)}
+			row = &Row{Name: contests[i].Name, Doc: contests[i].Doc, Aim: contests[i].Aim, Error: err.Error(), exitCode: exit.Code(err)}
 		}
 		out.Contests = append(out.Contests, *row)
 	}
@@ -109,7 +109,7 @@ func (b *Bench) runBenchmark(ctx context.Context, c *Contest) (*Row, error) {
 		sides = append(sides, &c.B)
 	}
 	// Profile first, so that a profiling failure wastes no measurements.
-	profiles, err := b.profiles(ctx, c, sides)
+	profiles, err := b.profileSides(ctx, c, sides)
 	if err != nil {
 		return nil, err
 	}
@@ -140,9 +140,9 @@ func (b *Bench) runBenchmark(ctx context.Context, c *Contest) (*Row, error) {
 	return row, nil
 }
 
-// profiles measures each side once with a CPU profile, if b.Profile is set. Echo, signature and release measurements
-// produce no profile.
-func (b *Bench) profiles(ctx context.Context, c *Contest, sides []*Side) ([][]Hot, error) {
+// profileSides measures each side once with a CPU profile, if b.Profile is set. Echo, signature and release
+// measurements produce no profile.
+func (b *Bench) profileSides(ctx context.Context, c *Contest, sides []*Side) ([][]Hot, error) {
 	out := make([][]Hot, len(sides))
 	if b.profiling = b.Profile && !c.needsBaseline; !b.profiling {
 		return out, nil
@@ -152,7 +152,7 @@ func (b *Bench) profiles(ctx context.Context, c *Contest, sides []*Side) ([][]Ho
 		v, err := b.measure(ctx, c, side, b.Pairs, new(measurements))
 		if err == nil {
 			if data := v.profile(); data != nil {
-				out[i], err = hottest(data)
+				out[i], err = hottestFunctions(data)
 			}
 		}
 		if err != nil {

@@ -29,8 +29,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// TestMain runs the test binary as the replica daemon or as an echo server if it is invoked under that name, like
-// cmd/edgebft.
+// TestMain runs the test binary as the replica daemon or as an echo server if argv[0] is the name of that program. The
+// command edgebft does the same.
 func TestMain(m *testing.M) {
 	switch filepath.Base(os.Args[0]) {
 	case node.DaemonName:
@@ -55,7 +55,7 @@ func testBench(t *testing.T, pairs int) *Bench {
 	}
 }
 
-// The scenarios of all benchmarks resolve, and no two runs share a cell.
+// The scenarios of all benchmarks resolve. No two runs have the same cell id, under which a result is stored.
 func TestBenchmarksHaveDistinctValidScenarios(t *testing.T) {
 	machine, err := profile.Load(scenario.HostProfile)
 	require.NoError(t, err)
@@ -150,7 +150,7 @@ func TestProfile(t *testing.T) {
 	}
 	b := testBench(t, 1)
 	b.Profile = true
-	r, err := b.Run(context.Background(), []Contest{{Name: "simulator", A: Side{"PBFT", smallRequests + "protocol=pbft clients=64 window.measure=200ms", simulation("throughput")}}})
+	r, err := b.Run(context.Background(), []Contest{{Name: "simulator", A: Side{"PBFT", smallRequests + "protocol=pbft clients=64 window.measure=200ms", measureSim("throughput")}}})
 	require.NoError(t, err)
 	require.NoError(t, r.Failure())
 	require.Len(t, r.Contests[0].A.Values, 1)
@@ -169,11 +169,12 @@ func TestBenchmarkOnRealProcesses(t *testing.T) {
 	b := testBench(t, 1)
 	few := smallRequests + "mode=local fsync=off clients=4 "
 	r, err := b.Run(context.Background(), []Contest{{
-		Name: "short", Unit: perSecond,
-		A: Side{"PBFT", few + "protocol=pbft", processes("throughput")},
-		B: Side{"Quorum", few + "protocol=aliph", processes("throughput")},
+		Name: "short", Unit: unitOpsPerSecond,
+		A: Side{"PBFT", few + "protocol=pbft", measureReal("throughput")},
+		B: Side{"Quorum", few + "protocol=aliph", measureReal("throughput")},
 	}, {
-		Name: "limits", Unit: perSecond, A: Side{"echo", "", echo(2)}, B: Side{"signatures", "", signatures(1, 1)},
+		Name: "limits", Unit: unitOpsPerSecond, A: Side{"echo", "", measureEcho(2)},
+		B: Side{"signatures", "", measureSignatures(1, 1)},
 	}})
 	require.NoError(t, err)
 	require.NoError(t, r.Failure())

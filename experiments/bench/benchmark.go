@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// Contest is a benchmark. It compares two sides, or measures a single one.
+// Contest is a benchmark. It compares two configurations, called sides, or measures a single configuration.
 type Contest struct {
 	Name string
 	// Doc is a one-line description of the comparison.
@@ -29,7 +29,7 @@ type Contest struct {
 	reportPauses, needsBaseline bool
 }
 
-// Side is one side of a benchmark.
+// Side is one of the two configurations that a benchmark compares.
 type Side struct {
 	Name string
 	// Set holds the scenario's settings as space-separated path=value pairs, or "" if the side needs no scenario.
@@ -37,7 +37,8 @@ type Side struct {
 	Measure Measure
 }
 
-// Measure measures one side once. The scenario is resolved, and nil for a side without one.
+// Measure measures one side of a benchmark once. The scenario s is already resolved, or nil if the side has no
+// scenario.
 type Measure func(ctx context.Context, b *Bench, s *scenario.Scenario) (*Value, error)
 
 // Value is a measurement.

@@ -10,23 +10,24 @@ import (
 
 // Units of benchmarks.
 const (
-	perSecond = "op/s"
-	millis    = "ms"
+	unitOpsPerSecond = "op/s"
+	unitMS           = "ms"
 )
 
 // Settings that several scenarios share.
 const (
 	smallRequests = "workload.app=micro workload.request_bytes=128B checks.linearizability=false "
 	manyClients   = smallRequests + "mode=local clients=1024 "
-	synced        = "fsync=always "
+	syncedLog     = "fsync=always "
 	noLog         = "fsync=off options.log=false "
 
-	// Settings for comparing the simulator with real processes: first the shared ones, then one for each side.
+	// Settings for comparing the simulator with real processes. The first three apply to both sides, and the last two
+	// select the side.
 	simVersusReal = smallRequests + "protocol=pbft n=4 client_hosts=1 options.log=false "
 	closedLoop    = simVersusReal + "clients=64 "
 	lightLoad     = simVersusReal + "clients=256 workload.kind=open workload.rate=1000/s "
-	real          = "mode=local fsync=off"
-	simulated     = "placement=shared topology=lan costs=" + profileFile
+	realSettings  = "mode=local fsync=off"
+	simSettings   = "placement=shared topology=lan costs=" + profileFile
 )
 
 // Contests lists all benchmarks, starting with the marketplace benchmarks.
@@ -36,10 +37,12 @@ func Contests() []Contest {
 
 func defaultBenchmarks() []Contest { return append(marketBenchmarks(), microBenchmarks()...) }
 
-// signaturesPerTransaction is the mean number of ledger signatures in a transaction of the workload market.
+// signaturesPerTransaction is the mean number of signatures that the ledger verifies per transaction of the "market"
+// workload.
 const signaturesPerTransaction = 1.22
 
-// marketBenchmarks compare goodput with the limit that crypto/ed25519 verification imposes if all other work is free.
+// marketBenchmarks returns benchmarks that compare the marketplace's goodput with a CPU limit. The limit is the rate
+// that this machine would reach if it only verified the signatures, using crypto/ed25519.
 func marketBenchmarks() (list []Contest) {
 	for _, p := range []struct {
 		protocol, name string
@@ -51,9 +54,9 @@ func marketBenchmarks() (list []Contest) {
 		list = append(list, Contest{
 			Name: "market-" + p.protocol, Unit: "tx/s",
 			Doc: fmt.Sprintf("marketplace goodput of %s with 512 clients versus the CPU limit for %.2f crypto/ed25519 verifications per transaction", p.name, checks),
-			A:   Side{p.name, noLog + "workload.app=market checks.linearizability=false mode=local clients=512 protocol=" + p.protocol, processes("goodput")},
-			B:   Side{"signatures", "", signatures(0, checks)},
-			Aim: Aim{Least: 1.4}, Window: 5 * time.Second, // includes a snapshot
+			A:   Side{p.name, noLog + "workload.app=market checks.linearizability=false mode=local clients=512 protocol=" + p.protocol, measureReal("goodput")},
+			B:   Side{"signatures", "", measureSignatures(0, checks)},
+			Aim: Aim{Least: 1.4}, Window: 5 * time.Second, // long enough to include a snapshot
 		})
 	}
 	return list
@@ -62,69 +65,69 @@ func marketBenchmarks() (list []Contest) {
 func microBenchmarks() []Contest {
 	return []Contest{
 		{
-			Name: "pbft-raft", Doc: "throughput of PBFT (n=4) versus hashicorp/raft (n=3): 1,024 clients, 128-byte requests, no log", Unit: perSecond,
-			A:   Side{"PBFT", manyClients + noLog + "protocol=pbft", processes("throughput")},
-			B:   Side{"Raft", manyClients + "fsync=off protocol=raft", processes("throughput")},
+			Name: "pbft-raft", Doc: "throughput of PBFT (n=4) versus hashicorp/raft (n=3): 1,024 clients, 128-byte requests, no log", Unit: unitOpsPerSecond,
+			A:   Side{"PBFT", manyClients + noLog + "protocol=pbft", measureReal("throughput")},
+			B:   Side{"Raft", manyClients + "fsync=off protocol=raft", measureReal("throughput")},
 			Aim: Aim{Least: 1},
 		},
 		{
-			Name: "pbft-raft-log", Doc: "throughput of PBFT versus hashicorp/raft, with logs synced before every acknowledgement", Unit: perSecond,
-			A:   Side{"PBFT", manyClients + synced + "protocol=pbft", processes("throughput")},
-			B:   Side{"Raft", manyClients + synced + "protocol=raft", processes("throughput")},
+			Name: "pbft-raft-log", Doc: "throughput of PBFT versus hashicorp/raft, with logs synced before every acknowledgement", Unit: unitOpsPerSecond,
+			A:   Side{"PBFT", manyClients + syncedLog + "protocol=pbft", measureReal("throughput")},
+			B:   Side{"Raft", manyClients + syncedLog + "protocol=raft", measureReal("throughput")},
 			Aim: Aim{Least: 0.9},
 		},
 		{
 			// The checkpoint interval of PBFT counts batches, of up to 64 requests.
-			Name: "chain-pbft", Doc: "throughput of Chain, with a checkpoint every 1,024 requests, versus PBFT: 1,024 clients, no log", Unit: perSecond,
-			A:   Side{"Chain", manyClients + noLog + "compose=[chain,backup] options.checkpoint=1024", processes("throughput")},
-			B:   Side{"PBFT", manyClients + noLog + "protocol=pbft", processes("throughput")},
+			Name: "chain-pbft", Doc: "throughput of Chain, with a checkpoint every 1,024 requests, versus PBFT: 1,024 clients, no log", Unit: unitOpsPerSecond,
+			A:   Side{"Chain", manyClients + noLog + "compose=[chain,backup] options.checkpoint=1024", measureReal("throughput")},
+			B:   Side{"PBFT", manyClients + noLog + "protocol=pbft", measureReal("throughput")},
 			Aim: Aim{Least: 1.3},
 		},
 		{
-			Name: "xpaxos-signatures", Doc: "throughput of XPaxos versus the CPU limit for one Ed25519 signature and three verifications per operation", Unit: perSecond,
-			A:   Side{"XPaxos", smallRequests + noLog + "mode=local clients=256 protocol=xpaxos", processes("throughput")},
-			B:   Side{"signatures", "", signatures(1, 3)},
+			Name: "xpaxos-signatures", Doc: "throughput of XPaxos versus the CPU limit for one Ed25519 signature and three verifications per operation", Unit: unitOpsPerSecond,
+			A:   Side{"XPaxos", smallRequests + noLog + "mode=local clients=256 protocol=xpaxos", measureReal("throughput")},
+			B:   Side{"signatures", "", measureSignatures(1, 3)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
-			Name: "rbft-signatures", Doc: "throughput of RBFT versus the CPU limit for one signature and four verifications", Unit: perSecond,
-			A:   Side{"RBFT", smallRequests + noLog + "mode=local clients=256 protocol=rbft", processes("throughput")},
-			B:   Side{"signatures", "", signatures(1, 4)},
+			Name: "rbft-signatures", Doc: "throughput of RBFT versus the CPU limit for one signature and four verifications", Unit: unitOpsPerSecond,
+			A:   Side{"RBFT", smallRequests + noLog + "mode=local clients=256 protocol=rbft", measureReal("throughput")},
+			B:   Side{"signatures", "", measureSignatures(1, 4)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
-			Name: "hotstuff-signatures", Doc: "throughput of HotStuff with 1,024 clients versus the same CPU limit", Unit: perSecond,
-			A:   Side{"HotStuff", manyClients + noLog + "protocol=hotstuff", processes("throughput")},
-			B:   Side{"signatures", "", signatures(1, 4)},
+			Name: "hotstuff-signatures", Doc: "throughput of HotStuff with 1,024 clients versus the same CPU limit", Unit: unitOpsPerSecond,
+			A:   Side{"HotStuff", manyClients + noLog + "protocol=hotstuff", measureReal("throughput")},
+			B:   Side{"signatures", "", measureSignatures(1, 4)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
-			Name: "jolteon-signatures", Doc: "throughput of Jolteon with 1,024 clients versus the same CPU limit", Unit: perSecond,
-			A:   Side{"Jolteon", manyClients + noLog + "protocol=jolteon", processes("throughput")},
-			B:   Side{"signatures", "", signatures(1, 4)},
+			Name: "jolteon-signatures", Doc: "throughput of Jolteon with 1,024 clients versus the same CPU limit", Unit: unitOpsPerSecond,
+			A:   Side{"Jolteon", manyClients + noLog + "protocol=jolteon", measureReal("throughput")},
+			B:   Side{"signatures", "", measureSignatures(1, 4)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
-			Name: "quorum-echo", Doc: "median latency of Quorum with one client versus a bare TLS echo to four processes", Unit: millis,
-			A:   Side{"Quorum", smallRequests + noLog + "mode=local clients=1 protocol=aliph", processes("latency_p50")},
-			B:   Side{"echo", "", echo(4)},
+			Name: "quorum-echo", Doc: "median latency of Quorum with one client versus a bare TLS echo to four processes", Unit: unitMS,
+			A:   Side{"Quorum", smallRequests + noLog + "mode=local clients=1 protocol=aliph", measureReal("latency_p50")},
+			B:   Side{"echo", "", measureEcho(4)},
 			Aim: Aim{Most: 1.3},
 		},
 		{
 			Name: "bytes-per-request", Doc: "disk bytes written per request by a PBFT replica, at 10 requests/s with a 650 ms batch delay", Unit: "B/op",
-			A:   Side{"PBFT", smallRequests + synced + "mode=local protocol=pbft clients=64 workload.kind=open workload.arrivals=constant workload.rate=10/s options.idle_delay=650ms options.client_timeout=1s options.view_change_timeout=2s", processes("written_bytes_per_req")},
+			A:   Side{"PBFT", smallRequests + syncedLog + "mode=local protocol=pbft clients=64 workload.kind=open workload.arrivals=constant workload.rate=10/s options.idle_delay=650ms options.client_timeout=1s options.view_change_timeout=2s", measureReal("written_bytes_per_req")},
 			Aim: Aim{Most: 2000}, Window: 14 * time.Second, // at this rate there is a checkpoint every 13 s
 		},
 		{
-			Name: "simulated-closed", Doc: "simulated versus real throughput of PBFT with 64 clients", Unit: perSecond,
-			A:   Side{"simulated", closedLoop + simulated, simulation("throughput")},
-			B:   Side{"real", closedLoop + real, processes("throughput")},
+			Name: "simulated-closed", Doc: "simulated versus real throughput of PBFT with 64 clients", Unit: unitOpsPerSecond,
+			A:   Side{"simulated", closedLoop + simSettings, measureSim("throughput")},
+			B:   Side{"real", closedLoop + realSettings, measureReal("throughput")},
 			Aim: Aim{Least: 0.85, Most: 1.15},
 		},
 		{
-			Name: "simulated-light", Doc: "simulated versus real median latency of PBFT at 1,000 requests/s", Unit: millis,
-			A:   Side{"simulated", lightLoad + simulated, simulation("latency_p50")},
-			B:   Side{"real", lightLoad + real, processes("latency_p50")},
+			Name: "simulated-light", Doc: "simulated versus real median latency of PBFT at 1,000 requests/s", Unit: unitMS,
+			A:   Side{"simulated", lightLoad + simSettings, measureSim("latency_p50")},
+			B:   Side{"real", lightLoad + realSettings, measureReal("latency_p50")},
 			Aim: Aim{Least: 0.85, Most: 1.15},
 		},
 		{

@@ -13,29 +13,29 @@ import (
 )
 
 const (
-	// maxSlowest is the target for the latency of the slowest request, as a multiple of the median.
-	maxSlowest = 5
-	// firstSnapshot is the number of requests after which a replica takes its first snapshot.
-	firstSnapshot = 16_384
+	// maxSlowestOverMedian is the target for the latency of the slowest request, as a multiple of the median.
+	maxSlowestOverMedian = 5
+	// firstSnapshotRequests is the number of requests after which a replica takes its first snapshot.
+	firstSnapshotRequests = 16_384
 )
 
-// syncedProtocols run the benchmarks of large states and of releases.
+// syncedProtocols lists the protocols that the large-state and release benchmarks measure, with logs synced to disk.
 var syncedProtocols = []string{"chain", "rbft", "xpaxos"}
 
 // largeStateBenchmarks compare an initial state of a million keys or devices with one of 10,000.
 func largeStateBenchmarks() (list []Contest) {
 	// The warm-up must end before the first snapshot.
-	const common = synced + "mode=local clients=512 checks.linearizability=false window.warmup=300ms protocol="
+	const common = syncedLog + "mode=local clients=512 checks.linearizability=false window.warmup=300ms protocol="
 	for _, w := range []struct {
 		name, unit, set string
-		baseSize        int // entries that the state has regardless of the last key in set
+		baseSize        int // state entries in addition to the number that is appended to the field set
 	}{
-		{"keys", perSecond, " workload.app=store-puts workload.keys=", 0},
+		{"keys", unitOpsPerSecond, " workload.app=store-puts workload.keys=", 0},
 		{"devices", "tx/s", " workload.app=registrations workload.keys=1000 workload.options.idle_devices=", 1000},
 	} {
 		for _, protocol := range syncedProtocols {
 			side := func(name string, size int) Side {
-				return Side{name, common + protocol + w.set + strconv.Itoa(size-w.baseSize), processes("goodput")}
+				return Side{name, common + protocol + w.set + strconv.Itoa(size-w.baseSize), measureReal("goodput")}
 			}
 			list = append(list, Contest{
 				Name: w.name + "-" + protocol, Unit: w.unit,
@@ -52,7 +52,7 @@ func largeStateBenchmarks() (list []Contest) {
 type Pauses struct {
 	// Slowest is the latency of each run's slowest request, divided by the run's median.
 	Slowest Middle `json:"slowest_over_median"`
-	// ViewChanges and Aborts, which end instances of a composition, are sums over all runs.
+	// ViewChanges and Aborts are sums over all runs. An abort ends the current instance of a composed protocol.
 	ViewChanges int64 `json:"view_changes"`
 	Aborts      int64 `json:"aborts"`
 	// Verdict compares Slowest with its target. Any view change or abort misses the target.
@@ -67,13 +67,13 @@ func (r *Row) addPauses(h *Half, runs []*result.Result) {
 		ratios = append(ratios, float64(run.LatencyMS.Max)/float64(max(run.LatencyMS.P50, 1)))
 		h.Pauses.ViewChanges += run.ViewChanges
 		h.Pauses.Aborts += run.InstanceChanges
-		if run.Committed < 2*firstSnapshot {
+		if run.Committed < 2*firstSnapshotRequests {
 			r.Invalid = fmt.Sprintf("%s: %d requests were measured, but %d are needed to include a snapshot; raise --duration",
-				h.Name, run.Committed, 2*firstSnapshot)
+				h.Name, run.Committed, 2*firstSnapshotRequests)
 		}
 	}
 	slowest, summary := medianWithInterval(ratios)
-	h.Pauses.Slowest, h.Pauses.Verdict = slowest, Aim{Most: maxSlowest}.verdict(summary)
+	h.Pauses.Slowest, h.Pauses.Verdict = slowest, Aim{Most: maxSlowestOverMedian}.verdict(summary)
 	if h.Pauses.ViewChanges+h.Pauses.Aborts > 0 {
 		h.Pauses.Verdict = Missed
 	}
@@ -96,7 +96,7 @@ func (r *Report) writePauses(w io.Writer) error {
 		return nil
 	}
 	const title = "\npauses; the target is no request slower than %d times the median, and no view change or abort\n"
-	if _, err := fmt.Fprintf(w, title, maxSlowest); err != nil {
+	if _, err := fmt.Fprintf(w, title, maxSlowestOverMedian); err != nil {
 		return err
 	}
 	return sweep.WriteTable(w, []string{"benchmark", "state", "slowest / median", "view changes", "aborts", "verdict"}, rows)

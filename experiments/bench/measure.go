@@ -27,8 +27,8 @@ type measurements struct {
 	results     []*result.Result
 	// otherCPUPermille is the largest share of the machine that unrelated processes used, in thousandths.
 	otherCPUPermille int
-	// invalid is the reason why the most recent invalid run was invalid.
-	invalid string
+	// invalidReason is the reason why the most recent invalid run was invalid.
+	invalidReason string
 }
 
 // measure measures a side once, and records the run if the side has a scenario.
@@ -40,7 +40,7 @@ func (b *Bench) measure(ctx context.Context, c *Contest, side *Side, pair int, m
 		}
 		return v, m.add(v)
 	}
-	s, err := b.scenario(ctx, c, side, pair)
+	s, err := b.resolveSide(ctx, c, side, pair)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (m *measurements) add(v *Value) error {
 		case state == result.Violated || r.ExitCode() == exit.Liveness:
 			return exit.Errorf(r.ExitCode(), "%s", reason)
 		case state == result.Invalid && r.Real != nil:
-			m.invalid = reason
+			m.invalidReason = reason
 		}
 		if r.Real != nil {
 			m.otherCPUPermille = max(m.otherCPUPermille, r.Real.OthersPermille)
@@ -94,8 +94,8 @@ func (m *measurements) add(v *Value) error {
 // profileFile is the name under which simulated scenarios refer to this machine's cost profile.
 const profileFile = "./this-machine.yaml"
 
-// scenario resolves the scenario of a side. Each pair has a seed of its own.
-func (b *Bench) scenario(ctx context.Context, c *Contest, side *Side, pair int) (*scenario.Scenario, error) {
+// resolveSide resolves the scenario of a side. Each pair has a seed of its own.
+func (b *Bench) resolveSide(ctx context.Context, c *Contest, side *Side, pair int) (*scenario.Scenario, error) {
 	if strings.Contains(side.Set, profileFile) {
 		if err := b.profileMachine(ctx); err != nil {
 			return nil, err
@@ -112,14 +112,14 @@ func (b *Bench) scenario(ctx context.Context, c *Contest, side *Side, pair int) 
 // and every call rescales the profile to the machine's current speed.
 func (b *Bench) profileMachine(ctx context.Context) (err error) {
 	runs := deploy.RunOptions{Dir: b.Dir, Daemon: b.Daemon, Logger: b.Logger}
-	if b.machine == nil {
+	if b.machineProfile == nil {
 		b.Say("measuring this machine")
-		b.machine, err = machine.Measure(ctx, b.Catalog, profile.Options{Name: "this-machine", Dir: b.Dir, Force: true}, runs)
+		b.machineProfile, err = machine.Measure(ctx, b.Catalog, profile.Options{Name: "this-machine", Dir: b.Dir, Force: true}, runs)
 		if err != nil {
 			return err
 		}
 	}
-	now, err := machine.Again(ctx, b.Catalog, b.machine, runs)
+	now, err := machine.Again(ctx, b.Catalog, b.machineProfile, runs)
 	if err != nil {
 		return err
 	}
@@ -135,12 +135,13 @@ func seed(contest string, pair int) int64 {
 	return int64(i+1)*1000 + int64(pair) + 1
 }
 
-// warmup is the maximum warm-up time before a measurement window.
-const warmup = time.Second
+// maxWarmup is the maximum warm-up time before a measurement window.
+const maxWarmup = time.Second
 
 func resolve(catalog *scenario.Catalog, side *Side, window time.Duration, seed int64) (*scenario.Scenario, error) {
 	set := append([]string{
-		fmt.Sprintf("seed=%d", seed), "window.warmup=" + min(window, warmup).String(), "window.measure=" + window.String(),
+		fmt.Sprintf("seed=%d", seed), "window.warmup=" + min(window, maxWarmup).String(),
+		"window.measure=" + window.String(),
 	}, strings.Fields(side.Set)...)
 	s, err := scenario.Parse(side.Name, []byte("{}"), set...)
 	if err == nil {

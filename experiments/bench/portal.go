@@ -27,22 +27,23 @@ import (
 
 const (
 	portalAccounts = 256
-	// A site has siteDevices accounts, and each concentrator posts for perConcentrator of them.
-	siteDevices, perConcentrator = 1024, 16
-	firstSender                  = 10_000 // above the accounts of "portal genesis new"
-	senderBalance                = 1_000_000_000
+	// A site has siteDevices accounts, and each concentrator posts for devicesPerConcentrator of them.
+	siteDevices, devicesPerConcentrator = 1024, 16
+	firstSender                         = 10_000 // above the accounts of "portal genesis new"
+	senderBalance                       = 1_000_000_000
 )
 
 var portalProtocols = []string{"quorum", "chain", "rbft", "xpaxos"}
 
-// portalBenchmarks send the workload market through a portal. The portals of earlier releases cannot open a workload's
-// initial state, so the first baseline is this portal without bundles and without batches.
+// portalBenchmarks returns benchmarks that send the "market" workload through a portal. One baseline is the current
+// portal without bundles and batches, and the other is direct access to the replicas. An earlier release cannot be the
+// baseline, because its portal cannot open a workload's initial state.
 func portalBenchmarks() (list []Contest) {
 	for _, protocol := range portalProtocols {
 		add := func(name string, devices int, target float64, baseline, set string) {
-			common := fmt.Sprintf(synced+"mode=local workload.app=market checks.linearizability=false "+
+			common := fmt.Sprintf(syncedLog+"mode=local workload.app=market checks.linearizability=false "+
 				"protocol=%s clients=%d ", protocol, devices)
-			portal := fmt.Sprint("gateways.mode=portal client_hosts=", devices/perConcentrator)
+			portal := fmt.Sprint("gateways.mode=portal client_hosts=", devices/devicesPerConcentrator)
 			if set != "" {
 				set = portal + " " + set
 			}
@@ -50,7 +51,8 @@ func portalBenchmarks() (list []Contest) {
 				Name: name + protocol, Unit: "tx/s", Aim: Aim{Least: target}, Window: releaseWindow,
 				Doc: fmt.Sprintf("marketplace goodput of %s with %d devices, through a portal versus %s; runs only if named",
 					protocol, devices, baseline),
-				A: Side{"portal", common + portal, processes("goodput")}, B: Side{baseline, common + set, processes("goodput")},
+				A: Side{"portal", common + portal, measureReal("goodput")},
+				B: Side{baseline, common + set, measureReal("goodput")},
 			})
 		}
 		add("portal-market-", siteDevices, 2, "unbundled", "gateways.mode=portal-unbundled gateways.batch=1")
@@ -66,8 +68,8 @@ func portalGoodput(protocol string, accounts, perRequest int) programMeasure {
 }
 
 type portalLoad struct {
-	protocol             string
-	accounts, perRequest int
+	protocol                      string
+	accounts, transfersPerRequest int
 }
 
 func (l portalLoad) measure(ctx context.Context, p program, window time.Duration) (_ *Value, err error) {
@@ -101,7 +103,7 @@ func (l portalLoad) measure(ctx context.Context, p program, window time.Duration
 		return nil, err
 	}
 	defer stop()
-	rate, err := sendTransfers(ctx, url, wallets, l.perRequest, window)
+	rate, err := sendTransfers(ctx, url, wallets, l.transfersPerRequest, window)
 	return &Value{Value: rate, CPU: math.NaN()}, err
 }
 
@@ -129,7 +131,7 @@ func addSenders(path string, accounts int) ([]*market.Wallet, error) {
 	return wallets, os.WriteFile(path, data, 0o600)
 }
 
-// startPortal returns when a portal without effective rate limits accepts requests.
+// startPortal starts a portal whose rate limits are too high to matter, and waits until the portal prints its URL.
 func startPortal(ctx context.Context, p program) (url string, stop func(), err error) {
 	var stderr bytes.Buffer
 	cmd := p.command(ctx, "portal serve --listen 127.0.0.1:0 --mqtt= --reads 1e6 --writes 1e6 --log error")
@@ -159,10 +161,10 @@ func sendTransfers(
 	client := portalload.NewClient(ctx, portalload.Config{Address: strings.TrimPrefix(url, "http://")})
 	if status, _, err := client.Do(http.MethodPost, "/v1/batches", nil); err != nil {
 		return 0, err
-	} else if status == http.StatusNotFound { // an earlier release
+	} else if status == http.StatusNotFound { // the portal is from an earlier release
 		perRequest = 1
 	}
-	start := time.Now().Add(min(window, warmup))
+	start := time.Now().Add(min(window, maxWarmup))
 	var committed atomic.Int64
 	for group := range slices.Chunk(wallets, perRequest) {
 		senders.Go(func() error {

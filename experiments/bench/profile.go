@@ -29,8 +29,8 @@ const (
 	profileWindow   = 5 * time.Second
 )
 
-// hottest returns the functions with the highest self time in a CPU profile.
-func hottest(data []byte) ([]Hot, error) {
+// hottestFunctions returns the functions with the highest self time in a CPU profile.
+func hottestFunctions(data []byte) ([]Hot, error) {
 	p, err := profile.ParseData(data)
 	if err != nil {
 		return nil, fmt.Errorf("CPU profile: %w", err)

@@ -25,22 +25,23 @@ const (
 	stopTimeout = 30 * time.Second
 )
 
-// releaseBenchmarks compare this program with Bench.Baseline. The targets of release-* are relative to release 0.3, and
-// the others to release 0.4.
+// releaseBenchmarks returns benchmarks that compare this program with Bench.Baseline. The targets of the benchmarks
+// named release-* assume that the baseline is release 0.3. The other targets assume release 0.4.
 func releaseBenchmarks() (list []Contest) {
 	for _, protocol := range syncedProtocols {
-		list = append(list, againstBaseline("release-"+protocol,
+		list = append(list, newBaselineBenchmark("release-"+protocol,
 			"marketplace goodput of "+protocol+" with 512 clients", 1.3, marketGoodput(protocol)))
 	}
-	list = append(list, againstBaseline("release-portal",
+	list = append(list, newBaselineBenchmark("release-portal",
 		fmt.Sprintf("transfers of %d accounts through the portal on chain", portalAccounts), 1.7,
 		portalGoodput("chain", portalAccounts, 1)))
 	for _, protocol := range portalProtocols {
 		doc := fmt.Sprintf("transfers of %d accounts through the portal on %s", siteDevices, protocol)
 		list = append(list,
-			againstBaseline("portal-"+protocol, doc, 2, portalGoodput(protocol, siteDevices, 1)),
-			againstBaseline("portal-batches-"+protocol, fmt.Sprintf("%s, %d per request", doc, perConcentrator), 2,
-				portalGoodput(protocol, siteDevices, perConcentrator)))
+			newBaselineBenchmark("portal-"+protocol, doc, 2, portalGoodput(protocol, siteDevices, 1)),
+			newBaselineBenchmark("portal-batches-"+protocol,
+				fmt.Sprintf("%s, %d per request", doc, devicesPerConcentrator), 2,
+				portalGoodput(protocol, siteDevices, devicesPerConcentrator)))
 	}
 	return list
 }
@@ -48,7 +49,7 @@ func releaseBenchmarks() (list []Contest) {
 // programMeasure measures an edgebft binary through its command line.
 type programMeasure func(ctx context.Context, p program, window time.Duration) (*Value, error)
 
-func againstBaseline(name, doc string, target float64, measure programMeasure) Contest {
+func newBaselineBenchmark(name, doc string, target float64, measure programMeasure) Contest {
 	side := func(name string, find func(*Bench) (string, error)) Side {
 		return Side{Name: name, Measure: func(ctx context.Context, b *Bench, _ *scenario.Scenario) (*Value, error) {
 			path, err := find(b)
@@ -119,14 +120,14 @@ func (p program) run(ctx context.Context, args string) ([]byte, error) {
 	return out, err
 }
 
-// marketGoodput measures the workload market with synced logs.
+// marketGoodput returns a function that measures the goodput of the "market" workload, with logs synced to disk.
 func marketGoodput(protocol string) programMeasure {
 	return func(ctx context.Context, p program, window time.Duration) (*Value, error) {
 		out, failure := p.run(ctx, fmt.Sprintf("sim --json --quiet --mode local --workload market --clients 512 "+
 			"--set fsync=always --set checks.linearizability=false --protocol %s --set window.warmup=%v "+
-			"--set window.measure=%v", protocol, min(window, warmup), window))
+			"--set window.measure=%v", protocol, min(window, maxWarmup), window))
 		r, err := result.Decode(out)
-		// A run that is invalid or violates an invariant fails too, but its result gives the reason.
+		// The command also fails if its run is invalid or violates an invariant. In that case the result gives the reason.
 		if failure != nil && (err != nil || r.ExitCode() == 0) {
 			return nil, failure
 		} else if err != nil {

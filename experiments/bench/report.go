@@ -62,7 +62,7 @@ type Row struct {
 	// Error is set if the benchmark failed.
 	Error string `json:"error,omitempty"`
 
-	code int // exit code that belongs to Error
+	exitCode int // exit code that belongs to Error
 }
 
 // Half is the result of one side.
@@ -93,7 +93,7 @@ func medianWithInterval(values []float64) (Middle, stats.Summary) {
 	return m, s
 }
 
-// text writes the median with its interval.
+// text formats the median with its confidence interval.
 func (m *Middle) text() string {
 	s := stats.Summary{N: len(m.Values), Median: m.Median}
 	if m.Lo != nil {
@@ -112,8 +112,8 @@ func newRow(c *Contest, m []measurements) *Row {
 			h.CPU = &cpu.Median
 		}
 		row.Others = max(row.Others, m[i].otherCPUPermille)
-		if m[i].invalid != "" {
-			row.Invalid = side.Name + ": " + m[i].invalid
+		if m[i].invalidReason != "" {
+			row.Invalid = side.Name + ": " + m[i].invalidReason
 		}
 		if c.reportPauses {
 			row.addPauses(h, m[i].results)
@@ -136,7 +136,7 @@ func newRow(c *Contest, m []measurements) *Row {
 	return row
 }
 
-// sides returns the results of both sides, or of the only one.
+// sides returns the result of side A and, if the benchmark has one, of side B.
 func (r *Row) sides() []*Half {
 	if r.B == nil {
 		return []*Half{r.A}
@@ -144,8 +144,8 @@ func (r *Row) sides() []*Half {
 	return []*Half{r.A, r.B}
 }
 
-// busyPermille is the CPU share of unrelated processes, in thousandths, above which the report warns.
-const busyPermille = 50
+// maxOtherCPUPermille is the CPU share of unrelated processes, in thousandths, above which the report warns.
+const maxOtherCPUPermille = 50
 
 // Write prints the results as a table, followed by notes and warnings.
 func (r *Report) Write(w io.Writer) error {
@@ -188,19 +188,19 @@ func (r *Report) Write(w io.Writer) error {
 	if r.Baseline != "" {
 		note("baseline: %s", r.Baseline)
 	}
-	if others > busyPermille {
+	if others > maxOtherCPUPermille {
 		note("other processes used up to %d %% of the machine: measure again when it is idle", others/10)
 	}
 	note("%d pairs of %s; medians, with 95 %% intervals from %d pairs on; %s, %d cores, %s, revision %s, %s",
-		r.Pairs, r.windows(), stats.MinRuns, r.Host.CPU, r.Host.Cores, r.Build.Go, r.Revision, r.Date)
+		r.Pairs, r.formatWindows(), stats.MinRuns, r.Host.CPU, r.Host.Cores, r.Build.Go, r.Revision, r.Date)
 	if _, err := fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n")); err != nil {
 		return err
 	}
 	return r.writeProfiles(w)
 }
 
-// windows formats the duration of the measurements, as a range if the benchmarks differ in it.
-func (r *Report) windows() string {
+// formatWindows formats the duration of one measurement. It returns a range if the benchmarks used different durations.
+func (r *Report) formatWindows() string {
 	var seconds []float64
 	for i := range r.Contests {
 		if s := r.Contests[i].WindowS; s > 0 {
@@ -224,12 +224,12 @@ func severity(code int) int { return slices.Index([]int{exit.Liveness, exit.Safe
 func (r *Report) Failure() error {
 	var first *Row
 	for i := range r.Contests {
-		if c := &r.Contests[i]; c.Error != "" && (first == nil || severity(c.code) > severity(first.code)) {
+		if c := &r.Contests[i]; c.Error != "" && (first == nil || severity(c.exitCode) > severity(first.exitCode)) {
 			first = c
 		}
 	}
 	if first == nil {
 		return nil
 	}
-	return exit.Errorf(first.code, "%s: %s", first.Name, first.Error)
+	return exit.Errorf(first.exitCode, "%s: %s", first.Name, first.Error)
 }

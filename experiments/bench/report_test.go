@@ -44,10 +44,10 @@ func TestVerdictComparesIntervalWithTarget(t *testing.T) {
 // The machine's speed halves for the last pairs. Every pair still has the same ratio, which a ratio of the medians
 // would not reveal.
 func TestRatioIsComputedPerPair(t *testing.T) {
-	c := &Contest{Name: "c", Unit: perSecond, A: Side{Name: "a"}, B: Side{Name: "b"}, Aim: Aim{Least: 1}}
+	c := &Contest{Name: "c", Unit: unitOpsPerSecond, A: Side{Name: "a"}, B: Side{Name: "b"}, Aim: Aim{Least: 1}}
 	r := newRow(c, []measurements{
 		{values: []float64{200, 220, 200, 100, 110, 120}, cpu: []float64{1, 3, 2, math.NaN(), 2, 2}, otherCPUPermille: 20},
-		{values: []float64{100, 110, 100, 50, 55, 60}, cpu: []float64{math.NaN()}, otherCPUPermille: 30, invalid: "late"},
+		{values: []float64{100, 110, 100, 50, 55, 60}, cpu: []float64{math.NaN()}, otherCPUPermille: 30, invalidReason: "late"},
 	})
 	require.Equal(t, 2.0, r.Ratio.Median)
 	require.Equal(t, 2.0, *r.Ratio.Lo)
@@ -69,7 +69,7 @@ func TestTable(t *testing.T) {
 	r := &Report{
 		Date: "2026-01-02", Revision: store.Revision{Commit: "0123456789abcdef"}, Build: store.Build{Go: "go1.26"}, Host: store.Host{CPU: "A CPU", Cores: 4}, Pairs: 6, WindowS: 0.5,
 		Contests: []Row{
-			row(Contest{Name: "one", Unit: perSecond, A: Side{Name: "Fast"}, B: Side{Name: "Slow"}, Aim: Aim{Least: 1.5}}, six(20000), measurements{values: []float64{10000, 10000, 10000, 10000, 10000, 10000}, otherCPUPermille: 120}),
+			row(Contest{Name: "one", Unit: unitOpsPerSecond, A: Side{Name: "Fast"}, B: Side{Name: "Slow"}, Aim: Aim{Least: 1.5}}, six(20000), measurements{values: []float64{10000, 10000, 10000, 10000, 10000, 10000}, otherCPUPermille: 120}),
 			row(Contest{Name: "two", Unit: "B/op", A: Side{Name: "Fast"}, Aim: Aim{Most: 2000}}, six(9000)),
 			{Name: "three", Aim: Aim{0.85, 1.15}, Error: "no disk"},
 		},
@@ -136,9 +136,9 @@ func TestHottest(t *testing.T) {
 	}
 	var data bytes.Buffer
 	require.NoError(t, p.Write(&data))
-	got, err := hottest(data.Bytes())
+	got, err := hottestFunctions(data.Bytes())
 	require.NoError(t, err)
 	require.Equal(t, []Hot{{"inlined", 75, 75}, {"work", 25, 100}}, got)
-	_, err = hottest([]byte("none"))
+	_, err = hottestFunctions([]byte("none"))
 	require.Error(t, err)
 }

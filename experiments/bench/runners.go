@@ -26,8 +26,8 @@ import (
 	"github.com/edgebft/edgebft/netsim"
 )
 
-// processes runs the scenario on real processes.
-func processes(metric string) Measure {
+// measureReal runs the scenario on real processes.
+func measureReal(metric string) Measure {
 	return func(ctx context.Context, b *Bench, s *scenario.Scenario) (*Value, error) {
 		out, err := deploy.Run(ctx, b.Catalog, s, deploy.RunOptions{Dir: b.Dir, Daemon: b.Daemon, Logger: b.Logger, Profile: b.profiling})
 		if err != nil {
@@ -37,8 +37,8 @@ func processes(metric string) Measure {
 	}
 }
 
-// simulation runs the scenario in the simulator.
-func simulation(metric string) Measure {
+// measureSim runs the scenario in the simulator.
+func measureSim(metric string) Measure {
 	return func(ctx context.Context, b *Bench, s *scenario.Scenario) (*Value, error) {
 		out, err := b.simulate(ctx, s, run.Options{})
 		if err != nil {
@@ -101,9 +101,9 @@ func (b *Bench) simulate(ctx context.Context, s *scenario.Scenario, o run.Option
 	return out, err
 }
 
-// signatures measures the operations per second that all cores achieve with crypto/ed25519. signs is the number of
-// signatures per operation, and checks the mean number of verifications.
-func signatures(signs int, checks float64) Measure {
+// measureSignatures measures the operations per second that all cores achieve with crypto/ed25519. signs is the number
+// of signatures per operation, and checks the mean number of verifications.
+func measureSignatures(signs int, checks float64) Measure {
 	return func(ctx context.Context, b *Bench, _ *scenario.Scenario) (*Value, error) {
 		key, message := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), make([]byte, 64)
 		public := key.Public().(ed25519.PublicKey)
@@ -140,9 +140,9 @@ func signatures(signs int, checks float64) Measure {
 	}
 }
 
-// echo measures the median time in ms until all of the server processes have echoed 128 bytes over TLS. The CPU time
-// excludes this process, which is the client.
-func echo(servers int) Measure {
+// measureEcho measures the median time in ms until all of the server processes have echoed 128 bytes over TLS. The CPU
+// time excludes this process, which is the client.
+func measureEcho(servers int) Measure {
 	const (
 		size             = 128
 		typicalRoundTrip = 400 * time.Microsecond // used to estimate how many rounds fit into the window

@@ -13,11 +13,12 @@ import (
 // Protocols returns the registry of all protocols.
 func Protocols() *protocols.Registry { return new(Own).Registry() }
 
-// IsSingleInstance reports whether an entry is the built-in quorum, chain or zlight: one of the instances of aliph and
-// azyzzyva, with a Backup. It is false for a program's own protocol of such a name.
+// IsSingleInstance reports whether e is the built-in protocol quorum, chain or zlight. Each of these combines a single
+// fast instance of aliph or azyzzyva with a Backup instance. The result is false for a custom protocol with the same
+// name.
 func IsSingleInstance(e *protocols.Entry) bool { return registry.IsSingleInstance(e) }
 
-// IsRival reports whether a protocol is a BFT baseline. Programs for edge nodes omit these.
+// IsRival reports whether a protocol is a BFT baseline for comparisons. Programs for edge nodes omit the baselines.
 func IsRival(name string) bool { return registry.IsRival(name) }
 
 // Mistakes returns the protocol variants with an injected bug.

@@ -31,7 +31,7 @@ func (o *Own) Program() string { return (*registry.Own)(o).Program() }
 // Registry returns the built-in protocols and the program's own.
 func (o *Own) Registry() *protocols.Registry { return o.newRegistry(registry.Entries()) }
 
-// WithMistakes is Registry plus the protocol variants with an injected bug.
+// WithMistakes is like [Own.Registry], but also includes the protocol variants with an injected bug.
 func (o *Own) WithMistakes() *protocols.Registry { return o.newRegistry(registry.WithMistakes()) }
 
 func (o *Own) newRegistry(builtin []protocols.Entry) *protocols.Registry {

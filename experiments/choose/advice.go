@@ -19,7 +19,7 @@ import (
 type Check struct {
 	// What describes the requirement. Unit is the unit of Asked and Got.
 	What, Unit string
-	// Asked and Got are limit and measurement; Got is NaN if no request was answered.
+	// Asked is the required limit, and Got is the measured value. Got is NaN if no request was answered.
 	Asked, Got float64
 	// Least is set if Asked is a lower bound.
 	Least bool
@@ -52,7 +52,8 @@ type Measured struct {
 	// Stuck is set if the load was no longer served after the leader crashed.
 	Stuck  bool
 	Checks []Check
-	// Devices is the highest number that passed, for a description with devices. If it is 0, Failure has the reason.
+	// Devices is the highest number of devices with which the protocol met the requirements. It applies only if
+	// Need.Devices is set. If no number passed, it is 0 and Failure has the reason.
 	Devices int
 	Failure string
 }
@@ -106,7 +107,7 @@ func (c *Check) describeFailure() string {
 
 // Advice is the recommendation, with the measurements behind it.
 type Advice struct {
-	// Best is the recommended protocol, nil if none fits, and Why the reason for it.
+	// Best is the recommended protocol, or nil if no protocol fits. Why explains the recommendation.
 	Best *Measured
 	Why  string
 	// All are the measured protocols, the best first.
@@ -114,7 +115,7 @@ type Advice struct {
 	// Change is set if no protocol fits. It describes the smallest relaxation of the requirements that lets a protocol
 	// fit.
 	Change string
-	// Site is nil for a description without devices.
+	// Site is nil unless Need.Devices is set.
 	Site *SiteAdvice
 }
 
@@ -137,7 +138,7 @@ func Advise(n *Need, candidates []Candidate, groups []*stats.Group) (*Advice, er
 	if a.All[0].Margin() < 0 {
 		a.Change = a.All[0].suggestRelaxation()
 	} else {
-		a.pick()
+		a.pickBest()
 	}
 	if n.Devices > 0 {
 		a.Site = siteAdvice(n, a.All[0], groups)
@@ -148,12 +149,12 @@ func Advise(n *Need, candidates []Candidate, groups []*stats.Group) (*Advice, er
 // ampleMargin is the margin at which every requirement is met twofold. A larger margin gives no further advantage.
 const ampleMargin = 1
 
-// priceTieFactor is the ratio to the lowest price up to which prices count as equal. Prices vary with the trades that a
-// run happens to contain.
+// priceTieFactor defines a tie in price: prices up to this multiple of the lowest price count as equal. The tolerance
+// is needed because a price varies with the trades that a run happens to contain.
 const priceTieFactor = 1.05
 
-// pick recommends one of the protocols that fit, and puts it in front.
-func (a *Advice) pick() {
+// pickBest sets Best and Why to recommend one of the protocols that fit, and moves that protocol to the front of All.
+func (a *Advice) pickBest() {
 	fit := slices.DeleteFunc(slices.Clone(a.All), func(m *Measured) bool { return m.Margin() < 0 })
 	ample := slices.DeleteFunc(slices.Clone(fit), func(m *Measured) bool { return m.Margin() < ampleMargin })
 	a.Best = fit[0]
@@ -233,7 +234,7 @@ func evaluateCandidate(n *Need, c Candidate, groups []*stats.Group) (*Measured, 
 		return nil, err
 	}
 	switch {
-	case n.Pause == 0 || m.Stuck: // a stuck protocol has no pause that ends
+	case n.Pause == 0 || m.Stuck: // a stuck protocol never resumes, so its pause has no length
 	case math.IsNaN(m.Pause):
 		m.Checks = append(m.Checks, Check{What: "measurement of the pause", Got: m.Pause})
 	default:
@@ -245,7 +246,8 @@ func evaluateCandidate(n *Need, c Candidate, groups []*stats.Group) (*Measured, 
 	return m, nil
 }
 
-// checkRate checks the latency, the highest load and the service after a crash.
+// checkRate fills in m.Checks with the requirements on latency, on the highest sustained load, and on recovery from a
+// crash.
 func (m *Measured) checkRate(n *Need, groups []*stats.Group) error {
 	crashed := groupsOf(groups, "crash", m.Name)
 	m.Stuck = len(crashed) == 0 || slices.ContainsFunc(crashed, func(g *stats.Group) bool {
@@ -261,7 +263,7 @@ func (m *Measured) checkRate(n *Need, groups []*stats.Group) error {
 	}
 	// In a short window the number of arrivals varies around the requested rate.
 	rate := float64(n.Rate) / 1e6
-	m.Unbounded = m.Peak > 0.95*headroom*rate
+	m.Unbounded = m.Peak > 0.95*maxLoadFactor*rate
 	m.Checks = []Check{
 		{What: "99th percentile", Unit: " ms", Asked: n.Latency.Std().Seconds() * 1000, Got: m.P99},
 		{What: "highest load", Unit: " ops/s", Asked: rate * (1 - 3/math.Sqrt(rate*n.windowLength(maxWindow).Seconds())), Got: m.Peak, Least: true},

@@ -37,7 +37,7 @@ func TestPauseIsTheLongestOutage(t *testing.T) {
 				Records: []*store.Record{{Manifest: new(store.Manifest), Result: r}},
 			})
 		}
-		advice, err := Advise(load(t, "farm", "pause="+x.limit), []Candidate{{Name: "chain"}}, groups)
+		advice, err := Advise(loadNeed(t, "farm", "pause="+x.limit), []Candidate{{Name: "chain"}}, groups)
 		require.NoError(t, err)
 		require.Equal(t, x.fits, advice.Best != nil, name)
 		if x.longest > 0 {

@@ -16,14 +16,14 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-func load(t *testing.T, file string, set ...string) *Need {
+func loadNeed(t *testing.T, file string, set ...string) *Need {
 	t.Helper()
 	n, err := Load(file, set...)
 	require.NoError(t, err)
 	return n
 }
 
-func names(list []Candidate) (out []string) {
+func candidateNames(list []Candidate) (out []string) {
 	for _, c := range list {
 		out = append(out, c.Name)
 	}
@@ -49,9 +49,9 @@ func TestCandidates(t *testing.T) {
 		// On lossy links, the option ask_all adds a separate candidate.
 		{[]string{"topology=wifi-busy"}, []string{"aliph", "azyzzyva", "chain", "pbft", "pbft ask_all", "quorum", "rbft", "zlight"}},
 	} {
-		in, out, err := Candidates(load(t, "", c.set...), catalog.Protocols())
+		in, out, err := Candidates(loadNeed(t, "", c.set...), catalog.Protocols())
 		require.NoError(t, err)
-		require.Equal(t, c.want, names(in), "%v", c.set)
+		require.Equal(t, c.want, candidateNames(in), "%v", c.set)
 		for _, u := range out {
 			require.NotContains(t, c.want, u.Protocol)
 			require.NotEmpty(t, u.Why)
@@ -64,7 +64,7 @@ func TestExamplesMakeSuitesAndClusters(t *testing.T) {
 	c := &scenario.Catalog{Registry: catalog.Protocols()}
 	require.Len(t, Examples(), 4)
 	for _, name := range Examples() {
-		n := load(t, name)
+		n := loadNeed(t, name)
 		in, _, err := Candidates(n, c.Registry)
 		require.NoError(t, err)
 		require.NotEmpty(t, in)
@@ -92,7 +92,7 @@ func TestExamplesMakeSuitesAndClusters(t *testing.T) {
 
 func TestClusterTimeoutsFollowTheLinks(t *testing.T) {
 	derived := func(topology string) map[string]string {
-		n := load(t, "", "faults=cross-fault", "topology="+topology)
+		n := loadNeed(t, "", "faults=cross-fault", "topology="+topology)
 		in, _, err := Candidates(n, catalog.Protocols())
 		require.NoError(t, err)
 		text, err := Cluster(n, &in[slices.IndexFunc(in, func(c Candidate) bool { return c.Name == "xpaxos" })])
@@ -150,7 +150,7 @@ func TestRecommendationOrder(t *testing.T) {
 	} {
 		a := &Advice{All: c.all}
 		n := len(a.All)
-		a.pick()
+		a.pickBest()
 		require.Equal(t, c.name, a.Best.Name)
 		require.Contains(t, a.Why, c.why)
 		require.Len(t, a.All, n)
@@ -158,10 +158,10 @@ func TestRecommendationOrder(t *testing.T) {
 	}
 }
 
-// Enough requests for a 99th percentile are measured, and no more than that.
+// The window is just long enough to measure the number of requests that a 99th percentile needs.
 func TestMeasuredTimeFollowsTheLoad(t *testing.T) {
 	for rate, want := range map[string]time.Duration{"20/s": 20 * time.Second, "250/s": 10 * time.Second, "10k/s": 5 * time.Second} {
-		require.Equal(t, want, load(t, "", "rate="+rate).windowLength(maxWindow))
+		require.Equal(t, want, loadNeed(t, "", "rate="+rate).windowLength(maxWindow))
 	}
 }
 
@@ -177,10 +177,10 @@ func TestErrorsNameTheKey(t *testing.T) {
 }
 
 func TestSharedChannelAddsEdgeCandidates(t *testing.T) {
-	n := load(t, "", "topology=site-5ghz", "faults=crash", "nodes=3")
+	n := loadNeed(t, "", "topology=site-5ghz", "faults=crash", "nodes=3")
 	in, _, err := Candidates(n, catalog.Protocols())
 	require.NoError(t, err)
-	require.Equal(t, []string{"etcd-raft", "xpaxos", "xpaxos (edge)"}, names(in))
+	require.Equal(t, []string{"etcd-raft", "xpaxos", "xpaxos (edge)"}, candidateNames(in))
 	text, err := Suite(n, in)
 	require.NoError(t, err)
 	s, err := suite.Parse("s.yaml", text, "")

@@ -18,8 +18,9 @@ import (
 // too slow.
 const maxLoadCycle = time.Minute
 
-// CoveringSuite is [Suite] with windows that cover the variation of the workload and the topology. Arrivals that vary
-// too slowly for that are replaced by Poisson arrivals, and note then tells the user so.
+// CoveringSuite is like [Suite], but its measurement windows cover the periodic variation of the workload and the
+// topology. If the arrival rate varies too slowly to be covered, Poisson arrivals are used instead, and the returned
+// note tells the user so.
 func CoveringSuite(c *scenario.Catalog, n *Need, candidates []Candidate) (text []byte, note string, err error) {
 	type m = map[string]any
 	file := suiteFile(n, candidates)

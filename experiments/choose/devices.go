@@ -41,23 +41,23 @@ func (n *Need) resolveDevices(doc *strict.Document) error {
 	n.Interval = cmp.Or(n.Interval, strict.Duration(capacity.DefaultInterval))
 	n.Radios = cmp.Or(n.Radios, capacity.MaxRadios(n.Nodes))
 	n.Portals = cmp.Or(n.Portals, n.Survive+1)
-	n.Rate = strict.Rate(n.trial().Rate(n.Devices) * 1e6)
+	n.Rate = strict.Rate(n.capacityTrial().Rate(n.Devices) * 1e6)
 	n.Tune = n.Tune && doc.HasKey("tune")
-	if err := n.trial().Check(n.Devices); err != nil {
+	if err := n.capacityTrial().Check(n.Devices); err != nil {
 		return doc.Errorf("interval", "%v", err)
 	}
 	return nil
 }
 
-func (n *Need) trial() *capacity.Trial {
+func (n *Need) capacityTrial() *capacity.Trial {
 	return &capacity.Trial{
 		Rule: capacity.NewRule("p99", n.Latency.Std()), F: n.Survive, Radios: n.Radios, Portals: n.Portals,
 		Interval: n.Interval.Std(), SteadyStart: capacity.HasStories(n.Workload),
 	}
 }
 
-// site returns the scenario of a description with devices.
-func (n *Need) site(c *Candidate) map[string]any {
+// siteScenario returns the scenario keys for running candidate c with the devices, radios and portals that n describes.
+func (n *Need) siteScenario(c *Candidate) map[string]any {
 	workload := map[string]any{"app": n.Workload}
 	if capacity.HasStories(n.Workload) {
 		workload["options"] = map[string]any{"stories": true}
@@ -92,7 +92,7 @@ func makePathsAbsolute(s map[string]any) {
 // devices.
 func siteSuite(n *Need, candidates []Candidate) map[string]any {
 	type m = map[string]any
-	t, base := n.trial(), n.site(&candidates[0])
+	t, base := n.capacityTrial(), n.siteScenario(&candidates[0])
 	base["window"] = m{"warmup": "2s", "measure": strict.Duration(3 * t.Period(n.Devices)).String(), "cooldown": "0s"}
 	base["checks"] = m{"linearizability": false, "liveness": false}
 	workload := base["workload"].(m)
@@ -119,9 +119,9 @@ func siteSuite(n *Need, candidates []Candidate) map[string]any {
 	}
 }
 
-// checkSite applies the rule of edgebft capacity to the trials of a candidate.
+// checkSite fills in m.Checks for a site with devices. A run passes or fails by the same rule as in "edgebft capacity".
 func (m *Measured) checkSite(n *Need, groups []*stats.Group) {
-	t := n.trial()
+	t := n.capacityTrial()
 	failure := func(run string) string {
 		if r := resultOf(groups, run, m.Name); r != nil {
 			return t.Failure(r)
@@ -146,12 +146,13 @@ type SiteAdvice struct {
 	Shape *result.Shape `json:"shape"`
 	Rule  string        `json:"rule"`
 	Notes []string      `json:"notes,omitempty"`
-	// Trial holds the overrides with which the scenario of [Cluster] repeats the run with the crash.
+	// Trial holds scenario overrides. Applied to the scenario that [Cluster] writes, they reproduce the run with the
+	// crash.
 	Trial []string `json:"-"`
 }
 
 func siteAdvice(n *Need, best *Measured, groups []*stats.Group) *SiteAdvice {
-	t := n.trial()
+	t := n.capacityTrial()
 	a := &SiteAdvice{
 		Shape: &result.Shape{Devices: n.Devices, Radios: min(n.Radios, n.Devices), Entry: "portal", Portals: n.Portals},
 		Rule:  t.Describe(), Notes: t.Notes(max(n.Devices, best.Devices), n.Nodes), Trial: t.Keys(n.Devices),
@@ -162,7 +163,7 @@ func siteAdvice(n *Need, best *Measured, groups []*stats.Group) *SiteAdvice {
 	return a
 }
 
-// resultOf returns the result of a candidate in a part of the suite that has one seed, or nil if it is not usable.
+// resultOf returns the result of a candidate in a single-seed run of the suite, or nil if that result is not usable.
 func resultOf(groups []*stats.Group, run, variant string) *result.Result {
 	for _, g := range groupsOf(groups, run, variant) {
 		if len(g.Records) > 0 {

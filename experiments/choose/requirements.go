@@ -113,8 +113,8 @@ func Load(file string, set ...string) (*Need, error) {
 	return n, nil
 }
 
-// model is the required fault model; the models are in ascending order of strength.
-func (n *Need) model() protocols.FaultModel {
+// faultModel is the required fault model; the models are in ascending order of strength.
+func (n *Need) faultModel() protocols.FaultModel {
 	for _, m := range []protocols.FaultModel{protocols.Crash, protocols.CrossFault} {
 		if m.String() == n.Faults {
 			return m

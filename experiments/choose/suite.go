@@ -47,7 +47,7 @@ func Candidates(n *Need, r *protocols.Registry) ([]Candidate, []Unfit, error) {
 	return CandidatesAt(n, r, top)
 }
 
-// CandidatesAt is Candidates on a topology that was read already.
+// CandidatesAt is like [Candidates], but takes a topology that the caller has already read.
 func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Candidate, []Unfit, error) {
 	lossy := hasLossyClientLinks(top)
 	var in []Candidate
@@ -60,13 +60,13 @@ func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Can
 		switch replicas := e.Replicas(n.Survive); {
 		case !e.Complete || e.Hosts&protocols.OnSimulator == 0 || e.Hosts&protocols.OnTCP == 0 || catalog.IsRival(name) && !n.Rivals:
 		case name == "azyzzyva" && n.Devices > 0: // the same composition as zlight
-		case e.FaultModel < n.model() && e.FaultModel == protocols.CrossFault:
+		case e.FaultModel < n.faultModel() && e.FaultModel == protocols.CrossFault:
 			out = append(out, Unfit{name, "tolerates Byzantine faults only while a majority is correct and synchronous"})
-		case e.FaultModel < n.model():
+		case e.FaultModel < n.faultModel():
 			out = append(out, Unfit{name, fmt.Sprintf("tolerates %s faults only", e.FaultModel)})
 		case replicas > n.Nodes:
 			out = append(out, Unfit{name, fmt.Sprintf("needs %d nodes for f = %d, but the cluster has %d", replicas, n.Survive, n.Nodes)})
-		case n.Devices > 0 && !certifies(e):
+		case n.Devices > 0 && !canCertifyBlocks(e):
 			out = append(out, Unfit{name, "does not certify blocks, which portals need"})
 		default:
 			in = append(in, Candidate{Name: name, Entry: e, N: replicas})
@@ -74,22 +74,22 @@ func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Can
 				on := map[string]string{edge.Name: "true"}
 				in = append(in, Candidate{Name: display.WithEdge(name, true), Entry: e, N: replicas, Options: on})
 			}
-			if lossy && slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == askAll }) {
-				in = append(in, Candidate{Name: name + " " + askAll, Entry: e, N: replicas, Options: map[string]string{askAll: "true"}})
+			if lossy && slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == askAllOption }) {
+				in = append(in, Candidate{Name: name + " " + askAllOption, Entry: e, N: replicas, Options: map[string]string{askAllOption: "true"}})
 			}
 		}
 	}
 	return in, out, nil
 }
 
-func certifies(e *protocols.Entry) bool {
+func canCertifyBlocks(e *protocols.Entry) bool {
 	return e.FaultModel != protocols.Crash &&
 		slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == scenario.BlockOption })
 }
 
-// askAll is the option that makes clients send requests to all replicas instead of one. On lossy links it determines
-// the tail latency. It is off by default because links may be metered, so both settings are measured.
-const askAll = "ask_all"
+// askAllOption is the option that makes clients send requests to all replicas instead of one. On lossy links it
+// determines the tail latency. It is off by default because links may be metered, so both settings are measured.
+const askAllOption = "ask_all"
 
 // significantLossPPM is the packet loss, in parts per million, at which 1 % of the requests may wait for a
 // retransmission. A request takes a few packets.
@@ -107,14 +107,15 @@ func hasLossyClientLinks(t *topology.Topology) bool {
 	return false
 }
 
-// Timing of the crash run: the leader crashes at crashAt, and must be replaced within afterCrash.
+// Timing of the crash run: the leader crashes at crashAt, and must be replaced within maxRecoveryTime.
 const (
-	warmup     = 5 * time.Second
-	crashAt    = 10 * time.Second
-	afterCrash = 40 * time.Second
+	warmup          = 5 * time.Second
+	crashAt         = 10 * time.Second
+	maxRecoveryTime = 40 * time.Second
 )
 
-// The search for the peak has one seed. Its window may be longer, so that one episode of high delay does not end it.
+// Maximum lengths of the measurement windows. The search for the peak load runs only one seed, so it may use a longer
+// window. Otherwise a single episode of high delay could end the search.
 const maxWindow, maxPeakWindow = 20 * time.Second, time.Minute
 
 // windowLength returns a measurement window with enough requests at the expected load for a 99th percentile. It is at
@@ -125,17 +126,17 @@ func (n *Need) windowLength(limit time.Duration) time.Duration {
 	return min(max(enough.Round(time.Second), 5*time.Second), limit)
 }
 
-// headroom bounds the search for the peak load, as a multiple of the expected load. A cluster with that much headroom
-// needs no exact figure, and finding it would dominate the run time.
-const headroom = 4
+// maxLoadFactor bounds the search for the peak load, as a multiple of the expected load. A cluster with that much
+// headroom needs no exact figure, and finding it would dominate the run time.
+const maxLoadFactor = 4
 
 // timeoutFactor is the request timeout in the search for the peak load, as a multiple of the latency limit. Later
 // replies are useless, and overload is slow to simulate. Unanswered requests do not fail these runs.
 const timeoutFactor = 4
 
-// clients returns the number of clients needed to sustain rate if each reply takes as long as late. With fewer, the
-// clients would be the bottleneck.
-func (c *Candidate) clients(rate strict.Rate, late time.Duration) int {
+// clientsNeeded returns the number of clients needed to sustain the given rate, clamped to between 64 and 8192. The
+// parameter late is the assumed latency of each request. With too few clients, the clients would be the bottleneck.
+func (c *Candidate) clientsNeeded(rate strict.Rate, late time.Duration) int {
 	waiting := float64(rate) / 1e6 * late.Seconds() / float64(max(c.Entry.Outstanding, 1))
 	return int(min(max(waiting, 64), 8192))
 }
@@ -188,12 +189,12 @@ func commonFigures() []map[string]any {
 
 func rateSuite(n *Need, candidates []Candidate) map[string]any {
 	type m = map[string]any
-	latency, top := n.Latency.Std(), min(headroom*n.Rate, 1_000_000_000_000)
+	latency, top := n.Latency.Std(), min(maxLoadFactor*n.Rate, 1_000_000_000_000)
 	// variants returns the candidates' variants, with enough clients for the given rate and reply delay.
 	variants := func(rate strict.Rate, late time.Duration) m {
 		all := variantsOf(candidates)
 		for _, c := range candidates {
-			all[c.Name].(m)["clients"] = cmp.Or(n.Clients, c.clients(rate, late))
+			all[c.Name].(m)["clients"] = cmp.Or(n.Clients, c.clientsNeeded(rate, late))
 		}
 		return all
 	}
@@ -221,7 +222,7 @@ func rateSuite(n *Need, candidates []Candidate) map[string]any {
 		"base":  base, "matrix": m{"variant": variants(n.Rate, timeoutFactor*latency), "seed": m{"count": 3}},
 		"runs": []m{
 			{"name": "peak", "set": m{"window": peakWindow, "workload.timeout": strict.Duration(timeoutFactor * latency).String(), "checks.liveness": false}, "matrix": m{"variant": variants(top, timeoutFactor*latency), "workload.rate": []string{"auto"}}},
-			{"name": "crash", "set": m{"faults": []m{{"kind": "crash", "nodes": crashed, "at": strict.Duration(crashAt).String()}}, "window": m{"warmup": strict.Duration(warmup).String(), "measure": strict.Duration(crashAt - warmup + afterCrash).String(), "cooldown": "1s"}}, "matrix": m{"variant": variants(n.Rate, 30*time.Second)}},
+			{"name": "crash", "set": m{"faults": []m{{"kind": "crash", "nodes": crashed, "at": strict.Duration(crashAt).String()}}, "window": m{"warmup": strict.Duration(warmup).String(), "measure": strict.Duration(crashAt - warmup + maxRecoveryTime).String(), "cooldown": "1s"}}, "matrix": m{"variant": variants(n.Rate, 30*time.Second)}},
 		},
 		"auto": m{"cap": n.Latency.String(), "metric": "latency_p99", "from": n.Rate.String(), "to": top.String(), "precision": capacity.Precision.String()},
 		"figures": append([]m{
@@ -238,7 +239,7 @@ func Cluster(n *Need, c *Candidate) ([]byte, error) {
 		"workload": m{"app": n.Workload, "kind": "open", "rate": n.Rate.String()},
 	}
 	if n.Devices > 0 {
-		s = n.site(c)
+		s = n.siteScenario(c)
 	}
 	makePathsAbsolute(s)
 	if n.Sites != nil {

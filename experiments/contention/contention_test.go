@@ -16,9 +16,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/commute"
 )
 
-// derived holds the analytical divergence by cluster size, for each of gaps. Gaps are in standard deviations of normal
-// jitter.
-var derived = map[int][6]float64{
+// expectedDivergence maps a cluster size to the calculated probability that replicas receive two requests in different
+// orders. It has one value per element of gaps, the times between the requests in standard deviations of normal jitter.
+var expectedDivergence = map[int][6]float64{
 	4:  {0.875, 0.817, 0.663, 0.279, 0.066, 0.009},
 	7:  {0.984, 0.956, 0.853, 0.436, 0.113, 0.016},
 	10: {0.998, 0.989, 0.936, 0.559, 0.157, 0.023},
@@ -31,7 +31,7 @@ func TestFormula(t *testing.T) {
 	const sigma = 8 * time.Millisecond
 	top, err := topology.Load("jitter-8ms")
 	require.NoError(t, err)
-	for n, row := range derived {
+	for n, row := range expectedDivergence {
 		d := NewDivergence(n, top.Paths[0][0].Delay)
 		for i, want := range row {
 			gap := time.Duration(gaps[i] * float64(sigma))
@@ -57,8 +57,8 @@ func TestFormula(t *testing.T) {
 	}
 }
 
-// trip describes a client's request: its send time and its delay to each replica.
-type trip struct {
+// timedRequest describes a client's request: its send time and its delay to each replica.
+type timedRequest struct {
 	client protocols.NodeID
 	at     time.Duration
 	view   uint64
@@ -67,7 +67,7 @@ type trip struct {
 }
 
 // observe feeds trips to an observer as the simulator would. Requests for an instance are executed on arrival.
-func observe(o *Order, n int, trips []trip) result.Contention {
+func observe(o *Order, n int, trips []timedRequest) result.Contention {
 	mt := protocols.RequestType()
 	type arrival struct {
 		at      protocols.Time
@@ -106,7 +106,7 @@ func observe(o *Order, n int, trips []trip) result.Contention {
 	return r
 }
 
-// Two clients with normal jitter match the table derived at each gap.
+// With two clients and normally distributed jitter, the measured divergence matches expectedDivergence at each gap.
 func TestMeasureFollowsTheFormula(t *testing.T) {
 	const sigma, pairs = float64(time.Millisecond), 20_000
 	r := rand.New(rand.NewPCG(1, 2))
@@ -124,7 +124,7 @@ func TestMeasureFollowsTheFormula(t *testing.T) {
 				differ++
 			}
 		}
-		require.InDelta(t, derived[4][i], float64(differ)/pairs, 0.01, "distance %v", gap)
+		require.InDelta(t, expectedDivergence[4][i], float64(differ)/pairs, 0.01, "distance %v", gap)
 	}
 }
 
@@ -138,17 +138,17 @@ func TestOrder(t *testing.T) {
 	c := protocols.FirstClient
 	share := func(a, b int64) *result.Fixed { f := result.FixedRatio(a, b); return &f }
 	for name, x := range map[string]struct {
-		trips []trip
+		trips []timedRequest
 		want  *result.Fixed
 		count int64
 	}{
-		"sent to one replica":                      {[]trip{{c, 0, 0, 1, ms(5)}}, nil, 0},
-		"all in one order":                         {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c + 1, 1e6, 0, 1, ms(5, 6, 7)}}, share(0, 2), 2},
-		"all in the other order":                   {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c + 1, 1e6, 0, 1, ms(1, 2, 3)}}, share(0, 2), 2},
-		"in different orders":                      {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c + 1, 1e6, 0, 1, ms(1, 5, 5)}}, share(1, 2), 2},
-		"of one client":                            {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c, 1e6, 0, 2, ms(1, 5, 5)}}, share(0, 2), 2},
-		"repeated":                                 {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c, 1e6, 0, 1, ms(1, 5, 5)}}, share(0, 1), 1},
-		"an instance ends at its first divergence": {[]trip{{c, 0, 1, 1, ms(5, 5, 5)}, {c + 1, 1e6, 1, 1, ms(1, 5, 5)}, {c + 2, 2e6, 1, 1, ms(1, 5, 5)}, {c + 3, 9e6, 3, 1, ms(5, 5, 5)}}, share(1, 3), 3},
+		"sent to one replica":                      {[]timedRequest{{c, 0, 0, 1, ms(5)}}, nil, 0},
+		"all in one order":                         {[]timedRequest{{c, 0, 0, 1, ms(5, 5, 5)}, {c + 1, 1e6, 0, 1, ms(5, 6, 7)}}, share(0, 2), 2},
+		"all in the other order":                   {[]timedRequest{{c, 0, 0, 1, ms(5, 5, 5)}, {c + 1, 1e6, 0, 1, ms(1, 2, 3)}}, share(0, 2), 2},
+		"in different orders":                      {[]timedRequest{{c, 0, 0, 1, ms(5, 5, 5)}, {c + 1, 1e6, 0, 1, ms(1, 5, 5)}}, share(1, 2), 2},
+		"of one client":                            {[]timedRequest{{c, 0, 0, 1, ms(5, 5, 5)}, {c, 1e6, 0, 2, ms(1, 5, 5)}}, share(0, 2), 2},
+		"repeated":                                 {[]timedRequest{{c, 0, 0, 1, ms(5, 5, 5)}, {c, 1e6, 0, 1, ms(1, 5, 5)}}, share(0, 1), 1},
+		"an instance ends at its first divergence": {[]timedRequest{{c, 0, 1, 1, ms(5, 5, 5)}, {c + 1, 1e6, 1, 1, ms(1, 5, 5)}, {c + 2, 2e6, 1, 1, ms(1, 5, 5)}, {c + 3, 9e6, 3, 1, ms(5, 5, 5)}}, share(1, 3), 3},
 	} {
 		r := observe(NewOrder(3, 0, protocols.Time(time.Second), nil), 3, x.trips)
 		require.Equal(t, x.want, r.Divergence, name)

@@ -18,10 +18,10 @@ const (
 // Divergence computes the probability that replicas receive two requests in different orders, for independent links
 // with the same delay distribution.
 type Divergence struct {
-	n      int
-	delays []float64 // ascending, in ns
-	spread float64   // longest minus shortest delay; requests further apart keep their order
-	table  []float64 // probability by time between the requests; NaN until computed
+	n           int
+	delays      []float64 // ascending, in ns
+	delaySpread float64   // longest minus shortest delay; requests further apart keep their order
+	table       []float64 // probability by time between the requests; NaN until computed
 }
 
 // NewDivergence returns a Divergence for n replicas. delay maps a uniform random value to a link's one-way delay in
@@ -32,32 +32,34 @@ func NewDivergence(n int, delay func(uniform uint64) int64) *Divergence {
 		d.delays[i] = float64(delay(uint64(2*i+1) * (math.MaxUint64/(2*delaySamples) + 1)))
 	}
 	slices.Sort(d.delays)
-	d.spread = d.delays[delaySamples-1] - d.delays[0]
+	d.delaySpread = d.delays[delaySamples-1] - d.delays[0]
 	for i := range d.table {
 		d.table[i] = math.NaN()
 	}
 	return d
 }
 
-// At returns the probability for two requests that are sent gap apart.
+// At returns the probability that replicas receive two requests in different orders, given the gap between the send
+// times.
 func (d *Divergence) At(gap time.Duration) float64 {
 	x := math.Abs(float64(gap))
-	if x >= d.spread {
+	if x >= d.delaySpread {
 		return 0
 	}
-	i, frac := math.Modf(x / d.spread * tableSteps)
-	return (1-frac)*d.step(int(i)) + frac*d.step(int(i)+1)
+	i, frac := math.Modf(x / d.delaySpread * tableSteps)
+	return (1-frac)*d.tableEntry(int(i)) + frac*d.tableEntry(int(i)+1)
 }
 
-func (d *Divergence) step(i int) float64 {
+func (d *Divergence) tableEntry(i int) float64 {
 	if math.IsNaN(d.table[i]) {
-		d.table[i] = d.exact(float64(i) / tableSteps * d.spread)
+		d.table[i] = d.exactProbability(float64(i) / tableSteps * d.delaySpread)
 	}
 	return d.table[i]
 }
 
-// exact computes the probability by counting the pairs of delays with which the later request overtakes the earlier.
-func (d *Divergence) exact(gap float64) float64 {
+// exactProbability computes the probability by counting the pairs of delays with which the later request overtakes the
+// earlier.
+func (d *Divergence) exactProbability(gap float64) float64 {
 	pairs, below, equal := 0.0, 0, 0
 	for _, first := range d.delays { // the delay of the earlier request
 		for below < delaySamples && d.delays[below]+gap < first {

@@ -14,12 +14,12 @@ type Meter struct {
 	touches  commute.Func
 	from, to protocols.Time
 
-	open            map[operation][]commute.Touch
-	busy            map[protocols.NodeID]int // the number of open operations per client
+	openOps         map[operation][]commute.Touch
+	openOpsByClient map[protocols.NodeID]int // the number of open operations per client
 	keys            map[uint64]*keyUse
 	conflictingKeys int // keys on which two open operations conflict
 
-	last               protocols.Time
+	lastEventTime      protocols.Time
 	busyTime           int64 // the number of busy clients integrated over time, in ns
 	invoked, conflicts int64
 	freeLists          [][]commute.Touch
@@ -32,38 +32,39 @@ type operation struct {
 
 // keyUse counts the open operations that touch a key.
 type keyUse struct {
-	all         int
-	mode        [commute.Modes]int
+	total       int
+	byMode      [commute.Modes]int
 	conflicting bool
 }
 
-func (u *keyUse) conflicts() bool {
-	if u.all < 2 || u.mode[commute.Exclusive] > 0 {
-		return u.all > 1
+func (u *keyUse) hasConflict() bool {
+	if u.total < 2 || u.byMode[commute.Exclusive] > 0 {
+		return u.total > 1
 	}
-	return u.mode[commute.Read] > 0 && u.mode[commute.Add] > 0
+	return u.byMode[commute.Read] > 0 && u.byMode[commute.Add] > 0
 }
 
 // NewMeter returns a Meter for the interval [from, to). If touches is nil, semantic conflicts are not measured.
 func NewMeter(touches commute.Func, from, to protocols.Time) *Meter {
 	return &Meter{
-		touches: touches, from: from, to: to, last: from,
-		open: make(map[operation][]commute.Touch), busy: make(map[protocols.NodeID]int), keys: make(map[uint64]*keyUse),
+		touches: touches, from: from, to: to, lastEventTime: from,
+		openOps: make(map[operation][]commute.Touch), openOpsByClient: make(map[protocols.NodeID]int),
+		keys: make(map[uint64]*keyUse),
 	}
 }
 
 // advance accumulates busyTime up to the given time.
 func (m *Meter) advance(at protocols.Time) {
-	if at = min(at, m.to); at > m.last {
-		m.busyTime += int64(len(m.busy)) * int64(at-m.last)
-		m.last = at
+	if at = min(at, m.to); at > m.lastEventTime {
+		m.busyTime += int64(len(m.openOpsByClient)) * int64(at-m.lastEventTime)
+		m.lastEventTime = at
 	}
 }
 
 // Invoked records that a client has started an operation with the given id.
 func (m *Meter) Invoked(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
 	m.advance(at)
-	m.busy[client]++
+	m.openOpsByClient[client]++
 	var list []commute.Touch
 	if n := len(m.freeLists); n > 0 {
 		list, m.freeLists = m.freeLists[n-1], m.freeLists[:n-1]
@@ -71,9 +72,9 @@ func (m *Meter) Invoked(at protocols.Time, client protocols.NodeID, id uint64, o
 	if m.touches != nil {
 		list = m.touches(list, op)
 	}
-	m.open[operation{client, id}] = list
+	m.openOps[operation{client, id}] = list
 	for _, t := range list {
-		m.touch(t, 1)
+		m.updateKeyUse(t, 1)
 	}
 	if at >= m.from && at < m.to {
 		m.invoked++
@@ -83,15 +84,15 @@ func (m *Meter) Invoked(at protocols.Time, client protocols.NodeID, id uint64, o
 	}
 }
 
-func (m *Meter) touch(t commute.Touch, by int) {
+func (m *Meter) updateKeyUse(t commute.Touch, by int) {
 	u := m.keys[t.Key]
 	if u == nil {
 		u = new(keyUse)
 		m.keys[t.Key] = u
 	}
-	u.all += by
-	u.mode[t.Mode] += by
-	if now := u.conflicts(); now != u.conflicting {
+	u.total += by
+	u.byMode[t.Mode] += by
+	if now := u.hasConflict(); now != u.conflicting {
 		u.conflicting = now
 		if now {
 			m.conflictingKeys++
@@ -99,7 +100,7 @@ func (m *Meter) touch(t commute.Touch, by int) {
 			m.conflictingKeys--
 		}
 	}
-	if u.all == 0 {
+	if u.total == 0 {
 		delete(m.keys, t.Key)
 	}
 }
@@ -107,27 +108,27 @@ func (m *Meter) touch(t commute.Touch, by int) {
 // Completed records that an operation has returned or was abandoned.
 func (m *Meter) Completed(at protocols.Time, client protocols.NodeID, id uint64) {
 	key := operation{client, id}
-	list, ok := m.open[key]
+	list, ok := m.openOps[key]
 	if !ok {
 		return
 	}
 	m.advance(at)
-	delete(m.open, key)
-	if m.busy[client]--; m.busy[client] == 0 {
-		delete(m.busy, client)
+	delete(m.openOps, key)
+	if m.openOpsByClient[client]--; m.openOpsByClient[client] == 0 {
+		delete(m.openOpsByClient, client)
 	}
 	for _, t := range list {
-		m.touch(t, -1)
+		m.updateKeyUse(t, -1)
 	}
 	m.freeLists = append(m.freeLists, list[:0])
 }
 
 // Restarted notes that a client lost its open operations.
 func (m *Meter) Restarted(at protocols.Time, client protocols.NodeID) {
-	if m.busy[client] == 0 {
+	if m.openOpsByClient[client] == 0 {
 		return
 	}
-	for key := range m.open { //lint:allow determinism all of the client's operations are removed
+	for key := range m.openOps { //lint:allow determinism all of the client's operations are removed
 		if key.client == client {
 			m.Completed(at, client, key.id)
 		}

@@ -92,18 +92,18 @@ func Of(u *Use, p Prices) (Bill, bool) {
 	for i := range u.Hosts {
 		r := &u.Hosts[i]
 		h := &r.Host
-		hosts.Add(hosts, product(h.Month, int64(u.Wall), 1, int64(Month), 1000))
+		hosts.Add(hosts, mulDiv(h.Month, int64(u.Wall), 1, int64(Month), 1000))
 		b.Metered = b.Metered && h.Load > 0
-		hostJoules := product(h.Idle, int64(u.Wall), 1, int64(time.Second), 1000)
-		hostJoules.Add(hostJoules, product(h.Load-h.Idle, int64(r.CPU), 1, int64(time.Second), 1000*int64(max(h.Cores, 1))))
+		hostJoules := mulDiv(h.Idle, int64(u.Wall), 1, int64(time.Second), 1000)
+		hostJoules.Add(hostJoules, mulDiv(h.Load-h.Idle, int64(r.CPU), 1, int64(time.Second), 1000*int64(max(h.Cores, 1))))
 		if joules.Add(joules, hostJoules); !h.Included {
 			paid.Add(paid, hostJoules)
 		}
 	}
 	for _, t := range u.Traffic {
-		network.Add(network, product(t.Bytes, t.GB, 1, 2e9, 1000))
+		network.Add(network, mulDiv(t.Bytes, t.GB, 1, 2e9, 1000))
 	}
-	storage := product(int64(u.Copies)*p.GBMonth, u.Kept, p.Months, 1e9, 1e6)
+	storage := mulDiv(int64(u.Copies)*p.GBMonth, u.Kept, p.Months, 1e9, 1e6)
 	energy := new(big.Rat).Mul(paid, big.NewRat(p.KWh, 1000*3_600_000))
 	b.Hosts, b.Energy = u.perTransaction(hosts, 1e12), u.perTransaction(energy, 1e12)
 	b.Network, b.Storage = u.perTransaction(network, 1e12), u.perTransaction(storage, 1e12)
@@ -111,13 +111,14 @@ func Of(u *Use, p Prices) (Bill, bool) {
 	return b, true
 }
 
-// product returns a·b·c/(d·e).
-func product(a, b, c, d, e int64) *big.Rat {
+// mulDiv returns a·b·c/(d·e).
+func mulDiv(a, b, c, d, e int64) *big.Rat {
 	r := new(big.Rat).SetFrac(new(big.Int).Mul(big.NewInt(a), big.NewInt(b)), new(big.Int).Mul(big.NewInt(d), big.NewInt(e)))
 	return r.Mul(r, big.NewRat(c, 1))
 }
 
-// perTransaction returns the share of one transaction in units of 1/scale, rounded to the nearest.
+// perTransaction divides sum by the number of confirmed transactions. The result is in units of 1/scale, rounded to the
+// nearest integer.
 func (u *Use) perTransaction(sum *big.Rat, scale int64) int64 {
 	r := new(big.Rat).Mul(sum, big.NewRat(2*scale, u.Confirmed))
 	r.Add(r, big.NewRat(1, 1))

@@ -22,9 +22,9 @@ import (
 
 var update = flag.Bool("update", false, "write testdata anew")
 
-// run simulates 12 gossiping nodes with real keys, of which three are Byzantine and one crashes. It returns the group
-// file and the verdict files.
-func run(t *testing.T) []evidence.File {
+// simulateGossip simulates 12 gossiping nodes with real keys, of which three are Byzantine and one crashes. It returns
+// the group file and the verdict files.
+func simulateGossip(t *testing.T) []evidence.File {
 	const source, registrar = protocols.FirstAgent, protocols.FirstAgent + 1
 	scheme, err := sethash.New("ristretto255")
 	require.NoError(t, err)
@@ -76,7 +76,7 @@ func run(t *testing.T) []evidence.File {
 // readable.
 func TestFiles(t *testing.T) {
 	const dir = "testdata"
-	files := run(t)
+	files := simulateGossip(t)
 	require.Len(t, files, 5)
 	if *update {
 		require.NoError(t, os.RemoveAll(dir))

@@ -49,7 +49,7 @@ type Node struct {
 	Verify strict.Key `key:"verify" doc:"Ed25519 public key that verifies its signatures"`
 }
 
-// Epoch describes the changes of an epoch. The first one lists all members.
+// Epoch describes the membership changes at the start of an epoch. The first epoch of a file lists all members instead.
 type Epoch struct {
 	Number int64      `key:"number" doc:"epoch number, from 0"`
 	First  int64      `key:"first" doc:"first round of the epoch"`
@@ -72,9 +72,9 @@ func NewGroup(c *pag.Config, cluster uint64, path string, epochs []*pag.Epoch, k
 	}
 	var all []protocols.NodeID
 	for i, e := range epochs {
-		x := Epoch{Number: int64(e.Number), First: int64(e.First), Seed: strict.Key(e.Seed), Joined: numbers(e.Joined)}
+		x := Epoch{Number: int64(e.Number), First: int64(e.First), Seed: strict.Key(e.Seed), Joined: idsToInts(e.Joined)}
 		if i == 0 {
-			x.Members, x.Sources = numbers(e.Members), numbers(e.Sources)
+			x.Members, x.Sources = idsToInts(e.Members), idsToInts(e.Sources)
 		} else {
 			for _, id := range slices.Concat(epochs[i-1].Members, epochs[i-1].Sources) {
 				if !slices.Contains(e.Members, id) && !slices.Contains(e.Sources, id) {
@@ -99,14 +99,14 @@ func NewGroup(c *pag.Config, cluster uint64, path string, epochs []*pag.Epoch, k
 		return nil, err
 	}
 	for i, e := range epochs {
-		if a, b := encode(e), encode(decoded[i]); string(a) != string(b) {
+		if a, b := encodeEpoch(e), encodeEpoch(decoded[i]); string(a) != string(b) {
 			return nil, fmt.Errorf("epoch %d cannot be derived from the previous epoch and the nodes that joined", e.Number)
 		}
 	}
 	return g, nil
 }
 
-func encode(e *pag.Epoch) []byte {
+func encodeEpoch(e *pag.Epoch) []byte {
 	b, err := e.MarshalMsg(nil)
 	if err != nil {
 		panic(err) // encoding an epoch cannot fail
@@ -114,7 +114,7 @@ func encode(e *pag.Epoch) []byte {
 	return b
 }
 
-func numbers(ids []protocols.NodeID) []int64 {
+func idsToInts(ids []protocols.NodeID) []int64 {
 	out := make([]int64, len(ids))
 	for i, id := range ids {
 		out[i] = int64(id)
@@ -122,7 +122,7 @@ func numbers(ids []protocols.NodeID) []int64 {
 	return out
 }
 
-func nodes(ids []int64) ([]protocols.NodeID, error) {
+func intsToIDs(ids []int64) ([]protocols.NodeID, error) {
 	out := make([]protocols.NodeID, len(ids))
 	for i, id := range ids {
 		if id < 0 || id > math.MaxInt32 {
@@ -140,7 +140,7 @@ func (g *Group) epochs() ([]*pag.Epoch, error) {
 		lists := make([][]protocols.NodeID, 4)
 		for j, ids := range [][]int64{x.Members, x.Sources, x.Left, x.Joined} {
 			var err error
-			if lists[j], err = nodes(ids); err != nil {
+			if lists[j], err = intsToIDs(ids); err != nil {
 				return nil, fmt.Errorf("epochs[%d]: %w", i, err)
 			}
 		}

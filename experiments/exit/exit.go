@@ -108,7 +108,7 @@ func Code(err error) int {
 	return Infrastructure
 }
 
-// precedence ranks exit codes. A sweep exits with the first one that any of its cells has.
+// precedence lists exit codes from most to least severe. A sweep exits with the most severe code among its runs.
 var precedence = [...]int{Safety, Invalid, Undecided, Liveness, Incomplete}
 
 // Worst combines the exit codes of a sweep's cells. It returns the first of Safety, Invalid, Undecided, Liveness and
@@ -129,8 +129,9 @@ func Worst(codes []int) int {
 	return OK
 }
 
-// OfSweep is Worst, except that a cell without progress takes precedence over invalid measurements. A failed claim or
-// threshold does not, because an invalid measurement may be its cause.
+// OfSweep is like [Worst], but returns Liveness instead of Invalid if noProgress is set, which means that some run made
+// no progress. A failed claim or threshold does not override Invalid, because the invalid measurement may have caused
+// that failure.
 func OfSweep(codes []int, noProgress bool) int {
 	code := Worst(codes)
 	if code == Invalid && noProgress {

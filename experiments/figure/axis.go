@@ -34,23 +34,23 @@ func axisTitle(path string) string {
 	return upperFirst(strings.ReplaceAll(path[strings.LastIndexByte(path, '.')+1:], "_", " "))
 }
 
-// againstAxis draws a metric against an axis whose values are numbers.
-func (b *builder) againstAxis() ([]Panel, error) {
-	m, err := b.metric(orElse(b.f.Y, b.rate()))
+// plotAgainstAxis draws a metric against an axis whose values are numbers.
+func (b *builder) plotAgainstAxis() ([]Panel, error) {
+	m, err := b.metric(orElse(b.spec.Y, b.rateMetric()))
 	if err != nil {
 		return nil, err
 	}
-	p := Panel{X: Axis{Label: axisTitle(b.f.X)}, Y: Axis{Label: m.Axis()}}
+	p := Panel{X: Axis{Label: axisTitle(b.spec.X)}, Y: Axis{Label: m.Axis()}}
 	at := func(g *stats.Group) (float64, error) {
-		text, _, _ := strings.Cut(strings.TrimSuffix(g.Value(b.f.X), "%"), " ")
+		text, _, _ := strings.Cut(strings.TrimSuffix(g.Value(b.spec.X), "%"), " ")
 		v, err := strconv.ParseFloat(text, 64)
 		if err != nil {
-			err = fmt.Errorf("%s of %s is %q, which is not a number; choose a numeric axis, and cells that have it", b.f.X, g.Label(), g.Value(b.f.X))
+			err = fmt.Errorf("%s of %s is %q, which is not a number; choose a numeric axis, and cells that have it", b.spec.X, g.Label(), g.Value(b.spec.X))
 		}
 		return v, err
 	}
 	minX, maxX := math.Inf(1), 0.0
-	names, series := b.seriesOf(func(g *stats.Group) string { return g.Value(b.f.X) }, b.f.X)
+	names, series := b.seriesOf(func(g *stats.Group) string { return g.Value(b.spec.X) }, b.spec.X)
 	for _, name := range names {
 		s := Series{Name: name, Line: true, Markers: true}
 		for _, g := range series[name] {
@@ -58,7 +58,7 @@ func (b *builder) againstAxis() ([]Panel, error) {
 			if err != nil {
 				return nil, err
 			}
-			b.add(&s, g, exactly(x), m, "")
+			b.addPoint(&s, g, exactValue(x), m, "")
 			minX, maxX = min(minX, x), max(maxX, x)
 		}
 		slices.SortFunc(s.Points, func(x, y Point) int { return cmp.Compare(x.X, y.X) })
@@ -76,8 +76,8 @@ func (b *builder) againstAxis() ([]Panel, error) {
 
 // addPublished adds the published points of the figure as thin lines.
 func (b *builder) addPublished(p *Panel) {
-	for _, c := range b.f.Published {
-		s := Series{Name: suite.ValueName(seriesAxis(b.f), c.Series), Line: true, Thin: true}
+	for _, c := range b.spec.Published {
+		s := Series{Name: suite.ValueName(seriesAxis(b.spec), c.Series), Line: true, Thin: true}
 		for _, xy := range c.Points {
 			pt := At(xy[0], xy[1])
 			pt.N, pt.Label = 0, "published"
@@ -86,7 +86,7 @@ func (b *builder) addPublished(p *Panel) {
 		p.Series = append(p.Series, s)
 	}
 	switch last := len(b.notes) - 1; {
-	case len(b.f.Published) == 0:
+	case len(b.spec.Published) == 0:
 	case last >= 0 && strings.HasPrefix(b.notes[last], "Thin lines: "):
 		b.notes[last] = strings.TrimSuffix(b.notes[last], ".") + ", and as published."
 	default:

@@ -9,7 +9,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// maxLineMarks bounds the marks on a line without markers. script.py has the same bound.
+// maxLineMarks is the maximum number of caveat marks on a line that has no markers otherwise. script.py uses the same
+// limit.
 const maxLineMarks = 8
 
 // markBackupSeconds marks the points of a time series at which the Backup was active for most of the second.
@@ -17,15 +18,15 @@ func (s *Series) markBackupSeconds(g *stats.Group) {
 	for i := range s.Points {
 		var shares []float64
 		for _, r := range g.Records {
-			shares = append(shares, backupTime(r.Result, math.Floor(s.Points[i].X)))
+			shares = append(shares, backupShareInSecond(r.Result, math.Floor(s.Points[i].X)))
 		}
 		s.Points[i].MostlyBackup = stats.Summarise(shares).Median > 0.5
 	}
 }
 
-// backupTime returns the share of a second in which the Backup was active. If the recorded switches do not cover that
-// second, it returns the Backup's share of all requests.
-func backupTime(r *result.Result, second float64) (share float64) {
+// backupShareInSecond returns the share of a second in which the Backup was active. If the recorded switches do not
+// cover that second, it returns the Backup's share of all requests.
+func backupShareInSecond(r *result.Result, second float64) (share float64) {
 	n := len(r.Switches)
 	if n == 0 || int64(n) < r.InstanceChanges && second >= r.Switches[n-1].AtS.Float() {
 		return r.Share(result.BackupKind).Float()

@@ -14,15 +14,15 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// breakdown draws the parts of the mean latency as one stacked bar per group.
-func (b *builder) breakdown() []Panel {
+// plotBreakdown draws the parts of the mean latency as one stacked bar per group.
+func (b *builder) plotBreakdown() []Panel {
 	p := Panel{Y: Axis{Label: "Mean latency (ms)", FromZero: true}, Stacked: true}
 	for _, part := range []string{"network", "batching", "queueing", "CPU", "disk"} {
 		p.Series = append(p.Series, Series{Name: part})
 	}
 	partColours := map[string]suite.Colour{"network": "blue", "batching": "orange", "queueing": "purple", "CPU": "green", "disk": "vermilion"}
-	maps.Copy(partColours, b.f.Colours)
-	b.f.Colours = partColours
+	maps.Copy(partColours, b.spec.Colours)
+	b.spec.Colours = partColours
 	names, series := b.seriesOf(func(*stats.Group) string { return "" })
 	var censored []string
 	for _, name := range names {
@@ -57,8 +57,9 @@ func (b *builder) breakdown() []Panel {
 	return []Panel{p}
 }
 
-// medianRun returns the run with the median of the mean latencies, among those with a breakdown, or nil. The medians
-// of the separate parts would not sum to any measured latency.
+// medianRun returns the run whose mean latency is the median among the runs with a latency breakdown, or nil if no run
+// has a breakdown. The figure shows one whole run, because the medians of the separate parts would not sum to any
+// measured latency.
 func medianRun(g *stats.Group) *result.Result {
 	var runs []*result.Result
 	for _, r := range g.Records {

@@ -24,13 +24,13 @@ type Data struct {
 	Groups []*stats.Group
 	// Simulated holds the simulated counterparts of Groups. Figures include them if Groups ran on calibrated machines.
 	Simulated []*stats.Group
-	// Absent lists the configurations without a usable run, which captions name.
+	// Absent lists the configurations without a usable run, so that captions can name them.
 	Absent []stats.Absence
 	// Warnings are repeated in every caption, for example mixed revisions.
 	Warnings []string
 	// Catalog provides the protocols. If it is nil, captions do not mention differences between fault models.
 	Catalog *scenario.Catalog
-	// SameCode is set if the revisions of the results differ only in code that does not affect them.
+	// SameCode is set if the results come from revisions whose differences do not affect the results.
 	SameCode bool
 
 	palettes map[string]*Palette
@@ -51,10 +51,10 @@ func (d *Data) Palette(by string) *Palette {
 			names = append(names, seriesValue(g, by))
 		}
 		if by == "n" || by == "f" || by == "clients" {
-			sort.SliceStable(names, func(i, j int) bool { return numberOf(names[i]) < numberOf(names[j]) })
+			sort.SliceStable(names, func(i, j int) bool { return trailingNumber(names[i]) < trailingNumber(names[j]) })
 		}
 		p = NewPalette(names)
-		p.by = by
+		p.axis = by
 		for _, g := range d.Groups {
 			p.addProtocol(seriesValue(g, by), protocolOf(g.Scenario))
 		}
@@ -70,8 +70,8 @@ func seriesValue(g *stats.Group, by string) string {
 	return g.Scenario.Protocol
 }
 
-// numberOf parses the last word of a label as a number. It returns +Inf if that fails.
-func numberOf(s string) float64 {
+// trailingNumber parses the last word of a label as a number. It returns +Inf if that fails.
+func trailingNumber(s string) float64 {
 	i := strings.LastIndexByte(s, ' ') + 1
 	v, err := strconv.ParseFloat(s[i:], 64)
 	if err != nil {
@@ -97,17 +97,17 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 	return out, err
 }
 
-// build makes a figure of any kind but grid.
+// build builds a figure of any kind except "grid", which buildGrid handles.
 func build(d *Data, f suite.Figure) (*Figure, *builder, error) {
 	f.By, f.Name = orElse(f.By, "protocol"), f.FigureName()
-	b := &builder{d: d, f: f, groups: stats.Select(d.Groups, f.Where)}
+	b := &builder{data: d, spec: f, groups: stats.Select(d.Groups, f.Where)}
 	if f.Kind != "scorecard" && f.Kind != "claims" { // these also show verdicts on safety
 		b.groups = stats.Usable(b.groups)
 	}
 	b.leaveOutAbsent()
 	b.leaveOutShortWindows()
-	if b.simulatorError() != "" { // the thin lines are needed for the simulation
-		b.f.Band, b.f.Published = "", nil
+	if b.simulatorError() != "" { // thin lines will show the simulation, so drop their other uses
+		b.spec.Band, b.spec.Published = "", nil
 	}
 	if f.Kind == "claims" {
 		if d.Suite == nil || len(d.Suite.ClaimsOf(&f)) == 0 {
@@ -116,9 +116,9 @@ func build(d *Data, f suite.Figure) (*Figure, *builder, error) {
 		b.selectCases()
 	}
 	if f.Kind == "latency-breakdown" {
-		b.groups = b.without(b.groups, notMeasured, func(g *stats.Group) bool { return medianRun(g) == nil })
+		b.groups = b.leaveOutIf(b.groups, reasonNotMeasured, func(g *stats.Group) bool { return medianRun(g) == nil })
 	}
-	b.ledger = slices.ContainsFunc(b.groups, hasLedger)
+	b.hasLedger = slices.ContainsFunc(b.groups, hasLedger)
 	out := &Figure{Name: f.Name, Kind: f.Kind, Columns: b.splitIntoFacets()}
 	if f.Kind == "fault-timeline" {
 		b.keepSameFaults()
@@ -131,69 +131,69 @@ func build(d *Data, f suite.Figure) (*Figure, *builder, error) {
 			return nil, nil, fmt.Errorf("figure %s: %w", f.Name, err)
 		}
 		b.addLimit(panels)
-		out.Panels = append(out.Panels, b.presentStack(panels, c.title)...)
+		out.Panels = append(out.Panels, b.applyPanelSettings(panels, c.title)...)
 		c.notes, shown = b.notes, append(shown, b.groups...)
 	}
 	if f.Kind == "claims" || f.Kind == "scorecard" && len(out.Panels) <= maxScorecardRows {
 		out.Columns = 1
 	}
 	b.groups = shown
-	b.present(out)
-	b.caption(out)
+	b.applyFigureSettings(out)
+	b.addCaption(out)
 	return out, b, b.addSimulation(out)
 }
 
-// panels returns the panels of one facet, from the top down.
+// panels returns the panels of the current facet (one cell of the figure's grid), from top to bottom.
 func (b *builder) panels() ([]Panel, error) {
-	switch f := &b.f; f.Kind {
+	switch f := &b.spec; f.Kind {
 	case "tput-latency":
-		return b.tputLatency()
+		return b.plotThroughputLatency()
 	case "peak-n":
-		return b.peak()
+		return b.plotPeaks()
 	case "latency-n":
-		return b.againstN(orElse(f.Y, "latency_p50"), Log, nil)
+		return b.plotAgainstN(orElse(f.Y, "latency_p50"), Log, nil)
 	case "messages-n":
-		return b.againstN("msgs_per_req", Log, []float64{1, 2})
+		return b.plotAgainstN("msgs_per_req", Log, []float64{1, 2})
 	case "bytes-n":
-		return b.againstN("bytes_per_req", Log, []float64{1, 2})
+		return b.plotAgainstN("bytes_per_req", Log, []float64{1, 2})
 	case "latency-cdf", "latency-tail":
-		return b.distribution(f.Kind == "latency-tail")
+		return b.plotDistribution(f.Kind == "latency-tail")
 	case "latency-breakdown":
-		return b.breakdown(), nil
+		return b.plotBreakdown(), nil
 	case "fault-timeline":
-		return b.timeline()
+		return b.plotTimeline()
 	case "load-classes":
-		return b.classes()
+		return b.plotClasses()
 	case "bars":
-		return b.bars()
+		return b.plotBars()
 	case "robustness":
-		return b.robustness()
+		return b.plotRobustness()
 	case "instances":
-		return b.instances()
+		return b.plotInstances()
 	case "metric-clients":
-		return b.againstClients()
+		return b.plotAgainstClients()
 	case "ratio":
-		return b.ratio()
+		return b.plotMasterRatio()
 	case "switching":
-		return b.switching()
+		return b.plotSwitchingTime()
 	case "metric-axis":
-		return b.againstAxis()
+		return b.plotAgainstAxis()
 	case "gossip-upload":
-		return b.uploads(), nil
+		return b.plotUploads(), nil
 	case "gossip-causes":
-		return b.causes(), nil
+		return b.plotUploadCauses(), nil
 	case "gossip-reached":
-		return b.reached(), nil
+		return b.plotCoverage(), nil
 	case "gossip-timeline":
-		return b.deliveries(), nil
+		return b.plotDeliveries(), nil
 	case "disclosure":
-		return b.disclosure()
+		return b.plotDisclosure()
 	case "scorecard":
-		return b.scorecard()
+		return b.plotScorecard()
 	case "claims":
-		return b.claims()
+		return b.plotClaims()
 	}
-	return nil, fmt.Errorf("unknown kind of figure %q", b.f.Kind)
+	return nil, fmt.Errorf("unknown kind of figure %q", b.spec.Kind)
 }
 
 // RenderAll draws the figures of the suite, or DefaultFigures if it names none.
@@ -236,8 +236,8 @@ func figuresOf(s *suite.Suite) []suite.Figure {
 	return DefaultFigures()
 }
 
-// render draws the figure onlyName, or all figures if that is empty. It always builds all of them, so that the styles
-// of series do not depend on the selection.
+// render draws the figure named onlyName, or all figures if onlyName is empty. It builds all figures in either case, so
+// that the styles of series do not depend on the selection.
 func render(d *Data, onlyName string, style Style, formats ...string) ([]*Rendered, error) {
 	list := figuresOf(d.Suite)
 	if card := stats.ScoreFigure(d.Suite); onlyName == card.Name && !slices.ContainsFunc(list, func(f suite.Figure) bool { return orElse(f.Name, f.Kind) == onlyName }) {
@@ -253,7 +253,7 @@ func render(d *Data, onlyName string, style Style, formats ...string) ([]*Render
 	palettes := make([]*Palette, len(list))
 	for i, f := range list {
 		palettes[i] = d.Palette(d.paletteAxis(f))
-		palettes[i].include(figures[i])
+		palettes[i].addSeriesOf(figures[i])
 	}
 	// From here on the palettes are only read.
 	if err := parallelFor(len(list), func(i int) (err error) {
@@ -294,35 +294,35 @@ func orElse[T ~string](s, other T) T {
 }
 
 type builder struct {
-	d *Data
-	f suite.Figure
+	data *Data
+	spec suite.Figure
 	// groups and notes belong to the facet that is being built. At other times, groups covers all facets.
 	groups []*stats.Group
 	notes  []string
 	facets []*facet
 	// facetValues are the values of the axes that divide the figure.
 	facetValues []string
-	// ledger is set if a workload of the figure has a ledger.
-	ledger  bool
-	omitted []omission
-	// leftOut has the configurations that match the figure and are not drawn, by reason.
-	leftOut map[string][]*stats.Group
-	// protocols maps the name of a series to its protocol, if all its runs use the same one.
-	protocols map[string]string
-	// cases are the values of a figure of kind claims.
-	cases map[*stats.Group]stats.Case
+	// hasLedger is set if a workload of the figure has a ledger.
+	hasLedger     bool
+	omittedPoints []omission
+	// omittedGroups maps a reason for omission to the configurations that the figure selects but does not draw.
+	omittedGroups map[string][]*stats.Group
+	// protocolBySeries maps the name of a series to its protocol, if all its runs use the same one.
+	protocolBySeries map[string]string
+	// claimCases maps each group to the value that a claim checks. Only figures of kind "claims" use it.
+	claimCases map[*stats.Group]stats.Case
 }
 
-type set struct {
-	list []string
-	has  map[string]bool
+type orderedSet struct {
+	list    []string
+	members map[string]bool
 }
 
-func newSet() *set { return &set{has: map[string]bool{}} }
+func newSet() *orderedSet { return &orderedSet{members: map[string]bool{}} }
 
-func (s *set) add(v string) {
-	if !s.has[v] {
-		s.has[v] = true
+func (s *orderedSet) add(v string) {
+	if !s.members[v] {
+		s.members[v] = true
 		s.list = append(s.list, v)
 	}
 }
@@ -333,8 +333,8 @@ func shortMetric(name string) string {
 	return strings.TrimPrefix(name, "latency_")
 }
 
-// rank returns the position of a value among those that the suite lists for an axis; other values come last.
-func (d *Data) rank(axis, value string) int {
+// axisValueIndex returns the position of a value among those that the suite lists for an axis; other values come last.
+func (d *Data) axisValueIndex(axis, value string) int {
 	if d.Suite == nil {
 		return 0
 	}

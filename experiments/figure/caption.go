@@ -20,32 +20,32 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// caption sets the title and the remarks: the setting, the runs, how the requests were served, and caveats.
-func (b *builder) caption(out *Figure) {
+// addCaption sets the title and the remarks: the setting, the runs, how the requests were served, and caveats.
+func (b *builder) addCaption(out *Figure) {
 	var parts []string
 	if len(b.groups) > 0 {
-		parts = append(parts, b.setting(), b.shapeNote(), b.tuning(), b.runs())
-		parts = append(parts, b.labels()...)
+		parts = append(parts, b.settingNote(), b.shapeNote(), b.tuningNote(), b.runsNote())
+		parts = append(parts, b.caveatNotes()...)
 	}
 	parts = append(parts, b.facetNotes()...)
 	parts = append(parts, b.instanceNote(out), rejectedNote(out))
-	parts = append(parts, b.omissions(out)...)
+	parts = append(parts, b.omittedPointNotes(out)...)
 	parts = append(parts, b.leftOutNotes()...)
-	parts = append(parts, b.unsteadyNote(), b.faultModels(), b.toleratedFaults())
+	parts = append(parts, b.unsteadyNote(), b.faultModelNote(), b.toleratedFaultsNote())
 	if len(b.groups) > 0 {
 		parts = append(parts, b.provenance()...)
 	}
 	b.setCaption(out, parts)
 }
 
-// setCaption sets the title and the remarks that are not empty.
+// setCaption sets the figure's title, and uses the non-empty elements of parts and Data.Warnings as its remarks.
 func (b *builder) setCaption(out *Figure, parts []string) {
-	out.Title = strings.TrimSuffix(orElse(b.f.Title, defaultTitle(out)), ".") + "."
-	out.Remarks = slices.DeleteFunc(append(parts, b.d.Warnings...), func(s string) bool { return s == "" })
+	out.Title = strings.TrimSuffix(orElse(b.spec.Title, defaultTitle(out)), ".") + "."
+	out.Remarks = slices.DeleteFunc(append(parts, b.data.Warnings...), func(s string) bool { return s == "" })
 	out.Caption = strings.Join(append([]string{out.Title}, out.Remarks...), " ")
 }
 
-// kindTitles are the default titles of the kinds whose axis labels do not make a title.
+// kindTitles maps a figure kind to its default title, for the kinds whose title cannot be built from the axis labels.
 var kindTitles = map[string]string{
 	"fault-timeline":    "Service over time",
 	gridKind:            "Overview",
@@ -72,8 +72,8 @@ func defaultTitle(f *Figure) string {
 	return y + " against " + lowerFirst(x)
 }
 
-// setting names the workloads, topologies and CPU profiles, and the sizes that all runs have in common.
-func (b *builder) setting() string {
+// settingNote names the workloads, topologies and CPU profiles, and the sizes that all runs have in common.
+func (b *builder) settingNote() string {
 	apps, topologies, profiles, ns, fs, clients := newSet(), newSet(), newSet(), newSet(), newSet(), newSet()
 	for _, g := range b.groups {
 		r := g.Records[0].Result
@@ -81,7 +81,7 @@ func (b *builder) setting() string {
 		topologies.add(filepath.Base(r.Topology) + b.siteNote(g.Scenario))
 		ns.add(strconv.Itoa(r.N))
 		fs.add(strconv.Itoa(r.F))
-		clients.add(count(r.Clients, "client"))
+		clients.add(countWithNoun(r.Clients, "client"))
 		if r.Sim == nil || len(r.Sim.Profiles) == 0 {
 			profiles.add(filepath.Base(r.Costs))
 			continue
@@ -92,7 +92,7 @@ func (b *builder) setting() string {
 			}
 		}
 	}
-	named := func(one, several string, s *set) string {
+	named := func(one, several string, s *orderedSet) string {
 		if len(s.list) > 1 {
 			one = several
 		}
@@ -111,12 +111,12 @@ func (b *builder) setting() string {
 	return strings.Join(parts, "; ") + "."
 }
 
-// tuning lists the settings of the protocols in the figure, if the suite asks for tuning.
-func (b *builder) tuning() string {
-	if b.d.Suite == nil || b.d.Suite.Tune == nil {
+// tuningNote lists the settings of the protocols in the figure, if the suite asks for tuning.
+func (b *builder) tuningNote() string {
+	if b.data.Suite == nil || b.data.Suite.Tune == nil {
 		return ""
 	}
-	t, settings := b.d.Suite.Tune, newSet()
+	t, settings := b.data.Suite.Tune, newSet()
 	for _, g := range b.groups {
 		at, options := scenario.Position{Run: g.Run, Axes: g.Axes}, "not tuned"
 		if s := tune.SettingOf(t, at, g.Scenario); s != nil {
@@ -131,17 +131,17 @@ func (b *builder) tuning() string {
 	return "Tuned options: " + strings.Join(settings.list, ", ") + "."
 }
 
-// runs states the number of runs and the meaning of the error bars.
-func (b *builder) runs() string {
+// runsNote states the number of runs and the meaning of the error bars.
+func (b *builder) runsNote() string {
 	minRuns, maxRuns, hasRangeRuns := math.MaxInt, 0, false
 	for _, g := range b.groups {
-		minRuns, maxRuns, hasRangeRuns = min(minRuns, len(g.Records)), max(maxRuns, len(g.Records)), hasRangeRuns || len(g.Records) == rangeRuns
+		minRuns, maxRuns, hasRangeRuns = min(minRuns, len(g.Records)), max(maxRuns, len(g.Records)), hasRangeRuns || len(g.Records) == runsForMinMaxBars
 	}
-	if b.f.Kind == "latency-breakdown" && maxRuns > 1 {
+	if b.spec.Kind == "latency-breakdown" && maxRuns > 1 {
 		return formatRange(float64(minRuns), float64(maxRuns), formatFloat) + " runs per bar; the run with the median of the mean latencies is shown."
 	}
-	// The bands of these kinds are ranges, which their notes explain.
-	banded := slices.Contains([]string{"latency-cdf", "latency-tail", "fault-timeline"}, b.f.Kind)
+	// These kinds of figure draw the range of the runs as a band, and their own notes explain the band.
+	banded := slices.Contains([]string{"latency-cdf", "latency-tail", "fault-timeline"}, b.spec.Kind)
 	per := " per point"
 	if banded {
 		per = " per line"
@@ -154,7 +154,7 @@ func (b *builder) runs() string {
 	case banded:
 		return runs + "."
 	case maxRuns < stats.MinRuns:
-	case b.f.Kind == "bars":
+	case b.spec.Kind == "bars":
 		bars = append(bars, "95 % bootstrap intervals of the ratio")
 	default:
 		bars = append(bars, "exact 95 % confidence intervals")
@@ -162,7 +162,7 @@ func (b *builder) runs() string {
 	if len(bars) > 0 && minRuns < stats.MinRuns {
 		bars[0] += " for 6 runs or more"
 	}
-	if hasRangeRuns && b.f.Kind != "bars" && b.f.Kind != "scorecard" {
+	if hasRangeRuns && b.spec.Kind != "bars" && b.spec.Kind != "scorecard" {
 		text := "error bars from the minimum to the maximum"
 		if minRuns != maxRuns {
 			text += " for 5 runs"
@@ -198,7 +198,7 @@ func (b *builder) provenance() []string {
 	if len(models.list) > 1 {
 		parts = append(parts, "WARNING: model versions are mixed.")
 	}
-	if len(revisions.list) > 1 && !b.d.SameCode {
+	if len(revisions.list) > 1 && !b.data.SameCode {
 		parts = append(parts, "WARNING: revisions are mixed.")
 	}
 	return parts
@@ -206,18 +206,18 @@ func (b *builder) provenance() []string {
 
 var numberInText = regexp.MustCompile(`\b\d+(\.\d+)?\b`)
 
-// labels returns the caveats of the results. Labels that differ only in their numbers are merged into one sentence with
-// ranges. A label that does not apply to all series is followed by the names of the affected ones.
-func (b *builder) labels() []string {
+// caveatNotes returns the caveats of the results. Labels that differ only in their numbers are merged into one sentence
+// with ranges. A label that does not apply to all series is followed by the names of the affected ones.
+func (b *builder) caveatNotes() []string {
 	patterns, allSeries := newSet(), newSet()
-	numbers, series := map[string][][]float64{}, map[string]*set{}
+	numbers, series := map[string][][]float64{}, map[string]*orderedSet{}
 	for _, g := range b.groups {
-		name := b.label(b.seriesName(g, b.f.By))
+		name := b.label(b.seriesName(g, b.spec.By))
 		allSeries.add(name)
 		for _, r := range g.Records {
 			for _, label := range slices.Concat(labelsOf(g, r.Result), doubt.Among(r.Result.Warnings)) {
 				if rest, ok := strings.CutPrefix(label, "anarchy is not detected"); ok {
-					if !disturbed(g) { // anarchy needs a faulty replica
+					if !hasFaultsOrAttacks(g) { // anarchy needs a faulty replica
 						continue
 					}
 					label = "anarchy (more faults than XFT tolerates) is not detected" + rest
@@ -228,7 +228,7 @@ func (b *builder) labels() []string {
 				}
 				series[pattern].add(name)
 				for i, text := range found {
-					numbers[pattern][i] = append(numbers[pattern][i], numberOf(text))
+					numbers[pattern][i] = append(numbers[pattern][i], trailingNumber(text))
 				}
 			}
 		}
@@ -247,8 +247,8 @@ func (b *builder) labels() []string {
 	return out
 }
 
-// eachShares calls visit for every drawn point that has shares.
-func eachShares(f *Figure, visit func(p *Panel, s *Series, shares *Shares)) {
+// visitShares calls visit for every drawn point whose field Shares is set.
+func visitShares(f *Figure, visit func(p *Panel, s *Series, shares *Shares)) {
 	for i := range f.Panels {
 		p := &f.Panels[i]
 		for j := range p.Series {
@@ -264,8 +264,8 @@ func eachShares(f *Figure, visit func(p *Panel, s *Series, shares *Shares)) {
 // instanceNote describes, for each series of a composition, the share of requests that each instance served, as a range
 // over the points.
 func (b *builder) instanceNote(f *Figure) string {
-	names, kinds, values := newSet(), map[string]*set{}, map[[2]string][]float64{}
-	eachShares(f, func(_ *Panel, s *Series, shares *Shares) {
+	names, kinds, values := newSet(), map[string]*orderedSet{}, map[[2]string][]float64{}
+	visitShares(f, func(_ *Panel, s *Series, shares *Shares) {
 		for _, k := range shares.Instances {
 			if names.add(s.label()); kinds[s.label()] == nil {
 				kinds[s.label()] = newSet()
@@ -280,7 +280,7 @@ func (b *builder) instanceNote(f *Figure) string {
 		for _, kind := range kinds[name].list {
 			if v := values[[2]string{name, kind}]; slices.Max(v) > 0 {
 				instance := strings.Replace(upperFirst(kind), "Zlight", "ZLight", 1)
-				if b.rename(kind) == name {
+				if b.customName(kind) == name {
 					instance = name
 				}
 				served = append(served, percentSpan(v)+" by "+instance)
@@ -299,7 +299,7 @@ func (b *builder) instanceNote(f *Figure) string {
 func rejectedNote(f *Figure) string {
 	titles, values := newSet(), map[string][]float64{}
 	var all []float64
-	eachShares(f, func(p *Panel, _ *Series, shares *Shares) {
+	visitShares(f, func(p *Panel, _ *Series, shares *Shares) {
 		if shares.Rejected != nil {
 			titles.add(p.Title)
 			values[p.Title], all = append(values[p.Title], *shares.Rejected), append(all, *shares.Rejected)
@@ -317,14 +317,14 @@ func rejectedNote(f *Figure) string {
 	return text + "."
 }
 
-// omissions returns one sentence for each reason for which points are left out. It names each series once.
-func (b *builder) omissions(f *Figure) []string {
+// omittedPointNotes returns one sentence for each reason for which points are left out. It names each series once.
+func (b *builder) omittedPointNotes(f *Figure) []string {
 	reasons, lines := newSet(), map[string][]string{}
 	counts := map[omission]int{}
-	for _, o := range b.omitted {
+	for _, o := range b.omittedPoints {
 		counts[o]++
 	}
-	for _, o := range b.omitted {
+	for _, o := range b.omittedPoints {
 		n := counts[o]
 		if n == 0 {
 			continue
@@ -332,8 +332,8 @@ func (b *builder) omissions(f *Figure) []string {
 		delete(counts, o)
 		text := "all points"
 		for _, p := range f.Panels {
-			if slices.ContainsFunc(p.Series, func(s Series) bool { return s.origin() == o.series && s.Thin == o.thin && len(s.Points) > 0 }) {
-				text = count(n, "point")
+			if slices.ContainsFunc(p.Series, func(s Series) bool { return s.nameBeforeRename() == o.series && s.Thin == o.thin && len(s.Points) > 0 }) {
+				text = countWithNoun(n, "point")
 			}
 		}
 		if o.thin {
@@ -369,7 +369,7 @@ func percentSpan(shares []float64) string {
 	}) + " %"
 }
 
-func count(n int, noun string) string {
+func countWithNoun(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}

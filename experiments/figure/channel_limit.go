@@ -12,11 +12,13 @@ import (
 )
 
 const (
-	// limitLabel names the line of result.Channel.LimitTPS. Axes extend to it if it is near the data.
+	// limitLabel labels the line at result.Channel.LimitTPS. An axis is extended to that line if the data come close to
+	// the limit.
 	limitLabel = "channel limit"
 	// minLimitShare is the share of the limit that the data must reach for an axis to extend to the limit.
 	minLimitShare = 0.75
-	// limitTolerance is the ratio up to which limits are drawn as one. They vary with the mean size of the transactions.
+	// limitTolerance is the largest ratio between channel limits that are still drawn as one line. Limits differ slightly
+	// between runs, because they depend on the mean size of the transactions.
 	limitTolerance = 1.1
 )
 
@@ -36,9 +38,9 @@ func (b *builder) channelLimits() map[int]float64 {
 	return limits
 }
 
-// markLimit adds the channel's limit to a panel whose horizontal axis is the goodput, and the share of each series to
-// the caption.
-func (b *builder) markLimit(p *Panel, names []string, series map[string][]*stats.Group) {
+// addLimitMark marks the shared channel's throughput limit in a panel whose horizontal axis is the goodput, if the data
+// come close to the limit. It also notes in the caption how much of the limit each series reached.
+func (b *builder) addLimitMark(p *Panel, names []string, series map[string][]*stats.Group) {
 	limits := b.channelLimits()
 	if len(limits) != 1 {
 		return
@@ -58,9 +60,10 @@ func (b *builder) markLimit(p *Panel, names []string, series map[string][]*stats
 	}
 }
 
-// addLimit adds the channel's limit to the first panel of a facet, if its vertical axis is the rate of transactions.
+// addLimit draws the shared channel's throughput limit in panels[0], if that panel's vertical axis is a rate of
+// transactions.
 func (b *builder) addLimit(panels []Panel) {
-	if len(panels) == 0 || !b.ledger || b.f.Kind == "fault-timeline" && !b.shows("throughput") {
+	if len(panels) == 0 || !b.hasLedger || b.spec.Kind == "fault-timeline" && !b.showsPanel("throughput") {
 		return
 	}
 	isAxis := func(metric string) bool {
@@ -68,13 +71,13 @@ func (b *builder) addLimit(panels []Panel) {
 		return err == nil && m.Axis() == panels[0].Y.Label
 	}
 	if isAxis("goodput") || isAxis("throughput") || panels[0].Y.Label == answeredLabel {
-		b.guideLimit(&panels[0])
+		b.addLimitGuide(&panels[0])
 	}
 }
 
-// guideLimit adds the channel's limit to a panel whose vertical axis is the goodput. If the limit cannot be drawn in
+// addLimitGuide adds the channel's limit to a panel whose vertical axis is the goodput. If the limit cannot be drawn in
 // full, the caption states it.
-func (b *builder) guideLimit(p *Panel) {
+func (b *builder) addLimitGuide(p *Panel) {
 	limits, ys := b.channelLimits(), p.yValues()
 	if len(limits) == 0 || len(ys) == 0 {
 		return

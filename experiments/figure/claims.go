@@ -10,21 +10,22 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// selectCases reduces the groups to those that the claims of the figure check.
+// selectCases evaluates the suite's claims that the figure shows, and removes the groups that none of these claims
+// checks.
 func (b *builder) selectCases() {
-	b.cases = map[*stats.Group]stats.Case{}
-	for _, c := range b.d.Suite.ClaimsOf(&b.f) {
-		for _, x := range stats.Cases(b.d.Suite, c.Check, b.d.Groups) {
-			b.cases[x.Group] = x
+	b.claimCases = map[*stats.Group]stats.Case{}
+	for _, c := range b.data.Suite.ClaimsOf(&b.spec) {
+		for _, x := range stats.Cases(b.data.Suite, c.Check, b.data.Groups) {
+			b.claimCases[x.Group] = x
 		}
 	}
-	b.groups = slices.DeleteFunc(b.groups, func(g *stats.Group) bool { return b.cases[g].Group == nil })
+	b.groups = slices.DeleteFunc(b.groups, func(g *stats.Group) bool { return b.claimCases[g].Group == nil })
 }
 
-// claims draws the values that for_each claims check. It has one group of bars per protocol, and one series per value
-// of the axis By. The bound of the first claim is a horizontal line.
-func (b *builder) claims() ([]Panel, error) {
-	check := b.d.Suite.ClaimsOf(&b.f)[0].Check
+// plotClaims draws the values that for_each claims check. It has one group of bars per protocol, and one series per
+// value of the axis By. The bound of the first claim is a horizontal line.
+func (b *builder) plotClaims() ([]Panel, error) {
+	check := b.data.Suite.ClaimsOf(&b.spec)[0].Check
 	m, err := b.metric(strings.Replace(check.Ratio+check.Value, stats.PeakThroughput, "throughput", 1))
 	if err != nil {
 		return nil, err
@@ -46,23 +47,24 @@ func (b *builder) claims() ([]Panel, error) {
 		}
 	}
 	slices.SortStableFunc(p.Categories, func(x, y string) int {
-		return b.d.rank("protocol", withoutEdgeSuffix(x)) - b.d.rank("protocol", withoutEdgeSuffix(y))
+		return b.data.axisValueIndex("protocol", withoutEdgeSuffix(x)) -
+			b.data.axisValueIndex("protocol", withoutEdgeSuffix(y))
 	})
 	names, series := b.seriesOf(func(g *stats.Group) string { return b.seriesName(g, "protocol") }, "protocol")
-	if b.f.By == "protocol" { // the categories name the bars
+	if b.spec.By == "protocol" { // the categories name the bars
 		names, series = []string{m.Label}, map[string][]*stats.Group{m.Label: b.groups}
 	}
 	for _, name := range names {
-		s := Series{Name: name, Silent: b.f.By == "protocol"}
+		s := Series{Name: name, Silent: b.spec.By == "protocol"}
 		for _, g := range series[name] {
-			c := b.cases[g]
+			c := b.claimCases[g]
 			if math.IsNaN(c.Value) {
-				b.omit("the claim has no value there", &s)
+				b.omitPoint("the claim has no value there", &s)
 				continue
 			}
 			pt := At(float64(slices.Index(p.Categories, b.seriesName(g, "protocol"))), c.Value)
 			pt.YLo, pt.YHi, pt.N, pt.Label = c.Lo, c.Hi, len(g.Records), string(c.Verdict)
-			pt.describe(g)
+			pt.setSharesAndCaveats(g)
 			s.Points = append(s.Points, pt)
 		}
 		p.Series = append(p.Series, s)

@@ -14,7 +14,7 @@ func TestClaimsAreBarsOverProtocols(t *testing.T) {
 	const text = `{suite: x, base: {workload: {kind: open, rate: 100/s}, window: {warmup: 100ms, measure: 1s}},
 matrix: {protocol: [beta, alpha], workload.rate: [100/s, 200/s, 400/s]},
 claims: [{id: c, text: t, check: {ratio: throughput, to: {workload.rate: 400/s}, for_each: [protocol], except: [{workload.rate: 400/s}], min: 0.4}}]}`
-	records, err := record("claims", text)
+	records, err := recordSuite("claims", text)
 	require.NoError(t, err)
 	p := renderFigure(t, dataOf(t, text, records), suite.Figure{Kind: "claims", Claims: []string{"c"}, By: "workload.rate"}).Figure.Panels[0]
 	require.Equal(t, []string{"beta", "alpha"}, p.Categories)

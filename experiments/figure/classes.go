@@ -17,8 +17,8 @@ const answeredLabel = "Answered requests (ops/s)"
 // maxBins limits the number of time bins. It is exceeded only if the bins are already a day wide.
 const maxBins = 300
 
-// classes draws the answered requests of one run over time, as a stack of their classes.
-func (b *builder) classes() ([]Panel, error) {
+// plotClasses draws the answered requests of one run over time, as a stack of their classes.
+func (b *builder) plotClasses() ([]Panel, error) {
 	if len(b.groups) == 0 || len(b.groups[0].Records) == 0 {
 		return []Panel{stackClasses(nil, 0, 0, 1, 1)}, nil
 	}
@@ -30,7 +30,7 @@ func (b *builder) classes() ([]Panel, error) {
 	if len(b.groups) > 1 || len(g.Records) > 1 {
 		b.notes = append(b.notes, fmt.Sprintf("Shown is the first run of %s.", g.Label()))
 	}
-	b.leaveOut(onlyOneRun, b.groups[1:]...)
+	b.leaveOut(reasonOnlyOneRun, b.groups[1:]...)
 	b.groups = b.groups[:1]
 	if g.MostlyBackup() {
 		b.notes = append(b.notes, "The Backup served most requests.")
@@ -40,10 +40,10 @@ func (b *builder) classes() ([]Panel, error) {
 		unit = 3600
 	}
 	// Choose the bin width for the visible range.
-	if l := b.f.XMax; l != nil {
+	if l := b.spec.XMax; l != nil {
 		to = int(min(max(float64(*l)*float64(unit), 0), float64(to)))
 	}
-	if l := b.f.XMin; l != nil {
+	if l := b.spec.XMin; l != nil {
 		from = int(min(max(float64(*l)*float64(unit), 0), float64(to)))
 	}
 	var bin int

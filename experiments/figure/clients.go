@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// againstClients draws a metric against the number of clients, with an optional second metric as a thin line.
-func (b *builder) againstClients() ([]Panel, error) {
-	m, err := b.metric(orElse(b.f.Y, b.rate()))
+// plotAgainstClients draws a metric against the number of clients, with an optional second metric as a thin line.
+func (b *builder) plotAgainstClients() ([]Panel, error) {
+	m, err := b.metric(orElse(b.spec.Y, b.rateMetric()))
 	if err != nil {
 		return nil, err
 	}
@@ -24,8 +24,8 @@ func (b *builder) againstClients() ([]Panel, error) {
 	for _, name := range names {
 		slices.SortStableFunc(series[name], func(x, y *stats.Group) int { return cmp.Compare(x.Scenario.Clients, y.Scenario.Clients) })
 	}
-	p.Series, err = b.curves(names, series, m, b.f.Band, func(g *stats.Group) (stats.Summary, string) {
-		return exactly(float64(g.Scenario.Clients)), ""
+	p.Series, err = b.curves(names, series, m, b.spec.Band, func(g *stats.Group) (stats.Summary, string) {
+		return exactValue(float64(g.Scenario.Clients)), ""
 	})
 	return []Panel{p}, err
 }

@@ -12,19 +12,20 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// againstN draws a metric against n, with guides n^k.
-func (b *builder) againstN(name string, scale Scale, guides []float64) ([]Panel, error) {
+// plotAgainstN plots the named metric against the number of replicas n. For each exponent k in guides, it adds a
+// reference line that grows as n^k.
+func (b *builder) plotAgainstN(name string, scale Scale, guides []float64) ([]Panel, error) {
 	m, err := b.metric(name)
 	if err != nil {
 		return nil, err
 	}
 	p := Panel{X: Axis{Label: "Replicas n", Scale: Log2}, Y: Axis{Label: m.Axis(), Scale: scale}}
-	names, series := b.seriesOf(func(g *stats.Group) string { return strconv.Itoa(validators(g)) }, "n", "f")
+	names, series := b.seriesOf(func(g *stats.Group) string { return strconv.Itoa(validatorCount(g)) }, "n", "f")
 	for _, gs := range series {
-		sort.SliceStable(gs, func(i, j int) bool { return validators(gs[i]) < validators(gs[j]) })
+		sort.SliceStable(gs, func(i, j int) bool { return validatorCount(gs[i]) < validatorCount(gs[j]) })
 	}
-	p.Series, err = b.curves(names, series, m, b.f.Band, func(g *stats.Group) (stats.Summary, string) {
-		return exactly(float64(validators(g))), ""
+	p.Series, err = b.curves(names, series, m, b.spec.Band, func(g *stats.Group) (stats.Summary, string) {
+		return exactValue(float64(validatorCount(g))), ""
 	})
 	if err != nil {
 		return nil, err
@@ -52,24 +53,24 @@ func (b *builder) againstN(name string, scale Scale, guides []float64) ([]Panel,
 	return []Panel{p}, nil
 }
 
-// bars draws a metric by the axis By, relative to its first value, with the interval of the ratio. Absolute
-// values belong in a table.
-func (b *builder) bars() ([]Panel, error) {
-	m, err := b.metric(orElse(b.f.Y, b.rate()))
+// plotBars plots a metric as bars, with one category for each value of the suite axis Figure.By. Each bar shows the
+// ratio to the first category, with its confidence interval. Absolute values belong in a table.
+func (b *builder) plotBars() ([]Panel, error) {
+	m, err := b.metric(orElse(b.spec.Y, b.rateMetric()))
 	if err != nil {
 		return nil, err
 	}
 	var categories []string
 	cell := map[string]map[string]*stats.Group{}
-	category := func(g *stats.Group) string { return b.seriesName(g, b.f.By) }
+	category := func(g *stats.Group) string { return b.seriesName(g, b.spec.By) }
 	rank := map[string]int{}
 	for _, g := range b.groups {
 		if c := category(g); cell[c] == nil {
 			cell[c] = map[string]*stats.Group{}
-			categories, rank[c] = append(categories, c), b.d.rank(b.f.By, g.Value(b.f.By))
+			categories, rank[c] = append(categories, c), b.data.axisValueIndex(b.spec.By, g.Value(b.spec.By))
 		}
 	}
-	names, series := b.seriesOf(category, b.f.By)
+	names, series := b.seriesOf(category, b.spec.By)
 	for _, name := range names {
 		for _, g := range series[name] {
 			c := category(g)
@@ -85,12 +86,12 @@ func (b *builder) bars() ([]Panel, error) {
 	one := 1.0
 	p := Panel{Y: Axis{Label: m.Label + " relative to baseline", FromZero: true}, Reference: &one}
 	// The common prefix of all categories becomes the axis label.
-	axis := strings.TrimSuffix(suite.ValueName(b.f.By, ""), " = ")
+	axis := strings.TrimSuffix(suite.ValueName(b.spec.By, ""), " = ")
 	for _, c := range categories {
 		p.Categories = append(p.Categories, strings.TrimPrefix(c, axis+" = "))
 	}
 	if axis != "" {
-		p.X.Label = axisTitle(b.f.By)
+		p.X.Label = axisTitle(b.spec.By)
 	}
 	if len(categories) > 0 {
 		p.Y.Label = m.Label + " relative to " + p.Categories[0]
@@ -109,7 +110,7 @@ func (b *builder) bars() ([]Panel, error) {
 					continue
 				}
 				if anyCensored(g, m) || anyCensored(base, m) {
-					b.omit(timedOut, &s)
+					b.omitPoint(reasonTimedOut, &s)
 					continue
 				}
 				r := stats.Ratio(g.BySeed(m), base.BySeed(m))
@@ -118,7 +119,7 @@ func (b *builder) bars() ([]Panel, error) {
 					pt.YLo, pt.YHi = r.Lo, r.Hi
 				}
 				pt.Label = stats.Cell(stats.Summarise(g.Values(m))) + " " + m.Unit
-				pt.describe(g)
+				pt.setSharesAndCaveats(g)
 				s.Points = append(s.Points, pt)
 			}
 		}
@@ -127,8 +128,8 @@ func (b *builder) bars() ([]Panel, error) {
 	return []Panel{p}, nil
 }
 
-// validators returns n, or the validators of all ledgers of a federation.
-func validators(g *stats.Group) int {
+// validatorCount returns the number of replicas, summed over all ledgers in a federation.
+func validatorCount(g *stats.Group) int {
 	if g.Scenario.Federation != nil {
 		return g.Records[0].Result.Federation.Validators
 	}

@@ -28,8 +28,9 @@ type sampledRun struct {
 	answered, accepted, backup, slowestMS float64
 }
 
-// sample draws the requests of a run, during which a composition switches at random, and records them.
-func sample(t *testing.T, rng *rand.Rand, c *suite.Cell) (*result.Result, sampledRun) {
+// sampleRun generates a run with random requests and random instance switches. It returns the recorded result, and
+// reference values counted directly from the requests.
+func sampleRun(t *testing.T, rng *rand.Rand, c *suite.Cell) (*result.Result, sampledRun) {
 	recorder, err := result.NewRecorder(result.RecorderConfig{End: time.Second, Timeout: 100 * time.Millisecond})
 	require.NoError(t, err)
 	raw, served, instance := sampledRun{cell: c}, make(shares.Counts, 2), uint64(1)
@@ -68,7 +69,7 @@ func eachIncompleteSweep(t *testing.T, text string, check func(d *Data, records 
 		var records []*store.Record
 		var usable []sampledRun
 		for _, c := range cells {
-			r, raw := sample(t, rng, c)
+			r, raw := sampleRun(t, rng, c)
 			state := result.OK
 			switch rng.IntN(7 + int(seed)) {
 			case 0:
@@ -101,7 +102,8 @@ func referenceMedian(values []float64) float64 {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// referencePeaks applies the documented definition. It returns one value for each run that ties for the highest rate.
+// referencePeaks computes the peak by its documented definition. It returns one value for each run that ties for the
+// highest rate.
 func referencePeaks(runs []sampledRun, rate func(sampledRun) float64) (peaks []float64) {
 	for _, top := range runs {
 		if rate(top) == 0 || slices.ContainsFunc(runs, func(r sampledRun) bool { return rate(r) > rate(top) }) {
@@ -151,7 +153,7 @@ claims: [{id: capacity, text: enough, check: {value: peak_tput, where: {protocol
 		require.Regexp(t, fmt.Sprintf("100 ops/s: Quorum (%.0f|%.0f) %%", peak-0.1, peak+0.1), caption)
 
 		capacities := referencePeaks(usable, func(r sampledRun) float64 {
-			if r.slowestMS > 40 { // the p99 of fewer than 100 requests
+			if r.slowestMS > 40 { // with fewer than 100 requests, the p99 is the maximum
 				return 0
 			}
 			return r.answered
@@ -216,7 +218,7 @@ runs:
 			}
 			fig, err := Build(d, f)
 			require.NoError(t, err)
-			fig = fig.clean()
+			fig = fig.drawableCopy()
 			shown := fmt.Sprint(fig.Caption, fig.Notes)
 			for _, p := range fig.Panels {
 				for _, s := range p.Series {

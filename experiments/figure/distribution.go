@@ -13,9 +13,9 @@ import (
 // maxVertices limits the points of a distribution's line: 2000 points would make a file of 170 kB.
 const maxVertices = 400
 
-// distribution draws the share of requests below (or, for the tail, above) each latency. The line merges all runs of a
-// configuration, and the band spans the lowest to the highest run.
-func (b *builder) distribution(tail bool) ([]Panel, error) {
+// plotDistribution draws the share of requests below (or, for the tail, above) each latency. The line merges all runs
+// of a configuration, and the band spans the lowest to the highest run.
+func (b *builder) plotDistribution(tail bool) ([]Panel, error) {
 	p := Panel{X: Axis{Label: "Latency (ms)", Scale: Log}, Y: Axis{Label: "Share of requests", FromZero: true}}
 	if tail {
 		p.Y = Axis{Label: "Share of requests above", Scale: Log}
@@ -41,11 +41,11 @@ func (b *builder) distribution(tail bool) ([]Panel, error) {
 		s.Band = len(hs) > 1
 		banded, truncated = banded || s.Band, truncated || lost > 0
 		setBand(s.Points, hs, tail)
-		s.describe(series[name][0])
+		s.setSharesAndCaveats(series[name][0])
 		if lost > 0 && len(s.Points) == 0 {
-			b.omit(timedOut, &s)
+			b.omitPoint(reasonTimedOut, &s)
 		} else if len(s.Points) == 0 {
-			b.leaveOut(notMeasured, series[name]...)
+			b.leaveOut(reasonNotMeasured, series[name]...)
 		}
 		p.Series = append(p.Series, s)
 	}
@@ -58,7 +58,8 @@ func (b *builder) distribution(tail bool) ([]Panel, error) {
 	return []Panel{p}, nil
 }
 
-// distributionPoints leaves out the censored requests, which are the highest values of the histogram.
+// distributionPoints returns the points of a latency distribution. It omits the censored (unanswered) requests, which
+// are the highest values of the histogram.
 func distributionPoints(h *hdrhistogram.Histogram, censored int64, tail bool) []Point {
 	if h == nil || h.TotalCount() == 0 {
 		return nil

@@ -59,7 +59,8 @@ func (b *builder) attackShades(groups []*stats.Group) (shades []Shade) {
 	return shades
 }
 
-// optionSeconds returns a duration among the options of an attack, or 0 if it has none of that name.
+// optionSeconds returns the attack's duration option of the given name in seconds, or 0 if the attack has no such
+// option.
 func optionSeconds(a scenario.Adversary, name string) float64 {
 	var d strict.Duration
 	if d.ParseScalar(a.Options.Set[name]) != nil {

@@ -21,7 +21,7 @@ var (
 	hatchGrey = color.RGBA{0x70, 0x70, 0x70, 0xFF}
 )
 
-func (s Style) text(scale float64) text.Style {
+func (s Style) textStyle(scale float64) text.Style {
 	return text.Style{
 		Color:   color.Black,
 		Font:    font.Font{Typeface: "Liberation", Variant: "Sans", Size: s.Font * vg.Length(scale)},
@@ -31,23 +31,24 @@ func (s Style) text(scale float64) text.Style {
 
 // panelPainter draws everything between the axes of one panel.
 type panelPainter struct {
-	p      *Panel
-	style  Style
-	looks  looks
-	first  bool // this is the top panel of a stack, which labels the shades
-	texts  []annotation
-	shifts map[*Point]vg.Length // see tieShifts
+	panel        *Panel
+	style        Style
+	seriesStyles seriesStyles
+	isTopPanel   bool // this is the top panel of a stack, which labels the shades
+	texts        []annotation
+	shifts       map[*Point]vg.Length // see tieShifts
 }
 
-// within is c.Contains with a tolerance, so that rounding does not hide a point at the end of an axis.
-func within(c *draw.Canvas, p vg.Point) bool {
+// isInCanvas is like c.Contains, but allows a small tolerance, so that rounding does not hide a point at the end of an
+// axis.
+func isInCanvas(c *draw.Canvas, p vg.Point) bool {
 	const slack = 1e-6
 	return p.X >= c.Min.X-slack && p.X <= c.Max.X+slack && p.Y >= c.Min.Y-slack && p.Y <= c.Max.Y+slack
 }
 
-// background draws the layers beneath the axes: shades, grid, guides, bands and bars. The figure must have passed
-// through Figure.clean.
-func (d *panelPainter) background(c draw.Canvas, plt *plot.Plot) {
+// drawBackground draws the layers beneath the axes: shades, grid, guides, bands and bars. The figure must be a result
+// of Figure.drawableCopy.
+func (d *panelPainter) drawBackground(c draw.Canvas, plt *plot.Plot) {
 	tx, ty := plt.Transforms(&c)
 	at := func(x, y float64) vg.Point { return vg.Point{X: tx(x), Y: ty(y)} }
 	clampX := func(x vg.Length) vg.Length { return min(max(x, c.Min.X), c.Max.X) }
@@ -55,72 +56,73 @@ func (d *panelPainter) background(c draw.Canvas, plt *plot.Plot) {
 
 	for _, hatched := range []bool{false, true} {
 		top := c.Max.Y
-		if hatched && d.first { // stay below the labels of the solid shades
+		if hatched && d.isTopPanel { // stay below the labels of the solid shades
 			top -= d.style.Font * 1.2
 		}
-		for _, s := range d.p.Shades {
+		for _, s := range d.panel.Shades {
 			if s.Hatched == hatched {
-				d.shade(&c, hatched, clampX(tx(s.From)), clampX(tx(s.To)), c.Min.Y, top)
+				d.drawShade(&c, hatched, clampX(tx(s.From)), clampX(tx(s.To)), c.Min.Y, top)
 			}
 		}
 	}
 	grid := draw.LineStyle{Color: gridGrey, Width: d.style.Line * 0.5}
 	for _, t := range plt.Y.Tick.Marker.Ticks(plt.Y.Min, plt.Y.Max) {
-		if y := ty(t.Value); t.Label != "" && len(d.p.Rows) == 0 && y >= c.Min.Y && y <= c.Max.Y {
+		if y := ty(t.Value); t.Label != "" && len(d.panel.Rows) == 0 && y >= c.Min.Y && y <= c.Max.Y {
 			c.StrokeLine2(grid, c.Min.X, y, c.Max.X, y)
 		}
 	}
-	if d.p.Reference != nil {
-		c.StrokeLine2(thin, c.Min.X, ty(*d.p.Reference), c.Max.X, ty(*d.p.Reference))
+	if d.panel.Reference != nil {
+		c.StrokeLine2(thin, c.Min.X, ty(*d.panel.Reference), c.Max.X, ty(*d.panel.Reference))
 	}
 	top := c.Max.Y
-	if d.first && slices.ContainsFunc(d.p.Shades, func(s Shade) bool { return s.Label != "" }) {
+	if d.isTopPanel && slices.ContainsFunc(d.panel.Shades, func(s Shade) bool { return s.Label != "" }) {
 		top -= d.style.Font * 1.2 // below the labels of the shades
 	}
-	for _, m := range d.p.Marks {
+	for _, m := range d.panel.Marks {
 		x := tx(m.X)
 		if x < c.Min.X || x > c.Max.X {
 			continue
 		}
 		c.StrokeLine2(draw.LineStyle{Color: grey, Width: d.style.Line * 0.6, Dashes: []vg.Length{2, 2}}, x, c.Min.Y, x, top)
 	}
-	for _, g := range d.p.Guides {
-		d.guide(&c, g, at)
+	for _, g := range d.panel.Guides {
+		d.drawGuide(&c, g, at)
 	}
-	for i := range d.p.Series {
-		if d.p.Series[i].Band {
-			d.band(&c, &d.p.Series[i], at)
+	for i := range d.panel.Series {
+		if d.panel.Series[i].Band {
+			d.drawBand(&c, &d.panel.Series[i], at)
 		}
 	}
-	if len(d.p.Categories) > 0 {
-		d.bars(&c, at)
-	} else if len(d.p.Rows) > 0 {
-		d.rows(&c, at)
+	if len(d.panel.Categories) > 0 {
+		d.drawBars(&c, at)
+	} else if len(d.panel.Rows) > 0 {
+		d.drawRows(&c, at)
 	}
 }
 
-// foreground draws lines, points and labels.
-func (d *panelPainter) foreground(c draw.Canvas, plt *plot.Plot) {
+// drawForeground draws lines, points and labels.
+func (d *panelPainter) drawForeground(c draw.Canvas, plt *plot.Plot) {
 	tx, ty := plt.Transforms(&c)
 	at := func(x, y float64) vg.Point { return vg.Point{X: tx(x), Y: ty(y)} }
-	if len(d.p.Categories)+len(d.p.Rows) > 0 {
+	if len(d.panel.Categories)+len(d.panel.Rows) > 0 {
 		d.labelGuides(&c, nil, at)
 		return
 	}
-	for _, s := range d.p.Series {
-		d.line(&c, &s, at)
+	for _, s := range d.panel.Series {
+		d.drawLine(&c, &s, at)
 	}
 	d.shifts = d.tieShifts(at)
-	// Points with a caveat are drawn last, because a line that the Backup served often coincides with PBFT's line.
+	// Draw the points with a caveat last, so that they stay visible. A composition that runs on its Backup instance often
+	// has the same curve as PBFT.
 	for _, marked := range []bool{false, true} {
-		for _, s := range d.p.Series {
-			d.points(&c, &s, at, marked)
+		for _, s := range d.panel.Series {
+			d.drawPoints(&c, &s, at, marked)
 		}
 	}
-	d.labels(&c, at)
+	d.drawLabels(&c, at)
 }
 
-func (d *panelPainter) guide(c *draw.Canvas, g Guide, at func(x, y float64) vg.Point) {
+func (d *panelPainter) drawGuide(c *draw.Canvas, g Guide, at func(x, y float64) vg.Point) {
 	line := draw.LineStyle{Color: grey, Width: d.style.Line * 0.6, Dashes: []vg.Length{1.5, 1.5}}
 	c.StrokeLines(line, c.ClipLinesXY(g.path(at))...)
 }
@@ -146,7 +148,7 @@ func (s *Series) segments() [][]Point {
 	return out
 }
 
-func (d *panelPainter) band(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point) {
+func (d *panelPainter) drawBand(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point) {
 	for _, run := range s.segments() {
 		if len(run) < 2 {
 			continue
@@ -161,27 +163,27 @@ func (d *panelPainter) band(c *draw.Canvas, s *Series, at func(x, y float64) vg.
 		}
 		if pts := c.ClipPolygonXY(upper); len(pts) > 2 {
 			strength := 0.22
-			if d.p.Stacked {
+			if d.panel.Stacked {
 				strength = 0.75
 			}
-			c.FillPolygon(lighter(d.looks[s.Name].colour, strength), pts)
+			c.FillPolygon(lighten(d.seriesStyles[s.Name].colour, strength), pts)
 		}
 	}
 }
 
-func (d *panelPainter) line(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point) {
+func (d *panelPainter) drawLine(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point) {
 	if !s.Line && !s.Steps || len(s.Points) < 2 {
 		return
 	}
-	l := d.looks[s.Name]
-	sty := draw.LineStyle{Color: l.colour, Width: d.style.Line, Dashes: scaled(l.dash, d.style.Line)}
+	l := d.seriesStyles[s.Name]
+	sty := draw.LineStyle{Color: l.colour, Width: d.style.Line, Dashes: scaleDashes(l.dash, d.style.Line)}
 	if s.Silent { // this is the only line, and dashes would look like gaps
 		sty.Dashes = nil
 	}
 	if s.Thin {
 		sty.Width *= 0.5
-		sty.Color = lighter(l.colour, 0.65)
-		sty.Dashes = scaled(l.dash, d.style.Line*0.7) // in greyscale, the dashes identify the series
+		sty.Color = lighten(l.colour, 0.65)
+		sty.Dashes = scaleDashes(l.dash, d.style.Line*0.7) // in greyscale, the dashes identify the series
 	}
 	for _, run := range s.segments() {
 		var pts []vg.Point
@@ -201,7 +203,7 @@ func (d *panelPainter) line(c *draw.Canvas, s *Series, at func(x, y float64) vg.
 	}
 }
 
-func scaled(d []vg.Length, by vg.Length) []vg.Length {
+func scaleDashes(d []vg.Length, by vg.Length) []vg.Length {
 	out := make([]vg.Length, len(d))
 	for i := range d {
 		out[i] = d[i] * by
@@ -209,18 +211,18 @@ func scaled(d []vg.Length, by vg.Length) []vg.Length {
 	return out
 }
 
-func (d *panelPainter) points(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point, marked bool) {
-	l := d.looks[s.Name]
+func (d *panelPainter) drawPoints(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point, marked bool) {
+	l := d.seriesStyles[s.Name]
 	bar := draw.LineStyle{Color: l.colour, Width: d.style.Line * 0.7}
 	stride, seen := (len(s.Points)+maxLineMarks-1)/maxLineMarks, 0
 	for i, p := range s.Points {
 		v, shift := at(p.X, p.Y), vg.Point{X: d.shifts[&s.Points[i]]}
-		if !within(c, v) || p.marked() != marked {
+		if !isInCanvas(c, v) || p.hasCaveat() != marked {
 			continue
 		}
 		if !s.Band && !s.Thin {
-			d.whiskers(c, bar, at(p.X, p.YLo).Add(shift), at(p.X, p.YHi).Add(shift), true)
-			d.whiskers(c, bar, at(p.XLo, p.Y), at(p.XHi, p.Y), false)
+			d.drawWhiskers(c, bar, at(p.X, p.YLo).Add(shift), at(p.X, p.YHi).Add(shift), true)
+			d.drawWhiskers(c, bar, at(p.XLo, p.Y), at(p.XHi, p.Y), false)
 		}
 		if s.Markers || marked && seen%stride == 0 {
 			d.style.drawPoint(c, l, v.Add(shift), &p)
@@ -228,12 +230,12 @@ func (d *panelPainter) points(c *draw.Canvas, s *Series, at func(x, y float64) v
 		seen++
 	}
 	// A line with a single point needs a marker to be visible.
-	if !s.Markers && len(s.Points) == 1 && !marked && !s.Points[0].marked() {
+	if !s.Markers && len(s.Points) == 1 && !marked && !s.Points[0].hasCaveat() {
 		drawMarker(c, l.marker, at(s.Points[0].X, s.Points[0].Y), d.style.Marker, l.colour, d.style.Line*0.8, false)
 	}
 }
 
-func (d *panelPainter) whiskers(c *draw.Canvas, sty draw.LineStyle, a, b vg.Point, vertical bool) {
+func (d *panelPainter) drawWhiskers(c *draw.Canvas, sty draw.LineStyle, a, b vg.Point, vertical bool) {
 	a = vg.Point{X: min(max(a.X, c.Min.X), c.Max.X), Y: min(max(a.Y, c.Min.Y), c.Max.Y)}
 	b = vg.Point{X: min(max(b.X, c.Min.X), c.Max.X), Y: min(max(b.Y, c.Min.Y), c.Max.Y)}
 	if math.Abs(float64(a.X-b.X)) < 0.05 && math.Abs(float64(a.Y-b.Y)) < 0.05 {
@@ -250,49 +252,49 @@ func (d *panelPainter) whiskers(c *draw.Canvas, sty draw.LineStyle, a, b vg.Poin
 	}
 }
 
-func (d *panelPainter) bars(c *draw.Canvas, at func(x, y float64) vg.Point) {
-	n := len(d.p.Series)
+func (d *panelPainter) drawBars(c *draw.Canvas, at func(x, y float64) vg.Point) {
+	n := len(d.panel.Series)
 	slot := float64(at(1, 0).X - at(0, 0).X)
 	width := vg.Length(slot * 0.76 / float64(max(n, 1)))
-	if d.p.Stacked {
+	if d.panel.Stacked {
 		width = vg.Length(slot * 0.6)
 	}
 	zero := min(max(at(0, 0).Y, c.Min.Y), c.Max.Y)
-	for i := range d.p.Series {
-		s := &d.p.Series[i]
-		l := d.looks[s.Name]
+	for i := range d.panel.Series {
+		s := &d.panel.Series[i]
+		l := d.seriesStyles[s.Name]
 		for _, p := range s.Points {
 			v := at(p.X, p.Y)
 			x0 := v.X - vg.Length(n)*width/2 + vg.Length(i)*width
-			if d.p.Stacked {
+			if d.panel.Stacked {
 				x0 = v.X - width/2
 				zero = min(max(at(0, p.YLo).Y, c.Min.Y), c.Max.Y)
 			}
 			x1 := x0 + width*0.94
 			y := min(max(v.Y, c.Min.Y), c.Max.Y)
 			box := []vg.Point{{X: x0, Y: zero}, {X: x1, Y: zero}, {X: x1, Y: y}, {X: x0, Y: y}}
-			fill := lighter(l.colour, 0.75)
+			fill := lighten(l.colour, 0.75)
 			if p.Hollow {
 				fill = color.RGBA{0xFF, 0xFF, 0xFF, 0xFF}
 			}
 			c.FillPolygon(fill, box)
 			if n > 1 {
-				d.hatch(c, l.marker, x0, x1, min(zero, y), max(zero, y))
+				d.drawHatching(c, l.marker, x0, x1, min(zero, y), max(zero, y))
 			}
 			c.StrokeLines(draw.LineStyle{Color: l.colour, Width: d.style.Line * 0.7}, append(box, box[0]))
 			mid := (x0 + x1) / 2
-			if !d.p.Stacked {
-				d.whiskers(c, draw.LineStyle{Color: color.Black, Width: d.style.Line * 0.7}, vg.Point{X: mid, Y: at(0, p.YLo).Y}, vg.Point{X: mid, Y: at(0, p.YHi).Y}, true)
+			if !d.panel.Stacked {
+				d.drawWhiskers(c, draw.LineStyle{Color: color.Black, Width: d.style.Line * 0.7}, vg.Point{X: mid, Y: at(0, p.YLo).Y}, vg.Point{X: mid, Y: at(0, p.YHi).Y}, true)
 			}
-			if p.marked() {
-				d.style.drawPoint(c, caveatLook, vg.Point{X: mid, Y: min(max(y, at(0, p.YHi).Y), c.Max.Y) + 2.2*d.style.Marker}, &p)
+			if p.hasCaveat() {
+				d.style.drawPoint(c, caveatStyle, vg.Point{X: mid, Y: min(max(y, at(0, p.YHi).Y), c.Max.Y) + 2.2*d.style.Marker}, &p)
 			}
 		}
 	}
 }
 
-// hatch draws the pattern that distinguishes the bars of a series in greyscale. Kind 0 has no pattern.
-func (d *panelPainter) hatch(c *draw.Canvas, kind int, x0, x1, y0, y1 vg.Length) {
+// drawHatching draws the pattern that distinguishes the bars of a series in greyscale. Kind 0 has no pattern.
+func (d *panelPainter) drawHatching(c *draw.Canvas, kind int, x0, x1, y0, y1 vg.Length) {
 	if kind == 0 || y1 <= y0 {
 		return
 	}
@@ -301,9 +303,9 @@ func (d *panelPainter) hatch(c *draw.Canvas, kind int, x0, x1, y0, y1 vg.Length)
 	for _, direction := range hatches[kind%len(hatches)] {
 		switch direction {
 		case '/':
-			diagonals(c, sty, gap, x0, x1, y0, y1, false)
+			drawDiagonals(c, sty, gap, x0, x1, y0, y1, false)
 		case '\\':
-			diagonals(c, sty, gap, x0, x1, y0, y1, true)
+			drawDiagonals(c, sty, gap, x0, x1, y0, y1, true)
 		case '-':
 			for y := y0 + gap; y < y1; y += gap {
 				c.StrokeLine2(sty, x0, y, x1, y)
@@ -316,11 +318,11 @@ func (d *panelPainter) hatch(c *draw.Canvas, kind int, x0, x1, y0, y1 vg.Length)
 	}
 }
 
-// hatches are the directions of the lines on bars, by marker.
+// hatches maps the marker index of a series to the directions of the hatching lines on its bars.
 var hatches = [...]string{"", "/", "-", "\\", "|", "/\\", "-|", "/-", "\\|", "/|", "\\-", "/\\-"}
 
-// diagonals fills a rectangle with rising lines, or falling ones.
-func diagonals(c *draw.Canvas, sty draw.LineStyle, gap, x0, x1, y0, y1 vg.Length, falling bool) {
+// drawDiagonals fills a rectangle with diagonal lines. The lines rise to the right unless the parameter falling is set.
+func drawDiagonals(c *draw.Canvas, sty draw.LineStyle, gap, x0, x1, y0, y1 vg.Length, falling bool) {
 	height := y1 - y0
 	for x := x0 - height; x < x1; x += gap {
 		a, b := vg.Point{X: x, Y: y0}, vg.Point{X: x + height, Y: y1}
@@ -341,14 +343,14 @@ func diagonals(c *draw.Canvas, sty draw.LineStyle, gap, x0, x1, y0, y1 vg.Length
 	}
 }
 
-// shade marks an interval. A hatched interval gets edges, so that it is visible even if very short.
-func (d *panelPainter) shade(c *draw.Canvas, hatched bool, x0, x1, y0, y1 vg.Length) {
+// drawShade marks an interval. A hatched interval gets edges, so that it is visible even if very short.
+func (d *panelPainter) drawShade(c *draw.Canvas, hatched bool, x0, x1, y0, y1 vg.Length) {
 	if !hatched {
 		c.FillPolygon(shadeGrey, []vg.Point{{X: x0, Y: y0}, {X: x1, Y: y0}, {X: x1, Y: y1}, {X: x0, Y: y1}})
 		return
 	}
 	sty := draw.LineStyle{Color: hatchGrey, Width: d.style.Line * 0.4}
-	diagonals(c, sty, d.style.Font*0.6, x0, x1, y0, y1, false)
+	drawDiagonals(c, sty, d.style.Font*0.6, x0, x1, y0, y1, false)
 	c.StrokeLine2(sty, x0, y0, x0, y1)
 	c.StrokeLine2(sty, x1, y0, x1, y1)
 }

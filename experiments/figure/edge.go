@@ -10,10 +10,11 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// seriesName returns seriesValue, with the suffix "(edge)" if that option is on and the axis names protocols.
+// seriesName returns the name of a group's series. The name gets the suffix "(edge)" if the group enables the "edge"
+// option and the series stand for protocols or variants.
 func (b *builder) seriesName(g *stats.Group, by string) string {
 	marked := g.Scenario.Edge() && (by == "protocol" || by == suite.Variant)
-	if b.f.Kind == "bars" { // the suffix must not separate a bar from its baseline
+	if b.spec.Kind == "bars" { // the suffix must not separate a bar from its baseline
 		marked = marked && !slices.ContainsFunc(b.groups, func(o *stats.Group) bool {
 			return !o.Scenario.Edge() && o.Value(by) == g.Value(by)
 		})
@@ -27,15 +28,17 @@ func withoutEdgeSuffix(name string) string {
 	return plain
 }
 
-// edgeMarkerOffset maps the marker indexes of the five main protocols to distinct ones for their edge variants.
+// edgeMarkerOffset is added to a protocol's marker index to get the marker of its edge variant. With this offset, the
+// five main protocols and their variants all have distinct markers.
 const edgeMarkerOffset = 6
 
-// takeEdge returns the look of a series with the option edge: the colour of the published protocol, another marker, and
-// a solid line unless the published protocol has one.
-func (a allocator) takeEdge(published look) look {
-	k := look{colour: published.colour, marker: (published.marker + edgeMarkerOffset) % len(markers)}
+// allocateEdgeStyle returns the style for a protocol's edge variant, given the style of the published protocol. The
+// variant has the same colour and another marker. Its line is dashed if the published protocol's line is solid, and
+// solid otherwise.
+func (a styleAllocator) allocateEdgeStyle(published seriesStyle) seriesStyle {
+	k := seriesStyle{colour: published.colour, marker: (published.marker + edgeMarkerOffset) % len(markers)}
 	if a.markers[k.marker] {
-		k.marker = a.spare().marker
+		k.marker = a.spareStyle().marker
 	}
 	a.markers[k.marker] = true
 	if published.dash == nil {

@@ -10,14 +10,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// faultModels names the protocols with weaker fault models, which need fewer replicas and messages.
-func (b *builder) faultModels() string {
-	if b.d.Catalog == nil {
+// faultModelNote names the protocols with weaker fault models, which need fewer replicas and messages.
+func (b *builder) faultModelNote() string {
+	if b.data.Catalog == nil {
 		return ""
 	}
-	names := map[protocols.FaultModel]*set{}
+	names := map[protocols.FaultModel]*orderedSet{}
 	for _, g := range b.groups {
-		if e, _, err := b.d.Catalog.Select(g.Scenario.Selection()); err == nil {
+		if e, _, err := b.data.Catalog.Select(g.Scenario.Selection()); err == nil {
 			if names[e.FaultModel] == nil {
 				names[e.FaultModel] = newSet()
 			}
@@ -40,13 +40,13 @@ func (b *builder) faultModels() string {
 	return "Fault models differ: " + strings.Join(parts, "; ") + "."
 }
 
-// toleratedFaults lists each protocol's f, for the largest n at which the protocols have different values of f.
-func (b *builder) toleratedFaults() string {
-	names := map[int]map[int]*set{} // by n and f
+// toleratedFaultsNote lists each protocol's f, for the largest n at which the protocols have different values of f.
+func (b *builder) toleratedFaultsNote() string {
+	names := map[int]map[int]*orderedSet{} // by n and f
 	for _, g := range b.groups {
 		n, f := g.Scenario.N, g.Scenario.F
 		if names[n] == nil {
-			names[n] = map[int]*set{}
+			names[n] = map[int]*orderedSet{}
 		}
 		if names[n][f] == nil {
 			names[n][f] = newSet()

@@ -39,14 +39,14 @@ type Figure struct {
 	// Columns is the preferred number of columns of the grid; 0 lets the size of the figure decide.
 	Columns int `json:"columns,omitempty"`
 
-	// Title and Remarks are the sentences of the caption, for pages that print common remarks of several
-	// figures once.
+	// Title and Remarks hold the sentences of the caption separately, so that a page can print a remark only once if
+	// several figures share it.
 	Title   string   `json:"-"`
 	Remarks []string `json:"-"`
 
 	colours map[string]color.RGBA // the series colours that the suite file sets
-	// thinLines is the legend's entry for thin lines, if they have one.
-	thinLines string
+	// thinLineLabel is the legend's entry for thin lines, if they have one.
+	thinLineLabel string
 }
 
 // Empty reports whether the figure has no points.
@@ -129,8 +129,8 @@ type Series struct {
 	originalName string // the name before any renaming by the suite; may be empty if unchanged
 }
 
-// origin returns the name of the series before any renaming.
-func (s *Series) origin() string { return orElse(s.originalName, s.Name) }
+// nameBeforeRename returns the name of the series before any renaming.
+func (s *Series) nameBeforeRename() string { return orElse(s.originalName, s.Name) }
 
 // Point is one point with the bounds of its uncertainty; bounds that are equal
 // to the value are not drawn.
@@ -146,7 +146,7 @@ type Point struct {
 	MostlyBackup bool `json:",omitempty"`
 	// GeneratorLimited marks a point that shows a limit of the load generator and not of the protocol.
 	GeneratorLimited bool `json:",omitempty"`
-	// LowerBound marks a peak whose curve was still rising at the highest load.
+	// LowerBound marks a peak whose curve was still rising at the highest load, so the true peak may be higher.
 	LowerBound bool `json:",omitempty"`
 	// Undeployable and Unvalidated reflect the fields of the same name in result.Shape.
 	Undeployable bool `json:",omitempty"`
@@ -169,7 +169,7 @@ type InstanceShare struct {
 	Share float64
 }
 
-// At is a point without uncertainty.
+// At returns a point without error bars.
 func At(x, y float64) Point { return Point{X: x, Y: y, XLo: x, XHi: x, YLo: y, YHi: y, N: 1} }
 
 // Guide is a thin grey line with a label at its end, for example O(n^2).
@@ -237,22 +237,22 @@ func FindStyle(name string) (Style, error) {
 	return Style{}, fmt.Errorf("unknown style %q; allowed: %v", name, StyleNames())
 }
 
-func finite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
+func isFinite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
 
 // maxDrawable is the largest magnitude that is drawn. Larger values break the floating-point arithmetic of the axes.
 const maxDrawable = 1e150
 
-// usable reports whether a value can be shown on a scale.
-func (s Scale) usable(v float64) bool {
-	if !finite(v) || math.Abs(v) > maxDrawable {
+// canShow reports whether a value can be shown on a scale.
+func (s Scale) canShow(v float64) bool {
+	if !isFinite(v) || math.Abs(v) > maxDrawable {
 		return false
 	}
 	return s == Linear || s == "" || v > 1/maxDrawable
 }
 
-// clean returns the figure without the parts that its axes cannot show, and with notes about them. The result
-// is safe to draw, and equal to the content of the CSV.
-func (f *Figure) clean() *Figure {
+// drawableCopy returns a copy of the figure without the values that its axes cannot show, and adds notes on the removed
+// values. The copy is safe to draw, and has the same points as the CSV.
+func (f *Figure) drawableCopy() *Figure {
 	out := *f
 	out.Panels = make([]Panel, len(f.Panels))
 	out.Notes = append([]string(nil), f.Notes...)
@@ -287,7 +287,7 @@ func (f *Figure) clean() *Figure {
 					}
 					continue
 				}
-				if !p.X.Scale.usable(pt.X) || !p.Y.Scale.usable(pt.Y) || len(p.Categories) > 0 && (pt.X < 0 || int(pt.X) >= len(p.Categories)) {
+				if !p.X.Scale.canShow(pt.X) || !p.Y.Scale.canShow(pt.Y) || len(p.Categories) > 0 && (pt.X < 0 || int(pt.X) >= len(p.Categories)) {
 					dropped++
 					unplaced.add(s.label())
 					continue
@@ -298,10 +298,10 @@ func (f *Figure) clean() *Figure {
 					scale Scale
 					sign  float64
 				}{{&pt.XLo, pt.X, p.X.Scale, -1}, {&pt.XHi, pt.X, p.X.Scale, 1}, {&pt.YLo, pt.Y, p.Y.Scale, -1}, {&pt.YHi, pt.Y, p.Y.Scale, 1}} {
-					if !finite(*b.v) || (*b.v-b.at)*b.sign < 0 {
+					if !isFinite(*b.v) || (*b.v-b.at)*b.sign < 0 {
 						*b.v = b.at
 					}
-					if !b.scale.usable(*b.v) {
+					if !b.scale.canShow(*b.v) {
 						*b.v = b.at / 10
 						clamped++
 					}
@@ -317,7 +317,7 @@ func (f *Figure) clean() *Figure {
 		for _, g := range p.Guides {
 			h := Guide{Label: g.Label}
 			for _, pt := range g.Points {
-				if p.X.Scale.usable(pt[0]) && p.Y.Scale.usable(pt[1]) {
+				if p.X.Scale.canShow(pt[0]) && p.Y.Scale.canShow(pt[1]) {
 					h.Points = append(h.Points, pt)
 				}
 			}
@@ -327,17 +327,17 @@ func (f *Figure) clean() *Figure {
 		}
 		q.Shades = nil
 		for _, s := range p.Shades {
-			if p.X.Scale.usable(s.From) && p.X.Scale.usable(s.To) && s.To >= s.From {
+			if p.X.Scale.canShow(s.From) && p.X.Scale.canShow(s.To) && s.To >= s.From {
 				q.Shades = append(q.Shades, s)
 			}
 		}
 		q.Marks = nil
 		for _, m := range p.Marks {
-			if p.X.Scale.usable(m.X) {
+			if p.X.Scale.canShow(m.X) {
 				q.Marks = append(q.Marks, m)
 			}
 		}
-		if q.Reference != nil && !p.Y.Scale.usable(*q.Reference) {
+		if q.Reference != nil && !p.Y.Scale.canShow(*q.Reference) {
 			q.Reference = nil
 		}
 		out.Panels[i] = q

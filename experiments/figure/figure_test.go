@@ -30,21 +30,21 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// gallery, if set, is the directory in which tests save their figures for visual inspection.
-var gallery = flag.String("gallery", "", "directory to write the figures to")
+// galleryDir, if set, is the directory in which tests save their figures for visual inspection.
+var galleryDir = flag.String("gallery", "", "directory to write the figures to")
 
 func saveToGallery(t *testing.T, r *Rendered) {
 	t.Helper()
-	if *gallery == "" {
+	if *galleryDir == "" {
 		return
 	}
-	require.NoError(t, os.MkdirAll(*gallery, 0o755))
-	_, err := r.Write(*gallery, nil)
+	require.NoError(t, os.MkdirAll(*galleryDir, 0o755))
+	_, err := r.Write(*galleryDir, nil)
 	require.NoError(t, err)
 }
 
-// samples returns small figures that cover all drawing features.
-func samples() []*Figure {
+// sampleFigures returns small figures that cover all drawing features.
+func sampleFigures() []*Figure {
 	curve := func(name string, cap, base float64) (Series, Series) {
 		main, tail := Series{Name: name, Line: true, Markers: true}, Series{Name: name, Line: true, Thin: true}
 		for i := 1; i <= 8; i++ {
@@ -126,7 +126,8 @@ func samples() []*Figure {
 	return []*Figure{tput, &many, bars, &line, &anarchy}
 }
 
-// gridSample has four panels and every caveat, alone and combined, also on a marker that matplotlib has no name for.
+// gridSample returns a figure with four panels that shows every caveat mark, alone and combined. One of its markers has
+// no name in matplotlib.
 func gridSample() *Figure {
 	f := &Figure{Name: "grid", Caption: "A grid."}
 	for i, title := range []string{"registrations", "auctions", "savs", "channels"} {
@@ -147,11 +148,11 @@ func gridSample() *Figure {
 }
 
 func TestGoldenSVG(t *testing.T) {
-	for _, f := range append(samples(), gridSample()) {
+	for _, f := range append(sampleFigures(), gridSample()) {
 		for _, styleName := range []string{"acm-1col", "acm-2col"} {
 			style, err := FindStyle(styleName)
 			require.NoError(t, err)
-			if *gallery == "" {
+			if *galleryDir == "" {
 				style.DPI = 60 // quick; the size of the raster does not matter here
 			}
 			r, err := Render(f, style, nil, Formats()...)
@@ -193,7 +194,7 @@ func TestTeX(t *testing.T) {
 	require.NoError(t, err)
 	require.NotRegexp(t, `\d[eE][-+]?\d`, tiny.String(), "TeX has no exponents")
 	require.Contains(t, tiny.String(), `\pgflineto{\pgfpoint{0pt}{2pt}}`, "closed")
-	for _, f := range samples() {
+	for _, f := range sampleFigures() {
 		f.Panels[0].Y.Label = `5 % of a_b {c} \d $e & #1 ~ ^ p99 ≤ 5ms`
 		f.Panels[0].Categories = append([]string(nil), f.Panels[0].Categories...)
 		r, err := Render(f, style, nil, "tex")
@@ -235,7 +236,7 @@ func TestPDFDatesFollowSourceDateEpoch(t *testing.T) {
 	style, err := FindStyle("")
 	require.NoError(t, err)
 	t.Setenv("SOURCE_DATE_EPOCH", "1700000000")
-	r, err := Render(samples()[0], style, nil, "pdf")
+	r, err := Render(sampleFigures()[0], style, nil, "pdf")
 	require.NoError(t, err)
 	require.Contains(t, string(r.Files["pdf"]), "/CreationDate (D:20231114221320")
 	require.Equal(t, 1, strings.Count(string(r.Files["pdf"]), "/CreationDate"))
@@ -312,7 +313,7 @@ func TestAnyDataIsDrawn(t *testing.T) {
 		require.NotContains(rt, string(r.Files["svg"]), "NaN")
 		require.NotContains(rt, string(r.Files["svg"]), "Inf")
 		for _, px := range r.Pixels {
-			require.True(rt, finite(px.X) && finite(px.Y))
+			require.True(rt, isFinite(px.X) && isFinite(px.Y))
 		}
 	})
 }
@@ -335,7 +336,7 @@ func TestCSVHoldsExactlyThePlottedPoints(t *testing.T) {
 func TestPixelsAreWithinTheirPanel(t *testing.T) {
 	style, err := FindStyle("acm-2col")
 	require.NoError(t, err)
-	for _, f := range samples() {
+	for _, f := range sampleFigures() {
 		r, err := Render(f, style, nil, "svg")
 		require.NoError(t, err)
 		require.Len(t, r.Areas, len(f.Panels))
@@ -360,23 +361,23 @@ func TestPixelsAreWithinTheirPanel(t *testing.T) {
 	}
 }
 
-// drawnAs returns how a palette draws series of these names and protocols.
-func drawnAs(p *Palette, series ...Series) looks {
+// stylesFor returns the styles that a palette assigns to the given series.
+func stylesFor(p *Palette, series ...Series) seriesStyles {
 	f := &Figure{Panels: []Panel{{Series: series}}}
-	p.include(f)
-	return p.looks(f)
+	p.addSeriesOf(f)
+	return p.chooseStyles(f)
 }
 
 func TestNamesKeepTheirLook(t *testing.T) {
 	p := NewPalette([]string{"a", "b", "c"})
-	require.Equal(t, drawnAs(p, Series{Name: "b"})["b"], drawnAs(NewPalette([]string{"a", "b", "c"}), Series{Name: "c"}, Series{Name: "b"})["b"])
-	require.NotEqual(t, drawnAs(p, Series{Name: "a"})["a"], drawnAs(p, Series{Name: "b"})["b"])
+	require.Equal(t, stylesFor(p, Series{Name: "b"})["b"], stylesFor(NewPalette([]string{"a", "b", "c"}), Series{Name: "c"}, Series{Name: "b"})["b"])
+	require.NotEqual(t, stylesFor(p, Series{Name: "a"})["a"], stylesFor(p, Series{Name: "b"})["b"])
 	var many []Series
 	for i := 0; i < 24; i++ {
 		many = append(many, Series{Name: fmt.Sprint(i)})
 	}
 	seen := map[string]bool{}
-	for _, l := range drawnAs(NewPalette(nil), many...) {
+	for _, l := range stylesFor(NewPalette(nil), many...) {
 		seen[fmt.Sprint(l)] = true
 	}
 	require.Len(t, seen, 24, "no two of 24 names look alike")
@@ -386,24 +387,24 @@ func TestNamesKeepTheirLook(t *testing.T) {
 func TestProtocolsLookTheSameEverywhere(t *testing.T) {
 	by := func(axis string, names ...string) *Palette {
 		p := NewPalette(names)
-		p.by = axis
+		p.axis = axis
 		return p
 	}
-	pbft := protocolLook("pbft").look()
-	alone := drawnAs(by("protocol"), Series{Name: "pbft", Protocol: "pbft"})
+	pbft := protocolStyle("pbft").style()
+	alone := stylesFor(by("protocol"), Series{Name: "pbft", Protocol: "pbft"})
 	require.Equal(t, pbft, alone["pbft"])
-	beside := drawnAs(by("variant", "Raft", "PBFT"), Series{Name: "Raft", Protocol: "etcd-raft"}, Series{Name: "PBFT", Protocol: "pbft"}, Series{Name: "limit"})
+	beside := stylesFor(by("variant", "Raft", "PBFT"), Series{Name: "Raft", Protocol: "etcd-raft"}, Series{Name: "PBFT", Protocol: "pbft"}, Series{Name: "limit"})
 	require.Equal(t, pbft, beside["PBFT"])
-	require.Equal(t, protocolLook("etcd-raft").look(), beside["Raft"])
+	require.Equal(t, protocolStyle("etcd-raft").style(), beside["Raft"])
 	require.NotContains(t, []color.RGBA{beside["PBFT"].colour, beside["Raft"].colour}, beside["limit"].colour)
-	require.Equal(t, pbft, drawnAs(by("variant", "calm", "late"), Series{Name: "late", Protocol: "pbft"})["late"], "one line of one protocol")
-	twice := drawnAs(by("protocol"), Series{Name: "pbft late", Protocol: "pbft"}, Series{Name: "pbft", Protocol: "pbft"}, Series{Name: "mine", Protocol: "mine"})
+	require.Equal(t, pbft, stylesFor(by("variant", "calm", "late"), Series{Name: "late", Protocol: "pbft"})["late"], "one line of one protocol")
+	twice := stylesFor(by("protocol"), Series{Name: "pbft late", Protocol: "pbft"}, Series{Name: "pbft", Protocol: "pbft"}, Series{Name: "mine", Protocol: "mine"})
 	require.Equal(t, pbft, twice["pbft"])
 	require.NotEqual(t, twice["pbft"].colour, twice["pbft late"].colour)
 	require.NotEqual(t, twice["pbft"].marker, twice["pbft late"].marker)
-	require.Equal(t, protocolLook("mine").look(), twice["mine"], "a protocol that is not built in")
+	require.Equal(t, protocolStyle("mine").style(), twice["mine"], "a protocol that is not built in")
 	// Sizes of one protocol are told apart by the palette.
-	sizes := drawnAs(by("n", "n = 4", "n = 7"), Series{Name: "n = 7", Protocol: "pbft"}, Series{Name: "n = 4", Protocol: "pbft"})
+	sizes := stylesFor(by("n", "n = 4", "n = 7"), Series{Name: "n = 7", Protocol: "pbft"}, Series{Name: "n = 4", Protocol: "pbft"})
 	require.NotEqual(t, sizes["n = 4"].colour, sizes["n = 7"].colour)
 
 	require.Equal(t, "indigo", suite.ColourNames()[indigo])
@@ -462,10 +463,10 @@ figures:
   - {kind: bars, name: nothing, by: variant, where: {run: none}}
 `
 
-var recorded = sync.OnceValues(func() ([]*store.Record, error) { return record("s", suiteText) })
+var cachedRecords = sync.OnceValues(func() ([]*store.Record, error) { return recordSuite("s", suiteText) })
 
-// record runs a suite and returns its stored records.
-func record(name, text string) ([]*store.Record, error) {
+// recordSuite runs a suite and returns its stored records.
+func recordSuite(name, text string) ([]*store.Record, error) {
 	s, err := suite.Parse("s.yaml", []byte(text), "")
 	if err != nil {
 		return nil, err
@@ -511,9 +512,9 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func data(t *testing.T) *Data {
+func suiteData(t *testing.T) *Data {
 	t.Helper()
-	records, err := recorded()
+	records, err := cachedRecords()
 	require.NoError(t, err)
 	return dataOf(t, suiteText, records)
 }
@@ -575,11 +576,11 @@ func TestBuild(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	d := data(t)
+	d := suiteData(t)
 	d.Catalog = testrun.Catalog()
 	style, err := FindStyle("")
 	require.NoError(t, err)
-	if *gallery == "" {
+	if *galleryDir == "" {
 		style.DPI = 60
 	}
 	built := map[string]*Figure{}
@@ -657,7 +658,7 @@ func TestSeriesThatWouldHideEachOtherAreSplit(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	d := data(t)
+	d := suiteData(t)
 	fig, err := Build(d, suite.Figure{Kind: "latency-n", By: "protocol", Where: suite.Match{"run": ""}})
 	require.NoError(t, err)
 	require.Len(t, fig.Panels[0].Series, 10)
@@ -666,7 +667,7 @@ func TestSeriesThatWouldHideEachOtherAreSplit(t *testing.T) {
 
 func TestBarsSplitIntoSeriesAlongExtraAxes(t *testing.T) {
 	const text = "{suite: b, base: {protocol: alpha, workload: {kind: open, timeout: 1s}, window: {warmup: 100ms, measure: 200ms}}, matrix: {variant: {calm: {}, big: {f: 4}}, workload.rate: [100/s, 300/s]}, figures: [{kind: tput-latency, by: variant}, {kind: bars, by: variant, y: latency_p50}]}"
-	records, err := record("bars", text)
+	records, err := recordSuite("bars", text)
 	require.NoError(t, err)
 	d := dataOf(t, text, records)
 	fig, err := Build(d, d.Suite.Figures[1])
@@ -682,7 +683,7 @@ func TestBarsSplitIntoSeriesAlongExtraAxes(t *testing.T) {
 func TestBarsByProtocolShowEveryProtocol(t *testing.T) {
 	const text = `{suite: b, base: {workload: {kind: open, rate: 100/s}, window: {warmup: 100ms, measure: 200ms}},
 matrix: {protocol: [alpha, beta]}, figures: [{kind: bars, by: protocol, y: latency_p50}]}`
-	records, err := record("bars-by-protocol", text)
+	records, err := recordSuite("bars-by-protocol", text)
 	require.NoError(t, err)
 	d := dataOf(t, text, records)
 	fig, err := Build(d, d.Suite.Figures[0])
@@ -700,34 +701,35 @@ func TestRenderOneMatchesRenderAll(t *testing.T) {
 	}
 	style, err := FindStyle("")
 	require.NoError(t, err)
-	all, err := RenderAll(data(t), style, "svg")
+	all, err := RenderAll(suiteData(t), style, "svg")
 	require.NoError(t, err)
-	for i, name := range Names(data(t).Suite) {
+	for i, name := range Names(suiteData(t).Suite) {
 		if name != "bars" && name != "by-n" {
 			continue
 		}
-		one, err := RenderOne(data(t), name, style, "svg")
+		one, err := RenderOne(suiteData(t), name, style, "svg")
 		require.NoError(t, err)
 		require.Equal(t, string(all[i].Files["svg"]), string(one.Files["svg"]), name)
 	}
-	_, err = RenderOne(data(t), "pie", style, "svg")
+	_, err = RenderOne(suiteData(t), "pie", style, "svg")
 	require.ErrorContains(t, err, `the suite has no figure "pie"; it has: tput-latency, by-n,`)
 }
 
 func BenchmarkRender(b *testing.B) {
 	style, err := FindStyle("")
 	require.NoError(b, err)
-	f := samples()[0]
+	f := sampleFigures()[0]
 	for i := 0; i < b.N; i++ {
 		_, err := Render(f, style, nil, "svg")
 		require.NoError(b, err)
 	}
 }
 
-// Anarchy is hatched over the faults, and both are in the legend then.
+// A timeline hatches the intervals of anarchy (more faults than XFT tolerates) on top of the shaded faults. The legend
+// then explains both.
 func TestTimelineShowsAnarchy(t *testing.T) {
 	const text = "{suite: x, base: {protocol: alpha, workload: {kind: open, rate: 500/s, timeout: 1s}, window: {warmup: 1s, measure: 11s}, faults: [{kind: crash, at: 4s, for: 2s, nodes: [0]}]}, figures: [{kind: fault-timeline}]}"
-	records, err := record("lawless", text)
+	records, err := recordSuite("lawless", text)
 	require.NoError(t, err)
 	records[0].Result.Anarchy = []result.Anarchy{{FromS: 5e9, ToS: 55e8, Crashed: 1, NonCrash: 1}}
 	d := dataOf(t, text, records)
@@ -748,7 +750,7 @@ func TestTimelineShowsAnarchy(t *testing.T) {
 // With several faults, the marks show the length of each outage, because throughput may never recover fully.
 func TestTimelineOfSeveralFaultsMarksOutages(t *testing.T) {
 	const text = "{suite: x, base: {protocol: alpha, workload: {kind: open, rate: 500/s, timeout: 1s}, window: {warmup: 1s, measure: 11s}, faults: [{kind: crash, at: 4s, for: 2s, nodes: [0]}]}, figures: [{kind: fault-timeline}]}"
-	records, err := record("outages", text)
+	records, err := recordSuite("outages", text)
 	require.NoError(t, err)
 	r := records[0].Result
 	r.Faults = append(r.Faults, result.FaultInterval{Label: "crash", FromS: 8e9, ToS: 9e9})
@@ -761,12 +763,13 @@ func TestTimelineOfSeveralFaultsMarksOutages(t *testing.T) {
 	require.NotContains(t, fig.Caption, "back means")
 }
 
-// Latencies span orders of magnitude; anything else against throughput starts at zero.
+// In a plot against throughput, only latencies get a logarithmic axis, because they span orders of magnitude. The axis
+// of any other metric starts at zero.
 func TestOnlyLatenciesAreLogarithmicAgainstThroughput(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	d := data(t)
+	d := suiteData(t)
 	for y, want := range map[string]Axis{
 		"latency_p99":  {Label: "99th percentile latency (ms)", Scale: Log},
 		"msgs_per_req": {Label: "Messages (1/op)", FromZero: true},
@@ -777,9 +780,9 @@ func TestOnlyLatenciesAreLogarithmicAgainstThroughput(t *testing.T) {
 	}
 }
 
-// Published points are thin lines in the look of their series.
+// Published points are drawn as thin lines, in the same style as the corresponding measured series.
 func TestPublishedPointsAreDrawn(t *testing.T) {
-	d := data(t)
+	d := suiteData(t)
 	fig, err := Build(d, suite.Figure{Kind: "tput-latency", Where: suite.Match{"run": ""}, Published: suite.Curves{{Series: "beta", Points: [][2]float64{{100, 5}, {200, 7}}}}})
 	require.NoError(t, err)
 	all := fig.Panels[0].Series

@@ -16,9 +16,9 @@ import (
 
 // Sizes of ticks, relative to the font.
 const (
-	tickLength  = 0.35
-	tickPadding = 0.25
-	tickText    = 0.92
+	tickLength   = 0.35
+	tickPadding  = 0.25
+	tickTextSize = 0.92
 )
 
 // axes returns the ranges and ticks of panel i of a stack.
@@ -32,24 +32,25 @@ func (l *layout) axes(s stackRange, i int) *plot.Plot {
 	plt.X.Tick.Label.XAlign, plt.X.Tick.Label.YAlign = text.XCenter, text.YTop
 	plt.Y.Tick.Label.XAlign, plt.Y.Tick.Label.YAlign = text.XRight, text.YCenter
 	if len(p.Categories) > 0 {
-		l.categoryAxis(plt, p)
+		l.setCategoryAxis(plt, p)
 	}
 	if len(p.Rows) > 0 {
-		l.rowAxis(plt, p)
+		l.setRowAxis(plt, p)
 	}
 	return plt
 }
 
 func (l *layout) setAxis(a *plot.Axis, s Scale, r axisRange) {
 	a.Min, a.Max = r.min, r.max
-	a.Tick.Marker, a.Tick.Label, a.Tick.Length = fixedTicks(r.ticks), l.style.text(tickText), l.style.Font*tickLength
+	a.Tick.Marker, a.Tick.Label, a.Tick.Length = fixedTicks(r.ticks), l.style.textStyle(tickTextSize),
+		l.style.Font*tickLength
 	if s == Log || s == Log2 {
 		a.Scale = plot.LogScale{}
 	}
 }
 
-// categoryAxis puts names below the bars, slanted or upright where they would touch.
-func (l *layout) categoryAxis(plt *plot.Plot, p *Panel) {
+// setCategoryAxis puts the category names below the bars. It rotates the names if they would otherwise touch.
+func (l *layout) setCategoryAxis(plt *plot.Plot, p *Panel) {
 	var ticks []plot.Tick
 	label := &plt.X.Tick.Label
 	widest := vg.Length(0)
@@ -120,7 +121,7 @@ func (l *layout) margins(i int) (west, east, south vg.Length) {
 	if fr.xLabel != "" {
 		south += labelHeight * l.style.Font
 	}
-	// Labels near the ends of the horizontal axis reach beyond them.
+	// A tick label near an end of the horizontal axis can extend beyond the axis.
 	length := max(l.cellWidth()-8*l.style.Font, 0)
 	for _, t := range visibleTicks(x) {
 		if box, at := x.Tick.Label.Rectangle(t.Label), vg.Length(x.Norm(t.Value)); fr.xTicks && t.Label != "" {
@@ -165,7 +166,7 @@ func (l *layout) drawFrame(c draw.Canvas, i int) {
 
 	// A text may be a little longer than its side of the data area, but must stay within the figure.
 	write := func(s string, at vg.Point, room vg.Length, rotation float64) {
-		sty := l.style.text(1)
+		sty := l.style.textStyle(1)
 		sty.XAlign, sty.YAlign, sty.Rotation = text.XCenter, text.YCenter, rotation
 		if w := sty.Width(s); w > room {
 			sty.Font.Size *= max(room/w, 0.6)

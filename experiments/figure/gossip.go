@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// eachGossip calls do with the first run of each series that has gossip results.
-func (b *builder) eachGossip(do func(name string, r *result.Gossip, g *stats.Group)) {
+// forEachGossipRun calls the callback once for each series with gossip results, passing the first run of the series.
+func (b *builder) forEachGossipRun(do func(name string, r *result.Gossip, g *stats.Group)) {
 	names, series := b.seriesOf(func(*stats.Group) string { return "" })
 	several := false
 	for _, name := range names {
@@ -20,7 +20,7 @@ func (b *builder) eachGossip(do func(name string, r *result.Gossip, g *stats.Gro
 		if r := g.Records[0].Result.Gossip; r != nil {
 			do(name, r, g)
 		} else {
-			b.leaveOut(notMeasured, g)
+			b.leaveOut(reasonNotMeasured, g)
 		}
 	}
 	if several {
@@ -28,13 +28,13 @@ func (b *builder) eachGossip(do func(name string, r *result.Gossip, g *stats.Gro
 	}
 }
 
-// uploads draws the distribution of the members' upload rates. If the figure includes published points, it uses the
+// plotUploads draws the distribution of the members' upload rates. If the figure includes published points, it uses the
 // rates computed with the published message sizes.
-func (b *builder) uploads() []Panel {
+func (b *builder) plotUploads() []Panel {
 	p := Panel{X: Axis{Label: "Upload (kbit/s)"}, Y: Axis{Label: "Share of the members", FromZero: true, Tight: true}}
-	b.eachGossip(func(name string, r *result.Gossip, _ *stats.Group) {
+	b.forEachGossipRun(func(name string, r *result.Gossip, _ *stats.Group) {
 		u := &r.Upload
-		if len(b.f.Published) > 0 && r.Published != nil {
+		if len(b.spec.Published) > 0 && r.Published != nil {
 			u = r.Published
 		}
 		s := Series{Name: name, Line: true}
@@ -47,8 +47,8 @@ func (b *builder) uploads() []Panel {
 	return []Panel{p}
 }
 
-// causes draws the parts of the mean upload of a member. Hashes and keys count with the signatures.
-func (b *builder) causes() []Panel {
+// plotUploadCauses plots a member's mean upload rate, broken down by cause. Hashes and keys are counted as signatures.
+func (b *builder) plotUploadCauses() []Panel {
 	p := Panel{Y: Axis{Label: "Upload of a member (kbit/s)", FromZero: true}, Stacked: true}
 	parts := []struct {
 		name string
@@ -78,7 +78,7 @@ func (b *builder) causes() []Panel {
 		}
 	}
 	var sources []string
-	b.eachGossip(func(name string, r *result.Gossip, _ *stats.Group) {
+	b.forEachGossipRun(func(name string, r *result.Gossip, _ *stats.Group) {
 		add(name, &r.Causes)
 		sources = append(sources, fmt.Sprintf("%s %.1f", name, r.SourceKbps.Float()/1000))
 	})
@@ -88,10 +88,10 @@ func (b *builder) causes() []Panel {
 	return []Panel{p}
 }
 
-// reached draws the cumulative share of deliveries against the rounds since an update was created.
-func (b *builder) reached() []Panel {
+// plotCoverage draws the cumulative share of deliveries against the rounds since an update was created.
+func (b *builder) plotCoverage() []Panel {
 	p := Panel{X: Axis{Label: "Rounds since an update was made", FromZero: true, Whole: true}, Y: Axis{Label: "Share of the deliveries", FromZero: true}}
-	b.eachGossip(func(name string, r *result.Gossip, _ *stats.Group) {
+	b.forEachGossipRun(func(name string, r *result.Gossip, _ *stats.Group) {
 		s := Series{Name: name, Line: true, Markers: true, Points: []Point{At(0, 0)}}
 		for i, share := range r.Reached {
 			s.Points = append(s.Points, At(float64(i+1), share.Float()))
@@ -101,10 +101,10 @@ func (b *builder) reached() []Panel {
 	return []Panel{p}
 }
 
-// deliveries draws the share of the members that got the updates of each round of a run.
-func (b *builder) deliveries() []Panel {
+// plotDeliveries draws the share of the members that got the updates of each round of a run.
+func (b *builder) plotDeliveries() []Panel {
 	p := Panel{X: Axis{Label: "Round in which updates were made", FromZero: true, Whole: true, Tight: true}, Y: Axis{Label: "Share of the members reached"}}
-	b.eachGossip(func(name string, r *result.Gossip, _ *stats.Group) {
+	b.forEachGossipRun(func(name string, r *result.Gossip, _ *stats.Group) {
 		s := Series{Name: name, Line: true}
 		for _, t := range r.Timeline {
 			s.Points = append(s.Points, At(float64(t.Round), t.Delivery.Float()))

@@ -24,12 +24,12 @@ func gossipGroup(axis, value string, g *result.Gossip) *stats.Group {
 
 // The bars of one category are stacked, and their total height is the sum.
 func TestCausesAreStacked(t *testing.T) {
-	b := &builder{d: NewData(nil, nil), f: suite.Figure{By: "variant"}, groups: []*stats.Group{
+	b := &builder{data: NewData(nil, nil), spec: suite.Figure{By: "variant"}, groups: []*stats.Group{
 		gossipGroup("variant", "a", &result.Gossip{Causes: result.CausesKbps{Payload: 500e6, Monitoring: 40e6, Transport: 60e6}}),
 		gossipGroup("variant", "b", &result.Gossip{Causes: result.CausesKbps{Payload: 300e6}}),
 	}}
 	b.splitIntoFacets()
-	p := b.causes()[0]
+	p := b.plotUploadCauses()[0]
 	require.Equal(t, []string{"a", "b"}, p.Categories)
 	bounds := map[string][][2]float64{}
 	for _, s := range p.Series {
@@ -48,11 +48,11 @@ func TestCausesAreStacked(t *testing.T) {
 func TestMetricAgainstAnAxis(t *testing.T) {
 	share := func(v result.Fixed) *result.Gossip { return &result.Gossip{Delivery: result.Delivery{Mean: v}} }
 	b := &builder{
-		d: NewData(nil, nil), f: suite.Figure{By: "protocol", X: "loss", Y: "delivery", Published: suite.Curves{{Series: "paper", Points: [][2]float64{{1, 0.9}}}}},
+		data: NewData(nil, nil), spec: suite.Figure{By: "protocol", X: "loss", Y: "delivery", Published: suite.Curves{{Series: "paper", Points: [][2]float64{{1, 0.9}}}}},
 		groups: []*stats.Group{gossipGroup("loss", "5%", share(800_000)), gossipGroup("loss", "0.1%", share(1e6))},
 	}
 	b.splitIntoFacets()
-	panels, err := b.againstAxis()
+	panels, err := b.plotAgainstAxis()
 	require.NoError(t, err)
 	s := panels[0].Series
 	require.Len(t, s, 2)
@@ -61,7 +61,7 @@ func TestMetricAgainstAnAxis(t *testing.T) {
 
 	b.groups = []*stats.Group{gossipGroup("loss", "much", share(0))}
 	b.splitIntoFacets()
-	_, err = b.againstAxis()
+	_, err = b.plotAgainstAxis()
 	require.ErrorContains(t, err, `is "much", which is not a number`)
 }
 

@@ -22,12 +22,12 @@ func buildGrid(d *Data, f suite.Figure) (*Figure, error) {
 		return nil, fmt.Errorf("figure %s: the suite has none of the figures %v", f.Name, f.Of)
 	}
 	f.By = d.paletteAxis(f)
-	whole, out := &builder{d: d, f: f}, &Figure{Name: f.Name, Kind: f.Kind}
-	whole.present(out)
+	whole, out := &builder{data: d, spec: f}, &Figure{Name: f.Name, Kind: f.Kind}
+	whole.applyFigureSettings(out)
 	var drawn, empty []string
 	for _, spec := range d.Suite.PartsOf(&f) {
 		spec.Names, spec.Order, spec.Colours = f.Names, f.Order, f.Colours // the parts share one legend
-		part, b, err := build(d.where(f.Where), spec)
+		part, b, err := build(d.filter(f.Where), spec)
 		if err != nil {
 			return nil, err
 		}
@@ -44,19 +44,19 @@ func buildGrid(d *Data, f suite.Figure) (*Figure, error) {
 			out.Panels = append(out.Panels, p)
 		}
 		maps.Copy(out.colours, part.colours)
-		out.thinLines, drawn = cmp.Or(out.thinLines, part.thinLines), append(drawn, part.Name)
+		out.thinLineLabel, drawn = cmp.Or(out.thinLineLabel, part.thinLineLabel), append(drawn, part.Name)
 		whole.groups = append(whole.groups, b.groups...)
 		whole.facets = append(whole.facets, &facet{title: letter, notes: b.gridNotes(part)})
 	}
 	if f.Height == 0 {
 		out.Columns = min(len(out.stacks()), 2)
 	}
-	whole.gridCaption(out, drawn, empty)
+	whole.setGridCaption(out, drawn, empty)
 	return out, nil
 }
 
-// where returns the data of the configurations that match.
-func (d *Data) where(m suite.Match) *Data {
+// filter returns a copy of d with only the configurations that match m.
+func (d *Data) filter(m suite.Match) *Data {
 	out := *d
 	out.Groups, out.Simulated = stats.Select(d.Groups, m), stats.Select(d.Simulated, m)
 	out.Absent = slices.DeleteFunc(slices.Clone(d.Absent), func(a stats.Absence) bool {
@@ -71,7 +71,8 @@ func (d *Data) paletteAxis(f suite.Figure) string { return seriesAxis(d.Suite.Pa
 // gridNotes returns the remarks on a part of a grid: sizes, shapes, thin lines, and missing or unsteady points.
 func (b *builder) gridNotes(part *Figure) []string {
 	thin := slices.DeleteFunc(slices.Clone(part.Remarks), func(s string) bool { return !strings.Contains(s, "Thin lines: ") })
-	notes := slices.Concat([]string{b.sizeNote(), b.shapeNote(), b.toleratedFaults()}, thin, b.omissions(part),
+	notes := slices.Concat([]string{b.sizeNote(), b.shapeNote(), b.toleratedFaultsNote()}, thin,
+		b.omittedPointNotes(part),
 		b.leftOutNotes(), []string{b.unsteadyNote()})
 	return slices.DeleteFunc(notes, func(s string) bool { return s == "" })
 }
@@ -91,11 +92,12 @@ func (b *builder) sizeNote() string {
 	return fmt.Sprintf("f = %d, n = %s.", f, formatRange(slices.Min(sizes), slices.Max(sizes), formatFloat))
 }
 
-// gridCaption sets a short caption that refers to the captions of the parts.
-func (b *builder) gridCaption(out *Figure, drawn, empty []string) {
+// setGridCaption sets a short caption that refers to the captions of the parts.
+func (b *builder) setGridCaption(out *Figure, drawn, empty []string) {
 	var parts []string
 	if len(b.groups) > 0 {
-		parts = slices.Concat([]string{b.setting(), b.runs()}, b.facetNotes(), b.labels(), []string{b.faultModels()},
+		parts = slices.Concat([]string{b.settingNote(), b.runsNote()}, b.facetNotes(), b.caveatNotes(),
+			[]string{b.faultModelNote()},
 			b.provenance(), []string{"Details are in the captions of " + strings.Join(drawn, ", ") + "."})
 	}
 	if len(empty) > 0 {
@@ -104,8 +106,8 @@ func (b *builder) gridCaption(out *Figure, drawn, empty []string) {
 	b.setCaption(out, parts)
 }
 
-// unrelated reports whether two stacks of a grid show different quantities, so that they share no axis.
-func (l *layout) unrelated(a, b stackRange) bool {
+// areUnrelated reports whether two stacks of a grid show different quantities, so that they share no axis.
+func (l *layout) areUnrelated(a, b stackRange) bool {
 	p, q := &l.f.Panels[a.first], &l.f.Panels[b.first]
 	return l.f.Kind == gridKind && (p.X != q.X || p.Y != q.Y)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const shapes = `
+const shapesSuite = `
 suite: s
 base: {topology: site-2.4ghz, radios: 64, portals: 1, seed: 1, workload: {app: savs, kind: closed}}
 matrix: {protocol: [chain, xpaxos], devices: [1, 64, 512, 1024]}
@@ -33,7 +33,7 @@ figures:
 
 // shapeData has results without a Shape, as earlier releases stored them. Chain leads with concentrators only.
 func shapeData(t *testing.T) (*Data, []*store.Record) {
-	d := syntheticData(t, shapes, func(g *stats.Group, r *result.Result) {
+	d := syntheticData(t, shapesSuite, func(g *stats.Group, r *result.Result) {
 		r.Channels = []result.Channel{{DeviceRadios: g.Scenario.ClientHosts}}
 		r.GoodputTPS = result.Fixed(min(r.Clients, 500)) * 1e6
 		if (r.Protocol == "chain") == (g.Scenario.ClientHosts <= 64) {
@@ -70,8 +70,8 @@ func TestGridComposesFigures(t *testing.T) {
 	r, err := RenderOne(d, "overview", styles[0], "svg")
 	require.NoError(t, err)
 	require.Equal(t, map[string]int{"(a) Concentrators": 4, "(b) Own radios": 4, "(c) latency-n": 2}, pointsByPanel(r.Figure))
-	require.Equal(t, looks{"chain": protocolLooks["chain"].look(), "xpaxos": protocolLooks["xpaxos"].look()}, r.looks)
-	require.Less(t, r.drawn.plots[2].X.Max, 20.0, "replicas and goodput share no axis")
+	require.Equal(t, seriesStyles{"chain": protocolStyles["chain"].style(), "xpaxos": protocolStyles["xpaxos"].style()}, r.seriesStyles)
+	require.Less(t, r.layout.plots[2].X.Max, 20.0, "replicas and goodput share no axis")
 	for _, text := range []string{
 		"[a; b] f = 1, n = 3 to 4.",
 		"[a] 1 to 1,024 devices on up to 64 radios, through 1 portal.",
@@ -81,7 +81,7 @@ func TestGridComposesFigures(t *testing.T) {
 		require.Contains(t, r.Caption(), text)
 	}
 	for _, row := range csvRows(t, r) {
-		require.Equal(t, row["panel_title"] == "(b) Own radios" && numberOf(row["x"]) > 128, row["unvalidated"] == "true", row)
+		require.Equal(t, row["panel_title"] == "(b) Own radios" && trailingNumber(row["x"]) > 128, row["unvalidated"] == "true", row)
 	}
 
 	f := d.Suite.Figures[0]

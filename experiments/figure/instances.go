@@ -16,12 +16,12 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// instances draws, for one run of a composition, when each instance was active and why it ended, together with
+// plotInstances draws, for one run of a composition, when each instance was active and why it ended, together with
 // throughput and latency.
-func (b *builder) instances() ([]Panel, error) {
+func (b *builder) plotInstances() ([]Panel, error) {
 	time := Axis{Label: "Time (s)", FromZero: true, Tight: true}
 	panels := []Panel{
-		{X: time, Y: Axis{Label: b.perSecondLabel(), FromZero: true}, Weight: 0.62},
+		{X: time, Y: Axis{Label: b.rateLabel(), FromZero: true}, Weight: 0.62},
 		{X: time, Y: Axis{Label: "p50 (ms)", FromZero: true}, Weight: 0.45},
 		{X: time, Weight: 0.5},
 	}
@@ -33,13 +33,13 @@ func (b *builder) instances() ([]Panel, error) {
 	if runs := len(b.groups) + len(g.Records) - 1; runs > 1 {
 		b.notes = append(b.notes, fmt.Sprintf("Shown is the first run of %s; others match as well.", g.Label()))
 	}
-	b.leaveOut(onlyOneRun, b.groups[1:]...)
+	b.leaveOut(reasonOnlyOneRun, b.groups[1:]...)
 	b.shadeDisturbances(panels, 1, g)
 	rows, err := r.Load()
 	if err != nil {
 		return nil, err
 	}
-	name := b.seriesName(g, b.f.By)
+	name := b.seriesName(g, b.spec.By)
 	served := Series{Name: name, Line: true, Silent: true, Gap: 1.5}
 	latency := served
 	total := g.Scenario.Window.Total().Seconds()
@@ -48,15 +48,15 @@ func (b *builder) instances() ([]Panel, error) {
 			continue
 		}
 		at := float64(row.Second) + 0.5
-		served.Points = append(served.Points, At(at, b.perSecond(&row)))
-		if censoredSecond(500, &row) {
-			b.omit(timedOut, &latency)
+		served.Points = append(served.Points, At(at, b.rateInSecond(&row)))
+		if isCensoredInSecond(500, &row) {
+			b.omitPoint(reasonTimedOut, &latency)
 		} else if row.P50 > 0 {
 			latency.Points = append(latency.Points, At(at, float64(row.P50)/1e6))
 		}
 	}
 	shown := &stats.Group{Scenario: g.Scenario, Records: g.Records[:1]}
-	served.describe(shown)
+	served.setSharesAndCaveats(shown)
 	served.markBackupSeconds(shown)
 	panels[0].Series, panels[1].Series = []Series{served}, []Series{latency}
 	for i, p := range g.Scenario.Workload.Phases {
@@ -110,8 +110,8 @@ func addInstanceBars(p *Panel, r *result.Result, end float64) {
 	}
 }
 
-// rowAxis puts the names of the rows beside them.
-func (l *layout) rowAxis(plt *plot.Plot, p *Panel) {
+// setRowAxis labels the vertical axis with the names of the panel's rows.
+func (l *layout) setRowAxis(plt *plot.Plot, p *Panel) {
 	var ticks []plot.Tick
 	for i, name := range p.Rows {
 		ticks = append(ticks, plot.Tick{Value: float64(i), Label: name})
@@ -121,16 +121,16 @@ func (l *layout) rowAxis(plt *plot.Plot, p *Panel) {
 	plt.Y.Tick.Length = 0
 }
 
-// rows draws each point as a horizontal bar from XLo to XHi. Its label follows the bar if it fits before the next one,
-// and otherwise goes inside the bar's end.
-func (d *panelPainter) rows(c *draw.Canvas, at func(x, y float64) vg.Point) {
+// drawRows draws each point as a horizontal bar from XLo to XHi. Its label follows the bar if it fits before the next
+// one, and otherwise goes inside the bar's end.
+func (d *panelPainter) drawRows(c *draw.Canvas, at func(x, y float64) vg.Point) {
 	half := (at(0, 1).Y - at(0, 0).Y) * 0.32
-	sty := d.style.text(0.85)
+	sty := d.style.textStyle(0.85)
 	sty.Color = color.RGBA{0x33, 0x33, 0x33, 0xFF}
 	sty.YAlign = text.YCenter
-	for i := range d.p.Series {
-		s := &d.p.Series[i]
-		colour := protocolLook(s.origin()).look().colour // the axis labels identify the rows
+	for i := range d.panel.Series {
+		s := &d.panel.Series[i]
+		colour := protocolStyle(s.nameBeforeRename()).style().colour // the axis labels identify the rows
 		for j, p := range s.Points {
 			a, b := at(p.XLo, p.Y), at(p.XHi, p.Y)
 			x0, x1 := max(a.X, c.Min.X), min(max(b.X, a.X+d.style.Line*1.5), c.Max.X)
@@ -138,7 +138,7 @@ func (d *panelPainter) rows(c *draw.Canvas, at func(x, y float64) vg.Point) {
 				continue
 			}
 			box := []vg.Point{{X: x0, Y: a.Y - half}, {X: x1, Y: a.Y - half}, {X: x1, Y: a.Y + half}, {X: x0, Y: a.Y + half}}
-			c.FillPolygon(lighter(colour, 0.75), box)
+			c.FillPolygon(lighten(colour, 0.75), box)
 			c.StrokeLines(draw.LineStyle{Color: colour, Width: d.style.Line * 0.7}, append(box, box[0]))
 			room := c.Max.X
 			if j+1 < len(s.Points) {
@@ -156,8 +156,9 @@ func (d *panelPainter) rows(c *draw.Canvas, at func(x, y float64) vg.Point) {
 	}
 }
 
-// switching draws the time that clients waited for the next instance against the length of its initial history.
-func (b *builder) switching() ([]Panel, error) {
+// plotSwitchingTime plots the duration of an instance switch against the number of requests in the history that the
+// next instance starts from.
+func (b *builder) plotSwitchingTime() ([]Panel, error) {
 	p := Panel{X: Axis{Label: "Requests in the history", FromZero: true}, Y: Axis{Label: "Switching time (ms)", FromZero: true}}
 	at := make(map[string]int)
 	for _, g := range stats.Distinct(b.groups) {
@@ -178,7 +179,7 @@ func (b *builder) switching() ([]Panel, error) {
 			}
 		}
 		if len(byLength) == 0 {
-			b.leaveOut(notMeasured, g)
+			b.leaveOut(reasonNotMeasured, g)
 		}
 		for _, name := range slices.Sorted(maps.Keys(byLength)) {
 			i, ok := at[name]
@@ -188,7 +189,7 @@ func (b *builder) switching() ([]Panel, error) {
 				p.Series = append(p.Series, Series{Name: name, Markers: true})
 			}
 			for _, n := range sortedKeys(byLength[name]) {
-				pt := point(exactly(float64(n)), summarise(byLength[name][n]))
+				pt := newPoint(exactValue(float64(n)), summarise(byLength[name][n]))
 				p.Series[i].Points = append(p.Series[i].Points, pt)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-func composed(switches ...result.Switch) *result.Result {
+func resultWithSwitches(switches ...result.Switch) *result.Result {
 	return &result.Result{
 		Instances: []result.Instance{{Kind: "quorum"}, {Kind: "chain"}}, Switches: switches, InstanceChanges: int64(len(switches)),
 	}
@@ -36,8 +36,8 @@ func TestInstancesAreBars(t *testing.T) {
 		}
 		return out
 	}
-	require.Equal(t, map[string][][2]float64{"quorum ": {{0, 9}}}, bars(composed()))
-	r := composed(result.Switch{AtS: 2e9, From: "quorum", To: "chain", Reason: "panic"}, result.Switch{AtS: 5e9, From: "chain", To: "quorum", Reason: "low load"})
+	require.Equal(t, map[string][][2]float64{"quorum ": {{0, 9}}}, bars(resultWithSwitches()))
+	r := resultWithSwitches(result.Switch{AtS: 2e9, From: "quorum", To: "chain", Reason: "panic"}, result.Switch{AtS: 5e9, From: "chain", To: "quorum", Reason: "low load"})
 	require.Equal(t, map[string][][2]float64{"quorum panic": {{0, 2}}, "chain low load": {{2, 5}}, "quorum ": {{5, 9}}}, bars(r))
 	r.InstanceChanges = 7 // only two switches are listed, so the later instances are unknown
 	require.NotContains(t, bars(r), "quorum ")
@@ -60,13 +60,13 @@ func TestSwitchingTimeByHistory(t *testing.T) {
 		return &v
 	}
 	record := func(history int64, took *result.Millis) *store.Record {
-		return &store.Record{Result: composed(result.Switch{From: "quorum", To: "chain", History: history, TookMS: took})}
+		return &store.Record{Result: resultWithSwitches(result.Switch{From: "quorum", To: "chain", History: history, TookMS: took})}
 	}
 	b := &builder{groups: []*stats.Group{
 		{Scenario: scenario.Default(), Records: []*store.Record{record(50, took(4)), record(50, took(6)), record(50, nil)}},
 		{Scenario: scenario.Default(), Records: []*store.Record{record(1, took(2))}},
 	}}
-	panels, err := b.switching()
+	panels, err := b.plotSwitchingTime()
 	require.NoError(t, err)
 	require.Len(t, panels[0].Series, 1)
 	s := panels[0].Series[0]
@@ -78,15 +78,15 @@ func TestSwitchingTimeByHistory(t *testing.T) {
 // Each run with monitoring data has a line, and all runs share one threshold line.
 func TestRatiosHaveALimit(t *testing.T) {
 	s := scenario.Default()
-	r := composed()
+	r := resultWithSwitches()
 	r.Ratios = []result.Ratio{{AtS: 1e9, Master: 90, Backup: 100, Limit: 950}, {AtS: 2e9, Master: 50, Backup: 50, Limit: 900}}
 	b := &builder{groups: []*stats.Group{
 		{Scenario: s, Records: []*store.Record{{Result: r}}},
-		{Scenario: s, Records: []*store.Record{{Result: composed()}}}, // monitors nothing
+		{Scenario: s, Records: []*store.Record{{Result: resultWithSwitches()}}}, // monitors nothing
 	}}
-	b.d = NewData(nil, nil)
+	b.data = NewData(nil, nil)
 	b.splitIntoFacets()
-	panels, err := b.ratio()
+	panels, err := b.plotMasterRatio()
 	require.NoError(t, err)
 	require.Len(t, panels[0].Series, 2)
 	require.Equal(t, []Point{At(1, 0.9), At(2, 1)}, panels[0].Series[0].Points)

@@ -27,17 +27,17 @@ func (d *panelPainter) annotate(c *draw.Canvas, sty text.Style, at vg.Point, s s
 }
 
 func (d *panelPainter) labelStyle() text.Style {
-	sty := d.style.text(0.85)
+	sty := d.style.textStyle(0.85)
 	sty.Color, sty.YAlign = color.RGBA{0x55, 0x55, 0x55, 0xFF}, text.YTop
 	return sty
 }
 
-// labels draws the labels of shades, marks and guides. It moves the labels of marks and guides to free space.
-func (d *panelPainter) labels(c *draw.Canvas, at func(x, y float64) vg.Point) {
+// drawLabels draws the labels of shades, marks and guides. It moves the labels of marks and guides to free space.
+func (d *panelPainter) drawLabels(c *draw.Canvas, at func(x, y float64) vg.Point) {
 	sty := d.labelStyle()
-	if d.first {
+	if d.isTopPanel {
 		var end vg.Length
-		for _, s := range d.p.Shades {
+		for _, s := range d.panel.Shades {
 			if s.Label == "" {
 				continue
 			}
@@ -57,7 +57,7 @@ func (d *panelPainter) labels(c *draw.Canvas, at func(x, y float64) vg.Point) {
 		}
 	}
 	var taken []vg.Rectangle
-	for _, m := range d.p.Marks {
+	for _, m := range d.panel.Marks {
 		x := at(m.X, 1).X
 		if m.Label == "" || x < c.Min.X || x > c.Max.X {
 			continue
@@ -76,16 +76,16 @@ func (d *panelPainter) labelGuides(c *draw.Canvas, taken []vg.Rectangle, at func
 	penalty := func(box vg.Rectangle) int {
 		onGuide := func(g Guide) bool { return len((&draw.Canvas{Rectangle: box}).ClipLinesXY(g.path(at))) > 0 }
 		switch {
-		case !within(c, box.Min) || !within(c, box.Max):
+		case !isInCanvas(c, box.Min) || !isInCanvas(c, box.Max):
 			return 3
-		case overlaps(box, taken) || slices.ContainsFunc(d.p.Guides, onGuide):
+		case overlaps(box, taken) || slices.ContainsFunc(d.panel.Guides, onGuide):
 			return 2
-		case d.crosses(vg.Rectangle{Min: box.Min.Sub(margin), Max: box.Max.Add(margin)}, at):
+		case d.hasLineThrough(vg.Rectangle{Min: box.Min.Sub(margin), Max: box.Max.Add(margin)}, at):
 			return 1
 		}
 		return 0
 	}
-	for _, g := range d.p.Guides {
+	for _, g := range d.panel.Guides {
 		size := vg.Point{X: sty.Width(g.Label), Y: 0.9 * d.style.Font}
 		boxes := boxesAlong(slices.Concat(c.ClipLinesXY(g.path(at))...), size, 0.2*d.style.Font)
 		if len(boxes) == 0 || g.Label == "" {
@@ -97,7 +97,8 @@ func (d *panelPainter) labelGuides(c *draw.Canvas, taken []vg.Rectangle, at func
 	}
 }
 
-// boxesAlong returns rectangles with one corner near a path, from its end to its beginning.
+// boxesAlong returns candidate boxes for a label, each with one corner near the path. They are ordered from the end of
+// the path to its beginning.
 func boxesAlong(path []vg.Point, size vg.Point, gap vg.Length) (boxes []vg.Rectangle) {
 	const steps = 8
 	for i := len(path) - 1; i > 0; i-- {
@@ -134,7 +135,7 @@ func (d *panelPainter) placeMarkLabel(c *draw.Canvas, x, width vg.Length, top bo
 			if left < c.Min.X || left+width > c.Max.X || overlaps(box, taken) {
 				continue
 			}
-			if top || !d.crosses(box, at) {
+			if top || !d.hasLineThrough(box, at) {
 				return box
 			}
 			possible = append(possible, box)
@@ -147,11 +148,11 @@ func (d *panelPainter) placeMarkLabel(c *draw.Canvas, x, width vg.Length, top bo
 	return possible[0]
 }
 
-// crosses reports whether a line of the panel runs through a rectangle.
-func (d *panelPainter) crosses(box vg.Rectangle, at func(x, y float64) vg.Point) bool {
+// hasLineThrough reports whether a line of the panel runs through a rectangle.
+func (d *panelPainter) hasLineThrough(box vg.Rectangle, at func(x, y float64) vg.Point) bool {
 	inside := draw.Canvas{Rectangle: box}
-	for i := range d.p.Series {
-		for _, run := range d.p.Series[i].segments() {
+	for i := range d.panel.Series {
+		for _, run := range d.panel.Series[i].segments() {
 			path := make([]vg.Point, len(run))
 			for j, p := range run {
 				path[j] = at(p.X, p.Y)

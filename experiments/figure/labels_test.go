@@ -21,8 +21,8 @@ func TestMarkLabelsAvoidLines(t *testing.T) {
 		}}}
 		r, err := Render(f, style, nil, "svg")
 		require.NoError(t, err)
-		require.Len(t, r.drawn.painters[0].texts, 1)
-		return r.drawn.painters[0].texts[0].y
+		require.Len(t, r.layout.painters[0].texts, 1)
+		return r.layout.painters[0].texts[0].y
 	}
 	require.Less(t, height(90), 0.1, "at the bottom")
 	require.Greater(t, height(5), 0.15, "above the line")
@@ -42,7 +42,7 @@ func TestManyCategoriesAreLegible(t *testing.T) {
 		p.Series = []Series{s}
 		r, err := Render(&Figure{Name: "x", Panels: []Panel{p}}, style, nil, "svg")
 		require.NoError(t, err)
-		label := r.drawn.plots[0].X.Tick.Label
+		label := r.layout.plots[0].X.Tick.Label
 		require.InDelta(t, want, label.Rotation, 1e-9, "%d categories", n)
 		area := r.Areas[0]
 		require.LessOrEqual(t, float64(label.Font.Size), (area.X1-area.X0)/float64(n)*1.05)

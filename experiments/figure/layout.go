@@ -13,11 +13,11 @@ import (
 
 // layout places the parts of a figure: heading and legend on top, and below them a grid of stacks of panels.
 type layout struct {
-	f       *Figure
-	style   Style
-	looks   looks
-	heading []string
-	legend  []legendEntry
+	f            *Figure
+	style        Style
+	seriesStyles seriesStyles
+	heading      []string
+	legend       []legendEntry
 	// legendRows and legendSize are the number of rows of the legend and the size of its text relative to other text.
 	legendRows int
 	legendSize float64
@@ -41,7 +41,7 @@ type frame struct {
 	xTicks, yTicks bool
 }
 
-// stacks divides the panels where their titles change.
+// stacks groups consecutive panels with the same title. Each such stack is one cell of the grid.
 func (f *Figure) stacks() []stackRange {
 	var out []stackRange
 	for i := range f.Panels {
@@ -53,23 +53,23 @@ func (f *Figure) stacks() []stackRange {
 	return out
 }
 
-func (p *Panel) weight() vg.Length {
+func (p *Panel) relativeHeight() vg.Length {
 	if p.Weight > 0 {
 		return vg.Length(p.Weight)
 	}
 	return 1
 }
 
-// weight is the sum of the weights of the panels of a stack.
-func (l *layout) weight(s stackRange) (sum vg.Length) {
+// stackHeight is the sum of the weights of the panels of a stack.
+func (l *layout) stackHeight(s stackRange) (sum vg.Length) {
 	for i := s.first; i <= s.last; i++ {
-		sum += l.f.Panels[i].weight()
+		sum += l.f.Panels[i].relativeHeight()
 	}
 	return sum
 }
 
-func newLayout(f *Figure, style Style, looks looks) *layout {
-	l := &layout{f: f, style: style, looks: looks, stacks: f.stacks()}
+func newLayout(f *Figure, style Style, looks seriesStyles) *layout {
+	l := &layout{f: f, style: style, seriesStyles: looks, stacks: f.stacks()}
 	l.arrangeHeading()
 	l.arrangeLegend()
 	if l.chooseColumns(); l.columns > 1 && l.cellWidth() < 20*style.Font {
@@ -81,19 +81,19 @@ func newLayout(f *Figure, style Style, looks looks) *layout {
 	for _, s := range l.stacks {
 		for i := s.first; i <= s.last; i++ {
 			l.plots = append(l.plots, l.axes(s, i))
-			l.painters = append(l.painters, &panelPainter{p: &f.Panels[i], style: l.style, looks: looks, first: i == s.first})
+			l.painters = append(l.painters, &panelPainter{panel: &f.Panels[i], style: l.style, seriesStyles: looks, isTopPanel: i == s.first})
 		}
 	}
 	for at, s := range l.stacks {
 		for i := s.first; i <= s.last; i++ {
-			l.frames = append(l.frames, l.frame(at, i))
+			l.frames = append(l.frames, l.newFrame(at, i))
 		}
 	}
-	l.place()
+	l.placeStacks()
 	if f.Height == 0 && len(l.stacks) > 1 && len(f.Panels[0].Categories) > 0 {
 		// Add height so that slanted category names do not squeeze the bars.
-		l.height += max(0, 9*style.Font-l.frames[0].data.Size().Y) * vg.Length(l.rows())
-		l.place()
+		l.height += max(0, 9*style.Font-l.frames[0].data.Size().Y) * vg.Length(l.numRows())
+		l.placeStacks()
 	}
 	return l
 }
@@ -101,8 +101,8 @@ func newLayout(f *Figure, style Style, looks looks) *layout {
 // minCellWidth is the minimum width of a grid cell, in multiples of the font size.
 const minCellWidth = 14
 
-// chooseColumns takes as few rows as the width allows. If the height is given, it takes the grid whose cells are
-// closest to 4:3.
+// chooseColumns sets the number of columns of the grid. It uses Figure.Columns if that many fit. Otherwise it minimises
+// the number of rows or, for a figure of fixed height, makes the cells' aspect ratio closest to 4:3.
 func (l *layout) chooseColumns() {
 	n := max(len(l.stacks), 1)
 	maxColumns := min(max(int(l.style.Width/(minCellWidth*l.style.Font)), 1), n)
@@ -120,14 +120,14 @@ func (l *layout) chooseColumns() {
 			l.columns = columns
 			return
 		}
-		high := max(l.f.Height-l.headerHeight(), 1) / vg.Length(rows) / l.weight(l.stacks[0])
+		high := max(l.f.Height-l.headerHeight(), 1) / vg.Length(rows) / l.stackHeight(l.stacks[0])
 		if off := math.Abs(math.Log(float64(l.style.Width / vg.Length(columns) / high * 3 / 4))); off < best {
 			best, l.columns = off, columns
 		}
 	}
 }
 
-func (l *layout) rows() int { return max(len(l.stacks)+l.columns-1, l.columns) / l.columns }
+func (l *layout) numRows() int { return max(len(l.stacks)+l.columns-1, l.columns) / l.columns }
 
 func (l *layout) cellWidth() vg.Length { return l.style.Width / vg.Length(l.columns) }
 
@@ -136,7 +136,7 @@ func (l *layout) cellWidth() vg.Length { return l.style.Width / vg.Length(l.colu
 func (l *layout) gridHeight() vg.Length {
 	cell := l.cellWidth() * 0.62
 	switch {
-	case l.columns > 1 && l.rows() == 1:
+	case l.columns > 1 && l.numRows() == 1:
 		cell = l.cellWidth()*0.42 + 11*l.style.Font
 	case l.columns > 1:
 		cell = l.cellWidth()*0.42 + 8*l.style.Font
@@ -144,13 +144,13 @@ func (l *layout) gridHeight() vg.Length {
 		cell = l.style.Width * 0.42
 	}
 	if len(l.stacks) > 0 {
-		cell *= l.weight(l.stacks[0])
+		cell *= l.stackHeight(l.stacks[0])
 	}
-	return max(cell*vg.Length(l.rows()), 3*l.legendHeight())
+	return max(cell*vg.Length(l.numRows()), 3*l.legendHeight())
 }
 
-// frame chooses the texts around panel i, which is in stack number at.
-func (l *layout) frame(at, i int) frame {
+// newFrame chooses the title and axis labels of panel i. The parameter at is the index of the panel's stack.
+func (l *layout) newFrame(at, i int) frame {
 	s, p := l.stacks[at], &l.f.Panels[i]
 	fr := frame{xTicks: i == s.last, yTicks: true, yLabel: l.axisLabel(&p.Y)}
 	if i == s.first {
@@ -193,11 +193,11 @@ const (
 	stackGap    = 0.9 // between the panels of a stack
 )
 
-// place gives all stacks data areas of equal size, aligned in rows and columns.
-func (l *layout) place() {
+// placeStacks gives all stacks data areas of equal size, aligned in rows and columns.
+func (l *layout) placeStacks() {
 	font := l.style.Font
 	left := make([]vg.Length, l.columns)
-	above, below := make([]vg.Length, l.rows()), make([]vg.Length, l.rows())
+	above, below := make([]vg.Length, l.numRows()), make([]vg.Length, l.numRows())
 	right := 0.9 * font
 	for at, s := range l.stacks {
 		column, row := at%l.columns, at/l.columns
@@ -226,7 +226,7 @@ func (l *layout) place() {
 		below[row] += outerMargin * font
 		height -= above[row] + below[row]
 	}
-	width, height = width/vg.Length(l.columns), height/vg.Length(l.rows())
+	width, height = width/vg.Length(l.columns), height/vg.Length(l.numRows())
 	x, y := vg.Length(0), l.height-l.headerHeight()-outerMargin*font
 	for at, s := range l.stacks {
 		column, row := at%l.columns, at/l.columns
@@ -236,9 +236,9 @@ func (l *layout) place() {
 			}
 		}
 		x += left[column]
-		top, unit := y, (height-vg.Length(s.last-s.first)*stackGap*font)/l.weight(s)
+		top, unit := y, (height-vg.Length(s.last-s.first)*stackGap*font)/l.stackHeight(s)
 		for i := s.first; i <= s.last; i++ {
-			bottom := top - unit*l.f.Panels[i].weight()
+			bottom := top - unit*l.f.Panels[i].relativeHeight()
 			l.frames[i].data = vg.Rectangle{Min: vg.Point{X: x, Y: bottom}, Max: vg.Point{X: x + width, Y: top}}
 			top = bottom - stackGap*font
 		}
@@ -257,7 +257,7 @@ func (l *layout) missingSpace() (wide, high vg.Length) {
 	}
 	wide = (minSize - l.frames[0].data.Size().X) * vg.Length(l.columns)
 	// The legend must not take more room than the panels.
-	high = max(high*vg.Length(l.rows()), 2*l.legendHeight()-l.height)
+	high = max(high*vg.Length(l.numRows()), 2*l.legendHeight()-l.height)
 	const slack = 0.01 // ignore rounding errors, which would trigger another layout pass
 	if wide < slack {
 		wide = 0

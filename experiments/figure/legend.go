@@ -14,20 +14,20 @@ import (
 )
 
 type legendEntry struct {
-	plain  bool // an area, which has no hatching
-	name   string
-	label  string // the drawn form of name
-	series Series
-	shade  *Shade  // instead of a series
-	caveat *caveat // instead of a series
-	width  vg.Length
-	row    int
-	x      vg.Length
+	isSolidArea bool // an area, which has no hatching
+	name        string
+	label       string // the drawn form of name
+	series      Series
+	shade       *Shade  // set if the entry explains a shade instead of a series
+	caveat      *caveat // set if the entry explains a caveat instead of a series
+	width       vg.Length
+	row         int
+	x           vg.Length
 }
 
 // label returns the name that the suite gave a series, or else its display name.
 func (s *Series) label() string {
-	if s.Name != s.origin() {
+	if s.Name != s.nameBeforeRename() {
 		return s.Name
 	}
 	return display.Series(s.Name)
@@ -47,12 +47,12 @@ func (l *layout) legendHeight() vg.Length {
 	return vg.Length(l.legendRows) * l.legendFont() * lineHeight
 }
 
-// caveatLook shows a caveat in the legend and above a bar.
-var caveatLook = look{colour: rgb(0x555555), marker: circle}
+// caveatStyle is the style of a caveat's mark in the legend and above a bar.
+var caveatStyle = seriesStyle{colour: rgb(0x555555), marker: circle}
 
 // arrangeHeading breaks the heading into lines.
 func (l *layout) arrangeHeading() {
-	sty := l.style.text(headingSize)
+	sty := l.style.textStyle(headingSize)
 	for _, word := range strings.Fields(l.f.Heading) {
 		last := len(l.heading) - 1
 		if last >= 0 && sty.Width(l.heading[last]+" "+word) <= l.style.Width-2*l.style.Font {
@@ -67,7 +67,7 @@ func (l *layout) arrangeHeading() {
 const headingSize = 1.1
 
 func (l *layout) drawHeading(c draw.Canvas) {
-	sty := l.style.text(headingSize)
+	sty := l.style.textStyle(headingSize)
 	sty.XAlign, sty.YAlign = text.XCenter, text.YCenter
 	for i, line := range l.heading {
 		y := c.Max.Y - l.style.Font*(0.3+lineHeight*(vg.Length(i)+0.5))
@@ -75,9 +75,9 @@ func (l *layout) drawHeading(c draw.Canvas) {
 	}
 }
 
-// listLegend collects the entries of the legend: series, shades with a name, and the caveats that points have. A single
-// series needs no entry.
-func (l *layout) listLegend() {
+// collectLegendEntries collects the entries of the legend: series, shades with a name, and the caveats that points
+// have. A single series needs no entry.
+func (l *layout) collectLegendEntries() {
 	seen := map[string]int{}
 	for _, p := range l.f.Panels {
 		for _, s := range p.Series {
@@ -90,13 +90,13 @@ func (l *layout) listLegend() {
 			}
 			seen[s.Name] = len(l.legend)
 			s.Band = s.Band || len(p.Categories) > 0
-			l.legend = append(l.legend, legendEntry{name: s.Name, label: s.label(), series: s, plain: len(p.Categories) == 0})
+			l.legend = append(l.legend, legendEntry{name: s.Name, label: s.label(), series: s, isSolidArea: len(p.Categories) == 0})
 		}
 	}
 	if len(l.legend) < 2 && !l.f.hasEmptySeries() {
 		l.legend = nil
 	}
-	if name := l.f.thinLines; name != "" {
+	if name := l.f.thinLineLabel; name != "" {
 		l.legend = append(l.legend, legendEntry{name: name, label: name, series: Series{Thin: true}})
 	}
 	for _, p := range l.f.Panels {
@@ -108,28 +108,29 @@ func (l *layout) listLegend() {
 		}
 	}
 	for i := range caveats {
-		if slices.ContainsFunc(l.f.Panels, func(p Panel) bool { return p.has(&caveats[i]) }) {
+		if slices.ContainsFunc(l.f.Panels, func(p Panel) bool { return p.hasCaveat(&caveats[i]) }) {
 			l.legend = append(l.legend, legendEntry{name: caveats[i].text, label: caveats[i].text, caveat: &caveats[i]})
 		}
 	}
 }
 
-// hasEmptySeries reports whether a series has no point left, so that the remaining ones must be named.
+// hasEmptySeries reports whether some series has no points to draw. The legend must then identify the series that
+// remain.
 func (f *Figure) hasEmptySeries() bool {
 	return slices.ContainsFunc(f.Panels, func(p Panel) bool {
 		return slices.ContainsFunc(p.Series, func(s Series) bool { return !s.Thin && !s.Silent && len(s.Points) == 0 })
 	})
 }
 
-// has reports whether a panel draws a point with a caveat.
-func (p *Panel) has(c *caveat) bool {
+// hasCaveat reports whether a panel draws a point with a caveat.
+func (p *Panel) hasCaveat(c *caveat) bool {
 	return slices.ContainsFunc(p.Series, func(s Series) bool {
 		return slices.ContainsFunc(s.Points, func(pt Point) bool { return *c.flag(&pt) })
 	})
 }
 
-// sampleWidth returns the width of the symbol before an entry's text, in multiples of the legend's font size.
-func (e *legendEntry) sampleWidth() vg.Length {
+// symbolWidth returns the width of the symbol before an entry's text, in multiples of the legend's font size.
+func (e *legendEntry) symbolWidth() vg.Length {
 	if e.caveat != nil {
 		return 1.1
 	}
@@ -144,10 +145,10 @@ const legendGap = 1.1
 func (l *layout) fitLegend(room vg.Length, rows int, minSize float64) (apart, fits bool) {
 	for size := 1.0; size > minSize-0.01; size -= 0.05 {
 		l.legendSize = size
-		sty, widest := l.style.text(size), vg.Length(0)
+		sty, widest := l.style.textStyle(size), vg.Length(0)
 		for i := range l.legend {
 			e := &l.legend[i]
-			e.width = sty.Width(e.label) + (e.sampleWidth()+0.4)*l.legendFont()
+			e.width = sty.Width(e.label) + (e.symbolWidth()+0.4)*l.legendFont()
 			widest = max(widest, e.width)
 		}
 		for _, apart := range []bool{true, false} {
@@ -162,7 +163,7 @@ func (l *layout) fitLegend(room vg.Length, rows int, minSize float64) (apart, fi
 // arrangeLegend puts the entries above the axes in rows of similar length. It shrinks the text slightly to fit two
 // rows, or else three, and shrinks it further only if an entry is wider than the figure.
 func (l *layout) arrangeLegend() {
-	l.listLegend()
+	l.collectLegendEntries()
 	room := l.style.Width - l.style.Font
 	apart, fits := l.fitLegend(room, 2, 0.85)
 	if !fits {
@@ -178,8 +179,8 @@ func (l *layout) arrangeLegend() {
 	l.wrapLegend(room, apart)
 }
 
-// wrapLegend breaks the entries into rows no wider than room. With apart, caveats begin a row of their own, unless all
-// entries fit into one row.
+// wrapLegend breaks the legend into rows, with the parameter room as the maximum width. If apart is set, the caveats
+// start a new row, unless all entries fit into one row.
 func (l *layout) wrapLegend(room vg.Length, apart bool) {
 	gap := legendGap * l.legendFont()
 	all, x := -gap, vg.Length(0)
@@ -198,7 +199,7 @@ func (l *layout) wrapLegend(room vg.Length, apart bool) {
 }
 
 func (l *layout) drawLegend(c draw.Canvas) {
-	sty, font := l.style.text(l.legendSize), l.legendFont()
+	sty, font := l.style.textStyle(l.legendSize), l.legendFont()
 	sty.YAlign = text.YCenter
 	top := c.Max.Y - l.style.Font*0.3 - l.headerHeight() + l.legendHeight()
 	// Centre each row separately.
@@ -209,8 +210,8 @@ func (l *layout) drawLegend(c draw.Canvas) {
 	for _, e := range l.legend {
 		x := c.Min.X + (c.Max.X-c.Min.X-widths[e.row])/2 + e.x
 		y := top - font*lineHeight*(vg.Length(e.row)+0.5)
-		k := l.looks[e.name]
-		end := x + font*e.sampleWidth()
+		k := l.seriesStyles[e.name]
+		end := x + font*e.symbolWidth()
 		switch {
 		case e.caveat != nil:
 			var pt Point
@@ -219,20 +220,20 @@ func (l *layout) drawLegend(c draw.Canvas) {
 			if pt.LowerBound {
 				at.Y -= 1.3 * l.style.Marker
 			}
-			l.style.drawPoint(&c, caveatLook, at, &pt)
+			l.style.drawPoint(&c, caveatStyle, at, &pt)
 		case e.shade != nil:
 			h := l.style.Font * 0.45
-			(&panelPainter{style: l.style}).shade(&c, e.shade.Hatched, x, end, y-h, y+h)
+			(&panelPainter{style: l.style}).drawShade(&c, e.shade.Hatched, x, end, y-h, y+h)
 		case e.series.Thin:
 			c.StrokeLine2(draw.LineStyle{Color: grey, Width: l.style.Line / 2}, x, y, end, y)
 		case e.series.Line || e.series.Steps:
-			c.StrokeLine2(draw.LineStyle{Color: k.colour, Width: l.style.Line, Dashes: scaled(k.dash, l.style.Line)}, x, y, end, y)
+			c.StrokeLine2(draw.LineStyle{Color: k.colour, Width: l.style.Line, Dashes: scaleDashes(k.dash, l.style.Line)}, x, y, end, y)
 		case e.series.Band:
 			h := l.style.Font * 0.35
 			box := []vg.Point{{X: x, Y: y - h}, {X: end, Y: y - h}, {X: end, Y: y + h}, {X: x, Y: y + h}}
-			c.FillPolygon(lighter(k.colour, 0.75), box)
-			if !e.plain {
-				(&panelPainter{style: l.style}).hatch(&c, k.marker, x, end, y-h, y+h)
+			c.FillPolygon(lighten(k.colour, 0.75), box)
+			if !e.isSolidArea {
+				(&panelPainter{style: l.style}).drawHatching(&c, k.marker, x, end, y-h, y+h)
 			}
 			c.StrokeLines(draw.LineStyle{Color: k.colour, Width: l.style.Line * 0.7}, append(box, box[0]))
 		}

@@ -18,7 +18,7 @@ import (
 func TestFiguresMarkAttacksAndTheBackup(t *testing.T) {
 	const text = `{suite: x, base: {protocol: alpha, workload: {kind: open, rate: 50/s}, window: {warmup: 1s, measure: 5s},
 		adversaries: [{nodes: [1], attack: silent}]}}`
-	records, err := record("marks", text)
+	records, err := recordSuite("marks", text)
 	require.NoError(t, err)
 	d, r := dataOf(t, text, records), records[0].Result
 	d.Groups[0].Scenario.Adversaries[0].Options.Set = map[string]string{"after": "2s", "until": "4s"}
@@ -39,14 +39,14 @@ func TestFiguresMarkAttacksAndTheBackup(t *testing.T) {
 }
 
 func TestChannelLimitLeavesRoomForTheDataAndItsLabel(t *testing.T) {
-	d := syntheticData(t, market("n: [4, 7, 16], clients: [16]"), nil) // the goodput is 144
+	d := syntheticData(t, marketSuite("n: [4, 7, 16], clients: [16]"), nil) // the goodput is 144
 	for _, limit := range []int64{150, 190, 210, 300, 500} {
 		for _, g := range d.Groups {
 			g.Records[0].Result.Channels = []result.Channel{{LimitTPS: result.FixedRatio(4*limit, int64(g.Scenario.N))}}
 		}
-		l := renderFigure(t, d, suite.Figure{Kind: "tput-latency", Where: suite.Match{"n": "4"}}).drawn
+		l := renderFigure(t, d, suite.Figure{Kind: "tput-latency", Where: suite.Match{"n": "4"}}).layout
 		require.Less(t, l.plots[0].X.Max, 1.5*144, limit)
-		l = renderFigure(t, d, suite.Figure{Kind: "peak-n"}).drawn
+		l = renderFigure(t, d, suite.Figure{Kind: "peak-n"}).layout
 		require.Less(t, l.plots[0].Y.Max, 1.5*144, limit)
 
 		label, size := l.painters[0].texts[0], l.frames[0].data.Size()
@@ -62,11 +62,11 @@ func TestChannelLimitLeavesRoomForTheDataAndItsLabel(t *testing.T) {
 }
 
 func TestLargestSizeKeepsItsLabel(t *testing.T) {
-	d := syntheticData(t, market("workload.app: [savs, micro], n: [4, 31, 64, 100]"), nil)
+	d := syntheticData(t, marketSuite("workload.app: [savs, micro], n: [4, 31, 64, 100]"), nil)
 	d.Groups = slices.DeleteFunc(d.Groups, func(g *stats.Group) bool {
 		return g.Scenario.N == 100 && g.Scenario.Protocol == "rbft"
 	})
-	for _, plt := range renderFigure(t, d, suite.Figure{Kind: "latency-n"}).drawn.plots {
+	for _, plt := range renderFigure(t, d, suite.Figure{Kind: "latency-n"}).layout.plots {
 		ticks := visibleTicks(&plt.X)
 		require.Equal(t, []string{"4", "100"}, []string{ticks[0].Label, ticks[len(ticks)-1].Label})
 	}

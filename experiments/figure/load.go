@@ -11,9 +11,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// tputLatency draws latency against throughput (goodput for a marketplace), with one point per offered load.
-func (b *builder) tputLatency() ([]Panel, error) {
-	tput, err := b.metric(b.rate())
+// plotThroughputLatency draws latency against throughput (goodput for a marketplace), with one point per offered load.
+func (b *builder) plotThroughputLatency() ([]Panel, error) {
+	tput, err := b.metric(b.rateMetric())
 	if err != nil {
 		return nil, err
 	}
@@ -21,7 +21,7 @@ func (b *builder) tputLatency() ([]Panel, error) {
 	if err != nil {
 		return nil, err
 	}
-	y, err := b.metric(orElse(b.f.Y, "latency_p50"))
+	y, err := b.metric(orElse(b.spec.Y, "latency_p50"))
 	if err != nil {
 		return nil, err
 	}
@@ -36,14 +36,14 @@ func (b *builder) tputLatency() ([]Panel, error) {
 		// Sort by concurrency first, because a saturated closed loop offers the same rate with any number of clients.
 		slices.SortStableFunc(gs, func(x, y *stats.Group) int { return cmp.Or(inFlight(x)-inFlight(y), cmp.Compare(load(x), load(y))) })
 	}
-	p.Series, err = b.curves(names, series, y, b.f.Band, func(g *stats.Group) (stats.Summary, string) {
+	p.Series, err = b.curves(names, series, y, b.spec.Band, func(g *stats.Group) (stats.Summary, string) {
 		return summarise(g.Values(tput)), "offered " + stats.Number(load(g)) + " ops/s"
 	})
 	if err != nil {
 		return nil, err
 	}
 	b.addPublished(&p)
-	b.markLimit(&p, names, series)
+	b.addLimitMark(&p, names, series)
 	if latency && slices.ContainsFunc(b.groups, func(g *stats.Group) bool { return inFlight(g) == 0 }) {
 		b.notes = append(b.notes, "Latency counts from the intended time of a request.")
 	}
@@ -58,13 +58,13 @@ func inFlight(g *stats.Group) int {
 	return g.Scenario.Clients * max(g.Scenario.Workload.Outstanding, 1)
 }
 
-// robustness draws offered against achieved load.
-func (b *builder) robustness() ([]Panel, error) {
+// plotRobustness draws offered against achieved load.
+func (b *builder) plotRobustness() ([]Panel, error) {
 	offered, err := b.metric("offered")
 	if err != nil {
 		return nil, err
 	}
-	tput, err := b.metric(b.rate())
+	tput, err := b.metric(b.rateMetric())
 	if err != nil {
 		return nil, err
 	}
@@ -77,12 +77,12 @@ func (b *builder) robustness() ([]Panel, error) {
 		load := func(g *stats.Group) float64 { return stats.Summarise(g.Values(offered)).Median }
 		slices.SortStableFunc(gs, func(x, y *stats.Group) int { return cmp.Compare(load(x), load(y)) })
 		for _, g := range gs {
-			b.add(&s, g, summarise(g.Values(offered)), tput, "")
+			b.addPoint(&s, g, summarise(g.Values(offered)), tput, "")
 			maxLoad = math.Max(maxLoad, load(g))
 		}
 		p.Series = append(p.Series, s)
 	}
-	if maxLoad > 0 && finite(maxLoad) {
+	if maxLoad > 0 && isFinite(maxLoad) {
 		p.Guides = []Guide{{Label: "y = x", Points: [][2]float64{{0, 0}, {maxLoad, maxLoad}}}}
 	}
 	return []Panel{p}, nil

@@ -14,8 +14,8 @@ import (
 type marker struct {
 	// outline is in units of the style's marker radius; nil is a circle.
 	outline []vg.Point
-	// python is matplotlib's name of the shape, "" if it has none.
-	python string
+	// matplotlibName is matplotlib's name of the shape, "" if it has none.
+	matplotlibName string
 }
 
 // regularPolygon returns the corners of a regular polygon or star. It has n corners per radius, alternates between the
@@ -133,9 +133,10 @@ func polygon(pts []vg.Point) vg.Path {
 	return p
 }
 
-// caveat is a mark on a point that changes its meaning. The legend explains those that a figure has.
+// caveat is a mark that qualifies a point, for example as saturated or as a lower bound. The legend explains the
+// caveats that occur in the figure.
 type caveat struct {
-	// column is its name in the CSV.
+	// column is the name of the caveat's CSV column.
 	column, text string
 	flag         func(*Point) *bool
 }
@@ -149,21 +150,21 @@ var caveats = []caveat{
 	{"unvalidated", "pale: more radios than validated", func(p *Point) *bool { return &p.Unvalidated }},
 }
 
-// shapeCaveats is the index of the first caveat that comes from result.Shape. These are the last CSV columns, and are
-// present only if some point has the caveat.
-const shapeCaveats = 4
+// firstShapeCaveat is the index of the first caveat that comes from result.Shape. These are the last CSV columns, and
+// are present only if some point has the caveat.
+const firstShapeCaveat = 4
 
-// marked reports whether a point has any caveat.
-func (p *Point) marked() bool {
+// hasCaveat reports whether a point has any caveat.
+func (p *Point) hasCaveat() bool {
 	return p.Hollow || p.MostlyBackup || p.GeneratorLimited || p.LowerBound || p.Undeployable || p.Unvalidated
 }
 
 // drawPoint draws the marker of a point with its caveats, which can be combined: hollow if saturated, half filled if
 // the Backup served it, in a ring if the generator limited it, and with an arrow if it is a lower bound. It is struck
 // through if Undeployable, and pale if Unvalidated.
-func (s Style) drawPoint(c *draw.Canvas, k look, at vg.Point, p *Point) {
+func (s Style) drawPoint(c *draw.Canvas, k seriesStyle, at vg.Point, p *Point) {
 	if p.Unvalidated {
-		k.colour = lighter(k.colour, 0.45)
+		k.colour = lighten(k.colour, 0.45)
 	}
 	r, line := s.Marker, draw.LineStyle{Color: k.colour, Width: s.Line * 0.6}
 	if p.Undeployable {

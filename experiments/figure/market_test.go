@@ -49,8 +49,8 @@ func syntheticData(t *testing.T, text string, edit func(g *stats.Group, r *resul
 	return d
 }
 
-// market is a suite with four variants and further axes.
-func market(axes string) string {
+// marketSuite returns the text of a marketplace suite with four variants and the given additional axes.
+func marketSuite(axes string) string {
 	return `{suite: m, base: {topology: t1-site, costs: pi4, seed: 1, workload: {app: savs, kind: closed}}, matrix: {variant: {
 		quorum-2-cores: {protocol: quorum, cores: 2}, quorum: {compose: [quorum, backup]}, rbft: {protocol: rbft},
 		xpaxos: {protocol: xpaxos}}, ` + axes + `}}`
@@ -84,7 +84,7 @@ func csvRows(t *testing.T, r *Rendered) (rows []map[string]string) {
 }
 
 func TestMarketplacesAreDrawnWithGoodput(t *testing.T) {
-	d := syntheticData(t, market("workload.app: [savs, micro], clients: [10]"), nil)
+	d := syntheticData(t, marketSuite("workload.app: [savs, micro], clients: [10]"), nil)
 	for _, x := range []struct{ kind, y, app, label, column, want string }{
 		{"tput-latency", "", "savs", "Goodput", "x", "90"},
 		{"tput-latency", "", "micro", "Throughput", "x", "100"},
@@ -105,7 +105,7 @@ func TestMarketplacesAreDrawnWithGoodput(t *testing.T) {
 }
 
 func TestCaptionsNameTheSettingAndTheInstances(t *testing.T) {
-	d := syntheticData(t, market("workload.app: [savs, auctions], clients: [10, 20]"), func(g *stats.Group, r *result.Result) {
+	d := syntheticData(t, marketSuite("workload.app: [savs, auctions], clients: [10, 20]"), func(g *stats.Group, r *result.Result) {
 		r.Labels = []string{"other processes used " + formatFloat(float64(r.Clients)) + " % of the machine"}
 		switch g.Value(suite.Variant) {
 		case "quorum": // as released versions recorded it
@@ -141,7 +141,7 @@ func TestPeaksAreMarked(t *testing.T) {
 		"saturated":      {goodput: map[int]int64{8: 80, 16: 160, 128: 400}, saturated: 128, lower: "false", generator: "false", y: "400"},
 		"generator knee": {goodput: map[int]int64{8: 80, 16: 160, 128: 150}, limited: 128, lower: "false", generator: "true", y: "160"},
 	} {
-		d := syntheticData(t, market("clients: [128, 8, 16]"), func(_ *stats.Group, r *result.Result) {
+		d := syntheticData(t, marketSuite("clients: [128, 8, 16]"), func(_ *stats.Group, r *result.Result) {
 			r.GoodputTPS = result.FixedRatio(x.goodput[r.Clients], 1)
 			r.Validity.GeneratorLimited, r.Steady.Saturated = r.Clients == x.limited, r.Clients == x.saturated
 		})
@@ -154,7 +154,7 @@ func TestPeaksAreMarked(t *testing.T) {
 }
 
 func TestPeakHasNoCapUnlessOneIsGiven(t *testing.T) {
-	d := syntheticData(t, market("workload.app: [savs, auctions], f: [1, 2]"), func(g *stats.Group, r *result.Result) {
+	d := syntheticData(t, marketSuite("workload.app: [savs, auctions], f: [1, 2]"), func(g *stats.Group, r *result.Result) {
 		if v := g.Value(suite.Variant); v != "quorum" && (v != "rbft" || r.F == 1) {
 			r.LatencyMS.P99 = 1e6
 		}
@@ -167,7 +167,7 @@ func TestPeakHasNoCapUnlessOneIsGiven(t *testing.T) {
 }
 
 func TestTimeoutsAreNotDrawnAsLatencies(t *testing.T) {
-	d := syntheticData(t, market("clients: [10]"), func(g *stats.Group, r *result.Result) {
+	d := syntheticData(t, marketSuite("clients: [10]"), func(g *stats.Group, r *result.Result) {
 		r.LatencyMS.Censored = map[string]int64{"quorum": 501, "rbft": 11, "xpaxos": 10}[g.Value(suite.Variant)]
 	})
 	for y, want := range map[string]int{"latency_p50": 3, "latency_p99": 2, "latency_mean": 1} {
@@ -186,7 +186,7 @@ func TestTimeoutsAreNotDrawnAsLatencies(t *testing.T) {
 func TestTimeoutsAreNotDrawnInDistributionsOrTimelines(t *testing.T) {
 	const text = `{suite: x, base: {protocol: alpha, workload: {kind: open, rate: 200/s, timeout: 500ms}, window: {warmup: 1s, measure: 5s},
 		faults: [{kind: crash, at: 2s, for: 2s, nodes: [0]}]}}`
-	records, err := record("timeouts", text)
+	records, err := recordSuite("timeouts", text)
 	require.NoError(t, err)
 	d := dataOf(t, text, records)
 	for _, kind := range []string{"latency-cdf", "latency-tail", "fault-timeline", "instances"} {
@@ -209,7 +209,7 @@ func TestErrorBarsFollowTheNumberOfRuns(t *testing.T) {
 		{"5", "1", "5", "5 runs per point; medians with error bars from the minimum to the maximum (a 93.75 % confidence interval of the median)."},
 		{"6", "1", "6", "6 runs per point; medians with exact 95 % confidence intervals."},
 	} {
-		d := syntheticData(t, market("seed: {count: "+x.seeds+"}"), func(g *stats.Group, r *result.Result) {
+		d := syntheticData(t, marketSuite("seed: {count: "+x.seeds+"}"), func(g *stats.Group, r *result.Result) {
 			r.GoodputTPS = result.FixedRatio(r.Seed, 1)
 			if g.Value(suite.Variant) == "rbft" && r.Seed == 5 {
 				r.LatencyMS.Censored = 1000
@@ -227,7 +227,7 @@ func TestErrorBarsFollowTheNumberOfRuns(t *testing.T) {
 
 func TestFiguresShowTheChannelLimit(t *testing.T) {
 	limited := func(total int64) *Data {
-		return syntheticData(t, market("n: [4, 8], clients: [8, 16]"), func(_ *stats.Group, r *result.Result) {
+		return syntheticData(t, marketSuite("n: [4, 8], clients: [8, 16]"), func(_ *stats.Group, r *result.Result) {
 			r.Channels = []result.Channel{{LimitTPS: result.FixedRatio(total, int64(r.N))}}
 		})
 	}
@@ -250,11 +250,11 @@ func TestFiguresShowTheChannelLimit(t *testing.T) {
 }
 
 func TestEdgeRunsHaveTheirOwnNameAndTheColourOfTheirProtocol(t *testing.T) {
-	d := syntheticData(t, market("options.edge: [false, true], clients: [8, 16]"), nil)
+	d := syntheticData(t, marketSuite("options.edge: [false, true], clients: [8, 16]"), nil)
 	for _, where := range []suite.Match{nil, {"options.edge": "true"}} {
 		r := renderFigure(t, d, suite.Figure{Kind: "tput-latency", Where: where})
 		require.Contains(t, string(r.Files["svg"]), "RBFT (edge)")
-		got, published := d.Palette(suite.Variant).looks(r.Figure)["rbft (edge)"], protocolLooks["rbft"].look()
+		got, published := d.Palette(suite.Variant).chooseStyles(r.Figure)["rbft (edge)"], protocolStyles["rbft"].style()
 		require.Equal(t, published.colour, got.colour)
 		require.NotEqual(t, published.dash, got.dash)
 		require.NotEqual(t, published.marker, got.marker)

@@ -11,24 +11,25 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// rangeRuns is the number of runs whose range is drawn as the interval. Five runs have no exact 95 % interval of the
-// median, but their range contains the median with probability 1 - 2/2^5 = 93.75 %.
-const rangeRuns = 5
+// runsForMinMaxBars is the number of runs at which an error bar spans from the minimum to the maximum. Five runs are
+// too few for an exact 95 % interval of the median, but their range contains the median with probability 1 - 2/2^5 =
+// 93.75 %.
+const runsForMinMaxBars = 5
 
 // summarise returns the median of the runs with the interval that figures draw.
 func summarise(values []float64) stats.Summary {
 	s := stats.Summarise(values)
-	if s.N == rangeRuns && len(values) == rangeRuns {
+	if s.N == runsForMinMaxBars && len(values) == runsForMinMaxBars {
 		s.Lo, s.Hi, s.HasCI = slices.Min(values), slices.Max(values), true
 	}
 	return s
 }
 
-// exactly is a coordinate without uncertainty.
-func exactly(v float64) stats.Summary { return stats.Summary{Median: v} }
+// exactValue returns a summary with the median v and no confidence interval.
+func exactValue(v float64) stats.Summary { return stats.Summary{Median: v} }
 
-// point makes a point from two summaries.
-func point(x, y stats.Summary) Point {
+// newPoint makes a point from two summaries.
+func newPoint(x, y stats.Summary) Point {
 	p := Point{X: x.Median, Y: y.Median, XLo: x.Median, XHi: x.Median, YLo: y.Median, YHi: y.Median, N: max(x.N, y.N)}
 	if x.HasCI {
 		p.XLo, p.XHi = x.Lo, x.Hi
@@ -45,44 +46,45 @@ func hasLedger(g *stats.Group) bool {
 	return err == nil && app.Ledger
 }
 
-// rate returns the name of the metric that stands for useful work in this figure: goodput for marketplaces.
-func (b *builder) rate() string {
-	if b.ledger {
+// rateMetric returns the name of the metric that stands for useful work in this figure: goodput for marketplaces.
+func (b *builder) rateMetric() string {
+	if b.hasLedger {
 		return "goodput"
 	}
 	return "throughput"
 }
 
-// perSecond returns the useful work of one second of a run, as rate defines it.
-func (b *builder) perSecond(row *result.LoadRow) float64 {
-	if b.ledger {
+// rateInSecond returns the value of rateMetric in one second of a run.
+func (b *builder) rateInSecond(row *result.LoadRow) float64 {
+	if b.hasLedger {
 		return float64(row.Committed - row.Rejected)
 	}
 	return float64(row.Committed)
 }
 
-// perSecondLabel is the label of an axis that shows perSecond.
-func (b *builder) perSecondLabel() string {
-	if b.ledger {
+// rateLabel is the label of an axis that shows rateInSecond.
+func (b *builder) rateLabel() string {
+	if b.hasLedger {
 		return "Goodput (ops/s)"
 	}
 	return "ops/s"
 }
 
-// anyCensored reports whether the metric is censored in some run of a group.
+// anyCensored reports whether, in some run of the group, the metric is a latency that depends on unanswered requests.
 func anyCensored(g *stats.Group, m stats.Metric) bool {
 	return slices.ContainsFunc(g.Records, func(r *store.Record) bool { return m.Censored(r.Result) })
 }
 
-// censoredSecond reports whether a quantile of one second of a run is the timeout.
-func censoredSecond(permille int64, row *result.LoadRow) bool {
+// isCensoredInSecond reports whether a latency quantile of one second falls among the unanswered requests. The quantile
+// then equals the timeout and is not a measurement.
+func isCensoredInSecond(permille int64, row *result.LoadRow) bool {
 	lost := row.TimedOut + row.Failed
 	return result.Latency{Count: row.Committed + lost, Censored: lost}.CensoredAt(permille)
 }
 
-// measured summarises a metric over the runs of a group. It returns false if the median or its interval depends on a
-// censored latency. Censored runs rank above all others: dropping them would bias the median downwards.
-func measured(g *stats.Group, m stats.Metric) (stats.Summary, bool) {
+// summariseMetric summarises a metric over the runs of a group. It returns false if the median or its interval depends
+// on a censored latency. Censored runs rank above all others: dropping them would bias the median downwards.
+func summariseMetric(g *stats.Group, m stats.Metric) (stats.Summary, bool) {
 	const censoredValue = math.MaxFloat64 / 4
 	var values []float64
 	for _, r := range g.Records {
@@ -97,24 +99,26 @@ func measured(g *stats.Group, m stats.Metric) (stats.Summary, bool) {
 	return s, s.N == 0 || s.Hi < censoredValue/4
 }
 
-// add appends the point of a group at x to a series, or counts it as left out if its latency is censored.
-func (b *builder) add(s *Series, g *stats.Group, x stats.Summary, m stats.Metric, label string) {
-	y, ok := measured(g, m)
+// addPoint appends a point for group g at position x to the series. If the metric depends on unanswered requests,
+// addPoint records the point as omitted instead.
+func (b *builder) addPoint(s *Series, g *stats.Group, x stats.Summary, m stats.Metric, label string) {
+	y, ok := summariseMetric(g, m)
 	if !ok {
-		b.omit(timedOut, s)
+		b.omitPoint(reasonTimedOut, s)
 		return
 	}
-	pt := point(x, y)
+	pt := newPoint(x, y)
 	pt.Label = label
 	if !s.Thin {
-		pt.describe(g)
+		pt.setSharesAndCaveats(g)
 		pt.Hollow = g.Saturated()
 	}
 	s.Points = append(s.Points, pt)
 }
 
-// curves returns one line of the metric m per series. If band names a second metric, each line is followed by a thin
-// line for it. at returns the horizontal position and the label of a group's point.
+// curves returns one line of the metric m per series. If the parameter band names a second metric, each line is
+// followed by a thin line of that metric. The callback at returns the horizontal position and the label of a group's
+// point.
 func (b *builder) curves(names []string, series map[string][]*stats.Group, m stats.Metric, band string,
 	at func(*stats.Group) (stats.Summary, string),
 ) ([]Series, error) {
@@ -136,7 +140,7 @@ func (b *builder) curves(names []string, series map[string][]*stats.Group, m sta
 				if s.Thin {
 					label = m.Label
 				}
-				b.add(&s, g, x, m, label)
+				b.addPoint(&s, g, x, m, label)
 			}
 			out = append(out, s)
 		}
@@ -153,13 +157,14 @@ func medianOf(metric string, g *stats.Group) float64 {
 	return stats.Summarise(g.Values(m)).Median
 }
 
-// describe records how the requests behind a point were served.
-func (p *Point) describe(g *stats.Group) {
+// setSharesAndCaveats copies the caveats of a group to the point. It also sets the share of rejected requests, and the
+// share that each instance served.
+func (p *Point) setSharesAndCaveats(g *stats.Group) {
 	p.MostlyBackup, p.GeneratorLimited = g.MostlyBackup(), g.GeneratorLimited()
 	shape := g.Shape()
 	p.Undeployable, p.Unvalidated = shape.Undeployable != "", shape.Unvalidated
 	var shares Shares
-	if share := medianOf("rejected_share", g); hasLedger(g) && finite(share) {
+	if share := medianOf("rejected_share", g); hasLedger(g) && isFinite(share) {
 		shares.Rejected = &share
 	}
 	for _, s := range g.Shares() {
@@ -170,18 +175,18 @@ func (p *Point) describe(g *stats.Group) {
 	}
 }
 
-// describe copies the shares and caveats of a group to all points of its series.
-func (s *Series) describe(g *stats.Group) {
+// setSharesAndCaveats copies the shares and caveats of a group to all points of its series.
+func (s *Series) setSharesAndCaveats(g *stats.Group) {
 	var all Point
-	all.describe(g)
+	all.setSharesAndCaveats(g)
 	for i := range s.Points {
 		s.Points[i].Shares, s.Points[i].MostlyBackup = all.Shares, all.MostlyBackup
 		s.Points[i].Undeployable, s.Points[i].Unvalidated = all.Undeployable, all.Unvalidated
 	}
 }
 
-// timedOut is the reason for leaving out a censored latency.
-const timedOut = "the latency is the timeout and not a measurement"
+// reasonTimedOut is the reason for leaving out a censored latency.
+const reasonTimedOut = "the latency is the timeout and not a measurement"
 
 // omission identifies the points of one line that are left out for one reason.
 type omission struct {
@@ -189,7 +194,7 @@ type omission struct {
 	thin           bool
 }
 
-// omit counts a point that is left out, for the caption.
-func (b *builder) omit(reason string, s *Series) {
-	b.omitted = append(b.omitted, omission{reason, s.Name, s.Thin})
+// omitPoint counts a point that is left out, for the caption.
+func (b *builder) omitPoint(reason string, s *Series) {
+	b.omittedPoints = append(b.omittedPoints, omission{reason, s.Name, s.Thin})
 }

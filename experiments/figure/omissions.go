@@ -11,22 +11,22 @@ import (
 
 // Reasons for leaving out a configuration.
 const (
-	notMeasured = "the runs have no such measurement"
-	onlyOneRun  = "the figure shows one run"
+	reasonNotMeasured = "the runs have no such measurement"
+	reasonOnlyOneRun  = "the figure shows one run"
 )
 
-// leaveOut records that the figure does not draw some configurations that match it.
+// leaveOut records that the figure selects these configurations but does not draw them.
 func (b *builder) leaveOut(reason string, groups ...*stats.Group) {
-	if b.leftOut == nil {
-		b.leftOut = map[string][]*stats.Group{}
+	if b.omittedGroups == nil {
+		b.omittedGroups = map[string][]*stats.Group{}
 	}
 	if len(groups) > 0 {
-		b.leftOut[reason] = append(b.leftOut[reason], groups...)
+		b.omittedGroups[reason] = append(b.omittedGroups[reason], groups...)
 	}
 }
 
-// without returns the groups for which has is false, and records the others as left out.
-func (b *builder) without(groups []*stats.Group, reason string, has func(*stats.Group) bool) []*stats.Group {
+// leaveOutIf records the groups that satisfy the predicate as left out, and returns the other groups.
+func (b *builder) leaveOutIf(groups []*stats.Group, reason string, has func(*stats.Group) bool) []*stats.Group {
 	var kept []*stats.Group
 	for _, g := range groups {
 		if has(g) {
@@ -40,8 +40,8 @@ func (b *builder) without(groups []*stats.Group, reason string, has func(*stats.
 
 // leaveOutAbsent records the matching configurations that have no usable run.
 func (b *builder) leaveOutAbsent() {
-	for _, a := range b.d.Absent {
-		if g := a.Group; b.f.Kind != "disclosure" && b.f.Where.Matches(g.Run, g.Axes, g.Scenario) {
+	for _, a := range b.data.Absent {
+		if g := a.Group; b.spec.Kind != "disclosure" && b.spec.Where.Matches(g.Run, g.Axes, g.Scenario) {
 			b.leaveOut("the configuration has no usable run ("+a.Reason+")", g)
 		}
 	}
@@ -50,19 +50,20 @@ func (b *builder) leaveOutAbsent() {
 // leftOutNotes returns one sentence for each reason for which configurations are left out.
 func (b *builder) leftOutNotes() []string {
 	var out []string
-	for _, reason := range sortedKeys(b.leftOut) {
-		out = append(out, "Left out because "+reason+": "+b.configurations(b.leftOut[reason])+".")
+	for _, reason := range sortedKeys(b.omittedGroups) {
+		out = append(out, "Left out because "+reason+": "+b.describeConfigurations(b.omittedGroups[reason])+".")
 	}
 	return out
 }
 
-// configurations counts groups by series. A figure against n also gives their sizes.
-func (b *builder) configurations(groups []*stats.Group) string {
+// describeConfigurations lists the series of the groups, each with its number of configurations. In a figure against n,
+// it adds the range of cluster sizes.
+func (b *builder) describeConfigurations(groups []*stats.Group) string {
 	names, sizes := newSet(), map[string][]float64{}
 	for _, g := range groups {
-		name := b.label(b.seriesName(g, b.f.By))
-		if b.f.By != seriesAxis(b.f) {
-			name = b.label(b.seriesName(g, seriesAxis(b.f))) + " at " + name
+		name := b.label(b.seriesName(g, b.spec.By))
+		if b.spec.By != seriesAxis(b.spec) {
+			name = b.label(b.seriesName(g, seriesAxis(b.spec))) + " at " + name
 		}
 		names.add(name)
 		sizes[name] = append(sizes[name], float64(g.Scenario.N))
@@ -70,8 +71,8 @@ func (b *builder) configurations(groups []*stats.Group) string {
 	var parts []string
 	for _, name := range names.list {
 		n := sizes[name]
-		text := count(len(n), "configuration")
-		if b.f.X == "n" || strings.HasSuffix(b.f.Kind, "-n") {
+		text := countWithNoun(len(n), "configuration")
+		if b.spec.X == "n" || strings.HasSuffix(b.spec.Kind, "-n") {
 			text += ", n = " + formatRange(slices.Min(n), slices.Max(n), formatFloat)
 		}
 		parts = append(parts, name+" ("+text+")")

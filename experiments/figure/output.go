@@ -20,17 +20,17 @@ import (
 	"github.com/edgebft/edgebft/internal/format/safecsv"
 )
 
-// CSV returns exactly the plotted points, guides and intervals excluded.
+// CSV returns exactly the plotted points as CSV. It excludes guide lines and shaded intervals.
 func (r *Rendered) CSV() ([]byte, error) {
 	var buf bytes.Buffer
 	w := safecsv.NewWriter(&buf)
 	header := []string{"panel", "series", "line", "x", "y", "x_lo", "x_hi", "y_lo", "y_hi", "saturated", "runs", "label", "panel_title"}
-	for _, c := range caveats[1:shapeCaveats] {
+	for _, c := range caveats[1:firstShapeCaveat] {
 		header = append(header, c.column)
 	}
 	header = append(header, "rejected_share")
 	kinds := newSet()
-	eachShares(r.Figure, func(_ *Panel, _ *Series, shares *Shares) {
+	visitShares(r.Figure, func(_ *Panel, _ *Series, shares *Shares) {
 		for _, k := range shares.Instances {
 			kinds.add(k.Kind)
 		}
@@ -39,8 +39,8 @@ func (r *Rendered) CSV() ([]byte, error) {
 		header = append(header, kind+"_share")
 	}
 	var last []caveat
-	for _, c := range caveats[shapeCaveats:] {
-		if slices.ContainsFunc(r.Figure.Panels, func(p Panel) bool { return p.has(&c) }) {
+	for _, c := range caveats[firstShapeCaveat:] {
+		if slices.ContainsFunc(r.Figure.Panels, func(p Panel) bool { return p.hasCaveat(&c) }) {
 			header, last = append(header, c.column), append(last, c)
 		}
 	}
@@ -60,7 +60,7 @@ func (r *Rendered) CSV() ([]byte, error) {
 					x = p.Categories[int(pt.X)]
 				}
 				row := []string{strconv.Itoa(i + 1), s.Name, kind, x, num(pt.Y), num(pt.XLo), num(pt.XHi), num(pt.YLo), num(pt.YHi), strconv.FormatBool(pt.Hollow), strconv.Itoa(pt.N), pt.Label, p.Title}
-				for _, c := range caveats[1:shapeCaveats] {
+				for _, c := range caveats[1:firstShapeCaveat] {
 					row = append(row, strconv.FormatBool(*c.flag(&pt)))
 				}
 				shares := make([]string, 1+len(kinds.list))
@@ -105,8 +105,7 @@ var (
 	svgSize   = regexp.MustCompile(`^<svg width="[^"]*" height="[^"]*"`)
 )
 
-// Inline returns the SVG without prolog and comment, scaled by its viewBox, for a
-// page.
+// Inline returns the SVG for embedding in an HTML page. The result has no prolog or comment, and scales by its viewBox.
 func (r *Rendered) Inline() string {
 	s := svgProlog.ReplaceAllString(string(r.Files["svg"]), "$1")
 	name := html.EscapeString(orElse(r.Figure.Title, r.Figure.Name))
@@ -131,13 +130,13 @@ func (r *Rendered) Block() ([]byte, error) {
 		p := &r.Figure.Panels[px.Panel]
 		s := &p.Series[px.Series]
 		pt := s.Points[px.Point]
-		x := short(pt.X)
+		x := formatShort(pt.X)
 		if len(p.Categories) > 0 {
 			x = p.Categories[int(pt.X)]
 		}
-		text := fmt.Sprintf("%s: %s\n%s: %s", p.X.Label, x, p.Y.Label, short(pt.Y))
+		text := fmt.Sprintf("%s: %s\n%s: %s", p.X.Label, x, p.Y.Label, formatShort(pt.Y))
 		if pt.YLo != pt.Y || pt.YHi != pt.Y {
-			text += fmt.Sprintf(" [%s, %s]", short(pt.YLo), short(pt.YHi))
+			text += fmt.Sprintf(" [%s, %s]", formatShort(pt.YLo), formatShort(pt.YHi))
 		}
 		if pt.Label != "" {
 			text += "\n" + pt.Label
@@ -145,7 +144,7 @@ func (r *Rendered) Block() ([]byte, error) {
 		if pt.N > 1 {
 			text += fmt.Sprintf("\n%d runs", pt.N)
 		}
-		text += pt.details()
+		text += pt.tooltipDetails()
 		if p.Title != "" {
 			text = display.Title(p.Title) + "\n" + text
 		}
@@ -159,8 +158,8 @@ func (r *Rendered) Block() ([]byte, error) {
 	}{round(r.Width), round(r.Height), r.Areas, pts})
 }
 
-// details returns the shares and caveats of a point for its tooltip, each on a new line.
-func (p *Point) details() (text string) {
+// tooltipDetails returns the shares and caveats of a point for its tooltip, each on a new line.
+func (p *Point) tooltipDetails() (text string) {
 	if p.Shares != nil {
 		if p.Shares.Rejected != nil {
 			text += "\nrejected: " + percentSpan([]float64{*p.Shares.Rejected})
@@ -177,7 +176,7 @@ func (p *Point) details() (text string) {
 	return text
 }
 
-func short(v float64) string { return strconv.FormatFloat(v, 'g', 5, 64) }
+func formatShort(v float64) string { return strconv.FormatFloat(v, 'g', 5, 64) }
 
 // Write writes the figure with its companions to dir: name.svg, .png, .pdf and .tex as
 // rendered, name.csv, name.json, name.txt (the caption) and name.py. It returns

@@ -71,23 +71,23 @@ var dashes = [][]vg.Length{
 	{8, 1.5, 1, 1.5, 1, 1.5},
 }
 
-// look is the style of a series.
-type look struct {
+// seriesStyle holds the colour, dash pattern and marker of a series.
+type seriesStyle struct {
 	colour color.RGBA
 	dash   []vg.Length
 	marker int
 }
 
-// lookIndex identifies a look by its indexes into colours and markers. The marker also selects the dashes.
-type lookIndex struct{ colour, marker int }
+// styleIndex identifies a style by its indexes into colours and markers. The marker also selects the dash pattern.
+type styleIndex struct{ colour, marker int }
 
-func (s lookIndex) look() look {
-	return look{colours[s.colour], dashes[s.marker%len(dashes)], s.marker}
+func (s styleIndex) style() seriesStyle {
+	return seriesStyle{colours[s.colour], dashes[s.marker%len(dashes)], s.marker}
 }
 
-// protocolLooks holds the fixed style of each built-in protocol. No two share a colour or a marker, so any of them can
+// protocolStyles holds the fixed style of each built-in protocol. No two share a colour or a marker, so any of them can
 // appear together.
-var protocolLooks = map[string]lookIndex{
+var protocolStyles = map[string]styleIndex{
 	"pbft":       {blue, circle},
 	"rbft":       {vermilion, square},
 	"xpaxos":     {green, triangleUp},
@@ -112,25 +112,25 @@ var protocolLooks = map[string]lookIndex{
 	"backup":     {midGrey, trapezoid},
 }
 
-// protocolLook returns the style of a protocol. For an unknown protocol, a hash of the name selects among the colours
+// protocolStyle returns the style of a protocol. For an unknown protocol, a hash of the name selects among the colours
 // and markers that no built-in protocol uses.
-func protocolLook(protocol string) lookIndex {
-	if s, known := protocolLooks[protocol]; known {
+func protocolStyle(protocol string) styleIndex {
+	if s, known := protocolStyles[protocol]; known {
 		return s
 	}
 	h := fnv.New32a()
 	h.Write([]byte(protocol))
 	n := int(h.Sum32() % 12)
-	return lookIndex{red + n%3, invertedTrapezoid + n/3}
+	return styleIndex{red + n%3, invertedTrapezoid + n/3}
 }
 
 // Palette assigns a style to each name on one axis of a suite. The style depends on the name's position in the list, so
 // it is the same in all figures of the suite. Protocols have fixed styles.
 type Palette struct {
 	index map[string]int
-	by    string
-	// named lists the values of the axis with their protocols, in the order of the suite's cells.
-	named []namedProtocol
+	axis  string
+	// axisValues lists the values of the axis with their protocols, in the order of the suite's cells.
+	axisValues []namedProtocol
 }
 
 type namedProtocol struct{ name, protocol string }
@@ -154,33 +154,33 @@ func (p *Palette) add(name string) {
 }
 
 func (p *Palette) addProtocol(name, protocol string) {
-	if n := (namedProtocol{name, protocol}); !slices.Contains(p.named, n) {
-		p.named = append(p.named, n)
+	if n := (namedProtocol{name, protocol}); !slices.Contains(p.axisValues, n) {
+		p.axisValues = append(p.axisValues, n)
 	}
 }
 
-// include adds all series of a figure to the palette, so that drawing does not modify it.
-func (p *Palette) include(f *Figure) {
+// addSeriesOf adds all series of a figure to the palette in advance, so that drawing only reads the palette.
+func (p *Palette) addSeriesOf(f *Figure) {
 	for _, panel := range f.Panels {
 		for i := range panel.Series {
-			p.add(withoutEdgeSuffix(panel.Series[i].origin()))
+			p.add(withoutEdgeSuffix(panel.Series[i].nameBeforeRename()))
 		}
 	}
 }
 
-// looks are the styles of the series of one figure, by name.
-type looks map[string]look
+// seriesStyles maps the name of each series of one figure to its style.
+type seriesStyles map[string]seriesStyle
 
-// allocator hands out each colour and each marker once.
-type allocator struct {
+// styleAllocator hands out each colour and each marker once.
+type styleAllocator struct {
 	colours map[color.RGBA]bool
 	markers map[int]bool
 }
 
-func newAllocator() allocator { return allocator{map[color.RGBA]bool{}, map[int]bool{}} }
+func newAllocator() styleAllocator { return styleAllocator{map[color.RGBA]bool{}, map[int]bool{}} }
 
-// spareColours and spareMarkers are the orders in which series without a look of their own get one. Yellow is last
-// because it is pale on white.
+// spareColours and spareMarkers are assigned, in this order, to series without a fixed style. Yellow is last because it
+// is pale on white.
 var (
 	spareColours = []int{
 		black, sky, wine, olive, indigo, orange, purple, green, vermilion, blue, brown, violet,
@@ -189,9 +189,9 @@ var (
 	spareMarkers = []int{star, cross, plus, triangleLeft, triangleRight, pentagon, thinDiamond}
 )
 
-// spare returns an unused colour and marker, or reuses them if none is left.
-func (a allocator) spare() lookIndex {
-	var s lookIndex
+// spareStyle returns an unused colour and an unused marker. When they run out, it returns ones that are in use.
+func (a styleAllocator) spareStyle() styleIndex {
+	var s styleIndex
 	if i := slices.IndexFunc(spareColours, func(c int) bool { return !a.colours[colours[c]] }); i >= 0 {
 		s.colour = spareColours[i]
 	}
@@ -207,16 +207,16 @@ func (a allocator) spare() lookIndex {
 	return s
 }
 
-// take returns the wanted look, substituting a spare colour or marker for one that is taken. given, if not nil, is a
-// colour from the suite file, and is always used.
-func (a allocator) take(want lookIndex, given *color.RGBA) look {
+// allocate reserves the wanted style and returns it. A colour or marker that is already taken is replaced with a spare
+// one. The parameter given, if not nil, is a colour from the suite file, and is used even if it is taken.
+func (a styleAllocator) allocate(want styleIndex, given *color.RGBA) seriesStyle {
 	if a.markers[want.marker] {
-		want.marker = a.spare().marker
+		want.marker = a.spareStyle().marker
 	}
 	if a.colours[colours[want.colour]] {
-		want.colour = a.spare().colour
+		want.colour = a.spareStyle().colour
 	}
-	k := want.look()
+	k := want.style()
 	if given != nil {
 		k.colour = *given
 	} else {
@@ -229,10 +229,10 @@ func (a allocator) take(want lookIndex, given *color.RGBA) look {
 	return k
 }
 
-// looks chooses the styles of a figure's series: by protocol if the figure compares protocols, and otherwise by
-// position in the palette. Colours are unique, and so are markers until they run out. The exception is a series with
-// the option edge, which has the colour of the same series without it.
-func (p *Palette) looks(f *Figure) looks {
+// chooseStyles chooses the styles of a figure's series: by protocol if the figure compares protocols, and otherwise by
+// position in the palette. Colours are unique, and so are markers until they run out. As an exception, an edge variant
+// has the same colour as the corresponding series without the "edge" option.
+func (p *Palette) chooseStyles(f *Figure) seriesStyles {
 	var series []*Series
 	for i := range f.Panels {
 		for j := range f.Panels[i].Series {
@@ -242,21 +242,21 @@ func (p *Palette) looks(f *Figure) looks {
 			}
 		}
 	}
-	isEdge := func(s *Series) bool { return s.origin() != withoutEdgeSuffix(s.origin()) }
+	isEdge := func(s *Series) bool { return s.nameBeforeRename() != withoutEdgeSuffix(s.nameBeforeRename()) }
 	published, publishedName := slices.DeleteFunc(slices.Clone(series), isEdge), map[*Series]string{}
 	series = slices.DeleteFunc(series, func(s *Series) bool { return !isEdge(s) })
 	for _, s := range series {
-		name := withoutEdgeSuffix(s.origin())
-		i := slices.IndexFunc(published, func(o *Series) bool { return o.origin() == name })
+		name := withoutEdgeSuffix(s.nameBeforeRename())
+		i := slices.IndexFunc(published, func(o *Series) bool { return o.nameBeforeRename() == name })
 		if i < 0 {
 			i, published = len(published), append(published, &Series{Name: name, Protocol: s.Protocol})
 		}
 		publishedName[s] = published[i].Name
 	}
 	a := newAllocator()
-	out := p.distinctLooks(f, published, a)
+	out := p.distinctStyles(f, published, a)
 	for _, s := range series {
-		k := a.takeEdge(out[publishedName[s]])
+		k := a.allocateEdgeStyle(out[publishedName[s]])
 		if c, given := f.colours[s.Name]; given {
 			k.colour = c
 		}
@@ -265,92 +265,95 @@ func (p *Palette) looks(f *Figure) looks {
 	return out
 }
 
-// distinctLooks gives each of the series its own colour and marker.
-func (p *Palette) distinctLooks(f *Figure, series []*Series, a allocator) looks {
+// distinctStyles gives each of the series its own colour and marker.
+func (p *Palette) distinctStyles(f *Figure, series []*Series, a styleAllocator) seriesStyles {
 	// Resolve conflicts between series in palette order, not in legend order.
-	slices.SortStableFunc(series, func(x, y *Series) int { return p.index[x.origin()] - p.index[y.origin()] })
-	out := looks{}
+	slices.SortStableFunc(series, func(x, y *Series) int {
+		return p.index[x.nameBeforeRename()] - p.index[y.nameBeforeRename()]
+	})
+	out := seriesStyles{}
 	for _, c := range f.colours {
 		a.colours[c] = true
 	}
-	assign := func(s *Series, want lookIndex) {
+	assign := func(s *Series, want styleIndex) {
 		if _, done := out[s.Name]; done {
 			return
 		}
 		if c, given := f.colours[s.Name]; given {
-			out[s.Name] = a.take(want, &c)
+			out[s.Name] = a.allocate(want, &c)
 		} else {
-			out[s.Name] = a.take(want, nil)
+			out[s.Name] = a.allocate(want, nil)
 		}
 	}
 	if p.comparesProtocols(series) {
 		p.assignProtocols(series, assign)
 		for _, s := range series {
-			assign(s, a.spare())
+			assign(s, a.spareStyle())
 		}
 		return out
 	}
 	for _, s := range series {
-		i := p.index[s.origin()]
-		assign(s, lookIndex{i % yellow, i % len(markers)})
+		i := p.index[s.nameBeforeRename()]
+		assign(s, styleIndex{i % yellow, i % len(markers)})
 	}
 	return out
 }
 
 // comparesProtocols reports whether the series stand for protocols, and not for sizes or loads of one protocol.
 func (p *Palette) comparesProtocols(series []*Series) bool {
-	protocols, variants := newSet(), p.variants()
+	protocols, variants := newSet(), p.variantStyles()
 	for _, s := range series {
 		if s.Protocol == "" {
 			continue
 		}
-		n := namedProtocol{s.origin(), s.Protocol}
+		n := namedProtocol{s.nameBeforeRename(), s.Protocol}
 		if _, isVariant := variants[n]; isVariant || n.namedAfterProtocol() {
 			return true
 		}
 		protocols.add(s.Protocol)
 	}
-	alone := len(series) == 1 && (p.by == suite.Variant || p.by == "run")
-	return len(protocols.list) > 1 || len(protocols.list) == 1 && (p.by == "protocol" || alone)
+	alone := len(series) == 1 && (p.axis == suite.Variant || p.axis == "run")
+	return len(protocols.list) > 1 || len(protocols.list) == 1 && (p.axis == "protocol" || alone)
 }
 
-// variants returns the styles of protocol variants, such as quorum-gateway in a suite that also has quorum. They are
-// chosen for the whole suite, so they do not depend on the other series of a figure.
-func (p *Palette) variants() map[namedProtocol]lookIndex {
-	a, out := newAllocator(), map[namedProtocol]lookIndex{}
-	for _, n := range p.named {
-		s := protocolLook(n.protocol)
+// variantStyles returns the styles of protocol variants, such as quorum-gateway in a suite that also has quorum. They
+// are chosen for the whole suite, so they do not depend on the other series of a figure.
+func (p *Palette) variantStyles() map[namedProtocol]styleIndex {
+	a, out := newAllocator(), map[namedProtocol]styleIndex{}
+	for _, n := range p.axisValues {
+		s := protocolStyle(n.protocol)
 		a.colours[colours[s.colour]], a.markers[s.marker] = true, true
 	}
-	for _, n := range p.named {
-		if !n.namedAfterProtocol() && slices.ContainsFunc(p.named, func(o namedProtocol) bool { return o.protocol == n.protocol && o.namedAfterProtocol() }) {
-			out[n] = a.spare()
-			a.take(out[n], nil)
+	for _, n := range p.axisValues {
+		if !n.namedAfterProtocol() && slices.ContainsFunc(p.axisValues, func(o namedProtocol) bool { return o.protocol == n.protocol && o.namedAfterProtocol() }) {
+			out[n] = a.spareStyle()
+			a.allocate(out[n], nil)
 		}
 	}
 	return out
 }
 
-// assignProtocols gives the look of each protocol to the series that is named after it, or else to its first series.
-func (p *Palette) assignProtocols(series []*Series, assign func(*Series, lookIndex)) {
-	variants, owned := p.variants(), map[string]bool{}
+// assignProtocols gives each protocol's fixed style to the series named after the protocol, or else to the protocol's
+// first series. Variants get their style from variantStyles.
+func (p *Palette) assignProtocols(series []*Series, assign func(*Series, styleIndex)) {
+	variants, owned := p.variantStyles(), map[string]bool{}
 	for _, namesakes := range []bool{true, false} {
 		for _, s := range series {
-			n := namedProtocol{s.origin(), s.Protocol}
+			n := namedProtocol{s.nameBeforeRename(), s.Protocol}
 			if _, isVariant := variants[n]; !isVariant && s.Protocol != "" && !owned[s.Protocol] && n.namedAfterProtocol() == namesakes {
 				owned[s.Protocol] = true
-				assign(s, protocolLook(s.Protocol))
+				assign(s, protocolStyle(s.Protocol))
 			}
 		}
 	}
 	for _, s := range series {
-		if want, isVariant := variants[namedProtocol{s.origin(), s.Protocol}]; isVariant {
+		if want, isVariant := variants[namedProtocol{s.nameBeforeRename(), s.Protocol}]; isVariant {
 			assign(s, want)
 		}
 	}
 }
 
-func lighter(c color.RGBA, share float64) color.RGBA {
+func lighten(c color.RGBA, share float64) color.RGBA {
 	mix := func(v uint8) uint8 { return uint8(255 - share*(255-float64(v))) }
 	return color.RGBA{mix(c.R), mix(c.G), mix(c.B), 0xFF}
 }

@@ -14,8 +14,9 @@ import (
 
 const workloadAxis = "workload.app"
 
-// accessAxis separates direct devices, portals and device gateways, and radioUseAxis own radios from concentrators.
-// They are not keys of a scenario.
+// Two derived axes, which are not keys of a scenario. accessAxis distinguishes whether devices connect directly,
+// through portals or through device gateways. radioUseAxis distinguishes whether each device has its own radio or
+// shares a concentrator.
 const accessAxis, radioUseAxis = "access", "radio use"
 
 // shapeKeys maps each axis of a deployment's shape to related keys. A figure whose By or X is such a key compares these
@@ -84,7 +85,7 @@ func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 // splitIntoFacets distributes the groups over facets, in the order of the suite file. It returns the number of columns
 // that gives each value of the last axis its own column, or 0 if the facets do not form such a table.
 func (b *builder) splitIntoFacets() (columns int) {
-	axes := facetAxes(b.f, b.groups)
+	axes := facetAxes(b.spec, b.groups)
 	if len(axes) == 0 || len(b.groups) == 0 {
 		b.facets = []*facet{{groups: b.groups}}
 		return 0
@@ -93,7 +94,7 @@ func (b *builder) splitIntoFacets() (columns int) {
 	compare := func(x, y *stats.Group) int {
 		for _, axis := range axes {
 			u, v := facetValue(x, axis), facetValue(y, axis)
-			if c := cmp.Or(b.d.rank(axis, u)-b.d.rank(axis, v), cmp.Compare(numberOf(u), numberOf(v)), cmp.Compare(u, v)); c != 0 {
+			if c := cmp.Or(b.data.axisValueIndex(axis, u)-b.data.axisValueIndex(axis, v), cmp.Compare(trailingNumber(u), trailingNumber(v)), cmp.Compare(u, v)); c != 0 {
 				return c
 			}
 		}
@@ -123,7 +124,7 @@ func (b *builder) splitIntoFacets() (columns int) {
 // facetTitle returns the panel title for one axis value. The figure's "names" key can override it.
 func (b *builder) facetTitle(axis, value string) string {
 	b.facetValues = append(b.facetValues, value)
-	switch name, renamed := b.f.Names[value]; {
+	switch name, renamed := b.spec.Names[value]; {
 	case renamed:
 		return name
 	case value == "" && axis == "run":

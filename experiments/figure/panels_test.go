@@ -17,7 +17,7 @@ import (
 )
 
 func TestPanelsByAnAxis(t *testing.T) {
-	d := syntheticData(t, market("workload.app: [savs, auctions], topology: [t1-site, lan], clients: [16, 8]"), nil)
+	d := syntheticData(t, marketSuite("workload.app: [savs, auctions], topology: [t1-site, lan], clients: [16, 8]"), nil)
 	site := suite.Match{"topology": "t1-site"}
 	for _, x := range []struct {
 		f      suite.Figure
@@ -45,7 +45,7 @@ func TestPanelsByAnAxis(t *testing.T) {
 			}
 			require.Equal(t, x.titles, strings.Join(titles, "|"), x.f)
 			require.Equal(t, titles[0], csvRows(t, r)[0]["panel_title"])
-			require.Len(t, r.looks, x.series, "one legend fits all panels")
+			require.Len(t, r.seriesStyles, x.series, "one legend fits all panels")
 			require.Empty(t, r.Figure.Notes)
 		}
 	}
@@ -53,7 +53,7 @@ func TestPanelsByAnAxis(t *testing.T) {
 
 // If one panel needs a coordinate to distinguish its series, the series names of all panels include it.
 func TestSeriesHaveOneNameInAllPanels(t *testing.T) {
-	text := strings.TrimSuffix(market("workload.app: [savs, auctions], clients: [8, 16]"), "}") + ", exclude: [{workload.app: savs, clients: 16}]}"
+	text := strings.TrimSuffix(marketSuite("workload.app: [savs, auctions], clients: [8, 16]"), "}") + ", exclude: [{workload.app: savs, clients: 16}]}"
 	panels := renderFigure(t, syntheticData(t, text, nil), suite.Figure{Kind: "latency-n"}).Figure.Panels
 	require.Equal(t, "quorum-2-cores clients = 8", panels[0].Series[0].Name)
 	require.Equal(t, "quorum-2-cores clients = 8", panels[1].Series[0].Name)
@@ -61,7 +61,7 @@ func TestSeriesHaveOneNameInAllPanels(t *testing.T) {
 
 func TestTimelinesAreStacksInAGrid(t *testing.T) {
 	const text = `{suite: x, base: {workload: {kind: open, rate: 100/s}, window: {warmup: 1s, measure: 2s}}, matrix: {protocol: [alpha, beta], topology: [lan, metro]}}`
-	records, err := record("stacks", text)
+	records, err := recordSuite("stacks", text)
 	require.NoError(t, err)
 	r := renderFigure(t, dataOf(t, text, records), suite.Figure{Kind: "fault-timeline", By: "protocol", Panels: []string{"throughput", "view"}})
 	require.Equal(t, []stackRange{{0, 1}, {2, 3}}, r.Figure.stacks())
@@ -106,9 +106,9 @@ func TestGridFollowsTheSize(t *testing.T) {
 		}
 		r, err := Render(f, styles[0], nil, "svg")
 		require.NoError(t, err)
-		require.Equal(t, x.columns, r.drawn.columns, x)
+		require.Equal(t, x.columns, r.layout.columns, x)
 		for i, a := range r.Areas {
-			require.True(t, a.X0 > 0 && a.X0+30 < a.X1 && a.X1 < float64(r.Width) && a.Y0 > float64(r.drawn.headerHeight()) && a.Y0+30 < a.Y1 && a.Y1 < float64(r.Height), "%v: %v", x, a)
+			require.True(t, a.X0 > 0 && a.X0+30 < a.X1 && a.X1 < float64(r.Width) && a.Y0 > float64(r.layout.headerHeight()) && a.Y0+30 < a.Y1 && a.Y1 < float64(r.Height), "%v: %v", x, a)
 			for _, b := range r.Areas[:i] {
 				require.True(t, b.X1 < a.X0 || b.Y1 < a.Y0, "%v: panels overlap", x)
 			}
@@ -119,7 +119,7 @@ func TestGridFollowsTheSize(t *testing.T) {
 func TestSlantedNamesLeaveRoomForBarsInAGrid(t *testing.T) {
 	f := &Figure{Name: "x"}
 	for i := range 4 {
-		p := samples()[2].Panels[0]
+		p := sampleFigures()[2].Panels[0]
 		p.Title, p.Categories[0] = fmt.Sprint(i), "security (not measured)"
 		f.Panels = append(f.Panels, p)
 	}
@@ -129,7 +129,7 @@ func TestSlantedNamesLeaveRoomForBarsInAGrid(t *testing.T) {
 }
 
 func TestEverySeriesHasItsOwnColourAndMarker(t *testing.T) {
-	distinct := func(all looks) {
+	distinct := func(all seriesStyles) {
 		t.Helper()
 		colours, shapes := map[color.RGBA]bool{}, map[int]bool{}
 		for _, k := range all {
@@ -139,28 +139,28 @@ func TestEverySeriesHasItsOwnColourAndMarker(t *testing.T) {
 		require.Len(t, shapes, min(len(all), len(markers)))
 	}
 	var protocols, others []Series
-	for _, name := range sortedKeys(protocolLooks) {
+	for _, name := range sortedKeys(protocolStyles) {
 		protocols = append(protocols, Series{Name: name, Protocol: name})
 	}
-	all := drawnAs(NewPalette(nil), protocols...)
+	all := stylesFor(NewPalette(nil), protocols...)
 	distinct(all)
 	for name, k := range all {
-		require.Equal(t, protocolLooks[name].look(), k, name)
+		require.Equal(t, protocolStyles[name].style(), k, name)
 	}
 	for i := range 40 {
 		others = append(others, Series{Name: fmt.Sprint(i), Protocol: fmt.Sprint("mine", i/3)})
-		distinct(drawnAs(NewPalette(nil), others...))
-		distinct(drawnAs(NewPalette(nil), append(others[:i:i], protocols[:5]...)...))
+		distinct(stylesFor(NewPalette(nil), others...))
+		distinct(stylesFor(NewPalette(nil), append(others[:i:i], protocols[:5]...)...))
 	}
 
-	d := syntheticData(t, market("clients: [8]"), nil)
-	together := renderFigure(t, d, suite.Figure{Kind: "latency-n"}).looks
+	d := syntheticData(t, marketSuite("clients: [8]"), nil)
+	together := renderFigure(t, d, suite.Figure{Kind: "latency-n"}).seriesStyles
 	distinct(together)
-	require.Equal(t, protocolLooks["quorum"].look(), together["quorum"], "although quorum-2-cores comes first")
+	require.Equal(t, protocolStyles["quorum"].style(), together["quorum"], "although quorum-2-cores comes first")
 	for name, k := range together {
-		require.Equal(t, k, renderFigure(t, d, suite.Figure{Kind: "latency-n", Where: suite.Match{"variant": name}}).looks[name], name)
+		require.Equal(t, k, renderFigure(t, d, suite.Figure{Kind: "latency-n", Where: suite.Match{"variant": name}}).seriesStyles[name], name)
 	}
-	distinct(renderFigure(t, d, suite.Figure{Kind: "latency-n", Colours: map[string]suite.Colour{"xpaxos": "vermilion"}}).looks)
+	distinct(renderFigure(t, d, suite.Figure{Kind: "latency-n", Colours: map[string]suite.Colour{"xpaxos": "vermilion"}}).seriesStyles)
 }
 
 func TestLegendsNeitherOverlapNorCrowdOutThePlot(t *testing.T) {
@@ -175,7 +175,7 @@ func TestLegendsNeitherOverlapNorCrowdOutThePlot(t *testing.T) {
 		}
 		r, err := Render(f, styles[0], nil, "svg")
 		require.NoError(t, err)
-		l := r.drawn
+		l := r.layout
 		require.LessOrEqual(t, float64(l.legendHeight()/r.Height), 0.2501)
 		for i, e := range l.legend {
 			require.LessOrEqual(t, e.x+e.width, r.Width)
@@ -188,7 +188,7 @@ func TestLegendsNeitherOverlapNorCrowdOutThePlot(t *testing.T) {
 }
 
 func TestGatewaysAndDirectDevicesShareNoPanel(t *testing.T) {
-	text := strings.Replace(market("clients: [8]"), "rbft: {", "rbft-gateway: {gateways: {count: 1}, ", 1)
+	text := strings.Replace(marketSuite("clients: [8]"), "rbft: {", "rbft-gateway: {gateways: {count: 1}, ", 1)
 	r := renderFigure(t, syntheticData(t, text, nil), suite.Figure{Kind: "tput-latency", PanelBy: workloadAxis})
 	for _, row := range csvRows(t, r) {
 		require.Equal(t, row["series"] == "rbft-gateway", row["panel_title"] == "savs, through device gateways", row)

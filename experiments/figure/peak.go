@@ -9,10 +9,11 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// peakPoint returns the point of a peak. Its caveats and shares come from the load that gave the median.
+// peakPoint returns the point for the peak rate at cluster size n. The point's caveats and shares come from the load at
+// which the median seed had its peak.
 func peakPoint(n int, peak *stats.Peak) Point {
-	pt := point(exactly(float64(n)), summarise(peak.Values()))
-	pt.describe(peak.At)
+	pt := newPoint(exactValue(float64(n)), summarise(peak.Values()))
+	pt.setSharesAndCaveats(peak.At)
 	pt.Hollow, pt.Label = peak.At.Saturated(), "at "+loadName(peak.At)
 	pt.LowerBound, pt.GeneratorLimited = peak.Rising, pt.GeneratorLimited || peak.GeneratorLimited
 	return pt
@@ -21,24 +22,24 @@ func peakPoint(n int, peak *stats.Peak) Point {
 // loadName describes the load of a group.
 func loadName(g *stats.Group) string {
 	if inFlight(g) > 0 && isSite(g) {
-		return count(g.Scenario.Clients, "device")
+		return countWithNoun(g.Scenario.Clients, "device")
 	}
 	if inFlight(g) > 0 {
-		return count(g.Scenario.Clients, "client")
+		return countWithNoun(g.Scenario.Clients, "client")
 	}
 	return g.Scenario.Workload.Rate.String()
 }
 
-// peak draws the highest throughput or goodput among the loads against n. The key y names either the rate or the
-// latency that the cap applies to.
-func (b *builder) peak() ([]Panel, error) {
-	rate, latency := b.rate(), b.d.Suite.Auto.Metric
-	if slices.Contains([]string{"throughput", "goodput", "outcome"}, b.f.Y) {
-		rate = b.f.Y
+// plotPeaks plots the highest throughput or goodput over all loads against the number of replicas. The figure's key "y"
+// names either the rate to plot, or the latency metric that the key "cap" limits.
+func (b *builder) plotPeaks() ([]Panel, error) {
+	rate, latency := b.rateMetric(), b.data.Suite.Auto.Metric
+	if slices.Contains([]string{"throughput", "goodput", "outcome"}, b.spec.Y) {
+		rate = b.spec.Y
 	} else {
-		latency = orElse(b.f.Y, latency)
+		latency = orElse(b.spec.Y, latency)
 	}
-	rule := stats.PeakRule{CapMS: float64(b.f.Cap) / 1e6}
+	rule := stats.PeakRule{CapMS: float64(b.spec.Cap) / 1e6}
 	var err error
 	if rule.Rate, err = b.metric(rate); err != nil {
 		return nil, err
@@ -49,10 +50,10 @@ func (b *builder) peak() ([]Panel, error) {
 	}
 	p := Panel{X: Axis{Label: "Replicas n", Scale: Log2}, Y: Axis{Label: fmt.Sprintf("Peak %s (%s)", rate, rule.Rate.Unit), FromZero: true}}
 	note, missing := "The peak is the highest "+rate+" among the loads that were run", "the "+rate+" was not measured"
-	if b.f.Cap > 0 {
+	if b.spec.Cap > 0 {
 		rule.Latency = &capped
-		p.Y.Label = fmt.Sprintf("Peak %s (%s, %s ≤ %s)", rate, rule.Rate.Unit, shortMetric(latency), b.f.Cap)
-		note += fmt.Sprintf(" without saturation and with a %s of at most %s", lowerFirst(capped.Label), b.f.Cap)
+		p.Y.Label = fmt.Sprintf("Peak %s (%s, %s ≤ %s)", rate, rule.Rate.Unit, shortMetric(latency), b.spec.Cap)
+		note += fmt.Sprintf(" without saturation and with a %s of at most %s", lowerFirst(capped.Label), b.spec.Cap)
 		missing = "no load stays within the cap"
 	}
 	b.notes = append(b.notes, note+".")
@@ -70,13 +71,13 @@ func (b *builder) peak() ([]Panel, error) {
 			if peak := rule.Find(byN[n]); peak.At != nil {
 				s.Points = append(s.Points, peakPoint(n, peak))
 			} else {
-				b.omit(missing, &s)
+				b.omitPoint(missing, &s)
 			}
 		}
 		p.Series = append(p.Series, s)
 	}
 	if rate != "outcome" {
-		b.guideLimit(&p)
+		b.addLimitGuide(&p)
 	}
 	return []Panel{p}, nil
 }

@@ -41,17 +41,17 @@ func commonProtocol(groups []*stats.Group) string {
 
 // protocolOf returns the protocol that all runs of a series share, or "" if they share none.
 func (b *builder) protocolOf(series string) string {
-	if p, known := b.protocols[series]; known {
+	if p, known := b.protocolBySeries[series]; known {
 		return p
 	}
 	return commonProtocol(slices.DeleteFunc(slices.Clone(b.groups), func(g *stats.Group) bool {
-		return b.seriesName(g, seriesAxis(b.f)) != series
+		return b.seriesName(g, seriesAxis(b.spec)) != series
 	}))
 }
 
-// presentStack applies the suite file's panel selection and axis settings to the panels of one facet.
-func (b *builder) presentStack(panels []Panel, title string) []Panel {
-	f := &b.f
+// applyPanelSettings applies the suite file's panel selection and axis settings to the panels of one facet.
+func (b *builder) applyPanelSettings(panels []Panel, title string) []Panel {
+	f := &b.spec
 	names := suite.PanelNames(f.Kind)
 	for i := range panels {
 		p := &panels[i]
@@ -76,10 +76,10 @@ func (b *builder) presentStack(panels []Panel, title string) []Panel {
 	return panels
 }
 
-// present applies the presentation of the suite file to the whole figure: heading, size and series.
-func (b *builder) present(out *Figure) {
-	out.Heading = b.f.Heading
-	out.Width, out.Height = toPoints(b.f.Width), toPoints(b.f.Height)
+// applyFigureSettings applies the presentation of the suite file to the whole figure: heading, size and series.
+func (b *builder) applyFigureSettings(out *Figure) {
+	out.Heading = b.spec.Heading
+	out.Width, out.Height = toPoints(b.spec.Width), toPoints(b.spec.Height)
 	b.arrangeSeries(out)
 }
 
@@ -110,17 +110,17 @@ func restyle(a *Axis, label, scale string, lower, upper *suite.Limit) {
 // keyMatches reports whether a key in the suite file refers to the named series or category.
 func (b *builder) keyMatches(key, name string) bool {
 	return name == key || withoutEdgeSuffix(name) == key ||
-		name == suite.ValueName(seriesAxis(b.f), key) || name == suite.ValueName(b.f.By, key)
+		name == suite.ValueName(seriesAxis(b.spec), key) || name == suite.ValueName(b.spec.By, key)
 }
 
-// rename returns the name that the suite gives to a series.
-func (b *builder) rename(name string) string {
-	if given, ok := b.f.Names[name]; ok {
+// customName returns the name that the suite gives to a series.
+func (b *builder) customName(name string) string {
+	if given, ok := b.spec.Names[name]; ok {
 		return given
 	}
-	for _, key := range sortedKeys(b.f.Names) {
+	for _, key := range sortedKeys(b.spec.Names) {
 		if b.keyMatches(key, name) {
-			return display.WithEdge(b.f.Names[key], name != withoutEdgeSuffix(name))
+			return display.WithEdge(b.spec.Names[key], name != withoutEdgeSuffix(name))
 		}
 	}
 	return name
@@ -128,7 +128,7 @@ func (b *builder) rename(name string) string {
 
 // label returns the text that the legend has for a series.
 func (b *builder) label(name string) string {
-	return (&Series{Name: b.rename(name), originalName: name}).label()
+	return (&Series{Name: b.customName(name), originalName: name}).label()
 }
 
 // arrangeSeries applies the suite's order, names and colours to the series. The suite can refer to a series by its name
@@ -147,7 +147,7 @@ func (b *builder) arrangeSeries(out *Figure) {
 		}
 	}
 	var unknown []string
-	for _, key := range slices.Concat(b.f.Order, sortedKeys(b.f.Names), sortedKeys(b.f.Colours)) {
+	for _, key := range slices.Concat(b.spec.Order, sortedKeys(b.spec.Names), sortedKeys(b.spec.Colours)) {
 		if !find(key) && !slices.Contains(b.facetValues, key) && !slices.Contains(unknown, key) {
 			unknown = append(unknown, key)
 		}
@@ -156,27 +156,27 @@ func (b *builder) arrangeSeries(out *Figure) {
 		out.Notes = append(out.Notes, fmt.Sprintf("No series is called %s; there are: %s.", strings.Join(unknown, ", "), strings.Join(known.list, ", ")))
 	}
 	place := func(s Series) int {
-		if i := slices.IndexFunc(b.f.Order, func(key string) bool { return b.keyMatches(key, s.origin()) }); i >= 0 {
+		if i := slices.IndexFunc(b.spec.Order, func(key string) bool { return b.keyMatches(key, s.nameBeforeRename()) }); i >= 0 {
 			return i
 		}
-		return len(b.f.Order)
+		return len(b.spec.Order)
 	}
 	out.colours = map[string]color.RGBA{}
 	for i := range out.Panels {
 		p := &out.Panels[i]
 		for j := range p.Series {
 			s := &p.Series[j]
-			s.originalName, s.Name = s.Name, b.rename(s.Name)
-			for _, key := range sortedKeys(b.f.Colours) {
+			s.originalName, s.Name = s.Name, b.customName(s.Name)
+			for _, key := range sortedKeys(b.spec.Colours) {
 				if b.keyMatches(key, s.originalName) {
-					out.colours[s.Name] = colourOf(b.f.Colours[key])
+					out.colours[s.Name] = colourOf(b.spec.Colours[key])
 				}
 			}
 		}
 		for j := range p.Categories {
-			p.Categories[j] = b.rename(p.Categories[j])
+			p.Categories[j] = b.customName(p.Categories[j])
 		}
-		if len(b.f.Order) > 0 && !p.Stacked { // stacked series must stay in stacking order
+		if len(b.spec.Order) > 0 && !p.Stacked { // stacked series must stay in stacking order
 			slices.SortStableFunc(p.Series, func(x, y Series) int { return cmp.Compare(place(x), place(y)) })
 		}
 	}

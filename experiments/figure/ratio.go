@@ -4,9 +4,9 @@ package figure
 
 import "github.com/edgebft/edgebft/experiments/stats"
 
-// ratio draws the throughput ratio of the master instance to the best backup instance, as one node measured it in each
-// period. It also draws the threshold below which the node requests a new primary.
-func (b *builder) ratio() ([]Panel, error) {
+// plotMasterRatio draws the throughput ratio of the master instance to the best backup instance, as one node measured
+// it in each period. It also draws the threshold below which the node requests a new primary.
+func (b *builder) plotMasterRatio() ([]Panel, error) {
 	p := Panel{X: Axis{Label: "Time (s)", FromZero: true}, Y: Axis{Label: "Master / best backup"}}
 	var limit []Point
 	var shown []*stats.Group
@@ -14,7 +14,7 @@ func (b *builder) ratio() ([]Panel, error) {
 	for _, name := range names {
 		r := series[name][0].Records[0]
 		if r.Result == nil || len(r.Result.Ratios) == 0 {
-			b.leaveOut(notMeasured, series[name]...)
+			b.leaveOut(reasonNotMeasured, series[name]...)
 			continue
 		}
 		shown = append(shown, series[name][0])

@@ -35,8 +35,8 @@ type Rendered struct {
 	// Areas are the data areas of the panels in the same coordinates.
 	Areas []Area
 
-	looks looks
-	drawn *layout
+	seriesStyles seriesStyles
+	layout       *layout
 }
 
 // Pixel is the position of a drawn point.
@@ -59,12 +59,12 @@ func Render(f *Figure, style Style, palette *Palette, formats ...string) (*Rende
 	if palette == nil {
 		palette = NewPalette(nil)
 	}
-	palette.include(f)
+	palette.addSeriesOf(f)
 	if f.Width > 0 {
 		style.Width = f.Width
 	}
-	r := &Rendered{Figure: f.clean(), Files: map[string][]byte{}, looks: palette.looks(f)}
-	l := newLayout(r.Figure, style, r.looks)
+	r := &Rendered{Figure: f.drawableCopy(), Files: map[string][]byte{}, seriesStyles: palette.chooseStyles(f)}
+	l := newLayout(r.Figure, style, r.seriesStyles)
 	size := func() string {
 		return fmt.Sprintf("%.0f by %.0f mm", style.Width/vg.Millimeter, l.height/vg.Millimeter)
 	}
@@ -77,21 +77,21 @@ func Render(f *Figure, style Style, palette *Palette, formats ...string) (*Rende
 		}
 		style.Width += wide
 		r.Figure.Height = l.height + high
-		l = newLayout(r.Figure, style, r.looks)
+		l = newLayout(r.Figure, style, r.seriesStyles)
 	}
 	if size() != asked {
 		r.Figure.Notes = append(r.Figure.Notes, fmt.Sprintf("It has %s, because %s leave no room between its axes.", size(), asked))
 	}
-	if len(r.looks) > len(markers) {
-		r.Figure.Notes = append(r.Figure.Notes, fmt.Sprintf("%d series share %d markers; panel_by or where separates them.", len(r.looks), len(markers)))
+	if len(r.seriesStyles) > len(markers) {
+		r.Figure.Notes = append(r.Figure.Notes, fmt.Sprintf("%d series share %d markers; panel_by or where separates them.", len(r.seriesStyles), len(markers)))
 	}
-	r.Width, r.Height, r.drawn = style.Width, l.height, l
-	// Drawing changes a layout, so every format has one of its own.
+	r.Width, r.Height, r.layout = style.Width, l.height, l
+	// Drawing modifies a layout, so each format gets its own layout.
 	data := make([][]byte, len(formats))
 	err := parallelFor(len(formats), func(i int) (err error) {
 		own := l
 		if i > 0 {
-			own = newLayout(r.Figure, style, r.looks)
+			own = newLayout(r.Figure, style, r.seriesStyles)
 		}
 		data[i], err = own.render(formats[i], r, i == 0)
 		return err
@@ -159,20 +159,20 @@ func (l *layout) draw(c draw.Canvas, r *Rendered, record bool) {
 	l.drawHeading(c)
 	l.drawLegend(c)
 	if len(l.plots) == 0 {
-		l.noData(c)
+		l.drawNoDataNotice(c)
 		return
 	}
 	for i, plt := range l.plots {
 		data := draw.Canvas{Canvas: c.Canvas, Rectangle: l.frames[i].data}
-		l.painters[i].background(data, plt)
+		l.painters[i].drawBackground(data, plt)
 		l.drawFrame(c, i)
-		l.painters[i].foreground(data, plt)
+		l.painters[i].drawForeground(data, plt)
 		empty := true
 		tx, ty := plt.Transforms(&data)
 		for j, s := range l.f.Panels[i].Series {
 			for k, pt := range s.Points {
 				empty = false
-				if at := (vg.Point{X: tx(pt.X), Y: ty(pt.Y)}); record && !s.Thin && (within(&data, at) || len(l.f.Panels[i].Categories) > 0) {
+				if at := (vg.Point{X: tx(pt.X), Y: ty(pt.Y)}); record && !s.Thin && (isInCanvas(&data, at) || len(l.f.Panels[i].Categories) > 0) {
 					r.Pixels = append(r.Pixels, Pixel{i, j, k, round(at.X), round(l.height - at.Y)})
 				}
 			}
@@ -181,15 +181,15 @@ func (l *layout) draw(c draw.Canvas, r *Rendered, record bool) {
 			r.Areas = append(r.Areas, Area{round(data.Min.X), round(l.height - data.Max.Y), round(data.Max.X), round(l.height - data.Min.Y)})
 		}
 		if empty {
-			l.noData(data)
+			l.drawNoDataNotice(data)
 		}
 	}
 }
 
 func round(v vg.Length) float64 { return math.Round(float64(v)*100) / 100 }
 
-func (l *layout) noData(c draw.Canvas) {
-	sty := l.style.text(1)
+func (l *layout) drawNoDataNotice(c draw.Canvas) {
+	sty := l.style.textStyle(1)
 	sty.Color = grey
 	sty.XAlign, sty.YAlign = text.XCenter, text.YCenter
 	c.FillText(sty, c.Center(), "no data")
@@ -197,8 +197,8 @@ func (l *layout) noData(c draw.Canvas) {
 
 var pdfDate = regexp.MustCompile(`/(CreationDate|ModDate) \(D:\d{14}`)
 
-// patchPDF replaces the two dates, which are of fixed width, so that equal
-// figures are equal files.
+// patchPDF overwrites the PDF's creation and modification dates, so that equal figures give identical files. The dates
+// have a fixed width.
 func patchPDF(data []byte) []byte {
 	at := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	if s, err := strconv.ParseInt(os.Getenv("SOURCE_DATE_EPOCH"), 10, 64); err == nil && s >= 0 && s < 1<<36 {

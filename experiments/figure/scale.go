@@ -56,7 +56,7 @@ func (p *Panel) yValues() (ys []float64) {
 			if !s.Thin {
 				ys = append(ys, pt.YLo, pt.YHi)
 			}
-			if pt.LowerBound || pt.marked() && len(p.Categories) > 0 { // room for the mark above it
+			if pt.LowerBound || pt.hasCaveat() && len(p.Categories) > 0 { // room for the mark above it
 				ys = append(ys, pt.Y*1.08)
 			}
 		}
@@ -73,8 +73,9 @@ func (p *Panel) yValues() (ys []float64) {
 	return ys
 }
 
-// sharedValues returns the values of all cells of the grid if they can share an axis, and otherwise those of one cell.
-// Logarithmic axes are always shared. Linear axes are shared if each cell's data spans at least half of the axis.
+// sharedValues returns the values that an axis of one grid cell must cover. If all cells can share the axis range, it
+// returns the values of all cells. Logarithmic axes are always shared. Linear axes are shared if each cell's data spans
+// at least half of the axis.
 func (l *layout) sharedValues(own stackRange, of func(stackRange) (*Axis, []float64)) []float64 {
 	a, mine := of(own)
 	var all []float64
@@ -86,7 +87,7 @@ func (l *layout) sharedValues(own stackRange, of func(stackRange) (*Axis, []floa
 		return slices.Max(values) - slices.Min(values)
 	}
 	for _, s := range l.stacks {
-		if l.unrelated(s, own) {
+		if l.areUnrelated(s, own) {
 			continue
 		}
 		if s.last-s.first != own.last-own.first {
@@ -114,9 +115,9 @@ func (l *layout) ranges(s stackRange, i int) (x, y axisRange) {
 		q := &l.f.Panels[o.first+i-s.first]
 		return &q.Y, q.yValues()
 	})
-	// The exact size of the data area depends on the ticks, so they are chosen for an estimate.
+	// The exact size of the data area depends on the ticks, so the ticks are chosen for an estimated size.
 	wide := l.cellWidth()/font - 3.5
-	high := ((l.height-l.headerHeight())/vg.Length(l.rows())/font - 4) * p.weight() / l.weight(s)
+	high := ((l.height-l.headerHeight())/vg.Length(l.numRows())/font - 4) * p.relativeHeight() / l.stackHeight(s)
 	x, y = axisFor(p.X, xs, densityFor(float64(wide), 1.8, 6)), axisFor(p.Y, ys, densityFor(float64(high), 1.1, 5))
 	if len(l.stacks) > 1 || p.hasLimit() {
 		x.trim(&p.X, xs)
@@ -169,8 +170,8 @@ func axisFor(a Axis, values []float64, n tickDensity) axisRange {
 	return r
 }
 
-// trim ends a linear axis shortly after the data instead of at the next tick. A small panel has few ticks, and the
-// last interval could leave a third of it empty.
+// trim ends a linear axis shortly after the data instead of at the next tick. A small panel has few ticks, so extending
+// the axis to the next tick could leave a third of the panel empty.
 func (r *axisRange) trim(a *Axis, values []float64) {
 	if a.Scale == Log || a.Scale == Log2 || a.Max != nil || a.Whole || len(values) == 0 || len(r.ticks) < 4 {
 		return
@@ -199,7 +200,7 @@ func boundedAxis(a Axis, values []float64, n tickDensity) axisRange {
 		}
 	}
 	for _, end := range []*float64{a.Min, a.Max} {
-		if end != nil && a.Scale.usable(*end) {
+		if end != nil && a.Scale.canShow(*end) {
 			inside = append(inside, *end)
 		}
 	}
@@ -210,10 +211,10 @@ func boundedAxis(a Axis, values []float64, n tickDensity) axisRange {
 		return axisFor(free, values, n)
 	}
 	r := axisFor(free, inside, n)
-	if a.Min != nil && a.Scale.usable(*a.Min) && *a.Min < r.max {
+	if a.Min != nil && a.Scale.canShow(*a.Min) && *a.Min < r.max {
 		r.min = *a.Min
 	}
-	if a.Max != nil && a.Scale.usable(*a.Max) && *a.Max > r.min {
+	if a.Max != nil && a.Scale.canShow(*a.Max) && *a.Max > r.min {
 		r.max = *a.Max
 	}
 	r.ticks = slices.DeleteFunc(r.ticks, func(t plot.Tick) bool { return t.Value < r.min || t.Value > r.max })

@@ -10,17 +10,18 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// maxScorecardRows is the number of panels up to which each gets the full width, which its many bars need.
+// maxScorecardRows is the maximum number of scorecard panels that are drawn in a single column. A panel has many bars,
+// so it needs the full width.
 const maxScorecardRows = 4
 
-// scorecard draws the five factors of each protocol, each relative to the best: 1 is the best, and a factor
-// that was not measured has no bar. Each set of conditions has its own panel.
-func (b *builder) scorecard() ([]Panel, error) {
-	only := suite.Suite{Figures: []suite.Figure{b.f}}
-	if b.d.Suite != nil {
-		only.Tune = b.d.Suite.Tune
+// plotScorecard plots each protocol's throughput, latency, scalability, security, cost and energy as bars, scaled so
+// that 1 is the best. A factor that was not measured has no bar. Each set of conditions has its own panel.
+func (b *builder) plotScorecard() ([]Panel, error) {
+	only := suite.Suite{Figures: []suite.Figure{b.spec}}
+	if b.data.Suite != nil {
+		only.Tune = b.data.Suite.Tune
 	}
-	cards := stats.SuiteScorecards(b.d.Catalog, &only, b.groups)
+	cards := stats.SuiteScorecards(b.data.Catalog, &only, b.groups)
 	b.notes = append(b.notes, "Higher is better. The peak, the lowest median latency, and cost and energy at the peak are "+
 		"relative to the best, at the smallest size. Scalability is the share of the peak that the largest size keeps, "+
 		"and security the share of goodput or outcomes that the worst attack leaves.")
@@ -32,7 +33,7 @@ func (b *builder) scorecard() ([]Panel, error) {
 	var panels []Panel
 	for _, card := range cards {
 		p := b.scorePanel(card)
-		if len(cards) > 1 || b.f.PanelBy == "" {
+		if len(cards) > 1 || b.spec.PanelBy == "" {
 			p.Title = card.Title
 		}
 		panels = append(panels, p)
@@ -70,7 +71,7 @@ func (b *builder) scorePanel(card stats.Card) Panel {
 		p.Categories = append(p.Categories, f.name)
 	}
 	for i := range scores {
-		s := Series{Name: suite.ValueName(b.f.By, scores[i].Of)}
+		s := Series{Name: suite.ValueName(b.spec.By, scores[i].Of)}
 		for x, f := range factors {
 			value := f.of(&scores[i])
 			if math.IsNaN(value) {

@@ -16,46 +16,46 @@ import (
 	"gonum.org/v1/plot/vg"
 )
 
-// helpers are the functions that a script draws with. Stub replaces the text between the two "# settings" lines.
+// pythonHelpers are the functions that a script draws with. Stub replaces the text between the two "# settings" lines.
 //
 //go:embed script.py
-var helpers string
+var pythonHelpers string
 
 // Stub returns a matplotlib script that redraws the figure from its CSV, for authors who want to restyle it. The script
 // runs from any directory.
 func (r *Rendered) Stub() []byte {
-	f, l := r.Figure, r.drawn
+	f, l := r.Figure, r.layout
 	s := script{r: r}
-	s.line("# Draws %s.csv again, as the figure looks; change what you like. With a name of a file, it draws that:", f.Name)
-	s.line("#   python3 %s.py figure.pdf", f.Name)
-	parts := strings.Split(helpers, "# settings")
+	s.writeLine("# Draws %s.csv again, as the figure looks; change what you like. With a name of a file, it draws that:", f.Name)
+	s.writeLine("#   python3 %s.py figure.pdf", f.Name)
+	parts := strings.Split(pythonHelpers, "# settings")
 	s.b.WriteString(parts[0])
-	s.line("NAME = %s", quote(f.Name))
-	s.line("WIDTH, HEIGHT = %.3f, %.3f  # inches", r.Width.Points()/72, r.Height.Points()/72)
-	s.line("FONT, LINE, MARKER = %g, %g, %g  # points", l.style.Font.Points(), l.style.Line.Points(), 2*l.style.Marker.Points())
-	s.line("LOOKS = {")
-	for _, name := range r.names() {
-		k, drawn := r.looks[name]
+	s.writeLine("NAME = %s", quote(f.Name))
+	s.writeLine("WIDTH, HEIGHT = %.3f, %.3f  # inches", r.Width.Points()/72, r.Height.Points()/72)
+	s.writeLine("FONT, LINE, MARKER = %g, %g, %g  # points", l.style.Font.Points(), l.style.Line.Points(), 2*l.style.Marker.Points())
+	s.writeLine("LOOKS = {")
+	for _, name := range r.seriesNames() {
+		k, drawn := r.seriesStyles[name]
 		if !drawn {
 			continue
 		}
-		s.line("    %s: {\"color\": %s, \"marker\": %s, \"dashes\": %s, \"hatch\": %s},", quote(name), hex(k.colour), pyMarker(k.marker), pyDashes(k.dash), quote(pyHatches[k.marker%len(pyHatches)]))
+		s.writeLine("    %s: {\"color\": %s, \"marker\": %s, \"dashes\": %s, \"hatch\": %s},", quote(name), hexColour(k.colour), pyMarker(k.marker), pyDashes(k.dash), quote(pyHatches[k.marker%len(pyHatches)]))
 	}
-	s.line("}")
+	s.writeLine("}")
 	s.b.WriteString("\n" + strings.TrimSpace(parts[2]) + "\n\n")
 	width, height := float64(r.Width), float64(r.Height)
 	places := make([]string, len(r.Areas))
 	for i, a := range r.Areas {
 		places[i] = fmt.Sprintf("(%.3f, %.3f, %.3f, %.3f)", a.X0/width, 1-a.Y1/height, (a.X1-a.X0)/width, (a.Y1-a.Y0)/height)
 	}
-	s.line("\nfig, axes = panels(%s)", strings.Join(places, ", "))
+	s.writeLine("\nfig, axes = panels(%s)", strings.Join(places, ", "))
 	for i := range f.Panels {
-		s.panel(i)
+		s.writePanel(i)
 	}
-	s.line("")
+	s.writeLine("")
 	top := 1 - float64(l.style.Font)*0.3/height
 	for _, line := range l.heading {
-		s.line("fig.text(0.5, %.3f, %s, size=%g * FONT, ha=\"center\", va=\"top\")", top, quote(line), headingSize)
+		s.writeLine("fig.text(0.5, %.3f, %s, size=%g * FONT, ha=\"center\", va=\"top\")", top, quote(line), headingSize)
 		top -= float64(l.style.Font) * lineHeight / height
 	}
 	for row := range l.legendRows {
@@ -67,15 +67,15 @@ func (r *Rendered) Stub() []byte {
 				names = append(names, quote(e.name)+": "+quote(e.label))
 			}
 		}
-		s.line("legend(fig, axes, {%s}, {%s}, top=%.3f, size=%.2f)", strings.Join(names, ", "), strings.Join(marks, ", "), top, l.legendSize)
+		s.writeLine("legend(fig, axes, {%s}, {%s}, top=%.3f, size=%.2f)", strings.Join(names, ", "), strings.Join(marks, ", "), top, l.legendSize)
 		top -= float64(l.legendFont()) * lineHeight / height
 	}
-	s.line("\nsave(fig)")
+	s.writeLine("\nsave(fig)")
 	return []byte(s.b.String())
 }
 
-// names returns the names of all series, in order of appearance.
-func (r *Rendered) names() []string {
+// seriesNames returns the names of all series, in order of appearance.
+func (r *Rendered) seriesNames() []string {
 	all := newSet()
 	for _, p := range r.Figure.Panels {
 		for _, s := range p.Series {
@@ -90,26 +90,27 @@ type script struct {
 	b strings.Builder
 }
 
-func (s *script) line(format string, args ...any) { fmt.Fprintf(&s.b, format+"\n", args...) }
+func (s *script) writeLine(format string, args ...any) { fmt.Fprintf(&s.b, format+"\n", args...) }
 
-func (s *script) panel(i int) {
-	p, plt := &s.r.Figure.Panels[i], s.r.drawn.plots[i]
-	s.line("\nax = axes[%d]", i)
+func (s *script) writePanel(i int) {
+	p, plt := &s.r.Figure.Panels[i], s.r.layout.plots[i]
+	s.writeLine("\nax = axes[%d]", i)
 	for _, x := range p.Shades {
-		s.line("shade(ax, %s, %s%s%s)", number(x.From), number(x.To), pyKeywordArg("name", x.Name != "", quote(x.Name)), pyKeywordArg("hatched", x.Hatched, "True"))
+		s.writeLine("shade(ax, %s, %s%s%s)", pyNumber(x.From), pyNumber(x.To), pyKeywordArg("name", x.Name != "", quote(x.Name)), pyKeywordArg("hatched", x.Hatched, "True"))
 	}
 	if p.Reference != nil {
-		s.line("ax.axhline(%s, color=\"#808080\", linewidth=0.6 * LINE, zorder=1)", number(*p.Reference))
+		s.writeLine("ax.axhline(%s, color=\"#808080\", linewidth=0.6 * LINE, zorder=1)", pyNumber(*p.Reference))
 	}
 	for _, m := range p.Marks {
-		s.line("ax.axvline(%s, color=\"#808080\", linewidth=0.6 * LINE, linestyle=(0, (3, 3)), zorder=1)", number(m.X))
+		s.writeLine("ax.axvline(%s, color=\"#808080\", linewidth=0.6 * LINE, linestyle=(0, (3, 3)), zorder=1)",
+			pyNumber(m.X))
 	}
 	for _, g := range p.Guides {
 		var xs, ys []string
 		for _, pt := range g.Points {
-			xs, ys = append(xs, number(pt[0])), append(ys, number(pt[1]))
+			xs, ys = append(xs, pyNumber(pt[0])), append(ys, pyNumber(pt[1]))
 		}
-		s.line(`ax.plot([%s], [%s], color="#808080", linewidth=0.6 * LINE, linestyle=(0, (2, 2)), scalex=False, `+
+		s.writeLine(`ax.plot([%s], [%s], color="#808080", linewidth=0.6 * LINE, linestyle=(0, (2, 2)), scalex=False, `+
 			"scaley=False, zorder=1)", strings.Join(xs, ", "), strings.Join(ys, ", "))
 	}
 	names := make([]string, len(p.Series))
@@ -122,24 +123,25 @@ func (s *script) panel(i int) {
 		for j, c := range p.Categories {
 			categories[j] = quote(c)
 		}
-		s.line("bars(ax, %d, [%s], [%s]%s)", i+1, strings.Join(names, ", "), strings.Join(categories, ", "), pyKeywordArg("stacked", p.Stacked, "True"))
+		s.writeLine("bars(ax, %d, [%s], [%s]%s)", i+1, strings.Join(names, ", "), strings.Join(categories, ", "), pyKeywordArg("stacked", p.Stacked, "True"))
 	case len(p.Rows) > 0:
 		for j := range p.Series {
-			s.line("spans(ax, %d, %s, color=%s)", i+1, names[j], hex(protocolLook(p.Series[j].origin()).look().colour))
+			s.writeLine("spans(ax, %d, %s, color=%s)", i+1, names[j],
+				hexColour(protocolStyle(p.Series[j].nameBeforeRename()).style().colour))
 		}
 	default:
 		for j := range p.Series {
 			x := &p.Series[j]
-			s.line("curve(ax, %d, %s%s%s%s%s%s%s%s)", i+1, names[j], pyKeywordArg("line", x.Thin, `"thin"`), pyKeywordArg("markers", !x.Markers, "False"), pyKeywordArg("joined", !x.Line && !x.Steps, "False"),
-				pyKeywordArg("steps", x.Steps, "True"), pyKeywordArg("band", x.Band, "True"), pyKeywordArg("gap", x.Gap > 0, number(x.Gap)), pyKeywordArg("silent", x.Silent, "True"))
+			s.writeLine("curve(ax, %d, %s%s%s%s%s%s%s%s)", i+1, names[j], pyKeywordArg("line", x.Thin, `"thin"`), pyKeywordArg("markers", !x.Markers, "False"), pyKeywordArg("joined", !x.Line && !x.Steps, "False"),
+				pyKeywordArg("steps", x.Steps, "True"), pyKeywordArg("band", x.Band, "True"), pyKeywordArg("gap", x.Gap > 0, pyNumber(x.Gap)), pyKeywordArg("silent", x.Silent, "True"))
 		}
 	}
-	for _, t := range s.r.drawn.painters[i].texts {
-		s.line("ax.text(%.3f, %.3f, %s, size=%g * FONT, color=%s, ha=%s, va=%s, transform=ax.transAxes)", t.x, t.y, quote(t.text), t.size, hex(t.style.Color), quote(pyXAlign[t.style.XAlign]), quote(pyYAlign[t.style.YAlign]))
+	for _, t := range s.r.layout.painters[i].texts {
+		s.writeLine("ax.text(%.3f, %.3f, %s, size=%g * FONT, color=%s, ha=%s, va=%s, transform=ax.transAxes)", t.x, t.y, quote(t.text), t.size, hexColour(t.style.Color), quote(pyXAlign[t.style.XAlign]), quote(pyYAlign[t.style.YAlign]))
 	}
-	fr := &s.r.drawn.frames[i]
+	fr := &s.r.layout.frames[i]
 	if fr.title != "" {
-		s.line("ax.set_title(%s, size=FONT, pad=0.5 * FONT)", quote(fr.title))
+		s.writeLine("ax.set_title(%s, size=FONT, pad=0.5 * FONT)", quote(fr.title))
 	}
 	for _, a := range []struct {
 		name, label string
@@ -148,7 +150,7 @@ func (s *script) panel(i int) {
 		labelled    bool
 	}{{"x", fr.xLabel, p.X.Scale, &plt.X, fr.xTicks}, {"y", fr.yLabel, p.Y.Scale, &plt.Y, fr.yTicks}} {
 		if a.scale == Log || a.scale == Log2 {
-			s.line("ax.set_%sscale(\"log\")", a.name)
+			s.writeLine("ax.set_%sscale(\"log\")", a.name)
 		}
 		var ticks []string
 		for _, t := range visibleTicks(a.axis) {
@@ -158,12 +160,12 @@ func (s *script) panel(i int) {
 			if !a.labelled {
 				t.Label = ""
 			}
-			ticks = append(ticks, number(t.Value)+": "+quote(t.Label))
+			ticks = append(ticks, pyNumber(t.Value)+": "+quote(t.Label))
 		}
 		names := a.axis.Tick.Label
 		minor := a.scale == Log && slices.ContainsFunc(a.axis.Tick.Marker.Ticks(a.axis.Min, a.axis.Max), func(t plot.Tick) bool { return t.Label == "" })
-		s.line("axis(ax, \"%s\", %s, (%s, %s), {%s}%s%s%s)", a.name, quote(a.label), number(a.axis.Min), number(a.axis.Max), strings.Join(ticks, ", "), pyKeywordArg("minor", minor, "True"), pyKeywordArg("rotation", names.Rotation != 0, number(math.Round(names.Rotation*180/math.Pi))),
-			pyKeywordArg("size", names.Font.Size < s.r.drawn.style.Font*0.9, number(float64(names.Font.Size/s.r.drawn.style.Font))))
+		s.writeLine("axis(ax, \"%s\", %s, (%s, %s), {%s}%s%s%s)", a.name, quote(a.label), pyNumber(a.axis.Min), pyNumber(a.axis.Max), strings.Join(ticks, ", "), pyKeywordArg("minor", minor, "True"), pyKeywordArg("rotation", names.Rotation != 0, pyNumber(math.Round(names.Rotation*180/math.Pi))),
+			pyKeywordArg("size", names.Font.Size < s.r.layout.style.Font*0.9, pyNumber(float64(names.Font.Size/s.r.layout.style.Font))))
 	}
 }
 
@@ -185,12 +187,12 @@ var (
 // pyMarker returns matplotlib's name of a marker, or its corners.
 func pyMarker(kind int) string {
 	m := markers[kind]
-	if m.python != "" {
-		return quote(m.python)
+	if m.matplotlibName != "" {
+		return quote(m.matplotlibName)
 	}
 	var parts []string
 	for _, p := range append(slices.Clone(m.outline), m.outline[0]) {
-		parts = append(parts, "("+number(float64(p.X))+", "+number(float64(p.Y))+")")
+		parts = append(parts, "("+pyNumber(float64(p.X))+", "+pyNumber(float64(p.Y))+")")
 	}
 	return "(" + strings.Join(parts, ", ") + ")"
 }
@@ -202,14 +204,14 @@ func pyDashes(d []vg.Length) string {
 	}
 	parts := make([]string, len(d))
 	for i := range d {
-		parts[i] = number(float64(d[i]))
+		parts[i] = pyNumber(float64(d[i]))
 	}
 	return "(" + strings.Join(parts, ", ") + ")"
 }
 
-func number(v float64) string { return strconv.FormatFloat(v, 'g', 6, 64) }
+func pyNumber(v float64) string { return strconv.FormatFloat(v, 'g', 6, 64) }
 
-func hex(c color.Color) string {
+func hexColour(c color.Color) string {
 	r, g, b, _ := c.RGBA()
 	return fmt.Sprintf(`"#%02X%02X%02X"`, r>>8, g>>8, b>>8)
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// drawAll runs each script in a directory. For each resulting image, it reports the series whose colour is missing and
-// the number of error bars.
-const drawAll = `
+// drawAllScript runs each script in a directory. For each resulting image, it reports the series whose colour is
+// missing and the number of error bars.
+const drawAllScript = `
 import json, numpy, runpy, sys
 from pathlib import Path
 import matplotlib.pyplot as plt
@@ -54,7 +54,7 @@ func TestScriptsDrawTheFigureAgain(t *testing.T) {
 		{Name: "content", Points: []Point{{X: 0, YHi: 3, Y: 3}, {X: 1, YHi: 2, Y: 2}}},
 		{Name: "signatures", Points: []Point{{X: 0, YLo: 3, YHi: 4, Y: 4}, {X: 1, YLo: 2, YHi: 5, Y: 5}}},
 	}}}}
-	all := append(samples(), rows, stacked, gridSample())
+	all := append(sampleFigures(), rows, stacked, gridSample())
 	all[0].Width = 60 * vg.Millimeter
 	for _, f := range all {
 		r, err := Render(f, style, nil, "png")
@@ -67,7 +67,7 @@ func TestScriptsDrawTheFigureAgain(t *testing.T) {
 		Gone              []string
 		Intervals, Panels int
 	}
-	require.NoError(t, json.Unmarshal([]byte(python.Run(t, []string{"matplotlib"}, drawAll, dir)), &found))
+	require.NoError(t, json.Unmarshal([]byte(python.Run(t, []string{"matplotlib"}, drawAllScript, dir)), &found))
 	require.Len(t, found, len(all))
 	for _, f := range all {
 		require.Equal(t, len(f.Panels), found[f.Name].Panels, f.Name)

@@ -17,7 +17,7 @@ import (
 // different faults or attacks are split too, so that a faulty run never joins a fault-free curve. The names are in the
 // order of the suite file.
 func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (names []string, series map[string][]*stats.Group) {
-	by := seriesAxis(b.f)
+	by := seriesAxis(b.spec)
 	skip := map[string]bool{by: true, "seed": true}
 	for _, a := range along {
 		skip[a] = true
@@ -61,7 +61,7 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 		nextAxis := ""
 		for _, g := range all {
 			name := b.seriesName(g, by)
-			if b.f.Kind == "bars" && b.f.By == by { // a bar must be in the same series as its baseline
+			if b.spec.Kind == "bars" && b.spec.By == by { // a bar must be in the same series as its baseline
 				name = "all protocols"
 			}
 			if g.Run != "" && (skip["run"] || deviates(g)) && by != "run" { // the matrix has no name
@@ -87,19 +87,19 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 			}
 		}
 		if nextAxis == "" {
-			b.protocols, series = map[string]string{}, map[string][]*stats.Group{}
+			b.protocolBySeries, series = map[string]string{}, map[string][]*stats.Group{}
 			for _, g := range b.groups {
 				name, drawn := nameOf[g]
 				if !drawn {
 					continue
 				}
 				if series[name] == nil {
-					names, b.protocols[name] = append(names, name), commonProtocol(named[name])
+					names, b.protocolBySeries[name] = append(names, name), commonProtocol(named[name])
 				}
 				series[name] = append(series[name], g)
 			}
 			slices.SortStableFunc(names, func(x, y string) int {
-				return b.d.rank(by, series[x][0].Value(by)) - b.d.rank(by, series[y][0].Value(by))
+				return b.data.axisValueIndex(by, series[x][0].Value(by)) - b.data.axisValueIndex(by, series[y][0].Value(by))
 			})
 			return names, series
 		}

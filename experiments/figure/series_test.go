@@ -26,7 +26,7 @@ runs:
   - {name: silence, set: {protocol: beta, workload.rate: 300/s, adversaries: [{nodes: [1], attack: silent}]}}
 `
 	names := func(name, text string, f suite.Figure) map[string]int {
-		records, err := record(name, text)
+		records, err := recordSuite(name, text)
 		require.NoError(t, err)
 		fig, err := Build(dataOf(t, text, records), f)
 		require.NoError(t, err)
@@ -45,7 +45,7 @@ runs:
 // A point without a value is omitted rather than drawn at zero, and the caption names its series.
 func TestMissingValuesAreOmitted(t *testing.T) {
 	f := &Figure{Name: "x", Panels: []Panel{{Y: Axis{Label: "Median latency (ms)"}, Series: []Series{{Name: "a", Points: []Point{At(1, 2), At(2, math.NaN())}}, {Name: "b", Points: []Point{At(1, 3)}}}}}}
-	c := f.clean()
+	c := f.drawableCopy()
 	require.Len(t, c.Panels[0].Series[0].Points, 1)
 	require.Equal(t, []string{"Points without a value are left out, because no request was answered or the metric was not measured: a."}, c.Notes)
 }

@@ -14,7 +14,8 @@ import (
 // isSite reports whether the clients of a group are devices: they have radios, or enter through portals or gateways.
 func isSite(g *stats.Group) bool { return g.RadioUse() != "" || g.Scenario.Gateways != nil }
 
-// shapeNote describes each shape in the figure, as in "1 to 2,048 devices on up to 64 radios, through 1 portal".
+// shapeNote describes how the devices in the figure reach the replicas, as in "1 to 2,048 devices on up to 64 radios,
+// through 1 portal".
 func (b *builder) shapeNote() string {
 	if !slices.ContainsFunc(b.groups, isSite) {
 		return ""
@@ -49,7 +50,7 @@ func describeShape(groups []*stats.Group) string {
 	case slices.Min(radios) < maxRadios:
 		text += " on up to " + whole(maxRadios) + " radios"
 	default:
-		text += " on " + count(int(maxRadios), "radio")
+		text += " on " + countWithNoun(int(maxRadios), "radio")
 	}
 	if groups[0].Scenario.Federation != nil {
 		return text + " at each site"
@@ -57,8 +58,8 @@ func describeShape(groups []*stats.Group) string {
 	return text + ", " + groups[0].Entry()
 }
 
-// labelsOf returns the labels of a run. For a result of an earlier release, it adds the shape's labels and removes
-// those that shapeNote replaces.
+// labelsOf returns the caveat labels of a run. Results of earlier releases lack the labels of result.Shape, so labelsOf
+// derives these from the scenario. It removes the old labels that shapeNote replaces.
 func labelsOf(g *stats.Group, r *result.Result) []string {
 	_, labels := r.ShapeFrom(g.Scenario)
 	return slices.DeleteFunc(slices.Concat(r.Labels, labels), func(label string) bool {

@@ -16,10 +16,10 @@ var simulatedKinds = []string{
 
 // simulatorError returns the caption's sentence on the simulator's error, or "" if the figure shows no simulation.
 func (b *builder) simulatorError() string {
-	if !slices.Contains(simulatedKinds, b.f.Kind) {
+	if !slices.Contains(simulatedKinds, b.spec.Kind) {
 		return ""
 	}
-	return stats.SimulatorError(b.groups, b.d.Simulated)
+	return stats.SimulatorError(b.groups, b.data.Simulated)
 }
 
 // addSimulation builds the same figure from the simulated groups, and adds its curves as thin lines.
@@ -28,13 +28,13 @@ func (b *builder) addSimulation(out *Figure) error {
 	if note == "" {
 		return nil
 	}
-	groups := slices.Clone(b.d.Simulated)
-	if !strings.HasSuffix(b.f.Kind, "-n") { // only figures against n continue to sizes that were not measured
+	groups := slices.Clone(b.data.Simulated)
+	if !strings.HasSuffix(b.spec.Kind, "-n") { // only figures against n continue to sizes that were not measured
 		groups = slices.DeleteFunc(groups, func(s *stats.Group) bool {
 			return !slices.ContainsFunc(b.groups, func(g *stats.Group) bool { return g.Scenario.N == s.Scenario.N })
 		})
 	}
-	twin, err := Build(NewData(b.d.Suite, groups), b.f)
+	twin, err := Build(NewData(b.data.Suite, groups), b.spec)
 	if err != nil {
 		return err
 	}
@@ -53,6 +53,6 @@ func (b *builder) addSimulation(out *Figure) error {
 		}
 	}
 	note = "Thin lines: simulated with the calibration of the machines. " + note
-	out.Remarks, out.Caption, out.thinLines = append(out.Remarks, note), out.Caption+" "+note, "simulated"
+	out.Remarks, out.Caption, out.thinLineLabel = append(out.Remarks, note), out.Caption+" "+note, "simulated"
 	return nil
 }

@@ -14,10 +14,10 @@ import (
 )
 
 func TestFiguresOfCalibratedMachinesShowTheSimulation(t *testing.T) {
-	d := syntheticData(t, market("n: [4], clients: [8, 16]"), func(g *stats.Group, _ *result.Result) {
+	d := syntheticData(t, marketSuite("n: [4], clients: [8, 16]"), func(g *stats.Group, _ *result.Result) {
 		g.Scenario.Mode = scenario.Cluster
 	})
-	d.Simulated = syntheticData(t, market("n: [4, 7], clients: [8, 16]"), func(_ *stats.Group, r *result.Result) {
+	d.Simulated = syntheticData(t, marketSuite("n: [4, 7], clients: [8, 16]"), func(_ *stats.Group, r *result.Result) {
 		r.GoodputTPS, r.LatencyMS.P50 = r.GoodputTPS*3/2, r.LatencyMS.P50*3/4
 	}).Groups
 	for kind, want := range map[string][]string{

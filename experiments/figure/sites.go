@@ -11,7 +11,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// siteNote returns the words after a topology's name in a caption, if the scenario changes its sites.
+// siteNote describes the scenario's sites, replica placement and uplinks, in parentheses that follow the topology's
+// name in a caption. It returns "" if the scenario sets none of these.
 func (b *builder) siteNote(s *scenario.Scenario) string {
 	if s.SiteKey() == "" && s.Uplink == nil {
 		return ""
@@ -52,7 +53,8 @@ func (b *builder) uplinkNote(u *scenario.Uplink) string {
 	return note
 }
 
-// rateNote describes a constant rate, or a trace by its mean rates in the measured windows.
+// rateNote describes the rate of a link, which is either constant or follows a trace. For a trace, mbit holds the mean
+// rates during the measured windows.
 func rateNote(given string, mbit []float64) string {
 	switch {
 	case strings.HasSuffix(given, "/s"):

@@ -14,7 +14,7 @@ var transientKinds = []string{"fault-timeline", "instances", "load-classes", "ra
 
 // leaveOutShortWindows removes the runs whose window was too short, unless the figure shows transients or claims.
 func (b *builder) leaveOutShortWindows() {
-	if b.f.Kind != "claims" && !slices.Contains(transientKinds, b.f.Kind) {
+	if b.spec.Kind != "claims" && !slices.Contains(transientKinds, b.spec.Kind) {
 		kept, affected := stats.WithoutShortWindows(b.groups)
 		b.groups = kept
 		b.leaveOut("the window is too short for the latency", affected...)
@@ -25,12 +25,15 @@ func (b *builder) leaveOutShortWindows() {
 func (b *builder) unsteadyNote() string {
 	unsteady := func(r *store.Record) bool { return !r.Result.Steady.Steady }
 	groups := slices.DeleteFunc(slices.Clone(b.groups), func(g *stats.Group) bool {
-		return disturbed(g) || g.Scenario.Gossip != nil || g.Saturated() || !slices.ContainsFunc(g.Records, unsteady)
+		return hasFaultsOrAttacks(g) || g.Scenario.Gossip != nil || g.Saturated() ||
+			!slices.ContainsFunc(g.Records, unsteady)
 	})
-	if len(groups) == 0 || slices.Contains(transientKinds, b.f.Kind) {
+	if len(groups) == 0 || slices.Contains(transientKinds, b.spec.Kind) {
 		return ""
 	}
-	return "Not steady, so a longer window may give other values: " + b.configurations(groups) + "."
+	return "Not steady, so a longer window may give other values: " + b.describeConfigurations(groups) + "."
 }
 
-func disturbed(g *stats.Group) bool { return len(g.Scenario.Faults)+len(g.Scenario.Adversaries) > 0 }
+func hasFaultsOrAttacks(g *stats.Group) bool {
+	return len(g.Scenario.Faults)+len(g.Scenario.Adversaries) > 0
+}

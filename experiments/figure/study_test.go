@@ -41,12 +41,12 @@ func TestFigureOfAStudyAcrossSites(t *testing.T) {
 	}
 	require.NotContains(t, r.Figure.Caption, "Anarchy")
 	require.Len(t, csvRows(t, r), 9)
-	require.Equal(t, 2, r.drawn.legendRows)
+	require.Equal(t, 2, r.layout.legendRows)
 	for _, want := range []string{">Median latency (s)<", ">0.3<", ">30<"} {
 		require.Contains(t, string(r.Files["svg"]), want)
 	}
 
-	c, places := panelPainter{p: &r.Figure.Panels[0], style: styles[0]}, map[vg.Length]bool{}
+	c, places := panelPainter{panel: &r.Figure.Panels[0], style: styles[0]}, map[vg.Length]bool{}
 	at := func(x, y float64) vg.Point { return vg.Point{X: vg.Length(10 * x), Y: vg.Length(y)} }
 	for p, shift := range c.tieShifts(at) {
 		places[at(p.X, p.Y).X+shift] = true

@@ -17,10 +17,13 @@ type texCanvas struct{ *vgtex.Canvas }
 
 func newTeX(w, h vg.Length) texCanvas { return texCanvas{vgtex.New(w, h)} }
 
-// texUnits is the resolution per point. Coordinates are rounded to thousandths, which %g prints without an exponent.
-const texUnits = 1000
+// texUnitsPerPoint is the resolution per point. Coordinates are rounded to thousandths, which %g prints without an
+// exponent.
+const texUnitsPerPoint = 1000
 
-func texLength(l vg.Length) vg.Length { return vg.Length(math.Round(float64(l)*texUnits) / texUnits) }
+func texLength(l vg.Length) vg.Length {
+	return vg.Length(math.Round(float64(l)*texUnitsPerPoint) / texUnitsPerPoint)
+}
 
 func texPoint(p vg.Point) vg.Point { return vg.Point{X: texLength(p.X), Y: texLength(p.Y)} }
 
@@ -62,7 +65,7 @@ func (c texCanvas) Translate(p vg.Point) { c.Canvas.Translate(texPoint(p)) }
 
 // Rotate implements vg.Canvas; it keeps angles to a thousandth of a degree.
 func (c texCanvas) Rotate(rad float64) {
-	degrees := math.Round(rad*180/math.Pi*texUnits) / texUnits
+	degrees := math.Round(rad*180/math.Pi*texUnitsPerPoint) / texUnitsPerPoint
 	c.Canvas.Rotate(degrees * math.Pi / 180)
 }
 
@@ -76,7 +79,7 @@ func (c texCanvas) Fill(p vg.Path) { c.Canvas.Fill(texPath(p)) }
 // paper's font.
 func (c texCanvas) FillString(f font.Face, p vg.Point, text string) {
 	half := f.Width(text) / 2
-	escaped := texText.Replace(text)
+	escaped := texEscaper.Replace(text)
 	// vgtex shifts the text by half the width of the escaped string; compensate for that.
 	at := vg.Point{X: texLength(p.X + half), Y: texLength(p.Y)}
 	c.Push()
@@ -85,7 +88,7 @@ func (c texCanvas) FillString(f font.Face, p vg.Point, text string) {
 	c.Pop()
 }
 
-var texText = strings.NewReplacer(
+var texEscaper = strings.NewReplacer(
 	`\`, `\textbackslash{}`, `{`, `\{`, `}`, `\}`, `$`, `\$`, `&`, `\&`, `#`, `\#`, `%`, `\%`, `_`, `\_`,
 	`^`, `\textasciicircum{}`, `~`, `\textasciitilde{}`, `<`, `\textless{}`, `>`, `\textgreater{}`,
 	"≤", `$\leq$`, "≥", `$\geq$`, "²", `$^2$`, "³", `$^3$`, "µ", `$\mu$`, "×", `$\times$`, "−", `$-$`,

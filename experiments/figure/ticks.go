@@ -70,7 +70,7 @@ func logAxis(lo, hi float64, n int) axisRange {
 	var labelled []float64
 	switch {
 	case decades <= 0.75:
-		// Too short for 1, 2, 5: round linear ticks are denser.
+		// The range is too short for ticks at 1, 2 and 5, so try round linear ticks, which are denser.
 		for _, n := range []int{min(4, n), 8} {
 			a.ticks = nil
 			for _, t := range linearAxis(lo, hi, false, false, n).ticks {
@@ -137,7 +137,8 @@ func enclosingLogAxis(lo, hi float64, n int) axisRange {
 	return best
 }
 
-// logSteps returns the multiples of powers of ten from the last one at or below lo to the first one at or above hi.
+// logSteps returns ascending values of the form m × 10^e, with m from multiples. The list is the shortest one that
+// encloses the range from lo to hi.
 func logSteps(lo, hi float64, multiples ...float64) (values []float64) {
 	for e := math.Floor(math.Log10(lo)) - 1; ; e++ {
 		for _, m := range multiples {

@@ -9,17 +9,18 @@ import (
 	"gonum.org/v1/plot/vg"
 )
 
-// Markers that are closer than tieDistance hide each other, and move by at most maxTieShift. Both are in marker radii.
+// Markers that are closer than tieDistance would hide each other, so they are shifted apart by at most maxTieShift.
+// Both constants are in marker radii.
 const tieDistance, maxTieShift = 1.9, 2.2
 
 // tieShifts returns the horizontal shifts that put overlapping markers side by side. It shifts markers only on an axis
 // with a tick at each data value, where they cannot be misread.
 func (d *panelPainter) tieShifts(at func(x, y float64) vg.Point) map[*Point]vg.Length {
-	if d.p.X.Scale != Log2 {
+	if d.panel.X.Scale != Log2 {
 		return nil
 	}
 	columns, series := map[float64][]*Point{}, map[*Point]int{}
-	for i, s := range d.p.Series {
+	for i, s := range d.panel.Series {
 		for j := range s.Points {
 			if p := &s.Points[j]; s.Markers {
 				columns[p.X], series[p] = append(columns[p.X], p), i

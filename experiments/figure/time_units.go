@@ -9,18 +9,18 @@ import (
 )
 
 const (
-	milliseconds = "(ms)"
-	// minSecondsMS is the value from which an axis in milliseconds is labelled in seconds. The data keep their unit.
-	minSecondsMS = 5000
+	millisecondSuffix = "(ms)"
+	// secondsThresholdMS is the smallest value, in ms, for which a time axis is labelled in seconds. The data stay in ms.
+	secondsThresholdMS = 5000
 )
 
 // axisLabel returns the drawn label of an axis. Panels share labels, so axes with one label have the same unit.
 func (l *layout) axisLabel(a *Axis) string {
-	long := func(b *Axis, v float64) bool { return b.Label == a.Label && v > minSecondsMS && !b.outOfRange(v) }
+	long := func(b *Axis, v float64) bool { return b.Label == a.Label && v > secondsThresholdMS && !b.outOfRange(v) }
 	for _, p := range l.f.Panels {
 		for _, s := range p.Series {
 			if slices.ContainsFunc(s.Points, func(pt Point) bool { return long(&p.X, pt.X) || long(&p.Y, pt.Y) }) {
-				return strings.Replace(a.Label, milliseconds, "(s)", 1)
+				return strings.Replace(a.Label, millisecondSuffix, "(s)", 1)
 			}
 		}
 	}
@@ -29,7 +29,7 @@ func (l *layout) axisLabel(a *Axis) string {
 
 // labelTimes relabels the ticks of a millisecond axis in the unit that axisLabel chose, without a prefix such as k.
 func (l *layout) labelTimes(a *Axis, r *axisRange) {
-	if !strings.Contains(a.Label, milliseconds) {
+	if !strings.Contains(a.Label, millisecondSuffix) {
 		return
 	}
 	unit := 1.0

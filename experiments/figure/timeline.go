@@ -12,12 +12,12 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// timeline draws throughput, tail latency, traffic, queues and views over time. Faults and attacks are shaded, and
+// plotTimeline draws throughput, tail latency, traffic, queues and views over time. Faults and attacks are shaded, and
 // anarchy is hatched. Each configuration with the same faults gets one line, with a band that spans its runs.
-func (b *builder) timeline() ([]Panel, error) {
+func (b *builder) plotTimeline() ([]Panel, error) {
 	time := Axis{Label: "Time (s)", FromZero: true, Tight: true}
 	panels := []Panel{
-		{X: time, Y: Axis{Label: b.perSecondLabel(), FromZero: true}, Weight: 0.62},
+		{X: time, Y: Axis{Label: b.rateLabel(), FromZero: true}, Weight: 0.62},
 		{X: time, Y: Axis{Label: "p99 (ms)", Scale: Log}, Weight: 0.45},
 		{X: time, Y: Axis{Label: "msgs/s", FromZero: true}, Weight: 0.4},
 		{X: time, Y: Axis{Label: "Waiting", FromZero: true}, Weight: 0.4},
@@ -39,17 +39,17 @@ func (b *builder) timeline() ([]Panel, error) {
 	for _, name := range names {
 		g := series[name][0]
 		shown = append(shown, g)
-		values, err := b.bySecond(name, g)
+		values, err := b.readTimelineValues(name, g)
 		if err != nil {
 			return nil, err
 		}
 		if len(values[0]) == 0 {
-			b.leaveOut(notMeasured, g)
+			b.leaveOut(reasonNotMeasured, g)
 		}
 		for i, v := range values {
-			s := v.line(name, i == len(values)-1, len(g.Records))
+			s := v.medianSeries(name, i == len(values)-1, len(g.Records))
 			s.Silent = !several && len(b.facets) == 1
-			s.describe(g)
+			s.setSharesAndCaveats(g)
 			s.markBackupSeconds(g)
 			panels[i].Series = append(panels[i].Series, s)
 		}
@@ -60,22 +60,22 @@ func (b *builder) timeline() ([]Panel, error) {
 	if banded {
 		b.notes = append(b.notes, "Bands span the runs, lines are medians.")
 	}
-	if b.shows("messages") || b.shows("waiting") {
+	if b.showsPanel("messages") || b.showsPanel("waiting") {
 		b.notes = append(b.notes, "Messages are those that replicas sent; waiting is how many items wait for the lanes of the busiest replica, on average over a second.")
 	}
 	return panels, nil
 }
 
-// shows reports whether a panel of the timeline is drawn.
-func (b *builder) shows(panel string) bool {
-	return len(b.f.Panels) == 0 || slices.Contains(b.f.Panels, panel)
+// showsPanel reports whether a panel of the timeline is drawn.
+func (b *builder) showsPanel(panel string) bool {
+	return len(b.spec.Panels) == 0 || slices.Contains(b.spec.Panels, panel)
 }
 
-// keepSameFaults reduces each facet to the configurations that have the faults of its first one.
+// keepSameFaults keeps, in each facet, only the configurations with the same faults as the facet's first configuration.
 func (b *builder) keepSameFaults() {
 	for _, f := range b.facets {
 		all := f.groups
-		f.groups = b.without(all, "the faults differ", func(g *stats.Group) bool { return faultSignature(g) != faultSignature(all[0]) })
+		f.groups = b.leaveOutIf(all, "the faults differ", func(g *stats.Group) bool { return faultSignature(g) != faultSignature(all[0]) })
 		if n := len(all) - len(f.groups); n > 0 {
 			f.notes = append(f.notes, fmt.Sprintf("Shown are the configurations with the faults of %s; %d configurations with other faults match as well.", all[0].Label(), n))
 		}
@@ -85,8 +85,8 @@ func (b *builder) keepSameFaults() {
 // maxLines is the maximum number of configurations in one timeline.
 const maxLines = 6
 
-// faultSignature describes the faults of a configuration and their times, without the nodes: their numbers differ
-// between protocols.
+// faultSignature describes the faults of a configuration and their times. It omits the affected nodes, because node
+// numbers differ between protocols.
 func faultSignature(g *stats.Group) string {
 	var out []string
 	for i := range g.Scenario.Faults {
@@ -101,8 +101,8 @@ type valuesBySecond map[int][]float64
 
 func (v valuesBySecond) add(second int, value float64) { v[second] = append(v[second], value) }
 
-// bySecond reads the values of each timeline panel, in panel order.
-func (b *builder) bySecond(name string, g *stats.Group) ([]valuesBySecond, error) {
+// readTimelineValues reads the values of each timeline panel, in panel order.
+func (b *builder) readTimelineValues(name string, g *stats.Group) ([]valuesBySecond, error) {
 	perSecond, p99, messages, waiting, views := valuesBySecond{}, valuesBySecond{}, valuesBySecond{}, valuesBySecond{}, valuesBySecond{}
 	lost := map[int]bool{}
 	fullSeconds := int(g.Scenario.Window.Total().Seconds()) // the last second of a run is incomplete
@@ -115,8 +115,8 @@ func (b *builder) bySecond(name string, g *stats.Group) ([]valuesBySecond, error
 			if row.Class != "" || row.Second >= fullSeconds {
 				continue
 			}
-			perSecond.add(row.Second, b.perSecond(&row))
-			if censoredSecond(990, &row) {
+			perSecond.add(row.Second, b.rateInSecond(&row))
+			if isCensoredInSecond(990, &row) {
 				lost[row.Second] = true
 			} else if row.P99 > 0 {
 				p99.add(row.Second, float64(row.P99)/1e6)
@@ -148,15 +148,16 @@ func (b *builder) bySecond(name string, g *stats.Group) ([]valuesBySecond, error
 	}
 	for second := range lost {
 		delete(p99, second) // without its worst runs, the median and the band of a second would be too low
-		if b.shows("latency") {
-			b.omit(timedOut, &Series{Name: name})
+		if b.showsPanel("latency") {
+			b.omitPoint(reasonTimedOut, &Series{Name: name})
 		}
 	}
 	return []valuesBySecond{perSecond, p99, messages, waiting, views}, nil
 }
 
-// line is the median of the runs in each second, with a band from the lowest to the highest.
-func (v valuesBySecond) line(name string, steps bool, runs int) Series {
+// medianSeries returns a series with the median of the runs in each second. Unless the series is drawn as steps, a band
+// spans the lowest to the highest run.
+func (v valuesBySecond) medianSeries(name string, steps bool, runs int) Series {
 	s := Series{Name: name, Line: !steps, Steps: steps, Band: runs > 1 && !steps, Gap: 1.5}
 	for _, sec := range sortedKeys(v) {
 		sum := stats.Summarise(v[sec])
@@ -221,8 +222,7 @@ func (b *builder) markEvents(panels []Panel, r *result.Result) {
 	}
 }
 
-// recoveredShare is the share of the throughput before a fault at which a system
-// counts as recovered.
+// recoveredShare defines recovery: the throughput must return to this share of its level before the fault.
 const recoveredShare = 0.9
 
 // recoveryTime returns the end of the first second after the fault in which throughput has recovered. It returns false

@@ -18,8 +18,8 @@ func preciseSleep(d time.Duration) {
 	_ = unix.Nanosleep(&t, nil) // a signal only shortens the sleep
 }
 
-// startOn starts a process that is pinned to a core. The process inherits the CPU affinity of the starting thread.
-func startOn(cmd *exec.Cmd, core int) error {
+// startOnCore starts a process that is pinned to a core. The process inherits the CPU affinity of the starting thread.
+func startOnCore(cmd *exec.Cmd, core int) error {
 	if core == Anywhere {
 		return cmd.Start()
 	}

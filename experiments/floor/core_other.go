@@ -11,5 +11,5 @@ import (
 
 func preciseSleep(d time.Duration) { time.Sleep(d) }
 
-// startOn starts a process. Pinning to a core is implemented only on Linux.
-func startOn(cmd *exec.Cmd, _ int) error { return cmd.Start() }
+// startOnCore starts a process. Pinning to a core is implemented only on Linux.
+func startOnCore(cmd *exec.Cmd, _ int) error { return cmd.Start() }

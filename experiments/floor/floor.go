@@ -70,10 +70,9 @@ type Kind int
 const (
 	TCP Kind = iota
 	TLS
-	// Woken is TLS with one goroutine that reads, one that handles and one that writes, and with the system
-	// calls of replicas (package internal/system/sockets).
+	// Woken is like Direct, but reads, handles and writes in three separate goroutines.
 	Woken
-	// Direct is TLS with the system calls of replicas.
+	// Direct is TLS with the same system calls that replicas use (package internal/system/sockets).
 	Direct
 )
 
@@ -184,7 +183,7 @@ func serve(c net.Conn) error {
 			}
 		}
 	case modeDrive:
-		return drive(c, batch, count)
+		return driveExchange(c, batch, count)
 	}
 	return fmt.Errorf("unknown mode %d", h[0])
 }
@@ -230,11 +229,11 @@ func (e *endpoint) close() error {
 
 // Server is a running server.
 type Server struct {
-	cmd    *exec.Cmd
-	stdin  io.Closer
-	addrs  [numListeners]string
-	der    []byte
-	config *tls.Config
+	cmd     *exec.Cmd
+	stdin   io.Closer
+	addrs   [numListeners]string
+	certDER []byte
+	config  *tls.Config
 }
 
 // Anywhere lets a process run on all cores.
@@ -258,7 +257,7 @@ func Start(program string, core int) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := startOn(cmd, core); err != nil {
+	if err := startOnCore(cmd, core); err != nil {
 		return nil, err
 	}
 	s := &Server{cmd: cmd, stdin: stdin}
@@ -277,7 +276,7 @@ func Start(program string, core int) (*Server, error) {
 
 // setIdentity stores the addresses and the certificate that a server has printed.
 func (s *Server) setIdentity(addrs [numListeners]string, der []byte) {
-	s.addrs, s.der = addrs, der
+	s.addrs, s.certDER = addrs, der
 	s.config = &tls.Config{
 		MinVersion: tls.VersionTLS13, DynamicRecordSizingDisabled: true,
 		// The certificate is pinned below, so its issuer does not matter.
@@ -294,7 +293,7 @@ func (s *Server) setIdentity(addrs [numListeners]string, der []byte) {
 // Stop ends the server.
 func (s *Server) Stop() error { return errors.Join(s.stdin.Close(), s.cmd.Wait()) }
 
-// dial opens a connection in a mode.
+// dial connects to the server and selects one of its modes, such as modeEcho.
 func (s *Server) dial(k Kind, mode byte, batch, count int) (c net.Conn, err error) {
 	switch k {
 	case TCP:
@@ -340,7 +339,7 @@ func Echoes(servers []*Server, k Kind, size, rounds int) ([]time.Duration, error
 	took := make([]time.Duration, 0, rounds)
 	for i := range warm + rounds {
 		begun := time.Now()
-		if err := roundTrips(ends, 1); err != nil {
+		if err := runRoundTrips(ends, 1); err != nil {
 			return nil, err
 		}
 		if i >= warm {
@@ -376,13 +375,14 @@ func Pipelined(s *Server, k Kind, size, count int) (time.Duration, error) {
 	return time.Since(begun), err
 }
 
-// Exchange runs n round trips between two servers. In each, from sends batch bytes on every connection and waits for
-// all replies. It returns the elapsed time and the CPU time of both servers.
+// Exchange runs n round trips between two servers. In each round trip, the first server sends batch bytes on every
+// connection and waits for all replies. Exchange returns the elapsed time and the CPU time of both servers.
 func Exchange(from, to *Server, connections, batch, n int) (wall, cpu time.Duration, err error) {
 	return exchange(from, to, connections, batch, n, 0)
 }
 
-// Rested returns the median time of n round trips of batch bytes, each after both servers were idle for pause.
+// Rested returns the median time of n round trips of batch bytes. Before each round trip, both servers are idle for the
+// given pause.
 func Rested(from, to *Server, batch, n int, pause time.Duration) (time.Duration, error) {
 	wall, _, err := exchange(from, to, 1, batch, n, pause)
 	return wall / time.Duration(n), err
@@ -394,7 +394,7 @@ func exchange(from, to *Server, connections, batch, n int, pause time.Duration) 
 		return 0, 0, err
 	}
 	defer c.Close()
-	if _, err := fmt.Fprintf(c, "%d %d %s %s %s %x\n", connections, pause, to.addrs[0], to.addrs[1], to.addrs[2], to.der); err != nil {
+	if _, err := fmt.Fprintf(c, "%d %d %s %s %s %x\n", connections, pause, to.addrs[0], to.addrs[1], to.addrs[2], to.certDER); err != nil {
 		return 0, 0, err
 	}
 	var b [16]byte
@@ -404,8 +404,8 @@ func exchange(from, to *Server, connections, batch, n int, pause time.Duration) 
 	return time.Duration(binary.BigEndian.Uint64(b[:])), time.Duration(binary.BigEndian.Uint64(b[8:])), nil
 }
 
-// drive implements modeDrive, the client side of an exchange between two servers.
-func drive(c net.Conn, batch, n int) error {
+// driveExchange implements modeDrive, the client side of an exchange between two servers.
+func driveExchange(c net.Conn, batch, n int) error {
 	var connections int
 	var pause time.Duration
 	var addrs [numListeners]string
@@ -440,7 +440,7 @@ func drive(c net.Conn, batch, n int) error {
 		_, err := io.ReadFull(clock, b[:8])
 		return int64(proc.CPUTime()) + int64(binary.BigEndian.Uint64(b[:])), err
 	}
-	if err := roundTrips(ends, 1); err != nil { // a first round trip completes the connection setup
+	if err := runRoundTrips(ends, 1); err != nil { // a first round trip completes the connection setup
 		return err
 	}
 	from, err := cpu()
@@ -450,10 +450,10 @@ func drive(c net.Conn, batch, n int) error {
 	begun := time.Now()
 	var wall time.Duration
 	if pause == 0 {
-		err = roundTrips(ends, n)
+		err = runRoundTrips(ends, n)
 		wall = time.Since(begun)
 	} else {
-		wall, err = idleRoundTrips(ends, n, pause)
+		wall, err = timeIdleRoundTrips(ends, n, pause)
 	}
 	if err != nil {
 		return err
@@ -471,13 +471,13 @@ func drive(c net.Conn, batch, n int) error {
 	return err
 }
 
-// idleRoundTrips makes n round trips, each after a pause, and returns n times their median duration.
-func idleRoundTrips(ends []*endpoint, n int, pause time.Duration) (time.Duration, error) {
+// timeIdleRoundTrips makes n round trips, each after a pause, and returns n times their median duration.
+func timeIdleRoundTrips(ends []*endpoint, n int, pause time.Duration) (time.Duration, error) {
 	took := make([]time.Duration, 0, n)
 	for range n {
 		preciseSleep(pause)
 		begun := time.Now()
-		if err := roundTrips(ends, 1); err != nil {
+		if err := runRoundTrips(ends, 1); err != nil {
 			return 0, err
 		}
 		took = append(took, time.Since(begun))
@@ -486,8 +486,8 @@ func idleRoundTrips(ends []*endpoint, n int, pause time.Duration) (time.Duration
 	return took[n/2] * time.Duration(n), nil
 }
 
-// roundTrips makes n round trips on all endpoints in parallel.
-func roundTrips(ends []*endpoint, n int) error {
+// runRoundTrips makes n round trips on all endpoints in parallel.
+func runRoundTrips(ends []*endpoint, n int) error {
 	for range n {
 		for _, e := range ends {
 			e.out <- struct{}{}

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func start(t *testing.T, n int) []*Server {
+func startServers(t *testing.T, n int) []*Server {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	var out []*Server
@@ -38,7 +38,7 @@ func start(t *testing.T, n int) []*Server {
 }
 
 func TestEveryKindIsMeasured(t *testing.T) {
-	servers := start(t, 3)
+	servers := startServers(t, 3)
 	for _, k := range []Kind{TCP, TLS, Woken} {
 		took, err := Echoes(servers, k, 128, 50)
 		require.NoError(t, err, k.String())
@@ -82,16 +82,16 @@ func TestStoppedServerCausesAnError(t *testing.T) {
 	c, err := s.dial(TLS, modeHandoff, 64, 2)
 	require.NoError(t, err)
 	e := newEndpoint(c, 2, 64)
-	require.NoError(t, roundTrips([]*endpoint{e}, 1))
+	require.NoError(t, runRoundTrips([]*endpoint{e}, 1))
 	require.NoError(t, s.Stop())
-	require.ErrorContains(t, roundTrips([]*endpoint{e}, 1), "a server ended")
+	require.ErrorContains(t, runRoundTrips([]*endpoint{e}, 1), "a server ended")
 	_, err = Echoes([]*Server{s}, TCP, 64, 1)
 	require.Error(t, err)
 }
 
 // The client accepts only the server that it has started.
 func TestOtherServersAreRefused(t *testing.T) {
-	servers := start(t, 2)
+	servers := startServers(t, 2)
 	servers[0].addrs[listenerTLS] = servers[1].addrs[listenerTLS]
 	_, err := Echoes(servers[:1], TLS, 64, 1)
 	require.ErrorContains(t, err, "not the server that was started")

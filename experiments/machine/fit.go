@@ -30,7 +30,7 @@ func fit(p *profile.Profile, goal *[numReferences]cost, simulate func(reference 
 	before, x := *p, adjustments{idleFactor: 1}
 	best, minError := x, math.Inf(1)
 	for range maxIterations {
-		x.set(p, &before)
+		x.applyTo(p, &before)
 		var got [numReferences]cost
 		for i := range got {
 			var err error
@@ -40,10 +40,10 @@ func fit(p *profile.Profile, goal *[numReferences]cost, simulate func(reference 
 		}
 		worst := 0.0
 		for _, d := range [][2]float64{
-			{got[refQuorum].replicas, goal[refQuorum].replicas},
-			{got[refSingleClient].replicas, goal[refSingleClient].replicas},
-			{got[refManyClients].replicas, goal[refManyClients].replicas},
-			{got[refManyClients].client, goal[refManyClients].client},
+			{got[refQuorum].replicaCPU, goal[refQuorum].replicaCPU},
+			{got[refSingleClient].replicaCPU, goal[refSingleClient].replicaCPU},
+			{got[refManyClients].replicaCPU, goal[refManyClients].replicaCPU},
+			{got[refManyClients].clientCPU, goal[refManyClients].clientCPU},
 			{got[refLightLoad].latency, goal[refLightLoad].latency},
 		} {
 			worst = max(worst, math.Abs(d[0]-d[1])/d[1])
@@ -54,22 +54,23 @@ func fit(p *profile.Profile, goal *[numReferences]cost, simulate func(reference 
 		if worst < tolerance {
 			break
 		}
-		quorumResidual, singleResidual := goal[refQuorum].replicas-got[refQuorum].replicas, goal[refSingleClient].replicas-got[refSingleClient].replicas
+		quorumResidual, singleResidual := goal[refQuorum].replicaCPU-got[refQuorum].replicaCPU, goal[refSingleClient].replicaCPU-got[refSingleClient].replicaCPU
 		flush := (singleResidual - 2*quorumResidual) / (replicas * 7)
 		x.flush += damping * flush
 		x.wake += damping * (quorumResidual/replicas - 2*flush)
-		x.apply += damping * (goal[refManyClients].replicas - got[refManyClients].replicas) / replicas
-		x.client += damping * (goal[refManyClients].client - got[refManyClients].client)
+		x.apply += damping * (goal[refManyClients].replicaCPU - got[refManyClients].replicaCPU) / replicas
+		x.client += damping * (goal[refManyClients].clientCPU - got[refManyClients].clientCPU)
 		if late := float64(before.Wake.Late(2_000_000)) / 1e6; late > 0 {
 			x.idleFactor = max(x.idleFactor+damping*(goal[refLightLoad].latency-got[refLightLoad].latency)/(3*late), 0)
 		}
 	}
-	best.set(p, &before)
+	best.applyTo(p, &before)
 	return nil
 }
 
-// set sets the costs of p to the costs of before with the adjustments applied, clamped at zero.
-func (x *adjustments) set(p, before *profile.Profile) {
+// applyTo adds the adjustments to the costs of the original profile (the parameter before), and stores the sums in p.
+// Negative costs are clamped to zero.
+func (x *adjustments) applyTo(p, before *profile.Profile) {
 	adjusted := func(ps int64, us float64) int64 { return max(ps+int64(us*1e6), 0) }
 	wake := *before.Wake
 	wake.Work = adjusted(wake.Work, x.wake)

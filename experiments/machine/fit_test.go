@@ -18,14 +18,14 @@ func syntheticCost(p *profile.Profile, i int) cost {
 	us := func(ps int64) float64 { return float64(ps) / 1e6 }
 	flush := us(p.Send.Flush) + us(p.Recv.Flush)
 	apply := 4 * us(p.Ops[protocols.OpApply].A)
-	c := cost{client: 2 + us(p.StepClient), latency: 100 + 2.2*us(p.Wake.Late(2e6))}
+	c := cost{clientCPU: 2 + us(p.StepClient), latency: 100 + 2.2*us(p.Wake.Late(2e6))}
 	switch i {
 	case refQuorum:
-		c.replicas = 4*us(p.Wake.Work) + 4*flush + apply
+		c.replicaCPU = 4*us(p.Wake.Work) + 4*flush + apply
 	case refSingleClient, refLightLoad:
-		c.replicas = 9*us(p.Wake.Work) + 19*flush + apply
+		c.replicaCPU = 9*us(p.Wake.Work) + 19*flush + apply
 	case refManyClients:
-		c.replicas = 0.1*us(p.Wake.Work) + 0.4*flush + apply
+		c.replicaCPU = 0.1*us(p.Wake.Work) + 0.4*flush + apply
 	}
 	return c
 }
@@ -39,7 +39,7 @@ func sampleProfile() *profile.Profile {
 // fit recovers the parameters from which the target costs were generated.
 func TestFit(t *testing.T) {
 	truth := sampleProfile()
-	(&adjustments{wake: 18, flush: 5, apply: 2.5, client: 6, idleFactor: 1.6}).set(truth, sampleProfile())
+	(&adjustments{wake: 18, flush: 5, apply: 2.5, client: 6, idleFactor: 1.6}).applyTo(truth, sampleProfile())
 	var goal [numReferences]cost
 	for i := range goal {
 		goal[i] = syntheticCost(truth, i)
@@ -48,8 +48,8 @@ func TestFit(t *testing.T) {
 	require.NoError(t, fit(p, &goal, func(i int) (cost, error) { return syntheticCost(p, i), nil }))
 	for i := range goal {
 		got := syntheticCost(p, i)
-		require.InEpsilon(t, goal[i].replicas, got.replicas, tolerance, references[i].name)
-		require.InEpsilon(t, goal[i].client, got.client, tolerance)
+		require.InEpsilon(t, goal[i].replicaCPU, got.replicaCPU, tolerance, references[i].name)
+		require.InEpsilon(t, goal[i].clientCPU, got.clientCPU, tolerance)
 		require.InEpsilon(t, goal[i].latency, got.latency, tolerance)
 	}
 	require.InEpsilon(t, truth.Wake.Work, p.Wake.Work, 0.1)
@@ -61,7 +61,7 @@ func TestFitClampsCostsAtZero(t *testing.T) {
 	p := sampleProfile()
 	var goal [numReferences]cost
 	for i := range goal {
-		goal[i] = cost{replicas: 1, client: 1, latency: 1}
+		goal[i] = cost{replicaCPU: 1, clientCPU: 1, latency: 1}
 	}
 	require.NoError(t, fit(p, &goal, func(i int) (cost, error) { return syntheticCost(p, i), nil }))
 	for _, price := range []int64{p.Wake.Work, p.Send.Flush, p.Recv.Flush, p.Ops[protocols.OpApply].A, p.StepClient, p.Wake.Late(2e6)} {
@@ -73,8 +73,8 @@ func TestFitClampsCostsAtZero(t *testing.T) {
 
 func TestFitLedger(t *testing.T) {
 	p := &profile.Profile{Ledger: profile.Ledger{Apply: 100_000}}
-	require.NoError(t, fitLedger(p, cost{replicas: 300, client: 25}, func() (cost, error) {
-		return cost{replicas: 120 + 600*float64(p.Ledger.Apply)/1e6, client: 10}, nil
+	require.NoError(t, fitLedger(p, cost{replicaCPU: 300, clientCPU: 25}, func() (cost, error) {
+		return cost{replicaCPU: 120 + 600*float64(p.Ledger.Apply)/1e6, clientCPU: 10}, nil
 	}))
 	require.InDelta(t, 300_000, p.Ledger.Apply, 10)
 	require.EqualValues(t, 15e6, p.Ledger.Client)

@@ -10,24 +10,25 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// market is the reference run for the costs of the ledger. Its windows are longer than the others, to include several
-// state roots.
-const market = "workload.app=market protocol=pbft clients=512 window.measure=2s "
+// marketSettings is the reference run for the costs of the ledger. Its windows are longer than the others, to include
+// several state roots.
+const marketSettings = "workload.app=market protocol=pbft clients=512 window.measure=2s "
 
-// measureLedger fits the costs of the ledger in a profile whose other costs are fitted.
+// measureLedger calibrates the ledger's CPU costs in p. The other costs of p must already be calibrated.
 func measureLedger(ctx context.Context, c *scenario.Catalog, p *profile.Profile, rounds int, runs deploy.RunOptions) error {
 	samples := make([]cost, rounds)
 	for i := range samples {
 		var err error
-		if samples[i], err = runReal(ctx, c, market+"window.warmup=1s", runs); err != nil {
+		if samples[i], err = runReal(ctx, c, marketSettings+"window.warmup=1s", runs); err != nil {
 			return err
 		}
 	}
-	p.Measurements = append(p.Measurements, measurement("PBFT, marketplace", samples))
-	return fitLedger(p, median(samples), func() (cost, error) { return simulate(ctx, c, p, market) })
+	p.Measurements = append(p.Measurements, newMeasurement("PBFT, marketplace", samples))
+	return fitLedger(p, median(samples), func() (cost, error) { return simulate(ctx, c, p, marketSettings) })
 }
 
-// fitLedger solves for the ledger's costs from two simulations: CPU time is linear in them.
+// fitLedger sets the ledger's CPU costs in p so that the simulation matches goal. Two simulations suffice, because the
+// CPU time is linear in these costs.
 func fitLedger(p *profile.Profile, goal cost, simulate func() (cost, error)) error {
 	p.Ledger = p.Derived().Ledger
 	estimate := p.Ledger.Apply
@@ -40,9 +41,9 @@ func fitLedger(p *profile.Profile, goal cost, simulate func() (cost, error)) err
 	if err != nil {
 		return err
 	}
-	if slope := with.replicas - without.replicas; slope > 0 {
-		p.Ledger.Apply = max(int64(float64(estimate)*(goal.replicas-without.replicas)/slope), 1)
+	if slope := with.replicaCPU - without.replicaCPU; slope > 0 {
+		p.Ledger.Apply = max(int64(float64(estimate)*(goal.replicaCPU-without.replicaCPU)/slope), 1)
 	}
-	p.Ledger.Client = max(int64((goal.client-with.client)*1e6), 0)
+	p.Ledger.Client = max(int64((goal.clientCPU-with.clientCPU)*1e6), 0)
 	return nil
 }

@@ -47,27 +47,27 @@ const (
 )
 
 var references = [numReferences]struct{ name, set string }{
-	refQuorum:       {"Quorum, 1 client", micro + "protocol=aliph clients=1"},
-	refSingleClient: {"PBFT, 1 client", micro + "protocol=pbft clients=1"},
-	refManyClients:  {"PBFT, 256 clients", micro + "protocol=pbft clients=256"},
-	refLightLoad:    {"PBFT, 500 requests/s", micro + "protocol=pbft clients=64 workload.kind=open workload.rate=500/s"},
+	refQuorum:       {"Quorum, 1 client", microSettings + "protocol=aliph clients=1"},
+	refSingleClient: {"PBFT, 1 client", microSettings + "protocol=pbft clients=1"},
+	refManyClients:  {"PBFT, 256 clients", microSettings + "protocol=pbft clients=256"},
+	refLightLoad:    {"PBFT, 500 requests/s", microSettings + "protocol=pbft clients=64 workload.kind=open workload.rate=500/s"},
 }
 
 // Settings of all references.
 const (
-	micro     = "workload.app=micro workload.request_bytes=128B "
-	common    = "checks.linearizability=false client_hosts=1 options.log=false "
-	real      = common + "mode=local fsync=off window.warmup=300ms window.measure=700ms "
-	simulated = common + "placement=shared topology=lan window.warmup=0s window.cooldown=0s window.measure=200ms costs=" + profileFile + " "
+	microSettings  = "workload.app=micro workload.request_bytes=128B "
+	commonSettings = "checks.linearizability=false client_hosts=1 options.log=false "
+	realSettings   = commonSettings + "mode=local fsync=off window.warmup=300ms window.measure=700ms "
+	simSettings    = commonSettings + "placement=shared topology=lan window.warmup=0s window.cooldown=0s window.measure=200ms costs=" + profileFile + " "
 
 	profileFile = "./this-machine.yaml"
 )
 
 // cost holds the times per request in a reference run, in microseconds.
 type cost struct {
-	replicas float64 // CPU time of all replicas
-	client   float64 // CPU time of the client process
-	latency  float64 // median
+	replicaCPU float64 // CPU time of all replicas
+	clientCPU  float64 // CPU time of the client process
+	latency    float64 // median
 }
 
 // Measure calibrates a cost profile for this machine. The replicas of the reference runs store their files in o.Dir.
@@ -93,7 +93,7 @@ func Measure(ctx context.Context, c *scenario.Catalog, o profile.Options, runs d
 	var goal [numReferences]cost
 	for i, list := range samples {
 		goal[i] = median(list)
-		p.Measurements = append(p.Measurements, measurement(references[i].name, list))
+		p.Measurements = append(p.Measurements, newMeasurement(references[i].name, list))
 	}
 	err = fit(p, &goal, func(i int) (cost, error) { return simulate(ctx, c, p, references[i].set) })
 	if err != nil {
@@ -118,7 +118,7 @@ func Again(ctx context.Context, c *scenario.Catalog, p *profile.Profile, runs de
 			return nil, err
 		}
 		rescaled := *p
-		rescaled.ScalePermille = max(int64(float64(p.ScalePermille)*now.replicas*1e6/float64(m.Median)), 1)
+		rescaled.ScalePermille = max(int64(float64(p.ScalePermille)*now.replicaCPU*1e6/float64(m.Median)), 1)
 		return profile.Parse(p.Name, rescaled.Encode())
 	}
 	return nil, fmt.Errorf("profile %s was not measured with real replicas", p.Name)
@@ -126,7 +126,7 @@ func Again(ctx context.Context, c *scenario.Catalog, p *profile.Profile, runs de
 
 // runReal runs a reference on real replicas.
 func runReal(ctx context.Context, c *scenario.Catalog, set string, runs deploy.RunOptions) (cost, error) {
-	s, err := resolve(c, real+set)
+	s, err := resolve(c, realSettings+set)
 	if err != nil {
 		return cost{}, err
 	}
@@ -138,7 +138,7 @@ func runReal(ctx context.Context, c *scenario.Catalog, set string, runs deploy.R
 	if err != nil {
 		return cost{}, err
 	}
-	x.client = float64(out.Result.Validity.GeneratorCPUPermille) * 1000 * float64(cgroup.Cores()) / out.Result.ThroughputTPS.Float()
+	x.clientCPU = float64(out.Result.Validity.GeneratorCPUPermille) * 1000 * float64(cgroup.Cores()) / out.Result.ThroughputTPS.Float()
 	return x, nil
 }
 
@@ -156,14 +156,14 @@ func costOf(out *result.Outcome) (cost, error) {
 	if r.Committed == 0 || r.Cost.CPUMSPerReq == nil {
 		return cost{}, exit.Errorf(exit.Invalid, "calibration: a run of %s with %d clients answered no request", r.Protocol, r.Clients)
 	}
-	return cost{replicas: r.Cost.CPUMSPerReq.Float() * 1000, latency: r.LatencyMS.P50.Float() * 1000}, nil
+	return cost{replicaCPU: r.Cost.CPUMSPerReq.Float() * 1000, latency: r.LatencyMS.P50.Float() * 1000}, nil
 }
 
-// simulate runs a reference with a profile.
+// simulate simulates a reference run with the cost profile p.
 func simulate(ctx context.Context, c *scenario.Catalog, p *profile.Profile, set string) (cost, error) {
 	own := *c
 	own.Files = map[string]*scenario.File{profileFile: scenario.NewFile(profileFile, profileFile, p.Encode())}
-	s, err := resolve(&own, simulated+set)
+	s, err := resolve(&own, simSettings+set)
 	if err != nil {
 		return cost{}, err
 	}
@@ -176,7 +176,7 @@ func simulate(ctx context.Context, c *scenario.Catalog, p *profile.Profile, set 
 		return cost{}, err
 	}
 	x, err := costOf(out)
-	x.client = float64(cpu) / 1000 / float64(max(out.Result.Committed, 1))
+	x.clientCPU = float64(cpu) / 1000 / float64(max(out.Result.Committed, 1))
 	return x, err
 }
 
@@ -191,21 +191,21 @@ func median(list []cost) cost {
 		return v[len(v)/2]
 	}
 	return cost{
-		replicas: part(func(c *cost) float64 { return c.replicas }),
-		client:   part(func(c *cost) float64 { return c.client }),
-		latency:  part(func(c *cost) float64 { return c.latency }),
+		replicaCPU: part(func(c *cost) float64 { return c.replicaCPU }),
+		clientCPU:  part(func(c *cost) float64 { return c.clientCPU }),
+		latency:    part(func(c *cost) float64 { return c.latency }),
 	}
 }
 
 // measurementPrefix starts the name of each measurement from a reference run.
 const measurementPrefix = "request/"
 
-// measurement records the CPU time of the replicas for a request.
-func measurement(name string, list []cost) profile.Measurement {
+// newMeasurement returns the minimum and the median of the replicas' CPU time per request, over the runs in list.
+func newMeasurement(name string, list []cost) profile.Measurement {
 	minCPU := math.Inf(1)
 	for _, c := range list {
-		minCPU = min(minCPU, c.replicas)
+		minCPU = min(minCPU, c.replicaCPU)
 	}
 	ps := func(us float64) int64 { return int64(us * 1e6) }
-	return profile.Measurement{Name: measurementPrefix + name, Min: ps(minCPU), Median: ps(median(list).replicas), Rounds: len(list)}
+	return profile.Measurement{Name: measurementPrefix + name, Min: ps(minCPU), Median: ps(median(list).replicaCPU), Rounds: len(list)}
 }

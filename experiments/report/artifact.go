@@ -71,13 +71,13 @@ func Artifact(in ArtifactInput) ([]byte, error) {
 	v := artifactView{
 		Title: in.Suite.Name, Question: in.Suite.Question, Dir: in.Dir, Again: path.Join(rerunDir, in.Suite.Name),
 		Simulated: allSimulated(in.Records), Memory: formatMB(in.Memory), Disk: formatMB(in.Disk), Time: formatTotalTime(in.Records),
-		Facts: facts(in.Records), Bad: failedCells(in.Input),
+		Facts: manifestFacts(in.Records), Bad: failedCells(in.Input),
 	}
 	if v.Question == "" {
 		v.Question = in.Suite.Doc
 	}
 	v.Counts = fmt.Sprintf("%d of %d cells are fine", len(in.Statuses)-len(v.Bad), len(in.Statuses))
-	v.revision(in.Records)
+	v.setRevision(in.Records)
 	v.findFastestRun(in)
 	for _, c := range in.Claims {
 		target := suite.Target{Claims: []suite.Claim{c.Claim}}
@@ -104,7 +104,7 @@ func Artifact(in ArtifactInput) ([]byte, error) {
 		v.Figures = append(v.Figures, artifactFigure{f.FigureName(), cmp.Or(f.Title, f.Kind), formatTotalTime(shown)})
 	}
 	if v.Simulated { // measurements on real processes vary
-		if err := v.checksums(in); err != nil {
+		if err := v.addChecksums(in); err != nil {
 			return nil, err
 		}
 	}
@@ -115,8 +115,9 @@ func Artifact(in ArtifactInput) ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
-// revision finds the commit, and warns if others cannot build the program that ran.
-func (v *artifactView) revision(records []*store.Record) {
+// setRevision sets the commit that produced the records. It adds a warning if the records mix revisions, or if a
+// reviewer may be unable to rebuild the program.
+func (v *artifactView) setRevision(records []*store.Record) {
 	commits := map[string]bool{}
 	changed, unknown := false, false
 	for _, r := range records {
@@ -150,8 +151,8 @@ func (v *artifactView) findFastestRun(in ArtifactInput) {
 	}
 }
 
-// checksums lists the hashes of the files that the same binary reproduces byte for byte.
-func (v *artifactView) checksums(in ArtifactInput) error {
+// addChecksums lists the hashes of the files that the same binary reproduces byte for byte.
+func (v *artifactView) addChecksums(in ArtifactInput) error {
 	add := func(name string, data []byte, err error) error {
 		sum := sha256.Sum256(data)
 		v.Files = append(v.Files, checksum{hex.EncodeToString(sum[:]), path.Join(v.Again, name)})

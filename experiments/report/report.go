@@ -21,7 +21,7 @@ import (
 )
 
 //go:embed report.html.tmpl
-var page string
+var pageTemplate string
 
 //go:embed report.css
 var css string
@@ -112,7 +112,7 @@ const maxInlineCSVBytes = 256 << 10
 
 // HTML returns the page.
 func HTML(in Input) ([]byte, error) {
-	t, err := template.New("report").Parse(page)
+	t, err := template.New("report").Parse(pageTemplate)
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +170,7 @@ func HTML(in Input) ([]byte, error) {
 	v.SideBySide, v.SideBySideNote = stats.SideBySide(in.Groups, in.Simulated)
 	v.TableNotes = append([]string{strings.TrimSpace(resultsNote + " " + in.FaultNote)}, stats.Footnotes(in.Groups)...)
 	v.Tables, v.Tuned = tables(in, cards), in.Suite.Tune != nil
-	v.Facts = facts(in.Records)
+	v.Facts = manifestFacts(in.Records)
 	var buf bytes.Buffer
 	if err := t.Execute(&buf, v); err != nil {
 		return nil, err
@@ -283,8 +283,8 @@ func cellTable(records []*store.Record) table {
 	return t
 }
 
-// facts summarises the manifests. If they differ in a field, each value is shown with its number of cells.
-func facts(records []*store.Record) []fact {
+// manifestFacts summarises the manifests. If they differ in a field, each value is shown with its number of cells.
+func manifestFacts(records []*store.Record) []fact {
 	list := []struct {
 		name string
 		get  func(m *store.Manifest) string

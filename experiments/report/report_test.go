@@ -26,9 +26,9 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-var keep = flag.String("keep", "", "file to write the report of the test to")
+var reportPath = flag.String("keep", "", "file to write the report of the test to")
 
-const text = `
+const suiteText = `
 suite: demo
 doc: "two protocols <with> three sizes & loads"
 base: {clients: 8, workload: {kind: open, rate: 1k/s, timeout: 1s}, window: {warmup: 50ms, measure: 200ms}}
@@ -52,11 +52,11 @@ claims:
 thresholds: [{metric: latency_p50, max: 1, where: {protocol: beta, f: 1, workload.rate: 500/s}}]
 `
 
-// input is a suite of 99 cells, of which some are invalid, in violation, failed
+// sampleInput is a suite of 99 cells, of which some are invalid, in violation, failed
 // or missing.
-func input(t *testing.T) Input {
+func sampleInput(t *testing.T) Input {
 	t.Helper()
-	s, err := suite.Parse("demo.yaml", []byte(text), "")
+	s, err := suite.Parse("demo.yaml", []byte(suiteText), "")
 	require.NoError(t, err)
 	cells, err := s.Expand(testrun.Catalog())
 	require.NoError(t, err)
@@ -87,11 +87,11 @@ func input(t *testing.T) Input {
 }
 
 func TestReport(t *testing.T) {
-	in := input(t)
+	in := sampleInput(t)
 	b, err := HTML(in)
 	require.NoError(t, err)
-	if *keep != "" {
-		require.NoError(t, os.WriteFile(*keep, b, 0o644))
+	if *reportPath != "" {
+		require.NoError(t, os.WriteFile(*reportPath, b, 0o644))
 	}
 	again, err := HTML(in)
 	require.NoError(t, err)
@@ -136,7 +136,7 @@ func TestReport(t *testing.T) {
 // In a browser, columns can be sorted and figures show tooltips.
 func TestReportInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	b, err := HTML(input(t))
+	b, err := HTML(sampleInput(t))
 	require.NoError(t, err)
 	got := browser.Look(t, b, `
 		var table = document.querySelector("#tables table.sortable"), th = table.tHead.rows[0].cells;
@@ -192,7 +192,7 @@ func TestProblemsAreGroupedByReason(t *testing.T) {
 }
 
 func TestWithoutJavaScript(t *testing.T) {
-	in := input(t)
+	in := sampleInput(t)
 	in.NoJS = true
 	b, err := HTML(in)
 	require.NoError(t, err)
@@ -203,7 +203,7 @@ func TestWithoutJavaScript(t *testing.T) {
 
 // For a figure with too many points, the page refers to the CSV file instead of embedding it.
 func TestManyPoints(t *testing.T) {
-	in := input(t)
+	in := sampleInput(t)
 	series := &in.Figures[0].Figure.Panels[0].Series[0]
 	for range 20_000 {
 		series.Points = append(series.Points, series.Points[0])

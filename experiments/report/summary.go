@@ -20,7 +20,7 @@ var statusOrder = []store.Status{
 	store.Status(result.NoProgress), store.Status(result.Failed), store.Missing, store.Stale, store.Status(result.OK),
 }
 
-// verdict is one of the tags at the top, with a link to the details.
+// verdict is a status badge at the top of the page, with a link to the details.
 type verdict struct{ Level, Text, Anchor string }
 
 func verdicts(in Input) []verdict {
@@ -145,7 +145,7 @@ func commonRemarks(figures []*figure.Rendered) []string {
 	return common
 }
 
-// caption returns the remarks that only this figure has, without its title.
+// caption joins the figure's remarks and notes, except those that are listed in the parameter common.
 func caption(f *figure.Rendered, common []string) string {
 	var own []string
 	for _, s := range append(slices.Clone(f.Figure.Remarks), f.Figure.Notes...) {

@@ -79,7 +79,7 @@ func Merge(hs ...*hdrhistogram.Histogram) *hdrhistogram.Histogram {
 	if highest == 0 {
 		return nil
 	}
-	sum := hdrhistogram.New(1, highest, digits)
+	sum := hdrhistogram.New(1, highest, significantDigits)
 	for _, h := range hs {
 		if h != nil {
 			sum.Merge(h)

@@ -44,7 +44,8 @@ func (e *logEncoder) encode(h *hdrhistogram.PackedHistogram) string {
 		return true
 	})
 	// Encoding integers and compressing into memory do not fail.
-	plain, _ := binary.Append(nil, binary.BigEndian, []uint32{plainCookie, uint32(len(counts)), indexOffset, digits})
+	plain, _ := binary.Append(nil, binary.BigEndian,
+		[]uint32{plainCookie, uint32(len(counts)), indexOffset, significantDigits})
 	plain, _ = binary.Append(plain, binary.BigEndian, []uint64{1, uint64(h.HighestTrackableValue()), math.Float64bits(1)})
 	if e.compressor == nil {
 		e.compressor, _ = zlib.NewWriterLevel(nil, zlib.BestCompression)

@@ -33,9 +33,9 @@ func TestNoneIsNeverRenderedAsZero(t *testing.T) {
 
 // unansweredRun returns the result of a run that answered no request in the window.
 func unansweredRun(t *testing.T) (*Result, *Load) {
-	rec := recorder(t, "get")
+	rec := newTestRecorder(t, "get")
 	// sent in the warm-up, answered after the window
-	rec.Add(sample(0, 100*time.Millisecond, 5*time.Second, protocols.Done))
+	rec.Add(newSample(0, 100*time.Millisecond, 5*time.Second, protocols.Done))
 	l := rec.Finish()
 	r := fullResult()
 	r.Committed = 0
@@ -70,18 +70,18 @@ func TestRunWithoutAnswersHasNoLatencyOrCost(t *testing.T) {
 	require.NotZero(t, rows[5].P50)
 	empty := 0
 	require.NoError(t, decodeTable("load", table, loadHeader, len(loadHeader), func(c *fieldReader) {
-		if c.rec[7] == "" && c.rec[8] == "" && c.rec[9] == "" {
+		if c.fields[7] == "" && c.fields[8] == "" && c.fields[9] == "" {
 			empty++
 		}
-		c.at = len(c.rec)
+		c.nextField = len(c.fields)
 	}))
 	require.Equal(t, len(rows)-2, empty, "only one second has latencies: in the class row and the total row")
 }
 
 // The throughput before an outage that begins with the window is unknown.
 func TestOutageAtWindowStartHasNoPriorThroughput(t *testing.T) {
-	rec := recorder(t, "get")
-	rec.Add(sample(0, time.Second, 1500*time.Millisecond, protocols.Done))
+	rec := newTestRecorder(t, "get")
+	rec.Add(newSample(0, time.Second, 1500*time.Millisecond, protocols.Done))
 	out := rec.Finish().Outages
 	require.Len(t, out, 1)
 	require.EqualValues(t, int64(None), out[0].BeforeTPS)

@@ -32,7 +32,7 @@ func FixedRatio(a, b int64) Fixed {
 }
 
 // Float returns the number for statistics and plots, NaN for None.
-func (f Fixed) Float() float64 { return float(int64(f), 1e6) }
+func (f Fixed) Float() float64 { return toFloat(int64(f), 1e6) }
 
 func (f Fixed) String() string { return formatDecimal(int64(f), 6) }
 
@@ -50,7 +50,7 @@ func (f *Fixed) UnmarshalJSON(b []byte) error {
 type Dollars int64
 
 // Float returns the number for statistics and plots, NaN for None.
-func (d Dollars) Float() float64 { return float(int64(d), 1e12) }
+func (d Dollars) Float() float64 { return toFloat(int64(d), 1e12) }
 
 func (d Dollars) String() string { return formatDecimal(int64(d), 12) }
 
@@ -68,7 +68,7 @@ func (d *Dollars) UnmarshalJSON(b []byte) error {
 type Millis int64
 
 // Float returns milliseconds, NaN for None.
-func (m Millis) Float() float64 { return float(int64(m), 1e6) }
+func (m Millis) Float() float64 { return toFloat(int64(m), 1e6) }
 
 func (m Millis) String() string { return formatDecimal(int64(m), 6) }
 
@@ -86,7 +86,7 @@ func (m *Millis) UnmarshalJSON(b []byte) error {
 type Seconds int64
 
 // Float returns seconds, NaN for None.
-func (s Seconds) Float() float64 { return float(int64(s), 1e9) }
+func (s Seconds) Float() float64 { return toFloat(int64(s), 1e9) }
 
 func (s Seconds) String() string { return formatDecimal(int64(s), 9) }
 
@@ -100,7 +100,7 @@ func (s *Seconds) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-func float(v int64, scale float64) float64 {
+func toFloat(v int64, scale float64) float64 {
 	if v == None {
 		return math.NaN()
 	}

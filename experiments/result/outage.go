@@ -13,19 +13,21 @@ const maxOutages = 1024
 // outageTracker finds the intervals in which requests were waiting and none was answered. It derives both the list of
 // outages and the longest outage from the gaps between answers.
 type outageTracker struct {
-	start, end   int64
-	last         int64 // time of the latest answer, clamped to the window
-	waitingSince int64 // earliest intended send time of the requests that ended after that answer
-	longest      int64 // length of the longest outage, even if it is too short to be listed
-	// gaps has the gaps of a second or more, and the shorter ones that may still hold the longest outage.
+	start, end    int64
+	lastAnswerAt  int64 // time of the latest answer, clamped to the window
+	waitingSince  int64 // earliest intended send time of the requests that ended after that answer
+	longestOutage int64 // length of the longest outage, even if it is too short to be listed
+	// gaps holds the intervals between answers that last a second or more. It also holds shorter intervals that may still
+	// contain the longest outage.
 	gaps []answerGap
 }
 
-// answerGap is the time between two answers. Requests waited from outageFrom until its end.
+// answerGap is the interval between two consecutive answers. Requests were waiting from outageFrom until the end of the
+// interval.
 type answerGap struct{ from, outageFrom, to int64 }
 
 func newOutageTracker(start, end int64) outageTracker {
-	return outageTracker{start: start, end: end, last: start, waitingSince: math.MaxInt64}
+	return outageTracker{start: start, end: end, lastAnswerAt: start, waitingSince: math.MaxInt64}
 }
 
 // add records a request. Requests must be added in the order in which they end. A request that failed or timed out
@@ -33,7 +35,7 @@ func newOutageTracker(start, end int64) outageTracker {
 func (o *outageTracker) add(intended, finished int64, censored bool) {
 	o.waitingSince = min(o.waitingSince, intended)
 	if censored {
-		o.extend(intended)
+		o.extendOutages(intended)
 	} else {
 		o.closeGap(min(finished, o.end))
 	}
@@ -42,28 +44,29 @@ func (o *outageTracker) add(intended, finished int64, censored bool) {
 // closeGap ends the current gap. It discards preceding sub-second gaps that are at most as long: a pending request that
 // waited during those gaps also waited during this gap, so they cannot hold the longest outage.
 func (o *outageTracker) closeGap(to int64) {
-	if length := to - o.last; length > o.longest || length >= Second {
+	if length := to - o.lastAnswerAt; length > o.longestOutage || length >= Second {
 		n := len(o.gaps)
 		for n > 0 && o.gaps[n-1].to-o.gaps[n-1].from < min(length+1, Second) {
 			n--
 		}
-		o.gaps = append(o.gaps[:n], answerGap{o.last, to, to})
+		o.gaps = append(o.gaps[:n], answerGap{o.lastAnswerAt, to, to})
 	}
-	o.extend(o.waitingSince)
-	o.last, o.waitingSince = max(o.last, to), math.MaxInt64
+	o.extendOutages(o.waitingSince)
+	o.lastAnswerAt, o.waitingSince = max(o.lastAnswerAt, to), math.MaxInt64
 }
 
-// extend records that a request has waited since a time. The first answer after an outage is not always for the oldest
-// request, so an outage can grow after its end.
-func (o *outageTracker) extend(since int64) {
+// extendOutages records that a request has been waiting since the given time, which can move the start of recorded
+// outages back. This is needed because the first answer after an outage is not always for the oldest request.
+func (o *outageTracker) extendOutages(since int64) {
 	for i := len(o.gaps) - 1; i >= 0 && o.gaps[i].to > since; i-- {
 		g := &o.gaps[i]
 		g.outageFrom = min(g.outageFrom, max(g.from, since))
-		o.longest = max(o.longest, g.to-g.outageFrom)
+		o.longestOutage = max(o.longestOutage, g.to-g.outageFrom)
 	}
 }
 
-// finish returns the outages of a second or more with the throughput between them; rows has a row per second.
+// finish returns the outages of a second or more, each with the throughput before and after it. The parameter rows has
+// one row per second.
 func (o *outageTracker) finish(rows []LoadRow) (list []Outage) {
 	o.closeGap(o.end)
 	for _, g := range o.gaps {
@@ -89,8 +92,9 @@ func (o *outageTracker) finish(rows []LoadRow) (list []Outage) {
 // Length returns the duration of the outage.
 func (o Outage) Length() Millis { return Millis(o.ToS - o.FromS) }
 
-// OutagesIncomplete reports whether Outages lacks the longest outage, or more than 5 % of it. Earlier releases recorded
-// such lists if the first answer after an outage was for a recent request. LongestOutageMS is correct in these results.
+// OutagesIncomplete reports whether the longest outage is missing from Outages, or is listed more than 5 % too short.
+// Earlier releases recorded such lists if the first answer after an outage was for a recent request. LongestOutageMS is
+// correct in these results.
 func (r *Result) OutagesIncomplete() bool {
 	return int64(r.LongestOutageMS) >= Second && len(r.Outages) < maxOutages &&
 		!slices.ContainsFunc(r.Outages, func(o Outage) bool { return 20*o.Length() >= 19*r.LongestOutageMS })

@@ -56,6 +56,6 @@ func TestOutagesMatchRecalculation(t *testing.T) {
 			}
 		}
 		require.Equal(t, want, o.finish(nil), "seed %d", seed)
-		require.Equal(t, longest, o.longest, "seed %d", seed)
+		require.Equal(t, longest, o.longestOutage, "seed %d", seed)
 	}
 }

@@ -26,8 +26,8 @@ func outagesOf(t *testing.T, requests ...[2]int) []Outage {
 	return r.Finish().Outages
 }
 
-// steadyRequests returns back-to-back requests of one client between the seconds from and to. The parameter each is
-// their latency in ms.
+// steadyRequests returns back-to-back requests of one client. The first two parameters give the interval in seconds,
+// and the third is the latency of each request in ms.
 func steadyRequests(from, to, each int) (out [][2]int) {
 	for at := from * 1000; at < to*1000; at += each {
 		out = append(out, [2]int{at, at + each})
@@ -100,7 +100,7 @@ func TestLongestOutageBeginsWithTheOldestWaitingRequest(t *testing.T) {
 		o.add(695, 700, false)
 		o.add(705, 710, false)
 		o.add(600, 720, timedOut)
-		require.EqualValues(t, 100, o.longest)
+		require.EqualValues(t, 100, o.longestOutage)
 	}
 }
 

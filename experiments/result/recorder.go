@@ -19,8 +19,8 @@ import (
 // Second is the width of a bin of the tables, in nanoseconds.
 const Second = int64(time.Second)
 
-// digits is the number of significant digits of the histograms.
-const digits = 3
+// significantDigits is the number of significant digits of the histograms.
+const significantDigits = 3
 
 // RecorderConfig configures a Recorder.
 type RecorderConfig struct {
@@ -42,29 +42,29 @@ type RecorderConfig struct {
 // Recorder turns samples into histograms and tables. It is not safe for
 // concurrent use.
 type Recorder struct {
-	cfg        RecorderConfig
-	start, end int64
-	timeout    int64
-	highest    int64
-	classes    []*classRecorder
-	all        *classRecorder
-	recorders  []*classRecorder // the recorder all, followed by one recorder per class
-	lag        *hdrhistogram.Histogram
-	log        bytes.Buffer
-	writer     *hdrhistogram.HistogramLogWriter
-	encoder    logEncoder
-	second     int64
-	offered    int64
-	stalled    int64
-	resent     int64
-	intended   [3]int64 // requests intended before the start, the middle and the end of the window
-	ended      [3]int64
-	halves     [2]int64
-	slices     Slices
-	outages    outageTracker
-	service    serviceTimes
-	work       [256]int64 // completed in the window, by protocols.Sample.Work
-	events     [16]int64  // confirmed in the window, by bit of protocols.Sample.StoryEvents
+	cfg            RecorderConfig
+	start, end     int64
+	timeout        int64
+	maxLatency     int64
+	classes        []*classRecorder
+	allClasses     *classRecorder
+	recorders      []*classRecorder // allClasses, followed by one recorder per class
+	sendLag        *hdrhistogram.Histogram
+	log            bytes.Buffer
+	writer         *hdrhistogram.HistogramLogWriter
+	encoder        logEncoder
+	currentSecond  int64
+	numOffered     int64
+	numStalled     int64
+	numResent      int64
+	intendedCounts [3]int64 // requests that were due before the start, the middle and the end of the window
+	endedCounts    [3]int64
+	answersByHalf  [2]int64
+	slices         Slices
+	outages        outageTracker
+	service        serviceTimes
+	outcomeCounts  [256]int64 // completed in the window, by protocols.Sample.Work
+	events         [16]int64  // confirmed in the window, by bit of protocols.Sample.StoryEvents
 }
 
 type classRecorder struct {
@@ -72,10 +72,10 @@ type classRecorder struct {
 	window        *hdrhistogram.Histogram
 	currentSecond *hdrhistogram.PackedHistogram // sparse, because it is scanned every second
 	rows          []LoadRow
-	sum           int64
-	max           int64
-	censored      int64
-	c             Class
+	latencySum    int64
+	maxLatency    int64
+	numCensored   int64
+	summary       Class
 }
 
 // NewRecorder returns a recorder for one run.
@@ -94,16 +94,16 @@ func NewRecorder(cfg RecorderConfig) (*Recorder, error) {
 		return nil, fmt.Errorf("%d kinds of story events; at most %d are recorded", len(cfg.StoryEvents), len(r.events))
 	}
 	r.outages = newOutageTracker(r.start, r.end)
-	r.highest = max(2*r.timeout, 1<<20)
+	r.maxLatency = max(2*r.timeout, 1<<20)
 	if r.timeout > math.MaxInt64/4 {
 		return nil, fmt.Errorf("recorder: timeout %s is too long", cfg.Timeout)
 	}
 	for _, name := range cfg.Classes {
 		r.classes = append(r.classes, r.newClass(name))
 	}
-	r.all = r.newClass("")
-	r.recorders = append([]*classRecorder{r.all}, r.classes...)
-	r.lag = hdrhistogram.New(1, r.highest, digits)
+	r.allClasses = r.newClass("")
+	r.recorders = append([]*classRecorder{r.allClasses}, r.classes...)
+	r.sendLag = hdrhistogram.New(1, r.maxLatency, significantDigits)
 	r.writer = hdrhistogram.NewHistogramLogWriter(&r.log)
 	if err := r.writeHeader(); err != nil {
 		return nil, err
@@ -123,8 +123,9 @@ func (r *Recorder) writeHeader() error {
 
 func (r *Recorder) newClass(name string) *classRecorder {
 	return &classRecorder{
-		name: name, c: Class{Name: name},
-		window: hdrhistogram.New(1, r.highest, digits), currentSecond: hdrhistogram.NewPacked(1, r.highest, digits),
+		name: name, summary: Class{Name: name},
+		window:        hdrhistogram.New(1, r.maxLatency, significantDigits),
+		currentSecond: hdrhistogram.NewPacked(1, r.maxLatency, significantDigits),
 	}
 }
 
@@ -132,7 +133,7 @@ func (r *Recorder) newClass(name string) *classRecorder {
 // counts in the current second.
 func (r *Recorder) Add(s protocols.Sample) {
 	intended, finished := int64(s.Intended-r.cfg.Origin), int64(s.Finished-r.cfg.Origin)
-	if at := finished / Second; at > r.second {
+	if at := finished / Second; at > r.currentSecond {
 		r.flushSecond(at)
 	}
 	class := min(int(s.Class), len(r.classes)-1)
@@ -142,28 +143,29 @@ func (r *Recorder) Add(s protocols.Sample) {
 	if censored {
 		latency = r.timeout
 	}
-	latency = min(max(latency, 0), r.highest)
-	for _, c := range [2]*classRecorder{r.classes[class], r.all} {
-		c.add(s.Outcome, latency, intended, finished, r.second, inWindow, finished >= r.start && finished < r.end, censored)
+	latency = min(max(latency, 0), r.maxLatency)
+	for _, c := range [2]*classRecorder{r.classes[class], r.allClasses} {
+		c.add(s.Outcome, latency, intended, finished, r.currentSecond, inWindow, finished >= r.start &&
+			finished < r.end, censored)
 	}
 	middle := r.start + (r.end-r.start)/2
 	for i, t := range [3]int64{r.start, middle, r.end} {
 		if intended < t {
-			r.intended[i]++
+			r.intendedCounts[i]++
 		}
 		if finished < t {
-			r.ended[i]++
+			r.endedCounts[i]++
 		}
 	}
 	if !censored && finished >= r.start && finished < r.end {
-		r.work[s.Work]++
+		r.outcomeCounts[s.Work]++
 		for set := s.StoryEvents; set != 0; set &= set - 1 {
 			r.events[bits.TrailingZeros16(set)]++
 		}
 		if finished < middle {
-			r.halves[0]++
+			r.answersByHalf[0]++
 		} else {
-			r.halves[1]++
+			r.answersByHalf[1]++
 		}
 	}
 	if !censored {
@@ -172,18 +174,18 @@ func (r *Recorder) Add(s protocols.Sample) {
 	r.slices.add(r.end-r.start, intended-r.start, latency, s.Outcome == protocols.Done)
 	r.outages.add(intended, finished, censored)
 	if inWindow {
-		r.offered++
+		r.numOffered++
 		if s.Retransmissions > 0 {
-			r.resent++
+			r.numResent++
 		}
 		switch {
 		case s.Outcome == protocols.Dropped && s.Stalled:
-			r.stalled++
+			r.numStalled++
 		case s.Outcome == protocols.Dropped:
 		case s.Stalled:
-			_ = r.lag.RecordValue(0)
+			_ = r.sendLag.RecordValue(0)
 		default:
-			_ = r.lag.RecordValue(min(max(int64(s.Sent-s.Intended), 0), r.highest))
+			_ = r.sendLag.RecordValue(min(max(int64(s.Sent-s.Intended), 0), r.maxLatency))
 		}
 	}
 }
@@ -221,24 +223,24 @@ func (c *classRecorder) add(o protocols.Outcome, latency, intended, finished, se
 		c.row(intended/Second).Offered++
 	}
 	if doneInWindow && !censored {
-		c.c.Committed++
+		c.summary.Committed++
 		if o == protocols.Rejected {
-			c.c.Rejected++
+			c.summary.Rejected++
 		}
 	}
 	if !inWindow {
 		return
 	}
 	_ = c.window.RecordValue(latency)
-	c.sum += latency
-	c.max = max(c.max, latency)
+	c.latencySum += latency
+	c.maxLatency = max(c.maxLatency, latency)
 	switch o {
 	case protocols.TimedOut:
-		c.c.TimedOut++
-		c.censored++
+		c.summary.TimedOut++
+		c.numCensored++
 	case protocols.Dropped:
-		c.c.Failed++
-		c.censored++
+		c.summary.Failed++
+		c.numCensored++
 	}
 }
 
@@ -253,21 +255,21 @@ func (c *classRecorder) row(second int64) *LoadRow {
 	return &c.rows[second]
 }
 
-// flushSecond records the latencies of the current second and advances to second next.
+// flushSecond records the latencies of the current second, and then makes the given second the current one.
 func (r *Recorder) flushSecond(next int64) {
 	for _, c := range r.recorders {
 		if c.currentSecond.TotalCount() == 0 {
 			continue
 		}
-		row := c.row(r.second)
+		row := c.row(r.currentSecond)
 		q := quantiles(c.currentSecond, 500, 990, 1000)
 		row.P50, row.P99, row.Max = q[0], q[1], q[2]
-		if c != r.all {
-			r.write(c.currentSecond, c.name, r.second*1000, (r.second+1)*1000)
+		if c != r.allClasses {
+			r.write(c.currentSecond, c.name, r.currentSecond*1000, (r.currentSecond+1)*1000)
 		}
 		c.currentSecond.Reset()
 	}
-	r.second = next
+	r.currentSecond = next
 }
 
 func (r *Recorder) write(h *hdrhistogram.PackedHistogram, tag string, fromMS, toMS int64) {
@@ -293,9 +295,10 @@ type Load struct {
 	StoryEvents []StoryEvent
 	// Offered counts the requests with an intended send time in the window, including requests that were never submitted.
 	Offered int64
-	// MissesRate is set if the window covers a part of a varying load whose rate is far from the requested mean.
+	// MissesRate is set if the load varies over time and its rate during the window is far from the requested mean.
 	MissesRate bool
-	// UnlikeHalves is set if the window covers whole cycles of its load and network, but its halves do not.
+	// UnlikeHalves is set if the two halves of the window are not comparable: the window covers whole cycles of a
+	// periodic load or network, but each half does not.
 	UnlikeHalves bool
 	// Halves counts the requests committed in each half of the window. Backlog counts the requests that had arrived but
 	// not ended at the start, middle and end of the window.
@@ -324,31 +327,31 @@ type Load struct {
 	// Window holds the histogram of the window over all classes, in ns.
 	Window *hdrhistogram.Histogram
 
-	resent int64 // requests of the window that their clients retransmitted
+	numResent int64 // requests of the window that their clients retransmitted
 }
 
 // Finish closes the recorder and returns its measurements.
 func (r *Recorder) Finish() *Load {
-	r.flushSecond(r.second + 1)
-	l := &Load{Offered: r.offered, OfferedTPS: perSecond(r.offered, r.end-r.start), Stalled: r.stalled, LagP99: None, Window: r.all.window}
-	if r.lag.TotalCount() > 0 {
-		l.LagP99 = Millis(Quantile(r.lag, 990))
+	r.flushSecond(r.currentSecond + 1)
+	l := &Load{Offered: r.numOffered, OfferedTPS: perSecond(r.numOffered, r.end-r.start), Stalled: r.numStalled, LagP99: None, Window: r.allClasses.window}
+	if r.sendLag.TotalCount() > 0 {
+		l.LagP99 = Millis(Quantile(r.sendLag, 990))
 	}
 	for i, name := range r.cfg.Outcomes {
-		n := r.work[uint8(i+1)]
+		n := r.outcomeCounts[uint8(i+1)]
 		l.Outcomes = append(l.Outcomes, WorkloadOutcome{Name: name, Count: n, PerS: perSecond(n, r.end-r.start)})
 	}
 	for i, name := range r.cfg.StoryEvents {
 		n := r.events[i]
 		l.StoryEvents = append(l.StoryEvents, StoryEvent{Name: name, Count: n, PerS: perSecond(n, r.end-r.start)})
 	}
-	l.Halves, l.Slices, l.resent = r.halves, r.slices, r.resent
+	l.Halves, l.Slices, l.numResent = r.answersByHalf, r.slices, r.numResent
 	l.MeanService, l.MinService = time.Duration(r.service.sumMicros/max(r.service.count, 1))*time.Microsecond, r.service.fastest
 	l.Dispersion = r.dispersion()
-	l.Outages = r.outages.finish(r.all.rows)
-	l.longestOutage = Millis(r.outages.longest)
+	l.Outages = r.outages.finish(r.allClasses.rows)
+	l.longestOutage = Millis(r.outages.longestOutage)
 	for i := range l.Backlog {
-		l.Backlog[i] = r.intended[i] - r.ended[i]
+		l.Backlog[i] = r.intendedCounts[i] - r.endedCounts[i]
 	}
 	seconds := 0
 	for _, c := range r.recorders {
@@ -359,17 +362,17 @@ func (r *Recorder) Finish() *Load {
 			c.row(int64(seconds - 1))
 		}
 		l.Rows = append(l.Rows, c.rows...)
-		c.c.ThroughputTPS = perSecond(c.c.Committed, r.end-r.start)
-		c.c.LatencyMS = Summarise(c.window, c.sum, c.max, c.censored)
-		if c == r.all {
-			l.Total = c.c
+		c.summary.ThroughputTPS = perSecond(c.summary.Committed, r.end-r.start)
+		c.summary.LatencyMS = Summarise(c.window, c.latencySum, c.maxLatency, c.numCensored)
+		if c == r.allClasses {
+			l.Total = c.summary
 			continue
 		}
-		l.Classes = append(l.Classes, c.c)
+		l.Classes = append(l.Classes, c.summary)
 	}
 	for _, c := range r.classes {
 		if c.window.TotalCount() > 0 {
-			window := hdrhistogram.NewPacked(1, r.highest, digits)
+			window := hdrhistogram.NewPacked(1, r.maxLatency, significantDigits)
 			window.MergeFrom(c.window)
 			r.write(window, windowTag+c.name, int64(r.start/1e6), int64(r.end/1e6))
 		}
@@ -389,8 +392,8 @@ func (r *Recorder) dispersion() *Fixed {
 	}
 	var sum int64
 	count := func(second int64) int64 {
-		if second < int64(len(r.all.rows)) {
-			return r.all.rows[second].Offered
+		if second < int64(len(r.allClasses.rows)) {
+			return r.allClasses.rows[second].Offered
 		}
 		return 0
 	}

@@ -83,7 +83,8 @@ type Result struct {
 	Spike *Spike `json:"spike,omitempty" doc:"recovery from the highest step of a piecewise open load"`
 	// Recovery is nil unless simulated devices send an open load through portals, and the window covers one crash.
 	Recovery *Recovery `json:"recovery,omitempty" doc:"latency of devices behind portals before and after a permanent crash"`
-	// Anarchy is recorded only for protocols whose guarantees depend on its absence.
+	// Anarchy lists the intervals with more faults than XFT tolerates. It is recorded only for protocols whose guarantees
+	// do not hold in such intervals.
 	Anarchy []Anarchy `json:"anarchy,omitempty" doc:"intervals with more faults than an XFT protocol tolerates: a replica was Byzantine or had lost its log, and no majority was correct and synchronous"`
 
 	// Contention is nil in older results, which did not measure it.
@@ -171,7 +172,7 @@ type Switch struct {
 	TookMS *Millis `json:"took_ms" doc:"until a client had the first result of a later instance; null if none had"`
 }
 
-// Ratio is one comparison of the master instance with the best of the others.
+// Ratio is one comparison of the master instance's throughput with the throughput of the best backup instance.
 type Ratio struct {
 	AtS    Seconds `json:"at_s"`
 	Master int64   `json:"master" doc:"requests that the master instance ordered in the period"`
@@ -241,7 +242,7 @@ type Safety struct {
 	// VoidS is nil unless the guarantees of an XFT protocol became void. The safety of other protocols does not depend on
 	// the network.
 	VoidS *Seconds `json:"void_s,omitempty" doc:"time from which the guarantees of an XFT protocol were void, because of anarchy or of faults too close together for a view change"`
-	// Excused invariants keep their verdicts, and do not make the run a failure.
+	// Excused lists the invariants that held until VoidS. They keep their verdicts, but do not make the run a failure.
 	Excused    []string    `json:"excused,omitempty" doc:"invariants that held until void_s; a later violation or undecided check does not count against the protocol"`
 	Violations []Violation `json:"violations"`
 }
@@ -323,7 +324,8 @@ type Validity struct {
 	BottleneckPermille int `json:"bottleneck_permille" doc:"utilisation of the busiest lane, host, disk or link of a replica, or of a shared channel; -1 is unknown"`
 	// Bottleneck is empty where BottleneckPermille is unknown.
 	Bottleneck string `json:"bottleneck,omitempty" doc:"the busiest resource, which need not be the limit (see the top-level key bottleneck): core (one single-threaded lane), cpu (all cores of a host), disk, uplink, downlink, bus (to the Wi-Fi radio), channel (shared) or site-uplink (shared, in either direction)"`
-	// GeneratorLimited does not make a run invalid.
+	// GeneratorLimited is set if the load generator, and not the protocol, limited the throughput. The run is still
+	// valid.
 	GeneratorLimited bool `json:"generator_limited,omitempty" doc:"the workload left clients of a closed loop idle, so the throughput is a limit of the generator and not of the protocol"`
 	// Throttled is set if a host was throttled or changed its CPU frequency.
 	Throttled bool `json:"throttled"`

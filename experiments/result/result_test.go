@@ -17,11 +17,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-func sample(class uint8, intended, latency time.Duration, o protocols.Outcome) protocols.Sample {
+func newSample(class uint8, intended, latency time.Duration, o protocols.Outcome) protocols.Sample {
 	return protocols.Sample{Class: class, Intended: protocols.Time(intended), Sent: protocols.Time(intended), Finished: protocols.Time(intended + latency), Outcome: o}
 }
 
-func recorder(t testing.TB, classes ...string) *Recorder {
+func newTestRecorder(t testing.TB, classes ...string) *Recorder {
 	r, err := NewRecorder(RecorderConfig{Classes: classes, Start: time.Second, End: 3 * time.Second, Timeout: 500 * time.Millisecond})
 	require.NoError(t, err)
 	return r
@@ -29,18 +29,18 @@ func recorder(t testing.TB, classes ...string) *Recorder {
 
 func TestRecorderCountsTheWindow(t *testing.T) {
 	const ms = time.Millisecond
-	r := recorder(t, "get", "put")
+	r := newTestRecorder(t, "get", "put")
 	for _, s := range []protocols.Sample{
-		sample(0, 100*ms, 10*ms, protocols.Done),                 // warm-up
-		sample(0, 990*ms, 20*ms, protocols.Done),                 // sent before the window, ends inside
-		sample(0, 1100*ms, 10*ms, protocols.Done),                // inside
-		sample(1, 1200*ms, 30*ms, protocols.Rejected),            // inside, rejected by the application
-		sample(1, 1300*ms, 500*ms, protocols.TimedOut),           // censored
-		sample(0, 2000*ms, 1*ms, protocols.Dropped),              // censored at the timeout, not at 1 ms
-		sample(0, 2990*ms, 40*ms, protocols.Done),                // sent inside the window, ends after it
-		sample(0, 3100*ms, 10*ms, protocols.Done),                // cool-down
-		sample(7, 3200*ms, 10*ms, protocols.Done),                // an unknown class counts as the last class
-		sample(1, 3200*ms, 400*24*time.Hour, protocols.TimedOut), // absurd values are clamped
+		newSample(0, 100*ms, 10*ms, protocols.Done),                 // warm-up
+		newSample(0, 990*ms, 20*ms, protocols.Done),                 // sent before the window, ends inside
+		newSample(0, 1100*ms, 10*ms, protocols.Done),                // inside
+		newSample(1, 1200*ms, 30*ms, protocols.Rejected),            // inside, rejected by the application
+		newSample(1, 1300*ms, 500*ms, protocols.TimedOut),           // censored
+		newSample(0, 2000*ms, 1*ms, protocols.Dropped),              // censored at the timeout, not at 1 ms
+		newSample(0, 2990*ms, 40*ms, protocols.Done),                // sent inside the window, ends after it
+		newSample(0, 3100*ms, 10*ms, protocols.Done),                // cool-down
+		newSample(7, 3200*ms, 10*ms, protocols.Done),                // an unknown class counts as the last class
+		newSample(1, 3200*ms, 400*24*time.Hour, protocols.TimedOut), // absurd values are clamped
 	} {
 		r.Add(s)
 	}
@@ -93,7 +93,7 @@ func TestRecorderRejectsInvalidConfig(t *testing.T) {
 func TestOriginIsSubtracted(t *testing.T) {
 	r, err := NewRecorder(RecorderConfig{Origin: 1e15, Start: 0, End: time.Second, Timeout: time.Second})
 	require.NoError(t, err)
-	s := sample(0, 0, time.Millisecond, protocols.Done)
+	s := newSample(0, 0, time.Millisecond, protocols.Done)
 	s.Intended, s.Sent, s.Finished = s.Intended+1e15, s.Sent+1e15+5e6, s.Finished+1e15
 	r.Add(s)
 	l := r.Finish()
@@ -120,7 +120,7 @@ func TestIndexOfDispersion(t *testing.T) {
 		require.NoError(t, err)
 		for s := range x.seconds {
 			for k := range x.count(s) {
-				r.Add(sample(0, 2*time.Second+time.Duration(s)*time.Second+time.Duration(k)*time.Millisecond, time.Millisecond, protocols.Done))
+				r.Add(newSample(0, 2*time.Second+time.Duration(s)*time.Second+time.Duration(k)*time.Millisecond, time.Millisecond, protocols.Done))
 			}
 		}
 		d := r.Finish().Dispersion
@@ -136,9 +136,9 @@ func TestIndexOfDispersion(t *testing.T) {
 func TestQuantileIsExactToThreeDigits(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		values := rapid.SliceOfN(rapid.Int64Range(1, 900_000_000), 1, 300).Draw(rt, "values")
-		r := recorder(t)
+		r := newTestRecorder(t)
 		for _, v := range values {
-			r.Add(sample(0, time.Second, time.Duration(v), protocols.Done))
+			r.Add(newSample(0, time.Second, time.Duration(v), protocols.Done))
 		}
 		h := r.Finish().Window
 		sort.Slice(values, func(i, j int) bool { return values[i] < values[j] })
@@ -153,9 +153,9 @@ func TestQuantileIsExactToThreeDigits(t *testing.T) {
 
 func TestMergingEqualsRecordingTogether(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	a, b, both := recorder(t), recorder(t), recorder(t)
+	a, b, both := newTestRecorder(t), newTestRecorder(t), newTestRecorder(t)
 	for i := 0; i < 2000; i++ {
-		s := sample(0, time.Second+time.Duration(i), time.Duration(rng.Int64N(4e8)), protocols.Done)
+		s := newSample(0, time.Second+time.Duration(i), time.Duration(rng.Int64N(4e8)), protocols.Done)
 		if i%3 == 0 {
 			a.Add(s)
 		} else {
@@ -171,15 +171,15 @@ func TestMergingEqualsRecordingTogether(t *testing.T) {
 	}
 	require.EqualValues(t, 2000, m.TotalCount())
 	require.Nil(t, Merge())
-	require.Zero(t, Quantile(recorder(t).Finish().Window, 500))
+	require.Zero(t, Quantile(newTestRecorder(t).Finish().Window, 500))
 }
 
 func TestEqualRunsGiveEqualBytes(t *testing.T) {
 	run := func() *Load {
 		rng := rand.New(rand.NewPCG(3, 4))
-		r := recorder(t, "a", "b")
+		r := newTestRecorder(t, "a", "b")
 		for i := 0; i < 3000; i++ {
-			r.Add(sample(uint8(rng.IntN(2)), time.Duration(i)*time.Millisecond, time.Duration(rng.Int64N(4e8)), protocols.Done))
+			r.Add(newSample(uint8(rng.IntN(2)), time.Duration(i)*time.Millisecond, time.Duration(rng.Int64N(4e8)), protocols.Done))
 		}
 		return r.Finish()
 	}
@@ -414,8 +414,8 @@ func TestTablesAreReadBack(t *testing.T) {
 }
 
 func FuzzReadLog(f *testing.F) {
-	r := recorder(f, "a")
-	r.Add(sample(0, time.Second, time.Millisecond, protocols.Done))
+	r := newTestRecorder(f, "a")
+	r.Add(newSample(0, time.Second, time.Millisecond, protocols.Done))
 	f.Add(r.Finish().HLog)
 	f.Add([]byte("#[x]\nTag=a,0.1,1,2,zzz"))
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -449,6 +449,6 @@ func BenchmarkRecorder(b *testing.B) {
 	require.NoError(b, err)
 	b.ReportAllocs()
 	for i := 0; i < b.N; i++ {
-		r.Add(sample(uint8(i&1), time.Duration(i)*time.Microsecond, time.Duration(i&0xfffff), protocols.Done))
+		r.Add(newSample(uint8(i&1), time.Duration(i)*time.Microsecond, time.Duration(i&0xfffff), protocols.Done))
 	}
 }

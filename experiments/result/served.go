@@ -37,8 +37,8 @@ func (r *Result) Shares() []InstanceShare {
 	return shares
 }
 
-// Share returns the share of one kind of instance: 0 if the composition has no such instance, None where Shares
-// returns nil.
+// Share returns the share of the answered requests that one kind of instance served. It returns 0 if the composition
+// has no such instance, and None if [Result.Shares] returns nil.
 func (r *Result) Share(kind string) Fixed {
 	shares := r.Shares()
 	if shares == nil {
@@ -55,7 +55,8 @@ func (r *Result) Share(kind string) Fixed {
 // RejectedShare returns the share of the answered requests that the application rejected, None if there were none.
 func (r *Result) RejectedShare() Fixed { return FixedRatio(r.Rejected, r.Committed) }
 
-// MainOutcome returns the first outcome of the workload, nil if it defines none.
+// MainOutcome returns the workload's first kind of useful work, such as auctions settled, or nil if the workload
+// defines none.
 func (r *Result) MainOutcome() *WorkloadOutcome {
 	if len(r.Outcomes) == 0 {
 		return nil

@@ -28,7 +28,8 @@ type Shape struct {
 	Unvalidated  bool   `json:"unvalidated,omitempty" doc:"a simulated channel has more radios than the model was validated for"`
 }
 
-// ShapeOf returns the shape of a resolved scenario. Only the result of a run has Unvalidated.
+// ShapeOf returns how the devices of a resolved scenario reach the replicas. It leaves Unvalidated unset, because that
+// field depends on the result of a run.
 func ShapeOf(s *scenario.Scenario) *Shape {
 	x := &Shape{Devices: s.Clients, Radios: s.ClientHosts, Entry: "direct"}
 	switch {
@@ -80,7 +81,8 @@ func (r *Result) hasMoreRadios(n int) bool {
 	return slices.ContainsFunc(r.Channels, func(c Channel) bool { return c.DeviceRadios > n })
 }
 
-// markShape records the shape, and labels the result if it cannot be deployed or exceeds the validated model.
+// markShape sets r.Shape. It adds a label if the shape cannot be deployed, or has more radios than the Wi-Fi model was
+// validated with.
 func (r *Result) markShape(s *scenario.Scenario) {
 	if r.Shape = ShapeOf(s); r.Shape.Undeployable != "" {
 		r.Labels = append(r.Labels, "not deployable: "+r.Shape.Undeployable)

@@ -13,14 +13,15 @@ import (
 const (
 	// shortWindowPrefix starts the warnings that ShortWindow looks for. Stored results contain it too.
 	shortWindowPrefix = "the window is too short for "
-	// enoughRounds is the number of answers per client from which the edges of a window hardly affect its throughput.
-	enoughRounds = 10
+	// ampleAnswersPerClient is the minimum number of answers per client at which the boundaries of the window hardly
+	// affect the measured throughput.
+	ampleAnswersPerClient = 10
 	// littlesLawPercent is the tolerated difference between throughput × latency and the outstanding requests of a closed
 	// loop.
 	littlesLawPercent = 25
-	// Throughput counts as even if the window has at least minEvenAnswers answers and every slice is within evenPercent
-	// of the mean.
-	minEvenAnswers, evenPercent = 100, 20
+	// Throughput counts as even if the window has at least minEvenAnswers answers and every slice is within
+	// maxSliceDeviationPercent of the mean.
+	minEvenAnswers, maxSliceDeviationPercent = 100, 20
 )
 
 // ShortWindow reports whether the window of a closed loop was too short for its latency. The throughput then depends on
@@ -37,33 +38,34 @@ func (r *Result) warnOfShortWindow(s *scenario.Scenario, l *Load) {
 	const remedy = "; raise window.warmup and window.measure"
 	switch w := &s.Workload; {
 	case w.Kind != workloads.Closed || w.Think > 0 || len(w.Phases) > 0 || r.Committed == 0:
-	case r.flowsEvenly(l):
+	case r.hasEvenThroughput(l):
 		if r.Committed < int64(s.Clients) {
 			r.Warnings = append(r.Warnings, "the throughput is even, but the window misses some clients' latency"+remedy)
 		}
 	case r.Committed < int64(s.Clients):
 		r.Warnings = append(r.Warnings, shortWindowPrefix+"one request of each client"+remedy)
-	case r.edgesDominate(s):
+	case r.violatesLittlesLaw(s):
 		r.Warnings = append(r.Warnings, shortWindowPrefix+"throughput and latency to agree by Little's law"+remedy)
 	}
 }
 
-// flowsEvenly reports whether requests in flight progressed at the measured rate in every slice, as in a long queue.
-// That confirms the throughput, however long the latency is.
-func (r *Result) flowsEvenly(l *Load) bool {
+// hasEvenThroughput reports whether every slice of the window had about the same goodput, as it does behind a long
+// queue. The measured throughput is then reliable, even if the latency is long compared with the window.
+func (r *Result) hasEvenThroughput(l *Load) bool {
 	mean := FixedRatio(r.Committed-r.Rejected, int64(len(l.Slices)))
 	for _, slice := range l.Slices {
-		if max(slice.Accepted-mean, mean-slice.Accepted) >= mean/100*evenPercent {
+		if max(slice.Accepted-mean, mean-slice.Accepted) >= mean/100*maxSliceDeviationPercent {
 			return false
 		}
 	}
 	return r.Committed >= minEvenAnswers
 }
 
-// edgesDominate reports whether a closed loop deviates from Little's law, and only a short window can explain that.
-func (r *Result) edgesDominate(s *scenario.Scenario) bool {
+// violatesLittlesLaw reports whether a closed loop deviates from Little's law because its window is too short. It
+// returns false if another cause is possible, such as a fault or a timeout.
+func (r *Result) violatesLittlesLaw(s *scenario.Scenario) bool {
 	users, l := int64(s.Clients*max(s.Workload.Outstanding, 1)), r.LatencyMS
-	if r.Committed >= enoughRounds*users || l.Count == 0 || l.Censored > 0 || r.Validity.GeneratorLimited {
+	if r.Committed >= ampleAnswersPerClient*users || l.Count == 0 || l.Censored > 0 || r.Validity.GeneratorLimited {
 		return false
 	}
 	if _, _, changes := s.NetworkVariation(); changes+len(s.Faults)+len(s.Adversaries) > 0 || s.Membership != nil {

@@ -22,8 +22,8 @@ type Spike struct {
 }
 
 const (
-	// normalFactor bounds a normal median latency, as a multiple of the median before the spike.
-	normalFactor = 2
+	// normalLatencyFactor bounds a normal median latency, as a multiple of the median before the spike.
+	normalLatencyFactor = 2
 	// normalSeconds is the number of consecutive normal seconds that end a recovery.
 	normalSeconds = 3
 )
@@ -42,7 +42,8 @@ func (r *Result) SetSpike(s *scenario.Scenario, l *Load) {
 	r.Spike = findSpike(s.Workload.Process.Steps, s.Window.Start(), s.Window.End(), l.Rows)
 }
 
-// findSpike measures in whole seconds; rows begins with one row per second for all classes together.
+// findSpike measures the recovery from the highest step of the load, with a resolution of one second. The parameter
+// rows must begin with the per-second totals over all classes.
 func findSpike(steps []arrival.Step, start, end time.Duration, rows []LoadRow) *Spike {
 	top := 0
 	for i := range steps {
@@ -75,14 +76,14 @@ func findSpike(steps []arrival.Step, start, end time.Duration, rows []LoadRow) *
 
 	// A system that serves new requests first has a normal latency while old requests still wait. So recovery also
 	// requires a small backlog: at most the requests that arrive during a normal latency plus one second.
-	maxBacklog := (int64(steps[top+1].Rate)/1_000_000 + 1) * (normalFactor*normal/Second + 1)
+	maxBacklog := (int64(steps[top+1].Rate)/1_000_000 + 1) * (normalLatencyFactor*normal/Second + 1)
 	backlog, streak := int64(0), 0
 	for _, row := range rows {
 		backlog += row.Offered - row.Committed - row.TimedOut - row.Failed
 		switch {
 		case row.Second < ceil(to):
 			s.Backlog = backlog
-		case backlog > maxBacklog || row.P50 > normalFactor*normal:
+		case backlog > maxBacklog || row.P50 > normalLatencyFactor*normal:
 			streak = 0
 		case streak+1 < normalSeconds:
 			streak++

@@ -60,7 +60,7 @@ const minReplicaColumns = 10
 func EncodeLoad(rows []LoadRow) ([]byte, error) {
 	return encodeTable(loadHeader, len(rows), func(i int) []string {
 		r := &rows[i]
-		out := append([]string{strconv.Itoa(r.Second), r.Class}, ints(r.Offered, r.Committed, r.Rejected, r.Failed, r.TimedOut, r.P50, r.P99, r.Max)...)
+		out := append([]string{strconv.Itoa(r.Second), r.Class}, formatInts(r.Offered, r.Committed, r.Rejected, r.Failed, r.TimedOut, r.P50, r.P99, r.Max)...)
 		if r.Committed+r.Failed+r.TimedOut+r.P50 == 0 {
 			clear(out[len(out)-3:])
 		}
@@ -73,17 +73,17 @@ func DecodeLoad(data []byte) ([]LoadRow, error) {
 	var rows []LoadRow
 	err := decodeTable("load", data, loadHeader, len(loadHeader), func(c *fieldReader) {
 		var r LoadRow
-		r.Second = int(c.int())
-		r.Class = c.text()
+		r.Second = int(c.readInt())
+		r.Class = c.readString()
 		for _, p := range []*int64{&r.Offered, &r.Committed, &r.Rejected, &r.Failed, &r.TimedOut} {
-			*p = c.int()
+			*p = c.readInt()
 		}
 		for _, p := range []*int64{&r.P50, &r.P99, &r.Max} {
-			if c.rec[c.at] == "" {
-				c.at++
+			if c.fields[c.nextField] == "" {
+				c.nextField++
 				continue
 			}
-			*p = c.int()
+			*p = c.readInt()
 		}
 		rows = append(rows, r)
 	})
@@ -94,8 +94,8 @@ func DecodeLoad(data []byte) ([]LoadRow, error) {
 func EncodeTimeline(rows []ReplicaRow) ([]byte, error) {
 	return encodeTable(replicaHeader, len(rows), func(i int) []string {
 		r := &rows[i]
-		out := append(ints(int64(r.Second), int64(r.Replica), r.Committed), strconv.FormatUint(r.View, 10), strconv.FormatBool(r.Up))
-		return append(out, ints(r.CPU, r.MessagesOut, r.MessagesIn, r.BytesOut, r.BytesIn, r.Queued)...)
+		out := append(formatInts(int64(r.Second), int64(r.Replica), r.Committed), strconv.FormatUint(r.View, 10), strconv.FormatBool(r.Up))
+		return append(out, formatInts(r.CPU, r.MessagesOut, r.MessagesIn, r.BytesOut, r.BytesIn, r.Queued)...)
 	})
 }
 
@@ -103,22 +103,22 @@ func EncodeTimeline(rows []ReplicaRow) ([]byte, error) {
 func DecodeTimeline(data []byte) ([]ReplicaRow, error) {
 	var rows []ReplicaRow
 	err := decodeTable("timeline", data, replicaHeader, minReplicaColumns, func(c *fieldReader) {
-		r := ReplicaRow{Second: int(c.int()), Replica: int(c.int()), Committed: c.int()}
-		r.View = c.uint()
-		r.Up = c.bool()
+		r := ReplicaRow{Second: int(c.readInt()), Replica: int(c.readInt()), Committed: c.readInt()}
+		r.View = c.readUint()
+		r.Up = c.readBool()
 		for _, p := range []*int64{&r.CPU, &r.MessagesOut, &r.MessagesIn, &r.BytesOut, &r.BytesIn} {
-			*p = c.int()
+			*p = c.readInt()
 		}
 		r.Queued = NotRecorded
-		if c.more() {
-			r.Queued = c.int()
+		if c.hasMore() {
+			r.Queued = c.readInt()
 		}
 		rows = append(rows, r)
 	})
 	return rows, err
 }
 
-func ints(vs ...int64) []string {
+func formatInts(vs ...int64) []string {
 	out := make([]string, len(vs))
 	for i, v := range vs {
 		out[i] = strconv.FormatInt(v, 10)
@@ -186,7 +186,7 @@ func decodeTable(name string, data []byte, header []string, minColumns int, row 
 		for i := range rec {
 			rec[i] = safecsv.Unescape(rec[i])
 		}
-		c := &fieldReader{rec: rec}
+		c := &fieldReader{fields: rec}
 		row(c)
 		if c.err != nil {
 			return fmt.Errorf("%s table, line %d: %w", name, line+1, c.err)
@@ -196,9 +196,9 @@ func decodeTable(name string, data []byte, header []string, minColumns int, row 
 
 // fieldReader reads the fields of a CSV record in order, and keeps the first error.
 type fieldReader struct {
-	rec []string
-	at  int
-	err error
+	fields    []string
+	nextField int
+	err       error
 }
 
 func (c *fieldReader) fail(err error) {
@@ -207,32 +207,32 @@ func (c *fieldReader) fail(err error) {
 	}
 }
 
-// more reports whether the record has unread fields.
-func (c *fieldReader) more() bool { return c.at < len(c.rec) }
+// hasMore reports whether the record has unread fields.
+func (c *fieldReader) hasMore() bool { return c.nextField < len(c.fields) }
 
-func (c *fieldReader) text() string {
-	c.at++
-	return c.rec[c.at-1]
+func (c *fieldReader) readString() string {
+	c.nextField++
+	return c.fields[c.nextField-1]
 }
 
-func (c *fieldReader) int() int64 {
-	v, err := strconv.ParseInt(c.text(), 10, 64)
+func (c *fieldReader) readInt() int64 {
+	v, err := strconv.ParseInt(c.readString(), 10, 64)
 	if err != nil {
 		c.fail(err)
 	}
 	return v
 }
 
-func (c *fieldReader) uint() uint64 {
-	v, err := strconv.ParseUint(c.text(), 10, 64)
+func (c *fieldReader) readUint() uint64 {
+	v, err := strconv.ParseUint(c.readString(), 10, 64)
 	if err != nil {
 		c.fail(err)
 	}
 	return v
 }
 
-func (c *fieldReader) bool() bool {
-	v, err := strconv.ParseBool(c.text())
+func (c *fieldReader) readBool() bool {
+	v, err := strconv.ParseBool(c.readString())
 	if err != nil {
 		c.fail(err)
 	}

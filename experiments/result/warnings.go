@@ -13,8 +13,8 @@ import (
 // maxResentPercent is the share of retransmitted requests above which a run gets a warning.
 const maxResentPercent = 5
 
-// saturatedCore is the CPU load of a relay, in cores, above which a run gets a warning.
-const saturatedCore = 0.85
+// maxRelayCores is the CPU load of a relay, in cores, above which a run gets a warning.
+const maxRelayCores = 0.85
 
 // The timeout options that can cause view changes, instance switches and retransmissions. In a nested protocol, these
 // names have a prefix.
@@ -24,8 +24,9 @@ var (
 	resendOptions = []string{"client_timeout"}
 )
 
-// Warn fills in Warnings for a misplaced window, deprecated gossip, and a run without faults in which timeouts expired.
-// The texts hold no counts, so that a sweep can print each of them once.
+// Warn fills in Warnings. It warns if the window is misplaced or too short, if the gossip settings are deprecated, or
+// if timeouts expired in a run without faults. The texts contain no counts, so that a sweep can merge the warnings of
+// many runs.
 func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	r.warnOfWindow(s)
 	r.warnOfShortWindow(s, l)
@@ -55,7 +56,7 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	} else if r.InstanceChanges > 0 {
 		warn("instance switches without a fault, caused by contention or by a timeout", durationKeys(e, switchOptions))
 	}
-	if l.resent*100 > l.Offered*maxResentPercent {
+	if l.numResent*100 > l.Offered*maxResentPercent {
 		keys := durationKeys(e, resendOptions)
 		switch {
 		case s.Gateways != nil: // the measured requests come from devices
@@ -73,7 +74,7 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	}
 	if g := r.Gossip; g != nil && g.Followers != nil && g.Way == scenario.WayPAG {
 		switch f := g.Followers; {
-		case f.RelayCores.Float() > saturatedCore && g.Delivery.Mean.Float() < 1:
+		case f.RelayCores.Float() > maxRelayCores && g.Delivery.Mean.Float() < 1:
 			warn("relays cannot keep up with the ledger; lower the load", nil)
 		case f.Standings["delay"]+f.Standings["clock"]+g.Verdicts.Wrong > 0:
 			warn("correct relays were too slow for PAG and pulled their blocks", []string{"gossip.round"})
@@ -85,7 +86,8 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	}
 }
 
-// warnOfDeprecatedGossip warns of roster: ledger, which a scenario can also get by default.
+// warnOfDeprecatedGossip warns if the scenario uses the deprecated setting "roster: ledger", whether explicitly or by
+// default.
 func (r *Result) warnOfDeprecatedGossip(g *scenario.Gossip) {
 	if g != nil && g.Blocks() && !g.Tiered() {
 		r.Warnings = append(r.Warnings, "gossip.roster: ledger is deprecated and not deployable; set gossip.roster to signed")

@@ -45,10 +45,10 @@ type Catalog struct {
 	Apps   []App
 	// Topologies and Profiles name the embedded topologies and CPU profiles.
 	Topologies, Profiles []string
-	// TopologyFiles holds, by name, the files of the Topologies that are not embedded in package netsim/topology.
+	// TopologyFiles maps a topology's name to its file, for the Topologies that package netsim/topology does not embed.
 	TopologyFiles map[string]*File
-	// Program is the name of the running program if it adds custom entries, which no other program can run. Otherwise it
-	// is empty.
+	// Program is the name of the running program if that program adds custom entries, and "" otherwise. No other program
+	// can run these entries.
 	Program string
 	// Explores is set if scenarios are run to find bugs rather than to measure performance. This allows schedule.kind
 	// pctcp and failpoints.
@@ -63,7 +63,8 @@ type Catalog struct {
 	Topology, Profile func(path string, data []byte) error
 	// AddUplinks returns the topology file of a scenario that has an Uplink. If it is nil, that key is rejected.
 	AddUplinks func(s *Scenario) ([]byte, error)
-	// Arrange returns the EffectiveTopology of a scenario that has a SiteKey. If it is nil, sites are not checked.
+	// Arrange applies a scenario's choice of sites and replica placement to its topology; see
+	// [Scenario.EffectiveTopology]. If Arrange is nil, sites are not checked.
 	Arrange func(s *Scenario) (*File, error)
 	// Check, if not nil, applies the caller's own checks to a scenario that has passed all other checks. fail builds an
 	// error that points to the value at path.

@@ -66,7 +66,8 @@ func (s *Scenario) Forgetful() []Node {
 	return out
 }
 
-// checkProcesses rejects a list that names only some clients of a process.
+// checkProcesses rejects a list of nodes that names only some clients of a process, because a fault affects the whole
+// process.
 func (s *Scenario) checkProcesses(nodes []Node) error {
 	named := make(map[int]bool)
 	for _, n := range nodes {

@@ -64,12 +64,12 @@ func (i *Instance) DecodeNode(v *strict.Value) error {
 	return nil
 }
 
-// parameterless reports whether the instance has no parameters, so that its name describes it fully.
-func (i Instance) parameterless() bool { return i.Over == "" && i.Quota == backup.Quota{} }
+// isParameterless reports whether the instance has no parameters, so that its name describes it fully.
+func (i Instance) isParameterless() bool { return i.Over == "" && i.Quota == backup.Quota{} }
 
 // Base implements strict.Based.
 func (i Instance) Base() any {
-	if i.parameterless() {
+	if i.isParameterless() {
 		return i.Kind
 	}
 	return i.backupSpec()
@@ -77,7 +77,7 @@ func (i Instance) Base() any {
 
 // EncodeText implements strict.TextEncoder.
 func (i Instance) EncodeText() any {
-	if i.parameterless() {
+	if i.isParameterless() {
 		return i.Kind
 	}
 	return strict.Text(i.backupSpec(), nil)
@@ -173,7 +173,8 @@ func (s *Scenario) Selection() string {
 	return string(b)
 }
 
-// Select finds the protocol of a Selection; for a composition it returns the instances too.
+// Select parses the output of [Scenario.Selection] and returns the protocol. For a composition it also returns the
+// instances.
 func Select(r *protocols.Registry, selection string) (*protocols.Entry, []Instance, error) {
 	return (&Catalog{Registry: r}).Select(selection)
 }

@@ -10,10 +10,10 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-const composed = "compose: [quorum, chain, {backup: {over: pbft, k: 1, growth: 2, cap: 2048}}]"
+const composedScenario = "compose: [quorum, chain, {backup: {over: pbft, k: 1, growth: 2, cap: 2048}}]"
 
 func TestCompositionIsAProtocol(t *testing.T) {
-	s := mustResolve(t, composed)
+	s := mustResolve(t, composedScenario)
 	require.Equal(t, "quorum-chain-backup", s.Protocol)
 	require.Equal(t, "quorum-chain-backup", s.Entry().Name)
 	require.Equal(t, 4, s.N)
@@ -21,12 +21,12 @@ func TestCompositionIsAProtocol(t *testing.T) {
 	require.Equal(t, 128, s.Options.Resolved.Int("checkpoint"))
 	require.Equal(t, 64, s.Options.Resolved.Int("chain_batch"))
 	require.Equal(t, 64, s.Options.Resolved.Int("pbft_batch.max"))
-	require.Equal(t, 8, mustResolve(t, composed, "options.chain_batch=8").Options.Resolved.Int("chain_batch"))
+	require.Equal(t, 8, mustResolve(t, composedScenario, "options.chain_batch=8").Options.Resolved.Int("chain_batch"))
 
 	// The cell id does not depend on whether default parameters are written out.
 	require.Equal(t, s.ID(), mustResolve(t, "compose: [quorum, chain, backup]").ID())
 	require.Equal(t, s.ID(), mustResolve(t, "compose: [quorum, chain, {backup: {}}]").ID())
-	ids := map[string]string{s.ID(): composed, mustResolve(t, "protocol: pbft").ID(): "pbft"}
+	ids := map[string]string{s.ID(): composedScenario, mustResolve(t, "protocol: pbft").ID(): "pbft"}
 	names := map[string]bool{s.Protocol: true}
 	for _, text := range []string{
 		"compose: [quorum, backup]", "compose: [chain, quorum, backup]", "compose: [quorum, chain, {backup: {k: 2}}]",
@@ -40,7 +40,7 @@ func TestCompositionIsAProtocol(t *testing.T) {
 }
 
 func TestCompositionRoundTrips(t *testing.T) {
-	for _, text := range []string{composed, "compose: [zlight, {backup: {k: 4}}]", "compose: [quorum]"} {
+	for _, text := range []string{composedScenario, "compose: [zlight, {backup: {k: 4}}]", "compose: [quorum]"} {
 		s := mustResolve(t, text)
 		for _, marshal := range []func(any) ([]byte, error){json.Marshal, yaml.Marshal} {
 			b, err := marshal(s.Text())
@@ -55,15 +55,15 @@ func TestCompositionRoundTrips(t *testing.T) {
 		require.Equal(t, s.Protocol, e.Name)
 		require.Equal(t, s.Compose, parts)
 	}
-	b, err := json.Marshal(mustResolve(t, composed).Text())
+	b, err := json.Marshal(mustResolve(t, composedScenario).Text())
 	require.NoError(t, err)
 	require.Contains(t, string(b), `"compose":["quorum","chain",{"backup":{"over":"pbft","k":1,"growth":2,"cap":2048}}]`)
 }
 
 func TestProtocolAndComposeOverrideEachOther(t *testing.T) {
 	require.Equal(t, "zlight-backup", mustResolve(t, "protocol: pbft", "compose=[zlight, backup]").Protocol)
-	require.Equal(t, "pbft", mustResolve(t, composed, "protocol=pbft").Protocol)
-	require.Equal(t, "quorum-chain-backup(k=4)", mustResolve(t, composed, "compose[2].backup.k=4").Protocol)
+	require.Equal(t, "pbft", mustResolve(t, composedScenario, "protocol=pbft").Protocol)
+	require.Equal(t, "quorum-chain-backup(k=4)", mustResolve(t, composedScenario, "compose[2].backup.k=4").Protocol)
 }
 
 func TestCompositionErrorsHavePositions(t *testing.T) {
@@ -86,7 +86,7 @@ func TestCompositionErrorsHavePositions(t *testing.T) {
 		_, err := resolve(t, x.text)
 		require.ErrorContains(t, err, x.want, "%s", x.text)
 	}
-	_, err := resolve(t, composed, "compose[0]=quorun")
+	_, err := resolve(t, composedScenario, "compose[0]=quorun")
 	require.ErrorContains(t, err, `--set compose[0]=quorun: compose[0]: unknown instance "quorun"; did you mean "quorum"?`)
 }
 

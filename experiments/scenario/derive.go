@@ -16,15 +16,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// TimingFixed is the Timing of a scenario in which nothing is derived from the topology, and in which options that
-// are left out have their legacy choice (protocols.Option.Legacy).
+// TimingFixed is the value of Scenario.Timing that derives nothing from the topology. With this value, an omitted
+// option gets its former default (protocols.Option.Legacy).
 const TimingFixed = "fixed"
 
-// TimingLong is the Timing of a scenario whose protocol timeouts are longFactor times the derived ones. Without
-// faults none of them expires, so the run shows what the protocol delivers without retransmissions and view changes.
+// TimingLong is the value of Scenario.Timing that multiplies the derived protocol timeouts by longTimeoutFactor. No
+// timeout then expires without a fault, so the run measures the protocol without retransmissions and view changes.
 const TimingLong = "long"
 
-const longFactor = 64
+const longTimeoutFactor = 64
 
 // AsRecorded is the override for reading the stored scenario of a cluster or a result. Such a scenario already has
 // every value that was derived when it was written; deriving more would change its cell id or its genesis.
@@ -45,17 +45,17 @@ func (d Delays) requestLatency() time.Duration { return 3*d.Replica + 2*d.Client
 
 // Derived timeouts, as multiples of Delays.requestLatency.
 const (
-	requestTimeouts = 4  // workload.timeout
-	livenessBounds  = 16 // checks.liveness_bound
+	requestTimeoutFactor = 4  // workload.timeout
+	livenessBoundFactor  = 16 // checks.liveness_bound
 )
 
 // Derived returns the values that Resolve derived from the topology, by their keys in a scenario file; nil if the
 // defaults were long enough.
-func (s *Scenario) Derived() map[string]string { return maps.Clone(s.derived) }
+func (s *Scenario) Derived() map[string]string { return maps.Clone(s.derivedValues) }
 
-// derive raises the timeouts that the scenario leaves out to suit its topology, and lets the application choose its
-// periods. The values become part of the scenario as if its author had written them.
-func (s *Scenario) derive(c *Catalog, app *App, defaultClients bool) error {
+// deriveTiming adapts the scenario to the delays of its topology. It raises the timeouts that the scenario omits, and
+// lets the application choose its periods. The derived values become part of the scenario, as if they were in the file.
+func (s *Scenario) deriveTiming(c *Catalog, app *App, defaultClients bool) error {
 	if s.Timing == TimingFixed || c.Delays == nil {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (s *Scenario) derive(c *Catalog, app *App, defaultClients bool) error {
 	for _, o := range s.entry.Options {
 		t := int64(roundUp(time.Duration(o.Hops)*d.Replica + time.Duration(o.ClientHops)*d.Client))
 		if s.Timing == TimingLong && o.Hops+o.ClientHops > 0 {
-			t = longFactor * min(max(t, o.Default), math.MaxInt64/longFactor)
+			t = longTimeoutFactor * min(max(t, o.Default), math.MaxInt64/longTimeoutFactor)
 		}
 		if t > 0 && t > o.Default {
 			timeouts[o.Name] = t
@@ -77,13 +77,15 @@ func (s *Scenario) derive(c *Catalog, app *App, defaultClients bool) error {
 		return err
 	}
 	if s.derivesTimeout() {
-		s.raise("workload.timeout", &s.Workload.Timeout, s.Workload.Timeout.Std(), requestTimeouts*d.requestLatency())
+		s.raiseDuration("workload.timeout", &s.Workload.Timeout, s.Workload.Timeout.Std(),
+			requestTimeoutFactor*d.requestLatency())
 	}
 	if s.derivesFailoverTimeout() {
-		s.raise("gateways.patience", &s.Gateways.Patience, gateway.DefaultPatience, d.requestLatency())
+		s.raiseDuration("gateways.patience", &s.Gateways.Patience, gateway.DefaultPatience, d.requestLatency())
 	}
 	if s.Checks.LivenessBound == 0 {
-		s.raise("checks.liveness_bound", &s.Checks.LivenessBound, time.Minute, livenessBounds*d.requestLatency())
+		s.raiseDuration("checks.liveness_bound", &s.Checks.LivenessBound, time.Minute,
+			livenessBoundFactor*d.requestLatency())
 	}
 	if app == nil {
 		return nil
@@ -100,9 +102,9 @@ func (s *Scenario) derive(c *Catalog, app *App, defaultClients bool) error {
 	return s.deriveOptions(&s.Workload.Options, "workload.options", s.workloadOptions(d.Expected))
 }
 
-// resolveOptions resolves the options of the protocol. If a stored scenario omits an option that has a legacy choice,
-// the legacy choice applies, so the cell id is unchanged. Other scenarios get the current default as if their author
-// had written it.
+// resolveOptions resolves the options of the protocol. Some options have a former default (protocols.Option.Legacy). A
+// stored scenario that omits such an option gets the former default, so that its cell id is unchanged. Any other
+// scenario gets the current default, as if the file had set it.
 func (s *Scenario) resolveOptions(decl []protocols.Option) error {
 	decl = slices.Clone(decl)
 	for i, d := range decl {
@@ -111,7 +113,7 @@ func (s *Scenario) resolveOptions(decl []protocols.Option) error {
 		}
 		if _, given := s.Options.Set[d.Name]; !given && s.Timing != TimingFixed {
 			set := map[string]string{d.Name: d.Format(d.Default)}
-			maps.Copy(set, s.Options.Set) // it may be shared with a copy of the scenario
+			maps.Copy(set, s.Options.Set) // copy, because a copy of the scenario may share the map
 			s.Options.Set = set
 		}
 		decl[i].Default = int64(slices.Index(d.Choices, d.Legacy))
@@ -141,8 +143,9 @@ func (s *Scenario) raiseClients(latency time.Duration) {
 	}
 }
 
-// ActiveClients returns the number of clients that send a request within one second. The clients of a closed loop all
-// start together, whatever their think time. Idle clients of an open loop must not delay the detection of a crash.
+// ActiveClients estimates the number of clients that send a request within one second. In a closed loop all clients
+// count, because they start together regardless of their think time. In an open loop idle clients do not count, so that
+// they do not delay the detection of a crash.
 func (s *Scenario) ActiveClients() int64 {
 	w := &s.Workload
 	rate := w.Rate
@@ -182,10 +185,11 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	if s.Window.Warmup < 0 {
 		spec.Until += min(s.Window.Measure.Std()/8, 7*time.Second) // the default warm-up and cool-down
 	} else {
-		// A long tick only serves to lengthen the default warm-up, and the genesis grows with it.
+		// The warm-up is given, so limit the ledger's tick. A long tick only serves to lengthen the default warm-up, and
+		// makes the genesis larger.
 		e.MaxStep = max(e.MinLatency, s.Window.Warmup.Std()/warmupSteps)
 	}
-	if s.followsTrace() {
+	if s.isWindowFromTrace() {
 		spec.Until = max(spec.Until, w.trace.Length()+max(s.Window.Cooldown, 0).Std())
 	}
 	if s.Mode != Sim || s.Placement == "controller" { // the simulation of a real run has the same workload
@@ -212,8 +216,9 @@ func (s *Scenario) derivesTimeout() bool {
 	return !s.doc.HasKey("workload.timeout") && s.Workload.Timeout == Default().Workload.Timeout
 }
 
-// raise sets the duration at key to needed, capped at one hour, if that is longer than the default def.
-func (s *Scenario) raise(key string, to *strict.Duration, def, needed time.Duration) {
+// raiseDuration sets *to to the needed duration, rounded up and capped at one hour, if the result exceeds the default
+// def. It records the new value as derived, under the given key.
+func (s *Scenario) raiseDuration(key string, to *strict.Duration, def, needed time.Duration) {
 	if needed = min(roundUp(needed), time.Hour); needed > def {
 		*to = strict.Duration(needed)
 		s.recordDerived(key, to.String())
@@ -245,10 +250,10 @@ func (s *Scenario) deriveOptions(o *Options, path string, values map[string]int6
 }
 
 func (s *Scenario) recordDerived(key, value string) {
-	if s.derived == nil {
-		s.derived = map[string]string{}
+	if s.derivedValues == nil {
+		s.derivedValues = map[string]string{}
 	}
-	s.derived[key] = value
+	s.derivedValues[key] = value
 }
 
 // roundUp rounds to whole milliseconds with two significant digits, which are easier to read.

@@ -22,7 +22,7 @@ const Forks = "forks"
 
 // CheckOnly reports whether the scenario has keys that only edgebft check supports.
 func (s *Scenario) CheckOnly() bool {
-	return s.Federation.checkOnly() ||
+	return s.Federation.hasCheckOnlyKeys() ||
 		len(s.Points) > 0 || s.Schedule.Kind == PCTCP || s.Schedule.Kind == Rounds || s.Schedule.Kind == Forks ||
 		s.Checks.Throughput || s.Checks.Restarts || s.Checks.Timely
 }
@@ -30,7 +30,7 @@ func (s *Scenario) CheckOnly() bool {
 // checkExploration validates the checks and faults that are meant for finding bugs.
 func (s *Scenario) checkExploration(c *Catalog, e *protocols.Entry) error {
 	switch {
-	case s.Federation.checkOnly() && !c.Explores:
+	case s.Federation.hasCheckOnlyKeys() && !c.Explores:
 		return s.doc.Errorf("federation", "actions and bug are for edgebft check --scenario only; leave them out")
 	case s.Checks.Throughput && !c.Explores:
 		return s.doc.Errorf("checks.throughput", "only edgebft check compares a run with a fault-free one; use edgebft check --scenario, or set it to false")

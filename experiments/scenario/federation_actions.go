@@ -12,5 +12,5 @@ type FederationAction struct {
 	For  strict.Duration `key:"for" max:"3600000000000000" doc:"duration; the load's duration if left out"`
 }
 
-// checkOnly reports whether a federation, which may be nil, has keys that only edgebft check accepts.
-func (f *Federation) checkOnly() bool { return f != nil && (len(f.Actions) > 0 || f.Bug != "") }
+// hasCheckOnlyKeys reports whether a federation, which may be nil, has keys that only edgebft check accepts.
+func (f *Federation) hasCheckOnlyKeys() bool { return f != nil && (len(f.Actions) > 0 || f.Bug != "") }

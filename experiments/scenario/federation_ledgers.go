@@ -17,7 +17,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// resolveFederation resolves the scenario as one site, and derives all ledgers from that.
+// resolveFederation first resolves the scenario as a single site, and then derives the scenario of each ledger from
+// that site.
 func (s *Scenario) resolveFederation(c *Catalog) error {
 	if err := s.checkFederation(); err != nil {
 		return err
@@ -32,18 +33,18 @@ func (s *Scenario) resolveFederation(c *Catalog) error {
 	if err := s.checkSite(); err != nil {
 		return err
 	}
-	f := new(*s.Federation) // it may be shared with a copy of the scenario
+	f := new(*s.Federation) // copy, because a copy of the scenario may share the pointer
 	s.Federation, f.Groups = f, slices.Clone(f.Groups)
 	if f.OneCluster != "" {
 		return s.resolveOneCluster(c)
 	}
-	hub := s.hub(c)
+	hub := s.hubScenario(c)
 	if err := s.resolveLedger(c, hub, &f.Hub, "federation.hub"); err != nil {
 		return err
 	}
-	s.ledgers = append([]*Scenario{hub}, slices.Repeat([]*Scenario{s.site()}, f.Sites)...)
+	s.ledgers = append([]*Scenario{hub}, slices.Repeat([]*Scenario{s.siteScenario()}, f.Sites)...)
 	for i := range f.Groups {
-		site := s.site()
+		site := s.siteScenario()
 		if err := s.resolveLedger(c, site, &f.Groups[i], fmt.Sprintf("federation.groups[%d]", i)); err != nil {
 			return err
 		}
@@ -59,19 +60,19 @@ func (s *Scenario) resolveFederation(c *Catalog) error {
 	return nil
 }
 
-// site returns the scenario of a site that is in no group. The copy has no source document, so the ledgers do not
-// depend on which keys were explicit. This matters because a recorded scenario has all keys written out.
-func (s *Scenario) site() *Scenario {
+// siteScenario returns the scenario of a site that is in no group. The copy has no source document, so the ledgers do
+// not depend on which keys were explicit. This matters because a recorded scenario has all keys written out.
+func (s *Scenario) siteScenario() *Scenario {
 	l := *s
-	l.Federation, l.ledgers, l.doc, l.derived, l.resolved = nil, nil, nil, nil, true
+	l.Federation, l.ledgers, l.doc, l.derivedValues, l.resolved = nil, nil, nil, nil, true
 	l.Gateways = new(*s.Gateways)
 	return &l
 }
 
-// hub returns the hub's scenario before its overrides. In a measured run its own load is one transfer a second, which
-// checks its liveness.
-func (s *Scenario) hub(c *Catalog) *Scenario {
-	l := s.site()
+// hubScenario returns the scenario of the federation's hub, before its overrides are applied. In a measured run, the
+// hub gets a load of at most one transfer per second, so that its liveness can be checked.
+func (s *Scenario) hubScenario(c *Catalog) *Scenario {
+	l := s.siteScenario()
 	l.Faults, l.Adversaries, l.Membership = nil, nil, nil
 	if c.Explores {
 		return l
@@ -98,8 +99,8 @@ func (s *Scenario) resolveLedger(c *Catalog, l *Scenario, o *FederatedLedger, pa
 	if err := s.resolveAt(c, l, path); err != nil {
 		return err
 	}
-	topology, costs := l.identity()
-	s.model.costs = append(slices.Clip(s.model.costs), topology, costs)
+	topology, costs := l.modelIdentity()
+	s.model.profileHashes = append(slices.Clip(s.model.profileHashes), topology, costs)
 	return nil
 }
 
@@ -116,7 +117,7 @@ func (s *Scenario) override(o *FederatedLedger) {
 		s.N, s.F, s.Hosts = o.N, cmp.Or(o.F, -1), nil
 	}
 	if o.Topology != "" {
-		s.Topology, s.Sites, s.ReplicaSites, s.arranged = o.Topology, nil, nil, nil
+		s.Topology, s.Sites, s.ReplicaSites, s.arrangedTopology = o.Topology, nil, nil, nil
 		if s.Costs == CostsTopology || s.Costs == HostProfile {
 			s.Costs = ""
 		}
@@ -126,7 +127,8 @@ func (s *Scenario) override(o *FederatedLedger) {
 	s.Membership = cmp.Or(o.Membership, s.Membership)
 }
 
-// resolveAt resolves a ledger with the files that the scenario has read, and reports errors under a path.
+// resolveAt resolves the ledger scenario l, using the files that s has already read. The key in an error is prefixed
+// with path.
 func (s *Scenario) resolveAt(c *Catalog, l *Scenario, path string) error {
 	own := *c
 	own.Files = map[string]*File{s.Topology: s.TopologyFile, s.Costs: s.CostsFile, s.Workload.Trace: s.Workload.TraceFile}
@@ -146,13 +148,13 @@ func (s *Scenario) resolveAt(c *Catalog, l *Scenario, path string) error {
 
 // resolveOneCluster derives the single-cluster baseline. All hosts of a site are wired, and share its uplink.
 func (s *Scenario) resolveOneCluster(c *Catalog) error {
-	f, l := s.Federation, s.site()
+	f, l := s.Federation, s.siteScenario()
 	o := f.Hub
 	if o.Protocol, o.Portals = cmp.Or(o.Protocol, s.Protocol), f.Sites; o.N+o.F == 0 {
 		o.N = max(f.Sites, s.N)
 	}
 	l.override(&o)
-	l.Topology, l.Sites, l.ReplicaSites, l.arranged, l.Uplink = "federation-sites", nil, nil, nil, &f.Uplink
+	l.Topology, l.Sites, l.ReplicaSites, l.arrangedTopology, l.Uplink = "federation-sites", nil, nil, nil, &f.Uplink
 	l.Clients, l.ClientHosts, l.Gateways.Place = f.Sites*s.Clients, f.Sites*s.ClientHosts, "own"
 	l.Workload.Rate, l.Workload.Keys = strict.Rate(f.Sites)*s.Workload.Rate, f.Sites*s.Workload.Keys
 	l.Transport, l.Timing = "tcp", ""
@@ -164,13 +166,13 @@ func (s *Scenario) resolveOneCluster(c *Catalog) error {
 		l.Costs = cmp.Or(m.Profiles[0], HostProfile)
 	}
 	own := *c
-	own.TopologyFiles = map[string]*File{l.Topology: NewFile(l.Topology, "", wiredSites(f.Sites))}
+	own.TopologyFiles = map[string]*File{l.Topology: NewFile(l.Topology, "", wiredSitesTopology(f.Sites))}
 	s.ledgers = []*Scenario{l}
 	return s.resolveAt(&own, l, "federation.hub")
 }
 
-// wiredSites returns a topology in which each site has the switch of topology lan.
-func wiredSites(count int) []byte {
+// wiredSitesTopology returns a topology in which each site has the switch of topology lan.
+func wiredSitesTopology(count int) []byte {
 	var names, places []string
 	for i := range count {
 		names = append(names, fmt.Sprint("site-", i+1))

@@ -14,13 +14,14 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// isFileName distinguishes a file from an embedded name in the value of a key.
+// isFileName reports whether the value of a scenario key names a file rather than an embedded topology or profile.
 func isFileName(key, name string) bool {
 	return strings.ContainsAny(name, `/\`) || strings.HasSuffix(name, ".yaml") || strings.HasSuffix(name, ".yml") ||
 		key == "topology" && csvtable.IsTable(name)
 }
 
-// resolveName checks an embedded name, or reads a file.
+// resolveName resolves the name of a topology or CPU profile. If the name refers to a file, it reads that file.
+// Otherwise it checks that the name is known.
 func (s *Scenario) resolveName(c *Catalog, key, name string, known []string, parse func(string, []byte) error) (*File, error) {
 	if !isFileName(key, name) {
 		var own *File
@@ -42,7 +43,8 @@ func (s *Scenario) resolveName(c *Catalog, key, name string, known []string, par
 	return s.readFile(c, key, name, parse)
 }
 
-// readFile reads a file relative to the scenario's directory or, if it is not there, at the path as given.
+// readFile reads a file that the scenario names. It looks first in c.Files, then relative to the scenario's directory,
+// and finally at the path as given.
 func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []byte) error) (*File, error) {
 	table, recorded := key == "topology" && csvtable.IsTable(name), name
 	if table && len(s.Sites) > 0 { // a suite records one topology for each selection from a table

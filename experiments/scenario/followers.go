@@ -21,14 +21,15 @@ const (
 	maxRelays = enrol.MaxRelays
 	// maxLeavesPerRelay is half of the 512 subscribers that a relay accepts, so a scenario never fills all relays.
 	maxLeavesPerRelay = 256
-	// rosterWarmup is three terms of a signed roster, in rounds. Relays join PAG within that time.
-	rosterWarmup = 3 * 8
-	// wanRound and maxAdaptiveRound are the defaults of a real cluster beyond a LAN.
+	// rosterWarmupRounds is the length of three terms of a signed roster (the list of gossip members). Relays join PAG
+	// within that time.
+	rosterWarmupRounds = 3 * 8
+	// Default round lengths of a real cluster whose network is wider than a LAN.
 	wanRound, maxAdaptiveRound = strict.Duration(enrol.DefaultRound), strict.Duration(enrol.MaxAdaptiveRound)
 )
 
-// Tiered reports whether the members are the followers of a real cluster: Nodes relays, then Leaves leaves. The
-// scenario must be resolved.
+// Tiered reports whether the gossip members are relays and leaves, like the followers of a real cluster. The first
+// g.Nodes members are then relays, and the next g.Leaves are leaves. The scenario must be resolved.
 func (g *Gossip) Tiered() bool { return g != nil && g.Roster == rosterSigned }
 
 // resolveFollowers chooses the roster, and gives relays the defaults of a real cluster.
@@ -65,23 +66,23 @@ func (s *Scenario) resolveFollowers(c *Catalog) error {
 			g.Round = strict.Duration(enrol.LANRound)
 		}
 	}
-	s.defaultBlocks()
+	s.applyBlockDefaults()
 	return s.checkFollowers()
 }
 
 // relayWarmup returns the time that relays need to join PAG. Outside a LAN, it allows for the first roster term to run
 // at the maximum round length.
 func (g *Gossip) relayWarmup() strict.Duration {
-	warmup := g.Round * (rosterWarmup + 1)
+	warmup := g.Round * (rosterWarmupRounds + 1)
 	if g.Round >= wanRound {
 		return max(warmup, g.Round+g.MaxRound*(8+1))
 	}
 	return warmup
 }
 
-// defaultBlocks applies the block options of a real cluster with relays, unless the scenario sets the block size. With
-// their own defaults, protocols certify either no blocks or blocks that take minutes to fill at a low rate.
-func (s *Scenario) defaultBlocks() {
+// applyBlockDefaults applies the block options of a real cluster with relays, unless the scenario sets the block size.
+// With their own defaults, protocols certify either no blocks or blocks that take minutes to fill at a low rate.
+func (s *Scenario) applyBlockDefaults() {
 	if _, given := s.Options.Set[BlockOption]; given || !s.Certifies() {
 		return
 	}
@@ -91,7 +92,7 @@ func (s *Scenario) defaultBlocks() {
 			set[o.Name] = strconv.Itoa(enrol.DefaultCertificates)
 		}
 	}
-	maps.Copy(set, s.Options.Set) // it may be shared with a copy of the scenario
+	maps.Copy(set, s.Options.Set) // copy, because a copy of the scenario may share the map
 	s.Options.Set = set
 }
 

@@ -39,7 +39,7 @@ func (g *Gateways) Options() gateway.Options {
 	}
 }
 
-// gatewayOptions adds the protocol's option edge to Gateways.Options.
+// gatewayOptions is like [Gateways.Options], but also sets Edge if the protocol's "edge" option is on.
 func (s *Scenario) gatewayOptions() gateway.Options {
 	o := s.Gateways.Options()
 	o.Edge = s.Gateways != nil && edge.On(s.Options.Resolved)
@@ -99,7 +99,7 @@ func (s *Scenario) resolvePortals() {
 			g.Place = "own"
 		}
 		s.Gateways = &g
-		s.defaultBlocks()
+		s.applyBlockDefaults()
 	}
 	s.Portals = 0
 }

@@ -99,8 +99,9 @@ const (
 	RegistrarID = SourceID + 1
 )
 
-// FirstValidator is the id of the agent on replica 0's host that injects blocks with roster: ledger. It is a client id
-// above the ids of load clients and gateways. With relays, the agents use the same ids as in a real cluster.
+// FirstValidator is the id of the agent that injects replica 0's blocks into the gossip, under the setting "roster:
+// ledger". It is a client id above the ids of load clients and gateways. With relays, the agents use the same ids as in
+// a real cluster instead.
 const FirstValidator = protocols.FirstClient + 4<<20
 
 // Validators returns the ids of the block-injecting agents of n replicas.

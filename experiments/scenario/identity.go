@@ -24,7 +24,7 @@ func (s *Scenario) Canonical() ([]byte, error) {
 		return nil, errors.New("scenario: it must be resolved before it has a canonical form")
 	}
 	c := *s
-	c.Topology, c.Costs = s.identity()
+	c.Topology, c.Costs = s.modelIdentity()
 	if len(s.Compose) > 0 {
 		c.Protocol = ""
 	}
@@ -38,7 +38,7 @@ func (s *Scenario) Canonical() ([]byte, error) {
 // panics on a scenario that was not resolved, which is a programming error.
 func (s *Scenario) Hash() string { return s.HashAt(s.ModelVersion()) }
 
-// HashAt is Hash with another model version, for checking a recorded cell.
+// HashAt is like [Scenario.Hash], but uses the given model version. It serves to check the hash of a recorded cell.
 func (s *Scenario) HashAt(modelVersion int) string {
 	b, err := s.Canonical()
 	if err != nil {
@@ -54,8 +54,7 @@ func (s *Scenario) HashAt(modelVersion int) string {
 // ID names the cell: the first 12 hex digits of Hash.
 func (s *Scenario) ID() string { return s.Hash()[:12] }
 
-// MarshalJSON writes the scenario with units, as a file that Parse reads back to
-// the same cell.
+// MarshalJSON encodes the scenario with units. Parsing the output gives a scenario with the same cell id.
 func (s *Scenario) MarshalJSON() ([]byte, error) { return json.Marshal(s.Text()) }
 
 // Text returns the scenario with units and in the order of the file, for JSON
@@ -75,14 +74,14 @@ func (s *Scenario) Text() strict.Ordered {
 	}
 	if !s.resolved {
 		if s.derivesTimeout() {
-			omit(out, "workload", "timeout")
+			omitKey(out, "workload", "timeout")
 		}
 		if s.derivesFailoverTimeout() {
-			omit(out, "gateways", "patience")
+			omitKey(out, "gateways", "patience")
 		}
-		s.omitImplied(out)
+		s.omitImpliedDefaults(out)
 		w := s.Window.text()
-		if s.followsTrace() {
+		if s.isWindowFromTrace() {
 			w = slices.DeleteFunc(w, func(e strict.Entry) bool { return e.Key == "measure" })
 		}
 		out = append(out, strict.Entry{Key: "window", Value: w})
@@ -90,8 +89,8 @@ func (s *Scenario) Text() strict.Ordered {
 	return out
 }
 
-// omit removes a key from a section of a scenario's text.
-func omit(text strict.Ordered, section, key string) {
+// omitKey removes a key from a section of a scenario's text.
+func omitKey(text strict.Ordered, section, key string) {
 	for i, e := range text {
 		if inner, ok := e.Value.(strict.Ordered); ok && e.Key == section {
 			text[i].Value = slices.DeleteFunc(inner, func(e strict.Entry) bool { return e.Key == key })

@@ -13,7 +13,7 @@ import (
 
 // Special values of Scenario.Costs that do not name a CPU profile.
 const (
-	// CostsNone charges nothing: a network-only model.
+	// CostsNone makes all CPU work free, so that only the network is modelled.
 	CostsNone = "none"
 	// CostsTopology gives each host the profile that the topology names for its
 	// place, and HostProfile where it names none.
@@ -42,20 +42,20 @@ type TopologyModel struct {
 	Changes           int
 }
 
-// model identifies the contents of the embedded files that a scenario runs on, which a new version of the
-// program may change.
+// model identifies the content of the embedded topology and CPU profiles that a scenario uses. Their names are not
+// enough, because a new version of the program may change the content.
 type model struct {
-	channels bool     // the topology has shared channels
-	topology string   // hash of the topology
-	costs    []string // sorted name:hash pairs of the CPU profiles in use
+	hasChannels   bool     // the topology has shared channels
+	topologyHash  string   // hash of the topology
+	profileHashes []string // sorted name:hash pairs of the CPU profiles in use
 
 	cycle, lastChange time.Duration
-	changes           int
+	pathChanges       int
 }
 
 // NetworkVariation returns the Cycle, LastChange and Changes of a resolved scenario's [TopologyModel].
 func (s *Scenario) NetworkVariation() (cycle, lastChange time.Duration, changes int) {
-	return s.model.cycle, s.model.lastChange, s.model.changes
+	return s.model.cycle, s.model.lastChange, s.model.pathChanges
 }
 
 // resolveModels chooses the default CPU costs if needed, and records the hashes of the topology and the profiles.
@@ -67,9 +67,9 @@ func (s *Scenario) resolveModels(c *Catalog) error {
 		if top, err = c.TopologyModel(s.Topology, s.EffectiveTopology()); err != nil {
 			return s.doc.Errorf("topology", "%v", err)
 		}
-		s.model.topology = top.Hash
-		s.model.channels = top.Channels
-		s.model.cycle, s.model.lastChange, s.model.changes = top.Cycle, top.LastChange, top.Changes
+		s.model.topologyHash = top.Hash
+		s.model.hasChannels = top.Channels
+		s.model.cycle, s.model.lastChange, s.model.pathChanges = top.Cycle, top.LastChange, top.Changes
 		if (top.Lossy || top.Channels || top.PacketLevel) && s.Transport == "stream" && !s.doc.HasKey("transport") {
 			s.Transport = "tcp"
 		}
@@ -128,25 +128,25 @@ func (s *Scenario) resolveModels(c *Catalog) error {
 		if file != nil {
 			name = "file"
 		}
-		s.model.costs = append(s.model.costs, name+":"+hash)
+		s.model.profileHashes = append(s.model.profileHashes, name+":"+hash)
 	}
 	return nil
 }
 
-// identity returns the names and hashes of the topology and the costs in the canonical form.
-func (s *Scenario) identity() (top, costs string) {
+// modelIdentity returns the names and hashes of the topology and the costs in the canonical form.
+func (s *Scenario) modelIdentity() (top, costs string) {
 	top, costs = s.Topology, s.Costs
 	switch {
 	case s.TopologyFile != nil:
 		top = "sha256:" + s.TopologyFile.SHA256
-	case s.model.topology != "":
-		top += "@" + s.model.topology
+	case s.model.topologyHash != "":
+		top += "@" + s.model.topologyHash
 	}
 	if s.CostsFile != nil {
 		costs = "sha256:" + s.CostsFile.SHA256
 	}
-	if len(s.model.costs) > 0 {
-		costs = fmt.Sprintf("%s@%s", costs, strings.Join(s.model.costs, ","))
+	if len(s.model.profileHashes) > 0 {
+		costs = fmt.Sprintf("%s@%s", costs, strings.Join(s.model.profileHashes, ","))
 	}
 	return top, costs
 }

@@ -88,7 +88,7 @@ func (o *Options) resolve(decl []protocols.Option, doc *strict.Document, path st
 		}
 		values[name] = v
 		if word := formatOption(d, v); d.Kind == protocols.OptionBool && word != o.Set[name] { // FALSE is stored as false
-			o.Set = maps.Clone(o.Set) // it may be shared with a copy of the scenario
+			o.Set = maps.Clone(o.Set) // a copy of the scenario may share the map
 			o.Set[name] = word
 		}
 	}

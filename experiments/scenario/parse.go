@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Load reads a scenario file and applies overrides. It is not resolved yet.
+// Load reads a scenario file and applies the overrides. The returned scenario is not resolved yet.
 func Load(path string, overrides ...string) (*Scenario, error) {
 	doc, err := strict.Read(path)
 	if err != nil {

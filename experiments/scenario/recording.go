@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// longReplay is the length from which a recording with less than one request per second gets a warning.
+// longReplay is the minimum length of a recorded load for the warning that it is mostly idle (below one request per
+// second).
 const longReplay = time.Hour
 
 // TraceTooLong returns a warning if a run replays a long and mostly idle recording, or "".

@@ -94,7 +94,7 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 		if n := len(s.Sites); n > 0 { // the same number at each site
 			hosts = (hosts + n - 1) / n * n
 		}
-		if radios := s.model.channels && s.Placement != "controller"; radios && s.Workload.Kind == "open" {
+		if radios := s.model.hasChannels && s.Placement != "controller"; radios && s.Workload.Kind == "open" {
 			hosts = min(max(s.Clients/minClientsPerRadio, hosts), defaultRadios)
 		} else if radios {
 			hosts = defaultRadios
@@ -107,7 +107,7 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 	if s.ClientHosts > s.Clients {
 		return s.doc.Errorf("client_hosts", "%d hosts for %d clients; at most one host per client is allowed, so raise clients", s.ClientHosts, s.Clients)
 	}
-	if err := s.derive(c, app, defaultClients); err != nil {
+	if err := s.deriveTiming(c, app, defaultClients); err != nil {
 		return err
 	}
 	s.resolveWindow(app)

@@ -116,14 +116,14 @@ type Scenario struct {
 	// files.
 	TopologyFile, CostsFile *File
 
-	doc      *strict.Document
-	resolved bool
-	members  []int // Catalog.Members
-	entry    *protocols.Entry
-	app      *workloads.App // nil if package workloads lists it
-	model    model
-	arranged *File // see EffectiveTopology
-	derived  map[string]string
+	doc              *strict.Document
+	resolved         bool
+	members          []int // Catalog.Members
+	entry            *protocols.Entry
+	app              *workloads.App // nil for a built-in application of package workloads
+	model            model
+	arrangedTopology *File // see EffectiveTopology
+	derivedValues    map[string]string
 
 	federated bool // the scenario is a federation or one of its ledgers
 	ledgers   []*Scenario

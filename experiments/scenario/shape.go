@@ -9,7 +9,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// addPortals adds the gateways that Portals stands for. The keys of gateways take precedence.
+// addPortals expands the shorthand key "portals" into Gateways. Values that the scenario sets under "gateways" take
+// precedence.
 func (s *Scenario) addPortals() {
 	if s.Portals == 0 || s.doc.HasKey("gateways.mode") && !s.Gateways.Options().Portals {
 		return
@@ -60,19 +61,19 @@ func (s *Scenario) resolveRadios() error {
 	return nil
 }
 
-// warmsSlowly reports whether a cold start would need a warm-up of many minutes, because each of many radios runs its
-// own sessions. It excludes scenarios with client_hosts, so that their cell ids stay the same, and simulations of real
-// runs, which must use the same workload as the real run.
-func (s *Scenario) warmsSlowly() bool {
+// needsLongWarmup reports whether a cold start would need a warm-up of many minutes, because each of many radios runs
+// its own sessions. It returns false for a scenario that sets client_hosts, so that the cell id stays the same. It also
+// returns false for the simulation of a real run, which must use the same workload as that run.
+func (s *Scenario) needsLongWarmup() bool {
 	return s.doc.HasKey("radios") && s.ClientHosts > defaultRadios && s.Gateways.Options().Portals &&
 		s.Window.Warmup < 0 && s.Placement != "controller"
 }
 
-// omitImplied edits the text of an unresolved scenario: it removes the default values that Resolve will replace because
-// the scenario has an interval or portals.
-func (s *Scenario) omitImplied(text strict.Ordered) {
+// omitImpliedDefaults edits the text of an unresolved scenario: it removes the default values that Resolve will replace
+// because the scenario has an interval or portals.
+func (s *Scenario) omitImpliedDefaults(text strict.Ordered) {
 	if s.Interval > 0 && !s.doc.HasKey("workload.kind") {
-		omit(text, "workload", "kind")
+		omitKey(text, "workload", "kind")
 	}
 	if s.Gateways == nil || s.Portals == 0 && !s.Gateways.Options().Portals {
 		return
@@ -84,6 +85,6 @@ func (s *Scenario) omitImplied(text strict.Ordered) {
 		}
 	}
 	for _, key := range keys {
-		omit(text, "gateways", key)
+		omitKey(text, "gateways", key)
 	}
 }

@@ -42,7 +42,8 @@ func (*Sites) JSONSchema() map[string]any {
 	return map[string]any{"type": []string{"array", "string"}, "items": map[string]any{"type": "string"}}
 }
 
-// SiteKey returns a key by which the scenario changes the sites of its topology, or "" if there is none.
+// SiteKey returns the name of the first scenario key that rearranges the topology's sites: "sites", "replica_sites" or
+// "placement". It returns "" if the sites are unchanged.
 func (s *Scenario) SiteKey() string {
 	switch {
 	case len(s.Sites) > 0:
@@ -55,17 +56,18 @@ func (s *Scenario) SiteKey() string {
 	return ""
 }
 
-// EffectiveTopology returns the topology file on which a resolved scenario runs, after the changes of SiteKey; nil for
-// an unchanged embedded topology. Results record TopologyFile instead, which does not depend on n.
-func (s *Scenario) EffectiveTopology() *File { return cmp.Or(s.arranged, s.TopologyFile) }
+// EffectiveTopology returns the topology file that a resolved scenario runs on, with its sites rearranged (see
+// [Scenario.SiteKey]). It returns nil for an unchanged embedded topology. Results record TopologyFile instead, which
+// does not depend on n.
+func (s *Scenario) EffectiveTopology() *File { return cmp.Or(s.arrangedTopology, s.TopologyFile) }
 
 func (s *Scenario) resolveSites(c *Catalog) (err error) {
-	s.arranged = nil
+	s.arrangedTopology = nil
 	switch key := s.SiteKey(); {
 	case key != "" && s.Mode == Cluster:
 		return s.doc.Errorf(key, "in mode cluster the order of the machines places the replicas; leave %s out", key)
 	case key != "" && c.Arrange != nil:
-		s.arranged, err = c.Arrange(s)
+		s.arrangedTopology, err = c.Arrange(s)
 	}
 	return err
 }

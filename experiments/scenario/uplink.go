@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Uplink gives each site of the topology a link to the other sites, which its hosts share. The keys are those of an
-// uplink in a topology file.
+// Uplink connects each site of the topology to the other sites by one link, which all hosts of the site share. It has
+// the same keys as an uplink in a topology file.
 type Uplink struct {
 	Up   string `key:"up" doc:"rate of the traffic that leaves a site, such as 12Mbit/s, or the file of a trace (Mahimahi or CSV)"`
 	Down string `key:"down" doc:"rate of the traffic that enters a site, or the file of a trace"`
@@ -46,7 +46,7 @@ func (s *Scenario) resolveTopology(c *Catalog) (err error) {
 	return err
 }
 
-// ID identifies the values of the keys.
+// ID returns a string that identifies the uplink's settings.
 func (u *Uplink) ID() string {
 	text := fmt.Appendf(nil, "%q %q %d %d %d %d %d", u.Up, u.Down, u.RTT, u.LossPPM, u.Burst, u.Queue, u.GB)
 	return fmt.Sprintf("uplink-%.6x", sha256.Sum256(text))

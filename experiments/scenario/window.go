@@ -16,7 +16,7 @@ func (s *Scenario) resolveWindow(app *App) {
 		w.Warmup = w.Measure / 2
 	}
 	if t := s.Workload.trace; t != nil { // everything is measured, unless the scenario has a window
-		if s.followsTrace() {
+		if s.isWindowFromTrace() {
 			w.Measure = strict.Duration(min(max(t.Length()-max(w.Warmup, 0).Std(), time.Second), maxWindow))
 		}
 		if s.Gossip == nil {
@@ -66,12 +66,12 @@ func (s *Scenario) checkAdaptive(c *Catalog) error {
 	return err
 }
 
-// WithWindow returns one attempt at a resolved scenario with an adaptive window: a resolved copy whose window is fixed
-// at the times of w, and whose workload is sized for that window.
+// WithWindow returns a copy of a resolved scenario with the fixed window w, and with the workload sized for that
+// window. Each attempt of a run with an adaptive window uses such a copy.
 func (s *Scenario) WithWindow(c *Catalog, w Window) (*Scenario, error) {
 	fixed := *s
 	w.Precision = 0
-	fixed.Window, fixed.derived = w, maps.Clone(s.derived)
+	fixed.Window, fixed.derivedValues = w, maps.Clone(s.derivedValues)
 	if s.doc != nil {
 		fixed.doc = s.doc.Clone()
 		fixed.doc.Delete("duration")
@@ -98,8 +98,9 @@ func (s *Scenario) WithWindow(c *Catalog, w Window) (*Scenario, error) {
 // maxWindow is the longest measured window that a scenario may have.
 const maxWindow = 1000 * time.Hour
 
-// followsTrace reports whether the window is as long as the recorded load.
-func (s *Scenario) followsTrace() bool {
+// isWindowFromTrace reports whether the length of the recorded load determines the window, because the scenario omits
+// window.measure.
+func (s *Scenario) isWindowFromTrace() bool {
 	return s.Workload.Trace != "" && s.doc != nil && !s.doc.Has("window.measure")
 }
 

@@ -2,15 +2,15 @@
 
 package scenario
 
-// checkStart rejects keys that do not apply to the steady start of a marketplace workload.
+// checkStart rejects the options that conflict with the marketplace workload's option "start: steady".
 func (s *Scenario) checkStart() error {
 	if s.app != nil || s.Workload.Options.Set["start"] != "steady" {
 		return nil
 	}
-	return s.allowsSteadyStart()
+	return s.checkSteadyStartOptions()
 }
 
-func (s *Scenario) allowsSteadyStart() error {
+func (s *Scenario) checkSteadyStartOptions() error {
 	for _, name := range []string{
 		"tick_delay", "closing", "expiry_batch", "services", "epochs", "epoch_ticks", "commit_tenths", "reveal_tenths",
 	} {
@@ -21,11 +21,12 @@ func (s *Scenario) allowsSteadyStart() error {
 	return nil
 }
 
-// deriveStart selects the steady start for a simulation with an adaptive window, many radios, or a trace. A trace needs
-// it because it has no warm-up, and deadlines would expire during its pauses.
+// deriveStart makes "start: steady" the workload's default in a simulation with an adaptive window, many radios, or a
+// recorded load. A recorded load needs this start for two reasons: it has no warm-up, and deadlines would expire during
+// its pauses.
 func (s *Scenario) deriveStart() error {
-	if s.app != nil || s.Mode != Sim || s.Workload.trace == nil && s.Window.Precision == 0 && !s.warmsSlowly() ||
-		s.allowsSteadyStart() != nil {
+	if s.app != nil || s.Mode != Sim || s.Workload.trace == nil && s.Window.Precision == 0 && !s.needsLongWarmup() ||
+		s.checkSteadyStartOptions() != nil {
 		return nil
 	}
 	const steady = 1 // the index of the choice

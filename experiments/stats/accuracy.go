@@ -12,9 +12,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// calibrated reports whether a group ran on machines that its topology and profile describe. The difference to its
-// simulation is then the simulator's error.
-func (g *Group) calibrated() bool {
+// isCalibrated reports whether a group ran on real machines that its topology and CPU profile describe. Any difference
+// between the group and its simulation is then the simulator's error.
+func (g *Group) isCalibrated() bool {
 	s := g.Scenario
 	return s.Mode == scenario.Cluster && s.Topology != "lan" && s.Topology != "real"
 }
@@ -40,7 +40,7 @@ func errorText(e float64) string {
 // no such group has a simulated counterpart.
 func SimulatorError(real, simulated []*Group) string {
 	real, twin := pairWithSimulated(real, simulated)
-	if len(real) == 0 || !real[0].calibrated() {
+	if len(real) == 0 || !real[0].isCalibrated() {
 		return ""
 	}
 	var parts []string

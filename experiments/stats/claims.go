@@ -170,9 +170,9 @@ func Evaluate(s *suite.Suite, groups []*Group) ([]ClaimVerdict, []Breach, error)
 	return claims, breaches, nil
 }
 
-// bySeed returns the values of a metric by seed, and their unit. m must select exactly one configuration, unless the
-// metric is PeakThroughput.
-func bySeed(s *suite.Suite, metric string, m suite.Match, groups []*Group) (map[int64]float64, string, error) {
+// metricBySeed returns the values of a metric by seed, and their unit. m must select exactly one configuration, unless
+// the metric is PeakThroughput.
+func metricBySeed(s *suite.Suite, metric string, m suite.Match, groups []*Group) (map[int64]float64, string, error) {
 	sel := Distinct(Select(groups, m))
 	if len(sel) == 0 {
 		return nil, "", fmt.Errorf("no usable cells match %s", matchText(m))
@@ -267,9 +267,10 @@ type estimate struct {
 	text          string
 }
 
-// checkedValue takes the value or the numerator of a check from subjects, and the denominator from groups.
+// checkedValue measures the value or ratio that a check bounds. The value or numerator comes from the parameter
+// subjects, and the denominator from the parameter groups.
 func checkedValue(s *suite.Suite, c suite.Check, subjects, groups []*Group) (estimate, error) {
-	of, unit, err := bySeed(s, c.Ratio+c.Value, c.Subject(), subjects)
+	of, unit, err := metricBySeed(s, c.Ratio+c.Value, c.Subject(), subjects)
 	if err != nil {
 		return estimate{}, err
 	}
@@ -279,7 +280,7 @@ func checkedValue(s *suite.Suite, c suite.Check, subjects, groups []*Group) (est
 		what := strings.TrimSpace(fmt.Sprintf("%s of %s is %s %s", metricPhrase(c.Value), matchText(c.Where), formatShort(sum.Median), unit))
 		m = estimate{sum.Median, sum.Lo, sum.Hi, what + intervalText(sum.Lo, sum.Hi, sum.HasCI, sum.N)}
 	} else {
-		to, _, err := bySeed(s, cmp.Or(c.Over, c.Ratio), c.To, groups)
+		to, _, err := metricBySeed(s, cmp.Or(c.Over, c.Ratio), c.To, groups)
 		if err != nil {
 			return estimate{}, err
 		}
@@ -309,12 +310,12 @@ func evaluate(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 	return ClaimVerdict{Claim: c, Verdict: verdict, Sentence: m.text + remark + boundsText(c.Check)}
 }
 
-// Bound returns the lower bound of a check in the unit of its metric, or else its upper bound; NaN if CheckMetrics
-// rejects it.
-func Bound(c suite.Check) float64 { return limit(c, cmp.Or(c.Min, c.Max), math.NaN()) }
+// Bound returns the check's lower bound or, if it has none, its upper bound, in the unit of the metric. It returns NaN
+// for a bound that CheckMetrics rejects.
+func Bound(c suite.Check) float64 { return boundValue(c, cmp.Or(c.Min, c.Max), math.NaN()) }
 
-// limit returns the value of the check's bound b. If b is nil, it returns the argument absent.
-func limit(c suite.Check, b *strict.Bound, absent float64) float64 {
+// boundValue returns the value of the check's bound b. If b is nil, it returns the argument absent.
+func boundValue(c suite.Check, b *strict.Bound, absent float64) float64 {
 	if b == nil {
 		return absent
 	}
@@ -326,7 +327,7 @@ func limit(c suite.Check, b *strict.Bound, absent float64) float64 {
 }
 
 func verdictOn(c suite.Check, m estimate) Verdict {
-	switch lower, upper := limit(c, c.Min, math.Inf(-1)), limit(c, c.Max, math.Inf(1)); {
+	switch lower, upper := boundValue(c, c.Min, math.Inf(-1)), boundValue(c, c.Max, math.Inf(1)); {
 	case m.hi < lower || m.lo > upper:
 		return Fails
 	case m.lo >= lower && m.hi <= upper:

@@ -12,19 +12,19 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// nearSaturation is the utilisation, in thousandths, from which a resource counts as saturated.
-const nearSaturation = 800
+// saturationPermille is the minimum utilisation, in thousandths, at which a resource counts as saturated.
+const saturationPermille = 800
 
-// resources describes the values of result.Validity.Bottleneck.
-var resources = map[string]string{
+// resourceNames describes the values of result.Validity.Bottleneck.
+var resourceNames = map[string]string{
 	"core": "one core of a replica", "cpu": "a replica's CPU", "disk": "a replica's disk",
 	"uplink": "a replica's uplink", "downlink": "a replica's downlink", "bus": "a replica's Wi-Fi bus",
 	"site-uplink": "a site's shared uplink",
 	"channel":     "the shared channel",
 }
 
-// batchesUnderLoad reports whether a resource can be fully busy well below its capacity, because its batches (group
-// commits or Wi-Fi aggregates) grow with the load.
+// batchesUnderLoad reports whether a resource forms larger batches as the load grows (group commits or Wi-Fi
+// aggregates). Such a resource can be fully busy well below its capacity.
 func batchesUnderLoad(resource string) bool { return resource == "disk" || resource == "channel" }
 
 // Conclusions summarises a card in a few sentences: the leaders in peak rate, in latency and at the largest size, the
@@ -33,33 +33,33 @@ func (c Card) Conclusions() []string {
 	if !c.Compares() || slices.ContainsFunc(c.Scores, func(s Score) bool { return s.peak == nil }) {
 		return nil
 	}
-	peaks := c.ranked(func(s *Score) *measurement { return s.peak })
-	latencies := c.ranked(func(s *Score) *measurement { return s.latency })
+	peaks := c.rankBy(func(s *Score) *measurement { return s.peak })
+	latencies := c.rankBy(func(s *Score) *measurement { return s.latency })
 	slices.Reverse(latencies)
 	var out []string
-	if unsafe := slices.DeleteFunc(slices.Clone(peaks), func(e entry) bool { return e.score.safety != violated }); len(unsafe) > 0 {
-		out = append(out, "Safety was violated in runs of "+enumerate(names(unsafe))+".")
+	if unsafe := slices.DeleteFunc(slices.Clone(peaks), func(e rankedRow) bool { return e.score.safety != violatedText }); len(unsafe) > 0 {
+		out = append(out, "Safety was violated in runs of "+joinWithAnd(rowNames(unsafe))+".")
 	}
-	out = append(out, fmt.Sprintf("Peak %s (%s): %s", c.Rate(), sizesText(peaks), ranking(peaks, "ops/s"))+shapeCaveats(peaks))
+	out = append(out, fmt.Sprintf("Peak %s (%s): %s", c.Rate(), sizesText(peaks), rankingText(peaks, "ops/s"))+shapeCaveats(peaks))
 	out = append(out, outcomeSentence(peaks)...)
 	if len(latencies) > 1 {
 		loads := ""
 		if !c.SameLoads {
 			loads = ", at different loads or sizes"
 		}
-		out = append(out, "Lowest median latency"+loads+": "+ranking(latencies, "ms"))
+		out = append(out, "Lowest median latency"+loads+": "+rankingText(latencies, "ms"))
 	}
-	if sentence := c.atLargestSize(); sentence != "" {
+	if sentence := c.largestSizeSentence(); sentence != "" {
 		out = append(out, sentence)
 	}
 	subject := "At the peak"
-	if c.missesPeak() && peaks[0].at.hasDevices() {
+	if c.hasUnreachedPeak() && peaks[0].medianGroup.hasDevices() {
 		subject = "At the highest measured " + c.Rate()
 	}
 	if sentence := limitsSentence(subject, peaks); sentence != "" {
 		out = append(out, sentence)
 	}
-	if largest := c.ranked(func(s *Score) *measurement { return s.largest }); len(largest) > 0 {
+	if largest := c.rankBy(func(s *Score) *measurement { return s.peakAtMaxSize }); len(largest) > 0 {
 		if sentence := limitsSentence("At the largest size ("+sizesText(largest)+")", largest); sentence != "" {
 			out = append(out, sentence)
 		}
@@ -67,42 +67,43 @@ func (c Card) Conclusions() []string {
 	return append(out, c.faultSentences(func(s *Score) string { return s.Of })...)
 }
 
-// entry is one row's measurement in a ranking.
-type entry struct {
+// rankedRow is one row's measurement in a ranking.
+type rankedRow struct {
 	score *Score
 	*measurement
 }
 
-// ranked returns the rows that have a measurement, the highest first.
-func (c Card) ranked(of func(*Score) *measurement) []entry {
-	var list []entry
+// rankBy sorts the card's rows by the measurement that the callback selects, highest first. It omits rows without that
+// measurement.
+func (c Card) rankBy(of func(*Score) *measurement) []rankedRow {
+	var list []rankedRow
 	for i := range c.Scores {
 		if m := of(&c.Scores[i]); m != nil {
-			list = append(list, entry{&c.Scores[i], m})
+			list = append(list, rankedRow{&c.Scores[i], m})
 		}
 	}
-	slices.SortStableFunc(list, func(a, b entry) int { return cmp.Compare(b.median, a.median) })
+	slices.SortStableFunc(list, func(a, b rankedRow) int { return cmp.Compare(b.median, a.median) })
 	return list
 }
 
 // describe names a row with its value.
-func (e entry) describe(unit string) string {
+func (e rankedRow) describe(unit string) string {
 	value := Number(e.median) + " " + unit
 	if e.lowerBound {
 		value = "at least " + value
 	}
-	if e.at.MostlyBackup() {
-		value += ", " + e.at.backupText()
+	if e.medianGroup.MostlyBackup() {
+		value += ", " + e.medianGroup.backupText()
 	}
 	return e.score.Of + " (" + value + ")"
 }
 
-// ranking names the leaders and the runner-up of a list that has the best entry first.
-func ranking(list []entry, unit string) string {
+// rankingText names the leaders and the runner-up of a list that has the best entry first.
+func rankingText(list []rankedRow, unit string) string {
 	var leaders, open []string
 	next := ""
 	for i, e := range list {
-		if e.ties(list[0].measurement) {
+		if e.tiesWith(list[0].measurement) {
 			leaders = append(leaders, e.describe(unit))
 		} else {
 			next = cmp.Or(next, ", ahead of "+e.describe(unit))
@@ -113,68 +114,70 @@ func ranking(list []entry, unit string) string {
 	}
 	text := leaders[0] + " leads" + next + "."
 	if len(leaders) > 1 {
-		text = enumerate(leaders) + " tie within noise" + next + "."
+		text = joinWithAnd(leaders) + " tie within noise" + next + "."
 	}
 	switch {
 	case len(open) == 0:
-	case !slices.ContainsFunc(list, func(e entry) bool { return !e.lowerBound }):
+	case !slices.ContainsFunc(list, func(e rankedRow) bool { return !e.lowerBound }):
 		text += " The loads reached no peak, so the order may change."
 	default:
-		text += " The loads did not reach the peak of " + enumerate(open) + ", so the order may change."
+		text += " The loads did not reach the peak of " + joinWithAnd(open) + ", so the order may change."
 	}
 	return text
 }
 
 // sizesText names the most common number of replicas, followed by the rows that have a different number.
-func sizesText(list []entry) string {
-	parts := partition(list, func(e entry) string { return fmt.Sprint(e.at.Scenario.N) })
-	slices.SortStableFunc(parts, func(a, b []entry) int {
-		return cmp.Or(len(b)-len(a), b[0].at.Scenario.N-a[0].at.Scenario.N)
+func sizesText(list []rankedRow) string {
+	parts := partition(list, func(e rankedRow) string { return fmt.Sprint(e.medianGroup.Scenario.N) })
+	slices.SortStableFunc(parts, func(a, b []rankedRow) int {
+		return cmp.Or(len(b)-len(a), b[0].medianGroup.Scenario.N-a[0].medianGroup.Scenario.N)
 	})
-	text := countWithNoun(parts[0][0].at.Scenario.N, "replica")
+	text := countWithNoun(parts[0][0].medianGroup.Scenario.N, "replica")
 	for _, part := range parts[1:] {
-		text += fmt.Sprintf(", %d for %s", part[0].at.Scenario.N, enumerate(names(part)))
+		text += fmt.Sprintf(", %d for %s", part[0].medianGroup.Scenario.N, joinWithAnd(rowNames(part)))
 	}
 	return text
 }
 
-// ofLargestSize returns the entries that have the same n or the same f as the largest cluster.
-func ofLargestSize(all []entry) []entry {
-	most := slices.MaxFunc(all, func(a, b entry) int { return bySize(a.at, b.at) }).at.Scenario
-	return slices.DeleteFunc(slices.Clone(all), func(e entry) bool { return e.at.Scenario.N != most.N && e.at.Scenario.F != most.F })
+// filterLargestSize returns the entries that have the same n or the same f as the largest cluster.
+func filterLargestSize(all []rankedRow) []rankedRow {
+	most := slices.MaxFunc(all, func(a, b rankedRow) int { return bySize(a.medianGroup, b.medianGroup) }).medianGroup.Scenario
+	return slices.DeleteFunc(slices.Clone(all), func(e rankedRow) bool {
+		return e.medianGroup.Scenario.N != most.N && e.medianGroup.Scenario.F != most.F
+	})
 }
 
-// atLargestSize compares the rows whose largest cluster has the same n or the same f as the largest cluster overall. It
-// returns "" if fewer than two rows qualify.
-func (c Card) atLargestSize() string {
-	all := c.ranked(func(s *Score) *measurement { return s.largest })
+// largestSizeSentence compares the rows whose largest cluster has the same n or the same f as the largest cluster
+// overall. It returns "" if fewer than two rows qualify.
+func (c Card) largestSizeSentence() string {
+	all := c.rankBy(func(s *Score) *measurement { return s.peakAtMaxSize })
 	if len(all) == 0 {
 		return ""
 	}
-	list := ofLargestSize(all)
+	list := filterLargestSize(all)
 	if len(list) < 2 {
 		return ""
 	}
-	text := fmt.Sprintf("Peak %s at the largest size (%s): %s", c.Rate(), sizesText(list), ranking(list, "ops/s"))
-	if absent := c.absentFrom(list, func(s *Score) string { return s.Of }); absent != "" {
+	text := fmt.Sprintf("Peak %s at the largest size (%s): %s", c.Rate(), sizesText(list), rankingText(list, "ops/s"))
+	if absent := c.namesAbsentFrom(list, func(s *Score) string { return s.Of }); absent != "" {
 		text += " That size has no usable run of " + absent + "."
 	}
 	return text
 }
 
-// absentFrom names the rows that a ranking lacks.
-func (c Card) absentFrom(list []entry, name func(*Score) string) string {
+// namesAbsentFrom lists, as text, the card's rows that are missing from a ranking.
+func (c Card) namesAbsentFrom(list []rankedRow, name func(*Score) string) string {
 	var absent []string
 	for i := range c.Scores {
-		if s := &c.Scores[i]; !slices.Contains(names(list), s.Of) {
+		if s := &c.Scores[i]; !slices.Contains(rowNames(list), s.Of) {
 			absent = append(absent, name(s))
 		}
 	}
-	return enumerate(absent)
+	return joinWithAnd(absent)
 }
 
 // limitsSentence describes the limiting factor of each row at its peak.
-func limitsSentence(subject string, peaks []entry) string {
+func limitsSentence(subject string, peaks []rankedRow) string {
 	type limited struct{ cause, row string }
 	var list []limited
 	for _, e := range peaks {
@@ -188,7 +191,7 @@ func limitsSentence(subject string, peaks []entry) string {
 		for _, l := range same {
 			rows = append(rows, l.row)
 		}
-		parts = append(parts, same[0].cause+" for "+enumerate(rows))
+		parts = append(parts, same[0].cause+" for "+joinWithAnd(rows))
 	}
 	if len(parts) == 0 {
 		return ""
@@ -199,7 +202,7 @@ func limitsSentence(subject string, peaks []entry) string {
 // limitingFactor describes the factor that limits a peak, and the evidence for it. Only a rerun proves a bottleneck;
 // utilisation merely shows which resource is busiest. cause is "" if neither is known.
 func (m *measurement) limitingFactor() (cause, detail string) {
-	runs := slices.SortedStableFunc(slices.Values(m.at.Records), func(a, b *store.Record) int {
+	runs := slices.SortedStableFunc(slices.Values(m.medianGroup.Records), func(a, b *store.Record) int {
 		return a.Result.Validity.BottleneckPermille - b.Result.Validity.BottleneckPermille
 	})
 	r := runs[len(runs)/2].Result
@@ -213,15 +216,15 @@ func (m *measurement) limitingFactor() (cause, detail string) {
 	case r.Bottleneck != nil && r.Bottleneck.Resource != "" && len(r.Bottleneck.Reruns) > 0:
 		detail = fmt.Sprintf(" (%.2f times the goodput when doubled)", r.Bottleneck.Reruns[0].GoodputRatio.Float())
 		return "the bottleneck is the " + strings.Replace(r.Bottleneck.Resource, "cpu", "CPU", 1), detail
-	case v.BottleneckPermille >= nearSaturation && m.at.othersPermille() > busyPermille:
+	case v.BottleneckPermille >= saturationPermille && m.medianGroup.otherCPUPermille() > maxOtherCPUPermille:
 		return "other processes kept the machine busy", ""
-	case v.BottleneckPermille >= nearSaturation && (!batchesUnderLoad(v.Bottleneck) || !m.lowerBound):
-		cause = cmp.Or(resources[v.Bottleneck], "a replica")
+	case v.BottleneckPermille >= saturationPermille && (!batchesUnderLoad(v.Bottleneck) || !m.lowerBound):
+		cause = cmp.Or(resourceNames[v.Bottleneck], "a replica")
 		if r.Mode != scenario.Sim {
 			cause = "the CPU of this machine"
 		}
 		return cause + " is busiest", fmt.Sprintf(" (%d %% busy)", min(v.BottleneckPermille/10, 100))
-	case m.at.GeneratorLimited():
+	case m.medianGroup.GeneratorLimited():
 		return "the load generator left clients idle", detail
 	case m.lowerBound:
 		return "the peak may lie beyond the offered load", detail
@@ -231,7 +234,7 @@ func (m *measurement) limitingFactor() (cause, detail string) {
 	return "", ""
 }
 
-func names(list []entry) []string {
+func rowNames(list []rankedRow) []string {
 	out := make([]string, len(list))
 	for i, e := range list {
 		out[i] = e.score.Of
@@ -247,8 +250,8 @@ func countWithNoun(n int, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// enumerate joins words as in "a, b and c".
-func enumerate(words []string) string {
+// joinWithAnd joins words as in "a, b and c".
+func joinWithAnd(words []string) string {
 	if len(words) < 2 {
 		return strings.Join(words, "")
 	}

@@ -30,8 +30,8 @@ var (
 	}
 )
 
-// accessKey and radiosKey are conditions derived from the site's shape (result.Shape), so that each shape is ranked
-// separately.
+// accessKey and radiosKey are derived conditions, which describe how devices reach the replicas (result.Shape). Results
+// that differ in these conditions are ranked separately.
 const accessKey, radiosKey = "access", "radios"
 
 // isUnderPath reports whether key equals one of paths or is nested below it.
@@ -50,9 +50,9 @@ type setup struct {
 	conditions map[string]string
 }
 
-// setups splits the scenario of each group. It drops values that were tuned or derived from the topology, because they
-// follow from other keys. If by is not empty, the values of that axis define the rows, and the system keys become
-// conditions.
+// setups splits the scenario of each group into the system under test and the conditions. It drops values that were
+// tuned or derived from the topology, because they follow from other keys. If the parameter by names an axis, the
+// values of that axis define the rows, and the system keys become conditions.
 func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 	derived := map[string]bool{}
 	for _, g := range groups {
@@ -123,7 +123,8 @@ func partition[T any](list []T, key func(T) string) [][]T {
 	return parts
 }
 
-// systemName names the system of s by its protocol and by the coordinates that change the system within its run.
+// systemName returns the name of the scorecard row for s. The name consists of the protocol, and of the variant and
+// axis values that configure the system under test.
 func systemName(s setup, all []setup) string {
 	var axes []scenario.Axis
 	for _, a := range s.Axes {
@@ -192,7 +193,7 @@ func conditionTitles(sets []map[string]string) []string {
 			}
 		}
 		for _, key := range slices.Sorted(maps.Keys(differ)) {
-			// The content of a file is worth naming only if the name of the file is the same.
+			// Mention a file's content hash only if the file names do not already distinguish the sets.
 			if name, content := strings.CutSuffix(key, " (content)"); !content || !differ[name] {
 				titles[i] += ", " + strings.TrimPrefix(key, "workload.") + " " + c[key]
 			}

@@ -23,7 +23,14 @@
 //   - An open-loop run is saturated when the backlog grows in both halves, and its growth exceeds three limits: 1 % of
 //     the offered requests, ten requests, and three standard deviations of a Poisson count. It is also saturated when
 //     more than 1 % of the requests failed or timed out.
-//   - In the simulator, the generator sends late only when all clients are waiting for answers. Such a run counts as
-//     saturated rather than invalid only if a lane, all cores, the disk or the link of a replica was busy for 90 % of
-//     the window. Otherwise the run had too few clients, and measured their limit instead of the system's.
+//
+// In the simulator, the generator sends late only when all clients are waiting for answers. A run that sent too late
+// or dropped too many arrivals is normally invalid: it had too few clients, and measured their limit instead of the
+// system's. A simulated run is exempt from these two gates in three cases:
+//   - The run is saturated or has a load spike, and some resource was busy for at least 90 % of the window. The
+//     resources are a replica's lanes, cores, disk and link, and shared channels.
+//   - The run is saturated or has a load spike, and requests queue inside the system: the mean time from sending a
+//     request to its answer is at least four times the minimum.
+//   - Devices send through portals, and the offered load keeps them busy for less than 90 % of the window. A real
+//     device also waits for its previous transaction, and the latency includes that wait.
 package stats

@@ -21,8 +21,8 @@ type crashEffect struct {
 	outageMS, timeouts float64
 }
 
-// degradation holds the worst medians under attacks and other faults, relative to the same runs without them. Missing
-// ratios are NaN.
+// degradation holds the worst effects of attacks and other faults. Each number is the ratio of a median with faults to
+// the same median without faults, or NaN if it is missing.
 type degradation struct {
 	groups                     []*Group
 	goodput, outcomes, latency float64
@@ -57,8 +57,8 @@ func (s *Score) measureFaults(row []*Group) {
 	for _, g := range filter(row, func(g *Group) bool { return !g.faultFree() }) {
 		if g.crashesInWindow() {
 			s.crash, crash.groups = crash, append(crash.groups, g)
-			crash.outageMS = higher(crash.outageMS, medianOf("longest_outage", g))
-			crash.timeouts = higher(crash.timeouts, medianOf("timed_out", g))
+			crash.outageMS = maxIgnoringNaN(crash.outageMS, medianOf("longest_outage", g))
+			crash.timeouts = maxIgnoringNaN(crash.timeouts, medianOf("timed_out", g))
 			continue
 		}
 		base := healthy[g.baselineKey()]
@@ -67,35 +67,38 @@ func (s *Score) measureFaults(row []*Group) {
 		}
 		ratio := func(metric string) float64 { return quotient(medianOf(metric, g), medianOf(metric, base)) }
 		s.degradation, d.groups = d, append(d.groups, g)
-		d.goodput, d.outcomes = lower(d.goodput, ratio("goodput")), lower(d.outcomes, ratio("outcome"))
-		d.latency = higher(d.latency, ratio("latency_mean"))
+		d.goodput, d.outcomes = minIgnoringNaN(d.goodput, ratio("goodput")), minIgnoringNaN(d.outcomes, ratio("outcome"))
+		d.latency = maxIgnoringNaN(d.latency, ratio("latency_mean"))
 		if len(g.Scenario.Faults) == 0 {
 			s.Attacks++
 			if !g.anyRun(func(r *store.Record) bool { return r.State() != result.OK }) {
 				s.Survived++
 			}
-			s.Kept = lower(s.Kept, lower(ratio("goodput"), ratio("outcome")))
+			s.Kept = minIgnoringNaN(s.Kept, minIgnoringNaN(ratio("goodput"), ratio("outcome")))
 		}
 	}
 }
 
-// higher returns the maximum of a and b, ignoring NaN.
-func higher(a, b float64) float64 { return -lower(-a, -b) }
+// maxIgnoringNaN returns the maximum of a and b, ignoring NaN.
+func maxIgnoringNaN(a, b float64) float64 { return -minIgnoringNaN(-a, -b) }
 
 // hasFaultRuns reports whether a row has runs with faults or attacks on its own card.
 func (s *Score) hasFaultRuns() bool {
-	return s.faultsFrom == "" && (s.crash != nil || s.degradation != nil)
+	return s.faultRunsLoad == "" && (s.crash != nil || s.degradation != nil)
 }
 
-// shareFaultRuns fills in the fault results of rows that have none. It copies them from the same system on a card that
-// differs only in workload and site shape, preferring the same application and shape. The cards differ because peaks
-// need a closed loop, whereas faults are compared at a fixed rate and with a portal that survives them.
+// shareFaultRuns fills in the fault results of rows that have none. It copies the results of the same system from a
+// card that differs only in the workload and in how devices reach the replicas. It prefers a card with the same
+// application and the same access.
+//
+// Fault runs are on other cards because they use a fixed rate and a portal that survives the fault, whereas peaks need
+// a closed loop.
 func shareFaultRuns(cards []Card) {
-	shareAcross(cards, "workload")
-	shareAcross(cards, "workload", accessKey, radiosKey, "gateways")
+	shareFaultRunsAcross(cards, "workload")
+	shareFaultRunsAcross(cards, "workload", accessKey, radiosKey, "gateways")
 }
 
-func shareAcross(cards []Card, paths ...string) {
+func shareFaultRunsAcross(cards []Card, paths ...string) {
 	for _, sameApp := range []bool{true, false} {
 		for _, to := range cards {
 			for _, from := range cards {
@@ -115,14 +118,14 @@ func (c Card) adoptFaultRuns(from Card) {
 				continue
 			}
 			s.crash, s.degradation, s.Attacks, s.Survived, s.Kept = o.crash, o.degradation, o.Attacks, o.Survived, o.Kept
-			s.faultsFrom = from.app() + ", " + from.conditions["workload.kind"] + " loop"
+			s.faultRunsLoad = from.app() + ", " + from.conditions["workload.kind"] + " loop"
 			for _, key := range []string{radiosKey, accessKey} {
 				if from.conditions[key] != c.conditions[key] {
-					s.faultsFrom += ", " + from.conditions[key]
+					s.faultRunsLoad += ", " + from.conditions[key]
 				}
 			}
-			if o.safety == violated {
-				s.safety = violated
+			if o.safety == violatedText {
+				s.safety = violatedText
 			}
 		}
 	}
@@ -142,39 +145,40 @@ func (c Card) differsOnlyIn(other Card, paths ...string) bool {
 func (s *Score) securityText() string {
 	parts := []string{s.faultModel, "", s.safety, "no attack run"}
 	if s.peak != nil {
-		parts[1] = fmt.Sprintf("f = %d", s.peak.at.Scenario.F)
+		parts[1] = fmt.Sprintf("f = %d", s.peak.medianGroup.Scenario.F)
 	}
 	if s.Attacks > 0 {
 		parts[3] = fmt.Sprintf("%d of %d attacks survived, at least %s kept", s.Survived, s.Attacks, ratioText(s.Kept))
 	}
 	text := strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), ", ")
 	if d := s.degradation; d != nil {
-		text += "; " + disturbanceName(d.groups) + ": goodput " + percent(d.goodput)
+		text += "; " + disturbanceName(d.groups) + ": goodput " + formatPercent(d.goodput)
 		if !math.IsNaN(d.outcomes) {
-			text += ", outcomes " + percent(d.outcomes)
+			text += ", outcomes " + formatPercent(d.outcomes)
 		}
 		text += ", latency " + factorText(d.latency)
 	}
 	if c := s.crash; c != nil {
-		text += "; crash: outage " + c.outage() + ", " + countWithNoun(int(math.Ceil(c.timeouts)), "timeout")
+		text += "; crash: outage " + c.outageText() + ", " + countWithNoun(int(math.Ceil(c.timeouts)), "timeout")
 	}
-	if s.faultsFrom != "" {
-		text += " (" + s.faultsFrom + ")"
+	if s.faultRunsLoad != "" {
+		text += " (" + s.faultRunsLoad + ")"
 	}
 	return text
 }
 
 func factorText(ratio float64) string { return display.Decimals(ratio, 1) + "×" }
 
-func (c *crashEffect) outage() string {
+func (c *crashEffect) outageText() string {
 	if math.IsNaN(c.outageMS) {
 		return "not measured"
 	}
 	return display.Decimals(c.outageMS/1000, 2) + " s"
 }
 
-// disturbanceName names the faults and attacks of the groups. If they are of several kinds, it gives their number.
-// Otherwise it uses the name of the variant or run, unless that names the protocol, and falls back to the kind.
+// disturbanceName returns a short name for the faults and attacks of the groups. If there are several kinds, the name
+// gives their number. Otherwise it is the name of the suite's variant or run or, if those only name the protocol, the
+// kind of fault.
 func disturbanceName(groups []*Group) string {
 	kinds := func(g *Group) string {
 		var list []string
@@ -184,7 +188,7 @@ func disturbanceName(groups []*Group) string {
 		for _, a := range g.Scenario.Adversaries {
 			list = append(list, "attack "+a.Attack)
 		}
-		return enumerate(slices.Compact(list))
+		return joinWithAnd(slices.Compact(list))
 	}
 	runs, n := partition(groups, func(g *Group) string { return g.Run }), len(partition(groups, kinds))
 	variant := func(g *Group) string { return g.Value("variant") }
@@ -214,12 +218,12 @@ func (c Card) faultSentences(name func(*Score) string) []string {
 		}
 		if x := s.crash; x != nil {
 			crashed = append(crashed, x.groups...)
-			crashes = append(crashes, fmt.Sprintf("%s %s / %.0f", name(s), x.outage(), math.Ceil(x.timeouts)))
+			crashes = append(crashes, fmt.Sprintf("%s %s / %.0f", name(s), x.outageText(), math.Ceil(x.timeouts)))
 		}
 		if d := s.degradation; d != nil {
-			kept := percent(d.goodput)
+			kept := formatPercent(d.goodput)
 			if outcomes {
-				kept += " / " + percent(d.outcomes)
+				kept += " / " + formatPercent(d.outcomes)
 			}
 			degraded = append(degraded, d.groups...)
 			degradations = append(degradations, name(s)+" "+kept+" / "+factorText(d.latency))

@@ -9,10 +9,10 @@ import (
 )
 
 var federationMetrics = []Metric{
-	{"served_share", "Share of requests accepted in time", "", false, fixed(func(r *result.Result) result.Fixed {
+	{"served_share", "Share of requests accepted in time", "", false, fixedMetric(func(r *result.Result) result.Fixed {
 		return result.FixedRatio(max(r.LatencyMS.Count-r.LatencyMS.Censored-r.Rejected, 0), r.LatencyMS.Count)
 	})},
-	{"uplink_bytes_per_req", "Bytes on the uplinks", "B/op", true, optionalFixed(func(r *result.Result) *result.Fixed {
+	{"uplink_bytes_per_req", "Bytes on the uplinks", "B/op", true, optionalMetric(func(r *result.Result) *result.Fixed {
 		if r.Federation == nil {
 			return nil
 		}
@@ -20,33 +20,33 @@ var federationMetrics = []Metric{
 	})},
 	{
 		"uplink_bytes_per_payment", "Uplink bytes per remote payment", "B/op", true,
-		ofPayments(func(p *result.Payments) float64 { return p.UplinkBytes.Float() }),
+		paymentMetric(func(p *result.Payments) float64 { return p.UplinkBytes.Float() }),
 	},
 	{
 		"settlement_p50", "Median settlement time", "ms", true,
-		ofPayments(func(p *result.Payments) float64 { return p.SettlementMS.P50.Float() }),
+		paymentMetric(func(p *result.Payments) float64 { return p.SettlementMS.P50.Float() }),
 	},
 	{
 		"settlement_p99", "99th percentile settlement time", "ms", true,
-		ofPayments(func(p *result.Payments) float64 { return p.SettlementMS.P99.Float() }),
+		paymentMetric(func(p *result.Payments) float64 { return p.SettlementMS.P99.Float() }),
 	},
 	{
 		"payments_credited", "Remote payments credited", "1/s", false,
-		ofPayments(func(p *result.Payments) float64 { return p.CreditedPerS.Float() }),
+		paymentMetric(func(p *result.Payments) float64 { return p.CreditedPerS.Float() }),
 	},
 	{
 		"payments_pending", "Remote payments that never ended", "", true,
-		ofPayments(func(p *result.Payments) float64 { return float64(p.Pending) }),
+		paymentMetric(func(p *result.Payments) float64 { return float64(p.Pending) }),
 	},
 	{
 		"payments_backlog", "Most remote payments in transit", "", true,
-		ofPayments(func(p *result.Payments) float64 { return float64(p.MaxPending) }),
+		paymentMetric(func(p *result.Payments) float64 { return float64(p.MaxPending) }),
 	},
 	{
 		"hub_busy", "Utilization of the hub", "", true,
-		ofPayments(func(p *result.Payments) float64 { return p.HubBusy.Float() }),
+		paymentMetric(func(p *result.Payments) float64 { return p.HubBusy.Float() }),
 	},
-	{"backlog_recovery", "Recovery time after the outage", "ms", true, ofPayments(func(p *result.Payments) float64 {
+	{"backlog_recovery", "Recovery time after the outage", "ms", true, paymentMetric(func(p *result.Payments) float64 {
 		if p.RecoveryS == nil {
 			return math.NaN()
 		}
@@ -54,7 +54,7 @@ var federationMetrics = []Metric{
 	})},
 }
 
-func ofPayments(f func(*result.Payments) float64) func(*result.Result) (float64, bool) {
+func paymentMetric(f func(*result.Payments) float64) func(*result.Result) (float64, bool) {
 	return func(r *result.Result) (float64, bool) {
 		if r.Federation == nil || r.Federation.Payments == nil {
 			return 0, false
@@ -63,8 +63,8 @@ func ofPayments(f func(*result.Payments) float64) func(*result.Result) (float64,
 	}
 }
 
-// validators returns the number of replicas, summed over all ledgers in a federation.
-func validators(r *result.Result) int64 {
+// validatorCount returns the number of replicas, summed over all ledgers in a federation.
+func validatorCount(r *result.Result) int64 {
 	if r.Federation != nil {
 		return int64(r.Federation.Validators)
 	}

@@ -11,19 +11,19 @@ import (
 // hasDevices reports whether the clients of a group have radios, or enter through portals or gateways.
 func (g *Group) hasDevices() bool { return g.RadioUse() != "" || g.Scenario.Gateways != nil }
 
-// missesPeak reports whether the loads did not reach the peak of some row.
-func (c Card) missesPeak() bool {
+// hasUnreachedPeak reports whether the loads of some row were too light to reach its peak.
+func (c Card) hasUnreachedPeak() bool {
 	return slices.ContainsFunc(c.Scores, func(s Score) bool { return s.LowerBound })
 }
 
-// atMaxCommonDevices returns copies of the cards in which each peak is replaced by the value at the highest device
-// count that all rows ran with. It returns the cards unchanged unless all rows are closed loops of devices with a
-// common load and no search.
+// atMaxCommonDevices returns copies of the cards that compare all rows at one load instead of at their peaks. That load
+// is the highest number of devices that every row ran with. The cards are returned unchanged if the rows have no load
+// in common, if a search chose a load, or if a run is not a closed loop of devices.
 func atMaxCommonDevices(cards ...Card) []Card {
 	var rows [][]*Group
 	for _, c := range cards {
 		for _, s := range c.Scores {
-			rows = append(rows, sameSize(filter(Usable(*s.groups), (*Group).faultFree), s.peak.at))
+			rows = append(rows, filterSameSize(filter(Usable(*s.groups), (*Group).faultFree), s.peak.medianGroup))
 		}
 	}
 	common, ok := keepCommonKeys(rows, (*Group).load)
@@ -38,22 +38,23 @@ func atMaxCommonDevices(cards ...Card) []Card {
 		c := &cards[i]
 		c.fixedLoad, c.Scores = heaviest.loadText(), slices.Clone(c.Scores)
 		for j := range c.Scores {
-			c.Scores[j].fixLoad(heaviest.load())
+			c.Scores[j].useValueAtLoad(heaviest.load())
 		}
 	}
 	return cards
 }
 
-// fixLoad replaces the peak of a row with its value at load, which the row must include. The largest cluster may have
-// run with other loads, so its heaviest load is used and marked as a lower bound; atCommonLoad later names that load.
-func (s *Score) fixLoad(load int64) {
+// useValueAtLoad replaces the row's peak with its value at the given load, which the row must have run. The largest
+// cluster may have run with other loads, so its value comes from its own heaviest load and is marked as a lower bound.
+// atCommonLoad later names that load.
+func (s *Score) useValueAtLoad(load int64) {
 	groups := filter(Usable(*s.groups), (*Group).faultFree)
-	s.peak = peakOf(filter(sameSize(groups, s.peak.at), func(g *Group) bool { return g.load() == load }))
-	s.peak.lowerBound = s.peak.at.GeneratorLimited()
-	s.LowerBound, s.MostlyBackup = s.peak.lowerBound, s.peak.at.MostlyBackup()
-	if most := slices.MaxFunc(groups, bySize); most.Scenario.N > s.Replicas && s.largestSearched == nil {
-		s.largest = peakOf([]*Group{slices.MaxFunc(sameSize(groups, most), byLoad)})
-		s.largest.lowerBound = true
+	s.peak = peakOf(filter(filterSameSize(groups, s.peak.medianGroup), func(g *Group) bool { return g.load() == load }))
+	s.peak.lowerBound = s.peak.medianGroup.GeneratorLimited()
+	s.LowerBound, s.MostlyBackup = s.peak.lowerBound, s.peak.medianGroup.MostlyBackup()
+	if most := slices.MaxFunc(groups, bySize); most.Scenario.N > s.Replicas && s.peakAtMaxSearchedSize == nil {
+		s.peakAtMaxSize = peakOf([]*Group{slices.MaxFunc(filterSameSize(groups, most), byLoad)})
+		s.peakAtMaxSize.lowerBound = true
 	}
 }
 

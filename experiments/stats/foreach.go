@@ -50,8 +50,8 @@ func Cases(s *suite.Suite, c suite.Check, groups []*Group) []Case {
 // maxNamedCases bounds the configurations that the sentence of a verdict lists.
 const maxNamedCases = 40
 
-// evaluateEach gives the verdict on a claim with for_each: it fails if it fails for one configuration, and holds if it
-// holds for all.
+// evaluateEach returns the verdict on a claim with the key "for_each". The claim fails if any configuration fails, and
+// holds if all configurations pass.
 func evaluateEach(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 	v := ClaimVerdict{Claim: c, Verdict: Open}
 	cases := Cases(s, c.Check, groups)

@@ -11,15 +11,15 @@ import (
 )
 
 // Alpha serves up to 4,000 requests per second and beta 7,000, so both serve all of these loads.
-const eachSuite = `
+const forEachSuite = `
 suite: s
 base: {workload: {kind: open, rate: 1k/s}, window: {warmup: 100ms, measure: 1s}}
 matrix: {protocol: [alpha, beta], workload.rate: [100/s, 200/s, 400/s]}
 exclude: [{protocol: beta, workload.rate: 400/s}]
 `
 
-func eachClaim(check string) (*suite.Suite, error) {
-	s, err := suite.Parse("s.yaml", []byte(eachSuite+"claims: [{id: c, text: t, check: {"+check+"}}]"), "")
+func suiteWithClaim(check string) (*suite.Suite, error) {
+	s, err := suite.Parse("s.yaml", []byte(forEachSuite+"claims: [{id: c, text: t, check: {"+check+"}}]"), "")
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +27,7 @@ func eachClaim(check string) (*suite.Suite, error) {
 }
 
 func TestClaimForEachConfiguration(t *testing.T) {
-	_, g := groups(t, eachSuite)
+	_, g := suiteAndGroups(t, forEachSuite)
 	const ofPeak = "ratio: throughput, of: {workload.rate: 200/s}, over: peak_tput, for_each: [protocol], min: 0.9"
 	for _, c := range []struct {
 		check   string
@@ -42,7 +42,7 @@ func TestClaimForEachConfiguration(t *testing.T) {
 		{"ratio: throughput, to: {workload.rate: 400/s}, for_each: [protocol], max: 2", Open, "undecided for beta rate=100/s: no usable cells"},
 		{"value: throughput, where: {f: 9}, for_each: [protocol], min: 1", Open, "no usable cells match f = 9"},
 	} {
-		s, err := eachClaim(c.check)
+		s, err := suiteWithClaim(c.check)
 		require.NoError(t, err, c.check)
 		got, _, err := Evaluate(s, g)
 		require.NoError(t, err, c.check)
@@ -65,7 +65,7 @@ func TestClaimForEachRejectsTypos(t *testing.T) {
 		each + "where: {run: dead}":                              `no cell has run "dead"`,
 		each + "where: {protocol: []}":                           "an empty list",
 	} {
-		_, err := eachClaim(check)
+		_, err := suiteWithClaim(check)
 		require.ErrorContains(t, err, want, check)
 	}
 }

@@ -40,7 +40,7 @@ func Groups(records []*store.Record) ([]*Group, error) {
 	seen := map[string]*Group{}   // keyed by the manifest's text, to avoid parsing it again
 	copies := map[[2]string]int{} // by run and cell
 	for _, r := range sorted {
-		if r.Result == nil || r.State() == result.Invalid || unusable(r) && r.State() != result.Violated {
+		if r.Result == nil || r.State() == result.Invalid || isUnusable(r) && r.State() != result.Violated {
 			continue
 		}
 		text, err := withoutSeed(r.Manifest)
@@ -142,8 +142,8 @@ func Select(groups []*Group, m suite.Match) []*Group {
 	return out
 }
 
-// Value returns the coordinate of the group on an axis, or a plain field of its
-// scenario; for auto rates it is the rate.
+// Value returns the group's value on a suite axis, or a plain field of its scenario. If a search chose the rate, Value
+// returns the chosen rate.
 func (g *Group) Value(path string) string {
 	for _, a := range g.Axes {
 		if a.Path == path {
@@ -166,7 +166,7 @@ func (g *Group) Value(path string) string {
 	return suite.Field(path, g.Scenario)
 }
 
-// Label lists the coordinates.
+// Label returns the group's values on the suite's axes as text.
 func (g *Group) Label() string {
 	c := suite.Cell{Run: g.Run, Axes: g.Axes, Scenario: g.Scenario}
 	return c.Label()
@@ -176,7 +176,7 @@ func (g *Group) Label() string {
 func (g *Group) Values(m Metric) []float64 {
 	var out []float64
 	for _, r := range g.Records {
-		if v, ok := m.ofRecord(r); ok {
+		if v, ok := m.valueIfUsable(r); ok {
 			out = append(out, v)
 		}
 	}
@@ -187,7 +187,7 @@ func (g *Group) Values(m Metric) []float64 {
 func (g *Group) BySeed(m Metric) map[int64]float64 {
 	out := map[int64]float64{}
 	for _, r := range g.Records {
-		if v, ok := m.ofRecord(r); ok {
+		if v, ok := m.valueIfUsable(r); ok {
 			out[r.Manifest.Seed] = v
 		}
 	}

@@ -10,14 +10,16 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// knownSlack is the share of a recorded value by which a result may be worse and still count as known. Any change to a
-// protocol reorders the events of a simulation, which moves most results slightly.
-const knownSlack = 0.05
+// knownFailureTolerance is the relative amount by which a result may be worse than a known failure and still count as
+// that failure. The tolerance is needed because any change to a protocol reorders the events of a simulation, which
+// moves most results slightly.
+const knownFailureTolerance = 0.05
 
-// worseThanKnown reports whether a value misses a target by more than the known value does, or on the other side.
+// worseThanKnown reports whether value is further from the target than the known failure, beyond the tolerance. It also
+// returns true if the two are on opposite sides of the target.
 func worseThanKnown(value, known, target float64) bool {
 	return (value > target) != (known > target) ||
-		math.Abs(value-target) > math.Abs(known-target)+knownSlack*math.Abs(known)
+		math.Abs(value-target) > math.Abs(known-target)+knownFailureTolerance*math.Abs(known)
 }
 
 // checkKnownValues rejects known failures whose value has the wrong unit or meets the claim. at is the claim's path.
@@ -34,8 +36,8 @@ func checkKnownValues(s *suite.Suite, at string, c suite.Claim) error {
 	return nil
 }
 
-// applyKnown revises the verdict on a case by the first known failure that selects it, and returns a remark for the
-// claim's sentence. The case of a claim without for_each has no group.
+// applyKnown revises the verdict on case x if the suite lists the case as a known failure. The first matching entry
+// applies. It also returns a remark for the claim's sentence. x.Group is nil for a claim without "for_each".
 func applyKnown(c suite.Claim, x Case) (Verdict, string) {
 	i := slices.IndexFunc(c.Known, func(k suite.KnownFailure) bool {
 		return x.Group == nil || k.Where.Matches(x.Group.Run, x.Group.Axes, x.Group.Scenario)
@@ -44,11 +46,12 @@ func applyKnown(c suite.Claim, x Case) (Verdict, string) {
 		return x.Verdict, ""
 	}
 	k := c.Known[i]
-	missed := min(max(x.Value, limit(c.Check, c.Check.Min, math.Inf(-1))), limit(c.Check, c.Check.Max, math.Inf(1)))
+	missed := min(max(x.Value, boundValue(c.Check, c.Check.Min, math.Inf(-1))),
+		boundValue(c.Check, c.Check.Max, math.Inf(1)))
 	switch {
 	case x.Verdict == Holds:
 		return Fails, fmt.Sprintf(" (the known failure of %s is gone; remove it from the suite)", k.Value)
-	case worseThanKnown(x.Value, limit(c.Check, &k.Value, 0), missed):
+	case worseThanKnown(x.Value, boundValue(c.Check, &k.Value, 0), missed):
 		return Fails, fmt.Sprintf(" (worse than the known %s)", k.Value)
 	}
 	return FailsAsKnown, fmt.Sprintf(" (known as %s: %s)", k.Value, k.Reason)

@@ -10,15 +10,15 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// Checks of eachSuite. The slow cells serve about 100 requests per second.
+// Checks of forEachSuite. The slow cells serve about 100 requests per second.
 const (
 	eachAtLeast = "{value: throughput, for_each: [protocol], min: 150/s}"
 	oneAtMost   = "{value: throughput, where: {workload.rate: 400/s}, max: 200/s}"
 	slowCells   = "where: {workload.rate: 100/s}, "
 )
 
-func knownClaim(check, known string) (*suite.Suite, error) {
-	text := eachSuite + "claims: [{id: c, text: t, check: " + check + ", known: [{" + known + "}]}]"
+func suiteWithKnownFailure(check, known string) (*suite.Suite, error) {
+	text := forEachSuite + "claims: [{id: c, text: t, check: " + check + ", known: [{" + known + "}]}]"
 	s, err := suite.Parse("s.yaml", []byte(text), "")
 	if err != nil {
 		return nil, err
@@ -27,7 +27,7 @@ func knownClaim(check, known string) (*suite.Suite, error) {
 }
 
 func TestClaimFailsOnlyIfNewWorseOrGone(t *testing.T) {
-	_, g := groups(t, eachSuite)
+	_, g := suiteAndGroups(t, forEachSuite)
 	for _, c := range []struct {
 		check, known string
 		verdict      Verdict
@@ -42,7 +42,7 @@ func TestClaimFailsOnlyIfNewWorseOrGone(t *testing.T) {
 		{oneAtMost, "value: 300", Fails, "worse"},
 		{"{value: throughput, where: {f: 9}, min: 2}", "value: 1", Open, "no usable cells"},
 	} {
-		s, err := knownClaim(c.check, c.known+", reason: too slow")
+		s, err := suiteWithKnownFailure(c.check, c.known+", reason: too slow")
 		require.NoError(t, err, c.known)
 		got, _, err := Evaluate(s, g)
 		require.NoError(t, err)
@@ -61,13 +61,13 @@ func TestBadKnownFailuresAreRejected(t *testing.T) {
 		"where: {protocol: alfa}, value: 100, reason: r": `no cell has protocol "alfa"`,
 		"where: {protocl: alpha}, value: 100, reason: r": "neither an axis nor a field",
 	} {
-		_, err := knownClaim(eachAtLeast, known)
+		_, err := suiteWithKnownFailure(eachAtLeast, known)
 		require.ErrorContains(t, err, want, known)
 	}
 }
 
 func TestOverridesDropKnownFailuresOfOtherConditions(t *testing.T) {
-	s, err := knownClaim(eachAtLeast, "where: {protocol: alpha}, value: 100, reason: r")
+	s, err := suiteWithKnownFailure(eachAtLeast, "where: {protocol: alpha}, value: 100, reason: r")
 	require.NoError(t, err)
 	for assignment, kept := range map[string]int{"protocol=alpha": 1, "protocol=beta": 0, "seed=2": 0, "topology=metro": 0} {
 		changed, err := s.With([]string{assignment})
@@ -82,8 +82,8 @@ func TestNoveltyOfADifference(t *testing.T) {
 		b.Judge(100_000, "")
 		require.Equal(t, want, b.Novelty(), here)
 	}
-	_, g := groups(t, eachSuite)
-	s, err := suite.Parse("s.yaml", []byte(eachSuite+`published:
+	_, g := suiteAndGroups(t, forEachSuite)
+	s, err := suite.Parse("s.yaml", []byte(forEachSuite+`published:
   - {text: t, metric: throughput, where: {protocol: alpha}, by: workload.rate, tolerance: 30%, reason: r,
      values: {100/s: {value: 1k/s, known: 70/s}, 200/s: 1k/s, 400/s: 400/s}}`), "")
 	require.NoError(t, err)

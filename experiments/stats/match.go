@@ -24,7 +24,7 @@ type Difference struct {
 // Matching pairs the configurations of two sets of results.
 type Matching struct {
 	Pairs []Pair
-	// Apart are the keys that were ignored, because the sides differ in them.
+	// Apart lists the keys that the pairing ignored, because their values differ between the two sets.
 	Apart        []Difference
 	OnlyA, OnlyB []*Group
 }
@@ -37,7 +37,7 @@ func Match(a, b []*Group) Matching {
 	for _, g := range append(slices.Clone(a), b...) {
 		flat[g] = scenarioKeys(g)
 	}
-	differ := Differences(values(a, flat), values(b, flat))
+	differ := Differences(keysOfGroups(a, flat), keysOfGroups(b, flat))
 	var fixed, varying []string
 	apart := map[string]Difference{}
 	for _, d := range differ {
@@ -99,7 +99,8 @@ func Match(a, b []*Group) Matching {
 	return m
 }
 
-// sameSearch reports whether two groups are probes of one search. Each side probes loads that the other does not need.
+// sameSearch reports whether two groups belong to the same search over the number of clients. Two sets of results may
+// have probed different loads in the same search.
 func sameSearch(a, b *Group) bool {
 	return a.Run == b.Run && isClientSearch(a.Axes) && isClientSearch(b.Axes) &&
 		slices.EqualFunc(a.Axes, b.Axes, func(x, y scenario.Axis) bool { return x == y || x.Path == "clients" })
@@ -130,7 +131,7 @@ func scenarioKeys(g *Group) map[string]string {
 	return out
 }
 
-func values(groups []*Group, flat map[*Group]map[string]string) []map[string]string {
+func keysOfGroups(groups []*Group, flat map[*Group]map[string]string) []map[string]string {
 	out := make([]map[string]string, len(groups))
 	for i, g := range groups {
 		out[i] = flat[g]
@@ -152,10 +153,10 @@ func Differences(a, b []map[string]string) []Difference {
 		for _, m := range side {
 			seen[m[key]] = true
 		}
-		return sorted(seen)
+		return sortedKeys(seen)
 	}
 	var out []Difference
-	for _, key := range sorted(keys) {
+	for _, key := range sortedKeys(keys) {
 		d := Difference{key, distinct(a, key), distinct(b, key)}
 		if !slices.Equal(d.A, d.B) {
 			out = append(out, d)
@@ -164,7 +165,7 @@ func Differences(a, b []map[string]string) []Difference {
 	return out
 }
 
-func sorted(set map[string]bool) []string {
+func sortedKeys(set map[string]bool) []string {
 	out := make([]string, 0, len(set))
 	for k := range set {
 		out = append(out, k)
@@ -173,8 +174,8 @@ func sorted(set map[string]bool) []string {
 	return out
 }
 
-// pairUp pairs the groups that are equal except for the keys in without, in the order of a. It returns nil if it finds
-// no pair, or if the pairing is ambiguous.
+// pairUp pairs the groups of a and b that have equal scenarios, ignoring the keys in the parameter without. The pairs
+// are in the order of a. It returns nil if it finds no pair, or if the pairing is ambiguous.
 func pairUp(a, b []*Group, flat map[*Group]map[string]string, without []string) []Pair {
 	index := func(groups []*Group) map[string]*Group {
 		out := map[string]*Group{}
@@ -184,7 +185,7 @@ func pairUp(a, b []*Group, flat map[*Group]map[string]string, without []string) 
 			for k, v := range flat[g] {
 				names[k] = v != "" && !slices.Contains(without, k)
 			}
-			for _, k := range sorted(names) {
+			for _, k := range sortedKeys(names) {
 				if names[k] {
 					key.WriteString(k + "\x00" + flat[g][k] + "\x00")
 				}
@@ -229,7 +230,7 @@ func (p Pair) SameTraces() bool {
 	return common > 0
 }
 
-// Label describes the configuration by the coordinates of p.A, omitting the keys in without.
+// Label describes the configuration by the axis values of p.A. It omits the keys of the given differences.
 func (p Pair) Label(without []Difference) string {
 	g := *p.A
 	if slices.ContainsFunc(without, func(d Difference) bool { return d.Key == "run" }) {

@@ -30,63 +30,63 @@ type Metric struct {
 const PeakThroughput = "peak_tput"
 
 var metrics = append([]Metric{
-	{"throughput", "Throughput", "ops/s", false, fixed(func(r *result.Result) result.Fixed { return r.ThroughputTPS })},
-	{"goodput", "Goodput", "ops/s", false, fixed(func(r *result.Result) result.Fixed { return r.GoodputTPS })},
-	{"rejected_share", "Share of requests rejected", "", true, fixed((*result.Result).RejectedShare)},
+	{"throughput", "Throughput", "ops/s", false, fixedMetric(func(r *result.Result) result.Fixed { return r.ThroughputTPS })},
+	{"goodput", "Goodput", "ops/s", false, fixedMetric(func(r *result.Result) result.Fixed { return r.GoodputTPS })},
+	{"rejected_share", "Share of requests rejected", "", true, fixedMetric((*result.Result).RejectedShare)},
 	{"outcome", "Outcome of the workload", "1/s", false, func(r *result.Result) (float64, bool) {
 		if o := r.MainOutcome(); o != nil {
 			return unlessNaN(o.PerS.Float())
 		}
 		return 0, false
 	}},
-	{"backup_share", "Share of requests served by the Backup", "", true, fixed(func(r *result.Result) result.Fixed { return r.Share(result.BackupKind) })},
-	{"offered", "Offered load", "ops/s", false, fixed(func(r *result.Result) result.Fixed { return r.OfferedTPS })},
-	{"latency_mean", "Mean latency", "ms", true, latency(func(l result.Latency) result.Millis { return l.Mean })},
-	{"latency_p50", "Median latency", "ms", true, latency(func(l result.Latency) result.Millis { return l.P50 })},
-	{"latency_p95", "95th percentile latency", "ms", true, latency(func(l result.Latency) result.Millis { return l.P95 })},
-	{"latency_p99", "99th percentile latency", "ms", true, latency(func(l result.Latency) result.Millis { return l.P99 })},
-	{"latency_p999", "99.9th percentile latency", "ms", true, latency(func(l result.Latency) result.Millis { return l.P999 })},
-	{"latency_max", "Maximum latency", "ms", true, latency(func(l result.Latency) result.Millis { return l.Max })},
-	{"replicas", "Replicas", "", true, count(validators)},
-	{"committed", "Committed requests", "requests", false, count(func(r *result.Result) int64 { return r.Committed })},
-	{"failed", "Failed requests", "requests", true, count(func(r *result.Result) int64 { return r.Failed })},
-	{"rejected", "Refused", "requests", true, count(func(r *result.Result) int64 { return r.Rejected })},
+	{"backup_share", "Share of requests served by the Backup", "", true, fixedMetric(func(r *result.Result) result.Fixed { return r.Share(result.BackupKind) })},
+	{"offered", "Offered load", "ops/s", false, fixedMetric(func(r *result.Result) result.Fixed { return r.OfferedTPS })},
+	{"latency_mean", "Mean latency", "ms", true, latencyMetric(func(l result.Latency) result.Millis { return l.Mean })},
+	{"latency_p50", "Median latency", "ms", true, latencyMetric(func(l result.Latency) result.Millis { return l.P50 })},
+	{"latency_p95", "95th percentile latency", "ms", true, latencyMetric(func(l result.Latency) result.Millis { return l.P95 })},
+	{"latency_p99", "99th percentile latency", "ms", true, latencyMetric(func(l result.Latency) result.Millis { return l.P99 })},
+	{"latency_p999", "99.9th percentile latency", "ms", true, latencyMetric(func(l result.Latency) result.Millis { return l.P999 })},
+	{"latency_max", "Maximum latency", "ms", true, latencyMetric(func(l result.Latency) result.Millis { return l.Max })},
+	{"replicas", "Replicas", "", true, countMetric(validatorCount)},
+	{"committed", "Committed requests", "requests", false, countMetric(func(r *result.Result) int64 { return r.Committed })},
+	{"failed", "Failed requests", "requests", true, countMetric(func(r *result.Result) int64 { return r.Failed })},
+	{"rejected", "Refused", "requests", true, countMetric(func(r *result.Result) int64 { return r.Rejected })},
 	{"audit", "Audits passed", "", false, func(r *result.Result) (float64, bool) {
 		if r.Safety.Application == result.Pass {
 			return 1, true
 		}
 		return 0, r.Safety.Application == result.Fail
 	}},
-	{"timed_out", "Timed-out requests", "requests", true, count(func(r *result.Result) int64 { return r.TimedOut })},
+	{"timed_out", "Timed-out requests", "requests", true, countMetric(func(r *result.Result) int64 { return r.TimedOut })},
 	{"longest_outage", "Longest outage", "ms", true, func(r *result.Result) (float64, bool) {
 		return r.LongestOutageMS.Float(), r.LongestOutageMS > 0
 	}},
-	{"view_changes", "View changes", "", true, count(func(r *result.Result) int64 { return r.ViewChanges })},
-	{"spike_rate", "Offered load of the spike", "ops/s", false, ofSpike(func(s *result.Spike) float64 { return s.OfferedTPS.Float() })},
-	{"spike_recovery", "Recovery time after the spike", "ms", true, ofSpike(func(s *result.Spike) float64 {
+	{"view_changes", "View changes", "", true, countMetric(func(r *result.Result) int64 { return r.ViewChanges })},
+	{"spike_rate", "Offered load of the spike", "ops/s", false, spikeMetric(func(s *result.Spike) float64 { return s.OfferedTPS.Float() })},
+	{"spike_recovery", "Recovery time after the spike", "ms", true, spikeMetric(func(s *result.Spike) float64 {
 		if s.RecoveryS == nil {
 			return math.NaN()
 		}
 		return s.RecoveryS.Float() * 1000
 	})},
-	{"spike_drain", "Backlog of the spike over the recovery time", "ops/s", false, ofSpike(func(s *result.Spike) float64 { return s.DrainTPS().Float() })},
-	{"msgs_per_req", "Messages", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.MsgsPerReq })},
-	{"bytes_per_req", "Bytes sent", "B/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.BytesPerReq })},
-	{"client_bytes_per_req", "Bytes on the links of clients", "B/op", true, optionalFixed(func(r *result.Result) *result.Fixed { return r.Cost.ClientBytesPerReq })},
-	{"written_bytes_per_req", "Bytes written to the disk of a replica", "B/op", true, optionalFixed(func(r *result.Result) *result.Fixed { return r.Cost.WrittenBytesPerReq })},
-	{"channel_utilization", "Utilization of the busiest channel", "", true, ofChannel(func(c result.Channel) *result.Fixed { return &c.Utilization })},
+	{"spike_drain", "Backlog of the spike over the recovery time", "ops/s", false, spikeMetric(func(s *result.Spike) float64 { return s.DrainTPS().Float() })},
+	{"msgs_per_req", "Messages", "1/op", true, fixedMetric(func(r *result.Result) result.Fixed { return r.Cost.MsgsPerReq })},
+	{"bytes_per_req", "Bytes sent", "B/op", true, fixedMetric(func(r *result.Result) result.Fixed { return r.Cost.BytesPerReq })},
+	{"client_bytes_per_req", "Bytes on the links of clients", "B/op", true, optionalMetric(func(r *result.Result) *result.Fixed { return r.Cost.ClientBytesPerReq })},
+	{"written_bytes_per_req", "Bytes written to the disk of a replica", "B/op", true, optionalMetric(func(r *result.Result) *result.Fixed { return r.Cost.WrittenBytesPerReq })},
+	{"channel_utilization", "Utilization of the busiest channel", "", true, channelMetric(func(c result.Channel) *result.Fixed { return &c.Utilization })},
 	{"limit_share", "Goodput as a share of the channel's limit", "", false, limitShare},
-	{"airtime_ms_per_req", "Airtime on the busiest channel", "ms/op", true, ofChannel(func(c result.Channel) *result.Fixed { return c.AirtimeMSPerReq })},
-	{"mac_ops_per_req", "MAC operations at the bottleneck", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.MACOpsBottleneckPerReq })},
-	{"sign_per_req", "Signatures", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.SignPerReq })},
-	{"verify_per_req", "Verifications", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.VerifyPerReq })},
-	{"cpu_ms_per_req", "CPU time", "ms/op", true, optionalFixed(func(r *result.Result) *result.Fixed { return r.Cost.CPUMSPerReq })},
-	{"cpu_busiest_cores", "CPU of the busiest replica", "cores", true, optionalFixed(func(r *result.Result) *result.Fixed { return r.Cost.CPUBusiestCores })},
-	{"energy_j_per_req", "Energy", "J/op", true, optionalFixed(func(r *result.Result) *result.Fixed { return r.Cost.EnergyJPerReq })},
-	{"overlap", "Clients with a request under way", "", false, contention(func(c *result.Contention) *result.Fixed { return &c.Overlap })},
-	{"conflict", "Share of requests that meet a conflict", "", true, contention(func(c *result.Contention) *result.Fixed { return c.Conflict })},
-	{"divergence", "Share of requests in different orders", "", true, contention(func(c *result.Contention) *result.Fixed { return c.Divergence })},
-	{"divergence_expected", "The formula for different orders", "", true, contention(func(c *result.Contention) *result.Fixed { return c.Expected })},
+	{"airtime_ms_per_req", "Airtime on the busiest channel", "ms/op", true, channelMetric(func(c result.Channel) *result.Fixed { return c.AirtimeMSPerReq })},
+	{"mac_ops_per_req", "MAC operations at the bottleneck", "1/op", true, fixedMetric(func(r *result.Result) result.Fixed { return r.Cost.MACOpsBottleneckPerReq })},
+	{"sign_per_req", "Signatures", "1/op", true, fixedMetric(func(r *result.Result) result.Fixed { return r.Cost.SignPerReq })},
+	{"verify_per_req", "Verifications", "1/op", true, fixedMetric(func(r *result.Result) result.Fixed { return r.Cost.VerifyPerReq })},
+	{"cpu_ms_per_req", "CPU time", "ms/op", true, optionalMetric(func(r *result.Result) *result.Fixed { return r.Cost.CPUMSPerReq })},
+	{"cpu_busiest_cores", "CPU of the busiest replica", "cores", true, optionalMetric(func(r *result.Result) *result.Fixed { return r.Cost.CPUBusiestCores })},
+	{"energy_j_per_req", "Energy", "J/op", true, optionalMetric(func(r *result.Result) *result.Fixed { return r.Cost.EnergyJPerReq })},
+	{"overlap", "Clients with a request under way", "", false, contentionMetric(func(c *result.Contention) *result.Fixed { return &c.Overlap })},
+	{"conflict", "Share of requests that meet a conflict", "", true, contentionMetric(func(c *result.Contention) *result.Fixed { return c.Conflict })},
+	{"divergence", "Share of requests in different orders", "", true, contentionMetric(func(c *result.Contention) *result.Fixed { return c.Divergence })},
+	{"divergence_expected", "The formula for different orders", "", true, contentionMetric(func(c *result.Contention) *result.Fixed { return c.Expected })},
 	{"abort_rate", "Aborts per request", "", true, abortRate},
 	{"abort_rate_to_expected", "Aborts relative to the formula", "", true, func(r *result.Result) (float64, bool) {
 		rate, ok := abortRate(r)
@@ -95,10 +95,10 @@ var metrics = append([]Metric{
 		}
 		return unlessNaN(rate / r.Contention.Expected.Float())
 	}},
-	{"delivery", "Share of updates received", "", false, ofGossip(func(g *result.Gossip) float64 { return g.Delivery.Mean.Float() })},
-	{"delivery_least", "The same of the last member", "", false, ofGossip(func(g *result.Gossip) float64 { return g.Delivery.Least.Float() })},
-	{"upload", "Upload of a member", "kbit/s", true, ofGossip(func(g *result.Gossip) float64 { return g.Upload.Mean.Float() })},
-	{"upload_messages", "Upload of a member without packets", "kbit/s", true, ofGossip(func(g *result.Gossip) float64 {
+	{"delivery", "Share of updates received", "", false, gossipMetric(func(g *result.Gossip) float64 { return g.Delivery.Mean.Float() })},
+	{"delivery_least", "The same of the last member", "", false, gossipMetric(func(g *result.Gossip) float64 { return g.Delivery.Least.Float() })},
+	{"upload", "Upload of a member", "kbit/s", true, gossipMetric(func(g *result.Gossip) float64 { return g.Upload.Mean.Float() })},
+	{"upload_messages", "Upload of a member without packets", "kbit/s", true, gossipMetric(func(g *result.Gossip) float64 {
 		if g.Upload.Mean == result.None {
 			return math.NaN()
 		}
@@ -108,8 +108,8 @@ var metrics = append([]Metric{
 	{"upload_published_p1", "1st percentile of that upload", "kbit/s", true, publishedUpload(func(u *result.UploadKbps) result.Fixed { return u.P1 })},
 	{"upload_published_p50", "Median of that upload", "kbit/s", true, publishedUpload(func(u *result.UploadKbps) result.Fixed { return u.P50 })},
 	{"upload_published_p99", "99th percentile of that upload", "kbit/s", true, publishedUpload(func(u *result.UploadKbps) result.Fixed { return u.P99 })},
-	{"upload_source", "Upload of the source", "kbit/s", true, ofGossip(func(g *result.Gossip) float64 { return g.SourceKbps.Float() })},
-	{"copies", "Copies of an update per member", "", true, ofGossip(func(g *result.Gossip) float64 { return g.Copies.Float() })},
+	{"upload_source", "Upload of the source", "kbit/s", true, gossipMetric(func(g *result.Gossip) float64 { return g.SourceKbps.Float() })},
+	{"copies", "Copies of an update per member", "", true, gossipMetric(func(g *result.Gossip) float64 { return g.Copies.Float() })},
 	{"rounds_99", "Rounds to 99 %", "", true, func(r *result.Result) (float64, bool) {
 		if r.Gossip != nil {
 			for _, c := range r.Gossip.Coverage {
@@ -122,11 +122,11 @@ var metrics = append([]Metric{
 	}},
 	{"block_delay_p50", "Block delay p50", "ms", true, blockDelay(50)},
 	{"block_delay_p99", "Block delay p99", "ms", true, blockDelay(99)},
-	{"upload_validator", "Validator upload", "kbit/s", true, ofFollowers(func(f *result.Followers) result.Fixed { return f.ValidatorKbps })},
-	{"upload_relay", "Relay upload", "kbit/s", true, ofFollowers(func(f *result.Followers) result.Fixed { return f.RelayKbps })},
-	{"upload_leaf", "Leaf upload", "kbit/s", true, ofFollowers(func(f *result.Followers) result.Fixed { return f.LeafKbps })},
-	{"cpu_relay", "Relay CPU load", "cores", true, ofFollowers(func(f *result.Followers) result.Fixed { return f.RelayCores })},
-	{"gossip_share", "Share of blocks by gossip", "", false, ofFollowers(func(f *result.Followers) result.Fixed { return f.GossipShare })},
+	{"upload_validator", "Validator upload", "kbit/s", true, followerMetric(func(f *result.Followers) result.Fixed { return f.ValidatorKbps })},
+	{"upload_relay", "Relay upload", "kbit/s", true, followerMetric(func(f *result.Followers) result.Fixed { return f.RelayKbps })},
+	{"upload_leaf", "Leaf upload", "kbit/s", true, followerMetric(func(f *result.Followers) result.Fixed { return f.LeafKbps })},
+	{"cpu_relay", "Relay CPU load", "cores", true, followerMetric(func(f *result.Followers) result.Fixed { return f.RelayCores })},
+	{"gossip_share", "Share of blocks by gossip", "", false, followerMetric(func(f *result.Followers) result.Fixed { return f.GossipShare })},
 	{"detection", "Rounds to a proof", "", true, func(r *result.Result) (float64, bool) {
 		if r.Gossip == nil || r.Gossip.Verdicts.Delay == nil {
 			return 0, false
@@ -139,9 +139,9 @@ var metrics = append([]Metric{
 		}
 		return float64(r.Gossip.Exclusion.Max), true
 	}},
-	{"verdicts_right", "Convicted rightly", "", false, ofGossip(func(g *result.Gossip) float64 { return float64(g.Verdicts.Right) })},
-	{"verdicts_wrong", "Convicted wrongly", "", true, ofGossip(func(g *result.Gossip) float64 { return float64(g.Verdicts.Wrong) })},
-	{"verdicts_missed", "Undetected", "", true, ofGossip(func(g *result.Gossip) float64 { return float64(g.Verdicts.Missed) })},
+	{"verdicts_right", "Convicted rightly", "", false, gossipMetric(func(g *result.Gossip) float64 { return float64(g.Verdicts.Right) })},
+	{"verdicts_wrong", "Convicted wrongly", "", true, gossipMetric(func(g *result.Gossip) float64 { return float64(g.Verdicts.Wrong) })},
+	{"verdicts_missed", "Undetected", "", true, gossipMetric(func(g *result.Gossip) float64 { return float64(g.Verdicts.Missed) })},
 	{"cpct_usd", "Cost of a million transactions", "USD", true, func(r *result.Result) (float64, bool) {
 		if r.Cost.CPCTUSD == nil {
 			return 0, false
@@ -214,11 +214,11 @@ func unlessNaN(v float64) (float64, bool) {
 	return v, true
 }
 
-func fixed(f func(*result.Result) result.Fixed) func(*result.Result) (float64, bool) {
+func fixedMetric(f func(*result.Result) result.Fixed) func(*result.Result) (float64, bool) {
 	return func(r *result.Result) (float64, bool) { return unlessNaN(f(r).Float()) }
 }
 
-func optionalFixed(f func(*result.Result) *result.Fixed) func(*result.Result) (float64, bool) {
+func optionalMetric(f func(*result.Result) *result.Fixed) func(*result.Result) (float64, bool) {
 	return func(r *result.Result) (float64, bool) {
 		if p := f(r); p != nil {
 			return unlessNaN(p.Float())
@@ -227,7 +227,7 @@ func optionalFixed(f func(*result.Result) *result.Fixed) func(*result.Result) (f
 	}
 }
 
-func contention(f func(*result.Contention) *result.Fixed) func(*result.Result) (float64, bool) {
+func contentionMetric(f func(*result.Contention) *result.Fixed) func(*result.Result) (float64, bool) {
 	return func(r *result.Result) (float64, bool) {
 		if r.Contention == nil {
 			return 0, false
@@ -239,7 +239,7 @@ func contention(f func(*result.Contention) *result.Fixed) func(*result.Result) (
 	}
 }
 
-func ofSpike(f func(*result.Spike) float64) func(*result.Result) (float64, bool) {
+func spikeMetric(f func(*result.Spike) float64) func(*result.Result) (float64, bool) {
 	return func(r *result.Result) (float64, bool) {
 		if r.Spike == nil {
 			return 0, false
@@ -248,7 +248,7 @@ func ofSpike(f func(*result.Spike) float64) func(*result.Result) (float64, bool)
 	}
 }
 
-func ofGossip(f func(*result.Gossip) float64) func(*result.Result) (float64, bool) {
+func gossipMetric(f func(*result.Gossip) float64) func(*result.Result) (float64, bool) {
 	return func(r *result.Result) (float64, bool) {
 		if r.Gossip == nil {
 			return 0, false
@@ -257,8 +257,8 @@ func ofGossip(f func(*result.Gossip) float64) func(*result.Result) (float64, boo
 	}
 }
 
-func ofFollowers(f func(*result.Followers) result.Fixed) func(*result.Result) (float64, bool) {
-	return ofGossip(func(g *result.Gossip) float64 {
+func followerMetric(f func(*result.Followers) result.Fixed) func(*result.Result) (float64, bool) {
+	return gossipMetric(func(g *result.Gossip) float64 {
 		if g.Followers == nil {
 			return math.NaN()
 		}
@@ -268,7 +268,7 @@ func ofFollowers(f func(*result.Followers) result.Fixed) func(*result.Result) (f
 
 // blockDelay returns a percentile of the time from a block's certificate to its execution by a follower.
 func blockDelay(percent int) func(*result.Result) (float64, bool) {
-	return ofGossip(func(g *result.Gossip) float64 {
+	return gossipMetric(func(g *result.Gossip) float64 {
 		for _, c := range g.Coverage {
 			if g.Blocks != nil && c.Percent == percent && c.MS != nil {
 				return c.MS.Float()
@@ -297,11 +297,11 @@ func abortRate(r *result.Result) (float64, bool) {
 	return float64(*c.Aborts) / float64(c.Requests), true
 }
 
-func count(f func(*result.Result) int64) func(*result.Result) (float64, bool) {
+func countMetric(f func(*result.Result) int64) func(*result.Result) (float64, bool) {
 	return func(r *result.Result) (float64, bool) { return float64(f(r)), true }
 }
 
-func latency(f func(result.Latency) result.Millis) func(*result.Result) (float64, bool) {
+func latencyMetric(f func(result.Latency) result.Millis) func(*result.Result) (float64, bool) {
 	return func(r *result.Result) (float64, bool) {
 		if r.LatencyMS.Count == 0 {
 			return 0, false
@@ -361,9 +361,9 @@ func (m Metric) Axis() string {
 	return m.Label + " (" + m.Unit + ")"
 }
 
-// ofChannel reads a value of the busiest shared channel.
-func ofChannel(get func(result.Channel) *result.Fixed) func(*result.Result) (float64, bool) {
-	return optionalFixed(func(r *result.Result) *result.Fixed {
+// channelMetric reads a value of the busiest shared channel.
+func channelMetric(get func(result.Channel) *result.Fixed) func(*result.Result) (float64, bool) {
+	return optionalMetric(func(r *result.Result) *result.Fixed {
 		if len(r.Channels) == 0 {
 			return nil
 		}

@@ -14,8 +14,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// busyPermille is the share of the machine that other processes may use without a note, in thousandths.
-const busyPermille = 100
+// maxOtherCPUPermille is the share of the machine's CPU time, in thousandths, that unrelated processes may use before a
+// result gets a note.
+const maxOtherCPUPermille = 100
 
 // Notes returns the caveats for the group's table row. Footnotes explains them.
 func (g *Group) Notes() string {
@@ -28,32 +29,33 @@ func (g *Group) Notes() string {
 	add(g.Saturated(), "saturated")
 	for _, r := range g.Records {
 		add(r.State() != result.OK, string(r.State()))
-		add(g.tooShort(r), "short window")
-		add(!r.Result.Steady.Steady && !g.tooShort(r), "not steady")
+		add(g.isWindowTooShort(r), "short window")
+		add(!r.Result.Steady.Steady && !g.isWindowTooShort(r), "not steady")
 		add(r.Result.Failed+r.Result.TimedOut > 0, "requests lost")
 		add(r.Result.Committed == 0, "nothing answered")
 	}
-	add(g.censored(50), "p50 is the timeout")
-	add(g.censored(99) && !g.censored(50), "p99 is the timeout")
+	add(g.isCensored(50), "p50 is the timeout")
+	add(g.isCensored(99) && !g.isCensored(50), "p99 is the timeout")
 	add(g.GeneratorLimited(), "generator-limited")
-	add(g.noOutcome(), "no outcome")
+	add(g.hasRunWithoutOutcome(), "no outcome")
 	add(g.Shape().Undeployable != "", "not deployable")
 	add(g.Shape().Unvalidated, "unvalidated radios")
-	add(g.othersPermille() > busyPermille, "busy machine")
+	add(g.otherCPUPermille() > maxOtherCPUPermille, "busy machine")
 	add(g.anyRun(func(r *store.Record) bool { return len(r.Result.Warnings) > 0 }), "warning")
 	return strings.Join(notes, ", ")
 }
 
-// noOutcome reports whether a run answered requests and completed none of its workload's outcomes.
-func (g *Group) noOutcome() bool {
+// hasRunWithoutOutcome reports whether some run answered requests but completed no useful work, such as settling an
+// auction. It returns false if the workload defines no such work.
+func (g *Group) hasRunWithoutOutcome() bool {
 	return g.anyRun(func(r *store.Record) bool {
 		list := r.Result.Outcomes
 		return r.Result.Committed > 0 && len(list) > 0 && !slices.ContainsFunc(list, func(o result.WorkloadOutcome) bool { return o.Count > 0 })
 	})
 }
 
-// othersPermille returns the largest share of the machine that other processes used during a run on real processes.
-func (g *Group) othersPermille() int {
+// otherCPUPermille returns the largest share of the machine that other processes used during a run on real processes.
+func (g *Group) otherCPUPermille() int {
 	most := 0
 	for _, r := range g.Records {
 		// A machine that runs only the clients may do other work, as long as it has CPU time to spare.
@@ -70,10 +72,10 @@ func Footnotes(groups []*Group) []string {
 	if slices.ContainsFunc(groups, (*Group).GeneratorLimited) {
 		out = append(out, "generator-limited: the workload left clients idle, so the row shows a limit of the load generator and not of the protocol.")
 	}
-	if slices.ContainsFunc(groups, (*Group).noOutcome) {
+	if slices.ContainsFunc(groups, (*Group).hasRunWithoutOutcome) {
 		out = append(out, "no outcome: a session takes longer than the run at this latency, so the row covers only its first transactions; raise window.warmup.")
 	}
-	if slices.ContainsFunc(groups, func(g *Group) bool { return g.censored(99) }) {
+	if slices.ContainsFunc(groups, func(g *Group) bool { return g.isCensored(99) }) {
 		out = append(out, "is the timeout: unanswered requests count with workload.timeout, so that percentile is a lower bound.")
 	}
 	for _, g := range groups {
@@ -86,7 +88,7 @@ func Footnotes(groups []*Group) []string {
 			}
 		}
 	}
-	if busy := busyNote(groups); busy != "" {
+	if busy := busyMachineNote(groups); busy != "" {
 		out = append(out, "busy machine: "+busy)
 	}
 	type warned struct {
@@ -115,13 +117,14 @@ func Footnotes(groups []*Group) []string {
 	return out
 }
 
-// busyNote describes how much of the machine other processes used, or returns "" if that is at most busyPermille.
-func busyNote(groups []*Group) string {
+// busyMachineNote describes how much of the machine other processes used, or returns "" if that is at most
+// maxOtherCPUPermille.
+func busyMachineNote(groups []*Group) string {
 	most := 0
 	for _, g := range groups {
-		most = max(most, g.othersPermille())
+		most = max(most, g.otherCPUPermille())
 	}
-	if most <= busyPermille {
+	if most <= maxOtherCPUPermille {
 		return ""
 	}
 	return fmt.Sprintf("other processes used up to %d %% of the machine; measure again with --rerun all when it is idle.", most/10)

@@ -9,12 +9,13 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/display"
 )
 
-// outcomeRate formats the outcomes per second at a row's peak, or returns "" if its workload has none.
+// outcomeRate formats the rate of useful work (such as auctions settled) at a row's peak. It returns "" if the workload
+// defines no such work.
 func (s *Score) outcomeRate() string {
 	switch {
-	case !s.marketplace || s.peak.at.OutcomeName() == "":
+	case !s.isMarketplace || s.peak.medianGroup.OutcomeName() == "":
 		return ""
-	case s.peak.runs.noOutcome(): // the run was too short to complete a session
+	case s.peak.runs.hasRunWithoutOutcome(): // the run was too short to complete a session
 		return "-"
 	}
 	return display.Number(medianOf("outcome", s.peak.runs))
@@ -24,24 +25,24 @@ func (s *Score) outcomeRate() string {
 func outcomeLegend(cards []Card) []string {
 	var names []string
 	for _, c := range cards {
-		if s := &c.Scores[0]; s.outcomeRate() != "" && !slices.Contains(names, s.peak.at.OutcomeName()) {
-			names = append(names, s.peak.at.OutcomeName())
+		if s := &c.Scores[0]; s.outcomeRate() != "" && !slices.Contains(names, s.peak.medianGroup.OutcomeName()) {
+			names = append(names, s.peak.medianGroup.OutcomeName())
 		}
 	}
 	if names == nil {
 		return nil
 	}
-	return []string{"In brackets: " + enumerate(names) + " per second."}
+	return []string{"In brackets: " + joinWithAnd(names) + " per second."}
 }
 
 // outcomeSentence lists the outcomes per second at the given peaks, if their workload defines outcomes.
-func outcomeSentence(peaks []entry) []string {
+func outcomeSentence(peaks []rankedRow) []string {
 	var parts []string
 	for _, e := range peaks {
-		if e.score.outcomeRate() == "" || e.at.OutcomeName() != peaks[0].at.OutcomeName() {
+		if e.score.outcomeRate() == "" || e.medianGroup.OutcomeName() != peaks[0].medianGroup.OutcomeName() {
 			return nil
 		}
 		parts = append(parts, e.score.Of+" "+e.score.outcomeRate())
 	}
-	return []string{capitalise(peaks[0].at.OutcomeName()) + " per second in those runs: " + strings.Join(parts, ", ") + "."}
+	return []string{capitalise(peaks[0].medianGroup.OutcomeName()) + " per second in those runs: " + strings.Join(parts, ", ") + "."}
 }

@@ -26,7 +26,7 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 	inFirstRun := func(c Card) bool { return c.groups[0].Run == groups[0].Run }
 	isOther := func(c Card) bool { return !c.Compares() || !inFirstRun(c) }
 	headline := slices.DeleteFunc(slices.Clone(cards), isOther)
-	if slices.ContainsFunc(headline, Card.missesPeak) {
+	if slices.ContainsFunc(headline, Card.hasUnreachedPeak) {
 		headline = atMaxCommonDevices(headline...)
 	}
 	var others []Card
@@ -34,7 +34,7 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 		if !isOther(card) {
 			continue
 		}
-		if card.Compares() && len(headline) > 0 && (card.missesPeak() || headline[0].fixedLoad != "") {
+		if card.Compares() && len(headline) > 0 && (card.hasUnreachedPeak() || headline[0].fixedLoad != "") {
 			cards[i] = atMaxCommonDevices(card)[0]
 		}
 		others = append(others, cards[i])
@@ -42,7 +42,7 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 	if len(headline) == 0 {
 		table = configurationTable(groups, s.Columns)
 	} else {
-		table, sentences = peakTable(headline), append(outcomeLegend(headline), comparisons(headline, others)...)
+		table, sentences = peakTable(headline), append(outcomeLegend(headline), comparisonSentences(headline, others)...)
 	}
 	for _, card := range cards {
 		if card.groups[0].Scenario.Gossip == nil { // the replicas' goodput and latency do not measure gossip
@@ -50,7 +50,7 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 		}
 	}
 	if len(headline) > 0 {
-		sentences = append(sentences, unranked(groups, cards, func(c Card, s *Score) bool {
+		sentences = append(sentences, unrankedSentences(groups, cards, func(c Card, s *Score) bool {
 			return inFirstRun(c) || c.comparesPeaks() || s.hasFaultRuns() && c.groups[0].Scenario.Gossip == nil
 		})...)
 	}
@@ -83,7 +83,8 @@ func (c Card) titleParts() []string {
 	return strings.Split(display.Title(strings.Replace(c.Title, " on ", ", ", 1)), ", ")
 }
 
-// splitTitles returns the conditions that cards have in common, and the remaining ones of each card.
+// splitTitles splits the titles of the cards into the conditions that all cards share, and the remaining conditions of
+// each card.
 func splitTitles(cards []Card) (common string, own []string) {
 	shared := slices.DeleteFunc(cards[0].titleParts(), func(part string) bool {
 		return slices.ContainsFunc(cards, func(c Card) bool { return !slices.Contains(c.titleParts(), part) })
@@ -129,7 +130,7 @@ func peakTable(cards []Card) Section {
 	if slices.ContainsFunc(cells, func(c cell) bool { return c.LowerBound }) {
 		t.Title += "; ≥ marks a peak that the loads did not reach"
 	}
-	key := func(c cell) []string { return append([]string{c.label()}, c.peak.at.size()...) }
+	key := func(c cell) []string { return append([]string{c.label()}, c.peak.medianGroup.size()...) }
 	for _, row := range partition(cells, func(c cell) string { return fmt.Sprint(key(c)) }) {
 		peaks := slices.Repeat([]string{"-"}, len(cards))
 		lowest, highest := row[0].LatencyMS, row[0].LatencyMS
@@ -138,7 +139,7 @@ func peakTable(cards []Card) Section {
 			if rate := c.outcomeRate(); rate != "" {
 				peaks[c.column] += " (" + rate + ")"
 			}
-			lowest, highest = lower(lowest, c.LatencyMS), higher(highest, c.LatencyMS)
+			lowest, highest = minIgnoringNaN(lowest, c.LatencyMS), maxIgnoringNaN(highest, c.LatencyMS)
 		}
 		latency := strings.Join(slices.Compact([]string{display.Number(lowest), display.Number(highest)}), " to ")
 		t.Rows = append(t.Rows, slices.Concat(key(row[0]), peaks, []string{latency}))
@@ -151,8 +152,8 @@ func (g *Group) size() []string {
 	return []string{strconv.Itoa(g.Scenario.N), strconv.Itoa(g.Scenario.F)}
 }
 
-// configurationTable has a row for each configuration, at the load with the highest goodput. Gossip is described by the
-// suite's own columns.
+// configurationTable returns a table with one row per configuration, measured at the load with the highest goodput. For
+// a gossip suite, the table shows the metrics in columns, if any, instead of goodput and latency.
 func configurationTable(groups []*Group, columns []string) Section {
 	label := func(g *Group) string { return g.labelWithout("clients", "workload.rate", "n", "f") }
 	t := Section{Title: "Medians over the seeds", Header: []string{"configuration", "n", "f"}}
@@ -166,7 +167,7 @@ func configurationTable(groups []*Group, columns []string) Section {
 	}
 	for _, loads := range partition(groups, func(g *Group) string { return fmt.Sprint(label(g), g.size()) }) {
 		peak := peakOf(loads)
-		g := peak.at
+		g := peak.medianGroup
 		row := append([]string{label(g)}, g.size()...)
 		if len(loads) > 1 {
 			row[0] += " at " + g.loadText()

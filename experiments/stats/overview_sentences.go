@@ -10,18 +10,19 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// comparisons returns the sentences on the headline cards' leaders and scaling, and on the peaks of other cards.
-func comparisons(headline, others []Card) []string {
-	var peaks []entry
+// comparisonSentences describes which rows lead and how they scale on the headline cards, which are the cards in the
+// overview's table. It also describes the peaks of the other cards.
+func comparisonSentences(headline, others []Card) []string {
+	var peaks []rankedRow
 	for _, c := range headline {
 		peaks = append(peaks, c.peaks()...)
 	}
 	out := []string{
-		headline[0].rateTitle() + ": " + perCard(headline, func(c Card) string { return leaders(c.peaks()) }) +
+		headline[0].rateTitle() + ": " + joinCardVerdicts(headline, func(c Card) string { return leadersText(c.peaks()) }) +
 			shapeCaveats(peaks),
-		"Latency: " + perCard(headline, Card.latencyLeaders),
+		"Latency: " + joinCardVerdicts(headline, Card.latencyLeaders),
 	}
-	out = append(out, qualifications(headline)...)
+	out = append(out, rankingCaveats(headline)...)
 	for _, c := range others {
 		if !c.Compares() && c.groups[0].Run == headline[0].groups[0].Run {
 			out = append(out, c.singleRowSentence(headline))
@@ -31,9 +32,9 @@ func comparisons(headline, others []Card) []string {
 	for _, c := range others {
 		switch {
 		case !c.comparesPeaks():
-		case c.Scores[0].peak.at.Shape().Undeployable != "":
+		case c.Scores[0].peak.medianGroup.Shape().Undeployable != "":
 			undeployable = append(undeployable, c.peakSentence(headline))
-		case len(c.inOtherShape(headline)) > 0:
+		case len(c.cardsWithOtherShape(headline)) > 0:
 			shapes = append(shapes, c.peakSentence(headline))
 		default:
 			networks = append(networks, c.peakSentence(headline))
@@ -42,20 +43,22 @@ func comparisons(headline, others []Card) []string {
 	return slices.Concat(out, shapes, scalingSentences(headline), networks, undeployable)
 }
 
-// comparesPeaks reports whether a card has several rows, and either a peak that was reached or a common load.
+// comparesPeaks reports whether the card's rates are worth comparing. The card needs several rows. In addition, a row
+// without fault runs must have reached its peak, or all rows must have the same load.
 func (c Card) comparesPeaks() bool {
 	reached := slices.ContainsFunc(c.Scores, func(s Score) bool { return !s.LowerBound && !s.hasFaultRuns() })
 	_, load := atCommonLoad(c.peaks())
 	return c.Compares() && (reached || load != "" || c.fixedLoad != "")
 }
 
-// scalingSentences describes how one card scales with the cluster size, preferring a card whose peaks come from a
-// search. It reports the largest size, preceded by the largest searched size if that is smaller.
+// scalingSentences describes the peaks of one card at its largest cluster size. It prefers a card whose peaks come from
+// a search over the load. If the search covered only smaller clusters, a sentence on the largest searched size comes
+// first.
 func scalingSentences(cards []Card) (out []string) {
 	_, own := splitTitles(cards)
 	for i, c := range cards {
-		largest := c.ranked(func(s *Score) *measurement { return s.largest })
-		found := c.ranked(func(s *Score) *measurement { return s.largestSearched })
+		largest := c.rankBy(func(s *Score) *measurement { return s.peakAtMaxSize })
+		found := c.rankBy(func(s *Score) *measurement { return s.peakAtMaxSearchedSize })
 		if len(largest) < 2 || out != nil && len(found) < 2 {
 			continue
 		}
@@ -63,10 +66,10 @@ func scalingSentences(cards []Card) (out []string) {
 		if len(cards) == 1 {
 			setting = ""
 		}
-		out = []string{c.scaling("Largest cluster", setting, largest)}
+		out = []string{c.scalingSentence("Largest cluster", setting, largest)}
 		if len(found) > 1 {
-			if slices.ContainsFunc(found, func(e entry) bool { return e.at.Scenario.N < e.score.MostReplicas }) {
-				out = slices.Insert(out, 0, c.scaling("Peak with more replicas", setting, found))
+			if slices.ContainsFunc(found, func(e rankedRow) bool { return e.medianGroup.Scenario.N < e.score.MostReplicas }) {
+				out = slices.Insert(out, 0, c.scalingSentence("Peak with more replicas", setting, found))
 			}
 			break
 		}
@@ -74,42 +77,44 @@ func scalingSentences(cards []Card) (out []string) {
 	return out
 }
 
-// atCommonLoad handles a list in which every peak is a lower bound from the same closed-loop load. It returns them as
-// exact values at that load, and the load's name. Otherwise it returns the list unchanged and "".
-func atCommonLoad(list []entry) (exact []entry, load string) {
+// atCommonLoad checks whether all peaks in list are lower bounds from the same closed-loop load. If so, it returns them
+// as exact values at that load, with the load's name. Otherwise it returns the list unchanged and "".
+func atCommonLoad(list []rankedRow) (exact []rankedRow, load string) {
 	for _, e := range list {
-		if !e.lowerBound || e.at.Scenario.Workload.Kind != workloads.Closed || e.at.load() != list[0].at.load() {
+		if !e.lowerBound || e.medianGroup.Scenario.Workload.Kind != workloads.Closed ||
+			e.medianGroup.load() != list[0].medianGroup.load() {
 			return list, ""
 		}
 		m := *e.measurement
 		m.lowerBound = false
-		exact, load = append(exact, entry{e.score, &m}), e.at.loadText()
+		exact, load = append(exact, rankedRow{e.score, &m}), e.medianGroup.loadText()
 	}
 	return exact, load
 }
 
-func (c Card) peaks() []entry { return c.ranked(func(s *Score) *measurement { return s.peak }) }
+func (c Card) peaks() []rankedRow { return c.rankBy(func(s *Score) *measurement { return s.peak }) }
 
 func (c Card) latencyLeaders() string {
 	if !c.SameLoads {
 		return "no ranking without a common load and f"
 	}
-	list := c.ranked(func(s *Score) *measurement { return s.latency })
+	list := c.rankBy(func(s *Score) *measurement { return s.latency })
 	slices.Reverse(list)
-	return leaders(list)
+	return leadersText(list)
 }
 
-// maxNamed is the longest list of tied rows that a sentence spells out.
-const maxNamed = 4
+// maxNamedTies is the maximum number of tied rows that a sentence lists by name.
+const maxNamedTies = 4
 
-// leaders names the rows that tie with the first row. It gives no ranking if an unreached peak could change the order.
-func leaders(list []entry) string {
+// leadersText names the rows that tie with the first row. It gives no ranking if an unreached peak could change the
+// order.
+func leadersText(list []rankedRow) string {
 	if len(list) < 2 {
 		return "no ranking"
 	}
 	var tied []string
 	for i, e := range list {
-		if e.ties(list[0].measurement) {
+		if e.tiesWith(list[0].measurement) {
 			tied = append(tied, e.score.label())
 		}
 		if i > 0 && (e.lowerBound || list[0].lowerBound && len(tied) > 1) {
@@ -119,14 +124,15 @@ func leaders(list []entry) string {
 	switch slices.Sort(tied); {
 	case len(tied) == 1:
 		return tied[0] + " leads"
-	case len(tied) > maxNamed:
+	case len(tied) > maxNamedTies:
 		return fmt.Sprintf("%d of %d tie within noise", len(tied), len(list))
 	}
-	return enumerate(tied) + " tie within noise"
+	return joinWithAnd(tied) + " tie within noise"
 }
 
-// perCard gives each verdict once, with the cards that it applies to.
-func perCard(cards []Card, verdict func(Card) string) string {
+// joinCardVerdicts computes the verdict of each card and joins the distinct verdicts into one sentence. If they differ,
+// each is followed by the titles of its cards.
+func joinCardVerdicts(cards []Card, verdict func(Card) string) string {
 	_, own := splitTitles(cards)
 	var verdicts []string
 	titles := map[string][]string{}
@@ -147,12 +153,14 @@ func perCard(cards []Card, verdict func(Card) string) string {
 	return strings.Join(verdicts, "; ") + "."
 }
 
-// sizedPeaks returns the most common cluster size in list, and the peak values. Values at other sizes are annotated
-// with their size.
-func sizedPeaks(list []entry) (size, values string) {
-	sizeOf := func(e entry) string { return fmt.Sprintf("n = %d, f = %d", e.at.Scenario.N, e.at.Scenario.F) }
-	size = sizeOf(slices.MaxFunc(partition(list, sizeOf), func(a, b []entry) int { return len(a) - len(b) })[0])
-	return size, peakValues(list, func(e entry) string {
+// formatSizeAndPeaks returns the most common cluster size in list, and the peak values. Values at other sizes are
+// annotated with their size.
+func formatSizeAndPeaks(list []rankedRow) (size, values string) {
+	sizeOf := func(e rankedRow) string {
+		return fmt.Sprintf("n = %d, f = %d", e.medianGroup.Scenario.N, e.medianGroup.Scenario.F)
+	}
+	size = sizeOf(slices.MaxFunc(partition(list, sizeOf), func(a, b []rankedRow) int { return len(a) - len(b) })[0])
+	return size, peakValues(list, func(e rankedRow) string {
 		if sizeOf(e) == size {
 			return ""
 		}
@@ -161,7 +169,7 @@ func sizedPeaks(list []entry) (size, values string) {
 }
 
 // peakValues lists the rows with their values, each followed by a note.
-func peakValues(list []entry, note func(entry) string) string {
+func peakValues(list []rankedRow, note func(rankedRow) string) string {
 	var parts []string
 	for _, e := range list {
 		parts = append(parts, e.score.label()+" "+e.text()+note(e))
@@ -170,44 +178,49 @@ func peakValues(list []entry, note func(entry) string) string {
 }
 
 // hasRowOfSize reports whether the card has a row with the name, n and f of an entry.
-func (c Card) hasRowOfSize(e entry) bool {
+func (c Card) hasRowOfSize(e rankedRow) bool {
 	return slices.ContainsFunc(c.Scores, func(s Score) bool {
-		return s.label() == e.score.label() && bySize(s.peak.at, e.at) == 0
+		return s.label() == e.score.label() && bySize(s.peak.medianGroup, e.medianGroup) == 0
 	})
 }
 
-// scaling lists the peaks at the largest cluster size. If only one row has that size, it lists each row at its own
-// largest size. It ranks the rows only if they have n or f in common.
-func (c Card) scaling(subject, setting string, list []entry) string {
-	if largest := ofLargestSize(list); len(largest) > 1 {
+// scalingSentence lists the peaks at the largest cluster size. If only one row has that size, it lists each row at its
+// own largest size. It ranks the rows only if they have n or f in common.
+func (c Card) scalingSentence(subject, setting string, list []rankedRow) string {
+	if largest := filterLargestSize(list); len(largest) > 1 {
 		list = largest
 	}
 	if c.fixedLoad != "" { // a row with only lighter loads is not comparable
-		most := slices.MaxFunc(list, func(a, b entry) int { return byLoad(a.at, b.at) }).at
-		list = slices.DeleteFunc(slices.Clone(list), func(e entry) bool { return e.lowerBound && byLoad(e.at, most) < 0 })
+		most := slices.MaxFunc(list, func(a, b rankedRow) int { return byLoad(a.medianGroup, b.medianGroup) }).medianGroup
+		list = slices.DeleteFunc(slices.Clone(list), func(e rankedRow) bool {
+			return e.lowerBound && byLoad(e.medianGroup, most) < 0
+		})
 	}
 	list, load := atCommonLoad(list)
-	size, values := sizedPeaks(list)
-	first := list[0].at.Scenario
+	size, values := formatSizeAndPeaks(list)
+	first := list[0].medianGroup.Scenario
 	if load != "" {
 		subject += " with " + load
-	} else if !slices.ContainsFunc(list, func(e entry) bool { return e.at.Scenario.N != first.N && e.at.Scenario.F != first.F }) {
-		values += "; " + leaders(list)
+	} else if !slices.ContainsFunc(list, func(e rankedRow) bool {
+		return e.medianGroup.Scenario.N != first.N && e.medianGroup.Scenario.F != first.F
+	}) {
+		values += "; " + leadersText(list)
 	}
-	if absent := c.absentFrom(list, (*Score).label); absent != "" {
+	if absent := c.namesAbsentFrom(list, (*Score).label); absent != "" {
 		values += "; no such run of " + absent
 	}
 	return fmt.Sprintf("%s (%s%s): %s.", subject, setting, size, values) + shapeCaveats(list)
 }
 
-// peakSentence gives the peaks of a card, under the conditions that distinguish it from the headline.
+// peakSentence lists the peaks of a card. The sentence begins with the conditions in which the card differs from the
+// headline cards.
 func (c Card) peakSentence(headline []Card) string {
 	_, own := splitTitles(append([]Card{c}, headline...))
 	list, load := atCommonLoad(c.peaks())
-	size, values := sizedPeaks(list)
-	if !slices.ContainsFunc(list, func(e entry) bool { return !headline[0].hasRowOfSize(e) }) {
-		values = peakValues(list, func(entry) string { return "" })
-	} else if usual, _ := sizedPeaks(headline[0].peaks()); usual != size {
+	size, values := formatSizeAndPeaks(list)
+	if !slices.ContainsFunc(list, func(e rankedRow) bool { return !headline[0].hasRowOfSize(e) }) {
+		values = peakValues(list, func(rankedRow) string { return "" })
+	} else if usual, _ := formatSizeAndPeaks(headline[0].peaks()); usual != size {
 		own[0] += ", " + size
 	}
 	if load != "" {
@@ -216,15 +229,16 @@ func (c Card) peakSentence(headline []Card) string {
 	if c.fixedLoad != "" {
 		own[0] += ", with " + c.fixedLoad
 	}
-	text := fmt.Sprintf("%s: %s; %s.", capitalise(own[0]), values, leaders(list))
-	if slices.ContainsFunc(c.inOtherShape(headline), c.ranksUnlike) {
+	text := fmt.Sprintf("%s: %s; %s.", capitalise(own[0]), values, leadersText(list))
+	if slices.ContainsFunc(c.cardsWithOtherShape(headline), c.hasDifferentRanking) {
 		text += " The ranking differs from the table's."
 	}
 	return text + shapeCaveats(list)
 }
 
-// qualifications names the rows that a Backup served, and those with a weaker fault model than other rows.
-func qualifications(cards []Card) []string {
+// rankingCaveats returns a note on the rows whose ranking needs care: rows whose Backup instance served most requests,
+// and rows with a weaker fault model than other rows.
+func rankingCaveats(cards []Card) []string {
 	rows := func(has func(*Score) bool) string {
 		var labels []string
 		for _, c := range cards {
@@ -234,7 +248,7 @@ func qualifications(cards []Card) []string {
 				}
 			}
 		}
-		return enumerate(labels)
+		return joinWithAnd(labels)
 	}
 	var parts []string
 	if list := rows(func(s *Score) bool { return s.MostlyBackup }); list != "" {

@@ -12,37 +12,38 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// noise is the relative difference up to which two values tie and a curve counts as flat. With fewer than noiseSeeds
-// seeds the range over seeds is unreliable, so values tie up to twice that difference.
+// Two values tie, and a curve counts as flat, if their relative difference is at most noiseTolerance. With fewer than
+// minSeedsForRange seeds, the range over the seeds is unreliable, so the tolerance for a tie is doubled.
 const (
-	noise      = 0.05
-	noiseSeeds = 3
+	noiseTolerance   = 0.05
+	minSeedsForRange = 3
 )
 
 // A closed loop is past its knee once its latency is queueingFactor times the lowest latency. Requests then spend 80 %
-// of their time in queues, so by Little's law the bottleneck's utilisation is about nearSaturation.
+// of their time in queues, so by Little's law the bottleneck's utilisation is about saturationPermille.
 const queueingFactor = 5
 
 // measurement summarises a metric over the seeds of a configuration.
 type measurement struct {
-	// at is the configuration that gave the median, and runs has the run of each seed.
-	at, runs         *Group
-	median, min, max float64
-	seeds            int
-	// lowerBound is set for a peak that the loads did not reach.
+	// medianGroup is the configuration that gave the median. The field runs holds the run of each seed.
+	medianGroup, runs *Group
+	median, min, max  float64
+	seeds             int
+	// lowerBound is set if the loads were too light to reach the peak, so that the true peak may be higher.
 	lowerBound bool
 }
 
-func measure(at *Group, values []float64) *measurement {
+func newMeasurement(at *Group, values []float64) *measurement {
 	return &measurement{
-		at: at, runs: at, median: median(values), min: slices.Min(values), max: slices.Max(values), seeds: len(values),
+		medianGroup: at, runs: at, median: median(values), min: slices.Min(values), max: slices.Max(values),
+		seeds: len(values),
 	}
 }
 
-// ties reports whether two values differ by less than the noise, or their ranges over the seeds overlap.
-func (m *measurement) ties(o *measurement) bool {
-	tolerance := noise
-	if min(m.seeds, o.seeds) < noiseSeeds {
+// tiesWith reports whether two values differ by less than the noise, or their ranges over the seeds overlap.
+func (m *measurement) tiesWith(o *measurement) bool {
+	tolerance := noiseTolerance
+	if min(m.seeds, o.seeds) < minSeedsForRange {
 		tolerance *= 2
 	}
 	return math.Abs(m.median-o.median) <= tolerance*min(m.median, o.median) || m.min <= o.max && o.min <= m.max
@@ -72,13 +73,13 @@ func (g *Group) loadText() string {
 	return g.Scenario.Workload.Rate.String()
 }
 
-// peakOf returns PeakGoodput for rankings. The groups differ in their load.
+// peakOf returns the [PeakGoodput] of groups that differ in their load, as a measurement that can be ranked.
 func peakOf(groups []*Group) *measurement {
 	peak := PeakGoodput(groups)
 	if peak.At == nil {
-		return measure(groups[0], []float64{math.NaN()})
+		return newMeasurement(groups[0], []float64{math.NaN()})
 	}
-	m := measure(peak.At, peak.Values())
+	m := newMeasurement(peak.At, peak.Values())
 	m.runs, m.lowerBound = peak.Runs, m.median > 0 && (peak.Rising || peak.GeneratorLimited)
 	return m
 }
@@ -88,11 +89,11 @@ func peakOf(groups []*Group) *measurement {
 // by queueing.
 func StillRising(groups []*Group, rate Metric) bool {
 	heaviest := slices.MaxFunc(groups, byLoad)
-	if rate.Name == "outcome" && heaviest.noOutcome() { // the run was too short to tell
+	if rate.Name == "outcome" && heaviest.hasRunWithoutOutcome() { // the run was too short to tell
 		return true
 	}
 	if isClientSearch(heaviest.Axes) {
-		return endedEarly(groups, rate)
+		return searchEndedEarly(groups, rate)
 	}
 	lighter := math.Inf(-1)
 	for _, g := range groups {
@@ -102,24 +103,25 @@ func StillRising(groups []*Group, rate Metric) bool {
 	}
 	exhausted := !heaviest.anyRun(func(r *store.Record) bool {
 		v := &r.Result.Validity
-		return v.BottleneckPermille < nearSaturation || v.Bottleneck == "" || batchesUnderLoad(v.Bottleneck)
+		return v.BottleneckPermille < saturationPermille || v.Bottleneck == "" || batchesUnderLoad(v.Bottleneck)
 	})
 	lowest := lowestLatency(groups)
 	queueing := lowest != nil && heaviest.Scenario.Workload.Kind == workloads.Closed && heaviest.Scenario.Workload.Think == 0 &&
 		medianOf("latency_p50", heaviest) >= queueingFactor*lowest.median
-	// A portal's bundles grow with its queue, so queueing does not show a peak there.
+	// A portal's bundles grow with its queue, so a long queue does not prove that the peak was reached.
 	queueing = queueing && !heaviest.Scenario.Gateways.Options().Portals
-	return !exhausted && !queueing && Summarise(heaviest.Values(rate)).Median > (1+noise)*lighter
+	return !exhausted && !queueing && Summarise(heaviest.Values(rate)).Median > (1+noiseTolerance)*lighter
 }
 
-// endedEarly reports whether the search of some seed ended before the plateau, because no heavier load could be measured.
-func endedEarly(groups []*Group, rate Metric) bool {
+// searchEndedEarly reports whether, for some seed, the rate was still rising at the heaviest load of the search. That
+// happens if no heavier load could be measured.
+func searchEndedEarly(groups []*Group, rate Metric) bool {
 	best, rising := map[int64]float64{}, map[int64]bool{}
 	for _, g := range slices.SortedStableFunc(slices.Values(groups), byLoad) {
 		for _, r := range g.Records {
 			if v, ok := rate.Of(r.Result); ok && isClientSearch(g.Axes) {
 				seed := r.Manifest.Seed
-				best[seed], rising[seed] = max(best[seed], v), v >= (1+noise)*best[seed]
+				best[seed], rising[seed] = max(best[seed], v), v >= (1+noiseTolerance)*best[seed]
 			}
 		}
 	}
@@ -130,8 +132,8 @@ func endedEarly(groups []*Group, rate Metric) bool {
 func lowestLatency(groups []*Group) *measurement {
 	var lowest *measurement
 	for _, g := range groups {
-		if values := g.Values(mustMetric("latency_p50")); len(values) > 0 && !g.censored(50) {
-			if m := measure(g, values); lowest == nil || m.median < lowest.median {
+		if values := g.Values(mustMetric("latency_p50")); len(values) > 0 && !g.isCensored(50) {
+			if m := newMeasurement(g, values); lowest == nil || m.median < lowest.median {
 				lowest = m
 			}
 		}
@@ -147,8 +149,9 @@ func (g *Group) GeneratorLimited() bool {
 	return g.anyRun(func(r *store.Record) bool { return r.Result.Validity.GeneratorLimited })
 }
 
-// censored reports whether a percentile of the latency is the timeout in some run.
-func (g *Group) censored(percentile int64) bool {
+// isCensored reports whether, in some run, a latency percentile falls among the unanswered requests and so equals the
+// timeout.
+func (g *Group) isCensored(percentile int64) bool {
 	return g.anyRun(func(r *store.Record) bool { return r.Result.LatencyMS.CensoredAt(10 * percentile) })
 }
 

@@ -12,7 +12,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// PeakRule defines the peak of a series, and with a latency cap its capacity. See docs/reference/metrics.md.
+// PeakRule defines how the peak rate of a series is found. With a latency cap, that peak is called the capacity. See
+// docs/reference/metrics.md.
 type PeakRule struct {
 	Rate Metric
 	// If Latency is set, the rule admits only unsaturated runs in which this metric is at most CapMS.
@@ -22,17 +23,17 @@ type PeakRule struct {
 
 // Peak is the highest rate among the loads of a series.
 type Peak struct {
-	// BySeed has the highest rate of each counted seed (see PeakRule.Find). Runs holds the runs with these rates.
+	// BySeed maps each seed that counts (see [PeakRule.Find]) to its highest rate. Runs holds the runs with these rates.
 	BySeed map[int64]float64
 	Runs   *Group
-	// At is the load that gave the median.
+	// At is the load at which the median seed had its peak.
 	At *Group
 	// Rising is set if a heavier load might give a higher rate. GeneratorLimited is set if the load generator was the
 	// bottleneck at the heaviest load.
 	Rising, GeneratorLimited bool
 
-	// partial lists the seeds that have an admitted run, but none near the peak.
-	partial []int64
+	// uncountedSeeds lists the seeds that are missing from BySeed because none of their admitted runs was near the peak.
+	uncountedSeeds []int64
 }
 
 // Values returns the peaks of the seeds in ascending order.
@@ -71,8 +72,8 @@ func (rule PeakRule) Find(groups []*Group) *Peak {
 	peak.Runs = &Group{Scenario: top.group.Scenario}
 	for _, r := range runs {
 		seed := r.record.Manifest.Seed
-		if !covered[seed] && (1+noise)*r.rate < top.rate {
-			peak.partial = append(peak.partial, seed)
+		if !covered[seed] && (1+noiseTolerance)*r.rate < top.rate {
+			peak.uncountedSeeds = append(peak.uncountedSeeds, seed)
 			continue
 		}
 		peak.BySeed[seed], peak.Runs.Records, loads = r.rate, append(peak.Runs.Records, r.record), append(loads, r.group)
@@ -84,15 +85,15 @@ func (rule PeakRule) Find(groups []*Group) *Peak {
 	return peak
 }
 
-// bestRuns returns the best admitted run of each seed in ascending order, and whether a load was too heavy for most of
-// its runs.
+// bestRuns returns the best admitted run of each seed, sorted by ascending rate. overloaded reports whether some load
+// was too heavy for most of its runs.
 func (rule PeakRule) bestRuns(groups []*Group) (runs []ratedRun, overloaded bool) {
 	best := map[int64]ratedRun{}
 	for _, g := range groups {
 		admitted := 0
 		for _, r := range g.Records {
 			v, ok := rule.Rate.Of(r.Result)
-			if !ok || rule.Latency != nil && beyondCap(r.Result, *rule.Latency, rule.CapMS) != "" {
+			if !ok || rule.Latency != nil && overloadReason(r.Result, *rule.Latency, rule.CapMS) != "" {
 				continue
 			}
 			admitted++
@@ -107,7 +108,7 @@ func (rule PeakRule) bestRuns(groups []*Group) (runs []ratedRun, overloaded bool
 	}), overloaded
 }
 
-// isProbe reports whether a search chose a coordinate.
+// isProbe reports whether an axis value is a load that a search chose.
 func isProbe(a scenario.Axis) bool { return strings.HasPrefix(a.Value, "auto:") }
 
 // PeakGoodput returns the peak of the goodput at any latency.

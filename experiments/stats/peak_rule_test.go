@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-const unevenSeeds = `
+const unevenSeedsSuite = `
 suite: s
 base: {workload: {kind: closed}}
 matrix: {protocol: [alpha, beta], clients: [1], seed: {count: 3}}
@@ -22,9 +22,9 @@ thresholds: [{metric: "outage[1]", max: 2s, where: {protocol: alpha, clients: 80
 `
 
 func unevenGroups(t *testing.T) (*suite.Suite, []*Group) {
-	s, err := suite.Parse("s.yaml", []byte(unevenSeeds), "")
+	s, err := suite.Parse("s.yaml", []byte(unevenSeedsSuite), "")
 	require.NoError(t, err)
-	return s, syntheticGroups(t, unevenSeeds, func(_ *suite.Cell, r *result.Result) {
+	return s, syntheticGroups(t, unevenSeedsSuite, func(_ *suite.Cell, r *result.Result) {
 		r.GoodputTPS = map[int]result.Fixed{1: 850e6, 400: 611_840e6, 800: 600_000e6}[r.Clients]
 		r.LongestOutageMS, r.Outages = 3483e6, []result.Outage{{FromS: 116e8, ToS: 135e8}}
 	})
@@ -56,6 +56,6 @@ func TestUnusableRunKeepsItsSafetyViolation(t *testing.T) {
 	groups, err := Groups(records)
 	require.NoError(t, err)
 	scores, _ := Scorecard("", groups)
-	require.Equal(t, violated, scores[0].safety)
+	require.Equal(t, violatedText, scores[0].safety)
 	require.Equal(t, 600_000.0, scores[0].Throughput)
 }

@@ -36,7 +36,7 @@ type Beside struct {
 	Reason string
 	// Calibrated names the input that was fitted to the published number, if any.
 	Calibrated string
-	// Known is the recorded result, if that differs from the published number.
+	// Known is the deviating result that the suite file records as known, or nil.
 	Known *float64
 }
 
@@ -102,12 +102,12 @@ func compareWithPublished(s *suite.Suite, p *suite.Published, n suite.Number, gr
 			return b, err
 		}
 	}
-	// An error from bySeed means that the data are not available yet.
-	if values, unit, err := bySeed(s, metric, p.Of(n.Name), groups); err == nil && len(p.To) == 0 {
+	// An error from metricBySeed means that the data are not available yet.
+	if values, unit, err := metricBySeed(s, metric, p.Of(n.Name), groups); err == nil && len(p.To) == 0 {
 		sum := Summarise(valuesAtSeeds(values, seeds(values)))
 		b.Here, b.Lo, b.Hi, b.HasCI, b.N, b.Unit = sum.Median, sum.Lo, sum.Hi, sum.HasCI, sum.N, unit
 	} else if err == nil {
-		if to, _, err := bySeed(s, metric, p.To, groups); err == nil {
+		if to, _, err := metricBySeed(s, metric, p.To, groups); err == nil {
 			r := Ratio(values, to)
 			b.Here, b.Lo, b.Hi, b.HasCI, b.N = r.Ratio, r.Lo, r.Hi, r.HasCI, r.N
 		}

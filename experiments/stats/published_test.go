@@ -13,7 +13,7 @@ import (
 // Each published number is paired with the median of the runs, in the metric's unit, with a verdict and a reason for
 // any difference.
 func TestPublishedNumbers(t *testing.T) {
-	s, g := groups(t, `
+	s, g := suiteAndGroups(t, `
 suite: s
 base: {workload: {kind: open, rate: 500/s, timeout: 1s}, window: {warmup: 100ms, measure: 1s}}
 matrix: {protocol: [alpha, beta], workload.rate: [500/s, 1k/s], seed: {count: 6}}

@@ -26,8 +26,8 @@ type Summary struct {
 	HasCI  bool
 }
 
-// finite returns a copy without values that are not finite.
-func finite(values []float64) []float64 {
+// finiteValues returns a copy without values that are not finite.
+func finiteValues(values []float64) []float64 {
 	out := make([]float64, 0, len(values))
 	for _, v := range values {
 		if !math.IsNaN(v) && !math.IsInf(v, 0) {
@@ -40,7 +40,7 @@ func finite(values []float64) []float64 {
 // Summarise returns the median of the runs and its exact non-parametric
 // interval. Values that are not finite are left out.
 func Summarise(values []float64) Summary {
-	v := finite(values)
+	v := finiteValues(values)
 	if len(v) == 0 {
 		return Summary{Median: math.NaN(), Lo: math.NaN(), Hi: math.NaN()}
 	}
@@ -68,7 +68,7 @@ type Comparison struct {
 
 // Compare tests whether b differs from a.
 func Compare(a, b []float64) Comparison {
-	va, vb := finite(a), finite(b)
+	va, vb := finiteValues(a), finiteValues(b)
 	c := Comparison{A: Summarise(va), B: Summarise(vb), P: 1, Delta: "~"}
 	if len(va) == 0 || len(vb) == 0 {
 		c.TooFew = true
@@ -110,8 +110,8 @@ type RatioCI struct {
 // resamples is the number of bootstrap samples.
 const resamples = 2000
 
-// Ratio returns the median of `of` over the median of `to`, both by seed, with a
-// seeded bootstrap interval. Runs are paired where both have the same seeds.
+// Ratio divides the median of its first argument by the median of its second. Both map seeds to values. The confidence
+// interval comes from a bootstrap with a fixed seed. Runs are paired if both maps have the same seeds.
 func Ratio(of, to map[int64]float64) RatioCI {
 	seedsOf, seedsTo := seeds(of), seeds(to)
 	r := RatioCI{N: min(len(seedsOf), len(seedsTo)), Ratio: math.NaN(), Lo: math.NaN(), Hi: math.NaN()}

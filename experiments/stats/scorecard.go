@@ -54,22 +54,23 @@ type Score struct {
 	// the peak.
 	CPCT, Energy float64
 
-	// largest is nil if only one size was run. latency is nil if every median equals the timeout.
-	peak, largest, latency *measurement
-	// largestSearched is the peak at the largest size that clients: [auto] searched, if that is not the smallest.
-	largestSearched *measurement
-	// equalLoad names the load at which Scalability compares the sizes; "" if it compares peaks.
-	equalLoad          string
+	// peakAtMaxSize is nil if only one cluster size was run. latency is nil if every median latency equals the timeout.
+	peak, peakAtMaxSize, latency *measurement
+	// peakAtMaxSearchedSize is the peak at the largest cluster size for which the number of clients was searched
+	// ("clients: [auto]"). It is nil unless that size exceeds the smallest size.
+	peakAtMaxSearchedSize *measurement
+	// scalabilityLoad names the load at which Scalability compares the sizes; "" if it compares peaks.
+	scalabilityLoad    string
 	faultModel, safety string
-	marketplace        bool
+	isMarketplace      bool
 	// system identifies the row across cards.
 	system string
 	groups *[]*Group // a pointer keeps Score comparable
-	// crash and degradation are nil if the row has no such fault runs. If they were copied from another card, faultsFrom
-	// names that card's load.
-	crash       *crashEffect
-	degradation *degradation
-	faultsFrom  string
+	// crash and degradation are nil if the row has no such fault runs. If they were copied from another card,
+	// faultRunsLoad names that card's load.
+	crash         *crashEffect
+	degradation   *degradation
+	faultRunsLoad string
 }
 
 // SuiteScorecards returns the Scorecards that a suite asks for; see ScoreFigure.
@@ -97,7 +98,7 @@ func scorecards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group
 	if by != "" && by != "protocol" && by != suite.Variant {
 		groups = filter(groups, func(g *Group) bool { return g.Value(by) != "" })
 	}
-	notes := unranked(groups, cards, func(c Card, _ *Score) bool { return c.Compares() == compares })
+	notes := unrankedSentences(groups, cards, func(c Card, _ *Score) bool { return c.Compares() == compares })
 	if cards = slices.DeleteFunc(cards, func(c Card) bool { return c.Compares() != compares }); len(cards) > 0 {
 		cards[0].Unranked = notes
 	}
@@ -157,7 +158,7 @@ func allCards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group) 
 // Compares reports whether the card has more than one row.
 func (c Card) Compares() bool { return len(c.Scores) > 1 }
 
-// Scorecard returns the rows and SameLoads of the first of the Scorecards.
+// Scorecard calls [Scorecards] and returns the fields Scores and SameLoads of the first card.
 func Scorecard(by string, groups []*Group) (scores []Score, same bool) {
 	cards := Scorecards(nil, by, groups)
 	if len(cards) == 0 {
@@ -194,8 +195,8 @@ func bySize(a, b *Group) int {
 	return cmp.Or(cmp.Compare(a.Scenario.N, b.Scenario.N), cmp.Compare(a.Scenario.F, b.Scenario.F))
 }
 
-// sameSize returns the groups that have the same n and f as the given group.
-func sameSize(groups []*Group, as *Group) []*Group {
+// filterSameSize returns the groups that have the same n and f as the given group.
+func filterSameSize(groups []*Group, as *Group) []*Group {
 	return filter(groups, func(g *Group) bool { return bySize(g, as) == 0 })
 }
 
@@ -208,28 +209,28 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 	common, sameF := keepCommonKeys(faultFree, func(g *Group) int64 { return int64(g.Scenario.F) })
 	smallest := make([][]*Group, len(rows))
 	for i, row := range common {
-		smallest[i] = sameSize(row, slices.MinFunc(row, bySize))
+		smallest[i] = filterSameSize(row, slices.MinFunc(row, bySize))
 	}
 	sharedLoads, sameLoads := keepCommonKeys(smallest, (*Group).load)
 	card := Card{SameLoads: sameF && sameLoads}
 	for i, row := range rows {
 		peak, none := peakOf(smallest[i]), math.NaN()
 		s := Score{
-			Of: names[i], Replicas: peak.at.Scenario.N,
-			Throughput: peak.median, LowerBound: peak.lowerBound, MostlyBackup: peak.at.MostlyBackup(),
+			Of: names[i], Replicas: peak.medianGroup.Scenario.N,
+			Throughput: peak.median, LowerBound: peak.lowerBound, MostlyBackup: peak.medianGroup.MostlyBackup(),
 			LatencyMS: none, Scalability: none, Kept: none,
 			CPCT: medianOf("cpct_usd", peak.runs), Energy: medianOf("energy_j_per_req", peak.runs),
 			groups: &row, peak: peak, latency: lowestLatency(sharedLoads[i]),
-			faultModel: faultModel(c, peak.at), safety: safety(row), marketplace: slices.ContainsFunc(row, (*Group).marketplace),
+			faultModel: faultModel(c, peak.medianGroup), safety: safetyText(row), isMarketplace: slices.ContainsFunc(row, (*Group).isMarketplace),
 		}
 		if s.latency != nil {
 			s.LatencyMS = s.latency.median
 		}
 		if most := slices.MaxFunc(faultFree[i], bySize); most.Scenario.N > s.Replicas {
-			s.scale(smallest[i], sameSize(faultFree[i], most))
+			s.setScalability(smallest[i], filterSameSize(faultFree[i], most))
 		}
 		if found := filter(faultFree[i], func(g *Group) bool { return isClientSearch(g.Axes) && g.Scenario.N > s.Replicas }); len(found) > 0 {
-			s.largestSearched = peakOf(sameSize(found, slices.MaxFunc(found, bySize)))
+			s.peakAtMaxSearchedSize = peakOf(filterSameSize(found, slices.MaxFunc(found, bySize)))
 		}
 		s.measureFaults(Distinct(row))
 		card.Scores = append(card.Scores, s)
@@ -237,17 +238,18 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 	return card
 }
 
-// scale computes Scalability from the peaks of the largest and the smallest size. If the largest size did not reach its
-// peak and the ratio would mostly reflect the choice of loads, it compares both at the largest size's heaviest load.
-func (s *Score) scale(smallest, largest []*Group) {
-	s.MostReplicas, s.largest = largest[0].Scenario.N, peakOf(largest)
-	s.Scalability = quotient(s.largest.median, s.peak.median)
+// setScalability divides the peak of the largest cluster by the peak of the smallest. If the largest cluster did not
+// reach its peak, that ratio may mostly reflect the choice of loads. In that case both clusters are compared at the
+// largest cluster's heaviest load, provided that the smallest cluster ran with it too.
+func (s *Score) setScalability(smallest, largest []*Group) {
+	s.MostReplicas, s.peakAtMaxSize = largest[0].Scenario.N, peakOf(largest)
+	s.Scalability = quotient(s.peakAtMaxSize.median, s.peak.median)
 	heaviest := slices.MaxFunc(largest, byLoad)
-	if !s.largest.lowerBound || !s.peak.lowerBound && s.peak.at.load() <= heaviest.load() {
+	if !s.peakAtMaxSize.lowerBound || !s.peak.lowerBound && s.peak.medianGroup.load() <= heaviest.load() {
 		return
 	}
 	if i := slices.IndexFunc(smallest, func(g *Group) bool { return g.load() == heaviest.load() }); i >= 0 {
-		s.Scalability, s.equalLoad = quotient(medianOf("goodput", heaviest), medianOf("goodput", smallest[i])), heaviest.loadText()
+		s.Scalability, s.scalabilityLoad = quotient(medianOf("goodput", heaviest), medianOf("goodput", smallest[i])), heaviest.loadText()
 	}
 }
 
@@ -259,16 +261,16 @@ func quotient(a, b float64) float64 {
 	return a / b
 }
 
-const violated = "SAFETY VIOLATED"
+const violatedText = "SAFETY VIOLATED"
 
-// safety sums up the safety checks of all runs, those with faults and attacks included.
-func safety(groups []*Group) string {
+// safetyText sums up the safety checks of all runs, those with faults and attacks included.
+func safetyText(groups []*Group) string {
 	some := func(has func(*store.Record) bool) bool {
 		return slices.ContainsFunc(groups, func(g *Group) bool { return g.anyRun(has) })
 	}
 	switch {
 	case some(func(r *store.Record) bool { return r.State() == result.Violated }):
-		return violated
+		return violatedText
 	case some(func(r *store.Record) bool { return r.State() == result.UndecidedState }):
 		return "checks undecided"
 	case some(func(r *store.Record) bool { return len(r.Result.Safety.Excused) > 0 }):
@@ -288,8 +290,8 @@ func textOf(s *scenario.Scenario) string {
 	return string(b)
 }
 
-// lower returns the minimum of a and b, ignoring NaN.
-func lower(a, b float64) float64 {
+// minIgnoringNaN returns the minimum of a and b, ignoring NaN.
+func minIgnoringNaN(a, b float64) float64 {
 	if math.IsNaN(a) || b < a {
 		return b
 	}

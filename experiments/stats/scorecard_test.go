@@ -31,7 +31,7 @@ runs:
 
 // Protocols are compared under equal conditions, and each attack is compared with its fault-free run.
 func TestScorecard(t *testing.T) {
-	_, g := groups(t, scorecardSuite)
+	_, g := suiteAndGroups(t, scorecardSuite)
 	tput := func(name, run, f, variant string) float64 {
 		for _, x := range g {
 			if x.Run == run && x.Value("protocol") == name && x.Value("f") == f && x.Value("variant") == variant {

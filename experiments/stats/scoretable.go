@@ -18,7 +18,7 @@ func ScoreTable(scores []Score, same bool) (header []string, rows [][]string, no
 			peak = "≥ " + peak
 		}
 		rows = append(rows, []string{
-			s.nameAt(s.peak), strconv.Itoa(s.Replicas), peak, Number(s.LatencyMS) + s.backupAt(s.latency),
+			s.nameWithBackupShare(s.peak), strconv.Itoa(s.Replicas), peak, Number(s.LatencyMS) + s.backupShareNote(s.latency),
 			s.scalabilityText(), s.securityText(), Number(s.CPCT), Number(s.Energy),
 		})
 	}
@@ -39,7 +39,7 @@ func ScoreSections(cards []Card) []Section {
 
 // Rate returns "goodput" for a marketplace, and "throughput" for other workloads, where the two are equal.
 func (c Card) Rate() string {
-	if slices.ContainsFunc(c.Scores, func(s Score) bool { return s.marketplace }) {
+	if slices.ContainsFunc(c.Scores, func(s Score) bool { return s.isMarketplace }) {
 		return "goodput"
 	}
 	return "throughput"
@@ -51,10 +51,10 @@ func ScoreNote(cards []Card) string {
 	some := func(has func(Score) bool) bool {
 		return slices.ContainsFunc(cards, func(c Card) bool { return slices.ContainsFunc(c.Scores, has) })
 	}
-	if some(func(s Score) bool { return s.largest != nil }) {
+	if some(func(s Score) bool { return s.peakAtMaxSize != nil }) {
 		note += " Scalability is the peak of the largest size over that of the smallest; where it names a load, a peak was not reached and it compares that load."
 	}
-	if some(func(s Score) bool { return s.LowerBound || s.largest != nil && s.largest.lowerBound }) {
+	if some(func(s Score) bool { return s.LowerBound || s.peakAtMaxSize != nil && s.peakAtMaxSize.lowerBound }) {
 		note += " ≥ and ≤ mark bounds, where the loads did not reach a peak."
 	}
 	if some(func(s Score) bool { return strings.HasPrefix(s.scalabilityText(), "~") }) {
@@ -68,7 +68,7 @@ func ScoreNote(cards []Card) string {
 	}
 	if slices.ContainsFunc(cards, Card.Compares) {
 		note += fmt.Sprintf(" Values tie if they differ by at most %s (%s with fewer than %d seeds) or their ranges over the seeds overlap.",
-			percent(noise), percent(2*noise), noiseSeeds)
+			formatPercent(noiseTolerance), formatPercent(2*noiseTolerance), minSeedsForRange)
 	}
 	for _, c := range cards {
 		if !c.SameLoads {
@@ -79,21 +79,22 @@ func ScoreNote(cards []Card) string {
 	return note
 }
 
-// nameAt returns the name of the row, with the share of the Backup if that served most requests of a measurement.
-func (s *Score) nameAt(m *measurement) string {
-	if m == nil || !m.at.MostlyBackup() {
+// nameWithBackupShare returns the name of the row. If the Backup instance served most requests of m, the Backup's share
+// is appended.
+func (s *Score) nameWithBackupShare(m *measurement) string {
+	if m == nil || !m.medianGroup.MostlyBackup() {
 		return s.Of
 	}
-	return s.Of + " (" + m.at.backupText() + ")"
+	return s.Of + " (" + m.medianGroup.backupText() + ")"
 }
 
-// backupAt returns a note with the Backup's share of m, if m and the peak differ in whether the Backup served most
-// requests. The row's name already covers the peak.
-func (s *Score) backupAt(m *measurement) string {
-	if m == nil || m.at.MostlyBackup() == s.MostlyBackup {
+// backupShareNote returns the Backup instance's share of the requests of m, in parentheses. The row's name already
+// describes the peak, so the note is empty if the Backup dominated both m and the peak, or neither.
+func (s *Score) backupShareNote(m *measurement) string {
+	if m == nil || m.medianGroup.MostlyBackup() == s.MostlyBackup {
 		return ""
 	}
-	return " (" + m.at.backupText() + ")"
+	return " (" + m.medianGroup.backupText() + ")"
 }
 
 func (s *Score) scalabilityText() string {
@@ -101,9 +102,9 @@ func (s *Score) scalabilityText() string {
 		return "-"
 	}
 	bound, load := "", ""
-	switch above := s.largest != nil && s.largest.lowerBound; {
-	case s.equalLoad != "":
-		load = " at " + s.equalLoad
+	switch above := s.peakAtMaxSize != nil && s.peakAtMaxSize.lowerBound; {
+	case s.scalabilityLoad != "":
+		load = " at " + s.scalabilityLoad
 	case above && s.LowerBound:
 		bound = "~ "
 	case above:
@@ -115,5 +116,6 @@ func (s *Score) scalabilityText() string {
 	if s.Scalability < 0.01 {
 		share = fmt.Sprintf("%.2g", s.Scalability)
 	}
-	return fmt.Sprintf("%s%s (n %d to %d%s)%s", bound, share, s.Replicas, s.MostReplicas, load, s.backupAt(s.largest))
+	return fmt.Sprintf("%s%s (n %d to %d%s)%s", bound, share, s.Replicas, s.MostReplicas, load,
+		s.backupShareNote(s.peakAtMaxSize))
 }

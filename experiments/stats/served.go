@@ -18,12 +18,12 @@ import (
 func (g *Group) Shares() []result.InstanceShare {
 	var shares []result.InstanceShare
 	for _, r := range g.Records {
-		if shares == nil && !unusable(r) {
+		if shares == nil && !isUnusable(r) {
 			shares = r.Result.Shares()
 		}
 	}
 	for i, s := range shares {
-		values := g.Values(Metric{Of: fixed(func(r *result.Result) result.Fixed { return r.Share(s.Kind) })})
+		values := g.Values(Metric{Of: fixedMetric(func(r *result.Result) result.Fixed { return r.Share(s.Kind) })})
 		shares[i].Share = result.Fixed(math.Round(1e6 * median(values)))
 	}
 	return shares
@@ -41,7 +41,7 @@ func (g *Group) backupShare() float64 {
 	return 0
 }
 
-func (g *Group) backupText() string { return result.BackupKind + " " + percent(g.backupShare()) }
+func (g *Group) backupText() string { return result.BackupKind + " " + formatPercent(g.backupShare()) }
 
 // servedBy lists the instances that served requests, the largest share first: "backup 98 %, quorum 2 %".
 func (g *Group) servedBy() string {
@@ -50,14 +50,14 @@ func (g *Group) servedBy() string {
 	var parts []string
 	for _, s := range shares {
 		if s.Share > 0 {
-			parts = append(parts, s.Kind+" "+percent(s.Share.Float()))
+			parts = append(parts, s.Kind+" "+formatPercent(s.Share.Float()))
 		}
 	}
 	return strings.Join(parts, ", ")
 }
 
-// percent prints a share in whole per cent, and as 0 or 100 only if it is exactly that.
-func percent(share float64) string {
+// formatPercent prints a share in whole per cent, and as 0 or 100 only if it is exactly that.
+func formatPercent(share float64) string {
 	switch {
 	case math.IsNaN(share):
 		return "-"
@@ -69,8 +69,8 @@ func percent(share float64) string {
 	return fmt.Sprintf("%.0f %%", 100*share)
 }
 
-// marketplace reports whether a group is measured by goodput: its workload has a ledger, or it rejected requests.
-func (g *Group) marketplace() bool {
+// isMarketplace reports whether a group is measured by goodput: its workload has a ledger, or it rejected requests.
+func (g *Group) isMarketplace() bool {
 	app, err := g.Scenario.Application()
 	return err == nil && app.Ledger || g.anyRun(func(r *store.Record) bool { return r.Result.Rejected > 0 })
 }

@@ -16,7 +16,8 @@ import (
 // maxDefaultRadios bounds the default number of radios, which in an open loop grows with the rate.
 const maxDefaultRadios = 64
 
-// Shape returns the shape of the group's site, also for results of earlier releases.
+// Shape returns how the group's devices reach the replicas. It also works for results of earlier releases, which did
+// not record the shape.
 func (g *Group) Shape() *result.Shape {
 	shape, _ := g.firstResult().ShapeFrom(g.Scenario)
 	return shape
@@ -58,7 +59,8 @@ func (g *Group) RadioUse() string {
 	return ""
 }
 
-// radios returns the value of the field radios, which on a Wi-Fi channel is the same along a load curve.
+// radios returns the group's value for the selection key "radios". On a Wi-Fi channel, all loads of one curve have the
+// same value.
 func (g *Group) radios() string {
 	switch {
 	case g.concentrators > 0:
@@ -69,7 +71,7 @@ func (g *Group) radios() string {
 	return strconv.Itoa(g.Scenario.ClientHosts)
 }
 
-// matches is Match.Matches, except that the field radios selects whole load curves.
+// matches is like [suite.Match.Matches], but the key "radios" selects all loads of a curve together.
 func (g *Group) matches(m suite.Match) bool {
 	if _, named := m[radiosKey]; named && g.RadioUse() != "" {
 		axes := append([]scenario.Axis{{Path: radiosKey, Value: g.radios()}}, g.Axes...)
@@ -85,9 +87,10 @@ func (g *Group) radioAxes() []scenario.Axis {
 	})
 }
 
-// findConcentrators sets Group.concentrators. At a light load every device has its own radio, with or without
-// concentrators, so the scenario alone does not identify the load curve. Such a group takes the value from heavier
-// loads with enough radios, searching first its series, then its run, then its site.
+// findConcentrators sets Group.concentrators, the number of radios that the devices share. At a light load every device
+// has its own radio anyway, so the scenario does not show whether the group belongs to a curve with shared radios. Such
+// a group copies the value from a heavier load that has enough radios. That load is looked up first in the same series,
+// then in the same run, and then in the same site.
 func findConcentrators(groups []*Group) {
 	groups = filter(groups, func(g *Group) bool { return g.hasRadios() })
 	site := func(g *Group) string { return fmt.Sprint(g.Scenario.Topology, g.Entry(), g.radioAxes()) }

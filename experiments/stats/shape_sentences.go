@@ -4,7 +4,8 @@ package stats
 
 import "slices"
 
-// shapeLabels returns the labels of a shape that cannot be deployed or exceeds the validated model.
+// shapeLabels returns the caveats that the group's site cannot be deployed, or is larger than the model was validated
+// for.
 func (g *Group) shapeLabels() []string {
 	_, labels := g.firstResult().ShapeFrom(g.Scenario)
 	return labels
@@ -12,11 +13,11 @@ func (g *Group) shapeLabels() []string {
 
 // shapeCaveats returns one sentence, preceded by a space, for each shape label in list. It names the affected rows
 // unless all rows have the label.
-func shapeCaveats(list []entry) (text string) {
+func shapeCaveats(list []rankedRow) (text string) {
 	var labels []string
 	rows := map[string][]string{}
 	for _, e := range list {
-		for _, label := range e.at.shapeLabels() {
+		for _, label := range e.medianGroup.shapeLabels() {
 			if rows[label] == nil {
 				labels = append(labels, label)
 			}
@@ -27,23 +28,24 @@ func shapeCaveats(list []entry) (text string) {
 		text += " " + capitalise(label)
 		if some := rows[label]; len(some) < len(list) {
 			slices.Sort(some)
-			text += " (" + enumerate(slices.Compact(some)) + ")"
+			text += " (" + joinWithAnd(slices.Compact(some)) + ")"
 		}
 		text += "."
 	}
 	return text
 }
 
-// inOtherShape returns the cards that differ from c only in the site shape.
-func (c Card) inOtherShape(cards []Card) []Card {
+// cardsWithOtherShape returns the cards that differ from c only in the site shape.
+func (c Card) cardsWithOtherShape(cards []Card) []Card {
 	return slices.DeleteFunc(slices.Clone(cards), func(o Card) bool {
 		return !c.differsOnlyIn(o, accessKey, radiosKey, "gateways")
 	})
 }
 
-// ranksUnlike reports whether the rows that two cards have in common rank differently: a pair is reversed beyond the
-// noise, or a row leads alone on only one card. Peaks that were not reached are ignored.
-func (c Card) ranksUnlike(other Card) bool {
+// hasDifferentRanking reports whether two cards rank their common rows differently. That is the case if two rows swap
+// places by more than the noise, or if a row is the sole leader on only one card. Peaks that were not reached are
+// ignored.
+func (c Card) hasDifferentRanking(other Card) bool {
 	if c.fixedLoad != other.fixedLoad {
 		return false
 	}
@@ -56,7 +58,7 @@ func (c Card) ranksUnlike(other Card) bool {
 		}
 	}
 	beats := func(list []*measurement, i, j int) bool {
-		return list[i].median > list[j].median && !list[i].ties(list[j])
+		return list[i].median > list[j].median && !list[i].tiesWith(list[j])
 	}
 	for i := range here {
 		leadsHere, leadsThere, shifted := true, true, false
@@ -66,7 +68,7 @@ func (c Card) ranksUnlike(other Card) bool {
 			}
 			if beats(here, i, j) != beats(there, i, j) { // a margin that barely exceeds the noise does not count
 				change := here[i].median / here[j].median * there[j].median / there[i].median
-				shifted = shifted || max(change, 1/change) > 1+2*noise
+				shifted = shifted || max(change, 1/change) > 1+2*noiseTolerance
 			}
 			if i != j {
 				leadsHere, leadsThere = leadsHere && beats(here, i, j), leadsThere && beats(there, i, j)

@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// tooShort reports whether a run is unusable because its window is too short. Runs with faults are exempt, because few
-// answers are a valid result there. So are gossip runs, which do not measure the replicas' answers.
-func (g *Group) tooShort(r *store.Record) bool {
+// isWindowTooShort reports whether a run is unusable because its window is too short. Runs with faults are exempt,
+// because few answers are a valid result there. So are gossip runs, which do not measure the replicas' answers.
+func (g *Group) isWindowTooShort(r *store.Record) bool {
 	return g.faultFree() && g.Scenario.Membership == nil && g.Scenario.Gossip == nil &&
 		r.State() != result.Violated && r.Result.ShortWindow()
 }
@@ -20,10 +20,10 @@ func (g *Group) tooShort(r *store.Record) bool {
 // that had such runs. Tables and claims keep these runs, so that a collapse under overload still fails its claim.
 func WithoutShortWindows(groups []*Group) (kept, affected []*Group) {
 	for _, g := range groups {
-		if g.anyRun(g.tooShort) {
+		if g.anyRun(g.isWindowTooShort) {
 			affected = append(affected, g)
 			g = new(*g)
-			g.Records = slices.DeleteFunc(slices.Clone(g.Records), g.tooShort)
+			g.Records = slices.DeleteFunc(slices.Clone(g.Records), g.isWindowTooShort)
 		}
 		if len(g.Records) > 0 {
 			kept = append(kept, g)
@@ -42,9 +42,9 @@ func shortWindowNote(groups []*Group) string {
 	if len(names) == 0 {
 		return ""
 	}
-	if more := len(names) - maxNamed; more > 0 {
-		names = append(names[:maxNamed], countWithNoun(more, "other configuration"))
+	if more := len(names) - maxNamedTies; more > 0 {
+		names = append(names[:maxNamedTies], countWithNoun(more, "other configuration"))
 	}
-	return "Peaks and conclusions leave out runs of " + enumerate(names) +
+	return "Peaks and conclusions leave out runs of " + joinWithAnd(names) +
 		": the window is too short for their latency. Tables and claims keep them."
 }

@@ -21,7 +21,7 @@ func SideBySide(real, simulated []*Group) (tables []Section, note string) {
 	pair := func(name, metric string) []column {
 		m := mustMetric(metric)
 		last := column{"real/sim", func(g *Group) string { return ratioText(quotient(medianOf(metric, g), medianOf(metric, twin[g]))) }}
-		if real[0].calibrated() {
+		if real[0].isCalibrated() {
 			last = column{"error", func(g *Group) string { return errorText(relativeError(metric, g, twin[g])) }}
 		}
 		return []column{
@@ -43,9 +43,9 @@ func SideBySide(real, simulated []*Group) (tables []Section, note string) {
 		}
 		return strings.Join(parts, "; ")
 	}}
-	for _, part := range byWorkload(real) {
+	for _, part := range splitByWorkload(real) {
 		rate := "throughput"
-		if slices.ContainsFunc(part, (*Group).marketplace) {
+		if slices.ContainsFunc(part, (*Group).isMarketplace) {
 			rate = "goodput"
 		}
 		title, columns := titleAndColumns(part)
@@ -53,7 +53,7 @@ func SideBySide(real, simulated []*Group) (tables []Section, note string) {
 		s.Header, s.Rows = tabulate(part, slices.Concat(columns, pair(rate+" ops/s", rate), pair("p50 ms", "latency_p50"), []column{notes}))
 		tables = append(tables, s)
 	}
-	if real[0].calibrated() {
+	if real[0].isCalibrated() {
 		return append(tables, accuracyTable(real, twin)...), SimulatorError(real, simulated)
 	}
 	return tables, describeConditions(real, twin)
@@ -87,7 +87,7 @@ func describeConditions(real []*Group, twin map[*Group]*Group) string {
 	}
 	for _, label := range real[0].Records[0].Result.Labels {
 		lacks := func(g *Group) bool { return !slices.Contains(g.Records[0].Result.Labels, label) }
-		// Report only labels that all real runs have and the simulation lacks. busyNote covers other processes.
+		// Report only labels that all real runs have and the simulation lacks. busyMachineNote covers other processes.
 		if !slices.ContainsFunc(real, lacks) && lacks(twin[real[0]]) && !strings.HasPrefix(label, "other processes") {
 			labels = append(labels, label)
 		}
@@ -96,7 +96,7 @@ func describeConditions(real []*Group, twin map[*Group]*Group) string {
 	if len(profiles) == 0 {
 		note += "only the network takes time."
 	} else {
-		note += "replicas have the CPU and disk of the profile " + enumerate(profiles) + "."
+		note += "replicas have the CPU and disk of the profile " + joinWithAnd(profiles) + "."
 	}
 	first := real[0].Records[0]
 	if topology := twin[real[0]].Scenario.Topology; topology != first.Result.Topology {
@@ -110,7 +110,7 @@ func describeConditions(real []*Group, twin map[*Group]*Group) string {
 		}
 	}
 	note += " Real: " + strings.Join(append([]string{where}, labels...), "; ")
-	if busy := busyNote(real); busy != "" {
+	if busy := busyMachineNote(real); busy != "" {
 		return note + "; " + busy
 	}
 	return note + "."

@@ -90,7 +90,7 @@ func TestIntervalsContainTheMedian(t *testing.T) {
 	})
 }
 
-func outcome() *result.Outcome {
+func sampleOutcome() *result.Outcome {
 	return &result.Outcome{
 		Result: &result.Result{Mode: "local", Load: "open", DurationS: 2e9, LatencyMS: result.Latency{P50: 100e6}, Validity: result.Validity{Valid: true, GeneratorCPUPermille: -1}},
 		Load:   &result.Load{Offered: 2000, Halves: [2]int64{1000, 1000}, Backlog: [3]int64{5, 6, 5}},
@@ -152,7 +152,7 @@ func TestJudge(t *testing.T) {
 			o.Result.Mode, o.Load.Backlog, o.Result.Validity.GeneratorCPUPermille = "sim", [3]int64{5, 100, 200}, 900
 		}, true, true, "busy"},
 	} {
-		o := outcome()
+		o := sampleOutcome()
 		c.change(o)
 		Judge(o, DefaultGates)
 		Judge(o, DefaultGates)
@@ -186,7 +186,7 @@ thresholds:
   - {metric: throughput, min: 100k/s, where: {protocol: alpha, workload.rate: 500/s}}
 `
 
-func groups(t *testing.T, text string) (*suite.Suite, []*Group) {
+func suiteAndGroups(t *testing.T, text string) (*suite.Suite, []*Group) {
 	t.Helper()
 	s, err := suite.Parse("s.yaml", []byte(text), "")
 	require.NoError(t, err)
@@ -212,7 +212,7 @@ func groups(t *testing.T, text string) (*suite.Suite, []*Group) {
 }
 
 func TestClaimsAndThresholds(t *testing.T) {
-	s, g := groups(t, suiteText)
+	s, g := suiteAndGroups(t, suiteText)
 	require.Len(t, g, 6)
 	require.Equal(t, []string{"unknown"}, Revisions(g))
 	require.Len(t, g[0].Records, 6)
@@ -237,7 +237,7 @@ func TestClaimsAndThresholds(t *testing.T) {
 
 // If no load stays below the latency cap, the peak is undefined, and a threshold with below_load counts as breached.
 func TestMissingPeakBreachesThreshold(t *testing.T) {
-	s, g := groups(t, `
+	s, g := suiteAndGroups(t, `
 suite: s
 base: {protocol: alpha, clients: 8, workload: {kind: open, rate: 1k/s, timeout: 1s}, window: {warmup: 100ms, measure: 200ms}}
 matrix: {f: [1, 2], workload.rate: [500/s, 2k/s], seed: {count: 2}}
@@ -253,7 +253,7 @@ thresholds: [{metric: latency_p99, max: 500, below_load: 0.8}]
 }
 
 func TestTablesHaveTheColumnsOfTheSuite(t *testing.T) {
-	s, list := groups(t, "{suite: x, base: {}, matrix: {protocol: [alpha, beta]}, columns: [bytes_per_req, throughput]}")
+	s, list := suiteAndGroups(t, "{suite: x, base: {}, matrix: {protocol: [alpha, beta]}, columns: [bytes_per_req, throughput]}")
 	header, rows := Table(list, s.Columns...)
 	require.Equal(t, []string{"view changes", "bytes sent B/op", "throughput ops/s", "notes"}, header[len(header)-4:])
 	for _, row := range rows {

@@ -44,10 +44,10 @@ func tabulate(groups []*Group, columns []column) (header []string, rows [][]stri
 // Table returns one row per group: its coordinates, the number of runs, and the medians of the standard metrics and
 // then of the metrics in columns. It panics on an unknown metric; CheckMetrics detects these beforehand.
 func Table(groups []*Group, columns ...string) (header []string, rows [][]string) {
-	return tabulate(groups, append(coordinates(groups), measurements(groups, columns, nil)...))
+	return tabulate(groups, append(coordinateColumns(groups), metricColumns(groups, columns, nil)...))
 }
 
-// maxRows is the number of groups above which Sections divides the table.
+// maxRows is the maximum number of groups that Sections puts into one table without splitting it.
 const maxRows = 40
 
 // Sections is like Table, but formatted for reading. Goodput replaces the throughput of marketplace workloads. A long
@@ -55,21 +55,21 @@ const maxRows = 40
 func Sections(groups []*Group, columns ...string) []Section {
 	if len(groups) <= maxRows {
 		var s Section
-		s.Header, s.Rows = tabulate(groups, append(coordinates(groups), measurements(groups, columns, redundantMetrics(groups, false))...))
+		s.Header, s.Rows = tabulate(groups, append(coordinateColumns(groups), metricColumns(groups, columns, redundantMetrics(groups, false))...))
 		return []Section{s}
 	}
 	var out []Section
-	for _, part := range byWorkload(groups) {
+	for _, part := range splitByWorkload(groups) {
 		title, varying := titleAndColumns(part)
 		s := Section{Title: title}
-		s.Header, s.Rows = tabulate(part, append(varying, measurements(part, columns, redundantMetrics(part, true))...))
+		s.Header, s.Rows = tabulate(part, append(varying, metricColumns(part, columns, redundantMetrics(part, true))...))
 		out = append(out, s)
 	}
 	return out
 }
 
-// byWorkload divides groups by run, workload and topology. Within a part, the rows of a variant follow each other.
-func byWorkload(groups []*Group) [][]*Group {
+// splitByWorkload divides groups by run, workload and topology. Within a part, the rows of a variant follow each other.
+func splitByWorkload(groups []*Group) [][]*Group {
 	parts := partition(groups, func(g *Group) string { return g.Run + "\x00" + workloadTitle(g) })
 	for i, part := range parts {
 		parts[i] = slices.Concat(partition(part, func(g *Group) string { return g.protocol() + "\x00" + g.Value(suite.Variant) })...)
@@ -80,8 +80,8 @@ func byWorkload(groups []*Group) [][]*Group {
 // workloadTitle names the workload and the topology of a group.
 func workloadTitle(g *Group) string { return g.Scenario.Workload.App + " on " + g.Scenario.Topology }
 
-// coordinates returns the columns that tell groups apart, and the number of runs.
-func coordinates(groups []*Group) []column {
+// coordinateColumns returns the columns that tell groups apart, and the number of runs.
+func coordinateColumns(groups []*Group) []column {
 	paths := []string{"protocol", "n", "f"}
 	if slices.ContainsFunc(groups, func(g *Group) bool { return g.Scenario.Edge() }) {
 		paths = slices.Insert(paths, 1, scenario.EdgeKey)
@@ -111,7 +111,7 @@ func titleAndColumns(groups []*Group) (title string, varying []column) {
 		title = run + ": " + title
 	}
 	variants := !slices.ContainsFunc(groups, func(g *Group) bool { return !strings.HasPrefix(g.Value(suite.Variant), g.protocol()) })
-	for _, c := range coordinates(groups) {
+	for _, c := range coordinateColumns(groups) {
 		first := c.text(groups[0])
 		switch {
 		case c.name == "protocol" && variants: // the variant names the protocol
@@ -131,7 +131,7 @@ func titleAndColumns(groups []*Group) (title string, varying []column) {
 // redundantMetrics returns the standard metrics that Sections omits.
 func redundantMetrics(groups []*Group, long bool) []string {
 	var omit []string
-	if slices.ContainsFunc(groups, (*Group).marketplace) {
+	if slices.ContainsFunc(groups, (*Group).isMarketplace) {
 		omit = append(omit, "throughput")
 	}
 	if long && !slices.ContainsFunc(groups, func(g *Group) bool { return g.Scenario.Workload.Kind != workloads.Closed }) {
@@ -140,9 +140,9 @@ func redundantMetrics(groups []*Group, long bool) []string {
 	return omit
 }
 
-// measurements returns the applicable standard columns except those in omit, then a column for each metric in further,
-// and then the notes.
-func measurements(groups []*Group, further, omit []string) []column {
+// metricColumns returns the columns of a table that follow the coordinates: the applicable standard metrics, the
+// additional metrics (the parameter further), and the notes. The parameter omit names standard metrics to leave out.
+func metricColumns(groups []*Group, further, omit []string) []column {
 	var out []column
 	add := func(metric, name string, text func(*Group) string) {
 		if m := mustMetric(metric); text == nil {
@@ -154,9 +154,9 @@ func measurements(groups []*Group, further, omit []string) []column {
 	}
 	add("offered", "offered ops/s", nil)
 	add("throughput", "throughput ops/s", nil)
-	if slices.ContainsFunc(groups, (*Group).marketplace) {
+	if slices.ContainsFunc(groups, (*Group).isMarketplace) {
 		add("goodput", "goodput ops/s", nil)
-		add("rejected_share", "rejected", func(g *Group) string { return percent(medianOf("rejected_share", g)) })
+		add("rejected_share", "rejected", func(g *Group) string { return formatPercent(medianOf("rejected_share", g)) })
 	}
 	switch outcomes := partition(filter(groups, func(g *Group) bool { return g.OutcomeName() != "" }), (*Group).OutcomeName); {
 	case len(outcomes) == 1:
@@ -172,7 +172,7 @@ func measurements(groups []*Group, further, omit []string) []column {
 		add("backup_share", "served by", (*Group).servedBy)
 	}
 	if slices.ContainsFunc(groups, func(g *Group) bool { return g.Records[0].Result.ChannelLimit() > 0 }) {
-		add("limit_share", "of channel limit", func(g *Group) string { return percent(medianOf("limit_share", g)) })
+		add("limit_share", "of channel limit", func(g *Group) string { return formatPercent(medianOf("limit_share", g)) })
 	}
 	for _, name := range further {
 		m := mustMetric(name)

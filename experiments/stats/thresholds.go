@@ -32,7 +32,7 @@ func breachesOf(s *suite.Suite, t suite.Threshold, groups []*Group) ([]Breach, e
 		for k, gs := range series {
 			peak := Capacity(gs, cap, float64(s.Auto.Cap)/1e6)
 			peaks[k] = maps.Clone(peak.BySeed)
-			for _, seed := range peak.partial {
+			for _, seed := range peak.uncountedSeeds {
 				peaks[k][seed] = peak.Median()
 			}
 		}
@@ -53,7 +53,7 @@ func breachesOf(s *suite.Suite, t suite.Threshold, groups []*Group) ([]Breach, e
 			if slices.ContainsFunc(out, func(b Breach) bool { return b.Cell == r.Manifest.Cell }) {
 				continue // reported at another position of the cell
 			}
-			v, ok := m.ofRecord(r)
+			v, ok := m.valueIfUsable(r)
 			why := m.missingReason(r.Result)
 			if !ok && why == "" {
 				continue

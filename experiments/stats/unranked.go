@@ -15,24 +15,25 @@ import (
 
 // Reasons why a series is in no ranking.
 const (
-	noPeerSeries = "no other series has the same conditions"
-	belowPeak    = "the loads reached no peak"
-	onlyFaults   = "a comparable run without faults is missing"
+	reasonNoPeerSeries = "no other series has the same conditions"
+	reasonNoPeak       = "the loads reached no peak"
+	reasonNoBaseline   = "a comparable run without faults is missing"
 )
 
-// unranked names the groups that appear in no shown row of the cards, with one sentence per reason.
-func unranked(groups []*Group, cards []Card, shown func(Card, *Score) bool) []string {
+// unrankedSentences explains why some groups appear in no ranking, with one sentence per reason. The callback shown
+// reports whether a row of a card is displayed.
+func unrankedSentences(groups []*Group, cards []Card, shown func(Card, *Score) bool) []string {
 	reasons := map[*Group]string{}
 	for _, g := range groups {
-		reasons[g] = onlyFaults
+		reasons[g] = reasonNoBaseline
 	}
 	for _, c := range cards {
 		for i := range c.Scores {
-			reason := noPeerSeries
+			reason := reasonNoPeerSeries
 			if shown(c, &c.Scores[i]) {
 				reason = ""
 			} else if c.Compares() {
-				reason = belowPeak
+				reason = reasonNoPeak
 			}
 			for _, g := range *c.Scores[i].groups {
 				reasons[g] = reason
@@ -40,7 +41,7 @@ func unranked(groups []*Group, cards []Card, shown func(Card, *Score) bool) []st
 		}
 	}
 	var out []string
-	for _, reason := range []string{noPeerSeries, belowPeak, onlyFaults} {
+	for _, reason := range []string{reasonNoPeerSeries, reasonNoPeak, reasonNoBaseline} {
 		if list := filter(groups, func(g *Group) bool { return reasons[g] == reason }); len(list) > 0 {
 			out = append(out, "Only in the result tables, because "+reason+": "+namesByRun(list)+".")
 		}
@@ -64,7 +65,7 @@ func namesByRun(groups []*Group) string {
 		for _, same := range partition(run, name) {
 			names = append(names, name(same[0]))
 		}
-		text := enumerate(names)
+		text := joinWithAnd(names)
 		if run[0].Run != "" {
 			text += " (run " + run[0].Run + ")"
 		}
@@ -76,7 +77,8 @@ func namesByRun(groups []*Group) string {
 // singleRowSentence describes the peak and the latency of a card with one row.
 func (c Card) singleRowSentence(headline []Card) string {
 	_, own := splitTitles(append([]Card{c}, headline...))
-	size, value := sizedPeaks(c.peaks())
+	size, value := formatSizeAndPeaks(c.peaks())
 	return fmt.Sprintf("%s (%s): %s ops/s, %s ms; not ranked, because %s.",
-		capitalise(own[0]), size, value, display.Number(c.Scores[0].LatencyMS), noPeerSeries) + shapeCaveats(c.peaks())
+		capitalise(own[0]), size, value, display.Number(c.Scores[0].LatencyMS),
+		reasonNoPeerSeries) + shapeCaveats(c.peaks())
 }

@@ -16,28 +16,28 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// unusable reports whether a run's measurement is missing, invalid or undecided.
-func unusable(r *store.Record) bool {
+// isUnusable reports whether a run's measurement is missing, invalid or undecided.
+func isUnusable(r *store.Record) bool {
 	x := r.Result
 	return x == nil || !x.Validity.Valid && len(x.Validity.Reasons) > 0 || x.Steady.Undecided
 }
 
-// ofRecord is like Of, but returns false for an unusable run. The metric "audit" is exempt, because it is a verdict
-// that does not depend on the measurement.
-func (m Metric) ofRecord(r *store.Record) (float64, bool) {
-	if unusable(r) && m.Name != "audit" {
+// valueIfUsable is like Metric.Of, but returns false for an unusable run. The metric "audit" is exempt, because it is a
+// verdict that does not depend on the measurement.
+func (m Metric) valueIfUsable(r *store.Record) (float64, bool) {
+	if isUnusable(r) && m.Name != "audit" {
 		return 0, false
 	}
 	return m.Of(r.Result)
 }
 
-// Usable returns the groups without the runs that Groups keeps only because they violated safety.
+// Usable returns the groups without their unusable runs. [Groups] keeps an unusable run only if it violated safety.
 func Usable(groups []*Group) []*Group {
 	var out []*Group
 	for _, g := range groups {
-		if g.anyRun(unusable) {
+		if g.anyRun(isUnusable) {
 			g = new(*g)
-			g.Records = slices.DeleteFunc(slices.Clone(g.Records), unusable)
+			g.Records = slices.DeleteFunc(slices.Clone(g.Records), isUnusable)
 		}
 		if len(g.Records) > 0 {
 			out = append(out, g)
@@ -85,9 +85,9 @@ func Omitted(records []*store.Record, groups []*Group) string {
 		parts = append(parts, fmt.Sprintf("%d %s", counts[reason], reason))
 	}
 	text := fmt.Sprintf("Figures and conclusions leave out %d of %s: %s.",
-		total, countWithNoun(len(records), "run"), enumerate(parts))
+		total, countWithNoun(len(records), "run"), joinWithAnd(parts))
 	if len(lost) > 0 {
-		text += " No usable run remains of " + enumerate(lost) + "."
+		text += " No usable run remains of " + joinWithAnd(lost) + "."
 	}
 	return strings.TrimSpace(text + " " + shortWindowNote(groups))
 }
@@ -99,7 +99,7 @@ type Absence struct {
 	// Reason is the state of one of its runs, or "missing".
 	Reason string
 
-	stopped bool // a run exceeded the CPU limit
+	hitCPULimit bool // a run exceeded the CPU limit
 }
 
 // Absences returns the configurations of a suite's cells that the groups lack. It compares coordinates, because the
@@ -120,7 +120,7 @@ func Absences(cells []*suite.Cell, records []*store.Record, groups []*Group) []A
 		seen[key(g.Run, g.Axes)] = true
 	}
 	for _, r := range records {
-		if unusable(r) {
+		if isUnusable(r) {
 			k := key(r.Manifest.Run, r.Manifest.Axes)
 			states[k], stopped[k] = r.Manifest.State, stopped[k] || r.Stopped()
 		}
@@ -132,7 +132,7 @@ func Absences(cells []*suite.Cell, records []*store.Record, groups []*Group) []A
 		for _, p := range c.Positions() {
 			if k := key(p.Run, p.Axes); !seen[k] {
 				g := &Group{Run: p.Run, Axes: p.Axes, Scenario: c.Scenario}
-				seen[k], out = true, append(out, Absence{Group: g, Reason: reason, stopped: stopped[own]})
+				seen[k], out = true, append(out, Absence{Group: g, Reason: reason, hitCPULimit: stopped[own]})
 			}
 		}
 	}

@@ -67,9 +67,10 @@ func Judge(out *result.Outcome, g Gates) {
 	if v.GeneratorCPUPermille > g.CPUPermille {
 		fail("the generator's host was busy for %d %% of the time; at most %d %% is allowed: use more client hosts", v.GeneratorCPUPermille/10, g.CPUPermille/10)
 	}
-	excused := r.Mode == "sim" && (r.Steady.Saturated || r.Spike != nil) && systemBound(out)
-	// A device that waits for its previous transaction is part of the site, and the latency includes that wait.
-	excused = excused || r.Mode == "sim" && r.Shape != nil && r.Shape.Portals > 0 && devicesKeepUp(out)
+	excused := r.Mode == "sim" && (r.Steady.Saturated || r.Spike != nil) && isSystemBottleneck(out)
+	// A real device also waits for its previous transaction, and the latency includes that wait. So behind portals, late
+	// sending is not a fault of the generator.
+	excused = excused || r.Mode == "sim" && r.Shape != nil && r.Shape.Portals > 0 && hasEnoughDevices(out)
 	if r.Load == "open" && !excused {
 		lag := int64(v.GeneratorLagP99MS)
 		if lag > g.LagNS {
@@ -89,13 +90,13 @@ func Judge(out *result.Outcome, g Gates) {
 	}
 }
 
-// Overload returns why a run of an open loop is beyond the knee that a rule defines, or "" if it is not.
+// Overload returns the reason why an open-loop run does not sustain its load under the given rule, or "" if it does.
 func Overload(r *result.Result, rule suite.Auto) string {
 	m, err := FindMetric(rule.Metric)
 	if err != nil {
 		return err.Error()
 	}
-	switch reason := beyondCap(r, m, float64(rule.Cap)/1e6); {
+	switch reason := overloadReason(r, m, float64(rule.Cap)/1e6); {
 	case reason != "":
 		return reason
 	case !r.Validity.Valid:
@@ -110,17 +111,17 @@ func Overload(r *result.Result, rule suite.Auto) string {
 // minimum.
 const queuedServiceFactor = 4
 
-// systemBound reports whether more clients would only lengthen the queues of the system under test: the busiest lane,
-// host, disk or link of a replica was busy for 90 % of the window, or requests already queue inside the system. The
-// generator is then not the bottleneck, even if all its clients are busy.
-func systemBound(out *result.Outcome) bool {
+// isSystemBottleneck reports whether more clients would only lengthen the queues of the system under test: the busiest
+// lane, host, disk or link of a replica was busy for 90 % of the window, or requests already queue inside the system.
+// The generator is then not the bottleneck, even if all its clients are busy.
+func isSystemBottleneck(out *result.Outcome) bool {
 	l := out.Load
 	return out.Result.Validity.BottleneckPermille >= 900 || l.MinService > 0 && l.MeanService >= queuedServiceFactor*l.MinService
 }
 
-// devicesKeepUp reports whether the offered load occupies the devices for less than nine tenths of the window.
-// Otherwise their number limits the goodput.
-func devicesKeepUp(out *result.Outcome) bool {
+// hasEnoughDevices reports whether the offered load keeps the devices busy for less than 90 % of the window. Otherwise
+// the number of devices limits the goodput.
+func hasEnoughDevices(out *result.Outcome) bool {
 	r, l := out.Result, out.Load
 	return float64(l.Offered)*float64(l.MeanService) < 0.9*float64(r.Shape.Devices)*float64(r.DurationS)
 }

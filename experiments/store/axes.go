@@ -13,8 +13,8 @@ import (
 // axisColumn is the column of index.csv for one axis of the suite.
 type axisColumn struct {
 	path string
-	// number parses the values if they are all quantities of one kind. If it is nil, they are copied as written.
-	number func(string) (float64, bool)
+	// parseNumber parses the values if they are all quantities of one kind. If it is nil, they are copied as written.
+	parseNumber func(string) (float64, bool)
 }
 
 // axisColumns returns a column for each axis of the records, in order of first appearance. It skips axes that are
@@ -36,7 +36,7 @@ func axisColumns(sorted []*Record) []axisColumn {
 	for i := range out {
 		c := &out[i]
 		if c.path != "variant" { // variant names are text even if they look like quantities
-			c.number = commonParser(values[c.path])
+			c.parseNumber = commonParser(values[c.path])
 		}
 	}
 	return out
@@ -48,10 +48,10 @@ func (c *axisColumn) value(r *Record) string {
 		if a.Path != c.path {
 			continue
 		}
-		if c.number == nil {
+		if c.parseNumber == nil {
 			return a.Value
 		}
-		v, _ := c.number(a.Value)
+		v, _ := c.parseNumber(a.Value)
 		return strconv.FormatFloat(v, 'f', -1, 64)
 	}
 	return ""

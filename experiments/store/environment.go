@@ -98,8 +98,8 @@ type Host struct {
 	Container   bool   `json:"container"`
 }
 
-// Usable is three quarters of the memory that the process may take, in bytes; 0 if
-// that is unknown.
+// Usable returns the memory budget in bytes: three quarters of the memory available to the process, or 0 if that is
+// unknown.
 func (h *Host) Usable() int64 {
 	limit := h.MemoryBytes
 	if group, err := strconv.ParseInt(h.CgroupMem, 10, 64); err == nil && group > 0 && (limit == 0 || group < limit) {
@@ -108,7 +108,7 @@ func (h *Host) Usable() int64 {
 	return min(limit/4*3, math.MaxInt) // a 32-bit process cannot address all memory of a large board
 }
 
-// Environment is the same for all cells of a process.
+// Environment describes the program and the host, which are the same for all cells that one process runs.
 type Environment struct {
 	Revision Revision
 	Build    Build
@@ -131,14 +131,14 @@ func Discover(dir string) *Environment {
 // discoverRevision reads the revision from the executable, and falls back to git. Builds with uncommitted changes or an
 // unknown commit get a DiffHash that distinguishes them.
 func discoverRevision(dir string) Revision {
-	r := statedRevision(dir)
+	r := readRevision(dir)
 	if r.DiffHash == "" && (r.Dirty || r.Commit == "") {
 		r.DiffHash = programHash()
 	}
 	return r
 }
 
-func statedRevision(dir string) Revision {
+func readRevision(dir string) Revision {
 	program := version.Read()
 	if commit, dirty := strings.CutSuffix(program.Revision, version.Dirty); commit != "" {
 		return Revision{Commit: commit, Dirty: dirty, Source: "build-info"}

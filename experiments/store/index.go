@@ -35,56 +35,56 @@ var indexColumns = []indexColumn{
 	{"axes", func(r *Record) string { return axesText(r.Manifest.Axes) }},
 	{"mode", func(r *Record) string { return r.Manifest.Mode }},
 	{"seed", func(r *Record) string { return strconv.FormatInt(r.Manifest.Seed, 10) }},
-	{"protocol", fromResult(func(r *result.Result) any { return r.Protocol })},
-	{"n", fromResult(func(r *result.Result) any { return r.N })},
-	{"f", fromResult(func(r *result.Result) any { return r.F })},
-	{"clients", fromResult(func(r *result.Result) any { return r.Clients })},
-	{"workload", fromResult(func(r *result.Result) any { return r.Workload })},
-	{"load", fromResult(func(r *result.Result) any { return r.Load })},
-	{"topology", fromResult(func(r *result.Result) any { return r.Topology })},
-	{"costs", fromResult(func(r *result.Result) any { return r.Costs })},
-	{"duration_s", fromResult(func(r *result.Result) any { return r.DurationS })},
-	{"offered_tps", fromResult(func(r *result.Result) any { return r.OfferedTPS })},
-	{"committed", fromResult(func(r *result.Result) any { return r.Committed })},
-	{"rejected", fromResult(func(r *result.Result) any { return r.Rejected })},
-	{"throughput_tps", fromResult(func(r *result.Result) any { return r.ThroughputTPS })},
-	{"latency_mean_ms", fromResult(func(r *result.Result) any { return r.LatencyMS.Mean })},
-	{"latency_p50_ms", fromResult(func(r *result.Result) any { return r.LatencyMS.P50 })},
-	{"latency_p95_ms", fromResult(func(r *result.Result) any { return r.LatencyMS.P95 })},
-	{"latency_p99_ms", fromResult(func(r *result.Result) any { return r.LatencyMS.P99 })},
-	{"latency_p999_ms", fromResult(func(r *result.Result) any { return r.LatencyMS.P999 })},
-	{"latency_max_ms", fromResult(func(r *result.Result) any { return r.LatencyMS.Max })},
-	{"failed", fromResult(func(r *result.Result) any { return r.Failed })},
-	{"timed_out", fromResult(func(r *result.Result) any { return r.TimedOut })},
-	{"view_changes", fromResult(func(r *result.Result) any { return r.ViewChanges })},
-	{"instance_changes", fromResult(func(r *result.Result) any { return r.InstanceChanges })},
-	{"switches", fromResult(func(r *result.Result) any { return len(r.Switches) })},
-	{"steady", fromResult(func(r *result.Result) any { return r.Steady.Steady && !r.ShortWindow() })},
-	{"saturated", fromResult(func(r *result.Result) any { return r.Steady.Saturated })},
-	{"agreement", fromResult(func(r *result.Result) any { return r.Safety.Agreement })},
-	{"integrity", fromResult(func(r *result.Result) any { return r.Safety.Integrity })},
-	{"validity", fromResult(func(r *result.Result) any { return r.Safety.Validity })},
-	{"linearizable", fromResult(func(r *result.Result) any { return r.Safety.Linearizable })},
-	{"liveness", fromResult(func(r *result.Result) any { return r.Safety.Liveness })},
-	{"root", fromResult(func(r *result.Result) any { return r.Safety.Root })},
-	{"msgs_per_req", fromResult(func(r *result.Result) any { return r.Cost.MsgsPerReq })},
-	{"bytes_per_req", fromResult(func(r *result.Result) any { return r.Cost.BytesPerReq })},
-	{"mac_ops_bottleneck_per_req", fromResult(func(r *result.Result) any { return r.Cost.MACOpsBottleneckPerReq })},
-	{"sign_per_req", fromResult(func(r *result.Result) any { return r.Cost.SignPerReq })},
-	{"verify_per_req", fromResult(func(r *result.Result) any { return r.Cost.VerifyPerReq })},
-	{"cpu_ms_per_req", fromResult(func(r *result.Result) any { return r.Cost.CPUMSPerReq })},
-	{"energy_j_per_req", fromResult(func(r *result.Result) any { return r.Cost.EnergyJPerReq })},
-	{"cpct_usd", fromResult(func(r *result.Result) any { return r.Cost.CPCTUSD })},
-	{"virtual_s", fromSim(func(s *result.Sim) any { return s.VirtualS })},
-	{"events", fromSim(func(s *result.Sim) any { return s.Events })},
-	{"trace_hash", fromSim(func(s *result.Sim) any { return s.TraceHash })},
+	{"protocol", resultField(func(r *result.Result) any { return r.Protocol })},
+	{"n", resultField(func(r *result.Result) any { return r.N })},
+	{"f", resultField(func(r *result.Result) any { return r.F })},
+	{"clients", resultField(func(r *result.Result) any { return r.Clients })},
+	{"workload", resultField(func(r *result.Result) any { return r.Workload })},
+	{"load", resultField(func(r *result.Result) any { return r.Load })},
+	{"topology", resultField(func(r *result.Result) any { return r.Topology })},
+	{"costs", resultField(func(r *result.Result) any { return r.Costs })},
+	{"duration_s", resultField(func(r *result.Result) any { return r.DurationS })},
+	{"offered_tps", resultField(func(r *result.Result) any { return r.OfferedTPS })},
+	{"committed", resultField(func(r *result.Result) any { return r.Committed })},
+	{"rejected", resultField(func(r *result.Result) any { return r.Rejected })},
+	{"throughput_tps", resultField(func(r *result.Result) any { return r.ThroughputTPS })},
+	{"latency_mean_ms", resultField(func(r *result.Result) any { return r.LatencyMS.Mean })},
+	{"latency_p50_ms", resultField(func(r *result.Result) any { return r.LatencyMS.P50 })},
+	{"latency_p95_ms", resultField(func(r *result.Result) any { return r.LatencyMS.P95 })},
+	{"latency_p99_ms", resultField(func(r *result.Result) any { return r.LatencyMS.P99 })},
+	{"latency_p999_ms", resultField(func(r *result.Result) any { return r.LatencyMS.P999 })},
+	{"latency_max_ms", resultField(func(r *result.Result) any { return r.LatencyMS.Max })},
+	{"failed", resultField(func(r *result.Result) any { return r.Failed })},
+	{"timed_out", resultField(func(r *result.Result) any { return r.TimedOut })},
+	{"view_changes", resultField(func(r *result.Result) any { return r.ViewChanges })},
+	{"instance_changes", resultField(func(r *result.Result) any { return r.InstanceChanges })},
+	{"switches", resultField(func(r *result.Result) any { return len(r.Switches) })},
+	{"steady", resultField(func(r *result.Result) any { return r.Steady.Steady && !r.ShortWindow() })},
+	{"saturated", resultField(func(r *result.Result) any { return r.Steady.Saturated })},
+	{"agreement", resultField(func(r *result.Result) any { return r.Safety.Agreement })},
+	{"integrity", resultField(func(r *result.Result) any { return r.Safety.Integrity })},
+	{"validity", resultField(func(r *result.Result) any { return r.Safety.Validity })},
+	{"linearizable", resultField(func(r *result.Result) any { return r.Safety.Linearizable })},
+	{"liveness", resultField(func(r *result.Result) any { return r.Safety.Liveness })},
+	{"root", resultField(func(r *result.Result) any { return r.Safety.Root })},
+	{"msgs_per_req", resultField(func(r *result.Result) any { return r.Cost.MsgsPerReq })},
+	{"bytes_per_req", resultField(func(r *result.Result) any { return r.Cost.BytesPerReq })},
+	{"mac_ops_bottleneck_per_req", resultField(func(r *result.Result) any { return r.Cost.MACOpsBottleneckPerReq })},
+	{"sign_per_req", resultField(func(r *result.Result) any { return r.Cost.SignPerReq })},
+	{"verify_per_req", resultField(func(r *result.Result) any { return r.Cost.VerifyPerReq })},
+	{"cpu_ms_per_req", resultField(func(r *result.Result) any { return r.Cost.CPUMSPerReq })},
+	{"energy_j_per_req", resultField(func(r *result.Result) any { return r.Cost.EnergyJPerReq })},
+	{"cpct_usd", resultField(func(r *result.Result) any { return r.Cost.CPCTUSD })},
+	{"virtual_s", simField(func(s *result.Sim) any { return s.VirtualS })},
+	{"events", simField(func(s *result.Sim) any { return s.Events })},
+	{"trace_hash", simField(func(s *result.Sim) any { return s.TraceHash })},
 }
 
-// trailingColumns returns the columns added in later releases. They follow the axis columns, so that those keep their
-// positions. The last columns are the share of each instance kind in the records, and the model version.
+// trailingColumns returns the columns added in later releases. They follow the axis columns, so that the axis columns
+// keep their positions. The last columns hold the share of each instance kind and the model version.
 func trailingColumns(sorted []*Record) []indexColumn {
 	outcome := func(f func(*result.WorkloadOutcome) any) func(*Record) string {
-		return fromResult(func(r *result.Result) any {
+		return resultField(func(r *result.Result) any {
 			if o := r.MainOutcome(); o != nil {
 				return f(o)
 			}
@@ -92,12 +92,12 @@ func trailingColumns(sorted []*Record) []indexColumn {
 		})
 	}
 	columns := []indexColumn{
-		{"goodput_tps", fromResult(func(r *result.Result) any { return r.GoodputTPS })},
-		{"rejected_share", fromResult(func(r *result.Result) any { return r.RejectedShare() })},
+		{"goodput_tps", resultField(func(r *result.Result) any { return r.GoodputTPS })},
+		{"rejected_share", resultField(func(r *result.Result) any { return r.RejectedShare() })},
 		{"outcome", outcome(func(o *result.WorkloadOutcome) any { return o.Name })},
 		{"outcome_per_s", outcome(func(o *result.WorkloadOutcome) any { return o.PerS })},
-		{"generator_limited", fromResult(func(r *result.Result) any { return r.Validity.GeneratorLimited })},
-		{"shared_with", sharedWith},
+		{"generator_limited", resultField(func(r *result.Result) any { return r.Validity.GeneratorLimited })},
+		{"shared_with", sharedPositionsText},
 	}
 	var kinds []string
 	for _, r := range sorted {
@@ -109,10 +109,10 @@ func trailingColumns(sorted []*Record) []indexColumn {
 	}
 	slices.Sort(kinds)
 	for _, kind := range slices.Compact(kinds) {
-		columns = append(columns, indexColumn{kind + "_share", fromResult(func(r *result.Result) any { return r.Share(kind) })})
+		columns = append(columns, indexColumn{kind + "_share", resultField(func(r *result.Result) any { return r.Share(kind) })})
 	}
 	if slices.ContainsFunc(sorted, func(r *Record) bool { return r.Result != nil && r.Result.Edge }) {
-		columns = append(columns, indexColumn{"edge", fromResult(func(r *result.Result) any { return r.Edge })})
+		columns = append(columns, indexColumn{"edge", resultField(func(r *result.Result) any { return r.Edge })})
 	}
 	// An index of model version 1 must not change, because ARTIFACT.md publishes its checksum.
 	if !slices.ContainsFunc(sorted, func(r *Record) bool { return r.Manifest.ModelVersion > 1 }) {
@@ -126,8 +126,8 @@ func trailingColumns(sorted []*Record) []indexColumn {
 	}})
 }
 
-// sharedWith lists the further positions of a cell in its suite.
-func sharedWith(r *Record) string {
+// sharedPositionsText lists the further positions of a cell in its suite.
+func sharedPositionsText(r *Record) string {
 	parts := make([]string, len(r.Manifest.Shared))
 	for i, p := range r.Manifest.Shared {
 		parts[i] = strings.TrimSpace("run=" + p.Run + " " + axesText(p.Axes))
@@ -135,7 +135,7 @@ func sharedWith(r *Record) string {
 	return strings.Join(parts, "; ")
 }
 
-func fromResult(f func(r *result.Result) any) func(*Record) string {
+func resultField(f func(r *result.Result) any) func(*Record) string {
 	return func(r *Record) string {
 		if r.Result == nil {
 			return ""
@@ -158,7 +158,7 @@ func formatValue(v any) string {
 	return fmt.Sprint(v)
 }
 
-func fromSim(f func(s *result.Sim) any) func(*Record) string {
+func simField(f func(s *result.Sim) any) func(*Record) string {
 	return func(r *Record) string {
 		if r.Result == nil || r.Result.Sim == nil {
 			return ""
@@ -193,7 +193,7 @@ func Order(records []*Record) {
 		}
 		for _, a := range r.Manifest.Axes {
 			if a.Path != "seed" {
-				k.axes += a.Path + "=" + sortable(a.Value) + " "
+				k.axes += a.Path + "=" + sortKey(a.Value) + " "
 			}
 		}
 		keys[r] = k
@@ -207,8 +207,9 @@ func Order(records []*Record) {
 	})
 }
 
-// sortable pads leading digits so that 9 sorts before 10, and 9k after both.
-func sortable(v string) string {
+// sortKey returns a key that sorts axis values numerically. It pads leading digits, so that 9 sorts before 10, and 9k
+// after both.
+func sortKey(v string) string {
 	v = strings.TrimPrefix(v, "auto:") // a load that a search chose
 	i := 0
 	for i < len(v) && v[i] >= '0' && v[i] <= '9' {
@@ -295,7 +296,7 @@ func IndexBench(records []*Record) []byte {
 	return b.Bytes()
 }
 
-// benchName keeps a value inside one component of a benchmark name.
+// benchName sanitises a value so that it forms a single component of a Go benchmark name.
 func benchName(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '/' || r == ' ' || r == '\t' || r == '\n' {

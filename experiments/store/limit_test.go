@@ -11,8 +11,8 @@ import (
 )
 
 func TestMergePrefersAFinishedCellToAStoppedOne(t *testing.T) {
-	s, finished, stopped := cell(t, "protocol: alpha"), open(t), open(t)
-	require.NoError(t, record(t, finished, s, false))
+	s, finished, stopped := newScenario(t, "protocol: alpha"), openStore(t), openStore(t)
+	require.NoError(t, recordCell(t, finished, s, false))
 	p, err := stopped.Begin(NewManifest(s, "suite", nil, env))
 	require.NoError(t, err)
 	out := &result.Outcome{Attachments: []result.Attachment{{Name: LimitFile, Data: []byte("1s")}}}

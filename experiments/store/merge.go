@@ -34,7 +34,7 @@ type Conflict struct {
 	Reason string `json:"reason"`
 }
 
-// mergeSuite copies the suite of from if s has none, and reports whether their suites differ.
+// mergeSuite copies the other store's suite into s if s has none, and reports whether the two suites differ.
 func (s *Store) mergeSuite(from *Store) (differ bool, err error) {
 	for version := 1; version <= scenario.ModelVersion; version++ { // copy the suites of other model versions
 		other, err := At(from.ModelDir(version)).ReadSuite()
@@ -58,11 +58,11 @@ func (s *Store) mergeSuite(from *Store) (differ bool, err error) {
 	case ours.ModelVersion != theirs.ModelVersion && from.hasModel(theirs.ModelVersion):
 		return true, s.addModelDir(theirs)
 	}
-	return !reflect.DeepEqual(contents(ours), contents(theirs)), nil
+	return !reflect.DeepEqual(comparableContents(ours), comparableContents(theirs)), nil
 }
 
-// contents returns the parts of a suite that are compared.
-func contents(x *Suite) (out suiteInputs) {
+// comparableContents returns the parts of a suite that are compared.
+func comparableContents(x *Suite) (out suiteInputs) {
 	out.Files, out.Cells = map[string]string{suiteFile: string(x.Text)}, x.Cells
 	for name, f := range x.Files {
 		out.Files[name] = string(f.Data)
@@ -135,7 +135,7 @@ func (s *Store) Merge(from *Store) (*MergeReport, error) {
 	return &rep, nil
 }
 
-// Adopt copies a cell of another store into this one, unless this one has it already.
+// Adopt copies a cell of another store into s, unless s already has that cell.
 func (s *Store) Adopt(r *Record) error {
 	if _, err := os.Stat(s.CellDir(r.Manifest.Cell)); err == nil {
 		return nil
@@ -152,7 +152,7 @@ func conflictReason(a, b *Record) string {
 	switch {
 	case ma.ConfigHash != mb.ConfigHash:
 		return "the configuration hashes differ"
-	case b.Stopped(): // it has no outcome that could conflict
+	case b.Stopped(): // a cell that was stopped at the CPU limit has no outcome that could conflict
 		return ""
 	case ma.State != mb.State:
 		return fmt.Sprintf("states %s and %s", ma.State, mb.State)
@@ -160,17 +160,17 @@ func conflictReason(a, b *Record) string {
 		return fmt.Sprintf("trace hashes %.12s and %.12s (revisions %s and %s)", ma.TraceHash, mb.TraceHash, ma.Revision, mb.Revision)
 	}
 	if ma.Mode == "sim" {
-		// Records of earlier releases lack the values of trailingColumns.
+		// Compare only indexColumns, because records of earlier releases lack the values of trailingColumns.
 		if slices.ContainsFunc(indexColumns, func(c indexColumn) bool { return c.value(a) != c.value(b) }) {
 			return "the summaries differ"
 		}
 		return ""
 	}
-	if len(a.files) != len(b.files) {
+	if len(a.fileHashes) != len(b.fileHashes) {
 		return "different files"
 	}
-	for name, sum := range a.files {
-		if b.files[name] != sum {
+	for name, sum := range a.fileHashes {
+		if b.fileHashes[name] != sum {
 			return name + " differs"
 		}
 	}
@@ -183,7 +183,7 @@ func (s *Store) copyCell(r *Record) error {
 	if err != nil {
 		return err
 	}
-	for name := range r.files {
+	for name := range r.fileHashes {
 		data, err := r.Read(name)
 		if err == nil {
 			err = p.write(name, data)

@@ -105,8 +105,8 @@ func (s *Store) addModelDir(x *Suite) (err error) {
 	return syncDir(s.Dir)
 }
 
-// archiveModel moves a suite's figures, reports and indexes to its ModelDir, before a suite of another model version
-// replaces it.
+// archiveModel moves a suite's figures, reports and indexes to the suite's ModelDir. It is called before a suite of
+// another model version takes over the directory.
 func (s *Store) archiveModel(x *Suite) error {
 	if !s.hasModel(x.ModelVersion) {
 		return nil

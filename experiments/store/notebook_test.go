@@ -21,10 +21,10 @@ import (
 // populatedStore returns a store with runs of two protocols at two rates. One run is invalid.
 func populatedStore(t *testing.T) *Store {
 	t.Helper()
-	st := open(t)
+	st := openStore(t)
 	for _, protocol := range []string{"alpha", "beta"} {
 		for i, rate := range []string{"500/s", "2k/s"} {
-			s := cell(t, "workload: {kind: open, rate: "+rate+"}, protocol: "+protocol)
+			s := newScenario(t, "workload: {kind: open, rate: "+rate+"}, protocol: "+protocol)
 			variant := []string{"none", "5ms"}[i]
 			p, err := st.Begin(NewManifest(s, "suite", []Axis{
 				{Path: "protocol", Value: protocol}, {Path: "variant", Value: variant}, {Path: "workload.rate", Value: rate}, {Path: "options.delay", Value: []string{"1s", "500us"}[i]},

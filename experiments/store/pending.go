@@ -160,7 +160,7 @@ func (p *Pending) moveIntoPlace() error {
 
 func (p *Pending) writeOutcome(out *result.Outcome) error {
 	if out.Result != nil {
-		// The run time is in the manifest.
+		// The summary omits wall-clock times, because the manifest records the run time.
 		b, err := out.Result.WithoutWallTimes().Encode()
 		if err != nil {
 			return err

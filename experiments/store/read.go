@@ -27,22 +27,22 @@ type Record struct {
 	Dir      string
 	Manifest *Manifest
 	// Result is nil if the run failed before producing a result.
-	Result *result.Result
-	files  map[string]string
+	Result     *result.Result
+	fileHashes map[string]string
 }
 
 // State returns the state of the cell.
 func (r *Record) State() result.State { return result.State(r.Manifest.State) }
 
 // Has reports whether the cell has a file of that name.
-func (r *Record) Has(name string) bool { return r.files[name] != "" }
+func (r *Record) Has(name string) bool { return r.fileHashes[name] != "" }
 
 // Files returns the hash of every file by its name.
-func (r *Record) Files() map[string]string { return r.files }
+func (r *Record) Files() map[string]string { return r.fileHashes }
 
 // Read returns a file of the cell after checking its hash.
 func (r *Record) Read(name string) ([]byte, error) {
-	sum := r.files[name]
+	sum := r.fileHashes[name]
 	if sum == "" {
 		return nil, &CorruptError{File: filepath.Join(r.Dir, name), Reason: "the cell has no such file", Fix: "run the cell again with --rerun, recording it"}
 	}
@@ -117,12 +117,12 @@ func decodeFile[T any](r *Record, name string, decode func([]byte) (T, error)) (
 	}
 	v, err := decode(data)
 	if err != nil {
-		return zero, corrupt(filepath.Join(r.Dir, name), err.Error())
+		return zero, newCorruptError(filepath.Join(r.Dir, name), err.Error())
 	}
 	return v, nil
 }
 
-func corrupt(file, reason string) error {
+func newCorruptError(file, reason string) error {
 	return &CorruptError{File: file, Reason: reason, Fix: "move its cell away, or run the sweep with --rerun corrupt, which keeps it in superseded/"}
 }
 
@@ -131,12 +131,12 @@ func readChecked(dir, name, sum string) ([]byte, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, corrupt(path, "is missing, but listed in "+SumsFile)
+			return nil, newCorruptError(path, "is missing, but listed in "+SumsFile)
 		}
 		return nil, fmt.Errorf("result store: %w", err)
 	}
 	if got := sha256.Sum256(data); hex.EncodeToString(got[:]) != sum {
-		return nil, corrupt(path, fmt.Sprintf("is corrupt or was changed: its SHA-256 (%d bytes) does not match %s", len(data), SumsFile))
+		return nil, newCorruptError(path, fmt.Sprintf("is corrupt or was changed: its SHA-256 (%d bytes) does not match %s", len(data), SumsFile))
 	}
 	return data, nil
 }
@@ -182,7 +182,7 @@ func ReadCell(dir string) (*Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Record{Dir: dir, files: sums}
+	r := &Record{Dir: dir, fileHashes: sums}
 	for _, name := range []string{ManifestFile, SummaryFile} {
 		if name == SummaryFile && !r.Has(name) {
 			continue
@@ -198,11 +198,11 @@ func ReadCell(dir string) (*Record, error) {
 			r.Result, err = result.Decode(data)
 		}
 		if err != nil {
-			return nil, corrupt(path, err.Error())
+			return nil, newCorruptError(path, err.Error())
 		}
 	}
 	if id := filepath.Base(dir); isID(id) && id != r.Manifest.Cell {
-		return nil, corrupt(filepath.Join(dir, ManifestFile), fmt.Sprintf("describes cell %s", r.Manifest.Cell))
+		return nil, newCorruptError(filepath.Join(dir, ManifestFile), fmt.Sprintf("describes cell %s", r.Manifest.Cell))
 	}
 	for name := range sums {
 		if name == ManifestFile || name == SummaryFile {
@@ -219,28 +219,28 @@ func readSums(dir string) (map[string]string, error) {
 	path := filepath.Join(dir, SumsFile)
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, corrupt(path, "is missing, so the cell is not complete")
+		return nil, newCorruptError(path, "is missing, so the cell is not complete")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("result store: %w", err)
 	}
 	sums := make(map[string]string)
 	if len(data) > 0 && data[len(data)-1] != '\n' {
-		return nil, corrupt(path, "is truncated")
+		return nil, newCorruptError(path, "is truncated")
 	}
 	sc := bufio.NewScanner(bytes.NewReader(data))
 	for line := 1; sc.Scan(); line++ {
 		sum, name, ok := strings.Cut(sc.Text(), "  ")
 		if b, err := hex.DecodeString(sum); !ok || err != nil || len(b) != sha256.Size || !filepath.IsLocal(name) {
-			return nil, corrupt(path, fmt.Sprintf("line %d is not a hash and a name", line))
+			return nil, newCorruptError(path, fmt.Sprintf("line %d is not a hash and a name", line))
 		}
 		sums[name] = sum
 	}
 	if err := sc.Err(); err != nil {
-		return nil, corrupt(path, err.Error())
+		return nil, newCorruptError(path, err.Error())
 	}
 	if sums[ManifestFile] == "" {
-		return nil, corrupt(path, "does not list "+ManifestFile)
+		return nil, newCorruptError(path, "does not list "+ManifestFile)
 	}
 	return sums, nil
 }
@@ -312,7 +312,7 @@ func (s *Store) StatusIn(id, configHash string, env *Environment) (CellStatus, e
 		return c, err
 	}
 	if r.Manifest.ConfigHash != configHash {
-		return c, corrupt(filepath.Join(r.Dir, ManifestFile), fmt.Sprintf("the cell id matches this suite, but its configuration hash is %.16s..., not %.16s...", r.Manifest.ConfigHash, configHash))
+		return c, newCorruptError(filepath.Join(r.Dir, ManifestFile), fmt.Sprintf("the cell id matches this suite, but its configuration hash is %.16s..., not %.16s...", r.Manifest.ConfigHash, configHash))
 	}
 	c.Record, c.Status, c.Reason = r, Status(r.Manifest.State), r.Manifest.Reason
 	if !env.Current(r.Manifest) {

@@ -9,8 +9,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// shapeColumns returns the last columns of index.csv. Their prefix separates them from axes such as radios. An index
-// with only results of earlier releases has none, because ARTIFACT.md publishes its checksum.
+// shapeColumns returns the last columns of index.csv, which describe result.Shape. The prefix "shape_" distinguishes
+// them from axes such as radios. It returns nil if all results come from earlier releases: their index must not change,
+// because ARTIFACT.md publishes its checksum.
 func shapeColumns(records []*Record) []indexColumn {
 	if !slices.ContainsFunc(records, func(r *Record) bool { return r.Result != nil && r.Result.Shape != nil }) {
 		return nil

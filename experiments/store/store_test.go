@@ -24,7 +24,7 @@ import (
 
 var env = &Environment{Revision: Revision{Commit: "abc", Source: "git"}}
 
-func cell(t *testing.T, text string) *scenario.Scenario {
+func newScenario(t *testing.T, text string) *scenario.Scenario {
 	t.Helper()
 	s, err := scenario.Parse("s.yaml", []byte("{window: {measure: 2s}, "+text+"}"))
 	require.NoError(t, err)
@@ -32,14 +32,14 @@ func cell(t *testing.T, text string) *scenario.Scenario {
 	return s
 }
 
-func open(t *testing.T) *Store {
+func openStore(t *testing.T) *Store {
 	t.Helper()
 	s, err := Open(filepath.Join(t.TempDir(), "suite"))
 	require.NoError(t, err)
 	return s
 }
 
-func record(t *testing.T, st *Store, s *scenario.Scenario, replace bool) error {
+func recordCell(t *testing.T, st *Store, s *scenario.Scenario, replace bool) error {
 	t.Helper()
 	p, err := st.Begin(NewManifest(s, "suite", []Axis{{Path: "protocol", Value: s.Protocol}}, env))
 	require.NoError(t, err)
@@ -50,8 +50,8 @@ func record(t *testing.T, st *Store, s *scenario.Scenario, replace bool) error {
 }
 
 func TestCommitAndRead(t *testing.T) {
-	st, s := open(t), cell(t, "protocol: alpha")
-	require.NoError(t, record(t, st, s, false))
+	st, s := openStore(t), newScenario(t, "protocol: alpha")
+	require.NoError(t, recordCell(t, st, s, false))
 	r, err := st.Read(s.ID())
 	require.NoError(t, err)
 	require.Equal(t, "ok", r.Manifest.State)
@@ -78,17 +78,17 @@ func TestCommitAndRead(t *testing.T) {
 }
 
 func TestNothingIsOverwritten(t *testing.T) {
-	st, s := open(t), cell(t, "protocol: alpha")
+	st, s := openStore(t), newScenario(t, "protocol: alpha")
 	st.Now = func() time.Time { return time.Unix(1e9, 0) }
-	require.NoError(t, record(t, st, s, false))
+	require.NoError(t, recordCell(t, st, s, false))
 	before, err := os.ReadFile(filepath.Join(st.CellDir(s.ID()), SumsFile))
 	require.NoError(t, err)
-	require.ErrorIs(t, record(t, st, s, false), ErrExists)
+	require.ErrorIs(t, recordCell(t, st, s, false), ErrExists)
 	after, err := os.ReadFile(filepath.Join(st.CellDir(s.ID()), SumsFile))
 	require.NoError(t, err)
 	require.Equal(t, string(before), string(after))
 	for i := 0; i < 3; i++ {
-		require.NoError(t, record(t, st, s, true))
+		require.NoError(t, recordCell(t, st, s, true))
 	}
 	old, err := os.ReadDir(filepath.Join(st.Dir, "superseded"))
 	require.NoError(t, err)
@@ -101,8 +101,8 @@ func TestNothingIsOverwritten(t *testing.T) {
 }
 
 func TestCorruptionErrorNamesFileAndFix(t *testing.T) {
-	st, s := open(t), cell(t, "protocol: alpha")
-	require.NoError(t, record(t, st, s, false))
+	st, s := openStore(t), newScenario(t, "protocol: alpha")
+	require.NoError(t, recordCell(t, st, s, false))
 	dir := st.CellDir(s.ID())
 	for _, c := range []struct {
 		file   string
@@ -145,11 +145,11 @@ func TestCorruptionErrorNamesFileAndFix(t *testing.T) {
 }
 
 func TestStatus(t *testing.T) {
-	st, s := open(t), cell(t, "protocol: alpha")
+	st, s := openStore(t), newScenario(t, "protocol: alpha")
 	c, err := st.Status(s.ID(), s.Hash(), env.Revision)
 	require.NoError(t, err)
 	require.Equal(t, Missing, c.Status)
-	require.NoError(t, record(t, st, s, false))
+	require.NoError(t, recordCell(t, st, s, false))
 	c, err = st.Status(s.ID(), s.Hash(), env.Revision)
 	require.NoError(t, err)
 	require.EqualValues(t, result.OK, c.Status)
@@ -162,7 +162,7 @@ func TestStatus(t *testing.T) {
 }
 
 func TestFailedRunsAreKept(t *testing.T) {
-	st, s := open(t), cell(t, "protocol: alpha")
+	st, s := openStore(t), newScenario(t, "protocol: alpha")
 	p, err := st.Begin(NewManifest(s, "suite", nil, env))
 	require.NoError(t, err)
 	require.NoError(t, p.Commit(nil, result.Failed, "panic: boom", false))
@@ -177,7 +177,7 @@ func TestFailedRunsAreKept(t *testing.T) {
 }
 
 func TestLeftovers(t *testing.T) {
-	st, s := open(t), cell(t, "protocol: alpha")
+	st, s := openStore(t), newScenario(t, "protocol: alpha")
 	p, err := st.Begin(NewManifest(s, "suite", nil, env))
 	require.NoError(t, err)
 	left, err := st.Leftovers()
@@ -209,7 +209,7 @@ func TestLeftovers(t *testing.T) {
 }
 
 func TestNamesStayInsideTheCell(t *testing.T) {
-	st, s := open(t), cell(t, "protocol: alpha")
+	st, s := openStore(t), newScenario(t, "protocol: alpha")
 	p, err := st.Begin(NewManifest(s, "suite", nil, env))
 	require.NoError(t, err)
 	err = p.Commit(&result.Outcome{Attachments: []result.Attachment{{Name: "../x"}}}, result.OK, "", false)
@@ -221,9 +221,9 @@ func TestNamesStayInsideTheCell(t *testing.T) {
 func TestIndexDoesNotDependOnTheOrder(t *testing.T) {
 	texts := []string{"protocol: alpha", "protocol: beta", "protocol: alpha, f: 2", "protocol: alpha, f: 3", "protocol: alpha, seed: 10", "protocol: alpha, seed: 9"}
 	index := func(order []int) (string, string) {
-		st := open(t)
+		st := openStore(t)
 		for _, i := range order {
-			require.NoError(t, record(t, st, cell(t, texts[i]), false))
+			require.NoError(t, recordCell(t, st, newScenario(t, texts[i]), false))
 		}
 		_, err := st.WriteIndex()
 		require.NoError(t, err)
@@ -239,15 +239,15 @@ func TestIndexDoesNotDependOnTheOrder(t *testing.T) {
 	require.Equal(t, b1, b2)
 	require.Len(t, strings.Split(strings.TrimSpace(c1), "\n"), 7)
 	require.NotContains(t, c1, "wall")
-	require.Less(t, sortable("9"), sortable("10"))
-	require.Less(t, sortable("10"), sortable("1k/s"))
+	require.Less(t, sortKey("9"), sortKey("10"))
+	require.Less(t, sortKey("10"), sortKey("1k/s"))
 }
 
 func TestMergeIsUnionCommutativeAndIdempotent(t *testing.T) {
 	fill := func(texts ...string) *Store {
-		st := open(t)
+		st := openStore(t)
 		for _, text := range texts {
-			require.NoError(t, record(t, st, cell(t, text), false))
+			require.NoError(t, recordCell(t, st, newScenario(t, text), false))
 		}
 		return st
 	}
@@ -273,8 +273,8 @@ func TestMergeIsUnionCommutativeAndIdempotent(t *testing.T) {
 	require.Empty(t, rep.Added)
 	require.Equal(t, index(ab), index(ba))
 
-	other := open(t)
-	s := cell(t, "protocol: beta")
+	other := openStore(t)
+	s := newScenario(t, "protocol: beta")
 	p, err := other.Begin(NewManifest(s, "suite", nil, env))
 	require.NoError(t, err)
 	require.NoError(t, p.Commit(nil, result.Failed, "boom", false))
@@ -288,7 +288,7 @@ func TestMergeIsUnionCommutativeAndIdempotent(t *testing.T) {
 
 func TestSuiteFileAndLatest(t *testing.T) {
 	testenv.Unix(t, "symbolic links")
-	st := open(t)
+	st := openStore(t)
 	x, err := st.ReadSuite()
 	require.NoError(t, err)
 	require.Nil(t, x)
@@ -323,7 +323,7 @@ func TestSuiteFileAndLatest(t *testing.T) {
 }
 
 func TestForeignFilesAreNotIgnored(t *testing.T) {
-	st := open(t)
+	st := openStore(t)
 	require.NoError(t, os.WriteFile(filepath.Join(st.Dir, "cells", "x"), nil, 0o644))
 	_, err := st.Records()
 	require.ErrorContains(t, err, "does not belong here")
@@ -396,11 +396,11 @@ func TestGitRevisionSeesEveryChange(t *testing.T) {
 
 // A recorded scenario uses its stored input files, even if the originals have been changed or deleted.
 func TestFilesAreKeptWithTheCell(t *testing.T) {
-	st := open(t)
+	st := openStore(t)
 	file := filepath.Join(t.TempDir(), "costs.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("a"), 0o644))
-	s := cell(t, "protocol: alpha, costs: "+file)
-	require.NoError(t, record(t, st, s, false))
+	s := newScenario(t, "protocol: alpha, costs: "+file)
+	require.NoError(t, recordCell(t, st, s, false))
 	r, err := st.Read(s.ID())
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(file, []byte("b"), 0o644))
@@ -414,7 +414,7 @@ func TestFilesAreKeptWithTheCell(t *testing.T) {
 
 	// A record without stored inputs uses the original files, and is rejected if they have changed.
 	require.NoError(t, os.WriteFile(file, []byte("a"), 0o644))
-	old := open(t)
+	old := openStore(t)
 	m := NewManifest(s, "suite", nil, env)
 	m.inputs = nil
 	p, err := old.Begin(m)
@@ -434,7 +434,7 @@ func TestFilesAreKeptWithTheCell(t *testing.T) {
 // In a container, a process can have the same PID and host name as a killed predecessor. It must not mistake the
 // predecessor's leftovers for its own files.
 func TestLeftoversWithReusedPIDAreRemoved(t *testing.T) {
-	st, s := open(t), cell(t, "protocol: alpha")
+	st, s := openStore(t), newScenario(t, "protocol: alpha")
 	mine, err := st.Begin(NewManifest(s, "suite", nil, env))
 	require.NoError(t, err)
 	host, err := os.Hostname()
@@ -456,12 +456,12 @@ func TestLeftoversWithReusedPIDAreRemoved(t *testing.T) {
 // Another process adds a cell and writes a complete index just before this process writes an outdated index. The final
 // index must still be complete.
 func TestIndexIsCompleteWithConcurrentWriters(t *testing.T) {
-	st := open(t)
-	require.NoError(t, record(t, st, cell(t, "protocol: alpha"), false))
+	st := openStore(t)
+	require.NoError(t, recordCell(t, st, newScenario(t, "protocol: alpha"), false))
 	st.onBeforeIndexWrite = func() {
 		st.onBeforeIndexWrite = nil
 		other := At(st.Dir)
-		require.NoError(t, record(t, other, cell(t, "protocol: beta"), false))
+		require.NoError(t, recordCell(t, other, newScenario(t, "protocol: beta"), false))
 		_, err := other.WriteIndex()
 		require.NoError(t, err)
 	}
@@ -475,13 +475,13 @@ func TestIndexIsCompleteWithConcurrentWriters(t *testing.T) {
 
 // While another process replaces a cell, readers see the old or the new version, never a mixture.
 func TestReadWhileCellsAreReplaced(t *testing.T) {
-	st, s := open(t), cell(t, "protocol: alpha")
-	require.NoError(t, record(t, st, s, false))
+	st, s := openStore(t), newScenario(t, "protocol: alpha")
+	require.NoError(t, recordCell(t, st, s, false))
 	var g errgroup.Group
 	g.Go(func() error {
 		other := At(st.Dir)
 		for range 20 {
-			if err := record(t, other, s, true); err != nil {
+			if err := recordCell(t, other, s, true); err != nil {
 				return err
 			}
 		}
@@ -522,7 +522,7 @@ func TestIndexAddsColumnsAfterTheAxes(t *testing.T) {
 }
 
 func TestHiddenFilesAreIgnored(t *testing.T) {
-	st, s := open(t), cell(t, "protocol: alpha")
+	st, s := openStore(t), newScenario(t, "protocol: alpha")
 	p, err := st.Begin(NewManifest(s, "suite", nil, env))
 	require.NoError(t, err)
 	unfinished, err := st.Leftovers()
@@ -534,7 +534,7 @@ func TestHiddenFilesAreIgnored(t *testing.T) {
 	}
 	require.NoError(t, p.Commit(nil, result.Failed, "", false))
 	require.NoError(t, os.Remove(filepath.Join(st.CellDir(s.ID()), ".nfs0001")))
-	merged := open(t)
+	merged := openStore(t)
 	_, err = merged.Merge(st)
 	require.NoError(t, err)
 	_, err = merged.Read(s.ID())

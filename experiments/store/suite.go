@@ -22,8 +22,8 @@ type Suite struct {
 	Profile string
 	// Files holds the files that the suite's scenarios refer to.
 	Files map[string]*scenario.File
-	// Cells holds the ids of the suite's cells and searches; nil in old records. They identify the suite's results even
-	// if a later program version expands it to different cells.
+	// Cells holds the ids of the suite's cells and searches, or nil in old records. The ids identify the suite's results
+	// even if a later program version expands the suite to different cells.
 	Cells []string
 	// ModelVersion is the model version of the program that expanded the suite; 0 means the current version.
 	ModelVersion int

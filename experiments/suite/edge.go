@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// adaptEdge lets a suite set the option edge for all its protocols, in the base, a run or an axis. It removes the
-// option from the scenario of a protocol that does not support it, and reports whether to keep the cell. Such a cell is
-// dropped if an axis labels it edge=true.
+// adaptEdge removes the "edge" option from a cell whose protocol does not support it, so that a suite can set the
+// option for all protocols at once. It reports whether to keep the cell. The cell is dropped if an axis would wrongly
+// label it edge=true.
 func (e *expander) adaptEdge(cell *Cell, base, doc *strict.Document) (keep bool) {
 	isAxis := slices.ContainsFunc(cell.Axes, func(a scenario.Axis) bool { return a.Path == scenario.EdgeKey })
 	if !isAxis && !base.Has(scenario.EdgeKey) {

@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// cells expands a suite, and checks that no cell uses the deprecated block gossip.
-func cells(t *testing.T, name, profile string) []*suite.Cell {
+// expandEmbedded expands a suite, and checks that no cell uses the deprecated block gossip.
+func expandEmbedded(t *testing.T, name, profile string) []*suite.Cell {
 	t.Helper()
 	s, err := suite.Load(name, profile)
 	require.NoError(t, err)
@@ -41,16 +41,16 @@ func TestEmbeddedSuites(t *testing.T) {
 		s, err := suite.Load(name, "")
 		require.NoError(t, err)
 		if !testenv.All() && slices.Contains(s.ProfileNames(), "quick") {
-			cells(t, name, "quick")
+			expandEmbedded(t, name, "quick")
 			continue
 		}
-		cells(t, name, "")
+		expandEmbedded(t, name, "")
 		for _, p := range s.ProfileNames() {
-			cells(t, name, p)
+			expandEmbedded(t, name, p)
 		}
 	}
 	sizes, rates := map[int]bool{}, map[string]bool{}
-	for _, c := range cells(t, "quickstart", "") {
+	for _, c := range expandEmbedded(t, "quickstart", "") {
 		sizes[c.Scenario.N], rates[c.Scenario.Workload.Rate.String()] = true, true
 	}
 	require.Len(t, sizes, 3)
@@ -62,7 +62,7 @@ func TestDocumentedSuitesExpand(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)
 	for _, path := range paths {
-		cells(t, path, "")
+		expandEmbedded(t, path, "")
 	}
 }
 
@@ -71,7 +71,7 @@ func TestDocumentedSuitesExpand(t *testing.T) {
 func TestFaultsSuiteIsComplete(t *testing.T) {
 	kinds, disks, attacks := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	clients := false
-	for _, c := range slices.Concat(cells(t, "faults", "laptop"), cells(t, "pag", "")) {
+	for _, c := range slices.Concat(expandEmbedded(t, "faults", "laptop"), expandEmbedded(t, "pag", "")) {
 		for _, f := range c.Scenario.Faults {
 			kinds[f.Kind], disks[f.Disk] = true, true
 			for _, n := range f.Nodes {
@@ -115,10 +115,10 @@ func TestEdgeAppliesToProtocolsThatHaveIt(t *testing.T) {
 	}
 }
 
-// Apart from its run of a device gateway, the benchmark has only sites that can be deployed.
+// Every site in the benchmark suite can be deployed, except in the run that measures a device gateway.
 func TestBenchmarkIsDeployableAndCoversFiveSizes(t *testing.T) {
 	sizes := map[string][]int{}
-	for _, c := range cells(t, "marketplace", "") {
+	for _, c := range expandEmbedded(t, "marketplace", "") {
 		shape := result.ShapeOf(c.Scenario)
 		require.Equal(t, c.Run != "gateway", shape.Entry == "portal" && shape.Undeployable == "", c.Label())
 		if (suite.Match{"run": "replicas or large"}).Selects(c) {

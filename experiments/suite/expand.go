@@ -29,7 +29,7 @@ type Cell struct {
 	// Scenario is resolved. For a search, its load is Auto.From or a nominal number of clients.
 	Scenario *scenario.Scenario
 	Axes     []scenario.Axis
-	// Run is the name of the run it belongs to, "" for the main matrix.
+	// Run names the entry of the suite's "runs" that the cell belongs to, or is "" for the main matrix.
 	Run string
 	// Shared are the later positions in the suite that resolve to the same scenario. The cell runs once and
 	// belongs to all of them.
@@ -94,16 +94,16 @@ func (c *Cell) SharedLabels() []string {
 // Expand returns the cells in the order of the file, without those that are
 // excluded. A scenario that occurs more than once is one cell: see Cell.Shared.
 func (s *Suite) Expand(c *scenario.Catalog) ([]*Cell, error) {
-	e := expander{s: s, catalog: c, seen: map[string]*Cell{}}
+	e := expander{suite: s, catalog: c, cellsByID: map[string]*Cell{}}
 	return e.expand()
 }
 
 func (e *expander) expand() ([]*Cell, error) {
-	s := e.s
+	s := e.suite
 	if len(s.Cells) > 0 {
 		return e.expandList()
 	}
-	base, err := s.base()
+	base, err := s.baseDocument()
 	if err != nil {
 		return nil, err
 	}
@@ -144,10 +144,10 @@ func assign(doc *strict.Document, key string, v *strict.Value) error {
 }
 
 type expander struct {
-	s       *Suite
-	catalog *scenario.Catalog
-	cells   []*Cell
-	seen    map[string]*Cell // by id
+	suite     *Suite
+	catalog   *scenario.Catalog
+	cells     []*Cell
+	cellsByID map[string]*Cell // by id
 	// onResolveError, if not nil, is called for each cell that cannot be resolved. Expansion then skips the cell instead
 	// of failing.
 	onResolveError func(Cell, error)
@@ -155,12 +155,12 @@ type expander struct {
 	edgeError error
 }
 
-func (e *expander) expandMatrix(base *strict.Document, axes []axis, run string, coords []value) error {
+func (e *expander) expandMatrix(base *strict.Document, axes []axis, run string, coords []axisValue) error {
 	if len(coords) == 0 {
 		size := 1
 		for _, a := range axes {
 			if size *= len(a.values); size > MaxCells {
-				return e.s.doc.Errorf("matrix", "the axes span more than %d cells", MaxCells)
+				return e.suite.doc.Errorf("matrix", "the axes span more than %d cells", MaxCells)
 			}
 		}
 	}
@@ -178,19 +178,19 @@ func (e *expander) expandMatrix(base *strict.Document, axes []axis, run string, 
 		v := coords[i]
 		cell.Axes = append(cell.Axes, scenario.Axis{Path: a.path, Value: v.text})
 		switch {
-		case v.auto:
-			auto := e.s.Auto
+		case v.isSearch:
+			auto := e.suite.Auto
 			cell.Auto = &auto
 			first := auto.From.String()
 			if a.path == clientsPath {
 				first = strconv.Itoa(nominalClients)
 				doc.Delete("devices")
 			}
-			if err := doc.Set(a.path, first, e.s.doc.File); err != nil {
+			if err := doc.Set(a.path, first, e.suite.doc.File); err != nil {
 				return err
 			}
 		case a.path == Variant:
-			for _, kv := range v.set {
+			for _, kv := range v.overrides {
 				if err := assign(doc, kv.Key, kv.Value); err != nil {
 					return kv.Value.Errorf("%v", err)
 				}
@@ -225,7 +225,7 @@ func (e *expander) add(cell *Cell, doc *strict.Document) error {
 	cell.Scenario = sc
 	// Check exclusions both before and after resolving. Cells are often excluded precisely because they cannot be
 	// resolved, but derived values (n from f, the default topology) are known only afterwards.
-	excludedAsWritten := e.excluded(cell)
+	excludedAsWritten := e.isExcluded(cell)
 	if err := sc.Resolve(e.catalog); err != nil {
 		if excludedAsWritten {
 			return nil
@@ -236,10 +236,10 @@ func (e *expander) add(cell *Cell, doc *strict.Document) error {
 		}
 		return err
 	}
-	if e.excluded(cell) {
+	if e.isExcluded(cell) {
 		return nil
 	}
-	if sc, err = e.tuned(cell); err != nil {
+	if sc, err = e.tunedScenario(cell); err != nil {
 		return err
 	}
 	cell.Scenario, cell.ID = sc, sc.ID()
@@ -249,7 +249,7 @@ func (e *expander) add(cell *Cell, doc *strict.Document) error {
 		}
 		cell.ID = searchID(sc, cell.Auto)
 	}
-	if first := e.seen[cell.ID]; first != nil {
+	if first := e.cellsByID[cell.ID]; first != nil {
 		for _, p := range cell.Positions() {
 			known := func(q scenario.Position) bool { return q.Run == p.Run && slices.Equal(q.Axes, p.Axes) }
 			if !slices.ContainsFunc(first.Positions(), known) {
@@ -259,15 +259,15 @@ func (e *expander) add(cell *Cell, doc *strict.Document) error {
 		return nil
 	}
 	if len(e.cells) == MaxCells {
-		return e.s.doc.Errorf("matrix", "the suite has more than %d cells", MaxCells)
+		return e.suite.doc.Errorf("matrix", "the suite has more than %d cells", MaxCells)
 	}
-	e.seen[cell.ID] = cell
+	e.cellsByID[cell.ID] = cell
 	e.cells = append(e.cells, cell)
 	return nil
 }
 
-func (e *expander) excluded(c *Cell) bool {
-	for _, m := range e.s.Exclude {
+func (e *expander) isExcluded(c *Cell) bool {
+	for _, m := range e.suite.Exclude {
 		if m.Matches(c.Run, c.Axes, c.Scenario) {
 			return true
 		}
@@ -276,14 +276,14 @@ func (e *expander) excluded(c *Cell) bool {
 }
 
 func (e *expander) expandList() ([]*Cell, error) {
-	for i, l := range e.s.Cells {
+	for i, l := range e.suite.Cells {
 		at := fmt.Sprintf("cells[%d]", i)
 		if l.Scenario.v == nil {
-			return nil, e.s.doc.Errorf(at, "a cell needs a scenario")
+			return nil, e.suite.doc.Errorf(at, "a cell needs a scenario")
 		}
 		cell := &Cell{Run: l.Run, Axes: l.Axes, Shared: l.Shared, Repetition: 1, catalog: e.catalog}
 		if l.Auto {
-			auto := e.s.Auto
+			auto := e.suite.Auto
 			cell.Auto = &auto
 		}
 		before := len(e.cells)
@@ -298,13 +298,13 @@ func (e *expander) expandList() ([]*Cell, error) {
 			return nil, err
 		}
 		if l.ModelVersion > scenario.ModelVersion {
-			return nil, e.s.doc.Errorf(at+".model_version", "is %d, but this program has model version %d; run the "+
+			return nil, e.suite.doc.Errorf(at+".model_version", "is %d, but this program has model version %d; run the "+
 				"program that expanded the suite", l.ModelVersion, scenario.ModelVersion)
 		}
 		// An id from an older model version cannot be checked: it hashes topologies and profiles that have since changed.
 		older := len(l.ID) == len(cell.ID) && l.ModelVersion < cell.Scenario.ModelVersion()
 		if len(e.cells) > before && !older && l.ID != "" && l.ID != cell.ID {
-			return nil, e.s.doc.Errorf(at+".id", "the scenario is cell %s, not %s; leave id out after a change", cell.ID, l.ID)
+			return nil, e.suite.doc.Errorf(at+".id", "the scenario is cell %s, not %s; leave id out after a change", cell.ID, l.ID)
 		}
 	}
 	return e.cells, nil
@@ -321,15 +321,15 @@ func faultClass(s *scenario.Scenario) string {
 	return "none"
 }
 
-// fields maps the scenario fields that a Match can name to their accessors.
-var fields = map[string]func(s *scenario.Scenario) string{
+// matchableFields maps the name of each scenario field that a Match can select on to a function that reads the field.
+var matchableFields = map[string]func(s *scenario.Scenario) string{
 	"protocol":               func(s *scenario.Scenario) string { return s.Protocol },
 	"mode":                   func(s *scenario.Scenario) string { return s.Mode },
 	"n":                      func(s *scenario.Scenario) string { return strconv.Itoa(s.N) },
 	"f":                      func(s *scenario.Scenario) string { return strconv.Itoa(s.F) },
 	"clients":                func(s *scenario.Scenario) string { return strconv.Itoa(s.Clients) },
 	"radios":                 func(s *scenario.Scenario) string { return strconv.Itoa(s.ClientHosts) },
-	"portals":                portals,
+	"portals":                portalsField,
 	"topology":               func(s *scenario.Scenario) string { return s.Topology },
 	"costs":                  func(s *scenario.Scenario) string { return s.Costs },
 	"transport":              func(s *scenario.Scenario) string { return s.Transport },
@@ -341,10 +341,10 @@ var fields = map[string]func(s *scenario.Scenario) string{
 	"fault_class":            faultClass,
 }
 
-// OwnRadios is the value of the field radios that selects devices with one radio each.
+// OwnRadios is the value of the Match key "radios" that selects the cells in which each device has its own radio.
 const OwnRadios = "own"
 
-func portals(s *scenario.Scenario) string {
+func portalsField(s *scenario.Scenario) string {
 	if o := s.Gateways.Options(); o.Portals {
 		return strconv.Itoa(o.Count)
 	}
@@ -353,7 +353,7 @@ func portals(s *scenario.Scenario) string {
 
 // Field returns the value of a scenario field that a Match can name, or "" for any other path.
 func Field(path string, s *scenario.Scenario) string {
-	if f := fields[path]; f != nil {
+	if f := matchableFields[path]; f != nil {
 		return f(s)
 	}
 	return ""
@@ -363,7 +363,7 @@ func Field(path string, s *scenario.Scenario) string {
 func (m Match) Matches(run string, axes []scenario.Axis, s *scenario.Scenario) bool {
 	for key, want := range m {
 		if key == "run" {
-			if !accepts(want, run) {
+			if !matchesValue(want, run) {
 				return false
 			}
 			continue
@@ -374,17 +374,17 @@ func (m Match) Matches(run string, axes []scenario.Axis, s *scenario.Scenario) b
 				got, ok = a.Value, true
 				if load, probe := strings.CutPrefix(got, "auto:"); probe && want == "auto" {
 					got = "auto"
-				} else if probe && accepts(want, load) {
+				} else if probe && matchesValue(want, load) {
 					got = load
 				}
 			}
 		}
-		if f := fields[key]; !ok && f != nil && s != nil {
-			if got = f(s); key == "radios" && s.Clients == s.ClientHosts && accepts(want, OwnRadios) {
+		if f := matchableFields[key]; !ok && f != nil && s != nil {
+			if got = f(s); key == "radios" && s.Clients == s.ClientHosts && matchesValue(want, OwnRadios) {
 				got = OwnRadios
 			}
 		}
-		if !accepts(want, got) {
+		if !matchesValue(want, got) {
 			return false
 		}
 	}
@@ -404,7 +404,7 @@ func (m Match) Selects(c *Cell) bool {
 // checkMatches rejects keys that can never match.
 func (s *Suite) checkMatches() error {
 	known := map[string]bool{"run": true}
-	for k := range fields {
+	for k := range matchableFields {
 		known[k] = true
 	}
 	for _, m := range append([]Matrix{s.Matrix}, runMatrices(s.Runs)...) {
@@ -519,8 +519,8 @@ const autoShard = "auto"
 
 // Environment variables in which job schedulers pass the index of a task.
 const (
-	slurmIndex      = "SLURM_ARRAY_TASK_ID"
-	kubernetesIndex = "JOB_COMPLETION_INDEX"
+	slurmIndexEnv      = "SLURM_ARRAY_TASK_ID"
+	kubernetesIndexEnv = "JOB_COMPLETION_INDEX"
 )
 
 // FindShard is like ParseShard, but also accepts "auto/N" and "auto". With "auto/N", it uses getenv (usually os.Getenv)
@@ -534,24 +534,24 @@ func FindShard(text string, getenv func(string) string) (Shard, error) {
 	fail := func(format string, args ...any) (Shard, error) {
 		return Shard{}, &strict.Error{File: "--shard " + text, Msg: fmt.Sprintf(format, args...)}
 	}
-	index, name := getenv(slurmIndex), slurmIndex
+	index, name := getenv(slurmIndexEnv), slurmIndexEnv
 	if index == "" {
-		index, name = getenv(kubernetesIndex), kubernetesIndex
+		index, name = getenv(kubernetesIndexEnv), kubernetesIndexEnv
 	}
 	switch {
 	case index == "":
-		return fail("neither %s nor %s is set, so this is not a task of a job array; write i/N, for example 3/200", slurmIndex, kubernetesIndex)
+		return fail("neither %s nor %s is set, so this is not a task of a job array; write i/N, for example 3/200", slurmIndexEnv, kubernetesIndexEnv)
 	case given:
 		s, err := ParseShard(index + "/" + n)
 		if err != nil {
 			return fail("%s is %s; auto/N is for tasks 0 to N-1", name, index)
 		}
 		return s, nil
-	case name == kubernetesIndex:
+	case name == kubernetesIndexEnv:
 		return fail("%s gives the shard index but not the shard count; write auto/N, where N is .spec.completions of the job", name)
 	}
 	var v [4]int64
-	for i, name := range []string{slurmIndex, "SLURM_ARRAY_TASK_MIN", "SLURM_ARRAY_TASK_MAX", "SLURM_ARRAY_TASK_COUNT"} {
+	for i, name := range []string{slurmIndexEnv, "SLURM_ARRAY_TASK_MIN", "SLURM_ARRAY_TASK_MAX", "SLURM_ARRAY_TASK_COUNT"} {
 		var err error
 		if v[i], err = strict.ParseInt(getenv(name)); err != nil {
 			return fail("%s is %q, which is not a number; write auto/N", name, getenv(name))

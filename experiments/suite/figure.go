@@ -228,14 +228,14 @@ func (s *Suite) ClaimsOf(f *Figure) []Claim {
 	return slices.DeleteFunc(slices.Clone(s.Claims), func(c Claim) bool { return !slices.Contains(f.Claims, c.ID) })
 }
 
-// Restyle returns a copy of the suite with the figures in more appended and the overrides (key=value) applied. They
-// apply to the figure with the given name, or to all figures if name is "". Restyle also returns that figure's name
-// after the overrides.
+// Restyle returns a copy of the suite with additional figures (the parameter more) and with overrides of the form
+// key=value. The overrides apply to the figure with the given name, or to all figures if name is "". Restyle also
+// returns that figure's name after the overrides.
 func (s *Suite) Restyle(name string, more []Figure, overrides []string) (*Suite, string, error) {
 	doc := s.doc.Clone()
 	at := len(s.Figures)
 	for i := range more {
-		if err := put(doc, fmt.Sprintf("figures[%d]", at+i), strict.Text(more[i], nil)); err != nil {
+		if err := encodeAtKey(doc, fmt.Sprintf("figures[%d]", at+i), strict.Text(more[i], nil)); err != nil {
 			return nil, "", err
 		}
 	}

@@ -48,7 +48,8 @@ func (s *Suite) checkGrids() error {
 	return nil
 }
 
-// pruneGrids removes the parts that an override has removed or renamed, and the grids that have none left.
+// pruneGrids updates the grid figures after an override. It drops their references to figures that were removed or
+// renamed, and deletes the grids that become empty. The parameter before holds the original figure names.
 func pruneGrids(doc *strict.Document, before []string) {
 	after := figureNames(doc)
 	deleteItems(child(doc.Root, "figures"), func(f *yaml.Node) bool {

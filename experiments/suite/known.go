@@ -10,20 +10,23 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// KnownFailure records that a claim fails. A sweep accepts the failure until it becomes worse or is gone.
+// KnownFailure records that a claim is expected to fail. A sweep accepts that failure, but fails if the result gets
+// worse or the claim starts to hold.
 type KnownFailure struct {
 	Where  Match        `key:"where" doc:"with for_each, the configuration that fails"`
 	Value  strict.Bound `key:"value" doc:"measured ratio or value, in the format of the claim's bounds"`
 	Reason string       `key:"reason" doc:"one line: why the claim fails"`
 }
 
-// KnownUnsteady records cells whose adaptive window ends undecided. It never excuses an undecided safety check.
+// KnownUnsteady lists cells whose adaptive window is expected not to reach a steady state. It never excuses an
+// undecided safety check.
 type KnownUnsteady struct {
 	Where  Match  `key:"where" doc:"cells that do not become steady"`
 	Reason string `key:"reason" doc:"one line: what was measured, and why it is not steady"`
 }
 
-// dropKnown removes the known results of a suite that moves to another mode, in which they were not measured.
+// dropKnown removes the known failures and known unsteady cells from a suite that is converted to another mode, because
+// they were not measured in that mode.
 func dropKnown(doc *strict.Document) {
 	doc.Delete("known_unsteady")
 	if claims := child(doc.Root, "claims"); claims != nil {

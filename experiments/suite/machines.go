@@ -13,9 +13,9 @@ import (
 // Calibrates reports whether the suite runs on remote machines and is compared with a simulation of them.
 func (s *Suite) Calibrates() bool { return s.hasTwin && s.Mode == scenario.Cluster }
 
-// OnMachines fits a suite for which Calibrates is true to the given number of machines. Clusters that need more
-// machines run only in its simulated Twin. topology and costs are the files that describe the machines, or "" to keep
-// the suite's settings.
+// OnMachines adapts the suite to the given number of machines. [Suite.Calibrates] must be true. Clusters that need more
+// machines run only in the simulated [Suite.Twin]. topology and costs are the files that describe the machines, or ""
+// to keep the suite's settings.
 func (s *Suite) OnMachines(c *scenario.Catalog, machines int, topology, costs string) (*Suite, error) {
 	const origin = "--machines"
 	doc := s.doc.Clone()
@@ -56,7 +56,7 @@ func (s *Suite) OnMachines(c *scenario.Catalog, machines int, topology, costs st
 	}
 	out, err := FromDocument(doc, "")
 	if err == nil {
-		out.profile, out.hasTwin, out.unrestricted = s.profile, true, whole
+		out.profile, out.hasTwin, out.unrestrictedSuite = s.profile, true, whole
 	}
 	return out, err
 }

@@ -18,8 +18,8 @@ type Match map[string]string
 // valueSeparator joins a list of alternatives into one value of a Match.
 const valueSeparator = " or "
 
-// accepts reports whether a value of a Match, which may be a list, accepts the value of a cell.
-func accepts(want, got string) bool {
+// matchesValue reports whether a value of a Match, which may be a list, accepts the value of a cell.
+func matchesValue(want, got string) bool {
 	return want == got || strings.Contains(want, valueSeparator) && slices.Contains(strings.Split(want, valueSeparator), got)
 }
 
@@ -66,7 +66,7 @@ func Where(conditions []string, cells []*Cell) (Match, error) {
 	}
 	note("radios", OwnRadios)
 	for _, c := range cells {
-		for key, field := range fields {
+		for key, field := range matchableFields {
 			note(key, field(c.Scenario))
 		}
 		for clients := 1; c.SearchesClients() && clients < nominalClients; clients *= 2 {
@@ -123,11 +123,11 @@ func (s *Suite) checkValues(path string, m Match) error {
 			}
 		}
 		// A field such as clients also has values that are derived or set outside of the axes.
-		if len(have) == 0 || fields[key] != nil && key != "protocol" || slices.Contains(have, m[key]) {
+		if len(have) == 0 || matchableFields[key] != nil && key != "protocol" || slices.Contains(have, m[key]) {
 			continue
 		}
 		if key == "protocol" {
-			have = append(have, s.setValues(key)...)
+			have = append(have, s.assignedValues(key)...)
 		}
 		for v := range strings.SplitSeq(m[key], valueSeparator) {
 			if !slices.Contains(have, v) {
@@ -138,8 +138,8 @@ func (s *Suite) checkValues(path string, m Match) error {
 	return nil
 }
 
-// setValues returns the values that the base, the runs and the variants give to a top-level key of the scenario.
-func (s *Suite) setValues(key string) []string {
+// assignedValues returns the values that the base, the runs and the variants give to a top-level key of the scenario.
+func (s *Suite) assignedValues(key string) []string {
 	var pairs []strict.Pair
 	if s.Base.v != nil {
 		pairs, _ = s.Base.v.Pairs() // DecodeNode has checked that it is a mapping
@@ -150,7 +150,7 @@ func (s *Suite) setValues(key string) []string {
 	for _, m := range append(runMatrices(s.Runs), s.Matrix) {
 		for _, a := range m.axes {
 			for _, v := range a.values {
-				pairs = append(pairs, v.set...)
+				pairs = append(pairs, v.overrides...)
 			}
 		}
 	}

@@ -31,7 +31,7 @@ func (s *Suite) In(mode string) (*Suite, error) {
 	}
 	entry := slices.IndexFunc(s.Modes.byName, func(m profile) bool { return m.name == mode && mode != current })
 	if entry >= 0 {
-		for _, kv := range s.Modes.byName[entry].set {
+		for _, kv := range s.Modes.byName[entry].overrides {
 			if err := applyToSuite(doc, kv); err != nil {
 				return nil, err
 			}
@@ -59,7 +59,7 @@ func (s *Suite) Twin(c *scenario.Catalog) (*Suite, error) {
 	if !s.hasTwin {
 		return nil, nil
 	}
-	bare, err := s.simulated()
+	bare, err := s.copyForSimulation()
 	if err != nil {
 		return nil, err
 	}
@@ -67,12 +67,13 @@ func (s *Suite) Twin(c *scenario.Catalog) (*Suite, error) {
 	return twin, err
 }
 
-// simulated returns the suite without the keys that only apply to its real processes.
-func (s *Suite) simulated() (*Suite, error) {
+// copyForSimulation returns a copy of the suite without the parts that apply only to real processes: claims,
+// thresholds, published numbers, fsync, and the exclusions that OnMachines added.
+func (s *Suite) copyForSimulation() (*Suite, error) {
 	doc := s.doc.Clone()
-	if s.unrestricted != nil {
-		if doc.Delete("exclude"); s.unrestricted.doc.Has("exclude") {
-			if err := doc.SetNode("exclude", s.unrestricted.doc.At("exclude").Node, ""); err != nil {
+	if s.unrestrictedSuite != nil {
+		if doc.Delete("exclude"); s.unrestrictedSuite.doc.Has("exclude") {
+			if err := doc.SetNode("exclude", s.unrestrictedSuite.doc.At("exclude").Node, ""); err != nil {
 				return nil, err
 			}
 		}
@@ -90,8 +91,8 @@ func (s *Suite) simulated() (*Suite, error) {
 // TwinName is the name of the suite's Twin, and of the directory with its results.
 func (s *Suite) TwinName() string { return s.Name + "-" + scenario.Sim }
 
-// base returns the raw scenario that the axes vary, with the mode of the suite.
-func (s *Suite) base() (*strict.Document, error) {
+// baseDocument returns the raw scenario that the axes vary, with the mode of the suite.
+func (s *Suite) baseDocument() (*strict.Document, error) {
 	base := strict.Of(s.Base.v)
 	if s.Mode == "" || base.Has("mode") {
 		return base, nil

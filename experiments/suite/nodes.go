@@ -33,7 +33,7 @@ func child(m *yaml.Node, key string) *yaml.Node {
 	return &yaml.Node{Kind: yaml.MappingNode}
 }
 
-func has(m *yaml.Node, key string) bool { return slices.Contains(m.Content, child(m, key)) }
+func hasKey(m *yaml.Node, key string) bool { return slices.Contains(m.Content, child(m, key)) }
 
 // setKey sets a key of a mapping and moves it to the end.
 func setKey(m *yaml.Node, key string, value *yaml.Node) {
@@ -55,7 +55,8 @@ func deleteItems(list *yaml.Node, drop func(*yaml.Node) bool) {
 	list.Content = slices.DeleteFunc(list.Content, drop)
 }
 
-// clearPositions keeps errors from citing a line of the suite file for a value that is not from that file.
+// clearPositions removes the line and column numbers from a YAML tree that is not from the suite file, so that errors
+// do not cite a wrong line of that file.
 func clearPositions(n *yaml.Node) {
 	n.Line, n.Column = 0, 0
 	for _, c := range n.Content {

@@ -21,13 +21,13 @@ type override struct {
 	key, value string
 	// origin names the assignment in errors.
 	origin string
-	// isAxis is set for a list of values, and for a search.
+	// isAxis is set if the value is a list of values to vary, or a search.
 	isAxis bool
 	// values are the key's values in the cells after the override.
 	values []string
-	// displaced are the keys that would contradict the assignment.
-	displaced []string
-	// needsOpenLoop is set for a key that closed loops reject, unless another assignment sets the loop.
+	// displacedKeys are the keys that would contradict the assignment.
+	displacedKeys []string
+	// needsOpenLoop is set if the key is valid only in an open loop, and no other assignment sets the kind of loop.
 	needsOpenLoop bool
 }
 
@@ -52,7 +52,7 @@ func (s *Suite) With(assignments []string) (*Suite, error) {
 		}
 		o.adaptSelections(doc)
 	}
-	rename(doc, overrides)
+	labelWithOverrides(doc, overrides)
 	out, err := FromDocument(doc, "")
 	if err == nil {
 		out.profile, out.hasTwin = s.profile, s.hasTwin
@@ -73,7 +73,7 @@ func parseOverrides(assignments []string) ([]*override, error) {
 	}
 	for key, other := range map[string]string{"n": "f", "f": "n"} { // either follows from the other
 		if o := byKey[key]; o != nil && byKey[other] == nil {
-			o.displaced = append(o.displaced, other)
+			o.displacedKeys = append(o.displacedKeys, other)
 		}
 	}
 	for _, key := range scenario.Displaced("workload.kind=closed") {
@@ -100,7 +100,7 @@ func parseOverride(assignment string) (*override, error) {
 		o.key = "window.measure"
 	}
 	o.key = standardKey(o.key)
-	o.displaced = scenario.Displaced(o.key + "=" + o.value)
+	o.displacedKeys = scenario.Displaced(o.key + "=" + o.value)
 	doc := strict.New(o.origin)
 	if err := doc.Set("value", o.value, o.origin); err != nil {
 		return nil, err
@@ -138,8 +138,8 @@ func isNestedIn(path, parent string) bool {
 
 // replaces reports whether the override supersedes the suite's own value at path.
 func (o *override) replaces(path string) bool {
-	return path == o.key || isNestedIn(path, o.key) || slices.Contains(o.displaced, path) ||
-		slices.Contains(o.displaced, "gateways") && isNestedIn(path, "gateways")
+	return path == o.key || isNestedIn(path, o.key) || slices.Contains(o.displacedKeys, path) ||
+		slices.Contains(o.displacedKeys, "gateways") && isNestedIn(path, "gateways")
 }
 
 // apply rewrites the base, the matrix and the runs.
@@ -153,7 +153,7 @@ func (o *override) apply(doc *strict.Document) error {
 	value := doc.At(scratch).Node
 	doc.Delete(scratch)
 	runs := append([]*yaml.Node{doc.Root}, child(doc.Root, "runs").Content...)
-	runs = slices.DeleteFunc(runs, o.skips)
+	runs = slices.DeleteFunc(runs, o.skipsRun)
 	open := slices.DeleteFunc(slices.Clone(runs), func(run *yaml.Node) bool { return !selectsOpenLoop(child(run, "set")) })
 	onlyOpen := o.needsOpenLoop && len(open) > 0 && !selectsOpenLoop(child(doc.Root, "base"))
 	if onlyOpen {
@@ -192,8 +192,8 @@ func (o *override) prune(m *yaml.Node, prefix string) {
 	}
 }
 
-// applyToSet rewrites the overrides of a run or variant. If they replace the whole section that contains o.key, the
-// assignment is appended to them so that it still applies.
+// applyToSet rewrites the assignments of a run or variant. If those assignments replace the whole section that contains
+// o.key, o is appended after them so that it still applies.
 func (o *override) applyToSet(set, value *yaml.Node) {
 	o.prune(set, "")
 	for key := range entries(set) {
@@ -208,7 +208,7 @@ func (o *override) applyToSet(set, value *yaml.Node) {
 func (o *override) applyToMatrix(run, value *yaml.Node) error {
 	matrix, needsAxis := child(run, "matrix"), o.isAxis
 	for name, set := range entries(child(matrix, Variant)) {
-		if o.replaces("protocol") && (has(set, "protocol") || has(set, "compose")) {
+		if o.replaces("protocol") && (hasKey(set, "protocol") || hasKey(set, "compose")) {
 			return o.errorf("the variant %s would be named after another protocol; select protocols with --where", name)
 		}
 		o.applyToSet(set, value)
@@ -234,8 +234,9 @@ func (o *override) applyToMatrix(run, value *yaml.Node) error {
 
 var unsafeInName = regexp.MustCompile(`[^A-Za-z0-9]+`)
 
-// rename adds the overrides to the suite's name, question and figure titles, unless they have them already.
-func rename(doc *strict.Document, overrides []*override) {
+// labelWithOverrides appends a description of the overrides to the suite's name, question, documentation and figure
+// titles. It skips a text that already contains the description.
+func labelWithOverrides(doc *strict.Document, overrides []*override) {
 	var assignments []string
 	for _, o := range overrides {
 		assignments = append(assignments, o.key+"="+strings.TrimPrefix(o.value, "./"))

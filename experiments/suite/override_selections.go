@@ -16,7 +16,7 @@ func (o *override) adaptSelections(doc *strict.Document) {
 		deleteItems(child(claim, "known"), o.invalidatesKnown)
 		check := child(claim, "check")
 		deleteItems(child(check, "except"), o.retargetMatch)
-		deleteItems(child(check, "for_each"), func(key *yaml.Node) bool { return o.removes(key.Value) })
+		deleteItems(child(check, "for_each"), func(key *yaml.Node) bool { return o.removesAxis(key.Value) })
 		obsolete := o.retargetMatch(child(check, "of")) || o.retargetMatch(child(check, "to")) || o.retargetMatch(child(check, "where"))
 		if obsolete {
 			dropped = append(dropped, child(claim, "id").Value)
@@ -35,8 +35,9 @@ func (o *override) adaptSelections(doc *strict.Document) {
 		deleteKeys(f, func(key string) bool { return key == "published" && o.key != "seed" })
 		claims := child(f, "claims")
 		deleteItems(claims, func(id *yaml.Node) bool { return slices.Contains(dropped, id.Value) })
-		return has(f, "claims") && len(claims.Content) == 0 ||
-			o.removes(child(f, "x").Value) || o.removes(child(f, "by").Value) || o.removes(child(f, "panel_by").Value)
+		return hasKey(f, "claims") && len(claims.Content) == 0 ||
+			o.removesAxis(child(f, "x").Value) || o.removesAxis(child(f, "by").Value) ||
+			o.removesAxis(child(f, "panel_by").Value)
 	})
 	pruneGrids(doc, figures)
 	if o.key != "seed" { // published numbers apply only under the original conditions
@@ -47,16 +48,18 @@ func (o *override) adaptSelections(doc *strict.Document) {
 // invalidatesKnown reports whether a known result may have been measured with another value of the overridden key.
 func (o *override) invalidatesKnown(known *yaml.Node) bool {
 	where := child(known, "where")
-	return o.retargetMatch(where) || !has(where, o.key)
+	return o.retargetMatch(where) || !hasKey(where, o.key)
 }
 
-// removes reports whether cells no longer have a coordinate at a path.
-func (o *override) removes(path string) bool {
-	return standardKey(path) != o.key && o.replaces(path) && fields[path] == nil
+// removesAxis reports whether the override removes the axis at path, so that cells can no longer be selected by that
+// axis.
+func (o *override) removesAxis(path string) bool {
+	return standardKey(path) != o.key && o.replaces(path) && matchableFields[path] == nil
 }
 
-// retargetMatch restricts a Match to the values that cells still have after the override. If none remains, it returns
-// true and makes the Match select the first new value, or any value if the new values are unknown.
+// retargetMatch restricts a Match to the values that cells still have after the override. If no value remains, it
+// returns true and makes the Match select the first new value instead. If the new values are unknown, the Match then
+// selects any value.
 func (o *override) retargetMatch(match *yaml.Node) (changed bool) {
 	for i := 0; i < len(match.Content); i += 2 {
 		match.Content[i].Value = standardKey(match.Content[i].Value)
@@ -66,7 +69,7 @@ func (o *override) retargetMatch(match *yaml.Node) (changed bool) {
 		changed = changed || unknown
 		return unknown
 	})
-	if !has(match, o.key) {
+	if !hasKey(match, o.key) {
 		return changed
 	}
 	want := child(match, o.key)

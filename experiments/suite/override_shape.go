@@ -17,12 +17,12 @@ const portalsPath = "portals"
 // adaptToShape rewrites assignments that contradict the radios or portals of the suite's base.
 func (s *Suite) adaptToShape(assignments []string) (adapted []string) {
 	base := child(s.doc.Root, "base")
-	if has(base, portalsPath) && slices.ContainsFunc(assignments, excludesPortals) {
+	if hasKey(base, portalsPath) && slices.ContainsFunc(assignments, excludesPortals) {
 		adapted = []string{portalsPath + "=0"} // a later assignment replaces it
 	}
 	for _, a := range assignments {
 		// Use radios, which unlike client_hosts may exceed the number of devices at light loads.
-		if hosts, ok := strings.CutPrefix(a, "client_hosts="); ok && has(base, "radios") {
+		if hosts, ok := strings.CutPrefix(a, "client_hosts="); ok && hasKey(base, "radios") {
 			a = "radios=" + hosts
 		}
 		adapted = append(adapted, a)
@@ -47,14 +47,15 @@ func excludesPortals(assignment string) bool {
 		anyValue("options", scenario.BlockOption, func(n *yaml.Node) bool { return n.Value != "1" })
 }
 
-// skips reports whether the override leaves a run unchanged. A run with portals: 0 never gets portals, and clients=auto
-// does not apply to an open loop with a fixed number of devices.
-func (o *override) skips(run *yaml.Node) bool {
+// skipsRun reports whether the override leaves a run unchanged. A run with portals: 0 never gets portals, and
+// clients=auto does not apply to an open loop with a fixed number of devices.
+func (o *override) skipsRun(run *yaml.Node) bool {
 	switch set := child(run, "set"); o.key {
 	case portalsPath:
 		return child(set, portalsPath).Value == "0"
 	case clientsPath:
-		return slices.Contains(o.values, "auto") && has(set, "interval") && (has(set, "devices") || has(set, clientsPath))
+		return slices.Contains(o.values, "auto") && hasKey(set, "interval") &&
+			(hasKey(set, "devices") || hasKey(set, clientsPath))
 	}
 	return false
 }

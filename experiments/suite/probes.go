@@ -22,11 +22,11 @@ func (c *Cell) SearchesClients() bool {
 	return c.Auto != nil && c.Scenario.Workload.Kind == workloads.Closed
 }
 
-// At returns the search's probe at the given rate.
+// At returns the cell that the search c runs to try the given rate.
 func (c *Cell) At(rate strict.Rate) (*Cell, error) { return c.probe(ratePath, rate.String()) }
 
-// WithClients returns the search's probe with n clients on at most n hosts. An adaptive window takes its minimum
-// lengths from w.
+// WithClients returns the cell that the search c runs to try n clients, on at most n hosts. If the window is adaptive,
+// w gives its minimum lengths.
 func (c *Cell) WithClients(n int, w scenario.Window) (*Cell, error) {
 	set := []string{"client_hosts=" + strconv.Itoa(min(n, c.Scenario.ClientHosts))}
 	if c.Scenario.Window.Precision > 0 {

@@ -40,7 +40,7 @@ type Number struct {
 	Name                  string
 	Value                 strict.Bound
 	Reason, NotComparable string
-	// Known is the recorded result, if that differs from Value.
+	// Known is the result that this suite is known to give, if that result differs from Value.
 	Known strict.Bound
 }
 

@@ -15,7 +15,7 @@ import (
 func (s *Suite) Resolved() ([]byte, error) {
 	doc := s.doc.Clone()
 	if s.Base.v != nil {
-		raw, err := s.base()
+		raw, err := s.baseDocument()
 		if err != nil {
 			return nil, err
 		}
@@ -23,11 +23,11 @@ func (s *Suite) Resolved() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := put(doc, "base", base.Text()); err != nil {
+		if err := encodeAtKey(doc, "base", base.Text()); err != nil {
 			return nil, err
 		}
 	}
-	if err := put(doc, "auto", strict.Text(s.Auto, nil)); err != nil {
+	if err := encodeAtKey(doc, "auto", strict.Text(s.Auto, nil)); err != nil {
 		return nil, err
 	}
 	doc.Delete("profiles")
@@ -44,7 +44,7 @@ func (s *Suite) Resolved() ([]byte, error) {
 	return buf.Bytes(), enc.Close()
 }
 
-func put(doc *strict.Document, key string, v any) error {
+func encodeAtKey(doc *strict.Document, key string, v any) error {
 	var n yaml.Node
 	if err := n.Encode(v); err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 )
 
 //go:embed suites/*.yaml
-var embedded embed.FS
+var embeddedSuites embed.FS
 
 // Suite is a suite file.
 type Suite struct {
@@ -51,8 +51,8 @@ type Suite struct {
 	profile string
 	// hasTwin is set if In converted the suite to real processes using an entry of Modes; see Twin.
 	hasTwin bool
-	// unrestricted is the suite before OnMachines excluded the clusters that are too large.
-	unrestricted *Suite
+	// unrestrictedSuite is the suite before OnMachines excluded the clusters that are too large.
+	unrestrictedSuite *Suite
 }
 
 // Base is the base scenario of a suite, not yet decoded.
@@ -79,15 +79,16 @@ type Matrix struct{ axes []axis }
 
 type axis struct {
 	path   string
-	values []value
+	values []axisValue
 }
 
-// value is one point on an axis: a YAML node to store at the axis's path or, on the Variant axis, a set of overrides.
-type value struct {
-	text string
-	node *strict.Value
-	set  []strict.Pair
-	auto bool
+// axisValue is one point on an axis: a YAML node to store at the axis's path or, on the Variant axis, a set of
+// overrides.
+type axisValue struct {
+	text      string
+	node      *strict.Value
+	overrides []strict.Pair
+	isSearch  bool
 }
 
 // Variant is the axis whose values are named sets of overrides.
@@ -125,7 +126,7 @@ func (m *Matrix) DecodeNode(v *strict.Value) error {
 				if err != nil {
 					return err
 				}
-				a.values = append(a.values, value{text: one.Key, set: set})
+				a.values = append(a.values, axisValue{text: one.Key, overrides: set})
 			}
 		case p.Key == "seed" && p.Value.IsMap():
 			var seeds struct {
@@ -141,7 +142,7 @@ func (m *Matrix) DecodeNode(v *strict.Value) error {
 			}
 			for i := int64(0); i < int64(seeds.Count); i++ {
 				text := fmt.Sprint(seeds.From + i)
-				a.values = append(a.values, value{text: text, node: p.Value.Scalar(text)})
+				a.values = append(a.values, axisValue{text: text, node: p.Value.Scalar(text)})
 			}
 		default:
 			items, err := p.Value.Items()
@@ -149,14 +150,14 @@ func (m *Matrix) DecodeNode(v *strict.Value) error {
 				return err
 			}
 			for i, it := range items {
-				x := value{node: it, text: cmp.Or(siteCoordinate(p.Key, it.Node), fmt.Sprintf("#%d", i+1))}
+				x := axisValue{node: it, text: cmp.Or(siteCoordinate(p.Key, it.Node), fmt.Sprintf("#%d", i+1))}
 				if !it.IsMap() && !it.IsList() {
 					text, err := it.Text()
 					if err != nil {
 						return err
 					}
 					x.text = text
-					x.auto = (p.Key == ratePath || p.Key == clientsPath) && text == "auto"
+					x.isSearch = (p.Key == ratePath || p.Key == clientsPath) && text == "auto"
 				}
 				a.values = append(a.values, x)
 			}
@@ -216,8 +217,8 @@ func (o Overrides) JSONSchema() map[string]any {
 type Profiles struct{ byName []profile }
 
 type profile struct {
-	name string
-	set  []strict.Pair
+	name      string
+	overrides []strict.Pair
 }
 
 // DecodeNode implements strict.NodeDecoder.
@@ -297,13 +298,13 @@ type Auto struct {
 	Precision strict.PPM      `key:"precision" min:"1000" max:"500000" doc:"width of the final bracket"`
 }
 
-func defaults() *Suite {
+func defaultSuite() *Suite {
 	return &Suite{Auto: Auto{Cap: 500e6, Metric: "latency_p99", From: 100e6, To: 10_000_000e6, Precision: 50_000}}
 }
 
 // Names lists the embedded suites.
 func Names() []string {
-	entries, err := embedded.ReadDir("suites")
+	entries, err := embeddedSuites.ReadDir("suites")
 	if err != nil {
 		panic(err)
 	}
@@ -320,7 +321,7 @@ func Load(name, profile string) (*Suite, error) {
 	var doc *strict.Document
 	var err error
 	if !strings.ContainsAny(name, `/\.`) {
-		data, rerr := embedded.ReadFile(path.Join("suites", name+".yaml"))
+		data, rerr := embeddedSuites.ReadFile(path.Join("suites", name+".yaml"))
 		if rerr != nil {
 			if _, serr := os.Stat(name); serr != nil {
 				return nil, &strict.Error{File: name, Msg: "is neither an embedded suite nor a file" + protocols.Suggest(name, Names())}
@@ -350,7 +351,7 @@ func Parse(file string, data []byte, profile string) (*Suite, error) {
 // FromDocument decodes a suite and applies a profile.
 func FromDocument(doc *strict.Document, profileName string) (*Suite, error) {
 	doc = doc.Clone()
-	s := defaults()
+	s := defaultSuite()
 	if err := doc.Decode(s); err != nil {
 		return nil, err
 	}
@@ -361,7 +362,7 @@ func FromDocument(doc *strict.Document, profileName string) (*Suite, error) {
 		for _, p := range s.Profiles.byName {
 			names = append(names, p.name)
 			if p.name == profileName {
-				set, found = p.set, true
+				set, found = p.overrides, true
 			}
 		}
 		if !found {
@@ -372,7 +373,7 @@ func FromDocument(doc *strict.Document, profileName string) (*Suite, error) {
 				return nil, err
 			}
 		}
-		s = defaults()
+		s = defaultSuite()
 		if err := doc.Decode(s); err != nil {
 			return nil, err
 		}

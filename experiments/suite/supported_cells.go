@@ -17,8 +17,9 @@ type Refused struct {
 	Why  error
 }
 
-// Possible is like In, but excludes the cells that only the new mode cannot run, and returns them with the reasons. If
-// no cell could run, it excludes none, so that Expand reports the error.
+// Possible is like [Suite.In], but excludes the cells that are valid in the original mode and cannot run in the new
+// mode. It returns these cells with the reasons. If no cell could run, it excludes none, so that Expand reports the
+// error.
 func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, error) {
 	moved, err := s.In(mode)
 	if err != nil || moved.Name == s.Name {
@@ -26,7 +27,7 @@ func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, e
 	}
 	var refused []Refused
 	exclude := slices.Clone(moved.Exclude)
-	e := expander{s: moved, catalog: c, seen: map[string]*Cell{}, onResolveError: func(cell Cell, why error) {
+	e := expander{suite: moved, catalog: c, cellsByID: map[string]*Cell{}, onResolveError: func(cell Cell, why error) {
 		cell.Axes = slices.DeleteFunc(slices.Clone(cell.Axes), func(a scenario.Axis) bool { return a.Path == "seed" })
 		m := Match{"run": cell.Run}
 		for _, a := range cell.Axes {
@@ -41,7 +42,7 @@ func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, e
 	}
 	own := s
 	if moved.hasTwin { // the mode's overrides may have added cells
-		if own, err = moved.simulated(); err == nil {
+		if own, err = moved.copyForSimulation(); err == nil {
 			own, err = own.In(scenario.Sim)
 		}
 		if err != nil {

@@ -77,7 +77,7 @@ func (t *Target) Needs(c *Cell) bool {
 	return false
 }
 
-// Of returns the Match for the cells that the named number is compared with.
+// Of returns the Match that selects the cells to compare with the named published number.
 func (p *Published) Of(name string) Match {
 	if p.By == MetricKey {
 		return p.Where

@@ -46,12 +46,12 @@ func (s *Suite) WithSettings(settings []Setting) (*Suite, error) {
 	for _, x := range slices.Concat(s.Tune.Settings, settings) {
 		list = append(list, strict.Text(x, nil))
 	}
-	if err := put(doc, "tune.settings", list); err != nil {
+	if err := encodeAtKey(doc, "tune.settings", list); err != nil {
 		return nil, err
 	}
 	out, err := FromDocument(doc, "")
 	if err == nil {
-		out.profile, out.hasTwin, out.unrestricted = s.profile, s.hasTwin, s.unrestricted
+		out.profile, out.hasTwin, out.unrestrictedSuite = s.profile, s.hasTwin, s.unrestrictedSuite
 	}
 	return out, err
 }
@@ -83,9 +83,9 @@ func (s *Suite) checkTuning(keys []string, checkMatch func(string, Match) error)
 	return checkMatch("tune.where", t.Where)
 }
 
-// tuned returns the resolved scenario of a cell with its setting applied.
-func (e *expander) tuned(cell *Cell) (*scenario.Scenario, error) {
-	sc, t := cell.Scenario, e.s.Tune
+// tunedScenario returns the resolved scenario of a cell with its setting applied.
+func (e *expander) tunedScenario(cell *Cell) (*scenario.Scenario, error) {
+	sc, t := cell.Scenario, e.suite.Tune
 	if t == nil {
 		return sc, nil
 	}
@@ -102,7 +102,7 @@ func (e *expander) tuned(cell *Cell) (*scenario.Scenario, error) {
 	at, options := fmt.Sprintf("tune.settings[%d].options", i), t.Settings[i].Options
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		if !slices.Contains(tunable, name) {
-			return nil, e.s.doc.Errorf(at, "%q is not a tunable option of %s%s", name, sc.Protocol,
+			return nil, e.suite.doc.Errorf(at, "%q is not a tunable option of %s%s", name, sc.Protocol,
 				strict.Suggest(name, tunable))
 		}
 		if _, fixed := sc.Options.Set[name]; !fixed {
@@ -114,7 +114,7 @@ func (e *expander) tuned(cell *Cell) (*scenario.Scenario, error) {
 		err = sc.Resolve(e.catalog)
 	}
 	if err != nil {
-		return nil, e.s.doc.Errorf(at, "%s", strings.TrimPrefix(err.Error(), "--set "))
+		return nil, e.suite.doc.Errorf(at, "%s", strings.TrimPrefix(err.Error(), "--set "))
 	}
 	return sc, nil
 }

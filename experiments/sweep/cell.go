@@ -143,7 +143,7 @@ func (s *sweeper) completeReport(c *suite.Cell, r CellReport, m *store.Manifest,
 	if r.Stopped {
 		r.Code = exit.OK
 	}
-	r.onlyUnsteady = onlyUnsteady(res)
+	r.onlyUnsteady = isOnlyUnsteady(res)
 	if r.State == result.Invalid && res != nil && res.ExitCode() == exit.Liveness {
 		r.Code = exit.Liveness
 	}
@@ -205,7 +205,7 @@ func (s *sweeper) finishCell(r CellReport, fresh bool) {
 	if line == "" && s.Verbose {
 		line = fmt.Sprintf("cell %s (%s): %s %s\n", r.ID, r.Label, r.State, r.Reason)
 	}
-	s.progress.cell(r, line)
+	s.progress.countFinishedCell(r, line)
 	if r.Code != exit.OK && fresh && s.FailFast {
 		s.mu.Lock()
 		s.halted = true

@@ -22,14 +22,14 @@ matrix: {seed: [1, 2], workload.rate: [auto]}`
 func TestInterruptedSearchDoesNotLowerThePeak(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	cfg, probes := config(t, twoSearches, t.TempDir(), nil), 0
+	cfg, probes := newConfig(t, twoSearches, t.TempDir(), nil), 0
 	cfg.Jobs = 1
 	cfg.Run = func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		if probes++; probes == 5 { // the second probe of the second search
 			cancel()
 			return nil, ctx.Err()
 		}
-		return run(ctx, c)
+		return runTestCell(ctx, c)
 	}
 	rep, err := Sweep(ctx, cfg)
 	require.NoError(t, err)
@@ -38,9 +38,9 @@ func TestInterruptedSearchDoesNotLowerThePeak(t *testing.T) {
 }
 
 func TestFailedSelfCheckIsNotAnOverload(t *testing.T) {
-	cfg := config(t, twoSearches, t.TempDir(), nil)
+	cfg := newConfig(t, twoSearches, t.TempDir(), nil)
 	cfg.Run = func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
-		out, err := run(ctx, c)
+		out, err := runTestCell(ctx, c)
 		if err == nil && c.Scenario.Workload.Rate > 200*onePerSecond {
 			out.Result.Validity.Valid, out.Result.Validity.Reasons = false, []string{"self-check failed: a link leaks"}
 		}

@@ -19,28 +19,30 @@ const (
 	// plateauPercent is the gain in goodput below which more clients only lengthen the queues. Near the plateau each
 	// doubling gains about half as much as the last, so this also bounds the gain that the search leaves unmeasured.
 	plateauPercent = 5
-	// peakWindows is the window length that confirms a peak, as a multiple of the scenario's minimum window.
-	peakWindows = 3
+	// peakWindowFactor is the window length that confirms a peak, as a multiple of the scenario's minimum window.
+	peakWindowFactor = 3
 )
 
-// kneeSearch searches for the knee of a closed loop. Its loads are powers of two, so that all protocols and seeds use
-// the same loads. They depend only on the measurements, so the search can be replayed from recorded probes.
+// kneeSearch searches for the knee of a closed loop: the number of clients beyond which the goodput stops growing. The
+// loads are powers of two, so that all protocols and seeds use the same loads. Each load depends only on earlier
+// measurements, so the search can be replayed from recorded probes.
 type kneeSearch struct {
-	measure  measureClients
-	goodput  map[int]result.Fixed
-	peak     int // clients with the highest goodput; 0 if no load was usable
-	unusable int
-	// flat is set if the last increase of the load gained less than plateauPercent.
-	flat bool
+	measure       measureClients
+	goodput       map[int]result.Fixed
+	peakClients   int // clients with the highest goodput; 0 if no load was usable
+	unusableLoads int
+	// reachedPlateau is set if the last increase of the load gained less than plateauPercent.
+	reachedPlateau bool
 }
 
 // measureClients returns the goodput of a number of clients, or 0 if the run is unusable. expected is the goodput of the
 // next lighter load, or 0.
 type measureClients func(clients int, expected result.Fixed) (result.Fixed, error)
 
-// searchConfirmed is like searchClients, but remeasures a peak from a short window with confirm set. A short window
-// between two checkpoints looks steady but overstates the goodput, so the highest point is likely to be such a window.
-func searchConfirmed(measure func(clients int, expected result.Fixed, confirm bool) (goodput result.Fixed, short bool, err error)) (*kneeSearch, error) {
+// searchAndConfirmPeak is like searchClients, but if the peak came from a short window, it measures that load again
+// with confirm=true and repeats the search. A short window between two checkpoints looks steady but overstates the
+// goodput, so the highest point is likely to come from such a window.
+func searchAndConfirmPeak(measure func(clients int, expected result.Fixed, confirm bool) (goodput result.Fixed, short bool, err error)) (*kneeSearch, error) {
 	goodput, short := map[int]result.Fixed{}, map[int]bool{}
 	for {
 		c, err := searchClients(func(clients int, expected result.Fixed) (_ result.Fixed, err error) {
@@ -49,11 +51,11 @@ func searchConfirmed(measure func(clients int, expected result.Fixed, confirm bo
 			}
 			return goodput[clients], err
 		})
-		if err != nil || !short[c.peak] {
+		if err != nil || !short[c.peakClients] {
 			return c, err
 		}
-		short[c.peak] = false
-		if goodput[c.peak], _, err = measure(c.peak, goodput[c.peak], true); err != nil {
+		short[c.peakClients] = false
+		if goodput[c.peakClients], _, err = measure(c.peakClients, goodput[c.peakClients], true); err != nil {
 			return nil, err
 		}
 	}
@@ -61,10 +63,10 @@ func searchConfirmed(measure func(clients int, expected result.Fixed, confirm bo
 
 func searchClients(measure measureClients) (*kneeSearch, error) {
 	c := &kneeSearch{measure: measure, goodput: map[int]result.Fixed{}}
-	if err := c.climb(); err != nil {
+	if err := c.raiseLoadToPlateau(); err != nil {
 		return nil, err
 	}
-	return c, c.fill()
+	return c, c.probeSkippedLoads()
 }
 
 func (c *kneeSearch) probe(clients int) error {
@@ -74,17 +76,18 @@ func (c *kneeSearch) probe(clients int) error {
 	}
 	g, err := c.measure(clients, c.goodput[lighter])
 	if c.goodput[clients] = g; g == 0 {
-		c.unusable++
-	} else if g > c.goodput[c.peak] {
-		c.peak = clients
+		c.unusableLoads++
+	} else if g > c.goodput[c.peakClients] {
+		c.peakClients = clients
 	}
 	return err
 }
 
-// climb quadruples the load while that more than doubles the goodput, and then doubles it until the curve is flat.
-func (c *kneeSearch) climb() error {
-	for clients, failures := firstClients, 0; clients <= maxClients && !c.flat && failures < maxUnusable; clients *= 2 {
-		before := c.goodput[c.peak]
+// raiseLoadToPlateau raises the number of clients until the goodput stops growing. It quadruples the number if the
+// previous step more than doubled the goodput, and doubles the number otherwise.
+func (c *kneeSearch) raiseLoadToPlateau() error {
+	for clients, failures := firstClients, 0; clients <= maxClients && !c.reachedPlateau && failures < maxUnusable; clients *= 2 {
+		before := c.goodput[c.peakClients]
 		if err := c.probe(clients); err != nil {
 			return err
 		}
@@ -98,7 +101,7 @@ func (c *kneeSearch) climb() error {
 			}
 			before = max(before, c.goodput[clients/2])
 		}
-		c.flat = g > 0 && g*100 < before*(100+plateauPercent)
+		c.reachedPlateau = g > 0 && g*100 < before*(100+plateauPercent)
 		if g > 2*before {
 			clients *= 2
 		}
@@ -106,12 +109,12 @@ func (c *kneeSearch) climb() error {
 	return nil
 }
 
-// fill measures the loads that climb skipped, from the knee downwards, until both neighbours of the peak are measured
-// and the curve has minCurvePoints points.
-func (c *kneeSearch) fill() error {
-	for clients := slices.Max(slices.Collect(maps.Keys(c.goodput))); clients >= 1 && c.peak > 0; clients /= 2 {
+// probeSkippedLoads measures the loads that raiseLoadToPlateau skipped, from the heaviest downwards. It continues until
+// both neighbours of the peak are measured and the curve has minCurvePoints points.
+func (c *kneeSearch) probeSkippedLoads() error {
+	for clients := slices.Max(slices.Collect(maps.Keys(c.goodput))); clients >= 1 && c.peakClients > 0; clients /= 2 {
 		_, known := c.goodput[clients]
-		if !known && (2*clients >= c.peak || len(c.goodput)-c.unusable < minCurvePoints) {
+		if !known && (2*clients >= c.peakClients || len(c.goodput)-c.unusableLoads < minCurvePoints) {
 			if err := c.probe(clients); err != nil {
 				return err
 			}

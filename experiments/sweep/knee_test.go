@@ -34,15 +34,15 @@ func TestSearchClients(t *testing.T) {
 			})
 			require.NoError(t, err)
 			require.Equal(t, c.loads, loads)
-			require.Equal(t, c.peak, found.peak)
-			require.Equal(t, c.flat, found.flat)
+			require.Equal(t, c.peak, found.peakClients)
+			require.Equal(t, c.flat, found.reachedPlateau)
 		})
 	}
 }
 
 func TestSearchContinuesAfterLuckyShortWindow(t *testing.T) {
 	var confirmed []int
-	found, err := searchConfirmed(func(clients int, _ result.Fixed, confirm bool) (result.Fixed, bool, error) {
+	found, err := searchAndConfirmPeak(func(clients int, _ result.Fixed, confirm bool) (result.Fixed, bool, error) {
 		if confirm {
 			confirmed = append(confirmed, clients)
 		} else if clients == 512 {
@@ -52,6 +52,6 @@ func TestSearchContinuesAfterLuckyShortWindow(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Equal(t, []int{512}, confirmed)
-	require.EqualValues(t, 7000, found.goodput[found.peak])
-	require.True(t, found.flat)
+	require.EqualValues(t, 7000, found.goodput[found.peakClients])
+	require.True(t, found.reachedPlateau)
 }

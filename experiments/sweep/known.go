@@ -24,8 +24,8 @@ func (s *sweeper) applyKnown(c *suite.Cell, r CellReport) CellReport {
 	return r
 }
 
-// onlyUnsteady reports whether a run is undecided for no other reason than its adaptive window.
-func onlyUnsteady(r *result.Result) bool {
+// isOnlyUnsteady reports whether a run is undecided for no other reason than its adaptive window.
+func isOnlyUnsteady(r *result.Result) bool {
 	if r == nil || !r.Steady.Undecided {
 		return false
 	}

@@ -32,8 +32,8 @@ claims: [{id: c, text: t, check: {value: throughput, where: {protocol: beta}, mi
 		"undecided checker": {true, false, result.Undecided, exit.Undecided},
 		"violation":         {true, false, result.Fail, exit.Safety},
 	} {
-		cfg := config(t, text, t.TempDir(), func(ctx context.Context, cell *suite.Cell) (*result.Outcome, error) {
-			out, err := run(ctx, cell)
+		cfg := newConfig(t, text, t.TempDir(), func(ctx context.Context, cell *suite.Cell) (*result.Outcome, error) {
+			out, err := runTestCell(ctx, cell)
 			if r := out.Result; cell.Scenario.Protocol == "alpha" {
 				r.Steady.Undecided, r.Safety.Agreement = c.alpha, c.agreement
 			} else {

@@ -20,7 +20,7 @@ func (s *sweeper) runWithLimit(c *suite.Cell) (*result.Outcome, error) {
 	ctx, release := simwatch.Limit(simwatch.With(s.ctx, s.progress.watcher(cell)), s.CellLimit)
 	defer release()
 	out, err := s.runWithRecover(ctx, c)
-	if interrupted(err) && errors.Is(context.Cause(ctx), simwatch.ErrLimit) {
+	if isInterruption(err) && errors.Is(context.Cause(ctx), simwatch.ErrLimit) {
 		limit := result.Attachment{Name: store.LimitFile, Data: []byte(s.CellLimit.String())}
 		return &result.Outcome{Attachments: []result.Attachment{limit}}, simwatch.ErrLimit
 	}

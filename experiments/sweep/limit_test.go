@@ -18,7 +18,7 @@ import (
 
 func TestCellLimitLeavesAGapUntilItIsRaised(t *testing.T) {
 	for _, rate := range []string{"200/s", "auto"} {
-		cfg := config(t, `
+		cfg := newConfig(t, `
 suite: limited
 base: {workload: {kind: open, timeout: 1s}, window: {warmup: 50ms, measure: 300ms}}
 auto: {from: 100/s, to: 200/s}
@@ -30,7 +30,7 @@ matrix: {protocol: [alpha, beta], workload.rate: [`+rate+`]}`, t.TempDir(), nil)
 		cfg.FailFast = true
 		cfg.Run = func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 			if cfg.CellLimit == 0 || c.Scenario.Protocol == "beta" || c.Scenario.Workload.Rate < 200*onePerSecond {
-				return run(ctx, c)
+				return runTestCell(ctx, c)
 			}
 			for ctx.Err() == nil {
 				simwatch.From(ctx)(new(simwatch.Run))

@@ -13,10 +13,12 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Counterparts is like Statuses and Positions, but for records of another model version, whose ids this program cannot
-// compute. It matches a record to the cell with the same scenario. Derived timeouts depend on the model, so it falls
-// back to the cell at the same position in the suite. ids, if not nil, lists the cells of the recorded suite; other
-// records can then match only probes.
+// Counterparts combines [Statuses] and [Positions] for records of another model version, whose ids this program cannot
+// compute. A record matches the cell with the same scenario. Derived timeouts depend on the model and may differ, so a
+// record also matches the cell at the same position in the suite.
+//
+// The parameter ids, if not nil, lists the cells of the recorded suite. A record that is not listed can then match only
+// a probe of a search.
 func Counterparts(
 	cells []*suite.Cell, st *store.Store, env *store.Environment, catalog *scenario.Catalog, records []*store.Record, ids []string,
 ) ([]store.CellStatus, map[string][]scenario.Position, error) {
@@ -29,7 +31,7 @@ func Counterparts(
 	}
 	candidates := indexCandidates(records, catalog)
 	positions := map[string][]scenario.Position{}
-	var members []member
+	var members []recordedCell
 	find := func(c *suite.Cell) (store.CellStatus, error) {
 		found := slices.Clone(candidates[c.ID])
 		for _, p := range c.Positions() {
@@ -39,7 +41,7 @@ func Counterparts(
 			if ids == nil || listed[m.Cell] || !ordinary[c] {
 				status, err := st.StatusIn(m.Cell, m.ConfigHash, env)
 				if status.Record != nil {
-					members = append(members, member{status.Record, c})
+					members = append(members, recordedCell{status.Record, c})
 				}
 				return status, err
 			}
@@ -81,7 +83,8 @@ func indexCandidates(records []*store.Record, catalog *scenario.Catalog) map[str
 	return index
 }
 
-// positionKey includes the window, which usually distinguishes the profiles of a suite.
+// positionKey returns a map key for a position in a suite and a seed. The key includes the window length, which usually
+// distinguishes the profiles of the suite.
 func positionKey(p scenario.Position, seed int64, window strict.Duration) string {
 	axes := slices.DeleteFunc(slices.Clone(p.Axes), func(a scenario.Axis) bool { return a.Path == "seed" })
 	return fmt.Sprintf("%q %q %d %d", p.Run, axes, seed, window)

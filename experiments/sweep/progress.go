@@ -22,25 +22,25 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// plainInterval is the time between progress lines if the output is not a terminal.
-const plainInterval = 10 * time.Second
+// plainLineInterval is the time between progress lines if the output is not a terminal.
+const plainLineInterval = 10 * time.Second
 
 // progress shows a progress bar on a terminal, and otherwise prints plain lines periodically. One lock guards all
 // output, so that failure reports and progress lines do not interleave.
 type progress struct {
-	name     string
-	total    int
-	recorded int // cells that are recorded and not run again
-	w        io.Writer
-	quiet    bool
-	bar      *progressbar.ProgressBar
-	started  time.Time
+	name          string
+	total         int
+	recordedCells int // cells that are recorded and not run again
+	w             io.Writer
+	quiet         bool
+	bar           *progressbar.ProgressBar
+	started       time.Time
 
 	mu              sync.Mutex
 	done, ran       int
 	failed, invalid int
-	searches        map[string]bool // ids of the unfinished searches
-	searched        int             // searches among the cells that ran
+	pendingSearches map[string]bool // ids of the unfinished searches
+	searchesRun     int             // searches among the cells that ran
 	running         []*runningCell  // oldest first
 	quit            chan struct{}
 	stopped         sync.WaitGroup
@@ -65,7 +65,8 @@ func newProgress(name string, total int, w io.Writer, terminal, quiet bool) *pro
 	return p
 }
 
-// initETA counts the recorded cells, which take no time, and the searches, which take much longer than a cell.
+// initETA prepares the estimate of the remaining time. It counts the cells that are already recorded, which take no
+// time. It also lists the searches, which take much longer than a cell.
 func (p *progress) initETA(st *store.Store, cells []*suite.Cell, limit time.Duration) {
 	known, searches := 0, map[string]bool{}
 	for _, c := range cells {
@@ -77,12 +78,12 @@ func (p *progress) initETA(st *store.Store, cells []*suite.Cell, limit time.Dura
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.recorded, p.searches = known, searches
+	p.recordedCells, p.pendingSearches = known, searches
 }
 
 func (p *progress) printPeriodically() {
 	defer p.stopped.Done()
-	t := time.NewTicker(plainInterval)
+	t := time.NewTicker(plainLineInterval)
 	defer t.Stop()
 	for {
 		select {
@@ -98,9 +99,10 @@ func (p *progress) printPeriodically() {
 
 // eta returns the remaining time as a part of a line, or "" if it is unknown. It is called with the lock held.
 func (p *progress) eta() string {
-	if due := p.total - p.done - max(p.recorded-(p.done-p.ran), 0); p.ran > 0 && due > 0 {
+	if due := p.total - p.done - max(p.recordedCells-(p.done-p.ran), 0); p.ran > 0 && due > 0 {
 		extra := SearchWork - 1
-		eta := time.Since(p.started) / time.Duration(p.ran+extra*p.searched) * time.Duration(due+extra*len(p.searches))
+		eta := time.Since(p.started) / time.Duration(p.ran+extra*p.searchesRun) *
+			time.Duration(due+extra*len(p.pendingSearches))
 		return "  ETA " + eta.Round(time.Second).String()
 	}
 	return ""
@@ -121,7 +123,7 @@ func (p *progress) begin(label string) *runningCell {
 	defer p.mu.Unlock()
 	c := &runningCell{label: label}
 	p.running = append(p.running, c)
-	p.describe()
+	p.updateDescription()
 	return c
 }
 
@@ -134,9 +136,9 @@ func (p *progress) end(c *runningCell) {
 // barWidth is the number of columns that the bar needs with its percentage, counts and times.
 const barWidth = 54
 
-// describe sets the text before the bar. A line that is wider than the terminal wraps and cannot be redrawn, so the
-// text is cut, and failures come first.
-func (p *progress) describe() {
+// updateDescription sets the text before the progress bar. The text is truncated, because a line that wraps cannot be
+// redrawn. The failure counts come first, so that they stay visible.
+func (p *progress) updateDescription() {
 	text := p.name
 	var current string
 	if len(p.running) > 0 {
@@ -152,18 +154,18 @@ func (p *progress) describe() {
 	p.bar.Describe(fmt.Sprintf("%-*.*s", room, room, text))
 }
 
-// cell counts a finished cell and prints the reason if it failed.
-func (p *progress) cell(r CellReport, line string) {
+// countFinishedCell counts a finished cell and prints the reason if it failed.
+func (p *progress) countFinishedCell(r CellReport, line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.done++
 	if r.Ran {
 		p.ran++
-		if p.searches[r.ID] {
-			p.searched++
+		if p.pendingSearches[r.ID] {
+			p.searchesRun++
 		}
 	}
-	delete(p.searches, r.ID)
+	delete(p.pendingSearches, r.ID)
 	switch {
 	case r.State == result.OK, r.Stopped:
 	case r.State == result.Invalid:
@@ -172,7 +174,7 @@ func (p *progress) cell(r CellReport, line string) {
 		p.failed++
 	}
 	p.printLocked(line)
-	p.describe()
+	p.updateDescription()
 	_ = p.bar.Add(1)
 }
 
@@ -183,7 +185,7 @@ func (p *progress) printLine(line string) {
 	p.printLocked(line)
 }
 
-// printLocked is printLine for callers that hold p.mu.
+// printLocked is like printLine, but the caller must hold p.mu.
 func (p *progress) printLocked(line string) {
 	if line != "" {
 		// Clear fails only where the bar is hidden; then there is nothing to clear.
@@ -203,8 +205,8 @@ func (p *progress) finish() {
 	}
 }
 
-// NotifyInterrupt sets stop on the first SIGINT or SIGTERM. A second one kills
-// the process as usual. The returned function ends the watch.
+// NotifyInterrupt sets the flag stop on the first SIGINT or SIGTERM. A second signal kills the process as usual. The
+// returned function stops watching for signals.
 func NotifyInterrupt(stop *chansync.SetOnce) (release func()) {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, os.Interrupt, syscall.SIGTERM)

@@ -26,7 +26,7 @@ func TestETAIgnoresRecordedCells(t *testing.T) {
 		{"recorded cells came first", 8, 9, 1, "ETA 1m0s"},
 		{"only recorded ones are left", 8, 2, 2, ""},
 	} {
-		p := &progress{total: 10, recorded: c.known, done: c.done, ran: c.ran}
+		p := &progress{total: 10, recordedCells: c.known, done: c.done, ran: c.ran}
 		due := p.total - max(c.known, 0) - c.ran
 		if due > 0 {
 			p.started = time.Now().Add(-time.Minute / time.Duration(due) * time.Duration(c.ran))
@@ -44,7 +44,7 @@ func TestStatusAdvancesAfterTheWindow(t *testing.T) {
 }
 
 func TestETACountsSearchAsManyCells(t *testing.T) {
-	p := &progress{total: 1 + SearchWork, done: 1, ran: 1, searched: 1, started: time.Now().Add(-time.Hour)}
+	p := &progress{total: 1 + SearchWork, done: 1, ran: 1, searchesRun: 1, started: time.Now().Add(-time.Hour)}
 	require.Contains(t, p.line(), "ETA 1h")
 }
 
@@ -52,7 +52,7 @@ func TestProgressBarFitsEightyColumns(t *testing.T) {
 	var out strings.Builder
 	p := newProgress("marketplace", 1000, &out, true, false)
 	p.begin("scale quorum-gateway app=registrations n=16 clients=1024")
-	p.cell(CellReport{State: result.Invalid}, "")
+	p.countFinishedCell(CellReport{State: result.Invalid}, "")
 	require.NoError(t, p.bar.RenderBlank())
 	require.Contains(t, out.String(), "|")
 	for _, line := range strings.Split(out.String(), "\r") {

@@ -59,8 +59,8 @@ type Report struct {
 	// Removed counts the unfinished cells of dead processes that were removed.
 	Removed int
 
-	// omitted is a note on the suite's records that are excluded from Groups.
-	omitted string
+	// omittedNote is a note on the suite's records that are excluded from Groups.
+	omittedNote string
 }
 
 // NoProgress reports whether a cell failed for lack of progress, as opposed to a failed claim or threshold.

@@ -67,8 +67,8 @@ func WriteResults(w io.Writer, rep *Report) error {
 			fmt.Fprintf(w, "\nThe conclusions omit %d of %d cells, which are invalid or failed.\n", len(unusable), len(rep.Cells))
 		}
 	}
-	if rep.omitted != "" {
-		fmt.Fprintln(w, wrap(rep.omitted, textWidth, "  "))
+	if rep.omittedNote != "" {
+		fmt.Fprintln(w, wrap(rep.omittedNote, textWidth, "  "))
 	}
 	return nil
 }

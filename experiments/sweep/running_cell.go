@@ -25,7 +25,7 @@ func (p *progress) watcher(c *runningCell) simwatch.Func {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		updated, c.status = time.Now(), runStatus(r)
-		p.describe()
+		p.updateDescription()
 	}
 }
 

@@ -16,8 +16,9 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// search runs the search of a cell, and returns its state and a description of the knee. record runs or looks up a
-// probe. A probe that was stopped at the CPU limit leaves the search undecided, because it does not show an overload.
+// search searches for the load at which cell c saturates. It returns the state of the search and a description of that
+// load. The callback record runs one probe or looks up its result. A probe that was stopped at the CPU limit does not
+// prove an overload, so it leaves the search undecided.
 func search(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) (result.State, string, error) {
 	var stopped string
 	state, text, err := searchKnee(c, func(probe *suite.Cell) (*store.Record, error) {
@@ -60,10 +61,10 @@ func searchKnee(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) 
 		return result.OK, "knee at " + knee.String(), err
 	}
 	minimum := c.Scenario.Window
-	found, err := searchConfirmed(func(clients int, expected result.Fixed, confirm bool) (result.Fixed, bool, error) {
+	found, err := searchAndConfirmPeak(func(clients int, expected result.Fixed, confirm bool) (result.Fixed, bool, error) {
 		w := minimum
 		if confirm {
-			w.Measure *= peakWindows + 1
+			w.Measure *= peakWindowFactor + 1
 		}
 		if load := &c.Scenario.Workload; expected > 0 && load.Think == 0 {
 			// Little's law predicts the latency, which saves attempts with a window that is too short.
@@ -73,18 +74,19 @@ func searchKnee(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) 
 		if err != nil || r.State() != result.OK {
 			return 0, false, err
 		}
-		short := w.Precision > 0 && strict.Duration(r.Result.DurationS) < peakWindows*minimum.Measure
+		short := w.Precision > 0 && strict.Duration(r.Result.DurationS) < peakWindowFactor*minimum.Measure
 		return r.Result.GoodputTPS, short, nil
 	})
 	switch {
 	case err != nil:
 		return result.Failed, "", err
-	case found.peak == 0:
+	case found.peakClients == 0:
 		return result.UndecidedState, "no load gave a steady and valid measurement", nil
-	case !found.flat:
-		return result.OK, fmt.Sprintf("still rising at %d clients; no heavier load could be measured", found.peak), nil
+	case !found.reachedPlateau:
+		return result.OK, fmt.Sprintf("still rising at %d clients; no heavier load could be measured",
+			found.peakClients), nil
 	}
-	return result.OK, fmt.Sprintf("peak at %d clients", found.peak), nil
+	return result.OK, fmt.Sprintf("peak at %d clients", found.peakClients), nil
 }
 
 // failedFromOverload reports whether a probe failed only because its load was too high, which is expected in a search:

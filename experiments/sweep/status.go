@@ -18,17 +18,17 @@ import (
 // Statuses returns the statuses of cells, in their order. A search counts as recorded when all its probes are.
 // Its Record is nil, unless a probe was stopped at the CPU limit.
 func Statuses(cells []*suite.Cell, st *store.Store, env *store.Environment) ([]store.CellStatus, error) {
-	return statuses(cells, byID(st, env))
+	return statuses(cells, lookupByID(st, env))
 }
 
-// lookup finds the record of a cell or probe.
-type lookup func(*suite.Cell) (store.CellStatus, error)
+// statusLookup finds the record of a cell or probe.
+type statusLookup func(*suite.Cell) (store.CellStatus, error)
 
-func byID(st *store.Store, env *store.Environment) lookup {
+func lookupByID(st *store.Store, env *store.Environment) statusLookup {
 	return func(c *suite.Cell) (store.CellStatus, error) { return st.StatusIn(c.ID, c.Scenario.Hash(), env) }
 }
 
-func statuses(cells []*suite.Cell, find lookup) ([]store.CellStatus, error) {
+func statuses(cells []*suite.Cell, find statusLookup) ([]store.CellStatus, error) {
 	out := make([]store.CellStatus, 0, len(cells))
 	for _, c := range cells {
 		if c.Auto == nil {
@@ -85,18 +85,18 @@ func Members(cells []*suite.Cell, st *store.Store) (map[string]bool, error) {
 	return ids, nil
 }
 
-// Positions returns the suite positions of the cells that Members selects, by cell id. It omits an interrupted search
-// if the same search is complete for another seed, because its best probe would lower the median of the peaks.
+// Positions maps the id of each cell that [Members] selects to its positions in the suite. It omits an interrupted
+// search if another seed completed the same search, because the interrupted search would lower the median of the peaks.
 func Positions(cells []*suite.Cell, st *store.Store) (map[string][]scenario.Position, error) {
 	ids := make(map[string][]scenario.Position, len(cells))
 	missing := errors.New("missing")
-	complete, interrupted := map[string]bool{}, map[*suite.Cell][]member{}
+	complete, interrupted := map[string]bool{}, map[*suite.Cell][]recordedCell{}
 	for _, c := range cells {
 		if c.Auto == nil {
 			ids[c.ID] = append(ids[c.ID], c.Positions()...)
 			continue
 		}
-		var probes []member
+		var probes []recordedCell
 		_, _, err := search(c, func(probe *suite.Cell) (*store.Record, error) {
 			r, err := st.Status(probe.ID, probe.Scenario.Hash(), store.Revision{})
 			if err != nil {
@@ -105,7 +105,7 @@ func Positions(cells []*suite.Cell, st *store.Store) (map[string][]scenario.Posi
 			if r.Record == nil {
 				return nil, missing
 			}
-			probes = append(probes, member{r.Record, probe})
+			probes = append(probes, recordedCell{r.Record, probe})
 			return r.Record, nil
 		})
 		if errors.Is(err, missing) {
@@ -114,32 +114,32 @@ func Positions(cells []*suite.Cell, st *store.Store) (map[string][]scenario.Posi
 		} else if err != nil {
 			return nil, err
 		}
-		complete[seriesOf(c)] = true
+		complete[seriesKey(c)] = true
 		addPositions(ids, probes)
 	}
 	for _, c := range cells {
-		addPositions(ids, slices.DeleteFunc(interrupted[c], func(m member) bool {
-			return complete[seriesOf(c)] && m.record.State() != result.Violated
+		addPositions(ids, slices.DeleteFunc(interrupted[c], func(m recordedCell) bool {
+			return complete[seriesKey(c)] && m.record.State() != result.Violated
 		}))
 	}
 	return ids, nil
 }
 
-// seriesOf returns a key that is equal for cells that differ only in their seed.
-func seriesOf(c *suite.Cell) string {
+// seriesKey returns a key that is equal for cells that differ only in their seed.
+func seriesKey(c *suite.Cell) string {
 	isSeed := func(a scenario.Axis) bool { return a.Path == "seed" }
 	return fmt.Sprint(c.Run, slices.DeleteFunc(slices.Clone(c.Axes), isSeed))
 }
 
-// member is a cell or probe with its record.
-type member struct {
+// recordedCell is a cell or probe with its record.
+type recordedCell struct {
 	record *store.Record
 	cell   *suite.Cell
 }
 
-// addPositions adds the members of one cell or search. It omits the measurements of a search that was stopped at the
-// CPU limit, because the best of them would be mistaken for the peak.
-func addPositions(positions map[string][]scenario.Position, members []member) {
+// addPositions adds the suite positions of one cell, or of the probes of one search. It omits the measurements of a
+// search that was stopped at the CPU limit, because the best of them would be mistaken for the peak.
+func addPositions(positions map[string][]scenario.Position, members []recordedCell) {
 	for _, m := range members {
 		if members[len(members)-1].record.Stopped() && !m.record.Stopped() && m.record.State() != result.Violated {
 			continue

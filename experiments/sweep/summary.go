@@ -42,13 +42,13 @@ func WriteSummary(w io.Writer, c *scenario.Catalog, s *suite.Suite, rep *Report)
 		}
 		sentences = slices.Insert(sentences, at, "The report and --details compare each run with its simulation. "+note)
 	}
-	head := paragraph(cmp.Or(s.Question, s.Doc, s.Name), "", 2)
+	head := wrapParagraph(cmp.Or(s.Question, s.Doc, s.Name), "", 2)
 	foot := []string{""}
 	for _, text := range rep.verdicts() {
-		foot = append(foot, paragraph(text, "  ", 2)...)
+		foot = append(foot, wrapParagraph(text, "  ", 2)...)
 	}
 	room := summaryLines - len(head) - len(foot)
-	body := bullets(sentences, room-len(tableLines(table, min(minTableLines, room)))-1) // a table reserves a line for its note
+	body := bulletLines(sentences, room-len(tableLines(table, min(minTableLines, room)))-1) // a table reserves a line for its note
 	_, err := fmt.Fprintln(w, strings.Join(slices.Concat(head, tableLines(table, room-len(body)), body, foot), "\n"))
 	return err
 }
@@ -94,8 +94,8 @@ func (r *Report) verdicts() []string {
 	if len(r.Breaches) > 0 {
 		out = append(out, fmt.Sprintf("Thresholds broken: %d. The first: %s", len(r.Breaches), r.Breaches[0].Sentence))
 	}
-	if r.omitted != "" {
-		out = append(out, r.omitted)
+	if r.omittedNote != "" {
+		out = append(out, r.omittedNote)
 	}
 	var notes, warnings []string
 	for _, g := range stats.Distinct(r.Groups) {
@@ -141,8 +141,8 @@ func clip(text string, width int) string {
 	return string([]rune(text)[:width-1]) + "…"
 }
 
-// paragraph wraps a text into at most maxLines.
-func paragraph(text, indent string, maxLines int) []string {
+// wrapParagraph wraps a text into at most maxLines.
+func wrapParagraph(text, indent string, maxLines int) []string {
 	lines := strings.Split(wrap(text, summaryWidth, indent), "\n")
 	if len(lines) > maxLines {
 		lines = lines[:maxLines]
@@ -154,14 +154,15 @@ func paragraph(text, indent string, maxLines int) []string {
 	return lines
 }
 
-// bullets returns an empty line and the first sentences, in at most maxLines.
-func bullets(sentences []string, maxLines int) []string {
+// bulletLines formats the sentences as a bulleted list, preceded by an empty line. If they need more than maxLines
+// lines, the last line counts the omitted sentences.
+func bulletLines(sentences []string, maxLines int) []string {
 	if len(sentences) == 0 {
 		return nil
 	}
 	lines := []string{""}
 	for i, sentence := range sentences {
-		next, rest := paragraph("- "+sentence, "  ", maxSentenceLines), len(sentences)-i
+		next, rest := wrapParagraph("- "+sentence, "  ", maxSentenceLines), len(sentences)-i
 		if len(lines)+len(next)+min(rest-1, 1) > maxLines {
 			return append(lines, fmt.Sprintf("- … and %d more in the report.", rest))
 		}
@@ -170,12 +171,13 @@ func bullets(sentences []string, maxLines int) []string {
 	return lines
 }
 
-// tableLines returns an empty line and the first rows and columns of a table, in at most maxLines.
+// tableLines formats as many rows and columns of a table as fit, preceded by an empty line. It uses at most maxLines
+// lines.
 func tableLines(t stats.Section, maxLines int) []string {
 	if len(t.Rows) == 0 {
 		return nil
 	}
-	title := append([]string{""}, paragraph(t.Title, "", 2)...)
+	title := append([]string{""}, wrapParagraph(t.Title, "", 2)...)
 	shown := min(len(t.Rows), maxLines-len(title)-2) // the header and the note need a line each
 	rows := append([][]string{t.Header}, t.Rows[:shown]...)
 	lines, columns := make([]string, len(rows)), 0

@@ -150,7 +150,7 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 	if len(s.Rerun) == 0 {
 		s.progress.initETA(s.Store, cells, s.CellLimit)
 	}
-	err = s.runAll(s.longestFirst(cells))
+	err = s.runAll(s.sortLongestFirst(cells))
 	s.progress.finish()
 	cancel()
 	<-watched
@@ -187,7 +187,7 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 	if rep.Groups, err = stats.GroupsAt(suiteRecords, positions); err != nil {
 		return nil, err
 	}
-	rep.omitted = stats.Omitted(suiteRecords, rep.Groups)
+	rep.omittedNote = stats.Omitted(suiteRecords, rep.Groups)
 	if rep.Cards = stats.SuiteScorecards(cfg.Catalog, cfg.Suite, rep.Groups); len(rep.Cards) > 0 {
 		rep.Scores, rep.SameConditions = rep.Cards[0].Scores, rep.Cards[0].SameLoads
 	}
@@ -218,8 +218,8 @@ func suiteRecord(text []byte, profile string, cells []*suite.Cell) store.Suite {
 // SearchWork is the estimated cost of a search, as a multiple of the cost of one probe.
 const SearchWork = 20
 
-// longestFirst returns the cells in the order in which they start.
-func (s *sweeper) longestFirst(cells []*suite.Cell) []*suite.Cell {
+// sortLongestFirst returns the cells in their starting order, with the most estimated work first.
+func (s *sweeper) sortLongestFirst(cells []*suite.Cell) []*suite.Cell {
 	if s.Estimate == nil {
 		return cells
 	}
@@ -239,16 +239,16 @@ func (s *sweeper) runAll(cells []*suite.Cell) error {
 	var g errgroup.Group
 	g.SetLimit(s.Jobs)
 	for _, c := range cells {
-		if s.stopping() {
+		if s.isStopping() {
 			break
 		}
 		// g.Go blocks while all jobs are busy, so cells start in this order.
 		g.Go(func() error {
-			if s.stopping() {
+			if s.isStopping() {
 				return nil
 			}
 			err := s.runCellOrSearch(c)
-			if err != nil && !interrupted(err) {
+			if err != nil && !isInterruption(err) {
 				s.stop.Set()
 				return err
 			}
@@ -258,8 +258,8 @@ func (s *sweeper) runAll(cells []*suite.Cell) error {
 	return g.Wait()
 }
 
-// stopping reports whether no further cell may start. It checks the stop signal as well as the context, because another
-// goroutine cancels the context only after the signal.
-func (s *sweeper) stopping() bool { return s.stop.IsSet() || s.ctx.Err() != nil }
+// isStopping reports whether no further cell may start. It checks the stop signal as well as the context, because
+// another goroutine cancels the context only after the signal.
+func (s *sweeper) isStopping() bool { return s.stop.IsSet() || s.ctx.Err() != nil }
 
-func interrupted(err error) bool { return errors.Is(err, context.Canceled) }
+func isInterruption(err error) bool { return errors.Is(err, context.Canceled) }

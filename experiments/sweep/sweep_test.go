@@ -43,11 +43,11 @@ matrix:
 
 var env = &store.Environment{Revision: store.Revision{Commit: "abc"}}
 
-func run(_ context.Context, c *suite.Cell) (*result.Outcome, error) {
+func runTestCell(_ context.Context, c *suite.Cell) (*result.Outcome, error) {
 	return testrun.Run(context.Background(), c.Scenario)
 }
 
-func config(t *testing.T, text, dir string, r Run) Config {
+func newConfig(t *testing.T, text, dir string, r Run) Config {
 	t.Helper()
 	s, err := suite.Parse("s.yaml", []byte(text), "")
 	require.NoError(t, err)
@@ -58,7 +58,7 @@ func config(t *testing.T, text, dir string, r Run) Config {
 	return Config{Suite: s, Cells: cells, Store: st, Run: r, Env: env, Jobs: 2}
 }
 
-func index(t *testing.T, dir string) string {
+func readIndex(t *testing.T, dir string) string {
 	t.Helper()
 	text, err := indexesAndSummaries(dir)
 	require.NoError(t, err)
@@ -101,7 +101,8 @@ var uninterruptedIndex = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	rep, err := Sweep(context.Background(), Config{Suite: s, Cells: cells, Store: st, Env: env, Run: run, Jobs: 2})
+	rep, err := Sweep(context.Background(),
+		Config{Suite: s, Cells: cells, Store: st, Env: env, Run: runTestCell, Jobs: 2})
 	if err != nil {
 		return "", err
 	}
@@ -113,13 +114,13 @@ var uninterruptedIndex = sync.OnceValues(func() (string, error) {
 
 // Environment variables for a child process of the tests: its result directory, and when it kills itself.
 const (
-	childDir  = "EDGEBFT_TEST_SWEEP_CHILD"
-	childKill = "EDGEBFT_TEST_SWEEP_KILL"
+	childDirEnv  = "EDGEBFT_TEST_SWEEP_CHILD"
+	childKillEnv = "EDGEBFT_TEST_SWEEP_KILL"
 )
 
 func TestMain(m *testing.M) {
-	if dir := os.Getenv(childDir); dir != "" {
-		if err := child(dir); err != nil {
+	if dir := os.Getenv(childDirEnv); dir != "" {
+		if err := runChildProcess(dir); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -128,8 +129,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// child sweeps fiftyCellSuite, either until it kills itself or on a disk that is too small.
-func child(dir string) error {
+// runChildProcess sweeps fiftyCellSuite, either until it kills itself or on a disk that is too small.
+func runChildProcess(dir string) error {
 	s, err := suite.Parse("s.yaml", []byte(fiftyCellSuite), "")
 	if err != nil {
 		return err
@@ -142,8 +143,8 @@ func child(dir string) error {
 	if err != nil {
 		return err
 	}
-	cfg := Config{Suite: s, Cells: cells, Store: st, Env: env, Jobs: 2, Run: run}
-	if text := os.Getenv(childKill); text != "" {
+	cfg := Config{Suite: s, Cells: cells, Store: st, Env: env, Jobs: 2, Run: runTestCell}
+	if text := os.Getenv(childKillEnv); text != "" {
 		var at, later int32
 		if _, err := fmt.Sscan(text, &at, &later); err != nil {
 			return err
@@ -155,8 +156,9 @@ func child(dir string) error {
 	return sweepOnSmallDisk(cfg)
 }
 
-// selfKillingRun returns a Run that kills the process shortly after run number `at` starts, by yielding `later` times
-// first. Further runs block, so the kill happens while finished runs are being written.
+// selfKillingRun returns a Run that kills the process. The first parameter is the number of the run that triggers the
+// kill, and the second is how often to yield the processor beforehand. Further runs block, so the kill happens while
+// finished runs are being written.
 func selfKillingRun(at, later int32) Run {
 	var n atomic.Int32
 	return func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
@@ -173,7 +175,7 @@ func selfKillingRun(at, later int32) Run {
 		case i > at:
 			<-ctx.Done()
 		}
-		return run(ctx, c)
+		return runTestCell(ctx, c)
 	}
 }
 
@@ -228,7 +230,7 @@ func TestKilledSweepsResumeToTheSameIndex(t *testing.T) {
 	for i := range 10 {
 		at, later := 1+rand.IntN(3), rand.IntN(100_000)
 		cmd := exec.Command(os.Args[0], "-test.run=^$")
-		cmd.Env = append(os.Environ(), childDir+"="+dir, fmt.Sprintf("%s=%d %d", childKill, at, later))
+		cmd.Env = append(os.Environ(), childDirEnv+"="+dir, fmt.Sprintf("%s=%d %d", childKillEnv, at, later))
 		out, err := cmd.CombinedOutput()
 		var exited *exec.ExitError
 		require.ErrorAs(t, err, &exited, "%s", out)
@@ -242,15 +244,15 @@ func TestKilledSweepsResumeToTheSameIndex(t *testing.T) {
 	}
 
 	var again atomic.Int32
-	rep, err := Sweep(context.Background(), config(t, fiftyCellSuite, dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+	rep, err := Sweep(context.Background(), newConfig(t, fiftyCellSuite, dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		again.Add(1)
-		return run(ctx, c)
+		return runTestCell(ctx, c)
 	}))
 	require.NoError(t, err)
 	require.Less(t, int(again.Load()), 50, "recorded cells are not rerun")
 	require.Greater(t, int(again.Load()), 0)
 	require.Equal(t, unfinished, rep.Removed)
-	require.Equal(t, want, index(t, dir))
+	require.Equal(t, want, readIndex(t, dir))
 }
 
 // On a full disk, a sweep reports the cause and keeps the recorded cells. It can resume once space is available.
@@ -263,7 +265,7 @@ func TestFullDisk(t *testing.T) {
 	require.NoError(t, err)
 	dir := t.TempDir()
 	cmd := exec.Command("unshare", "-Urm", "sh", "-ec", `mount -t tmpfs -o size=512k tmpfs "$0" && exec "$1" -test.run=^$`, dir, os.Args[0])
-	cmd.Env = append(os.Environ(), childDir+"="+dir)
+	cmd.Env = append(os.Environ(), childDirEnv+"="+dir)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -276,14 +278,14 @@ func TestTwoWritersOfOneStore(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "few")
 	for _, other := range []string{"abc", "def"} { // the same revision, then a different revision
 		var buf bytes.Buffer
-		cfg := config(t, sixCellSuite, dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+		cfg := newConfig(t, sixCellSuite, dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 			if c.Scenario.Seed == 1 {
-				second := config(t, sixCellSuite, dir, run)
+				second := newConfig(t, sixCellSuite, dir, runTestCell)
 				second.Env = &store.Environment{Revision: store.Revision{Commit: other}}
 				_, err := Sweep(ctx, second)
 				require.NoError(t, err)
 			}
-			out, err := run(ctx, c)
+			out, err := runTestCell(ctx, c)
 			if other == "def" {
 				out.Result.Sim.TraceHash = "00"
 			}
@@ -307,10 +309,10 @@ func TestTwoWritersOfOneStore(t *testing.T) {
 // A deleted cell is rerun, and no other cell is.
 func TestDeletedCellsAreRunAgain(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "few")
-	cfg := config(t, sixCellSuite, dir, run)
+	cfg := newConfig(t, sixCellSuite, dir, runTestCell)
 	_, err := Sweep(context.Background(), cfg)
 	require.NoError(t, err)
-	want := index(t, dir)
+	want := readIndex(t, dir)
 	require.NoError(t, os.RemoveAll(cfg.Store.CellDir(cfg.Cells[3].ID)))
 	list, err := Statuses(cfg.Cells, cfg.Store, env)
 	require.NoError(t, err)
@@ -320,7 +322,7 @@ func TestDeletedCellsAreRunAgain(t *testing.T) {
 	for i, c := range rep.Cells {
 		require.Equal(t, i == 3, c.Ran)
 	}
-	require.Equal(t, want, index(t, dir))
+	require.Equal(t, want, readIndex(t, dir))
 }
 
 func TestStopIsSafeAndResumes(t *testing.T) {
@@ -329,13 +331,13 @@ func TestStopIsSafeAndResumes(t *testing.T) {
 	require.NoError(t, err)
 	stop := new(chansync.SetOnce)
 	var n atomic.Int32
-	cfg := config(t, fiftyCellSuite, part, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+	cfg := newConfig(t, fiftyCellSuite, part, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		if n.Add(1) == 10 {
 			stop.Set()
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}
-		return run(ctx, c)
+		return runTestCell(ctx, c)
 	})
 	cfg.Stop = stop
 	rep, err := Sweep(context.Background(), cfg)
@@ -345,10 +347,10 @@ func TestStopIsSafeAndResumes(t *testing.T) {
 	left, err := cfg.Store.Leftovers()
 	require.NoError(t, err)
 	require.Empty(t, left)
-	rep, err = Sweep(context.Background(), config(t, fiftyCellSuite, part, run))
+	rep, err = Sweep(context.Background(), newConfig(t, fiftyCellSuite, part, runTestCell))
 	require.NoError(t, err)
 	require.Equal(t, exit.OK, rep.ExitCode())
-	require.Equal(t, want, index(t, part))
+	require.Equal(t, want, readIndex(t, part))
 }
 
 func TestShardsAndMergeGiveTheSameIndex(t *testing.T) {
@@ -358,7 +360,7 @@ func TestShardsAndMergeGiveTheSameIndex(t *testing.T) {
 	merged, err := store.Open(filepath.Join(root, "merged"))
 	require.NoError(t, err)
 	for i := 0; i < 3; i++ {
-		cfg := config(t, fiftyCellSuite, filepath.Join(root, fmt.Sprint(i)), run)
+		cfg := newConfig(t, fiftyCellSuite, filepath.Join(root, fmt.Sprint(i)), runTestCell)
 		cfg.Shard = suite.Shard{I: i, N: 3}
 		rep, err := Sweep(context.Background(), cfg)
 		require.NoError(t, err)
@@ -368,7 +370,7 @@ func TestShardsAndMergeGiveTheSameIndex(t *testing.T) {
 	}
 	_, err = merged.WriteIndex()
 	require.NoError(t, err)
-	require.Equal(t, want, index(t, filepath.Join(root, "merged")))
+	require.Equal(t, want, readIndex(t, filepath.Join(root, "merged")))
 }
 
 const sixCellSuite = `
@@ -383,7 +385,7 @@ func TestBadCellsAreReportedAtOnceAndKept(t *testing.T) {
 	var calls atomic.Int32
 	bad := func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		calls.Add(1)
-		out, err := run(ctx, c)
+		out, err := runTestCell(ctx, c)
 		switch c.Scenario.Seed {
 		case 1:
 			return nil, errors.New("no space left")
@@ -398,7 +400,7 @@ func TestBadCellsAreReportedAtOnceAndKept(t *testing.T) {
 		}
 		return out, err
 	}
-	cfg := config(t, sixCellSuite, dir, bad)
+	cfg := newConfig(t, sixCellSuite, dir, bad)
 	cfg.Stderr, cfg.Jobs = &buf, 1
 	cfg.Reproduce = func(c *suite.Cell, _ *store.Manifest) string {
 		return fmt.Sprintf("edgebft sim x --seed %d", c.Scenario.Seed)
@@ -428,7 +430,7 @@ func TestBadCellsAreReportedAtOnceAndKept(t *testing.T) {
 	require.Contains(t, buf.String(), "cell "+rep.Cells[5].ID+" (seed=6): ok")
 
 	// Only cells with the requested statuses are rerun.
-	cfg = config(t, sixCellSuite, dir, run)
+	cfg = newConfig(t, sixCellSuite, dir, runTestCell)
 	cfg.Rerun, err = ParseRerun("failed,violation")
 	require.NoError(t, err)
 	rep, err = Sweep(context.Background(), cfg)
@@ -450,14 +452,14 @@ func TestBadCellsAreReportedAtOnceAndKept(t *testing.T) {
 
 func TestStaleCellsAreKeptUntilAskedFor(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "few")
-	_, err := Sweep(context.Background(), config(t, sixCellSuite, dir, run))
+	_, err := Sweep(context.Background(), newConfig(t, sixCellSuite, dir, runTestCell))
 	require.NoError(t, err)
 	var calls atomic.Int32
 	counted := func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		calls.Add(1)
-		return run(ctx, c)
+		return runTestCell(ctx, c)
 	}
-	cfg := config(t, sixCellSuite, dir, counted)
+	cfg := newConfig(t, sixCellSuite, dir, counted)
 	cfg.Env = &store.Environment{Revision: store.Revision{Commit: "def"}}
 	rep, err := Sweep(context.Background(), cfg)
 	require.NoError(t, err)
@@ -474,13 +476,13 @@ func TestStaleCellsAreKeptUntilAskedFor(t *testing.T) {
 
 func TestCorruptCellsAreReportedAndKept(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "few")
-	cfg := config(t, sixCellSuite, dir, run)
+	cfg := newConfig(t, sixCellSuite, dir, runTestCell)
 	_, err := Sweep(context.Background(), cfg)
 	require.NoError(t, err)
 	path := filepath.Join(cfg.Store.CellDir(cfg.Cells[0].ID), store.SummaryFile)
 	require.NoError(t, os.Truncate(path, 10))
 	var buf bytes.Buffer
-	cfg = config(t, sixCellSuite, dir, run)
+	cfg = newConfig(t, sixCellSuite, dir, runTestCell)
 	cfg.Stderr = &buf
 	_, err = Sweep(context.Background(), cfg)
 	require.ErrorContains(t, err, path)
@@ -496,7 +498,7 @@ func TestCorruptCellsAreReportedAndKept(t *testing.T) {
 }
 
 func TestFailFast(t *testing.T) {
-	cfg := config(t, sixCellSuite, filepath.Join(t.TempDir(), "few"), func(context.Context, *suite.Cell) (*result.Outcome, error) { return nil, errors.New("boom") })
+	cfg := newConfig(t, sixCellSuite, filepath.Join(t.TempDir(), "few"), func(context.Context, *suite.Cell) (*result.Outcome, error) { return nil, errors.New("boom") })
 	cfg.FailFast, cfg.Jobs = true, 1
 	rep, err := Sweep(context.Background(), cfg)
 	require.NoError(t, err)
@@ -505,11 +507,11 @@ func TestFailFast(t *testing.T) {
 	require.True(t, rep.Halted)
 
 	// A recorded failure does not stop the next attempt. Claims are evaluated only when the suite is complete.
-	cfg = config(t, sixCellSuite+"\nclaims: [{id: C, text: x, check: {value: latency_p99, max: 1}}]\n", cfg.Store.Dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+	cfg = newConfig(t, sixCellSuite+"\nclaims: [{id: C, text: x, check: {value: latency_p99, max: 1}}]\n", cfg.Store.Dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		if c.Scenario.Seed == 4 {
 			return nil, errors.New("boom")
 		}
-		return run(ctx, c)
+		return runTestCell(ctx, c)
 	})
 	cfg.FailFast, cfg.Jobs = true, 1
 	rep, err = Sweep(context.Background(), cfg)
@@ -531,8 +533,8 @@ matrix: {workload.rate: [auto]}
 auto: {cap: 20ms, metric: latency_p99, from: 1k/s, to: 2k/s}
 `
 	var buf bytes.Buffer
-	cfg := config(t, text, filepath.Join(t.TempDir(), "knee"), func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
-		out, err := run(ctx, c)
+	cfg := newConfig(t, text, filepath.Join(t.TempDir(), "knee"), func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+		out, err := runTestCell(ctx, c)
 		if c.Scenario.Workload.Rate == 2000*onePerSecond {
 			out.Result.Safety.Agreement = result.Fail
 		}
@@ -559,8 +561,8 @@ matrix: {workload.rate: [auto]}
 auto: {cap: 20ms, metric: latency_p99, from: 1k/s, to: 2k/s, precision: 50%}
 `
 	dir := filepath.Join(t.TempDir(), "knee")
-	cfg := config(t, text, dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
-		out, err := run(ctx, c)
+	cfg := newConfig(t, text, dir, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+		out, err := runTestCell(ctx, c)
 		if c.Scenario.Workload.Rate == 2000*onePerSecond {
 			out.Result.Committed, out.Result.Steady.Saturated, out.Load = 0, true, nil
 		}
@@ -584,7 +586,7 @@ func TestJobsAndMemoryLimitConcurrency(t *testing.T) {
 		var mu sync.Mutex
 		now, most := 0, 0
 		arrived := make(chan struct{}, 100)
-		cfg := config(t, sixCellSuite, filepath.Join(t.TempDir(), "few"), func(ctx context.Context, cell *suite.Cell) (*result.Outcome, error) {
+		cfg := newConfig(t, sixCellSuite, filepath.Join(t.TempDir(), "few"), func(ctx context.Context, cell *suite.Cell) (*result.Outcome, error) {
 			mu.Lock()
 			now++
 			most = max(most, now)
@@ -599,7 +601,7 @@ func TestJobsAndMemoryLimitConcurrency(t *testing.T) {
 			if cell.Scenario.Seed <= 4 && c.want > 1 {
 				<-arrived
 			}
-			out, err := run(ctx, cell)
+			out, err := runTestCell(ctx, cell)
 			mu.Lock()
 			now--
 			mu.Unlock()
@@ -627,9 +629,9 @@ auto: {cap: 20ms, metric: latency_p99, from: 100/s, precision: 2%}
 	var calls atomic.Int32
 	counted := func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		calls.Add(1)
-		return run(ctx, c)
+		return runTestCell(ctx, c)
 	}
-	cfg := config(t, text, dir, counted)
+	cfg := newConfig(t, text, dir, counted)
 	list, err := Statuses(cfg.Cells, cfg.Store, env)
 	require.NoError(t, err)
 	require.Equal(t, "4 missing", Counts(list))
@@ -644,41 +646,41 @@ auto: {cap: 20ms, metric: latency_p99, from: 100/s, precision: 2%}
 	require.NoError(t, err)
 	require.Equal(t, "4 ok", Counts(list))
 	require.Equal(t, knee, list[2].Reason)
-	before := index(t, dir)
+	before := readIndex(t, dir)
 	members, err := Members(cfg.Cells, cfg.Store)
 	require.NoError(t, err)
 	require.Len(t, members, int(n))
 	// Cells of another profile in the same directory are not members.
 	other := strings.Replace(text, "measure: 1s", "measure: 500ms", 1)
-	few, err := Members(config(t, other, dir, counted).Cells, cfg.Store)
+	few, err := Members(newConfig(t, other, dir, counted).Cells, cfg.Store)
 	require.NoError(t, err)
 	require.Len(t, few, 2, "the two cells at a fixed rate, by their ids")
 	for id := range few {
 		require.NotContains(t, members, id)
 	}
-	_, err = Sweep(context.Background(), config(t, text, dir, counted))
+	_, err = Sweep(context.Background(), newConfig(t, text, dir, counted))
 	require.NoError(t, err)
 	require.Equal(t, n, calls.Load(), "a finished search runs nothing again")
-	require.Equal(t, before, index(t, dir))
+	require.Equal(t, before, readIndex(t, dir))
 
 	// A resumed search reuses the probes from before the interruption.
 	stop := new(chansync.SetOnce)
 	half := filepath.Join(t.TempDir(), "knee")
 	var m atomic.Int32
-	cfg = config(t, text, half, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+	cfg = newConfig(t, text, half, func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		if m.Add(1) == 8 {
 			stop.Set()
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}
-		return run(ctx, c)
+		return runTestCell(ctx, c)
 	})
 	cfg.Stop = stop
 	_, err = Sweep(context.Background(), cfg)
 	require.NoError(t, err)
-	_, err = Sweep(context.Background(), config(t, text, half, run))
+	_, err = Sweep(context.Background(), newConfig(t, text, half, runTestCell))
 	require.NoError(t, err)
-	require.Equal(t, before, index(t, half))
+	require.Equal(t, before, readIndex(t, half))
 }
 
 func TestSearchBracketsTheKnee(t *testing.T) {
@@ -708,7 +710,7 @@ func TestSearchBracketsTheKnee(t *testing.T) {
 
 func TestTableKeepsHeaders(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "few")
-	rep, err := Sweep(context.Background(), config(t, sixCellSuite, dir, run))
+	rep, err := Sweep(context.Background(), newConfig(t, sixCellSuite, dir, runTestCell))
 	require.NoError(t, err)
 	var buf bytes.Buffer
 	require.NoError(t, WriteResults(&buf, rep))
@@ -729,14 +731,14 @@ func TestInterruptSetsStop(t *testing.T) {
 
 func TestBrokenLivenessPrecedesALateGenerator(t *testing.T) {
 	late := func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
-		out, err := run(ctx, c)
+		out, err := runTestCell(ctx, c)
 		out.Result.Validity.Valid, out.Result.Validity.Reasons = false, []string{"the generator sent late"}
 		if c.Scenario.Seed == 2 {
 			out.Result.Safety.Liveness = result.Fail
 		}
 		return out, err
 	}
-	cfg := config(t, sixCellSuite, t.TempDir(), late)
+	cfg := newConfig(t, sixCellSuite, t.TempDir(), late)
 	for _, cells := range []string{"fresh", "recorded"} {
 		rep, err := Sweep(context.Background(), cfg)
 		require.NoError(t, err)

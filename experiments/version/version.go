@@ -95,10 +95,10 @@ func commitTime(b *debug.BuildInfo) time.Time {
 
 // Released reports whether this is a tagged release.
 func (i Info) Released() bool {
-	return released.MatchString(i.Version) && !pseudoVersion.MatchString(i.Version)
+	return releaseTagPattern.MatchString(i.Version) && !pseudoVersion.MatchString(i.Version)
 }
 
-var released = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
+var releaseTagPattern = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
 
 // Dirty is the suffix of the revision of a program that was built with uncommitted changes.
 const Dirty = "-dirty"
