@@ -11,7 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// drawAdversaries adds up to maxCount Byzantine replicas, and sometimes a Byzantine client. It returns the replicas.
+// drawAdversaries adds up to maxCount Byzantine replicas to s, and sometimes a Byzantine client. It returns the ids of
+// the Byzantine replicas.
 func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int, horizon time.Duration, d draw) []int {
 	count := 0
 	if sp.entry.FaultModel != protocols.Crash && len(sp.attacks) > 0 {
@@ -28,11 +29,11 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 		}
 		return nil
 	}
-	// Attacks are most effective from the first primaries.
+	// Attacks are most effective when a primary runs them, so half of the schedules make the first primaries Byzantine.
 	byzantine := d.Perm(s.N)[:count]
 	if d.oneIn(2) {
 		first := 0
-		if st.leaders { // or from their successors, which start new views
+		if st.failsLeaders { // these strategies also pick the next primaries, which start the new views
 			first = d.IntN(3)
 		}
 		for i := range byzantine {
@@ -51,12 +52,12 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 			a = &sp.attacks[d.IntN(own)]
 		}
 		if st.attack != "" {
-			a = sp.attack(st.attack)
+			a = sp.findAttack(st.attack)
 		}
-		if st.members { // protocol-specific attacks assume a fixed membership
-			a = sp.attack(memberAttacks[d.IntN(len(memberAttacks))])
+		if st.reconfigures { // protocol-specific attacks assume a fixed membership
+			a = sp.findAttack(reconfigurationAttacks[d.IntN(len(reconfigurationAttacks))])
 		}
-		adv := scenario.Adversary{Attack: a.Name, Options: scenario.Options{Set: attackOptions(a, horizon, d)}}
+		adv := scenario.Adversary{Attack: a.Name, Options: scenario.Options{Set: drawAttackOptions(a, horizon, d)}}
 		members := byzantine[i : i+1]
 		if together {
 			members, i = byzantine[i:], len(byzantine)
@@ -69,9 +70,9 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 	return byzantine
 }
 
-// attackOptions draws the parameters of an attack. Most attacks last for the whole run; some get a start or an end time
-// within the safety phase.
-func attackOptions(a *protocols.Attack, horizon time.Duration, d draw) map[string]string {
+// drawAttackOptions draws the parameters of an attack. Most attacks last for the whole run; some get a start or an end
+// time within the safety phase.
+func drawAttackOptions(a *protocols.Attack, horizon time.Duration, d draw) map[string]string {
 	set := drawOptions(a.Options, d.timeScale(), d)
 	for _, o := range a.Options {
 		if o.Kind != protocols.OptionDuration {
@@ -98,8 +99,8 @@ func attackOptions(a *protocols.Attack, horizon time.Duration, d draw) map[strin
 	return set
 }
 
-// memberAttacks are the generic attacks for schedules with reconfigurations.
-var memberAttacks = []string{"bad-macs", "double-vote", "equivocate", "forge", "mutate", "replay", "selective", "silent-to", "stale"}
+// reconfigurationAttacks are the generic attacks for schedules with reconfigurations.
+var reconfigurationAttacks = []string{"bad-macs", "double-vote", "equivocate", "forge", "mutate", "replay", "selective", "silent-to", "stale"}
 
 // clientAttacks are the generic attacks that make sense for a client.
 var clientAttacks = []string{"bad-macs", "double-vote", "equivocate", "forge", "mutate", "replay", "selective", "silent-to", "stale"}
@@ -116,7 +117,7 @@ func (sp *Space) addByzantineClient(s *scenario.Scenario, horizon time.Duration,
 	s.Clients++
 	s.Adversaries = append(s.Adversaries, scenario.Adversary{
 		Nodes: []scenario.Node{scenario.Node(fmt.Sprintf("c%d", s.Clients-1))}, Attack: a.Name,
-		Options: scenario.Options{Set: attackOptions(a, horizon, d)},
+		Options: scenario.Options{Set: drawAttackOptions(a, horizon, d)},
 	})
 }
 
@@ -124,7 +125,7 @@ func (sp *Space) addByzantineClient(s *scenario.Scenario, horizon time.Duration,
 func (sp *Space) drawClientAttack(s *scenario.Scenario, d draw) *protocols.Attack {
 	var usable []*protocols.Attack
 	for _, name := range clientAttacks {
-		if a := sp.attack(name); a != nil {
+		if a := sp.findAttack(name); a != nil {
 			usable = append(usable, a)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 // UseApplication makes all schedules run a custom application from the catalog, instead of the built-in ones.
 func (sp *Space) UseApplication(name string) error {
-	if !sp.isCluster() || slices.ContainsFunc(sp.chosen, func(s Strategy) bool { return s.throughput || s.Name == portalsStrategy }) {
+	if !sp.isCluster() || slices.ContainsFunc(sp.chosenStrategies, func(s Strategy) bool { return s.throughput || s.Name == portalsStrategy }) {
 		return errors.New("pag, federation and the strategies portals and throughput run only built-in applications")
 	}
 	var names []string
@@ -23,7 +23,7 @@ func (sp *Space) UseApplication(name string) error {
 			continue
 		}
 		if app.Name == name {
-			sp.ownApp, sp.apps, sp.market = name, []string{name}, false
+			sp.customApp, sp.apps, sp.hasMarket = name, []string{name}, false
 			return loadcheck.RequireGenerator(app.Own)
 		}
 		if app.Name != store.PutsName {

@@ -21,7 +21,7 @@ type Hunt struct {
 	// First is the first seed, and Seeds the maximum number of seeds to try.
 	First int64
 	Seeds int
-	// Harm checks only user-visible behaviour; see Space.Harm.
+	// Harm restricts the checks to user-visible behaviour; see [Space.Harm].
 	Harm bool
 	// Jobs is the number of workers; 0 takes one per core.
 	Jobs int
@@ -51,7 +51,7 @@ type Catch struct {
 	Detail string `json:"detail,omitempty"`
 	Replay string `json:"replay,omitempty"`
 	Trace  string `json:"trace,omitempty"`
-	// Scenario is the shrunk schedule, and Size its length.
+	// Scenario is the shrunk schedule. Size counts its faults, Byzantine nodes and requests.
 	Scenario *scenario.Scenario `json:"scenario,omitempty"`
 	Size     Size               `json:"size,omitzero"`
 }
@@ -65,7 +65,7 @@ type Size struct {
 	Requests int `json:"requests"`
 }
 
-// Total is the length of a schedule.
+// Total returns the number of faults, Byzantine nodes and requests together.
 func (z Size) Total() int { return z.Faults + z.Liars + z.Requests }
 
 func sizeOf(s *scenario.Scenario, out *Outcome) Size {
@@ -131,7 +131,7 @@ func (h *Hunt) Run(ctx context.Context) (Catch, error) {
 		if err != nil {
 			return c, err
 		}
-		if out.isFinding() || out.Verdict == Undecided { // the injected bug may not be the cause
+		if out.isFinding() || out.Verdict == Undecided { // the schedule does not pass without the bug either
 			continue
 		}
 		c.Found, c.Seed, c.Strategy = true, f.Seed, f.Strategy

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-func hunt(t testing.TB, m *zoo.Mistake, more ...protocols.Entry) explore.Hunt {
+func newHunt(t testing.TB, m *zoo.Mistake, more ...protocols.Entry) explore.Hunt {
 	t.Helper()
 	c := run.Catalog()
 	c.Registry = protocols.NewRegistry(append([]protocols.Entry{m.Of, m.Entry()}, more...)...)
@@ -38,7 +38,7 @@ func injectedBug(t testing.TB, name string) *zoo.Mistake {
 // A hunt returns a small schedule that exposes the bug, and that the correct protocol passes.
 func TestHunt(t *testing.T) {
 	m := injectedBug(t, "pbft-hasty")
-	h := hunt(t, m)
+	h := newHunt(t, m)
 	got, err := h.Run(context.Background())
 	require.NoError(t, err)
 	require.True(t, got.Found)
@@ -61,7 +61,7 @@ func TestHunt(t *testing.T) {
 func TestHuntIgnoresFailuresOfTheOriginalProtocol(t *testing.T) {
 	m := *injectedBug(t, "pbft-hasty")
 	wrong := m.Entry()
-	h := hunt(t, &zoo.Mistake{Name: "copy", Of: wrong, Wrong: "nothing", NewReplica: m.NewReplica}, protocols.Entry(m.Of))
+	h := newHunt(t, &zoo.Mistake{Name: "copy", Of: wrong, Wrong: "nothing", NewReplica: m.NewReplica}, protocols.Entry(m.Of))
 	h.Seeds = testenv.Size(10, 40)
 	got, err := h.Run(context.Background())
 	require.NoError(t, err)
@@ -85,7 +85,7 @@ func BenchmarkZoo(b *testing.B) {
 			continue
 		}
 		b.Run(m.Name, func(b *testing.B) {
-			h := hunt(b, m)
+			h := newHunt(b, m)
 			h.Seeds, h.Shrink = 20_000, 0
 			var caught []explore.Catch
 			for i := range b.N {
@@ -105,7 +105,7 @@ func TestRoundsFindTendermintsLivenessBugs(t *testing.T) {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	for _, name := range []string{"tendermint-no-valid-value", "tendermint-lasting-locks"} {
-		h := hunt(t, injectedBug(t, name))
+		h := newHunt(t, injectedBug(t, name))
 		h.Strategies, h.Seeds, h.Shrink = []string{"rounds"}, 5000, 0
 		got, err := h.Run(t.Context())
 		require.NoError(t, err)

@@ -31,7 +31,7 @@ type Campaign struct {
 	Seeds int
 	// Jobs is the number of workers; 0 takes one per core.
 	Jobs int
-	// KeepGoing counts findings and does not stop at the first.
+	// KeepGoing makes the campaign continue after the first failing schedule.
 	KeepGoing bool
 	// Progress, if set, is called after each finished schedule, from one goroutine at a time.
 	Progress func(Summary)
@@ -50,7 +50,8 @@ type Counts struct {
 	Undecided  int `json:"undecided"`
 	NoProgress int `json:"no_progress"`
 	Violations int `json:"violations"`
-	// Excused counts runs without progress, or without consistency, by the name of the excuse.
+	// Excused maps an excuse, such as [ExcuseBeyondF], to the number of runs that stalled or lost consistency for that
+	// reason.
 	Excused map[string]int `json:"excused"`
 	// Anarchy counts the runs of an XFT protocol that reached anarchy, regardless of their verdict.
 	Anarchy int `json:"anarchy,omitempty"`
@@ -82,7 +83,7 @@ type Summary struct {
 	Rebuilds   int `json:"rebuilds,omitempty"`
 	// Wall is the elapsed wall-clock time.
 	Wall time.Duration `json:"wall_ns"`
-	// Findings in ascending order of seed; without KeepGoing at most one.
+	// Findings lists the failing schedules in ascending order of seed. Without KeepGoing it has at most one entry.
 	Findings []Finding `json:"findings"`
 	// Points holds the counts of each failpoint, sorted by name.
 	Points []PointCounts `json:"points,omitempty"`
@@ -118,11 +119,11 @@ func (f *Finding) ReplayLine() string {
 	line := fmt.Sprintf("edgebft check --protocol %s --first-seed %d --seeds 1", protocol, f.Seed)
 	if f.Schedule.twinRounds > 0 {
 		line += fmt.Sprintf(" --twins %d", f.Schedule.twinRounds)
-	} else if f.Schedule.restricted != "" { // the schedule of a seed depends on the strategies
-		line += " --strategy " + f.Schedule.restricted
+	} else if f.Schedule.strategyFilter != "" { // the schedule of a seed depends on the strategies
+		line += " --strategy " + f.Schedule.strategyFilter
 	}
-	if f.Schedule.ownApp != "" {
-		line += " --workload " + f.Schedule.ownApp
+	if f.Schedule.customApp != "" {
+		line += " --workload " + f.Schedule.customApp
 	}
 	if f.Schedule.noFailpoints {
 		line += " --no-failpoints"
@@ -133,7 +134,7 @@ func (f *Finding) ReplayLine() string {
 	if f.Schedule.blackBox {
 		line += " --black-box"
 	}
-	for _, x := range f.Schedule.fixed {
+	for _, x := range f.Schedule.fixedOptions {
 		line += " --option " + x
 	}
 	return line
@@ -194,37 +195,37 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 	// A run allocates a lot but retains little, so collect garbage less often.
 	defer heap.Floor()()
 	begin := time.Now()
-	r := &campaignRun{c: c, next: c.First, end: c.First + int64(c.Seeds), begin: begin, sent: make(map[protocols.Tag]uint64)}
-	r.sum = Summary{Protocol: c.Space.Name(), First: c.First, Seeds: c.Seeds}
-	if !c.Space.gossip && c.Space.entry.Throughput.AfterGST == 0 {
-		r.sum.Unchecked = []string{Throughput}
+	r := &campaignRun{c: c, firstUnissuedSeed: c.First, endSeed: c.First + int64(c.Seeds), startTime: begin, sentByTag: make(map[protocols.Tag]uint64)}
+	r.summary = Summary{Protocol: c.Space.Name(), First: c.First, Seeds: c.Seeds}
+	if !c.Space.testsGossip && c.Space.entry.Throughput.AfterGST == 0 {
+		r.summary.Unchecked = []string{Throughput}
 	}
-	for _, st := range slices.Concat(c.Space.chosen, c.Space.periodic()) {
-		r.sum.Strategies = append(r.sum.Strategies, Counts{Strategy: st.Name, Excused: make(map[string]int)})
+	for _, st := range slices.Concat(c.Space.chosenStrategies, c.Space.periodicStrategies()) {
+		r.summary.Strategies = append(r.summary.Strategies, Counts{Strategy: st.Name, Excused: make(map[string]int)})
 	}
-	for _, name := range c.Space.points {
-		r.sum.Points = append(r.sum.Points, PointCounts{PointStats: netsim.PointStats{Name: name}})
+	for _, name := range c.Space.failpoints {
+		r.summary.Points = append(r.summary.Points, PointCounts{PointStats: netsim.PointStats{Name: name}})
 	}
 	if c.Space.federation != "" {
-		r.sum.Coverage.Paths = federationCases()
+		r.summary.Coverage.Paths = federationCases()
 	}
 	var workers sync.WaitGroup
 	for range min(jobs, c.Seeds) {
-		workers.Go(func() { r.work(ctx, c.NewRunner()) })
+		workers.Go(func() { r.runWorker(ctx, c.NewRunner()) })
 	}
 	workers.Wait()
-	r.sum.Wall, r.sum.Gaps = time.Since(begin), c.Space.gaps(r.sent)
+	r.summary.Wall, r.summary.Gaps = time.Since(begin), c.Space.gaps(r.sentByTag)
 	if c.Space.combinesFeatures() {
-		r.sum.Coverage = r.tally.coverage(c.Space.entry)
+		r.summary.Coverage = r.tally.coverage(c.Space.entry)
 	}
-	sort.Slice(r.sum.Findings, func(i, j int) bool { return r.sum.Findings[i].Seed < r.sum.Findings[j].Seed })
-	if !c.KeepGoing && len(r.sum.Findings) > 1 {
-		r.sum.Findings = r.sum.Findings[:1]
+	sort.Slice(r.summary.Findings, func(i, j int) bool { return r.summary.Findings[i].Seed < r.summary.Findings[j].Seed })
+	if !c.KeepGoing && len(r.summary.Findings) > 1 {
+		r.summary.Findings = r.summary.Findings[:1]
 	}
 	if err := r.err; err != nil {
-		return r.sum, err
+		return r.summary, err
 	}
-	return r.sum, ctx.Err()
+	return r.summary, ctx.Err()
 }
 
 // maxUndecided bounds the undecided schedules in a summary.
@@ -232,16 +233,16 @@ const maxUndecided = 8
 
 // campaignRun is a running campaign.
 type campaignRun struct {
-	c     *Campaign
-	end   int64
-	begin time.Time
+	c         *Campaign
+	endSeed   int64
+	startTime time.Time
 
-	mu    sync.Mutex
-	next  int64
-	sum   Summary
-	sent  map[protocols.Tag]uint64
-	err   error
-	tally tally
+	mu                sync.Mutex
+	firstUnissuedSeed int64
+	summary           Summary
+	sentByTag         map[protocols.Tag]uint64
+	err               error
+	tally             coverageTally
 }
 
 // nextSeed returns the next seed to run. Seeds are issued in ascending order and each runs to completion, so the lowest
@@ -249,14 +250,14 @@ type campaignRun struct {
 func (r *campaignRun) nextSeed() (int64, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.err != nil || r.next >= r.end || len(r.sum.Findings) > 0 && !r.c.KeepGoing {
+	if r.err != nil || r.firstUnissuedSeed >= r.endSeed || len(r.summary.Findings) > 0 && !r.c.KeepGoing {
 		return 0, false
 	}
-	r.next++
-	return r.next - 1, true
+	r.firstUnissuedSeed++
+	return r.firstUnissuedSeed - 1, true
 }
 
-func (r *campaignRun) work(ctx context.Context, runner Runner) {
+func (r *campaignRun) runWorker(ctx context.Context, runner Runner) {
 	for ctx.Err() == nil {
 		seed, ok := r.nextSeed()
 		if !ok {
@@ -264,22 +265,22 @@ func (r *campaignRun) work(ctx context.Context, runner Runner) {
 		}
 		sched := r.c.Space.Draw(seed)
 		out, err := r.c.Space.Run(runner, sched.Scenario)
-		r.finish(sched, out, err)
+		r.recordOutcome(sched, out, err)
 	}
 }
 
-// finish adds the outcome of a schedule to the summary.
-func (r *campaignRun) finish(sched Schedule, out Outcome, err error) {
+// recordOutcome adds the outcome of a schedule to the summary.
+func (r *campaignRun) recordOutcome(sched Schedule, out Outcome, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
 		r.err = errors.Join(r.err, fmt.Errorf("seed %d (%s) cannot be run: %w", sched.Seed, sched.Strategy, err))
 		return
 	}
-	s := &r.sum
+	s := &r.summary
 	s.Ran++
-	r.tally.add(featuresOf(sched.Scenario), out.paths)
-	for name := range out.cases {
+	r.tally.add(featuresOf(sched.Scenario), out.reachedPaths)
+	for name := range out.reachedCases {
 		s.Coverage.Paths[name]++
 	}
 	s.Events += out.Events
@@ -287,11 +288,11 @@ func (r *campaignRun) finish(sched Schedule, out Outcome, err error) {
 	s.Changes += out.Changes
 	s.Recoveries += out.Recoveries
 	s.Rebuilds += out.Rebuilds
-	for _, t := range out.types {
-		r.sent[t.Tag] += t.Sent
+	for _, t := range out.messageStats {
+		r.sentByTag[t.Tag] += t.Sent
 	}
 	s.Virtual += out.Virtual
-	s.Wall = time.Since(r.begin)
+	s.Wall = time.Since(r.startTime)
 	for i := range s.Strategies {
 		n := &s.Strategies[i]
 		if n.Strategy != sched.Strategy {
@@ -356,15 +357,15 @@ func (sp *Space) Run(runner Runner, s *scenario.Scenario) (out Outcome, err erro
 	}()
 	out, err = runner.Run(c)
 	if err == nil && out.Verdict == NoProgress {
-		if why := sp.excuse(c); why != "" {
+		if why := sp.excuseForStall(c); why != "" {
 			out.Verdict, out.Invariant = Excused, why
 		}
 	}
 	return out, err
 }
 
-// resolve returns a resolved copy. It gives a federation's clients a default think time, because the checkers read
-// the whole state of a ledger too often to keep up with a saturating load.
+// resolve returns a resolved copy of s. If the closed-loop clients of a federation have no think time, they get a
+// default. The checkers often read the whole state of a ledger, so they could not keep up with a saturating load.
 func (sp *Space) resolve(s *scenario.Scenario) (*scenario.Scenario, error) {
 	c := clone(s)
 	err := c.Resolve(sp.catalog)
@@ -376,10 +377,10 @@ func (sp *Space) resolve(s *scenario.Scenario) (*scenario.Scenario, error) {
 	return c, err
 }
 
-// excuse returns the reason why a resolved scenario is allowed to stall, or "" if it must make progress.
-func (sp *Space) excuse(s *scenario.Scenario) string {
+// excuseForStall returns the reason why a resolved scenario is allowed to stall, or "" if it must make progress.
+func (sp *Space) excuseForStall(s *scenario.Scenario) string {
 	for _, l := range s.Ledgers() {
-		if why := sp.excuse(l); why != "" {
+		if why := sp.excuseForStall(l); why != "" {
 			return why
 		}
 	}
@@ -392,7 +393,7 @@ func (sp *Space) excuse(s *scenario.Scenario) string {
 		}
 	}
 	first := *s
-	first.Faults = slices.DeleteFunc(slices.Clone(s.Faults), afterRecovery)
+	first.Faults = slices.DeleteFunc(slices.Clone(s.Faults), startsAfterRecovery)
 	for _, n := range first.Forgetful() {
 		faulty[n] = true
 	}

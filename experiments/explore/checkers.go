@@ -10,23 +10,23 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// checkers verify the safety of one run: the invariants of the replicated order, and that the histories of correct
-// clients match this order. simulation.run checks liveness, because that depends on the phase.
+// checkers verify the safety of one run. They check the invariants of the replicated order, and that the histories of
+// correct clients match this order. Liveness is left to simulation.run, because it is required only after GST.
 type checkers struct {
 	checker *observe.Checker
 	history *observe.History
-	// byzantineClient is set if a Byzantine client takes part. After its requests, the replies of replicas are no longer
-	// compared.
-	byzantineClient bool
+	// hasByzantineClient is set if a Byzantine client takes part. After its requests, the replies of replicas are no
+	// longer compared.
+	hasByzantineClient bool
 }
 
 func newCheckers(x *simulation) *checkers {
 	j := new(checkers)
 	for c := range protocols.NodeID(x.s.Clients) {
-		j.byzantineClient = j.byzantineClient || x.Lies(protocols.FirstClient+c)
+		j.hasByzantineClient = j.hasByzantineClient || x.Lies(protocols.FirstClient+c)
 	}
 	for i := range x.s.Gateways.Options().Count {
-		j.byzantineClient = j.byzantineClient || !x.followsProtocol(x.s.GatewayIDs(i)[0])
+		j.hasByzantineClient = j.hasByzantineClient || !x.followsProtocol(x.s.GatewayIDs(i)[0])
 	}
 	h := observe.HistoryConfig{First: protocols.FirstClient, NewApplication: x.Config.NewApplication}
 	if x.scheme != nil {
@@ -66,7 +66,7 @@ func (h blackBoxChecker) Stopped() string { return h.checker.Stopped() }
 // finish sets the verdict Undecided if the linearizability check was inconclusive.
 func (j *checkers) finish(out *Outcome) {
 	r := j.checker.Report()
-	if r.Linearizable == observe.Undecided && !j.byzantineClient {
+	if r.Linearizable == observe.Undecided && !j.hasByzantineClient {
 		out.Verdict, out.Invariant = Undecided, observe.Linearizable
 		out.Detail = strings.Join(append(r.Notes, r.Unchecked...), "; ")
 	}

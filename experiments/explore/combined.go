@@ -15,50 +15,53 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// odds holds the probabilities, in percent, with which a strategy draws each part of a schedule independently. The
-// strategies differ only in these, because each invariant has preconditions that even odds would rarely meet.
-type odds struct {
+// featureOdds holds the probability, in percent, that a schedule includes each feature. Features are drawn
+// independently. The strategies that combine features differ only in these values. They need different values because
+// uniform probabilities would rarely meet the preconditions of an invariant.
+type featureOdds struct {
 	readers, twoFaults, diskLoss, reconfiguration, edge, gateways, sharedChannel, timedClient int
-	// byzantine is the probability of Byzantine replicas, which collude in one of attacks.
+	// byzantine is the probability that a schedule has Byzantine replicas. They all run the same attack, which is drawn
+	// from the field attacks.
 	byzantine int
 	attacks   []string
 	// faults is the probability of slow links, and also of a failover.
 	faults int
-	// mute is the probability that a replica is muted in place of that failover.
+	// mute is the probability that a replica's outgoing messages are dropped instead of a failover being injected.
 	mute int
-	// length is the duration of the load.
-	length time.Duration
+	// loadDuration is the duration of the load.
+	loadDuration time.Duration
 }
 
 var (
-	combinedOdds = odds{
+	combinedOdds = featureOdds{
 		readers: 40, twoFaults: 50, diskLoss: 40, reconfiguration: 30, edge: 50, gateways: 30, sharedChannel: 30,
-		timedClient: 30, byzantine: 70, faults: 40, mute: 50, length: 8 * time.Second,
+		timedClient: 30, byzantine: 70, faults: 40, mute: 50, loadDuration: 8 * time.Second,
 		attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
 	}
-	portalsOdds = odds{
+	portalsOdds = featureOdds{
 		readers: 15, twoFaults: 25, diskLoss: 30, reconfiguration: 25, edge: 50, sharedChannel: 20, byzantine: 50,
-		faults: 50, mute: 50, length: 8 * time.Second, attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
+		faults: 50, mute: 50, loadDuration: 8 * time.Second, attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
 	}
-	readersOdds = odds{
+	readersOdds = featureOdds{
 		readers: 100, twoFaults: 80, diskLoss: 70, reconfiguration: 10, edge: 50, gateways: 10, sharedChannel: 10,
-		timedClient: 5, byzantine: 50, faults: 80, length: 7 * time.Second, attacks: []string{stealth.Omit},
+		timedClient: 5, byzantine: 50, faults: 80, loadDuration: 7 * time.Second, attacks: []string{stealth.Omit},
 	}
 	// The load outlasts the liveness bound, because a censored client is often served once the others stop sending.
-	censorshipOdds = odds{
+	censorshipOdds = featureOdds{
 		readers: 5, twoFaults: 30, diskLoss: 10, reconfiguration: 10, edge: 50, gateways: 10, sharedChannel: 20,
-		timedClient: 5, byzantine: 100, faults: 10, length: timelyBound + 10*time.Second, attacks: []string{stealth.Censor},
+		timedClient: 5, byzantine: 100, faults: 10, loadDuration: timelyBound + 10*time.Second, attacks: []string{stealth.Censor},
 	}
-	stableLeaderOdds = odds{
-		readers: 5, twoFaults: 15, edge: 80, gateways: 10, sharedChannel: 15, timedClient: 95, length: 24 * time.Second,
+	stableLeaderOdds = featureOdds{
+		readers: 5, twoFaults: 15, edge: 80, gateways: 10, sharedChannel: 15, timedClient: 95, loadDuration: 24 * time.Second,
 	}
-	slowLeaderOdds = odds{
+	slowLeaderOdds = featureOdds{
 		readers: 5, twoFaults: 10, edge: 100, gateways: 5, sharedChannel: 10, timedClient: 90, byzantine: 100,
-		length: 16 * time.Second, attacks: []string{stealth.SlowDown},
+		loadDuration: 16 * time.Second, attacks: []string{stealth.SlowDown},
 	}
 )
 
-// drawCombined returns a schedule with default timeouts, a light open load and a network that is timely after GST.
+// drawCombined returns a schedule that combines features according to st.odds. The schedule has default timeouts, a
+// light open-loop load and a network that is timely after GST.
 func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 	o, d, s := st.odds, sp.stream(seed, "features"), sp.newScenario(seed, st)
 	if d.percent(o.twoFaults) {
@@ -67,8 +70,8 @@ func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 	s.N, s.Options.Set = sp.entry.Replicas(s.F), make(map[string]string)
 	s.Topology, s.Transport, s.Costs = "lan-1ms", "stream", scenario.CostsNone
 	s.Checks.Linearizability, s.Checks.Timely = false, true // histories are still checked against the agreed order
-	s.Window = scenario.Window{Measure: strict.Duration(o.length)}
-	horizon := min(o.length*3/4, 8*time.Second)
+	s.Window = scenario.Window{Measure: strict.Duration(o.loadDuration)}
+	horizon := min(o.loadDuration*3/4, 8*time.Second)
 
 	s.Clients, s.ClientHosts = int(d.between(32, 64)), int(d.between(1, 2))
 	if d.oneIn(4) {
@@ -82,7 +85,7 @@ func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 	if d.percent(o.sharedChannel) {
 		s.Topology, s.Transport = oneOf(d, sharedChannels...), "tcp"
 	}
-	if d.percent(o.gateways) && sp.ownApp == "" {
+	if d.percent(o.gateways) && sp.customApp == "" {
 		s.Gateways = new(scenario.Gateways)
 		s.Gateways.SetDefaults()
 		s.Gateways.Count = int(d.between(1, 3))
@@ -100,82 +103,82 @@ func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 	sp.applyFixed(&s.Options)
 	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon}
 	if d.percent(o.byzantine) && !sp.benign {
-		f.byzantine = sp.collude(s, oneOf(d, o.attacks...), sp.stream(seed, "adversaries"))
+		f.byzantine = sp.addColluders(s, oneOf(d, o.attacks...), sp.stream(seed, "adversaries"))
 	}
 	if d.percent(o.timedClient) {
 		addTimedClient(s, f.byzantine, sp.stream(seed, "timed client"))
 	}
-	// Further faulty replicas would put a cross fault tolerant protocol into anarchy.
+	// Count how many more replicas may be faulty. Exceeding f would void the guarantees of an XFT protocol (anarchy).
 	spare := s.F - len(f.byzantine)
 	if d.percent(o.diskLoss) && !sp.benign && (spare > 0 || d.oneIn(4)) {
 		f.loseDisk(spare)
 		spare--
 	}
 	if d.percent(o.faults) {
-		f.slowLinks()
+		f.addSlowLinks()
 	}
 	if d.percent(o.faults) && !s.Volatile() && (spare > 0 || sp.entry.FaultModel != protocols.CrossFault) {
 		if d.percent(o.mute) {
-			f.mute()
+			f.muteReplica()
 		} else {
-			f.lateFailover()
+			f.addLateFailover()
 		}
 	}
 	if st.Name == portalsStrategy && !sp.benign {
 		sp.corruptPortal(s, horizon, sp.stream(seed, "hostile portal"))
 	}
 	f.sort()
-	return sp.schedule(seed, st, s)
+	return sp.newSchedule(seed, st, s)
 }
 
-// during draws a time from lo to hi in whole milliseconds.
-func (d draw) during(lo, hi time.Duration) strict.Duration {
+// durationBetween draws a time from lo to hi in whole milliseconds.
+func (d draw) durationBetween(lo, hi time.Duration) strict.Duration {
 	return strict.Duration(time.Duration(d.between(lo.Milliseconds(), hi.Milliseconds())) * time.Millisecond)
 }
 
-// loseDisk wipes a replica's disk early in the run. spare is the number of further replicas that may be faulty. If it
-// is 0, the victim is a Byzantine replica. If it exceeds 1, the victim usually gets no messages from one peer, and has
-// to recover with incomplete information.
+// loseDisk wipes a replica's disk early in the run. The parameter spare is the number of further replicas that may be
+// faulty. If spare is 0, the victim is a replica that is already Byzantine. If spare exceeds 1, the messages from one
+// peer are usually held back, so the victim has to recover with incomplete information.
 func (f *faultDraw) loseDisk(spare int) {
 	pair := f.Perm(f.s.N)
 	if spare == 0 {
 		pair[0] = oneOf(f.draw, f.byzantine...)
 	}
 	wipe := scenario.Fault{
-		Kind: "crash", Disk: "wipe", Nodes: nodes(pair[:1]), At: f.during(0, f.horizon/4),
-		For: f.during(time.Millisecond, f.horizon/16),
+		Kind: "crash", Disk: "wipe", Nodes: nodes(pair[:1]), At: f.durationBetween(0, f.horizon/4),
+		For: f.durationBetween(time.Millisecond, f.horizon/16),
 	}
 	f.s.Faults = append(f.s.Faults, wipe)
 	if spare > 1 && !f.oneIn(4) {
 		f.s.Faults = append(f.s.Faults, scenario.Fault{
-			Kind: "clog", From: nodes(pair[1:2]), To: wipe.Nodes, At: wipe.At, For: wipe.For + f.during(f.horizon/16, f.horizon/2),
+			Kind: "clog", From: nodes(pair[1:2]), To: wipe.Nodes, At: wipe.At, For: wipe.For + f.durationBetween(f.horizon/16, f.horizon/2),
 		})
 	}
 }
 
-// slowLinks delays the messages of a few replicas to some others, by less than the default timeouts.
-func (f *faultDraw) slowLinks() {
+// addSlowLinks delays the messages of a few replicas to some others, by less than the default timeouts.
+func (f *faultDraw) addSlowLinks() {
 	for _, from := range f.subset(f.s.N, 2) {
 		to := slices.DeleteFunc(f.Perm(f.s.N), func(r int) bool { return r == from })
 		f.s.Faults = append(f.s.Faults, scenario.Fault{
 			Kind: "slow-link", From: nodes([]int{from}), To: nodes(to[:f.between(1, int64(len(to)))]),
-			For: strict.Duration(f.horizon), Delay: f.during(time.Millisecond, 200*time.Millisecond),
+			For: strict.Duration(f.horizon), Delay: f.durationBetween(time.Millisecond, 200*time.Millisecond),
 		})
 	}
 }
 
-// mute drops the messages of one of the first replicas for longer than a view change takes. The replica still receives
-// proposals, so it may execute requests that it later has to roll back.
-func (f *faultDraw) mute() {
-	at := f.during(0, f.horizon/2)
+// muteReplica drops the messages of one of the first replicas for longer than a view change takes. The replica still
+// receives proposals, so it may execute requests that it later has to roll back.
+func (f *faultDraw) muteReplica() {
+	at := f.durationBetween(0, f.horizon/2)
 	f.s.Faults = append(f.s.Faults, scenario.Fault{
 		Kind: "isolate", OneWay: true, Nodes: nodes([]int{f.IntN(f.s.F + 1)}), At: at, For: strict.Duration(f.horizon) - at,
 	})
 }
 
-// lateFailover crashes the leader late, so that a view change has to preserve the state left by earlier faults.
-func (f *faultDraw) lateFailover() {
-	at := f.during(f.horizon/2, f.horizon*3/4)
+// addLateFailover crashes the leader late, so that a view change has to preserve the state left by earlier faults.
+func (f *faultDraw) addLateFailover() {
+	at := f.durationBetween(f.horizon/2, f.horizon*3/4)
 	f.s.Faults = append(f.s.Faults, scenario.Fault{
 		Kind: "crash", Nodes: []scenario.Node{scenario.Primary}, At: at, For: strict.Duration(f.horizon) - at,
 	})

@@ -16,12 +16,12 @@ import (
 
 // Coverage counts the schedules of a campaign by their features and by the rare paths that they reached.
 type Coverage struct {
-	// Pairs counts the schedules that include a given feature, such as "edge", or pair of features, such as
-	// "readers+edge". It includes zeros.
+	// Pairs maps a feature, such as "edge", or a pair of features, such as "readers+edge", to the number of schedules
+	// that include it. Entries with a count of zero are present too.
 	Pairs map[string]int `json:"pairs,omitempty"`
 	// Combinations counts the schedules with exactly a set of features; the empty set is "none".
 	Combinations map[string]int `json:"combinations,omitempty"`
-	// Paths counts the schedules that reached each rare path of the protocol. It includes zeros.
+	// Paths maps each rare code path of the protocol to the number of schedules that reached it, even if that is zero.
 	Paths map[string]int `json:"paths,omitempty"`
 }
 
@@ -53,15 +53,15 @@ var pathNames = [pathCount]string{
 
 // pathRecorder observes the rare paths that one run reaches.
 type pathRecorder struct {
-	byzantine func(protocols.NodeID) bool
-	epoch     uint64
-	reached   [pathCount]bool
+	isByzantine func(protocols.NodeID) bool
+	epoch       uint64
+	reached     [pathCount]bool
 }
 
 // Observe implements protocols.Observer.
 func (p *pathRecorder) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	mark := func(path rarePath, reached bool) {
-		p.reached[path] = p.reached[path] || reached && node.IsReplica() && !p.byzantine(node)
+		p.reached[path] = p.reached[path] || reached && node.IsReplica() && !p.isByzantine(node)
 	}
 	switch {
 	case ev.Note == stealth.NoteFalseAnswer:
@@ -93,13 +93,13 @@ func (p *pathRecorder) Observe(_ protocols.Time, node protocols.NodeID, ev *prot
 // Finish implements protocols.Observer.
 func (*pathRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// tally collects the coverage of a running campaign.
-type tally struct {
+// coverageTally collects the coverage of a running campaign.
+type coverageTally struct {
 	combinations map[features]int
 	paths        [pathCount]int
 }
 
-func (t *tally) add(has features, reached [pathCount]bool) {
+func (t *coverageTally) add(has features, reached [pathCount]bool) {
 	if t.combinations == nil {
 		t.combinations = make(map[features]int)
 	}
@@ -115,7 +115,7 @@ func pairName(a, b feature) string {
 	return strings.Join(slices.Compact([]string{featureNames[a], featureNames[b]}), "+")
 }
 
-func (t *tally) coverage(e *protocols.Entry) Coverage {
+func (t *coverageTally) coverage(e *protocols.Entry) Coverage {
 	c := Coverage{Pairs: map[string]int{}, Combinations: map[string]int{}, Paths: map[string]int{}}
 	for b := range featureCount {
 		for a := range b + 1 {

@@ -14,13 +14,13 @@ func TestDefaultMixDrawsEveryPairOfFeatures(t *testing.T) {
 	for _, protocol := range timelyProtocols {
 		sp, err := NewSpace(simCatalog(), protocol)
 		require.NoError(t, err)
-		var counts tally
+		var counts coverageTally
 		for seed := range int64(3000) {
 			s := sp.Draw(seed).Scenario
 			if counts.add(featuresOf(s), [pathCount]bool{}); s.Checks.Timely {
 				require.Equal(t, s, sp.Draw(seed).Scenario, "the seed fixes the schedule")
 				require.NoError(t, s.Resolve(sp.catalog), "%s, seed %d", protocol, seed)
-				require.Empty(t, sp.excuse(s), "%s, seed %d", protocol, seed)
+				require.Empty(t, sp.excuseForStall(s), "%s, seed %d", protocol, seed)
 			}
 		}
 		pairs := counts.coverage(sp.entry).Pairs
@@ -32,7 +32,7 @@ func TestDefaultMixDrawsEveryPairOfFeatures(t *testing.T) {
 }
 
 func TestCoverageCountsPairsCombinationsAndPaths(t *testing.T) {
-	var counts tally
+	var counts coverageTally
 	counts.add(features{}, [pathCount]bool{})
 	counts.add(features{withEdge: true}, [pathCount]bool{pathTransfer: true})
 	counts.add(features{withReaders: true, withEdge: true, withGateways: true}, [pathCount]bool{pathTransfer: true})
@@ -45,7 +45,7 @@ func TestCoverageCountsPairsCombinationsAndPaths(t *testing.T) {
 }
 
 func TestCampaignReportsCoverage(t *testing.T) {
-	sum := campaign(t, simCatalog(), "pbft", 12, "combined")
+	sum := runCampaign(t, simCatalog(), "pbft", 12, "combined")
 	require.Empty(t, sum.Findings)
 	require.Positive(t, sum.Coverage.Pairs["gateways"])
 	require.Positive(t, sum.Coverage.Paths["view change"])

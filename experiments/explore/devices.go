@@ -15,7 +15,7 @@ import (
 
 const (
 	devicesStrategy = "devices"
-	// devicesHorizon is the length of the safety phase in the strategy devices.
+	// devicesHorizon is the length of the safety phase (the time before GST) in the strategy "devices".
 	devicesHorizon = 8 * time.Second
 	// minRetryInterval is the shortest timeout that openLoopBound assumes. It equals the default of client_timeout_max.
 	minRetryInterval = 8 * time.Second
@@ -45,16 +45,17 @@ func (sp *Space) drawDevices(seed int64, st Strategy) Schedule {
 	w.App, w.Kind, w.Keys = sp.apps[d.IntN(len(sp.apps))], workloads.Open, 4
 	w.Rate, w.Timeout = strict.Rate(d.logUniform(2, 10)*1e6), strict.Duration(time.Hour)
 
-	if d.oneIn(4) && sp.unusable(Strategy{members: true}) == "" {
+	if d.oneIn(4) && sp.whyUnusable(Strategy{reconfigures: true}) == "" {
 		s.Membership = drawReconfigurations(s, sp.entry, 2, devicesHorizon, sp.stream(seed, "members"))
 	}
 	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: devicesHorizon}
-	f.failovers(s.Volatile())
-	return sp.schedule(seed, st, s)
+	f.addFailovers(s.Volatile())
+	return sp.newSchedule(seed, st, s)
 }
 
-// failovers crashes up to f replicas, often including the first leader. Most stay down, and all do if permanent is set.
-func (f *faultDraw) failovers(permanent bool) {
+// addFailovers crashes up to f replicas, often including the first leader. A crashed replica restarts with a
+// probability of 1/4, or never if the parameter permanent is set.
+func (f *faultDraw) addFailovers(permanent bool) {
 	replicas := f.subset(f.s.N, f.s.F)
 	if f.oneIn(2) {
 		replicas[0] = 0
@@ -70,8 +71,8 @@ func (f *faultDraw) failovers(permanent bool) {
 	f.sort()
 }
 
-// onlyFailovers reports whether a scenario has at most f crashes and no other fault.
-func onlyFailovers(s *scenario.Scenario) bool {
+// hasOnlyFailovers reports whether a scenario has at most f crashes and no other fault.
+func hasOnlyFailovers(s *scenario.Scenario) bool {
 	crashes := 0
 	for _, f := range s.Faults {
 		if f.Kind != "crash" {
@@ -82,8 +83,9 @@ func onlyFailovers(s *scenario.Scenario) bool {
 	return crashes <= s.F && len(s.Adversaries)+len(s.Points) == 0 && s.Loss == 0 && s.Schedule.Kind == ""
 }
 
-// openLoopBound allows the longest timeout once for each of f crashed leaders, once for the client to find the current
-// leader, and once as a margin. The limits of the replicas' backoff do not count, because f crashes do not reach them.
+// openLoopBound returns how long a request of an open-loop load may wait: f+2 times the longest timeout. That allows
+// one timeout for each of f crashed leaders, one for the client to find the current leader, and one as a margin. The
+// upper limits of the replicas' backoff are ignored, because f crashes do not raise the timeouts that far.
 func openLoopBound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	longest := minRetryInterval
 	for _, o := range e.Options {

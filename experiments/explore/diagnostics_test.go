@@ -48,7 +48,7 @@ func TestTracingChangesNoSchedule(t *testing.T) {
 	}
 }
 
-func runText(t *testing.T, c *scenario.Catalog, sink netsim.TraceSink, keys string) (Outcome, error) {
+func runScenarioText(t *testing.T, c *scenario.Catalog, sink netsim.TraceSink, keys string) (Outcome, error) {
 	s, err := scenario.Parse("test", []byte("{clients: 1, costs: none, workload: {think: 50ms}, window: {warmup: 0s, measure: 200ms}, "+keys+"}"))
 	require.NoError(t, err)
 	sp, err := NewSpace(c, Selection(s))
@@ -60,7 +60,7 @@ func runText(t *testing.T, c *scenario.Catalog, sink netsim.TraceSink, keys stri
 
 func TestClogHoldsOnlyTheNamedTypes(t *testing.T) {
 	first := map[string]protocols.Time{}
-	out, err := runText(t, simCatalog(), recordFunc(func(r *netsim.Record) {
+	out, err := runScenarioText(t, simCatalog(), recordFunc(func(r *netsim.Record) {
 		if r.Kind == netsim.RecordMessage && first[r.Type.Name] == 0 {
 			first[r.Type.Name] = r.At
 		}
@@ -79,7 +79,7 @@ func TestInvalidSchedulesAreRefused(t *testing.T) {
 		"transport: datagram, schedule: {kind: rounds, tick: 1s, partitions: abcab}": "not a valid partition",
 		"schedule: {partitions: ababa}":                                              "belong to kind: rounds",
 	} {
-		_, err := runText(t, simCatalog(), nil, "protocol: pbft, "+keys)
+		_, err := runScenarioText(t, simCatalog(), nil, "protocol: pbft, "+keys)
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -93,7 +93,7 @@ func TestNoProgressCountsRejectedMessages(t *testing.T) {
 		}
 		return table
 	}
-	out, err := runText(t, simCatalog(e), nil, "protocol: simplex, adversaries: [{nodes: [1], attack: bad-macs}]")
+	out, err := runScenarioText(t, simCatalog(e), nil, "protocol: simplex, adversaries: [{nodes: [1], attack: bad-macs}]")
 	require.NoError(t, err)
 	require.Regexp(t, `failed authentication: \d+ of \d+ PROPOSE.*; failed admission: 4 of 4 REQUEST`, out.String())
 	require.NotContains(t, out.String(), "node -")
@@ -119,7 +119,7 @@ func TestGapsListUnattackedMessageTypes(t *testing.T) {
 
 func TestUntriggeredFaultsAreCounted(t *testing.T) {
 	const fault = "{kind: pause, for: 1ms, nodes: [1], on: {event: "
-	out, err := runText(t, simCatalog(), nil, "protocol: pbft, faults: ["+fault+"executed}}, "+fault+"executed, note: typo}}]")
+	out, err := runScenarioText(t, simCatalog(), nil, "protocol: pbft, faults: ["+fault+"executed}}, "+fault+"executed, note: typo}}]")
 	require.NoError(t, err)
 	require.Equal(t, 1, out.Untriggered)
 }

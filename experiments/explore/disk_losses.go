@@ -10,8 +10,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// loseDisks wipes all replicas in turn, as an operator may: each one after the previous one has reported its recovery.
-// In half of the schedules, state transfer or another bulk message is held back meanwhile.
+// loseDisks wipes the disks of all replicas in sequence, as an operator might. Each replica is wiped after the previous
+// replica has reported its recovery. In half of the schedules, bulk messages such as state transfers are held back
+// meanwhile.
 func (sp *Space) loseDisks(f *faultDraw) {
 	s := f.s
 	delete(s.Options.Set, "log") // a disk loss requires a log
@@ -28,14 +29,14 @@ func (sp *Space) loseDisks(f *faultDraw) {
 	}
 	bulk := slices.DeleteFunc(s.MessageTypes(sp.entry), func(mt *protocols.MessageType) bool { return mt.Class != protocols.ClassBulk })
 	if len(bulk) > 0 && f.oneIn(2) {
-		hold := f.hold(bulk)
+		hold := f.drawMessageHold(bulk)
 		hold.For /= 2
 		s.Faults = append(s.Faults, hold)
 	}
 }
 
-// afterRecovery reports whether a fault waits until a replica has recovered from a disk loss. Its victim then takes
-// that replica's place among the f faulty ones.
-func afterRecovery(f scenario.Fault) bool {
+// startsAfterRecovery reports whether a fault is triggered by a replica's recovery from a disk loss. The recovered
+// replica no longer counts as faulty, so such a fault does not raise the number of faulty replicas.
+func startsAfterRecovery(f scenario.Fault) bool {
 	return f.On != nil && f.On.Note == protocols.NoteRecovered && len(f.Nodes) == 1
 }

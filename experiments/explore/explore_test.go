@@ -98,7 +98,7 @@ func TestDrawStaysWithinTheFaultModel(t *testing.T) {
 					}
 				}
 				for _, f := range s.Faults {
-					if afterRecovery(f) {
+					if startsAfterRecovery(f) {
 						require.True(t, faulty[f.On.Node], "the loss waits for the previous one")
 						delete(faulty, f.On.Node)
 					}
@@ -120,7 +120,7 @@ func TestDrawStaysWithinTheFaultModel(t *testing.T) {
 					disks[f.Disk]++
 				}
 				require.LessOrEqual(t, len(faulty), s.F, "seed %d: Byzantine or without disk", seed)
-				require.Empty(t, sp.excuse(s))
+				require.Empty(t, sp.excuseForStall(s))
 				benign, synchronous := len(faulty) == 0, s.Loss == 0 && s.Reorder == 0 && s.Schedule.Kind == ""
 				for _, f := range s.Faults {
 					synchronous = synchronous && (f.Kind == "crash" || f.Kind == "slow-link" && f.Jitter == 0 && f.Delay.Std() <= sp.deltaOf(s)/2)
@@ -144,7 +144,7 @@ func TestDrawStaysWithinTheFaultModel(t *testing.T) {
 					require.Greater(t, mixtures[m], 600, "%v", mixtures)
 				}
 			}
-			require.Len(t, strategies, len(sp.chosen)+len(sp.periodic()), "every strategy is drawn")
+			require.Len(t, strategies, len(sp.chosenStrategies)+len(sp.periodicStrategies()), "every strategy is drawn")
 			for _, kind := range allFaults {
 				require.Positive(t, kinds[kind], "%s", kind)
 			}
@@ -363,17 +363,17 @@ func TestExcuseIsProvenFromTheScenario(t *testing.T) {
 	}
 }
 
-// The planted violation needs a crash, an equivocating replica and an option.
+// The fake runner reports the violation only if a schedule has a crash, an equivocating replica and a certain option.
 func TestShrinkKeepsOnlyTheCauses(t *testing.T) {
 	planted := fakeRunner(func(s *scenario.Scenario) (Outcome, error) {
 		crash, equivocates := false, false
 		for _, f := range s.Faults {
-			if f.Kind == "crash" && contains(replicas(f.Nodes), 1) {
+			if f.Kind == "crash" && contains(replicaNumbers(f.Nodes), 1) {
 				crash = true
 			}
 		}
 		for _, a := range s.Adversaries {
-			if a.Attack == "equivocate" && len(replicas(a.Nodes)) > 0 {
+			if a.Attack == "equivocate" && len(replicaNumbers(a.Nodes)) > 0 {
 				equivocates = true
 			}
 		}
@@ -453,10 +453,10 @@ func TestShrinkObeysItsBudget(t *testing.T) {
 		return Outcome{Verdict: NoProgress, Invariant: "liveness", Events: Budget}, nil
 	})
 	got = Shrink(sp, slow, &Finding{Schedule: sp.Draw(1), Outcome: Outcome{Verdict: NoProgress, Invariant: "liveness"}}, 100)
-	require.Equal(t, shrinkEvents/Budget, got.Runs, "each run is long")
+	require.Equal(t, maxShrinkEvents/Budget, got.Runs, "each run is long")
 }
 
-func replicas(list []scenario.Node) []int {
+func replicaNumbers(list []scenario.Node) []int {
 	var out []int
 	for _, n := range list {
 		if r, ok := n.Replica(); ok {
@@ -476,8 +476,8 @@ func BenchmarkDraw(b *testing.B) {
 	}
 }
 
-// The expiry of retained data does not unblock a stalled cluster. If Bound waited for it, no schedule would ever end
-// with the verdict no-progress.
+// Bound must not treat retention periods as timeouts, because the expiry of retained data does not unblock a stalled
+// cluster. If Bound waited for that expiry, no schedule would ever end with the verdict no-progress.
 func TestBoundIgnoresRetentionPeriods(t *testing.T) {
 	day := int64(24 * time.Hour)
 	for _, memory := range []bool{false, true} {

@@ -90,7 +90,7 @@ func TestShrinkSwitchesPointsOff(t *testing.T) {
 
 // A campaign on a real protocol counts how often each failpoint was enabled and fired.
 func TestCampaignCountsPoints(t *testing.T) {
-	sum := campaign(t, simCatalog(), "pbft", 60)
+	sum := runCampaign(t, simCatalog(), "pbft", 60)
 	require.NotEmpty(t, sum.Points)
 	fired := 0
 	for _, p := range sum.Points {

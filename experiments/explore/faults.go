@@ -18,11 +18,12 @@ type faultDraw struct {
 	s         *scenario.Scenario
 	horizon   time.Duration
 	byzantine []int
-	// wipes is the number of replicas that may lose their disk. It is limited because a replica that has lost its signed
-	// messages counts as Byzantine. With mayHideLoss, such a replica may even behave as if it had lost nothing.
-	wipes       int
-	mayHideLoss bool
-	wiped       map[int]bool
+	// maxDiskLosses is the number of correct replicas that may lose their disk. The number is limited because a replica
+	// that has lost its signed messages counts as Byzantine. If mayHideLoss is set, such a replica may even behave as if
+	// it had lost nothing.
+	maxDiskLosses int
+	mayHideLoss   bool
+	wiped         map[int]bool
 	// volatile is set if replicas keep no log, so that every crash loses their votes.
 	volatile bool
 }
@@ -61,9 +62,9 @@ func (f *faultDraw) drawFaults(kinds []string, st Strategy) {
 			}
 		}
 	}
-	if st.leaders {
+	if st.failsLeaders {
 		for range f.between(2, 6) {
-			f.s.Faults = append(f.s.Faults, f.leaderFault())
+			f.s.Faults = append(f.s.Faults, f.drawLeaderFault())
 		}
 	}
 	if st.linkFailures {
@@ -71,7 +72,7 @@ func (f *faultDraw) drawFaults(kinds []string, st Strategy) {
 	}
 	if st.triggers && f.oneIn(2) {
 		for range f.between(1, 3) {
-			f.s.Faults = append(f.s.Faults, f.triggered())
+			f.s.Faults = append(f.s.Faults, f.drawTriggeredFault())
 		}
 	}
 	f.sort()
@@ -81,8 +82,9 @@ func (f *faultDraw) sort() {
 	sort.SliceStable(f.s.Faults, func(i, j int) bool { return f.s.Faults[i].At < f.s.Faults[j].At })
 }
 
-// leaderFault draws a fault that hits the current leader. It is short, so that a schedule spans several views.
-func (f *faultDraw) leaderFault() scenario.Fault {
+// drawLeaderFault draws a fault that hits the current leader. The fault is short, so that a schedule spans several
+// views.
+func (f *faultDraw) drawLeaderFault() scenario.Fault {
 	at := time.Duration(f.between(0, int64(f.horizon*9/10))).Truncate(time.Microsecond)
 	length := f.duration(f.horizon/50, min(f.horizon/3, f.horizon-at))
 	fault := scenario.Fault{Kind: "isolate", At: strict.Duration(at), For: strict.Duration(length), Nodes: []scenario.Node{scenario.Primary}}
@@ -90,7 +92,7 @@ func (f *faultDraw) leaderFault() scenario.Fault {
 	case 0:
 		fault.Kind = "pause"
 	case 1:
-		if !f.volatile { // a replica without its disk would count as one of the f
+		if !f.volatile { // without a log, a crashed replica would count as one of the f faulty replicas
 			fault.Kind = "crash"
 		}
 	case 2:
@@ -99,8 +101,8 @@ func (f *faultDraw) leaderFault() scenario.Fault {
 	return fault
 }
 
-// triggered draws a fault that begins just after an event.
-func (f *faultDraw) triggered() scenario.Fault {
+// drawTriggeredFault draws a fault that begins just after an event.
+func (f *faultDraw) drawTriggeredFault() scenario.Fault {
 	events := [...]protocols.EventKind{
 		protocols.EventNewView, protocols.EventNewView, protocols.EventViewChange, protocols.EventCommitted,
 		protocols.EventExecuted, protocols.EventCheckpoint, protocols.EventTransfer,
@@ -128,7 +130,7 @@ func (f *faultDraw) triggered() scenario.Fault {
 	return fault
 }
 
-// drawFault draws one fault. It ends before the safety phase does.
+// drawFault draws one fault of the given kind. The fault ends before GST.
 func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 	at := time.Duration(f.between(0, int64(f.horizon*9/10)))
 	at -= at % time.Microsecond
@@ -137,11 +139,11 @@ func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 	n := f.s.Machines()
 	switch kind {
 	case "crash":
-		return fault, f.crash(&fault)
+		return fault, f.chooseCrashVictims(&fault)
 	case "pause":
 		fault.Nodes = nodes(f.subset(n, n))
 		if f.oneIn(4) {
-			fault.Nodes = f.clients()
+			fault.Nodes = f.drawClientProcess()
 		}
 	case "disk-corrupt":
 		return fault, f.corruptDisk(&fault)
@@ -162,10 +164,10 @@ func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 		if f.s.Transport != "datagram" {
 			return fault, false
 		}
-		f.paths(&fault)
+		f.chooseLinks(&fault)
 		fault.Reorder = strict.PPM(f.logUniform(10_000, 1_000_000))
 	case "capacity":
-		f.paths(&fault)
+		f.chooseLinks(&fault)
 		fault.Rate = strict.BitRate(f.logUniform(100_000, 100_000_000))
 	case "isolate":
 		fault.Nodes = nodes(f.subset(n, 1))
@@ -188,7 +190,7 @@ func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 		}
 		fault.OneWay = f.oneIn(3)
 	case "slow-link":
-		f.paths(&fault)
+		f.chooseLinks(&fault)
 		fault.Delay = strict.Duration(f.duration(100*time.Microsecond, f.horizon/4))
 		if f.oneIn(2) {
 			fault.Jitter = strict.Duration(f.duration(100*time.Microsecond, f.horizon/4))
@@ -197,7 +199,7 @@ func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 		if f.s.Transport == "stream" {
 			return fault, false
 		}
-		f.paths(&fault)
+		f.chooseLinks(&fault)
 		fault.Loss = strict.PPM(f.logUniform(10_000, 1_000_000))
 		if f.s.Transport == "tcp" {
 			fault.Loss = min(fault.Loss, 300_000) // TCP stalls at higher loss rates
@@ -206,13 +208,13 @@ func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 		if f.s.Transport != "datagram" {
 			return fault, false
 		}
-		f.paths(&fault)
+		f.chooseLinks(&fault)
 		fault.Duplicate = strict.PPM(f.logUniform(10_000, 1_000_000))
 	case "corrupt":
-		f.paths(&fault)
+		f.chooseLinks(&fault)
 		fault.Corrupt = strict.PPM(f.logUniform(10_000, 500_000))
 	case "clog":
-		f.paths(&fault)
+		f.chooseLinks(&fault)
 	case "slow-cpu":
 		if f.s.Costs == "none" {
 			return fault, false
@@ -243,13 +245,14 @@ func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 	return fault, true
 }
 
-// crash chooses the nodes that crash: one replica, several, all, or a client process. At most f.wipes correct replicas
-// lose their disks. It reports whether the chosen crash is allowed.
-func (f *faultDraw) crash(fault *scenario.Fault) bool {
+// chooseCrashVictims sets the nodes of a crash fault: one replica, a random subset of the replicas, the current
+// primary, or a client process. At most f.maxDiskLosses correct replicas lose their disks. It reports whether the
+// chosen crash is allowed.
+func (f *faultDraw) chooseCrashVictims(fault *scenario.Fault) bool {
 	n := f.s.Machines()
 	targetKind, wipe, torn := f.IntN(7), f.oneIn(2), f.oneIn(2)
 	if targetKind == 6 {
-		fault.Nodes = f.clients()
+		fault.Nodes = f.drawClientProcess()
 		return f.s.Workload.App == "kv" || f.s.Workload.App == "micro" // other load generators may not survive a crash
 	}
 	if torn {
@@ -284,7 +287,7 @@ func (f *faultDraw) crash(fault *scenario.Fault) bool {
 func (f *faultDraw) reserveDiskLoss(victim int) bool {
 	switch {
 	case contains(f.byzantine, victim), f.wiped[victim]: // counts as faulty already
-	case len(f.wiped) < f.wipes:
+	case len(f.wiped) < f.maxDiskLosses:
 		f.wiped[victim] = true
 	default:
 		return false
@@ -325,8 +328,8 @@ func (f *faultDraw) misdirectWrites(fault *scenario.Fault) bool {
 	return true
 }
 
-// clients returns the clients of a random client process.
-func (f *faultDraw) clients() []scenario.Node {
+// drawClientProcess returns the clients of a random client process.
+func (f *faultDraw) drawClientProcess() []scenario.Node {
 	all := f.s.ClientProcesses()
 	p := all[f.IntN(len(all))]
 	var out []scenario.Node
@@ -336,8 +339,8 @@ func (f *faultDraw) clients() []scenario.Node {
 	return out
 }
 
-// paths chooses the senders and the receivers that a fault affects. Each side is either all nodes or a subset.
-func (f *faultDraw) paths(fault *scenario.Fault) {
+// chooseLinks chooses the senders and the receivers that a fault affects. Each side is either all nodes or a subset.
+func (f *faultDraw) chooseLinks(fault *scenario.Fault) {
 	n := f.s.Machines()
 	if f.oneIn(2) {
 		fault.From = nodes(f.subset(n, n))

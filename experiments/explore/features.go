@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/internal/consensus/stealth"
 )
 
-// feature is a property that schedules combine with others.
+// feature is an optional ingredient of a schedule, such as a disk loss or gateways. One schedule can have several.
 type feature uint8
 
 const (

@@ -22,12 +22,13 @@ type federationRun struct {
 	*fedcheck.Check
 	sims []*simulation
 	errs []error // by ledger
-	// All payments must complete within bound after gst.
-	gst, now protocols.Time
-	bound    time.Duration
+	// All payments must complete within settlementBound after gst, the global stabilisation time.
+	gst, now        protocols.Time
+	settlementBound time.Duration
 }
 
-// runFederation implements Run. A trace shows the ledger of the finding, or else the hub.
+// runFederation implements Run for a federation. If r.Sink is set, the scenario runs a second time to trace one ledger:
+// the ledger that failed, or else the hub.
 func (r *Simulator) runFederation(s *scenario.Scenario) (Outcome, error) {
 	out, ledger, err := r.traceLedger(s, -1)
 	if err == nil && r.Sink != nil {
@@ -41,7 +42,7 @@ func (r *Simulator) traceLedger(s *scenario.Scenario, traced int) (out Outcome, 
 	if err != nil {
 		return out, 0, err
 	}
-	f.play()
+	f.runUntilSettled()
 	out, ledger = f.outcome()
 	return out, ledger, nil
 }
@@ -56,25 +57,26 @@ func (r *Simulator) newFederationRun(s *scenario.Scenario, traced int) (*federat
 	}
 	f := &federationRun{Check: check, errs: make([]error, len(check.Ledgers))}
 	for i, l := range f.Ledgers {
-		x, own := &simulation{s: l.Scenario, blackBox: r.Harm, progress: newProgress(l.Scenario), federated: l}, *r
+		x, own := &simulation{s: l.Scenario, blackBox: r.Harm, progress: newProgress(l.Scenario), federatedLedger: l}, *r
 		if i != traced {
 			own.Sink = nil
 		}
 		if err := x.build(&own); err != nil {
 			return nil, fmt.Errorf("%v: %w", l, err)
 		}
-		if x.checkers.byzantineClient {
+		if x.checkers.hasByzantineClient {
 			return nil, fmt.Errorf("%v: the audit cannot replay the requests of Byzantine clients; use federation.actions", l)
 		}
-		f.sims, f.bound = append(f.sims, x), max(f.bound, cmp.Or(x.s.Checks.LivenessBound.Std(), Bound(x.Entry, x.s)))
+		f.sims, f.settlementBound = append(f.sims, x), max(f.settlementBound, cmp.Or(x.s.Checks.LivenessBound.Std(), Bound(x.Entry, x.s)))
 		f.gst = max(f.gst, protocols.Time(max(check.CalmAt(), CalmAt(x.s), x.s.Window.Total())))
 	}
 	return f, f.Connect()
 }
 
-func (f *federationRun) play() {
-	waits := func(x *simulation) bool { return x.waiting() > 0 }
-	for f.now <= f.gst || f.now < f.gst.Add(f.bound) && (f.Unsettled() != "" || slices.ContainsFunc(f.sims, waits)) {
+func (f *federationRun) runUntilSettled() {
+	waits := func(x *simulation) bool { return x.countWaitingLoads() > 0 }
+	for f.now <= f.gst || f.now < f.gst.Add(f.settlementBound) && (f.Unsettled() != "" ||
+		slices.ContainsFunc(f.sims, waits)) {
 		f.now = f.now.Add(fedsim.Step)
 		for i, x := range f.sims {
 			if f.errs[i] = x.advance(f.now); f.errs[i] != nil || x.stopped {
@@ -93,12 +95,12 @@ func (f *federationRun) outcome() (Outcome, int) {
 	parts := make([]Outcome, len(f.sims))
 	for i, x := range f.sims {
 		parts[i], _ = x.outcome(f.errs[i])
-		f.noteCases(i, &parts[i])
+		f.recordCoverage(i, &parts[i])
 	}
 	found, ledger := f.verdict(parts)
 	out := Outcome{
 		Verdict: found.Verdict, Invariant: found.Invariant, At: found.At, Node: found.Node, Stalled: found.Stalled,
-		Virtual: time.Duration(f.now), cases: f.Reached,
+		Virtual: time.Duration(f.now), reachedCases: f.Reached,
 	}
 	if out.Verdict != OK {
 		out.Detail = fmt.Sprintf("%v (chain %d): %s", f.Ledgers[ledger], f.Ledgers[ledger].Chain, found.Detail)
@@ -124,7 +126,8 @@ func (o *Outcome) addTotals(p *Outcome) {
 	o.Events, o.Anarchy = o.Events+p.Events, o.Anarchy || p.Anarchy
 }
 
-// verdict returns the first finding, with causes before their effects.
+// verdict returns the failure to report and the index of its ledger. It looks for safety violations before stalls, so
+// that a cause is reported rather than its effect. The parameter parts holds the outcome of each ledger.
 func (f *federationRun) verdict(parts []Outcome) (Outcome, int) {
 	found := func(v Verdict, invariant, detail string) Outcome {
 		return Outcome{Verdict: v, Invariant: invariant, Detail: detail, At: f.now, Node: protocols.Nobody}
@@ -144,7 +147,7 @@ func (f *federationRun) verdict(parts []Outcome) (Outcome, int) {
 	}
 	for i, x := range f.sims {
 		out := parts[i]
-		if x.checkers.finish(&out); x.checkAnswers(&out, f.bound) {
+		if x.checkers.finish(&out); x.checkAnswers(&out, f.settlementBound) {
 			x.explainStall(&out)
 		}
 		if out.Verdict != OK {
@@ -152,7 +155,7 @@ func (f *federationRun) verdict(parts []Outcome) (Outcome, int) {
 		}
 	}
 	if rest := f.Unsettled(); rest != "" {
-		out := found(NoProgress, audit.Settlement, fmt.Sprintf("%s after GST, %s", f.bound, rest))
+		out := found(NoProgress, audit.Settlement, fmt.Sprintf("%s after GST, %s", f.settlementBound, rest))
 		out.Stalled = f.gst
 		return out, 0
 	}
@@ -168,7 +171,7 @@ const (
 
 var ledgerPaths = []rarePath{pathViewChange, pathSwitch, pathTransfer, pathRecovery}
 
-// federationCases returns a zero for each case that a campaign counts.
+// federationCases returns a map from the name of each coverage case of federations to an initial count of zero.
 func federationCases() map[string]int {
 	cases := map[string]int{caseByzantine: 0, caseReplicaCrash: 0, casePortalCrash: 0}
 	for _, name := range fedcheck.Cases() {
@@ -183,13 +186,13 @@ func federationCases() map[string]int {
 	return cases
 }
 
-func (f *federationRun) noteCases(ledger int, out *Outcome) {
+func (f *federationRun) recordCoverage(ledger int, out *Outcome) {
 	s := f.sims[ledger].s
 	f.Reach("hub: "+s.Protocol, ledger == 0)
 	f.Reach("site: "+s.Protocol, ledger > 0)
 	f.Reach(caseByzantine, len(s.Byzantine()) > 0)
 	for _, path := range ledgerPaths {
-		f.Reach("ledger: "+pathNames[path], out.paths[path])
+		f.Reach("ledger: "+pathNames[path], out.reachedPaths[path])
 	}
 	for _, fault := range s.Faults {
 		if fault.Kind == "crash" && fault.On == nil && len(fault.Nodes) > 0 {

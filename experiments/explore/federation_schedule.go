@@ -18,22 +18,24 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// federatedProtocols are drawn for each ledger. The first speculativeProtocols of them can roll back.
+// federatedProtocols lists the protocols from which each ledger's protocol is drawn. The first speculativeProtocolCount
+// entries execute speculatively, and so can roll back.
 var federatedProtocols = []string{"quorum", "chain", "xpaxos", "rbft", "pbft"}
 
-const speculativeProtocols = 3
+const speculativeProtocolCount = 3
 
-// federationHorizon is the end of the faults and the load.
+// federationHorizon is the time at which the faults and the load of a federation's schedule end.
 const federationHorizon = 8 * time.Second
 
-// Each strategy of federations makes one feature certain or likely. The others are still drawn.
+// Names of the strategies for federations. Each strategy makes one feature certain or likely. The other features still
+// occur at random.
 const (
-	fedCrashes   = "crashes"
-	fedByzantine = "byzantine"
-	fedRollbacks = "rollbacks"
-	fedMembers   = "members"
-	fedRelayers  = "relayers"
-	fedSite      = "byzantine-site"
+	fedCrashes       = "crashes"
+	fedByzantine     = "byzantine"
+	fedRollbacks     = "rollbacks"
+	fedMembers       = "members"
+	fedRelayers      = "relayers"
+	fedByzantineSite = "byzantine-site"
 )
 
 var federationStrategies = []Strategy{
@@ -42,10 +44,11 @@ var federationStrategies = []Strategy{
 	{Name: fedRollbacks, weight: 2, Doc: "speculative protocols, with a replica that executes but cannot send"},
 	{Name: fedMembers, weight: 2, Doc: "validators are replaced during an outage, and their retired keys then sign"},
 	{Name: fedRelayers, weight: 4, Doc: "hostile relayers, and a Byzantine portal at the hub"},
-	{Name: fedSite, weight: 3, Doc: "all validators of one site are Byzantine"},
+	{Name: fedByzantineSite, weight: 3, Doc: "all validators of one site are Byzantine"},
 }
 
-// newFederationSpace returns the space of the correct rules or of an injected bug. Their schedules are the same.
+// newFederationSpace returns the space of schedules for federations. The parameter name selects the correct ledger
+// rules or an injected bug. A seed yields the same schedule in either case.
 func newFederationSpace(c *scenario.Catalog, name string, strategies []string) (*Space, error) {
 	var ledgers []*Space
 	for _, protocol := range federatedProtocols {
@@ -56,7 +59,7 @@ func newFederationSpace(c *scenario.Catalog, name string, strategies []string) (
 		ledgers = append(ledgers, l)
 	}
 	last := ledgers[len(ledgers)-1]
-	sp := &Space{entry: last.entry, catalog: last.catalog, key: hash(bugs.Correct), federation: name, ledgers: ledgers}
+	sp := &Space{entry: last.entry, catalog: last.catalog, streamKey: hash(bugs.Correct), federation: name, ledgerSpaces: ledgers}
 	return sp, sp.chooseStrategies(strategies)
 }
 
@@ -68,12 +71,13 @@ type federationDraw struct {
 	strategy string
 }
 
-// has is true in the named strategy, and otherwise once in n times.
-func (d *federationDraw) has(strategy string, n int) bool {
+// drawFeature decides whether the schedule gets a feature. It always returns true if the schedule has the given
+// strategy, and otherwise with a probability of 1/n.
+func (d *federationDraw) drawFeature(strategy string, n int) bool {
 	return d.oneIn(n) || d.strategy == strategy
 }
 
-func (d *federationDraw) site() int { return 1 + d.IntN(d.Sites) }
+func (d *federationDraw) drawSite() int { return 1 + d.IntN(d.Sites) }
 
 func (sp *Space) drawFederation(seed int64, st Strategy) Schedule {
 	s := sp.newScenario(seed, st)
@@ -92,33 +96,33 @@ func (sp *Space) drawFederation(seed int64, st Strategy) Schedule {
 	s.Clients, s.ClientHosts, s.Gateways.Mode, s.Gateways.Place = 2, 1, "portal", "own"
 	w := &s.Workload
 	w.App, w.Kind, w.Keys, w.Mix = "market", workloads.Closed, 1, map[string]int{"transfer": 1}
-	w.Think, w.Timeout = d.during(2*time.Second, 4*time.Second), strict.Duration(time.Hour)
+	w.Think, w.Timeout = d.durationBetween(2*time.Second, 4*time.Second), strict.Duration(time.Hour)
 	w.Options.Set = map[string]string{"tick": "5s", "users": "8"}
 	d.Sites, d.Remote = oneOf(d.draw, 1, 2, 2, 2, 2, 3), 750_000
 	d.Window = oneOf(d.draw, 1, 2, 4, 8, 16, federation.MaxWindow)
 
-	d.Hub = d.ledger(nil)
+	d.Hub = d.drawLedger(nil)
 	for site := 1; site <= d.Sites; site++ {
-		if d.Groups = append(d.Groups, d.ledger([]int{site})); d.oneIn(3) {
-			at := d.during(0, federationHorizon*3/4)
+		if d.Groups = append(d.Groups, d.drawLedger([]int{site})); d.oneIn(3) {
+			at := d.durationBetween(0, federationHorizon*3/4)
 			d.Outages = append(d.Outages,
-				scenario.UplinkOutage{Sites: []int{site}, At: at, For: d.during(100*time.Millisecond, 3*federationHorizon/2)})
+				scenario.UplinkOutage{Sites: []int{site}, At: at, For: d.durationBetween(100*time.Millisecond, 3*federationHorizon/2)})
 		}
 	}
-	if d.transactions(); !sp.benign {
-		d.relayers()
-		d.byzantineSite()
+	if d.drawTransactions(); !sp.benign {
+		d.drawRelayerAttacks()
+		d.drawSiteAttacks()
 	}
 	return Schedule{
-		Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, benign: sp.benign, blackBox: sp.blackBox,
+		Seed: seed, Strategy: st.Name, Scenario: s, strategyFilter: sp.strategyFilter, benign: sp.benign, blackBox: sp.blackBox,
 	}
 }
 
-// ledger draws the hub or one site, with default timeouts.
-func (d *federationDraw) ledger(sites []int) scenario.FederatedLedger {
-	sp := oneOf(d.draw, d.space.ledgers...)
+// drawLedger draws the hub or one site, with default timeouts.
+func (d *federationDraw) drawLedger(sites []int) scenario.FederatedLedger {
+	sp := oneOf(d.draw, d.space.ledgerSpaces...)
 	if d.strategy == fedRollbacks {
-		sp = oneOf(d.draw, d.space.ledgers[:speculativeProtocols]...)
+		sp = oneOf(d.draw, d.space.ledgerSpaces[:speculativeProtocolCount]...)
 	}
 	s := scenario.Default()
 	s.F, s.N, s.Clients, s.ClientHosts, s.Transport, s.Workload.App = 1, sp.entry.Replicas(1), 2, 1, "stream", "market"
@@ -132,7 +136,7 @@ func (d *federationDraw) ledger(sites []int) scenario.FederatedLedger {
 		s.Membership = drawReconfigurations(s, sp.entry, 1, federationHorizon, d.draw)
 	}
 	portals := oneOf(d.draw, 1, 1, 2)
-	d.faults(sp, s, portals)
+	d.drawLedgerFaults(sp, s, portals)
 	return scenario.FederatedLedger{
 		Sites: sites, Protocol: sp.entry.Name, Options: s.Options, Portals: portals, Faults: s.Faults,
 		Adversaries: s.Adversaries, Membership: s.Membership,
@@ -141,21 +145,21 @@ func (d *federationDraw) ledger(sites []int) scenario.FederatedLedger {
 
 // replaceValidators replaces two validators or all, one at a time, while an uplink is down.
 func (d *federationDraw) replaceValidators(e *protocols.Entry, sites []int) *scenario.Membership {
-	n, at := e.Replicas(1), d.during(time.Second, federationHorizon/2)
+	n, at := e.Replicas(1), d.durationBetween(time.Second, federationHorizon/2)
 	if sites == nil {
-		sites = []int{d.site()}
+		sites = []int{d.drawSite()}
 	}
 	d.Outages = append(d.Outages,
-		scenario.UplinkOutage{Sites: sites, At: at, For: d.during(time.Second, federationHorizon)})
+		scenario.UplinkOutage{Sites: sites, At: at, For: d.durationBetween(time.Second, federationHorizon)})
 	if !d.space.benign {
-		d.act(hostile.RetiredKeys, sites[0]).For = strict.Duration(2 * federationHorizon)
+		d.addAction(hostile.RetiredKeys, sites[0]).For = strict.Duration(2 * federationHorizon)
 	}
-	return replacements(e, oneOf(d.draw, 2, n, n), at)
+	return planReplacements(e, oneOf(d.draw, 2, n, n), at)
 }
 
-// replacements replaces the first count replicas of a minimal cluster. If the cluster cannot spare a member, the
+// planReplacements replaces the first count replicas of a minimal cluster. If the cluster cannot spare a member, the
 // successor joins before the old replica leaves.
-func replacements(e *protocols.Entry, count int, at strict.Duration) *scenario.Membership {
+func planReplacements(e *protocols.Entry, count int, at strict.Duration) *scenario.Membership {
 	m, n := new(scenario.Membership), e.Replicas(1)
 	for i := range count {
 		change := scenario.Turnover{At: at, Join: nodes([]int{n + i})}
@@ -168,72 +172,73 @@ func replacements(e *protocols.Entry, count int, at strict.Duration) *scenario.M
 	return m
 }
 
-// faults draws the faults of one ledger. It keeps XPaxos out of anarchy, in which its certificates prove nothing.
-func (d *federationDraw) faults(sp *Space, s *scenario.Scenario, portals int) {
+// drawLedgerFaults draws the faults of one ledger. An XPaxos ledger never gets both a Byzantine replica and other
+// replica faults, because that could cause anarchy, in which its certificates prove nothing.
+func (d *federationDraw) drawLedgerFaults(sp *Space, s *scenario.Scenario, portals int) {
 	f := faultDraw{draw: d.draw, s: s, horizon: federationHorizon, wiped: make(map[int]bool)}
 	crossFault := sp.entry.FaultModel == protocols.CrossFault
-	if d.has(fedByzantine, 10) && !d.space.benign {
-		f.byzantine = sp.drawAdversaries(s, Strategy{byzantine: 2, members: s.Membership != nil}, 1, f.horizon, d.draw)
-		s.Adversaries, s.Clients = s.Adversaries[len(s.Adversaries)-1:], 2 // without a Byzantine client
+	if d.drawFeature(fedByzantine, 10) && !d.space.benign {
+		f.byzantine = sp.drawAdversaries(s, Strategy{byzantine: 2, reconfigures: s.Membership != nil}, 1, f.horizon, d.draw)
+		s.Adversaries, s.Clients = s.Adversaries[len(s.Adversaries)-1:], 2 // drop any Byzantine client
 	} else if !crossFault && !d.space.benign {
-		f.wipes = 1
+		f.maxDiskLosses = 1
 	}
 	if !crossFault || len(f.byzantine) == 0 {
-		if d.has(fedCrashes, 6) {
+		if d.drawFeature(fedCrashes, 6) {
 			f.drawFaults([]string{"crash", oneOf(d.draw, "crash", "pause", "partition", "isolate")}, Strategy{triggers: true})
 		}
-		if d.has(fedRollbacks, 16) {
-			f.mute()
+		if d.drawFeature(fedRollbacks, 16) {
+			f.muteReplica()
 		}
 	}
 	for i := range portals {
-		if d.has(fedCrashes, 4) && d.oneIn(2) {
+		if d.drawFeature(fedCrashes, 4) && d.oneIn(2) {
 			s.Faults = append(s.Faults, scenario.Fault{
-				Kind: "crash", Nodes: []scenario.Node{portalNode(i)}, At: d.during(0, f.horizon-time.Second),
-				For: d.during(time.Millisecond, oneOf(d.draw, time.Second, f.horizon)),
+				Kind: "crash", Nodes: []scenario.Node{portalNode(i)}, At: d.durationBetween(0, f.horizon-time.Second),
+				For: d.durationBetween(time.Millisecond, oneOf(d.draw, time.Second, f.horizon)),
 			})
 		}
 	}
 }
 
-// act adds an action that lasts until the horizon.
-func (d *federationDraw) act(kind string, site int) *scenario.FederationAction {
-	at := d.during(0, federationHorizon*3/4)
+// addAction adds an action that starts at a random time and lasts until federationHorizon.
+func (d *federationDraw) addAction(kind string, site int) *scenario.FederationAction {
+	at := d.durationBetween(0, federationHorizon*3/4)
 	d.Actions = append(d.Actions,
 		scenario.FederationAction{Kind: kind, Site: site, At: at, For: strict.Duration(federationHorizon) - at})
 	return &d.Actions[len(d.Actions)-1]
 }
 
-func (d *federationDraw) transactions() {
+func (d *federationDraw) drawTransactions() {
 	for _, kind := range fedcheck.Payments() {
 		if kind == fedcheck.Pay || d.oneIn(2) {
-			d.act(kind, d.IntN(d.Sites+1))
+			d.addAction(kind, d.IntN(d.Sites+1))
 		}
 	}
-	if site := d.site(); d.oneIn(10) {
-		d.act(oneOf(d.draw, fedcheck.FreezeSite, fedcheck.FreezeHub), site)
-		d.act(fedcheck.PayOut, site)
+	if site := d.drawSite(); d.oneIn(10) {
+		d.addAction(oneOf(d.draw, fedcheck.FreezeSite, fedcheck.FreezeHub), site)
+		d.addAction(fedcheck.PayOut, site)
 	}
 }
 
-func (d *federationDraw) relayers() {
+func (d *federationDraw) drawRelayerAttacks() {
 	for _, kind := range hostile.RelayerAttacks() {
-		if d.has(fedRelayers, 6) && d.oneIn(2) {
-			d.act(kind, d.site())
+		if d.drawFeature(fedRelayers, 6) && d.oneIn(2) {
+			d.addAction(kind, d.drawSite())
 		}
 	}
-	if d.has(fedRelayers, 6) && !d.oneIn(3) {
-		if a := d.act(oneOf(d.draw, hostile.PortalAttacks()...), d.site()); d.Hub.Portals > 1 {
+	if d.drawFeature(fedRelayers, 6) && !d.oneIn(3) {
+		if a := d.addAction(oneOf(d.draw, hostile.PortalAttacks()...), d.drawSite()); d.Hub.Portals > 1 {
 			a.For = strict.Duration(time.Hour)
 		}
 	}
 }
 
-func (d *federationDraw) byzantineSite() {
-	if site, attacks := d.site(), hostile.SiteAttacks(); d.has(fedSite, 16) {
+func (d *federationDraw) drawSiteAttacks() {
+	if site, attacks := d.drawSite(), hostile.SiteAttacks(); d.drawFeature(fedByzantineSite, 16) {
 		for _, i := range d.subset(len(attacks), 4) {
-			d.act(attacks[i], site)
+			d.addAction(attacks[i], site)
 		}
-		d.act(fedcheck.PayOut, site)
+		d.addAction(fedcheck.PayOut, site)
 	}
 }

@@ -35,8 +35,8 @@ func shrinkList[T any](sh *shrinker, of func(*scenario.Federation) *[]T) bool {
 	})
 }
 
-// federation tries to remove actions, outages, ledger-specific settings and the last site.
-func (sh *shrinker) federation() bool {
+// shrinkFederation tries to remove actions, outages, ledger-specific settings and the last site.
+func (sh *shrinker) shrinkFederation() bool {
 	return slices.Contains([]bool{
 		shrinkList(sh, func(f *scenario.Federation) *[]scenario.FederationAction { return &f.Actions }),
 		shrinkList(sh, func(f *scenario.Federation) *[]scenario.UplinkOutage { return &f.Outages }),
@@ -50,8 +50,8 @@ func (sh *shrinker) federation() bool {
 	}, true)
 }
 
-// ledgers removes faults, adversaries, reconfigurations and options from the hub and the groups.
-func (sh *shrinker) ledgers() bool {
+// shrinkLedgers removes faults, adversaries, reconfigurations and options from the hub and the groups.
+func (sh *shrinker) shrinkLedgers() bool {
 	var changed []bool
 	for i := range overridesOf(sh.best.Scenario.Federation) {
 		changed = append(changed,

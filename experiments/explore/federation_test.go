@@ -43,11 +43,11 @@ func requireSettles(t *testing.T, sp *Space, r *Simulator, s *scenario.Scenario)
 	require.NoError(t, s.Resolve(sp.catalog))
 	f, err := r.newFederationRun(s, -1)
 	require.NoError(t, err)
-	f.play()
+	f.runUntilSettled()
 	out, _ := f.outcome()
 	require.Equal(t, OK, out.Verdict, "%s: %+v", out.String(), s.Federation)
 	require.True(t, f.Auditor.Complete())
-	return f.Auditor.Counts(), out.cases
+	return f.Auditor.Counts(), out.reachedCases
 }
 
 func TestFederationSchedulesReplayFromJSON(t *testing.T) {
@@ -70,7 +70,7 @@ func TestFederationSchedulesReplayFromJSON(t *testing.T) {
 
 func TestFederationCampaignReachesEveryCase(t *testing.T) {
 	testenv.Long(t)
-	sum := campaign(t, simCatalog(), bugs.Correct, 300)
+	sum := runCampaign(t, simCatalog(), bugs.Correct, 300)
 	require.Equal(t, sum.Ran, sum.Total().OK, "%v", sum.Findings)
 	for name, schedules := range sum.Coverage.Paths {
 		require.Positive(t, schedules, name)
@@ -79,7 +79,7 @@ func TestFederationCampaignReachesEveryCase(t *testing.T) {
 
 func TestFederationBugsAreFound(t *testing.T) {
 	testenv.Campaign(t)
-	strategies := []string{fedRelayers, fedRelayers, fedRelayers, fedSite, fedMembers}
+	strategies := []string{fedRelayers, fedRelayers, fedRelayers, fedByzantineSite, fedMembers}
 	for i, bug := range bugs.All() {
 		h := Hunt{
 			Catalog: simCatalog(), Mistake: &zoo.Mistake{Name: bug.Name, Of: protocols.Entry{Name: bugs.Correct}},
@@ -101,10 +101,10 @@ func TestFederationBugsAreFound(t *testing.T) {
 
 func TestFederationReplacesAllValidatorsDuringAnOutage(t *testing.T) {
 	sp := federationSpace(t)
-	for _, l := range sp.ledgers[:testenv.Size(1, len(sp.ledgers))] {
+	for _, l := range sp.ledgerSpaces[:testenv.Size(1, len(sp.ledgerSpaces))] {
 		s := quietFederation(t, l.Name(), `outages: [{at: 1s, for: 19s}],
 actions: [{kind: pay, site: 0, for: 4s}, {kind: pay, site: 1, for: 4s}, {kind: retired-keys, site: 1, for: 35s}]`)
-		s.Membership = replacements(l.entry, l.entry.Replicas(1), strict.Duration(2*time.Second))
+		s.Membership = planReplacements(l.entry, l.entry.Replicas(1), strict.Duration(2*time.Second))
 		s.Federation.Hub.Membership = s.Membership
 		counts, cases := requireSettles(t, sp, NewSimulator(sp.catalog), s)
 		require.Positive(t, counts.Sent)
@@ -113,22 +113,23 @@ actions: [{kind: pay, site: 0, for: 4s}, {kind: pay, site: 1, for: 4s}, {kind: r
 	}
 }
 
-// instants records when any node of a ledger emits an event, rounded up to half a millisecond.
-type instants []time.Duration
+// eventTimes records when any node of a ledger emits an event, rounded up to half a millisecond.
+type eventTimes []time.Duration
 
-func (list *instants) Observe(at protocols.Time, _ protocols.NodeID, _ *protocols.Event) {
+func (list *eventTimes) Observe(at protocols.Time, _ protocols.NodeID, _ *protocols.Event) {
 	*list = append(*list, time.Duration(at).Truncate(500*time.Microsecond)+500*time.Microsecond)
 }
 
-func (*instants) Finish(protocols.Time) []protocols.Violation { return nil }
+func (*eventTimes) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// crashAtSteps crashes the portal or all replicas of either ledger after each step of a payment and its return. It runs
-// one in stride of these schedules.
+// crashAtSteps checks that a payment to an unknown key is refunded despite a crash after any of its steps. Each
+// schedule crashes the portal or all replicas, of either the hub or the site. Only every n-th schedule runs, with n
+// given by the parameter stride.
 func crashAtSteps(t *testing.T, stride int) {
 	const payment = "actions: [{kind: pay-unknown-key, site: 1, at: 1s, for: 1ms}]"
 	sp, schedules := federationSpace(t), 0
-	for _, l := range sp.ledgers {
-		var steps [2]instants
+	for _, l := range sp.ledgerSpaces {
+		var steps [2]eventTimes
 		recorder, r := NewSimulator(sp.catalog), NewSimulator(sp.catalog)
 		recorder.Configure(func(c *netsim.Config) { c.Observers = append(c.Observers, &steps[c.Cluster-1]) })
 		baseline, _ := requireSettles(t, sp, recorder, quietFederation(t, l.Name(), payment))

@@ -22,23 +22,26 @@ const (
 	viewChangeDelay = time.Second
 )
 
-// finality checks the premise of XPaxos's finality rule: a replica finalizes a slot only with t+1 witnesses that take
-// part in the next view change. Witnesses are the replica itself and those whose CONFIRM it has received. With fewer,
-// t Byzantine replicas can roll the slot back, but random schedules almost never time that attack correctly.
-type finality struct {
-	n, t      int
-	byzantine func(protocols.NodeID) bool
-	views     map[replicaInEpoch]uint64
-	recovered map[protocols.NodeID]bool
-	slots     map[executedAt]uint64
-	confirms  map[confirmLink]*timeline
-	decisions []finalized
-	// silent holds the views that a replica has left without a VIEW-CHANGE after its recovery from a disk loss.
-	silent map[replicaInView]departure
-	// started holds the latest started view of each epoch, and atRestart a copy from each replica's last restart. A
-	// replica that was down during a view change counts among the t faulty replicas, and may skip that view change.
-	started   map[string]uint64
-	atRestart map[protocols.NodeID]map[string]uint64
+// finalityChecker checks the premise of XPaxos's finality rule: a replica finalizes a slot only if t+1 witnesses take
+// part in the next view change. The witnesses are the replica itself and the replicas whose CONFIRM it has received.
+// With fewer witnesses, t Byzantine replicas could roll the slot back. Random schedules almost never time that attack
+// correctly, so the premise is checked directly.
+type finalityChecker struct {
+	n, t        int
+	isByzantine func(protocols.NodeID) bool
+	views       map[replicaInEpoch]uint64
+	recovered   map[protocols.NodeID]bool
+	slots       map[replicaAtIndex]uint64
+	confirms    map[confirmLink]*heightTimeline
+	decisions   []finalizedSlot
+	// silentDepartures holds the views that a replica has left without sending a VIEW-CHANGE. It covers only replicas
+	// that have recovered from a disk loss.
+	silentDepartures map[replicaInView]viewDeparture
+	// startedViews maps the instance path of each epoch to its latest started view. viewsAtRestart holds a copy of that
+	// map from each replica's last restart. The copy reveals the view changes during which a replica was down. The
+	// replica may skip those, because it counted among the t faulty replicas.
+	startedViews   map[string]uint64
+	viewsAtRestart map[protocols.NodeID]map[string]uint64
 }
 
 type (
@@ -50,7 +53,7 @@ type (
 		replicaInEpoch
 		view uint64
 	}
-	executedAt struct {
+	replicaAtIndex struct {
 		replicaInEpoch
 		index uint64
 	}
@@ -58,87 +61,88 @@ type (
 		from protocols.NodeID
 		to   replicaInView
 	}
-	finalized struct {
+	finalizedSlot struct {
 		replicaInView
 		slot uint64
 		at   protocols.Time
 	}
-	departure struct {
+	viewDeparture struct {
 		nextView uint64
 		at       protocols.Time
 	}
 )
 
-func newFinality(n, t int, byzantine func(protocols.NodeID) bool) *finality {
-	return &finality{
-		n: n, t: t, byzantine: byzantine, views: map[replicaInEpoch]uint64{}, recovered: map[protocols.NodeID]bool{},
-		slots: map[executedAt]uint64{}, confirms: map[confirmLink]*timeline{}, silent: map[replicaInView]departure{},
-		started: map[string]uint64{}, atRestart: map[protocols.NodeID]map[string]uint64{},
+func newFinalityChecker(n, t int, byzantine func(protocols.NodeID) bool) *finalityChecker {
+	return &finalityChecker{
+		n: n, t: t, isByzantine: byzantine, views: map[replicaInEpoch]uint64{}, recovered: map[protocols.NodeID]bool{},
+		slots: map[replicaAtIndex]uint64{}, confirms: map[confirmLink]*heightTimeline{}, silentDepartures: map[replicaInView]viewDeparture{},
+		startedViews: map[string]uint64{}, viewsAtRestart: map[protocols.NodeID]map[string]uint64{},
 	}
 }
 
-func (o *finality) onStep(t netsim.Transit) {
+func (o *finalityChecker) onStep(t netsim.Transit) {
 	if m, ok := t.Message.(*smr.Confirm); ok {
 		link := confirmLink{t.From, replicaInView{replicaInEpoch{t.To, t.Path}, m.Term}}
 		if o.confirms[link] == nil {
-			o.confirms[link] = new(timeline)
+			o.confirms[link] = new(heightTimeline)
 		}
 		o.confirms[link].add(t.At, m.Position)
 	}
 }
 
 // Observe implements protocols.Observer.
-func (o *finality) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (o *finalityChecker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	r := replicaInEpoch{node, ev.Path}
 	switch {
-	case !node.IsReplica() || o.byzantine(node):
+	case !node.IsReplica() || o.isByzantine(node):
 	case ev.Note == protocols.NoteLost: // the replica is one of the t faulty witnesses of the earlier slots
 		o.recovered[node] = false
-		o.decisions = slices.DeleteFunc(o.decisions, func(d finalized) bool { return len(o.witnesses(d, at)) > o.t })
+		o.decisions = slices.DeleteFunc(o.decisions, func(d finalizedSlot) bool { return len(o.witnesses(d, at)) > o.t })
 	case ev.Note == protocols.NoteRecovered:
 		o.recovered[node] = true
 	case ev.Note == commitNote && ev.Index > ev.Timestamp: // the slot is not empty
-		o.slots[executedAt{r, ev.Index}] = ev.Seq
-	case ev.Kind == protocols.EventFinal && !ev.Root: // a checkpoint has a root, and its own proof
-		if slot, ok := o.slots[executedAt{r, ev.Index}]; ok {
-			o.decisions = append(o.decisions, finalized{replicaInView{r, o.views[r]}, slot, at})
+		o.slots[replicaAtIndex{r, ev.Index}] = ev.Seq
+	case ev.Kind == protocols.EventFinal && !ev.Root: // skip checkpoints (Root), which have their own proof
+		if slot, ok := o.slots[replicaAtIndex{r, ev.Index}]; ok {
+			o.decisions = append(o.decisions, finalizedSlot{replicaInView{r, o.views[r]}, slot, at})
 		}
 	case ev.Kind == protocols.EventViewChange || ev.Kind == protocols.EventNewView:
-		if o.recovered[node] && ev.View > o.views[r] && o.atRestart[node][r.path] <= o.views[r] {
-			o.silent[replicaInView{r, o.views[r]}] = departure{ev.View, at}
+		if o.recovered[node] && ev.View > o.views[r] && o.viewsAtRestart[node][r.path] <= o.views[r] {
+			o.silentDepartures[replicaInView{r, o.views[r]}] = viewDeparture{ev.View, at}
 		}
 		if o.views[r] = ev.View; ev.Kind == protocols.EventNewView {
-			o.started[r.path] = max(o.started[r.path], ev.View)
+			o.startedViews[r.path] = max(o.startedViews[r.path], ev.View)
 		}
 	}
 }
 
 // Sent implements protocols.SendObserver.
-func (o *finality) Sent(_ protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
+func (o *finalityChecker) Sent(_ protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
 	if mt.Tag == xpaxos.TagViewChange {
-		maps.DeleteFunc(o.silent, func(r replicaInView, d departure) bool {
+		maps.DeleteFunc(o.silentDepartures, func(r replicaInView, d viewDeparture) bool {
 			return r.replicaInEpoch == replicaInEpoch{node, path} && d.nextView == mt.Round(m).View
 		})
 	}
 }
 
-// Restarted implements netsim.Restarter. A crash may have lost a VIEW-CHANGE.
-func (o *finality) Restarted(node protocols.NodeID) {
-	o.atRestart[node] = maps.Clone(o.started)
-	maps.DeleteFunc(o.silent, func(r replicaInView, _ departure) bool { return r.id == node })
+// Restarted implements netsim.Restarter. It excuses the node's missing VIEW-CHANGE messages, because the crash may have
+// lost them.
+func (o *finalityChecker) Restarted(node protocols.NodeID) {
+	o.viewsAtRestart[node] = maps.Clone(o.startedViews)
+	maps.DeleteFunc(o.silentDepartures, func(r replicaInView, _ viewDeparture) bool { return r.id == node })
 }
 
-func (o *finality) witnesses(d finalized, now protocols.Time) protocols.Group {
+func (o *finalityChecker) witnesses(d finalizedSlot, now protocols.Time) protocols.Group {
 	return slices.DeleteFunc(slices.Clone(protocols.Replicas(o.n)), func(id protocols.NodeID) bool {
 		confirms := o.confirms[confirmLink{id, d.replicaInView}]
 		confirmed := id == d.id || confirms != nil && confirms.heightAt(d.at) >= d.slot
-		left, silent := o.silent[replicaInView{replicaInEpoch{id, d.path}, d.view}]
+		left, silent := o.silentDepartures[replicaInView{replicaInEpoch{id, d.path}, d.view}]
 		return !confirmed || silent && now.Sub(left.at) > viewChangeDelay
 	})
 }
 
 // Finish implements protocols.Observer.
-func (o *finality) Finish(now protocols.Time) []protocols.Violation {
+func (o *finalityChecker) Finish(now protocols.Time) []protocols.Violation {
 	for _, d := range o.decisions {
 		if w := o.witnesses(d, now); len(w) <= o.t {
 			return []protocols.Violation{{

@@ -29,7 +29,7 @@ func TestFinalityCountsOnlyWitnessesOfTheNextViewChange(t *testing.T) {
 		{"another view", []smr.Confirm{{Position: 2}, {Term: 1, Position: 2}}, true, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			o := newFinality(5, 2, func(protocols.NodeID) bool { return false })
+			o := newFinalityChecker(5, 2, func(protocols.NodeID) bool { return false })
 			o.Observe(1, 4, &protocols.Event{Kind: protocols.EventProtocol, Note: protocols.NoteRecovered})
 			o.Observe(2, 4, &protocols.Event{Kind: protocols.EventProtocol, Note: commitNote, Seq: 2, Index: 7})
 			for from := range tt.confirms {
@@ -48,7 +48,7 @@ func TestFinalityCountsOnlyWitnessesOfTheNextViewChange(t *testing.T) {
 
 func TestFinalityExcusesOnlyAWitnessThatWasDownDuringTheViewChange(t *testing.T) {
 	for _, down := range []bool{false, true} {
-		o := newFinality(5, 2, func(protocols.NodeID) bool { return false })
+		o := newFinalityChecker(5, 2, func(protocols.NodeID) bool { return false })
 		o.Observe(1, 4, &protocols.Event{Kind: protocols.EventProtocol, Note: protocols.NoteRecovered})
 		o.Restarted(4)
 		o.Observe(2, 0, &protocols.Event{Kind: protocols.EventNewView, View: 3})
@@ -56,11 +56,12 @@ func TestFinalityExcusesOnlyAWitnessThatWasDownDuringTheViewChange(t *testing.T)
 			o.Restarted(4)
 		}
 		o.Observe(3, 4, &protocols.Event{Kind: protocols.EventViewChange, View: 3})
-		require.Equal(t, down, len(o.silent) == 0)
+		require.Equal(t, down, len(o.silentDepartures) == 0)
 	}
 }
 
-// Nodes that assume a smaller t than the checker have too few witnesses. This ties the checker to XPaxos's real events.
+// The replicas assume a smaller t than the checker does, so the checker must find too few witnesses. This shows that
+// the checker recognizes the events that XPaxos really emits.
 func TestFinalityRecognizesTheEventsOfXPaxos(t *testing.T) {
 	c := simCatalog()
 	sp, err := NewSpace(c, "xpaxos")
@@ -69,7 +70,7 @@ func TestFinalityRecognizesTheEventsOfXPaxos(t *testing.T) {
 window: {measure: 1s, warmup: 0s}, gossip: {content: blocks, nodes: 1}}`))
 	require.NoError(t, err)
 	for threshold, want := range map[int]string{1: "", 2: invariantFinality} {
-		o, r := newFinality(3, threshold, func(protocols.NodeID) bool { return false }), NewSimulator(c)
+		o, r := newFinalityChecker(3, threshold, func(protocols.NodeID) bool { return false }), NewSimulator(c)
 		r.Configure(func(k *netsim.Config) { k.OnStep, k.Observers = o.onStep, append(k.Observers, o) })
 		out, err := sp.Run(r, s)
 		require.NoError(t, err)

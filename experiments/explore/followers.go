@@ -26,86 +26,86 @@ func (x *simulation) catchUpTime() time.Duration {
 	return followersBound
 }
 
-// timeline records when each height was first reached, in ascending order.
-type timeline []milestone
+// heightTimeline records when each height was first reached, in ascending order.
+type heightTimeline []timedHeight
 
-type milestone struct {
+type timedHeight struct {
 	at     protocols.Time
 	height uint64
 }
 
-func (t *timeline) add(at protocols.Time, height uint64) {
+func (t *heightTimeline) add(at protocols.Time, height uint64) {
 	if height > t.heightAt(never) {
-		*t = append(*t, milestone{at, height})
+		*t = append(*t, timedHeight{at, height})
 	}
 }
 
-func (t timeline) heightAt(at protocols.Time) uint64 {
+func (t heightTimeline) heightAt(at protocols.Time) uint64 {
 	if i := sort.Search(len(t), func(i int) bool { return t[i].at > at }); i > 0 {
 		return t[i-1].height
 	}
 	return 0
 }
 
-// lag returns the time since a height was first exceeded, or 0 if it is the latest.
-func (t timeline) lag(now protocols.Time, height uint64) time.Duration {
+// lag returns how long ago the timeline first rose above the given height, or 0 if it has not done so.
+func (t heightTimeline) lag(now protocols.Time, height uint64) time.Duration {
 	if i := sort.Search(len(t), func(i int) bool { return t[i].height > height }); i < len(t) {
 		return now.Sub(t[i].at)
 	}
 	return 0
 }
 
-// certified observes the heights that correct replicas have certified.
-type certified struct {
-	faulty    func(protocols.NodeID) bool
-	ledger    timeline
-	byReplica []uint64
-	final     []uint64 // the highest final index of each replica
-	// executed holds the lowest position at which a correct replica has executed each request, and acknowledged the
-	// highest of these positions whose result a correct client has accepted.
-	executed     map[protocols.RequestKey]uint64
-	acknowledged uint64
+// certifiedHeights observes the heights that correct replicas have certified.
+type certifiedHeights struct {
+	isFaulty        func(protocols.NodeID) bool
+	ledger          heightTimeline
+	heightByReplica []uint64
+	finalIndexes    []uint64 // the highest final index of each replica
+	// requestPositions maps each request to the lowest position at which a correct replica has executed it.
+	// maxAcknowledged is the highest such position whose result a correct client has accepted.
+	requestPositions map[protocols.RequestKey]uint64
+	maxAcknowledged  uint64
 }
 
-func newCertified(x *simulation) *certified {
-	return &certified{
-		faulty: func(id protocols.NodeID) bool { return !x.Correct(id) }, byReplica: make([]uint64, x.s.Machines()),
-		final: make([]uint64, x.s.Machines()), executed: make(map[protocols.RequestKey]uint64),
+func newCertifiedHeights(x *simulation) *certifiedHeights {
+	return &certifiedHeights{
+		isFaulty: func(id protocols.NodeID) bool { return !x.Correct(id) }, heightByReplica: make([]uint64, x.s.Machines()),
+		finalIndexes: make([]uint64, x.s.Machines()), requestPositions: make(map[protocols.RequestKey]uint64),
 	}
 }
 
-func (c *certified) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
+func (c *certifiedHeights) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
 	switch {
-	case c.faulty(node):
+	case c.isFaulty(node):
 	case e.Kind == protocols.EventExecuted:
 		key := protocols.RequestKey{Client: e.Client, Timestamp: e.Timestamp}
-		c.executed[key] = min(cmp.Or(c.executed[key], e.Index), e.Index)
+		c.requestPositions[key] = min(cmp.Or(c.requestPositions[key], e.Index), e.Index)
 	case e.Kind == protocols.EventFinal && node.IsReplica():
-		c.final[node] = max(c.final[node], e.Index)
+		c.finalIndexes[node] = max(c.finalIndexes[node], e.Index)
 	case e.Kind == protocols.EventAccepted:
-		c.acknowledged = max(c.acknowledged, c.executed[protocols.RequestKey{Client: node, Timestamp: e.Timestamp}])
+		c.maxAcknowledged = max(c.maxAcknowledged, c.requestPositions[protocols.RequestKey{Client: node, Timestamp: e.Timestamp}])
 	case e.Kind == protocols.EventProtocol && e.Note == smr.Certified:
 		c.ledger.add(at, e.Index)
-		c.byReplica[node] = max(c.byReplica[node], e.Index)
+		c.heightByReplica[node] = max(c.heightByReplica[node], e.Index)
 	}
 }
 
-func (*certified) Finish(protocols.Time) []protocols.Violation { return nil }
+func (*certifiedHeights) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// dueHeight returns the height that followers must reach: normally the last certified one. With checks.timely and a
-// block size of 1, it also covers acknowledged requests, so that replicas cannot pass by certifying nothing.
-func (x *simulation) dueHeight() uint64 {
+// requiredHeight returns the height that followers must reach: normally the last certified one. With checks.timely and
+// a block size of 1, it also covers acknowledged requests, so that replicas cannot pass by certifying nothing.
+func (x *simulation) requiredHeight() uint64 {
 	height := x.certified.ledger.heightAt(never)
 	if x.s.Checks.Timely && x.s.Options.Set[scenario.BlockOption] == "1" {
-		return max(height, x.certified.acknowledged)
+		return max(height, x.certified.maxAcknowledged)
 	}
 	return height
 }
 
-// awaitFollowers runs on an idle ledger until all correct followers have reached dueHeight, for at most
-// catchUpTime. It returns Nobody or a follower that is behind.
+// awaitFollowers continues the run on an idle ledger until all correct followers have reached requiredHeight, for at
+// most catchUpTime. It returns a follower that is still behind, or protocols.Nobody if all have caught up.
 func (x *simulation) awaitFollowers() (_ protocols.NodeID, err error) {
-	behind, target := x.liveFollowers(), x.dueHeight()
+	behind, target := x.liveFollowers(), x.requiredHeight()
 	for end := x.Sim.Now().Add(x.catchUpTime()); ; err = x.advance(x.Sim.Now().Add(time.Second)) {
 		behind = slices.DeleteFunc(behind, func(id protocols.NodeID) bool { return x.statusOf(id).Applied >= target })
 		if len(behind) == 0 {
@@ -118,7 +118,7 @@ func (x *simulation) awaitFollowers() (_ protocols.NodeID, err error) {
 }
 
 // liveFollowers returns the followers that must make progress: those that are correct and have no permanent fault.
-// Leaves need at least one such relay.
+// Leaves are included only if at least one relay meets these conditions.
 func (x *simulation) liveFollowers() protocols.Group {
 	g, lasting := x.s.Gossip, *x.s
 	lasting.Faults = slices.DeleteFunc(slices.Clone(x.s.Faults), func(f scenario.Fault) bool {
@@ -142,5 +142,5 @@ func (x *simulation) describeLag(id protocols.NodeID) string {
 	s := x.statusOf(id)
 	return fmt.Sprintf("follower m%d has %d of %d certified or acknowledged operations %s after the replicas settled "+
 		"(epoch %d, latest certificate seen %d, %d changes of upstream)",
-		id-scenario.FirstMember, s.Applied, x.dueHeight(), x.catchUpTime(), s.Epoch, s.Head, s.Switches)
+		id-scenario.FirstMember, s.Applied, x.requiredHeight(), x.catchUpTime(), s.Epoch, s.Head, s.Switches)
 }

@@ -20,23 +20,23 @@ const followersStrategy = "followers"
 const (
 	followersRound = 500 * time.Millisecond
 	followersTerm  = relay.TermRounds * followersRound
-	// maxDistance is the longest one-way delay between validators.
-	maxDistance = 50 * time.Millisecond
+	// maxValidatorDelay is the longest one-way delay between validators.
+	maxValidatorDelay = 50 * time.Millisecond
 	// deployedCertificates is the number of blocks that the replicas of a real cluster with relays retain.
 	certificatesOption, deployedCertificates = "certificates", "1024"
 )
 
-// drawFollowers draws one of three kinds of schedule. Many followers, many blocks and many terms are each costly to
-// simulate, so a schedule has only one of them.
+// drawFollowers draws a schedule with relays and leaves. The schedule has either many followers, many blocks or many
+// gossip terms. Each of the three is costly to simulate, so they are never combined.
 func (sp *Space) drawFollowers(seed int64, st Strategy) Schedule {
-	d, s := sp.stream(seed, "validators"), sp.faultyFollowers(seed, st)
+	d, s := sp.stream(seed, "validators"), sp.drawFaultyFollowers(seed, st)
 	var attacks []string // "" leaves all validators correct
 	switch kind := d.IntN(10); {
 	case kind < 4:
-		manyBlocks(s, d)
+		setUpManyBlocks(s, d)
 		attacks = []string{"", "slow-blocks", "sparse-votes", "by-type"}
 	case kind < 6:
-		manyTerms(s, d)
+		setUpManyTerms(s, d)
 		attacks = []string{"hide-roster", "by-type"}
 	case d.oneIn(2):
 		attacks = []string{"slow-blocks", "sparse-votes", "hide-roster", "by-type", "by-type", "silent", "stale"}
@@ -53,57 +53,59 @@ func (sp *Space) drawFollowers(seed int64, st Strategy) Schedule {
 	}
 	if attacks != nil && !sp.benign {
 		if attack, i := attacks[d.IntN(len(attacks))], d.IntN(s.N); attack != "" {
-			sp.byzantineValidator(s, node(i), attack, d)
-			if attack == "sparse-votes" || d.oneIn(2) { // its messages overtake those of the correct validators
+			sp.addByzantineValidator(s, node(i), attack, d)
+			if attack == "sparse-votes" || d.oneIn(2) { // let the attacker's messages overtake all others
 				distant = slices.Delete(distant, i, i+1)
 			}
 		}
 	}
 	if !d.oneIn(5) {
-		delay := time.Duration(d.between(1, maxDistance.Milliseconds())) * time.Millisecond
+		delay := time.Duration(d.between(1, maxValidatorDelay.Milliseconds())) * time.Millisecond
 		s.Faults = slices.Insert(s.Faults, 0,
 			scenario.Fault{Kind: "slow-link", From: distant, To: distant, Delay: strict.Duration(delay)})
 	}
-	return sp.schedule(seed, st, s)
+	return sp.newSchedule(seed, st, s)
 }
 
-// manyBlocks sets up a few followers, and a load of more than one block per round trip between distant validators.
-func manyBlocks(s *scenario.Scenario, d draw) {
+// setUpManyBlocks sets up a few followers, and a load of more than one block per round trip between distant validators.
+func setUpManyBlocks(s *scenario.Scenario, d draw) {
 	length := 7 * time.Second
 	s.Gossip.Nodes, s.Gossip.Leaves = int(d.between(1, 2)), int(d.between(1, 2))
 	if d.oneIn(16) { // enough time for gossip, and for lag to grow
 		length, s.Gossip.Nodes = (growthTerms+2)*followersTerm, int(d.between(2, 6))
 	}
-	withoutFaults(s, length)
+	makeFaultFree(s, length)
 	s.Clients, s.Workload.Pauses = int(d.between(3, 6)), "exponential"
 	s.Workload.Think = strict.Duration(time.Duration(d.between(40, 160)) * time.Millisecond)
 }
 
-// manyTerms lets just enough relays gossip on a quiet ledger, while each validator proposes several rosters.
-func manyTerms(s *scenario.Scenario, d draw) {
+// setUpManyTerms sets up a long run with a light load and just enough relays for gossip. The run spans so many gossip
+// terms that each validator proposes several rosters (lists of gossiping relays).
+func setUpManyTerms(s *scenario.Scenario, d draw) {
 	terms := d.between(10, 14)
 	if d.oneIn(16) {
 		terms *= 3
 	}
-	withoutFaults(s, time.Duration(joinTerms+terms)*followersTerm)
+	makeFaultFree(s, time.Duration(joinTerms+terms)*followersTerm)
 	s.Gossip.Nodes, s.Gossip.Leaves = int(d.between(5, 6)), 1
 	s.Clients, s.Workload.Think = 1, strict.Duration(time.Duration(d.between(2000, 6000))*time.Millisecond)
 }
 
-// withoutFaults moves GST to the start of a run, and gives the run a length and the block size of a real cluster.
-func withoutFaults(s *scenario.Scenario, length time.Duration) {
+// makeFaultFree removes all faults, adversaries and reconfigurations, so that GST is the start of the run. It also sets
+// the length of the run, and a block size of 1 as in a real cluster.
+func makeFaultFree(s *scenario.Scenario, length time.Duration) {
 	s.Faults, s.Adversaries, s.Membership, s.Transport, s.Loss = nil, nil, nil, "stream", 0
 	s.Window.Measure, s.Options.Set[scenario.BlockOption] = strict.Duration(length), "1"
 }
 
-// byzantineValidator gives an attack to a replica and its source agent.
-func (sp *Space) byzantineValidator(s *scenario.Scenario, validator scenario.Node, attack string, d draw) {
+// addByzantineValidator gives an attack to a replica and its source agent.
+func (sp *Space) addByzantineValidator(s *scenario.Scenario, validator scenario.Node, attack string, d draw) {
 	options := map[string]map[string]string{
 		"slow-blocks":  {"by": d.duration(50*time.Millisecond, time.Second).String()},
-		"sparse-votes": {"every": d.number(2, 8)},
+		"sparse-votes": {"every": d.intString(2, 8)},
 		"hide-roster":  {"every": []string{"1", "2", "5"}[d.IntN(3)]},
 		"by-type": {
-			"plan": d.number(1, 1_000_000), "rate": d.number(100, 700),
+			"plan": d.intString(1, 1_000_000), "rate": d.intString(100, 700),
 			"by": (time.Duration(d.between(1, 50)*d.between(1, 100)) * time.Millisecond).String(),
 		},
 	}
@@ -116,9 +118,9 @@ func (sp *Space) byzantineValidator(s *scenario.Scenario, validator scenario.Nod
 	}
 }
 
-// faultyFollowers draws a cluster with default timeouts, whose relays and leaves have faults. At least one relay is
+// drawFaultyFollowers draws a cluster with default timeouts, whose relays and leaves have faults. At least one relay is
 // correct, and all faults end, so every correct follower must catch up.
-func (sp *Space) faultyFollowers(seed int64, st Strategy) *scenario.Scenario {
+func (sp *Space) drawFaultyFollowers(seed int64, st Strategy) *scenario.Scenario {
 	d, s := sp.stream(seed, "followers"), sp.newScenario(seed, st)
 	s.N, s.Topology, s.Costs, s.Transport = sp.entry.Replicas(s.F), "lan", scenario.CostsNone, "stream"
 	if s.Wire = d.oneIn(8); d.oneIn(3) {
@@ -138,14 +140,14 @@ func (sp *Space) faultyFollowers(seed int64, st Strategy) *scenario.Scenario {
 	w.App, w.Kind, w.Outstanding, w.Keys = sp.apps[d.IntN(len(sp.apps))], "closed", 1, 4
 	w.Timeout = strict.Duration(time.Hour)
 	w.Think = strict.Duration((total / time.Duration(d.logUniform(20, 200))).Round(time.Microsecond))
-	if d.oneIn(4) && sp.unusable(Strategy{members: true}) == "" {
+	if d.oneIn(4) && sp.whyUnusable(Strategy{reconfigures: true}) == "" {
 		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
 	}
 	if !sp.benign {
-		byzantineRelays(s, sp.stream(seed, "adversaries"))
+		addByzantineRelays(s, sp.stream(seed, "adversaries"))
 	}
 	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon}
-	f.followers(st.faults)
+	f.drawFollowerFaults(st.faults)
 	f.sort()
 	s.Points = sp.drawFailpoints(seed)
 	return s
@@ -159,8 +161,8 @@ func followersOf(relays, leaves int) *scenario.Gossip {
 	return g
 }
 
-// byzantineRelays makes up to half of the relays attack their followers. One of them may attack PAG instead.
-func byzantineRelays(s *scenario.Scenario, d draw) {
+// addByzantineRelays makes up to half of the relays attack their followers. One of them may attack PAG instead.
+func addByzantineRelays(s *scenario.Scenario, d draw) {
 	attacks := s.Gossip.Attacks()
 	for _, i := range d.Perm(s.Gossip.Nodes)[:d.IntN(s.Gossip.Nodes/2+1)] {
 		s.Adversaries = append(s.Adversaries, scenario.Adversary{
@@ -170,10 +172,10 @@ func byzantineRelays(s *scenario.Scenario, d draw) {
 	}
 }
 
-// followers draws faults of single followers, and perhaps a crash of all followers or of replicas.
-func (f *faultDraw) followers(kinds []string) {
+// drawFollowerFaults draws faults of single followers, and perhaps a crash of all followers or of replicas.
+func (f *faultDraw) drawFollowerFaults(kinds []string) {
 	add := func(kind string, who scenario.Node, mayWipe bool) {
-		fault := f.memberFault(kind, who)
+		fault := f.drawMemberFault(kind, who)
 		fault.For = cmp.Or(fault.For, strict.Duration(f.horizon)-fault.At)
 		if kind == "crash" && mayWipe && f.oneIn(2) {
 			fault.Disk = "wipe"

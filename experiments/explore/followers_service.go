@@ -21,65 +21,68 @@ const (
 
 const (
 	samplePeriod = 250 * time.Millisecond
-	// recoveryTime is the time after a fault or a reconfiguration in which lag does not count.
+	// recoveryTime is the grace period after a fault or a reconfiguration. A follower's lag is measured from its end.
 	recoveryTime = 10 * time.Second
-	// sourceLag bounds how long a source agent may lack a block that its own replica has executed and certified.
-	sourceLag = 2 * time.Second
-	// followerLag, plus a term, bounds how long a relay or a leaf may lack a certified block. Each Byzantine node adds
-	// byzantineLag, because a follower may have to try them all.
+	// maxSourceLag bounds how long a source agent may lack a block that its own replica has executed and certified.
+	maxSourceLag = 2 * time.Second
+	// A relay or a leaf may lack a certified block for at most followerLag plus one gossip term. Each Byzantine node adds
+	// byzantineLag to this limit, because a follower may have to try every Byzantine node.
 	followerLag, byzantineLag = 10 * time.Second, 20 * time.Second
-	// Lag grows if its minimum rises by growthStep in each of growthTerms consecutive terms, while blocks arrive.
+	// A follower's lag counts as growing if its minimum per gossip term rises by growthStep in growthTerms consecutive
+	// terms, although blocks arrive.
 	growthStep, growthTerms = 500 * time.Millisecond, 4
-	// toleratedLag is the delay that a Byzantine validator can add before a follower leaves it.
+	// toleratedLag is the delay that a Byzantine validator can add before a follower switches to another peer.
 	toleratedLag = 6 * time.Second
-	// After joinTerms, a relay must gossip in memberPercent of the terms. It may miss spareTerms more, because a short
-	// run can begin and end with the term of a Byzantine proposer.
+	// A relay has joinTerms gossip terms to join. After that, it must gossip in memberPercent percent of the terms. It
+	// may miss spareTerms further terms, because a short run can begin and end with the term of a Byzantine proposer.
 	joinTerms, memberPercent, spareTerms = 3, 70, 1
 )
 
 // serviceChecker samples the correct followers of a run, and keeps the first violation.
 type serviceChecker struct {
-	x         *simulation
-	term      time.Duration
-	next      protocols.Time // the time of the next sample
-	disturbed protocols.Time // GST or the latest reconfiguration; 0 if there is neither
-	epoch     uint64
-	maxLag    time.Duration
-	followers []followerRecord
-	replicas  []timeline // the blocks that each replica could serve
-	violation *protocols.Violation
+	x               *simulation
+	termLength      time.Duration
+	nextSampleAt    protocols.Time // the time of the next sample
+	disturbedAt     protocols.Time // GST or the latest reconfiguration; 0 if there is neither
+	epoch           uint64
+	maxLag          time.Duration
+	followers       []followerRecord
+	servableHeights []heightTimeline // the blocks that each replica could serve
+	violation       *protocols.Violation
 }
 
-// followerRecord is the record of one correct follower.
+// followerRecord holds what the serviceChecker has observed of one correct follower.
 type followerRecord struct {
 	id protocols.NodeID
-	// connected is true for a relay that no fault affects, and mustGossip if it has enough such peers.
+	// connected is true for a relay that no fault affects. mustGossip is true if the relay is also required to gossip,
+	// which takes enough connected relays.
 	connected, mustGossip bool
 	// recovered is set once the follower has a block that was certified after the recovery time.
 	recovered bool
 	transfers uint64
 	height    uint64 // at the last sample
-	growth    growth
-	// member and absent are the times that the relay has spent in and out of gossip.
-	member, absent time.Duration
+	growth    lagGrowth
+	// timeInGossip and timeOutOfGossip are how long the relay has and has not been a gossip member.
+	timeInGossip, timeOutOfGossip time.Duration
 }
 
-// newServiceChecker returns nil if the scenario's network or hosts may be too slow for the limits above.
+// newServiceChecker returns the checker for the followers of a run. It returns nil if the scenario's network or hosts
+// may be too slow for the lag limits to apply.
 func newServiceChecker(x *simulation) *serviceChecker {
 	s := x.s
 	if !timelyAfterGST(s) {
 		return nil
 	}
 	v := &serviceChecker{
-		x: x, term: relay.TermRounds * s.Gossip.Round.Std(), disturbed: protocols.Time(CalmAt(s)),
-		replicas: make([]timeline, s.Machines()),
+		x: x, termLength: relay.TermRounds * s.Gossip.Round.Std(), disturbedAt: protocols.Time(CalmAt(s)),
+		servableHeights: make([]heightTimeline, s.Machines()),
 	}
 	relays := protocols.Group(scenario.Members(0, s.Gossip.Nodes).IDs())
 	connected := slices.DeleteFunc(slices.Clone(relays), x.Lies)
 	byzantineRelays := len(relays) - len(connected)
-	v.maxLag = followerLag + v.term + time.Duration(byzantineRelays+len(s.Byzantine()))*byzantineLag
+	v.maxLag = followerLag + v.termLength + time.Duration(byzantineRelays+len(s.Byzantine()))*byzantineLag
 	faulty := *s
-	faulty.Faults = slices.DeleteFunc(slices.Clone(s.Faults), isDistance)
+	faulty.Faults = slices.DeleteFunc(slices.Clone(s.Faults), isValidatorDelay)
 	for _, t := range disruptions(&faulty) {
 		if connected = connected.Without(t.Node); t.Node.IsReplica() {
 			connected = nil
@@ -96,26 +99,26 @@ func newServiceChecker(x *simulation) *serviceChecker {
 
 // timelyAfterGST reports whether only the protocols can delay a block after GST.
 func timelyAfterGST(s *scenario.Scenario) bool {
-	permanent := func(f scenario.Fault) bool { return f.For == 0 && f.Kind != "clock" && !isDistance(f) }
+	permanent := func(f scenario.Fault) bool { return f.For == 0 && f.Kind != "clock" && !isValidatorDelay(f) }
 	return s.Costs == scenario.CostsNone && s.Loss == 0 && !slices.ContainsFunc(s.Faults, permanent) &&
 		slices.Contains([]string{"lan", "lan-1ms", "lan-10ms"}, s.Topology) &&
 		s.Options.Set[certificatesOption] == deployedCertificates
 }
 
-// isDistance reports whether a fault only models the network distance between validators.
-func isDistance(f scenario.Fault) bool {
+// isValidatorDelay reports whether a fault only models the network distance between validators.
+func isValidatorDelay(f scenario.Fault) bool {
 	other := func(n scenario.Node) bool { _, ok := n.Replica(); return !ok }
-	return f.Kind == "slow-link" && f.For == 0 && (f.Delay+f.Jitter).Std() <= maxDistance &&
+	return f.Kind == "slow-link" && f.For == 0 && (f.Delay+f.Jitter).Std() <= maxValidatorDelay &&
 		len(f.From) > 0 && len(f.To) > 0 && !slices.ContainsFunc(slices.Concat(f.From, f.To), other)
 }
 
 // sampleUntil runs the simulation to the last sampling time that is not after end.
 func (v *serviceChecker) sampleUntil(end protocols.Time) (stopped bool, err error) {
-	for ; v.next <= end && v.violation == nil; v.next = v.next.Add(samplePeriod) {
-		if err = v.x.Sim.Run(v.next); err != nil || v.x.Sim.Now() < v.next {
+	for ; v.nextSampleAt <= end && v.violation == nil; v.nextSampleAt = v.nextSampleAt.Add(samplePeriod) {
+		if err = v.x.Sim.Run(v.nextSampleAt); err != nil || v.x.Sim.Now() < v.nextSampleAt {
 			return err == nil, err
 		}
-		v.sample(v.next)
+		v.sample(v.nextSampleAt)
 	}
 	return false, nil
 }
@@ -123,27 +126,27 @@ func (v *serviceChecker) sampleUntil(end protocols.Time) (stopped bool, err erro
 func (v *serviceChecker) sample(now protocols.Time) {
 	x := v.x
 	if x.progress.epoch > v.epoch {
-		v.epoch, v.disturbed = x.progress.epoch, max(v.disturbed, now)
+		v.epoch, v.disturbedAt = x.progress.epoch, max(v.disturbedAt, now)
 	}
 	var steady protocols.Time
-	if v.disturbed > 0 {
-		steady = v.disturbed.Add(recoveryTime)
+	if v.disturbedAt > 0 {
+		steady = v.disturbedAt.Add(recoveryTime)
 	}
-	for i := range v.replicas {
+	for i := range v.servableHeights {
 		id := protocols.NodeID(i)
-		servable := min(x.certified.byReplica[i], x.progress.at[i])
+		servable := min(x.certified.heightByReplica[i], x.progress.executedIndex[i])
 		if x.s.Checks.Timely && x.Entry.FaultModel == protocols.CrossFault && len(x.s.Byzantine()) > 0 {
 			// A withheld CONFIRM keeps even a certified block tentative at this replica, until the view ends.
-			servable = min(servable, x.certified.final[i])
+			servable = min(servable, x.certified.finalIndexes[i])
 		}
-		v.replicas[i].add(now, servable)
+		v.servableHeights[i].add(now, servable)
 		if x.Faulty(id) || x.progress.absent[i] {
 			continue
 		}
 		height := x.Gossip.Followers.SourceHeight(id)
-		if lag := min(v.replicas[i].lag(now, height), now.Sub(steady)); lag > sourceLag {
-			v.violate(invariantLag, id, "the source agent at height %d is %s behind its replica; the limit is %s",
-				height, lag, sourceLag)
+		if lag := min(v.servableHeights[i].lag(now, height), now.Sub(steady)); lag > maxSourceLag {
+			v.recordViolation(invariantLag, id, "the source agent at height %d is %s behind its replica; the limit is %s",
+				height, lag, maxSourceLag)
 		}
 	}
 	for i := range v.followers {
@@ -158,69 +161,70 @@ func (v *serviceChecker) checkBlocks(f *followerRecord, now, steady protocols.Ti
 		return
 	}
 	s, name := v.x.statusOf(f.id), f.id-scenario.FirstMember
-	// New members start from a snapshot, so successive reconfigurations can leave too few replicas to sign a block.
+	// Allow a state transfer if the follower is behind the start of epoch 2 or later. New members start from a snapshot,
+	// so successive reconfigurations can leave too few replicas to sign an older block.
 	trail := v.x.Gossip.Followers.Follower(int(name)).Trail()
 	orphaned := trail.Record().Epoch >= 2 && f.height < trail.Begun()
 	if f.height = s.Applied; s.Transfers > f.transfers && (f.recovered || f.connected) && !orphaned {
-		v.violate(invariantContinuity, f.id,
+		v.recordViolation(invariantContinuity, f.id,
 			"follower m%d stayed connected, but needed a state transfer to reach height %d", name, s.Applied)
 	}
 	ledger := v.x.certified.ledger
 	f.transfers, f.recovered = s.Transfers, f.recovered || s.Applied > ledger.heightAt(steady)
 	lag := max(0, min(ledger.lag(now, s.Applied), now.Sub(steady))).Round(time.Millisecond)
 	if lag > v.maxLag {
-		v.violate(invariantLag, f.id, "follower m%d at height %d is %s behind the ledger; the limit is %s",
+		v.recordViolation(invariantLag, f.id, "follower m%d at height %d is %s behind the ledger; the limit is %s",
 			name, s.Applied, lag, v.maxLag)
 	}
-	if f.growth.add(int64(now)/int64(v.term), s.Applied, lag) >= growthTerms &&
+	if f.growth.add(int64(now)/int64(v.termLength), s.Applied, lag) >= growthTerms &&
 		(lag > toleratedLag || len(v.x.s.Byzantine()) == 0) {
-		v.violate(invariantLag, f.id, "follower m%d gets blocks, but its lag has grown for %d terms in a row, to %s",
+		v.recordViolation(invariantLag, f.id, "follower m%d gets blocks, but its lag has grown for %d terms in a row, to %s",
 			name, growthTerms, lag)
 	}
 }
 
 func (v *serviceChecker) checkMembership(f *followerRecord, now protocols.Time) {
 	i := int(f.id - scenario.FirstMember)
-	if !f.mustGossip || now < v.disturbed.Add(joinTerms*v.term) {
+	if !f.mustGossip || now < v.disturbedAt.Add(joinTerms*v.termLength) {
 		return
 	}
 	standing := v.x.Gossip.Followers.Relay(i).Standing()
 	if standing == relay.Member {
-		f.member += samplePeriod
+		f.timeInGossip += samplePeriod
 		return
 	}
-	f.absent += samplePeriod
-	total := f.member + f.absent + max(0, protocols.Time(v.x.s.Window.Total()).Sub(now))
-	if f.absent > total*(100-memberPercent)/100+spareTerms*v.term {
-		v.violate(invariantMembership, f.id,
+	f.timeOutOfGossip += samplePeriod
+	total := f.timeInGossip + f.timeOutOfGossip + max(0, protocols.Time(v.x.s.Window.Total()).Sub(now))
+	if f.timeOutOfGossip > total*(100-memberPercent)/100+spareTerms*v.termLength {
+		v.recordViolation(invariantMembership, f.id,
 			"relay m%d (%s) has missed %.1f of the run's %.1f terms, but must gossip in %d %% of them",
-			i, standing, f.absent.Seconds()/v.term.Seconds(), total.Seconds()/v.term.Seconds(), memberPercent)
+			i, standing, f.timeOutOfGossip.Seconds()/v.termLength.Seconds(), total.Seconds()/v.termLength.Seconds(), memberPercent)
 	}
 }
 
-func (v *serviceChecker) violate(invariant string, node protocols.NodeID, format string, args ...any) {
+func (v *serviceChecker) recordViolation(invariant string, node protocols.NodeID, format string, args ...any) {
 	if v.violation == nil {
-		v.violation = &protocols.Violation{Invariant: invariant, At: v.next, Node: node, Detail: fmt.Sprintf(format, args...)}
+		v.violation = &protocols.Violation{Invariant: invariant, At: v.nextSampleAt, Node: node, Detail: fmt.Sprintf(format, args...)}
 	}
 }
 
-// growth detects a follower that advances more slowly than the ledger. Comparing the minimum lag of each term ignores
-// delays from which the follower recovers.
-type growth struct {
-	term              int64
-	height            uint64 // at the start of the term
-	minLag, minBefore time.Duration
-	rises             int
+// lagGrowth detects a follower that advances more slowly than the ledger. Comparing the minimum lag of each term
+// ignores delays from which the follower recovers.
+type lagGrowth struct {
+	term                   int64
+	height                 uint64 // at the start of the term
+	minLag, previousMinLag time.Duration
+	risingTerms            int
 }
 
 // add records a sample, and returns the number of consecutive complete terms in which the lag has grown.
-func (g *growth) add(term int64, height uint64, lag time.Duration) int {
+func (g *lagGrowth) add(term int64, height uint64, lag time.Duration) int {
 	if term != g.term {
-		if g.rises++; height == g.height || g.minLag < g.minBefore+growthStep {
-			g.rises = 0
+		if g.risingTerms++; height == g.height || g.minLag < g.previousMinLag+growthStep {
+			g.risingTerms = 0
 		}
-		g.term, g.height, g.minBefore, g.minLag = term, height, g.minLag, lag
+		g.term, g.height, g.previousMinLag, g.minLag = term, height, g.minLag, lag
 	}
 	g.minLag = min(g.minLag, lag)
-	return g.rises
+	return g.risingTerms
 }

@@ -29,7 +29,8 @@ gossip: {content: blocks, nodes: 5, leaves: 1, round: 500ms}
 `
 )
 
-// checkService runs a PBFT scenario. The simulator also injects the hidden faults, which the check does not excuse.
+// checkService runs a PBFT scenario. The faults in the parameter hidden are injected without being listed in the
+// scenario, so the checker makes no allowance for them.
 func checkService(t *testing.T, text string, hidden ...netsim.Fault) (Outcome, error) {
 	sp, err := NewSpace(simCatalog(), "pbft")
 	require.NoError(t, err)
@@ -79,13 +80,14 @@ func TestDegradedServiceIsAFinding(t *testing.T) {
 	}
 }
 
-// The relays return after their blocks are pruned everywhere.
+// The relays restart after all nodes have dropped the blocks that they missed, so they need a state transfer. The
+// crashes are hidden from the checker, which must therefore report that transfer.
 func TestUnexcusedStateTransferIsAFinding(t *testing.T) {
-	x := withFollowers(t, "pbft", "100ms", `
+	x := newRunWithFollowers(t, "pbft", "100ms", `
 faults:
 - {kind: crash, at: 1s, for: 5s, nodes: [m0, m1]}
 - {kind: crash, at: 4s, for: 100ms, nodes: [0, 1, 2, 3]}`)
-	x.s.Faults, x.s.Options.Set[certificatesOption] = nil, deployedCertificates // only the check sees this
+	x.s.Faults, x.s.Options.Set[certificatesOption] = nil, deployedCertificates // affects only the checker
 	x.service = newServiceChecker(x)
 	out, err := x.run()
 	require.NoError(t, err)
@@ -94,7 +96,7 @@ faults:
 
 func TestGrowthCountsOnlySteadilyRisingLag(t *testing.T) {
 	rises := func(sample func(second int64) (height, lagSeconds int64)) (n int) {
-		var g growth
+		var g lagGrowth
 		for second := range int64(40) {
 			height, lag := sample(second)
 			n = max(n, g.add(second/4, uint64(height), time.Duration(lag)*time.Second))

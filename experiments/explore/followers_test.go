@@ -16,10 +16,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-var followed = []string{"pbft", "rbft", "quorum", "chain", "xpaxos"}
+var followedProtocols = []string{"pbft", "rbft", "quorum", "chain", "xpaxos"}
 
-// withFollowers builds a run of 20 s with the relays m0 and m1, the leaves m2 to m5 and a block for each request.
-func withFollowers(t *testing.T, protocol, think, more string, overrides ...string) *simulation {
+// newRunWithFollowers builds a run of 20 s with the relays m0 and m1, the leaves m2 to m5 and a block for each request.
+func newRunWithFollowers(t *testing.T, protocol, think, more string, overrides ...string) *simulation {
 	sp, err := NewSpace(simCatalog(), protocol)
 	require.NoError(t, err)
 	s, err := scenario.Parse("followers.yaml", fmt.Appendf(nil, `
@@ -49,13 +49,13 @@ func requireFollowing(t *testing.T, x *simulation) {
 
 // The validators restart too, so their agents have lost the blocks. The ledger is idle when the followers return.
 func TestAllFollowersReturnAfterTheirBlocksArePruned(t *testing.T) {
-	for _, protocol := range followed {
+	for _, protocol := range followedProtocols {
 		t.Run(protocol, func(t *testing.T) {
 			replicas := "0, 1, 2"
 			if protocol != "xpaxos" {
 				replicas += ", 3"
 			}
-			x := withFollowers(t, protocol, "10ms", `
+			x := newRunWithFollowers(t, protocol, "10ms", `
 faults:
 - {kind: crash, at: 1s, for: 19s, nodes: [m0, m2, m3]}
 - {kind: crash, at: 1s, for: 19s, nodes: [m1, m4, m5], disk: wipe}
@@ -73,7 +73,7 @@ faults:
 }
 
 func TestFollowersSleepUntilAllValidatorsAreReplaced(t *testing.T) {
-	for _, protocol := range followed {
+	for _, protocol := range followedProtocols {
 		t.Run(protocol, func(t *testing.T) {
 			entry, err := simCatalog().Registry.Lookup(protocol)
 			require.NoError(t, err)
@@ -81,7 +81,7 @@ func TestFollowersSleepUntilAllValidatorsAreReplaced(t *testing.T) {
 			for i := range n {
 				changes += fmt.Sprintf("{at: %ds, join: [%d]}, {at: %ds, leave: [%d]}, ", 2+2*i, n+i, 3+2*i, i)
 			}
-			x := withFollowers(t, protocol, "200ms", `
+			x := newRunWithFollowers(t, protocol, "200ms", `
 membership: {changes: [`+changes+`]}
 adversaries: [{nodes: [m0], attack: forge-link, options: {after: 2s}}]
 faults:
@@ -106,7 +106,7 @@ func TestFollowersGetAStateFromAnIdleLedger(t *testing.T) {
 			faults += fmt.Sprintf("- {kind: crash, at: %ds, for: 100ms, nodes: [%d], disk: wipe}\n", 3+3*replica, replica)
 			faults += fmt.Sprintf("- {kind: crash, at: 15s, for: 100ms, nodes: [%d]}\n", replica)
 		}
-		x := withFollowers(t, protocol, "50ms", faults, "options.block=32", "options.checkpoint=8")
+		x := newRunWithFollowers(t, protocol, "50ms", faults, "options.block=32", "options.checkpoint=8")
 		requireFollowing(t, x)
 		// Under XFT a wiped replica counts as faulty, so the run has not waited for the followers.
 		require.NoError(t, x.Sim.Run(x.Sim.Now().Add(followersBound)))
@@ -118,7 +118,7 @@ func TestFollowersGetAStateFromAnIdleLedger(t *testing.T) {
 }
 
 func TestLaggingFollowerIsAFinding(t *testing.T) {
-	x := withFollowers(t, "pbft", "1s", "faults: [{kind: crash, at: 5s, nodes: [m3]}]")
+	x := newRunWithFollowers(t, "pbft", "1s", "faults: [{kind: crash, at: 5s, nodes: [m3]}]")
 	require.NotContains(t, x.liveFollowers(), scenario.FirstMember+3)
 	x.s.Faults = nil // the simulator still crashes the leaf, but the check no longer excuses it
 	out, err := x.run()
@@ -150,7 +150,7 @@ func TestFollowerSchedulesDrawEveryFaultAndReplay(t *testing.T) {
 	}
 	want := "crash wipe pause clock withhold-blocks trickle forge-block forge-certificate forge-link forge-state " +
 		"slow-blocks sparse-votes hide-roster by-type"
-	require.Subset(t, slices.Collect(maps.Keys(drawn)), append(strings.Fields(want), memberLinks...))
+	require.Subset(t, slices.Collect(maps.Keys(drawn)), append(strings.Fields(want), memberLinkFaults...))
 	_, err = NewSpace(simCatalog(), "etcd-raft", followersStrategy)
 	require.ErrorContains(t, err, "it certifies no blocks")
 }
@@ -159,9 +159,9 @@ func TestFollowersTolerateRandomSchedules(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	for _, protocol := range followed {
+	for _, protocol := range followedProtocols {
 		seeds := testenv.Size(1, 6)
-		sum := campaign(t, simCatalog(), protocol, seeds, followersStrategy)
+		sum := runCampaign(t, simCatalog(), protocol, seeds, followersStrategy)
 		for _, f := range sum.Findings {
 			t.Errorf("%s: %s", f.ReplayLine(), f.Outcome.String())
 		}

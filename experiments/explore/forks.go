@@ -22,19 +22,19 @@ const (
 	getsBoth     = 'x'
 )
 
-// onBlockchain reports whether the protocol is built on package blockchain.
-func (sp *Space) onBlockchain() bool {
+// usesBlockchainPackage reports whether the protocol is built on package blockchain.
+func (sp *Space) usesBlockchainPackage() bool {
 	return sp.compose == nil && slices.ContainsFunc(sp.entry.Messages().Types(), func(mt *protocols.MessageType) bool {
 		_, ok := mt.New().(*blockchain.Proposal)
 		return ok
 	})
 }
 
-// growForks draws views in which only one replica, the witness, learns that the block is certified. The other replicas
+// drawForks draws views in which only one replica, the witness, learns that the block is certified. The other replicas
 // time out and build a competing branch, and the witness extends the hidden block when it leads.
-func (sp *Space) growForks(f *faultDraw) {
+func (sp *Space) drawForks(f *faultDraw) {
 	s, n := f.s, sp.entry.Replicas(1)
-	attack, attacker := sp.attack([]string{"", "tail-fork", "tail-fork", "traitor"}[f.IntN(4)]), f.IntN(n)
+	attack, attacker := sp.findAttack([]string{"", "tail-fork", "tail-fork", "traitor"}[f.IntN(4)]), f.IntN(n)
 	// An ambush lets one replica commit alone just before the attacker leads. Most other views are open (all messages are
 	// delivered), so that the attacker's branch can reach a commit too.
 	ambush, open := attack != nil && !f.oneIn(3), f.IntN(4) // open is the expected number of open views out of five
@@ -49,7 +49,7 @@ func (sp *Space) growForks(f *faultDraw) {
 			word[i%n] = getsBoth
 		case f.IntN(5) < open:
 			word = bytes.Repeat([]byte{getsBoth}, n)
-		case f.oneIn(3): // the leader after the next, so that two branches grow in turn
+		case f.oneIn(3): // the witness leads two views later, so that two branches grow in turn
 			word[(i+2)%n] = getsBoth
 		default:
 			word[f.IntN(n)] = getsBoth
@@ -62,7 +62,7 @@ func (sp *Space) growForks(f *faultDraw) {
 	s.Options, s.Faults = scenario.Options{}, nil
 	sp.applyFixed(&s.Options)
 	const tick = 4 * time.Second
-	sp.playPartitions(s, scenario.Forks, words, tick)
+	sp.setUpPartitions(s, scenario.Forks, words, tick)
 	s.Window.Measure = strict.Duration(time.Duration(len(words)) * tick / 2)
 	if attack != nil && !sp.benign {
 		often := scenario.Options{Set: map[string]string{"rate": "800"}}
@@ -74,8 +74,8 @@ func (sp *Space) growForks(f *faultDraw) {
 // retransmissions, from a replica until that replica is sent a proposal that extends the block. Timeout votes always
 // pass. The schedule ends with the first vote after its last view, or after one tick per view.
 type forkFilter struct {
-	words [][]byte
-	end   protocols.Time
+	viewPatterns [][]byte
+	end          protocols.Time
 	// blockVotes holds the rounds of the votes for blocks. A certificate has the round of its votes.
 	blockVotes map[protocols.Round]bool
 }
@@ -85,31 +85,33 @@ func newForkFilter(s scenario.Schedule) *forkFilter {
 	return &forkFilter{words, protocols.Time(len(words)) * protocols.Time(s.Tick), make(map[protocols.Round]bool)}
 }
 
-func (f *forkFilter) covers(view uint64) bool { return view >= 1 && view <= uint64(len(f.words)) }
-
-func (f *forkFilter) gets(to protocols.NodeID, view uint64, part byte) bool {
-	return !f.covers(view) || f.words[view-1][to] == part || f.words[view-1][to] == getsBoth
+func (f *forkFilter) coversView(view uint64) bool {
+	return view >= 1 && view <= uint64(len(f.viewPatterns))
 }
 
-// passes is the netsim.Config.Filter.
-func (f *forkFilter) passes(t netsim.Transit) bool {
+func (f *forkFilter) mayReceive(to protocols.NodeID, view uint64, part byte) bool {
+	return !f.coversView(view) || f.viewPatterns[view-1][to] == part || f.viewPatterns[view-1][to] == getsBoth
+}
+
+// shouldDeliver implements netsim.Config.Filter. It reports whether the schedule lets a message through.
+func (f *forkFilter) shouldDeliver(t netsim.Transit) bool {
 	if t.At >= f.end || !t.From.IsReplica() || !t.To.IsReplica() || t.Type.Round == nil {
 		return true
 	}
 	round := t.Type.Round(t.Message)
 	switch m := t.Message.(type) {
 	case *blockchain.Proposal:
-		passes := f.gets(t.To, round.View, getsProposal)
-		if parent := m.Block.Parent.View; passes && f.covers(parent) {
-			f.words[parent-1][t.To] = getsBoth
+		passes := f.mayReceive(t.To, round.View, getsProposal)
+		if parent := m.Block.Parent.View; passes && f.coversView(parent) {
+			f.viewPatterns[parent-1][t.To] = getsBoth
 		}
 		return passes
 	case *blockchain.Vote:
-		if round.View > uint64(len(f.words)) {
+		if round.View > uint64(len(f.viewPatterns)) {
 			f.end = t.At
 		} else if !m.Ref.ID.IsZero() {
 			f.blockVotes[round] = true
 		}
 	}
-	return !f.blockVotes[round] || f.gets(t.To, round.View, getsVotes)
+	return !f.blockVotes[round] || f.mayReceive(t.To, round.View, getsVotes)
 }

@@ -20,8 +20,9 @@ import (
 // commitRule returns the block that a certified block commits, or the zero Ref.
 type commitRule func(c *blockchain.Chain, block blockchain.Ref) blockchain.Ref
 
-// consecutive commits the parent of a block that ends a chain of so many consecutive views.
-func consecutive(views int) commitRule {
+// consecutiveViewsRule returns a commit rule that commits a block's parent if the block ends a chain of the given
+// number of blocks from consecutive views.
+func consecutiveViewsRule(views int) commitRule {
 	return func(c *blockchain.Chain, block blockchain.Ref) blockchain.Ref {
 		for i, b := 1, block; i < views; i, b = i+1, c.Parent(b) {
 			if c.Parent(b).View+1 != b.View {
@@ -32,8 +33,10 @@ func consecutive(views int) commitRule {
 	}
 }
 
-// longestChain is Streamlet if commits is consecutive(3) and anyParent is false.
-func longestChain(commits commitRule, anyParent bool) protocols.Entry {
+// longestChainProtocol returns a protocol whose leaders extend the longest certified chain. With anyParent, replicas
+// also vote for blocks on shorter chains. The protocol is Streamlet if the commit rule is consecutiveViewsRule(3) and
+// anyParent is false.
+func longestChainProtocol(commits commitRule, anyParent bool) protocols.Entry {
 	const vote, timeout = 0, 1
 	advance := func(c *blockchain.Chain) {
 		for view := range c.Certificates(timeout) {
@@ -65,18 +68,18 @@ func longestChain(commits commitRule, anyParent bool) protocols.Entry {
 	}.Entry()
 }
 
-// Without an observer of the protocol's own, each broken rule leads to conflicting commits in a schedule that the correct
-// protocol passes.
+// Each broken commit rule must lead to conflicting commits in a schedule that the correct protocol passes. The generic
+// checkers have to find this without a protocol-specific observer.
 func TestForksFindBrokenCommitRules(t *testing.T) {
 	testenv.Campaign(t)
 	for name, broken := range map[string]protocols.Entry{
-		"one-block":  longestChain(func(_ *blockchain.Chain, b blockchain.Ref) blockchain.Ref { return b }, false),
-		"two-views":  longestChain(consecutive(2), false),
-		"any-views":  longestChain((*blockchain.Chain).Parent, false),
-		"any-parent": longestChain(consecutive(3), true),
+		"one-block":  longestChainProtocol(func(_ *blockchain.Chain, b blockchain.Ref) blockchain.Ref { return b }, false),
+		"two-views":  longestChainProtocol(consecutiveViewsRule(2), false),
+		"any-views":  longestChainProtocol((*blockchain.Chain).Parent, false),
+		"any-parent": longestChainProtocol(consecutiveViewsRule(3), true),
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := hunt(t, &zoo.Mistake{Name: name, Of: longestChain(consecutive(3), false), NewReplica: broken.NewReplica})
+			h := newHunt(t, &zoo.Mistake{Name: name, Of: longestChainProtocol(consecutiveViewsRule(3), false), NewReplica: broken.NewReplica})
 			h.Seeds, h.Shrink = 2000, 0
 			got, err := h.Run(t.Context())
 			require.NoError(t, err)
@@ -110,7 +113,7 @@ func TestInjectedBugsOfSimplexAndMinimmit(t *testing.T) {
 	testenv.Long(t)
 	for _, m := range catalog.Mistakes() {
 		if m.Of.Name == "simplex" || m.Of.Name == "minimmit" {
-			h := hunt(t, &m)
+			h := newHunt(t, &m)
 			h.Seeds, h.Shrink = 1000, 0
 			got, err := h.Run(t.Context())
 			require.NoError(t, err)

@@ -13,13 +13,15 @@ import (
 // Gaps lists what a campaign could not attack or check, so that a clean result is not mistaken for safety. The lists
 // hold names of message types.
 type Gaps struct {
-	// Unforgeable types hide content from the attack "forge" (adversary.Forgeable).
+	// Unforgeable lists the message types that hide content from the attack "forge"; see adversary.Forgeable.
 	Unforgeable []string `json:"unforgeable,omitempty"`
-	// Unmutated types declare no mutations, so "forge" is the only attack that changes them.
+	// Unmutated lists the message types that declare no mutations, so "forge" is the only attack that changes them.
 	Unmutated []string `json:"unmutated,omitempty"`
-	// Unsent types occurred in no schedule. Attacks derive their messages from real ones.
+	// Unsent lists the message types that occurred in no schedule. Attacks derive their messages from real messages, so
+	// these types were never attacked.
 	Unsent []string `json:"unsent,omitempty"`
-	// NoPromises is set if no type declares Once, so that neither equivocation nor restarts are checked.
+	// NoPromises is set if no message type declares MessageType.Once. In that case neither equivocation nor restarts are
+	// checked.
 	NoPromises bool `json:"no_promises,omitempty"`
 	// NoEvidence is set if the protocol has no observers and no type declares Evidence.
 	NoEvidence bool `json:"no_evidence,omitempty"`

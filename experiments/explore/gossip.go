@@ -26,7 +26,7 @@ func (x *simulation) newGossipChecker() *observe.Gossip {
 		adv := &s.Adversaries[i]
 		own := slices.ContainsFunc(s.Gossip.Attacks(), func(a protocols.Attack) bool { return a.Name == adv.Attack })
 		for _, id := range assembly.NodeIDs(adv.Nodes) {
-			// Generic attacks may have no visible effect.
+			// Require detection only for gossip-specific attacks, because generic attacks may have no visible effect.
 			detectable[id] = own && !slices.Contains(unpunishedAttacks, adv.Attack) && len(adv.Options.Set) == 0
 		}
 	}
@@ -73,7 +73,7 @@ func disruptions(s *scenario.Scenario) (out []observe.Trouble) {
 	for i := range s.Faults {
 		switch f := &s.Faults[i]; {
 		case f.Kind == "clock" && f.Shape == "" && maxClockError(f, s.Window.Total()) <= s.Gossip.Round.Std()/40:
-			// Clocks may differ by a twentieth of a round.
+			// This clock fault is no disruption, because two clocks may differ by a twentieth of a round.
 		case len(f.Nodes) > 0:
 			add(f, f.Nodes)
 		case len(f.Groups) > 0:

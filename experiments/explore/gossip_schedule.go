@@ -11,20 +11,20 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// committee is the ordering protocol in gossip schedules. Its replicas are almost idle.
-const committee = "pbft"
+// committeeProtocol is the ordering protocol in gossip schedules. Its replicas are almost idle.
+const committeeProtocol = "pbft"
 
 // Kinds of fault for gossip members.
 var (
-	memberFaults = []string{"crash", "pause", "leave"}
-	memberLinks  = []string{"isolate", "slow-link", "clog", "loss", "corrupt", "capacity"}
+	memberFaults     = []string{"crash", "pause", "leave"}
+	memberLinkFaults = []string{"isolate", "slow-link", "clog", "loss", "corrupt", "capacity"}
 )
 
 // gossipStrategies lists the strategies for gossip schedules, in reporting order.
 var gossipStrategies = []Strategy{
-	{Name: "swarm", Doc: "members crash, pause, leave and rejoin, some are Byzantine, and links fail", weight: 4, faults: append(append([]string(nil), memberFaults...), memberLinks...), byzantine: 1},
+	{Name: "swarm", Doc: "members crash, pause, leave and rejoin, some are Byzantine, and links fail", weight: 4, faults: append(append([]string(nil), memberFaults...), memberLinkFaults...), byzantine: 1},
 	{Name: "churn", Doc: "members crash, pause, leave and rejoin; no Byzantine faults", weight: 3, faults: memberFaults},
-	{Name: "network", Doc: "members are partitioned, and links drop, corrupt or delay messages; no Byzantine or crash faults", weight: 2, faults: memberLinks},
+	{Name: "network", Doc: "members are partitioned, and links drop, corrupt or delay messages; no Byzantine or crash faults", weight: 2, faults: memberLinkFaults},
 	{Name: "liars", Doc: "a few Byzantine members, each with its own attack, while others leave and rejoin", weight: 3, faults: []string{"leave"}, byzantine: 2},
 }
 
@@ -101,7 +101,7 @@ func (sp *Space) drawGossip(seed int64, st Strategy) Schedule {
 	}
 	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon}
 	for range f.between(0, int64(2*tenth)) {
-		s.Faults = append(s.Faults, f.memberFault(st.faults[f.IntN(len(st.faults))], next()))
+		s.Faults = append(s.Faults, f.drawMemberFault(st.faults[f.IntN(len(st.faults))], next()))
 	}
 	for range f.between(0, int64(tenth)) { // small clock offsets, which are tolerated
 		off := f.duration(time.Microsecond, g.Round.Std()/50)
@@ -111,7 +111,7 @@ func (sp *Space) drawGossip(seed int64, st Strategy) Schedule {
 		s.Faults = append(s.Faults, scenario.Fault{Kind: "clock", Nodes: []scenario.Node{next()}, Offset: strict.Duration(off)})
 	}
 	f.sort()
-	return sp.schedule(seed, st, s)
+	return sp.newSchedule(seed, st, s)
 }
 
 // gossipSettleTime returns how long a schedule continues after its faults, so that all members can rejoin, Byzantine
@@ -120,9 +120,9 @@ func gossipSettleTime(g *scenario.Gossip) time.Duration {
 	return g.Round.Std() * time.Duration(g.Expiry+26)
 }
 
-// memberFault draws a fault of one member. It ends within the safety phase, except that a crash or a departure may be
-// permanent.
-func (f *faultDraw) memberFault(kind string, target scenario.Node) scenario.Fault {
+// drawMemberFault draws a fault of one member. It ends within the safety phase, except that a crash or a departure may
+// be permanent.
+func (f *faultDraw) drawMemberFault(kind string, target scenario.Node) scenario.Fault {
 	at := time.Duration(f.between(0, int64(f.horizon*9/10))).Truncate(time.Microsecond)
 	fault := scenario.Fault{Kind: kind, At: strict.Duration(at), For: strict.Duration(f.duration(f.horizon/100, f.horizon-at)), Nodes: []scenario.Node{target}}
 	switch kind {

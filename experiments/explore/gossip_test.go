@@ -39,7 +39,7 @@ func TestSchedulesOfTheGossip(t *testing.T) {
 		}
 		require.LessOrEqual(t, len(s.Adversaries), max(s.Gossip.Nodes/10, 1))
 	}
-	require.Len(t, kinds, len(memberFaults)+len(memberLinks)+1, "%v", kinds)
+	require.Len(t, kinds, len(memberFaults)+len(memberLinkFaults)+1, "%v", kinds)
 	require.Len(t, attacks, len((&scenario.Gossip{Way: scenario.WayPAG}).Attacks()))
 	f := Finding{Schedule: sp.Draw(3), Seed: 3}
 	require.Equal(t, "edgebft check --protocol pag --first-seed 3 --seeds 1", f.ReplayLine())
@@ -57,7 +57,7 @@ func TestGossipToleratesRandomSchedules(t *testing.T) {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	seeds := testenv.Size(2, 15)
-	sum := campaign(t, simCatalog(), "pag", seeds)
+	sum := runCampaign(t, simCatalog(), "pag", seeds)
 	for _, f := range sum.Findings {
 		t.Errorf("seed %d (%s): %s", f.Seed, f.Strategy, f.Outcome.String())
 	}

@@ -12,14 +12,15 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// holdTypes holds back some message types for a large part of the safety phase. In most schedules one replica is
-// spared, so that it gets ahead alone. It then crashes, if possible without its disk, and misses the messages too.
-func (sp *Space) holdTypes(f *faultDraw) {
+// holdMessageTypes holds back some message types for a large part of the time before GST. In most schedules one replica
+// still receives them, so that it alone gets ahead. That replica then crashes, usually losing its disk if the fault
+// bound allows. From then on the messages to it are held back too.
+func (sp *Space) holdMessageTypes(f *faultDraw) {
 	s, types := f.s, f.s.MessageTypes(sp.entry)
 	if len(types) == 0 {
 		return
 	}
-	hold := f.hold(types)
+	hold := f.drawMessageHold(types)
 	if s.Membership != nil && f.oneIn(2) { // all messages that announce the next epoch
 		hold.At, hold.For, hold.Messages = 0, hold.At+hold.For, []string{"HANDOVER", "LINKS"}
 	}
@@ -43,8 +44,8 @@ func (sp *Space) holdTypes(f *faultDraw) {
 	f.sort()
 }
 
-// hold returns a clog fault that holds back one message type, or two types of the same layer, until GST.
-func (f *faultDraw) hold(types []*protocols.MessageType) scenario.Fault {
+// drawMessageHold returns a clog fault that holds back one message type, or two types of the same layer, until GST.
+func (f *faultDraw) drawMessageHold(types []*protocols.MessageType) scenario.Fault {
 	layer := types[f.IntN(len(types))].Tag >> 8
 	if f.s.Membership != nil && f.oneIn(2) {
 		layer = epoch.TagHandover >> 8

@@ -16,7 +16,7 @@ import (
 // ExcuseCut means that links have failed permanently, and no fully connected quorum remains.
 const ExcuseCut = "cut"
 
-const allMessages = strict.PPM(1_000_000)
+const allMessagesPPM = strict.PPM(1_000_000)
 
 // failLinks makes links fail permanently, except within a random majority.
 func (f *faultDraw) failLinks() {
@@ -28,7 +28,7 @@ func (f *faultDraw) failLinks() {
 				continue
 			}
 			at := f.between(0, int64(f.horizon/2)) / 1000 * 1000
-			f.s.Faults = append(f.s.Faults, scenario.Fault{Kind: "corrupt", At: strict.Duration(at), From: nodes([]int{a, b}), To: nodes([]int{a, b}), Corrupt: allMessages})
+			f.s.Faults = append(f.s.Faults, scenario.Fault{Kind: "corrupt", At: strict.Duration(at), From: nodes([]int{a, b}), To: nodes([]int{a, b}), Corrupt: allMessagesPPM})
 		}
 	}
 }
@@ -39,7 +39,7 @@ func failedLinks(s *scenario.Scenario) []uint64 {
 	var out []uint64
 	for i := range s.Faults {
 		f := &s.Faults[i]
-		if f.Kind != "corrupt" || f.For != 0 || f.Corrupt != allMessages {
+		if f.Kind != "corrupt" || f.For != 0 || f.Corrupt != allMessagesPPM {
 			continue
 		}
 		if out == nil {

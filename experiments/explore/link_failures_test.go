@@ -38,8 +38,8 @@ func TestExcuseForLinksThatFail(t *testing.T) {
 			}
 		}
 		for _, way := range [][2][]int{{left, cut}, {cut, left}} {
-			s.Faults = append(s.Faults, scenario.Fault{Kind: "corrupt", From: nodes(way[0]), To: nodes(way[1]), Corrupt: allMessages})
+			s.Faults = append(s.Faults, scenario.Fault{Kind: "corrupt", From: nodes(way[0]), To: nodes(way[1]), Corrupt: allMessagesPPM})
 		}
-		require.Equal(t, c.want, newSpace(t, c.protocol).excuse(s), "%+v", c)
+		require.Equal(t, c.want, newSpace(t, c.protocol).excuseForStall(s), "%+v", c)
 	}
 }

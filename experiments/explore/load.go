@@ -36,8 +36,8 @@ func (x *simulation) installApp() (err error) {
 	return x.Equip(func() protocols.Application { return micro.New(micro.Config{ReplyBytes: int(w.ReplyBytes)}) }, nil)
 }
 
-// processLoad creates the load of a client process. The run does not wait for the load of a Byzantine process.
-func (x *simulation) processLoad(i int, p scenario.Process) (assembly.Load, error) {
+// newProcessLoad creates the load of a client process. The run does not wait for the load of a Byzantine process.
+func (x *simulation) newProcessLoad(i int, p scenario.Process) (assembly.Load, error) {
 	l, err := x.newLoad(i, p.First)
 	if err != nil {
 		return assembly.Load{}, err
@@ -88,8 +88,8 @@ func (x *simulation) newLoad(process, first int) (load.Load, error) {
 	return load.NewClosed(load.ClosedConfig{Config: cfg, Think: spec.Think, Exponential: spec.ThinkExponential, Ramp: spec.Think})
 }
 
-// waiting counts the loads of correct clients that have requests left, or wait for an answer.
-func (x *simulation) waiting() int {
+// countWaitingLoads returns the number of correct client processes that have requests left to send or await an answer.
+func (x *simulation) countWaitingLoads() int {
 	n := 0
 	for _, l := range x.loads {
 		closed, ok := l.(*load.Closed)
@@ -103,8 +103,8 @@ func (x *simulation) waiting() int {
 // offerMoreLoad submits further operations after all requests were answered. A lagging replica detects its gap from
 // this traffic, and catches up by the next checkpoint.
 func (x *simulation) offerMoreLoad(operations int) {
-	if x.offered == 0 {
-		x.offered, _ = x.requests()
+	if x.originalRequests == 0 {
+		x.originalRequests, _ = x.requestCounts()
 	}
 	if x.s.Gateways.Options().Portals { // checkpoints count requests, so send one request per transaction
 		x.market.Gateways.Unbundled, x.market.Gateways.Delay = true, 0
@@ -116,9 +116,9 @@ func (x *simulation) offerMoreLoad(operations int) {
 	}
 }
 
-// requests returns how many requests correct clients have issued, and how many were answered. It excludes requests lost
-// in a client crash.
-func (x *simulation) requests() (asked, answered int) {
+// requestCounts returns how many requests correct clients have issued, and how many were answered. It excludes requests
+// lost in a client crash.
+func (x *simulation) requestCounts() (asked, answered int) {
 	for _, l := range x.loads {
 		s := l.Stats()
 		asked, answered = asked+int(s.Completed)+s.Open+s.Waiting, answered+int(s.Completed)

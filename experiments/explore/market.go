@@ -54,8 +54,8 @@ func (x *simulation) newWorkload() (*workloads.Workload, error) {
 	spec.Timeout = 0 // late answers still count
 	x.scheme = netsim.AppSchemeOf(&x.Kernel)
 	newWorkload := workloads.New
-	if x.federated != nil {
-		newWorkload = x.federated.NewWorkload
+	if x.federatedLedger != nil {
+		newWorkload = x.federatedLedger.NewWorkload
 	}
 	return newWorkload(spec, workloads.Env{
 		Scheme: x.scheme, Chain: marketChain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
@@ -71,8 +71,8 @@ func (x *simulation) newReplayApp() protocols.Application {
 	if m.checker, err = marketmodel.NewJudge(m.Genesis); err != nil {
 		panic(err) // workloads.New has checked it
 	}
-	if x.federated != nil {
-		return x.federated.Witness(m.checker, &x.Kernel)
+	if x.federatedLedger != nil {
+		return x.federatedLedger.Witness(m.checker, &x.Kernel)
 	}
 	return m.checker
 }

@@ -21,7 +21,7 @@ import (
 func drawOptions(decl []protocols.Option, scale int64, d draw) map[string]string {
 	set := make(map[string]string)
 	for _, o := range decl {
-		if o.Weakens || o.Name == edge.Name { // see drawEdge
+		if o.Weakens || o.Name == edge.Name { // the option edge is drawn separately, in drawEdge
 			continue
 		}
 		change := d.oneIn(2)
@@ -84,8 +84,9 @@ func formatOption(o protocols.Option, v int64) string {
 	return o.Format(v)
 }
 
-// drawSwitching gives a composition its default switching rule in three schedules of four, and always with
-// checks.timely. Schedules have fixed timing, where an omitted option selects the published rule.
+// drawSwitching draws the option "switching" of a composition. It picks the default rule in three schedules of four,
+// and always with checks.timely. The option is always set explicitly: schedules use scenario.TimingFixed, under which
+// an omitted option selects the published rule instead of the default.
 func (sp *Space) drawSwitching(s *scenario.Scenario, d draw) {
 	for _, o := range sp.entry.Options {
 		if o.Name != "switching" || o.Legacy == "" {
@@ -100,12 +101,14 @@ func (sp *Space) drawSwitching(s *scenario.Scenario, d draw) {
 	}
 }
 
-// drawEdge turns the option edge on in a quarter of the schedules, unless it is fixed. Injected bugs, which run only in
-// the simulator, are exempt because they alter the published messages. So are the enumeration of twins, which varies no
-// option, and the committee of the gossip.
+// drawEdge turns the option "edge" on in a quarter of the schedules, unless the option is already set. These schedules
+// are exempt:
+//   - those with injected bugs (which run only in the simulator), because the bugs alter the published messages;
+//   - enumerated Twins schedules, which vary no option;
+//   - gossip schedules.
 func (sp *Space) drawEdge(s *scenario.Scenario, d draw) {
 	_, fixed := s.Options.Set[edge.Name]
-	exempt := sp.entry.Hosts == protocols.OnSimulator || sp.twinRounds > 0 || sp.gossip
+	exempt := sp.entry.Hosts == protocols.OnSimulator || sp.twinRounds > 0 || sp.testsGossip
 	if fixed || exempt || !scenario.HasEdge(sp.entry) || !d.oneIn(4) {
 		return
 	}

@@ -68,20 +68,21 @@ type Outcome struct {
 	Offered int
 	// Changes counts the completed reconfigurations.
 	Changes int `json:",omitempty"`
-	// Recoveries counts recoveries from a disk loss, Rebuilds the replicas that checks.restarts has rebuilt.
+	// Recoveries counts the recoveries from a disk loss. Rebuilds counts the replica copies that checks.restarts has
+	// started from a log.
 	Recoveries, Rebuilds int `json:",omitempty"`
-	// Untriggered counts the faults whose event did not occur.
+	// Untriggered counts the event-triggered faults that were never injected.
 	Untriggered int `json:",omitempty"`
-	// Share is the share of the fault-free rate, in percent, in the best window that a throughput schedule ran.
+	// Share is set for throughput schedules. It is the rate in the best window, as a percentage of the fault-free rate.
 	Share int `json:",omitempty"`
 	// Anarchy reports that the run of an XFT protocol reached anarchy, in which its guarantees do not hold.
 	Anarchy bool `json:",omitempty"`
 	// Points lists the enabled failpoints, and how often each fired.
 	Points []netsim.PointStats `json:",omitempty"`
 
-	types []netsim.TypeStats
-	paths [pathCount]bool
-	cases map[string]bool // the coverage cases that a federation reached
+	messageStats []netsim.TypeStats
+	reachedPaths [pathCount]bool
+	reachedCases map[string]bool // the coverage cases that a federation reached
 }
 
 // isFinding reports whether a campaign stops at the outcome.
@@ -136,7 +137,7 @@ func CalmAt(s *scenario.Scenario) time.Duration {
 // open loop with at most f crashes and no other fault has a much tighter bound: usually f+2 times client_timeout_max.
 // Other scenarios with checks.timely have a bound of 30 s.
 func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
-	if s.Workload.Kind == workloads.Open && onlyFailovers(s) {
+	if s.Workload.Kind == workloads.Open && hasOnlyFailovers(s) {
 		return openLoopBound(e, s)
 	}
 	if s.Checks.Timely && !searchesManyGroups(e, s) {

@@ -104,7 +104,7 @@ func quorumFor(c *protocols.Config, b ballot) protocols.Proof {
 	return p
 }
 
-func declare[T tagged](name string, about func(*T, protocols.Hasher) ballot, needs func(*T, *protocols.Config) []protocols.Proof) protocols.MessageType {
+func declareMessageType[T tagged](name string, about func(*T, protocols.Hasher) ballot, needs func(*T, *protocols.Config) []protocols.Proof) protocols.MessageType {
 	body := func(m protocols.WireMessage) *T { return &m.(*wire[T]).M }
 	hasher := auth.NewModelled(0, 0).Keys(0)
 	return protocols.MessageType{
@@ -126,7 +126,7 @@ func declare[T tagged](name string, about func(*T, protocols.Hasher) ballot, nee
 
 func simplexTable() *protocols.MessageTable {
 	type proofs = []protocols.Proof
-	proposal := declare("PROPOSE", (*propose).ballot, func(m *propose, c *protocols.Config) (all proofs) {
+	proposal := declareMessageType("PROPOSE", (*propose).ballot, func(m *propose, c *protocols.Config) (all proofs) {
 		if m.Parent != (ballot{}) {
 			all = append(all, quorumFor(c, m.Parent))
 		}
@@ -135,14 +135,14 @@ func simplexTable() *protocols.MessageTable {
 		}
 		return all
 	})
-	votes := declare("VOTE", func(m *vote, _ protocols.Hasher) ballot { return m.For }, func(m *vote, c *protocols.Config) proofs {
+	votes := declareMessageType("VOTE", func(m *vote, _ protocols.Hasher) ballot { return m.For }, func(m *vote, c *protocols.Config) proofs {
 		return proofs{{Type: tagPropose, Statement: m.For.statement(), From: leaderOf(c, m.For.Iteration)}}
 	})
-	skips := declare("SKIP", func(m *skip, _ protocols.Hasher) ballot { return m.For }, func(*skip, *protocols.Config) proofs { return nil })
-	final := declare("FINALIZE", func(m *finalize, _ protocols.Hasher) ballot { return m.For }, func(m *finalize, c *protocols.Config) proofs {
+	skips := declareMessageType("SKIP", func(m *skip, _ protocols.Hasher) ballot { return m.For }, func(*skip, *protocols.Config) proofs { return nil })
+	final := declareMessageType("FINALIZE", func(m *finalize, _ protocols.Hasher) ballot { return m.For }, func(m *finalize, c *protocols.Config) proofs {
 		return proofs{quorumFor(c, m.For)}
 	})
-	certificate := declare("NOTARIZED", func(m *notarized, _ protocols.Hasher) ballot { return m.For }, func(m *notarized, c *protocols.Config) proofs {
+	certificate := declareMessageType("NOTARIZED", func(m *notarized, _ protocols.Hasher) ballot { return m.For }, func(m *notarized, c *protocols.Config) proofs {
 		return proofs{quorumFor(c, m.For)}
 	})
 	final.Excludes, certificate.Once = []protocols.Tag{tagSkip}, nil
@@ -177,7 +177,7 @@ func (x *simplex) Start(env protocols.Env, boot protocols.Boot) {
 	for _, r := range boot.Records {
 		x.sent[[2]uint64{uint64(r.Message.Tag()), table.Lookup(r.Message.Tag()).Once(r.Message).View}] = true
 	}
-	x.enter(1)
+	x.enterIteration(1)
 }
 
 func (x *simplex) hasSent(tag protocols.Tag) bool { return x.sent[[2]uint64{uint64(tag), x.iteration}] }
@@ -194,7 +194,7 @@ func (x *simplex) sendOnce(m protocols.WireMessage) {
 	x.env.Send(x.c.Self, m)
 }
 
-func (x *simplex) enter(iteration uint64) {
+func (x *simplex) enterIteration(iteration uint64) {
 	x.iteration = iteration
 	x.env.SetTimer(50*time.Millisecond, uint32(tagPropose), iteration)
 	x.env.SetTimer(200*time.Millisecond, uint32(tagSkip), iteration)
@@ -287,7 +287,7 @@ func (x *simplex) onNotarized(m notarized) {
 			x.sendOnce(&wire[finalize]{finalize{m.For}})
 		}
 	}
-	x.enter(x.iteration + 1)
+	x.enterIteration(x.iteration + 1)
 }
 
 func (x *simplex) onFinalize(from protocols.NodeID, b ballot) {

@@ -57,10 +57,10 @@ func (sp *Space) drawPortals(s *scenario.Scenario, horizon time.Duration, d draw
 	g, w := s.Gateways, &s.Workload
 	g.SetDefaults()
 	g.Mode, g.Count, g.Batch = "portal", int(d.between(1, 3)), oneOf(d, 1, 4, 100, 100)
-	g.Delay = d.during(100*time.Millisecond, time.Second) // so that a light load forms bundles
+	g.Delay = d.durationBetween(100*time.Millisecond, time.Second) // so that a light load forms bundles
 	s.Clients = min(s.Clients, 16)
 	drawMarket(s, 2*horizon, false)
-	w.Kind, w.Rate, w.Think = workloads.Closed, 0, d.during(horizon/8, horizon/2)
+	w.Kind, w.Rate, w.Think = workloads.Closed, 0, d.durationBetween(horizon/8, horizon/2)
 	// omit services: they make up most of the genesis state, which the checkers read in full after each request
 	if !d.oneIn(8) {
 		w.Mix = map[string]int{"register": 1, "auction": 3, "channel": 3, "transfer": 1}
@@ -68,19 +68,19 @@ func (sp *Space) drawPortals(s *scenario.Scenario, horizon time.Duration, d draw
 	if d.oneIn(50) { // a burst that fills the window with bundles
 		s.Clients, s.ClientHosts, g.Batch = int(d.between(64, 320)), 1, 1024
 		w.Mix, w.Options.Set["users"] = map[string]int{"transfer": 1}, strconv.Itoa(s.Clients)
-		w.Think = d.during(horizon/2, horizon)
+		w.Think = d.durationBetween(horizon/2, horizon)
 	}
-	// A light load reaches only short checkpoint intervals. They also shorten the window that PBFT fills with null
-	// requests after a disk loss.
+	// Usually shorten the checkpoint interval, because a light load would not reach a checkpoint otherwise. A short
+	// interval also shortens the window that PBFT fills with null requests after a disk loss.
 	if interval := oneOf(d, "8", "16"); !d.oneIn(8) {
 		sp.setCheckpointInterval(s, interval)
 	}
 	for i := range g.Count {
 		if d.oneIn(3) {
-			at := d.during(0, horizon/2)
+			at := d.durationBetween(0, horizon/2)
 			s.Faults = append(s.Faults, scenario.Fault{
 				Kind: "crash", Nodes: []scenario.Node{portalNode(i)}, At: at,
-				For: oneOf(d, d.during(time.Millisecond, time.Second), strict.Duration(horizon)-at),
+				For: oneOf(d, d.durationBetween(time.Millisecond, time.Second), strict.Duration(horizon)-at),
 			})
 		}
 	}
@@ -96,16 +96,17 @@ func (sp *Space) setCheckpointInterval(s *scenario.Scenario, interval string) {
 
 // corruptPortal may make the first portal Byzantine. Devices prefer that portal.
 func (sp *Space) corruptPortal(s *scenario.Scenario, horizon time.Duration, d draw) {
-	a, until := scenario.Adversary{Nodes: []scenario.Node{portalNode(0)}}, d.during(horizon/2, horizon)
+	a, until := scenario.Adversary{Nodes: []scenario.Node{portalNode(0)}}, d.durationBetween(horizon/2, horizon)
 	switch attack := sp.drawClientAttack(s, d); {
 	case d.oneIn(4):
 		a.Attack, a.Options.Set = portalsim.Hostile, map[string]string{"until": until.String()}
 		if d.oneIn(8) {
-			a.Options.Set["large"] = d.number(1, 3)
+			a.Options.Set["large"] = d.intString(1, 3)
 		}
 	case d.oneIn(3) && s.Gateways.Count > 1 && attack != nil:
-		a.Attack, a.Options.Set = attack.Name, attackOptions(attack, horizon, d)
-		// Devices stay with a portal that answers their status requests, so it has to stop for them to be served.
+		a.Attack, a.Options.Set = attack.Name, drawAttackOptions(attack, horizon, d)
+		// Crash the Byzantine portal eventually. Devices stay with a portal as long as it answers their status requests, so
+		// they would otherwise never be served.
 		s.Faults = slices.DeleteFunc(s.Faults, func(f scenario.Fault) bool { return slices.Equal(f.Nodes, a.Nodes) })
 		s.Faults = append(s.Faults, scenario.Fault{Kind: "crash", Nodes: a.Nodes, At: until})
 	default:
@@ -114,8 +115,9 @@ func (sp *Space) corruptPortal(s *scenario.Scenario, horizon time.Duration, d dr
 	s.Adversaries = append(s.Adversaries, a)
 }
 
-// certificateDelay returns the extra wait that XPaxos allows for devices behind a portal, which answers from certified
-// blocks. With f=2, a Byzantine replica can withhold its CONFIRM for client_timeout_max in nine of the ten groups.
+// certificateDelay returns how much longer a device behind a portal may have to wait under XPaxos, because a portal
+// answers only from certified blocks. With f=2, a Byzantine replica can withhold its CONFIRM for client_timeout_max in
+// nine of the ten synchronous groups. The result is 0 with f<2 or without Byzantine replicas.
 func certificateDelay(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	if !s.Gateways.Options().Portals || e.FaultModel != protocols.CrossFault || s.F < 2 || len(s.Byzantine()) == 0 {
 		return 0

@@ -42,7 +42,7 @@ adversaries: [{nodes: [g0], attack: hostile-portal, options: {large: 8}}]}`))
 	out, err := x.run()
 	require.NoError(t, err)
 	require.Equal(t, OK, out.Verdict, out.String())
-	require.Positive(t, x.target, "convergence is checked")
+	require.Positive(t, x.targetIndex, "convergence is checked")
 	require.Equal(t, x.progress.maxExecuted(), x.market.checker.Version())
 	require.Greater(t, x.market.checker.Position(), uint64(bundle.MaxTransactions))
 

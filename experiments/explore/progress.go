@@ -9,16 +9,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// progress is an observer that tracks the leader and the position of each replica.
-type progress struct {
-	faulty      []bool   // Byzantine replicas, whose events are ignored
-	absent      []bool   // replicas that are not currently members
-	at          []uint64 // highest index executed or adopted
-	epoch       uint64   // the current membership epoch
-	view        uint64
-	primary     protocols.NodeID
-	lastAnswer  protocols.Time
-	firstChange *leaderChange // nil until the first leader is replaced
+// progressTracker is an observer that tracks the leader and the position of each replica.
+type progressTracker struct {
+	faulty            []bool   // Byzantine replicas, whose events are ignored
+	absent            []bool   // replicas that are not currently members
+	executedIndex     []uint64 // highest index executed or adopted
+	epoch             uint64   // the current membership epoch
+	view              uint64
+	primary           protocols.NodeID
+	lastAnswerAt      protocols.Time
+	firstLeaderChange *leaderChange // nil until the first leader is replaced
 }
 
 // leaderChange records that a correct replica has entered a later view.
@@ -27,9 +27,9 @@ type leaderChange struct {
 	node protocols.NodeID
 }
 
-func newProgress(s *scenario.Scenario) *progress {
+func newProgress(s *scenario.Scenario) *progressTracker {
 	n := s.Machines()
-	p := &progress{faulty: make([]bool, n), absent: make([]bool, n), at: make([]uint64, n)}
+	p := &progressTracker{faulty: make([]bool, n), absent: make([]bool, n), executedIndex: make([]uint64, n)}
 	for i := s.N; i < n; i++ {
 		p.absent[i] = true
 	}
@@ -37,16 +37,16 @@ func newProgress(s *scenario.Scenario) *progress {
 }
 
 // Observe implements protocols.Observer.
-func (p *progress) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (p *progressTracker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if ev.Kind == protocols.EventAccepted {
-		p.lastAnswer = at
+		p.lastAnswerAt = at
 	}
-	if int(node) >= len(p.at) || node < 0 || p.faulty[node] {
+	if int(node) >= len(p.executedIndex) || node < 0 || p.faulty[node] {
 		return
 	}
 	switch ev.Kind {
 	case protocols.EventExecuted, protocols.EventTransfer, protocols.EventRolledBack:
-		p.at[node] = ev.Index
+		p.executedIndex[node] = ev.Index
 	case protocols.EventProtocol:
 		switch ev.Note {
 		case protocols.NoteMember:
@@ -57,8 +57,8 @@ func (p *progress) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 			p.absent[node] = true
 		}
 	case protocols.EventNewView:
-		if ev.View > 0 && p.firstChange == nil {
-			p.firstChange = &leaderChange{at, node}
+		if ev.View > 0 && p.firstLeaderChange == nil {
+			p.firstLeaderChange = &leaderChange{at, node}
 		}
 		if ev.Index == 0 && ev.View >= p.view && ev.Peer.IsReplica() {
 			p.view, p.primary = ev.View, ev.Peer
@@ -67,12 +67,12 @@ func (p *progress) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 }
 
 // Finish implements protocols.Observer.
-func (p *progress) Finish(protocols.Time) []protocols.Violation { return nil }
+func (p *progressTracker) Finish(protocols.Time) []protocols.Violation { return nil }
 
 // maxExecuted is the highest index that a correct replica executed.
-func (p *progress) maxExecuted() uint64 {
+func (p *progressTracker) maxExecuted() uint64 {
 	var highest uint64
-	for i, x := range p.at {
+	for i, x := range p.executedIndex {
 		if !p.faulty[i] {
 			highest = max(highest, x)
 		}
@@ -81,8 +81,8 @@ func (p *progress) maxExecuted() uint64 {
 }
 
 // laggingReplica returns a correct replica that has not executed up to index, or Nobody.
-func (p *progress) laggingReplica(index uint64) protocols.NodeID {
-	for i, x := range p.at {
+func (p *progressTracker) laggingReplica(index uint64) protocols.NodeID {
+	for i, x := range p.executedIndex {
 		if !p.faulty[i] && !p.absent[i] && x < index {
 			return protocols.NodeID(i)
 		}
@@ -90,6 +90,6 @@ func (p *progress) laggingReplica(index uint64) protocols.NodeID {
 	return protocols.Nobody
 }
 
-func (p *progress) String() string {
-	return fmt.Sprintf("view %d, executed %v", p.view, p.at)
+func (p *progressTracker) String() string {
+	return fmt.Sprintf("view %d, executed %v", p.view, p.executedIndex)
 }

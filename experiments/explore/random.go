@@ -13,7 +13,7 @@ import (
 // stream returns an independent random stream for one part of a schedule, so that an extra draw in one part does not
 // affect the others.
 func (sp *Space) stream(seed int64, part string) draw {
-	return draw{rand.New(rand.NewPCG(uint64(seed), sp.key^hash(part)))}
+	return draw{rand.New(rand.NewPCG(uint64(seed), sp.streamKey^hash(part)))}
 }
 
 func hash(s string) uint64 {
@@ -25,16 +25,16 @@ func hash(s string) uint64 {
 // draw provides the random distributions from which schedules are drawn.
 type draw struct{ *rand.Rand }
 
-// oneIn is true once in n times.
+// oneIn returns true with a probability of 1/n.
 func (d draw) oneIn(n int) bool { return d.IntN(n) == 0 }
 
-// percent is true in p of 100 cases.
+// percent returns true with a probability of p percent.
 func (d draw) percent(p int) bool { return d.IntN(100) < p }
 
 func oneOf[T any](d draw, choices ...T) T { return choices[d.IntN(len(choices))] }
 
-// number draws the value of an option from lo to hi, both included.
-func (d draw) number(lo, hi int) string {
+// intString draws an integer from lo to hi, both included, and formats it as the value of an option.
+func (d draw) intString(lo, hi int) string {
 	return strconv.FormatInt(d.between(int64(lo), int64(hi)), 10)
 }
 

@@ -24,7 +24,7 @@ func TestMembersChangeInRandomSchedules(t *testing.T) {
 		if !testenv.IsLong() {
 			schedules = testenv.Size(4, min(schedules, 60))
 		}
-		sum := campaign(t, simCatalog(), protocol, schedules, "members")
+		sum := runCampaign(t, simCatalog(), protocol, schedules, "members")
 		for _, f := range sum.Findings {
 			t.Errorf("%s, seed %d (%s): %s", protocol, f.Seed, f.Strategy, f.Outcome.String())
 		}

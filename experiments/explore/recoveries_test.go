@@ -19,7 +19,7 @@ func TestRecoveriesNeedStateAndEpoch(t *testing.T) {
 		"without any state":        {member, {Kind: protocols.EventTransfer}},
 		"already voted in epoch 1": {{Kind: protocols.EventProtocol, Note: protocols.NoteMember}, transfer},
 	} {
-		o := &recoveries{correct: func(protocols.NodeID) bool { return true }, immediate: true, replicas: make([]recovery, 1)}
+		o := &recoveryChecker{isCorrect: func(protocols.NodeID) bool { return true }, executionIsFinal: true, replicas: make([]recoveryState, 1)}
 		o.Observe(0, 0, &member)
 		o.Observe(0, 0, &protocols.Event{Kind: protocols.EventExecuted, Index: 5})
 		o.Sent(0, 0, "e1/o", nil, nil)

@@ -17,69 +17,69 @@ import (
 
 // Bounds of checks.restarts.
 const (
-	rebuiltSteps  = 150 // a replica is rebuilt after each of this many handler calls
-	inboxKept     = 24  // recent messages that a rebuilt replica may receive again
-	rebuiltTimers = 24  // timers that fire in a rebuilt replica
+	maxRebuildsPerReplica = 150 // a replica is rebuilt after every handler call, up to this many times
+	maxInboxMessages      = 24  // recent messages that a rebuilt replica may receive again
+	timersPerRebuild      = 24  // timers that fire in a rebuilt replica
 )
 
-func (*Space) checkRestarts(f *faultDraw) {
+func (*Space) enableRestartCheck(f *faultDraw) {
 	f.s.Checks.Restarts, f.s.Workload.ReplyBytes = !f.volatile, 0
 }
 
-// restarts implements checks.restarts. After each handler it starts a copy of the replica from the durable log, outside
-// the simulation, and tries to make the copy contradict the original. It fires timers and redelivers recent messages in
-// a different order, mutating the messages of one Byzantine sender.
-type restarts struct {
-	x        *simulation
-	random   *rand.Rand
-	replicas []replicaHistory
-	rebuilt  int
-	found    []protocols.Violation
+// restartChecker implements checks.restarts. After each handler it starts a copy of the replica from the durable log,
+// outside the simulation, and tries to make the copy contradict the original. It fires timers and redelivers recent
+// messages in a different order, mutating the messages of one Byzantine sender.
+type restartChecker struct {
+	x            *simulation
+	random       *rand.Rand
+	replicas     []replicaHistory
+	rebuildCount int
+	violations   []protocols.Violation
 }
 
 type replicaHistory struct {
-	steps       int
-	inbox, sent []netsim.Transit
+	rebuildCount int
+	inbox, sent  []netsim.Transit
 }
 
-func newRestarts(x *simulation) *restarts {
-	return &restarts{x: x, random: rand.New(rand.NewPCG(uint64(x.s.Seed), hash("restarts"))), replicas: make([]replicaHistory, x.s.N)}
+func newRestartChecker(x *simulation) *restartChecker {
+	return &restartChecker{x: x, random: rand.New(rand.NewPCG(uint64(x.s.Seed), hash("restarts"))), replicas: make([]replicaHistory, x.s.N)}
 }
 
 // Sent implements protocols.SendObserver.
-func (r *restarts) Sent(_ protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
-	if node.IsReplica() && r.replicas[node].steps < rebuiltSteps {
+func (r *restartChecker) Sent(_ protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
+	if node.IsReplica() && r.replicas[node].rebuildCount < maxRebuildsPerReplica {
 		r.replicas[node].sent = append(r.replicas[node].sent, netsim.Transit{Path: path, Type: mt, Message: m})
 	}
 }
 
 // Observe implements protocols.Observer.
-func (*restarts) Observe(protocols.Time, protocols.NodeID, *protocols.Event) {}
+func (*restartChecker) Observe(protocols.Time, protocols.NodeID, *protocols.Event) {}
 
 // Finish implements protocols.Observer.
-func (r *restarts) Finish(protocols.Time) []protocols.Violation { return r.found }
+func (r *restartChecker) Finish(protocols.Time) []protocols.Violation { return r.violations }
 
-// onStep is the netsim.Config.OnStep.
-func (r *restarts) onStep(t netsim.Transit) {
-	if !t.To.IsReplica() || !r.x.Correct(t.To) || len(r.found) > 0 {
+// onStep implements netsim.Config.OnStep. It rebuilds the replica that has just run a handler, and checks the copy.
+func (r *restartChecker) onStep(t netsim.Transit) {
+	if !t.To.IsReplica() || !r.x.Correct(t.To) || len(r.violations) > 0 {
 		return
 	}
 	h := &r.replicas[t.To]
 	if t.Message != nil {
-		h.inbox = append(h.inbox[max(0, len(h.inbox)+1-inboxKept):], t)
+		h.inbox = append(h.inbox[max(0, len(h.inbox)+1-maxInboxMessages):], t)
 	}
-	if len(h.sent) == 0 || h.steps >= rebuiltSteps {
+	if len(h.sent) == 0 || h.rebuildCount >= maxRebuildsPerReplica {
 		return
 	}
-	h.steps++
-	r.rebuilt++
+	h.rebuildCount++
+	r.rebuildCount++
 	if invariant, detail := r.rebuild(t.To, t.At, h); detail != "" {
-		r.found = []protocols.Violation{{Invariant: invariant, At: t.At, Node: t.To, Detail: "if it restarts from its log here, it " + detail}}
+		r.violations = []protocols.Violation{{Invariant: invariant, At: t.At, Node: t.To, Detail: "if it restarts from its log here, it " + detail}}
 	}
 }
 
 // rebuild returns the invariant that a copy of the replica violates, or "".
-func (r *restarts) rebuild(id protocols.NodeID, at protocols.Time, h *replicaHistory) (invariant, detail string) {
+func (r *restartChecker) rebuild(id protocols.NodeID, at protocols.Time, h *replicaHistory) (invariant, detail string) {
 	boots, err := r.x.Sim.Boots(id)
 	if err != nil {
 		return "contract", "fails: " + err.Error()
@@ -87,7 +87,7 @@ func (r *restarts) rebuild(id protocols.NodeID, at protocols.Time, h *replicaHis
 	config, table := r.x.Config, r.x.Kernel.Table
 	config.Self = id
 	c := scripted.Start(r.x.Entry.NewReplica(&config), boots, at, netsim.KeysOf(&r.x.Kernel, id), table, config.N)
-	inputs := r.provoke(c, h)
+	inputs := r.feedInputs(c, h)
 
 	checker := observe.New(observe.Config{N: config.N, Table: table})
 	for _, p := range h.sent {
@@ -107,10 +107,10 @@ func (r *restarts) rebuild(id protocols.NodeID, at protocols.Time, h *replicaHis
 	return "", ""
 }
 
-// provoke feeds timeouts and messages to a rebuilt replica, and returns a description of these inputs.
-func (r *restarts) provoke(c *scripted.Replica, h *replicaHistory) (inputs []string) {
+// feedInputs feeds timeouts and messages to a rebuilt replica, and returns a description of these inputs.
+func (r *restartChecker) feedInputs(c *scripted.Replica, h *replicaHistory) (inputs []string) {
 	timeouts := func() {
-		for range rebuiltTimers {
+		for range timersPerRebuild {
 			c.FireTimer()
 		}
 		inputs = append(inputs, "timeouts")
@@ -127,7 +127,7 @@ func (r *restarts) provoke(c *scripted.Replica, h *replicaHistory) (inputs []str
 		input := t.Type.Name + " from " + t.From.Name()
 		if mutations := t.Type.Mutations; t.From == byzantine && len(mutations) > 0 {
 			mutation := mutations[r.random.IntN(len(mutations))]
-			t.Message, input = r.signed(t, mutation.Apply(t.Message, r.random)), input+" with "+strconv.Quote(mutation.Name)
+			t.Message, input = r.signedCopy(t, mutation.Apply(t.Message, r.random)), input+" with "+strconv.Quote(mutation.Name)
 		}
 		if t.Message != nil {
 			c.Deliver(t.From, t.Path, t.Message)
@@ -138,8 +138,8 @@ func (r *restarts) provoke(c *scripted.Replica, h *replicaHistory) (inputs []str
 	return inputs
 }
 
-// signed returns a copy of a mutated message with new signatures of its sender, or nil if it does not decode.
-func (r *restarts) signed(t netsim.Transit, m protocols.WireMessage) protocols.WireMessage {
+// signedCopy returns a copy of a mutated message with new signatures of its sender, or nil if it does not decode.
+func (r *restartChecker) signedCopy(t netsim.Transit, m protocols.WireMessage) protocols.WireMessage {
 	if m == nil {
 		return nil
 	}

@@ -25,7 +25,7 @@ import (
 // Simulator runs scenarios in netsim, and caches the read-only parts that runs share. Each worker needs its own.
 type Simulator struct {
 	parts *assembly.Parts
-	// Harm checks only user-visible behaviour; see Space.Harm.
+	// Harm restricts the checks to user-visible behaviour; see [Space.Harm].
 	Harm bool
 	// Sink, SinkFrom and SinkTo record each run, as in netsim.Config.
 	Sink             netsim.TraceSink
@@ -33,7 +33,7 @@ type Simulator struct {
 	configure        *func(*netsim.Config) // a pointer keeps Simulator comparable
 }
 
-// Configure sets a function, not nil, that may change the simulator's configuration before each run.
+// Configure registers f, which may change the simulator's configuration before each run. f must not be nil.
 func (r *Simulator) Configure(f func(*netsim.Config)) { r.configure = &f }
 
 // NewSimulator returns a runner for the scenarios of a catalog.
@@ -42,31 +42,31 @@ func NewSimulator(c *scenario.Catalog) *Simulator { return &Simulator{parts: ass
 // simulation is one run.
 type simulation struct {
 	*assembly.Assembly
-	s              *scenario.Scenario
-	blackBox       bool
-	federated      *fedcheck.Ledger // nil outside a federation
-	restarts       *restarts        // nil without checks.restarts
-	recoveries     *recoveries
-	finality       *finality // nil except for XPaxos with checks.timely
-	paths          pathRecorder
-	market         *market             // nil for other applications
-	customWorkload *workloads.Workload // nil for built-in applications without gateways
-	scheme         protocols.AppScheme // the signature scheme of market and customWorkload
-	progress       *progress
-	certified      *certified      // nil without followers
-	service        *serviceChecker // nil unless followers must be served in time
-	checkers       *checkers
-	liveness       *liveness.Checker
-	anarchy        *observe.Anarchy // nil except for XFT protocols
-	loads          []load.Load      // the loads of correct clients
-	offered        int              // requests submitted before the first offerMoreLoad; 0 until then
-	// target is the index that every correct replica must reach: the highest executed index at the time when all original
-	// requests were answered. A replica may never get later requests, because a Byzantine primary can always exclude one
-	// replica until the next checkpoint.
-	target  uint64
-	planned int  // the number of faults, including those that cannot end before GST
-	steps   int  // handler calls so far
-	stopped bool // a checker has stopped the run
+	s                *scenario.Scenario
+	blackBox         bool
+	federatedLedger  *fedcheck.Ledger // nil outside a federation
+	restarts         *restartChecker  // nil without checks.restarts
+	recoveries       *recoveryChecker
+	finality         *finalityChecker // nil except for XPaxos with checks.timely
+	paths            pathRecorder
+	market           *market             // nil for other applications
+	customWorkload   *workloads.Workload // nil for built-in applications without gateways
+	scheme           protocols.AppScheme // the signature scheme of market and customWorkload
+	progress         *progressTracker
+	certified        *certifiedHeights // nil without followers
+	service          *serviceChecker   // nil unless followers must be served in time
+	checkers         *checkers
+	liveness         *liveness.Checker
+	anarchy          *observe.Anarchy // nil except for XFT protocols
+	loads            []load.Load      // the loads of correct clients
+	originalRequests int              // requests submitted before the first offerMoreLoad; 0 until then
+	// targetIndex is the index that every correct replica must reach: the highest executed index at the time when all
+	// original requests were answered. A replica may never get later requests, because a Byzantine primary can always
+	// exclude one replica until the next checkpoint.
+	targetIndex   uint64
+	plannedFaults int  // the number of faults, including those that cannot end before GST
+	steps         int  // handler calls so far
+	stopped       bool // a checker has stopped the run
 }
 
 // Run implements Runner.
@@ -89,8 +89,8 @@ func (r *Simulator) Run(s *scenario.Scenario) (Outcome, error) {
 }
 
 func (x *simulation) begin(parts *assembly.Parts) (*assembly.Assembly, error) {
-	if x.federated != nil {
-		return x.federated.Begin(parts, true)
+	if x.federatedLedger != nil {
+		return x.federatedLedger.Begin(parts, true)
 	}
 	return parts.Begin(x.s, assembly.Options{Cluster: uint64(x.s.Seed) + 1, Apart: true})
 }
@@ -115,7 +115,7 @@ func (x *simulation) build(r *Simulator) error {
 	if err := x.installApp(); err != nil {
 		return err
 	}
-	x.planned = len(x.Kernel.Faults)
+	x.plannedFaults = len(x.Kernel.Faults)
 	x.Kernel.Faults = slices.DeleteFunc(x.Kernel.Faults, func(f netsim.Fault) bool {
 		if f.On != nil { // the fault must end by GST
 			f.On.Until = protocols.Time(CalmAt(s)-f.For) - f.At
@@ -127,8 +127,8 @@ func (x *simulation) build(r *Simulator) error {
 	}
 	x.checkers = newCheckers(x)
 	x.liveness = liveness.New(protocols.Time(CalmAt(s)), cmp.Or(s.Checks.LivenessBound.Std(), Bound(x.Entry, s)))
-	x.recoveries = newRecoveries(x)
-	x.paths.byzantine = x.Lies
+	x.recoveries = newRecoveryChecker(x)
+	x.paths.isByzantine = x.Lies
 	observers := []protocols.Observer{x.progress, x.checkers.checker, &x.paths}
 	if x.blackBox {
 		observers[1] = blackBoxChecker{x.checkers.checker}
@@ -139,24 +139,24 @@ func (x *simulation) build(r *Simulator) error {
 		observers = append(observers, x.recoveries)
 	}
 	if s.Checks.Timely && x.Entry.FaultModel == protocols.CrossFault && !x.blackBox {
-		x.finality = newFinality(s.Machines(), s.F, x.Lies)
+		x.finality = newFinalityChecker(s.Machines(), s.F, x.Lies)
 		observers = append(observers, x.finality)
 	}
 	if s.Checks.Restarts && !x.blackBox {
-		x.restarts = newRestarts(x)
+		x.restarts = newRestartChecker(x)
 		observers = append(observers, x.restarts)
 	}
 	if s.Schedule.Kind == scenario.Rounds {
-		x.Kernel.Filter, x.Kernel.Interactive = newPartitioner(s.Schedule, x.Lies).passes, true
+		x.Kernel.Filter, x.Kernel.Interactive = newPartitioner(s.Schedule, x.Lies).shouldDeliver, true
 	}
 	if s.Schedule.Kind == scenario.Forks {
-		x.Kernel.Filter, x.Kernel.Interactive = newForkFilter(s.Schedule).passes, true
+		x.Kernel.Filter, x.Kernel.Interactive = newForkFilter(s.Schedule).shouldDeliver, true
 	}
 	if x.market != nil {
 		observers = append(observers, x.market)
 	}
 	if s.Gossip.Tiered() { // the assembly checks roots and accountability
-		x.certified = newCertified(x)
+		x.certified = newCertifiedHeights(x)
 		x.service = newServiceChecker(x)
 		observers = append(observers, x.certified)
 	} else if x.Gossip != nil {
@@ -171,7 +171,7 @@ func (x *simulation) build(r *Simulator) error {
 	crew := assembly.Crew{
 		Checker: x.checkers.checker, Observers: observers,
 		Primary: func() protocols.NodeID { return x.progress.primary },
-		Process: x.processLoad,
+		Process: x.newProcessLoad,
 		Ordered: func(client protocols.NodeID, op []byte) { x.checkers.history.Beside(x.Sim.Now(), client, op) },
 	}
 	if x.market != nil {
@@ -188,12 +188,13 @@ func (x *simulation) build(r *Simulator) error {
 	return x.Build(crew)
 }
 
-// onStep ends a run that has used up its budget, even in a message storm that takes little virtual time.
+// onStep counts a handler call and passes it on to the checkers. It stops a run that has used up its budget. Checking
+// at every call also ends a message storm in which virtual time hardly advances.
 func (x *simulation) onStep(t netsim.Transit) {
-	if x.steps++; x.steps > longRun {
+	if x.steps++; x.steps > longRunSteps {
 		x.steps += t.Size / bytesPerStep
 	}
-	if x.steps >= overrun*Budget && !x.s.Checks.Throughput {
+	if x.steps >= overrunFactor*Budget && !x.s.Checks.Throughput {
 		x.Sim.Stop("budget")
 	}
 	if x.restarts != nil {
@@ -209,31 +210,31 @@ func (x *simulation) run() (Outcome, error) {
 	total := x.s.Window.Total()
 	gst := CalmAt(x.s)
 	first := max(total, gst)
-	if x.s.Schedule.Partitions != "" { // most rounds end long before their tick
+	if x.s.Schedule.Partitions != "" { // do not wait for all rounds to time out; most end much earlier
 		first = max(total, CalmAt(&scenario.Scenario{Faults: x.s.Faults, Window: x.s.Window}))
 	}
 	err := x.advance(protocols.Time(first))
 	bound := x.s.Checks.LivenessBound.Std()
 	end := protocols.Time(max(total, gst) + bound)
-	step, idle := firstSlice, time.Duration(0)
-	for round := 0; err == nil && !x.stopped && !x.settled() && x.Sim.Now() < end; {
-		if x.waiting() > 0 {
+	step, idle := minProgressInterval, time.Duration(0)
+	for round := 0; err == nil && !x.stopped && !x.isSettled() && x.Sim.Now() < end; {
+		if x.countWaitingLoads() > 0 {
 			idle = 0
 		} else if idle += step; idle > min(catchUpPause(round), bound/16) {
 			x.offerMoreLoad(1 << min(round, 8))
-			round, step, idle = round+1, firstSlice, 0
+			round, step, idle = round+1, minProgressInterval, 0
 		}
 		err = x.advance(min(end, x.Sim.Now().Add(step)))
-		step = max(firstSlice, min(2*step, bound/64))
+		step = max(minProgressInterval, min(2*step, bound/64))
 		if x.s.Checks.Timely && x.s.Workload.Kind == workloads.Open { // arrivals may still queue for a free client
 			end = max(end, x.liveness.Deadline())
 		}
 	}
 	lagging := protocols.Nobody
-	if err == nil && x.certified != nil && x.settled() {
+	if err == nil && x.certified != nil && x.isSettled() {
 		lagging, err = x.awaitFollowers()
 	}
-	exhausted := x.steps >= overrun*Budget
+	exhausted := x.steps >= overrunFactor*Budget
 	out, ended := x.outcome(err)
 	if ended {
 		return out, nil
@@ -243,8 +244,8 @@ func (x *simulation) run() (Outcome, error) {
 		out.Verdict, out.Invariant = Undecided, "budget"
 		out.Detail = fmt.Sprintf("%d events and still %d requests unanswered (%s)", out.Events, out.Requests-out.Answered, x.progress)
 	case x.checkAnswers(&out, bound):
-	case !x.settled():
-		out.Verdict, out.Invariant, out.Node = NoProgress, "convergence", x.progress.laggingReplica(x.target)
+	case !x.isSettled():
+		out.Verdict, out.Invariant, out.Node = NoProgress, "convergence", x.progress.laggingReplica(x.targetIndex)
 		out.Detail = fmt.Sprintf("replica %d did not catch up within %s after GST (%s)", out.Node, bound.Round(time.Millisecond), x.progress)
 	case lagging != protocols.Nobody:
 		out.Verdict, out.Invariant, out.Node, out.Detail = NoProgress, "following", lagging, x.describeLag(lagging)
@@ -266,7 +267,7 @@ func (x *simulation) run() (Outcome, error) {
 // checkAnswers sets the verdict and returns true if a request is unanswered or was answered late.
 func (x *simulation) checkAnswers(out *Outcome, bound time.Duration) bool {
 	switch late, isLate := x.liveness.Violation(); {
-	case x.waiting() > 0:
+	case x.countWaitingLoads() > 0:
 		out.Verdict, out.Invariant = NoProgress, "liveness"
 		out.Detail = fmt.Sprintf("%d of %d requests unanswered %s after GST (%s)", out.Requests-out.Answered, out.Requests, bound.Round(time.Millisecond), x.progress)
 	case isLate:
@@ -280,29 +281,29 @@ func (x *simulation) checkAnswers(out *Outcome, bound time.Duration) bool {
 func (x *simulation) explainStall(out *Outcome) {
 	stats := x.Sim.Stats()
 	out.Detail += "; " + stats.Rejections()
-	out.Stalled = max(x.progress.lastAnswer, protocols.Time(CalmAt(x.s)), 1)
+	out.Stalled = max(x.progress.lastAnswerAt, protocols.Time(CalmAt(x.s)), 1)
 	if x.service != nil && x.service.violation != nil && x.service.violation.Invariant == out.Invariant {
-		out.Stalled = max(out.At.Add(-x.service.term), 1)
+		out.Stalled = max(out.At.Add(-x.service.termLength), 1)
 	} else if out.Node.IsReplica() {
 		out.Stalled = max(protocols.Time(CalmAt(x.s)), 1)
-	} else if out.Invariant == observe.Liveness && out.Node != protocols.Nobody { // the client was waiting then
+	} else if out.Invariant == observe.Liveness && out.Node != protocols.Nobody { // a time during the wait
 		out.Stalled = out.At.Add(-x.s.Checks.LivenessBound.Std())
 	}
 }
 
-// outcome ends the simulation, which failed with err if that is not nil, and checks safety. ended reports that the
-// verdict is final.
+// outcome ends the simulation and checks safety. The parameter err is the error that stopped the simulation, if any.
+// The result ended is true if the verdict is final, so that liveness need not be checked.
 func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 	stats := x.Sim.Stats()
 	out = Outcome{Node: protocols.Nobody, At: stats.Now, Virtual: time.Duration(stats.Now), Events: stats.Events, TraceHash: stats.TraceHash, Points: x.Sim.PointStats()}
-	out.Requests, out.Answered = x.requests()
-	out.Changes, out.Recoveries, out.types = x.Changed(), x.recoveries.count, stats.Types
-	out.paths = x.paths.reached
-	out.Untriggered = x.planned - len(x.Kernel.Faults) + stats.Untriggered
+	out.Requests, out.Answered = x.requestCounts()
+	out.Changes, out.Recoveries, out.messageStats = x.Changed(), x.recoveries.count, stats.Types
+	out.reachedPaths = x.paths.reached
+	out.Untriggered = x.plannedFaults - len(x.Kernel.Faults) + stats.Untriggered
 	if x.restarts != nil {
-		out.Rebuilds = x.restarts.rebuilt
+		out.Rebuilds = x.restarts.rebuildCount
 	}
-	if out.Offered = x.offered; out.Offered == 0 {
+	if out.Offered = x.originalRequests; out.Offered == 0 {
 		out.Offered = out.Requests
 	}
 	if err != nil {
@@ -333,26 +334,26 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 	return out, false
 }
 
-// never is later than every run.
+// never is a time after the end of every run.
 const never = protocols.Time(math.MaxInt64)
 
-// Budget is the number of events that suffices for all but a few runs in 100,000. A run that exceeds overrun*Budget
-// handler calls is undecided.
+// Budget is the number of events that suffices for all but a few runs in 100,000. A run that exceeds
+// overrunFactor*Budget handler calls is undecided.
 const (
-	Budget  = 5_000_000
-	overrun = 2
+	Budget        = 5_000_000
+	overrunFactor = 2
 )
 
-// After longRun handlers, each bytesPerStep of a message count as another handler. A storm of large messages would
-// otherwise take many minutes to exhaust the budget.
+// After longRunSteps handler calls, a message costs one extra unit of the budget per bytesPerStep bytes. A storm of
+// large messages would otherwise take many minutes to exhaust the budget.
 const (
-	longRun      = 200_000
+	longRunSteps = 200_000
 	bytesPerStep = 256
 )
 
 const (
-	// firstSlice is the length of the first part of a run, after which its progress is checked.
-	firstSlice = time.Millisecond
+	// minProgressInterval is the initial and shortest virtual time between two checks of whether a run has settled.
+	minProgressInterval = time.Millisecond
 	// settleTime is how long a replica may be behind after the last answer before more load is offered.
 	settleTime = 50 * time.Millisecond
 )
@@ -361,22 +362,24 @@ const (
 // may need many timeouts to fetch missing requests, and further load keeps adding to them.
 func catchUpPause(round int) time.Duration { return settleTime << min(max(round/2, round-8), 12) }
 
-// settled reports whether all requests of correct clients are answered and every correct replica has reached x.target.
-func (x *simulation) settled() bool {
-	if x.waiting() > 0 {
+// isSettled reports whether all requests of correct clients are answered and every correct replica has reached
+// x.targetIndex.
+func (x *simulation) isSettled() bool {
+	if x.countWaitingLoads() > 0 {
 		return false
 	}
 	if failedLinks(x.s) != nil { // a replica that is disconnected from the leader cannot catch up
 		return true
 	}
-	// A replica may need further requests up to a checkpoint to detect its gap. An open loop offers none.
+	// Do not require replicas to catch up under an open-loop load. A lagging replica may detect its gap only at the next
+	// checkpoint, and an open loop cannot submit the extra requests to get there.
 	if x.s.Workload.Kind == workloads.Open {
 		return true
 	}
-	if x.target == 0 {
-		x.target = x.progress.maxExecuted()
+	if x.targetIndex == 0 {
+		x.targetIndex = x.progress.maxExecuted()
 	}
-	return x.progress.laggingReplica(x.target) == protocols.Nobody
+	return x.progress.laggingReplica(x.targetIndex) == protocols.Nobody
 }
 
 // advance runs to a time, unless a checker stops the run before.

@@ -36,8 +36,8 @@ func simCatalog(more ...protocols.Entry) *scenario.Catalog {
 	}
 }
 
-// campaign explores a protocol of a catalog.
-func campaign(t testing.TB, c *scenario.Catalog, protocol string, seeds int, strategies ...string) Summary {
+// runCampaign explores a protocol of a catalog.
+func runCampaign(t testing.TB, c *scenario.Catalog, protocol string, seeds int, strategies ...string) Summary {
 	sp, err := NewSpace(c, protocol, strategies...)
 	require.NoError(t, err)
 	camp := Campaign{Space: sp, NewRunner: func() Runner { return NewSimulator(c) }, Seeds: seeds}
@@ -51,7 +51,7 @@ func TestPBFTToleratesRandomSchedules(t *testing.T) {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	seeds := testenv.Size(20, 400)
-	sum := campaign(t, simCatalog(), "pbft", seeds)
+	sum := runCampaign(t, simCatalog(), "pbft", seeds)
 	for _, f := range sum.Findings {
 		t.Errorf("seed %d (%s): %s", f.Seed, f.Strategy, f.Outcome.String())
 	}
@@ -100,7 +100,7 @@ func smallQuorumPBFT() protocols.Entry {
 
 func TestSmallQuorumsAreFoundReplayedAndShrunk(t *testing.T) {
 	c := simCatalog(smallQuorumPBFT())
-	sum := campaign(t, c, "careless", 2000)
+	sum := runCampaign(t, c, "careless", 2000)
 	require.Len(t, sum.Findings, 1, "%+v", sum.Total())
 	f := sum.Findings[0]
 	t.Logf("seed %d after %d schedules: %s", f.Seed, sum.Ran, f.Outcome.String())

@@ -18,35 +18,35 @@ type Schedule struct {
 	Strategy string
 	// Scenario is not resolved; resolving changes it, so resolve a copy (Clone).
 	Scenario *scenario.Scenario
-	// restricted names the strategies that were drawn from, if not all.
-	restricted string
-	// See Space.WithoutPoints, Benign, Harm and Fix.
+	// strategyFilter names the strategies that the user selected. It is empty for the default selection.
+	strategyFilter string
+	// These fields record the calls of Space.WithoutPoints, Benign, Harm and Fix, for the replay command.
 	noFailpoints, benign, blackBox bool
-	fixed                          []string
+	fixedOptions                   []string
 	twinRounds                     int
-	ownApp                         string
+	customApp                      string
 }
 
 // Draw returns the schedule of a seed.
 func (sp *Space) Draw(seed int64) Schedule {
 	if sp.twinRounds > 0 {
-		return sp.enumerated(seed)
+		return sp.enumeratedSchedule(seed)
 	}
 	d := sp.stream(seed, "strategy")
 	pick := d.IntN(sp.totalWeight)
 	i := 0
-	for ; pick >= sp.chosen[i].weight; i++ {
-		pick -= sp.chosen[i].weight
+	for ; pick >= sp.chosenStrategies[i].weight; i++ {
+		pick -= sp.chosenStrategies[i].weight
 	}
-	st := sp.chosen[i]
+	st := sp.chosenStrategies[i]
 	if sp.federation != "" {
 		return sp.drawFederation(seed, st)
 	}
-	if sp.gossip {
+	if sp.testsGossip {
 		return sp.drawGossip(seed, st)
 	}
-	for _, periodic := range sp.periodic() {
-		if seed >= max(1, periodic.offset) && (seed-periodic.offset)%periodic.every == 0 {
+	for _, periodic := range sp.periodicStrategies() {
+		if seed >= max(1, periodic.seedOffset) && (seed-periodic.seedOffset)%periodic.seedPeriod == 0 {
 			st = periodic
 		}
 	}
@@ -64,7 +64,7 @@ func (sp *Space) Draw(seed int64) Schedule {
 	}
 
 	if st.priorities {
-		st.leaders = d.oneIn(2)
+		st.failsLeaders = d.oneIn(2)
 	}
 	var mix faultMix
 	if sp.entry.FaultModel == protocols.CrossFault {
@@ -82,9 +82,9 @@ func (sp *Space) Draw(seed int64) Schedule {
 		s.Schedule = sp.drawPriorities(s, horizon, sp.stream(seed, "priorities"))
 	}
 	sp.drawLoad(s, st, horizon, sp.stream(seed, "load"))
-	if st.deep {
+	if st.manyEpochs {
 		s.Membership = drawReconfigurations(s, sp.entry, 2, horizon, sp.stream(seed, "members"))
-	} else if st.members {
+	} else if st.reconfigures {
 		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
 	}
 	maxFaulty := s.F
@@ -93,11 +93,11 @@ func (sp *Space) Draw(seed int64) Schedule {
 	}
 	byzantine := sp.drawAdversaries(s, st, maxFaulty, horizon, sp.stream(seed, "adversaries"))
 	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon, byzantine: byzantine, wiped: make(map[int]bool)}
-	f.wipes = maxFaulty - len(byzantine)
+	f.maxDiskLosses = maxFaulty - len(byzantine)
 	f.mayHideLoss = sp.entry.FaultModel != protocols.Crash && mix != mixBenign
 	// a replica needs a connected majority of its peers to recover from a disk loss
 	if mix == mixBenign || st.linkFailures {
-		f.wipes = 0
+		f.maxDiskLosses = 0
 	}
 	f.volatile = s.Volatile()
 	if mix == mixTimely {
@@ -111,12 +111,12 @@ func (sp *Space) Draw(seed int64) Schedule {
 		s.Workload.Outstanding = int(d.between(1, int64(min(maxOutstanding, 8))))
 		s.Workload.ReplyBytes /= 32 // replicas store one reply per outstanding request
 	}
-	if st.shape != nil {
+	if st.finishDraw != nil {
 		f.draw = sp.stream(seed, "shape")
-		st.shape(sp, &f)
+		st.finishDraw(sp, &f)
 	}
 	s.Points = sp.drawFailpoints(seed)
-	return sp.schedule(seed, st, s)
+	return sp.newSchedule(seed, st, s)
 }
 
 func (sp *Space) newScenario(seed int64, st Strategy) *scenario.Scenario {
@@ -128,23 +128,23 @@ func (sp *Space) newScenario(seed int64, st Strategy) *scenario.Scenario {
 	return s
 }
 
-// schedule wraps a drawn scenario with the settings that its replay command needs.
-func (sp *Space) schedule(seed int64, st Strategy, s *scenario.Scenario) Schedule {
+// newSchedule wraps a drawn scenario with the settings that its replay command needs.
+func (sp *Space) newSchedule(seed int64, st Strategy, s *scenario.Scenario) Schedule {
 	sp.drawSwitching(s, sp.stream(seed, "switching"))
 	sp.drawEdge(s, sp.stream(seed, "edge"))
 	return Schedule{
-		Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, noFailpoints: sp.noFailpoints,
-		benign: sp.benign, blackBox: sp.blackBox, fixed: sp.fixed, twinRounds: sp.twinRounds, ownApp: sp.ownApp,
+		Seed: seed, Strategy: st.Name, Scenario: s, strategyFilter: sp.strategyFilter, noFailpoints: sp.noFailpoints,
+		benign: sp.benign, blackBox: sp.blackBox, fixedOptions: sp.fixedOptions, twinRounds: sp.twinRounds, customApp: sp.customApp,
 	}
 }
 
-// drawLargeReplies gives some schedules such large replies that a state transfer, which includes the latest replies,
-// takes several messages. It skips slow links and TCP with its loss recovery, where these replies would congest the
-// network long after GST.
+// drawLargeReplies gives some schedules very large replies. A state transfer includes the latest replies, so it then
+// takes several messages. Schedules with slow links or with TCP and its loss recovery are skipped, because large
+// replies would congest their network long after GST.
 func drawLargeReplies(s *scenario.Scenario, st Strategy, d draw) {
 	limitsCapacity := func(f scenario.Fault) bool { return f.Kind == "capacity" }
 	oneIn := 8
-	if st.long { // these schedules have state transfers
+	if st.manyRequests { // these schedules have state transfers
 		oneIn = 2
 	}
 	if !d.oneIn(oneIn) || s.Workload.App != "micro" || s.Topology != "lan" || s.Transport == "tcp" || slices.ContainsFunc(s.Faults, limitsCapacity) {
@@ -157,7 +157,7 @@ func drawLargeReplies(s *scenario.Scenario, st Strategy, d draw) {
 // failpoint does not affect the others.
 func (sp *Space) drawFailpoints(seed int64) []string {
 	var on []string
-	for _, name := range sp.points {
+	for _, name := range sp.failpoints {
 		if sp.stream(seed, "point "+name).oneIn(4) {
 			on = append(on, name)
 		}
@@ -168,7 +168,7 @@ func (sp *Space) drawFailpoints(seed int64) []string {
 // drawCluster draws size, options and network, and returns the length of the safety
 // phase.
 func (sp *Space) drawCluster(s *scenario.Scenario, st Strategy, d draw) time.Duration {
-	if d.oneIn(6) || st.deep {
+	if d.oneIn(6) || st.manyEpochs {
 		s.F = 2
 	}
 	s.N = sp.entry.Replicas(s.F)
@@ -217,14 +217,14 @@ func (sp *Space) drawCluster(s *scenario.Scenario, st Strategy, d draw) time.Dur
 		scale = max(scale, 0)
 	}
 	ratio, limit := d.between(-4, 2), 8*time.Second
-	if st.leaders || st.deep { // time for several views or epochs
+	if st.failsLeaders || st.manyEpochs { // time for several views or epochs
 		scale, ratio = min(scale, 0), d.between(1, 4)
 	}
-	if st.slow {
+	if st.manyTimeouts {
 		scale, ratio, limit = min(scale, 0), d.between(3, 5), time.Minute
 	}
 	s.Options = scenario.Options{Set: drawOptions(sp.entry.Options, scale, d)}
-	if st.long || st.leaders && d.oneIn(2) {
+	if st.manyRequests || st.failsLeaders && d.oneIn(2) {
 		drawSmallValues(&s.Options, sp.entry.Options, d)
 	}
 	// The safety phase lasts from milliseconds with short timeouts to several timeouts with long ones. The default
@@ -260,9 +260,9 @@ func (sp *Space) drawLoad(s *scenario.Scenario, st Strategy, horizon time.Durati
 	s.ClientHosts = int(d.between(1, int64(s.Clients)))
 	requests := d.between(2, max(2, int64(12/s.Clients)))
 	switch {
-	case st.long:
+	case st.manyRequests:
 		requests = d.between(50, 200) / int64(s.Clients)
-	case st.leaders, st.deep: // enough requests for every view or epoch
+	case st.failsLeaders, st.manyEpochs: // enough requests for every view or epoch
 		requests = d.between(4, int64(32/s.Clients))
 	}
 	w := &s.Workload
@@ -275,8 +275,8 @@ func (sp *Space) drawLoad(s *scenario.Scenario, st Strategy, horizon time.Durati
 	total := horizon + horizon/3
 	w.Think = strict.Duration((total / time.Duration(requests)).Round(time.Microsecond))
 	s.Window = scenario.Window{Measure: strict.Duration(total)}
-	if sp.market && st.shape == nil && d.oneIn(40) {
-		drawMarket(s, horizon, sp.city && w.Keys == 4)
+	if sp.hasMarket && st.finishDraw == nil && d.oneIn(40) {
+		drawMarket(s, horizon, sp.hasCity && w.Keys == 4)
 	}
 	s.Checks.Linearizability = w.App == "kv" && d.oneIn(4) // histories are always checked against the agreed order
 	s.Checks.Liveness = true

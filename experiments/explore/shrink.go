@@ -22,23 +22,23 @@ type Shrunk struct {
 }
 
 // Shrink removes the parts of a schedule that a finding does not need, in at most budget runs. It accepts only
-// candidates that violate the same invariant. It also stops after shrinkEvents events, because a single candidate
+// candidates that violate the same invariant. It also stops after maxShrinkEvents events, because a single candidate
 // without progress may need more than Budget.
 func Shrink(sp *Space, runner Runner, f *Finding, budget int) Shrunk {
-	sh := &shrinker{sp: sp, runner: runner, goal: f.Outcome, budget: budget}
+	sh := &shrinker{sp: sp, runner: runner, wantedOutcome: f.Outcome, maxRuns: budget}
 	sh.best = Shrunk{Scenario: clone(f.Schedule.Scenario), Outcome: f.Outcome}
 	passes := []func() bool{
-		sh.faults, sh.points, sh.adversaries, sh.network, sh.schedule, sh.clients, sh.requests,
-		sh.options, sh.size, sh.members, sh.withinFaults,
+		sh.shrinkFaults, sh.shrinkFailpoints, sh.shrinkAdversaries, sh.shrinkNetwork, sh.shrinkSchedule, sh.shrinkClients, sh.shrinkRequests,
+		sh.shrinkOptions, sh.shrinkCluster, sh.shrinkGossip, sh.simplifyEachFault,
 	}
 	if sh.best.Scenario.Checks.Throughput { // the declared share depends on the network, the load and the window
-		passes = []func() bool{sh.faults, sh.adversaries, sh.size, sh.withinFaults}
+		passes = []func() bool{sh.shrinkFaults, sh.shrinkAdversaries, sh.shrinkCluster, sh.simplifyEachFault}
 	}
 	if sh.best.Scenario.Checks.Timely { // its invariants depend on the network and the length of the load
-		passes = []func() bool{sh.faults, sh.features, sh.adversaries, sh.clients, sh.size, sh.members, sh.withinFaults}
+		passes = []func() bool{sh.shrinkFaults, sh.shrinkFeatures, sh.shrinkAdversaries, sh.shrinkClients, sh.shrinkCluster, sh.shrinkGossip, sh.simplifyEachFault}
 	}
 	if sh.best.Scenario.Federation != nil {
-		passes = []func() bool{sh.federation, sh.ledgers, sh.clients, sh.requests}
+		passes = []func() bool{sh.shrinkFederation, sh.shrinkLedgers, sh.shrinkClients, sh.shrinkRequests}
 	}
 	for changed := true; changed && !sh.budgetSpent(); {
 		changed = false
@@ -50,17 +50,19 @@ func Shrink(sp *Space, runner Runner, f *Finding, budget int) Shrunk {
 }
 
 type shrinker struct {
-	sp     *Space
-	runner Runner
-	goal   Outcome
-	budget int
-	events uint64 // total over all candidates
-	best   Shrunk
+	sp            *Space
+	runner        Runner
+	wantedOutcome Outcome
+	maxRuns       int
+	events        uint64 // total over all candidates
+	best          Shrunk
 }
 
-const shrinkEvents = Budget
+const maxShrinkEvents = Budget
 
-func (sh *shrinker) budgetSpent() bool { return sh.best.Runs >= sh.budget || sh.events >= shrinkEvents }
+func (sh *shrinker) budgetSpent() bool {
+	return sh.best.Runs >= sh.maxRuns || sh.events >= maxShrinkEvents
+}
 
 // try applies change to a copy of the best scenario, and keeps the result if it fails in the same way. change returns
 // false if it has nothing to change.
@@ -69,13 +71,13 @@ func (sh *shrinker) try(change func(s *scenario.Scenario) bool) bool {
 		return false
 	}
 	c := clone(sh.best.Scenario)
-	if !change(c) || sh.sp.excuse(c) != "" { // a smaller cluster tolerates fewer faults
+	if !change(c) || sh.sp.excuseForStall(c) != "" { // a smaller cluster tolerates fewer faults
 		return false
 	}
 	sh.best.Runs++
 	out, err := sh.sp.Run(sh.runner, c)
 	sh.events += out.Events
-	if err != nil || !out.sameFinding(&sh.goal) { // an error means that the candidate does not resolve
+	if err != nil || !out.sameFinding(&sh.wantedOutcome) { // an error means that the candidate does not resolve
 		return false
 	}
 	sh.best.Scenario, sh.best.Outcome = c, out
@@ -99,28 +101,28 @@ func (sh *shrinker) ddmin(minLen int, n func(*scenario.Scenario) int, drop func(
 	return changed
 }
 
-func (sh *shrinker) faults() bool {
+func (sh *shrinker) shrinkFaults() bool {
 	return sh.ddmin(0, func(s *scenario.Scenario) int { return len(s.Faults) }, func(s *scenario.Scenario, i, j int) {
 		s.Faults = append(s.Faults[:i], s.Faults[j:]...)
 	})
 }
 
-// features removes gateways, followers and reconfigurations.
-func (sh *shrinker) features() bool {
+// shrinkFeatures removes gateways, followers and reconfigurations.
+func (sh *shrinker) shrinkFeatures() bool {
 	gateways := sh.try(func(s *scenario.Scenario) bool { was := s.Gateways; s.Gateways = nil; return was != nil })
 	followers := sh.try(func(s *scenario.Scenario) bool { was := s.Gossip; s.Gossip = nil; return was != nil })
 	epochs := sh.try(func(s *scenario.Scenario) bool { was := s.Membership; s.Membership = nil; return was != nil })
 	return gateways || followers || epochs
 }
 
-// points disables failpoints.
-func (sh *shrinker) points() bool {
+// shrinkFailpoints disables failpoints.
+func (sh *shrinker) shrinkFailpoints() bool {
 	return sh.ddmin(0, func(s *scenario.Scenario) int { return len(s.Points) }, func(s *scenario.Scenario, i, j int) {
 		s.Points = append(s.Points[:i], s.Points[j:]...)
 	})
 }
 
-func (sh *shrinker) adversaries() bool {
+func (sh *shrinker) shrinkAdversaries() bool {
 	changed := sh.ddmin(0, func(s *scenario.Scenario) int { return len(s.Adversaries) }, func(s *scenario.Scenario, i, j int) {
 		s.Adversaries = append(s.Adversaries[:i], s.Adversaries[j:]...)
 	})
@@ -133,8 +135,8 @@ func (sh *shrinker) adversaries() bool {
 	return changed
 }
 
-// network replaces special settings of the network by the plain ones.
-func (sh *shrinker) network() bool {
+// shrinkNetwork tries to reset each network setting, the reply size and the cost profile to its simplest value.
+func (sh *shrinker) shrinkNetwork() bool {
 	changed := false
 	for _, plain := range []func(s *scenario.Scenario) bool{
 		func(s *scenario.Scenario) bool { was := s.Wire; s.Wire = false; return was },
@@ -163,8 +165,9 @@ func (sh *shrinker) network() bool {
 	return changed
 }
 
-// schedule removes the message schedule, so that network delays decide the order, or else reduces its depth and length.
-func (sh *shrinker) schedule() bool {
+// shrinkSchedule removes the message schedule, so that network delays decide the order, or else reduces its depth and
+// length.
+func (sh *shrinker) shrinkSchedule() bool {
 	if sh.try(func(s *scenario.Scenario) bool {
 		was := s.Schedule.Kind
 		s.Schedule = scenario.Schedule{}
@@ -192,7 +195,7 @@ func (sh *shrinker) schedule() bool {
 	return changed
 }
 
-func (sh *shrinker) clients() bool {
+func (sh *shrinker) shrinkClients() bool {
 	changed := false
 	for sh.try(func(s *scenario.Scenario) bool {
 		s.Clients -= max(1, s.Clients/3)
@@ -208,8 +211,8 @@ func (sh *shrinker) clients() bool {
 	}) || changed
 }
 
-// requests shortens the load and lowers its rate.
-func (sh *shrinker) requests() bool {
+// shrinkRequests shortens the load and lowers its rate.
+func (sh *shrinker) shrinkRequests() bool {
 	changed := false
 	for sh.try(func(s *scenario.Scenario) bool {
 		shorter := s.Window.Measure * 3 / 4
@@ -236,7 +239,7 @@ func (sh *shrinker) requests() bool {
 	return changed
 }
 
-func (sh *shrinker) options() bool {
+func (sh *shrinker) shrinkOptions() bool {
 	return sh.resetOptions(func(s *scenario.Scenario) map[string]string { return s.Options.Set })
 }
 
@@ -249,9 +252,9 @@ func (sh *shrinker) resetOptions(of func(s *scenario.Scenario) map[string]string
 	return changed
 }
 
-// size removes replicas above the minimum number, starting with the last, and then lowers f. A candidate that still
-// names a removed replica does not resolve.
-func (sh *shrinker) size() bool {
+// shrinkCluster removes replicas above the minimum number, starting with the last, and then lowers f. A candidate that
+// still names a removed replica does not resolve.
+func (sh *shrinker) shrinkCluster() bool {
 	changed := false
 	for sh.try(func(s *scenario.Scenario) bool {
 		s.N--
@@ -272,8 +275,8 @@ func (sh *shrinker) size() bool {
 	return changed
 }
 
-// members removes gossip members, starting with the last, and reduces the number of updates.
-func (sh *shrinker) members() bool {
+// shrinkGossip removes gossip members, starting with the last, and reduces the number of updates.
+func (sh *shrinker) shrinkGossip() bool {
 	if sh.best.Scenario.Gossip == nil {
 		return false
 	}
@@ -289,9 +292,9 @@ func (sh *shrinker) members() bool {
 	return sh.try(func(s *scenario.Scenario) bool { was := s.Gossip.Updates; s.Gossip.Updates = 1; return was > 1 }) || changed
 }
 
-// withinFaults simplifies each fault: it removes nodes, shortens the fault and leaves the disk intact. It never empties
-// a list of nodes, because an empty list means all nodes.
-func (sh *shrinker) withinFaults() bool {
+// simplifyEachFault simplifies each fault: it removes nodes, shortens the fault and leaves the disk intact. It never
+// empties a list of nodes, because an empty list means all nodes.
+func (sh *shrinker) simplifyEachFault() bool {
 	changed := false
 	for i := range sh.best.Scenario.Faults {
 		for _, list := range []func(f *scenario.Fault) *[]scenario.Node{

@@ -23,30 +23,31 @@ import (
 
 // Space is the set of schedules that a seed selects from.
 type Space struct {
-	entry        *protocols.Entry
-	compose      []scenario.Instance // set if the protocol is a composition
-	catalog      *scenario.Catalog
-	apps         []string
-	ownApp       string // see UseApplication
-	topologies   []string
-	profiles     []string
-	market       bool               // the catalog has the marketplace
-	city         bool               // the catalog has the tier 2 marketplace
-	attacks      []protocols.Attack // attacks available to Byzantine replicas
-	points       []string           // failpoints that schedules may enable; nil after WithoutPoints
-	noFailpoints bool
-	benign       bool
-	blackBox     bool
-	gossip       bool     // schedules test the gossip; entry is the committee's protocol
-	fixed        []string // options that all schedules have: name=value
-	chosen       []Strategy
-	totalWeight  int    // the sum of the weights of chosen
-	restricted   string // the names of chosen; empty for the default selection
-	key          uint64
-	twinRounds   int // see EnumerateTwins
-	// federation is the name of a space of federations, and ledgers has the spaces of their protocols.
-	federation string
-	ledgers    []*Space
+	entry            *protocols.Entry
+	compose          []scenario.Instance // set if the protocol is a composition
+	catalog          *scenario.Catalog
+	apps             []string
+	customApp        string // see UseApplication
+	topologies       []string
+	profiles         []string
+	hasMarket        bool               // the catalog has the marketplace
+	hasCity          bool               // the catalog has the tier 2 marketplace
+	attacks          []protocols.Attack // attacks available to Byzantine replicas
+	failpoints       []string           // failpoints that schedules may enable; nil after WithoutPoints
+	noFailpoints     bool
+	benign           bool
+	blackBox         bool
+	testsGossip      bool     // schedules test the gossip; entry is the committee's protocol
+	fixedOptions     []string // options that all schedules have: name=value
+	chosenStrategies []Strategy
+	totalWeight      int    // the sum of the weights of chosenStrategies
+	strategyFilter   string // the names of chosenStrategies; empty for the default selection
+	streamKey        uint64
+	twinRounds       int // see EnumerateTwins
+	// federation is the name of the space if it explores federations. ledgerSpaces then has one space for each protocol
+	// that a ledger may run.
+	federation   string
+	ledgerSpaces []*Space
 }
 
 // NewSpace returns the space of schedules for protocol, which is a name from the catalog, a composition in the syntax
@@ -57,7 +58,7 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 	}
 	gossip := protocol == scenario.WayPAG
 	if gossip { // relays run PAG too, but the strategy followers draws cluster schedules
-		protocol, gossip = committee, !slices.Equal(names, []string{followersStrategy})
+		protocol, gossip = committeeProtocol, !slices.Equal(names, []string{followersStrategy})
 	}
 	e, compose, err := c.Select(protocol)
 	if err != nil {
@@ -73,9 +74,9 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 	explores := *c
 	explores.Explores, explores.Attacks = true, slices.Concat(c.Attacks, stealth.Attacks(e))
 	explores.Attacks = append(explores.Attacks, portalsim.HostileAttack())
-	sp := &Space{entry: e, compose: compose, catalog: &explores, key: hash(originalName(e)), points: c.PointNames(e)}
-	if sp.gossip = gossip; gossip {
-		sp.key, sp.points = hash(scenario.WayPAG), nil
+	sp := &Space{entry: e, compose: compose, catalog: &explores, streamKey: hash(originalName(e)), failpoints: c.PointNames(e)}
+	if sp.testsGossip = gossip; gossip {
+		sp.streamKey, sp.failpoints = hash(scenario.WayPAG), nil
 		return sp, sp.chooseStrategies(names)
 	}
 	sp.attacks = append(append(sp.attacks, e.Attacks...), c.Attacks...)
@@ -83,8 +84,8 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 		if app.Name == "kv" || app.Name == "micro" {
 			sp.apps = append(sp.apps, app.Name)
 		}
-		sp.market = sp.market || app.Name == "market" && len(app.Options) > 0
-		sp.city = sp.city || app.Name == "city" && len(app.Options) > 0
+		sp.hasMarket = sp.hasMarket || app.Name == "market" && len(app.Options) > 0
+		sp.hasCity = sp.hasCity || app.Name == "city" && len(app.Options) > 0
 	}
 	if len(sp.apps) == 0 {
 		sp.apps = []string{"micro"}
@@ -105,18 +106,18 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 
 // Name is the explored protocol.
 func (sp *Space) Name() string {
-	if sp.gossip {
+	if sp.testsGossip {
 		return scenario.WayPAG
 	}
 	return cmp.Or(sp.federation, sp.entry.Name)
 }
 
 // isCluster reports whether the schedules test a single cluster, rather than gossip or a federation.
-func (sp *Space) isCluster() bool { return !sp.gossip && sp.federation == "" }
+func (sp *Space) isCluster() bool { return !sp.testsGossip && sp.federation == "" }
 
 // WithoutPoints disables all failpoints. The rest of each seed's schedule is unchanged.
 func (sp *Space) WithoutPoints() *Space {
-	sp.points, sp.noFailpoints = nil, true
+	sp.failpoints, sp.noFailpoints = nil, true
 	return sp
 }
 
@@ -133,13 +134,13 @@ func (sp *Space) Fix(option string) error {
 	if name, _, ok := strings.Cut(option, "="); !ok || sp.compose != nil || sp.federation != "" {
 		return fmt.Errorf("option %q cannot be fixed; write name=value, for one protocol and no composition", name)
 	}
-	sp.fixed = append(sp.fixed, option)
+	sp.fixedOptions = append(sp.fixedOptions, option)
 	return clone(sp.Draw(0).Scenario).Resolve(sp.catalog)
 }
 
 // applyFixed sets the options that were passed to Fix.
 func (sp *Space) applyFixed(o *scenario.Options) {
-	for _, x := range sp.fixed {
+	for _, x := range sp.fixedOptions {
 		if o.Set == nil {
 			o.Set = make(map[string]string)
 		}
@@ -170,16 +171,16 @@ func isFastEnough(t *topology.Topology) bool {
 // chooseStrategies selects the named strategies, or the default ones if names is empty.
 func (sp *Space) chooseStrategies(names []string) error {
 	strategies := strategies
-	if sp.gossip {
+	if sp.testsGossip {
 		strategies = gossipStrategies
 	} else if sp.federation != "" {
 		strategies = federationStrategies
 	}
 	var usable, usual []string
 	for _, s := range strategies {
-		if why := sp.unusable(s); why == "" {
+		if why := sp.whyUnusable(s); why == "" {
 			usable = append(usable, s.Name)
-			if s.every == 0 && s.Name != followersStrategy {
+			if s.seedPeriod == 0 && s.Name != followersStrategy {
 				usual = append(usual, s.Name)
 			}
 		}
@@ -196,7 +197,7 @@ func (sp *Space) chooseStrategies(names []string) error {
 		if i == len(strategies) {
 			return fmt.Errorf("unknown strategy %q%s", name, protocols.Suggest(name, usable))
 		}
-		if why := sp.unusable(strategies[i]); why != "" {
+		if why := sp.whyUnusable(strategies[i]); why != "" {
 			return fmt.Errorf("strategy %s does not apply to %s: %s", name, sp.entry.Name, why)
 		}
 		wanted[name] = true
@@ -204,50 +205,50 @@ func (sp *Space) chooseStrategies(names []string) error {
 	var chosen []string
 	for _, s := range strategies {
 		if wanted[s.Name] {
-			sp.chosen = append(sp.chosen, s)
+			sp.chosenStrategies = append(sp.chosenStrategies, s)
 			sp.totalWeight += s.weight
 			chosen = append(chosen, s.Name)
 		}
 	}
 	if !slices.Equal(chosen, usual) {
-		sp.restricted = strings.Join(chosen, ",")
+		sp.strategyFilter = strings.Join(chosen, ",")
 	}
 	return nil
 }
 
-// periodic returns the strategies that take seeds at fixed intervals, or nil if strategies were selected by name. Any
-// fixed option excludes throughput and devices, whose limits assume the defaults. A fixed option other than edge also
-// excludes the strategies that combine features.
-func (sp *Space) periodic() []Strategy {
-	if !sp.isCluster() || sp.restricted != "" {
+// periodicStrategies returns the strategies that are assigned every n-th seed, or nil if strategies were selected by
+// name. If any option is fixed, the strategies "throughput" and "devices" are omitted, because their limits assume
+// default options. If an option other than "edge" is fixed, the strategies that combine features are omitted too.
+func (sp *Space) periodicStrategies() []Strategy {
+	if !sp.isCluster() || sp.strategyFilter != "" {
 		return nil
 	}
 	var list []Strategy
-	tuned := slices.ContainsFunc(sp.fixed, func(o string) bool { return !strings.HasPrefix(o, edge.Name+"=") })
+	tuned := slices.ContainsFunc(sp.fixedOptions, func(o string) bool { return !strings.HasPrefix(o, edge.Name+"=") })
 	for _, st := range strategies {
 		needsDefaults := st.throughput || st.Name == devicesStrategy || st.odds != nil && tuned
-		if st.every > 0 && (!needsDefaults || len(sp.fixed) == 0) && sp.unusable(st) == "" {
+		if st.seedPeriod > 0 && (!needsDefaults || len(sp.fixedOptions) == 0) && sp.whyUnusable(st) == "" {
 			list = append(list, st)
 		}
 	}
 	return list
 }
 
-// unusable returns the reason why a strategy does not apply, "" if it does.
-func (sp *Space) unusable(s Strategy) string {
-	if s.priorities || sp.gossip { // these strategies are useful even without Byzantine replicas
+// whyUnusable returns the reason why a strategy does not apply, "" if it does.
+func (sp *Space) whyUnusable(s Strategy) string {
+	if s.priorities || sp.testsGossip { // these strategies are useful even without Byzantine replicas
 		return ""
 	}
 	if s.odds != nil && !sp.combinesFeatures() {
 		return "its invariants are stated only for " + strings.Join(timelyProtocols, ", ")
 	}
-	if s.Name == portalsStrategy && !sp.market {
+	if s.Name == portalsStrategy && !sp.hasMarket {
 		return "portals serve only the marketplace"
 	}
 	if s.Name == slowLeader && !monitorsLeader(sp.entry) {
 		return "it does not compare its leader with backup instances"
 	}
-	if s.throughput && sp.ownApp != "" {
+	if s.throughput && sp.customApp != "" {
 		return "it runs only the application micro"
 	}
 	if s.throughput && sp.entry.Throughput.AfterGST == 0 {
@@ -257,12 +258,12 @@ func (sp *Space) unusable(s Strategy) string {
 	if s.Name == followersStrategy && (!certifies || sp.entry.FaultModel == protocols.Crash) {
 		return "it certifies no blocks; use a Byzantine fault tolerant protocol"
 	}
-	if s.members {
+	if s.reconfigures {
 		if _, err := epoch.Of(sp.entry, epoch.Founding(sp.entry.FaultModel, make([]epoch.Member, sp.entry.Replicas(1)), 1, 1, nil), epoch.Options{Joins: true}); err != nil {
 			return err.Error()
 		}
 	}
-	if s.Name == scenario.Forks && !sp.onBlockchain() {
+	if s.Name == scenario.Forks && !sp.usesBlockchainPackage() {
 		return "it is not built on package kit/blockchain"
 	}
 	if s.linkFailures && sp.entry.FaultModel != protocols.Crash {
@@ -274,17 +275,17 @@ func (sp *Space) unusable(s Strategy) string {
 	if s.byzantine > 1 && len(sp.attacks) == 0 {
 		return "no attack is registered"
 	}
-	if s.attack != "" && sp.attack(s.attack) == nil {
+	if s.attack != "" && sp.findAttack(s.attack) == nil {
 		return "attack " + s.attack + " is not registered"
 	}
 	return ""
 }
 
 func (sp *Space) combinesFeatures() bool {
-	return sp.compose == nil && sp.isCluster() && statesTimeliness(sp.entry)
+	return sp.compose == nil && sp.isCluster() && guaranteesTimeliness(sp.entry)
 }
 
-func (sp *Space) attack(name string) *protocols.Attack {
+func (sp *Space) findAttack(name string) *protocols.Attack {
 	for i := range sp.attacks {
 		if sp.attacks[i].Name == name {
 			return &sp.attacks[i]

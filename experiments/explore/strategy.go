@@ -13,38 +13,38 @@ type Strategy struct {
 	// up to f, and 2 exactly f.
 	faults    []string
 	byzantine int
-	// attack, if set, is the only attack used; the strategy needs it registered.
+	// attack, if set, names the only attack that is used. The strategy applies only if that attack is registered.
 	attack string
 	// specificAttacks prefers the protocol's own attacks, if it has any.
 	specificAttacks bool
-	// lossy schedules lose a large part of all messages in the safety phase.
+	// lossy makes the network drop a large part of all messages before GST.
 	lossy bool
-	// leaders makes the leader fail several times, so that views change.
-	leaders bool
+	// failsLeaders makes the leader fail several times, so that views change.
+	failsLeaders bool
 	// triggers adds event-triggered faults.
 	triggers bool
-	// long schedules have many requests and small windows, so that checkpoints, snapshots, certificates and state
-	// transfers are frequent.
-	long bool
-	// slow schedules last for many timeouts.
-	slow bool
-	// priorities decide which message is delivered next.
+	// manyRequests gives schedules many requests and small windows, so that checkpoints, snapshots, certificates and
+	// state transfers are frequent.
+	manyRequests bool
+	// manyTimeouts makes a schedule last for many timeouts.
+	manyTimeouts bool
+	// priorities lets random message priorities, instead of network delays, decide the delivery order.
 	priorities bool
 	// linkFailures makes links between replicas fail permanently.
 	linkFailures bool
-	// members adds reconfigurations.
-	members bool
-	// shape, if set, completes the schedule after all other draws.
-	shape func(sp *Space, f *faultDraw)
-	// throughput schedules check the declared share of the fault-free rate.
+	// reconfigures adds reconfigurations.
+	reconfigures bool
+	// finishDraw, if set, completes the schedule after all other draws.
+	finishDraw func(sp *Space, f *faultDraw)
+	// throughput makes schedules check that the protocol reaches its declared share of the fault-free rate.
 	throughput bool
-	// deep schedules have f=2 and at least two reconfigurations.
-	deep bool
-	// odds, if set, make the strategy draw features in combination.
-	odds *odds
-	// every, if set, replaces weight unless strategies are named: the strategy takes the seeds offset, offset+every and
-	// so on, and the other seeds keep their schedules.
-	every, offset int64
+	// manyEpochs gives schedules f=2 and at least two reconfigurations.
+	manyEpochs bool
+	// odds, if set, holds the probabilities with which the strategy combines features.
+	odds *featureOdds
+	// seedPeriod, if set, assigns the seeds seedOffset, seedOffset+seedPeriod and so on to this strategy. The schedules
+	// of all other seeds are unaffected. If strategies are selected by name, the field weight applies instead.
+	seedPeriod, seedOffset int64
 }
 
 var (
@@ -59,63 +59,63 @@ var strategies = []Strategy{
 	{Name: "crashes", Doc: "crashes with intact, wiped or corrupt disks, pauses, slow, full or failing disks, misdirected writes; no Byzantine faults", weight: 12, faults: nodeFaults},
 	{Name: "network", Doc: "partitions, loss, delay, congestion, limited bandwidth; no Byzantine or crash faults", weight: 8, faults: pathFaults},
 	{Name: "byzantine", Doc: "f Byzantine replicas, each with an attack of its own, and few other faults", weight: 14, faults: []string{"isolate", "slow-link", "clog"}, byzantine: 2},
-	{Name: "traitors", Doc: "f replicas with protocol-specific attacks, while leaders fail and other replicas restart", weight: 14, faults: []string{"isolate", "crash", "slow-link"}, byzantine: 2, specificAttacks: true, leaders: true},
-	{Name: "views", Doc: "leaders fail in sequence, replicas restart from their logs, events trigger faults", weight: 10, faults: []string{"crash", "isolate", "partition", "clog"}, byzantine: 1, leaders: true, triggers: true},
+	{Name: "traitors", Doc: "f replicas with protocol-specific attacks, while leaders fail and other replicas restart", weight: 14, faults: []string{"isolate", "crash", "slow-link"}, byzantine: 2, specificAttacks: true, failsLeaders: true},
+	{Name: "views", Doc: "leaders fail in sequence, replicas restart from their logs, events trigger faults", weight: 10, faults: []string{"crash", "isolate", "partition", "clog"}, byzantine: 1, failsLeaders: true, triggers: true},
 	{Name: "byzzfuzz", Doc: "f replicas that send plausibly mutated messages in some rounds, and random partitions", weight: 8, faults: []string{"partition", "isolate"}, byzantine: 2, attack: "byzzfuzz"},
-	{Name: "twins", Doc: "f identities, each shared by two replicas that communicate with subsets of the others", weight: 6, faults: []string{"isolate", "crash"}, byzantine: 2, attack: "twins", leaders: true},
+	{Name: "twins", Doc: "f identities, each shared by two replicas that communicate with subsets of the others", weight: 6, faults: []string{"isolate", "crash"}, byzantine: 2, attack: "twins", failsLeaders: true},
 	{Name: "lossy", Doc: "a tenth to two thirds of all messages are lost, with f Byzantine replicas: quorums form in many ways", weight: 13, faults: []string{"isolate", "crash"}, byzantine: 2, lossy: true},
-	{Name: "long", Doc: "50 to 200 requests and small windows: checkpoints, state transfer and compacted logs under crashes", weight: 5, faults: []string{"crash", "pause", "isolate", "partition", "loss", "clog"}, byzantine: 1, long: true},
-	{Name: "pctcp", Doc: "random priorities of messages instead of delays, for bugs of depth 1 to 3 (PCTCP), with f Byzantine replicas and, in half of them, failing leaders", weight: 12, faults: []string{"isolate", "crash"}, byzantine: 2, specificAttacks: true, leaders: true, priorities: true},
+	{Name: "long", Doc: "50 to 200 requests and small windows: checkpoints, state transfer and compacted logs under crashes", weight: 5, faults: []string{"crash", "pause", "isolate", "partition", "loss", "clog"}, byzantine: 1, manyRequests: true},
+	{Name: "pctcp", Doc: "random priorities of messages instead of delays, for bugs of depth 1 to 3 (PCTCP), with f Byzantine replicas and, in half of them, failing leaders", weight: 12, faults: []string{"isolate", "crash"}, byzantine: 2, specificAttacks: true, failsLeaders: true, priorities: true},
 	{Name: "links", Doc: "links between replicas fail permanently, but a majority stays connected; for crash fault tolerant protocols only", weight: 10, faults: []string{"crash", "slow-link"}, linkFailures: true},
-	{Name: "members", Doc: "reconfiguration: replicas join and leave, singly or in groups, under crashes, partitions and a few Byzantine faults", weight: 4, faults: []string{"crash", "pause", "isolate", "partition", "slow-link", "loss", "clog"}, byzantine: 1, members: true},
-	{Name: "forgery", Doc: "f replicas forge requests, certificates and proposals, while leaders fail and other replicas restart", weight: 16, faults: []string{"isolate", "crash", "loss"}, byzantine: 2, attack: "forge", leaders: true},
-	{Name: "held", Doc: "one or two message types are held back, often for all but one replica, which then crashes", weight: 6, faults: []string{"isolate"}, byzantine: 1, shape: (*Space).holdTypes},
-	{Name: "handover", Doc: "as held, during a reconfiguration", weight: 3, members: true, slow: true, shape: (*Space).holdTypes},
-	{Name: "disks", Doc: "all replicas lose their disks in turn, each after the previous one has recovered", weight: 2, long: true, slow: true, shape: (*Space).loseDisks},
-	{Name: "restarts", Doc: "after every handler, the replica is rebuilt from its log and must not contradict its earlier messages", weight: 1, faults: []string{"isolate"}, leaders: true, shape: (*Space).checkRestarts},
-	{Name: scenario.Rounds, Doc: "one identity is shared by two replicas, and each phase of the first rounds has its own partition", weight: 12, byzantine: 2, attack: "twins", shape: (*Space).sampleRounds},
-	{Name: scenario.Forks, Doc: "certificates are hidden from all but one replica, so that competing branches grow; for protocols on kit/blockchain only", weight: 40, shape: (*Space).growForks},
+	{Name: "members", Doc: "reconfiguration: replicas join and leave, singly or in groups, under crashes, partitions and a few Byzantine faults", weight: 4, faults: []string{"crash", "pause", "isolate", "partition", "slow-link", "loss", "clog"}, byzantine: 1, reconfigures: true},
+	{Name: "forgery", Doc: "f replicas forge requests, certificates and proposals, while leaders fail and other replicas restart", weight: 16, faults: []string{"isolate", "crash", "loss"}, byzantine: 2, attack: "forge", failsLeaders: true},
+	{Name: "held", Doc: "one or two message types are held back, often for all but one replica, which then crashes", weight: 6, faults: []string{"isolate"}, byzantine: 1, finishDraw: (*Space).holdMessageTypes},
+	{Name: "handover", Doc: "as held, during a reconfiguration", weight: 3, reconfigures: true, manyTimeouts: true, finishDraw: (*Space).holdMessageTypes},
+	{Name: "disks", Doc: "all replicas lose their disks in turn, each after the previous one has recovered", weight: 2, manyRequests: true, manyTimeouts: true, finishDraw: (*Space).loseDisks},
+	{Name: "restarts", Doc: "after every handler, the replica is rebuilt from its log and must not contradict its earlier messages", weight: 1, faults: []string{"isolate"}, failsLeaders: true, finishDraw: (*Space).enableRestartCheck},
+	{Name: scenario.Rounds, Doc: "one identity is shared by two replicas, and each phase of the first rounds has its own partition", weight: 12, byzantine: 2, attack: "twins", finishDraw: (*Space).sampleRounds},
+	{Name: scenario.Forks, Doc: "certificates are hidden from all but one replica, so that competing branches grow; for protocols on kit/blockchain only", weight: 40, finishDraw: (*Space).drawForks},
 	{Name: "delays", Doc: "no faults: random delays and contention, and timers of any length", weight: 4, faults: []string{"slow-link"}},
 	{
-		Name: followersStrategy, weight: 10, faults: append([]string{"crash", "crash", "pause", "clock"}, memberLinks...),
+		Name: followersStrategy, weight: 10, faults: append([]string{"crash", "crash", "pause", "clock"}, memberLinkFaults...),
 		Doc: "relays and leaves follow the cluster under crashes, lost disks, wrong clocks, bad links, distant " +
 			"validators, and Byzantine relays and validators; runs only if named",
 	},
 	{
-		Name: devicesStrategy, weight: 10, every: 80, offset: 75,
+		Name: devicesStrategy, weight: 10, seedPeriod: 80, seedOffset: 75,
 		Doc: "hundreds of mostly idle clients in an open loop, default options, and up to f replicas that stay crashed",
 	},
 	{
-		Name: "epochs", weight: 10, every: 80, offset: 35, faults: []string{"crash", "isolate", "slow-link"}, byzantine: 1,
-		members: true, deep: true,
+		Name: "epochs", weight: 10, seedPeriod: 80, seedOffset: 35, faults: []string{"crash", "isolate", "slow-link"}, byzantine: 1,
+		reconfigures: true, manyEpochs: true,
 		Doc: "f=2 and at least two reconfigurations, with enough time to complete them, under crashes and Byzantine faults",
 	},
 	{
-		Name: "combined", weight: 10, every: 20, offset: 22, odds: &combinedOdds,
+		Name: "combined", weight: 10, seedPeriod: 20, seedOffset: 22, odds: &combinedOdds,
 		Doc: "default timeouts and any combination of readers, f=2, colluding replicas, disk loss, reconfigurations, edge, " +
 			"gateways, shared channels, clients that choose their timing, and false answers to probes",
 	},
 	{
-		Name: "readers", weight: 10, every: 20, offset: 27, odds: &readersOdds,
+		Name: "readers", weight: 10, seedPeriod: 20, seedOffset: 27, odds: &readersOdds,
 		Doc: "as combined, always with readers, and mostly with f=2 and disk loss or withheld messages",
 	},
 	{
-		Name: portalsStrategy, weight: 10, every: 40, offset: 31, odds: &portalsOdds,
+		Name: portalsStrategy, weight: 10, seedPeriod: 40, seedOffset: 31, odds: &portalsOdds,
 		Doc: "as combined, with the marketplace behind up to three portals, which may crash or be Byzantine",
 	},
 	{
-		Name: "censorship", weight: 10, every: 40, offset: 49, odds: &censorshipOdds,
+		Name: "censorship", weight: 10, seedPeriod: 40, seedOffset: 49, odds: &censorshipOdds,
 		Doc: "as combined, always with replicas that ignore some clients, and for longer than a request may wait",
 	},
 	{
-		Name: stableLeader, weight: 10, every: 20, offset: 34, odds: &stableLeaderOdds,
+		Name: stableLeader, weight: 10, seedPeriod: 20, seedOffset: 34, odds: &stableLeaderOdds,
 		Doc: "as combined, with correct and timely replicas, and mostly with a client that chooses its timing",
 	},
 	{
-		Name: slowLeader, weight: 10, every: 40, offset: 29, odds: &slowLeaderOdds,
+		Name: slowLeader, weight: 10, seedPeriod: 40, seedOffset: 29, odds: &slowLeaderOdds,
 		Doc: "as combined, with edge and replicas that slow down gradually; for RBFT only",
 	},
-	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, throughput: true, every: throughputEvery},
+	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, throughput: true, seedPeriod: throughputSeedPeriod},
 }
 
 // Strategies lists all strategies.

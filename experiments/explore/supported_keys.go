@@ -44,7 +44,7 @@ func checkSupportedKeys(s *scenario.Scenario) error {
 		{"checks.liveness", "exploration always checks liveness: leave checks.liveness out", !s.Checks.Liveness},
 		{"checks.throughput", "throughput is checked only with kv and micro, without gossip or reconfiguration", s.Checks.Throughput && (!fixedLoad || s.Gossip != nil || s.Membership != nil)},
 		{"checks.restarts", "replicas are rebuilt only with kv and micro, without gossip or reconfiguration", s.Checks.Restarts && (isMarket(w.App) || s.Gossip != nil || s.Membership != nil)},
-		{"checks.timely", "only " + strings.Join(timelyProtocols, ", ") + " state these guarantees: leave checks.timely out", s.Checks.Timely && !statesTimeliness(s.Entry())},
+		{"checks.timely", "only " + strings.Join(timelyProtocols, ", ") + " state these guarantees: leave checks.timely out", s.Checks.Timely && !guaranteesTimeliness(s.Entry())},
 		{"gateways", "exploration has gateways only with kv and micro, and portals with the marketplace, without checks.throughput and checks.restarts: leave gateways out", s.Gateways != nil && (!fixedLoad && !s.Gateways.Options().Portals || s.Checks.Throughput || s.Checks.Restarts)},
 		{"explain", "exploration measures no latency: leave explain out", s.Explain != ""},
 		{"trace", "exploration records no trace: leave trace out and use edgebft trace --check", s.Trace.Record != "none" || s.Trace.Requests},

@@ -74,15 +74,15 @@ func TestUnsupportedScenarioKeysAreRejected(t *testing.T) {
 }
 
 // failingObserver is a protocol-specific observer that reports a violation at the first execution.
-type failingObserver struct{ broken []protocols.Violation }
+type failingObserver struct{ violations []protocols.Violation }
 
 func (f *failingObserver) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if ev.Kind == protocols.EventExecuted && len(f.broken) == 0 {
-		f.broken = []protocols.Violation{{Invariant: "fussy", At: at, Node: node, Detail: "a replica executed a request"}}
+	if ev.Kind == protocols.EventExecuted && len(f.violations) == 0 {
+		f.violations = []protocols.Violation{{Invariant: "fussy", At: at, Node: node, Detail: "a replica executed a request"}}
 	}
 }
 
-func (f *failingObserver) Finish(protocols.Time) []protocols.Violation { return f.broken }
+func (f *failingObserver) Finish(protocols.Time) []protocols.Violation { return f.violations }
 
 func TestInvariantsOfTheProtocolAreChecked(t *testing.T) {
 	e := pbft.Protocol()
@@ -90,7 +90,7 @@ func TestInvariantsOfTheProtocolAreChecked(t *testing.T) {
 	e.Observers = func(*protocols.Config, func(protocols.NodeID) bool) []protocols.Observer {
 		return []protocols.Observer{new(failingObserver)}
 	}
-	sum := campaign(t, simCatalog(e), "fussy", 20)
+	sum := runCampaign(t, simCatalog(e), "fussy", 20)
 	require.NotEmpty(t, sum.Findings)
 	require.Equal(t, "fussy", sum.Findings[0].Outcome.Invariant)
 }

@@ -17,9 +17,9 @@ import (
 const Throughput = "throughput"
 
 const (
-	// throughputEvery is the distance between the seeds that have a throughput schedule in a campaign of all
-	// strategies. Such a schedule costs as much as about 25 of the others.
-	throughputEvery = 200
+	// In a campaign of all strategies, one seed in throughputSeedPeriod has a throughput schedule. They are rare because
+	// each costs as much as about 25 other schedules.
+	throughputSeedPeriod = 200
 	// maxWindows bounds the consecutive windows in which a protocol may reach its share.
 	maxWindows = 16
 	// greedyAttack follows the protocol and only sends extra queries, so every protocol must keep its throughput.
@@ -54,8 +54,8 @@ func (sp *Space) drawThroughput(seed int64, st Strategy) Schedule {
 	w := &s.Workload
 	w.App, w.Kind, w.Outstanding, w.Timeout = "micro", "closed", 1, strict.Duration(time.Hour)
 
-	// Both settings serve about a hundred requests per second. In the first, every timeout that a request waits for
-	// costs throughput; in the second, every byte that is sent in vain does.
+	// Choose between fast and slow links. Both setups serve about a hundred requests per second. On fast links, every
+	// timeout that a request waits for costs throughput. On slow links, every wasted byte does.
 	s.Topology, w.Think = "lan-1ms", strict.Duration(30*time.Millisecond)
 	slowLinks := d.oneIn(2)
 	if slowLinks {
@@ -65,7 +65,7 @@ func (sp *Space) drawThroughput(seed int64, st Strategy) Schedule {
 	var attack *protocols.Attack
 	if sp.entry.FaultModel != protocols.Crash && !sp.benign && len(sp.attacks) > 0 && d.oneIn(2) {
 		attack = &sp.attacks[d.IntN(len(sp.attacks))]
-		if greedy := sp.attack(greedyAttack); greedy != nil && slowLinks && d.oneIn(3) {
+		if greedy := sp.findAttack(greedyAttack); greedy != nil && slowLinks && d.oneIn(3) {
 			attack = greedy
 		}
 		backups := d.subset(s.N-1, s.F)
@@ -78,7 +78,7 @@ func (sp *Space) drawThroughput(seed int64, st Strategy) Schedule {
 		s.Adversaries = nil
 		drawTransientFaults(s, d)
 	}
-	return sp.schedule(seed, st, s)
+	return sp.newSchedule(seed, st, s)
 }
 
 // drawTransientFaults draws up to three faults, most of which outlast the default timeouts.
@@ -107,7 +107,7 @@ func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
 	if share == 0 {
 		return Outcome{}, s.Document().Errorf("checks.throughput", "%s declares no share of its throughput for such a scenario (Entry.Throughput); leave the check out", reference.Entry.Name)
 	}
-	want, err := reference.bestWindow(1, 0)
+	want, err := reference.measureBestWindow(1, 0)
 	first, ended := reference.outcome(err)
 	if ended {
 		return first, nil
@@ -123,7 +123,7 @@ func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
 		return Outcome{}, err
 	}
 	enough := (want*share + 99) / 100
-	got, err := x.bestWindow(maxWindows, enough)
+	got, err := x.measureBestWindow(maxWindows, enough)
 	out, ended := x.outcome(err)
 	out.Events += first.Events
 	if ended {
@@ -151,14 +151,14 @@ func loadEnd(s *scenario.Scenario) time.Duration {
 	return s.Window.Total()
 }
 
-// bestWindow returns the highest number of answers in any of several consecutive windows after the faults and the
-// warm-up. It stops at the first window that has enough.
-func (x *simulation) bestWindow(windows, enough int) (best int, err error) {
+// measureBestWindow runs up to the given number of consecutive windows after the faults and the warm-up, and returns
+// the highest number of answers in one window. It stops early once that number reaches the parameter enough.
+func (x *simulation) measureBestWindow(windows, enough int) (best int, err error) {
 	err = x.advance(protocols.Time(CalmAt(x.s) + x.s.Window.Warmup.Std()))
 	for ; err == nil && !x.stopped && windows > 0; windows-- {
-		_, before := x.requests()
+		_, before := x.requestCounts()
 		err = x.advance(x.Sim.Now().Add(x.s.Window.Measure.Std()))
-		_, after := x.requests()
+		_, after := x.requestCounts()
 		if best = max(best, after-before); best >= enough {
 			break
 		}

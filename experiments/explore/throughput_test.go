@@ -34,22 +34,22 @@ func TestEverySimulatedProtocolDeclaresItsThroughput(t *testing.T) {
 func TestThroughputTakesPeriodicSeedsOnlyIfDeclared(t *testing.T) {
 	sp, err := NewSpace(simCatalog(), "pbft")
 	require.NoError(t, err)
-	for seed := range int64(2*throughputEvery + 1) {
-		require.Equal(t, seed == throughputEvery || seed == 2*throughputEvery, sp.Draw(seed).Scenario.Checks.Throughput, seed)
+	for seed := range int64(2*throughputSeedPeriod + 1) {
+		require.Equal(t, seed == throughputSeedPeriod || seed == 2*throughputSeedPeriod, sp.Draw(seed).Scenario.Checks.Throughput, seed)
 	}
-	require.Error(t, clone(sp.Draw(throughputEvery).Scenario).Resolve(simCatalog()), "sim and sweep do not check it")
+	require.Error(t, clone(sp.Draw(throughputSeedPeriod).Scenario).Resolve(simCatalog()), "sim and sweep do not check it")
 	require.NoError(t, sp.Fix("resend=1ms"))
-	require.False(t, sp.Draw(throughputEvery).Scenario.Checks.Throughput, "shares are declared for the default options")
+	require.False(t, sp.Draw(throughputSeedPeriod).Scenario.Checks.Throughput, "shares are declared for the default options")
 
 	undeclared := pbft.Protocol()
 	undeclared.Throughput = protocols.ThroughputShare{}
 	c := simCatalog(undeclared)
-	require.Equal(t, []string{Throughput}, campaign(t, c, "pbft", 1).Unchecked)
+	require.Equal(t, []string{Throughput}, runCampaign(t, c, "pbft", 1).Unchecked)
 	_, err = NewSpace(c, "pbft", Throughput)
 	require.ErrorContains(t, err, "declares no share")
 	sp, err = NewSpace(c, "pbft")
 	require.NoError(t, err)
-	require.False(t, sp.Draw(throughputEvery).Scenario.Checks.Throughput)
+	require.False(t, sp.Draw(throughputSeedPeriod).Scenario.Checks.Throughput)
 }
 
 // With one silent replica, Jolteon answers every request under both leader policies, but round-robin waits for a

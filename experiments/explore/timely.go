@@ -22,16 +22,18 @@ const (
 // timelyBound is the longest that a request may wait with checks.timely, even with Byzantine replicas.
 const timelyBound = 30 * time.Second
 
-// timelyProtocols state the guarantees of checks.timely. Many others rotate their leaders by design.
+// timelyProtocols lists the protocols that give the guarantees which checks.timely verifies. Many other protocols
+// rotate their leaders by design.
 var timelyProtocols = []string{"pbft", "quorum", "chain", "aliph", "rbft", "xpaxos"}
 
-// statesTimeliness reports whether a protocol is one of timelyProtocols, or a copy of one.
-func statesTimeliness(e *protocols.Entry) bool {
+// guaranteesTimeliness reports whether a protocol is one of timelyProtocols, or a copy of one.
+func guaranteesTimeliness(e *protocols.Entry) bool {
 	return slices.Contains(timelyProtocols, originalName(e))
 }
 
-// originalName returns the name of the protocol that "new instance --from" has copied, or else the entry's own name. A
-// copy is named after its first instance. If it declares no share of its throughput, it counts as a new protocol.
+// originalName returns the name of the original protocol if e is a copy made with "new instance --from", and e.Name
+// otherwise. A copy is recognized by having the name of its first instance. A copy that declares no throughput share
+// counts as a new protocol.
 func originalName(e *protocols.Entry) string {
 	if len(e.BaseInstances) > 0 && slices.Index(e.Instances, e.Name) == 0 && e.Throughput.AfterGST > 0 {
 		return e.BaseInstances[0]
@@ -42,16 +44,16 @@ func originalName(e *protocols.Entry) string {
 // monitorsLeader reports whether a protocol replaces a leader that is slow but stays below its timeouts.
 func monitorsLeader(e *protocols.Entry) bool { return e.Name == "rbft" }
 
-// searchesManyGroups reports whether XPaxos may need more view changes than its stated bounds allow for. It tries the
-// groups in sequence until one has no Byzantine member. Each epoch restarts that search, and further members lengthen
-// it.
+// searchesManyGroups reports whether XPaxos may need more view changes than its stated bounds allow for. That is the
+// case with both reconfigurations and Byzantine replicas. XPaxos tries the synchronous groups in sequence until a group
+// has no Byzantine member. Each epoch restarts that search, and added members make the search longer.
 func searchesManyGroups(e *protocols.Entry, s *scenario.Scenario) bool {
 	return e.FaultModel == protocols.CrossFault && s.Membership != nil && len(s.Byzantine()) > 0
 }
 
 // checkLeader checks the invariants on leaders after a run that has passed all other checks.
 func (r *Simulator) checkLeader(x *simulation, out *Outcome) error {
-	s, change := x.s, x.progress.firstChange
+	s, change := x.s, x.progress.firstLeaderChange
 	if len(s.Faults)+len(s.Points) > 0 || s.Membership != nil {
 		return nil
 	}
@@ -65,8 +67,9 @@ func (r *Simulator) checkLeader(x *simulation, out *Outcome) error {
 	return nil
 }
 
-// compareWithPublished reruns, without the option edge, a scenario whose slow leader was not replaced. The published
-// monitor must detect half the delay in half the time, so that chance does not decide a borderline case.
+// compareWithPublished is called if a slow leader was not replaced under the option "edge". It reruns the scenario
+// without that option, and reports a failure in out if the published protocol does replace the leader. The rerun has
+// only half the delay and half the time, so that chance does not decide a borderline case.
 func (r *Simulator) compareWithPublished(s *scenario.Scenario, out *Outcome) error {
 	i := slices.IndexFunc(s.Adversaries, func(a scenario.Adversary) bool {
 		return a.Attack == stealth.SlowDown && slices.Contains(a.Nodes, node(0))
@@ -88,7 +91,7 @@ func (r *Simulator) compareWithPublished(s *scenario.Scenario, out *Outcome) err
 		return err
 	}
 	out.Events += x.Sim.Stats().Events
-	if change := x.progress.firstChange; change != nil {
+	if change := x.progress.firstLeaderChange; change != nil {
 		out.Verdict, out.Invariant, out.Node, out.Stalled = NoProgress, slowLeader, 0, change.at
 		out.Detail = fmt.Sprintf("with edge, a leader that adds %s stays for %s; without it, half of that delay is detected at %s",
 			delay, s.Window.Total(), time.Duration(change.at).Round(time.Millisecond))

@@ -27,7 +27,7 @@ func (sp *Space) EnumerateTwins(rounds int) (count int, description string, err 
 	if !sp.isCluster() {
 		return 0, "", fmt.Errorf("%s has no Twins schedules; select an ordering protocol", sp.Name())
 	}
-	sp.chosen, sp.totalWeight, sp.points = nil, 0, nil
+	sp.chosenStrategies, sp.totalWeight, sp.failpoints = nil, 0, nil
 	if err := sp.chooseStrategies([]string{scenario.Rounds}); err != nil {
 		return 0, "", err
 	}
@@ -42,10 +42,10 @@ func (sp *Space) EnumerateTwins(rounds int) (count int, description string, err 
 	return count, fmt.Sprintf("%d choices of the twin, %d partitions in each of %d rounds", n, 1<<n-1, rounds), nil
 }
 
-// enumerated returns the Twins schedule with the index seed. The twin is always on side a, so side b is any non-empty
-// set of replicas.
-func (sp *Space) enumerated(seed int64) Schedule {
-	s := sp.newScenario(seed, sp.chosen[0])
+// enumeratedSchedule returns the Twins schedule with the index seed. The twin is always on side a, so side b is any
+// non-empty set of replicas.
+func (sp *Space) enumeratedSchedule(seed int64) Schedule {
+	s := sp.newScenario(seed, sp.chosenStrategies[0])
 	n := int64(sp.entry.Replicas(1))
 	twin, rest := max(seed-1, 0)%n, max(seed-1, 0)/n
 	words := make([]string, sp.twinRounds)
@@ -58,8 +58,8 @@ func (sp *Space) enumerated(seed int64) Schedule {
 	}
 	s.Timing = scenario.TimingFixed
 	sp.applyFixed(&s.Options)
-	sp.playRounds(s, int(twin), words, 3*time.Second)
-	return sp.schedule(seed, sp.chosen[0], s)
+	sp.setUpTwinRounds(s, int(twin), words, 3*time.Second)
+	return sp.newSchedule(seed, sp.chosenStrategies[0], s)
 }
 
 // sampleRounds draws from a larger space than the enumeration: partitions per phase, sides that overlap, and twins that
@@ -89,7 +89,7 @@ func (sp *Space) sampleRounds(f *faultDraw) {
 	}
 	s.Options, s.Faults = scenario.Options{}, nil
 	sp.applyFixed(&s.Options)
-	sp.playRounds(s, twin, words, 3*time.Second)
+	sp.setUpTwinRounds(s, twin, words, 3*time.Second)
 	s.Schedule.Phases, s.Schedule.Silent = !f.oneIn(4), !f.oneIn(4)
 	// Catch-up messages would undo much of the effect of the partitions.
 	hold := scenario.Fault{Kind: "clog", For: s.Window.Measure}
@@ -102,20 +102,20 @@ func (sp *Space) sampleRounds(f *faultDraw) {
 		s.Faults = []scenario.Fault{hold}
 	}
 	// Under XFT, a twin together with partitions is anarchy. The default mix omits the twin, so that the run is checked.
-	if sp.benign || sp.entry.FaultModel == protocols.CrossFault && sp.restricted == "" {
+	if sp.benign || sp.entry.FaultModel == protocols.CrossFault && sp.strategyFilter == "" {
 		s.Adversaries = nil
 	}
 }
 
-// playRounds is playPartitions with a twin.
-func (sp *Space) playRounds(s *scenario.Scenario, twin int, partitions []string, tick time.Duration) {
-	sp.playPartitions(s, scenario.Rounds, partitions, tick)
+// setUpTwinRounds is like setUpPartitions, but also gives one replica a twin: a second instance with the same identity.
+func (sp *Space) setUpTwinRounds(s *scenario.Scenario, twin int, partitions []string, tick time.Duration) {
+	sp.setUpPartitions(s, scenario.Rounds, partitions, tick)
 	// The attack only provides the second endpoint; it ends before its own partitions can apply.
 	s.Adversaries = []scenario.Adversary{{Attack: "twins", Nodes: nodes([]int{twin}), Options: scenario.Options{Set: map[string]string{"until": "1ns"}}}}
 }
 
-// playPartitions sets up the smallest cluster, two clients, and a network without other faults.
-func (sp *Space) playPartitions(s *scenario.Scenario, kind string, partitions []string, tick time.Duration) {
+// setUpPartitions sets up the smallest cluster, two clients, and a network without other faults.
+func (sp *Space) setUpPartitions(s *scenario.Scenario, kind string, partitions []string, tick time.Duration) {
 	s.F, s.N, s.Clients, s.ClientHosts = 1, sp.entry.Replicas(1), 2, 2
 	s.Transport, s.Topology, s.Costs = "datagram", "lan", scenario.CostsNone
 	s.Loss, s.Duplicate, s.Reorder = 0, 0, 0
@@ -133,48 +133,48 @@ func (sp *Space) playPartitions(s *scenario.Scenario, kind string, partitions []
 // is subject to the partition of its own round for one tick. Other messages are subject to the current round's.
 type partitioner struct {
 	scenario.Schedule
-	words     []string
-	byzantine func(protocols.NodeID) bool
-	numbers   map[protocols.Round]int
-	starts    []protocols.Time // the start time of each round so far
-	used      bool             // the current round has messages of its own
+	roundPatterns    []string
+	isByzantine      func(protocols.NodeID) bool
+	roundIndexes     map[protocols.Round]int
+	roundStarts      []protocols.Time // the start time of each round so far
+	roundHasMessages bool             // the current round has messages of its own
 }
 
 func newPartitioner(s scenario.Schedule, byzantine func(protocols.NodeID) bool) *partitioner {
-	return &partitioner{Schedule: s, words: strings.Fields(s.Partitions), byzantine: byzantine, numbers: make(map[protocols.Round]int), starts: []protocols.Time{0}}
+	return &partitioner{Schedule: s, roundPatterns: strings.Fields(s.Partitions), isByzantine: byzantine, roundIndexes: make(map[protocols.Round]int), roundStarts: []protocols.Time{0}}
 }
 
-// round returns the index of the partition that applies to a message; len(p.words) means none.
+// round returns the index of the partition that applies to a message; len(p.roundPatterns) means none.
 func (p *partitioner) round(t *netsim.Transit) int {
 	tick := protocols.Time(p.Tick)
-	for len(p.starts) <= len(p.words) && t.At >= p.starts[len(p.starts)-1]+tick {
-		p.starts, p.used = append(p.starts, p.starts[len(p.starts)-1]+tick), false
+	for len(p.roundStarts) <= len(p.roundPatterns) && t.At >= p.roundStarts[len(p.roundStarts)-1]+tick {
+		p.roundStarts, p.roundHasMessages = append(p.roundStarts, p.roundStarts[len(p.roundStarts)-1]+tick), false
 	}
 	if t.Type.Once != nil {
 		about := t.Type.Once(t.Message)
 		if !p.Phases {
 			about.Phase = 0
 		}
-		switch i, known := p.numbers[about]; {
-		case known && t.At < p.starts[i]+tick:
+		switch i, known := p.roundIndexes[about]; {
+		case known && t.At < p.roundStarts[i]+tick:
 			return i
-		case !known && about != (protocols.Round{}) && len(p.starts) <= len(p.words):
-			if p.used {
-				p.starts = append(p.starts, t.At)
+		case !known && about != (protocols.Round{}) && len(p.roundStarts) <= len(p.roundPatterns):
+			if p.roundHasMessages {
+				p.roundStarts = append(p.roundStarts, t.At)
 			}
-			p.numbers[about], p.used = len(p.starts)-1, true
+			p.roundIndexes[about], p.roundHasMessages = len(p.roundStarts)-1, true
 		}
 	}
-	return len(p.starts) - 1
+	return len(p.roundStarts) - 1
 }
 
-// passes is the netsim.Config.Filter.
-func (p *partitioner) passes(t netsim.Transit) bool {
+// shouldDeliver implements netsim.Config.Filter. It reports whether the partitions let a message through.
+func (p *partitioner) shouldDeliver(t netsim.Transit) bool {
 	i := p.round(&t)
-	if i == len(p.words) {
-		return !p.Silent || !p.byzantine(t.From)
+	if i == len(p.roundPatterns) {
+		return !p.Silent || !p.isByzantine(t.From)
 	}
-	word := p.words[i]
+	word := p.roundPatterns[i]
 	sides := func(id protocols.NodeID, twin bool) int { // as a bit set
 		if !id.IsReplica() {
 			return 1 << (id & 1)

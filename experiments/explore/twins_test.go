@@ -52,6 +52,6 @@ func TestPartitionerFollowsRoundsAndTicks(t *testing.T) {
 	} {
 		m := &wire[vote]{vote{For: ballot{Iteration: step.iteration}}}
 		transit := netsim.Transit{At: step.at, From: step.from, To: step.to, FromTwin: step.twin, Type: simplexTable().Lookup(tagVote), Message: m}
-		require.Equal(t, step.ok, p.passes(transit), step.name)
+		require.Equal(t, step.ok, p.shouldDeliver(transit), step.name)
 	}
 }

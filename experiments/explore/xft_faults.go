@@ -52,7 +52,7 @@ func (f *faultDraw) drawWithoutAnarchy(bound time.Duration) {
 	}
 	var crashing []int
 	for _, r := range f.Perm(f.s.Machines()) {
-		if len(crashing) < f.wipes && !slices.Contains(f.byzantine, r) {
+		if len(crashing) < f.maxDiskLosses && !slices.Contains(f.byzantine, r) {
 			crashing, f.wiped[r] = append(crashing, r), true
 		}
 	}

@@ -55,7 +55,7 @@ func Artifact(w IO, path string) error {
 		return err
 	}
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Artifact string `json:"artifact"`
 		}{out})
 	}

@@ -24,7 +24,7 @@ func TestArtifactOfASuiteWithoutFigures(t *testing.T) {
 	store.LinkedRevision = "0123456789abcdef"
 	defer func() { store.LinkedRevision = "" }()
 	_, o := tempSuite(t, "plain.yaml", "{suite: plain, base: {protocol: pbft, clients: 2, window: {warmup: 5ms, measure: 20ms, cooldown: 0s}}}")
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	require.NoError(t, Sweep(context.Background(), w, o))
 	results := filepath.Join(o.Results, "plain")
 	require.NoError(t, Artifact(w, results))
@@ -55,7 +55,7 @@ claims:
 	require.NoError(t, err)
 	costs := filepath.Join(dir, "pi.yaml")
 	require.NoError(t, os.WriteFile(costs, pi.Encode(), 0o644))
-	w, out := capture()
+	w, out := newCapturingIO()
 	require.Equal(t, exit.Liveness, exit.Code(Sweep(context.Background(), w, o)), "a claim fails")
 	results := filepath.Join(o.Results, "tiny")
 	require.NoError(t, os.Remove(costs))

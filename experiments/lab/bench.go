@@ -124,7 +124,7 @@ func listBenchmarks(w IO, benchmarks []bench.Contest) error {
 		rows[i] = []string{c.Name, c.Aim.String(), c.Doc}
 	}
 	if w.JSON {
-		return w.json(out)
+		return w.printJSON(out)
 	}
 	return sweep.WriteTable(w.Out, []string{"benchmark", "target", "description"}, rows)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 func openBenchmark(t *testing.T, where ...string) (*openedSuite, error) {
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	return openSuite(w, SweepOptions{Suite: "marketplace", Where: append(where, "run="), Results: t.TempDir()})
 }
 

@@ -28,15 +28,16 @@ type CalibrateOptions struct {
 	Real bool
 }
 
-// calibrateReal measures this host with real replicas. They store their files in o.Dir, where syncs are measured.
-func calibrateReal(w IO, o profile.Options) (*profile.Profile, error) {
+// calibrateWithReplicas measures this host with real replicas. They store their files in o.Dir, where syncs are
+// measured.
+func calibrateWithReplicas(w IO, o profile.Options) (*profile.Profile, error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	return machine.Measure(ctx, w.catalog(), o, deploy.RunOptions{Dir: o.Dir, Logger: warningLogger(w.Err)})
 }
 
-// syncDir returns the directory in which syncs are measured. It accepts a RAM disk only with Force.
-func (o *CalibrateOptions) syncDir(w IO) (string, error) {
+// chooseSyncDir returns the directory in which syncs are measured. It accepts a RAM disk only with Force.
+func (o *CalibrateOptions) chooseSyncDir(w IO) (string, error) {
 	dir := o.Dir
 	if dir == "" {
 		dir = os.TempDir()
@@ -75,7 +76,7 @@ func Calibrate(w IO, o CalibrateOptions) error {
 		return exit.Wrap(exit.Usage, err)
 	}
 	var err error
-	if opt.Dir, err = o.syncDir(w); err != nil {
+	if opt.Dir, err = o.chooseSyncDir(w); err != nil {
 		return err
 	}
 	// Create the file first, so that a name conflict is reported before the minute-long measurement.
@@ -94,7 +95,7 @@ func Calibrate(w IO, o CalibrateOptions) error {
 	}
 	var p *profile.Profile
 	if o.Real {
-		p, err = calibrateReal(w, opt)
+		p, err = calibrateWithReplicas(w, opt)
 	} else {
 		p, err = doubt.Measure(profile.Measure, opt)
 	}
@@ -116,7 +117,7 @@ func Calibrate(w IO, o CalibrateOptions) error {
 	case err != nil:
 		return err
 	case w.JSON:
-		return w.json(struct {
+		return w.printJSON(struct {
 			Name string `json:"name"`
 			File string `json:"file,omitempty"`
 			Hash string `json:"hash"`

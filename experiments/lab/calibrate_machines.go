@@ -72,7 +72,7 @@ func CalibrateMachines(ctx context.Context, w IO, o CalibrateOptions, machines M
 	if err := o.checkForMachines(); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	cluster, err := machines.cluster(ctx, w)
+	cluster, err := machines.openCluster(ctx, w)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func CalibrateMachines(ctx context.Context, w IO, o CalibrateOptions, machines M
 		return err
 	}
 	if w.JSON {
-		return w.json(c)
+		return w.printJSON(c)
 	}
 	if err := c.print(w.Out); err != nil {
 		return err
@@ -158,7 +158,8 @@ func (o *CalibrateOptions) measureBench(ctx context.Context, w IO, b *remote.Ben
 	return c, cmp.Or(ctx.Err(), err)
 }
 
-// checkDisks accepts RAM disks only with Force.
+// checkDisks returns an error if a machine's working directory is on a RAM disk. With o.Force it returns a warning
+// instead.
 func (o *CalibrateOptions) checkDisks(ctx context.Context, machines []survey.Machine) (warnings []string, _ error) {
 	names, err := survey.RAMDisks(ctx, machines)
 	if err != nil || len(names) == 0 {

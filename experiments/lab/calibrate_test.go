@@ -17,17 +17,17 @@ func TestCalibrateAvoidsRAMDisks(t *testing.T) {
 	if !disk.InMemory(ram) {
 		t.Skip(ram + " is not a RAM disk")
 	}
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	err := Calibrate(w, CalibrateOptions{Dir: ram})
 	require.ErrorContains(t, err, "RAM disk")
 	require.Equal(t, exit.Usage, exit.Code(err))
 
-	dir, err := (&CalibrateOptions{Dir: ram, Force: true}).syncDir(w)
+	dir, err := (&CalibrateOptions{Dir: ram, Force: true}).chooseSyncDir(w)
 	require.NoError(t, err)
 	require.Equal(t, ram, dir)
 
 	t.Setenv("TMPDIR", ram)
-	dir, err = new(CalibrateOptions).syncDir(w)
+	dir, err = new(CalibrateOptions).chooseSyncDir(w)
 	require.False(t, disk.InMemory(dir))
 	if !disk.InMemory("/var/tmp") && canCreateIn("/var/tmp") {
 		require.NoError(t, err)
@@ -36,7 +36,7 @@ func TestCalibrateAvoidsRAMDisks(t *testing.T) {
 
 func TestCalibrateCreatesOutputDirectory(t *testing.T) {
 	t.Chdir(t.TempDir())
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	// The missing directory ends the calibration before it measures.
 	err := Calibrate(w, CalibrateOptions{Dir: "missing", Out: filepath.Join("profiles", "pi4.yaml")})
 	require.ErrorContains(t, err, "missing")

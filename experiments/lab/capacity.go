@@ -55,7 +55,7 @@ type capacityOutput struct {
 	// Degraded is the capacity with f crashed replicas. It is nil if f is 0 or the scenario has its own faults. For a
 	// site it equals the main case, because every trial of a site includes a crash.
 	Degraded *capacityCase `json:"degraded"`
-	// Without DevicesSimulated, Devices is only the rate times the interval.
+	// DevicesSimulated is false if Devices was only calculated, as the rate times the interval.
 	DevicesSimulated bool     `json:"devices_simulated"`
 	Notes            []string `json:"notes,omitempty"`
 
@@ -94,19 +94,19 @@ func Capacity(ctx context.Context, w IO, o CapacityOptions) error {
 		o.Interval = cmp.Or(s.Interval.Std(), o.Interval)
 	}
 	if !o.asksForDevices() && !describesSite(c, s) {
-		return o.rateCapacity(ctx, w, c, s, "no devices were simulated; to size a marketplace site, add --devices")
+		return o.reportRateCapacity(ctx, w, c, s, "no devices were simulated; to size a marketplace site, add --devices")
 	}
 	site, err := capacity.NewSite(c, s, capacity.NewRule(o.Percentile, o.Limit), o.Interval)
 	switch {
 	case err == nil:
-		return o.siteCapacity(ctx, w, c, site)
+		return o.reportSiteCapacity(ctx, w, c, site)
 	case o.asksForDevices():
 		return exit.Errorf(exit.Usage, "cannot simulate the devices: %v", err)
 	}
-	return o.rateCapacity(ctx, w, c, s, "no devices were simulated: "+err.Error())
+	return o.reportRateCapacity(ctx, w, c, s, "no devices were simulated: "+err.Error())
 }
 
-func (o *CapacityOptions) header(s *scenario.Scenario) *capacityOutput {
+func (o *CapacityOptions) newOutput(s *scenario.Scenario) *capacityOutput {
 	return &capacityOutput{
 		Protocol: s.Protocol, Edge: s.Edge(), N: s.N, F: s.F,
 		Workload: s.Workload.App, Topology: s.Topology, Costs: s.Costs,
@@ -114,8 +114,8 @@ func (o *CapacityOptions) header(s *scenario.Scenario) *capacityOutput {
 	}
 }
 
-// runner returns a runner for which a safety violation is an error.
-func (o *CapacityOptions) runner(w IO, c *scenario.Catalog) capacity.Runner {
+// newRunner returns a runner for which a safety violation is an error.
+func (o *CapacityOptions) newRunner(w IO, c *scenario.Catalog) capacity.Runner {
 	return func(ctx context.Context, s *scenario.Scenario) (*result.Result, error) {
 		r, err := o.Sim.run(ctx, w, c, s)
 		if err == nil && r.ExitCode() == exit.Safety {
@@ -125,8 +125,8 @@ func (o *CapacityOptions) runner(w IO, c *scenario.Catalog) capacity.Runner {
 	}
 }
 
-// rateCapacity prints the highest request rate of an unresolved scenario.
-func (o *CapacityOptions) rateCapacity(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario, note string) error {
+// reportRateCapacity prints the highest request rate of an unresolved scenario.
+func (o *CapacityOptions) reportRateCapacity(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario, note string) error {
 	search, err := capacity.New(c, s, "latency_"+o.Percentile, o.Limit)
 	if err == nil {
 		s, err = search.First()
@@ -135,9 +135,9 @@ func (o *CapacityOptions) rateCapacity(ctx context.Context, w IO, c *scenario.Ca
 		return exit.Wrap(exit.Usage, err)
 	}
 	if o.Sim.DryRun {
-		return w.json(s)
+		return w.printJSON(s)
 	}
-	out := o.header(s)
+	out := o.newOutput(s)
 	out.capacityCase, out.Notes = capacityCase{name: "healthy", search: search}, []string{note}
 	cases := []*capacityCase{&out.capacityCase}
 	if len(s.Faults)+len(s.Adversaries) > 0 {
@@ -183,7 +183,7 @@ func (o *CapacityOptions) search(ctx context.Context, w IO, c *scenario.Catalog,
 	if mode != scenario.Sim {
 		group.SetLimit(1)
 	}
-	probe := func(s *scenario.Scenario) (*result.Result, error) { return o.runner(w, c)(ctx, s) }
+	probe := func(s *scenario.Scenario) (*result.Result, error) { return o.newRunner(w, c)(ctx, s) }
 	var progress sync.Mutex
 	for _, x := range cases {
 		group.Go(func() (err error) {
@@ -203,7 +203,7 @@ func (o *CapacityOptions) search(ctx context.Context, w IO, c *scenario.Catalog,
 
 func (c *capacityOutput) print(w IO, cases []*capacityCase) error {
 	if w.JSON {
-		return w.json(c)
+		return w.printJSON(c)
 	}
 	fmt.Fprintf(w.Out, "%s, n=%d, f=%d; %s on %s; %s at most %s\n", display.WithEdge(c.Protocol, c.Edge), c.N, c.F,
 		c.Workload, c.Topology, c.Percentile, strict.Duration(c.LimitMS))
@@ -212,7 +212,7 @@ func (c *capacityOutput) print(w IO, cases []*capacityCase) error {
 	for _, x := range cases {
 		row := []string{x.name, fmt.Sprint(x.CapacityTPS), "-", "-", "-"}
 		if p := x.At; p != nil {
-			row = append(row[:2], fmt.Sprint(p.ClientHosts), short(p.LatencyMS.P50), short(p.LatencyMS.P99))
+			row = append(row[:2], fmt.Sprint(p.ClientHosts), formatShort(p.LatencyMS.P50), formatShort(p.LatencyMS.P99))
 		}
 		rows = append(rows, row)
 		if p := x.Above; p != nil {

@@ -45,14 +45,16 @@ func describesSite(c *scenario.Catalog, s *scenario.Scenario) bool {
 	return err == nil && len(top.Channels) > 0
 }
 
-// siteCapacity prints how many devices a site serves.
-func (o *CapacityOptions) siteCapacity(ctx context.Context, w IO, c *scenario.Catalog, site *capacity.Site) error {
+// reportSiteCapacity prints how many devices a site serves.
+func (o *CapacityOptions) reportSiteCapacity(
+	ctx context.Context, w IO, c *scenario.Catalog, site *capacity.Site,
+) error {
 	s, err := site.First()
 	if err != nil {
 		return err
 	}
 	if o.Sim.DryRun {
-		return w.json(s)
+		return w.printJSON(s)
 	}
 	defer heap.Floor()()
 	if !w.Quiet {
@@ -60,8 +62,8 @@ func (o *CapacityOptions) siteCapacity(ctx context.Context, w IO, c *scenario.Ca
 		fmt.Fprintf(w.Err, "expected duration: roughly %s if the site serves %d devices, and longer if it serves more\n",
 			simwatch.Rough(wallTime(cpu, 2)), devices)
 	}
-	out := o.header(s)
-	out.Found, err = site.Search(ctx, o.runner(w, c), func(p *capacity.Probe) {
+	out := o.newOutput(s)
+	out.Found, err = site.Search(ctx, o.newRunner(w, c), func(p *capacity.Probe) {
 		if !w.Quiet {
 			fmt.Fprintf(w.Err, "%d devices, seed %d: %s\n", p.Devices, p.Seed, cmp.Or(p.Failure, "passes"))
 		}
@@ -82,7 +84,7 @@ func (o *CapacityOptions) siteCapacity(ctx context.Context, w IO, c *scenario.Ca
 		out.Fits = &fits
 	}
 	if w.JSON {
-		err = w.json(out)
+		err = w.printJSON(out)
 	} else {
 		err = out.printSite(w, site.Rule)
 	}
@@ -108,8 +110,8 @@ func (c *capacityOutput) printSite(w IO, rule capacity.Rule) error {
 	for _, p := range slices.Compact(probes) {
 		row := []string{fmt.Sprint(p.Devices), fmt.Sprint(p.ClientHosts), "-", "-", "-", "-"}
 		if r := p.Recovery; r != nil {
-			row = append(row[:2], short(r.BeforeMS.P50), short(rule.Of(r.BeforeMS)), short(result.Seconds(p.OutageMS)),
-				short(rule.Of(r.AfterMS)))
+			row = append(row[:2], formatShort(r.BeforeMS.P50), formatShort(rule.Of(r.BeforeMS)), formatShort(result.Seconds(p.OutageMS)),
+				formatShort(rule.Of(r.AfterMS)))
 		}
 		rows = append(rows, append(row, cmp.Or(p.Failure, "passes")))
 	}

@@ -25,7 +25,7 @@ func TestCapacitySimulatesDevicesOfMarketplaceOnChannel(t *testing.T) {
 		"workload.app=kv":      "direct",
 		"topology=lan":         "direct",
 	} {
-		w, out := capture()
+		w, out := newCapturingIO()
 		sim := SimOptions{DryRun: true, Set: []string{"protocol=chain", "topology=site-2.4ghz", "workload.app=auctions", set}}
 		require.NoError(t, Capacity(t.Context(), w, CapacityOptions{
 			Sim: sim, Percentile: "p99", Limit: time.Second, Interval: 10 * time.Second,
@@ -45,7 +45,7 @@ func TestChooseWritesSiteThatItSimulated(t *testing.T) {
 	testenv.Campaign(t)
 	dir := t.TempDir()
 	choose := func(latency string) (c chooseOutput, err error) {
-		w, out := capture()
+		w, out := newCapturingIO()
 		w.JSON = true
 		err = Choose(t.Context(), w, ChooseOptions{
 			File: "factory", Sweep: SweepOptions{Results: dir, Jobs: 1},

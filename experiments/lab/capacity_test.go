@@ -16,7 +16,7 @@ import (
 func TestCapacityIsJustBelowLinkLimit(t *testing.T) {
 	testenv.Campaign(t)
 	topology := thinUplinks(t)
-	w, out := capture()
+	w, out := newCapturingIO()
 	w.JSON = true
 	require.NoError(t, Capacity(t.Context(), w, CapacityOptions{
 		Percentile: "p99", Limit: time.Second, Interval: time.Minute,
@@ -50,7 +50,7 @@ func TestCapacityRejectsInvalidInput(t *testing.T) {
 		"one transaction per minute":                {Limit: time.Second, Interval: time.Hour, Sim: pbft("devices=9")},
 		"longer than the latency limit":             {Limit: time.Second, Interval: time.Second, Sim: pbft("workload.timeout=1s")},
 	} {
-		w, _ := capture()
+		w, _ := newCapturingIO()
 		o.Percentile = "p99"
 		err := Capacity(t.Context(), w, o)
 		require.ErrorContains(t, err, want)

@@ -32,7 +32,7 @@ type CertOptions struct {
 }
 
 func openCertificates(ctx context.Context, w IO, dir string) (*deploy.Certificates, error) {
-	c, _, err := openCurrent(ctx, w, dir)
+	c, _, err := openAtCurrentEpoch(ctx, w, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func CertRenew(ctx context.Context, w IO, o CertOptions) error {
 		if o.All {
 			count = len(s.Nodes)
 		}
-		return w.dryRun("renew %d certificates", count)
+		return w.printDryRun("renew %d certificates", count)
 	}
 	if !o.Check {
 		if err := s.Renew(o.All); err != nil {
@@ -62,7 +62,7 @@ func CertRenew(ctx context.Context, w IO, o CertOptions) error {
 				fmt.Fprintf(w.Err, "%s was moved: copy %s to its machine as %[1]s/%[3]s\n", x.Name, x.File, node.TLSFile)
 			}
 		}
-		if s, err = w.distribute(ctx, s, &o); err != nil {
+		if s, err = w.distributeCertificates(ctx, s, &o); err != nil {
 			return err
 		}
 	}
@@ -84,13 +84,13 @@ func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 	}
 	switch {
 	case o.SSH.Look && o.Retire:
-		return w.dryRun("stop trusting %d old CAs", len(s.Authorities)-1)
+		return w.printDryRun("stop trusting %d old CAs", len(s.Authorities)-1)
 	case o.SSH.Look:
-		return w.dryRun("trust a new CA, and replace %s by its private key", node.CAKeyFile)
+		return w.printDryRun("trust a new CA, and replace %s by its private key", node.CAKeyFile)
 	}
 	message := ""
 	if o.Retire {
-		if err := checkMoved(s, &o); err != nil {
+		if err := checkMovedIdentities(s, &o); err != nil {
 			return err
 		}
 		retired, err := s.Retire()
@@ -115,7 +115,7 @@ func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 		}
 		message += "; next: edgebft cluster cert renew, then edgebft cluster cert authority --retire"
 	}
-	if s, err = w.distribute(ctx, s, &o); err != nil {
+	if s, err = w.distributeCertificates(ctx, s, &o); err != nil {
 		return err
 	}
 	if !w.JSON {
@@ -124,9 +124,9 @@ func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 	return printCertificates(w, s)
 }
 
-// checkMoved refuses to retire a CA if that could lock out identities that were moved to other machines. The
+// checkMovedIdentities refuses to retire a CA if that could lock out identities that were moved to other machines. The
 // certificates that they currently use cannot be checked from here.
-func checkMoved(s *deploy.Certificates, o *CertOptions) error {
+func checkMovedIdentities(s *deploy.Certificates, o *CertOptions) error {
 	var names []string
 	for _, x := range s.Nodes {
 		if x.Moved {
@@ -141,8 +141,11 @@ func checkMoved(s *deploy.Certificates, o *CertOptions) error {
 		strings.Join(names, ", "), s.Authorities[0].File, filepath.Join(o.Dir, "NAME.crt"), node.TLSFile)
 }
 
-// distribute delivers changed certificates to the processes, and returns the resulting state of the certificates.
-func (w IO) distribute(ctx context.Context, s *deploy.Certificates, o *CertOptions) (*deploy.Certificates, error) {
+// distributeCertificates delivers changed certificates to the processes, and returns the resulting state of the
+// certificates.
+func (w IO) distributeCertificates(
+	ctx context.Context, s *deploy.Certificates, o *CertOptions,
+) (*deploy.Certificates, error) {
 	if err := s.Tell(ctx); err != nil || !usesSSH(o.SSH) {
 		return s, err
 	}
@@ -154,7 +157,7 @@ func (w IO) distribute(ctx context.Context, s *deploy.Certificates, o *CertOptio
 
 func printCertificates(w IO, s *deploy.Certificates) error {
 	if w.JSON {
-		return w.json(s)
+		return w.printJSON(s)
 	}
 	fmt.Fprintf(w.Out, "%-12s %-11s %s\n", "certificate", "expires", "")
 	for _, x := range s.All() {
@@ -198,7 +201,7 @@ func printCertificates(w IO, s *deploy.Certificates) error {
 
 // warnOfCertificates prints the certificates of a cluster that expire soon.
 func warnOfCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
-	out := w.text()
+	out := w.textWriter()
 	now := time.Now()
 	s, err := c.Certificates(ctx, now, deploy.Lifetimes{})
 	if err != nil {
@@ -222,6 +225,6 @@ func warnOfCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
 		fmt.Fprintf(out, "the certificate of %s expires on %s: edgebft cluster cert %s %s\n", x.Name, expiry.UTC().Format(time.DateOnly), command, filepath.Clean(c.Dir))
 	}
 	if len(leaves) > 0 {
-		fmt.Fprintf(out, "the certificates of %s expire soon: edgebft cluster cert renew %s\n", summarize(leaves), c.Dir)
+		fmt.Fprintf(out, "the certificates of %s expire soon: edgebft cluster cert renew %s\n", summarizeNames(leaves), c.Dir)
 	}
 }

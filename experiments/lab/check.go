@@ -99,7 +99,7 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 		}
 	}
 	if one != nil {
-		return checkOne(w, runner, sp, one)
+		return checkOneSchedule(w, runner, sp, one)
 	}
 	coverage := func(*explore.Summary) string { return "random, not exhaustive" }
 	if o.Twins != 0 {
@@ -129,7 +129,7 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 	if o.Show {
 		for i := range int64(o.Seeds) {
 			sch := sp.Draw(o.First + i)
-			if err := w.json(sch.Scenario); err != nil {
+			if err := w.printJSON(sch.Scenario); err != nil {
 				return err
 			}
 		}
@@ -163,7 +163,7 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 		o.Shrink = 0
 	}
 	if w.JSON {
-		if err := w.json(sum); err != nil {
+		if err := w.printJSON(sum); err != nil {
 			return err
 		}
 	} else if err := printSummary(w, sum, coverage(&sum)); err != nil {
@@ -222,14 +222,14 @@ func describeFailpoints(f *explore.Finding) string {
 	return "; points on: " + strings.Join(f.Points, ", ")
 }
 
-// checkOne runs one schedule as the exploration would.
-func checkOne(w IO, r *explore.Simulator, sp *explore.Space, s *scenario.Scenario) error {
+// checkOneSchedule runs one schedule as the exploration would.
+func checkOneSchedule(w IO, r *explore.Simulator, sp *explore.Space, s *scenario.Scenario) error {
 	out, err := sp.Run(r, s)
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
 	if w.JSON {
-		if err := w.json(out); err != nil {
+		if err := w.printJSON(out); err != nil {
 			return err
 		}
 	} else {

@@ -109,7 +109,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	c.Warning = note
 	if o.DryRun {
 		if w.JSON {
-			return w.json(map[string]string{"suite": string(text)})
+			return w.printJSON(map[string]string{"suite": string(text)})
 		}
 		_, err := w.Out.Write(text)
 		return err
@@ -126,7 +126,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	}
 	c.Results = filepath.Join(o.Sweep.Results, need.Name)
 	x.store = store.At(c.Results)
-	if err := x.announceChoice(ctx, w, o.Sweep, need); err != nil {
+	if err := x.announceChooseDuration(ctx, w, o.Sweep, need); err != nil {
 		return err
 	}
 	if need.Tune && !w.Quiet {
@@ -157,7 +157,8 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	if text, err = choose.Cluster(need, c.withTunedOptions(advice.Best.Candidate)); err != nil {
 		return err
 	}
-	// A file that the user named is never overwritten. The default file is, because it is derived from the results.
+	// Never overwrite a file that the user named. The default file may be replaced, because it is derived from the
+	// results.
 	if c.Cluster = o.Out; c.Cluster != "" {
 		err = writeNew(c.Cluster, text)
 	} else {
@@ -173,10 +174,10 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	return c.print(w, advice, nil)
 }
 
-// announceChoice prints the expected duration of the cells that have no result yet.
-func (x *openedSuite) announceChoice(ctx context.Context, w IO, o SweepOptions, need *choose.Need) error {
+// announceChooseDuration prints the expected duration of the cells that have no result yet.
+func (x *openedSuite) announceChooseDuration(ctx context.Context, w IO, o SweepOptions, need *choose.Need) error {
 	if need.Devices == 0 || w.Quiet {
-		return x.announceCPU(ctx, w, o, suite.Shard{N: 1}, nil)
+		return x.announceCPUTime(ctx, w, o, suite.Shard{N: 1}, nil)
 	}
 	due, _, _, err := x.dueCells(suite.Shard{N: 1}, nil)
 	if err != nil {
@@ -210,7 +211,7 @@ func (c *chooseOutput) withTunedOptions(best choose.Candidate) *choose.Candidate
 	return &best
 }
 
-// print writes the advice and returns verdict.
+// print writes the advice. Unless writing fails, it returns the parameter verdict as the command's error.
 func (c *chooseOutput) print(w IO, a *choose.Advice, verdict error) error {
 	var rows [][]string
 	if a != nil {
@@ -233,7 +234,7 @@ func (c *chooseOutput) print(w IO, a *choose.Advice, verdict error) error {
 		}
 	}
 	if w.JSON {
-		if err := w.json(c); err != nil {
+		if err := w.printJSON(c); err != nil {
 			return err
 		}
 		return verdict

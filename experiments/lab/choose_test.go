@@ -23,7 +23,7 @@ func TestChoose(t *testing.T) {
 	}
 	dir := t.TempDir()
 	choose := func(set ...string) (c chooseOutput, err error) {
-		w, out := capture()
+		w, out := newCapturingIO()
 		w.JSON = true
 		set = append([]string{"name=three", "nodes=3", "faults=cross-fault", "topology=lan", "workload=micro", "rate=20/s", "tune=false"}, set...)
 		err = Choose(context.Background(), w, ChooseOptions{Set: set, Sweep: SweepOptions{Results: dir, Jobs: 1}})
@@ -44,7 +44,7 @@ func TestChoose(t *testing.T) {
 	// An existing file is not overwritten.
 	mine := filepath.Join(dir, "mine.yaml")
 	require.NoError(t, os.WriteFile(mine, []byte("mine"), 0o644))
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	set := []string{"name=three", "nodes=3", "faults=cross-fault", "topology=lan", "workload=micro", "rate=20/s", "latency=100ms", "tune=false"}
 	err = Choose(context.Background(), w, ChooseOptions{Set: set, Sweep: SweepOptions{Results: dir, Jobs: 1}, Out: mine})
 	require.Equal(t, exit.Usage, exit.Code(err))

@@ -45,17 +45,17 @@ type ClusterOptions struct {
 	// validators. Portals is the number of portals that get client ids.
 	Genesis, Keys string
 	Portals       int
-	// AdoptPortals raises Portals to the number in File.
+	// AdoptPortals raises Portals to the number of portals in the scenario file.
 	AdoptPortals bool
 	// Log is the minimum log level of the daemons.
 	Log string
-	// Wait bounds how long up and down wait.
+	// Wait is the timeout of the commands "up" and "down".
 	Wait time.Duration
 	// Purge removes the directory.
 	Purge bool
-	// Force lets down continue although replicas that it cannot stop may be running.
+	// Force lets the command "down" continue even if it cannot stop all replicas that may be running.
 	Force bool
-	// Check makes status fail without a quorum.
+	// Check makes the command "status" fail if the cluster has no quorum.
 	Check bool
 	// Relays is the number of relays that a new cluster starts with.
 	Relays int
@@ -130,7 +130,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 			fmt.Fprintf(w.Err, "using the real network links; add --topology %s to emulate the scenario's topology on top of them\n", s.Topology)
 		}
 		keep := []string{"topology=lan", "sites=[]", "replica_sites=[]"}
-		derived := s.Derived() // the topology still describes the real links, so these values hold
+		derived := s.Derived() // keep the values derived from the topology, which still describes the real links
 		for _, key := range slices.Sorted(maps.Keys(derived)) {
 			keep = append(keep, key+"="+derived[key])
 		}
@@ -148,11 +148,11 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	}); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	w.updateTargets(o.Dir)
+	w.updatePrometheusTargets(o.Dir)
 	w.warnNoFaultTolerance(s, o.ClusterVersion)
 	w.warnOfPublicKeys(s)
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Cluster string `json:"cluster"`
 			N       int    `json:"n"`
 		}{o.Dir, s.N})
@@ -258,7 +258,7 @@ func ClusterFault(ctx context.Context, w IO, dir string, args []string) error {
 			return err
 		}
 		if w.JSON {
-			return w.json(networkOf(c, n))
+			return w.printJSON(networkOf(c, n))
 		}
 		printNetwork(w, c, n)
 		return nil
@@ -277,7 +277,7 @@ func ClusterFault(ctx context.Context, w IO, dir string, args []string) error {
 		}
 	}
 	if portal, ok := scenario.Node(rest[0]).Gateway(); ok {
-		return faultPortal(ctx, w, c, kind, portal, daemon)
+		return injectPortalFault(ctx, w, c, kind, portal, daemon)
 	}
 	replica, err := strconv.Atoi(rest[0])
 	if err != nil {
@@ -294,7 +294,7 @@ func ClusterFault(ctx context.Context, w IO, dir string, args []string) error {
 		}
 	}
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Fault   string `json:"fault"`
 			Replica int    `json:"replica"`
 		}{kind, replica})
@@ -362,7 +362,7 @@ func ClusterDown(ctx context.Context, w IO, o ClusterOptions) error {
 		return err
 	}
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Down   string `json:"down"`
 			Purged bool   `json:"purged"`
 		}{o.Dir, o.Purge})
@@ -378,14 +378,14 @@ func ClusterDown(ctx context.Context, w IO, o ClusterOptions) error {
 	return nil
 }
 
-// checkStoppable returns an error if a replica would keep running after down. Before a purge, a remote replica that
-// does not answer counts too: this machine may just be on another network.
+// checkStoppable returns an error if a replica would keep running after "cluster down". With purge, it returns an error
+// for any remote replica, even an unreachable one, because this machine may just be on another network.
 func checkStoppable(ctx context.Context, c *deploy.Cluster, purge bool) error {
 	const loss = "ca.key and administrator.key, without which the cluster cannot renew certificates or change members"
 	if purge && slices.ContainsFunc(c.Present(), c.Elsewhere) {
 		return exit.Errorf(exit.Usage, "%s has replicas on other machines, and --purge would delete its %s; nothing was changed. Remove them with edgebft cluster uninstall if they were installed, and then add --force", c.Dir, loss)
 	}
-	list, _ := c.Status(ctx) // a directory with invalid node files must remain stoppable
+	list, _ := c.Status(ctx) // ignore errors, so that a cluster with invalid node files can be stopped
 	for _, st := range list {
 		if st.State == "up" && st.PID == 0 {
 			return exit.Errorf(exit.Usage, "replica %d is running at %s, but not as a local process of %s; nothing was changed. Stop it where it runs (systemctl stop edgebft), or add --force to leave it running", st.Replica, st.Address, c.Dir)

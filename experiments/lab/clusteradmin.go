@@ -23,7 +23,7 @@ func AdminKey(w IO, path string) error {
 		fmt.Fprintf(w.Err, "wrote a new private key to %s; keep it secret. Public key:\n", path)
 	}
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Key string `json:"key"`
 		}{key.String()})
 	}
@@ -46,7 +46,7 @@ func AdminList(w IO, dir string) error {
 		keys[i] = node.Key(key).String()
 	}
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Epoch          uint64   `json:"epoch"`
 			Approvals      uint32   `json:"approvals"`
 			Administrators []string `json:"administrators"`
@@ -65,7 +65,7 @@ func AdminSet(ctx context.Context, w IO, dir string, keys []node.Key, approvals 
 	return AdminChange(ctx, w, MemberOptions{Dir: dir}, keys, approvals)
 }
 
-// AdminChange is AdminSet with the options Dir and DryRun.
+// AdminChange is like [AdminSet], but takes the directory from o.Dir and supports o.DryRun.
 func AdminChange(ctx context.Context, w IO, o MemberOptions, keys []node.Key, approvals int) error {
 	dir := o.Dir
 	c, _, unlock, err := openToChange(ctx, w, dir)
@@ -93,7 +93,7 @@ func AdminChange(ctx context.Context, w IO, o MemberOptions, keys []node.Key, ap
 		return exit.Errorf(exit.Usage, "--approvals %d with %d administrators; the valid range is 1 to %d", approvals, len(keys), len(keys))
 	}
 	if o.DryRun {
-		return w.dryRun("replace %d administrators by %d, of which %d must approve a change", len(r.Administrators), len(keys), plan.Need)
+		return w.printDryRun("replace %d administrators by %d, of which %d must approve a change", len(r.Administrators), len(keys), plan.Need)
 	}
 	if !slices.Equal(plan.Administrators, r.Administrators) || plan.Need != int(r.Need) {
 		if err := w.reconfigure(ctx, c, plan); err != nil {
@@ -134,7 +134,7 @@ func AdminApprove(w IO, path, secretFile string) error {
 		}
 	}
 	if w.JSON {
-		return w.json(out)
+		return w.printJSON(out)
 	}
 	fmt.Fprintf(w.Out, "epoch %d follows epoch %d:\n", out.Epoch, p.Present.Epoch)
 	for _, line := range out.Changes {

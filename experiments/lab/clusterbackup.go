@@ -112,7 +112,7 @@ func (o *BackupOptions) anchor(w IO) (anchor, trustNote string, err error) {
 
 func printBackup(w IO, b *deploy.Backup, trustNote string) error {
 	if w.JSON {
-		return w.json(b)
+		return w.printJSON(b)
 	}
 	fmt.Fprintf(w.Out, "%s: the state after request %d of cluster %d, in epoch %d, taken %s\n", b.File, b.Height, b.Cluster, b.Epoch, b.Taken.Format(time.RFC3339))
 	fmt.Fprintf(w.Out, "%s, with a state of %s; signed by %d replicas: %s\n", formatBytes(b.FileBytes), formatBytes(b.Bytes), b.Signers, trustNote)
@@ -175,9 +175,9 @@ func ClusterRestore(w IO, o RestoreOptions) error {
 	if err != nil {
 		return err
 	}
-	missing := missingSeeds(o.Dir, len(c.Replicas))
+	missing := missingKeyFiles(o.Dir, len(c.Replicas))
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Cluster string         `json:"cluster"`
 			From    *deploy.Backup `json:"from"`
 			Lost    uint64         `json:"lost"`
@@ -192,7 +192,7 @@ func ClusterRestore(w IO, o RestoreOptions) error {
 		start = "deploy"
 	}
 	fmt.Fprintf(w.Out, "%s: created a cluster from the backup, with a new id and new keys; next: edgebft cluster %s %s\n", o.Dir, start, o.Dir)
-	printMissing(w, missing)
+	printMissingKeyFiles(w, missing)
 	var clients []string
 	for i := range c.Clients {
 		clients = append(clients, deploy.ClientsName(i))

@@ -29,7 +29,7 @@ type DeployOptions struct {
 
 // ClusterDeploy installs or updates the replicas of a cluster on their machines.
 func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
-	c, _, err := openCurrent(ctx, w, o.Dir)
+	c, _, err := openAtCurrentEpoch(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 		if list == nil {
 			return err
 		}
-		if e := w.json(list); e != nil {
+		if e := w.printJSON(list); e != nil {
 			return e
 		}
 		return err
@@ -124,8 +124,8 @@ func (w IO) deployStep(ctx context.Context, dir string, o remote.Options) error 
 	return err
 }
 
-// shareMembership copies the current membership to the machines after a change. They need it only after a disk loss, so
-// an error is a warning.
+// shareMembership copies the current membership to the remote machines after a change. The machines need that copy only
+// after a disk loss, so a failure only prints a warning.
 func (w IO) shareMembership(ctx context.Context, c *deploy.Cluster, o remote.Options) {
 	if usesSSH(&o) && slices.ContainsFunc(c.Present(), c.Elsewhere) {
 		if err := remote.ShareMembership(ctx, c.Cluster, w.sshOptions(o)); err != nil {
@@ -134,11 +134,11 @@ func (w IO) shareMembership(ctx context.Context, c *deploy.Cluster, o remote.Opt
 	}
 }
 
-// dryRun prints what a command would do.
-func (w IO) dryRun(format string, args ...any) error {
+// printDryRun prints what a command would do.
+func (w IO) printDryRun(format string, args ...any) error {
 	plan := fmt.Sprintf(format, args...)
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Would string `json:"would"`
 		}{plan})
 	}
@@ -148,7 +148,7 @@ func (w IO) dryRun(format string, args ...any) error {
 
 // ClusterUninstall removes the services, keys and data from some hosts, or from all hosts of a cluster.
 func ClusterUninstall(ctx context.Context, w IO, dir string, o remote.UninstallOptions) error {
-	c, _, err := openCurrent(ctx, w, dir)
+	c, _, err := openAtCurrentEpoch(ctx, w, dir)
 	if err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func ClusterUninstall(ctx context.Context, w IO, dir string, o remote.UninstallO
 		}
 	}
 	if w.JSON {
-		return w.json(list)
+		return w.printJSON(list)
 	}
 	verb := "deleted"
 	if o.Look {

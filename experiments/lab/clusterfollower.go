@@ -30,7 +30,7 @@ type FollowerOptions struct {
 	// Names are relay-N or leaf-NAME.
 	Names []string
 	deploy.RelayOptions
-	// Count, if positive, turns one leaf name into that many, with the suffixes -0, -1 and so on.
+	// Count, if positive, is the number of leaves to create from one name. They get the suffixes -0, -1 and so on.
 	Count int
 	// Hosts has an SSH destination for each follower. A relay's default is the host of its address.
 	Hosts []string
@@ -159,7 +159,7 @@ func checkNewFollowers(ctx context.Context, w IO, c *deploy.Cluster, o *Follower
 
 func addLeaves(_ context.Context, w IO, c *deploy.Cluster, o *FollowerOptions) error {
 	if o.DryRun {
-		return w.dryRun("write the files of %s", summarize(o.Names))
+		return w.printDryRun("write the files of %s", summarizeNames(o.Names))
 	}
 	before, err := followerdir.Leaves(c.Cluster)
 	if err == nil {
@@ -175,7 +175,7 @@ func addLeaves(_ context.Context, w IO, c *deploy.Cluster, o *FollowerOptions) e
 		}
 	}
 	if len(kept) > 0 {
-		fmt.Fprintf(w.Err, "%s already existed; the files are updated and keep their keys\n", summarize(kept))
+		fmt.Fprintf(w.Err, "%s already existed; the files are updated and keep their keys\n", summarizeNames(kept))
 	}
 	if fresh, _ := c.NeverRan(); fresh && c.Genesis() == nil && slices.ContainsFunc(c.Present(), c.Elsewhere) {
 		fmt.Fprintln(w.Err, "warning: the first deployment changes the replicas' keys; copy the leaf files only after it")
@@ -192,8 +192,8 @@ func addLeaves(_ context.Context, w IO, c *deploy.Cluster, o *FollowerOptions) e
 	return nil
 }
 
-// summarize shortens a long list of names.
-func summarize(names []string) string {
+// summarizeNames shortens a long list of names.
+func summarizeNames(names []string) string {
 	const shown = 5
 	if len(names) > shown {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
@@ -227,7 +227,7 @@ func addRelays(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions)
 		return err
 	}
 	block := cmp.Or(o.Block, current)
-	explainBlocks(w, c, current, block)
+	explainBlockCost(w, c, current, block)
 	version := versionForBlock(c, block)
 	if o.DryRun {
 		if plan != nil {
@@ -251,7 +251,8 @@ func addRelays(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions)
 	return changeFollowers(ctx, w, c, o, plan, "enrol")
 }
 
-// isStateMachine reports whether a cluster runs a three-method application. Only its adapter has AnswersQueries.
+// isStateMachine reports whether a cluster runs a custom application with the simple three-method state machine
+// interface. It tests for the method AnswersQueries, which only the adapter for that interface has.
 func isStateMachine(c *deploy.Cluster) bool {
 	if c.Resolved().Spec().Own == nil {
 		return false
@@ -264,8 +265,9 @@ func isStateMachine(c *deploy.Cluster) bool {
 	return ok
 }
 
-// explainBlocks states the cost of the block length. before is 0 if blocks are being enabled.
-func explainBlocks(w IO, c *deploy.Cluster, before, block int) {
+// explainBlockCost prints the drawbacks of the new block length. The parameter before is the previous length, or 0 if
+// blocks were disabled.
+func explainBlockCost(w IO, c *deploy.Cluster, before, block int) {
 	if before != block {
 		fmt.Fprintf(w.Err, "relays need certified blocks: every replica will compute and sign a state root for each block "+
 			"of length %d\n", block)
@@ -342,8 +344,8 @@ func FollowerRemove(ctx context.Context, w IO, o FollowerOptions) error {
 			}
 		}
 	}
-	fmt.Fprintf(w.text(), "revoked: %s\n", summarize(o.Names))
-	return w.summary(map[string]any{"revoked": o.Names, "epoch": c.Record().Epoch})
+	fmt.Fprintf(w.textWriter(), "revoked: %s\n", summarizeNames(o.Names))
+	return w.printJSONSummary(map[string]any{"revoked": o.Names, "epoch": c.Record().Epoch})
 }
 
 // changeFollowers submits a plan, unless it is nil, and then starts or stops the named local relays.
@@ -351,7 +353,7 @@ func changeFollowers(
 	ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions, plan *epoch.Plan, verb string,
 ) error {
 	if o.DryRun {
-		return w.dryRun("%s", describeFollowerPlan(plan, verb+" "+summarize(o.Names)))
+		return w.printDryRun("%s", describeFollowerPlan(plan, verb+" "+summarizeNames(o.Names)))
 	}
 	if plan != nil {
 		if err := submitFollowerPlan(ctx, w, c, o, plan); err != nil {

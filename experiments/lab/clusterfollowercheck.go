@@ -15,7 +15,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// checkFollowerHosts rejects a second machine for a leaf, unless the first was never reached and may be a typo.
+// checkFollowerHosts validates o.Hosts. It refuses to assign an existing leaf to a second machine, because a leaf must
+// not run twice. The host may still be changed if the first machine was never reached, since its name may have been a
+// typo.
 func checkFollowerHosts(c *deploy.Cluster, o *FollowerOptions) error {
 	if len(o.Hosts) == 0 {
 		return nil
@@ -82,7 +84,7 @@ func checkFollowerMachines(
 		}
 	}
 	if usesSSH(&o.SSH) || len(o.Hosts) > 0 {
-		if err := checkOneFollowerEach(hosts, all, o.Names); err != nil {
+		if err := checkOneFollowerPerHost(hosts, all, o.Names); err != nil {
 			return nil, err
 		}
 	}
@@ -91,7 +93,7 @@ func checkFollowerMachines(
 	}
 	if len(placed) > 0 {
 		fmt.Fprintf(w.Err, "warning: without --user, the machines of %s are not checked; to correct an address before "+
-			"the installation, repeat this command\n", summarize(placed))
+			"the installation, repeat this command\n", summarizeNames(placed))
 	}
 	return placed, nil
 }
@@ -101,8 +103,8 @@ func relayIsUp(ctx context.Context, c *deploy.Cluster, name string) bool {
 	return slices.ContainsFunc(c.RelayStatus(ctx), up)
 }
 
-// checkOneFollowerEach rejects hosts that repeat, or that belong to a follower other than the named ones.
-func checkOneFollowerEach(hosts []remote.FollowerHost, all []followerdir.Follower, names []string) error {
+// checkOneFollowerPerHost rejects hosts that repeat, or that belong to a follower other than the named ones.
+func checkOneFollowerPerHost(hosts []remote.FollowerHost, all []followerdir.Follower, names []string) error {
 	taken := slices.DeleteFunc(all, func(f followerdir.Follower) bool { return slices.Contains(names, f.Name) })
 	for _, h := range hosts {
 		for _, f := range taken {
@@ -128,6 +130,6 @@ func (w IO) warnOfOfflineLeaves(dir string, list []remote.Machine) {
 		fmt.Fprintf(w.Err, "warning: skipping offline leaves: %s\n"+
 			"a leaf that returns fetches the missed blocks by itself; to update its binary and certificates, which it "+
 			"needs after a change of the CA or the ledger rules, then run: edgebft cluster deploy %s --user NAME\n",
-			summarize(names), dir)
+			summarizeNames(names), dir)
 	}
 }

@@ -60,7 +60,7 @@ func printFollowers(ctx context.Context, w IO, c *deploy.Cluster, names, proofs 
 	}
 	round := c.Followers(c.Record()).Round
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			RoundMS  int64                `json:"round_ms"`
 			Relays   []deploy.RelayStatus `json:"relays"`
 			Leaves   []listedLeaf         `json:"leaves"`

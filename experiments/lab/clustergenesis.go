@@ -49,12 +49,12 @@ func initFromGenesis(w IO, o ClusterOptions) error {
 	}); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	w.updateTargets(o.Dir)
+	w.updatePrometheusTargets(o.Dir)
 	w.warnNoFaultTolerance(s, o.ClusterVersion)
-	missing := missingSeeds(o.Dir, s.N)
+	missing := missingKeyFiles(o.Dir, s.N)
 	hash := fmt.Sprintf("%x", f.Hash())
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Cluster string   `json:"cluster"`
 			N       int      `json:"n"`
 			Genesis string   `json:"genesis"`
@@ -66,12 +66,12 @@ func initFromGenesis(w IO, o ClusterOptions) error {
 	if !s.Certifies() || s.Options.Resolved.Int(scenario.BlockOption) == 0 {
 		fmt.Fprintf(w.Out, "%s produces no certificates: portals read through ordered requests to the validators and cannot provide proofs.\n", s.Protocol)
 	}
-	printMissing(w, missing)
+	printMissingKeyFiles(w, missing)
 	return nil
 }
 
-// adoptScenario returns the protocol of o.File and its options, including derived timeouts, as overrides. It also
-// applies AdoptPortals.
+// adoptScenario returns overrides that select the protocol and options of the scenario o.File, including derived
+// timeouts. With o.AdoptPortals, it also raises o.Portals to the scenario's number of portals.
 func (o *ClusterOptions) adoptScenario(catalog *scenario.Catalog) ([]string, error) {
 	file := o.File
 	s, err := rejectFederation(loadScenario(catalog, file, nil))
@@ -100,8 +100,8 @@ func (o *ClusterOptions) adoptScenario(catalog *scenario.Catalog) ([]string, err
 	return set, nil
 }
 
-// missingSeeds lists the files into which validators have to put their keys.
-func missingSeeds(dir string, n int) []string {
+// missingKeyFiles lists the files into which validators have to put their keys.
+func missingKeyFiles(dir string, n int) []string {
 	missing := []string{}
 	for i := range n {
 		path := filepath.Join(dir, deploy.ReplicaName(i), node.SeedFile)
@@ -112,7 +112,7 @@ func missingSeeds(dir string, n int) []string {
 	return missing
 }
 
-func printMissing(w IO, seeds []string) {
+func printMissingKeyFiles(w IO, seeds []string) {
 	if len(seeds) > 0 {
 		fmt.Fprintf(w.Out, "Before starting, each validator must copy its key file to its path: %s\n", strings.Join(seeds, ", "))
 	}

@@ -20,9 +20,9 @@ import (
 type toleranceGuard struct {
 	c             *deploy.Cluster
 	o             *MemberOptions
-	running       []int // members that are running
-	stopped       []int // replicas that do not answer
-	before        health
+	runningIDs    []int // members that are running
+	stoppedIDs    []int // replicas that do not answer
+	healthBefore  health
 	statusUnknown bool // no member answers, so all are assumed to run
 }
 
@@ -44,23 +44,24 @@ func guardFromStatus(ctx context.Context, c *deploy.Cluster, o *MemberOptions, l
 	g := &toleranceGuard{c: c, o: o}
 	for _, st := range list {
 		if st.State == "up" && !st.Said.Learns && slices.Contains(c.Present(), st.Replica) {
-			g.running = append(g.running, st.Replica)
+			g.runningIDs = append(g.runningIDs, st.Replica)
 		} else if st.State == "down" {
-			g.stopped = append(g.stopped, st.Replica)
+			g.stoppedIDs = append(g.stoppedIDs, st.Replica)
 		}
 	}
-	if len(g.running) == 0 && slices.ContainsFunc(c.Present(), c.Elsewhere) { // a firewall may block the status ports
-		g.running, g.stopped, g.statusUnknown = c.Present(), nil, true
+	if len(g.runningIDs) == 0 && slices.ContainsFunc(c.Present(), c.Elsewhere) { // a firewall may block the status ports
+		g.runningIDs, g.stoppedIDs, g.statusUnknown = c.Present(), nil, true
 	}
 	members, f := c.Size()
-	g.before = newHealth(c, members, f, len(g.running))
-	if g.before.spareFaults() < 0 && !o.Force {
-		return nil, exit.Errorf(exit.Infrastructure, "cannot reconfigure: %s; see edgebft cluster status %s, or add --force to try anyway", g.before, c.Dir)
+	g.healthBefore = newHealth(c, members, f, len(g.runningIDs))
+	if g.healthBefore.spareFaults() < 0 && !o.Force {
+		return nil, exit.Errorf(exit.Infrastructure, "cannot reconfigure: %s; see edgebft cluster status %s, or add --force to try anyway", g.healthBefore, c.Dir)
 	}
 	return g, nil
 }
 
-// checkOwnProcesses refuses a copy of a local cluster's directory. The replicas would not find new keys that are written there.
+// checkOwnProcesses returns an error if a local replica runs from another copy of the cluster's directory. That replica
+// would not find the new keys that are written to this copy.
 func checkOwnProcesses(ctx context.Context, c *deploy.Cluster, list []deploy.Status) error {
 	for _, st := range list {
 		if st.State != "up" || st.PID != 0 || c.Elsewhere(st.Replica) {
@@ -76,18 +77,18 @@ func checkOwnProcesses(ctx context.Context, c *deploy.Cluster, list []deploy.Sta
 // healthAfter predicts the health after a change. join is the number of new replicas, and absent is how many of them
 // are not running.
 func (g *toleranceGuard) healthAfter(join, absent int, leave []int) health {
-	members := g.before.members + join - len(leave)
+	members := g.healthBefore.members + join - len(leave)
 	f := g.c.Most(members)
 	if g.o.F >= 0 {
 		f = min(f, g.o.F)
 	}
-	stay := slices.DeleteFunc(slices.Clone(g.running), func(id int) bool { return slices.Contains(leave, id) })
+	stay := slices.DeleteFunc(slices.Clone(g.runningIDs), func(id int) bool { return slices.Contains(leave, id) })
 	return newHealth(g.c, members, f, len(stay)+join-absent)
 }
 
 // allows reports whether a change preserves the fault tolerance, or the operator has accepted the reduction.
 func (g *toleranceGuard) allows(after health) bool {
-	required := g.before.spareFaults()
+	required := g.healthBefore.spareFaults()
 	if g.o.F >= 0 {
 		required = min(required, g.o.F)
 	}
@@ -102,15 +103,16 @@ func (g *toleranceGuard) checkChange(join int, leave []int) error {
 	case g.allows(after):
 		return nil
 	case after.spareFaults() == after.f:
-		return exit.Errorf(exit.Usage, "this change lowers f from %d to %d; nothing was changed. Confirm it with --f %[2]d", g.before.f, after.f)
+		return exit.Errorf(exit.Usage, "this change lowers f from %d to %d; nothing was changed. Confirm it with --f %[2]d", g.healthBefore.f, after.f)
 	default:
 		return exit.Errorf(exit.Usage, "this change lowers the fault tolerance, because a member is down (afterwards: %s); nothing was changed. Restart or replace that member first, or add --force", after)
 	}
 }
 
-// checkAbsent allows a new replica that is not running only in place of a member that is not running either.
-func (g *toleranceGuard) checkAbsent(join int, absent []deploy.Status, leave []int) error {
-	dead := slices.DeleteFunc(slices.Clone(leave), func(id int) bool { return slices.Contains(g.running, id) })
+// checkAbsentJoiners returns an error if new replicas are not running. It accepts them with --force, or if at least as
+// many stopped members leave and the fault tolerance remains acceptable.
+func (g *toleranceGuard) checkAbsentJoiners(join int, absent []deploy.Status, leave []int) error {
+	dead := slices.DeleteFunc(slices.Clone(leave), func(id int) bool { return slices.Contains(g.runningIDs, id) })
 	if len(absent) == 0 || g.o.Force || len(absent) <= len(dead) && g.allows(g.healthAfter(join, len(absent), leave)) {
 		return nil
 	}
@@ -122,9 +124,9 @@ If the address is wrong, rerun it with the right one, or cancel: edgebft cluster
 
 // checkRestart checks that the given members can restart in turn without stopping the cluster.
 func (g *toleranceGuard) checkRestart(ids []int) error {
-	stops := g.before.spareFaults() == 0 && g.before.available < g.before.members
-	if stops && !g.o.Force && slices.ContainsFunc(ids, func(id int) bool { return slices.Contains(g.running, id) }) {
-		return exit.Errorf(exit.Usage, "a new key needs a restart, but only %s. Nothing was changed; restart or replace the missing members first, or add --force", g.before)
+	stops := g.healthBefore.spareFaults() == 0 && g.healthBefore.available < g.healthBefore.members
+	if stops && !g.o.Force && slices.ContainsFunc(ids, func(id int) bool { return slices.Contains(g.runningIDs, id) }) {
+		return exit.Errorf(exit.Usage, "a new key needs a restart, but only %s. Nothing was changed; restart or replace the missing members first, or add --force", g.healthBefore)
 	}
 	return nil
 }
@@ -134,7 +136,7 @@ func (g *toleranceGuard) checkRestart(ids []int) error {
 // because it must be identical in every run of the command.
 func (g *toleranceGuard) chooseLeader(plan *epoch.Plan, except ...int) {
 	for _, m := range g.c.Record().Members {
-		if slices.Contains(g.running, int(m.ID)) && !slices.Contains(except, int(m.ID)) {
+		if slices.Contains(g.runningIDs, int(m.ID)) && !slices.Contains(except, int(m.ID)) {
 			led := *plan
 			if led.Lead = m.ID; g.c.Approved(&led) {
 				plan.Lead = m.ID
@@ -160,11 +162,11 @@ func (g *toleranceGuard) awaitReady(ctx context.Context, w IO, members int) erro
 	}
 }
 
-// describe prints the outcome of a change without making it.
-func (g *toleranceGuard) describe(w IO, join int, leave []int) error {
+// printDryRun prints the outcome of a change without making it.
+func (g *toleranceGuard) printDryRun(w IO, join int, leave []int) error {
 	after := g.healthAfter(join, 0, leave)
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Join  int   `json:"join"`
 			Leave []int `json:"leave"`
 			N     int   `json:"n"`
@@ -172,6 +174,6 @@ func (g *toleranceGuard) describe(w IO, join int, leave []int) error {
 			Spare int   `json:"spare"`
 		}{join, append([]int{}, leave...), after.members, after.f, after.spareFaults()})
 	}
-	_, err := fmt.Fprintf(w.Out, "now: %s\nchange: add %d, remove %d %v\nonce all new replicas run: %s\nnothing was changed\n", g.before, join, len(leave), leave, after)
+	_, err := fmt.Fprintf(w.Out, "now: %s\nchange: add %d, remove %d %v\nonce all new replicas run: %s\nnothing was changed\n", g.healthBefore, join, len(leave), leave, after)
 	return err
 }

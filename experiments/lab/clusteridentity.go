@@ -41,7 +41,7 @@ func printIdentities(w IO, c *deploy.Cluster) error {
 		rows = append(rows, []string{x.Name, fmt.Sprint(x.First), fmt.Sprint(x.Count), state})
 	}
 	if w.JSON {
-		return w.json(list)
+		return w.printJSON(list)
 	}
 	return sweep.WriteTable(w.Out, []string{"identity", "first client id", "ids", "state"}, rows)
 }
@@ -73,9 +73,9 @@ func IdentityChange(ctx context.Context, w IO, o MemberOptions, name string, rev
 	reissued := x.Revoked
 	switch x.Revoked = revoke; {
 	case o.DryRun && revoke:
-		return w.dryRun("revoke %s, at cluster version %d", name, max(plan.Version, r.Version))
+		return w.printDryRun("revoke %s, at cluster version %d", name, max(plan.Version, r.Version))
 	case o.DryRun:
-		return w.dryRun("grant %s to a new key, at cluster version %d", name, max(plan.Version, r.Version))
+		return w.printDryRun("grant %s to a new key, at cluster version %d", name, max(plan.Version, r.Version))
 	case !revoke:
 		if err := c.NewIdentityKey(&x, time.Now()); err != nil {
 			return err

@@ -46,9 +46,9 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	if o.DryRun && needsVersionToRotate(c) {
-		return w.dryRun("raise the cluster version to %d, and give the replicas %v new keys one at a time", epoch.Cofactored, ids)
+		return w.printDryRun("raise the cluster version to %d, and give the replicas %v new keys one at a time", epoch.Cofactored, ids)
 	} else if o.DryRun {
-		return w.dryRun("give the replicas %v new keys, and restart them one at a time", ids)
+		return w.printDryRun("give the replicas %v new keys, and restart them one at a time", ids)
 	}
 	if err := w.enableRotation(ctx, c); err != nil {
 		return err
@@ -86,7 +86,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 				return err
 			}
 		}
-		if slices.Contains(guard.stopped, id) {
+		if slices.Contains(guard.stoppedIDs, id) {
 			fmt.Fprintf(w.Err, "replica %d is not running; it will use its new key when it starts\n", id)
 			continue
 		}
@@ -115,8 +115,10 @@ func needsVersionToRotate(c *deploy.Cluster) bool {
 	return c.Turns() == 0 && protocols.FaultModel(r.Model) == protocols.CrossFault && r.Version < epoch.Cofactored
 }
 
-// enableRotation raises the cluster version if the members are too few to rotate a key under the current one. It also
-// ends their first epoch, whose record lacks the addresses that distinguish a rotation from a replacement.
+// enableRotation submits a reconfiguration if the cluster needs one before a key can be rotated. There are two cases:
+//   - The members are too few to rotate a key under the current cluster version, so the version is raised.
+//   - A minimal XFT cluster is still in its first epoch, whose record lacks the addresses that distinguish a rotation
+//     from a replacement.
 func (w IO) enableRotation(ctx context.Context, c *deploy.Cluster) error {
 	r := c.Record()
 	needsAddresses := c.Turns() == 0 && protocols.FaultModel(r.Model) == protocols.CrossFault && r.Epoch == 0

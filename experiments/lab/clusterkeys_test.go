@@ -12,7 +12,7 @@ import (
 )
 
 func TestAClusterWithBLSTakesNoNewKeys(t *testing.T) {
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	dir := filepath.Join(t.TempDir(), "cluster")
 	require.NoError(t, ClusterInit(w, ClusterOptions{Dir: dir, Set: []string{"protocol=kauri", "options.votes=bls"}}))
 	for _, err := range []error{

@@ -91,7 +91,7 @@ func printMembers(w IO, c *deploy.Cluster) error {
 		}
 	}
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Epoch   uint64      `json:"epoch"`
 			F       uint32      `json:"f"`
 			Members []memberRow `json:"members"`
@@ -152,10 +152,10 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	var asked, hosts []string
 	var accounts []int64
 	for _, s := range incoming {
-		if asked = append(asked, s.host); !o.Replace || !c.Gone(s.replaces) {
+		if asked = append(asked, s.host); !o.Replace || !c.Gone(s.replacedID) {
 			hosts, accounts = append(hosts, s.host), append(accounts, s.account)
 		} else if !s.mayHaveJoined(c) {
-			return exit.Errorf(exit.Usage, "replica %d has already left, and no member runs at %s; see edgebft cluster member list", s.replaces, s.host)
+			return exit.Errorf(exit.Usage, "replica %d has already left, and no member runs at %s; see edgebft cluster member list", s.replacedID, s.host)
 		}
 	}
 	join, resumed, err := c.ResumeTurnover(asked, o.Remove)
@@ -193,7 +193,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		if err := w.previewNewHosts(ctx, c, o.SSH, hosts); err != nil {
 			return err
 		}
-		return guard.describe(w, len(join)+len(hosts), leave)
+		return guard.printDryRun(w, len(join)+len(hosts), leave)
 	}
 	known := slices.Clone(c.Replicas)
 	if !resumed {
@@ -201,32 +201,33 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		if err := c.IntendTurnover(nil, nil, nil); err != nil {
 			return err
 		}
-		if join, err = c.EnrolReplacing(hosts, guard.vacated(leave), time.Now()); err != nil {
+		if join, err = c.EnrolReplacing(hosts, guard.membersWithReusableAddress(leave), time.Now()); err != nil {
 			return err
 		}
 		if err := c.IntendTurnover(asked, o.Remove, join); err != nil {
 			return err
 		}
 	}
-	if err := w.installNew(ctx, c, join, known, &o); err != nil {
+	if err := w.installNewReplicas(ctx, c, join, known, &o); err != nil {
 		return err
 	}
-	absent, err := w.startNew(ctx, c, catalog, join, &o)
+	absent, err := w.startNewReplicas(ctx, c, catalog, join, &o)
 	if err != nil {
 		return err
 	}
 	n, away := members+len(join)-len(leave), len(absent)
 	quorum := max(protocols.Quorum(n, c.Most(n)), c.Resolved().Entry().QuorumSize(n, c.Most(n)))
 	if away > 0 && len(c.Replicas) > len(known) && n-away < quorum {
-		fmt.Fprintf(w.text(), "%d of the next %d members are not deployed yet. Deploy them, then rerun this command: edgebft cluster deploy %s\n", away, n, o.Dir)
-		return w.summary(map[string]any{"cluster": o.Dir, "joining": join, "undeployed": away})
+		fmt.Fprintf(w.textWriter(), "%d of the next %d members are not deployed yet. Deploy them, then rerun this command: edgebft cluster deploy %s\n", away, n, o.Dir)
+		return w.printJSONSummary(map[string]any{"cluster": o.Dir, "joining": join, "undeployed": away})
 	}
-	if err := guard.checkAbsent(len(join), absent, leave); err != nil {
+	if err := guard.checkAbsentJoiners(len(join), absent, leave); err != nil {
 		return err
 	}
 	expected := guard.healthAfter(len(join), len(absent), leave)
 	feeAccounts := make(map[int]int64)
-	// Match from the end, because the first replicas may have joined in an earlier attempt.
+	// Pair the joining replicas with the accounts from the end of both lists, because the first replicas may have joined
+	// in an earlier attempt.
 	for i := range min(len(join), len(accounts)) {
 		feeAccounts[join[len(join)-1-i]] = accounts[len(accounts)-1-i]
 	}
@@ -267,7 +268,7 @@ func cancelJoin(ctx context.Context, w IO, c *deploy.Cluster, dryRun bool) error
 	if err != nil {
 		return err
 	}
-	for _, st := range list { // replicas of older releases do not update the directory
+	for _, st := range list { // a replica of an older release may have joined without updating the directory
 		if st.Replica >= int(c.Record().Next) && st.Said.Height > 0 {
 			return exit.Errorf(exit.Usage, "replica %d has already joined; first rerun the member command that created it", st.Replica)
 		}
@@ -282,9 +283,9 @@ func cancelJoin(ctx context.Context, w IO, c *deploy.Cluster, dryRun bool) error
 
 // newMember holds the command-line arguments for one joining member.
 type newMember struct {
-	host     string // "" is this machine
-	account  int64
-	replaces int
+	host       string // "" is this machine
+	account    int64
+	replacedID int
 }
 
 // mayHaveJoined reports whether an earlier run of the command may have added a member on s.host.
@@ -321,19 +322,19 @@ func (o *MemberOptions) zipMembers(accounts []int64) []newMember {
 			list[i].host = o.Hosts[i]
 		}
 		if o.Replace && i < len(o.Remove) {
-			list[i].replaces = o.Remove[i]
+			list[i].replacedID = o.Remove[i]
 		}
 	}
 	if !o.Replace {
 		return list
 	}
-	slices.SortStableFunc(list, func(a, b newMember) int { return a.replaces - b.replaces })
-	return slices.CompactFunc(list, func(a, b newMember) bool { return a.replaces == b.replaces })
+	slices.SortStableFunc(list, func(a, b newMember) int { return a.replacedID - b.replacedID })
+	return slices.CompactFunc(list, func(a, b newMember) bool { return a.replacedID == b.replacedID })
 }
 
-// startNew starts the new local replicas. It returns the new replicas that do not answer
+// startNewReplicas starts the new local replicas. It returns the new replicas that do not answer
 // at their address with their key.
-func (w IO) startNew(ctx context.Context, c *deploy.Cluster, catalog *scenario.Catalog, join []int, o *MemberOptions) ([]deploy.Status, error) {
+func (w IO) startNewReplicas(ctx context.Context, c *deploy.Cluster, catalog *scenario.Catalog, join []int, o *MemberOptions) ([]deploy.Status, error) {
 	wait, cancel := context.WithTimeout(ctx, o.Wait)
 	defer cancel()
 	for _, id := range slices.DeleteFunc(slices.Clone(join), c.Elsewhere) {
@@ -382,25 +383,25 @@ func MemberAdmin(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
-	if o.DryRun && len(c.Administrators) == 0 { // otherwise Appoint refuses
-		return w.dryRun("appoint an administrator, and restart the replicas one at a time")
+	if o.DryRun && len(c.Administrators) == 0 { // if there are administrators, Appoint returns an error
+		return w.printDryRun("appoint an administrator, and restart the replicas one at a time")
 	}
 	if err := c.Appoint(time.Now()); err != nil {
 		return err
 	}
 	if c.Genesis() != nil {
-		fmt.Fprintf(w.text(), "validator changes now need the approval of %d of the %d marketplace administrators\n", c.Approvals, len(c.Administrators))
+		fmt.Fprintf(w.textWriter(), "validator changes now need the approval of %d of the %d marketplace administrators\n", c.Approvals, len(c.Administrators))
 	} else {
-		fmt.Fprintf(w.text(), "the key in %s now authorises reconfigurations; keep it secret\n", c.Path(deploy.AdministratorFile))
+		fmt.Fprintf(w.textWriter(), "the key in %s now authorises reconfigurations; keep it secret\n", c.Path(deploy.AdministratorFile))
 	}
-	if err := restartLocal(ctx, w, c, daemon, o.Wait); err != nil {
+	if err := restartLocalReplicas(ctx, w, c, daemon, o.Wait); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(c.Present(), c.Elsewhere) && !usesSSH(&o.SSH) {
-		fmt.Fprintf(w.text(), "next: edgebft cluster deploy %s, for the replicas on other machines\n", o.Dir)
+		fmt.Fprintf(w.textWriter(), "next: edgebft cluster deploy %s, for the replicas on other machines\n", o.Dir)
 	}
 	if err := w.deployStep(ctx, o.Dir, o.SSH); err != nil {
 		return err
 	}
-	return w.summary(map[string]any{"cluster": o.Dir, "administrators": len(c.Administrators), "approvals": c.Approvals})
+	return w.printJSONSummary(map[string]any{"cluster": o.Dir, "administrators": len(c.Administrators), "approvals": c.Approvals})
 }

@@ -31,7 +31,7 @@ func MemberMove(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	if o.DryRun {
-		return w.dryRun("move the replicas %v to %v", ids, o.Hosts)
+		return w.printDryRun("move the replicas %v to %v", ids, o.Hosts)
 	}
 	if err := move.Save(); err != nil {
 		return err
@@ -45,8 +45,8 @@ func MemberMove(ctx context.Context, w IO, o MemberOptions) error {
 	return printMembers(w, move.Cluster)
 }
 
-// checkMove guards against a typo. Over SSH, it finds the replicas at their new hosts. Otherwise, they must have stopped
-// answering at the old ones.
+// checkMove guards against a typo in the new addresses. With SSH access, it checks that the replicas are installed on
+// their new hosts. Without SSH access, it checks that they no longer answer at their old addresses.
 func (w IO) checkMove(ctx context.Context, old, moved *deploy.Cluster, o *MemberOptions) error {
 	if usesSSH(&o.SSH) {
 		look := w.sshOptions(o.SSH)

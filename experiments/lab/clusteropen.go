@@ -28,8 +28,8 @@ func openCluster(w IO, dir string) (*deploy.Cluster, *scenario.Catalog, error) {
 	return c, catalog, exit.Wrap(exit.Usage, err)
 }
 
-// openCurrent opens a cluster at the epoch of its running replicas, or refuses a stale directory.
-func openCurrent(ctx context.Context, w IO, dir string) (*deploy.Cluster, *scenario.Catalog, error) {
+// openAtCurrentEpoch opens a cluster at the epoch of its running replicas, or refuses a stale directory.
+func openAtCurrentEpoch(ctx context.Context, w IO, dir string) (*deploy.Cluster, *scenario.Catalog, error) {
 	c, catalog, err := openCluster(w, dir)
 	if err != nil {
 		return nil, nil, err
@@ -37,7 +37,8 @@ func openCurrent(ctx context.Context, w IO, dir string) (*deploy.Cluster, *scena
 	return c, catalog, syncCluster(ctx, w, c)
 }
 
-// openToRead is openCurrent for commands that can do no harm with a stale directory. It only warns.
+// openToRead is like openAtCurrentEpoch, but only warns if the directory is stale. It is for commands that can do no
+// harm with a stale directory.
 func openToRead(ctx context.Context, w IO, dir string) (*deploy.Cluster, *scenario.Catalog, error) {
 	c, catalog, err := openCluster(w, dir)
 	if err != nil {
@@ -53,7 +54,7 @@ func syncCluster(ctx context.Context, w IO, c *deploy.Cluster) error {
 	before := c.Record().Epoch
 	err := c.Sync(ctx, time.Now())
 	if now := c.Record().Epoch; err == nil && now > before {
-		if w.updateTargets(c.Dir); !w.Quiet {
+		if w.updatePrometheusTargets(c.Dir); !w.Quiet {
 			fmt.Fprintf(w.Err, "updated %s from epoch %d to the cluster's epoch %d\n", c.Dir, before, now)
 		}
 	}
@@ -66,7 +67,7 @@ func syncCluster(ctx context.Context, w IO, c *deploy.Cluster) error {
 // openToChange opens and locks a cluster for a command that changes its membership or what the members run. Two such
 // commands at once would overwrite each other's files. The returned function releases the lock.
 func openToChange(ctx context.Context, w IO, dir string) (*deploy.Cluster, *scenario.Catalog, func(), error) {
-	c, _, err := openCurrent(ctx, w, dir)
+	c, _, err := openAtCurrentEpoch(ctx, w, dir)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -80,13 +81,14 @@ func openToChange(ctx context.Context, w IO, dir string) (*deploy.Cluster, *scen
 		return nil, nil, nil, err
 	}
 	return c, catalog, func() {
-		w.updateTargets(dir)
+		w.updatePrometheusTargets(dir)
 		release()
 	}, nil
 }
 
-// updateTargets rewrites the Prometheus targets. An error is only a warning, because the command itself has succeeded.
-func (w IO) updateTargets(dir string) {
+// updatePrometheusTargets rewrites the Prometheus targets. An error is only a warning, because the command itself has
+// succeeded.
+func (w IO) updatePrometheusTargets(dir string) {
 	c, _, err := openCluster(w, dir)
 	if err == nil {
 		err = c.WriteTargets()

@@ -56,12 +56,12 @@ func printPortals(ctx context.Context, w IO, c *deploy.Cluster) error {
 	return err
 }
 
-func faultPortal(ctx context.Context, w IO, c *deploy.Cluster, kind string, portal int, daemon string) error {
+func injectPortalFault(ctx context.Context, w IO, c *deploy.Cluster, kind string, portal int, daemon string) error {
 	if err := c.FaultGateway(ctx, kind, portal, daemon); err != nil {
 		return err
 	}
 	if w.JSON {
-		return w.json(map[string]any{"fault": kind, "portal": portal})
+		return w.printJSON(map[string]any{"fault": kind, "portal": portal})
 	}
 	fmt.Fprintf(w.Out, "portal g%d: %s\n", portal, kind)
 	return nil

@@ -42,7 +42,7 @@ func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
 	if err != nil {
 		return err
 	}
-	window := fmt.Sprint("window.measure=", strict.Duration(cmp.Or(o.Duration, predictWindow(c.Resolved()))))
+	window := fmt.Sprint("window.measure=", strict.Duration(cmp.Or(o.Duration, predictionWindow(c.Resolved()))))
 	s, err := c.Simulation(catalog, append(o.hardwareOverrides(), window)...)
 	if err = cmp.Or(err, loadcheck.RequireGenerator(c.Resolved().Spec().Own)); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (o *PredictOptions) hardwareOverrides() (set []string) {
 	for _, flag := range [][2]string{{"topology", o.Topology}, {"costs", o.Costs}} {
 		key, name := flag[0], flag[1]
 		if _, err := os.Stat(name); err == nil && filepath.Ext(name) != "" {
-			absolute, _ := filepath.Abs(name) // a file of that name in the cluster directory would take precedence
+			absolute, _ := filepath.Abs(name) // a relative name would first be looked up in the cluster directory
 			name = cmp.Or(absolute, name)
 		}
 		if name != "" {
@@ -98,9 +98,10 @@ func (o *PredictOptions) hardwareOverrides() (set []string) {
 	return set
 }
 
-// predictWindow returns a window in which the number of Poisson arrivals varies by about 1.3 % at most, within limits.
-// The simulation and the load draw different arrivals.
-func predictWindow(s *scenario.Scenario) time.Duration {
+// predictionWindow returns the length of the measured window: enough for 6,000 transactions, but between 30 s and 10
+// min. The simulation and the real load draw different Poisson arrivals, and at that size their counts vary by about
+// 1.3 %.
+func predictionWindow(s *scenario.Scenario) time.Duration {
 	const transactions, minSeconds, maxSeconds = 6000, 30, 600
 	seconds := int64(0)
 	if rate := int64(s.Workload.Rate); rate > 0 {

@@ -19,10 +19,10 @@ import (
 // names another host or port.
 func (o *MemberOptions) inheritAddresses(c *deploy.Cluster, incoming []newMember) {
 	for i, s := range incoming {
-		if !o.Replace || !usesSSH(&o.SSH) || !c.Elsewhere(s.replaces) {
+		if !o.Replace || !usesSSH(&o.SSH) || !c.Elsewhere(s.replacedID) {
 			continue
 		}
-		address := c.Replicas[s.replaces].Address
+		address := c.Replicas[s.replacedID].Address
 		host, _, _ := net.SplitHostPort(address)
 		if (s.host == "" || strings.Trim(s.host, "[]") == host) && memberAt(c, address) >= 0 {
 			incoming[i].host = address
@@ -50,11 +50,11 @@ func (o *MemberOptions) successors(c *deploy.Cluster) (ids []int) {
 	return ids
 }
 
-// vacated returns the leaving members whose addresses their replacements may reuse.
-func (g *toleranceGuard) vacated(leave []int) []int {
+// membersWithReusableAddress returns the leaving members whose addresses their replacements may reuse.
+func (g *toleranceGuard) membersWithReusableAddress(leave []int) []int {
 	return slices.DeleteFunc(slices.Clone(leave), func(id int) bool {
 		checkedOverSSH := g.statusUnknown && usesSSH(&g.o.SSH)
-		return !g.o.Replace || !slices.Contains(g.stopped, id) && !checkedOverSSH
+		return !g.o.Replace || !slices.Contains(g.stoppedIDs, id) && !checkedOverSSH
 	})
 }
 
@@ -62,7 +62,7 @@ func (g *toleranceGuard) vacated(leave []int) []int {
 // same machine is down.
 func (g *toleranceGuard) checkSuccessors() error {
 	for _, id := range g.o.successors(g.c) {
-		if slices.Contains(g.stopped, id) && !slices.Contains(g.o.Remove, id) {
+		if slices.Contains(g.stoppedIDs, id) && !slices.Contains(g.o.Remove, id) {
 			return exit.Errorf(exit.Usage, "%s now belongs to replica %d, which is down; start it with edgebft cluster "+
 				"deploy, or replace replica %[2]d", g.c.Replicas[id].Address, id)
 		}
@@ -70,8 +70,8 @@ func (g *toleranceGuard) checkSuccessors() error {
 	return nil
 }
 
-// sshTo returns the options of a deployment to some of the replicas.
-func (w IO) sshTo(c *deploy.Cluster, ids []int, o *MemberOptions) remote.Options {
+// sshOptionsFor returns the options of a deployment to some of the replicas.
+func (w IO) sshOptionsFor(c *deploy.Cluster, ids []int, o *MemberOptions) remote.Options {
 	ssh := w.sshOptions(o.SSH)
 	ssh.Wait = o.Wait
 	for id := range c.Replicas {
@@ -82,13 +82,13 @@ func (w IO) sshTo(c *deploy.Cluster, ids []int, o *MemberOptions) remote.Options
 	return ssh
 }
 
-// installNew installs the joining replicas over SSH. If the machine checks fail, it discards the replicas that this
-// command created. before lists the replicas that existed earlier.
-func (w IO) installNew(ctx context.Context, c *deploy.Cluster, join []int, before []node.Replica, o *MemberOptions) error {
+// installNewReplicas installs the joining replicas over SSH. If the machine checks fail, it discards the replicas that
+// this command created. before lists the replicas that existed earlier.
+func (w IO) installNewReplicas(ctx context.Context, c *deploy.Cluster, join []int, before []node.Replica, o *MemberOptions) error {
 	if !usesSSH(&o.SSH) || !slices.ContainsFunc(join, c.Elsewhere) {
 		return nil
 	}
-	list, err := remote.Deploy(ctx, c.Cluster, w.sshTo(c, join, o))
+	list, err := remote.Deploy(ctx, c.Cluster, w.sshOptionsFor(c, join, o))
 	refused := list == nil || slices.ContainsFunc(list, func(m remote.Machine) bool {
 		return m.Found == nil || len(m.Problems) > 0
 	})
@@ -107,7 +107,7 @@ func (w IO) reinstallServices(ctx context.Context, c *deploy.Cluster, o *MemberO
 	if len(ids) == 0 || !usesSSH(&o.SSH) {
 		return nil
 	}
-	ssh := w.sshTo(c, ids, o)
+	ssh := w.sshOptionsFor(c, ids, o)
 	if len(ssh.Machines) != len(ids) { // other members moved to new machines
 		ssh.Machines = nil
 	}

@@ -14,7 +14,8 @@ const (
 	replayPollInterval = 50 * time.Millisecond
 	// replayStallTimeout ends the wait for a replica that cannot progress, for example because of a partition.
 	replayStallTimeout = 5 * time.Second
-	// replayTailTimeout bounds the wait for the log after its last checkpoint. Under load, heights never stop rising.
+	// replayTailTimeout bounds the wait for a replica to execute the part of its log after the last checkpoint. The wait
+	// needs a bound because, under load, the heights never stop rising.
 	replayTailTimeout = time.Second
 )
 

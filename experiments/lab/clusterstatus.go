@@ -49,7 +49,7 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 		verdict = exit.Errorf(exit.Liveness, "%s", h)
 	}
 	if w.JSON {
-		return cmp.Or(w.json(list), verdict)
+		return cmp.Or(w.printJSON(list), verdict)
 	}
 	printStatus(w, c, n, list)
 	if diverged >= 0 && !o.Check {
@@ -63,13 +63,14 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 		fmt.Fprintln(w.Out, "the replicas run with options.edge")
 	}
 	r := c.Record()
-	fmt.Fprintf(w.Out, "epoch %d, cluster version %d%s: %s\n", r.Epoch, r.Version, releases(list), h)
+	fmt.Fprintf(w.Out, "epoch %d, cluster version %d%s: %s\n", r.Epoch, r.Version, describeReleases(list), h)
 	return verdict
 }
 
-// markMissedPanics sets DivergedAt for each replica that has executed an operation which panicked on f+1 others. That
-// happens if it catches up after the panic was fixed. Only replicas at equal positions are compared: under load,
-// speculative histories may differ, and the replicas soon compare a checkpoint themselves.
+// markMissedPanics sets DivergedAt for each replica that has successfully executed an operation which panicked on f+1
+// other replicas. That happens if the replica catches up after the cause of the panic was fixed. Only replicas at equal
+// positions are compared, because speculative histories may differ under load. In that case the replicas soon compare a
+// checkpoint themselves.
 func markMissedPanics(list []deploy.Status, f int) {
 	for i := range list {
 		own, witnesses := &list[i].Said, make(map[uint64]int)
@@ -101,12 +102,12 @@ func printStatus(w IO, c *deploy.Cluster, n *node.Network, list []deploy.Status)
 			continue
 		}
 		pid, rss := strconv.Itoa(st.PID), strconv.FormatInt(st.RSSMB, 10)
-		if st.PID == 0 { // on another machine
+		if st.PID == 0 { // the replica runs on another machine
 			pid, rss = "-", "-"
 		}
 		view, primary, height := strconv.FormatUint(st.Said.View, 10), strconv.FormatInt(st.Said.Primary, 10), strconv.FormatUint(st.Said.Height, 10)
 		if st.State != "up" {
-			view, primary, height = "-", "-", "-" // it has not answered
+			view, primary, height = "-", "-", "-" // the replica has not answered
 		} else if st.Said.Behind != "" && st.Said.Height == 0 {
 			height = "-"
 		}
@@ -155,8 +156,8 @@ func printInstances(w IO, list []deploy.Status) {
 	}
 }
 
-// releases lists the versions of the running binaries, for the summary line.
-func releases(list []deploy.Status) string {
+// describeReleases lists the versions of the running binaries, for the summary line.
+func describeReleases(list []deploy.Status) string {
 	var names []string
 	for _, st := range list {
 		if name := cmp.Or(st.Said.Release, "unknown"); st.State == "up" && !slices.Contains(names, name) {

@@ -17,18 +17,18 @@ import (
 // memberSteps divides a membership change into the reconfigurations that the members accept.
 type memberSteps struct {
 	*toleranceGuard
-	join, leave []int // replicas that have yet to join or leave
-	accounts    map[int]int64
-	started     bool // all new replicas are running
+	join, leave    []int // replicas that have yet to join or leave
+	accounts       map[int]int64
+	joinersRunning bool // all new replicas are running
 }
 
 func (s *memberSteps) run(ctx context.Context, w IO) error {
 	for len(s.join) > 0 || len(s.leave) > 0 || s.c.More(s.o.F) {
-		plan, err := s.next()
+		plan, err := s.planNextStep()
 		if err != nil {
 			return err
 		}
-		if s.o.Replace && s.removesRunning(plan) {
+		if s.o.Replace && s.removesRunningMember(plan) {
 			if err := s.awaitSuccessors(ctx); err != nil {
 				return err
 			}
@@ -43,14 +43,14 @@ func (s *memberSteps) run(ctx context.Context, w IO) error {
 	return nil
 }
 
-// next plans one reconfiguration. Replacing a running member takes two reconfigurations, so that it leaves only after
-// its successor has caught up.
-func (s *memberSteps) next() (*epoch.Plan, error) {
+// planNextStep plans the next reconfiguration. Replacing a running member takes two reconfigurations, so that the old
+// member leaves only after its successor has caught up.
+func (s *memberSteps) planNextStep() (*epoch.Plan, error) {
 	if !s.o.Replace {
 		return s.plan(s.join, s.leave, s.o.F)
 	}
 	_, f := s.c.Size()
-	if surplus := len(s.leave) - len(s.join); surplus > 0 { // their successors have joined
+	if surplus := len(s.leave) - len(s.join); surplus > 0 { // remove the members whose successors have joined
 		return s.plan(nil, s.leave[:surplus], s.o.F)
 	}
 	count := min(len(s.leave), s.c.Turns())
@@ -66,8 +66,8 @@ func (s *memberSteps) next() (*epoch.Plan, error) {
 	if count == 0 { // with 2f+1 members, a swap takes two steps that are approved separately
 		return first, nil
 	}
-	split := s.started && s.removesRunning(plan)
-	if approved := s.c.Approved(first); approved != s.c.Approved(plan) { // a signed proposal has already decided this
+	split := s.joinersRunning && s.removesRunningMember(plan)
+	if approved := s.c.Approved(first); approved != s.c.Approved(plan) { // follow the plan that is already approved
 		split = approved
 	}
 	if !split {
@@ -91,8 +91,8 @@ func (s *memberSteps) plan(join, leave []int, f int) (*epoch.Plan, error) {
 	return plan, nil
 }
 
-func (s *memberSteps) removesRunning(plan *epoch.Plan) bool {
-	return slices.ContainsFunc(plan.Remove, func(id protocols.NodeID) bool { return slices.Contains(s.running, int(id)) })
+func (s *memberSteps) removesRunningMember(plan *epoch.Plan) bool {
+	return slices.ContainsFunc(plan.Remove, func(id protocols.NodeID) bool { return slices.Contains(s.runningIDs, int(id)) })
 }
 
 // awaitSuccessors waits until the replacements of the leaving members have completed their state transfer.

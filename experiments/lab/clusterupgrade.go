@@ -61,10 +61,10 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		if c.MissingCertificates() != nil {
 			steps += ", enable certified blocks"
 		}
-		if missingSwitching(c) != nil {
+		if missingSwitchingSetting(c) != nil {
 			steps += ", enable adaptive switching"
 		}
-		return w.dryRun("%s", steps)
+		return w.printDryRun("%s", steps)
 	}
 	daemon, err := deploy.DaemonOf(catalog)
 	if err != nil {
@@ -76,7 +76,7 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	// Skip the restarts if an earlier run performed them and then paused for approvals.
 	if waiting == nil || !waiting.Upgrades() {
-		if err := restartLocal(ctx, w, c, daemon, o.Wait); err != nil {
+		if err := restartLocalReplicas(ctx, w, c, daemon, o.Wait); err != nil {
 			return err
 		}
 		if err := restartLocalRelays(ctx, w, c, daemon, o.Wait); err != nil {
@@ -84,16 +84,16 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		}
 	}
 	r, raises := c.Record(), o.Rules != 0 && o.Rules > c.Rules()
-	certificates, switching := c.MissingCertificates(), missingSwitching(c)
+	certificates, switching := c.MissingCertificates(), missingSwitchingSetting(c)
 	if r.Version >= epoch.MaxVersion() && !raises && certificates == nil && switching == nil {
-		fmt.Fprintf(w.text(), "%s is at version %d, the newest that this release supports\n", o.Dir, r.Version)
+		fmt.Fprintf(w.textWriter(), "%s is at version %d, the newest that this release supports\n", o.Dir, r.Version)
 		if o.Rules != 0 {
-			fmt.Fprintf(w.text(), "the ledger already uses version %d of the rules\n", c.Rules())
+			fmt.Fprintf(w.textWriter(), "the ledger already uses version %d of the rules\n", c.Rules())
 		}
 		return w.printUpgradeResult(c, false)
 	}
 	if why := c.MayChange(); why != nil {
-		fmt.Fprintf(w.text(), "%s stays at version %d: %v\n", o.Dir, r.Version, why)
+		fmt.Fprintf(w.textWriter(), "%s stays at version %d: %v\n", o.Dir, r.Version, why)
 		return w.printUpgradeResult(c, false)
 	}
 	plan, _, err := c.Step(nil, nil, int(r.F))
@@ -103,7 +103,7 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	plan.Version, plan.Settings = epoch.MaxVersion(), append(certificates, switching...)
 	before := 0
 	if raises {
-		if err := checkMembersImplement(ctx, c, o.Rules); err != nil {
+		if err := checkRulesSupported(ctx, c, o.Rules); err != nil {
 			return err
 		}
 		before = c.Rules()
@@ -112,17 +112,17 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
 		return err
 	}
-	fmt.Fprintf(w.text(), "%s is at version %d\n", o.Dir, c.Record().Version)
+	fmt.Fprintf(w.textWriter(), "%s is at version %d\n", o.Dir, c.Record().Version)
 	if certificates != nil {
-		fmt.Fprintln(w.text(), "the validators now certify blocks, so portals can provide proofs")
+		fmt.Fprintln(w.textWriter(), "the validators now certify blocks, so portals can provide proofs")
 	}
 	if switching != nil {
-		fmt.Fprintln(w.text(), "the replicas now stay in the Backup while one of them is down (switching: adaptive)")
+		fmt.Fprintln(w.textWriter(), "the replicas now stay in the Backup while one of them is down (switching: adaptive)")
 	}
 	if raises {
-		fmt.Fprintf(w.text(), "the ledger uses version %d of the rules\n", c.Rules())
+		fmt.Fprintf(w.textWriter(), "the ledger uses version %d of the rules\n", c.Rules())
 		if c.Genesis() != nil && uint64(before) < market.Tier.Since() && uint64(c.Rules()) >= market.Tier.Since() {
-			fmt.Fprintln(w.text(), "to open the tier 2 markets, the administrators must set an activation height: edgebft portal param tier 2 --help")
+			fmt.Fprintln(w.textWriter(), "to open the tier 2 markets, the administrators must set an activation height: edgebft portal param tier 2 --help")
 		}
 	}
 	return w.printUpgradeResult(c, true)
@@ -140,7 +140,7 @@ func setOptions(ctx context.Context, w IO, c *deploy.Cluster, o *MemberOptions) 
 	}
 	options := strings.Join(o.Set, " and ")
 	if len(settings) == 0 {
-		fmt.Fprintf(w.text(), "%s already runs with %s\n", o.Dir, options)
+		fmt.Fprintf(w.textWriter(), "%s already runs with %s\n", o.Dir, options)
 		return w.printUpgradeResult(c, false)
 	}
 	// Check the quorum below: the guard's own error would suggest --force, which upgrade does not have.
@@ -148,16 +148,16 @@ func setOptions(ctx context.Context, w IO, c *deploy.Cluster, o *MemberOptions) 
 	if err != nil {
 		return err
 	}
-	if guard.before.spareFaults() < 0 {
-		return exit.Errorf(exit.Infrastructure, "cannot reconfigure: %s; see edgebft cluster status %s", guard.before, o.Dir)
+	if guard.healthBefore.spareFaults() < 0 {
+		return exit.Errorf(exit.Infrastructure, "cannot reconfigure: %s; see edgebft cluster status %s", guard.healthBefore, o.Dir)
 	}
 	for _, s := range settings {
 		if s.Name == scenario.BlockOption && len(followerdir.Relays(c.Cluster)) > 0 {
-			explainBlocks(w, c, cluster.BlockLength(c.Cluster), int(s.Value))
+			explainBlockCost(w, c, cluster.BlockLength(c.Cluster), int(s.Value))
 		}
 	}
 	if o.DryRun {
-		return w.dryRun("set %s", options)
+		return w.printDryRun("set %s", options)
 	}
 	plan, _, err := c.Step(nil, nil, int(c.Record().F))
 	if err != nil {
@@ -168,13 +168,13 @@ func setOptions(ctx context.Context, w IO, c *deploy.Cluster, o *MemberOptions) 
 	if err := w.reconfigure(ctx, c, plan); err != nil {
 		return err
 	}
-	fmt.Fprintf(w.text(), "%s runs with %s\n", o.Dir, options)
+	fmt.Fprintf(w.textWriter(), "%s runs with %s\n", o.Dir, options)
 	return w.printUpgradeResult(c, true)
 }
 
-// checkMembersImplement returns an error unless every member reports that it implements these rules of a custom
+// checkRulesSupported returns an error unless every member reports that it implements these rules of a custom
 // application. A marketplace's rules follow from the cluster version, which the members confirm through consensus.
-func checkMembersImplement(ctx context.Context, c *deploy.Cluster, rules int) error {
+func checkRulesSupported(ctx context.Context, c *deploy.Cluster, rules int) error {
 	if c.Genesis() != nil {
 		return nil
 	}
@@ -189,9 +189,9 @@ func checkMembersImplement(ctx context.Context, c *deploy.Cluster, rules int) er
 	return err
 }
 
-// missingSwitching returns the setting that gives an Abstract composition of an older release the default switching rule.
-// It returns nil if the scenario or the membership record has chosen a rule.
-func missingSwitching(c *deploy.Cluster) []epoch.Setting {
+// missingSwitchingSetting returns the setting that gives an Abstract composition of an older release the default
+// switching rule. It returns nil if the scenario or the membership record has chosen a rule.
+func missingSwitchingSetting(c *deploy.Cluster) []epoch.Setting {
 	const name = "switching"
 	s := c.Resolved()
 	_, inScenario := s.Options.Set[name]
@@ -210,11 +210,11 @@ func (w IO) printUpgradeResult(c *deploy.Cluster, changed bool) error {
 	if c.Genesis() != nil || cluster.MaxApplicationRules(c.Cluster) > 0 {
 		out["rules"] = c.Rules()
 	}
-	return w.summary(out)
+	return w.printJSONSummary(out)
 }
 
-// restartLocal performs a rolling restart of the replicas on this machine.
-func restartLocal(ctx context.Context, w IO, c *deploy.Cluster, daemon string, bound time.Duration) error {
+// restartLocalReplicas performs a rolling restart of the replicas on this machine.
+func restartLocalReplicas(ctx context.Context, w IO, c *deploy.Cluster, daemon string, bound time.Duration) error {
 	status, err := c.Status(ctx)
 	if err = cmp.Or(err, checkOwnProcesses(ctx, c, status)); err != nil {
 		return err

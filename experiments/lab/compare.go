@@ -37,8 +37,8 @@ func DefaultCompared() []string {
 	return []string{"throughput", "latency_p50", "latency_p99", "msgs_per_req", "bytes_per_req", "cpu_ms_per_req"}
 }
 
-// compareSide is one of the two sets of results.
-type compareSide struct {
+// comparedSide is one of the two sets of results.
+type comparedSide struct {
 	path    string
 	records []*store.Record
 	groups  []*stats.Group
@@ -47,8 +47,8 @@ type compareSide struct {
 }
 
 // readSide reads the results of a suite, or one cell.
-func readSide(w IO, path string) (*compareSide, error) {
-	s := &compareSide{path: path}
+func readSide(w IO, path string) (*comparedSide, error) {
+	s := &comparedSide{path: path}
 	var err error
 	if filepath.Base(path) == store.ManifestFile {
 		path = filepath.Dir(path)
@@ -80,7 +80,7 @@ func readSide(w IO, path string) (*compareSide, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.records, s.groups, err = x.groups(); err != nil {
+	if s.records, s.groups, err = x.readGroups(); err != nil {
 		return nil, err
 	}
 	s.suite = x.suite.Name
@@ -100,9 +100,9 @@ type compareSummary struct {
 	ModelVersion int `json:"model_version,omitempty"`
 }
 
-func (s *compareSide) summary() compareSummary {
+func (s *comparedSide) summary() compareSummary {
 	out := compareSummary{Path: s.path, Cells: len(s.records), States: map[string]int{}, Revisions: revisions(s.records)}
-	out.ModelVersion = modelOf(s.records)
+	out.ModelVersion = newestModelVersion(s.records)
 	for _, r := range s.records {
 		out.States[r.Manifest.State]++
 	}
@@ -253,7 +253,7 @@ func Compare(w IO, o CompareOptions) error {
 			"network and hardware model.", a, b)
 	}
 	if w.JSON {
-		err = w.json(c)
+		err = w.printJSON(c)
 	} else {
 		err = c.write(w)
 	}
@@ -268,8 +268,8 @@ func Compare(w IO, o CompareOptions) error {
 	return nil
 }
 
-func compare(a, b *compareSide, match stats.Matching, metrics []stats.Metric, tolerance float64) *comparison {
-	c := &comparison{A: a.summary(), B: b.summary(), Differ: keyDifferences(match.Apart), OnlyA: labels(match.OnlyA), OnlyB: labels(match.OnlyB), Rows: []comparedRow{}, Matched: len(match.Pairs), LeftOut: []string{}, Regressions: []string{}}
+func compare(a, b *comparedSide, match stats.Matching, metrics []stats.Metric, tolerance float64) *comparison {
+	c := &comparison{A: a.summary(), B: b.summary(), Differ: keyDifferences(match.Apart), OnlyA: groupLabels(match.OnlyA), OnlyB: groupLabels(match.OnlyB), Rows: []comparedRow{}, Matched: len(match.Pairs), LeftOut: []string{}, Regressions: []string{}}
 	for _, p := range match.Pairs {
 		if p.SameTraces() {
 			c.Identical++
@@ -285,7 +285,7 @@ func compare(a, b *compareSide, match stats.Matching, metrics []stats.Metric, to
 		for _, p := range match.Pairs {
 			va, vb := p.A.Values(m), p.B.Values(m)
 			if len(va) == 0 || len(vb) == 0 {
-				without = append(without, p.Label(match.Apart)+missingIn(va, vb))
+				without = append(without, p.Label(match.Apart)+describeMissingSide(va, vb))
 				continue
 			}
 			row := compareRow(m, stats.Compare(va, vb), tolerance)
@@ -295,7 +295,7 @@ func compare(a, b *compareSide, match stats.Matching, metrics []stats.Metric, to
 				c.Regressions = append(c.Regressions, fmt.Sprintf("%s of %s is worse: %s %s, was %s (%s)", m.Name, row.Configuration, stats.Number(row.B.Median), m.Unit, stats.Number(row.A.Median), row.Change))
 			}
 			c.Rows = append(c.Rows, row)
-			table.rows = append(table.rows, row.cells(stats.Summarise(va), stats.Summarise(vb)))
+			table.rows = append(table.rows, row.formatCells(stats.Summarise(va), stats.Summarise(vb)))
 		}
 		if len(without) > 0 {
 			where := abbreviateList(without)
@@ -324,8 +324,9 @@ func compare(a, b *compareSide, match stats.Matching, metrics []stats.Metric, to
 	return c
 }
 
-// missingIn names the side that lacks a value. It returns "" if both sides do.
-func missingIn(a, b []float64) string {
+// describeMissingSide returns " (in A)" or " (in B)" for the side of the comparison that has no values, or "" if
+// neither side has any.
+func describeMissingSide(a, b []float64) string {
 	switch {
 	case len(a) > 0:
 		return " (in B)"
@@ -335,7 +336,7 @@ func missingIn(a, b []float64) string {
 	return ""
 }
 
-func labels(groups []*stats.Group) []string {
+func groupLabels(groups []*stats.Group) []string {
 	out := make([]string, len(groups))
 	for i, g := range groups {
 		out[i] = g.Label()
@@ -362,8 +363,8 @@ func compareRow(m stats.Metric, s stats.Comparison, tolerance float64) comparedR
 	return row
 }
 
-// cells formats the row for the human-readable table.
-func (r comparedRow) cells(a, b stats.Summary) []string {
+// formatCells formats the row for the human-readable table.
+func (r comparedRow) formatCells(a, b stats.Summary) []string {
 	p, runs, verdict := fmt.Sprintf("%.3f", r.P), fmt.Sprint(a.N), r.Verdict
 	switch verdict {
 	case tooFewRuns:
@@ -532,7 +533,7 @@ func compareManifests(w IO, o CompareOptions) error {
 		return slices.Contains(perRunKeys, d.Key) || several && slices.Contains(perCellKeys, d.Key) || !real && d.Key == "host.load_average"
 	})
 	if w.JSON {
-		return w.json(keyDifferences(differ))
+		return w.printJSON(keyDifferences(differ))
 	}
 	if len(differ) == 0 {
 		_, err := fmt.Fprintln(w.Out, "no difference except in times")

@@ -22,8 +22,9 @@ matrix: {clients: [2, 4], seed: {count: 6}}
 claims: [{id: C1, text: quick, check: {value: latency_p50, where: {clients: 4}, max: 3ms}}]
 `
 
-// derive copies a store and applies change to each result. It omits the results for which change returns false.
-func derive(t *testing.T, from, name string, change func(m *store.Manifest, r *result.Result) bool) string {
+// copyStoreWithChange copies a store and applies change to each result. It omits the results for which change returns
+// false.
+func copyStoreWithChange(t *testing.T, from, name string, change func(m *store.Manifest, r *result.Result) bool) string {
 	t.Helper()
 	a := store.At(from)
 	b, err := store.Open(filepath.Join(filepath.Dir(from), name))
@@ -49,7 +50,7 @@ func derive(t *testing.T, from, name string, change func(m *store.Manifest, r *r
 func TestCompare(t *testing.T) {
 	_, o := tempSuite(t, "compared.yaml", comparedSuite)
 	o.NoFigures = true
-	w, out := capture()
+	w, out := newCapturingIO()
 	require.NoError(t, Sweep(context.Background(), w, o))
 	a := filepath.Join(o.Results, "compared")
 	slower := func(percent int64) func(*store.Manifest, *result.Result) bool {
@@ -90,7 +91,7 @@ func TestCompare(t *testing.T) {
 		}, code: exit.Liveness, verdict: noDifference, wantOutput: "12 cells, 2 violation"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b := derive(t, a, c.name, c.change)
+			b := copyStoreWithChange(t, a, c.name, c.change)
 			o := CompareOptions{A: a, B: b, Fail: true, Tolerance: c.tolerance, Metrics: []string{"latency_p50", "throughput"}}
 			out.Reset()
 			err := Compare(w, o)
@@ -125,7 +126,7 @@ func TestCompare(t *testing.T) {
 	out.Reset()
 	require.NoError(t, Compare(w, CompareOptions{A: cells[0], B: filepath.Join(cells[1], store.ManifestFile)}))
 	require.Contains(t, out.String(), "too few runs")
-	other := derive(t, a, "other", func(m *store.Manifest, _ *result.Result) bool { m.Build.Go = "go9"; return true })
+	other := copyStoreWithChange(t, a, "other", func(m *store.Manifest, _ *result.Result) bool { m.Build.Go = "go9"; return true })
 	lone := filepath.Join(o.Results, "sent.json")
 	text, err := os.ReadFile(filepath.Join(other, "cells", filepath.Base(cells[0]), store.ManifestFile))
 	require.NoError(t, err)

@@ -16,7 +16,8 @@ var disclosureTarget = calculatedTarget{
 	"disclosure", "interactions that a coalition of members finds out about", "PAG (ICDCS 2016), data of its figure on privacy", compareDisclosure,
 }
 
-// compareDisclosure compares the published curves with what the coalition can really compute.
+// compareDisclosure estimates the share of gossip interactions that a coalition of PAG members can uncover, and
+// compares it with the published curves.
 func compareDisclosure() ([]stats.Beside, error) {
 	const interactions = 100_000
 	var out []stats.Beside

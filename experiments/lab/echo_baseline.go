@@ -43,7 +43,7 @@ func Floor(ctx context.Context, w IO, o ValidateOptions) error {
 		return err
 	}
 	if w.JSON {
-		return w.json(rows)
+		return w.printJSON(rows)
 	}
 	var table [][]string
 	for _, r := range rows {

@@ -105,7 +105,7 @@ func checkEvidenceFile(file string, j *evidence.Judge) (evidenceResult, error) {
 
 func (w IO) printEvidence(all []evidenceResult) error {
 	if w.JSON {
-		return w.json(all)
+		return w.printJSON(all)
 	}
 	for _, c := range all {
 		node := fmt.Sprintf("node %d", c.Node)

@@ -30,21 +30,21 @@ func federationRows(f *result.Federation) (rows [][]string) {
 	p := f.Payments
 	if p == nil {
 		add("one cluster", "%d validators across %d sites", f.Validators, f.Sites)
-		add("uplink bytes", "%s per transaction", short(f.UplinkBytesPerReq))
+		add("uplink bytes", "%s per transaction", formatShort(f.UplinkBytesPerReq))
 		return rows
 	}
 	add("federation", "%d ledgers with %d validators; the hub runs %s and is %.0f %% busy",
 		f.Sites+1, f.Validators, f.Hub, 100*p.HubBusy.Float())
 	add("remote payments", "%d sent: %d credited, %d returned, %d pending; %s credits/s",
-		p.Sent, p.Credited, p.Returned, p.Pending, short(p.CreditedPerS))
+		p.Sent, p.Credited, p.Returned, p.Pending, formatShort(p.CreditedPerS))
 	if p.Unobserved > 0 {
 		add("", "%d ended in blocks that the portals skipped", p.Unobserved)
 	}
 	t := p.SettlementMS
-	add("settlement p50, p95, p99, max", "%s, %s, %s, %s ms", short(t.P50), short(t.P95), short(t.P99), short(t.Max))
-	add("uplink bytes", "%s per transaction, %s per remote payment", short(f.UplinkBytesPerReq), short(p.UplinkBytes))
+	add("settlement p50, p95, p99, max", "%s, %s, %s, %s ms", formatShort(t.P50), formatShort(t.P95), formatShort(t.P99), formatShort(t.Max))
+	add("uplink bytes", "%s per transaction, %s per remote payment", formatShort(f.UplinkBytesPerReq), formatShort(p.UplinkBytes))
 	if p.RecoveryS != nil {
-		add("recovery after the last outage", "%s s; up to %d payments were in transit", short(p.RecoveryS), p.MaxPending)
+		add("recovery after the last outage", "%s s; up to %d payments were in transit", formatShort(p.RecoveryS), p.MaxPending)
 	}
 	return rows
 }

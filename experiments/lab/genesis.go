@@ -38,7 +38,7 @@ func KeyShow(w IO, path string) error {
 
 func printKey(w IO, path string, seed founders.Seed) error {
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			File   string `json:"file"`
 			Public string `json:"public"`
 		}{path, seed.Public().String()})
@@ -78,7 +78,7 @@ func GenesisEntry(w IO, o EntryOptions) error {
 		return err
 	}
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			File   string `json:"file"`
 			Public string `json:"public"`
 		}{o.Out, e.Key.String()})
@@ -97,7 +97,7 @@ func GenesisDescribe(w IO, path string) error {
 		return err
 	}
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			File  string `json:"file"`
 			Chain uint32 `json:"chain"`
 		}{path, chain})
@@ -147,7 +147,7 @@ func printGenesis(w IO, path string, f *founding.File) error {
 	}
 	hash := f.Hash()
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			File       string `json:"file"`
 			SHA256     string `json:"sha256"`
 			Chain      int64  `json:"chain"`
@@ -169,7 +169,7 @@ func GenesisNew(w IO, dir string, validators int) error {
 	return GenesisNewWithRules(w, dir, validators, 0)
 }
 
-// GenesisNewWithRules is GenesisNew with a version of the ledger rules. Version 0 selects the newest.
+// GenesisNewWithRules is like [GenesisNew], but selects a version of the ledger rules. Version 0 selects the newest.
 func GenesisNewWithRules(w IO, dir string, validators int, rules uint8) error {
 	return GenesisNewWithBacking(w, dir, validators, rules, 0)
 }

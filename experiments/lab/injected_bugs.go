@@ -85,7 +85,7 @@ func checkInjectedBugs(ctx context.Context, w IO, o CheckOptions) error {
 		}
 	}
 	if w.JSON {
-		err = w.json(caught)
+		err = w.printJSON(caught)
 	} else {
 		err = printInjectedBugs(w, caught)
 	}

@@ -16,7 +16,7 @@ import (
 
 // The search prints each injected bug with a replay command, and fails if a bug is not found.
 func TestCheckFindsInjectedBugs(t *testing.T) {
-	w, out := capture()
+	w, out := newCapturingIO()
 	o := CheckOptions{Zoo: true, Mistakes: []string{"pbft-hasty", "etcd-raft-hasty"}, First: 1, Seeds: 500, Shrink: 20}
 	require.NoError(t, Check(context.Background(), w, o))
 	require.Regexp(t, `pbft-hasty +agreement +\d+ .* found by`, out.String())

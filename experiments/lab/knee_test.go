@@ -31,7 +31,7 @@ func TestSearchOverClientsFindsLinkLimitAndResumes(t *testing.T) {
 base: {protocol: xpaxos, topology: `+thinUplinks(t)+`, workload: {kind: closed, request_bytes: 10kB}, window: {precision: 5%}}
 matrix: {clients: [auto], seed: [1, 2]}
 `), 0o600))
-	w, out := capture()
+	w, out := newCapturingIO()
 	require.NoError(t, Sweep(t.Context(), w, o))
 	runs, err := filepath.Glob(filepath.Join(o.Results, "knee", "cells", "*", "summary.json"))
 	require.NoError(t, err)

@@ -23,7 +23,7 @@ import (
 	"github.com/edgebft/edgebft/netsim"
 )
 
-func capture() (IO, *bytes.Buffer) {
+func newCapturingIO() (IO, *bytes.Buffer) {
 	var out bytes.Buffer
 	return IO{Out: &out, Err: new(bytes.Buffer), Quiet: true}, &out
 }
@@ -33,7 +33,7 @@ func TestListPrintsEveryCategory(t *testing.T) {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	for _, what := range Listable {
-		w, out := capture()
+		w, out := newCapturingIO()
 		require.NoError(t, List(w, what, ""))
 		require.NotEmpty(t, out.String(), what)
 		w.JSON = true
@@ -47,20 +47,20 @@ func TestListPrintsEveryCategory(t *testing.T) {
 			require.NoError(t, List(w, what, l.Name))
 		}
 	}
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	require.Equal(t, exit.Usage, exit.Code(List(w, "protocols", "pbtf")))
 }
 
 func TestSchemasAreJSON(t *testing.T) {
 	for _, what := range []string{"scenario", "suite", "result", "choose", "cluster", "node", "genesis", "founders", "entry"} {
-		w, out := capture()
+		w, out := newCapturingIO()
 		require.NoError(t, Schema(w, what))
 		require.True(t, json.Valid(out.Bytes()))
 	}
 }
 
 func TestDryRunIsAScenario(t *testing.T) {
-	w, out := capture()
+	w, out := newCapturingIO()
 	require.NoError(t, Sim(context.Background(), w, SimOptions{Set: []string{"protocol=pbft", "seed=9", "duration=20ms"}, DryRun: true}))
 	// The printed scenario resolves to itself, and runs.
 	text := out.String()
@@ -75,7 +75,7 @@ func TestDryRunIsAScenario(t *testing.T) {
 
 func TestTraceFilesAndTranscript(t *testing.T) {
 	set := []string{"protocol=pbft", "clients=1", "duration=5ms", "window.warmup=0s"}
-	w, out := capture()
+	w, out := newCapturingIO()
 	require.NoError(t, Trace(context.Background(), w, TraceOptions{Set: set, Limit: 30}))
 	require.Contains(t, out.String(), "PRE-PREPARE")
 	require.Contains(t, out.String(), "... truncated")
@@ -107,7 +107,7 @@ func TestTraceFilesAndTranscript(t *testing.T) {
 
 func TestTranscriptPrintsBufferedRecords(t *testing.T) {
 	var out bytes.Buffer
-	text := &transcript{limit: 10}
+	text := &transcript{maxLines: 10}
 	text.Record(&netsim.Record{Kind: netsim.RecordSend})
 	text.print(&out, "")
 	require.NotEmpty(t, out.String())
@@ -116,11 +116,11 @@ func TestTranscriptPrintsBufferedRecords(t *testing.T) {
 // countdownContext is a context that reports cancellation after a fixed number of calls to Err.
 type countdownContext struct {
 	context.Context
-	left int
+	callsLeft int
 }
 
 func (c *countdownContext) Err() error {
-	if c.left--; c.left < 0 {
+	if c.callsLeft--; c.callsLeft < 0 {
 		return context.Canceled
 	}
 	return nil
@@ -128,7 +128,7 @@ func (c *countdownContext) Err() error {
 
 // An interrupted search prints its results so far and the flags that resume it.
 func TestCheckIsInterrupted(t *testing.T) {
-	w, out := capture()
+	w, out := newCapturingIO()
 	errs := new(bytes.Buffer)
 	w.Err = errs
 	err := Check(&countdownContext{t.Context(), 5}, w, CheckOptions{Protocol: "pbft", First: 11, Seeds: 40, Jobs: 1})
@@ -138,7 +138,7 @@ func TestCheckIsInterrupted(t *testing.T) {
 }
 
 func TestCheckExploresAndShows(t *testing.T) {
-	w, out := capture()
+	w, out := newCapturingIO()
 	require.NoError(t, Check(context.Background(), w, CheckOptions{Protocol: "pbft", First: 1, Seeds: 40, Jobs: 1}))
 	require.Contains(t, out.String(), "not exhaustive")
 	out.Reset()
@@ -184,7 +184,7 @@ func TestAllFindingsOfACampaignCount(t *testing.T) {
 
 // Usage errors, including an existing output file, are reported before the measurement starts.
 func TestCalibrateValidatesOptionsFirst(t *testing.T) {
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	taken := filepath.Join(t.TempDir(), "pi.yaml")
 	require.NoError(t, os.WriteFile(taken, []byte("a"), 0o644))
 	for _, o := range []CalibrateOptions{{Rounds: 1}, {Name: "Pi 4"}, {Out: taken}} {
@@ -233,7 +233,7 @@ func TestTraceLooksForEventsAndComparesRuns(t *testing.T) {
 	dir := t.TempDir()
 	set := []string{"protocol=pbft", "clients=1", "window={warmup: 0s, measure: 20ms}", "faults=[{kind: crash, nodes: [3], at: 10ms}]"}
 	trace := func(name string, o TraceOptions) (string, error) {
-		w, _ := capture()
+		w, _ := newCapturingIO()
 		o.Set, o.Files, o.Bytes = set, []string{filepath.Join(dir, name)}, 1<<20
 		err := Trace(context.Background(), w, o)
 		text, _ := os.ReadFile(o.Files[0])

@@ -29,7 +29,7 @@ import (
 type listEntry struct {
 	Name string `json:"name"`
 	Doc  string `json:"doc"`
-	// For protocols only.
+	// The following fields are set only for protocols.
 	Replicas   string   `json:"replicas,omitempty"`
 	FaultModel string   `json:"fault_model,omitempty"`
 	Finality   string   `json:"finality,omitempty"`
@@ -40,10 +40,10 @@ type listEntry struct {
 	// For injected bugs only: Of is the correct protocol, and Breaks is the property that the bug violates.
 	Of     string `json:"of,omitempty"`
 	Breaks string `json:"breaks,omitempty"`
-	// Question belongs to suites only.
+	// Question is set only for suites.
 	Question string   `json:"question,omitempty"`
 	Options  []option `json:"options,omitempty"`
-	// Keys belong to faults only.
+	// Keys is set only for faults.
 	Keys []faultKey `json:"keys,omitempty"`
 	// Source is the file content of a topology or profile, which users can edit and pass to other commands.
 	Source string `json:"source,omitempty"`
@@ -145,7 +145,7 @@ func List(w IO, what, name string) error {
 		for i := range all {
 			all[i].Source = "" // the source is printed only for a single entry
 		}
-		return w.json(all)
+		return w.printJSON(all)
 	}
 	return writeList(w, what, all)
 }
@@ -158,7 +158,7 @@ func writeList(w IO, what string, all []listEntry) error {
 	}
 	wide := what == "protocols" && !w.Brief
 	if wide {
-		footer = legend
+		footer = protocolsLegend
 	} else if len(all) < total {
 		footer = fmt.Sprintf("%d more: edgebft list %s --all\n", total-len(all), what)
 	}
@@ -189,8 +189,8 @@ func writeList(w IO, what string, all []listEntry) error {
 	return err
 }
 
-// legend explains the columns of the table of protocols.
-const legend = `faults: crash: replicas stop; byzantine: arbitrary faults; cross-fault: arbitrary faults while a majority is correct and synchronous
+// protocolsLegend explains the columns of the table of protocols.
+const protocolsLegend = `faults: crash: replicas stop; byzantine: arbitrary faults; cross-fault: arbitrary faults while a majority is correct and synchronous
 finality: immediate: execution is final; speculative: a replica may roll back, but never a request that a client has completed
 `
 
@@ -266,7 +266,7 @@ func describeOptions(decl []protocols.Option) []option {
 
 func printDetails(w IO, l listEntry) error {
 	if w.JSON {
-		return w.json(l)
+		return w.printJSON(l)
 	}
 	if l.Source != "" {
 		_, err := io.WriteString(w.Out, l.Source)
@@ -317,25 +317,25 @@ func UnknownFlag(err error, name string, known []string) error {
 func Schema(w IO, what string) error {
 	switch what {
 	case "scenario":
-		return w.json(w.withOwnInstances(scenario.JSONSchema()))
+		return w.printJSON(w.withOwnInstances(scenario.JSONSchema()))
 	case "suite":
-		return w.json(w.withOwnInstances(suite.JSONSchema()))
+		return w.printJSON(w.withOwnInstances(suite.JSONSchema()))
 	case "result":
-		return w.json(result.JSONSchema())
+		return w.printJSON(result.JSONSchema())
 	case "choose":
-		return w.json(choose.JSONSchema())
+		return w.printJSON(choose.JSONSchema())
 	case "topology":
-		return w.json(topology.JSONSchema())
+		return w.printJSON(topology.JSONSchema())
 	case "cluster":
-		return w.json(strict.JSONSchema(node.Cluster{}, "edgebft cluster", "A cluster of real processes: "+node.ClusterFile+"."))
+		return w.printJSON(strict.JSONSchema(node.Cluster{}, "edgebft cluster", "A cluster of real processes: "+node.ClusterFile+"."))
 	case "node":
-		return w.json(strict.JSONSchema(node.Node{}, "edgebft node", "One process of a cluster: "+node.NodeFile+"."))
+		return w.printJSON(strict.JSONSchema(node.Node{}, "edgebft node", "One process of a cluster: "+node.NodeFile+"."))
 	case "genesis":
-		return w.json(strict.JSONSchema(founding.File{}, "edgebft genesis", "The initial state of a marketplace: "+founding.Name+"."))
+		return w.printJSON(strict.JSONSchema(founding.File{}, "edgebft genesis", "The initial state of a marketplace: "+founding.Name+"."))
 	case "founders":
-		return w.json(strict.JSONSchema(founders.Description{}, "edgebft founders", "Description of a new marketplace, from which its genesis is built."))
+		return w.printJSON(strict.JSONSchema(founders.Description{}, "edgebft founders", "Description of a new marketplace, from which its genesis is built."))
 	case "entry":
-		return w.json(strict.JSONSchema(founders.Entry{}, "edgebft entry", "One party's signed entry for a marketplace genesis."))
+		return w.printJSON(strict.JSONSchema(founders.Entry{}, "edgebft entry", "One party's signed entry for a marketplace genesis."))
 	}
 	return exit.Errorf(exit.Usage, "unknown schema %q%s", what, protocols.Suggest(what, []string{"scenario", "suite", "result", "topology", "choose", "cluster", "node", "genesis", "founders", "entry"}))
 }

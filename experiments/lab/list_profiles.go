@@ -36,7 +36,7 @@ func listProfiles(w IO, name string) error {
 		all = append(all, describeProfile(p))
 	}
 	if w.JSON {
-		return w.json(all)
+		return w.printJSON(all)
 	}
 	rows := make([][]string, len(all))
 	for i, l := range all {
@@ -66,7 +66,7 @@ func showProfile(w IO, name string) error {
 	l := describeProfile(p)
 	l.Source = string(source)
 	if w.JSON {
-		return w.json(l)
+		return w.printJSON(l)
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n# %-16s %-10s value\n", source, "constant", "basis")

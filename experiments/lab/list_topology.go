@@ -8,7 +8,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/topofile"
 )
 
-// ListTopology prints the topology file of a topology or a latency table. set may hold an assignment to sites.
+// ListTopology prints the topology file for a topology or a latency table. The parameter set may hold an override
+// "sites=..." that selects some of the sites.
 func ListTopology(w IO, name string, set ...string) error {
 	s, err := readScenario("", set)
 	if err != nil {

@@ -52,10 +52,10 @@ func TestSweepOnRealProcesses(t *testing.T) {
 	useTestBinaryAsDaemon(t)
 	_, o := tempSuite(t, "both.yaml", bothModesSuite)
 	o.Jobs = 0
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	require.NoError(t, Sweep(context.Background(), w, o))
 	o.Mode = scenario.Local
-	w, out := capture()
+	w, out := newCapturingIO()
 	w.JSON = true
 	require.NoError(t, Sweep(context.Background(), w, o))
 	var rep sweepOutput
@@ -98,7 +98,7 @@ func TestSimOfModeLocal(t *testing.T) {
 	testenv.Unix(t, "real replicas")
 	useTestBinaryAsDaemon(t)
 	t.Chdir(t.TempDir())
-	w, out := capture()
+	w, out := newCapturingIO()
 	w.JSON = true
 	require.NoError(t, Sim(context.Background(), w, SimOptions{Set: []string{"mode=local", "protocol=pbft", "clients=4", "workload.app=kv", "fsync=off", "duration=300ms"}}))
 	r, err := result.Decode(out.Bytes())
@@ -118,7 +118,7 @@ func TestSimOfModeLocalInterrupted(t *testing.T) {
 	useTestBinaryAsDaemon(t)
 	t.Chdir(t.TempDir())
 	ctx, cancel := context.WithCancel(context.Background())
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	w.Quiet, w.Err = false, callbackWriter(func() { cancel() }) // cancel at the first progress report
 	err := Sim(ctx, w, SimOptions{Set: []string{"mode=local", "protocol=pbft", "clients=4", "duration=1h"}})
 	require.Equal(t, exit.Interrupted, exit.Code(err), "%v", err)

@@ -41,13 +41,13 @@ func (w IO) previewCheck(ctx context.Context, check func(context.Context) error)
 	return nil
 }
 
-// previewBench checks the machines that the cells would run on, if the options name any.
-func (w IO) previewBench(ctx context.Context, o *MachineOptions, cells ...*suite.Cell) error {
+// previewMachines checks the machines that the cells would run on, if the options name any.
+func (w IO) previewMachines(ctx context.Context, o *MachineOptions, cells ...*suite.Cell) error {
 	if !o.hasMachines() || machinesNeeded(cells) == 0 {
 		return nil
 	}
 	return w.previewCheck(ctx, func(ctx context.Context) error {
-		c, err := o.cluster(ctx, w)
+		c, err := o.openCluster(ctx, w)
 		if err != nil {
 			return err
 		}
@@ -87,8 +87,10 @@ func (x *openedSuite) unusedStoreCleanup() func() {
 	}
 }
 
-// prefetchStatus queries the replicas while the caller updates the directory, so that a lost member delays the command
-// only once. The query is repeated if the update changes the membership.
+// prefetchStatus starts querying the replicas' status in the background, and returns a function that waits for the
+// result. Meanwhile the caller updates the cluster directory, which also contacts the replicas. The two timeouts for an
+// unreachable member thus overlap instead of adding up. The returned function repeats the query if it failed or if the
+// membership has changed.
 func prefetchStatus(ctx context.Context, w IO, dir string) func(*deploy.Cluster) ([]deploy.Status, error) {
 	old, err := deploy.Open(dir, w.catalog())
 	var list []deploy.Status

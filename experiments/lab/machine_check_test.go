@@ -41,7 +41,7 @@ func TestRefusedSweepLeavesNoResultsDirectory(t *testing.T) {
 	unreachableCluster(t, deploy.InitOptions{Host: "127.0.0.1"})
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("s.yaml", []byte("suite: s\nbase: {protocol: pbft, mode: cluster}\n"), 0o644))
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	for _, name := range []string{"s.yaml", "marketplace"} {
 		o := SweepOptions{Suite: name, Results: "results"}
 		o.Machines.Machines = []string{"a", "b", "c", "d"}

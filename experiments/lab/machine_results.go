@@ -30,8 +30,9 @@ func withMachineInfo(b *remote.Bench, run sweep.Run) sweep.Run {
 	}
 }
 
-// sweepOn runs a sweep that stops when a machine of b is lost. The cell in progress is not recorded. b may be nil.
-func sweepOn(ctx context.Context, b *remote.Bench, cfg sweep.Config) (rep *sweep.Report, err error) {
+// sweepOnMachines runs a sweep that stops when a machine of b is lost. The cell in progress is not recorded. b may be
+// nil.
+func sweepOnMachines(ctx context.Context, b *remote.Bench, cfg sweep.Config) (rep *sweep.Report, err error) {
 	if b == nil {
 		return sweep.Sweep(ctx, cfg)
 	}
@@ -51,7 +52,7 @@ func (x *openedSuite) selectStore(ctx context.Context, w IO, o SweepOptions) err
 	if need == 0 || !o.Machines.hasMachines() || !store.IsStore(x.store.Dir) && calibratedMachines(x.store) == nil {
 		return nil
 	}
-	c, err := o.Machines.cluster(ctx, w)
+	c, err := o.Machines.openCluster(ctx, w)
 	if err != nil {
 		return err
 	}
@@ -129,7 +130,7 @@ func mergeMachines(dst, src *store.Store) error {
 		return nil
 	}
 	if calibratedMachines(dst) == nil {
-		if err := os.RemoveAll(to); err != nil { // an interrupted calibration
+		if err := os.RemoveAll(to); err != nil { // remove the remains of an interrupted calibration
 			return err
 		}
 		return os.CopyFS(to, os.DirFS(from))

@@ -24,7 +24,7 @@ func TestSweepSeparatesResultsOfOtherMachines(t *testing.T) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	require.NoError(t, os.WriteFile("ssh", []byte("#!/bin/sh\necho \"hostname ${3#*@}\"; echo \"model $MODEL\"\n"), 0o755))
 	require.NoError(t, os.WriteFile("s.yaml", []byte("suite: s\nbase: {protocol: pbft, mode: cluster}\n"), 0o644))
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	o := SweepOptions{Suite: "s.yaml", Results: "results"}
 	for _, tc := range []struct{ machines, model, want string }{
 		{"a b c d", "Pi 4", "results/s"},

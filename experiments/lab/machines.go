@@ -21,7 +21,7 @@ type MachineOptions struct {
 	Cluster string
 	remote.Options
 
-	opened *node.Cluster // opening waits for unreachable replicas, so it is done once
+	cachedCluster *node.Cluster // opening waits for unreachable replicas, so it is done once
 }
 
 // hasMachines reports whether the options specify any machines.
@@ -38,7 +38,7 @@ func (w IO) openBench(ctx context.Context, o *MachineOptions, cells, due []*suit
 	if need == 0 {
 		return nil, nil
 	}
-	c, err := o.cluster(ctx, w)
+	c, err := o.openCluster(ctx, w)
 	if err != nil {
 		return nil, err
 	}
@@ -55,17 +55,17 @@ func machinesNeeded(cells []*suite.Cell) (need int) {
 	return need
 }
 
-// cluster opens the cluster that the options name, or returns nil if they name none.
-func (o *MachineOptions) cluster(ctx context.Context, w IO) (*node.Cluster, error) {
-	if o.Cluster == "" || o.opened != nil {
-		return o.opened, nil
+// openCluster opens the cluster that the options name, or returns nil if they name none.
+func (o *MachineOptions) openCluster(ctx context.Context, w IO) (*node.Cluster, error) {
+	if o.Cluster == "" || o.cachedCluster != nil {
+		return o.cachedCluster, nil
 	}
 	opened, _, err := openToRead(ctx, w, o.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	o.opened = opened.Cluster
-	return o.opened, nil
+	o.cachedCluster = opened.Cluster
+	return o.cachedCluster, nil
 }
 
 // sshOptions adds this program's binaries and progress output to o.

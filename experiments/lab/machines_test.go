@@ -16,7 +16,7 @@ import (
 func TestMachinesAndModes(t *testing.T) {
 	named := MachineOptions{Options: remote.Options{Machines: []string{"pi1"}}}
 	t.Chdir(t.TempDir())
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	require.NoError(t, ClusterInit(w, ClusterOptions{Dir: "here", Set: []string{"protocol=pbft"}, Fsync: "never", Log: "info"}))
 	for _, tc := range []struct {
 		mode string

@@ -55,9 +55,9 @@ func SweepMerge(w IO, into string, from []string) error {
 		}
 	}
 	if w.JSON {
-		err = w.json(all)
+		err = w.printJSON(all)
 	} else {
-		err = writeMerged(w, all)
+		err = writeMergeSummary(w, all)
 	}
 	if err == nil && conflicts > 0 {
 		err = exit.Errorf(exit.Invalid, "%d cells are recorded with different outcomes; both records are kept where they were", conflicts)
@@ -95,7 +95,7 @@ func mergePairs(into string, from []string) ([]mergePair, error) {
 	return pairs, nil
 }
 
-func writeMerged(w IO, all []mergePair) error {
+func writeMergeSummary(w IO, all []mergePair) error {
 	var rows [][]string
 	for _, m := range all {
 		note := ""

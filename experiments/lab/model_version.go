@@ -15,15 +15,16 @@ import (
 
 func usesModel(c *suite.Cell) bool { return c.Scenario.ModelVersion() > 0 }
 
-// modelOf returns the newest model version of the records, or 0 if none depends on the model.
-func modelOf(records []*store.Record) (version int) {
+// newestModelVersion returns the newest model version of the records, or 0 if none depends on the model.
+func newestModelVersion(records []*store.Record) (version int) {
 	for _, r := range records {
 		version = max(version, r.Manifest.ModelVersion)
 	}
 	return version
 }
 
-// noteOtherModels reports the cells that a directory holds but does not show.
+// noteOtherModels prints how many cells of a results directory are omitted from tables and figures because they were
+// recorded with another version of the network and hardware model.
 func noteOtherModels(w IO, st *store.Store) {
 	records, _ := st.Records() // the command reports a corrupt cell when it reads the results
 	_, others := st.SplitByModel(records)
@@ -37,14 +38,14 @@ func noteOtherModels(w IO, st *store.Store) {
 	}
 }
 
-// noteRepeatedModel warns before a record of another model version is run again.
-func noteRepeatedModel(w IO, path string, version int) {
+// warnOfModelMismatch warns before a record of another model version is run again.
+func warnOfModelMismatch(w IO, path string, version int) {
 	fmt.Fprintf(w.Err, "%s was recorded with model version %d, and this program has version %d; to get the same results, "+
 		"use the revision in the manifest\n", path, version, scenario.ModelVersion)
 }
 
-// explainReruns reports how many of the missing cells were recorded with another model version, and sets their reasons.
-// list holds the statuses of cells.
+// explainReruns prints how many of the missing cells need a rerun because they were recorded with another model
+// version. list[i] is the status of cells[i], and its Reason is set for each such cell.
 func (x *openedSuite) explainReruns(w IO, cells []*suite.Cell, list []store.CellStatus) error {
 	missing := 0
 	for _, st := range list {
@@ -65,7 +66,7 @@ func (x *openedSuite) explainReruns(w IO, cells []*suite.Cell, list []store.Cell
 	if err != nil {
 		return err
 	}
-	reason := fmt.Sprintf("recorded with model version %d, now %d", modelOf(old), scenario.ModelVersion)
+	reason := fmt.Sprintf("recorded with model version %d, now %d", newestModelVersion(old), scenario.ModelVersion)
 	reruns := 0
 	for i := range list {
 		if list[i].Status == store.Missing && before[i].Status != store.Missing {

@@ -22,7 +22,7 @@ import (
 )
 
 func TestModelVersionIdentifiesSimulatedAndShapedCells(t *testing.T) {
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	for _, mode := range []string{scenario.Sim, scenario.Local} {
 		for _, topology := range []string{"wan", "lan"} {
 			s, err := scenario.Parse("x.yaml", []byte("protocol: pbft"), "mode="+mode, "topology="+topology)
@@ -35,8 +35,9 @@ func TestModelVersionIdentifiesSimulatedAndShapedCells(t *testing.T) {
 	}
 }
 
-// asModel1 copies a result directory as if model version 1 had recorded it, with other ids and another client timeout.
-func asModel1(t *testing.T, from string) *store.Store {
+// copyAsModelVersion1 copies a result directory as if model version 1 had recorded it, with other ids and another
+// client timeout.
+func copyAsModelVersion1(t *testing.T, from string) *store.Store {
 	hash := func(id string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(id))) }
 	to, err := store.Open(filepath.Join(t.TempDir(), filepath.Base(from)))
 	require.NoError(t, err)
@@ -59,7 +60,7 @@ func asModel1(t *testing.T, from string) *store.Store {
 }
 
 func TestOlderModelKeepsSharedCellsAndSearches(t *testing.T) {
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	_, o := tempSuite(t, "tiny.yaml", tinySuite+`auto: {from: 1k/s, to: 2k/s}
 runs:
   - {name: first}
@@ -85,7 +86,7 @@ profiles: {other: {base.window.measure: 40ms}}
 		return rows
 	}
 	dir := filepath.Join(o.Results, "tiny")
-	want, old := table(dir), asModel1(t, dir)
+	want, old := table(dir), copyAsModelVersion1(t, dir)
 	require.Equal(t, want, table(old.Dir))
 
 	require.NoError(t, SweepMerge(w, dir, []string{old.Dir}))
@@ -101,7 +102,7 @@ profiles: {other: {base.window.measure: 40ms}}
 	side, err := readSide(w, dir)
 	require.NoError(t, err)
 	require.Len(t, side.records, len(old.Readable()), "a directory without a suite shows the newest version")
-	require.Equal(t, scenario.ModelVersion, modelOf(side.records))
+	require.Equal(t, scenario.ModelVersion, newestModelVersion(side.records))
 }
 
 func TestModelsAreMatchedButNeverPooled(t *testing.T) {
@@ -124,7 +125,7 @@ func TestModelsAreMatchedButNeverPooled(t *testing.T) {
 }
 
 func TestExpandedCellsCarryTheirModelVersion(t *testing.T) {
-	w, out := capture()
+	w, out := newCapturingIO()
 	_, o := tempSuite(t, "tiny.yaml", tinySuite)
 	require.NoError(t, SweepExpand(w, o))
 	list, version := out.String(), fmt.Sprintf(`"model_version": %d`, scenario.ModelVersion)
@@ -138,11 +139,11 @@ func TestExpandedCellsCarryTheirModelVersion(t *testing.T) {
 }
 
 func TestConcurrentShardsKeepTheOlderSuite(t *testing.T) {
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	_, o := tempSuite(t, "tiny.yaml", tinySuite)
 	o.NoFigures = true
 	require.NoError(t, Sweep(t.Context(), w, o))
-	st := asModel1(t, filepath.Join(o.Results, "tiny"))
+	st := copyAsModelVersion1(t, filepath.Join(o.Results, "tiny"))
 	want, err := st.ReadSuite()
 	require.NoError(t, err)
 	var shards errgroup.Group

@@ -51,7 +51,7 @@ var (
 	ninesModels     = [...]string{"CFT", "XFT", "BFT"}
 )
 
-// values are in the order of ninesProperties and ninesModels.
+// values returns the values as a matrix, indexed like ninesProperties and then like ninesModels.
 func (p *perProperty[T]) values() [2][3]T {
 	c, a := &p.Consistency, &p.Availability
 	return [2][3]T{{c.CFT, c.XFT, c.BFT}, {a.CFT, a.XFT, a.BFT}}
@@ -156,9 +156,9 @@ func Nines(w IO, o NinesOptions) error {
 	case !w.JSON:
 		return writeNines(w, params, points)
 	case slices.ContainsFunc(params, func(p *ninesParam) bool { return p.isRange }):
-		return w.json(points)
+		return w.printJSON(points)
 	default:
-		return w.json(points[0].ninesResult)
+		return w.printJSON(points[0].ninesResult)
 	}
 }
 

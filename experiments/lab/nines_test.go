@@ -17,7 +17,7 @@ import (
 
 // A single point is a JSON object with two keys. A range, even of one value, gives a list. --digits adds a key.
 func TestNinesAsJSON(t *testing.T) {
-	w, out := capture()
+	w, out := newCapturingIO()
 	w.JSON = true
 	o := NinesOptions{T: "1", Benign: "4", Correct: "3", Sync: "3"}
 	point := `"consistency":{"cft":3,"xft":5,"bft":7},"availability":{"cft":3,"xft":4,"bft":4}`
@@ -39,7 +39,7 @@ func TestNinesAsJSON(t *testing.T) {
 }
 
 func TestNinesAsTable(t *testing.T) {
-	w, out := capture()
+	w, out := newCapturingIO()
 	errs := new(bytes.Buffer)
 	w.Err, w.Quiet = errs, false
 	require.NoError(t, Nines(w, NinesOptions{T: "1", Benign: "3..4", Correct: "2..4", Sync: "3"}))
@@ -65,7 +65,7 @@ func TestNinesAsTable(t *testing.T) {
 
 func TestNinesPlotsEachFormatWithoutOverwriting(t *testing.T) {
 	dir := t.TempDir()
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	o := NinesOptions{T: "1", Benign: "4", Correct: "3", Sync: "1..6"}
 	for _, format := range figure.Formats() {
 		o.Plot = filepath.Join(dir, "nines."+format)
@@ -115,7 +115,7 @@ func TestNinesRefuseBadInput(t *testing.T) {
 		{func(o *NinesOptions) { o.Plot = "x.png" }, "none has one; for example --sync 3..8"},
 		{func(o *NinesOptions) { o.Plot, o.T, o.Sync = "x.png", "1..2", "1..3" }, "--t and --sync have ranges"},
 	} {
-		w, out := capture()
+		w, out := newCapturingIO()
 		o := good(c.change)
 		if o.Plot != "" {
 			o.Plot = filepath.Join(dir, o.Plot)

@@ -38,7 +38,7 @@ func plotNines(path string, params []*ninesParam, points []ninesPoint) error {
 	f := &figure.Figure{Name: "nines", Kind: "nines"}
 	for i, property := range ninesProperties {
 		panel := figure.Panel{
-			X: figure.Axis{Label: ninesAxis[x.flag] + " (" + strings.Join(fixed, ", ") + ")", Whole: true, Tight: true},
+			X: figure.Axis{Label: ninesAxisLabels[x.flag] + " (" + strings.Join(fixed, ", ") + ")", Whole: true, Tight: true},
 			Y: figure.Axis{Label: property + " (nines)", Whole: true, FromZero: true},
 		}
 		for j, model := range ninesModels {
@@ -61,8 +61,8 @@ func plotNines(path string, params []*ninesParam, points []ninesPoint) error {
 	return writeNew(path, r.Files[format])
 }
 
-// ninesAxis is the label of the axis for a parameter, by its flag.
-var ninesAxis = map[string]string{
+// ninesAxisLabels is the label of the axis for a parameter, by its flag.
+var ninesAxisLabels = map[string]string{
 	"t":       "tolerated faults t",
 	"benign":  "nines benign",
 	"correct": "nines correct",

@@ -29,30 +29,31 @@ type openedSuite struct {
 	cellFilter func(*suite.Cell) bool
 	// recordedIDs lists the suite's cells according to the results directory, or is nil if no list was recorded.
 	recordedIDs []string
-	// model is the model version of a recorded suite if it differs from this program's version, and otherwise 0.
-	model int
-	// counterparts holds the statuses of the cells under the recorded model version. It is set by the method groups.
-	counterparts []store.CellStatus
+	// otherModelVersion is the model version of a recorded suite if it differs from this program's version, and
+	// otherwise 0.
+	otherModelVersion int
+	// otherModelStatuses holds the statuses of the cells under the recorded model version. It is set by the method groups.
+	otherModelStatuses []store.CellStatus
 	// expandErr is set if this program cannot expand a recorded suite. The results can still be plotted.
 	expandErr error
 	// bench is the connection to the machines of mode cluster, while it is open.
 	bench *remote.Bench
 	lock  *os.File // see lockMachines
-	// limitFlag is SweepOptions.CellLimit.
-	limitFlag *time.Duration
+	// cellLimitFlag is SweepOptions.CellLimit.
+	cellLimitFlag *time.Duration
 }
 
 // cellLimit returns the CPU time that a cell may use, or 0 if it is unlimited.
 func (x *openedSuite) cellLimit() time.Duration {
-	if x.limitFlag != nil {
-		return *x.limitFlag
+	if x.cellLimitFlag != nil {
+		return *x.cellLimitFlag
 	}
 	return x.suite.CellLimit.Std()
 }
 
 // openSuite reads a suite and opens its store. The directory is created only when the first cell is written.
 func openSuite(w IO, o SweepOptions) (*openedSuite, error) {
-	if o.namesResults() {
+	if o.suiteIsResultsDir() {
 		return openForRerun(w, o)
 	}
 	x := &openedSuite{catalog: w.catalog(), env: environment(w.catalog())}
@@ -70,34 +71,35 @@ func openSuite(w IO, o SweepOptions) (*openedSuite, error) {
 	}
 	x.store = store.At(filepath.Join(o.Results, x.suite.Name))
 	if err = x.selectCells(o.Only, o.Where); err != nil && o.selectsSearchedLoad() {
-		o.Set = append(slices.Clip(o.Set), searchLoads)
+		o.Set = append(slices.Clip(o.Set), loadSearchOverride)
 		if searched, again := openSuite(w, o); again == nil {
-			fmt.Fprintf(w.Err, "no fixed load matches --where, so the loads are searched, as with --set %s\n", searchLoads)
+			fmt.Fprintf(w.Err, "no fixed load matches --where, so the loads are searched, as with --set %s\n", loadSearchOverride)
 			return searched, nil
 		}
 	}
 	return x, err
 }
 
-const searchLoads = "clients=auto"
+const loadSearchOverride = "clients=auto"
 
-// selectsSearchedLoad reports whether the options may come from a script for an earlier release, whose marketplace
-// suite searched for the number of clients. There, --where clients= matched auto and every power of two.
+// selectsSearchedLoad reports whether the options filter the suite "marketplace" with --where clients=, without setting
+// the clients. Such options may come from a script for an earlier release, in which that suite searched for the number
+// of clients. The filter then matched "auto" and every power of two.
 func (o *SweepOptions) selectsSearchedLoad() bool {
 	isLoad := func(s string) bool { return strings.HasPrefix(s, "clients=") }
 	return o.Suite == "marketplace" && slices.ContainsFunc(o.Where, isLoad) && !slices.ContainsFunc(o.Set, isLoad)
 }
 
-// namesResults reports whether the options name a directory of results instead of a suite.
-func (o *SweepOptions) namesResults() bool {
+// suiteIsResultsDir reports whether the options name a directory of results instead of a suite.
+func (o *SweepOptions) suiteIsResultsDir() bool {
 	info, err := os.Stat(o.Suite)
 	return err == nil && info.IsDir() && !slices.Contains(suite.Names(), o.Suite)
 }
 
-// openToInspect is openSuite for commands that run nothing. A results directory is inspected in place, unless --results
-// names a directory other than its parent, which then holds the rerun to inspect.
+// openToInspect is like openSuite, but for commands that run nothing. If o.Suite is a results directory, that directory
+// is opened in place. However, if --results names a directory other than its parent, the rerun stored there is opened.
 func openToInspect(w IO, o SweepOptions) (*openedSuite, error) {
-	if o.namesResults() && (o.Results == "results" || samePath(o.Results, filepath.Dir(filepath.Clean(o.Suite)))) {
+	if o.suiteIsResultsDir() && (o.Results == "results" || samePath(o.Results, filepath.Dir(filepath.Clean(o.Suite)))) {
 		return openResults(w, o)
 	}
 	return openSuite(w, o)
@@ -128,12 +130,12 @@ func openForRerun(w IO, o SweepOptions) (*openedSuite, error) {
 	if samePath(x.store.Dir, o.Suite) {
 		return nil, exit.Errorf(exit.Usage, "%s would be compared with itself; give another directory, for example --results again", o.Suite)
 	}
-	if x.model != 0 {
-		noteRepeatedModel(w, o.Suite, x.model)
+	if x.otherModelVersion != 0 {
+		warnOfModelMismatch(w, o.Suite, x.otherModelVersion)
 		if t := x.suite.Tune; t != nil && len(t.Settings) > 0 {
-			fmt.Fprintf(w.Err, "its settings were tuned with model version %d; sweep the original suite to tune again\n", x.model)
+			fmt.Fprintf(w.Err, "its settings were tuned with model version %d; sweep the original suite to tune again\n", x.otherModelVersion)
 		}
-		x.model = 0
+		x.otherModelVersion = 0
 	}
 	return x, x.selectCells(o.Only, o.Where)
 }
@@ -166,7 +168,7 @@ func loadSuite(w IO, o SweepOptions) (*suite.Suite, error) {
 		s, err = s.With(o.Set)
 	}
 	if err == nil && o.Mode == "" && o.Machines.hasMachines() && len(s.Cells) == 0 {
-		if cells, _ := s.Expand(w.catalog()); machinesNeeded(cells) == 0 { // a suite that mixes modes keeps them
+		if cells, _ := s.Expand(w.catalog()); machinesNeeded(cells) == 0 { // keep the modes of a suite with cluster cells
 			o.Mode = scenario.Cluster
 		}
 	}
@@ -180,7 +182,7 @@ func loadSuite(w IO, o SweepOptions) (*suite.Suite, error) {
 	for _, r := range refused {
 		fmt.Fprintf(w.Err, "skipped in mode %s: %s: %v\n", o.Mode, r.Cell, r.Why)
 	}
-	if err == nil { // the suite's entry for the mode may have set the same keys
+	if err == nil { // reapply the overrides, because the suite's entry for the mode may have set the same keys
 		s, err = s.With(o.Set)
 	}
 	return s, exit.Wrap(exit.Usage, err)

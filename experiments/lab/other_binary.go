@@ -13,8 +13,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// staleWarning describes the n records that are not current. The code of another program, such as one with a user's
-// protocol, cannot be compared with this one's.
+// staleWarning returns the warning for n records that this program did not produce in its current form. The warning
+// calls them stale only if their code is known to have changed. That cannot be determined for another program, such as
+// one with a user's protocol.
 func (x *openedSuite) staleWarning(records []*store.Record, n int) string {
 	changed := func(r *store.Record) bool {
 		m := r.Manifest

@@ -16,7 +16,7 @@ import (
 
 func TestResultsOpenElsewhereAndInAnotherBinary(t *testing.T) {
 	dir, o := tempSuite(t, "tiny.yaml", tinySuite)
-	w, out := capture()
+	w, out := newCapturingIO()
 	require.NoError(t, Sweep(t.Context(), w, o))
 	status := func(path, results string) string {
 		out.Reset()
@@ -32,10 +32,10 @@ func TestResultsOpenElsewhereAndInAnotherBinary(t *testing.T) {
 	x, err := openResultsDir(w, moved)
 	require.NoError(t, err)
 	x.cells, x.expandErr, x.env = nil, errors.New("unknown protocol"), new(store.Environment)
-	records, _, err := x.groups()
+	records, _, err := x.readGroups()
 	require.NoError(t, err)
 	records[0].Result, records[0].Manifest.State = nil, string(result.UndecidedState)
-	figures, err := render(x, records, nil, DrawOptions{Formats: []string{"svg"}})
+	figures, err := renderFigures(x, records, nil, DrawOptions{Formats: []string{"svg"}})
 	require.NoError(t, err)
 	require.Contains(t, figures[0].Figure.Caption, "no usable run (undecided): PBFT")
 	require.Contains(t, figures[0].Figure.Caption, "1 of 1 results were recorded by another binary.")

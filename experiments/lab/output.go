@@ -4,18 +4,18 @@ package lab
 
 import "io"
 
-// text returns the stream for prose: Out, or Err if Out is reserved for JSON.
-func (w IO) text() io.Writer {
+// textWriter returns the stream for prose: Out, or Err if Out is reserved for JSON.
+func (w IO) textWriter() io.Writer {
 	if w.JSON {
 		return w.Err
 	}
 	return w.Out
 }
 
-// summary prints v if JSON output was requested. It is for commands that write their prose to w.text().
-func (w IO) summary(v map[string]any) error {
+// printJSONSummary prints v if JSON output was requested. It is for commands that write their prose to w.textWriter().
+func (w IO) printJSONSummary(v map[string]any) error {
 	if w.JSON {
-		return w.json(v)
+		return w.printJSON(v)
 	}
 	return nil
 }

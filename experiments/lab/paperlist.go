@@ -50,7 +50,7 @@ func paperTargets(ids []string) ([]paperTarget, error) {
 					out[i].full, out[i].Full = d, d.Minutes()
 				}
 			}
-			for _, t := range p.calculated {
+			for _, t := range p.calculatedTargets {
 				add(t.id, t.text, t.source, 0)
 			}
 			for _, t := range p.targets {
@@ -67,7 +67,7 @@ func listPapers(w IO, ids []string) error {
 		return err
 	}
 	if w.JSON {
-		return w.json(list)
+		return w.printJSON(list)
 	}
 	rows := make([][]string, len(list))
 	for i, t := range list {
@@ -103,7 +103,7 @@ func checkPapers(w IO, ids []string) error {
 		}
 	}
 	if w.JSON {
-		if err := w.json(struct {
+		if err := w.printJSON(struct {
 			Problems []string `json:"problems"`
 		}{problems}); err != nil {
 			return err

@@ -46,20 +46,20 @@ const (
 	fullProfile  = "full"
 )
 
-// estimateCores is the number of cores that the printed time estimates assume.
-const estimateCores = 2
+// assumedCores is the number of cores that the printed time estimates assume.
+const assumedCores = 2
 
 // paper holds the reproduction targets of one suite in one profile, both simulated and calculated.
 type paper struct {
-	name       string
-	suite      *suite.Suite
-	cells      []*suite.Cell
-	targets    []suite.Target
-	calculated []calculatedTarget
-	// tuning holds the expected tuning runs of the suite.
-	tuning []*suite.Cell
-	// speed is the work, in the units of run.Estimate, that one core completes per second in this suite.
-	speed float64
+	name              string
+	suite             *suite.Suite
+	cells             []*suite.Cell
+	targets           []suite.Target
+	calculatedTargets []calculatedTarget
+	// tuningCells holds the expected tuning runs of the suite.
+	tuningCells []*suite.Cell
+	// workPerCoreSecond is the work, in the units of run.Estimate, that one core completes per second in this suite.
+	workPerCoreSecond float64
 }
 
 // readPapers reads all suites that have something to reproduce.
@@ -70,7 +70,7 @@ func readPapers(profile string) ([]paper, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(p.targets)+len(p.calculated) > 0 {
+		if len(p.targets)+len(p.calculatedTargets) > 0 {
 			out = append(out, *p)
 		}
 	}
@@ -83,7 +83,7 @@ func readPaper(name, profile string) (*paper, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &paper{name: name, calculated: calculatedTargets[name]}
+	p := &paper{name: name, calculatedTargets: calculatedTargets[name]}
 	for _, apply := range []string{quickProfile, profile} { // the speed is derived from the quick profile
 		p.suite = s
 		if slices.Contains(s.ProfileNames(), apply) {
@@ -96,7 +96,7 @@ func readPaper(name, profile string) (*paper, error) {
 		}
 		if apply == quickProfile {
 			sum, _ := estimateWork(p.cells)
-			p.speed = sum / s.QuickCPU.Std().Seconds()
+			p.workPerCoreSecond = sum / s.QuickCPU.Std().Seconds()
 		}
 	}
 	if p.suite.Tune != nil {
@@ -104,7 +104,7 @@ func readPaper(name, profile string) (*paper, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.tuning = plan.Forecast()
+		p.tuningCells = plan.Forecast()
 	}
 	p.targets = p.suite.Targets() // a profile may omit published numbers and their cells
 	return p, nil
@@ -133,7 +133,7 @@ func estimateWork(cells []*suite.Cell) (sum, longest float64) {
 	return sum, longest
 }
 
-// duration estimates how long some targets take; no cell is spread over several cores.
+// duration estimates how long it takes to reproduce the given targets. It assumes that each cell runs on one core.
 func (p *paper) duration(targets ...suite.Target) time.Duration {
 	if len(targets) == 0 {
 		return 0
@@ -143,8 +143,8 @@ func (p *paper) duration(targets ...suite.Target) time.Duration {
 
 // estimateDuration estimates how long some cells take, including the tuning of the suite.
 func (p *paper) estimateDuration(cells []*suite.Cell) time.Duration {
-	sum, longest := estimateWork(slices.Concat(cells, p.tuning))
-	return time.Duration(math.Max(sum/estimateCores, longest) / p.speed * float64(time.Second))
+	sum, longest := estimateWork(slices.Concat(cells, p.tuningCells))
+	return time.Duration(math.Max(sum/assumedCores, longest) / p.workPerCoreSecond * float64(time.Second))
 }
 
 // formatMinutes rounds an estimate up to whole minutes, because it is not exact.
@@ -162,7 +162,7 @@ func formatMinutes(d time.Duration) string {
 // announceDuration prints an estimate before anything starts.
 func announceDuration(w IO, total time.Duration, results string) {
 	if !w.Quiet {
-		fmt.Fprintf(w.Err, "about %s minutes on %d cores (this machine has %d), less for cells that are recorded below %s already\n", formatMinutes(total), estimateCores, runtime.GOMAXPROCS(0), results)
+		fmt.Fprintf(w.Err, "about %s minutes on %d cores (this machine has %d), less for cells that are recorded below %s already\n", formatMinutes(total), assumedCores, runtime.GOMAXPROCS(0), results)
 	}
 }
 
@@ -177,7 +177,7 @@ func selectPapers(all []paper, ids []string) ([]paper, error) {
 		for _, t := range p.targets {
 			known = append(known, p.name+":"+t.ID)
 		}
-		for _, t := range p.calculated {
+		for _, t := range p.calculatedTargets {
 			known = append(known, p.name+":"+t.id)
 		}
 	}
@@ -190,8 +190,8 @@ func selectPapers(all []paper, ids []string) ([]paper, error) {
 	for _, p := range all {
 		asked := func(id string) bool { return slices.Contains(ids, p.name) || slices.Contains(ids, p.name+":"+id) }
 		p.targets = slices.DeleteFunc(slices.Clone(p.targets), func(t suite.Target) bool { return !asked(t.ID) })
-		p.calculated = slices.DeleteFunc(slices.Clone(p.calculated), func(t calculatedTarget) bool { return !asked(t.id) })
-		if len(p.targets)+len(p.calculated) > 0 {
+		p.calculatedTargets = slices.DeleteFunc(slices.Clone(p.calculatedTargets), func(t calculatedTarget) bool { return !asked(t.id) })
+		if len(p.targets)+len(p.calculatedTargets) > 0 {
 			out = append(out, p)
 		}
 	}
@@ -234,9 +234,9 @@ func Papers(ctx context.Context, w IO, o PapersOptions) error {
 		if err != nil {
 			return err
 		}
-		codes, noProgress = append(codes, one.codes...), noProgress || one.noProgress
+		codes, noProgress = append(codes, one.exitCodes...), noProgress || one.noProgress
 		out.Compared = append(out.Compared, publishedComparisons(one.comparisons)...)
-		out.Claims = append(out.Claims, claims(one.claims)...)
+		out.Claims = append(out.Claims, claimsForJSON(one.claims)...)
 		out.Figures = append(out.Figures, one.figures...)
 		if !w.JSON {
 			if err := one.write(w); err != nil {
@@ -246,12 +246,12 @@ func Papers(ctx context.Context, w IO, o PapersOptions) error {
 	}
 	out.ExitCode = exit.OfSweep(codes, noProgress)
 	if w.JSON {
-		if err := w.json(out); err != nil {
+		if err := w.printJSON(out); err != nil {
 			return err
 		}
 	}
 	if out.ExitCode != exit.OK {
-		return exit.Errorf(out.ExitCode, "%s", out.failures())
+		return exit.Errorf(out.ExitCode, "%s", out.describeFailures())
 	}
 	return nil
 }
@@ -265,8 +265,9 @@ type reproduceOutput struct {
 	Figures  []string              `json:"figures"`
 }
 
-// failures counts the numbers and claims that do not agree, and names those that are not as recorded.
-func (r *reproduceOutput) failures() string {
+// describeFailures summarizes how many published numbers differ and how many claims fail. It names the deviations that
+// are new, worse or gone, compared with the known deviations.
+func (r *reproduceOutput) describeFailures() string {
 	counts := map[string]int{}
 	var changes []string
 	for _, c := range r.Compared {
@@ -293,7 +294,7 @@ type paperOutcome struct {
 	comparisons []stats.Beside
 	claims      []stats.ClaimVerdict
 	figures     []string
-	codes       []int
+	exitCodes   []int
 	// noProgress is set if a cell failed for lack of progress.
 	noProgress bool
 	// faultNote warns that the protocols do not tolerate the same faults.
@@ -333,7 +334,7 @@ func (x *paperOutcome) write(w IO) error {
 // reproduce runs the cells that the targets need, and compares the results with the published numbers.
 func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile string, rerun map[store.Status]bool) (*paperOutcome, error) {
 	out := new(paperOutcome)
-	for _, t := range p.calculated {
+	for _, t := range p.calculatedTargets {
 		list, err := t.calculate()
 		if err != nil {
 			return nil, err
@@ -351,9 +352,9 @@ func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile st
 		}
 		out.noProgress = rep.NoProgress()
 		for _, c := range rep.Cells {
-			out.codes = append(out.codes, c.Code)
+			out.exitCodes = append(out.exitCodes, c.Code)
 		}
-		records, groups, err := x.groups()
+		records, groups, err := x.readGroups()
 		if err != nil {
 			return nil, err
 		}
@@ -373,12 +374,12 @@ func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile st
 	}
 	for _, b := range out.comparisons {
 		if b.Agreement == stats.Differs || b.Agreement == stats.NotMeasured {
-			out.codes = append(out.codes, exit.Liveness)
+			out.exitCodes = append(out.exitCodes, exit.Liveness)
 		}
 	}
 	for _, c := range out.claims {
 		if c.Verdict == stats.Fails || c.Verdict == stats.FailsAsKnown {
-			out.codes = append(out.codes, exit.Liveness)
+			out.exitCodes = append(out.exitCodes, exit.Liveness)
 		}
 	}
 	return out, p.draw(out, data, filepath.Join(o.Results, "figures"))

@@ -24,7 +24,7 @@ func TestEverythingCanBeReproduced(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	w, out := capture()
+	w, out := newCapturingIO()
 	require.NoError(t, Papers(context.Background(), w, PapersOptions{Check: true}))
 	require.Contains(t, out.String(), "each has a command")
 	out.Reset()
@@ -58,7 +58,7 @@ func TestSweepOfAllSuitesPrintsEstimate(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(page), "an estimated "+formatMinutes(total)+" minutes on two cores")
 	for _, name := range []string{AllSuites, PaperSuites} {
-		w, out := capture()
+		w, out := newCapturingIO()
 		var progress bytes.Buffer
 		w.Quiet, w.Err = false, &progress
 		require.NoError(t, Sweep(context.Background(), w, SweepOptions{Suite: name, Profile: quickProfile, Results: t.TempDir(), DryRun: true}))
@@ -70,7 +70,7 @@ func TestSweepOfAllSuitesPrintsEstimate(t *testing.T) {
 }
 
 func TestReproduceTellsKnownDifferencesFromNewOnes(t *testing.T) {
-	w, out := capture()
+	w, out := newCapturingIO()
 	err := Papers(t.Context(), w, PapersOptions{IDs: []string{"pag:disclosure"}, Results: t.TempDir()})
 	require.Equal(t, exit.Liveness, exit.Code(err))
 	require.ErrorContains(t, err, "new, worse or gone: none")
@@ -80,7 +80,7 @@ func TestReproduceTellsKnownDifferencesFromNewOnes(t *testing.T) {
 		Compared: []publishedComparison{{ID: "a:x", Of: "1", Novelty: "known"}, {ID: "a:x", Of: "2", Novelty: "new"}},
 		Claims:   []claim{{ID: "old", Verdict: "fails as known"}, {ID: "fresh", Verdict: "fails"}},
 	}
-	require.Contains(t, r.failures(), "gone: a:x 2 (new), claim fresh")
+	require.Contains(t, r.describeFailures(), "gone: a:x 2 (new), claim fresh")
 }
 
 // Reproduces a table and compares its exact counts. The second call reuses the recorded cells.
@@ -90,7 +90,7 @@ func TestReproduceATable(t *testing.T) {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	dir := t.TempDir()
-	w, out := capture()
+	w, out := newCapturingIO()
 	w.JSON = true
 	o := PapersOptions{IDs: []string{"aliph:table", "xpaxos:table6"}, Results: dir}
 	var got reproduceOutput

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// maxListed is the maximum number of replicas per site, and of unused sites, in text output.
-const maxListed = 4
+// maxListedInPlacement is the maximum number of replicas per site, and of unused sites, in text output.
+const maxListedInPlacement = 4
 
 func placementRows(p *result.Placement) [][]string {
 	if p == nil {
@@ -22,7 +22,7 @@ func placementRows(p *result.Placement) [][]string {
 	var replicas, clients []string
 	for _, site := range p.Sites {
 		if len(site.Replicas) > 0 {
-			replicas = append(replicas, site.Name+" "+replicaNumbers(site.Replicas))
+			replicas = append(replicas, site.Name+" "+formatReplicaNumbers(site.Replicas))
 		}
 		if site.Clients > 0 {
 			clients = append(clients, fmt.Sprint(site.Clients, " at ", site.Name))
@@ -33,8 +33,8 @@ func placementRows(p *result.Placement) [][]string {
 		{"client placement", strings.Join(clients, ", ")},
 	}
 	if n := len(p.Unused); n > 0 {
-		names := strings.Join(p.Unused[:min(n, maxListed)], ", ")
-		if n > maxListed {
+		names := strings.Join(p.Unused[:min(n, maxListedInPlacement)], ", ")
+		if n > maxListedInPlacement {
 			names += ", ..."
 		}
 		text := fmt.Sprintf("%d of %d (%s); select sites with --sites", n, n+len(p.Sites), names)
@@ -43,20 +43,20 @@ func placementRows(p *result.Placement) [][]string {
 	return rows
 }
 
-// replicaNumbers abbreviates an ascending list.
-func replicaNumbers(ids []int) string {
+// formatReplicaNumbers abbreviates an ascending list.
+func formatReplicaNumbers(ids []int) string {
 	n := len(ids)
 	switch {
 	case n > 1 && ids[n-1]-ids[0] == n-1:
 		return fmt.Sprintf("%d-%d", ids[0], ids[n-1])
-	case n > maxListed:
+	case n > maxListedInPlacement:
 		return fmt.Sprintf("%d, %d, ... (%d replicas)", ids[0], ids[1], n)
 	}
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
 }
 
-// notePlacements prints each distinct placement of some cells once. It uses the log, because the output of a dry run
-// is read by programs.
+// notePlacements prints each distinct placement of replicas among the cells once. It writes to w.Err, because programs
+// parse the standard output of a dry run.
 func (w IO) notePlacements(cells ...*suite.Cell) {
 	seen := map[string]bool{}
 	for _, cell := range cells {

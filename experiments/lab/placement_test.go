@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-func inputFile(t *testing.T, name, content string) string {
+func writeInputFile(t *testing.T, name, content string) string {
 	path := filepath.Join(t.TempDir(), name)
 	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
 	return path
@@ -26,14 +26,14 @@ func inputFile(t *testing.T, name, content string) string {
 
 const cityPings = ",Zürich,New York,Москва,Moon,Broken\nZürich,,80,40,2600,0\nNew York,,,120,2600,down\nМосква,,,,2600,\n"
 
-func resolvedWith(t *testing.T, set ...string) *scenario.Scenario {
+func resolveScenario(t *testing.T, set ...string) *scenario.Scenario {
 	s, err := loadScenario(run.Catalog(), "{protocol: chain, n: 7, duration: 1s}", set)
 	require.NoError(t, err)
 	return s
 }
 
 func TestPlacementInSimulatorAndOnShapedLinks(t *testing.T) {
-	table := "topology=" + inputFile(t, "p.csv", cityPings)
+	table := "topology=" + writeInputFile(t, "p.csv", cityPings)
 	for _, c := range []struct {
 		set, text string
 		// latencyMS is the time from Zurich along the chain and back.
@@ -44,12 +44,12 @@ func TestPlacementInSimulatorAndOnShapedLinks(t *testing.T) {
 		{"replica_sites=[Москва, Москва, Zürich]", "explicit: Москва 0, 1, ... (5 replicas); Zurich 2, 5", 120},
 	} {
 		set := []string{table, "sites=Zurich, New York, Москва", "clients=1", "costs=none", c.set}
-		out, err := run.Sim(t.Context(), run.Catalog(), resolvedWith(t, set...), run.Options{})
+		out, err := run.Sim(t.Context(), run.Catalog(), resolveScenario(t, set...), run.Options{})
 		require.NoError(t, err)
 		require.Equal(t, c.text, placementRows(out.Result.Placement)[0][1])
 		require.InDelta(t, c.latencyMS, float64(out.Result.LatencyMS.P50)/1e6, 5, c.set)
 
-		source, err := run.Shape(resolvedWith(t, append(set, "mode=local")...))
+		source, err := run.Shape(resolveScenario(t, append(set, "mode=local")...))
 		require.NoError(t, err)
 		shaped, err := topology.Parse("shaped", source)
 		require.NoError(t, err)
@@ -59,9 +59,9 @@ func TestPlacementInSimulatorAndOnShapedLinks(t *testing.T) {
 }
 
 func TestDelaysFollowPlacement(t *testing.T) {
-	table := "topology=" + inputFile(t, "p.csv", cityPings)
+	table := "topology=" + writeInputFile(t, "p.csv", cityPings)
 	delays := func(set string) scenario.Delays {
-		d, err := assembly.Delays(resolvedWith(t, table, "sites=Zurich,New York,Moon", "n=31", set))
+		d, err := assembly.Delays(resolveScenario(t, table, "sites=Zurich,New York,Moon", "n=31", set))
 		require.NoError(t, err)
 		return d
 	}
@@ -85,7 +85,7 @@ func TestDryRunNamesSites(t *testing.T) {
 }
 
 func TestAxisOfSitesExpandsFromRecordedFiles(t *testing.T) {
-	table := inputFile(t, "p.csv", cityPings)
+	table := writeInputFile(t, "p.csv", cityPings)
 	const text = "{suite: s, base: {protocol: pbft, placement: grouped}, matrix: {n: [4, 7]}}"
 	s, err := suite.Parse("s.yaml", []byte(text), "")
 	require.NoError(t, err)
@@ -111,7 +111,7 @@ func TestAxisOfSitesExpandsFromRecordedFiles(t *testing.T) {
 
 func TestUnsupportedTopologyFilesListTheFormats(t *testing.T) {
 	for name, content := range map[string]string{"a.gml": "graph [\n]\n", "a.md": "| a | b |\n", "lte.up": "0\n4\n"} {
-		path := inputFile(t, name, content)
+		path := writeInputFile(t, name, content)
 		_, err := loadScenario(run.Catalog(), "{protocol: pbft}", []string{"topology=" + path})
 		require.ErrorContains(t, err, ".csv or .tsv")
 		require.ErrorContains(t, List(IO{}, "topologies", path), ".csv or .tsv")
@@ -123,7 +123,7 @@ func TestChainBatchesUnderEveryPlacement(t *testing.T) {
 	for _, placement := range []string{"placement=spread", "placement=grouped"} {
 		var bytes []float64
 		for _, batch := range []string{"options.chain_batch=1", "options.chain_batch=64"} {
-			s := resolvedWith(t, append(threeSites, "n=49", "clients=48", "window.warmup=6s", "duration=6s",
+			s := resolveScenario(t, append(threeSites, "n=49", "clients=48", "window.warmup=6s", "duration=6s",
 				"workload.think=20ms", placement, batch)...)
 			out, err := run.Sim(t.Context(), run.Catalog(), s, run.Options{})
 			require.NoError(t, err)

@@ -69,23 +69,23 @@ func openRecorded(c *scenario.Catalog, env *store.Environment, path string) (*op
 	}
 	x.expandErr = err
 	if data.ModelVersion != scenario.ModelVersion && slices.ContainsFunc(x.cells, usesModel) {
-		x.model = data.ModelVersion
+		x.otherModelVersion = data.ModelVersion
 	}
 	return x, nil
 }
 
-// groups reads the recorded cells that belong to the suite.
-func (x *openedSuite) groups() ([]*store.Record, []*stats.Group, error) {
+// readGroups reads the recorded cells that belong to the suite.
+func (x *openedSuite) readGroups() ([]*store.Record, []*stats.Group, error) {
 	all, err := x.store.Records()
 	if err != nil {
 		return nil, nil, err
 	}
 	all, _ = x.store.SplitByModel(all)
 	var positions map[string][]scenario.Position
-	if x.model == 0 {
+	if x.otherModelVersion == 0 {
 		positions, err = sweep.Positions(x.cells, x.store)
 	} else {
-		x.counterparts, positions, err = sweep.Counterparts(x.cells, x.store, x.env, x.catalog, all, x.recordedIDs)
+		x.otherModelStatuses, positions, err = sweep.Counterparts(x.cells, x.store, x.env, x.catalog, all, x.recordedIDs)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -98,7 +98,8 @@ func (x *openedSuite) groups() ([]*store.Record, []*stats.Group, error) {
 	}
 	other := false
 	for _, c := range x.cells {
-		other = other || x.model == 0 && c.Auto != nil && x.recordedIDs != nil && !slices.Contains(x.recordedIDs, c.ID)
+		other = other || x.otherModelVersion == 0 && c.Auto != nil && x.recordedIDs != nil &&
+			!slices.Contains(x.recordedIDs, c.ID)
 	}
 	var records []*store.Record
 	for _, r := range all {
@@ -125,13 +126,13 @@ func revisions(records []*store.Record) []string {
 	return seen
 }
 
-// draw writes the figures and returns them with the names of their files.
-func draw(x *openedSuite, o DrawOptions) ([]*figure.Rendered, []string, error) {
-	records, groups, err := x.groups()
+// drawFigures writes the figures and returns them with the names of their files.
+func drawFigures(x *openedSuite, o DrawOptions) ([]*figure.Rendered, []string, error) {
+	records, groups, err := x.readGroups()
 	if err != nil {
 		return nil, nil, err
 	}
-	rendered, err := render(x, records, groups, o)
+	rendered, err := renderFigures(x, records, groups, o)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -203,8 +204,8 @@ func (x *openedSuite) countMissing(records []*store.Record) int {
 	n := 0
 	for i, c := range x.cells {
 		absent := !have[c.ID] && (x.recordedIDs == nil || slices.Contains(x.recordedIDs, c.ID))
-		if x.model != 0 {
-			absent = x.counterparts[i].Record == nil
+		if x.otherModelVersion != 0 {
+			absent = x.otherModelStatuses[i].Record == nil
 		}
 		if c.Auto == nil && absent {
 			n++
@@ -213,7 +214,9 @@ func (x *openedSuite) countMissing(records []*store.Record) int {
 	return n
 }
 
-func render(x *openedSuite, records []*store.Record, groups []*stats.Group, o DrawOptions) ([]*figure.Rendered, error) {
+func renderFigures(
+	x *openedSuite, records []*store.Record, groups []*stats.Group, o DrawOptions,
+) ([]*figure.Rendered, error) {
 	style, err := figure.FindStyle(o.Style)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
@@ -249,7 +252,7 @@ func render(x *openedSuite, records []*store.Record, groups []*stats.Group, o Dr
 	data := figure.NewData(drawn, groups, warnings...)
 	data.Catalog, data.SameCode = x.catalog, old == 0
 	data.Absent = stats.Absences(x.knownCells(records), records, groups)
-	if _, data.Simulated, err = x.recordedTwin(); err != nil {
+	if _, data.Simulated, err = x.readTwinResults(); err != nil {
 		return nil, err
 	}
 	if o.Figure == "" {
@@ -279,7 +282,7 @@ func Plot(w IO, o DrawOptions) error {
 	if err != nil {
 		return err
 	}
-	rendered, written, err := draw(x, o)
+	rendered, written, err := drawFigures(x, o)
 	if err != nil {
 		return err
 	}
@@ -291,7 +294,7 @@ func Plot(w IO, o DrawOptions) error {
 		}
 	}
 	if w.JSON {
-		return w.json(written)
+		return w.printJSON(written)
 	}
 	for _, f := range written {
 		fmt.Fprintln(w.Out, f)

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// predictionTolerance bounds the relative error of a prediction that holds.
+// predictionTolerance is the largest relative error at which a prediction still counts as correct.
 const predictionTolerance = 0.2
 
 // Verdicts of a prediction.
@@ -81,7 +81,8 @@ func comparePrediction(predicted, measured *result.Result, faults []string) *pre
 	return p
 }
 
-// noteEvents adds notes on timeouts, failovers and view changes, because two overloaded runs can also agree.
+// noteEvents adds notes on the timeouts, failovers and view changes of a run. They reveal an overload, which the
+// comparison would hide if both the simulated and the real run were overloaded.
 func (p *prediction) noteEvents(side string, r *result.Result) {
 	for _, e := range []struct {
 		name  string
@@ -97,7 +98,7 @@ func (p *prediction) noteEvents(side string, r *result.Result) {
 	}
 }
 
-// advise names the next step unless the prediction holds.
+// advise sets p.Next to advice for the operator, unless the prediction was correct.
 func (p *prediction) advise(c *deploy.Cluster, simulated *scenario.Scenario) {
 	calibrate := fmt.Sprintf("\n  edgebft calibrate --cluster %[1]s -o NEW\n"+
 		"  edgebft cluster predict %[1]s --topology NEW/%s --costs NEW/%s", c.Dir, topologyFile, profileFile)
@@ -119,7 +120,7 @@ func (p *prediction) advise(c *deploy.Cluster, simulated *scenario.Scenario) {
 
 func (p *prediction) printComparison(w IO) error {
 	if w.JSON {
-		return w.json(p)
+		return w.printJSON(p)
 	}
 	r := p.Predicted
 	fmt.Fprintf(w.Out, "%d replicas of %s; %s\n", r.N, r.Protocol, r.Shape)

@@ -13,7 +13,7 @@ import (
 )
 
 func TestSparseRecording(t *testing.T) {
-	path := inputFile(t, "log.csv", "time\n2016-01-01 00:00\n2025-01-01 00:00\n")
+	path := writeInputFile(t, "log.csv", "time\n2016-01-01 00:00\n2025-01-01 00:00\n")
 	o := SimOptions{
 		File: "{protocol: chain, workload: {app: registrations, kind: open}}", Set: []string{"workload.trace=" + path},
 		DryRun: true,
@@ -38,7 +38,7 @@ func TestSparseRecording(t *testing.T) {
 // The ID of a cell on real processes has no model version, so a new derived value would orphan its stored result.
 func TestSparseRecordingKeepsTheTickOfRealRuns(t *testing.T) {
 	const text = "{mode: local, protocol: pbft, workload: {app: market, kind: open, options: {start: steady}}}"
-	set := []string{"workload.trace=" + inputFile(t, "log.csv", "t_s\n0\n30\n")}
+	set := []string{"workload.trace=" + writeInputFile(t, "log.csv", "t_s\n0\n30\n")}
 	s, err := loadScenario(run.Catalog(), text, set)
 	require.NoError(t, err)
 	require.NotContains(t, s.Derived(), "workload.options.tick")

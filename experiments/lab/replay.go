@@ -24,7 +24,7 @@ func readCell(w IO, c *scenario.Catalog, dir string) (*store.Record, *scenario.S
 	}
 	s, err := rec.Scenario(c)
 	if err == nil && rec.Manifest.ModelVersion != s.ModelVersion() {
-		noteRepeatedModel(w, dir, rec.Manifest.ModelVersion)
+		warnOfModelMismatch(w, dir, rec.Manifest.ModelVersion)
 	}
 	return rec, s, exit.Wrap(exit.Usage, err)
 }
@@ -50,7 +50,7 @@ func Replay(ctx context.Context, w IO, dir string) error {
 	seen.Same = seen.Recorded == seen.Replayed
 	if seen.Same {
 		if w.JSON {
-			return w.json(seen)
+			return w.printJSON(seen)
 		}
 		fmt.Fprintf(w.Out, "same trace: %s (%d events)\n", seen.Replayed, seen.Events)
 		return nil
@@ -58,9 +58,9 @@ func Replay(ctx context.Context, w IO, dir string) error {
 	if here := store.Discover("").Revision; !here.Same(rec.Manifest.Revision) {
 		seen.Revisions = []string{rec.Manifest.Revision.String(), here.String()}
 	}
-	err = firstDifference(ctx, c, s, rec, chains, &seen)
+	err = locateDivergence(ctx, c, s, rec, chains, &seen)
 	if w.JSON {
-		return errors.Join(err, w.json(seen))
+		return errors.Join(err, w.printJSON(seen))
 	}
 	fmt.Fprintf(w.Out, "recorded  %s\nreplayed  %s\n", seen.Recorded, seen.Replayed)
 	if len(seen.Revisions) > 0 {
@@ -97,8 +97,9 @@ type replayDivergence struct {
 	Records []string         `json:"records"`
 }
 
-// firstDifference locates the divergence of a replay and stores it in seen. It returns the command's error.
-func firstDifference(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, rec *store.Record, chains run.Chains, seen *replayOutput) error {
+// locateDivergence finds where a replay diverged from its record, and stores that in seen.Divergence. It always returns
+// an error, with which the command exits.
+func locateDivergence(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, rec *store.Record, chains run.Chains, seen *replayOutput) error {
 	data, err := rec.Read(run.ChainsFile)
 	if err != nil {
 		return exit.Errorf(exit.Invalid, "the replay differs, and the record has no checkpoints to locate the divergence: %v", err)

@@ -39,7 +39,7 @@ func Report(w IO, path, out string, noJS bool) error {
 		return err
 	}
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Report string `json:"report"`
 		}{out})
 	}
@@ -123,12 +123,12 @@ func writeReport(x *openedSuite, out string, figures []*figure.Rendered, noJS bo
 
 // reportInput collects the data for the report and the artifact page. It renders the figures if figures is nil.
 func (x *openedSuite) reportInput(figures []*figure.Rendered) (*report.Input, error) {
-	records, groups, err := x.groups()
+	records, groups, err := x.readGroups()
 	if err != nil {
 		return nil, err
 	}
-	statuses := x.counterparts
-	if x.model == 0 {
+	statuses := x.otherModelStatuses
+	if x.otherModelVersion == 0 {
 		if statuses, err = sweep.Statuses(x.cells, x.store, x.env); err != nil {
 			return nil, err
 		}
@@ -143,11 +143,11 @@ func (x *openedSuite) reportInput(figures []*figure.Rendered) (*report.Input, er
 		return nil, err
 	}
 	if figures == nil {
-		if figures, err = render(x, records, groups, DrawOptions{Style: figure.StyleNames()[0], Formats: []string{"svg"}, Mixed: true}); err != nil {
+		if figures, err = renderFigures(x, records, groups, DrawOptions{Style: figure.StyleNames()[0], Formats: []string{"svg"}, Mixed: true}); err != nil {
 			return nil, err
 		}
 	}
-	_, simulated, err := x.recordedTwin()
+	_, simulated, err := x.readTwinResults()
 	if err != nil {
 		return nil, err
 	}

@@ -32,7 +32,7 @@ func printResult(w IO, r *result.Result) error {
 		{"workload", fmt.Sprintf("%s, %s loop, %d clients", r.Workload, r.Load, r.Clients)},
 		{"topology, costs", r.Topology + ", " + costs},
 		{"committed", fmt.Sprintf("%d in %s s (%d rejected by the application, %d timed out, %d not submitted)", r.Committed, r.DurationS, r.Rejected, r.TimedOut, r.Failed)},
-		{"throughput", short(r.ThroughputTPS) + " requests/s"},
+		{"throughput", formatShort(r.ThroughputTPS) + " requests/s"},
 	}
 	if shape := r.DescribeShape(); shape != "" && r.Federation != nil {
 		rows = slices.Insert(rows, 2, []string{"all sites", shape})
@@ -45,12 +45,12 @@ func printResult(w IO, r *result.Result) error {
 	}
 	rows = append(rows, goodputRows(r)...)
 	rows = append(rows, [][]string{
-		{"latency p50, p95, p99, max", fmt.Sprintf("%s, %s, %s, %s ms", short(r.LatencyMS.P50), short(r.LatencyMS.P95), short(r.LatencyMS.P99), short(r.LatencyMS.Max))},
+		{"latency p50, p95, p99, max", fmt.Sprintf("%s, %s, %s, %s ms", formatShort(r.LatencyMS.P50), formatShort(r.LatencyMS.P95), formatShort(r.LatencyMS.P99), formatShort(r.LatencyMS.Max))},
 		{"checks", describeChecks(&r.Safety)},
 		{"view changes", fmt.Sprint(r.ViewChanges)},
 	}...)
 	if r.LongestOutageMS > 0 && (r.ViewChanges > 0 || r.InstanceChanges > 0 || r.Recovery != nil) {
-		rows = append(rows, []string{"longest outage", short(r.LongestOutageMS) + " ms"})
+		rows = append(rows, []string{"longest outage", formatShort(r.LongestOutageMS) + " ms"})
 	}
 	rows = append(rows, federationRows(r.Federation)...)
 	rows = append(rows, recoveryRows(r.Recovery)...)
@@ -63,14 +63,14 @@ func printResult(w IO, r *result.Result) error {
 			c["gateway_transactions"], c["gateway_requests"], c["gateway_silent"], c["gateway_checks"], c["gateway_lies"])})
 	}
 	rows = append(rows, [][]string{
-		{"messages, bytes per request", short(r.Cost.MsgsPerReq) + ", " + short(r.Cost.BytesPerReq)},
-		{"MACs per request, busiest replica", short(r.Cost.MACOpsBottleneckPerReq)},
-		{"signatures, verifications per request", short(r.Cost.SignPerReq) + ", " + short(r.Cost.VerifyPerReq)},
+		{"messages, bytes per request", formatShort(r.Cost.MsgsPerReq) + ", " + formatShort(r.Cost.BytesPerReq)},
+		{"MACs per request, busiest replica", formatShort(r.Cost.MACOpsBottleneckPerReq)},
+		{"signatures, verifications per request", formatShort(r.Cost.SignPerReq) + ", " + formatShort(r.Cost.VerifyPerReq)},
 	}...)
 	rows = append(rows, channelRows(r)...)
 	rows = append(rows, priceRows(&r.Cost)...)
 	if r.Sim != nil {
-		rows = append(rows, []string{"simulated", fmt.Sprintf("%s s in %s s, %s events/s", short(r.Sim.VirtualS), short(r.Sim.WallS), short(r.Sim.EventsPerS))},
+		rows = append(rows, []string{"simulated", fmt.Sprintf("%s s in %s s, %s events/s", formatShort(r.Sim.VirtualS), formatShort(r.Sim.WallS), formatShort(r.Sim.EventsPerS))},
 			[]string{"trace hash", r.Sim.TraceHash})
 	}
 	if x := r.Real; x != nil {
@@ -79,13 +79,13 @@ func printResult(w IO, r *result.Result) error {
 			fsync += " (" + x.LogFS + ")"
 		}
 		rows = append(rows, []string{"fsync, MACs", fsync + ", " + x.MAC},
-			[]string{"machine busy, by others", fmt.Sprintf("%s, %s of %d cores; %d threads per replica", percent(x.HostPermille), percent(x.OthersPermille), x.Cores, x.Threads)},
+			[]string{"machine busy, by others", fmt.Sprintf("%s, %s of %d cores; %d threads per replica", formatPercent(x.HostPermille), formatPercent(x.OthersPermille), x.Cores, x.Threads)},
 			[]string{"executions compared", fmt.Sprintf("%d of %d positions", x.Compared, x.Positions)})
 		if r.Cost.CPUMSPerReq != nil {
-			rows = append(rows, []string{"CPU time of replicas per request", short(r.Cost.CPUMSPerReq) + " ms"})
+			rows = append(rows, []string{"CPU time of replicas per request", formatShort(r.Cost.CPUMSPerReq) + " ms"})
 		}
 		if r.Cost.WrittenBytesPerReq != nil {
-			rows = append(rows, []string{"written to the disk of a replica per request", short(r.Cost.WrittenBytesPerReq) + " bytes"})
+			rows = append(rows, []string{"written to the disk of a replica per request", formatShort(r.Cost.WrittenBytesPerReq) + " bytes"})
 		}
 	}
 	if r.Committed == 0 {
@@ -100,7 +100,7 @@ func printResult(w IO, r *result.Result) error {
 	for _, warning := range r.Warnings {
 		rows = append(rows, []string{"warning", warning})
 	}
-	rows = append(rows, explainRows(r)...)
+	rows = append(rows, explanationRows(r)...)
 	if err := sweep.WriteTable(w.Out, []string{"", "seed " + fmt.Sprint(r.Seed)}, rows); err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func recoveryRows(r *result.Recovery) [][]string {
 		return nil
 	}
 	percentiles := func(l result.Latency) string {
-		return fmt.Sprintf("%s, %s, %s ms", short(l.P50), short(l.P95), short(l.P99))
+		return fmt.Sprintf("%s, %s, %s ms", formatShort(l.P50), formatShort(l.P95), formatShort(l.P99))
 	}
 	return [][]string{
 		{"p50, p95, p99 before the crash", percentiles(r.BeforeMS)},
@@ -143,13 +143,13 @@ func contentionRows(c *result.Contention) [][]string {
 // rejected requests, such as micro, needs no such rows.
 func goodputRows(r *result.Result) (rows [][]string) {
 	if r.Committed > 0 && (len(r.Outcomes) > 0 || r.Rejected > 0) {
-		rows = append(rows, []string{"goodput", fmt.Sprintf("%s requests/s (%.3g %% rejected)", short(r.GoodputTPS), 100*r.RejectedShare().Float())})
+		rows = append(rows, []string{"goodput", fmt.Sprintf("%s requests/s (%.3g %% rejected)", formatShort(r.GoodputTPS), 100*r.RejectedShare().Float())})
 	}
 	for _, o := range r.Outcomes {
-		rows = append(rows, []string{strings.ReplaceAll(o.Name, "_", " "), fmt.Sprintf("%d (%s/s)", o.Count, short(o.PerS))})
+		rows = append(rows, []string{strings.ReplaceAll(o.Name, "_", " "), fmt.Sprintf("%d (%s/s)", o.Count, formatShort(o.PerS))})
 	}
 	for _, e := range r.StoryEvents {
-		rows = append(rows, []string{strings.ReplaceAll(e.Name, "_", " "), fmt.Sprintf("%d (%s/s)", e.Count, short(e.PerS))})
+		rows = append(rows, []string{strings.ReplaceAll(e.Name, "_", " "), fmt.Sprintf("%d (%s/s)", e.Count, formatShort(e.PerS))})
 	}
 	if r.Validity.GeneratorLimited {
 		rows = append(rows, []string{"limited by", "the workload, which left clients idle; the protocol may be faster"})
@@ -157,8 +157,8 @@ func goodputRows(r *result.Result) (rows [][]string) {
 	return rows
 }
 
-// short rounds a number for human-readable output. The JSON output keeps all digits.
-func short(v interface{ Float() float64 }) string { return stats.Number(v.Float()) }
+// formatShort rounds a number for human-readable output. The JSON output keeps all digits.
+func formatShort(v interface{ Float() float64 }) string { return stats.Number(v.Float()) }
 
 // describeChecks lists the verdicts of a run's checks, with the failed checks first.
 func describeChecks(s *result.Safety) string {
@@ -208,7 +208,7 @@ func priceRows(c *result.Cost) [][]string {
 	}
 	var rows [][]string
 	if c.EnergyJPerReq != nil {
-		rows = append(rows, []string{"energy per transaction", short(c.EnergyJPerReq) + " J"})
+		rows = append(rows, []string{"energy per transaction", formatShort(c.EnergyJPerReq) + " J"})
 	}
 	million := func(d result.Dollars) string { return fmt.Sprintf("%.4g", d.Float()*1e6) }
 	p := c.CPCTParts
@@ -240,15 +240,15 @@ func instanceRows(r *result.Result) [][]string {
 	for _, s := range r.Switches[:min(len(r.Switches), maxShownSwitches)] {
 		took := "nothing committed after it"
 		if s.TookMS != nil {
-			took = "next commit after " + short(s.TookMS) + " ms"
+			took = "next commit after " + formatShort(s.TookMS) + " ms"
 		}
 		rows = append(rows, []string{"  at " + s.AtS.String() + " s", fmt.Sprintf("%s -> %s (%s), %s", s.From, s.To, s.Reason, took)})
 	}
 	return rows
 }
 
-// percent writes thousandths as per cent; -1 is unknown.
-func percent(permille int) string {
+// formatPercent formats a value in thousandths as a percentage. A negative value gives "unknown".
+func formatPercent(permille int) string {
 	if permille < 0 {
 		return "unknown"
 	}
@@ -259,7 +259,7 @@ func percent(permille int) string {
 func channelRows(r *result.Result) (rows [][]string) {
 	for _, u := range r.Uplinks {
 		describe := func(t result.UplinkTraffic) string {
-			return fmt.Sprintf("%.0f %% of %s Mbit/s", 100*t.Utilization.Float(), short(t.CapacityMbit))
+			return fmt.Sprintf("%.0f %% of %s Mbit/s", 100*t.Utilization.Float(), formatShort(t.CapacityMbit))
 		}
 		rows = append(rows, []string{"uplink of " + u.Site, fmt.Sprintf("up %s, down %s; packets dropped: %d",
 			describe(u.Up), describe(u.Down), u.Up.Dropped+u.Down.Dropped)})
@@ -268,7 +268,7 @@ func channelRows(r *result.Result) (rows [][]string) {
 		rows = append(rows, []string{"channel " + c.Name, fmt.Sprintf("%.0f %% busy (collisions %.0f %%, neighbours %.0f %%); stations: %d, device radios: %d",
 			100*c.Utilization.Float(), 100*c.Collisions.Float(), 100*c.Neighbours.Float(), c.Stations, c.DeviceRadios)})
 		if c.AirtimeMSPerReq != nil {
-			rows = append(rows, []string{"airtime of " + c.Name + " per request", fmt.Sprintf("%s ms, with %.1f packets per transmission", short(*c.AirtimeMSPerReq), c.PacketsPerAggregate.Float())})
+			rows = append(rows, []string{"airtime of " + c.Name + " per request", fmt.Sprintf("%s ms, with %.1f packets per transmission", formatShort(*c.AirtimeMSPerReq), c.PacketsPerAggregate.Float())})
 		}
 		if limit := c.LimitTPS.Float(); limit > 0 {
 			rows = append(rows, []string{"limit of " + c.Name, fmt.Sprintf("%.0f transactions/s, of which the goodput is %.0f %%",

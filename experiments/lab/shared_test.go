@@ -30,8 +30,8 @@ claims:
   - {id: anywhere, text: t, check: {value: throughput, where: {clients: 4, n: 4}, min: 1}}
 `
 
-// column returns one column of a CSV file.
-func column(t *testing.T, path, name string) []string {
+// readCSVColumn returns one column of a CSV file.
+func readCSVColumn(t *testing.T, path, name string) []string {
 	t.Helper()
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
@@ -49,7 +49,7 @@ func column(t *testing.T, path, name string) []string {
 func TestSharedCellRunsOnceAndBelongsToEveryRun(t *testing.T) {
 	_, o := tempSuite(t, "sharing.yaml", sharedCellSuite)
 	dir := filepath.Join(o.Results, "sharing")
-	w, out := capture()
+	w, out := newCapturingIO()
 	dry := o
 	dry.DryRun, dry.Only = true, []string{"scale"}
 	require.NoError(t, Sweep(context.Background(), w, dry))
@@ -61,11 +61,11 @@ func TestSharedCellRunsOnceAndBelongsToEveryRun(t *testing.T) {
 	require.Regexp(t, `scale +pbft +4 +1 +4 +same`, out.String())
 	require.Contains(t, out.String(), "claim in-run holds")
 	require.Contains(t, out.String(), "claim anywhere holds")
-	require.Equal(t, []string{"4", "7", "4", "7"}, column(t, filepath.Join(dir, "figures", "scale.csv"), "x"))
-	require.Equal(t, []string{"pbft", "pbft"}, column(t, filepath.Join(dir, "figures", "all.csv"), "series"))
+	require.Equal(t, []string{"4", "7", "4", "7"}, readCSVColumn(t, filepath.Join(dir, "figures", "scale.csv"), "x"))
+	require.Equal(t, []string{"pbft", "pbft"}, readCSVColumn(t, filepath.Join(dir, "figures", "all.csv"), "series"))
 	require.Equal(t,
 		[]string{"", "run=scale variant=plain n=4; run=scale variant=same n=4", "run=scale variant=same n=7"},
-		column(t, filepath.Join(dir, "index.csv"), "shared_with"))
+		readCSVColumn(t, filepath.Join(dir, "index.csv"), "shared_with"))
 	require.NoError(t, Compare(w, CompareOptions{A: dir, B: dir, Fail: true}))
 
 	// The list of expanded cells keeps the positions.

@@ -51,7 +51,7 @@ func (w IO) noteOwnApplication() {
 	}
 }
 
-func (w IO) json(v any) error {
+func (w IO) printJSON(v any) error {
 	b, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
 		return err
@@ -105,10 +105,10 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 	w.noteLongRecordings(&suite.Cell{Scenario: s})
 	if o.DryRun {
 		w.notePlacements(&suite.Cell{Scenario: s})
-		if err := w.previewBench(ctx, &o.Machines, &suite.Cell{Scenario: s}); err != nil {
+		if err := w.previewMachines(ctx, &o.Machines, &suite.Cell{Scenario: s}); err != nil {
 			return err
 		}
-		return w.json(s)
+		return w.printJSON(s)
 	}
 	if !s.Document().HasKey("workload.app") {
 		w.noteOwnApplication()

@@ -17,10 +17,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// twin opens the simulated counterpart ("twin") of a suite that runs on real processes. It returns nil if the suite has
-// no twin. If the simulator can run none of the cells, it prints the reason and returns nil.
-func (x *openedSuite) twin(w IO) *openedSuite {
-	twin := &openedSuite{catalog: x.catalog, env: x.env, cellFilter: x.cellFilter, store: store.At(x.sibling(x.twinName()))}
+// openSimulatedTwin opens the simulated counterpart ("twin") of a suite that runs on real processes. It returns nil if
+// the suite has no twin. If the simulator can run none of the cells, it prints the reason and returns nil.
+func (x *openedSuite) openSimulatedTwin(w IO) *openedSuite {
+	twin := &openedSuite{catalog: x.catalog, env: x.env, cellFilter: x.cellFilter, store: store.At(x.siblingDir(x.twinDirName()))}
 	var err error
 	if twin.suite, err = x.suite.Twin(x.catalog); twin.suite != nil {
 		twin.cells, err = twin.suite.Expand(x.catalog)
@@ -34,24 +34,26 @@ func (x *openedSuite) twin(w IO) *openedSuite {
 	return twin
 }
 
-// twinName names the directory of the twin. Each set of machines has its own (see selectStore).
-func (x *openedSuite) twinName() string {
+// twinDirName returns the name of the results directory for the suite's simulated counterpart. Each set of machines has
+// its own directory; see selectStore.
+func (x *openedSuite) twinDirName() string {
 	if name := filepath.Base(x.store.Dir); strings.HasPrefix(name, x.suite.Name+".") {
 		return name + "-" + scenario.Sim
 	}
 	return x.suite.TwinName()
 }
 
-// sibling returns the path of the named results directory next to x's directory.
-func (x *openedSuite) sibling(name string) string { return filepath.Join(x.store.Dir, "..", name) }
+// siblingDir returns the path of the named results directory next to x's directory.
+func (x *openedSuite) siblingDir(name string) string { return filepath.Join(x.store.Dir, "..", name) }
 
-// runTwin records the cells of the twin of x. Cells that the suite already has in the simulator are copied.
+// runTwin runs the cells of twin, the simulated counterpart of the suite x. If an earlier simulator sweep has a current
+// result for a cell, that result is copied instead.
 func runTwin(ctx context.Context, w IO, x, twin *openedSuite, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) (*sweep.Report, error) {
 	var err error
 	if twin.store, err = store.Open(twin.store.Dir); err != nil {
 		return nil, err
 	}
-	original := store.At(x.sibling(strings.TrimSuffix(x.suite.Name, "-"+x.suite.Mode)))
+	original := store.At(x.siblingDir(strings.TrimSuffix(x.suite.Name, "-"+x.suite.Mode)))
 	for _, c := range twin.cells {
 		// A cell that cannot be copied is simulated below.
 		if st, err := original.StatusIn(c.ID, c.Scenario.Hash(), x.env); err == nil && st.Record != nil && !st.Stale {
@@ -60,13 +62,14 @@ func runTwin(ctx context.Context, w IO, x, twin *openedSuite, o SweepOptions, sh
 			}
 		}
 	}
-	twin.limitFlag = x.limitFlag
+	twin.cellLimitFlag = x.cellLimitFlag
 	o.Jobs, o.NoFigures, o.Machines = 0, true, MachineOptions{}
 	return runSuite(ctx, w, twin, o, shard, rerun)
 }
 
-// addTwin makes the cells of a twin part of the report on the real processes, so that their failures count.
-func addTwin(rep, twin *sweep.Report) {
+// mergeTwinReport adds the cells of the simulated counterpart to rep, the report on the real processes, so that
+// failures of simulated cells count too.
+func mergeTwinReport(rep, twin *sweep.Report) {
 	for _, c := range twin.Cells {
 		c.Label = "simulated " + c.Label
 		rep.Cells = append(rep.Cells, c)
@@ -75,20 +78,20 @@ func addTwin(rep, twin *sweep.Report) {
 	rep.Interrupted, rep.Halted = twin.Interrupted, twin.Halted
 }
 
-// recordedTwin reads the results of the simulated twin of recorded real processes, if there are any.
-func (x *openedSuite) recordedTwin() ([]*store.Record, []*stats.Group, error) {
-	dir := x.sibling(x.twinName())
-	if parent := filepath.Dir(x.store.Dir); store.At(parent).ModelDir(x.model) == x.store.Dir {
-		dir = filepath.Join(parent, "..", x.twinName())
+// readTwinResults reads the results of the simulated twin of recorded real processes, if there are any.
+func (x *openedSuite) readTwinResults() ([]*store.Record, []*stats.Group, error) {
+	dir := x.siblingDir(x.twinDirName())
+	if parent := filepath.Dir(x.store.Dir); store.At(parent).ModelDir(x.otherModelVersion) == x.store.Dir {
+		dir = filepath.Join(parent, "..", x.twinDirName())
 	}
 	if !slices.ContainsFunc(x.cells, func(c *suite.Cell) bool { return c.Scenario.Mode != scenario.Sim }) || !store.IsStore(dir) {
 		return nil, nil, nil
 	}
 	catalog := *x.catalog
 	twin, err := openRecorded(&catalog, x.env, dir)
-	if err == nil && twin.model != x.model && slices.ContainsFunc(x.cells, usesModel) {
+	if err == nil && twin.otherModelVersion != x.otherModelVersion && slices.ContainsFunc(x.cells, usesModel) {
 		// Shaped links are compared only with a simulation of the same model version.
-		if dir = twin.store.ModelDir(cmp.Or(x.model, scenario.ModelVersion)); !store.IsStore(dir) {
+		if dir = twin.store.ModelDir(cmp.Or(x.otherModelVersion, scenario.ModelVersion)); !store.IsStore(dir) {
 			return nil, nil, nil
 		}
 		twin, err = openRecorded(&catalog, x.env, dir)
@@ -96,5 +99,5 @@ func (x *openedSuite) recordedTwin() ([]*store.Record, []*stats.Group, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("simulated results for the comparison: %w", err)
 	}
-	return twin.groups()
+	return twin.readGroups()
 }

@@ -36,7 +36,7 @@ func TestLocalSweepShowsSimulatedAndRealSideBySide(t *testing.T) {
 		}
 		return at
 	}
-	w, out := capture()
+	w, out := newCapturingIO()
 	local := o
 	local.Mode = scenario.Local
 	require.NoError(t, Sweep(context.Background(), w, local))

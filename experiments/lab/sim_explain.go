@@ -10,24 +10,24 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// explainRows describes the parts of the mean latency, the busiest resource and the reruns.
-func explainRows(r *result.Result) [][]string {
+// explanationRows describes the parts of the mean latency, the busiest resource and the reruns.
+func explanationRows(r *result.Result) [][]string {
 	b := r.LatencyBreakdownMS
 	if b == nil {
 		return bottleneckRows(r.Bottleneck)
 	}
 	part := func(name string, t result.Millis) []string {
-		return []string{"mean: " + name, fmt.Sprintf("%s ms (%.0f %%)", short(t), 100*float64(t)/float64(max(r.LatencyMS.Mean, 1)))}
+		return []string{"mean: " + name, fmt.Sprintf("%s ms (%.0f %%)", formatShort(t), 100*float64(t)/float64(max(r.LatencyMS.Mean, 1)))}
 	}
 	rows := [][]string{
-		{"mean latency", short(r.LatencyMS.Mean) + " ms"},
+		{"mean latency", formatShort(r.LatencyMS.Mean) + " ms"},
 		part("network", b.Network), part("batching", b.Batching), part("queueing", b.Queueing), part("CPU", b.CPU), part("disk", b.Disk),
 	}
 	if n := r.LatencyMS.Censored; n > 0 {
 		rows = append(rows, []string{"note", fmt.Sprintf("queueing includes the timeouts of %d unanswered requests", n)})
 	}
 	if v := &r.Validity; v.Bottleneck != "" {
-		rows = append(rows, []string{"busiest", v.Bottleneck + ", " + percent(v.BottleneckPermille)})
+		rows = append(rows, []string{"busiest", v.Bottleneck + ", " + formatPercent(v.BottleneckPermille)})
 	}
 	return append(rows, bottleneckRows(r.Bottleneck)...)
 }
@@ -47,7 +47,7 @@ func bottleneckRows(b *result.Bottleneck) [][]string {
 	for _, r := range b.Reruns {
 		effect := "failed: " + r.Error
 		if r.Error == "" {
-			effect = fmt.Sprintf("%.2f times the goodput, mean %s ms", r.GoodputRatio.Float(), short(r.MeanLatencyMS))
+			effect = fmt.Sprintf("%.2f times the goodput, mean %s ms", r.GoodputRatio.Float(), formatShort(r.MeanLatencyMS))
 		}
 		rows = append(rows, []string{r.Resource + " doubled", effect + " (" + r.Change + ")"})
 	}

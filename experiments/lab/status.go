@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// dryRun prints the cells that a sweep would run.
-func dryRun(w IO, x *openedSuite, shard suite.Shard, rerun map[store.Status]bool) error {
+// printDueCells prints the cells that a sweep would run.
+func printDueCells(w IO, x *openedSuite, shard suite.Shard, rerun map[store.Status]bool) error {
 	due, why, total, err := x.dueCells(shard, rerun)
 	if err != nil {
 		return err
@@ -24,7 +24,7 @@ func dryRun(w IO, x *openedSuite, shard suite.Shard, rerun map[store.Status]bool
 		return err
 	}
 	if w.JSON {
-		return w.json(cellStatusRows(due, why))
+		return w.printJSON(cellStatusRows(due, why))
 	}
 	if len(due) == 0 {
 		fmt.Fprintf(w.Out, "nothing to run: %d of %d cells are recorded; --rerun runs recorded ones again\n", total, total)
@@ -92,10 +92,10 @@ func cellStatusRows(cells []*suite.Cell, list []store.CellStatus) []cellStatusRo
 	return out
 }
 
-// applyRecorded applies the calibration and tuning that earlier sweeps have recorded.
-func (x *openedSuite) applyRecorded(w IO) error {
+// applyRecordedSettings applies the calibration and tuning that earlier sweeps have recorded.
+func (x *openedSuite) applyRecordedSettings(w IO) error {
 	ctx, o := context.Background(), SweepOptions{DryRun: true}
-	if err := x.fitMachines(ctx, w, o, suite.Shard{}, nil); err != nil {
+	if err := x.adaptToMachines(ctx, w, o, suite.Shard{}, nil); err != nil {
 		return err
 	}
 	_, err := x.tune(ctx, w, o, nil)
@@ -113,13 +113,13 @@ func SweepStatus(w IO, o SweepOptions) error {
 		}
 		x = named
 	}
-	if err := x.applyRecorded(w); err != nil {
+	if err := x.applyRecordedSettings(w); err != nil {
 		return err
 	}
 	list, err := sweep.Statuses(x.cells, x.store, x.env)
-	if x.model != 0 && o.namesResults() {
-		_, _, err = x.groups()
-		list = x.counterparts
+	if x.otherModelVersion != 0 && o.suiteIsResultsDir() {
+		_, _, err = x.readGroups()
+		list = x.otherModelStatuses
 	}
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func SweepStatus(w IO, o SweepOptions) error {
 		return err
 	}
 	if w.JSON {
-		return w.json(cellStatusRows(x.cells, list))
+		return w.printJSON(cellStatusRows(x.cells, list))
 	}
 	return sweep.WriteStatuses(w.Out, x.cells, list)
 }
@@ -142,7 +142,7 @@ func SweepExpand(w IO, o SweepOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := x.applyRecorded(w); err != nil {
+	if err := x.applyRecordedSettings(w); err != nil {
 		return err
 	}
 	b, err := x.suite.ExpandJSON(x.cells)
@@ -166,7 +166,7 @@ func SweepIndex(w IO, path string) error {
 	noteOtherModels(w, st)
 	index := filepath.Join(st.Dir, "index.csv")
 	if w.JSON {
-		return w.json(struct {
+		return w.printJSON(struct {
 			Cells int    `json:"cells"`
 			Index string `json:"index"`
 		}{len(records), index})

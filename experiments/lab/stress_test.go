@@ -29,7 +29,7 @@ func TestStressSample(t *testing.T) {
 			"failover-timeouts": {own, "topology=site-2.4ghz", "variant=replica 0"},
 		} {
 			t.Run(protocol+"/"+claim, func(t *testing.T) {
-				w, out := capture()
+				w, out := newCapturingIO()
 				o := SweepOptions{Suite: "stress", Only: []string{claim}, Where: where, Results: t.TempDir(), NoFigures: true}
 				require.NoError(t, Sweep(context.Background(), w, o))
 				require.Contains(t, out.String(), "claim "+claim+" holds")

@@ -47,7 +47,8 @@ type SweepOptions struct {
 	// Results is the directory of results.
 	Results string
 	Jobs    int
-	// Shard is i/N, auto or auto/N; Rerun a list of statuses; both may be empty.
+	// Shard selects a part of the cells, as i/N, auto or auto/N. Rerun lists the statuses of recorded cells to run again.
+	// Both may be empty.
 	Shard, Rerun string
 	FailFast     bool
 	// NoFigures leaves figures and report out.
@@ -64,7 +65,7 @@ type SweepOptions struct {
 	// CellLimit, if not nil, replaces the cell_limit of the suite; see sweep.Config.CellLimit.
 	CellLimit *time.Duration
 
-	announced bool // an estimate for several suites has been printed
+	estimatePrinted bool // an estimate for several suites has been printed
 }
 
 // check validates Jobs and CellLimit, and returns the statuses of Rerun.
@@ -133,22 +134,22 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	if err != nil {
 		return err
 	}
-	x.limitFlag = o.CellLimit
-	defer func() { _ = x.closeBench() }() // only after another error; runSuite closes it otherwise
+	x.cellLimitFlag = o.CellLimit
+	defer func() { _ = x.closeBench() }() // needed only on error paths; otherwise runSuite closes the bench
 	tidy := func() {}
 	defer func() { tidy() }()
-	if err := o.interruptible(ctx, func(ctx context.Context) error {
-		_, _ = o.Machines.cluster(ctx, w) // caches the cluster; later steps report any error
+	if err := o.runInterruptibly(ctx, func(ctx context.Context) error {
+		_, _ = o.Machines.openCluster(ctx, w) // caches the cluster; later steps report any error
 		if err := x.selectStore(ctx, w, o); err != nil {
 			return err
 		}
 		if o.Machines.hasMachines() && !o.DryRun && shard.N <= 1 {
 			tidy = x.unusedStoreCleanup()
 		}
-		if err := x.fitMachines(ctx, w, o, shard, rerun); err != nil {
+		if err := x.adaptToMachines(ctx, w, o, shard, rerun); err != nil {
 			return err
 		}
-		return x.announceCPU(ctx, w, o, shard, rerun)
+		return x.announceCPUTime(ctx, w, o, shard, rerun)
 	}); err != nil {
 		return err
 	}
@@ -157,7 +158,7 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	if err != nil {
 		return err
 	}
-	twin := x.twin(w)
+	twin := x.openSimulatedTwin(w)
 	w.noteLongRecordings(x.cells...)
 	if o.DryRun {
 		w.notePlacements(x.cells...)
@@ -166,10 +167,10 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		}
 		if due, _, _, err := x.dueCells(shard, rerun); err != nil {
 			return err
-		} else if err := w.previewBench(ctx, &o.Machines, due...); err != nil {
+		} else if err := w.previewMachines(ctx, &o.Machines, due...); err != nil {
 			return err
 		}
-		return dryRun(w, x, shard, rerun)
+		return printDueCells(w, x, shard, rerun)
 	}
 	rep, err := runSuite(ctx, w, x, o, shard, rerun)
 	if err != nil {
@@ -183,7 +184,7 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		if err != nil {
 			return err
 		}
-		addTwin(rep, simulated)
+		mergeTwinReport(rep, simulated)
 	}
 	keepRequestedVerdicts(rep, o.Only)
 	if len(o.Where) > 0 { // also omit claims about cells that --where excludes
@@ -203,7 +204,7 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		fmt.Fprintf(w.Err, "%d of %d results depend on code that has changed since; --rerun stale renews them\n", n, len(rep.Records))
 	}
 	code := rep.ExitCode()
-	out := sweepOutput{Store: x.store.Dir, ExitCode: code, Interrupted: rep.Interrupted, Cells: rep.Cells, Claims: claims(rep.Claims), Compared: publishedComparisons(rep.Compared), Breaches: breaches(rep.Breaches)}
+	out := sweepOutput{Store: x.store.Dir, ExitCode: code, Interrupted: rep.Interrupted, Cells: rep.Cells, Claims: claimsForJSON(rep.Claims), Compared: publishedComparisons(rep.Compared), Breaches: breachesForJSON(rep.Breaches)}
 	out.Tuning = tuning
 	if !o.NoFigures && !rep.Interrupted && len(rep.Records) > 0 {
 		// A plotting error must not hide a failed cell, whose exit code takes precedence.
@@ -222,13 +223,13 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		fmt.Fprintf(w.Out, "results  %s\n", out.Store)
 	}
 	if w.JSON {
-		if err := w.json(out); err != nil {
+		if err := w.printJSON(out); err != nil {
 			return err
 		}
 	}
 	message := describeFailures(rep)
 	if !w.JSON && o.Summary {
-		message = briefFailures(rep)
+		message = describeFailuresBriefly(rep)
 	}
 	switch {
 	case code == exit.OK:
@@ -271,14 +272,14 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 		all, total = append(all, p), total+p.estimateDuration(p.cells)
 	}
 	announceDuration(w, total, o.Results)
-	o.announced = true
+	o.estimatePrinted = true
 	var codes []int
 	var bad []string
 	noProgress := false
 	for _, p := range all {
 		name, one := p.name, o
 		one.Suite, one.Profile = name, p.suite.Profile()
-		if !w.JSON && o.Summary { // the summary begins with the question
+		if !w.JSON && o.Summary { // omit the suite's question, which the summary prints itself
 			fmt.Fprintf(w.Out, "\n%s\n", name)
 		} else if !w.JSON {
 			fmt.Fprintf(w.Out, "\n%s: %s\n\n", name, p.suite.Question)
@@ -331,7 +332,7 @@ func runSuite(ctx context.Context, w IO, x *openedSuite, o SweepOptions, shard s
 		}
 	}
 	if x.bench == nil {
-		if err := o.interruptible(ctx, func(ctx context.Context) (err error) {
+		if err := o.runInterruptibly(ctx, func(ctx context.Context) (err error) {
 			x.bench, err = w.openBench(ctx, &o.Machines, x.cells, due)
 			return err
 		}); err != nil {
@@ -352,7 +353,7 @@ func runSuite(ctx context.Context, w IO, x *openedSuite, o SweepOptions, shard s
 		}
 	}
 	defer heap.Limit(x.env.Host.Usable())()
-	rep, err = sweepOn(ctx, x.bench, sweep.Config{
+	rep, err = sweepOnMachines(ctx, x.bench, sweep.Config{
 		Catalog: x.catalog, Suite: x.suite, Cells: x.cells, Store: x.store, Run: cell, Env: x.env, Jobs: jobs, FailFast: o.FailFast,
 		Shard: shard, Only: x.cellFilter, Rerun: rerun, Stop: o.Stop, Stderr: w.Err, Terminal: w.Terminal, Quiet: w.Quiet, Verbose: o.Verbose,
 		Reproduce: func(c *suite.Cell, m *store.Manifest) string { return Reproduce(c.Scenario, m) },

@@ -42,7 +42,7 @@ func (x *openedSuite) figureInputsHash(records []*store.Record) string {
 	for _, c := range x.cells {
 		fmt.Fprintln(h, c.ID)
 	}
-	simulated, _, err := x.recordedTwin()
+	simulated, _, err := x.readTwinResults()
 	if err != nil {
 		return "" // forces a redraw, which reports the error
 	}
@@ -88,7 +88,7 @@ func writeFiguresAndReport(x *openedSuite, records []*store.Record, out *sweepOu
 		return err
 	}
 	// Stale results are plotted until they are rerun, with a warning in the caption.
-	figures, written, err := draw(x, DrawOptions{Style: figure.StyleNames()[0], Formats: figure.DefaultFormats(), Mixed: true})
+	figures, written, err := drawFigures(x, DrawOptions{Style: figure.StyleNames()[0], Formats: figure.DefaultFormats(), Mixed: true})
 	if err != nil {
 		return err
 	}

@@ -20,18 +20,18 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// A forecast names up to maxNamedCells that need at least minNamedCPU.
+// A forecast lists the most expensive cells: up to maxNamedCells of those that need at least minNamedCPU.
 const maxNamedCells, minNamedCPU = 3, time.Second
 
-// announceCPU prints the estimated CPU time of the pending cells and tuning runs of a simulated suite.
-func (x *openedSuite) announceCPU(
+// announceCPUTime prints the estimated CPU time of the pending cells and tuning runs of a simulated suite.
+func (x *openedSuite) announceCPUTime(
 	ctx context.Context, w IO, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool,
 ) error {
 	real := func(c *suite.Cell) bool { return c.Scenario.Mode != scenario.Sim }
-	if w.Quiet || o.announced || slices.ContainsFunc(x.cells, real) {
+	if w.Quiet || o.estimatePrinted || slices.ContainsFunc(x.cells, real) {
 		return nil
 	}
-	tuned, silent := *x, w // tuning replaces the cells
+	tuned, silent := *x, w // work on a copy, because tuning replaces the cells
 	silent.Err, o.DryRun = io.Discard, true
 	tuning, err := tuned.tune(ctx, silent, o, rerun)
 	if err != nil {

@@ -47,13 +47,14 @@ func calibratedMachines(s *store.Store) (list []result.Machine) {
 	return list
 }
 
-// fitMachines adapts a suite that is compared with its simulation to the machines of the options. It calibrates them
-// unless that is recorded, the suite names a topology file, or o.DryRun is set. The caller must call closeBench.
-func (x *openedSuite) fitMachines(ctx context.Context, w IO, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) error {
+// adaptToMachines adapts the suite's cells to the machines in o.Machines. It applies only to suites that are compared
+// with their simulation. It also calibrates the machines, unless a calibration is recorded, the suite names a topology
+// file, or o.DryRun is set. The caller must call closeBench.
+func (x *openedSuite) adaptToMachines(ctx context.Context, w IO, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) error {
 	if !x.suite.Calibrates() {
 		return nil
 	}
-	cluster, err := o.Machines.cluster(ctx, w)
+	cluster, err := o.Machines.openCluster(ctx, w)
 	if err != nil {
 		return err
 	}
@@ -68,7 +69,7 @@ func (x *openedSuite) fitMachines(ctx context.Context, w IO, o SweepOptions, sha
 		count = len(cluster.Present())
 	case count == 0 && recorded != nil:
 		count = len(recorded)
-	case count == 0: // running a cell reports that machines are needed
+	case count == 0: // the lack of machines is reported later, when a cell runs
 		count, o.DryRun = math.MaxInt, true
 	}
 	original, all, dir := x.suite, x.cells, filepath.Join(x.store.Dir, calibrationDir)
@@ -82,7 +83,7 @@ func (x *openedSuite) fitMachines(ctx context.Context, w IO, o SweepOptions, sha
 		}
 		return exit.Wrap(exit.Usage, err)
 	}
-	if recorded != nil && o.Machines.hasMachines() && x.recalibrates(w, shard, rerun) {
+	if recorded != nil && o.Machines.hasMachines() && x.shouldRecalibrate(w, shard, rerun) {
 		recorded = nil
 	}
 	pending := recorded == nil && all[0].Scenario.TopologyFile == nil
@@ -95,7 +96,7 @@ func (x *openedSuite) fitMachines(ctx context.Context, w IO, o SweepOptions, sha
 	if err := checkMeasuredKeys(o.Set, all[0].Scenario); err != nil {
 		return err
 	}
-	if why := cannotCalibrate(x.cells, shard); pending && why != "" {
+	if why := whyCannotCalibrate(x.cells, shard); pending && why != "" {
 		pending = false
 		fmt.Fprintf(w.Err, "warning: the machines are not calibrated, because %s; timeouts and the simulation assume "+
 			"servers on a LAN unless --topology and --costs name the files of edgebft calibrate --machines\n", why)
@@ -105,7 +106,7 @@ func (x *openedSuite) fitMachines(ctx context.Context, w IO, o SweepOptions, sha
 		return err
 	}
 	larger := slices.DeleteFunc(all, func(c *suite.Cell) bool { return c.Scenario.N <= count || x.cellFilter != nil && !x.cellFilter(c) })
-	announceMachines(w, due, len(larger), pending)
+	announceMachineTime(w, due, len(larger), pending)
 	if !pending || o.DryRun {
 		return nil
 	}
@@ -119,9 +120,9 @@ func (x *openedSuite) fitMachines(ctx context.Context, w IO, o SweepOptions, sha
 	return fit(true)
 }
 
-// recalibrates reports whether --rerun all replaces the recorded calibration. That changes the identity of every cell,
-// so a part of a sweep keeps the calibration.
-func (x *openedSuite) recalibrates(w IO, shard suite.Shard, rerun map[store.Status]bool) bool {
+// shouldRecalibrate reports whether --rerun all replaces the recorded calibration. A new calibration changes the id of
+// every cell, so a sweep that runs only some of the cells keeps the old calibration.
+func (x *openedSuite) shouldRecalibrate(w IO, shard suite.Shard, rerun map[store.Status]bool) bool {
 	all, partial := rerun[store.Status(result.OK)], shard.N > 1 || x.cellFilter != nil
 	if all && partial {
 		fmt.Fprintln(w.Err, "keeping the calibration, which the other cells use; to repeat it, omit --only, --where and --shard")
@@ -155,8 +156,8 @@ func checkMeasuredKeys(overrides []string, s *scenario.Scenario) error {
 	return nil
 }
 
-// cannotCalibrate returns what prevents the calibration of a sweep, or "".
-func cannotCalibrate(cells []*suite.Cell, shard suite.Shard) string {
+// whyCannotCalibrate returns what prevents the calibration of a sweep, or "".
+func whyCannotCalibrate(cells []*suite.Cell, shard suite.Shard) string {
 	switch n := machinesNeeded(cells); {
 	case shard.N > 1:
 		return "each shard would get different cells"
@@ -181,8 +182,8 @@ func (x *openedSuite) calibrate(ctx context.Context, w IO, dir string) error {
 	return store.Replace(filepath.Join(dir, machinesFile), append(data, '\n'))
 }
 
-// announceMachines prints the expected duration.
-func announceMachines(w IO, due []*suite.Cell, onlySimulated int, calibrates bool) {
+// announceMachineTime prints how long the due cells are expected to take on real machines.
+func announceMachineTime(w IO, due []*suite.Cell, onlySimulated int, calibrates bool) {
 	if w.Quiet || len(due) == 0 {
 		return
 	}
@@ -203,7 +204,7 @@ func announceMachines(w IO, due []*suite.Cell, onlySimulated int, calibrates boo
 	}
 }
 
-// closeBench removes everything from the machines. It is idempotent.
+// closeBench cleans up the remote machines and releases the lock of lockMachines. It is idempotent.
 func (x *openedSuite) closeBench() error {
 	if x.lock != nil {
 		defer x.lock.Close()
@@ -215,8 +216,8 @@ func (x *openedSuite) closeBench() error {
 	return b.Close()
 }
 
-// interruptible calls f with a context that o.Stop cancels.
-func (o *SweepOptions) interruptible(ctx context.Context, f func(context.Context) error) error {
+// runInterruptibly calls f with a context that o.Stop cancels.
+func (o *SweepOptions) runInterruptibly(ctx context.Context, f func(context.Context) error) error {
 	if o.Stop == nil {
 		return f(ctx)
 	}

@@ -22,16 +22,16 @@ import (
 )
 
 func planMarketplace(t *testing.T, machines string, set ...string) (*openedSuite, error) {
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	o := SweepOptions{Suite: "marketplace", Results: "results", DryRun: true, Set: set}
 	o.Machines.Machines = strings.Fields(machines)
 	x, err := openSuite(w, o)
 	require.NoError(t, err)
 	require.NoError(t, x.selectStore(t.Context(), w, o))
-	return x, x.fitMachines(t.Context(), w, o, suite.Shard{}, nil)
+	return x, x.adaptToMachines(t.Context(), w, o, suite.Shard{}, nil)
 }
 
-func sizes(cells []*suite.Cell) (list []int) {
+func clusterSizes(cells []*suite.Cell) (list []int) {
 	for _, c := range cells {
 		list = append(list, c.Scenario.N)
 	}
@@ -41,13 +41,13 @@ func sizes(cells []*suite.Cell) (list []int) {
 
 func TestSweepMeasuresTheSizesThatFitAndSimulatesAll(t *testing.T) {
 	t.Chdir(t.TempDir())
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	for machines, want := range map[string][]int{"a b c d": {4}, "a b c d e f g h": {4, 7}} {
 		x, err := planMarketplace(t, machines)
 		require.NoError(t, err)
-		require.Equal(t, want, sizes(x.cells))
+		require.Equal(t, want, clusterSizes(x.cells))
 		require.Equal(t, scenario.Cluster, x.cells[0].Scenario.Mode)
-		require.Equal(t, []int{4, 7, 10, 16}, sizes(x.twin(w).cells))
+		require.Equal(t, []int{4, 7, 10, 16}, clusterSizes(x.openSimulatedTwin(w).cells))
 	}
 	_, err := planMarketplace(t, "a b c")
 	require.ErrorContains(t, err, "3 machines, but the smallest cluster of the suite has 4 replicas")
@@ -73,12 +73,12 @@ func TestCalibrationSetsTimeoutsAndBelongsToItsMachines(t *testing.T) {
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), data, 0o644))
 	}
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	x, err := planMarketplace(t, "a b c d e")
 	require.NoError(t, err)
 	require.Contains(t, x.cells[0].Scenario.Derived(), "options.delta")
-	require.Equal(t, x.cells[0].Scenario.Options.Set, x.twin(w).cells[0].Scenario.Options.Set)
-	require.Equal(t, x.cells[0].Scenario.Workload.Options.Set, x.twin(w).cells[0].Scenario.Workload.Options.Set)
+	require.Equal(t, x.cells[0].Scenario.Options.Set, x.openSimulatedTwin(w).cells[0].Scenario.Options.Set)
+	require.Equal(t, x.cells[0].Scenario.Workload.Options.Set, x.openSimulatedTwin(w).cells[0].Scenario.Workload.Options.Set)
 
 	var stderr strings.Builder
 	o := SweepOptions{Suite: "marketplace", Results: "results", DryRun: true, Rerun: "all"}
@@ -88,9 +88,9 @@ func TestCalibrationSetsTimeoutsAndBelongsToItsMachines(t *testing.T) {
 	again, err := openSuite(w, o)
 	require.NoError(t, err)
 	again.store = x.store
-	require.NoError(t, again.fitMachines(t.Context(), IO{Err: &stderr}, o, suite.Shard{}, rerun))
+	require.NoError(t, again.adaptToMachines(t.Context(), IO{Err: &stderr}, o, suite.Shard{}, rerun))
 	require.Contains(t, stderr.String(), "min: calibration")
-	require.False(t, again.recalibrates(w, suite.Shard{N: 2}, rerun))
+	require.False(t, again.shouldRecalibrate(w, suite.Shard{N: 2}, rerun))
 
 	second := &openedSuite{store: x.store}
 	require.NoError(t, x.lockMachines())
@@ -107,7 +107,7 @@ func TestCalibrationSetsTimeoutsAndBelongsToItsMachines(t *testing.T) {
 		x, err = planMarketplace(t, others)
 		require.NoError(t, err)
 		require.Nil(t, x.cells[0].Scenario.TopologyFile)
-		require.Equal(t, "results/marketplace-cluster.2-sim", x.twin(w).store.Dir)
+		require.Equal(t, "results/marketplace-cluster.2-sim", x.openSimulatedTwin(w).store.Dir)
 	}
 }
 
@@ -115,7 +115,7 @@ func TestMachinesLeaveTheModesOfAMixedSuite(t *testing.T) {
 	t.Chdir(t.TempDir())
 	text := "{suite: s, base: {protocol: pbft}, runs: [{name: real, set: {mode: cluster}}]}"
 	require.NoError(t, os.WriteFile("s.yaml", []byte(text), 0o644))
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	o := SweepOptions{Suite: "s.yaml"}
 	o.Machines.Machines = strings.Fields("a b c d")
 	x, err := openSuite(w, o)

@@ -59,7 +59,7 @@ type breach struct {
 	Found string `json:"found"`
 }
 
-func claims(list []stats.ClaimVerdict) []claim {
+func claimsForJSON(list []stats.ClaimVerdict) []claim {
 	out := make([]claim, len(list))
 	for i, c := range list {
 		out[i] = claim{c.Claim.ID, string(c.Verdict), c.Claim.Text, c.Sentence}
@@ -82,7 +82,7 @@ func publishedComparisons(list []stats.Beside) []publishedComparison {
 	return out
 }
 
-func breaches(list []stats.Breach) []breach {
+func breachesForJSON(list []stats.Breach) []breach {
 	out := make([]breach, len(list))
 	for i, b := range list {
 		out[i] = breach{b.Cell, b.Sentence}
@@ -123,9 +123,9 @@ func describeFailures(rep *sweep.Report) string {
 	return strings.Join(bad, "\n")
 }
 
-// briefFailures replaces describeFailures after a summary that has already listed the failures. It keeps the command
-// that reproduces a violation.
-func briefFailures(rep *sweep.Report) string {
+// describeFailuresBriefly replaces describeFailures after a summary that has already listed the failures. It keeps the
+// command that reproduces a violation.
+func describeFailuresBriefly(rep *sweep.Report) string {
 	for _, c := range rep.Cells {
 		if c.Code == exit.Safety && c.Reproduce != "" {
 			return "safety was violated; --details lists all failures\nreproduce: " + c.Reproduce

@@ -22,7 +22,7 @@ import (
 func TestSummaryFitsOneScreen(t *testing.T) {
 	long := strings.Repeat("a long reason ", 40)
 	for _, name := range testenv.Size([]string{"faults", "rivals"}, suite.Names()) {
-		w, out := capture()
+		w, out := newCapturingIO()
 		x, err := openSuite(w, SweepOptions{Suite: name})
 		require.NoError(t, err)
 		rep := &sweep.Report{Breaches: []stats.Breach{{Sentence: long}}}
@@ -46,7 +46,7 @@ func TestSummaryFitsOneScreen(t *testing.T) {
 
 func TestEmbeddedSuitesAcceptOverrides(t *testing.T) {
 	for _, name := range testenv.Size([]string{"quickstart"}, suite.Names()) {
-		w, _ := capture()
+		w, _ := newCapturingIO()
 		x, err := openSuite(w, SweepOptions{Suite: name, Set: []string{"topology=lan", "costs=pi5", "seed=9"}})
 		require.NoError(t, err, name)
 		for _, c := range x.cells {
@@ -59,13 +59,13 @@ func TestChangedSuiteHasItsOwnResults(t *testing.T) {
 	testenv.Unix(t, "symbolic links")
 	_, o := tempSuite(t, "tiny.yaml", tinySuite)
 	o.Set, o.Summary, o.NoFigures = []string{"n=7"}, true, true
-	w, out := capture()
+	w, out := newCapturingIO()
 	require.NoError(t, Sweep(t.Context(), w, o))
 	require.Regexp(t, `\nPBFT +7 +2 `, out.String())
 	require.NoDirExists(t, filepath.Join(o.Results, "tiny"))
 	require.NoError(t, Report(w, filepath.Join(o.Results, "latest"), "", true))
 	for want, set := range map[string][]string{"1 ok": o.Set, "1 missing": nil} {
-		w, out = capture()
+		w, out = newCapturingIO()
 		o.Set = set
 		require.NoError(t, SweepStatus(w, o))
 		require.Contains(t, out.String(), want)

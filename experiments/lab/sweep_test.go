@@ -53,7 +53,7 @@ func TestWorstCellDeterminesSweepExitCode(t *testing.T) {
 	_, o := tempSuite(t, "broken.yaml", unsafeSuite)
 	require.NoError(t, os.MkdirAll(filepath.Join(o.Results, "broken"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(o.Results, "broken", "figures"), nil, 0o644))
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	var progress bytes.Buffer
 	w.Err = &progress
 	for range 2 { // the second sweep reads the recorded result
@@ -73,7 +73,7 @@ func TestWorstCellDeterminesSweepExitCode(t *testing.T) {
 // have run.
 func TestStaleResultsAreDrawnAndMarked(t *testing.T) {
 	_, o := tempSuite(t, "tiny.yaml", tinySuite)
-	w, out := capture()
+	w, out := newCapturingIO()
 	require.NoError(t, Sweep(context.Background(), w, o))
 	caption := filepath.Join(o.Results, "tiny", "figures", "tput-latency.txt")
 	text, err := os.ReadFile(caption)
@@ -103,7 +103,7 @@ func TestStaleResultsAreDrawnAndMarked(t *testing.T) {
 
 func TestInvalidFlagsAndDryRunsCreateNoFiles(t *testing.T) {
 	_, o := tempSuite(t, "tiny.yaml", tinySuite)
-	w, out := capture()
+	w, out := newCapturingIO()
 	for _, bad := range []SweepOptions{
 		{Suite: o.Suite, Results: o.Results, Shard: "9/3"},
 		{Suite: o.Suite, Results: o.Results, Rerun: "faild"},
@@ -135,7 +135,7 @@ func TestInvalidFlagsAndDryRunsCreateNoFiles(t *testing.T) {
 // Repeating a finished sweep regenerates the figures and the report only if a file is missing or the results changed.
 func TestFiguresAreDrawnWhenSomethingChanged(t *testing.T) {
 	_, o := tempSuite(t, "tiny.yaml", tinySuite)
-	w, out := capture()
+	w, out := newCapturingIO()
 	results := filepath.Join(o.Results, "tiny")
 	svg := filepath.Join(results, "figures", "tput-latency.svg")
 	edited := func() bool {
@@ -175,7 +175,7 @@ func TestFiguresAreDrawnWhenSomethingChanged(t *testing.T) {
 func TestReportListsCommandsAndOverwritesOnlyItself(t *testing.T) {
 	dir, o := tempSuite(t, "tiny.yaml", tinySuite+"profiles: {small: {base.seed: 2}}\n")
 	o.Profile = "small"
-	w, out := capture()
+	w, out := newCapturingIO()
 	old := os.Args
 	os.Args = []string{"/somewhere/edgebft", "sweep", o.Suite, "--profile", "it's small"}
 	defer func() { os.Args = old }()
@@ -230,7 +230,7 @@ func TestReportListsCommandsAndOverwritesOnlyItself(t *testing.T) {
 func TestMergedResultsAreComplete(t *testing.T) {
 	text := tinySuite + "matrix: {seed: [1, 2, 3, 4]}\n"
 	dir, o := tempSuite(t, "tiny.yaml", text)
-	w, out := capture()
+	w, out := newCapturingIO()
 	for i := range 2 {
 		part := o
 		part.Results, part.Shard, part.NoFigures = filepath.Join(dir, fmt.Sprintf("host%d", i)), fmt.Sprintf("%d/2", i), true
@@ -282,7 +282,7 @@ func TestResultsOutliveTheirFiles(t *testing.T) {
 	require.NoError(t, err)
 	costs := filepath.Join(dir, "pi.yaml")
 	require.NoError(t, os.WriteFile(costs, pi.Encode(), 0o644))
-	w, out := capture()
+	w, out := newCapturingIO()
 	require.NoError(t, Sweep(context.Background(), w, o))
 	results := filepath.Join(o.Results, "tiny")
 	cells, err := filepath.Glob(filepath.Join(results, "cells", "*"))
@@ -311,7 +311,7 @@ func TestResultsOutliveTheirFiles(t *testing.T) {
 	x, err := openResultsDir(IO{}, results)
 	require.NoError(t, err)
 	x.cells[0].ID = "000000000000"
-	records, _, err := x.groups()
+	records, _, err := x.readGroups()
 	require.NoError(t, err)
 	require.Len(t, records, 1)
 	// Plotting also works if the suite names a protocol that this release does not have.

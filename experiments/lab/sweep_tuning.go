@@ -19,8 +19,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// tuningName returns the name of the directory for a suite's tuning runs, next to its results. All modes share it.
-func (x *openedSuite) tuningName() string {
+// tuningDirName returns the name of the directory for a suite's tuning runs, next to its results. All modes share it.
+func (x *openedSuite) tuningDirName() string {
 	return strings.TrimSuffix(x.suite.Name, "-"+x.suite.Mode) + "-tuning"
 }
 
@@ -66,14 +66,14 @@ func (x *openedSuite) searchSettings(ctx context.Context, w IO, o SweepOptions, 
 			return nil, exit.Wrap(exit.Usage, err)
 		}
 	}
-	if shard.N > 1 { // an invalid simulation stays invalid, so every shard would repeat it
+	if shard.N > 1 { // do not rerun invalid simulations: they stay invalid, so every shard would repeat them
 		rerun = maps.Clone(rerun)
 		delete(rerun, store.Status(result.Invalid))
 	}
-	name := x.tuningName()
+	name := x.tuningDirName()
 	runs := tuningRuns{
-		openedSuite: openedSuite{catalog: x.catalog, env: x.env, suite: &suite.Suite{Name: name}, store: store.At(x.sibling(name))},
-		rerun:       rerun, ran: map[string]bool{}, stale: map[string]bool{},
+		openedSuite: openedSuite{catalog: x.catalog, env: x.env, suite: &suite.Suite{Name: name}, store: store.At(x.siblingDir(name))},
+		rerun:       rerun, ranIDs: map[string]bool{}, staleIDs: map[string]bool{},
 	}
 	o.NoFigures, o.FailFast, o.Machines = true, false, MachineOptions{}
 	for {
@@ -82,7 +82,7 @@ func (x *openedSuite) searchSettings(ctx context.Context, w IO, o SweepOptions, 
 			return nil, err
 		}
 		if len(next) == 0 || o.DryRun {
-			if n := len(runs.stale); n > 0 {
+			if n := len(runs.staleIDs); n > 0 {
 				fmt.Fprintf(w.Err, "%d tuning runs depend on code that has changed since; --rerun stale renews them\n", n)
 			}
 			return rep, nil
@@ -95,7 +95,7 @@ func (x *openedSuite) searchSettings(ctx context.Context, w IO, o SweepOptions, 
 			return nil, err
 		}
 		for _, c := range next {
-			runs.ran[c.ID] = true
+			runs.ranIDs[c.ID] = true
 		}
 	}
 }
@@ -104,8 +104,8 @@ func (x *openedSuite) searchSettings(ctx context.Context, w IO, o SweepOptions, 
 type tuningRuns struct {
 	openedSuite
 	rerun map[store.Status]bool
-	// ran and stale hold the ids of the cells that this command ran, and of the stale cells that it used.
-	ran, stale map[string]bool
+	// ranIDs and staleIDs hold the ids of the cells that this command ran, and of the stale cells that it used.
+	ranIDs, staleIDs map[string]bool
 }
 
 // lookup implements tune.Lookup. A safety violation ends the tuning, whichever setting caused it.
@@ -114,7 +114,7 @@ func (t *tuningRuns) lookup(c *suite.Cell) (*result.Result, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case !t.ran[c.ID] && isDue(st, t.rerun):
+	case !t.ranIDs[c.ID] && isDue(st, t.rerun):
 		return nil, tune.ErrPending
 	case st.Record == nil:
 		return nil, exit.Errorf(exit.Incomplete, "tuning run %s is %s: %s", c.ID, st.Status, st.Reason)
@@ -122,7 +122,7 @@ func (t *tuningRuns) lookup(c *suite.Cell) (*result.Result, error) {
 		return nil, exit.Errorf(exit.Safety, "tuning run %s (%s): %s\nreproduce: %s", c.ID, c.Label(), st.Reason,
 			Reproduce(c.Scenario, st.Record.Manifest))
 	case st.Stale:
-		t.stale[c.ID] = true
+		t.staleIDs[c.ID] = true
 	}
 	return st.Record.Result, nil
 }

@@ -22,8 +22,9 @@ const shardPollInterval = 250 * time.Millisecond
 
 var errTuningInterrupted = exit.Errorf(exit.Interrupted, "interrupted; run the same command again to resume")
 
-// runStage returns when all of t.cells are recorded. The N shards of a sweep split them into N parts, and a file lock
-// assigns each part to the first shard that is free. No shard therefore waits for one that is queued or has died.
+// runStage runs one stage of the tuning, and returns when all of t.cells are recorded. The N shards of a sweep split
+// the cells into N parts. A file lock assigns each part to the first shard that is free, so no shard waits for another
+// shard that is still queued or has died.
 func (t *tuningRuns) runStage(ctx context.Context, w IO, o SweepOptions, shard suite.Shard) error {
 	if shard.N <= 1 {
 		return t.runPart(ctx, w, o, shard)
@@ -35,7 +36,7 @@ func (t *tuningRuns) runStage(ctx context.Context, w IO, o SweepOptions, shard s
 	for {
 		var locked []suite.Shard
 		for _, part := range parts {
-			if err := t.claimPart(ctx, w, o, part); errors.Is(err, disk.ErrLocked) {
+			if err := t.lockAndRunPart(ctx, w, o, part); errors.Is(err, disk.ErrLocked) {
 				locked = append(locked, part)
 			} else if err != nil {
 				return err
@@ -51,8 +52,8 @@ func (t *tuningRuns) runStage(ctx context.Context, w IO, o SweepOptions, shard s
 	}
 }
 
-// claimPart runs the pending cells of a part, or returns disk.ErrLocked if another shard is running them.
-func (t *tuningRuns) claimPart(ctx context.Context, w IO, o SweepOptions, part suite.Shard) error {
+// lockAndRunPart runs the pending cells of a part, or returns disk.ErrLocked if another shard is running them.
+func (t *tuningRuns) lockAndRunPart(ctx context.Context, w IO, o SweepOptions, part suite.Shard) error {
 	if !slices.ContainsFunc(t.cells, func(c *suite.Cell) bool { return part.Has(c.ID) && t.isPending(c) }) {
 		return nil
 	}

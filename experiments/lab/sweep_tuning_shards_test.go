@@ -26,7 +26,7 @@ func TestShardLeavesLockedTuningRunsToTheirOwner(t *testing.T) {
 	require.NoError(t, err)
 	defer lock.Close()
 
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	x, err := openSuite(w, o)
 	require.NoError(t, err)
 	var rep *tune.Report

@@ -46,8 +46,8 @@ type TraceOptions struct {
 	Nodes, Messages, Events, Hide []string
 }
 
-// runs resolves the runs to record.
-func (o *TraceOptions) runs(w IO) ([]tracedRun, error) {
+// resolveRuns resolves the runs to record.
+func (o *TraceOptions) resolveRuns(w IO) ([]tracedRun, error) {
 	cells := o.Cells
 	if len(cells) == 0 {
 		cells = []string{""}
@@ -97,7 +97,7 @@ func (o *TraceOptions) runs(w IO) ([]tracedRun, error) {
 
 // Trace runs one or two cells or scenarios again, and records their messages.
 func Trace(ctx context.Context, w IO, o TraceOptions) error {
-	runs, err := o.runs(w)
+	runs, err := o.resolveRuns(w)
 	if err != nil {
 		return err
 	}
@@ -114,12 +114,12 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 		}
 	}
 	if options.Title = runs[0].title; len(runs) == 2 {
-		return traceBoth(ctx, w, runs, o, options)
+		return traceTwoRuns(ctx, w, runs, o, options)
 	}
 	if o.drawsDiagram() {
 		return traceDiagram(ctx, w, &runs[0], o, options.Look)
 	}
-	files, err := traceFiles(o.Files, options)
+	files, err := createTraceFiles(o.Files, options)
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	for _, f := range files {
 		sinks = append(sinks, f)
 	}
-	text := &transcript{limit: o.Limit, focus: options.Look}
+	text := &transcript{maxLines: o.Limit, focusTime: options.Look}
 	if len(sinks) == 0 {
 		sinks = append(sinks, text)
 	}
@@ -135,7 +135,7 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	if o.Around == "violation" && out.stalled {
 		o.Around = "GST, or the last answer after it,"
 	}
-	text.print(w.text(), o.Around)
+	text.print(w.textWriter(), o.Around)
 	for _, f := range files {
 		if e := f.Close(); err == nil {
 			err = e
@@ -150,8 +150,8 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	return out.verdict
 }
 
-// traceBoth writes a page with two runs.
-func traceBoth(ctx context.Context, w IO, runs []tracedRun, o TraceOptions, page export.Options) (err error) {
+// traceTwoRuns writes a page with two runs.
+func traceTwoRuns(ctx context.Context, w IO, runs []tracedRun, o TraceOptions, page export.Options) (err error) {
 	f, err := os.OpenFile(o.Files[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return exit.Wrap(exit.Usage, fmt.Errorf("trace: %w", err))
@@ -198,7 +198,7 @@ func (w IO) printTraceFiles(files []string, results ...any) error {
 		if len(results) > 1 {
 			out.Beside = results[1]
 		}
-		return w.json(out)
+		return w.printJSON(out)
 	}
 	for _, name := range names {
 		fmt.Fprintln(w.Out, name)
@@ -225,12 +225,12 @@ func findWindowAround(ctx context.Context, t *tracedRun, what string) (from, to 
 		if !out.violated {
 			return 0, 0, 0, exit.Errorf(exit.Usage, "this run has no violation to record; omit --around")
 		}
-		finder.at = out.violation
+		finder.at = out.violationAt
 		if t.space != nil && out.verdict != nil {
 			finding, _, _ := strings.Cut(out.verdict.Error(), "\n")
 			t.title += ": " + finding
 		}
-		finder.matches = func(r *netsim.Record) bool { return r.At >= out.violation }
+		finder.matches = func(r *netsim.Record) bool { return r.At >= out.violationAt }
 	case what == "fault":
 		finder.matches = func(r *netsim.Record) bool { return r.Kind == netsim.RecordFault }
 	default:
@@ -257,38 +257,38 @@ func findWindowAround(ctx context.Context, t *tracedRun, what string) (from, to 
 	if !finder.found && what != "violation" { // a violation may come after the last record
 		return 0, 0, 0, exit.Errorf(exit.Usage, "--around %s: no such event in this run", what)
 	}
-	return time.Duration(finder.before[finder.next]), time.Duration(finder.last) + 1, finder.at, nil
+	return time.Duration(finder.timesBefore[finder.next]), time.Duration(finder.lastRecordAt) + 1, finder.at, nil
 }
 
 // eventFinder notes the times of the records around the first matching event.
 type eventFinder struct {
-	matches func(*netsim.Record) bool
-	found   bool
-	at      protocols.Time                // time of the event
-	before  [recordsBefore]protocols.Time // ring buffer; next indexes the oldest entry
-	next    int
-	after   int
-	last    protocols.Time
+	matches      func(*netsim.Record) bool
+	found        bool
+	at           protocols.Time                // time of the event
+	timesBefore  [recordsBefore]protocols.Time // ring buffer; next indexes the oldest entry
+	next         int
+	countAfter   int
+	lastRecordAt protocols.Time
 }
 
 // Record implements netsim.TraceSink.
 func (l *eventFinder) Record(r *netsim.Record) {
 	switch {
-	case l.found && l.after < recordsAfter:
-		l.after++
-		l.last = max(l.last, r.At)
+	case l.found && l.countAfter < recordsAfter:
+		l.countAfter++
+		l.lastRecordAt = max(l.lastRecordAt, r.At)
 	case !l.found:
 		if l.found = l.matches(r); l.found {
 			l.at = cmp.Or(l.at, r.At)
 		}
-		l.before[l.next] = r.At
+		l.timesBefore[l.next] = r.At
 		l.next = (l.next + 1) % recordsBefore
-		l.last = max(l.last, r.At)
+		l.lastRecordAt = max(l.lastRecordAt, r.At)
 	}
 }
 
-// traceFiles creates the files of a trace: all of them, or none.
-func traceFiles(names []string, o export.Options) ([]*export.File, error) {
+// createTraceFiles creates the files of a trace: all of them, or none.
+func createTraceFiles(names []string, o export.Options) ([]*export.File, error) {
 	var files []*export.File
 	for i, name := range names {
 		f, err := export.Create(name, o)
@@ -299,7 +299,7 @@ func traceFiles(names []string, o export.Options) ([]*export.File, error) {
 		for _, f := range files {
 			err = errors.Join(err, f.Close())
 		}
-		return nil, createError(errors.Join(err, removeAll(names[:i])))
+		return nil, wrapCreateError(errors.Join(err, removeAll(names[:i])))
 	}
 	return files, nil
 }

@@ -58,7 +58,7 @@ func traceDiagram(ctx context.Context, w IO, t *tracedRun, o TraceOptions, focus
 	}
 	f, err := os.OpenFile(o.Files[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
-		return createError(fmt.Errorf("trace: %w", err))
+		return wrapCreateError(fmt.Errorf("trace: %w", err))
 	}
 	_, err = f.Write(svg)
 	if err = errors.Join(err, f.Close()); err != nil {
@@ -70,8 +70,8 @@ func traceDiagram(ctx context.Context, w IO, t *tracedRun, o TraceOptions, focus
 	return out.verdict
 }
 
-// createError adds the exit code to the error of an output file that could not be created.
-func createError(err error) error {
+// wrapCreateError adds the exit code to the error of an output file that could not be created.
+func wrapCreateError(err error) error {
 	if errors.Is(err, fs.ErrPermission) {
 		return exit.Wrap(exit.Infrastructure, err)
 	}

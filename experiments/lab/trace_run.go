@@ -26,11 +26,11 @@ type tracedRun struct {
 
 // traceOutcome is the outcome of a traced run.
 type traceOutcome struct {
-	result    any   // for --json
-	verdict   error // nil if all invariants held
-	violated  bool
-	stalled   bool // if set, violation is the time at which progress stopped
-	violation protocols.Time
+	result      any   // for --json
+	verdict     error // nil if all invariants held
+	violated    bool
+	stalled     bool // if set, violationAt is the time at which progress stopped
+	violationAt protocols.Time
 }
 
 // record runs the scenario and passes the records of a window to the sink, which may be nil.
@@ -42,7 +42,7 @@ func (t *tracedRun) record(ctx context.Context, sink netsim.TraceSink, from, to 
 		}
 		r := traceOutcome{result: out.Result, verdict: resultError(t.s, out.Result)}
 		if found := out.Result.Safety.Violations; len(found) > 0 {
-			r.violated, r.violation = true, protocols.Time(found[0].AtS)
+			r.violated, r.violationAt = true, protocols.Time(found[0].AtS)
 		}
 		return r, nil
 	}
@@ -52,7 +52,7 @@ func (t *tracedRun) record(ctx context.Context, sink netsim.TraceSink, from, to 
 	if err != nil {
 		return traceOutcome{}, exit.Wrap(exit.Usage, err)
 	}
-	r := traceOutcome{result: out, violated: out.Verdict != explore.OK, stalled: out.Stalled > 0, violation: cmp.Or(out.Stalled, out.At)}
+	r := traceOutcome{result: out, violated: out.Verdict != explore.OK, stalled: out.Stalled > 0, violationAt: cmp.Or(out.Stalled, out.At)}
 	if code := exitCodeOf(out.Verdict); code != exit.OK {
 		r.verdict = exit.Errorf(code, "%s", out.String())
 	}

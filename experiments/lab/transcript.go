@@ -14,12 +14,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// transcript prints records as text in time order: the handled message first, then the effects of handling it. The
-// simulator reports a step after its effects, and runs some nodes ahead of others.
+// transcript prints trace records as text in time order, with each handled message before its effects. It has to
+// reorder the records, because the simulator reports a step after its effects, and runs some nodes ahead of others.
 type transcript struct {
-	limit int
-	// focus, if not 0, is the time of an event. Three quarters of the lines then come before it.
-	focus     protocols.Time
+	maxLines int
+	// focusTime, if not 0, is the time of the event of interest. Up to three quarters of the lines precede that event.
+	focusTime protocols.Time
 	lines     []transcriptLine
 	truncated bool
 	nodes     []netsim.NodeInfo
@@ -36,7 +36,7 @@ func (t *transcript) Introduce(nodes []netsim.NodeInfo) { t.nodes = nodes }
 
 // Record implements netsim.TraceSink.
 func (t *transcript) Record(r *netsim.Record) {
-	if r.Kind == netsim.RecordReceive { // the record of its handling follows
+	if r.Kind == netsim.RecordReceive { // skip the arrival; a later record shows the message being handled
 		return
 	}
 	line, at := transcriptLine{r.At, r.Step, r.String()}, len(t.lines)
@@ -60,7 +60,7 @@ func (t *transcript) Record(r *netsim.Record) {
 		for r.Step != 0 && at > 0 && t.lines[at-1].step == r.Step {
 			at--
 		}
-		if t.focus == 0 && len(t.lines)/2 > max(t.limit, 1024) {
+		if t.focusTime == 0 && len(t.lines)/2 > max(t.maxLines, 1024) {
 			defer t.trim() // bounds the memory, between steps
 		}
 	}
@@ -70,27 +70,27 @@ func (t *transcript) Record(r *netsim.Record) {
 // trim sorts the lines and keeps those that will be printed.
 func (t *transcript) trim() {
 	slices.SortStableFunc(t.lines, func(a, b transcriptLine) int { return cmp.Compare(a.at, b.at) })
-	keep := max(t.limit, 0)
-	if t.focus > 0 {
-		t.lines = t.lines[max(0, t.untilFocus()-(keep-keep/4)):]
+	keep := max(t.maxLines, 0)
+	if t.focusTime > 0 {
+		t.lines = t.lines[max(0, t.linesUntilFocus()-(keep-keep/4)):]
 	}
 	if len(t.lines) > keep {
 		t.lines, t.truncated = t.lines[:keep], true
 	}
 }
 
-func (t *transcript) untilFocus() int {
-	return sort.Search(len(t.lines), func(i int) bool { return t.lines[i].at > t.focus })
+func (t *transcript) linesUntilFocus() int {
+	return sort.Search(len(t.lines), func(i int) bool { return t.lines[i].at > t.focusTime })
 }
 
 // print writes the lines, and marks the event with its name.
 func (t *transcript) print(w io.Writer, event string) {
 	t.trim()
-	mark := t.untilFocus()
+	mark := t.linesUntilFocus()
 	for i, line := range t.lines {
 		fmt.Fprintln(w, line.text)
-		if i+1 == mark && t.focus > 0 {
-			fmt.Fprintf(w, "^^^ %s at %s\n", event, time.Duration(t.focus).Round(time.Microsecond))
+		if i+1 == mark && t.focusTime > 0 {
+			fmt.Fprintf(w, "^^^ %s at %s\n", event, time.Duration(t.focusTime).Round(time.Microsecond))
 		}
 	}
 	if t.truncated {

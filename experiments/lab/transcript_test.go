@@ -41,7 +41,7 @@ func TestTraceShowsAFindingInTimeOrder(t *testing.T) {
 }
 
 func TestTranscriptKeepsTheEarliestLines(t *testing.T) {
-	text := transcript{limit: 2}
+	text := transcript{maxLines: 2}
 	for at := protocols.Time(5000); at > 0; at-- {
 		text.Record(&netsim.Record{Kind: netsim.RecordSend, At: at, Step: uint64(at)})
 		text.Record(&netsim.Record{Kind: netsim.RecordTimer, At: at, Step: uint64(at)})

@@ -57,7 +57,7 @@ func Tune(ctx context.Context, w IO, o TuneOptions) error {
 	if len(rep.Results)+len(rep.Pending) == 0 {
 		return exit.Errorf(exit.Usage, "tune.settings of %s covers all cells; remove it to search again", o.Sweep.Suite)
 	}
-	if err := printTuning(w, rep, x.sibling(x.tuningName())); err != nil {
+	if err := printTuning(w, rep, x.siblingDir(x.tuningDirName())); err != nil {
 		return err
 	}
 	for _, r := range rep.Results {
@@ -71,7 +71,7 @@ func Tune(ctx context.Context, w IO, o TuneOptions) error {
 
 func printTuning(w IO, rep *tune.Report, dir string) error {
 	if w.JSON {
-		return w.json(rep)
+		return w.printJSON(rep)
 	}
 	header, rows := rep.SpaceTable()
 	if err := sweep.WriteTable(w.Out, header, rows); err != nil {
@@ -132,7 +132,7 @@ func (o *TuneOptions) openScenario(w IO) (*openedSuite, error) {
 		set = slices.Concat(defaultTuneScenario, set)
 	}
 	x := &openedSuite{catalog: w.catalog(), env: environment(w.catalog())}
-	for _, one := range perProtocol(set) {
+	for _, one := range overridesPerProtocol(set) {
 		s, err := rejectFederation(loadScenario(x.catalog, o.Sweep.Suite, one))
 		if err == nil && o.Sweep.Suite == "" && !s.Document().Has("client_hosts") {
 			s, err = loadScenario(x.catalog, "", append(one, fmt.Sprint("client_hosts=", min(s.Clients, defaultTuneHosts))))
@@ -150,8 +150,8 @@ func (o *TuneOptions) openScenario(w IO) (*openedSuite, error) {
 	return x, nil
 }
 
-// perProtocol returns one list of overrides for each name in the last override of protocol or compose.
-func perProtocol(set []string) (lists [][]string) {
+// overridesPerProtocol returns one list of overrides for each name in the last override of protocol or compose.
+func overridesPerProtocol(set []string) (lists [][]string) {
 	var rest, names []string
 	for _, s := range set {
 		if list, ok := strings.CutPrefix(s, "protocol="); ok {

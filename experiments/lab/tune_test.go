@@ -41,7 +41,7 @@ func TestSweepAppliesAndReportsTunedSettings(t *testing.T) {
 	o := tunedSuite(t)
 	dry := o
 	dry.DryRun = true
-	w, out := capture()
+	w, out := newCapturingIO()
 	require.NoError(t, Sweep(t.Context(), w, dry))
 	require.Contains(t, w.Err.(*bytes.Buffer).String(), "needs up to 40 simulated runs")
 	require.NoDirExists(t, filepath.Join(o.Results, "small-tuning"))
@@ -75,14 +75,14 @@ func TestSweepAppliesAndReportsTunedSettings(t *testing.T) {
 func TestRealProcessesAndTheirTwinShareTunedSettings(t *testing.T) {
 	o := tunedSuite(t)
 	o.Mode = "local"
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	x, err := openSuite(w, o)
 	require.NoError(t, err)
 	_, err = x.tune(t.Context(), w, o, nil)
 	require.NoError(t, err)
 	require.DirExists(t, filepath.Join(o.Results, "small-tuning"))
 	require.Equal(t, "local", x.cells[0].Scenario.Mode)
-	for _, c := range slices.Concat(x.cells, x.twin(w).cells) {
+	for _, c := range slices.Concat(x.cells, x.openSimulatedTwin(w).cells) {
 		require.Equal(t, 1, c.Scenario.Options.Resolved.Int("pipeline"))
 	}
 }
@@ -94,7 +94,7 @@ base: {protocol: pbft, clients: 2, window: {warmup: 2ms, measure: 10ms, cooldown
 matrix: {n: [4, 7]}
 tune: {by: [n], settings: [{where: {n: 4}}, {where: {n: 7}, options: {pipeline: 2}}]}
 `), 0o644))
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	x, err := openSuite(w, o)
 	require.NoError(t, err)
 	rep, err := runSuite(t.Context(), w, x, o, suite.Shard{}, nil)
@@ -103,13 +103,13 @@ tune: {by: [n], settings: [{where: {n: 4}}, {where: {n: 7}, options: {pipeline: 
 	require.Len(t, rep.Scores, 1)
 }
 
-// stopAfter interrupts a verbose sweep after a number of cells.
-type stopAfter struct {
+// sweepInterrupter interrupts a verbose sweep after a number of cells.
+type sweepInterrupter struct {
 	chansync.SetOnce
 	cells int
 }
 
-func (s *stopAfter) Write(p []byte) (int, error) {
+func (s *sweepInterrupter) Write(p []byte) (int, error) {
 	if s.cells -= bytes.Count(p, []byte("cell ")); s.cells <= 0 {
 		s.Set()
 	}
@@ -117,7 +117,7 @@ func (s *stopAfter) Write(p []byte) (int, error) {
 }
 
 func TestInterruptedTuningGivesTheSameBytesAndPassesCheck(t *testing.T) {
-	w, out := capture()
+	w, out := newCapturingIO()
 	w.JSON = true
 	whole, parts := tunedSuite(t), tunedSuite(t)
 	whole.Jobs = 2
@@ -125,7 +125,7 @@ func TestInterruptedTuningGivesTheSameBytesAndPassesCheck(t *testing.T) {
 	want := out.String()
 	out.Reset()
 	for range 3 {
-		stop, o := &stopAfter{cells: 11}, parts
+		stop, o := &sweepInterrupter{cells: 11}, parts
 		w.Err, o.Stop, o.Verbose = stop, &stop.SetOnce, true
 		require.Equal(t, exit.Interrupted, exit.Code(Tune(t.Context(), w, TuneOptions{Sweep: o})))
 	}
@@ -139,7 +139,7 @@ func TestInterruptedTuningGivesTheSameBytesAndPassesCheck(t *testing.T) {
 }
 
 func TestSafetyViolationEndsTuning(t *testing.T) {
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	s, err := loadScenario(w.catalog(), "", []string{"protocol=pbft"})
 	require.NoError(t, err)
 	runs := tuningRuns{openedSuite: openedSuite{env: environment(w.catalog())}}
@@ -165,7 +165,7 @@ func TestTuneRejectsInvalidFlags(t *testing.T) {
 		"edgebft tune --protocol pbft": {Sweep: SweepOptions{Suite: "pbft"}},
 		"defines its own scenarios":    {Sweep: tunedSuite(t), Objective: "goodput"},
 	} {
-		w, _ := capture()
+		w, _ := newCapturingIO()
 		o.Sweep.DryRun = true
 		err := Tune(t.Context(), w, o)
 		require.ErrorContains(t, err, want)
@@ -178,7 +178,7 @@ func TestEstimateOfFullMarketplaceIncludesTuning(t *testing.T) {
 	p, err := readPaper("marketplace", fullProfile)
 	require.NoError(t, err)
 	with := p.estimateDuration(p.cells)
-	p.tuning = nil
+	p.tuningCells = nil
 	require.Greater(t, with, p.estimateDuration(p.cells))
 }
 
@@ -188,7 +188,7 @@ func TestChooseCarriesTunedOptionsIntoCluster(t *testing.T) {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	dir := t.TempDir()
-	w, out := capture()
+	w, out := newCapturingIO()
 	w.JSON = true
 	// XPaxos is the only candidate. Its default pipeline is too short for this rate and distance.
 	set := []string{"nodes=3", "faults=cross-fault", "topology=jitter-200us", "workload=micro", "rate=60/s", "latency=3s"}

@@ -18,7 +18,7 @@ import (
 
 // A run in which no request is answered fails, and reports neither latency nor cost.
 func TestRunWithoutRepliesFails(t *testing.T) {
-	w, out := capture()
+	w, out := newCapturingIO()
 	o := SimOptions{File: "{protocol: pbft, options: {view_change_timeout: 2s}, duration: 1s, faults: [{kind: crash, nodes: [0]}]}"}
 	err := Sim(context.Background(), w, o)
 	require.Equal(t, exit.Liveness, exit.Code(err))
@@ -64,7 +64,7 @@ func TestUnmeasuredRecordedRequestsAreReported(t *testing.T) {
 		{set: []string{"duration=2s"}, committed: 20, note: "60 of 80 recorded requests are not measured: 0 come in the warm-up, 60 after the measured window"},
 		{set: []string{"window.warmup=3s"}, committed: 50, note: "30 of 80 recorded requests are not measured: 30 come in the warm-up, 0 after"},
 	} {
-		w, out := capture()
+		w, out := newCapturingIO()
 		w.JSON = true
 		require.NoError(t, Sim(context.Background(), w, SimOptions{File: file, Set: c.set}))
 		var r struct {

@@ -22,7 +22,7 @@ var threeSites = []string{"topology=wan", "sites=ireland,virginia,oregon"}
 
 func TestUplinkLimitsTheFourProtocols(t *testing.T) {
 	for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos"} {
-		s := resolvedWith(t, append(threeSites, "protocol="+protocol, "n=4", "clients=48", "workload.request_bytes=2kB",
+		s := resolveScenario(t, append(threeSites, "protocol="+protocol, "n=4", "clients=48", "workload.request_bytes=2kB",
 			"window.warmup=10s", "duration=20s", "uplink={up: 1Mbit/s, down: 4Mbit/s, rtt: {median: 40ms}}")...)
 		out, err := run.Sim(t.Context(), run.Catalog(), s, run.Options{})
 		require.NoError(t, err)
@@ -42,14 +42,14 @@ func TestUplinkLimitsTheFourProtocols(t *testing.T) {
 }
 
 func TestDelaysIncludeTheOutagesOfATrace(t *testing.T) {
-	trace := inputFile(t, "lte.csv", "time_s,rate_mbit\n0,100\n5,0\n")
-	d, err := assembly.Delays(resolvedWith(t, append(threeSites, "uplink.down=100Mbit/s", "uplink.up="+trace)...))
+	trace := writeInputFile(t, "lte.csv", "time_s,rate_mbit\n0,100\n5,0\n")
+	d, err := assembly.Delays(resolveScenario(t, append(threeSites, "uplink.down=100Mbit/s", "uplink.up="+trace)...))
 	require.NoError(t, err)
 	require.InDelta(t, 5*time.Second, d.Replica, float64(time.Second/2))
 }
 
 func TestAxisOfUplinksExpandsFromRecordedFiles(t *testing.T) {
-	trace := inputFile(t, "lte.up", "1\n5\n")
+	trace := writeInputFile(t, "lte.up", "1\n5\n")
 	s, err := suite.Parse(filepath.Join(filepath.Dir(trace), "s.yaml"), []byte(`{suite: s,
 base: {protocol: pbft, topology: wan, uplink: {up: lte.up, usd_gb: 1.5}}, matrix: {uplink.down: [1Mbit/s, lte.up]}}`), "")
 	require.NoError(t, err)
@@ -110,8 +110,8 @@ func TestUplinkOnlyDescribesTheNetworkOfACluster(t *testing.T) {
 }
 
 func TestWindowOfOneTraceCycleIsSteady(t *testing.T) {
-	trace := inputFile(t, "lte.csv", "time_s,rate_mbit\n0,20\n10,0.3\n")
-	s := resolvedWith(t, append(threeSites, "protocol=pbft", "clients=16", "workload.request_bytes=2kB",
+	trace := writeInputFile(t, "lte.csv", "time_s,rate_mbit\n0,20\n10,0.3\n")
+	s := resolveScenario(t, append(threeSites, "protocol=pbft", "clients=16", "workload.request_bytes=2kB",
 		"window.warmup=1s", "duration=20s", "uplink.down=100Mbit/s", "uplink.up="+trace)...)
 	out, err := run.Sim(t.Context(), run.Catalog(), s, run.Options{})
 	require.NoError(t, err)

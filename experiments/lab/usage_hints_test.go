@@ -21,7 +21,7 @@ func TestClusterInitWarnsWithoutFaultTolerance(t *testing.T) {
 		"protocol=xpaxos n=9":   "warning: with 9 replicas, XPaxos fails over slowly until you run edgebft cluster upgrade\n",
 	} {
 		var stderr strings.Builder
-		w, _ := capture()
+		w, _ := newCapturingIO()
 		w.Err = &stderr
 		o := ClusterOptions{Dir: filepath.Join(t.TempDir(), "edge"), Set: strings.Fields(set), Fsync: "never", Log: "info"}
 		o.ClusterVersion = 1
@@ -36,7 +36,7 @@ func TestClusterInitWarnsWithoutFaultTolerance(t *testing.T) {
 }
 
 func TestCheckRejectsProtocolList(t *testing.T) {
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	err := Check(t.Context(), w, CheckOptions{Protocol: "quorum,chain", First: 1, Seeds: 1})
 	require.Equal(t, exit.Usage, exit.Code(err))
 	require.ErrorContains(t, err, "check takes one protocol")
@@ -45,7 +45,7 @@ func TestCheckRejectsProtocolList(t *testing.T) {
 }
 
 func TestSimSuggestsLongerWindowOnSlowLinks(t *testing.T) {
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	o := SimOptions{File: "{protocol: rbft, topology: nb-iot}"}
 	require.ErrorContains(t, Sim(t.Context(), w, o), "try a longer --duration")
 	o.Set = []string{"duration=2m"}

@@ -27,10 +27,10 @@ import (
 // is at most maxBusyPermille and unrelated processes use at most maxOthersPermille. On a busier machine, the OS
 // scheduler dominates the result.
 const (
-	throughputTarget  = 150
-	latencyTarget     = 100
-	maxBusyPermille   = 800
-	maxOthersPermille = 100
+	maxThroughputErrorPermille = 150
+	maxLatencyErrorPermille    = 100
+	maxBusyPermille            = 800
+	maxOthersPermille          = 100
 )
 
 // ValidateOptions are the flags of edgebft validate.
@@ -143,7 +143,7 @@ func Validate(ctx context.Context, w IO, o ValidateOptions) error {
 		return err
 	}
 	if w.JSON {
-		err = w.json(out)
+		err = w.printJSON(out)
 	} else {
 		err = out.print(w)
 	}
@@ -152,13 +152,14 @@ func Validate(ctx context.Context, w IO, o ValidateOptions) error {
 	}
 	for _, r := range out.Rows {
 		if r.Judged && !r.Within {
-			return exit.Errorf(exit.Liveness, "n = %d, %s: throughput is off by %s and median latency by %s; the targets are %s and %s", r.N, r.Load, signedPercent(r.ThroughputError), signedPercent(r.P50Error), signedPercent(throughputTarget), signedPercent(latencyTarget))
+			return exit.Errorf(exit.Liveness, "n = %d, %s: throughput is off by %s and median latency by %s; the targets are %s and %s", r.N, r.Load, formatSignedPercent(r.ThroughputError), formatSignedPercent(r.P50Error), formatSignedPercent(maxThroughputErrorPermille), formatSignedPercent(maxLatencyErrorPermille))
 		}
 	}
 	return out.Marketplace.check()
 }
 
-// newValidator looks for the daemon before anything runs.
+// newValidator returns a validator. It locates the daemon binary now, so that a missing daemon is reported before
+// anything runs.
 func newValidator(w IO, o ValidateOptions) (v *validator, err error) {
 	v = &validator{w: w, o: o, c: w.catalog()}
 	v.daemon, err = deploy.DaemonOf(v.c)
@@ -178,7 +179,7 @@ func (v *validator) runAll(ctx context.Context) (*validation, error) {
 		err = exit.Wrap(exit.Usage, err)
 	} else {
 		v.logf("measuring this machine")
-		// The spread in the rows shows how noisy the machine is.
+		// Accept a noisy calibration (Force), because the spread in the result rows shows the noise anyway.
 		v.profile, err = machine.Measure(ctx, v.c, profile.Options{Name: "this-machine", Dir: ".", Force: true}, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warningLogger(v.w.Err)})
 	}
 	if err != nil {
@@ -189,7 +190,7 @@ func (v *validator) runAll(ctx context.Context) (*validation, error) {
 		Host: v.profile.Host, Profile: v.profile.Name, Hash: v.profile.Hash, Date: time.Now().UTC().Format(time.DateOnly),
 		Cores: cgroup.Cores(), Rounds: v.o.Rounds,
 	}
-	if out.Marketplace, err = v.marketplace(ctx); err != nil { // first, while the calibration is fresh
+	if out.Marketplace, err = v.measureMarketplace(ctx); err != nil { // first, while the calibration is fresh
 		return nil, err
 	}
 	for _, n := range v.o.N {
@@ -207,7 +208,7 @@ const minWindowRequests = 30
 
 // rowsForSize runs all loads with n replicas. It measures the peak first, because the other loads are fractions of it.
 func (v *validator) rowsForSize(ctx context.Context, n int) ([]validationRow, error) {
-	peak, err := v.row(ctx, n, "closed loop", v.o.Clients, 0)
+	peak, err := v.measureRow(ctx, n, "closed loop", v.o.Clients, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +218,7 @@ func (v *validator) rowsForSize(ctx context.Context, n int) ([]validationRow, er
 		percent int64
 	}{{"unloaded", 1}, {"light", 10}, {"half", 50}, {"near the knee", 80}} {
 		rate := max(int64(peak.Real.ThroughputTPS)*x.percent/100/1e6, 1, int64(minWindowRequests*time.Second/v.o.Duration))
-		r, err := v.row(ctx, n, x.name, 4*v.o.Clients, rate)
+		r, err := v.measureRow(ctx, n, x.name, 4*v.o.Clients, rate)
 		if err != nil {
 			return nil, err
 		}
@@ -231,8 +232,10 @@ func (v *validator) useProfile(p *profile.Profile) {
 	v.c.Files = map[string]*scenario.File{ownProfileFile: scenario.NewFile(ownProfileFile, ownProfileFile, p.Encode())}
 }
 
-// row runs one load in the simulator and on real processes. A rate of 0 selects a closed loop.
-func (v *validator) row(ctx context.Context, n int, name string, clients int, rate int64) (*validationRow, error) {
+// measureRow runs one load in the simulator and on real processes. A rate of 0 selects a closed loop.
+func (v *validator) measureRow(
+	ctx context.Context, n int, name string, clients int, rate int64,
+) (*validationRow, error) {
 	if v.o.Costs == "" { // recalibrate, because the machine's speed may have changed
 		now, err := machine.Again(ctx, v.c, v.profile, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warningLogger(v.w.Err)})
 		if err != nil {
@@ -286,7 +289,7 @@ func (v *validator) settings(n, clients int, rate int64) []string {
 	return append(set, v.o.Set...)
 }
 
-// scenarios returns the same settings for real processes and for the simulator.
+// scenarios builds two scenarios from the same overrides: one for real processes and one for the simulator.
 func (v *validator) scenarios(set []string) (real, model *scenario.Scenario, err error) {
 	if real, err = v.scenario(append(set, "mode=local", "fsync=off")); err != nil {
 		return nil, nil, err
@@ -333,7 +336,7 @@ func (r *validationRow) compare(rounds []measurement, others []int) {
 		r.Why = fmt.Sprintf("other processes used more than %d %% of the machine", maxOthersPermille/10)
 	}
 	r.Judged = r.Why == ""
-	r.Within = max(r.ThroughputError, -r.ThroughputError) <= throughputTarget && max(r.P50Error, -r.P50Error) <= latencyTarget
+	r.Within = max(r.ThroughputError, -r.ThroughputError) <= maxThroughputErrorPermille && max(r.P50Error, -r.P50Error) <= maxLatencyErrorPermille
 }
 
 // permille returns a / b in thousandths.
@@ -344,8 +347,8 @@ func permille(a, b int64) int64 {
 	return a * 1000 / b
 }
 
-// signedPercent writes thousandths as per cent with a sign.
-func signedPercent(permille int64) string {
+// formatSignedPercent writes thousandths as per cent with a sign.
+func formatSignedPercent(permille int64) string {
 	sign := "+"
 	if permille < 0 {
 		sign, permille = "-", -permille
@@ -371,21 +374,23 @@ func (x *validation) print(w IO) error {
 		}
 		rows = append(rows, []string{
 			strconv.Itoa(r.N), load,
-			rounded(r.Real.ThroughputTPS), rounded(r.Sim.ThroughputTPS), signedPercent(r.ThroughputError),
-			r.Real.P50.String(), r.Sim.P50.String(), signedPercent(r.P50Error), signedPercent(r.P99Error),
-			percent(r.Real.Busy), percent(r.Sim.Busy), percent(r.Others), percent(int(r.P50Spread)), r.LagP99.String(), r.Real.CPU.String(), r.Sim.CPU.String(), verdict,
+			formatRoundedRate(r.Real.ThroughputTPS), formatRoundedRate(r.Sim.ThroughputTPS), formatSignedPercent(r.ThroughputError),
+			r.Real.P50.String(), r.Sim.P50.String(), formatSignedPercent(r.P50Error), formatSignedPercent(r.P99Error),
+			formatPercent(r.Real.Busy), formatPercent(r.Sim.Busy), formatPercent(r.Others), formatPercent(int(r.P50Spread)), r.LagP99.String(), r.Real.CPU.String(), r.Sim.CPU.String(), verdict,
 		})
 	}
 	if err := sweep.WriteTable(w.Out, []string{"n", "load", "real op/s", "sim op/s", "error", "real p50 ms", "sim p50 ms", "error", "p99 error", "machine busy", "sim busy", "others", "p50 spread", "late p99 ms", "real CPU ms/op", "sim CPU ms/op", "targets"}, rows); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(w.Out, "\n%s, %d cores, %s/%s, Go %s, %s; profile %s (%s); medians of %d rounds; targets: throughput within %d %%, median latency within %d %%, where the machine is busy for at most %d %%\n",
-		x.Host.CPU, x.Cores, x.Host.OS, x.Host.Arch, x.Host.Go, x.Date, x.Profile, x.Hash, x.Rounds, throughputTarget/10, latencyTarget/10, maxBusyPermille/10)
+		x.Host.CPU, x.Cores, x.Host.OS, x.Host.Arch, x.Host.Go, x.Date, x.Profile, x.Hash, x.Rounds, maxThroughputErrorPermille/10, maxLatencyErrorPermille/10, maxBusyPermille/10)
 	if err != nil {
 		return err
 	}
 	return x.Marketplace.print(w)
 }
 
-// rounded writes a rate without a fraction.
-func rounded(f result.Fixed) string { return strconv.FormatInt((int64(f)+500_000)/1_000_000, 10) }
+// formatRoundedRate writes a rate without a fraction.
+func formatRoundedRate(f result.Fixed) string {
+	return strconv.FormatInt((int64(f)+500_000)/1_000_000, 10)
+}

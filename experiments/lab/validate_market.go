@@ -19,16 +19,17 @@ import (
 )
 
 const (
-	// goodputTarget bounds the error of peak goodput, in thousandths. Protocols whose real goodput differs by more must
-	// rank in the same order in the simulator.
-	goodputTarget = 200
-	// marketClients multiplies --clients: signature batches fill only with many clients.
-	marketClients = 8
-	// marketReference is the protocol to which the costs of the ledger are fitted.
-	marketReference = "pbft"
+	// maxGoodputErrorPermille bounds the error of peak goodput, in thousandths. Protocols whose real goodput differs by
+	// more must rank in the same order in the simulator.
+	maxGoodputErrorPermille = 200
+	// marketClientsFactor multiplies --clients for the marketplace runs, because signature batches fill only with many
+	// clients.
+	marketClientsFactor = 8
+	// referenceProtocol is the protocol to which the costs of the ledger are fitted.
+	referenceProtocol = "pbft"
 )
 
-var marketProtocols = []string{"quorum", "chain", "rbft", "xpaxos", marketReference}
+var marketProtocols = []string{"quorum", "chain", "rbft", "xpaxos", referenceProtocol}
 
 // marketRow compares the peak goodput of one protocol under the marketplace, with f = 1.
 type marketRow struct {
@@ -43,8 +44,8 @@ type marketRow struct {
 
 type marketRows []marketRow
 
-// marketplace runs all protocols in each round, so that a change of the machine's speed affects them alike.
-func (v *validator) marketplace(ctx context.Context) (marketRows, error) {
+// measureMarketplace runs all protocols in each round, so that a change of the machine's speed affects them alike.
+func (v *validator) measureMarketplace(ctx context.Context) (marketRows, error) {
 	for _, set := range v.o.Set {
 		if !strings.HasPrefix(set, "window.") && !strings.HasPrefix(set, "seed=") {
 			v.logf("skipping the marketplace: --set %s may not apply to its protocols", set)
@@ -55,7 +56,7 @@ func (v *validator) marketplace(ctx context.Context) (marketRows, error) {
 	for round := range v.o.Rounds {
 		for i, protocol := range marketProtocols {
 			v.logf("marketplace, %s: round %d of %d", protocol, round+1, v.o.Rounds)
-			r, err := v.marketOnProcesses(ctx, protocol, round)
+			r, err := v.runMarketOnProcesses(ctx, protocol, round)
 			if err != nil {
 				return nil, err
 			}
@@ -64,7 +65,7 @@ func (v *validator) marketplace(ctx context.Context) (marketRows, error) {
 	}
 	if v.o.Costs == "" {
 		defer v.useProfile(v.profile)
-		if err := v.matchSpeed(ctx, measured[slices.Index(marketProtocols, marketReference)]); err != nil {
+		if err := v.rescaleProfile(ctx, measured[slices.Index(marketProtocols, referenceProtocol)]); err != nil {
 			return nil, err
 		}
 	}
@@ -73,14 +74,14 @@ func (v *validator) marketplace(ctx context.Context) (marketRows, error) {
 	for i, protocol := range marketProtocols {
 		var simulated []*result.Result
 		for round := range v.o.Rounds {
-			r, err := v.marketInSimulator(ctx, protocol, round)
+			r, err := v.simulateMarket(ctx, protocol, round)
 			if err != nil {
 				return nil, err
 			}
 			simulated = append(simulated, r)
 		}
 		real, last := sortedValues(measured[i], goodput), v.o.Rounds-1
-		row := marketRow{Protocol: protocol, Clients: marketClients * v.o.Clients, Real: real[last/2], Sim: sortedValues(simulated, goodput)[last/2]}
+		row := marketRow{Protocol: protocol, Clients: marketClientsFactor * v.o.Clients, Real: real[last/2], Sim: sortedValues(simulated, goodput)[last/2]}
 		row.Others = sortedValues(measured[i], func(r *result.Result) int { return r.Real.OthersPermille })[last/2]
 		row.Error = permille(int64(row.Sim-row.Real), int64(row.Real))
 		row.Spread = permille(int64(real[last]-real[0]), int64(row.Real))
@@ -98,37 +99,37 @@ func sortedValues[T cmp.Ordered](runs []*result.Result, value func(*result.Resul
 	return list
 }
 
-// matchSpeed scales the profile to the CPU time that the reference protocol took during the rounds. The speed of a
+// rescaleProfile scales the profile to the CPU time that the reference protocol took during the rounds. The speed of a
 // virtual machine can change by more than the tolerance between the calibration and these runs.
-func (v *validator) matchSpeed(ctx context.Context, reference []*result.Result) error {
+func (v *validator) rescaleProfile(ctx context.Context, reference []*result.Result) error {
 	cpu := func(r *result.Result) int64 { return int64(*cmp.Or(r.Cost.CPUMSPerReq, new(result.Fixed))) }
 	real := sortedValues(reference, cpu)[(len(reference)-1)/2]
-	simulated, err := v.marketInSimulator(ctx, marketReference, 0)
+	simulated, err := v.simulateMarket(ctx, referenceProtocol, 0)
 	if err != nil || real == 0 || cpu(simulated) == 0 {
 		return err
 	}
 	scaled := *v.profile
 	scaled.ScalePermille = max(scaled.ScalePermille*real/cpu(simulated), 1)
-	v.logf("scaling the calibrated costs to %s, as %s measured in these rounds", percent(int(scaled.ScalePermille)), marketReference)
+	v.logf("scaling the calibrated costs to %s, as %s measured in these rounds", formatPercent(int(scaled.ScalePermille)), referenceProtocol)
 	v.useProfile(&scaled)
 	return nil
 }
 
 func (v *validator) marketScenarios(protocol string, round int) (real, model *scenario.Scenario, err error) {
 	set := []string{
-		"protocol=" + protocol, "f=1", "clients=" + strconv.Itoa(marketClients*v.o.Clients), "client_hosts=1", "workload.app=market",
+		"protocol=" + protocol, "f=1", "clients=" + strconv.Itoa(marketClientsFactor*v.o.Clients), "client_hosts=1", "workload.app=market",
 		"options.log=false", "window.measure=" + v.o.Duration.String(), "window.warmup=1s", "checks.linearizability=false",
 		"seed=" + strconv.Itoa(round+1),
 	}
-	// Without a gateway, the ledger's clock ticks contend with the clients, but only in the simulator: real ones share
-	// the connections of the clients.
+	// Put Quorum behind a gateway. Otherwise the ledger's clock ticks would contend with the clients' requests in the
+	// simulator only, because real processes send ticks over the clients' connections.
 	if protocol == "quorum" {
 		set = append(set, "gateways={count: 1, batch: 1024, delay: 0s}")
 	}
 	return v.scenarios(append(set, v.o.Set...))
 }
 
-func (v *validator) marketInSimulator(ctx context.Context, protocol string, round int) (*result.Result, error) {
+func (v *validator) simulateMarket(ctx context.Context, protocol string, round int) (*result.Result, error) {
 	_, s, err := v.marketScenarios(protocol, round)
 	if err != nil {
 		return nil, err
@@ -140,7 +141,7 @@ func (v *validator) marketInSimulator(ctx context.Context, protocol string, roun
 	return out.Result, nil
 }
 
-func (v *validator) marketOnProcesses(ctx context.Context, protocol string, round int) (*result.Result, error) {
+func (v *validator) runMarketOnProcesses(ctx context.Context, protocol string, round int) (*result.Result, error) {
 	s, _, err := v.marketScenarios(protocol, round)
 	if err != nil {
 		return nil, err
@@ -155,18 +156,19 @@ func (v *validator) marketOnProcesses(ctx context.Context, protocol string, roun
 	return out.Result, nil
 }
 
-// miss describes the target that a row misses, or returns "". Rows that other processes disturbed are not checked.
-func (rows marketRows) miss(r *marketRow) string {
+// describeMissedTarget describes the target that a row misses, or returns "". Rows that other processes disturbed are
+// not checked.
+func (rows marketRows) describeMissedTarget(r *marketRow) string {
 	switch {
 	case r.Others > maxOthersPermille:
 		return ""
 	case r.Real == 0:
 		return "real processes accepted no transaction"
-	case max(r.Error, -r.Error) > goodputTarget:
-		return "goodput is off by " + signedPercent(r.Error)
+	case max(r.Error, -r.Error) > maxGoodputErrorPermille:
+		return "goodput is off by " + formatSignedPercent(r.Error)
 	}
 	for _, slower := range rows {
-		if slower.Others <= maxOthersPermille && permille(int64(r.Real-slower.Real), int64(slower.Real)) > goodputTarget && r.Sim <= slower.Sim {
+		if slower.Others <= maxOthersPermille && permille(int64(r.Real-slower.Real), int64(slower.Real)) > maxGoodputErrorPermille && r.Sim <= slower.Sim {
 			return "wrongly ranked below " + slower.Protocol
 		}
 	}
@@ -175,8 +177,8 @@ func (rows marketRows) miss(r *marketRow) string {
 
 func (rows marketRows) check() error {
 	for i := range rows {
-		if miss := rows.miss(&rows[i]); miss != "" {
-			return exit.Errorf(exit.Liveness, "marketplace, %s: %s; the tolerance is %d %%", rows[i].Protocol, miss, goodputTarget/10)
+		if miss := rows.describeMissedTarget(&rows[i]); miss != "" {
+			return exit.Errorf(exit.Liveness, "marketplace, %s: %s; the tolerance is %d %%", rows[i].Protocol, miss, maxGoodputErrorPermille/10)
 		}
 	}
 	return nil
@@ -188,15 +190,15 @@ func (rows marketRows) print(w IO) error {
 	}
 	var cells [][]string
 	for _, r := range rows {
-		verdict := rows.miss(&r)
+		verdict := rows.describeMissedTarget(&r)
 		if r.Others > maxOthersPermille {
 			verdict = "not checked"
 		} else if verdict == "" {
 			verdict = "within"
 		}
-		cells = append(cells, []string{r.Protocol, rounded(r.Real), rounded(r.Sim), signedPercent(r.Error), percent(int(r.Spread)), percent(r.Others), verdict})
+		cells = append(cells, []string{r.Protocol, formatRoundedRate(r.Real), formatRoundedRate(r.Sim), formatSignedPercent(r.Error), formatPercent(int(r.Spread)), formatPercent(r.Others), verdict})
 	}
-	if _, err := fmt.Fprintf(w.Out, "\nmarketplace, f = 1, %d clients, quorum behind one gateway, costs fitted to pbft; targets: goodput within %d %%, and the same ranking where protocols differ by more\n", rows[0].Clients, goodputTarget/10); err != nil {
+	if _, err := fmt.Fprintf(w.Out, "\nmarketplace, f = 1, %d clients, quorum behind one gateway, costs fitted to pbft; targets: goodput within %d %%, and the same ranking where protocols differ by more\n", rows[0].Clients, maxGoodputErrorPermille/10); err != nil {
 		return err
 	}
 	return sweep.WriteTable(w.Out, []string{"protocol", "real tx/s", "sim tx/s", "error", "spread", "others", "targets"}, cells)

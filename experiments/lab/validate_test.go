@@ -28,7 +28,7 @@ func TestValidate(t *testing.T) {
 	testenv.Long(t)
 	useTestBinaryAsDaemon(t)
 	t.Chdir(t.TempDir())
-	w, out := capture()
+	w, out := newCapturingIO()
 	w.JSON = true
 	if err := Validate(context.Background(), w, shortValidateOptions()); err != nil {
 		require.Equal(t, exit.Liveness, exit.Code(err), "only the targets may be missed: %v", err)
@@ -109,7 +109,7 @@ func TestMarketplaceTargets(t *testing.T) {
 		{marketRow{Sim: 1500}, "real processes accepted no transaction"},
 	} {
 		rows := marketRows{slower, c.row}
-		require.Equal(t, c.miss, rows.miss(&c.row))
+		require.Equal(t, c.miss, rows.describeMissedTarget(&c.row))
 		require.Equal(t, c.miss != "", rows.check() != nil)
 	}
 }
@@ -121,7 +121,7 @@ func TestEchoBaseline(t *testing.T) {
 	}
 	useTestBinaryAsDaemon(t)
 	t.Chdir(t.TempDir())
-	w, out := capture()
+	w, out := newCapturingIO()
 	w.JSON = true
 	o := shortValidateOptions()
 	o.Floor = true
@@ -143,7 +143,7 @@ func TestCalibrateReal(t *testing.T) {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	path := filepath.Join(t.TempDir(), "real.yaml")
-	w, _ := capture()
+	w, _ := newCapturingIO()
 	require.NoError(t, Calibrate(w, CalibrateOptions{Name: "real", Out: path, Rounds: 3, Force: true, Real: true, Dir: t.TempDir()}))
 	p, err := profile.Load(path)
 	require.NoError(t, err)

@@ -24,7 +24,7 @@ func Program() version.Info {
 // Version prints version, revision and Go version of this program.
 func Version(w IO) error {
 	if w.JSON {
-		return w.json(Program())
+		return w.printJSON(Program())
 	}
 	_, err := fmt.Fprintln(w.Out, "edgebft", Program())
 	return err

@@ -42,8 +42,8 @@ type Search struct {
 	rule    suite.Auto
 }
 
-// New prepares the search for an unresolved scenario, whose rate, if it has one, gives the first probe. metric is a
-// percentile of the latency such as latency_p99.
+// New prepares the search for an unresolved scenario. If the scenario sets a request rate, the search starts from it.
+// The parameter metric names a latency percentile, such as latency_p99.
 func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Duration) (*Search, error) {
 	doc := s.Document()
 	if s.Workload.Trace != "" {
@@ -55,7 +55,7 @@ func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Du
 		{"workload.rate", firstRate.String()},
 		{"workload.arrivals", "poisson"},
 		{"window.precision", Precision.String()},
-		// Probes above the capacity leave requests unanswered.
+		// Disable the liveness check, because probes above the capacity leave requests unanswered.
 		{"checks.liveness", "false"},
 		{"checks.liveness_bound", strict.Duration(max(timeoutFactor*limit, time.Second)).String()},
 	} {
@@ -83,8 +83,9 @@ func shortTimeoutError(s *scenario.Scenario, limit time.Duration) error {
 	return s.Document().Errorf("workload.timeout", "%s must be longer than the latency limit of %v", s.Workload.Timeout, limit)
 }
 
-// firstProbe returns the scenario's rate, lowered so that bursts do not exceed it: an overload is slow to simulate over
-// whole cycles.
+// firstProbe returns the mean rate of the search's first run. That is normally the scenario's rate. With bursty
+// arrivals, the mean is lowered until the bursts have about the scenario's rate, because an overload is slow to
+// simulate over whole cycles.
 func firstProbe(s *scenario.Scenario) strict.Rate {
 	rate := s.Workload.Rate
 	a, err := arrival.Parse(s.Workload.Arrivals, arrival.Rate(rate))
@@ -101,7 +102,8 @@ func (x *Search) First() (*scenario.Scenario, error) { return x.scenarioAt(x.rul
 func (x *Search) scenarioAt(rate strict.Rate, overrides ...string) (*scenario.Scenario, error) {
 	set := []string{"workload.rate=" + rate.String()}
 	if hosts := max(x.base.ClientHosts, x.base.Radios); x.base.Clients == 0 && hosts > 0 {
-		// An arrival needs a free client on its own host, and the default pool ignores the number of hosts.
+		// Size the client pool by the number of hosts, which the default does not do. An arrival needs a free client on its
+		// own host.
 		const perHost = 16
 		set = append(set, fmt.Sprint("clients=", max(perHost*hosts, int(min(rate.PerSecond(), 4096)))))
 	}
@@ -168,7 +170,7 @@ type Probe struct {
 type Found struct {
 	// CapacityTPS is 0 if even one request per second exceeds the limit.
 	CapacityTPS int64 `json:"capacity_tps"`
-	// At is the probe at the capacity, and Above the lowest that failed. Either may be nil.
+	// At is the probe at the capacity, and Above is the failed probe with the lowest load. Either may be nil.
 	At     *Probe   `json:"at"`
 	Above  *Probe   `json:"above"`
 	Probes []*Probe `json:"probes"`

@@ -17,10 +17,11 @@ import (
 
 // Rule decides whether a site passes its trial.
 type Rule struct {
-	// Percentile of the latency, p50, p95 or p99, must be at most Limit.
+	// Percentile names the latency percentile (p50, p95 or p99) that must not exceed Limit.
 	Percentile string
 	Limit      time.Duration
-	// Recovery is the time after the crash in which the limit does not apply, and the timeout of every transaction.
+	// Recovery is the grace period after the crash, during which Limit does not apply. It is also the timeout of every
+	// transaction.
 	Recovery time.Duration
 }
 
@@ -76,13 +77,13 @@ func (x Rule) unansweredReason() string {
 	return fmt.Sprintf("transactions are not answered within %s", strict.Duration(x.Recovery))
 }
 
-// overload is the cause with which a trial is stopped early.
-type overload string
+// overloadError is the cause with which a trial is stopped early.
+type overloadError string
 
-func (o overload) Error() string { return string(o) }
+func (o overloadError) Error() string { return string(o) }
 
-// watch returns a context that stops the trial of a number of devices once it can no longer pass.
-func (t *Trial) watch(ctx context.Context, devices int) (context.Context, context.CancelCauseFunc) {
+// withEarlyStop returns a context that stops the trial of a number of devices once it can no longer pass.
+func (t *Trial) withEarlyStop(ctx context.Context, devices int) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	rate, crash := t.Rate(devices), siteWarmup+t.Period(devices)
 	return simwatch.With(ctx, func(r *simwatch.Run) {
@@ -90,9 +91,9 @@ func (t *Trial) watch(ctx context.Context, devices int) (context.Context, contex
 		overdue := max(rate*(r.Now-2*t.Limit).Seconds(), 0)
 		switch {
 		case r.TimedOut > 0:
-			cancel(overload(t.unansweredReason()))
+			cancel(overloadError(t.unansweredReason()))
 		case r.Now > siteWarmup && r.Now < crash && float64(r.Answered) < overdue-deviations*math.Sqrt(overdue):
-			cancel(overload("the backlog grows before the crash"))
+			cancel(overloadError("the backlog grows before the crash"))
 		}
 	}), cancel
 }

@@ -96,7 +96,7 @@ func checkSite(s *scenario.Scenario) error {
 // Overrides returns the settings that turn the scenario into the trial for a number of devices and a seed.
 func (x *Site) Overrides(devices int, seed int64) []string {
 	keys := slices.Concat(x.defaults, x.Keys(devices), []string{fmt.Sprint("seed=", seed)})
-	if x.base.Document().HasKey("workload.kind") { // this removes the keys of a closed loop
+	if x.base.Document().HasKey("workload.kind") { // overriding the kind removes the closed-loop keys
 		keys = slices.Insert(keys, 0, "workload.kind=open")
 	}
 	return keys

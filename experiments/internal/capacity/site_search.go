@@ -16,15 +16,16 @@ import (
 const (
 	// startRate is the first load of a search, in transactions per second.
 	startRate = 200
-	// sufficientRate is the load at which the search stops if the scenario's devices generate at most half of it. Higher
-	// loads take minutes to simulate.
+	// sufficientRate, in transactions per second, caps the search if the scenario specifies a number of devices. The
+	// search then stops at this rate or at twice that number of devices, whichever is higher. Higher loads take minutes
+	// to simulate.
 	sufficientRate = 1600
 	// maxBracketRatio ends the search for the limit once the failing number of devices is at most this multiple of the
 	// passing number.
 	maxBracketRatio = 1.1
-	// margin is the fraction of the limit that is reported as the capacity. It is below 1 because the load at which a
-	// channel becomes congested depends on the seed.
-	margin = 0.9
+	// capacityFraction is the fraction of the limit that is reported as the capacity. It is below 1 because the load at
+	// which a channel becomes congested depends on the seed.
+	capacityFraction = 0.9
 )
 
 // Runner runs a resolved scenario. It is called concurrently.
@@ -38,9 +39,9 @@ func (x *Site) Start() int {
 	return x.devicesFor(startRate)
 }
 
-// Search finds the number of devices at which trials begin to fail, subtracts the margin, and confirms the remainder
-// with two other seeds. Found.At is one of these confirmations. If Found.Above is nil, the site may serve more devices.
-// Trials run in pairs, so the result does not depend on the number of cores.
+// Search finds the number of devices at which trials begin to fail. It reduces that number by a safety margin, and
+// confirms the result with two other seeds. Found.At is one of these confirmations. If Found.Above is nil, the site may
+// serve more devices. Trials always run in pairs, so the result does not depend on the number of cores.
 func (x *Site) Search(ctx context.Context, run Runner, onProbe func(*Probe)) (*Found, error) {
 	s := &siteSearch{Site: x, run: run, onProbe: onProbe}
 	if x.Asked > 0 {
@@ -58,8 +59,8 @@ func (x *Site) Search(ctx context.Context, run Runner, onProbe func(*Probe)) (*F
 	} else {
 		limit = max(limit, float64(x.Asked))
 	}
-	devices := roundDown(max(margin*limit, min(limit, 1)))
-	for step := margin; devices > 0 && x.Check(devices) == nil; step *= step {
+	devices := roundDown(max(capacityFraction*limit, min(limit, 1)))
+	for step := capacityFraction; devices > 0 && x.Check(devices) == nil; step *= step {
 		passed, err := s.runTrials(ctx, 1, devices, devices)
 		if err != nil {
 			return nil, err
@@ -81,7 +82,8 @@ type siteSearch struct {
 	found   Found
 }
 
-// findLimit returns the middle of the final bracket, or 0 if even one transaction per second fails.
+// findLimit estimates the number of devices at which trials begin to fail, by narrowing the interval between a passing
+// and a failing number. It returns 0 if even one transaction per second fails.
 func (s *siteSearch) findLimit(ctx context.Context) (float64, error) {
 	lowest, highest := s.devicesFor(1), maxDevices
 	if s.Asked > 0 {
@@ -172,10 +174,10 @@ func (x *Site) Try(ctx context.Context, run Runner, devices int, seed int64) (*P
 	}
 	const none = result.None
 	p.LatencyMS = result.Latency{Mean: none, P50: none, P95: none, P99: none, P999: none, Max: none}
-	ctx, cancel := x.watch(ctx, devices)
+	ctx, cancel := x.withEarlyStop(ctx, devices)
 	defer cancel(nil)
 	r, err := run(ctx, s)
-	if cause, ok := context.Cause(ctx).(overload); ok && errors.Is(err, context.Canceled) {
+	if cause, ok := context.Cause(ctx).(overloadError); ok && errors.Is(err, context.Canceled) {
 		p.Failure = string(cause)
 		return p, nil
 	}

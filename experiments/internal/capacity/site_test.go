@@ -17,12 +17,12 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-var oneSecond = capacity.NewRule("p99", time.Second)
+var oneSecondRule = capacity.NewRule("p99", time.Second)
 
 func newSite(t *testing.T, set ...string) *capacity.Site {
 	s, err := scenario.Parse("test", []byte("{protocol: chain, topology: site-2.4ghz}"), set...)
 	require.NoError(t, err)
-	site, err := capacity.NewSite(run.Catalog(), s, oneSecond, capacity.DefaultInterval)
+	site, err := capacity.NewSite(run.Catalog(), s, oneSecondRule, capacity.DefaultInterval)
 	require.NoError(t, err)
 	return site
 }
@@ -41,7 +41,7 @@ func passingResult() *result.Result {
 }
 
 func TestRuleNamesEachFailure(t *testing.T) {
-	require.Empty(t, oneSecond.Failure(passingResult()))
+	require.Empty(t, oneSecondRule.Failure(passingResult()))
 	for want, change := range map[string]func(*result.Result){
 		"2,000 ms before the crash": func(r *result.Result) { r.Recovery.BeforeMS.P99 = 2e9 },
 		"2,000 ms from 30s after":   func(r *result.Result) { r.Recovery.AfterMS.P99 = 2e9 },
@@ -53,7 +53,7 @@ func TestRuleNamesEachFailure(t *testing.T) {
 	} {
 		r := passingResult()
 		change(r)
-		require.Contains(t, oneSecond.Failure(r), want)
+		require.Contains(t, oneSecondRule.Failure(r), want)
 	}
 }
 
@@ -63,8 +63,8 @@ func TestCrashSparesLastPortal(t *testing.T) {
 	}
 }
 
-// search searches a site whose limit for each seed is known.
-func search(t *testing.T, limits [3]int, set ...string) *capacity.Found {
+// searchFakeSite runs the capacity search with a fake runner, which serves up to limits[i] devices under seed i+1.
+func searchFakeSite(t *testing.T, limits [3]int, set ...string) *capacity.Found {
 	site := newSite(t, append(set, "radios=4")...)
 	found, err := site.Search(t.Context(), func(_ context.Context, s *scenario.Scenario) (*result.Result, error) {
 		r := passingResult()
@@ -77,19 +77,19 @@ func search(t *testing.T, limits [3]int, set ...string) *capacity.Found {
 
 func TestSiteSearchLeavesMarginOnBothSides(t *testing.T) {
 	for _, limit := range []int{40, 1999, 2000, 7000, 50_000} {
-		devices := float64(search(t, [3]int{limit, limit, limit}).At.Devices)
+		devices := float64(searchFakeSite(t, [3]int{limit, limit, limit}).At.Devices)
 		require.Less(t, 1.05*devices, float64(limit))
 		require.Greater(t, 1.2*devices, float64(limit))
 	}
-	require.Nil(t, search(t, [3]int{}).At)
+	require.Nil(t, searchFakeSite(t, [3]int{}).At)
 }
 
 func TestSiteSearchObeysWorstSeed(t *testing.T) {
-	require.LessOrEqual(t, search(t, [3]int{7000, 7000, 5000}).At.Devices, 5000)
+	require.LessOrEqual(t, searchFakeSite(t, [3]int{7000, 7000, 5000}).At.Devices, 5000)
 }
 
 func TestSiteSearchStopsFarAboveAskedDevices(t *testing.T) {
-	found := search(t, [3]int{1e6, 1e6, 1e6}, "devices=1000")
+	found := searchFakeSite(t, [3]int{1e6, 1e6, 1e6}, "devices=1000")
 	require.Empty(t, found.Asked.Failure)
 	require.Nil(t, found.Above)
 	require.Equal(t, 14_400, found.At.Devices)

@@ -28,7 +28,7 @@ const (
 // MaxRadios returns the number of radios that fit on a channel with the replicas, and that the workloads support.
 func MaxRadios(replicas int) int { return max(min(2000, topology.MaxStations-replicas), 1) }
 
-// HasStories reports whether a workload has the option stories, and therefore supports the option start=steady.
+// HasStories reports whether a workload has the option "stories", and therefore supports the option start=steady.
 func HasStories(workload string) bool {
 	return slices.ContainsFunc(workloads.Apps(), func(a workloads.App) bool {
 		return a.Name == workload &&

@@ -47,10 +47,10 @@ type Checker struct {
 	catalog *scenario.Catalog
 	git     func(args ...string) (string, error)
 
-	mu      sync.Mutex
-	changed map[string]*changes // by the commit of the result
-	imports map[string][]string // direct imports by package directory; nil until readImports succeeds
-	closure map[string]map[string]bool
+	mu              sync.Mutex
+	changesByCommit map[string]*changes // by the commit of the result
+	imports         map[string][]string // direct imports by package directory; nil until readImports succeeds
+	dependencyCache map[string]map[string]bool
 }
 
 // changes lists the packages that differ between two commits.
@@ -61,7 +61,7 @@ type changes struct {
 
 // New returns a Checker for a program built at revision now. It looks up protocols in the catalog c.
 func New(now store.Revision, c *scenario.Catalog) *Checker {
-	x := &Checker{catalog: c, changed: map[string]*changes{}, closure: map[string]map[string]bool{}}
+	x := &Checker{catalog: c, changesByCommit: map[string]*changes{}, dependencyCache: map[string]map[string]bool{}}
 	x.git = func(args ...string) (string, error) {
 		out, err := exec.Command("git", args...).Output()
 		return string(out), err
@@ -86,7 +86,7 @@ func (x *Checker) Same(m *store.Manifest) bool {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	c := x.changes(m.Revision.Commit)
+	c := x.changesSince(m.Revision.Commit)
 	if !c.known {
 		return false
 	}
@@ -97,13 +97,13 @@ func (x *Checker) Same(m *store.Manifest) bool {
 	return needed != nil && !slices.ContainsFunc(c.packages, func(p string) bool { return needed[p] })
 }
 
-// changes returns the packages that differ between commit and the current program.
-func (x *Checker) changes(commit string) *changes {
-	if c := x.changed[commit]; c != nil {
+// changesSince returns the packages that differ between commit and the current program.
+func (x *Checker) changesSince(commit string) *changes {
+	if c := x.changesByCommit[commit]; c != nil {
 		return c
 	}
 	c := new(changes)
-	x.changed[commit] = c
+	x.changesByCommit[commit] = c
 	files, err := x.git("diff", "--name-only", "--no-renames", "--no-ext-diff", "-z", commit, x.commit, "--")
 	if err != nil || !x.readImports() {
 		return c
@@ -171,7 +171,7 @@ func (x *Checker) dependencies(m *store.Manifest) map[string]bool {
 	if len(s.Compose) > 0 {
 		key = m.Mode
 	}
-	if known, ok := x.closure[key]; ok {
+	if known, ok := x.dependencyCache[key]; ok {
 		return known
 	}
 	if len(s.Compose) == 0 {
@@ -202,7 +202,7 @@ func (x *Checker) dependencies(m *store.Manifest) map[string]bool {
 			roots = append(roots, x.imports[p]...)
 		}
 	}
-	x.closure[key] = needed
+	x.dependencyCache[key] = needed
 	return needed
 }
 

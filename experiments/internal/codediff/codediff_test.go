@@ -19,8 +19,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// source is a repository with minimal stubs of the relevant packages of this module.
-var source = map[string]string{
+// stubRepository is a repository with minimal stubs of the relevant packages of this module.
+var stubRepository = map[string]string{
 	"go.mod":                                "module " + module + "\n",
 	"README.md":                             "a",
 	"edgebft.go":                            "package edgebft\n",
@@ -68,7 +68,7 @@ func TestSame(t *testing.T) {
 	}
 	_, err := git("init", "-q")
 	require.NoError(t, err)
-	for name, text := range source {
+	for name, text := range stubRepository {
 		write(name, text)
 	}
 	known := &scenario.Catalog{Registry: catalog.Protocols()}
@@ -96,7 +96,7 @@ func TestSame(t *testing.T) {
 		{"internal/cluster/registry/registry.go", "pbft rbft xpaxos aliph composed real"},
 		{"go.mod", "pbft rbft xpaxos aliph composed real"},
 	} {
-		write(x.file, source[x.file]+"// changed\n")
+		write(x.file, stubRepository[x.file]+"// changed\n")
 		after := commit()
 		c := New(store.Revision{Commit: after}, known)
 		c.git = git

@@ -15,13 +15,13 @@ import (
 const (
 	// maxExtension bounds the time that Cover adds to a run.
 	maxExtension = 4 * time.Hour
-	// minBursts is the minimum number of bursts in a window, and its minimum length in mean cycles.
+	// A window must contain at least minBursts bursts, and last at least minBursts times the mean cycle length.
 	minBursts = 3
-	// maxSkipped bounds the bursts that Cover adds to the warm-up.
-	maxSkipped = 128
-	// coverPercent bounds the fraction of a window that is in a partial cycle, and the relative error of the fraction
-	// that is spent in bursts.
-	coverPercent = 2
+	// maxSkippedBursts bounds the bursts that Cover adds to the warm-up.
+	maxSkippedBursts = 128
+	// coverTolerancePercent bounds two errors of a window: the part of it that lies in an incomplete cycle, and the
+	// relative error of the share of time that it spends in bursts.
+	coverTolerancePercent = 2
 )
 
 // Cover lengthens a window so that it includes all changes after its warm-up, and so that it divides into the given
@@ -30,8 +30,8 @@ const (
 func (v *Variation) Cover(w scenario.Window, parts time.Duration) (scenario.Window, error) {
 	start, length, limit := max(w.Start(), v.arrivals.Start), w.Measure.Std(), w.End()+maxExtension
 	if last := v.lastChange; last > start {
-		// The last state lasts as long as the earlier ones do on average.
-		if length = max(length, last+(last/time.Duration(v.changes)).Round(time.Millisecond)); start+length > limit {
+		// Extend the window beyond the last change by at least the mean time between changes.
+		if length = max(length, last+(last/time.Duration(v.changeCount)).Round(time.Millisecond)); start+length > limit {
 			return w, exit.Errorf(exit.Usage, "the scenario's conditions change until %s, but a window grows by at most %s; "+
 				"remove the later changes, or raise window.measure to %s",
 				strict.Duration(last), strict.Duration(maxExtension), strict.Duration(length))
@@ -50,7 +50,7 @@ func (v *Variation) Cover(w scenario.Window, parts time.Duration) (scenario.Wind
 	case v.Cyclic():
 		step := parts * max(v.Load, v.Network)
 		length = (length + step - 1) / step * step
-		for start+length <= limit && !hasWholeCycles(length/parts, min(v.Load, v.Network), coverPercent) {
+		for start+length <= limit && !hasWholeCycles(length/parts, min(v.Load, v.Network), coverTolerancePercent) {
 			length += step
 		}
 	}
@@ -76,13 +76,14 @@ func (v *Variation) cycleTooLongError() error {
 		subject, strict.Duration(max(v.Load, v.Network)), strict.Duration(maxExtension), remedy)
 }
 
-// coverBursts returns the first window that begins in a quiet phase, ends with one, and spends the long-run share of
-// its time in bursts, so that it has the requested mean rate. An arbitrary window would need hundreds of cycles for
-// that, but the bursts follow from the seed. Without such a window, the result ends after limit.
+// coverBursts returns the first window that has the requested mean rate under bursty arrivals. Such a window begins in
+// a quiet phase, ends with a quiet phase, and spends the long-run share of its time in bursts. An arbitrary window
+// would need hundreds of cycles for that. The seed determines the bursts, however, so a short window can be picked in
+// advance. If no window fits, the returned window ends after limit.
 func (v *Variation) coverBursts(minStart, minLength, limit time.Duration) (start, length time.Duration) {
 	type quietPhase struct {
 		from, to  time.Duration
-		bursts    int // since the phase
+		bursts    int // number of bursts after this quiet phase
 		burstTime time.Duration
 	}
 	var phases []quietPhase
@@ -92,7 +93,7 @@ func (v *Variation) coverBursts(minStart, minLength, limit time.Duration) (start
 		if from > limit {
 			break
 		}
-		if from >= quietFrom && len(phases) < maxSkipped {
+		if from >= quietFrom && len(phases) < maxSkippedBursts {
 			phases = append(phases, quietPhase{from: quietFrom, to: from})
 		}
 		for i := range phases {
@@ -100,8 +101,8 @@ func (v *Variation) coverBursts(minStart, minLength, limit time.Duration) (start
 			ideal := scale(p.burstTime, v.Load, v.arrivals.Burst)
 			start = max(min(max(from-ideal, p.from), p.to).Truncate(time.Millisecond), minStart)
 			length = (from - start).Truncate(time.Millisecond)
-			if p.bursts >= minBursts && length >= minLength && (length-ideal).Abs() <= length/100*coverPercent &&
-				hasWholeCycles(length, v.Network, partialPercent) {
+			if p.bursts >= minBursts && length >= minLength && (length-ideal).Abs() <= length/100*coverTolerancePercent &&
+				hasWholeCycles(length, v.Network, maxPartialCyclePercent) {
 				return start, length
 			}
 			p.bursts, p.burstTime = p.bursts+1, p.burstTime+to-from

@@ -20,10 +20,10 @@ type Variation struct {
 	// SingleWave is set if the load ends after one wave.
 	SingleWave bool
 
-	arrivals   arrival.Config
-	changes    int // counts topology changes, reconfigurations and starts of attacks
-	lastChange time.Duration
-	attackEnds []time.Duration
+	arrivals    arrival.Config
+	changeCount int // counts topology changes, reconfigurations and starts of attacks
+	lastChange  time.Duration
+	attackEnds  []time.Duration
 }
 
 // slotsPerDay is the number of trading slots in a timetable.
@@ -50,10 +50,10 @@ func Of(s *scenario.Scenario) *Variation {
 	case arrival.Aligned:
 		v.Load = a.Period
 	}
-	v.Network, v.lastChange, v.changes = s.NetworkVariation()
+	v.Network, v.lastChange, v.changeCount = s.NetworkVariation()
 	change := func(at time.Duration) {
 		if at > 0 {
-			v.changes, v.lastChange = v.changes+1, max(v.lastChange, at)
+			v.changeCount, v.lastChange = v.changeCount+1, max(v.lastChange, at)
 		}
 	}
 	if s.Membership != nil {
@@ -82,10 +82,11 @@ func (v *Variation) LastChange(w scenario.Window) (last time.Duration) {
 	return last
 }
 
-// UnlikeHalves reports whether a window without other changes has whole cycles, but its halves cover different phases.
+// UnlikeHalves reports whether the two halves of a window cover different phases of a cycle, although the window as a
+// whole covers complete cycles. It returns false for a bursty load, and for a window with a non-periodic change.
 func (v *Variation) UnlikeHalves(w scenario.Window) bool {
 	covers := func(d time.Duration) bool {
-		return hasWholeCycles(d, v.Load, partialPercent) && hasWholeCycles(d, v.Network, partialPercent)
+		return hasWholeCycles(d, v.Load, maxPartialCyclePercent) && hasWholeCycles(d, v.Network, maxPartialCyclePercent)
 	}
 	return !v.Bursty && v.LastChange(w) == 0 && covers(w.Measure.Std()) && !covers(w.Measure.Std()/2)
 }

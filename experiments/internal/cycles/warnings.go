@@ -16,18 +16,19 @@ import (
 )
 
 const (
-	// partialPercent is the share of a window that may lie in a partial cycle without a warning.
-	partialPercent = 10
-	// ratePercent is the largest difference between the mean rate in a window and the requested rate without a warning.
-	ratePercent = 20
-	// prefix begins every warning of this package.
-	prefix = "the window does not cover "
+	// maxPartialCyclePercent is the share of a window that may lie in a partial cycle without a warning.
+	maxPartialCyclePercent = 10
+	// rateTolerancePercent is the largest difference between the mean rate in a window and the requested rate without a
+	// warning.
+	rateTolerancePercent = 20
+	// warningPrefix begins every warning of this package.
+	warningPrefix = "the window does not cover "
 )
 
 // Warnings returns the variation that the fixed window of a resolved scenario misses. The texts do not depend on the
 // seed or the rate, so that a sweep prints each once.
 func Warnings(s *scenario.Scenario) (list []string) {
-	warn := func(format string, args ...any) { list = append(list, prefix+fmt.Sprintf(format, args...)) }
+	warn := func(format string, args ...any) { list = append(list, warningPrefix+fmt.Sprintf(format, args...)) }
 	v, w := Of(s), s.Window
 	length := w.Measure.Std()
 	switch a := &v.arrivals; {
@@ -37,19 +38,19 @@ func Warnings(s *scenario.Scenario) (list []string) {
 				"set window.precision=5%%, or workload.arrivals=poisson", strict.Duration(v.Load))
 		}
 	case v.SingleWave:
-		if min(w.End(), a.Start+a.Over)-max(w.Start(), a.Start) < a.Over/100*(100-partialPercent) {
+		if min(w.End(), a.Start+a.Over)-max(w.Start(), a.Start) < a.Over/100*(100-maxPartialCyclePercent) {
 			warn("the wave of arrivals; set window.warmup=%s and window.measure=%s",
 				strict.Duration(a.Start), strict.Duration(a.Over))
 		}
-	case !hasWholeCycles(length, v.Load, partialPercent):
+	case !hasWholeCycles(length, v.Load, maxPartialCyclePercent):
 		warn("whole cycles of the arrivals %s; set window.measure to a multiple of %s, or change workload.arrivals",
 			a.Kind, strict.Duration(v.Load))
 	}
-	if !hasWholeCycles(length, v.Network, partialPercent) {
+	if !hasWholeCycles(length, v.Network, maxPartialCyclePercent) {
 		warn("whole cycles of the topology's rate traces; set window.measure to a multiple of %s",
 			strict.Duration(v.Network))
 	}
-	if last := lastScheduled(s); last > w.End() {
+	if last := lastScheduledChange(s); last > w.End() {
 		warn("a change of the load or the network, or a fault, at %s; raise window.measure", strict.Duration(last))
 	}
 	if t := s.Spec().Trace; t != nil && t.Between(0, w.End()) < len(t.Events) {
@@ -58,8 +59,8 @@ func Warnings(s *scenario.Scenario) (list []string) {
 	return list
 }
 
-// lastScheduled returns the time of the last change of the topology, step of the load or start of a fault.
-func lastScheduled(s *scenario.Scenario) time.Duration {
+// lastScheduledChange returns the time of the last change of the topology, step of the load or start of a fault.
+func lastScheduledChange(s *scenario.Scenario) time.Duration {
 	_, last, _ := s.NetworkVariation()
 	for _, step := range s.Workload.Process.Steps {
 		last = max(last, step.At)
@@ -75,23 +76,24 @@ func lastScheduled(s *scenario.Scenario) time.Duration {
 
 // MissesRate reports whether the mean rate of a cyclic load within a window is far from the requested rate.
 func (v *Variation) MissesRate(w scenario.Window) bool {
-	if v.Load == 0 || v.arrivals.Rate == 0 || !v.Bursty && hasWholeCycles(w.Measure.Std(), v.Load, partialPercent) {
+	if v.Load == 0 || v.arrivals.Rate == 0 || !v.Bursty &&
+		hasWholeCycles(w.Measure.Std(), v.Load, maxPartialCyclePercent) {
 		return false
 	}
 	low, high, ok := arrival.Expected(v.arrivals, w.Start(), w.End())
 	mean, _, _ := arrival.Expected(arrival.Config{Kind: arrival.Poisson, Rate: v.arrivals.Rate}, w.Start(), w.End())
-	return ok && ((high+1)*100 < mean*(100-ratePercent) || (low-1)*100 > mean*(100+ratePercent))
+	return ok && ((high+1)*100 < mean*(100-rateTolerancePercent) || (low-1)*100 > mean*(100+rateTolerancePercent))
 }
 
 // TransientWarning describes an adaptive window whose conditions change for the last time at lastChange.
 func TransientWarning(lastChange time.Duration) string {
-	return fmt.Sprintf(prefix+"a steady state, but averages over conditions that change until %s; "+
+	return fmt.Sprintf(warningPrefix+"a steady state, but averages over conditions that change until %s; "+
 		"to measure the last state only, raise window.warmup to that time", strict.Duration(lastChange))
 }
 
 // WarningsOf returns a result's warnings about window coverage and doubtful calibrations. Commands print these even if
 // they do not print the individual runs.
 func WarningsOf(r *result.Result) []string {
-	own := slices.DeleteFunc(slices.Clone(r.Warnings), func(text string) bool { return !strings.HasPrefix(text, prefix) })
+	own := slices.DeleteFunc(slices.Clone(r.Warnings), func(text string) bool { return !strings.HasPrefix(text, warningPrefix) })
 	return append(own, doubt.Among(r.Warnings)...)
 }

@@ -129,8 +129,8 @@ func (x *axis) tickInterval() protocols.Time {
 	}
 }
 
-// milliseconds formats a time in milliseconds, without a unit or trailing zeros.
-func milliseconds(at protocols.Time) string {
+// formatMilliseconds formats a time in milliseconds, without a unit or trailing zeros.
+func formatMilliseconds(at protocols.Time) string {
 	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%d.%06d", at/1e6, at%1e6), "0"), ".")
 }
 

@@ -30,8 +30,8 @@ var palette = []string{
 
 type point struct{ x, y int }
 
-// near reports whether two points are on one horizontal line and too close to be distinguished.
-func (p point) near(q point) bool { return p.y == q.y && max(p.x-q.x, q.x-p.x) <= 3 }
+// isNear reports whether two points are on one horizontal line and too close to be distinguished.
+func (p point) isNear(q point) bool { return p.y == q.y && max(p.x-q.x, q.x-p.x) <= 3 }
 
 // box is a rectangle, given by its top left corner and its size.
 type box struct{ x, y, width, height int }
@@ -43,39 +43,39 @@ func (b box) overlaps(c box) bool {
 // canvas accumulates SVG elements. It uses attributes instead of style sheets, which some converters ignore.
 type canvas struct{ bytes.Buffer }
 
-func (c *canvas) element(format string, args ...any) { fmt.Fprintf(c, format+"\n", args...) }
+func (c *canvas) writeElement(format string, args ...any) { fmt.Fprintf(c, format+"\n", args...) }
 
-func (c *canvas) line(from, to point, colour, attributes string) {
-	c.element(`<path d="M%d %dL%d %d" stroke="%s"%s/>`, from.x, from.y, to.x, to.y, colour, attributes)
+func (c *canvas) drawLine(from, to point, colour, attributes string) {
+	c.writeElement(`<path d="M%d %dL%d %d" stroke="%s"%s/>`, from.x, from.y, to.x, to.y, colour, attributes)
 }
 
-func (c *canvas) curve(from, control, to point, colour, attributes string) {
-	c.element(`<path d="M%d %dQ%d %d %d %d" fill="none" stroke="%s"%s/>`,
+func (c *canvas) drawCurve(from, control, to point, colour, attributes string) {
+	c.writeElement(`<path d="M%d %dQ%d %d %d %d" fill="none" stroke="%s"%s/>`,
 		from.x, from.y, control.x, control.y, to.x, to.y, colour, attributes)
 }
 
-func (c *canvas) rect(b box, colour, attributes string) {
-	c.element(`<rect x="%d" y="%d" width="%d" height="%d" fill="%s"%s/>`, b.x, b.y, b.width, b.height, colour, attributes)
+func (c *canvas) drawRect(b box, colour, attributes string) {
+	c.writeElement(`<rect x="%d" y="%d" width="%d" height="%d" fill="%s"%s/>`, b.x, b.y, b.width, b.height, colour, attributes)
 }
 
-func (c *canvas) dot(at point, radius int) {
-	c.element(`<circle cx="%d" cy="%d" r="%d" fill="%s"/>`, at.x, at.y, radius, black)
+func (c *canvas) drawDot(at point, radius int) {
+	c.writeElement(`<circle cx="%d" cy="%d" r="%d" fill="%s"/>`, at.x, at.y, radius, black)
 }
 
-func (c *canvas) cross(at point, radius int) {
-	c.element(`<path d="M%d %dl%[3]d %[3]dm0 -%[3]dl-%[3]d %[3]d" stroke="%s" stroke-width="2"/>`,
+func (c *canvas) drawCross(at point, radius int) {
+	c.writeElement(`<path d="M%d %dl%[3]d %[3]dm0 -%[3]dl-%[3]d %[3]d" stroke="%s" stroke-width="2"/>`,
 		at.x-radius, at.y-radius, 2*radius, red)
 }
 
-// text draws one line of text, centred vertically on a point.
-func (c *canvas) text(at point, s, colour, attributes string) {
-	c.element(`<text x="%d" y="%d" fill="%s"%s>%s</text>`, at.x, at.y+fontSize/3, colour, attributes, escape(s))
+// drawText draws one line of text, centred vertically on a point.
+func (c *canvas) drawText(at point, s, colour, attributes string) {
+	c.writeElement(`<text x="%d" y="%d" fill="%s"%s>%s</text>`, at.x, at.y+fontSize/3, colour, attributes, escape(s))
 }
 
-// badge draws the number of a footnote in a disc.
-func (c *canvas) badge(at point, number int) {
-	c.dot(at, badgeRadius)
-	c.text(at, fmt.Sprint(number), white, centred+bold+` font-size="10"`)
+// drawBadge draws the number of a footnote in a disc.
+func (c *canvas) drawBadge(at point, number int) {
+	c.drawDot(at, badgeRadius)
+	c.drawText(at, fmt.Sprint(number), white, centred+bold+` font-size="10"`)
 }
 
 // escape returns s as XML character data. Characters that XML forbids are replaced.

@@ -50,12 +50,12 @@ func (r *fakeRun) emit(at protocols.Time, node protocols.NodeID, kind protocols.
 	r.Record(&netsim.Record{Kind: netsim.RecordEvent, At: at, Node: node, Event: &protocols.Event{Kind: kind, Note: note}})
 }
 
-func (r *fakeRun) fault(at protocols.Time, prefix string, f netsim.Fault) {
+func (r *fakeRun) recordFault(at protocols.Time, prefix string, f netsim.Fault) {
 	r.Record(&netsim.Record{Kind: netsim.RecordFault, At: at, Note: prefix + f.String()})
 }
 
-// request records one request of client 0, which takes 3 ms.
-func (r *fakeRun) request(at protocols.Time) *fakeRun {
+// recordRequest records one request of client 0, which takes 3 ms.
+func (r *fakeRun) recordRequest(at protocols.Time) *fakeRun {
 	r.emit(at, client, protocols.EventInvoked, "")
 	r.send(at, client, 0, "REQUEST")
 	r.send(at+ms, 0, 1, "ORDER")
@@ -99,7 +99,7 @@ func TestOptionsSelectContents(t *testing.T) {
 		{Options{Events: []string{"invoked", "protocol"}}, "REQUEST, ORDER, REPLY, invoked, locks: slot 1, replica 2"},
 		{Options{Hide: []string{"ORDER", "locks"}}, "REQUEST, REPLY, accepts, replica 2"},
 	} {
-		doc := newFakeRun(t, c.options).request(0).draw()
+		doc := newFakeRun(t, c.options).recordRequest(0).draw()
 		var got []string
 		for _, text := range all {
 			if strings.Contains(doc.Source, ">"+text+"<") {
@@ -127,7 +127,7 @@ func TestInvalidSelectionsAreRejected(t *testing.T) {
 		`did you mean "locks"?`:       {Hide: []string{"lock"}},
 		"nothing to draw":             {From: 9 * ms},
 	} {
-		newFakeRun(t, o).request(0).requireError(want)
+		newFakeRun(t, o).recordRequest(0).requireError(want)
 	}
 }
 
@@ -155,7 +155,7 @@ func TestOversizedSelectionsAreRejected(t *testing.T) {
 func TestFocusNarrowsTheWindow(t *testing.T) {
 	r := newFakeRun(t, Options{Focus: "violation", FocusAt: 450 * ms})
 	for i := range protocols.Time(300) {
-		r.request(3 * i * ms)
+		r.recordRequest(3 * i * ms)
 	}
 	doc := r.draw()
 	require.Subset(t, doc.Texts, []string{"violation", "420", "480"})
@@ -163,8 +163,8 @@ func TestFocusNarrowsTheWindow(t *testing.T) {
 }
 
 func TestLongWaitIsCutFromTheAxis(t *testing.T) {
-	short := newFakeRun(t, Options{}).request(0).request(103 * ms).draw()
-	long := newFakeRun(t, Options{}).request(0).request(50_003 * ms).draw()
+	short := newFakeRun(t, Options{}).recordRequest(0).recordRequest(103 * ms).draw()
+	long := newFakeRun(t, Options{}).recordRequest(0).recordRequest(50_003 * ms).draw()
 	require.Contains(t, short.Texts, "+100ms")
 	require.Contains(t, long.Texts, "+50s")
 	require.Equal(t, short.Width, long.Width)
@@ -192,12 +192,12 @@ func TestFaultsAreDrawn(t *testing.T) {
 	r := newFakeRun(t, Options{From: 5 * ms})
 	crash := netsim.Fault{Kind: netsim.FaultCrash, Nodes: []protocols.NodeID{0, 1}}
 	pause := netsim.Fault{Kind: netsim.FaultPause, Nodes: []protocols.NodeID{2}}
-	r.fault(ms, "begins: ", crash)
-	r.fault(ms, "begins: ", pause)
-	r.fault(2*ms, "ends: ", pause)
+	r.recordFault(ms, "begins: ", crash)
+	r.recordFault(ms, "begins: ", pause)
+	r.recordFault(2*ms, "ends: ", pause)
 	r.send(5*ms, 2, client, "VOTE")
 	r.Record(&netsim.Record{Kind: netsim.RecordDrop, At: 5 * ms, Node: 1, Message: r.lastMessageID, Drop: netsim.DropDown})
-	r.fault(7*ms, "ends: ", crash)
+	r.recordFault(7*ms, "ends: ", crash)
 	r.Record(&netsim.Record{Kind: netsim.RecordStart, At: 7 * ms, Node: 1})
 	require.Equal(t, []outage{{0, ms, endOfTime}, {1, ms, 7 * ms}}, r.faults.outages)
 	require.Subset(t, r.draw().Texts, []string{

@@ -29,7 +29,7 @@ type outage struct {
 // faultChange is the start or the end of a fault.
 type faultChange struct {
 	marker
-	ends bool
+	isEnd bool
 }
 
 // faultLog holds the injected faults of a run, in time order.
@@ -69,14 +69,14 @@ func (l *faultLog) endOutage(node protocols.NodeID, at protocols.Time) {
 	}
 }
 
-// inWindow returns a marker for each time in a window at which faults start or end, and the labels of the faults
+// markersInWindow returns a marker for each time in a window at which faults start or end, and the labels of the faults
 // that are already in effect at its start.
-func (l *faultLog) inWindow(from, to protocols.Time) (markers []marker, earlier []string) {
+func (l *faultLog) markersInWindow(from, to protocols.Time) (markers []marker, earlier []string) {
 	for _, c := range l.changes {
 		switch {
 		case c.at >= to:
 		case c.at > from:
-			if c.ends {
+			if c.isEnd {
 				c.label = "end of " + c.label
 			}
 			if last := len(markers) - 1; last >= 0 && markers[last].at == c.at {
@@ -84,7 +84,7 @@ func (l *faultLog) inWindow(from, to protocols.Time) (markers []marker, earlier 
 			} else {
 				markers = append(markers, c.marker)
 			}
-		case !c.ends:
+		case !c.isEnd:
 			earlier = append(earlier, c.label)
 		default:
 			if i := slices.Index(earlier, c.label); i >= 0 {

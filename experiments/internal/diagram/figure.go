@@ -46,11 +46,11 @@ type figure struct {
 	isByzantine   func(protocols.NodeID) bool
 
 	canvas
-	bottom      int      // lower edge of the part drawn so far
-	types       []string // message types, in the order in which they were given colours
-	footnotes   []string
-	dropReasons []string
-	hasAltered  bool
+	bottom            int      // lower edge of the part drawn so far
+	messageTypes      []string // message types, in the order in which they were given colours
+	footnotes         []string
+	dropReasons       []string
+	hasAlteredMessage bool
 }
 
 func (f *figure) width() int { return max(f.axis.position(f.axis.end())+rightPadding, minWidth) }
@@ -68,15 +68,15 @@ func (f *figure) draw() []byte {
 
 	var doc canvas
 	page := box{0, 0, f.width(), f.bottom + margin}
-	doc.element(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" role="img" `+
+	doc.writeElement(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" role="img" `+
 		`font-family="Helvetica, Arial, sans-serif" font-size="%d">`, page.width, page.height, fontSize)
-	doc.element(`<title>%s</title>`, escape("Message diagram: "+f.title))
-	for i, colour := range palette[:min(len(f.types), len(palette))] {
-		doc.element(`<marker id="head%d" markerUnits="userSpaceOnUse" markerWidth="9" markerHeight="6" refX="8" `+
+	doc.writeElement(`<title>%s</title>`, escape("Message diagram: "+f.title))
+	for i, colour := range palette[:min(len(f.messageTypes), len(palette))] {
+		doc.writeElement(`<marker id="head%d" markerUnits="userSpaceOnUse" markerWidth="9" markerHeight="6" refX="8" `+
 			`refY="3" orient="auto"><path d="M0 0L9 3L0 6z" fill="%s"/></marker>`, i, colour)
 	}
-	doc.rect(page, white, "")
-	doc.element(`%s</svg>`, f.Bytes())
+	doc.drawRect(page, white, "")
+	doc.writeElement(`%s</svg>`, f.Bytes())
 	return doc.Bytes()
 }
 
@@ -89,24 +89,24 @@ func intern(list *[]string, s string) int {
 }
 
 // colourIndex returns the palette index of a message type.
-func (f *figure) colourIndex(name string) int { return intern(&f.types, name) % len(palette) }
+func (f *figure) colourIndex(name string) int { return intern(&f.messageTypes, name) % len(palette) }
 
 func (f *figure) drawPanel(p *panel, markerHeadings []heading) {
 	if p.instance != "" {
 		f.bottom += margin
-		f.rect(box{margin / 2, f.bottom, f.width() - margin, headingHeight - 2}, "#e6ebf0", "")
-		f.text(point{margin, f.bottom + headingHeight/2 - 1}, "instance "+p.instance, black, bold)
+		f.drawRect(box{margin / 2, f.bottom, f.width() - margin, headingHeight - 2}, "#e6ebf0", "")
+		f.drawText(point{margin, f.bottom + headingHeight/2 - 1}, "instance "+p.instance, black, bold)
 		f.bottom += headingHeight + 2
 	}
-	f.drawHeadings(append(f.phases(p), markerHeadings...))
+	f.drawHeadings(append(f.phaseHeadings(p), markerHeadings...))
 	p.top = f.bottom
 	f.bottom += rowHeight * len(p.nodes)
 	for _, s := range f.axis.segments[1:] {
-		f.rect(box{s.left - cutWidth*3/4, p.top, cutWidth / 2, f.bottom - p.top}, "#ececec", "")
+		f.drawRect(box{s.left - cutWidth*3/4, p.top, cutWidth / 2, f.bottom - p.top}, "#ececec", "")
 	}
 	for _, m := range f.markers {
 		x := f.axis.position(m.at)
-		f.line(point{x, p.top}, point{x, f.bottom}, red, ` stroke-dasharray="2 3"`)
+		f.drawLine(point{x, p.top}, point{x, f.bottom}, red, ` stroke-dasharray="2 3"`)
 	}
 	for _, node := range p.nodes {
 		f.drawNode(node, p.y(node))
@@ -137,8 +137,8 @@ func (f *figure) markerHeadings() []heading {
 	return headings
 }
 
-// phases returns one heading for each burst of messages of one type.
-func (f *figure) phases(p *panel) []heading {
+// phaseHeadings returns one heading for each burst of messages of one type.
+func (f *figure) phaseHeadings(p *panel) []heading {
 	var headings []heading
 	latest := map[string]int{} // index of the latest heading of each type
 	for _, a := range p.arrows {
@@ -172,16 +172,16 @@ func (f *figure) drawHeadings(headings []heading) {
 	f.bottom += rows * headingHeight
 	for i, h := range headings {
 		y := f.bottom - placed[i].y*headingHeight - 4
-		f.text(point{centres[i], y - 9}, h.text, h.colour, centred+bold+` font-size="11"`)
+		f.drawText(point{centres[i], y - 9}, h.text, h.colour, centred+bold+` font-size="11"`)
 		trim := min(inset, (h.right-h.left)/2-2)
-		f.line(point{h.left + trim, y}, point{h.right - trim, y}, h.colour, ` stroke-width="2"`)
+		f.drawLine(point{h.left + trim, y}, point{h.right - trim, y}, h.colour, ` stroke-width="2"`)
 	}
 }
 
 // drawNode draws the name and the line of a node. The line is dashed while the node is crashed.
 func (f *figure) drawNode(node protocols.NodeID, y int) {
 	var remark string
-	f.line(point{lineLeft, y}, point{f.width() - margin, y}, "#8c8c8c", "")
+	f.drawLine(point{lineLeft, y}, point{f.width() - margin, y}, "#8c8c8c", "")
 	for _, o := range f.outages {
 		if o.node != node || o.from > f.axis.end() || o.to < f.axis.start() {
 			continue
@@ -193,9 +193,9 @@ func (f *figure) drawNode(node protocols.NodeID, y int) {
 		if o.to <= f.axis.end() {
 			to.x = f.axis.position(o.to)
 		}
-		f.line(from, to, white, ` stroke-width="3"`)
-		f.line(from, to, red, dashed)
-		f.cross(from, 6)
+		f.drawLine(from, to, white, ` stroke-width="3"`)
+		f.drawLine(from, to, red, dashed)
+		f.drawCross(from, 6)
 		if o.to > f.axis.end() {
 			remark = "crashed"
 		}
@@ -203,9 +203,9 @@ func (f *figure) drawNode(node protocols.NodeID, y int) {
 	if f.isByzantine(node) {
 		remark = "Byzantine"
 	}
-	f.text(point{margin, y}, longName(node), black, "")
+	f.drawText(point{margin, y}, longName(node), black, "")
 	if remark != "" {
-		f.text(point{margin, y + textHeight}, remark, red, "")
+		f.drawText(point{margin, y + textHeight}, remark, red, "")
 	}
 }
 
@@ -215,7 +215,7 @@ func (f *figure) drawArrow(p *panel, a arrow, earlier []stroke) stroke {
 	colour, attributes := f.colourIndex(a.name), ` stroke-width="1.2"`
 	if a.altered {
 		attributes += dashed
-		f.hasAltered = true
+		f.hasAlteredMessage = true
 	}
 	if a.dropReason == "" {
 		attributes += fmt.Sprintf(` marker-end="url(#head%d)"`, colour)
@@ -223,22 +223,22 @@ func (f *figure) drawArrow(p *panel, a arrow, earlier []stroke) stroke {
 		attributes += ` opacity="0.5"`
 		intern(&f.dropReasons, a.dropReason)
 		to.y += 7 * cmp.Compare(from.y, to.y)
-		f.cross(to, 3)
+		f.drawCross(to, 3)
 	}
 
 	// Arrows of different types that would hide each other are bent apart.
 	s := stroke{from, to, a.name}
 	var coincidingTypes []string
 	for _, other := range earlier {
-		if s.from.near(other.from) && s.to.near(other.to) {
+		if s.from.isNear(other.from) && s.to.isNear(other.to) {
 			intern(&coincidingTypes, other.name)
 		}
 	}
 	if bend := intern(&coincidingTypes, a.name); bend > 0 {
 		control := point{(from.x+to.x)/2 + 12*bend, (from.y+to.y)/2 + 10*bend*cmp.Compare(from.y, to.y)}
-		f.curve(from, control, to, palette[colour], attributes)
+		f.drawCurve(from, control, to, palette[colour], attributes)
 	} else {
-		f.line(from, to, palette[colour], attributes)
+		f.drawLine(from, to, palette[colour], attributes)
 	}
 	return s
 }
@@ -246,21 +246,21 @@ func (f *figure) drawArrow(p *panel, a arrow, earlier []stroke) stroke {
 // drawAxis draws the time axis, with ticks on the segments and the omitted duration below each cut.
 func (f *figure) drawAxis() {
 	y, interval := f.bottom+6, f.axis.tickInterval()
-	f.text(point{margin, y + textHeight}, "time, ms", grey, "")
+	f.drawText(point{margin, y + textHeight}, "time, ms", grey, "")
 	labelsEnd := 0
 	for i, s := range f.axis.segments {
-		f.line(point{s.left - cutWidth/4, y}, point{f.axis.position(s.to) + cutWidth/4, y}, grey, "")
+		f.drawLine(point{s.left - cutWidth/4, y}, point{f.axis.position(s.to) + cutWidth/4, y}, grey, "")
 		for at := (s.from + interval - 1) / interval * interval; at <= s.to; at += interval {
-			x, label := f.axis.position(at), milliseconds(at)
-			f.line(point{x, y}, point{x, y + 4}, grey, "")
+			x, label := f.axis.position(at), formatMilliseconds(at)
+			f.drawLine(point{x, y}, point{x, y + 4}, grey, "")
 			if half := textWidth(label) / 2; x-half > labelsEnd {
-				f.text(point{x, y + textHeight}, label, grey, centred)
+				f.drawText(point{x, y + textHeight}, label, grey, centred)
 				labelsEnd = x + half + 4
 			}
 		}
 		if i > 0 {
 			omitted := roundedDuration(s.from - f.axis.segments[i-1].to)
-			f.text(point{s.left - cutWidth/2, y + 2*textHeight}, "+"+omitted, black, centred+` font-size="11"`)
+			f.drawText(point{s.left - cutWidth/2, y + 2*textHeight}, "+"+omitted, black, centred+` font-size="11"`)
 		}
 	}
 	f.bottom = y + textHeight*min(len(f.axis.segments), 2) + margin
@@ -272,24 +272,24 @@ func (f *figure) drawLegend() {
 	entry := func(text, colour string) point {
 		symbol := point{lineLeft + badgeRadius, f.bottom + 9}
 		for _, line := range wrap(text, f.width()-symbol.x-3*margin) {
-			f.text(point{symbol.x + 16, f.bottom + 9}, line, colour, "")
+			f.drawText(point{symbol.x + 16, f.bottom + 9}, line, colour, "")
 			f.bottom += textHeight + 4
 		}
 		return symbol
 	}
 	for i, note := range f.footnotes {
-		f.badge(entry(note, black), i+1)
+		f.drawBadge(entry(note, black), i+1)
 	}
 	if len(f.axis.segments) > 1 {
 		at := entry("time omitted", grey)
-		f.rect(box{at.x - 6, at.y - 6, 12, 12}, "#dddddd", "")
+		f.drawRect(box{at.x - 6, at.y - 6, 12, 12}, "#dddddd", "")
 	}
 	if len(f.dropReasons) > 0 {
-		f.cross(entry("message dropped ("+strings.Join(f.dropReasons, ", ")+")", grey), 3)
+		f.drawCross(entry("message dropped ("+strings.Join(f.dropReasons, ", ")+")", grey), 3)
 	}
-	if f.hasAltered {
+	if f.hasAlteredMessage {
 		at := entry("message altered by a Byzantine node", grey)
-		f.line(point{at.x - 10, at.y}, point{at.x + 11, at.y}, black, dashed)
+		f.drawLine(point{at.x - 10, at.y}, point{at.x + 11, at.y}, black, dashed)
 	}
 	if len(f.earlierFaults) > 0 {
 		entry("faults from the start: "+strings.Join(f.earlierFaults, "; "), red)

@@ -10,9 +10,9 @@ import (
 
 // Dimensions of event labels, in pixels.
 const (
-	badgeRadius   = 8
-	maxLabelWidth = 150 // a wider label becomes a footnote
-	maxCovered    = 60  // a label that would hide a greater length of arrows becomes a footnote
+	badgeRadius          = 8
+	maxLabelWidth        = 150 // a wider label becomes a footnote
+	maxHiddenArrowLength = 60  // a label that would hide a greater length of arrows becomes a footnote
 )
 
 // stroke is the straight line of an arrow.
@@ -95,12 +95,12 @@ func (f *figure) drawEvents(p *panel, strokes []stroke) {
 	for i, g := range groups {
 		text, b := g.text(), labels[i]
 		if slices.Contains(f.footnotes, text) {
-			f.badge(g.at, intern(&f.footnotes, text)+1)
+			f.drawBadge(g.at, intern(&f.footnotes, text)+1)
 			continue
 		}
-		f.rect(b, white, ` rx="3" opacity="0.85"`)
-		f.text(point{b.x + b.width/2, b.y + b.height/2}, text, black, centred)
-		f.dot(g.at, 3)
+		f.drawRect(b, white, ` rx="3" opacity="0.85"`)
+		f.drawText(point{b.x + b.width/2, b.y + b.height/2}, text, black, centred)
+		f.drawDot(g.at, 3)
 	}
 }
 
@@ -109,7 +109,7 @@ func (f *figure) placeLabel(at point, width int, obstacles []box, strokes []stro
 	if width > maxLabelWidth {
 		return box{}, false
 	}
-	minCovered := maxCovered + 1
+	minCovered := maxHiddenArrowLength + 1
 	for _, x := range []int{at.x - width/2, at.x + 2, at.x - width - 2} {
 		for _, y := range []int{at.y - textHeight - 4, at.y + 4} {
 			b := box{x, y, width, textHeight}

@@ -140,13 +140,13 @@ func (r *Recorder) recordSend(rec *netsim.Record) {
 		r.pathsByType[name] = append(paths, rec.Path)
 	}
 	wanted := (len(o.Messages) == 0 || slices.Contains(o.Messages, name)) && !slices.Contains(o.Hide, name)
-	if wanted && r.selects(rec) && r.hasCapacity(len(r.sends)) {
+	if wanted && r.isSelected(rec) && r.hasCapacity(len(r.sends)) {
 		r.sends[rec.Message] = arrow{name: name, path: rec.Path, from: rec.Node, sent: rec.At, altered: rec.Altered}
 	}
 }
 
 func (r *Recorder) recordArrival(rec *netsim.Record, dropReason string) {
-	if a, ok := r.sends[rec.Message]; ok && a.from != rec.Node && r.selects(rec) && r.hasCapacity(len(r.arrows)) {
+	if a, ok := r.sends[rec.Message]; ok && a.from != rec.Node && r.isSelected(rec) && r.hasCapacity(len(r.arrows)) {
 		a.to, a.arrived, a.dropReason = rec.Node, max(rec.At, a.sent), dropReason
 		r.arrows = append(r.arrows, a)
 	}
@@ -161,14 +161,14 @@ func (r *Recorder) recordEvent(rec *netsim.Record) {
 		return slices.Contains(names, name) || slices.Contains(names, rec.Event.Kind.String())
 	}
 	wanted := (listedIn(o.Events) || len(o.Events) == 0 && !listedIn(routineEvents)) && !listedIn(o.Hide)
-	if wanted && r.selects(rec) && r.hasCapacity(len(r.events)) {
+	if wanted && r.isSelected(rec) && r.hasCapacity(len(r.events)) {
 		label := eventLabel(rec.Node, rec.Event)
 		r.events = append(r.events, event{at: rec.At, node: rec.Node, path: rec.Path, label: label})
 	}
 }
 
-// selects reports whether a record is inside the window and belongs to a selected node.
-func (r *Recorder) selects(rec *netsim.Record) bool {
+// isSelected reports whether a record is inside the window and belongs to a selected node.
+func (r *Recorder) isSelected(rec *netsim.Record) bool {
 	return r.inWindow(rec.At) && (len(r.selectedNodes) == 0 || slices.Contains(r.selectedNodes, rec.Node))
 }
 
@@ -191,20 +191,20 @@ func (r *Recorder) SVG() ([]byte, error) {
 	if r.options.Focus != "" {
 		r.narrowToFocus()
 	}
-	markers, earlierFaults := r.faults.inWindow(r.options.From, r.options.To)
+	markers, earlierFaults := r.faults.markersInWindow(r.options.From, r.options.To)
 	if r.options.Focus != "" {
 		markers = append(markers, marker{r.options.FocusAt, r.options.Focus})
 	}
 	nodes := r.drawnNodes()
 	switch marks := len(r.events) + len(markers); {
 	case r.truncated:
-		return nil, r.tooLarge(fmt.Sprintf("more than %d messages or events", maxRecorded), maxArrows)
+		return nil, r.tooLargeError(fmt.Sprintf("more than %d messages or events", maxRecorded), maxArrows)
 	case len(r.arrows) > maxArrows:
-		return nil, r.tooLarge(fmt.Sprintf("%d messages", len(r.arrows)), maxArrows)
+		return nil, r.tooLargeError(fmt.Sprintf("%d messages", len(r.arrows)), maxArrows)
 	case marks > maxMarks:
-		return nil, r.tooLarge(fmt.Sprintf("%d events", marks), maxMarks)
+		return nil, r.tooLargeError(fmt.Sprintf("%d events", marks), maxMarks)
 	case len(nodes) > maxNodes:
-		return nil, r.tooLarge(fmt.Sprintf("%d nodes", len(nodes)), maxNodes)
+		return nil, r.tooLargeError(fmt.Sprintf("%d nodes", len(nodes)), maxNodes)
 	case len(r.arrows)+len(r.events) == 0:
 		return nil, fmt.Errorf("nothing to draw: no selected message is both sent and received in the window from %v; "+
 			"widen --from and --to, or select more nodes or messages", time.Duration(r.options.From))
@@ -215,7 +215,7 @@ func (r *Recorder) SVG() ([]byte, error) {
 		isByzantine: func(id protocols.NodeID) bool { p := r.processOf(id); return p != nil && p.Byzantine },
 	}
 	if f.width() > maxWidth {
-		return nil, r.tooLarge(fmt.Sprintf("a width of %d pixels", f.width()), maxWidth)
+		return nil, r.tooLargeError(fmt.Sprintf("a width of %d pixels", f.width()), maxWidth)
 	}
 	return f.draw(), nil
 }
@@ -272,8 +272,8 @@ func (r *Recorder) narrowToFocus() {
 	r.events = slices.DeleteFunc(r.events, func(e event) bool { return !r.inWindow(e.at) })
 }
 
-// tooLarge returns the error for a selection that exceeds a limit, with a smaller window and the message types.
-func (r *Recorder) tooLarge(size string, limit int) error {
+// tooLargeError returns the error for a selection that exceeds a limit, with a smaller window and the message types.
+func (r *Recorder) tooLargeError(size string, limit int) error {
 	window := "--from and --to"
 	if len(r.arrows) > excerptArrows && r.options.Focus == "" {
 		end := time.Duration(r.arrows[excerptArrows].arrived).Truncate(time.Microsecond) + time.Microsecond

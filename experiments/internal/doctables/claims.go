@@ -12,7 +12,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// findChecks returns the checks of a column's claims.
+// findChecks looks up the suite's claims (expected ratios between results) that the column names, and returns their
+// checks.
 func (c *column) findChecks(s *suite.Suite) (checks []suite.Check, err error) {
 	if len(c.Claims) == 0 && c.Inverse {
 		return nil, errors.New("inverse needs claims")
@@ -35,9 +36,10 @@ func (c *column) findChecks(s *suite.Suite) (checks []suite.Check, err error) {
 	return checks, nil
 }
 
-// claimCells returns the numerators and the denominators of an entry's claims.
+// claimCells returns the cells that an entry's claimed ratios are computed from: the numerators in subjects, and the
+// denominators in bases.
 func (t *table) claimCells(e *entry) (subjects, bases []*suite.Cell) {
-	for _, cell := range t.selected(e.where) {
+	for _, cell := range t.selectedCells(e.where) {
 		for _, p := range cell.Positions() {
 			g := stats.Group{Run: p.Run, Axes: p.Axes, Scenario: cell.Scenario}
 			matches := func(m suite.Match) bool { return m.Matches(g.Run, g.Axes, g.Scenario) }
@@ -49,7 +51,7 @@ func (t *table) claimCells(e *entry) (subjects, bases []*suite.Cell) {
 				for _, key := range check.ForEach {
 					same[key] = g.Value(key)
 				}
-				subjects, bases = append(subjects, cell), append(bases, t.selected(merged(same, check.To))...)
+				subjects, bases = append(subjects, cell), append(bases, t.selectedCells(mergeMatches(same, check.To))...)
 			}
 		}
 	}
@@ -64,7 +66,7 @@ func (e *entry) formatClaims(s *suite.Suite, groups []*stats.Group) (string, err
 			usable[r.Manifest.Cell] = true
 		}
 	}
-	// An unusable run may be the worst case.
+	// The entry is undecided if any run is unusable, because that run might have had the worst ratio.
 	if slices.ContainsFunc(e.cells, func(c *suite.Cell) bool { return !usable[c.ID] }) {
 		return "", errUndecided
 	}
@@ -85,8 +87,8 @@ func (e *entry) formatClaims(s *suite.Suite, groups []*stats.Group) (string, err
 	if c.Inverse {
 		lo, hi = 1/lo, 1/hi
 	}
-	if c.Range && c.number(lo) != c.number(hi) {
-		return c.number(min(lo, hi)) + " to " + c.number(max(lo, hi)), nil
+	if c.Range && c.formatNumber(lo) != c.formatNumber(hi) {
+		return c.formatNumber(min(lo, hi)) + " to " + c.formatNumber(max(lo, hi)), nil
 	}
-	return c.number(lo), nil
+	return c.formatNumber(lo), nil
 }

@@ -19,9 +19,9 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// sampleWork is the budget for entries that are sampled in addition to the cheapest entry of each table, in the units
-// of run.Estimate.
-const sampleWork = 5e6
+// sampleWorkBudget is the budget for entries that are sampled in addition to the cheapest entry of each table, in the
+// units of run.Estimate.
+const sampleWorkBudget = 5e6
 
 // TestDocumentsAreCurrent reruns a sample of the cells behind the generated tables. The simulator is deterministic, so
 // the pages must have exactly the same values.
@@ -42,11 +42,11 @@ func TestDocumentsAreCurrent(t *testing.T) {
 	}
 }
 
-// sample is a set of cell ids.
-type sample map[string]bool
+// cellSample is a set of cell ids.
+type cellSample map[string]bool
 
 // cost returns the estimated work of an entry's cells that are not in the sample.
-func (s sample) cost(e *entry) (sum float64) {
+func (s cellSample) cost(e *entry) (sum float64) {
 	for _, c := range e.cells {
 		work, _ := run.Estimate(c.Scenario)
 		if c.Auto != nil {
@@ -59,13 +59,14 @@ func (s sample) cost(e *entry) (sum float64) {
 	return sum
 }
 
-func (s sample) covers(e *entry) bool {
+func (s cellSample) covers(e *entry) bool {
 	return !slices.ContainsFunc(e.cells, func(c *suite.Cell) bool { return !s[c.ID] })
 }
 
-// drawSample takes the cheapest entry of each table, and then of each page and protocol while the budget lasts.
-func drawSample(tables []*table) sample {
-	s := sample{}
+// drawSample selects the cells to rerun. It takes the cheapest entry of each table. While the budget lasts, it adds the
+// cheapest entry for each combination of page and protocol.
+func drawSample(tables []*table) cellSample {
+	s := cellSample{}
 	cheaper := func(a, b *entry) int { return cmp.Compare(s.cost(a), s.cost(b)) }
 	byProtocol := map[string][]*entry{}
 	for _, t := range tables {
@@ -73,7 +74,7 @@ func drawSample(tables []*table) sample {
 		s.add(slices.MinFunc(measured, cheaper))
 		for _, e := range measured {
 			if len(e.column.Claims) > 0 {
-				continue // such an entry needs several runs, which is too costly for every protocol
+				continue // an entry with claims needs several runs, which is too costly for every protocol
 			}
 			key := t.page + " " + e.cells[0].Scenario.Protocol
 			byProtocol[key] = append(byProtocol[key], e)
@@ -84,7 +85,7 @@ func drawSample(tables []*table) sample {
 		further = append(further, slices.MinFunc(byProtocol[key], cheaper))
 	}
 	slices.SortStableFunc(further, cheaper)
-	budget := sampleWork
+	budget := sampleWorkBudget
 	for _, e := range further {
 		if budget -= s.cost(e); budget >= 0 {
 			s.add(e)
@@ -93,7 +94,7 @@ func drawSample(tables []*table) sample {
 	return s
 }
 
-func (s sample) add(e *entry) {
+func (s cellSample) add(e *entry) {
 	for _, c := range e.cells {
 		s[c.ID] = true
 	}
@@ -108,12 +109,12 @@ func staleEntries(t *testing.T, tables []*table) (messages []string) {
 			messages = append(messages, fmt.Sprintf("%s:%d: the table is stale: %s; run make tables TABLES='-rerun stale %s'",
 				x.page, x.line, fmt.Sprintf(format, args...), x.page))
 		}
-		if !slices.Equal(x.header, x.printed[0]) || len(x.rows) != len(x.printed)-1 {
+		if !slices.Equal(x.header, x.printedRows[0]) || len(x.rows) != len(x.printedRows)-1 {
 			stale("its rows or columns differ from the suite's")
 			continue
 		}
 		covered := slices.DeleteFunc(slices.Concat(x.rows...), func(e *entry) bool { return !s.covers(e) })
-		require.NoError(t, r.fill(t.Context(), x, covered))
+		require.NoError(t, r.fillEntries(t.Context(), x, covered))
 		for _, row := range x.rows {
 			for i, e := range row {
 				if printed := x.printedAt(row[0].text, x.header[i]); s.covers(e) && e.text != printed {

@@ -65,7 +65,7 @@ func execute() (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	for _, path := range pages {
-		if err := rewrite(ctx, &r, path); err != nil {
+		if err := rewriteTables(ctx, &r, path); err != nil {
 			return err
 		}
 		if err := rewriteSites(ctx, &r, path); err != nil {

@@ -33,9 +33,9 @@ type recorder struct {
 	env   *store.Environment
 }
 
-// groups runs the missing cells and returns the results of all given cells. The directory's recorded suite, figures and
-// report stay as they are.
-func (r *recorder) groups(ctx context.Context, s *suite.Suite, cells []*suite.Cell) ([]*stats.Group, error) {
+// measureCells runs the missing cells and returns the results of all given cells. The directory's recorded suite,
+// figures and report stay as they are.
+func (r *recorder) measureCells(ctx context.Context, s *suite.Suite, cells []*suite.Cell) ([]*stats.Group, error) {
 	name, catalog := s.Name, run.Catalog()
 	if r.env == nil {
 		r.env = store.Discover("")
@@ -74,12 +74,12 @@ func (r *recorder) groups(ctx context.Context, s *suite.Suite, cells []*suite.Ce
 	return groups, err
 }
 
-// fill measures some entries of a table.
-func (r *recorder) fill(ctx context.Context, t *table, entries []*entry) error {
+// fillEntries measures the cells of the given table entries, and sets each entry's text.
+func (r *recorder) fillEntries(ctx context.Context, t *table, entries []*entry) error {
 	needed := slices.DeleteFunc(slices.Clone(t.cells), func(c *suite.Cell) bool {
 		return !slices.ContainsFunc(entries, func(e *entry) bool { return slices.Contains(e.cells, c) })
 	})
-	groups, err := r.groups(ctx, t.suite, needed)
+	groups, err := r.measureCells(ctx, t.suite, needed)
 	if err != nil {
 		return err
 	}
@@ -101,8 +101,8 @@ var (
 	errAmbiguous = errors.New("several configurations match; narrow where, or set load")
 )
 
-// formatMarked marks an entry that depends on a run whose window was too short. A column with load: peak leaves such
-// runs out, as a sweep's summary does.
+// formatMarked formats an entry, and appends "(short window)" if its value depends on a run whose window was too short.
+// A column with "load: peak" omits those runs instead, as a sweep's summary does.
 func (e *entry) formatMarked(s *suite.Suite, groups []*stats.Group) (string, error) {
 	kept, affected := stats.WithoutShortWindows(groups)
 	without, err := e.format(s, kept)
@@ -125,12 +125,12 @@ func (e *entry) format(s *suite.Suite, groups []*stats.Group) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text := mark + c.number(v)
+	text := mark + c.formatNumber(v)
 	if !c.Range {
 		return text, nil
 	}
 	var values []float64
-	for seed, ofSeed := range bySeed(groups) {
+	for seed, ofSeed := range groupsBySeed(groups) {
 		if !c.includesSeed(s, stats.Select(groups, e.where), seed) {
 			continue
 		}
@@ -139,7 +139,7 @@ func (e *entry) format(s *suite.Suite, groups []*stats.Group) (string, error) {
 		}
 	}
 	if len(values) > 1 {
-		text += " (" + c.number(slices.Min(values)) + " to " + c.number(slices.Max(values)) + ")"
+		text += " (" + c.formatNumber(slices.Min(values)) + " to " + c.formatNumber(slices.Max(values)) + ")"
 	}
 	return text, nil
 }
@@ -156,8 +156,8 @@ func (c *column) includesSeed(s *suite.Suite, groups []*stats.Group, seed int64)
 	return ok
 }
 
-// bySeed returns the groups that each seed alone would give.
-func bySeed(groups []*stats.Group) map[int64][]*stats.Group {
+// groupsBySeed splits the result groups into groups of one record each, keyed by the record's seed.
+func groupsBySeed(groups []*stats.Group) map[int64][]*stats.Group {
 	out := map[int64][]*stats.Group{}
 	for _, g := range groups {
 		for _, r := range g.Records {
@@ -181,7 +181,7 @@ func (e *entry) value(s *suite.Suite, groups []*stats.Group) (v float64, mark st
 		mark = "≥"
 	}
 	if c.To != nil {
-		base, baseBound, err := c.value(s, stats.Select(groups, merged(e.where, c.To)))
+		base, baseBound, err := c.value(s, stats.Select(groups, mergeMatches(e.where, c.To)))
 		if err != nil {
 			return 0, "", err
 		}
@@ -192,7 +192,7 @@ func (e *entry) value(s *suite.Suite, groups []*stats.Group) (v float64, mark st
 	return v, mark, nil
 }
 
-func (c *column) number(v float64) string {
+func (c *column) formatNumber(v float64) string {
 	if c.Percent {
 		v *= 100
 	}

@@ -15,8 +15,8 @@ import (
 
 const markerStart = "<!-- table"
 
-// markedTable matches the YAML of a marker, and the table after it if there is one.
-var markedTable = regexp.MustCompile(`(?m)^` + markerStart + `\n((?s:.*?))-->\n((?:\n?(?:\|.*\n)+)?)`)
+// markedTablePattern matches the YAML of a marker, and the table after it if there is one.
+var markedTablePattern = regexp.MustCompile(`(?m)^` + markerStart + `\n((?s:.*?))-->\n((?:\n?(?:\|.*\n)+)?)`)
 
 // readPage returns the text of a page and its marked tables, except those of an older model version.
 func readPage(path string) (string, []*table, error) {
@@ -27,9 +27,9 @@ func readPage(path string) (string, []*table, error) {
 	text := string(data)
 	var tables []*table
 	outdated := 0
-	for _, at := range markedTable.FindAllStringSubmatchIndex(text, -1) {
+	for _, at := range markedTablePattern.FindAllStringSubmatchIndex(text, -1) {
 		line := strings.Count(text[:at[2]], "\n")
-		t := &table{page: path, line: line, start: at[4], end: at[5], printed: parseMarkdown(text[at[4]:at[5]])}
+		t := &table{page: path, line: line, start: at[4], end: at[5], printedRows: parseMarkdown(text[at[4]:at[5]])}
 		// The empty lines make errors cite the line of the page.
 		doc, err := strict.Parse(path, []byte(strings.Repeat("\n", line)+text[at[2]:at[3]]))
 		if err == nil {
@@ -89,15 +89,15 @@ func (t *table) markdown() string {
 	return b.String() + "\n"
 }
 
-// rewrite regenerates the tables of a page.
-func rewrite(ctx context.Context, r *recorder, path string) error {
+// rewriteTables regenerates the tables of a page.
+func rewriteTables(ctx context.Context, r *recorder, path string) error {
 	old, tables, err := readPage(path)
 	if err != nil {
 		return err
 	}
 	text := old
 	for _, t := range slices.Backward(tables) {
-		if err := r.fill(ctx, t, slices.Concat(t.rows...)); err != nil {
+		if err := r.fillEntries(ctx, t, slices.Concat(t.rows...)); err != nil {
 			return fmt.Errorf("%s:%d: %w", path, t.line, err)
 		}
 		text = text[:t.start] + t.markdown() + text[t.end:]

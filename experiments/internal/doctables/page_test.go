@@ -46,7 +46,7 @@ func writePage(t *testing.T, text string) {
 func TestRewriteFillsTablesAndSampleFindsStaleValues(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writePage(t, testPage)
-	require.NoError(t, rewrite(t.Context(), &recorder{dir: "results", log: io.Discard}, "page.md"))
+	require.NoError(t, rewriteTables(t.Context(), &recorder{dir: "results", log: io.Discard}, "page.md"))
 	text, tables, err := readPage("page.md")
 	require.NoError(t, err)
 	require.Regexp(t, `\| XPaxos \| 3 \| 1 \| handwritten \| ≥[\d,]+ \| 3.0 \| 75.0 \|\n\nAfter.\n$`, text)
@@ -78,7 +78,7 @@ columns:
 base: {protocol: pbft, clients: 8, topology: 4g, window: {warmup: 1s, measure: 3s}}
 matrix: {variant: {ample: {}, brief: {window.measure: 50ms}}}
 `), 0o644))
-	require.NoError(t, rewrite(t.Context(), &recorder{dir: "results", log: io.Discard}, "page.md"))
+	require.NoError(t, rewriteTables(t.Context(), &recorder{dir: "results", log: io.Discard}, "page.md"))
 	text, _, err := readPage("page.md")
 	require.NoError(t, err)
 	require.Contains(t, text, "| ample | 4 | 1 (short window) | 4 |")
@@ -117,14 +117,14 @@ claims:
     check: {ratio: replicas, of: {run: ""}, to: {protocol: pbft}, for_each: [f], except: [{f: 3}], max: 1}
 `), 0o644))
 	r := &recorder{dir: "results", log: io.Discard}
-	require.NoError(t, rewrite(t.Context(), r, "page.md"))
+	require.NoError(t, rewriteTables(t.Context(), r, "page.md"))
 	text, tables, err := readPage("page.md")
 	require.NoError(t, err)
 	require.Contains(t, text, "| XPaxos | 3, 5 | 1, 2 | 0.714 | 71 to 75 | 1.40 | 0.750 | 0.714 | - |")
 
 	lowest := tables[0].rows[0][3]
 	require.Len(t, lowest.cells, 4)
-	groups, err := r.groups(t.Context(), &suite.Suite{Name: "s"}, lowest.cells[1:])
+	groups, err := r.measureCells(t.Context(), &suite.Suite{Name: "s"}, lowest.cells[1:])
 	require.NoError(t, err)
 	_, err = lowest.format(tables[0].suite, groups)
 	require.ErrorIs(t, err, errUndecided, "one configuration has no result")
@@ -143,7 +143,7 @@ func TestRewriteRejectsWrongMarkers(t *testing.T) {
 		{"-->", "", "lines of their own"},
 	} {
 		writePage(t, strings.Replace(testPage, x[0], x[1], 1))
-		require.ErrorContains(t, rewrite(t.Context(), &recorder{dir: "results", log: io.Discard}, "page.md"), x[2])
+		require.ErrorContains(t, rewriteTables(t.Context(), &recorder{dir: "results", log: io.Discard}, "page.md"), x[2])
 	}
 }
 
@@ -158,7 +158,7 @@ columns: [{title: size, metric: replicas, load: peak, range: true, decimals: 0}]
 `)
 	text := strings.Replace(testSuite, "clients: [1, 2]", "clients: [1], options.edge: [false, true], seed: [1, 2]", 1)
 	require.NoError(t, os.WriteFile("s.yaml", []byte(text), 0o644))
-	require.NoError(t, rewrite(t.Context(), &recorder{dir: "results", log: io.Discard}, "page.md"))
+	require.NoError(t, rewriteTables(t.Context(), &recorder{dir: "results", log: io.Discard}, "page.md"))
 	text, _, err := readPage("page.md")
 	require.NoError(t, err)
 	require.Contains(t, text, "| PBFT | 4 | 1 | 4 (4 to 4) |\n| PBFT (edge) | 4 | 1 | 4 (4 to 4) |")

@@ -23,8 +23,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// markedSites matches the YAML of a siteMarker, and the table after it if there is one.
-var markedSites = regexp.MustCompile(`(?m)^<!-- sites\n((?s:.*?))-->\n((?:\n?(?:\|.*\n)+)?)`)
+// markedSitesPattern matches the YAML of a siteMarker, and the table after it if there is one.
+var markedSitesPattern = regexp.MustCompile(`(?m)^<!-- sites\n((?s:.*?))-->\n((?:\n?(?:\|.*\n)+)?)`)
 
 // siteMarker describes a table of sites, which use the defaults of edgebft capacity. A row that sets a number of
 // devices shows the trial with that number. Any other row shows the site's capacity.
@@ -90,9 +90,9 @@ func simulateSite(ctx context.Context, s *scenario.Scenario) (*result.Result, er
 	return out.Result, nil
 }
 
-// site returns the trial that a row shows. It records the row in the format of edgebft capacity --json, and measures
-// it again with any value of -rerun.
-func (r *recorder) site(ctx context.Context, x siteRow) (*capacity.Probe, error) {
+// measureSite returns the trial that a row shows. It caches the result in a file, in the format of edgebft capacity
+// --json. Any value of the flag -rerun bypasses that cache.
+func (r *recorder) measureSite(ctx context.Context, x siteRow) (*capacity.Probe, error) {
 	s, err := x.First()
 	if err != nil {
 		return nil, err
@@ -125,14 +125,14 @@ func rewriteSites(ctx context.Context, r *recorder, path string) error {
 		return err
 	}
 	text := string(data)
-	for _, at := range slices.Backward(markedSites.FindAllStringSubmatchIndex(text, -1)) {
+	for _, at := range slices.Backward(markedSitesPattern.FindAllStringSubmatchIndex(text, -1)) {
 		rows, err := readSiteRows(path, text[at[2]:at[3]])
 		if err != nil {
 			return err
 		}
 		table := siteHeader
 		for _, row := range rows {
-			p, err := r.site(ctx, row)
+			p, err := r.measureSite(ctx, row)
 			if err != nil {
 				return fmt.Errorf("%s: %s: %w", path, row.title, err)
 			}

@@ -20,7 +20,7 @@ func TestSitesAreCurrent(t *testing.T) {
 	const page = "docs/results/sites.md"
 	text, err := os.ReadFile(page)
 	require.NoError(t, err)
-	tables := markedSites.FindAllStringSubmatch(string(text), -1)
+	tables := markedSitesPattern.FindAllStringSubmatch(string(text), -1)
 	require.NotEmpty(t, tables)
 	for _, table := range tables {
 		rows, err := readSiteRows(page, table[1])

@@ -61,10 +61,10 @@ func (c *column) hasLoad(s *scenario.Scenario) bool {
 // table is a marked table of a page.
 type table struct {
 	marker
-	page       string
-	line       int
-	start, end int        // byte offsets of the table in the page
-	printed    [][]string // header and rows as the page has them
+	page        string
+	line        int
+	start, end  int        // byte offsets of the table in the page
+	printedRows [][]string // header and rows as the page has them
 
 	suite  *suite.Suite
 	cells  []*suite.Cell
@@ -80,8 +80,8 @@ type entry struct {
 	cells  []*suite.Cell
 }
 
-// merged returns a selection in which later keys override earlier ones.
-func merged(matches ...suite.Match) suite.Match {
+// mergeMatches returns a selection in which later keys override earlier ones.
+func mergeMatches(matches ...suite.Match) suite.Match {
 	out := suite.Match{}
 	for _, m := range matches {
 		maps.Copy(out, m)
@@ -89,17 +89,18 @@ func merged(matches ...suite.Match) suite.Match {
 	return out
 }
 
-func (t *table) selected(m suite.Match) []*suite.Cell {
+func (t *table) selectedCells(m suite.Match) []*suite.Cell {
 	return slices.DeleteFunc(slices.Clone(t.cells), func(c *suite.Cell) bool { return !m.Selects(c) })
 }
 
-// onlyEdge reports whether all selected cells have the option edge. The title of such a row or column is marked.
-func (t *table) onlyEdge(m suite.Match) bool {
-	cells := t.selected(m)
+// allUseEdge reports whether all selected cells have the option edge. The title of such a row or column is marked.
+func (t *table) allUseEdge(m suite.Match) bool {
+	cells := t.selectedCells(m)
 	return len(cells) > 0 && !slices.ContainsFunc(cells, func(c *suite.Cell) bool { return !c.Scenario.Edge() })
 }
 
-// split divides a selection by the values of some keys, in the order of the suite.
+// split returns one row for each combination of values that the given keys have among the selected cells. The rows are
+// in the order of the suite.
 func (t *table) split(where suite.Match, keys ...string) []row {
 	if len(keys) == 0 {
 		return []row{{}}
@@ -120,11 +121,11 @@ func (t *table) split(where suite.Match, keys ...string) []row {
 		switch key {
 		case "n", "f":
 			title = key + " = " + v
-		case scenario.EdgeKey: // see onlyEdge
+		case scenario.EdgeKey: // see allUseEdge
 			title = ""
 		}
-		for _, r := range t.split(merged(where, one), keys[1:]...) {
-			rows = append(rows, row{strings.Trim(title+", "+r.Title, ", "), merged(one, r.Where)})
+		for _, r := range t.split(mergeMatches(where, one), keys[1:]...) {
+			rows = append(rows, row{strings.Trim(title+", "+r.Title, ", "), mergeMatches(one, r.Where)})
 		}
 	}
 	return rows
@@ -168,7 +169,7 @@ func (t *table) layOut() (err error) {
 		t.header = append(t.header, c.Title)
 	}
 	for _, r := range rows {
-		r.Title = display.WithEdge(r.Title, t.onlyEdge(merged(t.Where, r.Where)))
+		r.Title = display.WithEdge(r.Title, t.allUseEdge(mergeMatches(t.Where, r.Where)))
 		if err := t.addRow(r, sizes, columns); err != nil {
 			return err
 		}
@@ -176,13 +177,14 @@ func (t *table) layOut() (err error) {
 	return nil
 }
 
-// unrepeatable reports whether a cell's result depends on the machine, or on a search for its options.
-func (t *table) unrepeatable(c *suite.Cell) bool {
+// isUnrepeatable reports whether a cell's result depends on the machine, or on a search for its options.
+func (t *table) isUnrepeatable(c *suite.Cell) bool {
 	listed := func(s suite.Setting) bool { return s.Where.Selects(c) }
 	return c.Scenario.Mode != scenario.Sim || t.suite.Tune != nil && !slices.ContainsFunc(t.suite.Tune.Settings, listed)
 }
 
-// expandColumns replaces each column with the key by with one column per value.
+// expandColumns returns the table's columns. A column whose field By names a key is replaced by one column for each
+// value of that key.
 func (t *table) expandColumns() (columns []column, err error) {
 	for _, c := range t.Columns {
 		if c.checks, err = c.findChecks(t.suite); err != nil {
@@ -191,15 +193,15 @@ func (t *table) expandColumns() (columns []column, err error) {
 		if _, err := stats.FindMetric(c.Metric); err != nil && c.Metric != "" && c.Metric != stats.PeakThroughput {
 			return nil, err
 		}
-		where := merged(t.Where, c.Where)
+		where := mergeMatches(t.Where, c.Where)
 		parts := t.split(where, strings.Fields(c.By)...)
-		if len(parts) == 0 || len(t.selected(where)) == 0 || len(t.selected(merged(where, c.To))) == 0 {
+		if len(parts) == 0 || len(t.selectedCells(where)) == 0 || len(t.selectedCells(mergeMatches(where, c.To))) == 0 {
 			return nil, fmt.Errorf("the column %q selects no cell", cmp.Or(c.Title, c.By))
 		}
 		for _, part := range parts {
 			one := c
-			one.Title, one.Where = strings.Trim(part.Title+", "+c.Title, ", "), merged(c.Where, part.Where)
-			one.Title = display.WithEdge(one.Title, t.onlyEdge(merged(t.Where, one.Where)) && !t.onlyEdge(t.Where))
+			one.Title, one.Where = strings.Trim(part.Title+", "+c.Title, ", "), mergeMatches(c.Where, part.Where)
+			one.Title = display.WithEdge(one.Title, t.allUseEdge(mergeMatches(t.Where, one.Where)) && !t.allUseEdge(t.Where))
 			columns = append(columns, one)
 		}
 	}
@@ -214,14 +216,14 @@ func (t *table) addRow(r row, sizes []string, columns []column) error {
 			entries = append(entries, &entry{text: t.printedAt(r.Title, c.Title)})
 			continue
 		}
-		e := &entry{column: &c, where: merged(t.Where, r.Where, c.Where)}
+		e := &entry{column: &c, where: mergeMatches(t.Where, r.Where, c.Where)}
 		subjects, bases := t.entryCells(e)
 		for _, x := range slices.Concat(subjects, bases) {
 			if !slices.Contains(e.cells, x) {
 				e.cells = append(e.cells, x)
 			}
 		}
-		if slices.ContainsFunc(e.cells, t.unrepeatable) {
+		if slices.ContainsFunc(e.cells, t.isUnrepeatable) {
 			return errors.New("a table needs a simulated suite, with any tuned options listed in tune.settings")
 		}
 		entries, cells = append(entries, e), append(cells, subjects...)
@@ -252,19 +254,19 @@ func (t *table) entryCells(e *entry) (subjects, bases []*suite.Cell) {
 	if len(c.Claims) > 0 {
 		return t.claimCells(e)
 	}
-	subjects = slices.DeleteFunc(t.selected(e.where), func(x *suite.Cell) bool {
+	subjects = slices.DeleteFunc(t.selectedCells(e.where), func(x *suite.Cell) bool {
 		return x.Auto == nil && !c.hasLoad(x.Scenario)
 	})
 	if len(subjects) > 0 && c.To != nil {
-		bases = t.selected(merged(e.where, c.To))
+		bases = t.selectedCells(mergeMatches(e.where, c.To))
 	}
 	return subjects, bases
 }
 
 // printedAt returns the text that the page has in a row and column, or "".
 func (t *table) printedAt(rowTitle, columnTitle string) string {
-	i := slices.Index(t.printed[0], columnTitle)
-	for _, r := range t.printed[1:] {
+	i := slices.Index(t.printedRows[0], columnTitle)
+	for _, r := range t.printedRows[1:] {
 		if r[0] == rowTitle && i >= 0 && i < len(r) {
 			return r[i]
 		}

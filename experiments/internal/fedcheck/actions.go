@@ -43,12 +43,12 @@ const maxPause = 3 * time.Second
 // schedule does not affect the other actors.
 type actor struct {
 	scenario.FederationAction
-	check     *Check
-	hub, site *Ledger
-	random    *rand.Rand
-	act       func()
-	portal    *hostile.Portal // set instead of act for an attack by a portal
-	next      time.Duration
+	check        *Check
+	hub, site    *Ledger
+	random       *rand.Rand
+	act          func()
+	portal       *hostile.Portal // set instead of act for an attack by a portal
+	nextActionAt time.Duration
 }
 
 func (c *Check) newActor(action scenario.FederationAction) *actor {
@@ -59,14 +59,14 @@ func (c *Check) newActor(action scenario.FederationAction) *actor {
 	}
 	switch {
 	case slices.Contains(hostile.RelayerAttacks(), a.Kind):
-		up, down := a.relayer(a.site, a.hub), a.relayer(a.hub, a.site)
+		up, down := a.newRelayer(a.site, a.hub), a.newRelayer(a.hub, a.site)
 		a.act = func() {
 			a.submit(a.hub, up.Attack(a.Kind))
 			a.submit(a.site, down.Attack(a.Kind))
 		}
 	case slices.Contains(hostile.SiteAttacks(), a.Kind):
 		c.Auditor.Distrust(a.site.Chain)
-		site := &hostile.Site{Own: &a.site.attackerView, Hub: &a.hub.attackerView, Others: a.others(), Rand: a.random}
+		site := &hostile.Site{Own: &a.site.attackerView, Hub: &a.hub.attackerView, Others: a.otherLedgers(), Rand: a.random}
 		a.act = func() { a.submit(a.hub, site.Attack(a.Kind)) }
 	case slices.Contains(hostile.PortalAttacks(), a.Kind):
 		a.portal = &hostile.Portal{Rand: a.random}
@@ -78,8 +78,8 @@ func (c *Check) newActor(action scenario.FederationAction) *actor {
 	return a
 }
 
-// others returns all ledgers but the actor's own.
-func (a *actor) others() (list []*hostile.Ledger) {
+// otherLedgers returns all ledgers but the actor's own.
+func (a *actor) otherLedgers() (list []*hostile.Ledger) {
 	for _, l := range a.check.Ledgers {
 		if l != a.site {
 			list = append(list, &l.attackerView)
@@ -88,16 +88,16 @@ func (a *actor) others() (list []*hostile.Ledger) {
 	return list
 }
 
-func (a *actor) relayer(from, to *Ledger) *hostile.Relayer {
+func (a *actor) newRelayer(from, to *Ledger) *hostile.Relayer {
 	return &hostile.Relayer{
-		From: &from.attackerView, To: &to.attackerView, Hub: &a.hub.attackerView, Others: a.others()[1:], Rand: a.random,
+		From: &from.attackerView, To: &to.attackerView, Hub: &a.hub.attackerView, Others: a.otherLedgers()[1:], Rand: a.random,
 	}
 }
 
 func (a *actor) isActive() bool { return a.At.Std() <= a.check.now && a.check.now < (a.At+a.For).Std() }
 
 func (a *actor) step() {
-	if a.act != nil && a.isActive() && a.check.now >= a.next {
+	if a.act != nil && a.isActive() && a.check.now >= a.nextActionAt {
 		a.act()
 	}
 }
@@ -108,14 +108,14 @@ func (a *actor) submit(l *Ledger, ops ...[]byte) {
 	if ops[0] == nil {
 		return
 	}
-	a.check.submitted[string(ops[0])] = a.Kind
+	a.check.actionByOperation[string(ops[0])] = a.Kind
 	l.Portals[a.random.IntN(len(l.Portals))].Submit(ops...)
-	a.next = a.check.now + time.Duration(a.random.Int64N(int64(maxPause)))
+	a.nextActionAt = a.check.now + time.Duration(a.random.Int64N(int64(maxPause)))
 }
 
-// sign signs and submits count transactions, whose nonces follow the wallet's last finalised transaction.
-func (a *actor) sign(l *Ledger, w market.Wallet, count int, p market.Payload) {
-	account, _ := l.final.Account(w.Account)
+// signAndSubmit signs and submits count transactions, whose nonces follow the wallet's last finalised transaction.
+func (a *actor) signAndSubmit(l *Ledger, w market.Wallet, count int, p market.Payload) {
+	account, _ := l.finalState.Account(w.Account)
 	w.Nonce = account.Nonce
 	ops := make([][]byte, count)
 	for i := range ops {
@@ -125,7 +125,7 @@ func (a *actor) sign(l *Ledger, w market.Wallet, count int, p market.Payload) {
 }
 
 func (a *actor) pay() {
-	others := a.others()
+	others := a.otherLedgers()
 	to := others[a.random.IntN(len(others))]
 	p := &market.RemoteTransfer{Chain: to.Chain(), Key: to.Key, Amount: 1 + a.random.Uint64N(1000)}
 	count := 1 + a.random.IntN(4)
@@ -135,10 +135,10 @@ func (a *actor) pay() {
 	case PayUnknownSite:
 		p.Chain = ^uint32(0)
 	case PayTooMuch:
-		account, _ := a.site.final.Account(a.site.Spare.Account)
+		account, _ := a.site.finalState.Account(a.site.Spare.Account)
 		p.Amount, count = p.Amount+account.Balance, 1
 	}
-	a.sign(a.site, a.site.Spare, count, p)
+	a.signAndSubmit(a.site, a.site.Spare, count, p)
 }
 
 // administer performs an administrator's action. It waits until the sites are open, because the SiteOpen transactions
@@ -148,11 +148,11 @@ func (a *actor) administer() {
 	switch unclaimed := federation.Unclaimed(&a.hub.attackerView, a.site.Chain); {
 	case atSite == nil || len(a.hub.attackerView.Peers()) < len(a.check.Ledgers)-1:
 	case a.Kind == FreezeSite && !atHub.Frozen:
-		a.sign(a.hub, a.hub.Admin, 1, &market.PeerFreeze{Peer: a.site.Chain})
+		a.signAndSubmit(a.hub, a.hub.Admin, 1, &market.PeerFreeze{Peer: a.site.Chain})
 	case a.Kind == FreezeHub && !atSite.Frozen:
-		a.sign(a.site, a.site.Admin, 1, &market.PeerFreeze{Peer: a.hub.Chain})
+		a.signAndSubmit(a.site, a.site.Admin, 1, &market.PeerFreeze{Peer: a.hub.Chain})
 	case a.Kind == PayOut && unclaimed > 1:
-		a.sign(a.hub, a.hub.Admin, 1,
+		a.signAndSubmit(a.hub, a.hub.Admin, 1,
 			&market.UnclaimedPay{Peer: a.site.Chain, To: a.hub.Admin.Account, Amount: unclaimed / 2})
 	}
 }
@@ -160,7 +160,7 @@ func (a *actor) administer() {
 // tamper runs the attacks of the hub's first portal.
 func (c *Check) tamper(site int, m *portalsim.Message) bool {
 	if q, err := relay.DecodeRequest(m.Body); err == nil && !m.IsResponse {
-		c.Reach(standby, m.SitePortal+m.HubPortal > 0 && len(q.Op) > 0)
+		c.Reach(caseStandbyTookOver, m.SitePortal+m.HubPortal > 0 && len(q.Op) > 0)
 	}
 	for _, a := range c.actors {
 		if a.portal != nil && a.Site == site && m.HubPortal == 0 && a.isActive() {

@@ -15,19 +15,19 @@ import (
 const RolledBack = "DELIVER: rolled back"
 
 const (
-	partial     = "DELIVER: partial"
-	overlapping = "DELIVER: overlapping"
-	freezing    = "DELIVER: froze the peer"
-	update      = "UPDATE: accepted"
-	allReplaced = "UPDATE: all validators replaced"
-	credited    = "payment: credited"
-	unclaimed   = "payment: unclaimed"
-	windowFull  = "payment: refused, stream full"
-	standby     = "relay: standby took over"
+	casePartialDelivery     = "DELIVER: partial"
+	caseOverlappingDelivery = "DELIVER: overlapping"
+	casePeerFrozen          = "DELIVER: froze the peer"
+	caseUpdateAccepted      = "UPDATE: accepted"
+	caseValidatorsReplaced  = "UPDATE: all validators replaced"
+	caseCredited            = "payment: credited"
+	caseUnclaimed           = "payment: unclaimed"
+	caseStreamFull          = "payment: refused, stream full"
+	caseStandbyTookOver     = "relay: standby took over"
 )
 
-// refunds names the case for each kind of returned payment, in order, starting with federation.ReturnUnknownKey.
-var refunds = []string{
+// refundCases names the case for each kind of returned payment, in order, starting with federation.ReturnUnknownKey.
+var refundCases = []string{
 	"payment: refunded, unknown key", "payment: refunded, unknown site", "payment: refunded, frozen site",
 	"payment: refunded, stream full",
 }
@@ -39,15 +39,15 @@ func actionCase(kind string) string { return "action: " + kind }
 // Cases lists the cases that this package adds to Check.Reached.
 func Cases() []string {
 	cases := []string{
-		RolledBack, partial, overlapping, freezing, update, allReplaced, credited, unclaimed, windowFull, standby,
+		RolledBack, casePartialDelivery, caseOverlappingDelivery, casePeerFrozen, caseUpdateAccepted, caseValidatorsReplaced, caseCredited, caseUnclaimed, caseStreamFull, caseStandbyTookOver,
 	}
 	for _, kind := range actionKinds() {
 		cases = append(cases, actionCase(kind))
 	}
-	return append(cases, refunds...)
+	return append(cases, refundCases...)
 }
 
-// Reach adds a case to Reached if it has occurred.
+// Reach adds the named coverage case to c.Reached if the parameter reached is true.
 func (c *Check) Reach(name string, reached bool) {
 	if reached {
 		c.Reached[name] = true
@@ -57,11 +57,11 @@ func (c *Check) Reach(name string, reached bool) {
 // onFinal records the cases that a finalised transaction reaches, and exposes rejected payments to the attackers.
 func (l *Ledger) onFinal(tx, result []byte) {
 	c, code := l.check, market.CodeOf(result)
-	if kind, ok := c.submitted[string(tx)]; ok {
+	if kind, ok := c.actionByOperation[string(tx)]; ok {
 		c.Reach(actionCase(kind), code != market.ErrNonceReplay)
 	}
 	if code != market.OK {
-		c.Reach(windowFull, code == market.ErrPeerBacklog)
+		c.Reach(caseStreamFull, code == market.ErrPeerBacklog)
 		l.onRejected(tx)
 		return
 	}
@@ -70,8 +70,8 @@ func (l *Ledger) onFinal(tx, result []byte) {
 		l.onDelivery(o, federation.Receipts(tx, result[2:]))
 	case *federation.Update:
 		stays := func(m epoch.Member) bool { return o.Validators.Record.Member(m.ID) != nil }
-		c.Reach(update, true)
-		c.Reach(allReplaced, !slices.ContainsFunc(o.Links[len(o.Links)-1].Record.Members, stays))
+		c.Reach(caseUpdateAccepted, true)
+		c.Reach(caseValidatorsReplaced, !slices.ContainsFunc(o.Links[len(o.Links)-1].Record.Members, stays))
 	}
 }
 
@@ -82,20 +82,20 @@ func (l *Ledger) onRejected(tx []byte) {
 			Kind: federation.Payment, From: l.Chain, Account: x.Sender, Nonce: x.Nonce,
 			To: t.Chain, Key: t.Key, Amount: t.Amount,
 		}
-		l.attackerView.Rejected = append(l.attackerView.Rejected, hostile.Rejected{Packet: p, Applied: l.final.Version()})
+		l.attackerView.Rejected = append(l.attackerView.Rejected, hostile.Rejected{Packet: p, Applied: l.finalState.Version()})
 	}
 }
 
 func (l *Ledger) onDelivery(d *federation.Delivery, receipts []federation.Receipt) {
 	c := l.check
-	c.Reach(partial, d.IsPartial())
-	c.Reach(overlapping, len(receipts) > 0 && receipts[0].Number > d.After+1)
-	c.Reach(freezing, l.attackerView.Peer(d.Receiver).Frozen)
+	c.Reach(casePartialDelivery, d.IsPartial())
+	c.Reach(caseOverlappingDelivery, len(receipts) > 0 && receipts[0].Number > d.After+1)
+	c.Reach(casePeerFrozen, l.attackerView.Peer(d.Receiver).Frozen)
 	for _, r := range receipts {
-		c.Reach(credited, r.Outcome == federation.Credited)
-		c.Reach(unclaimed, r.Outcome == federation.LeftUnclaimed)
+		c.Reach(caseCredited, r.Outcome == federation.Credited)
+		c.Reach(caseUnclaimed, r.Outcome == federation.LeftUnclaimed)
 		if r.Outcome == federation.Refunded {
-			c.Reach(refunds[r.Kind-federation.ReturnUnknownKey], true)
+			c.Reach(refundCases[r.Kind-federation.ReturnUnknownKey], true)
 		}
 	}
 }

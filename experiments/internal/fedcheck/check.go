@@ -26,22 +26,22 @@ type Check struct {
 	// Ledgers has the hub, and then the sites.
 	Ledgers []*Ledger
 	Auditor *audit.Auditor
-	// Reached has the cases that have occurred.
+	// Reached is the set of coverage cases that have occurred in the run.
 	Reached map[string]bool
 
-	federation *fedsim.Federation
-	scenario   *scenario.Scenario
-	bug        *bugs.Bug
-	actors     []*actor
-	submitted  map[string]string // the kind of action, by operation
-	now        time.Duration
+	federation        *fedsim.Federation
+	scenario          *scenario.Scenario
+	bug               *bugs.Bug
+	actors            []*actor
+	actionByOperation map[string]string // the kind of action, by operation
+	now               time.Duration
 }
 
 // New returns the run of a resolved scenario.
 func New(s *scenario.Scenario) (*Check, error) {
 	c := &Check{
 		Auditor: audit.New(), Reached: make(map[string]bool), federation: fedsim.New(s), scenario: s,
-		bug: bugs.Named(s.Federation.Bug), submitted: make(map[string]string),
+		bug: bugs.Named(s.Federation.Bug), actionByOperation: make(map[string]string),
 	}
 	if err := c.validate(); err != nil {
 		return nil, err
@@ -123,8 +123,9 @@ func (c *Check) Index(chain uint32) int {
 	return slices.IndexFunc(c.Ledgers, func(l *Ledger) bool { return l.Chain == chain })
 }
 
-// ordered implements bugs.Ordered.
-func (c *Check) ordered(p federation.Packet, applied uint64) bool {
+// wasOrdered implements bugs.Ordered. It reports whether the sender's ledger has ordered, but rejected, the payment p
+// at or before the position applied.
+func (c *Check) wasOrdered(p federation.Packet, applied uint64) bool {
 	i := c.Index(p.From)
 	return i >= 0 && slices.ContainsFunc(c.Ledgers[i].attackerView.Rejected, func(r hostile.Rejected) bool {
 		return r.Packet == p && r.Applied <= applied

@@ -21,11 +21,12 @@ import (
 type Ledger struct {
 	*fedsim.Ledger
 	check        *Check
-	final        *market.State // the state on which the agreed order is replayed; see Witness
+	finalState   *market.State // the state on which the agreed order is replayed; see Witness
 	attackerView hostile.Ledger
 }
 
-// NewWorkload replaces workloads.New. Its applications have the injected bug.
+// NewWorkload must be called instead of workloads.New. The applications that the workload creates contain the run's
+// injected bug, if any.
 func (l *Ledger) NewWorkload(spec workloads.Spec, env workloads.Env) (*workloads.Workload, error) {
 	w, err := l.Ledger.NewWorkload(spec, env)
 	if err != nil {
@@ -43,7 +44,7 @@ func (l *Ledger) NewWorkload(spec workloads.Spec, env workloads.Env) (*workloads
 // operation after a crash. It is compared with the reference model unless a bug is injected, because the audit must
 // find an injected bug without the model's help.
 func (l *Ledger) Witness(j *marketmodel.Judge, kernel *netsim.Config) protocols.Application {
-	l.final = j.State
+	l.finalState = j.State
 	l.attackerView = hostile.Ledger{
 		View: j.Federation(), Source: l.Source, Account: l.Spare.Account, Key: l.Spare.Scheme.Public(l.Spare.Seed),
 		Keys: func(id protocols.NodeID) auth.Keys { return netsim.KeysOf(kernel, id) },
@@ -65,20 +66,20 @@ type applyEach func(op []byte, verify protocols.Verify, onResult func(tx, result
 // application is a copy of a ledger that records when a DELIVER with packets is rolled back.
 type application struct {
 	*market.State
-	check     *Check
-	applyEach applyEach
-	onResult  func(tx, result []byte)
-	delivered uint64 // the version after the last such DELIVER
+	check              *Check
+	applyEach          applyEach
+	onResult           func(tx, result []byte)
+	lastDeliverVersion uint64 // the state version after the last DELIVER with packets
 }
 
 func (l *Ledger) newApplication(s *market.State, correct applyEach) *application {
 	a := &application{State: s, check: l.check, applyEach: correct}
 	if bug := l.check.bug; bug != nil {
-		a.applyEach = (&bugs.State{State: s, Bug: bug, Ordered: l.check.ordered}).ApplyEach
+		a.applyEach = (&bugs.State{State: s, Bug: bug, Ordered: l.check.wasOrdered}).ApplyEach
 	}
 	a.onResult = func(tx, result []byte) {
 		if federation.IsOperation(tx) && len(result) > 2 {
-			a.delivered = s.Version()
+			a.lastDeliverVersion = s.Version()
 		}
 	}
 	return a
@@ -93,11 +94,11 @@ func (a *application) ApplyEach(op []byte, verify protocols.Verify, onResult fun
 }
 
 func (a *application) Rollback(version uint64) error {
-	a.check.Reach(RolledBack, version < a.delivered)
+	a.check.Reach(RolledBack, version < a.lastDeliverVersion)
 	return a.State.Rollback(version)
 }
 
 func (a *application) Restore(r io.Reader) error {
-	a.delivered = 0
+	a.lastDeliverVersion = 0
 	return a.State.Restore(r)
 }

@@ -67,7 +67,7 @@ func (f *Federation) Connect() error {
 // Exchange passes messages between the ledgers at the end of a step. All simulations must have run up to the time now.
 func (f *Federation) Exchange(now protocols.Time) {
 	for i, l := range f.Ledgers {
-		l.open(now)
+		l.submitSiteOpens(now)
 		if i > 0 {
 			l.uplink.Swap(func(m *portalsim.Message) bool { return f.Tamper == nil || f.Tamper(i, m) })
 		}

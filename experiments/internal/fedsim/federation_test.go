@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-const small = `
+const smallFederation = `
 protocol: chain
 devices: 8
 client_hosts: 1
@@ -42,10 +42,10 @@ func simulate(t *testing.T, text string, overrides ...string) *result.Result {
 	return out.Result
 }
 
-// settle runs a variant of the small federation in which all checks must pass and all payments end.
-func settle(t *testing.T, overrides ...string) (*result.Result, *result.Payments) {
+// runUntilSettled runs a variant of the small federation in which all checks must pass and all payments end.
+func runUntilSettled(t *testing.T, overrides ...string) (*result.Result, *result.Payments) {
 	t.Helper()
-	r := simulate(t, small, overrides...)
+	r := simulate(t, smallFederation, overrides...)
 	state, reason := r.Judge()
 	require.Equal(t, result.OK, state, reason)
 	p := r.Federation.Payments
@@ -58,7 +58,7 @@ func TestResultDoesNotDependOnThreads(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	with := func(threads int, seed string) *result.Result {
 		runtime.GOMAXPROCS(threads)
-		r, _ := settle(t, seed, "federation.sites=4", "portals=2", "federation.outages=[{sites: [2], at: 2s, for: 2s}]")
+		r, _ := runUntilSettled(t, seed, "federation.sites=4", "portals=2", "federation.outages=[{sites: [2], at: 2s, for: 2s}]")
 		r.Sim.WallS, r.Sim.EventsPerS = 0, 0
 		return r
 	}
@@ -81,19 +81,19 @@ func TestEachProtocolRunsHubAndSiteThroughReconfiguration(t *testing.T) {
 			keys := []string{
 				"federation.hub={" + ledger(hub) + "}", "federation.groups=[{sites: [1], " + ledger(names[(i+1)%4]) + "}]",
 			}
-			_, modelled := settle(t, keys...)
+			_, modelled := runUntilSettled(t, keys...)
 			if testenv.All() {
-				_, p := settle(t, append(keys, "crypto=real", "wire=true")...)
+				_, p := runUntilSettled(t, append(keys, "crypto=real", "wire=true")...)
 				require.Equal(t, modelled.Credited, p.Credited)
 			}
 		})
 	}
 }
 
-func TestSingleSitePaysHub(t *testing.T) { settle(t, "federation.sites=1") }
+func TestSingleSitePaysHub(t *testing.T) { runUntilSettled(t, "federation.sites=1") }
 
 func TestFullStreamsRejectAndReturnPayments(t *testing.T) {
-	r, p := settle(t, "federation.window=2", "duration=10s", "federation.remote=30%",
+	r, p := runUntilSettled(t, "federation.window=2", "duration=10s", "federation.remote=30%",
 		"federation.outages=[{sites: [2], at: 0s}]")
 	require.Positive(t, r.Rejected)
 	require.Positive(t, p.Returned)
@@ -102,13 +102,13 @@ func TestFullStreamsRejectAndReturnPayments(t *testing.T) {
 func TestStandbyRelayTakesOver(t *testing.T) {
 	const crash = "faults=[{kind: crash, nodes: [g0], at: 3s}]"
 	for _, key := range []string{crash, "federation.hub." + crash} {
-		_, p := settle(t, "portals=2", key)
+		_, p := runUntilSettled(t, "portals=2", key)
 		require.Greater(t, time.Duration(p.SettlementMS.Max), 5*time.Second)
 	}
 }
 
 func TestStuckPaymentsFailLiveness(t *testing.T) {
-	r := simulate(t, small, "checks.liveness_bound=5s", "federation.hub.faults=[{kind: crash, nodes: [g0], at: 3s}]")
+	r := simulate(t, smallFederation, "checks.liveness_bound=5s", "federation.hub.faults=[{kind: crash, nodes: [g0], at: 3s}]")
 	require.Equal(t, result.Fail, r.Safety.Liveness)
 	require.Contains(t, fmt.Sprint(r.Safety.Violations), "remote payments have not ended")
 	require.Contains(t, fmt.Sprint(r.Safety.Violations), "hub: ")
@@ -117,21 +117,21 @@ func TestStuckPaymentsFailLiveness(t *testing.T) {
 }
 
 func TestPaymentsThatSiteNeverExecutesArePending(t *testing.T) {
-	p := simulate(t, small, "checks.liveness_bound=5s", "faults=[{kind: crash, nodes: [1, 2], at: 0s}]").Federation.Payments
+	p := simulate(t, smallFederation, "checks.liveness_bound=5s", "faults=[{kind: crash, nodes: [1, 2], at: 0s}]").Federation.Payments
 	require.Positive(t, p.Pending)
 	require.Zero(t, p.Unobserved)
 }
 
 func TestRecoveryIgnoresEarlierPeak(t *testing.T) {
-	_, p := settle(t, "duration=50s", "federation.hub.faults=[{kind: pause, nodes: [g0], at: 2s, for: 15s}]",
+	_, p := runUntilSettled(t, "duration=50s", "federation.hub.faults=[{kind: pause, nodes: [g0], at: 2s, for: 15s}]",
 		"federation.outages=[{at: 35s, for: 5s}]")
 	require.Greater(t, time.Duration(*p.RecoveryS), 4*time.Second) // the relays wait for their timeout
 }
 
 func checkOutage(t *testing.T, length time.Duration, load ...string) {
 	load = append(load, "topology=site-wired", "federation.remote=10%")
-	connected, _ := settle(t, append(load, fmt.Sprint("duration=", min(length, time.Hour)))...)
-	cut, p := settle(t, append(load, fmt.Sprint("duration=", length), "federation.outages=[{sites: [1], at: 1s}]")...)
+	connected, _ := runUntilSettled(t, append(load, fmt.Sprint("duration=", min(length, time.Hour)))...)
+	cut, p := runUntilSettled(t, append(load, fmt.Sprint("duration=", length), "federation.outages=[{sites: [1], at: 1s}]")...)
 	require.Zero(t, cut.LatencyMS.Censored+cut.Rejected)
 	require.InEpsilon(t, connected.LatencyMS.P50.Float(), cut.LatencyMS.P50.Float(), 0.05)
 	require.Greater(t, time.Duration(p.SettlementMS.Max), length*3/4)
@@ -150,7 +150,7 @@ func TestSiteTradesThroughDayOfOutage(t *testing.T) {
 
 func TestOneClusterDoesNotServePartitionedSite(t *testing.T) {
 	for _, entry := range []string{"portals", "direct"} {
-		r := simulate(t, small, "protocol=pbft", "workload.timeout=2s", "duration=10s",
+		r := simulate(t, smallFederation, "protocol=pbft", "workload.timeout=2s", "duration=10s",
 			"federation={sites: 4, outages: [{sites: [3], at: 0s, for: 14s}], one_cluster: "+entry+"}")
 		require.InDelta(t, 0.25, float64(r.TimedOut)/float64(r.LatencyMS.Count), 0.1)
 		require.Empty(t, r.Safety.Violations)

@@ -20,8 +20,8 @@ import (
 const (
 	// hubChain is the hub's chain id. Site i has hubChain+i.
 	hubChain = 1
-	// reopenAfter is the interval at which unexecuted SiteOpen transactions are resubmitted through the next portal.
-	reopenAfter = 3 * time.Second
+	// openRetryInterval is the interval at which unexecuted SiteOpen transactions are resubmitted through the next portal.
+	openRetryInterval = 3 * time.Second
 )
 
 // Ledger is the hub or a site.
@@ -36,13 +36,13 @@ type Ledger struct {
 	// copy of the ledger.
 	OnExecuted func(app protocols.Application, tx, result []byte)
 
-	federation *Federation
-	assembly   *assembly.Assembly
-	uplink     *portalsim.Uplink // nil at the hub
-	openings   [][]byte
-	keys       []market.Key // public keys of the added accounts; constant after NewWorkload
-	version    uint64       // the highest version that any portal's copy has reached
-	events     events
+	federation  *Federation
+	assembly    *assembly.Assembly
+	uplink      *portalsim.Uplink // nil at the hub
+	siteOpenTxs [][]byte
+	keys        []market.Key // public keys of the added accounts; constant after NewWorkload
+	version     uint64       // the highest version that any portal's copy has reached
+	events      events
 }
 
 // String returns "hub" or, for example, "site 3".
@@ -87,7 +87,8 @@ func (l *Ledger) onExecuted(now protocols.Time, app protocols.Application, tx, r
 	}
 }
 
-// Source returns the latest certified state between two steps, or nil while restarted portals are catching up with it.
+// Source returns the ledger's latest certified state. Call it between two steps. It returns nil while all portals are
+// still catching up after a restart.
 func (l *Ledger) Source() *relay.Source {
 	for i := range l.Portals {
 		if l.Portals[i].Applied() >= l.version {
@@ -109,20 +110,21 @@ func (f *Federation) signOpening(site *Ledger) error {
 		if err != nil {
 			return err
 		}
-		l.openings = append(l.openings, op)
+		l.siteOpenTxs = append(l.siteOpenTxs, op)
 	}
 	return nil
 }
 
-// open records the progress of the portals, and submits the SiteOpen transactions that the ledger has not executed.
-func (l *Ledger) open(now protocols.Time) {
+// submitSiteOpens records the progress of the portals, and submits the SiteOpen transactions that the ledger has not
+// executed.
+func (l *Ledger) submitSiteOpens(now protocols.Time) {
 	for i := range l.Portals {
 		l.version = max(l.version, l.Portals[i].Applied())
 	}
-	if time.Duration(now)%reopenAfter != 0 {
+	if time.Duration(now)%openRetryInterval != 0 {
 		return
 	}
-	if s := l.Source(); s != nil && len(s.Peers()) < len(l.openings) {
-		l.Portals[int(time.Duration(now)/reopenAfter)%len(l.Portals)].Submit(l.openings[len(s.Peers()):]...)
+	if s := l.Source(); s != nil && len(s.Peers()) < len(l.siteOpenTxs) {
+		l.Portals[int(time.Duration(now)/openRetryInterval)%len(l.Portals)].Submit(l.siteOpenTxs[len(s.Peers()):]...)
 	}
 }

@@ -52,12 +52,12 @@ func (e *events) onReceipt(at protocols.Time, r *federation.Receipt) {
 	}
 }
 
-// maxSettlement exceeds the length of any run.
-const maxSettlement = 10_000 * time.Hour
+// maxSettlementTime exceeds the length of any run.
+const maxSettlementTime = 10_000 * time.Hour
 
-// usualWindow is the period before the first outage in which the normal backlog is measured. It covers two exchanges of
-// a busy relay, and excludes earlier peaks, such as at startup.
-const usualWindow = 2 * time.Second
+// baselineWindow is the period before the first outage in which the normal backlog is measured. It covers two exchanges
+// of a busy relay, and excludes earlier peaks, such as at startup.
+const baselineWindow = 2 * time.Second
 
 // meter measures the payments of the load.
 type meter struct {
@@ -65,25 +65,25 @@ type meter struct {
 	pending map[payment]protocols.Time // the time of submission
 
 	// These fields cover the payments that were submitted in the measured window.
-	counts            [returned + 1]int64
-	times             *hdrhistogram.Histogram
-	sumMicros, latest int64
+	counts              [returned + 1]int64
+	settlementTimes     *hdrhistogram.Histogram
+	sumMicros, maxNanos int64
 
 	creditedInWindow int64
 	lastEnd          protocols.Time
 
-	disconnected, reconnected protocols.Time // the start of the first outage, and the end of the last
-	usualPending, maxPending  int            // peak backlogs: during usualWindow, and over the whole run
-	recovery                  *result.Seconds
+	disconnectedAt, reconnectedAt protocols.Time // the start of the first outage, and the end of the last
+	baselinePending, maxPending   int            // peak backlogs: during baselineWindow, and over the whole run
+	recovery                      *result.Seconds
 }
 
 func newMeter(w scenario.Window, outages []outage) *meter {
 	m := &meter{
-		window: w, pending: make(map[payment]protocols.Time), times: hdrhistogram.New(1, int64(maxSettlement), 3),
-		disconnected: math.MaxInt64,
+		window: w, pending: make(map[payment]protocols.Time), settlementTimes: hdrhistogram.New(1, int64(maxSettlementTime), 3),
+		disconnectedAt: math.MaxInt64,
 	}
 	for _, o := range outages {
-		m.disconnected, m.reconnected = min(m.disconnected, protocols.Time(o.from)), max(m.reconnected, protocols.Time(o.to))
+		m.disconnectedAt, m.reconnectedAt = min(m.disconnectedAt, protocols.Time(o.from)), max(m.reconnectedAt, protocols.Time(o.to))
 	}
 	return m
 }
@@ -98,13 +98,13 @@ func (m *meter) collect(list *events) {
 			m.pending[e.payment] = e.at
 		}
 		if since, ok := m.pending[e.payment]; ok {
-			m.count(e, since)
+			m.countEvent(e, since)
 		}
 	}
 	*list = (*list)[:0]
 }
 
-func (m *meter) count(e event, since protocols.Time) {
+func (m *meter) countEvent(e event, since protocols.Time) {
 	if e.kind != submitted {
 		delete(m.pending, e.payment)
 		m.lastEnd = max(m.lastEnd, e.at)
@@ -114,24 +114,24 @@ func (m *meter) count(e event, since protocols.Time) {
 	}
 	if m.inWindow(since) {
 		if m.counts[e.kind]++; e.kind == credited {
-			m.record(e.at.Sub(since))
+			m.recordSettlement(e.at.Sub(since))
 		}
 	}
 }
 
-func (m *meter) record(d time.Duration) {
-	_ = m.times.RecordValue(int64(d)) // it is below maxSettlement
-	m.sumMicros, m.latest = m.sumMicros+d.Microseconds(), max(m.latest, int64(d))
+func (m *meter) recordSettlement(d time.Duration) {
+	_ = m.settlementTimes.RecordValue(int64(d)) // it is below maxSettlementTime
+	m.sumMicros, m.maxNanos = m.sumMicros+d.Microseconds(), max(m.maxNanos, int64(d))
 }
 
 func (m *meter) endStep(now protocols.Time) {
 	m.maxPending = max(m.maxPending, len(m.pending))
-	if now <= m.disconnected {
-		if m.disconnected.Sub(now) < usualWindow {
-			m.usualPending = max(m.usualPending, len(m.pending))
+	if now <= m.disconnectedAt {
+		if m.disconnectedAt.Sub(now) < baselineWindow {
+			m.baselinePending = max(m.baselinePending, len(m.pending))
 		}
-	} else if m.recovery == nil && now >= m.reconnected && len(m.pending) <= m.usualPending {
-		m.recovery = new(result.Seconds(now - m.reconnected))
+	} else if m.recovery == nil && now >= m.reconnectedAt && len(m.pending) <= m.baselinePending {
+		m.recovery = new(result.Seconds(now - m.reconnectedAt))
 	}
 }
 
@@ -148,12 +148,12 @@ func (f *Federation) Payments(now protocols.Time, skipped bool) *result.Payments
 		for _, since := range m.pending {
 			if m.inWindow(since) {
 				p.Pending++
-				m.record(now.Sub(since))
+				m.recordSettlement(now.Sub(since))
 			}
 		}
 	}
 	p.Unobserved = p.Sent - p.Credited - p.Returned - p.Pending
-	if p.SettlementMS = result.Summarise(m.times, m.sumMicros, m.latest, p.Pending); p.SettlementMS.Count > 0 {
+	if p.SettlementMS = result.Summarise(m.settlementTimes, m.sumMicros, m.maxNanos, p.Pending); p.SettlementMS.Count > 0 {
 		p.SettlementMS.Mean *= result.Millis(time.Microsecond) // a sum of nanoseconds overflows after long outages
 	}
 	return p

@@ -43,5 +43,5 @@ func CutUplinks(s *scenario.Scenario, cluster *assembly.Assembly) error {
 	for i, p := range cluster.Scenario.ClientProcesses() {
 		add(i, protocols.FirstClient+protocols.NodeID(p.First))
 	}
-	return inject(cluster.Sim, outagesOf(s), func(site int) []protocols.NodeID { return nodes[site] })
+	return injectOutages(cluster.Sim, outagesOf(s), func(site int) []protocols.NodeID { return nodes[site] })
 }

@@ -47,8 +47,8 @@ func Reconnected(s *scenario.Scenario) (t protocols.Time) {
 	return t
 }
 
-// inject partitions the nodes of each site from all other nodes during the site's outages.
-func inject(sim *netsim.Sim, outages []outage, nodesOf func(site int) []protocols.NodeID) error {
+// injectOutages partitions the nodes of each site from all other nodes during the site's outages.
+func injectOutages(sim *netsim.Sim, outages []outage, nodesOf func(site int) []protocols.NodeID) error {
 	for _, o := range outages {
 		err := sim.Inject(netsim.Fault{
 			Kind: netsim.FaultPartition, At: protocols.Time(o.from), For: o.to - o.from, Nodes: nodesOf(o.site),

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 )
 
-// Parallel calls do for each ledger's index, on all cores. It returns the error of the first ledger that has one, and
-// repeats a panic on the caller's goroutine.
+// Parallel calls the function do with each ledger's index, using all cores. It returns the error of the failed ledger
+// with the lowest index. If a call panics, Parallel panics on the caller's goroutine.
 func (f *Federation) Parallel(do func(i int) error) error {
 	errs, panics := make([]error, len(f.Ledgers)), make([]string, len(f.Ledgers))
 	call := func(i int) {

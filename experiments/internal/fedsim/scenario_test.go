@@ -59,7 +59,7 @@ func TestBadKeysAreRefused(t *testing.T) {
 		"federation.hub.faults=[{kind: crash, nodes: [9]}]": "federation.hub.faults[0].nodes",
 	} {
 		t.Run(key, func(t *testing.T) {
-			_, err := resolve(small, key)
+			_, err := resolve(smallFederation, key)
 			require.ErrorContains(t, err, message)
 		})
 	}

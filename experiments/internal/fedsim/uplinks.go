@@ -92,7 +92,7 @@ func (f *Federation) addDialers() error {
 			return err
 		}
 	}
-	return inject(hub.Sim, f.outages, dialerOf)
+	return injectOutages(hub.Sim, f.outages, dialerOf)
 }
 
 // uplinkOf returns the uplink of a site.

@@ -32,7 +32,8 @@ func seedOf(chain uint32, index int) [32]byte {
 	return sha256.Sum256(fmt.Appendf(nil, "edgebft/federation/%d/%d", chain, index))
 }
 
-// NewWorkload replaces workloads.New. At a site, remote payments replace a share of the transactions.
+// NewWorkload must be called instead of workloads.New. At a site, the workload replaces a share of its transactions
+// with payments to other ledgers.
 func (l *Ledger) NewWorkload(spec workloads.Spec, env workloads.Env) (*workloads.Workload, error) {
 	var wallets []market.Wallet
 	var class uint8
@@ -42,7 +43,7 @@ func (l *Ledger) NewWorkload(spec workloads.Spec, env workloads.Env) (*workloads
 		env.WrapGenerator = func(inner load.Generator, le protocols.LoadEnv, firstUser int) load.Generator {
 			return &generator{
 				localGenerator: inner.(localGenerator), ledger: l, class: class, payers: wallets[firstPayerIndex+firstUser:],
-				random: rand.New(rand.NewPCG(le.Stream("remote payments"))), paying: make(map[int]bool),
+				random: rand.New(rand.NewPCG(le.Stream("remote payments"))), isPaying: make(map[int]bool),
 			}
 		}
 	}
@@ -87,22 +88,22 @@ type localGenerator interface {
 // generator mixes remote payments into the transactions of one process.
 type generator struct {
 	localGenerator
-	ledger *Ledger
-	class  uint8
-	random *rand.Rand
-	payers []market.Wallet // by user
-	paying map[int]bool    // the user's last transaction is a remote payment
-	held   bool            // the last draw selected a local transaction, but none was available
+	ledger        *Ledger
+	class         uint8
+	random        *rand.Rand
+	payers        []market.Wallet // by user
+	isPaying      map[int]bool    // the user's last transaction is a remote payment
+	awaitsLocalTx bool            // the last draw selected a local transaction, but none was available
 }
 
 func (g *generator) Next(user int, now protocols.Time) (class uint8, op []byte, ok bool) {
 	share := g.ledger.federation.scenario.Federation.Remote
-	if g.paying[user] = !g.held && g.random.Int64N(1_000_000) < int64(share); !g.paying[user] {
+	if g.isPaying[user] = !g.awaitsLocalTx && g.random.Int64N(1_000_000) < int64(share); !g.isPaying[user] {
 		class, op, ok = g.localGenerator.Next(user, now)
-		g.held = !ok
+		g.awaitsLocalTx = !ok
 		return class, op, ok
 	}
-	to, payer := g.destination(), &g.payers[user]
+	to, payer := g.drawDestination(), &g.payers[user]
 	op, err := payer.Tx(&market.RemoteTransfer{
 		Chain: to.Chain, Key: to.keys[firstPayerIndex+g.random.IntN(to.Scenario.Clients)],
 		Amount: 1 + g.random.Uint64N(maxAmount),
@@ -114,8 +115,8 @@ func (g *generator) Next(user int, now protocols.Time) (class uint8, op []byte, 
 	return g.class, op, true
 }
 
-// destination draws another site. The only site of a federation pays the hub.
-func (g *generator) destination() *Ledger {
+// drawDestination draws another site. The only site of a federation pays the hub.
+func (g *generator) drawDestination() *Ledger {
 	ledgers := g.ledger.federation.Ledgers
 	sites := ledgers[1:]
 	if len(sites) == 1 {
@@ -127,7 +128,7 @@ func (g *generator) destination() *Ledger {
 func paymentOf(w *market.Wallet) payment { return payment{w.Chain, w.Account, w.Nonce} }
 
 func (g *generator) Result(user int, now protocols.Time, op, result []byte) protocols.Outcome {
-	if !g.paying[user] {
+	if !g.isPaying[user] {
 		return g.localGenerator.Result(user, now, op, result)
 	}
 	code, payer := market.CodeOf(result), &g.payers[user]
@@ -140,14 +141,14 @@ func (g *generator) Result(user int, now protocols.Time, op, result []byte) prot
 }
 
 func (g *generator) Work(user int) uint8 {
-	if g.paying[user] {
+	if g.isPaying[user] {
 		return 0
 	}
 	return g.localGenerator.Work(user)
 }
 
 func (g *generator) StoryEvents(user int) uint16 {
-	if g.paying[user] {
+	if g.isPaying[user] {
 		return 0
 	}
 	return g.localGenerator.StoryEvents(user)

@@ -32,7 +32,8 @@ func Revocation(c *node.Cluster, names []string) (*enrol.Change, error) {
 			revoked = append(revoked, f.ID)
 		}
 	}
-	// Pruning waits until it is necessary, because a relay may not have received the new list of CAs yet.
+	// Prune the revocations of leaves with a retired CA only when the list overflows, because a relay may not have
+	// received the new list of CAs yet.
 	for _, f := range all {
 		if len(revoked) > enrol.MaxRevokedLeaves && f.Revoked && f.Retired {
 			change.PruneLeaves = append(change.PruneLeaves, f.ID)

@@ -13,8 +13,9 @@ type coalescingApp struct {
 
 func (c coalescingApp) Unwrap() protocols.Application { return c.Application }
 
-// KeepCoalescing lets a replica whose application is wrapped by an observer certify a whole batch as one block, as a
-// real replica does. The wrapper hides that capability, because other readers need blocks of one size.
+// KeepCoalescing wraps an application constructor so that the method CoalescesBlocks stays visible through an
+// observer's wrapper. The replica can then certify a whole batch as one block, as a real replica does. By default the
+// wrapper hides that method, because other readers need blocks of a fixed size.
 func KeepCoalescing(newApplication func() protocols.Application) func() protocols.Application {
 	return func() protocols.Application {
 		app := newApplication()

@@ -68,7 +68,7 @@ func TestSharedExecutionHandlesOverlapsAndStateTransfers(t *testing.T) {
 		leaf := &leaves[step.leaf]
 		var requests []protocols.Request
 		var got, want countingAuth
-		for i := leaf.at.Applied; i < step.to; i++ {
+		for i := leaf.certificate.Applied; i < step.to; i++ {
 			requests = append(requests, protocols.Request{Op: make([]byte, i)})
 			want.ops[protocols.OpApply]++
 			want.ops[protocols.OpAppVerify] += int(i)

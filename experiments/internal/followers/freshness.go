@@ -15,9 +15,9 @@ const invariantFreshness = "freshness"
 
 // acknowledgements records each time at which a client accepted a result for a new highest position in the total order.
 type acknowledgements struct {
-	// executing holds the lowest position at which a replica has executed each invoked request, or 0.
-	executing map[protocols.RequestKey]uint64
-	highest   []acknowledgement // ascending
+	// requestPositions holds the lowest position at which a replica has executed each invoked request, or 0.
+	requestPositions map[protocols.RequestKey]uint64
+	highest          []acknowledgement // ascending
 }
 
 type acknowledgement struct {
@@ -29,34 +29,34 @@ type acknowledgement struct {
 func (a *acknowledgements) observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
 	switch key := (protocols.RequestKey{Client: node, Timestamp: e.Timestamp}); e.Kind {
 	case protocols.EventInvoked:
-		if a.executing == nil {
-			a.executing = make(map[protocols.RequestKey]uint64)
+		if a.requestPositions == nil {
+			a.requestPositions = make(map[protocols.RequestKey]uint64)
 		}
-		a.executing[key] = 0
+		a.requestPositions[key] = 0
 	case protocols.EventExecuted:
 		key.Client = e.Client
-		if position, ok := a.executing[key]; ok && (position == 0 || e.Index < position) {
-			a.executing[key] = e.Index
+		if position, ok := a.requestPositions[key]; ok && (position == 0 || e.Index < position) {
+			a.requestPositions[key] = e.Index
 		}
 	case protocols.EventAccepted:
-		if n := len(a.highest); n == 0 || a.executing[key] > a.highest[n-1].position {
-			a.highest = append(a.highest, acknowledgement{at, a.executing[key]})
+		if n := len(a.highest); n == 0 || a.requestPositions[key] > a.highest[n-1].position {
+			a.highest = append(a.highest, acknowledgement{at, a.requestPositions[key]})
 		}
-		delete(a.executing, key)
+		delete(a.requestPositions, key)
 	}
 }
 
 // checkFreshness verifies a member's claim that its state was current at f.Vouched: the state must include every
 // operation that was acknowledged before that time.
 func (g *Group) checkFreshness(m *member, f follow.Freshness) {
-	if !f.Proved || f.Vouched == m.vouched {
+	if !f.Proved || f.Vouched == m.checkedFreshness {
 		return
 	}
-	m.vouched = f.Vouched
+	m.checkedFreshness = f.Vouched
 	list, applied := g.acknowledged.highest, m.Certificate().Applied
 	i := sort.Search(len(list), func(i int) bool { return list[i].position > applied })
 	if i < len(list) && list[i].at < f.Vouched {
-		g.violate(invariantFreshness, m.env.Now(), m.env.Self(), fmt.Sprintf(
+		g.recordViolation(invariantFreshness, m.env.Now(), m.env.Self(), fmt.Sprintf(
 			"state %d passes as current at %v, but operation %d was acknowledged at %v",
 			applied, time.Duration(f.Vouched), list[i].position, time.Duration(list[i].at)))
 	}

@@ -78,7 +78,7 @@ func New(c Config) *Group {
 	}
 	g.gossip.Gossip.Metered = true
 	if len(g.members) > MaxIndependent {
-		g.cache, g.shared = new(follow.Cache), &sharedExecution{machine: g.genesis()}
+		g.cache, g.shared = new(follow.Cache), &sharedExecution{machine: g.newGenesisMachine()}
 	}
 	return g
 }

@@ -36,7 +36,7 @@ func (g *Group) checkRoot(at protocols.Time, node protocols.NodeID, applied uint
 	if first, known := g.roots[applied]; !known {
 		g.roots[applied] = root
 	} else if root != first {
-		g.violate(invariantRoot, at, node,
+		g.recordViolation(invariantRoot, at, node,
 			fmt.Sprintf("the root after %d operations is %v, but another correct node has %v", applied, root, first))
 	}
 }
@@ -45,15 +45,15 @@ func (g *Group) checkRoot(at protocols.Time, node protocols.NodeID, applied uint
 func (g *Group) Finish(protocols.Time) []protocols.Violation { return g.violations }
 
 // RootsEqual reports whether all correct followers have had the certified states so far.
-func (g *Group) RootsEqual() bool { return !g.violated(invariantRoot) }
+func (g *Group) RootsEqual() bool { return !g.isViolated(invariantRoot) }
 
-func (g *Group) violated(invariant string) bool {
+func (g *Group) isViolated(invariant string) bool {
 	return slices.ContainsFunc(g.violations, func(v protocols.Violation) bool { return v.Invariant == invariant })
 }
 
-// violate records a violation unless the node is Byzantine.
-func (g *Group) violate(invariant string, at protocols.Time, node protocols.NodeID, detail string) {
-	if !g.config.Byzantine(node) && !g.violated(invariant) {
+// recordViolation records a violation unless the node is Byzantine.
+func (g *Group) recordViolation(invariant string, at protocols.Time, node protocols.NodeID, detail string) {
+	if !g.config.Byzantine(node) && !g.isViolated(invariant) {
 		g.violations = append(g.violations, protocols.Violation{Invariant: invariant, At: at, Node: node, Detail: detail})
 	}
 }

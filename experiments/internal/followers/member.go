@@ -25,10 +25,10 @@ type member struct {
 	follow.Machine
 	links []epoch.Link
 
-	env      protocols.Env
-	vouched  protocols.Time // the last freshness time that checkFreshness verified
-	follower *follow.Follower
-	relay    *relay.Relay // nil for a leaf
+	env              protocols.Env
+	checkedFreshness protocols.Time // the last freshness time that checkFreshness verified
+	follower         *follow.Follower
+	relay            *relay.Relay // nil for a leaf
 }
 
 // Follower returns the current incarnation of member i.
@@ -50,13 +50,13 @@ func (g *Group) NewMember(i int) protocols.Node {
 		m.env = env.Sub(hostPath)
 	}
 	c := follow.Config{
-		Ledger: g.ledger, Machine: m, Checks: m.checks, Cache: g.cache, ProveAge: true,
+		Ledger: g.ledger, Machine: m, Checks: m.appendSigChecks, Cache: g.cache, ProveAge: true,
 		NewState:    func() protocols.State { return protocols.NewState(m.env) },
 		OnBlock:     func(now protocols.Time, c *smr.Certificate, _ [][]byte) { g.onBlock(m, now, c) },
 		Known:       func() []epoch.Link { return m.links },
 		OnEpoch:     func(_ *epoch.Record, links []epoch.Link) { m.links = links },
 		OnFreshness: func(f follow.Freshness) { g.checkFreshness(m, f) },
-		OnError:     func(err error) { g.violate(invariantRoot, m.env.Now(), m.env.Self(), err.Error()) },
+		OnError:     func(err error) { g.recordViolation(invariantRoot, m.env.Now(), m.env.Self(), err.Error()) },
 	}
 	if i >= len(g.relays) {
 		c.Peers = g.leafPeers
@@ -72,7 +72,7 @@ func (g *Group) NewMember(i int) protocols.Node {
 	return relayNode{m.relay, m, onStart}
 }
 
-func (g *Group) genesis() follow.Machine {
+func (g *Group) newGenesisMachine() follow.Machine {
 	return follow.NewMachine(g.config.Replicas.NewApplication(), smr.Certificate{}, nil)
 }
 
@@ -83,11 +83,12 @@ func (g *Group) wipe(i int) {
 	if g.shared != nil && i >= len(g.relays) {
 		m.Machine = &sharedMachine{shared: g.shared}
 	} else {
-		m.Machine = g.genesis()
+		m.Machine = g.newGenesisMachine()
 	}
 }
 
-// leafPeers returns the relays. With direct download it prefers the source agents, and relays only supply states.
+// leafPeers returns the peers from which a leaf fetches. These are normally the relays. With direct download
+// (scenario.WayUnicast), a leaf prefers the source agents, and uses the relays only for state transfers.
 func (g *Group) leafPeers(r *epoch.Record) (preferred, fallback protocols.Group) {
 	if g.gossip.Way != scenario.WayUnicast {
 		return g.relays, nil
@@ -101,19 +102,20 @@ func (g *Group) onBlock(m *member, now protocols.Time, c *smr.Certificate) {
 		root = app.Root()
 	}
 	g.checkRoot(now, m.env.Self(), c.Applied, root)
-	// An event has the time at which its handler began. The timer fires once the CPU has executed the block.
+	// Report the block from a zero-delay timer, which fires once the CPU has executed the block. An event emitted here
+	// would carry the time at which this handler began.
 	m.env.SetTimer(0, 0, 0)
 }
 
-// checks implements follow.Config.Checks.
-func (m *member) checks(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck {
+// appendSigChecks implements follow.Config.Checks.
+func (m *member) appendSigChecks(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck {
 	if leaf, ok := m.Machine.(*sharedMachine); ok {
-		return leaf.shared.checks(dst, position, op)
+		return leaf.shared.appendSigChecks(dst, position, op)
 	}
 	return m.Application().Checks(dst, op)
 }
 
-func (m *member) timeout(inner protocols.Node, t protocols.Timer) {
+func (m *member) onTimeout(inner protocols.Node, t protocols.Timer) {
 	if t.Path != hostPath {
 		inner.Timeout(t)
 		return
@@ -136,8 +138,8 @@ type (
 	}
 )
 
-func (n leafNode) Timeout(t protocols.Timer)  { n.host.timeout(n.Follower, t) }
-func (n relayNode) Timeout(t protocols.Timer) { n.host.timeout(n.Relay, t) }
+func (n leafNode) Timeout(t protocols.Timer)  { n.host.onTimeout(n.Follower, t) }
+func (n relayNode) Timeout(t protocols.Timer) { n.host.onTimeout(n.Relay, t) }
 
 func (n leafNode) Start(env protocols.Env, boot protocols.Boot) {
 	n.onStart(env, boot)

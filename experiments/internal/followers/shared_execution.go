@@ -17,12 +17,12 @@ type sharedExecution struct {
 	machine follow.Machine
 	// signatures holds the signatures that each executed request verified.
 	signatures [][]protocols.SigCheck
-	// rootBytes holds, for each executed request, the hashing that was charged for a root after it.
+	// rootBytes holds, for each executed request, the number of bytes that were hashed for a state root after it.
 	rootBytes []int
 }
 
-// checks appends the signatures of the request at a position.
-func (s *sharedExecution) checks(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck {
+// appendSigChecks appends the signatures of the request at a position.
+func (s *sharedExecution) appendSigChecks(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck {
 	if position <= uint64(len(s.signatures)) {
 		return append(dst, s.signatures[position-1]...)
 	}
@@ -52,37 +52,39 @@ func (a recordingAuth) VerifyApp(c protocols.SigCheck) bool {
 	return a.Auth.VerifyApp(c)
 }
 
-// sharedMachine is the follow.Machine of a leaf that has only a position in a sharedExecution.
+// sharedMachine is the follow.Machine of a leaf without its own application state. It only tracks the leaf's position
+// in a sharedExecution.
 type sharedMachine struct {
-	shared *sharedExecution
-	at     smr.Certificate
-	// own is set while a state transfer has put the leaf ahead of the shared execution.
-	own follow.Machine
+	shared      *sharedExecution
+	certificate smr.Certificate
+	// ownMachine is set while a state transfer has put the leaf ahead of the shared execution.
+	ownMachine follow.Machine
 }
 
-func (m *sharedMachine) Certificate() smr.Certificate       { return m.at }
+func (m *sharedMachine) Certificate() smr.Certificate       { return m.certificate }
 func (m *sharedMachine) Application() protocols.Application { return nil }
 
 func (m *sharedMachine) Adopt(c *smr.Certificate, app protocols.Application) error {
-	m.at, m.own = *c, follow.NewMachine(app, *c, nil)
+	m.certificate, m.ownMachine = *c, follow.NewMachine(app, *c, nil)
 	return nil
 }
 
 func (m *sharedMachine) Apply(
 	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
 ) (err error) {
-	if m.at.Applied > m.shared.machine.Certificate().Applied {
-		err = m.own.Apply(a, c, requests, at)
+	if m.certificate.Applied > m.shared.machine.Certificate().Applied {
+		err = m.ownMachine.Apply(a, c, requests, at)
 	} else {
-		m.own, err = nil, m.shared.apply(a, c, requests, at)
+		m.ownMachine, err = nil, m.shared.apply(a, c, requests, at)
 	}
 	if err == nil {
-		m.at = *c
+		m.certificate = *c
 	}
 	return err
 }
 
-// apply charges the cost of the requests that were executed before, and executes the others.
+// apply applies a block for one leaf. Requests that were already executed for another leaf are only charged to a. The
+// remaining requests are executed.
 func (s *sharedExecution) apply(
 	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
 ) error {

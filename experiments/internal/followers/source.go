@@ -18,10 +18,10 @@ import (
 
 // sourceState is the state of a source agent that is kept across restarts.
 type sourceState struct {
-	saved  [][]byte     // the conviction on disk for each relay, or nil
-	links  []epoch.Link // the epoch chain up to the replica's current epoch
-	pieces uint64
-	height uint64
+	savedConvictions [][]byte     // the conviction on disk for each relay, or nil
+	links            []epoch.Link // the epoch chain up to the replica's current epoch
+	pieces           uint64
+	height           uint64
 }
 
 // sourceNode creates a source agent in Start, when the boot kind is known.
@@ -47,15 +47,16 @@ func (g *Group) Pieces() (n uint64) {
 	return n
 }
 
-// onEpoch shows a source agent the links up to the epoch that its replica has entered, as the daemon does.
+// onEpoch is called when a replica enters an epoch. Like the daemon, it gives the replica's source agent the epoch
+// chain up to that epoch.
 func (g *Group) onEpoch(replica protocols.NodeID, number uint64) {
 	g.sources[replica].links = slices.Clip(g.config.Links()[:number])
 }
 
 func (n *sourceNode) Start(env protocols.Env, boot protocols.Boot) {
 	g, state := n.group, &n.group.sources[n.replica]
-	if boot.Kind != protocols.Recovered || state.saved == nil {
-		state.saved = make([][]byte, len(g.relays))
+	if boot.Kind != protocols.Recovered || state.savedConvictions == nil {
+		state.savedConvictions = make([][]byte, len(g.relays))
 	}
 	c := follow.Config{
 		Ledger: g.ledger, Known: func() []epoch.Link { return state.links },
@@ -68,10 +69,10 @@ func (n *sourceNode) Start(env protocols.Env, boot protocols.Boot) {
 	}
 	correct := !g.config.Byzantine(enrol.AgentID(n.replica))
 	n.Source = roles.NewSource(g.gossip, n.replica, c, relay.SourceHooks{
-		Saved: slices.DeleteFunc(slices.Clone(state.saved), func(b []byte) bool { return b == nil }),
+		Saved: slices.DeleteFunc(slices.Clone(state.savedConvictions), func(b []byte) bool { return b == nil }),
 		OnConviction: func(c relay.Conviction) {
 			if i := g.relays.Index(c.Verdict.Accused); i >= 0 {
-				state.saved[i] = c.Encoded
+				state.savedConvictions[i] = c.Encoded
 			}
 			if correct {
 				g.onConviction(c)
@@ -100,6 +101,6 @@ func (g *Group) onRoster(now protocols.Time, r relay.Report) {
 		g.Rosters = append(g.Rosters, r)
 	}
 	for _, id := range r.Barred {
-		g.violate(invariantAccountability, now, id, fmt.Sprintf("a correct relay is barred in term %d", r.Term))
+		g.recordViolation(invariantAccountability, now, id, fmt.Sprintf("a correct relay is barred in term %d", r.Term))
 	}
 }

@@ -20,13 +20,14 @@ import (
 )
 
 const (
-	// Once the pilots have used budgetShare of the forecast total, only cells that are dissimilar to all piloted cells
-	// get a pilot, so that an expensive protocol is not estimated from a cheap one. No pilot starts after maxBudget.
+	// These constants limit the time spent on pilot runs. Once the pilots have used budgetShare of the forecast total, a
+	// cell gets a pilot only if it is unlike all piloted cells. That exception keeps an expensive protocol from being
+	// estimated from a cheap protocol. No pilot starts after maxBudget.
 	budgetShare, maxBudget = 0.04, 4 * time.Second
 	// dissimilarDistance is the distance between cells of different protocols.
 	dissimilarDistance = 2
-	// The lengths of adaptive windows and searches depend on their results. These are typical costs, in multiples of
-	// the first attempt and of one probe.
+	// The lengths of adaptive windows and searches depend on their results, so the forecast uses typical values. An
+	// adaptive window costs adaptiveFactor times its first attempt, and a search costs searchFactor times one probe.
 	adaptiveFactor, searchFactor = 3, 12
 	// searchClients is the load of the run that represents a search.
 	searchClients = 256
@@ -41,12 +42,12 @@ type Cell struct {
 	CPU     time.Duration
 	Limited bool
 
-	typical  *scenario.Scenario // see typicalRun
-	work     float64
-	distance float64 // to the most similar pilot
+	typicalScenario *scenario.Scenario // see typicalRun
+	work            float64
+	pilotDistance   float64 // to the most similar pilot
 }
 
-// Fill forecasts the cells and returns their total. That is 0 if no pilot could run.
+// Fill sets the estimate of each cell and returns the total CPU time. The total is 0 if no pilot could run.
 func Fill(ctx context.Context, catalog *scenario.Catalog, cells []Cell) time.Duration {
 	return fill(ctx, catalog, cells, func(s *scenario.Scenario) pilot { return runPilot(ctx, catalog, s) })
 }
@@ -56,17 +57,17 @@ func fill(
 ) (total time.Duration) {
 	for i := range cells {
 		c := &cells[i]
-		c.typical, c.distance = typicalRun(catalog, c.Cell), math.MaxFloat32
-		c.work, _ = run.Estimate(c.typical)
+		c.typicalScenario, c.pilotDistance = typicalRun(catalog, c.Cell), math.MaxFloat32
+		c.work, _ = run.Estimate(c.typicalScenario)
 	}
 	for spent := time.Duration(0); ctx.Err() == nil && spent < maxBudget; {
-		next := leastCertain(cells, spent.Seconds() > budgetShare*total.Seconds())
+		next := leastCertainCell(cells, spent.Seconds() > budgetShare*total.Seconds())
 		if next == nil {
 			break
 		}
-		p := measure(next.typical)
-		if spent += p.spent; p.failed { // the sweep will report the error
-			next.distance, next.CPU = 0, 0
+		p := measure(next.typicalScenario)
+		if spent += p.spentCPU; p.failed { // the sweep will report the error
+			next.pilotDistance, next.CPU = 0, 0
 			continue
 		}
 		var sum float64
@@ -79,7 +80,8 @@ func fill(
 	return total
 }
 
-// typicalRun returns the scenario of a cell. A search spends its time near the peak, so a closed loop represents it.
+// typicalRun returns the scenario from which a cell's cost is estimated. That is the cell's own scenario, unless the
+// cell searches for the peak load. A search spends most of its time near the peak, so a closed-loop run represents it.
 func typicalRun(catalog *scenario.Catalog, c *suite.Cell) *scenario.Scenario {
 	if c.Auto == nil {
 		return c.Scenario
@@ -95,8 +97,8 @@ func typicalRun(catalog *scenario.Catalog, c *suite.Cell) *scenario.Scenario {
 	return s
 }
 
-// leastCertain returns the cell whose pilot would improve the forecast most, or nil if none needs one.
-func leastCertain(cells []Cell, onlyDissimilar bool) (next *Cell) {
+// leastCertainCell returns the cell whose pilot would improve the forecast most, or nil if none needs one.
+func leastCertainCell(cells []Cell, onlyDissimilar bool) (next *Cell) {
 	var highest float64
 	for i := range cells {
 		c := &cells[i]
@@ -105,8 +107,8 @@ func leastCertain(cells []Cell, onlyDissimilar bool) (next *Cell) {
 			size = c.work
 		}
 		// The square root keeps a few large cells from getting all pilots.
-		if uncertainty := math.Sqrt(size) * c.distance; uncertainty > highest &&
-			(!onlyDissimilar || c.distance >= dissimilarDistance) {
+		if uncertainty := math.Sqrt(size) * c.pilotDistance; uncertainty > highest &&
+			(!onlyDissimilar || c.pilotDistance >= dissimilarDistance) {
 			next, highest = c, uncertainty
 		}
 	}
@@ -116,11 +118,11 @@ func leastCertain(cells []Cell, onlyDissimilar bool) (next *Cell) {
 // applyPilot estimates c by scaling the pilot of the cell from, unless c has an estimate from a more similar cell.
 func (c *Cell) applyPilot(from *Cell, p pilot) {
 	d := distance(c, from)
-	if d >= c.distance {
+	if d >= c.pilotDistance {
 		return
 	}
-	seconds := p.setup.Seconds() + p.events.Seconds()*c.work/from.work
-	if c.typical.Window.Precision > 0 {
+	seconds := p.setupCPU.Seconds() + p.eventsCPU.Seconds()*c.work/from.work
+	if c.typicalScenario.Window.Precision > 0 {
 		seconds *= adaptiveFactor
 	}
 	if c.Limited = c.Limit > 0 && seconds > c.Limit.Seconds(); c.Limited {
@@ -129,12 +131,13 @@ func (c *Cell) applyPilot(from *Cell, p pilot) {
 	if c.Auto != nil {
 		seconds *= searchFactor
 	}
-	c.distance, c.CPU = d, simwatch.Seconds(seconds)
+	c.pilotDistance, c.CPU = d, simwatch.Seconds(seconds)
 }
 
-// distance is 0 for repetitions, and grows with the differences that run.Estimate predicts badly.
+// distance measures how dissimilar two cells are. It is 0 if they differ only in their seed, and grows with each
+// difference whose effect run.Estimate predicts badly.
 func distance(a, b *Cell) float64 {
-	s, t := a.typical, b.typical
+	s, t := a.typicalScenario, b.typicalScenario
 	d := math.Abs(math.Log(a.work/b.work))/2 + math.Abs(math.Log(float64(s.N)/float64(t.N)))
 	for _, differs := range []bool{
 		s.Protocol != t.Protocol, s.Topology != t.Topology, s.Costs != t.Costs, s.Workload.Kind != t.Workload.Kind,

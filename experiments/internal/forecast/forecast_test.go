@@ -37,7 +37,7 @@ func TestFillScalesPilotsWithinItsBudget(t *testing.T) {
 		pilots := 0
 		total := fill(t.Context(), run.Catalog(), cells, func(s *scenario.Scenario) pilot {
 			pilots++
-			return pilot{events: costs[s.Protocol], spent: c.spent, failed: costs[s.Protocol] == 0}
+			return pilot{eventsCPU: costs[s.Protocol], spentCPU: c.spent, failed: costs[s.Protocol] == 0}
 		})
 		require.InEpsilon(t, c.total, total, 0.001, name)
 		require.Equal(t, c.pilots, pilots, name)
@@ -50,8 +50,8 @@ func TestExtrapolateIgnoresTheInitialBurst(t *testing.T) {
 }
 
 func TestPilotOutlastsTheStartOfLargeSite(t *testing.T) {
-	starting, large := &simwatch.Run{Now: 50 * time.Millisecond, Total: time.Minute}, &pilot{setup: time.Second}
-	require.False(t, new(pilot).continues(starting, maxPilot))
-	require.True(t, large.continues(starting, maxPilot))
-	require.False(t, large.continues(starting, large.setup))
+	starting, large := &simwatch.Run{Now: 50 * time.Millisecond, Total: time.Minute}, &pilot{setupCPU: time.Second}
+	require.False(t, new(pilot).shouldContinue(starting, maxPilotCPU))
+	require.True(t, large.shouldContinue(starting, maxPilotCPU))
+	require.False(t, large.shouldContinue(starting, large.setupCPU))
 }

@@ -12,16 +12,16 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// A pilot processes events for minPilot of CPU time. It continues up to maxPilot until it has seen pilotShare of the
-// window and an answer, because the start of a run is not typical.
-const minPilot, maxPilot, pilotShare = 40 * time.Millisecond, 300 * time.Millisecond, 0.02
+// A pilot run processes events for at least minPilotCPU. The start of a run is not typical, so the pilot continues
+// until it has simulated pilotShare of the window and seen an answer, up to maxPilotCPU.
+const minPilotCPU, maxPilotCPU, pilotShare = 40 * time.Millisecond, 300 * time.Millisecond, 0.02
 
 // pilot holds the CPU times from a short trial run of a cell.
 type pilot struct {
-	setup  time.Duration // before the first event
-	events time.Duration // extrapolated to the first window and its reruns
-	spent  time.Duration
-	failed bool
+	setupCPU  time.Duration // before the first event
+	eventsCPU time.Duration // extrapolated to the first window and its reruns
+	spentCPU  time.Duration
+	failed    bool
 }
 
 // sample is the CPU time since the first event at a simulated time.
@@ -33,31 +33,31 @@ func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenar
 	defer cancel()
 	used, release := simwatch.CPUClock()
 	defer release()
-	defer func() { p.failed, p.spent = recover() != nil || p.events == 0, used() }()
+	defer func() { p.failed, p.spentCPU = recover() != nil || p.eventsCPU == 0, used() }()
 	var samples []sample
 	_, _ = run.Sim(simwatch.With(ctx, func(r *simwatch.Run) {
 		if samples == nil {
-			p.setup = used()
+			p.setupCPU = used()
 		}
-		cpu := max(used()-p.setup, 1) // the clock may be coarse
+		cpu := max(used()-p.setupCPU, 1) // the clock may be coarse
 		samples = append(samples, sample{cpu, r.Now})
-		if ctx.Err() != nil || p.continues(r, cpu) {
+		if ctx.Err() != nil || p.shouldContinue(r, cpu) {
 			return
 		}
 		if !r.Done {
 			cpu = extrapolate(samples, r.Total)
 		}
-		p.events = simwatch.Seconds(cpu.Seconds() * float64(1+r.Following))
+		p.eventsCPU = simwatch.Seconds(cpu.Seconds() * float64(1+r.Following))
 		cancel()
 	}), catalog, s, run.Options{})
 	return p
 }
 
-// continues reports whether a pilot that has spent cpu on events should keep running. After a long setup it may exceed
-// maxPilot, because the first events of a large site also have a one-time cost that grows with its size.
-func (p *pilot) continues(r *simwatch.Run, cpu time.Duration) bool {
+// shouldContinue reports whether a pilot that has spent cpu on events should keep running. After a long setup it may
+// exceed maxPilotCPU, because the first events of a large site also have a one-time cost that grows with its size.
+func (p *pilot) shouldContinue(r *simwatch.Run, cpu time.Duration) bool {
 	typical := r.Answered > 0 && r.Now.Seconds() > pilotShare*r.Total.Seconds()
-	return !r.Done && cpu < max(maxPilot, p.setup) && (cpu < minPilot || !typical)
+	return !r.Done && cpu < max(maxPilotCPU, p.setupCPU) && (cpu < minPilotCPU || !typical)
 }
 
 // extrapolate returns the CPU time at the end of a window. The speed in the first quarter of the simulated time is

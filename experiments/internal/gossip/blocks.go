@@ -17,13 +17,13 @@ import (
 
 // blockLog records the committee's blocks when the members disseminate blocks instead of a stream of updates.
 type blockLog struct {
-	certifiedAt map[uint64]protocols.Time   // by height, when a correct replica first had a certificate
-	roots       map[uint64]protocols.Digest // the members' state roots, by height
-	divergedAt  uint64                      // the first height at which two roots differed, or 0
-	heights     []uint64                    // the keys of certifiedAt, ascending
-	size        int64                       // requests per block
-	late        int64
-	byRound     []int64 // number of blocks certified in each round
+	certifiedAt      map[uint64]protocols.Time   // by height, when a correct replica first had a certificate
+	roots            map[uint64]protocols.Digest // the members' state roots, by height
+	divergedAt       uint64                      // the first height at which two roots differed, or 0
+	heights          []uint64                    // the keys of certifiedAt, ascending
+	requestsPerBlock int64                       // requests per block
+	late             int64
+	blocksByRound    []int64 // number of blocks certified in each round
 }
 
 func (f *blockLog) recordCertificate(at protocols.Time, requests uint64) {
@@ -63,7 +63,7 @@ func (g *Meter) onApplied(node protocols.NodeID, now protocols.Time, c *smr.Cert
 	} else if known != root && g.blocks.divergedAt == 0 {
 		g.blocks.divergedAt = c.Applied
 	}
-	if g.measured[m] {
+	if g.isMeasured[m] {
 		g.recordBlockDelivery(m, now, c.Applied)
 	}
 }
@@ -75,31 +75,31 @@ func (g *Meter) recordBlockDelivery(m int, now protocols.Time, height uint64) {
 	switch {
 	case took <= time.Duration(g.s.Deadline)*g.roundLength():
 		g.recordDelivery(m, created, uint64(took/g.roundLength()), protocols.Time(took))
-	case created >= g.first && created < g.end:
+	case created >= g.firstRound && created < g.endRound:
 		g.blocks.late++
 	}
 }
 
-// producedIn returns the number of updates or blocks produced in a round. It is at least 1, for use as a divisor.
-func (g *Meter) producedIn(round uint64) int64 {
+// producedInRound returns the number of updates or blocks produced in a round. It is at least 1, for use as a divisor.
+func (g *Meter) producedInRound(round uint64) int64 {
 	if !g.s.Blocks() {
 		return int64(g.s.Updates)
 	}
-	if g.blocks.byRound == nil {
-		g.blocks.byRound = make([]int64, max(len(g.byRound), 1))
+	if g.blocks.blocksByRound == nil {
+		g.blocks.blocksByRound = make([]int64, max(len(g.deliveriesByRound), 1))
 		for _, at := range g.blocks.certifiedAt {
-			if r := g.roundOf(at); r < uint64(len(g.blocks.byRound)) {
-				g.blocks.byRound[r]++
+			if r := g.roundOf(at); r < uint64(len(g.blocks.blocksByRound)) {
+				g.blocks.blocksByRound[r]++
 			}
 		}
 	}
-	return max(g.blocks.byRound[round], 1)
+	return max(g.blocks.blocksByRound[round], 1)
 }
 
 // measuredBlocks returns the number of blocks that were certified in the measured rounds.
 func (g *Meter) measuredBlocks() (n int64) {
 	for _, at := range g.blocks.certifiedAt {
-		if r := g.roundOf(at); r >= g.first && r < g.end {
+		if r := g.roundOf(at); r >= g.firstRound && r < g.endRound {
 			n++
 		}
 	}
@@ -129,8 +129,8 @@ func (g *Meter) epochs() (latest []*pag.Epoch) {
 	return latest
 }
 
-// convicted returns the convictions that the committee or the registrar has accepted.
-func (g *Meter) convicted() (all []roster.Barred) {
+// convictions returns the convictions that the committee or the registrar has accepted.
+func (g *Meter) convictions() (all []roster.Barred) {
 	for _, n := range g.Sources {
 		if v, ok := n.(*blocks.Validator); ok {
 			all = append(all, v.Convicted()...)
@@ -149,8 +149,8 @@ func (g *Meter) convicted() (all []roster.Barred) {
 	return all
 }
 
-// evicted returns the number of members that are excluded at the end of the run.
-func (g *Meter) evicted() int {
+// countEvicted returns the number of members that are excluded at the end of the run.
+func (g *Meter) countEvicted() int {
 	if f := g.Followers; f != nil && len(f.Rosters) > 0 {
 		last := f.Rosters[len(f.Rosters)-1]
 		return len(last.Barred) + len(last.Suspended)
@@ -163,7 +163,7 @@ func (g *Meter) evicted() int {
 
 func (g *Meter) reportBlocks(pieces int64) *result.GossipBlocks {
 	equal := g.blocks.divergedAt == 0 && (g.Followers == nil || g.Followers.RootsEqual())
-	return &result.GossipBlocks{Requests: g.blocks.size, Pieces: pieces, Late: g.blocks.late, Roots: equal}
+	return &result.GossipBlocks{Requests: g.blocks.requestsPerBlock, Pieces: pieces, Late: g.blocks.late, Roots: equal}
 }
 
 // exclusionDelay returns the mean and maximum number of rounds from the first proof against a member to its exclusion.
@@ -172,9 +172,9 @@ func (g *Meter) exclusionDelay() *result.DetectionRounds {
 	epochs := g.epochs()
 	for _, id := range g.accused {
 		p := g.proofs[id]
-		i := slices.IndexFunc(epochs, func(e *pag.Epoch) bool { return e.First >= p.detectedIn*p.roundScale && !isMember(e, id) })
-		if i >= 0 && p.timed {
-			took := int64(epochs[i].First/p.roundScale - p.detectedIn)
+		i := slices.IndexFunc(epochs, func(e *pag.Epoch) bool { return e.First >= p.detectionRound*p.roundScale && !isMember(e, id) })
+		if i >= 0 && p.hasTrustedTime {
+			took := int64(epochs[i].First/p.roundScale - p.detectionRound)
 			sum, n, longest = sum+took, n+1, max(longest, took)
 		}
 	}

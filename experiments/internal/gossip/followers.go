@@ -15,26 +15,26 @@ import (
 // onAdvanced records that member m has reached a height. All earlier blocks count as delivered too, because blocks may
 // be merged, or replaced by a state transfer.
 func (g *Meter) onAdvanced(m int, now protocols.Time, height uint64) {
-	if !g.measured[m] {
+	if !g.isMeasured[m] {
 		return
 	}
 	heights := g.blocks.heights
-	i, _ := slices.BinarySearch(heights, g.reached[m]+1)
+	i, _ := slices.BinarySearch(heights, g.reachedHeights[m]+1)
 	for ; i < len(heights) && heights[i] <= height; i++ {
 		g.recordBlockDelivery(m, now, heights[i])
-		g.reached[m] = heights[i]
+		g.reachedHeights[m] = heights[i]
 	}
 }
 
 // tierCounters are the Counters that only relays and leaves have.
 type tierCounters struct {
-	validators          int64 // bytes sent by all processes on the replicas' hosts
-	hosts               int64 // number of hosts that run a replica
-	relayCPU            int64
-	offered, pulled     uint64 // blocks that relays received by gossip, and by pulling
-	switches, transfers uint64
-	standings           map[string]int64
-	round               time.Duration
+	validatorBytes               int64 // bytes sent by all processes on the replicas' hosts
+	validatorHosts               int64 // number of hosts that run a replica
+	relayCPU                     int64
+	gossipedBlocks, pulledBlocks uint64 // blocks that relays received by gossip, and by pulling
+	switches, transfers          uint64
+	standings                    map[string]int64
+	round                        time.Duration
 }
 
 func wireBytes(n *netsim.NodeStats) (sum int64) {
@@ -55,14 +55,14 @@ func (g *Meter) countTiers(c *Counters, st *netsim.Stats) {
 			hosts[n.Host] = true
 		}
 		if hosts[n.Host] {
-			t.validators += wireBytes(n)
+			t.validatorBytes += wireBytes(n)
 		}
-		if m := memberOf(n.ID); m >= 0 && m < g.s.Nodes && g.measured[m] {
+		if m := memberOf(n.ID); m >= 0 && m < g.s.Nodes && g.isMeasured[m] {
 			t.relayCPU += n.CPU
 		}
 	}
-	t.hosts, t.standings, c.pieces = int64(len(hosts)), make(map[string]int64), g.Followers.Pieces()
-	for m, counts := range g.measured {
+	t.validatorHosts, t.standings, c.pieces = int64(len(hosts)), make(map[string]int64), g.Followers.Pieces()
+	for m, counts := range g.isMeasured {
 		if !counts {
 			continue
 		}
@@ -75,7 +75,7 @@ func (g *Meter) countTiers(c *Counters, st *netsim.Stats) {
 		}
 		traffic := relay.Traffic()
 		c.encoded.Add(&traffic)
-		t.offered, t.pulled = t.offered+status.Offered, t.pulled+status.Pulled
+		t.gossipedBlocks, t.pulledBlocks = t.gossipedBlocks+status.Offered, t.pulledBlocks+status.Pulled
 		if g.s.Way != scenario.WayUnicast {
 			t.standings[relay.Standing()]++
 		}
@@ -89,21 +89,21 @@ func (g *Meter) reportTiers(from, to *Counters, window time.Duration, charged bo
 	}
 	sent := func(first, end int) (bytes, nodes int64) {
 		for m := first; m < end; m++ {
-			if g.measured[m] {
-				bytes, nodes = bytes+to.wire[m]-from.wire[m], nodes+1
+			if g.isMeasured[m] {
+				bytes, nodes = bytes+to.wireBytes[m]-from.wireBytes[m], nodes+1
 			}
 		}
 		return bytes, nodes
 	}
 	a, b := &from.tiers, &to.tiers
 	relayBytes, relays := sent(0, g.s.Nodes)
-	offered := int64(b.offered - a.offered)
+	offered := int64(b.gossipedBlocks - a.gossipedBlocks)
 	out := &result.Followers{
 		Relays: g.s.Nodes, Leaves: g.s.Leaves, Standings: b.standings, RoundMS: b.round.Milliseconds(),
-		GossipShare:   result.FixedRatio(offered, offered+int64(b.pulled-a.pulled)),
-		ValidatorKbps: kbps(b.validators-a.validators, b.hosts),
+		GossipShare:   result.FixedRatio(offered, offered+int64(b.pulledBlocks-a.pulledBlocks)),
+		ValidatorKbps: kbps(b.validatorBytes-a.validatorBytes, b.validatorHosts),
 		RelayKbps:     kbps(relayBytes, relays),
-		LeafKbps:      kbps(sent(g.s.Nodes, len(g.measured))),
+		LeafKbps:      kbps(sent(g.s.Nodes, len(g.isMeasured))),
 		RelayCores:    result.None,
 		Switches:      int64(b.switches),
 		Transfers:     int64(b.transfers),

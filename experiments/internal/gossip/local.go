@@ -16,7 +16,7 @@ import (
 // Local measures gossip among real processes in the same way as Meter measures a simulation. Times and rounds count
 // from the start of the load; the first round begins one round after that.
 type Local struct {
-	g        *Meter
+	meter    *Meter
 	from, to Counters
 }
 
@@ -37,36 +37,36 @@ func NewLocal(s *scenario.Scenario) (*Local, error) {
 	g := NewMeter(s, &assembly.Gossip{Config: c, Members: make([]protocols.Node, members)}, deviates)
 	counters := func() Counters {
 		return Counters{
-			wire: make([]int64, members), published: make([]int64, members),
+			wireBytes: make([]int64, members), publishedBits: make([]int64, members),
 			tiers: tierCounters{standings: make(map[string]int64)},
 		}
 	}
-	return &Local{g: g, from: counters(), to: counters()}, nil
+	return &Local{meter: g, from: counters(), to: counters()}, nil
 }
 
 // Deliver records that a member received an update. The last two arguments are the rounds of its creation and arrival.
 func (l *Local) Deliver(member int, at time.Duration, created, in uint64) {
-	l.g.deliver(scenario.FirstMember+protocols.NodeID(member), protocols.Time(at), in, &pag.Update{Created: created})
+	l.meter.deliver(scenario.FirstMember+protocols.NodeID(member), protocols.Time(at), in, &pag.Update{Created: created})
 }
 
 // Certified records when the block that ends at a height was first certified. Call it before Applied.
 func (l *Local) Certified(at time.Duration, height uint64) {
-	l.g.blocks.recordCertificate(protocols.Time(at), height)
+	l.meter.blocks.recordCertificate(protocols.Time(at), height)
 }
 
 // Applied records when a relay or leaf reached a height. Call it in ascending order for each member.
 func (l *Local) Applied(member int, at time.Duration, height uint64) {
-	l.g.onAdvanced(member, protocols.Time(at), height)
+	l.meter.onAdvanced(member, protocols.Time(at), height)
 }
 
 // Deviates reports whether a member is a free rider or runs another attack.
 func (l *Local) Deviates(member int) bool {
-	return l.g.deviates(scenario.FirstMember + protocols.NodeID(member))
+	return l.meter.deviates(scenario.FirstMember + protocols.NodeID(member))
 }
 
 // Blame records a proof of misbehaviour against member. by is the member that found the proof.
 func (l *Local) Blame(by, member int, at time.Duration, kind string, round uint64) {
-	l.g.Observe(protocols.Time(at), scenario.FirstMember+protocols.NodeID(by), &protocols.Event{
+	l.meter.Observe(protocols.Time(at), scenario.FirstMember+protocols.NodeID(by), &protocols.Event{
 		Kind: protocols.EventSuspect, Peer: scenario.FirstMember + protocols.NodeID(member), Seq: round, Note: kind,
 	})
 }
@@ -81,10 +81,10 @@ func (l *Local) Count(end bool, member int, wire, cpu int64, encoded, published 
 	}
 	c.copies += encoded.Copies
 	switch {
-	case member == len(c.wire):
+	case member == len(c.wireBytes):
 		c.source = wire
-	case l.g.measured[member]:
-		c.wire[member], c.published[member] = wire, int64(published.Published())
+	case l.meter.isMeasured[member]:
+		c.wireBytes[member], c.publishedBits[member] = wire, int64(published.Published())
 		c.cpu += cpu
 		c.encoded.Add(encoded)
 		c.byPublishedSizes.Add(published)
@@ -94,14 +94,15 @@ func (l *Local) Count(end bool, member int, wire, cpu int64, encoded, published 
 // Convicted records that a validator has a proof against a relay.
 func (l *Local) Convicted(member int, kind string) {
 	id := scenario.FirstMember + protocols.NodeID(member)
-	if _, known := l.g.proofs[id]; !known {
-		l.g.proofs[id], l.g.accused = proof{kind: kind}, append(l.g.accused, id)
+	if _, known := l.meter.proofs[id]; !known {
+		l.meter.proofs[id], l.meter.accused = proof{kind: kind}, append(l.meter.accused, id)
 	}
 }
 
-// CountFollower is Count for a relay or a leaf.
+// CountFollower is like [Local.Count], but for a relay or a leaf. It also records the counters in the follower's
+// status.
 func (l *Local) CountFollower(end bool, member int, wire int64, s *follow.Status, encoded *pag.Traffic) {
-	if !l.g.measured[member] {
+	if !l.meter.isMeasured[member] {
 		return
 	}
 	l.Count(end, member, wire, 0, encoded, new(pag.Traffic))
@@ -109,29 +110,29 @@ func (l *Local) CountFollower(end bool, member int, wire int64, s *follow.Status
 	if end {
 		t = &l.to.tiers
 	}
-	if t.transfers += s.Transfers; member >= l.g.s.Nodes {
+	if t.transfers += s.Transfers; member >= l.meter.s.Nodes {
 		t.switches += s.Switches
 		return
 	}
-	t.offered, t.pulled = t.offered+s.Offered, t.pulled+s.Pulled
+	t.gossipedBlocks, t.pulledBlocks = t.gossipedBlocks+s.Offered, t.pulledBlocks+s.Pulled
 	t.standings[s.Standing]++
 }
 
 // CountValidator adds the bytes that a replica's process sent in the window.
 func (l *Local) CountValidator(sent int64) {
 	l.to.source += sent
-	l.to.tiers.validators += sent
-	l.to.tiers.hosts++
+	l.to.tiers.validatorBytes += sent
+	l.to.tiers.validatorHosts++
 }
 
 // Report fills in the gossip section of the result, and adds any violations.
 func (l *Local) Report(r *result.Result, window time.Duration, evicted int) {
-	l.g.Report(r, l.from, l.to, window, !l.g.s.Tiered())
-	if l.g.s.Tiered() {
-		r.Gossip.Followers = l.g.reportTiers(&l.from, &l.to, window, false)
+	l.meter.Report(r, l.from, l.to, window, !l.meter.s.Tiered())
+	if l.meter.s.Tiered() {
+		r.Gossip.Followers = l.meter.reportTiers(&l.from, &l.to, window, false)
 	}
 	r.Gossip.Verdicts.Evicted = int64(evicted)
-	for _, v := range l.g.Finish(0) {
+	for _, v := range l.meter.Finish(0) {
 		r.Safety.Violations = append(r.Safety.Violations, result.Violation{Invariant: v.Invariant, AtS: result.Seconds(v.At), Node: int(v.Node), Detail: v.Detail})
 	}
 }

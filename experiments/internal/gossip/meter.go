@@ -26,32 +26,32 @@ import (
 // without gossip has a nil Meter, which counts and reports nothing.
 type Meter struct {
 	*assembly.Gossip
-	s          *scenario.Gossip
-	first, end uint64 // the measured rounds are [first, end)
-	measured   []bool // by member: included in the statistics
-	stopped    []bool // by member: stopped by an injected fault
-	deviates   func(protocols.NodeID) bool
+	s                    *scenario.Gossip
+	firstRound, endRound uint64 // the measured rounds are [firstRound, endRound)
+	isMeasured           []bool // by member: included in the statistics
+	isStopped            []bool // by member: stopped by an injected fault
+	deviates             func(protocols.NodeID) bool
 
 	deliveriesByMember []int64 // for updates of the measured rounds
-	byRound            []int64 // deliveries, by the round in which the update was created
+	deliveriesByRound  []int64 // deliveries, by the round in which the update was created
 	deliveriesByDelay  []int64 // indexed by the delay in rounds
 	delays             *hdrhistogram.Histogram
 	maxDelay           int64 // in ns
 	proofs             map[protocols.NodeID]proof
 	accused            []protocols.NodeID // in the order of the first proof
 	blocks             blockLog
-	reached            []uint64 // the last block delivered to each relay and leaf
+	reachedHeights     []uint64 // the last block delivered to each relay and leaf
 }
 
 // proof is the first proof of misbehaviour against a member.
 type proof struct {
-	kind              string
-	round, detectedIn uint64
+	kind                  string
+	round, detectionRound uint64
 	// roundScale is the round length at detection, as a multiple of the scenario's round length. It is valid only if
-	// timed is set.
+	// hasTrustedTime is set.
 	roundScale uint64
-	// timed is false if only deviating members found the proof, because their detection times cannot be trusted.
-	timed bool
+	// hasTrustedTime is false if only deviating members found the proof, because their detection times cannot be trusted.
+	hasTrustedTime bool
 }
 
 // NewMeter returns a Meter, or nil for a scenario without gossip.
@@ -62,28 +62,28 @@ func NewMeter(s *scenario.Scenario, a *assembly.Gossip, deviates func(protocols.
 	members := s.Gossip.Nodes + s.Gossip.Leaves
 	g := &Meter{
 		Gossip: a, s: s.Gossip, deviates: deviates, proofs: make(map[protocols.NodeID]proof),
-		measured: make([]bool, members), stopped: make([]bool, members), deliveriesByMember: make([]int64, members),
+		isMeasured: make([]bool, members), isStopped: make([]bool, members), deliveriesByMember: make([]int64, members),
 		deliveriesByDelay: make([]int64, s.Gossip.Useful()+2),
 	}
-	g.first, g.end = s.Gossip.Measured(s.Window)
+	g.firstRound, g.endRound = s.Gossip.Measured(s.Window)
 	g.delays = hdrhistogram.New(1, int64(max(s.Gossip.Round, s.Gossip.MaxRound))*int64(s.Gossip.Useful()+2), 3)
 	for i := range s.Faults {
 		if f := &s.Faults[i]; slices.Contains([]string{"crash", "pause", "isolate", "leave"}, f.Kind) {
 			for _, id := range assembly.NodeIDs(f.Nodes) {
 				if m := memberOf(id); m >= 0 {
-					g.stopped[m] = true
+					g.isStopped[m] = true
 				}
 			}
 		}
 	}
-	for i := range g.measured {
-		g.measured[i] = !g.stopped[i] && !deviates(scenario.FirstMember+protocols.NodeID(i))
+	for i := range g.isMeasured {
+		g.isMeasured[i] = !g.isStopped[i] && !deviates(scenario.FirstMember+protocols.NodeID(i))
 	}
 	if g.s.Blocks() {
-		g.blocks.size = int64(s.Options.Resolved.Int(scenario.BlockOption))
+		g.blocks.requestsPerBlock = int64(s.Options.Resolved.Int(scenario.BlockOption))
 	}
 	if g.s.Tiered() {
-		g.reached = make([]uint64, members)
+		g.reachedHeights = make([]uint64, members)
 		return g
 	}
 	g.Config.Metered = true
@@ -110,7 +110,7 @@ func (g *Meter) produce(_ protocols.NodeID, round uint64) [][]byte { return g.s.
 
 func (g *Meter) deliver(node protocols.NodeID, now protocols.Time, round uint64, u *pag.Update) {
 	m := memberOf(node)
-	if m < 0 || !g.measured[m] {
+	if m < 0 || !g.isMeasured[m] {
 		return
 	}
 	// Because of clock skew, the receiver may still be in the round before the update's creation.
@@ -120,11 +120,11 @@ func (g *Meter) deliver(node protocols.NodeID, now protocols.Time, round uint64,
 // recordDelivery records that member m received an update from round created. rounds and took are the delay in rounds
 // and in time.
 func (g *Meter) recordDelivery(m int, created, rounds uint64, took protocols.Time) {
-	for uint64(len(g.byRound)) <= created {
-		g.byRound = append(g.byRound, 0)
+	for uint64(len(g.deliveriesByRound)) <= created {
+		g.deliveriesByRound = append(g.deliveriesByRound, 0)
 	}
-	g.byRound[created]++
-	if created < g.first || created >= g.end {
+	g.deliveriesByRound[created]++
+	if created < g.firstRound || created >= g.endRound {
 		return
 	}
 	g.deliveriesByMember[m]++
@@ -153,11 +153,11 @@ func (g *Meter) Observe(at protocols.Time, node protocols.NodeID, e *protocols.E
 	}
 	if _, known := g.proofs[e.Peer]; !known && memberOf(e.Peer) >= 0 {
 		g.proofs[e.Peer] = proof{
-			kind: e.Note, round: e.Seq, detectedIn: uint64(at.Sub(g.Config.Start) / g.roundLength()),
-			roundScale: uint64(g.roundLength() / g.Config.Round), timed: true,
+			kind: e.Note, round: e.Seq, detectionRound: uint64(at.Sub(g.Config.Start) / g.roundLength()),
+			roundScale: uint64(g.roundLength() / g.Config.Round), hasTrustedTime: true,
 		}
 		if g.s.Tiered() && e.Path == follow.Path { // a forged block, certificate, link or state has no round
-			g.proofs[e.Peer] = proof{kind: "forgery", detectedIn: g.roundOf(at)}
+			g.proofs[e.Peer] = proof{kind: "forgery", detectionRound: g.roundOf(at)}
 		}
 		g.accused = append(g.accused, e.Peer)
 	}
@@ -171,26 +171,26 @@ func (g *Meter) Finish(at protocols.Time) (found []protocols.Violation) {
 	}
 	for _, id := range g.accused {
 		if p := g.proofs[id]; !g.deviates(id) && p.kind != pag.Refusal.String() && p.kind != pag.Unresponsive.String() {
-			found = append(found, protocols.Violation{Invariant: "accountability", At: g.roundStart(p.detectedIn), Node: id, Detail: "a correct member was convicted of " + p.kind})
+			found = append(found, protocols.Violation{Invariant: "accountability", At: g.roundStart(p.detectionRound), Node: id, Detail: "a correct member was convicted of " + p.kind})
 		}
 	}
 	return found
 }
 
-// sender reports the traffic that a node has sent. The nodes of every dissemination protocol implement it.
-type sender interface{ Encoded() pag.Traffic }
+// trafficReporter reports the traffic that a node has sent. The nodes of every dissemination protocol implement it.
+type trafficReporter interface{ Encoded() pag.Traffic }
 
-func senderOf(n protocols.Node) sender {
+func trafficReporterOf(n protocols.Node) trafficReporter {
 	if m, ok := n.(pag.Member); ok {
 		return m.Gossip()
 	}
-	return n.(sender)
+	return n.(trafficReporter)
 }
 
 // Counters holds the cumulative counters of the measured members.
 type Counters struct {
-	wire                      []int64 // bytes on the link, by member
-	published                 []int64 // bits with the published message sizes, by member
+	wireBytes                 []int64 // bytes on the link, by member
+	publishedBits             []int64 // bits with the published message sizes, by member
 	encoded, byPublishedSizes pag.Traffic
 	source, cpu               int64
 	copies                    uint64 // update copies sent, including by the source
@@ -202,7 +202,7 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 	if g == nil {
 		return c
 	}
-	c.wire, c.published = make([]int64, len(g.Members)), make([]int64, len(g.Members))
+	c.wireBytes, c.publishedBits = make([]int64, len(g.Members)), make([]int64, len(g.Members))
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
 		wire := wireBytes(n)
@@ -214,8 +214,8 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 			c.source += int64(n.Sent[protocols.ClassGossip].Wire)
 		case enrol.IsAgent(n.ID):
 			c.source += wire
-		case m >= 0 && g.measured[m]:
-			c.wire[m] = wire
+		case m >= 0 && g.isMeasured[m]:
+			c.wireBytes[m] = wire
 			c.cpu += n.CPU
 		}
 	}
@@ -224,21 +224,21 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 		return c
 	}
 	for i, n := range g.Members {
-		s := senderOf(n)
+		s := trafficReporterOf(n)
 		t := s.Encoded()
 		c.copies += t.Copies
-		if !g.measured[i] {
+		if !g.isMeasured[i] {
 			continue
 		}
 		c.encoded.Add(&t)
 		if p, ok := s.(*pag.Node); ok {
 			t := p.Traffic()
-			c.published[i] = int64(t.Published())
+			c.publishedBits[i] = int64(t.Published())
 			c.byPublishedSizes.Add(&t)
 		}
 	}
 	for _, n := range g.Sources {
-		t := senderOf(n).Encoded()
+		t := trafficReporterOf(n).Encoded()
 		c.copies += t.Copies
 		if v, ok := n.(*blocks.Validator); ok {
 			c.pieces = max(c.pieces, v.Pieces())
@@ -252,20 +252,20 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 	if g == nil {
 		return
 	}
-	counted, evicted := int64(0), g.evicted()
-	for _, c := range g.measured {
+	counted, evicted := int64(0), g.countEvicted()
+	for _, c := range g.isMeasured {
 		if c {
 			counted++
 		}
 	}
-	rounds := int64(g.end - g.first)
-	out := &result.Gossip{Way: g.s.Way, Members: len(g.measured), Counted: int(counted), Rounds: rounds, Updates: rounds * int64(g.s.Updates)}
+	rounds := int64(g.endRound - g.firstRound)
+	out := &result.Gossip{Way: g.s.Way, Members: len(g.isMeasured), Counted: int(counted), Rounds: rounds, Updates: rounds * int64(g.s.Updates)}
 	if g.s.Blocks() {
 		out.Updates = g.measuredBlocks()
 		out.Blocks = g.reportBlocks(int64(to.pieces - from.pieces))
 	}
 	r.Gossip = out
-	g.coverage(out, counted)
+	g.reportCoverage(out, counted)
 
 	us := int64(window / time.Microsecond)
 	kbps := func(bits int64) result.Fixed { return result.FixedRatio(bits*1000, us) }
@@ -281,7 +281,7 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 	sent := func(from, to []int64, unit int64) (u result.UploadKbps) {
 		var list []int64
 		sum := int64(0)
-		for i, counts := range g.measured {
+		for i, counts := range g.isMeasured {
 			if counts {
 				list = append(list, (to[i]-from[i])*unit)
 				sum += (to[i] - from[i]) * unit
@@ -298,14 +298,14 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 		}
 		return u
 	}
-	out.Upload, out.Causes = sent(from.wire, to.wire, 8), causes(&from.encoded, &to.encoded)
+	out.Upload, out.Causes = sent(from.wireBytes, to.wireBytes, 8), causes(&from.encoded, &to.encoded)
 	c := &out.Causes
 	c.Transport = result.None
 	if counted > 0 {
 		c.Transport = out.Upload.Mean - c.Payload - c.Buffermap - c.Signatures - c.Monitoring - c.Disputes
 	}
 	if g.s.Way == scenario.WayPAG && !g.s.Tiered() {
-		u, c := sent(from.published, to.published, 1), causes(&from.byPublishedSizes, &to.byPublishedSizes)
+		u, c := sent(from.publishedBits, to.publishedBits, 1), causes(&from.byPublishedSizes, &to.byPublishedSizes)
 		c.Disputes = 0 // the published figures exclude disputes
 		out.Published, out.PublishedCauses = &u, &c
 	}
@@ -329,13 +329,13 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 		ms := result.FixedRatio(to.cpu-from.cpu, passed*counted*int64(time.Millisecond))
 		out.CPUMS = &ms
 	}
-	out.Verdicts, out.Exclusion = g.verdicts(int64(evicted)), g.exclusionDelay()
+	out.Verdicts, out.Exclusion = g.countVerdicts(int64(evicted)), g.exclusionDelay()
 }
 
-// coverage fills in how many members the updates reached, and how quickly.
-func (g *Meter) coverage(out *result.Gossip, counted int64) {
+// reportCoverage fills in how many members the updates reached, and how quickly.
+func (g *Meter) reportCoverage(out *result.Gossip, counted int64) {
 	minDeliveries, sum := out.Updates, int64(0)
-	for i, counts := range g.measured {
+	for i, counts := range g.isMeasured {
 		if counts {
 			minDeliveries, sum = min(minDeliveries, g.deliveriesByMember[i]), sum+g.deliveriesByMember[i]
 		}
@@ -362,18 +362,18 @@ func (g *Meter) coverage(out *result.Gossip, counted int64) {
 		}
 	}
 	last := uint64(0) // rounds whose updates have expired
-	if n := len(g.byRound); n > g.s.Useful()+1 {
+	if n := len(g.deliveriesByRound); n > g.s.Useful()+1 {
 		last = uint64(n - g.s.Useful() - 1)
 	}
 	for round := range last {
-		out.Timeline = append(out.Timeline, result.GossipRound{Round: int64(round), Delivery: result.FixedRatio(g.byRound[round], counted*g.producedIn(round))})
+		out.Timeline = append(out.Timeline, result.GossipRound{Round: int64(round), Delivery: result.FixedRatio(g.deliveriesByRound[round], counted*g.producedInRound(round))})
 	}
 }
 
-// verdicts counts correct, wrongful and missed convictions, and computes the detection delay.
-func (g *Meter) verdicts(evicted int64) result.Verdicts {
+// countVerdicts counts correct, wrongful and missed convictions, and computes the detection delay.
+func (g *Meter) countVerdicts(evicted int64) result.Verdicts {
 	v := result.Verdicts{Kinds: make(map[string]int64), Evicted: evicted}
-	for _, proved := range g.convicted() {
+	for _, proved := range g.convictions() {
 		if _, known := g.proofs[proved.Node]; !known && memberOf(proved.Node) >= 0 {
 			g.proofs[proved.Node] = proof{kind: proved.Offence.String(), round: proved.Round}
 			g.accused = append(g.accused, proved.Node)
@@ -383,22 +383,22 @@ func (g *Meter) verdicts(evicted int64) result.Verdicts {
 	for _, id := range g.accused {
 		p := g.proofs[id]
 		v.Kinds[p.kind]++
-		if !g.deviates(id) && (!g.stopped[memberOf(id)] || p.kind != pag.Unresponsive.String()) {
+		if !g.deviates(id) && (!g.isStopped[memberOf(id)] || p.kind != pag.Unresponsive.String()) {
 			v.Wrong++
 			continue
 		}
 		v.Right++
-		if !p.timed {
+		if !p.hasTrustedTime {
 			continue
 		}
 		timed++
-		took := int64(max(p.detectedIn, p.round) - p.round)
+		took := int64(max(p.detectionRound, p.round) - p.round)
 		delay, longest = delay+took, max(longest, took)
 	}
 	if timed > 0 {
 		v.Delay = &result.DetectionRounds{Mean: result.FixedRatio(delay, timed), Max: longest}
 	}
-	for i := range g.measured {
+	for i := range g.isMeasured {
 		id := scenario.FirstMember + protocols.NodeID(i)
 		if _, known := g.proofs[id]; g.deviates(id) && !known {
 			v.Missed++

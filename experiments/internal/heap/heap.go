@@ -10,14 +10,14 @@ import (
 	"runtime/debug"
 )
 
-// floor is the minimum allocation between two collections, in bytes.
-const floor = 64 << 20
+// ballastBytes is the minimum allocation between two collections, in bytes.
+const ballastBytes = 64 << 20
 
 // Floor allows another 64 MiB of garbage between collections, however small the live heap, until release is called. It
 // allocates a ballast of that size, which the collector counts as live, but which is never touched and so uses no
 // physical memory. A higher GOGC would do the same for small heaps, but would waste memory on large heaps.
 func Floor() (release func()) {
-	ballast := make([]byte, floor)
+	ballast := make([]byte, ballastBytes)
 	return func() { runtime.KeepAlive(ballast) }
 }
 

@@ -19,10 +19,10 @@ import (
 type Checker struct {
 	gst   protocols.Time
 	bound time.Duration
-	// invoked has the invocation time of each open request.
-	invoked map[request]protocols.Time
-	late    int
-	slowest answer
+	// invokedAt has the invocation time of each open request.
+	invokedAt     map[request]protocols.Time
+	lateAnswers   int
+	slowestAnswer answer
 }
 
 type request struct {
@@ -38,7 +38,7 @@ type answer struct {
 
 // New returns a checker for one run. The wait of a request begins at its invocation or at gst, whichever is later.
 func New(gst protocols.Time, bound time.Duration) *Checker {
-	return &Checker{gst: gst, bound: bound, invoked: make(map[request]protocols.Time)}
+	return &Checker{gst: gst, bound: bound, invokedAt: make(map[request]protocols.Time)}
 }
 
 // Watch returns a load that behaves like l and is checked. first is the first client of its process.
@@ -47,41 +47,41 @@ func (c *Checker) Watch(l protocols.Load, first protocols.NodeID) protocols.Load
 }
 
 func (c *Checker) onInvoked(at protocols.Time, client protocols.NodeID, id uint64, _ []byte) {
-	c.invoked[request{client, id}] = at
+	c.invokedAt[request{client, id}] = at
 }
 
 func (c *Checker) onCompleted(at protocols.Time, client protocols.NodeID, done protocols.Completion) {
 	key := request{client, done.ID}
-	invoked, ok := c.invoked[key]
+	invoked, ok := c.invokedAt[key]
 	if !ok {
 		return
 	}
-	delete(c.invoked, key)
+	delete(c.invokedAt, key)
 	wait := at.Sub(max(invoked, c.gst))
 	if wait <= c.bound {
 		return
 	}
-	if c.late++; wait > c.slowest.wait {
-		c.slowest = answer{client, at, wait}
+	if c.lateAnswers++; wait > c.slowestAnswer.wait {
+		c.slowestAnswer = answer{client, at, wait}
 	}
 }
 
 // Deadline returns the time by which the oldest open request must be answered, or 0 if no request is open.
 func (c *Checker) Deadline() protocols.Time {
-	if len(c.invoked) == 0 {
+	if len(c.invokedAt) == 0 {
 		return 0
 	}
-	return max(c.gst, slices.Min(slices.Collect(maps.Values(c.invoked)))).Add(c.bound)
+	return max(c.gst, slices.Min(slices.Collect(maps.Values(c.invokedAt)))).Add(c.bound)
 }
 
 // Violation describes the slowest of the late answers. It returns false if no answer was late.
 func (c *Checker) Violation() (protocols.Violation, bool) {
-	if c.late == 0 {
+	if c.lateAnswers == 0 {
 		return protocols.Violation{}, false
 	}
 	return protocols.Violation{
-		Invariant: observe.Liveness, At: c.slowest.at, Node: c.slowest.client,
+		Invariant: observe.Liveness, At: c.slowestAnswer.at, Node: c.slowestAnswer.client,
 		Detail: fmt.Sprintf("%d requests waited longer than %s (checks.liveness_bound) after GST, the slowest for %s",
-			c.late, c.bound.Round(time.Millisecond), c.slowest.wait.Round(time.Millisecond)),
+			c.lateAnswers, c.bound.Round(time.Millisecond), c.slowestAnswer.wait.Round(time.Millisecond)),
 	}, true
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// littleTolerance is a relative error. It can be small because the law is exact for every sample path.
+// littleTolerance is the relative error that checkLittle accepts. It can be small because Little's law holds exactly
+// for every run, not only on average.
 const littleTolerance = 0.001
 
 // checkLittle checks a closed loop against Little's law for a finite window of length T:
@@ -32,11 +33,11 @@ func checkLittle(r *result.Result, s *scenario.Scenario, e Evidence) []string {
 	for _, t := range e.Taps {
 		t.finish()
 		if mayPause {
-			busy += t.inFlight
+			busy += t.inFlightNanos
 		} else {
-			busy += float64(float64(t.clients*w.Outstanding) * t.overlap(t.start, t.start+s.Window.Total()))
+			busy += float64(float64(t.clients*w.Outstanding) * t.windowOverlap(t.start, t.start+s.Window.Total()))
 		}
-		edges += t.inFlight - t.latencies
+		edges += t.inFlightNanos - t.latencyNanos
 		sent, answered = sent+t.sent, answered+t.answered
 	}
 	differs := func(got, want, rounding float64) bool { return math.Abs(got-want)-rounding > littleTolerance*want }

@@ -26,17 +26,17 @@ const (
 
 // Counts are the sums of the generators' counters over the processes of correct clients, at one moment.
 type Counts struct {
-	held uint64
-	idle time.Duration
+	heldArrivals uint64
+	idleTime     time.Duration
 }
 
 // Add adds the counters of one process.
 func (c *Counts) Add(s *load.Stats) {
-	c.held += s.Held
-	c.idle += s.Idle
+	c.heldArrivals += s.Held
+	c.idleTime += s.Idle
 }
 
-func samplesServices(c result.Class) bool {
+func hasSampleReports(c result.Class) bool {
 	return c.Name == market.TypeSampleReport.String() && c.Committed > 0
 }
 
@@ -47,7 +47,7 @@ func Apply(r *result.Result, l *result.Load, w *workloads.Workload, from, to Cou
 		r.Validity.Valid = false
 		r.Validity.Reasons = append(r.Validity.Reasons, fmt.Sprintf(format, args...))
 	}
-	if held := int64(to.held - from.held); held*100 > l.Offered*maxHeldPercent {
+	if held := int64(to.heldArrivals - from.heldArrivals); held*100 > l.Offered*maxHeldPercent {
 		invalid("the workload had nothing to send for %d of %d requests when they were due; at most %d %% is allowed: "+
 			"lower the rate, or give it more to do (keys, services, a shorter tick, another mix; "+
 			"with a steady start, a larger workload.options.horizon)", held, l.Offered, maxHeldPercent)
@@ -56,10 +56,10 @@ func Apply(r *result.Result, l *result.Load, w *workloads.Workload, from, to Cou
 		invalid("%d of %d requests were refused by rule; at most half are allowed: the counters in summary.json give the reasons",
 			r.Rejected, r.Committed)
 	}
-	if r.Counters["sampled_surplus"] > 0 && slices.ContainsFunc(r.Classes, samplesServices) {
+	if r.Counters["sampled_surplus"] > 0 && slices.ContainsFunc(r.Classes, hasSampleReports) {
 		r.Labels = append(r.Labels, "services were sampled for lack of epochs to vote on; raise workload.options.services or epochs")
 	}
-	idlePerUser := (to.idle - from.idle) / time.Duration(max(r.Clients*w.Outstanding, 1))
+	idlePerUser := (to.idleTime - from.idleTime) / time.Duration(max(r.Clients*w.Outstanding, 1))
 	r.Validity.GeneratorLimited = idlePerUser > time.Duration(r.DurationS)/100*maxIdlePercent
 	if r.Validity.GeneratorLimited && l.Offered == 0 {
 		invalid("the workload had nothing to send in the measured window: its channels or epochs of services are used up, " +

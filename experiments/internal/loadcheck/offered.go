@@ -25,12 +25,12 @@ func checkOffered(l *result.Load, s *scenario.Scenario, e Evidence) []string {
 	for _, t := range e.Taps {
 		first, last = min(first, t.start), max(last, t.start)
 	}
-	low, _, ok := requested(s, s.Window.Start()-first, s.Window.End()-last)
-	_, high, _ := requested(s, s.Window.Start()-last, s.Window.End()-first)
+	low, _, ok := expectedArrivals(s, s.Window.Start()-first, s.Window.End()-last)
+	_, high, _ := expectedArrivals(s, s.Window.Start()-last, s.Window.End()-first)
 	if !ok {
 		return nil
 	}
-	low, high = low-slack(s, low), high+slack(s, high)
+	low, high = low-arrivalTolerance(s, low), high+arrivalTolerance(s, high)
 	if e.Stopped || len(e.Taps) < len(s.Spread()) || slices.ContainsFunc(s.Faults, stopsClients) {
 		low = 0
 	}
@@ -41,7 +41,7 @@ func checkOffered(l *result.Load, s *scenario.Scenario, e Evidence) []string {
 		l.Offered, max(low, 0), high)}
 }
 
-func requested(s *scenario.Scenario, from, to time.Duration) (low, high int64, ok bool) {
+func expectedArrivals(s *scenario.Scenario, from, to time.Duration) (low, high int64, ok bool) {
 	if t := s.Spec().Trace; t != nil {
 		n := int64(t.Between(from, max(from, to)))
 		return n, n, true
@@ -49,8 +49,8 @@ func requested(s *scenario.Scenario, from, to time.Duration) (low, high int64, o
 	return arrival.Expected(arrival.Seeded(s.Workload.Process, uint64(s.Seed)), from, to)
 }
 
-// slack returns how far a correct count may be from its mean.
-func slack(s *scenario.Scenario, mean int64) int64 {
+// arrivalTolerance returns how far a correct count may be from its mean.
+func arrivalTolerance(s *scenario.Scenario, mean int64) int64 {
 	// Rates are rounded, and a real process may stop before its last arrivals.
 	n := mean/100 + 2
 	if a := arrival.WithDefaults(s.Workload.Process); s.Workload.Trace != "" || a.Devices > 0 ||

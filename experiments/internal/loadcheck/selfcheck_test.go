@@ -86,8 +86,8 @@ func TestLittlesLawDetectsBrokenMeasurements(t *testing.T) {
 	require.Contains(t, loadcheck.Failure(measure(0, 7, correct)), "imply 7 outstanding requests, but the clients had 8")
 }
 
-// offered counts the arrivals of a random stream in the window.
-func (m measurement) offered(t *testing.T, stream uint64) (n int64) {
+// countArrivals counts the arrivals of a random stream in the window.
+func (m measurement) countArrivals(t *testing.T, stream uint64) (n int64) {
 	p, err := arrival.New(arrival.Seeded(m.s.Workload.Process, uint64(m.s.Seed)), stream, 1)
 	require.NoError(t, err)
 	for at, ok := p.Next(); ok && at < m.s.Window.End(); at, ok = p.Next() {
@@ -104,7 +104,7 @@ func TestOfferedLoadMustMatchRequestedLoad(t *testing.T) {
 		"aligned:period=1s,jitter=0s",
 	} {
 		m := newMeasurement(t, "kind: open, rate: 20k/s, arrivals: '"+arrivals+"'")
-		n := m.offered(t, 1)
+		n := m.countArrivals(t, 1)
 		require.Empty(t, loadcheck.Failure(m.check(&result.Load{Offered: n})), arrivals)
 		for _, wrong := range []int64{n * 9 / 10, n * 11 / 10} {
 			require.Contains(t, loadcheck.Failure(m.check(&result.Load{Offered: wrong})), "were offered", arrivals)
@@ -117,7 +117,7 @@ func TestOfferedLoadCheckAcceptsSmallCounts(t *testing.T) {
 		m := newMeasurement(t, "kind: open, rate: "+rate)
 		seen := map[int64]bool{}
 		for stream := range uint64(2000) {
-			seen[m.offered(t, stream)] = true
+			seen[m.countArrivals(t, stream)] = true
 		}
 		for n := range seen {
 			require.Empty(t, loadcheck.Failure(m.check(&result.Load{Offered: n})), rate)

@@ -14,24 +14,24 @@ import (
 // Tap observes the requests of one client process between its load and its clients, so it shares no state with the
 // samples. Times count from the start of the run. It is not safe for concurrent use.
 type Tap struct {
-	window  scenario.Window
-	timeout time.Duration
-	start   time.Duration
-	clients int                      // 0 until the load starts
-	open    map[uint64]time.Duration // invocation times by request id; nil in an open loop
+	window    scenario.Window
+	timeout   time.Duration
+	start     time.Duration
+	clients   int                      // 0 until the load starts
+	invokedAt map[uint64]time.Duration // invocation times by request id; nil in an open loop
 
 	// sent and answered count the requests that began in the window, and those that ended in it before their timeout.
 	sent, answered int64
-	// inFlight is the integral over the window of the number of outstanding requests. latencies is the same integral
-	// for the requests that began in the window, up to their answers or timeouts. Both are in nanoseconds.
-	inFlight, latencies float64
+	// inFlightNanos is the number of outstanding requests, integrated over the window. latencyNanos sums the latencies of
+	// the requests that began in the window, up to their answers or timeouts.
+	inFlightNanos, latencyNanos float64
 }
 
 // NewTap returns a tap for a resolved scenario.
 func NewTap(s *scenario.Scenario) *Tap {
 	t := &Tap{window: s.Window, timeout: s.Workload.Timeout.Std()}
 	if s.Workload.Kind == workloads.Closed {
-		t.open = map[uint64]time.Duration{}
+		t.invokedAt = map[uint64]time.Duration{}
 	}
 	return t
 }
@@ -43,43 +43,43 @@ func (t *Tap) Started(at protocols.Time, clients int) {
 
 // Invoked records a request.
 func (t *Tap) Invoked(at protocols.Time, id uint64) {
-	if t.open != nil {
-		t.open[id] = time.Duration(at)
+	if t.invokedAt != nil {
+		t.invokedAt[id] = time.Duration(at)
 	}
 }
 
 // Completed records an answer.
 func (t *Tap) Completed(at protocols.Time, id uint64) {
-	if from, ok := t.open[id]; ok {
-		delete(t.open, id)
+	if from, ok := t.invokedAt[id]; ok {
+		delete(t.invokedAt, id)
 		t.add(from, time.Duration(at), min(time.Duration(at)-from, t.timeout))
 	}
 }
 
 // Abandon records that no outstanding request will be answered, because the process has restarted.
 func (t *Tap) Abandon(at protocols.Time) {
-	for _, from := range t.open { //lint:allow determinism sums that are compared with a tolerance
+	for _, from := range t.invokedAt { //lint:allow determinism sums that are compared with a tolerance
 		t.add(from, time.Duration(at), t.timeout)
 	}
-	clear(t.open)
+	clear(t.invokedAt)
 }
 
 // finish accounts for the requests that were never answered.
 func (t *Tap) finish() { t.Abandon(math.MaxInt64) }
 
 func (t *Tap) add(from, to, latency time.Duration) {
-	t.inFlight += t.overlap(from, to)
-	if t.measures(from) {
+	t.inFlightNanos += t.windowOverlap(from, to)
+	if t.isInWindow(from) {
 		t.sent++
-		t.latencies += float64(latency)
+		t.latencyNanos += float64(latency)
 	}
-	if t.measures(to) && latency < t.timeout {
+	if t.isInWindow(to) && latency < t.timeout {
 		t.answered++
 	}
 }
 
-func (t *Tap) measures(at time.Duration) bool { return at >= t.window.Start() && at < t.window.End() }
+func (t *Tap) isInWindow(at time.Duration) bool { return at >= t.window.Start() && at < t.window.End() }
 
-func (t *Tap) overlap(from, to time.Duration) float64 {
+func (t *Tap) windowOverlap(from, to time.Duration) float64 {
 	return float64(max(min(to, t.window.End())-max(from, t.window.Start()), 0))
 }

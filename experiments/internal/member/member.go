@@ -65,9 +65,9 @@ type Node struct {
 
 	config    *Config
 	registrar *pag.Registrar // nil for members and the source
-	// proved lists the verdicts encoded so far, and encoded caches their encodings in the same order.
-	proved  []*pag.Verdict
-	encoded [][]byte
+	// cachedVerdicts lists the verdicts encoded so far, and encodedVerdicts caches their encodings in the same order.
+	cachedVerdicts  []*pag.Verdict
+	encodedVerdicts [][]byte
 }
 
 // New creates the node of a process. deliver is called for every update that a member receives in time, with the rounds
@@ -137,14 +137,14 @@ func (n *Node) Verdicts() ([][]byte, error) {
 		return nil, nil
 	}
 	for i, v := range n.registrar.Verdicts {
-		if i < len(n.proved) && n.proved[i] == v {
+		if i < len(n.cachedVerdicts) && n.cachedVerdicts[i] == v {
 			continue
 		}
 		data, err := evidence.Encode(v)
 		if err != nil {
 			return nil, err
 		}
-		n.proved, n.encoded = append(n.proved[:i:i], v), append(n.encoded[:i:i], data)
+		n.cachedVerdicts, n.encodedVerdicts = append(n.cachedVerdicts[:i:i], v), append(n.encodedVerdicts[:i:i], data)
 	}
-	return n.encoded, nil
+	return n.encodedVerdicts, nil
 }

@@ -22,8 +22,8 @@ import (
 // archivedPath matches the paths of the archived files, relative to the portal's directory.
 var archivedPath = regexp.MustCompile(`^(broker\.key|names/\d+\.name|things/(schemas/)?[0-9a-f]{64}\.td\.json)$`)
 
-// maxFile is far above the portal's limit for a description.
-const maxFile = 16 << 20
+// maxFileBytes is far above the portal's limit for a description.
+const maxFileBytes = 16 << 20
 
 // Pack returns the files in a portal's directory as a tar archive, or nil if there are none. The portal may be running.
 func Pack(dir string) ([]byte, error) {
@@ -31,7 +31,7 @@ func Pack(dir string) ([]byte, error) {
 	w := tar.NewWriter(&archive)
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, err error) error {
 		if err == nil && archivedPath.MatchString(name) {
-			err = add(w, dir, name)
+			err = archiveFile(w, dir, name)
 		}
 		if errors.Is(err, fs.ErrNotExist) { // evicted meanwhile, or a portal without a directory
 			return nil
@@ -45,7 +45,7 @@ func Pack(dir string) ([]byte, error) {
 	return archive.Bytes(), err
 }
 
-func add(w *tar.Writer, dir, name string) error {
+func archiveFile(w *tar.Writer, dir, name string) error {
 	data, err := os.ReadFile(filepath.Join(dir, name))
 	if err == nil {
 		err = w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(data))})
@@ -67,8 +67,8 @@ func Unpack(archive io.Reader, dir string) error {
 			return err
 		case h.Typeflag != tar.TypeReg || !archivedPath.MatchString(h.Name):
 			continue
-		case h.Size > maxFile:
-			return fmt.Errorf("%s has %d bytes; the maximum is %d", h.Name, h.Size, maxFile)
+		case h.Size > maxFileBytes:
+			return fmt.Errorf("%s has %d bytes; the maximum is %d", h.Name, h.Size, maxFileBytes)
 		}
 		data, err := io.ReadAll(r)
 		if err != nil {

@@ -34,7 +34,7 @@ func TestOnlyDescriptionsAndTheBrokerKeyAreCopied(t *testing.T) {
 func TestUnpackSkipsOtherEntries(t *testing.T) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
-	for _, h := range []tar.Header{{Name: "seed"}, {Name: "../broker.key"}, {Name: "broker.key", Typeflag: tar.TypeSymlink, Linkname: "seed"}, {Name: "broker.key", Size: maxFile + 1}} {
+	for _, h := range []tar.Header{{Name: "seed"}, {Name: "../broker.key"}, {Name: "broker.key", Typeflag: tar.TypeSymlink, Linkname: "seed"}, {Name: "broker.key", Size: maxFileBytes + 1}} {
 		require.NoError(t, w.WriteHeader(&h))
 	}
 	dir := t.TempDir()

@@ -68,10 +68,10 @@ func (b *benchmark) report() error {
 		return err
 	}
 	if base.detected || base.goodput == 0 {
-		return fmt.Errorf("without an attack, nothing is served or the primary is replaced: %s", b.text(nil, confirmation))
+		return fmt.Errorf("without an attack, nothing is served or the primary is replaced: %s", b.scenarioText(nil, confirmation))
 	}
 	fmt.Printf("%s, no attack: %.0f/s\n", b.name, base.goodput)
-	start, err := startingPoint(b.simulate)
+	start, err := chooseInitialAttack(b.simulate)
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (b *benchmark) report() error {
 			continue
 		}
 		fmt.Printf("%s, %s: %.0f/s, %.0f %% retained\n  edgebft sim '%s'\n", b.name, s.name, best.goodput,
-			100*best.goodput/base.goodput, b.text(&best.attack, confirmation))
+			100*best.goodput/base.goodput, b.scenarioText(&best.attack, confirmation))
 	}
 	return nil
 }

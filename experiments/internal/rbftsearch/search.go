@@ -8,33 +8,35 @@ import (
 	"time"
 )
 
-// knob is one parameter of an attack. set applies a strength between 0 and 1, and steps is the number of bisection
-// steps.
-type knob struct {
+// attackParam is one parameter of an attack. set applies a strength between 0 and 1, and steps is the number of
+// bisection steps.
+type attackParam struct {
 	steps int
 	set   func(a *attack, strength float64)
 }
 
-// strategy raises its knobs in sequence, each from the most harmful undetected attack so far.
+// strategy lists the attack parameters to raise, in order. The search for each parameter starts from the most harmful
+// undetected attack so far.
 type strategy struct {
-	name  string
-	knobs []knob
+	name   string
+	params []attackParam
 }
 
-// strategies scales the knobs to the fault-free goodput and the monitor's options, which an attacker knows.
+// strategies returns the strategies to search. Their parameter ranges are scaled to the fault-free goodput and to the
+// options of RBFT's monitor, which an attacker knows.
 func strategies(base measurement) []strategy {
-	throttle := knob{5, func(a *attack, x float64) { a.propose = max(1, int(base.goodput*(1-x))) }}
+	throttle := attackParam{5, func(a *attack, x float64) { a.proposalRate = max(1, int(base.goodput*(1-x))) }}
 	// From 1,024 ms between messages down to 1 ms, on a logarithmic scale.
-	flood := knob{3, func(a *attack, x float64) { a.floodEvery = time.Millisecond << int(11*(1-x)-1) }}
-	// omega_ratio needs two slow windows in a row, so a primary may stall in every second one.
-	stall := knob{4, func(a *attack, x float64) {
+	flood := attackParam{3, func(a *attack, x float64) { a.floodEvery = time.Millisecond << int(11*(1-x)-1) }}
+	// The monitor's omega_ratio check needs two slow windows in a row, so a primary may stall in every second window.
+	stall := attackParam{4, func(a *attack, x float64) {
 		a.stall, a.serve = time.Duration(x*float64(base.lambda)), 3*base.period/2
 	}}
-	stallOften := knob{3, func(a *attack, x float64) { a.serve = time.Duration((1 - x) * 1.5 * float64(base.period)) }}
+	stallOften := attackParam{3, func(a *attack, x float64) { a.serve = time.Duration((1 - x) * 1.5 * float64(base.period)) }}
 	return []strategy{
-		{"throttle", []knob{throttle}},
-		{"stall", []knob{stall, stallOften}},
-		{"flood", []knob{flood}},
+		{"throttle", []attackParam{throttle}},
+		{"stall", []attackParam{stall, stallOften}},
+		{"flood", []attackParam{flood}},
 	}
 }
 
@@ -46,9 +48,10 @@ type finding struct {
 
 type simulator func(*attack, trial) (measurement, error)
 
-// startingPoint decides whether the attackers propagate requests. Withholding them delays the others' quorums, but
-// relieves a full network.
-func startingPoint(simulate simulator) (attack, error) {
+// chooseInitialAttack returns the attack from which the searches start. It simulates attackers that do and do not
+// propagate requests, because either can be more harmful. Withholding requests delays the quorums of the correct
+// replicas, but relieves a saturated network.
+func chooseInitialAttack(simulate simulator) (attack, error) {
 	withheld, err := simulate(&attack{}, probe)
 	if err != nil {
 		return attack{}, err
@@ -57,8 +60,9 @@ func startingPoint(simulate simulator) (attack, error) {
 	return attack{propagate: withheld.detected || !sent.detected && sent.goodput < withheld.goodput}, err
 }
 
-// search returns the most harmful probe that also stays undetected in a confirmation, with the goodput of that run.
-// If all confirmations fail, it bisects again with confirmation runs. It returns nil if every attack is detected.
+// search returns the most harmful undetected attack and the goodput under it. It bisects with short probe runs, and
+// then verifies the candidates in longer confirmation runs. If all candidates are detected there, it bisects again with
+// confirmation runs. It returns nil if every attack is detected.
 func (s *strategy) search(start attack, simulate simulator) (*finding, error) {
 	found, err := s.bisect(start, simulate, probe)
 	if len(found) == 0 {
@@ -82,7 +86,7 @@ func (s *strategy) search(start attack, simulate simulator) (*finding, error) {
 // bisect returns the undetected attacks that it tried, the most harmful first.
 func (s *strategy) bisect(start attack, simulate simulator, t trial) ([]finding, error) {
 	var found []finding
-	for _, k := range s.knobs {
+	for _, k := range s.params {
 		a := start
 		if len(found) > 0 {
 			a = found[0].attack

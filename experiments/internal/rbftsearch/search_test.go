@@ -17,16 +17,16 @@ func TestSearchReturnsTheStrongestConfirmedAttack(t *testing.T) {
 	throttle := strategies(measurement{goodput: 3200})[0]
 	minRate := map[trial]int{probe: 1050, confirmation: 1150}
 	simulate := func(a *attack, t trial) (measurement, error) {
-		return measurement{detected: a.propose < minRate[t], goodput: float64(a.propose)}, nil
+		return measurement{detected: a.proposalRate < minRate[t], goodput: float64(a.proposalRate)}, nil
 	}
 	best, err := throttle.search(attack{}, simulate)
 	require.NoError(t, err)
-	require.Equal(t, &finding{attack{propose: 1200}, 1200}, best)
+	require.Equal(t, &finding{attack{proposalRate: 1200}, 1200}, best)
 
 	minRate[confirmation] = 2350
 	best, err = throttle.search(attack{}, simulate)
 	require.NoError(t, err)
-	require.Equal(t, 2400, best.attack.propose, "no probe is confirmed")
+	require.Equal(t, 2400, best.attack.proposalRate, "no probe is confirmed")
 
 	minRate[confirmation] = 3200
 	best, err = throttle.search(attack{}, simulate)
@@ -36,7 +36,7 @@ func TestSearchReturnsTheStrongestConfirmedAttack(t *testing.T) {
 
 func TestBenchmarksResolve(t *testing.T) {
 	for _, b := range benchmarks {
-		s, err := scenario.Parse(b.name, []byte(b.text(&attack{1, time.Second, time.Second, time.Second, true}, probe)))
+		s, err := scenario.Parse(b.name, []byte(b.scenarioText(&attack{1, time.Second, time.Second, time.Second, true}, probe)))
 		require.NoError(t, err)
 		require.NoError(t, s.Resolve(run.Catalog()))
 	}

@@ -19,15 +19,15 @@ import (
 // attack holds options of worst-attack-2. With the zero value, the Byzantine replicas only withhold PROPAGATE and their
 // votes in the backup instances.
 type attack struct {
-	propose                  int // requests per second
+	proposalRate             int // requests per second
 	stall, serve, floodEvery time.Duration
 	propagate                bool
 }
 
 func (a *attack) String() string {
 	text := "propose: 1000000000"
-	if a.propose > 0 {
-		text = fmt.Sprintf("propose: %d", a.propose)
+	if a.proposalRate > 0 {
+		text = fmt.Sprintf("propose: %d", a.proposalRate)
 	}
 	if a.propagate {
 		text += ", propagate: true"
@@ -54,8 +54,8 @@ type measurement struct {
 	lambda, period time.Duration
 }
 
-// text returns the scenario of a run; a is nil for a fault-free run.
-func (b *benchmark) text(a *attack, t trial) string {
+// scenarioText returns the scenario of a run; a is nil for a fault-free run.
+func (b *benchmark) scenarioText(a *attack, t trial) string {
 	text := fmt.Sprintf("{protocol: rbft, %s, seed: %d, window: {warmup: %dms, measure: %dms, cooldown: 0s}, "+
 		"checks: {linearizability: false}", b.scenario, t.seed, b.warmup.Milliseconds(), b.window.Milliseconds()*int64(t.windows))
 	if a != nil {
@@ -69,7 +69,7 @@ func (b *benchmark) simulate(a *attack, t trial) (measurement, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	catalog := catalogWithChangeObserver(cancel)
-	s, err := scenario.Parse(b.name, []byte(b.text(a, t)))
+	s, err := scenario.Parse(b.name, []byte(b.scenarioText(a, t)))
 	if err != nil {
 		return measurement{}, err
 	}
@@ -85,7 +85,7 @@ func (b *benchmark) simulate(a *attack, t trial) (measurement, error) {
 		return measurement{detected: true}, nil
 	}
 	if state, reason := out.Result.Judge(); state == result.Violated {
-		return measurement{}, fmt.Errorf("%s: %s", reason, b.text(a, t))
+		return measurement{}, fmt.Errorf("%s: %s", reason, b.scenarioText(a, t))
 	}
 	o := s.Options.Resolved
 	m := measurement{goodput: out.Result.GoodputTPS.Float(), lambda: o.Duration("lambda"), period: o.Duration("period")}

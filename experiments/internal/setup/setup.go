@@ -29,7 +29,7 @@ var Unshaped = []string{"lan", "real"}
 // machine's links are used without traffic shaping.
 func Shape(s *scenario.Scenario) ([]byte, error) {
 	switch {
-	case s.Mode == scenario.Cluster: // the topology only describes the links
+	case s.Mode == scenario.Cluster: // real machines use their real links
 		return nil, nil
 	case s.TopologyFile == nil && slices.Contains(Unshaped, s.Topology):
 		return nil, nil
@@ -54,7 +54,8 @@ func Apart(s *scenario.Scenario) bool {
 		(NeedApart(s) || s.Placement == "controller" || s.Mode == scenario.Local && shaped && hosts > 1)
 }
 
-// NeedApart reports whether there are gateways or Byzantine clients.
+// NeedApart reports whether a scenario requires separate client hosts (see [Apart]), which it does if it has gateways
+// or Byzantine clients.
 func NeedApart(s *scenario.Scenario) bool {
 	return s.Gateways != nil || slices.ContainsFunc(s.Adversaries, func(a scenario.Adversary) bool {
 		return slices.ContainsFunc(a.Nodes, func(n scenario.Node) bool { _, is := n.Client(); return is })

@@ -15,7 +15,8 @@ import (
 // that is not a composition.
 type Counts []int64
 
-// Add adds n to the position of an instance. Instances are numbered from 1; 0 is ignored.
+// Add adds n to the counter for the instance's position in the composition. Instances are numbered from 1; 0 is
+// ignored.
 func (c Counts) Add(instance uint64, n int64) {
 	if len(c) > 0 && instance > 0 {
 		c[(instance-1)%uint64(len(c))] += n
@@ -62,8 +63,8 @@ const MaxSwitches = 4096
 // Kind returns the kind of an instance, given the kinds of the composition. Instances are numbered from 1.
 func Kind(kinds []string, instance uint64) string { return kinds[(instance-1)%uint64(len(kinds))] }
 
-// Instances sums the counts by kind, in the order of the composition. ended and committed cover the whole run;
-// answered covers the measured window and yields the shares.
+// Instances sums the counts by kind of instance, in the order of the composition. The parameters ended and committed
+// cover the whole run. The parameter answered covers only the measured window, and determines each kind's share.
 func Instances(kinds []string, ended, committed, answered Counts) []result.Instance {
 	var list []result.Instance
 	var byKind []int64

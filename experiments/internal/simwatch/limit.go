@@ -30,8 +30,9 @@ func WithOneThread(ctx context.Context) context.Context {
 // IsOneThread reports whether a context comes from WithOneThread.
 func IsOneThread(ctx context.Context) bool { return ctx.Value(oneThreadKey{}) != nil }
 
-// Limit returns a context for simulations on the calling goroutine. It is cancelled when they have used more CPU time
-// than limit in total, unless one has found a safety violation, which must not be lost. A limit of 0 is none.
+// Limit returns a context for simulations on the calling goroutine. The context is cancelled once their total CPU time
+// exceeds limit. The limit no longer applies after a simulation has found a safety violation, so that the violation is
+// not lost. A limit of 0 means unlimited.
 func Limit(ctx context.Context, limit time.Duration) (_ context.Context, release func()) {
 	if limit == 0 {
 		return ctx, func() {}

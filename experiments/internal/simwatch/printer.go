@@ -18,21 +18,21 @@ const (
 )
 
 type printer struct {
-	out      io.Writer
-	terminal bool
+	out        io.Writer
+	isTerminal bool
 
-	mu       sync.Mutex
-	running  []*Run // oldest first
-	finished int
-	interval time.Duration
-	due      time.Time
-	width    int // of the line on the terminal
+	mu           sync.Mutex
+	running      []*Run // oldest first
+	finishedRuns int
+	interval     time.Duration
+	nextPrintAt  time.Time
+	width        int // of the line on the terminal
 }
 
 // Printer returns a watcher that prints the progress of the oldest running simulation. On a terminal it rewrites one
 // line, and erases it whenever a simulation ends, because the command may then print a result.
 func Printer(out io.Writer, terminal bool) Func {
-	p := &printer{out: out, terminal: terminal, interval: minLogInterval}
+	p := &printer{out: out, isTerminal: terminal, interval: minLogInterval}
 	if terminal {
 		p.interval = RedrawInterval
 	}
@@ -44,32 +44,32 @@ func (p *printer) watch(r *Run) {
 	defer p.mu.Unlock()
 	switch i := slices.Index(p.running, r); {
 	case i < 0:
-		if p.running = append(p.running, r); p.due.IsZero() {
-			p.due = time.Now().Add(p.interval)
+		if p.running = append(p.running, r); p.nextPrintAt.IsZero() {
+			p.nextPrintAt = time.Now().Add(p.interval)
 		}
 	case r.Done:
-		p.running, p.finished = slices.Delete(p.running, i, i+1), p.finished+1
+		p.running, p.finishedRuns = slices.Delete(p.running, i, i+1), p.finishedRuns+1
 		if p.width > 0 {
 			p.redraw("")
 		}
-	case i > 0 || time.Until(p.due) > 0:
-	case p.terminal:
-		p.redraw(p.line(r))
+	case i > 0 || time.Until(p.nextPrintAt) > 0:
+	case p.isTerminal:
+		p.redraw(p.formatLine(r))
 	default:
-		fmt.Fprintln(p.out, p.line(r))
+		fmt.Fprintln(p.out, p.formatLine(r))
 		p.interval = min(2*p.interval, maxLogInterval)
-		p.due = time.Now().Add(p.interval)
+		p.nextPrintAt = time.Now().Add(p.interval)
 	}
 }
 
 func (p *printer) redraw(line string) {
 	fmt.Fprintf(p.out, "%-*s\r", p.width, line)
-	p.width, p.due = len(line), time.Now().Add(p.interval)
+	p.width, p.nextPrintAt = len(line), time.Now().Add(p.interval)
 }
 
-func (p *printer) line(r *Run) string {
+func (p *printer) formatLine(r *Run) string {
 	var line string
-	switch number := p.finished + 1; {
+	switch number := p.finishedRuns + 1; {
 	case r.Following > 0:
 		line = fmt.Sprintf("run %d of %d: ", number, number+r.Following)
 	case number > 1 || len(p.running) > 1:

@@ -26,14 +26,16 @@ type Run struct {
 // All calls for one simulation pass the same pointer. To stop the simulation, it cancels the context.
 type Func func(*Run)
 
-type key struct{}
+type watcherKey struct{}
 
 // With returns a context whose simulations report to f instead of the previous watcher.
-func With(ctx context.Context, f Func) context.Context { return context.WithValue(ctx, key{}, f) }
+func With(ctx context.Context, f Func) context.Context {
+	return context.WithValue(ctx, watcherKey{}, f)
+}
 
 // From returns the watcher of a context. The result is never nil.
 func From(ctx context.Context) Func {
-	if f, ok := ctx.Value(key{}).(Func); ok {
+	if f, ok := ctx.Value(watcherKey{}).(Func); ok {
 		return f
 	}
 	return func(*Run) {}

@@ -23,10 +23,10 @@ const (
 	studentQuantile = 2571
 	// studentPairsQuantile is the same percentile for three pairs of slices, and normalQuantile for a known variance.
 	studentPairsQuantile, normalQuantile = 3182, 1960
-	// trendPercent bounds the change of an open loop's latency, because its goodput follows the arrivals even while a
-	// queue builds up or drains.
-	trendPercent = 25
-	million      = 1_000_000
+	// maxLatencyTrendPercent bounds the change of an open loop's latency, because its goodput follows the arrivals even
+	// while a queue builds up or drains.
+	maxLatencyTrendPercent = 25
+	million                = 1_000_000
 )
 
 // assess returns why an attempt is not a steady measurement, or "" if it is steady. factor is the multiplier for the
@@ -35,21 +35,21 @@ func assess(
 	s *scenario.Scenario, v *cycles.Variation, w scenario.Window, out *result.Outcome,
 ) (reason string, factor int64) {
 	r, precision := out.Result, int64(s.Window.Precision)
-	if l := latency(out); w.Warmup.Std() < warmupLatencies*l || w.Measure.Std() < windowLatencies*l {
+	if l := meanLatency(out); w.Warmup.Std() < warmupLatencies*l || w.Measure.Std() < windowLatencies*l {
 		return fmt.Sprintf("the mean latency rose to %v", l.Round(time.Millisecond)), 1
 	}
 	if v.LastChange(w) > 0 { // a longer window would only dilute the change
 		return "", 1
 	}
-	if width := interval(v, out); width > precision {
-		// The interval narrows with the square root of the length.
+	if width := confidenceHalfWidth(v, out); width > precision {
+		// The confidence interval narrows with the square root of the window's length, so the factor is the squared ratio.
 		return fmt.Sprintf("the goodput is only known to within %d %%", (100*width+million-1)/million),
 			min(width*width/(precision*precision)+1, 4)
 	}
 	switch completed := func(o result.WorkloadOutcome) bool { return o.Count > 0 }; {
-	case !v.Bursty && (!r.Steady.Steady || drift(&out.Load.Slices) > precision):
+	case !v.Bursty && (!r.Steady.Steady || goodputDrift(&out.Load.Slices) > precision):
 		return "the goodput differs between the halves of the window", 2
-	case s.Workload.Kind == workloads.Open && latencyTrend(v, &out.Load.Slices):
+	case s.Workload.Kind == workloads.Open && hasLatencyTrend(v, &out.Load.Slices):
 		return "the latency is still rising or falling", 2
 	case len(r.Outcomes) > 0 && !slices.ContainsFunc(r.Outcomes, completed):
 		return "the workload completed no outcome", 2
@@ -57,16 +57,16 @@ func assess(
 	return "", 1
 }
 
-// latency returns the mean latency in the window, or in the whole run if no request arrived in the window.
-func latency(out *result.Outcome) time.Duration {
+// meanLatency returns the mean latency in the window, or in the whole run if no request arrived in the window.
+func meanLatency(out *result.Outcome) time.Duration {
 	if l := out.Result.LatencyMS; l.Count > 0 {
 		return time.Duration(l.Mean)
 	}
 	return out.Load.MeanService
 }
 
-// halves returns the accepted requests in each half of the window, in millionths.
-func halves(s *result.Slices) (sums [2]int64) {
+// acceptedByHalf returns the accepted requests in each half of the window, in millionths.
+func acceptedByHalf(s *result.Slices) (sums [2]int64) {
 	for i := range s {
 		sums[2*i/len(s)] += int64(s[i].Accepted)
 	}
@@ -78,11 +78,11 @@ func deviation(v, reference int64) int64 {
 	return int64(result.FixedRatio(min(max(v-reference, reference-v), reference), reference))
 }
 
-// interval returns the half-width of the goodput's 95 % confidence interval, in millionths of the goodput. It combines
-// the spread of the slices with the error of counting whole batches at the edges of the window.
-func interval(v *cycles.Variation, out *result.Outcome) int64 {
+// confidenceHalfWidth returns the half-width of the goodput's 95 % confidence interval, in millionths of the goodput.
+// It combines the spread of the slices with the error of counting whole batches at the edges of the window.
+func confidenceHalfWidth(v *cycles.Variation, out *result.Outcome) int64 {
 	s := &out.Load.Slices
-	h, n := halves(s), int64(len(s))
+	h, n := acceptedByHalf(s), int64(len(s))
 	total := h[0] + h[1]
 	if total == 0 {
 		return million
@@ -108,16 +108,16 @@ func interval(v *cycles.Variation, out *result.Outcome) int64 {
 	return int64(math.Sqrt(float64(squares + edges*edges))) // square roots are exact on every architecture
 }
 
-// drift returns the difference between the goodputs of the halves, in millionths of the higher one.
-func drift(s *result.Slices) int64 {
-	h := halves(s)
+// goodputDrift returns the difference between the goodputs of the halves, in millionths of the higher one.
+func goodputDrift(s *result.Slices) int64 {
+	h := acceptedByHalf(s)
 	return deviation(min(h[0], h[1]), max(h[0], h[1], 1))
 }
 
 // beginsInTransient reports whether the second half of the window is level and the first slice is far from that level.
 // Such a run needs a longer warm-up rather than a longer window.
 func beginsInTransient(s *result.Slices, precision int64) bool {
-	level := max(halves(s)[1]/int64(len(s)/2), 1)
+	level := max(acceptedByHalf(s)[1]/int64(len(s)/2), 1)
 	for _, slice := range s[len(s)/2:] {
 		if deviation(int64(slice.Accepted), level) > precision/2 {
 			return false
@@ -126,10 +126,10 @@ func beginsInTransient(s *result.Slices, precision int64) bool {
 	return deviation(int64(s[0].Accepted), level) > 2*precision
 }
 
-// latencyTrend reports whether the mean latency rises from each third of the window to the next, or whether the first
-// third still has the backlog of a transient. With cycles it compares the two halves instead. With bursts it returns
-// false, because no parts of the window are comparable.
-func latencyTrend(v *cycles.Variation, s *result.Slices) bool {
+// hasLatencyTrend reports whether the mean latency rises from each third of the window to the next, or whether the
+// first third still has the backlog of a transient. With cycles it compares the two halves instead. With bursts it
+// returns false, because no parts of the window are comparable.
+func hasLatencyTrend(v *cycles.Variation, s *result.Slices) bool {
 	if v.Cyclic() {
 		var sum, count [2]int64
 		for i := range s {
@@ -137,13 +137,13 @@ func latencyTrend(v *cycles.Variation, s *result.Slices) bool {
 			count[2*i/len(s)] += s[i].Arrived
 		}
 		a, b := sum[0]/max(count[0], 1), sum[1]/max(count[1], 1)
-		return !v.Bursty && max(a, b)*100 > min(a, b)*(100+trendPercent)
+		return !v.Bursty && max(a, b)*100 > min(a, b)*(100+maxLatencyTrendPercent)
 	}
 	var mean [3]int64
 	for i := range mean {
 		a, b := s[2*i], s[2*i+1]
 		mean[i] = (a.LatencyMicros + b.LatencyMicros) / max(a.Arrived+b.Arrived, 1)
 	}
-	return mean[0] < mean[1] && mean[1] < mean[2] && mean[2]*100 > mean[0]*(100+trendPercent) ||
-		mean[0]*100 > max(mean[1], mean[2])*(100+trendPercent)
+	return mean[0] < mean[1] && mean[1] < mean[2] && mean[2]*100 > mean[0]*(100+maxLatencyTrendPercent) ||
+		mean[0]*100 > max(mean[1], mean[2])*(100+maxLatencyTrendPercent)
 }

@@ -21,9 +21,9 @@ import (
 
 const (
 	// maxGrowth bounds the factor by which noise or drift may lengthen a window. maxAttempts bounds the number of runs.
-	maxGrowth   = 16
-	maxAttempts = 8
-	resolution  = 100 * time.Millisecond
+	maxGrowth        = 16
+	maxAttempts      = 8
+	windowResolution = 100 * time.Millisecond
 	// equalParts is the number of parts of a window that need whole cycles: the criteria compare its halves.
 	equalParts = 2
 )
@@ -35,7 +35,7 @@ func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scena
 	if err != nil {
 		return nil, err
 	}
-	// retry selects the window of the next attempt, unless its cycles cannot be covered.
+	// retry sets the window of the next attempt, extended to whole cycles. It returns false if that extension fails.
 	retry := func(next scenario.Window) bool {
 		next, err := v.Cover(next, equalParts)
 		if err == nil {
@@ -72,12 +72,12 @@ func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scena
 			reason, factor := assess(s, v, w, out)
 			if factor > 1 && !shifted && n < maxAttempts && !v.Cyclic() &&
 				beginsInTransient(&out.Load.Slices, int64(s.Window.Precision)) {
-				w.Warmup, shifted = w.Warmup+w.Measure/2, true // only once, because noise can look the same
+				w.Warmup, shifted = w.Warmup+w.Measure/2, true // only once, because noise can resemble a transient
 				continue
 			}
 			if reason != "" && n < maxAttempts && (factor == 1 || 2*growth <= maxGrowth) {
 				factor = min(factor, maxGrowth/growth)
-				if growth *= factor; retry(Cover(lengthen(w, factor), latency(out))) {
+				if growth *= factor; retry(Cover(lengthen(w, factor), meanLatency(out))) {
 					continue
 				}
 			}
@@ -88,13 +88,13 @@ func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scena
 		}
 		r.Cell, r.ConfigHash = s.ID(), s.Hash()
 		r.Steady.WarmupS, r.Steady.CooldownS = result.Seconds(w.Warmup), result.Seconds(w.Cooldown)
-		r.Steady.Attempts, r.Steady.Interval = n, result.Fixed(interval(v, out))
+		r.Steady.Attempts, r.Steady.Interval = n, result.Fixed(confidenceHalfWidth(v, out))
 		return out, nil
 	}
 }
 
-// Check returns the usage error with which Run would refuse a resolved scenario. Resolving does not include this check,
-// because stored results of such scenarios must still open.
+// Check returns the usage error with which Run would refuse a resolved scenario. Scenario.Resolve does not include this
+// check, because the stored results of a refused scenario must remain readable.
 func Check(s *scenario.Scenario) error {
 	if s.Window.Precision == 0 {
 		return nil
@@ -128,7 +128,7 @@ func lengthen(w scenario.Window, factor int64) scenario.Window {
 // latency estimate.
 func Cover(w scenario.Window, latency time.Duration) scenario.Window {
 	times := func(n time.Duration) strict.Duration {
-		return strict.Duration((n*latency + resolution - 1).Truncate(resolution))
+		return strict.Duration((n*latency + windowResolution - 1).Truncate(windowResolution))
 	}
 	w.Warmup = max(w.Warmup, times(warmupLatencies+1))
 	w.Measure = max(w.Measure, times(windowLatencies+2))

@@ -27,11 +27,11 @@ func resolve(text string, set ...string) (*scenario.Scenario, error) {
 	return s, err
 }
 
-const adaptive = "{protocol: pbft, clients: 1, window: {measure: 2s, precision: 5%}}"
+const adaptiveScenario = "{protocol: pbft, clients: 1, window: {measure: 2s, precision: 5%}}"
 
 // measure calls steady.Run with one fake client, whose latency is a function of the time, both in seconds.
 func measure(t *testing.T, latency func(at float64) float64) *result.Result {
-	s, err := resolve(adaptive)
+	s, err := resolve(adaptiveScenario)
 	require.NoError(t, err)
 	out, err := steady.Run(run.Catalog(), s, func(s *scenario.Scenario) (*result.Outcome, error) {
 		rec, err := result.NewRecorder(result.RecorderConfig{Start: s.Window.Start(), End: s.Window.End(), Timeout: time.Minute})
@@ -73,7 +73,7 @@ func TestRunFindsSteadyGoodput(t *testing.T) {
 }
 
 func TestTransientLengthensOnlyWarmup(t *testing.T) {
-	s, err := resolve(adaptive)
+	s, err := resolve(adaptiveScenario)
 	require.NoError(t, err)
 	r := measure(t, func(at float64) float64 {
 		if at < s.Window.Warmup.Std().Seconds()+0.5 {
@@ -136,7 +136,7 @@ func TestAdaptiveWindowRejectsTimedEvents(t *testing.T) {
 		"faults=[{kind: crash, nodes: [0], at: 2s}]": "after window.warmup",
 		"workload.phases=[{at: 0s, clients: 1}]":     "changes at given times",
 	} {
-		_, err := resolve(adaptive, set)
+		_, err := resolve(adaptiveScenario, set)
 		require.ErrorContains(t, err, want)
 	}
 }

@@ -21,10 +21,10 @@ const maxListedReplicas = 1024
 // file, on which both the simulator and real processes run.
 func Arrange(s *scenario.Scenario) (*scenario.File, error) {
 	key := fmt.Sprintf("%s %q %q %s %d", contentKey(s.Topology, s.TopologyFile), s.Sites, s.ReplicaSites, s.Placement, s.N)
-	return arrangements.get(key, func() (*scenario.File, error) { return arrange(s) })
+	return arrangementCache.get(key, func() (*scenario.File, error) { return arrange(s) })
 }
 
-var arrangements memo[*scenario.File]
+var arrangementCache memo[*scenario.File]
 
 func arrange(s *scenario.Scenario) (*scenario.File, error) {
 	source, err := Source(s.Topology, s.TopologyFile, nil)
@@ -91,7 +91,7 @@ func placeReplicas(s *scenario.Scenario, t *topology.Topology, doc *strict.Docum
 		places = t.Replicas
 	}
 	if s.Placement == scenario.Grouped {
-		key, places = "placement", grouped(places, s.N)
+		key, places = "placement", groupedPlacement(places, s.N)
 	}
 	if len(places) > maxListedReplicas {
 		return s.Document().Errorf(key, "at most %d replicas can be placed by site, not %d; leave %s out",
@@ -105,9 +105,9 @@ func placeReplicas(s *scenario.Scenario, t *topology.Topology, doc *strict.Docum
 	return setPlaces(doc, "replicas", t, places)
 }
 
-// grouped returns the place of each of n replicas, with consecutive replicas together. Each place gets as many replicas
-// as with round-robin placement.
-func grouped(places []int, n int) []int {
+// groupedPlacement returns the place of each of n replicas, with consecutive replicas together. Each place gets as many
+// replicas as with round-robin placement.
+func groupedPlacement(places []int, n int) []int {
 	each := slices.Repeat(places, n/len(places)+1)[:n]
 	slices.SortFunc(each, func(a, b int) int { return slices.Index(places, a) - slices.Index(places, b) })
 	return each

@@ -27,10 +27,10 @@ func AddUplinks(s *scenario.Scenario) ([]byte, error) {
 			key += fmt.Sprintln(path, info.Size(), info.ModTime())
 		}
 	}
-	return withUplinks.get(key, func() ([]byte, error) { return addUplinks(s) })
+	return uplinkFileCache.get(key, func() ([]byte, error) { return addUplinks(s) })
 }
 
-var withUplinks memo[[]byte]
+var uplinkFileCache memo[[]byte]
 
 func addUplinks(s *scenario.Scenario) ([]byte, error) {
 	fail, kind := s.Document().Errorf, s.Uplink.ID()
@@ -42,7 +42,7 @@ func addUplinks(s *scenario.Scenario) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case doc.Has("uplinks." + kind): // the topology of a recorded run
+	case doc.Has("uplinks." + kind): // a recorded run's topology already has the uplinks
 		return source.Data, nil
 	case doc.Has("uplinks") || doc.Has("channels"):
 		return nil, fail("uplink", "topology %s has shared channels or uplinks; give its places their uplinks in a "+
@@ -110,7 +110,8 @@ func uplinkKeys(u *scenario.Uplink) map[string]any {
 	return keys
 }
 
-// traceOrigin returns a file name in the directory of the traces: the scenario's or the working directory.
+// traceOrigin returns the file name against which the paths of uplink rate traces are resolved. That is the scenario
+// file if a trace exists next to it, and otherwise a name in the working directory.
 func traceOrigin(s *scenario.Scenario) string {
 	if doc := s.Document(); doc != nil {
 		for _, name := range []string{s.Uplink.Up, s.Uplink.Down} {

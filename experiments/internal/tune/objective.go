@@ -92,8 +92,8 @@ func (a score) compare(b score) int {
 	return cmp.Or(cmp.Compare(a.excess, b.excess), cmp.Compare(b.utility, a.utility))
 }
 
-// signed converts the objective's metric to a utility, and back.
-func (o *objective) signed(v float64) float64 {
+// negateIfMinimising converts the objective's metric to a utility, and back.
+func (o *objective) negateIfMinimising(v float64) float64 {
 	if o.metric.Lower {
 		return 0 - v // never -0
 	}
@@ -110,7 +110,7 @@ func (o *objective) score(r *result.Result) score {
 	if state, _ := r.Judge(); !ok || state != result.OK && state != result.UndecidedState {
 		return failed
 	}
-	s := score{utility: o.signed(v), run: r}
+	s := score{utility: o.negateIfMinimising(v), run: r}
 	if r.Steady.Saturated {
 		s.excess = saturatedExcess
 	}

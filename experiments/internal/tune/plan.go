@@ -27,7 +27,7 @@ type Plan struct {
 	budget int
 }
 
-// subject is a protocol, or a variant of it, that gets one setting.
+// subject is a protocol, or a variant of a protocol, for which one set of option values (a setting) is searched.
 type subject struct {
 	where suite.Match
 	// cells are the suite's cells to which the setting applies. selected is the subset that matches tune.where.
@@ -46,7 +46,7 @@ type trial struct {
 
 // NewPlan validates the key tune of a suite, which must not be nil, against the suite's cells.
 func NewPlan(s *suite.Suite, cells []*suite.Cell, catalog *scenario.Catalog) (*Plan, error) {
-	p := &Plan{suite: s, catalog: catalog, subjects: subjects(s.Tune, cells), seeds: unusedSeeds(s.Tune.Seed, cells)}
+	p := &Plan{suite: s, catalog: catalog, subjects: groupIntoSubjects(s.Tune, cells), seeds: unusedSeeds(s.Tune.Seed, cells)}
 	var first *subject
 	fallback := "goodput"
 	for _, sub := range p.subjects {
@@ -79,8 +79,8 @@ func (p *Plan) errorf(format string, args ...any) error {
 	return p.suite.Document().Errorf("tune", format, args...)
 }
 
-// subjects groups the cells that have no setting.
-func subjects(t *suite.Tuning, cells []*suite.Cell) []*subject {
+// groupIntoSubjects groups the cells that are not tuned yet. The cells of one subject will share their option values.
+func groupIntoSubjects(t *suite.Tuning, cells []*suite.Cell) []*subject {
 	var all []*subject
 	byKey := map[string]*subject{}
 	for _, c := range cells {
@@ -153,7 +153,7 @@ func (p *Plan) prepare(sub *subject) error {
 	var conditions string
 	seen := map[string]bool{}
 	for i, c := range sub.selected {
-		s, err := p.simulated(c.Scenario)
+		s, err := p.tuningScenario(c.Scenario)
 		if err != nil {
 			return err
 		}
@@ -185,8 +185,8 @@ func (p *Plan) prepare(sub *subject) error {
 	return err
 }
 
-// simulated returns the unresolved scenario that a cell is tuned on.
-func (p *Plan) simulated(s *scenario.Scenario) (*scenario.Scenario, error) {
+// tuningScenario returns the unresolved scenario that a cell is tuned on.
+func (p *Plan) tuningScenario(s *scenario.Scenario) (*scenario.Scenario, error) {
 	doc := s.Document().Clone()
 	if file := p.suite.Document(); file.Has("tune.set") {
 		pairs, err := file.At("tune.set").Pairs()
@@ -205,8 +205,8 @@ func (p *Plan) simulated(s *scenario.Scenario) (*scenario.Scenario, error) {
 	return scenario.FromDocument(doc)
 }
 
-// cell returns the cell of a trial.
-func (p *Plan) cell(sub *subject, t trial) (*suite.Cell, error) {
+// trialCell returns the cell of a trial.
+func (p *Plan) trialCell(sub *subject, t trial) (*suite.Cell, error) {
 	if c := sub.trials[t]; c != nil {
 		return c, nil
 	}
@@ -234,17 +234,17 @@ var ErrPending = errors.New("the cell has not run yet")
 type Lookup func(*suite.Cell) (*result.Result, error)
 
 // Step advances every search as far as the recorded results allow. It returns the report on the finished searches, and
-// the cells that the others need next. If the filter only is not nil, an unfinished search is skipped unless the filter
-// accepts one of the suite's cells that use its setting.
+// the cells that the unfinished searches need next. The parameter only is an optional filter on the suite's cells. An
+// unfinished search is skipped if the filter rejects all cells that use its setting.
 func (p *Plan) Step(lookup Lookup, only func(*suite.Cell) bool) (*Report, []*suite.Cell, error) {
 	rep := p.newReport()
 	next := map[string]*suite.Cell{}
 	for _, sub := range p.subjects {
 		if len(sub.space) == 0 {
-			rep.Results = append(rep.Results, untunable(sub))
+			rep.Results = append(rep.Results, untunableResult(sub))
 			continue
 		}
-		r := replay{p, sub, lookup, map[string]bool{}, map[string]*suite.Cell{}}
+		r := searchReplay{p, sub, lookup, map[string]bool{}, map[string]*suite.Cell{}}
 		out, err := search(sub.space, p.suite.Tune.Seed, r.measure)
 		switch {
 		case err == nil:
@@ -276,8 +276,8 @@ func (p *Plan) Forecast() (cells []*suite.Cell) {
 	return cells
 }
 
-// replay feeds recorded results to the search of one subject, and collects the cells that it asks for, by id.
-type replay struct {
+// searchReplay feeds recorded results to the search of one subject, and collects the cells that it asks for, by id.
+type searchReplay struct {
 	plan     *Plan
 	subject  *subject
 	lookup   Lookup
@@ -285,14 +285,15 @@ type replay struct {
 	pending  map[string]*suite.Cell
 }
 
-// measure scores each setting and seed by its best load.
-func (r *replay) measure(settings []setting, first, end int) ([][]score, error) {
+// measure implements measureFunc. The score of a setting and seed is the best score over all loads. It returns
+// ErrPending if any of the runs is not recorded yet.
+func (r *searchReplay) measure(settings []setting, first, end int) ([][]score, error) {
 	scores := make([][]score, len(settings))
 	for i, s := range settings {
 		for seed := first; seed < end; seed++ {
 			var loads []score
 			for load := range r.subject.loads {
-				c, err := r.plan.cell(r.subject, trial{s, seed, load})
+				c, err := r.plan.trialCell(r.subject, trial{s, seed, load})
 				if err != nil {
 					return nil, err
 				}

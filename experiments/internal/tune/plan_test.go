@@ -32,8 +32,8 @@ func planOf(text string, own ...protocols.Entry) (*Plan, error) {
 	return NewPlan(s, cells, c)
 }
 
-// complete runs a plan to its end, and returns the cells of each step.
-func complete(t *testing.T, p *Plan, simulate func(*scenario.Scenario) *result.Result) (*Report, [][]*suite.Cell) {
+// runPlan runs a plan to its end, and returns the cells of each step.
+func runPlan(t *testing.T, p *Plan, simulate func(*scenario.Scenario) *result.Result) (*Report, [][]*suite.Cell) {
 	t.Helper()
 	var steps [][]*suite.Cell
 	recorded, announced := map[string]*result.Result{}, math.MaxInt
@@ -56,8 +56,8 @@ func complete(t *testing.T, p *Plan, simulate func(*scenario.Scenario) *result.R
 	}
 }
 
-// measured returns a valid result.
-func measured(goodput, p99MS int) *result.Result {
+// validResult returns a valid result.
+func validResult(goodput, p99MS int) *result.Result {
 	r := &result.Result{Committed: 1, GoodputTPS: result.FixedRatio(int64(goodput), 1)}
 	r.Sim = &result.Sim{TraceHash: fmt.Sprint(goodput, p99MS)}
 	r.LatencyMS.P99, r.Validity.Valid, r.Safety.Liveness = result.Millis(p99MS*1e6), true, result.Pass
@@ -73,37 +73,37 @@ func TestSearchSelectsSetting(t *testing.T) {
 		model         func(batch, seed int) *result.Result
 		want, warning string
 	}{
-		{"no effect", "", func(_, seed int) *result.Result { return measured(100+seed, 1) }, "defaults", ""},
-		{"end of the list", "", func(b, _ int) *result.Result { return measured(b, 1) }, "batch_max=1024", "end of its list"},
-		{"constraint", capped, func(b, _ int) *result.Result { return measured(b, b) }, "batch_max=400", ""},
+		{"no effect", "", func(_, seed int) *result.Result { return validResult(100+seed, 1) }, "defaults", ""},
+		{"end of the list", "", func(b, _ int) *result.Result { return validResult(b, 1) }, "batch_max=1024", "end of its list"},
+		{"constraint", capped, func(b, _ int) *result.Result { return validResult(b, b) }, "batch_max=400", ""},
 		{"lower is better", "objective: latency_p99", func(b, _ int) *result.Result {
-			return measured(b, b)
+			return validResult(b, b)
 		}, "batch_max=16", "end of its list"},
 		{"minimum", "objective: latency_p99, constraints: [{metric: goodput, min: 100/s}]", func(b, _ int) *result.Result {
-			return measured(b, b)
+			return validResult(b, b)
 		}, "batch_max=400", "the defaults violate"},
 		{"unreachable constraint", capped, func(_, _ int) *result.Result {
-			return measured(1, 600)
+			return validResult(1, 600)
 		}, "defaults", "the setting violates"},
 		{"tie", "set: {options.pipeline: 8}", func(b, _ int) *result.Result {
-			return measured(min(b, 400), 1)
+			return validResult(min(b, 400), 1)
 		}, "batch_max=400", ""},
 		{"gain on the search seeds only", "", func(b, seed int) *result.Result {
-			return measured(2000+b*(1-2*(seed/searchSeeds)), 1)
+			return validResult(2000+b*(1-2*(seed/searchSeeds)), 1)
 		}, "defaults", ""},
 		{"gain within the interval", "", func(b, seed int) *result.Result {
-			return measured(2000+b*(1-2*(seed/12)), 1)
+			return validResult(2000+b*(1-2*(seed/12)), 1)
 		}, "defaults", "within the noise"},
 		{"violation on a fresh seed", capped, func(b, seed int) *result.Result {
-			return measured(b, 1+b*(seed/13))
+			return validResult(b, 1+b*(seed/13))
 		}, "defaults", ""},
 		{"saturation", "", func(b, _ int) *result.Result {
-			r := measured(b, 1)
+			r := validResult(b, 1)
 			r.Steady.Saturated = b > 400
 			return r
 		}, "batch_max=400", ""},
 		{"invalid runs", "", func(b, _ int) *result.Result {
-			r := measured(b, 1)
+			r := validResult(b, 1)
 			r.Validity.Valid = b <= 400
 			return r
 		}, "batch_max=400", ""},
@@ -112,7 +112,7 @@ func TestSearchSelectsSetting(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			p, err := planOf("base: {protocol: rbft}\ntune: {" + c.tune + "}")
 			require.NoError(t, err)
-			rep, _ := complete(t, p, func(s *scenario.Scenario) *result.Result {
+			rep, _ := runPlan(t, p, func(s *scenario.Scenario) *result.Result {
 				return c.model(s.Options.Resolved.Int("batch_max"), slices.Index(p.seeds, s.Seed))
 			})
 			r := rep.Results[0]
@@ -130,7 +130,7 @@ func TestStagesShareSeedsAndKeepTheDefault(t *testing.T) {
 	p, err := planOf("base: {protocol: pbft}\nmatrix: {seed: [1000002]}\ntune: {}")
 	require.NoError(t, err)
 	require.NotContains(t, p.seeds, int64(1000002))
-	rep, steps := complete(t, p, func(s *scenario.Scenario) *result.Result { return measured(1+len(s.Options.Values), 1) })
+	rep, steps := runPlan(t, p, func(s *scenario.Scenario) *result.Result { return validResult(1+len(s.Options.Values), 1) })
 	for i, want := range []struct{ settings, first, end int }{{27, 0, 1}, {9, 1, 3}, {3, 3, 9}, {2, 9, 14}} {
 		if i == len(stages) {
 			i = len(steps) - 1
@@ -155,10 +155,10 @@ func TestBestLoadWithinConstraintsCounts(t *testing.T) {
 matrix: {workload.rate: [100/s, 200/s, 300/s]}
 tune: {constraints: [{metric: latency_p99, max: 1s}]}`)
 	require.NoError(t, err)
-	rep, _ := complete(t, p, func(s *scenario.Scenario) *result.Result {
+	rep, _ := runPlan(t, p, func(s *scenario.Scenario) *result.Result {
 		require.Equal(t, scenario.Sim, s.Mode)
 		rate := int(s.Workload.Rate.PerSecond())
-		return measured(rate, rate*1000/(100+s.Options.Resolved.Int("batch_max")/8))
+		return validResult(rate, rate*1000/(100+s.Options.Resolved.Int("batch_max")/8))
 	})
 	require.Equal(t, "highest goodput with latency_p99 at most 1000 ms", rep.Objective)
 	_, rows := rep.ResultTable()
@@ -196,11 +196,11 @@ func TestSearchIncludesEdgeOnSharedChannels(t *testing.T) {
 	} {
 		p, err := planOf("base: {" + base + "}\ntune: {objective: goodput}")
 		require.NoError(t, err)
-		rep, _ := complete(t, p, func(s *scenario.Scenario) *result.Result {
+		rep, _ := runPlan(t, p, func(s *scenario.Scenario) *result.Result {
 			if s.Edge() {
-				return measured(200, 1)
+				return validResult(200, 1)
 			}
-			return measured(100, 1)
+			return validResult(100, 1)
 		})
 		require.Equal(t, want, Options(rep.Results[0].Options), base)
 		tuned, err := p.suite.WithSettings(rep.Settings())

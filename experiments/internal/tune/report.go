@@ -94,7 +94,7 @@ func (sub *subject) describe() Search {
 	return d
 }
 
-func untunable(sub *subject) Result {
+func untunableResult(sub *subject) Result {
 	warning := "not tuned: it has no tunable option that the scenario leaves open, or does not run in the simulator"
 	return Result{Search: sub.describe(), Options: map[string]string{}, Warnings: []string{warning}}
 }
@@ -111,18 +111,18 @@ func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
 	warn := func(format string, args ...any) { r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...)) }
 	defaults := mean(out.fresh.defaults)
 	gain, margin := out.gain()
-	if !out.wins() {
+	if !out.beatsDefault() {
 		if gain <= margin && gain+margin > maxHiddenGain*math.Abs(defaults.utility) {
 			warn("%s changed %s by %+.4g ± %.4g, within the noise of a window of this length",
-				Options(sub.space.options(out.best)), p.objective.metric.Name, p.objective.signed(gain), margin)
+				Options(sub.space.options(out.best)), p.objective.metric.Name, p.objective.negateIfMinimising(gain), margin)
 		}
 		out.best, out.fresh.tuned, margin = setting{}, out.fresh.defaults, 0
 	}
 	tuned := mean(out.fresh.tuned)
 	r.Options, r.Margin = sub.space.options(out.best), nilIfNaN(margin)
-	r.Default, r.Tuned = nilIfNaN(p.objective.signed(defaults.utility)), nilIfNaN(p.objective.signed(tuned.utility))
+	r.Default, r.Tuned = nilIfNaN(p.objective.negateIfMinimising(defaults.utility)), nilIfNaN(p.objective.negateIfMinimising(tuned.utility))
 	for i, o := range sub.space {
-		if sub.space.atEnd(out.best, i) {
+		if sub.space.isAtListEnd(out.best, i) {
 			warn("%s=%s is at the end of its list, so a value beyond it may be better", o.Name, r.Options[o.Name])
 		}
 	}
@@ -158,15 +158,15 @@ func nilIfNaN(v float64) *float64 {
 	return &v
 }
 
-func number(v *float64) string {
+func formatNumber(v *float64) string {
 	if v == nil {
 		return "-"
 	}
 	return stats.Number(*v)
 }
 
-// change prints the relative difference between the tuned and the default value, with its interval.
-func (r *Result) change() string {
+// formatChange prints the relative difference between the tuned and the default value, with its interval.
+func (r *Result) formatChange() string {
 	if len(r.Options) == 0 || r.Margin == nil || *r.Default == 0 {
 		return "-"
 	}
@@ -174,8 +174,8 @@ func (r *Result) change() string {
 	return fmt.Sprintf("%+.1f ± %.1f %%", (*r.Tuned-*r.Default)/percent, *r.Margin/percent)
 }
 
-// space prints each option of the search space, with its default in brackets.
-func (s *Search) space() []string {
+// formatSpace prints each option of the search space, with its default in brackets.
+func (s *Search) formatSpace() []string {
 	var parts []string
 	for _, o := range s.Space {
 		values := slices.Clone(o.Values)
@@ -192,7 +192,7 @@ func (r *Report) SpaceTable() (header []string, rows [][]string) {
 		all = append(all, x.Search)
 	}
 	for _, s := range append(all, r.Pending...) {
-		for _, option := range s.space() {
+		for _, option := range s.formatSpace() {
 			rows = append(rows, []string{s.Name, s.Scenario, option})
 			s.Name, s.Scenario = "", ""
 		}
@@ -203,7 +203,7 @@ func (r *Report) SpaceTable() (header []string, rows [][]string) {
 // ResultTable lists the default and the tuned values side by side.
 func (r *Report) ResultTable() (header []string, rows [][]string) {
 	for _, x := range r.Results {
-		row := []string{x.Name, number(x.Default), number(x.Tuned), x.change(), fmt.Sprint(x.Runs), Options(x.Options)}
+		row := []string{x.Name, formatNumber(x.Default), formatNumber(x.Tuned), x.formatChange(), fmt.Sprint(x.Runs), Options(x.Options)}
 		rows = append(rows, row)
 	}
 	return []string{"protocol", "default " + r.Unit, "tuned " + r.Unit, "change", "runs", "setting"}, rows
@@ -214,10 +214,10 @@ func (r *Report) Settings() (settings []suite.Setting) {
 	for _, x := range r.Results {
 		notes := x.Warnings
 		if x.Runs > 0 {
-			values := strings.TrimSpace(fmt.Sprintf("default %s, tuned %s %s", number(x.Default), number(x.Tuned), r.Unit))
+			values := strings.TrimSpace(fmt.Sprintf("default %s, tuned %s %s", formatNumber(x.Default), formatNumber(x.Tuned), r.Unit))
 			notes = append([]string{
-				fmt.Sprintf("%s for %s: %s", r.Objective, x.Scenario, strings.TrimSuffix(values+", "+x.change(), ", -")),
-				fmt.Sprintf("%d of %d runs", x.Runs, r.Budget), "searched " + strings.Join(x.space(), ", "),
+				fmt.Sprintf("%s for %s: %s", r.Objective, x.Scenario, strings.TrimSuffix(values+", "+x.formatChange(), ", -")),
+				fmt.Sprintf("%d of %d runs", x.Runs, r.Budget), "searched " + strings.Join(x.formatSpace(), ", "),
 			}, notes...)
 		}
 		settings = append(settings, suite.Setting{Where: x.Where, Options: x.Options, Note: strings.Join(notes, "; ")})

@@ -31,26 +31,26 @@ func maxRuns(settings, options int) int {
 		runs += min(st.settings, settings) * (st.seeds - seeds)
 		seeds = st.seeds
 	}
-	if settings > stages[0].settings { // otherwise the first stage already includes the runs that dropInert needs
+	if settings > stages[0].settings { // otherwise the first stage already includes the runs that resetIneffectiveOptions needs
 		runs += options
 	}
 	return runs
 }
 
-// measure returns the scores of each setting with the seeds from first up to but excluding end. An error ends the
+// measureFunc returns the scores of each setting with the seeds from first up to but excluding end. An error ends the
 // search.
-type measure func(settings []setting, first, end int) ([][]score, error)
+type measureFunc func(settings []setting, first, end int) ([][]score, error)
 
-// pair holds the scores of the default and of another setting on the same seeds.
-type pair struct{ defaults, tuned []score }
+// pairedScores holds the scores of the default and of another setting on the same seeds.
+type pairedScores struct{ defaults, tuned []score }
 
 // outcome is the winner of a search, with its scores on the fresh seeds and on the search seeds.
 type outcome struct {
 	best            setting
-	fresh, searched pair
+	fresh, searched pairedScores
 }
 
-func search(sp space, seed int64, run measure) (*outcome, error) {
+func search(sp space, seed int64, run measureFunc) (*outcome, error) {
 	ranked := sp.draw(stages[0].settings, seed)
 	for _, st := range stages {
 		if ranked = ranked[:min(st.settings, len(ranked))]; !slices.Contains(ranked, setting{}) {
@@ -72,7 +72,7 @@ func search(sp space, seed int64, run measure) (*outcome, error) {
 	if err != nil {
 		return nil, err
 	}
-	best, err := dropInert(ranked[0], run)
+	best, err := resetIneffectiveOptions(ranked[0], run)
 	if err != nil {
 		return nil, err
 	}
@@ -80,12 +80,13 @@ func search(sp space, seed int64, run measure) (*outcome, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &outcome{best, pair{fresh[0], fresh[1]}, pair{searched[0], searched[1]}}, nil
+	return &outcome{best, pairedScores{fresh[0], fresh[1]}, pairedScores{searched[0], searched[1]}}, nil
 }
 
-// dropInert resets each option whose default gives the same trace. In a space that is only sampled, the winner would
-// otherwise keep arbitrary values for the options that have no effect on this scenario.
-func dropInert(best setting, run measure) (setting, error) {
+// resetIneffectiveOptions resets each option of best to its default if that leaves the run's trace hash unchanged. A
+// large space is only sampled, so the winner would otherwise keep arbitrary values for options that have no effect on
+// this scenario.
+func resetIneffectiveOptions(best setting, run measureFunc) (setting, error) {
 	for i := range best {
 		reset := best
 		reset[i] = 0
@@ -100,9 +101,10 @@ func dropInert(best setting, run measure) (setting, error) {
 	return best, nil
 }
 
-// wins reports whether the winner beats the default beyond the confidence interval: either in meeting the constraints,
-// or in the objective without being worse in the constraints.
-func (o *outcome) wins() bool {
+// beatsDefault reports whether the best setting is significantly better than the default. It must improve either the
+// constraint violation or the objective by more than the confidence interval. It must never violate the constraints
+// more than the default does.
+func (o *outcome) beatsDefault() bool {
 	if tuned := mean(o.fresh.tuned); math.IsNaN(tuned.utility) || tuned.excess > mean(o.fresh.defaults).excess {
 		return false
 	}
@@ -127,7 +129,7 @@ func (o *outcome) difference(of func(score) float64) (mean, margin float64) {
 }
 
 // moments returns the mean of the differences by seed, and the sum of their squared deviations.
-func (p pair) moments(of func(score) float64) (mean, squares float64) {
+func (p pairedScores) moments(of func(score) float64) (mean, squares float64) {
 	for i := range p.tuned {
 		mean += (of(p.tuned[i]) - of(p.defaults[i])) / float64(len(p.tuned))
 	}

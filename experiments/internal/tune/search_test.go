@@ -27,7 +27,7 @@ func TestSearchRarelyAcceptsNoise(t *testing.T) {
 			return scores, nil
 		})
 		require.NoError(t, err)
-		if out.wins() {
+		if out.beatsDefault() {
 			accepted++
 		}
 	}

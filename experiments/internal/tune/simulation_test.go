@@ -25,8 +25,8 @@ var (
 	wifi       = flag.Duration("wifi", 0, "compare on lossy Wi-Fi, with a window of this length")
 )
 
-// redeclared returns a copy of a protocol with another name and other Tune lists.
-func redeclared(t *testing.T, protocol, name string, lists map[string][]int64) protocols.Entry {
+// protocolWithTuneLists returns a copy of a protocol with another name and other Tune lists.
+func protocolWithTuneLists(t *testing.T, protocol, name string, lists map[string][]int64) protocols.Entry {
 	original, err := catalog.Protocols().Lookup(protocol)
 	require.NoError(t, err)
 	e := *original
@@ -58,15 +58,15 @@ func TestSearchIsCloseToExhaustiveSearch(t *testing.T) {
 	text := "tune: {}\nbase: {protocol: mine, clients: 64, checks: {linearizability: false}, " + conditions + "}"
 	for name := range strings.SplitSeq(*exhaustive, ",") {
 		lists := map[string][]int64{"batch_max": {16, 64, 400}, "batch_delay": {0, 2e6, 10e6}, "pipeline": {2, 8, 32}}
-		p, err := planOf(text, redeclared(t, name, "mine", lists))
+		p, err := planOf(text, protocolWithTuneLists(t, name, "mine", lists))
 		require.NoError(t, err)
 		sub, simulate := p.subjects[0], simulator(t, p)
-		rep, _ := complete(t, p, simulate)
+		rep, _ := runPlan(t, p, simulate)
 
 		// Every setting runs on five seeds that neither the search nor its confirmation used.
 		goodput, best := map[string]float64{}, ""
 		for _, s := range sub.space.all() {
-			c, err := p.cell(sub, trial{setting: s})
+			c, err := p.trialCell(sub, trial{setting: s})
 			require.NoError(t, err)
 			options := Options(sub.space.options(s))
 			for seed := range 5 {
@@ -91,7 +91,7 @@ func TestSearchIsCloseToExhaustiveSearch(t *testing.T) {
 func TestIdenticalProtocolsTuneAlikeAndInertOptionsKeepDefaults(t *testing.T) {
 	var own []protocols.Entry
 	for _, name := range []string{"first", "second"} {
-		e := redeclared(t, "pbft", name, map[string][]int64{"pipeline": {1}})
+		e := protocolWithTuneLists(t, "pbft", name, map[string][]int64{"pipeline": {1}})
 		for _, inert := range []string{"a", "b", "c"} {
 			e.Options = append(e.Options, protocols.Option{Name: inert, Max: 9, Tune: []int64{1, 2, 3, 4, 5}})
 		}
@@ -101,7 +101,7 @@ func TestIdenticalProtocolsTuneAlikeAndInertOptionsKeepDefaults(t *testing.T) {
 matrix: {protocol: [first, second]}
 tune: {objective: msgs_per_req}`, own...)
 	require.NoError(t, err)
-	rep, _ := complete(t, p, simulator(t, p))
+	rep, _ := runPlan(t, p, simulator(t, p))
 	first, second := rep.Results[0], rep.Results[1]
 	require.Equal(t, "pipeline=1", Options(first.Options))
 	second.Name, second.Where = first.Name, first.Where

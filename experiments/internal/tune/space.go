@@ -20,8 +20,8 @@ const (
 	maxValues  = 8
 )
 
-// guarantees are the options that change a guarantee although they may lack the flag Weakens.
-var guarantees = []string{"log", "block", "certificates", "requests", "detect", "fairness", protocols.DeltaOption}
+// guaranteeOptions are the options that change a guarantee although they may lack the flag Weakens.
+var guaranteeOptions = []string{"log", "block", "certificates", "requests", "detect", "fairness", protocols.DeltaOption}
 
 // space holds the options that a search varies. Each Tune list is ascending and includes the default.
 type space []protocols.Option
@@ -68,7 +68,7 @@ func (sp space) withEdge(s *scenario.Scenario) (space, error) {
 
 func checkTunable(o protocols.Option) error {
 	switch {
-	case o.Weakens || o.Memory || slices.Contains(guarantees, o.Name):
+	case o.Weakens || o.Memory || slices.Contains(guaranteeOptions, o.Name):
 		return fmt.Errorf("option %s changes a guarantee; remove its list", o.Name)
 	case o.Hops+o.ClientHops > 0 || strings.Contains(o.Name, "timeout"):
 		return fmt.Errorf("option %s is a timeout, and the longest always wins without faults; remove its list, and "+
@@ -132,8 +132,9 @@ func (sp space) options(s setting) map[string]string {
 // format prints a value in ASCII.
 func format(o protocols.Option, v int64) string { return strings.Replace(o.Format(v), "µs", "us", 1) }
 
-// atEnd reports whether a setting moves option i to an end of its list beyond which there are valid values.
-func (sp space) atEnd(s setting, i int) bool {
+// isAtListEnd reports whether a setting moves option i to the first or last value of its Tune list, although the option
+// allows values beyond that end.
+func (sp space) isAtListEnd(s setting, i int) bool {
 	o, v := sp[i], sp.value(s, i)
 	ordered := o.Kind != protocols.OptionBool && o.Kind != protocols.OptionChoice
 	return ordered && s[i] != 0 && (v == o.Tune[0] && v > o.Min || v == o.Tune[len(o.Tune)-1] && v < o.Max)

@@ -67,6 +67,6 @@ func TestSpaceAddsDefaultAndOmitsFixedOptions(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []setting{{}, {-1}, {1}}, sp.all())
 	require.Equal(t, map[string]string{"a": "4"}, sp.options(setting{1}))
-	require.True(t, sp.atEnd(setting{1}, 0))
-	require.False(t, sp.atEnd(setting{-1}, 0), "no value is below Min")
+	require.True(t, sp.isAtListEnd(setting{1}, 0))
+	require.False(t, sp.isAtListEnd(setting{-1}, 0), "no value is below Min")
 }
