@@ -47,20 +47,25 @@ type Options struct {
 	// validator signature covers.
 	Founded []byte
 	Cluster uint64
-	// Unproven is the name of the protocol if it produces no certificates, and hence no proofs. Otherwise it is empty.
+	// Unproven is the name of the consensus protocol if that protocol produces no certificates, in which case the portal
+	// cannot provide proofs. Otherwise Unproven is empty.
 	Unproven string
 	// Validators returns the number of reachable validators and the total number.
 	Validators func() (up, all int)
-	// Epochs returns the record of the first epoch's validators, and the links that lead to the current epoch.
+	// Epochs returns the record of the first epoch's validators, and the signed reconfigurations (links) that lead from
+	// that epoch to the current epoch.
 	Epochs func() (*epoch.Record, []epoch.Link)
-	// Uplink is set if the portal takes its blocks from a follower. It requires Origin.
+	// Uplink returns the state of the connection through a follower. It is set only if the portal takes its blocks from a
+	// follower, and Origin must then be set too.
 	Uplink func() monitor.Uplink
-	// Federation, if set, serves /v1/federation. CanFederate, if set, returns why the ledger cannot be a hub or a site.
+	// Federation, if set, serves /v1/federation. CanFederate, if set, returns an error if this ledger cannot take part in
+	// a federation as a hub or a site.
 	Federation  *exchange.Uplink
 	CanFederate func() error
-	// ProvedAge returns the time since a quorum of validators vouched for the state, if one has.
+	// ProvedAge returns the time since a quorum of validators confirmed that the portal's state was current. It returns
+	// false if the portal has no such proof.
 	ProvedAge func() (time.Duration, bool)
-	// Await waits until the state is as fresh as a read request demands.
+	// Await waits until the state has the minimum height and the maximum age that a read request specifies.
 	Await func(context.Context, followhost.Demand) error
 	// Certified returns the time at which the latest block arrived at this portal.
 	Certified func() time.Time
@@ -70,21 +75,22 @@ type Options struct {
 	Live *Live
 	// Relay connects payers to devices that sell single readings.
 	Relay *relay.Relay
-	// LastHeard returns when the broker last received a message from a device, or the zero time if there was none
-	// after since. It is nil without a broker.
+	// LastHeard returns the time at which the broker last received a message from a device, and the time at which the
+	// broker's records begin. The first time is zero if no message is recorded. LastHeard is nil if the portal has no
+	// broker.
 	LastHeard func(device market.ID) (at, since time.Time)
 	// Origin returns the wall-clock time from which ledger time is counted.
 	Origin func() time.Time
 	// Vocabulary names classes, capabilities and attributes of devices.
 	Vocabulary founding.Vocabulary
-	// Names stores the display names of accounts; without it, they cannot choose any.
+	// Names stores the display names of accounts. If Names is nil, accounts cannot choose a display name.
 	Names *nickname.Store
 
 	// Things is the directory that stores Thing Descriptions. If it is empty, none are stored. ThingsBytes limits their
 	// total size (256 MiB). Model schemas, in a subdirectory, are limited to ThingsBytes/16.
 	Things      string
 	ThingsBytes int64
-	// Peers, if set, supplies missing descriptions until it is closed.
+	// Peers, if set, fetches missing Thing Descriptions from other portals. Fetching continues until Peers is closed.
 	Peers *thing.Peers
 
 	// Wait is how long a write waits for its result (10 s) before the client is told to poll.
@@ -142,27 +148,27 @@ func (o *Options) setDefaults() {
 
 // server is the API's HTTP handler.
 type server struct {
-	o        Options
-	ledger   *ledger.Ledger
-	sender   order.Sender
-	mux      *http.ServeMux
-	api      huma.API
-	reads    *rateLimits[string]
-	writes   *rateLimits[uint64]
-	streams  concurrencyLimits
-	outcomes outcomes
-	drafts   drafts
-	tunnels  concurrencyLimits
-	things   *thing.Store
-	schemas  *thing.Store // the JSON Schemas of device models
-	// The limits of serveExchange.
-	exchanges      *rateLimits[relayer]
-	largeExchanges concurrencyLimits
+	options      Options
+	ledger       *ledger.Ledger
+	sender       order.Sender
+	mux          *http.ServeMux
+	api          huma.API
+	readLimits   *rateLimits[string]
+	writeLimits  *rateLimits[uint64]
+	streamLimits concurrencyLimits
+	outcomes     outcomes
+	drafts       drafts
+	tunnelLimits concurrencyLimits
+	things       *thing.Store
+	schemas      *thing.Store // the JSON Schemas of device models
+	// The rate limit and the concurrency limit that serveExchange applies.
+	exchangeLimits      *rateLimits[exchangeLimitKey]
+	largeExchangeLimits concurrencyLimits
 	// batchLocks serialize the batches from each address; see submitBatch.
 	batchLocks [256]sync.Mutex
 	// enrolments holds the requests for new accounts and the registrars' decisions.
-	enrolments enrolments
-	totals     struct {
+	enrolments  enrolments
+	totalsCache struct {
 		sync.Mutex
 		last totals
 	}
@@ -173,8 +179,8 @@ type server struct {
 func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	o.setDefaults()
 	x := &server{
-		o: o, ledger: l, sender: s, mux: http.NewServeMux(),
-		reads: newRateLimits[string](o.Reads), writes: newRateLimits[uint64](o.Writes),
+		options: o, ledger: l, sender: s, mux: http.NewServeMux(),
+		readLimits: newRateLimits[string](o.Reads), writeLimits: newRateLimits[uint64](o.Writes),
 	}
 	if o.Things != "" {
 		var err error
@@ -258,8 +264,8 @@ var plainFormat = huma.Format{
 // bodyResponse is a response with a body and no special headers.
 type bodyResponse[B any] struct{ Body B }
 
-// get registers a GET route. name is its operation ID in the OpenAPI document.
-func get[I, B any](s *server, name, path, summary string, f func(*I) (B, error)) {
+// registerGet registers a GET route. name is its operation ID in the OpenAPI document.
+func registerGet[I, B any](s *server, name, path, summary string, f func(*I) (B, error)) {
 	huma.Register(s.api, huma.Operation{
 		OperationID: name, Method: http.MethodGet, Path: path, Summary: summary, RejectUnknownQueryParameters: true,
 	}, func(_ context.Context, in *I) (*bodyResponse[B], error) {
@@ -271,8 +277,8 @@ func get[I, B any](s *server, name, path, summary string, f func(*I) (B, error))
 	})
 }
 
-// recordMeta holds the final fields of a response with a single record. List items leave it empty, because their page
-// has the Applied field.
+// recordMeta holds the metadata fields at the end of a response with a single record. The items of a list leave these
+// fields empty, because the enclosing page has its own Applied field.
 type recordMeta struct {
 	Applied uint64 `json:"applied,omitempty" doc:"Number of applied operations that the response reflects."`
 	Proof   *proof `json:"proof,omitempty"`
@@ -283,7 +289,8 @@ type About struct {
 	Proof bool `query:"proof" doc:"Include the record's bytes, its Merkle path, and the certificate."`
 }
 
-// recordQuery locates a record: by kind and key if a proof is needed, and directly with get otherwise.
+// recordQuery describes how to read one record. A read with a proof uses the fields kind and key. A read without a
+// proof calls the function get.
 type recordQuery[R any] struct {
 	kind market.QueryKind
 	key  []any
@@ -315,7 +322,7 @@ func readRecord[R any, P interface {
 	return r, f, nil
 }
 
-// readRecordByID is readRecord for a record whose only key is its ID.
+// readRecordByID is like [readRecord], but for a record whose only key is its ID.
 func readRecordByID[R any, P interface {
 	*R
 	market.Record
@@ -325,8 +332,8 @@ func readRecordByID[R any, P interface {
 
 // noProofReason explains why the portal cannot provide proofs, either yet or at all.
 func (s *server) noProofReason() string {
-	if s.o.Unproven != "" {
-		return fmt.Sprintf("the protocol of this marketplace, %s, makes no certificates, and so there are no proofs: compare this portal with another one", s.o.Unproven)
+	if s.options.Unproven != "" {
+		return fmt.Sprintf("the protocol of this marketplace, %s, makes no certificates, and so there are no proofs: compare this portal with another one", s.options.Unproven)
 	}
 	return "there is no certified block yet, and so no proof: send a transaction first"
 }

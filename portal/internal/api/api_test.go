@@ -67,7 +67,7 @@ func (b *fixture) wallet(account uint64) *market.Wallet {
 	return w
 }
 
-func (b *fixture) tx(account uint64, p market.Payload, co ...market.Signer) []byte {
+func (b *fixture) signedTx(account uint64, p market.Payload, co ...market.Signer) []byte {
 	b.Helper()
 	op, err := b.wallet(account).Tx(p, co...)
 	require.NoError(b, err)
@@ -109,8 +109,8 @@ func (b *fixture) send(op []byte) map[string]any {
 	return b.requireStatus(http.StatusOK, "POST", "/v1/transactions", string(op))
 }
 
-// tick sets the ledger's time.
-func (b *fixture) tick(now uint64) {
+// tickTo sets the ledger's time.
+func (b *fixture) tickTo(now uint64) {
 	b.Helper()
 	var tick uint64
 	b.Ledger.View(func(v *ledger.View) { tick = v.Clock().Tick + 1 })

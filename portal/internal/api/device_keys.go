@@ -7,16 +7,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// deviceKeyRules is the first version of the rules in which owners replace device keys and channels pay the owner.
-const deviceKeyRules = 6
+// deviceKeyRulesVersion is the first rules version in which an owner can replace a device's key. From the same version,
+// a payment channel to a device pays the device's owner.
+const deviceKeyRulesVersion = 6
 
-// deviceKeyRemedies take precedence over other remedies from deviceKeyRules on.
-var deviceKeyRemedies = map[refusal]string{
+// deviceKeyRemedies holds the advice for rejected transactions under deviceKeyRulesVersion and later versions. It takes
+// precedence over the other remedies.
+var deviceKeyRemedies = map[remedyKey]string{
 	{market.TypeDeviceRekey, market.ErrKeyInUse}: "An account or a device has this key, or a device was registered " +
 		"with it: generate a new key.",
 	{market.TypeAccountRekey, market.ErrRole}: "Only the account or a registrar can replace its key, and for " +
 		"validators and administrators only the account. For a device's account, the device's owner sends deviceRekey.",
-	{market.TypeOwnershipTransfer, market.ErrBusy}: deviceInUse + " If the device has the key of the seller's account, " +
+	{market.TypeOwnershipTransfer, market.ErrBusy}: deviceInUseRemedy +
+		" If the device has the key of the seller's account, " +
 		"replace it with deviceRekey first.",
 	{market.TypeChannelClaim, market.ErrChannelState}: "The channel is unknown or closed, or the device has already " +
 		"claimed this amount: check its record. A claim by the owner closes it at once.",
@@ -25,13 +28,13 @@ var deviceKeyRemedies = map[refusal]string{
 }
 
 func (s *server) addDeviceKeys() {
-	get(s, "deviceOfKey", "/v1/device-keys/{key}", "Find a device by its current public key", func(in *struct {
+	registerGet(s, "deviceOfKey", "/v1/device-keys/{key}", "Find a device by its current public key", func(in *struct {
 		Key digest `path:"key" doc:"Ed25519 public key."`
 	},
 	) (x device, err error) {
 		s.ledger.View(func(v *ledger.View) {
 			id, ok := v.DeviceOf(market.Key(in.Key))
-			x, _ = deviceIn(v)(id)
+			x, _ = deviceReader(v)(id)
 			if x.Applied = v.Version(); !ok {
 				err = notFound("device", x.recordMeta)
 			}

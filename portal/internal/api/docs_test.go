@@ -64,7 +64,7 @@ func TestDocumentedShellExamples(t *testing.T) {
 	write("thing.json", []byte(`{"@context":"https://www.w3.org/2022/wot/td/v1.1","id":"urn:edgebft:7:00112233445566778899aabbccddeeff",
 "title":"Plug","securityDefinitions":{"free":{"scheme":"nosec"}},"security":"free"}`))
 	write(".curlrc", []byte("silent\nshow-error\nfail-with-body\n"))
-	b.send(b.tx(owner, &market.Transfer{To: buyer, Amount: 1})) // so that there is a certificate
+	b.send(b.signedTx(owner, &market.Transfer{To: buyer, Amount: 1})) // so that there is a certificate
 	for _, block := range docCodeBlocks(t, "sh") {
 		// The stream would otherwise never end.
 		block = regexp.MustCompile("(?m)^curl -N .*$").ReplaceAllString(block, "$0 | head -n 5")
@@ -80,7 +80,7 @@ func TestDocumentedShellExamples(t *testing.T) {
 func TestProofsInPython(t *testing.T) {
 	testenv.Needs(t, "Python with cryptography")
 	b := newFixture(t)
-	b.send(b.tx(owner, &market.Transfer{To: buyer, Amount: 1}))
+	b.send(b.signedTx(owner, &market.Transfer{To: buyer, Amount: 1}))
 	var keys []string
 	for i := range portaltest.Replicas {
 		p, _ := b.Keys.Public(protocols.NodeID(i))
@@ -119,7 +119,7 @@ for name in "there", "missing":
 	require.Equal(t, there.(map[string]any)["value"].(string)+" None\n", out)
 }
 
-// The bytes of a proven record are its fields in the order of the JSON.
+// The binary encoding of a record in a proof has the record's fields in the same order as its JSON.
 func TestRecordBytes(t *testing.T) {
 	scheme := auth.ModelledApp(1)
 	newer := 0
@@ -163,7 +163,7 @@ func TestRecordBytes(t *testing.T) {
 				}[kind], id)
 			}
 		}
-		for _, r := range v.tier2 {
+		for _, r := range v.tier2Records {
 			checkRecord(r.kind, r.record, r.key...)
 		}
 		for _, x := range v.bids {
@@ -179,16 +179,17 @@ func TestRecordBytes(t *testing.T) {
 	require.NotZero(t, newer)
 }
 
-// optionalGroups has the sizes of the groups of fields that rules versions 5 to 7 appended, the last group first.
-var optionalGroups = map[string][]int{
+// optionalGroupSizes maps the name of a record type to the sizes of the field groups that rules versions 5 to 7
+// appended to that type. The last group comes first.
+var optionalGroupSizes = map[string][]int{
 	"Auction": {1}, "Topic": {2}, "Session": {1}, "Slot": {2}, "Order": {1}, "Shipment": {3}, "Cover": {2},
 	"Device": {1, 2}, "Channel": {3}, "Service": {5, 7, 3}, "Judgement": {1, 4},
 }
 
-// encodedFields counts the fields of a struct, without the final groups that are all zero.
-func encodedFields(v reflect.Value) int {
+// countEncodedFields counts the fields of a struct, without the final groups that are all zero.
+func countEncodedFields(v reflect.Value) int {
 	n := v.NumField()
-	for _, size := range optionalGroups[v.Type().Name()] {
+	for _, size := range optionalGroupSizes[v.Type().Name()] {
 		for i := n - size; i < n; i++ {
 			if !v.Field(i).IsZero() {
 				return n
@@ -208,7 +209,7 @@ func appendDocumentedEncoding(b []byte, v reflect.Value) []byte {
 		}
 		return appendDocumentedEncoding(b, v.Elem())
 	case reflect.Struct:
-		for i := range encodedFields(v) {
+		for i := range countEncodedFields(v) {
 			if slices.Contains([]string{"Last", "Keys", "Sealed", "Repriced", "NextPrice", "PayerKey"}, v.Type().Field(i).Name) {
 				continue // added by a later rules version
 			}

@@ -36,18 +36,18 @@ type drafts struct {
 }
 
 type draft struct {
-	unsigned   []byte
-	sender     uint64
-	nonce      uint64
-	from       string
-	expires    time.Time
-	signatures []market.Signature // sorted by role and signer
+	unsignedTx    []byte
+	sender        uint64
+	nonce         uint64
+	clientAddress string
+	expiresAt     time.Time
+	signatures    []market.Signature // sorted by role and signer
 }
 
 // pruneExpired deletes the expired drafts.
 func (d *drafts) pruneExpired(now time.Time) {
 	for id, x := range d.byID {
-		if !now.Before(x.expires) {
+		if !now.Before(x.expiresAt) {
 			delete(d.byID, id)
 		}
 	}
@@ -68,7 +68,7 @@ func (d *drafts) put(x *market.Tx, b []byte, from string, now time.Time, nonceUs
 		switch {
 		case nonceUsed(x):
 			delete(d.byID, id)
-		case x.from == from:
+		case x.clientAddress == from:
 			fromSameAddress++
 		}
 	}
@@ -78,13 +78,13 @@ func (d *drafts) put(x *market.Tx, b []byte, from string, now time.Time, nonceUs
 	if d.byID == nil {
 		d.byID = make(map[market.Hash]*draft)
 	}
-	d.byID[id] = &draft{unsigned: slices.Clone(b), sender: x.Sender, nonce: x.Nonce, from: from, expires: now.Add(draftTTL)}
+	d.byID[id] = &draft{unsignedTx: slices.Clone(b), sender: x.Sender, nonce: x.Nonce, clientAddress: from, expiresAt: now.Add(draftTTL)}
 	return true
 }
 
 // encode returns the transaction with the signatures collected so far.
 func (x *draft) encode() []byte {
-	b := append(slices.Clone(x.unsigned), byte(len(x.signatures)))
+	b := append(slices.Clone(x.unsignedTx), byte(len(x.signatures)))
 	for i := range x.signatures {
 		g := &x.signatures[i]
 		b = binary.BigEndian.AppendUint64(append(b, byte(g.Role)), g.Signer)
@@ -93,9 +93,9 @@ func (x *draft) encode() []byte {
 	return b
 }
 
-// sign adds a signature, which replaces any earlier signature of the same role. Only the administrator role can have
-// several signers.
-func (d *drafts) sign(id market.Hash, g market.Signature, now time.Time) (op []byte, end time.Time, ok bool) {
+// addSignature adds a signature, which replaces any earlier signature of the same role. Only the administrator role can
+// have several signers.
+func (d *drafts) addSignature(id market.Hash, g market.Signature, now time.Time) (op []byte, end time.Time, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.pruneExpired(now)
@@ -109,7 +109,7 @@ func (d *drafts) sign(id market.Hash, g market.Signature, now time.Time) (op []b
 	slices.SortFunc(x.signatures, func(a, b market.Signature) int {
 		return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.Signer, b.Signer))
 	})
-	return x.encode(), x.expires, true
+	return x.encode(), x.expiresAt, true
 }
 
 func (d *drafts) get(id market.Hash, now time.Time) (op []byte, end time.Time, ok bool) {
@@ -120,7 +120,7 @@ func (d *drafts) get(id market.Hash, now time.Time) (op []byte, end time.Time, o
 	if x == nil {
 		return nil, end, false
 	}
-	return x.encode(), x.expires, true
+	return x.encode(), x.expiresAt, true
 }
 
 // gathering is the JSON form of a draft.
@@ -139,8 +139,9 @@ func (s *server) describeDraft(op []byte, end time.Time) (gathering, error) {
 	return gathering{t, end.UTC().Format(time.RFC3339)}, nil
 }
 
-// awaitedSigners returns the signers that a draft still needs. They include an optional counterparty: a session stop is
-// valid without the driver's signature, but its sender would then not have created a draft.
+// awaitedSigners returns the signers that a draft still needs, including an optional counterparty. For example, a
+// session stop is valid without the driver's signature, but a sender who did not want that signature would not have
+// created a draft.
 func (s *server) awaitedSigners(x *market.Tx, p market.Payload) []signer {
 	list, partner := s.missingSigners(x, p), signer{market.RoleCounterparty, s.counterparty(x, p)}
 	signed := slices.ContainsFunc(x.Signatures, func(g market.Signature) bool { return g.Role == partner.Role })
@@ -161,7 +162,7 @@ func (s *server) addDrafts() {
 	registerTrusted(s, huma.Operation{
 		OperationID: "draft", Method: http.MethodPost, Path: "/v1/drafts", Summary: "Store a transaction that needs several signatures",
 		Description:  "Takes envelope and payload, without signatures. Each signer decodes them before signing. The draft contains the sender's nonce, so the sender must not submit another transaction meanwhile.",
-		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, DefaultStatus: http.StatusCreated,
+		MaxBodyBytes: s.options.Body, BodyReadTimeout: s.options.Slow, RejectUnknownQueryParameters: true, DefaultStatus: http.StatusCreated,
 	}, func(ctx context.Context, in *struct {
 		RawBody []byte
 	},
@@ -172,9 +173,9 @@ func (s *server) addDrafts() {
 	) {
 		x, _, err := decodeUnsigned(in.RawBody)
 		if err != nil {
-			return nil, invalid("a draft is envelope and payload, without the number of signatures: %v", err)
+			return nil, invalidRequest("a draft is envelope and payload, without the number of signatures: %v", err)
 		}
-		id, now := x.ID(), s.o.Now()
+		id, now := x.ID(), s.options.Now()
 		if !s.drafts.put(x, in.RawBody, clientAddress(ctx), now, s.draftNonceUsed) {
 			return nil, &problem{
 				Status: http.StatusTooManyRequests, retryAfter: time.Minute,
@@ -193,8 +194,8 @@ func (s *server) addDrafts() {
 	type One struct {
 		Txid digest `path:"txid"`
 	}
-	get(s, "draftOf", "/v1/drafts/{txid}", "Get a draft and its missing signers", func(in *One) (gathering, error) {
-		op, end, ok := s.drafts.get(market.Hash(in.Txid), s.o.Now())
+	registerGet(s, "draftOf", "/v1/drafts/{txid}", "Get a draft and its missing signers", func(in *One) (gathering, error) {
+		op, end, ok := s.drafts.get(market.Hash(in.Txid), s.options.Now())
 		if !ok {
 			return gathering{}, draftNotFound(market.Hash(in.Txid))
 		}
@@ -205,7 +206,7 @@ func (s *server) addDrafts() {
 		RejectUnknownQueryParameters: true,
 		Responses:                    map[string]*huma.Response{"200": {Description: "For POST /v1/transactions.", Content: map[string]*huma.MediaType{octetStream: {}}}},
 	}, func(_ context.Context, in *One) (*rawResponse, error) {
-		op, end, ok := s.drafts.get(market.Hash(in.Txid), s.o.Now())
+		op, end, ok := s.drafts.get(market.Hash(in.Txid), s.options.Now())
 		if !ok {
 			return nil, draftNotFound(market.Hash(in.Txid))
 		}
@@ -221,14 +222,14 @@ func (s *server) addDrafts() {
 	registerTrusted(s, huma.Operation{
 		OperationID: "sign", Method: http.MethodPut, Path: "/v1/drafts/{txid}/signatures/{signer}", Summary: "Add a signature to a draft",
 		Description:  "The body is the 64 bytes of an Ed25519 signature over BFTMKT/tx/v1 and the draft.",
-		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true,
+		MaxBodyBytes: s.options.Body, BodyReadTimeout: s.options.Slow, RejectUnknownQueryParameters: true,
 	}, func(_ context.Context, in *struct {
 		One
 		Signer  string `path:"signer" pattern:"^[a-zA-Z]+-[0-9]+$" example:"owner-1004" doc:"Role and account; 0 for newKey and device."`
 		RawBody []byte
 	},
 	) (*bodyResponse[gathering], error) {
-		return s.sign(market.Hash(in.Txid), in.Signer, in.RawBody)
+		return s.addDraftSignature(market.Hash(in.Txid), in.Signer, in.RawBody)
 	})
 }
 
@@ -238,21 +239,21 @@ func (s *server) draftNonceUsed(x *draft) bool {
 	return nonce >= x.nonce
 }
 
-func (s *server) sign(id market.Hash, signerName string, body []byte) (*bodyResponse[gathering], error) {
+func (s *server) addDraftSignature(id market.Hash, signerName string, body []byte) (*bodyResponse[gathering], error) {
 	role, account, _ := strings.Cut(signerName, "-")
 	g := market.Signature{}
 	var err error
 	if g.Role, err = plain.Named[market.Role](role); err != nil {
-		return nil, invalid("role %v", err)
+		return nil, invalidRequest("role %v", err)
 	}
 	if g.Signer, err = strconv.ParseUint(account, 10, 64); err != nil {
-		return nil, invalid("%q is not a valid account", account)
+		return nil, invalidRequest("%q is not a valid account", account)
 	}
 	if len(body) != len(g.Sig) {
-		return nil, invalid("a signature has %d bytes, this has %d", len(g.Sig), len(body))
+		return nil, invalidRequest("a signature has %d bytes, this has %d", len(g.Sig), len(body))
 	}
 	g.Sig = market.Sig(body)
-	now := s.o.Now()
+	now := s.options.Now()
 	op, _, ok := s.drafts.get(id, now)
 	if !ok {
 		return nil, draftNotFound(id)
@@ -262,7 +263,8 @@ func (s *server) sign(id market.Hash, signerName string, body []byte) (*bodyResp
 		return nil, err
 	}
 	allowed := slices.Contains(x.Type.Roles(), g.Role) && (g.Role != market.RoleSender || g.Signer == x.Sender)
-	// Otherwise any account could replace the counterparty's signature.
+	// Accept only the counterparty that the ledger expects. Otherwise any account could replace the counterparty's
+	// signature.
 	if g.Role == market.RoleCounterparty && !allowed {
 		allowed = g.Signer != 0 && g.Signer == s.counterparty(x, p)
 	}
@@ -281,7 +283,7 @@ func (s *server) sign(id market.Hash, signerName string, body []byte) (*bodyResp
 			Title: codeTitle(market.ErrSignature), Detail: remedies[market.ErrSignature],
 		}
 	}
-	op, end, ok := s.drafts.sign(id, g, now)
+	op, end, ok := s.drafts.addSignature(id, g, now)
 	if !ok {
 		return nil, draftNotFound(id)
 	}

@@ -121,7 +121,7 @@ func (s *server) addEncodings() {
 	registerTrusted(s, huma.Operation{
 		OperationID: "preview", Method: http.MethodPost, Path: "/v1/preview", Summary: "Decode and preview a transaction",
 		Description:  "Accepts a signed or unsigned transaction and does not submit it. If you do not trust this portal, decode the transaction yourself before signing.",
-		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true,
+		MaxBodyBytes: s.options.Body, BodyReadTimeout: s.options.Slow, RejectUnknownQueryParameters: true,
 	}, func(_ context.Context, in *struct {
 		RawBody []byte
 	},
@@ -130,14 +130,14 @@ func (s *server) addEncodings() {
 		if err != nil {
 			var unsignedErr error
 			if x, p, unsignedErr = decodeUnsigned(in.RawBody); unsignedErr != nil {
-				return nil, invalid("%v", err)
+				return nil, invalidRequest("%v", err)
 			}
 		}
 		t := s.describe(x, p)
 		if len(t.Missing) == 0 {
 			c := s.ledger.Try(in.RawBody)
 			t.Now = &forecast{Code: c, Title: codeTitle(c)}
-			s.ledger.View(func(v *ledger.View) { _, t.Now.Remedy = explain(v, x.Type, c) })
+			s.ledger.View(func(v *ledger.View) { _, t.Now.Remedy = explainRejection(v, x.Type, c) })
 		}
 		return &bodyResponse[transaction]{t}, nil
 	})
@@ -146,8 +146,9 @@ func (s *server) addEncodings() {
 		Description: "Returns the envelope and payload. Each signature covers the ASCII text BFTMKT/tx/v1 and these " +
 			"bytes. If you do not trust this portal, encode the transaction yourself, as " +
 			"docs/reference/transactions.md describes.",
-		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, SkipValidateBody: true,
-		Responses: map[string]*huma.Response{"200": {Description: "Envelope and payload.", Content: map[string]*huma.MediaType{octetStream: {}}}},
+		MaxBodyBytes: s.options.Body, BodyReadTimeout: s.options.Slow, RejectUnknownQueryParameters: true,
+		SkipValidateBody: true,
+		Responses:        map[string]*huma.Response{"200": {Description: "Envelope and payload.", Content: map[string]*huma.MediaType{octetStream: {}}}},
 	}, func(_ context.Context, in *struct{ Body wish }) (*rawResponse, error) {
 		b, err := s.encode(&in.Body)
 		if err != nil {
@@ -162,11 +163,12 @@ func (s *server) encode(w *wish) ([]byte, error) {
 		w.Payload = json.RawMessage("{}")
 	}
 	if w.Type == 0 {
-		return nil, invalid("the type is missing: it must be one of %s", strings.Join(plain.Names[market.Type](), ", "))
+		return nil, invalidRequest("the type is missing: it must be one of %s",
+			strings.Join(plain.Names[market.Type](), ", "))
 	}
 	p, err := plain.Payload(w.Type, w.Payload)
 	if err != nil {
-		return nil, invalid("%v", err)
+		return nil, invalidRequest("%v", err)
 	}
 	e := market.Envelope{Sender: w.Sender, Nonce: w.Nonce, ValidUntil: w.ValidUntil, Fee: w.Fee}
 	known := false
@@ -183,10 +185,10 @@ func (s *server) encode(w *wish) ([]byte, error) {
 	}
 	op, err := market.Sign(nil, e, p)
 	if err != nil {
-		return nil, invalid("%v", err)
+		return nil, invalidRequest("%v", err)
 	}
 	if _, _, err := market.DecodeTx(op); err != nil {
-		return nil, invalid("invalid transaction: %v", err)
+		return nil, invalidRequest("invalid transaction: %v", err)
 	}
 	return op[:len(op)-1], nil // drop the signature count, which is 0
 }

@@ -27,8 +27,9 @@ const (
 	maxRefusalBytes = 200
 )
 
-// enrolments holds the account requests that wait for a registrar. The portal has no registrar key: it forwards
-// invitations to a process that has one, and returns that process's drafts to the applicants.
+// enrolments holds the account requests that wait for a registrar. The portal has no registrar key, so it forwards each
+// invitation to a registrar's process. That process creates a draft transaction, which the portal returns to the
+// applicant.
 type enrolments struct {
 	mu    sync.Mutex
 	byKey map[market.Key]*enrolment
@@ -37,12 +38,12 @@ type enrolments struct {
 }
 
 type enrolment struct {
-	invitation  string
-	from        string
-	requestedAt time.Time
-	answered    bool
-	draft       market.Hash
-	refusal     string
+	invitation    string
+	clientAddress string
+	requestedAt   time.Time
+	answered      bool
+	draftID       market.Hash
+	refusal       string
 }
 
 // notify wakes all goroutines that wait for a change. The caller holds mu.
@@ -51,8 +52,8 @@ func (e *enrolments) notify() {
 	e.changed = make(chan struct{})
 }
 
-// put stores an enrolment request. If the request has a stale answer, put discards it so that a registrar answers
-// again. Keys that already have an account do not count against the limits.
+// put stores an enrolment request. If the same request already has a stale answer, put discards the answer so that a
+// registrar answers again. Keys that already have an account do not count against the limits.
 func (e *enrolments) put(key market.Key, invitation, from string, now time.Time, stale func(*enrolment) bool, hasAccount func(market.Key) bool) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -61,7 +62,7 @@ func (e *enrolments) put(key market.Key, invitation, from string, now time.Time,
 		switch {
 		case now.Sub(x.requestedAt) >= draftTTL || hasAccount(k):
 			delete(e.byKey, k)
-		case x.from == from && k != key:
+		case x.clientAddress == from && k != key:
 			fromSameAddress++
 		}
 	}
@@ -75,7 +76,7 @@ func (e *enrolments) put(key market.Key, invitation, from string, now time.Time,
 	}
 	// The keys of pending enrolments are public. Without this check, an attacker could get a key rejected by submitting
 	// it with another invitation.
-	if x != nil && x.from != from && !(x.answered && stale(x)) {
+	if x != nil && x.clientAddress != from && !(x.answered && stale(x)) {
 		return &problem{Status: http.StatusConflict, Detail: fmt.Sprintf("this key has a pending enrolment with another invitation from another address: continue there, or retry in %v", draftTTL)}
 	}
 	if x == nil && (len(e.byKey) >= maxEnrolments || fromSameAddress >= maxEnrolmentsPerAddress) {
@@ -84,7 +85,7 @@ func (e *enrolments) put(key market.Key, invitation, from string, now time.Time,
 			Detail: fmt.Sprintf("too many pending enrolments; the limit is %d per address: retry later", maxEnrolmentsPerAddress),
 		}
 	}
-	e.byKey[key] = &enrolment{invitation: invitation, from: from, requestedAt: now}
+	e.byKey[key] = &enrolment{invitation: invitation, clientAddress: from, requestedAt: now}
 	e.notify()
 	return nil
 }
@@ -130,8 +131,9 @@ func (s *server) addEnrolments() {
 	registerTrusted(s, huma.Operation{
 		OperationID: "enrol", Method: http.MethodPost, Path: "/v1/enrolments", Summary: "Request an account with an invitation",
 		Description:  "Returns the draft that a registrar created. On 202, no registrar has answered yet: repeat the request. On 403, the request was rejected.",
-		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, SkipValidateBody: true,
-		Responses: map[string]*huma.Response{"202": {Description: "No registrar has answered yet. Repeat the request."}},
+		MaxBodyBytes: s.options.Body, BodyReadTimeout: s.options.Slow, RejectUnknownQueryParameters: true,
+		SkipValidateBody: true,
+		Responses:        map[string]*huma.Response{"202": {Description: "No registrar has answered yet. Repeat the request."}},
 	}, func(ctx context.Context, in *struct{ Body newcomer }) (*enrolResponse, error) {
 		a, err := s.enrol(ctx, &in.Body)
 		if err != nil {
@@ -155,19 +157,20 @@ func (s *server) addEnrolments() {
 	})
 	registerTrusted(s, huma.Operation{
 		OperationID: "admit", Method: http.MethodPut, Path: "/v1/enrolments/{key}", Summary: "Accept or reject an enrolment, as a registrar",
-		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, SkipValidateBody: true,
+		MaxBodyBytes: s.options.Body, BodyReadTimeout: s.options.Slow, RejectUnknownQueryParameters: true,
+		SkipValidateBody: true,
 	}, func(_ context.Context, in *struct {
 		Key  digest `path:"key" doc:"The applicant's public key."`
 		Body verdict
 	},
 	) (*bodyResponse[admitted], error) {
-		return s.admit(market.Key(in.Key), &in.Body)
+		return s.answerEnrolment(market.Key(in.Key), &in.Body)
 	})
 }
 
 func (s *server) enrol(ctx context.Context, n *newcomer) (a admitted, err error) {
 	if n.Key == (market.Key{}) || n.Invitation == "" || len(n.Invitation) > 256 {
-		return a, invalid("an enrolment needs a key and an invitation of at most 256 characters")
+		return a, invalidRequest("an enrolment needs a key and an invitation of at most 256 characters")
 	}
 	a.Key = n.Key
 	if s.hasAccount(n.Key) {
@@ -176,10 +179,10 @@ func (s *server) enrol(ctx context.Context, n *newcomer) (a admitted, err error)
 	if v, _, err := invite.Read(n.Invitation); err == nil && !s.isRegistrar(v.Registrar) {
 		return a, &problem{Status: http.StatusForbidden, Detail: fmt.Sprintf("this invitation is from account %d, which is not a registrar of this marketplace", v.Registrar)}
 	}
-	if err := s.enrolments.put(n.Key, n.Invitation, clientAddress(ctx), s.o.Now(), s.answerIsStale, s.hasAccount); err != nil {
+	if err := s.enrolments.put(n.Key, n.Invitation, clientAddress(ctx), s.options.Now(), s.answerIsStale, s.hasAccount); err != nil {
 		return a, err
 	}
-	end := s.o.After(s.o.Wait)
+	end := s.options.After(s.options.Wait)
 	for {
 		var x enrolment
 		changed := s.enrolments.withLock(func(all map[market.Key]*enrolment) {
@@ -191,7 +194,7 @@ func (s *server) enrol(ctx context.Context, n *newcomer) (a admitted, err error)
 		case x.refusal != "":
 			return a, &problem{Status: http.StatusForbidden, Detail: x.refusal}
 		case x.answered:
-			a.Draft = &x.draft
+			a.Draft = &x.draftID
 			return a, nil
 		}
 		select {
@@ -225,7 +228,7 @@ func (s *server) answerIsStale(x *enrolment) bool {
 	if x.refusal != "" {
 		return true
 	}
-	op, _, ok := s.drafts.get(x.draft, s.o.Now())
+	op, _, ok := s.drafts.get(x.draftID, s.options.Now())
 	if !ok {
 		return true
 	}
@@ -241,20 +244,20 @@ func (s *server) answerIsStale(x *enrolment) bool {
 	return old
 }
 
-// awaitEnrolments returns as soon as a request is pending, or after Options.Wait. It omits requests with another
-// registrar's invitation, which the given registrar would reject.
+// awaitEnrolments returns the pending requests as soon as there are any, or an empty list after Options.Wait. It omits
+// requests whose invitation is from another registrar, because the given registrar would reject them.
 func (s *server) awaitEnrolments(ctx context.Context, registrar number) (w waiting) {
 	fromOtherRegistrar := func(invitation string) bool {
 		v, _, err := invite.Read(invitation)
 		return err == nil && registrar.Given && v.Registrar != registrar.Value
 	}
-	end := s.o.After(s.o.Wait)
+	end := s.options.After(s.options.Wait)
 	for {
 		requestedAt := make(map[market.Key]time.Time)
 		changed := s.enrolments.withLock(func(all map[market.Key]*enrolment) {
 			for key, x := range all {
-				// Older requests count as abandoned.
-				if !x.answered && s.o.Now().Sub(x.requestedAt) < 2*s.o.Wait && !fromOtherRegistrar(x.invitation) {
+				// A request counts as abandoned if the applicant has not repeated it within twice Options.Wait.
+				if !x.answered && s.options.Now().Sub(x.requestedAt) < 2*s.options.Wait && !fromOtherRegistrar(x.invitation) {
 					w.Items = append(w.Items, newcomer{key, x.invitation})
 					requestedAt[key] = x.requestedAt
 				}
@@ -276,9 +279,9 @@ func (s *server) awaitEnrolments(ctx context.Context, registrar number) (w waiti
 	}
 }
 
-func (s *server) admit(key market.Key, x *verdict) (*bodyResponse[admitted], error) {
+func (s *server) answerEnrolment(key market.Key, x *verdict) (*bodyResponse[admitted], error) {
 	if (x.Draft == nil) == (x.Refusal == "") || len(x.Refusal) > maxRefusalBytes {
-		return nil, invalid("an answer needs either a draft or a refusal, of at most %d bytes", maxRefusalBytes)
+		return nil, invalidRequest("an answer needs either a draft or a refusal, of at most %d bytes", maxRefusalBytes)
 	}
 	var draft market.Hash
 	if x.Draft != nil {
@@ -292,7 +295,7 @@ func (s *server) admit(key market.Key, x *verdict) (*bodyResponse[admitted], err
 	found := false
 	s.enrolments.withLock(func(all map[market.Key]*enrolment) {
 		if e := all[key]; e != nil {
-			e.answered, e.draft, e.refusal, found = true, draft, x.Refusal, true
+			e.answered, e.draftID, e.refusal, found = true, draft, x.Refusal, true
 			s.enrolments.notify()
 		}
 	})

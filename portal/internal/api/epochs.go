@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// maxLinks limits the links in a response. A link takes about 1 kB.
-const maxLinks = 64
+// maxEpochLinks is the maximum number of validator reconfigurations in a response. Each takes about 1 kB.
+const maxEpochLinks = 64
 
 // epochs is the history of validator reconfigurations. docs/reference/http-api.md describes how to verify it.
 type epochs struct {
@@ -32,20 +32,20 @@ type handover struct {
 }
 
 func (s *server) addEpochs() {
-	if s.o.Epochs == nil {
+	if s.options.Epochs == nil {
 		return
 	}
-	get(s, "epochs", "/v1/epochs", "List validator reconfigurations with their proofs", func(in *struct {
+	registerGet(s, "epochs", "/v1/epochs", "List validator reconfigurations with their proofs", func(in *struct {
 		From number `query:"from" doc:"The last epoch whose validators you know."`
 	},
 	) (epochs, error) {
-		first, links := s.o.Epochs()
+		first, links := s.options.Epochs()
 		x := epochs{Epoch: uint64(len(links)), Founders: founders{Faults: first.F}, Links: []handover{}}
 		for i := range first.Members {
 			x.Founders.Keys = append(x.Founders.Keys, market.Key(first.Members[i].Verify))
 		}
 		links = links[min(in.From.Value, x.Epoch):]
-		for i := range links[:min(len(links), maxLinks)] {
+		for i := range links[:min(len(links), maxEpochLinks)] {
 			l, err := handoverOf(&links[i])
 			if err != nil {
 				return x, err

@@ -70,7 +70,7 @@ func happeningOf(e *ledger.Event) happening {
 	return x
 }
 
-// resync tells a client that it has missed events that are no longer stored.
+// resync is the type of the event that a client receives if it has missed events that are no longer stored.
 const resync = ledger.Resync
 
 // eventFilter selects the events that a client receives.
@@ -109,7 +109,7 @@ func (in *eventFilter) startPosition(last ledger.Place) (ledger.Place, error) {
 		p.Index, err = strconv.Atoi(index)
 	}
 	if err != nil || p.Index < 0 {
-		return p, invalid("%q is neither the id of an event, like 12.0, nor a number of applied operations", id)
+		return p, invalidRequest("%q is neither the id of an event, like 12.0, nor a number of applied operations", id)
 	}
 	return p, nil
 }
@@ -127,7 +127,7 @@ func (s *server) addEvents() {
 	}, func(ctx context.Context, in *eventFilter) (*huma.StreamResponse, error) {
 		for _, t := range in.Type {
 			if !slices.Contains(eventTypes, t) {
-				return nil, invalid("unknown event type %q%s; the types are %s", t, protocols.Suggest(t, eventTypes), strings.Join(eventTypes, ", "))
+				return nil, invalidRequest("unknown event type %q%s; the types are %s", t, protocols.Suggest(t, eventTypes), strings.Join(eventTypes, ", "))
 			}
 		}
 		place, err := in.startPosition(s.ledger.LastEvent())
@@ -144,28 +144,31 @@ func (s *server) addEvents() {
 			return nil, err
 		}
 		return &huma.StreamResponse{Body: func(c huma.Context) {
-			defer s.streams.close(client)
+			defer s.streamLimits.release(client)
 			r, w := humago.Unwrap(c)
 			if write := s.startStream(w, r, eventID(place)); write != nil {
-				s.stream(r.Context(), write, in, place)
+				s.streamEvents(r.Context(), write, in, place)
 			}
 		}}, nil
 	})
 }
 
-// openStream counts a stream against the client's limit. On success, the caller must call s.streams.close later.
+// openStream counts a stream against the client's limit. On success, the caller must call s.streamLimits.release later.
 func (s *server) openStream(client string) error {
-	if s.streams.open(client, s.o.Streams) {
+	if s.streamLimits.tryAcquire(client, s.options.Streams) {
 		return nil
 	}
 	return &problem{
-		Status: http.StatusTooManyRequests, retryAfter: s.o.Beat,
-		Detail: fmt.Sprintf("%d streams are open from your address: close one, or share one between the tabs of a browser", s.o.Streams),
+		Status: http.StatusTooManyRequests, retryAfter: s.options.Beat,
+		Detail: fmt.Sprintf("%d streams are open from your address: close one, or share one between the tabs of a browser", s.options.Streams),
 	}
 }
 
-// startStream writes the headers of a stream and the ID from which a client resumes if it receives no event. write returns
-// false once the client has left or does not read, and is nil for a HEAD request.
+// startStream writes the headers of a stream and an initial event ID. A client resumes from that ID if it reconnects
+// before receiving an event.
+//
+// The returned function writes to the stream, and returns false once the client has disconnected or stopped reading.
+// The function is nil for a HEAD request, or if the first write failed.
 func (s *server) startStream(w http.ResponseWriter, r *http.Request, id string) (write func([]byte) bool) {
 	h := w.Header()
 	h.Set("Content-Type", "text/event-stream")
@@ -177,7 +180,7 @@ func (s *server) startStream(w http.ResponseWriter, r *http.Request, id string) 
 	}
 	control := http.NewResponseController(w)
 	write = func(b []byte) bool {
-		_ = control.SetWriteDeadline(time.Now().Add(s.o.Slow))
+		_ = control.SetWriteDeadline(time.Now().Add(s.options.Slow))
 		_, err := w.Write(b)
 		return err == nil && control.Flush() == nil
 	}
@@ -191,9 +194,9 @@ func (s *server) startStream(w http.ResponseWriter, r *http.Request, id string) 
 	return write
 }
 
-// stream writes events until the client disconnects.
-func (s *server) stream(ctx context.Context, write func([]byte) bool, in *eventFilter, place ledger.Place) {
-	heartbeat := s.o.After(s.o.Beat)
+// streamEvents writes events until the client disconnects.
+func (s *server) streamEvents(ctx context.Context, write func([]byte) bool, in *eventFilter, place ledger.Place) {
+	heartbeat := s.options.After(s.options.Beat)
 	for {
 		changed := s.ledger.Changed()
 		for {
@@ -231,7 +234,7 @@ func (s *server) stream(ctx context.Context, write func([]byte) bool, in *eventF
 			if !write(fmt.Appendf(nil, ": %d\nid: %s\n\n", s.ledger.Applied(), eventID(place))) {
 				return
 			}
-			heartbeat = s.o.After(s.o.Beat)
+			heartbeat = s.options.After(s.options.Beat)
 		case <-ctx.Done():
 			return
 		}

@@ -24,13 +24,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/stories"
 )
 
-// listener reads a stream of events.
-type listener struct {
+// eventReader reads a stream of events.
+type eventReader struct {
 	t *testing.T
 	r *bufio.Reader
 }
 
-func (b *fixture) listen(url, query string, headers ...string) (*listener, func()) {
+func (b *fixture) listen(url, query string, headers ...string) (*eventReader, func()) {
 	b.Helper()
 	ctx, leave := context.WithCancel(context.Background())
 	r, err := http.NewRequestWithContext(ctx, "GET", url+"/v1/events"+query, nil)
@@ -42,16 +42,16 @@ func (b *fixture) listen(url, query string, headers ...string) (*listener, func(
 	require.NoError(b, err)
 	require.Equal(b, 200, res.StatusCode)
 	require.Equal(b, "text/event-stream", res.Header.Get("Content-Type"))
-	l := &listener{b.T, bufio.NewReader(res.Body)}
-	require.Regexp(b, `^id: \d+\.\d+\n: connected$`, l.next())
+	l := &eventReader{b.T, bufio.NewReader(res.Body)}
+	require.Regexp(b, `^id: \d+\.\d+\n: connected$`, l.nextBlock())
 	return l, func() {
 		leave()
 		_ = res.Body.Close()
 	}
 }
 
-// next returns the next block of the stream.
-func (l *listener) next() string {
+// nextBlock returns the next block of the stream.
+func (l *eventReader) nextBlock() string {
 	l.t.Helper()
 	var lines []string
 	for {
@@ -70,7 +70,7 @@ func TestEvents(t *testing.T) {
 	s := httptest.NewServer(b)
 	defer s.Close()
 	pay := func(from, to uint64) {
-		_, err := b.Order(b.tx(from, &market.Transfer{To: to, Amount: 1}))
+		_, err := b.Order(b.signedTx(from, &market.Transfer{To: to, Amount: 1}))
 		require.NoError(t, err)
 	}
 	pay(buyer, owner)
@@ -79,28 +79,28 @@ func TestEvents(t *testing.T) {
 	defer end()
 	pay(buyer, owner)
 	pay(buyer, maker)
-	require.Equal(t, "event: transferred\nid: 2.0\n"+`data: {"type":"transferred","applied":"2","time":"0","account":"4","counterparty":"3","amount":"1"}`, all.next())
-	require.Contains(t, all.next(), "id: 3.0")
-	require.Contains(t, mine.next(), "id: 3.0")
+	require.Equal(t, "event: transferred\nid: 2.0\n"+`data: {"type":"transferred","applied":"2","time":"0","account":"4","counterparty":"3","amount":"1"}`, all.nextBlock())
+	require.Contains(t, all.nextBlock(), "id: 3.0")
+	require.Contains(t, mine.nextBlock(), "id: 3.0")
 	leave()
-	streams := &b.Handler.(*server).streams
-	// Otherwise the closed stream may consume the next heartbeat.
+	streams := &b.Handler.(*server).streamLimits
+	// Wait until the server has ended the closed stream, which could otherwise consume the next heartbeat.
 	testenv.Eventually(t, "one stream remains", func() bool {
 		streams.mu.Lock()
 		defer streams.mu.Unlock()
-		return streams.n["127.0.0.1"] == 1
+		return streams.openByClient["127.0.0.1"] == 1
 	})
 	pay(buyer, owner)
 	// A heartbeat advances the event ID of a client whose filter matched nothing.
-	for heard := ""; heard != ": 4\nid: 4.0"; heard = mine.next() {
+	for heard := ""; heard != ": 4\nid: 4.0"; heard = mine.nextBlock() {
 		beat <- time.Time{}
 	}
 
 	again, leave := b.listen(s.URL, "?after=1", "Last-Event-ID", "3.0")
-	require.Contains(t, again.next(), "id: 4.0")
+	require.Contains(t, again.nextBlock(), "id: 4.0")
 	leave()
 	again, leave = b.listen(s.URL, "?after=2")
-	require.Contains(t, again.next(), "id: 3.0")
+	require.Contains(t, again.nextBlock(), "id: 3.0")
 	leave()
 	b.do("HEAD", "/v1/events", "") // must not block
 	for _, query := range []string{"type=sold", "after=x", "after=1.-1", "device=1", "acount=1"} {
@@ -130,12 +130,12 @@ func TestResync(t *testing.T) {
 	s.Config.Handler = h
 	l, leave := b.listen(s.URL, "", "Last-Event-ID", "7.0")
 	defer leave()
-	require.Equal(t, fmt.Sprintf("event: resync\nid: %d.0\ndata: {\"applied\":\"%d\"}", many, many), l.next())
+	require.Equal(t, fmt.Sprintf("event: resync\nid: %d.0\ndata: {\"applied\":\"%d\"}", many, many), l.nextBlock())
 	op, err := w.Tx(&market.Transfer{To: owner})
 	require.NoError(t, err)
 	_, err = b.Order(op)
 	require.NoError(t, err)
-	require.Contains(t, l.next(), fmt.Sprintf("id: %d.0", many+1))
+	require.Contains(t, l.nextBlock(), fmt.Sprintf("id: %d.0", many+1))
 }
 
 func TestEventTypes(t *testing.T) {
@@ -194,7 +194,7 @@ func TestManyStreams(t *testing.T) {
 	for _, c := range open {
 		readUntil(c, ": connected")
 	}
-	_, err := b.Order(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))
+	_, err := b.Order(b.signedTx(buyer, &market.Transfer{To: owner, Amount: 1}))
 	require.NoError(t, err)
 	for _, c := range open {
 		readUntil(c, "id: 1.0")

@@ -22,22 +22,25 @@ import (
 )
 
 const (
-	// exchangesPerSecond is the allowance of an address for each opened peer, so that many sites can share an address.
-	// Further requests, and those for other chain ids, count as reads. Requests that advance the ledger are free.
+	// exchangesPerSecond is the rate limit for each pair of client address and registered peer ledger. It applies per
+	// peer so that many sites can share an address. Requests above this limit, and requests for unknown chain IDs, count
+	// against the address's read limit instead. A request that advances the ledger counts against neither limit.
 	exchangesPerSecond = 4
-	// An address may have maxLargeExchanges requests above largeExchange bytes in progress. Only an UPDATE is that large.
-	largeExchange, maxLargeExchanges = 64 << 10, 2
+	// One address may have at most maxLargeExchanges concurrent requests that are larger than largeExchangeBytes. Only a
+	// federation UPDATE operation is that large.
+	largeExchangeBytes, maxLargeExchanges = 64 << 10, 2
 )
 
-// relayer is the key of the rate limit for exchanges.
-type relayer struct {
-	address string
-	peer    uint32
+// exchangeLimitKey is the key of the rate limit for exchanges.
+type exchangeLimitKey struct {
+	address   string
+	peerChain uint32
 }
 
-// addExchange documents the route. ServeHTTP calls its handler directly, because it has its own rate limit.
+// addExchange adds the federation exchange route to the OpenAPI document. The route has its own rate limit, so
+// ServeHTTP calls serveExchange directly.
 func (s *server) addExchange() {
-	s.exchanges = newRateLimits[relayer](exchangesPerSecond)
+	s.exchangeLimits = newRateLimits[exchangeLimitKey](exchangesPerSecond)
 	s.mux.HandleFunc("POST "+fedapi.ExchangePath, s.serveExchange) // other methods get status 405
 	content := map[string]*huma.MediaType{octetStream: {}}
 	s.api.OpenAPI().AddOperation(&huma.Operation{
@@ -49,8 +52,8 @@ func (s *server) addExchange() {
 }
 
 func (s *server) serveExchange(w http.ResponseWriter, r *http.Request) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(s.o.Slow + relay.Timeout + s.o.Slow))
-	response, err := s.exchange(r)
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(s.options.Slow + relay.Timeout + s.options.Slow))
+	response, err := s.answerExchange(r)
 	if err != nil {
 		writeProblem(w, exchangeProblem(err))
 		return
@@ -61,44 +64,46 @@ func (s *server) serveExchange(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(body)
 }
 
-func (s *server) exchange(r *http.Request) (*relay.Response, error) {
+func (s *server) answerExchange(r *http.Request) (*relay.Response, error) {
 	var body bytes.Buffer
 	readUpTo := func(size int) (*relay.Request, error) {
 		_, failure := body.ReadFrom(io.LimitReader(r.Body, int64(size-body.Len())))
 		request, err := relay.DecodeRequest(body.Bytes())
 		return request, errors.Join(failure, err)
 	}
-	head, _ := readUpTo(binary.Size(relay.Query{})) // a malformed request counts too, and fails below
-	client := relayer{s.o.Address(r), head.Peer}
+	head, _ := readUpTo(binary.Size(relay.Query{})) // a malformed request is rate-limited too, and fails below
+	client := exchangeLimitKey{s.options.Address(r), head.Peer}
 	refund, wait := s.countExchange(client)
 	if wait > 0 {
 		return nil, &problem{Status: http.StatusTooManyRequests, retryAfter: wait, Detail: "too many requests from your address"}
 	}
-	request, err := readUpTo(largeExchange)
-	if body.Len() == largeExchange {
-		if !s.largeExchanges.open(client.address, maxLargeExchanges) {
+	request, err := readUpTo(largeExchangeBytes)
+	if body.Len() == largeExchangeBytes {
+		if !s.largeExchangeLimits.tryAcquire(client.address, maxLargeExchanges) {
 			return nil, &problem{Status: http.StatusTooManyRequests, retryAfter: pollInterval, Detail: fmt.Sprintf(
-				"%d requests above %d bytes from your address are in progress", maxLargeExchanges, largeExchange)}
+				"%d requests above %d bytes from your address are in progress", maxLargeExchanges, largeExchangeBytes)}
 		}
-		defer s.largeExchanges.close(client.address)
+		defer s.largeExchangeLimits.release(client.address)
 		request, err = readUpTo(relay.MaxMessage + 1)
 	}
 	if err != nil {
 		return nil, err
 	}
-	response, advanced, err := s.o.Federation.Serve(r.Context(), request)
+	response, advanced, err := s.options.Federation.Serve(r.Context(), request)
 	if advanced {
 		refund()
 	}
 	return response, err
 }
 
-// countExchange counts a request, or returns how long it has to wait.
-func (s *server) countExchange(client relayer) (refund func(), wait time.Duration) {
-	if s.o.Federation.HasPeer(client.peer) && s.exchanges.take(client, s.o.Now()) == 0 {
-		return func() { s.exchanges.refund(client, s.o.Now()) }, 0
+// countExchange counts a request against the client's rate limits, and returns a function that undoes this. If the
+// client has exceeded its limits, the result wait is the time until the client may retry.
+func (s *server) countExchange(client exchangeLimitKey) (refund func(), wait time.Duration) {
+	if s.options.Federation.HasPeer(client.peerChain) && s.exchangeLimits.take(client, s.options.Now()) == 0 {
+		return func() { s.exchangeLimits.refund(client, s.options.Now()) }, 0
 	}
-	return func() { s.reads.refund(client.address, s.o.Now()) }, s.reads.take(client.address, s.o.Now())
+	return func() { s.readLimits.refund(client.address, s.options.Now()) },
+		s.readLimits.take(client.address, s.options.Now())
 }
 
 func exchangeProblem(err error) *problem {

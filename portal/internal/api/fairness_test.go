@@ -37,14 +37,14 @@ func (b *fixture) requireEvents(op []byte, events ...string) {
 }
 
 func TestSaleEndsGrantsAndGateway(t *testing.T) {
-	b, device := withStation(t, func(g *market.Genesis) { g.Accounts[len(g.Accounts)-1].Roles = market.Gateway })
-	b.requireEvents(b.tx(owner, &market.GatewaySet{Device: device, Gateway: 6}), "gatewaySet 3 6 0")
-	b.requireEvents(b.tx(owner, &market.DeviceCheckIn{Device: device, WindowMS: 5}), "deviceCheckedIn 3 0 0")
+	b, device := newStationFixture(t, func(g *market.Genesis) { g.Accounts[len(g.Accounts)-1].Roles = market.Gateway })
+	b.requireEvents(b.signedTx(owner, &market.GatewaySet{Device: device, Gateway: 6}), "gatewaySet 3 6 0")
+	b.requireEvents(b.signedTx(owner, &market.DeviceCheckIn{Device: device, WindowMS: 5}), "deviceCheckedIn 3 0 0")
 	var topic market.ID
 	for i := range byte(2) {
 		topic = b.create("topic", owner, &market.TopicPut{Device: device, Topic: market.Hash{i}, Kind: market.Live, UnitMS: 9000})
 		for _, account := range []uint64{owner, maker} {
-			b.send(b.tx(account, &market.AccessBuy{Topic: topic, Units: 1}))
+			b.send(b.signedTx(account, &market.AccessBuy{Topic: topic, Units: 1}))
 		}
 	}
 	holders := func() (list []any) {
@@ -62,7 +62,7 @@ func TestSaleEndsGrantsAndGateway(t *testing.T) {
 	var d market.Device
 	b.Ledger.View(func(v *ledger.View) { d, _ = v.Device(device) })
 	sale := func(until uint64) []byte {
-		return b.tx(owner, &market.OwnershipTransfer{Device: device, PrevLink: d.Head, To: buyer, GrantsUntil: until},
+		return b.signedTx(owner, &market.OwnershipTransfer{Device: device, PrevLink: d.Head, To: buyer, GrantsUntil: until},
 			market.Signer{Role: market.RoleCounterparty, Account: buyer, Seed: seedOf(buyer)})
 	}
 	require.Contains(t, b.requireStatus(409, "POST", "/v1/transactions", string(sale(8999)))["detail"], "grantsUntil")
@@ -72,26 +72,26 @@ func TestSaleEndsGrantsAndGateway(t *testing.T) {
 }
 
 func TestEventsOfDepositsAndFees(t *testing.T) {
-	b, station := withStation(t, nil)
-	tick := func(now uint64) []string { return b.eventsOf(func() { b.tick(now) }) }
+	b, station := newStationFixture(t, nil)
+	tick := func(now uint64) []string { return b.eventsOf(func() { b.tickTo(now) }) }
 	escrow := &market.ShipmentEscrow{Parcel: market.ID{1}, Consignee: buyer, Payee: owner, Amount: 50, Deadline: 1000}
-	b.requireEvents(b.tx(buyer, escrow), "shipmentLocked 4 3 50")
-	require.Equal(t, "1", b.items("/v1/accounts/3/shipments")[0].(map[string]any)["deposit"])
-	b.send(b.tx(owner, &market.TariffPut{Station: station}))
-	b.send(b.tx(buyer, &market.SessionReserve{Station: station, Revision: 1, MaxCost: 10, Expires: 1000}))
-	b.send(b.tx(6, &market.SlotOpen{Gate: 1000, Cap: 20}))
-	b.send(b.tx(owner, &market.EnergyOrder{Side: market.Sell, Wh: 1000, Price: 5}))
-	b.send(b.tx(buyer, &market.EnergyOrder{Side: market.Buy, Wh: 1000, Price: 5}))
+	b.requireEvents(b.signedTx(buyer, escrow), "shipmentLocked 4 3 50")
+	require.Equal(t, "1", b.getItems("/v1/accounts/3/shipments")[0].(map[string]any)["deposit"])
+	b.send(b.signedTx(owner, &market.TariffPut{Station: station}))
+	b.send(b.signedTx(buyer, &market.SessionReserve{Station: station, Revision: 1, MaxCost: 10, Expires: 1000}))
+	b.send(b.signedTx(6, &market.SlotOpen{Gate: 1000, Cap: 20}))
+	b.send(b.signedTx(owner, &market.EnergyOrder{Side: market.Sell, Wh: 1000, Price: 5}))
+	b.send(b.signedTx(buyer, &market.EnergyOrder{Side: market.Buy, Wh: 1000, Price: 5}))
 	require.Subset(t, b.get("/v1/totals")["pots"], map[string]any{"shipments": "51", "orders": "25"})
 	require.Subset(t, tick(2000), []string{"shipmentRefunded 4 3 50", "noShowCharged 4 3 1", "sessionExpired 4 3 9"})
-	require.Equal(t, "1", b.items("/v1/accounts/3/income")[0].(map[string]any)["charging"])
+	require.Equal(t, "1", b.getItems("/v1/accounts/3/income")[0].(map[string]any)["charging"])
 	escrow.Deadline = 5000
-	b.requireEvents(b.tx(buyer, escrow), "shipmentLocked 4 3 50")
+	b.requireEvents(b.signedTx(buyer, escrow), "shipmentLocked 4 3 50")
 
 	e := &market.EpcisAnchor{EventType: market.AggregationEvent, Action: market.ActionAdd, BizStep: market.Commissioning, Parent: escrow.Parcel}
-	b.requireEvents(b.tx(owner, e), "parcelCommissioned 3 0 0")
+	b.requireEvents(b.signedTx(owner, e), "parcelCommissioned 3 0 0")
 	e.EventHash, e.EpcRoot, e.EpcCount = market.Hash{1}, market.Hash{2}, 1
-	b.requireEvents(b.tx(owner, e), "parcelPacked 3 0 0")
+	b.requireEvents(b.signedTx(owner, e), "parcelPacked 3 0 0")
 	require.Contains(t, append(tick(1<<40), tick(1<<41)...), "collateralForfeited 3 0 20")
 }
 
@@ -99,21 +99,21 @@ func TestRemediesFollowTheRules(t *testing.T) {
 	for r := range fairRemedies {
 		require.Contains(t, r.txType.Refusals(), r.code, r.txType)
 	}
-	b, device := withStation(t, func(g *market.Genesis) { g.Rules = 4 })
+	b, device := newStationFixture(t, func(g *market.Genesis) { g.Rules = 4 })
 	require.NotContains(t, b.get(fmt.Sprintf("/v1/devices/%x", device)), "windowMs")
-	op := b.tx(owner, &market.DeviceCheckIn{Device: device, WindowMS: 5})
+	op := b.signedTx(owner, &market.DeviceCheckIn{Device: device, WindowMS: 5})
 	require.Contains(t, b.requireStatus(400, "POST", "/v1/transactions", string(op))["detail"], "--rules 5")
 	b.Ledger.View(func(v *ledger.View) {
 		for _, kind := range []market.Type{market.TypeBidCommit, market.TypeBidReveal, market.TypeAuctionOpen} {
-			_, remedy := explain(v, kind, market.ErrEscrow)
+			_, remedy := explainRejection(v, kind, market.ErrEscrow)
 			require.NotContains(t, remedy, "tariff")
 		}
 	})
 }
 
 func TestActivity(t *testing.T) {
-	b, device := withStation(t, nil)
-	path, o := fmt.Sprintf("/v1/devices/%x/activity", device), &b.Handler.(*server).o
+	b, device := newStationFixture(t, nil)
+	path, o := fmt.Sprintf("/v1/devices/%x/activity", device), &b.Handler.(*server).options
 	b.requireStatus(404, "GET", path, "")
 	now, at := time.Now(), time.Time{}
 	o.Now = func() time.Time { return now }
@@ -125,7 +125,7 @@ func TestActivity(t *testing.T) {
 	for key, status := range map[string]int{strings.Repeat("A", 43): 200, "another": 404} {
 		hash, err := things.Put(fmt.Appendf(nil, `{"securityDefinitions":{"paid":{"edge:brokerKey":%q}}}`, key), now, nil)
 		require.NoError(t, err)
-		b.send(b.tx(owner, &market.DeviceDescribe{Device: device, TDHash: hash}))
+		b.send(b.signedTx(owner, &market.DeviceDescribe{Device: device, TDHash: hash}))
 		b.requireStatus(status, "GET", path, "")
 	}
 	at = now.Add(-time.Second)
@@ -136,17 +136,17 @@ func TestQuietStreamResumesFromItsFirstID(t *testing.T) {
 	b := newFixture(t)
 	s := httptest.NewServer(b)
 	defer s.Close()
-	b.send(b.tx(owner, &market.Transfer{To: buyer, Amount: 1}))
+	b.send(b.signedTx(owner, &market.Transfer{To: buyer, Amount: 1}))
 	res, err := s.Client().Get(s.URL + "/v1/events")
 	require.NoError(t, err)
 	var id string
 	_, err = fmt.Fscanf(res.Body, "id: %s", &id)
 	require.NoError(t, res.Body.Close())
 	require.NoError(t, err)
-	b.send(b.tx(owner, &market.Transfer{To: buyer, Amount: 2}))
+	b.send(b.signedTx(owner, &market.Transfer{To: buyer, Amount: 2}))
 	l, leave := b.listen(s.URL, "", "Last-Event-ID", id)
 	defer leave()
-	require.Contains(t, l.next(), `"amount":"2"`)
+	require.Contains(t, l.nextBlock(), `"amount":"2"`)
 }
 
 func TestDocumentDescribesEveryBody(t *testing.T) {

@@ -40,15 +40,15 @@ import (
 
 const hubChain, siteChain = 1, 2
 
-// member is a portal of a federation. Its rate limits never recover, because its clock stands still.
-type member struct {
+// federatedPortal is the portal of a hub or a site. Its clock is frozen, so its rate limiters never refill.
+type federatedPortal struct {
 	*fixture
 	genesis    *market.Genesis
 	validators *fedtest.Cluster
 	local      *exchange.Local
 }
 
-func newMember(t *testing.T, chain uint32) *member {
+func newFederatedPortal(t *testing.T, chain uint32) *federatedPortal {
 	scheme := auth.RealApp()
 	g := genesis(scheme)
 	g.Chain, g.Rules, g.AdminQuorum = chain, fedapi.Rules, 1
@@ -58,7 +58,7 @@ func newMember(t *testing.T, chain uint32) *member {
 		}
 	}
 	c := portaltest.New(t, g, scheme)
-	m := &member{genesis: g, validators: fedtest.NewCluster(c.Keys)}
+	m := &federatedPortal{genesis: g, validators: fedtest.NewCluster(c.Keys)}
 	m.local = &exchange.Local{
 		Ledger: c.Ledger, Cluster: uint64(chain),
 		Epochs: func() (*epoch.Record, []epoch.Link) { return m.validators.Validators().Record, nil },
@@ -68,13 +68,13 @@ func newMember(t *testing.T, chain uint32) *member {
 		},
 	}
 	now := time.Now()
-	h, err := New(c.Ledger, c, Options{Federation: m.dial(t, nil), Now: func() time.Time { return now }})
+	h, err := New(c.Ledger, c, Options{Federation: m.startUplink(t, nil), Now: func() time.Time { return now }})
 	require.NoError(t, err)
 	m.fixture = &fixture{t, c, h, scheme}
 	return m
 }
 
-func (m *member) dial(t *testing.T, roots *x509.CertPool, hubs ...*url.URL) *exchange.Uplink {
+func (m *federatedPortal) startUplink(t *testing.T, roots *x509.CertPool, hubs ...*url.URL) *exchange.Uplink {
 	u := exchange.StartUplink(m.local, exchange.UplinkConfig{
 		Hubs: hubs, Roots: roots, Portals: 1, Logger: slog.New(slog.DiscardHandler),
 	})
@@ -82,9 +82,9 @@ func (m *member) dial(t *testing.T, roots *x509.CertPool, hubs ...*url.URL) *exc
 	return u
 }
 
-func newFederation(t *testing.T) (hub, site *member) {
-	hub, site = newMember(t, hubChain), newMember(t, siteChain)
-	for _, m := range []*member{site, hub} {
+func newFederation(t *testing.T) (hub, site *federatedPortal) {
+	hub, site = newFederatedPortal(t, hubChain), newFederatedPortal(t, siteChain)
+	for _, m := range []*federatedPortal{site, hub} {
 		m.execute(registrar, &market.SiteOpen{
 			Hub: hubChain, HubValidators: hub.validators.Validators().Digest(), Backing: 9 * 1200,
 			Site: siteChain, SiteValidators: site.validators.Validators().Digest(), Window: federation.MaxWindow,
@@ -93,13 +93,13 @@ func newFederation(t *testing.T) (hub, site *member) {
 	return hub, site
 }
 
-func (m *member) order(op []byte) {
+func (m *federatedPortal) order(op []byte) {
 	results, err := m.Order(op)
 	require.NoError(m, err)
 	require.Equal(m, market.OK, market.CodeOf(results[0]))
 }
 
-func (m *member) execute(account uint64, p market.Payload) {
+func (m *federatedPortal) execute(account uint64, p market.Payload) {
 	w := m.wallet(account)
 	w.Chain = m.genesis.Chain
 	op, err := w.Tx(p)
@@ -107,8 +107,8 @@ func (m *member) execute(account uint64, p market.Payload) {
 	m.order(op)
 }
 
-// pay sends money from the owner to the buyer of the other ledger.
-func (m *member) pay(amount uint64) federation.Packet {
+// pay sends tokens from the owner's account on this ledger to the buyer's account on the other ledger.
+func (m *federatedPortal) pay(amount uint64) federation.Packet {
 	p := &market.RemoteTransfer{
 		Chain: hubChain + siteChain - m.genesis.Chain, Key: m.scheme.Public(seedOf(buyer)),
 		Amount: amount,
@@ -120,14 +120,14 @@ func (m *member) pay(amount uint64) federation.Packet {
 	}
 }
 
-// forge returns a delivery to the hub that this site's validators certify.
-func (m *member) forge(hub *member, acks uint64, packets ...federation.Packet) (d *federation.Delivery) {
+// forgeDelivery builds a delivery of arbitrary packets to the hub, and has this site's validators certify it.
+func (m *federatedPortal) forgeDelivery(hub *federatedPortal, acks uint64, packets ...federation.Packet) (d *federation.Delivery) {
 	k := federation.Pair{Local: hubChain, Remote: siteChain}
 	hub.Ledger.View(func(v *ledger.View) { d = m.validators.Forge(k, v.Federation().Peer(k), acks, packets...) })
 	return d
 }
 
-func (m *member) exchange(status int, peer uint32, op []byte) {
+func (m *federatedPortal) requireExchangeStatus(status int, peer uint32, op []byte) {
 	m.Helper()
 	request := relay.Request{Query: relay.Query{Peer: peer, Chain: hubChain}, Op: op}
 	m.requireStatus(status, "POST", fedapi.ExchangePath, string(request.Encode()))
@@ -144,22 +144,22 @@ func paymentsOf(l *ledger.Ledger, account uint64) (list []string) {
 
 func TestExchangeSubmitsOnlyValidOperations(t *testing.T) {
 	hub, site := newFederation(t)
-	d, height := site.forge(hub, 0, site.pay(5)), hub.Ledger.Applied()
+	d, height := site.forgeDelivery(hub, 0, site.pay(5)), hub.Ledger.Applied()
 	valid := d.Encode()
 	d.Certificate.Signatures[1][0]++
-	hub.exchange(403, siteChain, d.Encode())
-	hub.exchange(400, siteChain, valid[:len(valid)-1])
-	hub.exchange(400, siteChain, make([]byte, relay.MaxMessage))
-	hub.exchange(400, siteChain, hub.tx(owner, &market.Transfer{To: buyer}))
-	hub.exchange(404, 99, valid)
-	site.exchange(409, siteChain, nil)
+	hub.requireExchangeStatus(403, siteChain, d.Encode())
+	hub.requireExchangeStatus(400, siteChain, valid[:len(valid)-1])
+	hub.requireExchangeStatus(400, siteChain, make([]byte, relay.MaxMessage))
+	hub.requireExchangeStatus(400, siteChain, hub.signedTx(owner, &market.Transfer{To: buyer}))
+	hub.requireExchangeStatus(404, 99, valid)
+	site.requireExchangeStatus(409, siteChain, nil)
 	hub.requireStatus(400, "POST", fedapi.ExchangePath, "")
 	hub.Ledger.Distrust()
-	hub.exchange(503, siteChain, valid)
+	hub.requireExchangeStatus(503, siteChain, valid)
 	hub.Ledger.Trust()
 	require.Equal(t, height, hub.Ledger.Applied())
-	hub.exchange(200, siteChain, valid)
-	hub.exchange(200, siteChain, valid)
+	hub.requireExchangeStatus(200, siteChain, valid)
+	hub.requireExchangeStatus(200, siteChain, valid)
 	require.Equal(t, height+1, hub.Ledger.Applied())
 }
 
@@ -168,7 +168,7 @@ func TestExchangeSubmitsConcurrentDuplicatesOnce(t *testing.T) {
 		hub, site := newFederation(t)
 		request := &relay.Request{
 			Query: relay.Query{Peer: siteChain, Chain: hubChain},
-			Op:    site.forge(hub, 0, site.pay(5)).Encode(),
+			Op:    site.forgeDelivery(hub, 0, site.pay(5)).Encode(),
 		}
 		var submitted atomic.Int32
 		submit, release := hub.local.Submit, make(chan struct{})
@@ -198,18 +198,18 @@ func TestExchangeSubmitsConcurrentDuplicatesOnce(t *testing.T) {
 func TestSitesAtOneAddressHaveSeparateLimits(t *testing.T) {
 	hub, site := newFederation(t)
 	for range 100 {
-		hub.exchange(404, 99, nil)
+		hub.requireExchangeStatus(404, 99, nil)
 	}
-	hub.exchange(429, 99, nil)
+	hub.requireExchangeStatus(429, 99, nil)
 	for chain := uint32(1000); chain < 1256; chain++ {
 		hub.execute(registrar, &market.SiteOpen{Hub: hubChain, Site: chain, Window: 1})
 		for range exchangesPerSecond {
-			hub.exchange(200, chain, nil)
+			hub.requireExchangeStatus(200, chain, nil)
 		}
-		hub.exchange(429, chain, nil)
+		hub.requireExchangeStatus(429, chain, nil)
 	}
 	for range 2 * exchangesPerSecond {
-		hub.exchange(200, siteChain, site.forge(hub, 0, site.pay(1)).Encode())
+		hub.requireExchangeStatus(200, siteChain, site.forgeDelivery(hub, 0, site.pay(1)).Encode())
 	}
 }
 
@@ -223,9 +223,9 @@ func TestUplinkRelaysOverTLSWithAPrivateCA(t *testing.T) {
 	roots.AddCert(server.Certificate())
 	site.pay(5)
 	hub.pay(7)
-	distrusting := site.dial(t, x509.NewCertPool(), address)
+	distrusting := site.startUplink(t, x509.NewCertPool(), address)
 	require.Equal(t, fedapi.DestinationRefused, distrusting.Destination(t.Context(), 99).State, "the hub may decline the site")
-	u := site.dial(t, roots, address)
+	u := site.startUplink(t, roots, address)
 	testenv.Eventually(t, "one uplink relays and the other fails", func() bool {
 		return len(paymentsOf(site.Ledger, buyer)) > 0 && strings.Contains(distrusting.Status().Problem, "--hub-ca")
 	})
@@ -249,10 +249,10 @@ func TestOnlyAnExactReturnMarksAPaymentAsReturned(t *testing.T) {
 	exact.Kind = federation.ReturnUnknownKey
 	smaller, otherKey := exact, exact
 	smaller.Amount, otherKey.Key = 1, market.Key{1}
-	hub.order(site.forge(hub, 1, smaller, otherKey).Encode())
+	hub.order(site.forgeDelivery(hub, 1, smaller, otherKey).Encode())
 	want := []string{"handedOver 100", "received 1 unmatchedReturn", "received 100 unmatchedReturn"}
 	require.Equal(t, want, paymentsOf(hub.Ledger, owner))
-	hub.order(site.forge(hub, 1, exact, exact).Encode())
+	hub.order(site.forgeDelivery(hub, 1, exact, exact).Encode())
 	want[0] = "returned 100 unknownKey"
 	require.Equal(t, append(want, want[2]), paymentsOf(hub.Ledger, owner))
 	returns := hub.Ledger.Recent(9, func(e *ledger.Event) bool { return e.Type == ledger.PaymentReturned })
@@ -267,7 +267,7 @@ func TestPaymentsSurviveARestartAndAStateTransfer(t *testing.T) {
 	for amount := range uint64(3) {
 		hub.pay(2 + amount)
 	}
-	hub.order(site.forge(hub, 1).Encode())
+	hub.order(site.forgeDelivery(hub, 1).Encode())
 	reload := func() *ledger.Ledger {
 		var file bytes.Buffer
 		require.NoError(t, hub.Ledger.Save(&file))
@@ -285,7 +285,7 @@ func TestPaymentsSurviveARestartAndAStateTransfer(t *testing.T) {
 	}
 	lagging := reload()
 	hub.Ledger = reload()
-	hub.order(site.forge(hub, 2, refund).Encode())
+	hub.order(site.forgeDelivery(hub, 2, refund).Encode())
 	hub.execute(registrar, &market.PeerFreeze{Peer: siteChain})
 	require.Equal(t, []string{"returned 1 unknownKey", "handedOver 2", "frozen 3", "frozen 4"},
 		paymentsOf(hub.Ledger, owner))
@@ -302,7 +302,7 @@ func TestPaymentHistoryEvictsOnlyEndedPayments(t *testing.T) {
 	flood := site.pay(1)
 	flood.Key = hub.scheme.Public(seedOf(owner))
 	for range 65 {
-		hub.order(site.forge(hub, 0, slices.Repeat([]federation.Packet{flood}, federation.MaxPackets)...).Encode())
+		hub.order(site.forgeDelivery(hub, 0, slices.Repeat([]federation.Packet{flood}, federation.MaxPackets)...).Encode())
 	}
 	list := paymentsOf(hub.Ledger, owner)
 	require.Equal(t, 1+1<<15, len(list))

@@ -45,7 +45,7 @@ func resolveName(kind, name string, names map[string]int64, maxValue uint64) (ui
 		return n, nil
 	}
 	known := slices.Sorted(maps.Keys(names))
-	return 0, invalid("there is no %s %q%s; GET /v1/vocabulary lists the names, and numbers up to %d are also accepted", kind, name, protocols.Suggest(name, known), maxValue)
+	return 0, invalidRequest("there is no %s %q%s; GET /v1/vocabulary lists the names, and numbers up to %d are also accepted", kind, name, protocols.Suggest(name, known), maxValue)
 }
 
 // resolve parses the parameters that struct tags cannot describe.
@@ -70,7 +70,7 @@ func (f *DeviceFilter) resolve(u *url.URL, names *founding.Vocabulary) (err erro
 		attribute, isAttribute := strings.CutPrefix(name, attributeParam)
 		if !isAttribute {
 			if !slices.Contains(known, name) {
-				return invalid("unknown filter %q%s; the filters are %s and attr.NAME", name, protocols.Suggest(name, known), strings.Join(known, ", "))
+				return invalidRequest("unknown filter %q%s; the filters are %s and attr.NAME", name, protocols.Suggest(name, known), strings.Join(known, ", "))
 			}
 			continue
 		}
@@ -92,7 +92,7 @@ func (f *DeviceFilter) resolve(u *url.URL, names *founding.Vocabulary) (err erro
 			}
 			n, err := strconv.ParseUint(end.text, 10, 32)
 			if err != nil {
-				return invalid("%s: %q is not a number or a range such as 20..60, 20.. or ..60", name, values[0])
+				return invalidRequest("%s: %q is not a number or a range such as 20..60, 20.. or ..60", name, values[0])
 			}
 			*end.into = uint32(n)
 		}
@@ -110,12 +110,12 @@ func (f *DeviceFilter) parseBBox() error {
 	for i, part := range parts {
 		v, err := strconv.ParseFloat(strings.TrimSpace(part), 64)
 		if err != nil || len(parts) != 4 || math.IsNaN(v) || math.Abs(v) > 180 {
-			return invalid("bbox: %q is not south,west,north,east in degrees", f.BBox)
+			return invalidRequest("bbox: %q is not south,west,north,east in degrees", f.BBox)
 		}
 		at[i] = 1000 * v
 	}
 	if at[0] > at[2] {
-		return invalid("bbox: south (%v) must not exceed north (%v)", at[0]/1000, at[2]/1000)
+		return invalidRequest("bbox: south (%v) must not exceed north (%v)", at[0]/1000, at[2]/1000)
 	}
 	// Tolerate floating-point rounding, so that a device exactly on the border is inside the box.
 	const epsilon = 1e-6

@@ -15,9 +15,9 @@ import (
 // limitersPerGeneration bounds each of the two maps of a rateLimits. An entry takes about 100 bytes.
 const limitersPerGeneration = 1 << 16
 
-// rateLimits holds a rate limiter for each client, in two generations. Recent clients are in young. When young is full,
-// it replaces old, which evicts the clients that were idle for a whole generation. This is harmless, because an idle
-// client's limiter equals a new one.
+// rateLimits holds a rate limiter for each client, in two generations. The map young holds the recent clients. When
+// that map is full, it replaces the map old, so clients that were idle for a whole generation are evicted. Eviction is
+// harmless, because an idle client's limiter is in the same state as a new limiter.
 type rateLimits[K comparable] struct {
 	perSecond  float64
 	mu         sync.Mutex
@@ -49,7 +49,8 @@ func (l *rateLimits[K]) take(client K, now time.Time) (wait time.Duration) {
 	return wait
 }
 
-// charge counts one more request after a successful take, even beyond the limit. Later requests then wait longer.
+// charge counts an extra request for a client after a successful call of take, even if that exceeds the limit. The
+// client's later requests then wait longer.
 func (l *rateLimits[K]) charge(client K, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -58,17 +59,18 @@ func (l *rateLimits[K]) charge(client K, now time.Time) {
 	}
 }
 
-// debt returns the time until the requests that charge counted beyond the limit have expired.
-func (l *rateLimits[K]) debt(client K, now time.Time) time.Duration {
+// timeUntilRepaid returns the time until a client's token bucket is back at zero after [rateLimits.charge] has
+// overdrawn it.
+func (l *rateLimits[K]) timeUntilRepaid(client K, now time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if x := l.young[client]; x != nil && x.TokensAt(now) < -1 { // a failing take holds one token briefly
+	if x := l.young[client]; x != nil && x.TokensAt(now) < -1 { // a rejected call of take briefly holds one token
 		return time.Duration(-x.TokensAt(now) / l.perSecond * float64(time.Second))
 	}
 	return 0
 }
 
-// refund reverses a successful take.
+// refund gives back the token that a successful call of take consumed.
 func (l *rateLimits[K]) refund(client K, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,30 +81,30 @@ func (l *rateLimits[K]) refund(client K, now time.Time) {
 
 // concurrencyLimits counts the resources, such as streams, that each client has open.
 type concurrencyLimits struct {
-	mu sync.Mutex
-	n  map[string]int
+	mu           sync.Mutex
+	openByClient map[string]int
 }
 
-// open counts one more resource, or returns false if the client is at the limit. On success, the caller must call close
-// later.
-func (c *concurrencyLimits) open(client string, limit int) bool {
+// tryAcquire counts one more resource, or returns false if the client is at the limit. On success, the caller must call
+// release later.
+func (c *concurrencyLimits) tryAcquire(client string, limit int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.n == nil {
-		c.n = make(map[string]int)
+	if c.openByClient == nil {
+		c.openByClient = make(map[string]int)
 	}
-	if c.n[client] >= limit {
+	if c.openByClient[client] >= limit {
 		return false
 	}
-	c.n[client]++
+	c.openByClient[client]++
 	return true
 }
 
-func (c *concurrencyLimits) close(client string) {
+func (c *concurrencyLimits) release(client string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.n[client]--; c.n[client] <= 0 {
-		delete(c.n, client)
+	if c.openByClient[client]--; c.openByClient[client] <= 0 {
+		delete(c.openByClient, client)
 	}
 }
 

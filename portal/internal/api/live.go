@@ -42,20 +42,20 @@ type liveRequest struct {
 	Bearer string `header:"Authorization" doc:"Bearer and the token. Public topics need none."`
 	Last   string `header:"Last-Event-ID" doc:"Readings are not stored, so a resumed stream begins with a resync event."`
 
-	host   string
-	secure bool
-	local  net.Addr
+	host      string
+	usesTLS   bool
+	localAddr net.Addr
 }
 
 // Resolve implements huma.Resolver.
 func (in *liveRequest) Resolve(c huma.Context) []error {
-	in.host, in.secure = c.Host(), c.TLS() != nil
-	in.local, _ = c.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	in.host, in.usesTLS = c.Host(), c.TLS() != nil
+	in.localAddr, _ = c.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	return nil
 }
 
 func (s *server) addLive() {
-	if s.o.Live == nil || s.o.Live.Follow == nil {
+	if s.options.Live == nil || s.options.Live.Follow == nil {
 		return
 	}
 	s.addLivePurchases()
@@ -88,7 +88,7 @@ func (s *server) addLive() {
 			return nil, err
 		}
 		return &huma.StreamResponse{Body: func(c huma.Context) {
-			defer s.streams.close(client)
+			defer s.streamLimits.release(client)
 			r, w := humago.Unwrap(c)
 			if write := s.startStream(w, r, "live"); write != nil {
 				if in.Last != "" && !write([]byte("event: "+resync+"\ndata: readings may have been missed\n\n")) {
@@ -102,18 +102,18 @@ func (s *server) addLive() {
 
 // streamReadings writes readings until the account's access ends, the client disconnects or the portal stops.
 func (s *server) streamReadings(ctx context.Context, write func([]byte) bool, account uint64, topic market.ID) {
-	readings, stop := s.o.Live.Follow(topic)
+	readings, stop := s.options.Live.Follow(topic)
 	defer stop()
 	// A reading may have several lines, and each line of a server-sent event needs its own "data:" prefix.
 	lines := strings.NewReplacer("\r\n", "\ndata: ", "\n", "\ndata: ", "\r", "\ndata: ")
-	heartbeat := s.o.After(s.o.Beat)
+	heartbeat := s.options.After(s.options.Beat)
 	for {
 		text := ": here\n\n"
 		select {
 		case reading := <-readings:
 			text = "data: " + lines.Replace(strings.ToValidUTF8(reading, "\uFFFD")) + "\n\n"
 		case <-heartbeat:
-			heartbeat = s.o.After(s.o.Beat)
+			heartbeat = s.options.After(s.options.Beat)
 		case <-ctx.Done():
 			return
 		}
@@ -132,7 +132,7 @@ func (s *server) streamReadings(ctx context.Context, write func([]byte) bool, ac
 }
 
 func (s *server) mayRead(account uint64, topic market.ID) (may, known bool) {
-	now := s.o.Live.Now()
+	now := s.options.Live.Now()
 	s.ledger.View(func(v *ledger.View) {
 		_, known = v.Topic(topic)
 		may = v.AccessCheck(topic, account, now)
@@ -156,11 +156,11 @@ func (s *server) authenticate(in *liveRequest) (uint64, error) {
 	if err != nil {
 		return refuse("%v", err)
 	}
-	origins := s.o.Live.origins(in)
+	origins := s.options.Live.acceptedOrigins(in)
 	if origins == nil {
 		return refuse("%q is not a configured address of this portal: the operator can add it with --name", in.host)
 	}
-	if now := s.o.Live.Now(); x.End <= now || x.End-now > feed.PassMS {
+	if now := s.options.Live.Now(); x.End <= now || x.End-now > feed.PassMS {
 		return refuse("the token expires at ledger time %d ms, and the current time is %d: sign one that expires within the next hour", x.End, now)
 	}
 	var chain uint32
@@ -170,29 +170,29 @@ func (s *server) authenticate(in *liveRequest) (uint64, error) {
 		account, _ = v.Account(x.Account)
 	})
 	for _, origin := range origins {
-		if account.Key != (market.Key{}) && x.SignedBy(s.o.Live.Scheme, account.Key, chain, origin) {
+		if account.Key != (market.Key{}) && x.SignedBy(s.options.Live.Scheme, account.Key, chain, origin) {
 			return x.Account, nil
 		}
 	}
 	return refuse("the token is not signed with the key of account %d for chain %d and the portal at %s", x.Account, chain, in.host)
 }
 
-// origins returns the origins of this portal that match the request's Host header, or nil if the header names another
-// server. Accepting any other origin, even another port of this machine, would let the server at that origin replay its
-// clients' tokens here.
-func (l *Live) origins(in *liveRequest) []string {
+// acceptedOrigins returns the origins of this portal that match the request's Host header, or nil if the header names
+// another server. Accepting any other origin, even another port of this machine, would let the server at that origin
+// replay its clients' tokens here.
+func (l *Live) acceptedOrigins(in *liveRequest) []string {
 	if l.Name != "" && strings.EqualFold(in.host, l.Name) {
 		return []string{"https://" + in.host, "http://" + in.host} // a proxy may have changed the scheme
 	}
 	protocol, defaultPort := "http", "80"
-	if in.secure {
+	if in.usesTLS {
 		protocol, defaultPort = "https", "443"
 	}
 	host, port, err := net.SplitHostPort(in.host)
 	if err != nil {
 		host, port = strings.Trim(in.host, "[]"), defaultPort
 	}
-	at, ok := in.local.(*net.TCPAddr)
+	at, ok := in.localAddr.(*net.TCPAddr)
 	if !ok || port != strconv.Itoa(at.Port) {
 		return nil
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// maxLiveObjects bounds the topics and devices of one stream.
+// maxLiveObjects is the maximum number of topics and devices that one stream can follow.
 const maxLiveObjects = 32
 
 type purchasesRequest struct {
@@ -34,7 +34,8 @@ func (in *purchasesRequest) Resolve(c huma.Context) []error {
 	return in.session.Resolve(c)
 }
 
-// addLivePurchases serves many purchases in one stream, because browsers and the portal allow few streams.
+// addLivePurchases registers the route that sends the readings of many purchases in one stream. The route exists
+// because both browsers and the portal limit the number of open streams.
 func (s *server) addLivePurchases() {
 	huma.Register(s.api, huma.Operation{
 		OperationID: "livePurchases", Method: http.MethodGet, Path: "/v1/live",
@@ -64,10 +65,10 @@ func (s *server) addLivePurchases() {
 			return nil, err
 		}
 		return &huma.StreamResponse{Body: func(c huma.Context) {
-			defer s.streams.close(client)
+			defer s.streamLimits.release(client)
 			r, w := humago.Unwrap(c)
 			if write := s.startStream(w, r, "live"); write != nil {
-				s.livePurchases(r.Context(), write, account, objects)
+				s.streamPurchases(r.Context(), write, account, objects)
 			}
 		}}, nil
 	})
@@ -75,12 +76,12 @@ func (s *server) addLivePurchases() {
 
 func parseObjectIDs(list string) (ids []market.ID, err error) {
 	if n := strings.Count(list, ",") + 1; n > maxLiveObjects {
-		return nil, invalid("objects: %d IDs exceed the maximum of %d; open another stream", n, maxLiveObjects)
+		return nil, invalidRequest("objects: %d IDs exceed the maximum of %d; open another stream", n, maxLiveObjects)
 	}
 	for text := range strings.SplitSeq(list, ",") {
 		var id object
 		if id.UnmarshalText([]byte(text)) != nil {
-			return nil, invalid("objects: %.40q is not a valid ID of 32 hexadecimal digits", text)
+			return nil, invalidRequest("objects: %.40q is not a valid ID of 32 hexadecimal digits", text)
 		}
 		ids = append(ids, market.ID(id))
 	}
@@ -88,10 +89,11 @@ func parseObjectIDs(list string) (ids []market.ID, err error) {
 	return slices.Compact(ids), nil
 }
 
-// topicOf resolves the object of a grant, and reports whether an account may read it now. A device that is sold only
-// at auction has no topic in the ledger.
-func (s *server) topicOf(id market.ID, account uint64) (topic market.ID, may bool) {
-	topic, now := id, s.o.Live.Now()
+// resolveTopicAccess returns the topic for an ID, and reports whether the account may read that topic now. The ID names
+// either a topic or a device, in which case the result is the device's live topic. Device IDs are accepted because a
+// device that is sold only at auction has no topic record in the ledger.
+func (s *server) resolveTopicAccess(id market.ID, account uint64) (topic market.ID, may bool) {
+	topic, now := id, s.options.Live.Now()
 	s.ledger.View(func(v *ledger.View) {
 		if _, ok := v.Device(id); ok {
 			g, _ := v.Grant(id, account)
@@ -102,14 +104,14 @@ func (s *server) topicOf(id market.ID, account uint64) (topic market.ID, may boo
 	return topic, may
 }
 
-func (s *server) livePurchases(ctx context.Context, write func([]byte) bool, account uint64, objects []market.ID) {
+func (s *server) streamPurchases(ctx context.Context, write func([]byte) bool, account uint64, objects []market.ID) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	events := make(chan purchaseEvent)
 	for _, id := range objects {
 		go s.followPurchase(ctx, id, account, events)
 	}
-	heartbeat := s.o.After(s.o.Beat)
+	heartbeat := s.options.After(s.options.Beat)
 	for open := len(objects); open > 0; {
 		text := []byte(": here\n\n")
 		select {
@@ -120,7 +122,7 @@ func (s *server) livePurchases(ctx context.Context, write func([]byte) bool, acc
 			data, _ := json.Marshal(e) // strings and booleans cannot fail
 			text = fmt.Appendf(nil, "data: %s\n\n", data)
 		case <-heartbeat:
-			heartbeat = s.o.After(s.o.Beat)
+			heartbeat = s.options.After(s.options.Beat)
 		case <-ctx.Done():
 			return
 		}
@@ -136,7 +138,8 @@ type purchaseEvent struct {
 	Ended  bool    `json:"ended,omitempty"`
 }
 
-// followPurchase sends an object's readings, and checks the account's access for each of them.
+// followPurchase sends the readings of a topic or device to the channel events until the account's access ends. It
+// checks the access again for each reading.
 func (s *server) followPurchase(ctx context.Context, id market.ID, account uint64, events chan<- purchaseEvent) {
 	send := func(e purchaseEvent) {
 		e.Object = fmt.Sprintf("%x", id)
@@ -147,18 +150,18 @@ func (s *server) followPurchase(ctx context.Context, id market.ID, account uint6
 	}
 	var topic market.ID
 	var may bool
-	check := func() { topic, may = s.topicOf(id, account) }
+	check := func() { topic, may = s.resolveTopicAccess(id, account) }
 	if s.ledger.WhenTrusted(ctx, check) != nil {
 		return
 	}
-	readings, stop := s.o.Live.Follow(topic)
+	readings, stop := s.options.Live.Follow(topic)
 	defer stop()
 	for may {
 		var value *string
 		select {
 		case reading := <-readings:
 			value = &reading
-		case <-s.o.After(s.o.Beat):
+		case <-s.options.After(s.options.Beat):
 		case <-ctx.Done():
 			return
 		}

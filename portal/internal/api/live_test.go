@@ -34,12 +34,12 @@ func TestLive(t *testing.T) {
 	})
 	key := scheme.Public(seedOf(77))
 	device := market.DeviceID(key)
-	b.send(b.tx(maker, &market.DeviceRegister{DeviceKey: key, Model: market.ID{0x4D}}, b.wallet(owner).Signer(market.RoleOwner), market.Signer{Role: market.RoleDevice, Seed: seedOf(77)}))
-	b.send(b.tx(owner, &market.TopicPut{Device: device, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: 1, UnitMS: 1000}))
+	b.send(b.signedTx(maker, &market.DeviceRegister{DeviceKey: key, Model: market.ID{0x4D}}, b.wallet(owner).Signer(market.RoleOwner), market.Signer{Role: market.RoleDevice, Seed: seedOf(77)}))
+	b.send(b.signedTx(owner, &market.TopicPut{Device: device, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: 1, UnitMS: 1000}))
 	path := fmt.Sprintf("/v1/topics/%x/live", feed.ID(7, device, feed.Live))
-	b.send(b.tx(buyer, &market.AccessBuy{Topic: feed.ID(7, device, feed.Live), Units: 5, MaxTotal: 5}))
+	b.send(b.signedTx(buyer, &market.AccessBuy{Topic: feed.ID(7, device, feed.Live), Units: 5, MaxTotal: 5}))
 
-	// ask serves a request that arrives at the local address at, with the given Host header.
+	// ask serves a request with the given Host header. The parameter at is the local address that receives it.
 	ask := func(ctx context.Context, at, host string, w http.ResponseWriter, x feed.Session) {
 		r := httptest.NewRequestWithContext(ctx, "GET", path, nil)
 		local, err := net.ResolveTCPAddr("tcp", at)
@@ -104,7 +104,7 @@ func TestLive(t *testing.T) {
 	}
 
 	resumed, w := httptest.NewRequestWithContext(left, "GET", path+"?token="+sign(buyer, "https://portal.test", 1000).Token(), nil), httptest.NewRecorder()
-	resumed.Host, b.Handler.(*server).o.Live.Name = "portal.test", "portal.test"
+	resumed.Host, b.Handler.(*server).options.Live.Name = "portal.test", "portal.test"
 	resumed.Header.Set("Last-Event-ID", "live")
 	b.ServeHTTP(w, resumed)
 	require.Contains(t, w.Body.String(), "event: resync\n")
@@ -115,13 +115,13 @@ func TestLive(t *testing.T) {
 	require.NoError(t, err)
 	defer a.Body.Close()
 	require.Equal(t, http.StatusOK, a.StatusCode)
-	l := &listener{t, bufio.NewReader(a.Body)}
-	require.Equal(t, "id: live\n: connected", l.next())
+	l := &eventReader{t, bufio.NewReader(a.Body)}
+	require.Equal(t, "id: live\n: connected", l.nextBlock())
 	readings <- "21.5"
-	require.Equal(t, "data: 21.5", l.next())
+	require.Equal(t, "data: 21.5", l.nextBlock())
 	readings <- "two\nevent: lines"
-	require.Equal(t, "data: two\ndata: event: lines", l.next())
+	require.Equal(t, "data: two\ndata: event: lines", l.nextBlock())
 	now.Store(5000)
 	readings <- "22"
-	require.Equal(t, "event: ended\ndata: the access is over", l.next())
+	require.Equal(t, "event: ended\ndata: the access is over", l.nextBlock())
 }

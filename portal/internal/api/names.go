@@ -32,26 +32,26 @@ type nameRequest struct {
 }
 
 func (s *server) addNames() {
-	if s.o.Names == nil {
+	if s.options.Names == nil {
 		return
 	}
 	const path = "/v1/accounts/{account}/name"
-	get(s, "name", path, "Get the display name that an account chose at this portal", func(in *struct {
+	registerGet(s, "name", path, "Get the display name that an account chose at this portal", func(in *struct {
 		Account number `path:"account"`
 	},
 	) (displayName, error) {
-		return displayName(s.o.Names.Get(in.Account.Value)), nil
+		return displayName(s.options.Names.Get(in.Account.Value)), nil
 	})
 	registerTrusted(s, huma.Operation{
 		OperationID: "setName", Method: http.MethodPut, Path: path, Summary: "Choose a display name at this portal",
-		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true,
+		MaxBodyBytes: s.options.Body, BodyReadTimeout: s.options.Slow, RejectUnknownQueryParameters: true,
 	}, s.setName)
 }
 
 func (s *server) setName(_ context.Context, in *nameRequest) (*bodyResponse[displayName], error) {
 	account, e := in.Account.Value, nickname.Entry{Name: in.Body.Name, Revision: in.Body.Revision}
 	if err := e.Check(); err != nil {
-		return nil, invalid("%v", err)
+		return nil, invalidRequest("%v", err)
 	}
 	var a market.Account
 	var exists bool
@@ -66,12 +66,12 @@ func (s *server) setName(_ context.Context, in *nameRequest) (*bodyResponse[disp
 	if !ed25519.Verify(a.Key[:], e.Message(chain, account), in.Body.Signature[:]) {
 		return nil, &problem{Status: http.StatusForbidden, Detail: "the name is not signed with the account's current key"}
 	}
-	if e.Revision > s.o.Names.Get(account).Revision { // a replay must not use up the account's rate
-		if wait := s.writes.take(account, s.o.Now()); wait > 0 {
+	if e.Revision > s.options.Names.Get(account).Revision { // a replay must not count against the rate limit
+		if wait := s.writeLimits.take(account, s.options.Now()); wait > 0 {
 			return nil, &problem{Status: http.StatusTooManyRequests, retryAfter: wait, Detail: "too many changes; retry later"}
 		}
 	}
-	err := s.o.Names.Put(account, e)
+	err := s.options.Names.Put(account, e)
 	if errors.Is(err, nickname.ErrRevision) {
 		return nil, &problem{Status: http.StatusConflict, Detail: err.Error()}
 	}

@@ -11,15 +11,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// completeDocument adds what cannot be derived from the types of the handlers.
+// completeDocument adds the parts of the OpenAPI document that cannot be derived from the handlers' types.
 func completeDocument(doc *huma.OpenAPI) {
 	describePayloads(doc.Components.Schemas)
 	failure := &huma.Response{Description: "Error", Content: map[string]*huma.MediaType{
 		"application/problem+json": {Schema: doc.Components.Schemas.Schema(reflect.TypeFor[problem](), true, "")},
 	}}
 	for name, path := range doc.Paths {
-		if path.Get != nil && readsState(name) {
-			path.Get.Parameters = append(path.Get.Parameters, demandParams...)
+		if path.Get != nil && isStatePath(name) {
+			path.Get.Parameters = append(path.Get.Parameters, freshnessParams...)
 		}
 		for _, op := range []*huma.Operation{path.Get, path.Put, path.Post} {
 			if op == nil {
@@ -27,7 +27,7 @@ func completeDocument(doc *huma.OpenAPI) {
 			}
 			op.Responses["default"] = failure
 			if pending, done := op.Responses["202"], op.Responses["200"]; pending != nil && done != nil {
-				pending.Content, pending.Headers = done.Content, done.Headers // a handler returns one type
+				pending.Content, pending.Headers = done.Content, done.Headers // both statuses have the same body type
 			}
 			if op.RequestBody != nil {
 				describeRawBody(op.RequestBody.Content)
@@ -49,7 +49,8 @@ func completeDocument(doc *huma.OpenAPI) {
 	})
 }
 
-// describePayloads ties the payload of POST /v1/encode to its type. Unlike in a response, every field is optional.
+// describePayloads adds one payload schema per transaction type to the request schema of POST /v1/encode. Every payload
+// field is optional there, whereas responses have required fields.
 func describePayloads(schemas huma.Registry) {
 	request := schemas.Schema(reflect.TypeFor[wish](), false, "")
 	for _, t := range market.Types() {
@@ -70,7 +71,7 @@ func describePayloads(schemas huma.Registry) {
 func describeRawBody(content map[string]*huma.MediaType) {
 	for name, media := range content {
 		switch {
-		case name == tdType, name == schemaType:
+		case name == tdMediaType, name == schemaMediaType:
 			media.Schema = &huma.Schema{Type: huma.TypeObject, AdditionalProperties: true}
 		case name == octetStream:
 			media.Schema = &huma.Schema{Type: huma.TypeString, Format: "binary"}

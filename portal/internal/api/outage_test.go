@@ -26,9 +26,9 @@ func TestStatusAndEventsAcrossOutage(t *testing.T) {
 	require.NoError(t, err)
 	b := &fixture{t, c, h, scheme}
 
-	b.tick(1000)
+	b.tickTo(1000)
 	require.Subset(t, b.get("/v1/status"), map[string]any{"time": "1000", "behind": "62000", "stalled": "60000"})
-	b.tick(63_000)
+	b.tickTo(63_000)
 	require.Subset(t, b.get("/v1/status"),
 		map[string]any{"time": "3000", "behind": "0", "paused": "60000", "origin": "1970-01-01T00:01:00Z"})
 	require.Contains(t, b.get("/v1/clock"), "history")

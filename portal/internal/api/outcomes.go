@@ -17,12 +17,12 @@ const maxRefusals = 1 << 14
 // transactions, and those refused without a receipt. It stores only transactions that their sender signed, so that a
 // forgery cannot determine the outcome of a genuine transaction.
 type outcomes struct {
-	mu       sync.Mutex
-	inFlight int
-	pending  map[market.Hash]*submission
-	refused  map[market.Hash]ledger.Receipt
-	ring     []market.Hash // the keys of refused; once the ring is full, ring[next] is the oldest
-	next     int
+	mu          sync.Mutex
+	inFlight    int
+	pending     map[market.Hash]*submission
+	refused     map[market.Hash]ledger.Receipt
+	refusedIDs  []market.Hash // a ring buffer of the keys of the map refused
+	oldestIndex int
 }
 
 // submission is a transaction in flight.
@@ -34,7 +34,7 @@ type submission struct {
 	err          error
 }
 
-func (f *submission) ended() bool {
+func (f *submission) hasEnded() bool {
 	select {
 	case <-f.done:
 		return true
@@ -43,8 +43,8 @@ func (f *submission) ended() bool {
 	}
 }
 
-// pendingSubmission returns the pending submission of op, or nil. It compares the bytes, because the ID does not cover
-// the signatures.
+// pendingSubmission returns the pending submission of op, or nil. It compares the encoded transactions as well as the
+// ID, because the ID does not cover the signatures.
 func (o *outcomes) pendingSubmission(id market.Hash, op []byte) *submission {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -82,12 +82,12 @@ func (o *outcomes) end(f *submission, r ledger.Receipt, err error) {
 	}
 	if f.senderSigned && err == nil && r.Code.Refused() {
 		if _, known := o.refused[id]; !known {
-			if len(o.ring) < maxRefusals {
-				o.ring = append(o.ring, id)
+			if len(o.refusedIDs) < maxRefusals {
+				o.refusedIDs = append(o.refusedIDs, id)
 			} else {
-				delete(o.refused, o.ring[o.next])
-				o.ring[o.next] = id
-				o.next = (o.next + 1) % maxRefusals
+				delete(o.refused, o.refusedIDs[o.oldestIndex])
+				o.refusedIDs[o.oldestIndex] = id
+				o.oldestIndex = (o.oldestIndex + 1) % maxRefusals
 			}
 		}
 		o.refused[id] = r

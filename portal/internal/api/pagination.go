@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// maxScan limits the records that one request scans.
-const maxScan = 1 << 14
+// maxScannedRecords limits the records that one request scans.
+const maxScannedRecords = 1 << 14
 
 // page is one page of a list. Lists are sorted by ascending ID.
 type page[T any] struct {
@@ -45,8 +45,8 @@ type OfDevice struct {
 	Objects
 }
 
-// inState reports whether a record's state matches a filter. An empty filter matches every state.
-func inState[T ~uint8](filter string, state T) bool {
+// matchesState reports whether a record's state matches a filter. An empty filter matches every state.
+func matchesState[T ~uint8](filter string, state T) bool {
 	return filter == "" || filter == plain.Name(state)
 }
 
@@ -64,12 +64,12 @@ func pageByID[T any](v *ledger.View, ids []market.ID, p Objects, row func(id mar
 	return x
 }
 
-// candidates returns the IDs that pageByID may scan for one page, and one more if the set continues.
-func candidates(set ledger.IDSet, p Objects) []market.ID {
-	return set.After(market.ID(p.After.ID), maxScan+1)
+// candidateIDs returns the IDs that pageByID may scan for one page, plus the next ID if the set has more.
+func candidateIDs(set ledger.IDSet, p Objects) []market.ID {
+	return set.After(market.ID(p.After.ID), maxScannedRecords+1)
 }
 
-// pageByNumber is pageByID for numeric keys, such as accounts.
+// pageByNumber is like [pageByID], but for numeric keys such as account numbers.
 func pageByNumber[T any](v *ledger.View, accounts []uint64, p Numbers, row func(account uint64) (T, bool)) page[T] {
 	x := page[T]{Applied: v.Version()}
 	next, more := uint64(0), false
@@ -89,7 +89,7 @@ func paginate[K, T any](keys []K, after K, hasCursor bool, limit int, compare fu
 		keys = keys[i:]
 	}
 	for i, k := range keys {
-		if len(items) == limit || i == maxScan {
+		if len(items) == limit || i == maxScannedRecords {
 			return items, keys[i-1], true
 		}
 		if item, ok := row(k); ok {

@@ -14,44 +14,46 @@ import (
 
 // Each round of prefetching examines a random sample of the ledger's descriptions, and fetches some missing ones.
 const (
-	prefetchInterval = 2 * time.Second
-	prefetchSample   = 4096
-	prefetchBatch    = 32
+	prefetchInterval   = 2 * time.Second
+	prefetchSampleSize = 4096
+	maxFetchesPerRound = 32
 )
 
-// fetchDescription copies a description from the peers, if a device in the ledger has its hash.
+// fetchDescription copies the Thing Description with hash h from other portals, provided that a device in the ledger
+// refers to that hash.
 func (s *server) fetchDescription(ctx context.Context, h market.Hash) ([]byte, error) {
 	var chain uint32
 	var used bool
 	s.ledger.View(func(v *ledger.View) { chain, used = v.Chain(), v.Described[h] > 0 })
-	if !used || s.o.Peers == nil {
+	if !used || s.options.Peers == nil {
 		return nil, fs.ErrNotExist
 	}
-	return s.o.Peers.Fetch(ctx, h, func(b []byte) error {
+	return s.options.Peers.Fetch(ctx, h, func(b []byte) error {
 		device, err := thing.Check(b, chain)
 		if err == nil {
 			_, err = s.checkModelSchema(b, device, market.ID{})
 		}
 		if err == nil {
-			_, err = s.things.Put(b, s.o.Now(), s.descriptionsInUse)
+			_, err = s.things.Put(b, s.options.Now(), s.descriptionsInUse)
 		}
 		return err
 	})
 }
 
-// prefetch copies missing descriptions, so that pages show their titles and they outlast an outage of the peer.
-func (s *server) prefetch(ctx context.Context) {
+// prefetchDescriptions copies missing Thing Descriptions from other portals. The web pages can then show the devices'
+// titles, and the descriptions stay available while the other portal is down.
+func (s *server) prefetchDescriptions(ctx context.Context) {
 	var sample []market.Hash
 	s.ledger.View(func(v *ledger.View) {
 		for h := range v.Described {
-			if sample = append(sample, h); len(sample) == prefetchSample {
+			if sample = append(sample, h); len(sample) == prefetchSampleSize {
 				break
 			}
 		}
 	})
-	left := prefetchBatch
+	left := maxFetchesPerRound
 	for _, h := range sample {
-		if left > 0 && h != (market.Hash{}) && !s.things.Has(h) && !s.o.Peers.Missed(h) {
+		if left > 0 && h != (market.Hash{}) && !s.things.Has(h) && !s.options.Peers.Missed(h) {
 			left--
 			_, _ = s.fetchDescription(ctx, h) // Peers logs failures
 		}

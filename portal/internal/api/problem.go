@@ -86,7 +86,7 @@ func (s *server) toProblem(c huma.Context, _ string, v any) (any, error) {
 		}
 		if e.Status == http.StatusInternalServerError { // hide internal details, on which a client cannot act anyway
 			u := c.URL()
-			s.o.Log.Error("internal error while serving a request", "method", c.Method(), "path", u.Path, "error", strings.Join(all, "; "))
+			s.options.Log.Error("internal error while serving a request", "method", c.Method(), "path", u.Path, "error", strings.Join(all, "; "))
 			p.Detail, p.Errors = "internal error; see the portal's log", nil
 		} else if len(all) > 0 {
 			p.Detail = strings.Join(all, "; ")
@@ -108,7 +108,7 @@ func writeProblem(w http.ResponseWriter, p *problem) {
 	_, _ = w.Write(append(plain.Append(nil, p), '\n'))
 }
 
-func invalid(format string, args ...any) error {
+func invalidRequest(format string, args ...any) error {
 	return &problem{Status: http.StatusUnprocessableEntity, Detail: fmt.Sprintf(format, args...)}
 }
 

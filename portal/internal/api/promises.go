@@ -47,9 +47,9 @@ type readingSale struct {
 }
 
 func (s *server) addPromises() {
-	s.o.Relay = cmp.Or(s.o.Relay, new(relay.Relay))
+	s.options.Relay = cmp.Or(s.options.Relay, new(relay.Relay))
 	s.mux.HandleFunc("GET /v1/devices/{device}/seller", s.connectSeller)
-	get(s, "readingOffer", "/v1/devices/{device}/offer", "Get a device's price for single readings", func(in *struct {
+	registerGet(s, "readingOffer", "/v1/devices/{device}/offer", "Get a device's price for single readings", func(in *struct {
 		Device object `path:"device"`
 	},
 	) (readingOffer, error) {
@@ -58,7 +58,7 @@ func (s *server) addPromises() {
 	post := func(name, path, summary, description string) {
 		registerTrusted(s, huma.Operation{
 			OperationID: name, Method: http.MethodPost, Path: "/v1/channels/{channel}/" + path, Summary: summary,
-			Description: description, MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow,
+			Description: description, MaxBodyBytes: s.options.Body, BodyReadTimeout: s.options.Slow,
 			RejectUnknownQueryParameters: true,
 		}, func(ctx context.Context, in *promiseRequest) (*bodyResponse[readingSale], error) {
 			return s.relayPromise(ctx, in, path == "close")
@@ -101,13 +101,14 @@ func (s *server) connectSeller(w http.ResponseWriter, r *http.Request) {
 	case account == 0:
 		writeProblem(w, &problem{Status: http.StatusForbidden, Detail: "the device needs an account with its own key"})
 	default:
-		s.o.Relay.Serve(w, r, id, key, account)
+		s.options.Relay.Serve(w, r, id, key, account)
 	}
 }
 
-// seller returns the connected device with an account, or nil. It drops a connection whose key was replaced.
-func (s *server) seller(account uint64) *relay.Seller {
-	if seller := s.o.Relay.Seller(account); seller != nil {
+// connectedSeller returns the connected device whose own account is given, or nil. If the device logged in with a key
+// that has since been replaced, connectedSeller closes the connection and returns nil.
+func (s *server) connectedSeller(account uint64) *relay.Seller {
+	if seller := s.options.Relay.Seller(account); seller != nil {
 		if key, _, _ := s.deviceAccount(seller.Device); seller.Authorize(key) {
 			return seller
 		}
@@ -115,10 +116,11 @@ func (s *server) seller(account uint64) *relay.Seller {
 	return nil
 }
 
-// paidOwner returns the owner that a new channel to a device pays, or 0 before deviceKeyRules.
+// paidOwner returns the device's owner, who receives the payments of a new channel to the device. Before
+// deviceKeyRulesVersion, channels do not pay the owner, and the result is 0.
 func (s *server) paidOwner(device market.ID) (owner uint64) {
 	s.ledger.View(func(v *ledger.View) {
-		if d, _ := v.Device(device); v.Param(market.RulesVersion) >= deviceKeyRules {
+		if d, _ := v.Device(device); v.Param(market.RulesVersion) >= deviceKeyRulesVersion {
 			owner = d.Owner
 		}
 	})
@@ -130,7 +132,7 @@ func (s *server) readingOffer(device market.ID) (x readingOffer, err error) {
 	if p != nil {
 		return x, p
 	}
-	seller := s.seller(account)
+	seller := s.connectedSeller(account)
 	if seller == nil || seller.Price == 0 {
 		return x, &problem{Status: http.StatusNotFound, Detail: fmt.Sprintf(
 			"device %x sells no single readings at this portal now; it must run with --reading-price", device)}
@@ -172,7 +174,7 @@ func (s *server) relayPromise(ctx context.Context, in *promiseRequest, closing b
 	if err != nil {
 		return nil, err
 	}
-	seller := s.seller(c.Payee)
+	seller := s.connectedSeller(c.Payee)
 	if seller == nil {
 		return nil, &problem{
 			Status: http.StatusServiceUnavailable, retryAfter: time.Second,
@@ -197,13 +199,13 @@ func (s *server) relayPromise(ctx context.Context, in *promiseRequest, closing b
 	if err != nil || best.Cum > c.Deposit {
 		return nil, &problem{Status: http.StatusBadGateway, Detail: "the device's reply is invalid; close the channel"}
 	}
-	now := s.o.Now()
+	now := s.options.Now()
 	paid := time.UnixMilli(min(now.UnixMilli(), int64(r.Time)))
 	if r.Sold {
 		paid = now
-		s.reads.refund(clientAddress(ctx), now)
+		s.readLimits.refund(clientAddress(ctx), now)
 	}
-	s.o.Relay.Record(p.Channel, relay.Payment{Count: r.Count, Cum: best.Cum, Time: paid})
+	s.options.Relay.Record(p.Channel, relay.Payment{Count: r.Count, Cum: best.Cum, Time: paid})
 	return &bodyResponse[readingSale]{readingSale{
 		best.Cum, best.Sig, seller.Device, seller.Price, r.Count, strconv.FormatFloat(r.Value, 'f', -1, 64), r.Time,
 	}}, nil

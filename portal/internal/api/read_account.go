@@ -14,7 +14,7 @@ type incomes struct {
 }
 
 func (s *server) addAccounts() {
-	get(s, "accountOfKey", "/v1/accounts", "Find an account by its public key", func(in *struct {
+	registerGet(s, "accountOfKey", "/v1/accounts", "Find an account by its public key", func(in *struct {
 		Key digest `query:"key" required:"true" doc:"Ed25519 public key."`
 	},
 	) (x account, err error) {
@@ -30,7 +30,7 @@ func (s *server) addAccounts() {
 		}
 		return x, err
 	})
-	get(s, "account", "/v1/accounts/{account}", "An account", func(in *struct {
+	registerGet(s, "account", "/v1/accounts/{account}", "An account", func(in *struct {
 		Account number `path:"account"`
 		About
 	},
@@ -43,7 +43,7 @@ func (s *server) addAccounts() {
 		})
 		return x, err
 	})
-	get(s, "grantsOfAccount", "/v1/accounts/{account}/grants", "List an account's current and past access grants", func(in *OfAccount) (x page[grant], err error) {
+	registerGet(s, "grantsOfAccount", "/v1/accounts/{account}/grants", "List an account's current and past access grants", func(in *OfAccount) (x page[grant], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = pageByID(v, v.Held[in.Account.Value], in.Objects, func(id market.ID) (g grant, ok bool) {
 				g.Object, g.Account = id, in.Account.Value
@@ -53,18 +53,18 @@ func (s *server) addAccounts() {
 		})
 		return x, nil
 	})
-	get(s, "devicesOfAccount", "/v1/accounts/{account}/devices", "List an account's devices", func(in *OfAccount) (x page[device], err error) {
-		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.Owned[in.Account.Value], in.Objects, deviceIn(v)) })
+	registerGet(s, "devicesOfAccount", "/v1/accounts/{account}/devices", "List an account's devices", func(in *OfAccount) (x page[device], err error) {
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.Owned[in.Account.Value], in.Objects, deviceReader(v)) })
 		return x, nil
 	})
-	get(s, "incomeOfAccount", "/v1/accounts/{account}/income", "List an account's income by day and source", func(in *struct {
+	registerGet(s, "incomeOfAccount", "/v1/accounts/{account}/income", "List an account's income by day and source", func(in *struct {
 		Account number `path:"account"`
 	},
 	) (x incomes, err error) {
 		x.Items, x.Since = s.ledger.Income(in.Account.Value)
 		return x, nil
 	})
-	get(s, "channelsOfAccount", "/v1/accounts/{account}/channels", "List an account's payment channels, as payer or payee", func(in *OfAccount) (x page[channel], err error) {
+	registerGet(s, "channelsOfAccount", "/v1/accounts/{account}/channels", "List an account's payment channels, as payer or payee", func(in *OfAccount) (x page[channel], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = pageByID(v, v.Channels[in.Account.Value], in.Objects, func(id market.ID) (c channel, ok bool) {
 				c.Channel = id
@@ -74,7 +74,7 @@ func (s *server) addAccounts() {
 		})
 		return x, nil
 	})
-	get(s, "channel", "/v1/channels/{channel}", "Get a payment channel", func(in *struct {
+	registerGet(s, "channel", "/v1/channels/{channel}", "Get a payment channel", func(in *struct {
 		Channel object `path:"channel"`
 		About
 	},
@@ -87,7 +87,7 @@ func (s *server) addAccounts() {
 		})
 		return x, err
 	})
-	get(s, "grant", "/v1/grants/{object}/{account}", "Get an account's access grant for a topic or device", func(in *struct {
+	registerGet(s, "grant", "/v1/grants/{object}/{account}", "Get an account's access grant for a topic or device", func(in *struct {
 		Object  object `path:"object"`
 		Account number `path:"account"`
 		About

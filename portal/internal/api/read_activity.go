@@ -11,15 +11,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// activity is an observation of this portal's broker. It is not in the ledger and has no proof.
+// activity reports when this portal's broker last received a message from a device. This information is not in the
+// ledger, so it has no proof.
 type activity struct {
 	Heard    bool   `doc:"Whether the device has published since this portal's broker started."`
 	SilentMS uint64 `doc:"Time since the device's last message, or since the broker started."`
 }
 
-// publishesElsewhere reports whether a device's description names another broker, or is stored at another portal.
+// publishesElsewhere reports whether a device appears to use another portal's broker. That is assumed if the device's
+// Thing Description names only other brokers, or if this portal cannot read the description.
 func (s *server) publishesElsewhere(d *market.Device) bool {
-	if s.things == nil || s.o.Broker == nil || d.TDHash == (market.Hash{}) {
+	if s.things == nil || s.options.Broker == nil || d.TDHash == (market.Hash{}) {
 		return false
 	}
 	var description struct {
@@ -33,7 +35,7 @@ func (s *server) publishesElsewhere(d *market.Device) bool {
 	}
 	elsewhere := false
 	for _, scheme := range description.SecurityDefinitions {
-		if scheme.Key == base64.RawURLEncoding.EncodeToString(s.o.Broker.Key[:]) {
+		if scheme.Key == base64.RawURLEncoding.EncodeToString(s.options.Broker.Key[:]) {
 			return false
 		}
 		elsewhere = elsewhere || scheme.Key != ""
@@ -46,17 +48,17 @@ func (s *server) addActivity() {
 		Device object `path:"device"`
 	}
 	const summary = "Get the time since a device last published"
-	get(s, "activityOfDevice", "/v1/devices/{device}/activity", summary, func(in *One) (activity, error) {
+	registerGet(s, "activityOfDevice", "/v1/devices/{device}/activity", summary, func(in *One) (activity, error) {
 		id, known := market.ID(in.Device), false
 		var d market.Device
 		s.ledger.View(func(v *ledger.View) { d, known = v.Device(id) })
 		switch {
 		case !known:
 			return activity{}, notFound("device", recordMeta{Applied: s.ledger.Applied()})
-		case s.o.LastHeard == nil:
+		case s.options.LastHeard == nil:
 			return activity{}, &problem{Status: http.StatusNotFound, Detail: "this portal has no broker: ask the device's portal"}
 		}
-		at, since := s.o.LastHeard(id)
+		at, since := s.options.LastHeard(id)
 		heard := !at.IsZero()
 		if !heard {
 			if s.publishesElsewhere(&d) {
@@ -64,6 +66,6 @@ func (s *server) addActivity() {
 			}
 			at = since
 		}
-		return activity{heard, uint64(max(0, s.o.Now().Sub(at).Milliseconds()))}, nil
+		return activity{heard, uint64(max(0, s.options.Now().Sub(at).Milliseconds()))}, nil
 	})
 }

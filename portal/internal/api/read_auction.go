@@ -9,7 +9,7 @@ import (
 )
 
 func (s *server) addAuctions() {
-	get(s, "auctions", "/v1/auctions", "List auctions by device, requester or phase", func(in *struct {
+	registerGet(s, "auctions", "/v1/auctions", "List auctions by device, requester or phase", func(in *struct {
 		Device    object `query:"device"`
 		Requester number `query:"requester" doc:"Account that opened the auction."`
 		Phase     string `query:"phase" enum:"commit,reveal,pay,awarded,delivered,cancelled,failed"`
@@ -24,9 +24,9 @@ func (s *server) addAuctions() {
 			case in.Requester.Given:
 				ids = v.Requested[in.Requester.Value]
 			default:
-				ids = candidates(v.AllAuctions, in.Objects)
+				ids = candidateIDs(v.AllAuctions, in.Objects)
 			}
-			row := auctionIn(v)
+			row := auctionReader(v)
 			x = pageByID(v, ids, in.Objects, func(id market.ID) (auction, bool) {
 				a, ok := row(id)
 				return a, ok && (in.Phase == "" || in.Phase == plain.Name(a.Phase)) && (!in.Requester.Given || a.Requester == in.Requester.Value)
@@ -34,7 +34,7 @@ func (s *server) addAuctions() {
 		})
 		return x, nil
 	})
-	get(s, "auction", "/v1/auctions/{auction}", "An auction", func(in *struct {
+	registerGet(s, "auction", "/v1/auctions/{auction}", "An auction", func(in *struct {
 		Auction object `path:"auction"`
 		About
 	},
@@ -54,7 +54,7 @@ func (s *server) addAuctions() {
 		}
 		return x, err
 	})
-	get(s, "bids", "/v1/auctions/{auction}/bids", "List the bids of an auction", func(in *struct {
+	registerGet(s, "bids", "/v1/auctions/{auction}/bids", "List the bids of an auction", func(in *struct {
 		Auction object `path:"auction"`
 		Numbers
 	},
@@ -69,7 +69,7 @@ func (s *server) addAuctions() {
 		})
 		return x, nil
 	})
-	get(s, "bid", "/v1/auctions/{auction}/bids/{bidder}", "Get the bid of an account", func(in *struct {
+	registerGet(s, "bid", "/v1/auctions/{auction}/bids/{bidder}", "Get the bid of an account", func(in *struct {
 		Auction object `path:"auction"`
 		Bidder  number `path:"bidder"`
 		About

@@ -34,16 +34,16 @@ type SessionFilter struct {
 	State string `query:"state" enum:"reserved,active,stopped,closed,expired"`
 }
 
-func (f SessionFilter) rows(v *ledger.View) func(market.ID) (session, bool) {
+func (f SessionFilter) rowReader(v *ledger.View) func(market.ID) (session, bool) {
 	return func(id market.ID) (x session, ok bool) {
 		x.Session = id
 		x.SessionRecord, ok = v.Session(id)
-		return x, ok && inState(f.State, x.State)
+		return x, ok && matchesState(f.State, x.State)
 	}
 }
 
 func (s *server) addCharging() {
-	get(s, "stations", "/v1/stations", "List charging stations and their occupied connectors", func(in *Objects) (x page[station], err error) {
+	registerGet(s, "stations", "/v1/stations", "List charging stations and their occupied connectors", func(in *Objects) (x page[station], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = pageByID(v, v.Stations, *in, func(id market.ID) (station, bool) {
 				d, _ := v.Device(id)
@@ -53,7 +53,7 @@ func (s *server) addCharging() {
 		})
 		return x, nil
 	})
-	get(s, "tariff", "/v1/devices/{device}/tariff", "Get a station's charging tariff", func(in *struct {
+	registerGet(s, "tariff", "/v1/devices/{device}/tariff", "Get a station's charging tariff", func(in *struct {
 		Device object `path:"device"`
 		About
 	},
@@ -62,23 +62,25 @@ func (s *server) addCharging() {
 		x.TariffRecord, x.recordMeta, err = readRecordByID(s, "tariff", in.About, market.QueryTariff, x.Station, (*market.State).Tariff)
 		return x, err
 	})
-	get(s, "sessionsOfDevice", "/v1/devices/{device}/sessions", "List the charging sessions at a station", func(in *struct {
+	registerGet(s, "sessionsOfDevice", "/v1/devices/{device}/sessions", "List the charging sessions at a station", func(in *struct {
 		OfDevice
 		SessionFilter
 	},
 	) (x page[session], err error) {
-		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.SessionsAt[market.ID(in.Device)], in.Objects, in.rows(v)) })
+		s.ledger.View(func(v *ledger.View) {
+			x = pageByID(v, v.SessionsAt[market.ID(in.Device)], in.Objects, in.rowReader(v))
+		})
 		return x, nil
 	})
-	get(s, "sessionsOfAccount", "/v1/accounts/{account}/sessions", "List the charging sessions that an account pays, or is paid for", func(in *struct {
+	registerGet(s, "sessionsOfAccount", "/v1/accounts/{account}/sessions", "List the charging sessions that an account pays, or is paid for", func(in *struct {
 		OfAccount
 		SessionFilter
 	},
 	) (x page[session], err error) {
-		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.SessionsOf[in.Account.Value], in.Objects, in.rows(v)) })
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.SessionsOf[in.Account.Value], in.Objects, in.rowReader(v)) })
 		return x, nil
 	})
-	get(s, "session", "/v1/sessions/{session}", "Get a charging session", func(in *struct {
+	registerGet(s, "session", "/v1/sessions/{session}", "Get a charging session", func(in *struct {
 		Session object `path:"session"`
 		About
 	},

@@ -27,7 +27,7 @@ type access struct {
 }
 
 func (s *server) addDevices() {
-	get(s, "models", "/v1/models", "List device models", func(in *Objects) (x page[model], err error) {
+	registerGet(s, "models", "/v1/models", "List device models", func(in *Objects) (x page[model], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = pageByID(v, v.Models, *in, func(id market.ID) (m model, ok bool) {
 				m.Model = id
@@ -37,7 +37,7 @@ func (s *server) addDevices() {
 		})
 		return x, nil
 	})
-	get(s, "model", "/v1/models/{model}", "Get a device model", func(in *struct {
+	registerGet(s, "model", "/v1/models/{model}", "Get a device model", func(in *struct {
 		Model object `path:"model"`
 		About
 	},
@@ -54,12 +54,12 @@ func (s *server) addDevices() {
 		OperationID: "devices", Method: http.MethodGet, Path: "/v1/devices", Summary: "Search devices by location, class, capabilities and price",
 		Description: "attr.NAME=min..max filters by an attribute's name or number, and can be repeated.",
 	}, func(_ context.Context, in *deviceQuery) (*bodyResponse[page[device]], error) {
-		if err := in.resolve(&in.requestURL, &s.o.Vocabulary); err != nil {
+		if err := in.resolve(&in.requestURL, &s.options.Vocabulary); err != nil {
 			return nil, err
 		}
 		var x bodyResponse[page[device]]
 		s.ledger.View(func(v *ledger.View) {
-			x.Body = pageByID(v, candidates(v.Devices, in.Objects), in.Objects, func(id market.ID) (d device, ok bool) {
+			x.Body = pageByID(v, candidateIDs(v.Devices, in.Objects), in.Objects, func(id market.ID) (d device, ok bool) {
 				d.Device = id
 				d.DeviceRecord, ok = v.Device(id)
 				return d, ok && in.matches(&d.DeviceRecord)
@@ -67,7 +67,7 @@ func (s *server) addDevices() {
 		})
 		return &x, nil
 	})
-	get(s, "device", "/v1/devices/{device}", "A device", func(in *struct {
+	registerGet(s, "device", "/v1/devices/{device}", "A device", func(in *struct {
 		Device object `path:"device"`
 		About
 	},
@@ -80,7 +80,7 @@ func (s *server) addDevices() {
 		})
 		return x, err
 	})
-	get(s, "readingsOfDevice", "/v1/devices/{device}/readings", "List a device's latest readings in the ledger", func(in *struct {
+	registerGet(s, "readingsOfDevice", "/v1/devices/{device}/readings", "List a device's latest readings in the ledger", func(in *struct {
 		Device object `path:"device"`
 		About
 	},
@@ -98,7 +98,7 @@ func (s *server) addDevices() {
 		x.Readings = r.Last
 		return x, err
 	})
-	get(s, "ownersOfDevice", "/v1/devices/{device}/owners", "List a device's ownership history", func(in *struct {
+	registerGet(s, "ownersOfDevice", "/v1/devices/{device}/owners", "List a device's ownership history", func(in *struct {
 		Device object `path:"device"`
 	},
 	) (x owners, err error) {
@@ -112,15 +112,15 @@ func (s *server) addDevices() {
 		}
 		return x, err
 	})
-	get(s, "topicsOfDevice", "/v1/devices/{device}/topics", "List a device's topics", func(in *OfDevice) (x page[topic], err error) {
-		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.Topics[market.ID(in.Device)], in.Objects, topicIn(v)) })
+	registerGet(s, "topicsOfDevice", "/v1/devices/{device}/topics", "List a device's topics", func(in *OfDevice) (x page[topic], err error) {
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.Topics[market.ID(in.Device)], in.Objects, topicReader(v)) })
 		return x, nil
 	})
-	get(s, "auctionsOfDevice", "/v1/devices/{device}/auctions", "List the auctions on a device", func(in *OfDevice) (x page[auction], err error) {
-		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.Auctions[market.ID(in.Device)], in.Objects, auctionIn(v)) })
+	registerGet(s, "auctionsOfDevice", "/v1/devices/{device}/auctions", "List the auctions on a device", func(in *OfDevice) (x page[auction], err error) {
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.Auctions[market.ID(in.Device)], in.Objects, auctionReader(v)) })
 		return x, nil
 	})
-	get(s, "topic", "/v1/topics/{topic}", "Get a topic of a device", func(in *struct {
+	registerGet(s, "topic", "/v1/topics/{topic}", "Get a topic of a device", func(in *struct {
 		Topic object `path:"topic"`
 		About
 	},
@@ -133,7 +133,7 @@ func (s *server) addDevices() {
 		})
 		return x, err
 	})
-	get(s, "access", "/v1/topics/{topic}/access", "Check whether an account may read a topic", func(in *struct {
+	registerGet(s, "access", "/v1/topics/{topic}/access", "Check whether an account may read a topic", func(in *struct {
 		Topic   object `path:"topic"`
 		Account number `query:"account" doc:"If absent, checks for public access."`
 		At      number `query:"at" doc:"In ms of the ledger's time; now, if absent."`
@@ -158,7 +158,7 @@ func (s *server) addDevices() {
 		}
 		return x, err
 	})
-	get(s, "anchor", "/v1/anchors/{site}/{slot}", "Get the anchor of a site's readings for a slot", func(in *struct {
+	registerGet(s, "anchor", "/v1/anchors/{site}/{slot}", "Get the anchor of a site's readings for a slot", func(in *struct {
 		Site uint32 `path:"site"`
 		Slot number `path:"slot"`
 		About

@@ -32,49 +32,51 @@ type backlogQuery struct {
 }
 
 func (s *server) addFederation() {
-	get(s, "payments", "/v1/accounts/{account}/payments", "List an account's payments to and from other ledgers",
-		s.payments)
-	if s.o.Federation == nil {
+	registerGet(s, "payments", "/v1/accounts/{account}/payments", "List an account's payments to and from other ledgers",
+		s.listPayments)
+	if s.options.Federation == nil {
 		return
 	}
 	s.addExchange()
-	get(s, "federation", "/v1/federation", "Get the ledger's hub or sites, and the state of the uplink",
-		func(*struct{}) (fedapi.Federation, error) { return s.o.Federation.Federation(), nil })
-	get(s, "identity", "/v1/federation/identity", "Get the proof of the ledger's validators and of a site's terms",
-		s.identity)
-	get(s, "backlog", "/v1/federation/backlog/{chain}", "List the packets that a peer has not acknowledged", s.backlog)
+	registerGet(s, "federation", "/v1/federation", "Get the ledger's hub or sites, and the state of the uplink",
+		func(*struct{}) (fedapi.Federation, error) { return s.options.Federation.Federation(), nil })
+	registerGet(s, "identity", "/v1/federation/identity",
+		"Get the proof of the ledger's validators and of a site's terms",
+		s.getIdentity)
+	registerGet(s, "backlog", "/v1/federation/backlog/{chain}", "List the packets that a peer has not acknowledged",
+		s.listBacklog)
 	huma.Register(s.api, huma.Operation{
 		OperationID: "destination", Method: http.MethodGet, Path: "/v1/federation/destinations/{chain}",
 		Summary: "Check whether a payment can reach another ledger", RejectUnknownQueryParameters: true,
 	}, func(ctx context.Context, in *OfChain) (*bodyResponse[fedapi.Destination], error) {
-		chain, err := in.id()
+		chain, err := in.chainID()
 		if err != nil {
 			return nil, err
 		}
-		return &bodyResponse[fedapi.Destination]{s.o.Federation.Destination(ctx, chain)}, nil
+		return &bodyResponse[fedapi.Destination]{s.options.Federation.Destination(ctx, chain)}, nil
 	})
 }
 
-func (in *OfChain) id() (uint32, error) {
+func (in *OfChain) chainID() (uint32, error) {
 	if in.Chain.Value == 0 || in.Chain.Value > math.MaxUint32 {
-		return 0, invalid("%d is not a valid chain ID; the range is 1 to %d", in.Chain.Value, uint32(math.MaxUint32))
+		return 0, invalidRequest("%d is not a valid chain ID; the range is 1 to %d", in.Chain.Value, uint32(math.MaxUint32))
 	}
 	return uint32(in.Chain.Value), nil
 }
 
-func (s *server) identity(*struct{}) (x fedapi.LedgerIdentity, err error) {
-	if s.o.CanFederate != nil {
-		if err := s.o.CanFederate(); err != nil {
+func (s *server) getIdentity(*struct{}) (x fedapi.LedgerIdentity, err error) {
+	if s.options.CanFederate != nil {
+		if err := s.options.CanFederate(); err != nil {
 			return x, &problem{Status: http.StatusConflict, Detail: err.Error()}
 		}
 	}
-	if x, err = s.o.Federation.Identity(); err != nil {
+	if x, err = s.options.Federation.Identity(); err != nil {
 		return x, &problem{Status: http.StatusServiceUnavailable, retryAfter: pollInterval, Detail: err.Error()}
 	}
 	return x, nil
 }
 
-func (s *server) payments(in *paymentsQuery) (x page[fedapi.RemotePayment], err error) {
+func (s *server) listPayments(in *paymentsQuery) (x page[fedapi.RemotePayment], err error) {
 	byID := func(a, b *ledger.Payment) int { return cmp.Compare(a.ID, b.ID) }
 	row := func(p *ledger.Payment) (fedapi.RemotePayment, bool) {
 		if in.State != "" && in.State != p.State.String() {
@@ -92,10 +94,11 @@ func (s *server) payments(in *paymentsQuery) (x page[fedapi.RemotePayment], err 
 	return x, nil
 }
 
-// backlog lists the streams to a peer in sequence: one for each chain id under which this ledger has opened it. The
-// cursor counts their packets, including the acknowledged ones.
-func (s *server) backlog(in *backlogQuery) (x page[fedapi.Packet], err error) {
-	chain, err := in.id()
+// listBacklog lists the packets that a peer ledger has not acknowledged. This ledger has one packet stream to the peer
+// for each of its own chain IDs under which it registered the peer, and the list concatenates these streams. The cursor
+// is a position in the concatenated streams, in which acknowledged packets count too.
+func (s *server) listBacklog(in *backlogQuery) (x page[fedapi.Packet], err error) {
+	chain, err := in.chainID()
 	s.ledger.View(func(v *ledger.View) {
 		f, offset := v.Federation(), uint64(0)
 		x.Applied = v.Version()

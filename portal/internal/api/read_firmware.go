@@ -31,7 +31,7 @@ func (s *server) addFirmware() {
 		Device object `path:"device"`
 		About
 	}
-	get(s, "firmwareOfModel", "/v1/models/{model}/firmware", "Get the latest firmware announced for a model", func(in *struct {
+	registerGet(s, "firmwareOfModel", "/v1/models/{model}/firmware", "Get the latest firmware announced for a model", func(in *struct {
 		Model object `path:"model"`
 		About
 	},
@@ -40,12 +40,12 @@ func (s *server) addFirmware() {
 		x.FirmwareRecord, x.recordMeta, err = readRecordByID(s, "firmware", in.About, market.QueryAnnounced, x.Model, (*market.State).Announced)
 		return x, err
 	})
-	get(s, "firmwareOfDevice", "/v1/devices/{device}/firmware", "Get the firmware that a device last reported", func(in *One) (x installed, err error) {
+	registerGet(s, "firmwareOfDevice", "/v1/devices/{device}/firmware", "Get the firmware that a device last reported", func(in *One) (x installed, err error) {
 		x.Device = market.ID(in.Device)
 		x.FirmwareRecord, x.recordMeta, err = readRecordByID(s, "firmware", in.About, market.QueryInstalled, x.Device, (*market.State).Installed)
 		return x, err
 	})
-	get(s, "featuresOfDevice", "/v1/devices/{device}/features", "List a device's current and expired features", func(in *struct {
+	registerGet(s, "featuresOfDevice", "/v1/devices/{device}/features", "List a device's current and expired features", func(in *struct {
 		Device object `path:"device"`
 		Numbers
 	},
@@ -60,7 +60,7 @@ func (s *server) addFirmware() {
 		})
 		return x, nil
 	})
-	get(s, "feature", "/v1/devices/{device}/features/{feature}", "Get the expiry time of a device feature", func(in *struct {
+	registerGet(s, "feature", "/v1/devices/{device}/features/{feature}", "Get the expiry time of a device feature", func(in *struct {
 		One
 		Feature uint16 `path:"feature"`
 	},

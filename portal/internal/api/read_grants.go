@@ -19,22 +19,23 @@ type grantsQuery struct {
 
 func (s *server) addGrants() {
 	const summary = "List the running access grants for a device and its topics"
-	get(s, "grantsOfDevice", "/v1/devices/{device}/grants", summary, func(in *grantsQuery) (x page[grant], err error) {
+	registerGet(s, "grantsOfDevice", "/v1/devices/{device}/grants", summary, func(in *grantsQuery) (x page[grant], err error) {
 		var id object
 		var account number
 		first, second, _ := strings.Cut(in.After, ".")
 		if in.After != "" && (id.UnmarshalText([]byte(first)) != nil || account.UnmarshalText([]byte(second)) != nil) {
-			return x, invalid("after: %q is not a valid cursor; pass the next value of the previous page", in.After)
+			return x, invalidRequest("after: %q is not a valid cursor; pass the next value of the previous page", in.After)
 		}
 		s.ledger.View(func(v *ledger.View) {
-			x = runningGrants(v, market.ID(in.Device), grant{Object: market.ID(id), Account: account.Value}, in.Limit)
+			x = activeGrantsPage(v, market.ID(in.Device), grant{Object: market.ID(id), Account: account.Value}, in.Limit)
 		})
 		return x, nil
 	})
 }
 
-// runningGrants returns the page of a device's grants that follows last, ordered by object and account.
-func runningGrants(v *ledger.View, device market.ID, last grant, limit int) page[grant] {
+// activeGrantsPage returns one page of a device's unexpired access grants, ordered by object and account. The page
+// starts after the grant in the parameter last.
+func activeGrantsPage(v *ledger.View, device market.ID, last grant, limit int) page[grant] {
 	x, scanned := page[grant]{Applied: v.Version()}, 0
 	objects := append([]market.ID{device}, v.Topics[device]...)
 	slices.SortFunc(objects, compareID)
@@ -44,7 +45,7 @@ func runningGrants(v *ledger.View, device market.ID, last grant, limit int) page
 			if id == last.Object && account <= last.Account {
 				continue
 			}
-			if scanned++; len(x.Items) == limit || scanned > maxScan {
+			if scanned++; len(x.Items) == limit || scanned > maxScannedRecords {
 				x.Next = fmt.Sprintf("%x.%d", last.Object, last.Account)
 				return x
 			}

@@ -26,7 +26,7 @@ type (
 	}
 )
 
-func parcelIn(v *ledger.View) func(market.ID) (parcel, bool) {
+func parcelReader(v *ledger.View) func(market.ID) (parcel, bool) {
 	return func(id market.ID) (x parcel, ok bool) {
 		x.Parcel = id
 		x.ParcelRecord, ok = v.Parcel(id)
@@ -39,20 +39,20 @@ func (s *server) addParcels() {
 		Parcel object `path:"parcel"`
 		About
 	}
-	get(s, "parcels", "/v1/parcels", "All parcels", func(in *Objects) (x page[parcel], err error) {
-		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.Parcels, *in, parcelIn(v)) })
+	registerGet(s, "parcels", "/v1/parcels", "All parcels", func(in *Objects) (x page[parcel], err error) {
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.Parcels, *in, parcelReader(v)) })
 		return x, nil
 	})
-	get(s, "parcelsOfAccount", "/v1/accounts/{account}/parcels", "List an account's parcels, as custodian, recipient or sensor", func(in *OfAccount) (x page[parcel], err error) {
-		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.ParcelsOf[in.Account.Value], in.Objects, parcelIn(v)) })
+	registerGet(s, "parcelsOfAccount", "/v1/accounts/{account}/parcels", "List an account's parcels, as custodian, recipient or sensor", func(in *OfAccount) (x page[parcel], err error) {
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.ParcelsOf[in.Account.Value], in.Objects, parcelReader(v)) })
 		return x, nil
 	})
-	get(s, "parcel", "/v1/parcels/{parcel}", "Get a parcel's custodian and the head of its event chain", func(in *One) (x parcel, err error) {
+	registerGet(s, "parcel", "/v1/parcels/{parcel}", "Get a parcel's custodian and the head of its event chain", func(in *One) (x parcel, err error) {
 		x.Parcel = market.ID(in.Parcel)
 		x.ParcelRecord, x.recordMeta, err = readRecordByID(s, "parcel", in.About, market.QueryParcel, x.Parcel, (*market.State).Parcel)
 		return x, err
 	})
-	get(s, "eventsOfParcel", "/v1/parcels/{parcel}/events", "List the retained events of a parcel", func(in *struct {
+	registerGet(s, "eventsOfParcel", "/v1/parcels/{parcel}/events", "List the retained events of a parcel", func(in *struct {
 		Parcel object `path:"parcel"`
 		Numbers
 	},
@@ -69,7 +69,7 @@ func (s *server) addParcels() {
 		})
 		return x, nil
 	})
-	get(s, "eventOfParcel", "/v1/parcels/{parcel}/events/{number}", "Get an event of a parcel", func(in *struct {
+	registerGet(s, "eventOfParcel", "/v1/parcels/{parcel}/events/{number}", "Get an event of a parcel", func(in *struct {
 		One
 		Number number `path:"number"`
 	},
@@ -82,12 +82,12 @@ func (s *server) addParcels() {
 		})
 		return x, err
 	})
-	get(s, "shipment", "/v1/parcels/{parcel}/shipment", "Get a parcel's escrow", func(in *One) (x shipment, err error) {
+	registerGet(s, "shipment", "/v1/parcels/{parcel}/shipment", "Get a parcel's escrow", func(in *One) (x shipment, err error) {
 		x.Parcel = market.ID(in.Parcel)
 		x.ShipmentRecord, x.recordMeta, err = readRecordByID(s, "shipment", in.About, market.QueryShipment, x.Parcel, (*market.State).Shipment)
 		return x, err
 	})
-	get(s, "shipmentsOfAccount", "/v1/accounts/{account}/shipments", "List an account's shipments, as buyer, consignee or shipper", func(in *struct {
+	registerGet(s, "shipmentsOfAccount", "/v1/accounts/{account}/shipments", "List an account's shipments, as buyer, consignee or shipper", func(in *struct {
 		OfAccount
 		State string `query:"state" enum:"locked,delivered,refunded"`
 	},
@@ -96,7 +96,7 @@ func (s *server) addParcels() {
 			x = pageByID(v, v.ShipmentsOf[in.Account.Value], in.Objects, func(id market.ID) (a shipment, ok bool) {
 				a.Parcel = id
 				a.ShipmentRecord, ok = v.Shipment(id)
-				return a, ok && inState(in.State, a.State)
+				return a, ok && matchesState(in.State, a.State)
 			})
 		})
 		return x, nil

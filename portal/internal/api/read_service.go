@@ -18,7 +18,7 @@ type sample struct {
 
 func (s *server) addServices() {
 	s.addServiceFrames()
-	get(s, "services", "/v1/services", "List services by state or client", func(in *struct {
+	registerGet(s, "services", "/v1/services", "List services by state or client", func(in *struct {
 		State  string `query:"state" enum:"open,active,ended"`
 		Client number `query:"client"`
 		Objects
@@ -29,7 +29,7 @@ func (s *server) addServices() {
 			if in.Client.Given {
 				ids = v.Posted[in.Client.Value]
 			}
-			row := serviceIn(v)
+			row := serviceReader(v)
 			x = pageByID(v, ids, in.Objects, func(id market.ID) (service, bool) {
 				a, ok := row(id)
 				return a, ok && (in.State == "" || in.State == plain.Name(a.State))
@@ -37,7 +37,7 @@ func (s *server) addServices() {
 		})
 		return x, nil
 	})
-	get(s, "service", "/v1/services/{service}", "A service", func(in *struct {
+	registerGet(s, "service", "/v1/services/{service}", "A service", func(in *struct {
 		Service object `path:"service"`
 		About
 	},
@@ -50,7 +50,7 @@ func (s *server) addServices() {
 		})
 		return x, err
 	})
-	get(s, "offers", "/v1/services/{service}/offers", "List the offers for a service", func(in *struct {
+	registerGet(s, "offers", "/v1/services/{service}/offers", "List the offers for a service", func(in *struct {
 		Service object `path:"service"`
 		Numbers
 	},
@@ -65,7 +65,7 @@ func (s *server) addServices() {
 		})
 		return x, nil
 	})
-	get(s, "offer", "/v1/services/{service}/offers/{provider}", "Get a provider's offer for a service", func(in *struct {
+	registerGet(s, "offer", "/v1/services/{service}/offers/{provider}", "Get a provider's offer for a service", func(in *struct {
 		Service  object `path:"service"`
 		Provider number `path:"provider"`
 		About
@@ -79,7 +79,7 @@ func (s *server) addServices() {
 		})
 		return x, err
 	})
-	get(s, "accountOffers", "/v1/accounts/{account}/offers", "List a provider's offers", func(in *OfAccount,
+	registerGet(s, "accountOffers", "/v1/accounts/{account}/offers", "List a provider's offers", func(in *OfAccount,
 	) (x page[offer], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = pageByID(v, v.Services, in.Objects, func(id market.ID) (o offer, ok bool) {
@@ -94,7 +94,7 @@ func (s *server) addServices() {
 		Service object `path:"service"`
 		Epoch   uint32 `path:"epoch"`
 	}
-	get(s, "verdict", "/v1/services/{service}/verdicts/{epoch}", "Get the verdict on an epoch of a service", func(in *struct {
+	registerGet(s, "verdict", "/v1/services/{service}/verdicts/{epoch}", "Get the verdict on an epoch of a service", func(in *struct {
 		InEpoch
 		About
 	},
@@ -107,7 +107,7 @@ func (s *server) addServices() {
 		})
 		return x, err
 	})
-	get(s, "sample", "/v1/services/{service}/samples/{epoch}", "Get the audit sample of an epoch", func(in *InEpoch) (x sample, err error) {
+	registerGet(s, "sample", "/v1/services/{service}/samples/{epoch}", "Get the audit sample of an epoch", func(in *InEpoch) (x sample, err error) {
 		ok := false
 		s.ledger.View(func(v *ledger.View) {
 			x.Units, ok = v.SampleOf(market.ID(in.Service), in.Epoch)

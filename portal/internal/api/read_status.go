@@ -56,10 +56,12 @@ type follower struct {
 	Age    uint64 `doc:"Age of the state in ms: the greater of behind and certificateAge."`
 }
 
-// ageHeader carries follower.Age in every response.
+// ageHeader is the HTTP header that repeats the value of follower.Age in every response.
 const ageHeader = "Edgebft-Age-Ms"
 
-func (s *server) age() uint64 { return uint64(s.ledger.Age(s.o.Origin(), s.o.Now()).Milliseconds()) }
+func (s *server) stateAgeMS() uint64 {
+	return uint64(s.ledger.Age(s.options.Origin(), s.options.Now()).Milliseconds())
+}
 
 // params holds the ledger parameters that administrators can change, by name.
 type params struct {
@@ -93,47 +95,49 @@ type totals struct {
 }
 
 func (s *server) addStatus() {
-	get(s, "status", "/v1/status", "Get the marketplace status", func(*struct{}) (overview, error) {
-		x := overview{Genesis: s.o.Genesis, Cluster: s.o.Cluster, Broker: s.o.Broker, Unproven: s.o.Unproven}
+	registerGet(s, "status", "/v1/status", "Get the marketplace status", func(*struct{}) (overview, error) {
+		x := overview{
+			Genesis: s.options.Genesis, Cluster: s.options.Cluster, Broker: s.options.Broker, Unproven: s.options.Unproven,
+		}
 		var maxAdvance uint64
 		s.ledger.View(func(v *ledger.View) {
 			x.Chain, x.Applied, x.Time, x.Paused = v.Chain(), v.Version(), v.Now(), v.Clock().Paused
 			x.Position, maxAdvance = v.Position(), v.MaxAdvance(market.Forever)
 		})
-		x.ProvedAge = s.provedAge()
-		now := s.o.Now()
-		if s.o.Origin != nil {
-			origin := s.o.Origin().Add(time.Duration(x.Paused) * time.Millisecond)
+		x.ProvedAge = s.provedAgeMS()
+		now := s.options.Now()
+		if s.options.Origin != nil {
+			origin := s.options.Origin().Add(time.Duration(x.Paused) * time.Millisecond)
 			x.Origin = origin.UTC().Format(time.RFC3339Nano)
 			behind := uint64(max(0, now.Sub(origin).Milliseconds()-int64(x.Time)))
 			x.Behind, x.Stalled = &behind, behind-min(behind, maxAdvance)
 		}
-		if s.o.Certified != nil {
-			if at := s.o.Certified(); !at.IsZero() {
+		if s.options.Certified != nil {
+			if at := s.options.Certified(); !at.IsZero() {
 				age := uint64(max(0, now.Sub(at).Milliseconds()))
 				x.CertificateAge = &age
 			}
 		}
-		if s.o.Uplink != nil {
-			x.Follower = &follower{string(s.o.Uplink()), s.age()}
+		if s.options.Uplink != nil {
+			x.Follower = &follower{string(s.options.Uplink()), s.stateAgeMS()}
 		}
-		if s.o.Validators != nil {
+		if s.options.Validators != nil {
 			x.Validators = new(validators)
-			x.Validators.Up, x.Validators.All = s.o.Validators()
+			x.Validators.Up, x.Validators.All = s.options.Validators()
 		}
 		return x, nil
 	})
-	if s.o.Founded != nil {
+	if s.options.Founded != nil {
 		huma.Register(s.api, huma.Operation{
 			OperationID: "genesis", Method: http.MethodGet, Path: "/v1/genesis", Summary: "Get the genesis file",
 			Description:                  "Its SHA-256 is the genesis fingerprint. It has the keys of the validators (verify), and how many of them may be faulty (f).",
 			RejectUnknownQueryParameters: true,
 			Responses:                    map[string]*huma.Response{"200": {Description: "genesis.yaml", Content: map[string]*huma.MediaType{yamlType: {}}}},
 		}, func(context.Context, *struct{}) (*rawResponse, error) {
-			return &rawResponse{yamlType, s.o.Founded}, nil
+			return &rawResponse{yamlType, s.options.Founded}, nil
 		})
 	}
-	get(s, "params", "/v1/params", "Get the parameters in effect for the next transaction", func(*struct{}) (params, error) {
+	registerGet(s, "params", "/v1/params", "Get the parameters in effect for the next transaction", func(*struct{}) (params, error) {
 		x := params{Params: make(map[string]uint64)}
 		s.ledger.View(func(v *ledger.View) {
 			x.Applied, x.Position = v.Version(), v.Position()
@@ -143,7 +147,7 @@ func (s *server) addStatus() {
 		})
 		return x, nil
 	})
-	get(s, "clock", "/v1/clock", "Get the ledger time; verify its proof first to detect stale responses", func(in *About) (x clock, err error) {
+	registerGet(s, "clock", "/v1/clock", "Get the ledger time; verify its proof first to detect stale responses", func(in *About) (x clock, err error) {
 		x.ClockRecord, x.recordMeta, err = readRecord(s, "clock", *in, recordQuery[market.Clock]{
 			market.QueryClock,
 			nil,
@@ -151,23 +155,23 @@ func (s *server) addStatus() {
 		})
 		return x, err
 	})
-	get(s, "vocabulary", "/v1/vocabulary", "Get the names of classes, capabilities and attributes of devices, and of units", func(*struct{}) (vocabulary, error) {
-		v := &s.o.Vocabulary
+	registerGet(s, "vocabulary", "/v1/vocabulary", "Get the names of classes, capabilities and attributes of devices, and of units", func(*struct{}) (vocabulary, error) {
+		v := &s.options.Vocabulary
 		return vocabulary{toUint32Map(v.Classes), toUint32Map(v.Capabilities), toUint32Map(v.Attributes), toUint32Map(v.Units)}, nil
 	})
-	get(s, "totals", "/v1/totals", "Get token totals and record counts", func(*struct{}) (x totals, err error) {
-		s.totals.Lock()
-		defer s.totals.Unlock()
+	registerGet(s, "totals", "/v1/totals", "Get token totals and record counts", func(*struct{}) (x totals, err error) {
+		s.totalsCache.Lock()
+		defer s.totalsCache.Unlock()
 		s.ledger.View(func(v *ledger.View) {
 			// Cached, because Totals scans every account.
-			if last := &s.totals.last; last.Applied != v.Version() || last.Accounts == 0 {
+			if last := &s.totalsCache.last; last.Applied != v.Version() || last.Accounts == 0 {
 				last.Totals, last.Applied = v.Totals(), v.Version()
 				last.Models, last.Services, last.Auctions = uint64(len(v.Models)), uint64(len(v.Services)), uint64(v.AllAuctions.Len())
 			}
 		})
-		return s.totals.last, nil
+		return s.totalsCache.last, nil
 	})
-	get(s, "certificate", "/v1/certificate", "Get the certificate of the latest block", func(*struct{}) (x certificate, err error) {
+	registerGet(s, "certificate", "/v1/certificate", "Get the certificate of the latest block", func(*struct{}) (x certificate, err error) {
 		s.ledger.View(func(v *ledger.View) { x = certificateOf(&v.Certificate) })
 		if len(x.Signatures) == 0 {
 			err = &problem{Status: http.StatusNotFound, Detail: s.noProofReason()}

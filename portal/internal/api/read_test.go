@@ -110,7 +110,7 @@ func TestStoriesCanBeRead(t *testing.T) {
 			}
 			proven("/v1/clock")
 			ofAccount, ofDevice := []string{"grants", "devices", "channels", "income"}, []string{"owners", "topics", "auctions"}
-			if len(v.tier2) > 0 {
+			if len(v.tier2Records) > 0 {
 				ofAccount, ofDevice = append(ofAccount, "sessions", "orders", "parcels", "shipments", "covers"), append(ofDevice, "sessions", "covers", "features")
 			}
 			for _, id := range v.accounts[:min(20, len(v.accounts))] {
@@ -154,7 +154,7 @@ func TestStoriesCanBeRead(t *testing.T) {
 			for _, j := range v.verdicts[:min(20, len(v.verdicts))] {
 				proven("/v1/services/%x/verdicts/%d", j.object, j.party)
 			}
-			for _, r := range v.tier2 {
+			for _, r := range v.tier2Records {
 				proven("%s", r.path)
 				if list := r.path[:strings.LastIndex(r.path, "/")]; len(r.key) > 1 || r.kind == market.QuerySlot {
 					require.NotEmpty(t, read(200, "%s", list)["items"], list)
@@ -169,7 +169,7 @@ func TestStoriesCanBeRead(t *testing.T) {
 	}
 }
 
-type party struct {
+type objectPartyKey struct {
 	object market.ID
 	party  uint64
 }
@@ -178,25 +178,25 @@ type party struct {
 type recordKeys struct {
 	accounts                                              []uint64
 	models, devices, auctions, topics, services, channels []market.ID
-	bids, grants, verdicts                                []party
-	tier2                                                 []provable
+	bids, grants, verdicts                                []objectPartyKey
+	tier2Records                                          []provableRecord
 }
 
-// provable holds a record's URL path, its query, and an empty record to decode into.
-type provable struct {
+// provableRecord holds a record's URL path, its query, and an empty record to decode into.
+type provableRecord struct {
 	path   string
 	kind   market.QueryKind
 	key    []any
 	record market.Record
 }
 
-// collectProvable returns a watcher callback that adds each row of a table to x.tier2.
+// collectProvable returns a watcher callback that adds each row of a table to x.tier2Records.
 func collectProvable[R any, P interface {
 	*R
 	market.Record
 }](x *recordKeys, kind market.QueryKind, path string) func(market.ID, *R, *R) {
 	return func(id market.ID, _, _ *R) {
-		x.tier2 = append(x.tier2, provable{fmt.Sprintf(path, id), kind, []any{id}, P(new(R))})
+		x.tier2Records = append(x.tier2Records, provableRecord{fmt.Sprintf(path, id), kind, []any{id}, P(new(R))})
 	}
 }
 
@@ -215,10 +215,10 @@ func allRecordKeys(l *ledger.Ledger) (x recordKeys) {
 			Topic:   func(id market.ID, _, _ *market.Topic) { x.topics = append(x.topics, id) },
 			Service: func(id market.ID, _, _ *market.Service) { x.services = append(x.services, id) },
 			Channel: func(id market.ID, _, _ *market.Channel) { x.channels = append(x.channels, id) },
-			Bid:     func(id market.ID, b uint64, _, _ *market.Bid) { x.bids = append(x.bids, party{id, b}) },
-			Grant:   func(id market.ID, c uint64, _, _ *market.Grant) { x.grants = append(x.grants, party{id, c}) },
+			Bid:     func(id market.ID, b uint64, _, _ *market.Bid) { x.bids = append(x.bids, objectPartyKey{id, b}) },
+			Grant:   func(id market.ID, c uint64, _, _ *market.Grant) { x.grants = append(x.grants, objectPartyKey{id, c}) },
 			Judgement: func(id market.ID, e uint32, _, _ *market.Judgement) {
-				x.verdicts = append(x.verdicts, party{id, uint64(e)})
+				x.verdicts = append(x.verdicts, objectPartyKey{id, uint64(e)})
 			},
 			Announced: collectProvable[market.Firmware](&x, market.QueryAnnounced, "/v1/models/%x/firmware"),
 			Installed: collectProvable[market.Firmware](&x, market.QueryInstalled, "/v1/devices/%x/firmware"),
@@ -228,16 +228,17 @@ func allRecordKeys(l *ledger.Ledger) (x recordKeys) {
 			Session:   collectProvable[market.Session](&x, market.QuerySession, "/v1/sessions/%x"),
 			Cover:     collectProvable[market.Cover](&x, market.QueryCover, "/v1/covers/%x"),
 			Feature: func(id market.ID, n uint64, _, _ *market.Feature) {
-				x.tier2 = append(x.tier2, provable{fmt.Sprintf("/v1/devices/%x/features/%d", id, n), market.QueryFeature, []any{id, n}, new(market.Feature)})
+				x.tier2Records = append(x.tier2Records, provableRecord{fmt.Sprintf("/v1/devices/%x/features/%d", id, n), market.QueryFeature, []any{id, n}, new(market.Feature)})
 			},
 			ParcelEvent: func(id market.ID, n uint64, _, _ *market.ParcelEvent) {
-				x.tier2 = append(x.tier2, provable{fmt.Sprintf("/v1/parcels/%x/events/%d", id, n), market.QueryParcelEvent, []any{id, n}, new(market.ParcelEvent)})
+				x.tier2Records = append(x.tier2Records, provableRecord{fmt.Sprintf("/v1/parcels/%x/events/%d", id, n), market.QueryParcelEvent, []any{id, n}, new(market.ParcelEvent)})
 			},
 			Slot: func(id market.ID, _, _ *market.Slot) {
-				x.tier2 = append(x.tier2, provable{slotPath(id), market.QuerySlot, []any{id}, new(market.Slot)})
+				x.tier2Records = append(x.tier2Records,
+					provableRecord{slotPath(id), market.QuerySlot, []any{id}, new(market.Slot)})
 			},
 			Order: func(id market.ID, a uint64, _, _ *market.Order) {
-				x.tier2 = append(x.tier2, provable{fmt.Sprintf("%s/orders/%d", slotPath(id), a), market.QueryOrder, []any{id, a}, new(market.Order)})
+				x.tier2Records = append(x.tier2Records, provableRecord{fmt.Sprintf("%s/orders/%d", slotPath(id), a), market.QueryOrder, []any{id, a}, new(market.Order)})
 			},
 		})
 	})
@@ -340,17 +341,17 @@ func TestSample(t *testing.T) {
 	value := func(epoch uint32) market.Hash { return market.Hash{byte(epoch)} } // the zero hash in epoch 0
 	reveal := func(epoch uint32) {
 		for r := range uint16(2) {
-			b.send(b.tx(11+uint64(r), &market.BeaconReveal{Epoch: epoch, Reveal: value(epoch), CommitNext: market.BeaconCommitment(7, epoch+1, r, value(epoch+1))}))
+			b.send(b.signedTx(11+uint64(r), &market.BeaconReveal{Epoch: epoch, Reveal: value(epoch), CommitNext: market.BeaconCommitment(7, epoch+1, r, value(epoch+1))}))
 		}
 	}
 	reveal(0)
-	b.tick(1000)
+	b.tickTo(1000)
 	site := market.ServiceSite(id)
 	b.requireStatus(404, "GET", fmt.Sprintf("/v1/anchors/%d/0", site), "")
-	b.send(b.tx(owner, &market.AnchorReadings{Site: site, Count: 120}))
+	b.send(b.signedTx(owner, &market.AnchorReadings{Site: site, Count: 120}))
 	b.requireStatus(404, "GET", fmt.Sprintf("/v1/services/%x/samples/0", id), "")
 	reveal(1)
-	b.tick(2000)
+	b.tickTo(2000)
 	require.Len(t, b.get(fmt.Sprintf("/v1/services/%x/samples/0", id))["units"], 3)
 	anchor := b.get(fmt.Sprintf("/v1/anchors/%d/0?proof=1", site))
 	require.Equal(t, 120.0, anchor["count"])

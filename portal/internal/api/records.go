@@ -116,7 +116,7 @@ type (
 
 // The following functions return the row callbacks for pageByID.
 
-func deviceIn(v *ledger.View) func(market.ID) (device, bool) {
+func deviceReader(v *ledger.View) func(market.ID) (device, bool) {
 	return func(id market.ID) (x device, ok bool) {
 		x.Device = id
 		x.DeviceRecord, ok = v.Device(id)
@@ -124,7 +124,7 @@ func deviceIn(v *ledger.View) func(market.ID) (device, bool) {
 	}
 }
 
-func auctionIn(v *ledger.View) func(market.ID) (auction, bool) {
+func auctionReader(v *ledger.View) func(market.ID) (auction, bool) {
 	return func(id market.ID) (x auction, ok bool) {
 		x.Auction = id
 		x.AuctionRecord, ok = v.Auction(id)
@@ -133,7 +133,7 @@ func auctionIn(v *ledger.View) func(market.ID) (auction, bool) {
 	}
 }
 
-func topicIn(v *ledger.View) func(market.ID) (topic, bool) {
+func topicReader(v *ledger.View) func(market.ID) (topic, bool) {
 	return func(id market.ID) (x topic, ok bool) {
 		x.Topic = id
 		x.TopicRecord, ok = v.Topic(id)
@@ -141,7 +141,7 @@ func topicIn(v *ledger.View) func(market.ID) (topic, bool) {
 	}
 }
 
-func serviceIn(v *ledger.View) func(market.ID) (service, bool) {
+func serviceReader(v *ledger.View) func(market.ID) (service, bool) {
 	return func(id market.ID) (x service, ok bool) {
 		x.Service = id
 		x.ServiceRecord, ok = v.Service(id)

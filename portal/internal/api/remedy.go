@@ -4,8 +4,8 @@ package api
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// remedies gives the cause and the remedy for each rejection code. These texts apply to every transaction type; explain
-// selects a more specific text if one exists.
+// remedies maps each rejection code to a text with its cause and its remedy. These texts apply to every transaction
+// type; explainRejection selects a more specific text if one exists.
 var remedies = map[market.Code]string{
 	market.ErrEncoding:         "The transaction is malformed or of an unknown type: encode it as docs/reference/transactions.md describes, or use POST /v1/encode. Tier 2 transactions also get this code while tier is 1 in GET /v1/params.",
 	market.ErrVersion:          "Only version 1 of the envelope is in use: set it to 1 and sign again.",

@@ -4,21 +4,22 @@ package api
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// fairRules is the first version of the rules that protects users from hostile accounts.
-const fairRules = 5
+// fairRulesVersion is the first version of the rules that protects users from hostile accounts.
+const fairRulesVersion = 5
 
 const (
 	needsFairRules = "This ledger also rejects gatewaySet and the " +
 		"optional fields of rules version 5: omit them, or have its administrators run edgebft cluster upgrade " +
 		"--rules 5."
-	deviceInUse = "The device is in a live auction or serves a client: wait for the auction to end, or send " +
+	deviceInUseRemedy = "The device is in a live auction or serves a client: wait for the auction to end, or send " +
 		"serviceNotice and wait for the end of the epoch."
-	notTheAuditor = "Only the auditor in the service's record may " +
+	notAuditorRemedy = "Only the auditor in the service's record may " +
 		"report, and it must not belong to the organisation of the client or the provider."
 )
 
-// fairRemedies take precedence over all other remedies from fairRules on.
-var fairRemedies = map[refusal]string{
+// fairRemedies holds the advice for rejected transactions under fairRulesVersion and later versions. It takes
+// precedence over remediesByType and the general remedies.
+var fairRemedies = map[remedyKey]string{
 	{market.TypeOwnershipTransfer, market.ErrTermsChanged}: "A third party's access ends later than the buyer " +
 		"accepted: check GET /v1/devices/{device}/grants, and sign again with grantsUntil set to the latest end.",
 	{market.TypeDeviceRevoke, market.ErrRole}: "Only the maker or the owner of a device can revoke" +
@@ -72,11 +73,11 @@ var fairRemedies = map[refusal]string{
 		"rules version 6.",
 	{market.TypeVoterEnrol, market.ErrLimit}:       "All seats of this service are taken: wait until a voter leaves.",
 	{market.TypeVoterLeave, market.ErrNotInPanel}:  "The account has no seat in this service, or has already left.",
-	{market.TypeOwnershipTransfer, market.ErrBusy}: deviceInUse,
-	{market.TypeDeviceRevoke, market.ErrBusy}:      deviceInUse,
-	{market.TypeSampleReport, market.ErrRole}:      notTheAuditor,
-	{market.TypeUptimeReport, market.ErrRole}:      notTheAuditor,
-	{market.TypeAttestedVerdict, market.ErrRole}:   notTheAuditor,
+	{market.TypeOwnershipTransfer, market.ErrBusy}: deviceInUseRemedy,
+	{market.TypeDeviceRevoke, market.ErrBusy}:      deviceInUseRemedy,
+	{market.TypeSampleReport, market.ErrRole}:      notAuditorRemedy,
+	{market.TypeUptimeReport, market.ErrRole}:      notAuditorRemedy,
+	{market.TypeAttestedVerdict, market.ErrRole}:   notAuditorRemedy,
 	{market.TypeSessionReserve, market.ErrEscrow}: "The cost limit must cover the tariff's minimum and" +
 		" the no-show fee (hourPrice for the length of the reservation, at least hold_price per started hour): " +
 		"raise maxCost, or reserve for less time.",

@@ -10,19 +10,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// refusal is a rejection code for a particular transaction type.
-type refusal struct {
+// remedyKey is a rejection code for a particular transaction type.
+type remedyKey struct {
 	txType market.Type
 	code   market.Code
 }
 
 const (
-	notTheStation = "Only the operator of the session, or the account with the key of its station, reports on it"
-	tooManyOpen   = "The account has too many open sessions, orders, slots, escrows, insurance policies and the like (open_objects in GET /v1/params): wait until some have ended."
+	notStationRemedy  = "Only the operator of the session, or the account with the key of its station, reports on it"
+	tooManyOpenRemedy = "The account has too many open sessions, orders, slots, escrows, insurance policies and the like (open_objects in GET /v1/params): wait until some have ended."
 )
 
 // remediesByType has the remedies for codes whose meaning depends on the transaction type.
-var remediesByType = map[refusal]string{
+var remediesByType = map[remedyKey]string{
 	{market.TypeSiteOpen, market.ErrFunds}:     "At the hub, the sender pays the backing: fund that account first.",
 	{market.TypeUnclaimedPay, market.ErrFunds}: "The amount exceeds the peer's unclaimed money: see GET /v1/federation.",
 	{market.TypeRemoteTransfer, market.ErrLimit}: "The account has too many pending payments and other open objects " +
@@ -54,22 +54,22 @@ var remediesByType = map[refusal]string{
 
 	{market.TypeEpcisAnchor, market.ErrUnknownRecipient}:    "The account in readPoint, who is to receive the parcel or to measure it, does not exist: check its number.",
 	{market.TypeShipmentEscrow, market.ErrUnknownRecipient}: "The consignee has no account: check its number.",
-	{market.TypeShipmentEscrow, market.ErrLimit}:            tooManyOpen,
+	{market.TypeShipmentEscrow, market.ErrLimit}:            tooManyOpenRemedy,
 
 	{market.TypeSessionReserve, market.ErrNotCheckedIn}: "There is no such station, or it is out of service: choose one that is checked in (GET /v1/stations).",
 	{market.TypeSessionReserve, market.ErrTimestamp}:    "The reservation must end after the ledger's time, and within reserve_ms (GET /v1/params) from it: change expires.",
 	{market.TypeSessionReserve, market.ErrEscrow}:       "The driver's cost limit is below the tariff's minimum: raise maxCost to cover the flat fee and the minimum price.",
-	{market.TypeSessionReserve, market.ErrLimit}:        tooManyOpen,
-	{market.TypeSessionStart, market.ErrRole}:           notTheStation + "; a station that was revoked does not.",
-	{market.TypeSessionStop, market.ErrRole}:            notTheStation + ", and only the driver signs as counterparty. A driver confirms a stop by sending exactly the values that the session shows.",
+	{market.TypeSessionReserve, market.ErrLimit}:        tooManyOpenRemedy,
+	{market.TypeSessionStart, market.ErrRole}:           notStationRemedy + "; a station that was revoked does not.",
+	{market.TypeSessionStop, market.ErrRole}:            notStationRemedy + ", and only the driver signs as counterparty. A driver confirms a stop by sending exactly the values that the session shows.",
 
 	{market.TypeSlotOpen, market.ErrRole}:      "Only an account with the role marketOp opens slots: ask a registrar for one.",
 	{market.TypeSlotOpen, market.ErrPriceBand}: "The floor of the slot is above its cap: change one of them.",
-	{market.TypeSlotOpen, market.ErrLimit}:     tooManyOpen,
-	{market.TypeEnergyOrder, market.ErrLimit}:  "The slot takes no more accounts: order in the next one. Or: " + tooManyOpen,
+	{market.TypeSlotOpen, market.ErrLimit}:     tooManyOpenRemedy,
+	{market.TypeEnergyOrder, market.ErrLimit}:  "The slot takes no more accounts: order in the next one. Or: " + tooManyOpenRemedy,
 
 	{market.TypeCoverOpen, market.ErrUnknownRecipient}: "The account that is to be insured does not exist: check its number.",
-	{market.TypeCoverOpen, market.ErrLimit}:            tooManyOpen,
+	{market.TypeCoverOpen, market.ErrLimit}:            tooManyOpenRemedy,
 	{market.TypeCoverPay, market.ErrWrongParty}:        "Only the insured account pays the premiums of a policy.",
 	{market.TypeCoverPay, market.ErrRevoked}:           "The policy's device was permanently revoked and cannot trigger a payout, so no more premiums are accepted.",
 	{market.TypeCoverPay, market.ErrUnits}:             "Insurance is paid in whole minutes: pay at least one, and for no more than 31 days ahead.",
@@ -77,8 +77,8 @@ var remediesByType = map[refusal]string{
 	{market.TypeCoverClose, market.ErrWrongParty}:      "Only the insurer can close a policy. The insured can simply stop paying premiums.",
 }
 
-// explain returns the HTTP status and the remedy for a well-formed transaction that was rejected.
-func explain(v *ledger.View, t market.Type, c market.Code) (int, string) {
+// explainRejection returns the HTTP status and the remedy for a well-formed transaction that was rejected.
+func explainRejection(v *ledger.View, t market.Type, c market.Code) (int, string) {
 	if c == market.ErrEncoding && t.Tier() == 2 && !v.Tier2On() {
 		command := "edgebft portal param tier 2"
 		if !v.Tier2Known() {
@@ -90,17 +90,17 @@ func explain(v *ledger.View, t market.Type, c market.Code) (int, string) {
 	if c == market.ErrEncoding && federated && v.Param(market.RulesVersion) < fedapi.Rules {
 		return http.StatusConflict, "Federations need newer rules: have the administrators run edgebft cluster upgrade --rules 7."
 	}
-	if text, ok := deviceKeyRemedies[refusal{t, c}]; ok && v.Param(market.RulesVersion) >= deviceKeyRules {
+	if text, ok := deviceKeyRemedies[remedyKey{t, c}]; ok && v.Param(market.RulesVersion) >= deviceKeyRulesVersion {
 		return httpStatus(c), text
 	}
-	fair := v.Param(market.RulesVersion) >= fairRules
+	fair := v.Param(market.RulesVersion) >= fairRulesVersion
 	if c == market.ErrEncoding && !fair {
 		return httpStatus(c), remedies[c] + " " + needsFairRules
 	}
-	if text, ok := fairRemedies[refusal{t, c}]; ok && fair {
+	if text, ok := fairRemedies[remedyKey{t, c}]; ok && fair {
 		return httpStatus(c), text
 	}
-	if text, ok := remediesByType[refusal{t, c}]; ok {
+	if text, ok := remediesByType[remedyKey{t, c}]; ok {
 		return httpStatus(c), text
 	}
 	return httpStatus(c), remedies[c]

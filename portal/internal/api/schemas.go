@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// schemaType is the media type of JSON Schemas.
-const schemaType = "application/schema+json"
+// schemaMediaType is the media type of JSON Schemas.
+const schemaMediaType = "application/schema+json"
 
 // Results of validating a description against its model's schema.
 const (
@@ -36,7 +36,7 @@ func (s *server) addSchemas() {
 	type One struct {
 		Hash digest `path:"hash" doc:"SHA-256 of the exact bytes: tdSchema of the model."`
 	}
-	content := map[string]*huma.MediaType{schemaType: {}}
+	content := map[string]*huma.MediaType{schemaMediaType: {}}
 	huma.Register(s.api, huma.Operation{
 		OperationID: "schema", Method: http.MethodGet, Path: "/v1/schemas/{hash}", Summary: "Get a model's schema for device descriptions",
 		RejectUnknownQueryParameters: true,
@@ -46,14 +46,15 @@ func (s *server) addSchemas() {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, &problem{Status: http.StatusNotFound, Detail: "this portal has no schema with this hash: ask the maker of the model for it, or another portal"}
 		}
-		return &rawResponse{schemaType, b}, err
+		return &rawResponse{schemaMediaType, b}, err
 	})
 	registerTrusted(s, huma.Operation{
 		OperationID: "putSchema", Method: http.MethodPut, Path: "/v1/schemas/{hash}", Summary: "Store the schema of a model",
 		Description: "Once it is stored, descriptions of devices whose model has this tdSchema must conform to it. A " +
 			"schema must not contain references. Unused schemas are evicted when storage is full.",
-		MaxBodyBytes: min(s.o.Body, thing.MaxSize), BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true,
-		RequestBody: &huma.RequestBody{Required: true, Content: content},
+		MaxBodyBytes: min(s.options.Body, thing.MaxSize), BodyReadTimeout: s.options.Slow,
+		RejectUnknownQueryParameters: true,
+		RequestBody:                  &huma.RequestBody{Required: true, Content: content},
 	}, func(_ context.Context, in *struct {
 		One
 		RawBody []byte `contentType:"application/schema+json"`
@@ -63,9 +64,9 @@ func (s *server) addSchemas() {
 			return nil, err
 		}
 		if err := thing.CheckSchema(in.RawBody); err != nil {
-			return nil, invalid("%v", err)
+			return nil, invalidRequest("%v", err)
 		}
-		h, err := s.schemas.Put(in.RawBody, s.o.Now(), func() map[market.Hash]bool {
+		h, err := s.schemas.Put(in.RawBody, s.options.Now(), func() map[market.Hash]bool {
 			used := make(map[market.Hash]bool)
 			s.ledger.View(func(v *ledger.View) {
 				for _, id := range v.Models {
@@ -82,7 +83,7 @@ func (s *server) addSchemas() {
 // checkHash returns an error unless want is the SHA-256 of b.
 func checkHash(b []byte, want digest) error {
 	if h := sha256.Sum256(b); h != [32]byte(want) {
-		return invalid("the SHA-256 of these bytes is %x: upload them under that hash, or check whether their line endings were changed", h)
+		return invalidRequest("the SHA-256 of these bytes is %x: upload them under that hash, or check whether their line endings were changed", h)
 	}
 	return nil
 }
@@ -108,7 +109,7 @@ func (s *server) checkModelSchema(description []byte, device, named market.ID) (
 	})
 	switch {
 	case !known && named != market.ID{}:
-		return "", invalid("the ledger has no model %x", named)
+		return "", invalidRequest("the ledger has no model %x", named)
 	case !known:
 		return modelUnknown, nil
 	case m.TDSchema == market.Hash{}:
@@ -122,7 +123,7 @@ func (s *server) checkModelSchema(description []byte, device, named market.ID) (
 		return "", err
 	}
 	if err := thing.CheckModel(schema, description); err != nil {
-		return "", invalid("the description does not match the schema of model %x: %v", named, err)
+		return "", invalidRequest("the description does not match the schema of model %x: %v", named, err)
 	}
 	return modelFits, nil
 }

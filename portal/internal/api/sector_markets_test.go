@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// withStation returns a fixture in which the account owner has a checked-in device.
-func withStation(t *testing.T, edit func(*market.Genesis)) (*fixture, market.ID) {
+// newStationFixture returns a fixture in which the account owner has a checked-in device.
+func newStationFixture(t *testing.T, edit func(*market.Genesis)) (*fixture, market.ID) {
 	scheme := auth.RealApp()
 	g := genesis(scheme)
 	g.Rules = market.MaxRules()
@@ -34,28 +34,28 @@ func withStation(t *testing.T, edit func(*market.Genesis)) (*fixture, market.ID)
 // create sends a transaction, and returns the ID in the named field of its result.
 func (b *fixture) create(name string, account uint64, p market.Payload) (id market.ID) {
 	b.Helper()
-	require.NoError(b, fromHex(id[:], []byte(b.send(b.tx(account, p))["result"].(map[string]any)[name].(string))))
+	require.NoError(b, fromHex(id[:], []byte(b.send(b.signedTx(account, p))["result"].(map[string]any)[name].(string))))
 	return id
 }
 
-func (b *fixture) items(path string, args ...any) []any {
+func (b *fixture) getItems(path string, args ...any) []any {
 	b.Helper()
 	return b.get(fmt.Sprintf(path, args...))["items"].([]any)
 }
 
 // A draft waits for the counterparty that the ledger expects, and rejects any other.
 func TestDraftsWithPartner(t *testing.T) {
-	b, station := withStation(t, nil)
-	b.send(b.tx(owner, &market.TariffPut{Station: station, KwhPrice: 25}))
+	b, station := newStationFixture(t, nil)
+	b.send(b.signedTx(owner, &market.TariffPut{Station: station, KwhPrice: 25}))
 	session := b.create("session", buyer, &market.SessionReserve{Station: station, Connector: 2, Revision: 1, MaxCost: 500, Expires: 1000})
-	b.send(b.tx(owner, &market.SessionStart{Session: session}))
-	require.Equal(t, []any{2.0}, b.items("/v1/stations")[0].(map[string]any)["occupied"])
-	require.Len(t, b.items("/v1/devices/%x/sessions?state=active", station), 1)
+	b.send(b.signedTx(owner, &market.SessionStart{Session: session}))
+	require.Equal(t, []any{2.0}, b.getItems("/v1/stations")[0].(map[string]any)["occupied"])
+	require.Len(t, b.getItems("/v1/devices/%x/sessions?state=active", station), 1)
 
 	stop := &market.SessionStop{Session: session, MeterWh: 4000}
-	require.Empty(t, b.requireStatus(200, "POST", "/v1/preview", string(b.tx(owner, stop)))["missing"], "a stop is valid without the driver")
+	require.Empty(t, b.requireStatus(200, "POST", "/v1/preview", string(b.signedTx(owner, stop)))["missing"], "a stop is valid without the driver")
 	for partner, p := range map[uint64]market.Payload{buyer: stop, maker: &market.FeatureUnlock{Device: station, Feature: 7, Until: 9000, Price: 30}} {
-		x, _, err := market.DecodeTx(b.tx(owner, p))
+		x, _, err := market.DecodeTx(b.signedTx(owner, p))
 		require.NoError(t, err)
 		path := "/v1/drafts/" + b.requireStatus(201, "POST", "/v1/drafts", string(x.Message()[len("BFTMKT/tx/v1"):]))["txid"].(string)
 		sign := func(status int, role string, account uint64) {
@@ -69,22 +69,22 @@ func TestDraftsWithPartner(t *testing.T) {
 		w, _ := b.do("GET", path+"/transaction", "")
 		b.send(w.Body.Bytes())
 	}
-	require.Empty(t, b.items("/v1/stations")[0].(map[string]any)["occupied"])
-	require.Empty(t, b.items("/v1/devices/%x/sessions?state=active", station))
+	require.Empty(t, b.getItems("/v1/stations")[0].(map[string]any)["occupied"])
+	require.Empty(t, b.getItems("/v1/devices/%x/sessions?state=active", station))
 	for _, account := range []uint64{buyer, owner} {
-		require.Len(t, b.items("/v1/accounts/%d/sessions?state=closed", account), 1)
+		require.Len(t, b.getItems("/v1/accounts/%d/sessions?state=closed", account), 1)
 	}
-	require.Equal(t, "100", b.items("/v1/accounts/3/income")[0].(map[string]any)["charging"])
-	require.Equal(t, "30", b.items("/v1/accounts/2/income")[0].(map[string]any)["features"])
+	require.Equal(t, "100", b.getItems("/v1/accounts/3/income")[0].(map[string]any)["charging"])
+	require.Equal(t, "30", b.getItems("/v1/accounts/2/income")[0].(map[string]any)["features"])
 }
 
 func TestRemediesOfTier2(t *testing.T) {
 	for r := range remediesByType {
 		require.True(t, r.code.Refused() || slices.Contains(r.txType.Refusals(), r.code), "%v cannot get %v", r.txType, r.code)
 	}
-	b, device := withStation(t, nil)
+	b, device := newStationFixture(t, nil)
 	cover := b.create("cover", owner, &market.CoverOpen{Insured: buyer, Device: device, Sum: 100})
-	op := string(b.tx(owner, &market.CoverPay{Cover: cover, Minutes: 1}))
+	op := string(b.signedTx(owner, &market.CoverPay{Cover: cover, Minutes: 1}))
 	require.Contains(t, b.requireStatus(200, "POST", "/v1/preview", op)["now"].(map[string]any)["remedy"], "Only the insured")
 	require.Contains(t, b.requireStatus(422, "POST", "/v1/transactions", op)["detail"], "Only the insured")
 
@@ -92,8 +92,8 @@ func TestRemediesOfTier2(t *testing.T) {
 		"can enable it with edgebft portal param tier 2": func(g *market.Genesis) { g.Params = []market.GenesisParam{{Key: market.Tier, Value: 1}} },
 		"cluster upgrade --rules 4":                      func(g *market.Genesis) { g.Rules = 3 },
 	} {
-		b, device = withStation(t, edit)
-		m := b.requireStatus(409, "POST", "/v1/transactions", string(b.tx(owner, &market.TariffPut{Station: device})))
+		b, device = newStationFixture(t, edit)
+		m := b.requireStatus(409, "POST", "/v1/transactions", string(b.signedTx(owner, &market.TariffPut{Station: device})))
 		require.Contains(t, m["detail"], how)
 		require.Equal(t, false, m["nonceUsed"])
 	}
@@ -101,7 +101,7 @@ func TestRemediesOfTier2(t *testing.T) {
 
 // Pages of one item cover the whole list, even if the first ID or number is zero.
 func TestPagesOfParcels(t *testing.T) {
-	b, _ := withStation(t, nil)
+	b, _ := newStationFixture(t, nil)
 	for i, e := range []market.EpcisAnchor{
 		{BizStep: market.Commissioning},
 		{BizStep: market.SensorReporting},
@@ -109,7 +109,7 @@ func TestPagesOfParcels(t *testing.T) {
 		{BizStep: market.Commissioning, Parent: market.ID{1}},
 	} {
 		e.EventType, e.Action, e.EventHash = market.ObjectEvent, market.ActionObserve, market.Hash{byte(i)}
-		b.send(b.tx(owner, &e))
+		b.send(b.signedTx(owner, &e))
 	}
 	for path, want := range map[string]int{"/v1/parcels": 2, "/v1/accounts/4/parcels": 1, fmt.Sprintf("/v1/parcels/%x/events", market.ID{}): 3} {
 		var all []any
@@ -121,25 +121,27 @@ func TestPagesOfParcels(t *testing.T) {
 			next = "&after=" + m["next"].(string)
 		}
 		require.Len(t, all, want, path)
-		require.Equal(t, b.items("%s", path), all)
+		require.Equal(t, b.getItems("%s", path), all)
 	}
 }
 
-// A household receives an event when a tick fills its order, a device when firmware is announced for its model, and an
-// insured account when its paid minutes run out.
+// Tier 2 events reach the parties concerned:
+//   - a household, when a clock tick fills its order
+//   - a device, when firmware is announced for its model
+//   - an insured account, when its paid minutes run out
 func TestEventsOfTier2(t *testing.T) {
-	b, device := withStation(t, nil)
-	b.send(b.tx(6, &market.SlotOpen{Market: 5, Gate: 1000, Cap: 40}))
-	b.send(b.tx(owner, &market.EnergyOrder{Market: 5, Side: market.Sell, Wh: 900, Price: 10}))
-	b.send(b.tx(buyer, &market.EnergyOrder{Market: 5, Side: market.Buy, Wh: 1200, Price: 30}))
-	b.tick(1000)
-	b.send(b.tx(maker, &market.FirmwareAnnounce{Model: market.ID{0x4D}, Version: 3}))
+	b, device := newStationFixture(t, nil)
+	b.send(b.signedTx(6, &market.SlotOpen{Market: 5, Gate: 1000, Cap: 40}))
+	b.send(b.signedTx(owner, &market.EnergyOrder{Market: 5, Side: market.Sell, Wh: 900, Price: 10}))
+	b.send(b.signedTx(buyer, &market.EnergyOrder{Market: 5, Side: market.Buy, Wh: 1200, Price: 30}))
+	b.tickTo(1000)
+	b.send(b.signedTx(maker, &market.FirmwareAnnounce{Model: market.ID{0x4D}, Version: 3}))
 	cover := b.create("cover", owner, &market.CoverOpen{Insured: buyer, Device: device, Sum: 100})
 	for range 2 {
-		b.send(b.tx(buyer, &market.CoverPay{Cover: cover, Minutes: 1}))
+		b.send(b.signedTx(buyer, &market.CoverPay{Cover: cover, Minutes: 1}))
 	}
-	b.tick(61_000)
-	b.tick(121_000)
+	b.tickTo(61_000)
+	b.tickTo(121_000)
 	s := httptest.NewServer(b)
 	defer s.Close()
 	for query, want := range map[string]string{
@@ -148,7 +150,7 @@ func TestEventsOfTier2(t *testing.T) {
 		"account=4&type=coverLapsed":     `"time":"121000"`,
 	} {
 		l, leave := b.listen(s.URL, "?after=3&"+query)
-		got := l.next()
+		got := l.nextBlock()
 		leave()
 		require.Contains(t, got, want)
 	}

@@ -14,7 +14,7 @@ import (
 
 // ServeHTTP applies the middleware to a request, and then routes it.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if s.o.Federation != nil && r.Method == http.MethodPost && r.URL.Path == fedapi.ExchangePath {
+	if s.options.Federation != nil && r.Method == http.MethodPost && r.URL.Path == fedapi.ExchangePath {
 		s.serveExchange(w, r)
 		return
 	}
@@ -29,16 +29,16 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
-	client := s.o.Address(r)
-	if wait := s.reads.take(client, s.o.Now()); wait > 0 {
+	client := s.options.Address(r)
+	if wait := s.readLimits.take(client, s.options.Now()); wait > 0 {
 		writeProblem(w, &problem{
 			Status: http.StatusTooManyRequests, retryAfter: wait,
-			Detail: fmt.Sprintf("more than %v requests a second came from your address, counting the rejected transactions of batches: wait, ask for more rows at once (limit=500), or follow /v1/events instead of polling", s.o.Reads),
+			Detail: fmt.Sprintf("more than %v requests a second came from your address, counting the rejected transactions of batches: wait, ask for more rows at once (limit=500), or follow /v1/events instead of polling", s.options.Reads),
 		})
 		return
 	}
-	r, unmet := s.awaitDemand(w, r)
-	if age := s.provedAge(); age != nil {
+	r, unmet := s.awaitFreshState(w, r)
+	if age := s.provedAgeMS(); age != nil {
 		h.Add("Access-Control-Expose-Headers", provedAgeHeader)
 		h.Set(provedAgeHeader, decimal(*age))
 	}
@@ -46,13 +46,13 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeProblem(w, unmet)
 		return
 	}
-	if s.o.Uplink != nil {
+	if s.options.Uplink != nil {
 		h.Add("Access-Control-Expose-Headers", ageHeader)
-		h.Set(ageHeader, decimal(s.age()))
+		h.Set(ageHeader, decimal(s.stateAgeMS()))
 	}
 	// Drop slow clients. The deadline covers reading the request, waiting for the result and writing the response. The
 	// error is ignored because httptest.ResponseRecorder does not support deadlines.
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(s.o.Slow + s.o.Wait + s.o.Slow))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(s.options.Slow + s.options.Wait + s.options.Slow))
 	if found, pattern := s.mux.Handler(r); pattern == "" {
 		s.serveNoRoute(w, r, found)
 		return

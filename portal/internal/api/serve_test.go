@@ -57,13 +57,13 @@ func TestLimits(t *testing.T) {
 		require.Equal(t, 104.0, b.requireStatus(403, "POST", "/v1/transactions", string(op))["code"])
 	}
 	for range 20 {
-		b.send(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))
+		b.send(b.signedTx(buyer, &market.Transfer{To: owner, Amount: 1}))
 	}
-	op := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))
+	op := string(b.signedTx(buyer, &market.Transfer{To: owner, Amount: 1}))
 	w, m := b.do("POST", "/v1/transactions", op)
 	require.Equal(t, 429, w.Code)
 	require.Equal(t, false, m["nonceUsed"])
-	b.send(b.tx(maker, &market.Transfer{To: owner, Amount: 1}))
+	b.send(b.signedTx(maker, &market.Transfer{To: owner, Amount: 1}))
 	now = now.Add(time.Second)
 	b.send([]byte(op))
 }
@@ -137,7 +137,7 @@ func TestStatus(t *testing.T) {
 		o.Certified = func() time.Time { return start.Add(3 * time.Second) }
 		o.Validators = func() (up, all int) { return 3, 4 }
 	})
-	b.tick(1000)
+	b.tickTo(1000)
 	require.Equal(t, map[string]any{
 		"chain": 7.0, "genesis": "ab" + strings.Repeat("0", 62), "applied": "1", "position": "1", "time": "1000", "origin": "2001-09-09T01:46:40Z",
 		"behind": "4000", "certificateAge": "2000", "validators": map[string]any{"up": 3.0, "all": 4.0},
@@ -153,7 +153,7 @@ func TestThings(t *testing.T) {
 	require.Equal(t, "00112233445566778899aabbccddeeff", b.requireStatus(200, "PUT", path, text)["device"])
 	w, _ := b.do("GET", path, "")
 	require.Equal(t, text, w.Body.String(), "byte for byte")
-	require.Equal(t, tdType, w.Header().Get("Content-Type"))
+	require.Equal(t, tdMediaType, w.Header().Get("Content-Type"))
 	require.Contains(t, b.requireStatus(422, "PUT", path, text+"\n")["detail"], "The SHA-256"[4:])
 	other := strings.Replace(text, `"security":"free"`, `"security":"gold"`, 1)
 	path = fmt.Sprintf("/v1/things/%x", sha256.Sum256([]byte(other)))

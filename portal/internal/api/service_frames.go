@@ -40,16 +40,16 @@ func (s *server) cameraOf(id market.ID) (x market.Service, c serviceCamera, err 
 	case !known:
 		err = notFound("service", recordMeta{Applied: c.Applied})
 	case c.Resolution == 0:
-		err = c.missing("this service does not request frames, or its client has sold the camera")
+		err = c.notFoundProblem("this service does not request frames, or its client has sold the camera")
 	case c.Device == market.ID{}:
-		err = c.missing(noProvider)
+		err = c.notFoundProblem(noProviderDetail)
 	}
 	return x, c, err
 }
 
-const noProvider = "this service has no active provider"
+const noProviderDetail = "this service has no active provider"
 
-func (c serviceCamera) missing(detail string) error {
+func (c serviceCamera) notFoundProblem(detail string) error {
 	return &problem{Status: http.StatusNotFound, Applied: c.Applied, Detail: detail}
 }
 
@@ -77,14 +77,14 @@ type frameResponse struct {
 }
 
 func (s *server) addServiceFrames() {
-	get(s, "camera", "/v1/services/{service}/camera", "Get the current camera of a service", func(in *struct {
+	registerGet(s, "camera", "/v1/services/{service}/camera", "Get the current camera of a service", func(in *struct {
 		Service object `path:"service"`
 	},
 	) (serviceCamera, error) {
 		_, c, err := s.cameraOf(market.ID(in.Service))
 		return c, err
 	})
-	if s.o.Live == nil || s.o.Live.Frame == nil {
+	if s.options.Live == nil || s.options.Live.Frame == nil {
 		return
 	}
 	huma.Register(s.api, huma.Operation{
@@ -113,15 +113,15 @@ func (s *server) latestFrame(_ context.Context, in *frameRequest) (*frameRespons
 		detail := fmt.Sprintf("only the service's client, account %d, may see its frames", x.Client)
 		return nil, &problem{Status: http.StatusForbidden, Detail: detail}
 	case x.Active == 0:
-		return nil, c.missing(noProvider)
+		return nil, c.notFoundProblem(noProviderDetail)
 	}
-	f, ok := s.o.Live.Frame(c.Device, market.ID(in.Service))
+	f, ok := s.options.Live.Frame(c.Device, market.ID(in.Service))
 	switch {
 	case !ok:
-		return nil, c.missing(`no frame has arrived at this portal yet; for a camera at another portal, ` +
+		return nil, c.notFoundProblem(`no frame has arrived at this portal yet; for a camera at another portal, ` +
 			`use that portal or "edgebft portal service watch"`)
 	case f.Format() == "":
-		return nil, c.missing("the provider's latest frame is not a JPEG or PNG image")
+		return nil, c.notFoundProblem("the provider's latest frame is not a JPEG or PNG image")
 	}
 	return &frameResponse{
 		ContentType: "image/" + f.Format(), Cache: "no-store", Captured: decimal(f.Captured), Arrived: decimal(f.Arrived),

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// tdType is the media type of Thing Descriptions.
-const tdType = "application/td+json"
+// tdMediaType is the media type of Thing Descriptions.
+const tdMediaType = "application/td+json"
 
 // stored is the response to the upload of a description.
 type stored struct {
@@ -30,13 +30,13 @@ func (s *server) addThings() {
 		return
 	}
 	s.addSchemas()
-	if s.o.Peers != nil {
-		s.o.Peers.Repeat(prefetchInterval, s.prefetch)
+	if s.options.Peers != nil {
+		s.options.Peers.Repeat(prefetchInterval, s.prefetchDescriptions)
 	}
 	type One struct {
 		Hash digest `path:"hash" doc:"SHA-256 of the exact bytes: tdHash of the device."`
 	}
-	content := map[string]*huma.MediaType{tdType: {}}
+	content := map[string]*huma.MediaType{tdMediaType: {}}
 	huma.Register(s.api, huma.Operation{
 		OperationID: "thing", Method: http.MethodGet, Path: "/v1/things/{hash}", Summary: "Get the description of a device",
 		Description:                  "Compare the hash of what you get with tdHash of the device's proven record.",
@@ -55,14 +55,15 @@ func (s *server) addThings() {
 			return nil, &problem{Status: http.StatusNotFound, Detail: "this portal has no description with this hash: " +
 				"use the device's portal, or ask this portal's operator to add that one with --peer"}
 		}
-		return &rawResponse{tdType, b}, err
+		return &rawResponse{tdMediaType, b}, err
 	})
 	registerTrusted(s, huma.Operation{
 		OperationID: "describe", Method: http.MethodPut, Path: "/v1/things/{hash}", Summary: "Store the description of a device",
 		Description: "Store the description before sending the transaction that contains its hash. Unused descriptions " +
 			"are evicted when storage is full. It must conform to the W3C schema and to the model's schema.",
-		MaxBodyBytes: min(s.o.Body, thing.MaxSize), BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true,
-		RequestBody: &huma.RequestBody{Required: true, Content: content},
+		MaxBodyBytes: min(s.options.Body, thing.MaxSize), BodyReadTimeout: s.options.Slow,
+		RejectUnknownQueryParameters: true,
+		RequestBody:                  &huma.RequestBody{Required: true, Content: content},
 	}, func(_ context.Context, in *struct {
 		One
 		Model   object `query:"model" doc:"The model that the device will have, if the ledger does not have it yet."`
@@ -76,13 +77,13 @@ func (s *server) addThings() {
 		s.ledger.View(func(v *ledger.View) { chain = v.Chain() })
 		device, err := thing.Check(in.RawBody, chain)
 		if err != nil {
-			return nil, invalid("%v", err)
+			return nil, invalidRequest("%v", err)
 		}
 		verdict, err := s.checkModelSchema(in.RawBody, device, market.ID(in.Model))
 		if err != nil {
 			return nil, err
 		}
-		h, err := s.things.Put(in.RawBody, s.o.Now(), s.descriptionsInUse)
+		h, err := s.things.Put(in.RawBody, s.options.Now(), s.descriptionsInUse)
 		return &bodyResponse[stored]{stored{h, device, verdict}}, storageProblem(err)
 	})
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// registerTrusted registers a POST or PUT route that waits for a trusted state. It waits after reading the body, so a
-// client cannot pass the check early and withhold the body until the state is forged.
+// registerTrusted registers a POST or PUT route whose handler runs only once the ledger state is trusted (see
+// [ledger.Ledger.Trust]). The wait comes after the request body has been read. Otherwise a client could pass the check
+// early, and then withhold the body until the state is forged.
 func registerTrusted[I, O any](s *server, op huma.Operation, handler func(context.Context, *I) (*O, error)) {
 	huma.Register(s.api, op, func(ctx context.Context, in *I) (*O, error) {
 		if err := s.whenTrusted(ctx, func() {}); err != nil {
@@ -21,9 +22,9 @@ func registerTrusted[I, O any](s *server, op huma.Operation, handler func(contex
 	})
 }
 
-// whenTrusted is ledger.Ledger.WhenTrusted with status 503 after Options.Wait.
+// whenTrusted is like [ledger.Ledger.WhenTrusted], but times out after Options.Wait with a problem of status 503.
 func (s *server) whenTrusted(ctx context.Context, f func()) error {
-	ctx, cancel := context.WithTimeout(ctx, s.o.Wait)
+	ctx, cancel := context.WithTimeout(ctx, s.options.Wait)
 	defer cancel()
 	if s.ledger.WhenTrusted(ctx, f) != nil {
 		return &problem{

@@ -30,7 +30,7 @@ func TestUntrustedReceiptIsPendingUntilConfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t)
 		b.Handler.(*server).sender = untrustedSender{b}
-		op := b.tx(buyer, &market.Transfer{To: owner, Amount: 1})
+		op := b.signedTx(buyer, &market.Transfer{To: owner, Amount: 1})
 		for range 2 { // the second request finds the stored receipt
 			b.requireStatus(http.StatusAccepted, "POST", "/v1/transactions", string(op))
 		}
@@ -41,9 +41,9 @@ func TestUntrustedReceiptIsPendingUntilConfirmed(t *testing.T) {
 
 func TestStateTransferDropsUntrustedReceipts(t *testing.T) {
 	b := newFixture(t)
-	kept := b.send(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))["txid"].(string)
+	kept := b.send(b.signedTx(buyer, &market.Transfer{To: owner, Amount: 1}))["txid"].(string)
 	b.Ledger.Distrust()
-	forged, err := b.Send(t.Context(), b.tx(buyer, &market.Transfer{To: owner, Amount: 2}))
+	forged, err := b.Send(t.Context(), b.signedTx(buyer, &market.Transfer{To: owner, Amount: 2}))
 	require.NoError(t, err)
 	state, err := market.New(genesis(b.scheme))
 	require.NoError(t, err)
@@ -56,7 +56,7 @@ func TestStateTransferDropsUntrustedReceipts(t *testing.T) {
 func TestPostRoutesWaitForTrustedState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t)
-		op := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))
+		op := string(b.signedTx(buyer, &market.Transfer{To: owner, Amount: 1}))
 		b.Ledger.Distrust()
 		b.requireStatus(http.StatusServiceUnavailable, "POST", "/v1/preview", op)
 		b.requireStatus(http.StatusServiceUnavailable, "POST", "/v1/drafts", op)
@@ -74,7 +74,7 @@ func TestOpenStreamsWaitForTrustedState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t)
 		s, written := b.Handler.(*server), make(chan string, 10)
-		s.o.Live = &Live{Now: func() uint64 { return 0 }, Follow: func(market.ID) (<-chan string, func()) {
+		s.options.Live = &Live{Now: func() uint64 { return 0 }, Follow: func(market.ID) (<-chan string, func()) {
 			readings := make(chan string, 1)
 			readings <- "1"
 			return readings, func() {}
@@ -83,11 +83,11 @@ func TestOpenStreamsWaitForTrustedState(t *testing.T) {
 			written <- string(text)
 			return true
 		}
-		go s.stream(t.Context(), write, new(eventFilter), b.Ledger.LastEvent())
+		go s.streamEvents(t.Context(), write, new(eventFilter), b.Ledger.LastEvent())
 		b.Ledger.Distrust()
 		go s.streamReadings(t.Context(), write, buyer, market.ID{1})
-		go s.livePurchases(t.Context(), write, buyer, []market.ID{{1}})
-		_, err := b.Order(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))
+		go s.streamPurchases(t.Context(), write, buyer, []market.ID{{1}})
+		_, err := b.Order(b.signedTx(buyer, &market.Transfer{To: owner, Amount: 1}))
 		require.NoError(t, err)
 		synctest.Wait()
 		require.Empty(t, written)

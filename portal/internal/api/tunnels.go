@@ -14,7 +14,7 @@ const maxTunnelsPerAddress = 64
 func (s *server) addTunnels() {
 	s.mux.HandleFunc("GET /v1/devices/{device}/tunnel", s.openTunnel)
 	s.mux.HandleFunc("GET /v1/tunnels/{token}", func(w http.ResponseWriter, r *http.Request) {
-		writeRefusal(w, s.o.Relay.Join(w, r, r.PathValue("token")))
+		writeRefusal(w, s.options.Relay.Join(w, r, r.PathValue("token")))
 	})
 }
 
@@ -26,7 +26,7 @@ func writeRefusal(w http.ResponseWriter, r *relay.Refusal) {
 
 func (s *server) openTunnel(w http.ResponseWriter, r *http.Request) {
 	_, _, account, p := s.deviceInPath(r)
-	switch seller, client := s.seller(account), clientAddress(r.Context()); {
+	switch seller, client := s.connectedSeller(account), clientAddress(r.Context()); {
 	case p != nil:
 		writeProblem(w, p)
 	case seller == nil || !seller.Calls:
@@ -34,13 +34,13 @@ func (s *server) openTunnel(w http.ResponseWriter, r *http.Request) {
 			Status: http.StatusServiceUnavailable,
 			Detail: "the device is not connected to this portal, or runs without --upstream",
 		})
-	case !s.tunnels.open(client, maxTunnelsPerAddress):
+	case !s.tunnelLimits.tryAcquire(client, maxTunnelsPerAddress):
 		writeProblem(w, &problem{
 			Status: http.StatusTooManyRequests,
 			Detail: fmt.Sprintf("your address already has %d tunnels; close some", maxTunnelsPerAddress),
 		})
 	default:
-		defer s.tunnels.close(client)
-		writeRefusal(w, s.o.Relay.Tunnel(w, r, seller))
+		defer s.tunnelLimits.release(client)
+		writeRefusal(w, s.options.Relay.Tunnel(w, r, seller))
 	}
 }

@@ -39,7 +39,7 @@ func (s *server) addWrites() {
 	huma.Register(s.api, huma.Operation{
 		OperationID: "send", Method: http.MethodPost, Path: "/v1/transactions", Summary: "Send a signed transaction",
 		Description:  "Returns once the transaction is in a certified block, or 202 if it is still pending. The request is idempotent: the same bytes can be resent at any time and get the same result.",
-		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow,
+		MaxBodyBytes: s.options.Body, BodyReadTimeout: s.options.Slow,
 		Responses: map[string]*huma.Response{"202": {Description: "Pending. Poll the URL in Location."}},
 	}, func(ctx context.Context, in *struct {
 		Prefer  string `header:"Prefer" doc:"respond-async: do not wait for the result."`
@@ -48,7 +48,7 @@ func (s *server) addWrites() {
 	) (*writeResponse, error) {
 		writes := s.submit([][]byte{in.RawBody})
 		if !strings.Contains(in.Prefer, "respond-async") {
-			s.await(ctx, writes)
+			s.awaitResults(ctx, writes)
 		}
 		return writes[0].response, writes[0].err
 	})
@@ -66,7 +66,7 @@ func (s *server) addWrites() {
 		if err := s.whenTrusted(ctx, func() { r, known = s.ledger.Receipt(id) }); err != nil {
 			return nil, err
 		}
-		if !known || r.Code.Refused() { // it may have been sent again
+		if !known || r.Code.Refused() { // the transaction may have been resent
 			if again, pending, ok := s.outcomes.lookUp(id); pending {
 				return pendingResponse(&again), nil
 			} else if ok && !known {
@@ -88,28 +88,28 @@ func pendingResponse(r *ledger.Receipt) *writeResponse {
 	return &writeResponse{Status: http.StatusAccepted, Location: "/v1/transactions/" + hexOf(r.ID[:]), Retry: retryAfterSeconds(pollInterval), Body: x}
 }
 
-// write is one transaction of a request.
-type write struct {
+// txRequest is one transaction of a request.
+type txRequest struct {
 	op      []byte
 	tx      *market.Tx
 	payload market.Payload
 	id      market.Hash
-	// accounted means that the transaction counted against its sender's rate limit, now or earlier.
-	accounted  bool
-	submission *submission // nil if it was not submitted
+	// chargedToAccount is true if the transaction counted against its sender's rate limit, in this or an earlier request.
+	chargedToAccount bool
+	submission       *submission // nil if it was not submitted
 
 	// The response so far.
 	response *writeResponse
 	err      error
 }
 
-// submit starts the transactions that are well-formed, new and within the limits.
-func (s *server) submit(ops [][]byte) []write {
-	writes := make([]write, len(ops))
+// submit starts a submission for each transaction that is well-formed, new and within the rate limits.
+func (s *server) submit(ops [][]byte) []txRequest {
+	writes := make([]txRequest, len(ops))
 	var unknown [][]byte
 	for i, op := range ops {
 		w := &writes[i]
-		if w.op = op; s.lookUp(w) {
+		if w.op = op; s.answerLocally(w) {
 			continue
 		}
 		unknown = append(unknown, op)
@@ -119,14 +119,15 @@ func (s *server) submit(ops [][]byte) []write {
 	defer order.Leave(group.Join(context.Background()))
 	for i := range writes {
 		if w := &writes[i]; w.response == nil && w.err == nil {
-			w.response, w.err = s.start(w, group)
+			w.response, w.err = s.startSubmission(w, group)
 		}
 	}
 	return writes
 }
 
-// lookUp decodes a transaction. If it is malformed or has a receipt, lookUp sets the response and returns true.
-func (s *server) lookUp(w *write) bool {
+// answerLocally decodes a transaction, and reports whether it could be answered without a submission. That is the case
+// if the transaction is malformed or already has a receipt; w then holds the response or the error.
+func (s *server) answerLocally(w *txRequest) bool {
 	var err error
 	if w.tx, w.payload, err = market.DecodeTx(w.op); err != nil {
 		const code = market.ErrEncoding
@@ -148,17 +149,18 @@ func (s *server) lookUp(w *write) bool {
 		return false
 	}
 	w.response, w.err = s.receiptResponse(&r)
-	w.accounted = w.err == nil // charge the address for a problem, which is larger than the transaction
+	w.chargedToAccount = w.err == nil // an error response is larger than the transaction, so charge the address
 	return true
 }
 
-// start passes a transaction to the sender, and returns the response of a pending transaction.
-func (s *server) start(w *write, group *order.Group) (*writeResponse, error) {
+// startSubmission passes a transaction to s.sender in the background, and returns a "pending" response.
+func (s *server) startSubmission(w *txRequest, group *order.Group) (*writeResponse, error) {
 	x, senderSigned := w.tx, false
 	fresh := ledger.Receipt{ID: w.id, Type: x.Type, Sender: x.Sender, Nonce: x.Nonce}
-	// A pending transaction skips the limits, which would report it as not submitted.
+	// If the transaction is already pending, skip the rate limits. Their errors would wrongly report that it was not
+	// submitted.
 	if w.submission = s.outcomes.pendingSubmission(w.id, w.op); w.submission != nil {
-		w.accounted = true
+		w.chargedToAccount = true
 		return pendingResponse(&fresh), nil
 	}
 	// Only a transaction that its sender signed counts against that account's limit.
@@ -168,15 +170,15 @@ func (s *server) start(w *write, group *order.Group) (*writeResponse, error) {
 		}
 	}
 	if senderSigned {
-		if wait := s.writes.take(x.Sender, s.o.Now()); wait > 0 {
+		if wait := s.writeLimits.take(x.Sender, s.options.Now()); wait > 0 {
 			return nil, &problem{
 				Status: http.StatusTooManyRequests, Txid: &w.id, NonceUsed: new(bool), retryAfter: wait,
-				Detail: fmt.Sprintf("the account sent more than %v transactions a second: this one was not submitted; retry shortly", s.o.Writes),
+				Detail: fmt.Sprintf("the account sent more than %v transactions a second: this one was not submitted; retry shortly", s.options.Writes),
 			}
 		}
 	}
 	f := s.outcomes.begin(fresh, bytes.Clone(w.op), senderSigned) // the request's buffer is reused
-	if w.submission, w.accounted = f, senderSigned; f == nil {
+	if w.submission, w.chargedToAccount = f, senderSigned; f == nil {
 		return nil, &problem{
 			Status: http.StatusServiceUnavailable, Txid: &w.id, NonceUsed: new(bool), retryAfter: pollInterval,
 			Detail: "too many pending transactions: this one was not submitted; retry shortly",
@@ -193,8 +195,8 @@ func (s *server) start(w *write, group *order.Group) (*writeResponse, error) {
 	return pendingResponse(&fresh), nil
 }
 
-// await waits for at most Options.Wait, and updates the responses of the transactions that have ended.
-func (s *server) await(ctx context.Context, writes []write) {
+// awaitResults waits for at most Options.Wait, and updates the responses of the transactions that have ended.
+func (s *server) awaitResults(ctx context.Context, writes []txRequest) {
 	var timeout <-chan time.Time
 	waiting := true
 	for i := 0; i < len(writes) && waiting; i++ {
@@ -203,7 +205,7 @@ func (s *server) await(ctx context.Context, writes []write) {
 			continue
 		}
 		if timeout == nil {
-			timeout = s.o.After(s.o.Wait)
+			timeout = s.options.After(s.options.Wait)
 		}
 		select {
 		case <-f.done:
@@ -214,14 +216,14 @@ func (s *server) await(ctx context.Context, writes []write) {
 		}
 	}
 	for i := range writes {
-		if w := &writes[i]; w.submission != nil && w.submission.ended() {
-			s.finish(w)
+		if w := &writes[i]; w.submission != nil && w.submission.hasEnded() {
+			s.setFinalResponse(w)
 		}
 	}
 }
 
-// finish sets the response of a transaction whose submission has ended.
-func (s *server) finish(w *write) {
+// setFinalResponse sets the response of a transaction whose submission has ended.
+func (s *server) setFinalResponse(w *txRequest) {
 	switch f := w.submission; {
 	case f.err == nil:
 		w.response, w.err = s.receiptResponse(&f.receipt)
@@ -236,8 +238,9 @@ func (s *server) finish(w *write) {
 	}
 }
 
-// sendTrusted returns a transaction's result in a trusted state. A repeated Send finds the receipt if it was confirmed,
-// and resubmits the transaction if it was forged.
+// sendTrusted submits a transaction, and returns a receipt that comes from a trusted state. If the state is distrusted
+// in the meantime, sendTrusted calls Send again. That call finds the receipt if the state was confirmed after all, and
+// resubmits the transaction if the state was forged.
 func (s *server) sendTrusted(ctx context.Context, op []byte) (r ledger.Receipt, err error) {
 	if s.ledger.WhenTrusted(ctx, func() { r, err = s.sender.Send(ctx, op) }) != nil {
 		return ledger.Receipt{}, order.ErrPending
@@ -259,7 +262,7 @@ func (s *server) receiptResponse(r *ledger.Receipt) (*writeResponse, error) {
 		Type: problemType(r.Code), Title: codeTitle(r.Code), Code: r.Code, Txid: &r.ID, Applied: r.Applied, NonceUsed: &used,
 	}
 	s.ledger.View(func(v *ledger.View) {
-		p.Status, p.Detail = explain(v, r.Type, r.Code)
+		p.Status, p.Detail = explainRejection(v, r.Type, r.Code)
 		a, ok := v.Account(r.Sender)
 		if ok {
 			p.NextNonce = a.Nonce + 1

@@ -16,7 +16,8 @@ import (
 	"github.com/edgebft/edgebft/internal/app/bundle"
 )
 
-// batchResults is the response to a batch. It is terse, because it shares a radio channel with the transactions.
+// batchResults is the response to a batch. It is kept small, because responses and transactions compete for the same
+// radio channel.
 type batchResults struct {
 	Applied uint64        `doc:"A height that includes every executed transaction of the batch."`
 	Results []batchResult `doc:"One entry for each transaction, in the order of the request."`
@@ -33,7 +34,7 @@ func (s *server) addBatches() {
 		OperationID: "send-batch", Method: http.MethodPost, Path: "/v1/batches", Summary: "Send many signed transactions",
 		Description: "Handles each transaction like POST /v1/transactions, and returns when all have a result or after " +
 			"10 seconds. A batch is not atomic: each transaction succeeds or fails alone.",
-		MaxBodyBytes: bundle.MaxBytes + 1, BodyReadTimeout: s.o.Slow, // huma refuses a body that reaches its limit
+		MaxBodyBytes: bundle.MaxBytes + 1, BodyReadTimeout: s.options.Slow, // huma refuses a body that reaches its limit
 	}, func(ctx context.Context, in *struct {
 		Prefer  string `header:"Prefer" doc:"respond-async: do not wait for the results."`
 		RawBody []byte `doc:"1 to 1,024 signed transactions, each after its size as a big-endian u16. At most 256 KiB."`
@@ -67,21 +68,21 @@ func splitBatch(body []byte) (ops [][]byte, err error) {
 	return ops, nil
 }
 
-// submitBatch counts every transaction against its account or against the address. Otherwise one request could make the
-// portal verify a thousand forgeries. The batches of an address are serialized, so that each is checked against the
-// charges for the previous batch.
-func (s *server) submitBatch(from string, ops [][]byte) ([]write, error) {
+// submitBatch submits a batch, and counts every transaction against the rate limit of either its sender's account or
+// the client's address. Otherwise one request could make the portal verify a thousand forgeries. Batches from one
+// address run one at a time, so that the limit check for a batch includes the cost of the previous batch.
+func (s *server) submitBatch(from string, ops [][]byte) ([]txRequest, error) {
 	mu := &s.batchLocks[crc32.ChecksumIEEE([]byte(from))%uint32(len(s.batchLocks))]
 	mu.Lock()
 	defer mu.Unlock()
-	if wait := s.reads.debt(from, s.o.Now()); wait > 0 {
+	if wait := s.readLimits.timeUntilRepaid(from, s.options.Now()); wait > 0 {
 		return nil, &problem{Status: http.StatusTooManyRequests, retryAfter: wait, Detail: "the batches from your address had " +
 			"too many rejected transactions; nothing was sent: retry later"}
 	}
 	writes := s.submit(ops)
 	for i := 1; i < len(writes); i++ { // the first transaction was counted with the request
-		if !writes[i].accounted {
-			s.reads.charge(from, s.o.Now())
+		if !writes[i].chargedToAccount {
+			s.readLimits.charge(from, s.options.Now())
 		}
 	}
 	return writes, nil
@@ -93,7 +94,7 @@ func (s *server) sendBatch(ctx context.Context, ops [][]byte, async bool) (*body
 		return nil, err
 	}
 	if !async {
-		s.await(ctx, writes)
+		s.awaitResults(ctx, writes)
 	}
 	out, unavailable := batchResults{Results: make([]batchResult, len(writes))}, 0
 	for i, w := range writes {

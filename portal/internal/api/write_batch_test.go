@@ -34,19 +34,20 @@ func (b *fixture) postBatch(body string, headers ...string) (statuses []float64)
 	return statuses
 }
 
-func (b *fixture) pay(from, amount uint64) []byte {
-	return b.tx(from, &market.Transfer{To: owner, Amount: amount})
+func (b *fixture) transferTx(from, amount uint64) []byte {
+	return b.signedTx(from, &market.Transfer{To: owner, Amount: amount})
 }
 
-func forged(op []byte) []byte {
+func withForgedSignature(op []byte) []byte {
 	op[len(op)-40]++
 	return op
 }
 
 func TestBadTransactionsOfABatchFailAlone(t *testing.T) {
 	b := newFixture(t)
-	channel := b.tx(5, &market.ChannelOpen{Payee: owner, Deposit: 5, SettleMS: 1 << 40})
-	body := batchOf(forged(b.pay(maker, 1)), b.pay(buyer, 7), []byte("junk"), nil, b.pay(registrar, 5000), channel)
+	channel := b.signedTx(5, &market.ChannelOpen{Payee: owner, Deposit: 5, SettleMS: 1 << 40})
+	body := batchOf(withForgedSignature(b.transferTx(maker, 1)), b.transferTx(buyer, 7), []byte("junk"), nil,
+		b.transferTx(registrar, 5000), channel)
 	for range 2 {
 		require.Equal(t, []float64{403, 200, 400, 400, 422, 200}, b.postBatch(body))
 		require.Equal(t, "1207", b.get("/v1/accounts/3")["balance"])
@@ -58,7 +59,7 @@ func TestBadTransactionsOfABatchFailAlone(t *testing.T) {
 
 func TestMalformedBatchSendsNothing(t *testing.T) {
 	b := newFixture(t)
-	op := b.pay(buyer, 1)
+	op := b.transferTx(buyer, 1)
 	for body, status := range map[string]int{
 		"": 400, string(op): 400, batchOf(op) + "\x00": 400, batchOf(op, op)[:200]: 400,
 		batchOf(slices.Repeat([][]byte{op}, 1025)...):                   413,
@@ -72,7 +73,7 @@ func TestMalformedBatchSendsNothing(t *testing.T) {
 
 func TestBatchReportsPendingAndUnsentTransactions(t *testing.T) {
 	b := newFixture(t)
-	body := batchOf(b.pay(buyer, 1), b.pay(maker, 1))
+	body := batchOf(b.transferTx(buyer, 1), b.transferTx(maker, 1))
 	b.Fail(fmt.Errorf("%w: %w", order.ErrNotSent, batcher.ErrFull))
 	w, p := b.do("POST", "/v1/batches", body)
 	require.Equal(t, 503, w.Code)
@@ -82,21 +83,22 @@ func TestBatchReportsPendingAndUnsentTransactions(t *testing.T) {
 	require.Equal(t, []float64{202, 202}, b.postBatch(body))
 	require.NoError(t, b.Release())
 	require.Equal(t, []float64{200, 200}, b.postBatch(body))
-	require.Equal(t, []float64{200, 200, 202}, b.postBatch(body+batchOf(b.pay(5, 1)), "Prefer", "respond-async"))
+	require.Equal(t, []float64{200, 200, 202}, b.postBatch(body+batchOf(b.transferTx(5, 1)), "Prefer", "respond-async"))
 }
 
 func TestForgeriesOfABatchCountAgainstTheAddress(t *testing.T) {
 	b := newFixture(t, func(o *Options) { o.Reads, o.Now = 3, func() time.Time { return time.Unix(1, 0) } })
-	b.postBatch(batchOf(b.pay(buyer, 1), b.pay(maker, 1), b.pay(5, 1), b.pay(registrar, 1)))
-	b.postBatch(batchOf(slices.Repeat([][]byte{forged(b.pay(buyer, 1))}, 31)...))
+	b.postBatch(batchOf(b.transferTx(buyer, 1), b.transferTx(maker, 1), b.transferTx(5, 1), b.transferTx(registrar, 1)))
+	b.postBatch(batchOf(slices.Repeat([][]byte{withForgedSignature(b.transferTx(buyer, 1))}, 31)...))
 	w, _ := b.do("GET", "/v1/status", "")
 	require.Equal(t, []any{429, "10"}, []any{w.Code, w.Header().Get("Retry-After")})
 }
 
-// The address passes its limit with the headers of both requests, before either has been charged.
+// Two batch requests from one address both pass the rate limit when their headers arrive, because neither batch has
+// been charged yet. The limit must apply to the delayed batch nevertheless.
 func TestDelayedBatchCannotEvadeTheAddressLimit(t *testing.T) {
 	b := newFixture(t, func(o *Options) { o.Reads, o.Now = 3, func() time.Time { return time.Unix(1, 0) } })
-	body := batchOf(slices.Repeat([][]byte{forged(b.pay(buyer, 1))}, 31)...)
+	body := batchOf(slices.Repeat([][]byte{withForgedSignature(b.transferTx(buyer, 1))}, 31)...)
 	late, sender := io.Pipe()
 	w, done := httptest.NewRecorder(), make(chan struct{})
 	go func() {
@@ -113,7 +115,7 @@ func TestDelayedBatchCannotEvadeTheAddressLimit(t *testing.T) {
 
 func TestResentBatchJoinsItsPendingTransactions(t *testing.T) {
 	b := newFixture(t)
-	body := batchOf(slices.Repeat([][]byte{b.pay(buyer, 1)}, 1024)...)
+	body := batchOf(slices.Repeat([][]byte{b.transferTx(buyer, 1)}, 1024)...)
 	b.Ledger.Distrust()
 	defer b.Ledger.Trust()
 	for range maxInFlight/1024 + 1 {

@@ -21,7 +21,7 @@ import (
 
 func TestWrite(t *testing.T) {
 	b := newFixture(t)
-	op := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 200, Memo: []byte("rent")}))
+	op := string(b.signedTx(buyer, &market.Transfer{To: owner, Amount: 200, Memo: []byte("rent")}))
 	first := b.requireStatus(200, "POST", "/v1/transactions", op)
 	require.Equal(t, "transfer", first["type"])
 	require.Equal(t, true, first["certified"])
@@ -31,7 +31,7 @@ func TestWrite(t *testing.T) {
 	require.Equal(t, first, b.get("/v1/transactions/"+first["txid"].(string)))
 	require.Equal(t, "1400", b.get("/v1/accounts/3")["balance"])
 
-	refused := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 5000}))
+	refused := string(b.signedTx(buyer, &market.Transfer{To: owner, Amount: 5000}))
 	p := b.requireStatus(422, "POST", "/v1/transactions", refused)
 	require.Equal(t, 110.0, p["code"])
 	require.Equal(t, "/problems/110", p["type"])
@@ -59,36 +59,36 @@ func TestWrite(t *testing.T) {
 func TestResults(t *testing.T) {
 	b := newFixture(t)
 	newcomer, plug := seedOf(77), seedOf(78)
-	m := b.send(b.tx(registrar, &market.AccountOpen{Key: b.scheme.Public(newcomer), Scheme: market.SchemeEd25519}, market.Signer{Role: market.RoleNewKey, Seed: newcomer}))
+	m := b.send(b.signedTx(registrar, &market.AccountOpen{Key: b.scheme.Public(newcomer), Scheme: market.SchemeEd25519}, market.Signer{Role: market.RoleNewKey, Seed: newcomer}))
 	require.Equal(t, map[string]any{"account": "100"}, m["result"])
 	require.Equal(t, "100", b.get(fmt.Sprintf("/v1/accounts?key=%x", b.scheme.Public(newcomer)))["account"])
 
 	register := &market.DeviceRegister{DeviceKey: b.scheme.Public(plug), Model: market.ID{0x4D}}
-	m = b.send(b.tx(maker, register, b.wallet(owner).Signer(market.RoleOwner), market.Signer{Role: market.RoleDevice, Seed: plug}))
+	m = b.send(b.signedTx(maker, register, b.wallet(owner).Signer(market.RoleOwner), market.Signer{Role: market.RoleDevice, Seed: plug}))
 	device := market.DeviceID(register.DeviceKey)
 	require.Equal(t, map[string]any{"device": fmt.Sprintf("%x", device)}, m["result"])
 
-	m = b.send(b.tx(owner, &market.TopicPut{Device: device, Kind: market.Live, UnitPrice: 5, UnitMS: 1000}))
+	m = b.send(b.signedTx(owner, &market.TopicPut{Device: device, Kind: market.Live, UnitPrice: 5, UnitMS: 1000}))
 	topic := m["result"].(map[string]any)["topic"].(string)
 	require.Equal(t, "live", b.get("/v1/topics/" + topic)["kind"])
-	require.Nil(t, b.send(b.tx(owner, &market.DeviceCheckIn{Device: device, MinPrice: 10}))["result"])
+	require.Nil(t, b.send(b.signedTx(owner, &market.DeviceCheckIn{Device: device, MinPrice: 10}))["result"])
 	open := &market.AuctionBatchOpen{Kind: market.FirstPrice, Mode: market.Full, MaxPrice: 100, CommitUntil: 1, RevealUntil: 100_000, Devices: []market.ID{device, {0xFF}}}
-	m = b.send(b.tx(buyer, open))
+	m = b.send(b.signedTx(buyer, open))
 	require.Equal(t, []any{
 		map[string]any{"code": 0.0, "title": "ok"}, map[string]any{"code": 202.0, "title": "device unknown"},
 	}, m["result"].(map[string]any)["devices"])
 	require.Len(t, b.get("/v1/auctions?requester=4&phase=commit&device=" + fmt.Sprintf("%x", device))["items"], 1)
-	b.tick(2)
+	b.tickTo(2)
 	require.Len(t, b.get("/v1/auctions?phase=reveal")["items"], 1)
 	require.Empty(t, b.get("/v1/auctions?phase=commit")["items"])
-	m = b.send(b.tx(buyer, &market.ChannelOpen{Payee: owner, Deposit: 5, SettleMS: 1 << 40}))
+	m = b.send(b.signedTx(buyer, &market.ChannelOpen{Payee: owner, Deposit: 5, SettleMS: 1 << 40}))
 	require.Equal(t, "open", b.get("/v1/channels/" + m["result"].(map[string]any)["channel"].(string))["state"])
-	m = b.send(b.tx(buyer, &market.ServicePost{EpochMS: 1000, Epochs: 1, Mechanism: market.Uptime}))
+	m = b.send(b.signedTx(buyer, &market.ServicePost{EpochMS: 1000, Epochs: 1, Mechanism: market.Uptime}))
 	require.Equal(t, "open", b.get("/v1/services/" + m["result"].(map[string]any)["service"].(string))["state"])
 	for path, want := range map[string]bool{"": false, "?account=4": false, "?account=4&at=1": false} {
 		require.Equal(t, want, b.get("/v1/topics/" + topic + "/access" + path)["allowed"])
 	}
-	b.send(b.tx(buyer, &market.AccessBuy{Topic: market.ID(mustParseObject(t, topic)), Units: 2, MaxTotal: 10}))
+	b.send(b.signedTx(buyer, &market.AccessBuy{Topic: market.ID(mustParseObject(t, topic)), Units: 2, MaxTotal: 10}))
 	m = b.get("/v1/topics/" + topic + "/access?account=4")
 	require.Equal(t, true, m["allowed"])
 	require.Equal(t, "2002", m["until"])
@@ -122,8 +122,8 @@ func TestResentTransactionAfterStateTransfer(t *testing.T) {
 	device := market.DeviceID(market.Key{9})
 	path := fmt.Sprintf("/v1/devices/%x/readings", device)
 	b.requireStatus(404, "GET", path, "")
-	b.send(b.tx(owner, &market.GatewaySet{Device: device, Gateway: buyer}))
-	b.send(b.tx(buyer, &market.ReadingAppend{Device: device, Seq: 1, Value: -5}))
+	b.send(b.signedTx(owner, &market.GatewaySet{Device: device, Gateway: buyer}))
+	b.send(b.signedTx(buyer, &market.ReadingAppend{Device: device, Seq: 1, Value: -5}))
 	m := b.get(path + "?proof=1")
 	checkProof(t, c, m["proof"].(map[string]any))
 	require.Equal(t, []any{map[string]any{"seq": "1", "time": "0", "value": "-5", "unit": 0.0}}, m["readings"])
@@ -131,10 +131,12 @@ func TestResentTransactionAfterStateTransfer(t *testing.T) {
 	newcomer := seedOf(77)
 	for _, build := range []func() []byte{
 		func() []byte {
-			return b.tx(registrar, &market.AccountOpen{Key: scheme.Public(newcomer), Scheme: market.SchemeEd25519}, market.Signer{Role: market.RoleNewKey, Seed: newcomer})
+			return b.signedTx(registrar, &market.AccountOpen{Key: scheme.Public(newcomer), Scheme: market.SchemeEd25519}, market.Signer{Role: market.RoleNewKey, Seed: newcomer})
 		},
-		func() []byte { return b.tx(buyer, &market.ChannelOpen{Payee: owner, Deposit: 5, SettleMS: 1 << 40}) },
-		func() []byte { return b.tx(buyer, &market.Transfer{To: owner, Amount: 1}) },
+		func() []byte {
+			return b.signedTx(buyer, &market.ChannelOpen{Payee: owner, Deposit: 5, SettleMS: 1 << 40})
+		},
+		func() []byte { return b.signedTx(buyer, &market.Transfer{To: owner, Amount: 1}) },
 	} {
 		op := build()
 		first, sent := b.send(op), c.Sent()
@@ -142,7 +144,7 @@ func TestResentTransactionAfterStateTransfer(t *testing.T) {
 		require.Equal(t, first, at(c.Late(t, g)).send(op))
 		require.Equal(t, sent, c.Sent())
 	}
-	op := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 5000}))
+	op := string(b.signedTx(buyer, &market.Transfer{To: owner, Amount: 5000}))
 	require.Equal(t, 110.0, b.requireStatus(422, "POST", "/v1/transactions", op)["code"])
 	require.Equal(t, 110.0, at(c.Late(t, g)).requireStatus(422, "POST", "/v1/transactions", op)["code"])
 }
@@ -152,7 +154,7 @@ func TestPendingTransactionIsNotReportedAsFailed(t *testing.T) {
 	end := make(chan time.Time)
 	b := newFixture(t, func(o *Options) { o.After = func(time.Duration) <-chan time.Time { return end } })
 	b.Fail(order.ErrPending)
-	op := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 200}))
+	op := string(b.signedTx(buyer, &market.Transfer{To: owner, Amount: 200}))
 	for _, headers := range [][]string{{"Prefer", "respond-async"}, nil} {
 		w, m := b.do("POST", "/v1/transactions", op, headers...)
 		require.Equal(t, http.StatusAccepted, w.Code)
@@ -179,7 +181,7 @@ func TestPendingTransactionIsNotReportedAsFailed(t *testing.T) {
 func TestNoQuorum(t *testing.T) {
 	b := newFixture(t)
 	b.Fail(fmt.Errorf("%w: 2 of the 3 needed", order.ErrNoQuorum))
-	op := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 200}))
+	op := string(b.signedTx(buyer, &market.Transfer{To: owner, Amount: 200}))
 	w, m := b.do("POST", "/v1/transactions", op)
 	require.Equal(t, http.StatusServiceUnavailable, w.Code)
 	require.NotEmpty(t, w.Header().Get("Retry-After"))
@@ -187,12 +189,12 @@ func TestNoQuorum(t *testing.T) {
 	require.NoError(t, b.Release())
 	b.send([]byte(op))
 	b.Fail(fmt.Errorf("secret of ours"))
-	w, _ = b.do("POST", "/v1/transactions", string(b.tx(buyer, &market.Transfer{To: owner, Amount: 200})))
+	w, _ = b.do("POST", "/v1/transactions", string(b.signedTx(buyer, &market.Transfer{To: owner, Amount: 200})))
 	require.Equal(t, http.StatusInternalServerError, w.Code)
 	require.NotContains(t, w.Body.String(), "secret")
 }
 
-// Every code that a transaction can get has a status and a remedy, and no other code has one.
+// Every result code that a transaction can get has an HTTP status and a remedy, and other codes have no remedy.
 func TestRemedies(t *testing.T) {
 	possible := map[market.Code]bool{}
 	for _, c := range market.Codes() {

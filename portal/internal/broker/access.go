@@ -28,27 +28,31 @@ type Access struct {
 	Address string
 	// Scheme verifies the signed passes (feed.Pass) with which devices log in.
 	Scheme protocols.AppScheme
-	// Clock estimates ledger time. Access expires by this clock even while no ticks arrive, because the portal may merely
-	// be partitioned. If the ledger itself was down, the clock steps back afterwards, and buyers regain that time.
+	// Clock estimates ledger time. Access expires by this estimate even while no clock ticks arrive, because the ledger
+	// may still be running while the portal is partitioned from it. If the ledger itself was down, the estimate steps
+	// back afterwards, so buyers regain the lost time.
 	Clock func() uint64
-	// Done, when closed, denies the decisions that wait for a trusted state. Close it before closing the broker.
+	// Done aborts the access checks that are waiting for a trusted ledger state: once Done is closed, those checks deny
+	// access. Close Done before closing the broker.
 	Done <-chan struct{}
 
 	mu           sync.Mutex
 	secretHashes map[credential]market.Hash
-	public       publicRights
+	publicCache  publicRights
 }
 
-// view waits while the state may be forged. A denial would instead disconnect subscribers and drop a provider's frames.
-func (a *Access) view(f func(*ledger.View)) { a.Ledger.ViewTrusted(a.Done, f) }
+// viewTrusted calls f with the ledger state, and first waits for as long as that state may be forged. Denying access
+// during that time instead would disconnect subscribers and drop a provider's frames.
+func (a *Access) viewTrusted(f func(*ledger.View)) { a.Ledger.ViewTrusted(a.Done, f) }
 
-// credential identifies a secret: the one sealed in a purchase, or the password of an account's key.
+// credential is the cache key of a reader's secret. The secret is either encrypted to the broker in a purchase, or
+// derived from the account's key (see feed.AccountPassword).
 type credential struct {
-	topic   market.ID
-	buyer   uint64
-	sealed  string
-	key     market.Key
-	address string
+	topic         market.ID
+	buyer         uint64
+	sealedSecret  string
+	key           market.Key
+	brokerAddress string
 }
 
 // maxSecretHashes bounds the cache of hashed secrets. Decrypting a credential takes 0.1 ms.
@@ -56,7 +60,7 @@ const maxSecretHashes = 1 << 16
 
 // Session identifies a logged-in client. The zero value is an anonymous client.
 type Session struct {
-	// Account and Secret, the SHA-256 of the password, identify a reader.
+	// Account and Secret identify a reader. Secret is the SHA-256 of the reader's password.
 	Account uint64
 	Secret  market.Hash
 	// Device and Key identify a device and the key that signed its login. If Account is also set, the client is a party
@@ -69,10 +73,10 @@ type Session struct {
 func (s Session) isParty() bool { return s.Account != 0 && s.Device != market.ID{} }
 
 var (
-	errUser   = errors.New("the user name must be an account number, a device ID, or both joined by @")
-	errAccess = errors.New("this password gives no access now: access has expired, or starts with the next purchase")
-	errDevice = errors.New("unknown device, or its password has expired or has an invalid signature")
-	errParty  = errors.New("the account is not a client, provider or verifier of a service for this device")
+	errInvalidUserName = errors.New("the user name must be an account number, a device ID, or both joined by @")
+	errNoAccess        = errors.New("this password gives no access now: access has expired, or starts with the next purchase")
+	errDeviceLogin     = errors.New("unknown device, or its password has expired or has an invalid signature")
+	errNotServiceParty = errors.New("the account is not a client, provider or verifier of a service for this device")
 )
 
 // Login authenticates a device, or an account that currently has access to any topic. An empty user name gives an
@@ -84,7 +88,7 @@ func (a *Access) Login(user, password string) (Session, error) {
 	var device market.ID
 	if len(user) == 2*len(device) {
 		if _, err := hex.Decode(device[:], []byte(user)); err != nil {
-			return Session{}, errUser
+			return Session{}, errInvalidUserName
 		}
 		return a.loginDevice(device, password)
 	}
@@ -93,7 +97,7 @@ func (a *Access) Login(user, password string) (Session, error) {
 	}
 	account, err := strconv.ParseUint(user, 10, 64)
 	if err != nil || account == 0 {
-		return Session{}, errUser
+		return Session{}, errInvalidUserName
 	}
 	secret, err := seal.ParsePassword(password)
 	if err != nil {
@@ -101,14 +105,14 @@ func (a *Access) Login(user, password string) (Session, error) {
 	}
 	s := Session{Account: account, Secret: sha256.Sum256(secret[:])}
 	if !a.Holds(s) {
-		return Session{}, errAccess
+		return Session{}, errNoAccess
 	}
 	return s, nil
 }
 
 func (a *Access) loginDevice(id market.ID, password string) (Session, error) {
 	var keys []market.Key
-	a.view(func(v *ledger.View) {
+	a.viewTrusted(func(v *ledger.View) {
 		if d, known := v.Device(id); known {
 			owner, _ := v.Account(d.Owner)
 			keys = []market.Key{d.Key, owner.Key}
@@ -121,7 +125,7 @@ func (a *Access) loginDevice(id market.ID, password string) (Session, error) {
 	return Session{Device: id, Key: key}, nil
 }
 
-// passSigner decodes a password as a feed.Pass, and returns the element of keys that signed it.
+// passSigner decodes a password as a feed.Pass, and returns whichever of the given keys signed the pass.
 func (a *Access) passSigner(password string, id market.ID, keys []market.Key) (market.Key, error) {
 	p, err := feed.ParsePass(password)
 	if err != nil {
@@ -129,16 +133,16 @@ func (a *Access) passSigner(password string, id market.ID, keys []market.Key) (m
 	}
 	var chain uint32
 	var now uint64
-	a.view(func(v *ledger.View) { chain, now = v.Chain(), a.now(v) })
+	a.viewTrusted(func(v *ledger.View) { chain, now = v.Chain(), a.now(v) })
 	if p.End <= now || p.End-now > feed.PassMS {
-		return market.Key{}, errDevice
+		return market.Key{}, errDeviceLogin
 	}
 	for _, key := range keys {
 		if p.SignedBy(a.Scheme, key, chain, id, [32]byte(a.Key.PublicKey().Bytes()), a.Address) {
 			return key, nil
 		}
 	}
-	return market.Key{}, errDevice
+	return market.Key{}, errDeviceLogin
 }
 
 // now returns the later of the ledger's time and Clock's estimate.
@@ -156,13 +160,14 @@ type heldGrant struct {
 	market.Grant
 }
 
-// Holds reports whether a reader's password currently gives access to any topic, or a party has a role in a service.
+// Holds reports whether a session currently has any access. A reader has access if its password is valid for at least
+// one topic. A party to a service has access if it has a role in one of the device's services.
 func (a *Access) Holds(s Session) bool {
 	if s.isParty() {
 		return a.readingsRole(s) != noRole || len(a.cameraRoles(s)) > 0
 	}
 	var list []heldGrant
-	a.view(func(v *ledger.View) {
+	a.viewTrusted(func(v *ledger.View) {
 		now := a.now(v)
 		for _, object := range v.Held[s.Account] {
 			if g, ok := v.Grant(object, s.Account); ok && g.Start <= now && now < g.End {
@@ -182,7 +187,7 @@ func (a *Access) passwordMatches(s Session, list []heldGrant) bool {
 		g := &list[i]
 		secret := g.KeyHash
 		if g.Purchase {
-			secret = a.sealedSecretHash(credential{topic: g.object, buyer: s.Account, sealed: g.Sealed})
+			secret = a.sealedSecretHash(credential{topic: g.object, buyer: s.Account, sealedSecret: g.Sealed})
 		}
 		if secret == s.Secret && secret != (market.Hash{}) {
 			return true
@@ -193,10 +198,10 @@ func (a *Access) passwordMatches(s Session, list []heldGrant) bool {
 
 // sealedSecretHash returns the SHA-256 of a credential's secret, or zero if it was not sealed to this broker.
 func (a *Access) sealedSecretHash(c credential) market.Hash {
-	return a.hashOf(c, func() (seal.Secret, error) {
+	return a.cachedSecretHash(c, func() (seal.Secret, error) {
 		var chain uint32
-		a.view(func(v *ledger.View) { chain = v.Chain() })
-		return seal.Open(a.Key, seal.Credential(chain, c.topic, c.buyer), []byte(c.sealed))
+		a.viewTrusted(func(v *ledger.View) { chain = v.Chain() })
+		return seal.Open(a.Key, seal.Credential(chain, c.topic, c.buyer), []byte(c.sealedSecret))
 	})
 }
 
@@ -210,16 +215,16 @@ func (a *Access) MayRead(s Session, topic string) bool {
 	case name == feed.Minute:
 		return true
 	case s.isParty() && name != feed.Live:
-		return s.Device == device && a.framesRole(s, name) == auditor
+		return s.Device == device && a.framesRole(s, name) == auditorRole
 	case s.isParty():
 		part := a.readingsRole(s)
-		return s.Device == device && (part == auditor || part == provider)
-	case s.Device == device && a.owns(s):
+		return s.Device == device && (part == auditorRole || part == providerRole)
+	case s.Device == device && a.isOwnerSession(s):
 		return true
 	}
 	var list []heldGrant
 	public := false
-	a.view(func(v *ledger.View) {
+	a.viewTrusted(func(v *ledger.View) {
 		id := feed.ID(v.Chain(), device, name)
 		t, ok := v.Topic(id)
 		if public = ok && t.Kind == market.Public; public || s.Account == 0 {
@@ -233,13 +238,13 @@ func (a *Access) MayRead(s Session, topic string) bool {
 			}
 		}
 	})
-	return public || a.passwordMatches(s, list) || name == feed.Live && a.hires(s, device)
+	return public || a.passwordMatches(s, list) || name == feed.Live && a.hasHiredSensor(s, device)
 }
 
-// owns reports whether a device session was signed by the device's current owner. The device's own key gives no access
-// to paid readings, because the maker and former owners may have a copy.
-func (a *Access) owns(s Session) (owns bool) {
-	a.view(func(v *ledger.View) {
+// isOwnerSession reports whether a device session was signed by the device's current owner. The device's own key gives
+// no access to paid readings, because the maker and former owners may have a copy.
+func (a *Access) isOwnerSession(s Session) (owns bool) {
+	a.viewTrusted(func(v *ledger.View) {
 		d, ok := v.Device(s.Device)
 		owner, _ := v.Account(d.Owner)
 		owns = ok && s.Key == owner.Key
@@ -257,7 +262,8 @@ func (a *Access) MayFollow(s Session, filter string) bool {
 	return all && !strings.ContainsAny(name, "+#") && (name == feed.Minute || s.Account != 0)
 }
 
-// MayPublish admits the active provider to a service's topics, and the device and its owner to its other topics.
+// MayPublish reports whether a session may publish on a topic. On a service's topics, only the active provider may
+// publish. On a device's other topics, the device and its owner may publish.
 func (a *Access) MayPublish(s Session, topic string) (may bool) {
 	device, name, ok := feed.Split(topic)
 	if !ok || s.Key == (market.Key{}) || s.Device != device {
@@ -265,14 +271,14 @@ func (a *Access) MayPublish(s Session, topic string) (may bool) {
 	}
 	if s.isParty() {
 		if name == feed.Live || name == feed.Minute {
-			return a.readingsRole(s) == provider
+			return a.readingsRole(s) == providerRole
 		}
-		return a.framesRole(s, name) == provider
+		return a.framesRole(s, name) == providerRole
 	}
-	a.view(func(v *ledger.View) {
+	a.viewTrusted(func(v *ledger.View) {
 		d, ok := v.Device(device)
 		owner, _ := v.Account(d.Owner)
-		may = ok && !d.Revoked && (s.Key == d.Key || s.Key == owner.Key) && !reserved(v, device, name)
+		may = ok && !d.Revoked && (s.Key == d.Key || s.Key == owner.Key) && !isReservedTopic(v, device, name)
 	})
 	return may
 }

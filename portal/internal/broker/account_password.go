@@ -13,12 +13,12 @@ import (
 
 // hasAccountPassword reports whether a session logged in with the feed.AccountPassword of its account's current key.
 func (a *Access) hasAccountPassword(s Session, address string) bool {
-	c, chain := credential{buyer: s.Account, address: address}, uint32(0)
-	a.view(func(v *ledger.View) {
+	c, chain := credential{buyer: s.Account, brokerAddress: address}, uint32(0)
+	a.viewTrusted(func(v *ledger.View) {
 		account, _ := v.Account(s.Account)
 		c.key, chain = account.Key, v.Chain()
 	})
-	hash := a.hashOf(c, func() (seal.Secret, error) {
+	hash := a.cachedSecretHash(c, func() (seal.Secret, error) {
 		peer, err := seal.AccountKey(c.key)
 		if err != nil {
 			return seal.Secret{}, err
@@ -28,9 +28,10 @@ func (a *Access) hasAccountPassword(s Session, address string) bool {
 	return hash == s.Secret && hash != market.Hash{}
 }
 
-// keyReplaced reports whether a device's session has a key that is no longer the device's or its owner's.
-func (a *Access) keyReplaced(s Session) (replaced bool) {
-	a.view(func(v *ledger.View) {
+// isKeyReplaced reports whether a device's session was signed with a key that no longer belongs to the device or to its
+// owner.
+func (a *Access) isKeyReplaced(s Session) (replaced bool) {
+	a.viewTrusted(func(v *ledger.View) {
 		d, ok := v.Device(s.Device)
 		owner, _ := v.Account(d.Owner)
 		replaced = ok && !s.isParty() && s.Key != d.Key && s.Key != owner.Key
@@ -38,8 +39,8 @@ func (a *Access) keyReplaced(s Session) (replaced bool) {
 	return replaced
 }
 
-// hashOf returns the cached SHA-256 of a credential's secret, or zero if the secret cannot be computed.
-func (a *Access) hashOf(c credential, secret func() (seal.Secret, error)) market.Hash {
+// cachedSecretHash returns the cached SHA-256 of a credential's secret, or zero if the secret cannot be computed.
+func (a *Access) cachedSecretHash(c credential, secret func() (seal.Secret, error)) market.Hash {
 	a.mu.Lock()
 	h, ok := a.secretHashes[c]
 	a.mu.Unlock()

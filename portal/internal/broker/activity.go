@@ -9,40 +9,43 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// generationSize is the number of devices in a generation of activity, which stores two generations.
-const generationSize = 1 << 16
+// devicesPerGeneration is the capacity of an activityGeneration. When the current generation is full, it replaces the
+// previous generation, so at most two are stored.
+const devicesPerGeneration = 1 << 16
 
 // activity records the time of each device's last live reading.
 type activity struct {
 	mu                sync.Mutex
-	current, previous generation
+	current, previous activityGeneration
 }
 
-type generation struct {
-	since time.Time
-	last  map[market.ID]time.Time
+type activityGeneration struct {
+	since         time.Time
+	lastReadingAt map[market.ID]time.Time
 }
 
 func newActivity(now time.Time) *activity {
-	return &activity{current: generation{now, make(map[market.ID]time.Time)}, previous: generation{since: now}}
+	return &activity{
+		current: activityGeneration{now, make(map[market.ID]time.Time)}, previous: activityGeneration{since: now},
+	}
 }
 
-func (a *activity) record(device market.ID, now time.Time) {
+func (a *activity) recordReading(device market.ID, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.current.last) == generationSize {
-		a.previous, a.current = a.current, generation{now, make(map[market.ID]time.Time)}
+	if len(a.current.lastReadingAt) == devicesPerGeneration {
+		a.previous, a.current = a.current, activityGeneration{now, make(map[market.ID]time.Time)}
 	}
-	a.current.last[device] = now
+	a.current.lastReadingAt[device] = now
 }
 
 // LastHeard implements Broker.
 func (a *activity) LastHeard(device market.ID) (at, since time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	at, ok := a.current.last[device]
+	at, ok := a.current.lastReadingAt[device]
 	if !ok {
-		at = a.previous.last[device]
+		at = a.previous.lastReadingAt[device]
 	}
 	return at, a.previous.since
 }

@@ -13,9 +13,9 @@ import (
 )
 
 func TestLastHeardCountsAuthorisedLiveReadings(t *testing.T) {
-	onBothBrokers(t, func(t *testing.T, open fixtureFactory) {
+	runOnBothBrokers(t, func(t *testing.T, open fixtureFactory) {
 		s := open()
-		plug, live := s.device(), feed.Topic(s.plug, feed.Live)
+		plug, live := s.loginAsDevice(), feed.Topic(s.plug, feed.Live)
 		s.login("", "").tryPublish(live, "1")
 		plug.publish(feed.Topic(s.plug, feed.Minute), "1")
 		at, since := s.broker.LastHeard(s.plug)
@@ -30,12 +30,12 @@ func TestLastHeardCountsAuthorisedLiveReadings(t *testing.T) {
 func TestActivityEvictionAdvancesSince(t *testing.T) {
 	device := func(i int64) market.ID { return market.ID{byte(i), byte(i >> 8), byte(i >> 16)} }
 	a := newActivity(time.Unix(0, 0))
-	for i := range int64(2*generationSize + 1) {
-		a.record(device(i), time.Unix(i, 0))
+	for i := range int64(2*devicesPerGeneration + 1) {
+		a.recordReading(device(i), time.Unix(i, 0))
 	}
-	at, since := a.LastHeard(device(generationSize - 1))
+	at, since := a.LastHeard(device(devicesPerGeneration - 1))
 	require.Zero(t, at)
-	require.EqualValues(t, generationSize, since.Unix())
-	at, _ = a.LastHeard(device(generationSize))
+	require.EqualValues(t, devicesPerGeneration, since.Unix())
+	at, _ = a.LastHeard(device(devicesPerGeneration))
 	require.Equal(t, since, at)
 }

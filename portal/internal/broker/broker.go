@@ -33,8 +33,9 @@ type Broker interface {
 	Address() string
 	// Clients returns the number of connected clients.
 	Clients() int
-	// LastHeard returns the time of a device's last live reading at this broker. If at is zero, none has arrived after
-	// since: the broker's start, or later if records were evicted. The device may be publishing to another broker.
+	// LastHeard returns the time of a device's last live reading at this broker, or the zero time if none is recorded.
+	// The result since is the start of the recorded period: the broker's start, or a later time if records were evicted.
+	// A device without a recorded reading may be publishing to another broker.
 	LastHeard(device market.ID) (at, since time.Time)
 	// Means returns a device's latest free one-minute means, oldest first. They are stored in memory only.
 	Means(device market.ID) []feed.Mean
@@ -47,7 +48,7 @@ type Broker interface {
 // Config configures a broker.
 type Config struct {
 	Access *Access
-	// Listener accepts the clients' connections. They use TLS if that field is set.
+	// Listener accepts the clients' connections. The connections are encrypted if the field TLS is set.
 	Listener net.Listener
 	TLS      *tls.Config
 	// Most is the maximum number of connections (default 4096). One address may have a quarter of them.
@@ -65,7 +66,7 @@ func New(c Config) (Broker, error) {
 	if c.Most == 0 {
 		c.Most = 4096
 	}
-	limiter := &limitListener{Listener: c.Listener, maxConns: c.Most, perHost: make(map[string]int)}
+	limiter := &limitListener{Listener: c.Listener, maxConns: c.Most, connsPerHost: make(map[string]int)}
 	ln := net.Listener(limiter)
 	if c.TLS != nil {
 		ln = tls.NewListener(ln, c.TLS)

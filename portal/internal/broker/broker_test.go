@@ -22,11 +22,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func TestMinuteMeansArePublic(t *testing.T) { onBothBrokers(t, minuteMeansArePublic) }
+func TestMinuteMeansArePublic(t *testing.T) { runOnBothBrokers(t, testMinuteMeansArePublic) }
 
-func minuteMeansArePublic(t *testing.T, open fixtureFactory) {
+func testMinuteMeansArePublic(t *testing.T, open fixtureFactory) {
 	s := open()
-	plug := s.device()
+	plug := s.loginAsDevice()
 	live, minute := feed.Topic(s.plug, feed.Live), feed.Topic(s.plug, feed.Minute)
 	plug.publish(minute, "20")
 	anonymous := s.login("", "")
@@ -47,21 +47,21 @@ func TestPublicTopics(t *testing.T) {
 	before := s.access.Public()
 	require.Equal(t, []string{minute}, before.Read)
 	s.send(buyer, &market.Transfer{To: owner, Amount: 1})
-	s.send(owner, &market.TopicPut{Device: s.plug, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: 700, UnitMS: hour})
+	s.send(owner, &market.TopicPut{Device: s.plug, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: 700, UnitMS: hourMS})
 	require.Same(t, &before.Read[0], &s.access.Public().Read[0])
 	s.send(owner, &market.TopicPut{Device: s.plug, Topic: feed.Hash(feed.Live), Kind: market.Public})
 	s.send(owner, &market.TopicPut{Device: s.plug, Topic: feed.Hash("of its own"), Kind: market.Public})
 	require.Equal(t, []string{minute, live}, s.access.Public().Read)
-	s.send(owner, &market.TopicPut{Device: s.plug, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: 500, UnitMS: hour})
+	s.send(owner, &market.TopicPut{Device: s.plug, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: 500, UnitMS: hourMS})
 	require.Equal(t, []string{minute}, s.access.Public().Read)
 }
 
 // Access begins with the block that has the payment, and ends by ledger time or by the clock, whichever comes first.
-func TestAccessEndsByTheClock(t *testing.T) { onBothBrokers(t, accessEndsByTheClock) }
+func TestAccessEndsByTheClock(t *testing.T) { runOnBothBrokers(t, testAccessEndsByTheClock) }
 
-func accessEndsByTheClock(t *testing.T, open fixtureFactory) {
+func testAccessEndsByTheClock(t *testing.T, open fixtureFactory) {
 	s := open()
-	plug, live := s.device(), feed.Topic(s.plug, feed.Live)
+	plug, live := s.loginAsDevice(), feed.Topic(s.plug, feed.Live)
 	secret := seal.Secret{1}
 	_, err := s.dial("4", secret.Password())
 	require.Error(t, err)
@@ -70,17 +70,17 @@ func accessEndsByTheClock(t *testing.T, open fixtureFactory) {
 	require.True(t, reader.subscribe(live))
 	plug.publish(live, "1")
 	reader.requireMessage("sensor/live 1")
-	s.clock.Store(hour - 1)
+	s.clock.Store(hourMS - 1)
 	plug.publish(live, "2")
 	reader.requireMessage("sensor/live 2")
 	s.send(buyer, &market.AccessBuy{Topic: s.topic, Units: 1, MaxTotal: 500}) // keeps the password
-	s.clock.Store(2*hour - 1)
+	s.clock.Store(2*hourMS - 1)
 	plug.publish(live, "3")
 	reader.requireMessage("sensor/live 3")
-	s.clock.Store(2 * hour)
+	s.clock.Store(2 * hourMS)
 	plug.publish(live, "4")
 	select {
-	case <-reader.lost: // the broker disconnects the reader
+	case <-reader.connectionLost: // the broker disconnects the reader
 	case <-time.After(testTimeout):
 		require.Fail(t, "a reader without access stays connected")
 	}
@@ -89,9 +89,9 @@ func accessEndsByTheClock(t *testing.T, open fixtureFactory) {
 	require.Error(t, err)
 }
 
-func TestPasswordsOfReaders(t *testing.T) { onBothBrokers(t, passwordsOfReaders) }
+func TestPasswordsOfReaders(t *testing.T) { runOnBothBrokers(t, testReaderPasswords) }
 
-func passwordsOfReaders(t *testing.T, open fixtureFactory) {
+func testReaderPasswords(t *testing.T, open fixtureFactory) {
 	s := open()
 	first := s.buy(buyer, seal.Secret{1})
 	reader := s.login("4", first)
@@ -100,9 +100,9 @@ func passwordsOfReaders(t *testing.T, open fixtureFactory) {
 	second := s.buy(buyer, seal.Secret{2})
 	newer := s.login("4", second)
 	require.True(t, newer.subscribe(live))
-	s.device().publish(live, "1")
+	s.loginAsDevice().publish(live, "1")
 	newer.requireMessage("sensor/live 1")
-	<-reader.lost // only the newest password is valid
+	<-reader.connectionLost // only the newest password is valid
 	for _, x := range [][2]string{{"4", first}, {"5", second}, {"4", ""}, {"4", "secret"}, {"0", second}, {"alice", second}, {"", ""}} {
 		_, err := s.dial(x[0], x[1])
 		require.Equal(t, x[0] == "", err == nil, x)
@@ -114,22 +114,22 @@ func passwordsOfReaders(t *testing.T, open fixtureFactory) {
 		g, _ := v.Grant(s.topic, buyer)
 		copied = g.Sealed
 	})
-	s.send(other, &market.AccessBuy{Topic: s.topic, Units: 1, MaxTotal: 500, Cred: []byte(copied)})
+	s.send(otherAccount, &market.AccessBuy{Topic: s.topic, Units: 1, MaxTotal: 500, Cred: []byte(copied)})
 	_, err := s.dial("5", second)
 	require.Error(t, err)
 }
 
 // A key won at auction gives access to all topics of the device for its term. A purchased password gives access only to
 // the purchased topic.
-func TestKeysWonAtAuction(t *testing.T) { onBothBrokers(t, keysWonAtAuction) }
+func TestKeysWonAtAuction(t *testing.T) { runOnBothBrokers(t, testKeysWonAtAuction) }
 
-func keysWonAtAuction(t *testing.T, open fixtureFactory) {
+func testKeysWonAtAuction(t *testing.T, open fixtureFactory) {
 	s := open()
 	auction := s.winAuction()
 	key := seal.Secret{1}
 	_, err := s.dial("4", key.Password())
 	require.Error(t, err)
-	s.deliver(auction, key)
+	s.deliverKey(auction, key)
 
 	winner := s.login("4", key.Password())
 	bought := s.login("4", s.buy(buyer, seal.Secret{9}))
@@ -138,42 +138,42 @@ func keysWonAtAuction(t *testing.T, open fixtureFactory) {
 	require.True(t, winner.subscribe(raw))
 	require.True(t, bought.subscribe(live))
 	require.False(t, bought.subscribe(raw))
-	plug := s.login(fmt.Sprintf("%x", s.plug), s.pass(0, 100_000+hour))
+	plug := s.login(fmt.Sprintf("%x", s.plug), s.devicePassword(0, 100_000+hourMS))
 	plug.publish(raw, "1")
 	winner.requireMessage("sensor/raw 1")
-	s.tick(105_000)
+	s.tickTo(105_000)
 	plug.publish(live, "2")
 	bought.requireMessage("sensor/live 2")
-	<-winner.lost
+	<-winner.connectionLost
 	require.Empty(t, winner.received)
 }
 
 // New access takes effect immediately on an open connection.
-func TestMoreAccessWhileConnected(t *testing.T) { onBothBrokers(t, moreAccessWhileConnected) }
+func TestMoreAccessWhileConnected(t *testing.T) { runOnBothBrokers(t, testMoreAccessWhileConnected) }
 
-func moreAccessWhileConnected(t *testing.T, open fixtureFactory) {
+func testMoreAccessWhileConnected(t *testing.T, open fixtureFactory) {
 	s := open()
 	auction, raw := s.winAuction(), feed.Topic(s.plug, "sensor/raw")
 	reader := s.login("4", s.buy(buyer, seal.Secret{1}))
 	require.False(t, reader.subscribe(raw))
-	s.deliver(auction, seal.Secret{1})
+	s.deliverKey(auction, seal.Secret{1})
 	require.True(t, reader.subscribe(raw))
-	s.login(fmt.Sprintf("%x", s.plug), s.pass(0, 100_000+hour)).publish(raw, "1")
+	s.login(fmt.Sprintf("%x", s.plug), s.devicePassword(0, 100_000+hourMS)).publish(raw, "1")
 	reader.requireMessage("sensor/raw 1")
-	require.Empty(t, reader.lost)
+	require.Empty(t, reader.connectionLost)
 }
 
-func TestOnlyTheDevicePublishes(t *testing.T) { onBothBrokers(t, onlyTheDevicePublishes) }
+func TestOnlyTheDevicePublishes(t *testing.T) { runOnBothBrokers(t, testOnlyTheDevicePublishes) }
 
-func onlyTheDevicePublishes(t *testing.T, open fixtureFactory) {
+func testOnlyTheDevicePublishes(t *testing.T, open fixtureFactory) {
 	s := open()
 	live, minute := feed.Topic(s.plug, feed.Live), feed.Topic(s.plug, feed.Minute)
 	id := fmt.Sprintf("%x", s.plug)
-	for _, password := range []string{s.pass(buyer, hour), s.pass(0, hour+1), s.pass(0, 0), "", "x"} {
+	for _, password := range []string{s.devicePassword(buyer, hourMS), s.devicePassword(0, hourMS+1), s.devicePassword(0, 0), "", "x"} {
 		_, err := s.dial(id, password)
 		require.Error(t, err)
 	}
-	_, err := s.dial(fmt.Sprintf("%032x", 1), s.pass(0, hour))
+	_, err := s.dial(fmt.Sprintf("%032x", 1), s.devicePassword(0, hourMS))
 	require.Error(t, err, "a pass is for one device")
 
 	reader := s.login("4", s.buy(buyer, seal.Secret{1}))
@@ -196,7 +196,7 @@ func onlyTheDevicePublishes(t *testing.T, open fixtureFactory) {
 		require.NoError(t, rawConn.Close()) // closing without DISCONNECT triggers a last will
 		testenv.Eventually(t, "a client is disconnected", func() bool { return s.broker.Clients() < before })
 	}
-	asOwner := s.login(id, s.pass(owner, hour))
+	asOwner := s.login(id, s.devicePassword(owner, hourMS))
 	asOwner.publish(live, "1")
 	reader.requireMessage("sensor/live 1")
 	asOwner.Publish(fmt.Sprintf("%032x/sensor/live", 1), 0, false, "not mine").Wait()
@@ -210,12 +210,12 @@ func onlyTheDevicePublishes(t *testing.T, open fixtureFactory) {
 }
 
 // A client cannot disconnect another by using the same client ID.
-func TestClientIDsArePerSession(t *testing.T) { onBothBrokers(t, clientIDsArePerSession) }
+func TestClientIDsArePerSession(t *testing.T) { runOnBothBrokers(t, testClientIDsArePerSession) }
 
-func clientIDsArePerSession(t *testing.T, open fixtureFactory) {
+func testClientIDsArePerSession(t *testing.T, open fixtureFactory) {
 	s := open()
 	named := func(o *paho.ClientOptions) { o.SetClientID("plug") }
-	plug := s.login(fmt.Sprintf("%x", s.plug), s.pass(0, hour), named)
+	plug := s.login(fmt.Sprintf("%x", s.plug), s.devicePassword(0, hourMS), named)
 	first := s.login("", "", named)
 	second := s.login("", "", named)
 	for _, v := range []*testClient{plug, first, second} {
@@ -227,9 +227,9 @@ func clientIDsArePerSession(t *testing.T, open fixtureFactory) {
 	}
 }
 
-func TestTLS(t *testing.T) { onBothBrokers(t, speaksTLS) }
+func TestTLS(t *testing.T) { runOnBothBrokers(t, testTLSConnection) }
 
-func speaksTLS(t *testing.T, open fixtureFactory) {
+func testTLSConnection(t *testing.T, open fixtureFactory) {
 	web := httptest.NewTLSServer(nil) // has a certificate for 127.0.0.1
 	defer web.Close()
 	s := open(func(c *Config) { c.TLS = &tls.Config{Certificates: web.TLS.Certificates} })
@@ -245,10 +245,10 @@ func speaksTLS(t *testing.T, open fixtureFactory) {
 }
 
 func TestConnectionAndSubscriptionLimits(t *testing.T) {
-	onBothBrokers(t, connectionAndSubscriptionLimits)
+	runOnBothBrokers(t, testConnectionAndSubscriptionLimits)
 }
 
-func connectionAndSubscriptionLimits(t *testing.T, open fixtureFactory) {
+func testConnectionAndSubscriptionLimits(t *testing.T, open fixtureFactory) {
 	s := open(func(c *Config) { c.Most = 8 }) // two connections per address
 	first := s.login("", "")
 	s.login("", "")

@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// cameraServices returns the services that name a camera or that it is offered to.
+// cameraServices returns the services that request frames from this camera, and the services for which a provider has
+// offered this camera.
 func cameraServices(v *ledger.View, camera market.ID) (ids []market.ID) {
 	for _, lines := range feed.Resolutions {
 		ids = append(ids, v.Wanted[feed.WantFrames(camera, lines)]...)
@@ -23,10 +24,11 @@ func cameraServices(v *ledger.View, camera market.ID) (ids []market.ID) {
 	return ids
 }
 
-// cameraRoles returns a party's roles in the services of a camera, by topic. It omits noRole.
+// cameraRoles maps the topic of each service of the session's camera to the session's role in that service. It omits
+// the services in which the session has no role.
 func (a *Access) cameraRoles(s Session) map[string]serviceRole {
 	roles := make(map[string]serviceRole)
-	a.view(func(v *ledger.View) {
+	a.viewTrusted(func(v *ledger.View) {
 		for _, id := range cameraServices(v, s.Device) {
 			if p := cameraRole(v, s, id); p != noRole {
 				roles[feed.Topic(s.Device, feed.Frames(id))] = p
@@ -36,10 +38,10 @@ func (a *Access) cameraRoles(s Session) map[string]serviceRole {
 	return roles
 }
 
-// framesRole returns a party's role on one topic of its camera.
+// framesRole returns the session's role in the camera service that has the given topic name.
 func (a *Access) framesRole(s Session, name string) (p serviceRole) {
 	if id, ok := feed.ParseFrames(name); ok {
-		a.view(func(v *ledger.View) { p = cameraRole(v, s, id) })
+		a.viewTrusted(func(v *ledger.View) { p = cameraRole(v, s, id) })
 	}
 	return p
 }
@@ -67,11 +69,11 @@ func cameraRole(v *ledger.View, s Session, id market.ID) serviceRole {
 	}
 	switch {
 	case inUse && service.Active == s.Account:
-		return provider
+		return providerRole
 	case inUse && (service.Client == s.Account || verifies && !sharesOrg(v, x.Org, service.Client, service.Active)):
-		return auditor
+		return auditorRole
 	case offers:
-		return candidate
+		return candidateRole
 	}
 	return noRole
 }

@@ -18,8 +18,8 @@ import (
 
 // packetReader reads MQTT packets from a client's connection.
 type packetReader struct {
-	from *bufio.Reader
-	body []byte
+	input *bufio.Reader
+	body  []byte
 	// version is the client's MQTT version, taken from its first packet.
 	version byte
 	// onReading, if set, is called before a live reading is forwarded.
@@ -30,12 +30,12 @@ type packetReader struct {
 	onFramePart func(topic string, message []byte)
 }
 
-// next reads a packet and validates it by decoding it. body is valid until the next call.
-func (l *packetReader) next() (first byte, body []byte, p *packets.Packet, err error) {
-	if first, err = l.from.ReadByte(); err != nil {
+// readPacket reads a packet and validates it by decoding it. body is valid until the next call.
+func (l *packetReader) readPacket() (first byte, body []byte, p *packets.Packet, err error) {
+	if first, err = l.input.ReadByte(); err != nil {
 		return 0, nil, nil, err
 	}
-	n, err := binary.ReadUvarint(l.from) // MQTT encodes lengths as unsigned varints
+	n, err := binary.ReadUvarint(l.input) // MQTT encodes lengths as unsigned varints
 	if err != nil {
 		return 0, nil, nil, err
 	}
@@ -43,7 +43,7 @@ func (l *packetReader) next() (first byte, body []byte, p *packets.Packet, err e
 		return 0, nil, nil, fmt.Errorf("a packet of %d bytes exceeds the limit of %d", n, maxPacketBytes)
 	}
 	l.body = slices.Grow(l.body[:0], int(n))[:n]
-	if _, err = io.ReadFull(l.from, l.body); err != nil {
+	if _, err = io.ReadFull(l.input, l.body); err != nil {
 		return 0, nil, nil, err
 	}
 	p = &packets.Packet{ProtocolVersion: l.version}
@@ -111,25 +111,25 @@ func (s validatingListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &validatingConn{Conn: c, reader: packetReader{from: bufio.NewReader(c)}}, nil
+	return &validatingConn{Conn: c, reader: packetReader{input: bufio.NewReader(c)}}, nil
 }
 
 type validatingConn struct {
 	net.Conn
-	reader packetReader
-	rest   []byte // the unread remainder of the current packet
+	reader      packetReader
+	unreadBytes []byte // the unread remainder of the current packet
 }
 
 // Read implements net.Conn.
 func (c *validatingConn) Read(b []byte) (int, error) {
-	if len(c.rest) == 0 {
-		first, body, _, err := c.reader.next()
+	if len(c.unreadBytes) == 0 {
+		first, body, _, err := c.reader.readPacket()
 		if err != nil {
 			return 0, err
 		}
-		c.rest = encodePacket(first, body)
+		c.unreadBytes = encodePacket(first, body)
 	}
-	n := copy(b, c.rest)
-	c.rest = c.rest[n:]
+	n := copy(b, c.unreadBytes)
+	c.unreadBytes = c.unreadBytes[n:]
 	return n, nil
 }

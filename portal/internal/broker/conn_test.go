@@ -16,9 +16,9 @@ import (
 )
 
 // A truncated packet does not crash the broker.
-func TestBrokenPackets(t *testing.T) { onBothBrokers(t, brokenPackets) }
+func TestBrokenPackets(t *testing.T) { runOnBothBrokers(t, testBrokenPackets) }
 
-func brokenPackets(t *testing.T, open fixtureFactory) {
+func testBrokenPackets(t *testing.T, open fixtureFactory) {
 	s := open()
 	for _, packet := range [][]byte{
 		{packets.Subscribe<<4 | 2, 6, 0, 1, 0, 0, 1, '#'},
@@ -43,20 +43,20 @@ func FuzzLine(f *testing.F) {
 	f.Add(append(slices.Clone(hello), packets.Publish<<4|1, 5, 0, 1, 'a', 0, 'x'))
 	f.Add(append(slices.Clone(hello), packets.Publish<<4, 0xff, 0xff, 0xff, 0x7f))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		l := &packetReader{from: bufio.NewReader(bytes.NewReader(data))}
+		l := &packetReader{input: bufio.NewReader(bytes.NewReader(data))}
 		p, err := l.readConnect()
 		if err != nil {
 			return
 		}
 		out := bytes.NewBuffer(rewriteConnect(p, &proxyUser{name: "portal", password: "inside"}))
 		require.Error(t, l.forward(out, func() error { return nil }))
-		upstream := &packetReader{from: bufio.NewReader(out)}
+		upstream := &packetReader{input: bufio.NewReader(out)}
 		p, err = upstream.readConnect()
 		require.NoError(t, err)
 		require.Equal(t, "portal", string(p.Connect.Username))
 		require.False(t, p.Connect.WillFlag)
 		for err == nil {
-			_, _, _, err = upstream.next()
+			_, _, _, err = upstream.readPacket()
 		}
 		require.ErrorIs(t, err, io.EOF)
 	})

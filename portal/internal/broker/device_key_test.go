@@ -14,19 +14,19 @@ import (
 )
 
 func TestBrokerDropsAReplacedDeviceKey(t *testing.T) {
-	onBothBrokers(t, func(t *testing.T, open fixtureFactory) {
+	runOnBothBrokers(t, func(t *testing.T, open fixtureFactory) {
 		s := open()
 		user, live := fmt.Sprintf("%x", s.plug), feed.Topic(s.plug, feed.Live)
-		old, reader := s.device(), s.login(fmt.Sprint(buyer), s.buy(buyer, seal.Secret{1}))
+		old, reader := s.loginAsDevice(), s.login(fmt.Sprint(buyer), s.buy(buyer, seal.Secret{1}))
 		require.True(t, reader.subscribe(live))
 		s.send(owner, &market.DeviceRekey{Device: s.plug, Key: scheme.Public(seedOf(99))},
 			market.Signer{Role: market.RoleDevice, Seed: seedOf(99)})
 		s.syncRights()
 		old.Publish(live, 0, false, "false")
-		<-old.lost
-		_, err := s.dial(user, s.pass(0, hour))
+		<-old.connectionLost
+		_, err := s.dial(user, s.devicePassword(0, hourMS))
 		require.Error(t, err)
-		s.login(user, s.pass(99, hour)).publish(live, "7")
+		s.login(user, s.devicePassword(99, hourMS)).publish(live, "7")
 		reader.requireMessage("sensor/live 7")
 	})
 }
@@ -43,7 +43,7 @@ func TestPasswordsAreBoundToTheAddress(t *testing.T) {
 		require.NoError(t, err)
 		_, err = s.access.Login(fmt.Sprint(buyer), secret.Password())
 		require.Equal(t, want, err == nil, "password for %q", bound)
-		pass := feed.NewBoundPass(scheme, seedOf(0), chain, s.plug, [32]byte(key.Bytes()), bound, hour)
+		pass := feed.NewBoundPass(scheme, seedOf(0), chain, s.plug, [32]byte(key.Bytes()), bound, hourMS)
 		_, err = s.access.Login(fmt.Sprintf("%x", s.plug), pass.Password())
 		require.Equal(t, want, err == nil, "pass for %q", bound)
 	}

@@ -17,13 +17,13 @@ import (
 	"github.com/eclipse/paho.mqtt.golang/packets"
 )
 
-// dynsec sends commands to Mosquitto's dynamic security plugin.
-type dynsec struct {
-	client        paho.Client
-	correlationID string // marks this client's commands and their responses
-	responses     chan []pluginResponse
-	lost          chan struct{} // closed when the connection breaks or a command fails
-	markLost      func()
+// dynsecClient sends commands to Mosquitto's dynamic security plugin.
+type dynsecClient struct {
+	client         paho.Client
+	correlationID  string // marks this client's commands and their responses
+	responses      chan []pluginResponse
+	connectionLost chan struct{} // closed when the connection breaks or a command fails
+	markLost       func()
 }
 
 const (
@@ -45,9 +45,11 @@ type (
 )
 
 // dialDynsec logs in to Mosquitto as its administrator.
-func dialDynsec(at *url.URL, password string) (*dynsec, error) {
-	d := &dynsec{correlationID: rand.Text(), responses: make(chan []pluginResponse, 1), lost: make(chan struct{})}
-	d.markLost = sync.OnceFunc(func() { close(d.lost) })
+func dialDynsec(at *url.URL, password string) (*dynsecClient, error) {
+	d := &dynsecClient{
+		correlationID: rand.Text(), responses: make(chan []pluginResponse, 1), connectionLost: make(chan struct{}),
+	}
+	d.markLost = sync.OnceFunc(func() { close(d.connectionLost) })
 	d.client = paho.NewClient(paho.NewClientOptions().AddBroker((&url.URL{Scheme: at.Scheme, Host: at.Host}).String()).
 		SetClientID(d.correlationID).SetUsername(at.User.Username()).SetPassword(password).SetProtocolVersion(4).
 		SetConnectTimeout(commandTimeout).SetWriteTimeout(commandTimeout).SetKeepAlive(2 * commandTimeout).SetAutoReconnect(false).
@@ -71,11 +73,11 @@ func dialDynsec(at *url.URL, password string) (*dynsec, error) {
 	return d, nil
 }
 
-func (d *dynsec) disconnect() { d.client.Disconnect(0) }
+func (d *dynsecClient) disconnect() { d.client.Disconnect(0) }
 
 // onResponse receives the response to this client's last commands. It ignores the responses to other administrators,
 // which arrive on the same topic.
-func (d *dynsec) onResponse(_ paho.Client, m paho.Message) {
+func (d *dynsecClient) onResponse(_ paho.Client, m paho.Message) {
 	var x struct{ Responses []pluginResponse }
 	if err := json.Unmarshal(m.Payload(), &x); err != nil || len(x.Responses) == 0 || x.Responses[0].CorrelationData != d.correlationID {
 		return
@@ -90,9 +92,9 @@ func (d *dynsec) onResponse(_ paho.Client, m paho.Message) {
 // configuration after each.
 const commandsPerMessage = 16
 
-// do executes commands in sequence. It must not be called concurrently. After an error, Mosquitto's state is unknown
-// and the connection is unusable.
-func (d *dynsec) do(list ...pluginCommand) (all []pluginResponse, err error) {
+// execute executes commands in sequence. It must not be called concurrently. After an error, Mosquitto's state is
+// unknown and the connection is unusable.
+func (d *dynsecClient) execute(list ...pluginCommand) (all []pluginResponse, err error) {
 	for part := range slices.Chunk(list, commandsPerMessage) {
 		a, err := d.send(part)
 		if err != nil {
@@ -104,7 +106,7 @@ func (d *dynsec) do(list ...pluginCommand) (all []pluginResponse, err error) {
 	return all, nil
 }
 
-func (d *dynsec) send(list []pluginCommand) ([]pluginResponse, error) {
+func (d *dynsecClient) send(list []pluginCommand) ([]pluginResponse, error) {
 	for _, o := range list {
 		o["correlationData"] = d.correlationID
 	}
@@ -121,20 +123,20 @@ func (d *dynsec) send(list []pluginCommand) ([]pluginResponse, error) {
 			}
 		}
 		return a, nil
-	case <-d.lost:
+	case <-d.connectionLost:
 		return nil, errUnreachable
 	case <-time.After(commandTimeout):
 		return nil, fmt.Errorf("%w (no response to commands on %s)", errSetup, controlTopic)
 	}
 }
 
-// clear deletes all clients and roles whose names begin with prefix, and makes Mosquitto deny access by default.
-func (d *dynsec) clear(prefix string) error {
+// resetAccess deletes all clients and roles whose names begin with prefix, and makes Mosquitto deny access by default.
+func (d *dynsecClient) resetAccess(prefix string) error {
 	var rules []pluginCommand
 	for _, kind := range []string{"publishClientSend", "publishClientReceive", "subscribe"} {
 		rules = append(rules, pluginCommand{"acltype": kind, "allow": false})
 	}
-	a, err := d.do(pluginCommand{"command": "setDefaultACLAccess", "acls": rules}, pluginCommand{"command": "listClients", "count": -1}, pluginCommand{"command": "listRoles", "count": -1})
+	a, err := d.execute(pluginCommand{"command": "setDefaultACLAccess", "acls": rules}, pluginCommand{"command": "listClients", "count": -1}, pluginCommand{"command": "listRoles", "count": -1})
 	if err != nil {
 		return err
 	}
@@ -153,7 +155,7 @@ func (d *dynsec) clear(prefix string) error {
 			}
 		}
 	}
-	_, err = d.do(old...)
+	_, err = d.execute(old...)
 	return err
 }
 

@@ -30,8 +30,8 @@ const (
 	sysStatsInterval = 1 << 30
 )
 
-// embedded is a broker in this process.
-type embedded struct {
+// embeddedBroker is a broker in this process.
+type embeddedBroker struct {
 	subscribers
 	history
 	frameCache
@@ -50,7 +50,7 @@ func newEmbedded(c Config, limiter *limitListener, ln net.Listener) (Broker, err
 	limits.MaximumSessionExpiryInterval = 0 // a reconnecting client must subscribe again
 	limits.TopicAliasMaximum = 0            // the library authorises a message before it resolves the alias
 	limits.SharedSubAvailable = 0
-	b := &embedded{
+	b := &embeddedBroker{
 		// The library's log is discarded, because it contains passwords.
 		server:   mqtt.New(&mqtt.Options{Capabilities: limits, Logger: slog.New(slog.DiscardHandler), SysTopicResendInterval: sysStatsInterval}),
 		limiter:  limiter,
@@ -64,28 +64,28 @@ func newEmbedded(c Config, limiter *limitListener, ln net.Listener) (Broker, err
 	return b, b.server.AddListener(listeners.NewNet("mqtt", validatingListener{ln}))
 }
 
-func (b *embedded) onPublished(topic string, message []byte) {
+func (b *embeddedBroker) onPublished(topic string, message []byte) {
 	if device, name, ok := feed.Split(topic); ok && name == feed.Live {
-		b.record(device, time.Now())
+		b.recordReading(device, time.Now())
 	} else if ok && name == feed.Minute {
 		b.addMean(device, message, time.Now())
 	} else if _, ok := feed.ParseFrames(name); ok {
-		b.addPart(topic, message, b.access.Now())
+		b.addFramePart(topic, message, b.access.Now())
 	}
 	b.deliver(topic, message)
 }
 
 // Start implements Broker.
-func (b *embedded) Start() error { return b.server.Serve() }
+func (b *embeddedBroker) Start() error { return b.server.Serve() }
 
 // Address implements Broker.
-func (b *embedded) Address() string { return b.limiter.Addr().String() }
+func (b *embeddedBroker) Address() string { return b.limiter.Addr().String() }
 
 // Clients implements Broker.
-func (b *embedded) Clients() int { return b.limiter.clients() }
+func (b *embeddedBroker) Clients() int { return b.limiter.connCount() }
 
 // Close implements Broker.
-func (b *embedded) Close() error { return b.server.Close() }
+func (b *embeddedBroker) Close() error { return b.server.Close() }
 
 // accessHook delegates the MQTT library's authorisation decisions to an Access.
 type accessHook struct {
@@ -127,7 +127,8 @@ func (h *accessHook) OnConnectAuthenticate(c *mqtt.Client, p packets.Packet) boo
 	return true
 }
 
-// encodeSession encodes a session for the Username field of the library's client, so that both are freed together.
+// encodeSession encodes a session so that it can be stored in the Username field of the MQTT library's client. The
+// session is then freed together with the client.
 func encodeSession(s Session) []byte {
 	b := binary.BigEndian.AppendUint64(nil, s.Account)
 	b = append(append(b, s.Secret[:]...), s.Device[:]...)
@@ -150,7 +151,7 @@ func (h *accessHook) OnACLCheck(c *mqtt.Client, topic string, write bool) bool {
 	s := sessionOf(c)
 	if write {
 		may := h.access.MayPublish(s, topic)
-		if !may && h.access.keyReplaced(s) {
+		if !may && h.access.isKeyReplaced(s) {
 			go func() { _ = h.server.DisconnectClient(c, packets.ErrNotAuthorized) }()
 		}
 		return may

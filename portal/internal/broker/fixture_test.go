@@ -24,13 +24,13 @@ import (
 )
 
 const (
-	maker = 2
-	owner = 3
-	buyer = 4
-	other = 5
+	maker        = 2
+	owner        = 3
+	buyer        = 4
+	otherAccount = 5
 
-	chain = 7
-	hour  = 3_600_000
+	chain  = 7
+	hourMS = 3_600_000
 	// testTimeout limits each wait in a test.
 	testTimeout = time.Minute
 )
@@ -53,8 +53,8 @@ var scheme = auth.RealApp()
 // fixtureFactory creates a fixture with the kind of broker under test.
 type fixtureFactory func(...func(*Config)) *fixture
 
-// onBothBrokers runs a test with the embedded broker and with the Mosquitto proxy.
-func onBothBrokers(t *testing.T, test func(*testing.T, fixtureFactory)) {
+// runOnBothBrokers runs a test with the embedded broker and with the Mosquitto proxy.
+func runOnBothBrokers(t *testing.T, test func(*testing.T, fixtureFactory)) {
 	t.Run("embedded", func(t *testing.T) {
 		test(t, func(edit ...func(*Config)) *fixture { return newFixture(t, edit) })
 	})
@@ -72,7 +72,7 @@ func newFixture(t *testing.T, edit []func(*Config)) *fixture {
 		Models:  []market.GenesisModel{{ID: market.ID{1}, Model: market.Model{OEM: maker}}},
 		Devices: []market.GenesisDevice{{Key: plug, Model: market.ID{1}, Owner: owner}},
 	}
-	for id, roles := range map[uint64]uint16{1: market.Admin, maker: market.OEM, owner: 0, buyer: 0, other: 0, 11: 0, 12: 0, 13: 0, 14: 0} {
+	for id, roles := range map[uint64]uint16{1: market.Admin, maker: market.OEM, owner: 0, buyer: 0, otherAccount: 0, 11: 0, 12: 0, 13: 0, 14: 0} {
 		g.Accounts = append(g.Accounts, market.GenesisAccount{ID: id, Key: scheme.Public(seedOf(id)), Balance: 1200, Roles: roles})
 	}
 	for _, a := range parties {
@@ -93,7 +93,7 @@ func newFixture(t *testing.T, edit []func(*Config)) *fixture {
 	require.NoError(t, err)
 	require.NoError(t, s.broker.Start())
 	t.Cleanup(func() { require.NoError(t, s.broker.Close()) })
-	s.send(owner, &market.TopicPut{Device: s.plug, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: 500, UnitMS: hour})
+	s.send(owner, &market.TopicPut{Device: s.plug, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: 500, UnitMS: hourMS})
 	s.topic = feed.ID(chain, s.plug, feed.Live)
 	return s
 }
@@ -128,8 +128,8 @@ func (s *fixture) buy(account uint64, secret seal.Secret) string {
 	return secret.Password()
 }
 
-// pass returns a password for the plug, signed with the key of signer.
-func (s *fixture) pass(signer, end uint64) string {
+// devicePassword returns a password for the plug, signed with the key of signer.
+func (s *fixture) devicePassword(signer, end uint64) string {
 	return feed.NewPass(scheme, seedOf(signer), chain, s.plug, [32]byte(s.access.Key.PublicKey().Bytes()), end).Password()
 }
 
@@ -137,16 +137,16 @@ func (s *fixture) pass(signer, end uint64) string {
 type testClient struct {
 	paho.Client
 	*fixture
-	received chan string
-	lost     chan error
+	received       chan string
+	connectionLost chan error
 }
 
 func (s *fixture) dial(user, password string, edit ...func(*paho.ClientOptions)) (*testClient, error) {
-	v := &testClient{fixture: s, received: make(chan string, 1000), lost: make(chan error, 1)}
+	v := &testClient{fixture: s, received: make(chan string, 1000), connectionLost: make(chan error, 1)}
 	o := paho.NewClientOptions().AddBroker("tcp://" + s.broker.Address()).SetUsername(user).SetPassword(password).
 		SetAutoReconnect(false).SetProtocolVersion(4).SetConnectTimeout(testTimeout).
 		SetDefaultPublishHandler(func(_ paho.Client, m paho.Message) { v.received <- m.Topic()[33:] + " " + string(m.Payload()) }).
-		SetConnectionLostHandler(func(_ paho.Client, err error) { v.lost <- err })
+		SetConnectionLostHandler(func(_ paho.Client, err error) { v.connectionLost <- err })
 	for _, e := range edit {
 		e(o)
 	}
@@ -200,13 +200,13 @@ func (v *testClient) requireMessage(want string) {
 	}
 }
 
-func (s *fixture) device() *testClient {
+func (s *fixture) loginAsDevice() *testClient {
 	s.Helper()
-	return s.login(fmt.Sprintf("%x", s.plug), s.pass(0, hour))
+	return s.login(fmt.Sprintf("%x", s.plug), s.devicePassword(0, hourMS))
 }
 
-// tick sets the ledger's time.
-func (s *fixture) tick(now uint64) {
+// tickTo sets the ledger's time.
+func (s *fixture) tickTo(now uint64) {
 	s.Helper()
 	var tick uint64
 	s.Ledger.View(func(v *ledger.View) { tick = v.Clock().Tick + 1 })
@@ -223,17 +223,17 @@ func (s *fixture) tick(now uint64) {
 // winAuction lets the buyer win 5 s of access to the plug, and returns the auction.
 func (s *fixture) winAuction() (auction market.ID) {
 	s.Helper()
-	s.tick(1000)
+	s.tickTo(1000)
 	s.send(owner, &market.DeviceCheckIn{Device: s.plug, MinPrice: 100, Term: 5000, WindowMS: 1000})
 	s.send(buyer, &market.AuctionOpen{Device: s.plug, Kind: market.English, Mode: market.Full, Reserve: 100, Term: 5000, CommitUntil: 2000, RevealUntil: 100_000})
 	s.Ledger.View(func(v *ledger.View) { auction = v.AllAuctions.After(market.ID{}, 1)[0] })
 	s.send(buyer, &market.BidOpen{Auction: auction, Amount: 100})
-	s.tick(100_000)
+	s.tickTo(100_000)
 	return auction
 }
 
-// deliver sends the winner a key.
-func (s *fixture) deliver(auction market.ID, key seal.Secret) {
+// deliverKey sends the winner a key.
+func (s *fixture) deliverKey(auction market.ID, key seal.Secret) {
 	s.Helper()
 	to, err := seal.AccountKey(scheme.Public(seedOf(buyer)))
 	require.NoError(s, err)

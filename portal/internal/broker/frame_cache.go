@@ -12,11 +12,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// maxCachedStreams bounds a frameCache, which holds up to two frames per stream.
+// maxCachedStreams is the maximum number of streams in a frameCache. Each stream holds up to two frames.
 const maxCachedStreams = 64
 
-// frameCache stores the latest frames by topic. Once it is full, only a request adds a stream, and evicts the least
-// recently requested one.
+// frameCache stores the latest camera frame of each topic. Once the cache is full, it ignores frames on new topics.
+// Only a call of Frame can then add a topic, which evicts the least recently requested topic.
 type frameCache struct {
 	mu      sync.Mutex
 	streams map[string]*cachedStream
@@ -24,11 +24,12 @@ type frameCache struct {
 
 type cachedStream struct {
 	feed.Assembler
-	requested time.Time
+	lastRequestedAt time.Time
 }
 
-// stream returns a topic's entry, and creates it if necessary. It returns nil if the cache is too full for that.
-func (c *frameCache) stream(topic string) *cachedStream {
+// getOrAddStream returns a topic's entry, and creates the entry if necessary. It returns nil if the topic is new and
+// the cache is full.
+func (c *frameCache) getOrAddStream(topic string) *cachedStream {
 	if c.streams == nil {
 		c.streams = make(map[string]*cachedStream)
 	}
@@ -38,10 +39,10 @@ func (c *frameCache) stream(topic string) *cachedStream {
 	return c.streams[topic]
 }
 
-func (c *frameCache) addPart(topic string, part []byte, now uint64) {
+func (c *frameCache) addFramePart(topic string, part []byte, now uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if x := c.stream(topic); x != nil {
+	if x := c.getOrAddStream(topic); x != nil {
 		x.Add(part, now)
 	}
 }
@@ -51,12 +52,12 @@ func (c *frameCache) Frame(camera, service market.ID) (feed.Frame, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	topic := feed.Topic(camera, feed.Frames(service))
-	if c.stream(topic) == nil {
+	if c.getOrAddStream(topic) == nil {
 		delete(c.streams, slices.MinFunc(slices.Collect(maps.Keys(c.streams)), func(a, b string) int {
-			return c.streams[a].requested.Compare(c.streams[b].requested)
+			return c.streams[a].lastRequestedAt.Compare(c.streams[b].lastRequestedAt)
 		}))
 	}
-	x := c.stream(topic)
-	x.requested = time.Now()
+	x := c.getOrAddStream(topic)
+	x.lastRequestedAt = time.Now()
 	return x.Latest, x.Latest.Image != nil
 }

@@ -18,7 +18,7 @@ import (
 
 // readConnect reads a client's first packet, which must be CONNECT.
 func (l *packetReader) readConnect() (*packets.Packet, error) {
-	_, _, p, err := l.next()
+	_, _, p, err := l.readPacket()
 	return p, err
 }
 
@@ -89,7 +89,7 @@ func (l *packetReader) forward(to io.Writer, subscribe func() error) error {
 	}
 	aliases := make(map[uint16]target)
 	for {
-		first, body, p, err := l.next()
+		first, body, p, err := l.readPacket()
 		if err != nil {
 			return err
 		}

@@ -14,19 +14,21 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// A history stores two generations of historyDevices, with maxMeans each: at most about 35 MB.
+// Size limits of a history. It stores two generations of up to historyDevices devices, and up to maxMeans means per
+// device. That takes at most about 35 MB.
 const (
 	maxMeans       = 60
 	historyDevices = 1 << 14
 )
 
-// history stores each device's latest messages on feed.Minute. It is public, so it must receive no other topic.
+// history stores each device's latest one-minute means, which arrive on the topic feed.Minute. Anyone can read the
+// history, so messages of other topics must never be added.
 type history struct {
 	mu                sync.Mutex
 	current, previous map[market.ID][]feed.Mean
 }
 
-// addMean ignores a message that is not a finite number.
+// addMean appends the value in a message to a device's history. It ignores a message that is not a finite number.
 func (h *history) addMean(device market.ID, message []byte, now time.Time) {
 	value, err := strconv.ParseFloat(string(bytes.TrimSpace(message)), 64)
 	if err != nil || math.IsNaN(value) || math.IsInf(value, 0) {

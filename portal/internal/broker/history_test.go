@@ -13,9 +13,9 @@ import (
 )
 
 func TestHistoryStoresOnlyAuthorisedFreeMeans(t *testing.T) {
-	onBothBrokers(t, func(t *testing.T, open fixtureFactory) {
+	runOnBothBrokers(t, func(t *testing.T, open fixtureFactory) {
 		s := open()
-		plug, free := s.device(), feed.Topic(s.plug, feed.Minute)
+		plug, free := s.loginAsDevice(), feed.Topic(s.plug, feed.Minute)
 		s.login("", "").tryPublish(free, "1")
 		plug.publish(feed.Topic(s.plug, feed.Live), "2")
 		plug.publish(free+"/paid", "3")

@@ -21,9 +21,9 @@ type limitListener struct {
 	net.Listener
 	maxConns int
 
-	mu      sync.Mutex
-	total   int
-	perHost map[string]int
+	mu           sync.Mutex
+	totalConns   int
+	connsPerHost map[string]int
 }
 
 // Accept implements net.Listener.
@@ -43,44 +43,44 @@ func (l *limitListener) Accept() (net.Conn, error) {
 			continue
 		}
 		_ = c.SetDeadline(time.Now().Add(loginTimeout))
-		return &conn{Conn: c, release: sync.OnceFunc(func() { l.release(host) })}, nil
+		return &limitedConn{Conn: c, release: sync.OnceFunc(func() { l.release(host) })}, nil
 	}
 }
 
 func (l *limitListener) acquire(host string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.total >= l.maxConns || l.perHost[host] >= (l.maxConns+3)/4 {
+	if l.totalConns >= l.maxConns || l.connsPerHost[host] >= (l.maxConns+3)/4 {
 		return false
 	}
-	l.total++
-	l.perHost[host]++
+	l.totalConns++
+	l.connsPerHost[host]++
 	return true
 }
 
 func (l *limitListener) release(host string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.total--
-	if l.perHost[host]--; l.perHost[host] == 0 {
-		delete(l.perHost, host)
+	l.totalConns--
+	if l.connsPerHost[host]--; l.connsPerHost[host] == 0 {
+		delete(l.connsPerHost, host)
 	}
 }
 
-// clients returns the number of open connections.
-func (l *limitListener) clients() int {
+// connCount returns the number of open connections.
+func (l *limitListener) connCount() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.total
+	return l.totalConns
 }
 
-type conn struct {
+type limitedConn struct {
 	net.Conn
 	release func()
 }
 
 // Write implements net.Conn. It disconnects a client that does not read in time.
-func (c *conn) Write(b []byte) (int, error) {
+func (c *limitedConn) Write(b []byte) (int, error) {
 	_ = c.SetWriteDeadline(time.Now().Add(writeTimeout))
 	n, err := c.Conn.Write(b)
 	if err != nil {
@@ -90,7 +90,7 @@ func (c *conn) Write(b []byte) (int, error) {
 }
 
 // Close implements net.Conn.
-func (c *conn) Close() error {
+func (c *limitedConn) Close() error {
 	c.release()
 	return c.Conn.Close()
 }

@@ -28,16 +28,16 @@ type mosquitto struct {
 	*activity
 	limiter            *limitListener
 	ln                 net.Listener
-	prefix             string // begins the names of this portal's users and roles in Mosquitto
+	namePrefix         string // begins the names of this portal's users and roles in Mosquitto
 	reconcileRequested chan struct{}
 	ctx                context.Context
 	cancel             context.CancelFunc
 	tasks              sync.WaitGroup
 
-	mu     sync.Mutex
-	plugin *dynsec       // nil while disconnected from Mosquitto
-	up     chan struct{} // closed once plugin is connected
-	users  map[Session]*proxyUser
+	mu              sync.Mutex
+	plugin          *dynsecClient // nil while disconnected from Mosquitto
+	pluginConnected chan struct{} // closed once plugin is connected
+	users           map[Session]*proxyUser
 }
 
 // proxyUser is the Mosquitto user that represents a session.
@@ -45,7 +45,7 @@ type proxyUser struct {
 	name, password string
 	anonymous      bool // the user is shared by all anonymous clients
 	rights         Rights
-	end            atomic.Uint64 // the latest value of rights.End, which may have passed
+	rightsExpiry   atomic.Uint64 // the latest value of rights.End, which may have passed
 	conns          map[net.Conn]struct{}
 }
 
@@ -54,8 +54,8 @@ const (
 	retryInterval = 250 * time.Millisecond
 	// minReconcileInterval is the minimum time between two rounds of reconcileLoop.
 	minReconcileInterval = 50 * time.Millisecond
-	// maxDeletionsPerRound limits the disconnected users that one call of reconcile deletes, so that it does not delay
-	// logins.
+	// maxDeletionsPerRound is the maximum number of disconnected users that one call of reconcile deletes. The limit
+	// keeps reconcile from delaying logins.
 	maxDeletionsPerRound = 8
 )
 
@@ -63,8 +63,8 @@ var errUnreachable = errors.New("mosquitto does not answer")
 
 func newMosquitto(c Config, limiter *limitListener, ln net.Listener) *mosquitto {
 	m := &mosquitto{
-		Config: c, limiter: limiter, ln: ln, prefix: fmt.Sprintf("portal-%x ", c.Access.Key.PublicKey().Bytes()[:8]),
-		reconcileRequested: make(chan struct{}, 1), up: make(chan struct{}), activity: newActivity(time.Now()),
+		Config: c, limiter: limiter, ln: ln, namePrefix: fmt.Sprintf("portal-%x ", c.Access.Key.PublicKey().Bytes()[:8]),
+		reconcileRequested: make(chan struct{}, 1), pluginConnected: make(chan struct{}), activity: newActivity(time.Now()),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
@@ -85,7 +85,7 @@ func (m *mosquitto) Start() error {
 func (m *mosquitto) Address() string { return m.limiter.Addr().String() }
 
 // Clients implements Broker.
-func (m *mosquitto) Clients() int { return m.limiter.clients() }
+func (m *mosquitto) Clients() int { return m.limiter.connCount() }
 
 // Close implements Broker.
 func (m *mosquitto) Close() error {
@@ -130,9 +130,9 @@ func (m *mosquitto) connect() error {
 	if err != nil {
 		return err
 	}
-	anonymousUser := &proxyUser{name: m.prefix + "anybody", password: rand.Text(), anonymous: true, rights: m.Access.Public(), conns: make(map[net.Conn]struct{})}
-	if err = d.clear(m.prefix); err == nil {
-		_, err = d.do(roleCommand(anonymousUser.name, &anonymousUser.rights, nil, false), m.createUserCommand(anonymousUser))
+	anonymousUser := &proxyUser{name: m.namePrefix + "anybody", password: rand.Text(), anonymous: true, rights: m.Access.Public(), conns: make(map[net.Conn]struct{})}
+	if err = d.resetAccess(m.namePrefix); err == nil {
+		_, err = d.execute(roleCommand(anonymousUser.name, &anonymousUser.rights, nil, false), m.createUserCommand(anonymousUser))
 	}
 	if err != nil {
 		d.disconnect()
@@ -141,7 +141,7 @@ func (m *mosquitto) connect() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.plugin, m.users = d, map[Session]*proxyUser{{}: anonymousUser}
-	close(m.up)
+	close(m.pluginConnected)
 	return nil
 }
 
@@ -149,17 +149,18 @@ func (m *mosquitto) connect() error {
 func (m *mosquitto) createUserCommand(g *proxyUser) pluginCommand {
 	roles := []pluginCommand{{"rolename": g.name}}
 	if !g.anonymous {
-		roles = append(roles, pluginCommand{"rolename": m.prefix + "anybody"})
+		roles = append(roles, pluginCommand{"rolename": m.namePrefix + "anybody"})
 	}
 	return pluginCommand{"command": "createClient", "username": g.name, "password": g.password, "roles": roles}
 }
 
-// disconnectAll disconnects all clients, because their access can no longer be revoked in Mosquitto.
+// disconnectAll closes the connection to the plugin and disconnects all clients. Without the plugin, the clients'
+// access could no longer be revoked in Mosquitto.
 func (m *mosquitto) disconnectAll() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.plugin.disconnect()
-	m.plugin, m.up = nil, make(chan struct{})
+	m.plugin, m.pluginConnected = nil, make(chan struct{})
 	for _, g := range m.users {
 		for c := range g.conns {
 			_ = c.Close()
@@ -183,7 +184,7 @@ func (m *mosquitto) reconcileLoop() error {
 		case <-changed:
 		case <-ended:
 		case <-m.reconcileRequested:
-		case <-m.plugin.lost:
+		case <-m.plugin.connectionLost:
 			return errUnreachable
 		case <-m.ctx.Done():
 			return nil
@@ -212,14 +213,14 @@ func (m *mosquitto) reconcile() (end uint64, err error) {
 			}
 		}
 		list = append(list, m.updateCommands(s, g)...)
-		if at := g.end.Load(); at != 0 && m.users[s] == g && (end == 0 || at < end) {
+		if at := g.rightsExpiry.Load(); at != 0 && m.users[s] == g && (end == 0 || at < end) {
 			end = at
 		}
 	}
 	if disconnected > maxDeletionsPerRound {
 		m.requestReconcile()
 	}
-	_, err = m.plugin.do(list...)
+	_, err = m.plugin.execute(list...)
 	return end, err
 }
 
@@ -245,29 +246,29 @@ func (m *mosquitto) updateCommands(s Session, g *proxyUser) []pluginCommand {
 	}
 	same := r.equal(&g.rights)
 	g.rights = r
-	g.end.Store(r.End)
+	g.rightsExpiry.Store(r.End)
 	if same {
 		return nil
 	}
 	return []pluginCommand{roleCommand(g.name, &r, wildcardFilters(s), true)}
 }
 
-// refresh updates one user's rights in Mosquitto, so that they include a purchase that has just been made.
-func (m *mosquitto) refresh(s Session, g *proxyUser) error {
+// refreshUser updates one user's rights in Mosquitto, so that they include a purchase that has just been made.
+func (m *mosquitto) refreshUser(s Session, g *proxyUser) error {
 	if g.anonymous {
 		return nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.plugin == nil || m.users[s] != g {
-		return errAccess
+		return errNoAccess
 	}
-	_, err := m.plugin.do(m.updateCommands(s, g)...)
+	_, err := m.plugin.execute(m.updateCommands(s, g)...)
 	return err
 }
 
-// wildcardFilters returns the filters for several devices that a reader may subscribe to. Each message is still
-// authorised separately.
+// wildcardFilters returns the MQTT wildcard filters with which a reader may subscribe to several devices at once. Each
+// message is still authorised separately.
 func wildcardFilters(s Session) []string {
 	if s.Account == 0 {
 		return nil

@@ -39,7 +39,7 @@ func mosquittoUsers(t *testing.T, x *portaltest.Mosquitto) []string {
 	d, err := dialDynsec(x.URL, x.Password)
 	require.NoError(t, err)
 	defer d.client.Disconnect(0)
-	a, err := d.do(pluginCommand{"command": "listClients", "count": -1})
+	a, err := d.execute(pluginCommand{"command": "listClients", "count": -1})
 	require.NoError(t, err)
 	return a[0].Data.Clients
 }
@@ -51,9 +51,9 @@ func TestMosquittoIsClearedFirst(t *testing.T) {
 	d, err := dialDynsec(x.URL, x.Password)
 	require.NoError(t, err)
 	s := newFixture(t, []func(*Config){withMosquitto(x)})
-	prefix := s.broker.(*mosquitto).prefix
+	prefix := s.broker.(*mosquitto).namePrefix
 	left := &Rights{Read: []string{"#"}}
-	_, err = d.do(
+	_, err = d.execute(
 		roleCommand(prefix+"old", left, nil, false), pluginCommand{"command": "createClient", "username": prefix + "old", "password": "old", "roles": []pluginCommand{{"rolename": prefix + "old"}}},
 		pluginCommand{"command": "createRole", "rolename": "curious", "acls": []pluginCommand{{"acltype": "subscribeLiteral", "topic": "#", "allow": true}}},
 		pluginCommand{"command": "createClient", "username": "kitchen", "password": "kitchen", "roles": []pluginCommand{{"rolename": "curious"}}},
@@ -84,7 +84,7 @@ func TestMosquittoIsClearedFirst(t *testing.T) {
 		return sub.Result()[filter]
 	}
 	require.Zero(t, subscribe("#"))
-	second.device().publish(feed.Topic(second.plug, feed.Live), "1")
+	second.loginAsDevice().publish(feed.Topic(second.plug, feed.Live), "1")
 	require.EqualValues(t, 0x80, subscribe("+/sensor/1m"))
 	require.Zero(t, received, "the right to subscribe does not include the right to receive")
 	_, err = login("")
@@ -98,7 +98,7 @@ func TestClientsReconnectAfterMosquittoRestart(t *testing.T) {
 	password := s.buy(buyer, seal.Secret{1})
 	reader := s.login("4", password)
 	x.Kill()
-	<-reader.lost
+	<-reader.connectionLost
 	again := make(chan error, 1)
 	go func() {
 		v, err := s.dial("4", password)
@@ -113,7 +113,7 @@ func TestClientsReconnectAfterMosquittoRestart(t *testing.T) {
 	// Mosquitto may lose its users before the portal notices the restart.
 	d, err := dialDynsec(x.URL, x.Password)
 	require.NoError(t, err)
-	require.NoError(t, d.clear(s.broker.(*mosquitto).prefix))
+	require.NoError(t, d.resetAccess(s.broker.(*mosquitto).namePrefix))
 	d.disconnect()
 	s.login("4", password)
 	s.login("", "")
@@ -123,7 +123,7 @@ func TestClientsReconnectAfterMosquittoRestart(t *testing.T) {
 func TestMosquittoUpdatesRightsWithoutDisconnect(t *testing.T) {
 	x := startMosquitto(t)
 	s := newFixture(t, []func(*Config){withMosquitto(x)})
-	anonymous, plug := s.login("", ""), s.device()
+	anonymous, plug := s.login("", ""), s.loginAsDevice()
 	live, second := feed.Topic(s.plug, feed.Live), feed.Topic(s.plug, "sensor/raw")
 	require.False(t, anonymous.subscribe(live))
 	s.send(owner, &market.TopicPut{Device: s.plug, Topic: feed.Hash("sensor/raw"), Kind: market.Public})
@@ -133,7 +133,7 @@ func TestMosquittoUpdatesRightsWithoutDisconnect(t *testing.T) {
 	require.True(t, anonymous.subscribe(live))
 	plug.publish(live, "1")
 	anonymous.requireMessage("sensor/live 1")
-	require.Empty(t, anonymous.lost)
+	require.Empty(t, anonymous.connectionLost)
 }
 
 // A misconfigured Mosquitto makes Start fail immediately. An unreachable one is not a setup error.
@@ -169,11 +169,11 @@ func TestRewriteConnect(t *testing.T) {
 			ProtocolName: []byte("MQTT"), Keepalive: 7, ClientIdentifier: "admin", WillFlag: true, WillTopic: "t", WillPayload: []byte("forged"), WillRetain: true, WillQos: 1,
 			Username: []byte("4"), UsernameFlag: true, Password: []byte("x"), PasswordFlag: true,
 		}, Properties: packets.Properties{SessionExpiryInterval: 1000, SessionExpiryIntervalFlag: true, ReceiveMaximum: 5}}
-		l := &packetReader{from: bufio.NewReader(bytes.NewReader(encodeConnect(p)))}
+		l := &packetReader{input: bufio.NewReader(bytes.NewReader(encodeConnect(p)))}
 		got, err := l.readConnect()
 		require.NoError(t, err)
 		require.Equal(t, "4", string(got.Connect.Username))
-		l = &packetReader{from: bufio.NewReader(bytes.NewReader(rewriteConnect(got, &proxyUser{name: "portal 4", password: "inside"})))}
+		l = &packetReader{input: bufio.NewReader(bytes.NewReader(rewriteConnect(got, &proxyUser{name: "portal 4", password: "inside"})))}
 		got, err = l.readConnect()
 		require.NoError(t, err)
 		require.Equal(t, packets.ConnectParams{
@@ -198,11 +198,11 @@ func TestOnlyMeansAreRetained(t *testing.T) {
 		}
 		require.NoError(t, p.PublishEncode(&in))
 	}
-	l := &packetReader{from: bufio.NewReader(&in), version: 5}
+	l := &packetReader{input: bufio.NewReader(&in), version: 5}
 	require.ErrorIs(t, l.forward(&out, nil), io.EOF)
-	l = &packetReader{from: bufio.NewReader(&out), version: 5}
+	l = &packetReader{input: bufio.NewReader(&out), version: 5}
 	for i := range 5 {
-		_, _, p, err := l.next()
+		_, _, p, err := l.readPacket()
 		require.NoError(t, err)
 		require.Equal(t, i%2 == 1, p.FixedHeader.Retain, "message %d", i)
 	}
@@ -221,7 +221,7 @@ func TestOnlyUnsubscribingFromAHeldFilterFreesASubscription(t *testing.T) {
 			require.NoError(t, packet(packets.Subscribe, "held/").SubscribeEncode(&in))
 			require.NoError(t, packet(packets.Unsubscribe, prefix).UnsubscribeEncode(&in))
 		}
-		l := &packetReader{from: bufio.NewReader(&in), version: 5}
+		l := &packetReader{input: bufio.NewReader(&in), version: 5}
 		require.ErrorIs(t, l.forward(io.Discard, func() error { return nil }), want, prefix)
 	}
 }

@@ -40,10 +40,10 @@ func (m *mosquitto) accept() {
 func (m *mosquitto) serve(c net.Conn) error {
 	raw := c
 	if t, ok := c.(*tls.Conn); ok {
-		raw = t.NetConn() // unlike closing the TLS connection, closing this one cannot block
+		raw = t.NetConn() // closing the TLS connection can block, but closing the underlying connection cannot
 	}
 	defer context.AfterFunc(m.ctx, func() { _ = raw.Close() })()
-	l := &packetReader{from: bufio.NewReader(c)}
+	l := &packetReader{input: bufio.NewReader(c)}
 	p, err := l.readConnect()
 	if err != nil {
 		return err
@@ -53,7 +53,9 @@ func (m *mosquitto) serve(c net.Conn) error {
 		_, _ = c.Write(l.rejectingConnack())
 		return err
 	}
-	out := &clientWriter{mosquitto: m, to: c, session: s, changed: m.Access.Ledger.Changed(), rights: m.Access.Rights(s)}
+	out := &clientWriter{
+		mosquitto: m, client: c, session: s, ledgerChanged: m.Access.Ledger.Changed(), rights: m.Access.Rights(s),
+	}
 	g, upstream, connack, err := m.connectClient(s, raw, p)
 	if err != nil {
 		return err
@@ -73,7 +75,7 @@ func (m *mosquitto) serve(c net.Conn) error {
 	})
 	l.onReading = func(device market.ID) {
 		if m.Access.MayPublish(s, feed.Topic(device, feed.Live)) {
-			m.record(device, time.Now())
+			m.recordReading(device, time.Now())
 		}
 	}
 	l.onMean = func(device market.ID, message []byte) {
@@ -83,46 +85,47 @@ func (m *mosquitto) serve(c net.Conn) error {
 	}
 	l.onFramePart = func(topic string, message []byte) {
 		if m.Access.MayPublish(s, topic) {
-			m.addPart(topic, message, m.Access.Now())
+			m.addFramePart(topic, message, m.Access.Now())
 		}
 	}
-	return l.forward(upstream, func() error { return m.refresh(s, g) })
+	return l.forward(upstream, func() error { return m.refreshUser(s, g) })
 }
 
 // clientWriter forwards data from Mosquitto to a client. It drops data that is still in transit when access ends.
 type clientWriter struct {
 	*mosquitto
-	user *proxyUser
-	to   io.Writer
+	user   *proxyUser
+	client io.Writer
 
-	session Session
-	rights  Rights // the session's rights, valid until changed is closed
-	changed <-chan struct{}
+	session       Session
+	rights        Rights // the session's rights, valid until ledgerChanged is closed
+	ledgerChanged <-chan struct{}
 }
 
 // Write implements io.Writer.
 func (o *clientWriter) Write(b []byte) (int, error) {
-	if o.revoked() {
-		return 0, errAccess
+	if o.checkRevoked() {
+		return 0, errNoAccess
 	}
-	if o.expired() { // reconcile first, because the access may just have been extended
-		if _, err := o.reconcile(); err != nil || o.expired() {
-			return 0, errAccess
+	if o.hasAccessExpired() { // reconcile first, because the access may just have been extended
+		if _, err := o.reconcile(); err != nil || o.hasAccessExpired() {
+			return 0, errNoAccess
 		}
 	}
-	return o.to.Write(b)
+	return o.client.Write(b)
 }
 
-// revoked reports whether a transaction, such as the sale of a device, has ended a right to read before its expiry.
-// Mosquitto is updated only by the next call of reconcile, and may have queued readings until then.
-func (o *clientWriter) revoked() bool {
+// checkRevoked reloads the session's rights if the ledger has changed. It reports whether a transaction, such as the
+// sale of a device, has ended a read right before its expiry. The proxy must check this itself, because Mosquitto may
+// keep queueing readings until the next call of reconcile.
+func (o *clientWriter) checkRevoked() bool {
 	select {
-	case <-o.changed:
+	case <-o.ledgerChanged:
 	default:
 		return false
 	}
 	before := o.rights
-	o.changed = o.Access.Ledger.Changed()
+	o.ledgerChanged = o.Access.Ledger.Changed()
 	o.rights = o.Access.Rights(o.session)
 	if o.rights.equal(&before) || before.End != 0 && before.End <= o.Access.Now() {
 		return false
@@ -130,8 +133,8 @@ func (o *clientWriter) revoked() bool {
 	return slices.ContainsFunc(before.Read, func(filter string) bool { return !slices.Contains(o.rights.Read, filter) })
 }
 
-func (o *clientWriter) expired() bool {
-	end := o.user.end.Load()
+func (o *clientWriter) hasAccessExpired() bool {
+	end := o.user.rightsExpiry.Load()
 	return end != 0 && end <= o.Access.Now()
 }
 
@@ -202,7 +205,7 @@ func (m *mosquitto) dial(ctx context.Context) (net.Conn, error) {
 // attach adds a connection to the Mosquitto user of its session, and creates that user if necessary.
 func (m *mosquitto) attach(ctx context.Context, s Session, c net.Conn) (*proxyUser, error) {
 	m.mu.Lock()
-	up := m.up
+	up := m.pluginConnected
 	m.mu.Unlock()
 	select {
 	case <-up:
@@ -216,14 +219,14 @@ func (m *mosquitto) attach(ctx context.Context, s Session, c net.Conn) (*proxyUs
 	}
 	g := m.users[s]
 	if g == nil {
-		g = &proxyUser{name: m.prefix + userName(s), password: rand.Text(), rights: m.Access.Rights(s), conns: make(map[net.Conn]struct{})}
+		g = &proxyUser{name: m.namePrefix + userName(s), password: rand.Text(), rights: m.Access.Rights(s), conns: make(map[net.Conn]struct{})}
 		if m.hasNoAccess(s, &g.rights) {
-			return nil, errAccess
+			return nil, errNoAccess
 		}
-		if _, err := m.plugin.do(roleCommand(g.name, &g.rights, wildcardFilters(s), false), m.createUserCommand(g)); err != nil {
+		if _, err := m.plugin.execute(roleCommand(g.name, &g.rights, wildcardFilters(s), false), m.createUserCommand(g)); err != nil {
 			return nil, err
 		}
-		g.end.Store(g.rights.End)
+		g.rightsExpiry.Store(g.rights.End)
 		m.users[s] = g
 	}
 	g.conns[c] = struct{}{}
@@ -237,8 +240,8 @@ func (m *mosquitto) detach(g *proxyUser, c net.Conn) {
 	delete(g.conns, c)
 }
 
-// hasNoAccess reports whether a session has neither rights nor a role. A candidate provider has a role, and stays
-// connected so that it can start publishing quickly.
+// hasNoAccess reports whether a session has neither MQTT rights nor a role in a service. A candidate provider has no
+// rights yet but has a role, so it stays connected and can start publishing quickly.
 func (m *mosquitto) hasNoAccess(s Session, r *Rights) bool {
 	return len(r.Read) == 0 && len(r.Publish) == 0 && !m.Access.Holds(s)
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// reserved reports whether a device's topic belongs to a service. A provider is paid or slashed for what arrives there,
-// so neither the device nor its owner may publish on it.
-func reserved(v *ledger.View, device market.ID, name string) bool {
+// isReservedTopic reports whether a device's topic is reserved for the provider of a service. The provider is paid or
+// slashed according to the messages on that topic, so neither the device nor its owner may publish there.
+func isReservedTopic(v *ledger.View, device market.ID, name string) bool {
 	if name != feed.Live && name != feed.Minute {
 		_, frames := feed.ParseFrames(name)
 		return frames
@@ -24,10 +24,10 @@ func reserved(v *ledger.View, device market.ID, name string) bool {
 	})
 }
 
-// reservedTopics lists the reserved topics of a device's current services.
+// reservedTopics lists the topics of a device that are reserved for the providers of its current services.
 func (a *Access) reservedTopics(device market.ID) (topics []string) {
-	a.view(func(v *ledger.View) {
-		if reserved(v, device, feed.Live) {
+	a.viewTrusted(func(v *ledger.View) {
+		if isReservedTopic(v, device, feed.Live) {
 			topics = []string{feed.Topic(device, feed.Live), feed.Topic(device, feed.Minute)}
 		}
 		for _, id := range cameraServices(v, device) {

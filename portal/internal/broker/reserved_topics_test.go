@@ -14,18 +14,21 @@ import (
 )
 
 func TestOnlyTheActiveProviderPublishesForAService(t *testing.T) {
-	onBothBrokers(t, func(t *testing.T, open fixtureFactory) {
+	runOnBothBrokers(t, func(t *testing.T, open fixtureFactory) {
 		s := open()
-		s.tick(1000)
+		s.tickTo(1000)
 		var service market.ID
 		for _, spec := range []market.Hash{feed.Want(s.plug), feed.WantFrames(s.plug, 240)} {
 			s.send(owner, &market.ServicePost{SpecHash: spec, EpochMS: 1000, Epochs: 2, Mechanism: market.Uptime})
 			s.Ledger.View(func(v *ledger.View) { service = v.Wanted[spec][0] })
 			s.send(firstProvider, &market.ProviderOffer{Service: service, TTLEpochs: 1})
 		}
-		s.tick(2000)
-		asDevice := func(signer uint64) *testClient { return s.login(fmt.Sprintf("%x", s.plug), s.pass(signer, hour)) }
-		reader, active := asDevice(owner), s.login(feed.Party(firstProvider, s.plug), s.pass(firstProvider, hour))
+		s.tickTo(2000)
+		asDevice := func(signer uint64) *testClient {
+			return s.login(fmt.Sprintf("%x", s.plug), s.devicePassword(signer, hourMS))
+		}
+		reader, active := asDevice(owner),
+			s.login(feed.Party(firstProvider, s.plug), s.devicePassword(firstProvider, hourMS))
 		part := string(feed.FrameParts([]byte("image"), 7)[0])
 		for _, name := range []string{feed.Live, feed.Frames(service)} {
 			topic := feed.Topic(s.plug, name)
@@ -39,7 +42,7 @@ func TestOnlyTheActiveProviderPublishesForAService(t *testing.T) {
 		f, _ := s.broker.Frame(s.plug, service)
 		require.Equal(t, "image", string(f.Image))
 
-		s.tick(3000) // the offers have lapsed
+		s.tickTo(3000) // the offers have lapsed
 		s.syncRights()
 		reader = asDevice(owner)
 		for _, name := range []string{feed.Live, "camera/snapshot"} {
@@ -53,7 +56,7 @@ func TestOnlyTheActiveProviderPublishesForAService(t *testing.T) {
 func TestFullFrameCacheAdmitsRequestedStreams(t *testing.T) {
 	var c frameCache
 	publish := func(n byte) {
-		c.addPart(feed.Topic(market.ID{}, feed.Frames(market.ID{n})), feed.FrameParts([]byte{n}, 0)[0], 0)
+		c.addFramePart(feed.Topic(market.ID{}, feed.Frames(market.ID{n})), feed.FrameParts([]byte{n}, 0)[0], 0)
 	}
 	for n := range byte(2 * maxCachedStreams) {
 		publish(n)

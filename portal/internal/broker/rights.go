@@ -38,9 +38,9 @@ func (a *Access) Rights(s Session) (r Rights) {
 		roles := a.cameraRoles(s)
 		for _, topic := range slices.Sorted(maps.Keys(roles)) {
 			switch roles[topic] {
-			case auditor:
+			case auditorRole:
 				r.Read = append(r.Read, topic)
-			case provider:
+			case providerRole:
 				r.Publish = append(r.Publish, topic)
 			}
 		}
@@ -48,7 +48,7 @@ func (a *Access) Rights(s Session) (r Rights) {
 	}
 	if s.Device != (market.ID{}) {
 		all := feed.Topic(s.Device, "#")
-		if a.owns(s) {
+		if a.isOwnerSession(s) {
 			r.Read = []string{all}
 		}
 		if a.MayPublish(s, all) {
@@ -61,7 +61,7 @@ func (a *Access) Rights(s Session) (r Rights) {
 		filter string
 	}
 	var list []topic
-	a.view(func(v *ledger.View) {
+	a.viewTrusted(func(v *ledger.View) {
 		now := a.now(v)
 		for _, object := range v.Held[s.Account] {
 			g, ok := v.Grant(object, s.Account)
@@ -95,34 +95,38 @@ func (a *Access) Rights(s Session) (r Rights) {
 	return r
 }
 
-// publicRights caches the result of Public. It is valid while the index and its Freed counter are unchanged.
+// publicRights caches the result of [Access.Public]. The cache is valid until the ledger's index is replaced, or its
+// list of public topics changes (see ledger.Index.Freed).
 type publicRights struct {
-	index *ledger.Index
-	freed uint64
+	index            *ledger.Index
+	freeTopicChanges uint64
 	Rights
 }
 
 // Public returns the rights that every client has. The result is cached, and few transactions invalidate it. While the
-// state may be forged, Public returns its previous result, because the start of the portal must not wait.
+// state may be forged, Public returns its previous result instead of waiting, so that it does not delay the portal's
+// start.
 func (a *Access) Public() Rights {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.public.Read == nil {
-		a.public.Read = []string{"+/" + feed.Minute}
+	if a.publicCache.Read == nil {
+		a.publicCache.Read = []string{"+/" + feed.Minute}
 	}
 	noWait := make(chan struct{})
 	close(noWait)
 	a.Ledger.ViewTrusted(noWait, func(v *ledger.View) {
-		if a.public.index == v.Index && a.public.freed == v.Freed {
+		if a.publicCache.index == v.Index && a.publicCache.freeTopicChanges == v.Freed {
 			return
 		}
-		a.public = publicRights{index: v.Index, freed: v.Freed, Rights: Rights{Read: []string{"+/" + feed.Minute}}}
+		a.publicCache = publicRights{
+			index: v.Index, freeTopicChanges: v.Freed, Rights: Rights{Read: []string{"+/" + feed.Minute}},
+		}
 		for _, id := range v.Free {
 			if t, _ := v.Topic(id); id == feed.ID(v.Chain(), t.Device, feed.Live) {
-				a.public.Read = append(a.public.Read, feed.Topic(t.Device, feed.Live))
+				a.publicCache.Read = append(a.publicCache.Read, feed.Topic(t.Device, feed.Live))
 			}
 		}
-		slices.Sort(a.public.Read)
+		slices.Sort(a.publicCache.Read)
 	})
-	return a.public.Rights
+	return a.publicCache.Rights
 }

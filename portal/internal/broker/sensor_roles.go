@@ -10,11 +10,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// The service of a hired sensor only adds readers. The device keeps publishing, and no party gains that right.
+// A client hires a sensor by posting a service for the live readings of another owner's device. Such a service grants
+// only read access: the device keeps publishing, and no party to the service gains the right to publish.
 
-// delivering reports whether a hired sensor's owner serves the running epoch. The wait for the last verdict is unpaid,
-// and does not count.
-func delivering(v *ledger.View, s *market.Service) bool {
+// isSensorDelivering reports whether the service hires a sensor whose owner is the provider of the current epoch. It
+// returns false while the service only waits for its last verdict, because that time is not paid.
+func isSensorDelivering(v *ledger.View, s *market.Service) bool {
 	if s.Active == 0 || s.Epoch == s.Epochs || !feed.HiresSensor(s) {
 		return false
 	}
@@ -24,20 +25,21 @@ func delivering(v *ledger.View, s *market.Service) bool {
 
 // sensorRole returns an account's role in the service of a hired sensor.
 func sensorRole(v *ledger.View, id market.ID, s *market.Service, account uint64) serviceRole {
-	if (account == s.Client || account == s.Auditor) && delivering(v, s) {
-		return auditor
+	if (account == s.Client || account == s.Auditor) && isSensorDelivering(v, s) {
+		return auditorRole
 	}
 	if _, offers := v.Offer(id, account); offers {
-		return candidate
+		return candidateRole
 	}
 	return noRole
 }
 
-// hiredTopics returns the live topics that a reader's services deliver now, if it has its account's password.
+// hiredTopics returns the live topics of the sensors that the reader has hired and that are currently delivering. It
+// returns nil unless the reader logged in with its account password.
 func (a *Access) hiredTopics(s Session) (topics []string) {
-	a.view(func(v *ledger.View) {
+	a.viewTrusted(func(v *ledger.View) {
 		for _, id := range v.Posted[s.Account] {
-			if service, _ := v.Service(id); delivering(v, &service) {
+			if service, _ := v.Service(id); isSensorDelivering(v, &service) {
 				topics = append(topics, feed.Topic(service.Device, feed.Live))
 			}
 		}
@@ -49,12 +51,13 @@ func (a *Access) hiredTopics(s Session) (topics []string) {
 	return slices.Compact(topics)
 }
 
-// hires is like hiredTopics for one device. It runs for each message, so it reads only that device's offers.
-func (a *Access) hires(s Session, device market.ID) (hires bool) {
-	a.view(func(v *ledger.View) {
+// hasHiredSensor reports whether [Access.hiredTopics] would include the device's live topic. It runs for each message,
+// so it reads only the offers that name this device.
+func (a *Access) hasHiredSensor(s Session, device market.ID) (hires bool) {
+	a.viewTrusted(func(v *ledger.View) {
 		hires = slices.ContainsFunc(v.Offered[device], func(o ledger.OfferKey) bool {
 			service, _ := v.Service(o.Service)
-			return service.Client == s.Account && delivering(v, &service)
+			return service.Client == s.Account && isSensorDelivering(v, &service)
 		})
 	})
 	return hires && a.hasAccountPassword(s, a.Address)

@@ -16,7 +16,7 @@ import (
 
 // hirePlug posts the buyer's service of two epochs for the plug, and has the owner accept it. It begins at 2000.
 func (s *fixture) hirePlug(resolution uint16) (id market.ID) {
-	s.tick(1000)
+	s.tickTo(1000)
 	s.send(buyer, &market.ServicePost{
 		SpecHash: feed.Want(s.plug), Hire: true, Device: s.plug, Resolution: resolution, EpochMS: 1000, Epochs: 2,
 		Mechanism: market.Uptime,
@@ -46,24 +46,24 @@ func (s *fixture) liveReaders() (users []string) {
 			users = append(users, user)
 		}
 	}
-	for _, account := range []uint64{owner, buyer, other, firstProvider, neutralAuditor, affiliatedAuditor} {
+	for _, account := range []uint64{owner, buyer, otherAccount, firstProvider, neutralAuditor, affiliatedAuditor} {
 		try(fmt.Sprint(account), s.passwordOf(account))
-		try(feed.Party(account, s.plug), s.pass(account, hour))
+		try(feed.Party(account, s.plug), s.devicePassword(account, hourMS))
 	}
-	try(fmt.Sprint(buyer), s.passwordOf(other))
+	try(fmt.Sprint(buyer), s.passwordOf(otherAccount))
 	return users
 }
 
 func TestHiredSensorServesItsClientAndOtherBuyers(t *testing.T) {
-	onBothBrokers(t, func(t *testing.T, open fixtureFactory) {
+	runOnBothBrokers(t, func(t *testing.T, open fixtureFactory) {
 		s := open()
-		live, plug := feed.Topic(s.plug, feed.Live), s.device()
+		live, plug := feed.Topic(s.plug, feed.Live), s.loginAsDevice()
 		s.hirePlug(0)
-		s.tick(2000)
+		s.tickTo(2000)
 		require.Equal(t, []string{"4", feed.Party(buyer, s.plug), feed.Party(neutralAuditor, s.plug)}, s.liveReaders())
 		readers := []*testClient{
-			s.login(fmt.Sprint(buyer), s.passwordOf(buyer)), s.login(feed.Party(neutralAuditor, s.plug), s.pass(neutralAuditor, hour)),
-			s.login(fmt.Sprint(other), s.buy(other, seal.Secret{1})),
+			s.login(fmt.Sprint(buyer), s.passwordOf(buyer)), s.login(feed.Party(neutralAuditor, s.plug), s.devicePassword(neutralAuditor, hourMS)),
+			s.login(fmt.Sprint(otherAccount), s.buy(otherAccount, seal.Secret{1})),
 		}
 		for _, r := range readers {
 			require.True(t, r.subscribe(live))
@@ -72,12 +72,12 @@ func TestHiredSensorServesItsClientAndOtherBuyers(t *testing.T) {
 		for _, r := range readers {
 			r.requireMessage("sensor/live 1")
 		}
-		s.tick(4000) // the last verdict is pending
+		s.tickTo(4000) // the last verdict is pending
 		s.syncRights()
 		plug.publish(live, "2")
 		readers[2].requireMessage("sensor/live 2")
 		for _, r := range readers[:2] {
-			<-r.lost
+			<-r.connectionLost
 			require.Empty(t, r.received)
 		}
 	})
@@ -86,12 +86,12 @@ func TestHiredSensorServesItsClientAndOtherBuyers(t *testing.T) {
 func TestHiredSensorAccessFollowsTheOffer(t *testing.T) {
 	s := newFixture(t, nil)
 	s.hirePlug(720)
-	s.tick(2000)
+	s.tickTo(2000)
 	require.Empty(t, s.liveReaders(), "an offer of frames does not include the readings")
 
 	s = newFixture(t, nil)
 	s.hirePlug(0)
-	s.tick(2000)
+	s.tickTo(2000)
 	s.send(owner, &market.DeviceRekey{Device: s.plug, Key: scheme.Public(seedOf(77))},
 		market.Signer{Role: market.RoleDevice, Seed: seedOf(77)})
 	require.Len(t, s.liveReaders(), 3)
@@ -100,8 +100,8 @@ func TestHiredSensorAccessFollowsTheOffer(t *testing.T) {
 
 	s = newFixture(t, nil)
 	id := s.hirePlug(0)
-	s.tick(2000)
+	s.tickTo(2000)
 	s.send(owner, &market.ServiceNotice{Service: id})
-	s.tick(3000)
+	s.tickTo(3000)
 	require.Empty(t, s.liveReaders())
 }

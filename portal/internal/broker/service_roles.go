@@ -13,31 +13,32 @@ type serviceRole uint8
 
 const (
 	noRole serviceRole = iota
-	// A candidate has made an offer. It may connect so that it is ready when selected, but may not read or publish.
-	candidate
-	// An auditor may read. Voters and the client of a camera or a hired sensor have this role too.
-	auditor
-	// A provider may publish while the ledger lists it as the active provider.
-	provider
+	// candidateRole belongs to an account that has made an offer. The account may connect so that it is ready when it is
+	// selected, but may not read or publish.
+	candidateRole
+	// auditorRole allows reading. Auditors and voters have this role, as does the client of a camera or a hired sensor.
+	auditorRole
+	// providerRole allows publishing. An account has it while the ledger lists the account as the active provider.
+	providerRole
 )
 
 func (a *Access) loginParty(account uint64, device market.ID, password string) (Session, error) {
 	var key market.Key
 	known := false
-	a.view(func(v *ledger.View) {
+	a.viewTrusted(func(v *ledger.View) {
 		var x market.Account
 		x, known = v.Account(account)
 		key = x.Key
 	})
 	if !known {
-		return Session{}, errParty
+		return Session{}, errNotServiceParty
 	}
 	if _, err := a.passSigner(password, device, []market.Key{key}); err != nil {
 		return Session{}, err
 	}
 	s := Session{Account: account, Device: device, Key: key}
 	if !a.Holds(s) {
-		return Session{}, errParty
+		return Session{}, errNotServiceParty
 	}
 	return s, nil
 }
@@ -45,7 +46,7 @@ func (a *Access) loginParty(account uint64, device market.ID, password string) (
 // readingsRole returns a party's role for the readings of its device. It uses the current state, so a replaced provider
 // cannot publish even if it is still connected.
 func (a *Access) readingsRole(s Session) (p serviceRole) {
-	a.view(func(v *ledger.View) {
+	a.viewTrusted(func(v *ledger.View) {
 		x, _ := v.Account(s.Account)
 		d, _ := v.Device(s.Device)
 		if x.Key != s.Key || d.Revoked {
@@ -60,22 +61,22 @@ func (a *Access) readingsRole(s Session) (p serviceRole) {
 				continue
 			}
 			if service.Active == s.Account {
-				p = provider
+				p = providerRole
 				return
 			}
 			if _, offers := v.Offer(id, s.Account); offers {
-				p = max(p, candidate)
+				p = max(p, candidateRole)
 			}
 			named := service.Auditor == s.Account || service.Auditor == 0 // 0: the service names no auditor
 			if named && x.Has(market.Auditor) && !sharesOrg(v, x.Org, service.Client, service.Active) {
-				p = max(p, auditor)
+				p = max(p, auditorRole)
 			}
 		}
 	})
 	return p
 }
 
-// sharesOrg reports whether one of the parties belongs to an organisation. Account 0 means no party.
+// sharesOrg reports whether any of the given accounts belongs to the organisation org. Account 0 is ignored.
 func sharesOrg(v *ledger.View, org uint32, parties ...uint64) bool {
 	for _, account := range parties {
 		if x, ok := v.Account(account); ok && x.Org == org {

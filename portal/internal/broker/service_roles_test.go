@@ -39,14 +39,14 @@ func (v *testClient) tryPublish(topic, text string) {
 // A provider can publish a device's readings while it is active, and an auditor can read them.
 func TestPartiesOfAService(t *testing.T) {
 	s := newFixture(t, nil)
-	s.tick(1000)
+	s.tickTo(1000)
 	post := func(client uint64, mechanism market.Mechanism) {
 		s.send(client, &market.ServicePost{
 			SpecHash: feed.Want(s.plug), UptimeBps: 9900, PriceMax: 10, EpochMS: 1000, Epochs: 2, Mechanism: mechanism, Budget: 20,
 		})
 	}
 	login := func(account uint64) (*testClient, error) {
-		return s.dial(feed.Party(account, s.plug), s.pass(account, hour))
+		return s.dial(feed.Party(account, s.plug), s.devicePassword(account, hourMS))
 	}
 	requireRejected := func(accounts ...uint64) {
 		t.Helper()
@@ -56,7 +56,7 @@ func TestPartiesOfAService(t *testing.T) {
 		}
 	}
 	requireRejected(firstProvider, secondProvider, neutralAuditor, affiliatedAuditor, idleProvider, 99)
-	post(other, market.Uptime) // this account does not own the device
+	post(otherAccount, market.Uptime) // this account does not own the device
 	var foreign market.ID
 	s.Ledger.View(func(v *ledger.View) { foreign = v.Services[0] })
 	s.send(firstProvider, &market.ProviderOffer{Service: foreign, Price: 10, TTLEpochs: 2})
@@ -67,7 +67,7 @@ func TestPartiesOfAService(t *testing.T) {
 	s.send(firstProvider, &market.ProviderOffer{Service: service, Price: 5, TTLEpochs: 1})
 	s.send(secondProvider, &market.ProviderOffer{Service: service, Price: 10, TTLEpochs: 2})
 	requireRejected(idleProvider, 99)
-	_, err := s.dial(feed.Party(firstProvider, s.plug), s.pass(secondProvider, hour))
+	_, err := s.dial(feed.Party(firstProvider, s.plug), s.devicePassword(secondProvider, hourMS))
 	require.Error(t, err, "the pass of another account")
 
 	live, minute, raw := feed.Topic(s.plug, feed.Live), feed.Topic(s.plug, feed.Minute), feed.Topic(s.plug, "sensor/raw")
@@ -87,7 +87,7 @@ func TestPartiesOfAService(t *testing.T) {
 	require.False(t, auditorClient.subscribe(raw))
 	require.False(t, two.subscribe(live), "an offer gives no read access")
 	two.tryPublish(live, "too early")
-	s.tick(2000) // the first epoch begins
+	s.tickTo(2000) // the first epoch begins
 	requireRejected(affiliatedAuditor)
 	two.tryPublish(live, "not its turn")
 	require.Equal(t, Rights{Read: []string{live}, Publish: []string{live, minute}}, rights(firstProvider))
@@ -99,12 +99,12 @@ func TestPartiesOfAService(t *testing.T) {
 	one.publish(minute, "2")
 	free.requireMessage("sensor/1m 2")
 
-	s.tick(3000) // the first provider's offer has expired
+	s.tickTo(3000) // the first provider's offer has expired
 	one.tryPublish(live, "over")
 	two.publish(live, "3")
 	auditorClient.requireMessage("sensor/live 3")
 	s.send(neutralAuditor, &market.UptimeReport{Service: service, Epoch: 0, UpMS: 1000, TotalMS: 1000})
-	s.tick(4000)
+	s.tickTo(4000)
 	s.send(neutralAuditor, &market.UptimeReport{Service: service, Epoch: 1, UpMS: 1000, TotalMS: 1000})
 	requireRejected(secondProvider, neutralAuditor)
 	two.tryPublish(live, "the service is over")
@@ -114,16 +114,16 @@ func TestPartiesOfAService(t *testing.T) {
 // A candidate provider can also stay connected through Mosquitto, and can publish as soon as it becomes active.
 func TestCandidateStaysConnectedToMosquitto(t *testing.T) {
 	s := newFixture(t, []func(*Config){withMosquitto(startMosquitto(t))})
-	s.tick(1000)
+	s.tickTo(1000)
 	s.send(owner, &market.ServicePost{SpecHash: feed.Want(s.plug), UptimeBps: 9900, PriceMax: 10, EpochMS: 1000, Epochs: 2, Mechanism: market.Uptime, Budget: 20})
 	var service market.ID
 	s.Ledger.View(func(v *ledger.View) { service = v.Posted[owner][0] })
 	s.send(firstProvider, &market.ProviderOffer{Service: service, Price: 5, TTLEpochs: 2})
-	one, err := s.dial(feed.Party(firstProvider, s.plug), s.pass(firstProvider, hour))
+	one, err := s.dial(feed.Party(firstProvider, s.plug), s.devicePassword(firstProvider, hourMS))
 	require.NoError(t, err)
 	live := feed.Topic(s.plug, feed.Live)
 	require.False(t, one.subscribe(live), "the provider is not active yet")
-	s.tick(2000)
+	s.tickTo(2000)
 	require.True(t, one.subscribe(live))
 	one.tryPublish(live, "1")
 	require.True(t, one.IsConnectionOpen())

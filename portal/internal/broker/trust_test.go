@@ -12,9 +12,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func TestUntrustedStateGrantsNoAccess(t *testing.T) { onBothBrokers(t, untrustedStateGrantsNoAccess) }
+func TestUntrustedStateGrantsNoAccess(t *testing.T) {
+	runOnBothBrokers(t, testUntrustedStateGrantsNoAccess)
+}
 
-func untrustedStateGrantsNoAccess(t *testing.T, open fixtureFactory) {
+func testUntrustedStateGrantsNoAccess(t *testing.T, open fixtureFactory) {
 	done := make(chan struct{})
 	close(done) // turns waiting into a denial
 	s := open(func(c *Config) { c.Access.Done = done })
@@ -31,18 +33,20 @@ func untrustedStateGrantsNoAccess(t *testing.T, open fixtureFactory) {
 	require.True(t, s.login("4", password).subscribe(live))
 }
 
-func TestUntrustedStateLosesNoMessages(t *testing.T) { onBothBrokers(t, untrustedStateLosesNoMessages) }
+func TestUntrustedStateLosesNoMessages(t *testing.T) {
+	runOnBothBrokers(t, testUntrustedStateLosesNoMessages)
+}
 
-func untrustedStateLosesNoMessages(t *testing.T, open fixtureFactory) {
+func testUntrustedStateLosesNoMessages(t *testing.T, open fixtureFactory) {
 	s := open(func(c *Config) { c.Access.Done = t.Context().Done() })
-	plug, live := s.device(), feed.Topic(s.plug, feed.Live)
+	plug, live := s.loginAsDevice(), feed.Topic(s.plug, feed.Live)
 	reader := s.login("4", s.buy(buyer, seal.Secret{1}))
 	require.True(t, reader.subscribe(live))
 	s.Ledger.Distrust()
 	plug.Publish(live, 0, false, "1").Wait()
-	s.tick(1000)
+	s.tickTo(1000)
 	require.Empty(t, reader.received)
 	s.Ledger.Trust()
 	reader.requireMessage("sensor/live 1")
-	require.Empty(t, reader.lost)
+	require.Empty(t, reader.connectionLost)
 }

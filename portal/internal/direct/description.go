@@ -71,8 +71,9 @@ type Peer struct {
 	Applied uint64 `json:"applied,string"`
 }
 
-// Find updates a peer of which at least Device is set. It keeps the address if the portal lacks the description.
-// From a lagging portal it takes only a revocation.
+// Find rereads a device's record and address, and returns an updated copy of the parameter old. At least old.Device
+// must be set. The address stays unchanged if the portal lacks the device's description. If the portal's state is older
+// than old.Applied, Find ignores everything except a revocation.
 func Find(ctx context.Context, l Ledger, old Peer) (p Peer, err error) {
 	if err := l.Get(ctx, fmt.Sprintf("/v1/devices/%x", old.Device), &p); err != nil {
 		return old, err

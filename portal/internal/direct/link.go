@@ -23,7 +23,7 @@ const (
 	// The timeouts include the TLS handshake.
 	directTimeout = 3 * time.Second
 	tunnelTimeout = 10 * time.Second
-	// MaxReply bounds the responses of the device itself.
+	// MaxReply is the maximum size in bytes of a response that comes from the device itself, not from its upstream.
 	MaxReply = 128 << 10
 )
 
@@ -34,15 +34,15 @@ var ErrUnreachable = errors.New("cannot reach the device")
 type Link struct {
 	Peer
 	*http.Transport
-	tls     *tls.Config
-	portals []string
-	via     atomic.Pointer[string]
+	tls            *tls.Config
+	portals        []string
+	lastDialTarget atomic.Pointer[string]
 }
 
 // NewLink returns a link that dials the peer's address, and then tries a tunnel through each portal.
 func NewLink(seed *[32]byte, p Peer, portals []string) *Link {
 	l := &Link{Peer: p, tls: ClientTLS(seed, p.Key), portals: portals}
-	l.via.Store(new(""))
+	l.lastDialTarget.Store(new(""))
 	l.Transport = &http.Transport{
 		DialTLSContext: l.dial, DisableCompression: true, MaxIdleConnsPerHost: 8, IdleConnTimeout: 45 * time.Second,
 		ResponseHeaderTimeout: UpstreamTimeout + 15*time.Second, MaxResponseHeaderBytes: MaxReply,
@@ -51,7 +51,7 @@ func NewLink(seed *[32]byte, p Peer, portals []string) *Link {
 }
 
 // Via returns the device's address or the portal's URL, whichever the newest connection used.
-func (l *Link) Via() string { return *l.via.Load() }
+func (l *Link) Via() string { return *l.lastDialTarget.Load() }
 
 func (l *Link) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	failure := fmt.Errorf("%w: its description has no address", ErrUnreachable)
@@ -90,11 +90,12 @@ func (l *Link) handshake(ctx context.Context, via string, timeout time.Duration,
 		_ = raw.Close()
 		return nil, err
 	}
-	l.via.Store(&via)
+	l.lastDialTarget.Store(&via)
 	return c, nil
 }
 
-// Ask sends a request to a reserved path, with POST if it has a body, and decodes the reply. A refusal is a Problem.
+// Ask sends a request to a path that the device serves itself, and decodes the reply. It uses POST if there is a body.
+// If the device refuses the request, the error is a Problem.
 func (l *Link) Ask(ctx context.Context, path string, body []byte, into any) error {
 	method := http.MethodGet
 	if body != nil {

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	maxRoutes    = 64
-	maxRoutePath = 200
+	maxRoutes         = 64
+	maxRoutePathBytes = 200
 )
 
 // Route sets the price of a path and of everything below it.
@@ -42,7 +42,7 @@ func ParseRoutes(list string) (routes Routes, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("route %q: %w", text, err)
 		}
-		if slices.ContainsFunc(routes, func(x Route) bool { return x.Method == r.Method && fold(x.Path) == fold(r.Path) }) {
+		if slices.ContainsFunc(routes, func(x Route) bool { return x.Method == r.Method && foldPath(x.Path) == foldPath(r.Path) }) {
 			return nil, fmt.Errorf("route %q: the path already has a price", text)
 		}
 		if routes = append(routes, r); len(routes) > maxRoutes {
@@ -55,8 +55,8 @@ func ParseRoutes(list string) (routes Routes, err error) {
 func parseRoute(text string) (r Route, err error) {
 	target, price, _ := strings.Cut(text, "=")
 	if method, path, ok := strings.Cut(target, " "); ok && !strings.HasPrefix(method, "/") {
-		if r.Method, target = strings.ToUpper(method), path; !slices.Contains(methods, r.Method) {
-			return r, fmt.Errorf("the method must be one of %s", strings.Join(methods, ", "))
+		if r.Method, target = strings.ToUpper(method), path; !slices.Contains(allowedMethods, r.Method) {
+			return r, fmt.Errorf("the method must be one of %s", strings.Join(allowedMethods, ", "))
 		}
 	}
 	if strings.ContainsAny(target, "*?#{") {
@@ -65,9 +65,9 @@ func parseRoute(text string) (r Route, err error) {
 	if r.Path, err = url.PathUnescape(strings.TrimSpace(target)); err != nil {
 		return r, err
 	}
-	if !plainPath(r.Path) || len(r.Path) > maxRoutePath || strings.HasPrefix(r.Path+"/", ReservedPath) {
+	if !isUnambiguousPath(r.Path) || len(r.Path) > maxRoutePathBytes || strings.HasPrefix(r.Path+"/", ReservedPath) {
 		return r, fmt.Errorf("expected a path such as /forecast, of at most %d bytes and outside %s",
-			maxRoutePath, ReservedPath)
+			maxRoutePathBytes, ReservedPath)
 	}
 	r.Path, price = "/"+strings.Trim(r.Path, "/"), strings.TrimSpace(price)
 	if r.Owner = price == "owner"; !r.Owner && price != "free" {
@@ -78,24 +78,25 @@ func parseRoute(text string) (r Route, err error) {
 	return r, nil
 }
 
-var methods = []string{
+var allowedMethods = []string{
 	http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,
 	http.MethodOptions,
 }
 
-// ambiguous matches what some servers resolve to another path: dot segments, empty segments, backslashes, path
-// parameters, and a second layer of percent-encoding.
-var ambiguous = regexp.MustCompile(`/[. ]+(/|$)|//|[\\;?#]|%[[:xdigit:]]{2}`)
+// ambiguousPathPattern matches the constructs that some servers resolve to a different path: dot segments, empty
+// segments, backslashes, path parameters, and a second layer of percent-encoding.
+var ambiguousPathPattern = regexp.MustCompile(`/[. ]+(/|$)|//|[\\;?#]|%[[:xdigit:]]{2}`)
 
-func plainPath(path string) bool {
+func isUnambiguousPath(path string) bool {
 	return strings.HasPrefix(path, "/") && utf8.ValidString(path) && !strings.ContainsFunc(path, unicode.IsControl) &&
-		!ambiguous.MatchString(path)
+		!ambiguousPathPattern.MatchString(path)
 }
 
-// fold maps the paths that a case-insensitive server or file system treats as equal to one spelling.
-func fold(path string) string {
+// foldPath normalises a path. Two paths have the same result if a case-insensitive server or file system would treat
+// them as equal.
+func foldPath(path string) string {
 	path = strings.Map(func(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }, path)
-	if !strings.ContainsAny(path, ". ") { // each call folds all routes, so the common case does not allocate
+	if !strings.ContainsAny(path, ". ") { // avoid allocating, because each request folds the paths of all routes
 		return path
 	}
 	segments := strings.Split(path, "/")
@@ -105,21 +106,22 @@ func fold(path string) string {
 	return strings.Join(segments, "/")
 }
 
-func covers(route, path string) bool {
+func routeCoversPath(route, path string) bool {
 	rest, ok := strings.CutPrefix(path, route)
 	return ok && (route == "/" || rest == "" || rest[0] == '/')
 }
 
-// Match returns the route of a request, or a Problem. The longest path decides. Another method or spelling of that
-// path never falls back to a shorter route, because the upstream may ignore the difference.
+// Match returns the route that applies to a request, or a Problem. The route with the longest matching path wins. If
+// the request differs from that route in its method or in the spelling of the path, Match rejects the request. It does
+// not fall back to a shorter route, because the upstream may ignore the difference.
 func (routes Routes) Match(method string, u *url.URL) (match Route, err error) {
-	if !plainPath(u.Path) || strings.Contains(strings.ToLower(u.RawPath), "%2f") {
+	if !isUnambiguousPath(u.Path) || strings.Contains(strings.ToLower(u.RawPath), "%2f") {
 		return match, httpserver.BadRequest.With("the path %.200q could leave its route or the upstream; "+
 			"remove dot segments, doubled or encoded slashes, backslashes and semicolons", u.EscapedPath())
 	}
-	longest, folded := "", fold(u.Path)
+	longest, folded := "", foldPath(u.Path)
 	for _, r := range routes {
-		if p := fold(r.Path); covers(p, folded) && len(p) > len(fold(longest)) {
+		if p := foldPath(r.Path); routeCoversPath(p, folded) && len(p) > len(foldPath(longest)) {
 			longest = r.Path
 		}
 	}
@@ -129,7 +131,7 @@ func (routes Routes) Match(method string, u *url.URL) (match Route, err error) {
 			match = r
 		}
 	}
-	if match.Path == "" || !covers(longest, u.Path) || !slices.Contains(methods, method) ||
+	if match.Path == "" || !routeCoversPath(longest, u.Path) || !slices.Contains(allowedMethods, method) ||
 		strings.HasPrefix(u.Path, ReservedPath) {
 		return Route{}, NoRoute.With("the device does not offer %.20s %.200q; %s lists its routes", method, u.Path, TermsPath)
 	}

@@ -14,7 +14,7 @@ import (
 
 const testRoutes = "/=free,/shop=2,GET /shop=3,/shop/sample=1,post /valve/=owner"
 
-// outcomes has the price of each request, or the status of its refusal.
+// outcomes maps each request to its expected price, or to the HTTP status with which it is refused.
 var outcomes = map[string]int{
 	"GET /": 0, "GET /shopping": 0, "PUT /shop": 2, "GET /shop/": 3, "HEAD /shop/x": 3, "GET /%73hop": 3,
 	"GET /shop/sample/x?/../": 1, "GET http://other.invalid/shop": 3,
@@ -49,7 +49,8 @@ func TestParseRoutesGivesReasons(t *testing.T) {
 	}
 }
 
-// FuzzRoutes checks that a lenient upstream resolves an accepted path below its base, and to no deeper route.
+// FuzzRoutes resolves each accepted path as a lenient upstream would. The resolved path must stay below the upstream's
+// base path, and must not belong to a longer route than the route that matched.
 func FuzzRoutes(f *testing.F) {
 	for line := range outcomes {
 		f.Add(testRoutes, line)
@@ -60,7 +61,7 @@ func FuzzRoutes(f *testing.F) {
 			p = decoded
 		}
 		p, _, _ = strings.Cut(strings.ReplaceAll(p, `\`, "/"), ";")
-		return fold(path.Clean("/base"+p)) + "/"
+		return foldPath(path.Clean("/base"+p)) + "/"
 	}
 	f.Fuzz(func(t *testing.T, list, line string) {
 		routes, _ := ParseRoutes(list)

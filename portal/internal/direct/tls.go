@@ -12,8 +12,9 @@ import (
 	"time"
 )
 
-// certificate wraps a key. Peers ignore its other fields, so neither side needs a correct clock.
-func certificate(seed [32]byte) []tls.Certificate {
+// selfSignedCertificate returns a certificate for the Ed25519 key with the given seed. Peers read only its public key
+// and ignore the validity period, so neither side needs a correct clock.
+func selfSignedCertificate(seed [32]byte) []tls.Certificate {
 	key := ed25519.NewKeyFromSeed(seed[:])
 	template := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: "edgebft"},
@@ -26,10 +27,11 @@ func certificate(seed [32]byte) []tls.Certificate {
 	return []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}
 }
 
-// ServerTLS returns a device's configuration. The handler checks PeerKey, so that it can give a reason.
+// ServerTLS returns a device's TLS configuration, which accepts any client key. The HTTP handler checks the key (see
+// PeerKey) instead, so that a rejected caller receives a reason.
 func ServerTLS(seed [32]byte) *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: certificate(seed), ClientAuth: tls.RequestClientCert,
+		MinVersion: tls.VersionTLS13, Certificates: selfSignedCertificate(seed), ClientAuth: tls.RequestClientCert,
 		SessionTicketsDisabled: true,
 	}
 }
@@ -38,7 +40,8 @@ func ServerTLS(seed [32]byte) *tls.Config {
 var ErrWrongKey = errors.New("the peer's key is not the device's key in the ledger " +
 	"(the address is outdated, or the device still uses a replaced key)")
 
-// ClientTLS returns the configuration of a caller of the device with a public key. A nil seed calls anonymously.
+// ClientTLS returns the TLS configuration for calling the device that has the given public key. The seed is the
+// caller's private key; if it is nil, the caller is anonymous.
 func ClientTLS(seed *[32]byte, device Key) *tls.Config {
 	c := &tls.Config{
 		MinVersion:         tls.VersionTLS13,
@@ -51,7 +54,7 @@ func ClientTLS(seed *[32]byte, device Key) *tls.Config {
 		},
 	}
 	if seed != nil {
-		c.Certificates = certificate(*seed)
+		c.Certificates = selfSignedCertificate(*seed)
 	}
 	return c
 }

@@ -34,5 +34,5 @@ func TestHandshakeProvesBothKeys(t *testing.T) {
 	require.Equal(t, public(1), caller)
 	require.ErrorIs(t, ask(3, func(*tls.Config) {}), ErrWrongKey)
 	require.ErrorContains(t, ask(2, func(c *tls.Config) { c.MinVersion, c.MaxVersion = 0, tls.VersionTLS12 }), "version")
-	require.Error(t, ask(2, func(c *tls.Config) { c.Certificates[0].PrivateKey = certificate([32]byte{3})[0].PrivateKey }))
+	require.Error(t, ask(2, func(c *tls.Config) { c.Certificates[0].PrivateKey = selfSignedCertificate([32]byte{3})[0].PrivateKey }))
 }

@@ -40,7 +40,8 @@ const (
 	ChannelsPath = ReservedPath + "channels/"
 )
 
-// Headers. The device removes all that begin with HeaderPrefix from the messages that it forwards.
+// HTTP headers of the protocol. When the device forwards a message, it removes every header whose name begins with
+// HeaderPrefix.
 const (
 	HeaderPrefix = "Edgebft-"
 	// PromiseHeader has the wire form of a market.Promise in hexadecimal.
@@ -53,7 +54,8 @@ const (
 	RetryHeader = HeaderPrefix + "Retry-Ms"
 	// ReplayHeader marks the stored response of an earlier attempt.
 	ReplayHeader = HeaderPrefix + "Replay"
-	// RefusalHeader has the code of a Problem, and distinguishes it from the upstream's errors.
+	// RefusalHeader carries the code of a Problem. Its presence distinguishes the device's own errors from the
+	// upstream's.
 	RefusalHeader = HeaderPrefix + "Refusal"
 	// AccountHeader and DeviceHeader identify the caller to the upstream.
 	AccountHeader = HeaderPrefix + "Account"
@@ -77,7 +79,7 @@ var (
 	UpstreamDown    = Problem{Status: http.StatusBadGateway, Code: "upstream_down"}
 )
 
-// Is reports whether an error is a Problem of a kind.
+// Is reports whether err is a Problem of the same kind as the parameter kind.
 func Is(err error, kind Problem) bool {
 	p, ok := errors.AsType[Problem](err)
 	return ok && p.Code == kind.Code

@@ -19,44 +19,46 @@ func (e *Event) Packs() bool {
 }
 
 // TradeItem reports whether the event's subject is a serialised product (SGTIN) rather than a logistic unit.
-func (e *Event) TradeItem() bool { return strings.HasPrefix(canonical(e.Parcel), resolver+"01/") }
+func (e *Event) TradeItem() bool {
+	return strings.HasPrefix(canonicalName(e.Parcel), digitalLinkPrefix+"01/")
+}
 
-// Lists reports whether the contents that the event lists hash to root. It also accepts the hash of the literal names,
-// which earlier releases used.
+// Lists reports whether root is the hash of the items that the event lists. The hash normally covers the items'
+// canonical names. Earlier releases hashed the names as they were spelled, so Lists accepts that hash too.
 func (e *Event) Lists(root market.Hash) bool {
 	return root == e.Anchor.EpcRoot || root == sha256.Sum256([]byte(e.contents))
 }
 
-// items returns the canonical names of the listed contents, sorted and without duplicates.
-func (e *Event) items() []string {
+// canonicalItems returns the canonical names of the listed contents, sorted and without duplicates.
+func (e *Event) canonicalItems() []string {
 	if e.contents == "" {
 		return nil
 	}
 	names := strings.Split(e.contents, "\n")
 	for i, name := range names {
-		names[i] = canonical(name)
+		names[i] = canonicalName(name)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-func digest(sorted []string) (uint16, market.Hash) {
+func countAndHash(sorted []string) (uint16, market.Hash) {
 	if len(sorted) == 0 {
 		return 0, market.Hash{}
 	}
 	return uint16(len(sorted)), sha256.Sum256([]byte(strings.Join(sorted, "\n")))
 }
 
-// Packed returns the count and root of a parcel's contents after all packing and unpacking that precedes its next
-// shipping. The events belong to one parcel and are in time order.
+// Packed replays a parcel's packing and unpacking events up to the first shipping event, and returns the number and the
+// hash of the items that are then inside. The events must belong to one parcel and be in time order.
 func Packed(events []*Event) (count uint16, root market.Hash, _ error) {
 	inside := make(map[string]bool)
 	for _, e := range events {
-		if e.unpacks && e.contents == "" {
+		if e.isUnpacking && e.contents == "" {
 			clear(inside)
 		}
-		for _, name := range e.items() {
-			if e.unpacks {
+		for _, name := range e.canonicalItems() {
+			if e.isUnpacking {
 				delete(inside, name)
 			} else if e.Packs() || e.Anchor.BizStep == market.Commissioning {
 				inside[name] = true
@@ -69,11 +71,12 @@ func Packed(events []*Event) (count uint16, root market.Hash, _ error) {
 	if len(inside) > math.MaxUint16 {
 		return 0, root, fmt.Errorf("the parcel contains %d items; the limit is %d", len(inside), math.MaxUint16)
 	}
-	count, root = digest(slices.Sorted(maps.Keys(inside)))
+	count, root = countAndHash(slices.Sorted(maps.Keys(inside)))
 	return count, root, nil
 }
 
-// OnlyContents returns the IDs of the items that the events place in a parent and never ship without it.
+// OnlyContents returns the IDs of the items that travel only inside another parcel: an event places the item in a
+// parent, and the item is never shipped without that parent.
 func OnlyContents(events []Event) map[market.ID]bool {
 	type departure struct {
 		parcel market.ID
@@ -82,8 +85,8 @@ func OnlyContents(events []Event) map[market.ID]bool {
 	parents, only, shipped := map[market.ID]market.ID{}, map[market.ID]bool{}, map[departure]bool{}
 	for i := range events {
 		e := &events[i]
-		for _, name := range e.items() {
-			if id := LiteralID(name); id != e.Anchor.Parent && !e.unpacks {
+		for _, name := range e.canonicalItems() {
+			if id := LiteralID(name); id != e.Anchor.Parent && !e.isUnpacking {
 				parents[id], only[id] = e.Anchor.Parent, true
 			}
 		}

@@ -21,7 +21,7 @@ const (
 	EventsMost = 10_000
 )
 
-var errTooMany = fmt.Errorf("more than %d events, counted for each parcel: split the document", EventsMost)
+var errTooManyEvents = fmt.Errorf("more than %d events, counted for each parcel: split the document", EventsMost)
 
 // Read returns the events of a document, a query result or a single event, in time order. An event that does not
 // concern the ledger is returned with Skip set. Any other event must be well formed.
@@ -44,24 +44,24 @@ func Read(r io.Reader) ([]Event, error) {
 			return nil, fmt.Errorf("event %d: %w", i+1, err)
 		}
 		if events = append(events, more...); len(events) > EventsMost {
-			return nil, errTooMany
+			return nil, errTooManyEvents
 		}
 	}
 	Reconcile(events)
 	return events, nil
 }
 
-// Reconcile sorts events by time, and skips those that an error declaration among them retracts. At equal times,
-// commissioning precedes packing, and packing precedes other steps.
+// Reconcile sorts events by time. If an event in the list is an EPCIS error declaration, the event that it retracts is
+// skipped. At equal times, commissioning precedes packing, and packing precedes other steps.
 func Reconcile(events []Event) {
 	retracted := make(map[market.Hash]bool)
 	for i := range events {
-		if events[i].Skip == skipDeclaration {
-			retracted[events[i].identity] = true
+		if events[i].Skip == declarationSkipReason {
+			retracted[events[i].retractionKey] = true
 		}
 	}
 	for i := range events {
-		if e := &events[i]; retracted[e.identity] && e.Skip != skipDeclaration {
+		if e := &events[i]; retracted[e.retractionKey] && e.Skip != declarationSkipReason {
 			*e = Event{Parcel: e.Parcel, BizStep: e.BizStep, Time: e.Time, Skip: "an errorDeclaration retracts the event"}
 		}
 	}
@@ -88,7 +88,7 @@ func (l *eventList) UnmarshalJSON(text []byte) error {
 	}
 	for d.More() {
 		if len(*l) == EventsMost {
-			return errTooMany
+			return errTooManyEvents
 		}
 		var event json.RawMessage
 		if err := d.Decode(&event); err != nil {

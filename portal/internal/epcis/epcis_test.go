@@ -16,15 +16,17 @@ import (
 )
 
 const (
-	pallet   = "urn:epc:id:sscc:4012345.0000000017"
-	shipping = `{"type":"ObjectEvent","eventTime":"2026-03-01T08:00:00.5-03:30","eventTimeZoneOffset":"-03:30","action":"OBSERVE","bizStep":"shipping","epcList":["` + pallet + `"]}`
-	packing  = `{"type":"AggregationEvent","eventTime":"2026-03-01T06:00:00Z","eventTimeZoneOffset":"+00:00","action":"ADD","bizStep":"packing","parentID":"` + pallet + `","childEPCs":["urn:b","urn:a"]}`
+	pallet        = "urn:epc:id:sscc:4012345.0000000017"
+	shippingEvent = `{"type":"ObjectEvent","eventTime":"2026-03-01T08:00:00.5-03:30","eventTimeZoneOffset":"-03:30","action":"OBSERVE","bizStep":"shipping","epcList":["` + pallet + `"]}`
+	packingEvent  = `{"type":"AggregationEvent","eventTime":"2026-03-01T06:00:00Z","eventTimeZoneOffset":"+00:00","action":"ADD","bizStep":"packing","parentID":"` + pallet + `","childEPCs":["urn:b","urn:a"]}`
 )
 
 // shippingWith is the shipping event after some replacements.
-func shippingWith(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(shipping) }
+func shippingWith(pairs ...string) string {
+	return strings.NewReplacer(pairs...).Replace(shippingEvent)
+}
 
-func measured(step, reports string) string {
+func eventWithReports(step, reports string) string {
 	return shippingWith(`"shipping"`, `"`+step+`","sensorElementList":[{"sensorMetadata":{},"sensorReport":[`+reports+`]}]`)
 }
 
@@ -43,12 +45,13 @@ func TestReadAcceptsCommonDocumentForms(t *testing.T) {
 	id, err := ParcelID(pallet)
 	require.NoError(t, err)
 	want := market.EpcisAnchor{
-		EventType: market.ObjectEvent, Action: market.ActionObserve, BizStep: market.Shipping, EventHash: sha256.Sum256([]byte(shipping)), Parent: id,
+		EventType: market.ObjectEvent, Action: market.ActionObserve, BizStep: market.Shipping, EventHash: sha256.Sum256([]byte(shippingEvent)), Parent: id,
 		EventTime: uint64(time.Date(2026, 3, 1, 11, 30, 0, 5e8, time.UTC).UnixMilli()), ZoneMin: -210,
 	}
 	for _, text := range []string{
-		shipping, document(shipping), "\ufeff" + strings.ReplaceAll(document(shipping), ",", ",\r\n\t") + "\r\n",
-		`{"type":"EPCISQueryDocument","epcisBody":{"queryResults":{"resultsBody":{"eventList":[` + shipping + `]}}}}`,
+		shippingEvent, document(shippingEvent),
+		"\ufeff" + strings.ReplaceAll(document(shippingEvent), ",", ",\r\n\t") + "\r\n",
+		`{"type":"EPCISQueryDocument","epcisBody":{"queryResults":{"resultsBody":{"eventList":[` + shippingEvent + `]}}}}`,
 	} {
 		require.Equal(t, []market.EpcisAnchor{want}, read(t, text)[0].Anchors())
 	}
@@ -57,7 +60,7 @@ func TestReadAcceptsCommonDocumentForms(t *testing.T) {
 	}
 	require.Empty(t, read(t, shippingWith("shipping", "https://firm.example/shipping"))[0].Anchors())
 
-	list := read(t, document(shippingWith(`"]`, `","urn:other"]`), packing))
+	list := read(t, document(shippingWith(`"]`, `","urn:other"]`), packingEvent))
 	require.Len(t, list, 3, "one for each parcel")
 	first := list[0].Anchor
 	require.Equal(t, []any{market.Commissioning, id, uint16(2), market.Hash(sha256.Sum256([]byte("urn:a\nurn:b")))}, []any{first.BizStep, first.Parent, first.EpcCount, first.EpcRoot})
@@ -73,17 +76,17 @@ func TestTemperatures(t *testing.T) {
 		`{"type":"Temperature","value":77,"uom":"KEL"}`:                                                          Coldest,
 		`{"type":"Temperature","minValue":2,"maxValue":9.4,"uom":"CEL"},{"type":"Speed","value":90,"uom":"KMH"}`: 94,
 	} {
-		list := read(t, measured("sensor_reporting", reports))[0].Anchors()
+		list := read(t, eventWithReports("sensor_reporting", reports))[0].Anchors()
 		require.Len(t, list, 1)
 		require.EqualValues(t, tenths+market.TempOffset, list[0].Disposition, reports)
 	}
-	require.Empty(t, read(t, measured("sensor_reporting", `{"type":"AbsoluteHumidity","value":12,"uom":"A93"}`))[0].Anchors())
+	require.Empty(t, read(t, eventWithReports("sensor_reporting", `{"type":"AbsoluteHumidity","value":12,"uom":"A93"}`))[0].Anchors())
 
 	// A temperature is anchored with any step, and before the receipt that settles the escrow.
 	for step, want := range map[string][]market.BizStep{
 		"storing": {market.SensorReporting}, "shipping": {market.Shipping, market.SensorReporting}, "receiving": {market.SensorReporting, market.Receiving},
 	} {
-		list := read(t, measured(step, `{"type":"Temperature","value":9,"uom":"CEL"}`))[0].Anchors()
+		list := read(t, eventWithReports(step, `{"type":"Temperature","value":9,"uom":"CEL"}`))[0].Anchors()
 		require.Len(t, list, len(want))
 		for i, a := range list {
 			require.Equal(t, want[i], a.BizStep)
@@ -92,44 +95,44 @@ func TestTemperatures(t *testing.T) {
 	}
 }
 
-var refusals = map[string]string{
+var rejectionCases = map[string]string{
 	"":                                      "empty",
 	"\xff\xfe{\x00}\x00":                    "UTF-16",
 	"<epcis:EPCISDocument/>":                "XML",
 	"{\n\n,}":                               "line 3",
 	"[]":                                    "must be an object",
 	document():                              "no event",
-	document(shipping, "{}"):                "event 2: type",
+	document(shippingEvent, "{}"):           "event 2: type",
 	shippingWith(`"action":"OBSERVE",`, ""): "action is",
-	shippingWith(`"eventTimeZoneOffset":"-03:30",`, ""):                  "eventTimeZoneOffset is",
-	shippingWith(`"-03:30"`, `"+15:00"`):                                 "eventTimeZoneOffset is",
-	shippingWith(`.5-03:30`, ""):                                         "eventTime is",
-	shippingWith(`["`+pallet+`"]`, `7`):                                  "epcList has the wrong type: got number",
-	shippingWith(pallet, "box 7"):                                        "not a valid parcel name",
-	measured("storing", `{"type":"Temperature","value":9}`):              "CEL, FAH or KEL",
-	measured("storing", `{"type":"Temperature","value":-1,"uom":"KEL"}`): "not a valid parcel temperature",
+	shippingWith(`"eventTimeZoneOffset":"-03:30",`, ""):                          "eventTimeZoneOffset is",
+	shippingWith(`"-03:30"`, `"+15:00"`):                                         "eventTimeZoneOffset is",
+	shippingWith(`.5-03:30`, ""):                                                 "eventTime is",
+	shippingWith(`["`+pallet+`"]`, `7`):                                          "epcList has the wrong type: got number",
+	shippingWith(pallet, "box 7"):                                                "not a valid parcel name",
+	eventWithReports("storing", `{"type":"Temperature","value":9}`):              "CEL, FAH or KEL",
+	eventWithReports("storing", `{"type":"Temperature","value":-1,"uom":"KEL"}`): "not a valid parcel temperature",
 }
 
-var skips = map[string]string{
-	shippingWith(`["`+pallet+`"]`, `[]`):                                        "names no parcel",
-	shippingWith(`"epcList"`, `"quantityList"`, `.5-03:30`, ""):                 "names no parcel",
-	shippingWith(`"action"`, `"errorDeclaration":{},"eventID":"a:1","action"`):  "cannot retract",
-	shippingWith("ObjectEvent", "TransformationEvent"):                          "type TransformationEvent",
-	shippingWith("ObjectEvent", "AssociationEvent"):                             "type AssociationEvent",
-	shippingWith("ObjectEvent", "firm:Audit"):                                   "type firm:Audit",
-	shippingWith("OBSERVE", "DELETE"):                                           "deletion",
-	shippingWith("shipping", "unpacking", pallet, "box 7"):                      "does not support this step",
-	measured("storing", `{"type":"Temperature","exception":"ALARM_CONDITION"}`): "alarm has no value",
+var skipCases = map[string]string{
+	shippingWith(`["`+pallet+`"]`, `[]`):                                                "names no parcel",
+	shippingWith(`"epcList"`, `"quantityList"`, `.5-03:30`, ""):                         "names no parcel",
+	shippingWith(`"action"`, `"errorDeclaration":{},"eventID":"a:1","action"`):          "cannot retract",
+	shippingWith("ObjectEvent", "TransformationEvent"):                                  "type TransformationEvent",
+	shippingWith("ObjectEvent", "AssociationEvent"):                                     "type AssociationEvent",
+	shippingWith("ObjectEvent", "firm:Audit"):                                           "type firm:Audit",
+	shippingWith("OBSERVE", "DELETE"):                                                   "deletion",
+	shippingWith("shipping", "unpacking", pallet, "box 7"):                              "does not support this step",
+	eventWithReports("storing", `{"type":"Temperature","exception":"ALARM_CONDITION"}`): "alarm has no value",
 }
 
 func TestReadSkipsIrrelevantEvents(t *testing.T) {
-	for text, reason := range skips {
-		list := read(t, document(text, shipping))
+	for text, reason := range skipCases {
+		list := read(t, document(text, shippingEvent))
 		require.Contains(t, list[0].Skip, reason)
 		require.Empty(t, list[0].Anchors(), text)
 		require.Len(t, list[1].Anchors(), 1, text)
 	}
-	list := read(t, document(shipping, shippingWith(`"action"`, `"errorDeclaration":{},"action"`)))
+	list := read(t, document(shippingEvent, shippingWith(`"action"`, `"errorDeclaration":{},"action"`)))
 	require.Empty(t, list[0].Anchors(), "the retracted event")
 }
 
@@ -148,14 +151,14 @@ func TestEquivalentNamesHaveOneID(t *testing.T) {
 		"401/9521234x":          {"urn:epc:id:ginc:9521234.x"},
 		"402/95212340000000068": {"urn:epc:id:gsin:9521234.000000006"},
 	} {
-		for _, name := range append(names, resolver+link) {
+		for _, name := range append(names, digitalLinkPrefix+link) {
 			id, err := ParcelID(name)
 			require.NoError(t, err)
-			require.Equal(t, LiteralID(resolver+link), id, name)
+			require.Equal(t, LiteralID(digitalLinkPrefix+link), id, name)
 		}
 	}
 	for _, name := range []string{"urn:box", "urn:epc:id:sscc:0614141.12", "https://firm.example/00/106141412345678909"} {
-		require.Equal(t, name, canonical(name))
+		require.Equal(t, name, canonicalName(name))
 	}
 	_, err := ParcelID("(00)106141412345678909")
 	require.ErrorContains(t, err, "check digit")
@@ -166,7 +169,7 @@ func TestRefusalsNameTheCause(t *testing.T) {
 		_, err := Read(strings.NewReader(text))
 		require.ErrorContains(t, err, cause, "%.300s", text)
 	}
-	for text, cause := range refusals {
+	for text, cause := range rejectionCases {
 		refused(text, cause)
 	}
 	refused(strings.Repeat(" ", DocumentMost+1), "16 MiB")
@@ -191,11 +194,11 @@ func TestWriteReadRoundTrip(t *testing.T) {
 
 // Every parsed event has only values that the ledger can represent.
 func FuzzRead(f *testing.F) {
-	f.Add([]byte(document(packing, measured("receiving", `{"type":"Temperature","value":48,"uom":"FAH"}`))))
-	for text := range refusals {
+	f.Add([]byte(document(packingEvent, eventWithReports("receiving", `{"type":"Temperature","value":48,"uom":"FAH"}`))))
+	for text := range rejectionCases {
 		f.Add([]byte(text))
 	}
-	for text := range skips {
+	for text := range skipCases {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {

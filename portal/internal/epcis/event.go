@@ -35,12 +35,12 @@ type Event struct {
 	// ReadPoint is the ID of the event's read point, or empty.
 	ReadPoint string
 
-	contents string // the literal names of the parent's children, sorted, one per line
-	unpacks  bool
-	identity market.Hash // equal for an event and its error declaration
+	contents      string // the literal names of the parent's children, sorted, one per line
+	isUnpacking   bool
+	retractionKey market.Hash // equal for an event and its error declaration
 }
 
-const skipDeclaration = "an errorDeclaration cannot retract an event that is already in the ledger"
+const declarationSkipReason = "an errorDeclaration cannot retract an event that is already in the ledger"
 
 // event is the JSON form of an EPCIS event.
 type event struct {
@@ -59,15 +59,17 @@ type event struct {
 
 // The EPCIS names of the ledger's enum values, which start at 1.
 var (
-	types   = []string{"ObjectEvent", "AggregationEvent", "TransactionEvent", "TransformationEvent", "AssociationEvent"}
-	actions = []string{"ADD", "OBSERVE", "DELETE"}
-	steps   = []string{"commissioning", "shipping", "sensor_reporting", "receiving"}
+	typeNames = []string{
+		"ObjectEvent", "AggregationEvent", "TransactionEvent", "TransformationEvent", "AssociationEvent",
+	}
+	actionNames = []string{"ADD", "OBSERVE", "DELETE"}
+	stepNames   = []string{"commissioning", "shipping", "sensor_reporting", "receiving"}
 )
 
 var (
 	// cbvStepPrefix matches the URI prefixes of business steps in the Core Business Vocabulary (CBV).
 	cbvStepPrefix = regexp.MustCompile(`^(urn:epcglobal:cbv:bizstep:|(cbv:|https?://(ref|ns)\.gs1\.org/cbv/)BizStep-)`)
-	zone          = regexp.MustCompile(`^[+-]((0\d|1[0-3]):[0-5]\d|14:00)$`)
+	zonePattern   = regexp.MustCompile(`^[+-]((0\d|1[0-3]):[0-5]\d|14:00)$`)
 )
 
 // readEvent returns one Event for each parcel of an event, or a single one if the event is skipped.
@@ -80,7 +82,7 @@ func readEvent(text []byte) (_ []Event, err error) {
 	if point, ok := e.ReadPoint.(map[string]any); ok {
 		x.ReadPoint, _ = point["id"].(string)
 	}
-	if x.identity, err = identity(text); err != nil {
+	if x.retractionKey, err = retractionKeyOf(text); err != nil {
 		return nil, err
 	}
 	names, badTime := e.parcels(), e.parseTime(&x)
@@ -106,13 +108,13 @@ func readEvent(text []byte) (_ []Event, err error) {
 		return nil, err
 	}
 	x.Anchor.EventHash = sha256.Sum256(compact.Bytes())
-	if items := x.items(); len(items) > math.MaxUint16 {
+	if items := x.canonicalItems(); len(items) > math.MaxUint16 {
 		return nil, fmt.Errorf("the event lists %d items; the limit is %d", len(items), math.MaxUint16)
-	} else if !x.unpacks {
-		x.Anchor.EpcCount, x.Anchor.EpcRoot = digest(items)
+	} else if !x.isUnpacking {
+		x.Anchor.EpcCount, x.Anchor.EpcRoot = countAndHash(items)
 	}
 	if len(names) > EventsMost {
-		return nil, errTooMany
+		return nil, errTooManyEvents
 	}
 	list := make([]Event, len(names))
 	for i, name := range names {
@@ -125,8 +127,9 @@ func readEvent(text []byte) (_ []Event, err error) {
 	return list, nil
 }
 
-// identity hashes the fields that an error declaration repeats from the event that it retracts.
-func identity(text []byte) (market.Hash, error) {
+// retractionKeyOf returns a hash that is equal for an event and for the error declaration that retracts it. The hash
+// covers only the fields that such a declaration repeats.
+func retractionKeyOf(text []byte) (market.Hash, error) {
 	var fields map[string]any
 	if err := decode(text, &fields); err != nil {
 		return market.Hash{}, err
@@ -140,35 +143,36 @@ func identity(text []byte) (market.Hash, error) {
 
 // skipReason returns the reason to skip an event regardless of its step, or "".
 func (e *event) skipReason(parcels []string) string {
-	switch kind := market.EventType(slices.Index(types, e.Type) + 1); {
-	case kind >= market.TransformationEvent, uri.MatchString(e.Type): // extensions name their types by URI
+	switch kind := market.EventType(slices.Index(typeNames, e.Type) + 1); {
+	case kind >= market.TransformationEvent, uriPattern.MatchString(e.Type): // extensions name their types by URI
 		return fmt.Sprintf("the ledger does not track events of type %.80s", e.Type)
 	case e.Error != nil:
-		return skipDeclaration
+		return declarationSkipReason
 	case kind != 0 && len(parcels) == 0:
 		return "the event names no parcel"
 	}
 	return ""
 }
 
-// parseDetails reads type, action, step, contents and temperature, and sets Skip if they leave nothing to anchor.
+// parseDetails reads the type, action, step, contents and temperature into x. It sets x.Skip if the event has nothing
+// that the ledger can record.
 func (e *event) parseDetails(x *Event) (err error) {
 	a := &x.Anchor
-	a.EventType = market.EventType(slices.Index(types, e.Type) + 1)
-	a.Action = market.EventAction(slices.Index(actions, e.Action) + 1)
-	a.BizStep = market.BizStep(slices.Index(steps, x.BizStep) + 1)
+	a.EventType = market.EventType(slices.Index(typeNames, e.Type) + 1)
+	a.Action = market.EventAction(slices.Index(actionNames, e.Action) + 1)
+	a.BizStep = market.BizStep(slices.Index(stepNames, x.BizStep) + 1)
 	if a.EventType == 0 {
-		return fmt.Errorf("type is %.40q, but must be one of %s", e.Type, strings.Join(types, ", "))
+		return fmt.Errorf("type is %.40q, but must be one of %s", e.Type, strings.Join(typeNames, ", "))
 	}
 	if e.Parent != "" {
-		x.contents = strings.Join(e.listed(), "\n")
+		x.contents = strings.Join(e.listedIdentifiers(), "\n")
 	}
 	if x.Packs() && (x.BizStep == "packing" || x.BizStep == "") {
 		x.BizStep, a.BizStep = "packing", market.Commissioning
 	}
-	x.unpacks = a.EventType == market.AggregationEvent && a.Action == market.ActionDelete
+	x.isUnpacking = a.EventType == market.AggregationEvent && a.Action == market.ActionDelete
 	// Some systems record receiving and unpacking as one event.
-	if a.Action == market.ActionDelete && (!x.unpacks || a.BizStep != market.Receiving) {
+	if a.Action == market.ActionDelete && (!x.isUnpacking || a.BizStep != market.Receiving) {
 		a.BizStep, x.Skip = 0, "the ledger does not track unpacking or deletion"
 		return nil
 	}
@@ -176,12 +180,12 @@ func (e *event) parseDetails(x *Event) (err error) {
 		return err
 	}
 	switch empty := len(x.Anchors()) == 0; {
-	case empty && alarmed(e.SensorElements):
+	case empty && hasTemperatureAlarm(e.SensorElements):
 		x.Skip = "the temperature alarm has no value to compare with the limit"
 	case empty:
 		x.Skip = "the ledger does not support this step and the event has no temperature"
 	case a.Action == 0:
-		return fmt.Errorf("action is %.40q, but must be one of %s", e.Action, strings.Join(actions, ", "))
+		return fmt.Errorf("action is %.40q, but must be one of %s", e.Action, strings.Join(actionNames, ", "))
 	}
 	return nil
 }
@@ -192,7 +196,7 @@ func (e *event) parseTime(x *Event) (err error) {
 		return fmt.Errorf("eventTime is %.40q, but must have the form 2026-03-01T08:00:00+01:00 and not precede 1970", e.Time)
 	}
 	offset, err := time.Parse("-07:00", e.Zone)
-	if err != nil || !zone.MatchString(e.Zone) {
+	if err != nil || !zonePattern.MatchString(e.Zone) {
 		return fmt.Errorf("eventTimeZoneOffset is %.40q, but must have the form +01:00", e.Zone)
 	}
 	_, seconds := offset.Zone()
@@ -200,8 +204,8 @@ func (e *event) parseTime(x *Event) (err error) {
 	return nil
 }
 
-// listed returns the identifiers in epcList and childEPCs, sorted and without duplicates.
-func (e *event) listed() []string {
+// listedIdentifiers returns the identifiers in epcList and childEPCs, sorted and without duplicates.
+func (e *event) listedIdentifiers() []string {
 	all := slices.Concat(e.EPCs, e.Children)
 	slices.Sort(all)
 	return slices.Compact(all)
@@ -215,12 +219,12 @@ func (e *event) parcels() []string {
 	case e.Type == "AggregationEvent":
 		return nil
 	}
-	return e.listed()
+	return e.listedIdentifiers()
 }
 
-// Anchors returns an event's transactions in submission order: one for its step, if the ledger supports the step, and
-// one for its temperature. If the event has both, the temperature uses the SHA-256 of the event's hash, because the
-// ledger accepts each hash only once.
+// Anchors returns the ledger transactions for an event, in submission order. One transaction records the business step,
+// if the ledger supports that step, and another records the temperature. The ledger accepts each event hash only once,
+// so if both transactions exist, the temperature's transaction uses the SHA-256 of the event's hash.
 func (e *Event) Anchors() []market.EpcisAnchor {
 	var list []market.EpcisAnchor
 	if s := e.Anchor.BizStep; s != 0 && s != market.SensorReporting {

@@ -12,15 +12,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// resolver is the stem of a canonical GS1 Digital Link. It is never contacted.
-const resolver = "https://id.gs1.org/"
+// digitalLinkPrefix is the stem of a canonical GS1 Digital Link. It is never contacted.
+const digitalLinkPrefix = "https://id.gs1.org/"
 
 var (
-	uri        = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:[!-~]{1,500}$`)
-	epcURN     = regexp.MustCompile(`^(?i:urn:epc):id:([a-z]+):(\d{6,12})\.(.+)$`)
-	linkPath   = regexp.MustCompile(`/(?:(00|401|402|8003|8004)/([^/]+)|01/(\d+)(?:/(?:22|10)/[^/]+)*/21/([^/]+))/?$`)
-	bracketed  = regexp.MustCompile(`\((\d{2,4})\)`)
-	scannedTag = regexp.MustCompile(`^(?:\]C1)?00(\d{18})$`)
+	uriPattern         = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:[!-~]{1,500}$`)
+	epcURN             = regexp.MustCompile(`^(?i:urn:epc):id:([a-z]+):(\d{6,12})\.(.+)$`)
+	linkPath           = regexp.MustCompile(`/(?:(00|401|402|8003|8004)/([^/]+)|01/(\d+)(?:/(?:22|10)/[^/]+)*/21/([^/]+))/?$`)
+	bracketedIDPattern = regexp.MustCompile(`\((\d{2,4})\)`)
+	scannedSSCCPattern = regexp.MustCompile(`^(?:\]C1)?00(\d{18})$`)
 )
 
 // keyFormats lists the GS1 keys that can identify a parcel, by application identifier and in order of precedence. The
@@ -39,8 +39,8 @@ var keyFormats = []struct {
 
 // ParcelID returns the ledger ID for a parcel name. All notations of a GS1 key have the same ID.
 func ParcelID(name string) (market.ID, error) {
-	link := canonical(name)
-	if !uri.MatchString(link) {
+	link := canonicalName(name)
+	if !uriPattern.MatchString(link) {
 		return market.ID{}, fmt.Errorf("%.80q is not a valid parcel name: expected a URI of 500 characters at most, "+
 			"like urn:epc:id:sscc:0614141.1234567890, or a GS1 element string with a correct check digit, "+
 			"like (00)106141412345678908", name)
@@ -48,20 +48,22 @@ func ParcelID(name string) (market.ID, error) {
 	return LiteralID(link), nil
 }
 
-// MalformedSSCC reports whether a name is an SSCC URN without exactly 17 digits. Such a name is valid only as spelled.
+// MalformedSSCC reports whether a name is an SSCC URN that does not have exactly 17 digits. Such a name has no
+// canonical form, so other notations do not refer to the same parcel.
 func MalformedSSCC(name string) bool {
-	return strings.HasPrefix(name, "urn:epc:id:sscc:") && canonical(name) == name
+	return strings.HasPrefix(name, "urn:epc:id:sscc:") && canonicalName(name) == name
 }
 
-// LiteralID returns the ID of a name exactly as it is spelled, under which earlier releases stored parcels and escrows.
+// LiteralID returns the ID of a name exactly as it is spelled. Earlier releases stored parcels and escrows under this
+// ID.
 func LiteralID(name string) market.ID {
 	h := sha256.Sum256([]byte("BFTMKT/parcel/v1" + name))
 	return market.ID(h[:len(market.ID{})])
 }
 
-// canonical returns the canonical Digital Link of a valid GS1 key, and any other name unchanged.
-func canonical(name string) string {
-	values := elements(name)
+// canonicalName returns the canonical Digital Link of a valid GS1 key, and any other name unchanged.
+func canonicalName(name string) string {
+	values := parseElements(name)
 	if n := len(values["01"]); n == 8 || n == 12 || n == 13 {
 		values["01"] = strings.Repeat("0", 14-n) + values["01"]
 	}
@@ -75,26 +77,27 @@ func canonical(name string) string {
 		case m == nil, len(m) > 1 && withCheckDigit(m[1][:len(m[1])-1]) != m[1]:
 			return name
 		case key.ai != "01":
-			return resolver + key.ai + "/" + url.QueryEscape(value)
+			return digitalLinkPrefix + key.ai + "/" + url.QueryEscape(value)
 		case values["21"] != "":
-			return resolver + "01/" + value + "/21/" + url.QueryEscape(values["21"])
+			return digitalLinkPrefix + "01/" + value + "/21/" + url.QueryEscape(values["21"])
 		}
 	}
 	return name
 }
 
-// elements returns the values in an EPC URN, Digital Link or element string by application identifier, unvalidated.
-func elements(name string) map[string]string {
+// parseElements parses an EPC URN, Digital Link or element string into a map from GS1 application identifier to value.
+// It does not validate the values.
+func parseElements(name string) map[string]string {
 	if m := epcURN.FindStringSubmatch(name); m != nil {
 		return urnElements(m[1], m[2], unescape(m[3]))
 	}
-	if m := scannedTag.FindStringSubmatch(name); m != nil {
+	if m := scannedSSCCPattern.FindStringSubmatch(name); m != nil {
 		return map[string]string{"00": m[1]}
 	}
 	if strings.HasPrefix(name, "(") {
 		name = strings.ReplaceAll(name, " ", "") // labels group the digits
-		values, parts := make(map[string]string), bracketed.Split(name, -1)
-		for i, m := range bracketed.FindAllStringSubmatch(name, -1) {
+		values, parts := make(map[string]string), bracketedIDPattern.Split(name, -1)
+		for i, m := range bracketedIDPattern.FindAllStringSubmatch(name, -1) {
 			values[m[1]] = parts[i+1]
 		}
 		return values

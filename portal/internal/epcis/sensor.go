@@ -26,8 +26,8 @@ type sensorReport struct {
 	Unit       string   `json:"uom"`
 }
 
-// temperature matches the type of a report, as a word or a URI.
-var temperature = regexp.MustCompile(`^(gs1:|https?://(www\.|ref\.)?gs1\.org/voc/)?(MT-|MeasurementType-)?Temperature$`)
+// temperatureTypePattern matches the type of a report, as a word or a URI.
+var temperatureTypePattern = regexp.MustCompile(`^(gs1:|https?://(www\.|ref\.)?gs1\.org/voc/)?(MT-|MeasurementType-)?Temperature$`)
 
 // The temperatures that the ledger can hold, in tenths of °C.
 const (
@@ -40,14 +40,14 @@ const (
 func maxTemperature(elements []sensorElement) (tenths *int, _ error) {
 	for _, e := range elements {
 		for _, r := range e.Reports {
-			if !temperature.MatchString(r.Type) {
+			if !temperatureTypePattern.MatchString(r.Type) {
 				continue
 			}
 			for _, v := range []*float64{r.Value, r.Min, r.Mean, r.Max, r.Percentile} {
 				if v == nil {
 					continue
 				}
-				c, err := celsius(*v, r.Unit)
+				c, err := toCelsius(*v, r.Unit)
 				if err != nil {
 					return nil, err
 				}
@@ -61,11 +61,11 @@ func maxTemperature(elements []sensorElement) (tenths *int, _ error) {
 	return tenths, nil
 }
 
-// alarmed reports whether a temperature sensor raised an alarm.
-func alarmed(elements []sensorElement) bool {
+// hasTemperatureAlarm reports whether a temperature sensor raised an alarm.
+func hasTemperatureAlarm(elements []sensorElement) bool {
 	for _, e := range elements {
 		for _, r := range e.Reports {
-			if temperature.MatchString(r.Type) && strings.HasSuffix(r.Exception, "ALARM_CONDITION") {
+			if temperatureTypePattern.MatchString(r.Type) && strings.HasSuffix(r.Exception, "ALARM_CONDITION") {
 				return true
 			}
 		}
@@ -73,7 +73,7 @@ func alarmed(elements []sensorElement) bool {
 	return false
 }
 
-func celsius(v float64, unit string) (c float64, _ error) {
+func toCelsius(v float64, unit string) (c float64, _ error) {
 	const zero = 273.15 // 0 °C in K
 	switch unit {
 	case "CEL":

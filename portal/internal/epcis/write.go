@@ -18,11 +18,11 @@ func AccountURI(chain uint32, account uint64) string {
 // Write returns a document with one event of a parcel. The read point may be empty. celsius is used only for the step
 // SensorReporting.
 func Write(parcel, readPoint string, step market.BizStep, at time.Time, celsius float64) ([]byte, error) {
-	if !uri.MatchString(parcel) { // EPCIS does not allow element strings
-		parcel = canonical(parcel)
+	if !uriPattern.MatchString(parcel) { // EPCIS does not allow element strings
+		parcel = canonicalName(parcel)
 	}
 	stamp := at.Format("2006-01-02T15:04:05.000Z07:00")
-	e := event{Type: "ObjectEvent", Time: stamp, Zone: at.Format("-07:00"), Action: "OBSERVE", BizStep: steps[step-1], EPCs: []string{parcel}}
+	e := event{Type: "ObjectEvent", Time: stamp, Zone: at.Format("-07:00"), Action: "OBSERVE", BizStep: stepNames[step-1], EPCs: []string{parcel}}
 	if readPoint != "" {
 		e.ReadPoint = map[string]string{"id": readPoint}
 	}

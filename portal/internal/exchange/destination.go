@@ -19,11 +19,12 @@ const (
 	lookupTimeout    = 3 * time.Second
 )
 
-func refused(format string, args ...any) fedapi.Destination {
+func refusedDestination(format string, args ...any) fedapi.Destination {
 	return fedapi.Destination{State: fedapi.DestinationRefused, Detail: fmt.Sprintf(format, args...)}
 }
 
-// Destination reports whether a payment can reach a ledger. A site asks the hub, because it stores no other sites.
+// Destination reports whether a payment can reach the ledger with the given chain ID. A site's ledger has no records of
+// other sites, so a site's portal asks the hub.
 func (u *Uplink) Destination(ctx context.Context, chain uint32) fedapi.Destination {
 	f := u.Federation()
 	next := f.Peer(chain)
@@ -32,17 +33,18 @@ func (u *Uplink) Destination(ctx context.Context, chain uint32) fedapi.Destinati
 	}
 	switch {
 	case chain == f.Chain:
-		return refused("chain %d is this ledger; use an ordinary transfer", chain)
+		return refusedDestination("chain %d is this ledger; use an ordinary transfer", chain)
 	case f.Role == fedapi.RoleNone:
-		return refused("this ledger is not part of a federation")
+		return refusedDestination("this ledger is not part of a federation")
 	case next == nil && f.Role == fedapi.RoleSite:
-		return refused("this site's hub is frozen")
+		return refusedDestination("this site's hub is frozen")
 	case next == nil:
-		return refused("%v %d", errNotOpened, chain)
+		return refusedDestination("%v %d", errNotOpened, chain)
 	case next.Frozen:
-		return refused("the hub has frozen chain %d", chain)
+		return refusedDestination("the hub has frozen chain %d", chain)
 	case next.Backlog >= uint64(next.Window):
-		return refused("%d payments are waiting for chain %d, which is the limit; retry later", next.Backlog, next.Chain)
+		return refusedDestination("%d payments are waiting for chain %d, which is the limit; retry later",
+			next.Backlog, next.Chain)
 	case f.Role == fedapi.RoleHub:
 		return fedapi.Destination{State: fedapi.DestinationOpen}
 	}
@@ -51,28 +53,29 @@ func (u *Uplink) Destination(ctx context.Context, chain uint32) fedapi.Destinati
 		sites = append(sites, chain)
 	}
 	d := u.lookUp(ctx, next.Chain, sites...)
-	if d.State == fedapi.DestinationUnchecked && !u.isOpenAt(next) {
-		return refused("%s, and it is unknown whether the hub has opened this site; if it never does, "+
+	if d.State == fedapi.DestinationUnchecked && !u.isSiteOpenAt(next) {
+		return refusedDestination("%s, and it is unknown whether the hub has opened this site; if it never does, "+
 			"the payment would be lost", d.Detail)
 	}
 	return d
 }
 
-// isOpenAt reports whether a hub has sent or acknowledged a packet, or answered a request of this portal.
-func (u *Uplink) isOpenAt(hub *fedapi.Peer) bool {
+// isSiteOpenAt reports whether the hub is known to have registered this site. That is known once the hub has sent or
+// acknowledged a packet, or has successfully answered a request from this portal.
+func (u *Uplink) isSiteOpenAt(hub *fedapi.Peer) bool {
 	return hub.Received > 0 || hub.Sent > hub.Backlog ||
-		slices.ContainsFunc(u.hubs, func(h *hubPortal) bool { return h.openAt.Load() == hub.Chain })
+		slices.ContainsFunc(u.hubs, func(h *hubPortal) bool { return h.confirmedHubChain.Load() == hub.Chain })
 }
 
-// lookUp asks all portals of the hub whether the sites are open. One confirmation suffices, so that a hostile portal
-// cannot block payments.
+// lookUp asks all portals of the hub whether the given sites are registered there and not frozen. One positive answer
+// suffices, so that a hostile portal cannot block payments.
 func (u *Uplink) lookUp(ctx context.Context, hub uint32, sites ...uint32) fedapi.Destination {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	result := fedapi.Destination{State: fedapi.DestinationUnchecked, Detail: "the hub cannot be reached"}
 	if len(u.hubs) == 0 {
 		result.Detail = u.Status().Problem
-	} else if u.lookups.Wait(ctx) != nil {
+	} else if u.lookupLimiter.Wait(ctx) != nil {
 		result.Detail = "too many destinations are being checked"
 		return result
 	}
@@ -95,11 +98,11 @@ func (h *hubPortal) lookUp(ctx context.Context, hub uint32, sites []uint32) feda
 	for _, site := range sites {
 		switch response, err := h.call(ctx, &relay.Request{Query: relay.Query{Peer: site, Chain: hub}}); {
 		case errors.Is(err, errNotOpened):
-			return refused("%v", err)
+			return refusedDestination("%v", err)
 		case err != nil:
 			return fedapi.Destination{State: fedapi.DestinationUnchecked}
 		case response.Received.Frozen:
-			return refused("the hub has frozen chain %d", site)
+			return refusedDestination("the hub has frozen chain %d", site)
 		}
 	}
 	return fedapi.Destination{State: fedapi.DestinationOpen}

@@ -25,16 +25,18 @@ var errNotOpened = errors.New("the hub has not opened chain")
 
 // hubPortal is the HTTP client of one portal of the hub, which is trusted only for availability.
 type hubPortal struct {
-	base   *url.URL
-	client http.Client
-	// openAt is the chain id of the last hub for which the portal confirmed this site. Lookups ask for this site first.
-	openAt atomic.Uint32
+	baseURL *url.URL
+	client  http.Client
+	// confirmedHubChain is the hub's chain ID in the last successful request to this portal. Any success shows that the
+	// hub has registered this site, because even a lookup of another site asks about this site first.
+	confirmedHubChain atomic.Uint32
 }
 
-// newHubPortal uses HTTP/1.1, in which a timeout closes the connection. The next exchange then does not wait for TCP's
-// retransmissions, or use a NAT mapping that has expired.
+// newHubPortal returns a client for the portal at the URL base. The client uses HTTP/1.1, in which a timeout closes the
+// connection. The next exchange thus gets a new connection, and neither waits for TCP retransmissions nor uses an
+// expired NAT mapping.
 func newHubPortal(base *url.URL, roots *x509.CertPool) *hubPortal {
-	return &hubPortal{base: base, client: http.Client{
+	return &hubPortal{baseURL: base, client: http.Client{
 		Timeout:       relay.Timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
@@ -46,12 +48,13 @@ func newHubPortal(base *url.URL, roots *x509.CertPool) *hubPortal {
 }
 
 func (h *hubPortal) call(ctx context.Context, r *relay.Request) (*relay.Response, error) {
-	target := h.base.JoinPath(fedapi.ExchangePath).String()
+	target := h.baseURL.JoinPath(fedapi.ExchangePath).String()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(r.Encode()))
 	if err != nil {
 		return nil, err
 	}
-	// Neither header is sent. The second lets net/http resend the request if the server has closed an idle connection.
+	// Headers with a nil value are not sent. The Idempotency-Key entry still lets net/http resend the request if the
+	// server has closed an idle connection.
 	request.Header = http.Header{"User-Agent": nil, "Idempotency-Key": nil}
 	response, err := h.client.Do(request)
 	if errors.As(err, new(x509.UnknownAuthorityError)) {
@@ -66,7 +69,7 @@ func (h *hubPortal) call(ctx context.Context, r *relay.Request) (*relay.Response
 		return nil, err
 	}
 	if response.StatusCode == http.StatusOK {
-		h.openAt.Store(r.Chain)
+		h.confirmedHubChain.Store(r.Chain)
 		return relay.DecodeResponse(body)
 	}
 	problem := struct {
@@ -76,5 +79,5 @@ func (h *hubPortal) call(ctx context.Context, r *relay.Request) (*relay.Response
 	if json.Unmarshal(body, &problem) == nil && problem.Code == market.ErrPeerUnknown {
 		return nil, fmt.Errorf("%w %d", errNotOpened, r.Peer)
 	}
-	return nil, fmt.Errorf("%s returned status %d: %.300q", h.base, response.StatusCode, problem.Detail)
+	return nil, fmt.Errorf("%s returned status %d: %.300q", h.baseURL, response.StatusCode, problem.Detail)
 }

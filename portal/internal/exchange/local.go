@@ -27,26 +27,26 @@ var (
 	errUncertified = fmt.Errorf("%w: the current validators have not certified its state", ErrUnavailable)
 )
 
-// Local is the portal's own ledger as one side of exchanges.
+// Local performs this portal's side of an exchange with another ledger, using the portal's own ledger copy.
 type Local struct {
 	Ledger  *ledger.Ledger
 	Cluster uint64
 	Epochs  func() (*epoch.Record, []epoch.Link)
-	// Submit is order.Cluster.Submit.
+	// Submit sends an operation to the validators, like order.Cluster.Submit.
 	Submit func(ctx context.Context, op []byte) (result []byte, err error)
 
 	peerLocks sync.Map // for each opened peer, a semaphore that is held while one of its operations is in flight
 }
 
-// epochs returns a relay.Source that has the epoch history but no ledger state.
-func (l *Local) epochs() *relay.Source {
+// epochOnlySource returns a relay.Source that has the epoch history but no ledger state.
+func (l *Local) epochOnlySource() *relay.Source {
 	founding, links := l.Epochs()
 	return &relay.Source{Cluster: l.Cluster, Founding: founding, Links: links}
 }
 
 // withSource calls f with exclusive access to a trusted, certified state.
 func (l *Local) withSource(f func(*relay.Source)) error {
-	s := l.epochs()
+	s := l.epochOnlySource()
 	if !l.Ledger.ViewCertified(func(v *ledger.View) {
 		s.View, s.Certificate = v.Federation(), &v.Certificate
 		f(s)
@@ -56,7 +56,8 @@ func (l *Local) withSource(f func(*relay.Source)) error {
 	return nil
 }
 
-// peerCopy has the part of a state that verification reads, so that decoding, hashes and signatures need no lock.
+// peerCopy is a copy of one peer's ledger record, which is all the state needed to verify that peer's operations.
+// Decoding, hashing and signature checks can therefore run without the ledger's lock.
 type peerCopy struct {
 	federation.View // always nil; embedded only to satisfy the interface
 	key             federation.Pair
@@ -72,9 +73,9 @@ func (c *peerCopy) Peer(k federation.Pair) *federation.Peer {
 	return c.row
 }
 
-// copyOf returns a source that can verify the operations of one peer, but cannot prove anything.
-func (l *Local) copyOf(peer uint32) (*relay.Source, error) {
-	s, c, certified := l.epochs(), new(peerCopy), false
+// sourceForPeer returns a source that can verify the operations of one peer, but cannot prove anything.
+func (l *Local) sourceForPeer(peer uint32) (*relay.Source, error) {
+	s, c, certified := l.epochOnlySource(), new(peerCopy), false
 	trusted := l.Ledger.IfTrusted(func() {
 		l.Ledger.View(func(v *ledger.View) {
 			c.key, certified = federation.Pair{Local: v.Chain(), Remote: peer}, len(v.Certificate.Signers) > 0
@@ -89,7 +90,8 @@ func (l *Local) copyOf(peer uint32) (*relay.Source, error) {
 	return s, nil
 }
 
-// verifier returns the check for the signatures of one operation. It does no work after the first forgery.
+// verifier returns a function that checks the signatures of one operation. After the first invalid signature, the
+// function rejects all further signatures without verifying them.
 func (l *Local) verifier() protocols.Verify {
 	valid := true
 	return func(c protocols.SigCheck) bool {
@@ -98,7 +100,7 @@ func (l *Local) verifier() protocols.Verify {
 	}
 }
 
-// HasPeer reports whether the ledger has opened a peer.
+// HasPeer reports whether the ledger has registered a federation peer with the given chain ID.
 func (l *Local) HasPeer(peer uint32) (ok bool) {
 	l.Ledger.View(func(v *ledger.View) {
 		ok = v.Federation().Peer(federation.Pair{Local: v.Chain(), Remote: peer}) != nil
@@ -106,9 +108,9 @@ func (l *Local) HasPeer(peer uint32) (ok bool) {
 	return ok
 }
 
-// Serve answers a request. advanced reports whether its operation was submitted and executed.
+// Serve answers an exchange request. The result advanced is true if the request's operation was submitted and executed.
 func (l *Local) Serve(ctx context.Context, r *relay.Request) (response *relay.Response, advanced bool, err error) {
-	s, err := l.copyOf(r.Peer)
+	s, err := l.sourceForPeer(r.Peer)
 	if err != nil {
 		return nil, false, err
 	}
@@ -125,7 +127,8 @@ func (l *Local) Serve(ctx context.Context, r *relay.Request) (response *relay.Re
 	return response, advanced, err
 }
 
-// execute submits a verified operation, unless an earlier one of the same peer makes it stale.
+// execute submits a verified operation. It first waits for any earlier operation from the same peer, and submits only
+// the part that is still unapplied afterwards.
 func (l *Local) execute(ctx context.Context, peer uint32, op []byte) (advanced bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, relay.Timeout)
 	defer cancel()
@@ -136,7 +139,7 @@ func (l *Local) execute(ctx context.Context, peer uint32, op []byte) (advanced b
 	case <-ctx.Done():
 		return false, fmt.Errorf("%w: an earlier operation of chain %d is still pending", ErrUnavailable, peer)
 	}
-	if op, err = l.remainder(peer, op); op == nil {
+	if op, err = l.unappliedPart(peer, op); op == nil {
 		<-peerLock
 		return false, err
 	}
@@ -156,9 +159,10 @@ func (l *Local) execute(ctx context.Context, peer uint32, op []byte) (advanced b
 	return true, nil
 }
 
-// remainder returns the part of an operation with valid signatures that would still advance the ledger, or nil.
-func (l *Local) remainder(peer uint32, op []byte) ([]byte, error) {
-	s, err := l.copyOf(peer)
+// unappliedPart returns the part of an operation that would still advance the ledger, or nil if there is none. The
+// caller must already have verified the operation's signatures.
+func (l *Local) unappliedPart(peer uint32, op []byte) ([]byte, error) {
+	s, err := l.sourceForPeer(peer)
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +182,7 @@ func (l *Local) submitAndAwait(peer uint32, op []byte) error {
 	}
 	for {
 		changed := l.Ledger.Changed()
-		if rest, err := l.remainder(peer, op); rest == nil && err == nil {
+		if rest, err := l.unappliedPart(peer, op); rest == nil && err == nil {
 			return nil
 		}
 		select {

@@ -31,7 +31,7 @@ func (u *Uplink) Federation() (f fedapi.Federation) {
 		f = Describe(v.Federation())
 		f.Applied = v.Version()
 	})
-	if f.Fingerprint = fedapi.Fingerprint(f.Chain, u.epochs()); f.Hub() != nil {
+	if f.Fingerprint = fedapi.Fingerprint(f.Chain, u.epochOnlySource()); f.Hub() != nil {
 		f.Uplink = new(u.Status())
 	}
 	return f

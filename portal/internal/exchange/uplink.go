@@ -28,7 +28,7 @@ type UplinkConfig struct {
 	Hubs []*url.URL
 	// Roots, if set, replaces the system's certificate authorities.
 	Roots *x509.CertPool
-	// Portal is the index of this portal among the site's Portals.
+	// Portal is the index of this portal, and Portals is the number of portals that the site has.
 	Portal, Portals int
 	Logger          *slog.Logger
 }
@@ -36,15 +36,15 @@ type UplinkConfig struct {
 // Uplink relays between a site and the portals of its hub. It is idle until the ledger has joined a hub.
 type Uplink struct {
 	*Local
-	hubs    []*hubPortal
-	lookups *rate.Limiter
-	logger  *slog.Logger
-	origin  time.Time
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	hubs          []*hubPortal
+	lookupLimiter *rate.Limiter
+	logger        *slog.Logger
+	startedAt     time.Time
+	stop          context.CancelFunc
+	relayTasks    sync.WaitGroup
 
 	mu          sync.Mutex
-	failures    []error // the result of the last exchange, indexed like hubs
+	lastErrors  []error // the result of the last exchange, indexed like hubs
 	lastSuccess time.Time
 }
 
@@ -54,14 +54,14 @@ var errNoExchange = errors.New("no exchange has ended yet")
 func StartUplink(l *Local, c UplinkConfig) *Uplink {
 	ctx, stop := context.WithCancel(context.Background())
 	u := &Uplink{
-		Local: l, lookups: rate.NewLimiter(lookupsPerSecond, lookupsPerSecond), logger: c.Logger, stop: stop,
-		origin: time.Now(), lastSuccess: time.Now(),
+		Local: l, lookupLimiter: rate.NewLimiter(lookupsPerSecond, lookupsPerSecond), logger: c.Logger, stop: stop,
+		startedAt: time.Now(), lastSuccess: time.Now(),
 	}
 	for _, base := range c.Hubs {
-		u.hubs, u.failures = append(u.hubs, newHubPortal(base, c.Roots)), append(u.failures, errNoExchange)
+		u.hubs, u.lastErrors = append(u.hubs, newHubPortal(base, c.Roots)), append(u.lastErrors, errNoExchange)
 	}
 	for i := range u.hubs {
-		u.running.Go(func() { u.run(ctx, i, relay.New(relay.Rank(c.Portal, c.Portals, i, len(c.Hubs)))) })
+		u.relayTasks.Go(func() { u.run(ctx, i, relay.New(relay.Rank(c.Portal, c.Portals, i, len(c.Hubs)))) })
 	}
 	return u
 }
@@ -69,10 +69,10 @@ func StartUplink(l *Local, c UplinkConfig) *Uplink {
 // Close stops the relays and waits for them.
 func (u *Uplink) Close() {
 	u.stop()
-	u.running.Wait()
+	u.relayTasks.Wait()
 }
 
-func (u *Uplink) now() protocols.Time { return protocols.Time(time.Since(u.origin)) }
+func (u *Uplink) now() protocols.Time { return protocols.Time(time.Since(u.startedAt)) }
 
 func (u *Uplink) run(ctx context.Context, hub int, r *relay.Relay) {
 	defer u.hubs[hub].client.CloseIdleConnections()
@@ -86,11 +86,11 @@ func (u *Uplink) run(ctx context.Context, hub int, r *relay.Relay) {
 		err := u.withSource(func(s *relay.Source) { request = r.Poll(u.now(), s) })
 		if request != nil {
 			err = u.exchange(ctx, u.hubs[hub], r, request)
-			s, untrusted := u.copyOf(request.Chain)
+			s, untrusted := u.sourceForPeer(request.Chain)
 			r.Finish(u.now(), s, errors.Join(err, untrusted))
 		}
 		if ctx.Err() == nil && (request != nil || err != nil) {
-			u.record(hub, err)
+			u.recordResult(hub, err)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func (u *Uplink) exchange(ctx context.Context, hub *hubPortal, r *relay.Relay, r
 	if err != nil {
 		return err
 	}
-	s, err := u.copyOf(request.Chain)
+	s, err := u.sourceForPeer(request.Chain)
 	if err != nil {
 		return err
 	}
@@ -111,19 +111,19 @@ func (u *Uplink) exchange(ctx context.Context, hub *hubPortal, r *relay.Relay, r
 	return err
 }
 
-// record stores the result of an exchange, and logs a change of state.
-func (u *Uplink) record(hub int, err error) {
+// recordResult stores the result of an exchange, and logs a change of state.
+func (u *Uplink) recordResult(hub int, err error) {
 	u.mu.Lock()
-	before := u.failures[hub]
-	if u.failures[hub] = err; err == nil {
+	before := u.lastErrors[hub]
+	if u.lastErrors[hub] = err; err == nil {
 		u.lastSuccess = time.Now()
 	}
 	u.mu.Unlock()
 	switch {
 	case err == nil && before != nil:
-		u.logger.Info("connected to the hub", "portal", u.hubs[hub].base)
+		u.logger.Info("connected to the hub", "portal", u.hubs[hub].baseURL)
 	case err != nil && (before == nil || errors.Is(before, errNoExchange)):
-		u.logger.Warn("cannot exchange payments with the hub; retrying", "portal", u.hubs[hub].base, "error", err)
+		u.logger.Warn("cannot exchange payments with the hub; retrying", "portal", u.hubs[hub].baseURL, "error", err)
 	}
 }
 
@@ -135,8 +135,8 @@ func (u *Uplink) Status() fedapi.Uplink {
 	switch {
 	case len(u.hubs) == 0:
 		s.State, s.Problem = fedapi.UplinkUnconfigured, "this portal relays no payments, because it runs without --hub"
-	case !slices.Contains(u.failures, nil):
-		words := strings.Fields(warn.WithoutControls(u.failures[0].Error())) // errors of TLS quote the hub's certificate
+	case !slices.Contains(u.lastErrors, nil):
+		words := strings.Fields(warn.WithoutControls(u.lastErrors[0].Error())) // errors of TLS quote the hub's certificate
 		s.State, s.Problem = fedapi.UplinkDown, fmt.Sprintf("%.500s", strings.Join(words, " "))
 	}
 	return s

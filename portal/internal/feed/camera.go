@@ -10,12 +10,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Resolutions are the image heights that a camera service can require. The list is fixed, so that the requirement can
-// be recovered from its hash.
+// Resolutions are the image heights that a camera service can require. The list is fixed, so that [Resolution] can
+// recover the height from a service's SpecHash by trying each entry.
 var Resolutions = [...]uint16{240, 360, 480, 720, 1080, 2160}
 
-// WantFrames is the ServicePost.SpecHash of a camera service that requires 16:9 frames of at least this height.
-// The zero device stands for a hired camera.
+// WantFrames returns the ServicePost.SpecHash of a camera service that requires 16:9 frames. The parameter lines is
+// their minimum height. A zero device ID means that the service hires a provider's camera.
 func WantFrames(device market.ID, lines uint16) market.Hash {
 	name := fmt.Sprintf("camera/%dp", lines)
 	if device == (market.ID{}) {
@@ -34,7 +34,8 @@ func Resolution(device market.ID, spec market.Hash) uint16 {
 	return 0
 }
 
-// Frames is the name of a camera service's topic. Each service has its own, because their providers may differ.
+// Frames returns the name of the topic for a camera service's frames. Each service has its own topic, because two
+// services of one camera may have different providers.
 func Frames(service market.ID) string { return fmt.Sprintf("camera/%x", service) }
 
 // ParseFrames is the inverse of Frames.

@@ -47,9 +47,9 @@ func (f *Frame) Format() string {
 
 // Assembler joins parts into frames. It drops incomplete frames and repetitions of the latest image.
 type Assembler struct {
-	Latest  Frame
-	partial Frame
-	next    byte
+	Latest        Frame
+	partialFrame  Frame
+	nextPartIndex byte
 }
 
 // Add takes a message and reports whether it completed a new frame.
@@ -59,15 +59,15 @@ func (a *Assembler) Add(part []byte, now uint64) bool {
 	}
 	captured, index, count := binary.BigEndian.Uint64(part), part[8], part[9]
 	if index == 0 {
-		a.partial, a.next = Frame{Captured: captured}, 0
+		a.partialFrame, a.nextPartIndex = Frame{Captured: captured}, 0
 	}
-	if index != a.next || index >= count || count > maxFrameParts || captured != a.partial.Captured {
+	if index != a.nextPartIndex || index >= count || count > maxFrameParts || captured != a.partialFrame.Captured {
 		return false
 	}
-	a.partial.Image, a.partial.Arrived = append(a.partial.Image, part[frameHeaderSize:]...), now
-	if a.next++; a.next < count || bytes.Equal(a.partial.Image, a.Latest.Image) {
+	a.partialFrame.Image, a.partialFrame.Arrived = append(a.partialFrame.Image, part[frameHeaderSize:]...), now
+	if a.nextPartIndex++; a.nextPartIndex < count || bytes.Equal(a.partialFrame.Image, a.Latest.Image) {
 		return false
 	}
-	a.Latest = a.partial
+	a.Latest = a.partialFrame
 	return true
 }

@@ -54,7 +54,8 @@ func NewPass(scheme protocols.AppScheme, seed [32]byte, chain uint32, device mar
 	return NewBoundPass(scheme, seed, chain, device, broker, "", end)
 }
 
-// NewBoundPass signs a pass that is valid only if the broker has this address. An empty address binds nothing.
+// NewBoundPass is like [NewPass], but the pass is valid only at a broker with the given address. If the address is
+// empty, the pass is valid at any address.
 func NewBoundPass(
 	scheme protocols.AppScheme, seed [32]byte, chain uint32, device market.ID, broker [32]byte, address string, end uint64,
 ) Pass {

@@ -11,11 +11,12 @@ import (
 	"github.com/edgebft/edgebft/portal/seal"
 )
 
-// AccountPassword returns the MQTT password for all of an account's grants, whichever secrets they were bought with.
-// The account and the broker each derive it from their own X25519 key and the peer's, so neither has to store it.
+// AccountPassword returns an MQTT password that is valid for all of an account's grants, whichever secrets they were
+// bought with. The account and the broker each derive the password by X25519 key agreement, so neither has to store it.
 //
-// address is the broker's, as its portal advertises it. A seller who names the broker's key with another address thus
-// receives a password that the broker rejects. An empty address gives the unbound password of older clients.
+// The password also depends on the broker's address, as its portal advertises it. A seller who advertises the broker's
+// key under another address therefore captures only a password that the real broker rejects. An empty address gives the
+// address-independent password that older clients use.
 func AccountPassword(own *ecdh.PrivateKey, peer *ecdh.PublicKey, chain uint32, account uint64, address string,
 ) (seal.Secret, error) {
 	shared, err := own.ECDH(peer)

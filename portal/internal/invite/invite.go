@@ -39,14 +39,14 @@ type Invitation struct {
 	Tokens uint64
 }
 
-func (v *Invitation) bytes() []byte {
+func (v *Invitation) encode() []byte {
 	b := binary.BigEndian.AppendUint64(v.ID[:], v.Registrar)
 	b = binary.BigEndian.AppendUint32(b, uint32(v.End.Unix()))
 	return binary.BigEndian.AppendUint64(b, v.Tokens)
 }
 
-func (v *Invitation) secret(seed [32]byte, chain uint32) ([]byte, error) {
-	return hkdf.Key(sha256.New, seed[:], binary.BigEndian.AppendUint32(v.bytes(), chain), "edgebft/invitation/v1", secretSize)
+func (v *Invitation) deriveSecret(seed [32]byte, chain uint32) ([]byte, error) {
+	return hkdf.Key(sha256.New, seed[:], binary.BigEndian.AppendUint32(v.encode(), chain), "edgebft/invitation/v1", secretSize)
 }
 
 // New returns an invitation code for a marketplace. seed is the registrar's private key.
@@ -58,8 +58,8 @@ func New(seed [32]byte, registrar uint64, chain uint32, end time.Time, tokens ui
 	if _, err := rand.Read(v.ID[:]); err != nil {
 		return "", err
 	}
-	secret, err := v.secret(seed, chain)
-	return base64.RawURLEncoding.EncodeToString(append(v.bytes(), secret...)), err
+	secret, err := v.deriveSecret(seed, chain)
+	return base64.RawURLEncoding.EncodeToString(append(v.encode(), secret...)), err
 }
 
 // proof returns the HMAC that an applicant presents instead of the secret.
@@ -70,13 +70,13 @@ func proof(secret []byte, chain uint32, key market.Key) []byte {
 	return h.Sum(nil)
 }
 
-var errCode = errors.New("invalid invitation: copy the whole code or link")
+var errInvalidCode = errors.New("invalid invitation: copy the whole code or link")
 
 // Show converts an invitation code into the credential that an applicant sends to the portal to enrol a new key.
 func Show(code string, chain uint32, key market.Key) (string, error) {
 	b, err := base64.RawURLEncoding.DecodeString(code)
 	if err != nil || len(b) != publicSize+secretSize {
-		return "", errCode
+		return "", errInvalidCode
 	}
 	return base64.RawURLEncoding.EncodeToString(append(b[:publicSize:publicSize], proof(b[publicSize:], chain, key)...)), nil
 }
@@ -85,7 +85,7 @@ func Show(code string, chain uint32, key market.Key) (string, error) {
 func Read(shown string) (v Invitation, proof []byte, err error) {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(shown)
 	if err != nil || len(b) != publicSize+sha256.Size {
-		return v, nil, errCode
+		return v, nil, errInvalidCode
 	}
 	v.ID = [8]byte(b)
 	v.Registrar = binary.BigEndian.Uint64(b[8:])
@@ -101,7 +101,7 @@ func Check(shown string, seed [32]byte, chain uint32, key market.Key, now time.T
 	if err != nil {
 		return v, err
 	}
-	secret, err := v.secret(seed, chain)
+	secret, err := v.deriveSecret(seed, chain)
 	switch {
 	case err != nil:
 		return v, err

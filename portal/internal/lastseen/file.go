@@ -17,17 +17,18 @@ import (
 )
 
 const (
-	fileName    = "ledger.json"
-	fileVersion = 1
-	markSuffix  = ".closed"
-	// markLifetime exceeds the time for which an old record could show a channel as open.
-	markLifetime = 30 * 24 * time.Hour
+	fileName         = "ledger.json"
+	fileVersion      = 1
+	closedMarkSuffix = ".closed"
+	// closedMarkLifetime is how long the marker file of a closed channel is kept. It is longer than an outdated record
+	// could show the channel as open.
+	closedMarkLifetime = 30 * 24 * time.Hour
 )
 
-type file struct {
+type storedView struct {
 	Version  int
 	Boot     bootClock
-	Newest   position
+	Newest   timedHeight
 	Self     Self
 	Callers  map[direct.Key]Caller
 	Channels map[direct.ID]agedChannel
@@ -55,8 +56,8 @@ func readBootClock() (c bootClock) {
 }
 
 func (v *View) save() {
-	v.saving.Lock()
-	defer v.saving.Unlock()
+	v.saveMu.Lock()
+	defer v.saveMu.Unlock()
 	if _, err := os.Stat(v.dir); err != nil {
 		return
 	}
@@ -65,18 +66,20 @@ func (v *View) save() {
 	if err == nil {
 		err = disk.Replace(path, data)
 	}
-	if err != nil { // the old file could bring back a replaced key
+	if err != nil { // remove the outdated file, which could make a replaced key valid again
 		v.log.Warn("cannot store the ledger state, so a restart will need a portal",
 			"error", errors.Join(err, os.RemoveAll(path)))
 	}
 }
 
-func (v *View) snapshot() file {
-	f := file{fileVersion, readBootClock(), position{}, Self{}, map[direct.Key]Caller{}, map[direct.ID]agedChannel{}}
+func (v *View) snapshot() storedView {
+	f := storedView{
+		fileVersion, readBootClock(), timedHeight{}, Self{}, map[direct.Key]Caller{}, map[direct.ID]agedChannel{},
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	f.Newest = v.newest
-	if r := v.self.records[v.id]; r != nil {
+	f.Newest = v.newestHeight
+	if r := v.self.records[v.deviceID]; r != nil {
 		f.Self = r.Value
 	}
 	for key, r := range v.callers.records {
@@ -88,10 +91,11 @@ func (v *View) snapshot() file {
 	return f
 }
 
-// Load restores the stored view, and reports whether it found one for this key. After a reboot, the age of the
-// channels is unknown, so they accept no promise until the ledger is reachable.
+// Load restores the view from its file, and reports whether the file holds a view for this device's key. After a
+// reboot, the age of the stored channel records is unknown, so the device accepts no promise until it can reach the
+// ledger.
 func (v *View) Load() bool {
-	var f file
+	var f storedView
 	data, err := os.ReadFile(filepath.Join(v.dir, fileName))
 	if err != nil || json.Unmarshal(data, &f) != nil || f.Version != fileVersion || f.Self.Key != v.key {
 		return false
@@ -100,8 +104,8 @@ func (v *View) Load() bool {
 	defer v.mu.Unlock()
 	now, boot := time.Now(), readBootClock()
 	elapsed := time.Duration((boot.Seconds - f.Boot.Seconds) * float64(time.Second))
-	v.newest = f.Newest
-	v.id, v.self.records[f.Self.Device] = f.Self.Device, &record[Self]{Value: f.Self}
+	v.newestHeight = f.Newest
+	v.deviceID, v.self.records[f.Self.Device] = f.Self.Device, &record[Self]{Value: f.Self}
 	for key, c := range f.Callers {
 		v.callers.records[key] = &record[Caller]{Value: c, Used: now}
 	}
@@ -116,11 +120,12 @@ func (v *View) Load() bool {
 }
 
 func markPath(dir string, channel direct.ID) string {
-	return filepath.Join(dir, fmt.Sprintf("%x%s", channel, markSuffix))
+	return filepath.Join(dir, fmt.Sprintf("%x%s", channel, closedMarkSuffix))
 }
 
-// MarkClosed makes the view in dir, if any, refuse a channel from now on, in every process. It must precede a claim,
-// which closes the channel without a settlement period.
+// MarkClosed writes a marker file that makes every process with a view in dir refuse the channel. It does nothing if
+// dir does not exist. Call MarkClosed before claiming the channel's payments, because a claim closes the channel
+// without a settlement period.
 func MarkClosed(dir string, channel direct.ID) error {
 	if _, err := os.Stat(markPath(dir, channel)); err == nil {
 		return nil
@@ -131,7 +136,7 @@ func MarkClosed(dir string, channel direct.ID) error {
 	return disk.Replace(markPath(dir, channel), nil)
 }
 
-func (v *View) marked(channel direct.ID) bool {
+func (v *View) isMarkedClosed(channel direct.ID) bool {
 	_, err := os.Stat(markPath(v.dir, channel))
 	return err == nil
 }
@@ -139,10 +144,10 @@ func (v *View) marked(channel direct.ID) bool {
 func (v *View) pruneMarks() error {
 	entries, err := os.ReadDir(v.dir)
 	for _, e := range entries {
-		if !strings.HasSuffix(e.Name(), markSuffix) {
+		if !strings.HasSuffix(e.Name(), closedMarkSuffix) {
 			continue
 		}
-		if info, failure := e.Info(); failure == nil && time.Since(info.ModTime()) > markLifetime {
+		if info, failure := e.Info(); failure == nil && time.Since(info.ModTime()) > closedMarkLifetime {
 			err = errors.Join(err, os.Remove(filepath.Join(v.dir, e.Name())))
 		}
 	}

@@ -23,13 +23,14 @@ type Self struct {
 	Key, OwnerKey  direct.Key
 	Account, Owner uint64
 	Revoked        bool
-	// MaxSettleMS bounds the settlement period, for which a payer can delay a claim with the device's key.
+	// MaxSettleMS is the longest settlement period that the device accepts. The limit exists because, if the device
+	// claims a channel with its own key, the payer can delay that claim by the settlement period.
 	MaxSettleMS uint64
 	// OwnerCaller is the holder of OwnerKey. It is cached so that even the owner's first call works during an outage.
 	OwnerCaller Caller
 }
 
-// Caller is the holder of a key. Device is zero unless the key is also a device's.
+// Caller identifies the account that has a given key. Device is zero unless a device has the same key.
 type Caller struct {
 	Account uint64
 	Device  direct.ID
@@ -50,7 +51,8 @@ type account struct {
 	Keys    struct{ First direct.Key }
 }
 
-// get leaves into unchanged if the ledger lacks the record.
+// get reads a record from the portal. If the ledger lacks the record, get returns nil and leaves the destination
+// unchanged.
 func (v *View) get(ctx context.Context, into any, format string, args ...any) error {
 	err := v.client.Get(ctx, fmt.Sprintf(format, args...), into)
 	if p := (*client.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusNotFound {
@@ -60,22 +62,22 @@ func (v *View) get(ctx context.Context, into any, format string, args ...any) er
 }
 
 var (
-	errUnconfirmed = errors.New("the portal is cut off from the validators, and has no proof of its state's age")
-	errBehind      = errors.New("the portal is behind the last ledger state that the device saw")
+	errUnconfirmed  = errors.New("the portal is cut off from the validators, and has no proof of its state's age")
+	errPortalBehind = errors.New("the portal is behind the last ledger state that the device saw")
 )
 
-// position is a ledger height, and a time by which the ledger had reached it.
-type position struct {
+// timedHeight is a ledger height, and a time by which the ledger had reached it.
+type timedHeight struct {
 	Applied uint64
 	Reached time.Time
 }
 
-// readStatus returns the chain, and a time at which the portal's state was current. A portal that has lost its
-// connection to the validators still responds, with an old state. After a restart it has no proof, and only its wall
-// clock dates that state, so seen is zero.
+// readStatus returns the chain ID, and a time at which the portal's state was current. A portal that has lost its
+// connection to the validators still responds, but with an old state. If such a portal has also restarted, it has no
+// proof of the state's age, only its wall clock. The returned time is then zero.
 //
-// A state below the last height seen is an error, because it could undo a revocation. It is accepted only if it was
-// current after that height, as in a ledger that was restored from a backup.
+// A state below the greatest height seen so far is an error, because it could undo a revocation. The exception is a
+// state that was current later than that height was seen, as happens when the ledger is restored from a backup.
 func (v *View) readStatus(ctx context.Context) (chain uint32, seen time.Time, err error) {
 	var s struct {
 		direct.Uplink
@@ -84,7 +86,7 @@ func (v *View) readStatus(ctx context.Context) (chain uint32, seen time.Time, er
 		ProvedAge                       *uint64 `json:",string"`
 	}
 	v.mu.Lock()
-	asked, last := time.Now(), v.newest
+	asked, last := time.Now(), v.newestHeight
 	v.mu.Unlock()
 	if err := v.client.Get(ctx, "/v1/status", &s); err != nil {
 		return 0, seen, err
@@ -93,12 +95,12 @@ func (v *View) readStatus(ctx context.Context) (chain uint32, seen time.Time, er
 		seen = asked.Add(-milliseconds(max(s.Behind, s.CertificateAge, *cmp.Or(s.ProvedAge, &s.Behind))))
 	}
 	if s.Applied < last.Applied && !seen.After(last.Reached) {
-		return 0, seen, errBehind
+		return 0, seen, errPortalBehind
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if s.Applied > v.newest.Applied || s.Applied < last.Applied {
-		v.newest = position{s.Applied, time.Now()}
+	if s.Applied > v.newestHeight.Applied || s.Applied < last.Applied {
+		v.newestHeight = timedHeight{s.Applied, time.Now()}
 	}
 	return s.Chain, seen, nil
 }
@@ -107,7 +109,7 @@ func milliseconds(ms uint64) time.Duration { return time.Duration(min(ms, 1<<40)
 
 func (v *View) readSelf(ctx context.Context, id direct.ID) (Self, time.Time, error) {
 	chain, seen, err := v.readStatus(ctx)
-	if _, known := v.self.use(id); err != nil || known && seen.IsZero() {
+	if _, known := v.self.getAndMarkUsed(id); err != nil || known && seen.IsZero() {
 		return Self{}, seen, cmp.Or(err, errUnconfirmed)
 	}
 	var d direct.Peer
@@ -125,7 +127,7 @@ func (v *View) readSelf(ctx context.Context, id direct.ID) (Self, time.Time, err
 		v.get(ctx, &rules, "/v1/params"))
 	const week = 7 * 24 * 3_600_000
 	maxSettle := max(week, rules.Params.Recommended, rules.Params.Shortest)
-	caller, failure := v.holder(ctx, d.Owner, owner.Key)
+	caller, failure := v.readKeyHolder(ctx, d.Owner, owner.Key)
 	return Self{chain, id, d.Key, owner.Key, own.Account, d.Owner, d.Revoked, maxSettle, caller}, seen,
 		cmp.Or(err, failure)
 }
@@ -133,22 +135,22 @@ func (v *View) readSelf(ctx context.Context, id direct.ID) (Self, time.Time, err
 func (v *View) readCaller(ctx context.Context, key direct.Key) (c Caller, _ time.Time, err error) {
 	var a account
 	if err = v.get(ctx, &a, "/v1/accounts?key=%x", key); err == nil && a.Key == key {
-		c, err = v.holder(ctx, a.Account, key)
+		c, err = v.readKeyHolder(ctx, a.Account, key)
 	}
-	if err == nil && c != v.callers.value(key) { // only a change needs the portal's height
+	if err == nil && c != v.callers.peek(key) { // before accepting a change, check that the portal does not lag
 		_, _, err = v.readStatus(ctx)
 	}
 	return c, time.Time{}, err
 }
 
-func (v *View) holder(ctx context.Context, account uint64, key direct.Key) (Caller, error) {
+func (v *View) readKeyHolder(ctx context.Context, account uint64, key direct.Key) (Caller, error) {
 	var d direct.Peer
 	err := v.get(ctx, &d, "/v1/device-keys/%x", key)
 	return Caller{account, d.Device, d.Revoked}, err
 }
 
 func (v *View) readChannel(ctx context.Context, id direct.ID) (Channel, time.Time, error) {
-	chain, seen, err := v.readStatus(ctx) // first, so that the record is at least as new
+	chain, seen, err := v.readStatus(ctx) // read first, so that the channel record is at least as new as the status
 	if err != nil || seen.IsZero() {
 		return Channel{}, seen, cmp.Or(err, errUnconfirmed)
 	}
@@ -193,8 +195,9 @@ func (v *View) Caller(ctx context.Context, key direct.Key) (Caller, error) {
 	return r.Value, err
 }
 
-// Channel returns a channel that a key opened, together with a Problem unless the device may accept a promise of cum.
-// The channel is zero if it is unknown or another key's.
+// Channel returns the record of a channel that was opened with the payer's key. It also returns a Problem if the device
+// must not accept a promise for the cumulative amount cum. The record is zero if the channel is unknown or was opened
+// with another key.
 func (v *View) Channel(ctx context.Context, id direct.ID, payer direct.Key, cum uint64) (Channel, error) {
 	r, err := v.channels.get(ctx, id, func(r record[Channel]) bool {
 		return cum <= r.Value.Deposit && checkAge(r.Seen, r.Value.SettleMS) == nil
@@ -207,7 +210,7 @@ func (v *View) Channel(ctx context.Context, id direct.ID, payer direct.Key, cum 
 		return c, direct.UnknownChannel.With("the device's portal shows no channel %x that pays this device", id)
 	case c.PayerKey != payer:
 		return Channel{}, direct.OtherKey.With("another key opened the channel; open a new channel")
-	case !c.Open || v.marked(id):
+	case !c.Open || v.isMarkedClosed(id):
 		return c, direct.ChannelClosed.With("the channel is settling or closed; open a new one")
 	case cmp.Or(c.Owner, self.Owner) != self.Owner:
 		return c, direct.ChannelClosed.With("the channel pays a former owner of the device; open a new one")
@@ -219,8 +222,8 @@ func (v *View) Channel(ctx context.Context, id direct.ID, payer direct.Key, cum 
 	}
 }
 
-// CheckPeriod returns a Problem unless the device may accept promises with a settlement period, on a channel that the
-// portal has just reported as open.
+// CheckPeriod returns a Problem if the device must not accept promises on a channel with the given settlement period.
+// It is meant for a channel that the portal has just reported as open.
 func (v *View) CheckPeriod(ctx context.Context, settleMS uint64) error {
 	r, err := v.self.get(ctx, v.device(), func(r record[Self]) bool { return checkAge(r.Seen, settleMS) == nil })
 	return cmp.Or(err, r.Value.checkPeriod(settleMS), checkAge(r.Seen, settleMS))
@@ -237,7 +240,8 @@ func (s Self) checkPeriod(settleMS uint64) error {
 	return nil
 }
 
-// age uses both clocks, because the monotonic clock stops in suspend and the wall clock can be set back.
+// age returns the time since t by the monotonic clock or the wall clock, whichever is longer. Neither clock suffices
+// alone: the monotonic clock stops while the machine is suspended, and the wall clock can be set back.
 func age(t time.Time) time.Duration { return max(time.Since(t), time.Since(t.Round(0))) }
 
 func checkAge(seen time.Time, settleMS uint64) error {

@@ -24,18 +24,20 @@ import (
 )
 
 const (
-	// RefreshInterval is the pause between two calls of Refresh. For twice as long after a failed read, calls do not
-	// wait for the portal.
+	// RefreshInterval is the pause between two calls of Refresh. After a failed read, cached records are used without a
+	// recheck for two such intervals, so that callers do not wait for an unreachable portal.
 	RefreshInterval = time.Minute
-	// recheckAge is the age at which a call rereads a record.
+	// recheckAge is the age above which a cached record is reread before it is used.
 	recheckAge     = 5 * time.Second
 	recheckTimeout = 2 * time.Second
 	readTimeout    = 10 * time.Second
-	// readRate limits each kind of read per second, so that callers cannot use up the device's allowance at the portal.
-	readRate = 10
-	// A table evicts the least recently used record at maxRecords, and any record after maxUnused.
-	maxRecords = 1024
-	maxUnused  = 7 * 24 * time.Hour
+	// readsPerSecond limits the ledger reads of each table, so that callers cannot exhaust the device's rate limit at the
+	// portal.
+	readsPerSecond = 10
+	// A table that holds maxRecords records evicts the least recently used record. It also evicts any record that has
+	// been unused for maxUnusedTime.
+	maxRecords    = 1024
+	maxUnusedTime = 7 * 24 * time.Hour
 )
 
 // Ledger reads the portal's API. *client.Client implements it.
@@ -49,35 +51,36 @@ type View struct {
 	key    direct.Key
 	dir    string
 	log    *slog.Logger
-	saving sync.Mutex
+	saveMu sync.Mutex
 
-	mu       sync.Mutex
-	failed   time.Time // when the last read failed; zero if it succeeded
-	newest   position
-	self     table[direct.ID, Self]
-	callers  table[direct.Key, Caller]
-	channels table[direct.ID, Channel]
-	id       direct.ID
+	mu            sync.Mutex
+	lastFailureAt time.Time // when the last read failed; zero if it succeeded
+	newestHeight  timedHeight
+	self          table[direct.ID, Self]
+	callers       table[direct.Key, Caller]
+	channels      table[direct.ID, Channel]
+	deviceID      direct.ID
 }
 
 type record[V comparable] struct {
 	Value V
 	// Seen is a time at which Value was current.
-	Seen, Used time.Time
-	checked    time.Time     // when the read began
-	recheck    chan struct{} // closed when the recheck in progress ends
+	Seen, Used    time.Time
+	readStartedAt time.Time     // when the read began
+	recheckDone   chan struct{} // closed when the recheck in progress ends
 }
 
 type table[K, V comparable] struct {
 	view    *View
 	records map[K]*record[V]
-	// read returns the zero value for a record that is not worth keeping.
+	// read fetches a record from the ledger, with a time at which the record was current. It returns the zero value for a
+	// record that should not be cached.
 	read    func(context.Context, K) (V, time.Time, error)
 	limiter *rate.Limiter
 }
 
 func newTable[K, V comparable](v *View, read func(context.Context, K) (V, time.Time, error)) table[K, V] {
-	return table[K, V]{v, make(map[K]*record[V]), read, rate.NewLimiter(readRate, 2*readRate)}
+	return table[K, V]{v, make(map[K]*record[V]), read, rate.NewLimiter(readsPerSecond, 2*readsPerSecond)}
 }
 
 // New returns an empty view for the device with a public key. If dir exists, the view is stored there.
@@ -87,21 +90,23 @@ func New(c Ledger, key direct.Key, dir string, log *slog.Logger) *View {
 	return v
 }
 
-// Start reads the device's own records. It or Load must succeed before the view is used.
+// Start reads the device's own records. Either Start or Load must succeed before the view is used.
 func (v *View) Start(ctx context.Context, device direct.ID) error {
 	v.mu.Lock()
-	v.id = device
+	v.deviceID = device
 	v.mu.Unlock()
-	if err := v.self.update(ctx, device, time.Minute); !errors.Is(err, errUnconfirmed) && !errors.Is(err, errBehind) {
+	if err := v.self.update(ctx, device, time.Minute); !errors.Is(err, errUnconfirmed) &&
+		!errors.Is(err, errPortalBehind) {
 		return err
 	}
 	return nil
 }
 
-// get returns a record. It reads the ledger if the record is missing or insufficient, or if a recheck is due.
+// get returns the record for a key. It reads the ledger if the record is not cached, if a recheck is due, or if the
+// callback sufficient rejects the cached record.
 func (t *table[K, V]) get(ctx context.Context, key K, sufficient func(record[V]) bool) (record[V], error) {
 	t.recheck(ctx, key)
-	r, known := t.use(key)
+	r, known := t.getAndMarkUsed(key)
 	if known && (sufficient == nil || sufficient(r)) {
 		return r, nil
 	}
@@ -111,14 +116,14 @@ func (t *table[K, V]) get(ctx context.Context, key K, sufficient func(record[V])
 		return r, httpserver.Unavailable.With("the device is busy with new callers; retry later")
 	}
 	err := t.update(context.WithoutCancel(ctx), key, readTimeout)
-	if r, known = t.use(key); known || err == nil {
+	if r, known = t.getAndMarkUsed(key); known || err == nil {
 		return r, nil
 	}
 	return r, httpserver.Unavailable.With(
 		"the device cannot reach the ledger, and has not seen this key or channel before; retry later")
 }
 
-func (t *table[K, V]) use(key K) (_ record[V], known bool) {
+func (t *table[K, V]) getAndMarkUsed(key K) (_ record[V], known bool) {
 	t.view.mu.Lock()
 	defer t.view.mu.Unlock()
 	r := t.records[key]
@@ -129,8 +134,8 @@ func (t *table[K, V]) use(key K) (_ record[V], known bool) {
 	return *r, true
 }
 
-// value returns a stored value or the zero value, without counting as a use.
-func (t *table[K, V]) value(key K) (v V) {
+// peek returns a cached value, or the zero value. It does not update the time of the record's last use.
+func (t *table[K, V]) peek(key K) (v V) {
 	t.view.mu.Lock()
 	defer t.view.mu.Unlock()
 	if r := t.records[key]; r != nil {
@@ -144,29 +149,29 @@ func (t *table[K, V]) value(key K) (v V) {
 func (t *table[K, V]) recheck(ctx context.Context, key K) {
 	t.view.mu.Lock()
 	r := t.records[key]
-	if r == nil || age(r.checked) <= recheckAge || time.Since(t.view.failed) <= 2*RefreshInterval {
+	if r == nil || age(r.readStartedAt) <= recheckAge || time.Since(t.view.lastFailureAt) <= 2*RefreshInterval {
 		t.view.mu.Unlock()
 		return
 	}
-	if running := r.recheck; running != nil {
+	if running := r.recheckDone; running != nil {
 		t.view.mu.Unlock()
 		<-running
 		return
 	}
-	r.recheck = make(chan struct{})
+	r.recheckDone = make(chan struct{})
 	t.view.mu.Unlock()
-	_ = t.update(context.WithoutCancel(ctx), key, recheckTimeout) // the old record remains
+	_ = t.update(context.WithoutCancel(ctx), key, recheckTimeout) // on failure, the old record remains
 	t.view.mu.Lock()
 	defer t.view.mu.Unlock()
-	close(r.recheck)
-	r.recheck = nil
+	close(r.recheckDone)
+	r.recheckDone = nil
 }
 
 // update reads a record and stores it.
 func (t *table[K, V]) update(ctx context.Context, key K, timeout time.Duration) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	r := record[V]{checked: time.Now()}
+	r := record[V]{readStartedAt: time.Now()}
 	r.Value, r.Seen, err = t.read(ctx, key)
 	if t.store(key, r, err) {
 		t.view.save()
@@ -177,18 +182,18 @@ func (t *table[K, V]) update(ctx context.Context, key K, timeout time.Duration) 
 func (t *table[K, V]) store(key K, r record[V], failure error) (changed bool) {
 	t.view.mu.Lock()
 	defer t.view.mu.Unlock()
-	if t.view.failed = (time.Time{}); failure != nil {
-		t.view.failed = time.Now()
+	if t.view.lastFailureAt = (time.Time{}); failure != nil {
+		t.view.lastFailureAt = time.Now()
 		return false
 	}
 	var zero V
 	switch old := t.records[key]; {
 	case old != nil:
-		if old.checked.After(r.checked) { // overtaken by a later read
+		if old.readStartedAt.After(r.readStartedAt) { // overtaken by a later read
 			return false
 		}
 		changed = old.Value != r.Value
-		old.Value, old.Seen, old.checked = r.Value, r.Seen, r.checked
+		old.Value, old.Seen, old.readStartedAt = r.Value, r.Seen, r.readStartedAt
 		return changed
 	case r.Value == zero:
 		return false
@@ -197,7 +202,7 @@ func (t *table[K, V]) store(key K, r record[V], failure error) (changed bool) {
 			return t.records[a].Used.Compare(t.records[b].Used)
 		}))
 	}
-	r.Used = r.checked
+	r.Used = r.readStartedAt
 	t.records[key] = &r
 	return true
 }
@@ -217,7 +222,8 @@ func (v *View) Refresh(ctx context.Context) error {
 func (t *table[K, V]) refresh(ctx context.Context) error {
 	var zero V
 	t.view.mu.Lock()
-	maps.DeleteFunc(t.records, func(_ K, r *record[V]) bool { return r.Value == zero || time.Since(r.Used) > maxUnused })
+	maps.DeleteFunc(t.records,
+		func(_ K, r *record[V]) bool { return r.Value == zero || time.Since(r.Used) > maxUnusedTime })
 	keys := slices.Collect(maps.Keys(t.records))
 	t.view.mu.Unlock()
 	for _, key := range keys {
@@ -231,18 +237,19 @@ func (t *table[K, V]) refresh(ctx context.Context) error {
 	return nil
 }
 
-// Evict drops a closed channel. It must precede pruning the channel's total, or old promises could pay again.
+// Evict removes a closed channel from the cache. Call Evict before deleting the total that the channel has paid;
+// otherwise the payer could spend old promises again.
 func (v *View) Evict(channel direct.ID) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	// Keep an empty record until Refresh deletes it, so that a read in progress cannot restore the channel.
 	if r := v.channels.records[channel]; r != nil {
-		r.Value, r.checked = Channel{}, time.Now()
+		r.Value, r.readStartedAt = Channel{}, time.Now()
 	}
 }
 
 func (v *View) device() direct.ID {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.id
+	return v.deviceID
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/lastseen/ledgertest"
 )
 
-const tooOld = "half the settlement period"
+const tooOldMessage = "half the settlement period"
 
 type fixture struct {
 	*testing.T
@@ -29,7 +29,7 @@ type fixture struct {
 	view *View
 }
 
-func run(t *testing.T, name string, test func(*fixture)) {
+func runWithFixture(t *testing.T, name string, test func(*fixture)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := &fixture{T: t, Ledger: ledgertest.New()}
@@ -49,8 +49,8 @@ func (f *fixture) pay() error {
 	return cmp.Or(self, caller, channel)
 }
 
-func (f *fixture) restart(edit func(*file)) bool {
-	name, stored := filepath.Join(f.view.dir, fileName), new(file)
+func (f *fixture) restart(edit func(*storedView)) bool {
+	name, stored := filepath.Join(f.view.dir, fileName), new(storedView)
 	data, err := os.ReadFile(name)
 	require.NoError(f, errors.Join(err, json.Unmarshal(data, stored)))
 	edit(stored)
@@ -74,7 +74,7 @@ func TestViewAcceptsPromisesForHalfThePeriod(t *testing.T) {
 			require.NoError(f, f.view.Start(f.Context(), ledgertest.DeviceID))
 		},
 	} {
-		run(t, name, func(f *fixture) {
+		runWithFixture(t, name, func(f *fixture) {
 			start := time.Now()
 			at := func(d time.Duration) (direct, relayed error) {
 				time.Sleep(time.Until(start.Add(d)))
@@ -83,8 +83,8 @@ func TestViewAcceptsPromisesForHalfThePeriod(t *testing.T) {
 			}
 			require.NoError(f, errors.Join(at(30*time.Minute-10*time.Second)))
 			paid, relayed := at(30 * time.Minute)
-			require.ErrorContains(f, paid, tooOld)
-			require.ErrorContains(f, relayed, tooOld)
+			require.ErrorContains(f, paid, tooOldMessage)
+			require.ErrorContains(f, relayed, tooOldMessage)
 			f.view.client = ledgertest.New()
 			require.NoError(f, f.pay())
 		})
@@ -96,51 +96,51 @@ func TestViewAfterARestartWithoutAPortal(t *testing.T) {
 		t.Skip("needs the boot clock of Linux")
 	}
 	for name, c := range map[string]struct {
-		edit    func(*file)
+		edit    func(*storedView)
 		accepts bool
 	}{
-		"soon":           {func(s *file) { s.Boot.Seconds -= 600 }, true},
-		"late":           {func(s *file) { s.Boot.Seconds -= 1200 }, false},
-		"reboot":         {func(s *file) { s.Boot.ID = "other" }, false},
-		"clock ran back": {func(s *file) { s.Boot.Seconds += 1e6 }, false},
+		"soon":           {func(s *storedView) { s.Boot.Seconds -= 600 }, true},
+		"late":           {func(s *storedView) { s.Boot.Seconds -= 1200 }, false},
+		"reboot":         {func(s *storedView) { s.Boot.ID = "other" }, false},
+		"clock ran back": {func(s *storedView) { s.Boot.Seconds += 1e6 }, false},
 	} {
-		run(t, name, func(f *fixture) {
+		runWithFixture(t, name, func(f *fixture) {
 			f.Down.Store(true)
 			time.Sleep(10 * time.Minute)
-			for _, edit := range []func(*file){c.edit, func(*file) {}} {
+			for _, edit := range []func(*storedView){c.edit, func(*storedView) {}} {
 				f.view.save()
 				require.True(f, f.restart(edit))
 				if err := f.pay(); c.accepts {
 					require.NoError(f, err)
 				} else {
-					require.ErrorContains(f, err, tooOld)
+					require.ErrorContains(f, err, tooOldMessage)
 				}
 			}
-			require.False(f, f.restart(func(s *file) { s.Self.Key[0]++ }))
+			require.False(f, f.restart(func(s *storedView) { s.Self.Key[0]++ }))
 		})
 	}
 }
 
 func TestViewKeepsRefusals(t *testing.T) {
-	run(t, "claim", func(f *fixture) {
+	runWithFixture(t, "claim", func(f *fixture) {
 		require.NoError(f, MarkClosed(f.view.dir, ledgertest.ChannelID))
 		require.NoError(f, f.view.Refresh(f.Context()))
-		require.True(f, f.restart(func(*file) {}))
+		require.True(f, f.restart(func(*storedView) {}))
 		require.ErrorContains(f, f.pay(), "settling or closed")
 	})
-	run(t, "eviction", func(f *fixture) {
+	runWithFixture(t, "eviction", func(f *fixture) {
 		f.Down.Store(true)
 		f.view.Evict(ledgertest.ChannelID)
 		require.ErrorContains(f, f.pay(), "no channel")
 	})
-	run(t, "revocation of an idle caller", func(f *fixture) {
+	runWithFixture(t, "revocation of an idle caller", func(f *fixture) {
 		f.Set(ledgertest.DeviceKeyPath(ledgertest.Payer), "revoked", true)
 		require.NoError(f, f.view.Refresh(f.Context()))
 		f.Down.Store(true)
-		require.True(f, f.restart(func(*file) {}))
+		require.True(f, f.restart(func(*storedView) {}))
 		require.ErrorContains(f, f.pay(), "revoked")
 	})
-	run(t, "concurrent calls", func(f *fixture) {
+	runWithFixture(t, "concurrent calls", func(f *fixture) {
 		f.Set(ledgertest.DevicePath, "revoked", true)
 		time.Sleep(5*time.Second + 1)
 		results := make(chan error, 3)
@@ -154,7 +154,7 @@ func TestViewKeepsRefusals(t *testing.T) {
 }
 
 func TestViewLimitsReads(t *testing.T) {
-	run(t, "strangers", func(f *fixture) {
+	runWithFixture(t, "strangers", func(f *fixture) {
 		f.Reads.Store(0)
 		var calls sync.WaitGroup
 		for i := range byte(200) {
@@ -163,10 +163,10 @@ func TestViewLimitsReads(t *testing.T) {
 		synctest.Wait()
 		require.NoError(f, f.pay())
 		calls.Wait()
-		require.LessOrEqual(f, f.Reads.Load(), int64(4*readRate))
+		require.LessOrEqual(f, f.Reads.Load(), int64(4*readsPerSecond))
 		require.Len(f, f.view.callers.records, 1)
 	})
-	run(t, "outage", func(f *fixture) {
+	runWithFixture(t, "outage", func(f *fixture) {
 		f.Down.Store(true)
 		f.Reads.Store(0)
 		for range 10 {
@@ -184,13 +184,13 @@ func TestViewIgnoresALaggingPortal(t *testing.T) {
 		"no account":         func(f *fixture) { f.Set(ledgertest.AccountPath(ledgertest.Payer), "key", direct.Key{1}) },
 		"settling or closed": func(f *fixture) { f.Set(ledgertest.ChannelPath, "state", "settling") },
 	} {
-		run(t, want, func(f *fixture) {
+		runWithFixture(t, want, func(f *fixture) {
 			change(f)
 			f.Set("/v1/status", "applied", "9")
 			require.NoError(f, f.view.Refresh(f.Context()))
 			f.Ledger = ledgertest.New()
 			f.Set("/v1/status", "behind", "60000")
-			require.True(f, f.restart(func(*file) {}))
+			require.True(f, f.restart(func(*storedView) {}))
 			require.NoError(f, f.view.Start(f.Context(), ledgertest.DeviceID))
 			_ = f.view.callers.update(f.Context(), ledgertest.Key(ledgertest.Payer), readTimeout)
 			_ = f.view.channels.refresh(f.Context())

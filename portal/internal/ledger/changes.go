@@ -8,9 +8,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// The methods in this file turn a changed row into events. before is nil for a new row.
+// The methods in this file turn a changed row into events. The parameter before is nil for a new row.
 
-func (h *eventRecorder) device(id market.ID, before, now *market.Device) {
+func (h *eventRecorder) onDeviceChange(id market.ID, before, now *market.Device) {
 	e := Event{Account: now.Owner, Device: id}
 	emit := func(kind string) {
 		e.Type = kind
@@ -51,7 +51,7 @@ func (h *eventRecorder) device(id market.ID, before, now *market.Device) {
 	}
 }
 
-func (h *eventRecorder) auction(id market.ID, before, now *market.Auction, revoked bool) {
+func (h *eventRecorder) onAuctionChange(id market.ID, before, now *market.Auction, revoked bool) {
 	e := Event{Device: now.Device, Object: id}
 	if before == nil {
 		e.Type, e.Account, e.Counterparty, e.Amount, e.Until = AuctionOpened, now.Requester, now.Owner, now.Reserve, now.CommitUntil
@@ -83,7 +83,7 @@ func (h *eventRecorder) auction(id market.ID, before, now *market.Auction, revok
 	h.add(e)
 }
 
-func (h *eventRecorder) bid(id market.ID, a *market.Auction, bidder uint64, before, now *market.Bid) {
+func (h *eventRecorder) onBidChange(id market.ID, a *market.Auction, bidder uint64, before, now *market.Bid) {
 	e := Event{Account: bidder, Device: a.Device, Object: id, Amount: now.Amount}
 	switch {
 	case before != nil && before.State == now.State && before.Amount == now.Amount:
@@ -104,7 +104,7 @@ func (h *eventRecorder) bid(id market.ID, a *market.Auction, bidder uint64, befo
 	h.add(e)
 }
 
-func (h *eventRecorder) service(id market.ID, before, now *market.Service) {
+func (h *eventRecorder) onServiceChange(id market.ID, before, now *market.Service) {
 	e := Event{Account: now.Client, Object: id}
 	active := uint64(0)
 	if before == nil {
@@ -121,7 +121,7 @@ func (h *eventRecorder) service(id market.ID, before, now *market.Service) {
 	}
 }
 
-func (h *eventRecorder) channel(id market.ID, before, now *market.Channel) {
+func (h *eventRecorder) onChannelChange(id market.ID, before, now *market.Channel) {
 	if before != nil && before.State == now.State && before.Deposit == now.Deposit {
 		return
 	}

@@ -7,7 +7,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Types of the events of a federation. Chain is the other ledger, and a payment's Number is its sender's nonce.
+// Event types of a federation. In these events, Event.Chain is the other ledger. For a payment, Event.Number is the
+// sender's nonce.
 const (
 	PaymentSent       = "paymentSent"
 	PaymentFrozen     = "paymentFrozen"
@@ -19,14 +20,15 @@ const (
 	UnclaimedPaid     = "unclaimedPaid"
 )
 
-// FederationEvents lists these types. It begins with the event of each PaymentState.
+// FederationEvents lists the event types of a federation. The payment events come first, so that a PaymentState is the
+// index of its event type.
 var FederationEvents = []string{
 	PaymentSent, PaymentFrozen, PaymentHandedOver, PaymentReturned, PaymentReceived, PeerOpened, PeerFrozen, UnclaimedPaid,
 }
 
-// payment records that a payment has a new state.
-func (h *eventRecorder) payment(p *Payment) {
-	p.Applied = h.applied
+// onPaymentChange records that a payment has a new state.
+func (h *eventRecorder) onPaymentChange(p *Payment) {
+	p.Applied = h.height
 	h.add(Event{
 		Type: FederationEvents[p.State], Account: p.Owner, Amount: p.Amount, Number: p.Nonce, Chain: p.Chain(),
 		Reason: p.Reason(),
@@ -41,7 +43,7 @@ func (v *View) onFederationTx(payload market.Payload, h *eventRecorder) {
 		if !isSite {
 			k = federation.Pair{Local: v.Chain(), Remote: p.Chain}
 		}
-		h.payment(v.payments.addSent(v, federation.RowKey{Pair: k, Number: v.Federation().Peer(k).Out.Count}))
+		h.onPaymentChange(v.payments.addSent(v, federation.RowKey{Pair: k, Number: v.Federation().Peer(k).Out.Count}))
 	case *market.SiteOpen:
 		peer := p.Hub
 		if peer == v.Chain() {
@@ -55,7 +57,8 @@ func (v *View) onFederationTx(payload market.Payload, h *eventRecorder) {
 	}
 }
 
-// onRelayed records a successful UPDATE or DELIVER.
+// onRelayed records the events of a successful operation that was relayed from another ledger. Only a DELIVER operation
+// causes events; an UPDATE causes none.
 func (v *View) onRelayed(op, result []byte, h *eventRecorder) {
 	o, _ := federation.Decode(op)
 	d, ok := o.(*federation.Delivery)
@@ -64,8 +67,8 @@ func (v *View) onRelayed(op, result []byte, h *eventRecorder) {
 	}
 	x, k, peer := v.payments, d.Receiver, v.Federation().Peer(d.Receiver)
 	for list := x.unacked[k]; len(list) > 0 && list[0].Row.Number <= peer.Acked; list = list[1:] {
-		x.end(list[0], HandedOver)
-		h.payment(list[0])
+		x.markEnded(list[0], HandedOver)
+		h.onPaymentChange(list[0])
 		list[0], x.unacked[k] = nil, list[1:]
 	}
 	for _, r := range federation.Receipts(op, result) {
@@ -84,29 +87,30 @@ func (v *View) onRelayed(op, result []byte, h *eventRecorder) {
 func (v *View) onReceived(account uint64, packet federation.Packet, h *eventRecorder) {
 	p := &Payment{Owner: account, Packet: packet, Time: h.time}
 	v.payments.add(p)
-	v.payments.end(p, Received)
-	h.payment(p)
+	v.payments.markEnded(p, Received)
+	h.onPaymentChange(p)
 }
 
-// onRefunded marks a payment as returned only if the return equals it in every field. A Byzantine site can name any
-// nonce, and must not make a sender believe that a payment came back. Its money is credited nevertheless.
+// onRefunded handles a refund from another ledger. It marks a payment as returned only if the refund matches that
+// payment in every field. A Byzantine site can name any nonce, and must not be able to make a sender believe that a
+// payment came back. An unmatched refund is still credited, so it is recorded as a received payment.
 func (v *View) onRefunded(refund federation.Packet, h *eventRecorder) {
 	sent := refund
 	sent.Kind = federation.Payment
-	p := v.payments.returnable[sent]
+	p := v.payments.handedOverByPacket[sent]
 	if p == nil {
 		v.onReceived(refund.Account, refund, h)
 		return
 	}
-	delete(v.payments.returnable, sent)
+	delete(v.payments.handedOverByPacket, sent)
 	p.State, p.Packet = Returned, refund
-	h.payment(p)
+	h.onPaymentChange(p)
 }
 
 func (v *View) onFrozen(k federation.Pair, h *eventRecorder) {
 	h.add(Event{Type: PeerFrozen, Chain: k.Remote})
 	for _, p := range v.payments.unacked[k] {
 		p.State = Frozen
-		h.payment(p)
+		h.onPaymentChange(p)
 	}
 }

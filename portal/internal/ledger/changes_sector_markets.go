@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Event types of tier 2. docs/reference/http-api.md describes their fields.
+// Event types of tier 2, which covers charging, energy, parcels, insurance and device features.
+// docs/reference/http-api.md describes their fields.
 const (
 	TariffSet       = "tariffSet"
 	SessionReserved = "sessionReserved"
@@ -61,8 +62,8 @@ var (
 	FirmwareEvents = []string{FirmwareAnnounced, FirmwareInstalled, FeatureSet}
 )
 
-// The following methods turn a changed row of tier 2 into events. before is nil for a new row. now is nil for a pruned
-// row, which is not an event in itself.
+// The following methods turn a changed row of tier 2 into events. The parameter before is nil for a new row. The
+// parameter now is nil for a pruned row; pruning is not an event in itself.
 
 // addDeviceEvent records an event that concerns the owner and the maker of a device.
 func (h *eventRecorder) addDeviceEvent(v *View, e Event) {
@@ -71,7 +72,7 @@ func (h *eventRecorder) addDeviceEvent(v *View, e Event) {
 	h.add(e)
 }
 
-func (h *eventRecorder) session(id market.ID, before, now *market.Session) {
+func (h *eventRecorder) onSessionChange(id market.ID, before, now *market.Session) {
 	if now == nil || before != nil && before.State == now.State {
 		return
 	}
@@ -99,17 +100,17 @@ func (h *eventRecorder) session(id market.ID, before, now *market.Session) {
 	h.add(e)
 }
 
-func (h *eventRecorder) slot(v *View, id market.ID, before, now *market.Slot) {
+func (h *eventRecorder) onSlotChange(v *View, id market.ID, before, now *market.Slot) {
 	switch {
 	case h == nil || now == nil:
 	case before == nil:
 		h.add(Event{Type: SlotOpened, Account: now.Operator, Object: id, Until: now.Gate})
 	case before.State == market.SlotOpened && now.State != market.SlotOpened:
-		fills := make([]fill, 0, now.Traders)
+		fills := make([]orderFill, 0, now.Traders)
 		for _, account := range v.Traders(id) {
 			o, _ := v.Order(id, account)
 			for side, l := range Sides(&o) {
-				fills = append(fills, fill{account, l.Amount, l.FilledWh, side})
+				fills = append(fills, orderFill{account, l.Amount, l.FilledWh, side})
 			}
 		}
 		h.add(Event{Type: SlotCleared, Account: now.Operator, Object: id, Amount: uint64(now.Price), Wh: int64(now.MatchedWh)}, fills...)
@@ -125,8 +126,8 @@ func Sides(o *market.Order) iter.Seq2[market.Side, market.Limit] {
 	}
 }
 
-// order records the events of an order, except for its fills, which are recorded with the slot.
-func (h *eventRecorder) order(slot market.ID, account uint64, before, now *market.Order) {
+// onOrderChange records the events of an order, except for its fills, which are recorded with the slot.
+func (h *eventRecorder) onOrderChange(slot market.ID, account uint64, before, now *market.Order) {
 	if now == nil {
 		if before != nil && before.Collateral != 0 {
 			h.add(Event{Type: CollateralForfeited, Account: account, Object: slot, Amount: before.Collateral})
@@ -154,8 +155,8 @@ func (h *eventRecorder) order(slot market.ID, account uint64, before, now *marke
 	}
 }
 
-// parcel records a parcel's newest event, which also concerns the buyer of its shipment.
-func (h *eventRecorder) parcel(v *View, id market.ID, before, now *market.Parcel) {
+// onParcelChange records a parcel's newest event, which also concerns the buyer of its shipment.
+func (h *eventRecorder) onParcelChange(v *View, id market.ID, before, now *market.Parcel) {
 	if h == nil || now == nil || before != nil && before.Events == now.Events {
 		return
 	}
@@ -177,7 +178,7 @@ func (h *eventRecorder) parcel(v *View, id market.ID, before, now *market.Parcel
 	h.add(e)
 }
 
-func (h *eventRecorder) shipment(id market.ID, before, now *market.Shipment) {
+func (h *eventRecorder) onShipmentChange(id market.ID, before, now *market.Shipment) {
 	if now == nil {
 		return
 	}
@@ -204,7 +205,7 @@ func coverEvent(kind string, id market.ID, c *market.Cover) Event {
 	return Event{Type: kind, Account: c.Insured, Counterparty: c.Insurer, Device: c.Device, Object: id, Amount: c.Sum}
 }
 
-func (h *eventRecorder) cover(id market.ID, before, now *market.Cover) {
+func (h *eventRecorder) onCoverChange(id market.ID, before, now *market.Cover) {
 	if now == nil {
 		return
 	}

@@ -4,11 +4,12 @@ package ledger
 
 import "time"
 
-// Resync is the type of the event that follows a pause of ledger time. Clients then reload their state, and with it the
-// time from which they derive their timers.
+// Resync is the type of the event that follows a pause of ledger time. On this event, clients reload their state,
+// including the ledger time on which their timers are based.
 const Resync = "resync"
 
-// publishClock stores a copy of the clock's row. Its readers take no lock, so they may run within View.
+// publishClock stores a copy of the ledger's clock record in l.clock. Methods that read this copy take no lock, so a
+// callback of [Ledger.View] may call them.
 func (l *Ledger) publishClock() {
 	c := l.view.Clock()
 	if old := l.clock.Swap(&c); old != nil && old.Tick != c.Tick {
@@ -29,7 +30,7 @@ func (l *Ledger) TimeAt(sinceOrigin time.Duration) uint64 {
 	return wall - min(wall, l.clock.Load().Paused)
 }
 
-// Progress is the part of the last trusted state that the submitting event loop needs.
+// Progress summarises the last trusted state for the event loop that submits transactions.
 type Progress struct {
 	// Tick is the number of the last clock tick, and Reading the validators' time at that tick in ms.
 	Tick, Reading uint64
@@ -46,7 +47,8 @@ func (l *Ledger) publishProgress() {
 	}
 }
 
-// Progress does not wait for a block that is being executed. It is zero until the first block or call of Trust.
+// Progress returns a summary of the last trusted state, without waiting for a block that is being executed. The result
+// is zero until the first block or the first call of Trust.
 func (l *Ledger) Progress() Progress {
 	if p := l.progress.Load(); p != nil {
 		return *p

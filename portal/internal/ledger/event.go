@@ -85,7 +85,8 @@ type Event struct {
 	// Epoch is an epoch of a service, and Verdict is the verdict on it.
 	Epoch   uint32
 	Verdict market.Verdict
-	// OfferEnd is the cause of OfferWithdrawn, and Slashed the stake that a verdict took or that the offer has lost.
+	// OfferEnd is the cause of an OfferWithdrawn event. Slashed is the stake that a verdict took, or the stake that the
+	// offer has lost.
 	OfferEnd OfferEnd
 	Slashed  uint64
 	// Side and Wh describe traded energy. Temp is in tenths of °C. Number is a connector, version, feature or count.
@@ -106,25 +107,26 @@ func (e *Event) Concerns(account uint64) bool {
 // eventRecorder collects the events of one operation. A nil recorder discards them, for use while existing rows are
 // being indexed.
 type eventRecorder struct {
-	applied uint64
-	time    uint64
-	n       int
-	paid    uint64 // the amount that the current transaction paid for access or a feature
-	feed    *feed
-	incomes *incomes
+	height     uint64
+	time       uint64
+	nextIndex  int
+	paidAmount uint64 // the amount that the current transaction paid for access or a feature
+	feed       *eventFeed
+	incomes    *incomes
 }
 
-// add records an event, and the fills that follow it.
-func (h *eventRecorder) add(e Event, fills ...fill) {
+// add records an event. For a cleared energy slot, it also records the results of the slot's orders (fills), which
+// follow the event.
+func (h *eventRecorder) add(e Event, fills ...orderFill) {
 	if h == nil {
 		return
 	}
-	e.Place, e.Time = Place{h.applied, h.n}, h.time
-	x := entry{e, fills}
+	e.Place, e.Time = Place{h.height, h.nextIndex}, h.time
+	x := feedEntry{e, fills}
 	for i := range len(fills) + 1 {
 		x.read(i, &e)
 		h.incomes.record(&e)
-		h.n++
+		h.nextIndex++
 	}
 	h.feed.add(x)
 }

@@ -10,32 +10,32 @@ import (
 )
 
 const (
-	// eventsKept is the minimum number of retained events; the maximum is twice that. Fills do not count, because the
-	// clearing of one slot would otherwise evict all other events.
+	// eventsKept is the minimum number of retained events; the maximum is twice that. Fills (see orderFill) do not count,
+	// because the clearing of one energy slot would otherwise evict all other events.
 	eventsKept = 10_000
-	// fillsKept limits the retained fills, of 24 bytes each, to two slots of maximum size. Beyond that, the oldest slot
-	// is evicted together with all earlier events.
+	// fillsKept is the maximum number of retained fills, which is enough for two energy slots of maximum size. A fill
+	// takes 24 bytes. Beyond the limit, the oldest slot is evicted together with all earlier events.
 	fillsKept = 4 * market.MaxTraders
 )
 
-// fill is the clearing result for one side of an order. It is expanded into an Event only when it is read.
-type fill struct {
+// orderFill is the clearing result for one side of an order. It is expanded into an Event only when it is read.
+type orderFill struct {
 	account, amount uint64
 	wh              uint32
 	side            market.Side
 }
 
-// entry is a stored event. For a cleared slot it includes the fills, which occupy the following positions.
-type entry struct {
+// feedEntry is a stored event. For a cleared slot it includes the fills, which occupy the following positions.
+type feedEntry struct {
 	Event
-	fills []fill
+	fills []orderFill
 }
 
-// end returns the position of the entry's last event.
-func (x *entry) end() Place { return Place{x.Applied, x.Index + len(x.fills)} }
+// lastPlace returns the position of the entry's last event.
+func (x *feedEntry) lastPlace() Place { return Place{x.Applied, x.Index + len(x.fills)} }
 
 // read stores the entry's event i in e. Index 0 is the entry's own event, and higher indexes are its fills.
-func (x *entry) read(i int, e *Event) {
+func (x *feedEntry) read(i int, e *Event) {
 	if i == 0 {
 		*e = x.Event
 		return
@@ -47,42 +47,42 @@ func (x *entry) read(i int, e *Event) {
 	}
 }
 
-// feed stores, in order, all events after the position floor.
-type feed struct {
-	list  []entry
-	fills int // the total number of fills in list
-	floor Place
+// eventFeed stores, in order, all events that follow the position completeAfter.
+type eventFeed struct {
+	list          []feedEntry
+	fillCount     int // the total number of fills in list
+	completeAfter Place
 }
 
-func (f *feed) add(x entry) {
+func (f *eventFeed) add(x feedEntry) {
 	cut := 0
 	if len(f.list) >= 2*eventsKept {
 		cut = len(f.list) - eventsKept
 	}
-	f.fills += len(x.fills)
+	f.fillCount += len(x.fills)
 	evicted := 0
-	for ; evicted < len(f.list) && (evicted < cut || f.fills > fillsKept); evicted++ {
-		f.fills -= len(f.list[evicted].fills)
+	for ; evicted < len(f.list) && (evicted < cut || f.fillCount > fillsKept); evicted++ {
+		f.fillCount -= len(f.list[evicted].fills)
 	}
 	if evicted > 0 {
-		f.floor = f.list[evicted-1].end()
+		f.completeAfter = f.list[evicted-1].lastPlace()
 		f.list = slices.Clone(f.list[evicted:])
 	}
 	f.list = append(f.list, x)
 }
 
-// last returns the position of the last event.
-func (f *feed) last() Place {
+// lastPlace returns the position of the last event.
+func (f *eventFeed) lastPlace() Place {
 	if n := len(f.list); n > 0 {
-		return f.list[n-1].end()
+		return f.list[n-1].lastPlace()
 	}
-	return f.floor
+	return f.completeAfter
 }
 
-// drop deletes the events above a height.
-func (f *feed) drop(applied uint64) {
+// dropAbove deletes the events above a height.
+func (f *eventFeed) dropAbove(applied uint64) {
 	for n := len(f.list) - 1; n >= 0 && f.list[n].Applied > applied; n-- {
-		f.fills -= len(f.list[n].fills)
+		f.fillCount -= len(f.list[n].fills)
 		f.list = f.list[:n]
 	}
 }
@@ -93,8 +93,8 @@ func (l *Ledger) Events(after Place, limit int, want func(*Event) bool) (events 
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	list := l.events.list
-	list = list[sort.Search(len(list), func(i int) bool { return list[i].end().Compare(after) > 0 }):]
-	next, complete = after, after.Compare(l.events.floor) >= 0
+	list = list[sort.Search(len(list), func(i int) bool { return list[i].lastPlace().Compare(after) > 0 }):]
+	next, complete = after, after.Compare(l.events.completeAfter) >= 0
 	var e Event
 	for n := range list {
 		x, i := &list[n], 0

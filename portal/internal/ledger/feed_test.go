@@ -74,17 +74,17 @@ func TestLargeSlot(t *testing.T) {
 }
 
 func TestFillsAreBounded(t *testing.T) {
-	var f feed
-	fills := make([]fill, 2*market.MaxTraders)
+	var f eventFeed
+	fills := make([]orderFill, 2*market.MaxTraders)
 	for i := range uint64(5) {
-		f.add(entry{Event{Place: Place{Applied: i + 1}}, fills})
+		f.add(feedEntry{Event{Place: Place{Applied: i + 1}}, fills})
 	}
 	require.Len(t, f.list, 2)
-	require.Equal(t, fillsKept, f.fills)
-	require.Equal(t, Place{3, len(fills)}, f.floor)
-	f.drop(4)
-	require.Equal(t, Place{4, len(fills)}, f.last())
-	require.Equal(t, len(fills), f.fills)
+	require.Equal(t, fillsKept, f.fillCount)
+	require.Equal(t, Place{3, len(fills)}, f.completeAfter)
+	f.dropAbove(4)
+	require.Equal(t, Place{4, len(fills)}, f.lastPlace())
+	require.Equal(t, len(fills), f.fillCount)
 }
 
 // A file that predates the income sources of tier 2 loads with its incomes intact.

@@ -20,19 +20,21 @@ import (
 // receipts, the incomes, and finally a snapshot of the market state.
 const fileMagic = "edgebft/portal/v2\n"
 
-// paymentsMagic replaces fileMagic if remote payments follow the incomes. Earlier releases can read all other files.
+// paymentsMagic replaces fileMagic in a file that has remote payments after the incomes. Files without such payments
+// keep fileMagic, so that earlier releases can still read them.
 const paymentsMagic = "edgebft/portal/v3\n"
 
 // incomeSourcesByMagic is the number of amounts per day of income in each file version. Version 1 predates tier 2.
 var incomeSourcesByMagic = map[string]int{"edgebft/portal/v1\n": 4, fileMagic: incomeSources, paymentsMagic: incomeSources}
 
-// maxCertificate bounds an encoded certificate in bytes.
-const maxCertificate = 1 << 20
+// maxCertificateBytes bounds an encoded certificate in bytes.
+const maxCertificateBytes = 1 << 20
 
-// maxResult bounds the result of one transaction: a code for each device of a batch.
-const maxResult = 2 * market.MaxBatch
+// maxResultBytes bounds the result of one transaction: a code for each device of a batch.
+const maxResultBytes = 2 * market.MaxBatch
 
-// Save writes the copy, so that Load can continue from it. Blocks are executed and queries answered meanwhile.
+// Save writes the ledger copy in the format that Load reads. The ledger keeps executing blocks and answering queries
+// during the write.
 func (l *Ledger) Save(w io.Writer) error {
 	var file view.Snapshot
 	if err := l.capture(&file); err != nil {
@@ -46,26 +48,26 @@ func (l *Ledger) Save(w io.Writer) error {
 func (l *Ledger) capture(file *view.Snapshot) error {
 	l.mu.Lock() // exclusive, because this updates the Merkle tree
 	defer l.mu.Unlock()
-	if l.broken != nil {
-		return l.broken
+	if l.divergenceErr != nil {
+		return l.divergenceErr
 	}
 	cert, err := l.view.Certificate.MarshalMsg(nil)
 	if err != nil {
 		return err
 	}
-	magic, remote := fileMagic, l.view.payments.upTo(l.view.Version())
+	magic, remote := fileMagic, l.view.payments.unchangedSince(l.view.Version())
 	if len(remote) > 0 {
 		magic = paymentsMagic
 	}
 	head := append([]byte(magic), binary.BigEndian.AppendUint32(nil, uint32(len(cert)))...)
 	head = append(head, cert...)
-	last := l.events.last()
+	last := l.events.lastPlace()
 	head = binary.BigEndian.AppendUint64(head, last.Applied)
 	head = binary.BigEndian.AppendUint32(head, uint32(last.Index))
 	r := &l.receipts
 	head = binary.BigEndian.AppendUint32(head, uint32(len(r.list)))
-	oldestFirst := slices.Concat(r.list[r.next:], r.list[:r.next])
-	earned := &incomes{l.incomes.since, *l.incomes.days.Copy()}
+	oldestFirst := slices.Concat(r.list[r.oldestIndex:], r.list[:r.oldestIndex])
+	earned := &incomes{l.incomes.completeSince, *l.incomes.days.Copy()}
 	return errors.Join(file.WriteView(0, func(w io.Writer) error {
 		b := bufio.NewWriter(w)
 		b.Write(head) // Flush returns the error
@@ -112,7 +114,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 		return binary.BigEndian.Uint32(buf[:]), err
 	}
 	n, err := readUint32()
-	if err != nil || n > maxCertificate {
+	if err != nil || n > maxCertificateBytes {
 		return nil, fmt.Errorf("saved copy: a certificate of %d bytes: %w", n, orTooLarge(err))
 	}
 	cert := make([]byte, n)
@@ -137,8 +139,8 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 		x.Sender, x.Nonce, x.Applied = binary.BigEndian.Uint64(buf[33:]), binary.BigEndian.Uint64(buf[41:]), binary.BigEndian.Uint64(buf[49:])
 		x.Code = market.Code(binary.BigEndian.Uint16(buf[57:]))
 		if size := binary.BigEndian.Uint16(buf[59:]); size > 0 {
-			if size > maxResult {
-				return nil, fmt.Errorf("saved copy: a result of %d bytes; at most %d are possible", size, maxResult)
+			if size > maxResultBytes {
+				return nil, fmt.Errorf("saved copy: a result of %d bytes; at most %d are possible", size, maxResultBytes)
 			}
 			x.Result = make([]byte, size)
 			if _, err := io.ReadFull(b, x.Result); err != nil {
@@ -147,7 +149,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 		}
 		l.receipts.add(x)
 	}
-	l.receipts.fresh = nil
+	l.receipts.currentBlockIDs = nil
 	if err := l.incomes.read(b, sourceCount); err != nil {
 		return nil, fmt.Errorf("saved copy: incomes: %w", err)
 	}
@@ -165,7 +167,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 		return nil, fmt.Errorf("saved copy: its certificate (height %d) does not match its state (height %d)", c.Applied, s.Version())
 	}
 	l.setState(s, remote)
-	l.events.floor = floor
+	l.events.completeAfter = floor
 	return l, nil
 }
 

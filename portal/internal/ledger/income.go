@@ -52,21 +52,21 @@ func (i *Income) Add(other Income) {
 
 // incomes holds each account's daily income, oldest first.
 type incomes struct {
-	since uint64                           // the ledger time since which the records are complete
-	days  btree.Map[uint64, accountIncome] // Save copies it in constant time
+	completeSince uint64                           // the ledger time since which the records are complete
+	days          btree.Map[uint64, accountIncome] // Save copies it in constant time
 }
 
 type accountIncome struct {
-	earlier []Income // never modified, because copies share it
-	last    Income
+	earlierDays []Income // never modified, because copies share it
+	lastDay     Income
 }
 
-func (a accountIncome) all() []Income { return append(slices.Clip(a.earlier), a.last) }
+func (a accountIncome) allDays() []Income { return append(slices.Clip(a.earlierDays), a.lastDay) }
 
 // daysOf returns a copy of an account's days.
 func (x *incomes) daysOf(account uint64) []Income {
 	if days, ok := x.days.Get(account); ok {
-		return days.all()
+		return days.allDays()
 	}
 	return nil
 }
@@ -79,12 +79,12 @@ func (x *incomes) record(e *Event) {
 		}
 		days, ok := x.days.Get(account)
 		if day := uint32(e.Time / dayMS); !ok {
-			days.last.Day = day
-		} else if days.last.Day != day {
-			all := days.all()
+			days.lastDay.Day = day
+		} else if days.lastDay.Day != day {
+			all := days.allDays()
 			days = accountIncome{all[max(len(all)+1-maxIncomeDays, 0):], Income{Day: day}}
 		}
-		*part(&days.last) += e.Amount
+		*part(&days.lastDay) += e.Amount
 		x.days.Set(account, days)
 	}
 	switch {
@@ -113,16 +113,16 @@ func (x *incomes) record(e *Event) {
 func (l *Ledger) Income(account uint64) (days []Income, since uint64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.incomes.daysOf(account), l.incomes.since
+	return l.incomes.daysOf(account), l.incomes.completeSince
 }
 
 func (x *incomes) append(b []byte) []byte {
-	b = binary.BigEndian.AppendUint64(b, x.since)
+	b = binary.BigEndian.AppendUint64(b, x.completeSince)
 	b = binary.BigEndian.AppendUint32(b, uint32(x.days.Len()))
 	for account, days := range x.days.Scan {
 		b = binary.BigEndian.AppendUint64(b, account)
-		b = binary.BigEndian.AppendUint32(b, uint32(len(days.earlier)+1))
-		for _, i := range days.all() {
+		b = binary.BigEndian.AppendUint32(b, uint32(len(days.earlierDays)+1))
+		for _, i := range days.allDays() {
 			b = binary.BigEndian.AppendUint32(b, i.Day)
 			for _, v := range i.Parts() {
 				b = binary.BigEndian.AppendUint64(b, *v)
@@ -138,7 +138,7 @@ func (x *incomes) read(r io.Reader, amounts int) error {
 	if _, err := io.ReadFull(r, b[:12]); err != nil {
 		return err
 	}
-	*x = incomes{since: binary.BigEndian.Uint64(b[:])}
+	*x = incomes{completeSince: binary.BigEndian.Uint64(b[:])}
 	for range binary.BigEndian.Uint32(b[8:]) {
 		if _, err := io.ReadFull(r, b[:12]); err != nil {
 			return err

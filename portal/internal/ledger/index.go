@@ -16,7 +16,7 @@ type Index struct {
 	Models      []market.ID
 	Services    []market.ID
 	AllAuctions IDSet
-	// Described counts the devices that have each description.
+	// Described maps the hash of a Thing Description to the number of devices that use it.
 	Described map[market.Hash]int
 	// Free lists the public topics, and Freed counts the changes to that list.
 	Free  []market.ID
@@ -31,9 +31,9 @@ type Index struct {
 	Channels  map[uint64][]market.ID
 	// Wanted lists the services that have not ended, by Service.SpecHash.
 	Wanted map[market.Hash][]market.ID
-	// Offered are the standing offers that name a device.
+	// Offered maps a device to the current service offers that name it.
 	Offered map[market.ID][]OfferKey
-	// Granted are the accounts that have, or had, access to a device or topic.
+	// Granted maps a device or topic to the accounts that have, or had, access to it.
 	Granted map[market.ID][]uint64
 	// Held lists the devices and topics that an account has, or had, access to. Bidders lists the bidders of an auction,
 	// and Providers the accounts with an offer for a service.
@@ -83,7 +83,7 @@ func remove[T any](list []T, v T, compare func(a, b T) int) []T {
 	return slices.Delete(list, i, i+1)
 }
 
-// reindex moves v from the list with the key before to the list with the key now. A nil key means no list.
+// reindex moves v from lists[*before] to lists[*now]. A nil key means that v was in no list, or is to be in no list.
 func reindex[P comparable, T any](lists map[P][]T, before, now *P, v T, compare func(a, b T) int) {
 	if before != nil && now != nil && *before == *now {
 		return
@@ -109,7 +109,7 @@ func keyOf[R, F any](r *R, field func(*R) F) *F {
 	return &f
 }
 
-// paidOwner is the device owner that a channel pays, or nil.
+// paidOwner returns the account of the device owner who receives a channel's payments, or nil if there is none.
 func paidOwner(c *market.Channel) *uint64 {
 	if c == nil || c.Owner == 0 {
 		return nil
@@ -155,7 +155,7 @@ func (v *View) watcher(h *eventRecorder) *market.Watcher {
 			x.Devices.update(id, before != nil, now != nil)
 			if now != nil {
 				x.Described[now.TDHash]++
-				h.device(id, before, now)
+				h.onDeviceChange(id, before, now)
 			}
 			if before != nil {
 				if x.Described[before.TDHash]--; x.Described[before.TDHash] == 0 {
@@ -170,11 +170,11 @@ func (v *View) watcher(h *eventRecorder) *market.Watcher {
 			reindex(x.Auctions, keyOf(before, device), keyOf(now, device), id, compareID)
 			reindex(x.Requested, keyOf(before, requester), keyOf(now, requester), id, compareID)
 			if before == nil && now.Kind != market.English && now.Phase == market.PhaseCommit {
-				x.timers.push(timer{at: now.CommitUntil, object: id})
+				x.timers.push(timer{dueAt: now.CommitUntil, object: id})
 			}
 			if now != nil {
 				d, _ := v.Device(now.Device)
-				h.auction(id, before, now, d.Revoked)
+				h.onAuctionChange(id, before, now, d.Revoked)
 			}
 		},
 		Bid: func(id market.ID, bidder uint64, before, now *market.Bid) {
@@ -182,7 +182,7 @@ func (v *View) watcher(h *eventRecorder) *market.Watcher {
 			reindex(x.Bidders, keyOf(before, auctionID), keyOf(now, auctionID), bidder, cmp.Compare[uint64])
 			if now != nil {
 				a, _ := v.Auction(id)
-				h.bid(id, &a, bidder, before, now)
+				h.onBidChange(id, &a, bidder, before, now)
 			}
 		},
 		Grant: func(id market.ID, consumer uint64, before, now *market.Grant) {
@@ -193,7 +193,7 @@ func (v *View) watcher(h *eventRecorder) *market.Watcher {
 			if now == nil || before != nil && before.End == now.End {
 				return
 			}
-			x.timers.push(timer{at: now.End, object: id, consumer: consumer})
+			x.timers.push(timer{dueAt: now.End, object: id, consumer: consumer})
 			if before != nil && now.End < before.End { // the device was sold; the timer reports the end at once
 				return
 			}
@@ -201,7 +201,7 @@ func (v *View) watcher(h *eventRecorder) *market.Watcher {
 			if now.Purchase {
 				e.Type = AccessBought
 				if h != nil {
-					e.Amount = h.paid
+					e.Amount = h.paidAmount
 				}
 				if t, ok := v.Topic(id); ok {
 					e.Device, e.Object = t.Device, id
@@ -239,7 +239,7 @@ func (v *View) watcher(h *eventRecorder) *market.Watcher {
 			x.Services = updateList(x.Services, before, now, id)
 			v.recordStandings(id, now)
 			if now != nil {
-				h.service(id, before, now)
+				h.onServiceChange(id, before, now)
 			}
 		},
 		Offer: func(id market.ID, provider uint64, before, now *market.Offer) {
@@ -274,7 +274,7 @@ func (v *View) watcher(h *eventRecorder) *market.Watcher {
 			reindex(x.Channels, keyOf(before, payee), keyOf(now, payee), id, compareID)
 			reindex(x.Channels, paidOwner(before), paidOwner(now), id, compareID)
 			if now != nil {
-				h.channel(id, before, now)
+				h.onChannelChange(id, before, now)
 			}
 		},
 	}, h)

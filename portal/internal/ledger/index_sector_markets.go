@@ -15,7 +15,7 @@ type Tier2 struct {
 	// Stations lists the devices with a tariff. Occupied lists each station's reserved or charging connectors.
 	Stations []market.ID
 	Occupied map[market.ID][]uint16
-	// SessionsAt are the sessions of a station, SessionsOf those of a driver or an operator.
+	// Sessions lists all charging sessions. SessionsAt lists them by station, and SessionsOf by driver and by operator.
 	Sessions   []market.ID
 	SessionsAt map[market.ID][]market.ID
 	SessionsOf map[uint64][]market.ID
@@ -94,7 +94,8 @@ func (v *View) watchTier2(w *market.Watcher, h *eventRecorder) *market.Watcher {
 		deviceID := func(*market.Feature) market.ID { return device }
 		reindex(x.Features, keyOf(before, deviceID), keyOf(now, deviceID), number, cmp.Compare[uint64])
 		if h != nil && now != nil {
-			h.addDeviceEvent(v, Event{Type: FeatureSet, Device: device, Number: number, Until: now.Until, Amount: h.paid})
+			h.addDeviceEvent(v,
+				Event{Type: FeatureSet, Device: device, Number: number, Until: now.Until, Amount: h.paidAmount})
 		}
 	}
 	w.Tariff = func(station market.ID, before, now *market.Tariff) {
@@ -114,7 +115,7 @@ func (v *View) watchTier2(w *market.Watcher, h *eventRecorder) *market.Watcher {
 		} else {
 			reindex(x.Occupied, &s.Station, nil, uint16(s.Connector), cmp.Compare[uint16])
 		}
-		h.session(id, before, now)
+		h.onSessionChange(id, before, now)
 	}
 	w.Slot = func(id market.ID, before, now *market.Slot) {
 		marketID, number := market.SlotOf(id)
@@ -126,23 +127,23 @@ func (v *View) watchTier2(w *market.Watcher, h *eventRecorder) *market.Watcher {
 		} else {
 			x.Markets = remove(x.Markets, uint64(marketID), cmp.Compare[uint64])
 		}
-		h.slot(v, id, before, now)
+		h.onSlotChange(v, id, before, now)
 	}
 	w.Order = func(slot market.ID, account uint64, before, now *market.Order) {
 		reindexParties(x.OrdersOf, before, now, slot, func(*market.Order) [3]uint64 { return [3]uint64{account} })
-		h.order(slot, account, before, now)
+		h.onOrderChange(slot, account, before, now)
 	}
 	w.Parcel = func(id market.ID, before, now *market.Parcel) {
 		x.Parcels = updateList(x.Parcels, before, now, id)
 		reindexParties(x.ParcelsOf, before, now, id, func(p *market.Parcel) [3]uint64 { return [3]uint64{p.Custodian, p.Receiver, p.Sensor} })
-		h.parcel(v, id, before, now)
+		h.onParcelChange(v, id, before, now)
 	}
 	w.Shipment = func(id market.ID, before, now *market.Shipment) {
 		x.Shipments = updateList(x.Shipments, before, now, id)
 		reindexParties(x.ShipmentsOf, before, now, id, func(s *market.Shipment) [3]uint64 {
 			return [3]uint64{s.Buyer, s.Consignee, cmp.Or(s.Shipper, s.Payee)}
 		})
-		h.shipment(id, before, now)
+		h.onShipmentChange(id, before, now)
 	}
 	w.Cover = func(id market.ID, before, now *market.Cover) {
 		device := func(c *market.Cover) market.ID { return c.Device }
@@ -150,9 +151,9 @@ func (v *View) watchTier2(w *market.Watcher, h *eventRecorder) *market.Watcher {
 		reindex(x.CoversOn, keyOf(before, device), keyOf(now, device), id, compareID)
 		reindexParties(x.CoversOf, before, now, id, func(c *market.Cover) [3]uint64 { return [3]uint64{c.Insurer, c.Insured} })
 		if now != nil && now.PaidUntil != 0 && (before == nil || before.PaidUntil != now.PaidUntil) {
-			x.timers.push(timer{at: now.PaidUntil, object: id, cover: true})
+			x.timers.push(timer{dueAt: now.PaidUntil, object: id, isInsurance: true})
 		}
-		h.cover(id, before, now)
+		h.onCoverChange(id, before, now)
 	}
 	return w
 }
@@ -163,7 +164,8 @@ func (v *View) Tier2On() bool { return v.Param(market.Tier) >= 2 }
 // Tier2Known reports whether the ledger's rules version includes tier 2, so that administrators can enable it.
 func (v *View) Tier2Known() bool { return v.Param(market.RulesVersion) >= 4 }
 
-// EventsOf returns the numbers of up to limit retained events of a parcel, starting at the number from.
+// EventsOf returns the sequence numbers of a parcel's retained events. The parameter from is the lowest number to
+// return, and limit is the maximum count.
 func EventsOf(p *market.Parcel, from uint64, limit int) (numbers []uint64) {
 	for n := max(from, p.Kept); n < p.Events && len(numbers) < limit; n++ {
 		numbers = append(numbers, n)

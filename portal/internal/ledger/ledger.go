@@ -24,28 +24,28 @@ import (
 
 // Ledger is a copy of the marketplace. It is safe for concurrent use.
 type Ledger struct {
-	// Committee, if set, returns the validators that executed the operation after the given height, or nil if it has no
-	// update. The caller of Apply owns this field.
+	// Committee, if set, returns the validators that executed the operation after the given height. A nil result leaves
+	// the committee unchanged. Only the caller of Apply may access this field.
 	Committee func(applied uint64) *market.Committee
 
-	scheme          protocols.AppScheme
-	genesis         *market.Genesis
-	validSignatures signatureCache
-	batches         sharedBatches
-	clock           atomic.Pointer[market.Clock] // see publishClock
-	progress        atomic.Pointer[Progress]
-	tickArrived     atomic.Int64 // in Unix ns
+	scheme           protocols.AppScheme
+	genesis          *market.Genesis
+	validSignatures  signatureCache
+	signatureBatches sharedBatches
+	clock            atomic.Pointer[market.Clock] // see publishClock
+	progress         atomic.Pointer[Progress]
+	tickArrived      atomic.Int64 // in Unix ns
 
-	mu       sync.RWMutex
-	view     View
-	receipts receipts
-	events   feed
-	incomes  incomes
-	trust    trust
-	changed  chan struct{} // closed with the next block
-	arrived  time.Time     // when the last block arrived
-	adopted  uint64        // the height of the last state transfer
-	broken   error         // set once the state has diverged from the cluster's
+	mu                 sync.RWMutex
+	view               View
+	receipts           receipts
+	events             eventFeed
+	incomes            incomes
+	trust              trustState
+	changed            chan struct{} // closed with the next block
+	lastBlockAt        time.Time     // when the last block arrived
+	lastTransferHeight uint64        // the height of the last state transfer
+	divergenceErr      error         // set once the state has diverged from the cluster's
 }
 
 // View is the marketplace after the last certified block, with indexes that the replicas do not keep.
@@ -56,7 +56,7 @@ type View struct {
 	Certificate smr.Certificate
 
 	standings map[market.ID]map[uint64][]Standing
-	payments  *payments
+	payments  *paymentHistory
 }
 
 // New returns the marketplace at genesis. scheme checks signatures of accounts.
@@ -66,7 +66,7 @@ func New(g *market.Genesis, scheme protocols.AppScheme) (*Ledger, error) {
 		return nil, err
 	}
 	l := &Ledger{scheme: scheme, genesis: g, changed: make(chan struct{})}
-	l.receipts.byID, l.receipts.waiting = make(map[market.Hash]int), make(map[market.Hash]*waiters)
+	l.receipts.byID, l.receipts.waitersByID = make(map[market.Hash]int), make(map[market.Hash]*waiters)
 	l.setState(s, nil)
 	return l, nil
 }
@@ -74,7 +74,7 @@ func New(g *market.Genesis, scheme protocols.AppScheme) (*Ledger, error) {
 // setState installs a state and the known remote payments, and rebuilds the indexes.
 func (l *Ledger) setState(s *market.State, known []Payment) {
 	l.view.State, l.view.Index, l.view.standings = s, newIndex(), nil
-	l.view.payments = newPayments(&l.view, known)
+	l.view.payments = newPaymentHistory(&l.view, known)
 	l.publishClock()
 	s.Rows(l.view.watcher(nil))
 	l.view.timers.popDue(s.Now(), func(timer) {}) // discard the timers that expired before this state
@@ -114,8 +114,8 @@ func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 	l.VerifyAhead(ops)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.broken != nil {
-		return l.broken
+	if l.divergenceErr != nil {
+		return l.divergenceErr
 	}
 	s := l.view.State
 	if from := c.Applied - uint64(len(requests)); from != s.Version() {
@@ -126,16 +126,16 @@ func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 		l.execute(requests[i].Op)
 	}
 	if root := s.Root(); root != c.Root {
-		l.broken = &Diverged{Applied: c.Applied, Own: root, Root: c.Root}
+		l.divergenceErr = &Diverged{Applied: c.Applied, Own: root, Root: c.Root}
 		l.trust.suspend(before)
-		l.receipts.drop(before)
-		l.events.drop(before)
-		return l.broken
+		l.receipts.dropDivergedBlock(before)
+		l.events.dropAbove(before)
+		return l.divergenceErr
 	}
 	s.Release(s.Version())
 	l.publishClock()
 	l.view.Certificate = *c
-	l.arrived = time.Now()
+	l.lastBlockAt = time.Now()
 	l.receipts.wakeWaiters()
 	l.notify()
 	return nil
@@ -147,10 +147,10 @@ func (l *Ledger) execute(op []byte) {
 	if l.Committee != nil {
 		s.SetCommittee(l.Committee(s.Version()))
 	}
-	h := eventRecorder{applied: s.Version() + 1, feed: &l.events, incomes: &l.incomes}
+	h := eventRecorder{height: s.Version() + 1, feed: &l.events, incomes: &l.incomes}
 	watcher, paused := l.view.watcher(&h), s.Clock().Paused
 	s.ApplyEach(op, l.verify, func(tx, result []byte) {
-		h.time, h.paid = s.Now(), 0
+		h.time, h.paidAmount = s.Now(), 0
 		l.addReceipt(tx, result, &h)
 		s.LastChanges(watcher)
 		l.view.timers.popDue(s.Now(), func(a timer) { l.view.fireTimer(a, &h) })
@@ -161,7 +161,8 @@ func (l *Ledger) execute(op []byte) {
 	})
 }
 
-// addReceipt records a transaction's result, and the payment that its changed rows do not show.
+// addReceipt records a transaction's result. If the transaction made a payment that cannot be derived from the changed
+// rows, addReceipt also passes that payment to h.
 func (l *Ledger) addReceipt(op, result []byte, h *eventRecorder) {
 	s := l.view.State
 	if x, p, err := market.DecodeTx(op); err == nil {
@@ -173,9 +174,9 @@ func (l *Ledger) addReceipt(op, result []byte, h *eventRecorder) {
 				h.add(Event{Type: Transferred, Account: x.Sender, Counterparty: p.To, Amount: p.Amount})
 			case *market.AccessBuy:
 				t, _ := s.Topic(p.Topic)
-				h.paid = t.UnitPrice * uint64(p.Units)
+				h.paidAmount = t.UnitPrice * uint64(p.Units)
 			case *market.FeatureUnlock:
-				h.paid = p.Price
+				h.paidAmount = p.Price
 			default:
 				l.view.onFederationTx(p, h)
 			}
@@ -193,8 +194,8 @@ func (l *Ledger) View(f func(v *View)) {
 	f(&l.view)
 }
 
-// Prove answers a query of package market, with a proof if it asks for one, and returns the certificate whose root
-// the proof leads to.
+// Prove answers a query of package market. The answer includes a Merkle proof if the query asks for one. Prove also
+// returns the certificate with the state root against which the proof verifies.
 func (l *Ledger) Prove(query []byte) (answer []byte, c smr.Certificate) {
 	l.mu.Lock() // exclusive, because this updates the Merkle tree
 	defer l.mu.Unlock()
@@ -205,7 +206,7 @@ func (l *Ledger) Prove(query []byte) (answer []byte, c smr.Certificate) {
 func (l *Ledger) Certified() time.Time {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.arrived
+	return l.lastBlockAt
 }
 
 func (l *Ledger) notify() {
@@ -233,7 +234,7 @@ func (l *Ledger) Try(op []byte) market.Code {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.broken != nil {
+	if l.divergenceErr != nil {
 		return market.OK
 	}
 	s := l.view.State
@@ -247,7 +248,7 @@ func (l *Ledger) Try(op []byte) market.Code {
 		return l.verify(c)
 	})
 	if err := s.Rollback(before); err != nil {
-		l.broken = err // unreachable: no later version has been released
+		l.divergenceErr = err // unreachable: no later version has been released
 	}
 	return market.CodeOf(result)
 }
@@ -260,34 +261,34 @@ func (l *Ledger) Nonce(account uint64) (nonce uint64, ok bool) {
 	return a.Nonce, ok
 }
 
-// Adopt continues from a transferred state at height c.Applied, and takes ownership of s. It discards the stored
-// events, and the skipped blocks yield no receipts. A zero c means that the old state may be forged, so its receipts
-// and incomes are dropped too.
+// Adopt replaces the state with s, which a state transfer delivered at height c.Applied, and takes ownership of s. It
+// discards the stored events, and the skipped blocks yield no receipts. A zero certificate means that the old state may
+// be forged, so Adopt then also drops the stored receipts and incomes.
 func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	confirmed := c.Applied
 	if c.Applied == 0 {
-		l.broken, l.incomes = nil, incomes{}
+		l.divergenceErr, l.incomes = nil, incomes{}
 		l.receipts.truncate(0)
-		l.trust.applied = 0
+		l.trust.lastTrustedHeight = 0
 	} else if l.trust.suspended { // unlike a block, a state transfer does not confirm the earlier blocks
-		l.receipts.truncate(l.trust.applied)
-		confirmed = l.trust.applied
+		l.receipts.truncate(l.trust.lastTrustedHeight)
+		confirmed = l.trust.lastTrustedHeight
 	}
-	if l.broken != nil {
-		return l.broken
+	if l.divergenceErr != nil {
+		return l.divergenceErr
 	}
 	s.Release(s.Version())
-	l.setState(s, l.view.payments.validIn(l.view.Federation(), s.Federation(), confirmed))
+	l.setState(s, l.view.payments.validAfterTransfer(l.view.Federation(), s.Federation(), confirmed))
 	l.view.Certificate = *c
-	l.arrived = time.Now()
-	l.events = feed{floor: Place{Applied: c.Applied, Index: math.MaxInt32}}
-	l.incomes.since, l.adopted = s.Now(), c.Applied
-	for _, w := range l.receipts.waiting {
+	l.lastBlockAt = time.Now()
+	l.events = eventFeed{completeAfter: Place{Applied: c.Applied, Index: math.MaxInt32}}
+	l.incomes.completeSince, l.lastTransferHeight = s.Now(), c.Applied
+	for _, w := range l.receipts.waitersByID {
 		close(w.done)
 	}
-	clear(l.receipts.waiting)
+	clear(l.receipts.waitersByID)
 	l.notify()
 	return nil
 }

@@ -24,14 +24,14 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the transcripts")
 
-// validators is a fake cluster that executes and certifies blocks.
-type validators struct {
+// fakeValidators is a fake cluster that executes and certifies blocks.
+type fakeValidators struct {
 	t      *testing.T
 	state  *market.State
 	scheme protocols.AppScheme
 }
 
-func (v *validators) block(ops ...[]byte) (*smr.Certificate, []protocols.Request) {
+func (v *fakeValidators) certifyBlock(ops ...[]byte) (*smr.Certificate, []protocols.Request) {
 	requests := make([]protocols.Request, len(ops))
 	for i, op := range ops {
 		v.state.Apply(op, func(c protocols.SigCheck) bool { return v.scheme.Verify(c.Key, c.Message, c.Signature) })
@@ -40,12 +40,12 @@ func (v *validators) block(ops ...[]byte) (*smr.Certificate, []protocols.Request
 	return &smr.Certificate{Applied: v.state.Version(), Root: v.state.Root(), Signers: []protocols.NodeID{0, 1}, Signatures: [][]byte{{1}, {2}}}, requests
 }
 
-func newLedgerAndValidators(t *testing.T, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, *validators) {
+func newLedgerAndValidators(t *testing.T, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, *fakeValidators) {
 	s, err := market.New(g)
 	require.NoError(t, err)
 	l, err := New(g, scheme)
 	require.NoError(t, err)
-	return l, &validators{t, s, scheme}
+	return l, &fakeValidators{t, s, scheme}
 }
 
 // String is a line of a transcript.
@@ -103,7 +103,7 @@ func TestStories(t *testing.T) {
 				}
 			}
 			for i := range st.Steps {
-				require.NoError(t, l.Apply(v.block(st.Steps[i].Tx)))
+				require.NoError(t, l.Apply(v.certifyBlock(st.Steps[i].Tx)))
 				printEvents()
 				if i == len(st.Steps)/2 {
 					var file bytes.Buffer
@@ -165,7 +165,7 @@ func TestDivergedRootStopsTheLedger(t *testing.T) {
 	l, v := newLedgerAndValidators(t, g, scheme)
 	op, err := w.Tx(&market.Transfer{To: 3, Amount: 5})
 	require.NoError(t, err)
-	c, requests := v.block(op)
+	c, requests := v.certifyBlock(op)
 	c.Root[0] ^= 1
 	var diverged *Diverged
 	require.ErrorAs(t, l.Apply(c, requests), &diverged)
@@ -174,7 +174,7 @@ func TestDivergedRootStopsTheLedger(t *testing.T) {
 	require.False(t, ok, "an uncertified result has no receipt")
 	list, _, _ := l.Events(Place{}, 100, nil)
 	require.Empty(t, list)
-	require.ErrorAs(t, l.Apply(v.block()), &diverged, "later blocks are rejected too")
+	require.ErrorAs(t, l.Apply(v.certifyBlock()), &diverged, "later blocks are rejected too")
 	require.ErrorAs(t, l.Save(new(bytes.Buffer)), &diverged)
 }
 
@@ -184,8 +184,8 @@ func TestApplyRejectsAGapBetweenBlocks(t *testing.T) {
 	l, v := newLedgerAndValidators(t, g, scheme)
 	op, err := w.Tx(&market.Transfer{To: 3, Amount: 5})
 	require.NoError(t, err)
-	v.block(op)
-	require.ErrorContains(t, l.Apply(v.block(op)), "the block starts at height 1, but the ledger is at height 0")
+	v.certifyBlock(op)
+	require.ErrorContains(t, l.Apply(v.certifyBlock(op)), "the block starts at height 1, but the ledger is at height 0")
 }
 
 func TestAwait(t *testing.T) {
@@ -211,32 +211,32 @@ func TestAwait(t *testing.T) {
 	_, err = l.Await(cancelled, market.Hash{1}, 0)
 	require.ErrorIs(t, err, cause)
 	l.mu.RLock()
-	require.NotContains(t, l.receipts.waiting, market.Hash{1})
+	require.NotContains(t, l.receipts.waitersByID, market.Hash{1})
 	l.mu.RUnlock()
-	require.NoError(t, l.Apply(v.block(op)))
+	require.NoError(t, l.Apply(v.certifyBlock(op)))
 	for range 2 {
 		require.Equal(t, Receipt{ID: x.ID(), Type: market.TypeTransfer, Sender: 2, Nonce: 1, Applied: 1}, <-got)
 	}
 	// A duplicate is refused, and the first receipt is kept.
-	require.NoError(t, l.Apply(v.block(op)))
+	require.NoError(t, l.Apply(v.certifyBlock(op)))
 	r, ok := l.Receipt(x.ID())
 	require.True(t, ok)
 	require.Equal(t, market.OK, r.Code)
 }
 
 func TestFeedIsBounded(t *testing.T) {
-	var f feed
+	var f eventFeed
 	for i := range uint64(5 * eventsKept) {
-		f.add(entry{Event: Event{Place: Place{Applied: i + 1}}})
+		f.add(feedEntry{Event: Event{Place: Place{Applied: i + 1}}})
 	}
 	require.LessOrEqual(t, len(f.list), 2*eventsKept)
 	require.GreaterOrEqual(t, len(f.list), eventsKept)
 	l := &Ledger{events: f}
-	list, next, whole := l.Events(f.floor, 10, nil)
+	list, next, whole := l.Events(f.completeAfter, 10, nil)
 	require.True(t, whole)
 	require.Len(t, list, 10)
-	require.Equal(t, f.floor.Applied+10, next.Applied)
-	_, _, whole = l.Events(Place{Applied: f.floor.Applied - 1}, 10, nil)
+	require.Equal(t, f.completeAfter.Applied+10, next.Applied)
+	_, _, whole = l.Events(Place{Applied: f.completeAfter.Applied - 1}, 10, nil)
 	require.False(t, whole)
 }
 
@@ -259,7 +259,7 @@ func TestIncome(t *testing.T) {
 		require.NoError(t, err)
 		l, v := newLedgerAndValidators(t, st.Genesis, scheme)
 		for i := range st.Steps {
-			require.NoError(t, l.Apply(v.block(st.Steps[i].Tx)))
+			require.NoError(t, l.Apply(v.certifyBlock(st.Steps[i].Tx)))
 			if i == len(st.Steps)/2 || i == len(st.Steps)-1 {
 				var file bytes.Buffer
 				require.NoError(t, l.Save(&file))
@@ -300,11 +300,11 @@ func FuzzLoad(f *testing.F) {
 	require.NoError(f, err)
 	s, err := market.New(g)
 	require.NoError(f, err)
-	v := &validators{state: s, scheme: scheme}
+	v := &fakeValidators{state: s, scheme: scheme}
 	for range 3 {
 		op, err := w.Tx(&market.Transfer{To: 3, Amount: 5})
 		require.NoError(f, err)
-		require.NoError(f, l.Apply(v.block(op)))
+		require.NoError(f, l.Apply(v.certifyBlock(op)))
 	}
 	var file bytes.Buffer
 	require.NoError(f, l.Save(&file))
@@ -340,7 +340,7 @@ func TestBlocksAreAppliedDuringSave(t *testing.T) {
 		l.mu.Unlock()
 		op, err := w.Tx(&market.Transfer{To: 3, Amount: 5})
 		require.NoError(t, err)
-		require.NoError(t, l.Apply(v.block(op)))
+		require.NoError(t, l.Apply(v.certifyBlock(op)))
 	}}
 	got.onWrite()
 	var want bytes.Buffer

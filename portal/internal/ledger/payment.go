@@ -16,7 +16,7 @@ type PaymentState uint8
 const (
 	Pending    PaymentState = iota // the next ledger has not acknowledged it
 	Frozen                         // the next ledger was frozen before it acknowledged
-	HandedOver                     // it is credited unless it is returned; no ledger confirms a credit
+	HandedOver                     // acknowledged; assume it was credited unless it is returned
 	Returned
 	Received
 )
@@ -33,9 +33,10 @@ type Payment struct {
 	State PaymentState
 	// Packet is the payment's packet, or the return packet if the payment was returned.
 	federation.Packet
-	// Row is the key under which the state stores a payment until it is handed over.
+	// Row is the key under which the ledger state stores the payment until the next ledger acknowledges it.
 	Row federation.RowKey
-	// Time is the ledger time of the first state, and Applied the height of the latest.
+	// Time is the ledger time at which the payment was first recorded. Applied is the height of its latest change of
+	// state.
 	Time, Applied uint64
 }
 
@@ -47,7 +48,8 @@ func (p *Payment) Reason() string {
 	return ReturnReason(p.Kind)
 }
 
-// ReturnReason names a kind of return. It returns "" for a payment.
+// ReturnReason returns the name of the cause for which a packet of kind k was returned. It returns "" if k is an
+// ordinary payment.
 func ReturnReason(k federation.Kind) string { return returnReasons[k] }
 
 var returnReasons = map[federation.Kind]string{

@@ -12,26 +12,28 @@ import (
 	"github.com/edgebft/edgebft/internal/federation"
 )
 
-// paymentsKept bounds the payments that are no longer in the state, of about 300 bytes each. The oldest are evicted.
+// paymentsKept is the maximum number of retained payments that the ledger state no longer stores. Each takes about 300
+// bytes. The oldest are evicted first.
 const paymentsKept = 1 << 15
 
-// payments is the history of remote payments. It always has the pending and frozen ones, which the state bounds.
-type payments struct {
-	lastID     uint64
-	byAccount  map[uint64][]*Payment          // each list is sorted by ID
-	unacked    map[federation.Pair][]*Payment // in the order of each stream
-	ended      []*Payment                     // in the order of eviction
-	returnable map[federation.Packet]*Payment // those in the state HandedOver
+// paymentHistory holds the payments to and from other ledgers. Pending and frozen payments are never evicted, because
+// the ledger state already limits their number.
+type paymentHistory struct {
+	lastID             uint64
+	byAccount          map[uint64][]*Payment          // each list is sorted by ID
+	unacked            map[federation.Pair][]*Payment // in the order of each stream
+	evictionQueue      []*Payment                     // in the order of eviction
+	handedOverByPacket map[federation.Packet]*Payment // those in the state HandedOver
 }
 
 // Payments returns the remote payments of an account, by ascending ID.
 func (v *View) Payments(account uint64) []*Payment { return v.payments.byAccount[account] }
 
-// newPayments builds the history from the known payments, which may be outdated, and the current state.
-func newPayments(v *View, known []Payment) *payments {
-	x := &payments{
+// newPaymentHistory builds the history from the known payments, which may be outdated, and the current state.
+func newPaymentHistory(v *View, known []Payment) *paymentHistory {
+	x := &paymentHistory{
 		byAccount: map[uint64][]*Payment{}, unacked: map[federation.Pair][]*Payment{},
-		returnable: map[federation.Packet]*Payment{},
+		handedOverByPacket: map[federation.Packet]*Payment{},
 	}
 	f, inState := v.Federation(), map[federation.RowKey]*Payment{}
 	slices.SortFunc(known, func(a, b Payment) int { return cmp.Compare(a.ID, b.ID) })
@@ -40,7 +42,7 @@ func newPayments(v *View, known []Payment) *payments {
 		if x.add(&p); p.State <= Frozen && f.Row(p.Row) != nil {
 			inState[p.Row] = &p
 		} else {
-			x.end(&p, max(p.State, HandedOver))
+			x.markEnded(&p, max(p.State, HandedOver))
 		}
 	}
 	for _, k := range f.Peers() {
@@ -62,13 +64,13 @@ func newPayments(v *View, known []Payment) *payments {
 	return x
 }
 
-func (x *payments) add(p *Payment) {
+func (x *paymentHistory) add(p *Payment) {
 	x.lastID++
 	p.ID, x.byAccount[p.Owner] = x.lastID, append(x.byAccount[p.Owner], p)
 }
 
-// addSent adds the pending payment in a row.
-func (x *payments) addSent(v *View, key federation.RowKey) *Payment {
+// addSent adds the outgoing payment that the state stores under the given key, as a pending payment.
+func (x *paymentHistory) addSent(v *View, key federation.RowKey) *Payment {
 	packet := v.Federation().Row(key).Packet
 	p := &Payment{Owner: packet.Account, Packet: packet, Row: key, Time: v.Now(), Applied: v.Version()}
 	x.add(p)
@@ -76,19 +78,19 @@ func (x *payments) addSent(v *View, key federation.RowKey) *Payment {
 	return p
 }
 
-// end sets the state of a payment that has no row, and makes it subject to eviction.
-func (x *payments) end(p *Payment, state PaymentState) {
+// markEnded sets the status of a payment that the ledger state does not store, and queues the payment for eviction.
+func (x *paymentHistory) markEnded(p *Payment, state PaymentState) {
 	if p.State = state; state == HandedOver {
-		x.returnable[p.Packet] = p
+		x.handedOverByPacket[p.Packet] = p
 	}
-	if x.ended = append(x.ended, p); len(x.ended) > paymentsKept {
-		x.evict(x.ended[0])
-		x.ended = x.ended[1:]
+	if x.evictionQueue = append(x.evictionQueue, p); len(x.evictionQueue) > paymentsKept {
+		x.evict(x.evictionQueue[0])
+		x.evictionQueue = x.evictionQueue[1:]
 	}
 }
 
-func (x *payments) evict(p *Payment) {
-	delete(x.returnable, p.Packet)
+func (x *paymentHistory) evict(p *Payment) {
+	delete(x.handedOverByPacket, p.Packet)
 	list := x.byAccount[p.Owner]
 	copy(list[1:], list[:slices.Index(list, p)]) // p is near the front
 	if list[0], x.byAccount[p.Owner] = nil, list[1:]; len(list) == 1 {
@@ -96,8 +98,8 @@ func (x *payments) evict(p *Payment) {
 	}
 }
 
-// upTo returns copies of the payments that have not changed after a height, in any order.
-func (x *payments) upTo(applied uint64) (copies []Payment) {
+// unchangedSince returns copies of the payments that have not changed after a height, in any order.
+func (x *paymentHistory) unchangedSince(applied uint64) (copies []Payment) {
 	for _, list := range x.byAccount {
 		for _, p := range list {
 			if p.Applied <= applied {
@@ -108,10 +110,10 @@ func (x *payments) upTo(applied uint64) (copies []Payment) {
 	return copies
 }
 
-// validIn is upTo for a transferred state. It omits the payments whose return could be in the skipped blocks, because
-// they would appear to be credited.
-func (x *payments) validIn(old, next federation.View, applied uint64) []Payment {
-	return slices.DeleteFunc(x.upTo(applied), func(p Payment) bool {
+// validAfterTransfer is like unchangedSince, but for use after a state transfer. It also omits the payments that may
+// have been returned in the skipped blocks, because these payments would wrongly appear to be credited.
+func (x *paymentHistory) validAfterTransfer(old, next federation.View, applied uint64) []Payment {
+	return slices.DeleteFunc(x.unchangedSince(applied), func(p Payment) bool {
 		if p.State > HandedOver || next.Row(p.Row) != nil {
 			return false
 		}

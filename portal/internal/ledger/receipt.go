@@ -27,25 +27,25 @@ type Receipt struct {
 
 // waiters tracks the callers of Await for one transaction.
 type waiters struct {
-	done chan struct{}
-	n    int
+	done  chan struct{}
+	count int
 }
 
 // receipts stores the receipts of the latest transactions. A client can resend a transaction, so it may be ordered more
 // than once. The first receipt is kept, unless it is a refusal that left the state unchanged.
 type receipts struct {
-	list    []Receipt // a ring buffer; once it is full, list[next] is the oldest receipt
-	next    int
-	byID    map[market.Hash]int
-	waiting map[market.Hash]*waiters
-	fresh   []market.Hash // the IDs of the current block's receipts
+	list            []Receipt // a ring buffer; once it is full, list[oldestIndex] is the oldest receipt
+	oldestIndex     int
+	byID            map[market.Hash]int
+	waitersByID     map[market.Hash]*waiters
+	currentBlockIDs []market.Hash // the IDs of the current block's receipts
 }
 
 func (r *receipts) add(x Receipt) {
 	if i, ok := r.byID[x.ID]; ok {
 		if r.list[i].Code.Refused() {
 			r.list[i] = x
-			r.fresh = append(r.fresh, x.ID)
+			r.currentBlockIDs = append(r.currentBlockIDs, x.ID)
 		}
 		return
 	}
@@ -53,15 +53,15 @@ func (r *receipts) add(x Receipt) {
 	if at < receiptsKept {
 		r.list = append(r.list, x)
 	} else {
-		at = r.next
-		r.next = (r.next + 1) % receiptsKept
+		at = r.oldestIndex
+		r.oldestIndex = (r.oldestIndex + 1) % receiptsKept
 		if old := r.list[at].ID; r.byID[old] == at {
 			delete(r.byID, old)
 		}
 		r.list[at] = x
 	}
 	r.byID[x.ID] = at
-	r.fresh = append(r.fresh, x.ID)
+	r.currentBlockIDs = append(r.currentBlockIDs, x.ID)
 }
 
 // Refusals counts the recently rejected transactions by result code.
@@ -79,23 +79,23 @@ func (l *Ledger) Refusals() map[market.Code]int {
 
 // wakeWaiters wakes the callers of Await whose transactions are in the block that was just certified.
 func (r *receipts) wakeWaiters() {
-	for _, id := range r.fresh {
-		if w := r.waiting[id]; w != nil {
+	for _, id := range r.currentBlockIDs {
+		if w := r.waitersByID[id]; w != nil {
 			close(w.done)
-			delete(r.waiting, id)
+			delete(r.waitersByID, id)
 		}
 	}
-	r.fresh = r.fresh[:0]
+	r.currentBlockIDs = r.currentBlockIDs[:0]
 }
 
-// drop deletes the receipts of a block on which the copy and the cluster disagree.
-func (r *receipts) drop(applied uint64) {
-	for _, id := range r.fresh {
+// dropDivergedBlock deletes the receipts of a block on which the copy and the cluster disagree.
+func (r *receipts) dropDivergedBlock(applied uint64) {
+	for _, id := range r.currentBlockIDs {
 		if i, ok := r.byID[id]; ok && r.list[i].Applied > applied {
 			delete(r.byID, id)
 		}
 	}
-	r.fresh = r.fresh[:0]
+	r.currentBlockIDs = r.currentBlockIDs[:0]
 }
 
 // Receipt returns a transaction's receipt. ok is false if the transaction was not ordered or the receipt was evicted.
@@ -109,8 +109,8 @@ func (l *Ledger) Receipt(id market.Hash) (x Receipt, ok bool) {
 	return x, ok
 }
 
-// ErrSkipped is the error of Await after a state transfer, which yields no receipts. The Applied of the returned receipt
-// is then the height of the transferred state.
+// ErrSkipped is returned by Await after a state transfer, because the skipped blocks yield no receipts. The field
+// Applied of the returned receipt is then the height of the transferred state.
 var ErrSkipped = errors.New("a state transfer may have skipped the transaction's block")
 
 // Await waits until a transaction is in a certified block above the given height, or ctx is done.
@@ -123,31 +123,31 @@ func (l *Ledger) Await(ctx context.Context, id market.Hash, after uint64) (Recei
 			l.mu.Unlock()
 			return x, nil
 		}
-		if adopted := l.adopted; adopted > after {
+		if adopted := l.lastTransferHeight; adopted > after {
 			l.mu.Unlock()
 			return Receipt{Applied: adopted}, ErrSkipped
 		}
-		w := r.waiting[id]
+		w := r.waitersByID[id]
 		if w == nil {
 			w = &waiters{done: make(chan struct{})}
-			r.waiting[id] = w
+			r.waitersByID[id] = w
 		}
-		w.n++
+		w.count++
 		l.mu.Unlock()
 		select {
 		case <-w.done:
 		case <-ctx.Done():
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if w.n--; w.n == 0 && r.waiting[id] == w {
-				delete(r.waiting, id)
+			if w.count--; w.count == 0 && r.waitersByID[id] == w {
+				delete(r.waitersByID, id)
 			}
 			return Receipt{}, context.Cause(ctx)
 		}
 	}
 }
 
-// Remembered returns a transaction's outcome from its sender's account, which still has it after the receipt is
+// Remembered rebuilds a transaction's receipt from the sender's account record, so it works even after the receipt was
 // evicted. From rules version 2, each account stores the outcome of its last transaction, but not the height.
 func (l *Ledger) Remembered(x *market.Tx) (Receipt, bool) {
 	l.mu.RLock()

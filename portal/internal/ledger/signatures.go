@@ -13,20 +13,21 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// cofactoredRules is the first version of the rules that verifies signatures by ZIP-215.
-const cofactoredRules = 5
+// cofactoredRulesVersion is the first version of the rules that verifies signatures by ZIP-215.
+const cofactoredRulesVersion = 5
 
 // Signed reports whether g is a valid signature of a transaction, by the key that belongs to its role and signer.
 func (l *Ledger) Signed(x *market.Tx, p market.Payload, g *market.Signature) bool {
 	l.mu.RLock()
 	key, ok := l.view.KeyOf(p, g.Role, g.Signer)
-	cofactored := l.view.Param(market.RulesVersion) >= cofactoredRules
+	cofactored := l.view.Param(market.RulesVersion) >= cofactoredRulesVersion
 	l.mu.RUnlock()
 	return ok && l.verify(protocols.SigCheck{Key: key, Message: x.Message(), Signature: g.Sig[:], Cofactored: cofactored})
 }
 
-// verify checks a signature and caches a positive result. A transaction sent through this portal is checked before
-// submission and again at execution, and a verification costs more than all its other processing.
+// verify checks a signature and caches a positive result. The cache matters because a transaction sent through this
+// portal is checked twice, before submission and at execution. One verification costs more than all other processing of
+// the transaction.
 func (l *Ledger) verify(c protocols.SigCheck) bool {
 	id := signatureID(&c)
 	if l.validSignatures.has(id) {
@@ -79,10 +80,10 @@ func signatureID(c *protocols.SigCheck) [sha256.Size]byte {
 
 // signatureCache holds the IDs of the last signaturesKept valid signatures.
 type signatureCache struct {
-	mu   sync.Mutex
-	all  map[[sha256.Size]byte]struct{}
-	ring [][sha256.Size]byte
-	next int
+	mu          sync.Mutex
+	validIDs    map[[sha256.Size]byte]struct{}
+	ring        [][sha256.Size]byte
+	oldestIndex int
 }
 
 // signaturesKept exceeds the number of signatures in flight at a portal. An entry takes 64 bytes.
@@ -91,34 +92,34 @@ const signaturesKept = 1 << 15
 func (g *signatureCache) has(id [sha256.Size]byte) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	_, ok := g.all[id]
+	_, ok := g.validIDs[id]
 	return ok
 }
 
 func (g *signatureCache) add(id [sha256.Size]byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if _, ok := g.all[id]; ok {
+	if _, ok := g.validIDs[id]; ok {
 		return
 	}
-	if g.all == nil {
-		g.all = make(map[[sha256.Size]byte]struct{})
+	if g.validIDs == nil {
+		g.validIDs = make(map[[sha256.Size]byte]struct{})
 	}
 	if len(g.ring) < signaturesKept {
 		g.ring = append(g.ring, id)
 	} else {
-		delete(g.all, g.ring[g.next])
-		g.ring[g.next] = id
-		g.next = (g.next + 1) % signaturesKept
+		delete(g.validIDs, g.ring[g.oldestIndex])
+		g.ring[g.oldestIndex] = id
+		g.oldestIndex = (g.oldestIndex + 1) % signaturesKept
 	}
-	g.all[id] = struct{}{}
+	g.validIDs[id] = struct{}{}
 }
 
 // LastEvent returns the position of the last event. A reader that starts there receives only new events.
 func (l *Ledger) LastEvent() Place {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.events.last()
+	return l.events.lastPlace()
 }
 
 // SignedBy reports whether an account signed a message other than a transaction.

@@ -48,7 +48,7 @@ func TestGoodSignaturesAreCheckedOnce(t *testing.T) {
 		m := binary.BigEndian.AppendUint32(nil, uint32(i))
 		require.True(t, l.verify(protocols.SigCheck{Message: m, Signature: m}))
 	}
-	require.Len(t, l.validSignatures.all, signaturesKept)
+	require.Len(t, l.validSignatures.validIDs, signaturesKept)
 	require.Len(t, l.validSignatures.ring, signaturesKept)
 }
 
@@ -78,7 +78,7 @@ func TestBlockIsVerifiedInOneBatch(t *testing.T) {
 		ops = append(ops, op)
 	}
 	l, v := newLedgerAndValidators(t, g, scheme)
-	require.NoError(t, l.Apply(v.block(ops...)), "the root is the certified one")
+	require.NoError(t, l.Apply(v.certifyBlock(ops...)), "the root is the certified one")
 	require.Equal(t, []int{8, 1}, scheme.sizes, "only the forgery is verified again")
 }
 

@@ -8,25 +8,28 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// standingsKept bounds the history of one provider in one service.
+// standingsKept is the maximum number of Standing entries per provider and service.
 const standingsKept = 64
 
-// Standing is a provider's position in a service from Time until its next Standing.
+// Standing records a provider's stake and reputation, and whether it is a service's active provider. The values apply
+// from Time until the provider's next Standing.
 type Standing struct {
 	Time, Stake uint64
 	Rep         uint16
 	Active      bool
-	// Rebuilt marks a standing that was derived from stored verdicts. It has no Rep, and includes later stake increases.
+	// Rebuilt is true if the entry was reconstructed from stored verdicts. Rep is then unset, and Stake includes any
+	// increases that were made later.
 	Rebuilt bool
-	// Lost is Offer.Lost.
+	// Lost is the stake that the provider's offer has lost so far; see market.Offer.Lost.
 	Lost uint64
 }
 
 // Standings returns the history of each provider of a service, oldest first. It is pruned with the service.
 func (v *View) Standings(service market.ID) map[uint64][]Standing { return v.standings[service] }
 
-// recordStanding appends a provider's current standing if that has changed. An offer whose stake has unlocked keeps
-// its last stake, so that only slashes and fines lower it. After a restart, such an offer has no standings.
+// recordStanding appends a provider's current [Standing] to its history if any value has changed. When an offer's stake
+// is unlocked, the history keeps the last amount, so that only slashes and fines appear as a drop. After a restart of
+// the portal, such an offer has no history.
 func (v *View) recordStanding(service market.ID, provider uint64) {
 	s, ok := v.Service(service)
 	if !ok {
@@ -41,7 +44,7 @@ func (v *View) recordStanding(service market.ID, provider uint64) {
 			return
 		}
 		last := list[len(list)-1]
-		now.Lost = max(o.Lost, last.Lost) // one tick can both fine and unlock
+		now.Lost = max(o.Lost, last.Lost) // one tick can both fine the provider and unlock its stake
 		now.Stake = last.Stake - min(last.Stake, now.Lost-last.Lost)
 	}
 	if v.standings == nil {
@@ -60,7 +63,9 @@ func (v *View) recordStanding(service market.ID, provider uint64) {
 	v.standings[service][provider] = slices.Delete(list, 0, max(0, len(list)-standingsKept))
 }
 
-// rebuildStandings undoes the slashes of the verdicts that an offer lists. Earlier verdicts may be on another offer.
+// rebuildStandings reconstructs a provider's history from the stored verdicts. It goes back in time from the current
+// stake, and adds each slashed amount back. It considers only the verdicts that the offer accounts for, because earlier
+// verdicts may concern a previous offer.
 func (v *View) rebuildStandings(id market.ID, s *market.Service, provider uint64, o *market.Offer) (list []Standing) {
 	stake, length := o.Stake, uint64(s.EpochMS)
 	if s.Active == provider && o.Verdicts == 0 && o.Lost == 0 {
@@ -87,7 +92,8 @@ func (v *View) rebuildStandings(id market.ID, s *market.Service, provider uint64
 	return list
 }
 
-// recordStandings runs at least once per epoch, and so also picks up reputation that was gained or lost elsewhere.
+// recordStandings updates the history of every provider of a service, or deletes the histories if s is nil. It runs at
+// least once per epoch, so it also records reputation that a provider gained or lost outside this service.
 func (v *View) recordStandings(id market.ID, s *market.Service) {
 	if s == nil {
 		delete(v.standings, id)

@@ -9,14 +9,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// timer is an event that occurs at a ledger time without any change to a row. If cover is set, the paid minutes of an
-// insurance policy run out. If consumer is set, that account's access ends. Otherwise an auction enters its reveal
-// phase.
+// timer is an event that occurs at a ledger time without any change to a row. If isInsurance is set, the paid minutes
+// of an insurance policy run out. If consumer is set, that account's access ends. Otherwise an auction enters its
+// reveal phase.
 type timer struct {
-	at       uint64
-	object   market.ID
-	consumer uint64
-	cover    bool
+	dueAt       uint64
+	object      market.ID
+	consumer    uint64
+	isInsurance bool
 }
 
 // timerHeap is a min-heap of the pending timers, such as those of auctions and purchases.
@@ -25,7 +25,7 @@ type timerHeap []timer
 func (q timerHeap) Len() int      { return len(q) }
 func (q timerHeap) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
 func (q timerHeap) Less(i, j int) bool {
-	return cmp.Or(cmp.Compare(q[i].at, q[j].at), compareID(q[i].object, q[j].object), cmp.Compare(q[i].consumer, q[j].consumer)) < 0
+	return cmp.Or(cmp.Compare(q[i].dueAt, q[j].dueAt), compareID(q[i].object, q[j].object), cmp.Compare(q[i].consumer, q[j].consumer)) < 0
 }
 func (q *timerHeap) Push(x any) { *q = append(*q, x.(timer)) }
 func (q *timerHeap) Pop() any {
@@ -39,15 +39,15 @@ func (q *timerHeap) push(a timer) { heap.Push(q, a) }
 
 // popDue removes the timers that are due at now, and calls f for each.
 func (q *timerHeap) popDue(now uint64, f func(timer)) {
-	for len(*q) > 0 && (*q)[0].at <= now {
+	for len(*q) > 0 && (*q)[0].dueAt <= now {
 		f(heap.Pop(q).(timer))
 	}
 }
 
 // fireTimer records a timer's event, unless the timer is obsolete.
 func (v *View) fireTimer(a timer, h *eventRecorder) {
-	if a.cover {
-		if c, _ := v.Cover(a.object); c.State == market.CoverOpened && c.PaidUntil == a.at {
+	if a.isInsurance {
+		if c, _ := v.Cover(a.object); c.State == market.CoverOpened && c.PaidUntil == a.dueAt {
 			h.add(coverEvent(CoverLapsed, a.object, &c))
 		}
 		return
@@ -59,7 +59,7 @@ func (v *View) fireTimer(a timer, h *eventRecorder) {
 		return
 	}
 	g, ok := v.Grant(a.object, a.consumer)
-	if !ok || g.End != a.at { // the grant has been extended since
+	if !ok || g.End != a.dueAt { // the grant has been extended since
 		return
 	}
 	e := Event{Type: AccessEnded, Account: a.consumer, Device: a.object, Object: g.Ref}

@@ -9,46 +9,49 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// trust records whether the portal may act on the state. The zero value is trusted.
-type trust struct {
-	suspended   bool
-	suspensions uint64 // lets a reader detect a suspension that has already ended
-	applied     uint64 // the height of the last state before the suspension
+// trustState records whether the portal may act on the ledger state, or must wait because the state may be forged. The
+// zero value means that the state is trusted.
+type trustState struct {
+	suspended         bool
+	suspensionCount   uint64 // lets a reader detect a suspension that has already ended
+	lastTrustedHeight uint64 // the height of the last state before the suspension
 }
 
-// Distrust suspends the trusted reads until Trust. Call it before applying a state that may be forged.
+// Distrust marks the state as untrusted until the next call of Trust. Meanwhile, IfTrusted fails, and WhenTrusted and
+// ViewTrusted wait. Call Distrust before applying a state that may be forged.
 func (l *Ledger) Distrust() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.trust.suspend(l.view.Version())
 }
 
-func (t *trust) suspend(applied uint64) {
+func (t *trustState) suspend(applied uint64) {
 	if !t.suspended {
-		*t = trust{suspended: true, suspensions: t.suspensions + 1, applied: applied}
+		*t = trustState{suspended: true, suspensionCount: t.suspensionCount + 1, lastTrustedHeight: applied}
 	}
 }
 
-// Trust resumes the trusted reads, unless the state has diverged.
+// Trust undoes Distrust, unless the state has diverged from the cluster's.
 func (l *Ledger) Trust() {
 	if !l.loadTrust().suspended {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.broken == nil {
+	if l.divergenceErr == nil {
 		l.trust.suspended = false
 		l.notify()
 	}
 }
 
-func (l *Ledger) loadTrust() trust {
+func (l *Ledger) loadTrust() trustState {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.trust
 }
 
-// IfTrusted calls f if the state is trusted, and reports whether it stayed so. If not, discard the results of f.
+// IfTrusted calls f if the state is trusted, and reports whether the state stayed trusted throughout the call. If it
+// returns false, the caller must discard the results of f.
 func (l *Ledger) IfTrusted(f func()) bool {
 	before := l.loadTrust()
 	if before.suspended {
@@ -68,7 +71,8 @@ func (l *Ledger) WhenTrusted(ctx context.Context, f func()) error {
 	return nil
 }
 
-// ViewTrusted is View, but waits for a trusted state. It returns false without calling f if done is closed first.
+// ViewTrusted is like [Ledger.View], but waits for a trusted state. If the channel done is closed first, it returns
+// false without calling f.
 func (l *Ledger) ViewTrusted(done <-chan struct{}, f func(*View)) bool {
 	for {
 		var changed <-chan struct{}
@@ -90,12 +94,12 @@ func (l *Ledger) ViewTrusted(done <-chan struct{}, f func(*View)) bool {
 	}
 }
 
-// ViewCertified is View with exclusive access, which proofs need. It returns false without calling f unless the state is
-// trusted and has a certificate.
+// ViewCertified is like [Ledger.View], but holds the exclusive lock, so that f can build proofs. If the state is
+// untrusted or has no certificate, it returns false without calling f.
 func (l *Ledger) ViewCertified(f func(*View)) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	ok := !l.trust.suspended && l.broken == nil && len(l.view.Certificate.Signers) > 0
+	ok := !l.trust.suspended && l.divergenceErr == nil && len(l.view.Certificate.Signers) > 0
 	if ok {
 		f(&l.view)
 	}
@@ -104,12 +108,12 @@ func (l *Ledger) ViewCertified(f func(*View)) bool {
 
 // truncate drops the receipts after a log position.
 func (r *receipts) truncate(applied uint64) {
-	oldestFirst := slices.Concat(r.list[r.next:], r.list[:r.next])
-	*r = receipts{byID: make(map[market.Hash]int), waiting: r.waiting}
+	oldestFirst := slices.Concat(r.list[r.oldestIndex:], r.list[:r.oldestIndex])
+	*r = receipts{byID: make(map[market.Hash]int), waitersByID: r.waitersByID}
 	for _, x := range oldestFirst {
 		if x.Applied <= applied {
 			r.add(x)
 		}
 	}
-	r.fresh = nil
+	r.currentBlockIDs = nil
 }

@@ -7,14 +7,16 @@ import (
 	"sync"
 )
 
-// maxSharedBatch bounds the transactions whose verification one forged signature can slow down.
+// maxSharedBatch is the maximum number of transactions in a shared batch. One forged signature slows down the
+// verification of its whole batch, so this also limits the harm of a forgery.
 const maxSharedBatch = 64
 
-// sharedBatches collects the transactions of concurrent requests, because a batch of signatures verifies in less than
-// half of the time. It has no timer: a batch waits only for the goroutines that are ready to run.
+// sharedBatches collects the transactions of concurrent requests into batches. Verifying signatures as a batch takes
+// less than half as long as verifying them one by one. There is no timer: a batch waits only for the goroutines that
+// are ready to run.
 type sharedBatches struct {
-	mu   sync.Mutex
-	open *sharedBatch
+	mu        sync.Mutex
+	openBatch *sharedBatch
 }
 
 type sharedBatch struct {
@@ -22,10 +24,11 @@ type sharedBatch struct {
 	done chan struct{}
 }
 
-// join returns after some caller has passed op to verify.
+// join adds op to a batch, and returns once that batch has been verified. The caller that started the batch runs the
+// callback verify for all of its members.
 func (s *sharedBatches) join(op []byte, verify func(ops [][]byte)) {
 	s.mu.Lock()
-	if b := s.open; b != nil && len(b.ops) < maxSharedBatch {
+	if b := s.openBatch; b != nil && len(b.ops) < maxSharedBatch {
 		b.ops = append(b.ops, op)
 		s.mu.Unlock()
 		<-b.done
@@ -33,24 +36,25 @@ func (s *sharedBatches) join(op []byte, verify func(ops [][]byte)) {
 	}
 	b := &sharedBatch{ops: [][]byte{op}, done: make(chan struct{})}
 	defer close(b.done)
-	s.open = b
+	s.openBatch = b
 	for joined := 0; joined < len(b.ops); {
 		joined = len(b.ops)
 		s.mu.Unlock()
 		runtime.Gosched()
 		s.mu.Lock()
 	}
-	if s.open == b {
-		s.open = nil
+	if s.openBatch == b {
+		s.openBatch = nil
 	}
 	s.mu.Unlock()
 	verify(b.ops)
 }
 
-// VerifyRequest is VerifyAhead for the transactions of a request. Concurrent requests of one transaction share a batch.
+// VerifyRequest is like [Ledger.VerifyAhead], for the transactions of one client request. Concurrent requests that each
+// hold a single transaction are verified together in one batch.
 func (l *Ledger) VerifyRequest(ops [][]byte) {
 	if len(ops) == 1 {
-		l.batches.join(ops[0], l.VerifyAhead)
+		l.signatureBatches.join(ops[0], l.VerifyAhead)
 	} else {
 		l.VerifyAhead(ops)
 	}

@@ -28,8 +28,8 @@ type ClockConfig struct {
 	Works    func(bool)
 }
 
-// Clock advances ledger time whenever no other process does, until ctx ends. It takes a portal's grant of client IDs,
-// and uses one of them.
+// Clock advances ledger time whenever no other process does, until ctx ends. It takes the range of client IDs that is
+// assigned to one portal, and submits the clock ticks under one of these IDs.
 func Clock(ctx context.Context, c ClockConfig) error {
 	s := c.Cluster.Resolved()
 	x, err := cluster.NewClientSystem(c.Cluster, s, c.Node, c.Logger, nil)

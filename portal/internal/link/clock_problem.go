@@ -8,7 +8,8 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 )
 
-// ClockProblem diagnoses why the portal's ledger time lags, assuming that it does. It does not support Config.Follow.
+// ClockProblem returns the likely cause of a lagging ledger time. It does not check whether the time actually lags. It
+// must not be used together with Config.Follow.
 func (l *Link) ClockProblem() monitor.ClockProblem {
 	const recent = 6 * time.Second // three challenges of the validators, or twice a standby's timeout
 	collector, pending := l.collector.Load(), l.ticks.pendingSince.Load()

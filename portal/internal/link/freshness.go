@@ -18,33 +18,36 @@ import (
 
 const (
 	maxWaitingReads = 256
-	// Minimum interval and timeout of the queries of requestBlocks.
+	// The minimum interval between two queries that requestBlocks sends, and the timeout of each query.
 	blockRequestPeriod, blockRequestTimeout = time.Second, 5 * time.Second
 )
 
-// freshness holds the latest report of the portal's own follower, for use outside the follower's event loop.
+// freshness holds the local follower's latest report on how current the state is. Code outside the follower's event
+// loop reads the report from here.
 type freshness struct {
-	// origin precedes time 0 of the host, so ages that are computed from it are never too low.
+	// origin is a wall-clock time before the host's clock started at 0. Ages that are computed from origin are therefore
+	// never too low.
 	origin time.Time
 
-	mu     sync.Mutex
-	latest follow.Freshness
+	mu           sync.Mutex
+	latestReport follow.Freshness
 }
 
 func (f *freshness) store(latest follow.Freshness) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.latest = latest
+	f.latestReport = latest
 }
 
 func (f *freshness) load() follow.Freshness {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.latest
+	return f.latestReport
 }
 
-// beforeState blocks reads and actions before the ledger shows a state that retired keys could have forged.
-func (l *Link) beforeState(c *smr.Certificate) {
+// beforeStateChange is called before the ledger applies the state that c certifies. If the keys of retired validators
+// could have forged that state, it blocks reads and actions until the state is confirmed.
+func (l *Link) beforeStateChange(c *smr.Certificate) {
 	if l.follower == nil { // the log is being replayed, and nothing is served yet
 		return
 	}
@@ -54,8 +57,11 @@ func (l *Link) beforeState(c *smr.Certificate) {
 	}
 }
 
-// onFreshness handles a report of the follower. A state that was confirmed when it was applied stays trusted when its
-// signers retire: the portal has already acted on it, and every replacement of a validator would stall the broker.
+// onFreshness stores a report from the follower. If the state is confirmed, it marks the ledger as trusted; otherwise
+// it wakes requestBlocks.
+//
+// A state that was confirmed when it was applied stays trusted when its signers retire. The portal has already acted on
+// that state, and distrusting it would stall the broker whenever a validator is replaced.
 func (l *Link) onFreshness(f follow.Freshness) {
 	l.freshness.store(f)
 	if f.Unconfirmed == nil {
@@ -63,27 +69,28 @@ func (l *Link) onFreshness(f follow.Freshness) {
 		return
 	}
 	select {
-	case l.unconfirmed <- struct{}{}:
+	case l.needsConfirmation <- struct{}{}:
 	default:
 	}
 }
 
-// requestBlocks submits ordered queries while the state is unconfirmed. Only a new block can confirm it, and an idle
-// ledger may get none, because transactions wait for a trusted state.
+// requestBlocks makes the validators produce blocks while the state is unconfirmed, by submitting ordered queries. Only
+// a new block can confirm the state. Without the queries, an idle ledger might get no block, because the portal holds
+// back transactions until the state is trusted.
 func (l *Link) requestBlocks() {
 	for {
 		select {
-		case <-l.unconfirmed:
-		case <-l.stop.Done():
+		case <-l.needsConfirmation:
+		case <-l.stopCtx.Done():
 			return
 		}
 		for l.Confirmed() != nil {
-			ctx, cancel := context.WithTimeout(l.stop, blockRequestTimeout)
+			ctx, cancel := context.WithTimeout(l.stopCtx, blockRequestTimeout)
 			_, _ = l.invoke(ctx, market.NewRead(market.NewQuery(market.QueryRoot))) // the loop retries
 			cancel()
 			select {
 			case <-time.After(blockRequestPeriod):
-			case <-l.stop.Done():
+			case <-l.stopCtx.Done():
 				return
 			}
 		}
@@ -99,7 +106,7 @@ func (l *Link) ProvedAge() (age time.Duration, ok bool) {
 // Confirmed returns an error while the state must not be read; see follow.Follower.Confirmed.
 func (l *Link) Confirmed() error { return l.freshness.load().Unconfirmed }
 
-// CheckAge returns an error if the state is too old for a ready portal.
+// CheckAge returns an error if the state is unconfirmed, or too old for the portal to report that it is ready.
 func (l *Link) CheckAge() error {
 	if err := l.Confirmed(); err != nil {
 		return err
@@ -128,7 +135,7 @@ func (l *Link) Await(ctx context.Context, d followhost.Demand) error {
 		onLane := d.Checker(l.follower)
 		check = func() error {
 			var err error
-			if !l.host.Do(l.reader, func(protocols.LoadEnv) { err = onLane() }) {
+			if !l.host.Do(l.readerID, func(protocols.LoadEnv) { err = onLane() }) {
 				return followhost.ErrStopped
 			}
 			return err

@@ -27,13 +27,15 @@ func TestLinkDistrustsRetiredKeysAndRequestsABlock(t *testing.T) {
 		require.NoError(t, err)
 		cfg := follow.Config{Ledger: new(follow.Ledger)}
 		cfg.Founding = &epoch.Record{Epoch: 1}
-		l := &Link{ledger: state, follower: follow.New(cfg), stop: t.Context(), unconfirmed: make(chan struct{}, 1)}
+		l := &Link{
+			ledger: state, follower: follow.New(cfg), stopCtx: t.Context(), needsConfirmation: make(chan struct{}, 1),
+		}
 		trusted := func() bool { return state.IfTrusted(func() {}) }
 
-		l.beforeState(&smr.Certificate{Applied: 1, Epoch: 1})
+		l.beforeStateChange(&smr.Certificate{Applied: 1, Epoch: 1})
 		l.onFreshness(follow.Freshness{Unconfirmed: errors.New("the signers have retired")})
 		require.True(t, trusted(), "the state was confirmed when it was applied")
-		l.beforeState(&smr.Certificate{Applied: 2})
+		l.beforeStateChange(&smr.Certificate{Applied: 2})
 		require.False(t, trusted())
 
 		queries := 0

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package link connects a portal to its cluster. A process uses the client IDs of one grant. The first follows
-// certified blocks, or sends ordered queries if the protocol has no certificates. The second collects clock readings.
-// The others submit transactions and clock ticks, through one batcher.
+// Package link connects a portal to its cluster. Each portal process is assigned a range of client IDs. The first
+// client follows certified blocks, or sends ordered queries if the protocol has no certificates. The second client
+// collects clock readings. The remaining clients submit transactions and clock ticks, through one batcher.
 //
 // With Config.Follow, blocks and transactions pass through a follower instead.
 package link
@@ -35,7 +35,7 @@ type Config struct {
 	Node   *node.Node
 	Portal int
 	Ledger *ledger.Ledger
-	// Store, if set, has its log replayed on Ledger and then records the certified blocks.
+	// Store, if set, logs the certified blocks. At startup, the blocks already in its log are replayed on Ledger.
 	Store *followhost.Store
 	// Follow, if set, is the HTTP address of a follower that replaces the validators. Clock is then ignored.
 	Follow *url.URL
@@ -48,7 +48,7 @@ type Config struct {
 	MinTickPeriod func() time.Duration
 	// OnLatency, if set, receives the latency of each submitted operation and clock tick.
 	OnLatency func(time.Duration)
-	// OnCommit is batcher.Config.OnCommit.
+	// OnCommit is passed to the batcher; see batcher.Config.OnCommit.
 	OnCommit func(view uint64, transactions, size int)
 }
 
@@ -59,24 +59,24 @@ type Link struct {
 	node      *node.Node
 	logger    *slog.Logger
 	host      *nettcp.Host
-	reader    protocols.NodeID
+	readerID  protocols.NodeID
 	invoke    func(ctx context.Context, op []byte) ([]byte, error) // enqueue, except in tests
 	outbox    outbox
 	ticks     tickClient                       // idle unless the portal collects ledger time
 	collector atomic.Pointer[agents.Collector] // nil without Config.Clock
 	caughtUp  atomic.Bool
-	tail      *tail   // nil if blocks are certified
-	uplink    *uplink // nil without Config.Follow
-	failed    func(error)
+	poller    *journalPoller // nil if blocks are certified
+	uplink    *uplink        // nil without Config.Follow
+	onFailure func(error)
 	onLatency func(time.Duration)
-	stop      context.Context
+	stopCtx   context.Context
 	cancel    context.CancelFunc
 
-	ledger      *ledger.Ledger
-	follower    *follow.Follower // the portal's own; nil unless blocks are certified
-	freshness   freshness
-	unconfirmed chan struct{} // wakes requestBlocks
-	waiters     followhost.Waiters
+	ledger            *ledger.Ledger
+	follower          *follow.Follower // the portal's own; nil unless blocks are certified
+	freshness         freshness
+	needsConfirmation chan struct{} // wakes requestBlocks
+	waiters           followhost.Waiters
 }
 
 // ErrCertified is passed to Config.Failed when the validators switch from their journal to certified blocks. The caller
@@ -95,15 +95,17 @@ func New(c Config) (*Link, error) {
 		return nil, err
 	}
 	grant := &cluster.PortalGrants(c.Cluster)[c.Portal]
-	l := &Link{cluster: c.Cluster, system: x, node: c.Node, logger: c.Logger, reader: grant.Reader(), failed: c.Failed}
+	l := &Link{
+		cluster: c.Cluster, system: x, node: c.Node, logger: c.Logger, readerID: grant.Reader(), onFailure: c.Failed,
+	}
 	if l.onLatency = c.OnLatency; l.onLatency == nil {
 		l.onLatency = func(time.Duration) {}
 	}
 	l.ledger, l.freshness.origin = c.Ledger, time.Now()
-	l.unconfirmed, l.invoke = make(chan struct{}, 1), l.enqueue
-	l.stop, l.cancel = context.WithCancel(context.Background())
+	l.needsConfirmation, l.invoke = make(chan struct{}, 1), l.enqueue
+	l.stopCtx, l.cancel = context.WithCancel(context.Background())
 	if c.Follow != nil {
-		return l, l.throughFollower(&c)
+		return l, l.setUpFollowerUplink(&c)
 	}
 	cfg := nettcp.Config{Logger: c.Logger, Epochs: x.EpochExchange(), Observer: cluster.LogOversizedStates(c.Logger)}
 	if l.host, err = cluster.NewClientHost(c.Cluster, x, c.Node, cfg); err != nil {
@@ -119,11 +121,11 @@ func New(c Config) (*Link, error) {
 			return links
 		}
 		l.follower = follow.New(direct)
-		err = l.addFollower(&reader{epoch.Attend(newClient(l.reader)), l.follower})
+		err = l.addFollower(&reader{epoch.Attend(newClient(l.readerID)), l.follower})
 	} else {
 		var one *clusterclient.Pool
-		one, err = clusterclient.AddPool(l.stop, l.host, clusterclient.PoolConfig{First: l.reader, Count: 1, New: newClient})
-		l.tail = &tail{submit: one.Invoke, ledger: c.Ledger, genesis: x.Load.Genesis, logger: c.Logger, after: time.After, wake: make(chan struct{}, 1)}
+		one, err = clusterclient.AddPool(l.stopCtx, l.host, clusterclient.PoolConfig{First: l.readerID, Count: 1, New: newClient})
+		l.poller = &journalPoller{submit: one.Invoke, ledger: c.Ledger, genesis: x.Load.Genesis, logger: c.Logger, after: time.After, wake: make(chan struct{}, 1)}
 	}
 	if err != nil {
 		return nil, err
@@ -133,12 +135,12 @@ func New(c Config) (*Link, error) {
 
 func (l *Link) addFollower(f protocols.Client) error {
 	return l.host.AddClients(nettcp.ClientsSpec{
-		First: l.reader, Count: 1, New: func(protocols.NodeID) protocols.Client { return f },
+		First: l.readerID, Count: 1, New: func(protocols.NodeID) protocols.Client { return f },
 	})
 }
 
-// reader follows the validators directly. Its protocol client invokes nothing; it tracks the epochs for the process, so
-// that the host connects to new validators.
+// reader is the client that follows the validators directly. Its embedded protocol client submits no operations. That
+// client only tracks reconfigurations, so that the host connects to new validators.
 type reader struct {
 	protocols.Client
 	follower *follow.Follower
@@ -169,18 +171,18 @@ func (l *Link) Start() error {
 		return err
 	}
 	if l.uplink != nil {
-		l.uplink.watch()
+		l.uplink.startProbing()
 		go l.requestBlocks()
 		return nil
 	}
-	go node.KeepCertificates(l.stop, l.cluster, l.node, l.host, l.logger, nil)
-	if l.tail == nil {
+	go node.KeepCertificates(l.stopCtx, l.cluster, l.node, l.host, l.logger, nil)
+	if l.poller == nil {
 		go l.requestBlocks()
 		return nil
 	}
 	go func() {
-		if err := l.tail.follow(l.stop); err != nil {
-			l.failed(err)
+		if err := l.poller.follow(l.stopCtx); err != nil {
+			l.onFailure(err)
 		}
 	}()
 	return nil
@@ -214,7 +216,7 @@ func (l *Link) Quorum() int {
 func (l *Link) Epochs() (*epoch.Record, []epoch.Link) {
 	_, links := l.system.Epoch()
 	if l.uplink != nil {
-		links = *l.uplink.links.Load()
+		links = *l.uplink.epochLinks.Load()
 	}
 	return l.cluster.Founding(), links
 }
@@ -228,7 +230,7 @@ func (l *Link) N() int {
 // Submit implements order.Cluster.
 func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
 	if l.uplink != nil { // refuse at once, even if all senders wait for the follower
-		if err := l.uplink.check(); err != nil {
+		if err := l.uplink.checkUp(); err != nil {
 			return nil, err
 		}
 	}
@@ -237,8 +239,8 @@ func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
 	if err == nil {
 		l.onLatency(time.Since(began))
 	}
-	if l.tail != nil {
-		l.tail.notifyOrdered()
+	if l.poller != nil {
+		l.poller.notifyOrdered()
 	}
 	return result, err
 }
@@ -246,7 +248,7 @@ func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
 // Control opens the socket through which the process applies the network faults in network.yaml. Only one process at a
 // time can use a directory.
 func (l *Link) Control(dir string, logger *slog.Logger) (*node.Control, error) {
-	return openControl(l.cluster, l.host, l.reader, dir, logger)
+	return openControl(l.cluster, l.host, l.readerID, dir, logger)
 }
 
 func openControl(c *node.Cluster, h *nettcp.Host, self protocols.NodeID, dir string, logger *slog.Logger) (*node.Control, error) {

@@ -28,7 +28,7 @@ func (l *Link) followerConfig(c *Config) follow.Config {
 // recoverMachine returns the portal's machine, after replaying the blocks that were logged since its last snapshot.
 func (l *Link) recoverMachine(c *Config) (m follow.Machine) {
 	x := l.system
-	if m = (&machine{ledger: c.Ledger, system: x, logger: c.Logger, onState: l.beforeState}); c.Store == nil {
+	if m = (&ledgerMachine{ledger: c.Ledger, system: x, logger: c.Logger, beforeStateChange: l.beforeStateChange}); c.Store == nil {
 		return m
 	}
 	verifier, err := x.Verifier()
@@ -44,22 +44,22 @@ func (l *Link) recoverMachine(c *Config) (m follow.Machine) {
 	return m
 }
 
-// machine is the portal's ledger as a follow.Machine.
-type machine struct {
-	ledger    *ledger.Ledger
-	system    *node.System
-	logger    *slog.Logger
-	onState   func(*smr.Certificate) // called before the state changes
-	record    *epoch.Record
-	committee *market.Committee // the committee derived from record
+// ledgerMachine adapts the portal's ledger to the interface follow.Machine.
+type ledgerMachine struct {
+	ledger            *ledger.Ledger
+	system            *node.System
+	logger            *slog.Logger
+	beforeStateChange func(*smr.Certificate) // called before the state changes
+	record            *epoch.Record
+	committee         *market.Committee // the committee derived from record
 }
 
-func (m *machine) Certificate() (c smr.Certificate) {
+func (m *ledgerMachine) Certificate() (c smr.Certificate) {
 	m.ledger.View(func(v *ledger.View) { c = v.Certificate })
 	return c
 }
 
-func (m *machine) Apply(
+func (m *ledgerMachine) Apply(
 	_ protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
 ) error {
 	m.ledger.Committee = func(applied uint64) *market.Committee {
@@ -68,19 +68,19 @@ func (m *machine) Apply(
 		}
 		return m.committee
 	}
-	m.onState(c)
+	m.beforeStateChange(c)
 	return m.ledger.Apply(c, requests)
 }
 
-func (m *machine) Adopt(c *smr.Certificate, app protocols.Application) error {
+func (m *ledgerMachine) Adopt(c *smr.Certificate, app protocols.Application) error {
 	if c.Applied == 0 {
 		m.logger.Warn("this portal's state may have been forged with retired keys; it is fetched again")
 	} else {
 		m.logger.Info("this portal fell behind the retained blocks and caught up by state transfer", "transactions", c.Applied)
 	}
-	m.onState(c)
+	m.beforeStateChange(c)
 	return m.ledger.Adopt(c, app.(*market.State))
 }
 
 // Application returns nil, because a portal does not serve state transfers.
-func (*machine) Application() protocols.Application { return nil }
+func (*ledgerMachine) Application() protocols.Application { return nil }

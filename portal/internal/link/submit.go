@@ -24,18 +24,18 @@ import (
 
 // outbox passes operations from any goroutine to the batcher.
 type outbox struct {
-	batcher  *batcher.Batcher
-	lane     protocols.NodeID // a client on the batcher's event loop
-	draining atomic.Bool      // a call of drain is scheduled
+	batcher         *batcher.Batcher
+	batcherClientID protocols.NodeID // a client on the batcher's event loop
+	drainScheduled  atomic.Bool      // a call of drain is scheduled
 
 	record              *epoch.Record // the epoch record at the last call of canBundle
 	recordAllowsBundles bool
 
-	mu      sync.Mutex
-	waiting []batcher.Submission
+	mu          sync.Mutex
+	submissions []batcher.Submission
 }
 
-// addSenders adds the event loop from which all transactions and clock ticks leave.
+// addSenders adds the clients that submit all transactions and clock ticks. They share one event loop.
 func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.Client) error {
 	grant := &cluster.PortalGrants(c.Cluster)[c.Portal]
 	first, count := grant.Senders()
@@ -43,7 +43,7 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 		first, count = grant.Collector(), count+1
 	}
 	b := batcher.New(batcher.Config{Instances: l.system.Entry.BaseInstances, CanBundle: l.canBundle, OnCommit: c.OnCommit})
-	l.outbox.batcher, l.outbox.lane = b, first
+	l.outbox.batcher, l.outbox.batcherClientID = b, first
 	l.ticks = tickClient{Client: b.TickClient(), onLatency: l.onLatency, minPeriod: c.MinTickPeriod, ledger: c.Ledger}
 	return l.host.AddClients(nettcp.ClientsSpec{First: first, Count: count, New: func(id protocols.NodeID) protocols.Client {
 		if id != grant.Collector() {
@@ -51,8 +51,8 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 		}
 		collector := l.system.Load.Collector(&l.ticks).(*agents.Collector)
 		l.collector.Store(collector)
-		if l.tail == nil { // a copy that polls the journal shows ticks too late
-			collector.Standby(c.Portal, l.observe)
+		if l.poller == nil { // a portal that polls the journal sees ticks too late to act as a standby
+			collector.Standby(c.Portal, l.observeClock)
 		}
 		return collector
 	}})
@@ -61,24 +61,24 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 // bundlingVersion is the first cluster version whose replicas bound all their logs by the byte size of bundles.
 const bundlingVersion = 6
 
-// canBundle reports whether several transactions may share one operation. That requires certified blocks, because a few
-// bundles would fill the validators' journal. It also requires a block length of 1: longer blocks count operations, so
-// bundling would leave them unfinished.
+// canBundle reports whether several transactions may share one operation. Bundling requires certified blocks, because a
+// few bundles would fill the validators' journal. It also requires a block length of 1. Block length is counted in
+// operations, so with fewer, larger operations a longer block would stay unfinished.
 func (l *Link) canBundle() bool {
 	record, _ := l.system.Epoch()
-	if l.uplink != nil { // the batcher then runs on the follower's lane
+	if l.uplink != nil { // the batcher then shares the follower's event loop
 		record = l.follower.Trail().Record()
 	}
 	if o := &l.outbox; o.record != record {
 		o.record = record
-		o.recordAllowsBundles = l.tail == nil && record.Version >= bundlingVersion &&
+		o.recordAllowsBundles = l.poller == nil && record.Version >= bundlingVersion &&
 			cluster.OptionsAt(l.cluster, record).Int(scenario.BlockOption) == 1 &&
 			!l.cluster.Resolved().Gateways.Options().Unbundled
 	}
 	return l.outbox.recordAllowsBundles && l.ledger.Progress().AcceptsBundles
 }
 
-func (l *Link) observe() clockview.Observation {
+func (l *Link) observeClock() clockview.Observation {
 	caughtUp, p := l.caughtUp.Load(), l.ledger.Progress()
 	o := clockview.Observation{Tick: p.Tick, Now: p.Reading, Paused: p.Paused, Submitted: l.outbox.batcher.Added()}
 	if caughtUp { // during catch-up, the last tick may look old only because this copy lags
@@ -97,13 +97,13 @@ func (l *Link) enqueue(ctx context.Context, op []byte) ([]byte, error) {
 	s := batcher.Submission{
 		Op: op, Expired: func() bool { return ctx.Err() != nil },
 		OnResult: func(r []byte, err error) {
-			result = bytes.Clone(r) // it points into a message
+			result = bytes.Clone(r) // r points into the buffer of a message
 			done <- err
 		},
 	}
 	order.Enqueue(ctx, func() { o.add(s) }, func() {
-		if !o.draining.Swap(true) {
-			l.host.Do(o.lane, o.drain)
+		if !o.drainScheduled.Swap(true) {
+			l.host.Do(o.batcherClientID, o.drain)
 		}
 	})
 	select {
@@ -111,7 +111,7 @@ func (l *Link) enqueue(ctx context.Context, op []byte) ([]byte, error) {
 		return result, err
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %w", clusterclient.ErrOutcomeUnknown, context.Cause(ctx))
-	case <-l.stop.Done():
+	case <-l.stopCtx.Done():
 		return nil, fmt.Errorf("%w: %w", clusterclient.ErrOutcomeUnknown, clusterclient.ErrClosed)
 	}
 }
@@ -119,14 +119,14 @@ func (l *Link) enqueue(ctx context.Context, op []byte) ([]byte, error) {
 func (o *outbox) add(s batcher.Submission) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.waiting = append(o.waiting, s)
+	o.submissions = append(o.submissions, s)
 }
 
 func (o *outbox) drain(env protocols.LoadEnv) {
-	o.draining.Store(false)
+	o.drainScheduled.Store(false)
 	o.mu.Lock()
-	waiting := o.waiting
-	o.waiting = nil
+	waiting := o.submissions
+	o.submissions = nil
 	o.mu.Unlock()
 	for _, s := range waiting {
 		if err := o.batcher.Add(s); err != nil {

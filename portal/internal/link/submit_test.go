@@ -19,7 +19,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Ticks under their own client id would count as contention, so a Backup would not return to Quorum.
+// The clock collector must not have its own protocol client. Ticks under a separate client ID would count as
+// contention, which would keep the protocol from switching back from Backup to Quorum.
 func TestCollectorHasNoProtocolClient(t *testing.T) {
 	testenv.Unix(t, "Unix file permissions")
 	file, parties, err := founders.Trial(4)
@@ -54,5 +55,5 @@ func TestCollectorHasNoProtocolClient(t *testing.T) {
 	collector := c.Cluster.Portals[0].Collector()
 	require.NotEmpty(t, clients)
 	require.NotContains(t, clients, collector)
-	require.Equal(t, collector, l.outbox.lane, "the collector shares the senders' event loop")
+	require.Equal(t, collector, l.outbox.batcherClientID, "the collector shares the senders' event loop")
 }

@@ -21,9 +21,9 @@ import (
 // all validators execute.
 const idlePollInterval = 500 * time.Millisecond
 
-// tail follows a marketplace whose protocol produces no certificates. It polls the validators' journal with ordered
-// queries, and trusts the responses like any other result. Third parties cannot verify them.
-type tail struct {
+// journalPoller follows a marketplace whose protocol produces no certificates. It polls the validators' journal with
+// ordered queries, and trusts the responses like any other result. Third parties cannot verify them.
+type journalPoller struct {
 	submit       func(ctx context.Context, op []byte) (result []byte, err error)
 	ledger       *ledger.Ledger
 	genesis      *market.Genesis
@@ -34,7 +34,7 @@ type tail struct {
 }
 
 // notifyOrdered triggers a poll, because an operation was ordered.
-func (t *tail) notifyOrdered() {
+func (t *journalPoller) notifyOrdered() {
 	select {
 	case t.wake <- struct{}{}:
 	default:
@@ -42,7 +42,7 @@ func (t *tail) notifyOrdered() {
 }
 
 // follow polls until ctx ends. It returns an error if the local ledger copy cannot continue.
-func (t *tail) follow(ctx context.Context) error {
+func (t *journalPoller) follow(ctx context.Context) error {
 	timer := time.NewTimer(idlePollInterval)
 	defer timer.Stop()
 	for {
@@ -64,17 +64,17 @@ func (t *tail) follow(ctx context.Context) error {
 	}
 }
 
-// pollDelay returns how long the next query may wait. At the rate that the last response showed, the journal must not
-// advance by more than a quarter in that time. The response may cover a brief moment or a whole idlePollInterval; the
-// shorter period is assumed.
-func (t *tail) pollDelay() time.Duration {
+// pollDelay returns the time until the next query. It estimates the write rate from the last response, and chooses a
+// delay in which at most a quarter of the journal is replaced. The last response may cover a brief moment or a whole
+// idlePollInterval; the estimate assumes the shorter period.
+func (t *journalPoller) pollDelay() time.Duration {
 	if t.journalShare <= 1./64 {
 		return idlePollInterval
 	}
 	return time.Duration(float64(idlePollInterval) / 256 / t.journalShare)
 }
 
-func (t *tail) query(ctx context.Context, op []byte) (a journal.Answer, err error) {
+func (t *journalPoller) query(ctx context.Context, op []byte) (a journal.Answer, err error) {
 	result, err := t.submit(ctx, op)
 	if err != nil {
 		return a, err
@@ -83,7 +83,7 @@ func (t *tail) query(ctx context.Context, op []byte) (a journal.Answer, err erro
 }
 
 // poll brings the local ledger copy up to date.
-func (t *tail) poll(ctx context.Context) error {
+func (t *journalPoller) poll(ctx context.Context) error {
 	applied := t.ledger.Applied()
 	a, err := t.query(ctx, journal.After(applied))
 	switch {
@@ -97,7 +97,7 @@ func (t *tail) poll(ctx context.Context) error {
 	return t.apply(&a)
 }
 
-func (t *tail) apply(a *journal.Answer) error {
+func (t *journalPoller) apply(a *journal.Answer) error {
 	t.journalShare = a.Share()
 	if len(a.Operations) == 0 {
 		return nil
@@ -118,7 +118,7 @@ func (t *tail) apply(a *journal.Answer) error {
 }
 
 // catchUp transfers the validators' state, and applies the operations that they execute during the transfer.
-func (t *tail) catchUp(ctx context.Context) error {
+func (t *journalPoller) catchUp(ctx context.Context) error {
 	for wait := idlePollInterval; ; wait = min(2*wait, time.Minute) {
 		state, later, err := t.fetchState(ctx)
 		if errors.Is(err, errSnapshotGone) {
@@ -143,7 +143,7 @@ func (t *tail) catchUp(ctx context.Context) error {
 
 var errSnapshotGone = errors.New("the state snapshot is no longer available")
 
-func (t *tail) fetchState(ctx context.Context) (*market.State, *journal.Answer, error) {
+func (t *journalPoller) fetchState(ctx context.Context) (*market.State, *journal.Answer, error) {
 	var data []byte
 	var at, size uint64
 	var root protocols.Digest

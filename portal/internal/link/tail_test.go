@@ -56,10 +56,10 @@ func (x *fakeCluster) pay(n int) {
 	x.journal.Release(x.journal.Version())
 }
 
-func (x *fakeCluster) tail() *tail {
+func (x *fakeCluster) newPoller() *journalPoller {
 	l, err := ledger.New(x.genesis, x.scheme)
 	require.NoError(x.t, err)
-	return &tail{ledger: l, genesis: x.genesis, logger: slog.New(slog.DiscardHandler), after: fireImmediately, wake: make(chan struct{}, 1), submit: func(_ context.Context, op []byte) ([]byte, error) {
+	return &journalPoller{ledger: l, genesis: x.genesis, logger: slog.New(slog.DiscardHandler), after: fireImmediately, wake: make(chan struct{}, 1), submit: func(_ context.Context, op []byte) ([]byte, error) {
 		if x.beforeQuery != nil {
 			x.beforeQuery()
 		}
@@ -74,7 +74,7 @@ func fireImmediately(time.Duration) <-chan time.Time {
 	return c
 }
 
-func (x *fakeCluster) requireInSync(t *tail) {
+func (x *fakeCluster) requireInSync(t *journalPoller) {
 	x.t.Helper()
 	var root protocols.Digest
 	t.ledger.View(func(v *ledger.View) { root = v.Certificate.Root })
@@ -84,7 +84,7 @@ func (x *fakeCluster) requireInSync(t *tail) {
 
 func TestTail(t *testing.T) {
 	x := newFakeCluster(t)
-	f := x.tail()
+	f := x.newPoller()
 	require.NoError(t, f.poll(t.Context()))
 	require.Zero(t, f.ledger.Applied())
 	x.pay(7)
@@ -100,7 +100,7 @@ func TestTail(t *testing.T) {
 	x.requireInSync(f)
 
 	// A second portal joins. Its state transfer restarts repeatedly until the load stops.
-	g, queries := x.tail(), 0
+	g, queries := x.newPoller(), 0
 	x.beforeQuery = func() {
 		if queries++; queries < 20 {
 			x.pay(journal.Kept + 1)
@@ -113,7 +113,7 @@ func TestTail(t *testing.T) {
 
 // The faster the journal advances, the sooner the next query is sent.
 func TestPollDelayShrinksUnderLoad(t *testing.T) {
-	f := new(tail)
+	f := new(journalPoller)
 	require.Equal(t, idlePollInterval, f.pollDelay())
 	last := idlePollInterval + 1
 	for _, f.journalShare = range []float64{1. / 64, 1. / 32, 0.25, 1} {
@@ -126,12 +126,12 @@ func TestPollDelayShrinksUnderLoad(t *testing.T) {
 // A ledger copy that is ahead of the validators, or has a different root, belongs to a different history.
 func TestTailDetectsADivergedHistory(t *testing.T) {
 	x := newFakeCluster(t)
-	f := x.tail()
+	f := x.newPoller()
 	x.pay(2)
 	require.NoError(t, f.poll(t.Context()))
 	other := newFakeCluster(t)
 	other.pay(1)
-	f.submit = other.tail().submit
+	f.submit = other.newPoller().submit
 	require.ErrorContains(t, f.poll(t.Context()), "executed 1 transactions, and this copy has 2")
 
 	other = newFakeCluster(t)
@@ -139,7 +139,7 @@ func TestTailDetectsADivergedHistory(t *testing.T) {
 	require.NoError(t, err)
 	other.journal.Apply(op, other.verify)
 	other.pay(2)
-	f.submit = other.tail().submit
+	f.submit = other.newPoller().submit
 	var diverged *ledger.Diverged
 	require.ErrorAs(t, f.poll(t.Context()), &diverged)
 }

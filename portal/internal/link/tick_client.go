@@ -13,29 +13,31 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// holdCheck is the interval at which a withheld result is reconsidered.
-const holdCheck = 100 * time.Millisecond
+// releaseCheckInterval is how often a tickClient checks whether it may release the result that it is withholding.
+const releaseCheckInterval = 100 * time.Millisecond
 
-// maxTickWait is how long a tick may wait for its result while the portal is ready.
+// maxTickWait is how long a clock tick may wait for its result before the portal reports that it is not ready.
 const maxTickWait = 10 * time.Second
 
-// tickClient submits the collector's clock ticks, one at a time, and reports their latency. It delays the next tick by
-// withholding the result of the last, so that each tick still carries fresh clock readings.
+// tickClient submits the collector's clock ticks, one at a time, and reports their latency. To enforce minPeriod, it
+// withholds the result of the previous tick from the collector. Delaying the next tick itself would make that tick's
+// clock readings stale.
 type tickClient struct {
 	protocols.Client
-	onLatency func(time.Duration)
-	minPeriod func() time.Duration // may be nil
-	ledger    *ledger.Ledger
-	env       protocols.Env
-	checked   protocols.Time // when the result was last withheld
-	idle      time.Duration  // how long the result has been withheld
-	invoked   protocols.Time
-	result    protocols.Completion
+	onLatency   func(time.Duration)
+	minPeriod   func() time.Duration // may be nil
+	ledger      *ledger.Ledger
+	env         protocols.Env
+	lastCheckAt protocols.Time // when the result was last withheld
+	withheldFor time.Duration  // how long the result has been withheld
+	invokedAt   protocols.Time
+	result      protocols.Completion
 
 	pendingSince atomic.Pointer[time.Time] // nil unless a tick waits for its result
 }
 
-// CheckCommits returns an error if the portal's clock tick is overdue. A standby sends ticks once it sees no others.
+// CheckCommits returns an error if this portal's clock tick has waited longer than maxTickWait for its result. The
+// check also covers a standby portal, which starts sending ticks once it sees none from other portals.
 func (l *Link) CheckCommits() error {
 	if since := l.ticks.pendingSince.Load(); since != nil && time.Since(*since) > maxTickWait {
 		return fmt.Errorf("the validators did not commit a clock tick within %v; check edgebft cluster status", maxTickWait)
@@ -46,20 +48,21 @@ func (l *Link) CheckCommits() error {
 // Start implements protocols.Node.
 func (c *tickClient) Start(env protocols.Env, boot protocols.Boot) {
 	c.env = env.Sub("pace")
-	batcher.Intercept(c.Client, c.completed).Start(env, boot)
+	batcher.Intercept(c.Client, c.onCompletion).Start(env, boot)
 }
 
 // Invoke implements protocols.Client.
 func (c *tickClient) Invoke(id uint64, op []byte) {
-	c.invoked = c.env.Now()
+	c.invokedAt = c.env.Now()
 	c.pendingSince.Store(new(time.Now()))
-	if c.idle > 0 {
-		op, c.idle = c.declareIdle(op), 0
+	if c.withheldFor > 0 {
+		op, c.withheldFor = c.declareIdle(op), 0
 	}
 	c.Client.Invoke(id, op)
 }
 
-// declareIdle adds the delay to a tick if the ledger would otherwise take it for an outage.
+// declareIdle returns the tick with IdleMS set to the intentional delay, so that the ledger does not mistake the delay
+// for an outage. If the ledger does not pause its time during outages, the tick is returned unchanged.
 func (c *tickClient) declareIdle(op []byte) []byte {
 	pauses := false
 	c.ledger.View(func(v *ledger.View) { pauses = v.MaxAdvance(0) != market.Forever })
@@ -68,7 +71,7 @@ func (c *tickClient) declareIdle(op []byte) []byte {
 	if err != nil || !ok || !pauses {
 		return op
 	}
-	tick.IdleMS = uint64(c.idle.Milliseconds())
+	tick.IdleMS = uint64(c.withheldFor.Milliseconds())
 	declared, err := market.Sign(nil, market.Envelope{Chain: x.Chain, Nonce: x.Nonce, ValidUntil: x.ValidUntil}, tick)
 	if err != nil {
 		return op
@@ -79,25 +82,25 @@ func (c *tickClient) declareIdle(op []byte) []byte {
 // Timeout implements protocols.Node.
 func (c *tickClient) Timeout(t protocols.Timer) {
 	if t.Path == c.env.Path() {
-		c.idle += min(c.env.Now().Sub(c.checked), 5*holdCheck) // a portal that was suspended was down, not idle
-		c.release()
+		c.withheldFor += min(c.env.Now().Sub(c.lastCheckAt), 5*releaseCheckInterval) // suspension is not idle time
+		c.releaseResultIfDue()
 	} else {
 		c.Client.Timeout(t)
 	}
 }
 
-func (c *tickClient) release() {
-	if c.minPeriod != nil && c.env.Now().Sub(c.invoked) < c.minPeriod() {
-		c.checked = c.env.Now()
-		c.env.SetTimer(holdCheck, 1, 0)
+func (c *tickClient) releaseResultIfDue() {
+	if c.minPeriod != nil && c.env.Now().Sub(c.invokedAt) < c.minPeriod() {
+		c.lastCheckAt = c.env.Now()
+		c.env.SetTimer(releaseCheckInterval, 1, 0)
 	} else {
 		c.env.Complete(c.result)
 	}
 }
 
-func (c *tickClient) completed(now protocols.Time, r protocols.Completion) {
+func (c *tickClient) onCompletion(now protocols.Time, r protocols.Completion) {
 	c.pendingSince.Store(nil)
-	c.onLatency(now.Sub(c.invoked))
+	c.onLatency(now.Sub(c.invokedAt))
 	c.result = r
-	c.release()
+	c.releaseResultIfDue()
 }

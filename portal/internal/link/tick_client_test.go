@@ -36,10 +36,10 @@ func TestTickClientWithholdsResultForMinPeriod(t *testing.T) {
 		env, period, latency := &pacedEnv{now: 5}, time.Minute, time.Duration(0)
 		c := &tickClient{env: env, onLatency: func(d time.Duration) { latency += d }}
 		c.minPeriod = func() time.Duration { return period }
-		c.completed(env.now, protocols.Completion{})
+		c.onCompletion(env.now, protocols.Completion{})
 		require.Zero(t, env.results, name)
 		env.now, period = protocols.Time(then.now), then.period
-		c.release()
+		c.releaseResultIfDue()
 		require.Equal(t, []int{1, 1, 5}, []int{env.timers, env.results, int(latency)}, name)
 	}
 }
@@ -61,8 +61,9 @@ func TestTickClientDeclaresIdleTime(t *testing.T) {
 		require.NoError(t, err)
 		env, inner := new(pacedEnv), new(recordingClient)
 		c := &tickClient{Client: inner, env: env, ledger: l, minPeriod: func() time.Duration { return time.Minute }}
-		c.release()
-		for _, d := range []time.Duration{holdCheck, holdCheck, time.Hour} { // the last delay simulates a suspended process
+		c.releaseResultIfDue()
+		// The last delay simulates a suspended process.
+		for _, d := range []time.Duration{releaseCheckInterval, releaseCheckInterval, time.Hour} {
 			env.now = env.now.Add(d)
 			c.Timeout(protocols.Timer{})
 		}
@@ -85,7 +86,7 @@ func TestOverdueTickFailsReadiness(t *testing.T) {
 		require.NoError(t, l.CheckCommits())
 		<-time.After(time.Second)
 		require.ErrorContains(t, l.CheckCommits(), "did not commit")
-		l.ticks.completed(0, protocols.Completion{})
+		l.ticks.onCompletion(0, protocols.Completion{})
 		require.NoError(t, l.CheckCommits())
 	})
 }

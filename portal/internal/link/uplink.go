@@ -28,9 +28,11 @@ import (
 )
 
 const (
-	// remote is the peer id under which the portal's own follower addresses the follower at Config.Follow.
-	remote = protocols.FirstClient
-	// Bounds of the concurrent requests. Further exchanges are dropped and time out; further invocations wait.
+	// remoteFollowerID is the peer ID of the follower at Config.Follow. The portal's own follower sends its messages to
+	// that ID.
+	remoteFollowerID = protocols.FirstClient
+	// Limits on concurrent HTTP requests. Follower messages beyond maxExchanges are dropped and time out. Operations
+	// beyond maxInvocations wait.
 	maxExchanges, maxInvocations = 8, 16
 	probePeriod, probeTimeout    = time.Second, 5 * time.Second
 	requestTimeout               = time.Minute
@@ -38,18 +40,20 @@ const (
 
 // uplink exchanges blocks and transactions with a follower over HTTP. That follower is trusted only for availability.
 type uplink struct {
-	link              *Link
-	url               *url.URL
-	client            http.Client
-	exchanges, proofs chan struct{} // semaphores
-	links             atomic.Pointer[[]epoch.Link]
-	state             atomic.Value          // monitor.Uplink
-	failure           atomic.Pointer[error] // the error of the last exchange
-	lastRejection     follow.Status         // the local follower's status at the first probe after it last rejected data
+	link                              *Link
+	url                               *url.URL
+	client                            http.Client
+	exchangeSemaphore, proofSemaphore chan struct{} // semaphores
+	epochLinks                        atomic.Pointer[[]epoch.Link]
+	state                             atomic.Value          // monitor.Uplink
+	lastExchangeErr                   atomic.Pointer[error] // the error of the last exchange
+	// lastRejection is the local follower's status at the first probe after it last rejected data.
+	lastRejection follow.Status
 }
 
-// throughFollower completes a Link that dials no validator. Its host only runs the portal's own follower.
-func (l *Link) throughFollower(c *Config) error {
+// setUpFollowerUplink finishes the setup of a Link that uses Config.Follow. Such a Link dials no validator, and its
+// host runs only the portal's own follower.
+func (l *Link) setUpFollowerUplink(c *Config) error {
 	if !c.Cluster.CertifiesBlocks(c.Cluster.Record()) {
 		return errors.New("--follow needs certified blocks, but this portal's files show a cluster without them; " +
 			"run edgebft cluster follower add, and copy the cluster's file " + node.EpochsFile + " to this machine")
@@ -60,20 +64,22 @@ func (l *Link) throughFollower(c *Config) error {
 	}
 	u := &uplink{
 		link: l, url: c.Follow,
-		exchanges: make(chan struct{}, maxExchanges), proofs: make(chan struct{}, maxExchanges),
+		exchangeSemaphore: make(chan struct{}, maxExchanges), proofSemaphore: make(chan struct{}, maxExchanges),
 	}
 	u.client.Transport = &http.Transport{MaxIdleConnsPerHost: maxInvocations, IdleConnTimeout: probeTimeout}
 	u.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	u.client.Timeout = requestTimeout
-	u.links.Store(new([]epoch.Link))
-	u.failure.Store(new(error))
+	u.epochLinks.Store(new([]epoch.Link))
+	u.lastExchangeErr.Store(new(error))
 	cfg := l.followerConfig(c)
 	stored := storedLinks(l.system)
 	cfg.Known, cfg.Send = func() []epoch.Link { return stored }, u.send
-	cfg.Peers = func(*epoch.Record) (preferred, fallback protocols.Group) { return protocols.Group{remote}, nil }
+	cfg.Peers = func(*epoch.Record) (preferred, fallback protocols.Group) {
+		return protocols.Group{remoteFollowerID}, nil
+	}
 	cfg.OnEpoch = func(r *epoch.Record, links []epoch.Link) {
 		remember(r, links)
-		u.links.Store(&links)
+		u.epochLinks.Store(&links)
 	}
 	l.uplink, l.follower = u, follow.New(cfg)
 	u.addSenders()
@@ -100,7 +106,8 @@ func storedLinks(x *node.System) (links []epoch.Link) {
 // Uplink returns the state of the path through the follower. It requires Config.Follow and Start.
 func (l *Link) Uplink() monitor.Uplink { return l.uplink.state.Load().(monitor.Uplink) }
 
-// call returns the body of a successful response. The follower's own refusals are of type httpserver.Problem.
+// call sends an HTTP request to the remote follower, and returns the body of a successful response. If the follower
+// itself refuses the request, the error is an httpserver.Problem.
 func (u *uplink) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, method, u.url.JoinPath(path).String(), bytes.NewReader(body))
 	if err != nil {
@@ -128,15 +135,19 @@ func (u *uplink) call(ctx context.Context, method, path string, body []byte) ([]
 
 var errNoFollower = errors.New("--follow must name a leaf's --listen address or a relay's metrics address")
 
-func (u *uplink) onLane(f func()) { u.link.host.Do(u.link.reader, func(protocols.LoadEnv) { f() }) }
+func (u *uplink) runOnEventLoop(f func()) {
+	u.link.host.Do(u.link.readerID, func(protocols.LoadEnv) { f() })
+}
 
-// send is follow.Config.Send.
+// send implements follow.Config.Send. It posts a message to the remote follower in the background, and delivers the
+// reply to the local follower.
 func (u *uplink) send(_ protocols.NodeID, m protocols.WireMessage) {
-	// Proofs of age must not delay blocks, and a follower of an earlier release rejects them without being faulty.
+	// Requests for a proof of the state's age have their own semaphore, so that they cannot delay blocks. Their errors
+	// are not recorded, because a correct follower of an earlier release rejects these requests.
 	_, isProof := m.(*follow.GetProof)
-	slots := u.exchanges
+	slots := u.exchangeSemaphore
 	if isProof {
-		slots = u.proofs
+		slots = u.proofSemaphore
 	}
 	select {
 	case slots <- struct{}{}:
@@ -146,16 +157,16 @@ func (u *uplink) send(_ protocols.NodeID, m protocols.WireMessage) {
 	request := follow.Encode(m)
 	go func() {
 		var reply protocols.WireMessage
-		data, err := u.call(u.link.stop, http.MethodPost, "/v1/follow", request)
+		data, err := u.call(u.link.stopCtx, http.MethodPost, "/v1/follow", request)
 		if err == nil {
 			reply, err = follow.Decode(data)
 		}
 		if !isProof {
-			u.failure.Store(&err)
+			u.lastExchangeErr.Store(&err)
 		}
 		<-slots
 		if err == nil {
-			u.onLane(func() { u.link.follower.Deliver(remote, reply) })
+			u.runOnEventLoop(func() { u.link.follower.Deliver(remoteFollowerID, reply) })
 		}
 	}()
 }
@@ -164,13 +175,13 @@ func (u *uplink) send(_ protocols.NodeID, m protocols.WireMessage) {
 func (u *uplink) addSenders() {
 	l := u.link
 	b := batcher.New(batcher.Config{Forwarded: true, CanBundle: l.canBundle})
-	l.outbox.batcher, l.outbox.lane = b, l.reader
+	l.outbox.batcher, l.outbox.batcherClientID = b, l.readerID
 	for range maxInvocations {
 		var s *batcher.Sender
 		s = b.AddSender(func(op []byte) {
 			go func() {
-				result, err := u.invoke(l.stop, op)
-				l.host.Do(l.reader, func(env protocols.LoadEnv) {
+				result, err := u.invoke(l.stopCtx, op)
+				l.host.Do(l.readerID, func(env protocols.LoadEnv) {
 					s.Complete(env.Now(), protocols.Completion{Result: result}, err)
 				})
 			}()
@@ -178,8 +189,8 @@ func (u *uplink) addSenders() {
 	}
 }
 
-// check returns an error unless the uplink is up.
-func (u *uplink) check() error {
+// checkUp returns an error unless the uplink is up.
+func (u *uplink) checkUp() error {
 	if problem := u.link.Uplink().Problem(); problem != "" {
 		return fmt.Errorf("%w: %s", order.ErrNotSent, problem)
 	}
@@ -188,7 +199,7 @@ func (u *uplink) check() error {
 
 // invoke passes an operation to the follower. The result is unverified; receipts come from certified blocks.
 func (u *uplink) invoke(ctx context.Context, op []byte) ([]byte, error) {
-	if err := u.check(); err != nil {
+	if err := u.checkUp(); err != nil {
 		return nil, err
 	}
 	result, err := u.call(ctx, http.MethodPost, "/v1/invoke", op)
@@ -203,26 +214,26 @@ func (u *uplink) invoke(ctx context.Context, op []byte) ([]byte, error) {
 	return result, err
 }
 
-// watch determines the state now, and then in the background until the link stops.
-func (u *uplink) watch() {
-	u.update()
+// startProbing probes the uplink's state once, and then keeps probing in the background until the link stops.
+func (u *uplink) startProbing() {
+	u.updateState()
 	go func() {
 		defer u.client.CloseIdleConnections()
 		for {
 			select {
 			case <-time.After(probePeriod):
-				u.update()
-			case <-u.link.stop.Done():
+				u.updateState()
+			case <-u.link.stopCtx.Done():
 				return
 			}
 		}
 	}()
 }
 
-func (u *uplink) update() {
+func (u *uplink) updateState() {
 	state, cause := u.probe()
 	switch logger := u.link.logger.With("follower", u.url.Redacted()); {
-	case u.state.Swap(state) == state || u.link.stop.Err() != nil:
+	case u.state.Swap(state) == state || u.link.stopCtx.Err() != nil:
 	case state == monitor.UplinkUp:
 		logger.Info("the uplink is up")
 	default:
@@ -232,14 +243,14 @@ func (u *uplink) update() {
 
 // probe returns the state and, unless the uplink is up, the cause.
 func (u *uplink) probe() (monitor.Uplink, error) {
-	ctx, cancel := context.WithTimeout(u.link.stop, probeTimeout)
+	ctx, cancel := context.WithTimeout(u.link.stopCtx, probeTimeout)
 	defer cancel()
 	data, err := u.call(ctx, http.MethodGet, "/status", nil)
 	var own, theirs follow.Status
-	if u.onLane(func() { own = u.link.follower.Status() }); own.Rejected > u.lastRejection.Rejected {
+	if u.runOnEventLoop(func() { own = u.link.follower.Status() }); own.Rejected > u.lastRejection.Rejected {
 		u.lastRejection = own
 	}
-	switch failure := *u.failure.Load(); {
+	switch failure := *u.lastExchangeErr.Load(); {
 	case err != nil:
 		return monitor.FollowerUnreachable, err
 	case json.Unmarshal(data, &theirs) != nil || theirs.Role == "":

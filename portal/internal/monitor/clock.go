@@ -15,7 +15,7 @@ const (
 
 // ClockEvidence is what a portal observes of ledger time.
 type ClockEvidence struct {
-	// Collects is true if the portal has a collector, which takes over whenever ticks are overdue.
+	// Collects is true if the portal runs a clock collector, which starts submitting ticks whenever they are overdue.
 	Collects bool
 	// Unanswered is true if fewer than a quorum of validators are connected or answer the portal's clock collector.
 	Unanswered bool
@@ -23,7 +23,7 @@ type ClockEvidence struct {
 	Pending bool
 	// TicksArrive is true if the portal's ledger has recently executed a tick.
 	TicksArrive bool
-	// Unvouched is true if the validators have stopped vouching for the portal's state.
+	// Unvouched is true if the validators have not recently confirmed that the portal's state is current.
 	Unvouched bool
 }
 

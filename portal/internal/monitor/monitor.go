@@ -17,7 +17,8 @@ const (
 	maxEvents  = 64
 )
 
-// Position is a view, or an instance of a composition, with its leader.
+// Position identifies a view and its leader. For a protocol that switches between sub-protocols (a composition), View
+// is the number of the running instance.
 type Position struct {
 	Epoch, View uint64
 	Leader      int
@@ -49,9 +50,11 @@ type Event struct {
 type Snapshot struct {
 	Protocol string
 	F        int
-	// Agreed is the latest position that f+1 validators report, or nil. Its Leader is -1 if there is none.
+	// Agreed is the latest position that f+1 validators report, or nil. Agreed.Leader is -1 if the position has no
+	// leader.
 	Agreed *Position
-	// Instance is the kind of a composition's agreed instance.
+	// Instance names the sub-protocol at the agreed position, such as "backup". It is empty unless the protocol is a
+	// composition.
 	Instance   string
 	Validators []Validator
 	Samples    []Sample
@@ -60,42 +63,45 @@ type Snapshot struct {
 
 // Monitor records consensus statistics and events. It is safe for concurrent use.
 type Monitor struct {
-	instances []string
+	instanceKinds []string
 
-	mu        sync.Mutex
-	state     Snapshot
-	announced *Position // the last agreed position, retained while the validators disagree
-	sampled   time.Time
-	applied   uint64
-	completed int
-	waited    time.Duration
+	mu                  sync.Mutex
+	state               Snapshot
+	lastAgreedPosition  *Position // the last agreed position, retained while the validators disagree
+	lastSampleAt        time.Time
+	appliedAtLastSample uint64
+	completedRequests   int
+	totalLatency        time.Duration
 }
 
-// New returns a monitor. instances lists the kinds through which a composition cycles.
+// New returns a monitor. For a composed protocol, the parameter instances names the sub-protocols in the order in which
+// the protocol cycles through them.
 func New(protocol string, instances []string) *Monitor {
-	return &Monitor{instances: instances, state: Snapshot{Protocol: protocol}}
+	return &Monitor{instanceKinds: instances, state: Snapshot{Protocol: protocol}}
 }
 
 // Complete records the latency of one request.
 func (m *Monitor) Complete(latency time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.completed++
-	m.waited += latency
+	m.completedRequests++
+	m.totalLatency += latency
 }
 
 // Sample ends an interval. applied is the ledger's total number of transactions.
 func (m *Monitor) Sample(now time.Time, applied uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.sampled.IsZero() && now.After(m.sampled) && applied >= m.applied {
-		s := Sample{Time: seconds(now), Throughput: float64(applied-m.applied) / now.Sub(m.sampled).Seconds()}
-		if m.completed > 0 {
-			s.Latency = new(float64(m.waited) / float64(time.Millisecond) / float64(m.completed))
+	if !m.lastSampleAt.IsZero() && now.After(m.lastSampleAt) && applied >= m.appliedAtLastSample {
+		s := Sample{
+			Time: unixSeconds(now), Throughput: float64(applied-m.appliedAtLastSample) / now.Sub(m.lastSampleAt).Seconds(),
+		}
+		if m.completedRequests > 0 {
+			s.Latency = new(float64(m.totalLatency) / float64(time.Millisecond) / float64(m.completedRequests))
 		}
 		m.state.Samples = appendBounded(m.state.Samples, s, maxSamples)
 	}
-	m.sampled, m.applied, m.completed, m.waited = now, applied, 0, 0
+	m.lastSampleAt, m.appliedAtLastSample, m.completedRequests, m.totalLatency = now, applied, 0, 0
 }
 
 // Observe records the validators' reports, which must not be modified afterwards.
@@ -104,7 +110,7 @@ func (m *Monitor) Observe(now time.Time, f int, validators []Validator) {
 	defer m.mu.Unlock()
 	s := &m.state
 	event := func(format string, args ...any) {
-		s.Events = appendBounded(s.Events, Event{seconds(now), fmt.Sprintf(format, args...)}, maxEvents)
+		s.Events = appendBounded(s.Events, Event{unixSeconds(now), fmt.Sprintf(format, args...)}, maxEvents)
 	}
 	for _, v := range validators {
 		switch {
@@ -115,13 +121,13 @@ func (m *Monitor) Observe(now time.Time, f int, validators []Validator) {
 			event("Validator %d down", v.ID)
 		}
 	}
-	p := m.agreed(f, validators)
+	p := m.agreedPosition(f, validators)
 	s.F, s.Validators, s.Agreed, s.Instance = f, validators, p, ""
 	if p == nil {
 		return
 	}
-	s.Instance = m.kind(p.View)
-	switch old := m.announced; {
+	s.Instance = m.instanceKind(p.View)
+	switch old := m.lastAgreedPosition; {
 	case old == nil || *old == *p:
 	case old.Epoch != p.Epoch:
 		event("Reconfiguration %d", p.Epoch)
@@ -130,27 +136,27 @@ func (m *Monitor) Observe(now time.Time, f int, validators []Validator) {
 	case p.Leader >= 0:
 		event("View change: leader %d", p.Leader)
 	}
-	m.announced = p
+	m.lastAgreedPosition = p
 }
 
-// kind returns the name of a composition's instance; they are numbered from 1.
-func (m *Monitor) kind(instance uint64) string {
-	if len(m.instances) == 0 {
+// instanceKind returns the name of the sub-protocol that runs in the given instance. Instances are numbered from 1.
+func (m *Monitor) instanceKind(instance uint64) string {
+	if len(m.instanceKinds) == 0 {
 		return ""
 	}
-	return m.instances[(instance-1)%uint64(len(m.instances))]
+	return m.instanceKinds[(instance-1)%uint64(len(m.instanceKinds))]
 }
 
-func (m *Monitor) agreed(f int, validators []Validator) (latest *Position) {
+func (m *Monitor) agreedPosition(f int, validators []Validator) (latest *Position) {
 	votes := make(map[Position]int)
 	for _, v := range validators {
 		if !v.Up {
 			continue
 		}
 		p := v.Position
-		if len(m.instances) > 0 {
+		if len(m.instanceKinds) > 0 {
 			p.View = max(p.View, 1) // 0 until the first switch
-			if m.kind(p.View) != "backup" {
+			if m.instanceKind(p.View) != "backup" {
 				p.Leader = -1 // the report names the leader of an earlier backup
 			}
 		}
@@ -174,9 +180,10 @@ func (m *Monitor) Snapshot() Snapshot {
 	return m.state
 }
 
-// appendBounded never overwrites an element, so snapshots may share the list.
+// appendBounded appends x, and drops the oldest elements beyond the limit. It never overwrites an element, so snapshots
+// may share the list.
 func appendBounded[T any](list []T, x T, limit int) []T {
 	return append(list[max(0, len(list)+1-limit):], x)
 }
 
-func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
+func unixSeconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	maxLength = 40
-	suffix    = ".name"
+	maxLength  = 40
+	fileSuffix = ".name"
 )
 
 // ErrRevision reports a change that does not follow the stored revision.
@@ -55,11 +55,12 @@ func (e Entry) Check() error {
 // Store has one file per account that chose a name. Reads never wait for the disk.
 type Store struct {
 	dir     string
-	writing sync.Mutex
+	writeMu sync.Mutex
 	entries sync.Map // by account
 }
 
-// Open loads a directory, which it creates if necessary. It skips corrupt files, whose accounts can choose again.
+// Open loads the names in a directory, which it creates if necessary. It skips corrupt files; the affected accounts can
+// choose a name again.
 func Open(dir string) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -70,7 +71,7 @@ func Open(dir string) (*Store, error) {
 	}
 	s := &Store{dir: dir}
 	for _, file := range files {
-		number, ok := strings.CutSuffix(file.Name(), suffix)
+		number, ok := strings.CutSuffix(file.Name(), fileSuffix)
 		account, err := strconv.ParseUint(number, 10, 64)
 		if !ok || err != nil {
 			continue
@@ -97,10 +98,11 @@ func (s *Store) Get(account uint64) Entry {
 // Name returns an account's name, or "".
 func (s *Store) Name(account uint64) string { return s.Get(account).Name }
 
-// Put stores the next revision of a checked entry. Repeating the latest change succeeds.
+// Put stores the next revision of an account's name. The entry must have passed [Entry.Check]. Repeating the latest
+// change succeeds.
 func (s *Store) Put(account uint64, e Entry) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	switch old := s.Get(account); {
 	case e == old:
 		return nil
@@ -108,7 +110,7 @@ func (s *Store) Put(account uint64, e Entry) error {
 		return ErrRevision
 	}
 	data, _ := json.Marshal(e) // a string and a number cannot fail
-	if err := disk.Replace(filepath.Join(s.dir, strconv.FormatUint(account, 10)+suffix), data); err != nil {
+	if err := disk.Replace(filepath.Join(s.dir, strconv.FormatUint(account, 10)+fileSuffix), data); err != nil {
 		return err
 	}
 	s.entries.Store(account, e)

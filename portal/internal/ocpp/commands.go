@@ -27,19 +27,19 @@ type pendingCommand struct {
 
 // RequestStart asks the station to start a transaction for a token at an EVSE. It returns nil if the station accepts.
 func (e *Endpoint) RequestStart(ctx context.Context, evse int, token string) error {
-	return e.command(ctx, "RequestStartTransaction", map[string]any{
+	return e.sendCommand(ctx, "RequestStartTransaction", map[string]any{
 		"evseId": evse, "remoteStartId": 1 + rand.Int32N(math.MaxInt32), "idToken": Token{token, "Central"},
 	})
 }
 
 // RequestStop asks the station to stop a transaction. It returns nil if the station accepts.
 func (e *Endpoint) RequestStop(ctx context.Context, transaction string) error {
-	return e.command(ctx, "RequestStopTransaction", map[string]any{"transactionId": transaction})
+	return e.sendCommand(ctx, "RequestStopTransaction", map[string]any{"transactionId": transaction})
 }
 
-// command calls the station and waits for its response. It must not be called from a method of the Biller.
-func (e *Endpoint) command(ctx context.Context, action string, payload any) error {
-	c := e.current.Load()
+// sendCommand calls the station and waits for its response. It must not be called from a method of the Biller.
+func (e *Endpoint) sendCommand(ctx context.Context, action string, payload any) error {
+	c := e.currentConn.Load()
 	if c == nil {
 		return ErrUnreachable
 	}
@@ -52,7 +52,7 @@ func (e *Endpoint) command(ctx context.Context, action string, payload any) erro
 		return ErrUnreachable
 	}
 	p := &pendingCommand{fmt.Sprintf("%016x", rand.Uint64()), make(chan frame, 1)}
-	c.pending.Store(p)
+	c.pendingCommand.Store(p)
 	if err := c.write(func() []any { return []any{kindCall, p.id, action, payload} }); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
@@ -73,7 +73,7 @@ func (e *Endpoint) command(ctx context.Context, action string, payload any) erro
 
 // deliver passes a response to its command. Unsolicited and repeated responses are dropped.
 func (c *connection) deliver(f frame) {
-	if p := c.pending.Load(); p != nil && p.id == f.id && c.pending.CompareAndSwap(p, nil) {
+	if p := c.pendingCommand.Load(); p != nil && p.id == f.id && c.pendingCommand.CompareAndSwap(p, nil) {
 		p.response <- f
 	}
 }

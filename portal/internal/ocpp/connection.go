@@ -19,17 +19,18 @@ import (
 type connection struct {
 	socket *websocket.Conn
 	closed chan struct{}
-	// writing is also held while a call is handled, so that its response precedes any command that it causes.
-	writing sync.Mutex
-	// callSemaphore is a semaphore: OCPP allows one outstanding call in each direction.
-	callSemaphore chan struct{}
-	pending       atomic.Pointer[pendingCommand]
+	// writeMu serialises writes. It is also held while a call from the station is handled, so that the response is sent
+	// before any command that the call triggers.
+	writeMu sync.Mutex
+	// callSemaphore admits one command at a time, because OCPP allows one outstanding call in each direction.
+	callSemaphore  chan struct{}
+	pendingCommand atomic.Pointer[pendingCommand]
 }
 
 // write sends the message that compose returns, unless it is nil.
 func (c *connection) write(compose func() []any) error {
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
 	message := compose()
 	if message == nil {
 		return nil
@@ -40,9 +41,9 @@ func (c *connection) write(compose func() []any) error {
 // serveConnection answers calls until the connection ends.
 func (e *Endpoint) serveConnection(ctx context.Context, socket *websocket.Conn) error {
 	c := &connection{socket: socket, closed: make(chan struct{}), callSemaphore: make(chan struct{}, 1)}
-	e.current.Store(c)
+	e.currentConn.Store(c)
 	defer close(c.closed)
-	defer e.current.Store(nil)
+	defer e.currentConn.Store(nil)
 	extendDeadline := func() error { return socket.SetReadDeadline(time.Now().Add(3 * Heartbeat)) }
 	pong := socket.PingHandler()
 	for {
@@ -73,7 +74,7 @@ func (e *Endpoint) receive(ctx context.Context, c *connection, message io.Reader
 	if len(text) <= MessageMost {
 		return c.write(func() []any { return e.answer(ctx, text) })
 	}
-	f := abridge(io.MultiReader(bytes.NewReader(text), message))
+	f := readAbridged(io.MultiReader(bytes.NewReader(text), message))
 	if _, err := io.Copy(io.Discard, message); err != nil {
 		return err
 	}

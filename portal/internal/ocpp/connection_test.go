@@ -14,7 +14,7 @@ import (
 )
 
 func TestOriginWithoutPassword(t *testing.T) {
-	url := serve(t, endpoint(""))
+	url := serve(t, newEndpoint(""))
 	for _, x := range []struct {
 		origin, header, value string
 		admitted              bool
@@ -38,7 +38,7 @@ func TestOriginWithoutPassword(t *testing.T) {
 
 func TestStationNames(t *testing.T) {
 	for _, name := range []string{"DE*XYZ*S0001", "a=b+c|d@e.f:g"} {
-		e := endpoint("sixteen or more letters")
+		e := newEndpoint("sixteen or more letters")
 		e.Name = name
 		s := &Station{URL: serve(t, e), Password: e.Password}
 		require.NoError(t, s.Call(t.Context(), "Heartbeat", unchecked{}, nil))
@@ -51,7 +51,7 @@ func TestStationNames(t *testing.T) {
 }
 
 func TestStalledMessageClosesConnection(t *testing.T) {
-	e := endpoint("")
+	e := newEndpoint("")
 	e.messageTimeout = time.Millisecond
 	c := dial(t, serve(t, e), Subprotocol)
 	_, err := c.NetConn().Write([]byte{0x81, 0x85, 0, 0, 0, 0, '['}) // one byte of five
@@ -62,10 +62,10 @@ func TestStalledMessageClosesConnection(t *testing.T) {
 }
 
 func TestCommandsReportTheResponse(t *testing.T) {
-	e := endpoint("")
+	e := newEndpoint("")
 	require.ErrorIs(t, e.RequestStop(t.Context(), "t1"), ErrUnreachable)
 	c := dial(t, serve(t, e), Subprotocol)
-	require.NoError(t, c.WriteMessage(websocket.TextMessage, []byte(started)))
+	require.NoError(t, c.WriteMessage(websocket.TextMessage, []byte(startedEvent)))
 	require.NoError(t, c.ReadJSON(new(any)))
 	for _, x := range [][2]string{
 		{`[3,%q,{"status":"Accepted"}]`, "<nil>"},
@@ -100,7 +100,7 @@ func (r recorder) Transaction(_ context.Context, e *TransactionEvent) (Status, e
 }
 
 func TestLongEventsAreBilled(t *testing.T) {
-	e, r := endpoint(""), recorder{readings: make(chan []Reading, 1)}
+	e, r := newEndpoint(""), recorder{readings: make(chan []Reading, 1)}
 	e.Biller = r
 	c := dial(t, serve(t, e), Subprotocol)
 	for size, want := range map[int]string{1 << 20: `[3,"e",{}]`, MessageMost: "only its first and last"} {

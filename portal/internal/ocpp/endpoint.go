@@ -59,11 +59,11 @@ type Endpoint struct {
 	// Drivers, if set, serves POST requests. It must authenticate them: drivers do not have the station's password.
 	Drivers http.Handler
 
-	listener   net.Listener
-	serving    sync.Mutex // held by the connection that is served
-	mu         sync.Mutex
-	disconnect context.CancelFunc // closes the newest connection
-	current    atomic.Pointer[connection]
+	listener    net.Listener
+	serveMu     sync.Mutex // held by the connection that is served
+	mu          sync.Mutex
+	disconnect  context.CancelFunc // closes the newest connection
+	currentConn atomic.Pointer[connection]
 
 	messageTimeout time.Duration // time limit for the rest of a partly received message; 0 means Heartbeat
 }
@@ -115,17 +115,18 @@ func (e *Endpoint) Serve(ctx context.Context) (err error) {
 	}
 	cancel()
 	_ = e.listener.Close() // ServeTLS leaves the listener open if it cannot read the certificate
-	e.serving.Lock()
-	defer e.serving.Unlock()
+	e.serveMu.Lock()
+	defer e.serveMu.Unlock()
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
 	return err
 }
 
-// fromWebPage reports whether a web page may have made a request. Some websocket libraries send the server's own host
-// as Origin. A page has that origin only if it is served from this machine, and it cannot remove its browser's headers.
-func fromWebPage(r *http.Request) bool {
+// mayBeFromWebPage reports whether a web page may have made the request. An Origin header alone does not prove that,
+// because some websocket libraries send the server's own host as Origin. A page has that origin only if this machine
+// serves it. Such a page is recognised by its browser's headers, which it cannot remove.
+func mayBeFromWebPage(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	if origin == "" {
 		return false
@@ -152,7 +153,7 @@ func (e *Endpoint) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="OCPP"`)
 		http.Error(w, "log in with the name of the station and its password", http.StatusUnauthorized)
 		return
-	case e.Password == "" && fromWebPage(r):
+	case e.Password == "" && mayBeFromWebPage(r):
 		http.Error(w, "a station that runs in a browser or sends a foreign Origin needs a password", http.StatusForbidden)
 		return
 	case path.Base(r.URL.Path) != e.Name:
@@ -179,8 +180,8 @@ func (e *Endpoint) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	e.disconnect = hangUp
 	e.mu.Unlock()
-	e.serving.Lock()
-	defer e.serving.Unlock()
+	e.serveMu.Lock()
+	defer e.serveMu.Unlock()
 	if err := e.serveConnection(ctx, c); ctx.Err() == nil {
 		e.Logger.Info("station disconnected", "reason", err)
 	}
@@ -190,14 +191,14 @@ func (e *Endpoint) serveHTTP(w http.ResponseWriter, r *http.Request) {
 func (e *Endpoint) answer(ctx context.Context, text []byte) []any {
 	f, err := readFrame(text)
 	if f.kind == kindResult || f.kind == kindError {
-		if c := e.current.Load(); c != nil {
+		if c := e.currentConn.Load(); c != nil {
 			c.deliver(f)
 		}
 		return nil
 	}
 	var result any
 	if err == nil {
-		result, err = e.call(ctx, &f)
+		result, err = e.handleCall(ctx, &f)
 	}
 	if err != nil {
 		answer := errorFrame(f.id, err)
@@ -207,21 +208,21 @@ func (e *Endpoint) answer(ctx context.Context, text []byte) []any {
 	return []any{kindResult, f.id, result}
 }
 
-// notifications are the calls whose response is empty.
-var notifications = []string{
+// notificationActions are the calls whose response is empty.
+var notificationActions = []string{
 	"ClearedChargingLimit", "FirmwareStatusNotification", "LogStatusNotification", "MeterValues", "NotifyChargingLimit",
 	"NotifyCustomerInformation", "NotifyDisplayMessages", "NotifyEvent", "NotifyMonitoringReport", "NotifyReport",
 	"PublishFirmwareStatusNotification", "ReportChargingProfiles", "ReservationStatusUpdate",
 	"SecurityEventNotification", "StatusNotification",
 }
 
-// unsupported are the calls that request certificates or charging schedules.
-var unsupported = []string{
+// unsupportedActions are the calls that request certificates or charging schedules.
+var unsupportedActions = []string{
 	"Get15118EVCertificate", "GetCertificateStatus", "NotifyEVChargingNeeds", "NotifyEVChargingSchedule",
 	"SignCertificate",
 }
 
-func (e *Endpoint) call(ctx context.Context, f *frame) (any, *Error) {
+func (e *Endpoint) handleCall(ctx context.Context, f *frame) (any, *Error) {
 	switch f.action {
 	case "BootNotification":
 		return timeResponse{now(), Accepted, int(Heartbeat.Seconds())}, readRequest(f.payload, new(unchecked))
@@ -234,7 +235,7 @@ func (e *Endpoint) call(ctx context.Context, f *frame) (any, *Error) {
 		if err := readRequest(f.payload, &a); err != nil {
 			return nil, err
 		}
-		return verdict(e.Biller.Authorize(ctx, a.Token.Token)), nil
+		return newVerdict(e.Biller.Authorize(ctx, a.Token.Token)), nil
 	case "TransactionEvent":
 		var event TransactionEvent
 		if err := readRequest(f.payload, &event); err != nil {
@@ -245,12 +246,12 @@ func (e *Endpoint) call(ctx context.Context, f *frame) (any, *Error) {
 			e.Logger.Error("cannot store an event from the station", "error", err)
 			return nil, newError(InternalError, "cannot store the event now: send it again")
 		}
-		return verdict(status), nil
+		return newVerdict(status), nil
 	}
-	if slices.Contains(notifications, f.action) {
+	if slices.Contains(notificationActions, f.action) {
 		return struct{}{}, readRequest(f.payload, new(unchecked))
 	}
-	if slices.Contains(unsupported, f.action) {
+	if slices.Contains(unsupportedActions, f.action) {
 		return nil, newError("NotSupported", "%s is not needed for billing", f.action)
 	}
 	return nil, newError("NotImplemented", "unknown action %q", f.action)

@@ -113,20 +113,20 @@ type timeResponse struct {
 // now returns the current time with the millisecond precision that OCPP allows.
 func now() time.Time { return time.Now().UTC().Truncate(time.Millisecond) }
 
-func verdict(s Status) (v Verdict) {
+func newVerdict(s Status) (v Verdict) {
 	if s != "" {
 		v.Token.Status, v.Token.CacheExpiry = s, now()
 	}
 	return v
 }
 
-// field records whether a required field of a request is present.
-type field struct {
+// requiredField records whether a required field of a request is present.
+type requiredField struct {
 	name    string
 	present bool
 }
 
-func required(fields ...field) *Error {
+func checkRequired(fields ...requiredField) *Error {
 	for _, f := range fields {
 		if !f.present {
 			return newError("OccurrenceConstraintViolation", "%s is missing", f.name)
@@ -146,14 +146,15 @@ func (t *Token) check() *Error {
 
 func (a *Authorize) check() *Error {
 	if a.Token == nil {
-		return required(field{name: "idToken"})
+		return checkRequired(requiredField{name: "idToken"})
 	}
 	return a.Token.check()
 }
 
 func (e *TransactionEvent) check() *Error {
-	if err := required(field{"eventType", e.Type != ""}, field{"timestamp", !e.Timestamp.IsZero()},
-		field{"seqNo", e.SeqNo != nil}, field{"transactionInfo.transactionId", e.Transaction.ID != ""}); err != nil {
+	if err := checkRequired(requiredField{"eventType", e.Type != ""}, requiredField{"timestamp", !e.Timestamp.IsZero()},
+		requiredField{"seqNo", e.SeqNo != nil},
+		requiredField{"transactionInfo.transactionId", e.Transaction.ID != ""}); err != nil {
 		return err
 	}
 	switch {

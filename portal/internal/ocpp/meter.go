@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// register is the billed measurand: the total energy that the meter has ever delivered. It is the default for a sample
+// billedMeasurand is OCPP's name for the total energy that the meter has ever delivered. It is the default for a sample
 // that names no measurand.
-const register = "Energy.Active.Import.Register"
+const billedMeasurand = "Energy.Active.Import.Register"
 
 // Contexts of the samples at the two ends of a transaction.
 const (
@@ -80,11 +80,12 @@ type Location int
 // inlet also counts other cars.
 var locations = []string{"Outlet", "Cable", "Body"}
 
-// source returns the meter of a sample and its phase (0 for the total). ok is false unless it is a billable register.
-func (s *Sample) source() (at Location, phase int, ok bool) {
+// meterAndPhase returns the meter that took a sample, and the electrical phase (0 for the sum of all phases). ok is
+// true only if the sample is an energy reading that can be billed.
+func (s *Sample) meterAndPhase() (at Location, phase int, ok bool) {
 	at = Location(slices.Index(locations, cmp.Or(s.Location, "Outlet")))
 	phase = slices.Index([]string{"", "L1", "L2", "L3", "", "L1-N", "L2-N", "L3-N"}, s.Phase)
-	return at, phase % 4, at >= 0 && phase >= 0 && cmp.Or(s.Measurand, register) == register
+	return at, phase % 4, at >= 0 && phase >= 0 && cmp.Or(s.Measurand, billedMeasurand) == billedMeasurand
 }
 
 // Reading is the value of the energy register at one time. Begins is set if the station marks it as the first of the
@@ -96,11 +97,11 @@ type Reading struct {
 	Location Location
 }
 
-// Readings returns the registers in an event, ordered by location and then from first to last. The error describes a
-// sample that cannot be read; the others are still returned.
+// Readings returns the energy meter readings in an event, ordered by location and then from first to last. If a sample
+// cannot be read, Readings returns an error together with the remaining readings.
 func (e *TransactionEvent) Readings() (list []Reading, err error) {
 	for at := range Location(len(locations)) {
-		groups, wrong := e.groups(at)
+		groups, wrong := e.groupSamples(at)
 		err = cmp.Or(err, wrong)
 		phases := 0
 		for _, g := range groups {
@@ -110,7 +111,7 @@ func (e *TransactionEvent) Readings() (list []Reading, err error) {
 			return cmp.Or(cmp.Compare(contextOrder[a.context], contextOrder[b.context]), a.time.Compare(b.time))
 		})
 		for _, g := range groups {
-			if wh := g.total(); g.phaseCount() == phases && !math.IsNaN(wh) { // a partial sum is not a reading
+			if wh := g.totalWh(); g.phaseCount() == phases && !math.IsNaN(wh) { // a partial sum is not a reading
 				list = append(list, Reading{uint64(math.Round(wh)), g.time, g.context == Begin, at})
 			}
 		}
@@ -118,8 +119,8 @@ func (e *TransactionEvent) Readings() (list []Reading, err error) {
 	return list, err
 }
 
-// contextOrder sorts readings by context. It takes precedence over timestamps, because stations repeat the first sample
-// with the timestamp of the last.
+// contextOrder gives the sort rank of a sample's context: Begin comes first and End comes last. The rank takes
+// precedence over timestamps, because stations repeat the first sample with the timestamp of the last sample.
 var contextOrder = map[string]int{Begin: -1, End: 1}
 
 // maxPhaseSkew is the longest time between the samples of one reading.
@@ -127,28 +128,28 @@ const maxPhaseSkew = 2 * time.Second
 
 // sampleGroup holds the samples of one reading, which may be spread over several meter values.
 type sampleGroup struct {
-	time    time.Time
-	context string
-	wh      [4]float64 // total, L1, L2, L3; NaN if unreadable
-	present uint8      // one bit for each element of wh
+	time        time.Time
+	context     string
+	wh          [4]float64 // total, L1, L2, L3; NaN if unreadable
+	presentMask uint8      // one bit for each element of wh
 }
 
 func (g *sampleGroup) phaseCount() int {
-	if g.present&1 != 0 {
+	if g.presentMask&1 != 0 {
 		return 3
 	}
-	return bits.OnesCount8(g.present)
+	return bits.OnesCount8(g.presentMask)
 }
 
-func (g *sampleGroup) total() float64 {
-	if g.present&1 != 0 {
+func (g *sampleGroup) totalWh() float64 {
+	if g.presentMask&1 != 0 {
 		return g.wh[0]
 	}
 	return g.wh[1] + g.wh[2] + g.wh[3]
 }
 
-// groups collects the register samples of one meter.
-func (e *TransactionEvent) groups(at Location) (list []*sampleGroup, err error) {
+// groupSamples collects the register samples of one meter.
+func (e *TransactionEvent) groupSamples(at Location) (list []*sampleGroup, err error) {
 	values := slices.Clone(e.MeterValues)
 	for i := range values {
 		values[i].Timestamp = cmp.Or(values[i].Timestamp, e.Timestamp)
@@ -157,12 +158,12 @@ func (e *TransactionEvent) groups(at Location) (list []*sampleGroup, err error) 
 	latest := make(map[string]*sampleGroup) // by context
 	for _, v := range values {
 		for _, s := range v.Samples {
-			location, phase, ok := s.source()
+			location, phase, ok := s.meterAndPhase()
 			if !ok || location != at {
 				continue
 			}
 			g := latest[s.Context]
-			if g == nil || g.present&(1<<phase) != 0 || v.Timestamp.Sub(g.time) > maxPhaseSkew {
+			if g == nil || g.presentMask&(1<<phase) != 0 || v.Timestamp.Sub(g.time) > maxPhaseSkew {
 				g = &sampleGroup{time: v.Timestamp, context: s.Context}
 				latest[s.Context], list = g, append(list, g)
 			}
@@ -171,7 +172,7 @@ func (e *TransactionEvent) groups(at Location) (list []*sampleGroup, err error) 
 				wh, err = math.NaN(), wrong
 			}
 			g.wh[phase] = wh
-			g.present |= 1 << phase
+			g.presentMask |= 1 << phase
 		}
 	}
 	return list, err
@@ -187,7 +188,7 @@ func (s *Sample) wh() (float64, error) {
 		return 0, fmt.Errorf("the register must be in Wh or kWh, not in %.20q", s.Unit.Unit)
 	}
 	if s.Value == nil {
-		return 0, fmt.Errorf("a sample of %s has no value", register)
+		return 0, fmt.Errorf("a sample of %s has no value", billedMeasurand)
 	}
 	wh := *s.Value * math.Pow10(exponent)
 	if !(wh >= 0 && wh <= maxWh) {

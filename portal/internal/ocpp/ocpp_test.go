@@ -46,7 +46,7 @@ func (d fakeBiller) Transaction(ctx context.Context, e *TransactionEvent) (Statu
 	return d.Authorize(ctx, e.Token.Token), nil
 }
 
-func endpoint(password string) *Endpoint {
+func newEndpoint(password string) *Endpoint {
 	return &Endpoint{Name: "north", Password: password, Biller: fakeBiller{}, Logger: slog.New(slog.DiscardHandler)}
 }
 
@@ -66,14 +66,14 @@ func dial(t *testing.T, url, subprotocol string) *websocket.Conn {
 	return c
 }
 
-const started = `[2,"e","TransactionEvent",{"eventType":"Started","timestamp":"2026-03-01T08:00:00+01:00","triggerReason":"CablePluggedIn","seqNo":0,
+const startedEvent = `[2,"e","TransactionEvent",{"eventType":"Started","timestamp":"2026-03-01T08:00:00+01:00","triggerReason":"CablePluggedIn","seqNo":0,
 "transactionInfo":{"transactionId":"t1","chargingState":"EVDetected"},"evse":{"id":1,"connectorId":1},
 "meterValue":[{"timestamp":"2026-03-01T07:00:00Z","sampledValue":[{"value":1.5,"unitOfMeasure":{"unit":"kWh","multiplier":1}}]}]}]`
 
-func startedWith(old, other string) string { return strings.Replace(started, old, other, 1) }
+func startedWith(old, other string) string { return strings.Replace(startedEvent, old, other, 1) }
 
-// calls pairs each message with the expected prefix of its response.
-var calls = [][2]string{
+// callCases pairs each message with the expected prefix of its response.
+var callCases = [][2]string{
 	{`[2,"a","BootNotification",{"reason":"PowerUp","chargingStation":{"model":"M","vendorName":"V","serialNumber":"1"}}]`, `[3,"a",{"currentTime":"20`},
 	{`[2,"a","BootNotification",{"reason":"PowerUp"}]`, `[3,"a",{"currentTime":"20`},
 	{` [2, "b", "Heartbeat", {} ] `, `[3,"b",{"currentTime":"20`},
@@ -82,7 +82,7 @@ var calls = [][2]string{
 	{`[2,"d","Authorize",{"idToken":{"idToken":"good","type":"KeyCode"}}]`, `[3,"d",{"idTokenInfo":{"status":"Accepted","cacheExpiryDateTime":"20`},
 	{`[2,"d","Authorize",{"idToken":{"idToken":"other","type":"KeyCode"}}]`, `[3,"d",{"idTokenInfo":{"status":"Invalid"`},
 	{`[2,"d","Authorize",{}]`, `[4,"d","OccurrenceConstraintViolation"`},
-	{started, `[3,"e",{}]`},
+	{startedEvent, `[3,"e",{}]`},
 	{startedWith(`"seqNo":0,`, ""), `[4,"e","OccurrenceConstraintViolation","seqNo is missing"`},
 	{startedWith(`"seqNo":0`, `"seqNo":"0"`), `[4,"e","TypeConstraintViolation","seqNo has the wrong type`},
 	{startedWith(`"Started"`, `"Begun"`), `[4,"e","PropertyConstraintViolation"`},
@@ -109,9 +109,9 @@ var calls = [][2]string{
 }
 
 func TestCallsAreAnswered(t *testing.T) {
-	c := dial(t, serve(t, endpoint("")), Subprotocol)
+	c := dial(t, serve(t, newEndpoint("")), Subprotocol)
 	require.Equal(t, Subprotocol, c.Subprotocol())
-	for _, x := range calls {
+	for _, x := range callCases {
 		require.NoError(t, c.WriteMessage(websocket.TextMessage, []byte(x[0])))
 		if x[1] == "" {
 			continue // an unexpected response would fail the next case
@@ -128,7 +128,7 @@ func TestCallsAreAnswered(t *testing.T) {
 
 func TestEndpointAdmitsOnlyItsStation(t *testing.T) {
 	const password = "sixteen or more letters"
-	url := serve(t, endpoint(password))
+	url := serve(t, newEndpoint(password))
 	beat := func(url, password string) error {
 		s := &Station{URL: url, Password: password}
 		defer s.Close()
@@ -139,7 +139,7 @@ func TestEndpointAdmitsOnlyItsStation(t *testing.T) {
 	require.ErrorContains(t, beat(url, password+"!"), "401")
 	require.ErrorContains(t, beat(url+"east", password), "401")
 
-	url = serve(t, endpoint(""))
+	url = serve(t, newEndpoint(""))
 	require.ErrorContains(t, beat(url+"east", ""), "404")
 	_, answer, _ := websocket.DefaultDialer.Dial(url, http.Header{"Origin": {"http://page.example"}})
 	require.Equal(t, http.StatusForbidden, answer.StatusCode)
@@ -154,9 +154,9 @@ func TestEndpointAdmitsOnlyItsStation(t *testing.T) {
 	require.Error(t, s.Call(t.Context(), "Heartbeat", unchecked{}, nil))
 	require.ErrorContains(t, s.Call(t.Context(), "Reset", unchecked{}, nil), "NotImplemented")
 
-	_, err = endpoint("").Listen(":0")
+	_, err = newEndpoint("").Listen(":0")
 	require.ErrorContains(t, err, "needs a password")
-	_, err = endpoint("short").Listen("127.0.0.1:0")
+	_, err = newEndpoint("short").Listen("127.0.0.1:0")
 	require.ErrorContains(t, err, "16 to 40")
 }
 
@@ -168,7 +168,7 @@ func TestTLS(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "both.pem")
 	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certSource.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
 	require.NoError(t, os.WriteFile(file, both, 0o600))
-	e := endpoint("")
+	e := newEndpoint("")
 	e.Certificate, e.Key = file, file
 	d := websocket.Dialer{Subprotocols: []string{Subprotocol}, TLSClientConfig: certSource.Client().Transport.(*http.Transport).TLSClientConfig}
 	c, _, err := d.Dial(serve(t, e), nil)
@@ -180,13 +180,13 @@ func TestTLS(t *testing.T) {
 func TestRegisters(t *testing.T) {
 	for samples, want := range map[string]any{
 		`{"value":41120}`: 41120,
-		`{"value":41.12,"unitOfMeasure":{"unit":"kWh"}}`:                                 41120,
-		`{"value":411204,"unitOfMeasure":{"multiplier":-1}}`:                             41120,
-		`{"value":11,"measurand":"Power.Active.Import"},{"value":7,"location":"Outlet"}`: 7,
-		`{"value":1,"phase":"L1"},{"value":2,"phase":"L2-N"},{"value":4,"phase":"L3"}`:   7,
-		`{"value":1,"phase":"L1"},{"value":9},{"value":5,"location":"EV"}`:               9,
-		`{"value":80,"measurand":"SoC","unitOfMeasure":{"unit":"Percent"}}`:              nil,
-		`{"value":1,"measurand":"` + register + `","unitOfMeasure":{"unit":"varh"}}`:     "Wh or kWh",
+		`{"value":41.12,"unitOfMeasure":{"unit":"kWh"}}`:                                    41120,
+		`{"value":411204,"unitOfMeasure":{"multiplier":-1}}`:                                41120,
+		`{"value":11,"measurand":"Power.Active.Import"},{"value":7,"location":"Outlet"}`:    7,
+		`{"value":1,"phase":"L1"},{"value":2,"phase":"L2-N"},{"value":4,"phase":"L3"}`:      7,
+		`{"value":1,"phase":"L1"},{"value":9},{"value":5,"location":"EV"}`:                  9,
+		`{"value":80,"measurand":"SoC","unitOfMeasure":{"unit":"Percent"}}`:                 nil,
+		`{"value":1,"measurand":"` + billedMeasurand + `","unitOfMeasure":{"unit":"varh"}}`: "Wh or kWh",
 		`{"value":-1}`: "invalid register value",
 		`{"value":0,"unitOfMeasure":{"multiplier":400}}`: "invalid register value",
 		`{}`: "no value",
@@ -208,10 +208,10 @@ func TestRegisters(t *testing.T) {
 
 // Every response is a valid OCPP message, whatever the station sends.
 func FuzzCall(f *testing.F) {
-	for _, x := range calls {
+	for _, x := range callCases {
 		f.Add([]byte(x[0]))
 	}
-	e := endpoint("")
+	e := newEndpoint("")
 	f.Fuzz(func(t *testing.T, text []byte) {
 		answer := e.answer(t.Context(), text)
 		if answer == nil {

@@ -15,11 +15,12 @@ const (
 	maxParts     = 32        // the number of fields, and of meter values kept from each end of the list
 )
 
-// rejectOversized bills an abridged event, because the station will not send a shorter one, and reports the limit.
+// rejectOversized returns the error response for a message that exceeds the size limit. If the message is a transaction
+// event, its abridged form is billed first, because the station will not resend the event in a shorter form.
 func (e *Endpoint) rejectOversized(ctx context.Context, f *frame) []any {
 	effect := "it was ignored"
 	if f.payload != nil {
-		if _, err := e.call(ctx, f); err == nil {
+		if _, err := e.handleCall(ctx, f); err == nil {
 			effect = "only its first and last meter readings were stored"
 		} else if err.Code == InternalError {
 			return errorFrame(f.id, err)
@@ -51,21 +52,21 @@ func (p partReader) decode(into any) bool {
 	return err == nil
 }
 
-// abridge reads a message of any length. Only a well-formed TransactionEvent gets a payload, which lacks the
-// intermediate meter values.
-func abridge(message io.Reader) (f frame) {
+// readAbridged parses a message of any length in bounded memory. The returned frame has a payload only if the message
+// is a well-formed TransactionEvent. That payload omits the intermediate meter values.
+func readAbridged(message io.Reader) (f frame) {
 	input := &io.LimitedReader{R: message, N: maxPartBytes}
 	p := partReader{input, json.NewDecoder(input)}
 	if !p.expect('[') || !p.decode(&f.kind) || !p.decode(&f.id) || f.id == "" || len(f.id) > maxIDLength {
 		return frame{id: noID}
 	}
 	if f.kind == kindCall && p.decode(&f.action) && f.action == "TransactionEvent" && p.expect('{') {
-		f.payload = p.event()
+		f.payload = p.readAbridgedEvent()
 	}
 	return f
 }
 
-func (p partReader) event() json.RawMessage {
+func (p partReader) readAbridgedEvent() json.RawMessage {
 	fields := make(map[string]any)
 	for p.decoder.More() {
 		token, _ := p.decoder.Token()
@@ -87,7 +88,8 @@ func (p partReader) event() json.RawMessage {
 	return payload
 }
 
-// outerMeterValues returns the first and last meter values that have a register, and those marked Begin or End.
+// outerMeterValues reads a list of meter values, and skips those without a billable sample. Of the rest, it returns the
+// values at both ends of the list, and the values marked Begin or End.
 func (p partReader) outerMeterValues() ([]MeterValue, bool) {
 	if !p.expect('[') {
 		return nil, false
@@ -98,7 +100,7 @@ func (p partReader) outerMeterValues() ([]MeterValue, bool) {
 		if !p.decode(&v) {
 			return nil, false
 		}
-		v.Samples = slices.DeleteFunc(v.Samples, func(s Sample) bool { _, _, ok := s.source(); return !ok })
+		v.Samples = slices.DeleteFunc(v.Samples, func(s Sample) bool { _, _, ok := s.meterAndPhase(); return !ok })
 		v.Samples = slices.Clone(v.Samples[:min(len(v.Samples), maxParts)])
 		marked := slices.ContainsFunc(v.Samples, func(s Sample) bool { return contextOrder[s.Context] != 0 })
 		switch {

@@ -23,9 +23,9 @@ type Station struct {
 	// URL ends with the name of the station.
 	URL, Password string
 
-	mu    sync.Mutex
-	conn  *websocket.Conn
-	calls uint64
+	mu        sync.Mutex
+	conn      *websocket.Conn
+	callCount uint64
 }
 
 // Call sends a request and decodes the response into the given value, unless that is nil. A rejection is returned as an
@@ -77,8 +77,8 @@ func (s *Station) connect(ctx context.Context) error {
 func (s *Station) exchange(ctx context.Context, action string, request any) (frame, error) {
 	c, deadline := s.conn, time.Now().Add(peerTimeout)
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	s.calls++
-	id := strconv.FormatUint(s.calls, 10)
+	s.callCount++
+	id := strconv.FormatUint(s.callCount, 10)
 	if err := errors.Join(c.SetWriteDeadline(deadline), c.SetReadDeadline(deadline), c.WriteJSON([]any{kindCall, id, action, request})); err != nil {
 		return frame{}, err
 	}

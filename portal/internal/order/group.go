@@ -7,14 +7,14 @@ import (
 	"sync"
 )
 
-// Group makes the transactions of one HTTP request reach the cluster's queue together, although each has its own
-// goroutine. Otherwise the first ones would leave as separate requests. A group waits only for the local checks of its
-// members: a member leaves when it is rejected, or has to wait for another transaction.
+// Group makes the transactions of one HTTP request reach the cluster's queue together, although each transaction has
+// its own goroutine. Otherwise the first transactions would be sent to the cluster as separate requests. The group
+// waits only for local checks: a transaction leaves the group if it is rejected or has to wait for another transaction.
 type Group struct {
-	mu      sync.Mutex
-	missing int
-	adds    []func()
-	flush   func()
+	mu             sync.Mutex
+	awaitedMembers int
+	postponedAdds  []func()
+	flush          func()
 }
 
 type member struct {
@@ -24,20 +24,23 @@ type member struct {
 
 type memberKey struct{}
 
-// Join returns the context for one call of Sender.Send. Call Leave with it after Send has returned. The group's creator
-// is a member too until all others have joined.
+// Join adds a member to the group, and returns the context for that member's call of Sender.Send. Call Leave with this
+// context after Send has returned. The group's creator must join first and leave after all others have joined, so that
+// the group is not flushed early.
 func (g *Group) Join(ctx context.Context) context.Context {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.missing++
+	g.awaitedMembers++
 	return context.WithValue(ctx, memberKey{}, &member{group: g})
 }
 
-// Leave lets the group of ctx, if there is one, continue without that member.
+// Leave removes the member that ctx identifies from its group, so that the group no longer waits for that member. It
+// does nothing if ctx belongs to no group.
 func Leave(ctx context.Context) { arrive(ctx, nil, nil) }
 
-// Enqueue is for implementations of Cluster.Submit. It calls add and then flush. For a member of a group, it postpones
-// add until all members have arrived, and then calls only one of their flush functions.
+// Enqueue calls the function add and then the function flush. It is meant for implementations of Cluster.Submit. If ctx
+// belongs to a group, both calls are postponed until every member has called Enqueue or Leave. All add functions then
+// run, followed by a single flush.
 func Enqueue(ctx context.Context, add, flush func()) {
 	if !arrive(ctx, add, flush) {
 		add()
@@ -45,7 +48,8 @@ func Enqueue(ctx context.Context, add, flush func()) {
 	}
 }
 
-// arrive reports whether a group was waiting for the member in ctx.
+// arrive marks the member in ctx as ready, and runs the postponed functions if it is the last member. It returns false
+// if ctx belongs to no group, or if the member was already marked.
 func arrive(ctx context.Context, add, flush func()) bool {
 	m, _ := ctx.Value(memberKey{}).(*member)
 	if m == nil {
@@ -57,13 +61,13 @@ func arrive(ctx context.Context, add, flush func()) bool {
 		g.mu.Unlock()
 		return false
 	}
-	if m.arrived, g.missing = true, g.missing-1; add != nil {
-		g.adds, g.flush = append(g.adds, add), flush
+	if m.arrived, g.awaitedMembers = true, g.awaitedMembers-1; add != nil {
+		g.postponedAdds, g.flush = append(g.postponedAdds, add), flush
 	}
-	last := g.missing == 0
+	last := g.awaitedMembers == 0
 	g.mu.Unlock()
-	if last && len(g.adds) > 0 {
-		for _, add := range g.adds {
+	if last && len(g.postponedAdds) > 0 {
+		for _, add := range g.postponedAdds {
 			add()
 		}
 		g.flush()
@@ -71,7 +75,7 @@ func arrive(ctx context.Context, add, flush func()) bool {
 	return true
 }
 
-// withMember returns ctx with the membership of another context.
+// withMember returns a copy of ctx that carries the group membership of the second context.
 func withMember(ctx, of context.Context) context.Context {
 	return context.WithValue(ctx, memberKey{}, of.Value(memberKey{}))
 }

@@ -35,15 +35,15 @@ type Options struct {
 type Queue struct {
 	ledger  *ledger.Ledger
 	cluster Cluster
-	o       Options
+	options Options
 
 	mu sync.Mutex
-	// keyed by the hash of all bytes, because a transaction ID does not cover the signatures
-	inFlight map[[sha256.Size]byte]*submission
-	busy     map[uint64]chan struct{} // by account, closed when its transaction is done
-	stop     context.Context
-	cancel   context.CancelFunc
-	running  sync.WaitGroup
+	// inFlight is keyed by the hash of the whole transaction, because a transaction ID does not cover the signatures.
+	inFlight        map[[sha256.Size]byte]*submission
+	busyAccounts    map[uint64]chan struct{} // by account, closed when its transaction is done
+	stopCtx         context.Context
+	cancel          context.CancelFunc
+	submissionTasks sync.WaitGroup
 }
 
 // submission is a transaction in flight. All callers that send the same bytes share it.
@@ -67,15 +67,15 @@ func NewQueue(l *ledger.Ledger, c Cluster, o Options) *Queue {
 	if o.After == nil {
 		o.After = time.After
 	}
-	q := &Queue{ledger: l, cluster: c, o: o, inFlight: make(map[[sha256.Size]byte]*submission), busy: make(map[uint64]chan struct{})}
-	q.stop, q.cancel = context.WithCancel(context.Background())
+	q := &Queue{ledger: l, cluster: c, options: o, inFlight: make(map[[sha256.Size]byte]*submission), busyAccounts: make(map[uint64]chan struct{})}
+	q.stopCtx, q.cancel = context.WithCancel(context.Background())
 	return q
 }
 
 // Close cancels the submissions in flight and waits for them to return.
 func (q *Queue) Close() {
 	q.cancel()
-	q.running.Wait()
+	q.submissionTasks.Wait()
 }
 
 // Send implements Sender. A transaction that the ledger would always reject without changing its state is rejected
@@ -96,8 +96,8 @@ func (q *Queue) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 		}
 		f = &submission{done: make(chan struct{})}
 		q.inFlight[digest] = f
-		q.running.Add(1)
-		go q.runSubmission(withMember(q.stop, ctx), f, digest, x, op)
+		q.submissionTasks.Add(1)
+		go q.runSubmission(withMember(q.stopCtx, ctx), f, digest, x, op)
 	}
 	q.mu.Unlock()
 	if joins {
@@ -112,8 +112,8 @@ func (q *Queue) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 }
 
 func (q *Queue) runSubmission(ctx context.Context, f *submission, digest [sha256.Size]byte, x *market.Tx, op []byte) {
-	defer q.running.Done()
-	ctx, cancel := context.WithTimeout(ctx, q.o.Patience)
+	defer q.submissionTasks.Done()
+	ctx, cancel := context.WithTimeout(ctx, q.options.Patience)
 	defer cancel()
 	f.receipt, f.err = q.send(ctx, x, op)
 	q.mu.Lock()
@@ -136,13 +136,14 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 		}
 		defer release()
 	}
-	// Read the height before the nonce, or a copy from another portal could execute unnoticed in between.
+	// Read the height before the nonce. Otherwise the same transaction, submitted through another portal, could execute
+	// between the two reads, and Await would miss its receipt.
 	before := q.ledger.Applied()
 	// another client of this account has used the nonce first
 	if used, ok := q.ledger.Nonce(x.Sender); ok && x.Nonce <= used {
 		return q.refuse(x, market.ErrNonceReplay), nil
 	}
-	if up, need := q.cluster.Up(), q.o.Quorum(); up < need {
+	if up, need := q.cluster.Up(), q.options.Quorum(); up < need {
 		return ledger.Receipt{}, fmt.Errorf("%w: %d of the %d needed", ErrNoQuorum, up, need)
 	}
 	submitted := make(chan error, 1)
@@ -166,7 +167,7 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 		return r, nil
 	case errors.Is(context.Cause(waiting), ErrNotSent):
 		return r, context.Cause(waiting)
-	case q.stop.Err() != nil:
+	case q.stopCtx.Err() != nil:
 		return r, fmt.Errorf("%w: the portal is shutting down", ErrPending)
 	}
 	select {
@@ -181,7 +182,7 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 
 // refuse returns the receipt of a transaction that is not submitted.
 func (q *Queue) refuse(x *market.Tx, code market.Code) ledger.Receipt {
-	if code == market.ErrNonceReplay { // it may have been ordered a moment ago
+	if code == market.ErrNonceReplay { // this very transaction may have been ordered a moment ago
 		r, ok := q.ledger.Receipt(x.ID())
 		if !ok {
 			r, ok = q.ledger.Remembered(x)
@@ -201,14 +202,14 @@ func (q *Queue) awaitTurn(ctx context.Context, x *market.Tx) (release func(), ok
 		changed := q.ledger.Changed()
 		nonce, _ := q.ledger.Nonce(x.Sender)
 		q.mu.Lock()
-		other := q.busy[x.Sender]
+		other := q.busyAccounts[x.Sender]
 		if other == nil && x.Nonce <= nonce+1 { // the caller rejects a nonce that is already used
 			mine := make(chan struct{})
-			q.busy[x.Sender] = mine
+			q.busyAccounts[x.Sender] = mine
 			q.mu.Unlock()
 			return func() {
 				q.mu.Lock()
-				delete(q.busy, x.Sender)
+				delete(q.busyAccounts, x.Sender)
 				q.mu.Unlock()
 				close(mine)
 			}, true, nil
@@ -219,7 +220,7 @@ func (q *Queue) awaitTurn(ctx context.Context, x *market.Tx) (release func(), ok
 			changed = nil // it is enough to wake when the other transaction finishes
 			held = nil    // no timeout, because the transaction in flight may be a predecessor
 		} else if held == nil {
-			held = q.o.After(q.o.Hold)
+			held = q.options.After(q.options.Hold)
 		}
 		select {
 		case <-other:

@@ -19,27 +19,27 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// cluster is a fake Cluster. It orders each operation at once, or holds it if silent is set.
-type cluster struct {
-	t         *testing.T
-	mu        sync.Mutex
-	state     *market.State
-	ledger    *ledger.Ledger
-	up        int
-	silent    bool
-	held      [][]byte
-	submitted int
-	scheme    protocols.AppScheme
+// fakeCluster implements Cluster. It orders each operation at once, or holds the operation if holdsOps is set.
+type fakeCluster struct {
+	t                 *testing.T
+	mu                sync.Mutex
+	state             *market.State
+	ledger            *ledger.Ledger
+	connectedReplicas int
+	holdsOps          bool
+	heldOps           [][]byte
+	submitCount       int
+	scheme            protocols.AppScheme
 }
 
-func (c *cluster) Up() int { return c.up }
+func (c *fakeCluster) Up() int { return c.connectedReplicas }
 
-func (c *cluster) Submit(ctx context.Context, op []byte) ([]byte, error) {
+func (c *fakeCluster) Submit(ctx context.Context, op []byte) ([]byte, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.submitted++
-	if c.silent {
-		c.held = append(c.held, op)
+	c.submitCount++
+	if c.holdsOps {
+		c.heldOps = append(c.heldOps, op)
 		c.mu.Unlock()
 		<-ctx.Done()
 		c.mu.Lock()
@@ -48,7 +48,7 @@ func (c *cluster) Submit(ctx context.Context, op []byte) ([]byte, error) {
 	return c.order(op), nil
 }
 
-func (c *cluster) order(op []byte) []byte {
+func (c *fakeCluster) order(op []byte) []byte {
 	result := c.state.Apply(op, func(x protocols.SigCheck) bool { return c.scheme.Verify(x.Key, x.Message, x.Signature) })
 	cert := &smr.Certificate{Applied: c.state.Version(), Root: c.state.Root()}
 	if err := c.ledger.Apply(cert, []protocols.Request{{Op: op}}); err != nil {
@@ -57,7 +57,7 @@ func (c *cluster) order(op []byte) []byte {
 	return result
 }
 
-func newTestQueue(t *testing.T, o Options) (*Queue, *cluster, *market.Wallet) {
+func newTestQueue(t *testing.T, o Options) (*Queue, *fakeCluster, *market.Wallet) {
 	scheme := auth.ModelledApp(1)
 	g := &market.Genesis{Chain: 9, Rules: market.MaxRules(), F: 0, Replicas: []uint64{1}}
 	for i := range uint64(3) {
@@ -67,7 +67,7 @@ func newTestQueue(t *testing.T, o Options) (*Queue, *cluster, *market.Wallet) {
 	require.NoError(t, err)
 	s, err := market.New(g)
 	require.NoError(t, err)
-	c := &cluster{t: t, state: s, ledger: l, up: 4, scheme: scheme}
+	c := &fakeCluster{t: t, state: s, ledger: l, connectedReplicas: 4, scheme: scheme}
 	if o.Quorum == nil {
 		o.Quorum = func() int { return 3 }
 	}
@@ -101,7 +101,7 @@ func TestParallelTransactionsOfOneAccountAllArrive(t *testing.T) {
 		})
 	}
 	all.Wait()
-	require.Equal(t, n, c.submitted, "each was ordered once")
+	require.Equal(t, n, c.submitCount, "each was ordered once")
 	q.ledger.View(func(v *ledger.View) {
 		a, _ := v.Account(3)
 		require.Equal(t, uint64(1000+n), a.Balance)
@@ -118,14 +118,14 @@ func TestQueueReturnsTheReceiptOfAJustOrderedTransaction(t *testing.T) {
 	r, err := q.send(context.Background(), x, op) // as if Send had looked for a receipt just before the execution
 	require.NoError(t, err)
 	require.Equal(t, market.OK, r.Code)
-	require.Zero(t, c.submitted)
+	require.Zero(t, c.submitCount)
 }
 
 func TestStateTransferEndsTheWaitForASkippedTransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, c, w := newTestQueue(t, Options{})
 		op, result := transfer(t, w, 5000), make(chan market.Code, 1)
-		c.silent = true
+		c.holdsOps = true
 		go func() {
 			r, _ := q.Send(t.Context(), op)
 			result <- r.Code
@@ -166,7 +166,7 @@ func TestQueueRejectsInvalidTransactions(t *testing.T) {
 	gap := *w
 	gap.Nonce = 5
 	require.Equal(t, market.ErrNonceGap, send(transfer(t, &gap, 1)))
-	require.Zero(t, c.submitted)
+	require.Zero(t, c.submitCount)
 	// A rejection that consumes the nonce must come from the ledger.
 	w.Nonce = 0
 	r, err := q.Send(ctx, transfer(t, w, 5000))
@@ -180,7 +180,7 @@ func TestQueueRejectsInvalidTransactions(t *testing.T) {
 
 func TestCancelledSendLeavesTheTransactionPending(t *testing.T) {
 	q, c, w := newTestQueue(t, Options{})
-	c.silent = true
+	c.holdsOps = true
 	op := transfer(t, w, 7)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	gone := errors.New("the client has gone")
@@ -198,7 +198,7 @@ func TestCancelledSendLeavesTheTransactionPending(t *testing.T) {
 	}()
 	for { // wait until the cluster has received the transaction
 		c.mu.Lock()
-		if len(c.held) == 1 {
+		if len(c.heldOps) == 1 {
 			c.order(op)
 			c.mu.Unlock()
 			break
@@ -206,17 +206,17 @@ func TestCancelledSendLeavesTheTransactionPending(t *testing.T) {
 		c.mu.Unlock()
 	}
 	require.Equal(t, market.OK, (<-got).Code)
-	require.Equal(t, 1, c.submitted)
+	require.Equal(t, 1, c.submitCount)
 }
 
 func TestWithoutQuorumNothingIsSent(t *testing.T) {
 	q, c, w := newTestQueue(t, Options{})
-	c.up = 2
+	c.connectedReplicas = 2
 	op := transfer(t, w, 7)
 	_, err := q.Send(context.Background(), op)
 	require.ErrorIs(t, err, ErrNoQuorum)
-	require.Zero(t, c.submitted)
-	c.up = 3
+	require.Zero(t, c.submitCount)
+	c.connectedReplicas = 3
 	r, err := q.Send(context.Background(), op)
 	require.NoError(t, err)
 	require.Equal(t, market.OK, r.Code)

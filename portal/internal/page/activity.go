@@ -20,9 +20,9 @@ type activityItem struct {
 	Title  string // the device's title
 }
 
-// sentences holds the text template for each event type. WHO stands for the account, OTHER for the counterparty, SUM
-// for the amount, END for the deadline, and SLOT or PARCEL for the object.
-var sentences = map[string]string{
+// eventTemplates holds the text template for each event type. WHO stands for the account, OTHER for the counterparty,
+// SUM for the amount, END for the deadline, and SLOT or PARCEL for the object.
+var eventTemplates = map[string]string{
 	ledger.AccountOpened:    "WHO has an account now",
 	ledger.Transferred:      "WHO paid SUM to OTHER",
 	ledger.DeviceRegistered: "registered for WHO",
@@ -109,7 +109,7 @@ var sentences = map[string]string{
 	ledger.UnclaimedPaid:     "the administrators paid WHO SUM of the unclaimed money of CHAIN",
 }
 
-func (s *server) sentence(e *ledger.Event) string {
+func (s *server) describeEvent(e *ledger.Event) string {
 	switched := "off"
 	if e.Until == market.Forever {
 		switched = "on permanently"
@@ -117,12 +117,12 @@ func (s *server) sentence(e *ledger.Event) string {
 		switched = "on until " + s.displayTime(e.Until).String()
 	}
 	return strings.NewReplacer(
-		"WHO", s.person(e.Account).Name, "OTHER", s.person(e.Counterparty).Name, "SUM", tokens(e.Amount),
+		"WHO", s.namedAccount(e.Account).Name, "OTHER", s.namedAccount(e.Counterparty).Name, "SUM", formatTokens(e.Amount),
 		"END", s.displayTime(e.Until).String(), "NUMBER", groupDigits(e.Number), "SWITCHED", switched,
 		"ENERGY", formatSigned(e.Wh)+"\u00a0Wh", "FLOW", formatEnergyFlow(e.Wh), "SIDE", plain.Name(e.Side), "TRADED", tradeVerb(e.Side), "SLOT", s.slotName(e.Object, e.Time),
-		"PARCEL", "parcel "+shortID(e.Object), "DEGREES", celsius(int(e.Temp)),
+		"PARCEL", "parcel "+shortID(e.Object), "DEGREES", formatCelsius(int(e.Temp)),
 		"CHAIN", fmt.Sprint("chain ", e.Chain), "REASON", returnReasons[e.Reason],
-	).Replace(sentenceFor(e))
+	).Replace(eventTemplateFor(e))
 }
 
 // recentActivity returns the latest events that satisfy want, newest first. It omits readings, which would crowd out
@@ -134,8 +134,8 @@ func (s *server) recentActivity(want func(*ledger.Event) bool) (list []activityI
 	s.ledger.View(func(v *ledger.View) {
 		for i := range events {
 			e := &events[i]
-			n := activityItem{Time: s.displayTime(e.Time), Text: s.sentence(e)}
-			if x, ok := v.Service(e.Object); ok && aboutService(e) {
+			n := activityItem{Time: s.displayTime(e.Time), Text: s.describeEvent(e)}
+			if x, ok := v.Service(e.Object); ok && isServiceEvent(e) {
 				e.Device = s.subjects.find(v, &x).Subject
 			}
 			if d, ok := v.Device(e.Device); ok && e.Device != (market.ID{}) {

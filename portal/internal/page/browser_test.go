@@ -34,8 +34,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// portal returns a handler that serves both the pages and the API.
-func (f *fixture) portal() *http.ServeMux {
+// newPortalHandler returns a handler that serves both the pages and the API.
+func (f *fixture) newPortalHandler() *http.ServeMux {
 	f.Helper()
 	founded := fmt.Appendf(nil, "f: %d\nvalidators:\n", portaltest.Faults)
 	for i := range protocols.NodeID(portaltest.Replicas) {
@@ -55,7 +55,7 @@ func (f *fixture) portal() *http.ServeMux {
 	uplink := exchange.StartUplink(&exchange.Local{Ledger: f.Ledger, Epochs: epochs}, exchange.UplinkConfig{})
 	f.Cleanup(uplink.Close)
 	apiHandler, err := api.New(f.Ledger, f.Cluster, api.Options{
-		Log: slog.New(slog.DiscardHandler), Reads: 1e6, Writes: 1e6, Things: f.things, Origin: func() time.Time { return origin },
+		Log: slog.New(slog.DiscardHandler), Reads: 1e6, Writes: 1e6, Things: f.descriptionDir, Origin: func() time.Time { return origin },
 		Founded: founded, Genesis: sha256.Sum256(founded), Cluster: f.Keys.Cluster(), Names: f.names,
 		Epochs: epochs, Federation: uplink,
 		Now: func() time.Time { return origin.Add(time.Duration(now()) * time.Millisecond) },
@@ -77,8 +77,8 @@ func TestViewsInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixture(t)
 	f.populate()
-	f.device(strings.Repeat("W", maxTitleRunes), 0, 0, 1, 1)
-	site := browser.Open(t, f.portal())
+	f.addDevice(strings.Repeat("W", maxTitleRunes), 0, 0, 1, 1)
+	site := browser.Open(t, f.newPortalHandler())
 	for _, path := range []string{"/", "/devices/" + hex.EncodeToString(f.devices[0][:]), "/owner?account=3", "/operator", "/wallet"} {
 		widths := site.Look(path, 390, `
 			await until(() => window.htmx && document.readyState === 'complete');
@@ -91,8 +91,8 @@ func TestViewsInBrowser(t *testing.T) {
 func TestOpenPageRefreshes(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixture(t)
-	mux := f.portal()
-	mux.HandleFunc("/stop", func(http.ResponseWriter, *http.Request) { f.up.Store(2) })
+	mux := f.newPortalHandler()
+	mux.HandleFunc("/stop", func(http.ResponseWriter, *http.Request) { f.validatorsUp.Store(2) })
 	status := browser.Open(t, mux).Look("/operator", 1280, `
 		const status = () => document.querySelector('[role=status]').textContent;
 		if (!status().includes('All is well')) return status();
@@ -107,10 +107,10 @@ func TestRefreshKeepsInputAndFocus(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixture(t)
 	f.populate()
-	mux := f.portal()
-	mux.HandleFunc("/test/tick", func(http.ResponseWriter, *http.Request) { f.tick(70 * second) })
+	mux := f.newPortalHandler()
+	mux.HandleFunc("/test/tick", func(http.ResponseWriter, *http.Request) { f.tickTo(70 * second) })
 	site := browser.Open(t, mux)
-	f.restore(buyer, site)
+	f.restoreKey(buyer, site)
 	require.Equal(t, "750 true", site.Look("/", 1280, `
 		const input = await until(() => document.querySelector('.bidding .bid input'));
 		input.focus();
@@ -128,8 +128,8 @@ func TestBuyInBrowser(t *testing.T) {
 	f := newFixture(t)
 	f.populate()
 	f.do(1, &market.ParamSet{Key: market.MinimumFee, Value: 3, EffectiveAt: f.Ledger.Applied() + 2})
-	site := browser.Open(t, f.portal())
-	f.restore(buyer, site)
+	site := browser.Open(t, f.newPortalHandler())
+	f.restoreKey(buyer, site)
 	message := site.Look("/devices/"+hex.EncodeToString(f.devices[0][:]), 1280, `
 		const form = await until(() => document.querySelector('form.buy:not([hidden])'));
 		form.elements.units.value = 2;
@@ -154,7 +154,7 @@ func TestBuyInBrowser(t *testing.T) {
 			grant, _ = v.Grant(topic, buyer)
 		}
 	})
-	key, err := hpke.NewDHKEMPrivateKey(f.broker)
+	key, err := hpke.NewDHKEMPrivateKey(f.brokerKey)
 	require.NoError(t, err)
 	info := binary.BigEndian.AppendUint64(append(binary.BigEndian.AppendUint32([]byte("BFTMKT/cred/v1"), 7), topic[:]...), buyer)
 	secret, err := hpke.Open(key, hpke.HKDFSHA256(), hpke.AES256GCM(), info, []byte(grant.Sealed))
@@ -171,16 +171,16 @@ func TestAuctionsInBrowser(t *testing.T) {
 	f := newFixture(t)
 	f.populate()
 	plug, saw, freezer := f.devices[0], f.devices[1], f.devices[2]
-	mux := f.portal()
+	mux := f.newPortalHandler()
 	steps := map[string]func(){
 		"rival": func() {
 			var a market.ID
 			f.Ledger.View(func(v *ledger.View) { d, _ := v.Device(plug); a = d.LiveAuction })
 			f.do(rival, &market.BidCommit{Auction: a, Commitment: market.BidCommitment(7, a, rival, 700, market.Hash{1}), Lock: 700})
-			f.tick(390 * second)
+			f.tickTo(390 * second)
 			f.do(rival, &market.BidReveal{Auction: a, Amount: 700, Salt: market.Hash{1}})
 		},
-		"close": func() { f.tick(9 * 60 * second) },
+		"close": func() { f.tickTo(9 * 60 * second) },
 		"keys": func() {
 			seed := seedOf(buyer)
 			hash := sha512.Sum512(seed[:])
@@ -201,7 +201,7 @@ func TestAuctionsInBrowser(t *testing.T) {
 		mux.HandleFunc("/test/"+name, func(http.ResponseWriter, *http.Request) { do() })
 	}
 	site := browser.Open(t, mux)
-	f.restore(buyer, site)
+	f.restoreKey(buyer, site)
 	passwords := portaltest.WinTwo(t, site, plug, saw, freezer)
 	for i, device := range []market.ID{plug, saw} {
 		require.Equal(t, base64.RawURLEncoding.EncodeToString(bytes.Repeat(device[:1], 32)), passwords[i])
@@ -219,12 +219,12 @@ func TestKeyWithheldInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixture(t)
 	f.populate()
-	mux := f.portal()
+	mux := f.newPortalHandler()
 	for name, now := range map[string]uint64{"reveal": 390 * second, "close": 9 * 60 * second, "late": 2 * hour} {
-		mux.HandleFunc("/test/"+name, func(http.ResponseWriter, *http.Request) { f.tick(now) })
+		mux.HandleFunc("/test/"+name, func(http.ResponseWriter, *http.Request) { f.tickTo(now) })
 	}
 	site := browser.Open(t, mux)
-	f.restore(buyer, site)
+	f.restoreKey(buyer, site)
 	portaltest.LoseKey(t, site, f.devices[0])
 	require.Contains(t, f.get(http.StatusOK, "/owner?account=3"), "Reputation 33 of 100.")
 	require.Contains(t, f.get(http.StatusOK, "/"), "olga")
@@ -232,8 +232,8 @@ func TestKeyWithheldInBrowser(t *testing.T) {
 	require.EqualValues(t, 11_000, b.Balance, "an hour of data")
 }
 
-// tab opens a browser that has an account's key.
-func (f *fixture) tab(portal http.Handler, account uint64) *browser.Tab {
+// openTab opens a browser that has an account's key.
+func (f *fixture) openTab(portal http.Handler, account uint64) *browser.Tab {
 	server := httptest.NewServer(portal)
 	f.Cleanup(server.Close)
 	tab := browser.NewTab(f.T, server.URL)
@@ -241,8 +241,8 @@ func (f *fixture) tab(portal http.Handler, account uint64) *browser.Tab {
 	return tab
 }
 
-// restore gives the browser the key of an account.
-func (f *fixture) restore(account uint64, site *browser.Site) {
+// restoreKey gives the browser the key of an account.
+func (f *fixture) restoreKey(account uint64, site *browser.Site) {
 	f.Helper()
 	require.Equal(f, fmt.Sprint(account), portaltest.Restore(site, seedOf(account)))
 }
@@ -251,7 +251,7 @@ func (f *fixture) restore(account uint64, site *browser.Site) {
 func TestNewcomerInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixture(t)
-	mux := f.portal()
+	mux := f.newPortalHandler()
 	mux.HandleFunc("/test/draft", func(w http.ResponseWriter, r *http.Request) {
 		var key market.Key
 		_, err := hex.Decode(key[:], []byte(r.FormValue("key")))
@@ -299,7 +299,7 @@ func TestVerifiedInBrowser(t *testing.T) {
 	f := newFixture(t)
 	f.populate()
 	plug, saw := f.devices[0], f.devices[1]
-	d, _ := f.record(plug)
+	d, _ := f.deviceRecord(plug)
 	f.do(owner, &market.OwnershipTransfer{Device: saw, PrevLink: f.head(saw), To: buyer, Price: 5}, market.Signer{Role: market.RoleCounterparty, Account: buyer, Seed: seedOf(buyer)})
 	cases := []struct {
 		device                 market.ID
@@ -321,7 +321,7 @@ func TestVerifiedInBrowser(t *testing.T) {
 		{plug, "The keys of the validators cannot be read.", "/v1/epochs", `"faults":1`, `"faults":2`},
 		{plug, "one signature suffices, which contradicts the genesis file.", "/v1/epochs", `"faults":1`, `"faults":0`},
 	}
-	portal := f.portal()
+	portal := f.newPortalHandler()
 	mux, currentCase := http.NewServeMux(), atomic.Int32{}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		c := &cases[currentCase.Load()]
@@ -368,8 +368,8 @@ func TestVerifiedInTable(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixture(t)
 	f.populate()
-	mux := f.portal()
-	mux.HandleFunc("/test/tick", func(http.ResponseWriter, *http.Request) { f.tick(70 * second) })
+	mux := f.newPortalHandler()
+	mux.HandleFunc("/test/tick", func(http.ResponseWriter, *http.Request) { f.tickTo(70 * second) })
 	require.Equal(t, "✓ verified", browser.Open(t, mux).Look("/", 1280, fmt.Sprintf(`
 		const button = () => document.querySelector('.checking .check[data-device="%x"]');
 		(await until(button)).click();
@@ -385,13 +385,13 @@ func TestOwnerInBrowser(t *testing.T) {
 	f := newFixture(t)
 	f.populate()
 	plug := f.devices[0]
-	portal := f.portal()
+	portal := f.newPortalHandler()
 	var live market.ID
 	f.Ledger.View(func(v *ledger.View) { live = v.Held[buyer][0] })
 	f.do(rival, &market.AccessBuy{Topic: live, Units: 3, MaxTotal: 1500})
 	sellers, buyers := browser.Open(t, portal), browser.Open(t, portal)
-	f.restore(owner, sellers)
-	f.restore(buyer, buyers)
+	f.restoreKey(owner, sellers)
+	f.restoreKey(buyer, buyers)
 
 	said, link, _ := strings.Cut(sellers.Look("/owner?account=3", 390, fmt.Sprintf(`
 		const of = kind => document.querySelector('#own:not([hidden]) form.' + kind + '[data-device="%x"]');
@@ -422,7 +422,7 @@ func TestOwnerInBrowser(t *testing.T) {
 	require.Contains(t, said, "Kitchen plug: its data are not for sale at auction any more.")
 	require.Contains(t, said, "Kitchen plug: its data are for sale at auction, from 700 tokens for 30 days; an hour of live data costs 350 tokens.")
 	require.Contains(t, said, "Kitchen plug: nothing was changed.")
-	set, _ := f.record(plug)
+	set, _ := f.deviceRecord(plug)
 	require.Equal(t, []uint64{48 * hour, 180 * second, 0}, []uint64{set.Term, set.WindowMS, set.Gateway})
 	home := f.get(http.StatusOK, "/?maxPrice=700&sale=yes")
 	require.Contains(t, home, "350 tokens an hour")
@@ -441,7 +441,7 @@ func TestOwnerInBrowser(t *testing.T) {
 	require.Contains(t, said, "rejected if a third party has access after 14 Mar 2026, 12:01 UTC")
 	require.NotContains(t, f.read(fmt.Sprintf("/devices/%x", plug)), "350 tokens an hour", "the topic is suspended")
 	require.Contains(t, said, "Kitchen plug is yours now.")
-	d, _ := f.record(plug)
+	d, _ := f.deviceRecord(plug)
 	require.EqualValues(t, buyer, d.Owner)
 	require.Contains(t, f.get(http.StatusOK, "/owner?account=4"), "Kitchen plug")
 }

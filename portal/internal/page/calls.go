@@ -19,15 +19,15 @@ import (
 
 const (
 	maxListings = 1024 // limits the cached listings
-	// A description may be hand-written, so the page applies a device's limits again.
-	maxListedRoutes = 64
-	maxListedPath   = 200
+	// A description may be hand-written, so the page enforces the same limits on routes as a device does.
+	maxListedRoutes    = 64
+	maxListedPathBytes = 200
 	// routesInSummary is the number of a device's routes in a list of devices.
 	routesInSummary = 3
 )
 
-// listings caches the validated listings of descriptions.
-type listings struct {
+// listingCache caches the validated address and price list of each Thing Description.
+type listingCache struct {
 	mu     sync.Mutex
 	byHash map[market.Hash]direct.Listing
 }
@@ -36,11 +36,11 @@ func (s *server) listingOf(hash market.Hash) direct.Listing {
 	c := &s.listings
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l, ok := c.byHash[hash]; ok || s.o.Description == nil {
+	if l, ok := c.byHash[hash]; ok || s.options.Description == nil {
 		return l
 	}
-	description, err := s.o.Description(hash)
-	if err != nil { // it may be uploaded later
+	description, err := s.options.Description(hash)
+	if err != nil { // cache nothing, because the description may be uploaded later
 		return direct.Listing{}
 	}
 	if c.byHash == nil || len(c.byHash) >= maxListings {
@@ -48,14 +48,15 @@ func (s *server) listingOf(hash market.Hash) direct.Listing {
 	}
 	l := direct.ListingIn(description)
 	routes := slices.Clone(l.Routes[:min(len(l.Routes), maxListedRoutes)])
-	c.byHash[hash] = direct.Listing{Address: oneLine(l.Address), Routes: slices.DeleteFunc(routes, invalidRoute)}
+	c.byHash[hash] = direct.Listing{Address: sanitizeLine(l.Address), Routes: slices.DeleteFunc(routes, isInvalidRoute)}
 	return c.byHash[hash]
 }
 
-// invalidRoute reports whether a device would refuse the route's own method or path.
-func invalidRoute(r direct.Route) bool {
+// isInvalidRoute reports whether the route's path is too long, or a device would refuse a request with exactly the
+// route's method and path.
+func isInvalidRoute(r direct.Route) bool {
 	_, err := direct.Routes{r}.Match(cmp.Or(r.Method, http.MethodGet), &url.URL{Path: r.Path})
-	return err != nil || len(r.Path) > maxListedPath
+	return err != nil || len(r.Path) > maxListedPathBytes
 }
 
 // callPrices summarises the prices of the routes that anyone can call. It is empty without routes.
@@ -75,7 +76,7 @@ func callPrices(routes direct.Routes) string {
 	if len(prices) == 0 {
 		return summary
 	}
-	if summary = tokens(slices.Min(prices)) + " a call"; slices.Min(prices) < slices.Max(prices) {
+	if summary = formatTokens(slices.Min(prices)) + " a call"; slices.Min(prices) < slices.Max(prices) {
 		return "from " + summary
 	}
 	return summary
@@ -99,8 +100,8 @@ func (s *server) callOffer(v *ledger.View, r *http.Request, id market.ID, maxRou
 	d, _ := v.Device(id)
 	l := s.listingOf(d.TDHash)
 	o := callOffer{Device: id, Title: s.title(&d), Address: l.Address, Omitted: max(0, len(l.Routes)-maxRoutes)}
-	if s.o.Relay != nil {
-		seller := s.o.Relay.Seller(v.State.AccountOf(d.Key))
+	if s.options.Relay != nil {
+		seller := s.options.Relay.Seller(v.State.AccountOf(d.Key))
 		o.Connected = seller != nil && seller.Calls
 	}
 	for _, route := range l.Routes[:len(l.Routes)-o.Omitted] {
@@ -110,7 +111,8 @@ func (s *server) callOffer(v *ledger.View, r *http.Request, id market.ID, maxRou
 	return o
 }
 
-// callCommand returns the shell command for a valid route, in parts between which a line may break.
+// callCommand returns the shell command that calls a valid route. The command is split into parts at the points where a
+// line may break.
 func callCommand(r *http.Request, device market.ID, route direct.Route) []string {
 	command := []string{"edgebft portal call", hex.EncodeToString(device[:]) + escapePath(route.Path)}
 	if route.Method != "" && route.Method != http.MethodGet {
@@ -124,7 +126,7 @@ func escapePath(path string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(url.QueryEscape(path), "%2F", "/"), "+", "%20")
 }
 
-var plainHost = regexp.MustCompile(`^[\w.:\[\]-]{1,260}$`)
+var safeHostPattern = regexp.MustCompile(`^[\w.:\[\]-]{1,260}$`)
 
 // portalArgument returns the URL at which the visitor reached the portal, as a shell word.
 func portalArgument(r *http.Request) string {
@@ -133,7 +135,7 @@ func portalArgument(r *http.Request) string {
 		origin = "https://" + r.Host
 	}
 	switch {
-	case !plainHost.MatchString(r.Host):
+	case !safeHostPattern.MatchString(r.Host):
 		return "URL"
 	case strings.Contains(r.Host, "["):
 		return "'" + origin + "'"

@@ -27,10 +27,10 @@ var weatherRoutes = direct.Routes{
 	{Path: "/map", Price: 7},
 }
 
-// openCalls returns a marketplace with a connected device that sells only calls, and the buyer's channel to it.
-func openCalls(t *testing.T, l direct.Listing) (*fixture, market.ID) {
+// newCallsFixture returns a marketplace with a connected device that sells only calls, and the buyer's channel to it.
+func newCallsFixture(t *testing.T, l direct.Listing) (*fixture, market.ID) {
 	f := newFixture(t)
-	id, seed := f.device("", 0, 0, 0, 0), [32]byte{0, 0xD0}
+	id, seed := f.addDevice("", 0, 0, 0, 0), [32]byte{0, 0xD0}
 	description, err := l.ApplyTo([]byte(`{"title": "Weather station"}`))
 	require.NoError(t, err)
 	hash, err := f.store.Put(description, f.now, nil)
@@ -42,7 +42,7 @@ func openCalls(t *testing.T, l direct.Listing) (*fixture, market.ID) {
 	f.Ledger.View(func(v *ledger.View) { offer.Payee = v.State.AccountOf(key) })
 	f.do(buyer, &market.ChannelOpen{Payee: offer.Payee, Deposit: 100, SettleMS: 48 * hour})
 
-	o := &f.Handler.(*server).o
+	o := &f.Handler.(*server).options
 	o.Relay, o.LastHeard = new(relay.Relay), func(market.ID) (_, _ time.Time) { return time.Time{}, origin }
 	portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		o.Relay.Serve(w, r, id, key, offer.Payee)
@@ -55,7 +55,7 @@ func openCalls(t *testing.T, l direct.Listing) (*fixture, market.ID) {
 }
 
 func TestPagesOfferPaidCalls(t *testing.T) {
-	f, id := openCalls(t, direct.Listing{Address: "station.example:8443", Routes: weatherRoutes})
+	f, id := newCallsFixture(t, direct.Listing{Address: "station.example:8443", Routes: weatherRoutes})
 	command := fmt.Sprintf("/forecast 2 tokens a call edgebft portal call %x/forecast --portal http://example.com", id)
 	pages := map[string][]string{
 		"/":         {"from 2 tokens a call", "without readings"},
@@ -89,7 +89,7 @@ func TestHostileListingStaysText(t *testing.T) {
 		{Path: strings.Repeat("/invalid", 30)},
 	}
 	routes = append(routes, slices.Repeat(weatherRoutes, 100)...)
-	f, id := openCalls(t, direct.Listing{Address: "<blink>\u202e", Routes: routes})
+	f, id := newCallsFixture(t, direct.Listing{Address: "<blink>\u202e", Routes: routes})
 	for _, path := range []string{"/channels", fmt.Sprintf("/devices/%x", id)} {
 		page := f.get(http.StatusOK, path)
 		require.Contains(t, page, fmt.Sprintf("%x", id)+"/a%20b%27%22%24%28x%29%60x%60%7C%26%21%2A%3Cblink%3E%E2%80%AE<")
@@ -107,8 +107,8 @@ func TestPortalArgumentIsOneShellWord(t *testing.T) {
 
 func TestChannelForCallsOffersNoReadingsInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f, id := openCalls(t, direct.Listing{Routes: weatherRoutes})
-	tab := f.tab(f.portal(), buyer)
+	f, id := newCallsFixture(t, direct.Listing{Routes: weatherRoutes})
+	tab := f.openTab(f.newPortalHandler(), buyer)
 	tab.Go("/channels")
 	tab.Wait("#my-channels", "The deposit of 100 tokens pays for calls")
 	text := tab.Eval(`return document.getElementById('my-channels').innerText`)

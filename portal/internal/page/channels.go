@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// recentChannels limits the channels shown without an account filter.
-const recentChannels = 6
+// maxRecentChannels limits the channels shown without an account filter.
+const maxRecentChannels = 6
 
 type channelsView struct {
 	*scope
@@ -37,7 +37,7 @@ type channelCard struct {
 	Seller *titledDevice // nil unless the payee is a device
 	// Direct reports that the seller also accepts promises that no portal sees.
 	Direct bool
-	// Promises are the latest that passed through this portal, newest first.
+	// Promises holds the channel's latest payment promises that passed through this portal, newest first.
 	Promises []relay.Payment
 	// Steps are the channel's changes in the ledger.
 	Steps []channelStep
@@ -48,9 +48,9 @@ type channelStep struct {
 	Applied      uint64 // 0 once the event is pruned
 }
 
-func (s *server) channels(w http.ResponseWriter, r *http.Request) {
+func (s *server) serveChannels(w http.ResponseWriter, r *http.Request) {
 	x := channelsView{scope: &scope{Path: r.URL.Path, query: r.URL.Query()}}
-	devices := cmp.Or(s.o.Relay, new(relay.Relay))
+	devices := cmp.Or(s.options.Relay, new(relay.Relay))
 	offers, traffic := devices.Offers(), devices.Traffic()
 	events := s.ledger.Recent(1000, func(e *ledger.Event) bool {
 		return e.Type == ledger.ChannelOpened || e.Type == ledger.ChannelSettling || e.Type == ledger.ChannelClosed
@@ -85,9 +85,9 @@ func (s *server) channels(w http.ResponseWriter, r *http.Request) {
 		}
 		x.Channels = paginate(x.scope, "channels", ids, func(id market.ID) uint64 {
 			if c, _ := v.Channel(id); c.State != market.ChannelClosed {
-				return urgency(true, c.Payer) // a stable order while promises arrive
+				return activeFirstRank(true, c.Payer) // a stable order while promises arrive
 			}
-			return urgency(false, uint64(max(0, active[id])))
+			return activeFirstRank(false, uint64(max(0, active[id])))
 		}, func(id market.ID) *channelCard { return s.channelCard(v, id, traffic[id], events) })
 	})
 	if missing != "" {
@@ -105,7 +105,7 @@ func latestChannels(v *ledger.View, active map[market.ID]int64) []market.ID {
 	})
 	byID := func(a, b market.ID) int { return bytes.Compare(a[:], b[:]) }
 	slices.SortFunc(ids, func(a, b market.ID) int { return cmp.Or(cmp.Compare(active[b], active[a]), byID(a, b)) })
-	return slices.SortedFunc(slices.Values(ids[:min(len(ids), recentChannels)]), byID)
+	return slices.SortedFunc(slices.Values(ids[:min(len(ids), maxRecentChannels)]), byID)
 }
 
 func (s *server) channelCard(v *ledger.View, id market.ID, t relay.Traffic, events []ledger.Event) *channelCard {
@@ -126,11 +126,11 @@ func (s *server) channelCard(v *ledger.View, id market.ID, t relay.Traffic, even
 		}
 		applied[e.Type] = e.Applied
 		if e.Type == ledger.ChannelOpened {
-			c.Steps = append(c.Steps, channelStep{"Deposit raised", tokens(e.Amount) + " locked", e.Applied})
+			c.Steps = append(c.Steps, channelStep{"Deposit raised", formatTokens(e.Amount) + " locked", e.Applied})
 		}
 	}
 	if len(c.Steps) == 0 {
-		c.Steps = []channelStep{{Effect: tokens(c.Deposit) + " locked"}}
+		c.Steps = []channelStep{{Effect: formatTokens(c.Deposit) + " locked"}}
 	}
 	c.Steps[0].Name = "Opened"
 	if c.Until != 0 {

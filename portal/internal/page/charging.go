@@ -45,7 +45,7 @@ type chargingPage struct {
 	Held     string
 }
 
-func (s *server) charging(v *ledger.View, in *scope) (any, string) {
+func (s *server) fillChargingPage(v *ledger.View, in *scope) (any, string) {
 	x := &chargingPage{scope: in, HeldMS: min(uint64(reservationPeriod.Milliseconds()), v.Param(market.ReserveMS))}
 	x.Held = formatDuration(milliseconds(x.HeldMS))
 	stations := v.Stations
@@ -58,7 +58,7 @@ func (s *server) charging(v *ledger.View, in *scope) (any, string) {
 	x.Stations = paginate(in, "stations", stations, nil, func(id market.ID) station {
 		d, _ := v.Device(id)
 		t, _ := v.Tariff(id)
-		row := station{s.titledDevice(v, id), t, degrees(d.Lat, d.Lon), d.Owner, forSale(&d), slices.Clone(v.Occupied[id]), 1, 0, 0}
+		row := station{s.titledDevice(v, id), t, formatPosition(d.Lat, d.Lon), d.Owner, isForSale(&d), slices.Clone(v.Occupied[id]), 1, 0, 0}
 		if in.Fair {
 			row.NoShow = max(costAtHourlyPrice(t.HourPrice, x.HeldMS), costAtHourlyPrice(1, x.HeldMS)*in.HoldPrice)
 		}
@@ -70,7 +70,7 @@ func (s *server) charging(v *ledger.View, in *scope) (any, string) {
 	})
 	x.Sessions = paginate(in, "sessions", in.selectIDs(v.Sessions, v.SessionsOf, v.SessionsAt), func(id market.ID) uint64 {
 		c, _ := v.Session(id)
-		return urgency(c.State < market.SessionClosed, c.Due)
+		return activeFirstRank(c.State < market.SessionClosed, c.Due)
 	}, func(id market.ID) session {
 		c, _ := v.Session(id)
 		row := session{Session: c, ID: id, At: s.titledDevice(v, c.Station), Is: plain.Name(c.State), Back: c.MaxCost - c.Cost - c.NoShowFee}

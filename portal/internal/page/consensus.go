@@ -25,10 +25,12 @@ type consensus struct {
 type consensusChange struct{ Label, Age string }
 
 func (s *server) consensus() *consensus {
-	if s.o.Consensus == nil {
+	if s.options.Consensus == nil {
 		return nil
 	}
-	x := &consensus{Snapshot: s.o.Consensus(), Throughput: "–", Latency: "–", Buttons: s.o.SetValidator != nil}
+	x := &consensus{
+		Snapshot: s.options.Consensus(), Throughput: "–", Latency: "–", Buttons: s.options.SetValidator != nil,
+	}
 	sum := 0.0
 	for i, sample := range x.Samples[max(0, len(x.Samples)-10):] {
 		sum += sample.Throughput
@@ -38,7 +40,8 @@ func (s *server) consensus() *consensus {
 		}
 	}
 	for _, e := range slices.Backward(x.Events[max(0, len(x.Events)-6):]) {
-		x.Changes = append(x.Changes, consensusChange{e.Label, ago(s.o.Now().Sub(time.UnixMilli(int64(1000 * e.Time))))})
+		x.Changes = append(x.Changes,
+			consensusChange{e.Label, formatAgo(s.options.Now().Sub(time.UnixMilli(int64(1000 * e.Time))))})
 	}
 	down := 0
 	for _, v := range x.Validators {
@@ -51,17 +54,17 @@ func (s *server) consensus() *consensus {
 }
 
 func (s *server) addConsensus() {
-	if s.o.Consensus != nil {
-		s.mux.HandleFunc("GET /operator/history", s.consensusHistory)
+	if s.options.Consensus != nil {
+		s.mux.HandleFunc("GET /operator/history", s.serveConsensusHistory)
 	}
-	if s.o.SetValidator != nil {
-		s.mux.Handle("POST /operator/validators/{id}/stop", demoControl(s.setValidator(false)))
-		s.mux.Handle("POST /operator/validators/{id}/restart", demoControl(s.setValidator(true)))
+	if s.options.SetValidator != nil {
+		s.mux.Handle("POST /operator/validators/{id}/stop", protectDemoControl(s.setValidator(false)))
+		s.mux.Handle("POST /operator/validators/{id}/restart", protectDemoControl(s.setValidator(true)))
 	}
 }
 
-func (s *server) consensusHistory(w http.ResponseWriter, _ *http.Request) {
-	x := s.o.Consensus()
+func (s *server) serveConsensusHistory(w http.ResponseWriter, _ *http.Request) {
+	x := s.options.Consensus()
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	_ = json.NewEncoder(w).Encode(map[string]any{"samples": x.Samples, "events": x.Events}) // the client may have left
@@ -74,7 +77,7 @@ func (s *server) setValidator(running bool) http.HandlerFunc {
 			http.Error(w, fmt.Sprintf("%q is not a valid validator number", r.PathValue("id")), http.StatusBadRequest)
 			return
 		}
-		if err := s.o.SetValidator(r.Context(), id, running); err != nil {
+		if err := s.options.SetValidator(r.Context(), id, running); err != nil {
 			http.Error(w, err.Error(), http.StatusConflict)
 			return
 		}

@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 )
 
-// openConsensus returns pages with buttons. Only validator 0 may stop, which makes validator 1 the leader.
-func openConsensus(t *testing.T) (*fixture, *monitor.Monitor) {
+// newConsensusFixture returns pages with buttons. Only validator 0 may stop, which makes validator 1 the leader.
+func newConsensusFixture(t *testing.T) (*fixture, *monitor.Monitor) {
 	f, m := newFixture(t), monitor.New("rbft", nil)
 	set := func(_ context.Context, id int, running bool) error {
 		if id != 0 {
@@ -46,7 +46,7 @@ func openConsensus(t *testing.T) (*fixture, *monitor.Monitor) {
 }
 
 func TestValidatorButtonAcceptsOnlyItsOwnPage(t *testing.T) {
-	f, m := openConsensus(t)
+	f, m := newConsensusFixture(t)
 	for _, c := range []struct {
 		method, host, id, site, origin string
 		status                         int
@@ -74,8 +74,8 @@ func TestValidatorButtonAcceptsOnlyItsOwnPage(t *testing.T) {
 
 func TestOperatorChartsAndButtons(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f, _ := openConsensus(t)
-	leader := browser.Open(t, f.portal(), "409 /operator/validators/1/stop").Look("/operator", 390, `
+	f, _ := newConsensusFixture(t)
+	leader := browser.Open(t, f.newPortalHandler(), "409 /operator/validators/1/stop").Look("/operator", 390, `
 		const one = selector => document.querySelector(selector);
 		await until(() => one('#throughput').dataset.points === '2' && one('#latency').dataset.points === '2');
 		one('#validator-1 button').click();

@@ -33,7 +33,7 @@ type reading struct {
 }
 
 type ownerRow struct {
-	Owner person
+	Owner namedAccount
 	Since displayTime
 	Price string
 }
@@ -48,7 +48,7 @@ type devicePage struct {
 	Readings   []reading // the newest first
 	Free       preview
 	Curve      *chart
-	Maker      person
+	Maker      namedAccount
 	Owners     []ownerRow // the current owner first
 	News       []activityItem
 	Software   *software
@@ -59,7 +59,7 @@ type devicePage struct {
 	Hireable bool
 }
 
-func (s *server) device(w http.ResponseWriter, r *http.Request) {
+func (s *server) serveDevice(w http.ResponseWriter, r *http.Request) {
 	id, found := parseID(r.PathValue("device"))
 	var x devicePage
 	if found {
@@ -83,20 +83,20 @@ func (s *server) fillDevicePage(v *ledger.View, in *scope, id market.ID, x *devi
 	if !ok {
 		return false
 	}
-	x.device, x.Maker = s.deviceOf(v, id, &d), s.person(d.OEM)
+	x.device, x.Maker = s.deviceOf(v, id, &d), s.namedAccount(d.OEM)
 	x.Software, x.Insurable = softwareOf(v, in, id, &d), v.Tier2On()
 	x.Free = s.previewOf(id, &d)
-	x.Hireable = v.Param(market.RulesVersion) >= queueRules && !d.Revoked && x.Free.Broker != ""
+	x.Hireable = v.Param(market.RulesVersion) >= holdCostRulesVersion && !d.Revoked && x.Free.Broker != ""
 	_, x.Station = v.Tariff(id)
 	owner, _ := v.Account(d.Owner)
 	for _, a := range d.Attrs {
-		x.Attributes = append(x.Attributes, fmt.Sprintf("%s %s", nameOf(s.o.Vocabulary.Attributes, "attribute", int64(a.Key)), groupDigits(uint64(a.Value))))
+		x.Attributes = append(x.Attributes, fmt.Sprintf("%s %s", nameOf(s.options.Vocabulary.Attributes, "attribute", int64(a.Key)), groupDigits(uint64(a.Value))))
 	}
-	x.Reputation = reputation(&owner)
+	x.Reputation = formatReputation(&owner)
 	for _, topicID := range v.Topics[id] {
-		if t, ok := v.Topic(topicID); ok && (t.Kind == market.Public || onOffer(&t)) {
+		if t, ok := v.Topic(topicID); ok && (t.Kind == market.Public || isOnOffer(&t)) {
 			x.Topics = append(x.Topics, topic{
-				hex.EncodeToString(topicID[:]), tokens(t.UnitPrice) + " " + perUnit(t.UnitMS), unitsLabel(t.UnitMS),
+				hex.EncodeToString(topicID[:]), formatTokens(t.UnitPrice) + " " + perUnit(t.UnitMS), unitsLabel(t.UnitMS),
 				t.Kind == market.Public, t.UnitPrice, t.UnitMS, max(t.MinUnits, 1),
 			})
 		}
@@ -104,12 +104,12 @@ func (s *server) fillDevicePage(v *ledger.View, in *scope, id market.ID, x *devi
 	all := v.Readings(id)
 	x.Curve = curveOf(all)
 	for _, r := range slices.Backward(all[max(0, len(all)-readingsShown):]) {
-		x.Readings = append(x.Readings, reading{s.displayTime(r.Time), formatSigned(r.Value), nameOf(s.o.Vocabulary.Units, "unit", int64(r.Unit))})
+		x.Readings = append(x.Readings, reading{s.displayTime(r.Time), formatSigned(r.Value), nameOf(s.options.Vocabulary.Units, "unit", int64(r.Unit))})
 	}
 	for _, l := range slices.Backward(v.OwnerChain(id).Links) {
-		h := ownerRow{Owner: s.person(l.To), Since: s.displayTime(l.Time)}
+		h := ownerRow{Owner: s.namedAccount(l.To), Since: s.displayTime(l.Time)}
 		if l.Price > 0 {
-			h.Price = tokens(l.Price)
+			h.Price = formatTokens(l.Price)
 		}
 		x.Owners = append(x.Owners, h)
 	}

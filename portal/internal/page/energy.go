@@ -47,12 +47,12 @@ func orderOf(v *ledger.View, id market.ID, account uint64) order {
 	return order{o, slotOf(v, id), account, formatEnergyFlow(int64(o.DeliveredWh))}
 }
 
-func (s *server) energy(v *ledger.View, in *scope) (any, string) {
+func (s *server) fillEnergyPage(v *ledger.View, in *scope) (any, string) {
 	x, slots := &energyPage{scope: in, MostWh: v.Param(market.SlotWh)}, v.AllSlots
 	x.NoMeter = in.Account != 0 && !hasMeter(v, in.Account)
 	rank := func(id market.ID) uint64 {
 		t, _ := v.Slot(id)
-		return urgency(t.State == market.SlotOpened, t.Gate)
+		return activeFirstRank(t.State == market.SlotOpened, t.Gate)
 	}
 	if in.query.Has("slot") {
 		marketID, marketErr := strconv.ParseUint(in.query.Get("market"), 10, 32)

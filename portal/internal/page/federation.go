@@ -18,13 +18,14 @@ type federationPage struct {
 	*fedapi.Federation
 	Key      string // the account's public key
 	Payments tablePage[fedapi.RemotePayment]
-	// HubUplink is called by the template, after the ledger has been unlocked.
+	// HubUplink returns the status of the connection to the hub. It is a function so that the template can call it after
+	// the ledger has been unlocked.
 	HubUplink func() *finding
-	// CanCut is set in the demo.
+	// CanCut is true if visitors may cut the connection to the hub, as in the demo. IsCut is true while it is cut.
 	CanCut, IsCut bool
 }
 
-// returnReasons explain the reasons of ledger.Payment.
+// returnReasons maps each result of ledger.Payment.Reason to an explanation for users.
 var returnReasons = map[string]string{
 	"unknownKey":      "no account there has this key",
 	"unknownSite":     "the hub has no such site",
@@ -37,40 +38,40 @@ var returnReasons = map[string]string{
 func (*federationPage) Explain(reason string) string { return returnReasons[reason] }
 
 func (s *server) addFederation() {
-	s.mux.Handle("GET /federation", s.sectorHandler(sectorPage{"federation", "Sites", ledger.FederationEvents, (*server).federation}))
-	if s.o.UplinkCut != nil {
-		s.mux.Handle("POST /federation/uplink/cut", demoControl(s.cutUplink(true)))
-		s.mux.Handle("POST /federation/uplink/restore", demoControl(s.cutUplink(false)))
+	s.mux.Handle("GET /federation", s.sectorHandler(sectorPage{"federation", "Sites", ledger.FederationEvents, (*server).fillFederationPage}))
+	if s.options.UplinkCut != nil {
+		s.mux.Handle("POST /federation/uplink/cut", protectDemoControl(s.cutUplink(true)))
+		s.mux.Handle("POST /federation/uplink/restore", protectDemoControl(s.cutUplink(false)))
 	}
 }
 
 func isFederated(v *ledger.View) bool { return len(v.Federation().Peers()) > 0 }
 
-func (s *server) federation(v *ledger.View, in *scope) (body any, missing string) {
+func (s *server) fillFederationPage(v *ledger.View, in *scope) (body any, missing string) {
 	if !isFederated(v) {
 		return nil, "This marketplace is not part of a federation."
 	}
-	x := &federationPage{scope: in, Federation: new(exchange.Describe(v.Federation())), HubUplink: s.hubUplink}
-	if cut := s.o.UplinkCut; cut != nil {
+	x := &federationPage{scope: in, Federation: new(exchange.Describe(v.Federation())), HubUplink: s.hubUplinkFinding}
+	if cut := s.options.UplinkCut; cut != nil {
 		x.CanCut, x.IsCut = true, cut.Load()
 	}
 	if a, ok := v.Account(in.Account); ok {
 		x.Key = fmt.Sprintf("%x", a.Key[:])
-		rank := func(p *ledger.Payment) uint64 { return urgency(p.State == ledger.Pending, p.ID) }
+		rank := func(p *ledger.Payment) uint64 { return activeFirstRank(p.State == ledger.Pending, p.ID) }
 		x.Payments = paginate(in, "payments", sortedByRank(v.Payments(in.Account), rank), nil, (*ledger.Payment).Describe)
 	}
 	return x, ""
 }
 
-// hubUplink returns nil unless the ledger is a site.
-func (s *server) hubUplink() *finding {
+// hubUplinkFinding returns the health of the connection to the hub, or nil if the ledger is not a site.
+func (s *server) hubUplinkFinding() *finding {
 	const name = "Uplink to the hub"
 	var f fedapi.Federation
 	s.ledger.View(func(v *ledger.View) { f = exchange.Describe(v.Federation()) })
-	if f.Role != fedapi.RoleSite || s.o.HubUplink == nil {
+	if f.Role != fedapi.RoleSite || s.options.HubUplink == nil {
 		return nil
 	}
-	switch u := s.o.HubUplink(); {
+	switch u := s.options.HubUplink(); {
 	case f.Hub() == nil:
 		return &finding{name, "frozen", "Payments to and from other ledgers have ended. Local trading continues.", false}
 	case u.State == fedapi.UplinkUp:
@@ -84,7 +85,7 @@ func (s *server) hubUplink() *finding {
 
 func (s *server) cutUplink(cut bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		s.o.UplinkCut.Store(cut)
+		s.options.UplinkCut.Store(cut)
 		back := url.URL{Path: "/federation", RawQuery: r.URL.RawQuery}
 		http.Redirect(w, r, back.String(), http.StatusSeeOther)
 	}

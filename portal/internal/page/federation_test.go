@@ -22,11 +22,11 @@ import (
 
 const hubChain, otherSite = 1_234_567_890, 4_000_000_000
 
-// openSite returns a site whose uplink is down while its switch is set. The buyer has a returned, a handed-over and a
-// received payment.
-func openSite(t *testing.T) (*fixture, *atomic.Bool) {
+// newSiteFixture returns the fixture of a site, and a flag that takes the site's uplink down while it is true. The
+// buyer has three payments: one returned, one handed over and one received.
+func newSiteFixture(t *testing.T) (*fixture, *atomic.Bool) {
 	f, cut, hub := newFixture(t), new(atomic.Bool), fedtest.NewCluster(auth.NewReal(hubChain, nil))
-	o := f.Handler.(*server).o
+	o := f.Handler.(*server).options
 	o.UplinkCut, o.HubUplink = cut, func() fedapi.Uplink {
 		if cut.Load() {
 			return fedapi.Uplink{State: fedapi.UplinkDown, SilentMS: 40 * second, Problem: "connection refused"}
@@ -51,8 +51,8 @@ func openSite(t *testing.T) (*fixture, *atomic.Bool) {
 	return f, cut
 }
 
-// openHub returns a hub with the open site 8 and the frozen site 9.
-func openHub(t *testing.T) *fixture {
+// newHubFixture returns a hub with the open site 8 and the frozen site 9.
+func newHubFixture(t *testing.T) *fixture {
 	f := newFixture(t)
 	f.do(1, &market.SiteOpen{Hub: 7, Site: 8, Backing: 5000, Window: 8})
 	f.do(1, &market.SiteOpen{Hub: 7, Site: 9, Backing: 3000, Window: 8})
@@ -62,13 +62,15 @@ func openHub(t *testing.T) *fixture {
 
 func TestNothingShowsOutsideAFederation(t *testing.T) {
 	f := newFixture(t)
-	f.Handler.(*server).o.HubUplink = func() fedapi.Uplink { return fedapi.Uplink{State: fedapi.UplinkUnconfigured} }
+	f.Handler.(*server).options.HubUplink = func() fedapi.Uplink {
+		return fedapi.Uplink{State: fedapi.UplinkUnconfigured}
+	}
 	require.Contains(t, f.get(http.StatusNotFound, "/federation"), "not part of a federation")
 	require.NotRegexp(t, "federation|hub", f.get(http.StatusOK, "/operator"))
 }
 
 func TestSiteShowsPaymentsAndUplink(t *testing.T) {
-	f, cut := openSite(t)
+	f, cut := newSiteFixture(t)
 	f.do(buyer, &market.RemoteTransfer{Chain: hubChain, Amount: 40})
 	require.Regexp(t, `(?s)hub: up.*>pending<.*from account 12 on chain 4000000000.*>received<.*cd000000.*>handed over<`+
 		`.*ab000000.*>returned</span> no account there`, f.get(http.StatusOK, "/federation?account=4"))
@@ -85,7 +87,7 @@ func TestSiteShowsPaymentsAndUplink(t *testing.T) {
 }
 
 func TestHubShowsItsSites(t *testing.T) {
-	text := openHub(t).get(http.StatusOK, "/federation")
+	text := newHubFixture(t).get(http.StatusOK, "/federation")
 	require.Regexp(t, `(?s)Chain 8.*>open<.*"Backing">5,000.*Chain 9.*>frozen<.*"Backing">0.*"Unclaimed">3,000`, text)
 	require.NotContains(t, text, "uplink")
 }
@@ -97,7 +99,7 @@ func TestOnlyTheDemosOwnPageCutsTheUplink(t *testing.T) {
 		f.ServeHTTP(w, r)
 		return w.Code
 	}
-	f, cut := openSite(t)
+	f, cut := newSiteFixture(t)
 	require.Equal(t, http.StatusMethodNotAllowed, post(newFixture(t), "localhost", "same-origin"))
 	require.Equal(t, http.StatusForbidden, post(f, "localhost", "cross-site"))
 	require.Equal(t, http.StatusForbidden, post(f, "other.example", "same-origin"))
@@ -108,7 +110,7 @@ func TestOnlyTheDemosOwnPageCutsTheUplink(t *testing.T) {
 
 func TestRemotePaymentInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	site, cut := openSite(t)
+	site, cut := newSiteFixture(t)
 	cut.Store(true)
 	for name, c := range map[string]struct {
 		*fixture
@@ -116,10 +118,10 @@ func TestRemotePaymentInBrowser(t *testing.T) {
 		refusal, message  string
 	}{
 		"site": {site, 7, otherSite, "is this ledger", "stays pending until it reaches the hub"},
-		"hub":  {openHub(t), 9, 8, "has frozen chain 9", "You have sent 1,000 tokens to chain 8."},
+		"hub":  {newHubFixture(t), 9, 8, "has frozen chain 9", "You have sent 1,000 tokens to chain 8."},
 	} {
 		before, _ := c.account(buyer)
-		tab := c.tab(c.portal(), buyer)
+		tab := c.openTab(c.newPortalHandler(), buyer)
 		path := tab.Look("/wallet", 390, `return '/federation' + await until(() => document.getElementById('header-sites').search)`)
 		tab.Go(path)
 		pay := func(chain uint32, amount, want string) {

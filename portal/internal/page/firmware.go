@@ -22,7 +22,7 @@ type software struct {
 	Now                  uint64
 }
 
-// softwareOf returns nil if the device has neither announced firmware nor features.
+// softwareOf returns a device's firmware and features, or nil if it has neither announced firmware nor features.
 func softwareOf(v *ledger.View, in *scope, id market.ID, d *market.Device) *software {
 	x := &software{Now: v.Now()}
 	x.Announced, _ = v.Announced(d.Model)

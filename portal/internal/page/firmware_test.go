@@ -15,7 +15,7 @@ func TestDevicePageShowsLockedAndPermanentFeatures(t *testing.T) {
 	f := newFixtureWithRules(t, market.MaxRules(), func(g *market.Genesis) {
 		g.Params = []market.GenesisParam{{Key: market.Tier, Value: 2}}
 	})
-	unlock := &market.FeatureUnlock{Device: f.device("plug", 0, 0, 0, 0), Feature: 7, Until: market.Forever}
+	unlock := &market.FeatureUnlock{Device: f.addDevice("plug", 0, 0, 0, 0), Feature: 7, Until: market.Forever}
 	path := fmt.Sprintf("/devices/%x", unlock.Device)
 	f.do(owner, unlock)
 	require.Contains(t, f.read(path), "Feature 7 | on, but locked | no")

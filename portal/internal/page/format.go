@@ -24,7 +24,7 @@ func groupDigits(v uint64) string {
 	return s
 }
 
-func tokens(v uint64) string {
+func formatTokens(v uint64) string {
 	if v == 1 {
 		return "1 token"
 	}
@@ -98,13 +98,14 @@ type displayTime struct{ at, now time.Time }
 
 // displayTime converts a ledger time to wall-clock time.
 func (s *server) displayTime(ms uint64) displayTime {
-	return displayTime{s.o.Origin().Add(milliseconds(s.ledger.Wall(ms))).UTC(), s.o.Now()}
+	return displayTime{s.options.Origin().Add(milliseconds(s.ledger.Wall(ms))).UTC(), s.options.Now()}
 }
 
 // ISO returns the time in RFC 3339 format.
 func (m displayTime) ISO() string { return m.at.Format(time.RFC3339) }
 
-// NowISO is the time of rendering, whose date String omits.
+// NowISO returns the time at which the page was rendered, in RFC 3339 format. The method String omits the date of a
+// time on that same day.
 func (m displayTime) NowISO() string { return m.now.UTC().Format(time.RFC3339) }
 
 // String returns the time in UTC, in the layouts that static/times.js converts to local time.
@@ -121,28 +122,28 @@ func (m displayTime) Away() string {
 	if d := m.at.Sub(m.now); d > 0 {
 		return "in " + formatDuration(d)
 	}
-	return ago(m.now.Sub(m.at))
+	return formatAgo(m.now.Sub(m.at))
 }
 
-func ago(d time.Duration) string {
+func formatAgo(d time.Duration) string {
 	if d < time.Second {
 		return "just now"
 	}
 	return formatDuration(d) + " ago"
 }
 
-// located reports whether a device has a position. The ledger stores a missing one as 0, 0.
-func located(lat, lon int32) bool { return lat != 0 || lon != 0 }
+// hasPosition reports whether a device has a position. The ledger stores a missing position as 0, 0.
+func hasPosition(lat, lon int32) bool { return lat != 0 || lon != 0 }
 
-// degrees formats a position whose coordinates are in 1/1000 degree.
-func degrees(lat, lon int32) string {
-	if !located(lat, lon) {
+// formatPosition formats a position whose coordinates are in 1/1000 degree.
+func formatPosition(lat, lon int32) string {
+	if !hasPosition(lat, lon) {
 		return "not given"
 	}
-	return degree(lat, "N", "S") + ", " + degree(lon, "E", "W")
+	return formatCoordinate(lat, "N", "S") + ", " + formatCoordinate(lon, "E", "W")
 }
 
-func degree(v int32, positive, negative string) string {
+func formatCoordinate(v int32, positive, negative string) string {
 	side := positive
 	if v < 0 {
 		side = negative
@@ -150,14 +151,14 @@ func degree(v int32, positive, negative string) string {
 	return fmt.Sprintf("%.3f°\u00a0%s", math.Abs(float64(v))/1000, side)
 }
 
-func wattHours(wh uint64) string { return groupDigits(wh) + "\u00a0Wh" }
+func formatWattHours(wh uint64) string { return groupDigits(wh) + "\u00a0Wh" }
 
 // formatEnergyFlow formats a meter's report as energy drawn or fed in.
 func formatEnergyFlow(wh int64) string {
 	if wh < 0 {
-		return wattHours(uint64(-wh)) + " drawn"
+		return formatWattHours(uint64(-wh)) + " drawn"
 	}
-	return wattHours(uint64(wh)) + " fed in"
+	return formatWattHours(uint64(wh)) + " fed in"
 }
 
 func tradeVerb(side market.Side) string {
@@ -167,8 +168,9 @@ func tradeVerb(side market.Side) string {
 	return "sold"
 }
 
-// slotStart returns the start of an energy slot. By convention its number is that time in Unix seconds, but the ledger
-// accepts any number: the result is nil unless the start is within a week of the ledger time near.
+// slotStart returns the start of an energy slot. By convention, a slot's number is its start in Unix seconds, but the
+// ledger accepts any number. The result is therefore nil unless the start is within a week of the parameter near, which
+// is a ledger time.
 func (s *server) slotStart(number, near uint64) *displayTime {
 	m := s.displayTime(near)
 	start := time.Unix(int64(min(number, 1<<40)), 0).UTC()
@@ -186,8 +188,8 @@ func (s *server) slotName(id market.ID, near uint64) string {
 	return fmt.Sprintf("slot %d of market %d", slot, marketID)
 }
 
-// celsius formats a temperature given in tenths of a degree.
-func celsius(tenths int) string {
+// formatCelsius formats a temperature given in tenths of a degree.
+func formatCelsius(tenths int) string {
 	return strings.Replace(fmt.Sprintf("%.1f\u00a0°C", float64(tenths)/10), "-", "−", 1)
 }
 
@@ -208,13 +210,15 @@ func nameOf(names map[string]int64, kind string, n int64) string {
 	return humanize(found)
 }
 
-func (s *server) class(n uint16) string { return nameOf(s.o.Vocabulary.Classes, "class", int64(n)) }
+func (s *server) className(n uint16) string {
+	return nameOf(s.options.Vocabulary.Classes, "class", int64(n))
+}
 
 // capabilityNames returns the sorted names of the bits in caps.
 func (s *server) capabilityNames(caps uint32) (list []string) {
 	for bit := range 32 {
 		if caps&(1<<bit) != 0 {
-			list = append(list, nameOf(s.o.Vocabulary.Capabilities, "capability", int64(bit)))
+			list = append(list, nameOf(s.options.Vocabulary.Capabilities, "capability", int64(bit)))
 		}
 	}
 	slices.Sort(list)

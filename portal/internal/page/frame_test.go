@@ -20,8 +20,8 @@ import (
 
 func TestAccountSummary(t *testing.T) {
 	f := newFixture(t)
-	f.Handler.(*server).o.AccountName = func(a uint64) string { return map[uint64]string{1: "ada", buyer: "x"}[a] }
-	d, _ := f.record(f.device("olga", 0, 0, 1, 0))
+	f.Handler.(*server).options.AccountName = func(a uint64) string { return map[uint64]string{1: "ada", buyer: "x"}[a] }
+	d, _ := f.deviceRecord(f.addDevice("olga", 0, 0, 1, 0))
 	f.do(1, &market.AccountOpen{Key: d.Key, Scheme: market.SchemeEd25519},
 		market.Signer{Role: market.RoleNewKey, Seed: [32]byte{0, 0xD0}})
 	for _, c := range [][2]string{
@@ -50,13 +50,13 @@ func TestSlotsAreShownAsTimes(t *testing.T) {
 // fillFrontPage registers devices that each have a preview of an hour.
 func (f *fixture) fillFrontPage(devices int32) {
 	for i := range devices {
-		f.device(fmt.Sprint("Sensor ", i), 47000+i%97, 8000+i%89, 1, 100)
+		f.addDevice(fmt.Sprint("Sensor ", i), 47000+i%97, 8000+i%89, 1, 100)
 	}
 	means := make([]feed.Mean, 60)
 	for i := 1; i < len(means); i++ {
 		means[i] = feed.Mean{Time: means[i-1].Time + 60, Value: math.Sin(float64(i))}
 	}
-	f.Handler.(*server).o.Means = func(market.ID) []feed.Mean { return means }
+	f.Handler.(*server).options.Means = func(market.ID) []feed.Mean { return means }
 }
 
 // The download size of a full front page does not depend on the number of devices.
@@ -64,7 +64,7 @@ func TestFrameAndPageWeightInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixture(t)
 	f.fillFrontPage(maxCards + 1)
-	got := strings.Split(browser.Open(t, f.portal()).Look("/", 390, fmt.Sprintf(`
+	got := strings.Split(browser.Open(t, f.newPortalHandler()).Look("/", 390, fmt.Sprintf(`
 		const text = selector => document.querySelector(selector)?.textContent.trim();
 		await until(() => text('.checking .check'));
 		const loaded = performance.getEntries().filter(e => e.decodedBodySize);

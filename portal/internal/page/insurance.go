@@ -22,11 +22,11 @@ type insurancePage struct {
 	Units  map[string]int64
 }
 
-func (s *server) cover(v *ledger.View, in *scope) (any, string) {
-	units := s.o.Vocabulary.Units
+func (s *server) fillInsurancePage(v *ledger.View, in *scope) (any, string) {
+	units := s.options.Vocabulary.Units
 	return &insurancePage{in, paginate(in, "covers", in.selectIDs(v.Covers, v.CoversOf, v.CoversOn), func(id market.ID) uint64 {
 		c, _ := v.Cover(id)
-		return urgency(c.State <= market.CoverClosing, c.Due)
+		return activeFirstRank(c.State <= market.CoverClosing, c.Due)
 	}, func(id market.ID) cover {
 		c, _ := v.Cover(id)
 		return cover{c, id, s.titledDevice(v, c.Device), plain.Name(c.State), nameOf(units, "of unit", int64(c.Unit))}

@@ -14,7 +14,7 @@ func TestBidPanelLeavesTheFieldVisibleInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixture(t)
 	f.fillFrontPage(6)
-	tab := f.tab(f.portal(), buyer)
+	tab := f.openTab(f.newPortalHandler(), buyer)
 	require.Equal(t, "true,true", tab.Look("/", 390, `
 		const input = await until(() => document.querySelectorAll('.bidding .bid input')[2]);
 		scrollBy(0, input.getBoundingClientRect().bottom - innerHeight);
@@ -29,7 +29,7 @@ func TestBidPanelLeavesTheFieldVisibleInBrowser(t *testing.T) {
 func TestChartLabelsCoverNothingInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixture(t)
-	require.Equal(t, "switch 52 true,switch 51 true", f.tab(f.portal(), buyer).Eval(`
+	require.Equal(t, "switch 52 true,switch 51 true", f.openTab(f.newPortalHandler(), buyer).Eval(`
 		const element = document.querySelector('main').appendChild(document.createElement('div'));
 		const plot = (await import('/static/chart.js')).chart(element, { series: ['a'], marked: true });
 		const labels = new Map();
@@ -46,9 +46,9 @@ func TestChartLabelsCoverNothingInBrowser(t *testing.T) {
 func TestPriceWarningAndSampleDeviceInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixture(t)
-	f.device("Kitchen plug", 0, 0, 1, 500)
-	f.Handler.(*server).o.SampleDevice = func() ([]byte, [32]byte) { return []byte("{}"), [32]byte{0xab} }
-	tab := f.tab(f.portal(), owner)
+	f.addDevice("Kitchen plug", 0, 0, 1, 500)
+	f.Handler.(*server).options.SampleDevice = func() ([]byte, [32]byte) { return []byte("{}"), [32]byte{0xab} }
+	tab := f.openTab(f.newPortalHandler(), owner)
 	tab.Go("/owner?account=3")
 	tab.Fill("[name=rate]", 500)
 	tab.Wait(".underpriced", "A bid of 500 tokens can win access that costs 360,000 tokens by the hour.")

@@ -43,9 +43,9 @@ type dot struct {
 	Sale         bool
 }
 
-// mapOf returns nil if no device has a position.
+// mapOf returns a map of the devices' positions, or nil if no device has a position.
 func mapOf(cards []deviceCard) *deviceMap {
-	cards = slices.DeleteFunc(slices.Clone(cards), func(g deviceCard) bool { return !located(g.lat, g.lon) })
+	cards = slices.DeleteFunc(slices.Clone(cards), func(g deviceCard) bool { return !hasPosition(g.lat, g.lon) })
 	if len(cards) == 0 {
 		return nil
 	}

@@ -18,13 +18,13 @@ func TestBidUpdatesKeepTheAnswerInBrowser(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.populate()
-	tab := f.tab(f.portal(), buyer)
+	tab := f.openTab(f.newPortalHandler(), buyer)
 	tab.Go("/")
 	tab.Fill(`.bid input[data-title="Workshop saw"]`, 950)
 	tab.Fill(`.bid input[data-title="Freezer"]`, 1000)
 	tab.Click("#batch button")
 	tab.Wait("#told", "1 bid placed")
-	f.tick(390 * second)
+	f.tickTo(390 * second)
 	told := tab.Wait("#told", "Workshop saw: revealed")
 	require.Contains(t, told, "Keep a page")
 	require.Contains(t, told, "Freezer: refused")
@@ -32,7 +32,7 @@ func TestBidUpdatesKeepTheAnswerInBrowser(t *testing.T) {
 
 	// Bids also advance on a page that has no message box.
 	tab.Go("/operator")
-	f.tick(9 * 60 * second)
+	f.tickTo(9 * 60 * second)
 	tab.Eval(`const { load } = await import('/static/keys.js');
 		await until(async () => Object.values(await load('bids'))[0].state.startsWith('won'))`)
 }
@@ -41,8 +41,8 @@ func TestVoidOfferAsksForANewLinkInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	t.Parallel()
 	f := newFixture(t)
-	saw := f.device("Saw", 0, 0, 1, 900)
-	tab := f.tab(f.portal(), buyer)
+	saw := f.addDevice("Saw", 0, 0, 1, 900)
+	tab := f.openTab(f.newPortalHandler(), buyer)
 	offer := func() string {
 		return "/wallet#draft=" + tab.Eval(fmt.Sprintf(`const { pair, hex } = await import('/static/keys.js');
 			const key = await pair('Ed25519', '%x', ['sign']), seller = { publicKey: hex(key.publicKey), sign: key.privateKey };
@@ -74,13 +74,13 @@ func TestKeyReplacementSettlesChannelsInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	t.Parallel()
 	f := newFixture(t)
-	f.device("Saw", 0, 0, 1, 900)
+	f.addDevice("Saw", 0, 0, 1, 900)
 	seed := [32]byte{0, 0xD0}
 	const account = 100
 	f.do(1, &market.AccountOpen{Key: f.scheme.Public(seed), Scheme: market.SchemeEd25519},
 		market.Signer{Role: market.RoleNewKey, Seed: seed})
 	f.do(buyer, &market.Transfer{To: account, Amount: 600})
-	tab := f.tab(f.portal(), owner)
+	tab := f.openTab(f.newPortalHandler(), owner)
 	tab.Look("/owner?account=3", 1280, fmt.Sprintf(`const { pair, hex } = await import('/static/keys.js');
 		const key = await pair('Ed25519', '%x', ['sign']), device = { publicKey: hex(key.publicKey), sign: key.privateKey };
 		await (await import('/static/send.js')).send(device, 'channelOpen', { payee: 5, deposit: 600, settleMs: %d })`,
@@ -95,7 +95,7 @@ func TestKeyReplacementSettlesChannelsInBrowser(t *testing.T) {
 		tab.Wait("#told", "up to 600 tokens to account 5 until 14 Mar 2026")
 	}
 	tab.Screenshot("replaced-key")
-	f.tick(2 * hour)
+	f.tickTo(2 * hour)
 	f.Ledger.View(func(v *ledger.View) {
 		a, _ := v.Account(account)
 		require.EqualValues(t, 600, a.Balance)

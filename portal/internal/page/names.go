@@ -14,20 +14,21 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// maxNamesAge bounds how long a new account is shown without its name.
+// maxNamesAge is the age at which the deviceAccounts snapshot is replaced. Until then, a device's new account is shown
+// without its name.
 const maxNamesAge = 5 * time.Second
 
-// deviceAccounts has the devices whose key also has an account. It is an immutable snapshot, so that person works both
-// inside and outside a ledger view.
+// deviceAccounts maps accounts to the devices that have the same key. It is an immutable snapshot, so that
+// [server.namedAccount] can read it whether or not the caller holds the ledger's lock.
 type deviceAccounts struct {
-	taken   time.Time
+	takenAt time.Time
 	devices map[uint64]*market.Device
 }
 
-// refreshNames replaces an outdated snapshot.
+// refreshNames replaces the deviceAccounts snapshot if it is older than maxNamesAge.
 func (s *server) refreshNames() {
-	old, now := s.names.Load(), s.o.Now()
-	if s.o.Description == nil || old != nil && now.Sub(old.taken).Abs() < maxNamesAge {
+	old, now := s.names.Load(), s.options.Now()
+	if s.options.Description == nil || old != nil && now.Sub(old.takenAt).Abs() < maxNamesAge {
 		return
 	}
 	n := &deviceAccounts{now, make(map[uint64]*market.Device)}
@@ -42,36 +43,38 @@ func (s *server) refreshNames() {
 	s.names.Store(n)
 }
 
-// person is an account with its display name.
-type person struct {
+// namedAccount is an account with its display name.
+type namedAccount struct {
 	Account uint64
-	// Name includes the account number unless the operator assigned it. Label never does, and may be empty.
+	// Name is the display name followed by the account number; the number is omitted if the operator assigned the name.
+	// Label is the display name alone, and may be empty.
 	Name, Label string
 }
 
-func (s *server) person(account uint64) person {
-	name := s.o.Accounts[account]
-	if name == "" && s.o.AccountName != nil {
-		name = s.o.AccountName(account)
+func (s *server) namedAccount(account uint64) namedAccount {
+	name := s.options.Accounts[account]
+	if name == "" && s.options.AccountName != nil {
+		name = s.options.AccountName(account)
 	}
 	if name != "" {
-		return person{account, name, name}
+		return namedAccount{account, name, name}
 	}
-	if s.o.ChosenName != nil {
-		name = s.o.ChosenName(account)
+	if s.options.ChosenName != nil {
+		name = s.options.ChosenName(account)
 	}
 	if n := s.names.Load(); name == "" && n != nil && n.devices[account] != nil {
 		name = s.title(n.devices[account])
 	}
 	if name == "" {
-		return person{account, fmt.Sprintf("account %d", account), ""}
+		return namedAccount{account, fmt.Sprintf("account %d", account), ""}
 	}
 	// A user chose this name, so the number stays to prevent impersonation.
-	return person{account, fmt.Sprintf("%s (account %d)", name, account), name}
+	return namedAccount{account, fmt.Sprintf("%s (account %d)", name, account), name}
 }
 
-// accountSummary serves the name and balance for ?account= or ?key= to the page's scripts, or null.
-func (s *server) accountSummary(w http.ResponseWriter, r *http.Request) {
+// serveAccountSummary responds to the page's scripts with an account's name and balance. The query parameter "account"
+// or "key" selects the account. The response is JSON null if the account does not exist.
+func (s *server) serveAccountSummary(w http.ResponseWriter, r *http.Request) {
 	var summary map[string]string
 	q := r.URL.Query()
 	s.ledger.View(func(v *ledger.View) {
@@ -80,7 +83,7 @@ func (s *server) accountSummary(w http.ResponseWriter, r *http.Request) {
 			account = v.State.AccountOf(market.Key(key))
 		}
 		if a, ok := v.Account(account); ok {
-			summary = map[string]string{"name": s.person(account).Name, "balance": strconv.FormatUint(a.Balance, 10)}
+			summary = map[string]string{"name": s.namedAccount(account).Name, "balance": strconv.FormatUint(a.Balance, 10)}
 			if isFederated(v) {
 				summary["payments"] = "/federation?account=" + strconv.FormatUint(account, 10)
 			}

@@ -17,7 +17,7 @@ import (
 
 func TestAccountChoosesItsName(t *testing.T) {
 	f := newFixture(t)
-	portal := f.portal()
+	portal := f.newPortalHandler()
 	require.Contains(t, f.get(http.StatusOK, "/owner?account=5"), "<h1>Account 5</h1>")
 	for _, c := range []struct {
 		account, signer uint64
@@ -42,7 +42,7 @@ func TestAccountChoosesItsName(t *testing.T) {
 		require.Equal(t, c.status, w.Code, "%v: %s", c, w.Body)
 	}
 	require.Contains(t, f.get(http.StatusOK, "/owner?account=5"), `<bdi>&lt;i&gt;Zoë</bdi> <span class="soft">account 5<`)
-	restarted, err := nickname.Open(f.things)
+	restarted, err := nickname.Open(f.descriptionDir)
 	require.NoError(t, err)
 	require.Equal(t, nickname.Entry{Name: "<i>Zoë", Revision: 2}, restarted.Get(rival))
 }
@@ -50,7 +50,7 @@ func TestAccountChoosesItsName(t *testing.T) {
 func TestNameInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixture(t)
-	tab := f.tab(f.portal(), rival)
+	tab := f.openTab(f.newPortalHandler(), rival)
 	tab.Go("/wallet")
 	for _, step := range [][2]string{{" <i>Zoë ", "You appear as <i>Zoë (account 5)."}, {"", "You appear as account 5."}} {
 		tab.Fill("[name=chosen]", step[0])

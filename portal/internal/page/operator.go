@@ -19,8 +19,8 @@ const maxClockLag = 10 * time.Second
 // expiryWarningPeriod is how long before a certificate's expiry the operator is warned.
 const expiryWarningPeriod = 30 * 24 * time.Hour
 
-// refusal counts the transactions that were rejected with one code.
-type refusal struct {
+// refusalCount counts the transactions that were rejected with one code.
+type refusalCount struct {
 	Code  uint16
 	Cause string
 	Times string
@@ -36,23 +36,23 @@ type finding struct {
 // operatorPage is the template data of /operator.
 type operatorPage struct {
 	Consensus *consensus
-	Stall     *stall
+	Stall     *stallNotice
 	Verdict   string
 	Good      bool
 	Findings  []finding
-	Refusals  []refusal // the most frequent first
+	Refusals  []refusalCount // the most frequent first
 	News      []activityItem
 }
 
-func (s *server) operator(w http.ResponseWriter, r *http.Request) {
-	x := operatorPage{Consensus: s.consensus(), Stall: s.stall()}
+func (s *server) serveOperator(w http.ResponseWriter, r *http.Request) {
+	x := operatorPage{Consensus: s.consensus(), Stall: s.currentStall()}
 	offline := false
-	if s.o.Uplink != nil {
-		f := uplinkFinding(s.o.Uplink())
+	if s.options.Uplink != nil {
+		f := uplinkFinding(s.options.Uplink())
 		x.Findings, offline = append(x.Findings, f), !f.Good
 	}
-	if s.o.Validators != nil {
-		up, need, all := s.o.Validators()
+	if s.options.Validators != nil {
+		up, need, all := s.options.Validators()
 		f := finding{"Validators", fmt.Sprintf("%d of %d", up, all), "All can be reached.", true}
 		switch {
 		case up < need:
@@ -69,16 +69,16 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 	s.ledger.View(func(v *ledger.View) {
 		applied, now, devices, signers = v.Position(), v.Now(), v.Devices.Len(), len(v.Certificate.Signers)
 	})
-	wall := s.o.Now()
+	wall := s.options.Now()
 	age := finding{"Last certificate", "none yet", "It comes with the first transaction.", true}
 	ordered := "Total ordered and certified."
-	if s.o.Unproven != "" {
+	if s.options.Unproven != "" {
 		age.Name, ordered = "Last transaction", "Total ordered."
 	}
 	if at := s.ledger.Certified(); !at.IsZero() {
-		age.Value, age.Meaning = ago(wall.Sub(at)), fmt.Sprintf("%s signed the last block.", pluralize(signers, "validator", "validators"))
-		if s.o.Unproven != "" {
-			age.Meaning = s.o.Unproven + " makes no certificates. Enough validators sent matching replies."
+		age.Value, age.Meaning = formatAgo(wall.Sub(at)), fmt.Sprintf("%s signed the last block.", pluralize(signers, "validator", "validators"))
+		if s.options.Unproven != "" {
+			age.Meaning = s.options.Unproven + " makes no certificates. Enough validators sent matching replies."
 		}
 	} else if signers > 0 {
 		age.Value, age.Meaning = "from disk", "No block has arrived since this portal started."
@@ -91,7 +91,7 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 		clock = finding{"Ledger clock", "not started", "It advances while a portal collects the clocks of the validators.", false}
 	case x.Stall != nil:
 		clock = finding{"Ledger clock", x.Stall.Behind + " behind", x.Stall.Cause + " " + x.Stall.Remedy, false}
-	case behind > maxClockLag && s.o.ClockProblem == nil:
+	case behind > maxClockLag && s.options.ClockProblem == nil:
 		clock = finding{"Ledger clock", formatDuration(behind) + " behind", `"edgebft cluster status" shows why.`, false}
 	case behind >= time.Second:
 		clock.Value, clock.Meaning = formatDuration(behind)+" behind", "This is normal: it advances about once a second."
@@ -104,20 +104,20 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 	x.Findings = append(x.Findings,
 		finding{"Transactions", groupDigits(applied), ordered, true}, age, clock,
 		finding{"Devices", groupDigits(uint64(devices)), "", true})
-	if f := s.hubUplink(); f != nil {
+	if f := s.hubUplinkFinding(); f != nil {
 		x.Findings = append(x.Findings, *f)
 	}
-	if s.o.Clients != nil {
-		x.Findings = append(x.Findings, finding{"Broker clients", groupDigits(uint64(s.o.Clients())), "Devices and readers that are connected now.", true})
+	if s.options.Clients != nil {
+		x.Findings = append(x.Findings, finding{"Broker clients", groupDigits(uint64(s.options.Clients())), "Devices and readers that are connected now.", true})
 	}
-	if s.o.Certificates != nil {
-		x.Findings = append(x.Findings, expiryFindings(s.o.Certificates(), wall)...)
+	if s.options.Certificates != nil {
+		x.Findings = append(x.Findings, expiryFindings(s.options.Certificates(), wall)...)
 	}
 	for c, n := range s.ledger.Refusals() {
 		_, cause, _ := strings.Cut(c.String(), " ")
-		x.Refusals = append(x.Refusals, refusal{uint16(c), cause, pluralize(n, "time", "times"), n})
+		x.Refusals = append(x.Refusals, refusalCount{uint16(c), cause, pluralize(n, "time", "times"), n})
 	}
-	slices.SortFunc(x.Refusals, func(a, b refusal) int { return cmp.Or(b.times-a.times, int(a.Code)-int(b.Code)) })
+	slices.SortFunc(x.Refusals, func(a, b refusalCount) int { return cmp.Or(b.times-a.times, int(a.Code)-int(b.Code)) })
 	x.Good, x.Verdict = true, "All is well."
 	for _, f := range x.Findings {
 		if !f.Good {

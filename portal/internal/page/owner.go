@@ -20,7 +20,7 @@ const maxListedOwners = 500
 
 // grantRow shows an account that has access to one of the owner's devices.
 type grantRow struct {
-	Who    person
+	Who    namedAccount
 	Device device
 	Until  displayTime
 	How    string
@@ -38,16 +38,16 @@ type incomePart struct{ Source, Amount string }
 var incomeSources = []string{"Live data", "Auctions", "Services", "Channels", "Charging", "Energy", "Parcels", "Insurance", "Features"}
 
 type ownerSummary struct {
-	person
+	namedAccount
 	Devices string
 }
 
 // ownerPage is the template data of /owner.
 type ownerPage struct {
-	Owner   person
+	Owner   namedAccount
 	Balance string
-	// Reputation is the account's reputation as an owner and provider. Withheld explains its last drop for a withheld
-	// key.
+	// Reputation is the account's reputation as an owner and provider. Withheld describes the last time that the owner
+	// lost reputation for not delivering an access key.
 	Reputation, Withheld string
 	Devices              []device
 	Visitors             []grantRow
@@ -55,13 +55,13 @@ type ownerPage struct {
 	Since                displayTime     // the time since which the income is complete
 	Owners               []ownerSummary
 	News                 []activityItem
-	// Details has the form values by device ID, and those of a new device under "".
+	// Details maps a device ID to the values of that device's form. The key "" holds the values for a new device.
 	Details            map[string]detailFields
 	DeviceCount, Rules uint64
 	Samples            bool // the portal supplies devices to register
 }
 
-func (s *server) owner(w http.ResponseWriter, r *http.Request) {
+func (s *server) serveOwner(w http.ResponseWriter, r *http.Request) {
 	given := r.URL.Query().Get("account")
 	if given == "" {
 		var x ownerPage
@@ -70,12 +70,12 @@ func (s *server) owner(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	account, err := strconv.ParseUint(given, 10, 64)
-	x, found := ownerPage{Owner: s.person(account), Samples: s.o.SampleDevice != nil}, false
+	x, found := ownerPage{Owner: s.namedAccount(account), Samples: s.options.SampleDevice != nil}, false
 	if err == nil {
 		s.ledger.View(func(v *ledger.View) { found = s.fillOwnerPage(v, account, &x) })
 	}
 	if !found {
-		s.notFound(w, r, "There is no account "+oneLine(given)+".")
+		s.notFound(w, r, "There is no account "+sanitizeLine(given)+".")
 		return
 	}
 	x.Withheld = s.withheldKeyNote(account)
@@ -85,8 +85,8 @@ func (s *server) owner(w http.ResponseWriter, r *http.Request) {
 	s.render(w, r, http.StatusOK, "owner", x.Owner.Name, "5s", &x)
 }
 
-// reputation formats an account's reputation, which the ledger stores on a scale of 0 to 10,000.
-func reputation(a *market.Account) string { return fmt.Sprintf("%d of 100", a.Rep/100) }
+// formatReputation formats an account's reputation, which the ledger stores on a scale of 0 to 10,000.
+func formatReputation(a *market.Account) string { return fmt.Sprintf("%d of 100", a.Rep/100) }
 
 // withheldKeyNote explains that an owner lost reputation by not delivering a key to an auction's winner. It returns ""
 // if no such event is retained.
@@ -101,7 +101,7 @@ func (s *server) withheldKeyNote(owner uint64) string {
 			title = s.title(&d)
 		}
 	})
-	return fmt.Sprintf("It fell %s, because %s won the data of %s and did not get the key in time. The money was refunded.", s.displayTime(e.Time).Away(), s.person(e.Account).Name, title)
+	return fmt.Sprintf("It fell %s, because %s won the data of %s and did not get the key in time. The money was refunded.", s.displayTime(e.Time).Away(), s.namedAccount(e.Account).Name, title)
 }
 
 func (s *server) owners(v *ledger.View) (list []ownerSummary) {
@@ -109,7 +109,7 @@ func (s *server) owners(v *ledger.View) (list []ownerSummary) {
 		if len(list) == maxListedOwners {
 			break
 		}
-		list = append(list, ownerSummary{s.person(account), pluralize(len(v.Owned[account]), "device", "devices")})
+		list = append(list, ownerSummary{s.namedAccount(account), pluralize(len(v.Owned[account]), "device", "devices")})
 	}
 	return list
 }
@@ -119,7 +119,7 @@ func (s *server) fillOwnerPage(v *ledger.View, account uint64, x *ownerPage) boo
 	if !ok {
 		return false
 	}
-	x.Balance, x.Reputation = tokens(a.Balance), reputation(&a)
+	x.Balance, x.Reputation = formatTokens(a.Balance), formatReputation(&a)
 	owned := v.Owned[account]
 	x.DeviceCount, x.Rules = uint64(len(owned)), v.Param(market.RulesVersion)
 	x.Details = map[string]detailFields{"": s.detailFieldsOf(new(market.Device))}
@@ -140,7 +140,7 @@ func (s *server) fillOwnerPage(v *ledger.View, account uint64, x *ownerPage) boo
 				if g.Purchase {
 					how = "bought"
 				}
-				x.Visitors = append(x.Visitors, grantRow{s.person(grantee), row, s.displayTime(g.End), how})
+				x.Visitors = append(x.Visitors, grantRow{s.namedAccount(grantee), row, s.displayTime(g.End), how})
 			}
 		}
 	}
@@ -172,7 +172,7 @@ func (s *server) incomeByMonth(days []ledger.Income) (list []monthlyIncome) {
 				row.Parts = append(row.Parts, incomePart{incomeSources[i], groupDigits(*amount)})
 			}
 		}
-		row.Sum = tokens(total)
+		row.Sum = formatTokens(total)
 		list = append(list, row)
 	}
 	return list

@@ -26,10 +26,10 @@ type attributeField struct {
 }
 
 func (s *server) detailFieldsOf(d *market.Device) (f detailFields) {
-	if located(d.Lat, d.Lon) {
+	if hasPosition(d.Lat, d.Lon) {
 		f.Lat, f.Lon = fmt.Sprint(float64(d.Lat)/1000), fmt.Sprint(float64(d.Lon)/1000)
 	}
-	names := s.o.Vocabulary.Attributes
+	names := s.options.Vocabulary.Attributes
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		field := attributeField{Key: names[name], Label: humanize(name)}
 		for _, a := range d.Attrs {
@@ -42,9 +42,9 @@ func (s *server) detailFieldsOf(d *market.Device) (f detailFields) {
 	return f
 }
 
-// sensorDescription generates the description for the registration form, in the format that the device program
+// serveSensorDescription generates the description for the registration form, in the format that the device program
 // maintains. It stores nothing.
-func (s *server) sensorDescription(w http.ResponseWriter, r *http.Request) {
+func (s *server) serveSensorDescription(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	device, ok := parseID(q.Get("device"))
 	key, err := hex.DecodeString(q.Get("brokerKey"))
@@ -55,7 +55,7 @@ func (s *server) sensorDescription(w http.ResponseWriter, r *http.Request) {
 	var chain uint32
 	s.ledger.View(func(v *ledger.View) { chain = v.Chain() })
 	description, err := thing.Sensor{
-		Title: oneLine(q.Get("title")), Quantity: oneLine(q.Get("quantity")), Unit: oneLine(q.Get("unit")),
+		Title: sanitizeLine(q.Get("title")), Quantity: sanitizeLine(q.Get("quantity")), Unit: sanitizeLine(q.Get("unit")),
 		Broker: q.Get("broker"), BrokerKey: [32]byte(key),
 	}.Describe(chain, device)
 	if err != nil {
@@ -66,11 +66,11 @@ func (s *server) sensorDescription(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(description)
 }
 
-// sampleDevice serves the contents of the registration form's two files.
-func (s *server) sampleDevice(w http.ResponseWriter, _ *http.Request) {
+// serveSampleDevice serves the contents of the registration form's two files.
+func (s *server) serveSampleDevice(w http.ResponseWriter, _ *http.Request) {
 	var files map[string]string // encoded as null without a sample
-	if s.o.SampleDevice != nil {
-		if certificate, key := s.o.SampleDevice(); certificate != nil {
+	if s.options.SampleDevice != nil {
+		if certificate, key := s.options.SampleDevice(); certificate != nil {
 			files = map[string]string{"certificate": string(certificate), "deviceKey": hex.EncodeToString(key[:])}
 		}
 	}

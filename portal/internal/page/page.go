@@ -41,7 +41,8 @@ type Options struct {
 	Accounts map[uint64]string
 	// Validators returns the number of reachable validators, the quorum for ordering, and the total number.
 	Validators func() (up, need, all int)
-	// Uplink is set if the portal takes its blocks from a follower.
+	// Uplink returns the state of the connection through a follower. It is set only if the portal takes its blocks from a
+	// follower.
 	Uplink func() monitor.Uplink
 	// ClockProblem, if set, returns why ledger time is behind. It must not be set together with Uplink.
 	ClockProblem func() monitor.ClockProblem
@@ -57,13 +58,14 @@ type Options struct {
 	SetValidator func(ctx context.Context, id int, running bool) error
 	// HubUplink, if set, returns the state of a site's connection to its hub.
 	HubUplink func() fedapi.Uplink
-	// UplinkCut is the switch that cuts that connection; nil outside the demo.
+	// UplinkCut cuts the site's connection to its hub while it is true. It is nil outside the demo.
 	UplinkCut *atomic.Bool
 	// Unproven is the name of the protocol if it produces no certificates. Otherwise it is empty.
 	Unproven string
 	// Clients returns the number of the broker's clients; nil without a broker.
 	Clients func() int
-	// LastHeard returns the time of a device's last message, or zero and the start of observation; nil without a broker.
+	// LastHeard returns the time of a device's last message, or zero if none is recorded, and the time at which the
+	// broker's records begin. It is nil without a broker.
 	LastHeard func(market.ID) (at, since time.Time)
 	// Means returns a device's latest free one-minute means; nil without a broker.
 	Means func(market.ID) []feed.Mean
@@ -99,13 +101,13 @@ const contentSecurityPolicy = "default-src 'self'; img-src 'self' blob:; object-
 
 // server is the HTTP handler of the pages.
 type server struct {
-	o        Options
+	options  Options
 	ledger   *ledger.Ledger
 	mux      *http.ServeMux
 	pages    map[string]*template.Template
-	titles   titles
-	listings listings
-	sensors  sensors
+	titles   titleCache
+	listings listingCache
+	sensors  sensorCache
 	subjects serviceSubjects
 	names    atomic.Pointer[deviceAccounts]
 }
@@ -121,7 +123,7 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 	if o.Origin == nil {
 		o.Origin = func() time.Time { return time.Unix(0, 0) }
 	}
-	s := &server{o: o, ledger: l, mux: http.NewServeMux(), pages: make(map[string]*template.Template)}
+	s := &server{options: o, ledger: l, mux: http.NewServeMux(), pages: make(map[string]*template.Template)}
 	names := []string{
 		"search", "device", "owner", "operator", "channels", "services", "service", "wallet", "federation", "missing",
 	}
@@ -137,17 +139,17 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 		}
 		s.pages[name] = t
 	}
-	s.mux.HandleFunc("GET /{$}", s.search)
-	s.mux.HandleFunc("GET /devices/{device}", s.device)
-	s.mux.HandleFunc("GET /channels", s.channels)
-	s.mux.HandleFunc("GET /account.json", s.accountSummary)
-	s.mux.HandleFunc("GET /services", s.services)
-	s.mux.HandleFunc("GET /services/choices", s.serviceChoices)
-	s.mux.HandleFunc("GET /services/{service}", s.service)
-	s.mux.HandleFunc("GET /owner", s.owner)
-	s.mux.HandleFunc("GET /owner/description", s.sensorDescription)
-	s.mux.HandleFunc("GET /owner/sample", s.sampleDevice)
-	s.mux.HandleFunc("GET /operator", s.operator)
+	s.mux.HandleFunc("GET /{$}", s.serveSearch)
+	s.mux.HandleFunc("GET /devices/{device}", s.serveDevice)
+	s.mux.HandleFunc("GET /channels", s.serveChannels)
+	s.mux.HandleFunc("GET /account.json", s.serveAccountSummary)
+	s.mux.HandleFunc("GET /services", s.serveServices)
+	s.mux.HandleFunc("GET /services/choices", s.serveServiceChoices)
+	s.mux.HandleFunc("GET /services/{service}", s.serveService)
+	s.mux.HandleFunc("GET /owner", s.serveOwner)
+	s.mux.HandleFunc("GET /owner/description", s.serveSensorDescription)
+	s.mux.HandleFunc("GET /owner/sample", s.serveSampleDevice)
+	s.mux.HandleFunc("GET /operator", s.serveOperator)
 	s.addConsensus()
 	s.addFederation()
 	s.mux.HandleFunc("GET /wallet", func(w http.ResponseWriter, r *http.Request) {
@@ -186,30 +188,31 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mux.ServeHTTP(w, r)
 }
 
-// frame is the template data of the layout that all pages share.
-type frame struct {
+// layoutData is the template data of the layout that all pages share.
+type layoutData struct {
 	Title string
-	// Here is the page's section of the site. htmx polls the URL Address at the interval Every.
+	// Here is the section of the site that the page belongs to. Address is the URL that htmx polls, and Every is the
+	// polling interval.
 	Here, Address, Every string
 	Applied              uint64
 	Unproven             string
 	Time                 displayTime // the ledger time
-	Freshness            *freshness
-	Stall                *stall
+	Freshness            *freshnessNotice
+	Stall                *stallNotice
 	Federated            bool
 	Body                 any
 }
 
 // render writes a page.
 func (s *server) render(w http.ResponseWriter, r *http.Request, status int, name, title, pollInterval string, body any) {
-	f := frame{Title: title, Here: name, Address: r.URL.RequestURI(), Every: pollInterval, Unproven: s.o.Unproven, Body: body}
+	f := layoutData{Title: title, Here: name, Address: r.URL.RequestURI(), Every: pollInterval, Unproven: s.options.Unproven, Body: body}
 	s.ledger.View(func(v *ledger.View) {
 		f.Applied, f.Time, f.Federated = v.Position(), s.displayTime(v.Now()), isFederated(v)
 	})
-	f.Freshness, f.Stall = s.freshness(), s.stall()
+	f.Freshness, f.Stall = s.freshness(), s.currentStall()
 	var b bytes.Buffer
 	if err := s.pages[name].ExecuteTemplate(&b, "frame.html", &f); err != nil {
-		s.o.Log.Error("internal error while rendering a page", "path", r.URL.Path, "error", err)
+		s.options.Log.Error("internal error while rendering a page", "path", r.URL.Path, "error", err)
 		http.Error(w, "internal error; see the portal's log", http.StatusInternalServerError)
 		return
 	}

@@ -49,16 +49,16 @@ type fixture struct {
 	*testing.T
 	*portaltest.Cluster
 	http.Handler
-	scheme  protocols.AppScheme
-	things  string // directory of descriptions
-	store   *thing.Store
-	names   *nickname.Store
-	broker  *ecdh.PrivateKey
-	devices []market.ID
-	now     time.Time
-	frame   atomic.Pointer[feed.Frame] // the latest frame, returned for every camera
-	up      atomic.Int32               // the number of reachable validators
-	expires time.Time                  // the expiry of the TLS certificate
+	scheme         protocols.AppScheme
+	descriptionDir string // directory of descriptions
+	store          *thing.Store
+	names          *nickname.Store
+	brokerKey      *ecdh.PrivateKey
+	devices        []market.ID
+	now            time.Time
+	frame          atomic.Pointer[feed.Frame] // the latest frame, returned for every camera
+	validatorsUp   atomic.Int32               // the number of reachable validators
+	certExpiry     time.Time                  // the expiry of the TLS certificate
 }
 
 // origin is when the ledger's time was 0.
@@ -88,14 +88,14 @@ func newFixtureWithRules(t *testing.T, rules uint8, changes ...func(*market.Gene
 	for _, change := range changes {
 		change(g)
 	}
-	f := &fixture{T: t, Cluster: portaltest.New(t, g, scheme), scheme: scheme, things: t.TempDir(), now: origin.Add(time.Minute), expires: origin.AddDate(1, 0, 0)}
-	f.up.Store(4)
+	f := &fixture{T: t, Cluster: portaltest.New(t, g, scheme), scheme: scheme, descriptionDir: t.TempDir(), now: origin.Add(time.Minute), certExpiry: origin.AddDate(1, 0, 0)}
+	f.validatorsUp.Store(4)
 	var err error
-	f.store, err = thing.Open(f.things, 1<<20)
+	f.store, err = thing.Open(f.descriptionDir, 1<<20)
 	require.NoError(t, err)
-	f.broker, err = ecdh.X25519().GenerateKey(rand.Reader)
+	f.brokerKey, err = ecdh.X25519().GenerateKey(rand.Reader)
 	require.NoError(t, err)
-	f.names, err = nickname.Open(f.things)
+	f.names, err = nickname.Open(f.descriptionDir)
 	require.NoError(t, err)
 	f.Handler, err = New(f.Ledger, Options{
 		ChosenName: f.names.Name,
@@ -106,13 +106,13 @@ func newFixtureWithRules(t *testing.T, rules uint8, changes ...func(*market.Gene
 			Units:        map[string]int64{"watts": 1},
 		},
 		Accounts:   map[uint64]string{maker: "maker", owner: "olga", buyer: "boris"},
-		Validators: func() (up, need, all int) { return int(f.up.Load()), 3, 4 },
-		Clients:    func() int { return 17 }, Certificates: func() []Certificate { return []Certificate{{"these pages", f.expires}} },
+		Validators: func() (up, need, all int) { return int(f.validatorsUp.Load()), 3, 4 },
+		Clients:    func() int { return 17 }, Certificates: func() []Certificate { return []Certificate{{"these pages", f.certExpiry}} },
 		Origin: func() time.Time { return origin }, Description: f.store.Get,
 		Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return f.now },
 	})
 	require.NoError(t, err)
-	f.tick(60 * second)
+	f.tickTo(60 * second)
 	return f
 }
 
@@ -138,8 +138,8 @@ func (f *fixture) do(account uint64, p market.Payload, co ...market.Signer) []by
 	return f.send(op)
 }
 
-// tick sets the ledger's time.
-func (f *fixture) tick(now uint64) {
+// tickTo sets the ledger's time.
+func (f *fixture) tickTo(now uint64) {
 	f.Helper()
 	var tick uint64
 	f.Ledger.View(func(v *ledger.View) { tick = v.Clock().Tick + 1 })
@@ -152,14 +152,14 @@ func (f *fixture) tick(now uint64) {
 	f.send(op)
 }
 
-// device registers a device for the owner, and offers it at auction unless price is 0.
-func (f *fixture) device(title string, lat, lon int32, caps uint32, price uint64) market.ID {
+// addDevice registers a device for the owner, and offers it at auction unless price is 0.
+func (f *fixture) addDevice(title string, lat, lon int32, caps uint32, price uint64) market.ID {
 	f.Helper()
 	seed := [32]byte{byte(len(f.devices)), 0xD0}
 	id := market.DeviceID(f.scheme.Public(seed))
 	h, err := f.store.Put(fmt.Appendf(nil, `{"title": %q, "securityDefinitions": {"paid": {"scheme": "basic", "edge:brokerKey": %q}},
 		"properties": {"power": {"forms": [{"href": "mqtts://broker.example:8883", "mqv:filter": "%x/sensor/live"}]}}}`,
-		title, base64.RawURLEncoding.EncodeToString(f.broker.PublicKey().Bytes()), id), f.now, nil)
+		title, base64.RawURLEncoding.EncodeToString(f.brokerKey.PublicKey().Bytes()), id), f.now, nil)
 	require.NoError(f, err)
 	f.do(maker,
 		&market.DeviceRegister{DeviceKey: f.scheme.Public(seed), Model: market.ID{0x4D}, TDHash: h, Lat: lat, Lon: lon, Caps: caps, Attrs: []market.Attr{{Key: 1, Value: 1000 * uint32(len(f.devices)+1)}}},
@@ -171,7 +171,7 @@ func (f *fixture) device(title string, lat, lon int32, caps uint32, price uint64
 	return id
 }
 
-func (f *fixture) record(device market.ID) (d market.Device, ok bool) {
+func (f *fixture) deviceRecord(device market.ID) (d market.Device, ok bool) {
 	f.Ledger.View(func(v *ledger.View) { d, ok = v.Device(device) })
 	return d, ok
 }
@@ -182,7 +182,7 @@ func (f *fixture) account(id uint64) (a market.Account, ok bool) {
 }
 
 func (f *fixture) head(device market.ID) market.Hash {
-	d, _ := f.record(device)
+	d, _ := f.deviceRecord(device)
 	return d.Head
 }
 
@@ -199,10 +199,10 @@ func (f *fixture) get(status int, path string) string {
 // populate adds four devices, with topics, a purchase and readings.
 func (f *fixture) populate() {
 	f.Helper()
-	kitchen := f.device("Kitchen plug", 47377, 8542, 3, 500)
-	f.device("Workshop saw", 47391, 8515, 1, 900)
-	f.device("Freezer", 47365, 8560, 1, 2000)
-	f.device("Cellar pump", 47402, 8571, 3, 0)
+	kitchen := f.addDevice("Kitchen plug", 47377, 8542, 3, 500)
+	f.addDevice("Workshop saw", 47391, 8515, 1, 900)
+	f.addDevice("Freezer", 47365, 8560, 1, 2000)
+	f.addDevice("Cellar pump", 47402, 8571, 3, 0)
 	live := market.ID(f.do(owner, &market.TopicPut{Device: kitchen, Topic: sha256.Sum256([]byte("sensor/live")), Kind: market.Live, UnitPrice: 500, UnitMS: hour}))
 	f.do(owner, &market.TopicPut{Device: kitchen, Topic: sha256.Sum256([]byte("sensor/1m")), Kind: market.Public})
 	f.do(buyer, &market.AccessBuy{Topic: live, Units: 2, MaxTotal: 1000})
@@ -246,7 +246,7 @@ func TestSearch(t *testing.T) {
 func TestNextPage(t *testing.T) {
 	f := newFixture(t)
 	for i := range maxCards + 3 {
-		f.device(fmt.Sprintf("Sensor %d", i), 47000, 8000, 0, 100)
+		f.addDevice(fmt.Sprintf("Sensor %d", i), 47000, 8000, 0, 100)
 	}
 	seen := make(map[string]int)
 	next, pages := "/", 0
@@ -271,7 +271,7 @@ func TestNextPage(t *testing.T) {
 // Device titles are escaped on every page.
 func TestUntrustedTextIsEscaped(t *testing.T) {
 	f := newFixture(t)
-	id := f.device(`<script src="/x"></script>"><img src=x>`, 47000, 8000, 1, 100)
+	id := f.addDevice(`<script src="/x"></script>"><img src=x>`, 47000, 8000, 1, 100)
 	f.do(owner, &market.TopicPut{Device: id, Kind: market.Live, UnitPrice: 1, UnitMS: hour})
 	for _, path := range []string{"/", "/devices/" + fmt.Sprintf("%x", id), "/owner?account=3", "/operator"} {
 		page := f.get(http.StatusOK, path)
@@ -293,7 +293,7 @@ func TestOwner(t *testing.T) {
 	require.Contains(t, home, "boris bought access from olga for 1,000 tokens, until 11:01:00 UTC")
 
 	f.now = f.now.Add(2 * time.Hour)
-	f.tick(2*hour + 60*second)
+	f.tickTo(2*hour + 60*second)
 	require.Contains(t, f.get(http.StatusOK, "/owner?account=3"), "Nobody at the moment.")
 }
 
@@ -319,15 +319,15 @@ func TestOperator(t *testing.T) {
 	f := newFixture(t)
 	f.now = origin.Add(61 * time.Second)
 	require.Contains(t, f.get(http.StatusOK, "/operator"), "All is well.")
-	f.up.Store(3)
+	f.validatorsUp.Store(3)
 	require.Contains(t, f.get(http.StatusOK, "/operator"), "Validators: 3 of 4. The marketplace is still available: the quorum is 3.")
-	f.up.Store(2)
+	f.validatorsUp.Store(2)
 	require.Contains(t, f.get(http.StatusOK, "/operator"), "Validators: 2 of 4. No quorum: ordering needs 3 validators.")
-	f.up.Store(4)
+	f.validatorsUp.Store(4)
 	require.Contains(t, f.get(http.StatusOK, "/operator"), "<strong>365 days</strong>")
-	f.expires = f.now.Add(50 * time.Hour)
+	f.certExpiry = f.now.Add(50 * time.Hour)
 	require.Contains(t, f.get(http.StatusOK, "/operator"), "Certificates expire in: 2 days. The certificate of these pages expires first, on 16 Mar 2026. Renew it")
-	f.expires = f.now.Add(-time.Hour)
+	f.certExpiry = f.now.Add(-time.Hour)
 	require.Contains(t, f.get(http.StatusOK, "/operator"), "Certificates: over.")
 	f.now = origin.Add(3 * time.Minute)
 	require.Contains(t, f.get(http.StatusOK, "/operator"), "Ledger clock: 2 minutes behind.")

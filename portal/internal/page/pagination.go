@@ -18,8 +18,9 @@ type tablePage[R any] struct {
 	Before, Next, Note string
 }
 
-// paginate returns the page of a table that the query parameter name selects. If rank is set, it considers only the
-// first maxScanned keys, and sorts them by descending rank. Otherwise it keeps the order of keys.
+// paginate returns one page of a table. The argument name is the name of the query parameter that selects the page. If
+// rank is set, paginate considers only the first maxScanned keys, and sorts them by descending rank. Otherwise it keeps
+// the order of the keys.
 func paginate[K, R any](x *scope, name string, keys []K, rank func(K) uint64, row func(K) R) (p tablePage[R]) {
 	if rank != nil {
 		if len(keys) > maxScanned {
@@ -62,8 +63,9 @@ func sortedByRank[K any](keys []K, rank func(K) uint64) []K {
 	return sorted
 }
 
-// urgency returns a rank that puts active items first, by ascending time, and then ended items, by descending time.
-func urgency(active bool, time uint64) uint64 {
+// activeFirstRank returns a rank that puts active items first, by ascending time, and then ended items, by descending
+// time.
+func activeFirstRank(active bool, time uint64) uint64 {
 	if time = min(time, math.MaxInt64); active {
 		return math.MaxUint64 - time
 	}

@@ -53,7 +53,7 @@ func parcelOf(v *ledger.View, id market.ID) parcel {
 	return x
 }
 
-func (s *server) parcels(v *ledger.View, in *scope) (any, string) {
+func (s *server) fillParcelsPage(v *ledger.View, in *scope) (any, string) {
 	x := &parcelsPage{scope: in}
 	parcels, shipments := in.selectIDs(v.Parcels, v.ParcelsOf, nil), in.selectIDs(v.Shipments, v.ShipmentsOf, nil)
 	if given := in.query.Get("parcel"); given != "" {
@@ -71,14 +71,14 @@ func (s *server) parcels(v *ledger.View, in *scope) (any, string) {
 	}
 	x.Parcels = paginate(in, "parcels", parcels, func(id market.ID) uint64 {
 		p := parcelOf(v, id)
-		return urgency(p.Receiver != 0, p.Last)
+		return activeFirstRank(p.Receiver != 0, p.Last)
 	}, func(id market.ID) parcel { return parcelOf(v, id) })
 	x.Shipments = paginate(in, "shipments", shipments, func(id market.ID) uint64 {
 		t, _ := v.Shipment(id)
-		return urgency(t.State == market.ShipmentLocked, t.Due)
+		return activeFirstRank(t.State == market.ShipmentLocked, t.Due)
 	}, func(id market.ID) shipment {
 		t, _ := v.Shipment(id)
-		row := shipment{t, id, plain.Name(t.State), celsius(int(t.MaxTemp)), fmt.Sprintf("%g\u00a0%%", float64(t.PenaltyBps)/100), t.Amount - t.Paid}
+		row := shipment{t, id, plain.Name(t.State), formatCelsius(int(t.MaxTemp)), fmt.Sprintf("%g\u00a0%%", float64(t.PenaltyBps)/100), t.Amount - t.Paid}
 		if t.MaxTemp == math.MaxInt16 { // the form's value for "no limit"
 			row.Limit = ""
 		}
@@ -93,7 +93,7 @@ func parcelSteps(v *ledger.View, in *scope, id market.ID, p *market.Parcel) tabl
 	slices.Reverse(numbers)
 	x := paginate(in, "events", numbers, nil, func(n uint64) parcelStep {
 		e, _ := v.ParcelEvent(id, n)
-		return parcelStep{e, n, plain.Name(e.BizStep), celsius(int(e.Disposition) - market.TempOffset)}
+		return parcelStep{e, n, plain.Name(e.BizStep), formatCelsius(int(e.Disposition) - market.TempOffset)}
 	})
 	if n := uint64(len(numbers)); n < p.Events {
 		x.Note = fmt.Sprintf("These are the last %s of %s events.", groupDigits(n), groupDigits(p.Events))

@@ -27,16 +27,16 @@ type preview struct {
 // sensor describes a device's readings, according to its Thing Description.
 type sensor struct{ Quantity, Unit, Broker string }
 
-// sensors caches up to maxCachedTitles parsed descriptions.
-type sensors struct {
+// sensorCache caches up to maxCachedTitles parsed descriptions.
+type sensorCache struct {
 	mu     sync.Mutex
 	byHash map[market.Hash]sensor
 }
 
 func (s *server) previewOf(id market.ID, d *market.Device) preview {
 	p := preview{sensor: s.sensorOf(d.TDHash), Topic: feed.Topic(id, feed.Minute)}
-	if s.o.Means != nil {
-		p.Means = s.o.Means(id)
+	if s.options.Means != nil {
+		p.Means = s.options.Means(id)
 	}
 	return p
 }
@@ -45,11 +45,11 @@ func (s *server) sensorOf(hash market.Hash) sensor {
 	c := &s.sensors
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if x, ok := c.byHash[hash]; ok || s.o.Description == nil {
+	if x, ok := c.byHash[hash]; ok || s.options.Description == nil {
 		return x
 	}
-	description, err := s.o.Description(hash)
-	if err != nil { // it may be uploaded later
+	description, err := s.options.Description(hash)
+	if err != nil { // cache nothing, because the description may be uploaded later
 		return sensor{}
 	}
 	if c.byHash == nil || len(c.byHash) >= maxCachedTitles {
@@ -80,7 +80,7 @@ func sensorIn(description []byte, topic string) sensor {
 		p := d.Properties[name]
 		for _, f := range p.Forms {
 			if strings.HasSuffix(f.Filter, "/"+topic) {
-				return sensor{oneLine(p.Title), oneLine(p.Unit), oneLine(f.Href)}
+				return sensor{sanitizeLine(p.Title), sanitizeLine(p.Unit), sanitizeLine(f.Href)}
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func TestDevicePageShowsFreeMeans(t *testing.T) {
 		`points="0,30 60,16 120,2"`:  {-math.MaxFloat64, 0, math.MaxFloat64},
 		`data-series="0,1.5 60,-2 "`: {1.5, -2},
 	} {
-		f.Handler.(*server).o.Means = func(market.ID) (means []feed.Mean) {
+		f.Handler.(*server).options.Means = func(market.ID) (means []feed.Mean) {
 			for i, v := range values {
 				means = append(means, feed.Mean{Time: int64(60 * i), Value: v})
 			}

@@ -47,7 +47,7 @@ type attributeFilter struct {
 // parseAttributeFilters returns a filter for each attribute. An empty filter matches every device. The list is complete
 // even after an error, so that the form can be shown again.
 func (s *server) parseAttributeFilters(q url.Values) (list []attributeFilter, err error) {
-	names := s.o.Vocabulary.Attributes
+	names := s.options.Vocabulary.Attributes
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		l := attributeFilter{Name: name, Text: humanize(name), Min: q.Get("min." + name), Max: q.Get("max." + name)}
 		l.AttrRange = market.AttrRange{Key: uint16(names[name]), Max: math.MaxUint32}
@@ -88,7 +88,7 @@ func (s *server) parseSearchForm(q url.Values) (f searchForm, err error) {
 	f = searchForm{Near: q.Get("near"), Km: cmp.Or(q.Get("km"), "10"), Class: q.Get("class"), MaxPrice: q.Get("maxPrice"), Sale: q.Get("sale") != "", class: -1, maxPrice: math.MaxUint64}
 	f.Text, f.Sort = q.Get("q"), q.Get("sort")
 	for _, name := range q["caps"] {
-		bit, ok := s.o.Vocabulary.Capabilities[name]
+		bit, ok := s.options.Vocabulary.Capabilities[name]
 		if !ok {
 			return f, fmt.Errorf("unknown capability %q", name)
 		}
@@ -101,7 +101,7 @@ func (s *server) parseSearchForm(q url.Values) (f searchForm, err error) {
 		return f, err
 	}
 	if f.Class != "" {
-		n, ok := s.o.Vocabulary.Classes[f.Class]
+		n, ok := s.options.Vocabulary.Classes[f.Class]
 		if !ok {
 			return f, fmt.Errorf("there are no devices of the kind %q here", f.Class)
 		}
@@ -142,12 +142,12 @@ func (f *searchForm) distanceKm(d *market.Device) float64 {
 
 func (f *searchForm) matches(v *ledger.View, d *market.Device) bool {
 	return (f.class < 0 || int64(d.Class) == f.class) && d.Caps&f.caps == f.caps &&
-		(f.MaxPrice == "" || forSale(d) && reserveOf(v, d) <= f.maxPrice) &&
-		(!f.Sale || forSale(d)) && !slices.ContainsFunc(f.Attributes, func(l attributeFilter) bool { return !l.matches(d) }) &&
-		(f.Near == "" || located(d.Lat, d.Lon) && f.distanceKm(d) <= f.km)
+		(f.MaxPrice == "" || isForSale(d) && reserveOf(v, d) <= f.maxPrice) &&
+		(!f.Sale || isForSale(d)) && !slices.ContainsFunc(f.Attributes, func(l attributeFilter) bool { return !l.matches(d) }) &&
+		(f.Near == "" || hasPosition(d.Lat, d.Lon) && f.distanceKm(d) <= f.km)
 }
 
-func forSale(d *market.Device) bool { return d.CheckedIn && !d.Revoked }
+func isForSale(d *market.Device) bool { return d.CheckedIn && !d.Revoked }
 
 // device is a device in a table.
 type device struct {
@@ -157,7 +157,7 @@ type device struct {
 	Sale, Revoked, ChargingOnly    bool
 	Floor, Hour                    string       // the minimum price at auction, and the price of live data
 	Live                           *displayTime // the end of bidding in the running auction, if any
-	Owner                          person
+	Owner                          namedAccount
 	// Numeric prices for forms: the owner's minimum, and the price of live data (0 unless its unit is an hour).
 	Least, Rate uint64
 	lat, lon    int32
@@ -168,21 +168,21 @@ type device struct {
 
 func (s *server) deviceOf(v *ledger.View, id market.ID, d *market.Device) device {
 	x := device{
-		ID: hex.EncodeToString(id[:]), Short: shortID(id), Title: s.title(d), Place: degrees(d.Lat, d.Lon), Class: s.class(d.Class),
-		Abilities: s.capabilityNames(d.Caps), Sale: forSale(d), Revoked: d.Revoked, Least: max(d.MinPrice, 1), Owner: s.person(d.Owner), lat: d.Lat, lon: d.Lon,
+		ID: hex.EncodeToString(id[:]), Short: shortID(id), Title: s.title(d), Place: formatPosition(d.Lat, d.Lon), Class: s.className(d.Class),
+		Abilities: s.capabilityNames(d.Caps), Sale: isForSale(d), Revoked: d.Revoked, Least: max(d.MinPrice, 1), Owner: s.namedAccount(d.Owner), lat: d.Lat, lon: d.Lon,
 	}
 	if _, ok := v.Tariff(id); ok {
-		x.Class, x.ChargingOnly = "charging station", chargingOnly(v, id)
+		x.Class, x.ChargingOnly = "charging station", isChargingOnly(v, id)
 	}
 	if x.terms = s.termsOf(v, id, d); x.Sale {
-		x.Floor = tokens(x.Reserve) + " for " + x.Term.String()
+		x.Floor = formatTokens(x.Reserve) + " for " + x.Term.String()
 	}
 	if a, ok := v.Auction(d.LiveAuction); ok && v.PhaseOf(d.LiveAuction) == market.PhaseCommit {
 		end := s.displayTime(a.CommitUntil)
 		x.Live = &end
 	}
-	if t, ok := cheapest(v, id); ok && !d.Revoked {
-		x.Hour = tokens(t.UnitPrice) + " " + perUnit(t.UnitMS)
+	if t, ok := cheapestTopic(v, id); ok && !d.Revoked {
+		x.Hour = formatTokens(t.UnitPrice) + " " + perUnit(t.UnitMS)
 		if milliseconds(t.UnitMS) == time.Hour {
 			x.Rate = t.UnitPrice
 		}
@@ -196,28 +196,28 @@ func (s *server) deviceOf(v *ledger.View, id market.ID, d *market.Device) device
 	return x
 }
 
-func onOffer(t *market.Topic) bool {
+func isOnOffer(t *market.Topic) bool {
 	return t.Kind == market.Live && t.UnitMS > 0 && t.Suspended == 0 && t.UnitPrice != market.NotForSale
 }
 
-// cheapest returns the device's live topic with the lowest price per unit of time.
-func cheapest(v *ledger.View, id market.ID) (best market.Topic, ok bool) {
+// cheapestTopic returns the device's live topic with the lowest price per unit of time.
+func cheapestTopic(v *ledger.View, id market.ID) (best market.Topic, ok bool) {
 	rate := func(t *market.Topic) float64 { return float64(t.UnitPrice) / float64(t.UnitMS) }
 	for _, topic := range v.Topics[id] {
-		if t, exists := v.Topic(topic); exists && onOffer(&t) && (!ok || rate(&t) < rate(&best)) {
+		if t, exists := v.Topic(topic); exists && isOnOffer(&t) && (!ok || rate(&t) < rate(&best)) {
 			best, ok = t, true
 		}
 	}
 	return best, ok
 }
 
-// chargingOnly reports whether a device is a charging station that sells no live data. A station checks in to accept
+// isChargingOnly reports whether a device is a charging station that sells no live data. A station checks in to accept
 // reservations, not to offer an auction.
-func chargingOnly(v *ledger.View, id market.ID) bool {
+func isChargingOnly(v *ledger.View, id market.ID) bool {
 	if _, ok := v.Tariff(id); !ok {
 		return false
 	}
-	_, sells := cheapest(v, id)
+	_, sells := cheapestTopic(v, id)
 	return !sells
 }
 
@@ -242,26 +242,26 @@ type searchPage struct {
 	Map             *deviceMap
 }
 
-func (s *server) search(w http.ResponseWriter, r *http.Request) {
+func (s *server) serveSearch(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	f, err := s.parseSearchForm(q)
 	x := searchPage{
-		searchForm: f, query: q, Classes: options(s.o.Vocabulary.Classes, []string{f.Class}),
-		Capabilities: options(s.o.Vocabulary.Capabilities, q["caps"]),
+		searchForm: f, query: q, Classes: options(s.options.Vocabulary.Classes, []string{f.Class}),
+		Capabilities: options(s.options.Vocabulary.Capabilities, q["caps"]),
 	}
 	if err != nil {
 		x.Problem = err.Error()
 		s.render(w, r, http.StatusUnprocessableEntity, "search", "Find data", "", &x)
 		return
 	}
-	shown := s.find(&x)
+	shown := s.findDevices(&x)
 	s.ledger.View(func(v *ledger.View) {
 		for _, m := range shown {
 			if d, ok := v.Device(m.id); ok {
 				x.Goods = append(x.Goods, s.deviceCardOf(v, m.id, d))
 			}
 		}
-		if fairRules(v) {
+		if hasFairRules(v) {
 			x.HoldPrice = v.Param(market.HoldPrice)
 		}
 		if n := len(v.Stations); n > 0 {
@@ -272,14 +272,14 @@ func (s *server) search(w http.ResponseWriter, r *http.Request) {
 	s.render(w, r, http.StatusOK, "search", "Find data", "5s", &x)
 }
 
-// find returns the devices of one page, and sets x.Found and x.Next. It searches the maxScanned devices whose IDs
-// follow the parameter "after". Unless the results are sorted by ID, "skip" counts the matches on earlier pages.
-func (s *server) find(x *searchPage) []match {
+// findDevices returns the devices of one page, and sets x.Found and x.Next. It searches the maxScanned devices whose
+// IDs follow the parameter "after". Unless the results are sorted by ID, "skip" counts the matches on earlier pages.
+func (s *server) findDevices(x *searchPage) []deviceMatch {
 	cursor, more := market.ID{}, ""
 	if from, ok := parseID(x.query.Get("after")); ok {
 		cursor, more = from, "more "
 	}
-	var matches []match
+	var matches []deviceMatch
 	s.ledger.View(func(v *ledger.View) {
 		all := v.Devices.After(cursor, maxScanned+1)
 		if len(all) > maxScanned {
@@ -287,7 +287,7 @@ func (s *server) find(x *searchPage) []match {
 			x.Next, x.Found = x.link("after", hex.EncodeToString(all[maxScanned-1][:]), "skip"), "At least "
 		}
 		for _, id := range all {
-			if d, ok := v.Device(id); ok && x.matches(v, &d) && !chargingOnly(v, id) {
+			if d, ok := v.Device(id); ok && x.matches(v, &d) && !isChargingOnly(v, id) {
 				matches = append(matches, x.matchOf(v, id, &d))
 			}
 		}
@@ -295,7 +295,7 @@ func (s *server) find(x *searchPage) []match {
 	matches = s.narrowAndSort(&x.searchForm, matches)
 	sale := uint64(0)
 	for _, m := range matches {
-		if m.sale {
+		if m.isForSale {
 			sale++
 		}
 	}
@@ -313,7 +313,8 @@ func (s *server) find(x *searchPage) []match {
 	return matches[:maxCards]
 }
 
-// link returns the URL of this search with one parameter set, and the parameters in without removed.
+// link returns the URL of this search with one query parameter set to a new value. The trailing arguments name query
+// parameters to remove.
 func (x *searchPage) link(name, value string, without ...string) string {
 	q := maps.Clone(x.query)
 	q.Set(name, value)
@@ -332,8 +333,8 @@ func (f *searchForm) Filtered() bool {
 
 func (s *server) deviceCardOf(v *ledger.View, id market.ID, d market.Device) deviceCard {
 	g := deviceCard{device: s.deviceOf(v, id, &d), Preview: s.previewOf(id, &d)}
-	if s.o.Relay != nil && !d.Revoked {
-		if seller := s.o.Relay.Seller(v.State.AccountOf(d.Key)); seller != nil && seller.Price > 0 {
+	if s.options.Relay != nil && !d.Revoked {
+		if seller := s.options.Relay.Seller(v.State.AccountOf(d.Key)); seller != nil && seller.Price > 0 {
 			g.ReadingPrice = seller.Price
 		}
 	}

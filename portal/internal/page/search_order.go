@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	maxSearchText = 200
-	// minIDPrefix keeps short words, such as "bed" or "12", from matching IDs.
+	maxSearchTextRunes = 200
+	// minIDPrefix is the minimum length of a search word that can match the start of a device ID. It keeps short words,
+	// such as "bed" or "12", from matching IDs.
 	minIDPrefix = 6
 )
 
@@ -39,8 +40,8 @@ func (f *searchForm) Orders() []option {
 
 func (f *searchForm) checkOrder() error {
 	switch n := utf8.RuneCountInString(f.Text); {
-	case n > maxSearchText:
-		return fmt.Errorf("the search text has %d characters; the maximum is %d", n, maxSearchText)
+	case n > maxSearchTextRunes:
+		return fmt.Errorf("the search text has %d characters; the maximum is %d", n, maxSearchTextRunes)
 	case !slices.ContainsFunc(f.Orders(), func(o option) bool { return o.Chosen }):
 		return fmt.Errorf("%q is not a valid order; use name, hour, bid or distance", f.Sort)
 	case f.Sort == "distance" && f.Near == "":
@@ -49,30 +50,31 @@ func (f *searchForm) checkOrder() error {
 	return nil
 }
 
-// match is a device that passed the filters.
-type match struct {
+// deviceMatch is a device that passed the filters.
+type deviceMatch struct {
 	id          market.ID
 	description market.Hash
 	owner       uint64
 	caps        uint32
 	class       uint16
-	sale        bool
+	isForSale   bool
 	// Matches are sorted by rank, then by their title in lower case. A device without a price has an infinite rank.
 	rank  float64
 	title string
 }
 
-func (f *searchForm) matchOf(v *ledger.View, id market.ID, d *market.Device) match {
-	m := match{
-		id: id, description: d.TDHash, owner: d.Owner, caps: d.Caps, class: d.Class, sale: forSale(d), rank: math.Inf(1),
+func (f *searchForm) matchOf(v *ledger.View, id market.ID, d *market.Device) deviceMatch {
+	m := deviceMatch{
+		id: id, description: d.TDHash, owner: d.Owner, caps: d.Caps, class: d.Class, isForSale: isForSale(d),
+		rank: math.Inf(1),
 	}
 	switch {
 	case f.Sort == "distance":
 		m.rank = f.distanceKm(d)
-	case f.Sort == "bid" && m.sale:
+	case f.Sort == "bid" && m.isForSale:
 		m.rank = float64(reserveOf(v, d))
 	case f.Sort == "hour" && !d.Revoked:
-		if t, ok := cheapest(v, id); ok {
+		if t, ok := cheapestTopic(v, id); ok {
 			m.rank = float64(t.UnitPrice) / float64(t.UnitMS)
 		}
 	}
@@ -81,7 +83,7 @@ func (f *searchForm) matchOf(v *ledger.View, id market.ID, d *market.Device) mat
 
 // narrowAndSort keeps the matches that contain every word of the search text. It may read descriptions from disk, so
 // it runs outside a ledger view.
-func (s *server) narrowAndSort(f *searchForm, matches []match) []match {
+func (s *server) narrowAndSort(f *searchForm, matches []deviceMatch) []deviceMatch {
 	wanted := strings.Fields(strings.ToLower(f.Text))
 	if len(wanted) == 0 && f.Sort == "" {
 		return matches
@@ -94,16 +96,16 @@ func (s *server) narrowAndSort(f *searchForm, matches []match) []match {
 		}
 	}
 	if f.Sort != "" {
-		slices.SortStableFunc(kept, func(a, b match) int {
+		slices.SortStableFunc(kept, func(a, b deviceMatch) int {
 			return cmp.Or(cmp.Compare(a.rank, b.rank), strings.Compare(a.title, b.title))
 		})
 	}
 	return kept
 }
 
-func (s *server) containsAll(m *match, wanted []string) bool {
+func (s *server) containsAll(m *deviceMatch, wanted []string) bool {
 	parts := append(s.capabilityNames(m.caps),
-		m.title, s.class(m.class), s.person(m.owner).Name, s.sensorOf(m.description).Quantity)
+		m.title, s.className(m.class), s.namedAccount(m.owner).Name, s.sensorOf(m.description).Quantity)
 	text, id := strings.ToLower(strings.Join(parts, " ")), hex.EncodeToString(m.id[:])
 	for _, word := range wanted {
 		if !strings.Contains(text, word) && (len(word) < minIDPrefix || !strings.HasPrefix(id, word)) {

@@ -19,10 +19,10 @@ import (
 
 func TestPriceFilterComparesDisplayedReserve(t *testing.T) {
 	f := newFixture(t)
-	f.device("Not for sale", 0, 0, 1, 0)
-	f.do(owner, &market.DeviceCheckIn{Device: f.device("Hourly", 0, 0, 1, 0), MinPrice: 5, HourPrice: 10})
+	f.addDevice("Not for sale", 0, 0, 1, 0)
+	f.do(owner, &market.DeviceCheckIn{Device: f.addDevice("Hourly", 0, 0, 1, 0), MinPrice: 5, HourPrice: 10})
 	f.do(owner, &market.AuctionOpen{
-		Device: f.device("Running", 0, 0, 1, 5), Kind: market.FirstPrice, Mode: market.Full, Reserve: 700, Term: hour,
+		Device: f.addDevice("Running", 0, 0, 1, 5), Kind: market.FirstPrice, Mode: market.Full, Reserve: 700, Term: hour,
 		CommitUntil: hour, RevealUntil: 2 * hour,
 	})
 	for price, want := range map[int]string{
@@ -34,8 +34,8 @@ func TestPriceFilterComparesDisplayedReserve(t *testing.T) {
 
 func TestStationHasCardOnlyIfItSellsData(t *testing.T) {
 	f := newFixture(t)
-	f.device("Freezer", 0, 0, 1, 5)
-	id := f.device("Town hall", 0, 0, 1, 1_000_000)
+	f.addDevice("Freezer", 0, 0, 1, 5)
+	id := f.addDevice("Town hall", 0, 0, 1, 1_000_000)
 	f.do(owner, &market.TariffPut{Station: id})
 	require.NotContains(t, f.read("/"), "Town hall")
 	require.Contains(t, f.read("/"), "1 charging station")
@@ -45,9 +45,9 @@ func TestStationHasCardOnlyIfItSellsData(t *testing.T) {
 
 func TestCardShowsPreviewBeforeMap(t *testing.T) {
 	f := newFixture(t)
-	f.device("Freezer", 47000, 8000, 1, 5)
+	f.addDevice("Freezer", 47000, 8000, 1, 5)
 	require.Contains(t, f.read("/"), "No free preview yet")
-	f.Handler.(*server).o.Means = func(market.ID) []feed.Mean { return []feed.Mean{{Value: 1998}} }
+	f.Handler.(*server).options.Means = func(market.ID) []feed.Mean { return []feed.Mean{{Value: 1998}} }
 	require.Regexp(t, `(?s)<b>1,998</b>.*<polyline points="0,16 120,16".*>Freezer</text>`, f.get(http.StatusOK, "/"))
 }
 

@@ -24,7 +24,7 @@ type epochRow struct {
 	Outcome string
 	// Reason explains an epoch that did not pass. Served is the paid time, if that is less than the epoch.
 	Reason, Served string
-	// Successor is the provider of the next epoch, if that is another one.
+	// Successor is the provider of the next epoch if the provider changed, and 0 otherwise.
 	Successor uint64
 }
 
@@ -39,30 +39,30 @@ func epochRows(v *ledger.View, id market.ID, s *market.Service, limit int) (rows
 		r := epochRow{Judgement: j, Number: n - 1, Outcome: "client refunded"}
 		switch {
 		case j.State != market.JudgementSettled:
-			r.Status, r.Outcome = statusBadge{"Pending", ""}, tokens(j.Price)+" in escrow"
+			r.Status, r.Outcome = statusBadge{"Pending", ""}, formatTokens(j.Price)+" in escrow"
 		case j.Verdict == market.Pass:
-			r.Status, r.Outcome = statusBadge{"Passed", "ok"}, tokens(j.Price)+" paid"
+			r.Status, r.Outcome = statusBadge{"Passed", "ok"}, formatTokens(j.Price)+" paid"
 		case j.Verdict == market.Fail:
-			r.Status, r.Outcome = statusBadge{"Failed", "bad"}, tokens(j.Slashed)+" slashed"
+			r.Status, r.Outcome = statusBadge{"Failed", "bad"}, formatTokens(j.Slashed)+" slashed"
 		case j.Provider == 0:
 			r.Status = statusBadge{"No provider", "warn"}
 		default:
 			r.Status = statusBadge{"Not verified", "warn"}
 		}
 		if j.Slashed != 0 && j.Verdict != market.Fail {
-			r.Outcome += ", provider fined " + tokens(j.Slashed)
+			r.Outcome += ", provider fined " + formatTokens(j.Slashed)
 		}
 		if s.Mechanism == market.Voting && j.Provider != 0 {
 			r.Quality = groupDigits(uint64(j.Reveals)) + " of " + pluralize(len(j.Panel), "vote", "votes") + " cast"
 			if j.Quorum != 0 {
 				r.Quality += fmt.Sprintf(", quorum %d", j.Quorum)
 			}
-		} else if j.Verdict != market.None && !tooSlow(s, &j) {
-			r.Quality = basisPoints(uint64(j.QBucket)) + " good"
+		} else if j.Verdict != market.None && !failedDespiteUptime(s, &j) {
+			r.Quality = formatBasisPoints(uint64(j.QBucket)) + " good"
 		}
-		r.Reason = reasonFor(s, &j)
+		r.Reason = epochFailureReason(s, &j)
 		if j.Verdict == market.Pass && j.UnservedMS != 0 {
-			r.Served = basisPoints(uint64(s.EpochMS-min(j.UnservedMS, s.EpochMS)) * 10_000 / uint64(s.EpochMS))
+			r.Served = formatBasisPoints(uint64(s.EpochMS-min(j.UnservedMS, s.EpochMS)) * 10_000 / uint64(s.EpochMS))
 		}
 		if next != j.Provider {
 			r.Successor = next
@@ -72,13 +72,14 @@ func epochRows(v *ledger.View, id market.ID, s *market.Service, limit int) (rows
 	return rows
 }
 
-// tooSlow reports whether an audit failed although the uptime sufficed.
-func tooSlow(s *market.Service, j *market.Judgement) bool {
+// failedDespiteUptime reports whether an audit failed although the uptime sufficed.
+func failedDespiteUptime(s *market.Service, j *market.Judgement) bool {
 	return s.Mechanism == market.Uptime && j.Verdict == market.Fail && j.QBucket >= s.UptimeBps
 }
 
-// reasonFor returns why an epoch did not pass. If the ledger has no cause, it states what follows from the verdict.
-func reasonFor(s *market.Service, j *market.Judgement) string {
+// epochFailureReason returns why an epoch did not pass. If the ledger recorded no cause, the reason is inferred from
+// the verdict and the service's verification mechanism.
+func epochFailureReason(s *market.Service, j *market.Judgement) string {
 	switch {
 	case j.State != market.JudgementSettled || j.Verdict == market.Pass || j.Provider == 0:
 		return ""
@@ -88,10 +89,10 @@ func reasonFor(s *market.Service, j *market.Judgement) string {
 		return j.Cause.String()
 	case j.Verdict == market.None:
 		return market.CauseUnverified.String()
-	case tooSlow(s, j):
+	case failedDespiteUptime(s, j):
 		return market.CauseLate.String()
 	case s.Mechanism == market.Uptime:
-		return "uptime below " + basisPoints(uint64(s.UptimeBps))
+		return "uptime below " + formatBasisPoints(uint64(s.UptimeBps))
 	case s.Mechanism == market.Sampling:
 		return "too many samples failed"
 	}
@@ -130,7 +131,8 @@ func (s *server) providerRowOf(v *ledger.View, c *serviceCard, provider uint64) 
 	return r
 }
 
-// providersOf includes former providers whose offers the ledger has deleted.
+// providersOf returns the sorted accounts of a service's providers. It includes former providers whose offers the
+// ledger has deleted.
 func providersOf(v *ledger.View, c *serviceCard) []uint64 {
 	list := slices.AppendSeq(slices.Clone(v.Providers[c.ID]), maps.Keys(v.Standings(c.ID)))
 	for _, e := range c.History {
@@ -155,7 +157,7 @@ type serviceView struct {
 	News          []activityItem
 }
 
-func (s *server) service(w http.ResponseWriter, r *http.Request) {
+func (s *server) serveService(w http.ResponseWriter, r *http.Request) {
 	id, _ := parseID(r.PathValue("service"))
 	var ok bool
 	var x serviceView
@@ -171,7 +173,7 @@ func (s *server) service(w http.ResponseWriter, r *http.Request) {
 		x.Charts = s.standingCharts(v, &x.serviceCard, providers)
 	})
 	if !ok {
-		s.notFound(w, r, "There is no service "+oneLine(r.PathValue("service"))+". The ledger prunes services that have ended.")
+		s.notFound(w, r, "There is no service "+sanitizeLine(r.PathValue("service"))+". The ledger prunes services that have ended.")
 		return
 	}
 	for _, e := range x.History {
@@ -184,6 +186,6 @@ func (s *server) service(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	x.Attested = x.Mechanism == market.TEE
-	x.News = s.recentActivity(func(e *ledger.Event) bool { return e.Object == id && aboutService(e) })
+	x.News = s.recentActivity(func(e *ledger.Event) bool { return e.Object == id && isServiceEvent(e) })
 	s.render(w, r, http.StatusOK, "service", x.Title, "2s", &x)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func aboutService(e *ledger.Event) bool {
+func isServiceEvent(e *ledger.Event) bool {
 	switch e.Type {
 	case ledger.ServicePosted, ledger.ServiceEnded, ledger.ProviderSelected, ledger.OfferMade, ledger.OfferWithdrawn,
 		ledger.VerdictGiven:
@@ -29,23 +29,24 @@ var offerEndings = map[ledger.OfferEnd]string{
 	ledger.ReplacedByBetter:     "WHO was replaced by a better offer",
 }
 
-// sentenceFor returns an event's sentence with its placeholders. For a service event, it depends on the outcome.
-func sentenceFor(e *ledger.Event) string {
+// eventTemplateFor returns the sentence that describes an event, with its placeholders unfilled. For a service event,
+// the sentence depends on the outcome.
+func eventTemplateFor(e *ledger.Event) string {
 	switch {
 	case e.Type == ledger.OfferWithdrawn && e.Slashed != 0:
 		return offerEndings[e.OfferEnd] + "; its stake unlocks at END, but as much as it lost stays locked longer"
 	case e.Type == ledger.OfferWithdrawn:
 		return offerEndings[e.OfferEnd] + "; its stake unlocks at END"
 	case e.Type != ledger.VerdictGiven:
-		return sentences[e.Type]
+		return eventTemplates[e.Type]
 	case e.Verdict == market.Pass:
 		return fmt.Sprintf("WHO passed epoch %d; OTHER paid SUM and the verification fee", e.Epoch)
 	case e.Verdict == market.Fail:
 		return fmt.Sprintf("WHO failed epoch %d and was slashed by %s; OTHER paid only the verification fee",
-			e.Epoch, tokens(e.Slashed))
+			e.Epoch, formatTokens(e.Slashed))
 	case e.Slashed != 0:
 		return fmt.Sprintf("WHO could not be verified in epoch %d and was fined %s; OTHER was refunded",
-			e.Epoch, tokens(e.Slashed))
+			e.Epoch, formatTokens(e.Slashed))
 	case e.Account == 0:
 		return fmt.Sprintf("epoch %d had no provider; OTHER was refunded", e.Epoch)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// providersCharted bounds the lines in a service's charts.
+// providersCharted is the maximum number of providers in a service's charts.
 const providersCharted = 12
 
 // standingCharts is the input of standings.js. Times are Unix milliseconds.
@@ -50,7 +50,7 @@ func (s *server) standingCharts(v *ledger.View, service *serviceCard, providers 
 	charted := sortedByRank(slices.Sorted(maps.Keys(v.Standings(service.ID))), func(n uint64) uint64 { return served[n] })
 	charted = charted[:min(len(charted), providersCharted)]
 	c.Omitted = len(providers) - len(charted)
-	slices.Sort(charted) // so that a switch does not change the colours
+	slices.Sort(charted) // so that a change of provider does not change the colours
 	unix := func(ms uint64) int64 { return s.displayTime(ms).at.UnixMilli() }
 	end := v.Now()
 	if service.State == market.ServiceEnded {
@@ -58,7 +58,7 @@ func (s *server) standingCharts(v *ledger.View, service *serviceCard, providers 
 	}
 	c.End = unix(end)
 	for _, n := range charted {
-		series := standingSeries{Name: s.person(n).Name}
+		series := standingSeries{Name: s.namedAccount(n).Name}
 		history := v.Standings(service.ID)[n]
 		current := history[len(history)-1]
 		a, _ := v.Account(n)

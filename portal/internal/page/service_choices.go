@@ -22,9 +22,11 @@ type serviceOption struct {
 	Outside bool `json:"outside,omitempty"`
 }
 
-// serviceChoices serves the options of the service forms: an account's devices, checked against ?service= if given, the
-// verifiers outside its organisation, and the positions of the providers' cameras.
-func (s *server) serviceChoices(w http.ResponseWriter, r *http.Request) {
+// serveServiceChoices responds with the options for the service forms:
+//   - an account's devices, checked against the service in the query parameter "service", if that is given
+//   - the verifiers outside the account's organisation
+//   - the positions of the providers' cameras
+func (s *server) serveServiceChoices(w http.ResponseWriter, r *http.Request) {
 	var x struct {
 		Devices  []serviceOption `json:"devices,omitempty"`
 		Auditors []serviceOption `json:"auditors,omitempty"`
@@ -55,12 +57,12 @@ func (s *server) serviceChoices(w http.ResponseWriter, r *http.Request) {
 				continue
 			}
 			if a.Has(market.Auditor) && len(x.Auditors) < maxServiceOptions {
-				x.Auditors = append(x.Auditors, serviceOption{Value: strconv.FormatUint(n, 10), Label: s.person(n).Name})
+				x.Auditors = append(x.Auditors, serviceOption{Value: strconv.FormatUint(n, 10), Label: s.namedAccount(n).Name})
 			}
 			if a.Has(market.Voter) {
 				voters[a.Org] = true
 			}
-			x.Attested = x.Attested || a.Has(market.TEEBroker) && fairRules(v)
+			x.Attested = x.Attested || a.Has(market.TEEBroker) && hasFairRules(v)
 		}
 		x.Voters, x.Cameras = len(voters), s.camerasForHire(v)
 	})
@@ -68,7 +70,7 @@ func (s *server) serviceChoices(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *server) isCamera(d *market.Device) bool {
-	class, ok := s.o.Vocabulary.Classes["camera"]
+	class, ok := s.options.Vocabulary.Classes["camera"]
 	return ok && int64(d.Class) == class
 }
 

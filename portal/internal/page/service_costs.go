@@ -2,24 +2,25 @@
 
 package page
 
-// The defaults of "portal provide": a stake covers finesStaked fines, but at most pricesStaked prices.
-const finesStaked, pricesStaked = 5, 10
+// The suggested stake is finesPerStake times the fine, but at most maxPricesPerStake times the service's maximum price.
+// The command "portal provide" has the same defaults.
+const finesPerStake, maxPricesPerStake = 5, 10
 
-// queueRules is the rules version that adds the hold cost of services, fines and named devices.
-const queueRules = 7
+// holdCostRulesVersion is the rules version that adds the hold cost of services, fines and named devices.
+const holdCostRulesVersion = 7
 
 // saturatingMul multiplies by a small factor, and saturates on overflow.
 func saturatingMul(amount, factor uint64) uint64 { return costAtHourlyPrice(amount, factor*hourMS) }
 
-// Queues reports whether the service was posted under queueRules.
+// Queues reports whether the service was posted under holdCostRulesVersion or a later rules version.
 func (c serviceCard) Queues() bool { return c.Posted != 0 || c.HoldRate != 0 }
 
-// Fine is the hold cost of one epoch.
+// Fine returns the amount of a provider's fine: the service's hourly HoldRate for one epoch, rounded up to whole hours.
 func (c serviceCard) Fine() uint64 {
 	return saturatingMul(c.HoldRate, costAtHourlyPrice(1, uint64(c.EpochMS)))
 }
 
-// SuggestedStake is the default of the offer form.
+// SuggestedStake returns the stake that the form for a new offer shows by default.
 func (c serviceCard) SuggestedStake() uint64 {
-	return max(c.MinStake, min(saturatingMul(c.Fine(), finesStaked), saturatingMul(c.PriceMax, pricesStaked)))
+	return max(c.MinStake, min(saturatingMul(c.Fine(), finesPerStake), saturatingMul(c.PriceMax, maxPricesPerStake)))
 }

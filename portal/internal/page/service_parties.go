@@ -34,7 +34,7 @@ func voterRows(c *serviceCard) (rows []voterRow) {
 
 // serviceParties is the input of notice.js.
 type serviceParties struct {
-	// Terminable is set if the service was posted under rules that allow notice.
+	// Terminable is true if the service was posted under rules that let a party terminate by giving notice.
 	Terminable bool
 	// Roles lists the accounts that can give notice now, as ROLE:ACCOUNT.
 	Roles []string

@@ -17,29 +17,31 @@ type serviceSubject struct {
 	Known   bool
 }
 
-// serviceSubjects caches the requirement hashes of the clients' devices.
+// serviceSubjects maps a Service.SpecHash back to its device and resolution. To do so, it caches every possible hash
+// for the devices of the services' clients.
 type serviceSubjects struct {
-	mu     sync.Mutex
-	hashed map[market.ID]bool
-	bySpec map[market.Hash]serviceSubject
+	mu            sync.Mutex
+	hashedDevices map[market.ID]bool
+	bySpec        map[market.Hash]serviceSubject
 }
 
-// find returns the zero value unless the service hires devices, or is for a device that its client owns.
+// find returns the device and the resolution that a service requests. It returns the zero value unless the service
+// hires devices, or is for a device that the service's client owns.
 func (c *serviceSubjects) find(v *ledger.View, s *market.Service) serviceSubject {
 	if s.Hire {
 		return serviceSubject{Subject: s.Device, Lines: s.Resolution}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.hashed == nil {
-		c.hashed, c.bySpec = make(map[market.ID]bool), make(map[market.Hash]serviceSubject)
+	if c.hashedDevices == nil {
+		c.hashedDevices, c.bySpec = make(map[market.ID]bool), make(map[market.Hash]serviceSubject)
 	}
 	for _, id := range v.Owned[s.Client] {
 		if c.bySpec[s.SpecHash].Known {
 			break
 		}
-		if !c.hashed[id] {
-			c.hashed[id] = true
+		if !c.hashedDevices[id] {
+			c.hashedDevices[id] = true
 			c.bySpec[feed.Want(id)] = serviceSubject{id, 0, true}
 			for _, lines := range feed.Resolutions {
 				c.bySpec[feed.WantFrames(id, lines)] = serviceSubject{id, lines, true}

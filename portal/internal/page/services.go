@@ -15,7 +15,7 @@ import (
 // epochsOnCard is the number of verdicts on a service's card.
 const epochsOnCard = 16
 
-var methods = map[market.Mechanism]string{
+var mechanismNames = map[market.Mechanism]string{
 	market.Uptime: "continuous audit", market.Sampling: "sampling", market.Voting: "voting",
 	market.TEE: "attestation (simulated)",
 }
@@ -37,15 +37,16 @@ type serviceCard struct {
 	History []epochRow
 	// Source is the device that the service names, or else the hired device of the active offer.
 	Source *titledDevice
-	// Owner is set if the service names another owner's device, and Sensor if it demands that device's readings.
+	// Owner is the owner of the device that the service names, if it names another account's device. Sensor is true if
+	// the service requests that device's live readings.
 	Owner  uint64
 	Sensor bool
 	// Enrolments counts the voters that have not left.
 	Enrolments int
 }
 
-// basisPoints formats a share of 10,000 as a percentage.
-func basisPoints(bps uint64) string {
+// formatBasisPoints formats a share of 10,000 as a percentage.
+func formatBasisPoints(bps uint64) string {
 	return strconv.FormatFloat(float64(bps)/100, 'f', -1, 64) + "\u00a0%"
 }
 
@@ -53,23 +54,23 @@ func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCa
 	x, _ := v.Service(id)
 	c := serviceCard{
 		Service: x, serviceSubject: s.subjects.find(v, &x), ID: id, Title: "Service " + shortID(id),
-		Method: methods[x.Mechanism], Length: periodOf(uint64(x.EpochMS)), History: epochRows(v, id, &x, epochs),
+		Method: mechanismNames[x.Mechanism], Length: periodOf(uint64(x.EpochMS)), History: epochRows(v, id, &x, epochs),
 		Running: x.State != market.ServiceEnded && x.Epoch < x.Epochs,
 	}
 	if c.Known {
 		c.Title = s.titledDevice(v, c.Subject).Title
 	}
 	if x.Hire {
-		c.Title = "Sensor for " + s.person(x.Client).Name
+		c.Title = "Sensor for " + s.namedAccount(x.Client).Name
 		if c.Lines != 0 {
-			c.Title = fmt.Sprintf("%dp camera for %s", c.Lines, s.person(x.Client).Name)
+			c.Title = fmt.Sprintf("%dp camera for %s", c.Lines, s.namedAccount(x.Client).Name)
 		}
 		active, _ := v.Offer(id, x.Active)
 		c.Source = s.offeredDevice(v, active.Device)
 	}
 	if d, ok := v.Device(x.Device); ok {
 		c.Owner, c.Source, c.Sensor = d.Owner, s.offeredDevice(v, x.Device), feed.HiresSensor(&x)
-		c.Title = c.Source.Title + " for " + s.person(x.Client).Name
+		c.Title = c.Source.Title + " for " + s.namedAccount(x.Client).Name
 	}
 	for _, e := range x.Voters() {
 		if e.Until == 0 {
@@ -104,7 +105,7 @@ func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCa
 	if x.Mechanism == market.Sampling { // sampling ignores UptimeBps
 		c.Requirements = append(c.Requirements, pluralize(int(x.SampleK), "sample", "samples")+" per epoch")
 	} else {
-		c.Requirements = append(c.Requirements, "uptime "+basisPoints(uint64(x.UptimeBps)))
+		c.Requirements = append(c.Requirements, "uptime "+formatBasisPoints(uint64(x.UptimeBps)))
 	}
 	if x.IntervalMS != 0 {
 		c.Requirements = append(c.Requirements, "interval "+periodOf(x.IntervalMS).String())
@@ -112,7 +113,7 @@ func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCa
 	return c
 }
 
-// offeredDevice returns nil for an offer that names no device.
+// offeredDevice returns an offer's device with its title, or nil if the offer names no device.
 func (s *server) offeredDevice(v *ledger.View, device market.ID) *titledDevice {
 	if device == (market.ID{}) {
 		return nil
@@ -121,18 +122,18 @@ func (s *server) offeredDevice(v *ledger.View, device market.ID) *titledDevice {
 	return &n
 }
 
-// Area describes the district.
+// Area formats the geographic bounds of the service's District, or returns "anywhere" if it has none.
 func (c serviceCard) Area() string {
 	b := c.District
 	if b == (market.BBox{}) {
 		return "anywhere"
 	}
-	return fmt.Sprintf("%s to %s, %s to %s", degree(b.MinLat, "N", "S"), degree(b.MaxLat, "N", "S"),
-		degree(b.MinLon, "E", "W"), degree(b.MaxLon, "E", "W"))
+	return fmt.Sprintf("%s to %s, %s to %s", formatCoordinate(b.MinLat, "N", "S"), formatCoordinate(b.MaxLat, "N", "S"),
+		formatCoordinate(b.MinLon, "E", "W"), formatCoordinate(b.MaxLon, "E", "W"))
 }
 
-// services lists all services, or those of one client.
-func (s *server) services(w http.ResponseWriter, r *http.Request) {
+// serveServices lists all services, or those of one client.
+func (s *server) serveServices(w http.ResponseWriter, r *http.Request) {
 	body := struct {
 		scope
 		Services       tablePage[serviceCard]
@@ -148,20 +149,20 @@ func (s *server) services(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		body.BadSamples, body.Hiring = v.Param(market.SampleC), v.Param(market.RulesVersion) >= 6
-		body.Queues = v.Param(market.RulesVersion) >= queueRules
+		body.Queues = v.Param(market.RulesVersion) >= holdCostRulesVersion
 		demanded, _ := parseID(r.FormValue("demand"))
 		if d, ok := v.Device(demanded); ok && body.Queues && !d.Revoked {
 			body.Demand = &serviceOption{Value: fmt.Sprintf("%x", demanded), Label: s.title(&d)}
 		}
 		body.Services = paginate(&body.scope, "page", body.selectIDs(v.Services, v.Posted, nil), func(id market.ID) uint64 {
 			x, _ := v.Service(id)
-			return urgency(x.State != market.ServiceEnded, x.Opened)
+			return activeFirstRank(x.State != market.ServiceEnded, x.Opened)
 		}, func(id market.ID) serviceCard { return s.serviceCard(v, id, epochsOnCard) })
 	})
 	if missing != "" {
 		s.notFound(w, r, missing)
 		return
 	}
-	body.News = s.recentActivity(func(e *ledger.Event) bool { return aboutService(e) && body.includes(e) })
+	body.News = s.recentActivity(func(e *ledger.Event) bool { return isServiceEvent(e) && body.includes(e) })
 	s.render(w, r, http.StatusOK, "services", "Verified services", "2s", &body)
 }

@@ -23,9 +23,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// openHiring has a provider, olga, with a camera near 33.9° S, 70.6° W and another one far away. Boris owns nothing.
-// The maker audits, and both the maker and the rival vote.
-func openHiring(t *testing.T, rules uint8) *fixture {
+// newHiringFixture has a provider, olga, with a camera near 33.9° S, 70.6° W and another one far away. Boris owns
+// nothing. The maker audits, and both the maker and the rival vote.
+func newHiringFixture(t *testing.T, rules uint8) *fixture {
 	f := newFixtureWithRules(t, rules, func(g *market.Genesis) {
 		roles := map[uint64]uint16{owner: market.Provider, maker: market.Auditor | market.Voter, rival: market.Voter}
 		for i := range g.Accounts {
@@ -33,9 +33,9 @@ func openHiring(t *testing.T, rules uint8) *fixture {
 			a.Org, a.Roles = uint32(a.ID), a.Roles|roles[a.ID]
 		}
 	})
-	f.Handler.(*server).o.Vocabulary.Classes = map[string]int64{"camera": 1}
-	f.device("<i>Gate", -33_900, -70_600, 0, 0)
-	f.device("<i>Abroad", 47_000, 8000, 0, 0)
+	f.Handler.(*server).options.Vocabulary.Classes = map[string]int64{"camera": 1}
+	f.addDevice("<i>Gate", -33_900, -70_600, 0, 0)
+	f.addDevice("<i>Abroad", 47_000, 8000, 0, 0)
 	return f
 }
 
@@ -93,8 +93,8 @@ func (f *fixture) watchAndSave(client *browser.Tab) {
 
 func TestHireACameraInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := openHiring(t, market.MaxRules())
-	client, provider := f.tab(f.portal(), buyer), f.tab(f.portal(), owner)
+	f := newHiringFixture(t, market.MaxRules())
+	client, provider := f.openTab(f.newPortalHandler(), buyer), f.openTab(f.newPortalHandler(), owner)
 	client.Go("/services")
 	client.Click("#service-form summary")
 	client.Fill("[name=minLat]", -34)
@@ -118,12 +118,12 @@ func TestHireACameraInBrowser(t *testing.T) {
 	provider.Click("#offer-service button")
 	provider.Wait("#told", "You offer 15 tokens")
 	provider.Wait("#frame-status", "Only the client, boris,")
-	f.tick(90 * second)
+	f.tickTo(90 * second)
 	client.Go(path)
 	client.Wait("#frame-status", "no frame has arrived")
 	f.watchAndSave(client)
 
-	f.tick(120 * second)
+	f.tickTo(120 * second)
 	f.do(maker, &market.UptimeReport{Service: id, TotalMS: 30 * second, DelayMS: 40, Cause: market.CauseResolution})
 	provider.Wait("#notice", "You are the provider.")
 	provider.Click("#notice button")
@@ -133,18 +133,18 @@ func TestHireACameraInBrowser(t *testing.T) {
 	provider.Screenshot("offer")
 	client.Click("#notice button")
 	client.Wait("#told", "You gave notice")
-	f.tick(150 * second)
+	f.tickTo(150 * second)
 	client.Wait("#frame-status", "The service has ended.")
 }
 
 func TestDemandUptimeInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := newFixtureWithRules(t, queueRules, func(g *market.Genesis) {
+	f := newFixtureWithRules(t, holdCostRulesVersion, func(g *market.Genesis) {
 		a := &g.Accounts[slices.IndexFunc(g.Accounts, func(a market.GenesisAccount) bool { return a.ID == maker })]
 		a.Org, a.Roles = 1, a.Roles|market.Auditor
 	})
-	sensor := f.device("<i>Boiler", 0, 0, 0, 0)
-	client, seller := f.tab(f.portal(), buyer), f.tab(f.portal(), owner)
+	sensor := f.addDevice("<i>Boiler", 0, 0, 0, 0)
+	client, seller := f.openTab(f.newPortalHandler(), buyer), f.openTab(f.newPortalHandler(), owner)
 	client.Go(fmt.Sprintf("/services?demand=%x", sensor))
 	client.Fill("[name=epochs]", 120)
 	client.Fill("[name=stake]", 5001)
@@ -161,7 +161,7 @@ func TestDemandUptimeInBrowser(t *testing.T) {
 	seller.Go(fmt.Sprintf("/services/%x", id))
 	seller.Click("#offer-service button")
 	seller.Wait("#told", "You offer 15 tokens")
-	f.tick(120 * second)
+	f.tickTo(120 * second)
 	f.do(maker, &market.VerdictAbstain{Service: id})
 	seller.Wait("#epoch-0", "provider fined 2 tokens")
 	require.Equal(t, "true", seller.Eval("return document.documentElement.scrollWidth <= innerWidth"))
@@ -171,8 +171,8 @@ func TestDemandUptimeInBrowser(t *testing.T) {
 func TestPostUnderOlderRulesInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	for _, rules := range []uint8{4, 5} {
-		f := openHiring(t, rules)
-		tab := f.tab(f.portal(), owner)
+		f := newHiringFixture(t, rules)
+		tab := f.openTab(f.newPortalHandler(), owner)
 		tab.Go("/services")
 		tab.Click("#service-form summary")
 		tab.Click("#post-service button")
@@ -185,7 +185,7 @@ func TestPostUnderOlderRulesInBrowser(t *testing.T) {
 }
 
 func TestServicePageShowsVotersAndQuorum(t *testing.T) {
-	f := openHiring(t, market.MaxRules())
+	f := newHiringFixture(t, market.MaxRules())
 	id := market.ID(f.do(buyer, &market.ServicePost{
 		Hire: true, Resolution: 720, Mechanism: market.Voting, PriceMax: 10, EpochMS: 30 * second, Epochs: 9, Budget: 90,
 	}))
@@ -196,15 +196,15 @@ func TestServicePageShowsVotersAndQuorum(t *testing.T) {
 		f.do(voter, &market.VoterEnrol{Service: id})
 	}
 	f.do(owner, &market.ProviderOffer{Service: id, Device: f.devices[0], Price: 10, TTLEpochs: 9})
-	f.tick(90 * second)
+	f.tickTo(90 * second)
 	for _, p := range []string{"/services", path} {
 		require.Contains(t, f.read(p), "2 enrolled, quorum 2")
 		require.NotContains(t, f.get(http.StatusOK, p), "<i>")
 	}
 	require.Contains(t, f.get(http.StatusOK, path), `data-roles="client:4 active:3 voter:2 voter:5 "`)
 	f.do(owner, &market.ServiceNotice{Service: id})
-	f.tick(120 * second)
-	f.tick(150 * second)
+	f.tickTo(120 * second)
+	f.tickTo(150 * second)
 	for _, want := range []string{"the votes reached no quorum 0 of 2 votes cast, quorum 2", "olga left after giving notice"} {
 		require.Contains(t, f.read(path), want)
 	}

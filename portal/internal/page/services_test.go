@@ -27,7 +27,7 @@ type serviceFixture struct {
 	path    string
 }
 
-func openService(t *testing.T, rules uint8, m market.Mechanism) *serviceFixture {
+func newServiceFixture(t *testing.T, rules uint8, m market.Mechanism) *serviceFixture {
 	g := &market.Genesis{Chain: 7, F: 1, Replicas: []uint64{11, 12, 13, 14}, Rules: rules}
 	f := &serviceFixture{fixture: newFixture(t), genesis: g}
 	f.scheme = auth.ModelledApp(1)
@@ -44,13 +44,13 @@ func openService(t *testing.T, rules uint8, m market.Mechanism) *serviceFixture 
 	f.Cluster = portaltest.New(t, g, f.scheme)
 	f.serve(f.Ledger)
 	f.id = market.ID(f.do(owner, &market.ServicePost{
-		SpecHash: feed.WantFrames(f.device("<img>Gate", 0, 0, 0, 0), 720), UptimeBps: 9000, PriceMax: 50,
+		SpecHash: feed.WantFrames(f.addDevice("<img>Gate", 0, 0, 0, 0), 720), UptimeBps: 9000, PriceMax: 50,
 		EpochMS: second, Epochs: 100, Mechanism: m, Budget: 5000,
 	}))
 	f.path = fmt.Sprintf("/services/%x", f.id)
 	f.offer(buyer, 20, 100)
 	f.offer(rival, 40, 3)
-	f.tick(second)
+	f.tickTo(second)
 	return f
 }
 
@@ -68,7 +68,7 @@ func (f *serviceFixture) offer(provider, price uint64, epochs uint32) {
 }
 
 func (f *serviceFixture) report(epoch uint32, upMS uint64) {
-	f.tick(uint64(epoch+2) * second)
+	f.tickTo(uint64(epoch+2) * second)
 	f.do(maker, &market.UptimeReport{Service: f.id, Epoch: epoch, UpMS: upMS, TotalMS: second})
 }
 
@@ -81,12 +81,12 @@ func (f *serviceFixture) restart() *ledger.Ledger {
 }
 
 func TestServiceHistoryAcrossARestart(t *testing.T) {
-	f := openService(t, 6, market.Uptime)
+	f := newServiceFixture(t, 6, market.Uptime)
 	f.report(0, 1000)
 	f.report(1, 500)
-	f.tick(4 * second)
+	f.tickTo(4 * second)
 	require.Contains(t, f.read(f.path), "40 tokens in escrow")
-	f.tick(5 * second)
+	f.tickTo(5 * second)
 	for path, lines := range map[string][]string{
 		"/owner?account=3": {"boris passed epoch 0; olga paid 20 tokens", "failed epoch 1 and was slashed by 200 tokens"},
 		"/owner?account=4": {"boris was replaced after a failed epoch"},
@@ -121,7 +121,7 @@ func TestServiceHistoryAcrossARestart(t *testing.T) {
 	}
 }
 
-func (f *serviceFixture) shows(parts ...string) {
+func (f *serviceFixture) requireShown(parts ...string) {
 	f.Helper()
 	text := f.read(f.path)
 	for _, part := range parts {
@@ -130,19 +130,20 @@ func (f *serviceFixture) shows(parts ...string) {
 }
 
 func TestServicePageExplainsFinesAndUnlockedStake(t *testing.T) {
-	f := openService(t, queueRules, market.Uptime)
+	f := newServiceFixture(t, holdCostRulesVersion, market.Uptime)
 	require.Contains(t, f.get(http.StatusOK, f.path), `name="stake" type="number" min="0" value="5"`)
-	f.tick(2 * second)
+	f.tickTo(2 * second)
 	f.do(maker, &market.VerdictAbstain{Service: f.id})
-	f.shows("hold cost of 1 token per started hour, from a deposit of 1 token", "Standing by again",
+	f.requireShown("hold cost of 1 token per started hour, from a deposit of 1 token", "Standing by again",
 		"rita replaced boris after epoch 0, which got no verdict (the auditor could not reach the provider)",
 		"client refunded, provider fined 1 token")
 	f.report(1, 500)
-	f.tick(3*second + 500)
-	f.shows("boris replaced rita, who failed epoch 1", "unlocked, except for 200 tokens until", "stays locked longer")
+	f.tickTo(3*second + 500)
+	f.requireShown("boris replaced rita, who failed epoch 1", "unlocked, except for 200 tokens until",
+		"stays locked longer")
 	restarted := f.restart()
 	restarted.View(func(v *ledger.View) { require.EqualValues(t, 1000, v.Standings(f.id)[buyer][0].Stake) })
-	f.tick(48 * hour)
+	f.tickTo(48 * hour)
 	f.Ledger.View(func(v *ledger.View) {
 		history := v.Standings(f.id)[rival]
 		require.EqualValues(t, 800, history[len(history)-1].Stake, "unlocked stake is not charted as a loss")
@@ -151,22 +152,22 @@ func TestServicePageExplainsFinesAndUnlockedStake(t *testing.T) {
 
 func TestServicePageNamesAReplacedProviderAfterARestart(t *testing.T) {
 	for rules, want := range map[uint8]string{6: "boris was replaced by a better offer", 7: "Standing by again"} {
-		f := openService(t, rules, market.Uptime)
+		f := newServiceFixture(t, rules, market.Uptime)
 		f.offer(rival, 5, 100)
 		for epoch := range uint32(6) {
 			f.report(epoch, 1000)
 		}
-		f.shows(want)
+		f.requireShown(want)
 		f.do(owner, &market.ServiceNotice{Service: f.id})
 		f.report(6, 1000)
-		f.tick(48 * hour)
+		f.tickTo(48 * hour)
 		f.serve(f.restart())
-		f.shows("rita replaced boris", "Offer ended Stake unlocked", "The charts omit 2")
+		f.requireShown("rita replaced boris", "Offer ended Stake unlocked", "The charts omit 2")
 	}
 }
 
 func TestServiceHistoryIsBounded(t *testing.T) {
-	f := openService(t, market.MaxRules(), market.Uptime)
+	f := newServiceFixture(t, market.MaxRules(), market.Uptime)
 	f.offer(rival, 5, 100)
 	for epoch := range uint32(100) {
 		f.report(epoch, 1000)
@@ -176,7 +177,7 @@ func TestServiceHistoryIsBounded(t *testing.T) {
 	require.Contains(t, page, "Tokens paid, last 64 epochs")
 	require.Contains(t, page, "the offer of rita ended with the service")
 	f.Ledger.View(func(v *ledger.View) { require.Len(t, v.Standings(f.id)[rival], 64) })
-	f.tick(1000 * 24 * hour)
+	f.tickTo(1000 * 24 * hour)
 	f.get(http.StatusNotFound, f.path)
 	f.Ledger.View(func(v *ledger.View) { require.Nil(t, v.Standings(f.id)) })
 }
@@ -185,8 +186,8 @@ func TestServicePagesDescribeTheMethod(t *testing.T) {
 	for m, want := range map[market.Mechanism]string{
 		market.TEE: "attestation (simulated)", market.Sampling: "samples per epoch", market.Voting: "Verified by voting",
 	} {
-		f := openService(t, market.MaxRules(), m)
-		f.tick(2 * second)
+		f := newServiceFixture(t, market.MaxRules(), m)
+		f.tickTo(2 * second)
 		for _, path := range []string{"/services?account=3", f.path} {
 			require.Contains(t, f.read(path), want)
 			require.NotContains(t, f.get(http.StatusOK, path), "<img>")
@@ -195,7 +196,7 @@ func TestServicePagesDescribeTheMethod(t *testing.T) {
 }
 
 func TestServiceChoicesOmitTheClientsOrganisation(t *testing.T) {
-	f := openService(t, market.MaxRules(), market.Uptime)
+	f := newServiceFixture(t, market.MaxRules(), market.Uptime)
 	require.JSONEq(t, fmt.Sprintf(`{"devices": [{"value": "%x", "label": "<img>Gate"}], "voters": 0,
 		"attested": false, "auditors": [{"value": "2", "label": "maker"}]}`, f.devices[0]),
 		f.get(http.StatusOK, "/services/choices?account=3"))

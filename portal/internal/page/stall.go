@@ -8,14 +8,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// stall explains a ledger time that is behind. Every page shows Cause, and the operator's page adds Remedy.
-type stall struct {
+// stallNotice explains why ledger time lags behind the wall clock. Every page shows Cause, and the operator's page adds
+// Remedy.
+type stallNotice struct {
 	Behind, Cause, Remedy string
-	// Silent is true if the validators are at fault.
+	// Silent is true if the cause is that the validators do not answer or do not order transactions.
 	Silent bool
 }
 
-var stalls = map[monitor.ClockProblem]stall{
+var stallNotices = map[monitor.ClockProblem]stallNotice{
 	monitor.NoCollector: {
 		Cause:  "No portal collects the validators' clock readings, so no deadline expires.",
 		Remedy: `Run a portal without --no-clock, or "edgebft portal clock".`,
@@ -34,18 +35,19 @@ var stalls = map[monitor.ClockProblem]stall{
 	},
 }
 
-// stall returns nil if ledger time is current, or if the portal cannot observe the validators.
-func (s *server) stall() *stall {
-	if s.o.ClockProblem == nil {
+// currentStall returns the notice for a lagging ledger time. It returns nil if ledger time is current, or if the portal
+// cannot observe the validators.
+func (s *server) currentStall() *stallNotice {
+	if s.options.ClockProblem == nil {
 		return nil
 	}
 	var now, period uint64
 	s.ledger.View(func(v *ledger.View) { now, period = v.Now(), v.Param(market.TickPeriod) })
-	behind := s.o.Now().Sub(s.displayTime(now).at)
+	behind := s.options.Now().Sub(s.displayTime(now).at)
 	if behind <= max(maxClockLag, 2*milliseconds(period)) {
 		return nil
 	}
-	x := stalls[s.o.ClockProblem()]
+	x := stallNotices[s.options.ClockProblem()]
 	x.Behind = formatDuration(behind)
 	return &x
 }

@@ -19,10 +19,11 @@ const (
 	maxSilence = time.Minute
 )
 
-// fairRules reports whether the ledger has the signed terms and deposits of rules version 5.
-func fairRules(v *ledger.View) bool { return v.Param(market.RulesVersion) >= 5 }
+// hasFairRules reports whether the ledger has the signed terms and deposits of rules version 5.
+func hasFairRules(v *ledger.View) bool { return v.Param(market.RulesVersion) >= 5 }
 
-// costAtHourlyPrice returns the cost of ms at a price per hour, rounded up and saturated.
+// costAtHourlyPrice returns the cost of a duration in milliseconds at a price per hour. The result is rounded up, and
+// saturates on overflow.
 func costAtHourlyPrice(price, ms uint64) uint64 {
 	high, low := bits.Mul64(price, ms)
 	low, carry := bits.Add64(low, hourMS-1, 0)
@@ -33,7 +34,8 @@ func costAtHourlyPrice(price, ms uint64) uint64 {
 	return cost
 }
 
-// period is an exact duration: a term that is paid for must not be rounded.
+// period is a duration as a whole number of one unit. It is exact, because a duration that a user pays for must not be
+// rounded for display.
 type period struct {
 	MS, Count uint64
 	Unit      periodUnit
@@ -53,7 +55,7 @@ func periodOf(ms uint64) period {
 	return period{ms, ms / u.MS, u}
 }
 
-// Units returns the choices of a form.
+// Units returns the time units from which a user can choose in a form.
 func (period) Units() []periodUnit { return periodUnits }
 
 func (p period) String() string {
@@ -65,12 +67,14 @@ func (p period) String() string {
 
 // terms holds the conditions that a buyer must see before paying for a device's data.
 type terms struct {
-	// Reserve and Term come from the running auction, or else from the owner's settings.
+	// Reserve is the minimum bid, and Term is the duration of access. Both come from the running auction, or else from
+	// the owner's settings.
 	Reserve                 uint64
 	Term, OwnerTerm, Window period
 	Gateway, HourlyReserve  uint64
 	Fair                    bool
-	// Heard describes the last message; it is empty without a broker. Silent asks for a confirmation before paying.
+	// Heard describes when the device last published; it is empty without a broker. Silent is true if the device has not
+	// published for maxSilence, in which case the buyer must confirm before paying.
 	Heard  string
 	Silent bool
 }
@@ -90,17 +94,17 @@ func (s *server) termsOf(v *ledger.View, id market.ID, d *market.Device) terms {
 	term := periodOf(cmp.Or(d.Term, v.Param(market.GrantTerm)))
 	t := terms{
 		Reserve: reserveOf(v, d), Term: term, OwnerTerm: term, Window: periodOf(cmp.Or(d.WindowMS, v.Param(market.WMin))),
-		Gateway: d.Gateway, HourlyReserve: d.HourPrice, Fair: fairRules(v),
+		Gateway: d.Gateway, HourlyReserve: d.HourPrice, Fair: hasFairRules(v),
 	}
 	if a, ok := v.Auction(d.LiveAuction); ok {
 		t.Term = periodOf(a.Term)
 	}
-	if s.o.LastHeard != nil {
-		at, since := s.o.LastHeard(id)
-		silence := s.o.Now().Sub(at)
-		t.Heard, t.Silent = "last heard "+ago(silence), silence >= maxSilence
+	if s.options.LastHeard != nil {
+		at, since := s.options.LastHeard(id)
+		silence := s.options.Now().Sub(at)
+		t.Heard, t.Silent = "last heard "+formatAgo(silence), silence >= maxSilence
 		if at.IsZero() {
-			t.Heard = "not heard at this portal in " + formatDuration(s.o.Now().Sub(since))
+			t.Heard = "not heard at this portal in " + formatDuration(s.options.Now().Sub(since))
 		}
 	}
 	return t

@@ -18,12 +18,12 @@ import (
 
 func TestPagesShowTerms(t *testing.T) {
 	f := newFixtureWithRules(t, 4)
-	plug, saw := f.device("Plug", 47000, 8000, 1, 500), f.device("Saw", 0, 0, 1, 500)
+	plug, saw := f.addDevice("Plug", 47000, 8000, 1, 500), f.addDevice("Saw", 0, 0, 1, 500)
 	f.do(rival, &market.AuctionOpen{
 		Device: saw, Kind: market.FirstPrice, Mode: market.Full, Reserve: 700, Term: 1,
 		CommitUntil: hour, RevealUntil: 2 * hour,
 	})
-	f.Handler.(*server).o.LastHeard = func(market.ID) (at, since time.Time) { return f.now.Add(-time.Hour), origin }
+	f.Handler.(*server).options.LastHeard = func(market.ID) (at, since time.Time) { return f.now.Add(-time.Hour), origin }
 	for _, c := range [][2]string{
 		{"/", "700 tokens for 1 millisecond"},
 		{"/", "instead of 30 days"},
@@ -43,18 +43,18 @@ func TestBidsFailIndependentlyInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixtureWithRules(t, 4)
 	for _, title := range []string{"Low", "Dear", "Silent", "Corrupt", "Good"} {
-		f.device(title, 0, 0, 1, 400)
+		f.addDevice(title, 0, 0, 1, 400)
 	}
-	f.Handler.(*server).o.LastHeard = func(id market.ID) (at, since time.Time) {
+	f.Handler.(*server).options.LastHeard = func(id market.ID) (at, since time.Time) {
 		if id != f.devices[2] {
 			at = f.now
 		}
 		return at, origin
 	}
 	topic := f.do(owner, &market.TopicPut{Device: f.devices[0], Kind: market.Live, UnitPrice: 1, UnitMS: hour})
-	mux := f.portal()
-	mux.HandleFunc("/test/reveal", func(http.ResponseWriter, *http.Request) { f.tick(390 * second) })
-	mux.HandleFunc("/test/close", func(http.ResponseWriter, *http.Request) { f.tick(540 * second) })
+	mux := f.newPortalHandler()
+	mux.HandleFunc("/test/reveal", func(http.ResponseWriter, *http.Request) { f.tickTo(390 * second) })
+	mux.HandleFunc("/test/close", func(http.ResponseWriter, *http.Request) { f.tickTo(540 * second) })
 	said := browser.Open(t, mux, "422 /v1/transactions").Look("/", 1280, fmt.Sprintf(`
 		const { keep, load, edit } = await import('/static/keys.js');
 		const { placeBids, startBids } = await import('/static/bids.js');

@@ -18,16 +18,16 @@ const (
 	maxTitleRunes   = 80
 )
 
-// titles caches the titles of Thing Descriptions.
-type titles struct {
+// titleCache caches the titles of Thing Descriptions.
+type titleCache struct {
 	mu     sync.Mutex
 	byHash map[market.Hash]string
 }
 
 // title returns the title in a device's description, or else the name of its class.
 func (s *server) title(d *market.Device) string {
-	if s.o.Description == nil {
-		return s.class(d.Class)
+	if s.options.Description == nil {
+		return s.className(d.Class)
 	}
 	t := &s.titles
 	t.mu.Lock()
@@ -36,13 +36,13 @@ func (s *server) title(d *market.Device) string {
 		return title
 	}
 	var about struct{ Title string }
-	b, err := s.o.Description(d.TDHash)
+	b, err := s.options.Description(d.TDHash)
 	if err != nil || json.Unmarshal(b, &about) != nil { // not cached, because the description may be uploaded later
-		return s.class(d.Class)
+		return s.className(d.Class)
 	}
-	title := oneLine(about.Title)
+	title := sanitizeLine(about.Title)
 	if title == "" {
-		title = s.class(d.Class)
+		title = s.className(d.Class)
 	}
 	if t.byHash == nil || len(t.byHash) >= maxCachedTitles {
 		t.byHash = make(map[market.Hash]string)
@@ -51,9 +51,9 @@ func (s *server) title(d *market.Device) string {
 	return title
 }
 
-// oneLine truncates untrusted text, and removes characters that could disturb the text around it, such as line breaks
-// and bidirectional overrides.
-func oneLine(s string) string {
+// sanitizeLine truncates untrusted text, and removes characters that could disturb the text around it, such as line
+// breaks and bidirectional overrides.
+func sanitizeLine(s string) string {
 	s = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(s, ""), func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }), " ")
 	if utf8.RuneCountInString(s) > maxTitleRunes {
 		s = string([]rune(s)[:maxTitleRunes-1]) + "…"

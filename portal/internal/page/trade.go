@@ -21,7 +21,7 @@ type scope struct {
 	// Off is set if tier 2 is disabled, and Old if enabling it first requires a newer rules version.
 	Off, Old bool
 	Now      uint64
-	// Fair is set from rules version 5, and HoldPrice is 0 before.
+	// Fair is true from rules version 5 on. Under earlier versions, HoldPrice is 0.
 	Fair      bool
 	HoldPrice uint64
 	// Account, Device and Object are the optional filters in the URL. Object is a slot or a parcel.
@@ -54,10 +54,10 @@ type sectorPage struct {
 }
 
 var sectorPages = []sectorPage{
-	{"charging", "Charging", ledger.ChargingEvents, (*server).charging},
-	{"energy", "Energy", ledger.EnergyEvents, (*server).energy},
-	{"parcels", "Parcels", ledger.ParcelEvents, (*server).parcels},
-	{"cover", "Insurance", ledger.CoverEvents, (*server).cover},
+	{"charging", "Charging", ledger.ChargingEvents, (*server).fillChargingPage},
+	{"energy", "Energy", ledger.EnergyEvents, (*server).fillEnergyPage},
+	{"parcels", "Parcels", ledger.ParcelEvents, (*server).fillParcelsPage},
+	{"cover", "Insurance", ledger.CoverEvents, (*server).fillInsurancePage},
 }
 
 func (s *server) sectorHandler(f sectorPage) http.HandlerFunc {
@@ -82,21 +82,21 @@ func (s *server) sectorHandler(f sectorPage) http.HandlerFunc {
 // parseScope reads the account and the device from the URL. It returns a message if either does not exist.
 func (s *server) parseScope(v *ledger.View, x *scope) (missing string) {
 	x.Off, x.Old, x.Now = !v.Tier2On(), !v.Tier2Known(), v.Now()
-	if x.Fair = fairRules(v); x.Fair {
+	if x.Fair = hasFairRules(v); x.Fair {
 		x.HoldPrice = v.Param(market.HoldPrice)
 	}
 	if given := x.query.Get("account"); given != "" {
 		x.Account, _ = strconv.ParseUint(given, 10, 64)
 		a, ok := v.Account(x.Account)
 		if !ok {
-			return "There is no account " + oneLine(given) + "."
+			return "There is no account " + sanitizeLine(given) + "."
 		}
 		x.Balance = a.Balance
 	}
 	if given := x.query.Get("device"); given != "" {
 		id, _ := parseID(given)
 		if _, ok := v.Device(id); !ok {
-			return "There is no device " + oneLine(given) + "."
+			return "There is no device " + sanitizeLine(given) + "."
 		}
 		d := s.titledDevice(v, id)
 		x.Device = &d
@@ -133,8 +133,8 @@ func (s *server) templateFuncs() template.FuncMap {
 		return func(v any) string { return write(reflect.ValueOf(v).Uint()) }
 	}
 	return template.FuncMap{
-		"grouped": unsigned(groupDigits), "tokens": unsigned(tokens), "wh": unsigned(wattHours), "signed": formatSigned, "words": humanize,
-		"hex": func(id market.ID) string { return hex.EncodeToString(id[:]) }, "short": shortID, "at": s.displayTime, "person": s.person,
+		"grouped": unsigned(groupDigits), "tokens": unsigned(formatTokens), "wh": unsigned(formatWattHours), "signed": formatSigned, "words": humanize,
+		"hex": func(id market.ID) string { return hex.EncodeToString(id[:]) }, "short": shortID, "at": s.displayTime, "person": s.namedAccount,
 		"slotStart": s.slotStart,
 		"hash":      func(h market.Hash) string { return hex.EncodeToString(h[:]) },
 	}

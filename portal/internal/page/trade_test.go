@@ -118,13 +118,13 @@ func TestWorkedExamples(t *testing.T) {
 func TestEveryEventHasASentence(t *testing.T) {
 	for _, kind := range slices.Concat(ledger.ChargingEvents, ledger.EnergyEvents, ledger.ParcelEvents, ledger.CoverEvents,
 		ledger.FirmwareEvents, ledger.FederationEvents) {
-		require.NotEmpty(t, sentences[kind], kind)
+		require.NotEmpty(t, eventTemplates[kind], kind)
 	}
 }
 
 func TestSectorPageURLParameters(t *testing.T) {
 	f := newFixture(t)
-	id := f.device(`"><img src=x>`, 47000, 8000, 1, 100)
+	id := f.addDevice(`"><img src=x>`, 47000, 8000, 1, 100)
 	for _, path := range []string{
 		"/charging?account=99", "/cover?account=%3Cimg", "/cover?device=%3Cimg", fmt.Sprintf("/charging?device=%x", id),
 		"/energy?market=1&slot=1", "/energy?slot=x", "/parcels?parcel=00",
@@ -153,7 +153,7 @@ func TestPaginate(t *testing.T) {
 	page := func(address string, n int) tablePage[uint64] {
 		u, err := url.Parse(address)
 		require.NoError(t, err)
-		return paginate(&scope{Path: u.Path, query: u.Query()}, "n", keys[:n], func(k uint64) uint64 { return urgency(k < 2, k) }, func(k uint64) uint64 { return k })
+		return paginate(&scope{Path: u.Path, query: u.Query()}, "n", keys[:n], func(k uint64) uint64 { return activeFirstRank(k < 2, k) }, func(k uint64) uint64 { return k })
 	}
 	first := page("/x?account=3", maxRows+2)
 	require.Equal(t, []uint64{0, 1, maxRows + 1}, first.Rows[:3])
@@ -167,19 +167,19 @@ func TestPaginate(t *testing.T) {
 func TestTradeInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := newFixture(t)
-	device, parcel := f.device("Town hall", 47377, 8542, 1, 1), market.ID{0xAB}
+	device, parcel := f.addDevice("Town hall", 47377, 8542, 1, 1), market.ID{0xAB}
 	f.do(owner, &market.TariffPut{Station: device, KwhPrice: 25, HourPrice: 60})
 	f.do(1, &market.SlotOpen{Market: 1, Slot: 1, Gate: 70 * second, Floor: 5, Cap: 40})
 	f.do(owner, &market.EnergyOrder{Market: 1, Slot: 1, Side: market.Buy, Wh: 1200, Price: 30})
 	f.do(rival, &market.CoverOpen{Insured: buyer, Device: device, Unit: 1, Threshold: 100, Sum: 5000, MinutePrice: 2})
-	mux := f.portal()
+	mux := f.newPortalHandler()
 	mux.HandleFunc("/test/charge", func(http.ResponseWriter, *http.Request) {
 		var id market.ID
 		f.Ledger.View(func(v *ledger.View) { id, _ = v.SessionAt(device, 2) })
 		f.do(owner, &market.SessionStart{Session: id})
 		f.do(owner, &market.SessionStop{Session: id, MeterWh: 41_120, Time: 5 * hour / 2, RecordHash: market.Hash{7}})
 	})
-	mux.HandleFunc("/test/gate", func(http.ResponseWriter, *http.Request) { f.tick(70 * second) })
+	mux.HandleFunc("/test/gate", func(http.ResponseWriter, *http.Request) { f.tickTo(70 * second) })
 	mux.HandleFunc("/test/ship", func(http.ResponseWriter, *http.Request) {
 		for i, e := range []market.EpcisAnchor{
 			{BizStep: market.Commissioning}, {BizStep: market.Shipping, ReadPoint: buyer}, {BizStep: market.SensorReporting, Disposition: market.TempOffset - 179},

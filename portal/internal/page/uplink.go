@@ -4,18 +4,19 @@ package page
 
 import "github.com/edgebft/edgebft/portal/internal/monitor"
 
-// freshness is shown on every page of a portal that takes its blocks from a follower.
-type freshness struct {
+// freshnessNotice holds the age of the state and any problem with the uplink. Every page shows it if the portal takes
+// its blocks from a follower.
+type freshnessNotice struct {
 	Age, Problem string
 	Stale        bool
 }
 
-func (s *server) freshness() *freshness {
-	if s.o.Uplink == nil {
+func (s *server) freshness() *freshnessNotice {
+	if s.options.Uplink == nil {
 		return nil
 	}
-	age, problem := s.ledger.Age(s.o.Origin(), s.o.Now()), s.o.Uplink().Problem()
-	return &freshness{Age: formatDuration(age), Problem: problem, Stale: problem != "" || age > maxClockLag}
+	age, problem := s.ledger.Age(s.options.Origin(), s.options.Now()), s.options.Uplink().Problem()
+	return &freshnessNotice{Age: formatDuration(age), Problem: problem, Stale: problem != "" || age > maxClockLag}
 }
 
 func uplinkFinding(u monitor.Uplink) finding {

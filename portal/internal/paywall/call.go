@@ -19,29 +19,30 @@ import (
 
 const (
 	bodyTimeout = time.Minute
-	// Bodies of up to smallBody bytes bypass the memory budgets, so that slow uploads cannot delay commands.
-	smallBody = 16 << 10
-	// maxTransit is the assumed limit of the time between sending a retry and its arrival, including connection setup.
-	maxTransit = 15 * time.Second
+	// Bodies of up to smallBodyBytes bytes bypass the memory budgets, so that slow uploads cannot delay commands.
+	smallBodyBytes = 16 << 10
+	// maxRetryTransitTime is the assumed limit of the time between sending a retry and its arrival, including connection
+	// setup.
+	maxRetryTransitTime = 15 * time.Second
 )
 
-// call is one attempt of a caller.
+// call holds the state of one HTTP request to the device. A retry is a separate call.
 type call struct {
 	*Server
-	w       http.ResponseWriter
-	r       *http.Request
-	arrived time.Time
+	w         http.ResponseWriter
+	r         *http.Request
+	arrivedAt time.Time
 
-	caller      identity
+	caller      callerIdentity
 	route       direct.Route
 	body        []byte
 	releaseBody func()
 	journal     *journal // nil without an account or an idempotency key
-	entry       entry
+	entry       journalEntry
 	promise     market.Promise
 }
 
-// serve returns an error only if it has not begun a response.
+// serve authorises and answers the call. It returns an error only if it has not begun a response.
 func (c *call) serve() (err error) {
 	if err := c.authorize(); err != nil {
 		return err
@@ -50,7 +51,7 @@ func (c *call) serve() (err error) {
 	if err := c.readBody(); err != nil {
 		return err
 	}
-	if c.r.ContentLength != 0 && c.caller.Account != 0 { // a slow upload must not outlast a revocation or a sale
+	if c.r.ContentLength != 0 && c.caller.Account != 0 { // a revocation or a sale may have occurred during the upload
 		if err := c.authorize(); err != nil {
 			return err
 		}
@@ -61,14 +62,14 @@ func (c *call) serve() (err error) {
 func (c *call) serveOnce() (err error) {
 	key := c.r.Header.Get(direct.KeyHeader)
 	if key == "" || c.caller.Account == 0 {
-		return c.sell()
+		return c.admitAndExecute()
 	}
 	if c.journal, err = c.journals.acquire(c.caller.Account); err != nil {
 		return err
 	}
 	defer c.journals.release(c.journal)
-	c.entry = entry{Key: digestOf(key, nil), Request: digestOf(c.r.Method+" "+c.r.URL.RequestURI(), c.body)}
-	unlock, err := c.journal.lock(c.r.Context(), c.entry.Key)
+	c.entry = journalEntry{Key: digestOf(key, nil), Request: digestOf(c.r.Method+" "+c.r.URL.RequestURI(), c.body)}
+	unlock, err := c.journal.lockCall(c.r.Context(), c.entry.Key)
 	if err != nil {
 		return err
 	}
@@ -77,14 +78,14 @@ func (c *call) serveOnce() (err error) {
 	if earlier.Sequence != 0 {
 		return c.replay(earlier)
 	}
-	if t := c.unrecorded.Load(); t != nil && c.public() && t.After(completeSince) {
+	if t := c.lastUnrecordedCallAt.Load(); t != nil && c.isPublic() && t.After(completeSince) {
 		completeSince = *t
 	}
 	if ms, err := strconv.ParseUint(c.r.Header.Get(direct.RetryHeader), 10, 32); err == nil &&
-		c.arrived.Sub(completeSince) <= time.Duration(ms)*time.Millisecond+maxTransit {
-		return errUnknown
+		c.arrivedAt.Sub(completeSince) <= time.Duration(ms)*time.Millisecond+maxRetryTransitTime {
+		return errOutcomeUnknown
 	}
-	return c.sell()
+	return c.admitAndExecute()
 }
 
 func digestOf(line string, body []byte) digest {
@@ -94,7 +95,7 @@ func digestOf(line string, body []byte) digest {
 	return digest(h.Sum(nil))
 }
 
-func (c *call) public() bool { return c.route.Price == 0 && !c.route.Owner }
+func (c *call) isPublic() bool { return c.route.Price == 0 && !c.route.Owner }
 
 func (c *call) authorize() (err error) {
 	if c.route, err = c.Terms.Routes.Match(c.r.Method, c.r.URL); err != nil {
@@ -102,37 +103,38 @@ func (c *call) authorize() (err error) {
 	}
 	c.caller, err = c.identify(c.r)
 	switch retry := c.r.Header.Get(direct.RetryHeader) != ""; {
-	case c.public() && direct.Is(err, httpserver.Unavailable):
-		if c.caller = (identity{}); retry { // an anonymous call has no journal
-			return errUnknown
+	case c.isPublic() && direct.Is(err, httpserver.Unavailable):
+		if c.caller = (callerIdentity{}); retry { // an anonymous call has no journal
+			return errOutcomeUnknown
 		}
-		c.unrecorded.Store(new(time.Now()))
+		c.lastUnrecordedCallAt.Store(new(time.Now()))
 	case err != nil:
 		return err
-	case c.route.Owner && !c.caller.owner:
+	case c.route.Owner && !c.caller.isOwner:
 		return httpserver.Forbidden.With("%s is only for the device's owner", c.route.Path)
 	case c.route.Price > 0 && c.caller.Account == 0:
-		return c.unpaid()
+		return c.paymentRequiredError()
 	}
 	return nil
 }
 
-func (c *call) unpaid() error {
+func (c *call) paymentRequiredError() error {
 	return direct.PaymentRequired.With(`a call of %s costs %d; pay with "edgebft portal call"`, c.route.Path, c.route.Price)
 }
 
-// readBody reads the whole body first. Otherwise a caller could have a call executed, and then make it fail.
+// readBody reads the whole request body before the upstream is called. Otherwise a caller could have the upstream
+// execute a call, and then make the call fail by aborting the upload.
 func (c *call) readBody() (err error) {
-	size, budget := c.r.ContentLength, c.bodies
+	size, budget := c.r.ContentLength, c.bodyBudget
 	if size == 0 {
 		return nil
 	}
 	if size < 0 {
 		size = direct.MaxBody
 	}
-	if size > smallBody && size <= direct.MaxBody {
-		if c.public() || c.route.Price > 0 && c.verifyPromise() != nil {
-			budget = c.freeBodies
+	if size > smallBodyBytes && size <= direct.MaxBody {
+		if c.isPublic() || c.route.Price > 0 && c.verifyPromise() != nil {
+			budget = c.unpaidBodyBudget
 		}
 		ctx, cancel := context.WithTimeout(c.r.Context(), httpserver.ReadTimeout)
 		defer cancel()
@@ -155,24 +157,24 @@ func (c *call) freeBody() {
 	c.body, c.releaseBody = nil, nil
 }
 
-// discardBody lets a caller finish its upload, so that it reads the refusal.
+// discardBody drains the request body, so that the caller finishes its upload and reads the error response.
 func (c *call) discardBody() {
 	if c.r.ContentLength <= direct.MaxBody && c.r.Header.Get("Expect") == "" {
 		_, _ = io.CopyN(io.Discard, c.r.Body, direct.MaxBody)
 	}
 }
 
-var errUnknown = httpserver.OutcomeUnknown.With(
+var errOutcomeUnknown = httpserver.OutcomeUnknown.With(
 	"the call was interrupted, and the upstream may or may not have executed it; nothing was charged")
 
-func (c *call) replay(earlier entry) error {
+func (c *call) replay(earlier journalEntry) error {
 	switch {
 	case earlier.Request != c.entry.Request:
 		return direct.KeyReused.With("the %s belongs to a different request; use a new key", direct.KeyHeader)
 	case earlier.Status == 0:
-		return errUnknown
+		return errOutcomeUnknown
 	}
-	header, body, ok := c.journal.response(earlier, c.route.Price > 0)
+	header, body, ok := c.journal.readResponse(earlier, c.route.Price > 0)
 	if !ok {
 		return direct.ResponseLost.With("the call was already executed with status %d, and is not charged again; "+
 			"the device stores only your last response, of up to %d bytes", earlier.Status, direct.MaxStored)
@@ -185,7 +187,7 @@ func (c *call) replay(earlier entry) error {
 	return nil
 }
 
-func (c *call) sell() error {
+func (c *call) admitAndExecute() error {
 	abandoned, abandon := context.WithCancel(c.r.Context())
 	defer abandon()
 	if c.route.Price > 0 {
@@ -201,7 +203,7 @@ func (c *call) sell() error {
 func (c *call) verifyPromise() (err error) {
 	text := c.r.Header.Get(direct.PromiseHeader)
 	if text == "" || c.r.Header.Get(direct.PriceHeader) != strconv.FormatUint(c.route.Price, 10) {
-		return c.unpaid()
+		return c.paymentRequiredError()
 	}
 	if c.promise, err = direct.ParsePromise(text); err != nil {
 		return httpserver.BadRequest.With("%s: %v", direct.PromiseHeader, err)
@@ -217,7 +219,9 @@ func (c *call) verifyPromise() (err error) {
 	return nil
 }
 
-// admit checks the channel twice: first so that strangers cannot hold it, and again after waiting for it.
+// admit verifies the payment promise, and locks its channel until release is called. It checks the channel's record
+// twice. The check before locking keeps other accounts from blocking the channel. The check after locking detects
+// changes that occurred during the wait.
 func (c *call) admit(interrupt func()) (release func(), err error) {
 	if err := c.verifyPromise(); err != nil {
 		return nil, err

@@ -19,17 +19,19 @@ import (
 const (
 	// writeTimeout is the time in which a caller must take each part of a response.
 	writeTimeout = 30 * time.Second
-	// retryGrace is how long a response is read after its caller has left, to store it for a retry.
+	// retryGrace is how long the device keeps reading the upstream's response after the caller has disconnected, so that
+	// it can store the response for a retry.
 	retryGrace = time.Second
 )
 
 // errAbandoned ends a call whose caller has disconnected or closed the channel. A response that has begun is charged.
 var errAbandoned = errors.New("the caller abandoned the call")
 
-// A buffer holds the beginning of a response for the journal, and the part in transit.
-type buffer [direct.MaxStored + 32<<10]byte
+// responseBuffer holds the first direct.MaxStored bytes of a response for the journal, followed by space for the part
+// that is being forwarded.
+type responseBuffer [direct.MaxStored + 32<<10]byte
 
-var buffers = sync.Pool{New: func() any { return new(buffer) }}
+var buffers = sync.Pool{New: func() any { return new(responseBuffer) }}
 
 func extendWriteDeadline(w http.ResponseWriter) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
@@ -44,17 +46,17 @@ func (c *call) priceOf(status int) uint64 {
 	return c.route.Price
 }
 
-func (c *call) record() error {
+func (c *call) writeJournalEntry() error {
 	if c.journal == nil {
 		return nil
 	}
 	return c.journal.put(&c.entry)
 }
 
-// execute calls the upstream. abandoned takes effect only once the response has begun; otherwise a caller could have
-// an action executed, and leave before it is charged.
+// execute calls the upstream and forwards its response. Cancellation of the context abandoned takes effect only once
+// the response has begun. Otherwise a caller could have an action executed, and disconnect before being charged.
 func (c *call) execute(abandoned context.Context) error {
-	if err := c.record(); err != nil {
+	if err := c.writeJournalEntry(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(c.ctx)
@@ -64,10 +66,10 @@ func (c *call) execute(abandoned context.Context) error {
 	response, err := c.Upstream.forward(ctx, c.r, c.body, c.caller)
 	c.freeBody()
 	if err != nil {
-		return c.fail(err)
+		return c.handleUpstreamError(err)
 	}
 	defer response.Body.Close()
-	b := buffers.Get().(*buffer)
+	b := buffers.Get().(*responseBuffer)
 	defer buffers.Put(b)
 	if response.ContentLength >= 0 && response.ContentLength <= direct.MaxStored || response.Body == http.NoBody {
 		return c.respond(response, b)
@@ -80,13 +82,13 @@ func (c *call) execute(abandoned context.Context) error {
 	return nil
 }
 
-func (c *call) fail(err error) error {
+func (c *call) handleUpstreamError(err error) error {
 	c.upstreamWarnings.Do(func() { c.Logger.Warn("the upstream failed", "error", err) })
 	if op := (*net.OpError)(nil); errors.As(err, &op) && op.Op == "dial" {
-		c.entry.Key = digest{} // a retry may execute it
-		return errors.Join(direct.UpstreamDown.With("the device cannot reach its upstream; nothing was charged"), c.record())
+		c.entry.Key = digest{} // the upstream never received the call, so a retry may execute it
+		return errors.Join(direct.UpstreamDown.With("the device cannot reach its upstream; nothing was charged"), c.writeJournalEntry())
 	}
-	return errUnknown
+	return errOutcomeUnknown
 }
 
 func (c *call) writeHeader(response *http.Response) {
@@ -97,16 +99,16 @@ func (c *call) writeHeader(response *http.Response) {
 }
 
 // respond forwards a short response as a whole.
-func (c *call) respond(response *http.Response, b *buffer) error {
+func (c *call) respond(response *http.Response, b *responseBuffer) error {
 	body := b[:0]
 	if response.Body != http.NoBody {
 		body = b[:response.ContentLength]
 	}
 	if _, err := io.ReadFull(response.Body, body); err != nil {
-		return c.fail(err)
+		return c.handleUpstreamError(err)
 	}
 	if !c.finish(response, body, true) {
-		return errUnknown
+		return errOutcomeUnknown
 	}
 	c.writeHeader(response)
 	_, _ = c.w.Write(body) // the caller can retry
@@ -114,7 +116,7 @@ func (c *call) respond(response *http.Response, b *buffer) error {
 }
 
 // stream forwards a response as it arrives, and reports whether it was complete.
-func (c *call) stream(ctx context.Context, response *http.Response, b *buffer) bool {
+func (c *call) stream(ctx context.Context, response *http.Response, b *responseBuffer) bool {
 	c.writeHeader(response)
 	out := http.NewResponseController(c.w)
 	for size, gone := int64(0), out.Flush() != nil; ; {
@@ -133,7 +135,7 @@ func (c *call) stream(ctx context.Context, response *http.Response, b *buffer) b
 			c.finish(response, nil, false)
 			return false
 		case err != nil:
-			_ = c.fail(err)
+			_ = c.handleUpstreamError(err)
 			return false
 		}
 		extendWriteDeadline(c.w)
@@ -149,14 +151,14 @@ func (c *call) finish(response *http.Response, body []byte, whole bool) bool {
 		err = c.journal.putResponse(c.entry, c.route.Price > 0, response.Header, body)
 	}
 	if c.entry.Status = uint16(response.StatusCode); err == nil {
-		err = c.record()
+		err = c.writeJournalEntry()
 	}
 	if err == nil && c.priceOf(response.StatusCode) > 0 {
 		err = c.Promises.Charge(c.promise)
 	}
 	if err != nil {
 		c.entry.Status = 0 // a retry must not get the response for free
-		c.Logger.Error("cannot record a call", "error", errors.Join(err, c.record()))
+		c.Logger.Error("cannot record a call", "error", errors.Join(err, c.writeJournalEntry()))
 	}
 	return err == nil
 }

@@ -38,14 +38,14 @@ const (
 type fixture struct {
 	*testing.T
 	*ledgertest.Ledger
-	server          *Server
-	stop            func()
-	links           map[byte]*http.Transport
-	upstream        http.HandlerFunc
-	executed, total atomic.Uint64
-	turn            chan struct{}
-	interrupt       func()
-	onCharge        func() error
+	server                      *Server
+	stop                        func()
+	transports                  map[byte]*http.Transport
+	upstream                    http.HandlerFunc
+	executedCalls, totalCharged atomic.Uint64
+	channelSemaphore            chan struct{}
+	interrupt                   func()
+	onCharge                    func() error
 }
 
 func (t *Tunnels) dial(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -54,13 +54,15 @@ func (t *Tunnels) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	return near, nil
 }
 
-func run(t *testing.T, name string, test func(*fixture)) {
+func runWithFixture(t *testing.T, name string, test func(*fixture)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			f := &fixture{T: t, Ledger: ledgertest.New(), turn: make(chan struct{}, 1), onCharge: func() error { return nil }}
+			f := &fixture{
+				T: t, Ledger: ledgertest.New(), channelSemaphore: make(chan struct{}, 1), onCharge: func() error { return nil },
+			}
 			f.upstream = func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "sunny") }
 			pipes, web := NewTunnels(), &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				f.executed.Add(1)
+				f.executedCalls.Add(1)
 				_, _ = io.Copy(io.Discard, r.Body)
 				f.upstream(w, r)
 			})}
@@ -83,18 +85,19 @@ func (f *fixture) start(c Config) {
 	ctx, cancel := context.WithCancel(f.Context())
 	server, pipes, done := New(ctx, c), NewTunnels(), make(chan error)
 	go func() { done <- server.Serve([32]byte{ledgertest.Device}, pipes) }()
-	f.server, f.links, f.stop = server, make(map[byte]*http.Transport), sync.OnceFunc(func() {
+	f.server, f.transports, f.stop = server, make(map[byte]*http.Transport), sync.OnceFunc(func() {
 		cancel()
 		require.NoError(f, <-done)
 	})
 	f.Cleanup(f.stop)
-	for n, config := range callers() {
-		f.links[byte(n)] = &http.Transport{DialContext: pipes.dial, TLSClientConfig: config, DisableCompression: true}
+	for n, config := range callerTLSConfigs() {
+		f.transports[byte(n)] = &http.Transport{DialContext: pipes.dial, TLSClientConfig: config, DisableCompression: true}
 	}
 }
 
-// callers has the TLS configuration of each account, followed by a key without an account.
-var callers = sync.OnceValue(func() []*tls.Config {
+// callerTLSConfigs returns the client TLS configurations, indexed by account. Index 0 is anonymous, and the last entry
+// has a key that belongs to no account.
+var callerTLSConfigs = sync.OnceValue(func() []*tls.Config {
 	device := ledgertest.Key(ledgertest.Device)
 	list := []*tls.Config{direct.ClientTLS(nil, device)}
 	for n := range byte(stranger + 1) {
@@ -104,26 +107,28 @@ var callers = sync.OnceValue(func() []*tls.Config {
 })
 
 func (f *fixture) Hold(_ context.Context, _ market.ID, interrupt func()) (Held, func(), error) {
-	f.turn <- struct{}{}
+	f.channelSemaphore <- struct{}{}
 	f.interrupt = interrupt
-	return Held{Largest: market.Promise{Cum: f.total.Load()}}, func() { <-f.turn }, nil
+	return Held{Largest: market.Promise{Cum: f.totalCharged.Load()}}, func() { <-f.channelSemaphore }, nil
 }
 
 func (f *fixture) Charge(p market.Promise) error {
 	err := f.onCharge()
 	if err == nil {
-		f.total.Store(p.Cum)
+		f.totalCharged.Store(p.Cum)
 	}
 	return err
 }
 
 type option = func(*http.Request)
 
-func header(name, value string) option { return func(r *http.Request) { r.Header.Set(name, value) } }
+func withHeader(name, value string) option {
+	return func(r *http.Request) { r.Header.Set(name, value) }
+}
 
-func key(value string) option { return header(direct.KeyHeader, value) }
+func withIdempotencyKey(value string) option { return withHeader(direct.KeyHeader, value) }
 
-func signed(signer byte, cum uint64) option {
+func withPromiseBy(signer byte, cum uint64) option {
 	return func(r *http.Request) {
 		p := market.SignPromise(auth.RealApp(), [32]byte{signer}, ledgertest.Chain, market.ID(ledgertest.ChannelID), cum)
 		r.Header.Set(direct.PromiseHeader, direct.FormatPromise(p))
@@ -131,9 +136,9 @@ func signed(signer byte, cum uint64) option {
 	}
 }
 
-func pay(cum uint64) option { return signed(buyer, cum) }
+func withPromise(cum uint64) option { return withPromiseBy(buyer, cum) }
 
-func upload(body io.Reader, size int64) option {
+func withBody(body io.Reader, size int64) option {
 	return func(r *http.Request) { r.Body, r.ContentLength = io.NopCloser(body), size }
 }
 
@@ -144,7 +149,7 @@ func (f *fixture) send(caller byte, line string, options ...option) (*http.Respo
 	for _, o := range options {
 		o(r)
 	}
-	return f.links[caller].RoundTrip(r)
+	return f.transports[caller].RoundTrip(r)
 }
 
 // call returns the status and the beginning of the body, or "broken".
@@ -166,8 +171,8 @@ func (f *fixture) expect(pattern string, caller byte, line string, options ...op
 	require.Regexp(f, "^"+pattern, f.call(caller, line, options...))
 }
 
-// begin runs a call until it blocks.
-func (f *fixture) begin(caller byte, line string, options ...option) <-chan string {
+// beginCall starts a call in the background, and returns once the call blocks. The channel delivers its result.
+func (f *fixture) beginCall(caller byte, line string, options ...option) <-chan string {
 	result := make(chan string, 1)
 	go func() { result <- f.call(caller, line, options...) }()
 	time.Sleep(time.Second)
@@ -175,13 +180,14 @@ func (f *fixture) begin(caller byte, line string, options ...option) <-chan stri
 	return result
 }
 
-func (f *fixture) counts(executed, total uint64) {
+func (f *fixture) requireCounts(executed, total uint64) {
 	f.Helper()
 	synctest.Wait()
-	require.Equal(f, []uint64{executed, total}, []uint64{f.executed.Load(), f.total.Load()}, "executed, total")
+	require.Equal(f, []uint64{executed, total}, []uint64{f.executedCalls.Load(), f.totalCharged.Load()},
+		"executed, total")
 }
 
-func slow(d time.Duration) http.HandlerFunc {
+func slowHandler(d time.Duration) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		time.Sleep(d)
 		fmt.Fprint(w, "sunny")

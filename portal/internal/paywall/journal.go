@@ -21,20 +21,21 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/direct"
 )
 
-// A journal file has a ring of an account's latest calls, followed by its last unpaid and its last paid response. Each
-// account has its own, so that it cannot evict the calls of others. Writes survive a crash of the process at once.
+// A journal file holds a ring buffer of an account's latest calls, followed by the account's last unpaid response and
+// its last paid response. Each account has its own file, so that it cannot evict the calls of other accounts. Writes
+// are unbuffered, so they survive a crash of the process.
 const (
-	journalName  = "%d.journal1" // account and format version
-	journalCalls = 1024
-	entrySize    = 64
-	responseArea = 2 * direct.MaxStored
+	journalNameFormat = "%d.journal1" // account and format version
+	callsPerJournal   = 1024
+	entrySize         = 64
+	responseAreaBytes = 2 * direct.MaxStored
 	// maxIdleJournals bounds the open journals without a call in progress.
 	maxIdleJournals = 64
 )
 
 type digest [16]byte
 
-type entry struct {
+type journalEntry struct {
 	Key, Request digest
 	// Sequence starts at 1, and determines the position in the ring.
 	Sequence uint64
@@ -43,53 +44,54 @@ type entry struct {
 }
 
 type journal struct {
-	file  *os.File
-	users int // guarded by journals.mu
+	file     *os.File
+	refCount int // guarded by journals.mu
 
-	mu       sync.Mutex
-	entries  [journalCalls]entry
-	started  [journalCalls]time.Time // an upper bound for calls from before the journal was opened
-	sequence uint64
+	mu             sync.Mutex
+	entries        [callsPerJournal]journalEntry
+	callStartTimes [callsPerJournal]time.Time // for entries loaded from the file, the time of loading
+	lastSequence   uint64
 	// completeSince is the time since which every call is in the ring.
 	completeSince time.Time
-	running       map[digest]chan struct{}
+	runningCalls  map[digest]chan struct{}
 }
 
 type journals struct {
 	dir string
-	// started is the start of the process. A power cut may have lost earlier entries.
-	started time.Time
+	// processStart is the time at which this process started. Journals count as complete only from then on, because a
+	// power cut may have lost earlier entries.
+	processStart time.Time
 
-	mu   sync.Mutex
-	open map[uint64]*journal
+	mu            sync.Mutex
+	openByAccount map[uint64]*journal
 }
 
 func (all *journals) acquire(account uint64) (j *journal, err error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if j = all.open[account]; j == nil {
-		if j, err = openJournal(filepath.Join(all.dir, fmt.Sprintf(journalName, account)), all.started); err != nil {
+	if j = all.openByAccount[account]; j == nil {
+		if j, err = openJournal(filepath.Join(all.dir, fmt.Sprintf(journalNameFormat, account)), all.processStart); err != nil {
 			return nil, err
 		}
 		all.closeIdle(maxIdleJournals - 1)
-		all.open[account] = j
+		all.openByAccount[account] = j
 	}
-	j.users++
+	j.refCount++
 	return j, nil
 }
 
 func (all *journals) release(j *journal) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	j.users--
+	j.refCount--
 }
 
-// closeIdle closes unused journals until at most keep are open. The caller holds mu.
+// closeIdle closes unused journals while the number of open journals exceeds the parameter keep. The caller holds mu.
 func (all *journals) closeIdle(keep int) {
-	for account, j := range all.open {
-		if len(all.open) > keep && j.users == 0 {
+	for account, j := range all.openByAccount {
+		if len(all.openByAccount) > keep && j.refCount == 0 {
 			_ = j.file.Close()
-			delete(all.open, account)
+			delete(all.openByAccount, account)
 		}
 	}
 }
@@ -99,38 +101,38 @@ func openJournal(path string, completeSince time.Time) (*journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	ring := make([]byte, journalCalls*entrySize)
+	ring := make([]byte, callsPerJournal*entrySize)
 	if _, err := f.ReadAt(ring, 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, errors.Join(err, f.Close())
 	}
-	j := &journal{file: f, completeSince: completeSince, running: make(map[digest]chan struct{})}
+	j := &journal{file: f, completeSince: completeSince, runningCalls: make(map[digest]chan struct{})}
 	now := time.Now()
 	for i := range j.entries {
-		j.started[i] = now
+		j.callStartTimes[i] = now
 		_, _ = binary.Decode(ring[i*entrySize:], binary.BigEndian, &j.entries[i]) // cannot fail: an entry fits in entrySize
-		j.sequence = max(j.sequence, j.entries[i].Sequence)
+		j.lastSequence = max(j.lastSequence, j.entries[i].Sequence)
 	}
-	if j.sequence > journalCalls {
+	if j.lastSequence > callsPerJournal {
 		j.completeSince = now
 	}
 	return j, nil
 }
 
-// lock waits for a running attempt of the same call.
-func (j *journal) lock(ctx context.Context, key digest) (unlock func(), err error) {
+// lockCall locks an idempotency key. If another attempt with the same key is running, it waits for that attempt to end.
+func (j *journal) lockCall(ctx context.Context, key digest) (unlock func(), err error) {
 	for {
 		j.mu.Lock()
-		done, busy := j.running[key]
+		done, busy := j.runningCalls[key]
 		if !busy {
-			j.running[key] = make(chan struct{})
+			j.runningCalls[key] = make(chan struct{})
 		}
 		j.mu.Unlock()
 		if !busy {
 			return func() {
 				j.mu.Lock()
 				defer j.mu.Unlock()
-				close(j.running[key])
-				delete(j.running, key)
+				close(j.runningCalls[key])
+				delete(j.runningCalls, key)
 			}, nil
 		}
 		select {
@@ -141,9 +143,9 @@ func (j *journal) lock(ctx context.Context, key digest) (unlock func(), err erro
 	}
 }
 
-// find returns the entry of a call, or the zero value, and the time since which a missing entry proves that the call
-// was not executed.
-func (j *journal) find(key digest) (e entry, completeSince time.Time) {
+// find returns the entry for an idempotency key, or the zero value. It also returns the time since which the journal is
+// complete: a later call that has no entry was not executed.
+func (j *journal) find(key digest) (e journalEntry, completeSince time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for i := range j.entries {
@@ -154,43 +156,43 @@ func (j *journal) find(key digest) (e entry, completeSince time.Time) {
 	return e, j.completeSince
 }
 
-// put adds an entry whose Sequence is 0, and otherwise updates it unless it was evicted.
-func (j *journal) put(e *entry) error {
+// put appends the entry if its Sequence is 0. Otherwise it updates the existing entry, unless that has been evicted.
+func (j *journal) put(e *journalEntry) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if e.Sequence == 0 {
-		j.sequence++
-		e.Sequence = j.sequence
-		started := &j.started[e.Sequence%journalCalls]
-		if e.Sequence > journalCalls {
+		j.lastSequence++
+		e.Sequence = j.lastSequence
+		started := &j.callStartTimes[e.Sequence%callsPerJournal]
+		if e.Sequence > callsPerJournal {
 			j.completeSince = *started
 		}
 		*started = time.Now()
-	} else if j.sequence-e.Sequence >= journalCalls {
+	} else if j.lastSequence-e.Sequence >= callsPerJournal {
 		return nil
 	}
 	var b [entrySize]byte
 	_, _ = binary.Encode(b[:], binary.BigEndian, e) // cannot fail: an entry fits in entrySize
-	_, err := j.file.WriteAt(b[:], int64(e.Sequence%journalCalls)*entrySize)
+	_, err := j.file.WriteAt(b[:], int64(e.Sequence%callsPerJournal)*entrySize)
 	if err == nil {
-		j.entries[e.Sequence%journalCalls] = *e
+		j.entries[e.Sequence%callsPerJournal] = *e
 	}
 	return err
 }
 
 func responseOffset(paid bool) int64 {
 	if paid {
-		return journalCalls*entrySize + responseArea
+		return callsPerJournal*entrySize + responseAreaBytes
 	}
-	return journalCalls * entrySize
+	return callsPerJournal * entrySize
 }
 
 // putResponse stores length, CRC-32, the call's sequence number, the headers as a line of JSON, and the body. It skips
 // a response that does not fit.
-func (j *journal) putResponse(e entry, paid bool, h http.Header, body []byte) error {
+func (j *journal) putResponse(e journalEntry, paid bool, h http.Header, body []byte) error {
 	header, err := json.Marshal(h)
 	b := slices.Concat(binary.BigEndian.AppendUint64(make([]byte, 8), e.Sequence), header, []byte{'\n'}, body)
-	if err != nil || len(b) > responseArea {
+	if err != nil || len(b) > responseAreaBytes {
 		return err
 	}
 	binary.BigEndian.PutUint32(b, uint32(len(b)))
@@ -201,9 +203,9 @@ func (j *journal) putResponse(e entry, paid bool, h http.Header, body []byte) er
 	return err
 }
 
-// response returns a call's response, if it is still stored.
-func (j *journal) response(e entry, paid bool) (h http.Header, body []byte, ok bool) {
-	b := make([]byte, responseArea)
+// readResponse returns a call's response, if it is still stored.
+func (j *journal) readResponse(e journalEntry, paid bool) (h http.Header, body []byte, ok bool) {
+	b := make([]byte, responseAreaBytes)
 	j.mu.Lock()
 	n, _ := j.file.ReadAt(b, responseOffset(paid))
 	j.mu.Unlock()

@@ -15,20 +15,20 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/direct"
 )
 
-// FuzzJournal checks that a call is either found, or began no later than completeSince. Each byte is a number of
-// calls, after which the journal is reopened if the byte is odd.
+// FuzzJournal checks that every call either is in the journal or began no later than completeSince. Each input byte
+// gives a number of calls to record. If the byte is odd, the journal is then reopened.
 func FuzzJournal(f *testing.F) {
 	f.Add([]byte{1, 127, 2, 130, 3})
 	f.Fuzz(func(t *testing.T, steps []byte) {
-		all := journals{dir: t.TempDir(), open: make(map[uint64]*journal)}
+		all := journals{dir: t.TempDir(), openByAccount: make(map[uint64]*journal)}
 		defer all.closeIdle(0)
-		var calls []entry
+		var calls []journalEntry
 		var began []time.Time
 		for _, step := range append(steps[:min(len(steps), 6):min(len(steps), 6)], 0) {
 			j, err := all.acquire(1)
 			require.NoError(t, err)
 			for range 8 * int(step) {
-				e := entry{Key: digestOf(fmt.Sprint(len(calls)), nil), Status: 200}
+				e := journalEntry{Key: digestOf(fmt.Sprint(len(calls)), nil), Status: 200}
 				began = append(began, time.Now())
 				require.NoError(t, j.put(&e))
 				calls = append(calls, e)
@@ -56,18 +56,18 @@ func FuzzJournalCorruption(f *testing.F) {
 		require.NoError(t, err)
 		defer j.file.Close()
 		body = body[:min(len(body), direct.MaxStored)]
-		require.NoError(t, j.putResponse(entry{Sequence: 1}, true, http.Header{}, body))
+		require.NoError(t, j.putResponse(journalEntry{Sequence: 1}, true, http.Header{}, body))
 		_, err = j.file.WriteAt(garbage, responseOffset(true)+int64(at))
 		require.NoError(t, err)
-		_, got, ok := j.response(entry{Sequence: 1}, true)
+		_, got, ok := j.readResponse(journalEntry{Sequence: 1}, true)
 		require.True(t, ok && bytes.Equal(body, got) || !ok && len(garbage) > 0)
-		_, _, ok = j.response(entry{Sequence: 2}, true)
+		_, _, ok = j.readResponse(journalEntry{Sequence: 2}, true)
 		require.False(t, ok)
 	})
 }
 
 func TestOnlyIdleJournalsAreClosed(t *testing.T) {
-	all := journals{dir: t.TempDir(), open: make(map[uint64]*journal)}
+	all := journals{dir: t.TempDir(), openByAccount: make(map[uint64]*journal)}
 	defer all.closeIdle(0)
 	busy, err := all.acquire(1000)
 	require.NoError(t, err)
@@ -77,6 +77,6 @@ func TestOnlyIdleJournalsAreClosed(t *testing.T) {
 		require.NoError(t, err)
 		all.release(j)
 	}
-	require.Len(t, all.open, maxIdleJournals)
-	require.NoError(t, busy.put(new(entry)))
+	require.Len(t, all.openByAccount, maxIdleJournals)
+	require.NoError(t, busy.put(new(journalEntry)))
 }

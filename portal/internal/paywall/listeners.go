@@ -63,7 +63,7 @@ func (s *Server) Serve(seed [32]byte, listeners ...net.Listener) error {
 	<-ctx.Done()
 	_ = server.Close()
 	err := group.Wait()
-	if s.running.Lock(); s.ctx.Err() != nil { // waits for the handlers
+	if s.shutdownMu.Lock(); s.ctx.Err() != nil { // waits for the handlers
 		return nil
 	}
 	return err

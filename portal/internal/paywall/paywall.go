@@ -37,9 +37,10 @@ import (
 
 // Promises stores the largest promise of each channel.
 type Promises interface {
-	// Hold waits for exclusive use of a channel, until release is called. interrupt is called if a claim is waiting.
+	// Hold waits for exclusive use of a channel, which lasts until release is called. The callback interrupt is called if
+	// the device is waiting to claim the channel's payments.
 	Hold(ctx context.Context, channel market.ID, interrupt func()) (h Held, release func(), err error)
-	// Charge stores a promise of a held channel.
+	// Charge stores a promise. The caller must have locked the promise's channel with Hold.
 	Charge(market.Promise) error
 }
 
@@ -66,25 +67,27 @@ type Server struct {
 	Config
 	ctx              context.Context // used for upstream calls, which continue if the caller disconnects
 	scheme           protocols.AppScheme
-	reserved         http.ServeMux
+	reservedMux      http.ServeMux
 	journals         journals
-	running          sync.RWMutex // read-locked by each handler, and locked after the shutdown
+	shutdownMu       sync.RWMutex // read-locked by each handler, and locked after the shutdown
 	upstreamWarnings rate.Sometimes
-	// unrecorded is the time of the last free call that has no journal entry, because the ledger was unreachable.
-	unrecorded atomic.Pointer[time.Time]
-	// The budgets for request bodies are separate, so that free calls cannot block the others.
-	bodies, freeBodies *semaphore.Weighted
+	// lastUnrecordedCallAt is the time of the last free call that was served without a journal entry. That happens when
+	// the caller cannot be identified because the ledger is unreachable.
+	lastUnrecordedCallAt atomic.Pointer[time.Time]
+	// The budgets limit the bytes of request bodies in memory. Unpaid calls have a separate budget, so that they cannot
+	// block the other calls.
+	bodyBudget, unpaidBodyBudget *semaphore.Weighted
 }
 
 // New returns a server whose calls are abandoned, without a charge, when ctx ends.
 func New(ctx context.Context, c Config) *Server {
 	s := &Server{
 		Config: c, ctx: ctx, scheme: auth.RealApp(), upstreamWarnings: rate.Sometimes{Interval: time.Minute},
-		journals: journals{dir: c.Dir, started: time.Now(), open: make(map[uint64]*journal)},
-		bodies:   semaphore.NewWeighted(4 * direct.MaxBody), freeBodies: semaphore.NewWeighted(2 * direct.MaxBody),
+		journals:   journals{dir: c.Dir, processStart: time.Now(), openByAccount: make(map[uint64]*journal)},
+		bodyBudget: semaphore.NewWeighted(4 * direct.MaxBody), unpaidBodyBudget: semaphore.NewWeighted(2 * direct.MaxBody),
 	}
 	s.handle("GET "+direct.TermsPath, func(*http.Request) (any, error) { return s.Terms, nil })
-	s.HandleChannel(http.MethodGet, "", s.balance)
+	s.HandleChannel(http.MethodGet, "", s.serveBalance)
 	return s
 }
 
@@ -98,16 +101,16 @@ func (s *Server) closeIdle() {
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !s.running.TryRLock() {
+	if !s.shutdownMu.TryRLock() {
 		panic(http.ErrAbortHandler)
 	}
-	defer s.running.RUnlock()
+	defer s.shutdownMu.RUnlock()
 	extendWriteDeadline(w)
-	if _, pattern := s.reserved.Handler(r); pattern != "" {
-		s.reserved.ServeHTTP(w, r)
+	if _, pattern := s.reservedMux.Handler(r); pattern != "" {
+		s.reservedMux.ServeHTTP(w, r)
 		return
 	}
-	c := &call{Server: s, w: w, r: r, arrived: time.Now()}
+	c := &call{Server: s, w: w, r: r, arrivedAt: time.Now()}
 	if err := c.serve(); err != nil {
 		c.discardBody()
 		s.refuse(w, err, c.route.Price)
@@ -130,7 +133,7 @@ func (s *Server) refuse(w http.ResponseWriter, err error, price uint64) {
 }
 
 func (s *Server) handle(pattern string, handler func(*http.Request) (any, error)) {
-	s.reserved.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+	s.reservedMux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		reply, err := handler(r)
 		if err != nil {
 			s.refuse(w, err, 0)
@@ -165,29 +168,29 @@ func (s *Server) HandleChannel(method, suffix string, handler ChannelHandler) {
 
 var errAnonymous = httpserver.Forbidden.With("this request needs a TLS client certificate with an account's key")
 
-// identity is zero for a caller without a certificate.
-type identity struct {
+// callerIdentity describes the account that makes a call. It is zero for a caller without a client certificate.
+type callerIdentity struct {
 	lastseen.Caller
-	key   direct.Key
-	owner bool
+	key     direct.Key
+	isOwner bool
 }
 
-func (s *Server) identify(r *http.Request) (identity, error) {
+func (s *Server) identify(r *http.Request) (callerIdentity, error) {
 	self, err := s.View.Self(r.Context())
 	key, ok := direct.PeerKey(r.TLS)
 	if err != nil || !ok {
-		return identity{}, err
+		return callerIdentity{}, err
 	}
 	if key == self.OwnerKey && !self.OwnerCaller.Revoked {
-		return identity{self.OwnerCaller, key, true}, nil
+		return callerIdentity{self.OwnerCaller, key, true}, nil
 	}
 	caller, err := s.View.Caller(r.Context(), key)
-	return identity{caller, key, false}, err
+	return callerIdentity{caller, key, false}, err
 }
 
-// balance returns a channel's state. It also makes the device cache a new channel or deposit while the ledger is
+// serveBalance returns a channel's state. It also makes the device cache a new channel or deposit while the ledger is
 // reachable.
-func (s *Server) balance(r *http.Request, id direct.ID, caller direct.Key) (any, error) {
+func (s *Server) serveBalance(r *http.Request, id direct.ID, caller direct.Key) (any, error) {
 	deposit, _ := strconv.ParseUint(r.URL.Query().Get("deposit"), 10, 64)
 	channel, refusal := s.View.Channel(r.Context(), id, caller, deposit)
 	if direct.Is(refusal, direct.OtherKey) { // the payer has replaced its key

@@ -19,33 +19,33 @@ import (
 )
 
 func TestBadInputCostsNothing(t *testing.T) {
-	run(t, "all", func(f *fixture) {
-		f.expect("200 sunny", buyer, "GET /paid", pay(2))
-		f.expect(`402 .*"price":"2","terms":.*/valve`, anonymous, "GET /paid", pay(4))
+	runWithFixture(t, "all", func(f *fixture) {
+		f.expect("200 sunny", buyer, "GET /paid", withPromise(2))
+		f.expect(`402 .*"price":"2","terms":.*/valve`, anonymous, "GET /paid", withPromise(4))
 		f.expect("402 .*costs 2", buyer, "GET /paid")
-		f.expect("402 .*costs 2", buyer, "GET /paid", pay(9), header(direct.PriceHeader, "7"))
-		f.expect("402 .*stale", buyer, "GET /paid", pay(2))
-		f.expect("402 .*stale", buyer, "GET /paid", pay(1))
-		f.expect("402 .*adds only 1", buyer, "GET /paid", pay(3))
-		f.expect("402 .*exceeds the deposit", buyer, "GET /paid", pay(10_001))
-		f.expect("400 .*Promise", buyer, "GET /paid", pay(4), header(direct.PromiseHeader, "00"))
-		f.expect("403 .*not signed", buyer, "GET /paid", signed(stranger, 4))
-		f.expect("403 .*another key", stranger, "GET /paid", pay(4))
-		f.expect("403 .*no account", stranger+1, "GET /paid", pay(4))
-		f.expect("403 .*owner", buyer, "POST /valve", header(direct.AccountHeader, "3"))
+		f.expect("402 .*costs 2", buyer, "GET /paid", withPromise(9), withHeader(direct.PriceHeader, "7"))
+		f.expect("402 .*stale", buyer, "GET /paid", withPromise(2))
+		f.expect("402 .*stale", buyer, "GET /paid", withPromise(1))
+		f.expect("402 .*adds only 1", buyer, "GET /paid", withPromise(3))
+		f.expect("402 .*exceeds the deposit", buyer, "GET /paid", withPromise(10_001))
+		f.expect("400 .*Promise", buyer, "GET /paid", withPromise(4), withHeader(direct.PromiseHeader, "00"))
+		f.expect("403 .*not signed", buyer, "GET /paid", withPromiseBy(stranger, 4))
+		f.expect("403 .*another key", stranger, "GET /paid", withPromise(4))
+		f.expect("403 .*no account", stranger+1, "GET /paid", withPromise(4))
+		f.expect("403 .*owner", buyer, "POST /valve", withHeader(direct.AccountHeader, "3"))
 		f.expect("403 .*owner", anonymous, "POST /valve")
 		f.expect("404 .*no_route", owner, "GET /valve")
-		f.expect("400 .*could leave", buyer, "GET /paid/../../secret", pay(4))
+		f.expect("400 .*could leave", buyer, "GET /paid/../../secret", withPromise(4))
 		f.expect("400 .*could leave", anonymous, "GET /free/%2e%2e/paid")
 		balance := fmt.Sprintf("GET %s%x", direct.ChannelsPath, ledgertest.ChannelID)
 		f.expect("403 .*certificate", anonymous, balance)
 		f.expect(`200 {"promise":""`, stranger, balance)
 		body := make([]byte, 8<<20+1)
 		for _, size := range []int64{8<<20 + 1, -1} {
-			f.expect("413 .*limit", buyer, "POST /paid", pay(4), upload(bytes.NewReader(body), size))
+			f.expect("413 .*limit", buyer, "POST /paid", withPromise(4), withBody(bytes.NewReader(body), size))
 		}
-		f.counts(1, 2)
-		f.expect("200", buyer, "POST /paid", pay(4), upload(bytes.NewReader(body[1:]), 8<<20))
+		f.requireCounts(1, 2)
+		f.expect("200", buyer, "POST /paid", withPromise(4), withBody(bytes.NewReader(body[1:]), 8<<20))
 	})
 }
 
@@ -67,43 +67,44 @@ func TestLedgerChangesApplyToOpenConnections(t *testing.T) {
 		"short period":   {ledgertest.ChannelPath, "settleMs", "3599999", "422 .*least", "200"},
 		"long period":    {ledgertest.ChannelPath, "settleMs", "604800001", "422 .*most", "200"},
 	} {
-		run(t, name, func(f *fixture) {
-			f.expect("200", buyer, "GET /paid", pay(2))
+		runWithFixture(t, name, func(f *fixture) {
+			f.expect("200", buyer, "GET /paid", withPromise(2))
 			body, w := io.Pipe()
-			f.turn <- struct{}{}
-			queued, uploading := f.begin(buyer, "GET /paid", pay(4)), f.begin(owner, "POST /valve", upload(body, -1))
+			f.channelSemaphore <- struct{}{}
+			queued, uploading := f.beginCall(buyer, "GET /paid", withPromise(4)),
+				f.beginCall(owner, "POST /valve", withBody(body, -1))
 			f.Set(c.path, c.field, c.value)
 			time.Sleep(5 * time.Second)
-			<-f.turn
+			<-f.channelSemaphore
 			require.NoError(f, w.Close())
 			require.Regexp(f, "^"+c.paid, <-queued)
 			require.Regexp(f, "^"+c.command, <-uploading)
-			f.expect(c.paid, buyer, "GET /paid", pay(6))
+			f.expect(c.paid, buyer, "GET /paid", withPromise(6))
 			f.expect(c.command, owner, "POST /valve")
-			require.Equal(f, c.paid == "200", f.total.Load() > 2)
+			require.Equal(f, c.paid == "200", f.totalCharged.Load() > 2)
 		})
 	}
 }
 
 func TestUnpaidRoutesOutlastAnOutage(t *testing.T) {
-	run(t, "a day", func(f *fixture) {
-		f.expect("200", buyer, "GET /paid", pay(2))
+	runWithFixture(t, "a day", func(f *fixture) {
+		f.expect("200", buyer, "GET /paid", withPromise(2))
 		f.Down.Store(true)
 		time.Sleep(24 * time.Hour)
-		f.expect("503 .*ledger_too_old", buyer, "GET /paid", pay(4))
+		f.expect("503 .*ledger_too_old", buyer, "GET /paid", withPromise(4))
 		f.expect("200", owner, "POST /valve")
 		f.expect("200", anonymous, "GET /free")
-		f.expect("200", stranger, "GET /free", key("a"))
+		f.expect("200", stranger, "GET /free", withIdempotencyKey("a"))
 		for _, down := range []bool{true, false} {
 			f.Down.Store(down)
-			f.expect("504", stranger, "GET /free", key("a"), header(direct.RetryHeader, "20000"))
+			f.expect("504", stranger, "GET /free", withIdempotencyKey("a"), withHeader(direct.RetryHeader, "20000"))
 		}
-		f.counts(4, 2)
+		f.requireCounts(4, 2)
 	})
 }
 
 func TestHeadersCannotBeForged(t *testing.T) {
-	run(t, "both directions", func(f *fixture) {
+	runWithFixture(t, "both directions", func(f *fixture) {
 		f.Set(ledgertest.DeviceKeyPath(buyer), "device", direct.ID{1})
 		var got *http.Request
 		f.upstream = func(w http.ResponseWriter, r *http.Request) {
@@ -111,10 +112,12 @@ func TestHeadersCannotBeForged(t *testing.T) {
 			w.Header().Set(direct.RefusalHeader, "forged")
 			w.Header().Set("Location", "http://upstream.invalid/base/paid/2")
 		}
-		options := []option{pay(2), header("User-Agent", "kept"), header("Connection", direct.AccountHeader+", Hop")}
+		options := []option{
+			withPromise(2), withHeader("User-Agent", "kept"), withHeader("Connection", direct.AccountHeader+", Hop"),
+		}
 		for name := range strings.FieldsSeq(`Edgebft-Account edgebft_account Edgebft.Device Idempotency-Key Hop Proxy
 		X-Forwarded-For X-Original-URL X-HTTP-Method-Override SCRIPT_NAME Remote-User Upgrade`) {
-			options = append(options, header(name, "3"))
+			options = append(options, withHeader(name, "3"))
 		}
 		f.expect("200", anonymous, "GET /free", options...)
 		require.Equal(f, http.Header{"User-Agent": {"kept"}}, got.Header)
@@ -132,13 +135,14 @@ func TestHeadersCannotBeForged(t *testing.T) {
 
 func TestStrangersCannotBlockPaidUploads(t *testing.T) {
 	for _, line := range []string{"POST /paid", "POST /free"} {
-		run(t, line, func(f *fixture) {
+		runWithFixture(t, line, func(f *fixture) {
 			body, w := io.Pipe()
 			defer w.Close()
 			for range 4 {
-				f.begin(stranger, line, signed(stranger, 2), upload(body, direct.MaxBody))
+				f.beginCall(stranger, line, withPromiseBy(stranger, 2), withBody(body, direct.MaxBody))
 			}
-			f.expect("200", buyer, "POST /paid", pay(2), upload(bytes.NewReader(make([]byte, 2*smallBody)), 2*smallBody))
+			f.expect("200", buyer, "POST /paid", withPromise(2),
+				withBody(bytes.NewReader(make([]byte, 2*smallBodyBytes)), 2*smallBodyBytes))
 		})
 	}
 }

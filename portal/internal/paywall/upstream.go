@@ -35,17 +35,18 @@ func ParseUpstream(text string) (*Upstream, error) {
 	return &Upstream{u, &http.Transport{
 		DialContext:        (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
 		DisableCompression: true, MaxIdleConnsPerHost: 16, MaxResponseHeaderBytes: 32 << 10,
-		// Shorter than common servers' timeouts, because a call that races with the close must not be resent.
+		// This is shorter than the idle timeouts of common servers, so that the device closes the connection first. If the
+		// server closed it just as a call was sent, that call could not safely be resent.
 		IdleConnTimeout: time.Second,
 	}}, nil
 }
 
-func (u *Upstream) forward(ctx context.Context, in *http.Request, body []byte, caller identity,
+func (u *Upstream) forward(ctx context.Context, in *http.Request, body []byte, caller callerIdentity,
 ) (*http.Response, error) {
 	out := (&http.Request{Method: in.Method, Header: in.Header.Clone(), URL: &url.URL{
 		Scheme: u.base.Scheme, Host: u.base.Host, Path: u.base.Path + in.URL.Path, RawQuery: in.URL.RawQuery,
 	}}).WithContext(ctx)
-	removePrivate(out.Header)
+	stripHeaders(out.Header)
 	if caller.Account != 0 {
 		out.Header.Set(direct.AccountHeader, strconv.FormatUint(caller.Account, 10))
 	}
@@ -63,7 +64,7 @@ func (u *Upstream) forward(ctx context.Context, in *http.Request, body []byte, c
 	if response.StatusCode < http.StatusOK {
 		return nil, errors.Join(fmt.Errorf("unexpected status %d", response.StatusCode), response.Body.Close())
 	}
-	removePrivate(response.Header)
+	stripHeaders(response.Header)
 	if to, err := response.Location(); err == nil && to.Host == u.base.Host {
 		if path, ok := strings.CutPrefix(to.Path, u.base.Path+"/"); ok {
 			relative := url.URL{Path: "/" + strings.TrimLeft(path, "/"), RawQuery: to.RawQuery, Fragment: to.Fragment}
@@ -73,18 +74,18 @@ func (u *Upstream) forward(ctx context.Context, in *http.Request, body []byte, c
 	return response, nil
 }
 
-// Headers that are not forwarded: the payment protocol's, hop-by-hop headers, and those from which servers behind a
-// proxy take the caller, the method or the path.
+// These headers are not forwarded: the headers of the payment protocol, hop-by-hop headers, and headers that a server
+// behind a proxy trusts to identify the caller, the method or the path.
 var (
-	privateNames = []string{
+	strippedHeaders = []string{
 		"idempotency-key", "connection", "expect", "keep-alive", "te", "trailer", "transfer-encoding", "upgrade",
 		"forwarded", "x-real-ip", "x-method-override", "x-rewrite-url", "script-name", "x-script-name", "path-info",
 		"remote-user",
 	}
-	privatePrefixes = []string{"edgebft-", "proxy", "x-forwarded-", "x-http-method", "x-original-"}
+	strippedHeaderPrefixes = []string{"edgebft-", "proxy", "x-forwarded-", "x-http-method", "x-original-"}
 )
 
-func removePrivate(h http.Header) {
+func stripHeaders(h http.Header) {
 	for _, list := range h["Connection"] {
 		for name := range strings.SplitSeq(list, ",") {
 			h.Del(strings.TrimSpace(name))
@@ -97,8 +98,8 @@ func removePrivate(h http.Header) {
 			}
 			return '-'
 		}, original)
-		if slices.Contains(privateNames, name) ||
-			slices.ContainsFunc(privatePrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+		if slices.Contains(strippedHeaders, name) ||
+			slices.ContainsFunc(strippedHeaderPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			delete(h, original)
 		}
 	}

@@ -18,17 +18,18 @@ type fieldKey struct {
 	field      string
 }
 
-// exception is a custom encoding for a field, which then appears in JSON as a value of the type encodedAs.
-type exception struct {
+// customEncoding is a custom encoding for a field, which then appears in JSON as a value of the type encodedAs.
+type customEncoding struct {
 	encodedAs   reflect.Type
 	wholeStruct bool // write and read receive the enclosing struct instead of the field
 	write       func(dst []byte, v reflect.Value) []byte
 	read        func(data []byte, v reflect.Value) error
 }
 
-// newException builds an exception from the conversions between T (the field or its struct) and the encoded type As.
-func newException[T, As any](wholeStruct bool, out func(*T) As, in func(As, *T) error) *exception {
-	return &exception{
+// newCustomEncoding builds a customEncoding from two conversion functions. The type parameter T is the field or its
+// struct, and the type parameter As is the type that appears in JSON.
+func newCustomEncoding[T, As any](wholeStruct bool, out func(*T) As, in func(As, *T) error) *customEncoding {
+	return &customEncoding{
 		encodedAs: reflect.TypeFor[As](), wholeStruct: wholeStruct,
 		write: func(dst []byte, v reflect.Value) []byte {
 			x := v.Interface().(T)
@@ -44,26 +45,26 @@ func newException[T, As any](wholeStruct bool, out func(*T) As, in func(As, *T) 
 	}
 }
 
-// exceptions holds the custom encodings of the marketplace's types. A nil entry omits a redundant field.
-var exceptions map[fieldKey]*exception
+// customEncodings holds the custom encodings of the marketplace's types. A nil entry omits a redundant field.
+var customEncodings map[fieldKey]*customEncoding
 
-func init() { // avoids an initialization cycle between exceptions and shapeOf
-	bits := newException(false, roleNames, parseRoles)
-	scheme := &exception{encodedAs: reflect.TypeFor[string](), write: enumShape(schemes).write, read: enumShape(schemes).read}
-	sealed := newException(false, func(s *string) []byte { return []byte(*s) }, func(b []byte, s *string) error { *s = string(b); return nil })
-	exceptions = map[fieldKey]*exception{
+func init() { // avoids an initialization cycle between customEncodings and shapeOf
+	bits := newCustomEncoding(false, roleNames, parseRoles)
+	scheme := &customEncoding{encodedAs: reflect.TypeFor[string](), write: enumShape(schemes).write, read: enumShape(schemes).read}
+	sealed := newCustomEncoding(false, func(s *string) []byte { return []byte(*s) }, func(b []byte, s *string) error { *s = string(b); return nil })
+	customEncodings = map[fieldKey]*customEncoding{
 		{reflect.TypeFor[market.Account](), "Roles"}:       bits,
 		{reflect.TypeFor[market.AccountOpen](), "Roles"}:   bits,
 		{reflect.TypeFor[market.AccountOpen](), "Scheme"}:  scheme,
 		{reflect.TypeFor[market.AccountRekey](), "Scheme"}: scheme,
 		{reflect.TypeFor[market.Grant](), "Sealed"}:        sealed,
-		{reflect.TypeFor[market.Transfer](), "Memo"}:       newException(false, func(b *[]byte) string { return formatMemo(*b) }, parseMemo),
+		{reflect.TypeFor[market.Transfer](), "Memo"}:       newCustomEncoding(false, func(b *[]byte) string { return formatMemo(*b) }, parseMemo),
 		{reflect.TypeFor[market.Account](), "Unbonds"}:     nil,
-		{reflect.TypeFor[market.Account](), "Unbonding"}:   newException(true, unbonding, setUnbonding),
+		{reflect.TypeFor[market.Account](), "Unbonding"}:   newCustomEncoding(true, getUnbonding, setUnbonding),
 		{reflect.TypeFor[market.Offer](), "Qs"}:            nil,
-		{reflect.TypeFor[market.Offer](), "Q"}:             newException(true, quality, setQuality),
-		{reflect.TypeFor[market.Offer](), "Verdicts"}:      newException(false, unpackVerdicts, packVerdicts),
-		{reflect.TypeFor[market.Totals](), "Pots"}:         newException(true, pots, setPots),
+		{reflect.TypeFor[market.Offer](), "Q"}:             newCustomEncoding(true, getQuality, setQuality),
+		{reflect.TypeFor[market.Offer](), "Verdicts"}:      newCustomEncoding(false, unpackVerdicts, packVerdicts),
+		{reflect.TypeFor[market.Totals](), "Pots"}:         newCustomEncoding(true, getPots, setPots),
 		{reflect.TypeFor[market.Totals](), "Tier2"}:        nil,
 	}
 }
@@ -113,7 +114,7 @@ func parseMemo(s string, b *[]byte) error {
 	return nil
 }
 
-func unbonding(a *market.Account) []market.Unbonding { return a.Unbonding[:a.Unbonds] }
+func getUnbonding(a *market.Account) []market.Unbonding { return a.Unbonding[:a.Unbonds] }
 
 func setUnbonding(list []market.Unbonding, a *market.Account) error {
 	if len(list) > len(a.Unbonding) {
@@ -123,8 +124,8 @@ func setUnbonding(list []market.Unbonding, a *market.Account) error {
 	return nil
 }
 
-// quality is the list of measured buckets, newest last.
-func quality(o *market.Offer) []uint16 { return o.Q[:o.Qs] }
+// getQuality returns an offer's measured quality buckets, newest last.
+func getQuality(o *market.Offer) []uint16 { return o.Q[:o.Qs] }
 
 func setQuality(list []uint16, o *market.Offer) error {
 	if len(list) > len(o.Q) {
@@ -154,7 +155,7 @@ func packVerdicts(list []market.Verdict, packed *uint32) error {
 	return nil
 }
 
-func pots(t *market.Totals) map[string]uint64 {
+func getPots(t *market.Totals) map[string]uint64 {
 	m := make(map[string]uint64, len(t.Pots))
 	for p := range market.Pot(len(t.Pots) + len(t.Tier2)) {
 		m[strings.ToLower(p.String())] = t.Pot(p)

@@ -16,7 +16,7 @@ import (
 // structShape encodes a struct as a JSON object, with the fields of embedded structs inlined. As in encoding/json, the
 // json tag renames a field or omits its zero value. The doc tag is the field's description in the schema.
 func structShape(t reflect.Type) *shape {
-	s := &shape{kind: object, fields: fieldsOf(t, nil)}
+	s := &shape{kind: kindObject, fields: fieldsOf(t, nil)}
 	s.write = func(dst []byte, v reflect.Value) []byte {
 		dst = append(dst, '{')
 		first := true
@@ -34,8 +34,8 @@ func structShape(t reflect.Type) *shape {
 			}
 			first = false
 			dst = append(append(append(dst, '"'), f.name...), '"', ':')
-			if f.exception != nil {
-				dst = f.exception.write(dst, value)
+			if f.customEncoding != nil {
+				dst = f.customEncoding.write(dst, value)
 			} else {
 				dst = f.shape.write(dst, value)
 			}
@@ -59,8 +59,8 @@ func structShape(t reflect.Type) *shape {
 				value = v.FieldByIndex(f.index)
 			}
 			read := f.shape.read
-			if f.exception != nil {
-				read = f.exception.read
+			if f.customEncoding != nil {
+				read = f.customEncoding.read
 			}
 			if err := read(part, value); err != nil {
 				return fmt.Errorf("%s: %w", f.name, err)
@@ -98,7 +98,7 @@ func fieldsOf(t reflect.Type, at []int) []field {
 		if !f.IsExported() {
 			continue
 		}
-		x := field{name: lowerCamelCase(f.Name), doc: f.Tag.Get("doc"), index: index, t: f.Type}
+		x := field{name: lowerCamelCase(f.Name), doc: f.Tag.Get("doc"), index: index, goType: f.Type}
 		given, option, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if given == "-" {
 			continue
@@ -107,17 +107,17 @@ func fieldsOf(t reflect.Type, at []int) []field {
 			x.name = given
 		}
 		x.omitEmpty = option == "omitempty" || f.Type.Kind() == reflect.Pointer || slices.Contains(addedFields[t], f.Name)
-		e, special := exceptions[fieldKey{t, f.Name}]
+		e, special := customEncodings[fieldKey{t, f.Name}]
 		switch {
 		case special && e == nil:
 			continue
 		case special:
-			x.exception, x.t = e, e.encodedAs
+			x.customEncoding, x.goType = e, e.encodedAs
 			if e.wholeStruct {
 				x.index = at
 			}
 		}
-		x.shape = shapeOf(x.t)
+		x.shape = shapeOf(x.goType)
 		list = append(list, x)
 	}
 	return list

@@ -26,7 +26,7 @@ func NewSchemas() *Schemas {
 	return &Schemas{huma.NewMapRegistry(refPrefix, huma.DefaultSchemaNamer), make(map[string]reflect.Type), make(map[reflect.Type]reflect.Type)}
 }
 
-// Describe makes the type of from use the schema of the type of to.
+// Describe makes the type of its first argument use the schema of its second argument's type.
 func (s *Schemas) Describe(from, to any) {
 	s.RegisterTypeAlias(reflect.TypeOf(from), reflect.TypeOf(to))
 }
@@ -60,47 +60,47 @@ func (s *Schemas) Schema(t reflect.Type, allowRef bool, hint string) *huma.Schem
 func (s *Schemas) schemaOf(t reflect.Type) *huma.Schema {
 	form := shapeOf(t)
 	switch form.kind {
-	case object:
-		return s.object(t, form)
-	case list:
+	case kindObject:
+		return s.objectSchema(t, form)
+	case kindList:
 		return &huma.Schema{Type: huma.TypeArray, Items: s.schemaOf(form.elem)}
-	case dictionary:
+	case kindMap:
 		return &huma.Schema{Type: huma.TypeObject, AdditionalProperties: s.schemaOf(form.elem)}
-	case pointer:
+	case kindPointer:
 		return s.schemaOf(form.elem)
-	case dynamic:
-		return s.payloads()
-	case raw:
+	case kindInterface:
+		return s.payloadUnionSchema()
+	case kindRaw:
 		return &huma.Schema{}
 	}
 	x := &huma.Schema{Type: huma.TypeString}
 	switch form.kind {
-	case enumeration:
+	case kindEnum:
 		for _, n := range form.enum.names {
 			x.Enum = append(x.Enum, n)
 		}
-	case hexadecimal:
+	case kindHex:
 		x.Pattern = "^([0-9a-f]{2})*$"
 		if form.size > 0 {
 			x.Pattern = fmt.Sprintf("^[0-9a-f]{%d}$", 2*form.size)
 		}
-	case base64url:
+	case kindBase64URL:
 		x.Format, x.Pattern = "base64url", "^[A-Za-z0-9_-]*$"
-	case long:
+	case kindInt64:
 		x.Format, x.Pattern = t.Kind().String(), "^-?[0-9]{1,20}$"
 		if t.Kind() == reflect.Uint64 {
 			x.Pattern = "^[0-9]{1,20}$"
 		}
-	case number:
+	case kindNumber:
 		x.Type, x.Format = huma.TypeInteger, t.Kind().String()
-	case boolean:
+	case kindBool:
 		x.Type = huma.TypeBoolean
 	}
 	x.PrecomputeMessages()
 	return x
 }
 
-func (s *Schemas) object(t reflect.Type, form *shape) *huma.Schema {
+func (s *Schemas) objectSchema(t reflect.Type, form *shape) *huma.Schema {
 	title := huma.DefaultSchemaNamer(t, "")
 	ref := &huma.Schema{Ref: refPrefix + title}
 	if known, ok := s.types[title]; ok {
@@ -114,7 +114,7 @@ func (s *Schemas) object(t reflect.Type, form *shape) *huma.Schema {
 	s.Map()[title] = x
 	for i := range form.fields {
 		f := &form.fields[i]
-		p := s.schemaOf(f.t)
+		p := s.schemaOf(f.goType)
 		if f.doc != "" && p.Ref == "" {
 			p.Description = f.doc
 		}
@@ -127,8 +127,8 @@ func (s *Schemas) object(t reflect.Type, form *shape) *huma.Schema {
 	return ref
 }
 
-// payloads returns the union of all payload schemas. market.Payload is the only interface type in responses.
-func (s *Schemas) payloads() *huma.Schema {
+// payloadUnionSchema returns the union of all payload schemas. market.Payload is the only interface type in responses.
+func (s *Schemas) payloadUnionSchema() *huma.Schema {
 	x := &huma.Schema{}
 	for _, t := range market.Types() {
 		x.AnyOf = append(x.AnyOf, s.schemaOf(reflect.TypeOf(market.NewPayload(t)).Elem()))

@@ -32,31 +32,31 @@ type shape struct {
 type kind uint8
 
 const (
-	object kind = iota + 1
-	list
-	dictionary
-	enumeration
-	hexadecimal
-	base64url
-	long // a 64-bit number
-	number
-	text
-	boolean
-	pointer
-	dynamic // an interface
-	raw
+	kindObject kind = iota + 1
+	kindList
+	kindMap
+	kindEnum
+	kindHex
+	kindBase64URL
+	kindInt64 // a 64-bit number
+	kindNumber
+	kindText
+	kindBool
+	kindPointer
+	kindInterface // an interface
+	kindRaw
 )
 
-// field is a field of a JSON object. index is the path to its Go value, or to the enclosing struct if an exception
-// needs that.
+// field is a field of a JSON object. Its index is the reflection path to the Go value, or to the enclosing struct if
+// the field's custom encoding needs the whole struct.
 type field struct {
-	name      string
-	doc       string
-	index     []int
-	shape     *shape
-	t         reflect.Type
-	omitEmpty bool
-	exception *exception
+	name           string
+	doc            string
+	index          []int
+	shape          *shape
+	goType         reflect.Type
+	omitEmpty      bool
+	customEncoding *customEncoding
 }
 
 // Append appends the JSON of a value.
@@ -73,7 +73,7 @@ func Append(dst []byte, v any) []byte {
 	return shapeOf(r.Type()).write(dst, r)
 }
 
-// Unmarshal decodes JSON into the value that into points to. An unknown field is an error.
+// Unmarshal decodes JSON into its second argument, which must be a pointer. An unknown field is an error.
 func Unmarshal(data []byte, into any) error {
 	if !json.Valid(data) {
 		return errors.New("this is not JSON")
@@ -101,7 +101,7 @@ func makeShape(t reflect.Type) *shape {
 	}
 	switch t.Kind() {
 	case reflect.Uint64:
-		return longShape(
+		return int64Shape(
 			func(dst []byte, v reflect.Value) []byte { return strconv.AppendUint(dst, v.Uint(), 10) },
 			func(s string, v reflect.Value) error {
 				n, err := strconv.ParseUint(s, 10, 64)
@@ -109,7 +109,7 @@ func makeShape(t reflect.Type) *shape {
 				return err
 			})
 	case reflect.Int64:
-		return longShape(
+		return int64Shape(
 			func(dst []byte, v reflect.Value) []byte { return strconv.AppendInt(dst, v.Int(), 10) },
 			func(s string, v reflect.Value) error {
 				n, err := strconv.ParseInt(s, 10, 64)
@@ -121,12 +121,12 @@ func makeShape(t reflect.Type) *shape {
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int:
 		return numberShape(t, func(dst []byte, v reflect.Value) []byte { return strconv.AppendInt(dst, v.Int(), 10) })
 	case reflect.Bool:
-		return &shape{kind: boolean, read: readStandard, write: func(dst []byte, v reflect.Value) []byte { return strconv.AppendBool(dst, v.Bool()) }}
+		return &shape{kind: kindBool, read: readStandard, write: func(dst []byte, v reflect.Value) []byte { return strconv.AppendBool(dst, v.Bool()) }}
 	case reflect.String:
-		return &shape{kind: text, read: readStandard, write: func(dst []byte, v reflect.Value) []byte { return appendText(dst, v.String()) }}
+		return &shape{kind: kindText, read: readStandard, write: func(dst []byte, v reflect.Value) []byte { return appendText(dst, v.String()) }}
 	case reflect.Array, reflect.Slice:
 		if t == reflect.TypeFor[json.RawMessage]() {
-			return &shape{kind: raw, read: readStandard, write: func(dst []byte, v reflect.Value) []byte { return append(dst, v.Bytes()...) }}
+			return &shape{kind: kindRaw, read: readStandard, write: func(dst []byte, v reflect.Value) []byte { return append(dst, v.Bytes()...) }}
 		}
 		if t.Elem().Kind() == reflect.Uint8 && enums[t.Elem()] == nil {
 			return bytesShape(t)
@@ -138,7 +138,7 @@ func makeShape(t reflect.Type) *shape {
 		return structShape(t)
 	case reflect.Pointer:
 		return &shape{
-			kind: pointer, elem: t.Elem(),
+			kind: kindPointer, elem: t.Elem(),
 			write: func(dst []byte, v reflect.Value) []byte {
 				if v.IsNil() {
 					return append(dst, "null"...)
@@ -155,7 +155,7 @@ func makeShape(t reflect.Type) *shape {
 		}
 	case reflect.Interface:
 		return &shape{
-			kind: dynamic, elem: t,
+			kind: kindInterface, elem: t,
 			write: func(dst []byte, v reflect.Value) []byte {
 				if v.IsNil() {
 					return append(dst, "null"...)
@@ -173,7 +173,8 @@ func readStandard(data []byte, v reflect.Value) error {
 	return json.Unmarshal(data, v.Addr().Interface())
 }
 
-// appendText escapes what a browser could take for markup, as encoding/json does.
+// appendText appends s as a JSON string. Like encoding/json, it escapes characters that a browser could take for
+// markup.
 func appendText(dst []byte, s string) []byte {
 	b, _ := json.Marshal(s) // cannot fail for a string
 	return append(dst, b...)
@@ -189,7 +190,7 @@ func unquote(data []byte) (string, error) {
 
 func enumShape(e *enum) *shape {
 	return &shape{
-		kind: enumeration, enum: e,
+		kind: kindEnum, enum: e,
 		write: func(dst []byte, v reflect.Value) []byte { return appendText(dst, e.name(v.Uint())) },
 		read: func(data []byte, v reflect.Value) error {
 			s, err := unquote(data)
@@ -205,11 +206,11 @@ func enumShape(e *enum) *shape {
 	}
 }
 
-// longShape encodes 64-bit numbers as strings. It also accepts an unquoted number of at most 2^53, which every language
-// parses exactly.
-func longShape(digits func([]byte, reflect.Value) []byte, parse func(string, reflect.Value) error) *shape {
+// int64Shape encodes 64-bit numbers as strings. It also accepts an unquoted number of at most 2^53, which every
+// language parses exactly.
+func int64Shape(digits func([]byte, reflect.Value) []byte, parse func(string, reflect.Value) error) *shape {
 	return &shape{
-		kind: long,
+		kind: kindInt64,
 		write: func(dst []byte, v reflect.Value) []byte {
 			return append(digits(append(dst, '"'), v), '"')
 		},
@@ -230,7 +231,7 @@ func longShape(digits func([]byte, reflect.Value) []byte, parse func(string, ref
 }
 
 func numberShape(t reflect.Type, digits func([]byte, reflect.Value) []byte) *shape {
-	return &shape{kind: number, write: digits, read: func(data []byte, v reflect.Value) error {
+	return &shape{kind: kindNumber, write: digits, read: func(data []byte, v reflect.Value) error {
 		if err := readStandard(data, v); err != nil {
 			return fmt.Errorf("%s is not a number that fits into %s", data, t.Kind())
 		}
@@ -241,7 +242,7 @@ func numberShape(t reflect.Type, digits func([]byte, reflect.Value) []byte) *sha
 func bytesShape(t reflect.Type) *shape {
 	if t == reflect.TypeFor[Hex]() {
 		return &shape{
-			kind: hexadecimal,
+			kind: kindHex,
 			write: func(dst []byte, v reflect.Value) []byte {
 				return append(hex.AppendEncode(append(dst, '"'), v.Bytes()), '"')
 			},
@@ -261,7 +262,7 @@ func bytesShape(t reflect.Type) *shape {
 	}
 	if t.Kind() == reflect.Slice {
 		return &shape{
-			kind: base64url,
+			kind: kindBase64URL,
 			write: func(dst []byte, v reflect.Value) []byte {
 				return append(base64.RawURLEncoding.AppendEncode(append(dst, '"'), v.Bytes()), '"')
 			},
@@ -280,7 +281,7 @@ func bytesShape(t reflect.Type) *shape {
 		}
 	}
 	return &shape{
-		kind: hexadecimal, size: t.Len(),
+		kind: kindHex, size: t.Len(),
 		write: func(dst []byte, v reflect.Value) []byte {
 			dst = append(dst, '"')
 			if v.CanAddr() {
@@ -308,7 +309,7 @@ func bytesShape(t reflect.Type) *shape {
 
 func listShape(t reflect.Type) *shape {
 	return &shape{
-		kind: list, elem: t.Elem(),
+		kind: kindList, elem: t.Elem(),
 		write: func(dst []byte, v reflect.Value) []byte {
 			dst = append(dst, '[')
 			elem := shapeOf(t.Elem())
@@ -344,7 +345,7 @@ func listShape(t reflect.Type) *shape {
 
 func mapShape(t reflect.Type) *shape {
 	return &shape{
-		kind: dictionary, elem: t.Elem(),
+		kind: kindMap, elem: t.Elem(),
 		write: func(dst []byte, v reflect.Value) []byte {
 			keys := v.MapKeys()
 			slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })

@@ -34,11 +34,11 @@ type Cluster struct {
 	Keys   *auth.Ring
 	scheme protocols.AppScheme
 
-	mu    sync.Mutex
-	state *market.State
-	fail  error
-	held  [][]byte
-	sent  int
+	mu        sync.Mutex
+	state     *market.State
+	sendErr   error
+	heldOps   [][]byte
+	sentCount int
 }
 
 // New returns a cluster in the genesis state, which verifies account signatures with scheme. It sets max_tick_ms to 0
@@ -52,7 +52,7 @@ func New(t testing.TB, g *market.Genesis, scheme protocols.AppScheme) *Cluster {
 	return NewPausing(t, g, scheme)
 }
 
-// NewPausing is New with the genesis unchanged.
+// NewPausing is like [New], but keeps max_tick_ms in the genesis, so ledger time may pause if the clock jumps.
 func NewPausing(t testing.TB, g *market.Genesis, scheme protocols.AppScheme) *Cluster {
 	t.Helper()
 	s, err := market.New(g)
@@ -100,15 +100,15 @@ func (c *Cluster) order(ops [][]byte) (results [][]byte, err error) {
 func (c *Cluster) Fail(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.fail = err
+	c.sendErr = err
 }
 
 // Release orders the held transactions and undoes Fail.
 func (c *Cluster) Release() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ops := c.held
-	c.fail, c.held = nil, nil
+	ops := c.heldOps
+	c.sendErr, c.heldOps = nil, nil
 	if len(ops) == 0 {
 		return nil
 	}
@@ -120,7 +120,7 @@ func (c *Cluster) Release() error {
 func (c *Cluster) Sent() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.sent
+	return c.sentCount
 }
 
 // Send implements order.Sender.
@@ -134,12 +134,12 @@ func (c *Cluster) Send(_ context.Context, op []byte) (ledger.Receipt, error) {
 	if r, ok := c.Ledger.Receipt(x.ID()); ok && !r.Code.Refused() {
 		return r, nil
 	}
-	c.sent++
-	if c.fail != nil {
-		if errors.Is(c.fail, order.ErrPending) {
-			c.held = append(c.held, op)
+	c.sentCount++
+	if c.sendErr != nil {
+		if errors.Is(c.sendErr, order.ErrPending) {
+			c.heldOps = append(c.heldOps, op)
 		}
-		return ledger.Receipt{}, c.fail
+		return ledger.Receipt{}, c.sendErr
 	}
 	if _, err := c.order([][]byte{op}); err != nil {
 		return ledger.Receipt{}, err

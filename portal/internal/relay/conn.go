@@ -11,35 +11,35 @@ import (
 )
 
 const (
-	timeout        = 15 * time.Second // bounds a handshake, a write or a reply; also the ping interval
-	maxMessageSize = 4 << 10
-	maxPending     = 1024 // requests per device
+	peerTimeout        = 15 * time.Second // bounds a handshake, a write or a reply; also the ping interval
+	maxMessageSize     = 4 << 10
+	maxPendingRequests = 1024 // requests per device
 )
 
 // conn is either end of a device's connection.
 type conn struct {
 	*websocket.Conn
-	writing sync.Mutex
+	writeMu sync.Mutex
 }
 
-// newConn closes ws when ctx ends.
+// newConn wraps a WebSocket, which is closed when ctx ends.
 func newConn(ctx context.Context, ws *websocket.Conn) *conn {
 	context.AfterFunc(ctx, func() { _ = ws.Close() })
 	ws.SetReadLimit(maxMessageSize)
-	_ = ws.SetReadDeadline(time.Now().Add(timeout))
+	_ = ws.SetReadDeadline(time.Now().Add(peerTimeout))
 	return &conn{Conn: ws}
 }
 
 // keepAlive makes reads fail once the peer stops answering pings.
 func (c *conn) keepAlive(ctx context.Context) {
-	extend := func(string) error { return c.SetReadDeadline(time.Now().Add(3 * timeout)) }
+	extend := func(string) error { return c.SetReadDeadline(time.Now().Add(3 * peerTimeout)) }
 	_ = extend("")
 	c.SetPongHandler(extend)
 	go func() {
 		for {
 			select {
-			case <-time.After(timeout):
-				_ = c.WriteControl(websocket.PingMessage, nil, time.Now().Add(timeout))
+			case <-time.After(peerTimeout):
+				_ = c.WriteControl(websocket.PingMessage, nil, time.Now().Add(peerTimeout))
 			case <-ctx.Done():
 				return
 			}
@@ -47,11 +47,11 @@ func (c *conn) keepAlive(ctx context.Context) {
 	}()
 }
 
-// send closes the connection if the write fails, so that the reader reports the failure.
+// send writes a message. If the write fails, send closes the connection, so that the next read reports the failure.
 func (c *conn) send(message any) {
-	c.writing.Lock()
-	defer c.writing.Unlock()
-	_ = c.SetWriteDeadline(time.Now().Add(timeout))
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
+	_ = c.SetWriteDeadline(time.Now().Add(peerTimeout))
 	if c.WriteJSON(message) != nil {
 		_ = c.Close()
 	}

@@ -19,7 +19,7 @@ func Sell(ctx context.Context, portal string, seed [32]byte, o Offer, onLogin fu
 	handle func(context.Context, *Request) Reply,
 ) error {
 	var handlers errgroup.Group
-	handlers.SetLimit(maxPending)
+	handlers.SetLimit(maxPendingRequests)
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
@@ -62,7 +62,7 @@ func Sell(ctx context.Context, portal string, seed [32]byte, o Offer, onLogin fu
 }
 
 func dial(ctx context.Context, url string) (*websocket.Conn, error) {
-	d := websocket.Dialer{Proxy: http.ProxyFromEnvironment, HandshakeTimeout: timeout}
+	d := websocket.Dialer{Proxy: http.ProxyFromEnvironment, HandshakeTimeout: peerTimeout}
 	ws, response, err := d.DialContext(ctx, "ws"+strings.TrimPrefix(url, "http"), nil)
 	if err == nil {
 		return ws, nil

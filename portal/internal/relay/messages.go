@@ -18,9 +18,9 @@ import (
 // MinSettle is the shortest settlement period that a device accepts.
 const MinSettle = time.Hour
 
-// Offer is a connected device's price per reading. Payee is the account with the device's key. The owner's account
-// would not do: a promise names no device, so it could be spent once at each of the owner's devices. From rules
-// version 6, the ledger pays the payee's share to the owner.
+// Offer is a connected device's price per reading. Payee is the account that has the device's key. The owner's account
+// cannot be the payee: a promise names no device, so a payer could spend the same promise at each of the owner's
+// devices. From rules version 6, the ledger pays the payee's share to the owner.
 type Offer struct {
 	Device       market.ID
 	Payee, Price uint64
@@ -33,9 +33,9 @@ type Request struct {
 	ID                uint64
 	Promise, PayerKey []byte
 	Deposit, SettleMS uint64
-	// Close asks the device to claim now. The promise only authenticates the payer.
+	// Close asks the device to claim the channel's payments now. The promise then only authenticates the payer.
 	Close bool `json:",omitempty"`
-	// Tunnel replaces the other fields with a token for AcceptTunnel.
+	// Tunnel, if set, asks the device to call AcceptTunnel with this token. The payment fields are then unused.
 	Tunnel string `json:",omitempty"`
 }
 

@@ -20,24 +20,24 @@ import (
 
 // Relay is the portal's end of all device connections. The zero value is ready to use.
 type Relay struct {
-	mu      sync.Mutex
-	sellers map[uint64]*Seller // by payee
-	traffic map[market.ID]*Traffic
-	tokens  sync.Map // the device's end of each tunnel that it has not joined yet
+	mu                sync.Mutex
+	sellers           map[uint64]*Seller // by payee
+	traffic           map[market.ID]*Traffic
+	tunnelEndsByToken sync.Map // the device's end of each tunnel that the device has not joined yet
 }
 
 // Seller is a connected device.
 type Seller struct {
 	Offer
-	key       market.Key
-	conn      *conn
-	done      <-chan struct{}
-	confirmed chan struct{} // closed once the login has its reply, which must precede all requests
-	tunnels   atomic.Int32
+	key            market.Key
+	conn           *conn
+	done           <-chan struct{}
+	loginConfirmed chan struct{} // closed once the login has its reply, which must precede all requests
+	tunnelCount    atomic.Int32
 
-	mu      sync.Mutex
-	lastID  uint64
-	pending map[uint64]chan *Reply
+	mu             sync.Mutex
+	lastID         uint64
+	pendingReplies map[uint64]chan *Reply
 }
 
 // Serve upgrades a device's request to a WebSocket, verifies that the peer has the device's key, and relays to it until
@@ -60,20 +60,20 @@ func (r *Relay) Serve(w http.ResponseWriter, request *http.Request, device marke
 	c.keepAlive(ctx)
 	s := &Seller{
 		Offer: Offer{device, payee, l.Price, l.Calls}, key: key, conn: c, done: ctx.Done(),
-		pending: make(map[uint64]chan *Reply), confirmed: make(chan struct{}),
+		pendingReplies: make(map[uint64]chan *Reply), loginConfirmed: make(chan struct{}),
 	}
 	if old := r.add(s); old != nil {
 		_ = old.conn.Close()
 	}
 	defer r.remove(s)
 	c.send(Reply{})
-	close(s.confirmed)
+	close(s.loginConfirmed)
 	for {
 		var reply Reply
 		if c.ReadJSON(&reply) != nil {
 			return
 		}
-		if waiter := s.take(reply.ID); waiter != nil {
+		if waiter := s.takePendingReply(reply.ID); waiter != nil {
 			waiter <- &reply
 		}
 	}
@@ -97,7 +97,7 @@ func (r *Relay) remove(s *Seller) {
 	}
 }
 
-// Seller returns the connected device with an account, or nil.
+// Seller returns the connected device whose own account is payee, or nil.
 func (r *Relay) Seller(payee uint64) *Seller {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -128,29 +128,29 @@ func (s *Seller) Call(ctx context.Context, q *Request) *Reply {
 	waiter := make(chan *Reply, 1)
 	s.mu.Lock()
 	s.lastID++
-	q.ID, s.pending[s.lastID] = s.lastID, waiter
-	full := len(s.pending) > maxPending
+	q.ID, s.pendingReplies[s.lastID] = s.lastID, waiter
+	full := len(s.pendingReplies) > maxPendingRequests
 	s.mu.Unlock()
-	defer s.take(q.ID)
+	defer s.takePendingReply(q.ID)
 	if full {
 		return &Reply{Refusal: Refuse(http.StatusTooManyRequests, "the device is busy; resend the same promise")}
 	}
-	<-s.confirmed
+	<-s.loginConfirmed
 	s.conn.send(q)
 	select {
 	case reply := <-waiter:
 		return reply
 	case <-s.done:
 	case <-ctx.Done():
-	case <-time.After(timeout):
+	case <-time.After(peerTimeout):
 	}
 	return &Reply{Refusal: Refuse(http.StatusServiceUnavailable, "the device did not reply; resend the same promise")}
 }
 
-func (s *Seller) take(id uint64) chan *Reply {
+func (s *Seller) takePendingReply(id uint64) chan *Reply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	waiter := s.pending[id]
-	delete(s.pending, id)
+	waiter := s.pendingReplies[id]
+	delete(s.pendingReplies, id)
 	return waiter
 }

@@ -21,7 +21,8 @@ type Payment struct {
 // Traffic holds the latest payments of a channel, newest first. Unused entries are zero.
 type Traffic [4]Payment
 
-// Record adds a payment unless it is a repetition. It evicts the channel that has been idle longest.
+// Record adds a payment to a channel's history, unless the payment is a duplicate. If too many channels are stored, it
+// evicts the channel that has been idle longest.
 func (r *Relay) Record(channel market.ID, p Payment) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -25,67 +25,68 @@ const (
 	chunkSize   = 20 << 10 // holds a TLS record
 )
 
-// Tunnel connects a payer's request to a device until either disconnects. It responds unless it returns a refusal.
+// Tunnel connects a payer's WebSocket request to a device, and forwards data until either side disconnects. If Tunnel
+// returns a Refusal, the caller must write the HTTP response.
 func (r *Relay) Tunnel(w http.ResponseWriter, request *http.Request, s *Seller) *Refusal {
 	if !websocket.IsWebSocketUpgrade(request) {
 		return Refuse(http.StatusBadRequest, "a tunnel is a WebSocket; a reverse proxy must pass the Upgrade header")
 	}
-	defer s.tunnels.Add(-1)
-	if s.tunnels.Add(1) > maxTunnels {
+	defer s.tunnelCount.Add(-1)
+	if s.tunnelCount.Add(1) > maxTunnels {
 		return Refuse(http.StatusTooManyRequests, "the device already has %d tunnels; retry later", maxTunnels)
 	}
 	payerEnd, deviceEnd := net.Pipe()
 	defer payerEnd.Close()
 	token := rand.Text()
-	r.tokens.Store(token, deviceEnd)
+	r.tunnelEndsByToken.Store(token, deviceEnd)
 	s.Call(request.Context(), &Request{Tunnel: token})
-	if _, unused := r.tokens.LoadAndDelete(token); unused {
+	if _, unused := r.tunnelEndsByToken.LoadAndDelete(token); unused {
 		return Refuse(http.StatusServiceUnavailable, "the device did not accept the tunnel; retry later")
 	}
-	serveEnd(w, request, payerEnd)
+	serveTunnelEnd(w, request, payerEnd)
 	return nil
 }
 
-// Join serves the device's end of a tunnel. It responds unless it returns a refusal.
+// Join serves the device's end of a tunnel. If Join returns a Refusal, the caller must write the HTTP response.
 func (r *Relay) Join(w http.ResponseWriter, request *http.Request, token string) *Refusal {
-	end, ok := r.tokens.LoadAndDelete(token)
+	end, ok := r.tunnelEndsByToken.LoadAndDelete(token)
 	if !ok {
 		return Refuse(http.StatusNotFound, "no payer is waiting for this tunnel")
 	}
-	serveEnd(w, request, end.(net.Conn))
+	serveTunnelEnd(w, request, end.(net.Conn))
 	return nil
 }
 
-func serveEnd(w http.ResponseWriter, request *http.Request, end net.Conn) {
+func serveTunnelEnd(w http.ResponseWriter, request *http.Request, end net.Conn) {
 	defer end.Close()
 	if ws, err := new(websocket.Upgrader).Upgrade(w, request, nil); err == nil { // otherwise Upgrade has responded
 		defer context.AfterFunc(request.Context(), func() { _ = ws.Close() })()
-		pump(ws, end)
+		copyBothWays(ws, end)
 	}
 }
 
 // DialTunnel returns a payer's connection to a device through a portal. ctx bounds only this call.
 func DialTunnel(ctx context.Context, portal string, device market.ID) (net.Conn, error) {
-	return dialEnd(ctx, portal, fmt.Sprintf("/v1/devices/%x/tunnel", device))
+	return dialTunnelEnd(ctx, portal, fmt.Sprintf("/v1/devices/%x/tunnel", device))
 }
 
 // AcceptTunnel returns a device's connection to the payer that a Request announced. ctx bounds only this call.
 func AcceptTunnel(ctx context.Context, portal, token string) (net.Conn, error) {
-	return dialEnd(ctx, portal, "/v1/tunnels/"+token)
+	return dialTunnelEnd(ctx, portal, "/v1/tunnels/"+token)
 }
 
-func dialEnd(ctx context.Context, portal, path string) (net.Conn, error) {
+func dialTunnelEnd(ctx context.Context, portal, path string) (net.Conn, error) {
 	ws, err := dial(ctx, strings.TrimSuffix(portal, "/")+path)
 	if err != nil {
 		return nil, err
 	}
 	near, far := net.Pipe() // unlike a WebSocket, a pipe survives the expired deadlines that net/http relies on
-	go pump(ws, far)
+	go copyBothWays(ws, far)
 	return near, nil
 }
 
-// pump copies in both directions, and closes both connections when either ends or they are idle.
-func pump(ws *websocket.Conn, pipe net.Conn) {
+// copyBothWays copies in both directions, and closes both connections when either ends or they are idle.
+func copyBothWays(ws *websocket.Conn, pipe net.Conn) {
 	stop := func() { _, _ = ws.Close(), pipe.Close() }
 	idle := time.AfterFunc(maxIdleTime, stop)
 	defer idle.Stop()

@@ -69,8 +69,8 @@ func TestTunnelDeliversEverythingBeforeItCloses(t *testing.T) {
 		_, err = AcceptTunnel(ctx, server.URL, token)
 		require.ErrorContains(t, err, "no payer is waiting")
 	}
-	testenv.Eventually(t, "the end of both tunnels", func() bool { return r.Seller(2).tunnels.Load() == 0 })
-	r.Seller(2).tunnels.Store(maxTunnels)
+	testenv.Eventually(t, "the end of both tunnels", func() bool { return r.Seller(2).tunnelCount.Load() == 0 })
+	r.Seller(2).tunnelCount.Store(maxTunnels)
 	_, err = DialTunnel(ctx, server.URL, market.ID{})
 	require.ErrorContains(t, err, "already has")
 }

@@ -12,10 +12,12 @@ import (
 
 // Limits bound a payer's spending, in tokens.
 type Limits struct {
-	// PerCall and PerDay are initially 10 and 1,000. With 0, only free calls succeed. Days follow UTC, and include fees.
+	// PerCall and PerDay limit the spending on one call and in one UTC day. They are initially 10 and 1,000. A limit of 0
+	// allows only free calls. Transaction fees count towards PerDay.
 	PerCall uint64 `json:"perCall,string"`
 	PerDay  uint64 `json:"perDay,string"`
-	// Deposit is the amount to keep in each channel. With 0, it is PerDay, but at most half the account's balance.
+	// Deposit is the amount to keep in each channel. If it is 0, that amount is PerDay or half the account's balance,
+	// whichever is less.
 	Deposit uint64 `json:"deposit,string"`
 }
 
@@ -29,7 +31,7 @@ type Allowance struct {
 	Promised uint64 `json:"promised,string"`
 }
 
-// Budget is the allowance in a directory. It is safe for concurrent use.
+// Budget reads and updates the Allowance that is stored in a directory. It is safe for concurrent use.
 type Budget struct {
 	Dir    Dir
 	mu     sync.Mutex
@@ -70,7 +72,8 @@ func (b *Budget) Update(ctx context.Context, change func(*Allowance) error) (All
 	return a, save()
 }
 
-// Take adds an amount to today's use, for a call that can cost up to price.
+// Take adds an amount to the total promised today. The parameter price is the most that the call can cost. Take returns
+// ErrLimit if the price exceeds PerCall, or if the new total would exceed PerDay.
 func (a *Allowance) Take(price, amount uint64) error {
 	const remedy = `raise it on this machine with "edgebft portal spending limit"`
 	if price > a.PerCall {

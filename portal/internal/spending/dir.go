@@ -26,8 +26,8 @@ type Dir string
 
 const (
 	formatVersion = 1
-	// maxRecord keeps a record within a page, so that a killed process writes all or nothing.
-	maxRecord = 4096
+	// maxRecordBytes keeps a record within one memory page, so that a killed process writes all of it or nothing.
+	maxRecordBytes = 4096
 )
 
 func (d Dir) open(name string, flags int) (*os.File, error) {
@@ -59,7 +59,7 @@ func (r *Record[T]) Lock(ctx context.Context, d Dir, name string) (err error) {
 	if err := lockOrClose(ctx, r.file); err != nil {
 		return err
 	}
-	var buffer [maxRecord]byte
+	var buffer [maxRecordBytes]byte
 	n, err := r.file.Read(buffer[:])
 	if (err == nil || errors.Is(err, io.EOF)) && (n == 0 || !bytes.Equal(buffer[:n], r.content)) {
 		err = r.decode(bytes.Clone(buffer[:n]), r.file.Name())
@@ -110,8 +110,8 @@ func lockOrClose(ctx context.Context, f *os.File) error {
 func (r *Record[T]) Save() error {
 	content, err := json.Marshal(r)
 	content = append(content, bytes.Repeat([]byte{' '}, max(0, len(r.content)-len(content)))...)
-	if len(content) > maxRecord {
-		err = fmt.Errorf("%s would exceed %d bytes", r.file.Name(), maxRecord)
+	if len(content) > maxRecordBytes {
+		err = fmt.Errorf("%s would exceed %d bytes", r.file.Name(), maxRecordBytes)
 	}
 	if err == nil {
 		_, err = r.file.WriteAt(content, 0)

@@ -58,7 +58,8 @@ const (
 	logSuffix    = ".jsonl"
 )
 
-// Append logs a payment. A crash may log it twice, which Payments detects by its Total.
+// Append adds a payment to the log. After a crash, a payment may be logged twice; [Dir.Payments] recognises the
+// duplicate by its equal Total.
 func (d Dir) Append(p Payment) error {
 	line, err := json.Marshal(p)
 	if err != nil {
@@ -72,7 +73,8 @@ func (d Dir) Append(p Payment) error {
 	return errors.Join(err, f.Close())
 }
 
-// Payments calls each with the payments from the day of since, and then with the unconfirmed calls.
+// Payments passes the logged payments to the callback, followed by the unconfirmed calls. It starts at the beginning of
+// the UTC day that contains the given time.
 func (d Dir) Payments(since time.Time, each func(Payment)) error {
 	entries, err := os.ReadDir(string(d))
 	if errors.Is(err, os.ErrNotExist) {

@@ -20,17 +20,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// td11 is the W3C's Thing Description schema. Release packages ship its notice, w3c/LICENSE.
+// tdSchemaJSON is the W3C's Thing Description schema. Release packages ship its notice, w3c/LICENSE.
 //
 //go:embed w3c/td-1.1.schema.json
-var td11 []byte
+var tdSchemaJSON []byte
 
 // MaxSize bounds a description in bytes.
 const MaxSize = 64 << 10
 
 var schema = sync.OnceValue(func() *jsonschema.Schema {
 	const name = "urn:edgebft:td-1.1" // replaces the schema's $id, a URL that must never be fetched
-	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(td11))
+	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(tdSchemaJSON))
 	if err == nil {
 		delete(doc.(map[string]any), "$id")
 		c := jsonschema.NewCompiler()
@@ -57,7 +57,7 @@ func Check(b []byte, chain uint32) (device market.ID, err error) {
 		return device, fmt.Errorf("this is not JSON: %w", err)
 	}
 	if err := schema().Validate(doc); err != nil {
-		return device, fmt.Errorf("this is not a valid Thing Description 1.1: %s", summarise(err))
+		return device, fmt.Errorf("this is not a valid Thing Description 1.1: %s", summariseViolations(err))
 	}
 	var t description
 	if err := json.Unmarshal(b, &t); err != nil {
@@ -70,8 +70,8 @@ func Check(b []byte, chain uint32) (device market.ID, err error) {
 	return device, t.checkSecurity()
 }
 
-// summarise returns the first few schema violations on one line.
-func summarise(err error) string {
+// summariseViolations returns the first few schema violations on one line.
+func summariseViolations(err error) string {
 	var lines []string
 	for _, line := range strings.Split(err.Error(), "\n")[1:] {
 		lines = append(lines, strings.TrimLeft(line, " -"))

@@ -28,7 +28,7 @@ func CheckModel(schema, description []byte) error {
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(description))
 	if err == nil {
 		if err = s.Validate(doc); err != nil {
-			err = errors.New(summarise(err))
+			err = errors.New(summariseViolations(err))
 		}
 	}
 	return err
@@ -42,7 +42,7 @@ func modelSchema(b []byte) (*jsonschema.Schema, error) {
 	if err != nil {
 		return nil, fmt.Errorf("this is not JSON: %w", err)
 	}
-	if name := reference(doc); name != "" {
+	if name := firstReferenceKeyword(doc); name != "" {
 		return nil, fmt.Errorf("a model's schema must be self-contained and must not use %s", name)
 	}
 	const name = "urn:edgebft:model"
@@ -58,9 +58,9 @@ func modelSchema(b []byte) (*jsonschema.Schema, error) {
 	return s, nil
 }
 
-// reference returns the first reference keyword in a schema, or "". References are forbidden because a chain of
-// definitions that each refer twice to the next takes exponential time to validate.
-func reference(v any) string {
+// firstReferenceKeyword returns the first reference keyword in a schema, or "". References are forbidden because a
+// chain of definitions that each refer twice to the next takes exponential time to validate.
+func firstReferenceKeyword(v any) string {
 	switch v := v.(type) {
 	case map[string]any:
 		for _, name := range []string{"$ref", "$dynamicRef", "$recursiveRef"} {
@@ -69,13 +69,13 @@ func reference(v any) string {
 			}
 		}
 		for _, x := range v {
-			if name := reference(x); name != "" {
+			if name := firstReferenceKeyword(x); name != "" {
 				return name
 			}
 		}
 	case []any:
 		for _, x := range v {
-			if name := reference(x); name != "" {
+			if name := firstReferenceKeyword(x); name != "" {
 				return name
 			}
 		}

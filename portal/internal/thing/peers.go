@@ -31,40 +31,40 @@ const (
 // Peers fetches descriptions from the portals that the operator configured. It follows no redirect, so neither a user
 // nor a peer can make it contact another address.
 type Peers struct {
-	urls   []*url.URL
-	client http.Client
-	log    *slog.Logger
-	slots  chan struct{}
+	urls           []*url.URL
+	client         http.Client
+	log            *slog.Logger
+	fetchSemaphore chan struct{}
 
-	running context.Context
+	stopCtx context.Context
 	stop    context.CancelFunc
 	tasks   sync.WaitGroup
 
-	mu     sync.Mutex
-	misses map[market.Hash]time.Time
-	warned map[*url.URL]time.Time
+	mu            sync.Mutex
+	lastMissAt    map[market.Hash]time.Time
+	lastWarningAt map[*url.URL]time.Time
 }
 
 // NewPeers returns a client of the portals at the given base URLs. The caller must close it.
 func NewPeers(urls []*url.URL, log *slog.Logger) *Peers {
 	p := &Peers{
-		urls: urls, log: log, slots: make(chan struct{}, maxFetches),
-		misses: make(map[market.Hash]time.Time), warned: make(map[*url.URL]time.Time),
+		urls: urls, log: log, fetchSemaphore: make(chan struct{}, maxFetches),
+		lastMissAt: make(map[market.Hash]time.Time), lastWarningAt: make(map[*url.URL]time.Time),
 	}
 	p.client.Timeout = peerTimeout
 	p.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	p.running, p.stop = context.WithCancel(context.Background())
+	p.stopCtx, p.stop = context.WithCancel(context.Background())
 	return p
 }
 
 // Repeat runs a task in the background, with a pause after each run, until Close.
 func (p *Peers) Repeat(pause time.Duration, task func(context.Context)) {
 	p.tasks.Go(func() {
-		for p.running.Err() == nil {
-			task(p.running)
+		for p.stopCtx.Err() == nil {
+			task(p.stopCtx)
 			select {
 			case <-time.After(pause):
-			case <-p.running.Done():
+			case <-p.stopCtx.Done():
 			}
 		}
 	})
@@ -76,18 +76,20 @@ func (p *Peers) Close() {
 	p.tasks.Wait()
 }
 
-// Missed reports whether a fetch of a hash failed recently. Fetch does not retry it yet.
+// Missed reports whether fetching the description with hash h failed within the last missTTL. Fetch does not retry the
+// hash during that time.
 func (p *Peers) Missed(h market.Hash) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return time.Since(p.misses[h]) < missTTL
+	return time.Since(p.lastMissAt[h]) < missTTL
 }
 
-// Fetch returns the description with a hash if a peer has it and store accepts it, and otherwise fs.ErrNotExist.
+// Fetch downloads the description with hash h from a peer, passes it to the callback store, and returns it. The error
+// is fs.ErrNotExist if no peer delivers the description, or if the callback fails.
 func (p *Peers) Fetch(ctx context.Context, h market.Hash, store func([]byte) error) ([]byte, error) {
 	select {
-	case p.slots <- struct{}{}:
-		defer func() { <-p.slots }()
+	case p.fetchSemaphore <- struct{}{}:
+		defer func() { <-p.fetchSemaphore }()
 	case <-time.After(peerTimeout):
 		return nil, fs.ErrNotExist
 	case <-ctx.Done():
@@ -95,7 +97,7 @@ func (p *Peers) Fetch(ctx context.Context, h market.Hash, store func([]byte) err
 	if ctx.Err() != nil || p.Missed(h) {
 		return nil, fs.ErrNotExist
 	}
-	if b, peer := p.first(ctx, h); peer != nil {
+	if b, peer := p.fetchFromAny(ctx, h); peer != nil {
 		err := store(b)
 		if err == nil {
 			return b, nil
@@ -104,17 +106,18 @@ func (p *Peers) Fetch(ctx context.Context, h market.Hash, store func([]byte) err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.misses) >= maxMisses {
-		clear(p.misses)
+	if len(p.lastMissAt) >= maxMisses {
+		clear(p.lastMissAt)
 	}
 	if ctx.Err() == nil {
-		p.misses[h] = time.Now()
+		p.lastMissAt[h] = time.Now()
 	}
 	return nil, fs.ErrNotExist
 }
 
-// first asks all peers concurrently, so that an unreachable peer does not delay another peer's answer.
-func (p *Peers) first(ctx context.Context, h market.Hash) (description []byte, from *url.URL) {
+// fetchFromAny returns the first valid description that a peer delivers. It asks all peers concurrently, so that an
+// unreachable peer causes no delay to another peer's answer.
+func (p *Peers) fetchFromAny(ctx context.Context, h market.Hash) (description []byte, from *url.URL) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var requests sync.WaitGroup
@@ -160,8 +163,8 @@ func (p *Peers) get(ctx context.Context, peer *url.URL, h market.Hash) ([]byte, 
 func (p *Peers) warn(peer *url.URL, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if time.Since(p.warned[peer]) > time.Minute {
-		p.warned[peer] = time.Now()
+	if time.Since(p.lastWarningAt[peer]) > time.Minute {
+		p.lastWarningAt[peer] = time.Now()
 		p.log.Warn("cannot copy a description from a peer", "peer", peer.Redacted(), "error", err)
 	}
 }

@@ -20,25 +20,25 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// suffix follows the content hash in the name of each stored file.
-const suffix = ".td.json"
+// fileSuffix follows the content hash in the name of each stored file.
+const fileSuffix = ".td.json"
 
 // blockSize is the minimum disk space that a file occupies, in bytes.
 const blockSize = 4096
 
 // Store keeps descriptions in a directory of its own.
 type Store struct {
-	dir   string
-	limit int64
+	dir      string
+	maxBytes int64
 
-	mu    sync.Mutex
-	files map[market.Hash]entry
-	size  int64
+	mu        sync.Mutex
+	files     map[market.Hash]entry
+	usedBytes int64
 }
 
 type entry struct {
-	size int64
-	at   time.Time
+	size     int64
+	storedAt time.Time
 }
 
 // ErrFull is returned if the store is at its limit and no description can be evicted.
@@ -49,13 +49,13 @@ func Open(dir string, limit int64) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	s := &Store{dir: dir, limit: limit, files: make(map[market.Hash]entry)}
+	s := &Store{dir: dir, maxBytes: limit, files: make(map[market.Hash]entry)}
 	list, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
 	for _, f := range list {
-		name, ours := strings.CutSuffix(f.Name(), suffix)
+		name, ours := strings.CutSuffix(f.Name(), fileSuffix)
 		b, err := hex.DecodeString(name)
 		if !ours || err != nil || len(b) != len(market.Hash{}) {
 			continue
@@ -73,11 +73,11 @@ func diskUsage(size int64) int64 { return (size + blockSize - 1) / blockSize * b
 
 func (s *Store) add(h market.Hash, e entry) {
 	s.files[h] = e
-	s.size += e.size
+	s.usedBytes += e.size
 }
 
 func (s *Store) path(h market.Hash) string {
-	return filepath.Join(s.dir, hex.EncodeToString(h[:])+suffix)
+	return filepath.Join(s.dir, hex.EncodeToString(h[:])+fileSuffix)
 }
 
 // Put stores a description under its hash. If the store is full, it evicts the oldest descriptions that are not in use.
@@ -89,7 +89,7 @@ func (s *Store) Put(b []byte, now time.Time, used func() map[market.Hash]bool) (
 		return h, nil
 	}
 	e := entry{diskUsage(int64(len(b))), now}
-	if s.size+e.size > s.limit {
+	if s.usedBytes+e.size > s.maxBytes {
 		if err := s.evict(e.size, used()); err != nil {
 			return h, err
 		}
@@ -110,20 +110,20 @@ func (s *Store) evict(size int64, used map[market.Hash]bool) error {
 		}
 	}
 	slices.SortFunc(unused, func(a, b market.Hash) int {
-		return cmp.Or(s.files[a].at.Compare(s.files[b].at), strings.Compare(string(a[:]), string(b[:])))
+		return cmp.Or(s.files[a].storedAt.Compare(s.files[b].storedAt), strings.Compare(string(a[:]), string(b[:])))
 	})
 	for _, h := range unused {
-		if s.size+size <= s.limit-s.limit/16 {
+		if s.usedBytes+size <= s.maxBytes-s.maxBytes/16 {
 			break
 		}
 		if err := os.Remove(s.path(h)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		s.size -= s.files[h].size
+		s.usedBytes -= s.files[h].size
 		delete(s.files, h)
 	}
-	if s.size+size > s.limit {
-		return fmt.Errorf("%w: %d bytes of %d are in use", ErrFull, s.size, s.limit)
+	if s.usedBytes+size > s.maxBytes {
+		return fmt.Errorf("%w: %d bytes of %d are in use", ErrFull, s.usedBytes, s.maxBytes)
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func TestStore(t *testing.T) {
 
 	again, err := Open(dir, 4*blockSize)
 	require.NoError(t, err)
-	require.Equal(t, s.size, again.size)
+	require.Equal(t, s.usedBytes, again.usedBytes)
 	for h := range s.files {
 		used[h] = true
 	}
