@@ -22,9 +22,9 @@ import (
 type Options struct {
 	// Cluster is the id that messages are bound to.
 	Cluster uint64
-	// Apart gives every process its own machine, including twins and the collector, and gives client hosts the replicas'
-	// hardware. The agents co-located with a replica then neither fail nor become Byzantine with it, except for its
-	// source agent.
+	// Apart gives every process its own machine, including twins and the client that advances ledger time. It also gives
+	// client hosts the replicas' hardware. A replica's agents then no longer fail or become Byzantine together with the
+	// replica. The only exception is its source agent, which passes blocks to the relays.
 	Apart bool
 	// Federated gives the validators public keys, with which other simulations verify their certificates.
 	Federated bool
@@ -38,7 +38,7 @@ type Assembly struct {
 	Costs    *Costs
 	// Config is common to all nodes.
 	Config protocols.Config
-	// Kernel has the settings of the scenario; the caller may add to it until Build.
+	// Kernel is the simulator configuration derived from the scenario. The caller may extend it before calling Build.
 	Kernel netsim.Config
 	// Sim is set by Build.
 	Sim *netsim.Sim
@@ -62,12 +62,13 @@ type Assembly struct {
 	faultPlan   *Faults
 	adversaryOf map[protocols.NodeID]protocols.Adversary
 	twins       []twin
-	faulty      []bool // indexed by replica
-	// controller is the machine of all client hosts with placement: controller, once it exists.
-	controller *netsim.HostID
+	isFaulty    []bool // indexed by replica
+	// controllerHost is the machine that all client hosts share if the scenario sets "placement: controller". It is nil
+	// until that machine has been added.
+	controllerHost *netsim.HostID
 }
 
-// twin is a further endpoint with the identity of a Byzantine replica.
+// twin is an additional simulated node that uses the identity of a Byzantine replica.
 type twin struct {
 	id        protocols.NodeID
 	adversary protocols.Adversary
@@ -83,17 +84,18 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 	}
 	a := &Assembly{
 		Scenario: s, opt: o, adversaryOf: make(map[protocols.NodeID]protocols.Adversary),
-		faulty: make([]bool, s.Machines()), Cores: make(map[netsim.HostID]int64), Links: make(map[netsim.HostID]*topology.Link),
+		isFaulty: make([]bool, s.Machines()), Cores: make(map[netsim.HostID]int64),
+		Links: make(map[netsim.HostID]*topology.Link),
 	}
 	var err error
-	if a.parts, err = p.protocol(s); err != nil {
+	if a.parts, err = p.cachedProtocolParts(s); err != nil {
 		return nil, err
 	}
 	a.Entry = a.parts.entry
-	if a.Topology, err = p.topology(s.Topology, s.EffectiveTopology()); err != nil {
+	if a.Topology, err = p.cachedTopology(s.Topology, s.EffectiveTopology()); err != nil {
 		return nil, err
 	}
-	if a.Costs, err = p.costs(s, a.Topology, o.Apart); err != nil {
+	if a.Costs, err = p.selectCosts(s, a.Topology, o.Apart); err != nil {
 		return nil, err
 	}
 	a.Config = protocols.Config{
@@ -118,7 +120,7 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 		faulty = append(faulty, s.Forgetful()...)
 	}
 	for _, n := range faulty {
-		a.faulty[NodeID(n)] = true
+		a.isFaulty[NodeID(n)] = true
 	}
 	return a, nil
 }
@@ -248,7 +250,7 @@ func (a *Assembly) Lies(id protocols.NodeID) bool { return a.adversaryOf[id] != 
 // Faulty reports whether a replica may violate the protocol's invariants, because it is Byzantine or loses the log of
 // its signed messages.
 func (a *Assembly) Faulty(id protocols.NodeID) bool {
-	return id.IsReplica() && int(id) < len(a.faulty) && a.faulty[id]
+	return id.IsReplica() && int(id) < len(a.isFaulty) && a.isFaulty[id]
 }
 
 // Anarchy returns an observer that detects when a cross-fault (XFT) protocol is in anarchy. It returns nil for other
@@ -288,7 +290,7 @@ type Crew struct {
 	Gateway func(inner protocols.Client, id protocols.NodeID) protocols.Client
 	// Ordered, if not nil, is called with each reconfiguration operation.
 	Ordered func(client protocols.NodeID, op []byte)
-	// Agent may wrap the client by which an agent of the gossip submits operations.
+	// Agent, if set, wraps the client through which a gossip agent submits operations.
 	Agent func(inner protocols.Client, id protocols.NodeID) protocols.Client
 }
 
@@ -353,7 +355,7 @@ func (a *Assembly) Place(replica int) int {
 	return a.Topology.Replicas[a.firstReplicaOnHost(replica)%len(a.Topology.Replicas)]
 }
 
-// addHost adds a machine. If priority scheduling determines the delivery times, its link has no rate limit.
+// addHost adds a machine. The machine's link has no rate limit if the simulator schedules deliveries by priority.
 func (a *Assembly) addHost(spec netsim.HostSpec) (netsim.HostID, error) {
 	if a.Kernel.Priorities != nil {
 		spec.Link = &topology.Link{MTU: a.Topology.Places[spec.Place].Link.MTU}
@@ -363,7 +365,7 @@ func (a *Assembly) addHost(spec netsim.HostSpec) (netsim.HostID, error) {
 	return h, err
 }
 
-func (a *Assembly) replicaHost(i int, name string) (netsim.HostID, error) {
+func (a *Assembly) addReplicaHost(i int, name string) (netsim.HostID, error) {
 	return a.addMachine(a.Place(i), name)
 }
 
@@ -398,7 +400,7 @@ func (a *Assembly) addReplicas(checker *observe.Checker) error {
 			a.Hosts[i] = a.Hosts[first]
 		} else {
 			var err error
-			if a.Hosts[i], err = a.replicaHost(i, fmt.Sprintf("replica-%d", i)); err != nil {
+			if a.Hosts[i], err = a.addReplicaHost(i, fmt.Sprintf("replica-%d", i)); err != nil {
 				return err
 			}
 		}
@@ -409,8 +411,8 @@ func (a *Assembly) addReplicas(checker *observe.Checker) error {
 			c.NewApplication = followers.KeepCoalescing(c.NewApplication)
 		}
 		for _, g := range a.agents {
-			// A simulated ledger keeps its initial set of clock agents, so a clock must keep running after its replica
-			// leaves.
+			// A simulated ledger keeps its initial set of clock agents. An agent must therefore outlive a replica that will
+			// be removed, and is not attached to such a replica.
 			if g.Beside == c.Self && !a.removesReplica(c.Self) {
 				g.Attach(&c)
 			}
@@ -440,7 +442,7 @@ func (a *Assembly) addReplicas(checker *observe.Checker) error {
 	return nil
 }
 
-// addTwins adds the twins of one replica, or of all replicas for protocols.Nobody.
+// addTwins adds the twins of the given replica. Given protocols.Nobody, it adds the twins of all replicas.
 func (a *Assembly) addTwins(of protocols.NodeID) error {
 	for i, t := range a.twins {
 		if of != protocols.Nobody && of != t.id {
@@ -449,7 +451,7 @@ func (a *Assembly) addTwins(of protocols.NodeID) error {
 		host := a.Hosts[t.id]
 		if a.opt.Apart {
 			var err error
-			if host, err = a.replicaHost(int(t.id), fmt.Sprintf("twin-%d-of-%d", i, t.id)); err != nil {
+			if host, err = a.addReplicaHost(int(t.id), fmt.Sprintf("twin-%d-of-%d", i, t.id)); err != nil {
 				return err
 			}
 		}
@@ -468,18 +470,18 @@ func (a *Assembly) newClient(id protocols.NodeID) protocols.Client {
 	return a.Entry.NewClient(&c)
 }
 
-func (a *Assembly) clientHost(name string, i int) (netsim.HostID, error) {
+func (a *Assembly) hostForClients(name string, i int) (netsim.HostID, error) {
 	if a.Scenario.Placement == "shared" {
 		return a.Hosts[0], nil
 	}
-	if a.controller != nil {
-		return *a.controller, nil
+	if a.controllerHost != nil {
+		return *a.controllerHost, nil
 	}
 	places := clientPlaces(a.Scenario, a.Topology)
 	place := places[i%len(places)]
 	host, err := a.addHost(netsim.HostSpec{Name: name, Place: place, Cores: a.Costs.clientCores, Profile: a.Costs.Client(place)})
 	if a.Scenario.Placement == "controller" {
-		a.controller = &host
+		a.controllerHost = &host
 	}
 	return host, err
 }
@@ -487,7 +489,7 @@ func (a *Assembly) clientHost(name string, i int) (netsim.HostID, error) {
 // addClients puts the clients, the collector, the operator and the gateways on their hosts.
 func (a *Assembly) addClients(c *Crew) error {
 	if a.opt.Apart && c.Collector != nil {
-		host, err := a.clientHost("collector", a.Scenario.Clients)
+		host, err := a.hostForClients("collector", a.Scenario.Clients)
 		if err != nil {
 			return err
 		}
@@ -500,7 +502,7 @@ func (a *Assembly) addClients(c *Crew) error {
 		if a.opt.Apart {
 			place = p.First
 		}
-		host, err := a.clientHost(fmt.Sprintf("clients-%d", i), place)
+		host, err := a.hostForClients(fmt.Sprintf("clients-%d", i), place)
 		if err != nil {
 			return err
 		}

@@ -22,7 +22,7 @@ const twinsScenario = "{protocol: pbft, clients: 4, client_hosts: 2, adversaries
 // assemble assembles a scenario without a load.
 func assemble(t *testing.T, text string, o assembly.Options) *assembly.Assembly {
 	t.Helper()
-	a, err := assembly.NewParts(run.Catalog()).Begin(resolved(t, text), o)
+	a, err := assembly.NewParts(run.Catalog()).Begin(resolveScenario(t, text), o)
 	require.NoError(t, err)
 	s := a.Scenario
 	w, err := workloads.New(workloads.Spec{App: s.Workload.App, Kind: workloads.Closed, Outstanding: 1, Keys: s.Workload.Keys, Options: s.Workload.Options.Values}, workloads.Env{
@@ -41,8 +41,8 @@ func assemble(t *testing.T, text string, o assembly.Options) *assembly.Assembly 
 	return a
 }
 
-// hosts lists each node with its host, in the order in which the nodes were added.
-func hosts(a *assembly.Assembly) (on []string) {
+// listNodeHosts lists each node with its host, in the order in which the nodes were added.
+func listNodeHosts(a *assembly.Assembly) (on []string) {
 	for _, n := range a.Sim.Stats().Nodes {
 		role, number := netsim.Role(n.ID)
 		on = append(on, fmt.Sprintf("%s%d@%d", role[:1], number, n.Host))
@@ -53,10 +53,16 @@ func hosts(a *assembly.Assembly) (on []string) {
 // Pins the placement of nodes and their order of creation, because host ids and thus trace hashes depend on both.
 func TestLayout(t *testing.T) {
 	together := assemble(t, twinsScenario, assembly.Options{Cluster: 1})
-	require.Equal(t, []string{"r0@0", "r1@1", "r2@2", "r3@3", "r1@1", "a0@0", "a1@1", "a2@2", "a3@3", "c0@4", "c4@4", "c2@5"}, hosts(together))
+	require.Equal(t, []string{
+		"r0@0", "r1@1", "r2@2", "r3@3", "r1@1", "a0@0", "a1@1", "a2@2", "a3@3", "c0@4",
+		"c4@4", "c2@5",
+	}, listNodeHosts(together))
 	require.Equal(t, []bool{false, true}, []bool{together.Lies(protocols.FirstAgent), together.Lies(protocols.FirstAgent + 1)}, "a replica's adversary also controls its co-located agent")
 	apart := assemble(t, twinsScenario, assembly.Options{Cluster: 1, Apart: true})
-	require.Equal(t, []string{"r0@0", "r1@1", "r1@2", "r2@3", "r3@4", "a0@0", "a1@1", "a2@3", "a3@4", "c4@5", "c0@6", "c2@7"}, hosts(apart))
+	require.Equal(t, []string{
+		"r0@0", "r1@1", "r1@2", "r2@3", "r3@4", "a0@0", "a1@1", "a2@3", "a3@4", "c4@5",
+		"c0@6", "c2@7",
+	}, listNodeHosts(apart))
 	require.False(t, apart.Lies(protocols.FirstAgent+1))
 	for _, a := range []*assembly.Assembly{together, apart} {
 		require.Equal(t, []bool{true, false, true}, []bool{a.Correct(0), a.Correct(1), a.Correct(protocols.FirstClient)})
@@ -84,7 +90,7 @@ func TestCostsOfClientHosts(t *testing.T) {
 func TestPartsAreShared(t *testing.T) {
 	parts := assembly.NewParts(run.Catalog())
 	begin := func(change func(*scenario.Scenario)) *assembly.Assembly {
-		s := resolved(t, "{protocol: pbft, clients: 1}")
+		s := resolveScenario(t, "{protocol: pbft, clients: 1}")
 		change(s)
 		a, err := parts.Begin(s, assembly.Options{})
 		require.NoError(t, err)

@@ -29,9 +29,9 @@ func CheckChannels(s *scenario.Scenario, fail func(key, format string, args ...a
 		}
 		total, largest, key := 0, 0, ""
 		for _, g := range hostGroups(s, t) {
-			n := stations(t, i, g.places, g.hosts)
+			n := countStations(t, i, g.places, g.hostCount)
 			if total += n; n > largest {
-				largest, key = n, g.key
+				largest, key = n, g.scenarioKey
 			}
 		}
 		if total > topology.MaxStations {
@@ -42,19 +42,19 @@ func CheckChannels(s *scenario.Scenario, fail func(key, format string, args ...a
 	return nil
 }
 
-// hostGroup is a number of hosts that are assigned to places round-robin, and the key that sets this number.
+// hostGroup describes a group of hosts that are assigned to places round-robin.
 type hostGroup struct {
-	key    string
-	hosts  int
-	places []int
+	scenarioKey string
+	hostCount   int
+	places      []int
 }
 
 // hostGroups lists the hosts that Build adds.
 func hostGroups(s *scenario.Scenario, t *topology.Topology) []hostGroup {
 	groups := []hostGroup{{"n", 1, t.Replicas}}
 	if s.Placement != "shared" {
-		if groups[0].hosts = s.Machines(); len(s.Hosts) > 0 {
-			groups[0].hosts = slices.Max(s.Hosts) + 1
+		if groups[0].hostCount = s.Machines(); len(s.Hosts) > 0 {
+			groups[0].hostCount = slices.Max(s.Hosts) + 1
 		}
 		groups = append(groups, hostGroup{"client_hosts", len(s.ClientProcesses()), clientPlaces(s, t)})
 		if s.Membership != nil { // the operator
@@ -78,8 +78,8 @@ func clientPlaces(s *scenario.Scenario, t *topology.Topology) []int {
 	return t.Clients
 }
 
-// stations counts the hosts on a channel, among hosts that are assigned to places round-robin.
-func stations(t *topology.Topology, channel int, places []int, hosts int) (n int) {
+// countStations returns how many hosts are on a channel if the given number of hosts is assigned to places round-robin.
+func countStations(t *topology.Topology, channel int, places []int, hosts int) (n int) {
 	for i, place := range places {
 		if t.ChannelOf(place) == channel {
 			n += (hosts + len(places) - 1 - i) / len(places)
@@ -89,17 +89,17 @@ func stations(t *topology.Topology, channel int, places []int, hosts int) (n int
 }
 
 const (
-	// accessTime is the mean cost of a transmission apart from preamble and data: idle time, backoff and acknowledgement.
-	accessTime = 160 * time.Microsecond
+	// channelAccessTime is the mean cost of a transmission apart from preamble and data: idle time, backoff and acknowledgement.
+	channelAccessTime = 160 * time.Microsecond
 	// packetOverhead is the size of the TLS, TCP, IP and Wi-Fi headers of a small message.
 	packetOverhead = 116
-	// signedBytes is the size of a small signed transaction.
-	signedBytes = 160
+	// signedTransactionBytes is the size of a small signed transaction.
+	signedTransactionBytes = 160
 )
 
 // airtime returns the time that a channel needs for a number of transmissions with a total size.
 func airtime(c *topology.Channel, transmissions, bytes int64) time.Duration {
-	micros := transmissions*(accessTime+time.Duration(c.Preamble)).Microseconds() + bytes*8000/(c.Rate/1000)
+	micros := transmissions*(channelAccessTime+time.Duration(c.Preamble)).Microseconds() + bytes*8000/(c.Rate/1000)
 	if c.Plain { // callers count a hop for each end, but a packet crosses a plain channel once
 		micros = bytes * 4000 / (c.Rate / 1000)
 	}
@@ -114,9 +114,9 @@ func channelDelays(s *scenario.Scenario, t *topology.Topology, size int64) (repl
 	n, hosts, active := int64(s.N), int64(s.ClientHosts), s.ActiveClients()
 	for i := range t.Channels {
 		c := &t.Channels[i]
-		replicas := int64(stations(t, i, t.Replicas, s.N))
-		radios := int64(stations(t, i, clientPlaces(s, t), s.ClientHosts))
-		// A message crosses the channel once for each of its ends that is a station.
+		replicas := int64(countStations(t, i, t.Replicas, s.N))
+		radios := int64(countStations(t, i, clientPlaces(s, t), s.ClientHosts))
+		// A message crosses the channel once if its sender is on the channel, and once if its receiver is.
 		requestHops, batchHops := radios*n+hosts*replicas, 2*replicas*(n-1)
 		requests := requestHops * active / hosts
 		transmissions, batches := min(requests, requestHops)+batchHops, batchHops*max(size, batchBytes)
@@ -142,18 +142,19 @@ func radioDelay(t *topology.Topology, places []int, profileAt func(place int) *p
 	return delay
 }
 
-// channelEstimate returns the latency that shared channels add to a request while each radio has one open, and a lower
-// bound on the airtime of a transaction, which every replica has to receive.
+// channelEstimate estimates the effect of shared channels. latency is the time that they add to a request while each
+// wireless client host has one request outstanding. interval is a lower bound on the airtime of one transaction, given
+// that every replica must receive the transaction.
 func channelEstimate(s *scenario.Scenario, t *topology.Topology) (latency, interval time.Duration) {
 	if s.Mode == scenario.Local { // local processes have private links
 		return 0, 0
 	}
 	for i := range t.Channels {
-		replicas := int64(stations(t, i, t.Replicas, s.N))
-		radios := int64(stations(t, i, clientPlaces(s, t), s.ClientHosts))
+		replicas := int64(countStations(t, i, t.Replicas, s.N))
+		radios := int64(countStations(t, i, clientPlaces(s, t), s.ClientHosts))
 		hops := int64(s.N) * (2*replicas + radios) // one vote between all replicas, and their replies
 		latency = max(latency, airtime(&t.Channels[i], hops, hops*packetOverhead))
-		interval = max(interval, airtime(&t.Channels[i], 0, 2*replicas*signedBytes+radios*signedBytes/int64(s.ClientHosts)))
+		interval = max(interval, airtime(&t.Channels[i], 0, 2*replicas*signedTransactionBytes+radios*signedTransactionBytes/int64(s.ClientHosts)))
 	}
 	return latency, interval
 }

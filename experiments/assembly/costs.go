@@ -25,8 +25,8 @@ type Costs struct {
 	Replicas int
 }
 
-// costs selects the profiles for a scenario. If uniform is set, client hosts get the replicas' hardware.
-func (p *Parts) costs(s *scenario.Scenario, t *topology.Topology, uniform bool) (*Costs, error) {
+// selectCosts selects the profiles for a scenario. If uniform is set, client hosts get the replicas' hardware.
+func (p *Parts) selectCosts(s *scenario.Scenario, t *topology.Topology, uniform bool) (*Costs, error) {
 	free := func(int) *profile.Profile { return nil }
 	c := &Costs{Replica: free, Client: free, clientCores: clientCores}
 	if uniform {
@@ -36,7 +36,7 @@ func (p *Parts) costs(s *scenario.Scenario, t *topology.Topology, uniform bool) 
 		return c, nil
 	}
 	load := func(name string, file *scenario.File) (*profile.Profile, error) {
-		q, err := p.profile(name, file)
+		q, err := p.cachedProfile(name, file)
 		if err == nil && !slices.Contains(c.Used, q) {
 			c.Used = append(c.Used, q)
 		}

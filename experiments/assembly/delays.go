@@ -17,8 +17,8 @@ const (
 	medianPPM, tailPPM = 500_000, 990_000
 	// minRTO is the shortest retransmission timeout of TCP on Linux.
 	minRTO = 200 * time.Millisecond
-	// frequentLossPPM is the loss from which the delay between replicas includes a whole retransmission. Timeouts of
-	// replicas span several delays, which is enough for a rarer loss.
+	// frequentLossPPM is the minimum packet loss rate at which the estimated delay between replicas includes a whole
+	// retransmission. Rarer losses need no such allowance, because the replicas' timeouts span several delays.
 	frequentLossPPM = 1000
 	// requestBytes is the size of a marketplace request with its authenticator, batchBytes the size of a small batch.
 	requestBytes, batchBytes = 256, 4096
@@ -42,7 +42,7 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	if err != nil {
 		return scenario.Delays{}, err
 	}
-	costs, err := sharedParts.costs(s, t, false)
+	costs, err := sharedParts.selectCosts(s, t, false)
 	if err != nil {
 		return scenario.Delays{}, err
 	}
@@ -66,13 +66,13 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	clientWait += uplink + radio.client + radio.replica
 	d := scenario.Delays{Replica: fsync + replicaWait + maxTransferDelay(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes), frequentLossPPM)}
 	d.Client = max(d.Replica, fsync+clientWait+maxTransferDelay(t, clients, replicas, int64(s.N)*size, 1))
-	d.Expected = estimate(s, t, replicas, costs.Replica(replicas[0]), medianSync, radio)
+	d.Expected = estimatePerformance(s, t, replicas, costs.Replica(replicas[0]), medianSync, radio)
 	d.Expected.Stall = d.Client + d.Replica
 	return d, nil
 }
 
-// maxTransferDelay returns the longest time to deliver bytes from any place in from to any place in to. Both directions
-// of a path count, because every message is answered.
+// maxTransferDelay returns the longest time to deliver a message of the given size between the two lists of places.
+// Both directions of a path count, because every message is answered.
 func maxTransferDelay(t *topology.Topology, from, to []int, bytes, lossPPM int64) (longest time.Duration) {
 	for _, i := range from {
 		var transmit time.Duration

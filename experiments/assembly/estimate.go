@@ -13,10 +13,11 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// estimate returns the performance that a workload should expect, from the delays of the links and from the
-// cost of verifying one signature per transaction. replicas are the places of the replicas, host is the profile of
-// the first one (nil without CPU costs), and fsync the time of the slowest disk.
-func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *profile.Profile, fsync time.Duration,
+// estimatePerformance returns the performance that a workload should expect, based on the link delays and on the cost
+// of verifying one signature per transaction. The parameter replicas lists the replicas' places. host is the first
+// replica's CPU profile, or nil without CPU costs. fsync is the sync time of the slowest disk.
+func estimatePerformance(
+	s *scenario.Scenario, t *topology.Topology, replicas []int, host *profile.Profile, fsync time.Duration,
 	radio radioDelays,
 ) workloads.Estimate {
 	phases := 3
@@ -29,8 +30,9 @@ func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *
 	}
 	const slowPPM = 900_000 // a phase waits for the slower of its messages
 	_, between := delayRange(t, replicas, replicas, slowPPM)
-	if phases > 3 && s.SiteKey() != "" { // a chain follows the placement; its backup still needs three phases
-		between = max(meanHop(t, s.N, slowPPM), 3*between/time.Duration(phases))
+	// Chain passes messages from each replica to the next; its backup protocol still needs three phases
+	if phases > 3 && s.SiteKey() != "" {
+		between = max(meanHopDelay(t, s.N, slowPPM), 3*between/time.Duration(phases))
 	}
 	nearest, _ := delayRange(t, clients, replicas, medianPPM)
 	_, farthest := delayRange(t, clients, replicas, slowPPM)
@@ -47,7 +49,7 @@ func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *
 		e.Interval = max(e.Interval, time.Duration(host.Ops[protocols.OpAppVerify].At(requestBytes)/1000*host.ScalePermille/1000/cores))
 	}
 	if g := s.Gateways; g != nil {
-		// A transaction waits for its batch, or for the gateway's request before it.
+		// A transaction waits until its batch is due, or until the gateway's previous request has completed.
 		nearest, farthest = delayRange(t, t.Devices, t.Gateways, medianPPM)
 		e.Latency += 2*farthest + max(g.Delay.Std(), e.Latency)
 		e.MinLatency += nearest
@@ -55,8 +57,8 @@ func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *
 	return e
 }
 
-// delayRange computes, for each place in from, the median over the places in to of the delay at quantile ppm. It
-// returns the minimum and maximum of these medians.
+// delayRange returns the typical delay of the best and of the worst source place. A source's typical delay is the
+// median, over all destination places, of the route's delay at quantile ppm.
 func delayRange(t *topology.Topology, from, to []int, ppm int64) (least, greatest time.Duration) {
 	if len(to) == 0 {
 		return 0, 0

@@ -35,38 +35,40 @@ func NodeIDs(list []scenario.Node) []protocols.NodeID {
 // Faults translates the faults of a scenario for the simulator.
 type Faults struct {
 	s *scenario.Scenario
-	// colocated holds the agents on the host of each replica, which fail together with it.
-	colocated map[protocols.NodeID][]protocols.NodeID
-	// process maps each client to the first client of its process.
-	process map[protocols.NodeID]protocols.NodeID
+	// colocatedAgents holds the agents on the host of each replica, which fail together with it.
+	colocatedAgents map[protocols.NodeID][]protocols.NodeID
+	// firstClientOfProcess maps each client to the first client of its process.
+	firstClientOfProcess map[protocols.NodeID]protocols.NodeID
 }
 
-// NewFaults returns the translation for a resolved scenario. beside may be nil.
+// NewFaults returns the fault translator for a resolved scenario. The parameter beside maps each replica to the agents
+// on its host, and may be nil.
 func NewFaults(s *scenario.Scenario, beside map[protocols.NodeID][]protocols.NodeID) *Faults {
-	t := &Faults{s: s, colocated: beside, process: make(map[protocols.NodeID]protocols.NodeID, s.Clients)}
+	t := &Faults{s: s, colocatedAgents: beside, firstClientOfProcess: make(map[protocols.NodeID]protocols.NodeID,
+		s.Clients)}
 	for _, p := range s.ClientProcesses() {
 		first := protocols.FirstClient + protocols.NodeID(p.First)
 		for c := range protocols.NodeID(p.Count) {
-			t.process[first+c] = first
+			t.firstClientOfProcess[first+c] = first
 		}
 	}
 	for i := range s.Gateways.Options().Count {
-		t.process[gateway.First+protocols.NodeID(i)] = s.GatewayIDs(i)[0]
+		t.firstClientOfProcess[gateway.First+protocols.NodeID(i)] = s.GatewayIDs(i)[0]
 	}
 	return t
 }
 
 // Machine returns a replica and the nodes that fail with it.
 func (t *Faults) Machine(replica protocols.NodeID) []protocols.NodeID {
-	return append([]protocols.NodeID{replica}, t.colocated[replica]...)
+	return append([]protocols.NodeID{replica}, t.colocatedAgents[replica]...)
 }
 
-// machines returns the groups of nodes that fail together, one group for each replica or client process in list.
-func (t *Faults) machines(list []scenario.Node) [][]protocols.NodeID {
+// groupByMachine returns the groups of nodes that fail together, one group for each replica or client process in list.
+func (t *Faults) groupByMachine(list []scenario.Node) [][]protocols.NodeID {
 	var out [][]protocols.NodeID
 	seen := make(map[protocols.NodeID]bool)
 	for _, id := range NodeIDs(list) {
-		if first, ok := t.process[id]; ok {
+		if first, ok := t.firstClientOfProcess[id]; ok {
 			id = first
 		}
 		if !seen[id] {
@@ -109,13 +111,13 @@ func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 	}
 	nodes := func(kind netsim.FaultKind) []netsim.Fault {
 		out := base
-		out.Kind, out.Nodes = kind, slices.Concat(t.machines(f.Nodes)...)
+		out.Kind, out.Nodes = kind, slices.Concat(t.groupByMachine(f.Nodes)...)
 		return []netsim.Fault{out}
 	}
 	paths := func(kind netsim.FaultKind, ppm int64) []netsim.Fault {
 		out := base
 		out.Kind, out.PPM, out.OneWay = kind, ppm, true
-		return t.faultsPerSender(out, t.machines(f.From), t.machines(f.To))
+		return t.faultsPerSender(out, t.groupByMachine(f.From), t.groupByMachine(f.To))
 	}
 	switch f.Kind {
 	case "crash":
@@ -128,7 +130,7 @@ func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 	case "isolate":
 		out := base
 		out.Kind, out.OneWay = netsim.FaultPartition, f.OneWay
-		return t.faultsPerSender(out, t.machines(f.Nodes), nil), nil
+		return t.faultsPerSender(out, t.groupByMachine(f.Nodes), nil), nil
 	case "partition":
 		out := base
 		out.Kind, out.Groups = netsim.FaultPartition, t.partitionGroups(f)
@@ -186,8 +188,8 @@ func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 
 var clockShapes = map[string]netsim.ClockShape{"periodic": netsim.ClockPeriodic, "step": netsim.ClockStep, "noisy": netsim.ClockNoisy}
 
-// faultsPerSender returns one copy of f for each sending machine, because netsim does not apply a fault between the
-// nodes that it lists. An empty from or to means all nodes.
+// faultsPerSender returns one copy of f for each sending machine. A single fault would not suffice, because netsim does
+// not apply a fault between the nodes that the fault lists. An empty list of senders or receivers means all nodes.
 func (t *Faults) faultsPerSender(f netsim.Fault, from, to [][]protocols.NodeID) []netsim.Fault {
 	if len(from) == 0 {
 		f.Peers = slices.Concat(to...)
@@ -214,7 +216,7 @@ func (t *Faults) partitionGroups(f *scenario.Fault) [][]protocols.NodeID {
 	var groups [][]protocols.NodeID
 	named := make(map[protocols.NodeID]bool)
 	for _, g := range f.Groups {
-		ids := slices.Concat(t.machines(g)...)
+		ids := slices.Concat(t.groupByMachine(g)...)
 		for _, id := range ids {
 			named[id] = true
 		}

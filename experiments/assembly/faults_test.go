@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-func resolved(t *testing.T, text string) *scenario.Scenario {
+func resolveScenario(t *testing.T, text string) *scenario.Scenario {
 	t.Helper()
 	s, err := scenario.Parse("test.yaml", []byte(text))
 	require.NoError(t, err)
@@ -58,9 +58,9 @@ func TestFaultsAreTranslated(t *testing.T) {
 		"{kind: partition, groups: [[primary], [0, 1, 2, 3]], at: 3ms}":   {{Kind: netsim.FaultPartition, Groups: [][]protocols.NodeID{leader, {0, a, 1, a + 1, 2, a + 2, 3, a + 3}}, At: protocols.Time(3 * time.Millisecond)}},
 		"{kind: crash, nodes: [primary], on: {event: executed}, at: 2ms}": {{Kind: netsim.FaultCrash, Nodes: leader, At: protocols.Time(2 * time.Millisecond), On: &netsim.Trigger{Event: protocols.EventExecuted, Node: protocols.Nobody, Nth: 1}}},
 	} {
-		s := resolved(t, "{protocol: pbft, f: 1, clients: 5, client_hosts: 3, adversaries: [{nodes: [c3], attack: silent}], faults: ["+text+"]}")
+		s := resolveScenario(t, "{protocol: pbft, f: 1, clients: 5, client_hosts: 3, adversaries: [{nodes: [c3], attack: silent}], faults: ["+text+"]}")
 		if text == "{kind: isolate, nodes: [c0, c1, c2]}" || text == "{kind: slow-link, delay: 1ms, from: [c0, c1, c2], to: [1]}" {
-			s = resolved(t, "{protocol: pbft, f: 1, clients: 3, client_hosts: 1, faults: ["+text+"]}")
+			s = resolveScenario(t, "{protocol: pbft, f: 1, clients: 3, client_hosts: 1, faults: ["+text+"]}")
 		}
 		got, err := assembly.NewFaults(s, beside).All()
 		require.NoError(t, err, "%s", text)

@@ -11,8 +11,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// UseGateways gives a crew the devices and the gateways or portals of a workload. Call it after Equip. watch wraps
-// their protocol clients. onCommit is called for each committed request of a correct gateway.
+// UseGateways sets c.Device and c.Gateway, so that Build creates the workload's devices and its gateways or portals.
+// Call it after Equip. The callback watch wraps the protocol client of each gateway. onCommit is called for each
+// committed request of a correct gateway.
 func (a *Assembly) UseGateways(
 	c *Crew, w *workloads.Workload, watch func(protocols.Client, protocols.NodeID) protocols.Client,
 	onCommit func(view uint64, transactions int),
@@ -26,7 +27,7 @@ func (a *Assembly) UseGateways(
 	if w.Gateways.Portals {
 		var founding *epoch.Record
 		if a.reconfig != nil {
-			founding = a.reconfig.founding
+			founding = a.reconfig.foundingRecord
 		}
 		c.Collector = nil // each portal has its own collector
 		c.Device = func(protocols.NodeID) protocols.Client { return portalsim.NewDevice(w.Gateways) }

@@ -26,10 +26,11 @@ type Gossip struct {
 	// Members and Sources hold the current incarnation of each node, by number. A stream has one source. For blocks, the
 	// sources are validator agents, one per replica.
 	Members, Sources []protocols.Node
-	// Registrar orders the evictions from a stream. It is nil for dissemination methods without verdicts, and for blocks,
-	// where the committee orders evictions.
+	// Registrar decides the order in which members are evicted from a gossiped stream. It is nil if the dissemination
+	// method convicts no members. It is also nil if blocks are gossiped, because the replicas then order the evictions.
 	Registrar *pag.Registrar
-	// Blocks is nil for a stream, and for relays and leaves. The caller may add Applied before Build.
+	// Blocks configures the gossip of ledger blocks. It is nil for a stream, and for relays and leaves. The caller may
+	// set Blocks.Applied before Build.
 	Blocks *blocks.Config
 	// Followers is set by Equip if the members are relays and leaves. Sources is then empty.
 	Followers *followers.Group
@@ -101,17 +102,18 @@ func (a *Assembly) setUpBlockGossip(app func() protocols.Application) (func() pr
 	}
 	a.Config.Readers = scenario.Validators(s.Machines())
 	if a.reconfig != nil {
-		g.Blocks.Members = &blocks.Members{Founding: a.reconfig.founding, Validators: a.Config.Readers}
+		g.Blocks.Members = &blocks.Members{Founding: a.reconfig.foundingRecord, Validators: a.Config.Readers}
 	}
 	return g.Blocks.NewApplication, g.Blocks.Check()
 }
 
-// setUpRelaysAndLeaves creates relays and leaves, whose roster is not part of the application.
+// setUpRelaysAndLeaves creates the relays and leaves that follow the ledger. Their membership is not stored in the
+// application's state.
 func (a *Assembly) setUpRelaysAndLeaves(app func() protocols.Application) {
 	c := followers.Config{Scenario: a.Scenario, Replicas: a.Config, Gossip: a.Gossip.Config, Byzantine: a.Lies}
 	c.Replicas.NewApplication = app
 	if t := a.reconfig; t != nil {
-		c.Founding, c.Links = t.founding, func() []epoch.Link { return t.links }
+		c.Founding, c.Links = t.foundingRecord, func() []epoch.Link { return t.epochChain }
 	}
 	a.Gossip.Followers, a.Gossip.Sources = followers.New(c), nil
 	if a.reconfig == nil { // otherwise each epoch has its own readers
@@ -152,7 +154,7 @@ func (a *Assembly) addValidators(watch func(inner protocols.Client, id protocols
 // MemberPlace returns the place of a gossip member's machine. Members use the same places as gateways.
 func (a *Assembly) MemberPlace(i int) int { return a.GatewayPlace(i) }
 
-// addGossipMembers puts each member on a machine of its own, as well as the source of a stream.
+// addGossipMembers gives each gossip member its own machine. The source of a stream also gets its own machine.
 func (a *Assembly) addGossipMembers(c *Crew) error {
 	g := a.Gossip
 	if g == nil {

@@ -22,12 +22,12 @@ type Parts struct {
 
 // protocolKey identifies a protocol together with the application and other layers that add message types.
 type protocolKey struct {
-	protocol string
-	composed bool
-	app      string
-	gateways bool
-	gossip   string // dissemination method (gossip.way)
-	tiered   bool
+	protocol        string
+	isComposed      bool
+	app             string
+	hasGateways     bool
+	gossipMethod    string // dissemination method (gossip.way)
+	hasTieredGossip bool
 }
 
 type protocolParts struct {
@@ -59,24 +59,24 @@ func loadCached[T any](m map[string]*T, name string, file *scenario.File, load f
 	return x, err
 }
 
-func (p *Parts) topology(name string, file *scenario.File) (*topology.Topology, error) {
+func (p *Parts) cachedTopology(name string, file *scenario.File) (*topology.Topology, error) {
 	return loadCached(p.topologies, name, file, LoadTopology)
 }
 
-func (p *Parts) profile(name string, file *scenario.File) (*profile.Profile, error) {
+func (p *Parts) cachedProfile(name string, file *scenario.File) (*profile.Profile, error) {
 	return loadCached(p.profiles, name, file, LoadProfile)
 }
 
-func (p *Parts) protocol(s *scenario.Scenario) (*protocolParts, error) {
+func (p *Parts) cachedProtocolParts(s *scenario.Scenario) (*protocolParts, error) {
 	key := protocolKey{s.Protocol, len(s.Compose) > 0, s.Workload.App, s.Gateways != nil, "", s.Gossip.Tiered()}
 	if s.Gossip != nil {
-		key.gossip = s.Gossip.Way
+		key.gossipMethod = s.Gossip.Way
 	}
 	if t := p.protocols[key]; t != nil {
 		return t, nil
 	}
 	e := s.Entry() // the catalog does not know compositions
-	if !key.composed {
+	if !key.isComposed {
 		var err error
 		if e, err = p.catalog.Registry.Lookup(s.Protocol); err != nil {
 			return nil, err
@@ -86,7 +86,7 @@ func (p *Parts) protocol(s *scenario.Scenario) (*protocolParts, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &protocolParts{entry: e, table: a.Table(e, key.gateways)}
+	t := &protocolParts{entry: e, table: a.Table(e, key.hasGateways)}
 	if s.Gossip != nil {
 		t.table = withGossip(t.table, s.Gossip)
 	}

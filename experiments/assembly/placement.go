@@ -56,8 +56,8 @@ func Placement(s *scenario.Scenario, t *topology.Topology) *result.Placement {
 		use(places[i%len(places)]).Clients += process.Count
 	}
 	for _, g := range hostGroups(s, t) {
-		if g.key != "n" && g.key != "client_hosts" {
-			for _, place := range g.places[:min(g.hosts, len(g.places))] {
+		if g.scenarioKey != "n" && g.scenarioKey != "client_hosts" {
+			for _, place := range g.places[:min(g.hostCount, len(g.places))] {
 				use(place)
 			}
 		}
@@ -73,8 +73,8 @@ func Placement(s *scenario.Scenario, t *topology.Topology) *result.Placement {
 	return p
 }
 
-// meanHop returns the mean delay, at a quantile, from each of n replicas to the next.
-func meanHop(t *topology.Topology, n int, ppm int64) time.Duration {
+// meanHopDelay returns the mean delay, at a quantile, from each of n replicas to the next.
+func meanHopDelay(t *topology.Topology, n int, ppm int64) time.Duration {
 	var sum time.Duration
 	for i := 1; i < n; i++ {
 		sum += routeDelay(t, t.Replicas[(i-1)%len(t.Replicas)], t.Replicas[i%len(t.Replicas)], ppm)

@@ -15,28 +15,28 @@ import (
 // reconfigDriver holds a run's membership changes and the administrator key that approves them. It is the load of the
 // operator client, which submits the changes.
 type reconfigDriver struct {
-	scheme   protocols.AppScheme
-	seed     [32]byte
-	list     []scenario.Turnover
-	env      protocols.LoadEnv
-	next     int
-	inFlight bool
-	refused  []string
-	members  []epoch.Member // all initial and future members, by id
+	scheme            protocols.AppScheme
+	administratorSeed [32]byte
+	changes           []scenario.Turnover
+	env               protocols.LoadEnv
+	nextChange        int
+	changeInFlight    bool
+	rejectionReasons  []string
+	members           []epoch.Member // all initial and future members, by id
 
-	founding *epoch.Record
-	links    []epoch.Link // the longest chain of epochs that any node has seen
+	foundingRecord *epoch.Record
+	epochChain     []epoch.Link // the longest chain of epochs that any node has seen
 }
 
 var _ protocols.Restarter = (*reconfigDriver)(nil)
 
-// withEpochs runs the protocol under package epoch, as the daemon does. Its message types then belong to this run,
-// because they depend on its members.
+// withEpochs runs the protocol under package epoch, as the daemon does. The message types then depend on this run's
+// members, so they cannot be shared with other runs.
 func (a *Assembly) withEpochs() error {
 	s := a.Scenario
-	t := &reconfigDriver{scheme: netsim.AppSchemeOf(&a.Kernel), seed: [32]byte{1}}
+	t := &reconfigDriver{scheme: netsim.AppSchemeOf(&a.Kernel), administratorSeed: [32]byte{1}}
 	if s.Membership != nil {
-		t.list = s.Membership.Changes
+		t.changes = s.Membership.Changes
 	}
 	for id := range protocols.NodeID(s.Machines()) {
 		if t.members = append(t.members, epoch.Member{ID: id}); a.opt.Federated {
@@ -44,15 +44,16 @@ func (a *Assembly) withEpochs() error {
 			t.members[id].Verify = public.Verify
 		}
 	}
-	founding := epoch.Founding(a.Entry.FaultModel, t.members[:s.N], s.F, 1, []protocols.Digest{t.scheme.Public(t.seed)})
+	founding := epoch.Founding(a.Entry.FaultModel, t.members[:s.N], s.F, 1,
+		[]protocols.Digest{t.scheme.Public(t.administratorSeed)})
 	faults := max(s.F, 1)
-	for _, c := range t.list {
+	for _, c := range t.changes {
 		faults = max(faults, c.F)
 	}
 	processes := s.ClientProcesses()
 	entered := func(_ *epoch.Record, links []epoch.Link) {
-		if len(links) > len(t.links) {
-			t.links = links
+		if len(links) > len(t.epochChain) {
+			t.epochChain = links
 		}
 	}
 	opt := epoch.Options{MaxFaults: faults, Joins: s.Machines() > s.N, Prepare: a.setValidators, Entered: entered}
@@ -76,7 +77,7 @@ func (a *Assembly) withEpochs() error {
 		return err
 	}
 	a.Entry, a.Kernel.Table, a.reconfig = entry, app.Table(entry, s.Gateways != nil), t
-	if t.founding = founding; s.Gossip != nil {
+	if t.foundingRecord = founding; s.Gossip != nil {
 		a.Kernel.Table = withGossip(a.Kernel.Table, s.Gossip)
 	}
 	return nil
@@ -101,15 +102,15 @@ func (a *Assembly) setValidators(app protocols.Application, r *epoch.Record) {
 	}
 }
 
-// Prepare gives an application that replays the history the validator set that the replicas used for the request at
-// index.
+// Prepare sets up an application that replays the history. It gives app the validator set that the replicas used for
+// the request at the given index.
 func (a *Assembly) Prepare(app protocols.Application, index uint64) {
 	if a.reconfig == nil || a.Gossip == nil {
 		return
 	}
-	r := a.reconfig.founding
-	for i := range a.reconfig.links {
-		if l := &a.reconfig.links[i]; l.Applied < index {
+	r := a.reconfig.foundingRecord
+	for i := range a.reconfig.epochChain {
+		if l := &a.reconfig.epochChain[i]; l.Applied < index {
 			r = &l.Record
 		}
 	}
@@ -121,7 +122,7 @@ func (a *Assembly) addOperator(c *Crew) error {
 	if a.Scenario.Membership == nil {
 		return nil
 	}
-	host, err := a.clientHost("operator", 0)
+	host, err := a.hostForClients("operator", 0)
 	if err != nil {
 		return err
 	}
@@ -129,7 +130,7 @@ func (a *Assembly) addOperator(c *Crew) error {
 		Host: host, First: a.Operator(), Count: 1, Load: a.reconfig, Outstanding: 1,
 		New: func(id protocols.NodeID) protocols.Client {
 			o := epoch.Operate(a.newClient(id))
-			o.Plan, o.Approve, o.ChooseLeader = a.reconfig.plan, a.reconfig.approve, true
+			o.Plan, o.Approve, o.ChooseLeader = a.reconfig.planChange, a.reconfig.approve, true
 			if c.Ordered != nil {
 				o.Ordered = func(op []byte) { c.Ordered(id, op) }
 			}
@@ -146,7 +147,7 @@ func (a *Assembly) Changed() int {
 	if a.reconfig == nil {
 		return 0
 	}
-	return a.reconfig.next - len(a.reconfig.refused)
+	return a.reconfig.nextChange - len(a.reconfig.rejectionReasons)
 }
 
 // Refused returns the reason for each rejected reconfiguration.
@@ -154,11 +155,11 @@ func (a *Assembly) Refused() []string {
 	if a.reconfig == nil {
 		return nil
 	}
-	return a.reconfig.refused
+	return a.reconfig.rejectionReasons
 }
 
-func (t *reconfigDriver) plan(number uint64) *epoch.Plan {
-	c := &t.list[number]
+func (t *reconfigDriver) planChange(number uint64) *epoch.Plan {
+	c := &t.changes[number]
 	p := &epoch.Plan{F: -1, Lead: protocols.Nobody, Remove: NodeIDs(c.Leave)}
 	if c.F > 0 {
 		p.F = c.F
@@ -170,7 +171,7 @@ func (t *reconfigDriver) plan(number uint64) *epoch.Plan {
 }
 
 func (t *reconfigDriver) approve(message []byte) []epoch.Approval {
-	signature := t.scheme.Sign(t.seed, message)
+	signature := t.scheme.Sign(t.administratorSeed, message)
 	return []epoch.Approval{{Signature: signature[:]}}
 }
 
@@ -182,31 +183,31 @@ func (t *reconfigDriver) Start(env protocols.LoadEnv, _ int) {
 
 // Restarted implements protocols.Restarter. It resubmits the change in flight, whose outcome is unknown.
 func (t *reconfigDriver) Restarted() error {
-	t.inFlight = false
+	t.changeInFlight = false
 	t.scheduleNext()
 	return nil
 }
 
 func (t *reconfigDriver) scheduleNext() {
-	if t.next < len(t.list) {
-		t.env.WakeAt(max(protocols.Time(t.list[t.next].At), t.env.Now()))
+	if t.nextChange < len(t.changes) {
+		t.env.WakeAt(max(protocols.Time(t.changes[t.nextChange].At), t.env.Now()))
 	}
 }
 
 // Wake implements protocols.Load.
 func (t *reconfigDriver) Wake(protocols.Time) {
-	if !t.inFlight && t.next < len(t.list) {
-		t.inFlight = true
-		t.env.Invoke(0, uint64(t.next), nil)
+	if !t.changeInFlight && t.nextChange < len(t.changes) {
+		t.changeInFlight = true
+		t.env.Invoke(0, uint64(t.nextChange), nil)
 	}
 }
 
 // Completed implements protocols.Load.
 func (t *reconfigDriver) Completed(_ int, c protocols.Completion) {
 	if err := epoch.Verdict(c.Result); err != nil {
-		t.refused = append(t.refused, fmt.Sprintf("change %d: %v", c.ID, err))
+		t.rejectionReasons = append(t.rejectionReasons, fmt.Sprintf("change %d: %v", c.ID, err))
 	}
-	t.inFlight = false
-	t.next++
+	t.changeInFlight = false
+	t.nextChange++
 	t.scheduleNext()
 }

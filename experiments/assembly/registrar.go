@@ -14,8 +14,8 @@ import (
 // start time. An absent member asks to rejoin in every round; these requests are dropped until the fault ends.
 type churnRegistrar struct {
 	*pag.Registrar
-	env     protocols.Env
-	leaving []*scenario.Fault
+	env         protocols.Env
+	leaveFaults []*scenario.Fault
 }
 
 // newChurnRegistrar returns the registrar itself if no member leaves.
@@ -23,16 +23,16 @@ func newChurnRegistrar(r *pag.Registrar, s *scenario.Scenario) protocols.Node {
 	o := &churnRegistrar{Registrar: r}
 	for i := range s.Faults {
 		if s.Faults[i].Kind == "leave" {
-			o.leaving = append(o.leaving, &s.Faults[i])
+			o.leaveFaults = append(o.leaveFaults, &s.Faults[i])
 		}
 	}
-	if len(o.leaving) == 0 {
+	if len(o.leaveFaults) == 0 {
 		return r
 	}
 	return o
 }
 
-// timerLeave is the timer kind that starts a leave fault. Its argument is an index into churnRegistrar.leaving. The
+// timerLeave is the timer kind that starts a leave fault. Its argument is an index into churnRegistrar.leaveFaults. The
 // wrapped registrar's timers have kind 0.
 const timerLeave = 1
 
@@ -40,7 +40,7 @@ const timerLeave = 1
 func (o *churnRegistrar) Start(env protocols.Env, boot protocols.Boot) {
 	o.env = env
 	o.Registrar.Start(env, boot)
-	for i, f := range o.leaving {
+	for i, f := range o.leaveFaults {
 		env.SetTimer(f.At.Std(), timerLeave, uint64(i))
 	}
 }
@@ -51,7 +51,7 @@ func (o *churnRegistrar) Timeout(t protocols.Timer) {
 		o.Registrar.Timeout(t)
 		return
 	}
-	for _, id := range NodeIDs(o.leaving[t.Arg].Nodes) {
+	for _, id := range NodeIDs(o.leaveFaults[t.Arg].Nodes) {
 		o.Leave(id)
 	}
 }
@@ -67,7 +67,7 @@ func (o *churnRegistrar) Receive(e *protocols.Envelope, m protocols.Message, v p
 // isAway reports whether a leave fault is currently active for a member.
 func (o *churnRegistrar) isAway(id protocols.NodeID) bool {
 	now := o.env.Now()
-	return slices.ContainsFunc(o.leaving, func(f *scenario.Fault) bool {
+	return slices.ContainsFunc(o.leaveFaults, func(f *scenario.Fault) bool {
 		at := protocols.Time(f.At)
 		return at <= now && (f.For == 0 || now < at.Add(f.For.Std())) && slices.Contains(NodeIDs(f.Nodes), id)
 	})

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// hostsAt counts the hosts at a place, among hosts that are assigned to places round-robin.
-func hostsAt(place int, places []int, hosts int64) (n int64) {
+// countHostsAt returns how many hosts are at a place if the given number of hosts is assigned to places round-robin.
+func countHostsAt(place int, places []int, hosts int64) (n int64) {
 	for i, p := range places {
 		if p == place {
 			n += (hosts + int64(len(places)-1-i)) / int64(len(places))
@@ -20,8 +20,8 @@ func hostsAt(place int, places []int, hosts int64) (n int64) {
 	return n
 }
 
-// transferTime returns a quantile of the time in which a link carries a number of bytes, over evenly spaced starting
-// points in its trace.
+// transferTime returns a quantile of the time that a link needs to carry the given number of bytes. The link's rate
+// follows a trace, so the time is sampled at evenly spaced starting points in that trace.
 func transferTime(r *topology.Rate, bytes, ppm int64) time.Duration {
 	if bytes == 0 {
 		return 0
@@ -37,13 +37,14 @@ func transferTime(r *topology.Rate, bytes, ppm int64) time.Duration {
 	return min(time.Duration(times[ppm*(samples-1)/1_000_000]), time.Hour)
 }
 
-// uplinkDelay returns a quantile of the time that one round takes on the busiest shared uplink. In a round, each of
-// clients sends request bytes to every replica, and each replica sends vote bytes to every other.
+// uplinkDelay returns a quantile of the time that one round takes on the busiest shared uplink. In a round, each client
+// sends a request to every replica, and each replica sends a vote to every other replica. The parameters request and
+// vote are sizes in bytes.
 func uplinkDelay(s *scenario.Scenario, t *topology.Topology, clients, request, vote, ppm int64) (longest time.Duration) {
 	n := int64(s.N)
 	for i := range t.Places {
 		if u := t.Places[i].Uplink; u != nil {
-			replicas, local := hostsAt(i, t.Replicas, n), hostsAt(i, clientPlaces(s, t), clients)
+			replicas, local := countHostsAt(i, t.Replicas, n), countHostsAt(i, clientPlaces(s, t), clients)
 			votes := replicas * (n - replicas) * vote
 			longest = max(longest, transferTime(u.Up, votes+local*(n-replicas)*request, ppm),
 				transferTime(u.Down, votes+(clients-local)*replicas*request, ppm))

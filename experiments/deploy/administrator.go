@@ -57,7 +57,8 @@ func Administrator(path string) (key node.Key, made bool, err error) {
 }
 
 // initAdministration sets the administrators and creates the operator identity of a reconfigurable cluster. A
-// marketplace with a genesis file has its own administrators, so creating its cluster files grants no control over it.
+// marketplace takes its administrators from its genesis file, so the person who creates the cluster files gains no
+// control over the marketplace.
 func initAdministration(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) (err error) {
 	switch {
 	case o.Genesis == nil:
@@ -67,11 +68,11 @@ func initAdministration(a *nettcp.Authority, dir string, c *node.Cluster, o Init
 		}
 		c.Administrators, c.Approvals = []node.Key{key}, 1
 	case o.Restored != nil && len(o.Restored.administrators) > 0:
-		c.Administrators, c.Approvals = o.Restored.administrators, o.Restored.approvals
+		c.Administrators, c.Approvals = o.Restored.administrators, o.Restored.requiredApprovals
 	default:
 		c.Administrators, c.Approvals = administratorsOf(o.Genesis)
 	}
-	c.Operators, err = grant(a, []string{filepath.Join(dir, OperatorName(0))}, node.FirstOperator, 1, o)
+	c.Operators, err = grantClientRanges(a, []string{filepath.Join(dir, OperatorName(0))}, node.FirstOperator, 1, o)
 	return err
 }
 
@@ -94,8 +95,8 @@ func (c *Cluster) MayChange() error {
 	return nil
 }
 
-// Appoint creates an administrator for a cluster from a release without administrators. All processes must reread the
-// cluster file before the first reconfiguration.
+// Appoint creates an administrator for a cluster that was created by an older release, which had no administrators. All
+// processes must reread the cluster file before the first reconfiguration.
 func (c *Cluster) Appoint(now time.Time) error {
 	if len(c.Administrators) > 0 {
 		return exit.Errorf(exit.Usage, "%[1]s already has an administrator; see: edgebft cluster admin list %[1]s", c.Dir)
@@ -103,11 +104,12 @@ func (c *Cluster) Appoint(now time.Time) error {
 	if err := c.checkReconfigurable(); err != nil {
 		return err
 	}
-	authority, err := c.issuer()
+	authority, err := c.loadAuthority()
 	if err != nil {
 		return err
 	}
-	if err := initAdministration(authority, c.Dir, c.Cluster, InitOptions{Genesis: c.Genesis(), Log: "info", Now: now, origin: time.Unix(0, c.Origin)}); err != nil {
+	if err := initAdministration(authority, c.Dir, c.Cluster,
+		InitOptions{Genesis: c.Genesis(), Log: "info", Now: now, createdAt: time.Unix(0, c.Origin)}); err != nil {
 		return err
 	}
 	added, err := yaml.Marshal(strict.Text(struct {

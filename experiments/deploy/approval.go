@@ -18,10 +18,10 @@ func (c *Cluster) Waiting() (*Proposal, error) {
 		return nil, nil
 	}
 	p, err := ReadProposal(c.Path(ProposalFile))
-	if err == nil && p.then != nil && p.Next.Epoch == c.Record().Epoch {
-		p = p.then
+	if err == nil && p.followUp != nil && p.Next.Epoch == c.Record().Epoch {
+		p = p.followUp
 	}
-	if err != nil || p.Next.Former != c.Record().Digest(sha{}) {
+	if err != nil || p.Next.Former != c.Record().Digest(sha256Hasher{}) {
 		return nil, err
 	}
 	return p, nil
@@ -29,7 +29,7 @@ func (c *Cluster) Waiting() (*Proposal, error) {
 
 // propose returns the proposal for a plan, with the signatures from ProposalFile and AdministratorFile.
 func (c *Cluster) propose(plan *epoch.Plan) (*Proposal, error) {
-	next, err := plan.Draft(c.Record(), sha{}, c.Resolved().Entry().Replicas)
+	next, err := plan.Draft(c.Record(), sha256Hasher{}, c.Resolved().Entry().Replicas)
 	if err != nil {
 		return nil, c.rejectionError(err)
 	}
@@ -37,7 +37,7 @@ func (c *Cluster) propose(plan *epoch.Plan) (*Proposal, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p == nil || p.Next.Digest(sha{}) != next.Digest(sha{}) {
+	if p == nil || p.Next.Digest(sha256Hasher{}) != next.Digest(sha256Hasher{}) {
 		p = &Proposal{Present: c.Record(), Next: next, signatures: make(map[protocols.Digest][]byte)}
 	}
 	switch secret, err := ReadSecret(c.Path(AdministratorFile)); {
@@ -65,16 +65,16 @@ func (c *Cluster) approve(plan *epoch.Plan) ([]epoch.Approval, error) {
 	return c.approvalsOf(p)
 }
 
-// ApproveBoth returns nil if the plan first has enough approvals. Otherwise it writes a single proposal that covers
-// both plans, and returns the same error as Change.
+// ApproveBoth checks the approvals for two consecutive plans. It returns nil if the first plan has enough approvals.
+// Otherwise it writes a single proposal that covers both plans, and returns the same error as Change.
 func (c *Cluster) ApproveBoth(first, then *epoch.Plan) error {
 	p, err := c.propose(first)
 	if err != nil {
 		return err
 	}
-	next, err := then.Draft(p.Next, sha{}, c.Resolved().Entry().Replicas)
-	if err == nil && (p.then == nil || p.then.Next.Digest(sha{}) != next.Digest(sha{})) {
-		p.then = &Proposal{Present: p.Next, Next: next, signatures: make(map[protocols.Digest][]byte)}
+	next, err := then.Draft(p.Next, sha256Hasher{}, c.Resolved().Entry().Replicas)
+	if err == nil && (p.followUp == nil || p.followUp.Next.Digest(sha256Hasher{}) != next.Digest(sha256Hasher{})) {
+		p.followUp = &Proposal{Present: p.Next, Next: next, signatures: make(map[protocols.Digest][]byte)}
 	}
 	_, err = c.approvalsOf(p)
 	return err

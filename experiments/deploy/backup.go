@@ -56,7 +56,8 @@ type BackupOptions struct {
 	Logger *slog.Logger
 	// Progress, if set, is called with the number of state bytes received so far.
 	Progress func(bytes int64)
-	// Offline, if set, is the directory of a stopped replica. The state is read from its log, and only it signs.
+	// Offline, if set, is the directory of a stopped replica. The state is read from that replica's log, and no other
+	// replica signs the backup.
 	Offline string
 	// NoPortals leaves out the files of portals.
 	NoPortals bool
@@ -107,8 +108,8 @@ func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Ba
 	if h.Certificate, err = x.cert.MarshalMsg(nil); err != nil {
 		return nil, err
 	}
-	if len(x.links) > 0 {
-		links, err := epoch.Save(x.links)
+	if len(x.epochChain) > 0 {
+		links, err := epoch.Save(x.epochChain)
 		if err != nil {
 			return nil, err
 		}
@@ -125,20 +126,21 @@ func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Ba
 		return nil, err
 	}
 	return &Backup{
-		File: path, Cluster: c.ID, Anchor: c.Anchor(), Height: x.cert.Applied, Epoch: uint64(len(x.links)), Taken: h.Taken, Bytes: x.state.Size(), FileBytes: info.Size(), Signers: len(x.cert.Signers),
-		Tentative: x.cert.Root.IsZero(), Portals: portalsIn(&h),
+		File: path, Cluster: c.ID, Anchor: c.Anchor(), Height: x.cert.Applied, Epoch: uint64(len(x.epochChain)),
+		Taken: h.Taken, Bytes: x.state.Size(), FileBytes: info.Size(), Signers: len(x.cert.Signers),
+		Tentative: x.cert.Root.IsZero(), Portals: countPortalArchives(&h),
 	}, nil
 }
 
 // copiedState is a state obtained from a replica, with its certificate.
 type copiedState struct {
-	links []epoch.Link // the epoch chain up to the members that signed cert
-	cert  *smr.Certificate
-	state protocols.State
+	epochChain []epoch.Link // the epoch chain up to the members that signed cert
+	cert       *smr.Certificate
+	state      protocols.State
 }
 
-// linksOf decodes the epoch chain of a backup, which is either absent or stored in a single part.
-func linksOf(parts [][]byte) ([]epoch.Link, error) {
+// decodeEpochChain decodes the epoch chain of a backup, which is either absent or stored in a single part.
+func decodeEpochChain(parts [][]byte) ([]epoch.Link, error) {
 	switch len(parts) {
 	case 0:
 		return nil, nil
@@ -179,13 +181,13 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	copies, progress := make(chan *copiedState, 1), make(chan int64, 1)
-	// Only the client's lane accesses these two variables.
+	// Only the backup client's event loop accesses these two variables.
 	var copier *smr.Copier
 	var links []epoch.Link
 	system, err := node.NewKeeper(c.Cluster, func(cfg *protocols.Config) protocols.Client {
 		copier = &smr.Copier{
 			Config: cfg, Holder: min(holder, protocols.NodeID(cfg.N-1)),
-			NewState: func() protocols.State { return &localState{node.NewState(dir), dir, fail} },
+			NewState: func() protocols.State { return &errorReportingState{node.NewState(dir), dir, fail} },
 			Done:     func(cert *smr.Certificate, state protocols.State) { copies <- &copiedState{links, cert, state} },
 			Tell: func(bytes int64) {
 				select {
@@ -226,7 +228,7 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 	for last := time.Now(); ; {
 		select {
 		case x := <-copies:
-			if _, verifyErr = v.verifyAndLoad(x.links, x.cert, x.state); verifyErr == nil {
+			if _, verifyErr = v.verifyAndLoad(x.epochChain, x.cert, x.state); verifyErr == nil {
 				return x, nil
 			}
 			x.state.Release()
@@ -239,7 +241,7 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		case <-time.After(backupPollInterval):
-			if err := c.checkDivergence(ctx); err != nil { // replicas that cannot end their epoch sign nothing
+			if err := c.checkDivergence(ctx); err != nil { // diverged replicas cannot end their epoch, so they never sign
 				return nil, err
 			}
 			need := f + 1
@@ -256,8 +258,8 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 	}
 }
 
-// failIfOversized returns an observer of the backup client. It calls fail once more than f replicas, and so a correct
-// one, have offered a state that is too large.
+// failIfOversized returns an observer of the backup client. The observer calls fail once more than f replicas have
+// offered a state that is too large, because at least one of those replicas is correct.
 func failIfOversized(f int, fail func(error)) func(protocols.Time, protocols.NodeID, *protocols.Event) {
 	offered := make(map[protocols.NodeID]bool)
 	return func(_ protocols.Time, _ protocols.NodeID, ev *protocols.Event) {
@@ -272,7 +274,7 @@ func failIfOversized(f int, fail func(error)) func(protocols.Time, protocols.Nod
 
 // checkDivergence returns an error if more than f replicas report that they have diverged.
 func (c *Cluster) checkDivergence(ctx context.Context) error {
-	list, _ := c.Status(ctx) // only a diagnosis, so the caller continues without it
+	list, _ := c.Status(ctx) // this check is only a diagnosis, so an error must not stop the backup
 	list = slices.DeleteFunc(list, func(st Status) bool { return st.Said.DivergedAt == 0 })
 	if _, f := c.Size(); len(list) > f {
 		return divergedError(list[0].Said.DivergedAt)
@@ -286,8 +288,9 @@ func divergedError(position uint64) error {
 		"back up its state with --offline; see docs/operations/application-bugs.md", position)
 }
 
-// chooseBackupSource returns the rank of the replica that should send the state. Based on their status reports, it
-// prefers a replica that has caught up and is not the primary, because the others can spare it for a while.
+// chooseBackupSource returns the rank of the replica that should send the state. It reads the replicas' status reports,
+// and prefers a replica that has caught up and is not the primary. The cluster can do without such a replica for a
+// while.
 func (c *Cluster) chooseBackupSource(ctx context.Context) (protocols.NodeID, error) {
 	list, err := c.Status(ctx)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-// replayState is copyState for the stopped replica of BackupOptions.Offline.
+// replayState is like copyState, but reads the state from the log of the stopped replica in BackupOptions.Offline.
 func (c *Cluster) replayState(ctx context.Context, v *verifier, dir string, o BackupOptions) (x *copiedState, err error) {
 	scratch, err := os.MkdirTemp(dir, ".replay-")
 	if err != nil {
@@ -23,8 +23,8 @@ func (c *Cluster) replayState(ctx context.Context, v *verifier, dir string, o Ba
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	x = &copiedState{r.Links, r.Certificate, memoryState{bytes.NewReader(r.State)}}
-	v.trustSigner = true
-	_, err = v.verifyAndLoad(x.links, x.cert, x.state)
+	v.acceptSingleSigner = true
+	_, err = v.verifyAndLoad(x.epochChain, x.cert, x.state)
 	return x, err
 }
 

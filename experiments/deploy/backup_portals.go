@@ -16,9 +16,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/portalfiles"
 )
 
-// portalArchive is the name suffix of the backup entries that hold a portal's files. The certificate does not cover
+// portalArchiveSuffix is the name suffix of the backup entries that hold a portal's files. The certificate does not cover
 // them; a portal verifies each device description against its hash.
-const portalArchive = ".portal.tar"
+const portalArchiveSuffix = ".portal.tar"
 
 func (c *Cluster) packPortals(h *backup.Head, o *BackupOptions) error {
 	if o.NoPortals {
@@ -33,25 +33,26 @@ func (c *Cluster) packPortals(h *backup.Head, o *BackupOptions) error {
 			return fmt.Errorf("cannot read the files of %s: %w; to leave them out, add --no-portals", c.Path(PortalName(i)), err)
 		}
 		if archive != nil {
-			h.Files = append(h.Files, backup.File{Name: strconv.Itoa(i) + portalArchive, Data: archive})
+			h.Files = append(h.Files, backup.File{Name: strconv.Itoa(i) + portalArchiveSuffix, Data: archive})
 		}
 	}
 	return nil
 }
 
-func portalsIn(h *backup.Head) (n int) {
+func countPortalArchives(h *backup.Head) (n int) {
 	for _, f := range h.Files {
-		if strings.HasSuffix(f.Name, portalArchive) {
+		if strings.HasSuffix(f.Name, portalArchiveSuffix) {
 			n++
 		}
 	}
 	return n
 }
 
-// unpackPortals gives the portals of a restored cluster the files in the backup from which c was opened.
+// unpackPortals extracts the portals' files from a backup into the restored cluster. c must have been opened from that
+// backup.
 func (c *Cluster) unpackPortals(restored *Cluster) error {
 	for i := range c.Portals {
-		archive, err := os.ReadFile(c.Path(strconv.Itoa(i) + portalArchive))
+		archive, err := os.ReadFile(c.Path(strconv.Itoa(i) + portalArchiveSuffix))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

@@ -50,20 +50,25 @@ func storageError(dir string, err error) error {
 	return exit.Errorf(exit.Infrastructure, "cannot write the backup to the directory %s: %w", dir, err)
 }
 
-// localState reports the errors of the local disk, which a state transfer would blame on the replica.
-type localState struct {
+// errorReportingState wraps a state on the local disk, and passes disk errors to onError. Without it, the state
+// transfer would blame these errors on the sending replica.
+type errorReportingState struct {
 	protocols.State
 	dir     string
 	onError func(error)
 }
 
 // Write implements io.Writer.
-func (s *localState) Write(b []byte) (int, error) { return s.check(s.State.Write(b)) }
+func (s *errorReportingState) Write(b []byte) (int, error) {
+	return s.reportDiskError(s.State.Write(b))
+}
 
 // ReadAt implements io.ReaderAt.
-func (s *localState) ReadAt(b []byte, at int64) (int, error) { return s.check(s.State.ReadAt(b, at)) }
+func (s *errorReportingState) ReadAt(b []byte, at int64) (int, error) {
+	return s.reportDiskError(s.State.ReadAt(b, at))
+}
 
-func (s *localState) check(n int, err error) (int, error) {
+func (s *errorReportingState) reportDiskError(n int, err error) (int, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		s.onError(storageError(s.dir, err))
 	}

@@ -30,7 +30,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	program := daemon(t)
+	program := buildDaemon(t)
 	for _, tc := range []struct{ name, protocol, app string }{
 		{"kv", "pbft", "kv"},
 		{"market", "pbft", "market"},
@@ -41,21 +41,21 @@ func TestBackupAndRestore(t *testing.T) {
 			ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 			defer cancel()
 			old := newCluster(t, "never", "protocol="+tc.protocol, "clients=8", "workload.app="+tc.app, "options.snapshot_every=300", "window={warmup: 0s, measure: 2s, cooldown: 0s}")
-			old.up(t, program)
+			old.requireUp(t, program)
 			loaded := make(chan struct{})
 			go func() {
 				defer close(loaded)
 				old.assertLoadSucceeds(t)
 			}()
 			file := filepath.Join(t.TempDir(), "cluster.backup")
-			b, err := old.Backup(ctx, file, BackupOptions{Logger: quiet()})
+			b, err := old.Backup(ctx, file, BackupOptions{Logger: discardLogger()})
 			for err != nil && strings.Contains(err.Error(), "has not executed any request yet") {
-				b, err = old.Backup(ctx, file, BackupOptions{Logger: quiet()})
+				b, err = old.Backup(ctx, file, BackupOptions{Logger: discardLogger()})
 			}
 			require.NoError(t, err)
 			<-loaded
 			require.Positive(t, b.Height)
-			_, err = old.Backup(ctx, file, BackupOptions{Logger: quiet()})
+			_, err = old.Backup(ctx, file, BackupOptions{Logger: discardLogger()})
 			require.ErrorContains(t, err, "already exists")
 
 			checked, err := Verify(file, old.Anchor(), catalog)
@@ -71,8 +71,9 @@ func TestBackupAndRestore(t *testing.T) {
 			require.Equal(t, old.ID, next.Restored.Cluster)
 			_, err = Verify(file, next.Anchor(), catalog)
 			require.ErrorContains(t, err, "another cluster")
-			next.up(t, program)
-			testenv.Eventually(t, "all replicas are at the height of the backup", func() bool { // up waits only for a quorum
+			next.requireUp(t, program)
+			// requireUp waits only for a quorum
+			testenv.Eventually(t, "all replicas are at the height of the backup", func() bool {
 				list, err := next.Status(ctx)
 				require.NoError(t, err)
 				for _, st := range list {
@@ -91,7 +92,7 @@ func TestBackupAndRestore(t *testing.T) {
 
 			// A restored cluster can itself be backed up and restored.
 			again := filepath.Join(t.TempDir(), "again.backup")
-			later, err := next.Backup(ctx, again, BackupOptions{Logger: quiet()})
+			later, err := next.Backup(ctx, again, BackupOptions{Logger: discardLogger()})
 			require.NoError(t, err)
 			require.Greater(t, later.Height, b.Height)
 			third := filepath.Join(t.TempDir(), "third")
@@ -121,7 +122,7 @@ func TestBackupAndRestore(t *testing.T) {
 // assertLoadSucceeds runs a short load of any application, and asserts that all requests were answered correctly.
 func (c *Cluster) assertLoadSucceeds(t testing.TB) *result.Result {
 	t.Helper()
-	_, out, err := c.Load(context.Background(), run.Catalog(), LoadOptions{Logger: quiet()})
+	_, out, err := c.Load(context.Background(), run.Catalog(), LoadOptions{Logger: discardLogger()})
 	if !assert.NoError(t, err) {
 		return new(result.Result)
 	}
@@ -137,17 +138,18 @@ func (c *Cluster) assertLoadSucceeds(t testing.TB) *result.Result {
 
 func TestBackupNeedsSignedState(t *testing.T) {
 	c := newCluster(t, "never", "protocol=etcd-raft")
-	_, err := c.Backup(context.Background(), filepath.Join(t.TempDir(), "x"), BackupOptions{Logger: quiet()})
+	_, err := c.Backup(context.Background(), filepath.Join(t.TempDir(), "x"), BackupOptions{Logger: discardLogger()})
 	require.ErrorContains(t, err, "do not sign their state")
 	require.Equal(t, exit.Usage, exit.Code(err))
 }
 
-// Clusters from earlier releases have no backup identity. They use the load's identity, while no load is running.
+// Clusters from earlier releases have no backup identity. A backup then uses the load generator's identity, which works
+// only while no load is running.
 func TestBackupOfAnEarlierCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	program, catalog := daemon(t), run.Catalog()
+	program, catalog := buildDaemon(t), run.Catalog()
 	c := newCluster(t, "never", "clients=4", "window={warmup: 0s, measure: 200ms, cooldown: 0s}")
 	earlier := *c.Cluster
 	earlier.Backups = nil
@@ -155,10 +157,10 @@ func TestBackupOfAnEarlierCluster(t *testing.T) {
 	require.NoError(t, node.Write(c.Path(node.ClusterFile), earlier))
 	c, err := Open(c.Dir, catalog)
 	require.NoError(t, err)
-	c.up(t, program)
+	c.requireUp(t, program)
 	c.assertLoadSucceeds(t)
 	file := filepath.Join(t.TempDir(), "backup")
-	_, err = c.Backup(context.Background(), file, BackupOptions{Logger: quiet()})
+	_, err = c.Backup(context.Background(), file, BackupOptions{Logger: discardLogger()})
 	require.NoError(t, err)
 	c.assertLoadSucceeds(t)
 	_, err = Verify(file, "", catalog)
@@ -171,16 +173,16 @@ func TestBackupByLaterMembers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	program, catalog := daemon(t), run.Catalog()
+	program, catalog := buildDaemon(t), run.Catalog()
 	c := newCluster(t, "never", "clients=4", "window={warmup: 0s, measure: 200ms, cooldown: 0s}")
 	anchor := c.Anchor()
-	c.up(t, program)
+	c.requireUp(t, program)
 	c.assertLoadSucceeds(t)
 	c.reconfigure(t, program, 1, 0)
 	c.reconfigure(t, program, 1, 3)
 	c.assertLoadSucceeds(t)
 	file := filepath.Join(t.TempDir(), "backup")
-	b, err := c.Backup(context.Background(), file, BackupOptions{Logger: quiet()})
+	b, err := c.Backup(context.Background(), file, BackupOptions{Logger: discardLogger()})
 	require.NoError(t, err)
 	require.Equal(t, uint64(2), b.Epoch)
 	checked, err := Verify(file, anchor, catalog)
@@ -191,7 +193,7 @@ func TestBackupByLaterMembers(t *testing.T) {
 	require.NoError(t, err)
 	next, err := Open(dir, catalog)
 	require.NoError(t, err)
-	next.up(t, program)
+	next.requireUp(t, program)
 	next.assertLoadSucceeds(t)
 }
 
@@ -202,14 +204,14 @@ func TestRestoreKeepsTheUpgradedSwitchingRule(t *testing.T) {
 	}
 	c := newCluster(t, "never", "protocol=chain", "timing=fixed", "clients=4", "window={warmup: 0s, measure: 200ms, cooldown: 0s}")
 	require.NotContains(t, c.Resolved().Options.Set, "switching")
-	c.up(t, daemon(t))
+	c.requireUp(t, buildDaemon(t))
 	upgrade, _, err := c.Step(nil, nil, -1)
 	require.NoError(t, err)
 	upgrade.Version, upgrade.Settings = epoch.MaxVersion(), []epoch.Setting{{Name: "switching", Value: 1}}
-	require.NoError(t, c.Change(t.Context(), upgrade, quiet(), nil))
+	require.NoError(t, c.Change(t.Context(), upgrade, discardLogger(), nil))
 	c.assertLoadSucceeds(t)
 	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
-	_, err = c.Backup(t.Context(), file, BackupOptions{Logger: quiet()})
+	_, err = c.Backup(t.Context(), file, BackupOptions{Logger: discardLogger()})
 	require.NoError(t, err)
 	_, err = Restore(file, dir, run.Catalog(), RestoreOptions{Anchor: c.Anchor(), Host: "127.0.0.1", Fsync: "never", Log: "info", Now: time.Now()})
 	require.NoError(t, err)
@@ -221,7 +223,7 @@ func TestRestoreKeepsTheUpgradedSwitchingRule(t *testing.T) {
 func TestLocalStateReportsDiskErrors(t *testing.T) {
 	var reported error
 	dir := filepath.Join(t.TempDir(), "usb")
-	s := &localState{node.NewState(dir), dir, func(err error) { reported = err }}
+	s := &errorReportingState{node.NewState(dir), dir, func(err error) { reported = err }}
 	_, err := s.Write([]byte("state"))
 	require.Error(t, err)
 	require.ErrorContains(t, reported, "cannot write the backup to the directory "+dir)

@@ -18,15 +18,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-var rounds = flag.Int("rounds", 1, "rounds of TestKillCampaign; each kills one replica and then all")
+var campaignRounds = flag.Int("rounds", 1, "rounds of TestKillCampaign; each kills one replica and then all")
 
-var settings = flag.String("set", "", "keys of the scenario for TestKillCampaign, with commas between them: topology=ec2,options.delta=1250ms")
+var scenarioOverrides = flag.String("set", "", "keys of the scenario for TestKillCampaign, with commas between them: topology=ec2,options.delta=1250ms")
 
 var withBaselines = flag.Bool("rivals", testenv.IsLong(), "run the campaigns for the BFT baselines and for quorum, chain and zlight too")
 
-// inCampaigns reports whether the campaigns cover a protocol. The campaigns of aliph and azyzzyva already exercise the
+// isCoveredByCampaigns reports whether the campaigns cover a protocol. The campaigns of aliph and azyzzyva already exercise the
 // instances of quorum, chain and zlight.
-func inCampaigns(e *protocols.Entry) bool {
+func isCoveredByCampaigns(e *protocols.Entry) bool {
 	return e.Complete && e.Hosts&protocols.OnTCP != 0 && (*withBaselines || !catalog.IsSingleInstance(e) && !catalog.IsRival(e.Name))
 }
 
@@ -38,7 +38,7 @@ func (c *Cluster) logStatusOnFailure(t testing.TB) {
 	list, err := c.Status(context.Background())
 	t.Log(err)
 	for _, st := range list {
-		t.Logf("%+v, and its log ends with\n%s", st, tail(filepath.Join(c.Path(ReplicaName(st.Replica)), logFile)))
+		t.Logf("%+v, and its log ends with\n%s", st, readLastLines(filepath.Join(c.Path(ReplicaName(st.Replica)), logFile)))
 	}
 }
 
@@ -58,12 +58,12 @@ func TestKillCampaign(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	program := daemon(t)
+	program := buildDaemon(t)
 	reg := catalog.Protocols()
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
 		require.NoError(t, err)
-		if !inCampaigns(e) {
+		if !isCoveredByCampaigns(e) {
 			continue
 		}
 		for _, fsync := range []string{"always", "drill"} {
@@ -74,10 +74,10 @@ func TestKillCampaign(t *testing.T) {
 						set = append(set, fmt.Sprintf("options.%s=%d", o.Name, v))
 					}
 				}
-				if *settings != "" {
-					set = append(set, strings.Split(*settings, ",")...)
+				if *scenarioOverrides != "" {
+					set = append(set, strings.Split(*scenarioOverrides, ",")...)
 				}
-				newCluster(t, fsync, set...).killCampaign(t, program)
+				newCluster(t, fsync, set...).runKillCampaign(t, program)
 			})
 		}
 	}
@@ -89,11 +89,12 @@ func TestKillCampaignWithBLS(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	newCluster(t, "drill", "clients=32", "protocol=jolteon", "options.votes=bls", "options.checkpoint=4").killCampaign(t, daemon(t))
+	newCluster(t, "drill", "clients=32", "protocol=jolteon", "options.votes=bls",
+		"options.checkpoint=4").runKillCampaign(t, buildDaemon(t))
 }
 
-func (c *Cluster) killCampaign(t *testing.T, program string) {
-	c.up(t, program)
+func (c *Cluster) runKillCampaign(t *testing.T, program string) {
+	c.requireUp(t, program)
 	t.Cleanup(func() { c.logStatusOnFailure(t) })
 	l := c.startCounterLoad(t, 1<<60)
 	random := rand.New(rand.NewPCG(1, 2))
@@ -113,14 +114,15 @@ func (c *Cluster) killCampaign(t *testing.T, program string) {
 	for i := range c.Replicas {
 		all = append(all, i)
 	}
-	for round := range *rounds {
+	for round := range *campaignRounds {
 		kill(round % len(c.Replicas))
 		kill(all...)
 	}
 	l.awaitAcks(t, l.acked.Load()+200)
 	l.stop.Store(true)
 	<-l.finished
-	require.Empty(t, l.wrong)
+	require.Empty(t, l.wrongResults)
 	c.requireAgreement(t)
-	t.Logf("%d rounds, %d kills: %d operations acknowledged, none lost, none executed twice, replicas agree", *rounds, kills, l.acked.Load())
+	t.Logf("%d rounds, %d kills: %d operations acknowledged, none lost, none executed twice, replicas agree",
+		*campaignRounds, kills, l.acked.Load())
 }

@@ -40,24 +40,24 @@ type Lifetimes struct {
 
 const year = 365 * 24 * time.Hour
 
-func (l Lifetimes) authority() time.Duration { return cmp.Or(l.Authority, 5*year) }
-func (l Lifetimes) node() time.Duration      { return cmp.Or(l.Node, year) }
+func (l Lifetimes) authorityLifetime() time.Duration { return cmp.Or(l.Authority, 5*year) }
+func (l Lifetimes) nodeLifetime() time.Duration      { return cmp.Or(l.Node, year) }
 
-// notBefore returns the start of validity for a cluster's certificates. It depends on the cluster's creation time, not
-// on the time of issue, so that a machine whose clock is behind accepts them. The extra hour allows for programs that
-// use their clock uncorrected.
+// notBefore returns the start of validity for a cluster's certificates. It is based on the cluster's creation time
+// rather than the time of issue, so that a machine whose clock is behind still accepts new certificates. The extra hour
+// allows for programs that use their clock uncorrected.
 func notBefore(origin time.Time) time.Time { return origin.Add(-time.Hour) }
 
-// earliestDate precedes every release. It applies to binaries without a build date.
+// earliestDate is a date before every release. It replaces the build date in binaries that have none.
 var earliestDate = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// clockSlack is how far the clock may be behind the cluster's creation or the binary's build.
-const clockSlack = 30 * 24 * time.Hour
+// maxClockLag is how far the clock may be behind the cluster's creation or the binary's build.
+const maxClockLag = 30 * 24 * time.Hour
 
 // checkClock rejects a clock that is so far behind that a new certificate might have expired already.
 func checkClock(origin, now time.Time) error {
 	floor := slices.MaxFunc([]time.Time{earliestDate, origin, version.Built()}, time.Time.Compare)
-	if floor.Sub(now) > clockSlack {
+	if floor.Sub(now) > maxClockLag {
 		return exit.Errorf(exit.Usage, "cannot issue certificates: this machine's date is %s, but the real date is %s or later; set the clock or enable NTP", now.UTC().Format(time.DateOnly), floor.UTC().Format(time.DateOnly))
 	}
 	return nil
@@ -67,20 +67,21 @@ func newAuthority(origin, now time.Time, lifetimes Lifetimes) (*nettcp.Authority
 	if err := checkClock(origin, now); err != nil {
 		return nil, err
 	}
-	return nettcp.NewAuthorityBetween("edgebft cluster authority", notBefore(origin), now.Add(lifetimes.authority()))
+	return nettcp.NewAuthorityBetween("edgebft cluster authority", notBefore(origin),
+		now.Add(lifetimes.authorityLifetime()))
 }
 
 func certify(a *nettcp.Authority, first protocols.NodeID, key [32]byte, origin, now time.Time, lifetimes Lifetimes) (*nettcp.Identity, error) {
 	if err := checkClock(origin, now); err != nil {
 		return nil, err
 	}
-	return a.IssueBetween(first, key, notBefore(origin), now.Add(lifetimes.node()))
+	return a.IssueBetween(first, key, notBefore(origin), now.Add(lifetimes.nodeLifetime()))
 }
 
-// renewalDue reports whether two thirds of a certificate's lifetime have passed. A certificate does not record its time
+// isRenewalDue reports whether two thirds of a certificate's lifetime have passed. A certificate does not record its time
 // of issue, so the test is whether less than a third of the lifetime remains. Longer-lived certificates, such as those
 // from earlier releases, become due at the same time before their expiry.
-func renewalDue(x *x509.Certificate, now time.Time, lifetime time.Duration) bool {
+func isRenewalDue(x *x509.Certificate, now time.Time, lifetime time.Duration) bool {
 	return x.NotAfter.Sub(now) < min(lifetime, x.NotAfter.Sub(x.NotBefore))/3
 }
 
@@ -107,12 +108,12 @@ type Certificate struct {
 	// last certificate issued for it, which the operator must copy to the new location.
 	Moved bool `json:"moved,omitempty"`
 
-	first      protocols.NodeID
-	key        [32]byte
-	node       *node.Node
-	cert       *x509.Certificate
-	report     *node.Certificates // nil if the process did not answer
-	oldRelease bool               // the process responded, but does not serve /certificates
+	firstNodeID    protocols.NodeID
+	publicKey      [32]byte
+	node           *node.Node
+	cert           *x509.Certificate
+	report         *node.Certificates // nil if the process did not answer
+	runsOldRelease bool               // the process responded, but does not serve /certificates
 
 	unrenewable bool // a leaf whose file is not in the directory
 }
@@ -146,28 +147,28 @@ func (c *Cluster) Certificates(ctx context.Context, now time.Time, lifetimes Lif
 		s.Authorities = append(s.Authorities, Certificate{Name: AuthorityName, File: c.AuthorityFile(), Ends: x.NotAfter, cert: x})
 	}
 	newest := &s.Authorities[len(list)-1]
-	if renewalDue(newest.cert, now, lifetimes.authority()) {
+	if isRenewalDue(newest.cert, now, lifetimes.authorityLifetime()) {
 		newest.Due = "a new CA is needed: edgebft cluster cert authority"
 	}
 	for _, i := range c.activeReplicas() {
-		s.add(ReplicaName(i), protocols.NodeID(i), c.Replicas[i].TLS)
+		s.addNode(ReplicaName(i), protocols.NodeID(i), c.Replicas[i].TLS)
 	}
 	for i, r := range c.Members {
-		s.add(MemberName(i), protocols.NodeID(i), r.TLS)
+		s.addNode(MemberName(i), protocols.NodeID(i), r.TLS)
 	}
 	for i, g := range c.Gateways {
-		s.add(GatewayName(i), c.Resolved().GatewayIDs(i)[0], g.TLS)
+		s.addNode(GatewayName(i), c.Resolved().GatewayIDs(i)[0], g.TLS)
 	}
 	for _, x := range c.Identities() {
 		if !x.Revoked {
-			s.add(x.Name, protocols.NodeID(x.First), x.TLS)
+			s.addNode(x.Name, protocols.NodeID(x.First), x.TLS)
 		}
 	}
 	for _, f := range followerdir.Relays(c.Cluster) {
-		s.Nodes = append(s.Nodes, Certificate{Name: f.Name, Machine: f.Host, first: f.ID, key: f.Relay.TLS})
+		s.Nodes = append(s.Nodes, Certificate{Name: f.Name, Machine: f.Host, firstNodeID: f.ID, publicKey: f.Relay.TLS})
 	}
 	for i, g := range c.Operators {
-		s.add(OperatorName(i), protocols.NodeID(g.First), g.TLS)
+		s.addNode(OperatorName(i), protocols.NodeID(g.First), g.TLS)
 	}
 	for i := range s.Nodes {
 		if err := s.readCertificate(&s.Nodes[i], list); err != nil {
@@ -187,8 +188,8 @@ func (c *Cluster) Certificates(ctx context.Context, now time.Time, lifetimes Lif
 	return s, s.addLeaves()
 }
 
-func (s *Certificates) add(name string, first protocols.NodeID, key [32]byte) {
-	s.Nodes = append(s.Nodes, Certificate{Name: name, first: first, key: key})
+func (s *Certificates) addNode(name string, first protocols.NodeID, key [32]byte) {
+	s.Nodes = append(s.Nodes, Certificate{Name: name, firstNodeID: first, publicKey: key})
 }
 
 // readCertificate reads a node's certificate. It leaves x.node nil if the node's directory is missing.
@@ -199,12 +200,12 @@ func (s *Certificates) readCertificate(x *Certificate, authorities []*x509.Certi
 		x.node, x.File = n, n.CertificateFile()
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
-	case !x.first.IsClient() || strings.HasPrefix(x.Name, followerdir.RelayPrefix):
+	case !x.firstNodeID.IsClient() || strings.HasPrefix(x.Name, followerdir.RelayPrefix):
 		return nil
 	default:
 		x.Moved, x.File = true, s.c.Path(x.Name+".crt")
 	}
-	if i := int(x.first); strings.HasPrefix(x.Name, "replica-") && s.c.hasRemoteAddress(i) {
+	if i := int(x.firstNodeID); strings.HasPrefix(x.Name, "replica-") && s.c.hasRemoteAddress(i) {
 		x.Machine, _, _ = net.SplitHostPort(s.c.Replicas[i].Address)
 	}
 	list, err := node.ReadCertificates(x.File)
@@ -219,23 +220,23 @@ func (s *Certificates) readCertificate(x *Certificate, authorities []*x509.Certi
 		return err
 	}
 	x.cert = list[0]
-	s.assess(x, authorities)
+	s.setExpiryAndRenewalReason(x, authorities)
 	return nil
 }
 
-// assess sets Ends and Due.
-func (s *Certificates) assess(x *Certificate, authorities []*x509.Certificate) {
+// setExpiryAndRenewalReason sets x.Ends and, if the certificate should be renewed, x.Due.
+func (s *Certificates) setExpiryAndRenewalReason(x *Certificate, authorities []*x509.Certificate) {
 	issuer := node.Issuer(x.cert, authorities)
 	x.Ends = node.Ends(x.cert, issuer)
 	key, _ := x.cert.PublicKey.(ed25519.PublicKey)
 	switch {
-	case !bytes.Equal(key, x.key[:]):
+	case !bytes.Equal(key, x.publicKey[:]):
 		x.Due = "it does not match the node's key"
 	case issuer == nil:
 		x.Due = "it is not signed by any CA of the cluster"
 	case s.issuer != nil && !issuer.Equal(s.issuer.Certificate):
 		x.Due = "it was issued by an older CA"
-	case renewalDue(x.cert, s.now, s.lifetimes.node()):
+	case isRenewalDue(x.cert, s.now, s.lifetimes.nodeLifetime()):
 		x.Due = "two thirds of its lifetime have passed"
 	}
 }
@@ -252,7 +253,7 @@ func (x *Certificate) poll(ctx context.Context) {
 	x.report, x.Waits = nil, ""
 	switch {
 	case errors.Is(err, errUnknownPath):
-		x.oldRelease = true
+		x.runsOldRelease = true
 	case err == nil && json.Unmarshal(data, report) == nil:
 		x.report = report
 		if x.cert == nil || report.Own != node.Name(x.cert) {
@@ -345,7 +346,7 @@ func (s *Certificates) Renew(all bool) error {
 		x, name := &s.Nodes[i], node.Name(s.issuer.Certificate)
 		switch {
 		case !todo:
-		case x.oldRelease && !s.issuer.Certificate.Equal(s.Authorities[0].cert):
+		case x.runsOldRelease && !s.issuer.Certificate.Equal(s.Authorities[0].cert):
 			return exit.Errorf(exit.Infrastructure, "%s runs a release that trusts only one CA; install this release there first", x.Name)
 		case x.report != nil && !slices.Contains(x.report.Trusts, name):
 			return exit.Errorf(exit.Infrastructure, notReloadedFormat, x.Name, "does not trust the newest CA yet", s.c.AuthorityFile())
@@ -356,7 +357,7 @@ func (s *Certificates) Renew(all bool) error {
 		if !all && x.Due == "" || x.unrenewable {
 			continue
 		}
-		id, err := certify(s.issuer, x.first, x.key, time.Unix(0, s.c.Origin), s.now, s.lifetimes)
+		id, err := certify(s.issuer, x.firstNodeID, x.publicKey, time.Unix(0, s.c.Origin), s.now, s.lifetimes)
 		if err != nil {
 			return err
 		}
@@ -386,10 +387,11 @@ func (s *Certificates) AddAuthority() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	// Any CA after the issuer is left from a call that was interrupted before it wrote the key.
+	// Drop any CA listed after the current issuer. Such a CA is left over from a call that was interrupted before it
+	// wrote the CA's key.
 	list = append(list[:at+1:at+1], a.Certificate)
 	// Write the certificate first. The current CA remains the issuer until the key is replaced.
-	if err := s.write(list); err != nil {
+	if err := s.writeAuthorities(list); err != nil {
 		return false, err
 	}
 	if err := wal.ReplaceFile(s.c.Path(node.CAKeyFile), string(a.KeyPEM())); err != nil {
@@ -409,7 +411,7 @@ func (s *Certificates) authorities() []*x509.Certificate {
 	return list
 }
 
-func (s *Certificates) write(list []*x509.Certificate) error {
+func (s *Certificates) writeAuthorities(list []*x509.Certificate) error {
 	var text []byte
 	for _, x := range list {
 		text = append(text, nettcp.CertificatePEM(x)...)
@@ -417,8 +419,8 @@ func (s *Certificates) write(list []*x509.Certificate) error {
 	return disk.ReplacePublic(s.c.AuthorityFile(), text)
 }
 
-// Retire removes all CAs but the newest, and returns their number. It fails if a certificate still depends on one of
-// them.
+// Retire removes all CAs but the newest, and returns how many it removed. It fails if a certificate still depends on an
+// older CA.
 func (s *Certificates) Retire() (int, error) {
 	if s.issuer == nil {
 		return 0, exit.Errorf(exit.Usage, "retiring old CAs requires the newest CA's private key: %w", s.issuerErr)
@@ -435,7 +437,7 @@ func (s *Certificates) Retire() (int, error) {
 	if retired == 0 {
 		return 0, nil
 	}
-	if err := s.write([]*x509.Certificate{s.issuer.Certificate}); err != nil {
+	if err := s.writeAuthorities([]*x509.Certificate{s.issuer.Certificate}); err != nil {
 		return 0, err
 	}
 	s.Authorities = slices.DeleteFunc(s.Authorities, func(x Certificate) bool { return !x.cert.Equal(s.issuer.Certificate) })

@@ -43,12 +43,12 @@ func TestRenewalDue(t *testing.T) {
 		{"already over", 0, year, year, 0, 400 * day},
 	} {
 		x := &x509.Certificate{NotBefore: notBefore(origin), NotAfter: origin.Add(tc.issued + tc.validity)}
-		require.False(t, renewalDue(x, origin.Add(tc.issued+tc.after), tc.lifetime), tc.name)
-		require.True(t, renewalDue(x, origin.Add(tc.issued+tc.due), tc.lifetime), tc.name)
+		require.False(t, isRenewalDue(x, origin.Add(tc.issued+tc.after), tc.lifetime), tc.name)
+		require.True(t, isRenewalDue(x, origin.Add(tc.issued+tc.due), tc.lifetime), tc.name)
 	}
 }
 
-func (c *Cluster) certificates(t testing.TB, good Lifetimes) *Certificates {
+func (c *Cluster) readCertificates(t testing.TB, good Lifetimes) *Certificates {
 	s, err := c.Certificates(context.Background(), time.Now(), good)
 	require.NoError(t, err)
 	return s
@@ -64,13 +64,13 @@ func TestRenewFiles(t *testing.T) {
 		return string(data)
 	}
 	before := []string{read(0), read(1)}
-	s := c.certificates(t, Lifetimes{})
+	s := c.readCertificates(t, Lifetimes{})
 	require.Zero(t, s.Due())
 	require.NoError(t, s.Renew(false))
 	require.Equal(t, before, []string{read(0), read(1)})
 
 	require.NoError(t, os.Remove(filepath.Join(c.Path(ReplicaName(1)), node.TLSFile)))
-	s = c.certificates(t, Lifetimes{})
+	s = c.readCertificates(t, Lifetimes{})
 	require.Equal(t, 1, s.Due())
 	require.NoError(t, s.Renew(false))
 	require.Equal(t, before[0], read(0))
@@ -83,7 +83,7 @@ func TestRenewFiles(t *testing.T) {
 	require.True(t, list[0].NotBefore.Before(time.Unix(0, c.Origin)))
 
 	require.NoError(t, os.Rename(c.Path(node.CAKeyFile), c.Path("elsewhere")))
-	s = c.certificates(t, Lifetimes{})
+	s = c.readCertificates(t, Lifetimes{})
 	require.ErrorContains(t, s.Renew(true), node.CAKeyFile)
 	_, err = s.AddAuthority()
 	require.Equal(t, exit.Usage, exit.Code(err))
@@ -100,7 +100,7 @@ func TestCertificatesAreNotIssuedWithAnOldClock(t *testing.T) {
 		for _, err := range []error{s.Renew(true), authority, member, key} {
 			require.ErrorContains(t, err, "set the clock")
 		}
-		require.Zero(t, c.certificates(t, Lifetimes{}).Due())
+		require.Zero(t, c.readCertificates(t, Lifetimes{}).Due())
 	}
 	dir := filepath.Join(t.TempDir(), "new")
 	require.ErrorContains(t, Init(dir, InitOptions{Scenario: c.Resolved(), Host: "127.0.0.1", Now: time.Unix(60, 0)}), "set the clock")
@@ -112,18 +112,18 @@ func TestAuthorityFiles(t *testing.T) {
 	c := newCluster(t, "never")
 	key, err := os.ReadFile(c.Path(node.CAKeyFile))
 	require.NoError(t, err)
-	first := c.certificates(t, Lifetimes{}).Authorities[0].cert
-	added, err := c.certificates(t, Lifetimes{}).AddAuthority()
+	first := c.readCertificates(t, Lifetimes{}).Authorities[0].cert
+	added, err := c.readCertificates(t, Lifetimes{}).AddAuthority()
 	require.NoError(t, err)
 	require.True(t, added)
 	require.NoError(t, wal.ReplaceFile(c.Path(node.CAKeyFile), string(key))) // simulates the crash
-	require.Zero(t, c.certificates(t, Lifetimes{}).Due(), "the old authority still issues")
+	require.Zero(t, c.readCertificates(t, Lifetimes{}).Due(), "the old authority still issues")
 	for i, want := range []bool{true, false} {
-		added, err = c.certificates(t, Lifetimes{}).AddAuthority()
+		added, err = c.readCertificates(t, Lifetimes{}).AddAuthority()
 		require.NoError(t, err)
 		require.Equal(t, want, added, i)
 	}
-	s := c.certificates(t, Lifetimes{})
+	s := c.readCertificates(t, Lifetimes{})
 	require.Len(t, s.Authorities, 2)
 	require.True(t, first.Equal(s.Authorities[0].cert), "earlier releases read only the first CA")
 	require.Equal(t, len(c.Replicas)+len(c.Clients)+len(c.Operators)+len(c.Backups), s.Due())
@@ -131,11 +131,11 @@ func TestAuthorityFiles(t *testing.T) {
 	require.ErrorContains(t, err, "depends on an old CA")
 	require.NoError(t, s.Renew(false))
 	for _, want := range []int{1, 0} {
-		gone, err := c.certificates(t, Lifetimes{}).Retire()
+		gone, err := c.readCertificates(t, Lifetimes{}).Retire()
 		require.NoError(t, err)
 		require.Equal(t, want, gone)
 	}
-	require.Zero(t, c.certificates(t, Lifetimes{}).Due())
+	require.Zero(t, c.readCertificates(t, Lifetimes{}).Due())
 }
 
 // reconnect breaks a replica's connections under load, so that both sides verify certificates again. It waits until the
@@ -167,13 +167,13 @@ func (c *Cluster) reconnect(t testing.TB, l *counterLoad, replica int) {
 func TestCertificatesUnderLoad(t *testing.T) {
 	testenv.Campaign(t)
 	c := newCluster(t, "never", "clients=4")
-	c.up(t, daemon(t))
+	c.requireUp(t, buildDaemon(t))
 	before, err := c.Status(context.Background())
 	require.NoError(t, err)
 	l := c.startCounterLoad(t, 1<<40)
 	l.awaitAcks(t, 100)
 	step := func(good Lifetimes, f func(*Certificates)) {
-		s := c.certificates(t, good)
+		s := c.readCertificates(t, good)
 		f(s)
 		require.NoError(t, s.Tell(context.Background()))
 		l.awaitAcks(t, l.acked.Load()+50)
@@ -206,7 +206,7 @@ func TestCertificatesUnderLoad(t *testing.T) {
 
 	l.stop.Store(true)
 	<-l.finished
-	require.Empty(t, l.wrong)
+	require.Empty(t, l.wrongResults)
 	c.requireAgreement(t)
 	after, err := c.Status(context.Background())
 	require.NoError(t, err)
@@ -274,7 +274,7 @@ func TestInvalidCertificateFilesAreRejected(t *testing.T) {
 		require.Equal(t, authorities, now)
 		require.NoError(t, wal.ReplaceFile(tc.path, string(good)))
 	}
-	s := c.certificates(t, Lifetimes{Node: time.Hour})
+	s := c.readCertificates(t, Lifetimes{Node: time.Hour})
 	require.NoError(t, s.Renew(true))
 	look <- os.Interrupt
 	log.await(t, "new certificates are in use")

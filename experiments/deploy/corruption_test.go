@@ -23,8 +23,8 @@ import (
 // corruption is one way to corrupt a replica's data.
 type corruption struct {
 	name string
-	// do corrupts a file. older is the path of its copy from an earlier round, or "".
-	do func(r *rand.Rand, file, older string) error
+	// corrupt corrupts a file. older is the path of its copy from an earlier round, or "".
+	corrupt func(r *rand.Rand, file, older string) error
 }
 
 func overwrite(file string, change func(b []byte)) error {
@@ -98,12 +98,12 @@ func TestDamageCampaign(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	program := daemon(t)
+	program := buildDaemon(t)
 	reg := catalog.Protocols()
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
 		require.NoError(t, err)
-		if !inCampaigns(e) {
+		if !isCoveredByCampaigns(e) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -114,13 +114,13 @@ func TestDamageCampaign(t *testing.T) {
 				}
 			}
 			c := newCluster(t, "always", set...)
-			c.up(t, program)
+			c.requireUp(t, program)
 			t.Cleanup(func() { c.logStatusOnFailure(t) })
 			l := c.startCounterLoad(t, 1<<60)
 			random := rand.New(rand.NewPCG(1, 2))
 			older := t.TempDir()
 			seen := make(map[string]int)
-			for round := range *rounds {
+			for round := range *campaignRounds {
 				victim := round % len(c.Replicas)
 				l.awaitAcks(t, l.acked.Load()+int64(100+random.IntN(200)))
 				for i := range c.Replicas {
@@ -138,7 +138,7 @@ func TestDamageCampaign(t *testing.T) {
 				h := corruptions[random.IntN(len(corruptions))]
 				require.NoError(t, os.RemoveAll(filepath.Join(older, fmt.Sprint(victim, "new"))))
 				require.NoError(t, os.CopyFS(filepath.Join(older, fmt.Sprint(victim, "new")), os.DirFS(data)))
-				require.NoError(t, h.do(random, file, was))
+				require.NoError(t, h.corrupt(random, file, was))
 				require.NoError(t, os.RemoveAll(filepath.Join(older, fmt.Sprint(victim))))
 				require.NoError(t, os.Rename(filepath.Join(older, fmt.Sprint(victim, "new")), filepath.Join(older, fmt.Sprint(victim))))
 				log := filepath.Join(c.Path(ReplicaName(victim)), logFile)
@@ -157,18 +157,19 @@ func TestDamageCampaign(t *testing.T) {
 				}
 				seen[what]++
 				t.Logf("round %d: %s in %s: replica %d continues %s", round, h.name, name, victim, what)
-				require.Empty(t, l.wrong)
+				require.Empty(t, l.wrongResults)
 			}
 			l.awaitAcks(t, l.acked.Load()+200)
 			l.stop.Store(true)
 			<-l.finished
-			require.Empty(t, l.wrong)
+			require.Empty(t, l.wrongResults)
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			_, err := c.Status(ctx)
 			require.NoError(t, err)
 			c.requireAgreement(t)
-			t.Logf("%d rounds: %d operations acknowledged, none lost, none executed twice; %v", *rounds, l.acked.Load(), seen)
+			t.Logf("%d rounds: %d operations acknowledged, none lost, none executed twice; %v", *campaignRounds,
+				l.acked.Load(), seen)
 		})
 	}
 }

@@ -33,7 +33,9 @@ func TestMain(m *testing.M) {
 	testenv.Main(m)
 }
 
-func daemon(t testing.TB, flags ...string) string { return testenv.Program(t, "edgebftd", flags...) }
+func buildDaemon(t testing.TB, flags ...string) string {
+	return testenv.Program(t, "edgebftd", flags...)
+}
 
 // newCluster creates and opens a cluster.
 func newCluster(t testing.TB, fsync string, set ...string) *Cluster {
@@ -48,7 +50,7 @@ func newCluster(t testing.TB, fsync string, set ...string) *Cluster {
 	return c
 }
 
-func (c *Cluster) up(t testing.TB, program string) {
+func (c *Cluster) requireUp(t testing.TB, program string) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	require.NoError(t, c.Up(ctx, program))
@@ -63,26 +65,26 @@ func (c *Cluster) up(t testing.TB, program string) {
 // counterLoad is a load in which each client increments its own register by compare-and-swap. If an acknowledged
 // operation is lost or executed twice, the next operation finds an unexpected value.
 type counterLoad struct {
-	env      protocols.LoadEnv
-	values   []uint64
-	from     uint64 // initial value of the registers
-	limit    uint64
-	stop     atomic.Bool // each client stops after its current operation
-	open     int
-	finished chan struct{}
-	wrong    []string
-	acked    atomic.Int64
+	env          protocols.LoadEnv
+	values       []uint64
+	initialValue uint64 // initial value of the registers
+	limit        uint64
+	stop         atomic.Bool // each client stops after its current operation
+	open         int
+	finished     chan struct{}
+	wrongResults []string
+	acked        atomic.Int64
 }
 
 func (l *counterLoad) Start(env protocols.LoadEnv, clients int) {
 	l.env, l.values, l.open = env, make([]uint64, clients), clients
 	for i := range clients {
-		l.values[i] = l.from
-		l.next(i)
+		l.values[i] = l.initialValue
+		l.invokeNext(i)
 	}
 }
 
-func (l *counterLoad) next(i int) {
+func (l *counterLoad) invokeNext(i int) {
 	v := l.values[i]
 	l.env.Invoke(i, v, kv.Input{Kind: kv.CAS, Key: uint32(i), Expected: v, Value: v + 1}.Append(nil))
 }
@@ -94,11 +96,11 @@ func (l *counterLoad) Completed(i int, c protocols.Completion) {
 	in := kv.Input{Kind: kv.CAS, Key: uint32(i), Expected: v, Value: v + 1}
 	_, out, err := kv.Decode(in.Append(nil), c.Result)
 	if err != nil || out.Status != kv.OK || out.Previous != v || c.ID != v {
-		l.wrong = append(l.wrong, fmt.Sprintf("client %d raises %d: %+v, %v", i, v, out, err))
+		l.wrongResults = append(l.wrongResults, fmt.Sprintf("client %d raises %d: %+v, %v", i, v, out, err))
 	}
 	l.acked.Add(1)
 	if l.values[i]++; l.values[i] < l.limit && !l.stop.Load() {
-		l.next(i)
+		l.invokeNext(i)
 		return
 	}
 	if l.open--; l.open == 0 {
@@ -140,8 +142,8 @@ func (l *counterLoad) awaitAcks(t testing.TB, n int64) {
 	testenv.Eventually(t, fmt.Sprintf("%d operations are acknowledged", n), func() bool { return l.acked.Load() >= n })
 }
 
-// requireAgreement waits until all replicas are at the same height, and compares their roots. It does not wait for the
-// roots of a native protocol, which reports one only every 16,384 requests.
+// requireAgreement waits until all replicas are at the same height, and compares their state roots. It does not wait
+// for the roots of a native protocol, because such a protocol reports a root only every 16,384 requests.
 func (c *Cluster) requireAgreement(t testing.TB) {
 	e, err := catalog.Protocols().Lookup(c.Resolved().Protocol)
 	require.NoError(t, err)
@@ -168,9 +170,9 @@ func (c *Cluster) requireAgreement(t testing.TB) {
 // requires that no acknowledged operation is lost and that all states are equal.
 func TestKilledReplicas(t *testing.T) {
 	testenv.Campaign(t)
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "always", "clients=8")
-	c.up(t, program)
+	c.requireUp(t, program)
 	l := c.startCounterLoad(t, 600)
 	step := int64(400)
 	for i := range c.Replicas {
@@ -189,16 +191,16 @@ func TestKilledReplicas(t *testing.T) {
 	}
 	l.awaitAcks(t, 8*600)
 	<-l.finished
-	require.Empty(t, l.wrong)
+	require.Empty(t, l.wrongResults)
 	c.requireAgreement(t)
 }
 
 // TestPausedReplica stops a replica for a while; then it catches up.
 func TestPausedReplica(t *testing.T) {
 	testenv.Campaign(t)
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "never", "clients=8")
-	c.up(t, program)
+	c.requireUp(t, program)
 	l := c.startCounterLoad(t, 400)
 	l.awaitAcks(t, 200)
 	require.NoError(t, c.Fault(Pause, 3, ""))
@@ -209,17 +211,17 @@ func TestPausedReplica(t *testing.T) {
 	require.NoError(t, c.Fault(Resume, 3, ""))
 	l.awaitAcks(t, 8*400)
 	<-l.finished
-	require.Empty(t, l.wrong)
+	require.Empty(t, l.wrongResults)
 	c.requireAgreement(t)
 }
 
 // TestMarketLoad runs the marketplace as a user would, with its clocks and over TLS.
 func TestMarketLoad(t *testing.T) {
 	testenv.Campaign(t)
-	program := daemon(t)
+	program := buildDaemon(t)
 	catalog := run.Catalog()
 	c := newCluster(t, "always", "workload.app=market", "workload.keys=16", "clients=8", "window.warmup=500ms", "window.measure=6s", "workload.options.epochs=60")
-	c.up(t, program)
+	c.requireUp(t, program)
 	s, out, err := c.Load(context.Background(), catalog, LoadOptions{Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
 	require.NoError(t, err)
 	require.Equal(t, scenario.Local, s.Mode)
@@ -256,7 +258,7 @@ func TestInitRejectsExistingCluster(t *testing.T) {
 // Up fails at once if a replica's address is in use, although a standalone daemon would retry forever.
 func TestUpReportsAddressInUse(t *testing.T) {
 	c := newCluster(t, "never")
-	program := daemon(t)
+	program := buildDaemon(t)
 	ln, err := net.Listen("tcp", c.Replicas[2].Address)
 	require.NoError(t, err)
 	t.Cleanup(func() {
@@ -269,7 +271,7 @@ func TestUpReportsAddressInUse(t *testing.T) {
 // TestUpWaitsForAQuorum starts a cluster during a partition in which neither side has a quorum.
 func TestUpWaitsForAQuorum(t *testing.T) {
 	c := newCluster(t, "never")
-	program := daemon(t)
+	program := buildDaemon(t)
 	t.Cleanup(func() { require.NoError(t, c.Down(context.Background(), true)) })
 	_, err := c.NetworkFault(context.Background(), Partition, []string{"0,1|2,3"})
 	require.NoError(t, err)

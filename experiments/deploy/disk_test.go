@@ -19,9 +19,9 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// onSmallDisk starts a replica with its log on a 9 MiB file system, which fits one segment but not two. It runs as root
+// smallDiskScript starts a replica with its log on a 9 MiB file system, which fits one segment but not two. It runs as root
 // in an unprivileged user namespace.
-const onSmallDisk = `cp -a "$0/data" "$0/kept" && mount -t tmpfs -o size=9m tmpfs "$0/data" && cp -a "$0/kept/." "$0/data" && rm -r "$0/kept" && exec "$1" --config "$0/node.yaml"`
+const smallDiskScript = `cp -a "$0/data" "$0/kept" && mount -t tmpfs -o size=9m tmpfs "$0/data" && cp -a "$0/kept/." "$0/data" && rm -r "$0/kept" && exec "$1" --config "$0/node.yaml"`
 
 // TestFullDisk fills one replica's disk under load. The replica stops participating, logs the reason, and retries in
 // case space is freed. The other replicas answer all requests.
@@ -30,11 +30,11 @@ func TestFullDisk(t *testing.T) {
 	if out, err := exec.Command("unshare", "-Urm", "true").CombinedOutput(); err != nil {
 		t.Skipf("needs user namespaces to mount a small disk: %v: %s", err, out)
 	}
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "always", "clients=8", "workload.app=micro", "workload.request_bytes=64kB", "window.warmup=0s", "window.measure=1s", "window.cooldown=0s")
 	dir, err := filepath.Abs(c.Path(ReplicaName(3)))
 	require.NoError(t, err)
-	cmd := exec.Command("unshare", "-Urm", "sh", "-ec", onSmallDisk, dir, program)
+	cmd := exec.Command("unshare", "-Urm", "sh", "-ec", smallDiskScript, dir, program)
 	log, err := os.Create(filepath.Join(dir, logFile))
 	require.NoError(t, err)
 	cmd.Stdout, cmd.Stderr = log, log
@@ -49,12 +49,12 @@ func TestFullDisk(t *testing.T) {
 		p, err := findProcess(dir)
 		return err == nil && p.pid != 0
 	})
-	c.up(t, program)
-	_, out, err := c.Load(wait, run.Catalog(), LoadOptions{Logger: quiet(), Daemon: program})
+	c.requireUp(t, program)
+	_, out, err := c.Load(wait, run.Catalog(), LoadOptions{Logger: discardLogger(), Daemon: program})
 	require.NoError(t, err)
 	logged := ""
-	for !strings.Contains(logged, "retrying") { // a slow machine takes several loads to fill it
-		_, out, err = c.Load(wait, run.Catalog(), LoadOptions{Logger: quiet(), Daemon: program})
+	for !strings.Contains(logged, "retrying") { // on a slow machine, filling the disk takes several loads
+		_, out, err = c.Load(wait, run.Catalog(), LoadOptions{Logger: discardLogger(), Daemon: program})
 		require.NoError(t, err, "the disk never filled")
 		text, err := os.ReadFile(filepath.Join(dir, logFile))
 		require.NoError(t, err)

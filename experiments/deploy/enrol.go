@@ -18,19 +18,20 @@ import (
 )
 
 // Enrol creates the directories of joining replicas. It first reuses replicas that were enrolled earlier and have not
-// joined. Each entry of hosts is a host, which defaults to the members' usual port, or "" for free ports on this
-// machine.
+// joined. Each entry of hosts is host, host:port, or "" for free ports on this machine. The default port is the port
+// that most remote members use.
 func (c *Cluster) Enrol(hosts []string, now time.Time) (ids []int, err error) {
 	return c.EnrolReplacing(hosts, nil, now)
 }
 
-// EnrolReplacing is Enrol for replicas that may take the addresses of lost members, which are about to be removed.
+// EnrolReplacing is like [Cluster.Enrol], but the new replicas may reuse the addresses of the members listed in the
+// parameter lost. Those members are about to be removed.
 func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids []int, err error) {
 	if err := c.MayTakeKeys(); err != nil && len(hosts) > 0 {
 		return nil, err
 	}
 	for id := int(c.Record().Next); id < len(c.Replicas) && len(ids) < len(hosts); id++ {
-		if !c.enrolledAt(id, hosts[len(ids)]) { // this replica and the later ones were enrolled for other hosts
+		if !c.isEnrolledAt(id, hosts[len(ids)]) { // this replica and the later ones were enrolled for other hosts
 			if err := c.Withdraw(id); err != nil {
 				return nil, err
 			}
@@ -49,7 +50,7 @@ func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids
 		id := len(c.Replicas)
 		o := InitOptions{Scenario: c.Resolved(), Host: "127.0.0.1"}
 		if host != "" {
-			o.Hosts, o.Port = []string{host}, c.usualPort()
+			o.Hosts, o.Port = []string{host}, c.mostCommonPort()
 		}
 		at, err := allocateEndpoint(o)
 		if err != nil {
@@ -61,7 +62,7 @@ func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids
 					"is down can take its address. Name another host with --hosts, or another port: host:port", at.node, i)
 			}
 		}
-		who, err := newParty(int64(id), 1)
+		who, err := newProcessIdentity(int64(id), 1)
 		if err != nil {
 			return nil, err
 		}
@@ -86,8 +87,8 @@ func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids
 }
 
 // writeReplica creates the directory of a new replica, with the settings of an existing member.
-func (c *Cluster) writeReplica(who party, at endpoint, now time.Time) (*node.Node, error) {
-	authority, err := c.issuer()
+func (c *Cluster) writeReplica(who processIdentity, at endpoint, now time.Time) (*node.Node, error) {
+	authority, err := c.loadAuthority()
 	if err != nil {
 		return nil, err
 	}
@@ -103,12 +104,12 @@ func (c *Cluster) writeReplica(who party, at endpoint, now time.Time) (*node.Nod
 		Node: int64(who.First), Fsync: template.Fsync, Log: template.Log, Metrics: at.metrics,
 		BackgroundSnapshots: template.BackgroundSnapshots,
 	}
-	_, err = issue(authority, dir, n, who, InitOptions{Now: now, origin: time.Unix(0, c.Origin)})
+	_, err = createNodeDir(authority, dir, n, who, InitOptions{Now: now, createdAt: time.Unix(0, c.Origin)})
 	return n, err
 }
 
-// usualPort returns the port that most remote members use, or 0 if there is no remote member.
-func (c *Cluster) usualPort() (usual int) {
+// mostCommonPort returns the port that most remote members use, or 0 if there is no remote member.
+func (c *Cluster) mostCommonPort() (usual int) {
 	users := make(map[int]int)
 	for _, id := range c.Present() {
 		_, text, _ := net.SplitHostPort(c.Replicas[id].Address)
@@ -121,14 +122,14 @@ func (c *Cluster) usualPort() (usual int) {
 	return usual
 }
 
-// enrolledAt reports whether a replica was enrolled for a host; "" means this machine.
-func (c *Cluster) enrolledAt(id int, host string) bool {
+// isEnrolledAt reports whether a replica was enrolled for a host; "" means this machine.
+func (c *Cluster) isEnrolledAt(id int, host string) bool {
 	if host == "" {
 		return !c.hasRemoteAddress(id)
 	}
 	address := c.Replicas[id].Address
 	own, port, _ := net.SplitHostPort(address)
-	return host == address || host == own && port == strconv.Itoa(cmp.Or(c.usualPort(), firstPort))
+	return host == address || host == own && port == strconv.Itoa(cmp.Or(c.mostCommonPort(), defaultReplicaPort))
 }
 
 // Withdraw undoes Enrol for all replicas with id >= from. They must not have joined.
@@ -146,8 +147,8 @@ func (c *Cluster) Withdraw(from int) error {
 	return c.SaveJoined(slices.Clone(c.Replicas[c.Founders():from]))
 }
 
-// Discard is Withdraw for replicas that were never installed. It also deletes their files and the record of the
-// unfinished command.
+// Discard is like [Cluster.Withdraw], but also deletes the replicas' files and the record of the unfinished command.
+// Use it only for replicas that were never installed.
 func (c *Cluster) Discard(from int) error {
 	end := len(c.Replicas)
 	err := cmp.Or(c.IntendTurnover(nil, nil, nil), c.Withdraw(from))

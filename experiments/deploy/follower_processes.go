@@ -19,13 +19,14 @@ import (
 // leavesPerProcess is the number of a scenario's leaves that share a process.
 const leavesPerProcess = 50
 
-// measurementLogLevel is the level at which followers log each block, from which a run computes the delays.
+// measurementLogLevel is the log level at which followers log each block. A run computes the delivery delays from these
+// log lines.
 const measurementLogLevel = "debug"
 
 func leafName(i int) string { return followerdir.LeafPrefix + strconv.Itoa(i) }
 
-// leavesName names the directory of the process that runs leaf i of a scenario.
-func leavesName(i int) string { return "leaves-" + strconv.Itoa(i/leavesPerProcess) }
+// leafProcessName names the directory of the process that runs leaf i of a scenario.
+func leafProcessName(i int) string { return "leaves-" + strconv.Itoa(i/leavesPerProcess) }
 
 // followerArgs returns the daemon's arguments for the local relays and for the scenario's leaves, by process name.
 func (c *Cluster) followerArgs() map[string][]string {
@@ -33,12 +34,13 @@ func (c *Cluster) followerArgs() map[string][]string {
 	args := make(map[string][]string)
 	for _, f := range followerdir.Relays(c.Cluster) {
 		path := filepath.Join(dir, f.Name, node.NodeFile)
-		if _, err := os.Stat(path); err == nil && f.Host == "" { // another copy of the directory may have enrolled it
+		// the file is missing if the relay was enrolled from another directory
+		if _, err := os.Stat(path); err == nil && f.Host == "" {
 			args[f.Name] = []string{"--config", path}
 		}
 	}
 	for i, g := 0, c.Resolved().Gossip; g.Tiered() && i < g.Leaves; i++ {
-		name := leavesName(i)
+		name := leafProcessName(i)
 		if args[name] == nil {
 			args[name] = []string{"--data", filepath.Join(dir, name)}
 		}
@@ -53,7 +55,7 @@ func (c *Cluster) followerDirs() (names []string) {
 		names = append(names, relayName(slot))
 	}
 	for i, g := 0, c.Resolved().Gossip; g.Tiered() && i < g.Leaves; i += leavesPerProcess {
-		names = append(names, leavesName(i))
+		names = append(names, leafProcessName(i))
 	}
 	return names
 }
@@ -69,7 +71,7 @@ func (c *Cluster) daemonArgs(name, dir string) ([]string, error) {
 	return []string{"--config", filepath.Join(dir, node.NodeFile)}, nil
 }
 
-// SyncRelays starts those of the named local relays that are enrolled, and stops the others.
+// SyncRelays starts or stops each named local relay: it starts the relay if it is enrolled, and stops it otherwise.
 func (c *Cluster) SyncRelays(ctx context.Context, names []string, daemon string) error {
 	enrolled := c.followerArgs()
 	var started []string
@@ -94,8 +96,8 @@ func (c *Cluster) SyncRelays(ctx context.Context, names []string, daemon string)
 	return c.stopProcesses(ctx, revoked)
 }
 
-// RestartRelay restarts a relay if it runs from this directory, and reports whether it does. It waits until the relay
-// is alive.
+// RestartRelay restarts a relay and waits until the relay is alive. It does nothing and returns false unless the relay
+// is currently running from this directory.
 func (c *Cluster) RestartRelay(ctx context.Context, name, daemon string) (bool, error) {
 	if c.followerArgs()[name] == nil {
 		return false, nil

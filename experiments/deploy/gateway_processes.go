@@ -23,8 +23,8 @@ func GatewayName(i int) string { return gatewayPrefix + strconv.Itoa(i) }
 
 const gatewayPrefix = "gateway-"
 
-// portalProgram returns a daemon binary that includes the portal. Since edgebftd does not, it is replaced by the
-// edgebft in the same directory, or else by this program.
+// portalProgram returns a daemon binary that includes the portal. edgebftd has no portal, so if daemon names edgebftd,
+// the result is the edgebft binary in the same directory, or else this program.
 func portalProgram(daemon string) string {
 	if filepath.Base(daemon) != node.DaemonName {
 		return daemon
@@ -35,7 +35,7 @@ func portalProgram(daemon string) string {
 	if self, err := os.Executable(); err == nil && cluster.ServePortal != nil {
 		return self
 	}
-	return daemon // it will exit with an explanation
+	return daemon // the daemon will exit with an error that explains the missing portal
 }
 
 // startGateways starts the device gateways and waits until each is connected to all replicas.
@@ -49,7 +49,7 @@ func (c *Cluster) startGateways(ctx context.Context, daemon string) error {
 		if err := c.awaitAlive(ctx, GatewayName(i)); err != nil {
 			return err
 		}
-		if c.launch == nil { // a persistent cluster may start during a partition
+		if c.launch == nil { // do not wait, because a persistent cluster may start during a partition
 			continue
 		}
 		if err := c.awaitGateway(ctx, GatewayName(i)); err != nil {
@@ -90,15 +90,16 @@ func (c *Cluster) GatewayState(i int) (string, error) {
 	return state, nil
 }
 
-// FaultGateway is Fault for a local gateway or portal. After Start, it waits until the process is up.
+// FaultGateway is like [Cluster.Fault], but acts on a local gateway or portal. If kind is Start, it waits until the
+// process is up.
 func (c *Cluster) FaultGateway(ctx context.Context, kind string, i int, daemon string) error {
 	if i < 0 || i >= len(c.Gateways) {
 		return exit.Errorf(exit.Usage, "g%d is not a valid portal; the cluster's scenario has %d", i, len(c.Gateways))
 	}
-	if at := c.Gateways[i].Address; remoteAddress(at) {
+	if at := c.Gateways[i].Address; isRemoteAddress(at) {
 		return exit.Errorf(exit.Usage, "g%d runs at %s; use systemctl on its unit edgebft-portal there", i, at)
 	}
-	if err := c.fault(kind, GatewayName(i), daemon); err != nil || kind != Start {
+	if err := c.applyProcessFault(kind, GatewayName(i), daemon); err != nil || kind != Start {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)

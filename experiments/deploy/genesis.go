@@ -14,12 +14,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// portalBlocks are the options with which a protocol certifies blocks for portals.
-var portalBlocks = []epoch.Setting{
+// portalBlockSettings are the options with which a protocol certifies blocks for portals.
+var portalBlockSettings = []epoch.Setting{
 	{Name: scenario.BlockOption, Value: enrol.DefaultBlock}, {Name: "certificates", Value: enrol.DefaultCertificates},
 }
 
-func asOptions(settings []epoch.Setting) (set []string) {
+func asOptionOverrides(settings []epoch.Setting) (set []string) {
 	for _, s := range settings {
 		set = append(set, fmt.Sprintf("options.%s=%d", s.Name, s.Value))
 	}
@@ -32,7 +32,7 @@ func (c *Cluster) MissingCertificates() []epoch.Setting {
 	if c.Genesis() == nil || !c.Resolved().Certifies() || c.CertifiesBlocks(c.Record()) {
 		return nil
 	}
-	return slices.Clone(portalBlocks)
+	return slices.Clone(portalBlockSettings)
 }
 
 // FoundedScenario returns the resolved scenario of a cluster for a genesis file, with overrides of the form path=value.
@@ -45,7 +45,7 @@ func FoundedScenario(catalog *scenario.Catalog, f *founding.File, set []string) 
 		"workload.app=market", "clients=1",
 	}
 	var s *scenario.Scenario
-	for _, more := range [][]string{nil, asOptions(portalBlocks)} {
+	for _, more := range [][]string{nil, asOptionOverrides(portalBlockSettings)} {
 		own = append(own, more...)
 		var err error
 		if s, err = scenario.Parse("scenario", []byte("{}"), slices.Concat(own, set)...); err != nil {
@@ -56,17 +56,17 @@ func FoundedScenario(catalog *scenario.Catalog, f *founding.File, set []string) 
 		} else if err != nil {
 			return nil, err
 		}
-		if trustsReplicas(catalog, s) {
+		if toleratesOnlyCrashes(catalog, s) {
 			return nil, fmt.Errorf("the replicas of %s trust each other, so a single validator could steal all funds; use pbft or rbft", s.Protocol)
 		} else if !s.Certifies() {
-			break // the protocol lacks the options in portalBlocks
+			break // the protocol lacks the options in portalBlockSettings
 		}
 	}
 	return s, nil
 }
 
-// trustsReplicas reports whether the protocol, or a protocol inside a Backup instance, tolerates only crash faults.
-func trustsReplicas(catalog *scenario.Catalog, s *scenario.Scenario) bool {
+// toleratesOnlyCrashes reports whether the protocol, or a protocol inside a Backup instance, tolerates only crash faults.
+func toleratesOnlyCrashes(catalog *scenario.Catalog, s *scenario.Scenario) bool {
 	trusts := func(e *protocols.Entry) bool { return e.FaultModel == protocols.Crash }
 	return trusts(s.Entry()) || slices.ContainsFunc(s.Compose, func(i scenario.Instance) bool {
 		over, err := catalog.Registry.Lookup(i.Over)

@@ -89,8 +89,8 @@ type portalClient struct {
 	host    *nettcp.Host
 	sender  protocols.NodeID
 	answers chan []byte
-	// certified receives each block's certificate if its root matches the local state.
-	certified chan smr.Certificate
+	// certificates receives each block's certificate if its root matches the local state.
+	certificates chan smr.Certificate
 }
 
 // blockReader is the client of a portal that follows the ledger.
@@ -111,8 +111,8 @@ func (r *blockReader) Timeout(t protocols.Timer) { r.Reader.Timeout(t) }
 
 func (*blockReader) Invoke(uint64, []byte) { panic("a reader invokes nothing") }
 
-// open starts a portalClient. If collect is set, it advances ledger time.
-func (x *genesisCluster) open(t testing.TB, portal int, collect bool) *portalClient {
+// startPortalClient starts a portalClient. If collect is set, it advances ledger time.
+func (x *genesisCluster) startPortalClient(t testing.TB, portal int, collect bool) *portalClient {
 	t.Helper()
 	sys, err := node.NewSystem(x.Cluster.Cluster, x.Resolved())
 	require.NoError(t, err)
@@ -124,7 +124,10 @@ func (x *genesisCluster) open(t testing.TB, portal int, collect bool) *portalCli
 	require.NoError(t, err)
 	g := &x.Portals[portal]
 	first, _ := g.Senders()
-	d := &portalClient{t: t, host: h, sender: first, answers: make(chan []byte, 1), certified: make(chan smr.Certificate, 1<<14)}
+	d := &portalClient{
+		t: t, host: h, sender: first, answers: make(chan []byte, 1),
+		certificates: make(chan smr.Certificate, 1<<14),
+	}
 	newClient := func(id protocols.NodeID) protocols.Client { return sys.Entry.NewClient(sys.Config(id, x.Resolved())) }
 	state := sys.Load.NewApplication()
 	verify := func(c protocols.SigCheck) bool { return auth.RealApp().Verify(c.Key, c.Message, c.Signature) }
@@ -136,7 +139,7 @@ func (x *genesisCluster) open(t testing.TB, portal int, collect bool) *portalCli
 				state.Apply(requests[i].Op, verify)
 			}
 			if state.Root() == c.Root {
-				d.certified <- *c
+				d.certificates <- *c
 			}
 		},
 	}
@@ -181,7 +184,7 @@ func (d *portalClient) awaitCertificate(applied uint64) smr.Certificate {
 	d.t.Helper()
 	for end := time.After(waitTimeout); ; {
 		select {
-		case c := <-d.certified:
+		case c := <-d.certificates:
 			if c.Applied >= applied {
 				return c
 			}
@@ -196,8 +199,8 @@ func TestPortalsReadBlocks(t *testing.T) {
 	for _, protocol := range []string{"pbft", "rbft"} {
 		t.Run(protocol, func(t *testing.T) {
 			x := newGenesisCluster(t, "protocol="+protocol)
-			x.up(t, daemon(t))
-			d := x.open(t, 0, false)
+			x.requireUp(t, buildDaemon(t))
+			d := x.startPortalClient(t, 0, false)
 			alice := x.wallet(t, "alice")
 			const transfers = 40 // more than replicas keep by default
 			for i := range uint64(transfers) {
@@ -206,7 +209,7 @@ func TestPortalsReadBlocks(t *testing.T) {
 				require.Equal(t, market.OK, market.CodeOf(d.send(op)))
 				require.Equal(t, i+1, d.awaitCertificate(i+1).Applied)
 			}
-			later := x.open(t, 1, false)
+			later := x.startPortalClient(t, 1, false)
 			require.Equal(t, uint64(transfers), later.awaitCertificate(transfers).Applied)
 		})
 	}
@@ -242,14 +245,14 @@ func (x *genesisCluster) awaitSameHeight(t testing.TB) (height uint64) {
 // Only the validators in the genesis can sign ledger time, and replicas refuse to restart with a different genesis.
 func TestGenesisFixesClockKeysAndInitialState(t *testing.T) {
 	testenv.Campaign(t)
-	x, program := newGenesisCluster(t), daemon(t)
-	x.up(t, program)
+	x, program := newGenesisCluster(t), buildDaemon(t)
+	x.requireUp(t, program)
 	require.Len(t, x.Genesis().Validators, 4)
 	require.Equal(t, 2, x.Genesis().AdminQuorum)
 	require.EqualValues(t, 1_000_000, x.Genesis().Supply())
 
 	// Clock reports must be signed by the replicas, not with publicly derivable keys.
-	d := x.open(t, 0, false)
+	d := x.startPortalClient(t, 0, false)
 	alice, bob := x.wallet(t, "alice"), x.wallet(t, "bob")
 	chain, scheme := uint32(x.Genesis().Chain), auth.RealApp()
 	for _, old := range []uint32{7, chain} {
@@ -262,7 +265,7 @@ func TestGenesisFixesClockKeysAndInitialState(t *testing.T) {
 		require.EqualValues(t, 130, market.CodeOf(d.send(tick)))
 	}
 	d.close()
-	d = x.open(t, 0, true)
+	d = x.startPortalClient(t, 0, true)
 	d.awaitCertificate(4) // the two rejected ticks above, and two valid ticks
 	var clock market.Clock
 	d.read(&clock, market.QueryClock)
@@ -308,8 +311,9 @@ func TestGenesisFixesClockKeysAndInitialState(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, x.Genesis().Data(), 0o644))
 	require.NoError(t, x.Up(end, program))
 	require.Equal(t, height, x.awaitSameHeight(t))
-	require.Equal(t, height, x.open(t, 1, false).awaitCertificate(height).Applied, "blocks survive the outage")
-	d = x.open(t, 0, false)
+	require.Equal(t, height, x.startPortalClient(t, 1, false).awaitCertificate(height).Applied,
+		"blocks survive the outage")
+	d = x.startPortalClient(t, 0, false)
 	require.EqualValues(t, 43_000, d.balance(alice))
 	require.EqualValues(t, 57_000, d.balance(bob))
 

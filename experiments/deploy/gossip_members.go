@@ -80,10 +80,10 @@ func (c *Cluster) pollMember(ctx context.Context, i int, short bool) (g node.Gos
 // FaultMember applies Kill, Pause, Resume or Start to a gossip process.
 func (c *Cluster) FaultMember(kind string, i int, daemon string) error {
 	if i >= 0 && i < len(c.Relays) {
-		return c.fault(kind, relayName(i), daemon)
+		return c.applyProcessFault(kind, relayName(i), daemon)
 	}
 	if i < 0 || i >= len(c.Members) {
 		return errors.New("there is no member " + strconv.Itoa(i))
 	}
-	return c.fault(kind, MemberName(i), daemon)
+	return c.applyProcessFault(kind, MemberName(i), daemon)
 }

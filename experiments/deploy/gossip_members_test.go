@@ -20,9 +20,9 @@ import (
 
 const oneFreeRider = "gossip={nodes: 8, updates: 3, window: 1, expiry: 4, round: 500ms, free_riders: 13%}"
 
-// A free rider is convicted, and a killed member is found unresponsive. PAG detects both only if the processes meet
-// the deadlines within a round, so the round doubles until it is long enough for the machine's load. No correct member
-// may be convicted of cheating with any round.
+// A free rider is convicted, and a killed member is found unresponsive. PAG detects both only if the processes meet the
+// deadlines within a round, so the test doubles the round length until it suits the machine's load. Whatever the round
+// length, no correct member may be convicted of cheating.
 func TestRunWithMembers(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -44,10 +44,12 @@ func TestRunWithMembers(t *testing.T) {
 func runWithMembers(t *testing.T, round time.Duration) (*result.Gossip, map[string]int) {
 	dir := t.TempDir()
 	rounds := func(n int64) string { return fmt.Sprintf("%dms", n*round.Milliseconds()) }
-	s := resolved(t, "workload.kind=open", "workload.rate=20/s", "fsync=never", oneFreeRider, "gossip.round="+rounds(1),
+	s := resolveScenario(t, "workload.kind=open", "workload.rate=20/s", "fsync=never", oneFreeRider,
+		"gossip.round="+rounds(1),
 		"window.warmup="+rounds(6), "window.measure="+rounds(6), "window.cooldown="+rounds(9),
 		"faults=[{kind: crash, at: "+rounds(6)+", for: "+rounds(2)+", nodes: [m5]}]")
-	out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet()})
+	out, err := Run(context.Background(), run.Catalog(), s,
+		RunOptions{Dir: dir, Daemon: buildDaemon(t), Logger: discardLogger()})
 	require.NoError(t, err)
 	requireCleanedUp(t, dir)
 	require.Empty(t, out.Result.Safety.Violations)
@@ -66,9 +68,9 @@ func TestFreeRiderConvictedBeforeTheLoadIsNotMissed(t *testing.T) {
 	l, err := dissemination.NewLocal(c.Resolved())
 	require.NoError(t, err)
 	const round = 500 * time.Millisecond
-	g := &gossipMeter{c: c, l: l, round: round, skipped: 10, base: int64(10 * round)}
-	g.blame(1, node.Suspicion{Node: 0, Kind: "unbalanced", Round: 2, At: int64(4 * round)})
-	g.blame(1, node.Suspicion{Node: 3, Kind: "unresponsive", Round: 2, At: int64(4 * round)})
+	g := &gossipMeter{c: c, meter: l, roundDuration: round, skippedRounds: 10, roundZeroUnixNanos: int64(10 * round)}
+	g.recordSuspicion(1, node.Suspicion{Node: 0, Kind: "unbalanced", Round: 2, At: int64(4 * round)})
+	g.recordSuspicion(1, node.Suspicion{Node: 3, Kind: "unresponsive", Round: 2, At: int64(4 * round)})
 	var r result.Result
 	l.Report(&r, 3*time.Second, 1)
 	require.Equal(t, map[string]int64{"unbalanced": 1}, r.Gossip.Verdicts.Kinds)

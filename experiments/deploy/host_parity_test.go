@@ -22,15 +22,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// parityScenario has one request in flight, so that batches and blocks do not depend on the machine's speed. Its relays
-// are too few for PAG, which they would leave on an overloaded machine.
+// parityScenario keeps one request in flight, so that batches and blocks do not depend on the machine's speed. It
+// deliberately has too few relays to run the gossip protocol PAG, because relays drop out of PAG on an overloaded
+// machine.
 var parityScenario = []string{
 	"workload={app: micro, kind: open, arrivals: constant, rate: 100/s, timeout: 1m}", "clients=256", "client_hosts=1",
 	"gateways={count: 1, batch: 1, patience: 1m}", "gossip={content: blocks, nodes: 2, leaves: 1, round: 100ms}",
 	"window={warmup: 100ms, measure: 1s, cooldown: 1400ms}",
 }
 
-// coalescedTypes cover more blocks per message when a process is slow.
+// coalescedTypes lists the message types whose count depends on timing: a slow process covers more blocks with each
+// message.
 var coalescedTypes = []string{"PULL", "BLOCKS", "CONFIRM"}
 
 // messageCounts holds the number of sent copies by message type.
@@ -48,8 +50,8 @@ func TestHostsSendTheSameMessages(t *testing.T) {
 		t.Run(protocol, func(t *testing.T) {
 			set := slices.Concat(parityScenario, []string{"protocol=" + protocol, "options=" + options})
 			var differences []string
-			for range 3 { // a stalled process may provoke a recovery, but a difference in assembly shows in every run
-				if differences = compareHosts(t, set); len(differences) == 0 {
+			for range 3 { // retry, because a stall can cause extra messages in one run; a real difference shows in every run
+				if differences = compareTCPWithSimulator(t, set); len(differences) == 0 {
 					break
 				}
 				t.Log(differences)
@@ -59,10 +61,11 @@ func TestHostsSendTheSameMessages(t *testing.T) {
 	}
 }
 
-// compareHosts returns the message types whose count on TCP is outside the range that the simulator predicts. A slow
-// machine prolongs the run and skips ticks. The range therefore extends from the messages that the load causes to all
-// messages of a simulation that is as long as the real run.
-func compareHosts(t *testing.T, set []string) (differences []string) {
+// compareTCPWithSimulator returns the message types whose count on TCP is outside the range that the simulator
+// predicts. The prediction is a range because a slow machine prolongs the run and skips ticks. The lower bound counts
+// only the messages that the load causes. The upper bound counts all messages of a simulation that lasts as long as the
+// real run.
+func compareTCPWithSimulator(t *testing.T, set []string) (differences []string) {
 	const tolerance, slack = 0.2, 16
 	tcp, lifetime := countOnTCP(t, set)
 	total, idle := countInSimulator(t, set, lifetime)
@@ -89,7 +92,7 @@ func countOnTCP(t *testing.T, set []string) (sent messageCounts, lifetime time.D
 	require.NoError(t, err)
 	defer load.Close()
 	logger := slog.New(slog.NewJSONHandler(load, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	o := RunOptions{Dir: t.TempDir(), Daemon: daemon(t), Logger: logger}
+	o := RunOptions{Dir: t.TempDir(), Daemon: buildDaemon(t), Logger: logger}
 	sent, start := make(messageCounts), time.Now()
 	o.inspect = func(c *Cluster) {
 		require.NoError(t, c.Down(t.Context(), false)) // a host logs its counts when it stops
@@ -100,7 +103,7 @@ func countOnTCP(t *testing.T, set []string) (sent messageCounts, lifetime time.D
 			sent.addLog(t, path)
 		}
 	}
-	_, err = Run(t.Context(), run.Catalog(), resolved(t, slices.Concat(set, []string{"fsync=never"})...), o)
+	_, err = Run(t.Context(), run.Catalog(), resolveScenario(t, slices.Concat(set, []string{"fsync=never"})...), o)
 	require.NoError(t, err)
 	return sent, lifetime
 }
@@ -134,7 +137,7 @@ func countInSimulator(t *testing.T, set []string, duration time.Duration) (total
 			idle[x.Name] += int(x.Sent)
 		}
 	}
-	s := resolved(t, slices.Concat(set, []string{"mode=sim"})...)
+	s := resolveScenario(t, slices.Concat(set, []string{"mode=sim"})...)
 	_, err := run.Sim(t.Context(), run.Catalog(), s, run.Options{Inspect: count})
 	require.NoError(t, err)
 	return total, idle

@@ -34,19 +34,20 @@ func (c *Cluster) IdentityToChange(name string, revoke bool) (node.ClientIdentit
 	return node.ClientIdentity{}, exit.Errorf(exit.Usage, "%q is not a valid identity for this command; choose one of: %s", name, strings.Join(names, ", "))
 }
 
-// NewIdentityKey writes the directory of an identity that is about to be granted, and sets its keys. It reuses the key
-// of an earlier call that has never been granted, so that a proposal keeps its approvals.
+// NewIdentityKey writes the directory of a client identity that is about to be added, and sets the public keys in x. If
+// an earlier call generated a key that has not been added yet, that key is reused, so that a pending proposal keeps its
+// approvals.
 func (c *Cluster) NewIdentityKey(x *node.ClientIdentity, now time.Time) error {
 	return c.proposeKey(x, &node.Node{Node: x.First, Fsync: "off", Log: "info"}, now)
 }
 
-// proposeKey is NewIdentityKey with the given node file.
+// proposeKey is like [Cluster.NewIdentityKey], but writes n as the identity's node file.
 func (c *Cluster) proposeKey(x *node.ClientIdentity, n *node.Node, now time.Time) error {
-	authority, err := c.issuer()
+	authority, err := c.loadAuthority()
 	if err != nil {
 		return err
 	}
-	who, err := newParty(x.First, x.Count)
+	who, err := newProcessIdentity(x.First, x.Count)
 	if err != nil {
 		return err
 	}
@@ -57,22 +58,23 @@ func (c *Cluster) proposeKey(x *node.ClientIdentity, n *node.Node, now time.Time
 		}
 	}
 	x.TLS, x.Verify, x.Agree, x.Revoked = who.TLS, who.Public.Verify, who.Public.Agree, false
-	if _, err = issue(authority, c.Path(x.Name), n, who, InitOptions{Now: now, origin: time.Unix(0, c.Origin)}); err != nil {
+	if _, err = createNodeDir(authority, c.Path(x.Name), n, who,
+		InitOptions{Now: now, createdAt: time.Unix(0, c.Origin)}); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(c.Path(x.Name), proposedFile), c.proposedMark(), 0o644)
+	return os.WriteFile(filepath.Join(c.Path(x.Name), proposedEpochFile), c.proposedEpochText(), 0o644)
 }
 
-// proposedFile records the epoch in which an identity's key was generated. While that epoch lasts, the key cannot have
+// proposedEpochFile records the epoch in which an identity's key was generated. While that epoch lasts, the key cannot have
 // been revoked.
-const proposedFile = "proposed"
+const proposedEpochFile = "proposed"
 
-func (c *Cluster) proposedMark() []byte { return fmt.Appendln(nil, c.Record().Epoch) }
+func (c *Cluster) proposedEpochText() []byte { return fmt.Appendln(nil, c.Record().Epoch) }
 
 func (c *Cluster) proposedSeed(x *node.ClientIdentity) *[32]byte {
-	mark, _ := os.ReadFile(filepath.Join(c.Path(x.Name), proposedFile)) // missing if no key was proposed
+	mark, _ := os.ReadFile(filepath.Join(c.Path(x.Name), proposedEpochFile)) // missing if no key was proposed
 	seed, err := ReadSecret(filepath.Join(c.Path(x.Name), node.SeedFile))
-	if err != nil || !bytes.Equal(mark, c.proposedMark()) {
+	if err != nil || !bytes.Equal(mark, c.proposedEpochText()) {
 		return nil
 	}
 	return (*[32]byte)(&seed)

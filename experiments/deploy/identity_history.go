@@ -14,8 +14,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// An identity that gets a new key, after a revocation or a restore, keeps its client ids. The replicas ignore requests
-// with timestamps below those that they have executed for these ids.
+// An identity that gets a new key, after a revocation or a restore, keeps its client ids. The replicas ignore a request
+// whose timestamp is below the last executed timestamp of its client id. The functions in this file therefore make the
+// identity continue with higher timestamps.
 
 // lastTimestamps returns the timestamp of the last executed request of each client id in a grant.
 func lastTimestamps(x *smr.Executor, g node.Grant) map[protocols.NodeID]uint64 {
@@ -28,7 +29,8 @@ func lastTimestamps(x *smr.Executor, g node.Grant) map[protocols.NodeID]uint64 {
 	return last
 }
 
-// continueTimestamps makes the identity in a directory use higher timestamps than its requests in a state.
+// continueTimestamps makes the identity stored in dir use timestamps above those of all its requests that x has
+// executed.
 func continueTimestamps(dir string, g node.Grant, x *smr.Executor) error {
 	var incarnation uint32
 	for _, timestamp := range lastTimestamps(x, g) {
@@ -54,10 +56,10 @@ func (c *Cluster) continueAllTimestamps(x *smr.Executor) error {
 }
 
 // ContinueIdentity makes a reissued identity use higher timestamps than its previous holder, whose clock may have been
-// ahead. It reads these from the running cluster's state, which it fetches as Backup does. Call it after
-// NewIdentityKey.
+// ahead. It reads the previous timestamps from the running cluster's state, which it fetches as Backup does. Call it
+// after NewIdentityKey.
 func (c *Cluster) ContinueIdentity(ctx context.Context, id *node.ClientIdentity) error {
-	if id.Name == BackupName(0) { // it orders no requests
+	if id.Name == BackupName(0) { // the backup identity submits no requests for ordering
 		return nil
 	}
 	v, err := c.newVerifier()
@@ -69,18 +71,20 @@ func (c *Cluster) ContinueIdentity(ctx context.Context, id *node.ClientIdentity)
 		return err
 	}
 	defer fetched.state.Release()
-	x, err := v.verifyAndLoad(fetched.links, fetched.cert, fetched.state)
+	x, err := v.verifyAndLoad(fetched.epochChain, fetched.cert, fetched.state)
 	if err != nil {
 		return err
 	}
 	return continueTimestamps(c.Path(id.Name), id.Grant, x)
 }
 
-// regrantClients gives a restored cluster the identities clients-N that had been added to the old one.
+// regrantClients recreates, in a restored cluster, the client identities (clients-N) that had been added to the old
+// cluster.
 func regrantClients(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) error {
 	for i := len(c.Clients); i < len(o.Restored.clients); i++ {
 		old := o.Restored.clients[i]
-		added, err := grant(a, []string{filepath.Join(dir, ClientsName(i))}, protocols.NodeID(old.First), old.Count, o)
+		added, err := grantClientRanges(a, []string{filepath.Join(dir, ClientsName(i))}, protocols.NodeID(old.First),
+			old.Count, o)
 		if err != nil {
 			return err
 		}

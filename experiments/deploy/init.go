@@ -63,14 +63,15 @@ type InitOptions struct {
 	Seeds [][32]byte
 	// Restored is the backup from which the ledger continues, or nil for a new ledger.
 	Restored *Restored
-	// Relays is the number of founding relays. Their hosts, if any, follow those of the replicas in Hosts.
+	// Relays is the number of relays that the cluster starts with. If Hosts is set, it lists the relays' hosts after the
+	// replicas' hosts.
 	Relays int
 	// ClusterVersion is the version of the new cluster, or 0 for the newest.
 	ClusterVersion int
 
-	// origin is the cluster's creation time, if it differs from Now. Certificates are valid from that time, to allow for
+	// createdAt is the cluster's creation time, if it differs from Now. Certificates are valid from that time, to allow for
 	// boards whose clock is behind.
-	origin time.Time
+	createdAt time.Time
 	// reservedPorts, if set, collects the ports that this process reserves for the cluster.
 	reservedPorts *[]int
 	// temporary marks a cluster that is created for a single run of the scenario.
@@ -80,8 +81,8 @@ type InitOptions struct {
 // separateClientHosts reports whether each client host gets its own identity.
 func (o *InitOptions) separateClientHosts() bool { return o.temporary && setup.Apart(o.Scenario) }
 
-// gateways returns the number of gateways.
-func (o *InitOptions) gateways() int {
+// gatewayCount returns the number of gateways.
+func (o *InitOptions) gatewayCount() int {
 	return o.Scenario.Gateways.Options().Count
 }
 
@@ -96,7 +97,7 @@ func Init(dir string, o InitOptions) error {
 	if err := checkPersistent(o.Scenario); err != nil && !o.temporary {
 		return err
 	}
-	if s := o.Scenario; o.gateways() > 0 && len(o.Hosts) > 0 && (!s.Gateways.Beside() || o.gateways() > s.N) {
+	if s := o.Scenario; o.gatewayCount() > 0 && len(o.Hosts) > 0 && (!s.Gateways.Beside() || o.gatewayCount() > s.N) {
 		return fmt.Errorf("each portal of a test cluster shares the host of one replica; "+
 			"write gateways.place: replicas, and at most %d portals", s.N)
 	}
@@ -137,13 +138,14 @@ func Init(dir string, o InitOptions) error {
 	if version > 1 {
 		c.InitialVersion = version
 	}
-	// third parties verify gossip proofs, so gossip keeps the standard signature rule
+	// Batch verification is used only without gossip, because third parties verify gossip proofs by the standard
+	// signature rule.
 	if o.Scenario.Gossip.Processes() == 0 {
 		c.Signatures = string(auth.Batch)
 	}
 	if app, err := o.Scenario.Application(); err == nil && app.Ledger && o.Genesis == nil {
 		c.WorkloadSignatures, c.WorkloadRules = string(auth.Batch), cluster.InitialWorkloadRules(version)
-		if o.Restored != nil { // the backup fits only its own genesis
+		if o.Restored != nil { // keep the old rules, because the backup matches only the genesis that it started from
 			c.WorkloadRules = o.Restored.workloadRules
 		}
 	}
@@ -157,12 +159,12 @@ func Init(dir string, o InitOptions) error {
 		if o.Pprof {
 			n.Pprof = net.JoinHostPort("127.0.0.1", strconv.Itoa(profilers[i]))
 		}
-		who, err := o.replicaParty(i)
+		who, err := o.replicaIdentity(i)
 		if err != nil {
 			return err
 		}
 		who.Address = address
-		m, err := issue(authority, filepath.Join(dir, ReplicaName(i)), n, who, o)
+		m, err := createNodeDir(authority, filepath.Join(dir, ReplicaName(i)), n, who, o)
 		if err != nil {
 			return err
 		}
@@ -177,17 +179,17 @@ func Init(dir string, o InitOptions) error {
 			}
 		}
 	}
-	gateways := len(places) - o.gateways()
+	gateways := len(places) - o.gatewayCount()
 	for i, at := range places[o.Scenario.N:gateways] {
 		address := at.node
 		// Metrics are always enabled, because they are needed to count the process's connections.
 		n := &node.Node{Node: int64(i), Gossip: true, Fsync: "off", Log: o.Log, Metrics: at.metrics}
-		who, err := newParty(n.Node, 1)
+		who, err := newProcessIdentity(n.Node, 1)
 		if err != nil {
 			return err
 		}
 		who.Address = address
-		m, err := issue(authority, filepath.Join(dir, MemberName(i)), n, who, o)
+		m, err := createNodeDir(authority, filepath.Join(dir, MemberName(i)), n, who, o)
 		if err != nil {
 			return err
 		}
@@ -196,8 +198,9 @@ func Init(dir string, o InitOptions) error {
 	if o.separateClientHosts() {
 		err = grantClientHosts(authority, dir, c, o)
 	} else if o.Genesis == nil {
-		// One id more than the clients have, for the client that advances ledger time.
-		c.Clients, err = grant(authority, []string{filepath.Join(dir, ClientsName(0))}, protocols.FirstClient, o.Scenario.Clients+1, o)
+		// Reserve one extra id for the client that advances ledger time.
+		c.Clients, err = grantClientRanges(authority, []string{filepath.Join(dir, ClientsName(0))},
+			protocols.FirstClient, o.Scenario.Clients+1, o)
 	} else {
 		c.GenesisFile = founding.Name
 		if err := os.WriteFile(filepath.Join(dir, founding.Name), o.Genesis.Data(), 0o644); err != nil {
@@ -207,7 +210,7 @@ func Init(dir string, o InitOptions) error {
 		for i := range o.Portals {
 			portals = append(portals, filepath.Join(dir, PortalName(i)))
 		}
-		c.Portals, err = grant(authority, portals, node.FirstPortal, node.PortalIDs, o)
+		c.Portals, err = grantClientRanges(authority, portals, node.FirstPortal, node.PortalIDs, o)
 	}
 	if err != nil {
 		return err
@@ -220,7 +223,8 @@ func Init(dir string, o InitOptions) error {
 			return err
 		}
 	}
-	if c.Backups, err = grant(authority, []string{filepath.Join(dir, BackupName(0))}, node.FirstBackup, 1, o); err != nil {
+	if c.Backups, err = grantClientRanges(authority, []string{filepath.Join(dir, BackupName(0))}, node.FirstBackup,
+		1, o); err != nil {
 		return err
 	}
 	if o.Restored != nil {
@@ -230,12 +234,13 @@ func Init(dir string, o InitOptions) error {
 		}
 	}
 	s := *o.Scenario
-	// each Byzantine client has its own host, and a ledger's initial state depends on the number of hosts
+	// Store the actual number of client hosts, because a ledger's initial state depends on it. That number includes a
+	// separate host for each Byzantine client.
 	if o.separateClientHosts() {
 		s.ClientHosts = len(s.Spread())
 	}
 	var more []string
-	if o.gateways() > 0 {
+	if o.gatewayCount() > 0 {
 		more = append(more, "gateways")
 	}
 	if f := s.Workload.TraceFile; f != nil {
@@ -278,7 +283,8 @@ func Init(dir string, o InitOptions) error {
 	if err := initRelays(authority, dir, c, relays, o); err != nil {
 		return err
 	}
-	// This file marks the directory as a cluster. Only the leaf files, which contain it, are written later.
+	// The cluster file marks the directory as a cluster, so it is written almost last. Only the leaf files follow,
+	// because they embed a copy of it.
 	if err := node.Write(filepath.Join(dir, node.ClusterFile), *c); err != nil {
 		return err
 	}
@@ -298,7 +304,8 @@ func shapingTopology(s *scenario.Scenario, apart bool) ([]byte, error) {
 	if err := node.CheckTopology(t); err != nil {
 		return nil, err
 	}
-	// the number of radios is preserved; without separate client hosts, all are at the first location
+	// With portals, clients at several locations are accepted, which preserves the number of wireless client hosts.
+	// Unless these hosts are separate, they are all placed at the first location.
 	if s.Gateways.Options().Portals {
 		return data, nil
 	}
@@ -308,8 +315,8 @@ func shapingTopology(s *scenario.Scenario, apart bool) ([]byte, error) {
 	return data, nil
 }
 
-// deployedSettings returns the scenario keys that apply to real processes, plus the keys in more. The other keys
-// describe simulated machines, networks and faults.
+// deployedSettings returns the scenario keys that apply to real processes, plus any keys passed as extra arguments. The
+// omitted keys describe simulated machines, networks and faults.
 func deployedSettings(s *scenario.Scenario, more ...string) strict.Ordered {
 	var out strict.Ordered
 	for _, e := range s.Text() {
@@ -328,15 +335,15 @@ func deployedSettings(s *scenario.Scenario, more ...string) strict.Ordered {
 // endpoint holds the addresses at which a process listens.
 type endpoint struct{ node, metrics string }
 
-// firstPort is the default port of a replica that has its own machine.
-const firstPort = 7000
+// defaultReplicaPort is the default port of a replica that has its own machine.
+const defaultReplicaPort = 7000
 
 // allocateEndpoints returns the endpoints of the replicas, the gossip processes and the gateways, in that order.
 func allocateEndpoints(o InitOptions) ([]endpoint, error) {
 	n, members := o.Scenario.N, o.Scenario.Gossip.Processes()
-	out := make([]endpoint, n+members+o.gateways())
+	out := make([]endpoint, n+members+o.gatewayCount())
 	if len(o.Hosts) == 0 {
-		listen, err := portsOf(o, 2*len(out))
+		listen, err := choosePorts(o, 2*len(out))
 		if err != nil {
 			return nil, err
 		}
@@ -358,20 +365,20 @@ func allocateEndpoints(o InitOptions) ([]endpoint, error) {
 	}
 	taken := map[string]bool{}
 	for i, h := range o.Hosts {
-		host, port, err := netaddr.ParseHost(h, cmp.Or(o.Port, firstPort))
+		host, port, err := netaddr.ParseHost(h, cmp.Or(o.Port, defaultReplicaPort))
 		if err != nil {
 			return nil, fmt.Errorf("invalid host %q: %w", h, err)
 		}
 		out[i] = endpoint{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}
 		used := []string{out[i].node, out[i].metrics}
-		if i < o.gateways() {
+		if i < o.gatewayCount() {
 			out[n+i] = endpoint{net.JoinHostPort(host, strconv.Itoa(port+2)), net.JoinHostPort(host, strconv.Itoa(port+3))}
 			used = append(used, out[n+i].node, out[n+i].metrics)
 		}
 		for _, a := range used {
 			if taken[a] {
 				return nil, fmt.Errorf("two replicas would listen at %s; give one of them a port "+
-					"that differs by at least %d: host:port", a, 2+2*min(o.gateways(), 1))
+					"that differs by at least %d: host:port", a, 2+2*min(o.gatewayCount(), 1))
 			}
 			taken[a] = true
 		}
@@ -387,8 +394,8 @@ func (o *InitOptions) reservePorts(host string, n int) ([]int, error) {
 	return list, err
 }
 
-// portsOf returns n consecutive ports starting at o.Port, or n free ports if o.Port is 0.
-func portsOf(o InitOptions, n int) ([]int, error) {
+// choosePorts returns n consecutive ports starting at o.Port, or n free ports if o.Port is 0.
+func choosePorts(o InitOptions, n int) ([]int, error) {
 	if o.Port == 0 {
 		return o.reservePorts(o.Host, n)
 	}

@@ -29,7 +29,7 @@ func (o *InitOptions) relayEndpoints() ([]endpoint, error) {
 	case count < 0 || count > enrol.MaxRelays:
 		return nil, fmt.Errorf("%d relays requested; the allowed range is 0 to %d", count, enrol.MaxRelays)
 	case !s.Certifies():
-		return nil, checkCertifies(s)
+		return nil, checkCertifiesBlocks(s)
 	case s.Options.Resolved.Int(scenario.BlockOption) == 0:
 		return nil, errors.New("options.block is 0, which disables the certificates that relays need; set it to 1 or more")
 	case len(o.Hosts) > 0 && s.Gossip != nil:
@@ -39,7 +39,7 @@ func (o *InitOptions) relayEndpoints() ([]endpoint, error) {
 	}
 	relays := InitOptions{Scenario: &scenario.Scenario{N: count}, Host: o.Host, reservedPorts: o.reservedPorts}
 	if o.Port != 0 {
-		relays.Port = o.Port + 2*(s.N+o.gateways())
+		relays.Port = o.Port + 2*(s.N+o.gatewayCount())
 	}
 	return allocateEndpoints(relays)
 }
@@ -81,11 +81,11 @@ func initRelays(a *nettcp.Authority, dir string, c *node.Cluster, places []endpo
 		if o.temporary {
 			n.Log = measurementLogLevel
 		}
-		who, err := newParty(n.Node, enrol.RelayIDs)
+		who, err := newProcessIdentity(n.Node, enrol.RelayIDs)
 		if err != nil {
 			return err
 		}
-		m, err := issue(a, filepath.Join(dir, relayName(slot)), n, who, o)
+		m, err := createNodeDir(a, filepath.Join(dir, relayName(slot)), n, who, o)
 		if err != nil {
 			return err
 		}
@@ -111,7 +111,7 @@ func initLeaves(a *nettcp.Authority, dir string, founded node.Cluster, o InitOpt
 	if o.Scenario.Workload.TraceFile != nil {
 		names = append(names, node.TraceFile)
 	}
-	files, err := c.leafFiles(names)
+	files, err := c.readPublicFiles(names)
 	used := make(map[protocols.NodeID]bool)
 	for i := 0; i < o.Scenario.Gossip.Leaves && err == nil; i++ {
 		leaf := newLeaf(leafName(i), used)

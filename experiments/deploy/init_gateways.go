@@ -20,7 +20,7 @@ import (
 func grantClientHosts(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) error {
 	first := protocols.FirstClient
 	for i, count := range append(o.Scenario.Spread(), 1) {
-		g, err := grant(a, []string{filepath.Join(dir, ClientsName(i))}, first, count, o)
+		g, err := grantClientRanges(a, []string{filepath.Join(dir, ClientsName(i))}, first, count, o)
 		if err != nil {
 			return err
 		}
@@ -34,11 +34,11 @@ func grantGateways(a *nettcp.Authority, dir string, c *node.Cluster, places []en
 	for i, at := range places {
 		ids := o.Scenario.GatewayIDs(i)
 		n := &node.Node{Node: int64(ids[0]), Fsync: "off", Log: o.Log, Metrics: at.metrics}
-		who, err := newParty(n.Node, len(ids))
+		who, err := newProcessIdentity(n.Node, len(ids))
 		if err != nil {
 			return err
 		}
-		m, err := issue(a, filepath.Join(dir, GatewayName(i)), n, who, o)
+		m, err := createNodeDir(a, filepath.Join(dir, GatewayName(i)), n, who, o)
 		if err != nil {
 			return err
 		}

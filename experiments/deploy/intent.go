@@ -15,12 +15,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// intentFile records unfinished commands. A command may span several epochs; if it is rerun after the first, it must
-// resume instead of adding another set of members.
+// intentFile records unfinished commands. A command may span several epochs. If it is rerun after its first epoch, it
+// must resume instead of adding another set of members.
 const intentFile = "unfinished.yaml"
 
-// intent is the content of intentFile: the last membership change and the last key rotation.
-type intent struct {
+// unfinishedCommands is the content of intentFile: the last membership change and the last key rotation.
+type unfinishedCommands struct {
 	Schema int      `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Hosts  []string `key:"hosts" doc:"hosts of the new members; an empty name means this machine"`
 	Remove []int    `key:"remove" doc:"members to remove"`
@@ -28,8 +28,8 @@ type intent struct {
 	Rotate []int    `key:"rotate" doc:"members that get new keys, in order"`
 }
 
-func (c *Cluster) readIntent() (*intent, error) {
-	x := &intent{Schema: 1}
+func (c *Cluster) readIntent() (*unfinishedCommands, error) {
+	x := &unfinishedCommands{Schema: 1}
 	if _, err := os.Stat(c.Path(intentFile)); errors.Is(err, fs.ErrNotExist) {
 		return x, nil
 	}
@@ -41,7 +41,7 @@ func (c *Cluster) readIntent() (*intent, error) {
 }
 
 // updateIntent applies change to intentFile, and removes the file if no command is unfinished.
-func (c *Cluster) updateIntent(change func(x *intent)) error {
+func (c *Cluster) updateIntent(change func(x *unfinishedCommands)) error {
 	x, err := c.readIntent()
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (c *Cluster) updateIntent(change func(x *intent)) error {
 // IntendTurnover records a reconfiguration in progress: the hosts of the new members, the members to remove and the
 // replicas created to join. Empty arguments mark it as finished.
 func (c *Cluster) IntendTurnover(hosts []string, remove, join []int) error {
-	return c.updateIntent(func(x *intent) { x.Hosts, x.Remove, x.Join = hosts, remove, join })
+	return c.updateIntent(func(x *unfinishedCommands) { x.Hosts, x.Remove, x.Join = hosts, remove, join })
 }
 
 // ResumeTurnover reports whether an unfinished reconfiguration had the same hosts and removals. If so, it returns the
@@ -76,18 +76,20 @@ func (c *Cluster) ResumeTurnover(hosts []string, remove []int) (join []int, ok b
 	return slices.DeleteFunc(last.Join, func(id int) bool { return protocols.NodeID(id) < c.Record().Next }), true, nil
 }
 
-// IntendRotation records a key rotation in progress for the given members. An empty list marks it as finished.
+// IntendRotation records a key rotation in progress for the given members. An empty list marks the rotation as
+// finished.
 //
-// It returns the number of members that are already rotated. That is 0 unless the same command stopped for approvals
-// and its proposal is still pending, because keys from an older attempt may be the stolen ones.
+// It returns the number of members that the caller can skip because they already have new keys. That number is 0 unless
+// the same command stopped for approvals and its proposal is still pending. Older attempts do not count, because their
+// keys may have been stolen since.
 func (c *Cluster) IntendRotation(ids []int) (done int, err error) {
 	waiting, err := c.Waiting()
 	if err != nil {
 		return 0, err
 	}
-	err = c.updateIntent(func(x *intent) {
+	err = c.updateIntent(func(x *unfinishedCommands) {
 		if waiting != nil && slices.Equal(x.Rotate, ids) {
-			done = max(slices.IndexFunc(ids, waiting.rotates), 0)
+			done = max(slices.IndexFunc(ids, waiting.rotatesKeyOf), 0)
 		}
 		x.Rotate = ids
 	})

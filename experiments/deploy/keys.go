@@ -104,7 +104,7 @@ func (c *Cluster) SetKeys(ctx context.Context, keys []node.Keys, now time.Time) 
 
 // CertifyNext returns the certificate for the next keys of a replica.
 func (c *Cluster) CertifyNext(replica int, k node.Keys, now time.Time) ([]byte, error) {
-	authority, err := c.issuer()
+	authority, err := c.loadAuthority()
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ func TestSetKeys(t *testing.T) {
 	for i, r := range c.Replicas {
 		k := node.Keys{TLS: r.TLS, Verify: r.Verify, Agree: r.Agree, BLS: r.BLS}
 		if i > 0 {
-			p, err := newParty(int64(i), 1)
+			p, err := newProcessIdentity(int64(i), 1)
 			require.NoError(t, err)
 			k = node.Keys{TLS: p.TLS, Verify: p.Public.Verify, Agree: p.Public.Agree, BLS: node.BLSKey(*p.seed)}
 		}
@@ -61,7 +61,7 @@ func TestSetKeys(t *testing.T) {
 	for i, r := range c.Replicas {
 		require.Equal(t, keys[i], node.Keys{TLS: r.TLS, Verify: r.Verify, Agree: r.Agree, BLS: r.BLS})
 	}
-	for _, x := range c.certificates(t, Lifetimes{}).All() {
+	for _, x := range c.readCertificates(t, Lifetimes{}).All() {
 		require.Empty(t, x.Due, x.Name)
 	}
 	require.NoError(t, c.SetKeys(t.Context(), keys, time.Now()))

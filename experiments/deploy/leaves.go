@@ -24,11 +24,11 @@ import (
 // AddLeaves writes the files with which the named leaves join. It contacts no replica. A leaf that exists and is not
 // revoked keeps its key; its file gets a new certificate and the cluster's current files.
 func (c *Cluster) AddLeaves(names []string, now time.Time) error {
-	authority, err := c.issuer()
+	authority, err := c.loadAuthority()
 	if err != nil {
 		return err
 	}
-	files, err := c.leafFiles(c.Files())
+	files, err := c.readPublicFiles(c.Files())
 	if err != nil {
 		return err
 	}
@@ -55,8 +55,9 @@ func (c *Cluster) AddLeaves(names []string, now time.Time) error {
 	}
 	for _, leaf := range leaves {
 		if old, exists := byName[leaf.Name]; exists && !old.Valid() {
-			// The old certificate shows when its revocation can be pruned.
-			if err := os.Rename(c.leafCertificate(old.Name), c.leafCertificate(enrol.Name(old.ID))); err != nil {
+			// Keep the revoked leaf's certificate under another name. Its expiry determines when the revocation can be
+			// pruned.
+			if err := os.Rename(c.leafCertificatePath(old.Name), c.leafCertificatePath(enrol.Name(old.ID))); err != nil {
 				return err
 			}
 		}
@@ -81,7 +82,7 @@ func newLeaf(name string, used map[protocols.NodeID]bool) *enrol.LeafFile {
 	return leaf
 }
 
-func (c *Cluster) leafCertificate(name string) string {
+func (c *Cluster) leafCertificatePath(name string) string {
 	return followerdir.Path(c.Cluster, name, followerdir.CertificateExt)
 }
 
@@ -105,7 +106,7 @@ func (c *Cluster) issueLeaf(authority *nettcp.Authority, leaf *enrol.LeafFile, n
 	if err := wal.ReplaceFile(c.leafPath(leaf.Name), string(leaf.Encode())); err != nil {
 		return err
 	}
-	return disk.ReplacePublic(c.leafCertificate(leaf.Name), leaf.Certificate)
+	return disk.ReplacePublic(c.leafCertificatePath(leaf.Name), leaf.Certificate)
 }
 
 func (c *Cluster) readLeaf(name string, id protocols.NodeID) (*enrol.LeafFile, error) {
@@ -124,8 +125,9 @@ func (c *Cluster) readLeaf(name string, id protocols.NodeID) (*enrol.LeafFile, e
 	return leaf, nil
 }
 
-// leafFiles reads the cluster's public files. A leaf fetches a restored state from its relay.
-func (c *Cluster) leafFiles(names []string) (files map[string][]byte, err error) {
+// readPublicFiles reads the named cluster files for inclusion in a leaf file. It skips the state file of a restored
+// cluster, because a leaf fetches that state from its relay.
+func (c *Cluster) readPublicFiles(names []string) (files map[string][]byte, err error) {
 	files = make(map[string][]byte)
 	for _, name := range names {
 		if name == "" || name == c.Restored.File {
@@ -144,7 +146,7 @@ func (c *Cluster) refreshLeaves() error {
 	if len(leaves) == 0 {
 		return err
 	}
-	files, err := c.leafFiles(c.Files())
+	files, err := c.readPublicFiles(c.Files())
 	if err != nil {
 		return err
 	}
@@ -171,8 +173,11 @@ func (s *Certificates) addLeaves() error {
 		if !ok || !f.Valid() {
 			continue
 		}
-		x := Certificate{Name: f.Name, File: s.c.leafCertificate(f.Name), first: f.ID, key: [32]byte(key), cert: f.Certificate}
-		s.assess(&x, s.authorities())
+		x := Certificate{
+			Name: f.Name, File: s.c.leafCertificatePath(f.Name), firstNodeID: f.ID,
+			publicKey: [32]byte(key), cert: f.Certificate,
+		}
+		s.setExpiryAndRenewalReason(&x, s.authorities())
 		if _, err := os.Stat(s.c.leafPath(f.Name)); err != nil {
 			if x.unrenewable = true; x.Due != "" {
 				x.Due += "; restore " + s.c.leafPath(f.Name) + " first, or remove the leaf"

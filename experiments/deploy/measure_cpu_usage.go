@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/cgroup"
 )
 
-// tick is the time unit of /proc/stat on all Linux architectures.
-const tick = 10 * time.Millisecond
+// procStatTick is the time unit of /proc/stat on all Linux architectures.
+const procStatTick = 10 * time.Millisecond
 
 // busyCPUTime returns the total busy time of all cores since boot, in ns, or false if the system does not report it.
 func busyCPUTime() (int64, bool) {
@@ -31,7 +31,7 @@ func busyCPUTime() (int64, bool) {
 	}
 	sum := int64(0)
 	for i, text := range f[1:9] {
-		if i == 3 || i == 4 { // idle, waiting for a disk
+		if i == 3 || i == 4 { // the idle and iowait columns
 			continue
 		}
 		v, err := strconv.ParseInt(text, 10, 64)
@@ -40,30 +40,30 @@ func busyCPUTime() (int64, bool) {
 		}
 		sum += v
 	}
-	return sum * int64(tick), true
+	return sum * int64(procStatTick), true
 }
 
-// machineTime is a snapshot of the CPU time used by the whole machine and by the run's processes.
-type machineTime struct {
-	at    time.Time
-	all   int64
-	known bool
-	own   int64 // this process
-	run   int64 // this process and the local replicas
+// cpuSnapshot is a snapshot of the CPU time used by the whole machine and by the run's processes.
+type cpuSnapshot struct {
+	takenAt         time.Time
+	machineNanos    int64
+	hasMachineNanos bool
+	ownProcessNanos int64 // this process
+	runProcessNanos int64 // this process and the local replicas
 
-	limit      int64 // the control group's CPU limit in thousandths of a core; 0 means none
-	throttling cgroup.Throttling
+	limitMillicores int64 // the control group's CPU limit in thousandths of a core; 0 means none
+	throttling      cgroup.Throttling
 }
 
-func (w *monitor) machineTime(c []node.Counters) machineTime {
+func (w *monitor) takeCPUSnapshot(c []node.Counters) cpuSnapshot {
 	group := cgroup.Own()
-	m := machineTime{at: time.Now(), own: node.CPUTime(), throttling: group.Throttling()}
-	m.limit, _ = group.Limit()
-	m.all, m.known = busyCPUTime()
-	m.run = m.own
+	m := cpuSnapshot{takenAt: time.Now(), ownProcessNanos: node.CPUTime(), throttling: group.Throttling()}
+	m.limitMillicores, _ = group.Limit()
+	m.machineNanos, m.hasMachineNanos = busyCPUTime()
+	m.runProcessNanos = m.ownProcessNanos
 	for i := range c {
 		if !w.replicas[i].remote {
-			m.run += c[i].CPU
+			m.runProcessNanos += c[i].CPU
 		}
 	}
 	return m
@@ -71,24 +71,25 @@ func (w *monitor) machineTime(c []node.Counters) machineTime {
 
 // reportCPUUsage fills in the machine's CPU load between two snapshots, and the share of the cores that was available
 // to the run. Replicas started by this program share its control group.
-func reportCPUUsage(r *result.Result, x *result.Real, a, b *machineTime) {
-	window := int64(b.at.Sub(a.at))
+func reportCPUUsage(r *result.Result, x *result.Real, a, b *cpuSnapshot) {
+	window := int64(b.takenAt.Sub(a.takenAt))
 	machine := window * int64(runtime.NumCPU())
 	if machine <= 0 {
 		return
 	}
 	available := machine
-	if b.limit > 0 && b.limit < int64(runtime.NumCPU())*1000 {
-		available = max(window/1000*b.limit, 1)
-		r.Labels = append(r.Labels, fmt.Sprintf("a control group leaves %d.%02d of %d cores", b.limit/1000, b.limit%1000/10, runtime.NumCPU()))
+	if b.limitMillicores > 0 && b.limitMillicores < int64(runtime.NumCPU())*1000 {
+		available = max(window/1000*b.limitMillicores, 1)
+		r.Labels = append(r.Labels, fmt.Sprintf("a control group leaves %d.%02d of %d cores", b.limitMillicores/1000,
+			b.limitMillicores%1000/10, runtime.NumCPU()))
 	}
-	r.Validity.GeneratorCPUPermille = int((b.own - a.own) * 1000 / available)
-	if a.known && b.known {
-		x.HostPermille = int(min((b.all-a.all)*1000/machine, 1000))
-		x.OthersPermille = int(max(b.all-a.all-(b.run-a.run), 0) * 1000 / machine)
+	r.Validity.GeneratorCPUPermille = int((b.ownProcessNanos - a.ownProcessNanos) * 1000 / available)
+	if a.hasMachineNanos && b.hasMachineNanos {
+		x.HostPermille = int(min((b.machineNanos-a.machineNanos)*1000/machine, 1000))
+		x.OthersPermille = int(max(b.machineNanos-a.machineNanos-(b.runProcessNanos-a.runProcessNanos), 0) * 1000 / machine)
 		r.Validity.Bottleneck, r.Validity.BottleneckPermille = "cpu", x.HostPermille
 		if available < machine {
-			r.Validity.BottleneckPermille = int(min((b.run-a.run)*1000/available, 1000))
+			r.Validity.BottleneckPermille = int(min((b.runProcessNanos-a.runProcessNanos)*1000/available, 1000))
 		}
 	}
 	if n := b.throttling.Periods - a.throttling.Periods; n > 0 {

@@ -14,10 +14,14 @@ import (
 
 // A run that its control group throttled is invalid, because it measured the group's limit.
 func TestThrottledRun(t *testing.T) {
-	begin := machineTime{at: time.Unix(100, 0), known: true, limit: 500, throttling: cgroup.Throttling{Periods: 7, Time: time.Second}}
+	begin := cpuSnapshot{
+		takenAt: time.Unix(100, 0), hasMachineNanos: true, limitMillicores: 500,
+		throttling: cgroup.Throttling{Periods: 7, Time: time.Second},
+	}
 	end := begin
-	end.at = begin.at.Add(10 * time.Second)
-	end.own, end.run, end.all = int64(time.Second), int64(4*time.Second), int64(4*time.Second)
+	end.takenAt = begin.takenAt.Add(10 * time.Second)
+	end.ownProcessNanos, end.runProcessNanos, end.machineNanos = int64(time.Second), int64(4*time.Second),
+		int64(4*time.Second)
 	judged := func() (*result.Result, *result.Real) {
 		r, x := &result.Result{Validity: result.Validity{Valid: true}}, new(result.Real)
 		reportCPUUsage(r, x, &begin, &end)

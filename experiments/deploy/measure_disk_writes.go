@@ -16,7 +16,7 @@ import (
 // here or the count is unavailable. Linux counts whole dirtied pages, and excludes the file system's journal and
 // in-memory file systems.
 func (c *testbed) diskBytesWritten(i int) int64 {
-	p, err := c.process(i)
+	p, err := c.replicaProcess(i)
 	if err != nil || p.pid == 0 {
 		return -1
 	}
@@ -42,7 +42,7 @@ func (c *testbed) diskBytesWritten(i int) int64 {
 func (d *loadRun) diskBytesPerRequest(p *observations, requests int64) *result.Fixed {
 	sum := int64(0)
 	for i, f := range d.monitor.replicas {
-		from, to := p.from.written[i], p.to.written[i]
+		from, to := p.from.diskBytesWritten[i], p.to.diskBytesWritten[i]
 		if from < 0 || to < 0 || f.restarts > 0 {
 			return nil
 		}

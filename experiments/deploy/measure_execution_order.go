@@ -11,22 +11,25 @@ import (
 
 // orderChecker collects and compares the execution orders that replicas report.
 type orderChecker struct {
-	blocks      map[uint64][]*block // by the last position
-	speculative map[uint64]*block   // executions that may still be rolled back
-	roots       map[uint64]reportedRoot
-	views       map[node.View]bool // true if a replica entered the view after the load began
-	findings    []finding
+	blocks            map[uint64][]*reportedBlock // keyed by the block's last position
+	speculativeBlocks map[uint64]*reportedBlock   // executions that may still be rolled back
+	roots             map[uint64]reportedRoot
+	views             map[node.View]bool // true if a replica entered the view after the load began
+	findings          []finding
 }
 
 func newOrderChecker() *orderChecker {
-	return &orderChecker{blocks: make(map[uint64][]*block), speculative: make(map[uint64]*block), roots: make(map[uint64]reportedRoot), views: make(map[node.View]bool)}
+	return &orderChecker{
+		blocks:            make(map[uint64][]*reportedBlock),
+		speculativeBlocks: make(map[uint64]*reportedBlock), roots: make(map[uint64]reportedRoot), views: make(map[node.View]bool),
+	}
 }
 
-// block is a range of the execution order, with the replicas that reported it identically.
-type block struct {
+// reportedBlock is a range of the execution order, with the replicas that reported it identically.
+type reportedBlock struct {
 	node.Block
-	reporters []int
-	form      int // see node.Order
+	reporters   []int
+	hashVersion int // see node.Order
 }
 
 type reportedRoot struct {
@@ -44,7 +47,7 @@ type finding struct {
 // maxFindings bounds the findings, because one fault often causes many.
 const maxFindings = 32
 
-func (l *orderChecker) violate(invariant string, replica int, format string, args ...any) {
+func (l *orderChecker) addFinding(invariant string, replica int, format string, args ...any) {
 	if len(l.findings) < maxFindings {
 		l.findings = append(l.findings, finding{invariant, replica, fmt.Sprintf(format, args...)})
 	}
@@ -55,7 +58,7 @@ func (l *orderChecker) violate(invariant string, replica int, format string, arg
 // start at a different position.
 func (l *orderChecker) add(replica int, o *node.Order, base node.Block) {
 	if o.Breaches > 0 && !slices.ContainsFunc(l.findings, func(f finding) bool { return f.node == replica && f.invariant == "integrity" }) {
-		l.violate("integrity", replica, "%s, and %d times more", o.Breach, o.Breaches-1)
+		l.addFinding("integrity", replica, "%s, and %d times more", o.Breach, o.Breaches-1)
 	}
 	for _, b := range append(slices.Clip(o.Blocks), o.Open) {
 		if l.compare(replica, o.Form, b) && b.From == base.From && base.To > base.From {
@@ -67,7 +70,8 @@ func (l *orderChecker) add(replica int, o *node.Order, base node.Block) {
 		case !ok:
 			l.roots[r.At] = reportedRoot{r.Root, []int{replica}}
 		case have.root != r.Root:
-			l.violate("root", replica, "state root at position %d is %s, at replica %d it is %s", r.At, r.Root, have.reporters[0], have.root)
+			l.addFinding("root", replica, "state root at position %d is %s, at replica %d it is %s", r.At, r.Root,
+				have.reporters[0], have.root)
 		case !slices.Contains(have.reporters, replica):
 			have.reporters = append(have.reporters, replica)
 			l.roots[r.At] = have
@@ -97,11 +101,12 @@ func (l *orderChecker) compare(replica, form int, b node.Block) bool {
 		return true
 	}
 	for _, have := range l.blocks[b.To] {
-		if have.From != b.From || have.form != form {
+		if have.From != b.From || have.hashVersion != form {
 			continue
 		}
 		if have.Hash != b.Hash {
-			l.violate("agreement", replica, "executed other requests than replica %d at the positions %d to %d", have.reporters[0], b.From+1, b.To)
+			l.addFinding("agreement", replica, "executed other requests than replica %d at the positions %d to %d",
+				have.reporters[0], b.From+1, b.To)
 			return false
 		}
 		if !slices.Contains(have.reporters, replica) {
@@ -109,14 +114,14 @@ func (l *orderChecker) compare(replica, form int, b node.Block) bool {
 		}
 		return true
 	}
-	l.blocks[b.To] = append(l.blocks[b.To], &block{b, []int{replica}, form})
+	l.blocks[b.To] = append(l.blocks[b.To], &reportedBlock{b, []int{replica}, form})
 	return true
 }
 
-// covering returns the best evidence for the positions in (at, to]: the block that covers most of them, and among
-// equals the block reported by most replicas. It returns nil if no block ends at to.
-func (l *orderChecker) covering(at, to uint64) *block {
-	best := l.speculative[to]
+// bestCoveringBlock returns the reported block that covers most of the positions in (at, to]. Ties go to the block that
+// most replicas reported. It returns nil if no block ends exactly at the end of the range.
+func (l *orderChecker) bestCoveringBlock(at, to uint64) *reportedBlock {
+	best := l.speculativeBlocks[to]
 	for _, b := range l.blocks[to] {
 		from := max(b.From, at)
 		if best == nil || from < max(best.From, at) || from == max(best.From, at) && len(b.reporters) > len(best.reporters) {
@@ -126,39 +131,43 @@ func (l *orderChecker) covering(at, to uint64) *block {
 	return best
 }
 
-// extent summarizes the reported executions in a range of the total order.
-type extent struct {
+// executionSummary summarizes the reported executions in a range of the total order.
+type executionSummary struct {
 	// height is the last position of the range.
 	height uint64
-	// executed counts the positions since the first request of this load's clients. Of these, compared were reported
-	// identically by at least two replicas, and unseen were reported by none.
+	// These fields count the positions since the first request of this load's clients:
+	//   - executed: all such positions;
+	//   - compared: positions that at least two replicas reported identically;
+	//   - unseen: positions that no replica reported.
 	executed, compared, unseen uint64
-	// sum is the sum of the request hashes of this load's clients.
-	sum uint64
-	// foreign is set if requests of other clients or earlier incarnations were executed after this load's first
+	// requestHashSum is the sum of the request hashes of this load's clients.
+	requestHashSum uint64
+	// hasForeignRequests is set if requests of other clients or earlier incarnations were executed after this load's first
 	// request.
-	foreign bool
+	hasForeignRequests bool
 }
 
-// between returns the extent of the positions in (since, height] for the clients with the given incarnation, or for all
-// clients if it is 0. None of their requests may have been executed up to since.
-func (l *orderChecker) between(since, height uint64, incarnation uint32) extent {
-	x := extent{height: height}
+// summarizeExecutions summarizes the positions in (since, height] for the clients with the given incarnation.
+// Incarnation 0 selects all clients. No request of these clients may have been executed before that range.
+func (l *orderChecker) summarizeExecutions(since, height uint64, incarnation uint32) executionSummary {
+	x := executionSummary{height: height}
 	begun := incarnation == 0
 	for at, to := since, uint64(0); at < height; at = to {
 		to = min((at/node.BlockLength+1)*node.BlockLength, height)
-		b := l.covering(at, to)
+		b := l.bestCoveringBlock(at, to)
 		if b == nil {
 			x.unseen += to - at
 			continue
 		}
 		from := max(b.From, at)
 		x.unseen += from - at
-		x.foreign = x.foreign || incarnation > 0 && (b.Life > incarnation || begun && b.Life < incarnation || b.Life == incarnation && b.Late > 0)
+		x.hasForeignRequests = x.hasForeignRequests || incarnation > 0 &&
+			(b.Life > incarnation || begun && b.Life < incarnation || b.Life == incarnation && b.Late > 0)
 		if b.Life == incarnation {
-			x.sum += b.Sum
+			x.requestHashSum += b.Sum
 		}
-		// a restarted gateway's higher incarnation hides the clients' requests
+		// Skip the blocks before the load. A higher incarnation also marks the start of the load: a block reports only its
+		// highest incarnation, so a restarted gateway hides the clients' requests.
 		if begun = begun || b.Life >= incarnation; !begun {
 			continue
 		}
@@ -171,8 +180,9 @@ func (l *orderChecker) between(since, height uint64, incarnation uint32) extent 
 	return x
 }
 
-// rootsCompared reports whether at least two replicas reported a root for the same position above since.
-func (l *orderChecker) rootsCompared(since uint64) bool {
+// hasComparedRoots reports whether at least two replicas reported a state root for the same position. Only positions
+// after the given one count.
+func (l *orderChecker) hasComparedRoots(since uint64) bool {
 	for at, r := range l.roots { //lint:allow determinism any of them will do
 		if at > since && len(r.reporters) > 1 {
 			return true
@@ -181,8 +191,9 @@ func (l *orderChecker) rootsCompared(since uint64) bool {
 	return false
 }
 
-// lastRoot returns the replicas that reported the root at the highest position above since, or nil.
-func (l *orderChecker) lastRoot(since uint64) []int {
+// lastRootReporters returns the replicas that reported the latest state root. It returns nil if there is no root after
+// the given position.
+func (l *orderChecker) lastRootReporters(since uint64) []int {
 	var by []int
 	for at, r := range l.roots { //lint:allow determinism a maximum does not depend on the order
 		if at > since {

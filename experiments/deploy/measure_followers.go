@@ -24,7 +24,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// logLine has the fields of the log lines by which a run measures its relays and leaves, since leaves have no socket.
+// logLine holds the log fields that are used to measure relays and leaves. The measurement reads logs because leaves
+// have no socket to poll.
 type logLine struct {
 	Time          time.Time
 	Msg, Follower string
@@ -84,12 +85,12 @@ func checkLeafFaults(s *scenario.Scenario) error {
 // followerRun evaluates the logs of a run with relays and leaves.
 type followerRun struct {
 	*loadRun
-	local        *dissemination.Local
-	members      map[string]int    // by follower name
-	roots        map[uint64]string // certified roots, by height
-	pieces       int64             // total for the blocks certified in the window
-	convicted    map[string]bool   // by relay name
-	rootMismatch *result.Violation
+	local             *dissemination.Local
+	memberIndexByName map[string]int    // by follower name
+	roots             map[uint64]string // certified roots, by height
+	certifiedPieces   int64             // total for the blocks certified in the window
+	convictedRelays   map[string]bool   // by relay name
+	rootMismatch      *result.Violation
 }
 
 // measureFollowers fills in the gossip section of the result, and returns the proofs against relays. Only a cluster
@@ -105,14 +106,14 @@ func (d *loadRun) measureFollowers(ctx context.Context, r *result.Result, p *obs
 	}
 	m := &followerRun{
 		loadRun: d, local: local,
-		members: make(map[string]int), roots: make(map[uint64]string), convicted: make(map[string]bool),
+		memberIndexByName: make(map[string]int), roots: make(map[uint64]string), convictedRelays: make(map[string]bool),
 	}
 	var processes []string
 	for i := range g.Nodes {
-		m.members[relayName(i)], processes = i, append(processes, relayName(i))
+		m.memberIndexByName[relayName(i)], processes = i, append(processes, relayName(i))
 	}
 	for i := range g.Leaves {
-		m.members[leafName(i)], processes = g.Nodes+i, append(processes, leavesName(i))
+		m.memberIndexByName[leafName(i)], processes = g.Nodes+i, append(processes, leafProcessName(i))
 	}
 	if err := m.readValidators(); err != nil {
 		return nil, err
@@ -124,15 +125,15 @@ func (d *loadRun) measureFollowers(ctx context.Context, r *result.Result, p *obs
 		}
 	}
 	for i := range p.to.replicas {
-		sent := p.to.replicas[i].SentBytes - p.from.of(i).SentBytes
+		sent := p.to.replicas[i].SentBytes - p.from.replicaCounters(i).SentBytes
 		local.CountValidator(int64(float64(sent) * float64(window) / float64(w.Measure)))
 	}
-	local.Report(r, window, len(m.convicted))
+	local.Report(r, window, len(m.convictedRelays))
 	r.Labels = append(r.Labels, "uploads exclude TLS and TCP, and source_kbps includes consensus")
-	if r.Gossip.Blocks.Pieces, r.Gossip.Blocks.Roots = m.pieces, m.rootMismatch == nil; m.rootMismatch != nil {
+	if r.Gossip.Blocks.Pieces, r.Gossip.Blocks.Roots = m.certifiedPieces, m.rootMismatch == nil; m.rootMismatch != nil {
 		r.Safety.Root, r.Safety.Violations = result.Fail, append(r.Safety.Violations, *m.rootMismatch)
 	}
-	return m.evidence(ctx), nil
+	return m.fetchEvidence(ctx), nil
 }
 
 func (m *followerRun) correctReplicas() []int {
@@ -140,7 +141,8 @@ func (m *followerRun) correctReplicas() []int {
 	return slices.DeleteFunc(slices.Clone(m.c.Present()), byzantine)
 }
 
-// readValidators records when each block first reached a validator's agent, and the convictions.
+// readValidators reads the validators' logs. It records when each block first reached a validator's source agent, and
+// which relays were convicted.
 func (m *followerRun) readValidators() error {
 	var lines []*logLine
 	for _, id := range m.correctReplicas() {
@@ -150,15 +152,15 @@ func (m *followerRun) readValidators() error {
 	}
 	slices.SortStableFunc(lines, func(a, b *logLine) int { return a.Time.Compare(b.Time) })
 	for _, l := range lines {
-		switch at := max(0, l.Time.Sub(m.origin)); {
+		switch at := max(0, l.Time.Sub(m.loadStart)); {
 		case l.Msg == "certified" && m.roots[l.Height] == "":
 			m.roots[l.Height] = l.Root
 			if m.local.Certified(at, l.Height); at >= m.s.Window.Start() && at < m.s.Window.End() {
-				m.pieces += l.Pieces
+				m.certifiedPieces += l.Pieces
 			}
 		case l.Msg == "a relay was convicted":
-			m.convicted[l.Relay] = true
-			m.local.Convicted(m.members[l.Relay], l.Kind)
+			m.convictedRelays[l.Relay] = true
+			m.local.Convicted(m.memberIndexByName[l.Relay], l.Kind)
 		}
 	}
 	return nil
@@ -168,16 +170,17 @@ func (m *followerRun) readValidators() error {
 func (m *followerRun) readFollowers(process string, window time.Duration) error {
 	first, last := make(map[int]*logLine), make(map[int]*logLine) // counters at both ends of the window
 	err := m.c.readLog(process, func(l *logLine) {
-		member, known := m.members[l.Follower]
-		switch at := max(0, l.Time.Sub(m.origin)); {
+		member, known := m.memberIndexByName[l.Follower]
+		switch at := max(0, l.Time.Sub(m.loadStart)); {
 		case !known:
 		case l.Msg == "applied":
 			m.local.Applied(member, at, l.Height)
 			if root := m.roots[l.Height]; root != "" && root != l.Root {
-				m.diverged(member, at, fmt.Sprintf("%s has root %s at %d; a validator has %s", l.Follower, l.Root, l.Height, root))
+				m.recordRootMismatch(member, at, fmt.Sprintf("%s has root %s at %d; a validator has %s", l.Follower, l.Root,
+					l.Height, root))
 			}
 		case l.Msg == "diverged":
-			m.diverged(member, at, l.Follower+" computed a root that differs from the certified root")
+			m.recordRootMismatch(member, at, l.Follower+" computed a root that differs from the certified root")
 		case l.Msg != "counters":
 		case first[member] == nil || at <= m.s.Window.Start():
 			first[member], last[member] = l, l
@@ -193,7 +196,7 @@ func (m *followerRun) readFollowers(process string, window time.Duration) error 
 	return err
 }
 
-func (m *followerRun) diverged(member int, at time.Duration, detail string) {
+func (m *followerRun) recordRootMismatch(member int, at time.Duration, detail string) {
 	if m.rootMismatch == nil {
 		m.rootMismatch = &result.Violation{
 			Invariant: "root", AtS: result.Seconds(protocols.Time(at)), Node: int(scenario.FirstMember) + member, Detail: detail,
@@ -201,15 +204,15 @@ func (m *followerRun) diverged(member int, at time.Duration, detail string) {
 	}
 }
 
-// evidence returns the proofs of the first correct validator that has any.
-func (m *followerRun) evidence(ctx context.Context) (list []result.Attachment) {
+// fetchEvidence returns the proofs of relay misbehaviour from the first correct validator that has any.
+func (m *followerRun) fetchEvidence(ctx context.Context) (list []result.Attachment) {
 	for _, id := range m.correctReplicas() {
-		if len(m.convicted) == 0 || len(list) > 0 {
+		if len(m.convictedRelays) == 0 || len(list) > 0 {
 			break
 		}
 		var files []evidence.File
 		wait, cancel := context.WithTimeout(ctx, statusTimeout)
-		_ = m.c.fetchJSON(wait, ReplicaName(id), "/evidence", maxEvidenceBytes, &files) // a fault may have stopped it
+		_ = m.c.fetchJSON(wait, ReplicaName(id), "/evidence", maxEvidenceBytes, &files) // the replica may be down
 		cancel()
 		for _, f := range files {
 			list = append(list, result.Attachment{Name: "gossip/" + f.Name, Data: f.Data})

@@ -22,11 +22,12 @@ func TestRunMeasuresRelaysAndLeaves(t *testing.T) {
 		"window.warmup=1s", "window.measure=2s", "window.cooldown=4s",
 		"gossip={content: blocks, nodes: 2, leaves: 3, round: 250ms}",
 	}
-	o := RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet()}
-	_, err := Run(t.Context(), run.Catalog(), resolved(t, append(set, "faults=[{kind: crash, nodes: [m2]}]")...), o)
+	o := RunOptions{Dir: dir, Daemon: buildDaemon(t), Logger: discardLogger()}
+	_, err := Run(t.Context(), run.Catalog(), resolveScenario(t,
+		append(set, "faults=[{kind: crash, nodes: [m2]}]")...), o)
 	require.ErrorContains(t, err, "m2 is a leaf")
 
-	out, err := Run(t.Context(), run.Catalog(), resolved(t, set...), o)
+	out, err := Run(t.Context(), run.Catalog(), resolveScenario(t, set...), o)
 	require.NoError(t, err)
 	requireCleanedUp(t, dir)
 	g := out.Result.Gossip

@@ -17,9 +17,9 @@ import (
 // gatewayPoller holds the polled state of one gateway process.
 type gatewayPoller struct {
 	nodePoller
-	killed  atomic.Bool   // a fault has killed the process at least once
-	report  node.Gateway  // last report of the current incarnation
-	earlier gateway.Stats // last polled values of earlier incarnations
+	wasKilled    atomic.Bool   // a fault has killed the process at least once
+	report       node.Gateway  // last report of the current incarnation
+	earlierStats gateway.Stats // last polled values of earlier incarnations
 	// earlierServed holds the last per-instance counts of each earlier incarnation.
 	earlierServed []*shares.Gateway
 }
@@ -30,7 +30,7 @@ type gatewayPollers []*gatewayPoller
 // newGatewayPollers returns a poller for each gateway.
 func (c *testbed) newGatewayPollers() (all gatewayPollers, err error) {
 	for i := range c.Gateways {
-		remote := c.machines != nil || remoteAddress(c.Gateways[i].Address)
+		remote := c.machines != nil || isRemoteAddress(c.Gateways[i].Address)
 		r := &gatewayPoller{nodePoller: nodePoller{id: i, remote: remote, byzantine: c.adversaries.Lies(c.Resolved().GatewayIDs(i)[0])}}
 		if r.node, err = node.LoadNode(filepath.Join(c.Path(GatewayName(i)), node.NodeFile)); err != nil {
 			return nil, err
@@ -40,18 +40,18 @@ func (c *testbed) newGatewayPollers() (all gatewayPollers, err error) {
 	return all, nil
 }
 
-// count polls all gateways, and returns their counters and the sum of their submission statistics. A gateway that does
+// pollCounters polls all gateways, and returns their counters and the sum of their submission statistics. A gateway that does
 // not respond keeps its previous values.
-func (all gatewayPollers) count(ctx context.Context) (each []node.Counters, sum gateway.Stats) {
+func (all gatewayPollers) pollCounters(ctx context.Context) (each []node.Counters, sum gateway.Stats) {
 	var wg sync.WaitGroup
 	for _, r := range all {
 		wg.Go(func() {
 			var now node.Gateway
-			if r.up = !r.paused.Load() && r.get(ctx, "/gateway", &now); !r.up {
+			if r.isUp = !r.paused.Load() && r.getJSON(ctx, "/gateway", &now); !r.isUp {
 				return
 			}
 			if r.updateCounters(&now.Counters) {
-				r.earlier.Add(r.report.Stats)
+				r.earlierStats.Add(r.report.Stats)
 				r.earlierServed = append(r.earlierServed, r.report.Served)
 			}
 			r.report = now
@@ -59,19 +59,19 @@ func (all gatewayPollers) count(ctx context.Context) (each []node.Counters, sum 
 	}
 	wg.Wait()
 	for _, r := range all {
-		each = append(each, r.total())
-		sum.Add(r.earlier)
+		each = append(each, r.totalCounters())
+		sum.Add(r.earlierStats)
 		sum.Add(r.report.Stats)
 	}
 	return each, sum
 }
 
-// restartCounts excludes the requests so far from count and served.
-func (all gatewayPollers) restartCounts(ctx context.Context) {
-	all.count(ctx)
+// resetCounts excludes all requests so far from later results of pollCounters and sumServedCounts.
+func (all gatewayPollers) resetCounts(ctx context.Context) {
+	all.pollCounters(ctx)
 	for _, r := range all {
 		if st, served := r.report.Stats, r.report.Served; served != nil {
-			r.earlier = gateway.Stats{Requests: -st.Requests, Bytes: -st.Bytes, Transactions: -st.Transactions}
+			r.earlierStats = gateway.Stats{Requests: -st.Requests, Bytes: -st.Bytes, Transactions: -st.Transactions}
 			negated := shares.NewGateway(len(served.Requests))
 			negated.Requests.Merge(served.Requests, -1)
 			negated.Transactions.Merge(served.Transactions, -1)
@@ -80,8 +80,9 @@ func (all gatewayPollers) restartCounts(ctx context.Context) {
 	}
 }
 
-// served sums the last per-instance counts of the correct gateways. positions is the length of the composition.
-func (all gatewayPollers) served(positions int) *shares.Gateway {
+// sumServedCounts sums the correct gateways' latest counts of requests served by each protocol instance. The parameter
+// positions is the number of instances in the composition's cycle.
+func (all gatewayPollers) sumServedCounts(positions int) *shares.Gateway {
 	sum := shares.NewGateway(positions)
 	for _, r := range all {
 		if r.byzantine {
@@ -95,18 +96,18 @@ func (all gatewayPollers) served(positions int) *shares.Gateway {
 	return sum
 }
 
-// lostRequests reports whether a correct gateway was killed, which loses the record of its requests.
-func (all gatewayPollers) lostRequests() bool {
-	return slices.ContainsFunc(all, func(r *gatewayPoller) bool { return !r.byzantine && r.killed.Load() })
+// hasLostRequests reports whether a correct gateway was killed, which loses the record of its requests.
+func (all gatewayPollers) hasLostRequests() bool {
+	return slices.ContainsFunc(all, func(r *gatewayPoller) bool { return !r.byzantine && r.wasKilled.Load() })
 }
 
-// requests sums the requests of the correct gateways. whole is false if a gateway's report is missing or incomplete.
-func (all gatewayPollers) requests() (t tally, whole bool) {
+// sumRequests sums the requests of the correct gateways. whole is false if a gateway's report is missing or incomplete.
+func (all gatewayPollers) sumRequests() (t requestTotals, whole bool) {
 	for _, r := range all {
 		if r.byzantine {
 			continue
 		}
-		if !r.up || r.killed.Load() {
+		if !r.isUp || r.wasKilled.Load() {
 			return t, false
 		}
 		t.invoked, t.accepted, t.sum = t.invoked+r.report.Invoked, t.accepted+r.report.Accepted, t.sum+r.report.Sum

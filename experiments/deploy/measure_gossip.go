@@ -16,13 +16,13 @@ import (
 
 // gossipMeter measures the gossip members during a load, using their reports.
 type gossipMeter struct {
-	c     *Cluster
-	l     *dissemination.Local
-	round time.Duration
-	// skipped counts the rounds that began before the load. The next round counts as round 0, and base is its start time
-	// in Unix nanoseconds.
-	skipped uint64
-	base    int64
+	c             *Cluster
+	meter         *dissemination.Local
+	roundDuration time.Duration
+	// skippedRounds counts the gossip rounds that began before the load. The next round counts as round 0, and starts at
+	// roundZeroUnixNanos.
+	skippedRounds      uint64
+	roundZeroUnixNanos int64
 }
 
 // newGossipMeter returns nil for a cluster without gossip.
@@ -38,10 +38,10 @@ func (d *loadRun) newGossipMeter(begun time.Time) (*gossipMeter, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &gossipMeter{c: d.c.Cluster, l: l, round: d.s.Gossip.Round.Std(), base: int64(at)}
-	if late := begun.Add(g.round).UnixNano() - int64(at); late > 0 {
-		g.skipped = uint64((late + int64(g.round) - 1) / int64(g.round))
-		g.base += int64(g.skipped) * int64(g.round)
+	g := &gossipMeter{c: d.c.Cluster, meter: l, roundDuration: d.s.Gossip.Round.Std(), roundZeroUnixNanos: int64(at)}
+	if late := begun.Add(g.roundDuration).UnixNano() - int64(at); late > 0 {
+		g.skippedRounds = uint64((late + int64(g.roundDuration) - 1) / int64(g.roundDuration))
+		g.roundZeroUnixNanos += int64(g.skippedRounds) * int64(g.roundDuration)
 	}
 	return g, nil
 }
@@ -63,25 +63,28 @@ func (g *gossipMeter) poll(ctx context.Context, short bool) []*node.Gossip {
 	return out
 }
 
-// count reads the traffic of the members up to the beginning of the window, or up to its end.
-func (g *gossipMeter) count(ctx context.Context, end bool) {
+// recordTraffic polls and records the members' cumulative traffic. The parameter end selects whether the reading
+// belongs to the end or to the start of the measurement window.
+func (g *gossipMeter) recordTraffic(ctx context.Context, end bool) {
 	if g == nil {
 		return
 	}
-	wait, cancel := context.WithTimeout(ctx, g.round)
+	wait, cancel := context.WithTimeout(ctx, g.roundDuration)
 	defer cancel()
-	for i, x := range g.poll(wait, true)[:g.source()+1] {
+	for i, x := range g.poll(wait, true)[:g.sourceIndex()+1] {
 		if x != nil {
-			g.l.Count(end, i, int64(x.SentBytes), x.CPU, &x.Encoded, &x.Published)
+			g.meter.Count(end, i, int64(x.SentBytes), x.CPU, &x.Encoded, &x.Published)
 		}
 	}
 }
 
-// source returns the index of the source's process.
-func (g *gossipMeter) source() int { return g.c.Resolved().Gossip.Nodes }
+// sourceIndex returns the index of the source's process.
+func (g *gossipMeter) sourceIndex() int { return g.c.Resolved().Gossip.Nodes }
 
-// since converts a time in ns since 1970 to the run's time scale, on which round 0 begins after one round length.
-func (g *gossipMeter) since(at int64) time.Duration { return time.Duration(at-g.base) + g.round }
+// toRunTime converts a time in ns since 1970 to the run's time scale, on which round 0 begins after one round length.
+func (g *gossipMeter) toRunTime(at int64) time.Duration {
+	return time.Duration(at-g.roundZeroUnixNanos) + g.roundDuration
+}
 
 // finish reads the updates and suspicions of the members, and fills in the result.
 func (g *gossipMeter) finish(ctx context.Context, r *result.Result, window time.Duration) ([]result.Attachment, error) {
@@ -96,17 +99,17 @@ func (g *gossipMeter) finish(ctx context.Context, r *result.Result, window time.
 			continue
 		}
 		forgotten += x.Forgotten
-		if i > g.source() {
+		if i > g.sourceIndex() {
 			registrar = x
 			continue
 		}
 		for _, d := range x.Deliveries {
-			if i < g.source() && d.Created >= g.skipped {
-				g.l.Deliver(i, g.since(d.At), d.Created-g.skipped, max(d.In, d.Created)-g.skipped)
+			if i < g.sourceIndex() && d.Created >= g.skippedRounds {
+				g.meter.Deliver(i, g.toRunTime(d.At), d.Created-g.skippedRounds, max(d.In, d.Created)-g.skippedRounds)
 			}
 		}
 		for _, b := range x.Suspicions {
-			g.blame(i, b)
+			g.recordSuspicion(i, b)
 		}
 	}
 	if silent > 0 {
@@ -118,27 +121,28 @@ func (g *gossipMeter) finish(ctx context.Context, r *result.Result, window time.
 	}
 	evicted := 0
 	if registrar != nil && len(registrar.Epochs) > 0 {
-		evicted = g.source() - len(registrar.Epochs[len(registrar.Epochs)-1].Members)
+		evicted = g.sourceIndex() - len(registrar.Epochs[len(registrar.Epochs)-1].Members)
 	}
-	g.l.Report(r, window, evicted)
+	g.meter.Report(r, window, evicted)
 	if registrar == nil {
 		return nil, nil
 	}
-	return g.evidence(registrar)
+	return g.evidenceFiles(registrar)
 }
 
-// blame records a proof that a process found. A deviating member may have been convicted and evicted before the load
-// began; its offence then counts for round 0, with the same detection delay.
-func (g *gossipMeter) blame(by int, b node.Suspicion) {
-	early := g.skipped - min(b.Round, g.skipped)
-	if b.Node >= int64(g.source()) || early > 0 && !g.l.Deviates(int(b.Node)) {
+// recordSuspicion records a proof of misbehaviour that a gossip process found. The offender may have been convicted and
+// evicted before the load began. Its offence then counts for round 0, with the same detection delay.
+func (g *gossipMeter) recordSuspicion(by int, b node.Suspicion) {
+	early := g.skippedRounds - min(b.Round, g.skippedRounds)
+	if b.Node >= int64(g.sourceIndex()) || early > 0 && !g.meter.Deviates(int(b.Node)) {
 		return
 	}
-	g.l.Blame(by, int(b.Node), g.since(b.At)+time.Duration(early)*g.round, b.Kind, b.Round+early-g.skipped)
+	g.meter.Blame(by, int(b.Node), g.toRunTime(b.At)+time.Duration(early)*g.roundDuration, b.Kind,
+		b.Round+early-g.skippedRounds)
 }
 
-// evidence returns the files with which third parties can verify the verdicts.
-func (g *gossipMeter) evidence(x *node.Gossip) ([]result.Attachment, error) {
+// evidenceFiles returns the files with which third parties can verify the verdicts.
+func (g *gossipMeter) evidenceFiles(x *node.Gossip) ([]result.Attachment, error) {
 	c, err := node.GossipConfig(g.c.Resolved())
 	if err != nil {
 		return nil, err

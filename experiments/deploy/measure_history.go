@@ -17,14 +17,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/kv"
 )
 
-// maxRecorded bounds the recorded operations of one client process. Each takes about 200 bytes.
-const maxRecorded = 1 << 20
+// maxRecordedOperations bounds the recorded operations of one client process. Each takes about 200 bytes.
+const maxRecordedOperations = 1 << 20
 
 // clientHistory is the history of one client process. Only its event loop writes it.
 type clientHistory struct {
-	list      []historyEvent
-	truncated bool           // operations are missing
-	until     protocols.Time // when the first missing operation was invoked
+	events      []historyEvent
+	truncated   bool           // operations are missing
+	truncatedAt protocols.Time // when the first missing operation was invoked
 }
 
 // historyEvent is an invocation or a completion.
@@ -36,27 +36,28 @@ type historyEvent struct {
 	isCompletion bool
 }
 
-func (r *clientHistory) invoked(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
+func (r *clientHistory) recordInvocation(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
 	if r.truncated {
 		return
 	}
-	if len(r.list) >= 2*maxRecorded {
-		r.truncated, r.until = true, at
+	if len(r.events) >= 2*maxRecordedOperations {
+		r.truncated, r.truncatedAt = true, at
 		return
 	}
-	r.list = append(r.list, historyEvent{at: at, client: client, id: id, data: op})
+	r.events = append(r.events, historyEvent{at: at, client: client, id: id, data: op})
 }
 
-func (r *clientHistory) completed(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
+func (r *clientHistory) recordCompletion(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
 	if !r.truncated {
-		r.list = append(r.list, historyEvent{at: at, client: client, id: c.ID, data: c.Result, isCompletion: true})
+		r.events = append(r.events, historyEvent{at: at, client: client, id: c.ID, data: c.Result, isCompletion: true})
 	}
 }
 
 // unknownValue is the value of a register before any result has shown it.
 type unknownValue struct{}
 
-// registerModel is the porcupine model of key-value clients whose registers may hold values of earlier clients.
+// registerModel returns the porcupine model of key-value registers with unknown initial values, since earlier clients
+// may have written to them.
 func registerModel() observe.Model {
 	m := setup.KVModel()
 	known := m.Step
@@ -79,16 +80,17 @@ func registerModel() observe.Model {
 	return m
 }
 
-// linearizable checks the register histories up to the time at which the first of them was truncated.
-func linearizable(records []*clientHistory, timeout time.Duration) observe.Report {
+// checkHistories checks that the register histories are linearizable. If any history was truncated, the check covers
+// only the time before the earliest truncation.
+func checkHistories(records []*clientHistory, timeout time.Duration) observe.Report {
 	var all []historyEvent
 	h := observe.NewHistories(observe.NewWindows(registerModel(), timeout, 6*timeout))
 	until := protocols.Time(math.MaxInt64)
 	for _, r := range records {
 		if r.truncated {
-			until = min(until, r.until)
+			until = min(until, r.truncatedAt)
 		}
-		all = append(all, r.list...)
+		all = append(all, r.events...)
 	}
 	all = slices.DeleteFunc(all, func(m historyEvent) bool { return m.at >= until })
 	// The lists are sorted by time, apart from the last few entries, whose times were taken at the beginning
@@ -120,24 +122,25 @@ func linearizable(records []*clientHistory, timeout time.Duration) observe.Repor
 	return rep
 }
 
-// tally counts the invoked and the accepted requests of some clients, and sums the hashes of the accepted requests.
-type tally struct{ invoked, accepted, sum uint64 }
+// requestTotals counts the invoked and the accepted requests of some clients, and sums the hashes of the accepted requests.
+type requestTotals struct{ invoked, accepted, sum uint64 }
 
-// requests sums the requests whose results clients accepted, for comparison with the executed requests.
-type requests struct {
+// requestTracker counts and hashes the requests whose results the clients accepted, so that they can be compared with
+// the requests that the replicas executed.
+type requestTracker struct {
 	collector         protocols.NodeID
 	invoked, accepted atomic.Uint64 // excluding the collector's requests
-	sum               atomic.Uint64 // hash sum of all accepted requests
+	acceptedHashSum   atomic.Uint64 // hash sum of all accepted requests
 	incarnation       atomic.Uint32 // shared by this load's clients
 
-	relayed tally // from the gateways' last reports
+	gatewayTotals requestTotals // from the gateways' last reports
 
-	mu    sync.Mutex
-	ticks map[uint64]uint64 // outstanding requests of the clock report collector, which always has some
+	mu        sync.Mutex
+	openTicks map[uint64]uint64 // outstanding requests of the client that advances ledger time; it always has some
 }
 
 // observe is the observer of the host that runs the clients.
-func (r *requests) observe(_ protocols.Time, id protocols.NodeID, ev *protocols.Event) {
+func (r *requestTracker) observe(_ protocols.Time, id protocols.NodeID, ev *protocols.Event) {
 	if !id.IsClient() || ev.Kind != protocols.EventInvoked && ev.Kind != protocols.EventAccepted {
 		return
 	}
@@ -147,13 +150,13 @@ func (r *requests) observe(_ protocols.Time, id protocols.NodeID, ev *protocols.
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if ev.Kind == protocols.EventInvoked {
-			if r.ticks == nil {
-				r.ticks = make(map[uint64]uint64)
+			if r.openTicks == nil {
+				r.openTicks = make(map[uint64]uint64)
 			}
-			r.ticks[ev.Timestamp] = h
+			r.openTicks[ev.Timestamp] = h
 			return
 		}
-		delete(r.ticks, ev.Timestamp)
+		delete(r.openTicks, ev.Timestamp)
 	} else if ev.Kind == protocols.EventInvoked {
 		r.invoked.Add(1)
 		return
@@ -161,32 +164,33 @@ func (r *requests) observe(_ protocols.Time, id protocols.NodeID, ev *protocols.
 	if id != r.collector {
 		r.accepted.Add(1)
 	}
-	r.sum.Add(h)
+	r.acceptedHashSum.Add(h)
 }
 
-// maxTicks bounds the collector's outstanding requests, because matchesExecuted tries every subset of them.
-const maxTicks = 12
+// maxOpenTicks bounds the outstanding requests of the client that advances ledger time, because matchesExecuted tries
+// every subset of these requests.
+const maxOpenTicks = 12
 
 // allAnswered reports whether all requests were answered, so that the executed ones are known.
-func (r *requests) allAnswered() bool {
-	invoked := r.invoked.Load() + r.relayed.invoked
-	return invoked > 0 && invoked == r.results() && len(r.ticks) <= maxTicks
+func (r *requestTracker) allAnswered() bool {
+	invoked := r.invoked.Load() + r.gatewayTotals.invoked
+	return invoked > 0 && invoked == r.acceptedCount() && len(r.openTicks) <= maxOpenTicks
 }
 
-// results counts the requests whose results were accepted.
-func (r *requests) results() uint64 {
-	return r.accepted.Load() + r.relayed.accepted
+// acceptedCount counts the requests whose results were accepted.
+func (r *requestTracker) acceptedCount() uint64 {
+	return r.accepted.Load() + r.gatewayTotals.accepted
 }
 
-// matchesExecuted reports whether the hash sum of the executed requests equals the sum of the accepted requests plus
-// some subset of the collector's outstanding requests, which may have been executed without a reply.
-func (r *requests) matchesExecuted(executed uint64) bool {
+// matchesExecuted reports whether the given hash sum of the executed requests matches the accepted requests. An
+// outstanding clock tick may or may not have been executed, so the sum may also include any subset of openTicks.
+func (r *requestTracker) matchesExecuted(executed uint64) bool {
 	var open []uint64
-	for _, h := range r.ticks { //lint:allow determinism a set
+	for _, h := range r.openTicks { //lint:allow determinism a set
 		open = append(open, h)
 	}
 	for pick := range 1 << len(open) {
-		sum := r.sum.Load() + r.relayed.sum
+		sum := r.acceptedHashSum.Load() + r.gatewayTotals.sum
 		for i, h := range open {
 			if pick>>i&1 == 1 {
 				sum += h

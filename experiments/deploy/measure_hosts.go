@@ -17,24 +17,25 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// host runs a range of clients in the process of the load, with an identity, connections and a link of its own.
-type host struct {
+// clientHost runs a range of clients inside the load generator's process. Each host has its own identity, connections
+// and link.
+type clientHost struct {
 	*nettcp.Host
-	first   protocols.NodeID
-	count   int
-	node    *node.Node
-	control *node.Control
-	// begun is the start of the load on this host's clock.
-	begun protocols.Time
-	// gateways has one function per gateway, which reports whether the host is connected to it.
-	gateways []func() bool
-	// running is cancelled before the host stops.
-	running context.Context
-	cancel  context.CancelFunc
+	firstClient protocols.NodeID
+	clientCount int
+	node        *node.Node
+	control     *node.Control
+	// loadStart is the start of the load on this host's clock.
+	loadStart protocols.Time
+	// isConnectedToGateway has one function per gateway, which reports whether the host is connected to it.
+	isConnectedToGateway []func() bool
+	// runningCtx is cancelled before the host stops.
+	runningCtx context.Context
+	cancel     context.CancelFunc
 }
 
-// hosts are the client hosts of a load. There is only one unless setup.Apart holds.
-type hosts []*host
+// clientHosts lists the client hosts of a load. There is only one host unless setup.Apart returns true.
+type clientHosts []*clientHost
 
 // openHosts creates the client hosts. Certificates are kept up to date until ctx is done.
 func (d *loadRun) openHosts(ctx context.Context) error {
@@ -43,8 +44,8 @@ func (d *loadRun) openHosts(ctx context.Context) error {
 		logger = slog.New(slog.DiscardHandler)
 	}
 	for i, g := range d.c.Clients {
-		h := &host{first: protocols.NodeID(g.First), count: g.Count}
-		if i > 0 && (!d.c.separateHosts || h.first == d.requests.collector && !d.collects()) {
+		h := &clientHost{firstClient: protocols.NodeID(g.First), clientCount: g.Count}
+		if i > 0 && (!d.c.separateHosts || h.firstClient == d.requests.collector && !d.hasTimeCollector()) {
 			break
 		}
 		dir := d.c.Path(ClientsName(i))
@@ -59,35 +60,36 @@ func (d *loadRun) openHosts(ctx context.Context) error {
 		if d.usesPortals() && i > 0 { // devices dial no replica; the first host only checks that a quorum is up
 			cfg.Follower = &nettcp.Follower{Leaf: true}
 		}
-		if !d.adversaries.Lies(h.first) {
+		if !d.adversaries.Lies(h.firstClient) {
 			cfg.Observer = d.requests.observe
 		}
-		if h.Host, err = cluster.NewClientHost(d.c.files(), d.x, h.node, cfg); err != nil {
+		if h.Host, err = cluster.NewClientHost(d.c.clusterConfig(), d.system, h.node, cfg); err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
-		if h.control, err = node.OpenControl(d.c.files(), h.Host, h.first, dir, logger); errors.Is(err, node.ErrRunning) {
+		if h.control, err = node.OpenControl(d.c.clusterConfig(), h.Host, h.firstClient, dir, logger); errors.Is(err,
+			node.ErrRunning) {
 			return fmt.Errorf("another load is already running against this cluster, or a client or gateway uses its "+
 				"identity (edgebft cluster identity add creates more): %w", err)
 		} else if err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
-		h.running, h.cancel = context.WithCancel(ctx)
+		h.runningCtx, h.cancel = context.WithCancel(ctx)
 		d.hosts = append(d.hosts, h)
-		go node.KeepCertificates(ctx, d.c.files(), h.node, h.Host, logger, nil)
+		go node.KeepCertificates(ctx, d.c.clusterConfig(), h.node, h.Host, logger, nil)
 	}
 	return nil
 }
 
-// collects reports whether a client of the load advances ledger time.
-func (d *loadRun) collects() bool { return d.x.Load.Collector != nil && !d.usesPortals() }
+// hasTimeCollector reports whether a client of the load advances ledger time.
+func (d *loadRun) hasTimeCollector() bool { return d.system.Load.Collector != nil && !d.usesPortals() }
 
-// of returns the host of a client, or the first host if the id is in no host's range.
-func (all hosts) of(client protocols.NodeID) *host {
-	return all[max(slices.IndexFunc(all, func(h *host) bool { return client >= h.first && int(client-h.first) < h.count }), 0)]
+// hostOf returns the host of a client, or the first host if the id is in no host's range.
+func (all clientHosts) hostOf(client protocols.NodeID) *clientHost {
+	return all[max(slices.IndexFunc(all, func(h *clientHost) bool { return client >= h.firstClient && int(client-h.firstClient) < h.clientCount }), 0)]
 }
 
 // start starts all hosts, and connects each to the given gateways.
-func (all hosts) start(gateways gatewayPollers) error {
+func (all clientHosts) start(gateways gatewayPollers) error {
 	for _, h := range all {
 		if err := h.Start(); err != nil {
 			return err
@@ -97,26 +99,26 @@ func (all hosts) start(gateways gatewayPollers) error {
 			if err != nil {
 				return err
 			}
-			h.gateways = append(h.gateways, connected)
+			h.isConnectedToGateway = append(h.isConnectedToGateway, connected)
 		}
 	}
 	return nil
 }
 
-// connected returns the minimum number of replicas connected to any host, and whether all hosts reach all gateways.
-func (all hosts) connected() (replicas int, gateways bool) {
+// connectivity returns the minimum number of replicas connected to any host, and whether all hosts reach all gateways.
+func (all clientHosts) connectivity() (replicas int, gateways bool) {
 	replicas, gateways = all[0].Connected(), true
 	for _, h := range all {
 		replicas = min(replicas, h.Connected())
-		for _, up := range h.gateways {
+		for _, up := range h.isConnectedToGateway {
 			gateways = gateways && up()
 		}
 	}
 	return replicas, gateways
 }
 
-// count returns the counters of each host.
-func (all hosts) count() []node.Counters {
+// readCounters returns the counters of each host.
+func (all clientHosts) readCounters() []node.Counters {
 	list := make([]node.Counters, len(all))
 	for i, h := range all {
 		st := h.Stats()
@@ -126,7 +128,7 @@ func (all hosts) count() []node.Counters {
 }
 
 // stop stops all hosts. It is idempotent.
-func (all hosts) stop() (err error) {
+func (all clientHosts) stop() (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), node.Stopping)
 	defer cancel()
 	for _, h := range all {
@@ -137,7 +139,7 @@ func (all hosts) stop() (err error) {
 }
 
 // close closes the hosts' control sockets.
-func (all hosts) close() (err error) {
+func (all clientHosts) close() (err error) {
 	for _, h := range all {
 		err = errors.Join(err, h.control.Close())
 	}

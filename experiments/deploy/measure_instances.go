@@ -11,16 +11,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// instances counts the requests that each instance of a composition served to clients without a gateway.
-type instances struct {
-	first               uint64 // the current instance when the load began
+// instanceCounts counts the requests that each instance of a composition served to clients without a gateway.
+type instanceCounts struct {
+	initialInstance     uint64 // the current instance when the load began
 	committed, answered shares.Counts
 }
 
-// countAnswer counts a completion; at is relative to the start of the load. The caller holds d.mu.
+// countAnswer counts a completed request. The time is relative to the start of the load. The caller holds d.mu.
 func (d *loadRun) countAnswer(at protocols.Time, c *protocols.Completion) {
 	d.instances.committed.Add(c.View, 1)
-	d.monitor.switches.answered(d.origin.Add(time.Duration(at)), c.View)
+	d.monitor.switches.recordAnswer(d.loadStart.Add(time.Duration(at)), c.View)
 	if w := d.s.Window; at >= protocols.Time(w.Start()) && at < protocols.Time(w.End()) {
 		d.instances.answered.Add(c.View, 1)
 	}
@@ -31,7 +31,7 @@ func (d *loadRun) currentInstance() uint64 {
 	latest := uint64(1)
 	for _, f := range d.monitor.replicas {
 		if !f.byzantine {
-			latest = max(latest, f.last.View)
+			latest = max(latest, f.currentCounters.View)
 		}
 	}
 	return latest
@@ -40,22 +40,22 @@ func (d *loadRun) currentInstance() uint64 {
 // reportInstances fills in the switches and the requests served by each kind of instance. The clients must have
 // stopped.
 func (d *loadRun) reportInstances(r *result.Result, p *observations) {
-	kinds, x := d.x.Entry.Instances, &d.instances
+	kinds, x := d.system.Entry.Instances, &d.instances
 	if len(kinds) == 0 {
 		return
 	}
-	x.committed.Merge(d.gateways.served(len(kinds)).Requests, 1)
-	x.answered.Merge(p.to.served, 1)
-	x.answered.Merge(p.from.served, -1)
+	x.committed.Merge(d.gateways.sumServedCounts(len(kinds)).Requests, 1)
+	x.answered.Merge(p.to.servedByInstance, 1)
+	x.answered.Merge(p.from.servedByInstance, -1)
 	ended := make(shares.Counts, len(kinds))
-	for i, last := x.first, d.currentInstance(); i < last; i++ {
+	for i, last := x.initialInstance, d.currentInstance(); i < last; i++ {
 		ended.Add(i, 1)
 		r.InstanceChanges++
 	}
-	r.Switches = d.monitor.switches.since(d.origin, kinds)
+	r.Switches = d.monitor.switches.switchesSince(d.loadStart, kinds)
 	if listed := int64(len(r.Switches)); listed < r.InstanceChanges {
 		r.Labels = append(r.Labels, fmt.Sprintf("%d switches of instances; %d are listed", r.InstanceChanges, listed))
-	} else { // the instance numbers miss a switch that is under way, and those of other epochs
+	} else { // prefer the list, because instance numbers omit a switch in progress and switches in other epochs
 		clear(ended)
 		for _, s := range r.Switches {
 			ended.Add(uint64(s.Instance), 1)

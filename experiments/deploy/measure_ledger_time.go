@@ -14,39 +14,39 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// inquiry queries the ledger through the clients of one process before their load starts. Except for done and the
-// atomic fields, it is owned by the clients' event loop.
-type inquiry struct {
-	env       protocols.LoadEnv
-	logger    *slog.Logger
-	questions []market.Question
-	next      int
-	err       error
-	answered  atomic.Int64
-	lag       atomic.Int64  // lag of ledger time in ns, according to the latest answer
-	done      chan struct{} // closed when all queries are answered
+// ledgerInquiry queries the ledger through the clients of one process before their load starts. Only the clients' event
+// loop accesses its fields, except for the done channel and the atomics.
+type ledgerInquiry struct {
+	env          protocols.LoadEnv
+	logger       *slog.Logger
+	questions    []market.Question
+	nextQuestion int
+	err          error
+	answered     atomic.Int64
+	lagNanos     atomic.Int64  // lag of ledger time in ns, according to the latest answer
+	done         chan struct{} // closed when all queries are answered
 }
 
 // begin sends as many queries as the clients may have outstanding.
-func (a *inquiry) begin(env protocols.LoadEnv, clients, outstanding int) {
+func (a *ledgerInquiry) begin(env protocols.LoadEnv, clients, outstanding int) {
 	a.env = env
 	for i := range min(clients*outstanding, len(a.questions)) {
 		a.sendNext(i % clients)
 	}
 }
 
-func (a *inquiry) sendNext(client int) {
-	if a.next < len(a.questions) {
-		a.next++
-		a.env.Invoke(client, uint64(a.next-1), a.questions[a.next-1].Op)
+func (a *ledgerInquiry) sendNext(client int) {
+	if a.nextQuestion < len(a.questions) {
+		a.nextQuestion++
+		a.env.Invoke(client, uint64(a.nextQuestion-1), a.questions[a.nextQuestion-1].Op)
 	}
 }
 
-func (a *inquiry) completed(client int, c protocols.Completion) {
+func (a *ledgerInquiry) handleAnswer(client int, c protocols.Completion) {
 	q := &a.questions[c.ID]
 	err := q.Answer(c.Result)
 	if b := (*market.Behind)(nil); errors.As(err, &b) {
-		if a.lag.Swap(int64(b.By)) == 0 && b.By >= lagWarningThreshold {
+		if a.lagNanos.Swap(int64(b.By)) == 0 && b.By >= lagWarningThreshold {
 			a.logger.Warn("waiting for ledger time to catch up before starting the load", "behind", b.By.Round(time.Second).String())
 		}
 		a.env.Invoke(client, c.ID, q.Op)
@@ -60,14 +60,15 @@ func (a *inquiry) completed(client int, c protocols.Completion) {
 	a.sendNext(client)
 }
 
-// lagWarningThreshold is the lag of ledger time at which a warning explains the delayed start of the load.
+// lagWarningThreshold is how far ledger time must lag before a warning is logged. The warning explains why the load has
+// not started yet.
 const lagWarningThreshold = time.Minute
 
 // progressTimeout is the timeout for the next reply or advance of ledger time. It allows for a view change.
 const progressTimeout = 30 * time.Second
 
-// wait returns when all questions are answered, or the error that prevents it.
-func (a *inquiry) wait(ctx context.Context) error {
+// wait blocks until all queries are answered. It returns an error if they cannot be.
+func (a *ledgerInquiry) wait(ctx context.Context) error {
 	for answered, behind := int64(0), int64(0); ; {
 		select {
 		case <-a.done:
@@ -79,7 +80,7 @@ func (a *inquiry) wait(ctx context.Context) error {
 			return ctx.Err()
 		case <-time.After(progressTimeout):
 		}
-		h, b := a.answered.Load(), a.lag.Load()
+		h, b := a.answered.Load(), a.lagNanos.Load()
 		if h == answered && (b == 0 || behind > 0 && b >= behind) {
 			return fmt.Errorf("for %v the replicas have neither responded nor advanced ledger time, which is %v behind; %d of %d queries were answered; edgebft cluster status shows which replicas are up", progressTimeout, time.Duration(b).Round(time.Second), h, len(a.questions))
 		}
@@ -87,44 +88,44 @@ func (a *inquiry) wait(ctx context.Context) error {
 	}
 }
 
-// inquire queries the ledger through the clients of a process.
-func (d *loadRun) inquire(ctx context.Context, process int, questions []market.Question) error {
+// queryLedger queries the ledger through the clients of a process.
+func (d *loadRun) queryLedger(ctx context.Context, process int, questions []market.Question) error {
 	if len(questions) == 0 {
 		return nil
 	}
 	if d.usesPortals() {
-		return d.inquirePortal(ctx, questions)
+		return d.queryPortalLedger(ctx, questions)
 	}
 	l, clients := d.loads[process], d.s.Spread()[process]
-	a := &inquiry{questions: questions, logger: d.options.Logger, done: make(chan struct{})}
+	a := &ledgerInquiry{questions: questions, logger: d.options.Logger, done: make(chan struct{})}
 	if a.logger == nil {
 		a.logger = slog.New(slog.DiscardHandler)
 	}
-	l.do(func(env protocols.LoadEnv) {
+	l.runOnEventLoop(func(env protocols.LoadEnv) {
 		l.inquiry = a
-		a.begin(env, clients, max(d.x.Load.Outstanding, 1))
+		a.begin(env, clients, max(d.system.Load.Outstanding, 1))
 	})
 	if err := a.wait(ctx); err != nil {
 		return err
 	}
-	l.do(func(protocols.LoadEnv) { l.inquiry = nil })
+	l.runOnEventLoop(func(protocols.LoadEnv) { l.inquiry = nil })
 	return nil
 }
 
-// resume advances ledger time to the wall clock, and lets the loads continue from the state left by earlier loads.
+// resumeFromLedger advances ledger time to the wall clock, and lets the loads continue from the state left by earlier loads.
 // fresh means that there was no earlier load.
-func (d *loadRun) resume(ctx context.Context, fresh bool) error {
-	if due := d.x.Load.Due; due != nil {
+func (d *loadRun) resumeFromLedger(ctx context.Context, fresh bool) error {
+	if due := d.system.Load.Due; due != nil {
 		clock := func() protocols.Time { return protocols.Time(time.Now().UnixNano()) }
-		if err := d.inquire(ctx, 0, due(clock)); err != nil {
+		if err := d.queryLedger(ctx, 0, due(clock)); err != nil {
 			return err
 		}
 	}
-	if fresh || d.x.Load.Questions == nil {
+	if fresh || d.system.Load.Questions == nil {
 		return nil
 	}
 	for i := range d.loads {
-		if err := d.inquire(ctx, i, d.x.Load.Questions(i)); err != nil {
+		if err := d.queryLedger(ctx, i, d.system.Load.Questions(i)); err != nil {
 			return err
 		}
 	}

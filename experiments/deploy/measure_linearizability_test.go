@@ -34,28 +34,28 @@ type randomKVLoad struct {
 func (l *randomKVLoad) Start(env protocols.LoadEnv, clients int) {
 	l.env, l.open = env, clients
 	for i := range clients {
-		l.next(i)
+		l.invokeNext(i)
 	}
 }
 
 func (l *randomKVLoad) Wake(protocols.Time) {}
 
-func (l *randomKVLoad) next(i int) {
+func (l *randomKVLoad) invokeNext(i int) {
 	l.ids++
 	in := kv.Input{Kind: kv.Kind(1 + l.random.IntN(3)), Key: uint32(l.random.IntN(3)), Value: l.ids}
 	if in.Kind == kv.CAS {
 		in.Expected = l.ids - min(l.ids, uint64(l.random.IntN(8)))
 	}
 	op := in.Append(nil)
-	l.invoked(l.env.Now(), protocols.FirstClient+protocols.NodeID(i), l.ids, op)
+	l.recordInvocation(l.env.Now(), protocols.FirstClient+protocols.NodeID(i), l.ids, op)
 	l.env.Invoke(i, l.ids, op)
 }
 
 func (l *randomKVLoad) Completed(i int, c protocols.Completion) {
-	l.completed(l.env.Now(), protocols.FirstClient+protocols.NodeID(i), c)
+	l.recordCompletion(l.env.Now(), protocols.FirstClient+protocols.NodeID(i), c)
 	l.acked.Add(1)
 	if !l.stop.Load() {
-		l.next(i)
+		l.invokeNext(i)
 	} else if l.open--; l.open == 0 {
 		close(l.finished)
 	}
@@ -74,17 +74,17 @@ func TestHistoriesUnderKillsAndPartitions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a minute; TestKilledReplicas runs the same processes")
 	}
-	program := daemon(t)
+	program := buildDaemon(t)
 	reg := catalog.Protocols()
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
 		require.NoError(t, err)
-		if !inCampaigns(e) {
+		if !isCoveredByCampaigns(e) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, "drill", "clients=6", "protocol="+name)
-			c.up(t, program)
+			c.requireUp(t, program)
 			l := &randomKVLoad{random: rand.New(rand.NewPCG(5, 6)), finished: make(chan struct{})}
 			c.startLoad(t, l)
 			n := len(c.Replicas)
@@ -110,12 +110,12 @@ func TestHistoriesUnderKillsAndPartitions(t *testing.T) {
 				require.NoError(t, c.Fault(Kill, alone, ""))
 				require.NoError(t, c.Fault(Start, alone, program))
 			}
-			// Compositions send each CHECKPOINT once, every 128 requests. The replica that was down last needs a later one
-			// for a root to compare.
+			// Compositions send a CHECKPOINT every 128 requests and never resend it. Run past another checkpoint, so that the
+			// replica that was down last also has a state root to compare.
 			l.awaitAcks(t, 300)
 			l.stop.Store(true)
 			<-l.finished
-			rep := linearizable([]*clientHistory{&l.clientHistory}, 20*time.Second)
+			rep := checkHistories([]*clientHistory{&l.clientHistory}, 20*time.Second)
 			require.Empty(t, rep.Violations)
 			require.Equal(t, observe.True, rep.Linearizable, "%v", rep.Notes)
 			c.requireAgreement(t)

@@ -57,7 +57,7 @@ func checkFixedSettings(a, b *scenario.Scenario) error {
 		{"f", a.F == b.F},
 		{"clients", a.Clients == b.Clients},
 		{"topology", a.Topology == b.Topology},
-		{b.SiteKey(), b.SiteKey() == ""}, // the cluster's topology file has its placement
+		{b.SiteKey(), b.SiteKey() == ""}, // the placement is fixed by the cluster's topology file
 		{"workload.app", a.Workload.App == b.Workload.App},
 	} {
 		if !k.same {
@@ -107,7 +107,7 @@ func (c *testbed) load(
 	if err := checkFixedSettings(shaped, s); err != nil {
 		return nil, nil, err
 	}
-	replicas, _ := c.Status(ctx) // a load does not need the replicas' directories
+	replicas, _ := c.Status(ctx) // ignore errors, because a load must work without the replicas' directories
 	if err := c.CheckEdge(replicas); err != nil {
 		return nil, nil, err
 	}
@@ -121,7 +121,7 @@ func (c *testbed) load(
 		return nil, nil, err
 	}
 	out, err := c.runLoad(ctx, s, o)
-	if err == nil && other != "" { // no error, because a cluster can be loaded during a rolling upgrade
+	if err == nil && other != "" { // a model mismatch is only a label, because loads may run during a rolling upgrade
 		out.Result.Labels = append(out.Result.Labels, other)
 	}
 	return s, out, err
@@ -129,12 +129,12 @@ func (c *testbed) load(
 
 // checkInitialState returns an error if the initial state of x's workload differs from the replicas' initial state.
 func (c *testbed) checkInitialState(x *node.System) error {
-	base, err := node.NewSystem(c.files(), c.Resolved())
+	base, err := node.NewSystem(c.clusterConfig(), c.Resolved())
 	if err != nil {
 		return err
 	}
 	if base.Load.Genesis != nil && reflect.DeepEqual(base.Load.Genesis, x.Load.Genesis) {
-		return nil // without building two ledgers, which may be large
+		return nil // equal genesis, so skip building two ledgers, which may be large
 	}
 	if base.Load.NewApplication().Root() != x.Load.NewApplication().Root() {
 		return exit.Errorf(exit.Usage, "with these settings the application's initial state differs from the replicas'; "+
@@ -146,14 +146,14 @@ func (c *testbed) checkInitialState(x *node.System) error {
 
 // runLoad runs a load whose scenario agrees with the cluster on everything that concerns the replicas.
 func (c *testbed) runLoad(ctx context.Context, s *scenario.Scenario, o LoadOptions) (*result.Outcome, error) {
-	x, err := node.NewSystem(c.files(), s)
+	x, err := node.NewSystem(c.clusterConfig(), s)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	if err := c.checkInitialState(x); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	d := &loadRun{c: c, s: s, x: x, options: o, requests: requests{collector: protocols.FirstClient + protocols.NodeID(s.Clients)}}
+	d := &loadRun{c: c, s: s, system: x, options: o, requests: requestTracker{collector: protocols.FirstClient + protocols.NodeID(s.Clients)}}
 	if d.monitor, err = newMonitor(c); err != nil {
 		return nil, err
 	}
@@ -171,7 +171,7 @@ func (c *testbed) runLoad(ctx context.Context, s *scenario.Scenario, o LoadOptio
 		return nil, err
 	}
 	if c.separateHosts {
-		d.requests.incarnation.Store(commonIncarnation) // devices emit no events
+		d.requests.incarnation.Store(commonIncarnation) // set explicitly, because devices emit no events that reveal it
 	}
 	keep, end := context.WithCancel(ctx)
 	defer end()
@@ -186,121 +186,124 @@ func (c *testbed) runLoad(ctx context.Context, s *scenario.Scenario, o LoadOptio
 type loadRun struct {
 	c           *testbed
 	s           *scenario.Scenario
-	x           *node.System
+	system      *node.System
 	options     LoadOptions
-	hosts       hosts
+	hosts       clientHosts
 	monitor     *monitor
 	gateways    gatewayPollers
 	adversaries *node.Liars
 
-	evidence loadcheck.Evidence // each tap belongs to the event loop of its clients until the hosts stop
+	evidence loadcheck.Evidence // until the hosts stop, each load's part is accessed only on that load's event loop
 
 	portalError atomic.Pointer[error] // the first unexpected response
 
-	instances instances // guarded by mu
+	instances instanceCounts // guarded by mu
 
-	mu       sync.Mutex
-	recorder *result.Recorder
-	meter    *contention.Meter // measures request contention; times are relative to the start of the load
-	origin   time.Time         // taken just before the load starts
-	answered atomic.Int64
-	open     atomic.Int64
-	requests requests
-	loads    []*clients       // one per client process
-	gossip   *gossipMeter     // nil without members
-	records  []*clientHistory // one per client process; nil if linearizability is not checked
+	mu            sync.Mutex
+	recorder      *result.Recorder
+	meter         *contention.Meter // measures request contention; times are relative to the start of the load
+	loadStart     time.Time         // taken just before the load starts
+	answeredCount atomic.Int64
+	openCount     atomic.Int64
+	requests      requestTracker
+	loads         []*processLoad   // one per client process
+	gossip        *gossipMeter     // nil without members
+	histories     []*clientHistory // one per client process; nil if linearizability is not checked
 }
 
-// clients is the load of one client process. Before the load begins, the clients may run an inquiry.
-type clients struct {
+// processLoad is the load of one client process. Before the load begins, its clients may query the ledger.
+type processLoad struct {
 	protocols.Load
-	host  *host
-	first protocols.NodeID
+	host        *clientHost
+	firstClient protocols.NodeID
 	// byzantine marks a process whose only client is Byzantine. It is neither awaited nor measured.
 	byzantine bool
-	// devices is the configuration shared by clients that submit through gateways, and nil without gateways.
-	devices  *gateway.Config
-	portals  []*portalload.Client
-	duration time.Duration
-	until    protocols.Time // end of the load
-	open     int            // operations without an answer
-	// inquiry holds the requests of the clients before the load begins.
-	inquiry *inquiry
+	// deviceConfig is the configuration shared by clients that submit through gateways, and nil without gateways.
+	deviceConfig *gateway.Config
+	portals      []*portalload.Client
+	duration     time.Duration
+	endsAt       protocols.Time // end of the load
+	openCount    int            // operations without an answer
+	// inquiry holds the ledger queries that the clients send before the load begins.
+	inquiry *ledgerInquiry
 }
 
-// newClients returns a load that passes its events to the meter and to the history r, which may be nil.
-func (d *loadRun) newClients(inner protocols.Load, first protocols.NodeID, r *clientHistory) *clients {
-	h := d.hosts.of(first)
-	l := &clients{Load: inner, host: h, first: first, byzantine: d.adversaries.Lies(first), duration: d.s.Window.Total()}
+// newProcessLoad returns a load that passes its events to the meter and to the history r, which may be nil.
+func (d *loadRun) newProcessLoad(inner protocols.Load, first protocols.NodeID, r *clientHistory) *processLoad {
+	h := d.hosts.hostOf(first)
+	l := &processLoad{
+		Load: inner, host: h, firstClient: first, byzantine: d.adversaries.Lies(first),
+		duration: d.s.Window.Total(),
+	}
 	if l.byzantine {
 		return l
 	}
 	tap := loadcheck.NewTap(d.s)
 	d.evidence.Taps = append(d.evidence.Taps, tap)
 	l.Load = clienttap.Load(inner, first, clienttap.Listener{
-		Started: func(at protocols.Time, clients int) { tap.Started(at-h.begun, clients) },
+		Started: func(at protocols.Time, clients int) { tap.Started(at-h.loadStart, clients) },
 		Invoked: func(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
-			tap.Invoked(at-h.begun, id)
-			l.open++
-			d.open.Add(1)
+			tap.Invoked(at-h.loadStart, id)
+			l.openCount++
+			d.openCount.Add(1)
 			d.mu.Lock()
-			d.meter.Invoked(at-h.begun, client, id, op)
+			d.meter.Invoked(at-h.loadStart, client, id, op)
 			d.mu.Unlock()
 			if r != nil {
-				r.invoked(at-h.begun, client, id, op)
+				r.recordInvocation(at-h.loadStart, client, id, op)
 			}
 		},
 		Completed: func(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
-			tap.Completed(at-h.begun, c.ID)
-			l.open--
-			d.open.Add(-1)
+			tap.Completed(at-h.loadStart, c.ID)
+			l.openCount--
+			d.openCount.Add(-1)
 			d.mu.Lock()
-			d.meter.Completed(at-h.begun, client, c.ID)
-			d.countAnswer(at-h.begun, &c)
+			d.meter.Completed(at-h.loadStart, client, c.ID)
+			d.countAnswer(at-h.loadStart, &c)
 			d.mu.Unlock()
 			if r != nil {
-				r.completed(protocols.Time(time.Since(d.origin)), client, c)
+				r.recordCompletion(protocols.Time(time.Since(d.loadStart)), client, c)
 			}
 		},
 	})
 	return l
 }
 
-// do runs f on the clients' event loop.
-func (l *clients) do(f func(env protocols.LoadEnv)) { l.host.Do(l.first, f) }
+// runOnEventLoop runs f on the clients' event loop.
+func (l *processLoad) runOnEventLoop(f func(env protocols.LoadEnv)) { l.host.Do(l.firstClient, f) }
 
 // Start implements protocols.Load.
-func (l *clients) Start(env protocols.LoadEnv, count int) {
-	l.until = env.Now().Add(l.duration)
+func (l *processLoad) Start(env protocols.LoadEnv, count int) {
+	l.endsAt = env.Now().Add(l.duration)
 	l.Load.Start(env, count)
 }
 
 // Completed implements protocols.Load.
-func (l *clients) Completed(client int, c protocols.Completion) {
+func (l *processLoad) Completed(client int, c protocols.Completion) {
 	if l.inquiry != nil {
-		l.inquiry.completed(client, c)
+		l.inquiry.handleAnswer(client, c)
 		return
 	}
 	l.Load.Completed(client, c)
 }
 
-// finished reports whether the load has ended and no operation is outstanding. It uses the event loop's clock, because
+// isFinished reports whether the load has ended and no operation is outstanding. It uses the event loop's clock, because
 // the load starts there slightly later than its caller observes.
-func (l *clients) finished(now protocols.Time) bool {
-	return now >= l.until && l.open == 0
+func (l *processLoad) isFinished(now protocols.Time) bool {
+	return now >= l.endsAt && l.openCount == 0
 }
 
-func (d *loadRun) record(l *clients, x protocols.Sample) {
+func (d *loadRun) recordSample(l *processLoad, x protocols.Sample) {
 	if l.byzantine {
 		return
 	}
-	begun := l.host.begun
+	begun := l.host.loadStart
 	x.Intended, x.Sent, x.Finished = x.Intended-begun, x.Sent-begun, x.Finished-begun
 	d.mu.Lock()
 	d.recorder.Add(x)
 	d.mu.Unlock()
 	if x.Outcome == protocols.Done || x.Outcome == protocols.Rejected {
-		d.answered.Add(1)
+		d.answeredCount.Add(1)
 	}
 }
 
@@ -318,7 +321,7 @@ func (d *loadRun) connect(ctx context.Context, quorum int) error {
 	end, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	for {
-		replicas, gateways := d.hosts.connected()
+		replicas, gateways := d.hosts.connectivity()
 		if d.usesPortals() && d.hosts[0].Connected() >= quorum {
 			return d.connectPortal()
 		} else if replicas >= quorum && gateways {
@@ -329,7 +332,7 @@ func (d *loadRun) connect(ctx context.Context, quorum int) error {
 			if replicas >= quorum {
 				return fmt.Errorf("not all devices connected to all gateways within %v", connectTimeout)
 			}
-			d.pollBeforeLoad(ctx) // On a busy machine the replicas may not have identified themselves before.
+			d.pollBeforeLoad(ctx) // poll again: on a busy machine, the first poll may not have identified the replicas
 			if err := d.checkForeignReplicas(quorum); err != nil {
 				return err
 			}
@@ -340,7 +343,7 @@ func (d *loadRun) connect(ctx context.Context, quorum int) error {
 }
 
 func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
-	s, x := d.s, d.x
+	s, x := d.s, d.system
 	newClient := func(id protocols.NodeID) protocols.Client { return x.Entry.NewClient(x.Config(id, s)) }
 	checkHistories := s.Checks.Linearizability && s.Workload.App == "kv"
 	first := protocols.FirstClient
@@ -348,19 +351,19 @@ func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
 		var r *clientHistory
 		if checkHistories {
 			r = new(clientHistory)
-			d.records = append(d.records, r)
+			d.histories = append(d.histories, r)
 		}
-		l := d.newClients(x.Load.Loads[i], first, r)
+		l := d.newProcessLoad(x.Load.Loads[i], first, r)
 		d.loads = append(d.loads, l)
 		spec := nettcp.ClientsSpec{
 			First: first, Count: count, New: newClient, Load: l, Hold: true, Adversary: d.adversaries.Of(first, x.Config(first, s)),
-			Outstanding: x.Entry.Outstanding, Seed: uint64(s.Seed) + 1, Record: func(x protocols.Sample) { d.record(l, x) },
+			Outstanding: x.Entry.Outstanding, Seed: uint64(s.Seed) + 1, Record: func(x protocols.Sample) { d.recordSample(l, x) },
 		}
 		if g := x.Load.Gateways; g != nil {
-			l.devices, spec.Outstanding = g.Fork(), 1
-			spec.New = func(id protocols.NodeID) protocols.Client { return gateway.NewDevice(l.devices, id) }
+			l.deviceConfig, spec.Outstanding = g.Fork(), 1
+			spec.New = func(id protocols.NodeID) protocols.Client { return gateway.NewDevice(l.deviceConfig, id) }
 			if g.Portals {
-				spec.New = d.portalDevices(l)
+				spec.New = d.portalDeviceFactory(l)
 			}
 		}
 		if err := l.host.AddClients(spec); err != nil {
@@ -368,8 +371,8 @@ func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
 		}
 		first += protocols.NodeID(count)
 	}
-	if d.collects() {
-		if err := d.hosts.of(first).AddClients(nettcp.ClientsSpec{
+	if d.hasTimeCollector() {
+		if err := d.hosts.hostOf(first).AddClients(nettcp.ClientsSpec{
 			First: first, Count: 1, New: func(id protocols.NodeID) protocols.Client { return x.Load.Collector(newClient(id)) }, Outstanding: x.Entry.Outstanding,
 		}); err != nil {
 			return nil, err
@@ -378,8 +381,9 @@ func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
 	// Poll before any client starts, so that nothing is executed in between.
 	since := d.pollBeforeLoad(ctx)
 	positions := len(x.Entry.Instances)
-	d.instances = instances{d.currentInstance(), make(shares.Counts, positions), make(shares.Counts, positions)}
-	// Restarted Raft replicas report position 0 until they have a leader.
+	d.instances = instanceCounts{d.currentInstance(), make(shares.Counts, positions), make(shares.Counts, positions)}
+	// Position 0 alone does not prove that the ledger is new, because restarted Raft replicas report it until they have a
+	// leader.
 	fresh := since == 0 && (d.c.separateHosts || !nettcp.Lived(d.c.Path(ClientsName(0))))
 	quorum := d.quorum()
 	if err := d.checkForeignReplicas(quorum); err != nil {
@@ -400,7 +404,7 @@ func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
 	if err := d.connect(ctx, quorum); err != nil {
 		return nil, err
 	}
-	if err := d.resume(ctx, fresh); err != nil {
+	if err := d.resumeFromLedger(ctx, fresh); err != nil {
 		return nil, err
 	}
 	p, err := d.runWindow(ctx)
@@ -414,6 +418,6 @@ func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
 	if err := d.portalError.Load(); err != nil {
 		return nil, *err
 	}
-	p.since = since
-	return d.outcome(ctx, p)
+	p.positionBeforeLoad = since
+	return d.buildOutcome(ctx, p)
 }

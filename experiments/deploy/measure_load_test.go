@@ -21,14 +21,14 @@ func (i *manualLoad) Start(env protocols.LoadEnv, _ int)  { i.LoadEnv = env }
 func (i *manualLoad) Wake(protocols.Time)                 {}
 func (i *manualLoad) Completed(int, protocols.Completion) {}
 
-// clock is a fake LoadEnv with a settable time.
-type clock struct {
+// fakeClockEnv is a fake LoadEnv with a settable time.
+type fakeClockEnv struct {
 	protocols.LoadEnv
 	now protocols.Time
 }
 
-func (c *clock) Now() protocols.Time        { return c.now }
-func (c *clock) Invoke(int, uint64, []byte) {}
+func (c *fakeClockEnv) Now() protocols.Time        { return c.now }
+func (c *fakeClockEnv) Invoke(int, uint64, []byte) {}
 
 // A load finishes by its own clock, which starts slightly after the call to start it. Until then its clients may invoke
 // operations, even if none is outstanding.
@@ -36,13 +36,16 @@ func TestLoadFinishesByItsOwnClock(t *testing.T) {
 	s := &scenario.Scenario{}
 	s.Window.Measure = strict.Duration(time.Second)
 	total := protocols.Time(s.Window.Total())
-	env, asks := &clock{now: 100}, &manualLoad{}
-	l := (&loadRun{s: s, hosts: hosts{{}}, monitor: new(monitor), meter: contention.NewMeter(nil, 0, total)}).newClients(asks, protocols.FirstClient, nil)
+	env, asks := &fakeClockEnv{now: 100}, &manualLoad{}
+	l := (&loadRun{
+		s: s, hosts: clientHosts{{}}, monitor: new(monitor),
+		meter: contention.NewMeter(nil, 0, total),
+	}).newProcessLoad(asks, protocols.FirstClient, nil)
 	l.Start(env, 1)
-	require.False(t, l.finished(total), "clients may still invoke operations")
+	require.False(t, l.isFinished(total), "clients may still invoke operations")
 	asks.Invoke(0, 1, nil)
-	require.False(t, l.finished(100+total))
+	require.False(t, l.isFinished(100+total))
 	l.Completed(0, protocols.Completion{ID: 1})
-	require.False(t, l.finished(99+total))
-	require.True(t, l.finished(100+total))
+	require.False(t, l.isFinished(99+total))
+	require.True(t, l.isFinished(100+total))
 }

@@ -11,8 +11,8 @@ import (
 // Machines runs the replicas of one cluster at a time for scenarios of mode cluster. Package experiments/remote
 // implements it.
 type Machines interface {
-	// Addresses returns listen addresses (host:port) for n replicas. The port after each is also free, and for a
-	// gateway two more.
+	// Addresses returns listen addresses (host:port) for n replicas. The next port on each host is also free, as are two
+	// further ports for a gateway.
 	Addresses(n int) ([]string, error)
 	// Up installs and starts the replicas of a cluster, and returns when all are ready. Gateway i runs beside replica
 	// i and shares its faults.

@@ -28,7 +28,7 @@ type netFault struct {
 
 // apply begins or ends a fault.
 func (x *netFaults) apply(ctx context.Context, s faultEvent) error {
-	if s.end {
+	if s.isEnd {
 		x.active = slices.DeleteFunc(x.active, func(f netFault) bool { return f.fault == s.fault })
 	} else {
 		f, err := x.begin(s.fault)

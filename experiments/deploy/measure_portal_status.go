@@ -25,13 +25,13 @@ func PollPortals(ctx context.Context, c *Cluster) ([]PortalStatus, error) {
 		return nil, err
 	}
 	for _, p := range portals {
-		p.up = true // selects the longer timeout
+		p.isUp = true // selects the longer timeout
 	}
-	portals.count(ctx)
+	portals.pollCounters(ctx)
 	list := make([]PortalStatus, len(portals))
 	for i, p := range portals {
 		list[i] = PortalStatus{URL: netaddr.URL("http", p.node.Metrics), State: "up", Began: p.report.Counters.Began}
-		if p.up {
+		if p.isUp {
 			continue
 		}
 		if list[i].State, err = c.GatewayState(i); err != nil {

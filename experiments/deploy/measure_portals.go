@@ -21,12 +21,12 @@ import (
 // usesPortals reports whether the clients are devices that post their transactions to portals.
 func (d *loadRun) usesPortals() bool { return d.s.Gateways.Options().Portals }
 
-// portalDevices returns the constructor of a load's devices. Their connections last until the host stops.
-func (d *loadRun) portalDevices(l *clients) func(protocols.NodeID) protocols.Client {
-	for i, id := range l.devices.Gateways() {
+// portalDeviceFactory returns the constructor of a load's devices. Their connections last until the host stops.
+func (d *loadRun) portalDeviceFactory(l *processLoad) func(protocols.NodeID) protocols.Client {
+	for i, id := range l.deviceConfig.Gateways() {
 		g := &d.c.Gateways[i]
-		l.portals = append(l.portals, portalload.NewClient(l.host.running, portalload.Config{
-			Address: g.Address, Key: (*[32]byte)(&g.TLS), Host: l.host.first, Portal: id, Shape: l.host.ShapeConn,
+		l.portals = append(l.portals, portalload.NewClient(l.host.runningCtx, portalload.Config{
+			Address: g.Address, Key: (*[32]byte)(&g.TLS), Host: l.host.firstClient, Portal: id, Shape: l.host.ShapeConn,
 		}))
 	}
 	transport := func(portal int, transactions [][]byte, done func([][]byte, bool)) {
@@ -35,20 +35,21 @@ func (d *loadRun) portalDevices(l *clients) func(protocols.NodeID) protocols.Cli
 			var err error
 			if len(transactions) == 0 {
 				_, _, err = l.portals[portal].Do(http.MethodGet, "/v1/status", nil)
-			} else if results, err = l.portals[portal].Post(l.devices.Batch > 1, transactions); errors.Is(err, portalload.ErrResponse) {
+			} else if results, err = l.portals[portal].Post(l.deviceConfig.Batch > 1, transactions); errors.Is(err,
+				portalload.ErrResponse) {
 				d.portalError.CompareAndSwap(nil, &err)
 			}
-			l.do(func(protocols.LoadEnv) { done(results, err == nil) })
+			l.runOnEventLoop(func(protocols.LoadEnv) { done(results, err == nil) })
 		}()
 	}
-	return func(protocols.NodeID) protocols.Client { return portalsim.NewRealDevice(l.devices, transport) }
+	return func(protocols.NodeID) protocols.Client { return portalsim.NewRealDevice(l.deviceConfig, transport) }
 }
 
 // parallelHandshakes bounds the handshakes in progress before a load.
 const parallelHandshakes = 32
 
-// connectPortal opens the connections to the first portal that accepts them: one for each concentrator, or for each
-// device that posts singly.
+// connectPortal connects the devices to the first portal that accepts all their connections. If transactions are
+// batched, each client process opens one connection. Otherwise each device opens its own.
 func (d *loadRun) connectPortal() (err error) {
 	for portal := range d.gateways {
 		handshakes, failed := errgroup.WithContext(context.Background())
@@ -72,7 +73,7 @@ func (d *loadRun) connectPortal() (err error) {
 func (d *loadRun) newestPortal(ctx context.Context) *gatewayPoller {
 	newest, applied := d.gateways[0], uint64(0)
 	for _, portal := range d.gateways {
-		answer, _ := portal.read(ctx, market.NewRead(market.NewQuery(market.QueryClock))) // decoding then fails too
+		answer, _ := portal.read(ctx, market.NewRead(market.NewQuery(market.QueryClock))) // an error shows when decoding
 		if a, err := market.DecodeAnswer(answer); err == nil && a.Applied >= applied {
 			newest, applied = portal, a.Applied
 		}
@@ -87,8 +88,9 @@ func (r *gatewayPoller) read(ctx context.Context, op []byte) ([]byte, error) {
 	return fetch(ctx, r.node, "/read/"+hex.EncodeToString(op), 1<<20)
 }
 
-// inquirePortal is inquire without ordered reads, which would contend with the portal's clock ticks and abort Quorum.
-func (d *loadRun) inquirePortal(ctx context.Context, questions []market.Question) error {
+// queryPortalLedger is like queryLedger, but reads a portal's local state. Reads through consensus would contend with
+// the portal's clock ticks, which would abort the Quorum protocol.
+func (d *loadRun) queryPortalLedger(ctx context.Context, questions []market.Question) error {
 	portal := d.newestPortal(ctx)
 	answers := make([][]byte, len(questions))
 	reads, reading := errgroup.WithContext(ctx)
@@ -101,7 +103,7 @@ func (d *loadRun) inquirePortal(ctx context.Context, questions []market.Question
 	}
 	err := reads.Wait()
 	for i := 0; err == nil && i < len(questions); i++ {
-		err = portal.deliver(ctx, questions[i], answers[i])
+		err = portal.deliverAnswer(ctx, questions[i], answers[i])
 	}
 	if err != nil {
 		return fmt.Errorf("cannot query the portal for the state left by earlier loads: %w", err)
@@ -109,8 +111,8 @@ func (d *loadRun) inquirePortal(ctx context.Context, questions []market.Question
 	return nil
 }
 
-// deliver passes an answer to its question, and repeats the query while ledger time is behind but catching up.
-func (r *gatewayPoller) deliver(ctx context.Context, q market.Question, answer []byte) error {
+// deliverAnswer passes an answer to q. It repeats the query while ledger time is behind but catching up.
+func (r *gatewayPoller) deliverAnswer(ctx context.Context, q market.Question, answer []byte) error {
 	for lag, advanced := time.Duration(0), time.Now(); ; {
 		var behind *market.Behind
 		err := q.Answer(answer)
@@ -127,8 +129,8 @@ func (r *gatewayPoller) deliver(ctx context.Context, q market.Question, answer [
 	}
 }
 
-// countHTTP adds the traffic between devices and portals to the counters of both.
-func (d *loadRun) countHTTP(m *counterSnapshot) {
+// addHTTPTraffic adds the traffic between devices and portals to the counters of both.
+func (d *loadRun) addHTTPTraffic(m *counterSnapshot) {
 	for i, l := range d.loads {
 		host := &m.clients[min(i, len(m.clients)-1)] // all loads may share one host
 		for k, c := range l.portals {

@@ -23,7 +23,7 @@ var portalScenario = []string{
 // portalDaemon returns an edgebftd with an edgebft beside it.
 func portalDaemon(t *testing.T) string {
 	testenv.Program(t, "edgebft")
-	return daemon(t)
+	return buildDaemon(t)
 }
 
 func requireServed(t *testing.T, r *result.Result) {
@@ -61,8 +61,11 @@ func TestRunWithPortals(t *testing.T) {
 			if c.long {
 				testenv.Long(t)
 			}
-			dir, s := t.TempDir(), resolved(t, slices.Concat(portalScenario, strings.Split(c.set, ";"))...)
-			out, err := Run(t.Context(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: portalDaemon(t), Logger: quiet()})
+			dir, s := t.TempDir(), resolveScenario(t, slices.Concat(portalScenario, strings.Split(c.set, ";"))...)
+			out, err := Run(t.Context(), run.Catalog(), s, RunOptions{
+				Dir: dir, Daemon: portalDaemon(t),
+				Logger: discardLogger(),
+			})
 			require.NoError(t, err)
 			requireCleanedUp(t, dir)
 			if requireServed(t, out.Result); c.check != nil {
@@ -76,10 +79,10 @@ func TestRunWithPortals(t *testing.T) {
 func TestLoadsResumeThroughAPortal(t *testing.T) {
 	testenv.Campaign(t)
 	c := newCluster(t, "never", slices.Concat(portalScenario, []string{"protocol=chain", "gateways.count=2", "gateways.patience=300ms"})...)
-	c.up(t, portalDaemon(t))
+	c.requireUp(t, portalDaemon(t))
 	var transactions uint64
 	for _, batch := range []string{"gateways.batch=100", "gateways.batch=1"} {
-		_, out, err := c.Load(t.Context(), run.Catalog(), LoadOptions{Set: []string{batch}, Logger: quiet()})
+		_, out, err := c.Load(t.Context(), run.Catalog(), LoadOptions{Set: []string{batch}, Logger: discardLogger()})
 		require.NoError(t, err)
 		requireServed(t, out.Result)
 		transactions += out.Result.Counters["gateway_transactions"]
@@ -92,7 +95,7 @@ func TestLoadsResumeThroughAPortal(t *testing.T) {
 	portals, err := (&testbed{Cluster: c}).newGatewayPollers()
 	require.NoError(t, err)
 	testenv.Eventually(t, "no load counts the transactions of another", func() bool {
-		_, total := portals.count(t.Context())
+		_, total := portals.pollCounters(t.Context())
 		return total.Transactions >= transactions
 	})
 	_, _, err = c.Load(t.Context(), run.Catalog(), LoadOptions{Set: []string{"gateways.count=3"}})

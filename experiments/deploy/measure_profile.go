@@ -11,9 +11,9 @@ import (
 // ProfileFile is the name of the CPU profile among the attachments of a result; go tool pprof reads it.
 const ProfileFile = "cpu.pprof"
 
-// profile takes a CPU profile of the replica that leads when the measurement window begins. The profile lasts as long
+// profileLeader takes a CPU profile of the replica that leads when the measurement window begins. The profile lasts as long
 // as the window, rounded up to whole seconds.
-func (d *loadRun) profile(ctx context.Context, begun time.Time) ([]byte, error) {
+func (d *loadRun) profileLeader(ctx context.Context, begun time.Time) ([]byte, error) {
 	select {
 	case <-ctx.Done():
 		return nil, ctx.Err()
@@ -23,7 +23,7 @@ func (d *loadRun) profile(ctx context.Context, begun time.Time) ([]byte, error) 
 	if leader < 0 || leader >= len(d.monitor.replicas) { // no known leader
 		leader = 0
 	}
-	n := d.monitor.of(leader).node
+	n := d.monitor.pollerOf(leader).node
 	seconds := (d.s.Window.Measure.Std() + time.Second - 1) / time.Second
 	data, err := fetchAt(ctx, n, n.Pprof, fmt.Sprintf("/debug/pprof/profile?seconds=%d", seconds), 64<<20)
 	if err != nil && ctx.Err() == nil {

@@ -26,10 +26,10 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// outcome compares the replicas and gathers the result.
-func (d *loadRun) outcome(ctx context.Context, p *observations) (*result.Outcome, error) {
+// buildOutcome compares the replicas and gathers the result.
+func (d *loadRun) buildOutcome(ctx context.Context, p *observations) (*result.Outcome, error) {
 	s := d.s
-	converged := d.settle(ctx, p)
+	converged := d.awaitConvergence(ctx, p)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func (d *loadRun) outcome(ctx context.Context, p *observations) (*result.Outcome
 	}
 	l := d.recorder.Finish()
 	r.SetLoad(l)
-	r.Counters = d.counters(ctx)
+	r.Counters = d.sumLoadCounters(ctx)
 	d.reportInstances(r, p)
 	r.Contention = new(result.Contention)
 	d.mu.Lock()
@@ -63,7 +63,7 @@ func (d *loadRun) outcome(ctx context.Context, p *observations) (*result.Outcome
 	}
 	slices.SortStableFunc(r.Faults, func(a, b result.FaultInterval) int { return int(max(min(a.FromS-b.FromS, 1), -1)) })
 	r.Labels = append(r.Labels, "real processes over TLS "+where)
-	if settings := settingsOf(d.x.Entry, s.Options.Resolved); settings != "" {
+	if settings := describeBaselineSettings(d.system.Entry, s.Options.Resolved); settings != "" {
 		r.Labels = append(r.Labels, settings)
 	}
 	if s.Workload.Kind == workloads.Closed {
@@ -73,7 +73,7 @@ func (d *loadRun) outcome(ctx context.Context, p *observations) (*result.Outcome
 	d.reportProcesses(r, p)
 	d.checkSafety(r, p, converged)
 	d.reportLinks(r, p)
-	if all := sum(d.hosts.count()); all.Dropped > 0 {
+	if all := sumCounters(d.hosts.readCounters()); all.Dropped > 0 {
 		r.Labels = append(r.Labels, fmt.Sprintf("%d messages of the clients were lost on the way", all.Dropped))
 	}
 	if g := s.Gateways; g != nil {
@@ -87,7 +87,7 @@ func (d *loadRun) outcome(ctx context.Context, p *observations) (*result.Outcome
 			r.Labels = append(r.Labels, "a gateway and its replica each have the whole rate of their link")
 		}
 	}
-	loadcheck.Apply(r, l, d.x.Load, p.from.generators, p.to.generators)
+	loadcheck.Apply(r, l, d.system.Load, p.from.generators, p.to.generators)
 	loadcheck.SelfCheck(r, l, s, d.evidence)
 	files, err := d.gossip.finish(ctx, r, s.Window.Measure.Std())
 	if err != nil {
@@ -113,40 +113,40 @@ func (d *loadRun) outcome(ctx context.Context, p *observations) (*result.Outcome
 // sawOutage reports whether a replica was down, restarted or unresponsive. Such a fault explains expired timeouts even
 // if the scenario does not list it.
 func (d *loadRun) sawOutage(p *observations) bool {
-	return len(p.from.silent)+len(p.to.silent) > 0 ||
-		slices.ContainsFunc(d.monitor.replicas, func(f *nodePoller) bool { return !f.up || f.restarts > 0 })
+	return len(p.from.unresponsiveMembers)+len(p.to.unresponsiveMembers) > 0 ||
+		slices.ContainsFunc(d.monitor.replicas, func(f *nodePoller) bool { return !f.isUp || f.restarts > 0 })
 }
 
-// sum adds up counters.
-func sum(lists ...[]node.Counters) (all node.Counters) {
+// sumCounters adds up counters.
+func sumCounters(lists ...[]node.Counters) (all node.Counters) {
 	for _, c := range slices.Concat(lists...) {
 		all.Add(&c)
 	}
 	return all
 }
 
-// traffic returns the bytes that a process sent and received between two counts.
-func traffic(a, b *node.Counters) uint64 {
+// bytesTransferred returns the bytes that a process sent and received between two counter readings.
+func bytesTransferred(a, b *node.Counters) uint64 {
 	return b.SentBytes - a.SentBytes + b.ReceivedBytes - a.ReceivedBytes
 }
 
 // reportCost fills in the cost of a request in the measured window.
 func (d *loadRun) reportCost(r *result.Result, p *observations) {
-	before, after := sum(p.from.clients, p.from.gateways), sum(p.to.clients, p.to.gateways)
+	before, after := sumCounters(p.from.clients, p.from.gateways), sumCounters(p.to.clients, p.to.gateways)
 	w := usage.Window{
 		Messages: after.Sent - before.Sent, Bytes: after.SentBytes - before.SentBytes, CPU: new(after.CPU - before.CPU),
 		OperationBytes: p.to.submittedBytes - p.from.submittedBytes,
 	}
 	var dropped uint64
-	if d.c.separateHosts { // otherwise the client that advances ledger time shares their connections
+	if d.c.separateHosts { // on a shared host, the clients' traffic cannot be separated from the clock ticks
 		access := uint64(0)
 		for i := range d.loads {
-			access += traffic(&p.from.clients[i], &p.to.clients[i])
+			access += bytesTransferred(&p.from.clients[i], &p.to.clients[i])
 		}
 		w.ClientBytes = &access
 	}
 	for i := range p.to.replicas {
-		a, b := p.from.of(i), &p.to.replicas[i]
+		a, b := p.from.replicaCounters(i), &p.to.replicas[i]
 		w.Messages += b.Sent - a.Sent
 		w.Bytes += b.SentBytes - a.SentBytes
 		w.MaxReplicaMACs = max(w.MaxReplicaMACs, b.MACs-a.MACs)
@@ -166,10 +166,10 @@ func (d *loadRun) reportCost(r *result.Result, p *observations) {
 	for _, f := range d.monitor.replicas {
 		restarts += f.restarts
 	}
-	if restarts > 0 || len(p.from.silent)+len(p.to.silent) > 0 {
+	if restarts > 0 || len(p.from.unresponsiveMembers)+len(p.to.unresponsiveMembers) > 0 {
 		r.Labels = append(r.Labels, "counters of replicas that were killed or paused lack up to a second before that")
 	}
-	if slices.ContainsFunc(d.gateways, func(g *gatewayPoller) bool { return g.killed.Load() }) {
+	if slices.ContainsFunc(d.gateways, func(g *gatewayPoller) bool { return g.wasKilled.Load() }) {
 		r.Labels = append(r.Labels, "counters of gateways that were killed lack up to a second before that")
 	}
 }
@@ -183,14 +183,17 @@ func (d *loadRun) addHosts(use *usage.Window, p *observations) {
 		return // cannot happen: the profile is embedded
 	}
 	link := func(first protocols.NodeID, a, b *node.Counters) {
-		use.Traffic = append(use.Traffic, cost.Traffic{Bytes: int64(traffic(a, b)), GB: assembly.LinkPrice(s, d.c.Link(first))})
+		use.Traffic = append(use.Traffic, cost.Traffic{
+			Bytes: int64(bytesTransferred(a, b)),
+			GB:    assembly.LinkPrice(s, d.c.Link(first)),
+		})
 	}
 	machine := func(first protocols.NodeID, a, b *node.Counters) {
 		use.Hosts = append(use.Hosts, cost.Used{Host: assembly.HostPrice(s, host, host.Cores), CPU: time.Duration(b.CPU - a.CPU)})
 		link(first, a, b)
 	}
 	for i := range p.to.replicas {
-		machine(protocols.NodeID(d.monitor.replicas[i].id), p.from.of(i), &p.to.replicas[i])
+		machine(protocols.NodeID(d.monitor.replicas[i].id), p.from.replicaCounters(i), &p.to.replicas[i])
 	}
 	for i := range d.gateways {
 		id, a, b := s.GatewayIDs(i)[0], &p.from.gateways[i], &p.to.gateways[i]
@@ -202,21 +205,24 @@ func (d *loadRun) addHosts(use *usage.Window, p *observations) {
 		link(id, a, b)
 	}
 	for i, h := range d.hosts {
-		link(h.first, &p.from.clients[i], &p.to.clients[i])
+		link(h.firstClient, &p.from.clients[i], &p.to.clients[i])
 	}
 }
 
 // reportProcesses describes the processes and the load of the machine.
 func (d *loadRun) reportProcesses(r *result.Result, p *observations) {
-	x := &result.Real{MAC: string(d.x.Directory.MAC), Transport: "tls 1.3 over tcp", Cores: runtime.NumCPU(), HostPermille: -1, OthersPermille: -1}
+	x := &result.Real{
+		MAC: string(d.system.Directory.MAC), Transport: "tls 1.3 over tcp", Cores: runtime.NumCPU(),
+		HostPermille: -1, OthersPermille: -1,
+	}
 	for i, f := range d.monitor.replicas {
 		x.Restarts += f.restarts
 		switch {
 		case i == 0:
-			if x.Fsync = f.fsync; !f.remote {
-				x.LogFS = disk.FileSystem(f.data)
+			if x.Fsync = f.fsyncPolicy; !f.remote {
+				x.LogFS = disk.FileSystem(f.dataDir)
 			}
-		case x.Fsync != f.fsync:
+		case x.Fsync != f.fsyncPolicy:
 			x.Fsync = "mixed"
 		}
 	}
@@ -277,17 +283,18 @@ func (d *loadRun) reportLinks(r *result.Result, p *observations) {
 	}
 }
 
-// counters adds up the counters of the correct loads, and those of devices and gateways. The clients have ended.
-func (d *loadRun) counters(ctx context.Context) map[string]uint64 {
+// sumLoadCounters adds up the counters of the correct load generators, the devices and the gateways. The clients must
+// have stopped.
+func (d *loadRun) sumLoadCounters(ctx context.Context) map[string]uint64 {
 	all := make(map[string]uint64)
 	if len(d.gateways) > 0 {
-		_, st := d.gateways.count(ctx)
+		_, st := d.gateways.pollCounters(ctx)
 		for _, l := range d.loads {
-			st.Add(l.devices.Stats())
+			st.Add(l.deviceConfig.Stats())
 		}
 		st.Report(all)
 	}
-	for i, l := range d.x.Load.Loads {
+	for i, l := range d.system.Load.Loads {
 		if d.loads[i].byzantine {
 			continue
 		}

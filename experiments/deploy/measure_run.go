@@ -45,8 +45,8 @@ type RunOptions struct {
 	inspect func(*Cluster)
 }
 
-// runPrefix begins the name of a temporary cluster's directory. The id of the creating process follows.
-const runPrefix = ".edgebft-"
+// runDirPrefix begins the name of a temporary cluster's directory. The id of the creating process follows.
+const runDirPrefix = ".edgebft-"
 
 // Run runs a resolved scenario of mode local or cluster. It creates a cluster, starts its replicas, applies the load
 // and the faults, and removes the cluster, even after an error. If this process is killed, the replicas exit too, and
@@ -81,7 +81,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	if err := removeStaleRunDirs(o.Dir); err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp(o.Dir, runPrefix+strconv.Itoa(os.Getpid())+"-")
+	dir, err := os.MkdirTemp(o.Dir, runDirPrefix+strconv.Itoa(os.Getpid())+"-")
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	if err != nil {
 		return nil, err
 	}
-	c.launch.parent = parentRead
+	c.launch.parentPipe = parentRead
 	if remote {
 		c.machines = o.Machines
 	}
@@ -135,7 +135,8 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	if remote {
 		err = c.startRemotely(ctx)
 	} else if err = c.Up(wait, o.Daemon); err == nil {
-		// Up waits only for a quorum. A replica that is still building a large state would act like a crashed one.
+		// Wait for all replicas, since Up waits only for a quorum. A replica that is still building a large state would be
+		// measured as if it had crashed.
 		building, cancel := context.WithTimeout(wait, genesisTimeout(s))
 		defer cancel()
 		_ = c.awaitReady(building, s.N) // a Byzantine replica may never be ready
@@ -193,12 +194,12 @@ func withEnoughEpochs(catalog *scenario.Catalog, s *scenario.Scenario) (*scenari
 
 // removeStaleRunDirs removes the directories of runs whose processes are gone.
 func removeStaleRunDirs(dir string) error {
-	left, err := hidden.Glob(dir, runPrefix+"*")
+	left, err := hidden.Glob(dir, runDirPrefix+"*")
 	if err != nil {
 		return err
 	}
 	for _, path := range left {
-		text, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(path), runPrefix), "-")
+		text, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(path), runDirPrefix), "-")
 		pid, err := strconv.Atoi(text)
 		if err != nil {
 			continue

@@ -21,7 +21,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-func resolved(t testing.TB, set ...string) *scenario.Scenario {
+func resolveScenario(t testing.TB, set ...string) *scenario.Scenario {
 	s, err := scenario.Parse("test", []byte("{}"), append([]string{"mode=local", "protocol=pbft", "f=1", "clients=8", "workload.app=kv", "workload.keys=64", "window.warmup=200ms", "window.cooldown=100ms"}, set...)...)
 	require.NoError(t, err)
 	require.NoError(t, s.Resolve(run.Catalog()))
@@ -42,7 +42,7 @@ func requireCleanedUp(t testing.TB, dir string) {
 	}
 }
 
-func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
+func discardLogger() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
 // TestRun runs one scenario on real processes and checks every part of the result.
 func TestRun(t *testing.T) {
@@ -53,8 +53,9 @@ func TestRun(t *testing.T) {
 	)
 	testenv.Eventually(t, "a run commits enough requests to be evaluated", func() bool {
 		dir := t.TempDir()
-		s = resolved(t, "window.measure=1s", "fsync=never")
-		out, err = Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet(), Profile: true})
+		s = resolveScenario(t, "window.measure=1s", "fsync=never")
+		out, err = Run(context.Background(), run.Catalog(), s,
+			RunOptions{Dir: dir, Daemon: buildDaemon(t), Logger: discardLogger(), Profile: true})
 		require.NoError(t, err)
 		require.Empty(t, out.Result.Safety.Violations)
 		requireCleanedUp(t, dir)
@@ -103,8 +104,9 @@ func TestRun(t *testing.T) {
 func TestRunOfAComposition(t *testing.T) {
 	testenv.Campaign(t)
 	dir := t.TempDir()
-	s := resolved(t, "compose=[quorum, chain, {backup: {k: 4}}]", "window.measure=500ms", "fsync=never")
-	out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet()})
+	s := resolveScenario(t, "compose=[quorum, chain, {backup: {k: 4}}]", "window.measure=500ms", "fsync=never")
+	out, err := Run(context.Background(), run.Catalog(), s,
+		RunOptions{Dir: dir, Daemon: buildDaemon(t), Logger: discardLogger()})
 	require.NoError(t, err)
 	r := out.Result
 	require.Equal(t, "quorum-chain-backup(k=4)", r.Protocol)
@@ -128,9 +130,10 @@ func TestRunOfAComposition(t *testing.T) {
 func TestRunWithFaults(t *testing.T) {
 	testenv.Campaign(t)
 	dir := t.TempDir()
-	s := resolved(t, "window.measure=3s", "workload.timeout=20s", "options.view_change_timeout=200ms",
+	s := resolveScenario(t, "window.measure=3s", "workload.timeout=20s", "options.view_change_timeout=200ms",
 		"faults=[{kind: crash, at: 300ms, for: 500ms, nodes: [primary]}, {kind: crash, at: 1500ms, for: 300ms, nodes: [3], disk: wipe}, {kind: pause, at: 2200ms, for: 400ms, nodes: [2]}]")
-	out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet()})
+	out, err := Run(context.Background(), run.Catalog(), s,
+		RunOptions{Dir: dir, Daemon: buildDaemon(t), Logger: discardLogger()})
 	require.NoError(t, err)
 	requireCleanedUp(t, dir)
 	r := out.Result
@@ -149,8 +152,8 @@ func TestRunWithFaults(t *testing.T) {
 func TestRunInterrupted(t *testing.T) {
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(context.Background())
-	_, err := Run(ctx, run.Catalog(), resolved(t, "window.measure=1h"), RunOptions{
-		Dir: dir, Daemon: daemon(t), Logger: quiet(), Progress: func(time.Duration, time.Duration, int64) { cancel() },
+	_, err := Run(ctx, run.Catalog(), resolveScenario(t, "window.measure=1h"), RunOptions{
+		Dir: dir, Daemon: buildDaemon(t), Logger: discardLogger(), Progress: func(time.Duration, time.Duration, int64) { cancel() },
 	})
 	require.ErrorIs(t, err, context.Canceled)
 	requireCleanedUp(t, dir)
@@ -159,7 +162,7 @@ func TestRunInterrupted(t *testing.T) {
 // A run removes the directories of killed processes, and keeps the directories of running processes.
 func TestRunRemovesStaleDirectories(t *testing.T) {
 	dir := t.TempDir()
-	dead, mine := filepath.Join(dir, runPrefix+"2147483647-1"), filepath.Join(dir, runPrefix+"1-1")
+	dead, mine := filepath.Join(dir, runDirPrefix+"2147483647-1"), filepath.Join(dir, runDirPrefix+"1-1")
 	require.NoError(t, os.MkdirAll(dead, 0o755))
 	require.NoError(t, os.MkdirAll(mine, 0o755))
 	require.NoError(t, removeStaleRunDirs(dir))
@@ -169,18 +172,18 @@ func TestRunRemovesStaleDirectories(t *testing.T) {
 
 // The replicas of a run exit with the process that started them.
 func TestReplicasEndWithTheirParent(t *testing.T) {
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "never")
 	parentRead, parentWrite, err := os.Pipe()
 	require.NoError(t, err)
-	c.launch = &launchOptions{parent: parentRead}
-	c.up(t, program)
+	c.launch = &launchOptions{parentPipe: parentRead}
+	c.requireUp(t, program)
 	require.NoError(t, parentRead.Close())
 	require.NoError(t, parentWrite.Close()) // as the system does when a process is killed
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	for i := range c.Replicas {
-		p, err := c.process(i)
+		p, err := c.replicaProcess(i)
 		require.NoError(t, err)
 		if p.pid != 0 {
 			require.NoError(t, p.awaitExit(ctx), "replica %d", i)
@@ -210,7 +213,7 @@ func TestLoadNeedsCounters(t *testing.T) {
 		}
 	}
 	require.NoError(t, os.WriteFile(path, []byte(strings.Join(lines, "")), 0o600))
-	_, _, err = c.Load(context.Background(), run.Catalog(), LoadOptions{Logger: quiet()})
+	_, _, err = c.Load(context.Background(), run.Catalog(), LoadOptions{Logger: discardLogger()})
 	require.ErrorContains(t, err, "replica 2 has no metrics address")
 }
 
@@ -219,7 +222,10 @@ func TestWipe(t *testing.T) {
 	c := newCluster(t, "never")
 	data := filepath.Join(c.Path(ReplicaName(1)), "data")
 	require.NoError(t, os.WriteFile(filepath.Join(data, "lives"), []byte("3\n"), 0o600))
-	err := (&testbed{Cluster: c}).applyToReplica(faultEvent{fault: &scenario.Fault{Kind: "crash", Disk: "wipe"}, end: true}, 1, filepath.Join(t.TempDir(), "nothing"), new(nodePoller))
+	err := (&testbed{Cluster: c}).applyToReplica(faultEvent{
+		fault: &scenario.Fault{Kind: "crash", Disk: "wipe"},
+		isEnd: true,
+	}, 1, filepath.Join(t.TempDir(), "nothing"), new(nodePoller))
 	require.ErrorIs(t, err, os.ErrNotExist, "there is no program to start")
 	entries, err := os.ReadDir(data)
 	require.NoError(t, err)

@@ -15,46 +15,50 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// settleTimeout bounds the wait in settle.
+// settleTimeout bounds the wait in awaitConvergence.
 const settleTimeout = 10 * time.Second
 
-// settle waits until the replicas have reached a common position and executed every request whose result a client has
+// awaitConvergence waits until the replicas have reached a common position and executed every request whose result a client has
 // accepted. It reports whether they did so within settleTimeout.
-func (d *loadRun) settle(ctx context.Context, p *observations) bool {
+func (d *loadRun) awaitConvergence(ctx context.Context, p *observations) bool {
 	wait, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	// A gateway may still have a request outstanding although another gateway has already answered its devices.
 	idle := func() bool {
-		d.gateways.count(ctx)
-		t, whole := d.gateways.requests()
-		d.requests.relayed = t
-		return d.usesPortals() || d.gateways.lostRequests() || p.missing > 0 || whole && t.accepted == t.invoked
+		d.gateways.pollCounters(ctx)
+		t, whole := d.gateways.sumRequests()
+		d.requests.gatewayTotals = t
+		return d.usesPortals() || d.gateways.hasLostRequests() || p.unansweredCount > 0 || whole && t.accepted == t.invoked
 	}
 	idle() // poll the gateways even if the replicas never converge
-	return d.monitor.settle(wait, p.since, func() bool {
-		return idle() && (!d.allAnswered(p) || d.requests.matchesExecuted(d.extent(p).sum))
+	return d.monitor.awaitConvergence(wait, p.positionBeforeLoad, func() bool {
+		return idle() && (!d.allAnswered(p) || d.requests.matchesExecuted(d.summarizeExecutions(p).requestHashSum))
 	})
 }
 
 // allAnswered reports whether all requests of the load were answered, and so were executed.
 func (d *loadRun) allAnswered(p *observations) bool {
-	_, whole := d.gateways.requests()
-	return p.missing == 0 && whole && d.requests.allAnswered()
+	_, whole := d.gateways.sumRequests()
+	return p.unansweredCount == 0 && whole && d.requests.allAnswered()
 }
 
-// extent returns the extent of the executions since the load began.
-func (d *loadRun) extent(p *observations) extent {
-	return d.monitor.checker.between(p.since, d.monitor.knownHeight(), d.requests.incarnation.Load())
+// summarizeExecutions summarizes the executions that the replicas have reported since the load began.
+func (d *loadRun) summarizeExecutions(p *observations) executionSummary {
+	return d.monitor.checker.summarizeExecutions(p.positionBeforeLoad, d.monitor.knownHeight(),
+		d.requests.incarnation.Load())
 }
 
 // checkSafety checks the executions since the load began against the reports of replicas and clients. A replica that
 // restarted, received a state transfer or is down cannot report all of them; labels give the number missing, and the
 // verdicts cover the rest. A property is unchecked if there is no data for it, and undecided if there is too little.
 func (d *loadRun) checkSafety(r *result.Result, p *observations, converged bool) {
-	s, w, x := &r.Safety, d.monitor, d.extent(p)
+	s, w, x := &r.Safety, d.monitor, d.summarizeExecutions(p)
 	note := func(format string, args ...any) { r.Labels = append(r.Labels, fmt.Sprintf(format, args...)) }
 	violate := func(invariant string, replica int, detail string) {
-		s.Violations = append(s.Violations, result.Violation{Invariant: invariant, AtS: result.Seconds(p.lasted), Node: replica, Detail: detail})
+		s.Violations = append(s.Violations, result.Violation{
+			Invariant: invariant, AtS: result.Seconds(p.duration),
+			Node: replica, Detail: detail,
+		})
 	}
 	broken := make(map[string]bool)
 	for _, f := range w.checker.findings {
@@ -74,11 +78,11 @@ func (d *loadRun) checkSafety(r *result.Result, p *observations, converged bool)
 
 	if !d.s.Checks.Liveness {
 		decide(&s.Liveness, "liveness", false, false)
-	} else if s.Liveness = result.Of(p.missing == 0); p.missing > 0 {
-		violate("liveness", -1, fmt.Sprintf("%d operations were never answered", p.missing))
+	} else if s.Liveness = result.Of(p.unansweredCount == 0); p.unansweredCount > 0 {
+		violate("liveness", -1, fmt.Sprintf("%d operations were never answered", p.unansweredCount))
 	}
 	r.Real.Positions, r.Real.Compared = int64(x.executed), int64(x.compared)
-	if behind := w.behind(); len(behind) > 0 {
+	if behind := w.describeLaggingReplicas(); len(behind) > 0 {
 		note("%v after the load, %s", settleTimeout, strings.Join(behind, ", "))
 	}
 	if x.unseen > 0 {
@@ -87,8 +91,8 @@ func (d *loadRun) checkSafety(r *result.Result, p *observations, converged bool)
 	if single := x.executed - x.unseen - x.compared; single > 0 {
 		note("the requests executed at %d of %d positions are known from one replica only", single, x.executed)
 	}
-	decide(&s.Agreement, "agreement", x.compared > 0 || x.executed > 0 && w.running() > 1, x.compared > 0)
-	decide(&s.Root, "root", w.checker.rootsCompared(p.since), true)
+	decide(&s.Agreement, "agreement", x.compared > 0 || x.executed > 0 && w.countCorrectAndUp() > 1, x.compared > 0)
+	decide(&s.Root, "root", w.checker.hasComparedRoots(p.positionBeforeLoad), true)
 
 	// Integrity and validity: every request of our clients was executed once, and nothing else was executed
 	// for them.
@@ -97,41 +101,43 @@ func (d *loadRun) checkSafety(r *result.Result, p *observations, converged bool)
 	case d.usesPortals():
 		note("integrity and validity were not checked: a portal keeps no record of its requests")
 	case !looked:
-		if d.gateways.lostRequests() {
+		if d.gateways.hasLostRequests() {
 			note("integrity and validity were not checked: a gateway that was killed does not know its requests any more")
 		}
-	case d.requests.matchesExecuted(x.sum):
+	case d.requests.matchesExecuted(x.requestHashSum):
 		sure = true
-	case x.unseen > 0 || w.incomparable(x.height) || w.running() < d.quorum() || len(d.c.Clients) > 1 && !d.c.separateHosts:
+	case x.unseen > 0 || w.hasIncomparableBlocks(x.height) || w.countCorrectAndUp() < d.quorum() ||
+		len(d.c.Clients) > 1 && !d.c.separateHosts:
 		looked = false
 		note("integrity and validity were not checked: not all executions for these clients are known")
-	case converged || len(w.behind()) == 0:
+	case converged || len(w.describeLaggingReplicas()) == 0:
 		broken["validity"] = true
-		violate("validity", -1, fmt.Sprintf("the %d executions are not those of the %d requests that clients had results of", x.executed, d.requests.results()))
+		violate("validity", -1, fmt.Sprintf("the %d executions are not those of the %d requests that clients had results of", x.executed, d.requests.acceptedCount()))
 	}
 	decide(&s.Integrity, "integrity", looked, sure)
 	decide(&s.Validity, "validity", looked, sure)
-	// with separate hosts, only adversaries and restarted gateways are foreign
-	d.linearizable(r, x.foreign && !d.c.separateHosts)
-	if d.x.Entry.FaultModel == protocols.CrossFault && len(d.s.Byzantine()) > 0 {
+	// With separate hosts, requests of other incarnations come only from adversaries and restarted gateways, so they are
+	// no reason to skip the check.
+	d.checkLinearizability(r, x.hasForeignRequests && !d.c.separateHosts)
+	if d.system.Entry.FaultModel == protocols.CrossFault && len(d.s.Byzantine()) > 0 {
 		note("anarchy is not detected on real processes, and excuses nothing")
 	}
 }
 
-// linearizable checks the clients' histories with porcupine. It skips the check if other clients may have written to
+// checkLinearizability checks the clients' histories with porcupine. It skips the check if other clients may have written to
 // the same objects meanwhile.
-func (d *loadRun) linearizable(r *result.Result, foreign bool) {
+func (d *loadRun) checkLinearizability(r *result.Result, foreign bool) {
 	s := &r.Safety
-	if len(d.records) == 0 || foreign || d.hasByzantineClient() {
+	if len(d.histories) == 0 || foreign || d.hasByzantineClient() {
 		s.Unchecked = append(s.Unchecked, "linearizable")
-		if len(d.records) > 0 && d.hasByzantineClient() {
+		if len(d.histories) > 0 && d.hasByzantineClient() {
 			r.Labels = append(r.Labels, "linearizability was not checked: the histories of correct clients lack what Byzantine clients and gateways did")
 		} else if foreign {
 			r.Labels = append(r.Labels, "linearizability was not checked: requests of other clients, or of an earlier load, were executed meanwhile")
 		}
 		return
 	}
-	rep := linearizable(d.records, d.s.Checks.Timeout.Std())
+	rep := checkHistories(d.histories, d.s.Checks.Timeout.Std())
 	s.Linearizable = result.Verdict(rep.Linearizable)
 	for _, v := range rep.Violations {
 		s.Violations = append(s.Violations, result.Violation{Invariant: v.Invariant, AtS: result.Seconds(v.At), Node: int(v.Node), Detail: v.Detail})
@@ -145,5 +151,5 @@ func (d *loadRun) linearizable(r *result.Result, foreign bool) {
 // quorum returns the number of current members needed for progress.
 func (d *loadRun) quorum() int {
 	n, f := d.c.Size()
-	return node.Quorum(d.x.Entry, n, f)
+	return node.Quorum(d.system.Entry, n, f)
 }

@@ -17,13 +17,13 @@ import (
 type faultEvent struct {
 	at    time.Duration // from the start of the load
 	fault *scenario.Fault
-	end   bool // the fault ends
+	isEnd bool // the fault ends
 }
 
-// kind returns the process action, such as Kill, that starts or ends a crash or pause.
-func (x faultEvent) kind() string {
+// processAction returns the process action, such as Kill, that starts or ends a crash or pause.
+func (x faultEvent) processAction() string {
 	kinds := map[string][2]string{"crash": {Kill, Start}, "pause": {Pause, Resume}}[x.fault.Kind]
-	if x.end {
+	if x.isEnd {
 		return kinds[1]
 	}
 	return kinds[0]
@@ -36,16 +36,16 @@ func faultEvents(s *scenario.Scenario) []faultEvent {
 		f := &s.Faults[i]
 		out = append(out, faultEvent{at: f.At.Std(), fault: f})
 		if f.For > 0 {
-			out = append(out, faultEvent{at: (f.At + f.For).Std(), fault: f, end: true})
+			out = append(out, faultEvent{at: (f.At + f.For).Std(), fault: f, isEnd: true})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b faultEvent) int {
 		switch {
 		case a.at != b.at:
 			return int(max(min(a.at-b.at, 1), -1))
-		case a.end && !b.end:
+		case a.isEnd && !b.isEnd:
 			return -1
-		case b.end && !a.end:
+		case b.isEnd && !a.isEnd:
 			return 1
 		}
 		return 0
@@ -82,11 +82,11 @@ func (c *testbed) injectFaults(ctx context.Context, w *monitor, gateways gateway
 		if err := c.applyToMembers(x, daemon); err != nil {
 			return fmt.Errorf("fault %s at %v: %w", x.fault.Kind, x.at, err)
 		}
-		if !x.end {
-			affected[x.fault] = targets(x.fault, w.primary)
+		if !x.isEnd {
+			affected[x.fault] = targetReplicas(x.fault, w.primary)
 		}
 		for _, r := range affected[x.fault] {
-			if err := c.applyToReplica(x, r, daemon, w.of(r)); err != nil {
+			if err := c.applyToReplica(x, r, daemon, w.pollerOf(r)); err != nil {
 				return fmt.Errorf("fault %s of replica %d at %v: %w", x.fault.Kind, r, x.at, err)
 			}
 		}
@@ -97,8 +97,8 @@ func (c *testbed) injectFaults(ctx context.Context, w *monitor, gateways gateway
 	return nil
 }
 
-// targets returns the replicas that a fault affects.
-func targets(f *scenario.Fault, primary func() int) []int {
+// targetReplicas returns the replicas that a fault affects.
+func targetReplicas(f *scenario.Fault, primary func() int) []int {
 	var out []int
 	for _, n := range f.Nodes {
 		r, ok := n.Replica()
@@ -116,13 +116,13 @@ func targets(f *scenario.Fault, primary func() int) []int {
 
 func (c *testbed) applyToReplica(x faultEvent, r int, daemon string, f *nodePoller) error {
 	switch {
-	case x.fault.Kind == "pause" && !x.end:
+	case x.fault.Kind == "pause" && !x.isEnd:
 		f.paused.Store(true)
 		return c.faultReplica(Pause, r, daemon)
 	case x.fault.Kind == "pause":
 		defer f.paused.Store(false)
 		return c.faultReplica(Resume, r, daemon)
-	case !x.end:
+	case !x.isEnd:
 		return c.faultReplica(Kill, r, daemon)
 	}
 	if x.fault.Disk == "wipe" {
@@ -138,7 +138,7 @@ func (c *testbed) applyToMembers(x faultEvent, daemon string) error {
 	for _, n := range x.fault.Nodes {
 		first, end, ok := n.Members()
 		for i := first; ok && i < end; i++ {
-			if err := c.FaultMember(x.kind(), i, daemon); err != nil {
+			if err := c.FaultMember(x.processAction(), i, daemon); err != nil {
 				return fmt.Errorf("member %d: %w", i, err)
 			}
 		}
@@ -155,21 +155,21 @@ func (c *testbed) applyToGateways(x faultEvent, replicas []int, all gatewayPolle
 			continue
 		}
 		if c.machines != nil { // a remote gateway has already received its replica's fault
-			r.paused.Store(x.kind() == Pause)
-			r.killed.CompareAndSwap(false, x.kind() == Kill)
+			r.paused.Store(x.processAction() == Pause)
+			r.wasKilled.CompareAndSwap(false, x.processAction() == Kill)
 			continue
 		}
 		p, err := c.processByName(GatewayName(i))
 		if err != nil {
 			return err
 		}
-		if r.paused.Store(x.kind() == Pause); p.pid == 0 && x.kind() != Start { // another fault has killed it
+		if r.paused.Store(x.processAction() == Pause); p.pid == 0 && x.processAction() != Start { // another fault has killed it
 			continue
 		}
-		if x.kind() == Kill {
-			r.killed.Store(true)
+		if x.processAction() == Kill {
+			r.wasKilled.Store(true)
 		}
-		if err := c.fault(x.kind(), GatewayName(i), daemon); err != nil {
+		if err := c.applyProcessFault(x.processAction(), GatewayName(i), daemon); err != nil {
 			return fmt.Errorf("gateway %d: %w", i, err)
 		}
 	}

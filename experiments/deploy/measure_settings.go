@@ -4,9 +4,9 @@ package deploy
 
 import "github.com/edgebft/edgebft/protocols"
 
-// settingsOf describes the settings of a crash-fault baseline for the labels of a result: readers have to know
+// describeBaselineSettings describes the settings of a crash-fault baseline for the labels of a result: readers have to know
 // whether a baseline was tuned. It is "" for other protocols.
-func settingsOf(e *protocols.Entry, o protocols.Options) string {
+func describeBaselineSettings(e *protocols.Entry, o protocols.Options) string {
 	if e.FaultModel != protocols.Crash {
 		return ""
 	}

@@ -26,7 +26,7 @@ func TestSettingsOfBaselines(t *testing.T) {
 		}
 		o, err := protocols.ResolveOptions(e.Options, set)
 		require.NoError(t, err)
-		got := settingsOf(e, o)
+		got := describeBaselineSettings(e, o)
 		require.Equal(t, want == nil, got == "")
 		for _, part := range want {
 			require.Contains(t, got, part)

@@ -16,8 +16,8 @@ import (
 // switchLog merges the instance switches that correct replicas report. It is safe for concurrent use.
 type switchLog struct {
 	mu sync.Mutex
-	// stops has the earliest report of each switch, ordered by epoch and instance. It includes switches before the
-	// load, so that a lagging replica's report of them is recognised.
+	// stops holds the earliest report of each switch, ordered by epoch and instance. It includes switches from before the
+	// load, so that a lagging replica's report of such a switch is not mistaken for a new switch.
 	stops []instanceStop
 	// answers has the first result that a client received from each instance.
 	answers []instanceAnswer
@@ -51,8 +51,8 @@ func (l *switchLog) add(now time.Time, report []node.Switch) {
 	}
 }
 
-// answered records that a client received a result from an instance.
-func (l *switchLog) answered(at time.Time, instance uint64) {
+// recordAnswer records that a client received a result from an instance.
+func (l *switchLog) recordAnswer(at time.Time, instance uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if n := len(l.answers); n == 0 || n <= shares.MaxSwitches && instance > l.answers[n-1].instance {
@@ -60,8 +60,8 @@ func (l *switchLog) answered(at time.Time, instance uint64) {
 	}
 }
 
-// since returns the switches after origin, for a composition of the given kinds.
-func (l *switchLog) since(origin time.Time, kinds []string) (list []result.Switch) {
+// switchesSince returns the switches after origin, for a composition of the given kinds.
+func (l *switchLog) switchesSince(origin time.Time, kinds []string) (list []result.Switch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.stops {
@@ -70,16 +70,16 @@ func (l *switchLog) since(origin time.Time, kinds []string) (list []result.Switc
 		}
 		list = append(list, result.Switch{
 			AtS: result.Seconds(s.at.Sub(origin)), From: shares.Kind(kinds, s.Instance), To: shares.Kind(kinds, s.Instance+1),
-			Reason: s.Reason, Instance: int64(s.Instance), History: int64(s.History), TookMS: l.took(s),
+			Reason: s.Reason, Instance: int64(s.Instance), History: int64(s.History), TookMS: l.switchDuration(s),
 		})
 	}
 	return list
 }
 
-// took returns the time from a stop to the first result of a later instance, or nil if that is unknown. The recorded
-// time of a stop is late by the transit time of its report. A result that precedes the stop by more than that is from
-// an earlier epoch.
-func (l *switchLog) took(s instanceStop) *result.Millis {
+// switchDuration returns the time from the stop of an instance to the first result of a later instance, or nil if that
+// time is unknown. The result may appear to precede the stop, because the stop is recorded late by the transit time of
+// its report. A result that is earlier by more than pollTimeout belongs to an earlier epoch, and is not used.
+func (l *switchLog) switchDuration(s instanceStop) *result.Millis {
 	i := slices.IndexFunc(l.answers, func(a instanceAnswer) bool { return a.instance > s.Instance })
 	if i < 0 || s.at.Sub(l.answers[i].at) > pollTimeout {
 		return nil

@@ -34,15 +34,15 @@ type testbed struct {
 	separateHosts bool        // each client host has its own identity and connections (setup.Apart)
 }
 
-// files returns the cluster's configuration.
-func (c *testbed) files() *node.Cluster { return c.Cluster.Cluster }
+// clusterConfig returns the cluster's configuration.
+func (c *testbed) clusterConfig() *node.Cluster { return c.Cluster.Cluster }
 
 // isRemote reports whether a replica runs on another machine.
 func (c *testbed) isRemote(replica int) bool { return c.machines != nil || c.hasRemoteAddress(replica) }
 
 // startRemotely starts the replicas and gateways on their machines.
 func (c *testbed) startRemotely(ctx context.Context) error {
-	if err := c.machines.Up(ctx, c.files()); err != nil {
+	if err := c.machines.Up(ctx, c.clusterConfig()); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
@@ -55,7 +55,7 @@ func (c *testbed) startRemotely(ctx context.Context) error {
 	return nil
 }
 
-// faultReplica is Cluster.Fault for a local or remote replica.
+// faultReplica is like [Cluster.Fault], but also works for a remote replica.
 func (c *testbed) faultReplica(kind string, replica int, daemon string) error {
 	if c.machines == nil {
 		return c.Fault(kind, replica, daemon)
@@ -74,22 +74,22 @@ func (c *testbed) wipeReplica(replica int) error {
 	return c.wipe(replica)
 }
 
-// commonIncarnation is the incarnation number of all correct clients and gateways on separate hosts. Replicas sum only
-// the requests of the highest incarnation (node.Block). Byzantine clients derive theirs from the clock, which never
-// reaches this value, so the sums cover exactly the correct clients.
+// commonIncarnation is the incarnation number of all correct clients and gateways on separate hosts. Replicas sum the
+// request hashes of only the highest incarnation (node.Block). Byzantine clients derive their incarnation from the
+// clock, which never reaches this value. The sums therefore cover exactly the correct clients.
 const commonIncarnation = math.MaxUint32 - 1<<20
 
 // prepare sets up a temporary cluster for the load of a scenario. Call it before any process starts.
 func (c *testbed) prepare(s *scenario.Scenario) (err error) {
 	c.temporary, c.launch = true, &launchOptions{args: make(map[string][]string)}
 	for i := 0; s.Gossip.Tiered() && i < s.Gossip.Leaves; i += leavesPerProcess {
-		c.launch.args[leavesName(i)] = []string{"--log", measurementLogLevel}
+		c.launch.args[leafProcessName(i)] = []string{"--log", measurementLogLevel}
 	}
 	if c.adversaries, err = c.LiarsOf(s); err != nil {
 		return err
 	}
 	if c.separateHosts = setup.Apart(s); c.separateHosts {
-		for name, id := range c.nodes() { //lint:allow determinism the iterations are independent
+		for name, id := range c.firstNodeIDsByDir() { //lint:allow determinism the iterations are independent
 			if id.IsClient() && !c.adversaries.Lies(id) {
 				if err := nettcp.LiveAfter(c.Path(name), commonIncarnation-1); err != nil {
 					return err
@@ -108,7 +108,7 @@ func (c *testbed) prepare(s *scenario.Scenario) (err error) {
 	if err != nil {
 		return err
 	}
-	for name, id := range c.nodes() { //lint:allow determinism the iterations are independent
+	for name, id := range c.firstNodeIDsByDir() { //lint:allow determinism the iterations are independent
 		if c.adversaries.Lies(id) {
 			c.launch.args[name] = []string{node.Adversaries, path}
 		}
@@ -116,8 +116,8 @@ func (c *testbed) prepare(s *scenario.Scenario) (err error) {
 	return os.WriteFile(path, text, 0o644)
 }
 
-// nodes returns the first node id of every process and client host, by directory name.
-func (c *testbed) nodes() map[string]protocols.NodeID {
+// firstNodeIDsByDir returns the first node id of every process and client host, by directory name.
+func (c *testbed) firstNodeIDsByDir() map[string]protocols.NodeID {
 	all := make(map[string]protocols.NodeID)
 	for i := range c.Replicas {
 		all[ReplicaName(i)] = protocols.NodeID(i)
@@ -148,7 +148,7 @@ func (d *loadRun) signalLoadStart() error {
 // hasByzantineClient reports whether a client or gateway is Byzantine. Correct clients may then read values whose
 // writes are in no recorded history.
 func (d *loadRun) hasByzantineClient() bool {
-	return slices.ContainsFunc(d.loads, func(l *clients) bool { return l.byzantine }) || slices.ContainsFunc(d.gateways, func(r *gatewayPoller) bool { return r.byzantine })
+	return slices.ContainsFunc(d.loads, func(l *processLoad) bool { return l.byzantine }) || slices.ContainsFunc(d.gateways, func(r *gatewayPoller) bool { return r.byzantine })
 }
 
 // tearDown stops the processes and removes their files. It ignores the run's context, which may be cancelled.
@@ -164,7 +164,7 @@ func (c *testbed) tearDown() error {
 // maxLogTail is the number of bytes kept from the end of a replica's log.
 const maxLogTail = 64 << 10
 
-// routineLines matches the log lines below the level warn, which processes write only to be measured.
+// routineLines matches debug and info log lines. Processes write these lines only as input for measurements.
 var routineLines = regexp.MustCompile(`(?m)^\{"time":"[^"]*","level":"(DEBUG|INFO)".*\n`)
 
 // logTails returns the last warnings and errors from the logs of all processes, or "" if there are none.
@@ -174,7 +174,7 @@ func (c *testbed) logTails() string {
 	if c.machines != nil {
 		remote, _ = c.machines.Logs(maxLogTail) // logs of unreachable machines are lost
 	}
-	for i, name := range c.processes() {
+	for i, name := range c.processNames() {
 		data, err := os.ReadFile(filepath.Join(c.Path(name), logFile))
 		if i < len(remote) {
 			data, err = remote[i], nil

@@ -32,7 +32,7 @@ func TestRunWithAdversariesAndGateways(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	program := daemon(t)
+	program := buildDaemon(t)
 	for _, x := range []struct {
 		name      string
 		set       []string
@@ -72,8 +72,10 @@ func TestRunWithAdversariesAndGateways(t *testing.T) {
 		t.Run(x.name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			s := resolved(t, append([]string{"window.measure=500ms", "fsync=never", "workload.timeout=30s"}, x.set...)...)
-			out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: program, Logger: quiet()})
+			s := resolveScenario(t, append([]string{"window.measure=500ms", "fsync=never", "workload.timeout=30s"},
+				x.set...)...)
+			out, err := Run(context.Background(), run.Catalog(), s,
+				RunOptions{Dir: dir, Daemon: program, Logger: discardLogger()})
 			require.NoError(t, err)
 			requireCleanedUp(t, dir)
 			safety := &out.Result.Safety
@@ -109,7 +111,7 @@ func TestByzantineReportsAreIgnored(t *testing.T) {
 			t.Cleanup(site.Close)
 			w.replicas = append(w.replicas, &nodePoller{id: i, byzantine: byzantine && i == 2, node: &node.Node{Metrics: site.Listener.Addr().String()}})
 		}
-		for slices.ContainsFunc(w.replicas, func(f *nodePoller) bool { return !f.up || !f.byzantine && f.orderBegan == 0 }) {
+		for slices.ContainsFunc(w.replicas, func(f *nodePoller) bool { return !f.isUp || !f.byzantine && f.serialIncarnationStart == 0 }) {
 			w.pollCounters(t.Context())
 			w.pollOrders(t.Context())
 		}
@@ -120,7 +122,7 @@ func TestByzantineReportsAreIgnored(t *testing.T) {
 
 // temporaryCluster creates a cluster's files as Run does.
 func temporaryCluster(t *testing.T, host string, set ...string) *testbed {
-	dir, s := t.TempDir(), resolved(t, set...)
+	dir, s := t.TempDir(), resolveScenario(t, set...)
 	require.NoError(t, Init(dir, InitOptions{temporary: true, Scenario: s, Host: host, Port: 7000, Fsync: "never", Log: "warn", Now: time.Now()}))
 	opened, err := Open(dir, run.Catalog())
 	require.NoError(t, err)
@@ -160,7 +162,7 @@ func TestDaemonRejectsAdversariesOutsideExperiments(t *testing.T) {
 		require.Equal(t, node.NoRestart, cmd.ProcessState.ExitCode())
 	}
 	const silent = "adversaries=[{nodes: [0], attack: silent}]"
-	program, c := daemon(t), temporaryCluster(t, "127.0.0.1", silent)
+	program, c := buildDaemon(t), temporaryCluster(t, "127.0.0.1", silent)
 	file := c.Path(node.AdversariesFile)
 	text, err := os.ReadFile(c.Path(node.ScenarioFile))
 	require.NoError(t, err)
@@ -169,7 +171,7 @@ func TestDaemonRejectsAdversariesOutsideExperiments(t *testing.T) {
 	refuses(program, c, "for processes managed by an experiment", node.Adversaries, file)
 	refuses(program, temporaryCluster(t, "0.0.0.0", silent), "not a loopback address", node.Adversaries, file, node.WithParent)
 
-	small := daemon(t, "-tags", "nobaselines")
+	small := buildDaemon(t, "-tags", "nobaselines")
 	refuses(small, c, "built for edge nodes", node.Adversaries, file, node.WithParent)
 	refuses(small, temporaryCluster(t, "127.0.0.1", "gateways={}"), "built for edge nodes", node.WithParent)
 
@@ -181,7 +183,7 @@ func TestDaemonRejectsAdversariesOutsideExperiments(t *testing.T) {
 
 func TestInitDoesNotDropSimulatedGateways(t *testing.T) {
 	for mode, remedy := range map[string]string{"transparent": "cannot be deployed", "portal": "gateways.place: replicas"} {
-		s := resolved(t, "mode=sim", "workload={app: market}", "gateways.mode="+mode)
+		s := resolveScenario(t, "mode=sim", "workload={app: market}", "gateways.mode="+mode)
 		require.ErrorContains(t, Init(t.TempDir(), InitOptions{Scenario: s, Hosts: []string{"a", "b", "c", "d"}}), remedy)
 	}
 	require.Len(t, newCluster(t, "never", "mode=sim", "workload={app: market}", "gateways.mode=portal").Gateways, 1)
@@ -189,7 +191,10 @@ func TestInitDoesNotDropSimulatedGateways(t *testing.T) {
 
 func TestPersistentClustersRejectAdversariesAndGateways(t *testing.T) {
 	for _, set := range []string{"gateways={}", "adversaries=[{nodes: [0], attack: silent}]"} {
-		err := Init(t.TempDir(), InitOptions{Scenario: resolved(t, set), Host: "127.0.0.1", Fsync: "never", Log: "warn", Now: time.Now()})
+		err := Init(t.TempDir(), InitOptions{
+			Scenario: resolveScenario(t, set), Host: "127.0.0.1", Fsync: "never",
+			Log: "warn", Now: time.Now(),
+		})
 		require.ErrorContains(t, err, "neither gateways nor adversaries")
 		_, _, err = newCluster(t, "never").Load(context.Background(), run.Catalog(), LoadOptions{Set: []string{set}})
 		require.ErrorContains(t, err, "neither gateways nor adversaries")

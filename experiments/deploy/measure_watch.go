@@ -22,7 +22,7 @@ import (
 // monitor polls the replicas' counters and execution orders during a load. It relies only on each replica's own
 // reports.
 type monitor struct {
-	mu       sync.Mutex    // guards the list while it grows
+	mu       sync.Mutex    // guards replicas while members are added
 	replicas []*nodePoller // including former members
 	checker  *orderChecker
 	switches switchLog
@@ -31,50 +31,50 @@ type monitor struct {
 
 // nodePoller holds the polled state of one replica.
 type nodePoller struct {
-	id   int
-	left bool // no longer a member
+	id      int
+	hasLeft bool // no longer a member
 	// byzantine marks a Byzantine replica. Its costs count, but its reports of views and of the order are ignored.
-	byzantine bool
-	node      *node.Node
-	fsync     string
-	data      string
+	byzantine   bool
+	node        *node.Node
+	fsyncPolicy string
+	dataDir     string
 	// remote marks a replica on another machine.
-	remote     bool
-	began      int64         // start of the current incarnation; 0 before the first response
-	past       node.Counters // last polled values of earlier incarnations
-	last       node.Counters // of the current incarnation
-	serial     uint64        // serial number of the next block to fetch
-	orderBegan int64         // the incarnation that serial belongs to
-	restarts   int
-	paused     atomic.Bool  // a paused process is not polled
-	up         bool         // it answered the last poll
-	wrongNode  bool         // a different node answered at its address
-	open       node.Block   // block being filled, by the last report
-	tail       node.Block   // speculative executions after open
-	ahead      []node.Block // open and tail together, in blocks
-	base       node.Block   // value of open when the load began; empty after a restart
+	remote                 bool
+	incarnationStart       int64         // start of the current incarnation; 0 before the first response
+	earlierCounters        node.Counters // currentCounters polled values of earlier incarnations
+	currentCounters        node.Counters // of the current incarnation
+	nextBlockSerial        uint64        // serial number of the next block to fetch
+	serialIncarnationStart int64         // start of the incarnation that nextBlockSerial refers to
+	restarts               int
+	paused                 atomic.Bool  // a paused process is not polled
+	isUp                   bool         // the replica answered the last poll
+	wrongNode              bool         // a different node answered at its address
+	openBlock              node.Block   // the incomplete last block, as last reported
+	speculativeTail        node.Block   // executions after openBlock that may be rolled back
+	openAndTailBlocks      []node.Block // openBlock and speculativeTail together, split at block boundaries
+	blockAtLoadStart       node.Block   // value of openBlock when the load began; empty after a restart
 }
 
-// total returns the sum of the counters of all incarnations.
-func (f *nodePoller) total() node.Counters {
-	c := f.last
-	c.Add(&f.past)
+// totalCounters returns the sum of the counters of all incarnations.
+func (f *nodePoller) totalCounters() node.Counters {
+	c := f.currentCounters
+	c.Add(&f.earlierCounters)
 	return c
 }
 
 // updateCounters stores the latest counters, and reports whether they come from a new incarnation.
 func (f *nodePoller) updateCounters(now *node.Counters) bool {
-	restarted := f.began != 0 && f.began != now.Began
+	restarted := f.incarnationStart != 0 && f.incarnationStart != now.Began
 	if restarted {
-		f.past.Add(&f.last)
+		f.earlierCounters.Add(&f.currentCounters)
 		f.restarts++
 	}
-	f.began, f.last = now.Began, *now
+	f.incarnationStart, f.currentCounters = now.Began, *now
 	return restarted
 }
 
-// correctAndUp reports whether the replica is correct and answered the last poll.
-func (f *nodePoller) correctAndUp() bool { return f.up && !f.byzantine }
+// isCorrectAndUp reports whether the replica is correct and answered the last poll.
+func (f *nodePoller) isCorrectAndUp() bool { return f.isUp && !f.byzantine }
 
 // newMonitor returns a monitor for a cluster's replicas.
 func newMonitor(c *testbed) (*monitor, error) {
@@ -82,8 +82,8 @@ func newMonitor(c *testbed) (*monitor, error) {
 	return w, w.updateMembers(c)
 }
 
-// of returns the polled state of a replica, or nil if the replica is unknown.
-func (w *monitor) of(id int) *nodePoller {
+// pollerOf returns the polled state of a replica, or nil if the replica is unknown.
+func (w *monitor) pollerOf(id int) *nodePoller {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, f := range w.replicas {
@@ -98,10 +98,10 @@ func (w *monitor) of(id int) *nodePoller {
 func (w *monitor) updateMembers(c *testbed) error {
 	present := c.Present()
 	for _, f := range w.replicas {
-		f.left = !slices.Contains(present, f.id)
+		f.hasLeft = !slices.Contains(present, f.id)
 	}
 	for _, i := range present {
-		if w.of(i) != nil {
+		if w.pollerOf(i) != nil {
 			continue
 		}
 		path := filepath.Join(c.Path(ReplicaName(i)), node.NodeFile)
@@ -112,9 +112,12 @@ func (w *monitor) updateMembers(c *testbed) error {
 		if n.Metrics == "" {
 			return exit.Errorf(exit.Usage, "%s: replica %d has no metrics address, so its counters cannot be read; set metrics: 127.0.0.1:PORT in that file and restart the replica", path, i)
 		}
-		f := &nodePoller{id: i, node: n, serial: latestSerial, fsync: n.Fsync, remote: c.isRemote(i), byzantine: c.adversaries.Lies(protocols.NodeID(i))}
+		f := &nodePoller{
+			id: i, node: n, nextBlockSerial: latestSerial, fsyncPolicy: n.Fsync, remote: c.isRemote(i),
+			byzantine: c.adversaries.Lies(protocols.NodeID(i)),
+		}
 		if st := n.Storage(); st != nil {
-			f.data = st.Dir
+			f.dataDir = st.Dir
 		}
 		w.mu.Lock()
 		w.replicas = append(w.replicas, f)
@@ -123,32 +126,33 @@ func (w *monitor) updateMembers(c *testbed) error {
 	return nil
 }
 
-// latestSerial is the serial number that skips all earlier blocks, of which there may be many.
+// latestSerial is the block serial number with which a poll skips all completed blocks. A replica may have many of
+// them.
 const latestSerial = math.MaxUint64
 
 // remotePollTimeout replaces pollTimeout for a process on another machine that answered the previous poll.
 const remotePollTimeout = 3 * time.Second
 
-// get decodes the JSON response at path into v, and reports whether it succeeded.
-func (f *nodePoller) get(ctx context.Context, path string, v any) bool {
-	if f.left {
+// getJSON decodes the JSON response at path into v, and reports whether it succeeded.
+func (f *nodePoller) getJSON(ctx context.Context, path string, v any) bool {
+	if f.hasLeft {
 		return false
 	}
 	timeout := pollTimeout
-	if f.remote && f.up { // the request queues behind the load
+	if f.remote && f.isUp { // allow more time, because the poll queues behind the load's traffic
 		timeout = remotePollTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	data, err := fetch(ctx, f.node, path, 64<<20)
-	if err == nil || ctx.Err() == nil { // a poll that timed out identifies no process
+	if err == nil || ctx.Err() == nil { // a poll that timed out does not show which node is at the address
 		f.wrongNode = errors.Is(err, errWrongNode)
 	}
 	return err == nil && json.Unmarshal(data, v) == nil
 }
 
-// each calls f concurrently for all replicas, and waits for the calls to return.
-func (w *monitor) each(f func(*nodePoller)) {
+// forEachReplica calls f concurrently for all replicas, and waits for the calls to return.
+func (w *monitor) forEachReplica(f func(*nodePoller)) {
 	var all sync.WaitGroup
 	for _, r := range w.replicas {
 		all.Go(func() { f(r) })
@@ -158,19 +162,19 @@ func (w *monitor) each(f func(*nodePoller)) {
 
 // pollCounters polls the counters. A replica that does not respond keeps its previous values.
 func (w *monitor) pollCounters(ctx context.Context) []node.Counters {
-	w.each(func(f *nodePoller) {
+	w.forEachReplica(func(f *nodePoller) {
 		var now node.Counters
-		if f.up = !f.paused.Load() && f.get(ctx, "/counters", &now); f.up {
+		if f.isUp = !f.paused.Load() && f.getJSON(ctx, "/counters", &now); f.isUp {
 			f.updateCounters(&now)
 		}
 	})
 	out := make([]node.Counters, len(w.replicas))
 	view := uint64(0)
 	for i, f := range w.replicas {
-		out[i] = f.total()
-		if f.correctAndUp() && f.last.View >= view {
-			view = f.last.View
-			w.leader.Store(f.last.Primary)
+		out[i] = f.totalCounters()
+		if f.isCorrectAndUp() && f.currentCounters.View >= view {
+			view = f.currentCounters.View
+			w.leader.Store(f.currentCounters.Primary)
 		}
 	}
 	return out
@@ -186,21 +190,22 @@ func (w *monitor) pollOrders(ctx context.Context) {
 	for i, f := range w.replicas {
 		all.Go(func() {
 			var o node.Order
-			if f.byzantine || f.paused.Load() || !f.get(ctx, fmt.Sprintf("/order?from=%d", f.serial), &o) {
+			if f.byzantine || f.paused.Load() || !f.getJSON(ctx, fmt.Sprintf("/order?from=%d", f.nextBlockSerial), &o) {
 				return
 			}
-			if f.orderBegan != 0 && o.Began != f.orderBegan {
+			if f.serialIncarnationStart != 0 && o.Began != f.serialIncarnationStart {
 				// Serial numbers restart with each incarnation.
-				if o = (node.Order{}); !f.get(ctx, "/order", &o) {
+				if o = (node.Order{}); !f.getJSON(ctx, "/order", &o) {
 					return
 				}
 			}
-			if f.orderBegan != o.Began {
-				f.base = node.Block{}
+			if f.serialIncarnationStart != o.Began {
+				f.blockAtLoadStart = node.Block{}
 			}
-			f.orderBegan, f.serial, f.open, f.tail, f.ahead = o.Began, o.Next, o.Open, o.Tail, o.Ahead
-			if len(f.ahead) == 0 {
-				f.ahead = []node.Block{o.Open}
+			f.serialIncarnationStart, f.nextBlockSerial, f.openBlock, f.speculativeTail, f.openAndTailBlocks = o.Began,
+				o.Next, o.Open, o.Tail, o.Ahead
+			if len(f.openAndTailBlocks) == 0 {
+				f.openAndTailBlocks = []node.Block{o.Open}
 			}
 			w.switches.add(time.Now(), o.Switches)
 			reports[i] = &o
@@ -209,18 +214,18 @@ func (w *monitor) pollOrders(ctx context.Context) {
 	all.Wait()
 	for i, o := range reports { // in replica order, so that violations have a stable order
 		if o != nil {
-			w.checker.add(w.replicas[i].id, o, w.replicas[i].base)
+			w.checker.add(w.replicas[i].id, o, w.replicas[i].blockAtLoadStart)
 		}
 	}
 }
 
-// settle polls until all responding replicas are at the same position and done, if set, returns true. It returns false
-// if ctx ends first.
-func (w *monitor) settle(ctx context.Context, since uint64, done func() bool) bool {
+// awaitConvergence polls until all responding replicas are at the same position and the optional callback done returns
+// true. It returns false if ctx ends first.
+func (w *monitor) awaitConvergence(ctx context.Context, since uint64, done func() bool) bool {
 	for {
 		w.pollCounters(ctx)
 		w.pollOrders(ctx)
-		if w.converged(since) && (done == nil || done()) {
+		if w.hasConverged(since) && (done == nil || done()) {
 			return true
 		}
 		select {
@@ -231,16 +236,16 @@ func (w *monitor) settle(ctx context.Context, since uint64, done func() bool) bo
 	}
 }
 
-// knownHeight returns the position up to which the total order is known. Beyond the last final position, it includes
-// the executions shared by a majority of the responding replicas, and stores them in checker.speculative.
+// knownHeight returns the position up to which the total order is known. Beyond the last final position, it counts the
+// executions shared by a majority of the responding replicas, and stores these in checker.speculativeBlocks.
 func (w *monitor) knownHeight() uint64 {
 	final := uint64(0)
 	for _, f := range w.replicas {
-		final = max(final, f.open.To)
+		final = max(final, f.openBlock.To)
 	}
-	clear(w.checker.speculative)
+	clear(w.checker.speculativeBlocks)
 	for _, top := range slices.Backward(w.openBlockStarts()) {
-		if height, ok := w.commonTail(top, final); ok {
+		if height, ok := w.adoptMajorityTail(top, final); ok {
 			return height
 		}
 	}
@@ -251,34 +256,35 @@ func (w *monitor) knownHeight() uint64 {
 // open block of a new or restarted replica starts in the middle of the other replicas' block.
 func (w *monitor) openBlockStarts() (list []uint64) {
 	for _, f := range w.replicas {
-		if f.correctAndUp() {
-			list = append(list, f.open.From)
+		if f.isCorrectAndUp() {
+			list = append(list, f.openBlock.From)
 		}
 	}
 	slices.Sort(list)
 	return slices.Compact(list)
 }
 
-// incomparable reports whether replicas have executed more than height, in blocks that cannot be compared because
-// they begin at different positions.
-func (w *monitor) incomparable(height uint64) bool {
+// hasIncomparableBlocks reports whether replicas have executed beyond the given height in blocks that cannot be
+// compared, because the blocks begin at different positions.
+func (w *monitor) hasIncomparableBlocks(height uint64) bool {
 	list := w.openBlockStarts()
 	return len(list) > 1 && slices.ContainsFunc(list, func(at uint64) bool { return at%node.BlockLength != 0 }) &&
-		slices.ContainsFunc(w.replicas, func(f *nodePoller) bool { return f.correctAndUp() && f.tail.To > height })
+		slices.ContainsFunc(w.replicas, func(f *nodePoller) bool { return f.isCorrectAndUp() && f.speculativeTail.To > height })
 }
 
-// commonTail looks for a majority of the responding replicas with the same executions from top to at least height. It
-// passes their blocks to the checker, and returns their last position.
-func (w *monitor) commonTail(top, height uint64) (uint64, bool) {
+// adoptMajorityTail looks for a sequence of executions that a majority of the responding replicas share. The sequence
+// must start after position top and reach at least the given height. If there is one, its blocks are passed to the
+// checker and its last position is returned.
+func (w *monitor) adoptMajorityTail(top, height uint64) (uint64, bool) {
 	// Replicas may agree on the order although they consider different prefixes of it final.
 	type end struct{ to, length, hash uint64 }
 	ends := make(map[end][]int)
 	for i, f := range w.replicas {
-		if !f.correctAndUp() {
+		if !f.isCorrectAndUp() {
 			continue
 		}
-		e := end{to: f.tail.To}
-		for _, b := range f.ahead {
+		e := end{to: f.speculativeTail.To}
+		for _, b := range f.openAndTailBlocks {
 			if b.From >= top {
 				e.length, e.hash = e.length+b.To-b.From, e.hash+b.Hash
 			}
@@ -288,12 +294,12 @@ func (w *monitor) commonTail(top, height uint64) (uint64, bool) {
 		}
 	}
 	for e, by := range ends { //lint:allow determinism at most one has most of them
-		if 2*len(by) <= w.running() {
+		if 2*len(by) <= w.countCorrectAndUp() {
 			continue
 		}
-		for _, b := range w.replicas[by[0]].ahead {
+		for _, b := range w.replicas[by[0]].openAndTailBlocks {
 			if b.From >= top && b.To > b.From {
-				w.checker.speculative[b.To] = &block{Block: b, reporters: by}
+				w.checker.speculativeBlocks[b.To] = &reportedBlock{Block: b, reporters: by}
 			}
 		}
 		return e.to, true
@@ -301,37 +307,37 @@ func (w *monitor) commonTail(top, height uint64) (uint64, bool) {
 	return 0, false
 }
 
-// converged reports whether all responding replicas are at the same position, and agree on the last root above since,
-// if any.
-func (w *monitor) converged(since uint64) bool {
+// hasConverged reports whether all responding replicas are at the same position and agree on the latest state root.
+// Roots up to the given position are ignored.
+func (w *monitor) hasConverged(since uint64) bool {
 	var first *nodePoller
 	for _, f := range w.replicas {
-		if !f.correctAndUp() {
+		if !f.isCorrectAndUp() {
 			continue
 		}
 		if first == nil {
 			first = f
 		}
-		if f.tail.To != first.tail.To {
+		if f.speculativeTail.To != first.speculativeTail.To {
 			return false
 		}
 	}
-	by := w.checker.lastRoot(since)
-	return first != nil && (by == nil || len(by) >= min(2, w.running()))
+	by := w.checker.lastRootReporters(since)
+	return first != nil && (by == nil || len(by) >= min(2, w.countCorrectAndUp()))
 }
 
-// behind describes the replicas that answer and have executed less than others.
-func (w *monitor) behind() []string {
+// describeLaggingReplicas describes the replicas that answer and have executed less than others.
+func (w *monitor) describeLaggingReplicas() []string {
 	highest := uint64(0)
 	for _, f := range w.replicas {
-		if f.correctAndUp() {
-			highest = max(highest, f.tail.To)
+		if f.isCorrectAndUp() {
+			highest = max(highest, f.speculativeTail.To)
 		}
 	}
 	var out []string
 	for _, f := range w.replicas {
-		if f.correctAndUp() && f.tail.To < highest {
-			out = append(out, fmt.Sprintf("replica %d was at position %d of %d", f.id, f.tail.To, highest))
+		if f.isCorrectAndUp() && f.speculativeTail.To < highest {
+			out = append(out, fmt.Sprintf("replica %d was at position %d of %d", f.id, f.speculativeTail.To, highest))
 		}
 	}
 	return out
@@ -348,11 +354,11 @@ func (w *monitor) countOwnReplicas() int {
 	return n
 }
 
-// running returns the number of correct replicas that answered the last poll.
-func (w *monitor) running() int {
+// countCorrectAndUp returns the number of correct replicas that answered the last poll.
+func (w *monitor) countCorrectAndUp() int {
 	n := 0
 	for _, f := range w.replicas {
-		if f.correctAndUp() {
+		if f.isCorrectAndUp() {
 			n++
 		}
 	}

@@ -52,9 +52,12 @@ func TestReplicasAreCompared(t *testing.T) {
 			l.add(0, &whole, node.Block{})
 			l.add(1, &tc.second, node.Block{})
 			l.add(1, &tc.second, node.Block{}) // a repeated report counts once
-			require.Equal(t, extent{height: k + 9, executed: k + 9, compared: tc.compared, sum: k + 9}, l.between(0, k+9, 1))
-			require.Equal(t, tc.roots, l.rootsCompared(0))
-			require.False(t, l.rootsCompared(k), "the root precedes the range")
+			require.Equal(t, executionSummary{
+				height: k + 9, executed: k + 9, compared: tc.compared,
+				requestHashSum: k + 9,
+			}, l.summarizeExecutions(0, k+9, 1))
+			require.Equal(t, tc.roots, l.hasComparedRoots(0))
+			require.False(t, l.hasComparedRoots(k), "the root precedes the range")
 			require.Len(t, l.views, 1)
 			if tc.want == "" {
 				require.Empty(t, l.findings)
@@ -82,8 +85,11 @@ func TestExecutionsAfterRestartAreCompared(t *testing.T) {
 			grown.Sum = 6*k - since // only the latest incarnation counts
 			l.add(i, &node.Order{Blocks: []node.Block{grown, executedBlock(6*k, 7*k, 9, own)}, Open: executedBlock(7*k, end, 9, own)}, executedBlock(base, since, 8, own))
 		}
-		x := l.between(since, end, 9)
-		require.Equal(t, extent{height: end, executed: end - since, compared: end - since, sum: end - since}, x)
+		x := l.summarizeExecutions(since, end, 9)
+		require.Equal(t, executionSummary{
+			height: end, executed: end - since, compared: end - since,
+			requestHashSum: end - since,
+		}, x)
 		require.Equal(t, fork > 0, len(l.findings) > 0, fork)
 		for _, f := range l.findings {
 			require.Equal(t, finding{"agreement", 2, f.detail}, f)
@@ -98,16 +104,20 @@ func TestUnreportedAndForeignExecutions(t *testing.T) {
 	for i := range 2 {
 		l.add(i, &node.Order{Blocks: []node.Block{executedBlock(0, k, 1, 0), executedBlock(3*k+50, 4*k, 2, 0)}, Open: executedBlock(4*k, 4*k+6, 2, 0)}, node.Block{})
 	}
-	require.Equal(t, extent{height: 4*k + 6, executed: 3*k + 6, compared: k - 44, unseen: 2*k + 50, sum: k - 44}, l.between(0, 4*k+6, 2))
-	require.True(t, l.between(0, 4*k+6, 1).foreign, "a later incarnation has run")
+	require.Equal(t, executionSummary{
+		height: 4*k + 6, executed: 3*k + 6, compared: k - 44, unseen: 2*k + 50,
+		requestHashSum: k - 44,
+	}, l.summarizeExecutions(0, 4*k+6, 2))
+	require.True(t, l.summarizeExecutions(0, 4*k+6, 1).hasForeignRequests, "a later incarnation has run")
 	l.add(0, &node.Order{Blocks: []node.Block{executedBlock(4*k, 5*k, 1, 0)}}, node.Block{})
-	require.True(t, l.between(3*k+50, 5*k, 2).foreign, "a request of an earlier incarnation was executed late")
+	require.True(t, l.summarizeExecutions(3*k+50, 5*k, 2).hasForeignRequests,
+		"a request of an earlier incarnation was executed late")
 }
 
 // The executed requests must equal the accepted requests, except for the collector's outstanding requests, whose
 // outcome is unknown.
 func TestExecutionsMatchAcceptedRequests(t *testing.T) {
-	r := &requests{collector: 99}
+	r := &requestTracker{collector: 99}
 	event := func(kind protocols.EventKind, client protocols.NodeID, ts uint64) uint64 {
 		r.observe(0, client, &protocols.Event{Kind: kind, Timestamp: ts, Digest: protocols.Digest{byte(ts)}})
 		return node.RequestHash(client, ts, protocols.Digest{byte(ts)})
@@ -156,12 +166,12 @@ func TestHistoriesAreCheckedForLinearizability(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			one, two := new(clientHistory), new(clientHistory)
 			const first, second = protocols.FirstClient, protocols.FirstClient + 1
-			one.invoked(1, first, 1, write)
-			one.completed(10, first, protocols.Completion{ID: 1, Result: wrote})
-			two.invoked(tc.at, second, 1, read)
-			two.completed(30, second, protocols.Completion{ID: 1, Result: tc.answer})
-			two.truncated, two.until = tc.until > 0, tc.until
-			rep := linearizable([]*clientHistory{two, one}, time.Minute)
+			one.recordInvocation(1, first, 1, write)
+			one.recordCompletion(10, first, protocols.Completion{ID: 1, Result: wrote})
+			two.recordInvocation(tc.at, second, 1, read)
+			two.recordCompletion(30, second, protocols.Completion{ID: 1, Result: tc.answer})
+			two.truncated, two.truncatedAt = tc.until > 0, tc.until
+			rep := checkHistories([]*clientHistory{two, one}, time.Minute)
 			require.Equal(t, tc.want, rep.Linearizable, rep.Notes)
 			require.Len(t, rep.Notes, int(min(tc.until, 1)))
 		})
@@ -199,13 +209,19 @@ func TestUnknownRegisters(t *testing.T) {
 // majority of replicas share them, whichever prefix each considers final.
 func TestSpeculativeTailNeedsAMajority(t *testing.T) {
 	at := func(up bool, final, to, fork uint64) *nodePoller {
-		return &nodePoller{up: up, open: executedBlock(0, final, 1, 0), tail: executedBlock(final, to, 1, fork), ahead: []node.Block{executedBlock(0, to, 1, fork)}}
+		return &nodePoller{
+			isUp: up, openBlock: executedBlock(0, final, 1, 0),
+			speculativeTail: executedBlock(final, to, 1, fork), openAndTailBlocks: []node.Block{executedBlock(0, to, 1, fork)},
+		}
 	}
 	joined := func(from, to uint64) *nodePoller {
-		return &nodePoller{up: true, open: executedBlock(from, 10, 1, 0), tail: executedBlock(10, to, 1, 0), ahead: []node.Block{executedBlock(from, to, 1, 0)}}
+		return &nodePoller{
+			isUp: true, openBlock: executedBlock(from, 10, 1, 0),
+			speculativeTail: executedBlock(10, to, 1, 0), openAndTailBlocks: []node.Block{executedBlock(from, to, 1, 0)},
+		}
 	}
 	split := &monitor{checker: newOrderChecker(), replicas: []*nodePoller{at(true, 10, 13, 0), at(true, 10, 13, 0), joined(1, 13), joined(2, 13)}}
-	require.True(t, split.incomparable(split.knownHeight()), "no majority has blocks that begin at one position")
+	require.True(t, split.hasIncomparableBlocks(split.knownHeight()), "no majority has blocks that begin at one position")
 	for _, tc := range []struct {
 		name             string
 		replicas         []*nodePoller
@@ -223,8 +239,8 @@ func TestSpeculativeTailNeedsAMajority(t *testing.T) {
 			for range 2 {
 				require.Equal(t, tc.height, w.knownHeight())
 			}
-			require.Equal(t, tc.compared, w.checker.between(0, tc.height, 1).compared)
-			require.False(t, w.incomparable(tc.height))
+			require.Equal(t, tc.compared, w.checker.summarizeExecutions(0, tc.height, 1).compared)
+			require.False(t, w.hasIncomparableBlocks(tc.height))
 		})
 	}
 }
@@ -235,13 +251,13 @@ func TestOutagesOutsideTheScenarioAreDetected(t *testing.T) {
 		silent  []int
 		want    bool
 	}{
-		"healthy":   {&nodePoller{up: true}, nil, false},
+		"healthy":   {&nodePoller{isUp: true}, nil, false},
 		"down":      {&nodePoller{}, nil, true},
-		"restarted": {&nodePoller{up: true, restarts: 1}, nil, true},
-		"paused":    {&nodePoller{up: true}, []int{0}, true},
+		"restarted": {&nodePoller{isUp: true, restarts: 1}, nil, true},
+		"paused":    {&nodePoller{isUp: true}, []int{0}, true},
 	} {
 		d, p := &loadRun{monitor: &monitor{replicas: []*nodePoller{c.replica}}}, new(observations)
-		p.to.silent = c.silent
+		p.to.unresponsiveMembers = c.silent
 		require.Equal(t, c.want, d.sawOutage(p), name)
 	}
 }

@@ -23,14 +23,14 @@ import (
 func (d *loadRun) pollBeforeLoad(ctx context.Context) uint64 {
 	wait, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	d.monitor.settle(wait, math.MaxUint64, nil)
+	d.monitor.awaitConvergence(wait, math.MaxUint64, nil)
 	since := uint64(0)
 	for _, f := range d.monitor.replicas {
-		if f.orderBegan == 0 { // it is down, and all its later reports are new
-			f.serial = 0
+		if f.serialIncarnationStart == 0 { // the replica is down, so fetch all its blocks once it is back
+			f.nextBlockSerial = 0
 		}
-		since = max(since, f.open.To)
-		f.base = f.open
+		since = max(since, f.openBlock.To)
+		f.blockAtLoadStart = f.openBlock
 	}
 	for v := range d.monitor.checker.views { //lint:allow determinism every entry is treated alike
 		d.monitor.checker.views[v] = false
@@ -40,72 +40,72 @@ func (d *loadRun) pollBeforeLoad(ctx context.Context) uint64 {
 
 // observations holds the observations made while a load ran.
 type observations struct {
-	since    uint64          // last final position before the load
-	network  node.Going      // network state when the load began
-	from, to counterSnapshot // both ends of the window
-	timeline []result.ReplicaRow
-	missing  int64 // operations that were never answered
-	lasted   time.Duration
-	profile  []byte // the leader's CPU profile, if requested
+	positionBeforeLoad uint64          // last final position before the load
+	network            node.Going      // network state when the load began
+	from, to           counterSnapshot // both ends of the window
+	timeline           []result.ReplicaRow
+	unansweredCount    int64 // operations that were never answered
+	duration           time.Duration
+	profile            []byte // the leader's CPU profile, if requested
 }
 
 // counterSnapshot is a snapshot of all cumulative counters.
 type counterSnapshot struct {
-	replicas       []node.Counters
-	clients        []node.Counters // by host
-	gateways       []node.Counters
-	machine        machineTime
-	generators     loadcheck.Counts
-	submittedBytes uint64 // bytes of submitted operations
-	silent         []int  // members that did not respond
-	written        []int64
-	served         shares.Counts // transactions of devices, by instance
+	replicas            []node.Counters
+	clients             []node.Counters // by host
+	gateways            []node.Counters
+	machine             cpuSnapshot
+	generators          loadcheck.Counts
+	submittedBytes      uint64 // bytes of submitted operations
+	unresponsiveMembers []int  // members that did not respond
+	diskBytesWritten    []int64
+	servedByInstance    shares.Counts // transactions of devices, by instance
 }
 
-// of returns the counters of a replica, or zeros if it joined after the snapshot.
-func (m *counterSnapshot) of(i int) *node.Counters {
+// replicaCounters returns the counters of a replica, or zeros if it joined after the snapshot.
+func (m *counterSnapshot) replicaCounters(i int) *node.Counters {
 	if i < len(m.replicas) {
 		return &m.replicas[i]
 	}
 	return new(node.Counters)
 }
 
-func (d *loadRun) measure(ctx context.Context) counterSnapshot {
+func (d *loadRun) takeCounterSnapshot(ctx context.Context) counterSnapshot {
 	m := counterSnapshot{replicas: d.monitor.pollCounters(ctx)}
 	var relayed gateway.Stats
-	m.gateways, relayed = d.gateways.count(ctx)
-	m.served = d.gateways.served(len(d.x.Entry.Instances)).Transactions
-	m.clients = d.hosts.count()
-	d.countHTTP(&m)
-	m.machine = d.monitor.machineTime(m.replicas)
+	m.gateways, relayed = d.gateways.pollCounters(ctx)
+	m.servedByInstance = d.gateways.sumServedCounts(len(d.system.Entry.Instances)).Transactions
+	m.clients = d.hosts.readCounters()
+	d.addHTTPTraffic(&m)
+	m.machine = d.monitor.takeCPUSnapshot(m.replicas)
 	for i, g := range d.gateways {
 		if served := g.report.Served; served != nil && !g.byzantine {
 			for _, c := range served.FirstCommits {
-				d.monitor.switches.answered(c.At, c.Instance)
+				d.monitor.switches.recordAnswer(c.At, c.Instance)
 			}
 		}
 		if !g.remote {
-			m.machine.run += m.gateways[i].CPU
+			m.machine.runProcessNanos += m.gateways[i].CPU
 		}
 	}
 	for i, l := range d.loads {
 		if l.byzantine {
 			continue
 		}
-		l.do(func(protocols.LoadEnv) {
-			st := d.x.Load.Loads[i].Stats()
+		l.runOnEventLoop(func(protocols.LoadEnv) {
+			st := d.system.Load.Loads[i].Stats()
 			m.generators.Add(&st)
 			m.submittedBytes += st.Bytes
 		})
 	}
 	if len(d.gateways) > 0 {
-		m.submittedBytes = relayed.Bytes // replicas store nothing else
+		m.submittedBytes = relayed.Bytes // with gateways, replicas store only the gateways' requests
 	}
 	for _, f := range d.monitor.replicas {
-		if !f.up && !f.left {
-			m.silent = append(m.silent, f.id)
+		if !f.isUp && !f.hasLeft {
+			m.unresponsiveMembers = append(m.unresponsiveMembers, f.id)
 		}
-		m.written = append(m.written, d.c.diskBytesWritten(f.id))
+		m.diskBytesWritten = append(m.diskBytesWritten, d.c.diskBytesWritten(f.id))
 	}
 	return m
 }
@@ -120,11 +120,11 @@ func (d *loadRun) runWindow(ctx context.Context) (*observations, error) {
 		return nil, err
 	}
 	if d.usesPortals() {
-		d.gateways.restartCounts(ctx)
+		d.gateways.resetCounts(ctx)
 	}
-	d.origin = time.Now()
+	d.loadStart = time.Now()
 	for _, h := range d.hosts {
-		h.StartLoads(func(at protocols.Time) { h.begun = at })
+		h.StartLoads(func(at protocols.Time) { h.loadStart = at })
 	}
 	begun := time.Now()
 	var err error
@@ -138,7 +138,7 @@ func (d *loadRun) runWindow(ctx context.Context) (*observations, error) {
 	g.Go(func() error { return d.pollDuringLoad(during, p, begun) })
 	if d.options.profile {
 		g.Go(func() (err error) {
-			p.profile, err = d.profile(during, begun)
+			p.profile, err = d.profileLeader(during, begun)
 			return err
 		})
 	}
@@ -147,14 +147,14 @@ func (d *loadRun) runWindow(ctx context.Context) (*observations, error) {
 		limit := max(total, lastFaultTime(s)) + max(s.Workload.Timeout.Std(), s.Checks.LivenessBound.Std())
 		tick := time.NewTicker(50 * time.Millisecond)
 		defer tick.Stop()
-		for elapsed := time.Duration(0); elapsed < total || elapsed < limit && !d.finished(); elapsed = time.Since(begun) {
+		for elapsed := time.Duration(0); elapsed < total || elapsed < limit && !d.isFinished(); elapsed = time.Since(begun) {
 			select {
 			case <-during.Done():
 				return during.Err()
 			case <-tick.C:
 			}
 			if d.options.Progress != nil {
-				d.options.Progress(elapsed, total, d.answered.Load())
+				d.options.Progress(elapsed, total, d.answeredCount.Load())
 			}
 		}
 		return nil
@@ -165,19 +165,19 @@ func (d *loadRun) runWindow(ctx context.Context) (*observations, error) {
 		}
 		return nil, err
 	}
-	p.lasted = time.Since(begun)
-	p.missing = d.open.Load()
+	p.duration = time.Since(begun)
+	p.unansweredCount = d.openCount.Load()
 	for i, l := range d.loads {
-		l.do(func(env protocols.LoadEnv) { d.x.Load.Loads[i].Close(env.Now()) })
+		l.runOnEventLoop(func(env protocols.LoadEnv) { d.system.Load.Loads[i].Close(env.Now()) })
 	}
 	return p, nil
 }
 
-// finished reports whether all loads have ended and no operation is outstanding.
-func (d *loadRun) finished() bool {
+// isFinished reports whether all loads have ended and no operation is outstanding.
+func (d *loadRun) isFinished() bool {
 	over := true
 	for _, l := range d.loads {
-		l.do(func(env protocols.LoadEnv) { over = over && (l.byzantine || l.finished(env.Now())) })
+		l.runOnEventLoop(func(env protocols.LoadEnv) { over = over && (l.byzantine || l.isFinished(env.Now())) })
 	}
 	return over
 }
@@ -197,7 +197,7 @@ func (d *loadRun) pollDuringLoad(ctx context.Context, p *observations, begun tim
 	before := make([]node.Counters, len(d.monitor.replicas))
 	reached := make([]uint64, len(d.monitor.replicas))
 	for i, f := range d.monitor.replicas {
-		before[i], reached[i] = f.total(), f.tail.To
+		before[i], reached[i] = f.totalCounters(), f.speculativeTail.To
 	}
 	second := 0
 	for at := time.Duration(0); at < w.Total(); {
@@ -226,14 +226,14 @@ func (d *loadRun) pollDuringLoad(ctx context.Context, p *observations, begun tim
 				before, reached = append(before, node.Counters{}), append(reached, 0)
 			}
 		}
-		m := d.measure(ctx)
+		m := d.takeCounterSnapshot(ctx)
 		if at == w.Start() {
 			p.from = m
-			d.gossip.count(ctx, false)
+			d.gossip.recordTraffic(ctx, false)
 		}
 		if at == w.End() {
 			p.to = m
-			d.gossip.count(ctx, true)
+			d.gossip.recordTraffic(ctx, true)
 		}
 		if at != time.Duration(second+1)*time.Second && at != w.Total() {
 			continue
@@ -241,15 +241,18 @@ func (d *loadRun) pollDuringLoad(ctx context.Context, p *observations, begun tim
 		d.monitor.pollOrders(ctx)
 		for i, f := range d.monitor.replicas {
 			now := m.replicas[i]
-			row := result.ReplicaRow{Second: second, Replica: f.id, View: now.View, Up: f.up, CPU: now.CPU - before[i].CPU, Queued: result.NotRecorded}
+			row := result.ReplicaRow{
+				Second: second, Replica: f.id, View: now.View, Up: f.isUp,
+				CPU: now.CPU - before[i].CPU, Queued: result.NotRecorded,
+			}
 			row.MessagesOut, row.MessagesIn = int64(now.Sent-before[i].Sent), int64(now.Received-before[i].Received)
 			row.BytesOut, row.BytesIn = int64(now.SentBytes-before[i].SentBytes), int64(now.ReceivedBytes-before[i].ReceivedBytes)
-			// Requests that are executed again after a restart, or adopted with a state, do not count.
-			if f.byzantine { // its order is not followed
+			// Requests do not count if they were re-executed after a restart or skipped by a state transfer.
+			if f.byzantine { // a Byzantine replica's execution order is not tracked
 				row.Committed = int64(now.Executed - before[i].Executed)
-			} else if f.tail.To > reached[i] {
-				row.Committed = int64(min(f.tail.To-reached[i], now.Executed-before[i].Executed))
-				reached[i] = f.tail.To
+			} else if f.speculativeTail.To > reached[i] {
+				row.Committed = int64(min(f.speculativeTail.To-reached[i], now.Executed-before[i].Executed))
+				reached[i] = f.speculativeTail.To
 			}
 			before[i] = now
 			p.timeline = append(p.timeline, row)

@@ -155,18 +155,18 @@ func (c *Cluster) parseFault(kind string, args []string) (func(n *node.Network) 
 				return nil
 			}, nil
 		}
-		return c.onPaths(args[:1], func(l *node.Link) { *l = node.Link{From: l.From, To: l.To} }, rejectArgs(kind, args[1:]))
+		return c.changeOnPaths(args[:1], func(l *node.Link) { *l = node.Link{From: l.From, To: l.To} }, rejectArgs(kind, args[1:]))
 	case Stall:
 		if len(args) == 0 {
 			return nil, fmt.Errorf("stall takes a path ('0->2', '0<->2'), or a process (1, c0) to stall all its paths")
 		}
-		return c.onPaths(args[:1], func(l *node.Link) { l.Stall = true }, rejectArgs(kind, args[1:]))
+		return c.changeOnPaths(args[:1], func(l *node.Link) { l.Stall = true }, rejectArgs(kind, args[1:]))
 	case Shape:
 		if len(args) < 2 {
 			return nil, fmt.Errorf("shape takes a path ('0->2', '0<->2') or a process (1, c0), and settings: delay=50ms jitter=5ms rate=10Mbit/s")
 		}
 		set, err := parseSettings(args[1:])
-		return c.onPaths(args[:1], func(l *node.Link) { l.Delay, l.Jitter, l.Rate = set.Delay, set.Jitter, set.Rate }, err)
+		return c.changeOnPaths(args[:1], func(l *node.Link) { l.Delay, l.Jitter, l.Rate = set.Delay, set.Jitter, set.Rate }, err)
 	}
 	return nil, fmt.Errorf("unknown fault %q%s", kind, strict.Suggest(kind, NetworkFaults()))
 }
@@ -178,8 +178,9 @@ func rejectArgs(kind string, args []string) error {
 	return nil
 }
 
-// onPaths returns a change that applies f to every path named by the argument word[0].
-func (c *Cluster) onPaths(word []string, f func(l *node.Link), err error) (func(n *node.Network) error, error) {
+// changeOnPaths returns a function that applies f to every network path named by word[0]. If the parameter err is not
+// nil, it is returned instead.
+func (c *Cluster) changeOnPaths(word []string, f func(l *node.Link), err error) (func(n *node.Network) error, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -214,8 +215,8 @@ func parseGroups(text string) ([][]scenario.Node, error) {
 	return out, nil
 }
 
-// all names every process.
-const all = "all"
+// allProcesses is the word that selects every process in the arguments of a fault.
+const allProcesses = "all"
 
 func parseNode(text string) (scenario.Node, error) {
 	var x scenario.Node
@@ -227,7 +228,7 @@ func parseNode(text string) (scenario.Node, error) {
 
 // IsPath reports whether an argument names network paths rather than, for example, a directory.
 func IsPath(word string) bool {
-	if strings.Contains(word, "->") || word == all {
+	if strings.Contains(word, "->") || word == allProcesses {
 		return true
 	}
 	_, err := parseNode(word)
@@ -241,12 +242,12 @@ func (c *Cluster) parsePaths(text string) ([]node.Link, error) {
 	both := false
 	switch {
 	case !arrow:
-		from, to, both = text, all, true
+		from, to, both = text, allProcesses, true
 	case strings.HasSuffix(from, "<"):
 		from, both = strings.TrimSuffix(from, "<"), true
 	}
 	ends := func(word string) ([]scenario.Node, error) {
-		if word = strings.TrimSpace(word); word == all {
+		if word = strings.TrimSpace(word); word == allProcesses {
 			return c.Processes(), nil
 		}
 		x, err := parseNode(word)

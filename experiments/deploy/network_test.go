@@ -136,9 +136,9 @@ func TestShapes(t *testing.T) {
 // in a later view without it, and all agree after the partition heals.
 func TestPartitionOfRealProcesses(t *testing.T) {
 	testenv.Campaign(t)
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "always", "clients=8", "options.view_change_timeout=300ms")
-	c.up(t, program)
+	c.requireUp(t, program)
 	l := c.startCounterLoad(t, 400)
 	l.awaitAcks(t, 200)
 	c.applyNetworkFault(t, "partition 0|1,2,3")
@@ -172,18 +172,18 @@ func TestPartitionOfRealProcesses(t *testing.T) {
 	require.Equal(t, []string{"3->0 stalled"}, status()[3].Said.Faults)
 	c.applyNetworkFault(t, "clear")
 	<-l.finished
-	require.Empty(t, l.wrong)
+	require.Empty(t, l.wrongResults)
 	c.requireAgreement(t)
 }
 
 // TestShapedLoad loads a cluster whose links emulate a topology. A request takes at least five minimum link delays.
 func TestShapedLoad(t *testing.T) {
 	testenv.Campaign(t)
-	program := daemon(t)
+	program := buildDaemon(t)
 	catalog := run.Catalog()
 	c := newCluster(t, "never", "clients=8", "topology=lan-10ms", "window.warmup=200ms", "window.measure=1s")
-	c.up(t, program)
-	s, out, err := c.Load(context.Background(), catalog, LoadOptions{Logger: quiet(), Daemon: program})
+	c.requireUp(t, program)
+	s, out, err := c.Load(context.Background(), catalog, LoadOptions{Logger: discardLogger(), Daemon: program})
 	require.NoError(t, err)
 	r := out.Result
 	require.Equal(t, "lan-10ms", s.Topology)
@@ -195,7 +195,7 @@ func TestShapedLoad(t *testing.T) {
 	require.GreaterOrEqual(t, time.Duration(r.LatencyMS.P50), 5*time.Duration(c.Topology().Paths[0][0].Floor))
 
 	c.applyNetworkFault(t, "shape c0->all delay=1ms")
-	_, out, err = c.Load(context.Background(), catalog, LoadOptions{Logger: quiet(), Daemon: program})
+	_, out, err = c.Load(context.Background(), catalog, LoadOptions{Logger: discardLogger(), Daemon: program})
 	require.NoError(t, err)
 	require.Contains(t, out.Result.Real.Links, "c0->0 delay=1ms; c0->1 delay=1ms; c0->2 delay=1ms; c0->3 delay=1ms")
 
@@ -226,7 +226,7 @@ func TestInitRejectsUnsupportedTopologies(t *testing.T) {
 // A scenario's faults are applied in sequence while replica 1 leads, and the network is checked after each event.
 func TestScenarioNetworkFaults(t *testing.T) {
 	c := newCluster(t, "never", "clients=2")
-	s := resolved(t, "clients=2", `faults=[{kind: slow-link, at: 1ms, from: [0], to: [1, c0, c1], delay: 5ms, jitter: 1ms}, {kind: partition, at: 2ms, for: 4ms, groups: [[0, 1], [primary, c0, c1]]}, {kind: slow-link, at: 3ms, for: 2ms, from: [0], to: [1], delay: 2ms}, {kind: isolate, at: 6ms, for: 1ms, nodes: [2, primary]}, {kind: clog, at: 8ms, for: 1ms, from: [primary]}]`)
+	s := resolveScenario(t, "clients=2", `faults=[{kind: slow-link, at: 1ms, from: [0], to: [1, c0, c1], delay: 5ms, jitter: 1ms}, {kind: partition, at: 2ms, for: 4ms, groups: [[0, 1], [primary, c0, c1]]}, {kind: slow-link, at: 3ms, for: 2ms, from: [0], to: [1], delay: 2ms}, {kind: isolate, at: 6ms, for: 1ms, nodes: [2, primary]}, {kind: clog, at: 8ms, for: 1ms, from: [primary]}]`)
 	net := &netFaults{c: c, primary: func() int { return 1 }}
 	slow := []string{"0->1 delay=5ms jitter=1ms", "0->c0 delay=5ms jitter=1ms"}
 	for i, want := range [][]string{
@@ -259,8 +259,9 @@ func TestScenarioNetworkFaults(t *testing.T) {
 func TestRunWithPartition(t *testing.T) {
 	testenv.Campaign(t)
 	dir := t.TempDir()
-	s := resolved(t, "fsync=never", "topology=lan-1ms", "window.measure=3s", "workload.timeout=20s", "options.view_change_timeout=300ms", `faults=[{kind: isolate, at: 400ms, for: 800ms, nodes: [primary]}, {kind: partition, at: 1500ms, for: 1s, groups: [[3, c0, c1, c2, c3, c4, c5, c6, c7], [0, 1, 2]]}]`)
-	out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet()})
+	s := resolveScenario(t, "fsync=never", "topology=lan-1ms", "window.measure=3s", "workload.timeout=20s", "options.view_change_timeout=300ms", `faults=[{kind: isolate, at: 400ms, for: 800ms, nodes: [primary]}, {kind: partition, at: 1500ms, for: 1s, groups: [[3, c0, c1, c2, c3, c4, c5, c6, c7], [0, 1, 2]]}]`)
+	out, err := Run(context.Background(), run.Catalog(), s,
+		RunOptions{Dir: dir, Daemon: buildDaemon(t), Logger: discardLogger()})
 	require.NoError(t, err)
 	requireCleanedUp(t, dir)
 	r := out.Result
@@ -276,10 +277,10 @@ func TestRunWithPartition(t *testing.T) {
 
 func TestLoadWarnsThatAChannelIsNotEmulated(t *testing.T) {
 	testenv.Campaign(t)
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "never", "clients=2", "topology=site-2.4ghz", "window.warmup=100ms", "window.measure=300ms")
-	c.up(t, program)
-	_, out, err := c.Load(context.Background(), run.Catalog(), LoadOptions{Logger: quiet(), Daemon: program})
+	c.requireUp(t, program)
+	_, out, err := c.Load(context.Background(), run.Catalog(), LoadOptions{Logger: discardLogger(), Daemon: program})
 	require.NoError(t, err)
 	require.Regexp(t, "cannot emulate a shared channel", out.Result.Warnings)
 	require.Empty(t, out.Result.Channels)

@@ -28,29 +28,32 @@ func PortalName(i int) string { return "portal-" + strconv.Itoa(i) }
 // BackupName names the directory of a process that takes backups.
 func BackupName(i int) string { return "backup-" + strconv.Itoa(i) }
 
-// party is the identity of a process: its public keys, and its private key if that is available here.
-type party struct {
+// processIdentity is the identity of a process: its public keys, and its private key if that is available here.
+type processIdentity struct {
 	nettcp.Member
 	seed *[32]byte
 }
 
-// newParty returns a party with a new private key.
-func newParty(first int64, count int) (party, error) {
+// newProcessIdentity returns a party with a new private key.
+func newProcessIdentity(first int64, count int) (processIdentity, error) {
 	seed := new([32]byte)
 	if _, err := rand.Read(seed[:]); err != nil {
-		return party{}, err
+		return processIdentity{}, err
 	}
 	m, err := nettcp.MemberOf(protocols.NodeID(first), count, "", *seed)
-	return party{m, seed}, err
+	return processIdentity{m, seed}, err
 }
 
-// replicaParty returns the identity of replica i.
-func (o *InitOptions) replicaParty(i int) (party, error) {
-	if o.Genesis == nil || o.Restored != nil && slices.Contains(o.Restored.renewed, i) {
-		return newParty(int64(i), 1)
+// replicaIdentity returns the identity of replica i.
+func (o *InitOptions) replicaIdentity(i int) (processIdentity, error) {
+	if o.Genesis == nil || o.Restored != nil && slices.Contains(o.Restored.replacedFounders, i) {
+		return newProcessIdentity(int64(i), 1)
 	}
 	v := &o.Genesis.Validators[i]
-	p := party{Member: nettcp.Member{First: protocols.NodeID(i), Count: 1, TLS: v.TLS, Public: auth.Public{Verify: v.Verify, Agree: v.Agree}}}
+	p := processIdentity{Member: nettcp.Member{
+		First: protocols.NodeID(i), Count: 1, TLS: v.TLS,
+		Public: auth.Public{Verify: v.Verify, Agree: v.Agree},
+	}}
 	for k := range o.Seeds {
 		m, err := nettcp.MemberOf(p.First, 1, "", o.Seeds[k])
 		if err != nil {
@@ -63,15 +66,17 @@ func (o *InitOptions) replicaParty(i int) (party, error) {
 	return p, nil
 }
 
-// grant creates the directories of client processes, and assigns them consecutive ranges of count ids.
-func grant(a *nettcp.Authority, dirs []string, first protocols.NodeID, count int, o InitOptions) (list []node.Grant, err error) {
+// grantClientRanges creates the directories of client processes, and assigns them consecutive ranges of count ids.
+func grantClientRanges(
+	a *nettcp.Authority, dirs []string, first protocols.NodeID, count int, o InitOptions,
+) (list []node.Grant, err error) {
 	for i, dir := range dirs {
 		n := &node.Node{Node: int64(first) + int64(i*count), Fsync: "off", Log: o.Log}
-		who, err := newParty(n.Node, count)
+		who, err := newProcessIdentity(n.Node, count)
 		if err != nil {
 			return nil, err
 		}
-		m, err := issue(a, dir, n, who, o)
+		m, err := createNodeDir(a, dir, n, who, o)
 		if err != nil {
 			return nil, err
 		}
@@ -80,10 +85,12 @@ func grant(a *nettcp.Authority, dirs []string, first protocols.NodeID, count int
 	return list, nil
 }
 
-// issue creates a node's directory with its configuration, its certificate and, if available, its private key.
-func issue(a *nettcp.Authority, dir string, n *node.Node, who party, o InitOptions) (nettcp.Member, error) {
+// createNodeDir creates a node's directory with its configuration, its certificate and, if available, its private key.
+func createNodeDir(
+	a *nettcp.Authority, dir string, n *node.Node, who processIdentity, o InitOptions,
+) (nettcp.Member, error) {
 	m := who.Member
-	origin := o.origin
+	origin := o.createdAt
 	if origin.IsZero() {
 		origin = o.Now
 	}

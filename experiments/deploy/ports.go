@@ -66,7 +66,8 @@ func (c *Cluster) checkPortsFree(names ...string) error {
 	}
 }
 
-// checkOwnAddress refuses to start a second copy of a remote process here. The daemon would assume NAT, and run.
+// checkOwnAddress returns an error if the named process has the address of another machine. Without this check, the
+// daemon would assume that it is behind NAT, and would run as a second copy of the remote process.
 func (c *Cluster) checkOwnAddress(name string) error {
 	n, err := node.LoadNode(filepath.Join(c.Path(name), node.NodeFile))
 	if err != nil {

@@ -41,8 +41,8 @@ type Cluster struct {
 
 // launchOptions modifies how a Cluster starts processes.
 type launchOptions struct {
-	// parent, if set, is the standard input of all processes, which exit when it is closed.
-	parent *os.File
+	// parentPipe, if set, is the standard input of all processes, which exit when it is closed.
+	parentPipe *os.File
 	// args holds additional daemon arguments, by process name.
 	args map[string][]string
 }
@@ -59,11 +59,11 @@ type process struct {
 	pid int // 0 if it is not running
 }
 
-// process looks for the process of a replica.
-func (c *Cluster) process(i int) (process, error) { return c.processByName(ReplicaName(i)) }
+// replicaProcess looks for the process of a replica.
+func (c *Cluster) replicaProcess(i int) (process, error) { return c.processByName(ReplicaName(i)) }
 
-// processes names the directories of all processes that Up starts.
-func (c *Cluster) processes() []string {
+// processNames names the directories of all processes that Up starts.
+func (c *Cluster) processNames() []string {
 	var names []string
 	for _, i := range c.activeReplicas() {
 		names = append(names, ReplicaName(i))
@@ -131,13 +131,13 @@ func (p *process) matchesCommandLine(line []byte) bool {
 		strings.Contains(string(line), "\x00--data\x00"+p.dir+"\x00")
 }
 
-// Daemon returns the program that runs nodes: edgebftd beside this program or in PATH, or else this program,
-// which acts as the daemon under that name.
+// Daemon returns the binary that runs nodes. It prefers an edgebftd next to this program or in PATH. Otherwise it
+// returns this program, which acts as the daemon when it is started under the name edgebftd.
 func Daemon() (string, error) { return DaemonOf(new(scenario.Catalog)) }
 
-// DaemonOf is Daemon for clusters whose scenarios are resolved against the catalog. A program that extends the catalog
-// is always its own daemon, because edgebftd lacks the extensions. Other programs prefer an edgebftd, which may be
-// smaller or built for the purpose.
+// DaemonOf is like [Daemon], but takes into account the catalog that the cluster's scenario is resolved against. A
+// program that extends the catalog is always its own daemon, because edgebftd lacks the extensions. Other programs
+// prefer an edgebftd, which may be smaller or built for the purpose.
 func DaemonOf(catalog *scenario.Catalog) (string, error) {
 	self, err := os.Executable()
 	if catalog.Program != "" {
@@ -193,13 +193,13 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 	cmd.Args[0] = node.DaemonName
 	cmd.Stdout, cmd.Stderr = out, out
 	if os.Getenv(maxProcsEnv) == "" {
-		// Processes that outnumber the cores slow each other down if each uses all of them.
+		// Divide the cores among the processes. If many processes each used all cores, they would slow each other down.
 		cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", maxProcsEnv, max(cgroup.Cores()/(len(c.Replicas)+len(c.Members)+len(c.Gateways)+len(c.Relays)), 1)))
 	}
 	if o := c.launch; o != nil {
 		cmd.Args = append(cmd.Args, o.args[name]...)
-		if o.parent != nil {
-			cmd.Args, cmd.Stdin = append(cmd.Args, node.WithParent), o.parent
+		if o.parentPipe != nil {
+			cmd.Args, cmd.Stdin = append(cmd.Args, node.WithParent), o.parentPipe
 		}
 	}
 	if err := errors.Join(proc.Start(cmd, filepath.Join(dir, pidFile)), out.Close()); err != nil {
@@ -210,10 +210,10 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 
 // hasRemoteAddress reports whether a replica's address belongs to another machine.
 func (c *Cluster) hasRemoteAddress(i int) bool {
-	return remoteAddress(c.Replicas[i].Address)
+	return isRemoteAddress(c.Replicas[i].Address)
 }
 
-func remoteAddress(address string) bool {
+func isRemoteAddress(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	ip := net.ParseIP(host)
 	return err == nil && host != "localhost" && (ip == nil || !ip.IsLoopback())
@@ -227,7 +227,7 @@ func (c *Cluster) Up(ctx context.Context, daemon string) error {
 			return exit.Errorf(exit.Usage, "%s belongs to %s, but up starts replicas on this machine only; see docs/operations/deployment.md for starting remote replicas; status and load also work from here", ReplicaName(i), c.Replicas[i].Address)
 		}
 	}
-	if err := c.checkPortsFree(c.processes()...); err != nil {
+	if err := c.checkPortsFree(c.processNames()...); err != nil {
 		return err // fail before starting any process
 	}
 	for _, i := range c.activeReplicas() {
@@ -299,7 +299,8 @@ func (c *Cluster) awaitAlive(ctx context.Context, name string) error {
 			return err
 		}
 		if p.pid == 0 {
-			return fmt.Errorf("%s exited during startup; its log %s ends with:\n%s", name, filepath.Join(dir, logFile), tail(filepath.Join(dir, logFile)))
+			return fmt.Errorf("%s exited during startup; its log %s ends with:\n%s", name, filepath.Join(dir, logFile),
+				readLastLines(filepath.Join(dir, logFile)))
 		}
 		if state, _ := p.inspect(); state == "paused" {
 			return exit.Errorf(exit.Usage, "%s is paused; resume it with: edgebft cluster fault resume", name)
@@ -318,8 +319,8 @@ func (c *Cluster) awaitAlive(ctx context.Context, name string) error {
 	}
 }
 
-// tail returns the last lines of a file.
-func tail(path string) string {
+// readLastLines returns the last lines of a file.
+func readLastLines(path string) string {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return err.Error()
@@ -332,9 +333,9 @@ func tail(path string) string {
 // directory.
 func (c *Cluster) Down(ctx context.Context, purge bool) error {
 	var running []process
-	names := append(c.processes(), c.followerDirs()...)
+	names := append(c.processNames(), c.followerDirs()...)
 	for i := range c.Replicas {
-		if c.Gone(i) { // a command that was interrupted may have left its process
+		if c.Gone(i) { // an interrupted command may have left a former member running
 			names = append(names, ReplicaName(i))
 		}
 	}
@@ -422,7 +423,7 @@ func (c *Cluster) purge() error {
 	if !c.Restored.Empty() {
 		names = append(names, c.Restored.File)
 	}
-	for _, name := range append(append(names, c.processes()...), node.ClusterFile) {
+	for _, name := range append(append(names, c.processNames()...), node.ClusterFile) {
 		if err := os.RemoveAll(c.Path(name)); err != nil {
 			return err
 		}
@@ -451,7 +452,7 @@ func (c *Cluster) Fault(kind string, replica int, daemon string) error {
 			return err
 		}
 	}
-	return c.fault(kind, ReplicaName(replica), daemon)
+	return c.applyProcessFault(kind, ReplicaName(replica), daemon)
 }
 
 func (c *Cluster) checkReplicaID(replica int) error {
@@ -470,7 +471,7 @@ func (c *Cluster) Begun(ctx context.Context, replica int) error {
 	return nil
 }
 
-func (c *Cluster) fault(kind, name, daemon string) error {
+func (c *Cluster) applyProcessFault(kind, name, daemon string) error {
 	if kind == Start {
 		_, err := c.start(name, daemon)
 		return err
@@ -521,7 +522,7 @@ func (c *Cluster) wipe(r int) error {
 	}
 	st := n.Storage()
 	if st == nil {
-		return nil // it stores nothing
+		return nil // the replica has no storage
 	}
 	entries, err := os.ReadDir(st.Dir)
 	if err != nil {

@@ -41,7 +41,7 @@ func (c *Cluster) WriteTargets() error {
 func (c *Cluster) writeTargets(file string, names []string) error {
 	targets := []string{}
 	for _, name := range names {
-		if n, err := c.reachable(name); err == nil && n.Metrics != "" {
+		if n, err := c.nodeFileOrDefault(name); err == nil && n.Metrics != "" {
 			targets = append(targets, n.Metrics)
 		}
 	}

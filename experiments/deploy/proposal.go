@@ -28,8 +28,8 @@ const ProposalFile = "proposal.yaml"
 type Proposal struct {
 	Present, Next *epoch.Record
 	signatures    map[protocols.Digest][]byte // by public key; all are verified
-	// then, if not nil, is the change that follows Next. Administrators approve both at once.
-	then *Proposal
+	// followUp, if not nil, is the change that follows Next. Administrators approve both at once.
+	followUp *Proposal
 }
 
 // proposalText is the content of ProposalFile.
@@ -47,11 +47,11 @@ type approvalText struct {
 	Signature string   `key:"signature" doc:"Ed25519 signature, in hexadecimal"`
 }
 
-// sha is the hash function of real clusters.
-type sha struct{}
+// sha256Hasher is the hash function of real clusters.
+type sha256Hasher struct{}
 
 // Digest implements protocols.Hasher.
-func (sha) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
+func (sha256Hasher) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
 
 // ReadProposal reads a proposal, and rejects it if its records or signatures are inconsistent.
 func ReadProposal(path string) (*Proposal, error) {
@@ -65,7 +65,7 @@ func ReadProposal(path string) (*Proposal, error) {
 	}
 	p, err := parseProposal(doc, text.Present, text.Next, "approvals", text.Approvals)
 	if err == nil && text.Then != "" {
-		p.then, err = parseProposal(doc, text.Next, text.Then, "then_approvals", text.ThenApprovals)
+		p.followUp, err = parseProposal(doc, text.Next, text.Then, "then_approvals", text.ThenApprovals)
 	}
 	return p, err
 }
@@ -84,10 +84,10 @@ func parseProposal(doc *strict.Document, present, next, key string, approvals []
 	}
 	p := &Proposal{Present: record(present), Next: record(next), signatures: make(map[protocols.Digest][]byte)}
 	const remedy = "remove the file and rerun the command that created it"
-	if p.Present == nil || p.Next == nil || p.Next.Former != p.Present.Digest(sha{}) {
+	if p.Present == nil || p.Next == nil || p.Next.Former != p.Present.Digest(sha256Hasher{}) {
 		return nil, doc.Errorf("", "the epoch records are corrupt; %s", remedy)
 	}
-	message := p.message()
+	message := p.approvalMessage()
 	for i, a := range approvals {
 		signature, err := hex.DecodeString(a.Signature)
 		if err != nil || !auth.RealApp().Verify(a.Key, message, signature) {
@@ -105,8 +105,8 @@ func (p *Proposal) Write(path string) error {
 		return base64.StdEncoding.EncodeToString(b)
 	}
 	text := proposalText{Schema: 1, Present: encode(p.Present), Next: encode(p.Next), Approvals: p.approvalTexts()}
-	if p.then != nil {
-		text.Then, text.ThenApprovals = encode(p.then.Next), p.then.approvalTexts()
+	if p.followUp != nil {
+		text.Then, text.ThenApprovals = encode(p.followUp.Next), p.followUp.approvalTexts()
 	}
 	data, err := yaml.Marshal(strict.Text(text, nil))
 	if err != nil {
@@ -124,7 +124,9 @@ func (p *Proposal) approvalTexts() (list []approvalText) {
 	return list
 }
 
-func (p *Proposal) message() []byte { return epoch.ApprovalMessage(p.Next.Digest(sha{})) }
+func (p *Proposal) approvalMessage() []byte {
+	return epoch.ApprovalMessage(p.Next.Digest(sha256Hasher{}))
+}
 
 // Signers lists the keys whose signatures count: the current administrators, followed by the new administrators.
 func (p *Proposal) Signers() []protocols.Digest {
@@ -146,9 +148,9 @@ func (p *Proposal) Sign(secret node.Key) bool {
 	if !slices.Contains(p.Signers(), key) {
 		return false
 	}
-	signature := auth.RealApp().Sign(secret, p.message())
-	if p.signatures[key] = signature[:]; p.then != nil {
-		p.then.Sign(secret)
+	signature := auth.RealApp().Sign(secret, p.approvalMessage())
+	if p.signatures[key] = signature[:]; p.followUp != nil {
+		p.followUp.Sign(secret)
 	}
 	return true
 }
@@ -163,9 +165,9 @@ func (p *Proposal) approvals(r *epoch.Record) (list []epoch.Approval) {
 	return list
 }
 
-// Lacks describes the missing approvals, or returns "". The members require approvals only from the current
-// administrators. Lacks also requires enough of the proposed administrators to sign, because a mistyped key could block
-// all future changes.
+// Lacks describes the missing approvals, or returns "". The replicas require approvals only from the current
+// administrators. This method also requires enough of the proposed administrators to sign, because a mistyped key could
+// block all future changes.
 func (p *Proposal) Lacks() string {
 	if has, need := len(p.approvals(p.Present)), int(p.Present.Need); has < need {
 		return fmt.Sprintf("the change has %d of %d required administrator approvals", has, need)
@@ -176,8 +178,8 @@ func (p *Proposal) Lacks() string {
 	return ""
 }
 
-// rotates reports whether the change gives an existing member a new key.
-func (p *Proposal) rotates(id int) bool {
+// rotatesKeyOf reports whether the change gives an existing member a new key.
+func (p *Proposal) rotatesKeyOf(id int) bool {
 	before, after := p.Present.Member(protocols.NodeID(id)), p.Next.Member(protocols.NodeID(id))
 	return before != nil && after != nil && before.Verify != after.Verify
 }
@@ -187,7 +189,8 @@ func (p *Proposal) Upgrades() bool {
 	before, _ := p.Present.Setting(epoch.AppSetting(node.RulesSetting))
 	after, _ := p.Next.Setting(epoch.AppSetting(node.RulesSetting))
 	same := slices.EqualFunc(p.Present.Members, p.Next.Members, func(a, b epoch.Member) bool { return a.ID == b.ID && a.Verify == b.Verify })
-	return same && (p.Next.Version > p.Present.Version || after > before || slices.Contains(p.Next.Settings, portalBlocks[0]) != slices.Contains(p.Present.Settings, portalBlocks[0]))
+	return same && (p.Next.Version > p.Present.Version || after > before ||
+		slices.Contains(p.Next.Settings, portalBlockSettings[0]) != slices.Contains(p.Present.Settings, portalBlockSettings[0]))
 }
 
 // Changes describes every difference between the current and the proposed record.
@@ -265,9 +268,9 @@ func (p *Proposal) Changes() (lines []string) {
 	if next.Need != old.Need {
 		addLine("a change needs %d approvals (was %d)", next.Need, old.Need)
 	}
-	if p.then != nil {
-		for _, line := range p.then.Changes() {
-			addLine("in epoch %d, %s", p.then.Next.Epoch, line)
+	if p.followUp != nil {
+		for _, line := range p.followUp.Changes() {
+			addLine("in epoch %d, %s", p.followUp.Next.Epoch, line)
 		}
 	}
 	return lines

@@ -40,8 +40,9 @@ func (c *Cluster) Reserve() (release func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// Step plans one reconfiguration, which adds all replicas in join and removes as many of leave as is allowed at once.
-// The plan omits the other members, because this directory's data on them may be stale.
+// Step plans one reconfiguration. The plan adds all joining replicas, and removes as many of the leaving replicas as is
+// allowed at once. The result left lists the replicas that still have to leave. The plan omits the other members,
+// because this directory's data on them may be stale.
 func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, err error) {
 	r := c.Record()
 	n, old := len(r.Members), int(r.F)
@@ -71,7 +72,7 @@ func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, 
 	}
 	size := n - at + len(join)
 	most := c.Most(size)
-	if len(leave) > at { // a higher f would keep the others from leaving
+	if len(leave) > at { // do not raise f yet, because that would block the remaining removals
 		most = min(most, old)
 	}
 	switch left = leave[at:]; {
@@ -137,7 +138,8 @@ func (c *Cluster) Turns() int {
 // Member returns a replica's entry for an epoch record.
 func (c *Cluster) Member(id int) epoch.Member {
 	r := c.Replicas[id]
-	if m := c.Record().Member(protocols.NodeID(id)); m != nil && m.Address != "" { // a move does not change the record
+	// the record keeps a moved member's old address
+	if m := c.Record().Member(protocols.NodeID(id)); m != nil && m.Address != "" {
 		r.Address = m.Address
 	}
 	return epoch.Member{ID: protocols.NodeID(id), Address: r.Address, TLS: protocols.Digest(r.TLS), Verify: protocols.Digest(r.Verify), Agree: protocols.Digest(r.Agree)}
@@ -256,7 +258,7 @@ func (c *Cluster) activeReplicas() (list []int) {
 
 // Retire stops the process of a replica that has left, if it runs on this machine.
 func (c *Cluster) Retire(ctx context.Context, id int) error {
-	p, err := c.process(id)
+	p, err := c.replicaProcess(id)
 	if err != nil || p.pid == 0 {
 		return err
 	}
@@ -276,7 +278,7 @@ func (c *Cluster) NewKey(id int, now time.Time) (epoch.Member, error) {
 	if err != nil {
 		return m, err
 	}
-	authority, err := c.issuer()
+	authority, err := c.loadAuthority()
 	if err != nil {
 		return m, err
 	}
@@ -301,8 +303,8 @@ func (c *Cluster) MayTakeKeys() error {
 	return nil
 }
 
-// issuer loads the CA, whose private key is on the machine that created the cluster.
-func (c *Cluster) issuer() (*nettcp.Authority, error) {
+// loadAuthority loads the CA, whose private key is on the machine that created the cluster.
+func (c *Cluster) loadAuthority() (*nettcp.Authority, error) {
 	list, err := node.ReadCertificates(c.AuthorityFile())
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
@@ -323,7 +325,7 @@ func (c *Cluster) CaughtUp(ctx context.Context, id int) error {
 	path := filepath.Join(c.Path(ReplicaName(id)), node.NodeFile)
 	for {
 		err := node.Check(path, node.CaughtUp)
-		if err == nil || exit.Code(err) == exit.Usage { // a usage error means that it has no metrics address
+		if err == nil || exit.Code(err) == exit.Usage { // a usage error means that the replica has no metrics address
 			return nil
 		}
 		select {

@@ -22,7 +22,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// reconfigure adds count replicas and removes those in leave, in as many steps as needed.
+// reconfigure adds count replicas and removes the listed replicas, in as many steps as needed.
 func (c *Cluster) reconfigure(t testing.TB, program string, count int, leave ...int) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -45,8 +45,8 @@ func (c *Cluster) reconfigure(t testing.TB, program string, count int, leave ...
 	}
 }
 
-// rotate gives all members new keys.
-func (c *Cluster) rotate(t testing.TB) {
+// rotateKeys gives all members new keys.
+func (c *Cluster) rotateKeys(t testing.TB) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	for _, id := range c.Present() {
@@ -77,11 +77,11 @@ func TestReconfigurationUnderLoad(t *testing.T) {
 }
 
 func reconfigureUnderLoad(t *testing.T, protocol string) {
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "always", "clients=4", "protocol="+protocol)
 	c.InitialVersion = 0 // the test raises the version
 	require.NoError(t, node.Write(c.Path(node.ClusterFile), c.Cluster))
-	c.up(t, program)
+	c.requireUp(t, program)
 	l := c.startCounterLoad(t, 1<<40)
 	l.awaitAcks(t, 100)
 
@@ -96,7 +96,7 @@ func reconfigureUnderLoad(t *testing.T, protocol string) {
 	require.Equal(t, []int{4, 5, 6, 7, 8, 9, 10}, c.Present())
 	l.awaitAcks(t, l.acked.Load()+100)
 
-	c.rotate(t)
+	c.rotateKeys(t)
 	for _, id := range c.Present() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		require.NoError(t, c.Again(ctx, id, program))
@@ -115,16 +115,16 @@ func reconfigureUnderLoad(t *testing.T, protocol string) {
 	l.awaitAcks(t, l.acked.Load()+100)
 	l.stop.Store(true)
 	<-l.finished
-	require.Empty(t, l.wrong)
+	require.Empty(t, l.wrongResults)
 	c.requireAgreement(t)
 	c.killAndRestartAll(t, program)
 }
 
 func TestFaultsOfALoadNameTheCurrentMembers(t *testing.T) {
 	testenv.Campaign(t)
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "never", "clients=4", "protocol=pbft")
-	c.up(t, program)
+	c.requireUp(t, program)
 	c.reconfigure(t, program, 1, 0)
 	load := func(replica string) error {
 		_, _, err := c.Load(t.Context(), run.Catalog(), LoadOptions{Daemon: program, Set: []string{
@@ -142,9 +142,9 @@ func TestRaftReconfigurationUnderLoad(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "always", "clients=4", "protocol=etcd-raft")
-	c.up(t, program)
+	c.requireUp(t, program)
 	l := c.startCounterLoad(t, 1<<40)
 	l.awaitAcks(t, 100)
 	require.Zero(t, c.Turns())
@@ -154,11 +154,11 @@ func TestRaftReconfigurationUnderLoad(t *testing.T) {
 	c.reconfigure(t, program, 0, 2)
 	require.Equal(t, []int{3, 4, 5}, c.Present())
 	l.awaitAcks(t, l.acked.Load()+100)
-	c.rotate(t)
+	c.rotateKeys(t)
 	l.awaitAcks(t, l.acked.Load()+100)
 	l.stop.Store(true)
 	<-l.finished
-	require.Empty(t, l.wrong)
+	require.Empty(t, l.wrongResults)
 	c.requireAgreement(t)
 	c.killAndRestartAll(t, program)
 }
@@ -166,7 +166,7 @@ func TestRaftReconfigurationUnderLoad(t *testing.T) {
 // killAndRestartAll kills and restarts all members, and checks that they still form a cluster.
 func (c *Cluster) killAndRestartAll(t *testing.T, program string) {
 	for _, id := range c.Present() {
-		p, err := c.process(id)
+		p, err := c.replicaProcess(id)
 		require.NoError(t, err)
 		require.NoError(t, p.signal(syscall.SIGKILL))
 		require.NoError(t, p.awaitExit(context.Background()))
@@ -185,13 +185,13 @@ func TestAShrunkClusterStarts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "always", "clients=1", "f=2")
-	c.up(t, program)
+	c.requireUp(t, program)
 	c.reconfigure(t, program, 0, 0, 1, 2)
 	require.Equal(t, []int{3, 4, 5, 6}, c.Present())
 	for _, id := range c.Present() {
-		p, err := c.process(id)
+		p, err := c.replicaProcess(id)
 		require.NoError(t, err)
 		require.NoError(t, p.signal(syscall.SIGKILL))
 		require.NoError(t, p.awaitExit(context.Background()))
@@ -201,21 +201,24 @@ func TestAShrunkClusterStarts(t *testing.T) {
 	require.NoError(t, c.Up(ctx, program))
 	l := c.startCounterLoad(t, 20)
 	<-l.finished
-	require.Empty(t, l.wrong)
+	require.Empty(t, l.wrongResults)
 	c.requireAgreement(t)
 }
 
-// A client that slept while all founders were replaced finds the new members in the file that the reconfigurations
-// wrote.
+// A client is suspended while all initial members are replaced. When it resumes, it finds the new members in the file
+// that the reconfigurations wrote.
 func TestSleepingClientFindsNewMembers(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "always", "clients=1")
-	c.up(t, program)
-	l := &sleeper{counterLoad: counterLoad{limit: 1 << 40, finished: make(chan struct{})}, wake: make(chan struct{})}
+	c.requireUp(t, program)
+	l := &suspendableLoad{
+		counterLoad: counterLoad{limit: 1 << 40, finished: make(chan struct{})},
+		wake:        make(chan struct{}),
+	}
 	c.startLoad(t, l)
 	l.awaitAcks(t, 10)
 	l.asleep.Store(true)
@@ -227,18 +230,18 @@ func TestSleepingClientFindsNewMembers(t *testing.T) {
 	l.awaitAcks(t, l.acked.Load()+50)
 	l.stop.Store(true)
 	<-l.finished
-	require.Empty(t, l.wrong)
+	require.Empty(t, l.wrongResults)
 }
 
-// sleeper is a counterLoad that can block the clients' event loop, as if their process were suspended.
-type sleeper struct {
+// suspendableLoad is a counterLoad that can block the clients' event loop, as if their process were suspended.
+type suspendableLoad struct {
 	counterLoad
 	asleep atomic.Bool
 	wake   chan struct{}
 }
 
 // Completed implements protocols.Load.
-func (l *sleeper) Completed(i int, c protocols.Completion) {
+func (l *suspendableLoad) Completed(i int, c protocols.Completion) {
 	if l.asleep.Load() {
 		<-l.wake
 	}
@@ -251,7 +254,7 @@ func TestAppointAnAdministrator(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "always", "clients=1")
 	path := c.Path(node.ClusterFile)
 	text, err := os.ReadFile(path)
@@ -262,7 +265,7 @@ func TestAppointAnAdministrator(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, c.Administrators)
 	require.Empty(t, c.Operators)
-	c.up(t, program)
+	c.requireUp(t, program)
 	plan, _, err := c.Step(nil, nil, -1)
 	require.NoError(t, err)
 	require.ErrorContains(t, c.Change(t.Context(), plan, slog.New(slog.DiscardHandler), nil), "edgebft cluster member admin")
@@ -270,7 +273,7 @@ func TestAppointAnAdministrator(t *testing.T) {
 	t.Run("before", func(t *testing.T) {
 		l := c.startCounterLoad(t, 20)
 		<-l.finished
-		require.Empty(t, l.wrong)
+		require.Empty(t, l.wrongResults)
 	})
 	require.NoError(t, c.Appoint(time.Now()))
 	require.ErrorContains(t, c.Appoint(time.Now()), "already")
@@ -282,7 +285,7 @@ func TestAppointAnAdministrator(t *testing.T) {
 	for _, id := range c.Present() {
 		require.NoError(t, c.Again(ctx, id, program))
 	}
-	l := &counterLoad{from: 20, limit: 1 << 40, finished: make(chan struct{})}
+	l := &counterLoad{initialValue: 20, limit: 1 << 40, finished: make(chan struct{})}
 	c.startLoad(t, l)
 	l.awaitAcks(t, 10)
 	c.reconfigure(t, program, 1, 0)
@@ -290,7 +293,7 @@ func TestAppointAnAdministrator(t *testing.T) {
 	l.awaitAcks(t, l.acked.Load()+50)
 	l.stop.Store(true)
 	<-l.finished
-	require.Empty(t, l.wrong)
+	require.Empty(t, l.wrongResults)
 }
 
 // The ledger time of a scenario advances even after all replicas named in its genesis have left.
@@ -299,15 +302,15 @@ func TestLedgerTimeOutlivesTheFounders(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	program := daemon(t)
+	program := buildDaemon(t)
 	c := newCluster(t, "always", "workload.app=market", "workload.keys=16", "clients=8", "window.warmup=500ms", "window.measure=2s", "workload.options.epochs=60")
-	c.up(t, program)
+	c.requireUp(t, program)
 	for id := range 4 {
 		c.reconfigure(t, program, 1, id)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	_, out, err := c.Load(ctx, run.Catalog(), LoadOptions{}) // it waits until the ledger has caught up with the clock
+	_, out, err := c.Load(ctx, run.Catalog(), LoadOptions{}) // Load waits for ledger time to reach the wall clock
 	require.NoError(t, err)
 	require.Greater(t, out.Result.Committed, int64(30))
 	require.Less(t, out.Result.Rejected, out.Result.Committed/4)

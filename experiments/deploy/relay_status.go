@@ -24,14 +24,16 @@ type RelayStatus struct {
 	Address string `json:"address"`
 	// State is up or down.
 	State string `json:"state"`
-	// Standing is the relay's status in PAG. Reports by f+1 validators that it is barred or suspended override its own.
+	// Standing is the relay's membership status in the gossip protocol PAG, as the relay reports it. If f+1 validators
+	// report the relay as barred or suspended, their reports take precedence.
 	Standing string `json:"standing,omitempty"`
-	// Height, Root and Peers, the number of followers that it serves, are the relay's own report.
+	// Height, Root and Peers are reported by the relay itself. Peers is the number of followers that the relay serves.
 	Height   uint64   `json:"height"`
 	Root     string   `json:"root"`
 	Peers    int      `json:"peers"`
 	Warnings []string `json:"warnings"`
-	// ProvedAgeMS is the time since a quorum vouched for its state, as it reports, or nil without a proof.
+	// ProvedAgeMS is the time since a quorum of validators last confirmed the relay's state, as reported by the relay. It
+	// is nil if the relay has no such proof.
 	ProvedAgeMS *int64 `json:"proved_age_ms"`
 }
 
@@ -108,13 +110,13 @@ func (c *Cluster) relayStatus(ctx context.Context, f followerdir.Follower) Relay
 	return st
 }
 
-// maxContactAge is the silence after which a follower reports that it is not ready.
+// maxContactAge is how long a follower may be without contact before it reports that it is not ready.
 const maxContactAge = 10 * time.Second
 
-// reachable returns the node file of a process. For a remote relay that was enrolled from another copy of the
-// directory, it returns the default HTTP address.
-func (c *Cluster) reachable(name string) (*node.Node, error) {
-	n, err := c.nodeFile(name)
+// nodeFileOrDefault returns the node file of a process. A remote relay has no node file here if it was enrolled from
+// another copy of the directory. The result then holds the relay's default HTTP address.
+func (c *Cluster) nodeFileOrDefault(name string) (*node.Node, error) {
+	n, err := c.loadNodeFile(name)
 	if err == nil {
 		return n, nil
 	}
@@ -128,7 +130,7 @@ func (c *Cluster) reachable(name string) (*node.Node, error) {
 }
 
 func (c *Cluster) fetchJSON(ctx context.Context, name, path string, limit int64, v any) error {
-	n, err := c.reachable(name)
+	n, err := c.nodeFileOrDefault(name)
 	if err != nil {
 		return err
 	}

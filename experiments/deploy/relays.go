@@ -24,7 +24,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// relayPort differs from firstPort, so that a relay can share a machine with a replica.
+// relayPort is the default port of a relay. It differs from defaultReplicaPort, so that a relay can share a machine
+// with a replica.
 const relayPort = 7100
 
 func relayName(slot int) string { return enrol.Name(enrol.RelayID(slot)) }
@@ -35,9 +36,10 @@ type RelayOptions struct {
 	Addresses []string
 	// Round fixes the duration of a gossip round. 0 keeps the current setting.
 	Round time.Duration
-	// AdaptiveRound lets the round grow with the measured delay. That is the default for the first relays without Round.
+	// AdaptiveRound lets the gossip round grow with the measured delay. This is the default when a cluster's first relays
+	// are enrolled and Round is 0.
 	AdaptiveRound bool
-	// Readmit enrols relays again with their keys, which lifts their convictions.
+	// Readmit enrols existing relays again with their current keys, which clears their convictions for misbehaviour.
 	Readmit bool
 	// Block is the number of operations per certified block; 0 means 1. It applies if the cluster has no blocks yet or,
 	// from cluster version 6, still uses its protocol's default block length.
@@ -48,7 +50,7 @@ type RelayOptions struct {
 // it writes the directories of new relays. It returns the same plan until the epoch changes, so that a proposal keeps
 // its approvals.
 func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now time.Time) (*epoch.Plan, error) {
-	if err := cmp.Or(checkCertifies(c.Resolved()), c.MayChange(), o.check(len(names))); err != nil {
+	if err := cmp.Or(checkCertifiesBlocks(c.Resolved()), c.MayChange(), o.check(len(names))); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	if err := c.checkBlock(o.Block); err != nil {
@@ -73,7 +75,7 @@ func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now ti
 		switch {
 		case !relays[i].TLS.IsZero(): // a readmitted relay keeps its keys
 		case dryRun:
-			_, err = c.issuer()
+			_, err = c.loadAuthority()
 		default:
 			err = c.writeRelay(&relays[i], metrics[i], now)
 		}
@@ -112,7 +114,7 @@ func (o *RelayOptions) check(relays int) error {
 	return nil
 }
 
-func checkCertifies(s *scenario.Scenario) error {
+func checkCertifiesBlocks(s *scenario.Scenario) error {
 	if !s.Certifies() {
 		return fmt.Errorf("%s does not certify blocks, which followers need; use pbft, rbft, chain or xpaxos", s.Protocol)
 	}
@@ -143,7 +145,7 @@ func (c *Cluster) placeRelays(names []string, o *RelayOptions, current enrol.Set
 		case err != nil:
 		case old == nil && o.Readmit:
 			err = fmt.Errorf("%s is not enrolled; omit --readmit to add it", name)
-		case old == nil && remoteAddress(at.node) != slices.ContainsFunc(c.Present(), c.hasRemoteAddress):
+		case old == nil && isRemoteAddress(at.node) != slices.ContainsFunc(c.Present(), c.hasRemoteAddress):
 			err = fmt.Errorf("%s would be at %s and a replica is at %s; either all or none must have loopback addresses, "+
 				"so check --address", name, at.node, c.Replicas[c.Present()[0]].Address)
 		case old == nil:
@@ -173,7 +175,8 @@ func relayEndpoint(address string) (endpoint, error) {
 	return endpoint{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}, nil
 }
 
-// localRelayEndpoint returns free ports, but keeps the address in a waiting proposal.
+// localRelayEndpoint returns free local ports for a relay. If a pending proposal already has an address for the relay,
+// that address is kept.
 func (c *Cluster) localRelayEndpoint(slot int) (endpoint, error) {
 	at, err := allocateEndpoint(InitOptions{Scenario: c.Resolved(), Host: "127.0.0.1"})
 	if err != nil {
@@ -205,7 +208,7 @@ func (c *Cluster) addressesInUse() addressOwners {
 	taken := make(addressOwners)
 	add := func(name, address string) {
 		taken[address] = name
-		if n, err := c.nodeFile(name); err == nil {
+		if n, err := c.loadNodeFile(name); err == nil {
 			taken[n.Metrics] = name
 		}
 	}
@@ -218,7 +221,7 @@ func (c *Cluster) addressesInUse() addressOwners {
 	return taken
 }
 
-func (c *Cluster) nodeFile(name string) (*node.Node, error) {
+func (c *Cluster) loadNodeFile(name string) (*node.Node, error) {
 	return node.LoadNode(filepath.Join(c.Path(name), node.NodeFile))
 }
 
@@ -231,12 +234,13 @@ func (c *Cluster) writeRelay(r *enrol.Relay, metrics string, now time.Time) erro
 	return err
 }
 
-// defaultRound is short if the relays appear to be on one LAN.
+// defaultRound returns the default duration of a gossip round. The round is shorter if the links are not shaped and all
+// relays have local or private addresses, which suggests a LAN.
 func defaultRound(relays []enrol.Relay, shaped bool) time.Duration {
 	for _, r := range relays {
 		host, _, _ := net.SplitHostPort(r.Address)
 		ip, _ := netip.ParseAddr(host)
-		if shaped || remoteAddress(r.Address) && !ip.IsPrivate() && !ip.IsLinkLocalUnicast() {
+		if shaped || isRemoteAddress(r.Address) && !ip.IsPrivate() && !ip.IsLinkLocalUnicast() {
 			return enrol.DefaultRound
 		}
 	}

@@ -40,7 +40,7 @@ func revokeOffline(t *testing.T, c *Cluster, names ...string) {
 	require.NoError(t, err)
 	plan := &epoch.Plan{F: -1}
 	change.Plan(plan, c.Record())
-	next, err := plan.Apply(c.Record(), c.Record().Digest(sha{}))
+	next, err := plan.Apply(c.Record(), c.Record().Digest(sha256Hasher{}))
 	require.NoError(t, err)
 	require.NoError(t, c.SaveEpochs(append(make([]epoch.Link, c.Record().Epoch), epoch.Link{Record: *next})))
 }
@@ -140,7 +140,7 @@ func TestCARotationRenewsLeavesAndFreesRevocations(t *testing.T) {
 	renewed := read("leaf-kept")
 	require.Equal(t, kept.Seed, renewed.Seed)
 	require.NotEqual(t, kept.Files[node.CAFile], renewed.Files[node.CAFile])
-	certificate, err := os.ReadFile(c.leafCertificate("leaf-kept"))
+	certificate, err := os.ReadFile(c.leafCertificatePath("leaf-kept"))
 	require.NoError(t, err)
 	require.Equal(t, certificate, renewed.Certificate)
 	_, err = certificates().Retire()
@@ -154,7 +154,7 @@ func TestCARotationRenewsLeavesAndFreesRevocations(t *testing.T) {
 	revokeOffline(t, c, "leaf-kept")
 	require.NotContains(t, c.Followers(c.Record()).RevokedLeaves, stolen.ID)
 	for _, x := range certificates().Nodes {
-		require.NotEqual(t, stolen.ID, x.first, "a pruned leaf must not be renewed")
+		require.NotEqual(t, stolen.ID, x.firstNodeID, "a pruned leaf must not be renewed")
 	}
 }
 

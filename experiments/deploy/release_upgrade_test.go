@@ -37,7 +37,7 @@ func TestRollingUpgradeFromLastRelease(t *testing.T) {
 
 func upgradeUnderLoad(t *testing.T, released, protocol string, f int, edge bool) {
 	const requestsPerStep = 200
-	current, currentDaemon := testenv.Program(t, "edgebft"), daemon(t)
+	current, currentDaemon := testenv.Program(t, "edgebft"), buildDaemon(t)
 	dir := filepath.Join(t.TempDir(), "cluster")
 	command := func(program, verb string, flags ...string) {
 		out, err := exec.Command(program, append([]string{"cluster", verb, dir}, flags...)...).CombinedOutput()
@@ -73,7 +73,7 @@ func upgradeUnderLoad(t *testing.T, released, protocol string, f int, edge bool)
 			return false
 		}
 	})
-	require.Empty(t, l.wrong)
+	require.Empty(t, l.wrongResults)
 	upgraded, err := Open(dir, run.Catalog())
 	require.NoError(t, err)
 	require.Equal(t, epoch.MaxVersion(), upgraded.Record().Version)

@@ -21,7 +21,7 @@ import (
 // requireCheckedLoad runs a short load, and requires that the safety checks ran and passed.
 func (c *Cluster) requireCheckedLoad(t testing.TB, set ...string) *result.Result {
 	t.Helper()
-	_, out, err := c.Load(context.Background(), run.Catalog(), LoadOptions{Set: set, Logger: quiet()})
+	_, out, err := c.Load(context.Background(), run.Catalog(), LoadOptions{Set: set, Logger: discardLogger()})
 	require.NoError(t, err)
 	r := out.Result
 	state, reason := r.Judge()
@@ -35,18 +35,18 @@ func (c *Cluster) requireCheckedLoad(t testing.TB, set ...string) *result.Result
 	return r
 }
 
-// A load checks its own executions whatever happened before: a clean stop, kill -9 of all replicas, or a disk loss. By
-// then no replica can report the earliest executions.
+// A load must be able to check its own executions after a clean stop, after kill -9 of all replicas, and after a disk
+// loss. This holds although no replica can then report the cluster's earliest executions.
 func TestLoadsAfterRestarts(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
-	program := daemon(t)
+	program := buildDaemon(t)
 	for _, protocol := range []string{"pbft", "raft", "etcd-raft", "xpaxos", "rbft", "aliph", "azyzzyva"} {
 		t.Run(protocol, func(t *testing.T) {
 			c := newCluster(t, "never", "protocol="+protocol, "clients=8", "options.snapshot_every=300", "window={warmup: 0s, measure: 400ms, cooldown: 0s}")
-			c.up(t, program)
+			c.requireUp(t, program)
 			c.requireCheckedLoad(t)
 			wait, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
@@ -66,11 +66,11 @@ func TestLoadsAfterRestarts(t *testing.T) {
 // A stopped minority does not block a load. Without Byzantine faults, two of three replicas suffice.
 func TestLoadWithOneReplicaDown(t *testing.T) {
 	testenv.Campaign(t)
-	program := daemon(t)
+	program := buildDaemon(t)
 	for _, protocol := range []string{"etcd-raft", "xpaxos", "pbft"} {
 		t.Run(protocol, func(t *testing.T) {
 			c := newCluster(t, "never", "protocol="+protocol, "clients=4", "window={warmup: 0s, measure: 1s, cooldown: 0s}")
-			c.up(t, program)
+			c.requireUp(t, program)
 			require.NoError(t, c.Fault(Kill, len(c.Replicas)-1, ""))
 			c.requireCheckedLoad(t)
 		})
@@ -82,9 +82,9 @@ func TestLoadWithOneReplicaDown(t *testing.T) {
 func TestLoadWhileAllReplicasDie(t *testing.T) {
 	testenv.Campaign(t)
 	c := newCluster(t, "never", "clients=4", "workload.timeout=1s", "checks.liveness_bound=1s", "options.checkpoint=4", "window={warmup: 0s, measure: 3s, cooldown: 0s}")
-	c.up(t, daemon(t))
+	c.requireUp(t, buildDaemon(t))
 	killed := false
-	_, out, err := c.Load(context.Background(), run.Catalog(), LoadOptions{Logger: quiet(), Progress: func(elapsed, _ time.Duration, answered int64) {
+	_, out, err := c.Load(context.Background(), run.Catalog(), LoadOptions{Logger: discardLogger(), Progress: func(elapsed, _ time.Duration, answered int64) {
 		if killed || elapsed < 1200*time.Millisecond || answered < 20 { // wait until the replicas have been compared once
 			return
 		}
@@ -98,13 +98,13 @@ func TestLoadWhileAllReplicasDie(t *testing.T) {
 	require.Equal(t, result.NoProgress, state, "%s %+v %v", reason, out.Result.Safety, out.Result.Labels)
 }
 
-// If another cluster holds the ports, Up fails and names its processes, and their responses are not mistaken for this
-// cluster's.
+// If another cluster holds the ports, Up fails with an error that names that cluster's processes. Responses from those
+// processes are not mistaken for responses of this cluster.
 func TestPortsOfAnotherCluster(t *testing.T) {
 	testenv.Campaign(t)
-	program := daemon(t)
+	program := buildDaemon(t)
 	one, two := newCluster(t, "never"), newCluster(t, "never")
-	one.up(t, program)
+	one.requireUp(t, program)
 	edit := func(path, from, to string) {
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)
@@ -129,7 +129,7 @@ func TestPortsOfAnotherCluster(t *testing.T) {
 	err = two.Up(wait, program)
 	require.ErrorContains(t, err, "address already in use, by process")
 	require.ErrorContains(t, err, one.Path(ReplicaName(0)))
-	_, _, err = two.Load(wait, run.Catalog(), LoadOptions{Logger: quiet()})
+	_, _, err = two.Load(wait, run.Catalog(), LoadOptions{Logger: discardLogger()})
 	require.ErrorContains(t, err, "another")
 	list, err := two.Status(wait)
 	require.NoError(t, err)
@@ -144,6 +144,6 @@ func TestExpiredPollKeepsTheIdentityOfAReplica(t *testing.T) {
 	f := nodePoller{node: &node.Node{Metrics: "127.0.0.1:0"}, wrongNode: true}
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.False(t, f.get(expired, "/counters", nil))
+	require.False(t, f.getJSON(expired, "/counters", nil))
 	require.True(t, f.wrongNode)
 }

@@ -25,14 +25,14 @@ import (
 // Restored holds the data that a restored cluster inherits from the old cluster.
 type Restored struct {
 	node.Restored
-	// Origin is the old cluster's origin, so that ledger time continues.
+	// Origin is the old cluster's creation time. Ledger time counts from it, and so continues across the restore.
 	Origin int64
 
 	// The old cluster's administrators, and the number of approvals that it required.
-	administrators []node.Key
-	approvals      int
-	// renewed lists the genesis validators that had left or rotated their keys. Their original private keys are gone.
-	renewed []int
+	administrators    []node.Key
+	requiredApprovals int
+	// replacedFounders lists the genesis validators that had left or rotated their keys. Their original private keys are gone.
+	replacedFounders []int
 	// workloadRules is node.Cluster.WorkloadRules of the old cluster.
 	workloadRules int
 	// clients are the old cluster's identities clients-N, which keep their client ids.
@@ -73,7 +73,7 @@ func loadBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.
 	if got := c.Anchor(); o.Anchor != "" && got != o.Anchor {
 		return wrong(fmt.Errorf("the backup is from another cluster: its anchor is %s, not %s", got, o.Anchor))
 	}
-	links, err := linksOf(r.Links)
+	links, err := decodeEpochChain(r.Links)
 	if err != nil {
 		return wrong(err)
 	}
@@ -85,8 +85,8 @@ func loadBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.
 	if err != nil {
 		return wrong(err)
 	}
-	v.trustSigner = o.TrustReplica
-	x, err := v.verifyAndLoad(links, &signed, &stream{Reader: io.TeeReader(r, w), size: r.Size})
+	v.acceptSingleSigner = o.TrustReplica
+	x, err := v.verifyAndLoad(links, &signed, &sequentialState{Reader: io.TeeReader(r, w), size: r.Size})
 	if err != nil {
 		return wrong(err)
 	}
@@ -99,7 +99,7 @@ func loadBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.
 	}
 	b = &Backup{
 		File: path, Cluster: c.ID, Anchor: c.Anchor(), Height: signed.Applied, Epoch: uint64(len(links)), Taken: r.Taken, Bytes: r.Size, FileBytes: info.Size(), Signers: len(signed.Signers),
-		Tentative: signed.Root.IsZero(), Portals: portalsIn(&r.Head),
+		Tentative: signed.Root.IsZero(), Portals: countPortalArchives(&r.Head),
 	}
 	if onLoaded != nil {
 		last := c.Founding()
@@ -117,7 +117,7 @@ type RestoreOptions struct {
 	Anchor string
 	// TrustReplica accepts an offline backup, which only one replica has signed.
 	TrustReplica bool
-	// The fields of InitOptions with these names.
+	// The following fields have the same meaning as in InitOptions.
 	Host  string
 	Port  int
 	Hosts []string
@@ -166,7 +166,8 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 	return b, nil
 }
 
-// upgradedOptions returns the protocol options that reconfigurations have set up to a record, as scenario overrides.
+// upgradedOptions returns, as scenario overrides, the protocol options that reconfigurations have set up to and
+// including the given epoch.
 func (c *Cluster) upgradedOptions(last *epoch.Record) (set []string) {
 	for _, o := range c.Resolved().Entry().Options {
 		if value, ok := last.Setting(o.Name); ok {
@@ -188,7 +189,7 @@ func (c *Cluster) initSuccessor(dir string, catalog *scenario.Catalog, last *epo
 		return err
 	}
 	digest, _ := x.Digest()
-	chains, err := c.nextChains()
+	chains, err := c.chainIDsAfterRestore()
 	if err != nil {
 		return err
 	}
@@ -210,8 +211,8 @@ func (c *Cluster) initSuccessor(dir string, catalog *scenario.Catalog, last *epo
 	return errors.Join(next.continueAllTimestamps(x), c.unpackPortals(next), next.WriteTargets())
 }
 
-// nextChains returns the chain ids of all earlier restores, followed by a new, unused id.
-func (c *Cluster) nextChains() ([]int64, error) {
+// chainIDsAfterRestore returns the chain ids of all earlier restores, followed by a new, unused id.
+func (c *Cluster) chainIDsAfterRestore() ([]int64, error) {
 	for {
 		var b [4]byte
 		if _, err := rand.Read(b[:]); err != nil {

@@ -51,7 +51,7 @@ func (c *Cluster) Look(ctx context.Context) ([]Look, error) {
 }
 
 func (c *Cluster) scrape(ctx context.Context, i int) (l Look, err error) {
-	if l.Status, err = c.status(ctx, i, time.Second); err != nil || l.State != "up" {
+	if l.Status, err = c.pollStatus(ctx, i, time.Second); err != nil || l.State != "up" {
 		return l, err
 	}
 	n, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(i)), node.NodeFile))
@@ -99,8 +99,8 @@ func parseMetrics(text string) *Metrics {
 	return m
 }
 
-// Quantile returns the q-quantile, in seconds, of the observations made after the snapshot since. It returns false if
-// there are none. It interpolates linearly within a bucket.
+// Quantile returns the q-quantile of a histogram in seconds. It covers only the observations made after the given
+// earlier snapshot, and returns false if there are none. It interpolates linearly within a bucket.
 func (m *Metrics) Quantile(histogram string, q float64, since *Metrics) (float64, bool) {
 	list, below := m.Buckets[histogram], 0.0
 	counts := make([]float64, len(list))
@@ -123,7 +123,7 @@ func (m *Metrics) Quantile(histogram string, q float64, since *Metrics) (float64
 		if i > 0 {
 			low = list[i-1].Bound
 		}
-		if i == len(list)-1 { // it has no upper bound
+		if i == len(list)-1 { // the last bucket has no upper bound
 			return low, true
 		}
 		return low + (list[i].Bound-low)*(rank-below)/max(n-below, 1), true

@@ -40,7 +40,7 @@ func (c *Cluster) Status(ctx context.Context) ([]Status, error) {
 	var all errgroup.Group
 	for i, id := range ids {
 		all.Go(func() (err error) {
-			out[i], err = c.status(ctx, id, statusTimeout)
+			out[i], err = c.pollStatus(ctx, id, statusTimeout)
 			return err
 		})
 	}
@@ -65,9 +65,9 @@ func (c *Cluster) CheckEdge(replicas []Status) error {
 // statusTimeout allows for the two round trips of an HTTP request on a radio link.
 const statusTimeout = 3 * time.Second
 
-// status polls one replica.
-func (c *Cluster) status(ctx context.Context, i int, timeout time.Duration) (Status, error) {
-	p, err := c.process(i)
+// pollStatus polls one replica.
+func (c *Cluster) pollStatus(ctx context.Context, i int, timeout time.Duration) (Status, error) {
+	p, err := c.replicaProcess(i)
 	if err != nil {
 		return Status{}, err
 	}
@@ -139,7 +139,7 @@ func fetch(ctx context.Context, n *node.Node, path string, maxBytes int64) ([]by
 	return fetchAt(ctx, n, n.Metrics, path, maxBytes)
 }
 
-// fetchAt is fetch for another address of the node.
+// fetchAt is like fetch, but uses the given address instead of the node's metrics address.
 func fetchAt(ctx context.Context, n *node.Node, address, path string, maxBytes int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, netaddr.URL("http", address)+path, nil)
 	if err != nil {
@@ -166,5 +166,5 @@ func fetchAt(ctx context.Context, n *node.Node, address, path string, maxBytes i
 // pollTimeout bounds one HTTP request to a process, because a paused process never responds.
 const pollTimeout = 500 * time.Millisecond
 
-// parallelReads bounds the open queries of a portal's state. A site has thousands of accounts.
+// parallelReads is the maximum number of concurrent queries to a portal. There may be thousands of accounts to query.
 const parallelReads = 16

@@ -30,7 +30,7 @@ const maxChainBytes = 16 << 20
 // reserved the directory. now is the time at which it issues certificates for the members' new keys.
 func (c *Cluster) Sync(ctx context.Context, now time.Time) error {
 	for { // new members may know of still later epochs
-		links, err := c.laterEpochs(ctx)
+		links, err := c.fetchLaterEpochs(ctx)
 		if links == nil {
 			return err
 		}
@@ -50,9 +50,9 @@ func (c *Cluster) Sync(ctx context.Context, now time.Time) error {
 	}
 }
 
-// laterEpochs returns the longest valid chain that extends the directory's, or nil. The signatures authenticate it, so
-// it does not matter which process answers.
-func (c *Cluster) laterEpochs(ctx context.Context) ([]epoch.Link, error) {
+// fetchLaterEpochs returns the longest valid epoch chain that extends the chain in the directory, or nil. A chain is
+// authenticated by its signatures, so it does not matter which process sends it.
+func (c *Cluster) fetchLaterEpochs(ctx context.Context) ([]epoch.Link, error) {
 	known, ids := c.Record(), c.Present()
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -81,7 +81,7 @@ func (c *Cluster) laterEpochs(ctx context.Context) ([]epoch.Link, error) {
 	}
 	slices.SortFunc(chains, func(a, b []epoch.Link) int { return len(b) - len(a) })
 	for _, links := range chains {
-		// Revoked keys could sign another chain from an earlier epoch.
+		// The chain must also extend the last known epoch, because revoked keys could sign a fork from an earlier epoch.
 		if _, err := c.Proven(links, v.auth); err == nil && links[known.Epoch].Record.Former == known.Digest(v.auth) {
 			return links, nil
 		}
@@ -89,13 +89,13 @@ func (c *Cluster) laterEpochs(ctx context.Context) ([]epoch.Link, error) {
 	return nil, nil
 }
 
-// adoptEpochs writes the files of members with unknown keys, and then the chain, so that an interrupted call is
-// repeated.
+// adoptEpochs stores a longer epoch chain, and writes the files of the members whose keys the directory lacks. The
+// chain is written last, so that the next Sync repeats an interrupted call.
 func (c *Cluster) adoptEpochs(links []epoch.Link, now time.Time) error {
 	record := &links[len(links)-1].Record
 	unknown := slices.DeleteFunc(slices.Clone(record.Members), c.knowsKeyOf)
 	for _, m := range unknown {
-		if !remoteAddress(m.Address) {
+		if !isRemoteAddress(m.Address) {
 			return fmt.Errorf("replica %d runs on this machine from another copy of the directory: use that copy", m.ID)
 		}
 	}
@@ -114,7 +114,8 @@ func (c *Cluster) adoptEpochs(links []epoch.Link, now time.Time) error {
 	return c.SaveEpochs(links)
 }
 
-// knowsKeyOf reports whether the directory records a member's key, or has its private key, in use or about to be.
+// knowsKeyOf reports whether the directory has a member's key: either as a recorded public key, or as the replica's
+// current or next private key.
 func (c *Cluster) knowsKeyOf(m epoch.Member) bool {
 	if m.Address == "" || int(m.ID) < len(c.Replicas) && c.Replicas[m.ID].TLS == node.Key(m.TLS) {
 		return true
@@ -144,7 +145,7 @@ func (c *Cluster) writeFilesOf(m epoch.Member, now time.Time) error {
 		if err != nil {
 			return err
 		}
-		if _, err := c.writeReplica(party{Member: nettcp.Member{First: m.ID, TLS: m.TLS}}, at, now); err != nil {
+		if _, err := c.writeReplica(processIdentity{Member: nettcp.Member{First: m.ID, TLS: m.TLS}}, at, now); err != nil {
 			return err
 		}
 		path := filepath.Join(c.Path(ReplicaName(id)), node.NodeFile)

@@ -44,8 +44,9 @@ func (c *Cluster) Accounts(ids []int) (list []int64, err error) {
 	return list, nil
 }
 
-// Reseat makes a plan that changes members or keys also update the ledger's validators, if the cluster has a ledger.
-// Otherwise ledger time would stop once the clock keys in the genesis are out of use.
+// Reseat extends a plan that changes members or keys, so that the plan also updates the ledger's validator set. Without
+// that update, ledger time would stop once the clock keys in the genesis are out of use. Reseat does nothing if the
+// cluster has no ledger.
 func (c *Cluster) Reseat(plan *epoch.Plan) {
 	if c.HasLedger() {
 		plan.Version = max(plan.Version, epoch.Seated)
@@ -68,8 +69,8 @@ func (c *Cluster) Rules() int {
 	return int(max(raised, c.Genesis().Rules, c.Restored.Rules))
 }
 
-// MayRaise returns an error if the ledger cannot be raised to a version of the rules. For a marketplace the version is
-// a minimum, so that the scripts of earlier releases work on ledgers that begin with later rules.
+// MayRaise returns an error if the ledger cannot be upgraded to the given version of its rules. A marketplace also
+// accepts a version below its current one, so that scripts written for earlier releases still work on newer ledgers.
 func (c *Cluster) MayRaise(rules int) error {
 	switch custom := cluster.MaxApplicationRules(c.Cluster); {
 	case custom > 0 && rules > custom:
@@ -101,16 +102,16 @@ func (c *Cluster) Fingerprint() [sha256.Size]byte {
 	return sha256.Sum256(b)
 }
 
-// inherit copies from the old cluster's last epoch its administrators and, if they have changed, the ledger's
-// validators. Founders that were still members keep their seats. The other seats get the accounts of members that
-// joined later.
+// inherit copies the administrators from the old cluster's last epoch. It also copies the fee accounts of the ledger's
+// validators, if the validators have changed. Initial members that never left keep their replica numbers. The remaining
+// numbers get the accounts of members that joined later.
 func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
 	r.workloadRules = old.WorkloadRules
 	if last.Epoch > 0 { // the members signed this record, whereas epoch 0 comes only from the backup's files
 		for _, key := range last.Administrators {
 			r.administrators = append(r.administrators, node.Key(key))
 		}
-		r.approvals = int(last.Need)
+		r.requiredApprovals = int(last.Need)
 	}
 	x, err := node.NewSystem(old.Cluster, old.Resolved())
 	if err != nil {
@@ -125,7 +126,7 @@ func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
 	}
 	r.Accounts, r.Rules = make([]int64, old.Founders()), int64(committee.Rules)
 	others := slices.DeleteFunc(slices.Clone(committee.Seats), func(s market.Seat) bool { return int(s.Replica) < len(r.Accounts) || s.Account == 0 })
-	for i := range r.Accounts { // a successor with a founder's account keeps that founder's seat
+	for i := range r.Accounts { // a later member that uses a departed founder's account takes that founder's number
 		id := protocols.NodeID(i)
 		account := x.Account(last, id)
 		if last.Member(id) != nil {
@@ -140,7 +141,7 @@ func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
 			r.Accounts[i], others = int64(others[0].Account), others[1:]
 		}
 		if f := old.Genesis(); f != nil && (m == nil || m.Verify != protocols.Digest(f.Validators[i].Verify)) {
-			r.renewed = append(r.renewed, i)
+			r.replacedFounders = append(r.replacedFounders, i)
 		}
 	}
 	return nil

@@ -18,8 +18,8 @@ type verifier struct {
 	c      *Cluster
 	system *node.System
 	auth   protocols.Auth
-	// trustSigner accepts a state that only one member has signed.
-	trustSigner bool
+	// acceptSingleSigner accepts a state that only one member has signed.
+	acceptSingleSigner bool
 }
 
 func (c *Cluster) newVerifier() (*verifier, error) {
@@ -39,7 +39,7 @@ func (v *verifier) verifyAndLoad(links []epoch.Link, cert *smr.Certificate, stat
 		return nil, err
 	}
 	f := int(members.F)
-	if v.trustSigner {
+	if v.acceptSingleSigner {
 		f = 0
 	} else if len(cert.Signers) == 1 && f > 0 {
 		return nil, fmt.Errorf("the state is signed by one replica, as in an offline backup, and at least f+1 = %d are needed; add --trust-replica if that replica was not compromised", f+1)
@@ -60,14 +60,14 @@ func (v *verifier) verifyAndLoad(links []epoch.Link, cert *smr.Certificate, stat
 	return x, nil
 }
 
-// stream is a protocols.State that is read once, from its beginning to its end.
-type stream struct {
+// sequentialState is a protocols.State that is read once, from its beginning to its end.
+type sequentialState struct {
 	io.Reader
 	size, at int64
 }
 
 // ReadAt implements io.ReaderAt for sequential reads only.
-func (s *stream) ReadAt(b []byte, at int64) (int, error) {
+func (s *sequentialState) ReadAt(b []byte, at int64) (int, error) {
 	if at != s.at {
 		return 0, fmt.Errorf("non-sequential read of the state: offset %d, expected %d", at, s.at)
 	}
@@ -77,10 +77,10 @@ func (s *stream) ReadAt(b []byte, at int64) (int, error) {
 }
 
 // Write implements io.Writer.
-func (*stream) Write([]byte) (int, error) { return 0, errors.ErrUnsupported }
+func (*sequentialState) Write([]byte) (int, error) { return 0, errors.ErrUnsupported }
 
 // Size implements protocols.State.
-func (s *stream) Size() int64 { return s.size }
+func (s *sequentialState) Size() int64 { return s.size }
 
 // Release implements protocols.State.
-func (*stream) Release() {}
+func (*sequentialState) Release() {}

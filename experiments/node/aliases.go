@@ -77,7 +77,7 @@ const (
 )
 
 const (
-	// AccountSetting names, for epoch.MemberSetting, the account that gets a member's share of the fees.
+	// AccountSetting is the name of the epoch.MemberSetting that selects the account for a member's share of the fees.
 	AccountSetting = cluster.AccountSetting
 	// AddressesFile overrides the addresses of replicas in all other files and in the epoch records. Replicas are
 	// identified by their keys, so a change of address needs no consensus, and works while the cluster is down.
@@ -115,7 +115,7 @@ const (
 	// PortalIDs is the number of client ids of a portal. The first fetches certified blocks (Reader), the second
 	// advances ledger time (Collector), and the others submit users' transactions.
 	PortalIDs = cluster.PortalIDs
-	// RulesSetting names, for epoch.AppSetting, the minimum version of the ledger's rules.
+	// RulesSetting is the name of the epoch.AppSetting that holds the minimum version of the ledger's rules.
 	RulesSetting = cluster.RulesSetting
 	// StateFile contains the initial state of a restored cluster.
 	StateFile = cluster.StateFile
@@ -159,8 +159,8 @@ func Issuer(x *x509.Certificate, authorities []*x509.Certificate) *x509.Certific
 	return cluster.Issuer(x, authorities)
 }
 
-// KeepCertificates reloads the certificate files once a minute, and whenever now receives a value, until ctx is done.
-// It logs and ignores invalid files, and warns when a certificate is about to expire.
+// KeepCertificates reloads the certificate files once a minute, and whenever a signal arrives on the channel, until ctx
+// is done. It logs and ignores invalid files, and warns when a certificate is about to expire.
 func KeepCertificates(ctx context.Context, c *Cluster, n *Node, h *nettcp.Host, logger *slog.Logger, now <-chan os.Signal) {
 	cluster.KeepCertificates(ctx, c, n, h, logger, now)
 }
@@ -173,7 +173,8 @@ func LoadCluster(path string, catalog *scenario.Catalog) (*Cluster, error) {
 // LoadNode reads a node file.
 func LoadNode(path string) (*Node, error) { return cluster.LoadNode(path) }
 
-// NewKeeper is NewSystem for a process that copies the state. Its Entry calls newClient once for each membership epoch.
+// NewKeeper is like [NewSystem], but for a process that copies the replicas' state, such as a backup. The system's
+// Entry calls newClient once for each membership epoch.
 func NewKeeper(c *Cluster, newClient func(*protocols.Config) protocols.Client) (*System, error) {
 	return cluster.NewKeeper(c, newClient)
 }

@@ -13,7 +13,7 @@ import (
 // machine profiles are known by name only, because a daemon uses none.
 func Catalog() *scenario.Catalog { return CatalogOf(nil) }
 
-// CatalogOf is Catalog together with the protocols, applications and topologies of a program.
+// CatalogOf is like [Catalog], but includes the protocols, applications and topologies that a program adds.
 func CatalogOf(own *catalog.Own) *scenario.Catalog {
 	return cluster.Catalog(own.Registry(), (*registry.Own)(own))
 }

@@ -26,7 +26,7 @@ type checkFlag string
 // String implements flag.Value.
 func (q *checkFlag) String() string { return string(*q) }
 
-// IsBoolFlag lets the flag stand alone.
+// IsBoolFlag tells package flag that the flag may be given without a value.
 func (q *checkFlag) IsBoolFlag() bool { return true }
 
 // Set implements flag.Value.
@@ -52,8 +52,8 @@ func Ready(path string) error { return Check(path, CanServe) }
 // the check passes.
 func Check(path, question string) error { return checkNode(path, question, false) }
 
-// checkNode is Check. With sameMachine it first tries the loopback interface, because a machine behind NAT may not
-// reach its own public address.
+// checkNode implements [Check]. If sameMachine is set, it first tries the loopback interface, because a machine behind
+// NAT may not reach its own public address.
 func checkNode(path, question string, sameMachine bool) error {
 	n, err := loadLocalNode(path)
 	if err != nil {
@@ -64,7 +64,8 @@ func checkNode(path, question string, sameMachine bool) error {
 		role = "follower"
 	}
 	if n.Metrics == "" && enrol.IsLeaf(protocols.NodeID(n.Node)) {
-		return exit.Errorf(exit.Usage, "the leaf serves no HTTP; start it with --listen, or read %s", n.file(followerStatusFile))
+		return exit.Errorf(exit.Usage, "the leaf serves no HTTP; start it with --listen, or read %s",
+			n.resolvePath(followerStatusFile))
 	}
 	if n.Metrics == "" {
 		return exit.Wrap(exit.Usage, n.doc.Errorf("", "the %s has no metrics address; set metrics: 127.0.0.1:PORT", role))

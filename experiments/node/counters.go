@@ -22,7 +22,7 @@ import (
 type Counters struct {
 	// Began is the process's start time in Unix nanoseconds. The counters restart at 0 in each incarnation.
 	Began int64 `json:"began"`
-	// Frames and their bytes, without TLS.
+	// The following fields count the frames sent and received, and their bytes without TLS overhead.
 	Sent          uint64 `json:"sent"`
 	Received      uint64 `json:"received"`
 	SentBytes     uint64 `json:"sent_bytes"`
@@ -56,7 +56,7 @@ func (c *Counters) Add(o *Counters) {
 	c.Dropped, c.Syncs = c.Dropped+o.Dropped, c.Syncs+o.Syncs
 }
 
-// Count fills in the counts of the host.
+// Count copies the host's statistics into c.
 func (c *Counters) Count(s *nettcp.Stats) {
 	for i := range s.FramesOut {
 		c.Sent, c.Received = c.Sent+s.FramesOut[i], c.Received+s.FramesIn[i]
@@ -73,32 +73,35 @@ func CPUTime() int64 { return int64(proc.CPUTime()) }
 
 // executionRecorder records a replica's order, roots, views and switches, for comparison with other replicas.
 type executionRecorder struct {
-	began    int64
-	order    order
-	mu       sync.Mutex
-	roots    []Root
-	views    []View
-	switches []Switch
-	stats    func() nettcp.Stats
-	// replaying reports whether events repeat those of an earlier incarnation.
-	replaying func() bool
+	startUnixNanos int64
+	order          orderLog
+	mu             sync.Mutex
+	roots          []Root
+	views          []View
+	switches       []Switch
+	stats          func() nettcp.Stats
+	// isReplaying reports whether events repeat those of an earlier incarnation.
+	isReplaying func() bool
 }
 
 func newExecutionRecorder(f protocols.Finality) *executionRecorder {
-	return &executionRecorder{began: time.Now().UnixNano(), order: order{speculative: f == protocols.Speculative}}
+	return &executionRecorder{
+		startUnixNanos: time.Now().UnixNano(),
+		order:          orderLog{speculative: f == protocols.Speculative},
+	}
 }
 
 // observe handles an event of the replica.
 func (w *executionRecorder) observe(ev *protocols.Event) {
 	switch ev.Kind {
 	case protocols.EventExecuted:
-		w.order.executed(ev)
+		w.order.recordExecution(ev)
 	case protocols.EventRolledBack:
-		w.order.rolledBack(ev.Index)
+		w.order.rollBackTo(ev.Index)
 	case protocols.EventTransfer:
-		w.order.transferred(ev.Index)
+		w.order.recordTransfer(ev.Index)
 	case protocols.EventFinal:
-		w.order.finalUpTo(ev.Index)
+		w.order.finalizeUpTo(ev.Index)
 		if ev.Root {
 			w.mu.Lock()
 			w.roots = appendBounded(w.roots, Root{ev.Index, hex.EncodeToString(ev.Digest[:])}, maxRoots)
@@ -137,7 +140,7 @@ func (w *executionRecorder) serveOrder(rw http.ResponseWriter, req *http.Request
 		}
 	}
 	out := w.order.read(from)
-	out.Began, out.Form, out.Switches = w.began, orderForm, w.latestSwitches()
+	out.Began, out.Form, out.Switches = w.startUnixNanos, blockHashVersion, w.latestSwitches()
 	w.mu.Lock()
 	out.Roots, out.Views = slices.Clone(w.roots), slices.Clone(w.views)
 	w.mu.Unlock()
@@ -147,8 +150,11 @@ func (w *executionRecorder) serveOrder(rw http.ResponseWriter, req *http.Request
 // serveCounters answers /counters.
 func (m *metrics) serveCounters(rw http.ResponseWriter, _ *http.Request) {
 	w := m.recorder
-	c := Counters{Began: w.began, CPU: CPUTime(), Threads: runtime.GOMAXPROCS(0), Executed: m.events[protocols.EventExecuted].Load()}
-	view, primary := m.views.joined()
+	c := Counters{
+		Began: w.startUnixNanos, CPU: CPUTime(), Threads: runtime.GOMAXPROCS(0),
+		Executed: m.events[protocols.EventExecuted].Load(),
+	}
+	view, primary := m.views.lastJoinedView()
 	c.View, c.Primary = view, int64(primary)
 	if w.stats != nil {
 		s := w.stats()
@@ -162,4 +168,4 @@ func writeJSON(w http.ResponseWriter, v any) {
 	_ = json.NewEncoder(w).Encode(v) // an error means that the client is gone
 }
 
-func decimal(v uint64) string { return strconv.FormatUint(v, 10) }
+func formatDecimal(v uint64) string { return strconv.FormatUint(v, 10) }

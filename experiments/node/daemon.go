@@ -37,7 +37,7 @@ const EndEarly = "--end-early"
 // returns the exit code. It retries after transient errors, and returns NoRestart for permanent errors.
 func Daemon(args []string) int { return DaemonOf(nil, args) }
 
-// DaemonOf is Daemon for a program with its own protocols, applications or topologies.
+// DaemonOf is like [Daemon], but also supports the protocols, applications and topologies that a program adds.
 func DaemonOf(own *catalog.Own, args []string) int {
 	if os.Args[0] == floor.ServerName {
 		return serveStdio(floor.Serve)
@@ -150,7 +150,10 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	}
 	logger := slog.New(handler)
 	slog.SetDefault(logger) // for the program's own applications
-	d := &daemon{own, logger, level, *failFast, launch{adversaries: *adversaries, clockOffset: *offset, experiment: *failFast && *parent}}
+	d := &daemon{own, logger, level, *failFast, launchOptions{
+		adversariesPath: *adversaries, clockOffset: *offset,
+		inExperiment: *failFast && *parent,
+	}}
 	if len(leaves) > 0 {
 		err = join.run(ctx, leaves, d)
 	} else {
@@ -165,13 +168,13 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	return exit.Code(err)
 }
 
-// launch holds the settings of a node that come from the command line.
-type launch struct {
-	experiment  bool // an experiment supervises the process
-	adversaries string
-	clockOffset time.Duration
-	name        string         // the leaf's name, if the node is a leaf
-	shared      *sharedLedgers // nil unless the process runs several leaves
+// launchOptions holds the settings of a node that come from the command line.
+type launchOptions struct {
+	inExperiment    bool // an experiment supervises the process
+	adversariesPath string
+	clockOffset     time.Duration
+	leafName        string         // the leaf's name, if the node is a leaf
+	sharedLedgers   *sharedLedgers // nil unless the process runs several leaves
 }
 
 // daemon holds the settings of a process.
@@ -180,7 +183,7 @@ type daemon struct {
 	logger   *slog.Logger
 	level    *slog.LevelVar
 	failFast bool
-	launch   launch
+	launch   launchOptions
 }
 
 // run serves the node with the given node file, and restarts it after transient errors, until ctx is done.

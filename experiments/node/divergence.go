@@ -15,25 +15,25 @@ import (
 
 // divergenceAlarm tracks whether the replica's state differs from its peers' states.
 type divergenceAlarm struct {
-	logger   *slog.Logger
-	position atomic.Uint64 // number of requests after which the difference was found; 0 if there is none
-	selfTest atomic.Bool   // the application's self-test is pending
+	logger          *slog.Logger
+	position        atomic.Uint64 // number of requests after which the difference was found; 0 if there is none
+	selfTestPending atomic.Bool   // the application's self-test is pending
 }
 
 // observeDivergence raises or clears the alarm on an EventProtocol.
 func (m *metrics) observeDivergence(ev *protocols.Event) {
 	a := &m.divergence
 	switch ev.Note {
-	case protocols.NoteWrongBlock: // the next checkpoint shows whether the difference lasts
+	case protocols.NoteWrongBlock: // only log: the next checkpoint shows whether the difference lasts
 		if bits.OnesCount64(m.rootMismatches.Add(1)) == 1 {
 			a.logger.Error("this replica's state differs from a block certificate", "position", ev.Index,
 				"remedy", divergence.Remedy)
 		}
 	case protocols.NoteWrongState:
-		position := cmp.Or(ev.Index, m.stable.heightAt(ev.Seq), m.height.Load(), 1)
+		position := cmp.Or(ev.Index, m.stableCheckpoint.heightAt(ev.Seq), m.height.Load(), 1)
 		m.rootMismatches.Add(1)
 		a.position.Store(position)
-		a.selfTest.Store(true)
+		a.selfTestPending.Store(true)
 		a.logger.Error("this replica's state has diverged from the other replicas", "position", position,
 			"remedy", divergence.Remedy)
 	case divergence.NoteResolved, protocols.NoteMember: // an epoch begins with a certified state
@@ -43,20 +43,21 @@ func (m *metrics) observeDivergence(ev *protocols.Event) {
 	}
 }
 
-// triggerSelfTests makes the applications of a replica test themselves when the alarm is raised, if they can.
+// triggerSelfTests wraps cfg.NewApplication, so that each application that has a self-test runs it when the alarm is
+// raised.
 func (a *divergenceAlarm) triggerSelfTests(cfg *protocols.Config) {
 	newApplication := cfg.NewApplication
 	cfg.NewApplication = func() protocols.Application {
 		app := newApplication()
 		if tester, ok := wrapper.Innermost(app).(interface{ SelfTestOn(*atomic.Bool) }); ok {
-			tester.SelfTestOn(&a.selfTest)
+			tester.SelfTestOn(&a.selfTestPending)
 		}
 		return app
 	}
 }
 
-// logJournalErrors returns a function that logs the 1st, 2nd, 4th (and so on) error of a journal. The replica
-// continues, because the journal matters only after the program has changed.
+// logJournalErrors returns a function that logs the 1st, 2nd, 4th (and so on) error of a journal. Such errors do not
+// stop the replica, because the journal is needed only after the replica's binary has changed.
 func logJournalErrors(logger *slog.Logger) func(error) {
 	var count atomic.Uint64
 	return func(err error) {

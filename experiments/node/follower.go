@@ -30,8 +30,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// leafRetention is the size in bytes of the recent blocks that a leaf keeps for its HTTP clients.
-const leafRetention = 4 << 20
+// leafRetentionBytes is the size in bytes of the recent blocks that a leaf keeps for its HTTP clients.
+const leafRetentionBytes = 4 << 20
 
 // follower is one incarnation of a relay or a leaf.
 type follower struct {
@@ -44,20 +44,20 @@ type follower struct {
 
 	host      *nettcp.Host
 	control   *Control // nil for a leaf
-	health    *health
+	health    *healthChecker
 	api       *followhost.API // nil without an HTTP address
 	files     *followerFiles
 	enrolment atomic.Pointer[enrol.Set]
-	keepingUp atomic.Bool // see progress
+	keepingUp atomic.Bool // the latest result of catchUpTracker.observe
 
-	// The remaining fields belong to the lane.
-	core    *follow.Follower
-	relay   *relay.Relay // nil for a leaf
-	machine follow.Machine
-	epoch   uint64
-	meter   view.Meter
+	// The remaining fields are accessed only on the follower's lane (event loop).
+	core         *follow.Follower
+	relay        *relay.Relay // nil for a leaf
+	stateMachine follow.Machine
+	epoch        uint64
+	meter        view.Meter
 
-	firstBlock firstBlock
+	firstBlockTrigger firstBlockTrigger
 }
 
 func isFollower(id protocols.NodeID) bool {
@@ -75,7 +75,7 @@ func serveFollower(
 	var open closers
 	defer func() { err = errors.Join(err, open.Close()) }()
 	f := &follower{id: protocols.NodeID(n.Node), node: n, fail: cancel}
-	f.name = cmp.Or(n.launch.name, enrol.Name(f.id))
+	f.name = cmp.Or(n.launch.leafName, enrol.Name(f.id))
 	f.logger = logger.With("follower", f.name)
 	if err := f.load(c); err != nil {
 		return classifyError(err)
@@ -89,8 +89,8 @@ func serveFollower(
 	} else if err != nil {
 		return classifyError(err)
 	}
-	f.health = &health{host: f.host, started: time.Now()}
-	f.health.up.Store(true)
+	f.health = &healthChecker{host: f.host, startedAt: time.Now()}
+	f.health.isUp.Store(true)
 	if err := f.host.Start(); err != nil {
 		return err
 	}
@@ -98,8 +98,8 @@ func serveFollower(
 		return errors.Join(classifyError(err), stopHost(ctx, f.host))
 	}
 	f.logger.Info("up", "id", f.id, "protocol", c.Resolved().Protocol, "application", c.Resolved().Workload.App,
-		"height", f.files.recovered, "data", f.files.dir, "http", n.Metrics)
-	if f.relay != nil { // a leaf keeps Go's default, which allows less garbage
+		"height", f.files.recoveredHeight, "data", f.files.dir, "http", n.Metrics)
+	if f.relay != nil { // a leaf keeps Go's default GC setting, which uses less memory
 		go gcpacer.Run(ctx)
 	}
 	go f.health.watch(ctx)
@@ -108,9 +108,9 @@ func serveFollower(
 		ready()
 	}
 	var watching sync.WaitGroup
-	watching.Go(func() { f.watch(ctx) }) // it may block on the lane until the host stops
+	watching.Go(func() { f.watch(ctx) }) // watch may block on the event loop until the host stops
 	<-ctx.Done()
-	f.health.up.Store(false)
+	f.health.isUp.Store(false)
 	if err = stopHost(ctx, f.host); !errors.As(err, new(stopTimeoutError)) {
 		watching.Wait()
 		f.files.close()
@@ -124,7 +124,7 @@ func (f *follower) load(c *Cluster) (err error) {
 	if f.files, err = openFollowerFiles(f.node, c, f.logger); err != nil {
 		return err
 	}
-	if f.system, err = f.node.launch.shared.newSystem(c); err != nil {
+	if f.system, err = f.node.launch.sharedLedgers.newSystem(c); err != nil {
 		return err
 	}
 	if err := cluster.CheckFollowable(f.system); err != nil {
@@ -135,12 +135,12 @@ func (f *follower) load(c *Cluster) (err error) {
 	if err := f.checkEnrolment(&set); err != nil {
 		return err
 	}
-	f.epoch, f.machine = c.Record().Epoch, f.files.loadState(f.system, f.lane)
+	f.epoch, f.stateMachine = c.Record().Epoch, f.files.loadState(f.system, f.runOnLane)
 	f.system.Follow(f.enterEpoch)
 	return nil
 }
 
-// checkEnrolment returns an error if this incarnation cannot continue among the followers of an epoch.
+// checkEnrolment returns an error if the follower must stop or restart, given the followers that an epoch enrols.
 func (f *follower) checkEnrolment(set *enrol.Set) error {
 	slot, isRelay := enrol.Slot(f.id)
 	if !isRelay {
@@ -190,8 +190,8 @@ func (f *follower) newHost(cfg nettcp.Config) (err error) {
 	return err
 }
 
-// logSuspects returns an observer that logs the senders of forgeries to one node, at most once a second, and
-// the node's own gossip events, such as the reason why it left.
+// logSuspects returns an observer for the node with the given id. The observer logs peers that send forged messages, at
+// most once a second. It also logs the node's own gossip events, such as the reason for leaving the gossip.
 func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, protocols.NodeID, *protocols.Event) {
 	var next, nextNote protocols.Time // accessed only on that node's lane
 	logOversized := cluster.LogOversizedStates(logger)
@@ -201,7 +201,7 @@ func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, 
 			next = at.Add(time.Second)
 			logger.Warn("a peer is suspected", "peer", enrol.Name(ev.Peer), "reason", ev.Note)
 		}
-		if node == id && ev.Note == follow.NoteRepeatedEpochs { // the follower limits these events
+		if node == id && ev.Note == follow.NoteRepeatedEpochs { // the follower already rate-limits these events
 			logger.Warn(ev.Note, "peer", enrol.Name(ev.Peer))
 			return
 		}
@@ -222,11 +222,11 @@ func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, 
 // config returns the settings that relays and leaves have in common.
 func (f *follower) config() follow.Config {
 	return follow.Config{
-		Ledger: f.system.Following(), Machine: f.machine, ProveAge: true,
+		Ledger: f.system.Following(), Machine: f.stateMachine, ProveAge: true,
 		Known:   func() []epoch.Link { return cluster.LongestChain(f.system) },
 		OnEpoch: func(r *epoch.Record, links []epoch.Link) { cluster.EnterEpoch(f.system, r, links) },
 		Checks: func(dst []protocols.SigCheck, _ uint64, op []byte) []protocols.SigCheck {
-			return f.machine.Application().Checks(dst, op)
+			return f.stateMachine.Application().Checks(dst, op)
 		},
 		NewState: f.files.scratch.NewState, CanStore: f.files.scratch.CanStore,
 		OnError: func(err error) {
@@ -254,8 +254,8 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 	if err != nil {
 		return err
 	}
-	f.node.chooseListen(ctx, c, c.Followers(c.Record()).Relay(slot).Address, thisMachine(), f.logger)
-	listener, err := f.node.listener(ctx, f.logger)
+	f.node.chooseListenAddresses(ctx, c, c.Followers(c.Record()).Relay(slot).Address, thisMachine(), f.logger)
+	listener, err := f.node.openListener(ctx, f.logger)
 	if err != nil {
 		return err
 	} else if listener != nil {
@@ -276,12 +276,12 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 	cfg := f.config()
 	cfg.Order = orderer.Order
 	gossip.Gossip.Metered = f.logger.Enabled(ctx, slog.LevelDebug) // for logCounters
-	// experiments do not pad, so that they measure the configured block length
+	// Relays pad incomplete blocks with no-ops, except in experiments, which must measure the configured block length.
 	if !c.Resolved().Gossip.Tiered() {
-		cfg.PadAfter = f.padAfter
+		cfg.PadAfter = f.paddingDelay
 	}
 	f.relay = roles.NewRelay(gossip, slot, c.Record(), cfg)
-	f.core, f.firstBlock.order = f.relay.Follower(), orderer.Order
+	f.core, f.firstBlockTrigger.submit = f.relay.Follower(), orderer.Order
 	return f.host.AddClients(nettcp.ClientsSpec{
 		First: f.id, Count: enrol.RelayIDs, Load: orderer, Adversary: adversary,
 		New: func(id protocols.NodeID) protocols.Client {
@@ -289,7 +289,7 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 				return f.relay
 			}
 			client := x.Entry.NewClient(x.Config(id, c.Resolved()))
-			if id == f.id+1 { // it makes the host connect to new replicas
+			if id == f.id+1 { // this client makes the host connect to new replicas
 				return epoch.Attend(client)
 			}
 			return client
@@ -304,20 +304,20 @@ func (f *follower) buildLeaf(context.Context, *closers) error {
 	}
 	cfg, node := f.config(), new(leafNode)
 	if f.node.Metrics != "" {
-		cfg.Retain = leafRetention
+		cfg.Retain = leafRetentionBytes
 	}
 	cfg.Peers = func(*epoch.Record) (preferred, fallback protocols.Group) {
 		return cluster.RelayIDs(f.enrolment.Load().Relays), nil
 	}
 	cfg.OnEpoch = func(r *epoch.Record, links []epoch.Link) {
-		node.admit(r)
+		node.updatePeers(r)
 		cluster.EnterEpoch(f.system, r, links)
 	}
-	if f.node.launch.shared != nil { // leaves in one process share a signature cache instead
+	if f.node.launch.sharedLedgers != nil { // leaves in one process share a signature cache instead
 		cfg.Checks = nil
 	}
 	f.core = follow.New(cfg)
-	node.Client = f.node.launch.shared.cacheSignatures(cluster.Of(f.system), f.core)
+	node.Client = f.node.launch.sharedLedgers.cacheSignatures(cluster.Of(f.system), f.core)
 	return f.host.AddClients(nettcp.ClientsSpec{
 		First: f.id, Count: 1, New: func(protocols.NodeID) protocols.Client { return node },
 	})
@@ -336,7 +336,7 @@ func (l *leafNode) Start(env protocols.Env, boot protocols.Boot) {
 	l.Client.Start(env, boot)
 }
 
-func (l *leafNode) admit(r *epoch.Record) {
+func (l *leafNode) updatePeers(r *epoch.Record) {
 	var peers []protocols.Peer
 	for id := range r.Next {
 		if m := r.Member(id); m == nil {
@@ -356,7 +356,7 @@ func (f *follower) enterEpoch(r *epoch.Record, links []epoch.Link) {
 	x, set := f.system, cluster.Of(f.system).Followers(r)
 	f.epoch = r.Epoch
 	f.logger.Info("entered a new epoch", "epoch", r.Epoch, "members", r.Group(), "relays", len(set.Relays))
-	f.files.report(EpochsFile, f.files.epochs.Save(links))
+	f.files.reportWriteError(EpochsFile, f.files.epochs.Save(links))
 	if err := f.checkEnrolment(&set); err != nil {
 		f.fail(err)
 		return
@@ -370,14 +370,14 @@ func (f *follower) enterEpoch(r *epoch.Record, links []epoch.Link) {
 	}
 }
 
-// lane implements followhost.Lane.
-func (f *follower) lane(call func()) bool {
+// runOnLane implements followhost.Lane.
+func (f *follower) runOnLane(call func()) bool {
 	return f.host.Do(f.id, func(protocols.LoadEnv) { call() })
 }
 
 func (f *follower) status() (follow.Status, error) {
 	var s follow.Status
-	if !f.lane(func() {
+	if !f.runOnLane(func() {
 		s = f.core.Status()
 		if s.Role = "leaf"; f.relay != nil {
 			s.Role, s.Standing = "relay", f.relay.Standing()
@@ -388,10 +388,11 @@ func (f *follower) status() (follow.Status, error) {
 	return s, nil
 }
 
-// logCounters logs the traffic so far. A run of mode local measures its followers by their debug lines.
+// logCounters logs the follower's traffic so far. Experiments of mode local read these debug lines to measure
+// followers.
 func (f *follower) logCounters(s *follow.Status) {
 	var traffic pag.Traffic
-	if f.relay != nil && !f.lane(func() { traffic = f.relay.Traffic() }) {
+	if f.relay != nil && !f.runOnLane(func() { traffic = f.relay.Traffic() }) {
 		return
 	}
 	var counters Counters
@@ -403,7 +404,7 @@ func (f *follower) logCounters(s *follow.Status) {
 func (f *follower) watch(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	var p progress
+	var p catchUpTracker
 	for standing, isolated := "", false; ctx.Err() == nil; {
 		s, err := f.status()
 		if err != nil {
@@ -413,8 +414,8 @@ func (f *follower) watch(ctx context.Context) {
 			standing = s.Standing
 			f.logger.Info("the relay's standing in PAG changed", "standing", standing)
 		}
-		switch err := f.hasUpstream(&s); {
-		case err != nil && !isolated && time.Since(f.health.started) > upstreamTimeout:
+		switch err := f.checkUpstream(&s); {
+		case err != nil && !isolated && time.Since(f.health.startedAt) > upstreamTimeout:
 			isolated = true
 			f.logger.Warn("this follower is cut off or far behind; reads return its last state", "reason", err)
 		case err == nil && isolated:
@@ -424,12 +425,12 @@ func (f *follower) watch(ctx context.Context) {
 		f.keepingUp.Store(p.observe(time.Now(), &s, f.enrolment.Load().MaxAge()))
 		f.files.saveStatus(ctx, time.Now(), s)
 		if f.relay != nil {
-			f.lane(f.requestFirstBlock)
+			f.runOnLane(f.requestFirstBlock)
 		}
 		if f.logger.Enabled(ctx, slog.LevelDebug) {
 			f.logCounters(&s)
 		}
-		f.files.report(followerStateFile, f.files.store.Save(time.Now()))
+		f.files.reportWriteError(followerStateFile, f.files.store.Save(time.Now()))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

@@ -32,29 +32,29 @@ const (
 // followerFiles is a follower's data directory. Peers can supply all of its content again, so a file that cannot be
 // read or written causes a warning and does not stop the follower.
 type followerFiles struct {
-	dir      string
-	logger   *slog.Logger
-	verifier protocols.Auth
-	epochs   cluster.EpochStore
-	failures atomic.Uint64
-	byFile   sync.Map // failed writes, as *atomic.Uint64
+	dir            string
+	logger         *slog.Logger
+	verifier       protocols.Auth
+	epochs         cluster.EpochStore
+	failures       atomic.Uint64
+	failuresByFile sync.Map // failed writes, as *atomic.Uint64
 
-	store     *followhost.Store
-	scratch   *followhost.Scratch
-	lane      followhost.Lane // for snapshots
-	recovered uint64          // the height at startup
-	status    statusFile
+	store           *followhost.Store
+	scratch         *followhost.Scratch
+	lane            followhost.Lane // for snapshots
+	recoveredHeight uint64          // the height at startup
+	status          statusFile
 }
 
-// statusFile paces the writes of followerStatusFile.
+// statusFile limits how often followerStatusFile is written.
 type statusFile struct {
 	pacer           followhost.Pacer
 	latest, written []byte
-	condition       condition // at the last write
+	writtenSummary  statusSummary // at the last write
 }
 
-// condition is the part of a status that does not change in normal operation.
-type condition struct {
+// statusSummary is the part of a status that does not change in normal operation.
+type statusSummary struct {
 	standing                   string
 	epoch, transfers, rejected uint64
 	empty, isolated            bool
@@ -62,7 +62,7 @@ type condition struct {
 
 // openFollowerFiles creates the directory, and advances c to the last epoch that is stored there.
 func openFollowerFiles(n *localNode, c *Cluster, logger *slog.Logger) (*followerFiles, error) {
-	d := &followerFiles{dir: n.file(n.Data), logger: logger}
+	d := &followerFiles{dir: n.resolvePath(n.Data), logger: logger}
 	if err := os.MkdirAll(d.dir, 0o700); err != nil {
 		return nil, n.doc.Errorf("data", "%w", err)
 	}
@@ -75,9 +75,9 @@ func openFollowerFiles(n *localNode, c *Cluster, logger *slog.Logger) (*follower
 	}
 	d.status.pacer.Period = followhost.SavePeriod
 	d.scratch = followhost.NewScratch(
-		func() protocols.State { return NewState(d.dir) }, func(err error) { d.report("state-*", err) })
+		func() protocols.State { return NewState(d.dir) }, func(err error) { d.reportWriteError("state-*", err) })
 	d.epochs.Path = filepath.Join(d.dir, EpochsFile)
-	d.ignore(EpochsFile, d.loadEpochs(c))
+	d.warnOfUnreadableFile(EpochsFile, d.loadEpochs(c))
 	return d, nil
 }
 
@@ -96,7 +96,8 @@ func (d *followerFiles) loadEpochs(c *Cluster) error {
 	return err
 }
 
-// loadState returns a machine with the saved state, or else with the initial state. Its changes go to the store.
+// loadState returns a state machine with the saved state, or else with the initial state. Later changes of the state
+// are saved in d.store.
 func (d *followerFiles) loadState(x *System, lane followhost.Lane) follow.Machine {
 	founding, path := cluster.Of(x).Founding(), filepath.Join(d.dir, followerStateFile)
 	trail := epoch.NewTrail(founding)
@@ -109,7 +110,7 @@ func (d *followerFiles) loadState(x *System, lane followhost.Lane) follow.Machin
 		return cluster.ConfigAt(x, record).NewApplication(), nil
 	}
 	app, c, err := followhost.LoadState(path, verify)
-	if d.ignore(followerStateFile, err); err != nil {
+	if d.warnOfUnreadableFile(followerStateFile, err); err != nil {
 		app, c = cluster.ConfigAt(x, founding).NewApplication(), smr.Certificate{}
 	}
 	prepare := func(app protocols.Application, r *epoch.Record) { cluster.Prepare(x, app, r) }
@@ -118,12 +119,12 @@ func (d *followerFiles) loadState(x *System, lane followhost.Lane) follow.Machin
 		return followhost.SaveState(path, m, d.lane)
 	})
 	stored, err := d.store.Recover(m, trail, d.verifier)
-	d.ignore(followerStateFile+followhost.LogSuffix, err)
-	d.lane, d.recovered = lane, m.Certificate().Applied
+	d.warnOfUnreadableFile(followerStateFile+followhost.LogSuffix, err)
+	d.lane, d.recoveredHeight = lane, m.Certificate().Applied
 	return stored
 }
 
-func (d *followerFiles) ignore(name string, err error) {
+func (d *followerFiles) warnOfUnreadableFile(name string, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		d.failures.Add(1)
 		d.logger.Warn("a stored file is corrupt or belongs to another cluster; fetching its content from peers",
@@ -131,13 +132,13 @@ func (d *followerFiles) ignore(name string, err error) {
 	}
 }
 
-// report counts a failed write. It logs the 1st, 2nd, 4th (and so on) failure of each file.
-func (d *followerFiles) report(name string, err error) {
+// reportWriteError counts a failed write. It logs the 1st, 2nd, 4th (and so on) failure of each file.
+func (d *followerFiles) reportWriteError(name string, err error) {
 	if err == nil || errors.Is(err, followhost.ErrStopped) {
 		return
 	}
 	d.failures.Add(1)
-	count, _ := d.byFile.LoadOrStore(name, new(atomic.Uint64))
+	count, _ := d.failuresByFile.LoadOrStore(name, new(atomic.Uint64))
 	if n := count.(*atomic.Uint64).Add(1); n&(n-1) == 0 {
 		d.logger.Warn("cannot write a file; check the disk", "file", filepath.Join(d.dir, name), "error", err)
 	}
@@ -146,14 +147,15 @@ func (d *followerFiles) report(name string, err error) {
 // close saves the state and the status of a follower that has stopped.
 func (d *followerFiles) close() {
 	d.lane = func(call func()) bool { call(); return true }
-	d.report(followerStateFile, d.store.Close())
+	d.reportWriteError(followerStateFile, d.store.Close())
 	if !bytes.Equal(d.status.latest, d.status.written) {
 		d.writeStatus()
 	}
 }
 
-// saveStatus omits the ages, so that an idle follower writes nothing. Debug logging, which writes a line per block
-// anyway, disables the pacing.
+// saveStatus writes the status file if the status has changed and the rate limit allows a write. It omits the age
+// fields, so that an idle follower writes nothing. Debug logging disables the rate limit, since the log then gets a
+// line per block anyway.
 func (d *followerFiles) saveStatus(ctx context.Context, now time.Time, s follow.Status) {
 	s.AgeMS, s.ContactAgeMS, s.ProvedAgeMS = nil, nil, nil
 	text, _ := json.Marshal(s) // its types always encode
@@ -165,21 +167,22 @@ func (d *followerFiles) saveStatus(ctx context.Context, now time.Time, s follow.
 	if bytes.Equal(text, file.written) {
 		return
 	}
-	current := condition{s.Standing, s.Epoch, s.Transfers, s.Rejected, s.Applied == 0, s.Upstream == protocols.Nobody}
-	if d.logger.Enabled(ctx, slog.LevelDebug) || file.pacer.Due(now, current != file.condition) {
-		file.condition = current
+	current := statusSummary{s.Standing, s.Epoch, s.Transfers, s.Rejected, s.Applied == 0, s.Upstream == protocols.Nobody}
+	if d.logger.Enabled(ctx, slog.LevelDebug) || file.pacer.Due(now, current != file.writtenSummary) {
+		file.writtenSummary = current
 		d.writeStatus()
 	}
 }
 
 func (d *followerFiles) writeStatus() {
 	err := replaceUnsynced(filepath.Join(d.dir, followerStatusFile), d.status.latest)
-	if d.report(followerStatusFile, err); err == nil {
+	if d.reportWriteError(followerStatusFile, err); err == nil {
 		d.status.written = d.status.latest
 	}
 }
 
-// replaceUnsynced atomically replaces a file that is written again at every start.
+// replaceUnsynced atomically replaces a file without calling fsync. Use it only for files that are rewritten at every
+// start.
 func replaceUnsynced(path string, content []byte) error {
 	return disk.WriteAtomic(path, disk.AtomicOptions{NoSync: true}, disk.Bytes(content))
 }

@@ -28,17 +28,18 @@ func (f *follower) serveHTTP(open *closers) error {
 	if n.Metrics != "" {
 		mux, address := http.NewServeMux(), cmp.Or(n.MetricsListen, n.Metrics)
 		f.api = &followhost.API{
-			Follower: f.core, Machine: f.machine, Lane: f.lane, Loopback: httpserver.IsLoopback(address), Logger: f.logger,
+			Follower: f.core, Machine: f.stateMachine, Lane: f.runOnLane, Loopback: httpserver.IsLoopback(address),
+			Logger: f.logger,
 		}
 		f.api.Register(mux)
-		mux.HandleFunc("GET "+checkPaths[Alive], f.health.handler("ok", f.health.alive))
-		mux.HandleFunc("GET "+checkPaths[CanServe], f.check("ready", f.hasUpstream))
-		mux.HandleFunc("GET "+checkPaths[CaughtUp], f.check("caught up", f.caughtUp))
+		mux.HandleFunc("GET "+checkPaths[Alive], f.health.handler("ok", f.health.checkAlive))
+		mux.HandleFunc("GET "+checkPaths[CanServe], f.healthHandler("ready", f.checkUpstream))
+		mux.HandleFunc("GET "+checkPaths[CaughtUp], f.healthHandler("caught up", f.checkCaughtUp))
 		mux.HandleFunc("GET /status", f.withStatus(func(w http.ResponseWriter, s *follow.Status) { writeJSON(w, s) }))
 		mux.HandleFunc("GET /metrics", f.withStatus(f.serveMetrics))
 		mux.HandleFunc("GET /epochs", epochsHandler(f.system))
 		serveCertificates(mux, f.host)
-		site, err := n.open("metrics", address, mux, f.logger)
+		site, err := n.startHTTPServer("metrics", address, mux, f.logger)
 		if err != nil {
 			return err
 		}
@@ -57,7 +58,7 @@ func (f *follower) withStatus(serve func(http.ResponseWriter, *follow.Status)) h
 	}
 }
 
-func (f *follower) check(okText string, test func(*follow.Status) error) http.HandlerFunc {
+func (f *follower) healthHandler(okText string, test func(*follow.Status) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s, err := f.status()
 		if s.ProvedAgeMS == nil {
@@ -67,7 +68,7 @@ func (f *follower) check(okText string, test func(*follow.Status) error) http.Ha
 	}
 }
 
-func (f *follower) hasUpstream(s *follow.Status) error {
+func (f *follower) checkUpstream(s *follow.Status) error {
 	switch {
 	case len(f.enrolment.Load().Relays) == 0:
 		return errors.New("the cluster has no relays; add one with edgebft cluster follower add")
@@ -79,9 +80,10 @@ func (f *follower) hasUpstream(s *follow.Status) error {
 	return s.CheckAge(f.enrolment.Load().MaxAge())
 }
 
-// caughtUp allows for blocks in transit, since a busy follower is rarely exactly at the head.
-func (f *follower) caughtUp(s *follow.Status) error {
-	if err := f.hasUpstream(s); err != nil {
+// checkCaughtUp returns an error if the follower has no upstream contact or is falling behind. A busy follower has
+// rarely applied the very latest block, so it also passes while it is keeping up (see catchUpTracker).
+func (f *follower) checkCaughtUp(s *follow.Status) error {
+	if err := f.checkUpstream(s); err != nil {
 		return err
 	}
 	if s.Applied < s.Head && !f.keepingUp.Load() {
@@ -90,21 +92,23 @@ func (f *follower) caughtUp(s *follow.Status) error {
 	return nil
 }
 
-// progress tracks how long a follower needs to reach a head that it has seen.
-type progress struct {
-	target    uint64
-	since     time.Time
-	keepingUp bool
+// catchUpTracker tracks whether a follower keeps up with the ledger. It takes the latest known height as a target, and
+// measures how long the follower needs to reach that target.
+type catchUpTracker struct {
+	targetHeight uint64
+	targetSetAt  time.Time
+	keepingUp    bool
 }
 
-// observe reports whether the follower reached its last target within the limit and is not late for the current one.
-func (p *progress) observe(now time.Time, s *follow.Status, limit time.Duration) bool {
-	timely := now.Sub(p.since) <= limit
-	if s.Applied >= p.target {
-		p.keepingUp = p.target > 0
-		p.target, p.since = s.Head, now
+// observe updates the tracker and reports whether the follower is keeping up. That requires that the previous target
+// was reached within the time limit, and that the limit has not passed for the current target.
+func (p *catchUpTracker) observe(now time.Time, s *follow.Status, limit time.Duration) bool {
+	timely := now.Sub(p.targetSetAt) <= limit
+	if s.Applied >= p.targetHeight {
+		p.keepingUp = p.targetHeight > 0
+		p.targetHeight, p.targetSetAt = s.Head, now
 		if s.ContactAgeMS == nil { // without upstream contact, Head only reflects the stored state
-			p.target = 0
+			p.targetHeight = 0
 		}
 	}
 	p.keepingUp = p.keepingUp && timely
@@ -113,46 +117,47 @@ func (p *progress) observe(now time.Time, s *follow.Status, limit time.Duration)
 
 func (f *follower) serveMetrics(w http.ResponseWriter, s *follow.Status) {
 	w.Header().Set("Content-Type", metricsContentType)
-	x := exposition{w, fmt.Sprintf("follower=%q,role=%q", f.name, s.Role)}
-	x.buildInfo("follower_build_info")
-	x.family("follower_ready", "gauge", "1 if the health check passes: ready, caught-up")
-	x.flag("follower_ready", f.hasUpstream(s) == nil, "check", CanServe)
-	x.flag("follower_ready", f.caughtUp(s) == nil, "check", CaughtUp)
-	x.gauge("follower_epoch", "number of verified reconfigurations", s.Epoch)
-	x.gauge("follower_applied_height", "number of operations in the follower's state", s.Applied)
-	x.gauge("follower_head_height", "highest position for which it has seen a valid certificate", s.Head)
-	x.age("follower_state_age_seconds", "time since the state last advanced", s.AgeMS)
-	x.age("follower_contact_age_seconds", "time since the last contact with a validator", s.ContactAgeMS)
-	x.age("follower_proved_age_seconds", "time since a quorum of validators vouched for the state", s.ProvedAgeMS)
-	x.family("follower_standing", "gauge", "1 for a relay's current standing in PAG")
+	x := metricsWriter{w, fmt.Sprintf("follower=%q,role=%q", f.name, s.Role)}
+	x.writeBuildInfo("follower_build_info")
+	x.writeFamily("follower_ready", "gauge", "1 if the health check passes: ready, caught-up")
+	x.writeBool("follower_ready", f.checkUpstream(s) == nil, "check", CanServe)
+	x.writeBool("follower_ready", f.checkCaughtUp(s) == nil, "check", CaughtUp)
+	x.writeGauge("follower_epoch", "number of verified reconfigurations", s.Epoch)
+	x.writeGauge("follower_applied_height", "number of operations in the follower's state", s.Applied)
+	x.writeGauge("follower_head_height", "highest position for which it has seen a valid certificate", s.Head)
+	x.writeAge("follower_state_age_seconds", "time since the state last advanced", s.AgeMS)
+	x.writeAge("follower_contact_age_seconds", "time since the last contact with a validator", s.ContactAgeMS)
+	x.writeAge("follower_proved_age_seconds", "time since a quorum of validators vouched for the state", s.ProvedAgeMS)
+	x.writeFamily("follower_standing", "gauge", "1 for a relay's current standing in PAG")
 	if s.Standing != "" {
-		x.add("follower_standing", 1, "standing", s.Standing)
+		x.writeUint("follower_standing", 1, "standing", s.Standing)
 	}
-	x.gauge("follower_peers", "number of peers being served", uint64(s.Peers))
-	x.family("follower_blocks_total", "counter", "applied blocks, by source: gossip, pull")
-	x.add("follower_blocks_total", s.Offered, "source", "gossip")
-	x.add("follower_blocks_total", s.Pulled, "source", "pull")
-	x.counter("follower_switches_total", "changes of the upstream peer", s.Switches)
-	x.counter("follower_transfers_total", "completed state transfers", s.Transfers)
-	x.counter("follower_discarded_states_total", "states discarded because retired keys may have forged them", s.Discarded)
-	x.counter("follower_forgeries_total", "forged blocks, certificates, links and states received", s.Rejected)
-	x.counter("follower_storage_errors_total", "files that could not be read or written", f.files.failures.Load())
+	x.writeGauge("follower_peers", "number of peers being served", uint64(s.Peers))
+	x.writeFamily("follower_blocks_total", "counter", "applied blocks, by source: gossip, pull")
+	x.writeUint("follower_blocks_total", s.Offered, "source", "gossip")
+	x.writeUint("follower_blocks_total", s.Pulled, "source", "pull")
+	x.writeCounter("follower_switches_total", "changes of the upstream peer", s.Switches)
+	x.writeCounter("follower_transfers_total", "completed state transfers", s.Transfers)
+	x.writeCounter("follower_discarded_states_total", "states discarded because retired keys may have forged them",
+		s.Discarded)
+	x.writeCounter("follower_forgeries_total", "forged blocks, certificates, links and states received", s.Rejected)
+	x.writeCounter("follower_storage_errors_total", "files that could not be read or written", f.files.failures.Load())
 	stats := f.host.Stats()
-	x.family("follower_refused_total", "counter", "refusals, by kind: request, connection, query")
-	x.add("follower_refused_total", s.Refused, "kind", "request")
-	x.add("follower_refused_total", stats.Refused, "kind", "connection")
-	x.add("follower_refused_total", f.api.SkippedQueries(), "kind", "query")
+	x.writeFamily("follower_refused_total", "counter", "refusals, by kind: request, connection, query")
+	x.writeUint("follower_refused_total", s.Refused, "kind", "request")
+	x.writeUint("follower_refused_total", stats.Refused, "kind", "connection")
+	x.writeUint("follower_refused_total", f.api.SkippedQueries(), "kind", "query")
 	var in, out uint64
 	for class := range protocols.NumClasses {
 		in, out = in+stats.BytesIn[class], out+stats.BytesOut[class]
 	}
-	x.counter("follower_bytes_in_total", "bytes received, without TLS and HTTP", in)
-	x.counter("follower_bytes_out_total", "bytes sent, without TLS and HTTP", out)
+	x.writeCounter("follower_bytes_in_total", "bytes received, without TLS and HTTP", in)
+	x.writeCounter("follower_bytes_out_total", "bytes sent, without TLS and HTTP", out)
 	const expiry = "follower_certificate_expiry_timestamp_seconds"
 	own, authorities := f.host.Certificates()
-	x.family(expiry, "gauge", "expiry time of the follower's certificate or of its CA, whichever is earlier")
-	x.date(expiry, Ends(own, Issuer(own, authorities)))
-	x.capacity("follower_", f.stateBytes())
+	x.writeFamily(expiry, "gauge", "expiry time of the follower's certificate or of its CA, whichever is earlier")
+	x.writeTime(expiry, Ends(own, Issuer(own, authorities)))
+	x.writeCapacity("follower_", f.stateBytes())
 	vm.WriteProcessMetrics(w)
 }
 
@@ -162,15 +167,15 @@ func (f *follower) stateBytes() int64 {
 	if saved, err := os.Stat(filepath.Join(f.files.dir, followerStateFile)); err == nil {
 		size = saved.Size()
 	}
-	if !f.lane(func() { size = f.meter.Size(f.machine.Application().Snapshot, size) }) {
+	if !f.runOnLane(func() { size = f.meter.Size(f.stateMachine.Application().Snapshot, size) }) {
 		return 0
 	}
 	return size
 }
 
-func (x exposition) age(name, help string, ms *int64) {
-	x.family(name, "gauge", help+"; absent until then")
+func (x metricsWriter) writeAge(name, help string, ms *int64) {
+	x.writeFamily(name, "gauge", help+"; absent until then")
 	if ms != nil {
-		x.sample(name, seconds(time.Duration(*ms)*time.Millisecond))
+		x.writeSample(name, formatSeconds(time.Duration(*ms)*time.Millisecond))
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func TestProgressToleratesBlocksInTransit(t *testing.T) {
-	var p progress
+	var p catchUpTracker
 	for _, step := range []struct {
 		second        int64
 		applied, head uint64

@@ -38,15 +38,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// site is a cluster with one relay and the leaves a, b and c, which run in the test's process.
-type site struct {
+// followerCluster is a cluster with one relay and the leaves a, b and c, which run in the test's process.
+type followerCluster struct {
 	*deploy.Cluster
-	t      *testing.T
-	own    *catalog.Own
-	listen string // HTTP address of leaf a
+	t           *testing.T
+	own         *catalog.Own
+	leafAddress string // HTTP address of leaf a
 }
 
-func newSite(t *testing.T, own *catalog.Own, protocol, app string) *site {
+func newSite(t *testing.T, own *catalog.Own, protocol, app string) *followerCluster {
 	t.Parallel()
 	s, err := scenario.Parse("test", []byte("{mode: local, f: 1, clients: 1, options: {block: 1}}"),
 		"protocol="+protocol, "workload.app="+app)
@@ -62,13 +62,13 @@ func newSite(t *testing.T, own *catalog.Own, protocol, app string) *site {
 	free, err := ports.Free("127.0.0.1", 1)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, ports.Release(free...)) })
-	return &site{c, t, own, fmt.Sprint("127.0.0.1:", free[0])}
+	return &followerCluster{c, t, own, fmt.Sprint("127.0.0.1:", free[0])}
 }
 
-func (s *site) leaf(suffix string) string { return s.Path("followers/leaf-" + suffix) }
+func (s *followerCluster) leafPath(suffix string) string { return s.Path("followers/leaf-" + suffix) }
 
-// background runs f until stop is called or the test ends.
-func (s *site) background(f func(context.Context) error) (stop func()) {
+// runInBackground runs f until stop is called or the test ends.
+func (s *followerCluster) runInBackground(f func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -81,31 +81,33 @@ func (s *site) background(f func(context.Context) error) (stop func()) {
 	return stop
 }
 
-func (s *site) serve(name string) (stop func()) {
-	return s.background(func(ctx context.Context) error {
+func (s *followerCluster) serve(name string) (stop func()) {
+	return s.runInBackground(func(ctx context.Context) error {
 		path := filepath.Join(s.Path(name), node.NodeFile)
 		return node.Serve(ctx, path, node.CatalogOf(s.own), slog.New(slog.DiscardHandler), new(slog.LevelVar), nil)
 	})
 }
 
-func (s *site) up() (stopRelay func()) {
+func (s *followerCluster) startCluster() (stopRelay func()) {
 	for id := range s.Replicas {
 		s.serve(deploy.ReplicaName(id))
 	}
 	return s.serve("relay-0")
 }
 
-// join starts leaf a and waits for its HTTP server.
-func (s *site) join() (stop func()) {
-	stop = s.background(func(ctx context.Context) error { return node.Join(ctx, s.own, s.listen, s.leaf("a.leaf")) })
+// startLeaf starts leaf a and waits for its HTTP server.
+func (s *followerCluster) startLeaf() (stop func()) {
+	stop = s.runInBackground(func(ctx context.Context) error { return node.Join(ctx, s.own, s.leafAddress, s.leafPath("a.leaf")) })
 	testenv.Eventually(s.t, "the leaf is alive", func() bool { return s.check(node.Alive) == nil })
 	return stop
 }
 
-func (s *site) check(question string) error { return node.Check(s.leaf("a/node.yaml"), question) }
+func (s *followerCluster) check(question string) error {
+	return node.Check(s.leafPath("a/node.yaml"), question)
+}
 
-func (s *site) call(method, path string, body []byte) (status int, response []byte) {
-	r, err := http.NewRequest(method, "http://"+s.listen+path, bytes.NewReader(body))
+func (s *followerCluster) call(method, path string, body []byte) (status int, response []byte) {
+	r, err := http.NewRequest(method, "http://"+s.leafAddress+path, bytes.NewReader(body))
 	require.NoError(s.t, err)
 	r.Close = true
 	res, err := http.DefaultClient.Do(r)
@@ -117,7 +119,7 @@ func (s *site) call(method, path string, body []byte) (status int, response []by
 }
 
 // post retries while the leaf responds with 503, which means that the request had no effect.
-func (s *site) post(path string, body []byte) (response []byte) {
+func (s *followerCluster) post(path string, body []byte) (response []byte) {
 	var status int
 	testenv.Eventually(s.t, path+" is available", func() bool {
 		status, response = s.call(http.MethodPost, path, body)
@@ -127,14 +129,14 @@ func (s *site) post(path string, body []byte) (response []byte) {
 	return response
 }
 
-func (s *site) query(q []byte) (a followhost.Answer) {
+func (s *followerCluster) query(q []byte) (a followhost.Answer) {
 	require.NoError(s.t, json.Unmarshal(s.post("/v1/query", q), &a))
 	return a
 }
 
 func TestLeafProvesReadsAndKeepsItsStateOnDisk(t *testing.T) {
 	s := newSite(t, nil, "rbft", "market")
-	stopRelay, stopLeaf := s.up(), s.join()
+	stopRelay, stopLeaf := s.startCluster(), s.startLeaf()
 	require.NotEqual(t, market.OK, market.CodeOf(s.post("/v1/invoke", []byte("ordered, and then rejected"))))
 	x, err := node.NewSystem(s.Cluster.Cluster, s.Resolved())
 	require.NoError(t, err)
@@ -161,41 +163,41 @@ func TestLeafProvesReadsAndKeepsItsStateOnDisk(t *testing.T) {
 
 	stopRelay()
 	stopLeaf()
-	stopLeaf = s.join()
+	stopLeaf = s.startLeaf()
 	online.AgeMS, online.ContactAgeMS, online.ProvedAgeMS = nil, nil, nil
 	require.Equal(t, online, s.query(q), "the answer after a restart without an uplink")
 	require.ErrorContains(t, s.check(node.CanServe), "no upstream peer")
 
 	stopLeaf()
-	state, err := os.ReadFile(s.leaf("a/state"))
+	state, err := os.ReadFile(s.leafPath("a/state"))
 	require.NoError(t, err)
 	state[bytes.Index(state, certificate.Signatures[0])]++
-	require.NoError(t, os.WriteFile(s.leaf("a/state"), state, 0o600))
-	require.NoError(t, os.WriteFile(s.leaf("a/epochs"), []byte("corrupt"), 0o600))
-	s.join()
+	require.NoError(t, os.WriteFile(s.leafPath("a/state"), state, 0o600))
+	require.NoError(t, os.WriteFile(s.leafPath("a/epochs"), []byte("corrupt"), 0o600))
+	s.startLeaf()
 	_, response := s.call(http.MethodPost, "/v1/query", q)
 	require.Contains(t, string(response), "no certified state")
 	s.serve("relay-0")
 	require.Equal(t, online.Result, s.query(q).Result)
 }
 
-// notes is an application of another program.
-type notes struct{ text []byte }
+// notesApp is a custom application, such as a third-party program would add to the catalog.
+type notesApp struct{ text []byte }
 
-func (n *notes) Apply(op []byte) []byte          { n.text = append(n.text, op...); return []byte("noted") }
-func (n *notes) Query([]byte) []byte             { return n.text }
-func (n *notes) Snapshot(w io.Writer) error      { _, err := w.Write(n.text); return err }
-func (n *notes) Restore(r io.Reader) (err error) { n.text, err = io.ReadAll(r); return err }
+func (n *notesApp) Apply(op []byte) []byte          { n.text = append(n.text, op...); return []byte("noted") }
+func (n *notesApp) Query([]byte) []byte             { return n.text }
+func (n *notesApp) Snapshot(w io.Writer) error      { _, err := w.Write(n.text); return err }
+func (n *notesApp) Restore(r io.Reader) (err error) { n.text, err = io.ReadAll(r); return err }
 
 func notesProgram(initial string) *catalog.Own {
-	app := statemachine.App("notes", func() statemachine.Machine { return &notes{[]byte(initial)} }, nil)
+	app := statemachine.App("notes", func() statemachine.Machine { return &notesApp{[]byte(initial)} }, nil)
 	return &catalog.Own{Applications: []workloads.App{app}}
 }
 
 func TestFollowersRunAProgramsOwnApplication(t *testing.T) {
 	s := newSite(t, notesProgram(""), "xpaxos", "notes")
-	s.up()
-	s.join()
+	s.startCluster()
+	s.startLeaf()
 	require.Equal(t, "noted", string(s.post("/v1/invoke", []byte("milk"))))
 	answer := s.query(nil)
 	require.Equal(t, "milk", string(answer.Result))
@@ -204,16 +206,18 @@ func TestFollowersRunAProgramsOwnApplication(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testenv.Hang)
 	defer cancel()
 	for want, other := range map[string]*catalog.Own{"this binary does not contain": nil, "root": notesProgram("other")} {
-		err := node.Join(ctx, other, "", s.leaf("b.leaf"))
+		err := node.Join(ctx, other, "", s.leafPath("b.leaf"))
 		require.ErrorContains(t, err, want)
 		require.Equal(t, exit.Usage, exit.Code(err))
 	}
 
-	s.background(func(ctx context.Context) error { return node.Join(ctx, s.own, "", s.leaf("b.leaf"), s.leaf("c.leaf")) })
+	s.runInBackground(func(ctx context.Context) error {
+		return node.Join(ctx, s.own, "", s.leafPath("b.leaf"), s.leafPath("c.leaf"))
+	})
 	for _, name := range []string{"b", "c"} {
 		testenv.Eventually(t, "a leaf in a shared process has the same root", func() bool {
 			var status follow.Status
-			data, _ := os.ReadFile(s.leaf(name + "/status.json"))
+			data, _ := os.ReadFile(s.leafPath(name + "/status.json"))
 			return json.Unmarshal(data, &status) == nil && status.Root == answer.Root
 		})
 	}
@@ -221,16 +225,16 @@ func TestFollowersRunAProgramsOwnApplication(t *testing.T) {
 
 func TestJoinRejectsMistakes(t *testing.T) {
 	s := newSite(t, nil, "chain", "kv")
-	s.join()
-	a, b := s.leaf("a.leaf"), s.leaf("b.leaf")
+	s.startLeaf()
+	a, b := s.leafPath("a.leaf"), s.leafPath("b.leaf")
 	for _, tc := range []struct {
 		listen string
 		files  []string
 		want   string
 	}{
 		{"8480", []string{b}, "write host:port"},
-		{s.listen, []string{a, b}, "--listen serves one leaf"},
-		{s.listen, []string{b}, "--listen: listen tcp " + s.listen + ": bind: address already in use"},
+		{s.leafAddress, []string{a, b}, "--listen serves one leaf"},
+		{s.leafAddress, []string{b}, "--listen: listen tcp " + s.leafAddress + ": bind: address already in use"},
 		{"", []string{b, b}, "give each leaf once"},
 		{"", []string{b, a}, "leaf-a is already running"},
 		{"", []string{s.Path(node.ClusterFile)}, "not a valid leaf file"},

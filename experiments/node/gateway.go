@@ -21,7 +21,7 @@ import (
 type Gateway struct {
 	Counters Counters      `json:"counters"`
 	Stats    gateway.Stats `json:"stats"`
-	// Connected counts the replicas that it reaches.
+	// Connected is the number of replicas that the gateway is connected to.
 	Connected int `json:"connected"`
 	// Invoked counts the gateway's requests, and Accepted counts the answered requests. Sum is the sum of RequestHash
 	// over the accepted requests.
@@ -34,11 +34,11 @@ type Gateway struct {
 
 // gatewayProcess is the process of a gateway.
 type gatewayProcess struct {
-	id      protocols.NodeID
-	started time.Time
-	host    *nettcp.Host
-	config  *gateway.Config // nil in a portal
-	served  *shares.Gateway // owned by the event loop in a gateway; guarded by mu in a portal
+	id           protocols.NodeID
+	startedAt    time.Time
+	host         *nettcp.Host
+	config       *gateway.Config // nil in a portal
+	servedCounts *shares.Gateway // owned by the event loop in a gateway; guarded by mu in a portal
 
 	mu     sync.Mutex
 	report Gateway
@@ -65,36 +65,37 @@ func (r *gatewayProcess) serveReport(w http.ResponseWriter, _ *http.Request) {
 		if r.config != nil {
 			r.report.Stats = r.config.Stats()
 		}
-		r.report.Served = shares.NewGateway(len(r.served.Requests))
-		r.report.Served.Merge(r.served)
-		r.report.Served.FirstCommits = r.served.FirstCommits
+		r.report.Served = shares.NewGateway(len(r.servedCounts.Requests))
+		r.report.Served.Merge(r.servedCounts)
+		r.report.Served.FirstCommits = r.servedCounts.FirstCommits
 		reports <- r.report
 	}) {
 		http.Error(w, "the process is shutting down", http.StatusServiceUnavailable)
 		return
 	}
 	g, st := <-reports, r.host.Stats()
-	g.Connected, g.Counters = r.host.Connected(), Counters{Began: r.started.UnixNano(), CPU: CPUTime()}
+	g.Connected, g.Counters = r.host.Connected(), Counters{Began: r.startedAt.UnixNano(), CPU: CPUTime()}
 	g.Counters.Count(&st)
 	writeJSON(w, g)
 }
 
 func (r *gatewayProcess) countServed(instance uint64, transactions int) {
-	if list := r.served.FirstCommits; len(list) == 0 || instance > list[len(list)-1].Instance {
-		const kept = 64 // a load polls every second
-		r.served.FirstCommits = append(list[max(len(list)+1-kept, 0):], shares.Commit{Instance: instance, At: time.Now()})
+	if list := r.servedCounts.FirstCommits; len(list) == 0 || instance > list[len(list)-1].Instance {
+		const kept = 64 // a short history suffices, because the load generator polls every second
+		r.servedCounts.FirstCommits = append(list[max(len(list)+1-kept, 0):],
+			shares.Commit{Instance: instance, At: time.Now()})
 	}
-	r.served.Requests.Add(instance, 1)
-	r.served.Transactions.Add(instance, int64(transactions))
+	r.servedCounts.Requests.Add(instance, 1)
+	r.servedCounts.Transactions.Add(instance, int64(transactions))
 }
 
 // routes returns the routes of the metrics address, and watches the host's health until ctx is done.
 func (r *gatewayProcess) routes(ctx context.Context) *http.ServeMux {
-	state := &health{host: r.host, started: r.started}
-	state.up.Store(true)
+	state := &healthChecker{host: r.host, startedAt: r.startedAt}
+	state.isUp.Store(true)
 	go state.watch(ctx)
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz", state.handler("ok", state.alive))
+	mux.HandleFunc("GET /healthz", state.handler("ok", state.checkAlive))
 	mux.HandleFunc("GET /gateway", r.serveReport)
 	serveCertificates(mux, r.host)
 	return mux
@@ -117,13 +118,13 @@ func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	}
 	var open closers
 	defer func() { err = errors.Join(err, open.Close()) }()
-	r := &gatewayProcess{id: protocols.NodeID(n.Node), started: time.Now(), config: x.Load.Gateways}
-	r.served = shares.NewGateway(len(x.Entry.Instances))
+	r := &gatewayProcess{id: protocols.NodeID(n.Node), startedAt: time.Now(), config: x.Load.Gateways}
+	r.servedCounts = shares.NewGateway(len(x.Entry.Instances))
 	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: logger, Observer: r.observe}
 	c.Judge(&cfg, n.config)
 	index, _ := gateway.Locate(r.id)
-	n.chooseListen(ctx, c, c.Gateways[index].Address, thisMachine(), logger)
-	if cfg.Listener, err = n.listener(ctx, logger); err != nil {
+	n.chooseListenAddresses(ctx, c, c.Gateways[index].Address, thisMachine(), logger)
+	if cfg.Listener, err = n.openListener(ctx, logger); err != nil {
 		return classifyError(err)
 	} else if cfg.Listener != nil {
 		open = append(open, cfg.Listener)

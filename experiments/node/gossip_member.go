@@ -25,13 +25,13 @@ func GossipConfig(s *scenario.Scenario) (*member.Config, error) { return member.
 // delayedStartNode wraps a gossip node, and starts it once all gossip processes are connected. It runs on one lane.
 type delayedStartNode struct {
 	protocols.Node
-	member   *member.Node
-	start    func() (protocols.Time, error)
-	recorder *gossipRecorder
+	member        *member.Node
+	readStartTime func() (protocols.Time, error)
+	recorder      *gossipRecorder
 
-	env   protocols.Env
-	boot  protocols.Boot
-	begun bool
+	env        protocols.Env
+	boot       protocols.Boot
+	hasStarted bool
 }
 
 // A waiting node uses startTimer to check every startInterval whether it may start.
@@ -50,7 +50,7 @@ func (l *delayedStartNode) Start(env protocols.Env, boot protocols.Boot) {
 }
 
 func (l *delayedStartNode) tryStart() {
-	at, err := l.start()
+	at, err := l.readStartTime()
 	if err != nil {
 		l.recorder.fail(err)
 		return
@@ -60,20 +60,20 @@ func (l *delayedStartNode) tryStart() {
 		return
 	}
 	l.member.BeginAt(at)
-	l.begun = true
+	l.hasStarted = true
 	l.Node.Start(l.env, l.boot)
 }
 
 // Receive implements protocols.Node.
 func (l *delayedStartNode) Receive(e *protocols.Envelope, msg protocols.Message, v protocols.Verdicts) {
-	if l.begun {
+	if l.hasStarted {
 		l.Node.Receive(e, msg, v)
 	}
 }
 
 // Timeout implements protocols.Node.
 func (l *delayedStartNode) Timeout(t protocols.Timer) {
-	if !l.begun {
+	if !l.hasStarted {
 		l.tryStart()
 		return
 	}
@@ -85,7 +85,8 @@ func (l *delayedStartNode) Timeout(t protocols.Timer) {
 func serveMember(ctx context.Context, n *localNode, c *Cluster, logger *slog.Logger, ready func(), reload <-chan os.Signal) (err error) {
 	g := c.Resolved().Gossip
 	if g == nil || n.Node >= int64(len(c.Members)) {
-		return classifyError(n.doc.Errorf("node", "%s lists %d gossip processes, so id %d is out of range", n.file(n.Cluster), len(c.Members), n.Node))
+		return classifyError(n.doc.Errorf("node", "%s lists %d gossip processes, so id %d is out of range",
+			n.resolvePath(n.Cluster), len(c.Members), n.Node))
 	}
 	id := protocols.NodeID(n.Node)
 	identity, err := n.Identity()
@@ -101,7 +102,7 @@ func serveMember(ctx context.Context, n *localNode, c *Cluster, logger *slog.Log
 	var open closers
 	defer func() { err = errors.Join(err, open.Close()) }()
 	t := newGossipRecorder(id, cancel)
-	if t.member, err = member.New(c.Resolved(), id, t.deliver); err != nil {
+	if t.member, err = member.New(c.Resolved(), id, t.recordDelivery); err != nil {
 		return classifyError(err)
 	}
 	if cluster.Lab && n.adversaries != nil {
@@ -113,13 +114,13 @@ func serveMember(ctx context.Context, n *localNode, c *Cluster, logger *slog.Log
 			t.member.Adversary = a
 		}
 	}
-	node := &delayedStartNode{member: t.member, start: c.ReadGossipStart, recorder: t}
+	node := &delayedStartNode{member: t.member, readStartTime: c.ReadGossipStart, recorder: t}
 	cfg := nettcp.Config{
 		Directory: directory, Identity: identity, Table: member.Messages(),
 		Logger: logger, Observer: t.observe, Failed: cancel,
 	}
 	c.Judge(&cfg, n.config)
-	if cfg.Listener, err = n.listener(ctx, logger); err != nil {
+	if cfg.Listener, err = n.openListener(ctx, logger); err != nil {
 		return classifyError(err)
 	}
 	if cfg.Listener != nil {
@@ -133,7 +134,7 @@ func serveMember(ctx context.Context, n *localNode, c *Cluster, logger *slog.Log
 	if err := h.AddReplica(nettcp.ReplicaSpec{New: func() []protocols.Node { return []protocols.Node{node} }}); err != nil {
 		return classifyError(err)
 	}
-	state := &health{host: h, started: time.Now()}
+	state := &healthChecker{host: h, startedAt: time.Now()}
 	if n.Metrics != "" {
 		site, err := t.serve(n, state, h, logger)
 		if err != nil {
@@ -145,7 +146,7 @@ func serveMember(ctx context.Context, n *localNode, c *Cluster, logger *slog.Log
 		return err
 	}
 	logger.Info("up", "process", id, "of", len(c.Members), "way", g.Way, "address", c.Members[id].Address)
-	state.up.Store(true)
+	state.isUp.Store(true)
 	go state.watch(ctx)
 	go KeepCertificates(ctx, c, n.config, h, logger, reload)
 	if ready != nil {

@@ -19,7 +19,7 @@ import (
 type Gossip struct {
 	// Began is the process's start time in Unix nanoseconds. All counters start from 0 at that time.
 	Began int64 `json:"began"`
-	// Connected counts the other processes that it has a connection to.
+	// Connected is the number of other gossip processes that this process is connected to.
 	Connected int `json:"connected"`
 	// SentBytes counts frame bytes, excluding TLS. CPU is the CPU time on all cores, in ns.
 	SentBytes uint64 `json:"sent_bytes"`
@@ -40,7 +40,7 @@ type Gossip struct {
 
 // Delivery is an update that a member received.
 type Delivery struct {
-	// Created is the round in which the update was made, In the round in which it was received.
+	// Created is the round in which the update was created. The field In is the round in which it was received.
 	Created uint64 `json:"created"`
 	In      uint64 `json:"in"`
 	// At is the time of receipt in Unix nanoseconds.
@@ -61,26 +61,26 @@ const maxDeliveries = 1 << 16
 
 // gossipRecorder builds the report of a gossip process. The node's lane writes it, and /gossip reads it.
 type gossipRecorder struct {
-	id     protocols.NodeID
-	began  time.Time
-	failed func(error)
-	host   *nettcp.Host
-	member *member.Node
+	id        protocols.NodeID
+	startedAt time.Time
+	onFailure func(error)
+	host      *nettcp.Host
+	member    *member.Node
 
-	mu     sync.Mutex
-	report Gossip
-	next   int // index to overwrite once Deliveries is full
+	mu                sync.Mutex
+	report            Gossip
+	nextDeliveryIndex int // index to overwrite once Deliveries is full
 }
 
 func newGossipRecorder(id protocols.NodeID, failed func(error)) *gossipRecorder {
 	now := time.Now()
-	return &gossipRecorder{id: id, began: now, failed: failed, report: Gossip{Began: now.UnixNano()}}
+	return &gossipRecorder{id: id, startedAt: now, onFailure: failed, report: Gossip{Began: now.UnixNano()}}
 }
 
-func (t *gossipRecorder) fail(err error) { t.failed(err) }
+func (t *gossipRecorder) fail(err error) { t.onFailure(err) }
 
-// deliver records a received update.
-func (t *gossipRecorder) deliver(created, in uint64) {
+// recordDelivery records a received update.
+func (t *gossipRecorder) recordDelivery(created, in uint64) {
 	d := Delivery{Created: created, In: in, At: time.Now().UnixNano()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -88,8 +88,8 @@ func (t *gossipRecorder) deliver(created, in uint64) {
 		t.report.Deliveries = append(t.report.Deliveries, d)
 		return
 	}
-	t.report.Deliveries[t.next] = d
-	t.next = (t.next + 1) % maxDeliveries
+	t.report.Deliveries[t.nextDeliveryIndex] = d
+	t.nextDeliveryIndex = (t.nextDeliveryIndex + 1) % maxDeliveries
 	t.report.Forgotten++
 }
 
@@ -108,7 +108,7 @@ func (t *gossipRecorder) observe(_ protocols.Time, _ protocols.NodeID, e *protoc
 	t.report.Suspicions = append(t.report.Suspicions, Suspicion{Node: int64(e.Peer), Kind: e.Note, Round: e.Seq, At: time.Now().UnixNano()})
 }
 
-// update copies the counts that only the lane may read.
+// update copies the gossip node's counters into the report. Only the node's event loop may read those counters.
 func (t *gossipRecorder) update() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -116,7 +116,7 @@ func (t *gossipRecorder) update() {
 	t.report.Epochs = t.member.Epochs()
 	verdicts, err := t.member.Verdicts()
 	if err != nil {
-		t.failed(err)
+		t.onFailure(err)
 		return
 	}
 	t.report.Verdicts = verdicts
@@ -124,10 +124,12 @@ func (t *gossipRecorder) update() {
 
 // serve starts the metrics server. A gossip process stores nothing and never has to catch up, so it is ready whenever
 // it is alive.
-func (t *gossipRecorder) serve(n *localNode, state *health, h *nettcp.Host, logger *slog.Logger) (io.Closer, error) {
+func (t *gossipRecorder) serve(
+	n *localNode, state *healthChecker, h *nettcp.Host, logger *slog.Logger,
+) (io.Closer, error) {
 	mux := http.NewServeMux()
 	for _, path := range checkPaths {
-		mux.HandleFunc("GET "+path, state.handler("ok", state.alive))
+		mux.HandleFunc("GET "+path, state.handler("ok", state.checkAlive))
 	}
 	mux.HandleFunc("GET /gossip", t.serveReport)
 	serveCertificates(mux, h)

@@ -15,14 +15,14 @@ import (
 )
 
 // The health checks, from weakest to strictest. A supervisor that restarts dead replicas should use Alive, which
-// ignores peers and quorums. Otherwise, after an outage of all replicas, it would kill each replica before the others
-// are up. A rolling restart should use CaughtUp.
+// ignores peers and quorums. With a stricter check, after an outage of all replicas, the supervisor would kill each
+// replica before the others are up. A rolling restart should use CaughtUp.
 const (
-	// Alive: every lane has answered within 10 s.
+	// Alive: every lane (event loop) of the replica has answered a probe within 10 s.
 	Alive = "alive"
 	// CanServe: the replica participates in a view, is connected to a quorum, and can write its log.
 	CanServe = "ready"
-	// CaughtUp: it can serve, and is no more than one checkpoint interval behind the others.
+	// CaughtUp: the replica passes CanServe, and is at most one checkpoint interval behind its peers.
 	CaughtUp = "caught-up"
 )
 
@@ -33,17 +33,17 @@ const Starting = "starting or stopping"
 var checkPaths = map[string]string{Alive: "/healthz", CanServe: "/readyz", CaughtUp: "/caughtup"}
 
 const (
-	probeEvery = time.Second
+	probeInterval = time.Second
 	// probeTimeout is how long a lane, or the disk, may take to answer a probe.
 	probeTimeout = 10 * time.Second
 )
 
-// hostView is the part of a host that health depends on.
-type hostView interface {
+// probedHost is the part of a host that healthChecker depends on.
+type probedHost interface {
 	// Responsive returns how many other members are connected and not frozen.
 	Responsive() int
-	// Probe calls answered when all lanes have handled the probe, and written when everything that they logged
-	// before is durable.
+	// Probe calls the first callback when all lanes (event loops) have handled the probe. It calls the second callback
+	// when everything that the lanes logged before the probe is durable.
 	Probe(answered, written func())
 }
 
@@ -54,61 +54,62 @@ type heightReporter interface {
 	Heights() []uint64
 }
 
-// health implements the health checks.
-type health struct {
-	host  hostView
+// healthChecker implements the health checks.
+type healthChecker struct {
+	host  probedHost
 	views *viewTracker
 	// height is the last position that the replica has executed.
 	height *atomic.Uint64
 	self   int
 	// epochInfo holds the cluster's size, which reconfigurations may change.
 	epochInfo *atomic.Pointer[epochInfo]
-	// interval is the maximum lag at which the replica counts as caught up.
-	interval uint64
+	// maxLag is the maximum lag at which the replica counts as caught up.
+	maxLag uint64
 
-	up                atomic.Bool
-	started           time.Time
-	answered, written atomic.Int64 // time of the last probe response, in ns since started; 0 before the first
+	isUp      atomic.Bool
+	startedAt time.Time
+	// time of the last probe response, in ns since startedAt; 0 before the first
+	lanesAnsweredAt, diskAnsweredAt atomic.Int64
 
-	onTick func() // if set, watch calls it once per probeEvery
+	onTick func() // if set, watch calls it once per probeInterval
 }
 
 // Quorum returns the number of replicas that a protocol needs to make progress. That is a majority for crash-fault and
 // XFT protocols.
 func Quorum(e *protocols.Entry, n, f int) int { return e.QuorumSize(n, f) }
 
-// newHealth returns the health of a replica that is not up yet.
-func newHealth(e *protocols.Entry, c *protocols.Config, h hostView, s *viewTracker, height *atomic.Uint64, at *atomic.Pointer[epochInfo]) *health {
-	x := &health{
+// newHealth returns the health checker of a replica that is not up yet.
+func newHealth(e *protocols.Entry, c *protocols.Config, h probedHost, s *viewTracker, height *atomic.Uint64, at *atomic.Pointer[epochInfo]) *healthChecker {
+	x := &healthChecker{
 		host: h, views: s, height: height, self: int(c.Self), epochInfo: at,
-		interval: defaultInterval, started: time.Now(),
+		maxLag: defaultCheckpointInterval, startedAt: time.Now(),
 	}
 	if slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == "checkpoint" }) {
-		x.interval = uint64(c.Options.Int("checkpoint"))
+		x.maxLag = uint64(c.Options.Int("checkpoint"))
 	}
 	return x
 }
 
 // peerThresholds returns the number of peers that the replica needs for a quorum, and the number of peers that must
 // report a height before it is trusted.
-func (x *health) peerThresholds() (peers, weak int) {
+func (x *healthChecker) peerThresholds() (peers, weak int) {
 	at := x.epochInfo.Load()
 	peers = at.quorum - 1
 	return peers, min(protocols.WeakQuorum(at.f), peers) // f of 2f+1 replicas may be down, which leaves f others
 }
 
-// defaultInterval is the checkpoint interval of protocols without that option. It is measured in slots, each of which
-// holds at least one request.
-const defaultInterval = 128
+// defaultCheckpointInterval is the interval assumed for protocols that have no checkpoint option. It is measured in
+// consensus slots, each of which holds at least one request.
+const defaultCheckpointInterval = 128
 
 // watch probes the host until ctx is done.
-func (x *health) watch(ctx context.Context) {
-	t := time.NewTicker(probeEvery)
+func (x *healthChecker) watch(ctx context.Context) {
+	t := time.NewTicker(probeInterval)
 	defer t.Stop()
 	var lanes, disk atomic.Bool // a probe is under way
 	note := func(at *atomic.Int64, open *atomic.Bool) func() {
 		return func() {
-			at.Store(max(int64(time.Since(x.started)), 1))
+			at.Store(max(int64(time.Since(x.startedAt)), 1))
 			open.Store(false)
 		}
 	}
@@ -116,9 +117,9 @@ func (x *health) watch(ctx context.Context) {
 		if lanes.CompareAndSwap(false, true) {
 			var written func()
 			if disk.CompareAndSwap(false, true) {
-				written = note(&x.written, &disk)
+				written = note(&x.diskAnsweredAt, &disk)
 			}
-			x.host.Probe(note(&x.answered, &lanes), written)
+			x.host.Probe(note(&x.lanesAnsweredAt, &lanes), written)
 		}
 		select {
 		case <-t.C:
@@ -131,28 +132,28 @@ func (x *health) watch(ctx context.Context) {
 	}
 }
 
-// late returns the time since the last answer to a probe, and whether it is too long.
-func (x *health) late(at *atomic.Int64) (time.Duration, bool) {
-	ago := time.Since(x.started) - time.Duration(at.Load())
+// probeAge returns the time since the last answer to a probe, and whether it is too long.
+func (x *healthChecker) probeAge(at *atomic.Int64) (time.Duration, bool) {
+	ago := time.Since(x.startedAt) - time.Duration(at.Load())
 	return ago.Truncate(time.Second), at.Load() > 0 && ago > probeTimeout
 }
 
-// alive checks that the lanes respond. It also passes while the replica replays its log, however long that takes.
-func (x *health) alive() error {
-	if ago, late := x.late(&x.answered); late && x.up.Load() {
+// checkAlive checks that the lanes respond. It also passes while the replica replays its log, however long that takes.
+func (x *healthChecker) checkAlive() error {
+	if ago, late := x.probeAge(&x.lanesAnsweredAt); late && x.isUp.Load() {
 		return fmt.Errorf("a lane has not responded for %s", ago)
 	}
 	return nil
 }
 
-func (x *health) ready() error {
-	if !x.up.Load() || x.answered.Load() == 0 {
+func (x *healthChecker) checkReady() error {
+	if !x.isUp.Load() || x.lanesAnsweredAt.Load() == 0 {
 		return errors.New(Starting)
 	}
-	if err := x.alive(); err != nil {
+	if err := x.checkAlive(); err != nil {
 		return err
 	}
-	if ago, late := x.late(&x.written); late || x.written.Load() == 0 {
+	if ago, late := x.probeAge(&x.diskAnsweredAt); late || x.diskAnsweredAt.Load() == 0 {
 		return fmt.Errorf("the log has not been written for %s", ago)
 	}
 	if x.epochInfo.Load().removed {
@@ -161,9 +162,9 @@ func (x *health) ready() error {
 	if peers, _ := x.peerThresholds(); x.host.Responsive() < peers {
 		return fmt.Errorf("connected to %d other replicas that respond; a quorum needs %d", x.host.Responsive(), peers)
 	}
-	if view, _, participating := x.views.current(); !participating {
+	if view, _, participating := x.views.currentView(); !participating {
 		hint := ""
-		if x.views.recovering() {
+		if x.views.isRecovering() {
 			hint = ". After a disk loss, most protocols must first order new requests"
 		}
 		return fmt.Errorf("not participating in a view yet; the last known view is %d%s", view, hint)
@@ -171,8 +172,8 @@ func (x *health) ready() error {
 	return nil
 }
 
-func (x *health) caughtUp() error {
-	if err := x.ready(); err != nil {
+func (x *healthChecker) checkCaughtUp() error {
+	if err := x.checkReady(); err != nil {
 		return err
 	}
 	h, ok := x.host.(heightReporter)
@@ -190,10 +191,10 @@ func (x *health) caughtUp() error {
 		peerHeight = list[len(list)-weak]
 	}
 	// Peer heights are 0 if nothing has been executed, but also just after startup.
-	if peerHeight == 0 && weak > 0 && (own > 0 || time.Since(x.started) < probeTimeout) {
+	if peerHeight == 0 && weak > 0 && (own > 0 || time.Since(x.startedAt) < probeTimeout) {
 		return fmt.Errorf("%d peers %w", weak, errNoPeerHeights)
 	}
-	if own+x.interval < peerHeight {
+	if own+x.maxLag < peerHeight {
 		return fmt.Errorf("has executed %d requests, but %d peers have executed %d", own, weak, peerHeight)
 	}
 	return nil
@@ -202,10 +203,10 @@ func (x *health) caughtUp() error {
 // errNoPeerHeights means that too few peers have reported their heights.
 var errNoPeerHeights = errors.New("have not reported their height yet")
 
-// behind returns the reason why the CaughtUp check fails, or "". A replica that starts for the first time counts as
+// lagReason returns the reason why the CaughtUp check fails, or "". A replica that starts for the first time counts as
 // caught up while its peers report no height.
-func (x *health) behind() string {
-	err := x.caughtUp()
+func (x *healthChecker) lagReason() string {
+	err := x.checkCaughtUp()
 	if err == nil || errors.Is(err, errNoPeerHeights) && x.views.neverRan() && x.height.Load() == 0 {
 		return ""
 	}
@@ -218,24 +219,28 @@ type healthCheck struct {
 	run          func() error
 }
 
-func (x *health) checks() []healthCheck {
-	return []healthCheck{{Alive, "ok", x.alive}, {CanServe, "ready", x.ready}, {CaughtUp, "caught up", x.caughtUp}}
+func (x *healthChecker) checks() []healthCheck {
+	return []healthCheck{
+		{Alive, "ok", x.checkAlive},
+		{CanServe, "ready", x.checkReady},
+		{CaughtUp, "caught up", x.checkCaughtUp},
+	}
 }
 
-// serve registers the handlers of the health checks.
-func (x *health) serve(mux *http.ServeMux) {
+// registerHandlers registers the handlers of the health checks.
+func (x *healthChecker) registerHandlers(mux *http.ServeMux) {
 	for _, q := range x.checks() {
 		mux.HandleFunc("GET "+checkPaths[q.name], x.handler(q.okText, q.run))
 	}
 }
 
 // handler returns the HTTP handler of a check. It responds with okText or with the check's error.
-func (x *health) handler(okText string, run func() error) http.HandlerFunc {
+func (x *healthChecker) handler(okText string, run func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		switch err := run(); {
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		case !x.up.Load():
+		case !x.isUp.Load():
 			fmt.Fprintln(w, Starting)
 		default:
 			fmt.Fprintln(w, okText)

@@ -19,22 +19,22 @@ import (
 
 // fakeHost is a host whose lanes and disk a test can stall.
 type fakeHost struct {
-	mu        sync.Mutex
-	connected int
-	lanes     []func() // probes that wait for a lane
-	disk      []func() // probes that wait for the disk
-	stuck     bool
-	slow      bool
-	heights   []uint64
+	mu                sync.Mutex
+	connectedPeers    int
+	pendingLaneProbes []func() // probes that wait for a lane
+	pendingDiskProbes []func() // probes that wait for the disk
+	lanesStalled      bool
+	diskStalled       bool
+	heights           []uint64
 }
 
-func (b *fakeHost) Responsive() int { return b.connected }
+func (b *fakeHost) Responsive() int { return b.connectedPeers }
 
 func (b *fakeHost) Probe(answered, written func()) {
 	b.set(func() {
-		b.lanes = append(b.lanes, answered)
+		b.pendingLaneProbes = append(b.pendingLaneProbes, answered)
 		if written != nil {
-			b.disk = append(b.disk, written)
+			b.pendingDiskProbes = append(b.pendingDiskProbes, written)
 		}
 	})
 }
@@ -44,27 +44,27 @@ func (b *fakeHost) set(change func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	change()
-	if !b.stuck {
-		for _, f := range b.lanes {
+	if !b.lanesStalled {
+		for _, f := range b.pendingLaneProbes {
 			f()
 		}
-		b.lanes = nil
+		b.pendingLaneProbes = nil
 	}
-	if !b.stuck && !b.slow {
-		for _, f := range b.disk {
+	if !b.lanesStalled && !b.diskStalled {
+		for _, f := range b.pendingDiskProbes {
 			f()
 		}
-		b.disk = nil
+		b.pendingDiskProbes = nil
 	}
 }
 
 func (b *fakeHost) Heights() []uint64 { return b.heights }
 
 // hostWithoutHeights hides the Heights method of a host.
-type hostWithoutHeights struct{ hostView }
+type hostWithoutHeights struct{ probedHost }
 
 // startHealth starts the health checks of replica 0 of n, at the given height.
-func startHealth(t *testing.T, model protocols.FaultModel, n, f int, h hostView, height uint64) *health {
+func startHealth(t *testing.T, model protocols.FaultModel, n, f int, h probedHost, height uint64) *healthChecker {
 	e := &protocols.Entry{FaultModel: model}
 	s := newViewTracker(e)
 	s.observe(&protocols.Event{Kind: protocols.EventNewView})
@@ -75,7 +75,7 @@ func startHealth(t *testing.T, model protocols.FaultModel, n, f int, h hostView,
 	x := newHealth(e, &protocols.Config{N: n, F: f}, h, s, at, &of)
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
-	x.up.Store(true)
+	x.isUp.Store(true)
 	go x.watch(ctx)
 	synctest.Wait()
 	return x
@@ -83,35 +83,35 @@ func startHealth(t *testing.T, model protocols.FaultModel, n, f int, h hostView,
 
 // The response distinguishes a replica that is up from a replica that may still fail to start.
 func TestStarting(t *testing.T) {
-	x := &health{}
+	x := &healthChecker{}
 	for _, want := range []string{Starting, "ok"} {
 		w := httptest.NewRecorder()
-		x.handler("ok", x.alive)(w, nil)
+		x.handler("ok", x.checkAlive)(w, nil)
 		require.Equal(t, http.StatusOK, w.Code)
 		require.Equal(t, want+"\n", w.Body.String())
-		x.up.Store(true)
+		x.isUp.Store(true)
 	}
 }
 
 // The Alive check depends only on the lanes, not on peers or views.
 func TestAlive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &fakeHost{stuck: true}
+		b := &fakeHost{lanesStalled: true}
 		x := startHealth(t, protocols.Byzantine, 4, 1, b, 0)
 		time.Sleep(time.Hour)
-		require.NoError(t, x.alive(), "it reads its log")
-		require.ErrorContains(t, x.ready(), "starting")
-		b.set(func() { b.stuck = false })
+		require.NoError(t, x.checkAlive(), "it reads its log")
+		require.ErrorContains(t, x.checkReady(), "starting")
+		b.set(func() { b.lanesStalled = false })
 		time.Sleep(time.Hour)
-		require.NoError(t, x.alive())
-		require.ErrorContains(t, x.ready(), "connected to 0 other replicas that respond; a quorum needs 2")
-		b.set(func() { b.stuck = true })
-		time.Sleep(probeTimeout - probeEvery)
-		require.NoError(t, x.alive())
-		time.Sleep(3 * probeEvery)
-		require.ErrorContains(t, x.alive(), "a lane has not responded for 1")
-		require.Error(t, x.ready())
-		b.set(func() { require.Len(t, b.lanes, 1, "one probe is enough") })
+		require.NoError(t, x.checkAlive())
+		require.ErrorContains(t, x.checkReady(), "connected to 0 other replicas that respond; a quorum needs 2")
+		b.set(func() { b.lanesStalled = true })
+		time.Sleep(probeTimeout - probeInterval)
+		require.NoError(t, x.checkAlive())
+		time.Sleep(3 * probeInterval)
+		require.ErrorContains(t, x.checkAlive(), "a lane has not responded for 1")
+		require.Error(t, x.checkReady())
+		b.set(func() { require.Len(t, b.pendingLaneProbes, 1, "one probe is enough") })
 	})
 }
 
@@ -129,31 +129,31 @@ func TestReady(t *testing.T) {
 		{protocols.Crash, 5, 2, 2},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := &fakeHost{connected: tc.needs}
+			b := &fakeHost{connectedPeers: tc.needs}
 			x := startHealth(t, tc.model, tc.n, tc.f, b, 0)
-			require.NoError(t, x.ready())
-			b.connected--
-			require.ErrorContains(t, x.ready(), "connected to")
+			require.NoError(t, x.checkReady())
+			b.connectedPeers--
+			require.ErrorContains(t, x.checkReady(), "connected to")
 		})
 	}
 	synctest.Test(t, func(t *testing.T) {
-		b := &fakeHost{connected: 3}
+		b := &fakeHost{connectedPeers: 3}
 		x := startHealth(t, protocols.Byzantine, 4, 1, b, 0)
-		b.set(func() { b.slow = true })
-		time.Sleep(probeTimeout + 2*probeEvery)
-		require.ErrorContains(t, x.ready(), "the log has not been written for 1")
-		require.NoError(t, x.alive())
+		b.set(func() { b.diskStalled = true })
+		time.Sleep(probeTimeout + 2*probeInterval)
+		require.ErrorContains(t, x.checkReady(), "the log has not been written for 1")
+		require.NoError(t, x.checkAlive())
 		b.set(func() {
-			require.Len(t, b.disk, 1)
-			b.slow = false
+			require.Len(t, b.pendingDiskProbes, 1)
+			b.diskStalled = false
 		})
-		require.NoError(t, x.ready())
+		require.NoError(t, x.checkReady())
 		x.views.observe(&protocols.Event{Kind: protocols.EventViewChange, View: 1})
-		require.ErrorContains(t, x.ready(), "not participating in a view")
+		require.ErrorContains(t, x.checkReady(), "not participating in a view")
 		x.views.observe(&protocols.Event{Kind: protocols.EventNewView, View: 1})
-		require.NoError(t, x.ready())
-		x.up.Store(false)
-		require.ErrorContains(t, x.ready(), "starting or stopping")
+		require.NoError(t, x.checkReady())
+		x.isUp.Store(false)
+		require.ErrorContains(t, x.checkReady(), "starting or stopping")
 	})
 }
 
@@ -174,15 +174,15 @@ func TestCaughtUp(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := &fakeHost{connected: 3, heights: tc.heights}
+				b := &fakeHost{connectedPeers: 3, heights: tc.heights}
 				x := startHealth(t, protocols.Byzantine, 4, 1, b, tc.own)
 				if tc.want == "" {
-					require.NoError(t, x.caughtUp())
+					require.NoError(t, x.checkCaughtUp())
 				} else {
-					require.ErrorContains(t, x.caughtUp(), tc.want)
+					require.ErrorContains(t, x.checkCaughtUp(), tc.want)
 				}
-				b.connected = 1
-				require.ErrorContains(t, x.caughtUp(), "connected to 1", "it is not even ready")
+				b.connectedPeers = 1
+				require.ErrorContains(t, x.checkCaughtUp(), "connected to 1", "it is not even ready")
 			})
 		})
 	}
@@ -193,27 +193,29 @@ func TestCaughtUp(t *testing.T) {
 		heights []uint64
 	}{{protocols.Crash, 1, []uint64{0, 1000, 0}}, {protocols.CrossFault, 2, []uint64{0, 0, 1000, 1000, 0}}} {
 		synctest.Test(t, func(t *testing.T) {
-			b := &fakeHost{connected: tc.f, heights: tc.heights}
-			require.NoError(t, startHealth(t, tc.model, 2*tc.f+1, tc.f, b, 1000).caughtUp())
-			require.ErrorContains(t, startHealth(t, tc.model, 2*tc.f+1, tc.f, b, 9).caughtUp(), "has executed 9 requests")
+			b := &fakeHost{connectedPeers: tc.f, heights: tc.heights}
+			require.NoError(t, startHealth(t, tc.model, 2*tc.f+1, tc.f, b, 1000).checkCaughtUp())
+			require.ErrorContains(t, startHealth(t, tc.model, 2*tc.f+1, tc.f, b, 9).checkCaughtUp(),
+				"has executed 9 requests")
 		})
 	}
 	synctest.Test(t, func(t *testing.T) {
-		b := &fakeHost{connected: 3, heights: make([]uint64, 4)}
+		b := &fakeHost{connectedPeers: 3, heights: make([]uint64, 4)}
 		x := startHealth(t, protocols.Byzantine, 4, 1, b, 0)
-		x.views.begin(protocols.Fresh)
-		require.Empty(t, x.behind(), "a new cluster has nothing to catch up with")
-		x.views.begin(protocols.Recovered)
+		x.views.recordBoot(protocols.Fresh)
+		require.Empty(t, x.lagReason(), "a new cluster has nothing to catch up with")
+		x.views.recordBoot(protocols.Recovered)
 		x.views.observe(&protocols.Event{Kind: protocols.EventNewView})
-		require.Equal(t, "2 peers have not reported their height yet", x.behind(), "its log may hold more than it has executed")
+		require.Equal(t, "2 peers have not reported their height yet", x.lagReason(),
+			"its log may hold more than it has executed")
 		time.Sleep(probeTimeout)
-		require.NoError(t, x.caughtUp(), "no replica has executed anything")
-		require.Empty(t, x.behind())
-		x.views.begin(protocols.Fresh)
+		require.NoError(t, x.checkCaughtUp(), "no replica has executed anything")
+		require.Empty(t, x.lagReason())
+		x.views.recordBoot(protocols.Fresh)
 		b.heights = []uint64{0, 500, 500, 500}
-		require.Contains(t, x.behind(), "has executed 0 requests", "new to a cluster that ran")
+		require.Contains(t, x.lagReason(), "has executed 0 requests", "new to a cluster that ran")
 		x = startHealth(t, protocols.Byzantine, 4, 1, hostWithoutHeights{b}, 0)
-		require.ErrorContains(t, x.caughtUp(), "does not track the heights of its peers")
+		require.ErrorContains(t, x.checkCaughtUp(), "does not track the heights of its peers")
 	})
 }
 

@@ -22,7 +22,7 @@ import (
 // closers holds the open files, listeners and hosts of one incarnation, in the order in which they were opened.
 type closers []io.Closer
 
-// Close closes them in reverse order.
+// Close closes all elements in reverse order.
 func (c closers) Close() error {
 	var err error
 	for i := len(c) - 1; i >= 0; i-- {
@@ -33,8 +33,8 @@ func (c closers) Close() error {
 	return err
 }
 
-// open starts an HTTP server. key names the address's setting in node.yaml, for error messages.
-func (n *localNode) open(key, address string, mux *http.ServeMux, logger *slog.Logger) (io.Closer, error) {
+// startHTTPServer starts an HTTP server. key names the address's setting in node.yaml, for error messages.
+func (n *localNode) startHTTPServer(key, address string, mux *http.ServeMux, logger *slog.Logger) (io.Closer, error) {
 	ln, err := netaddr.Listen(context.Background(), net.ListenConfig{}, address, logger)
 	if err != nil && enrol.IsLeaf(protocols.NodeID(n.Node)) {
 		return nil, fmt.Errorf("--listen: %w", err)

@@ -133,12 +133,13 @@ func (j *joinFlags) unpack(l *leaf, open *closers) error {
 			}
 		}
 	}
-	l.Files = nil // they may be large
+	l.Files = nil // release the files' contents, which may be large
 	return nil
 }
 
-// run unpacks the leaves and runs them. It returns when all have ended. If one fails, for example because it
-// was revoked, the others continue, unless failFast is set and it has never been up.
+// run unpacks the leaves, runs them, and returns when all have ended. If a leaf fails, for example because it was
+// revoked, the other leaves continue. With failFast, however, a leaf that fails before it has ever been up stops all
+// leaves.
 func (j *joinFlags) run(ctx context.Context, leaves []leaf, d *daemon) (err error) {
 	var open closers
 	defer func() { err = errors.Join(err, open.Close()) }()
@@ -150,13 +151,13 @@ func (j *joinFlags) run(ctx context.Context, leaves []leaf, d *daemon) (err erro
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if len(leaves) > 1 {
-		d.launch.shared = new(sharedLedgers)
+		d.launch.sharedLedgers = new(sharedLedgers)
 	}
 	results := make(chan error)
 	for _, l := range leaves {
 		go func() {
 			own := *d
-			own.launch.name = l.Name
+			own.launch.leafName = l.Name
 			wasUp, err := own.run(ctx, l.nodeFile())
 			if err != nil && d.failFast && !wasUp {
 				cancel()
@@ -172,40 +173,42 @@ func (j *joinFlags) run(ctx context.Context, leaves []leaf, d *daemon) (err erro
 	return err
 }
 
-// sharedLedgers holds the work that the leaves in one process share. A nil value shares nothing.
+// sharedLedgers lets the leaves in one process share each cluster's genesis and signature cache. A nil value shares
+// nothing.
 type sharedLedgers struct {
 	byAnchor sync.Map // of *sharedLedger
 }
 
 type sharedLedger struct {
-	signatures followhost.Signatures
-	mu         sync.Mutex
-	first      *System
+	signatures  followhost.Signatures
+	mu          sync.Mutex
+	firstSystem *System
 }
 
-func (s *sharedLedgers) of(c *Cluster) *sharedLedger {
+func (s *sharedLedgers) ledgerOf(c *Cluster) *sharedLedger {
 	l, _ := s.byAnchor.LoadOrStore(c.Anchor(), new(sharedLedger))
 	return l.(*sharedLedger)
 }
 
-// newSystem derives the genesis only once per cluster. Each leaf still has its own application.
+// newSystem returns the System of one leaf. It derives the genesis only once per cluster, but each leaf still gets its
+// own application.
 func (s *sharedLedgers) newSystem(c *Cluster) (*System, error) {
 	if s == nil {
 		return NewSystem(c, c.Resolved())
 	}
-	l := s.of(c)
+	l := s.ledgerOf(c)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.first == nil {
+	if l.firstSystem == nil {
 		x, err := NewSystem(c, c.Resolved())
 		if err == nil {
-			l.first = x
+			l.firstSystem = x
 		}
 		return x, err
 	}
 	x, err := NewSystem(c, nil)
 	if err == nil {
-		cluster.ShareApplication(x, l.first)
+		cluster.ShareApplication(x, l.firstSystem)
 	}
 	return x, err
 }
@@ -214,5 +217,5 @@ func (s *sharedLedgers) cacheSignatures(c *Cluster, node protocols.Client) proto
 	if s == nil {
 		return node
 	}
-	return s.of(c).signatures.Share(node)
+	return s.ledgerOf(c).signatures.Share(node)
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 )
 
-// listener opens the node's listen address if one overrides the address in the cluster file. Otherwise it returns nil.
-func (n *localNode) listener(ctx context.Context, logger *slog.Logger) (net.Listener, error) {
+// openListener opens the node's listen address if one overrides the address in the cluster file. Otherwise it returns nil.
+func (n *localNode) openListener(ctx context.Context, logger *slog.Logger) (net.Listener, error) {
 	if n.Listen == "" {
 		return nil, nil
 	}
@@ -26,31 +26,31 @@ func (n *localNode) listener(ctx context.Context, logger *slog.Logger) (net.List
 	if err != nil {
 		return nil, n.doc.Errorf("listen", "%w", err)
 	}
-	if n.claim != "" {
-		ln = netaddr.Claim(ln, n.claim)
+	if n.natAddress != "" {
+		ln = netaddr.Claim(ln, n.natAddress)
 	}
 	return ln, nil
 }
 
-// lookupTimeout bounds all name lookups of chooseListen.
+// lookupTimeout bounds all name lookups of chooseListenAddresses.
 const lookupTimeout = 5 * time.Second
 
-// machineView abstracts this machine's name resolution and local addresses.
-type machineView struct {
-	lookup    func(ctx context.Context, network, host string) ([]netip.Addr, error)
-	has       func(netip.Addr) bool
-	multicast func(host string) bool
+// machineNetwork abstracts this machine's name resolution and local addresses.
+type machineNetwork struct {
+	lookup     func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	hasAddress func(netip.Addr) bool
+	isMDNSName func(host string) bool
 }
 
-func thisMachine() machineView {
-	return machineView{lookup: net.DefaultResolver.LookupNetIP, has: hasAddress, multicast: mdns.Answered}
+func thisMachine() machineNetwork {
+	return machineNetwork{lookup: net.DefaultResolver.LookupNetIP, hasAddress: hasAddress, isMDNSName: mdns.Answered}
 }
 
 // resolve returns the IP addresses of host:port.
-func (v machineView) resolve(ctx context.Context, address string) (list []netip.Addr, err error) {
+func (v machineNetwork) resolve(ctx context.Context, address string) (list []netip.Addr, err error) {
 	host, _, _ := net.SplitHostPort(address)
 	if ip, err := netip.ParseAddr(host); err == nil {
-		return []netip.Addr{ip.Unmap()}, nil // a lookup would drop the zone
+		return []netip.Addr{ip.Unmap()}, nil // a lookup would drop the IPv6 zone
 	}
 	found, err := v.lookup(ctx, "ip", host)
 	for _, ip := range found {
@@ -59,9 +59,12 @@ func (v machineView) resolve(ctx context.Context, address string) (list []netip.
 	return list, err
 }
 
-// chooseListen makes a node listen on all interfaces if its peers could not reach a listener bound to the address that
-// they dial. It changes neither explicit listen addresses nor a metrics address with a different host.
-func (n *localNode) chooseListen(ctx context.Context, c *Cluster, address string, v machineView, logger *slog.Logger) {
+// chooseListenAddresses makes the node listen on all interfaces if binding to its advertised address would make it
+// unreachable, for example behind NAT. Explicit listen addresses are not changed, nor is a metrics address with a
+// different host.
+func (n *localNode) chooseListenAddresses(
+	ctx context.Context, c *Cluster, address string, v machineNetwork, logger *slog.Logger,
+) {
 	host, port, _ := net.SplitHostPort(address)
 	metricsHost, metricsPort, _ := net.SplitHostPort(n.Metrics)
 	withMetrics := metricsHost == host && n.MetricsListen == ""
@@ -77,27 +80,30 @@ func (n *localNode) chooseListen(ctx context.Context, c *Cluster, address string
 	reason, level := "", slog.LevelInfo
 	switch own, err := v.resolve(ctx, address); {
 	case err != nil:
-		return // the listener reports it
+		return // opening the listener will report the error
 	case slices.ContainsFunc(own, netip.Addr.IsLoopback): // Debian maps a machine's own name to 127.0.1.1
 		if net.ParseIP(host) != nil || !slices.ContainsFunc(c.Present(), remote) {
 			return
 		}
 		reason = "the node's host name resolves to a loopback address"
-	case !slices.ContainsFunc(preferIPv4(own), v.has):
+	case !slices.ContainsFunc(preferIPv4(own), v.hasAddress):
 		reason, level = "this machine does not have the node's address, so NAT is assumed", slog.LevelWarn
 		if n.Listen == "" {
-			n.claim = address
+			n.natAddress = address
 		}
 		if withMetrics {
-			n.scope = &metricsScope{advertised: preferIPv4(own), has: v.has, anyPrivate: n.launch.experiment}
-			if !n.scope.anyPrivate && !n.scope.public() {
+			n.scope = &metricsScope{
+				advertisedAddresses: preferIPv4(own), hasAddress: v.hasAddress,
+				allowAnyPrivate: n.launch.inExperiment,
+			}
+			if !n.scope.allowAnyPrivate && !n.scope.hasPublicAddress() {
 				reason += "; to serve metrics through NAT at this private address, set metrics_listen"
 			}
 		}
-	case v.multicast(host):
+	case v.isMDNSName(host):
 		reason = "the node's mDNS name resolves to another address on each link"
 		if withMetrics {
-			n.scope = &metricsScope{advertised: preferIPv4(own), anyPrivate: true}
+			n.scope = &metricsScope{advertisedAddresses: preferIPv4(own), allowAnyPrivate: true}
 		}
 	default:
 		return
@@ -118,5 +124,5 @@ func preferIPv4(list []netip.Addr) []netip.Addr {
 
 // openMetrics starts the server of the metrics address.
 func (n *localNode) openMetrics(mux *http.ServeMux, logger *slog.Logger) (io.Closer, error) {
-	return n.open("metrics", cmp.Or(n.MetricsListen, n.Metrics), mux, logger)
+	return n.startHTTPServer("metrics", cmp.Or(n.MetricsListen, n.Metrics), mux, logger)
 }

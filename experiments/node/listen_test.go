@@ -37,16 +37,16 @@ func TestChooseListen(t *testing.T) {
 		files := &Cluster{Replicas: []Replica{{Address: "pi1:7000"}, {Address: "pi2:7000"}}}
 		cluster.AdoptEpochs(files, []epoch.Link{{Record: epoch.Record{Members: []epoch.Member{{ID: 0}, {ID: 1}}}}})
 		n := &localNode{config: &Node{Listen: c.listen, Metrics: c.metrics}}
-		view := machineView{
-			has: netip.MustParsePrefix("192.0.2.1/32").Contains, multicast: func(string) bool { return c.name == "mDNS" },
+		view := machineNetwork{
+			hasAddress: netip.MustParsePrefix("192.0.2.1/32").Contains, isMDNSName: func(string) bool { return c.name == "mDNS" },
 		}
 		view.lookup = func(_ context.Context, _, host string) ([]netip.Addr, error) {
 			address, err := netip.ParseAddr(map[string]string{"pi1": c.own, "pi2": c.peer}[host])
 			return []netip.Addr{address}, err
 		}
-		n.chooseListen(t.Context(), files, "pi1:7000", view, slog.New(slog.DiscardHandler))
+		n.chooseListenAddresses(t.Context(), files, "pi1:7000", view, slog.New(slog.DiscardHandler))
 		require.Equal(t, c.name == "NAT" || c.name == "mDNS", n.scope != nil, c.name)
-		require.Equal(t, c.own == "198.51.100.1" && c.listen == "", n.claim == "pi1:7000", c.name)
+		require.Equal(t, c.own == "198.51.100.1" && c.listen == "", n.natAddress == "pi1:7000", c.name)
 		require.Equal(t, c.want, [2]string{n.Listen, n.MetricsListen}, c.name)
 	}
 }
@@ -65,13 +65,13 @@ func TestMetricsScopeKeepsPrivateAddressesPrivate(t *testing.T) {
 		{"10.8.0.1", "10.8.0.1", true, true},
 		{"10.8.0.1", "127.0.0.1", true, true},
 	} {
-		l := metricsScope{advertised: []netip.Addr{netip.MustParseAddr(c.advertised)}}
-		l.has = func(netip.Addr) bool { return c.appeared }
-		require.Equal(t, c.want, l.serves(netip.MustParseAddr(c.local)), c)
+		l := metricsScope{advertisedAddresses: []netip.Addr{netip.MustParseAddr(c.advertised)}}
+		l.hasAddress = func(netip.Addr) bool { return c.appeared }
+		require.Equal(t, c.want, l.isAllowed(netip.MustParseAddr(c.local)), c)
 	}
-	links := metricsScope{advertised: []netip.Addr{netip.MustParseAddr("10.8.0.1")}, anyPrivate: true}
-	require.True(t, links.serves(netip.MustParseAddr("10.0.0.1")))
-	require.False(t, links.serves(netip.MustParseAddr("2001:db8::1")))
+	links := metricsScope{advertisedAddresses: []netip.Addr{netip.MustParseAddr("10.8.0.1")}, allowAnyPrivate: true}
+	require.True(t, links.isAllowed(netip.MustParseAddr("10.0.0.1")))
+	require.False(t, links.isAllowed(netip.MustParseAddr("2001:db8::1")))
 }
 
 func TestLocalCheckNeedsNoRouteToTheMetricsAddress(t *testing.T) {

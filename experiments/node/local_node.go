@@ -8,7 +8,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// config renames Node for embedding, where the type's name would hide its field Node.
+// config is an alias under which localNode embeds Node. Embedding the type under its own name would hide the field
+// Node.Node.
 type config = Node
 
 // localNode is the node that the daemon runs: its node.yaml and the settings from the command line.
@@ -16,10 +17,10 @@ type localNode struct {
 	*config
 	dir         string           // contains node.yaml
 	doc         *strict.Document // for errors that name a key and its line
-	launch      launch
+	launch      launchOptions
 	adversaries *scenario.Scenario // from the flag Adversaries; nil without the flag
-	scope       *metricsScope      // nil unless a listener on all interfaces needs a limit
-	claim       string             // the address that peers dial, if NAT forwards it to the same port
+	scope       *metricsScope      // restricts a metrics listener that binds to all interfaces; may be nil
+	natAddress  string             // the address that peers dial, if NAT forwards it to the same port
 }
 
 func loadLocalNode(path string) (*localNode, error) {
@@ -30,5 +31,5 @@ func loadLocalNode(path string) (*localNode, error) {
 	return &localNode{config: n, dir: cluster.NodeDir(n), doc: cluster.NodeDocument(n)}, nil
 }
 
-// file resolves a path from node.yaml.
-func (n *localNode) file(name string) string { return cluster.NodePath(n.config, name) }
+// resolvePath resolves a path from node.yaml.
+func (n *localNode) resolvePath(name string) string { return cluster.NodePath(n.config, name) }

@@ -25,11 +25,11 @@ func LimitMemory() {
 	limitMemory(total)
 }
 
-// capacity writes the memory limit and the state size limit, with their current usage.
-func (x exposition) capacity(prefix string, stateBytes int64) {
+// writeCapacity writes the memory limit and the state size limit, with their current usage.
+func (x metricsWriter) writeCapacity(prefix string, stateBytes int64) {
 	gauge := func(name, help string, bytes int64) {
-		if x.family(prefix+name, "gauge", help); bytes > 0 {
-			x.add(prefix+name, uint64(bytes))
+		if x.writeFamily(prefix+name, "gauge", help); bytes > 0 {
+			x.writeUint(prefix+name, uint64(bytes))
 		}
 	}
 	_, usable := memory.Limits()

@@ -32,29 +32,29 @@ type metrics struct {
 	instances      []string // protocols.Entry.Instances
 	loggedInstance string   // owned by the caller of logInstance
 
-	views          *viewTracker
-	height, final  atomic.Uint64
-	root           atomic.Pointer[root]
-	events         [16]atomic.Uint64
-	recorder       *executionRecorder
-	network        func() Going
-	behind         func() string // why the replica has not caught up
-	health         *health
-	source         *sourceAgent
-	clock          *clockview.View // may be nil
-	readings       func() nettcp.Readings
-	certificates   func() (own *x509.Certificate, authorities []*x509.Certificate)
-	static         staticInfo
-	epochInfo      atomic.Pointer[epochInfo]
-	stable         checkpointTracker
-	divergence     divergenceAlarm
-	replayTarget   atomic.Uint64 // see State.ReplayTarget
-	stateBytes     atomic.Int64  // see protocols.Config.OnStateSize
-	panics         recentPanics
-	started        time.Time
-	lastExecutedAt atomic.Int64 // in ns since started; 0 before the first request
-	viewChanges    atomic.Uint64
-	rootMismatches atomic.Uint64
+	views            *viewTracker
+	height, final    atomic.Uint64
+	root             atomic.Pointer[stateRoot]
+	events           [16]atomic.Uint64
+	recorder         *executionRecorder
+	network          func() Going
+	lagReason        func() string // why the replica has not caught up
+	health           *healthChecker
+	source           *sourceAgent
+	clock            *clockview.View // may be nil
+	readings         func() nettcp.Readings
+	certificates     func() (own *x509.Certificate, authorities []*x509.Certificate)
+	static           staticInfo
+	epochInfo        atomic.Pointer[epochInfo]
+	stableCheckpoint checkpointTracker
+	divergence       divergenceAlarm
+	replayTarget     atomic.Uint64 // see State.ReplayTarget
+	stateBytes       atomic.Int64  // see protocols.Config.OnStateSize
+	panics           recentPanics
+	startedAt        time.Time
+	lastExecutedAt   atomic.Int64 // in ns since startedAt; 0 before the first request
+	viewChanges      atomic.Uint64
+	rootMismatches   atomic.Uint64
 
 	mu          sync.Mutex
 	corruptions map[string]uint64 // by kind
@@ -62,10 +62,10 @@ type metrics struct {
 
 // staticInfo holds the values that are constant for an incarnation.
 type staticInfo struct {
-	self     protocols.NodeID
-	data     string // data directory, or ""
-	maxRules int    // see State.MaxRules
-	edge     bool   // options.edge in the scenario file
+	self           protocols.NodeID
+	dataDir        string // data directory, or ""
+	maxRules       int    // see State.MaxRules
+	edgeInScenario bool   // options.edge in the scenario file
 }
 
 // epochInfo holds the cluster's size and settings in an epoch.
@@ -73,12 +73,12 @@ type epochInfo struct {
 	epoch        uint64
 	n, f, quorum int
 	version      uint32
-	edge         bool // see State.Edge
+	edgeEnabled  bool // see State.Edge
 	removed      bool // this replica is no longer a member
 }
 
-// root is the state root at a position in the total order.
-type root struct {
+// stateRoot is the state root at a position in the total order.
+type stateRoot struct {
 	index  uint64
 	digest protocols.Digest
 }
@@ -86,7 +86,8 @@ type root struct {
 func newMetrics(e *protocols.Entry, id protocols.NodeID) *metrics {
 	return &metrics{
 		recorder: newExecutionRecorder(e.Finality), views: newViewTracker(e), corruptions: make(map[string]uint64),
-		stable: checkpointTracker{composed: len(e.Instances) > 0}, started: time.Now(), instances: e.Instances,
+		stableCheckpoint: checkpointTracker{isComposition: len(e.Instances) > 0}, startedAt: time.Now(),
+		instances:  e.Instances,
 		divergence: divergenceAlarm{logger: slog.New(slog.DiscardHandler)},
 		labels:     fmt.Sprintf("protocol=%q,replica=%q", e.Name, strconv.Itoa(int(id))),
 	}
@@ -99,14 +100,15 @@ func (m *metrics) countCorruption(kind string) {
 	m.corruptions[kind]++
 }
 
-// observe handles an event from any of the replica's lanes. at is the time since the host was created.
+// observe handles an event from any of the replica's lanes (event loops). The event's time is relative to the creation
+// of the host.
 func (m *metrics) observe(at protocols.Time, ev *protocols.Event) {
 	if int(ev.Kind) < len(m.events) {
 		m.events[ev.Kind].Add(1)
 	}
 	m.recorder.observe(ev)
 	m.views.observe(ev)
-	m.stable.observe(ev)
+	m.stableCheckpoint.observe(ev)
 	m.panics.observe(ev)
 	switch ev.Kind {
 	case protocols.EventExecuted:
@@ -123,7 +125,7 @@ func (m *metrics) observe(at protocols.Time, ev *protocols.Event) {
 	case protocols.EventFinal:
 		m.final.Store(ev.Index)
 		if ev.Root {
-			m.root.Store(&root{ev.Index, ev.Digest})
+			m.root.Store(&stateRoot{ev.Index, ev.Digest})
 		}
 	}
 }
@@ -161,8 +163,8 @@ type State struct {
 	ClusterVersion uint32 `json:"cluster_version,omitempty"`
 	// ModelVersion is the model version of the binary's link shaper. Binaries with version 1 omit it.
 	ModelVersion int `json:"model_version,omitempty"`
-	// DivergedAt is the position at which the replica found that its state differs from those of f+1 others. It is 0
-	// again once a quorum shares a later checkpoint with the replica.
+	// DivergedAt is the position at which the replica found that its state differs from the states of f+1 peers. It is
+	// reset to 0 once a quorum agrees with the replica on a later checkpoint.
 	DivergedAt uint64 `json:"diverged_at,omitempty"`
 	// Panics has the positions of recent operations that panicked in a custom application. It is complete for the
 	// positions above PanicsAfter and up to PanicsUpTo, which the replica has executed itself.
@@ -179,20 +181,24 @@ type State struct {
 	LedgerTime *clockview.Status `json:"ledger_time,omitempty"`
 }
 
-// status serves State.
-func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
-	view, primary, _ := m.views.current()
-	st := State{View: view, Primary: int64(primary), Learns: m.views.recovering(), Behind: m.behind(), Height: m.height.Load(), Final: m.final.Load()}
+// serveStatus serves State.
+func (m *metrics) serveStatus(w http.ResponseWriter, _ *http.Request) {
+	view, primary, _ := m.views.currentView()
+	st := State{
+		View: view, Primary: int64(primary), Learns: m.views.isRecovering(), Behind: m.lagReason(),
+		Height: m.height.Load(), Final: m.final.Load(),
+	}
 	st.Instance = m.instanceKind(view)
 	network, at := m.network(), m.epochInfo.Load()
-	st.ModelVersion, st.Edge, st.EdgeChanged = scenario.ModelVersion, at.edge, at.edge != m.static.edge
+	st.ModelVersion, st.Edge, st.EdgeChanged = scenario.ModelVersion, at.edgeEnabled,
+		at.edgeEnabled != m.static.edgeInScenario
 	st.DivergedAt, st.MaxRules = m.divergence.position.Load(), m.static.maxRules
 	st.LedgerTime = m.clockStatus()
 	m.panics.report(&st)
 	if target := m.replayTarget.Load(); st.Height < target {
 		st.ReplayTarget = target
 	}
-	st.Unready = m.health.ready() != nil
+	st.Unready = m.health.checkReady() != nil
 	st.Release, st.Epoch, st.ClusterVersion = version.Read().Version, at.epoch, at.version
 	st.Network, st.Topology, st.Faults = network.Revision, network.Topology, network.Faults
 	if r := m.root.Load(); r != nil {
@@ -204,135 +210,139 @@ func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
 // attachHost connects the metrics to the host's counters.
 func (m *metrics) attachHost(h *nettcp.Host) {
 	m.recorder.stats, m.readings, m.certificates = h.Stats, h.Readings, h.Certificates
-	m.recorder.replaying = h.Replaying
+	m.recorder.isReplaying = h.Replaying
 }
 
 // serve answers /metrics.
 func (m *metrics) serve(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", metricsContentType)
-	x := exposition{w, m.labels}
-	x.buildInfo("build_info")
-	m.membership(x)
-	m.progress(x)
-	m.ledgerTime(x)
-	x.family("events_total", "counter", "protocol events at the replica")
+	x := metricsWriter{w, m.labels}
+	x.writeBuildInfo("build_info")
+	m.writeMembership(x)
+	m.writeProgress(x)
+	m.writeLedgerTime(x)
+	x.writeFamily("events_total", "counter", "protocol events at the replica")
 	for k := protocols.EventExecuted; k <= protocols.EventProtocol; k++ {
-		x.add("events_total", m.events[k].Load(), "kind", k.String())
+		x.writeUint("events_total", m.events[k].Load(), "kind", k.String())
 	}
-	x.capacity("", m.stateBytes.Load())
-	m.storage(x)
+	x.writeCapacity("", m.stateBytes.Load())
+	m.writeStorage(x)
 	if m.recorder.stats != nil {
 		s := m.recorder.stats()
-		x.host(&s)
+		x.writeHostStats(&s)
 	}
 	if m.readings != nil {
 		r := m.readings()
-		x.readings(&r)
+		x.writeReadings(&r)
 	}
-	m.source.metrics(x)
+	m.source.writeMetrics(x)
 	vm.WriteProcessMetrics(w)
 }
 
-// membership writes the metrics of the cluster's size and of the replica's role and health.
-func (m *metrics) membership(x exposition) {
+// writeMembership writes the metrics of the cluster's size and of the replica's role and health.
+func (m *metrics) writeMembership(x metricsWriter) {
 	at := m.epochInfo.Load()
 	if at == nil {
 		at = new(epochInfo)
 	}
-	x.gauge("epoch", "number of reconfigurations so far", at.epoch)
-	x.gauge("replicas", "number of replicas in the cluster", uint64(at.n))
-	x.gauge("faults_tolerated", "number of replicas that may fail at the same time", uint64(at.f))
-	x.gauge("quorum", "number of replicas needed for progress", uint64(at.quorum))
-	view, primary, participating := m.views.current()
-	x.gauge("view", "current view or instance of the replica", view)
-	m.servingInstance(x, view)
-	x.family("is_primary", "gauge", "1 if the replica leads its view")
-	x.flag("is_primary", participating && primary == m.static.self)
-	x.counter("view_changes_total", "number of times the replica left a view because of its leader", m.viewChanges.Load())
-	x.family("voting", "gauge", "0 if the replica lost its disk and may not vote yet")
-	x.flag("voting", !m.views.recovering())
-	x.family("ready", "gauge", "1 if the health check passes: alive, ready, caught-up")
+	x.writeGauge("epoch", "number of reconfigurations so far", at.epoch)
+	x.writeGauge("replicas", "number of replicas in the cluster", uint64(at.n))
+	x.writeGauge("faults_tolerated", "number of replicas that may fail at the same time", uint64(at.f))
+	x.writeGauge("quorum", "number of replicas needed for progress", uint64(at.quorum))
+	view, primary, participating := m.views.currentView()
+	x.writeGauge("view", "current view or instance of the replica", view)
+	m.writeServingInstance(x, view)
+	x.writeFamily("is_primary", "gauge", "1 if the replica leads its view")
+	x.writeBool("is_primary", participating && primary == m.static.self)
+	x.writeCounter("view_changes_total", "number of times the replica left a view because of its leader",
+		m.viewChanges.Load())
+	x.writeFamily("voting", "gauge", "0 if the replica lost its disk and may not vote yet")
+	x.writeBool("voting", !m.views.isRecovering())
+	x.writeFamily("ready", "gauge", "1 if the health check passes: alive, ready, caught-up")
 	if m.health != nil {
 		for _, q := range m.health.checks() {
-			x.flag("ready", q.run() == nil, "check", q.name)
+			x.writeBool("ready", q.run() == nil, "check", q.name)
 		}
 	}
 }
 
-// progress writes the metrics of execution progress.
-func (m *metrics) progress(x exposition) {
-	x.gauge("executed_height", "last executed position in the total order", m.height.Load())
-	x.gauge("final_height", "position up to which the order is final", m.final.Load())
-	x.family("stable_checkpoint_height", "gauge", "position of the replica's latest stable checkpoint; absent before the first")
-	if height, known := m.stable.current(); known {
-		x.add("stable_checkpoint_height", height)
+// writeProgress writes the metrics of execution progress.
+func (m *metrics) writeProgress(x metricsWriter) {
+	x.writeGauge("executed_height", "last executed position in the total order", m.height.Load())
+	x.writeGauge("final_height", "position up to which the order is final", m.final.Load())
+	x.writeFamily("stable_checkpoint_height", "gauge", "position of the replica's latest stable checkpoint; absent before the first")
+	if height, known := m.stableCheckpoint.stableHeight(); known {
+		x.writeUint("stable_checkpoint_height", height)
 	}
-	x.family("last_execution_timestamp_seconds", "gauge", "time of the last executed request; absent if none was executed since startup")
+	x.writeFamily("last_execution_timestamp_seconds", "gauge",
+		"time of the last executed request; absent if none was executed since startup")
 	if at := m.lastExecutedAt.Load(); at > 0 {
-		x.date("last_execution_timestamp_seconds", time.Now().Add(time.Duration(at)-time.Since(m.started)))
+		x.writeTime("last_execution_timestamp_seconds", time.Now().Add(time.Duration(at)-time.Since(m.startedAt)))
 	}
-	x.family("requests_total", "counter", "ordered requests: executed, or skipped as duplicate")
-	x.add("requests_total", m.events[protocols.EventExecuted].Load(), "result", "executed")
-	x.add("requests_total", m.events[protocols.EventDuplicate].Load(), "result", "duplicate")
-	x.counter("root_mismatch_total", "number of times the replica's state differed from those of f+1 other replicas", m.rootMismatches.Load())
+	x.writeFamily("requests_total", "counter", "ordered requests: executed, or skipped as duplicate")
+	x.writeUint("requests_total", m.events[protocols.EventExecuted].Load(), "result", "executed")
+	x.writeUint("requests_total", m.events[protocols.EventDuplicate].Load(), "result", "duplicate")
+	x.writeCounter("root_mismatch_total", "number of times the replica's state differed from those of f+1 other replicas", m.rootMismatches.Load())
 }
 
-// storage writes the metrics of corruption, disk space and certificate expiry.
-func (m *metrics) storage(x exposition) {
+// writeStorage writes the metrics of corruption, disk space and certificate expiry.
+func (m *metrics) writeStorage(x metricsWriter) {
 	m.mu.Lock()
 	damage := maps.Clone(m.corruptions)
 	m.mu.Unlock()
-	x.family("storage_damage_total", "counter", "corruption detected in the replica's stored data")
+	x.writeFamily("storage_damage_total", "counter", "corruption detected in the replica's stored data")
 	for _, kind := range slices.Sorted(maps.Keys(damage)) {
-		x.add("storage_damage_total", damage[kind], "kind", kind)
+		x.writeUint("storage_damage_total", damage[kind], "kind", kind)
 	}
-	free, size, err := disk.Space(m.static.data)
+	free, size, err := disk.Space(m.static.dataDir)
 	known := err == nil
-	x.family("data_free_bytes", "gauge", "bytes available to the replica on the data file system")
+	x.writeFamily("data_free_bytes", "gauge", "bytes available to the replica on the data file system")
 	if known {
-		x.add("data_free_bytes", free)
+		x.writeUint("data_free_bytes", free)
 	}
-	x.family("data_size_bytes", "gauge", "size of the data file system in bytes, excluding reserved blocks")
+	x.writeFamily("data_size_bytes", "gauge", "size of the data file system in bytes, excluding reserved blocks")
 	if known {
-		x.add("data_size_bytes", size)
+		x.writeUint("data_size_bytes", size)
 	}
-	x.family("certificate_expiry_timestamp_seconds", "gauge", "expiry time of the replica's certificate (own) and of the CA's certificate")
+	x.writeFamily("certificate_expiry_timestamp_seconds", "gauge",
+		"expiry time of the replica's certificate (own) and of the CA's certificate")
 	if m.certificates != nil {
 		own, authorities := m.certificates()
-		x.date("certificate_expiry_timestamp_seconds", own.NotAfter, "kind", "own")
+		x.writeTime("certificate_expiry_timestamp_seconds", own.NotAfter, "kind", "own")
 		if a := Issuer(own, authorities); a != nil {
-			x.date("certificate_expiry_timestamp_seconds", a.NotAfter, "kind", "authority")
+			x.writeTime("certificate_expiry_timestamp_seconds", a.NotAfter, "kind", "authority")
 		}
 	}
 }
 
-// readings writes the host's measurements of peers, requests and the log.
-func (x exposition) readings(r *nettcp.Readings) {
-	x.family("peer_connected", "gauge", "1 if the replica is connected to the peer")
+// writeReadings writes the host's measurements of peers, requests and the log.
+func (x metricsWriter) writeReadings(r *nettcp.Readings) {
+	x.writeFamily("peer_connected", "gauge", "1 if the replica is connected to the peer")
 	for _, p := range r.Peers {
-		x.flag("peer_connected", p.Connected, "peer", decimal(uint64(p.Replica)))
+		x.writeBool("peer_connected", p.Connected, "peer", formatDecimal(uint64(p.Replica)))
 	}
-	x.family("peer_height", "gauge", "executed height that the peer last reported")
+	x.writeFamily("peer_height", "gauge", "executed height that the peer last reported")
 	for _, p := range r.Peers {
-		x.add("peer_height", p.Height, "peer", decimal(uint64(p.Replica)))
+		x.writeUint("peer_height", p.Height, "peer", formatDecimal(uint64(p.Replica)))
 	}
-	x.family("peer_round_trip_seconds", "histogram", "network round-trip time to the peer, sampled once a second while there is traffic")
+	x.writeFamily("peer_round_trip_seconds", "histogram", "network round-trip time to the peer, sampled once a second while there is traffic")
 	for _, p := range r.Peers {
-		x.histogram("peer_round_trip_seconds", &p.Trips, 3, "peer", decimal(uint64(p.Replica)))
+		x.writeHistogram("peer_round_trip_seconds", &p.Trips, 3, "peer", formatDecimal(uint64(p.Replica)))
 	}
-	x.family("request_duration_seconds", "histogram", "time from the first receipt of a request until its reply could be sent")
-	x.histogram("request_duration_seconds", &r.Requests, 1)
-	x.family("pending_requests", "gauge", "requests waiting for execution; absent if the protocol does not report them")
+	x.writeFamily("request_duration_seconds", "histogram",
+		"time from the first receipt of a request until its reply could be sent")
+	x.writeHistogram("request_duration_seconds", &r.Requests, 1)
+	x.writeFamily("pending_requests", "gauge", "requests waiting for execution; absent if the protocol does not report them")
 	if r.Counts {
-		x.add("pending_requests", r.Pending)
+		x.writeUint("pending_requests", r.Pending)
 	}
-	x.family("log_sync_duration_seconds", "histogram", "duration of log file syncs")
-	x.histogram("log_sync_duration_seconds", &r.Syncs, 1)
-	x.counter("log_written_bytes_total", "bytes written to log files", r.Written)
+	x.writeFamily("log_sync_duration_seconds", "histogram", "duration of log file syncs")
+	x.writeHistogram("log_sync_duration_seconds", &r.Syncs, 1)
+	x.writeCounter("log_written_bytes_total", "bytes written to log files", r.Written)
 }
 
-// host writes the counts of the host.
-func (x exposition) host(s *nettcp.Stats) {
+// writeHostStats writes the counts of the host.
+func (x metricsWriter) writeHostStats(s *nettcp.Stats) {
 	for _, f := range []struct {
 		name, help string
 		by         *[protocols.NumClasses]uint64
@@ -342,30 +352,30 @@ func (x exposition) host(s *nettcp.Stats) {
 		{"bytes_in_total", "bytes received, without TLS", &s.BytesIn},
 		{"bytes_out_total", "bytes sent, without TLS", &s.BytesOut},
 	} {
-		x.family(f.name, "counter", f.help)
+		x.writeFamily(f.name, "counter", f.help)
 		for c := range protocols.NumClasses {
-			x.add(f.name, f.by[c], "class", c.String())
+			x.writeUint(f.name, f.by[c], "class", c.String())
 		}
 	}
-	x.family("operations_total", "counter", "cryptographic and other charged operations")
+	x.writeFamily("operations_total", "counter", "cryptographic and other charged operations")
 	for op := range protocols.NumOps {
-		x.add("operations_total", s.Ops[op], "operation", op.String())
+		x.writeUint("operations_total", s.Ops[op], "operation", op.String())
 	}
-	x.family("rejected_messages_total", "counter", "rejected input: messages with a bad authenticator, malformed frames, connections")
-	x.add("rejected_messages_total", s.BadSeal, "reason", "authenticator")
-	x.add("rejected_messages_total", s.BadFrame, "reason", "malformed")
-	x.add("rejected_messages_total", s.Refused, "reason", "connection")
-	x.counter("bad_seal_total", "messages that failed admission", s.BadSeal)
-	x.counter("bad_frame_total", "connections closed because of a malformed frame", s.BadFrame)
-	x.counter("refused_total", "connections refused", s.Refused)
-	x.counter("dropped_total", "messages dropped because of a full queue or a broken connection", s.Dropped)
-	x.counter("no_route_total", "messages for nodes that are not connected", s.NoRoute)
-	x.counter("gaps_total", "gaps announced by peers", s.Gaps)
-	x.counter("connects_total", "connections established", s.Connects)
-	x.counter("disconnects_total", "connections closed", s.Disconnects)
-	x.counter("clock_jumps_total", "jumps of the wall clock by half a second or more", s.ClockJumps)
-	x.counter("steps_total", "handler calls", s.Steps)
-	x.counter("log_syncs_total", "groups of records written", s.LogSyncs)
-	x.gauge("log_bytes", "size of the log on disk, in bytes", uint64(s.LogBytes))
-	x.gauge("log_live_bytes", "bytes of the log that are needed for recovery", uint64(s.LogAlive))
+	x.writeFamily("rejected_messages_total", "counter", "rejected input: messages with a bad authenticator, malformed frames, connections")
+	x.writeUint("rejected_messages_total", s.BadSeal, "reason", "authenticator")
+	x.writeUint("rejected_messages_total", s.BadFrame, "reason", "malformed")
+	x.writeUint("rejected_messages_total", s.Refused, "reason", "connection")
+	x.writeCounter("bad_seal_total", "messages that failed admission", s.BadSeal)
+	x.writeCounter("bad_frame_total", "connections closed because of a malformed frame", s.BadFrame)
+	x.writeCounter("refused_total", "connections refused", s.Refused)
+	x.writeCounter("dropped_total", "messages dropped because of a full queue or a broken connection", s.Dropped)
+	x.writeCounter("no_route_total", "messages for nodes that are not connected", s.NoRoute)
+	x.writeCounter("gaps_total", "gaps announced by peers", s.Gaps)
+	x.writeCounter("connects_total", "connections established", s.Connects)
+	x.writeCounter("disconnects_total", "connections closed", s.Disconnects)
+	x.writeCounter("clock_jumps_total", "jumps of the wall clock by half a second or more", s.ClockJumps)
+	x.writeCounter("steps_total", "handler calls", s.Steps)
+	x.writeCounter("log_syncs_total", "groups of records written", s.LogSyncs)
+	x.writeGauge("log_bytes", "size of the log on disk, in bytes", uint64(s.LogBytes))
+	x.writeGauge("log_live_bytes", "bytes of the log that are needed for recovery", uint64(s.LogAlive))
 }

@@ -14,14 +14,16 @@ func hasAddress(a netip.Addr) bool {
 	return err == nil && socket.Close() == nil
 }
 
-// metricsScope limits an unauthenticated listener that uses all interfaces although its configuration names one host.
-// A missing address may be behind NAT, but may also belong to a private link or VPN that is not up yet.
+// metricsScope restricts the local addresses on which the unauthenticated metrics listener accepts connections. It
+// applies when the listener binds to all interfaces although its configuration names one host. If the machine lacks the
+// configured address, the cause may be NAT, but it may also be a private link or VPN that is not up yet.
 type metricsScope struct {
-	advertised []netip.Addr
-	// has, if set, narrows the scope to the advertised addresses once the machine has one of them.
-	has func(netip.Addr) bool
-	// anyPrivate includes the machine's private addresses even if the advertised ones are private too.
-	anyPrivate bool
+	advertisedAddresses []netip.Addr
+	// hasAddress reports whether this machine has an address. If the field is set, the scope narrows to the advertised
+	// addresses as soon as the machine has one of them.
+	hasAddress func(netip.Addr) bool
+	// allowAnyPrivate includes the machine's private addresses even if the advertised ones are private too.
+	allowAnyPrivate bool
 }
 
 type scopedListener struct {
@@ -36,25 +38,27 @@ func (l *scopedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if local, ok := conn.LocalAddr().(*net.TCPAddr); ok && l.serves(local.AddrPort().Addr().Unmap()) {
+		if local, ok := conn.LocalAddr().(*net.TCPAddr); ok && l.isAllowed(local.AddrPort().Addr().Unmap()) {
 			return conn, nil
 		}
 		_ = conn.Close() // nothing was written
 	}
 }
 
-// serves reports whether connections to a local address are accepted.
-func (s *metricsScope) serves(local netip.Addr) bool {
+// isAllowed reports whether connections to a local address are accepted.
+func (s *metricsScope) isAllowed(local netip.Addr) bool {
 	switch {
-	case local.IsLoopback() || slices.Contains(s.advertised, local):
+	case local.IsLoopback() || slices.Contains(s.advertisedAddresses, local):
 		return true
-	case s.has != nil && slices.ContainsFunc(s.advertised, s.has):
+	case s.hasAddress != nil && slices.ContainsFunc(s.advertisedAddresses, s.hasAddress):
 		return false
 	}
-	return s.public() || s.anyPrivate && !isPublic(local)
+	return s.hasPublicAddress() || s.allowAnyPrivate && !isPublic(local)
 }
 
-func (s *metricsScope) public() bool { return slices.ContainsFunc(s.advertised, isPublic) }
+func (s *metricsScope) hasPublicAddress() bool {
+	return slices.ContainsFunc(s.advertisedAddresses, isPublic)
+}
 
 func isPublic(a netip.Addr) bool {
 	shared := netip.MustParsePrefix("100.64.0.0/10") // RFC 6598; VPNs use it too

@@ -17,7 +17,7 @@ import (
 // Corruption is counted by kind, and the view appears as soon as the replica reports it.
 func TestMetrics(t *testing.T) {
 	m := newMetrics(&protocols.Entry{Name: "pbft", FaultModel: protocols.Byzantine}, 2)
-	m.views.begin(protocols.Recovered)
+	m.views.recordBoot(protocols.Recovered)
 	m.observe(1, &protocols.Event{Kind: protocols.EventNewView, View: 5, Peer: 1})
 	m.observe(2, &protocols.Event{Kind: protocols.EventProtocol, Note: protocols.NoteWrongState})
 	m.static.self = 1

@@ -27,11 +27,12 @@ import (
 // path, and calls ready, if set, once the node is up. Serve closes all its resources, even after an error, so it can be
 // called again. Errors with the code exit.Usage are permanent.
 func Serve(ctx context.Context, path string, catalog *scenario.Catalog, logger *slog.Logger, level *slog.LevelVar, ready func()) error {
-	return serve(ctx, path, launch{}, catalog, logger, level, ready, nil)
+	return serve(ctx, path, launchOptions{}, catalog, logger, level, ready, nil)
 }
 
-// serve is Serve with the daemon's flags. A value on reload makes the node reload its certificates.
-func serve(ctx context.Context, path string, flags launch, catalog *scenario.Catalog, logger *slog.Logger, level *slog.LevelVar, ready func(), reload <-chan os.Signal) error {
+// serve is like [Serve], but also applies the daemon's flags. A signal on the reload channel makes the node reload its
+// certificates.
+func serve(ctx context.Context, path string, flags launchOptions, catalog *scenario.Catalog, logger *slog.Logger, level *slog.LevelVar, ready func(), reload <-chan os.Signal) error {
 	n, err := loadLocalNode(path)
 	if err != nil {
 		return classifyError(err)
@@ -42,13 +43,14 @@ func serve(ctx context.Context, path string, flags launch, catalog *scenario.Cat
 		return classifyError(n.doc.Errorf("log", "%v", err))
 	}
 	level.Set(minLevel)
-	c, err := LoadCluster(n.file(n.Cluster), catalog)
+	c, err := LoadCluster(n.resolvePath(n.Cluster), catalog)
 	if err != nil {
 		return classifyError(err)
 	}
-	// The replicas behind portals are ordinary ones, which the edge daemon can run.
+	// The edge build of the daemon rejects clusters with gateways. Replicas of a cluster with portals are exempt, because
+	// they are ordinary replicas.
 	usesGateways := len(c.Gateways) > 0 && !(cluster.HasScenarioPortals(c) && protocols.NodeID(n.Node).IsReplica())
-	if adversaries := flags.adversaries; adversaries != "" || usesGateways {
+	if adversaries := flags.adversariesPath; adversaries != "" || usesGateways {
 		if !cluster.Lab {
 			return classifyError(errEdgeBuild)
 		}
@@ -76,10 +78,10 @@ func serve(ctx context.Context, path string, flags launch, catalog *scenario.Cat
 func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Logger, ready func(), reload <-chan os.Signal) (err error) {
 	id := protocols.NodeID(n.Node)
 	if int(id) >= len(c.Replicas) {
-		return classifyError(n.doc.Errorf("node", "%d is not a replica of %s, which has 0 to %d; clients are run by edgebft load", id, n.file(n.Cluster), len(c.Replicas)-1))
+		return classifyError(n.doc.Errorf("node", "%d is not a replica of %s, which has 0 to %d; clients are run by edgebft load", id, n.resolvePath(n.Cluster), len(c.Replicas)-1))
 	}
 	LimitMemory()
-	saved := filepath.Join(n.file(n.Data), EpochsFile)
+	saved := filepath.Join(n.resolvePath(n.Data), EpochsFile)
 	if err := c.ReadEpochs(saved); err != nil {
 		return classifyError(err)
 	}
@@ -104,11 +106,11 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		n, f := len(r.Members), int(r.F)
 		return &epochInfo{
 			epoch: r.Epoch, n: n, f: f, quorum: Quorum(x.Entry, n, f), version: r.Version,
-			edge: edge.On(cluster.OptionsAt(c, r)), removed: id < r.Next && r.Member(id) == nil,
+			edgeEnabled: edge.On(cluster.OptionsAt(c, r)), removed: id < r.Next && r.Member(id) == nil,
 		}
 	}
 	m.static.self, m.static.maxRules, m.divergence.logger = id, cluster.MaxApplicationRules(c), logger
-	m.static.edge = c.Resolved().Edge()
+	m.static.edgeInScenario = c.Resolved().Edge()
 	m.epochInfo.Store(infoOf(c.Record()))
 	var h *nettcp.Host
 	var control *Control
@@ -137,7 +139,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	observeSource, logOversized := logSuspects(logger, enrol.AgentID(id)), cluster.LogOversizedStates(logger)
 	cfg := nettcp.Config{
 		Directory: x.Directory, Identity: identity, Table: x.Table, Storage: n.Storage(), Logger: logger,
-		Failed: func(err error) { cancel(classifyHostError(err)) }, Begins: m.views.begin, Damaged: m.countCorruption,
+		Failed: func(err error) { cancel(classifyHostError(err)) }, Begins: m.views.recordBoot, Damaged: m.countCorruption,
 		Confirm: m.epochInfo.Load().quorum - 1, Height: m.height.Load,
 		Observer: func(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 			if node.IsReplica() {
@@ -151,7 +153,8 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	c.Judge(&cfg, n.config)
 	cfg.Epochs = cluster.NewEpochExchange(x, func(links []epoch.Link) {
 		cluster.OfferEpochs(x, links)
-		// With a quorum, the replica ends its epoch in the usual way and keeps its state.
+		// Restart in the newer epoch only if no quorum is connected. With a quorum, the replica ends its epoch in the usual
+		// way and keeps its state.
 		if h.Connected() < m.epochInfo.Load().quorum-1 && n.Storage() != nil && file.Save(links) == nil {
 			cancel(errMissedEpochs)
 		}
@@ -163,7 +166,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		return classifyError(err)
 	}
 	if cfg.Storage != nil {
-		m.static.data = cfg.Storage.Dir
+		m.static.dataDir = cfg.Storage.Dir
 		cfg.Storage.Genesis = cluster.StorageGenesis(x)
 	}
 	replicaConfig, journal, err := cluster.ReplicaConfig(x, id, cfg.Storage, logJournalErrors(logger))
@@ -175,15 +178,15 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	if journal != nil {
 		open, m.panics.enabled = append(open, journal), m.static.maxRules > 0
 		cfg.Begins = func(boot protocols.BootKind) {
-			if m.views.begin(boot); boot != protocols.Recovered {
+			if m.views.recordBoot(boot); boot != protocols.Recovered {
 				journal.DropCheckpoint()
 			}
 			index, _ := journal.Checkpoint()
 			m.replayTarget.Store(index)
 		}
 	}
-	n.chooseListen(ctx, c, c.Replicas[id].Address, thisMachine(), logger)
-	if cfg.Listener, err = n.listener(ctx, logger); err != nil {
+	n.chooseListenAddresses(ctx, c, c.Replicas[id].Address, thisMachine(), logger)
+	if cfg.Listener, err = n.openListener(ctx, logger); err != nil {
 		return classifyError(err)
 	}
 	if cfg.Listener != nil {
@@ -202,7 +205,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	}
 	for _, a := range agents {
 		a.Attach(replicaConfig)
-		if c.Genesis() != nil { // the time of a generated ledger advances only under load
+		if c.Genesis() != nil { // without a genesis file, ledger time advances only under load and is not reported
 			m.clock = a.View
 		}
 	}
@@ -216,8 +219,8 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 			return classifyError(err)
 		}
 	}
-	m.source = &sourceAgent{system: x, dir: m.static.data, logger: logger}
-	if err := m.source.add(h, id, adversaries.Of(enrol.AgentID(id), x.Config(id, s))); err != nil {
+	m.source = &sourceAgent{system: x, dir: m.static.dataDir, logger: logger}
+	if err := m.source.addToHost(h, id, adversaries.Of(enrol.AgentID(id), x.Config(id, s))); err != nil {
 		return classifyError(err)
 	}
 	control, err = OpenControl(c, h, id, n.dir, logger)
@@ -231,15 +234,16 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	m.network = control.Going
 	m.attachHost(h)
 	state := newHealth(x.Entry, x.Config(id, s), h, m.views, &m.height, &m.epochInfo)
-	if err := n.serve(x, m, state, h, logger, &open); err != nil {
+	if err := n.startHTTPServers(x, m, state, h, logger, &open); err != nil {
 		return classifyError(err)
 	}
 	if err := h.Start(); err != nil {
 		return classifyHostError(err)
 	}
-	logger.Info("up", "replica", id, "protocol", s.Protocol, "n", s.N, "f", s.F, "application", s.Workload.App, "address", c.Replicas[id].Address, "data", filepath.Clean(n.file(n.Data)), "fsync", n.Fsync)
+	logger.Info("up", "replica", id, "protocol", s.Protocol, "n", s.N, "f", s.F, "application", s.Workload.App,
+		"address", c.Replicas[id].Address, "data", filepath.Clean(n.resolvePath(n.Data)), "fsync", n.Fsync)
 	go gcpacer.Run(ctx)
-	state.up.Store(true)
+	state.isUp.Store(true)
 	state.onTick = func() { m.logInstance(logger) }
 	go state.watch(ctx)
 	go KeepCertificates(ctx, c, n.config, h, logger, reload)
@@ -247,25 +251,27 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		ready()
 	}
 	<-ctx.Done()
-	state.up.Store(false)
+	state.isUp.Store(false)
 	err = stopHost(ctx, h)
 	logger.Info("down", "error", err)
 	return err
 }
 
-// serve starts the metrics and profiler servers, and appends them to open.
-func (n *localNode) serve(x *System, m *metrics, state *health, h *nettcp.Host, logger *slog.Logger, open *closers) error {
+// startHTTPServers starts the metrics and profiler servers, and appends them to open.
+func (n *localNode) startHTTPServers(
+	x *System, m *metrics, state *healthChecker, h *nettcp.Host, logger *slog.Logger, open *closers,
+) error {
 	if n.Metrics != "" {
 		mux := http.NewServeMux()
 		mux.HandleFunc("GET /metrics", m.serve)
-		state.serve(mux)
-		m.behind, m.health = state.behind, state
-		mux.HandleFunc("GET /status", m.status)
+		state.registerHandlers(mux)
+		m.lagReason, m.health = state.lagReason, state
+		mux.HandleFunc("GET /status", m.serveStatus)
 		mux.HandleFunc("GET /counters", m.serveCounters)
 		mux.HandleFunc("GET /order", m.recorder.serveOrder)
 		mux.HandleFunc("GET /epochs", epochsHandler(x))
 		serveCertificates(mux, h)
-		m.source.register(mux)
+		m.source.registerHandlers(mux)
 		site, err := n.openMetrics(mux, logger)
 		if err != nil {
 			return err
@@ -282,8 +288,8 @@ func (n *localNode) serveProfiler(logger *slog.Logger, open *closers) error {
 			return n.doc.Errorf("pprof", "%q is not on a loopback interface; use 127.0.0.1:PORT, because the profiler exposes secrets", n.Pprof)
 		}
 		mux := http.NewServeMux()
-		mux.HandleFunc("GET /debug/pprof/{name}", profile)
-		site, err := n.open("pprof", n.Pprof, mux, logger)
+		mux.HandleFunc("GET /debug/pprof/{name}", serveProfile)
+		site, err := n.startHTTPServer("pprof", n.Pprof, mux, logger)
 		if err != nil {
 			return err
 		}

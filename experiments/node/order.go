@@ -15,10 +15,10 @@ const BlockLength = 256
 // Bounds on the records that a replica keeps. The oldest are evicted first; a load that compares replicas polls often
 // enough to miss none.
 const (
-	maxBlocks    = 1 << 15
-	maxRoots     = 256
-	maxViews     = 256
-	maxTentative = 1 << 16
+	maxBlocks              = 1 << 15
+	maxRoots               = 256
+	maxViews               = 256
+	maxTentativeExecutions = 1 << 16
 )
 
 // Block describes a replica's executions at the positions From+1 to To. Replicas that agree have equal blocks. The
@@ -40,7 +40,7 @@ type Block struct {
 // add puts an execution at the next position.
 func (b *Block) add(e execution) {
 	b.To++
-	b.Hash += mix(e.hash ^ mix(b.To))
+	b.Hash += mixBits(e.hash ^ mixBits(b.To))
 	switch {
 	case e.administrative:
 	case e.incarnation > b.Life:
@@ -69,8 +69,8 @@ type Root struct {
 	Root string `json:"root"`
 }
 
-// orderForm is the Form of this release.
-const orderForm = 1
+// blockHashVersion is the value of Order.Form that this release reports.
+const blockHashVersion = 1
 
 // View is a view that an instance entered.
 type View struct {
@@ -95,7 +95,7 @@ type Order struct {
 	// together, split into blocks.
 	Tail  Block   `json:"tail"`
 	Ahead []Block `json:"ahead,omitempty"`
-	// Roots are the latest state roots, Views the latest views above the first.
+	// Roots holds the latest state roots. Views holds the latest views, excluding the initial view.
 	Roots []Root `json:"roots"`
 	Views []View `json:"views"`
 	// Switches are the latest instance switches of a composition. Releases up to 0.3 report none.
@@ -110,16 +110,16 @@ type Order struct {
 // RequestHash returns the value that one execution of a request adds to Block.Sum. It is not cryptographic: it detects
 // bugs, not forgeries.
 func RequestHash(client protocols.NodeID, timestamp uint64, digest protocols.Digest) uint64 {
-	h := mix(uint64(uint32(client)) ^ 0x6f72646572)
-	h = mix(h ^ timestamp)
+	h := mixBits(uint64(uint32(client)) ^ 0x6f72646572)
+	h = mixBits(h ^ timestamp)
 	for i := 0; i+8 <= len(digest); i += 8 {
-		h = mix(h ^ binary.LittleEndian.Uint64(digest[i:]))
+		h = mixBits(h ^ binary.LittleEndian.Uint64(digest[i:]))
 	}
 	return h
 }
 
-// mix is a bijection of 64 bits in which every input bit affects all output bits.
-func mix(h uint64) uint64 {
+// mixBits is a bijection of 64 bits in which every input bit affects all output bits.
+func mixBits(h uint64) uint64 {
 	h ^= h >> 32
 	h *= 0xd6e8feb86659fd93
 	h ^= h >> 32
@@ -127,115 +127,118 @@ func mix(h uint64) uint64 {
 	return h ^ h>>32
 }
 
-// order records the executions of a replica. Blocks are independent of each other, so that a replica that
-// missed a part of the order can be compared in the rest.
-type order struct {
-	mu          sync.Mutex
-	speculative bool
-	last        uint64 // last executed position
-	final       uint64 // last position that cannot be rolled back
-	// tentative holds the executions after open, which are not final.
-	tentative []execution
-	open      Block
-	blocks    []Block
-	first     uint64 // serial number of blocks[0]
-	breaches  uint64
-	breach    string
-	lost      bool
+// orderLog records the executions of a replica as blocks. Each block's hash is independent of the other blocks, so a
+// replica that missed part of the order can still be compared on the remaining blocks.
+type orderLog struct {
+	mu            sync.Mutex
+	speculative   bool
+	lastPosition  uint64 // last executed position
+	finalPosition uint64 // last position that cannot be rolled back
+	// tentative holds the executions after openBlock, which may still be rolled back.
+	tentative        []execution
+	openBlock        Block
+	blocks           []Block
+	firstBlockSerial uint64 // serial number of blocks[0]
+	breachCount      uint64
+	firstBreach      string
+	hasLostBlocks    bool
 }
 
-// executed records an execution.
-func (o *order) executed(ev *protocols.Event) {
+// recordExecution records an execution.
+func (o *orderLog) recordExecution(ev *protocols.Event) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if ev.Index != o.last+1 {
-		if o.breaches++; o.breach == "" {
-			o.breach = "executes position " + decimal(ev.Index) + " after " + decimal(o.last)
+	if ev.Index != o.lastPosition+1 {
+		if o.breachCount++; o.firstBreach == "" {
+			o.firstBreach = "executes position " + formatDecimal(ev.Index) + " after " + formatDecimal(o.lastPosition)
 		}
-		o.jump(max(ev.Index, 1) - 1)
+		o.skipTo(max(ev.Index, 1) - 1)
 	}
-	o.last = ev.Index
+	o.lastPosition = ev.Index
 	e := execution{RequestHash(ev.Client, ev.Timestamp, ev.Digest), LifeOf(ev.Timestamp), ev.Client >= FirstOperator}
 	if !o.speculative {
-		o.final = o.last
+		o.finalPosition = o.lastPosition
 		o.appendFinal(e)
 		return
 	}
-	if len(o.tentative) >= maxTentative {
-		o.lost = true
-		o.begin(o.open.To + maxTentative/2)
-		o.tentative = append(o.tentative[:0], o.tentative[maxTentative/2:]...)
+	if len(o.tentative) >= maxTentativeExecutions {
+		o.hasLostBlocks = true
+		o.beginBlock(o.openBlock.To + maxTentativeExecutions/2)
+		o.tentative = append(o.tentative[:0], o.tentative[maxTentativeExecutions/2:]...)
 	}
 	o.tentative = append(o.tentative, e)
 }
 
 // appendFinal puts the execution at the next position into its block.
-func (o *order) appendFinal(e execution) {
-	o.open.add(e)
-	if o.open.To%BlockLength != 0 {
+func (o *orderLog) appendFinal(e execution) {
+	o.openBlock.add(e)
+	if o.openBlock.To%BlockLength != 0 {
 		return
 	}
 	if len(o.blocks) == maxBlocks {
-		o.first += maxBlocks / 2
+		o.firstBlockSerial += maxBlocks / 2
 		o.blocks = append(o.blocks[:0], o.blocks[maxBlocks/2:]...)
 	}
-	o.blocks = append(o.blocks, o.open)
-	o.begin(o.open.To)
+	o.blocks = append(o.blocks, o.openBlock)
+	o.beginBlock(o.openBlock.To)
 }
 
-// begin opens a new block after position at.
-func (o *order) begin(at uint64) { o.open = Block{From: at, To: at} }
+// beginBlock opens a new block after the given position.
+func (o *orderLog) beginBlock(at uint64) { o.openBlock = Block{From: at, To: at} }
 
-// rolledBack discards the executions after index. Rolling back a final execution counts as a breach.
-func (o *order) rolledBack(index uint64) {
+// rollBackTo discards the executions after index. Rolling back a final execution counts as a breach.
+func (o *orderLog) rollBackTo(index uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
-	case index >= o.last:
-	case index < o.final:
-		if o.breaches++; o.breach == "" {
-			o.breach = "rolls back to position " + decimal(index) + ", though " + decimal(o.final) + " is final"
+	case index >= o.lastPosition:
+	case index < o.finalPosition:
+		if o.breachCount++; o.firstBreach == "" {
+			o.firstBreach = "rolls back to position " + formatDecimal(index) + ", though " + formatDecimal(o.finalPosition) + " is final"
 		}
-		o.jump(index)
-	case index < o.open.To: // the target precedes the retained executions
-		o.last, o.tentative = index, o.tentative[:0]
-		o.begin(index)
+		o.skipTo(index)
+	case index < o.openBlock.To: // the target precedes the retained executions
+		o.lastPosition, o.tentative = index, o.tentative[:0]
+		o.beginBlock(index)
 	default:
-		o.last, o.tentative = index, o.tentative[:index-o.open.To]
+		o.lastPosition, o.tentative = index, o.tentative[:index-o.openBlock.To]
 	}
 }
 
-// finalUpTo moves executions that have become final into blocks.
-func (o *order) finalUpTo(index uint64) {
+// finalizeUpTo moves executions that have become final into blocks.
+func (o *orderLog) finalizeUpTo(index uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.final = max(o.final, min(index, o.last))
+	o.finalPosition = max(o.finalPosition, min(index, o.lastPosition))
 	n := 0
-	for ; o.open.To < o.final; n++ {
+	for ; o.openBlock.To < o.finalPosition; n++ {
 		o.appendFinal(o.tentative[n])
 	}
 	o.tentative = append(o.tentative[:0], o.tentative[n:]...)
 }
 
-// transferred records a state transfer up to index.
-func (o *order) transferred(index uint64) {
+// recordTransfer records a state transfer up to index.
+func (o *orderLog) recordTransfer(index uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.jump(index)
+	o.skipTo(index)
 }
 
-func (o *order) jump(index uint64) {
-	o.last, o.final, o.tentative = index, index, o.tentative[:0]
-	o.begin(index)
+func (o *orderLog) skipTo(index uint64) {
+	o.lastPosition, o.finalPosition, o.tentative = index, index, o.tentative[:0]
+	o.beginBlock(index)
 }
 
-// read returns the recorded order, starting at the block with serial number from.
-func (o *order) read(from uint64) Order {
+// read returns the recorded order, starting at the block with the given serial number.
+func (o *orderLog) read(from uint64) Order {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	out := Order{Next: o.first + uint64(len(o.blocks)), Open: o.open, Breaches: o.breaches, Breach: o.breach, Lost: o.lost, Blocks: []Block{}}
-	out.Tail = Block{From: o.open.To, To: o.open.To}
-	ahead := o.open
+	out := Order{
+		Next: o.firstBlockSerial + uint64(len(o.blocks)), Open: o.openBlock, Breaches: o.breachCount,
+		Breach: o.firstBreach, Lost: o.hasLostBlocks, Blocks: []Block{},
+	}
+	out.Tail = Block{From: o.openBlock.To, To: o.openBlock.To}
+	ahead := o.openBlock
 	for i, e := range o.tentative {
 		out.Tail.add(e)
 		ahead.add(e)
@@ -245,7 +248,7 @@ func (o *order) read(from uint64) Order {
 		}
 	}
 	if from < out.Next {
-		out.Blocks = append(out.Blocks, o.blocks[max(from, o.first)-o.first:]...)
+		out.Blocks = append(out.Blocks, o.blocks[max(from, o.firstBlockSerial)-o.firstBlockSerial:]...)
 	}
 	return out
 }

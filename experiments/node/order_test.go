@@ -11,17 +11,21 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// run executes position i of a fixed order that all tests share.
-func (o *order) run(i uint64) {
-	o.executed(&protocols.Event{Kind: protocols.EventExecuted, Index: i, Client: protocols.FirstClient + protocols.NodeID(i%7), Timestamp: i, Digest: protocols.Digest{byte(i), byte(i >> 8)}})
+// executePosition executes position i of a fixed order that all tests share.
+func (o *orderLog) executePosition(i uint64) {
+	o.recordExecution(&protocols.Event{
+		Kind: protocols.EventExecuted, Index: i,
+		Client: protocols.FirstClient + protocols.NodeID(i%7), Timestamp: i, Digest: protocols.Digest{byte(i), byte(i >> 8)},
+	})
 }
 
-// referenceBlock returns the block of a replica that received a state at position from and executed up to position to.
+// referenceBlock returns the block of a replica that received a state transfer and then executed the positions (from,
+// to].
 func referenceBlock(t require.TestingT, from, to uint64) Block {
-	o := new(order)
-	o.transferred(from)
+	o := new(orderLog)
+	o.recordTransfer(from)
 	for i := from + 1; i <= to; i++ {
-		o.run(i)
+		o.executePosition(i)
 	}
 	got := o.read(0)
 	require.Zero(t, got.Breaches)
@@ -38,27 +42,27 @@ func referenceBlock(t require.TestingT, from, to uint64) Block {
 func TestBlocksDependOnlyOnTheOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		speculative := rapid.Bool().Draw(t, "speculative")
-		o := &order{speculative: speculative}
+		o := &orderLog{speculative: speculative}
 		at, final := uint64(0), uint64(0)
 		for at < 7*BlockLength {
 			switch kind := rapid.IntRange(0, 4).Draw(t, "kind"); {
 			case kind == 0 && rapid.IntRange(0, 9).Draw(t, "transfer") == 0:
 				at += uint64(rapid.IntRange(0, BlockLength).Draw(t, "by"))
 				final = at
-				o.transferred(at)
+				o.recordTransfer(at)
 			case kind == 1 && speculative:
 				at = final + uint64(rapid.IntRange(0, int(at-final)).Draw(t, "back to"))
-				o.rolledBack(at)
+				o.rollBackTo(at)
 			case kind == 2 && speculative:
 				final += uint64(rapid.IntRange(0, int(at-final)).Draw(t, "final"))
-				o.finalUpTo(final)
+				o.finalizeUpTo(final)
 			default:
 				for range rapid.IntRange(1, 2*BlockLength).Draw(t, "run") {
 					if at == 8*BlockLength {
 						break
 					}
 					at++
-					o.run(at)
+					o.executePosition(at)
 				}
 				if !speculative {
 					final = at
@@ -76,7 +80,7 @@ func TestBlocksDependOnlyOnTheOrder(t *testing.T) {
 			}
 			require.True(t, next == at || len(got.Ahead) == 0 && final == at)
 		}
-		o.finalUpTo(at)
+		o.finalizeUpTo(at)
 		got := o.read(0)
 		require.Zero(t, got.Breaches, got.Breach)
 		require.False(t, got.Lost)
@@ -90,16 +94,16 @@ func TestBlocksDependOnlyOnTheOrder(t *testing.T) {
 func TestOutOfOrderExecutions(t *testing.T) {
 	for _, tc := range []struct {
 		name string
-		do   func(o *order)
+		do   func(o *orderLog)
 		want string
 	}{
-		{"twice", func(o *order) { o.run(1); o.run(1) }, "executes position 1 after 1"},
-		{"a gap", func(o *order) { o.run(1); o.run(3) }, "executes position 3 after 1"},
-		{"rollback of a final execution", func(o *order) { o.run(1); o.run(2); o.rolledBack(1) }, "rolls back to position 1, though 2 is final"},
-		{"in turn after a transfer", func(o *order) { o.run(1); o.transferred(9); o.run(10) }, ""},
+		{"twice", func(o *orderLog) { o.executePosition(1); o.executePosition(1) }, "executes position 1 after 1"},
+		{"a gap", func(o *orderLog) { o.executePosition(1); o.executePosition(3) }, "executes position 3 after 1"},
+		{"rollback of a final execution", func(o *orderLog) { o.executePosition(1); o.executePosition(2); o.rollBackTo(1) }, "rolls back to position 1, though 2 is final"},
+		{"in turn after a transfer", func(o *orderLog) { o.executePosition(1); o.recordTransfer(9); o.executePosition(10) }, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			o := new(order)
+			o := new(orderLog)
 			tc.do(o)
 			require.Equal(t, tc.want, o.read(0).Breach)
 		})
@@ -110,10 +114,13 @@ func TestOutOfOrderExecutions(t *testing.T) {
 func TestBlocksTellOrdersApart(t *testing.T) {
 	want := referenceBlock(t, 0, BlockLength)
 	change := func(f func(i uint64) uint64) Block {
-		o := new(order)
+		o := new(orderLog)
 		for i := uint64(1); i <= BlockLength; i++ {
 			k := f(i)
-			o.executed(&protocols.Event{Index: i, Client: protocols.FirstClient + protocols.NodeID(k%7), Timestamp: k, Digest: protocols.Digest{byte(k), byte(k >> 8)}})
+			o.recordExecution(&protocols.Event{
+				Index: i, Client: protocols.FirstClient + protocols.NodeID(k%7),
+				Timestamp: k, Digest: protocols.Digest{byte(k), byte(k >> 8)},
+			})
 		}
 		return o.read(0).Blocks[0]
 	}
@@ -141,10 +148,10 @@ func TestBlocksTellOrdersApart(t *testing.T) {
 
 // The oldest blocks are evicted, and serial numbers keep increasing.
 func TestBlocksAreBounded(t *testing.T) {
-	o := new(order)
+	o := new(orderLog)
 	o.blocks = make([]Block, maxBlocks)
 	for i := uint64(1); i <= 2*BlockLength; i++ {
-		o.run(i)
+		o.executePosition(i)
 	}
 	require.LessOrEqual(t, len(o.blocks), maxBlocks)
 	got := o.read(maxBlocks)
@@ -155,11 +162,11 @@ func TestBlocksAreBounded(t *testing.T) {
 
 // A block sums the requests of the highest client incarnation, and counts late requests of earlier incarnations.
 func TestBlocksDistinguishIncarnations(t *testing.T) {
-	o := new(order)
+	o := new(orderLog)
 	sum := uint64(0)
 	for i, incarnation := range []uint64{3, 3, 4, 3, 5, 5, 4} {
 		ev := protocols.Event{Index: uint64(i) + 1, Client: protocols.FirstClient, Timestamp: incarnation<<32 | uint64(i)}
-		o.executed(&ev)
+		o.recordExecution(&ev)
 		if incarnation == 5 {
 			sum += RequestHash(ev.Client, ev.Timestamp, ev.Digest)
 		}
@@ -170,34 +177,34 @@ func TestBlocksDistinguishIncarnations(t *testing.T) {
 
 // If executions stay speculative for too long, the replica evicts the oldest, sets Lost and keeps the rest.
 func TestSpeculativeExecutionsAreBounded(t *testing.T) {
-	o := &order{speculative: true}
-	const n = maxTentative + 3
+	o := &orderLog{speculative: true}
+	const n = maxTentativeExecutions + 3
 	for i := uint64(1); i <= n; i++ {
-		o.run(i)
+		o.executePosition(i)
 	}
 	got := o.read(0)
 	require.True(t, got.Lost)
-	require.Equal(t, uint64(maxTentative/2), got.Open.From)
+	require.Equal(t, uint64(maxTentativeExecutions/2), got.Open.From)
 	require.Equal(t, uint64(n), got.Tail.To)
-	o.finalUpTo(5) // an evicted position
-	o.rolledBack(n - 1)
-	o.run(n)
-	o.finalUpTo(n)
+	o.finalizeUpTo(5) // an evicted position
+	o.rollBackTo(n - 1)
+	o.executePosition(n)
+	o.finalizeUpTo(n)
 	got = o.read(0)
 	require.Zero(t, got.Breaches, got.Breach)
 	require.Equal(t, referenceBlock(t, n-3, n), got.Open)
 	for _, b := range got.Blocks {
 		require.Equal(t, referenceBlock(t, b.From, b.To), b)
 	}
-	o.rolledBack(n - 1)
+	o.rollBackTo(n - 1)
 	require.Equal(t, uint64(1), o.read(0).Breaches)
 
-	o = &order{speculative: true}
+	o = &orderLog{speculative: true}
 	for i := uint64(1); i <= n; i++ {
-		o.run(i)
+		o.executePosition(i)
 	}
-	o.rolledBack(9) // evicted, but not final
-	o.run(10)
+	o.rollBackTo(9) // evicted, but not final
+	o.executePosition(10)
 	require.Zero(t, o.read(0).Breaches)
 	require.Equal(t, []Block{referenceBlock(t, 9, 10)}, o.read(0).Ahead)
 }

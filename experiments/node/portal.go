@@ -28,8 +28,9 @@ import (
 var errNoPortal = errors.New("this edgebftd contains no portal; install edgebft beside it, " +
 	"or in mode cluster pass edgebft with --program")
 
-// servePortal runs the portal of a scenario until ctx is done. It serves HTTPS at its gateway's address, and reports
-// its counters like a gateway. Real devices cannot verify its certificate, so the metrics address serves the API too.
+// servePortal runs the portal of a scenario until ctx is done. The portal takes the place of a gateway: it serves HTTPS
+// at the gateway's address and reports the same counters. Real devices cannot verify the portal's certificate, so the
+// API is also served at the metrics address.
 func servePortal(
 	ctx context.Context, n *localNode, c *Cluster, catalog *scenario.Catalog, logger *slog.Logger, ready func(),
 ) (err error) {
@@ -46,12 +47,12 @@ func servePortal(
 	go gcpacer.Run(ctx)
 	var open closers
 	defer func() { err = errors.Join(err, open.Close()) }()
-	r := &gatewayProcess{id: protocols.NodeID(n.Node), started: time.Now()}
-	r.served = shares.NewGateway(len(c.Resolved().Entry().Instances))
+	r := &gatewayProcess{id: protocols.NodeID(n.Node), startedAt: time.Now()}
+	r.servedCounts = shares.NewGateway(len(c.Resolved().Entry().Instances))
 	listen := func(host *nettcp.Host, api http.Handler, query func([]byte) []byte) (net.Listener, error) {
 		index, _ := gateway.Locate(r.id)
 		address := c.Gateways[index].Address
-		n.chooseListen(ctx, c, address, thisMachine(), logger)
+		n.chooseListenAddresses(ctx, c, address, thisMachine(), logger)
 		ln, err := netaddr.Listen(ctx, net.ListenConfig{}, cmp.Or(n.Listen, address), logger)
 		if err != nil {
 			return nil, err
@@ -80,7 +81,8 @@ func servePortal(
 	})
 }
 
-// serveRead answers a market.NewRead from the portal's state, without ordering it. A load uses it to resume.
+// serveRead returns a handler that answers a market.NewRead query from the portal's state, without consensus. A load
+// generator uses these queries to continue from the state that earlier loads left.
 func serveRead(query func([]byte) []byte) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		op, err := hex.DecodeString(r.PathValue("op"))

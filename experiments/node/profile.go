@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// profile serves profiles for go tool pprof. It replaces net/http/pprof, which would add a tenth of a megabyte to the
+// serveProfile serves profiles for go tool pprof. It replaces net/http/pprof, which would add a tenth of a megabyte to the
 // daemon. /debug/pprof/profile?seconds=5 is a CPU profile; heap, goroutine, mutex and the other names come from
 // runtime/pprof.
-func profile(w http.ResponseWriter, req *http.Request) {
+func serveProfile(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("name")
 	number := func(key string, otherwise int) int {
 		if n, err := strconv.Atoi(req.FormValue(key)); err == nil && n >= 0 {

@@ -12,7 +12,7 @@ import (
 
 func TestProfile(t *testing.T) {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /debug/pprof/{name}", profile)
+	mux.HandleFunc("GET /debug/pprof/{name}", serveProfile)
 	for path, want := range map[string]struct {
 		code int
 		text string

@@ -24,9 +24,9 @@ const (
 	backoffResetAfter = time.Minute
 )
 
-// runWithRetries calls runOnce for each incarnation until ctx is done, which is not an error. It returns any error that
-// a retry in this process cannot fix. runOnce calls up when the node is serving. With failFast, any error before the
-// first call of up is returned too.
+// runWithRetries runs the node repeatedly through runOnce, and returns nil once ctx is done. It returns any error that
+// a retry in this process cannot fix. runOnce must call its callback when the node is serving. With failFast, any error
+// before the node has first been serving is returned too.
 func runWithRetries(ctx context.Context, logger *slog.Logger, failFast bool, runOnce func(ctx context.Context, up func()) error) error {
 	pause := minBackoff
 	for {

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
+var discardLogger = slog.New(slog.NewTextHandler(io.Discard, nil))
 
 // The backoff grows to a minute. It resets after an incarnation that served long enough, but not after a slow failure
 // to start.
@@ -26,7 +26,7 @@ func TestRetryBackoff(t *testing.T) {
 		ctx, stop := context.WithCancel(context.Background())
 		var ended time.Time
 		var pauses []time.Duration
-		err := runWithRetries(ctx, quiet, false, func(_ context.Context, up func()) error {
+		err := runWithRetries(ctx, discardLogger, false, func(_ context.Context, up func()) error {
 			if !ended.IsZero() {
 				pauses = append(pauses, time.Since(ended))
 			}
@@ -74,7 +74,7 @@ func TestPermanentErrorsStopRetries(t *testing.T) {
 				ctx, stop := context.WithCancel(context.Background())
 				defer stop()
 				n := 0
-				err := runWithRetries(ctx, quiet, tc.failFast, func(context.Context, func()) error {
+				err := runWithRetries(ctx, discardLogger, tc.failFast, func(context.Context, func()) error {
 					if n++; n > len(tc.results) {
 						stop()
 						return context.Canceled
@@ -98,7 +98,7 @@ func TestFailFastAppliesOnlyBeforeFirstStartup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(context.Background())
 		n := 0
-		require.NoError(t, runWithRetries(ctx, quiet, true, func(_ context.Context, up func()) error {
+		require.NoError(t, runWithRetries(ctx, discardLogger, true, func(_ context.Context, up func()) error {
 			if n++; n == 1 {
 				up()
 			} else if n == 3 {

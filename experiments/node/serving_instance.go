@@ -15,18 +15,19 @@ func (m *metrics) instanceKind(number uint64) string {
 	return m.instances[(number-1)%uint64(len(m.instances))]
 }
 
-// servingInstance writes one sample per kind. The label is not called instance, because Prometheus sets that label.
-func (m *metrics) servingInstance(x exposition, number uint64) {
-	x.family("serving_instance", "gauge", "1 for the kind of Abstract instance that serves; absent for other protocols")
+// writeServingInstance writes the metric that shows which kind of protocol instance is serving, with one sample per
+// kind. The label is not named "instance", because Prometheus sets that label itself.
+func (m *metrics) writeServingInstance(x metricsWriter, number uint64) {
+	x.writeFamily("serving_instance", "gauge", "1 for the kind of Abstract instance that serves; absent for other protocols")
 	for _, kind := range slices.Compact(slices.Sorted(slices.Values(m.instances))) {
-		x.flag("serving_instance", kind == m.instanceKind(number), "kind", kind)
+		x.writeBool("serving_instance", kind == m.instanceKind(number), "kind", kind)
 	}
 }
 
 // logInstance logs the current instance if its kind has changed. It is called periodically and not for each switch,
 // because contention can cause many switches per second.
 func (m *metrics) logInstance(logger *slog.Logger) {
-	number, _, _ := m.views.current()
+	number, _, _ := m.views.currentView()
 	if kind := m.instanceKind(number); kind != "" && kind != m.loggedInstance {
 		m.loggedInstance = kind
 		logger.Info("serving instance", "kind", kind, "number", number)

@@ -34,7 +34,8 @@ const (
 	convictionVersion = 1
 )
 
-// conviction is the file relay-N.conviction in a replica's data directory. It holds the slot's latest conviction.
+// conviction is the content of the file relay-N.conviction in a replica's data directory: the latest proof of
+// misbehaviour against relay N.
 type conviction struct {
 	Version  int             `json:"version"`
 	Slot     int             `json:"slot"`
@@ -42,21 +43,22 @@ type conviction struct {
 	Evidence []evidence.File `json:"evidence"`
 }
 
-// sourceAgent is the process's side of the agent that passes a replica's blocks to the relays.
+// sourceAgent connects the daemon to the agent that passes a replica's blocks to the relays. It stores the convictions
+// of relays, and serves the agent's reports.
 type sourceAgent struct {
-	system *System
-	config *relay.Config
-	dir    string // "" if the replica stores nothing
-	logger *slog.Logger
-	links  []epoch.Link // the chain that the agent has verified; accessed only on its lane
+	system     *System
+	config     *relay.Config
+	dir        string // "" if the replica stores nothing
+	logger     *slog.Logger
+	epochChain []epoch.Link // the chain that the agent has verified; accessed only on its lane
 
 	mu          sync.Mutex
 	roster      relay.Report
 	convictions [enrol.MaxRelays]conviction
 }
 
-// add adds the agent to a replica's host. It sends nothing until the cluster has relays.
-func (a *sourceAgent) add(h *nettcp.Host, replica protocols.NodeID, adversary protocols.Adversary) (err error) {
+// addToHost adds the agent to a replica's host. The agent sends nothing until the cluster has relays.
+func (a *sourceAgent) addToHost(h *nettcp.Host, replica protocols.NodeID, adversary protocols.Adversary) (err error) {
 	x := a.system
 	if cluster.CheckFollowable(x) != nil {
 		return nil
@@ -71,20 +73,20 @@ func (a *sourceAgent) add(h *nettcp.Host, replica protocols.NodeID, adversary pr
 			r, _ := cluster.LatestEpoch(x)
 			return h.ConnectedOf(r.Group().Without(replica))+1 >= Quorum(x.Entry, len(r.Members), int(r.F))
 		},
-		OnEpoch: func(_ *epoch.Record, links []epoch.Link) { a.links = links },
+		OnEpoch: func(_ *epoch.Record, links []epoch.Link) { a.epochChain = links },
 		OnBlock: func(_ protocols.Time, c *smr.Certificate, pieces [][]byte) {
 			a.logger.Debug("certified", "height", c.Applied, "root", hex.EncodeToString(c.Root[:]), "pieces", len(pieces))
 		},
 	}
-	hooks := relay.SourceHooks{Saved: a.load(), OnConviction: a.onConviction, OnRoster: a.onRoster}
+	hooks := relay.SourceHooks{Saved: a.loadConvictions(), OnConviction: a.onConviction, OnRoster: a.onRoster}
 	return h.AddAgent(nettcp.AgentSpec{
 		ID: enrol.AgentID(replica), Adversary: adversary,
 		New: func() protocols.Node { return roles.NewSource(a.config, replica, cfg, hooks) },
 	})
 }
 
-// load reads the stored convictions, which the agent verifies again.
-func (a *sourceAgent) load() (encoded [][]byte) {
+// loadConvictions reads the stored convictions, which the agent verifies again.
+func (a *sourceAgent) loadConvictions() (encoded [][]byte) {
 	entries, _ := os.ReadDir(a.dir) // the host creates the directory, and reports an unreadable one
 	for _, entry := range entries {
 		if !strings.HasSuffix(entry.Name(), convictionSuffix) {
@@ -112,7 +114,7 @@ func (a *sourceAgent) onConviction(c relay.Conviction) {
 	if !ok {
 		return
 	}
-	files, err := a.evidence(&c)
+	files, err := a.evidenceFiles(&c)
 	if err != nil {
 		a.logger.Error("cannot export the evidence of a conviction", "relay", name, "error", err)
 	}
@@ -128,12 +130,14 @@ func (a *sourceAgent) onConviction(c relay.Conviction) {
 	}
 }
 
-// evidence returns the files for edgebft evidence, with the keys of the conviction's epoch.
-func (a *sourceAgent) evidence(c *relay.Conviction) ([]evidence.File, error) {
-	if known := cluster.LongestChain(a.system); len(known) > len(a.links) {
-		a.links = known
+// evidenceFiles returns the files with which the command "edgebft evidence" verifies a conviction. They include the
+// keys of the conviction's epoch.
+func (a *sourceAgent) evidenceFiles(c *relay.Conviction) ([]evidence.File, error) {
+	if known := cluster.LongestChain(a.system); len(known) > len(a.epochChain) {
+		a.epochChain = known
 	}
-	record, keys := cluster.RecordOf(cluster.Of(a.system), c.RecordEpoch, a.links), map[protocols.NodeID]protocols.Digest{}
+	record, keys := cluster.RecordOf(cluster.Of(a.system), c.RecordEpoch, a.epochChain),
+		map[protocols.NodeID]protocols.Digest{}
 	for _, m := range record.Members {
 		keys[enrol.AgentID(m.ID)] = m.Verify
 	}
@@ -153,14 +157,14 @@ func (a *sourceAgent) onRoster(r relay.Report) {
 	a.roster = r
 }
 
-func (a *sourceAgent) report() relay.Report {
+func (a *sourceAgent) rosterReport() relay.Report {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.roster
 }
 
-func (a *sourceAgent) register(mux *http.ServeMux) {
-	mux.HandleFunc("GET /followers", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, a.report()) })
+func (a *sourceAgent) registerHandlers(mux *http.ServeMux) {
+	mux.HandleFunc("GET /followers", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, a.rosterReport()) })
 	mux.HandleFunc("GET /evidence", func(w http.ResponseWriter, _ *http.Request) {
 		files := []evidence.File{}
 		a.mu.Lock()
@@ -174,21 +178,22 @@ func (a *sourceAgent) register(mux *http.ServeMux) {
 	})
 }
 
-// metrics writes no samples for a cluster without relays. a may be nil.
-func (a *sourceAgent) metrics(x exposition) {
-	x.family("relays", "gauge", "relays by state: enrolled, gossiping, suspended, barred; absent without relays")
+// writeMetrics writes the number of relays in each state. It writes no samples if the receiver is nil or the cluster
+// has no relays.
+func (a *sourceAgent) writeMetrics(x metricsWriter) {
+	x.writeFamily("relays", "gauge", "relays by state: enrolled, gossiping, suspended, barred; absent without relays")
 	if a == nil {
 		return
 	}
 	record, _ := cluster.LatestEpoch(a.system)
 	if enrolled := len(cluster.Of(a.system).Followers(record).Relays); enrolled > 0 {
-		r := a.report()
+		r := a.rosterReport()
 		if !r.Active {
 			r.Members = nil
 		}
-		x.add("relays", uint64(enrolled), "state", "enrolled")
-		x.add("relays", uint64(len(r.Members)), "state", "gossiping")
-		x.add("relays", uint64(len(r.Suspended)), "state", "suspended")
-		x.add("relays", uint64(len(r.Barred)), "state", "barred")
+		x.writeUint("relays", uint64(enrolled), "state", "enrolled")
+		x.writeUint("relays", uint64(len(r.Members)), "state", "gossiping")
+		x.writeUint("relays", uint64(len(r.Suspended)), "state", "suspended")
+		x.writeUint("relays", uint64(len(r.Barred)), "state", "barred")
 	}
 }

@@ -11,19 +11,19 @@ import (
 // checkpointTracker tracks the position of the last stable checkpoint in the total order. Checkpoint events give only a
 // slot number, and a slot holds any number of requests.
 type checkpointTracker struct {
-	composed bool
+	isComposition bool
 
-	mu     sync.Mutex
-	recent []slotEnd // slots whose checkpoints may still become stable
-	height uint64
-	known  bool
+	mu          sync.Mutex
+	recentSlots []slotEnd // slots whose checkpoints may still become stable
+	height      uint64
+	hasHeight   bool
 }
 
 // slotEnd maps a slot to the position of its last request.
 type slotEnd struct{ slot, height uint64 }
 
-// maxRecent exceeds the number of checkpoints in a log window.
-const maxRecent = 64
+// maxRecentSlots bounds checkpointTracker.recentSlots. It is larger than the number of checkpoints in a log window.
+const maxRecentSlots = 64
 
 func (s *checkpointTracker) observe(ev *protocols.Event) {
 	switch ev.Kind {
@@ -35,34 +35,34 @@ func (s *checkpointTracker) observe(ev *protocols.Event) {
 	defer s.mu.Unlock()
 	switch ev.Kind {
 	case protocols.EventFinal:
-		s.recent = appendBounded(s.recent, slotEnd{ev.Seq, ev.Index}, maxRecent)
+		s.recentSlots = appendBounded(s.recentSlots, slotEnd{ev.Seq, ev.Index}, maxRecentSlots)
 	case protocols.EventTransfer: // the state was agreed on by the peers, or by this replica before its restart
-		s.height, s.known = max(s.height, ev.Index), true
+		s.height, s.hasHeight = max(s.height, ev.Index), true
 	case protocols.EventCheckpoint:
-		if s.composed && ev.Path != "" || ev.Path != "" && ev.Path[0] >= '1' && ev.Path[0] <= '9' {
+		if s.isComposition && ev.Path != "" || ev.Path != "" && ev.Path[0] >= '1' && ev.Path[0] <= '9' {
 			return // the checkpoint belongs to a nested orderer, or to an instance whose order is not executed
 		}
-		for i := range s.recent {
+		for i := range s.recentSlots {
 			// A composition's checkpoint is numbered within its instance, so use the EventFinal that directly precedes it.
-			if f := &s.recent[i]; f.slot == ev.Seq && !s.composed || s.composed && i == len(s.recent)-1 {
-				s.height, s.known = max(s.height, f.height), true
+			if f := &s.recentSlots[i]; f.slot == ev.Seq && !s.isComposition || s.isComposition && i == len(s.recentSlots)-1 {
+				s.height, s.hasHeight = max(s.height, f.height), true
 			}
 		}
 	}
 }
 
-// current returns the position of the last stable checkpoint, or false if the protocol has reported none.
-func (s *checkpointTracker) current() (height uint64, known bool) {
+// stableHeight returns the position of the last stable checkpoint, or false if the protocol has reported none.
+func (s *checkpointTracker) stableHeight() (height uint64, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.height, s.known
+	return s.height, s.hasHeight
 }
 
 // heightAt returns the position at which a recent checkpoint's slot ends, or 0 if it is unknown.
 func (s *checkpointTracker) heightAt(slot uint64) (height uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, p := range s.recent {
+	for _, p := range s.recentSlots {
 		if p.slot == slot {
 			height = p.height
 		}

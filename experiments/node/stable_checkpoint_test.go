@@ -32,11 +32,11 @@ func TestStableHeight(t *testing.T) {
 		{name: "orderer in a composition", composed: true, events: []protocols.Event{final(0, 300), checkpoint("b/o", 128)}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := checkpointTracker{composed: tc.composed}
+			s := checkpointTracker{isComposition: tc.composed}
 			for i := range tc.events {
 				s.observe(&tc.events[i])
 			}
-			height, known := s.current()
+			height, known := s.stableHeight()
 			require.Equal(t, tc.want, height)
 			require.Equal(t, tc.want > 0, known)
 		})

@@ -28,7 +28,7 @@ type Switch struct {
 
 func (w *executionRecorder) observeSwitch(ev *protocols.Event) {
 	e, ok := ev.Numbers.(protocols.InstanceEnded)
-	if !ok || w.replaying != nil && w.replaying() {
+	if !ok || w.isReplaying != nil && w.isReplaying() {
 		return
 	}
 	s := Switch{Epoch: epoch.OfPath(ev.Path), Instance: e.Instance, Reason: e.Reason, History: e.History, at: time.Now()}

@@ -13,7 +13,7 @@ import (
 func TestWitnessOmitsReplayedSwitches(t *testing.T) {
 	w := newExecutionRecorder(protocols.Speculative)
 	for instance := uint64(1); instance <= 2; instance++ {
-		w.replaying = func() bool { return instance == 1 }
+		w.isReplaying = func() bool { return instance == 1 }
 		w.observe(&protocols.Event{Kind: protocols.EventProtocol, Numbers: protocols.InstanceEnded{Instance: instance}})
 	}
 	list := w.latestSwitches()

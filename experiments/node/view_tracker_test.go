@@ -74,16 +74,16 @@ func TestViewTracker(t *testing.T) {
 				e.Instances = []string{"quorum", "chain", "backup"}
 			}
 			s := newViewTracker(e)
-			s.begin(tc.boot)
+			s.recordBoot(tc.boot)
 			for i := range tc.events {
 				s.observe(&tc.events[i])
 			}
-			view, primary, part := s.current()
+			view, primary, part := s.currentView()
 			require.Equal(t, tc.view, view)
 			require.Equal(t, tc.primary, primary)
 			require.Equal(t, tc.part, part)
-			require.Equal(t, tc.learns, s.recovering())
-			if joined, _ := s.joined(); tc.part {
+			require.Equal(t, tc.learns, s.isRecovering())
+			if joined, _ := s.lastJoinedView(); tc.part {
 				require.Equal(t, tc.view, joined)
 			} else {
 				require.Contains(t, []uint64{0, 1}, joined, "a pending view must not count")

@@ -31,16 +31,16 @@ func TestChooseAddress(t *testing.T) {
 		var all []*addressFacts
 		for _, text := range machines {
 			words := strings.Fields(text)
-			f := &addressFacts{target: parseIP(words[1])}
+			f := &addressFacts{sshTarget: parseIP(words[1])}
 			f.parseConnection(words[2] + " 50000 " + words[3] + " 22")
 			f.parseInterfaces(strings.Join(words[4:], " "))
 			all = append(all, f)
 		}
 		for i, f := range all {
 			want := parseIP(strings.Fields(machines[i])[0])
-			require.Equal(t, want.String(), f.choose(slices.Concat(all[:i], all[i+1:])).String(), name)
+			require.Equal(t, want.String(), f.chooseAddress(slices.Concat(all[:i], all[i+1:])).String(), name)
 		}
 	}
-	forwarded := addressFacts{target: parseIP("192.0.2.1"), server: parseIP("10.0.0.3"), bypass: true}
-	require.Equal(t, forwarded.server, forwarded.choose(nil))
+	forwarded := addressFacts{sshTarget: parseIP("192.0.2.1"), server: parseIP("10.0.0.3"), canBypassProxy: true}
+	require.Equal(t, forwarded.server, forwarded.chooseAddress(nil))
 }

@@ -31,72 +31,72 @@ var unpackScript string
 // Bench is a set of machines that run temporary replicas for experiments, alongside any installed services. It needs no
 // root access and leaves nothing behind.
 type Bench struct {
-	all        []*machine
-	sessions   []*session
-	used       int // number of machines that the current cluster uses
-	o          Options
-	disconnect func() error
-	// lost is cancelled when the first machine is lost, with the reason.
-	lost     context.Context
-	markLost context.CancelCauseFunc
-	// daemons holds a function for each program file, which compresses it once.
-	daemons sync.Map
+	machines      []*machine
+	sessions      []*session
+	machinesInUse int // number of machines that the current cluster uses
+	options       Options
+	disconnect    func() error
+	// machineLostCtx is cancelled when the first machine is lost, with the reason.
+	machineLostCtx context.Context
+	markLost       context.CancelCauseFunc
+	// compressedDaemons maps each daemon binary to a function that compresses the binary once and caches the result.
+	compressedDaemons sync.Map
 }
 
 var _ deploy.Machines = (*Bench)(nil)
 
-// firstPort is the port of an experiment's replicas, if it and the next three ports are free on all machines.
-const firstPort = 7100
+// defaultBenchPort is the port of an experiment's replicas, if it and the next three ports are free on all machines.
+const defaultBenchPort = 7100
 
 // These keepalive settings make SSH report a dead machine within 12 s. They leave time for queueing on a saturated
 // link, and for the silence during withTrafficPaused.
 const benchKeepalive, benchKeepaliveCount = 4, 2
 
-// OpenBench connects to the machines of a cluster, or to o.Machines if c is nil, and copies the daemon to them. need is
-// the largest number of replicas in any experiment cell; further machines are not used. o.Wait bounds the replicas'
-// startup.
+// OpenBench connects to the machines of a cluster, or to o.Machines if c is nil, and copies the daemon to them. The
+// parameter need is the largest number of replicas in any run; further machines are not used. o.Wait bounds the
+// replicas' startup.
 func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (*Bench, error) {
-	b, err := checkedBench(ctx, c, need, o)
+	b, err := connectAndCheckBench(ctx, c, need, o)
 	if err != nil {
 		return nil, err
 	}
 	if err := b.Guard(ctx, func(ctx context.Context) error {
-		return each(b.all, func(m *machine) error { return b.ensureSession(ctx, m) })
+		return forEachMachine(b.machines, func(m *machine) error { return b.ensureSession(ctx, m) })
 	}); err != nil {
 		return nil, errors.Join(err, b.Close())
 	}
 	return b, nil
 }
 
-// checkedBench connects to the machines and checks them.
-func checkedBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Bench, err error) {
+// connectAndCheckBench connects to the machines and checks them.
+func connectAndCheckBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Bench, err error) {
 	o.serializeSay()
-	b := &Bench{o: o}
-	b.lost, b.markLost = context.WithCancelCause(context.Background())
+	b := &Bench{options: o}
+	b.machineLostCtx, b.markLost = context.WithCancelCause(context.Background())
 	switch {
 	case c != nil:
-		b.all, err = machines(c, &o)
+		b.machines, err = replicaMachines(c, &o)
 	case len(o.Machines) >= need:
 		o.Machines = o.Machines[:need]
-		b.all, err = machinesByDestination(&o)
+		b.machines, err = machinesByDestination(&o)
 	case len(o.Machines) > 0:
-		err = tooFewMachines(len(o.Machines), need)
+		err = tooFewMachinesError(len(o.Machines), need)
 	default:
 		err = exit.Errorf(exit.Usage, "mode cluster needs machines: pass a cluster directory with remote hosts (--cluster edge) or SSH destinations (--machines pi1,pi2,pi3,pi4)")
 	}
 	if err != nil {
 		return nil, err
 	}
-	if len(b.all) < need {
-		return nil, tooFewMachines(len(b.all), need)
+	if len(b.machines) < need {
+		return nil, tooFewMachinesError(len(b.machines), need)
 	}
-	b.all = b.all[:need]
-	for i, m := range b.all {
+	b.machines = b.machines[:need]
+	for i, m := range b.machines {
 		m.Replica = i // experiments number their replicas from 0
 		m.keepalive, m.keepaliveCount = benchKeepalive, benchKeepaliveCount
 	}
 	b.sessions = make([]*session, need)
-	if b.disconnect, err = connect(b.all); err != nil {
+	if b.disconnect, err = shareConnections(b.machines); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -113,14 +113,14 @@ func checkedBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ 
 // Guard calls f with a context that is cancelled once a machine is lost, through a power cut, a broken link or a full
 // disk. It then returns an error that names the machine, instead of the error of f.
 func (b *Bench) Guard(ctx context.Context, f func(context.Context) error) error {
-	guarded, cancel := context.WithCancel(b.lost) // it is cancelled before any call fails because of the loss
+	guarded, cancel := context.WithCancel(b.machineLostCtx) // cancelled before any call fails because a machine was lost
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	err := f(guarded)
-	return cmp.Or(context.Cause(b.lost), err)
+	return cmp.Or(context.Cause(b.machineLostCtx), err)
 }
 
-func tooFewMachines(machines, replicas int) error {
+func tooFewMachinesError(machines, replicas int) error {
 	return exit.Errorf(exit.Usage, "%d machines, but a cell has %d replicas; each replica needs its own machine", machines, replicas)
 }
 
@@ -131,7 +131,10 @@ func machinesByDestination(o *Options) (list []*machine, err error) {
 		if err := checkDestination(name); err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
-		m := &machine{shell: shell{destination: name, config: o.SSHConfig}, Machine: Machine{Replica: i, Destination: name}}
+		m := &machine{
+			sshClient: sshClient{destination: name, configFile: o.SSHConfig},
+			Machine:   Machine{Replica: i, Destination: name},
+		}
 		m.address = unknownAddress()
 		list = append(list, m)
 	}
@@ -140,20 +143,20 @@ func machinesByDestination(o *Options) (list []*machine, err error) {
 
 // ensureSession starts a session on a machine that has none, or has lost it, and copies the daemon there.
 func (b *Bench) ensureSession(ctx context.Context, m *machine) error {
-	if h := b.sessions[m.Replica]; h != nil && !h.ended() {
+	if h := b.sessions[m.Replica]; h != nil && !h.hasEnded() {
 		return nil
 	}
-	h, err := m.newSession(m.Found.scratch.path, func(err error) { b.markLost(m.wrapError(err)) })
+	h, err := m.newSession(m.Found.scratchDir.path, func(err error) { b.markLost(m.wrapError(err)) })
 	if err != nil {
 		return err
 	}
 	b.sessions[m.Replica] = h
-	compressed, _ := b.daemons.LoadOrStore(m.program, sync.OnceValues(func() ([]byte, error) { return compress(m.program) }))
+	compressed, _ := b.compressedDaemons.LoadOrStore(m.program, sync.OnceValues(func() ([]byte, error) { return compress(m.program) }))
 	program, err := compressed.(func() ([]byte, error))()
 	if err != nil {
 		return err
 	}
-	b.o.Say("machine %s: copying %s (%d MB)", m.Destination, m.program, len(program)>>20)
+	b.options.Say("machine %s: copying %s (%d MB)", m.Destination, m.program, len(program)>>20)
 	_, err = m.run(ctx, `gzip -d >"$1" && chmod 700 "$1"`, bytes.NewReader(program), path.Join(h.dir, node.DaemonName))
 	return err
 }
@@ -172,11 +175,11 @@ func compress(file string) ([]byte, error) {
 
 // Addresses implements deploy.Machines.
 func (b *Bench) Addresses(n int) ([]string, error) {
-	if n > len(b.all) {
-		return nil, tooFewMachines(len(b.all), n)
+	if n > len(b.machines) {
+		return nil, tooFewMachinesError(len(b.machines), n)
 	}
 	var list []string
-	for _, m := range b.all[:n] {
+	for _, m := range b.machines[:n] {
 		list = append(list, m.address)
 	}
 	return list, nil
@@ -186,14 +189,14 @@ func (b *Bench) Addresses(n int) ([]string, error) {
 func (b *Bench) About() (what string, logs int64) {
 	count := make(map[string]int)
 	var kinds []string
-	for i, m := range b.all[:b.used] {
+	for i, m := range b.machines[:b.machinesInUse] {
 		kind := fmt.Sprintf("%s (%s, %d cores)", cmp.Or(m.Found.Model, "machines"), m.Found.Processor, m.Found.Cores)
 		if count[kind]++; count[kind] == 1 {
 			kinds = append(kinds, kind)
 		}
 		if i == 0 {
-			logs = m.Found.scratch.fileSystem
-		} else if logs != m.Found.scratch.fileSystem {
+			logs = m.Found.scratchDir.fileSystem
+		} else if logs != m.Found.scratchDir.fileSystem {
 			logs = 0
 		}
 	}
@@ -205,32 +208,32 @@ func (b *Bench) About() (what string, logs int64) {
 
 // Up implements deploy.Machines.
 func (b *Bench) Up(ctx context.Context, c *node.Cluster) error {
-	b.used = len(c.Replicas)
-	if err := each(b.all[:b.used], func(m *machine) error {
+	b.machinesInUse = len(c.Replicas)
+	if err := forEachMachine(b.machines[:b.machinesInUse], func(m *machine) error {
 		if err := b.ensureSession(ctx, m); err != nil {
 			return err
 		}
 		h := b.sessions[m.Replica]
-		files, err := pack(c, m.Replica)
+		files, err := packReplicaFiles(c, m.Replica)
 		if err != nil {
 			return err
 		}
 		if _, err := m.run(ctx, unpackScript, files, path.Join(h.dir, "cell")); err != nil {
 			return err
 		}
-		return h.do("start")
+		return h.runCommand("start")
 	}); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.o.Wait)
+	ctx, cancel := context.WithTimeout(ctx, b.options.Wait)
 	defer cancel()
-	return each(b.all[:b.used], func(m *machine) error {
+	return forEachMachine(b.machines[:b.machinesInUse], func(m *machine) error {
 		for {
 			notReady := node.Check(filepath.Join(c.Path(deploy.ReplicaName(m.Replica)), node.NodeFile), node.CanServe)
 			if notReady == nil {
 				return nil
 			}
-			if err := b.sessions[m.Replica].do("alive"); err != nil {
+			if err := b.sessions[m.Replica].runCommand("alive"); err != nil {
 				return err
 			}
 			select {
@@ -242,8 +245,8 @@ func (b *Bench) Up(ctx context.Context, c *node.Cluster) error {
 	})
 }
 
-// pack returns an archive with the files that a replica and its gateway need.
-func pack(c *node.Cluster, replica int) (*bytes.Buffer, error) {
+// packReplicaFiles returns an archive with the files that a replica and its gateway need.
+func packReplicaFiles(c *node.Cluster, replica int) (*bytes.Buffer, error) {
 	out := new(bytes.Buffer)
 	w := tar.NewWriter(out)
 	add := func(to, from string) error {
@@ -278,15 +281,15 @@ func pack(c *node.Cluster, replica int) (*bytes.Buffer, error) {
 }
 
 // Fault implements deploy.Machines.
-func (b *Bench) Fault(kind string, replica int) error { return b.sessions[replica].do(kind) }
+func (b *Bench) Fault(kind string, replica int) error { return b.sessions[replica].runCommand(kind) }
 
 // Logs implements deploy.Machines.
 func (b *Bench) Logs(maxBytes int) ([][]byte, error) {
-	ctx, cancel := context.WithTimeout(b.lost, closeTimeout)
+	ctx, cancel := context.WithTimeout(b.machineLostCtx, closeTimeout)
 	defer cancel()
-	list := make([][]byte, b.used)
-	return list, each(b.all[:b.used], func(m *machine) error {
-		if h := b.sessions[m.Replica]; h == nil || h.ended() {
+	list := make([][]byte, b.machinesInUse)
+	return list, forEachMachine(b.machines[:b.machinesInUse], func(m *machine) error {
+		if h := b.sessions[m.Replica]; h == nil || h.hasEnded() {
 			return nil
 		}
 		out, err := m.run(ctx, `tail -c "$2" "$1"`, nil, path.Join(b.sessions[m.Replica].dir, "cell/log"), strconv.Itoa(maxBytes))
@@ -297,9 +300,9 @@ func (b *Bench) Logs(maxBytes int) ([][]byte, error) {
 
 // Down implements deploy.Machines.
 func (b *Bench) Down() error {
-	return each(b.all[:b.used], func(m *machine) error {
+	return forEachMachine(b.machines[:b.machinesInUse], func(m *machine) error {
 		if h := b.sessions[m.Replica]; h != nil {
-			return h.do("end") // it fails if the machine was lost, which invalidates the run
+			return h.runCommand("end") // it fails if the machine was lost, which invalidates the run
 		}
 		return nil
 	})
@@ -313,7 +316,7 @@ func (b *Bench) Close() error {
 	for i, h := range b.sessions {
 		if h != nil {
 			group.Go(func() {
-				err := b.all[i].wrapError(h.close())
+				err := b.machines[i].wrapError(h.close())
 				mu.Lock()
 				errs = append(errs, err)
 				mu.Unlock()

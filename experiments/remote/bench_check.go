@@ -12,12 +12,12 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// benchPorts is the number of ports that experiments reserve: for a replica, a gateway and the metrics of each.
-const benchPorts = 4
+// benchPortCount is the number of ports that experiments reserve: for a replica, a gateway and the metrics of each.
+const benchPortCount = 4
 
 // CheckBench runs the check of OpenBench, and leaves nothing on the machines.
 func CheckBench(ctx context.Context, c *node.Cluster, need int, o Options) error {
-	b, err := checkedBench(ctx, c, need, o)
+	b, err := connectAndCheckBench(ctx, c, need, o)
 	if err != nil {
 		return err
 	}
@@ -26,24 +26,25 @@ func CheckBench(ctx context.Context, c *node.Cluster, need int, o Options) error
 
 // check examines the machines, and selects their directories and ports.
 func (b *Bench) check(ctx context.Context) error {
-	b.o.Say("checking %d machines", len(b.all))
-	c := check{
-		all: b.all, programs: b.o.Programs, inspect: (*machine).inspectForBench, routes: b.routes,
-		problems: func(m *machine) []string { return append(m.Found.basicProblems("gzip"), m.Found.chooseScratch()...) },
+	b.options.Say("checking %d machines", len(b.machines))
+	c := preflightCheck{
+		machines: b.machines, programs: b.options.Programs, inspect: (*machine).inspectForBench,
+		requiredRoutes: b.assignPortsAndListRoutes,
+		findProblems:   func(m *machine) []string { return append(m.Found.basicProblems("gzip"), m.Found.chooseScratch()...) },
 	}
 	err := c.run(ctx)
 	for _, warning := range b.Warnings() {
-		b.o.Say("warning: %s", warning)
+		b.options.Say("warning: %s", warning)
 	}
-	for _, m := range b.all {
+	for _, m := range b.machines {
 		if m.Found == nil {
 			continue
 		}
 		if warning := m.Found.scratchWarning(); warning != "" {
-			b.o.Say("warning: %s: %s", m.Destination, warning)
+			b.options.Say("warning: %s: %s", m.Destination, warning)
 		}
-		if m.Found.dialer == noDialer {
-			b.o.Say("warning: %s: %s", m.Destination, noDialerWarning)
+		if m.Found.dialTool == noDialer {
+			b.options.Say("warning: %s: %s", m.Destination, noDialerWarning)
 		}
 	}
 	return err
@@ -54,11 +55,11 @@ func (m *machine) inspectForBench(ctx context.Context) (*Found, error) {
 	return m.inspect(ctx, directoryScript+scratchScript, strconv.Itoa(minFreeKB))
 }
 
-// routes moves the machines' addresses to ports that are free on all of them, and returns the routes to those ports.
-func (b *Bench) routes(all []*machine) (list []route) {
-	port := firstPort
+// assignPortsAndListRoutes moves the machines' addresses to ports that are free on all of them, and returns the routes to those ports.
+func (b *Bench) assignPortsAndListRoutes(all []*machine) (list []route) {
+	port := defaultBenchPort
 	taken := func(m *machine) bool {
-		return slices.ContainsFunc(m.Found.ports, func(p int) bool { return p >= port && p < port+benchPorts })
+		return slices.ContainsFunc(m.Found.listeningPorts, func(p int) bool { return p >= port && p < port+benchPortCount })
 	}
 	for slices.ContainsFunc(all, taken) {
 		port += 2
@@ -66,7 +67,7 @@ func (b *Bench) routes(all []*machine) (list []route) {
 	for _, m := range all {
 		host, _, _ := net.SplitHostPort(m.address)
 		m.address = net.JoinHostPort(host, strconv.Itoa(port))
-		for i := range cmp.Or(b.o.Ports, 1) {
+		for i := range cmp.Or(b.options.Ports, 1) {
 			list = append(list, route{to: m, address: net.JoinHostPort(host, strconv.Itoa(port+i))})
 		}
 	}

@@ -30,8 +30,8 @@ func TestBench(t *testing.T) {
 		return
 	}
 	machines, config := startMachines(t, 4)
-	machines[1].in(t, "/usr/sbin/sshd -p 7100 -f "+config[:len(config)-len("config")]+"m1") // occupies the default port
-	defer machines[1].in(t, "kill $(cat /run/sshd.pid)")
+	machines[1].runDirectly(t, "/usr/sbin/sshd -p 7100 -f "+config[:len(config)-len("config")]+"m1") // occupies the default port
+	defer machines[1].runDirectly(t, "kill $(cat /run/sshd.pid)")
 	self, err := os.Executable()
 	require.NoError(t, err)
 	o := Options{SSHConfig: config, Programs: []string{self}, Wait: waitTimeout, Say: t.Logf}
@@ -50,9 +50,9 @@ func TestBench(t *testing.T) {
 	list, err := b.Addresses(1)
 	require.NoError(t, err)
 	require.Equal(t, []string{"10.77.0.11:7100"}, list)
-	require.NotEmpty(t, machines[0].in(t, "ls /var/tmp"))
+	require.NotEmpty(t, machines[0].runDirectly(t, "ls /var/tmp"))
 	require.NoError(t, b.Close())
-	require.Empty(t, machines[0].in(t, "ls /var/tmp"))
+	require.Empty(t, machines[0].runDirectly(t, "ls /var/tmp"))
 
 	b, err = OpenBench(t.Context(), nil, 4, o)
 	require.NoError(t, err)
@@ -100,8 +100,8 @@ func TestBench(t *testing.T) {
 	})
 	require.ErrorContains(t, err, machines[2].name)
 	require.ErrorContains(t, err, "connection was lost")
-	testenv.Eventually(t, "the machine has cleaned up", func() bool { return machines[2].in(t, "ls /var/tmp") == "" })
-	require.Error(t, b.sessions[2].do("alive"))
+	testenv.Eventually(t, "the machine has cleaned up", func() bool { return machines[2].runDirectly(t, "ls /var/tmp") == "" })
+	require.Error(t, b.sessions[2].runCommand("alive"))
 
 	// An interrupted cell leaves no replica.
 	ctx, cancel := context.WithCancel(t.Context())
@@ -109,10 +109,10 @@ func TestBench(t *testing.T) {
 	_, err = play(ctx, "window.measure=1m")
 	require.ErrorIs(t, err, context.Canceled)
 	for _, m := range machines {
-		require.NotContains(t, m.in(t, "ls /var/tmp/*"), "cell")
+		require.NotContains(t, m.runDirectly(t, "ls /var/tmp/*"), "cell")
 	}
 	require.NoError(t, b.Close())
 	for _, m := range machines {
-		require.Empty(t, m.in(t, "ls /var/tmp"))
+		require.Empty(t, m.runDirectly(t, "ls /var/tmp"))
 	}
 }

@@ -14,65 +14,71 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-// check examines machines before a command copies or stops anything.
-type check struct {
-	all      []*machine
+// preflightCheck examines machines before a command copies or stops anything.
+type preflightCheck struct {
+	machines []*machine
 	programs []string
-	// inspect inspects one machine, and problems evaluates its Found. Both are called concurrently for all machines.
-	inspect  func(*machine, context.Context) (*Found, error)
-	problems func(*machine) []string
-	// routes returns the connections that the command needs on the machines that have answered.
-	routes func(answered []*machine) []route
-	// remedy, if set, returns the next step for a machine that ssh cannot reach.
-	remedy func(*machine) string
-	// overdue is set if the command has already waited for an unreachable machine, which leaves no time for the routes.
-	overdue bool
+	// inspect inspects one machine, and findProblems evaluates the result in the machine's field Found. Both are called
+	// concurrently for all machines.
+	inspect      func(*machine, context.Context) (*Found, error)
+	findProblems func(*machine) []string
+	// requiredRoutes returns the connections that the command needs on the machines that have answered.
+	requiredRoutes func(answered []*machine) []route
+	// unreachableRemedy, if set, returns advice to the operator about a machine that ssh cannot reach.
+	unreachableRemedy func(*machine) string
+	// skipRouteTests is set if the command has already waited for an unreachable machine, which leaves no time to test
+	// the routes.
+	skipRouteTests bool
 }
 
-// serviceCheck returns the check of machines that run services.
-func serviceCheck(all []*machine, programs []string, problems func(*machine) []string) *check {
-	return &check{all: all, programs: programs, inspect: (*machine).inspectServices, problems: problems, routes: peerRoutes}
+// newServiceCheck returns the check of machines that run services.
+func newServiceCheck(all []*machine, programs []string, problems func(*machine) []string) *preflightCheck {
+	return &preflightCheck{
+		machines: all, programs: programs, inspect: (*machine).inspectServices,
+		findProblems: problems, requiredRoutes: peerRoutes,
+	}
 }
 
-// checkMachines runs a serviceCheck.
+// checkMachines runs the preflight check for machines that run services.
 func checkMachines(ctx context.Context, all []*machine, programs []string, problems func(*machine) []string) error {
-	return serviceCheck(all, programs, problems).run(ctx)
+	return newServiceCheck(all, programs, problems).run(ctx)
 }
 
-// run sets Found and Problems of all machines, and returns all problems in one error.
-func (c *check) run(ctx context.Context) error {
+// run sets the fields Found and Problems of all machines, and returns all problems in one error.
+func (c *preflightCheck) run(ctx context.Context) error {
 	for _, program := range c.programs {
 		if _, err := os.Stat(program); err != nil {
 			return exit.Errorf(exit.Usage, "--program: %w", err)
 		}
 	}
-	done := make(chan *machine, len(c.all))
-	for _, m := range c.all {
-		failure := m.recentFailure()
-		c.overdue = c.overdue || failure != nil
+	done := make(chan *machine, len(c.machines))
+	for _, m := range c.machines {
+		failure := m.takeRecentFailure()
+		c.skipRouteTests = c.skipRouteTests || failure != nil
 		go func() {
 			c.examine(ctx, m, failure)
 			done <- m
 		}()
 	}
-	if c.overdue {
-		collect(done, len(c.all), nil)
+	if c.skipRouteTests {
+		collectMachines(done, len(c.machines), nil)
 	} else {
-		early := collect(done, len(c.all), time.After(shortBannerTimeout-routeTimeout))
-		if len(early) == len(c.all) || c.awaitLate(ctx, early, done) {
-			c.testRoutesAmong(ctx, c.all)
+		early := collectMachines(done, len(c.machines), time.After(shortBannerTimeout-routeTimeout))
+		if len(early) == len(c.machines) || c.awaitLateMachines(ctx, early, done) {
+			c.testRoutesAmong(ctx, c.machines)
 		}
 	}
 	c.findDuplicates()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return c.report()
+	return c.problemsError()
 }
 
-// awaitLate waits for the remaining machines. It tests the routes among the early ones meanwhile, so that the timeouts
-// do not add up. If a late machine answers, it discards that partial test and returns true.
-func (c *check) awaitLate(ctx context.Context, early []*machine, done <-chan *machine) bool {
+// awaitLateMachines waits for the machines whose inspection has not finished. Meanwhile it tests the routes among the
+// early machines, so that the two timeouts overlap. If a late machine answers, it discards that partial test and
+// returns true; the caller must then test all routes.
+func (c *preflightCheck) awaitLateMachines(ctx context.Context, early []*machine, done <-chan *machine) bool {
 	addresses, problems := make([]string, len(early)), make([][]string, len(early))
 	for i, m := range early {
 		addresses[i], problems[i] = m.address, m.Problems
@@ -81,7 +87,7 @@ func (c *check) awaitLate(ctx context.Context, early []*machine, done <-chan *ma
 	defer cancel()
 	var partial sync.WaitGroup
 	partial.Go(func() { c.testRoutesAmong(ctx, early) })
-	late := collect(done, len(c.all)-len(early), nil)
+	late := collectMachines(done, len(c.machines)-len(early), nil)
 	if !slices.ContainsFunc(late, func(m *machine) bool { return m.Found != nil }) {
 		partial.Wait()
 		return false
@@ -94,8 +100,8 @@ func (c *check) awaitLate(ctx context.Context, early []*machine, done <-chan *ma
 	return true
 }
 
-// collect receives n machines, or fewer if the timeout expires.
-func collect(done <-chan *machine, n int, timeout <-chan time.Time) (list []*machine) {
+// collectMachines receives n machines, or fewer if the timeout expires.
+func collectMachines(done <-chan *machine, n int, timeout <-chan time.Time) (list []*machine) {
 	for len(list) < n {
 		select {
 		case m := <-done:
@@ -107,8 +113,8 @@ func collect(done <-chan *machine, n int, timeout <-chan time.Time) (list []*mac
 	return list
 }
 
-func (c *check) testRoutesAmong(ctx context.Context, examined []*machine) {
-	answered := slices.DeleteFunc(slices.Clone(c.all), func(m *machine) bool {
+func (c *preflightCheck) testRoutesAmong(ctx context.Context, examined []*machine) {
+	answered := slices.DeleteFunc(slices.Clone(c.machines), func(m *machine) bool {
 		return !slices.Contains(examined, m) || m.Found == nil
 	})
 	findAddresses(ctx, answered)
@@ -118,15 +124,16 @@ func (c *check) testRoutesAmong(ctx context.Context, examined []*machine) {
 	for i, m := range addressed {
 		group.Go(func() { isolated[i] = m.isolationProblem(ctx) })
 	}
-	testRoutes(ctx, c.routes(addressed))
+	testRoutes(ctx, c.requiredRoutes(addressed))
 	group.Wait()
 	for i, m := range addressed {
 		m.Problems = append(m.Problems, isolated[i]...)
 	}
 }
 
-// examine finds the problems that involve only one machine. err is its recentFailure.
-func (c *check) examine(ctx context.Context, m *machine, err error) {
+// examine finds the problems that involve only one machine. A non-nil err is a recent login failure, which is reported
+// instead of logging in again.
+func (c *preflightCheck) examine(ctx context.Context, m *machine, err error) {
 	var f *Found
 	if err == nil {
 		err = m.withLoginTimeout(ctx, func(ctx context.Context) (err error) {
@@ -135,13 +142,13 @@ func (c *check) examine(ctx context.Context, m *machine, err error) {
 		})
 	}
 	if err != nil {
-		if m.Offline = m.optional && offline.MatchString(err.Error()); !m.Offline {
+		if m.Offline = m.mayBeOffline && offlinePattern.MatchString(err.Error()); !m.Offline {
 			m.Problems = []string{c.loginProblem(m, err)}
 		}
 		return
 	}
-	m.Found, m.sudo = f, f.root == "sudo -n"
-	m.Problems = c.problems(m)
+	m.Found, m.needsSudo = f, f.rootAccess == "sudo -n"
+	m.Problems = c.findProblems(m)
 	if f.OS == "Linux" && m.Replica >= 0 {
 		if m.program, err = programFor(f.Processor, c.programs); err != nil {
 			m.Problems = append(m.Problems, err.Error())
@@ -150,10 +157,10 @@ func (c *check) examine(ctx context.Context, m *machine, err error) {
 	m.Problems = append(m.Problems, m.installDirProblems(ctx)...)
 }
 
-func (c *check) findDuplicates() {
-	for i, m := range c.all {
-		for _, x := range c.all[:i] {
-			if m.Replica >= 0 && m.Found != nil && x.Found != nil && m.Found.boot == x.Found.boot {
+func (c *preflightCheck) findDuplicates() {
+	for i, m := range c.machines {
+		for _, x := range c.machines[:i] {
+			if m.Replica >= 0 && m.Found != nil && x.Found != nil && m.Found.bootIdentity == x.Found.bootIdentity {
 				m.Problems = append(m.Problems,
 					fmt.Sprintf("the machine also hosts replica %d; give each replica its own machine", x.Replica))
 			}
@@ -161,11 +168,11 @@ func (c *check) findDuplicates() {
 	}
 }
 
-// report returns an error with one line for each problem, beginning with the machines that did not answer.
-func (c *check) report() error {
+// problemsError returns an error with one line for each problem, beginning with the machines that did not answer.
+func (c *preflightCheck) problemsError() error {
 	var text strings.Builder
 	for _, answered := range []bool{false, true} {
-		for _, m := range c.all {
+		for _, m := range c.machines {
 			for _, p := range m.Problems {
 				if (m.Found != nil) == answered {
 					fmt.Fprintf(&text, "\n  %s: %s", m.label(), p)
@@ -176,7 +183,7 @@ func (c *check) report() error {
 	if text.Len() == 0 {
 		return nil
 	}
-	if c.overdue {
+	if c.skipRouteTests {
 		text.WriteString("\nThe connections between the machines were not tested")
 	}
 	return exit.Errorf(exit.Infrastructure, "nothing was changed, because these checks failed:%s", text.String())

@@ -18,12 +18,12 @@ import (
 )
 
 func prependToFile(t *testing.T, file, text string) {
-	require.NoError(t, os.WriteFile(file, append([]byte(text), read(t, file)...), 0o600))
+	require.NoError(t, os.WriteFile(file, append([]byte(text), mustReadFile(t, file)...), 0o600))
 }
 
 // restrictToBusyBox leaves only BusyBox and systemctl in the PATH of logins, and adds a noisy login script.
 func (m *testMachine) restrictToBusyBox(t *testing.T, config string) {
-	m.in(t, `mkdir /run/bin; busybox --install -s /run/bin; echo 'umask 077; printf welcome' >/root/.bashrc`)
+	m.runDirectly(t, `mkdir /run/bin; busybox --install -s /run/bin; echo 'umask 077; printf welcome' >/root/.bashrc`)
 	prependToFile(t, filepath.Join(filepath.Dir(config), m.name), "SetEnv PATH=/usr/local/bin:/run/bin\n")
 }
 
@@ -41,15 +41,15 @@ func TestCommandsWorkWithBusyBoxAndInteractiveSSHOptions(t *testing.T) {
 	machines[0].restrictToBusyBox(t, config)
 	_, o, ship := newRemoteCluster(t, machines, config, "n=2", "f=0")
 
-	machines[0].in(t, "mount -o remount,noexec /var/tmp; ip route add unreachable "+machines[1].address)
-	machines[1].in(t, "mount -o remount,ro /etc/systemd/system; mount -o remount,noexec /usr/local/bin")
+	machines[0].runDirectly(t, "mount -o remount,noexec /var/tmp; ip route add unreachable "+machines[1].address)
+	machines[1].runDirectly(t, "mount -o remount,ro /etc/systemd/system; mount -o remount,noexec /usr/local/bin")
 	_, err := ship(o)
 	require.ErrorContains(t, err, "m0: the machine cannot reach 10.77.0.12:7000 No route to host")
 	require.ErrorContains(t, err, "m1: /usr/local/bin does not allow programs")
 	require.ErrorContains(t, err, "m1: /etc/systemd/system is not writable")
-	machines[0].in(t, "ip route del unreachable "+machines[1].address)
-	machines[1].in(t, "mount -o remount,rw /etc/systemd/system; mount -o remount,exec /usr/local/bin")
-	require.Empty(t, machines[0].installed(t)+machines[1].installed(t))
+	machines[0].runDirectly(t, "ip route del unreachable "+machines[1].address)
+	machines[1].runDirectly(t, "mount -o remount,rw /etc/systemd/system; mount -o remount,exec /usr/local/bin")
+	require.Empty(t, machines[0].listInstalled(t)+machines[1].listInstalled(t))
 
 	_, err = ship(o)
 	require.NoError(t, err)
@@ -58,9 +58,9 @@ func TestCommandsWorkWithBusyBoxAndInteractiveSSHOptions(t *testing.T) {
 	require.NoError(t, err)
 	dir := b.sessions[0].dir
 	require.NotContains(t, dir, "/var/tmp")
-	machines[0].in(t, dir+"/edgebftd --version")
+	machines[0].runDirectly(t, dir+"/edgebftd --version")
 	require.NoError(t, b.Close())
-	machines[0].in(t, "test ! -e "+dir)
+	machines[0].runDirectly(t, "test ! -e "+dir)
 }
 
 func TestCheckReportsAllProblemsAndLeavesNothing(t *testing.T) {
@@ -74,7 +74,7 @@ func TestCheckReportsAllProblemsAndLeavesNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.Setenv("XDG_RUNTIME_DIR", sockets)) // the process runs only this test
 	// The packets of m0 to m1 are lost, the controller has no route to m1, the login to m2 hangs, and m3 refuses it.
-	machines[0].in(t, "ip neigh add 10.77.0.12 lladdr 02:00:00:00:00:01 dev eth0")
+	machines[0].runDirectly(t, "ip neigh add 10.77.0.12 lladdr 02:00:00:00:00:01 dev eth0")
 	require.NoError(t, exec.Command("ip", "route", "add", "unreachable", "10.77.0.12").Run())
 	prependToFile(t, config, "Host m2\n"+
 		fmt.Sprintf("ProxyCommand sh -c 'sleep 100; : %s'\nHost m3\nUser absent\n", sockets))
@@ -84,7 +84,7 @@ func TestCheckReportsAllProblemsAndLeavesNothing(t *testing.T) {
 	require.Regexp(t, "m1: this computer cannot reach 10.77.0.12:7100.*jump host", err)
 	require.Regexp(t, "m2: ssh: the machine did not answer.*Check the address", err)
 	require.Regexp(t, "m3: ssh: .*ssh-copy-id m3", err)
-	require.Empty(t, machines[0].in(t, "ls -A /var/tmp"))
+	require.Empty(t, machines[0].runDirectly(t, "ls -A /var/tmp"))
 	require.NoError(t, os.Remove(sockets))
 	testenv.Eventually(t, "ssh and its proxy have exited", func() bool {
 		files, _ := filepath.Glob("/proc/*/cmdline")
@@ -108,22 +108,22 @@ func TestScratchPrefersAUsableLocalDisk(t *testing.T) {
 	require.Regexp(t, "/b has 1 MB free", add("ok 1024 ef53 /b"))
 	for _, line := range []string{"ok 999999 6969 /nfs", "ok 999999 1021994 /tmp", "ok 999999 58465342 /my disk"} {
 		require.Empty(t, add(line))
-		require.Equal(t, parseDirectory(line), f.scratch)
+		require.Equal(t, parseDirectory(line), f.scratchDir)
 	}
 	require.Contains(t, f.scratchWarning(), "using /my disk (xfs), because /var/tmp")
-	_, fileSystem := (&Bench{all: []*machine{{Machine: Machine{Found: &f}}}, used: 1}).About()
+	_, fileSystem := (&Bench{machines: []*machine{{Machine: Machine{Found: &f}}}, machinesInUse: 1}).About()
 	require.EqualValues(t, 0x58465342, fileSystem)
 }
 
 func TestSocketDirSkipsUnsuitableParents(t *testing.T) {
 	long := filepath.Join(t.TempDir(), strings.Repeat("x", 64))
 	require.NoError(t, os.Mkdir(long, 0o700))
-	require.Empty(t, socketDir("", os.DevNull, long))
-	require.NoError(t, os.Remove(socketDir(os.DevNull, "/tmp")))
+	require.Empty(t, makeSocketDir("", os.DevNull, long))
+	require.NoError(t, os.Remove(makeSocketDir(os.DevNull, "/tmp")))
 }
 
 func TestDialFailuresIgnoreClosedPortsAndUnresolvedMDNSNames(t *testing.T) {
-	require.Equal(t, []string{"b:1 no answer", "d.local:1 No route to host", "e:1 unknown host"}, dialFailures(`
+	require.Equal(t, []string{"b:1 no answer", "d.local:1 No route to host", "e:1 unknown host"}, parseDialFailures(`
 a 1 1 a: connect: Connection refused
 b 1 143 Terminated
 c.local 1 1 nc: bad address 'c.local'
@@ -133,11 +133,11 @@ e 1 1 nc: bad address 'e'`))
 
 func TestServiceMustReachOneMember(t *testing.T) {
 	mockSSH(t, `echo "a 1 124 "; echo "b 1 124 "`)
-	m := &machine{Machine: Machine{Found: new(Found)}, members: []string{"a:1", "b:1", "c:1"}}
-	c := serviceCheck([]*machine{m}, nil, nil)
-	c.testRoutesAmong(t.Context(), c.all)
-	require.NoError(t, c.report())
-	m.members = m.members[:2]
-	c.testRoutesAmong(t.Context(), c.all)
-	require.ErrorContains(t, c.report(), "cannot reach any member: a:1 no answer, b:1 no answer")
+	m := &machine{Machine: Machine{Found: new(Found)}, memberAddresses: []string{"a:1", "b:1", "c:1"}}
+	c := newServiceCheck([]*machine{m}, nil, nil)
+	c.testRoutesAmong(t.Context(), c.machines)
+	require.NoError(t, c.problemsError())
+	m.memberAddresses = m.memberAddresses[:2]
+	c.testRoutesAmong(t.Context(), c.machines)
+	require.ErrorContains(t, c.problemsError(), "cannot reach any member: a:1 no answer, b:1 no answer")
 }

@@ -14,16 +14,16 @@ import (
 	"time"
 )
 
-// connect lets the scripts of each machine share one connection, and returns a function that ends the connections.
+// shareConnections lets the scripts of each machine share one connection, and returns a function that ends the connections.
 // Without a directory for the sockets, every script logs in.
-func connect(all []*machine) (func() error, error) {
+func shareConnections(all []*machine) (func() error, error) {
 	home, _ := os.UserHomeDir()
-	dir := socketDir(os.Getenv("XDG_RUNTIME_DIR"), os.TempDir(), "/tmp", home)
+	dir := makeSocketDir(os.Getenv("XDG_RUNTIME_DIR"), os.TempDir(), "/tmp", home)
 	if dir == "" {
 		return func() error { return nil }, nil
 	}
 	for i, m := range all {
-		m.control = filepath.Join(dir, strconv.Itoa(i))
+		m.controlSocket = filepath.Join(dir, strconv.Itoa(i))
 	}
 	return func() error {
 		var group sync.WaitGroup
@@ -35,13 +35,14 @@ func connect(all []*machine) (func() error, error) {
 	}, nil
 }
 
-// socketParent matches paths that ssh takes literally, and that leave room for its suffix in a socket's 104 bytes.
-var socketParent = regexp.MustCompile(`^/[\w./-]{0,63}$`)
+// socketParentPattern matches the directories that can hold an SSH control socket. The path must contain no character
+// that ssh expands. It must also be short, because a socket path, including ssh's suffix, is limited to 104 bytes.
+var socketParentPattern = regexp.MustCompile(`^/[\w./-]{0,63}$`)
 
-// socketDir creates a private directory in the first parent that can hold sockets, or returns "".
-func socketDir(parents ...string) string {
+// makeSocketDir creates a private directory in the first parent that can hold sockets, or returns "".
+func makeSocketDir(parents ...string) string {
 	for _, parent := range parents {
-		if runtime.GOOS == "windows" || !socketParent.MatchString(parent) { // ssh for Windows cannot share connections
+		if runtime.GOOS == "windows" || !socketParentPattern.MatchString(parent) { // ssh for Windows cannot share connections
 			continue
 		}
 		dir, err := os.MkdirTemp(parent, "ebft")
@@ -57,11 +58,11 @@ func socketDir(parents ...string) string {
 }
 
 // close ends the shared connection, if one was established.
-func (s *shell) close() {
-	if _, err := os.Lstat(s.control); err != nil {
+func (s *sshClient) close() {
+	if _, err := os.Lstat(s.controlSocket); err != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	_ = s.ssh(ctx, []string{"-O", "exit", "-o", "ControlPath=" + s.control}).Run() // otherwise ControlPersist ends it
+	_ = s.sshCommand(ctx, []string{"-O", "exit", "-o", "ControlPath=" + s.controlSocket}).Run() // otherwise ControlPersist ends it
 }

@@ -36,14 +36,14 @@ type Options struct {
 	Gateways map[string]string
 	// Installed requires that every machine already has its replica's data.
 	Installed bool
-	// Ports is the number of consecutive ports of each machine to which OpenBench tests a connection; 0 means 1.
+	// Ports is the number of consecutive ports that OpenBench tests on each machine; 0 means 1.
 	Ports int
 	// Say prints a progress message.
 	Say func(format string, args ...any)
 	// CheckFlags, if set, validates the flags of the service "portal" or "gateway" before they are deployed.
 	CheckFlags func(service string, args []string) error
 
-	selects func(destination string) bool // see skips
+	isSelected func(destination string) bool // see shouldSkip
 }
 
 // serializeSay makes o.Say safe for concurrent use.
@@ -61,26 +61,26 @@ func (o *Options) serializeSay() {
 // order.
 func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, err error) {
 	if app := c.Resolved().Spec().Own; app != nil {
-		if err := rejectStock(o.Programs, app.Name); err != nil {
+		if err := rejectStockBinaries(o.Programs, app.Name); err != nil {
 			return nil, err
 		}
 	}
-	all, err := machines(c, &o)
+	all, err := replicaMachines(c, &o)
 	if err != nil {
 		return nil, err
 	}
-	disconnect, err := connect(all)
+	disconnect, err := shareConnections(all)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
-	defer func() { list = results(all) }()
+	defer func() { list = machineReports(all) }()
 	o.serializeSay()
 	o.Say("checking %d machines", len(all))
 	r := &rollout{c, all, &o}
 	check := newReplicaCheck(r)
 	problems := func(m *machine) []string { return check.problems(ctx, m) }
-	if err := serviceCheck(all, o.Programs, problems).inCluster().run(ctx); err != nil || o.Look {
+	if err := newServiceCheck(all, o.Programs, problems).withClusterRemedies().run(ctx); err != nil || o.Look {
 		return nil, err
 	}
 	if err := dropStaleMarkers(c, all); err != nil {
@@ -98,13 +98,13 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 	return nil, nil
 }
 
-// shareAddresses updates the addresses on all machines first. A replica that has moved catches up only once the others
-// dial it.
+// shareAddresses updates the replicas' addresses on all machines. This must happen first, because a replica that has
+// moved catches up only once its peers dial the new address.
 func shareAddresses(ctx context.Context, c *node.Cluster, all []*machine, o *Options) error {
 	if !slices.Contains(c.Files(), node.AddressesFile) {
 		return nil
 	}
-	return each(all, func(m *machine) error {
-		return m.update(ctx, []file{{path: stateDir + "/" + node.AddressesFile, from: c.Path(node.AddressesFile)}}, o)
+	return forEachMachine(all, func(m *machine) error {
+		return m.update(ctx, []file{{path: stateDir + "/" + node.AddressesFile, sourcePath: c.Path(node.AddressesFile)}}, o)
 	})
 }

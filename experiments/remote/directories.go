@@ -23,29 +23,30 @@ var (
 	scratchScript string
 )
 
-// directory is the result of testing a directory on a machine.
-type directory struct {
+// testedDirectory is the result of testing a directory on a machine.
+type testedDirectory struct {
 	path                 string
 	writable, executable bool
-	free                 int64 // kB
+	freeKB               int64 // kB
 	fileSystem           int64 // magic number of statfs
 }
 
 // parseDirectory parses a line of directoryScript.
-func parseDirectory(line string) (d directory) {
+func parseDirectory(line string) (d testedDirectory) {
 	if fields := strings.SplitN(line, " ", 4); len(fields) == 4 {
 		d.writable, d.executable, d.path = fields[0] != "read-only", fields[0] == "ok", fields[3]
-		d.free, _ = strconv.ParseInt(fields[1], 10, 64)
+		d.freeKB, _ = strconv.ParseInt(fields[1], 10, 64)
 		d.fileSystem, _ = strconv.ParseInt(fields[2], 16, 64)
 	}
 	return d
 }
 
-// fault returns the reason why the directory cannot hold need kB of data or programs, or "".
-func (d directory) fault(need int64, programs bool) string {
+// unsuitableReason returns the reason why the directory cannot hold data or programs of the given size in kB, or "" if
+// it can.
+func (d testedDirectory) unsuitableReason(need int64, programs bool) string {
 	switch {
-	case d.free < need:
-		return fmt.Sprintf("%s has %d MB free, but %d MB are needed", d.path, d.free>>10, (need+1023)>>10)
+	case d.freeKB < need:
+		return fmt.Sprintf("%s has %d MB free, but %d MB are needed", d.path, d.freeKB>>10, (need+1023)>>10)
 	case !d.writable:
 		return d.path + " is not writable"
 	case programs && !d.executable:
@@ -54,8 +55,8 @@ func (d directory) fault(need int64, programs bool) string {
 	return ""
 }
 
-// rank orders directories by their suitability for measurements: local disks, RAM disks, network file systems.
-func (d directory) rank() int {
+// storageRank orders directories by their suitability for measurements: local disks, RAM disks, network file systems.
+func (d testedDirectory) storageRank() int {
 	switch disk.FileSystemName(d.fileSystem) {
 	case "tmpfs", "ramfs":
 		return 1
@@ -65,14 +66,15 @@ func (d directory) rank() int {
 	return 0
 }
 
-// chooseScratch selects the directory of experiments, or returns a problem.
+// chooseScratch selects the directory in which experiments keep their files. It returns a problem if no directory is
+// suitable.
 func (f *Found) chooseScratch() []string {
 	var faults []string
-	byRank := func(a, b directory) int { return cmp.Compare(a.rank(), b.rank()) }
+	byRank := func(a, b testedDirectory) int { return cmp.Compare(a.storageRank(), b.storageRank()) }
 	for _, d := range slices.SortedStableFunc(slices.Values(f.directories), byRank) {
-		fault := d.fault(minFreeKB, true)
+		fault := d.unsuitableReason(minFreeKB, true)
 		if fault == "" {
-			f.scratch = d
+			f.scratchDir = d
 			return nil
 		}
 		faults = append(faults, fault)
@@ -83,11 +85,12 @@ func (f *Found) chooseScratch() []string {
 
 // scratchWarning explains why experiments do not use the default directory, or returns "".
 func (f *Found) scratchWarning() string {
-	if f.scratch.path == "" || f.scratch == f.directories[0] {
+	if f.scratchDir.path == "" || f.scratchDir == f.directories[0] {
 		return ""
 	}
-	return fmt.Sprintf("using %s (%s), because %s", f.scratch.path,
-		cmp.Or(disk.FileSystemName(f.scratch.fileSystem), "unknown file system"), f.directories[0].fault(minFreeKB, true))
+	return fmt.Sprintf("using %s (%s), because %s", f.scratchDir.path,
+		cmp.Or(disk.FileSystemName(f.scratchDir.fileSystem), "unknown file system"),
+		f.directories[0].unsuitableReason(minFreeKB, true))
 }
 
 // installDirProblems checks the directories that the machine's service is installed into.
@@ -101,11 +104,11 @@ func (m *machine) installDirProblems(ctx context.Context) (list []string) {
 		var fault string
 		isState := strings.HasPrefix(d.path, path.Dir(stateDir))
 		switch {
-		case m.Found.root == "": // experiments install nothing
+		case m.Found.rootAccess == "": // experiments install nothing
 		case isState || d.path == path.Dir(unitFile):
-			fault = d.fault(0, false)
+			fault = d.unsuitableReason(0, false)
 		case strings.HasPrefix(program, d.path+"/"):
-			fault = d.fault(info.Size()>>10, true)
+			fault = d.unsuitableReason(info.Size()>>10, true)
 		}
 		if fault != "" && (isState || !m.hasProgram(ctx)) { // a system may be made read-only after the installation
 			list = append(list, fault+"; free space there, or remount its file system with the options rw,exec")
@@ -129,10 +132,10 @@ func (m *machine) installedProgram() string {
 
 // hasProgram reports whether the current binary is already installed.
 func (m *machine) hasProgram(ctx context.Context) bool {
-	files, err := load([]file{{path: m.installedProgram(), from: m.program, large: true}})
+	files, err := loadFiles([]file{{path: m.installedProgram(), sourcePath: m.program, isLarge: true}})
 	if err == nil {
 		err = m.withLoginTimeout(ctx, func(ctx context.Context) (err error) {
-			files, _, err = m.missing(ctx, files)
+			files, _, err = m.findChangedFiles(ctx, files)
 			return err
 		})
 	}

@@ -14,26 +14,28 @@ import (
 	"github.com/edgebft/edgebft/nettcp"
 )
 
-// localStorage holds the marker of a replica that has never run, until a deployment moves it to the machine.
+// localStorage returns a replica's storage in the local cluster directory. That storage holds the first-start marker of
+// a new replica, until a deployment moves the marker to the replica's machine.
 func localStorage(c *node.Cluster, replica int) *nettcp.Storage {
 	return &nettcp.Storage{Dir: c.Path(deploy.ReplicaName(replica) + "/" + node.DataDir)}
 }
 
-func markedFresh(c *node.Cluster, replica int) bool {
+func isMarkedFresh(c *node.Cluster, replica int) bool {
 	name, _, _ := localStorage(c, replica).Fresh() // moveFreshMarker reports the error
 	return name != ""
 }
 
-// dropStaleMarkers handles a copy of the directory that predates the first start. Its markers would let a member with a
-// blank disk boot as fresh, and contradict its earlier votes.
+// dropStaleMarkers removes local first-start markers if the cluster directory is a copy from before the cluster's first
+// start. Such a marker would let a member with a blank disk boot as a new replica, and contradict its earlier votes.
 func dropStaleMarkers(c *node.Cluster, all []*machine) error {
-	if !slices.ContainsFunc(all, func(m *machine) bool { return m.hasRun && markedFresh(c, m.Replica) }) {
+	if !slices.ContainsFunc(all, func(m *machine) bool { return m.hasRun && isMarkedFresh(c, m.Replica) }) {
 		return nil
 	}
 	for _, id := range c.Present() {
-		// Keep the markers that prove the staleness until moveFreshMarker removes them, in case this call is interrupted.
+		// The marker of a replica that has already run shows that the directory is stale. Keep that marker until
+		// moveFreshMarker removes it, so that a rerun after an interruption still detects the stale directory.
 		proof := slices.ContainsFunc(all, func(m *machine) bool { return m.Replica == id && m.hasRun })
-		if markedFresh(c, id) && !proof {
+		if isMarkedFresh(c, id) && !proof {
 			if err := os.RemoveAll(localStorage(c, id).Dir); err != nil {
 				return err
 			}
@@ -42,8 +44,8 @@ func dropStaleMarkers(c *node.Cluster, all []*machine) error {
 	return nil
 }
 
-// generatesKeys reports whether the directory's keys are placeholders for those that the machines will generate.
-func generatesKeys(c *node.Cluster, o *Options) (bool, error) {
+// hasPlaceholderKeys reports whether the directory's keys are placeholders for those that the machines will generate.
+func hasPlaceholderKeys(c *node.Cluster, o *Options) (bool, error) {
 	fresh, err := (&deploy.Cluster{Cluster: c}).NeverRan()
 	return fresh && !o.CopySecrets && c.Genesis() == nil, err
 }
@@ -51,7 +53,7 @@ func generatesKeys(c *node.Cluster, o *Options) (bool, error) {
 // generateKeysRemotely makes the machines of a new cluster generate their own private keys, and fetches only the public
 // keys. It skips a marketplace, whose genesis already fixes the validators' keys.
 func generateKeysRemotely(ctx context.Context, c *node.Cluster, all []*machine, o *Options) error {
-	generates, err := generatesKeys(c, o)
+	generates, err := hasPlaceholderKeys(c, o)
 	if !generates || slices.ContainsFunc(all, func(m *machine) bool { return m.Found.Data || m.Found.Active }) {
 		return err
 	}
@@ -59,7 +61,7 @@ func generateKeysRemotely(ctx context.Context, c *node.Cluster, all []*machine, 
 		return exit.Errorf(exit.Usage, "--exclude is not allowed in the first deployment, because every machine must generate its private key")
 	}
 	keys := make([]node.Keys, len(all))
-	if err := each(all, func(m *machine) (err error) {
+	if err := forEachMachine(all, func(m *machine) (err error) {
 		keys[m.Replica], err = m.makeKeys(ctx, c, o)
 		return err
 	}); err != nil {
@@ -78,7 +80,7 @@ func (m *machine) moveFreshMarker(ctx context.Context, c *node.Cluster) error {
 		return err
 	}
 	if !m.Found.Data {
-		if _, err := m.run(ctx, firstScript, nil, name, content); err != nil {
+		if _, err := m.run(ctx, firstStartScript, nil, name, content); err != nil {
 			return err
 		}
 	}

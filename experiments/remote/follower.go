@@ -30,33 +30,34 @@ var followerStartScript string
 
 // Names on a follower's machine. The follower has its own binary, because a replica may share the machine.
 const (
-	followerUnit     = "edgebft-follower"
-	followerStateDir = "/var/lib/" + followerUnit
-	followerNodeDir  = followerStateDir + "/node"
-	followerUnitFile = "/etc/systemd/system/" + followerUnit + ".service"
-	followerProgram  = "/usr/local/lib/" + followerUnit + "/" + node.DaemonName
-	leafFile         = followerStateDir + "/follower" + followerdir.LeafExt
-	leafListen       = "127.0.0.1:7101"
-	leafArgs         = "--join " + leafFile
-	relayArgs        = "--config " + followerNodeDir + "/" + node.NodeFile
+	followerUnit      = "edgebft-follower"
+	followerStateDir  = "/var/lib/" + followerUnit
+	followerNodeDir   = followerStateDir + "/node"
+	followerUnitFile  = "/etc/systemd/system/" + followerUnit + ".service"
+	followerProgram   = "/usr/local/lib/" + followerUnit + "/" + node.DaemonName
+	leafFile          = followerStateDir + "/follower" + followerdir.LeafExt
+	leafListenAddress = "127.0.0.1:7101"
+	leafArgs          = "--join " + leafFile
+	relayArgs         = "--config " + followerNodeDir + "/" + node.NodeFile
 )
 
 // parallelLeaves bounds the SSH connections to leaves.
 const parallelLeaves = 8
 
-// DeployFollowers installs or updates followers as systemd services: the named ones, or all remote relays and all
-// leaves that have a host. Relays restart one at a time. A machine that fails its checks is skipped and reported,
-// whereas a relay that does not come up aborts the deployment. An offline leaf is an error only if it is named.
+// DeployFollowers installs or updates the named followers as systemd services. Without names, it deploys all remote
+// relays and all leaves that have a host. Relays restart one at a time. A machine that fails its checks is skipped and
+// reported, whereas a relay that does not come up aborts the deployment. An offline leaf is an error only if it is
+// named.
 func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...string) ([]Machine, error) {
 	followers, err := followerdir.All(c)
 	if app := c.Resolved().Spec().Own; app != nil {
-		err = cmp.Or(err, rejectStock(o.Programs, app.Name))
+		err = cmp.Or(err, rejectStockBinaries(o.Programs, app.Name))
 	}
 	if err != nil {
 		return nil, err
 	}
 	followers = slices.DeleteFunc(followers, func(f followerdir.Follower) bool {
-		return f.Host == "" || !f.Valid() || len(names) > 0 && !slices.Contains(names, f.Name) || o.skips(f.Host)
+		return f.Host == "" || !f.Valid() || len(names) > 0 && !slices.Contains(names, f.Name) || o.shouldSkip(f.Host)
 	})
 	o.serializeSay()
 	list, errs := make([]Machine, len(followers)), make([]error, len(followers))
@@ -72,7 +73,7 @@ func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...s
 		if f.Relay == nil {
 			leaves.Go(func() error {
 				list[i], errs[i] = deployFollower(ctx, c, &f, &o)
-				if errs[i] != nil && len(names) == 0 && offline.MatchString(errs[i].Error()) {
+				if errs[i] != nil && len(names) == 0 && offlinePattern.MatchString(errs[i].Error()) {
 					list[i].Offline, errs[i] = true, nil
 				}
 				return nil
@@ -96,7 +97,7 @@ func deployFollower(ctx context.Context, c *node.Cluster, f *followerdir.Followe
 		return m.Machine, m.wrapError(err)
 	}
 	all := []*machine{m}
-	disconnect, err := connect(all)
+	disconnect, err := shareConnections(all)
 	if err != nil {
 		return m.Machine, err
 	}
@@ -112,7 +113,7 @@ func deployFollower(ctx context.Context, c *node.Cluster, f *followerdir.Followe
 	return m.Machine, m.wrapError(errors.Join(err, disconnect()))
 }
 
-// followerIdentity returns Found.follower for a machine on which the follower is installed.
+// followerIdentity returns the value that Found.followerIdentity has on a machine where f is installed.
 func followerIdentity(c *node.Cluster, f *followerdir.Follower) string {
 	if f.Relay != nil {
 		return fmt.Sprintf("%d %s %x", c.ID, f.Name, f.Relay.TLS[:])
@@ -120,10 +121,11 @@ func followerIdentity(c *node.Cluster, f *followerdir.Follower) string {
 	return fmt.Sprintf("%d %s %x", c.ID, f.Name, f.Certificate.PublicKey)
 }
 
-// followerOf returns the installed follower if it is in the list all and is not revoked, and nil otherwise.
+// followerOf returns the entry of the given list that is installed on the machine. It returns nil if there is none, or
+// if that follower is revoked.
 func (f *Found) followerOf(c *node.Cluster, all []followerdir.Follower) *followerdir.Follower {
 	for i := range all {
-		if all[i].Valid() && f.follower == followerIdentity(c, &all[i]) {
+		if all[i].Valid() && f.followerIdentity == followerIdentity(c, &all[i]) {
 			return &all[i]
 		}
 	}
@@ -153,7 +155,8 @@ func (m *machine) followerHostProblems(c *node.Cluster, o *Options) []string {
 		found.Ahead = 0 // a leaf needs no clock
 	}
 	list := found.serviceProblems()
-	if found.follower != "" && !strings.HasPrefix(found.follower, fmt.Sprintf("%d %s ", c.ID, m.Follower)) {
+	if found.followerIdentity != "" && !strings.HasPrefix(found.followerIdentity,
+		fmt.Sprintf("%d %s ", c.ID, m.Follower)) {
 		list = append(list, "the machine has another follower; use another machine, or cluster uninstall --followers-only")
 	}
 	var err error
@@ -167,7 +170,7 @@ func (m *machine) installFollower(ctx context.Context, c *node.Cluster, f *follo
 	if err := followerdir.SetPending(c, f.Name, false); err != nil {
 		return err
 	}
-	files := append(followerFiles(c, f), file{path: followerProgram, mode: "755", from: m.program, large: true})
+	files := append(followerFiles(c, f), file{path: followerProgram, mode: "755", sourcePath: m.program, isLarge: true})
 	if err := m.update(ctx, files, o); err != nil {
 		return err
 	}
@@ -193,15 +196,24 @@ func (m *machine) installFollower(ctx context.Context, c *node.Cluster, f *follo
 func followerFiles(c *node.Cluster, f *followerdir.Follower) []file {
 	files := []file{{path: followerStateDir + "/identity", data: []byte(followerIdentity(c, f) + "\n")}}
 	if f.Relay == nil {
-		unit := bytes.Replace(systemd.FollowerUnit, []byte(relayArgs), []byte(leafArgs+" --listen "+leafListen), 1)
-		return append(files, file{path: leafFile, mode: "600", from: followerdir.Path(c, f.Name, followerdir.LeafExt)},
+		unit := bytes.Replace(systemd.FollowerUnit, []byte(relayArgs), []byte(leafArgs+" --listen "+leafListenAddress), 1)
+		return append(files, file{
+			path: leafFile, mode: "600",
+			sourcePath: followerdir.Path(c, f.Name, followerdir.LeafExt),
+		},
 			file{path: followerUnitFile, data: unit})
 	}
 	for _, name := range c.Files() {
-		files = append(files, file{path: followerStateDir + "/" + name, from: c.Path(name), large: name == c.Restored.File})
+		files = append(files, file{
+			path: followerStateDir + "/" + name, sourcePath: c.Path(name),
+			isLarge: name == c.Restored.File,
+		})
 	}
 	for _, name := range []string{node.NodeFile, node.TLSFile, node.SeedFile} {
-		files = append(files, file{path: followerNodeDir + "/" + name, mode: "600", from: c.Path(f.Name + "/" + name)})
+		files = append(files, file{
+			path: followerNodeDir + "/" + name, mode: "600",
+			sourcePath: c.Path(f.Name + "/" + name),
+		})
 	}
 	return append(files, file{path: followerUnitFile, data: systemd.FollowerUnit})
 }

@@ -27,7 +27,7 @@ type FollowerHost struct {
 // nothing.
 func CheckFollowerHosts(ctx context.Context, c *node.Cluster, o Options, hosts []FollowerHost) error {
 	if app := c.Resolved().Spec().Own; app != nil {
-		if err := rejectStock(o.Programs, app.Name); err != nil {
+		if err := rejectStockBinaries(o.Programs, app.Name); err != nil {
 			return err
 		}
 	}
@@ -48,22 +48,23 @@ func checkFollowerGroup(ctx context.Context, c *node.Cluster, o *Options, hosts 
 			return exit.Wrap(exit.Usage, err)
 		}
 	}
-	disconnect, err := connect(all)
+	disconnect, err := shareConnections(all)
 	if err != nil {
 		return err
 	}
-	err = serviceCheck(all, o.Programs, func(m *machine) []string {
+	err = newServiceCheck(all, o.Programs, func(m *machine) []string {
 		return append(m.followerHostProblems(c, o), m.addressProblem(ctx, hosts[slices.Index(all, m)].Address)...)
-	}).inCluster().run(ctx)
+	}).withClusterRemedies().run(ctx)
 	return errors.Join(err, disconnect())
 }
 
-// addressProblem checks a relay's address from its machine, unless the login has already used that host.
+// addressProblem returns a problem if a relay's machine cannot reach the relay's own address. The test is skipped if
+// the SSH login has already used the same host.
 func (m *machine) addressProblem(ctx context.Context, address string) []string {
 	if host, _, err := net.SplitHostPort(address); err != nil || host == hostOf(m.Destination) {
 		return nil
 	}
-	failures, err := m.dial(ctx, []string{address})
+	failures, err := m.findUnreachable(ctx, []string{address})
 	if err != nil {
 		return []string{"ssh: " + err.Error()}
 	} else if len(failures) == 0 {
@@ -73,8 +74,8 @@ func (m *machine) addressProblem(ctx context.Context, address string) []string {
 		"the address is forwarded to it", strings.Join(failures, ", "))}
 }
 
-// offline matches the errors of ssh for a machine that is off or has lost its link, as opposed to a refused login or
+// offlinePattern matches the errors of ssh for a machine that is off or has lost its link, as opposed to a refused login or
 // a failed script.
-var offline = regexp.MustCompile(`connect to host \S+ port|Could not resolve hostname|exchange_identification|` +
+var offlinePattern = regexp.MustCompile(`connect to host \S+ port|Could not resolve hostname|exchange_identification|` +
 	`during banner exchange|Timeout, server|closed by remote host|client_loop: |open failed: connect failed|` +
 	regexp.QuoteMeta(errNoAnswer.Error()))

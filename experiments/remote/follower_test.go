@@ -40,17 +40,17 @@ func TestDeployFollowers(t *testing.T) {
 	require.NoError(t, c.AddLeaves([]string{"leaf-a", "leaf-b"}, time.Now()))
 	require.NoError(t, followerdir.SetHost(c.Cluster, "relay-0", "m0"))
 	require.NoError(t, followerdir.SetHost(c.Cluster, "leaf-a", "m1"))
-	for range 2 { // it returns once the upstream of each follower answers
+	for range 2 { // each deployment returns once every follower's upstream answers
 		list, err := DeployFollowers(t.Context(), c.Cluster, o)
 		require.NoError(t, err)
 		require.Len(t, list, 2)
-		require.Equal(t, []string{"2", "1"}, []string{machines[0].restarts(t), machines[1].restarts(t)})
+		require.Equal(t, []string{"2", "1"}, []string{machines[0].countServiceStarts(t), machines[1].countServiceStarts(t)})
 	}
 	require.Equal(t, 1, c.RelayStatus(t.Context())[0].Peers)
-	require.Equal(t, "600", machines[1].in(t, "stat -c %a "+leafFile))
+	require.Equal(t, "600", machines[1].runDirectly(t, "stat -c %a "+leafFile))
 
 	require.NoError(t, followerdir.SetHost(c.Cluster, "leaf-b", "m1"))
-	require.NoError(t, os.WriteFile(c.Path("relay-0/seed"), read(t, c.Path("clients-0/seed")), 0o600))
+	require.NoError(t, os.WriteFile(c.Path("relay-0/seed"), mustReadFile(t, c.Path("clients-0/seed")), 0o600))
 	_, err = DeployFollowers(t.Context(), c.Cluster, o, "relay-0", "leaf-b")
 	require.ErrorContains(t, err, "relay-0, m0: this directory lacks the relay's current key")
 	require.ErrorContains(t, err, "leaf-b, m1: the machine has another follower")
@@ -61,7 +61,7 @@ func TestDeployFollowers(t *testing.T) {
 	u.Force = true
 	_, err = Uninstall(t.Context(), c.Cluster, u)
 	require.NoError(t, err)
-	require.Empty(t, machines[1].installed(t))
-	require.NotContains(t, machines[0].installed(t), followerUnit)
-	machines[0].in(t, "/usr/local/bin/systemctl is-active edgebft")
+	require.Empty(t, machines[1].listInstalled(t))
+	require.NotContains(t, machines[0].listInstalled(t), followerUnit)
+	machines[0].runDirectly(t, "/usr/local/bin/systemctl is-active edgebft")
 }

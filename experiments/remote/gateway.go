@@ -35,8 +35,8 @@ const (
 	gatewayProgram   = "/usr/local/bin/" + gatewayUnit
 )
 
-// localGatewayFlags is in the identity's directory on the operator's machine. Its initial flags expose nothing to the
-// network.
+// localGatewayFlags is the file with a gateway's flags, in the identity's directory on the operator's machine. Its
+// initial content makes the gateway listen only on the loopback interface.
 const (
 	localGatewayFlags   = "gateway.env"
 	initialGatewayFlags = "# Flags of edgebft gateway. Run cluster deploy after a change.\nFLAGS=--listen 127.0.0.1:8470\n"
@@ -45,11 +45,11 @@ const (
 // DeployGateways installs or updates HTTP gateways as systemd services, one at a time.
 func DeployGateways(ctx context.Context, c *node.Cluster, o Options) (list []Machine, err error) {
 	all, err := gatewayMachines(c, &o)
-	all = slices.DeleteFunc(all, func(m *machine) bool { return o.skips(m.Destination) })
+	all = slices.DeleteFunc(all, func(m *machine) bool { return o.shouldSkip(m.Destination) })
 	if len(all) == 0 {
 		return nil, err
 	}
-	disconnect, err := connect(all)
+	disconnect, err := shareConnections(all)
 	if err != nil {
 		return nil, err
 	}
@@ -59,9 +59,9 @@ func DeployGateways(ctx context.Context, c *node.Cluster, o Options) (list []Mac
 	}
 	if err := checkMachines(ctx, all, o.Programs, problems); err != nil {
 		if allReached(all) {
-			return results(all), err
+			return machineReports(all), err
 		}
-		return results(all), fmt.Errorf("%w\nIf a gateway's address has changed, pass it to cluster deploy --gateways; "+
+		return machineReports(all), fmt.Errorf("%w\nIf a gateway's address has changed, pass it to cluster deploy --gateways; "+
 			"if its machine is lost, revoke its identity", err)
 	}
 	for _, m := range all {
@@ -110,13 +110,14 @@ func gatewayMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 	return all, nil
 }
 
-// gatewayIdentity returns Found.gateway for a machine on which the gateway of an identity is installed.
+// gatewayIdentity returns the value that Found.gatewayIdentity has on a machine where the named identity's gateway is
+// installed.
 func gatewayIdentity(c *node.Cluster, name string) string { return fmt.Sprintf("%d %s", c.ID, name) }
 
 // gatewayOf returns the identity of the installed gateway if it belongs to the cluster.
 func (f *Found) gatewayOf(c *node.Cluster) *node.ClientIdentity {
 	for _, x := range c.Identities() {
-		if f.gateway == gatewayIdentity(c, x.Name) {
+		if f.gatewayIdentity == gatewayIdentity(c, x.Name) {
 			return &x
 		}
 	}
@@ -124,17 +125,17 @@ func (f *Found) gatewayOf(c *node.Cluster) *node.ClientIdentity {
 }
 
 func (m *machine) gatewayProblems(c *node.Cluster, o *Options) []string {
-	m.members = memberAddresses(c, "")
+	m.memberAddresses = memberAddresses(c, "")
 	list, own := m.Found.serviceProblems(), c.Path(m.Gateway)
-	installed := m.Found.gateway == gatewayIdentity(c, m.Gateway)
-	if m.Found.gateway != "" && !installed {
+	installed := m.Found.gatewayIdentity == gatewayIdentity(c, m.Gateway)
+	if m.Found.gatewayIdentity != "" && !installed {
 		list = append(list, "the machine has another gateway; use another machine, or edgebft cluster uninstall")
 	}
 	if old := deployedAt(c, m.Gateway); old != "" && hostOf(old) != hostOf(m.Destination) && !installed {
 		list = append(list, fmt.Sprintf("the gateway is installed on %s and must not run twice; uninstall it there, "+
 			"or delete %s if that machine is lost", old, filepath.Join(own, machineFile)))
 	}
-	if installed && !knowsFlags(own, localGatewayFlags, m.Found.gatewayFlags) {
+	if installed && !hasInstalledFlags(own, localGatewayFlags, m.Found.gatewayFlagsHash) {
 		list = append(list, fmt.Sprintf("its flags were not deployed from this directory; copy %s from the machine to %s",
 			gatewayFlagsFile, filepath.Join(own, localGatewayFlags)))
 	}
@@ -151,7 +152,7 @@ func (m *machine) gatewayProblems(c *node.Cluster, o *Options) []string {
 
 func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Options) error {
 	own := c.Path(m.Gateway)
-	if m.Found.gateway == "" && deployedAt(c, m.Gateway) != "" {
+	if m.Found.gatewayIdentity == "" && deployedAt(c, m.Gateway) != "" {
 		o.Say("warning: %s: the machine has lost the gateway's idempotency keys; a retry of an earlier unsigned "+
 			"request executes again", m.label())
 	}
@@ -201,7 +202,7 @@ func (m *machine) gatewayFiles(c *node.Cluster, flags []byte, first bool) []file
 	files := []file{{path: gatewayStateDir + "/identity", data: []byte(gatewayIdentity(c, m.Gateway) + "\n")}}
 	for _, name := range c.Files() {
 		if name != c.Restored.File { // clients do not read the state
-			files = append(files, file{path: gatewayStateDir + "/" + name, from: c.Path(name)})
+			files = append(files, file{path: gatewayStateDir + "/" + name, sourcePath: c.Path(name)})
 		}
 	}
 	files = append(files, gatewayService.files(c.Path(m.Gateway))...)
@@ -212,9 +213,9 @@ func (m *machine) gatewayFiles(c *node.Cluster, flags []byte, first bool) []file
 	for _, name := range names {
 		from := filepath.Join(c.Path(m.Gateway), name)
 		if _, err := os.Lstat(from); !errors.Is(err, fs.ErrNotExist) {
-			files = append(files, file{path: gatewayNodeDir + "/" + name, mode: "600", from: from, large: true})
+			files = append(files, file{path: gatewayNodeDir + "/" + name, mode: "600", sourcePath: from, isLarge: true})
 		}
 	}
 	return append(files, file{path: gatewayFlagsFile, data: flags}, file{path: gatewayUnitFile, data: systemd.GatewayUnit},
-		file{path: gatewayProgram, mode: "755", from: m.program, large: true})
+		file{path: gatewayProgram, mode: "755", sourcePath: m.program, isLarge: true})
 }

@@ -45,14 +45,14 @@ func TestGatewayIsInstalledOnceWithItsKeys(t *testing.T) {
 	require.NoFileExists(t, c.Path("clients-0/gateway.db"))
 	write("gateway.db", "stale")
 	require.NoError(t, install(nil))
-	require.Equal(t, "1", machines[0].restarts(t))
-	require.Equal(t, "keys", machines[0].in(t, "cat "+gatewayNodeDir+"/gateway.db"))
+	require.Equal(t, "1", machines[0].countServiceStarts(t))
+	require.Equal(t, "keys", machines[0].runDirectly(t, "cat "+gatewayNodeDir+"/gateway.db"))
 
 	write("token", "secret")
 	write(localGatewayFlags, "FLAGS=--token-file token")
 	require.NoError(t, install(nil))
-	require.Equal(t, "2", machines[0].restarts(t))
-	require.Equal(t, "600", machines[0].in(t, "stat -c %a "+gatewayNodeDir+"/token; echo FLAGS= >"+gatewayFlagsFile))
+	require.Equal(t, "2", machines[0].countServiceStarts(t))
+	require.Equal(t, "600", machines[0].runDirectly(t, "stat -c %a "+gatewayNodeDir+"/token; echo FLAGS= >"+gatewayFlagsFile))
 	require.ErrorContains(t, install(nil), "its flags were not deployed from this directory")
 	require.ErrorContains(t, install(map[string]string{"clients-0": "m1"}), "must not run twice")
 
@@ -60,6 +60,6 @@ func TestGatewayIsInstalledOnceWithItsKeys(t *testing.T) {
 	require.ErrorContains(t, err, "m0 has the gateway of clients-0")
 	_, err = Uninstall(t.Context(), c.Cluster, UninstallOptions{Options: o, Hosts: []string{"m0"}, Force: true})
 	require.NoError(t, err)
-	require.Empty(t, machines[0].installed(t))
+	require.Empty(t, machines[0].listInstalled(t))
 	require.Empty(t, deployedAt(c.Cluster, "clients-0"))
 }

@@ -33,7 +33,7 @@ var (
 	//go:embed script/keys.sh
 	keysScript string
 	//go:embed script/first.sh
-	firstScript string
+	firstStartScript string
 )
 
 // Paths on a replica's machine.
@@ -47,17 +47,17 @@ const (
 
 // file is a file to install on a machine.
 type file struct {
-	path string
-	mode string // defaults to 644
-	from string // local source path, or ""
-	// data is the content, unless large is set. Large files, such as a restored state, are streamed from disk.
-	data  []byte
-	large bool
-	size  int64
-	hash  string // SHA-256
+	path       string
+	mode       string // defaults to 644
+	sourcePath string // local source path, or ""
+	// data is the content, unless isLarge is set. Large files, such as a restored state, are streamed from disk.
+	data    []byte
+	isLarge bool
+	size    int64
+	hash    string // SHA-256
 }
 
-func (f *file) sum() string {
+func (f *file) checksum() string {
 	if f.hash == "" {
 		x := sha256.Sum256(f.data)
 		f.hash = hex.EncodeToString(x[:])
@@ -67,8 +67,8 @@ func (f *file) sum() string {
 
 // open returns the content.
 func (f *file) open() (io.ReadCloser, error) {
-	if f.large {
-		return os.Open(f.from)
+	if f.isLarge {
+		return os.Open(f.sourcePath)
 	}
 	return io.NopCloser(bytes.NewReader(f.data)), nil
 }
@@ -85,9 +85,9 @@ func (f *file) hashLarge() error {
 	return errors.Join(err, r.Close())
 }
 
-// files returns the files for a replica's machine. The binary comes last, so that the old binary can still start until
+// replicaFiles returns the files for a replica's machine. The binary comes last, so that the old binary can still start until
 // then. The private key is included only if it exists locally; otherwise it is already on the machine.
-func (m *machine) files(c *node.Cluster) ([]file, error) {
+func (m *machine) replicaFiles(c *node.Cluster) ([]file, error) {
 	own := c.Path(deploy.ReplicaName(m.Replica)) + "/"
 	if x, err := node.ReadCertificates(own + node.TLSFile); err != nil {
 		return nil, err
@@ -95,31 +95,34 @@ func (m *machine) files(c *node.Cluster) ([]file, error) {
 		return nil, fmt.Errorf("%s does not match the replica's current key; run: edgebft cluster cert renew %s", own+node.TLSFile, c.Dir)
 	}
 	list := []file{
-		{path: nodeDir + "/" + node.NodeFile, from: own + node.NodeFile},
-		{path: nodeDir + "/" + node.TLSFile, from: own + node.TLSFile},
+		{path: nodeDir + "/" + node.NodeFile, sourcePath: own + node.NodeFile},
+		{path: nodeDir + "/" + node.TLSFile, sourcePath: own + node.TLSFile},
 		{path: unitFile, data: systemd.Unit},
-		{path: programFile, mode: "755", from: m.program, large: m.program != ""},
+		{path: programFile, mode: "755", sourcePath: m.program, isLarge: m.program != ""},
 	}
 	if _, err := os.Lstat(own + node.SeedFile); err == nil {
-		list = slices.Insert(list, 2, file{path: privateKeyFile, mode: "600", from: own + node.SeedFile})
+		list = slices.Insert(list, 2, file{path: privateKeyFile, mode: "600", sourcePath: own + node.SeedFile})
 	}
 	for i, name := range c.Files() {
-		list = slices.Insert(list, i, file{path: path.Join(stateDir, name), from: c.Path(name), large: name == c.Restored.File})
+		list = slices.Insert(list, i, file{
+			path: path.Join(stateDir, name), sourcePath: c.Path(name),
+			isLarge: name == c.Restored.File,
+		})
 	}
-	return load(list)
+	return loadFiles(list)
 }
 
-// load reads the local source files, or only hashes them if they are large.
-func load(list []file) ([]file, error) {
+// loadFiles reads the local source files, or only hashes them if they are large.
+func loadFiles(list []file) ([]file, error) {
 	for i := range list {
 		f := &list[i]
 		f.mode = cmp.Or(f.mode, "644")
 		var err error
 		switch {
-		case f.large:
+		case f.isLarge:
 			err = f.hashLarge()
-		case f.from != "":
-			f.data, err = os.ReadFile(f.from)
+		case f.sourcePath != "":
+			f.data, err = os.ReadFile(f.sourcePath)
 		}
 		if err != nil {
 			return nil, err
@@ -128,9 +131,9 @@ func load(list []file) ([]file, error) {
 	return list, nil
 }
 
-// missing returns the files that are absent or different on the machine. It also returns the checksums of the machine's
+// findChangedFiles returns the files that are absent or different on the machine. It also returns the checksums of the machine's
 // copies and of its private key, by path.
-func (m *machine) missing(ctx context.Context, files []file) ([]file, map[string]string, error) {
+func (m *machine) findChangedFiles(ctx context.Context, files []file) ([]file, map[string]string, error) {
 	paths := []string{privateKeyFile}
 	for _, f := range files {
 		paths = append(paths, f.path)
@@ -143,27 +146,28 @@ func (m *machine) missing(ctx context.Context, files []file) ([]file, map[string
 		}
 	}
 	return slices.DeleteFunc(files, func(f file) bool {
-		return remoteSums[f.path] == f.sum() || remoteSums[f.path] != "" && bytes.HasPrefix(f.data, []byte(deploy.GuessedNodeFile))
+		return remoteSums[f.path] == f.checksum() || remoteSums[f.path] != "" &&
+			bytes.HasPrefix(f.data, []byte(deploy.GuessedNodeFile))
 	}), remoteSums, err
 }
 
 // update copies the files that differ on the machine.
 func (m *machine) update(ctx context.Context, files []file, o *Options) error {
-	files, err := load(files)
+	files, err := loadFiles(files)
 	if err == nil {
-		files, _, err = m.missing(ctx, files)
+		files, _, err = m.findChangedFiles(ctx, files)
 	}
 	if err != nil {
 		return err
 	}
-	return m.put(ctx, files, o)
+	return m.upload(ctx, files, o)
 }
 
 // makeKeys returns the replica's public keys. The machine first generates a private key if it has none.
 func (m *machine) makeKeys(ctx context.Context, c *node.Cluster, o *Options) (node.Keys, error) {
 	err := m.update(ctx, []file{
-		{path: nodeDir + "/" + node.NodeFile, from: c.Path(deploy.ReplicaName(m.Replica)) + "/" + node.NodeFile},
-		{path: programFile, mode: "755", from: m.program},
+		{path: nodeDir + "/" + node.NodeFile, sourcePath: c.Path(deploy.ReplicaName(m.Replica)) + "/" + node.NodeFile},
+		{path: programFile, mode: "755", sourcePath: m.program},
 	}, o)
 	if err != nil {
 		return node.Keys{}, err
@@ -177,25 +181,25 @@ func (m *machine) makeKeys(ctx context.Context, c *node.Cluster, o *Options) (no
 
 // install copies the changed files to the machine, and records them in m.Changed. It never replaces a private key.
 func (m *machine) install(ctx context.Context, c *node.Cluster, o *Options) error {
-	files, err := m.files(c)
+	files, err := m.replicaFiles(c)
 	if err != nil {
 		return err
 	}
-	files, remoteSums, err := m.missing(ctx, files)
+	files, remoteSums, err := m.findChangedFiles(ctx, files)
 	if err != nil {
 		return err
 	}
 	if err := m.checkCredentials(c, files, remoteSums, o); err != nil {
 		return err
 	}
-	if err := m.put(ctx, files, o); err != nil {
+	if err := m.upload(ctx, files, o); err != nil {
 		return err
 	}
 	return m.moveFreshMarker(ctx, c)
 }
 
-// put copies files to the machine in a single ssh call, because a remote shell may take a second to start.
-func (m *machine) put(ctx context.Context, files []file, o *Options) error {
+// upload copies files to the machine in a single ssh call, because a remote shell may take a second to start.
+func (m *machine) upload(ctx context.Context, files []file, o *Options) error {
 	if len(files) == 0 {
 		return nil
 	}
@@ -214,7 +218,7 @@ func (m *machine) put(ctx context.Context, files []file, o *Options) error {
 	}
 	args, names := []string{home}, []string(nil)
 	for i := range all {
-		args = append(args, all[i].path, all[i].mode, all[i].sum())
+		args = append(args, all[i].path, all[i].mode, all[i].checksum())
 	}
 	for _, f := range files {
 		names = append(names, f.path)
@@ -235,7 +239,7 @@ func writeArchive(to io.Writer, files []file) error {
 	w := tar.NewWriter(to)
 	for i := range files {
 		f := &files[i]
-		if !f.large {
+		if !f.isLarge {
 			f.size = int64(len(f.data))
 		}
 		if err := w.WriteHeader(&tar.Header{Name: strconv.Itoa(i), Mode: 0o600, Size: f.size}); err != nil {

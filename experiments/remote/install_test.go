@@ -35,11 +35,11 @@ func TestARestoredStateGoesToMachines(t *testing.T) {
 	require.NoError(t, err)
 	self, err := os.Executable()
 	require.NoError(t, err)
-	list, err := (&machine{program: self}).files(c)
+	list, err := (&machine{program: self}).replicaFiles(c)
 	require.NoError(t, err)
 	f := &list[slices.IndexFunc(list, func(f file) bool { return f.path == stateDir+"/"+node.StateFile })]
 	sum := sha256.Sum256(state)
-	require.Equal(t, hex.EncodeToString(sum[:]), f.sum())
+	require.Equal(t, hex.EncodeToString(sum[:]), f.checksum())
 	require.Empty(t, f.data)
 	r, err := f.open()
 	require.NoError(t, err)

@@ -16,8 +16,8 @@ import (
 const (
 	// bannerTimeout is how long ssh waits for a server's first line. It does not limit the authentication.
 	bannerTimeout = 10 * time.Second
-	// shortBannerTimeout replaces bannerTimeout during a check. A command then fails within ten seconds, including the
-	// three seconds in which it queries the cluster.
+	// shortBannerTimeout replaces bannerTimeout during a preflight check. It lets a command report an unreachable machine
+	// within ten seconds, including the three seconds that the command spends querying the cluster.
 	shortBannerTimeout = 6 * time.Second
 	// inspectTimeout bounds a login and its script. By default, sshd allows two minutes for the login.
 	inspectTimeout = 3 * time.Minute
@@ -25,29 +25,30 @@ const (
 
 var errNoAnswer = errors.New("the machine did not answer in time (ConnectTimeout in your SSH configuration extends it)")
 
-// withLoginTimeout calls f, whose scripts fail early if the SSH server is silent. A slow login or machine is allowed
-// inspectTimeout.
-func (s *shell) withLoginTimeout(ctx context.Context, f func(context.Context) error) error {
+// withLoginTimeout calls f with two timeouts. A short timeout applies until the SSH server first responds. After that,
+// the login and the scripts may take up to inspectTimeout.
+func (s *sshClient) withLoginTimeout(ctx context.Context, f func(context.Context) error) error {
 	if !s.loggedIn.Load() {
 		settings, _ := s.settings(ctx) // the login reports a faulty configuration
-		s.firstTimeout.Store(int64(firstTimeout(settings)))
+		s.firstLoginTimeout.Store(int64(firstLoginTimeout(settings)))
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, s.connectTimeout()+inspectTimeout, errNoAnswer)
 	defer cancel()
 	switch err := f(ctx); {
 	case err != nil && ctx.Err() != nil:
 		return context.Cause(ctx)
-	case err != nil && offline.MatchString(err.Error()) && strings.Contains(err.Error(), "timed out"):
+	case err != nil && offlinePattern.MatchString(err.Error()) && strings.Contains(err.Error(), "timed out"):
 		return fmt.Errorf("%w: %s", errNoAnswer, strings.TrimPrefix(err.Error(), "ssh: "))
 	default:
 		return err
 	}
 }
 
-// firstTimeout returns the ConnectTimeout of a check's login. With a proxy, it includes the login to the jump host.
-func firstTimeout(settings map[string]string) time.Duration {
+// firstLoginTimeout returns ssh's ConnectTimeout for the login of a preflight check. The timeout is longer with a
+// proxy, because it then also covers the login to the jump host.
+func firstLoginTimeout(settings map[string]string) time.Duration {
 	minimum := shortBannerTimeout
-	if proxied(settings) {
+	if usesProxy(settings) {
 		minimum = bannerTimeout
 	}
 	seconds, _ := strconv.Atoi(settings["connecttimeout"]) // "none" by default
@@ -55,16 +56,16 @@ func firstTimeout(settings map[string]string) time.Duration {
 }
 
 // connectTimeout returns the ConnectTimeout of the next login.
-func (s *shell) connectTimeout() time.Duration {
-	first := time.Duration(s.firstTimeout.Load())
+func (s *sshClient) connectTimeout() time.Duration {
+	first := time.Duration(s.firstLoginTimeout.Load())
 	if first == 0 || s.loggedIn.Load() {
 		return max(first, bannerTimeout)
 	}
 	return first
 }
 
-// failedLogins maps destinations to a failedLogin. A resumed sweep identifies its machines just before it checks them,
-// and must not wait twice.
+// failedLogins maps SSH destinations to a failedLogin. A resumed sweep logs in twice in a row, first to identify its
+// machines and then to check them. This map keeps it from waiting twice for an unreachable machine.
 var failedLogins sync.Map
 
 type failedLogin struct {
@@ -72,18 +73,18 @@ type failedLogin struct {
 	err error
 }
 
-// tryLogin calls f like withLoginTimeout. If a machine is unreachable, and a second attempt would take too long, it
-// saves the error for the next check to report.
-func (s *shell) tryLogin(ctx context.Context, f func(context.Context) error) {
+// tryLogin calls f through withLoginTimeout. If the machine is unreachable and the attempt took long, tryLogin saves
+// the error, so that the next check reports it without waiting again.
+func (s *sshClient) tryLogin(ctx context.Context, f func(context.Context) error) {
 	begun := time.Now()
 	err := s.withLoginTimeout(ctx, f)
-	if err != nil && offline.MatchString(err.Error()) && time.Since(begun) > shortBannerTimeout-routeTimeout {
+	if err != nil && offlinePattern.MatchString(err.Error()) && time.Since(begun) > shortBannerTimeout-routeTimeout {
 		failedLogins.Store(s.destination, failedLogin{time.Now(), err})
 	}
 }
 
-// recentFailure returns, once, the error with which tryLogin has just failed.
-func (s *shell) recentFailure() error {
+// takeRecentFailure returns and clears the error that tryLogin has just saved, if any.
+func (s *sshClient) takeRecentFailure() error {
 	value, _ := failedLogins.LoadAndDelete(s.destination)
 	if failed, ok := value.(failedLogin); ok && time.Since(failed.at) < bannerTimeout {
 		return failed.err
@@ -91,8 +92,9 @@ func (s *shell) recentFailure() error {
 	return nil
 }
 
-// loginProblem describes a failed login and its remedy in one line. OpenSSH does not translate its messages.
-func (c *check) loginProblem(m *machine, err error) string {
+// loginProblem describes a failed login and its remedy in one line. Matching the error text is safe, because OpenSSH
+// does not localize its messages.
+func (c *preflightCheck) loginProblem(m *machine, err error) string {
 	text := strings.Join(strings.Fields(strings.TrimPrefix(err.Error(), "ssh: ")), " ")
 	remedy := "Check that this command works without a prompt: ssh " + m.Destination + " sh -c true"
 	switch {
@@ -104,9 +106,9 @@ func (c *check) loginProblem(m *machine, err error) string {
 			m.Destination + "\" prints, and log in once"
 	case strings.Contains(text, "Host key verification failed"):
 		remedy = "Log in once to verify and accept the host key: ssh " + m.Destination
-	case offline.MatchString(text) && c.remedy != nil:
-		remedy = c.remedy(m)
-	case offline.MatchString(text):
+	case offlinePattern.MatchString(text) && c.unreachableRemedy != nil:
+		remedy = c.unreachableRemedy(m)
+	case offlinePattern.MatchString(text):
 		remedy = "Check the address and that the machine is on"
 	case strings.Contains(text, "Permission denied"):
 		remedy = "Check --user, and install your SSH key: ssh-copy-id " + m.Destination
@@ -114,14 +116,14 @@ func (c *check) loginProblem(m *machine, err error) string {
 	return "ssh: " + strings.TrimSuffix(text, ".") + ". " + remedy
 }
 
-// inCluster adds the remedies for unreachable machines of a cluster.
-func (c *check) inCluster() *check {
-	c.remedy = func(m *machine) string {
+// withClusterRemedies adds the remedies for unreachable machines of a cluster.
+func (c *preflightCheck) withClusterRemedies() *preflightCheck {
+	c.unreachableRemedy = func(m *machine) string {
 		switch {
 		case m.Follower != "":
 			return "Check the address. To add a follower whose machine is off, omit --user and run " +
 				"edgebft cluster deploy later"
-		case m.joins:
+		case m.isJoining:
 			return "Check the address and that the machine is on"
 		}
 		return fmt.Sprintf("Check the address and that the machine is on; edgebft cluster member move corrects an "+

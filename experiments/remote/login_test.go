@@ -45,19 +45,19 @@ func TestOpenBenchNamesRefusedLogins(t *testing.T) {
 }
 
 func TestOnlyTheFirstDirectLoginHasTheShortTimeout(t *testing.T) {
-	require.Equal(t, bannerTimeout, firstTimeout(map[string]string{"proxyjump": "gate"}))
-	require.Equal(t, time.Minute, firstTimeout(map[string]string{"connecttimeout": "60"}))
+	require.Equal(t, bannerTimeout, firstLoginTimeout(map[string]string{"proxyjump": "gate"}))
+	require.Equal(t, time.Minute, firstLoginTimeout(map[string]string{"connecttimeout": "60"}))
 	mockSSH(t, `exec sh -c "$3"`)
-	s := &shell{destination: "board"}
+	s := &sshClient{destination: "board"}
 	synctest.Test(t, func(t *testing.T) {
 		require.NoError(t, s.withLoginTimeout(t.Context(), func(ctx context.Context) error {
-			require.Contains(t, s.command(ctx, "true").Args, "ConnectTimeout=6")
+			require.Contains(t, s.scriptCommand(ctx, "true").Args, "ConnectTimeout=6")
 			<-time.After(2 * time.Minute) // a slow login, in virtual time
 			_, err := s.run(ctx, "true", nil)
 			return err
 		}))
 	})
-	require.Contains(t, s.command(t.Context(), "true").Args, "ConnectTimeout=10")
+	require.Contains(t, s.scriptCommand(t.Context(), "true").Args, "ConnectTimeout=10")
 }
 
 func TestResumedSweepWaitsOnceForAnUnreachableMachine(t *testing.T) {

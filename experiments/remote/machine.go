@@ -36,16 +36,16 @@ type Machine struct {
 }
 
 type machine struct {
-	shell
+	sshClient
 	Machine
-	address  string
-	program  string
-	members  []string // addresses, of which the machine must reach at least one
-	portal   string   // expected value of Found.portal after installation
-	optional bool     // the machine has only a leaf, and is skipped if it is offline
-	joins    bool     // the replica has not joined yet
-	ready    bool     // the replica passed the check CanServe
-	hasRun   bool     // the replica's data records a start
+	address         string
+	program         string
+	memberAddresses []string // the machine must reach at least one of these
+	portalIdentity  string   // expected value of Found.portalIdentity after installation
+	mayBeOffline    bool     // the machine has only a leaf, and is skipped if it is offline
+	isJoining       bool     // the replica has not joined yet
+	ready           bool     // the replica passed the check CanServe
+	hasRun          bool     // the data on the machine shows that the replica has been started before
 }
 
 // label names the machine in messages.
@@ -59,8 +59,8 @@ func (m *machine) label() string {
 	return fmt.Sprintf("replica %d, %s", m.Replica, m.Destination)
 }
 
-// each calls f concurrently for all machines. It returns their errors, each prefixed with the machine's label.
-func each(all []*machine, f func(m *machine) error) error {
+// forEachMachine calls f concurrently for all machines. It returns their errors, each prefixed with the machine's label.
+func forEachMachine(all []*machine, f func(m *machine) error) error {
 	errs := make([]error, len(all))
 	var group sync.WaitGroup
 	for i, m := range all {
@@ -85,8 +85,8 @@ func resumableError(ctx context.Context, err error) error {
 	return exit.Errorf(exit.Infrastructure, "%w\nCompleted steps are kept; rerun the command to resume", err)
 }
 
-// machines lists the replicas' machines, except for former, replaced and excluded members.
-func machines(c *node.Cluster, o *Options) ([]*machine, error) {
+// replicaMachines lists the replicas' machines, except for former, replaced and excluded members.
+func replicaMachines(c *node.Cluster, o *Options) ([]*machine, error) {
 	for _, id := range o.Without {
 		if id < 0 || id >= len(c.Replicas) {
 			return nil, exit.Errorf(exit.Usage, "cannot exclude replica %d, which does not exist; see edgebft cluster member list", id)
@@ -94,7 +94,7 @@ func machines(c *node.Cluster, o *Options) ([]*machine, error) {
 	}
 	var ids []int
 	for i := range c.Replicas {
-		if here := (&deploy.Cluster{Cluster: c}); !here.Gone(i) && !superseded(c, i) && !slices.Contains(o.Without, i) {
+		if here := (&deploy.Cluster{Cluster: c}); !here.Gone(i) && !isSuperseded(c, i) && !slices.Contains(o.Without, i) {
 			ids = append(ids, i)
 		}
 	}
@@ -123,15 +123,16 @@ func machines(c *node.Cluster, o *Options) ([]*machine, error) {
 		}
 		seen[at] = i
 		out = append(out, &machine{
-			shell: shell{destination: at, config: o.SSHConfig}, Machine: Machine{Replica: i, Destination: at}, address: r.Address,
-			joins: protocols.NodeID(i) >= c.Record().Next,
+			sshClient: sshClient{destination: at, configFile: o.SSHConfig},
+			Machine:   Machine{Replica: i, Destination: at}, address: r.Address,
+			isJoining: protocols.NodeID(i) >= c.Record().Next,
 		})
 	}
 	return out, nil
 }
 
-// results returns the public part of each machine.
-func results(all []*machine) (list []Machine) {
+// machineReports returns the public part of each machine.
+func machineReports(all []*machine) (list []Machine) {
 	for _, m := range all {
 		list = append(list, m.Machine)
 	}

@@ -37,8 +37,8 @@ func TestMain(m *testing.M) {
 	testenv.Main(m)
 }
 
-// systemctl is a stand-in for systemd, which cannot run once per test machine. It does not restart failed units.
-const systemctl = `#!/bin/sh
+// fakeSystemctl is a stand-in for systemd, which cannot run once per test machine. It does not restart failed units.
+const fakeSystemctl = `#!/bin/sh
 for unit; do :; done
 pid=/run/$unit.pid
 running() { [ -f $pid ] && kill -0 "$(cat $pid)" 2>/dev/null; }
@@ -65,8 +65,8 @@ type testMachine struct {
 	pid           string
 }
 
-// in runs a command on the machine, without ssh.
-func (m *testMachine) in(t testing.TB, command string) string {
+// runDirectly runs a command on the machine, without ssh.
+func (m *testMachine) runDirectly(t testing.TB, command string) string {
 	out, err := exec.Command("nsenter", "-t", m.pid, "-m", "-n", "sh", "-c", command).CombinedOutput()
 	require.NoError(t, err, "%s: %s: %s", m.name, command, out)
 	return strings.TrimSpace(string(out))
@@ -91,7 +91,7 @@ func startMachines(t *testing.T, n int) (list []*testMachine, config string) {
 		require.NoError(t, cmd.Start())
 		m := &testMachine{name: name, pid: fmt.Sprint(cmd.Process.Pid)}
 		t.Cleanup(func() {
-			m.in(t, `kill -9 $(cat /run/edgebft*.pid 2>/dev/null) 2>/dev/null || true`)
+			m.runDirectly(t, `kill -9 $(cat /run/edgebft*.pid 2>/dev/null) 2>/dev/null || true`)
 			_ = cmd.Process.Kill()
 			_ = cmd.Wait() // it was killed
 		})
@@ -115,11 +115,11 @@ func startMachines(t *testing.T, n int) (list []*testMachine, config string) {
 for d in /root /run /var/tmp /var/lib /usr/local/bin /usr/local/lib /etc/systemd/system; do mount -t tmpfs tmpfs $d; done
 mkdir -p /run/sshd
 cat >/usr/local/bin/systemctl <<'END'
-`+systemctl+`END
+`+fakeSystemctl+`END
 chmod 755 /usr/local/bin/systemctl`)
 		m.address = fmt.Sprintf("10.77.0.%d", 11+i)
 		run(fmt.Sprintf("ip link add p%d type veth peer name eth0 netns %s; ip link set p%d master lan up", i, m.pid, i))
-		m.in(t, "ip addr add "+m.address+"/24 dev eth0; ip link set eth0 up")
+		m.runDirectly(t, "ip addr add "+m.address+"/24 dev eth0; ip link set eth0 up")
 		server := filepath.Join(dir, m.name)
 		require.NoError(t, os.WriteFile(server, []byte("HostKey "+host+"\nAuthorizedKeysFile "+key+".pub\nStrictModes no\nUsePAM no\nPermitRootLogin yes\nSetEnv PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\n"), 0o600))
 		fmt.Fprintf(&text, "Host %s %s\n  HostName %[2]s\n  HostKeyAlias %s\n  ProxyCommand nsenter -t %s -m -n /usr/sbin/sshd -i -f %s\n", m.name, m.address, m.name, m.pid, server)
@@ -133,15 +133,15 @@ chmod 755 /usr/local/bin/systemctl`)
 	return list, config
 }
 
-// restarts returns the number of service starts on the machine.
-func (m *testMachine) restarts(t testing.TB) string {
-	return m.in(t, "cat /run/restarts 2>/dev/null | wc -l")
+// countServiceStarts returns the number of service starts on the machine.
+func (m *testMachine) countServiceStarts(t testing.TB) string {
+	return m.runDirectly(t, "cat /run/restarts 2>/dev/null | wc -l")
 }
 
 const waitTimeout = 2 * time.Minute
 
-// installed lists the files and running services that deployments have left on the machine.
-func (m *testMachine) installed(t testing.TB) string {
-	return m.in(t, `find /var/lib /usr/local/bin /usr/local/lib /etc/systemd/system ! -type d ! -name systemctl
+// listInstalled lists the files and running services that deployments have left on the machine.
+func (m *testMachine) listInstalled(t testing.TB) string {
+	return m.runDirectly(t, `find /var/lib /usr/local/bin /usr/local/lib /etc/systemd/system ! -type d ! -name systemctl
 for unit in edgebft edgebft-portal edgebft-gateway edgebft-follower; do if /usr/local/bin/systemctl is-active $unit; then echo $unit; fi; done`)
 }

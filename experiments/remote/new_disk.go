@@ -26,8 +26,8 @@ func (m *machine) replaceCommand(c *node.Cluster, o *Options) string {
 	return command + " --machines " + m.Destination
 }
 
-// superseded reports whether an unfinished replacement has given a member's address to a newer replica.
-func superseded(c *node.Cluster, id int) bool {
+// isSuperseded reports whether an unfinished replacement has given a member's address to a newer replica.
+func isSuperseded(c *node.Cluster, id int) bool {
 	for next := max(id+1, c.Founders()); next < len(c.Replicas); next++ {
 		if c.Replicas[next].Address == c.Replicas[id].Address && !(&deploy.Cluster{Cluster: c}).Gone(next) {
 			return true
@@ -39,7 +39,7 @@ func superseded(c *node.Cluster, id int) bool {
 // ReinstallServices deploys the portals, HTTP gateways and followers that share a machine with one of the replicas
 // that the options select.
 func ReinstallServices(ctx context.Context, c *node.Cluster, o Options) error {
-	replicas, err := machines(c, &o)
+	replicas, err := replicaMachines(c, &o)
 	if err != nil {
 		return err
 	}
@@ -52,12 +52,14 @@ func ReinstallServices(ctx context.Context, c *node.Cluster, o Options) error {
 		host, _, _ := net.SplitHostPort(m.address)
 		hosts = append(hosts, host, hostName(m.Destination))
 	}
-	o.selects = func(destination string) bool { return slices.Contains(hosts, hostName(destination)) }
+	o.isSelected = func(destination string) bool { return slices.Contains(hosts, hostName(destination)) }
 	_, followerErr := DeployFollowers(ctx, c, o) // followers come first, because a portal may depend on one
 	_, portalErr := DeployPortals(ctx, c, o)
 	_, gatewayErr := DeployGateways(ctx, c, o)
 	return errors.Join(followerErr, portalErr, gatewayErr)
 }
 
-// skips reports whether a deployment leaves out the services at a destination.
-func (o *Options) skips(destination string) bool { return o.selects != nil && !o.selects(destination) }
+// shouldSkip reports whether a deployment leaves out the services at a destination.
+func (o *Options) shouldSkip(destination string) bool {
+	return o.isSelected != nil && !o.isSelected(destination)
+}

@@ -26,9 +26,9 @@ func CheckNewHosts(ctx context.Context, c *node.Cluster, o Options, hosts []stri
 		return err
 	}
 	for _, m := range all {
-		m.Replica, m.address, m.members = len(c.Replicas)+m.Replica, "", memberAddresses(c, "")
+		m.Replica, m.address, m.memberAddresses = len(c.Replicas)+m.Replica, "", memberAddresses(c, "")
 	}
-	disconnect, err := connect(all)
+	disconnect, err := shareConnections(all)
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ const (
 
 // Files in a portal's directory on the operator's machine.
 const (
-	machineFile    = "machine"    // its SSH destination
+	machineFile    = "machine"    // holds the portal's SSH destination
 	flagsFile      = "portal.env" // the flags of portal serve
 	deployedSuffix = ".deployed"  // marks the flags that this directory deployed last
 )
@@ -79,7 +79,7 @@ func portalMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 
 func (o *Options) portalAt(c *node.Cluster, x *node.ClientIdentity, destination string) *machine {
 	m := o.machineAt(destination)
-	m.Portal, m.portal = x.Name, fmt.Sprint(c.ID, x.First)
+	m.Portal, m.portalIdentity = x.Name, fmt.Sprint(c.ID, x.First)
 	return m
 }
 
@@ -105,17 +105,20 @@ func hostOf(destination string) string {
 }
 
 func (o *Options) machineAt(destination string) *machine {
-	return &machine{shell: shell{destination: destination, config: o.SSHConfig}, Machine: Machine{Replica: -1, Destination: destination}}
+	return &machine{
+		sshClient: sshClient{destination: destination, configFile: o.SSHConfig},
+		Machine:   Machine{Replica: -1, Destination: destination},
+	}
 }
 
 // DeployPortals installs or updates the portals of a marketplace as systemd services, one at a time.
 func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Machine, err error) {
 	all, err := portalMachines(c, &o)
-	all = slices.DeleteFunc(all, func(m *machine) bool { return o.skips(m.Destination) })
+	all = slices.DeleteFunc(all, func(m *machine) bool { return o.shouldSkip(m.Destination) })
 	if len(all) == 0 {
 		return nil, err
 	}
-	disconnect, err := connect(all)
+	disconnect, err := shareConnections(all)
 	if err != nil {
 		return nil, err
 	}
@@ -125,9 +128,9 @@ func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Mach
 	}
 	if err := checkMachines(ctx, all, o.Programs, problems); err != nil {
 		if cluster.HasScenarioPortals(c) || allReached(all) {
-			return results(all), err
+			return machineReports(all), err
 		}
-		return results(all), fmt.Errorf("%w\nIf a portal's address has changed, pass it to cluster deploy --portals; if its machine is lost, revoke its identity", err)
+		return machineReports(all), fmt.Errorf("%w\nIf a portal's address has changed, pass it to cluster deploy --portals; if its machine is lost, revoke its identity", err)
 	}
 	for _, m := range all {
 		if m.Found.Due, m.Found.Active = false, false; !o.Look { // these describe a replica on the same machine
@@ -141,15 +144,17 @@ func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Mach
 }
 
 func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
-	m.members = memberAddresses(c, "")
+	m.memberAddresses = memberAddresses(c, "")
 	list := m.Found.serviceProblems()
-	if m.Found.portal != "" && m.Found.portal != m.portal {
+	if m.Found.portalIdentity != "" && m.Found.portalIdentity != m.portalIdentity {
 		list = append(list, "the machine has another portal; use another machine, or edgebft cluster uninstall")
 	}
-	if old := deployedAt(c, m.Portal); old != "" && hostOf(old) != hostOf(m.Destination) && m.Found.portal != m.portal {
+	if old := deployedAt(c, m.Portal); old != "" && hostOf(old) != hostOf(m.Destination) &&
+		m.Found.portalIdentity != m.portalIdentity {
 		list = append(list, fmt.Sprintf("the portal is installed on %s and must not run twice; uninstall it there, or delete %s if that machine is lost", old, filepath.Join(c.Path(m.Portal), machineFile)))
 	}
-	if m.Found.portal == m.portal && !knowsFlags(c.Path(m.Portal), flagsFile, m.Found.portalFlags) {
+	if m.Found.portalIdentity == m.portalIdentity && !hasInstalledFlags(c.Path(m.Portal), flagsFile,
+		m.Found.portalFlagsHash) {
 		list = append(list, fmt.Sprintf("its flags were not deployed from this directory; copy %s from the machine to %s", portalFlagsFile, filepath.Join(c.Path(m.Portal), flagsFile)))
 	}
 	if err := checkIdentityKey(c, m.Portal, cluster.PortalGrants(c)); err != nil {
@@ -162,16 +167,18 @@ func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
 	return list
 }
 
-// knowsFlags keeps a stale directory from reverting the flags, which could turn TLS off.
-// installed is the SHA-256 of the flags on the machine.
-func knowsFlags(dir, file, installed string) bool {
+// hasInstalledFlags reports whether the machine has no flags yet, or flags that match the local file or its last
+// deployed copy. If not, the directory is stale, and deploying from it would revert the flags, which could turn TLS
+// off. The parameter installed is the SHA-256 of the flags on the machine.
+func hasInstalledFlags(dir, file, installed string) bool {
 	return installed == "" || slices.ContainsFunc([]string{file, file + deployedSuffix}, func(name string) bool {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		return err == nil && fmt.Sprintf("%x", sha256.Sum256(text)) == installed
 	})
 }
 
-// checkIdentityKey keeps a stale directory from installing a revoked key.
+// checkIdentityKey returns an error if the local key of an identity is not among the grants, or its certificate has
+// expired. This keeps a stale directory from installing a revoked key.
 func checkIdentityKey(c *node.Cluster, name string, grants []node.Grant) error {
 	n, err := node.LoadNode(filepath.Join(c.Path(name), node.NodeFile))
 	if err != nil {
@@ -188,7 +195,8 @@ func checkIdentityKey(c *node.Cluster, name string, grants []node.Grant) error {
 	return checkExpiry(c, filepath.Join(c.Path(name), node.TLSFile))
 }
 
-// portalPrograms replaces each daemon by the full binary that may be next to it: edgebftd-arm64 by edgebft-arm64.
+// portalPrograms returns the full binary next to each daemon binary, for example edgebft-arm64 for edgebftd-arm64.
+// Daemons without a full binary are left out.
 func portalPrograms(programs []string) (list []string) {
 	for _, p := range programs {
 		p = filepath.Join(filepath.Dir(p), strings.Replace(filepath.Base(p), node.DaemonName, "edgebft", 1))
@@ -201,7 +209,7 @@ func portalPrograms(programs []string) (list []string) {
 
 func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options) error {
 	own := c.Path(m.Portal)
-	if m.Found.portal == "" && deployedAt(c, m.Portal) != "" {
+	if m.Found.portalIdentity == "" && deployedAt(c, m.Portal) != "" {
 		o.Say("warning: %s: the machine has lost the portal; its broker key and device descriptions are restored "+
 			"only if cluster backup has fetched them", m.label())
 	}
@@ -218,13 +226,17 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 	}
 	var files []file
 	for _, name := range c.Files() {
-		files = append(files, file{path: portalStateDir + "/" + name, from: c.Path(name), large: name == c.Restored.File})
+		files = append(files, file{
+			path: portalStateDir + "/" + name, sourcePath: c.Path(name),
+			isLarge: name == c.Restored.File,
+		})
 	}
 	for _, name := range []string{node.NodeFile, node.TLSFile, node.SeedFile} {
-		files = append(files, file{path: portalNodeDir + "/" + name, mode: "600", from: filepath.Join(own, name)})
+		files = append(files, file{path: portalNodeDir + "/" + name, mode: "600", sourcePath: filepath.Join(own, name)})
 	}
-	files = append(files, file{path: portalFlagsFile, data: flags}, file{path: portalUnitFile, data: systemd.PortalUnit}, file{path: portalProgram, mode: "755", from: m.program})
-	first, err := m.firstPortalFiles(ctx, own)
+	files = append(files, file{path: portalFlagsFile, data: flags},
+		file{path: portalUnitFile, data: systemd.PortalUnit}, file{path: portalProgram, mode: "755", sourcePath: m.program})
+	first, err := m.initialPortalFiles(ctx, own)
 	if err == nil {
 		err = m.update(ctx, slices.Concat(files, portalService.files(own), first), o)
 	}
@@ -239,8 +251,8 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 	return err
 }
 
-// rememberPortal records the portal's machine, and creates its flags if it has none. They expose nothing to the
-// network.
+// rememberPortal records the portal's machine, and creates the portal's flags file if it is missing. The default flags
+// expose nothing to the network.
 func (m *machine) rememberPortal(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, flagsFile)); errors.Is(err, fs.ErrNotExist) {
 		flags := "--listen 127.0.0.1:8080 --mqtt 127.0.0.1:1883"
@@ -254,13 +266,13 @@ func (m *machine) rememberPortal(dir string) error {
 	return os.WriteFile(filepath.Join(dir, machineFile), []byte(m.Destination+"\n"), 0o644)
 }
 
-// firstPortalFiles returns the local state files that a portal needs for its first start on the machine.
-func (m *machine) firstPortalFiles(ctx context.Context, dir string) (files []file, err error) {
+// initialPortalFiles returns the local state files that a portal needs for its first start on the machine.
+func (m *machine) initialPortalFiles(ctx context.Context, dir string) (files []file, err error) {
 	if installed, err := m.run(ctx, sumsScript, nil, portalNodeDir+"/installed"); err != nil || strings.TrimSpace(installed) != "" {
 		return nil, err
 	}
 	if nettcp.Lived(dir) {
-		files = append(files, file{path: portalNodeDir + "/lives", from: filepath.Join(dir, "lives")})
+		files = append(files, file{path: portalNodeDir + "/lives", sourcePath: filepath.Join(dir, "lives")})
 	}
 	archive, err := portalfiles.Pack(dir)
 	if archive != nil {
@@ -281,24 +293,25 @@ func FetchPortalFiles(ctx context.Context, c *node.Cluster, o Options) (err erro
 	if len(all) == 0 {
 		return checkPortalsRanHere(c)
 	}
-	disconnect, err := connect(all)
+	disconnect, err := shareConnections(all)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
-	return each(all, func(m *machine) error {
+	return forEachMachine(all, func(m *machine) error {
 		found, err := m.inspectServices(ctx)
 		if err != nil {
 			return err
 		}
-		if m.sudo = found.root != "yes"; found.portal != m.portal {
+		if m.needsSudo = found.rootAccess != "yes"; found.portalIdentity != m.portalIdentity {
 			return errors.New("the portal is not installed there")
 		}
 		return m.fetchPortal(ctx, c.Path(m.Portal))
 	})
 }
 
-// checkPortalsRanHere detects a copy of the directory that predates the portals' first start or deployment.
+// checkPortalsRanHere returns an error if the cluster has portals, but none has run from this directory. The directory
+// may then be a copy from before the portals' first start or deployment.
 func checkPortalsRanHere(c *node.Cluster) error {
 	for i := range c.Portals {
 		if nettcp.Lived(c.Path(deploy.PortalName(i))) {

@@ -58,39 +58,40 @@ func TestPortalMovesWithItsFiles(t *testing.T) {
 		list, err := install(hosts...)
 		require.NoError(t, err)
 		require.Len(t, list, 1)
-		require.Equal(t, "1", machines[0].restarts(t))
+		require.Equal(t, "1", machines[0].countServiceStarts(t))
 	}
-	require.Equal(t, "/var/lib/private/edgebft-portal", machines[0].in(t, "realpath "+portalStateDir))
+	require.Equal(t, "/var/lib/private/edgebft-portal", machines[0].runDirectly(t, "realpath "+portalStateDir))
 	require.NoError(t, os.WriteFile(c.Path("portal-0/portal.env"), []byte("FLAGS=--no-clock\n"), 0o644))
 	_, err = install()
 	require.NoError(t, err)
-	require.Equal(t, "FLAGS=--no-clock", machines[0].in(t, "cat "+portalFlagsFile+"; echo FLAGS= >"+portalFlagsFile))
+	require.Equal(t, "FLAGS=--no-clock", machines[0].runDirectly(t,
+		"cat "+portalFlagsFile+"; echo FLAGS= >"+portalFlagsFile))
 	_, err = install()
 	require.ErrorContains(t, err, "its flags were not deployed from this directory")
 
-	machines[0].in(t, "echo secret >"+portalNodeDir+"/broker.key")
+	machines[0].runDirectly(t, "echo secret >"+portalNodeDir+"/broker.key")
 	require.NoError(t, FetchPortalFiles(t.Context(), c, o))
-	require.Equal(t, "secret\n", string(read(t, c.Path("portal-0/broker.key"))))
+	require.Equal(t, "secret\n", string(mustReadFile(t, c.Path("portal-0/broker.key"))))
 
 	description := portalNodeDir + "/things/" + strings.Repeat("a", 64) + ".td.json"
-	machines[0].in(t, "mkdir "+filepath.Dir(description)+"; echo sensor >"+description)
+	machines[0].runDirectly(t, "mkdir "+filepath.Dir(description)+"; echo sensor >"+description)
 	_, err = install("m1")
 	require.ErrorContains(t, err, "must not run twice")
 	_, err = Uninstall(t.Context(), c, UninstallOptions{Options: o, Hosts: []string{"m0"}})
 	require.ErrorContains(t, err, "m0 has portal-0")
 	_, err = Uninstall(t.Context(), c, UninstallOptions{Options: o, Hosts: []string{"m0"}, Force: true})
 	require.NoError(t, err)
-	require.Empty(t, machines[0].installed(t))
+	require.Empty(t, machines[0].listInstalled(t))
 	_, err = install("m1")
 	require.NoError(t, err)
-	require.Equal(t, "secret\nsensor", machines[1].in(t, "cat "+portalNodeDir+"/broker.key "+description))
+	require.Equal(t, "secret\nsensor", machines[1].runDirectly(t, "cat "+portalNodeDir+"/broker.key "+description))
 }
 
 // A standby with --no-clock would leave ledger time stopped after the first portal fails.
 func TestStandbyPortalMayTakeOverTheClock(t *testing.T) {
 	dir := newMarketplace(t).Path(deploy.PortalName(0))
 	require.NoError(t, (&machine{Machine: Machine{Portal: deploy.PortalName(1)}}).rememberPortal(dir))
-	flags := string(read(t, filepath.Join(dir, flagsFile)))
+	flags := string(mustReadFile(t, filepath.Join(dir, flagsFile)))
 	require.Contains(t, flags, "--listen 127.0.0.1:8080")
 	require.NotContains(t, flags, "--no-clock")
 }

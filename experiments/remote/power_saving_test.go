@@ -35,7 +35,7 @@ func TestMachineCheckWarnsOfPowerSaving(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, all[0].Found.warnings(""), survey.PowerSavingWarning([]string{"wlan0"}))
 	require.Regexp(t, "raspi-config", all[0].Found.rootProblem())
-	require.Equal(t, []string{survey.PowerSavingWarning([]string{"pi1 (wlan0)"})}, (&Bench{all: all}).Warnings())
+	require.Equal(t, []string{survey.PowerSavingWarning([]string{"pi1 (wlan0)"})}, (&Bench{machines: all}).Warnings())
 }
 
 func TestKeepalivesLeaveTimeForIdlePings(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 
 var (
 	//go:embed script/look.sh
-	lookScript string
+	inspectScript string
 	//go:embed script/root.sh
 	rootScript string
 	//go:embed script/installed.sh
@@ -61,31 +61,31 @@ type Found struct {
 	// Unreachable lists the replica addresses that the machine cannot reach, each with the reason.
 	Unreachable []string `json:"unreachable,omitempty"`
 
-	directories []directory // in the order in which they were tested
-	scratch     directory   // the parent directory of experiments
-	missing     []string    // standard tools that the machine lacks
-	dialer      string      // the tool that tests its outgoing connections
+	directories  []testedDirectory // in the order in which they were tested
+	scratchDir   testedDirectory   // the parent directory of experiments
+	missingTools []string          // standard tools that the machine lacks
+	dialTool     string            // the command with which the machine tests outgoing connections
 
-	ports []int  // listening ports
-	root  string // "yes" if the user is root, else the command to become root, or "false"; empty for experiments
-	boot  string // boot id and network namespace, which identify the machine
-	keys  string // the public keys of its current and next private key; empty if its binary cannot print them
-	// orphaned is true if systemd's directory with the replica's files exists, but the link to it does not.
-	orphaned     bool
-	portal       string // cluster id and first client id of the installed portal
-	follower     string // cluster id, name and public key of the installed follower
-	portalFlags  string // SHA-256 of the portal's flags
-	gateway      string // cluster id and identity of the installed HTTP gateway
-	gatewayFlags string // SHA-256 of the gateway's flags
-	epochs       int64  // size of the replica's own copy of the epochs
-	authorities  string // installed ca.crt
-	addresses    int    // revision of the installed addresses.yaml
-	alive        bool   // the replica answers at its metrics address
+	listeningPorts []int  // listening ports
+	rootAccess     string // "yes" if the user is root, else the command to become root, or "false"; empty for experiments
+	bootIdentity   string // boot id and network namespace, which identify the machine
+	publicKeys     string // the replica's current and next public keys; empty if the installed binary cannot print them
+	// hasOrphanedFiles is true if systemd's directory with the replica's files exists, but the link to it does not.
+	hasOrphanedFiles  bool
+	portalIdentity    string // cluster id and first client id of the installed portal
+	followerIdentity  string // cluster id, name and public key of the installed follower
+	portalFlagsHash   string // SHA-256 of the portal's flags
+	gatewayIdentity   string // cluster id and identity of the installed HTTP gateway
+	gatewayFlagsHash  string // SHA-256 of the gateway's flags
+	epochsFileBytes   int64  // size of the replica's own copy of the epochs
+	authoritiesPEM    string // installed ca.crt
+	addressesRevision int    // revision of the installed addresses.yaml
+	alive             bool   // the replica answers at its metrics address
 
 	noAES          bool // the CPU is known to lack AES instructions
 	noMemoryCgroup bool // the memory controller is known to be disabled
 
-	powerSaving []string // connected Wi-Fi interfaces that are known to save power
+	powerSavingInterfaces []string // connected Wi-Fi interfaces that are known to save power
 
 	network addressFacts
 }
@@ -95,10 +95,10 @@ func (m *machine) inspectServices(ctx context.Context) (*Found, error) {
 	return m.inspect(ctx, rootScript, directoryScript+installedScript)
 }
 
-// inspect runs lookScript and then another script with arguments.
+// inspect runs inspectScript and then another script with arguments.
 func (m *machine) inspect(ctx context.Context, script string, args ...string) (*Found, error) {
 	begun := time.Now()
-	out, err := m.run(ctx, lookScript+script, nil, args...)
+	out, err := m.run(ctx, inspectScript+script, nil, args...)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 		case "controllers":
 			f.noMemoryCgroup = value != "" && !slices.Contains(strings.Fields(value), "memory")
 		case "power-saving":
-			f.powerSaving = append(f.powerSaving, value)
+			f.powerSavingInterfaces = append(f.powerSavingInterfaces, value)
 		case "connection":
 			f.network.parseConnection(value)
 		case "interfaces":
@@ -134,11 +134,11 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 		case "directory":
 			f.directories = append(f.directories, parseDirectory(value))
 		case "missing":
-			f.missing = append(f.missing, value)
+			f.missingTools = append(f.missingTools, value)
 		case "dialer":
-			f.dialer = value
+			f.dialTool = value
 		case "root":
-			f.root = value
+			f.rootAccess = value
 		case "systemd":
 			f.Systemd = value
 		case "time":
@@ -155,33 +155,33 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 		case "ports":
 			for _, text := range strings.Fields(value) {
 				if port, err := strconv.ParseUint(text, 16, 16); err == nil {
-					f.ports = append(f.ports, int(port))
+					f.listeningPorts = append(f.listeningPorts, int(port))
 				}
 			}
 		case "boot":
-			f.boot = value
+			f.bootIdentity = value
 		case "keys":
-			f.keys += value
+			f.publicKeys += value
 		case "portal":
-			f.portal = value
+			f.portalIdentity = value
 		case "follower":
-			f.follower = value
+			f.followerIdentity = value
 		case "gateway":
-			f.gateway = value
+			f.gatewayIdentity = value
 		case "gateway-flags":
-			f.gatewayFlags = value
+			f.gatewayFlagsHash = value
 		case "portal-flags":
-			f.portalFlags = value
+			f.portalFlagsHash = value
 		case "epochs":
-			f.epochs, _ = strconv.ParseInt(value, 10, 64) // empty in the first epoch
+			f.epochsFileBytes, _ = strconv.ParseInt(value, 10, 64) // empty in the first epoch
 		case "alive":
 			f.alive = true
 		case "addresses":
-			f.addresses, _ = strconv.Atoi(value) // empty before the first move
+			f.addressesRevision, _ = strconv.Atoi(value) // empty before the first move
 		case "authorities":
-			f.authorities = strings.ReplaceAll(value, "|", "\n")
+			f.authoritiesPEM = strings.ReplaceAll(value, "|", "\n")
 		case "orphaned":
-			f.orphaned = true
+			f.hasOrphanedFiles = true
 		case "due":
 			f.Due = true
 		case "free":
@@ -222,7 +222,7 @@ func (f *Found) basicProblems(tool string) (list []string) {
 		add("the machine's clock is %v %s; set it or enable NTP", f.Ahead.Abs().Round(time.Second), how)
 	}
 	for _, name := range []string{"awk", "df", "mktemp", "sed", "stat", "tar", tool} {
-		if slices.Contains(f.missing, name) {
+		if slices.Contains(f.missingTools, name) {
 			add("the machine lacks the command %s; install it or BusyBox", name)
 		}
 	}
@@ -237,7 +237,7 @@ func (f *Found) problems(cluster, node string) []string {
 	} else if f.Cluster != "" && f.Cluster != cluster {
 		list = append(list, fmt.Sprintf("the machine already has replica %s of cluster %s and cannot host replica %s of cluster %s; use another machine, or %s", f.Node, f.Cluster, node, cluster, cleanupAdvice))
 	}
-	if f.orphaned {
+	if f.hasOrphanedFiles {
 		list = append(list, "the machine still has the files of an earlier replica. To keep using them, as after "+
 			"a new system disk, run there: sudo ln -s private/edgebft /var/lib/edgebft; "+cleanupAdvice)
 	}
@@ -250,11 +250,11 @@ func (f *Found) warnings(mac string) (list []string) {
 		list = append(list, "the memory cgroup is disabled, so MemoryMax has no effect; on Raspberry Pi OS, append "+
 			"cgroup_enable=memory to the line in /boot/firmware/cmdline.txt and reboot")
 	}
-	if f.dialer == noDialer {
+	if f.dialTool == noDialer {
 		list = append(list, noDialerWarning)
 	}
-	if f.powerSaving != nil {
-		list = append(list, survey.PowerSavingWarning(f.powerSaving))
+	if f.powerSavingInterfaces != nil {
+		list = append(list, survey.PowerSavingWarning(f.powerSavingInterfaces))
 	}
 	if f.noAES && mac == string(auth.CMAC) {
 		list = append(list, "the CPU has no AES instructions, so aes-cmac can leak keys to other local programs through "+
@@ -280,7 +280,7 @@ func (f *Found) serviceProblems() []string {
 }
 
 func (f *Found) rootProblem() (list []string) {
-	if f.root == "false" {
+	if f.rootAccess == "false" {
 		list = append(list, "sudo asks for a password or is not allowed; on Raspberry Pi OS, run "+
 			"\"sudo raspi-config nonint do_sudo_pass 1\"; elsewhere, give the user a NOPASSWD rule with visudo")
 	}
@@ -290,10 +290,10 @@ func (f *Found) rootProblem() (list []string) {
 // cleanupAdvice names both directories, because systemd makes the first one a link to the second.
 const cleanupAdvice = "if its data and private key are no longer needed, run edgebft cluster uninstall for this host, which deletes /var/lib/edgebft and /var/lib/private/edgebft"
 
-// keyProblem reports a replica whose key differs from the key recorded in the directory. It could not start with the
-// directory's certificate.
+// keyProblem returns a problem if the key on the machine differs from the key recorded in the cluster directory. The
+// replica could not start with the directory's certificate.
 func (f *Found) keyProblem(key [32]byte, joins bool) []string {
-	if !f.Data || f.keys == "" || strings.Contains(f.keys, hex.EncodeToString(key[:])) {
+	if !f.Data || f.publicKeys == "" || strings.Contains(f.publicKeys, hex.EncodeToString(key[:])) {
 		return nil
 	}
 	if joins {
@@ -302,17 +302,17 @@ func (f *Found) keyProblem(key [32]byte, joins bool) []string {
 	return []string{"the replica has another key than this directory records, so the directory is probably a stale copy; use the current copy, or start the replicas and rerun this command to update it"}
 }
 
-// staleProblem reports a machine that knows a later epoch, address or CA than the directory. It works while all
-// replicas are down.
-func (f *Found) staleProblem(c *node.Cluster) []string {
-	if own, _ := os.ReadFile(c.Path(node.EpochsFile)); f.epochs > int64(len(own)) { // a longer chain extends a shorter one
+// staleDirectoryProblem returns a problem if the machine has a later epoch, address list or CA than the cluster
+// directory. It compares only files, so it works even while all replicas are down.
+func (f *Found) staleDirectoryProblem(c *node.Cluster) []string {
+	if own, _ := os.ReadFile(c.Path(node.EpochsFile)); f.epochsFileBytes > int64(len(own)) { // a longer chain extends a shorter one
 		return []string{fmt.Sprintf("the replica is at a later epoch than this directory; start the replicas and rerun this command, or copy %s/data/epochs from the machine into %s", nodeDir, c.Dir)}
 	}
-	if f.addresses > c.AddressesRevision() {
+	if f.addressesRevision > c.AddressesRevision() {
 		return []string{fmt.Sprintf("members have moved since this copy of the directory was made; copy %s/%s from the machine into %s, and repeat those moves", stateDir, node.AddressesFile, c.Dir)}
 	}
 	var installed []*x509.Certificate
-	for block, rest := pem.Decode([]byte(f.authorities)); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode([]byte(f.authoritiesPEM)); block != nil; block, rest = pem.Decode(rest) {
 		if x, err := x509.ParseCertificate(block.Bytes); err == nil {
 			installed = append(installed, x)
 		}
@@ -321,7 +321,7 @@ func (f *Found) staleProblem(c *node.Cluster) []string {
 	if err != nil || len(installed) == 0 {
 		return nil
 	}
-	// CAs are appended, and retired from the front.
+	// The list of CAs is ordered by age: new CAs are appended, and retired CAs are removed from the front.
 	newest := installed[len(installed)-1]
 	added := !slices.ContainsFunc(own, newest.Equal) && !newest.NotAfter.Before(own[len(own)-1].NotAfter)
 	if retired := slices.IndexFunc(own, installed[0].Equal) > 0; added || retired {

@@ -17,12 +17,12 @@ import (
 
 func TestStaleDirectoryIsDetectedFromInstalledFiles(t *testing.T) {
 	c := newMarketplace(t)
-	old := string(read(t, c.AuthorityFile()))
+	old := string(mustReadFile(t, c.AuthorityFile()))
 	certificates, err := c.Certificates(t.Context(), time.Now().Add(time.Hour), deploy.Lifetimes{})
 	require.NoError(t, err)
 	_, err = certificates.AddAuthority()
 	require.NoError(t, err)
-	both := string(read(t, c.AuthorityFile()))
+	both := string(mustReadFile(t, c.AuthorityFile()))
 	next := strings.TrimPrefix(both, old)
 	for _, tc := range []struct {
 		name, own string
@@ -30,17 +30,17 @@ func TestStaleDirectoryIsDetectedFromInstalledFiles(t *testing.T) {
 		want      string
 	}{
 		{"empty machine", old, Found{}, "^$"},
-		{"adding a CA", both, Found{authorities: old}, "^$"},
-		{"retiring a CA", next, Found{authorities: both}, "^$"},
-		{"machine missed both steps", next, Found{authorities: old}, "^$"},
-		{"directory missed the new CA", old, Found{authorities: both}, "CA has been replaced"},
-		{"directory missed the retirement", both, Found{authorities: next}, "CA has been replaced"},
-		{"directory missed both steps", old, Found{authorities: next}, "CA has been replaced"},
-		{"directory missed an epoch", old, Found{epochs: 900}, "later epoch"},
-		{"directory missed a move", old, Found{addresses: 1}, "members have moved"},
+		{"adding a CA", both, Found{authoritiesPEM: old}, "^$"},
+		{"retiring a CA", next, Found{authoritiesPEM: both}, "^$"},
+		{"machine missed both steps", next, Found{authoritiesPEM: old}, "^$"},
+		{"directory missed the new CA", old, Found{authoritiesPEM: both}, "CA has been replaced"},
+		{"directory missed the retirement", both, Found{authoritiesPEM: next}, "CA has been replaced"},
+		{"directory missed both steps", old, Found{authoritiesPEM: next}, "CA has been replaced"},
+		{"directory missed an epoch", old, Found{epochsFileBytes: 900}, "later epoch"},
+		{"directory missed a move", old, Found{addressesRevision: 1}, "members have moved"},
 	} {
 		require.NoError(t, os.WriteFile(c.AuthorityFile(), []byte(tc.own), 0o644))
-		require.Regexp(t, tc.want, strings.Join(tc.found.staleProblem(c.Cluster), ""), tc.name)
+		require.Regexp(t, tc.want, strings.Join(tc.found.staleDirectoryProblem(c.Cluster), ""), tc.name)
 	}
 }
 

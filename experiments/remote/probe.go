@@ -23,10 +23,10 @@ import (
 // probeExitTimeout is how long a probe may take to exit after its input is closed.
 const probeExitTimeout = 3 * time.Second
 
-// WithProbes runs the daemon as a measurement probe on every machine while use runs. Probes take the port of the
-// replicas, so no cluster may be up.
+// WithProbes runs the daemon as a measurement probe on every machine until the callback returns. The probes use the
+// replicas' port, so no cluster may be up.
 func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error) error {
-	machines, probes := make([]survey.Machine, len(b.all)), make([]*probe, len(b.all))
+	machines, probes := make([]survey.Machine, len(b.machines)), make([]*probe, len(b.machines))
 	defer func() {
 		var group sync.WaitGroup
 		for _, p := range probes {
@@ -36,7 +36,7 @@ func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error
 		}
 		group.Wait()
 	}()
-	err := each(b.all, func(m *machine) error {
+	err := forEachMachine(b.machines, func(m *machine) error {
 		if err := b.ensureSession(ctx, m); err != nil {
 			return err
 		}
@@ -46,10 +46,10 @@ func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error
 			return err
 		}
 		probes[m.Replica] = p
-		bootID, _, _ := strings.Cut(m.Found.boot, " ") // the rest identifies the network namespace
+		bootID, _, _ := strings.Cut(m.Found.bootIdentity, " ") // the rest identifies the network namespace
 		machines[m.Replica] = survey.Machine{
 			Name: m.Destination, Address: m.address, Dir: dir, Kernel: bootID, Do: hostprobe.NewClient(p).Do,
-			Local:   m.Found.boot == ownBoot(),
+			Local:   m.Found.bootIdentity == ownBootIdentity(),
 			Quietly: func(f func() error) error { return m.withTrafficPaused(b.sessions[m.Replica], f) },
 		}
 		return nil
@@ -60,8 +60,9 @@ func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error
 	return use(machines)
 }
 
-// ownBoot returns the Found.boot of this machine. On systems other than Linux, it matches no machine.
-func ownBoot() string {
+// ownBootIdentity returns the value of Found.bootIdentity for the local machine. On systems other than Linux, the value
+// matches no machine.
+func ownBootIdentity() string {
 	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	network, _ := os.Readlink("/proc/self/ns/net")
 	return strings.TrimSpace(string(id)) + " " + network
@@ -75,9 +76,9 @@ type probe struct {
 	stop func() string
 }
 
-func (s *shell) startProbe(program string) (*probe, error) {
+func (s *sshClient) startProbe(program string) (*probe, error) {
 	var stderr bytes.Buffer
-	cmd := s.command(context.Background(), `exec "$1" --probe`, program)
+	cmd := s.scriptCommand(context.Background(), `exec "$1" --probe`, program)
 	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second // the shared connection can keep the pipe open
 	in, err := cmd.StdinPipe()
 	if err != nil {

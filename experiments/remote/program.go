@@ -19,23 +19,23 @@ import (
 	"github.com/edgebft/edgebft/internal/system/hidden"
 )
 
-// target describes the programs that a processor runs.
-type target struct {
+// buildTarget describes the programs that a processor runs.
+type buildTarget struct {
 	machine elf.Machine
 	goarch  string
 }
 
-// processors maps the output of uname -m to targets. A 64-bit kernel runs a static 64-bit program even if its user
+// targetsByProcessor maps the output of uname -m to targets. A 64-bit kernel runs a static 64-bit program even if its user
 // space has 32 bits, as is common with Raspberry Pi OS.
-var processors = map[string]target{
+var targetsByProcessor = map[string]buildTarget{
 	"x86_64": {elf.EM_X86_64, "amd64"}, "aarch64": {elf.EM_AARCH64, "arm64"}, "arm64": {elf.EM_AARCH64, "arm64"},
 	"armv6l": {elf.EM_ARM, "arm"}, "armv7l": {elf.EM_ARM, "arm"}, "armv8l": {elf.EM_ARM, "arm"},
 	"riscv64": {elf.EM_RISCV, "riscv64"}, "ppc64le": {elf.EM_PPC64, "ppc64le"}, "s390x": {elf.EM_S390, "s390x"},
 }
 
 // Programs returns the candidate daemon binaries in order: the given files, the files edgebftd and edgebftd-* next to
-// this program, and this program, which can act as the daemon. If own is set, this program has extensions that edgebftd
-// lacks, so the files next to it are omitted.
+// this program, and this program, which can act as the daemon. The parameter own means that this program has extensions
+// that edgebftd lacks, so the edgebftd files are omitted.
 func Programs(given []string, own bool) []string {
 	list := slices.Clone(given)
 	self, err := os.Executable()
@@ -52,17 +52,17 @@ func Programs(given []string, own bool) []string {
 	return append(append(list, beside...), self)
 }
 
-// stockCommands begins the import paths of edgebft and edgebftd.
-const stockCommands = "github.com/edgebft/edgebft/cmd/"
+// stockCommandPrefix begins the import paths of edgebft and edgebftd.
+const stockCommandPrefix = "github.com/edgebft/edgebft/cmd/"
 
-// rejectStock returns an error if one of the programs is a stock binary, which cannot run an application that another
-// program added. Installing it would stop a replica.
-func rejectStock(programs []string, application string) error {
+// rejectStockBinaries returns an error if one of the programs is an unextended edgebft or edgebftd. Such a binary
+// cannot run a custom application, so installing it would stop a replica.
+func rejectStockBinaries(programs []string, application string) error {
 	if application == store.PutsName {
 		return nil
 	}
 	for _, path := range programs {
-		if info, err := buildinfo.ReadFile(path); err == nil && strings.HasPrefix(info.Path, stockCommands) {
+		if info, err := buildinfo.ReadFile(path); err == nil && strings.HasPrefix(info.Path, stockCommandPrefix) {
 			return exit.Errorf(exit.Usage, "--program: %s is a stock binary and does not contain the application %q; "+
 				"pass a build of your own program", path, application)
 		}
@@ -72,7 +72,7 @@ func rejectStock(programs []string, application string) error {
 
 // programFor returns the first of the programs that runs on a processor.
 func programFor(processor string, programs []string) (string, error) {
-	want, known := processors[processor]
+	want, known := targetsByProcessor[processor]
 	if !known {
 		return "", fmt.Errorf("unsupported processor architecture %s", processor)
 	}

@@ -28,7 +28,7 @@ func (m *machine) programProblems(ctx context.Context, c *node.Cluster, o *Optio
 	if program == "" {
 		return nil
 	}
-	module := path.Dir(path.Clean(stockCommands))
+	module := path.Dir(path.Clean(stockCommandPrefix))
 	if info, err := buildinfo.ReadFile(program); err != nil || !strings.Contains(info.String(), module) {
 		if isOtherProgram(ctx, program) {
 			return []string{fmt.Sprintf("%s is not a build of %s; pass one with --program", program, node.DaemonName)}
@@ -58,8 +58,9 @@ func isOtherProgram(ctx context.Context, program string) bool {
 	return cmd.ProcessState.ExitCode() == exit.Usage || err == nil && !bytes.Contains(out, []byte("edgebft"))
 }
 
-// tryLoading runs a daemon without a key. The daemon reads the cluster's files, and exits before it opens any socket or
-// data. Its exit code is NoRestart only if it rejects those files.
+// tryLoading tests whether a daemon binary accepts the cluster's files, by running the binary without a private key.
+// The daemon reads the files, and exits before it opens any socket or data. Its exit code is NoRestart only if it
+// rejects the files.
 func tryLoading(ctx context.Context, c *node.Cluster, program string) error {
 	clusterFile, err := filepath.Abs(c.Path(node.ClusterFile))
 	if err != nil {

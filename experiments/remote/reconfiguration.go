@@ -16,7 +16,7 @@ import (
 // to that key once the members agree on it. certify returns the certificate for the new public keys, which is then
 // copied to the machine.
 func NextKeys(ctx context.Context, c *node.Cluster, replica int, o Options, certify func(k node.Keys) ([]byte, error)) (err error) {
-	all, err := machines(c, &o)
+	all, err := replicaMachines(c, &o)
 	if err != nil {
 		return err
 	}
@@ -24,7 +24,7 @@ func NextKeys(ctx context.Context, c *node.Cluster, replica int, o Options, cert
 	if len(all) == 0 {
 		return exit.Errorf(exit.Usage, "replica %d has no machine", replica)
 	}
-	disconnect, err := connect(all)
+	disconnect, err := shareConnections(all)
 	if err != nil {
 		return err
 	}
@@ -45,32 +45,35 @@ func NextKeys(ctx context.Context, c *node.Cluster, replica int, o Options, cert
 	if err != nil {
 		return err
 	}
-	return m.wrapError(m.put(ctx, []file{{path: nodeDir + "/" + node.TLSFile + node.NextSuffix, mode: "644", data: certificate}}, &o))
+	return m.wrapError(m.upload(ctx, []file{{
+		path: nodeDir + "/" + node.TLSFile + node.NextSuffix, mode: "644",
+		data: certificate,
+	}}, &o))
 }
 
 // ShareMembership copies the files that record the membership to the replicas' machines, and restarts nothing.
 func ShareMembership(ctx context.Context, c *node.Cluster, o Options) (err error) {
-	all, err := machines(c, &o)
+	all, err := replicaMachines(c, &o)
 	if err != nil {
 		return err
 	}
-	disconnect, err := connect(all)
+	disconnect, err := shareConnections(all)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
 	o.serializeSay()
-	return each(all, func(m *machine) (err error) {
+	return forEachMachine(all, func(m *machine) (err error) {
 		if m.Found, err = m.inspectServices(ctx); err != nil {
 			return err
 		}
-		if m.sudo = m.Found.root != "yes"; m.Found.Cluster != fmt.Sprint(c.ID) {
+		if m.needsSudo = m.Found.rootAccess != "yes"; m.Found.Cluster != fmt.Sprint(c.ID) {
 			return errors.New("the replica is not installed")
 		}
 		var files []file
 		for _, name := range c.Files() {
 			if name == node.JoinedFile || name == node.EpochsFile {
-				files = append(files, file{path: stateDir + "/" + name, from: c.Path(name)})
+				files = append(files, file{path: stateDir + "/" + name, sourcePath: c.Path(name)})
 			}
 		}
 		return m.update(ctx, files, &o)

@@ -59,8 +59,8 @@ func TestDeployDryRunMoveAndUninstall(t *testing.T) {
 	for i, m := range list {
 		require.Equal(t, "Linux", m.Found.OS)
 		require.False(t, m.Found.Active || m.Found.Data)
-		require.Equal(t, "0", machines[i].restarts(t))
-		require.Empty(t, machines[i].in(t, "ls /var/lib"))
+		require.Equal(t, "0", machines[i].countServiceStarts(t))
+		require.Empty(t, machines[i].runDirectly(t, "ls /var/lib"))
 	}
 	o.Look = false
 	names := o.Machines
@@ -69,8 +69,8 @@ func TestDeployDryRunMoveAndUninstall(t *testing.T) {
 	require.ErrorContains(t, err, "the machine also hosts replica 0")
 
 	o.Machines = names
-	machines[0].in(t, "mkdir -p /var/lib/edgebft/node; cd /var/lib/edgebft; echo 'cluster: 7' >cluster.yaml; echo 'node: 3' >node/node.yaml")
-	machines[1].in(t, "mount -t tmpfs -o size=1M tmpfs /var/lib")
+	machines[0].runDirectly(t, "mkdir -p /var/lib/edgebft/node; cd /var/lib/edgebft; echo 'cluster: 7' >cluster.yaml; echo 'node: 3' >node/node.yaml")
+	machines[1].runDirectly(t, "mount -t tmpfs -o size=1M tmpfs /var/lib")
 	list, err = ship(o)
 	require.ErrorContains(t, err, "replica 0, m0: the machine already has replica 3 of cluster 7")
 	require.ErrorContains(t, err, "replica 1, m1: 1 MB are free")
@@ -78,25 +78,26 @@ func TestDeployDryRunMoveAndUninstall(t *testing.T) {
 		require.Empty(t, m.Changed)
 	}
 
-	machines[0].in(t, "rm -r /var/lib/edgebft; mkdir -p /var/lib/private/edgebft")
-	machines[1].in(t, "umount /var/lib")
+	machines[0].runDirectly(t, "rm -r /var/lib/edgebft; mkdir -p /var/lib/private/edgebft")
+	machines[1].runDirectly(t, "umount /var/lib")
 	_, err = ship(o)
 	require.ErrorContains(t, err, "replica 0, m0: the machine still has the files of an earlier replica")
 
-	machines[0].in(t, "rm -r /var/lib/private/edgebft")
+	machines[0].runDirectly(t, "rm -r /var/lib/private/edgebft")
 	o.CopySecrets = true
 	_, err = ship(o)
 	require.NoError(t, err)
 	for i, m := range machines {
-		require.Equal(t, strings.TrimSpace(string(read(t, filepath.Join(dir, deploy.ReplicaName(i), node.SeedFile)))), m.in(t, "cat /var/lib/edgebft/node/seed"))
+		require.Equal(t, strings.TrimSpace(string(mustReadFile(t,
+			filepath.Join(dir, deploy.ReplicaName(i), node.SeedFile)))), m.runDirectly(t, "cat /var/lib/edgebft/node/seed"))
 	}
 
 	// A machine gets a new address. Removing the old address is slow, because the other replica's connections must time
 	// out.
 	if !testing.Short() {
-		machines[0].in(t, "ip addr flush dev eth0")
+		machines[0].runDirectly(t, "ip addr flush dev eth0")
 	}
-	machines[0].in(t, "ip addr add 10.77.0.33/24 dev eth0")
+	machines[0].runDirectly(t, "ip addr add 10.77.0.33/24 dev eth0")
 	c, err := deploy.Open(dir, run.Catalog())
 	require.NoError(t, err)
 	move, err := c.PlanMove([]int{0}, []string{"10.77.0.33"})
@@ -105,7 +106,7 @@ func TestDeployDryRunMoveAndUninstall(t *testing.T) {
 	list, err = ship(o)
 	require.NoError(t, err)
 	require.True(t, list[0].Started)
-	require.Contains(t, machines[1].in(t, "cat /var/lib/edgebft/addresses.yaml"), "10.77.0.33")
+	require.Contains(t, machines[1].runDirectly(t, "cat /var/lib/edgebft/addresses.yaml"), "10.77.0.33")
 
 	_, err = Uninstall(t.Context(), c.Cluster, UninstallOptions{Options: o})
 	require.ErrorContains(t, err, "m1 has replica 1")
@@ -113,11 +114,11 @@ func TestDeployDryRunMoveAndUninstall(t *testing.T) {
 	other.ID++
 	_, err = Uninstall(t.Context(), &other, UninstallOptions{Options: o, Force: true})
 	require.ErrorContains(t, err, "belongs to another cluster")
-	require.NotEmpty(t, machines[0].installed(t))
+	require.NotEmpty(t, machines[0].listInstalled(t))
 	for range 2 {
 		_, err = Uninstall(t.Context(), c.Cluster, UninstallOptions{Options: o, Force: true})
 		require.NoError(t, err)
-		require.Empty(t, machines[0].installed(t)+machines[1].installed(t))
+		require.Empty(t, machines[0].listInstalled(t)+machines[1].listInstalled(t))
 	}
 }
 
@@ -135,14 +136,14 @@ func TestDeploy(t *testing.T) {
 	machines = machines[:4]
 	dir, o, ship := newRemoteCluster(t, machines, config, "f=1")
 	for _, m := range machines[1:] { // a binary that is already installed is not copied again
-		m.in(t, "cp -p "+o.Programs[0]+" /usr/local/bin/edgebftd")
+		m.runDirectly(t, "cp -p "+o.Programs[0]+" /usr/local/bin/edgebftd")
 	}
 
 	list, err := ship(o)
 	require.NoError(t, err)
 	for i, m := range list {
 		require.True(t, m.Started)
-		require.Equal(t, "1", machines[i].restarts(t))
+		require.Equal(t, "1", machines[i].countServiceStarts(t))
 		require.NoDirExists(t, filepath.Join(dir, deploy.ReplicaName(i), node.DataDir), "the first-start marker is used only once")
 		require.NoFileExists(t, filepath.Join(dir, deploy.ReplicaName(i), node.SeedFile), "the machine generated its own key")
 	}
@@ -155,40 +156,40 @@ func TestDeploy(t *testing.T) {
 	require.Positive(t, out.Result.Committed)
 
 	guessed := filepath.Join(dir, deploy.ReplicaName(0), node.NodeFile)
-	require.NoError(t, os.WriteFile(guessed, append([]byte(deploy.GuessedNodeFile), read(t, guessed)...), 0o644))
+	require.NoError(t, os.WriteFile(guessed, append([]byte(deploy.GuessedNodeFile), mustReadFile(t, guessed)...), 0o644))
 	list, err = ship(o)
 	require.NoError(t, err)
 	for i, m := range list {
 		require.Empty(t, m.Changed)
 		require.True(t, m.Found.CaughtUp, m.Found.Behind)
-		require.Equal(t, "1", machines[i].restarts(t))
+		require.Equal(t, "1", machines[i].countServiceStarts(t))
 	}
 
 	// One machine has lost its disk, a second gets a new setting, and a third had a deployment interrupted before the
 	// restart.
-	secret := machines[1].in(t, `cat /var/lib/edgebft/node/seed; kill -9 "$(cat /run/edgebft.pid)"; rm -rf /var/lib/edgebft /var/lib/private`)
+	secret := machines[1].runDirectly(t, `cat /var/lib/edgebft/node/seed; kill -9 "$(cat /run/edgebft.pid)"; rm -rf /var/lib/edgebft /var/lib/private`)
 	_, err = ship(o)
 	require.ErrorContains(t, err, "the private key of replica 1 is missing")
-	require.Empty(t, machines[1].in(t, "ls /var/lib"))
-	machines[1].in(t, "umask 077; mkdir -p /var/lib/edgebft/node; echo "+secret+" >/var/lib/edgebft/node/seed")
+	require.Empty(t, machines[1].runDirectly(t, "ls /var/lib"))
+	machines[1].runDirectly(t, "umask 077; mkdir -p /var/lib/edgebft/node; echo "+secret+" >/var/lib/edgebft/node/seed")
 	file := filepath.Join(dir, deploy.ReplicaName(2), node.NodeFile)
-	require.NoError(t, os.WriteFile(file, append(read(t, file), "# for a reason\n"...), 0o644))
-	machines[3].in(t, "touch /var/lib/edgebft/restart-due")
+	require.NoError(t, os.WriteFile(file, append(mustReadFile(t, file), "# for a reason\n"...), 0o644))
+	machines[3].runDirectly(t, "touch /var/lib/edgebft/restart-due")
 	list, err = ship(o)
 	require.NoError(t, err)
 	require.False(t, list[0].Started)
 	require.True(t, list[1].Started && list[2].Started && list[3].Started)
 	require.Empty(t, list[3].Changed)
 	require.Equal(t, []string{"/var/lib/edgebft/node/node.yaml"}, list[2].Changed)
-	require.Contains(t, machines[1].in(t, "cat /run/edgebft.log"), `"boot":"wiped"`, "it must not boot as fresh")
+	require.Contains(t, machines[1].runDirectly(t, "cat /run/edgebft.log"), `"boot":"wiped"`, "it must not boot as fresh")
 
 	// A machine is lost permanently. The other machines can be updated without it, but must not restart.
-	machines[3].in(t, `kill -9 "$(cat /run/edgebft.pid)"; ip link set eth0 down; rm /usr/local/bin/systemctl`)
+	machines[3].runDirectly(t, `kill -9 "$(cat /run/edgebft.pid)"; ip link set eth0 down; rm /usr/local/bin/systemctl`)
 	o.Machines, o.Without = o.Machines[:3:3], []int{3}
-	machines[0].in(t, "touch /var/lib/edgebft/restart-due")
+	machines[0].runDirectly(t, "touch /var/lib/edgebft/restart-due")
 	_, err = ship(o)
 	require.ErrorContains(t, err, "replica 0, m0: cannot restart the replica without losing the quorum")
-	machines[0].in(t, "rm /var/lib/edgebft/restart-due")
+	machines[0].runDirectly(t, "rm /var/lib/edgebft/restart-due")
 
 	// A new replica replaces it, without a restart of the remaining members.
 	c, err = deploy.Open(dir, run.Catalog())
@@ -226,7 +227,8 @@ func TestDeploy(t *testing.T) {
 	wait, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	require.NoError(t, c.CaughtUp(wait, 0))
-	require.Equal(t, strings.TrimSpace(string(certificate)), machines[0].in(t, "cat /var/lib/edgebft/node/tls.crt"))
+	require.Equal(t, strings.TrimSpace(string(certificate)),
+		machines[0].runDirectly(t, "cat /var/lib/edgebft/node/tls.crt"))
 
 	stale, err := deploy.Open(dir, run.Catalog())
 	require.NoError(t, err)
@@ -236,9 +238,10 @@ func TestDeploy(t *testing.T) {
 
 	// If the whole cluster is stalled, Deploy updates all machines before it waits for any replica.
 	for _, m := range machines {
-		m.in(t, `kill -9 "$(cat /run/edgebft.pid)"; sleep 300 >/dev/null 2>&1 & echo $! >/run/edgebft.pid`)
+		m.runDirectly(t, `kill -9 "$(cat /run/edgebft.pid)"; sleep 300 >/dev/null 2>&1 & echo $! >/run/edgebft.pid`)
 	}
-	require.NoError(t, os.WriteFile(filepath.Join(dir, node.ScenarioFile), append(read(t, filepath.Join(dir, node.ScenarioFile)), "# mended\n"...), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, node.ScenarioFile),
+		append(mustReadFile(t, filepath.Join(dir, node.ScenarioFile)), "# mended\n"...), 0o644))
 	list, err = ship(o)
 	require.NoError(t, err)
 	for _, m := range list {
@@ -246,7 +249,7 @@ func TestDeploy(t *testing.T) {
 	}
 }
 
-func read(t *testing.T, path string) []byte {
+func mustReadFile(t *testing.T, path string) []byte {
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	return text

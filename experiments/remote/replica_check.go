@@ -27,7 +27,7 @@ const (
 // replicaCheck validates the new files against the replicas' machines. It changes nothing.
 type replicaCheck struct {
 	*rollout
-	genesis func() (string, error) // genesis digest of the new files, in hexadecimal
+	genesisDigest func() (string, error) // genesis digest of the new files, in hexadecimal
 }
 
 func newReplicaCheck(r *rollout) *replicaCheck {
@@ -43,17 +43,20 @@ func newReplicaCheck(r *rollout) *replicaCheck {
 
 func (k *replicaCheck) problems(ctx context.Context, m *machine) []string {
 	c, f := k.c, m.Found
-	if m.joins {
-		m.members = memberAddresses(c, m.address)
+	if m.isJoining {
+		m.memberAddresses = memberAddresses(c, m.address)
 	}
 	for _, warning := range f.warnings(c.MAC) {
 		k.o.Say("warning: %s: %s", m.label(), warning)
 	}
 	id, replica := strconv.FormatInt(c.ID, 10), strconv.Itoa(m.Replica)
-	if f.OS != "Linux" || f.rootProblem() != nil || f.orphaned || f.Cluster != "" && f.Cluster != id {
+	if f.OS != "Linux" || f.rootProblem() != nil || f.hasOrphanedFiles || f.Cluster != "" && f.Cluster != id {
 		return f.problems(id, replica)
 	}
-	_, remoteSums, err := m.missing(ctx, []file{{path: privateKeyFile + node.NextSuffix}, {path: incarnationFile}})
+	_, remoteSums, err := m.findChangedFiles(ctx, []file{
+		{path: privateKeyFile + node.NextSuffix},
+		{path: incarnationFile},
+	})
 	if err != nil {
 		return []string{err.Error()}
 	}
@@ -61,17 +64,18 @@ func (k *replicaCheck) problems(ctx context.Context, m *machine) []string {
 	vacant := len(remoteSums) == 0 && !f.Data // any files are from an incomplete installation
 	list := f.serviceProblems()
 	switch old, err := strconv.Atoi(f.Node); {
-	case k.o.Installed && !f.Data && !m.joins:
+	case k.o.Installed && !f.Data && !m.isJoining:
 		return append(list, "the replica is not installed on this machine; check the address")
 	case vacant || f.Cluster == "" || f.Node == replica:
-	case m.joins && err == nil && slices.Contains(c.Present(), old):
+	case m.isJoining && err == nil && slices.Contains(c.Present(), old):
 		return append(list, fmt.Sprintf("the machine still has the key or data of replica %d; to restart that replica, "+
 			"run edgebft cluster deploy %s. To discard them, first run edgebft cluster uninstall %[2]s --force --hosts %s",
 			old, c.Dir, m.Destination))
 	default:
 		return f.problems(id, replica)
 	}
-	if stale := append(f.keyProblem(c.Replicas[m.Replica].TLS, m.joins), f.staleProblem(c)...); len(stale) > 0 {
+	if stale := append(f.keyProblem(c.Replicas[m.Replica].TLS, m.isJoining),
+		f.staleDirectoryProblem(c)...); len(stale) > 0 {
 		return append(list, stale...)
 	}
 	m.ready = f.CaughtUp || f.alive && m.pollHealth(ctx, node.CanServe, 0) == nil
@@ -85,30 +89,30 @@ func (k *replicaCheck) fileProblems(ctx context.Context, m *machine) []string {
 	if list == nil {
 		list = m.programProblems(ctx, c, k.o)
 	}
-	if generates, _ := generatesKeys(c, k.o); generates && !f.Data { // nodeFileProblems reports the error
+	if generates, _ := hasPlaceholderKeys(c, k.o); generates && !f.Data { // nodeFileProblems reports the error
 		return list
 	}
-	files, err := m.files(c)
+	files, err := m.replicaFiles(c)
 	if err != nil {
 		return append(list, err.Error())
 	}
-	if !k.lacksSpare() { // no other check depends on the binary, which is slow to hash
+	if !k.lacksSpareReplica() { // skip hashing the binary, which is slow and matters only without a spare replica
 		files = slices.DeleteFunc(files, func(f file) bool { return f.path == programFile })
 	}
-	files, remoteSums, err := m.missing(ctx, files)
+	files, remoteSums, err := m.findChangedFiles(ctx, files)
 	if err != nil {
 		return append(list, err.Error())
 	}
 	if err := m.checkCredentials(c, files, remoteSums, k.o); err != nil {
 		list = append(list, err.Error())
-	} else if remoteSums[privateKeyFile] == "" && !f.Data && !m.joins && !markedFresh(c, m.Replica) {
+	} else if remoteSums[privateKeyFile] == "" && !f.Data && !m.isJoining && !isMarkedFresh(c, m.Replica) {
 		k.o.Say("warning: %s: the machine is blank. The replica gets its key from %s, and counts as a fault until it has "+
 			"recovered from its peers. To revoke that key instead, run: %s", m.label(), c.Dir, m.replaceCommand(c, k.o))
 	}
 	if f.Active && !f.Due && !slices.ContainsFunc(files, func(f file) bool { return needsRestart(f.path) }) {
 		return list
 	}
-	if m.ready && k.lacksSpare() {
+	if m.ready && k.lacksSpareReplica() {
 		list = append(list, errNoSpareReplica.Error())
 	}
 	return slices.Concat(list, k.genesisProblems(ctx, m), k.settingProblems(ctx, m))
@@ -125,14 +129,14 @@ func nodeFileProblems(c *node.Cluster, name string, id int64) []string {
 	return nil
 }
 
-// checkCredentials returns an error unless the replica will have its key and a valid certificate. The arguments are
-// the results of missing.
+// checkCredentials returns an error unless the replica will have its key and a valid certificate. The parameters files
+// and remoteSums are the results of findChangedFiles.
 func (m *machine) checkCredentials(c *node.Cluster, files []file, remoteSums map[string]string, o *Options) error {
 	switch secret := slices.IndexFunc(files, func(f file) bool { return f.path == privateKeyFile }); {
 	case remoteSums[privateKeyFile] != "" && secret >= 0:
 		return fmt.Errorf("the machine's private key (%s) differs from %s; deployment does not change keys, so restore "+
-			"the correct file", privateKeyFile, files[secret].from)
-	case remoteSums[privateKeyFile] == "" && secret < 0 && markedFresh(c, m.Replica):
+			"the correct file", privateKeyFile, files[secret].sourcePath)
+	case remoteSums[privateKeyFile] == "" && secret < 0 && isMarkedFresh(c, m.Replica):
 		return fmt.Errorf("the private key of replica %d is missing; copy it with mode 600 to %s, or to %s on the machine",
 			m.Replica, c.Path(deploy.ReplicaName(m.Replica)+"/"+node.SeedFile), privateKeyFile)
 	case remoteSums[privateKeyFile] == "" && secret < 0 && m.Found.Data:
@@ -143,7 +147,7 @@ func (m *machine) checkCredentials(c *node.Cluster, files []file, remoteSums map
 			"If the machine has a new disk, run: %s", m.Replica, m.replaceCommand(c, o))
 	}
 	if i := slices.IndexFunc(files, func(f file) bool { return f.path == nodeDir+"/"+node.TLSFile }); i >= 0 {
-		return checkExpiry(c, files[i].from)
+		return checkExpiry(c, files[i].sourcePath)
 	}
 	return nil
 }
@@ -161,7 +165,7 @@ func (m *machine) readFile(ctx context.Context, path string) (string, error) {
 	return m.run(ctx, `[ ! -f "$1" ] || cat "$1"`, nil, path)
 }
 
-// genesisProblems reports files with which the replica would reject its stored data.
+// genesisProblems returns a problem if the new files would make the replica reject its stored data.
 func (k *replicaCheck) genesisProblems(ctx context.Context, m *machine) []string {
 	if !m.hasRun {
 		return nil
@@ -174,7 +178,7 @@ func (k *replicaCheck) genesisProblems(ctx context.Context, m *machine) []string
 	if stored, _, _ = strings.Cut(stored, "\n"); strings.Trim(stored, "0") == "" {
 		return nil
 	}
-	if genesis, err := k.genesis(); err != nil {
+	if genesis, err := k.genesisDigest(); err != nil {
 		return []string{err.Error()}
 	} else if genesis == stored {
 		return nil
@@ -186,7 +190,7 @@ func (k *replicaCheck) genesisProblems(ctx context.Context, m *machine) []string
 
 // settingProblems reports edits after which a restarted replica could not work with the running ones.
 func (k *replicaCheck) settingProblems(ctx context.Context, m *machine) (list []string) {
-	if !m.ready || m.Found.Due { // the installed files may be the faulty ones
+	if !m.ready || m.Found.Due { // do not compare with installed files that may themselves be wrong
 		return nil
 	}
 	c, s := k.c, k.c.Resolved()

@@ -31,17 +31,18 @@ var errNoSpareReplica = errors.New("cannot restart the replica without losing th
 
 // rollout is the deployment of a cluster's replicas.
 type rollout struct {
-	c   *node.Cluster
-	all []*machine
-	o   *Options
+	c        *node.Cluster
+	machines []*machine
+	o        *Options
 }
 
-// run updates the machines. While a quorum may be serving it takes one at a time, beginning with the least healthy.
+// run updates the machines. If a quorum may be serving, it updates one machine at a time, beginning with the least
+// healthy.
 func (r *rollout) run(ctx context.Context) error {
 	if !r.mayBeServing(ctx) {
 		return r.startTogether(ctx)
 	}
-	order := slices.Clone(r.all)
+	order := slices.Clone(r.machines)
 	slices.SortStableFunc(order, func(a, b *machine) int { return cmp.Compare(a.healthRank(), b.healthRank()) })
 	for _, m := range order {
 		if err := r.update(ctx, m); err != nil {
@@ -56,41 +57,43 @@ func (r *rollout) quorum() int {
 	return node.Quorum(r.c.Resolved().Entry(), n, f)
 }
 
-// members returns the machines whose replicas have joined and meet a condition.
-func (r *rollout) members(meets func(m *machine) bool) []*machine {
-	return slices.DeleteFunc(slices.Clone(r.all), func(m *machine) bool { return m.joins || !meets(m) })
+// membersWhere returns the machines whose replicas have joined and meet a condition.
+func (r *rollout) membersWhere(meets func(m *machine) bool) []*machine {
+	return slices.DeleteFunc(slices.Clone(r.machines), func(m *machine) bool { return m.isJoining || !meets(m) })
 }
 
-// excluded returns the number of members whose health is unknown, because the deployment skips them.
-func (r *rollout) excluded() int {
+// excludedCount returns the number of members whose health is unknown, because the deployment skips them.
+func (r *rollout) excludedCount() int {
 	n, _ := r.c.Size()
-	return n - len(r.members(func(*machine) bool { return true }))
+	return n - len(r.membersWhere(func(*machine) bool { return true }))
 }
 
-// lacksSpare reports whether the quorum would depend on excluded members during a restart.
-func (r *rollout) lacksSpare() bool {
+// lacksSpareReplica reports whether restarting one replica would leave a quorum only with the help of members that the
+// deployment skips.
+func (r *rollout) lacksSpareReplica() bool {
 	n, _ := r.c.Size()
-	return r.excluded() > 0 && n-r.excluded() <= r.quorum()
+	return r.excludedCount() > 0 && n-r.excludedCount() <= r.quorum()
 }
 
-// mayBeServing reports whether a quorum is ready, or becomes so shortly. Excluded members may be part of it.
+// mayBeServing reports whether a quorum of replicas is ready, after waiting briefly if necessary. Members that the
+// deployment skips are assumed to be ready.
 func (r *rollout) mayBeServing(ctx context.Context) bool {
-	need := max(r.quorum()-r.excluded(), 1)
+	need := max(r.quorum()-r.excludedCount(), 1)
 	ready := func(m *machine) bool { return m.ready }
-	running := r.members(func(m *machine) bool { return m.ready || m.Found.Active })
-	if len(r.members(ready)) < need && len(running) >= need {
+	running := r.membersWhere(func(m *machine) bool { return m.ready || m.Found.Active })
+	if len(r.membersWhere(ready)) < need && len(running) >= need {
 		r.o.Say("waiting for a quorum before any restart")
-		_ = each(running, func(m *machine) error { // never fails
+		_ = forEachMachine(running, func(m *machine) error { // never fails
 			m.ready = m.ready || m.pollHealth(ctx, node.CanServe, settleTimeout) == nil
 			return nil
 		})
 	}
-	return len(r.members(ready)) >= need
+	return len(r.membersWhere(ready)) >= need
 }
 
 // startTogether updates a cluster without a quorum, in which no replica can catch up before the others run.
 func (r *rollout) startTogether(ctx context.Context) error {
-	if err := each(r.all, func(m *machine) error {
+	if err := forEachMachine(r.machines, func(m *machine) error {
 		if err := m.install(ctx, r.c, r.o); err != nil {
 			return err
 		}
@@ -99,10 +102,10 @@ func (r *rollout) startTogether(ctx context.Context) error {
 		return err
 	}
 	healthCheck := node.CaughtUp
-	if !slices.ContainsFunc(r.all, func(m *machine) bool { return m.Found.Data }) {
+	if !slices.ContainsFunc(r.machines, func(m *machine) bool { return m.Found.Data }) {
 		healthCheck = node.CanServe // no replica can be behind
 	}
-	return each(r.all, func(m *machine) error { return m.wait(ctx, healthCheck, r.o) })
+	return forEachMachine(r.machines, func(m *machine) error { return m.awaitHealth(ctx, healthCheck, r.o) })
 }
 
 // update brings one machine of a serving cluster up to date.
@@ -118,15 +121,15 @@ func (r *rollout) update(ctx context.Context, m *machine) error {
 	if err := m.start(ctx, r.o); err != nil || !m.Started && m.Found.CaughtUp {
 		return err
 	}
-	return m.wait(ctx, node.CaughtUp, r.o)
+	return m.awaitHealth(ctx, node.CaughtUp, r.o)
 }
 
 // awaitOthers waits until the cluster can serve without a replica.
 func (r *rollout) awaitOthers(ctx context.Context, m *machine) error {
-	if m.ready && r.lacksSpare() {
+	if m.ready && r.lacksSpareReplica() {
 		return errNoSpareReplica
 	}
-	for _, x := range r.members(func(x *machine) bool { return x != m && (m.ready || x.ready) }) {
+	for _, x := range r.membersWhere(func(x *machine) bool { return x != m && (m.ready || x.ready) }) {
 		if err := x.pollHealth(ctx, node.CaughtUp, r.o.Wait); err != nil {
 			return fmt.Errorf("cannot restart the replica while replica %d has not caught up: %w", x.Replica, err)
 		}
@@ -156,7 +159,7 @@ func (m *machine) pollHealth(ctx context.Context, healthCheck string, timeout ti
 func (m *machine) start(ctx context.Context, o *Options) error {
 	if m.Found.Active && !m.Found.Due {
 		if slices.ContainsFunc(m.Changed, func(file string) bool { return filepath.Ext(file) == ".crt" }) {
-			_, _ = m.run(ctx, "systemctl reload edgebft", nil) // otherwise the replica reads them within a minute
+			_, _ = m.run(ctx, "systemctl reload edgebft", nil) // else certificates reload within a minute
 		}
 		return nil
 	}
@@ -166,17 +169,17 @@ func (m *machine) start(ctx context.Context, o *Options) error {
 	return err
 }
 
-// wait waits until the replica passes a health check.
-func (m *machine) wait(ctx context.Context, healthCheck string, o *Options) error {
-	if m.joins {
+// awaitHealth waits until the replica passes a health check.
+func (m *machine) awaitHealth(ctx context.Context, healthCheck string, o *Options) error {
+	if m.isJoining {
 		healthCheck = node.Alive // it cannot serve until the members admit it
 	}
 	o.Say("replica %d, %s: waiting until it is %s", m.Replica, m.Destination, healthCheck)
 	return m.pollHealth(ctx, healthCheck, o.Wait)
 }
 
-// needsRestart reports whether a process must restart to use a file. It reloads certificates and addresses by itself,
-// and learns of new members from the others.
+// needsRestart reports whether a process must restart to use a changed file. A process reloads certificates and
+// addresses by itself, and learns of new members from its peers.
 func needsRestart(file string) bool {
 	return !slices.Contains([]string{node.TLSFile, node.TLSFile + node.NextSuffix, node.CAFile, node.JoinedFile, node.EpochsFile, node.AddressesFile}, filepath.Base(file))
 }

@@ -26,7 +26,7 @@ func mockRollout(t *testing.T) *rollout {
 	dir, o, _ := newRemoteCluster(t, hosts, "", "f=1")
 	c, err := deploy.Open(dir, run.Catalog())
 	require.NoError(t, err)
-	all, err := machines(c.Cluster, &o)
+	all, err := replicaMachines(c.Cluster, &o)
 	require.NoError(t, err)
 	for _, m := range all {
 		m.Found = new(Found)
@@ -36,30 +36,30 @@ func mockRollout(t *testing.T) *rollout {
 
 func TestRestartNeedsASpareReplicaWhileAQuorumServes(t *testing.T) {
 	r, ctx := mockRollout(t), t.Context()
-	r.all[0].ready, r.all[1].ready = true, true
+	r.machines[0].ready, r.machines[1].ready = true, true
 	require.False(t, r.mayBeServing(ctx))
-	without := &rollout{r.c, r.all[:3], r.o}
+	without := &rollout{r.c, r.machines[:3], r.o}
 	require.True(t, without.mayBeServing(ctx), "the excluded member may complete the quorum")
-	require.ErrorIs(t, without.awaitOthers(ctx, r.all[0]), errNoSpareReplica)
+	require.ErrorIs(t, without.awaitOthers(ctx, r.machines[0]), errNoSpareReplica)
 
-	r.all[2].Found.Active = true
+	r.machines[2].Found.Active = true
 	require.True(t, r.mayBeServing(ctx), "the third replica becomes ready")
-	require.NoError(t, r.awaitOthers(ctx, r.all[0]))
-	r.all[3].destination = "failing"
-	require.ErrorContains(t, r.awaitOthers(ctx, r.all[0]), "replica 3 has not caught up")
-	require.NoError(t, r.awaitOthers(ctx, r.all[3]))
+	require.NoError(t, r.awaitOthers(ctx, r.machines[0]))
+	r.machines[3].destination = "failing"
+	require.ErrorContains(t, r.awaitOthers(ctx, r.machines[0]), "replica 3 has not caught up")
+	require.NoError(t, r.awaitOthers(ctx, r.machines[3]))
 }
 
 func TestBlankMemberNeverStartsAsFresh(t *testing.T) {
 	r := mockRollout(t)
-	require.NoError(t, dropStaleMarkers(r.c, r.all))
-	require.True(t, markedFresh(r.c, 2))
-	r.all[0].hasRun = true
-	require.NoError(t, dropStaleMarkers(r.c, r.all))
-	require.False(t, markedFresh(r.c, 2))
+	require.NoError(t, dropStaleMarkers(r.c, r.machines))
+	require.True(t, isMarkedFresh(r.c, 2))
+	r.machines[0].hasRun = true
+	require.NoError(t, dropStaleMarkers(r.c, r.machines))
+	require.False(t, isMarkedFresh(r.c, 2))
 
 	require.NoError(t, os.Remove(r.c.Path("replica-2/"+node.SeedFile)))
-	files, err := r.all[2].files(r.c)
+	files, err := r.machines[2].replicaFiles(r.c)
 	require.NoError(t, err)
-	require.Regexp(t, `is blank.*member replace \S+ 2 --machines m2`, r.all[2].checkCredentials(r.c, files, nil, r.o))
+	require.Regexp(t, `is blank.*member replace \S+ 2 --machines m2`, r.machines[2].checkCredentials(r.c, files, nil, r.o))
 }

@@ -24,9 +24,10 @@ var dialScript string
 // routeTimeout allows for two lost SYN segments, which are resent after one and three seconds.
 const routeTimeout = 4 * time.Second
 
-// route is a TCP connection that a command needs. A refused connection passes, because nothing may listen yet.
+// route is a TCP connection that a command needs. A refused connection counts as reachable, because the service may not
+// be listening yet.
 type route struct {
-	from, to *machine // from is nil for the controller
+	from, to *machine // the source is nil for the local machine
 	address  string
 }
 
@@ -87,7 +88,7 @@ func dialFromHere(ctx context.Context, address string) error {
 
 func (m *machine) routeProblems(ctx context.Context, addresses []string) []string {
 	var err error
-	if m.Found.Unreachable, err = m.dial(ctx, addresses); err != nil {
+	if m.Found.Unreachable, err = m.findUnreachable(ctx, addresses); err != nil {
 		return []string{fmt.Sprintf("ssh: %v; check the machine's link and load", err)}
 	} else if m.Found.Unreachable == nil {
 		return nil
@@ -120,20 +121,22 @@ func memberAddresses(c *node.Cluster, except string) (list []string) {
 	return list
 }
 
-// isolationProblem reports a machine that reaches none of m.members. Some members may be down.
+// isolationProblem returns a problem if the machine reaches none of m.memberAddresses. Reaching one member suffices,
+// because some members may be down.
 func (m *machine) isolationProblem(ctx context.Context) []string {
-	if failures, _ := m.dial(ctx, m.members); len(failures) > 0 && len(failures) == len(m.members) {
+	if failures, _ := m.findUnreachable(ctx, m.memberAddresses); len(failures) > 0 &&
+		len(failures) == len(m.memberAddresses) {
 		return []string{"the machine cannot reach any member: " + withRouteRemedy(failures)}
 	}
 	return nil
 }
 
-// dial returns the addresses that the machine cannot reach, each with the reason.
-func (m *machine) dial(ctx context.Context, addresses []string) (failures []string, err error) {
-	if m.Found.dialer == noDialer || len(addresses) == 0 {
+// findUnreachable returns the addresses that the machine cannot reach, each with the reason.
+func (m *machine) findUnreachable(ctx context.Context, addresses []string) (failures []string, err error) {
+	if m.Found.dialTool == noDialer || len(addresses) == 0 {
 		return nil, nil
 	}
-	args := []string{m.Found.dialer, strconv.Itoa(int(routeTimeout.Seconds()))}
+	args := []string{m.Found.dialTool, strconv.Itoa(int(routeTimeout.Seconds()))}
 	for _, address := range addresses {
 		host, port, err := net.SplitHostPort(address)
 		if err != nil {
@@ -143,14 +146,14 @@ func (m *machine) dial(ctx context.Context, addresses []string) (failures []stri
 	}
 	err = m.withLoginTimeout(ctx, func(ctx context.Context) error {
 		out, err := m.run(ctx, dialScript, nil, args...)
-		failures = dialFailures(out)
+		failures = parseDialFailures(out)
 		return err
 	})
 	return failures, err
 }
 
-// dialFailures parses the output of dialScript, whose messages are in the C locale.
-func dialFailures(out string) (list []string) {
+// parseDialFailures parses the output of dialScript, whose messages are in the C locale.
+func parseDialFailures(out string) (list []string) {
 	for line := range strings.Lines(out) {
 		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), " ", 4)
 		if len(fields) < 4 {
@@ -161,7 +164,7 @@ func dialFailures(out string) (list []string) {
 		switch {
 		case strings.Contains(message, "Connection refused"):
 			continue
-		case status == "124" || status == "143": // timeout of coreutils and of BusyBox
+		case status == "124" || status == "143": // exit codes of timeout(1) in coreutils and in BusyBox
 			reason = "no answer"
 		case strings.Contains(message, "connect"):
 		case strings.HasSuffix(strings.TrimSuffix(host, "."), ".local"):
@@ -175,7 +178,7 @@ func dialFailures(out string) (list []string) {
 	return list
 }
 
-// noDialer is the Found.dialer of a machine whose outgoing routes cannot be tested.
+// noDialer is the value of Found.dialTool for a machine whose outgoing routes cannot be tested.
 const noDialer = "none"
 
 const noDialerWarning = "connections from this machine were not tested; that needs timeout, and bash or nc"

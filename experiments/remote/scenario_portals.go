@@ -28,7 +28,7 @@ func scenarioPortalMachines(c *node.Cluster, o *Options) (all []*machine, err er
 	if len(o.Portals) > 0 {
 		return nil, exit.Errorf(exit.Usage, "the portals of a test cluster run on the first replicas' hosts; omit --portals")
 	}
-	replicas, err := machines(c, o)
+	replicas, err := replicaMachines(c, o)
 	for i, x := range portalIdentities(c) {
 		if k := slices.IndexFunc(replicas, func(m *machine) bool { return m.address == c.Replicas[i].Address }); k >= 0 {
 			all = append(all, o.portalAt(c, &x, replicas[k].Destination))

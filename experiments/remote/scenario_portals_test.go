@@ -29,7 +29,8 @@ func TestScenarioPortalsFollowTheirReplicas(t *testing.T) {
 		require.NoError(t, err)
 		for _, m := range all {
 			require.True(t, cluster.IsScenarioPortal(c.Path(m.Portal)))
-			require.Equal(t, m.Portal, (&Found{portal: m.portal}).portalOf(c.Cluster).Name, "uninstall recognises it")
+			require.Equal(t, m.Portal, (&Found{portalIdentity: m.portalIdentity}).portalOf(c.Cluster).Name,
+				"uninstall recognises it")
 			list = append(list, m.label())
 		}
 		return list

@@ -31,21 +31,21 @@ const (
 	throttledSticky = 0xf << 16
 )
 
-// sensors accumulates the samples of one machine during one run.
-type sensors struct {
+// sensorReadings accumulates the samples of one machine during one run.
+type sensorReadings struct {
 	result.Machine
-	// previous holds the last sample's values by key. Counters and sticky bits count only if they change in the run.
-	previous map[string]int64
+	// previousValues holds the last sample's values by key. Counters and sticky bits count only if they change in the run.
+	previousValues map[string]int64
 }
 
-// sample reads the sensors once. It ignores a machine that does not answer, which the run itself reports.
-func (s *sensors) sample(ctx context.Context, m *machine) {
+// sample reads the sensors once. It ignores errors, because the run itself reports a machine that does not answer.
+func (s *sensorReadings) sample(ctx context.Context, m *machine) {
 	ctx, cancel := context.WithTimeout(ctx, sensorTimeout)
 	defer cancel()
 	_ = s.read(ctx, m)
 }
 
-func (s *sensors) read(ctx context.Context, m *machine) error {
+func (s *sensorReadings) read(ctx context.Context, m *machine) error {
 	out, err := m.run(ctx, sensorsScript, nil)
 	if err == nil {
 		s.add(out)
@@ -54,7 +54,7 @@ func (s *sensors) read(ctx context.Context, m *machine) error {
 }
 
 // add merges one output of sensorsScript.
-func (s *sensors) add(out string) {
+func (s *sensorReadings) add(out string) {
 	values := make(map[string]int64)
 	for line := range strings.Lines(out) {
 		key, text, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -73,7 +73,7 @@ func (s *sensors) add(out string) {
 		}
 	}
 	for key, n := range values {
-		before, known := s.previous[key]
+		before, known := s.previousValues[key]
 		var throttled bool
 		switch key {
 		case "firmware":
@@ -89,20 +89,20 @@ func (s *sensors) add(out string) {
 			s.Throttled = &throttled
 		}
 	}
-	s.previous = values
+	s.previousValues = values
 }
 
 // newSensors returns the sensors of the machines, without samples.
-func newSensors(ctx context.Context, all []*machine) ([]sensors, error) {
-	list := make([]sensors, len(all))
-	return list, each(all, func(m *machine) (err error) {
+func newSensors(ctx context.Context, all []*machine) ([]sensorReadings, error) {
+	list := make([]sensorReadings, len(all))
+	return list, forEachMachine(all, func(m *machine) (err error) {
 		list[m.Replica].Host, err = m.hostName(ctx)
 		return err
 	})
 }
 
 // sampleAll samples all machines concurrently.
-func sampleAll(ctx context.Context, all []*machine, list []sensors) {
+func sampleAll(ctx context.Context, all []*machine, list []sensorReadings) {
 	var group sync.WaitGroup
 	for i, m := range all {
 		group.Go(func() { list[i].sample(ctx, m) })
@@ -115,7 +115,7 @@ func sampleAll(ctx context.Context, all []*machine, list []sensors) {
 func Identify(ctx context.Context, c *node.Cluster, n int, o Options) (found []result.Machine, err error) {
 	var all []*machine
 	if c != nil {
-		all, err = machines(c, &o)
+		all, err = replicaMachines(c, &o)
 	} else {
 		all, err = machinesByDestination(&o)
 	}
@@ -131,7 +131,7 @@ func Identify(ctx context.Context, c *node.Cluster, n int, o Options) (found []r
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	if !o.Look {
-		disconnect, err := connect(all)
+		disconnect, err := shareConnections(all)
 		if err != nil {
 			return nil, err
 		}
@@ -153,7 +153,7 @@ func Identify(ctx context.Context, c *node.Cluster, n int, o Options) (found []r
 // Observe calls run while it samples the first n machines. It sets the outcome's Machines, also if run fails, and adds
 // a warning to the result for each machine that was throttled.
 func (b *Bench) Observe(ctx context.Context, n int, run func() (*result.Outcome, error)) (*result.Outcome, error) {
-	all := b.all[:min(n, len(b.all))]
+	all := b.machines[:min(n, len(b.machines))]
 	list, err := newSensors(ctx, all)
 	if err != nil {
 		return nil, err

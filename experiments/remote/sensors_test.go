@@ -28,7 +28,10 @@ func TestObserveMarksThrottledRuns(t *testing.T) {
 	bin := t.TempDir()
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "dmesg"), []byte("#!/bin/sh\ncat \"$BOARD/log\" || :\n"), 0o755))
-	b := &Bench{all: []*machine{{shell: shell{destination: "pi@board"}, Machine: Machine{Found: new(Found)}}}}
+	b := &Bench{machines: []*machine{{
+		sshClient: sshClient{destination: "pi@board"},
+		Machine:   Machine{Found: new(Found)},
+	}}}
 	for _, tc := range []struct {
 		file, before, after string
 		throttled           bool

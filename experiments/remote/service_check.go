@@ -25,8 +25,8 @@ import (
 var readableScript string
 
 // CheckServices checks the portals, HTTP gateways and relays before Deploy changes any replica. Its error also lists
-// the problems of the replicas. A machine that cannot be reached is an error only if the options name it, because a
-// lost portal must not hold up the replicas' certificates.
+// the problems of the replicas. An unreachable machine is an error only if the options name that machine, because a
+// lost portal must not block the deployment of the replicas' certificates.
 func CheckServices(ctx context.Context, c *node.Cluster, o Options) ([]Machine, error) {
 	o.Look, o.Say = true, func(string, ...any) {}
 	var relays []string
@@ -76,7 +76,7 @@ var (
 func (s *service) files(dir string) (files []file) {
 	for _, name := range s.optionalFiles {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
-			files = append(files, file{path: s.stateDir + "/node/" + name, mode: "600", from: filepath.Join(dir, name)})
+			files = append(files, file{path: s.stateDir + "/node/" + name, mode: "600", sourcePath: filepath.Join(dir, name)})
 		}
 	}
 	return files
@@ -105,7 +105,7 @@ func (s *service) problems(ctx context.Context, m *machine, dir string, o *Optio
 			name = path.Join(s.workDir, name)
 		}
 		if i := slices.IndexFunc(copied, func(f file) bool { return f.path == name }); i >= 0 {
-			local[flag] = copied[i].from
+			local[flag] = copied[i].sourcePath
 		} else if why, err := m.run(ctx, readableScript, nil, s.stateDir, name); err != nil {
 			list = append(list, err.Error())
 		} else if why = strings.TrimSpace(why); why != "" {

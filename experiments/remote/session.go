@@ -37,33 +37,33 @@ type session struct {
 	dir string // the session's directory on the machine
 
 	cmd     *exec.Cmd
-	in      io.WriteCloser
+	stdin   io.WriteCloser
 	mu      sync.Mutex  // admits one command at a time
 	replies chan string // lines of the script's output
 	closing atomic.Bool
 	done    chan struct{} // closed when ssh has exited
-	err     error         // why it exited; nil after an orderly close
+	err     error         // why ssh exited; nil after an orderly close
 }
 
-// newSession starts the script in a new directory below parent. onLost is called if the session ends before close,
-// and before do reports that.
-func (s *shell) newSession(parent string, onLost func(error)) (*session, error) {
+// newSession starts runScript in a new subdirectory of parent. If the session ends without having been closed, onLost
+// is called before runCommand returns the error.
+func (s *sshClient) newSession(parent string, onLost func(error)) (*session, error) {
 	h := &session{
-		cmd:     s.command(context.Background(), runScript, strconv.Itoa(heartbeatSeconds), parent),
+		cmd:     s.scriptCommand(context.Background(), runScript, strconv.Itoa(heartbeatSeconds), parent),
 		replies: make(chan string, 1), done: make(chan struct{}),
 	}
 	var stderr bytes.Buffer
 	out, stdout := io.Pipe()
 	h.cmd.Stdout, h.cmd.Stderr, h.cmd.WaitDelay = stdout, &stderr, time.Second // the shared connection holds the pipes too
 	var err error
-	if h.in, err = h.cmd.StdinPipe(); err != nil {
+	if h.stdin, err = h.cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
 	if err := h.cmd.Start(); err != nil {
 		return nil, err
 	}
-	go h.read(out)
-	go h.sendHeartbeats(s.traffic.RLocker())
+	go h.forwardReplies(out)
+	go h.sendHeartbeats(s.trafficMu.RLocker())
 	go func() {
 		defer close(h.done)
 		if h.err = errors.Join(h.cmd.Wait(), stdout.Close()); !h.closing.Load() {
@@ -71,12 +71,12 @@ func (s *shell) newSession(parent string, onLost func(error)) (*session, error) 
 			onLost(h.err)
 		}
 	}()
-	h.dir, err = h.reply()
+	h.dir, err = h.awaitReply()
 	return h, err
 }
 
-// read passes on the script's replies.
-func (h *session) read(output io.Reader) {
+// forwardReplies passes on the script's replies.
+func (h *session) forwardReplies(output io.Reader) {
 	out := bufio.NewReader(output)
 	remotesh.SkipLogin(out)
 	for lines := bufio.NewScanner(out); lines.Scan(); {
@@ -97,13 +97,13 @@ func (h *session) sendHeartbeats(traffic sync.Locker) {
 			return
 		case <-time.After(heartbeatInterval):
 			traffic.Lock()
-			fmt.Fprintln(h.in, "heartbeat") // a failed write ends the session
+			fmt.Fprintln(h.stdin, "heartbeat") // a failed write ends the session
 			traffic.Unlock()
 		}
 	}
 }
 
-func (h *session) reply() (string, error) {
+func (h *session) awaitReply() (string, error) {
 	select {
 	case line := <-h.replies:
 		return line, nil
@@ -112,20 +112,20 @@ func (h *session) reply() (string, error) {
 	}
 }
 
-// do runs one command of the script.
-func (h *session) do(command string) error {
+// runCommand runs one command of the script.
+func (h *session) runCommand(command string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	fmt.Fprintln(h.in, command)
-	line, err := h.reply()
+	fmt.Fprintln(h.stdin, command)
+	line, err := h.awaitReply()
 	if reason, failed := strings.CutPrefix(line, "no "); failed {
 		return errors.New(strings.TrimSpace(reason))
 	}
 	return err
 }
 
-// ended reports whether the session has ended.
-func (h *session) ended() bool {
+// hasEnded reports whether the session has ended.
+func (h *session) hasEnded() bool {
 	select {
 	case <-h.done:
 		return true
@@ -134,15 +134,16 @@ func (h *session) ended() bool {
 	}
 }
 
-// close ends the script, which removes its processes and files. A lost session does that by itself.
+// close ends the script, which then removes its processes and files. If the connection was lost, the script cleans up
+// by itself.
 func (h *session) close() error {
-	if h.ended() {
+	if h.hasEnded() {
 		return nil
 	}
 	h.closing.Store(true)
 	late := time.AfterFunc(closeTimeout, func() { _ = h.cmd.Process.Kill() })
 	defer late.Stop()
-	_ = h.in.Close()
+	_ = h.stdin.Close()
 	if <-h.done; h.err != nil {
 		return fmt.Errorf("%s may not have been removed: %w", h.dir, h.err)
 	}

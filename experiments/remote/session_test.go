@@ -30,16 +30,16 @@ func TestSessionReportsAnExitedDaemonAndAFullDisk(t *testing.T) {
 	mockSSH(t, `printf "no mail\nok\nwelcome"; exec sh -c "$3"`)
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	lost := make(chan error, 1)
-	h, err := (&shell{destination: "board"}).newSession(dir, func(err error) { lost <- err })
+	h, err := (&sshClient{destination: "board"}).newSession(dir, func(err error) { lost <- err })
 	require.NoError(t, err)
 	require.NoError(t, os.Mkdir(filepath.Join(h.dir, "cell"), 0o700))
-	require.NoError(t, h.do("start")) // there is no daemon
-	for h.do("alive") == nil {
+	require.NoError(t, h.runCommand("start")) // there is no daemon
+	for h.runCommand("alive") == nil {
 	}
-	require.ErrorContains(t, h.do("end"), "the daemon exited")
+	require.ErrorContains(t, h.runCommand("end"), "the daemon exited")
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "df"), []byte("#!/bin/sh\necho; echo sd 9 9 2048\n"), 0o755))
-	require.ErrorContains(t, h.do("end"), "the disk is full: 2 MB are free")
+	require.ErrorContains(t, h.runCommand("end"), "the disk is full: 2 MB are free")
 	require.ErrorContains(t, <-lost, "the disk is full")
 	require.NoDirExists(t, h.dir)
 }

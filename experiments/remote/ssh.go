@@ -20,25 +20,25 @@ import (
 	"github.com/edgebft/edgebft/internal/system/remotesh"
 )
 
-// shell runs scripts on a machine, over one connection that they share.
-type shell struct {
-	destination string
-	config      string // file for ssh -F; "" uses the user's configuration
-	control     string // socket of the shared connection
-	sudo        bool   // scripts need sudo to run as root
+// sshClient runs scripts on a machine. All scripts share one SSH connection.
+type sshClient struct {
+	destination   string
+	configFile    string // file for ssh -F; "" uses the user's configuration
+	controlSocket string // socket of the shared connection
+	needsSudo     bool   // scripts need sudo to run as root
 	// keepalive is the interval of SSH keepalives in seconds, 15 by default. The connection ends after
 	// keepaliveCount unanswered ones, 3 by default.
 	keepalive, keepaliveCount int
-	// traffic is held for reading by scripts and heartbeats, and for writing by withTrafficPaused.
-	traffic sync.RWMutex
+	// trafficMu is held for reading by scripts and heartbeats, and for writing by withTrafficPaused.
+	trafficMu sync.RWMutex
 	// loggedIn is set once a script has started.
 	loggedIn atomic.Bool
-	// firstTimeout is the time.Duration that withLoginTimeout has chosen for the first login, or 0.
-	firstTimeout atomic.Int64
+	// firstLoginTimeout is the time.Duration that withLoginTimeout has chosen for the first login, or 0.
+	firstLoginTimeout atomic.Int64
 }
 
-// sshFailed is the exit code of ssh for its own errors.
-const sshFailed = 255
+// sshErrorExitCode is the exit code of ssh for its own errors.
+const sshErrorExitCode = 255
 
 // batchOptions override the settings that are meant for interactive logins. Older clients lack some of them.
 var batchOptions = []string{
@@ -47,10 +47,11 @@ var batchOptions = []string{
 	"VisualHostKey=no", "ControlMaster=auto", "ControlPersist=60",
 }
 
-// ssh returns a call of ssh for the machine. Cancelling it also ends a ProxyCommand or the login to a jump host.
-func (s *shell) ssh(ctx context.Context, options []string, command ...string) *exec.Cmd {
-	if s.config != "" {
-		options = append(options, "-F", s.config)
+// sshCommand returns an ssh command for the machine. Cancelling ctx also ends a ProxyCommand or the login to a jump
+// host.
+func (s *sshClient) sshCommand(ctx context.Context, options []string, command ...string) *exec.Cmd {
+	if s.configFile != "" {
+		options = append(options, "-F", s.configFile)
 	}
 	cmd := exec.CommandContext(ctx, "ssh", slices.Concat(options, []string{"--", s.destination}, command)...)
 	proc.Detach(cmd) // Ctrl-C reaches only this process, which then cleans up
@@ -58,11 +59,11 @@ func (s *shell) ssh(ctx context.Context, options []string, command ...string) *e
 	return cmd
 }
 
-// command returns a call of ssh that runs a script with arguments.
-func (s *shell) command(ctx context.Context, script string, args ...string) *exec.Cmd {
+// scriptCommand returns an ssh command that runs a script with arguments.
+func (s *sshClient) scriptCommand(ctx context.Context, script string, args ...string) *exec.Cmd {
 	options := []string{
 		"-T", "-o", fmt.Sprint("ServerAliveInterval=", cmp.Or(s.keepalive, 15)),
-		"-o", "ControlPath=" + cmp.Or(s.control, "none"),
+		"-o", "ControlPath=" + cmp.Or(s.controlSocket, "none"),
 		"-o", fmt.Sprint("ConnectTimeout=", int(s.connectTimeout().Seconds())),
 	}
 	for _, option := range batchOptions {
@@ -71,16 +72,16 @@ func (s *shell) command(ctx context.Context, script string, args ...string) *exe
 	if s.keepaliveCount > 0 {
 		options = append(options, "-o", fmt.Sprint("ServerAliveCountMax=", s.keepaliveCount))
 	}
-	return s.ssh(ctx, options, remotesh.Command(script, s.sudo, args...))
+	return s.sshCommand(ctx, options, remotesh.Command(script, s.needsSudo, args...))
 }
 
 // run runs a script with arguments and returns its output. An error contains the error output of ssh or the script.
-func (s *shell) run(ctx context.Context, script string, in io.Reader, args ...string) (string, error) {
-	s.traffic.RLock()
-	defer s.traffic.RUnlock()
+func (s *sshClient) run(ctx context.Context, script string, in io.Reader, args ...string) (string, error) {
+	s.trafficMu.RLock()
+	defer s.trafficMu.RUnlock()
 	var stderr bytes.Buffer
 	stdout := remotesh.Buffer{Started: &s.loggedIn}
-	cmd := s.command(ctx, script, args...)
+	cmd := s.scriptCommand(ctx, script, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = in, &stdout, &stderr, 5*time.Second
 	// After a cancellation, the shared connection keeps the pipes open, so Run returns only after WaitDelay.
 	done, kill := make(chan error, 2), cmd.Cancel
@@ -93,7 +94,7 @@ func (s *shell) run(ctx context.Context, script string, in io.Reader, args ...st
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}
-	if cmd.ProcessState.ExitCode() == sshFailed && !s.loggedIn.Load() {
+	if cmd.ProcessState.ExitCode() == sshErrorExitCode && !s.loggedIn.Load() {
 		_ = kill() // ssh leaves its proxy running after a timeout
 	}
 	if text := errorText(&stderr); err != nil && text != "" {

@@ -10,10 +10,10 @@ import (
 )
 
 // settings returns the options of a destination after ssh has applied its configuration. It does not connect.
-func (s *shell) settings(ctx context.Context) (map[string]string, error) {
+func (s *sshClient) settings(ctx context.Context) (map[string]string, error) {
 	args := []string{"-G"}
-	if s.config != "" {
-		args = append(args, "-F", s.config)
+	if s.configFile != "" {
+		args = append(args, "-F", s.configFile)
 	}
 	out, err := exec.CommandContext(ctx, "ssh", append(args, "--", s.destination)...).Output()
 	if err != nil {
@@ -30,12 +30,12 @@ func (s *shell) settings(ctx context.Context) (map[string]string, error) {
 	return settings, nil
 }
 
-func proxied(settings map[string]string) bool {
+func usesProxy(settings map[string]string) bool {
 	return settings["proxyjump"] != "" || settings["proxycommand"] != ""
 }
 
 // hostName returns the host that ssh connects to.
-func (s *shell) hostName(ctx context.Context) (string, error) {
+func (s *sshClient) hostName(ctx context.Context) (string, error) {
 	settings, err := s.settings(ctx)
 	return settings["hostname"], err
 }

@@ -28,11 +28,13 @@ type Uninstalled struct {
 	Destination string `json:"machine"`
 	// Had lists the installed services.
 	Had []string `json:"had"`
-	// Offline is true for the machine of a leaf that was not named and that SSH could not reach.
+	// Offline is true if a leaf's machine was skipped because SSH could not reach it. Explicitly named hosts are never
+	// skipped.
 	Offline bool `json:"offline,omitempty"`
 }
 
-// UninstallOptions select the hosts, and what may be deleted besides removed members and revoked portals.
+// UninstallOptions select the hosts and the services to uninstall. By default, only removed members and revoked portals
+// may be deleted.
 type UninstallOptions struct {
 	Options
 	// Hosts defaults to the hosts of all members, portals and followers.
@@ -56,7 +58,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 	if err != nil {
 		return nil, err
 	}
-	disconnect, err := connect(all)
+	disconnect, err := shareConnections(all)
 	if err != nil {
 		return nil, err
 	}
@@ -73,20 +75,20 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 	var inUse []string
 	for _, m := range all {
 		if o.FollowersOnly {
-			m.Found = &Found{follower: m.Found.follower}
+			m.Found = &Found{followerIdentity: m.Found.followerIdentity}
 		}
-		followerCluster, _, _ := strings.Cut(m.Found.follower, " ")
-		portalCluster, _, _ := strings.Cut(m.Found.portal, " ")
-		gatewayCluster, _, _ := strings.Cut(m.Found.gateway, " ")
+		followerCluster, _, _ := strings.Cut(m.Found.followerIdentity, " ")
+		portalCluster, _, _ := strings.Cut(m.Found.portalIdentity, " ")
+		gatewayCluster, _, _ := strings.Cut(m.Found.gatewayIdentity, " ")
 		for _, id := range []string{m.Found.Cluster, portalCluster, gatewayCluster, followerCluster} {
 			if id != "" && id != fmt.Sprint(c.ID) && id != o.OtherCluster {
 				return nil, exit.Errorf(exit.Usage, "%s belongs to another cluster; nothing was changed. Check the address, or add --other-cluster %s", m.Destination, id)
 			}
 		}
-		had, needed := m.Found.services(c)
+		had, needed := m.Found.describeServices(c)
 		if f := m.Found.followerOf(c, followers); f != nil {
 			had, needed = append(had, f.Name), true
-		} else if m.Found.follower != "" {
+		} else if m.Found.followerIdentity != "" {
 			had = append(had, "a follower that is not enrolled")
 		}
 		list = append(list, Uninstalled{Destination: m.Destination, Had: had})
@@ -104,7 +106,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 	if !o.FollowersOnly {
 		units = append(units, "edgebft", "edgebft-portal", gatewayUnit)
 	}
-	if err := each(all, func(m *machine) error { return m.uninstall(ctx, c, units) }); err != nil {
+	if err := forEachMachine(all, func(m *machine) error { return m.uninstall(ctx, c, units) }); err != nil {
 		return nil, resumableError(ctx, err)
 	}
 	for _, m := range all {
@@ -125,7 +127,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 func machinesToClear(c *node.Cluster, hosts []string, followers []followerdir.Follower, o *Options) (all []*machine, err error) {
 	var leaves []string
 	if len(hosts) == 0 {
-		replicas, err := machines(c, o)
+		replicas, err := replicaMachines(c, o)
 		if err != nil {
 			return nil, err
 		}
@@ -151,14 +153,14 @@ func machinesToClear(c *node.Cluster, hosts []string, followers []followerdir.Fo
 		}
 		if !slices.ContainsFunc(all, func(m *machine) bool { return hostOf(m.Destination) == hostOf(host) }) {
 			all = append(all, o.machineAt(o.destination(host)))
-			all[len(all)-1].optional = i >= len(hosts)
+			all[len(all)-1].mayBeOffline = i >= len(hosts)
 		}
 	}
 	return all, nil
 }
 
-// services describes what is installed, and reports whether the cluster may still need any of it.
-func (f *Found) services(c *node.Cluster) (had []string, needed bool) {
+// describeServices describes what is installed, and reports whether the cluster may still need any of it.
+func (f *Found) describeServices(c *node.Cluster) (had []string, needed bool) {
 	had = []string{}
 	add := func(inUse bool, format string, args ...any) {
 		had, needed = append(had, fmt.Sprintf(format, args...)), needed || inUse
@@ -170,17 +172,17 @@ func (f *Found) services(c *node.Cluster) (had []string, needed bool) {
 		add(true, "replica %s", f.Node)
 	case f.Cluster != "":
 		add(false, "replica %s of cluster %s", f.Node, f.Cluster)
-	case f.Data || f.orphaned || f.Node != "":
+	case f.Data || f.hasOrphanedFiles || f.Node != "":
 		add(true, "the files of an unknown replica")
 	}
 	if x := f.portalOf(c); x != nil {
 		add(!x.Revoked, "%s", x.Name)
-	} else if f.portal != "" {
+	} else if f.portalIdentity != "" {
 		add(false, "a portal of another cluster")
 	}
 	if x := f.gatewayOf(c); x != nil {
 		add(!x.Revoked, "the gateway of %s with its idempotency keys", x.Name)
-	} else if f.gateway != "" {
+	} else if f.gatewayIdentity != "" {
 		add(false, "a gateway of another cluster")
 	}
 	return had, needed
@@ -189,7 +191,7 @@ func (f *Found) services(c *node.Cluster) (had []string, needed bool) {
 // portalOf returns the identity of the installed portal if it belongs to the cluster.
 func (f *Found) portalOf(c *node.Cluster) *node.ClientIdentity {
 	for _, x := range portalIdentities(c) {
-		if f.portal == fmt.Sprint(c.ID, x.First) {
+		if f.portalIdentity == fmt.Sprint(c.ID, x.First) {
 			return &x
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// simAdaptive simulates a scenario with an adaptive window. Callbacks and explanations apply to a single run, so the
-// last attempt is repeated for them.
+// simAdaptive simulates a scenario whose measurement window is found in several attempts. The attempts run without the
+// callbacks in opt and without the scenario key "explain". If either is set, the last attempt is repeated with them.
 func simAdaptive(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options) (*result.Outcome, error) {
 	var last *scenario.Scenario
 	found, err := steady.Run(c, s, func(fixed *scenario.Scenario) (*result.Outcome, error) {

@@ -18,44 +18,44 @@ func transmitTime(bytes, rate int64) int64 {
 	return bytes * 8_000_000 / rate * 1000
 }
 
-// saturated reports whether a busy time covers nine tenths of the measured window.
-func (x *run) saturated(busy int64) bool { return busy*10 >= int64(x.s.Window.Measure)*9 }
+// isSaturated reports whether a busy time covers nine tenths of the measured window.
+func (x *run) isSaturated(busy int64) bool { return busy*10 >= int64(x.s.Window.Measure)*9 }
 
-// bottleneck returns the busiest resource of a correct replica between two counter readings, and its busy time in
+// findBottleneck returns the busiest resource of a correct replica between two counter readings, and its busy time in
 // nanoseconds. The resources are a lane (core), the cores of a host on average (cpu), the disk, each direction of the
 // link, the Wi-Fi bus, and the shared channels and uplinks.
-func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
+func (x *run) findBottleneck(from, to counters) (resource string, busy int64) {
 	consider := func(name string, t int64) {
 		if t > busy {
 			resource, busy = name, t
 		}
 	}
-	for i := range to.lanes {
-		consider("core", to.lanes[i]-from.lanes[i])
+	for i := range to.busyTimeByLane {
+		consider("core", to.busyTimeByLane[i]-from.busyTimeByLane[i])
 	}
 	for i, h := range x.Hosts {
 		if x.Lies(protocols.NodeID(i)) {
 			continue
 		}
 		link := &x.Topology.Places[x.Place(i)].Link
-		// Sent bytes include those that a full link has queued or dropped.
+		// Cap the time at the window length, because the sent bytes include bytes that a full link has queued or dropped.
 		consider("uplink", min(transmitTime(to.sent[h]-from.sent[h], link.Up), int64(x.s.Window.Measure)))
 		consider("downlink", transmitTime(to.received[h]-from.received[h], link.Down))
-		consider("bus", to.buses[h]-from.buses[h])
-		consider("cpu", (to.hosts[h]-from.hosts[h])/x.Cores[h])
+		consider("bus", to.busTimeByHost[h]-from.busTimeByHost[h])
+		consider("cpu", (to.cpuByHost[h]-from.cpuByHost[h])/x.Cores[h])
 	}
 	consider("site-uplink", x.uplinkBusyTime(from, to))
-	// A channel or a disk looks busy well below its capacity, because frame aggregates and group commits grow with the
-	// load. They therefore count only if no other resource is saturated.
-	if !x.saturated(busy) {
+	// A channel or a disk looks busy well below its capacity, because Wi-Fi frame aggregates and group commits grow with
+	// the load. Channels and disks therefore count only if no other resource is saturated.
+	if !x.isSaturated(busy) {
 		for i, c := range to.channels {
 			consider("channel", c.Airtime+c.Neighbours-from.channels[i].Airtime-from.channels[i].Neighbours)
 		}
 	}
-	if !x.saturated(busy) {
+	if !x.isSaturated(busy) {
 		for i, h := range x.Hosts {
 			if !x.Lies(protocols.NodeID(i)) {
-				consider("disk", to.disks[h]-from.disks[h])
+				consider("disk", to.syncTimeByHost[h]-from.syncTimeByHost[h])
 			}
 		}
 	}
@@ -68,7 +68,7 @@ func (x *run) warnOfClientHosts(r *result.Result, from, to counters) {
 	if x.s.Placement == "shared" {
 		return
 	}
-	// Faults and congestion elsewhere also fill TCP windows, and more connections do not help then.
+	// Faults and congestion elsewhere also fill the clients' TCP windows. More connections would not help in those cases.
 	congested := len(x.s.Faults) > 0 || r.Validity.BottleneckPermille >= 900 && r.Validity.Bottleneck != "disk" ||
 		slices.ContainsFunc(r.Channels, func(c result.Channel) bool { return c.Utilization.Float() >= 0.9 })
 	var resource string
@@ -78,11 +78,12 @@ func (x *run) warnOfClientHosts(r *result.Result, from, to counters) {
 		switch {
 		case n.Clients == 1 || x.Lies(n.ID):
 			continue
-		case x.saturated(n.CPU - from.clients[i].CPU):
+		case x.isSaturated(n.CPU - from.clients[i].CPU):
 			resource = "CPUs"
-		case x.saturated(transmitTime(to.sent[h]-from.sent[h], link.Up)), x.saturated(transmitTime(to.received[h]-from.received[h], link.Down)):
+		case x.isSaturated(transmitTime(to.sent[h]-from.sent[h], link.Up)),
+			x.isSaturated(transmitTime(to.received[h]-from.received[h], link.Down)):
 			resource = "links"
-		case x.saturated(to.buses[h] - from.buses[h]):
+		case x.isSaturated(to.busTimeByHost[h] - from.busTimeByHost[h]):
 			resource = "Wi-Fi buses"
 		case !congested && r.Committed > 0 && 5*meanSendWait(from.clients[i], n) > int64(r.LatencyMS.Mean):
 			resource = "TCP connections"

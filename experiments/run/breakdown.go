@@ -9,7 +9,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// addCriticalPath adds the path of an operation that has just ended, if the mean latency covers that operation.
+// addCriticalPath adds the critical path of a just completed operation to criticalPathSum. It skips operations that do
+// not count towards the mean latency.
 func (x *run) addCriticalPath(sample *protocols.Sample) {
 	at := time.Duration(sample.Intended)
 	answered := sample.Outcome == protocols.Done || sample.Outcome == protocols.Rejected
@@ -17,20 +18,20 @@ func (x *run) addCriticalPath(sample *protocols.Sample) {
 		return
 	}
 	p := x.Sim.CriticalPath()
-	x.pathSum.Network += p.Network
-	x.pathSum.Batching += p.Batching
-	x.pathSum.CPU += p.CPU
-	x.pathSum.Disk += p.Disk
+	x.criticalPathSum.Network += p.Network
+	x.criticalPathSum.Batching += p.Batching
+	x.criticalPathSum.CPU += p.CPU
+	x.criticalPathSum.Disk += p.Disk
 }
 
-// breakdown splits a mean latency. Queueing is the remainder: the queueing on the paths, the waits for a free client,
-// and the timeouts of unanswered requests.
-func (x *run) breakdown(l result.Latency) *result.LatencyBreakdown {
+// latencyBreakdown splits the mean latency into its causes. The remainder is reported as queueing: the queueing on the
+// critical paths, the waits for a free client, and the timeouts of unanswered requests.
+func (x *run) latencyBreakdown(l result.Latency) *result.LatencyBreakdown {
 	if x.s.Explain == "" || l.Count == 0 {
 		return nil
 	}
 	mean := func(sum time.Duration) result.Millis { return result.Millis(int64(sum) / l.Count) }
-	p := &x.pathSum
+	p := &x.criticalPathSum
 	b := &result.LatencyBreakdown{Network: mean(p.Network), Batching: mean(p.Batching), CPU: mean(p.CPU), Disk: mean(p.Disk)}
 	b.Queueing = l.Mean - b.Network - b.Batching - b.CPU - b.Disk
 	return b

@@ -15,15 +15,15 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// The figures of roundTopology and roundCosts. All other operations are free.
+// The delays and costs in roundTopology and roundCosts, chosen as round numbers. All other operations are free.
 const (
 	millisecond result.Millis = 1_000_000
 
-	oneWay     = 10 * millisecond
-	syncTime   = 4 * millisecond
-	signTime   = 1 * millisecond
-	verifyTime = 2 * millisecond
-	applyTime  = millisecond * 3 / 10
+	oneWayDelay = 10 * millisecond
+	syncTime    = 4 * millisecond
+	signTime    = 1 * millisecond
+	verifyTime  = 2 * millisecond
+	applyTime   = millisecond * 3 / 10
 )
 
 const (
@@ -37,7 +37,7 @@ type costs struct{ sync, record, sign, verify, apply result.Millis }
 var (
 	roundCosts = costs{sync: syncTime, sign: signTime, verify: verifyTime, apply: applyTime}
 	slowApply  = costs{apply: 10 * millisecond}
-	freeHosts  = costs{}
+	zeroCosts  = costs{}
 )
 
 const profileText = `origin: assumed, host: {cpu: model, cores: 8, arch: arm64}, step: {base: 0, timer: 0},
@@ -45,8 +45,8 @@ const profileText = `origin: assumed, host: {cpu: model, cores: 8, arch: arm64},
   ops: {sign: {linear: [%d, 0]}, verify: {linear: [%d, 0]}, apply: {linear: [%d, 0]}, digest: {linear: [0, 0]},
     mac: {linear: [0, 0]}, mac_verify: {linear: [0, 0]}, app_verify: {linear: [0, 0]}, snapshot: {linear: [0, 0]}}`
 
-// modelKeys writes a topology and a cost profile, and returns the scenario keys that select them.
-func modelKeys(t *testing.T, topology string, c costs) string {
+// writeModelFiles writes a topology and a cost profile, and returns the scenario keys that select them.
+func writeModelFiles(t *testing.T, topology string, c costs) string {
 	write := func(text string) string {
 		path := filepath.Join(t.TempDir(), "model.yaml")
 		require.NoError(t, os.WriteFile(path, []byte("{schema: 1, name: model, doc: test, "+text+"}"), 0o600))
@@ -57,29 +57,29 @@ func modelKeys(t *testing.T, topology string, c costs) string {
 }
 
 func TestBreakdownMatchesCalculation(t *testing.T) {
-	const idle = ", clients: 1, workload: {think: 100ms}" // each request finds the cores and the disks idle
+	const singleIdleClient = ", clients: 1, workload: {think: 100ms}" // each request finds the cores and the disks idle
 	for name, c := range map[string]struct {
 		scenario string
 		costs    costs
 		want     result.LatencyBreakdown
 	}{
 		// REQUEST and RESP. All replicas execute and log in parallel.
-		"quorum": {"protocol: quorum" + idle, roundCosts, result.LatencyBreakdown{
-			Network: 2 * oneWay, CPU: applyTime, Disk: syncTime,
+		"quorum": {"protocol: quorum" + singleIdleClient, roundCosts, result.LatencyBreakdown{
+			Network: 2 * oneWayDelay, CPU: applyTime, Disk: syncTime,
 		}},
 		// REQUEST, three CHAIN and RESP. The four replicas execute and log in sequence.
-		"chain": {"protocol: chain" + idle, roundCosts, result.LatencyBreakdown{
-			Network: 5 * oneWay, CPU: 4 * applyTime, Disk: 4 * syncTime,
+		"chain": {"protocol: chain" + singleIdleClient, roundCosts, result.LatencyBreakdown{
+			Network: 5 * oneWayDelay, CPU: 4 * applyTime, Disk: 4 * syncTime,
 		}},
 		// REQUEST, PROPAGATE, PRE-PREPARE, PREPARE, COMMIT and REPLY. The client signs; the replicas verify and execute in
 		// parallel. Each of the three phases is logged. PROPAGATE waits for propagate_delay. Replica 1 leads the backup
 		// instance; its messages are delayed by more than a sync, so that the two instances do not race for the disks.
-		"rbft": {"protocol: rbft, options: {propagate_delay: 1ms}, faults: [{kind: slow-link, at: 0s, from: [1], delay: 5ms}]" + idle, roundCosts, result.LatencyBreakdown{
-			Network: 6 * oneWay, Batching: millisecond, CPU: signTime + verifyTime + applyTime, Disk: 3 * syncTime,
+		"rbft": {"protocol: rbft, options: {propagate_delay: 1ms}, faults: [{kind: slow-link, at: 0s, from: [1], delay: 5ms}]" + singleIdleClient, roundCosts, result.LatencyBreakdown{
+			Network: 6 * oneWayDelay, Batching: millisecond, CPU: signTime + verifyTime + applyTime, Disk: 3 * syncTime,
 		}},
 		// REPLICATE, PREPARE, COMMIT and REPLY; the last three each wait for the log.
-		"xpaxos": {"protocol: xpaxos" + idle, roundCosts, result.LatencyBreakdown{
-			Network: 4 * oneWay, Disk: 3 * syncTime,
+		"xpaxos": {"protocol: xpaxos" + singleIdleClient, roundCosts, result.LatencyBreakdown{
+			Network: 4 * oneWayDelay, Disk: 3 * syncTime,
 			CPU: signTime + // client
 				verifyTime + signTime + // primary: the request, PREPARE
 				2*verifyTime + applyTime + signTime + // follower: the request and PREPARE, COMMIT
@@ -88,37 +88,42 @@ func TestBreakdownMatchesCalculation(t *testing.T) {
 		}},
 		// The primary orders one request per round trip to the follower, so each of five clients is answered every five
 		// round trips. A request travels for two of them, and waits at the primary for the other three.
-		"full window": {"protocol: xpaxos, clients: 5, options: {batch_max: 1, pipeline: 1}", freeHosts, result.LatencyBreakdown{
-			Network: 4 * oneWay, Batching: 6 * oneWay,
-		}},
-		// The Backup wraps each request in one of its own. A slot takes three delays, and a request five.
-		"backup": {"compose: [{backup: {over: pbft, k: 2048}}], clients: 5, options: {pbft_batch_max: 1, pbft_pipeline: 1}", freeHosts, result.LatencyBreakdown{
-			Network: 5 * oneWay, Batching: (5*3 - 5) * oneWay,
+		"full window": {
+			"protocol: xpaxos, clients: 5, options: {batch_max: 1, pipeline: 1}", zeroCosts,
+			result.LatencyBreakdown{
+				Network: 4 * oneWayDelay, Batching: 6 * oneWayDelay,
+			},
+		},
+		// The Backup instance wraps each client request in a request of its own. A consensus slot takes three message
+		// delays, and a request takes five.
+		"backup": {"compose: [{backup: {over: pbft, k: 2048}}], clients: 5, options: {pbft_batch_max: 1, pbft_pipeline: 1}", zeroCosts, result.LatencyBreakdown{
+			Network: 5 * oneWayDelay, Batching: (5*3 - 5) * oneWayDelay,
 		}},
 		// The gateway has one request of one transaction in flight, so the calculation is as for the full window.
-		"busy gateway": {"protocol: quorum, clients: 5, gateways: {count: 1, batch: 1}", freeHosts, result.LatencyBreakdown{
-			Network: 4 * oneWay, Batching: 6 * oneWay,
+		"busy gateway": {"protocol: quorum, clients: 5, gateways: {count: 1, batch: 1}", zeroCosts, result.LatencyBreakdown{
+			Network: 4 * oneWayDelay, Batching: 6 * oneWayDelay,
 		}},
 		// The gateway waits its full delay for the second device, which is inactive.
 		"gateway timer": {
-			"protocol: chain, clients: 2, workload: {phases: [{at: 0s, clients: 1}]}, gateways: {count: 1, delay: 7ms}", freeHosts,
-			result.LatencyBreakdown{Network: (2 + 5) * oneWay, Batching: 7 * millisecond},
+			"protocol: chain, clients: 2, workload: {phases: [{at: 0s, clients: 1}]}, gateways: {count: 1, delay: 7ms}",
+			zeroCosts,
+			result.LatencyBreakdown{Network: (2 + 5) * oneWayDelay, Batching: 7 * millisecond},
 		},
 		// One replica executes a request every 10 ms, so each of five clients is answered every 50 ms.
 		"busy core": {"protocol: quorum, f: 0, clients: 5", slowApply, result.LatencyBreakdown{
-			Network: 2 * oneWay, CPU: 10 * millisecond, Queueing: 50*millisecond - 2*oneWay - 10*millisecond,
+			Network: 2 * oneWayDelay, CPU: 10 * millisecond, Queueing: 50*millisecond - 2*oneWayDelay - 10*millisecond,
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// The run outlasts the timeout, so the simulator prunes old steps.
-			text := "{explain: latency, window: {warmup: 1s, measure: 2s, cooldown: 200ms}, " + c.scenario + ", " + modelKeys(t, roundTopology, c.costs) + "}"
+			text := "{explain: latency, window: {warmup: 1s, measure: 2s, cooldown: 200ms}, " + c.scenario + ", " + writeModelFiles(t, roundTopology, c.costs) + "}"
 			s, err := scenario.Parse("test.yaml", []byte(text), "workload.timeout=300ms")
 			require.NoError(t, err)
 			require.NoError(t, s.Resolve(Catalog()))
 			x := newRun(s, Options{})
 			x.changeHardware = func(a *assembly.Assembly) { a.Costs.Client = a.Costs.Replica }
 			require.NoError(t, x.build(Catalog()))
-			out, err := x.play(t.Context())
+			out, err := x.runToEnd(t.Context())
 			require.NoError(t, err)
 			got, want := partsOf(out.Result.LatencyBreakdownMS), partsOf(&c.want)
 			require.InDeltaSlice(t, want, got, 0.001, "want %v, got %v", want, got)

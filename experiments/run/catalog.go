@@ -32,7 +32,7 @@ func CatalogOf(own *catalog.Own) *scenario.Catalog {
 		Apps:     node.Apps(),
 		Profile:  func(path string, data []byte) error { _, err := profile.Parse(path, data); return err },
 	}
-	c.Check, c.AddUplinks, c.Arrange = check, topofile.AddUplinks, topofile.Arrange
+	c.Check, c.AddUplinks, c.Arrange = checkScenario, topofile.AddUplinks, topofile.Arrange
 	node.Add(c, own)
 	for _, name := range profile.Names() {
 		if name != scenario.CostsNone { // package scenario already accepts this name
@@ -42,8 +42,8 @@ func CatalogOf(own *catalog.Own) *scenario.Catalog {
 	return c
 }
 
-// check applies the checks of package workloads to a scenario.
-func check(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
+// checkScenario applies the checks of package workloads to a scenario.
+func checkScenario(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
 	spec := s.Spec()
 	if err := spec.CheckFor(s.Spread(), s.Entry().Outstanding); err != nil {
 		path := "workload"

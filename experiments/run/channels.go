@@ -10,13 +10,13 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// channels reports the use of the shared channels between two counter readings.
-func (x *run) channels(r *result.Result, from, to counters) {
+// reportChannels reports the use of the shared channels between two counter readings.
+func (x *run) reportChannels(r *result.Result, from, to counters) {
 	window := max(int64(x.s.Window.Measure), 1)
 	for i, b := range to.channels {
 		a := from.channels[i]
 		airtime, neighbours := b.Airtime-a.Airtime, b.Neighbours-a.Neighbours
-		radios, _ := x.hostsOn(b.Name, x.generatesLoad)
+		radios, _ := x.countHostsOn(b.Name, x.isLoadGenerator)
 		c := result.Channel{
 			Name: b.Name, Stations: b.Stations, DeviceRadios: int(radios),
 			Utilization:         result.FixedRatio(airtime+neighbours, window),

@@ -101,7 +101,8 @@ func TestOverloadDoesNotCollapseAChannel(t *testing.T) {
 	}
 }
 
-// The replicas' histories name different clients, so these alone cannot start the Backup.
+// Quorum must switch promptly even if the replicas' histories have diverged. Each history then names different clients,
+// so those clients alone cannot start the Backup instance.
 func TestQuorumSwitchesWithoutTimeoutsAfterDiverging(t *testing.T) {
 	r := simulate(t, `{protocol: quorum, topology: site-2.4ghz, clients: 8192, client_hosts: 16,
   window: {warmup: 0s, measure: 6s, cooldown: 0s}, checks: {linearizability: false, liveness: false, liveness_bound: 1ms}}`, Options{}).Result
@@ -154,7 +155,7 @@ func TestTrafficAttributesTheAirtime(t *testing.T) {
 	var bytes float64
 	for _, row := range r.Traffic {
 		bytes += row.BytesPerReq.Float()
-		if row.Type == transportTraffic {
+		if row.Type == transportTrafficLabel {
 			require.Less(t, row.AirtimeMSPerReq, *r.Channels[0].AirtimeMSPerReq/4)
 		}
 	}

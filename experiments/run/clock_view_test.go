@@ -12,7 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// With one replica down, every tick needs the views of all others, including one that has restarted.
+// Ledger time must keep advancing after one replica has restarted and another has crashed. Every tick then needs the
+// clocks of all remaining replicas, including the restarted one.
 func TestClocksFollowTheirReplicas(t *testing.T) {
 	for _, protocol := range portalProtocols {
 		t.Run(protocol, func(t *testing.T) {
@@ -23,7 +24,7 @@ func TestClocksFollowTheirReplicas(t *testing.T) {
 			x := newRun(s, Options{})
 			require.NoError(t, x.build(Catalog()))
 			require.NoError(t, x.Sim.Run(protocols.Time(30*time.Second)))
-			for _, clock := range x.load.Agents[1:] {
+			for _, clock := range x.workload.Agents[1:] {
 				require.Greater(t, clock.View.Load().Reading, uint64(28_000))
 			}
 		})
@@ -41,7 +42,7 @@ func TestClocksKeepTheirViewsWhenMembersChange(t *testing.T) {
 		require.NoError(t, x.build(Catalog()))
 		require.NoError(t, x.Sim.Run(protocols.Time(20*time.Second)))
 		require.Equal(t, 2, x.Changed(), protocol)
-		for _, clock := range x.load.Agents[2:4] {
+		for _, clock := range x.workload.Agents[2:4] {
 			require.Greater(t, clock.View.Load().Reading, uint64(18_000), protocol)
 		}
 	}

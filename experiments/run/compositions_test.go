@@ -37,7 +37,8 @@ func TestQuorumServesTheMarketplaceBehindOneGateway(t *testing.T) {
 	}
 }
 
-// Sending a large batch to all replicas takes longer than two message delays.
+// Sending a large batch to all replicas takes longer than two message delays. Quorum must wait that long instead of
+// aborting.
 func TestQuorumWaitsLongerForLargeRequests(t *testing.T) {
 	r := simulate(t, `{protocol: quorum, topology: t1-site, f: 2, clients: 2, workload: {request_bytes: 500kB}, gateways: {count: 1, delay: 1s, patience: 10s},
 		duration: 5s}`, Options{}).Result

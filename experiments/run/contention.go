@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// divergence returns a model of how the arrival order of requests differs between replicas. It returns nil if the links
+// arrivalOrderModel returns a model of how the arrival order of requests differs between replicas. It returns nil if the links
 // between clients and replicas differ or share a channel.
-func divergence(s *scenario.Scenario, t *topology.Topology) *contention.Divergence {
+func arrivalOrderModel(s *scenario.Scenario, t *topology.Topology) *contention.Divergence {
 	used := slices.Concat(t.Replicas, t.Clients)
 	if s.Placement == "shared" || len(t.Channels) > 0 || slices.ContainsFunc(used, func(place int) bool { return place != used[0] }) {
 		return nil

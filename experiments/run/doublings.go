@@ -16,11 +16,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// doubling doubles one resource, either in a shallow copy of the scenario or in the assembly of a rerun.
-type doubling struct {
+// resourceDoubling doubles one resource, either in a shallow copy of the scenario or in the assembly of a rerun.
+type resourceDoubling struct {
 	resource, change string
-	scenario         func(*scenario.Catalog, *scenario.Scenario) error
-	hardware         func(*assembly.Assembly)
+	changeScenario   func(*scenario.Catalog, *scenario.Scenario) error
+	changeHardware   func(*assembly.Assembly)
 }
 
 // windowOptions match the options that bound the requests in flight: the size of a batch, and the number of batches.
@@ -33,12 +33,12 @@ var windowOptions = []*regexp.Regexp{
 // maxGatewayBatch is the upper bound of the key gateways.batch.
 const maxGatewayBatch = 4096
 
-// doublings returns a doubling for each resource that the scenario has.
-func (x *run) doublings() []doubling {
-	list := []doubling{x.doubleClients()}
+// resourceDoublings returns one entry for each resource of the scenario that can be doubled.
+func (x *run) resourceDoublings() []resourceDoubling {
+	list := []resourceDoubling{x.doubleClients()}
 	hardware := func(present bool, resource, change string, apply func(*assembly.Assembly)) {
 		if present {
-			list = append(list, doubling{resource: resource, change: change, hardware: apply})
+			list = append(list, resourceDoubling{resource: resource, change: change, changeHardware: apply})
 		}
 	}
 	shared := len(x.Topology.Channels) > 0
@@ -54,12 +54,16 @@ func (x *run) doublings() []doubling {
 		}
 	}
 	if g := x.s.Gateways; g != nil && 2*g.Batch <= maxGatewayBatch {
-		list = append(list, doubling{resource: "window", change: "gateways.batch", scenario: doubleGatewayBatch})
+		list = append(list, resourceDoubling{
+			resource: "window", change: "gateways.batch",
+			changeScenario: doubleGatewayBatch,
+		})
 	}
 	return list
 }
 
-// modifiedProfiles wraps the profile lookup at, so that it returns copies with change applied.
+// modifiedProfiles wraps a profile lookup function. The wrapper returns copies of the profiles, modified by the
+// callback change.
 func modifiedProfiles(at func(place int) *profile.Profile, change func(*profile.Profile)) func(int) *profile.Profile {
 	return func(place int) *profile.Profile {
 		p := at(place)
@@ -113,7 +117,7 @@ func doubleChannels(a *assembly.Assembly) {
 }
 
 // doubleOptions doubles the protocol's options whose names match, where their bounds allow it.
-func (x *run) doubleOptions(names *regexp.Regexp) doubling {
+func (x *run) doubleOptions(names *regexp.Regexp) resourceDoubling {
 	values := map[string]int64{}
 	for _, o := range x.Entry.Options {
 		if names.MatchString(o.Name) && (o.Kind == protocols.OptionInt || o.Kind == protocols.OptionBytes) {
@@ -122,9 +126,9 @@ func (x *run) doubleOptions(names *regexp.Regexp) doubling {
 			}
 		}
 	}
-	return doubling{
+	return resourceDoubling{
 		resource: "window", change: strings.Join(slices.Sorted(maps.Keys(values)), ", "),
-		scenario: func(_ *scenario.Catalog, s *scenario.Scenario) error {
+		changeScenario: func(_ *scenario.Catalog, s *scenario.Scenario) error {
 			s.Options.Resolved = s.Options.Resolved.With(values)
 			return nil
 		},
@@ -138,18 +142,19 @@ func doubleGatewayBatch(_ *scenario.Catalog, s *scenario.Scenario) error {
 }
 
 // doubleClients doubles the load, and the CPU speed of the hosts that generate it.
-func (x *run) doubleClients() doubling {
-	d := doubling{resource: "clients", change: "clients", scenario: doubleLoad}
-	d.hardware = func(a *assembly.Assembly) { a.Costs.Client = modifiedProfiles(a.Costs.Client, halveCPUCosts) }
+func (x *run) doubleClients() resourceDoubling {
+	d := resourceDoubling{resource: "clients", change: "clients", changeScenario: doubleLoad}
+	d.changeHardware = func(a *assembly.Assembly) { a.Costs.Client = modifiedProfiles(a.Costs.Client, halveCPUCosts) }
 	if x.s.Workload.Rate > 0 {
 		d.change = "clients, workload.rate"
 	}
 	return d
 }
 
-// doubleLoad resolves the scenario again, because the size of a marketplace is derived from its load.
+// doubleLoad doubles the number of clients and the request rate. It then resolves the scenario again, because the size
+// of a marketplace is derived from its load.
 func doubleLoad(c *scenario.Catalog, s *scenario.Scenario) error {
-	doubled, err := unresolved(s)
+	doubled, err := unresolvedCopy(s)
 	if err != nil {
 		return err
 	}
@@ -162,8 +167,8 @@ func doubleLoad(c *scenario.Catalog, s *scenario.Scenario) error {
 	return s.Resolve(c)
 }
 
-// unresolved returns an unresolved copy of a scenario, whether it was parsed or constructed in code.
-func unresolved(s *scenario.Scenario) (*scenario.Scenario, error) {
+// unresolvedCopy returns an unresolved copy of a scenario, whether it was parsed or constructed in code.
+func unresolvedCopy(s *scenario.Scenario) (*scenario.Scenario, error) {
 	if s.Document() != nil {
 		return s.Clone()
 	}

@@ -12,41 +12,41 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// Assumptions of the estimates. closedRate is the number of operations per second for each outstanding request of a
-// closed loop without think time, and closedPeak bounds the total rate. The bytes constants are memory sizes measured
+// Assumptions of the estimates. closedLoopRatePerRequest is the number of operations per second for each outstanding request of a
+// closed loop without think time, and maxClosedLoopRate bounds the total rate. The bytes constants are memory sizes measured
 // with PBFT, and the work constants are relative costs.
 const (
-	closedRate     = 700
-	closedPeak     = 50_000
-	bytesBase      = 64 << 20
-	bytesReplica   = 6 << 20
-	bytesPair      = 300
-	bytesClient    = 10 << 10
-	bytesLedgerOp  = 2 << 10 // per replica, because the ledger retains all trades
-	workLedgerOp   = 10      // relative to one message
-	workPairSecond = 50      // idle traffic of two replicas
-	bytesMember    = 300 << 10
-	workExchange   = 4 // per gossip member, successor and round, excluding the updates
-	workUpdate     = 0.1
-	bytesLeaf      = 30 << 10
-	workLeafBlock  = 3
+	closedLoopRatePerRequest = 700
+	maxClosedLoopRate        = 50_000
+	baseBytes                = 64 << 20
+	bytesPerReplica          = 6 << 20
+	bytesPerPair             = 300
+	bytesPerClient           = 10 << 10
+	bytesPerLedgerOp         = 2 << 10 // per replica, because the ledger retains all trades
+	workPerLedgerOp          = 10      // relative to one message
+	workPerPairSecond        = 50      // idle traffic of two replicas
+	bytesPerMember           = 300 << 10
+	workPerExchange          = 4 // per gossip member, successor and round, excluding the updates
+	workPerUpdate            = 0.1
+	bytesPerLeaf             = 30 << 10
+	workPerLeafBlock         = 3
 )
 
-// Estimate forecasts the simulation of a resolved scenario: work is proportional to its run time, memory is
-// its peak in bytes within about a factor of two. Sweeps order and admit their runs by it; no result depends
-// on it.
+// Estimate forecasts the cost of simulating a resolved scenario. The result work is proportional to the run time. The
+// result memory is the peak usage in bytes, accurate to about a factor of two. Sweeps use the estimate only to schedule
+// their runs; no measurement depends on it.
 func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 	if s.Federation != nil {
 		for _, l := range s.Ledgers() {
 			w, m := Estimate(l)
-			work, memory = work+w, memory+m-bytesBase
+			work, memory = work+w, memory+m-baseBytes
 		}
-		return work, memory + bytesBase
+		return work, memory + baseBytes
 	}
 	seconds := s.Window.Total().Seconds()
 	rate := float64(s.Workload.Rate) / 1e6
 	if s.Workload.Kind == workloads.Closed {
-		each := float64(closedRate)
+		each := float64(closedLoopRatePerRequest)
 		// On slow links a client waits for the network. The delay is a tail estimate, about as long as a whole request.
 		if d, err := assembly.Delays(s); err == nil && d.Client > 0 {
 			wait := d.Client
@@ -58,11 +58,11 @@ func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 		if think := s.Workload.Think.Std().Seconds(); think > 0 {
 			each = min(each, 1/think)
 		}
-		rate = min(each*float64(s.Clients*max(s.Workload.Outstanding, 1)), closedPeak)
+		rate = min(each*float64(s.Clients*max(s.Workload.Outstanding, 1)), maxClosedLoopRate)
 	}
 	n, ops := float64(s.N), rate*seconds
-	work = ops*n + seconds*workPairSecond*n*n
-	bytes := bytesBase + bytesReplica*n + bytesPair*n*n + bytesClient*float64(s.Clients)
+	work = ops*n + seconds*workPerPairSecond*n*n
+	bytes := baseBytes + bytesPerReplica*n + bytesPerPair*n*n + bytesPerClient*float64(s.Clients)
 	applications := n
 	if sharesExecution(s) { // one state, its history, and each replica's record of the requests
 		applications = min(n, 2+n/8)
@@ -72,16 +72,16 @@ func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 		if g.Nodes+g.Leaves <= followers.MaxIndependent {
 			applications += float64(g.Leaves)
 		}
-		work += ops / float64(s.Options.Resolved.Int(scenario.BlockOption)) * float64(g.Leaves) * workLeafBlock
-		bytes += bytesLeaf * float64(g.Leaves)
+		work += ops / float64(s.Options.Resolved.Int(scenario.BlockOption)) * float64(g.Leaves) * workPerLeafBlock
+		bytes += bytesPerLeaf * float64(g.Leaves)
 	}
 	if app, err := s.Application(); err == nil && app.Ledger {
-		work += ops * applications * workLedgerOp
-		bytes += ops * applications * bytesLedgerOp
+		work += ops * applications * workPerLedgerOp
+		bytes += ops * applications * bytesPerLedgerOp
 	}
 	if g := s.Gossip; g != nil {
-		work += seconds / g.Round.Std().Seconds() * float64(g.Nodes*g.Successors) * (workExchange + workUpdate*float64(g.Updates))
-		bytes += bytesMember * float64(g.Nodes)
+		work += seconds / g.Round.Std().Seconds() * float64(g.Nodes*g.Successors) * (workPerExchange + workPerUpdate*float64(g.Updates))
+		bytes += bytesPerMember * float64(g.Nodes)
 	}
 	return work, int64(min(bytes, math.MaxInt64/2))
 }

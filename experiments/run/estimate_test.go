@@ -19,7 +19,7 @@ func TestEstimateGrowsWithTheRun(t *testing.T) {
 	}
 	work, memory := estimate("{protocol: pbft, f: 1, workload: {app: micro}}")
 	require.Positive(t, work)
-	require.GreaterOrEqual(t, memory, int64(bytesBase))
+	require.GreaterOrEqual(t, memory, int64(baseBytes))
 	for _, larger := range []string{
 		"{protocol: pbft, f: 3, workload: {app: micro}}",
 		"{protocol: pbft, f: 1, workload: {app: market}}",
@@ -34,7 +34,8 @@ func TestEstimateGrowsWithTheRun(t *testing.T) {
 	require.Equal(t, memory, m)
 }
 
-// On an edge topology the estimate must order the loads of a closed loop, and let two cells share 1.5 GB.
+// On an edge topology, the estimated work must grow with the number of closed-loop clients. The estimated memory must
+// be low enough for two runs to share 1.5 GB.
 func TestEstimateFollowsTheTopology(t *testing.T) {
 	var lighter float64
 	for _, clients := range []string{"16", "128", "1024", "4096"} {

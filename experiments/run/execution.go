@@ -8,9 +8,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// sharesExecution reports whether the marketplace's replicas share their execution. Real cryptography and the readers
-// of gossip need real roots, wire mode needs the bytes of every snapshot, and a membership change reaches the ledger
-// outside its operations.
+// sharesExecution reports whether the marketplace's simulated replicas share one execution of the ledger. Sharing is
+// impossible in these cases:
+//   - real cryptography or gossip readers, which need real state roots;
+//   - wire mode, which needs the bytes of every snapshot;
+//   - membership changes, which modify the ledger outside its operations.
 func sharesExecution(s *scenario.Scenario) bool {
 	return s.Execution != "full" && s.Crypto != "real" && !s.Wire && s.Gossip == nil && s.Membership == nil
 }

@@ -21,7 +21,7 @@ func TestExecutionIsSharedUnlessRealStatesAreNeeded(t *testing.T) {
 		require.NoError(t, s.Resolve(Catalog()))
 		x := newRun(s, Options{})
 		require.NoError(t, x.build(Catalog()))
-		_, own := x.load.NewApplication().(*market.State)
+		_, own := x.workload.NewApplication().(*market.State)
 		require.Equal(t, full, own, keys)
 	}
 }

@@ -20,19 +20,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// federationRun has one run for each ledger, with all its checkers.
+// federationRun simulates a federation. Each ledger has its own run with its own checkers.
 type federationRun struct {
 	*fedsim.Federation
-	s        *scenario.Scenario
-	runs     []*run
-	recorder *result.Recorder // records the samples of all sites
-	auditor  *audit.Auditor
-	stopped  bool // a checker has stopped the run
-	watched  simwatch.Run
-	now      protocols.Time
+	s          *scenario.Scenario
+	runs       []*run
+	recorder   *result.Recorder // records the samples of all sites
+	auditor    *audit.Auditor
+	stopped    bool // a checker has stopped the run
+	watchedRun simwatch.Run
+	now        protocols.Time
 }
 
-// simFederation is Sim for a scenario with a federation.
+// simFederation is like [Sim], but for a scenario with a federation of ledgers.
 func simFederation(
 	ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options,
 ) (*result.Outcome, error) {
@@ -40,7 +40,7 @@ func simFederation(
 		return nil, exit.Errorf(exit.Usage, "a federation has no single trace; leave federation out to trace one site")
 	}
 	if s.Federation.OneCluster != "" {
-		return simOneCluster(ctx, c, s, opt)
+		return simSingleClusterBaseline(ctx, c, s, opt)
 	}
 	f := &federationRun{Federation: fedsim.New(s), s: s, runs: make([]*run, len(s.Ledgers()))}
 	f.OneThread = simwatch.IsOneThread(ctx)
@@ -50,17 +50,17 @@ func simFederation(
 	if opt.Ready != nil {
 		opt.Ready()
 	}
-	f.watched = simwatch.Run{Started: time.Now(), Total: s.Window.Total()}
+	f.watchedRun = simwatch.Run{Started: time.Now(), Total: s.Window.Total()}
 	defer func() {
-		f.watched.Done = true
-		simwatch.From(ctx)(&f.watched)
+		f.watchedRun.Done = true
+		simwatch.From(ctx)(&f.watchedRun)
 	}()
-	if err := f.play(ctx); err != nil {
+	if err := f.runToEnd(ctx); err != nil {
 		return nil, err
 	}
 	out := f.outcome()
 	state, _ := out.Result.Judge()
-	f.watched.Violated = state == result.Violated
+	f.watchedRun.Violated = state == result.Violated
 	return out, nil
 }
 
@@ -76,19 +76,20 @@ func (f *federationRun) build(ctx context.Context, c *scenario.Catalog, opt Opti
 	if err != nil {
 		return err
 	}
-	if f.recorder, err = f.runs[1].newRecorder(f.runs[1].load.App.Classes); err != nil {
+	if f.recorder, err = f.runs[1].newRecorder(f.runs[1].workload.App.Classes); err != nil {
 		return err
 	}
 	f.auditor = audit.New()
 	for i, l := range f.Ledgers {
-		books := f.auditor.Add(f.runs[i].load.NewApplication().(*market.State))
+		books := f.auditor.Add(f.runs[i].workload.NewApplication().(*market.State))
 		l.OnExecuted = func(app protocols.Application, tx, result []byte) { books.Record(app.(*market.State), tx, result) }
 	}
 	return f.Connect()
 }
 
-// play continues after the load until all requests and payments have ended, or the liveness bound has passed.
-func (f *federationRun) play(ctx context.Context) error {
+// runToEnd advances all ledgers in lockstep. After the load has ended, it continues until all requests and payments
+// have completed, or until the liveness bound has passed.
+func (f *federationRun) runToEnd(ctx context.Context) error {
 	total := protocols.Time(f.s.Window.Total())
 	gst := max(total, fedsim.Reconnected(f.s))
 	for _, x := range f.runs {
@@ -96,33 +97,33 @@ func (f *federationRun) play(ctx context.Context) error {
 	}
 	waits, stopped := func(x *run) bool { return x.openRequestCount() > 0 }, func(x *run) bool { return x.evidence.Stopped }
 	for f.now < total || slices.ContainsFunc(f.runs, waits) || !f.Settled() {
-		// A long backlog may take longer than the bound, as long as payments keep ending.
+		// The liveness bound restarts whenever a payment completes, so that a long backlog can drain.
 		if f.now >= max(gst, f.LastEnd()).Add(f.runs[0].maxRequestWait()) || f.stopped {
 			break
 		}
-		if f.now >= protocols.Time(time.Second) { // forecasts must count the start of the ledgers as setup
-			simwatch.From(ctx)(&f.watched)
+		if f.now >= protocols.Time(time.Second) { // report late, so that forecasts count the ledgers' startup as setup time
+			simwatch.From(ctx)(&f.watchedRun)
 		}
 		f.now = f.now.Add(fedsim.Step)
 		if err := f.Parallel(func(i int) error { return f.runs[i].advance(ctx, f.now) }); err != nil {
 			return cmp.Or(ctx.Err(), err)
 		}
 		f.Exchange(f.now)
-		f.record()
+		f.mergeSamples()
 		f.stopped = f.auditor.Check() != nil || slices.ContainsFunc(f.runs, stopped)
 	}
 	return nil
 }
 
-// record merges the sites' samples of the last step.
-func (f *federationRun) record() {
+// mergeSamples merges the sites' samples of the last step.
+func (f *federationRun) mergeSamples() {
 	var samples []protocols.Sample
-	f.watched.Now, f.watched.Answered, f.watched.TimedOut = time.Duration(f.now), 0, 0
+	f.watchedRun.Now, f.watchedRun.Answered, f.watchedRun.TimedOut = time.Duration(f.now), 0, 0
 	f.runs[0].samples = nil
 	for _, x := range f.runs[1:] {
 		samples, x.samples = append(samples, x.samples...), x.samples[:0]
-		f.watched.Answered += x.watched.Answered
-		f.watched.TimedOut += x.watched.TimedOut
+		f.watchedRun.Answered += x.watchedRun.Answered
+		f.watchedRun.TimedOut += x.watchedRun.TimedOut
 	}
 	slices.SortStableFunc(samples, func(a, b protocols.Sample) int { return cmp.Compare(a.Finished, b.Finished) })
 	for _, s := range samples {
@@ -130,13 +131,14 @@ func (f *federationRun) record() {
 	}
 }
 
-// simOneCluster runs the baseline of a federation.
-func simOneCluster(
+// simSingleClusterBaseline simulates the baseline that a federation is compared with: one cluster that serves all
+// sites.
+func simSingleClusterBaseline(
 	ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options,
 ) (*result.Outcome, error) {
 	x := newRun(s.Ledgers()[0], opt)
-	x.amendCrew = func(crew *assembly.Crew) { crew.Device = fedsim.LocalDevices(x.s, x.load.Gateways) }
-	x.reconnected = fedsim.Reconnected(s)
+	x.amendCrew = func(crew *assembly.Crew) { crew.Device = fedsim.LocalDevices(x.s, x.workload.Gateways) }
+	x.reconnectedAt = fedsim.Reconnected(s)
 	if err := x.build(c); err != nil {
 		return nil, err
 	}
@@ -153,7 +155,7 @@ func simOneCluster(
 		UplinkBytesPerReq: result.FixedRatio(x.uplinkBytes(), r.Committed),
 	}
 	r.Cell, r.ConfigHash, r.Topology, r.Costs, r.Placement, r.Uplinks = s.ID(), s.Hash(), s.Topology, s.Costs, nil, nil
-	if x.reconnected > 0 { // the cluster's own scenario does not list the outages
+	if x.reconnectedAt > 0 { // the cluster's own scenario does not list the outages
 		r.Warnings = slices.DeleteFunc(r.Warnings, func(w string) bool { return strings.Contains(w, "without a fault") })
 	}
 	return out, nil

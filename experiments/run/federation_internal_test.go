@@ -29,7 +29,7 @@ func TestFederationStopsAtViolationOfAudit(t *testing.T) {
 		}
 		record(app, tx, reply)
 	}
-	require.NoError(t, f.play(t.Context()))
+	require.NoError(t, f.runToEnd(t.Context()))
 	state, reason := f.outcome().Result.Judge()
 	require.Equal(t, result.Violated, state)
 	require.Contains(t, reason, "site 2: ")

@@ -27,12 +27,12 @@ func (f *federationRun) outcome() *result.Outcome {
 		parts[i].Sim = x.describeSim(0)
 		return nil
 	})
-	f.record()
+	f.mergeSamples()
 	r, load := result.New(f.s), f.recorder.Finish()
 	r.SetLoad(load)
 	r.SetSpike(f.s, load)
 	fedsim.Merge(r, f.Ledgers, parts)
-	r.Sim, r.Federation = mergeSims(parts, time.Since(f.watched.Started)), f.describe(r.Committed)
+	r.Sim, r.Federation = mergeSims(parts, time.Since(f.watchedRun.Started)), f.describe(r.Committed)
 	usage := f.runs[0].usage()
 	for _, x := range f.runs[1:] {
 		usage.Add(x.usage())
@@ -68,8 +68,9 @@ func (f *federationRun) addViolation(r *result.Result, invariant, detail string)
 func (f *federationRun) describe(committed int64) *result.Federation {
 	hub, p := f.runs[0], f.Payments(f.now, !f.auditor.Complete())
 	p.UplinkBytes = result.FixedRatio(hub.uplinkBytes(), p.Sent)
-	from, window := slices.Concat(hub.windowCounters[0].lanes, hub.windowCounters[0].gateways), int64(f.s.Window.Measure)
-	for i, busy := range slices.Concat(hub.windowCounters[1].lanes, hub.windowCounters[1].gateways) {
+	from, window := slices.Concat(hub.windowCounters[0].busyTimeByLane, hub.windowCounters[0].cpuByGateway),
+		int64(f.s.Window.Measure)
+	for i, busy := range slices.Concat(hub.windowCounters[1].busyTimeByLane, hub.windowCounters[1].cpuByGateway) {
 		p.HubBusy = max(p.HubBusy, result.FixedRatio(min(busy-from[i], window), window))
 	}
 	validators := 0

@@ -60,12 +60,12 @@ func (t *traceFile) attach(out *result.Outcome) error {
 // requestFile records and compresses every request for requests.csv.zst, up to a size limit. The last line counts the
 // omitted requests. A nil requestFile records nothing.
 type requestFile struct {
-	buf       bytes.Buffer
-	z         *zstd.Encoder
-	classes   []string
-	bytesLeft int64 // uncompressed bytes until the limit
-	omitted   int   // requests beyond the bound
-	row       []byte
+	buf             bytes.Buffer
+	compressor      *zstd.Encoder
+	classes         []string
+	bytesLeft       int64 // uncompressed bytes until the limit
+	omittedRequests int   // requests beyond the bound
+	row             []byte
 }
 
 func newRequestFile(s *scenario.Scenario, classes []string) (*requestFile, error) {
@@ -74,14 +74,14 @@ func newRequestFile(s *scenario.Scenario, classes []string) (*requestFile, error
 	}
 	f := &requestFile{classes: classes, bytesLeft: int64(s.Trace.Cap)}
 	var err error
-	if f.z, err = zstd.NewWriter(&f.buf, zstd.WithEncoderConcurrency(1)); err != nil {
+	if f.compressor, err = zstd.NewWriter(&f.buf, zstd.WithEncoderConcurrency(1)); err != nil {
 		return nil, fmt.Errorf("requests: %w", err)
 	}
-	_, err = f.z.Write([]byte("class,intended_ns,sent_ns,finished_ns,outcome,retransmissions\n"))
+	_, err = f.compressor.Write([]byte("class,intended_ns,sent_ns,finished_ns,outcome,retransmissions\n"))
 	return f, err
 }
 
-var outcomes = [...]string{"done", "rejected", "timed_out", "dropped"}
+var outcomeNames = [...]string{"done", "rejected", "timed_out", "dropped"}
 
 func (f *requestFile) add(x *protocols.Sample) {
 	if f == nil {
@@ -91,23 +91,24 @@ func (f *requestFile) add(x *protocols.Sample) {
 	if int(x.Class) < len(f.classes) {
 		class = safecsv.Cell(f.classes[x.Class])
 	}
-	f.row = fmt.Appendf(f.row[:0], "%s,%d,%d,%d,%s,%d\n", class, x.Intended, x.Sent, x.Finished, outcomes[x.Outcome], x.Retransmissions)
-	if f.omitted > 0 || int64(len(f.row)) > f.bytesLeft {
-		f.omitted++
+	f.row = fmt.Appendf(f.row[:0], "%s,%d,%d,%d,%s,%d\n", class, x.Intended, x.Sent, x.Finished,
+		outcomeNames[x.Outcome], x.Retransmissions)
+	if f.omittedRequests > 0 || int64(len(f.row)) > f.bytesLeft {
+		f.omittedRequests++
 		return
 	}
 	f.bytesLeft -= int64(len(f.row))
-	_, _ = f.z.Write(f.row) // it writes into memory and cannot fail
+	_, _ = f.compressor.Write(f.row) // it writes into memory and cannot fail
 }
 
 func (f *requestFile) attach(out *result.Outcome) error {
 	if f == nil {
 		return nil
 	}
-	if f.omitted > 0 {
-		fmt.Fprintf(f.z, "# %d more requests; trace.cap is the bound\n", f.omitted)
+	if f.omittedRequests > 0 {
+		fmt.Fprintf(f.compressor, "# %d more requests; trace.cap is the bound\n", f.omittedRequests)
 	}
-	if err := f.z.Close(); err != nil {
+	if err := f.compressor.Close(); err != nil {
 		return fmt.Errorf("requests: %w", err)
 	}
 	out.Attachments = append(out.Attachments, result.Attachment{Name: "requests.csv.zst", Data: f.buf.Bytes()})

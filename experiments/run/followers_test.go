@@ -28,7 +28,7 @@ func runFollowers(t *testing.T, overrides ...string) (*run, *result.Outcome) {
 	require.NoError(t, s.Resolve(Catalog()))
 	x := newRun(s, Options{})
 	require.NoError(t, x.build(Catalog()))
-	out, err := x.play(t.Context())
+	out, err := x.runToEnd(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, out.Result.Safety.Violations)
 	require.True(t, out.Result.Gossip.Blocks.Roots)
@@ -75,7 +75,8 @@ func TestFollowersReceiveCoalescedMarketplaceBlocks(t *testing.T) {
 	require.Less(t, out.Result.Gossip.Updates, out.Result.Committed*3/4)
 }
 
-// Quorum has one block per request, and more of them become final at once than the option certificates covers.
+// Quorum creates one block per request. Followers must receive every block without a state transfer, even if more
+// blocks become final at once than the option "certificates" retains.
 func TestFollowersReceiveBurstsOfQuorumBlocks(t *testing.T) {
 	_, out := runFollowers(t, "protocol=quorum", "options={certificates: 32}", "workload={app: kv}", "clients=64",
 		"client_hosts=1", "topology=lan-10ms", "gossip.nodes=1", "gossip.leaves=1", "gossip.round=20ms",
@@ -207,7 +208,8 @@ func TestRootsOfTheStoreAreCharged(t *testing.T) {
 	}
 }
 
-// A restarted relay retains no old blocks, so a wiped leaf needs its state.
+// A restarted relay retains no old blocks, so a leaf that lost its disk needs a state transfer from the relay. The
+// relay must take the snapshot in the background only if the state is large.
 func TestRelayServesALargeStateFromTheBackground(t *testing.T) {
 	for keys, background := range map[int]bool{1000: false, 12_000: true} {
 		x, _ := runFollowers(t, "workload.app=store-puts", fmt.Sprint("workload.keys=", keys),

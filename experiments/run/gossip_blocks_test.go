@@ -62,7 +62,7 @@ func TestGossipFollowsReconfigurations(t *testing.T) {
 	require.NoError(t, s.Resolve(Catalog()))
 	x := newRun(s, Options{})
 	require.NoError(t, x.build(Catalog()))
-	out, err := x.play(t.Context())
+	out, err := x.runToEnd(t.Context())
 	require.NoError(t, err)
 	state, why := out.Result.Judge()
 	require.Equal(t, result.OK, state, why)

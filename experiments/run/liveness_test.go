@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 )
 
-// One client waits for over a second while the other is served without a pause.
+// One client waits for over a second while another client is served continuously. The second client's progress must not
+// hide a violation of the liveness bound.
 func TestLivenessIsCheckedPerRequest(t *testing.T) {
 	for _, c := range []struct {
 		name, bound, fault string

@@ -24,7 +24,8 @@ func TestCompositionsServeThousandsOfClients(t *testing.T) {
 	}
 }
 
-// The head crashes and is replaced. One client learns of the new epoch, and the others of its process must follow.
+// The head of the chain crashes and is replaced. Once one client learns of the new epoch, the other clients in the same
+// process must switch to that epoch too.
 func TestWaitingClientsFollowAReconfiguration(t *testing.T) {
 	r := simulate(t, `{protocol: chain, clients: 64, client_hosts: 1, window: {warmup: 500ms, measure: 8s},
   workload: {app: kv, kind: open, arrivals: poisson, rate: 40/s}, faults: [{kind: crash, at: 1900ms, nodes: [0]}],

@@ -22,8 +22,8 @@ const Loopback = setup.Loopback
 func Shape(s *scenario.Scenario) ([]byte, error) { return setup.Shape(s) }
 
 // Apart reports whether each client host gets its own identity, connections and link when a scenario runs on real
-// processes. Otherwise all client hosts share them, which is cheaper, and equivalent if links are not shaped and no
-// node is Byzantine.
+// processes. Otherwise all client hosts share one set. Sharing is cheaper, and makes no difference if links are not
+// shaped and no node is Byzantine.
 func Apart(s *scenario.Scenario) bool { return setup.Apart(s) }
 
 // localFaults are the kinds of fault that can be injected into real processes.

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// What a mode cannot do is refused when the scenario is resolved, not ignored.
+// Resolving a scenario must reject the settings that its mode does not support, instead of ignoring them.
 func TestModesRefuseWhatTheyCannotDo(t *testing.T) {
 	for _, tc := range []struct{ text, want string }{
 		{"mode: local, transport: datagram", "real processes talk over TCP"},
@@ -72,7 +72,7 @@ func TestModesRefuseWhatTheyCannotDo(t *testing.T) {
 	}
 }
 
-// The simulator does not pass its results off as those of real processes.
+// Sim rejects scenarios of other modes, so that simulated results are never labelled as results of real processes.
 func TestSimulatorRunsModeSimOnly(t *testing.T) {
 	s, err := scenario.Parse("test.yaml", []byte("{protocol: pbft, mode: local}"))
 	require.NoError(t, err)

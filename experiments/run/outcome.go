@@ -27,17 +27,17 @@ type counters struct {
 	macs            []uint64 // per replica
 	signs, verifies uint64
 	cpu             int64
-	cpus            []int64                 // per replica
-	lanes           []int64                 // all lanes of the replicas that are not Byzantine
-	gateways        []int64                 // CPU of each gateway or portal
-	hosts           map[netsim.HostID]int64 // CPU time
-	disks           map[netsim.HostID]int64 // time that syncs take
+	cpuByReplica    []int64                 // per replica
+	busyTimeByLane  []int64                 // CPU time of each event loop of the non-Byzantine replicas
+	cpuByGateway    []int64                 // CPU of each gateway or portal
+	cpuByHost       map[netsim.HostID]int64 // CPU time
+	syncTimeByHost  map[netsim.HostID]int64 // time that syncs take
 	sent, received  map[netsim.HostID]int64 // bytes on the link
-	buses           map[netsim.HostID]int64 // busy time of the Wi-Fi bus
+	busTimeByHost   map[netsim.HostID]int64 // busy time of the Wi-Fi bus
 	channels        []netsim.ChannelStats
 	uplinks         []netsim.UplinkStats
-	types           []netsim.TypeStats
-	payload         payload
+	messageTypes    []netsim.TypeStats
+	payload         payloadTotals
 	clients         []*netsim.NodeStats // the processes that generate the load
 	generators      loadcheck.Counts
 	operationBytes  uint64 // bytes of submitted operations
@@ -49,18 +49,19 @@ func (x *run) readCounters() counters {
 	st := x.Sim.Stats()
 	perHost := func() map[netsim.HostID]int64 { return make(map[netsim.HostID]int64) }
 	c := counters{
-		macs: make([]uint64, x.s.Machines()), cpus: make([]int64, x.s.Machines()), hosts: perHost(), disks: perHost(), sent: perHost(), received: perHost(),
-		buses: perHost(), channels: st.Channels, uplinks: st.Uplinks, types: st.Types,
+		macs: make([]uint64, x.s.Machines()), cpuByReplica: make([]int64, x.s.Machines()), cpuByHost: perHost(),
+		syncTimeByHost: perHost(), sent: perHost(), received: perHost(),
+		busTimeByHost: perHost(), channels: st.Channels, uplinks: st.Uplinks, messageTypes: st.Types,
 	}
 	for _, l := range x.loads {
-		if !l.ignored {
+		if !l.isByzantine {
 			st := l.Stats()
 			c.generators.Add(&st)
 			c.operationBytes += st.Bytes
 			c.payload.add(&st)
 		}
 	}
-	if g := x.load.Gateways; g != nil {
+	if g := x.workload.Gateways; g != nil {
 		c.operationBytes = g.Stats().Bytes // replicas store only the gateways' requests
 	}
 	c.gossip = x.gossip.Count(&st)
@@ -75,25 +76,25 @@ func (x *run) readCounters() counters {
 			c.sent[n.Host] += int64(t.Wire)
 			c.received[n.Host] += int64(n.Received[class].Wire)
 		}
-		c.hosts[n.Host] += n.CPU
-		c.buses[n.Host] = n.BusTime
+		c.cpuByHost[n.Host] += n.CPU
+		c.busTimeByHost[n.Host] = n.BusTime
 		switch {
 		case n.ID.IsReplica():
 			if !x.Lies(n.ID) {
-				c.lanes = append(c.lanes, n.LaneCPU...)
+				c.busyTimeByLane = append(c.busyTimeByLane, n.LaneCPU...)
 			}
 			if p := x.Costs.Replica(x.Place(int(n.ID))); p != nil {
-				c.disks[n.Host] += p.DiskTime(int64(n.Fsyncs), int64(n.Records), int64(n.LogBytes)) / 1000
+				c.syncTimeByHost[n.Host] += p.DiskTime(int64(n.Fsyncs), int64(n.Records), int64(n.LogBytes)) / 1000
 			}
 			c.macs[n.ID] = n.Ops[protocols.OpMAC] + n.Ops[protocols.OpMACVerify]
 			c.cpu += n.CPU
-			c.cpus[n.ID] = n.CPU
+			c.cpuByReplica[n.ID] = n.CPU
 			c.signs += n.Ops[protocols.OpSign]
 			c.verifies += n.Ops[protocols.OpVerify] + n.Ops[protocols.OpAppVerify]
 		case n.ID >= gateway.First && n.ID.IsClient(), enrol.IsAgent(n.ID):
-			c.gateways = append(c.gateways, n.CPU)
+			c.cpuByGateway = append(c.cpuByGateway, n.CPU)
 			c.cpu += n.CPU
-		case x.generatesLoad(n.ID):
+		case x.isLoadGenerator(n.ID):
 			c.clients = append(c.clients, n)
 			for class := range n.Sent {
 				c.clientLinkBytes += n.Sent[class].Wire + n.Received[class].Wire
@@ -103,8 +104,8 @@ func (x *run) readCounters() counters {
 	return c
 }
 
-// generatesLoad reports whether a node is a client or device of the workload.
-func (x *run) generatesLoad(id protocols.NodeID) bool { return id.IsClient() && id < x.Collector() }
+// isLoadGenerator reports whether a node is a client or device of the workload.
+func (x *run) isLoadGenerator(id protocols.NodeID) bool { return id.IsClient() && id < x.Collector() }
 
 // maxTimelineRows limits the size of the timeline. Later rows are dropped, and a label in the result reports that.
 const maxTimelineRows = 1 << 20
@@ -124,8 +125,8 @@ func (x *run) sampleTimeline() {
 		}
 		row := result.ReplicaRow{Second: second, Replica: int(n.ID), View: x.progress.view[n.ID], Up: !n.Down && !n.Paused}
 		// The count decreases only if speculative execution was rolled back.
-		row.Committed = max(x.progress.executed[n.ID]-x.executed[n.ID], 0)
-		x.executed[n.ID] = x.progress.executed[n.ID]
+		row.Committed = max(x.progress.executedCounts[n.ID]-x.lastExecutedCounts[n.ID], 0)
+		x.lastExecutedCounts[n.ID] = x.progress.executedCounts[n.ID]
 		var old netsim.NodeStats
 		if i < len(x.lastNodeStats) {
 			old = x.lastNodeStats[i]
@@ -140,7 +141,7 @@ func (x *run) sampleTimeline() {
 		x.timeline = append(x.timeline, row)
 	}
 	x.lastNodeStats = st.Nodes
-	x.types.tick(second, st.Types)
+	x.messageStats.appendSecond(second, st.Types)
 }
 
 func (x *run) measure(from, to counters) *result.Outcome {
@@ -149,7 +150,7 @@ func (x *run) measure(from, to counters) *result.Outcome {
 	r.Placement = assembly.Placement(s, x.Topology)
 	l := x.recorder.Finish()
 	r.SetLoad(l)
-	r.LatencyBreakdownMS = x.breakdown(r.LatencyMS)
+	r.LatencyBreakdownMS = x.latencyBreakdown(r.LatencyMS)
 	r.Counters = x.loadCounters()
 	found := x.Sim.Finish()
 	x.reportSafety(r, found)
@@ -185,9 +186,9 @@ func (x *run) measure(from, to counters) *result.Outcome {
 	if s.Gateways != nil && s.Gateways.Mode != "portal" {
 		r.Labels = append(r.Labels, "gateway mode "+s.Gateways.Mode)
 	}
-	x.channels(r, from, to)
-	x.uplinks(r, from, to)
-	r.Traffic = x.traffic(r.Committed, from, to)
+	x.reportChannels(r, from, to)
+	x.reportUplinks(r, from, to)
+	r.Traffic = x.trafficByMessageType(r.Committed, from, to)
 	window := int64(s.Window.Measure)
 	if x.Costs.Charged() {
 		busiest := int64(0)
@@ -195,10 +196,10 @@ func (x *run) measure(from, to counters) *result.Outcome {
 			busiest = max(busiest, n.CPU-from.clients[i].CPU)
 		}
 		r.Validity.GeneratorCPUPermille = int(busiest * 1000 / max(window, 1))
-		resource, busy := x.bottleneck(from, to)
+		resource, busy := x.findBottleneck(from, to)
 		r.Validity.Bottleneck, r.Validity.BottleneckPermille = resource, int(busy*1000/max(window, 1))
 	}
-	loadcheck.Apply(r, l, x.load, from.generators, to.generators)
+	loadcheck.Apply(r, l, x.workload, from.generators, to.generators)
 	x.evidence.Overruns = x.Sim.Overruns()
 	loadcheck.SelfCheck(r, l, s, x.evidence)
 	r.SetSpike(s, l)
@@ -208,11 +209,11 @@ func (x *run) measure(from, to counters) *result.Outcome {
 	return &result.Outcome{Result: r, Load: l, Timeline: x.timeline}
 }
 
-// outcome adds the validity gates and the attachments to the measurements.
+// outcome returns the measurements, together with the results of the validity checks and the attached files.
 func (x *run) outcome() (*result.Outcome, error) {
 	out := x.measure(x.windowCounters[0], x.windowCounters[1])
 	stats.Judge(out, stats.DefaultGates)
-	for _, a := range []attachment{x.trace, x.requests, &x.types, ChainsOf(x.Sim), gossipEvidence{x}} {
+	for _, a := range []attachment{x.trace, x.requests, &x.messageStats, ChainsOf(x.Sim), gossipEvidence{x}} {
 		if err := a.attach(out); err != nil {
 			return nil, err
 		}
@@ -224,7 +225,7 @@ func (x *run) outcome() (*result.Outcome, error) {
 func (x *run) loadCounters() map[string]uint64 {
 	all := make(map[string]uint64)
 	for _, l := range x.loads {
-		if l.ignored {
+		if l.isByzantine {
 			continue
 		}
 		l.Counters(func(name string, v uint64, peak bool) {
@@ -235,7 +236,7 @@ func (x *run) loadCounters() map[string]uint64 {
 			all[name] += v
 		})
 	}
-	if g := x.load.Gateways; g != nil {
+	if g := x.workload.Gateways; g != nil {
 		g.Stats().Report(all)
 	}
 	return all
@@ -249,7 +250,7 @@ func (x *run) checkAnyAnswered(r *result.Result) {
 	}
 	var submitted, completed uint64
 	for _, l := range x.loads {
-		if !l.ignored {
+		if !l.isByzantine {
 			st := l.Stats()
 			submitted, completed = submitted+st.Submitted, completed+st.Completed
 		}
@@ -267,7 +268,7 @@ func (x *run) checkAnyAnswered(r *result.Result) {
 // checkDeviceLiveness checks that all requests of the devices behind gateways were answered. The observers see only the
 // gateways, some of which may have failed.
 func (x *run) checkDeviceLiveness(r *result.Result) {
-	if x.load.Gateways == nil || !x.s.Checks.Liveness {
+	if x.workload.Gateways == nil || !x.s.Checks.Liveness {
 		return
 	}
 	r.Safety.Liveness = result.Pass
@@ -306,14 +307,14 @@ func (x *run) usage() *usage.Window {
 	busiest := int64(0)
 	for i := range to.macs {
 		w.MaxReplicaMACs = max(w.MaxReplicaMACs, to.macs[i]-from.macs[i])
-		busiest = max(busiest, to.cpus[i]-from.cpus[i])
+		busiest = max(busiest, to.cpuByReplica[i]-from.cpuByReplica[i])
 	}
 	if x.Costs.Charged() { // without CPU profiles, CPU time and the price of hosts are unknown
 		w.CPU, w.MaxReplicaCPU = new(to.cpu-from.cpu), &busiest
 		w.Hosts, w.Traffic = x.Metered(
-			func(h netsim.HostID) int64 { return to.hosts[h] - from.hosts[h] },
+			func(h netsim.HostID) int64 { return to.cpuByHost[h] - from.cpuByHost[h] },
 			func(h netsim.HostID) int64 { return to.sent[h] - from.sent[h] + to.received[h] - from.received[h] })
-		if x.s.Prices.Traffic == 0 { // that price replaces all prices of the topology
+		if x.s.Prices.Traffic == 0 { // a traffic price in the scenario would replace all prices of the topology
 			w.Traffic = append(w.Traffic, x.uplinkTraffic(from, to)...)
 		}
 	}

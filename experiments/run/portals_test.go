@@ -60,7 +60,8 @@ func TestQuorumNeverAbortsBehindOneActivePortal(t *testing.T) {
 	}
 }
 
-// The devices stay with the second portal, so the first must leave the clock to it.
+// The devices stay with the second portal after the failover, so the restarted first portal must let the second portal
+// advance ledger time. The cluster must then switch back to Quorum.
 func TestQuorumReturnsAfterAReplicaAndItsPortalRestart(t *testing.T) {
 	r := simulatePortals(t, "gateways.count=2", "gateways.place=replicas", "workload.think=4s", "window.measure=30s",
 		"faults=[{kind: crash, nodes: [0], at: 2s, for: 6s}]")
@@ -160,7 +161,8 @@ func TestIdlePortalSendsTicksThroughItsFirstSender(t *testing.T) {
 	require.Equal(t, openRequests{s.GatewayIDs(0)[2]: true}, open)
 }
 
-// The devices repeat their registrations at the standby. A second execution or a lost receipt would reject them.
+// After the portal crashes, the devices resend their registrations to the standby portal. No registration may be
+// rejected, as it would be if it were executed twice or its receipt were lost.
 func TestStandbyAnswersForAPortalThatDiesWithAFullWindow(t *testing.T) {
 	for _, protocol := range testenv.Sample(portalProtocols, 1) {
 		t.Run(protocol, func(t *testing.T) {
@@ -169,7 +171,7 @@ func TestStandbyAnswersForAPortalThatDiesWithAFullWindow(t *testing.T) {
 			x, _ := runUntilInFlight(t, s, batcher.WindowSize)
 			require.NoError(t, x.Sim.Crash(s.GatewayIDs(0)[0]))
 			before := completedOperations(x)
-			out, err := x.play(t.Context())
+			out, err := x.runToEnd(t.Context())
 			require.NoError(t, err)
 			require.Empty(t, out.Result.Safety.Violations)
 			require.Zero(t, out.Result.Failed+out.Result.Rejected+out.Result.TimedOut)
@@ -179,14 +181,14 @@ func TestStandbyAnswersForAPortalThatDiesWithAFullWindow(t *testing.T) {
 }
 
 func completedOperations(x *run) (count int) {
-	for _, l := range x.load.Loads {
+	for _, l := range x.workload.Loads {
 		count += int(l.Stats().Completed)
 	}
 	return count
 }
 
-// The portal restarts without its ledger, whose first blocks are pruned. A repeated transaction that did not get its
-// first result would count as failed.
+// The portal restarts without its copy of the ledger, after the first blocks have been pruned. A resent transaction
+// must still get its original result; otherwise it counts as failed.
 func TestDevicesGetTheirResultsFromARestartedPortal(t *testing.T) {
 	simulatePortals(t, "protocol=chain", "options.certificates=8", "options.checkpoint=16", "workload.keys=100",
 		"workload.think=2s", "window.measure=12s", "faults=[{kind: crash, nodes: [g0], at: 6s, for: 500ms}]")

@@ -10,19 +10,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/load"
 )
 
-// progress tracks the executions, views and leaders of the correct replicas. It also tracks the unanswered requests of
+// progressTracker tracks the executions, views and leaders of the correct replicas. It also tracks the unanswered requests of
 // the ledger-time collector and of the agents that inject blocks into the gossip.
-type progress struct {
-	executed []int64  // requests executed for the first time
-	maxIndex []uint64 // highest index executed or adopted so far
-	view     []uint64
-	faulty   []bool
-	primary  protocols.NodeID
-	views    map[viewKey]bool
-	// openAgentOps holds the unanswered operations that the collector and the agents invoked before the time until. They
-	// must be answered like any client's operations.
+type progressTracker struct {
+	executedCounts []int64  // requests executed for the first time
+	maxIndex       []uint64 // highest index executed or adopted so far
+	view           []uint64
+	faulty         []bool
+	primary        protocols.NodeID
+	views          map[viewKey]bool
+	// openAgentOps holds the unanswered operations that the ledger-time collector and the gossip agents invoked before
+	// loadEnd. These operations must be answered like those of any client.
 	collector    protocols.NodeID
-	until        protocols.Time
+	loadEnd      protocols.Time
 	openAgentOps map[protocols.RequestKey]bool
 }
 
@@ -31,37 +31,38 @@ type viewKey struct {
 	view uint64
 }
 
-func newProgress(n int, collector protocols.NodeID, until protocols.Time) *progress {
-	return &progress{
-		executed: make([]int64, n), maxIndex: make([]uint64, n), view: make([]uint64, n), faulty: make([]bool, n), views: make(map[viewKey]bool),
-		collector: collector, until: until, openAgentOps: make(map[protocols.RequestKey]bool),
+func newProgressTracker(n int, collector protocols.NodeID, until protocols.Time) *progressTracker {
+	return &progressTracker{
+		executedCounts: make([]int64, n), maxIndex: make([]uint64, n), view: make([]uint64, n),
+		faulty: make([]bool, n), views: make(map[viewKey]bool),
+		collector: collector, loadEnd: until, openAgentOps: make(map[protocols.RequestKey]bool),
 	}
 }
 
 // Observe implements protocols.Observer.
-func (p *progress) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (p *progressTracker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if node == p.collector || node.IsClient() && node >= scenario.FirstValidator {
 		k := protocols.RequestKey{Client: node, Timestamp: ev.Timestamp}
 		switch {
-		case ev.Kind == protocols.EventInvoked && at < p.until:
+		case ev.Kind == protocols.EventInvoked && at < p.loadEnd:
 			p.openAgentOps[k] = true
 		case ev.Kind == protocols.EventAccepted:
 			delete(p.openAgentOps, k)
 		}
 		return
 	}
-	if !node.IsReplica() || int(node) >= len(p.executed) || p.faulty[node] {
+	if !node.IsReplica() || int(node) >= len(p.executedCounts) || p.faulty[node] {
 		return
 	}
 	switch ev.Kind {
 	case protocols.EventExecuted:
 		if ev.Index > p.maxIndex[node] { // ignores re-execution after a restart
 			p.maxIndex[node] = ev.Index
-			p.executed[node]++
+			p.executedCounts[node]++
 		}
 	case protocols.EventRolledBack:
 		if ev.Index < p.maxIndex[node] {
-			p.executed[node] -= int64(p.maxIndex[node] - ev.Index)
+			p.executedCounts[node] -= int64(p.maxIndex[node] - ev.Index)
 			p.maxIndex[node] = ev.Index
 		}
 	case protocols.EventTransfer:
@@ -82,10 +83,10 @@ func (p *progress) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 }
 
 // Finish implements protocols.Observer.
-func (p *progress) Finish(protocols.Time) []protocols.Violation { return nil }
+func (p *progressTracker) Finish(protocols.Time) []protocols.Violation { return nil }
 
 // clientProcess is the load generator of one client process.
 type clientProcess struct {
 	load.Load
-	ignored bool // Byzantine: the run does not wait for its requests, and they are not measured
+	isByzantine bool // Byzantine: the run does not wait for its requests, and they are not measured
 }

@@ -10,21 +10,21 @@ import (
 // maxRatios limits the list of comparisons. At one comparison per second, it covers more than an hour.
 const maxRatios = 4096
 
-// ratios records one correct replica's comparisons of the master and backup instances, in protocols such as RBFT.
-type ratios struct {
-	correct func(protocols.NodeID) bool
-	node    protocols.NodeID // the first replica with a comparison
-	list    []result.Ratio
+// ratioRecorder records one correct replica's comparisons of the master and backup instances, in protocols such as RBFT.
+type ratioRecorder struct {
+	isCorrect func(protocols.NodeID) bool
+	node      protocols.NodeID // the first replica with a comparison
+	list      []result.Ratio
 }
 
-func newRatios(correct func(protocols.NodeID) bool) *ratios {
-	return &ratios{correct: correct, node: protocols.Nobody}
+func newRatioRecorder(correct func(protocols.NodeID) bool) *ratioRecorder {
+	return &ratioRecorder{isCorrect: correct, node: protocols.Nobody}
 }
 
 // Observe implements protocols.Observer.
-func (x *ratios) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (x *ratioRecorder) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	c, ok := ev.Numbers.(protocols.InstancesCompared)
-	if !ok || !x.correct(node) || x.node != protocols.Nobody && node != x.node || len(x.list) >= maxRatios {
+	if !ok || !x.isCorrect(node) || x.node != protocols.Nobody && node != x.node || len(x.list) >= maxRatios {
 		return
 	}
 	x.node = node
@@ -32,4 +32,4 @@ func (x *ratios) Observe(at protocols.Time, node protocols.NodeID, ev *protocols
 }
 
 // Finish implements protocols.Observer.
-func (x *ratios) Finish(protocols.Time) []protocols.Violation { return nil }
+func (x *ratioRecorder) Finish(protocols.Time) []protocols.Violation { return nil }

@@ -14,24 +14,26 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// recovery measures [result.Recovery].
-type recovery struct {
+// recoveryMeter measures [result.Recovery].
+type recoveryMeter struct {
 	start, crash, recovered, end protocols.Time
 	timeout, failover            time.Duration
-	failedOver                   map[int]protocols.Time // by radio
-	before, after                period
+	failoverEndByRadio           map[int]protocols.Time // when each client host finished failing over
+	before, after                latencyHistogram
 }
 
-// newRecovery returns nil unless an open load uses portals, the only fault is a permanent crash, and the window covers
-// both periods.
-func newRecovery(s *scenario.Scenario) *recovery {
+// newRecoveryMeter returns a meter for the latencies before a crash and after the recovery. It returns nil unless:
+//   - the load is an open loop through portals;
+//   - the only fault is a permanent crash;
+//   - the measurement window begins before the crash and ends after the recovery.
+func newRecoveryMeter(s *scenario.Scenario) *recoveryMeter {
 	if !s.Gateways.Options().Portals || s.Workload.Kind != workloads.Open || len(s.Faults) != 1 {
 		return nil
 	}
 	f, timeout := &s.Faults[0], s.Workload.Timeout.Std()
-	m := &recovery{
+	m := &recoveryMeter{
 		start: protocols.Time(s.Window.Start()), crash: protocols.Time(f.At), end: protocols.Time(s.Window.End()),
-		recovered: protocols.Time(f.At).Add(timeout), timeout: timeout, failedOver: map[int]protocols.Time{},
+		recovered: protocols.Time(f.At).Add(timeout), timeout: timeout, failoverEndByRadio: map[int]protocols.Time{},
 	}
 	if f.Kind != "crash" || f.On != nil || f.For != 0 || m.crash <= m.start || m.recovered >= m.end {
 		return nil
@@ -40,7 +42,7 @@ func newRecovery(s *scenario.Scenario) *recovery {
 		if !slices.ContainsFunc(f.Nodes, func(n scenario.Node) bool { return runsPortal(s, n, portal) }) {
 			break
 		}
-		m.failover += 2 * s.Gateways.Patience.Std() // for the transaction, and for a status request
+		m.failover += 2 * s.Gateways.Patience.Std() // one timeout for the transaction, and one for a status request
 	}
 	const digits = 3
 	m.before.Histogram = hdrhistogram.New(1, int64(timeout), digits)
@@ -56,14 +58,14 @@ func runsPortal(s *scenario.Scenario, n scenario.Node, portal int) bool {
 	return ok && gateway == portal
 }
 
-func (m *recovery) add(radio int, s *protocols.Sample) {
+func (m *recoveryMeter) add(radio int, s *protocols.Sample) {
 	if m == nil {
 		return
 	}
-	if s.Finished > m.crash && s.Retransmissions > 0 && m.failedOver[radio] == 0 {
-		m.failedOver[radio] = s.Sent.Add(m.failover)
+	if s.Finished > m.crash && s.Retransmissions > 0 && m.failoverEndByRadio[radio] == 0 {
+		m.failoverEndByRadio[radio] = s.Sent.Add(m.failover)
 	}
-	var p *period
+	var p *latencyHistogram
 	switch {
 	case s.Intended >= m.start && s.Finished < m.crash:
 		p = &m.before
@@ -72,15 +74,15 @@ func (m *recovery) add(radio int, s *protocols.Sample) {
 	default:
 		return
 	}
-	latency := min(max(s.Finished.Sub(max(s.Intended, m.failedOver[radio])), 0), m.timeout)
+	latency := min(max(s.Finished.Sub(max(s.Intended, m.failoverEndByRadio[radio])), 0), m.timeout)
 	if s.Outcome == protocols.TimedOut || s.Outcome == protocols.Dropped {
 		latency, p.censored = m.timeout, p.censored+1
 	}
-	_ = p.RecordValue(int64(latency)) // it is within the range
+	_ = p.RecordValue(int64(latency)) // cannot fail: the latency is capped at the histogram's maximum
 	p.sum, p.longest = p.sum+int64(latency), max(p.longest, int64(latency))
 }
 
-func (m *recovery) result() *result.Recovery {
+func (m *recoveryMeter) result() *result.Recovery {
 	if m == nil {
 		return nil
 	}
@@ -90,12 +92,12 @@ func (m *recovery) result() *result.Recovery {
 	}
 }
 
-// period holds latencies in nanoseconds.
-type period struct {
+// latencyHistogram holds latencies in nanoseconds.
+type latencyHistogram struct {
 	*hdrhistogram.Histogram
 	sum, longest, censored int64
 }
 
-func (p *period) summary() result.Latency {
+func (p *latencyHistogram) summary() result.Latency {
 	return result.Summarise(p.Histogram, p.sum, p.longest, p.censored)
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// confirmingRatio is the rise in goodput, 1.25, from which a doubled resource counts as the bottleneck.
-const confirmingRatio = result.Fixed(1_250_000)
+// minBottleneckSpeedup is 1.25. A resource counts as the bottleneck only if doubling it raises the goodput by at least
+// this factor.
+const minBottleneckSpeedup = result.Fixed(1_250_000)
 
 // confirmBottleneck repeats a finished run with each resource doubled, if the scenario asks for that.
 func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *result.Result) error {
@@ -22,7 +23,7 @@ func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *res
 		return nil
 	}
 	b := new(result.Bottleneck)
-	doublings := x.doublings()
+	doublings := x.resourceDoublings()
 	for i, d := range doublings {
 		rerun := result.Rerun{Resource: d.resource, Change: d.change, MeanLatencyMS: result.None}
 		doubled, err := d.run(ctx, c, *x.s, len(doublings)-1-i)
@@ -38,30 +39,30 @@ func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *res
 		b.Reruns = append(b.Reruns, rerun)
 	}
 	slices.SortStableFunc(b.Reruns, func(p, q result.Rerun) int { return cmp.Compare(q.GoodputTPS, p.GoodputTPS) })
-	if best := b.Reruns[0]; best.GoodputRatio >= confirmingRatio {
+	if best := b.Reruns[0]; best.GoodputRatio >= minBottleneckSpeedup {
 		b.Resource = best.Resource
 	}
 	r.Bottleneck = b
 	return nil
 }
 
-// run simulates a copy of a scenario with the doubling applied, over the same window. following counts the
-// reruns after it.
-func (d doubling) run(
+// run simulates a copy of a scenario with the resource doubled, over the same window. The parameter following is the
+// number of reruns that remain after this one.
+func (d resourceDoubling) run(
 	ctx context.Context, c *scenario.Catalog, s scenario.Scenario, following int,
 ) (*result.Result, error) {
-	if d.scenario != nil {
-		if err := d.scenario(c, &s); err != nil {
+	if d.changeScenario != nil {
+		if err := d.changeScenario(c, &s); err != nil {
 			return nil, err
 		}
 	}
 	s.Explain, s.Trace, s.Checks.Linearizability = "", scenario.Default().Trace, false
 	x := newRun(&s, Options{})
-	x.changeHardware, x.watched.Following = d.hardware, following
+	x.changeHardware, x.watchedRun.Following = d.changeHardware, following
 	if err := x.build(c); err != nil {
 		return nil, err
 	}
-	out, err := x.playWatched(ctx)
+	out, err := x.runWithWatcher(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ func TestSelfCheckDetectsRecorderWithWrongWindow(t *testing.T) {
 			Start: s.Window.Start(), End: s.Window.End() * 3 / 4, Timeout: s.Workload.Timeout.Std(),
 		})
 		require.NoError(t, err)
-		out, err := x.play(t.Context())
+		out, err := x.runToEnd(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, exit.Invalid, out.Result.ExitCode())
 		require.Contains(t, loadcheck.Failure(out.Result), want)
@@ -78,7 +78,7 @@ func TestSelfCheckDetectsUplinkAboveItsRate(t *testing.T) {
 	x := newRun(s, Options{})
 	require.NoError(t, x.build(Catalog()))
 	x.Topology.Places[0].Uplink.Up = topology.ConstantRate(1000) // the queues keep the earlier rate
-	out, err := x.play(t.Context())
+	out, err := x.runToEnd(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, exit.Invalid, out.Result.ExitCode())
 	require.Contains(t, loadcheck.Failure(out.Result), "the uplink from")

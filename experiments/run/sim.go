@@ -44,9 +44,9 @@ const (
 	livenessBound = time.Minute
 	chainID       = 7
 	clusterID     = 1
-	// ledgerAuditGap is the minimum number of transactions between two audits of the marketplace. A large ledger has
+	// minTransactionsBetweenAudits is the minimum number of transactions between two audits of the marketplace. A large ledger has
 	// far more rows than a checkpoint interval changes, so an audit at every checkpoint would dominate the run.
-	ledgerAuditGap = 10_000
+	minTransactionsBetweenAudits = 10_000
 )
 
 // netsim notifies the checker of restarts, which observe.Config.Restarts relies on.
@@ -55,40 +55,40 @@ var _ netsim.Restarter = (*observe.Checker)(nil)
 // run is one simulation of a scenario.
 type run struct {
 	*assembly.Assembly
-	s              *scenario.Scenario
-	opt            Options
-	load           *workloads.Workload
-	loads          []clientProcess
-	progress       *progress
-	switches       *switches // nil unless the protocol is a composition
-	ratios         *ratios
-	recovery       *recovery
-	order          *contention.Order
-	meter          *contention.Meter
-	checker        *observe.Checker
-	liveness       *liveness.Checker // nil without checks.liveness, or if GST is not known in advance
-	anarchy        *observe.Anarchy  // nil if the protocol's guarantees do not depend on anarchy
-	gossip         *gossip.Meter     // nil without gossip
-	history        *observe.History
-	recorder       *result.Recorder
-	evidence       loadcheck.Evidence
-	timeline       []result.ReplicaRow
-	lastNodeStats  []netsim.NodeStats // at the last timeline sample
-	types          typeRows
-	watched        simwatch.Run
-	executed       []int64 // per replica, at the last timeline sample
-	timelineFull   bool    // the timeline has reached its bound
-	trace          *traceFile
-	requests       *requestFile
-	pathSum        netsim.CriticalPath      // sum over the answered requests in the window
-	changeHardware func(*assembly.Assembly) // changes the hardware of a rerun; may be nil
-	windowCounters []counters               // at the start and the end of the window
+	s                  *scenario.Scenario
+	opt                Options
+	workload           *workloads.Workload
+	loads              []clientProcess
+	progress           *progressTracker
+	switches           *switchRecorder // nil unless the protocol is a composition
+	ratios             *ratioRecorder
+	recovery           *recoveryMeter
+	order              *contention.Order
+	meter              *contention.Meter
+	checker            *observe.Checker
+	liveness           *liveness.Checker // nil without checks.liveness, or if GST is not known in advance
+	anarchy            *observe.Anarchy  // nil if the protocol's guarantees do not depend on anarchy
+	gossip             *gossip.Meter     // nil without gossip
+	history            *observe.History
+	recorder           *result.Recorder
+	evidence           loadcheck.Evidence
+	timeline           []result.ReplicaRow
+	lastNodeStats      []netsim.NodeStats // at the last timeline sample
+	messageStats       messageStatsWriter
+	watchedRun         simwatch.Run
+	lastExecutedCounts []int64 // per replica, at the last timeline sample
+	timelineFull       bool    // the timeline has reached its bound
+	trace              *traceFile
+	requests           *requestFile
+	criticalPathSum    netsim.CriticalPath      // sum over the answered requests in the window
+	changeHardware     func(*assembly.Assembly) // changes the hardware of a rerun; may be nil
+	windowCounters     []counters               // at the start and the end of the window
 
-	// For a ledger of a federation, or for its baseline.
-	ledger      *fedsim.Ledger
-	samples     []protocols.Sample // of the current step
-	amendCrew   func(*assembly.Crew)
-	reconnected protocols.Time // the end of the last outage of an uplink
+	// The remaining fields are used only for a ledger of a federation, or for the federation's single-cluster baseline.
+	ledger        *fedsim.Ledger
+	samples       []protocols.Sample // of the current step
+	amendCrew     func(*assembly.Crew)
+	reconnectedAt protocols.Time // the end of the last outage of an uplink
 }
 
 // Sim runs a resolved scenario in the simulator. An error means that the run itself failed; broken invariants
@@ -120,13 +120,13 @@ func Sim(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Opt
 	return out, nil
 }
 
-// simulate plays a run that has been built, with the callbacks of its options.
+// simulate executes a run that has been built, and calls the callbacks in x.opt.
 func (x *run) simulate(ctx context.Context) (*result.Outcome, error) {
 	if x.opt.Ready != nil {
 		x.opt.Ready()
 	}
 	start := time.Now()
-	out, err := x.playWatched(ctx)
+	out, err := x.runWithWatcher(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ func (x *run) describeSim(wall time.Duration) *result.Sim {
 }
 
 func newRun(s *scenario.Scenario, opt Options) *run {
-	return &run{s: s, opt: opt, executed: make([]int64, s.Machines()), recovery: newRecovery(s)}
+	return &run{s: s, opt: opt, lastExecutedCounts: make([]int64, s.Machines()), recovery: newRecoveryMeter(s)}
 }
 
 func (x *run) build(c *scenario.Catalog) error {
@@ -172,25 +172,25 @@ func (x *run) build(c *scenario.Catalog) error {
 	if x.changeHardware != nil {
 		x.changeHardware(x.Assembly)
 	}
-	if x.load, err = newWorkload(s.Spec(), workloads.Env{
+	if x.workload, err = newWorkload(s.Spec(), workloads.Env{
 		Scheme: netsim.AppSchemeOf(&x.Kernel), Chain: chainID, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Seed: uint64(s.Seed),
 		CopyGenesis: true, Rules: market.MaxRules(), SharedExecution: x.sharedExecution(),
 	}); err != nil {
 		return err
 	}
-	x.Kernel.Ledger = x.load.Genesis != nil
-	if err := x.Equip(x.load.NewApplication, x.load.Agents); err != nil {
+	x.Kernel.Ledger = x.workload.Genesis != nil
+	if err := x.Equip(x.workload.NewApplication, x.workload.Agents); err != nil {
 		return err
 	}
-	classes := x.load.App.Classes
+	classes := x.workload.App.Classes
 	if x.ledger != nil { // skip the large per-class histograms; the federation records them for all sites
 		classes = nil
 	}
 	if x.recorder, err = x.newRecorder(classes); err != nil {
 		return err
 	}
-	if x.requests, err = newRequestFile(s, x.load.App.Classes); err != nil {
+	if x.requests, err = newRequestFile(s, x.workload.App.Classes); err != nil {
 		return err
 	}
 	if err := x.configureTracing(); err != nil {
@@ -200,7 +200,7 @@ func (x *run) build(c *scenario.Catalog) error {
 		return err
 	}
 	crew := assembly.Crew{Process: x.newProcessLoad, Primary: func() protocols.NodeID { return x.progress.primary }}
-	crew.Observers = x.observers()
+	crew.Observers = x.newObservers()
 	crew.Checker = x.checker
 	if x.history != nil {
 		crew.Ordered = func(client protocols.NodeID, op []byte) { x.history.Beside(x.Sim.Now(), client, op) }
@@ -211,13 +211,13 @@ func (x *run) build(c *scenario.Catalog) error {
 		}
 		return inner
 	}
-	if x.load.Collector != nil {
+	if x.workload.Collector != nil {
 		crew.Collector = func(inner protocols.Client, id protocols.NodeID) protocols.Client {
-			return x.load.Collector(crew.Agent(inner, id))
+			return x.workload.Collector(crew.Agent(inner, id))
 		}
 	}
-	if x.load.Gateways != nil {
-		x.UseGateways(&crew, x.load, crew.Agent, func(instance uint64, n int) { x.switches.countAnswered(x.Sim.Now(), instance, n) })
+	if x.workload.Gateways != nil {
+		x.UseGateways(&crew, x.workload, crew.Agent, func(instance uint64, n int) { x.switches.countAnswered(x.Sim.Now(), instance, n) })
 	}
 	if x.amendCrew != nil {
 		x.amendCrew(&crew)
@@ -227,7 +227,7 @@ func (x *run) build(c *scenario.Catalog) error {
 
 func (x *run) newRecorder(classes []string) (*result.Recorder, error) {
 	return result.NewRecorder(result.RecorderConfig{
-		Classes: classes, Outcomes: x.load.Outcomes, StoryEvents: x.load.StoryEvents,
+		Classes: classes, Outcomes: x.workload.Outcomes, StoryEvents: x.workload.StoryEvents,
 		Start: x.s.Window.Start(), End: x.s.Window.End(), Timeout: x.s.Workload.Timeout.Std(),
 	})
 }
@@ -250,11 +250,11 @@ func (x *run) configureTracing() error {
 	return nil
 }
 
-// observers creates the observers of the run.
-func (x *run) observers() []protocols.Observer {
+// newObservers creates the observers of the run.
+func (x *run) newObservers() []protocols.Observer {
 	s := x.s
 	end := protocols.Time(s.Window.Total())
-	x.progress = newProgress(s.Machines(), x.Collector(), end)
+	x.progress = newProgressTracker(s.Machines(), x.Collector(), end)
 	for i := range x.progress.faulty {
 		x.progress.faulty[i] = x.Faulty(protocols.NodeID(i))
 	}
@@ -270,8 +270,8 @@ func (x *run) observers() []protocols.Observer {
 	if s.Checks.Liveness && !x.hasTriggeredFault() {
 		x.liveness = liveness.New(x.gst(), x.maxRequestWait())
 	}
-	if x.load.Genesis != nil {
-		oc.AuditGap = ledgerAuditGap
+	if x.workload.Genesis != nil {
+		oc.AuditGap = minTransactionsBetweenAudits
 	}
 	if s.Checks.Linearizability {
 		scheme := netsim.AppSchemeOf(&x.Kernel)
@@ -285,12 +285,12 @@ func (x *run) observers() []protocols.Observer {
 		oc.History = x.history
 	}
 	x.checker = observe.New(oc)
-	x.ratios = newRatios(x.Correct)
+	x.ratios = newRatioRecorder(x.Correct)
 	from, to := protocols.Time(s.Window.Start()), protocols.Time(s.Window.End())
-	x.order = contention.NewOrder(s.Machines(), from, to, divergence(s, x.Topology))
-	x.meter = contention.NewMeter(x.load.App.Touches, from, to)
+	x.order = contention.NewOrder(s.Machines(), from, to, arrivalOrderModel(s, x.Topology))
+	x.meter = contention.NewMeter(x.workload.App.Touches, from, to)
 	list := []protocols.Observer{x.checker, x.progress, x.ratios, x.order}
-	if x.switches = newSwitches(x.Entry, x.Correct, x.Collector(), from, to); x.switches != nil {
+	if x.switches = newSwitchRecorder(x.Entry, x.Correct, x.Collector(), from, to); x.switches != nil {
 		list = append(list, x.switches)
 	}
 	if x.anarchy != nil {
@@ -305,17 +305,17 @@ func (x *run) observers() []protocols.Observer {
 // newProcessLoad creates the load of a client process. Requests of Byzantine clients are neither awaited nor measured.
 func (x *run) newProcessLoad(i int, p scenario.Process) (assembly.Load, error) {
 	first := protocols.FirstClient + protocols.NodeID(p.First)
-	l := clientProcess{Load: x.load.Loads[i], ignored: x.Lies(first)} // a Byzantine client has a process of its own
+	l := clientProcess{Load: x.workload.Loads[i], isByzantine: x.Lies(first)} // a Byzantine client has a process of its own
 	x.loads = append(x.loads, l)
 	var driver protocols.Load = l
 	// with gateways, the history records the gateways' requests, because those are the requests that get ordered
 	if x.history != nil && x.s.Gateways == nil {
 		driver = x.history.LoadFrom(first, driver)
 	}
-	if !l.ignored && x.liveness != nil {
+	if !l.isByzantine && x.liveness != nil {
 		driver = x.liveness.Watch(driver, first)
 	}
-	if !l.ignored {
+	if !l.isByzantine {
 		tap := loadcheck.NewTap(x.s)
 		x.evidence.Taps = append(x.evidence.Taps, tap)
 		driver = clienttap.Load(driver, first, clienttap.Listener{
@@ -327,7 +327,7 @@ func (x *run) newProcessLoad(i int, p scenario.Process) (assembly.Load, error) {
 			Completed: func(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
 				tap.Completed(at, c.ID)
 				x.meter.Completed(at, client, c.ID)
-				x.switches.countAnswered(at, c.View, 1) // a device reports no instance; its gateway counts for it
+				x.switches.countAnswered(at, c.View, 1) // a device reports no instance, so its gateway does the counting
 			},
 			Restarted: func(at protocols.Time, client protocols.NodeID) {
 				tap.Abandon(at)
@@ -335,8 +335,8 @@ func (x *run) newProcessLoad(i int, p scenario.Process) (assembly.Load, error) {
 			},
 		})
 	}
-	return assembly.Load{Load: driver, Outstanding: x.load.Outstanding, Record: func(sample protocols.Sample) {
-		if !l.ignored {
+	return assembly.Load{Load: driver, Outstanding: x.workload.Outstanding, Record: func(sample protocols.Sample) {
+		if !l.isByzantine {
 			x.recorder.Add(sample)
 			if x.ledger != nil {
 				x.samples = append(x.samples, sample)
@@ -344,15 +344,15 @@ func (x *run) newProcessLoad(i int, p scenario.Process) (assembly.Load, error) {
 			x.requests.add(&sample)
 			x.addCriticalPath(&sample)
 			x.recovery.add(i, &sample)
-			if x.watched.Answered++; sample.Outcome == protocols.TimedOut {
-				x.watched.TimedOut++
+			if x.watchedRun.Answered++; sample.Outcome == protocols.TimedOut {
+				x.watchedRun.TimedOut++
 			}
 		}
 	}}, nil
 }
 
-// play runs the simulation to its end and gathers the outcome.
-func (x *run) play(ctx context.Context) (*result.Outcome, error) {
+// runToEnd runs the simulation to its end and gathers the outcome.
+func (x *run) runToEnd(ctx context.Context) (*result.Outcome, error) {
 	total := protocols.Time(x.s.Window.Total())
 	if err := x.advance(ctx, total); err != nil {
 		return nil, err
@@ -402,7 +402,7 @@ func (x *run) runUntil(ctx context.Context, until protocols.Time) error {
 	return nil
 }
 
-// closeLoads ends the measurement, also of a run that was stopped before the end of its window.
+// closeLoads ends the measurement, even if the run was stopped before the end of its window.
 func (x *run) closeLoads() {
 	for len(x.windowCounters) < 2 {
 		x.windowCounters = append(x.windowCounters, x.readCounters())
@@ -432,7 +432,7 @@ func (x *run) hasTriggeredFault() bool {
 
 // gst returns the global stabilization time (GST): the time at which the last temporary fault ends.
 func (x *run) gst() protocols.Time {
-	t := x.reconnected
+	t := x.reconnectedAt
 	for _, f := range x.s.Faults {
 		t = max(t, protocols.Time(f.At+f.For))
 	}
@@ -444,7 +444,7 @@ func (x *run) gst() protocols.Time {
 func (x *run) openRequestCount() int {
 	n := len(x.progress.openAgentOps)
 	for _, l := range x.loads {
-		if !l.ignored {
+		if !l.isByzantine {
 			st := l.Stats()
 			n += st.Open + st.Waiting
 		}

@@ -138,8 +138,8 @@ workload: {kind: open, arrivals: constant, rate: 200/s, timeout: 2s}
 	require.Equal(t, result.Invalid, state, "the single client is the bottleneck, not the system")
 }
 
-// The collector of ledger time is a client, too: a run does not end while a tick
-// that was invoked in time is under way.
+// A run must not end while a clock tick that was submitted during the load is unanswered, because the collector of
+// ledger time counts as a client too.
 func TestRunWaitsForTheLastTick(t *testing.T) {
 	for _, seed := range testenv.Sample([]string{"1", "2", "3", "4", "5", "6"}, 2) {
 		out := simulate(t, "{protocol: pbft, seed: "+seed+", duration: 2s, topology: ec2, workload: {app: market, kind: open, rate: 1/s}}", Options{})
@@ -147,8 +147,7 @@ func TestRunWaitsForTheLastTick(t *testing.T) {
 	}
 }
 
-// A topology that names profiles for its places gives them to the hosts there, unless
-// the scenario names costs.
+// Each host gets the CPU profile that the topology names for its place, unless the scenario sets the key "costs".
 func TestHostsHaveTheProfilesOfTheirPlaces(t *testing.T) {
 	const text = "{protocol: pbft, n: 5, f: 1, duration: 500ms, topology: t7-heterogeneous, transport: tcp, clients: 4"
 	names := func(r *result.Result) (list []string) {
@@ -317,7 +316,7 @@ func TestMessagesByTypeAddUp(t *testing.T) {
 			}
 		}
 	}})
-	i := slices.IndexFunc(out.Attachments, func(a result.Attachment) bool { return a.Name == typesFile })
+	i := slices.IndexFunc(out.Attachments, func(a result.Attachment) bool { return a.Name == messageStatsFile })
 	require.GreaterOrEqual(t, i, 0)
 	z, err := zstd.NewReader(bytes.NewReader(out.Attachments[i].Data))
 	require.NoError(t, err)

@@ -8,8 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// quorum, chain and zlight run message for message like the composition of that instance with a Backup, so the tests
-// of compositions cover them. A crash makes both instances serve.
+// The protocols quorum, chain and zlight must each send exactly the same messages as a composition of that instance
+// with a Backup instance. The tests of compositions therefore cover these protocols too. The scenario includes a crash,
+// so that both instances serve requests.
 func TestSingleInstanceEqualsItsComposition(t *testing.T) {
 	const rest = ", clients: 1, duration: 1s, workload: {think: 5ms}, faults: [{kind: crash, at: 200ms, nodes: [3]}]}"
 	for _, name := range []string{"quorum", "chain", "zlight"} {

@@ -21,7 +21,8 @@ func simulateStress(t *testing.T, protocol string, keys ...string) *result.Resul
 		", checks: {linearizability: false, liveness: false, liveness_bound: 1ms}}", Options{}).Result
 }
 
-// With fixed timing the nodes start from the timeouts of a LAN, as in a deployed cluster.
+// With "timing: fixed", the nodes start with LAN timeouts, as in a deployed cluster. They must adapt to NB-IoT, and
+// commit more than 80 % as many requests as with long timeouts.
 func TestTimeoutsAdaptToNBIoT(t *testing.T) {
 	const (
 		small = "workload: {request_bytes: 128B, timeout: 1h}, window: {warmup: 2m, measure: 8m, cooldown: 0s}"
@@ -49,7 +50,8 @@ func TestTimeoutsAdaptToNBIoT(t *testing.T) {
 	}
 }
 
-// Most clients of the spike still address Quorum, so their first requests are wasted and delay Chain's requests.
+// Aliph must stay in Chain during a load spike. Most of the newly active clients still address Quorum, so their first
+// requests are wasted and delay Chain's requests.
 func TestAliphKeepsChainInASpike(t *testing.T) {
 	got := simulateStress(t, "aliph", "topology: lan-25mbit, clients: 1024, window: {warmup: 3s, measure: 10s, cooldown: 0s}",
 		`workload: {kind: open, request_bytes: 4kB, timeout: 1h, arrivals: "piecewise:0s=5k/s,20ms=71/s,3s=7810/s"}`)
@@ -57,7 +59,8 @@ func TestAliphKeepsChainInASpike(t *testing.T) {
 	require.Greater(t, got.Committed, int64(5000))
 }
 
-// The spike begins during the trial of Aardvark, whose primary still has a full link when the next Chain starts.
+// A load spike begins while R-Aliph is trying out Aardvark. The primary's link is therefore still saturated when the
+// next Chain instance starts. R-Aliph must stay in that instance nevertheless.
 func TestRAliphKeepsChainAfterAnOverloadedTrial(t *testing.T) {
 	testenv.Long(t)
 	got := simulateStress(t, "r-aliph", "topology: lan-25mbit, clients: 1024, window: {warmup: 3s, measure: 29s, cooldown: 0s}",
@@ -79,7 +82,8 @@ func TestSlowPhaseDoesNotDelayTheNextViewChange(t *testing.T) {
 	}
 }
 
-// If the nodes propagated all requests at once, the first votes would wait behind them.
+// RBFT must keep ordering during a burst of requests. If the nodes propagated the whole burst at once, the first votes
+// would queue behind it.
 func TestRBFTOrdersWhileABurstIsPropagated(t *testing.T) {
 	testenv.Campaign(t)
 	got := simulateStress(t, "rbft", "f: 2, topology: t1-site, clients: 4096, workload: {request_bytes: 300B, timeout: 1h}",
@@ -88,8 +92,9 @@ func TestRBFTOrdersWhileABurstIsPropagated(t *testing.T) {
 	require.Zero(t, got.ViewChanges)
 }
 
-// Only the crashed root had the open requests, so the clients must retransmit while the replicas still wait for it.
-// The root crashes while the first block is uncommitted. Idle replicas would not be waiting, and need a second timeout.
+// The root of Kauri's tree crashes while it alone has the outstanding requests. The clients must retransmit while the
+// replicas are still waiting for the root. The crash precedes the first commit, because idle replicas would not be
+// waiting for the root and would need a second timeout.
 func TestKauriServesAllClientsOneTimeoutAfterACrash(t *testing.T) {
 	for seed := 1; seed <= 4; seed++ {
 		got := simulateStress(t, "kauri", "clients: 16, workload: {think: 50ms, timeout: 1h}, faults: [{kind: crash, at: 35ms, nodes: [0]}]",
@@ -98,7 +103,8 @@ func TestKauriServesAllClientsOneTimeoutAfterACrash(t *testing.T) {
 	}
 }
 
-// The queue at the primary takes minutes to send, while probes return within seconds.
+// The primary needs minutes to send its queued requests, although probes return within seconds. Once the timeouts have
+// adapted, ZLight must not abort.
 func TestZLightDoesNotAbortWhileLargeRequestsAreSent(t *testing.T) {
 	got := simulateStress(t, "zlight", "topology: nb-iot, clients: 16, timing: fixed, workload: {request_bytes: 17kB, timeout: 1h}",
 		"window: {warmup: 40m, measure: 2h, cooldown: 0s}")
@@ -116,7 +122,8 @@ func TestChainLeavesATailThatSlowsDownGradually(t *testing.T) {
 	require.NotEmpty(t, got.Switches)
 }
 
-// Each client needs six open requests, although their latency is close to its timeouts.
+// To sustain the rate, each client must keep six requests outstanding, even though the request latency is close to the
+// client's timeout.
 func TestRBFTPipelinesOnALongPath(t *testing.T) {
 	got := simulate(t, `{protocol: rbft, topology: lan-10ms, clients: 4, duration: 3s, workload: {kind: open, rate: 400/s},
   options: {client_timeout: 200ms, client_timeout_max: 200ms}}`, Options{}).Result

@@ -27,7 +27,8 @@ func requireSteadyAuctions(t *testing.T, text string) *result.Outcome {
 	return out
 }
 
-// The first tick precedes the first arrival, and the run outlasts the horizon, so ledger time has to advance.
+// Auctions must settle at the steady rate despite a crash. The first clock tick precedes the first request, and the run
+// outlasts the workload's time horizon, so ledger time has to keep advancing.
 func TestSteadyStartInAnOpenLoopWithACrash(t *testing.T) {
 	for _, protocol := range testenv.Size([]string{"xpaxos"}, []string{"xpaxos", "quorum", "chain", "rbft", "pbft"}) {
 		requireSteadyAuctions(t, "{protocol: "+protocol+", client_hosts: 8, window: {warmup: 0s, measure: 60s}, "+
@@ -36,7 +37,8 @@ func TestSteadyStartInAnOpenLoopWithACrash(t *testing.T) {
 	}
 }
 
-// The cluster has no quorum for a minute. All clients wait, and thousands of arrivals queue behind them.
+// The cluster has no quorum for a minute, during which thousands of arrivals queue behind the waiting clients.
+// Afterwards, no transaction may be rejected or expire.
 func TestSteadyStartOutlastsAnOutage(t *testing.T) {
 	r := simulate(t, "{protocol: pbft, costs: pi4, clients: 800, window: {warmup: 0s, measure: 70s}, "+
 		"workload: {app: auctions, kind: open, rate: 100/s, timeout: 1h, options: {start: steady}}, "+

@@ -10,85 +10,87 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// switches records when and why the instances of a composition ended, and how many requests each served.
-type switches struct {
-	kinds        []string
-	correct      func(protocols.NodeID) bool
-	ignored      protocols.NodeID // the collector of ledger time, whose requests do not belong to the load
-	lastEnded    uint64           // number of the last instance that a correct replica stopped
-	list         []result.Switch
-	firstPending int // index in list of the first switch that no commit has followed yet
+// switchRecorder records when and why the instances of a composition ended, and how many requests each served.
+type switchRecorder struct {
+	instanceKinds      []string
+	isCorrect          func(protocols.NodeID) bool
+	timeCollector      protocols.NodeID // the collector of ledger time, whose requests do not belong to the load
+	lastEndedInstance  uint64           // number of the last instance that a correct replica stopped
+	list               []result.Switch
+	firstPendingSwitch int // index in list of the first switch that no commit has followed yet
 
 	stops, committed, inWindow shares.Counts
-	// aborts counts instances of the first kind that ended in the window.
+	// aborts counts how often the composition's first kind of instance ended within the measurement window.
 	from, to protocols.Time
 	aborts   int64
 }
 
-// newSwitches returns nil unless the protocol is a composition.
-func newSwitches(e *protocols.Entry, correct func(protocols.NodeID) bool, ignored protocols.NodeID, from, to protocols.Time) *switches {
+// newSwitchRecorder returns nil unless the protocol is a composition.
+func newSwitchRecorder(
+	e *protocols.Entry, correct func(protocols.NodeID) bool, ignored protocols.NodeID, from, to protocols.Time,
+) *switchRecorder {
 	if len(e.Instances) == 0 {
 		return nil
 	}
 	n := len(e.Instances)
-	return &switches{
-		kinds: e.Instances, correct: correct, ignored: ignored, from: from, to: to,
+	return &switchRecorder{
+		instanceKinds: e.Instances, isCorrect: correct, timeCollector: ignored, from: from, to: to,
 		stops: make(shares.Counts, n), committed: make(shares.Counts, n), inWindow: make(shares.Counts, n),
 	}
 }
 
 // countAnswered counts n requests that an instance served. With gateways, n counts the devices' transactions.
-func (x *switches) countAnswered(at protocols.Time, instance uint64, n int) {
+func (x *switchRecorder) countAnswered(at protocols.Time, instance uint64, n int) {
 	if x != nil && at >= x.from && at < x.to {
 		x.inWindow.Add(instance, int64(n))
 	}
 }
 
 // Observe implements protocols.Observer.
-func (x *switches) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if ev.Path != "" || ev.View == 0 || !x.correct(node) {
+func (x *switchRecorder) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+	if ev.Path != "" || ev.View == 0 || !x.isCorrect(node) {
 		return
 	}
 	switch ev.Kind {
 	case protocols.EventProtocol:
-		if e, ok := ev.Numbers.(protocols.InstanceEnded); ok && e.Instance > x.lastEnded {
+		if e, ok := ev.Numbers.(protocols.InstanceEnded); ok && e.Instance > x.lastEndedInstance {
 			x.recordStop(at, &e)
 		}
 	case protocols.EventAccepted:
-		for ; x.firstPending < len(x.list) && uint64(x.list[x.firstPending].Instance) < ev.View; x.firstPending++ {
-			took := result.Millis(at) - result.Millis(x.list[x.firstPending].AtS)
-			x.list[x.firstPending].TookMS = &took
+		for ; x.firstPendingSwitch < len(x.list) && uint64(x.list[x.firstPendingSwitch].Instance) < ev.View; x.firstPendingSwitch++ {
+			took := result.Millis(at) - result.Millis(x.list[x.firstPendingSwitch].AtS)
+			x.list[x.firstPendingSwitch].TookMS = &took
 		}
-		if node != x.ignored {
+		if node != x.timeCollector {
 			x.committed.Add(ev.View, 1)
 		}
 	}
 }
 
-func (x *switches) recordStop(at protocols.Time, e *protocols.InstanceEnded) {
-	x.lastEnded = e.Instance
-	from := shares.Kind(x.kinds, e.Instance)
+func (x *switchRecorder) recordStop(at protocols.Time, e *protocols.InstanceEnded) {
+	x.lastEndedInstance = e.Instance
+	from := shares.Kind(x.instanceKinds, e.Instance)
 	x.stops.Add(e.Instance, 1)
-	if from == x.kinds[0] && at >= x.from && at < x.to {
+	if from == x.instanceKinds[0] && at >= x.from && at < x.to {
 		x.aborts++
 	}
 	if len(x.list) < shares.MaxSwitches {
 		x.list = append(x.list, result.Switch{
-			AtS: result.Seconds(at), From: from, To: shares.Kind(x.kinds, e.Instance+1), Reason: e.Reason,
+			AtS: result.Seconds(at), From: from, To: shares.Kind(x.instanceKinds, e.Instance+1), Reason: e.Reason,
 			Instance: int64(e.Instance), History: int64(e.History),
 		})
 	}
 }
 
 // Finish implements protocols.Observer.
-func (x *switches) Finish(protocols.Time) []protocols.Violation { return nil }
+func (x *switchRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
 
 // report fills in the result.
-func (x *switches) report(r *result.Result) {
+func (x *switchRecorder) report(r *result.Result) {
 	if x == nil {
 		return
 	}
-	r.Switches, r.Instances = x.list, shares.Instances(x.kinds, x.stops, x.committed, x.inWindow)
+	r.Switches, r.Instances = x.list, shares.Instances(x.instanceKinds, x.stops, x.committed, x.inWindow)
 	if r.Contention != nil {
 		r.Contention.Aborts = &x.aborts
 	}

@@ -14,7 +14,7 @@ import (
 
 func TestSwitchesOfAComposition(t *testing.T) {
 	byzantine, collector := protocols.NodeID(3), protocols.FirstClient+9
-	x := newSwitches(&protocols.Entry{Instances: []string{"a", "b"}}, func(id protocols.NodeID) bool { return id != byzantine }, collector, 0, 5)
+	x := newSwitchRecorder(&protocols.Entry{Instances: []string{"a", "b"}}, func(id protocols.NodeID) bool { return id != byzantine }, collector, 0, 5)
 	accepted := func(at protocols.Time, client protocols.NodeID, instance uint64) {
 		x.Observe(at, client, &protocols.Event{Kind: protocols.EventAccepted, View: instance})
 	}
@@ -61,12 +61,12 @@ func TestSwitchesOfAComposition(t *testing.T) {
 	require.Len(t, r.Switches, shares.MaxSwitches)
 	require.Contains(t, r.Labels[0], "the first 4096 are listed")
 
-	require.Nil(t, newSwitches(&protocols.Entry{}, nil, 0, 0, 1), "only compositions have switches")
+	require.Nil(t, newSwitchRecorder(&protocols.Entry{}, nil, 0, 0, 1), "only compositions have switches")
 }
 
-// Under 1, 10, 50 and 1 clients Aliph goes from Quorum to Chain, and, when one client is left,
-// through a Backup of one request back to Quorum. Every request is answered.
-// With adaptive switching, the client's next request can be ordered before END.
+// The load has 1, 10, 50 and again 1 client. As it grows, Aliph switches from Quorum to Chain. When one client is left,
+// Aliph returns to Quorum through a Backup instance that orders one request. With adaptive switching, Backup may also
+// order the client's next request before its END message. Every request is answered.
 func TestAliphFollowsTheLoad(t *testing.T) {
 	t.Run("doubling", func(t *testing.T) { testAliphFollowsTheLoad(t, "doubling", 1) })
 	t.Run("adaptive", func(t *testing.T) { testAliphFollowsTheLoad(t, "adaptive", 2) })

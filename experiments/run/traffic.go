@@ -10,11 +10,12 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 )
 
-// transportTraffic names the airtime that belongs to no message.
-const transportTraffic = "TCP acknowledgements and losses"
+// transportTrafficLabel names the airtime that belongs to no message.
+const transportTrafficLabel = "TCP acknowledgements and losses"
 
-// traffic returns the cost of each message type between two counter readings, if the scenario sets the key explain.
-func (x *run) traffic(committed int64, from, to counters) (rows []result.Traffic) {
+// trafficByMessageType returns the cost of each message type between two counter readings, if the scenario sets the key
+// "explain".
+func (x *run) trafficByMessageType(committed int64, from, to counters) (rows []result.Traffic) {
 	if x.s.Explain == "" || committed == 0 {
 		return nil
 	}
@@ -31,12 +32,12 @@ func (x *run) traffic(committed int64, from, to counters) (rows []result.Traffic
 	for i, c := range to.channels {
 		rest += c.Airtime - from.channels[i].Airtime
 	}
-	for i, b := range to.types {
-		a := from.types[i]
+	for i, b := range to.messageTypes {
+		a := from.messageTypes[i]
 		add(b.Name, b.Sent-a.Sent, b.Bytes-a.Bytes, b.Airtime-a.Airtime)
 		rest -= b.Airtime - a.Airtime
 	}
-	add(transportTraffic, 0, 0, rest)
+	add(transportTrafficLabel, 0, 0, rest)
 	slices.SortStableFunc(rows, func(a, b result.Traffic) int {
 		return cmp.Or(cmp.Compare(b.AirtimeMSPerReq, a.AirtimeMSPerReq), cmp.Compare(b.BytesPerReq, a.BytesPerReq))
 	})

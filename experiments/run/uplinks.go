@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// uplinks reports the use of the shared uplinks between two counter readings.
-func (x *run) uplinks(r *result.Result, from, to counters) {
+// reportUplinks reports the use of the shared uplinks between two counter readings.
+func (x *run) reportUplinks(r *result.Result, from, to counters) {
 	micros := max(x.s.Window.Measure.Std().Microseconds(), 1)
 	direction := func(rate *topology.Rate, a, b netsim.UplinkTraffic) result.UplinkTraffic {
 		if name, length := rate.Trace(); name != "" {
@@ -48,7 +48,7 @@ func utilization(from, to netsim.UplinkTraffic) result.Fixed {
 	return result.FixedRatio(to.Bytes-from.Bytes, max(to.Capacity-from.Capacity, 1))
 }
 
-// uplinkBusyTime returns the highest utilization of a shared uplink, as a part of the window in nanoseconds.
+// uplinkBusyTime returns for how many nanoseconds of the measurement window the busiest shared uplink was busy.
 func (x *run) uplinkBusyTime(from, to counters) int64 {
 	var highest result.Fixed
 	for i, b := range to.uplinks {

@@ -12,12 +12,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// playWatched is play with reports to the watcher of ctx.
-func (x *run) playWatched(ctx context.Context) (*result.Outcome, error) {
-	report, r := simwatch.From(ctx), &x.watched
+// runWithWatcher is like runToEnd, but also reports progress to the watcher stored in ctx.
+func (x *run) runWithWatcher(ctx context.Context) (*result.Outcome, error) {
+	report, r := simwatch.From(ctx), &x.watchedRun
 	r.Started, r.Total = time.Now(), x.s.Window.Total()
 	if x.s.Explain == scenario.ExplainBottleneck {
-		r.Following = len(x.doublings())
+		r.Following = len(x.resourceDoublings())
 	}
 	report(r)
 	x.Sim.OnPoll(func(now protocols.Time) error {
@@ -25,7 +25,7 @@ func (x *run) playWatched(ctx context.Context) (*result.Outcome, error) {
 		report(r)
 		return ctx.Err()
 	})
-	out, err := x.play(ctx)
+	out, err := x.runToEnd(ctx)
 	x.Sim.OnPoll(nil)
 	if r.Done = true; err == nil {
 		state, _ := out.Result.Judge()
